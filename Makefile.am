@@ -220,6 +220,7 @@ libnode_a_SOURCES = \
 	src/node/control.c \
 	src/node/control.h \
 	src/node/control_agree.c \
+	src/node/control_dead.c \
 	src/node/control_impl.h \
 	src/node/control_keys.c \
 	src/node/control_leave.c \
@@ -1554,6 +1555,7 @@ CLUSTER_TESTS = \
 	t/cluster/basics.py \
 	t/cluster/clients.py \
 	t/cluster/copies.py \
+	t/cluster/deaths.py \
 	t/cluster/differential.py \
 	t/cluster/examples.py \
 	t/cluster/faults.py \

@@ -25,7 +25,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} holds {{ $value }} members for dead"
-          description: "Each key has a copy less until the others have made new ones (replace_after). magpiectl nodes names them."
+          description: "The cache lacks their memory. magpiectl status names them; start them, or magpiectl forget them."
       - alert: MagpieViewsDiffer
         expr: max by (job) (magpie_cluster_members) != min by (job) (magpie_cluster_members)
         for: 2m

@@ -26,6 +26,7 @@ struct member {
     uint8_t                   state;     /* enum member_state */
     uint8_t                   skips;     /* times that it was not probed, having been heard */
     uint8_t                   in_round;  /* bool: the round has it */
+    uint8_t                   reported;  /* bool: it was gone when this node first heard of it */
 };
 
 /* Where descriptions are kept; see struct swim_config. */

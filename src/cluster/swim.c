@@ -467,6 +467,7 @@ packet_step(struct swim *s, const struct swim_event *ev)
         case GOSSIP_AGREE:
         case GOSSIP_AGREED:
         case GOSSIP_KEYS:
+        case GOSSIP_GONE:
             break;
         }
     }
@@ -518,6 +519,8 @@ state_step(struct swim *s, const struct swim_event *ev)
 
         if (m->kind == GOSSIP_ALIVE) {
             state_hear(s, m, ev->from);
+        } else if (m->kind == GOSSIP_GONE) {
+            swim_hear_gone(s, m);
         } else if (m->kind == GOSSIP_SUSPECT) {
             swim_hear_suspect(s, m->id, m->incarnation, m->from);
         } else if (m->kind == GOSSIP_DEAD && m->from == m->id) {
@@ -577,6 +580,9 @@ event_step(struct swim *s, const struct swim_event *ev)
         if (!s->leaving) {
             swim_announce(s, ev->info, 0);
         }
+        break;
+    case SWIM_FORGET:
+        swim_dismiss(s, ev->id);
         break;
     case SWIM_LEAVE:
         leave_step(s);
@@ -690,7 +696,8 @@ swim_member_at(const struct swim *s, size_t i, struct swim_member *ret)
         return false;
     }
     m = &s->roster.at[i];
-    *ret = (struct swim_member){ m->info, (enum member_state)m->state, m->since };
+    *ret = (struct swim_member){ m->info, (enum member_state)m->state, m->since,
+                                 member_incarnation(m) };
     return true;
 }
 
@@ -699,7 +706,7 @@ swim_member_find(const struct swim *s, node_id id, struct swim_member *ret)
 {
     uint16_t index = roster_find(&s->roster, id);
 
-    return index != ROSTER_NONE && swim_member_at(s, index, ret);
+    return index != ROSTER_NONE && !s->roster.at[index].reported && swim_member_at(s, index, ret);
 }
 
 bool

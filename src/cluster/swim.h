@@ -85,6 +85,7 @@ enum swim_event_kind {
     SWIM_SEEDS_FORGET, /* those given before are forgotten: the list is read again */
     SWIM_INFO,     /* info: this node has another phase, weight or ring; id, nonce and incarnation
                       in it do not matter */
+    SWIM_FORGET,   /* id: if it is dead, all nodes count it as having left from now on */
     SWIM_LEAVE,    /* this node leaves; goes on telling until the caller stops calling */
 };
 
@@ -115,11 +116,12 @@ enum swim_change_kind {
     SWIM_DIED,
     SWIM_RETURNED,  /* was dead or had left, is alive */
     SWIM_LEFT,
-    SWIM_FORGOTTEN, /* not asked for any more */
+    SWIM_FORGOTTEN, /* not called any more: gone for config.remember, or dead and then left */
     SWIM_ACCUSED,   /* this node was suspected, or held dead, and refuted it */
     SWIM_CONFLICT,  /* two nodes have one id (it may be this one's); addr: of the one that is not
                        believed, of the other one if it is this node's.  Told every 10 s at most */
     SWIM_REFUSED,   /* there are CLUSTER_MEMBERS_MAX already */
+    SWIM_REPORTED,  /* died or left earlier, as the state of another node says */
 };
 
 struct swim_change {
@@ -161,9 +163,14 @@ struct swim_member {
     const struct member_info *info; /* lent until the next step */
     enum member_state         state;
     usec_t                    since;
+    uint64_t                  incarnation; /* the latest known; that of info may be older */
 };
 /* All members, this node first, in no order: i from 0; false behind the last. */
 bool swim_member_at(const struct swim *s, size_t i, struct swim_member *ret);
+/*
+ * Does not find a member that was gone when this node first heard of it.  Such a member is listed
+ * and called, but the report may come from a node that is cut off, so no decision rests on it.
+ */
 bool swim_member_find(const struct swim *s, node_id id, struct swim_member *ret);
 /* How many are neither dead nor gone, this node included. */
 size_t swim_alive(const struct swim *s);

@@ -254,6 +254,7 @@ member_renew(struct swim *s, uint16_t index, const struct member_info *kept)
     roster_release(&s->roster, m->info);
     m->info = kept;
     m->ahead = 0;
+    m->reported = false;
     suspicion_cancel(s, m);
     member_lay(s, m, MEMBER_ALIVE);
     if (was == MEMBER_SUSPECT) {
@@ -290,6 +291,7 @@ swim_hear_alive(struct swim *s, const struct member_info *info)
     uint16_t                  index = roster_find(&s->roster, info->id);
     const struct member_info *kept;
     const struct member      *m;
+    bool                      disproves;
 
     if (index == 0) {
         self_hear_alive(s, info);
@@ -300,13 +302,15 @@ swim_hear_alive(struct swim *s, const struct member_info *info)
         return;
     }
     m = &s->roster.at[index];
-    if (info->incarnation <= m->info->incarnation || member_usurped(s, m, info)) {
+    disproves = m->reported && m->state == MEMBER_DEAD &&
+                info->incarnation >= member_incarnation(m);
+    if (!disproves && (info->incarnation <= m->info->incarnation || member_usurped(s, m, info))) {
         return;
     }
     kept = roster_share(&s->roster, info);
     if (kept == NULL) {
         s->starved = true;
-    } else if (info->incarnation > member_incarnation(m)) {
+    } else if (disproves || info->incarnation > member_incarnation(m)) {
         member_renew(s, index, kept);
     } else {
         member_describe(s, index, kept);
@@ -407,12 +411,15 @@ member_die(struct swim *s, uint16_t index, node_id from)
 {
     struct member *m = &s->roster.at[index];
     bool           left = from == m->info->id;
+    enum swim_change_kind change = m->state == MEMBER_DEAD ? SWIM_FORGOTTEN
+                                   : left                  ? SWIM_LEFT
+                                                           : SWIM_DIED;
 
     suspicion_cancel(s, m);
     member_lift(s, m);
     member_lay(s, m, left ? MEMBER_LEFT : MEMBER_DEAD);
     swim_rumour(s, index, GOSSIP_DEAD, from);
-    swim_tell(s, left ? SWIM_LEFT : SWIM_DIED, m->info->id, from, NULL);
+    swim_tell(s, change, m->info->id, from, NULL);
     if (!left) {
         fallen_add(s, m->info->id);
     }
@@ -436,6 +443,61 @@ swim_hear_dead(struct swim *s, node_id id, uint64_t incarnation, node_id from)
         return;
     }
     member_die(s, index, from);
+}
+
+void
+swim_dismiss(struct swim *s, node_id id)
+{
+    uint16_t index = roster_find(&s->roster, id);
+
+    if (index != ROSTER_NONE && s->roster.at[index].state == MEMBER_DEAD) {
+        member_die(s, index, id);
+    }
+}
+
+/* Adds a member as reported, or replaces what is held of the one at index, which is gone. */
+static void
+member_report(struct swim *s, uint16_t index, const struct gossip_message *gone)
+{
+    const struct member_info *kept = roster_share(&s->roster, gone->info);
+    bool                      known = index != ROSTER_NONE;
+    struct member            *m;
+
+    if (kept == NULL || (!known && (index = roster_add(&s->roster, kept, s->now)) == ROSTER_NONE)) {
+        s->starved = true;
+        return;
+    }
+    m = &s->roster.at[index];
+    if (known) {
+        rumour_cancel(s, m);
+        member_lift(s, m);
+        roster_release(&s->roster, m->info);
+    }
+    m->info = kept;
+    m->reported = m->reported || !known;
+    m->ahead = (uint32_t)(gone->incarnation - kept->incarnation);
+    member_lay(s, m, gone->state);
+    m->since = s->now - gone->stamp;
+    s->forget_at = swim_earlier(s->forget_at, m->since + s->config.remember);
+    swim_tell(s, SWIM_REPORTED, kept->id, 0, &kept->addr);
+}
+
+void
+swim_hear_gone(struct swim *s, const struct gossip_message *gone)
+{
+    uint16_t             index = roster_find(&s->roster, gone->info->id);
+    const struct member *m = index == ROSTER_NONE ? NULL : &s->roster.at[index];
+
+    /* The margin keeps nodes from handing back a member that one of them has just dropped. */
+    if (index == 0 || gone->stamp >= s->config.remember - s->config.sync_interval ||
+        gone->incarnation < gone->info->incarnation ||
+        gone->incarnation - gone->info->incarnation > AHEAD_MAX) {
+        return;
+    }
+    if (m == NULL ? s->roster.count < CLUSTER_MEMBERS_MAX
+                  : !member_is_here(m) && gone->incarnation > member_incarnation(m)) {
+        member_report(s, index, gone);
+    }
 }
 
 /*

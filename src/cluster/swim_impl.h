@@ -173,6 +173,10 @@ addr_equal(const struct cluster_addr *a, const struct cluster_addr *b)
 void swim_hear_alive(struct swim *s, const struct member_info *info);
 void swim_hear_suspect(struct swim *s, node_id id, uint64_t incarnation, node_id from);
 void swim_hear_dead(struct swim *s, node_id id, uint64_t incarnation, node_id from);
+/* Takes a GOSSIP_GONE.  Does not change a member that is alive or suspected. */
+void swim_hear_gone(struct swim *s, const struct gossip_message *gone);
+/* See SWIM_FORGET. */
+void swim_dismiss(struct swim *s, node_id id);
 /* What a member adds to the digest while it is alive or suspected. */
 uint64_t swim_digest_part(const struct member *m);
 /* This node seems slower (or healthier) by so much. */

@@ -34,7 +34,7 @@ sync_with(struct swim *s, const struct cluster_addr *addr)
             return;
         }
     }
-    if (s->sync_count < SYNCS_MAX) {
+    if (s->sync_count < SYNCS_MAX && addr->port != 0) { /* a reported member may have none */
         s->sync[s->sync_count++] = *addr;
     }
 }

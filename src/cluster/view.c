@@ -316,6 +316,17 @@ view_free(struct view *v)
     free(v);
 }
 
+unsigned
+view_dead_count(const struct view *v)
+{
+    unsigned count = 0;
+
+    for (uint16_t i = 0; i < v->count; i++) {
+        count += v->node[i].state == MEMBER_DEAD;
+    }
+    return count;
+}
+
 uint16_t
 view_find(const struct view *v, node_id id)
 {

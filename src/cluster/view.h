@@ -94,6 +94,16 @@ void view_lose_past(struct view *v);
 void view_lose_copies(struct view *v);
 void view_free(struct view *v);
 
+/* Returns the number of dead members, with or without a place. */
+unsigned view_dead_count(const struct view *v);
+
+/* True if the node is dead and has no place any more.  It gets no links and no requests. */
+static inline bool
+view_node_is_replaced(const struct view_node *n)
+{
+    return n->state == MEMBER_DEAD && !n->in_ring && !n->in_next;
+}
+
 /* The index of a node, or VIEW_NOBODY. */
 uint16_t view_find(const struct view *v, node_id id);
 

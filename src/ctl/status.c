@@ -1,4 +1,5 @@
 #include "ctl/status.h"
+#include "base/num.h"
 #include "ctl/cluster.h"
 #include "ctl/rows.h"
 #include "ctl/say.h"
@@ -43,6 +44,54 @@ status_print(struct slice rows)
            (unsigned long long)rows_number(rows, "rejected_connections"));
 }
 
+/* As rows_member(), for dead members only; *ret_since: for how many seconds. */
+static bool
+dead_next(struct slice *rest, struct slice *ret_client, uint64_t *ret_since)
+{
+    struct slice id;
+
+    while (rows_member(rest, &id, ret_client)) {
+        if (slice_is(rows_find_of(*rest, id, "state"), "dead") &&
+            num_parse_u64(rows_find_of(*rest, id, "since"), ret_since)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void
+status_print_dead(struct slice rows)
+{
+    struct slice client;
+    uint64_t since;
+    char text[32];
+
+    while (dead_next(&rows, &client, &since)) {
+        table_seconds((double)since, text, sizeof text);
+        printf("dead         %.*s for %s; start it or forget it\n", (int)client.len, client.ptr,
+               text);
+    }
+}
+
+static void
+status_say_dead(struct say *s, struct slice rows)
+{
+    struct slice client;
+    uint64_t since;
+    int64_t count = 0;
+
+    json_name(&s->json, SLICE("dead_members"));
+    json_open(&s->json, '[');
+    for (; dead_next(&rows, &client, &since); count++) {
+        json_open(&s->json, '{');
+        say_text(s, "client", client);
+        say_number(s, "since", (int64_t)since);
+        json_close(&s->json, '}');
+    }
+    json_close(&s->json, ']');
+    say_number(s, "dead", count);
+}
+
 static void
 status_print_cluster(struct slice rows)
 {
@@ -54,6 +103,7 @@ status_print_cluster(struct slice rows)
            (unsigned long long)rows_number(rows, "replicas"),
            slice_is(rows_find(rows, "in_sync"), "all") ? "in sync" : "not in sync",
            (int)phase.len, phase.ptr);
+    status_print_dead(rows);
 }
 
 static err_t
@@ -77,6 +127,9 @@ status_say(const struct verbs_call *c, struct slice rows, struct slice cluster,
     say_flag(&s, "cluster", cluster.len > 0);
     for (size_t i = 0; cluster.len > 0 && i < sizeof of_cluster / sizeof *of_cluster; i++) {
         say_stat(&s, of_cluster[i], rows_find(cluster, of_cluster[i]));
+    }
+    if (cluster.len > 0) {
+        status_say_dead(&s, cluster);
     }
     return say_end(&s, d);
 }
@@ -200,9 +253,14 @@ all_ask(struct verbs_call *c, const char *line, struct all *a, struct err_detail
 
     rest = rows_of(&cluster);
     while (!e && rows_member(&rest, &id, &client)) {
-        struct one *one = all_add(a, id, client);
+        struct one *one;
         struct ask l = { 0 };
 
+        if (slice_is(rows_find_of(rest, id, "state"), "dead") &&
+            slice_is(rows_find_of(rest, id, "place"), "-")) {
+            continue;
+        }
+        one = all_add(a, id, client);
         if (!one) {
             e = err_set(d, ERR_NOMEM, "no memory for the answers");
         } else if (ask_open(&l, c->link.way, one->client, c->link.timeout, &one->why) ||

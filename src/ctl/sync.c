@@ -16,7 +16,7 @@
 
 /* A node as another one sees it. */
 struct member {
-    char id[WORD_MAX], state[WORD_MAX];
+    char id[WORD_MAX], state[WORD_MAX], place[WORD_MAX], since[WORD_MAX];
     char client[CLUSTER_NAME_MAX];
 };
 
@@ -33,6 +33,7 @@ struct round {
     struct ask   *link;   /* to the server that the user named */
     struct buf    report; /* who is not in sync, a line each */
     struct answer first;  /* of that server */
+    size_t        replaced; /* dead members without a place */
 };
 
 /* -- what a node says -------------------------------------------------------------------------- */
@@ -63,6 +64,10 @@ member_take(struct answer *a, struct slice id, struct slice name, struct slice v
         word_copy(m->client, sizeof m->client, value);
     } else if (slice_is(name, "state")) {
         word_copy(m->state, sizeof m->state, value);
+    } else if (slice_is(name, "place")) {
+        word_copy(m->place, sizeof m->place, value);
+    } else if (slice_is(name, "since")) {
+        word_copy(m->since, sizeof m->since, value);
     }
     return true;
 }
@@ -170,7 +175,19 @@ member_ask(struct round *r, const struct member *m, bool *all)
     return ok;
 }
 
-/* Asks everybody once. */
+/* Reports a dead member without a place.  Returns false if out of memory. */
+static bool
+member_report_replaced(struct round *r, const struct member *m)
+{
+    char since[WORD_MAX];
+
+    r->replaced++;
+    table_seconds(strtod(m->since, NULL), since, sizeof since);
+    return buf_printf(&r->report, "%s is dead for %s and has no place; start it or forget it\n",
+                      m->client, since);
+}
+
+/* Asks everybody once.  *ret_all: no copy is missing, although members may be dead. */
 static err_t
 round_run(struct round *r, bool *ret_all, struct err_detail *d)
 {
@@ -179,10 +196,14 @@ round_run(struct round *r, bool *ret_all, struct err_detail *d)
     free(r->first.member);
     r->first = (struct answer){ .cluster = "" };
     r->report.len = 0;
+    r->replaced = 0;
     *ret_all = true;
     e = e ? e : answer_read(r->link, &r->first, d);
     for (size_t i = 0; !e && i < r->first.members; i++) {
-        if (!member_ask(r, &r->first.member[i], ret_all)) {
+        const struct member *m = &r->first.member[i];
+        bool replaced = says(m->state, "dead") && says(m->place, "-");
+
+        if (!(replaced ? member_report_replaced(r, m) : member_ask(r, m, ret_all))) {
             e = err_set(d, ERR_NOMEM, "no memory for the report");
         }
     }
@@ -196,7 +217,7 @@ sync_look(struct ask *l, size_t nodes)
     bool all = false;
     err_t e = round_run(&r, &all, NULL);
 
-    all = !e && all && r.first.members == nodes;
+    all = !e && all && r.first.members - r.replaced == nodes;
     free(r.first.member);
     buf_free(&r.report);
     return all;
@@ -245,6 +266,7 @@ sync_status(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
     until = clock_now() + wait * USEC_PER_SEC;
     for (;;) {
         e = round_run(&r, &all, d);
+        all = all && r.replaced == 0;
         if ((!e && all) || (e && e != ERR_IO && e != ERR_TIMEOUT) ||
             clock_now() >= until || interrupt_came()) {
             break;

@@ -100,19 +100,19 @@ bytes_show(double n, char out[SHOWN_MAX])
     snprintf(out, SHOWN_MAX, i > 0 ? "%.1f %s" : "%.0f %s", n, unit[i]);
 }
 
-static void
-seconds_show(double n, char out[SHOWN_MAX])
+void
+table_seconds(double n, char *out, size_t size)
 {
     unsigned long long s = n > 0 && n < 1e15 ? (unsigned long long)n : 0;
 
     if (s < 60) {
-        snprintf(out, SHOWN_MAX, "%llu s", s);
+        snprintf(out, size, "%llu s", s);
     } else if (s < 3600) {
-        snprintf(out, SHOWN_MAX, "%llu m %02llu s", s / 60, s % 60);
+        snprintf(out, size, "%llu m %02llu s", s / 60, s % 60);
     } else if (s < 86400) {
-        snprintf(out, SHOWN_MAX, "%llu h %02llu m", s / 3600, s / 60 % 60);
+        snprintf(out, size, "%llu h %02llu m", s / 3600, s / 60 % 60);
     } else {
-        snprintf(out, SHOWN_MAX, "%llu d %02llu h", s / 86400, s / 3600 % 24);
+        snprintf(out, size, "%llu d %02llu h", s / 86400, s / 3600 % 24);
     }
 }
 
@@ -142,7 +142,7 @@ cell_show(enum table_kind kind, const char *cell, char out[SHOWN_MAX])
         snprintf(out, SHOWN_MAX, "%.*s", width, "####################");
         break;
     case TABLE_SECONDS:
-        seconds_show(n, out);
+        table_seconds(n, out, SHOWN_MAX);
         break;
     case TABLE_TEXT:
     case TABLE_STATE:

@@ -50,3 +50,5 @@ bool table_has_colour(void);
 MUST_CHECK err_t table_print(const struct table *t, struct buf *ret, struct err_detail *d);
 /* An array of objects; cells that are empty or "-" are null. */
 void table_json(const struct table *t, struct json *j);
+/* Writes a duration as a column of TABLE_SECONDS shows it: "3 h 05 m". */
+void table_seconds(double n, char *out, size_t size);

@@ -119,6 +119,7 @@ gossip_do(struct gossip *g, const struct control_out *out)
         notes_log(g->control, &out->note[i]);
         notes_tell(&here, &out->note[i]);
     }
+    notes_log_dead(&g->dead, control_view(g->control), g->config.loop->now);
     wake_at(g, out->wake_at);
     if (g->leaves && !g->has_left && control_has_left(g->control)) {
         g->has_left = true; /* a few rounds of gossip more, for who has not heard of it */

@@ -6,6 +6,7 @@
  */
 #pragma once
 #include "daemon/gossip.h"
+#include "daemon/notes.h"
 #include "daemon/places.h"
 #include "daemon/seeds.h"
 #include "daemon/talks.h"
@@ -34,6 +35,7 @@ struct gossip {
     struct ev_async     news; /* of seeds, or evidence */
     struct control_work work; /* of the other threads, as control was told last */
     struct views        views;
+    struct notes_dead   dead;
     uint64_t            facts_told; /* ring_digest of those that config.facts() was told */
     bool                is_up, leaves, has_left;
     bool                is_alone; /* said so, and nobody has come since */

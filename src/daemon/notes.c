@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #define NAME_MAX_BYTES 160
+#define DEAD_EVERY     (3600 * USEC_PER_SEC) /* between two reminders of dead members */
 
 /* "host:port (id)", or only the id if nothing else is known. */
 static const char *
@@ -52,6 +53,8 @@ member_log(const struct control *c, const struct control_note *n)
     case SWIM_JOINED:
         log_line(LOG_LEVEL_INFO, "cluster: %s joined from %s, %u members", who,
                  place_print(&n->info.addr, place), members_alive(c));
+        return;
+    case SWIM_REPORTED: /* see notes_log_dead() */
         return;
     case SWIM_CHANGED:
         log_line(LOG_LEVEL_DEBUG, "cluster: %s is %s now, weight %u, at %s", who,
@@ -232,6 +235,48 @@ notes_log(const struct control *c, const struct control_note *n)
     }
 }
 
+/* Returns the replaced member that died last, or NULL. */
+static const struct view_node *
+dead_latest(const struct view *v)
+{
+    const struct view_node *latest = NULL;
+
+    for (uint16_t i = 0; i < v->count; i++) {
+        if (view_node_is_replaced(&v->node[i]) && (!latest || v->node[i].since > latest->since)) {
+            latest = &v->node[i];
+        }
+    }
+    return latest;
+}
+
+void
+notes_log_dead(struct notes_dead *last, const struct view *v, usec_t now)
+{
+    char name[NAME_MAX_BYTES];
+    const struct view_node *n;
+    unsigned count;
+    bool due = last->count > 0 && now >= last->at + DEAD_EVERY;
+
+    if (v->number == last->view && !due) {
+        return;
+    }
+    last->view = v->number;
+    count = view_dead_count(v);
+    if (count == last->count && v->ring_digest == last->ring_digest && !due) {
+        return;
+    }
+    n = dead_latest(v);
+    if (n) {
+        log_line(LOG_LEVEL_WARNING,
+                 "cluster: %u of %u members dead, %s for %lld s; the cache is smaller, start the "
+                 "node or run magpiectl forget", count, v->count, member_name(&n->info, name),
+                 (long long)((now - n->since) / USEC_PER_SEC));
+    } else if (count == 0 && last->count > 0) {
+        log_line(LOG_LEVEL_NOTICE, "cluster: no member is dead any more");
+    }
+    *last = (struct notes_dead){ v->number, v->ring_digest, n ? count : 0, now };
+}
+
 /* Words of "watch sysevents". */
 static const char *
 member_event(int change)
@@ -242,7 +287,7 @@ member_event(int change)
         [SWIM_DIED] = "died",           [SWIM_RETURNED] = "returned",
         [SWIM_LEFT] = "left",           [SWIM_FORGOTTEN] = "forgotten",
         [SWIM_ACCUSED] = "accused",     [SWIM_CONFLICT] = "conflict",
-        [SWIM_REFUSED] = "refused",
+        [SWIM_REFUSED] = "refused",     [SWIM_REPORTED] = "reported",
     };
 
     return word[change];

@@ -21,7 +21,7 @@ static const enum metric change_metric[] = {
     [SWIM_DIED] = M_CLUSTER_DIED,           [SWIM_RETURNED] = M_CLUSTER_RETURNED,
     [SWIM_LEFT] = M_CLUSTER_LEFT,           [SWIM_FORGOTTEN] = METRICS,
     [SWIM_ACCUSED] = M_CLUSTER_ACCUSED,     [SWIM_CONFLICT] = M_CLUSTER_CONFLICTS,
-    [SWIM_REFUSED] = M_CLUSTER_REFUSED,
+    [SWIM_REFUSED] = M_CLUSTER_REFUSED,     [SWIM_REPORTED] = METRICS,
 };
 
 /* True if it is to be noted; what strangers can make happen at will is only now and then. */
@@ -38,7 +38,7 @@ change_is_noted(struct control *c, const struct swim_change *ch, bool matters, u
     if (next) {
         *next = now + CONTROL_NOTE_EVERY;
     }
-    return ch->kind != SWIM_CHANGED || matters;
+    return ch->kind != SWIM_REPORTED && (ch->kind != SWIM_CHANGED || matters);
 }
 
 void
@@ -117,6 +117,7 @@ control_feed(struct control *c, const struct swim_event *ev, usec_t now)
         change_take(c, &out.change[i], now);
     }
     c->swim_wake = out.wake_at;
+    c->swim_now = now;
 }
 
 void
@@ -151,17 +152,13 @@ count_members(struct control *c)
     struct swim_member m;
 
     for (size_t i = 0; swim_member_at(c->swim, i, &m); i++) {
-        const struct ring_op *op = ring_ops_find(c->ops, m.info->id);
-
-        /* Who is gone and has no place concerns nobody any more; gossip remembers it for days. */
-        count[m.state] += m.state != MEMBER_DEAD || (op && op->kind == RING_OP_MEMBER);
+        count[m.state]++;
     }
     for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
         ring += ring_ops_at(c->ops, i)->kind == RING_OP_MEMBER;
     }
     metric_set(c->metrics, M_CLUSTER_MEMBERS, count[MEMBER_ALIVE] + count[MEMBER_SUSPECT]);
     metric_set(c->metrics, M_CLUSTER_SUSPECTS, count[MEMBER_SUSPECT]);
-    metric_set(c->metrics, M_CLUSTER_DEAD, count[MEMBER_DEAD]);
     metric_set(c->metrics, M_CLUSTER_RING_NODES, ring);
     metric_set(c->metrics, M_CLUSTER_KEYS_BEHIND, (int64_t)control_keys_behind(c));
     c->members_moved = false;
@@ -400,11 +397,12 @@ control_forget(struct control *c, node_id id, usec_t now, struct control_out *ou
 
     control_begin(c);
     if (id == 0 || !op || op->kind != RING_OP_MEMBER) {
-        e = ERR_UNKNOWN;
+        e = control_dead_forget(c, id, now) ? ERR_OK : ERR_UNKNOWN;
     } else if (id == c->self.id || control_ring_gone(c, id, now) == INT64_MAX) {
         e = ERR_DENIED;
     } else {
         control_ring_forget(c, id, now);
+        (void)control_dead_forget(c, id, now);
     }
     control_finish(c, now, out);
     return e;

@@ -107,6 +107,7 @@ struct control {
     struct control_list note;   /* struct control_note */
     usec_t      wake_at;   /* of what is not swim's */
     usec_t      swim_wake;
+    usec_t      swim_now;  /* of its last step */
     /* Push/pull. */
     struct cluster_addr asked[CONTROL_ASKED_MAX]; /* called with a digest alone; port 0: none */
     unsigned            asked_next;  /* to be overwritten */
@@ -141,6 +142,17 @@ enum control_way {
 /* Reads and follows what came that way.  False: it was not for us. */
 bool control_packet_take(struct control *c, enum control_way way, const struct cluster_addr *from,
                          struct slice bytes, usec_t now);
+
+/* -- control_dead.c ---------------------------------------------------------------------------- */
+
+/* Returns what the dead members add to the digest of push/pull; 0 if there are none. */
+uint64_t control_dead_digest(const struct control *c);
+/* Makes the GOSSIP_GONE of a member.  Returns false if it is alive or suspected. */
+bool control_dead_message(const struct swim_member *m, usec_t now, struct gossip_message *ret);
+/* Keeps the dead nodes of the last view whose places have ended since.  Call before the next. */
+void control_dead_keep(struct control *c, usec_t now);
+/* Stops counting a member as dead, on all nodes.  Returns false if it is not dead. */
+bool control_dead_forget(struct control *c, node_id id, usec_t now);
 
 /* -- control_keys.c ---------------------------------------------------------------------------- */
 

@@ -219,11 +219,11 @@ packet_read(struct control *c, struct gossip_reader *r, size_t max)
         }
         if (copy) {
             *copy = m;
-            info = m.kind == GOSSIP_ALIVE ? control_list_add(c, &c->info, sizeof *info) : NULL;
+            info = m.info ? control_list_add(c, &c->info, sizeof *info) : NULL;
         }
         if (info) {
             *info = *m.info;
-        } else if (copy && m.kind == GOSSIP_ALIVE) {
+        } else if (copy && m.info) {
             c->message.count--; /* no memory */
         }
     }
@@ -274,7 +274,7 @@ packet_sort(struct control *c, enum control_way way, node_id from,
             c->questioner = *addr;
         } else if (m[i].kind == GOSSIP_KEYS) {
             control_keys_heard(c, way, &m[i], addr, now);
-        } else if (m[i].kind == GOSSIP_ALIVE) {
+        } else if (m[i].kind == GOSSIP_ALIVE || m[i].kind == GOSSIP_GONE) {
             m[i].info = info++;
             if (self_is_taken(c, &m[i])) {
                 control_ring_taken(c, now);
@@ -299,7 +299,7 @@ control_packet_take(struct control *c, enum control_way way, const struct cluste
     if (!packet_open(c, state, &r, bytes, from, now)) {
         return false;
     }
-    if (!packet_read(c, &r, state ? 2 * CLUSTER_MEMBERS_MAX + 4 : GOSSIP_PACKET_MAX)) {
+    if (!packet_read(c, &r, state ? 3 * CLUSTER_MEMBERS_MAX + 4 : GOSSIP_PACKET_MAX)) {
         metric_add(c->metrics, M_GOSSIP_BAD, 1);
         note_limited(c, CONTROL_BAD, from, &c->bad_next, now);
         return false;

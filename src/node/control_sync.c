@@ -14,6 +14,12 @@ addr_is(const struct cluster_addr *a, const struct cluster_addr *b)
     return memcmp(a, b, sizeof *a) == 0;
 }
 
+static uint64_t
+members_digest(const struct control *c)
+{
+    return swim_digest(c->swim) + control_dead_digest(c);
+}
+
 /* -- what came --------------------------------------------------------------------------------- */
 
 void
@@ -35,7 +41,7 @@ control_sync_digest(struct control *c, const struct gossip_message *m)
 static bool
 is_same(const struct control *c)
 {
-    return c->digest_came && c->their_digest == swim_digest(c->swim) &&
+    return c->digest_came && c->their_digest == members_digest(c) &&
            c->their_ring_digest == c->digest;
 }
 
@@ -142,9 +148,15 @@ static bool
 state_add_all(struct control *c, struct buf *out)
 {
     struct gossip_message m;
+    struct swim_member member;
 
     for (size_t i = 0; swim_state_at(c->swim, i, &m); i++) {
         if (!state_add(&m, out)) {
+            return false;
+        }
+    }
+    for (size_t i = 1; swim_member_at(c->swim, i, &member); i++) {
+        if (control_dead_message(&member, c->swim_now, &m) && !state_add(&m, out)) {
             return false;
         }
     }
@@ -182,7 +194,7 @@ control_state(struct control *c, bool calls, bool secret, const struct cluster_a
 {
     struct gossip_message digest = {
         .kind = GOSSIP_DIGEST,
-        .digest = swim_digest(c->swim),
+        .digest = members_digest(c),
         .ring_digest = c->digest,
     };
     /* Who is not sure to be itself wants to hear of itself, whatever the digests are. */

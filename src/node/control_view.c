@@ -28,7 +28,7 @@ member_shows(const struct control *c, const struct swim_member *m)
 {
     const struct ring_op *op = ring_ops_find(c->ops, m->info->id);
 
-    return m->state == MEMBER_ALIVE || m->state == MEMBER_SUSPECT || m->info->id == c->self.id ||
+    return m->state != MEMBER_LEFT || m->info->id == c->self.id ||
            (op && op->kind == RING_OP_MEMBER);
 }
 
@@ -95,6 +95,7 @@ control_view_take(struct control *c, struct view *v)
     c->view_given = false;
     c->tell_ready |= ready != c->self.ready && v->next_places != v->ring_places;
     metric_set(c->metrics, M_CLUSTER_VIEW, (int64_t)v->number);
+    metric_set(c->metrics, M_CLUSTER_DEAD, view_dead_count(v));
 }
 
 bool
@@ -116,6 +117,7 @@ control_view_step(struct control *c, usec_t now)
         control_wake_by(c, c->view_next);
         return;
     }
+    control_dead_keep(c, now);
     v = view_make(c);
     if (!v) {
         metric_add(c->metrics, M_MALLOC_FAILS, 1);

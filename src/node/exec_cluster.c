@@ -200,7 +200,7 @@ member_is_named(const struct view_node *n, struct slice name)
            slice_is(name, cluster_name_print(n->info.host, n->info.client_port, client));
 }
 
-/* Another node, which is dead, loses its place. */
+/* Another node, which is dead, loses its place and no longer counts as dead. */
 static enum reply_code
 cluster_forget(struct worker *w, struct slice name)
 {
@@ -216,7 +216,7 @@ cluster_forget(struct worker *w, struct slice name)
         }
         if (member_is_here(n)) {
             code = RPL_CLUSTER_ALIVE; /* but a dead one may have had the same address */
-        } else if (n->in_ring || n->in_next) {
+        } else if (n->in_ring || n->in_next || n->state == MEMBER_DEAD) {
             return atomic_compare_exchange_strong_explicit(&w->node->forget, &none, id,
                                                            memory_order_relaxed,
                                                            memory_order_relaxed) ||

@@ -49,10 +49,15 @@ static bool
 members_list(const struct view *v, struct buf *b)
 {
     char name[CLUSTER_NAME_MAX];
+    unsigned count = 0;
 
     for (uint16_t i = 0; i < v->count; i++) {
         const struct member_info *m = &v->node[i].info;
 
+        if (view_node_is_replaced(&v->node[i])) {
+            continue;
+        }
+        count++;
         (void)cluster_name_print(m->host, m->client_port, name);
         if ((m->keys != v->node[v->self].info.keys &&
              !buf_printf(b, "STAT without %s\r\n", name)) ||
@@ -61,7 +66,7 @@ members_list(const struct view *v, struct buf *b)
             return false;
         }
     }
-    return buf_printf(b, "STAT members %u\r\n", v->count);
+    return buf_printf(b, "STAT members %u\r\n", count);
 }
 
 static void

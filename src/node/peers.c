@@ -109,6 +109,12 @@ peers_link(struct peers *p, const struct view_node *n, struct before *was, usec_
     return l;
 }
 
+static bool
+node_needs_link(const struct view_node *n)
+{
+    return n->state != MEMBER_LEFT && !view_node_is_replaced(n);
+}
+
 void
 peers_view(struct peers *p, const struct view *v, usec_t now)
 {
@@ -120,7 +126,7 @@ peers_view(struct peers *p, const struct view *v, usec_t now)
     for (unsigned i = 0; i < p->at_count; i++) {
         const struct view_node *n = &v->node[i];
 
-        if (i != v->self && n->state != MEMBER_LEFT) {
+        if (i != v->self && node_needs_link(n)) {
             p->at[i] = peers_link(p, n, &was, now);
         }
         if (p->at[i] && n->state == MEMBER_ALIVE && p->at[i]->failures > 0 &&
@@ -131,7 +137,7 @@ peers_view(struct peers *p, const struct view *v, usec_t now)
     for (struct link *l = p->first; l; l = next) {
         next = l->next;
         if (view_find(v, l->node) == VIEW_NOBODY ||
-            v->node[view_find(v, l->node)].state == MEMBER_LEFT) {
+            !node_needs_link(&v->node[view_find(v, l->node)])) {
             l->is_gone = true;
         }
         if (l->is_gone && l->state == LINK_DOWN) {

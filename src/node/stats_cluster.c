@@ -328,7 +328,7 @@ stats_peers_emit(struct stats_sink *s)
         return;
     }
     for (uint16_t i = 0; i < v->count; i++) {
-        if (i != v->self) {
+        if (i != v->self && !view_node_is_replaced(&v->node[i])) {
             emit_client_of_node(s, &v->node[i].info);
         }
     }

@@ -234,17 +234,43 @@ put_keys(char *p, const struct gossip_message *m)
     return p + m->keys.len;
 }
 
-size_t
-gossip_write(const struct gossip_message *m, char *out, size_t size)
+static char *
+put_gone(char *p, const struct gossip_message *m)
 {
-    size_t n = gossip_size(m);
-    char  *p = out;
+    p = put(p, m->state == MEMBER_LEFT, 1);
+    p = put(p, m->incarnation, 8);
+    p = put(p, (uint64_t)m->stamp, 8);
+    return put_info(p, m->info);
+}
 
-    if (n > size) {
-        return 0;
-    }
-    p = put(p, m->kind, 1);
-    p = put(p, n - TLV, 2);
+static void
+get_gone(struct input *in, struct gossip_message *m, struct member_info *info)
+{
+    m->state = get(in, 1) != 0 ? MEMBER_LEFT : MEMBER_DEAD;
+    m->incarnation = get(in, 8);
+    m->stamp = (usec_t)get(in, 8);
+    get_info(in, info);
+    m->info = info;
+    m->id = info->id;
+    in->bad |= m->stamp < 0;
+}
+
+static void
+get_alive(struct input *in, struct gossip_message *m, struct member_info *info)
+{
+    uint64_t state = get(in, 1);
+
+    m->state = state <= MEMBER_LEFT ? (enum member_state)state : MEMBER_ALIVE;
+    in->bad |= state > MEMBER_LEFT;
+    get_info(in, info);
+    m->info = info;
+    m->id = info->id;
+    m->incarnation = info->incarnation;
+}
+
+static char *
+put_body(char *p, const struct gossip_message *m)
+{
     switch (m->kind) {
     case GOSSIP_PING:
         p = put(p, m->seq, 4);
@@ -288,7 +314,25 @@ gossip_write(const struct gossip_message *m, char *out, size_t size)
     case GOSSIP_KEYS:
         p = put_keys(p, m);
         break;
+    case GOSSIP_GONE:
+        p = put_gone(p, m);
+        break;
     }
+    return p;
+}
+
+size_t
+gossip_write(const struct gossip_message *m, char *out, size_t size)
+{
+    size_t n = gossip_size(m);
+    char  *p = out;
+
+    if (n > size) {
+        return 0;
+    }
+    p = put(p, m->kind, 1);
+    p = put(p, n - TLV, 2);
+    p = put_body(p, m);
     assert(p == out + n);
     return n;
 }
@@ -361,8 +405,6 @@ gossip_unsealed(struct gossip_reader *r, struct slice messages)
 static void
 body_read(struct input *in, struct gossip_message *m, struct member_info *info)
 {
-    uint64_t state;
-
     switch (m->kind) {
     case GOSSIP_PING:
     case GOSSIP_PING_REQ:
@@ -378,13 +420,10 @@ body_read(struct input *in, struct gossip_message *m, struct member_info *info)
         m->seq = (uint32_t)get(in, 4);
         break;
     case GOSSIP_ALIVE:
-        state = get(in, 1);
-        m->state = state <= MEMBER_LEFT ? (enum member_state)state : MEMBER_ALIVE;
-        in->bad |= state > MEMBER_LEFT;
-        get_info(in, info);
-        m->info = info;
-        m->id = info->id;
-        m->incarnation = info->incarnation;
+        get_alive(in, m, info);
+        break;
+    case GOSSIP_GONE:
+        get_gone(in, m, info);
         break;
     case GOSSIP_SUSPECT:
     case GOSSIP_DEAD:
@@ -429,7 +468,7 @@ gossip_next(struct gossip_reader *r, struct gossip_message *ret)
             return GOSSIP_MALFORMED; /* gossip_open() refused it, and it was read all the same */
         }
         r->rest = slice_from(in.rest, (size_t)len);
-        if (type < GOSSIP_PING || type > GOSSIP_KEYS) {
+        if (type < GOSSIP_PING || type > GOSSIP_GONE) {
             continue;
         }
         in.rest.len = (size_t)len;

@@ -76,6 +76,8 @@ gossip_size(const struct gossip_message *m)
         return TLV + 4 + 8 + addr_size(&m->addr);
     case GOSSIP_ALIVE:
         return TLV + 1 + info_size(m->info);
+    case GOSSIP_GONE:
+        return TLV + 1 + 8 + 8 + info_size(m->info);
     case GOSSIP_SUSPECT:
         return TLV + 8 + 8 + 8 + 1;
     case GOSSIP_DEAD:

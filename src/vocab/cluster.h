@@ -138,6 +138,8 @@ enum gossip_kind {
     GOSSIP_AGREED,   /* seq, ring_digest: we live by these */
     GOSSIP_KEYS,     /* stamp, digest of the sender's key ring: begins each datagram that is sealed;
                         keys: all of it, in a state that nobody else can read */
+    GOSSIP_GONE,     /* state, incarnation, info of a member that is dead or has left; stamp: for
+                        how long.  Only in a whole state */
 };
 
 struct gossip_message {

@@ -35,6 +35,7 @@ check_message(const struct gossip_message *m)
     case GOSSIP_NACK:
         break;
     case GOSSIP_ALIVE:
+    case GOSSIP_GONE:
         assert(m->info != NULL && m->info->id != 0 && m->info->id == m->id);
         assert(m->state <= MEMBER_LEFT && m->info->phase <= PHASE_LEFT);
         check_name(m->info->host, sizeof m->info->host);

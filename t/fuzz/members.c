@@ -133,13 +133,20 @@ message_put(struct script *s, char *out, size_t size)
 {
     char packed[KEYRING_PACKED_MAX];
     struct member_info info;
-    struct gossip_message m = { .kind = (enum gossip_kind)(GOSSIP_PING + byte_take(s) % 12) };
+    struct gossip_message m = { .kind = (enum gossip_kind)(GOSSIP_PING + byte_take(s) % 13) };
 
     switch (m.kind) {
     case GOSSIP_ALIVE:
         info = info_take(s);
         m.info = &info;
         m.state = (enum member_state)(byte_take(s) % (MEMBER_LEFT + 1));
+        break;
+    case GOSSIP_GONE:
+        info = info_take(s);
+        m.info = &info;
+        m.state = byte_take(s) & 1 ? MEMBER_LEFT : MEMBER_DEAD;
+        m.incarnation = info.incarnation + byte_take(s);
+        m.stamp = (usec_t)(number_take(s) & INT64_MAX);
         break;
     case GOSSIP_RING:
         m.op = op_take(s);

@@ -14,6 +14,7 @@ import re
 import shutil
 import signal
 import socket
+import subprocess
 import time
 
 import tap
@@ -21,6 +22,7 @@ from server import DEADLINE, SANITIZED, NotStarted, Server, wait_until
 
 # A busy machine, or a sanitizer, must not look like a dead node.
 PATIENCE = {"gossip_profile": "local", "peer_timeout": "5s"}
+CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
 REPLICAS = 2  # as it is by default
 AGREE = 3 * DEADLINE  # seconds for all nodes to know what has happened to one
 
@@ -100,6 +102,12 @@ class Node(Server):
         """The rows of "stats cluster"."""
         with self.conn() as c:
             return c.stats(b"cluster")
+
+    def ctl(self, *words):
+        """Runs magpiectl against the node.  Returns the exit code and all output."""
+        done = subprocess.run([CTL, "-s", "%s:%d" % (self.host, self.port), *words], check=False,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=2 * AGREE)
+        return done.returncode, done.stdout.decode()
 
     def held(self):
         """The keys that this node itself has: {key: True if it has answered a read of it}."""

@@ -196,6 +196,7 @@ FINDINGS = [
     ("nodes[1].member.state = 'dead'", "warn", "dead"),
     ("nodes[1].member.state = nodes[2].member.state = 'dead'", "bad", "dead"),
     ("nodes[1].member.state = 'dead'; view.cluster.replicas = 1", "bad", "dead"),
+    ("nodes[1].member.state = 'dead'; nodes[1].member.place = null", "warn", "replaced"),
     ("nodes[1].member.state = 'left'", "warn", "stopped"),
     ("nodes[1].member.state = 'left'; nodes[1].member.place = null", "good", "good"),
     ("nodes[1].member.state = 'suspect'", "busy", "suspect"),

@@ -88,6 +88,23 @@ def down():
     return [('up{job="magpie",instance="a"}', "0x%d" % MINUTES)]
 
 
+def dead():
+    """A member has been dead for longer than replace_after, as it is before the alert is due."""
+    with Cluster(2, http="127.0.0.1:0", replace_after="100ms") as c:
+        c.kill(1)
+        c.agree()
+        tap.ok(wait_until(lambda: c.node(0).cluster()["in_sync"] == "all"), "its place has ended")
+        return list(drawn_on("a", {}, scrape(c.node(0))))
+
+
+def aside():
+    """The gauge that a node tells, as it is with files set aside."""
+    with tempfile.TemporaryDirectory(prefix="magpie-t-") as folder, \
+            Server(HTTP, "--data-dir=" + folder) as s:
+        now = {name: "4096" for name in scrape(s) if name.endswith("_aside_bytes")}
+        return list(drawn_on("a", {}, now))
+
+
 def views():
     """Two nodes that do not hear each other are a cluster each: one of a pair, one of one."""
     with Cluster(2, http="127.0.0.1:0") as pair, Cluster(1, http="127.0.0.1:0") as one:
@@ -163,9 +180,10 @@ def certificate():
              "%dx%d" % (days * day, MINUTES)) for name, days in (("begin", left - 90), ("end", left))]
 
 
-UNTRIED = {"MagpieMemberDead"}  # a dead member is not in view for as long as it waits
 CONDITIONS = {
     "MagpieNodeDown": down,
+    "MagpieMemberDead": dead,
+    "MagpieDiskAside": aside,
     "MagpieViewsDiffer": views,
     "MagpieDiskFailed": lambda: disk("magpie_disk_failed"),
     "MagpieDiskBehind": lambda: disk("magpie_disk_behind"),
@@ -210,7 +228,7 @@ def main():
         tap.skip_all("promtool is not installed")
     with open(RULES, encoding="utf-8") as file:
         alerts = re.findall(r"- alert: (\w+)", file.read())
-    tap.is_(set(alerts) - UNTRIED, set(CONDITIONS), "each alert is tried")
+    tap.is_(set(alerts), set(CONDITIONS), "each alert is tried")
     tap.is_(firing(healthy()), set(), "none fires on healthy nodes")
     for alert in CONDITIONS:
         tap.guarded(fires, alert)

@@ -7,7 +7,7 @@
 //   busy  something is under way that ends by itself
 //   good
 
-import { clock, count, many, printable } from "./format.js";
+import { clock, count, many, printable, seconds } from "./format.js";
 
 export const LEVELS = ["bad", "warn", "busy", "good"];
 
@@ -42,6 +42,24 @@ function* away({ nodes, cluster, at }) {
             ` for some minutes. If ${one ? "it" : "one"} is gone for good: ` +
             `magpiectl forget ${name(gone[0])}`,
     };
+}
+
+// Dead nodes whose keys belong to the other nodes by now.
+function* replaced({ nodes }) {
+    const dead = nodes.filter(({ member }) => member.state === "dead" && !member.place);
+    if (dead.length > 0) {
+        const longest = Math.max(...dead.map(({ member }) => member.since));
+        yield {
+            level: "warn",
+            key: "replaced",
+            what:
+                `${names(dead)} ${are(dead)} dead for ${seconds(longest)}. Clients are served ` +
+                `by ${nodes.length - dead.length} of ${nodes.length} nodes, with less memory.`,
+            todo:
+                `Start ${dead.length > 1 ? "them" : "it"} again. If a node is gone for good: ` +
+                `magpiectl forget ${name(dead[0])}`,
+        };
+    }
 }
 
 function* silent({ nodes }) {
@@ -98,7 +116,7 @@ function* disagreeing({ nodes }) {
 // Who is away has other keys until it is back, and is named already.
 function* keys({ nodes }) {
     const odd = nodes.filter((node) => !node.error && node.lists.cluster?.now.keys_behind > 0);
-    if (odd.length > 0 && !nodes.some(({ member }) => isGone(member))) {
+    if (odd.length > 0 && !nodes.some(({ member }) => isGone(member) && member.place)) {
         yield {
             level: "warn",
             key: "keys",
@@ -249,6 +267,7 @@ const CHECKS = [
     keys,
     links,
     disks,
+    replaced,
     starting,
     copying,
     suspects,

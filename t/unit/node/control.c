@@ -769,6 +769,67 @@ Test(control, the_long_dead_lose_their_place)
     agree(3, 3);
 }
 
+static void
+expect_dead(int count, int dead)
+{
+    for (int i = 0; i < count; i++) {
+        cr_expect(eq(i64, metric_get(&world.node[i].metrics, M_CLUSTER_DEAD), dead), "node %d", i);
+    }
+}
+
+/* Node 2 of three has been dead for longer than auto_forget. */
+static void
+one_is_replaced(void)
+{
+    for (int i = 0; i < 3; i++) {
+        set(i, "auto_forget", "20s");
+    }
+    cluster(3);
+    stop(2);
+    pass(60 * SEC);
+    agree(2, 2);
+    expect_dead(2, 1);
+}
+
+Test(control, death_outlasts_a_rolling_restart_and_ends_by_a_call)
+{
+    const struct view *v;
+    usec_t since;
+
+    one_is_replaced();
+    v = world.node[1].view;
+    since = v->node[view_find(v, id_of(2))].since;
+    for (int i = 0; i < 2; i++) {
+        stop(i);
+        start(i);
+        seeds(i, 0, 2);
+        pass(10 * SEC);
+    }
+    expect_dead(2, 1);
+    v = world.node[1].view;
+    cr_expect(lt(i64, llabs(v->node[view_find(v, id_of(2))].since - since), SEC));
+    start(2); /* without seeds: the others have to call it */
+    pass(120 * SEC);
+    agree(3, 3);
+    expect_dead(3, 0);
+}
+
+Test(control, forgotten_member_stays_so_after_a_restart)
+{
+    struct control_out out;
+
+    one_is_replaced();
+    cr_expect(eq(int, control_forget(world.node[0].control, id_of(2), world.now, &out), ERR_OK));
+    obey(0, &out);
+    pass(SEC);
+    expect_dead(2, 0);
+    stop(0);
+    start(0);
+    seeds(0, 0, 2);
+    pass(40 * SEC);
+    expect_dead(2, 0);
+}
+
 /* Whoever was cut off for long finds that it was forgotten, and takes its place again. */
 Test(control, forgotten_alive)
 {
