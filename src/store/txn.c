@@ -241,18 +241,20 @@ store_fetch(struct store_txn *t)
     t->hit.value = slice_of(item_get_bytes(it, at, n, t->ctx->scratch), n);
 }
 
-/* Copies the whole value of `from` into `to` at offset. */
+/* Writes a value at the cursor: that of `from`, or bytes if from is NULL. */
 static void
-value_copy(struct store_ctx *c, struct item *to, uint32_t offset, struct item *from)
+value_copy(const struct store *s, struct value_cursor *to, struct item *from, struct slice bytes)
 {
     struct value_cursor v;
-    size_t n;
 
-    value_cursor_init(&v, c->store, from);
-    for (void *p; (p = value_cursor_span(&v, c->store, &n)) != NULL;
-         value_cursor_advance(&v, c->store, n)) {
-        item_write(c, to, offset, p, n);
-        offset += (uint32_t)n;
+    if (from == NULL) {
+        (void)value_cursor_write(to, s, bytes);
+        return;
+    }
+    value_cursor_init(&v, s, from);
+    while ((bytes.ptr = value_cursor_span(&v, s, &bytes.len)) != NULL) {
+        (void)value_cursor_write(to, s, bytes);
+        value_cursor_advance(&v, s, bytes.len);
     }
 }
 
@@ -275,12 +277,11 @@ store_concat(struct store_txn *t, bool prepend, struct slice bytes, struct item 
     if (it == NULL) {
         return false;
     }
-    value_copy(c, it, prepend ? more : 0, old);
-    if (from != NULL) {
-        value_copy(c, it, prepend ? 0 : had, from);
-    } else {
-        item_write(c, it, prepend ? 0 : had, bytes.ptr, bytes.len);
-    }
+    struct value_cursor to;
+    value_cursor_init(&to, c->store, it);
+    value_copy(c->store, &to, prepend ? from : old, bytes);
+    value_copy(c->store, &to, prepend ? old : from, bytes);
+    assert(to.left == 0);
     return store_publish(t, &it) != 0;
 }
 
