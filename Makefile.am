@@ -299,6 +299,8 @@ libnode_a_SOURCES = \
 	src/node/prefixes.h \
 	src/node/pull.c \
 	src/node/pull.h \
+	src/node/quantum.c \
+	src/node/quantum.h \
 	src/node/records.c \
 	src/node/records.h \
 	src/node/redis.c \
@@ -306,6 +308,8 @@ libnode_a_SOURCES = \
 	src/node/redis_own.c \
 	src/node/remote.c \
 	src/node/remote.h \
+	src/node/request_limit.c \
+	src/node/request_limit.h \
 	src/node/requests.c \
 	src/node/requests.h \
 	src/node/roam.c \
@@ -975,6 +979,7 @@ UNIT_TESTS = \
 	t/unit/node/peer_rows \
 	t/unit/node/prefixes \
 	t/unit/node/pull \
+	t/unit/node/quantum \
 	t/unit/node/records \
 	t/unit/node/redis \
 	t/unit/node/replay \
@@ -1223,6 +1228,7 @@ t_unit_node_node_LDADD = $(NODE_UNIT)
 t_unit_node_peer_rows_LDADD = $(NODE_UNIT)
 t_unit_node_prefixes_LDADD = $(NODE_UNIT)
 t_unit_node_pull_LDADD = $(NODE_UNIT)
+t_unit_node_quantum_LDADD = $(NODE_UNIT)
 t_unit_node_records_LDADD = $(NODE_UNIT)
 t_unit_node_redis_LDADD = $(NODE_UNIT)
 t_unit_node_replay_LDADD = $(NODE_UNIT)

@@ -262,6 +262,54 @@ put_latencies(struct prom *p, struct slice rows)
     }
 }
 
+/* Finds the next row whose name begins with prefix; *ret_rest is the rest of its name. */
+static bool
+next_with_prefix(struct slice *rows, struct slice prefix, struct slice *ret_rest,
+                 struct slice *ret_value)
+{
+    while (rows_next(rows, ret_rest, ret_value)) {
+        if (ret_rest->len > prefix.len && memcmp(ret_rest->ptr, prefix.ptr, prefix.len) == 0) {
+            *ret_rest = slice_from(*ret_rest, prefix.len);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The length of the workers' turns, and the commands of the longest. */
+static void
+put_turns(struct prom *p, struct slice rows)
+{
+    struct slice count = rows_find(rows, "turn_count"), rest = rows, name, value;
+
+    if (count.len == 0) {
+        return;
+    }
+    family(p, "turn_duration_seconds", "histogram",
+           "Time between two polls of a worker's event loop, since \"stats reset\".");
+    while (next_with_prefix(&rest, SLICE("turn_le_"), &name, &value)) {
+        add_text(p, "magpie_turn_duration_seconds_bucket{le=\"");
+        put_seconds(p, name);
+        add_text(p, "\"} ");
+        add(p, value);
+        add_text(p, "\n");
+    }
+    sample(p, SLICE("turn_duration_seconds_bucket{le=\"+Inf\"}"), count);
+    sample(p, SLICE("turn_duration_seconds_count"), count);
+    add_text(p, "magpie_turn_duration_seconds_sum ");
+    put_seconds(p, rows_find(rows, "turn_sum_us"));
+    add_text(p, "\n");
+    family(p, "turn_longest_seconds", "gauge",
+           "Longest turn by the command that took longest in it, since \"stats reset\".");
+    while (next_with_prefix(&rows, SLICE("turn_longest_us:"), &name, &value)) {
+        add_text(p, "magpie_turn_longest_seconds{command=\"");
+        add(p, name);
+        add_text(p, "\"} ");
+        put_seconds(p, value);
+        add_text(p, "\n");
+    }
+}
+
 /* -- the scrape -------------------------------------------------------------------------------- */
 
 static struct slice
@@ -305,6 +353,7 @@ admin_metrics(struct call *c)
         put_classes(&p, slice_of_buf(&slabs), slice_of_buf(&items));
         if (latency.len > 0) {
             put_latencies(&p, slice_of_buf(&latency));
+            put_turns(&p, slice_of_buf(&latency));
         }
         if (p.open) {
             add_text(&p, "# EOF\n");

@@ -61,7 +61,10 @@ hist_add_long(struct hist *h, uint64_t value, uint64_t times)
 void
 hist_merge(struct hist *h, const struct hist *from)
 {
-    for (size_t i = 0; i < HIST_BUCKETS; i++) {
+    uint64_t max = cell_get(&from->max);
+    size_t   last = bucket_of(max > HIST_EXACT ? max : HIST_EXACT); /* later ones are empty */
+
+    for (size_t i = 0; i <= last; i++) {
         cell_set(&h->bucket[i], cell_get(&h->bucket[i]) + cell_get(&from->bucket[i]));
     }
     cell_set(&h->sum, cell_get(&h->sum) + cell_get(&from->sum));

@@ -328,6 +328,7 @@ thread_init(struct thread *t, struct workers *all)
     if (t->worker == NULL) {
         return ERR_NOMEM;
     }
+    t->worker->quantum.clock = clock_nsec;
     t->loop.turn = thread_turn;
     t->loop.turn_end = thread_turn_end;
     t->loop.rest = thread_rest;

@@ -147,6 +147,7 @@ datagram_turn(struct datagram *g)
 {
     int tx = DATAGRAM_TX_MAX, rx = DATAGRAM_RX_MAX;
     bool more = true;
+    usec_t end = 0; /* for a datagram with many commands */
 
     loop_cancel(&g->job);
     while (more && rx > 0) {
@@ -157,6 +158,8 @@ datagram_turn(struct datagram *g)
         rx--;
         if (g->ops->has_work(g->arg)) {
             g->ops->resume(g->arg, g->loop->now);
+            end = end != 0 ? end : clock_now() + LOOP_JOBS_USEC;
+            more = clock_now() < end;
         } else if (g->ops->awaits(g->arg)) {
             break;
         } else {

@@ -90,32 +90,35 @@ loop_fini(struct loop *l)
     l->ev = NULL;
 }
 
-/* Runs each job that waits now; jobs that are put off meanwhile wait for the next turn. */
+/*
+ * Runs the jobs in front of mark, at least one.  They get as much time as the events took, or
+ * LOOP_JOBS_USEC if that is more.  The rest keep their place for the next turn.
+ */
 static void
-loop_run_jobs(struct loop *l)
+loop_run_jobs(struct loop *l, const struct loop_job *mark)
 {
-    struct loop_job mark = { .next = &l->jobs, .prev = l->jobs.prev };
+    usec_t now = clock_now(), events = now - l->woke;
+    usec_t end = now + (events > LOOP_JOBS_USEC ? events : LOOP_JOBS_USEC);
 
-    mark.prev->next = &mark;
-    l->jobs.prev = &mark;
-    while (l->jobs.next != &mark) {
+    for (; l->jobs.next != mark && now < end; now = clock_now()) {
         struct loop_job *job = l->jobs.next;
 
         loop_cancel(job);
         job->run(job);
     }
-    loop_cancel(&mark);
 }
 
 void
 loop_run(struct loop *l)
 {
     while (!atomic_load_explicit(&l->stop, memory_order_acquire)) {
-        bool waiting = l->jobs.next != &l->jobs;
-
-        ev_run(l->ev, waiting ? EVRUN_NOWAIT : EVRUN_ONCE);
-        if (l->jobs.next != &l->jobs) {
-            loop_run_jobs(l);
+        if (l->jobs.next == &l->jobs) {
+            ev_run(l->ev, EVRUN_ONCE);
+        } else {
+            loop_defer(l, &l->mark);
+            ev_run(l->ev, EVRUN_NOWAIT);
+            loop_run_jobs(l, &l->mark);
+            loop_cancel(&l->mark);
         }
         if (l->turn_end != NULL) {
             l->turn_end(l->arg);

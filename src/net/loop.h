@@ -2,7 +2,7 @@
  * loop.h - one thread's event loop: libev, and the time of day read once a turn.
  *
  * A turn is: wait for events, read the clock, serve what is ready, then run the
- * jobs that were put off in this turn or the one before.  While jobs wait, the
+ * jobs that were put off in earlier turns, for a limited time.  While jobs wait, the
  * next turn does not sleep; so somebody with a lot to do yields without starving
  * the others and without an idle watcher.
  *
@@ -16,6 +16,8 @@
 #include <ev.h>
 #include <stdatomic.h>
 #include <stdbool.h>
+
+#define LOOP_JOBS_USEC 150 /* after this time no further job begins before the next poll */
 
 /* Something to be done after the ready events were served.  A zeroed one is idle. */
 struct loop_job {
@@ -42,6 +44,7 @@ struct loop {
     usec_t          woke;  /* clock_now() at the beginning of the turn */
     double          woke_ev; /* ... and what libev's clock said, in seconds */
     struct loop_job  jobs; /* head of a ring */
+    struct loop_job  mark; /* in it, in front of the jobs that were put off in this turn */
     struct ev_check  check;
     struct ev_async  wake;
     _Atomic bool     stop;
@@ -59,7 +62,7 @@ void loop_stop(struct loop *l);
 /* Makes the loop run a turn, even if nothing is ready.  Any thread. */
 void loop_wake(struct loop *l);
 
-/* Runs the job once, after the events of this turn.  A job that waits already keeps its place. */
+/* Runs the job once, after the events of a later turn.  A waiting job keeps its place. */
 void loop_defer(struct loop *l, struct loop_job *job);
 /* Forgets a waiting job; an idle one is fine. */
 void loop_cancel(struct loop_job *job);

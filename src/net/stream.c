@@ -10,6 +10,9 @@
 
 #define STREAM_SPANS     64 /* of one send */
 #define STREAM_SENDS_MAX 16 /* of one turn: a fast reader of a huge value does not own the loop */
+/* Bytes of one turn: about 0.2 ms of copying, or of encryption. */
+#define STREAM_BYTES_MAX     (576u << 10)
+#define STREAM_TLS_BYTES_MAX (192u << 10)
 
 static struct channel
 stream_channel(const struct stream *s)
@@ -60,16 +63,33 @@ stream_refused(struct stream *s)
     return STREAM_BROKEN;
 }
 
-/* Sends what there is, until it is gone or the socket is full. */
+/* Shortens *count spans to at most max bytes; returns their bytes. */
+static size_t
+spans_trim(struct iovec *iov, int *count, size_t max)
+{
+    size_t total = 0;
+
+    for (int i = 0; i < *count; i++) {
+        if (iov[i].iov_len >= max - total) {
+            iov[i].iov_len = max - total;
+            *count = i + 1;
+        }
+        total += iov[i].iov_len;
+    }
+    return total;
+}
+
+/* Sends what there is, until it is gone, the socket is full, or the turn has sent enough. */
 static enum stream_flushed
 stream_flush(struct stream *s)
 {
     struct channel c = stream_channel(s);
+    size_t budget = s->tls != NULL ? STREAM_TLS_BYTES_MAX : STREAM_BYTES_MAX;
 
-    for (int round = 0; round < STREAM_SENDS_MAX; round++) {
+    for (int round = 0; round < STREAM_SENDS_MAX && budget > 0; round++) {
         struct iovec iov[STREAM_SPANS];
         int count = s->ops->tx(s->arg, iov, STREAM_SPANS);
-        size_t total = 0;
+        size_t total;
         ssize_t n;
 
         if (count == 0) {
@@ -77,9 +97,7 @@ stream_flush(struct stream *s)
 
             return gone < 0 ? stream_refused(s) : gone > 0 ? STREAM_EMPTY : STREAM_LEFT;
         }
-        for (int i = 0; i < count; i++) {
-            total += iov[i].iov_len;
-        }
+        total = spans_trim(iov, &count, budget);
         n = channel_send(&c, iov, count);
         if (n < 0) {
             if (errno == EINTR) {
@@ -91,6 +109,7 @@ stream_flush(struct stream *s)
         if ((size_t)n < total) {
             return STREAM_LEFT;
         }
+        budget -= total;
     }
     return STREAM_LEFT;
 }
@@ -250,8 +269,12 @@ stream_turn(struct stream *s, int events)
 static void
 stream_on_event(struct ev_loop *ev, struct ev_io *w, int events)
 {
+    struct stream *s = w->data;
+
     (void)ev;
-    stream_turn(w->data, events);
+    if (s->job.prev == NULL) { /* else it has yielded, and runs after the others */
+        stream_turn(s, events);
+    }
 }
 
 static void

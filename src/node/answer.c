@@ -72,10 +72,15 @@ answer_tail(const struct command *c, const struct reply *r, char *out)
 void
 answer_limit(struct worker *w)
 {
-    int64_t share = ANSWER_MEMORY / w->node->settings->net.threads;
+    size_t share = ANSWER_MEMORY / (size_t)w->node->settings->net.threads;
+    size_t limit = worker_buffer_share(w);
 
-    w->owes_max = metric_get(&w->metrics, M_RESP_BUF_BYTES) < share ? ANSWER_QUEUE_MAX
-                                                                    : ANSWER_QUEUE_MIN;
+    share = limit < share ? limit : share;
+    if ((size_t)metric_get(&w->metrics, M_RESP_BUF_BYTES) >= share) {
+        w->owes_max = ANSWER_QUEUE_MIN;
+    } else {
+        w->owes_max = limit < ANSWER_QUEUE_MAX ? limit : ANSWER_QUEUE_MAX;
+    }
 }
 
 /* A value and what stands behind it. */

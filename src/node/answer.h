@@ -27,7 +27,7 @@
 #define ANSWER_QUEUE_MAX (1u << 20)
 /* The same while the buffers of all who do not read fast enough come to ANSWER_MEMORY. */
 #define ANSWER_QUEUE_MIN (16u << 10)
-#define ANSWER_MEMORY    (64u << 20) /* of all workers together */
+#define ANSWER_MEMORY    (64u << 20) /* of all workers together; read_buf_mem_limit if less */
 
 /* What stands in front of an answer's value (all of it, without one), and behind it; bytes. */
 size_t answer_head(const struct command *c, const struct reply *r, char *out);

@@ -11,6 +11,7 @@
 #include "node/pending.h"
 #include "node/redis.h"
 #include "node/remote.h"
+#include "node/request_limit.h"
 #include "node/route.h"
 #include "node/serve.h"
 #include "node/slow.h"
@@ -184,6 +185,10 @@ dialog_dump(struct dialog *d)
     struct reply r = { .code = RPL_BLOB };
     bool done = false;
 
+    d->active = w->now;
+    if (!quantum_admit(&w->quantum, dump_op(d->dump))) {
+        return;
+    }
     if (!dump_step(d->dump, w, &done)) {
         dialog_fail(d, M_RESP_BUF_OOM);
         return;
@@ -434,11 +439,11 @@ dialog_parse(struct dialog *d, struct command *c)
  * keys are known.  Returns how many there are.
  */
 static unsigned
-batch_parse(struct dialog *d, enum batch_end *ret_end)
+batch_parse(struct dialog *d, unsigned most, enum batch_end *ret_end)
 {
     struct worker *w = d->worker;
     enum batch_end end = BATCH_GO;
-    unsigned n = 0, most = d->is_datagram ? 1 : BATCH_MAX;
+    unsigned n = 0;
 
     d->waiting = false;
     while (n < most && d->in.rest.len > 0 && end == BATCH_GO) {
@@ -470,10 +475,10 @@ batch_parse(struct dialog *d, enum batch_end *ret_end)
 }
 
 static unsigned
-batch_parse_redis(struct dialog *d, enum batch_end *ret_end)
+batch_parse_redis(struct dialog *d, unsigned most, enum batch_end *ret_end)
 {
     bool more;
-    unsigned n = redis_batch(d, &more);
+    unsigned n = redis_batch(d, most, &more);
 
     *ret_end = more ? BATCH_MORE : BATCH_GO;
     return n;
@@ -484,7 +489,7 @@ static inline void
 batch_note(struct worker *w, unsigned n)
 {
     hotkeys_batch(w, n);
-    if (__builtin_expect(w->names, 0) && n > 0) {
+    if (__builtin_expect(w->names, 0)) {
         slow_name(w, &w->batch[n - 1]);
     }
 }
@@ -524,7 +529,7 @@ batch_here(struct dialog *d, const struct command *c)
         execute(w, c, NULL, &r);
     }
     dialog_reply(d, c, &r);
-    if (__builtin_expect(reply_takes_over(r.code), 0)) {
+    if (__builtin_expect(r.code == RPL_WATCHING || w->made_dump, 0)) {
         dialog_take_over(d);
     }
 }
@@ -638,7 +643,7 @@ batch_execute(struct dialog *d, unsigned n, enum batch_end end)
         enum batch_turn turn;
 
         if (!dialog_has_room(d) || d->dump || d->wait != WAIT_NOTHING ||
-            remote_must_settle(d)) {
+            remote_must_settle(d) || !quantum_admit(&w->quantum, c->op)) {
             batch_put_back(d, i);
             return i;
         }
@@ -665,7 +670,7 @@ batch_execute(struct dialog *d, unsigned n, enum batch_end end)
             return i + 1;
         }
     }
-    if (end == BATCH_CLOSE) {
+    if (end == BATCH_CLOSE && !d->dump) {
         d->closing = true;
         d->broken = true;
     }
@@ -689,16 +694,6 @@ dialog_negotiate(struct dialog *d)
     }
 }
 
-/* Commands one turn may execute: reqs_per_event counts batches here, which are what a turn is made
- * of. */
-static uint64_t
-dialog_budget(const struct dialog *d)
-{
-    uint64_t batches = (uint64_t)d->worker->node->settings->net.reqs_per_event;
-
-    return (batches > 0 ? batches : 1) * BATCH_MAX;
-}
-
 /* There is no room for answers: it goes on when there is. */
 static void
 dialog_pause(struct dialog *d)
@@ -714,7 +709,7 @@ dialog_pause(struct dialog *d)
 static void
 dialog_serve(struct dialog *d)
 {
-    uint64_t budget = dialog_budget(d) / BATCH_MAX, done = 0;
+    int64_t budget = d->worker->node->settings->net.reqs_per_event, done = 0;
 
     d->waiting = false;
     while (!d->closing && d->in.rest.len > 0) {
@@ -732,7 +727,9 @@ dialog_serve(struct dialog *d)
             break;
         }
         end = serve_frame(d);
-        if (end == SERVE_FULL) {
+        if (end == SERVE_FULL && quantum_is_spent(&d->worker->quantum)) {
+            d->work = true;
+        } else if (end == SERVE_FULL) {
             dialog_pause(d);
         }
         d->waiting = end == SERVE_MORE;
@@ -772,18 +769,52 @@ dialog_estrange(struct dialog *d)
     }
 }
 
+/* Parses and executes one batch, and adds its requests to *done.  Returns why parsing stopped. */
+static inline enum batch_end
+batch_run(struct dialog *d, unsigned *done)
+{
+    struct worker *w = d->worker;
+    unsigned n, executed, most = d->is_datagram ? 1 : BATCH_MAX;
+    enum batch_end end;
+
+    if (__builtin_expect(w->limits_requests, 0) && most > w->quantum.requests_max - *done) {
+        most = w->quantum.requests_max - *done;
+    }
+    n = d->speaks == DIALOG_RESP ? batch_parse_redis(d, most, &end) : batch_parse(d, most, &end);
+    if (n == 0 && end == BATCH_LOGIN) {
+        return end;
+    }
+    if (__builtin_expect(w->limits_requests, 0) && (most = request_limit_admit(w, n, *done)) < n) {
+        n = most;
+        end = BATCH_GO;
+        batch_put_back(d, n);
+        if (n == 0) {
+            request_limit_refuse(d);
+        }
+    }
+    if (n > 1) {
+        batch_prefetch(w, n);
+    }
+    executed = batch_execute(d, n, end);
+    if (executed > 0 && !d->broken) { /* a failed dialog has freed the input, with the keys */
+        d->active = w->now;
+        batch_note(w, executed);
+        *done += w->limits_requests ? request_limit_count(w, executed) : executed;
+    }
+    return executed < n || end != BATCH_MORE || d->dump ? BATCH_GO : BATCH_MORE;
+}
+
 /* Parses and executes until there is a reason to stop. */
 static void
 dialog_work(struct dialog *d)
 {
     struct worker *w = d->worker;
-    uint64_t budget = dialog_budget(d), done = 0;
+    struct quantum *q = &w->quantum;
+    unsigned done = 0;
     enum batch_end end = BATCH_GO;
 
     while (!d->closing && !d->watcher && d->wait == WAIT_NOTHING && end != BATCH_MORE &&
            (d->in.rest.len > 0 || d->dump || (d->pending && d->pending->cursor.left == 0))) {
-        unsigned n, executed;
-
         if (!dialog_has_room(d)) {
             dialog_pause(d);
             break;
@@ -791,36 +822,25 @@ dialog_work(struct dialog *d)
         if ((d->swallow > 0 && !dialog_swallow(d)) || (d->pending && !dialog_stream(d))) {
             break;
         }
-        if (done >= budget) {
+        if (done >= q->requests_max || quantum_is_spent(q)) {
             d->work = d->in.rest.len > 0 || d->dump;
-            metric_add(&w->metrics, M_CONN_YIELDS, d->work);
+            metric_add(&w->metrics, M_CONN_YIELDS,
+                       d->work && (done >= q->requests_max || !q->is_exact));
             break;
         }
         if (d->dump) {
             dialog_dump(d);
-            done += BATCH_MAX;
+            done += q->is_exact ? 0 : BATCH_MAX;
             continue;
         }
-        n = d->speaks == DIALOG_RESP ? batch_parse_redis(d, &end) : batch_parse(d, &end);
-        if (n == 0 && end == BATCH_LOGIN) {
+        end = batch_run(d, &done);
+        if (end == BATCH_LOGIN) {
             dialog_estrange(d);
             break;
         }
-        batch_note(d->worker, n);
-        if (n > 1) {
-            batch_prefetch(w, n);
-        }
-        executed = batch_execute(d, n, end);
-        if (executed < n) {
-            end = BATCH_GO; /* the others are parsed again */
-        }
-        done += executed;
         if (d->is_datagram && dialog_has_answered(d, end)) {
             break;
         }
-    }
-    if (done > 0) {
-        d->active = w->now;
     }
 }
 
@@ -847,11 +867,13 @@ dialog_run(struct dialog *d)
     if (d->speaks == DIALOG_UNKNOWN && d->in.rest.len > 0) {
         dialog_negotiate(d);
     }
+    quantum_begin(&d->worker->quantum);
     if (d->speaks == DIALOG_PEER) {
         dialog_serve(d);
     } else if (d->speaks >= DIALOG_TEXT || login_run(d)) {
         dialog_work(d);
     }
+    quantum_end(&d->worker->quantum);
     if (d->worker->tells) {
         dialog_told(d);
     }

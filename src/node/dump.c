@@ -6,17 +6,22 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define STEP_BUCKETS 64u /* of the hash table: some hundred items */
+#define STEP_BUCKETS    16u        /* of the hash table: about a hundred items, 50 usec */
+#define CLASS_BYTES_MAX (2u << 20) /* of one cachedump, as in memcached */
+#define CLASS_LINE_MAX  (BASE64_TEXT_LEN(KEY_MAX) + 64u)
 
 struct dump {
     enum dump_kind kind;
     uint64_t       classes;
-    uint64_t       cursor; /* of store_scan() */
+    uint64_t       cursor; /* of store_scan() or store_walk_class() */
+    uint8_t        class_id;   /* this and the rest: DUMP_CLASS only */
+    uint32_t       items_left;
+    size_t         bytes;      /* written so far */
 };
 
 /* What one step hands through the scan. */
 struct dump_lines {
-    const struct dump *dump;
+    struct dump       *dump;
     struct buf        *out;
     int64_t            epoch; /* unix time of store second 0 */
     bool               no_cas;
@@ -93,8 +98,35 @@ dump_record(void *arg, const struct store_record *r, uint8_t class_id)
     l->failed = l->dump->kind == DUMP_META ? !line_meta(l, r, class_id) : !line_mg(l, r);
 }
 
-bool
-dump_step(struct dump *d, struct worker *w, bool *ret_done)
+static void
+dump_class_record(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct dump_lines *l = arg;
+    struct dump *d = l->dump;
+    char text[BASE64_TEXT_LEN(KEY_MAX)];
+    struct slice key = r->key;
+    size_t before = l->out->len;
+
+    (void)class_id;
+    if (l->failed || d->items_left == 0) {
+        return;
+    }
+    if (r->key_binary) { /* it may hold line ends */
+        if (!base64_encode(r->key, text, sizeof text, &key.len)) {
+            return;
+        }
+        key.ptr = text;
+    }
+    l->failed = !buf_add(l->out, "ITEM ", 5) || !buf_add(l->out, key.ptr, key.len) ||
+                !buf_printf(l->out, " [%zu b; %lld s]\r\n", r->value.len,
+                            r->expires != 0 ? (long long)(l->epoch + r->expires) : 0LL);
+    d->bytes += l->out->len - before;
+    d->items_left = d->bytes + CLASS_LINE_MAX > CLASS_BYTES_MAX ? 0 : d->items_left - 1;
+}
+
+/* Appends the lines of one step to w->blob. */
+static bool
+dump_append(struct dump *d, struct worker *w, bool *ret_done)
 {
     struct dump_lines lines = {
         .dump = d,
@@ -104,15 +136,59 @@ dump_step(struct dump *d, struct worker *w, bool *ret_done)
     };
     bool done;
 
-    w->blob.len = 0;
-    done = store_scan(w->ctx, &d->cursor, STEP_BUCKETS, dump_record, &lines);
+    if (d->kind == DUMP_CLASS) {
+        done = store_walk_class(w->ctx, d->class_id, &d->cursor, dump_class_record, &lines) ||
+               d->items_left == 0;
+    } else {
+        done = store_scan(w->ctx, &d->cursor, STEP_BUCKETS, dump_record, &lines);
+    }
     if (lines.failed) {
         return false;
     }
-    if (done && !(d->kind == DUMP_META ? buf_add(&w->blob, "END\r\n", 5)
-                                       : buf_add(&w->blob, "EN\r\n", 4))) {
+    if (done && !(d->kind != DUMP_MG ? buf_add(&w->blob, "END\r\n", 5)
+                                     : buf_add(&w->blob, "EN\r\n", 4))) {
         return false;
     }
     *ret_done = done;
     return true;
+}
+
+bool
+dump_step(struct dump *d, struct worker *w, bool *ret_done)
+{
+    w->blob.len = 0;
+    return dump_append(d, w, ret_done);
+}
+
+void
+dump_class(struct worker *w, uint8_t class_id, uint32_t limit, struct reply *r)
+{
+    struct dump *d = dump_new(DUMP_CLASS, 0);
+    bool ok, done = false;
+
+    r->code = RPL_NO_MEMORY_STATS;
+    if (!d) {
+        return;
+    }
+    d->class_id = class_id;
+    d->items_left = limit > 0 ? limit : UINT32_MAX;
+    w->blob.len = 0;
+    do {
+        ok = dump_append(d, w, &done);
+    } while (ok && !done && w->client.is_datagram);
+    if (ok) {
+        r->code = RPL_BLOB;
+        r->value = slice_of(w->blob.ptr, w->blob.len);
+    }
+    if (ok && !done) {
+        w->made_dump = d;
+    } else {
+        dump_free(d);
+    }
+}
+
+enum op
+dump_op(const struct dump *d)
+{
+    return d->kind == DUMP_CLASS ? OP_STATS : OP_LRU_CRAWLER;
 }

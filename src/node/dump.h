@@ -1,5 +1,5 @@
 /*
- * dump.h - all keys, line by line: "lru_crawler metadump" and "mgdump".
+ * dump.h - lists keys in short steps: "lru_crawler metadump", "mgdump" and "stats cachedump".
  *
  * A dump is a place in the hash table and goes on when its reader has taken what there was, so it
  * holds no memory and nobody up.  Every key that is there from start to end is named at least once,
@@ -15,12 +15,20 @@
 enum dump_kind {
     DUMP_META, /* "key=... exp=... la=... cas=... fetch=... cls=... size=... flags=... " */
     DUMP_MG,   /* "mg KEY", as a client can send it back */
+    DUMP_CLASS, /* "ITEM KEY [N b; T s]": a sample of one class, see dump_class() */
 };
 
 struct dump;
 
 /* classes: items of which class to show, bit i for class i.  NULL without memory.  Gives. */
 struct dump *dump_new(enum dump_kind kind, uint64_t classes);
+/*
+ * Answers "stats cachedump" with at most limit items (0: no limit) and 2 MiB.  *r holds the first
+ * lines; w->made_dump is set if more follow.  A datagram gets all lines at once.
+ */
+void dump_class(struct worker *w, uint8_t class_id, uint32_t limit, struct reply *r);
+/* Returns the command that the dump answers. */
+enum op dump_op(const struct dump *d);
 /* NULL is fine. */
 void dump_free(struct dump *d);
 /*

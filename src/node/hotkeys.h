@@ -24,7 +24,7 @@ void hotkeys_note(struct worker *w, const struct command *c);
 /* The same for the one that is due among the first n of the batch. */
 void hotkeys_sample(struct worker *w, unsigned n);
 
-/* So many commands of the batch are about to be executed. */
+/* So many commands of the batch have been executed. */
 static inline void
 hotkeys_batch(struct worker *w, unsigned n)
 {
@@ -33,7 +33,7 @@ hotkeys_batch(struct worker *w, unsigned n)
     }
 }
 
-/* One command that is in no batch is. */
+/* Counts one command that is in no batch. */
 static inline void
 hotkeys_command(struct worker *w, const struct command *c)
 {

@@ -36,9 +36,36 @@ latency_add(struct worker *w, enum latency_kind kind, usec_t took, unsigned coun
     hist_add(&w->latency->kind[kind], took > 0 ? (uint64_t)took : 0, count);
 }
 
+static void
+longest_raise(_Atomic uint64_t *longest, uint64_t took)
+{
+    if (took > atomic_load_explicit(longest, memory_order_relaxed)) {
+        atomic_store_explicit(longest, took, memory_order_relaxed);
+    }
+}
+
+/* Attributes a long turn to its longest timed command, else to its last batch. */
+static __attribute__((noinline)) void
+latency_attribute(struct worker *w, usec_t took)
+{
+    unsigned op = OPS;
+
+    for (unsigned kind = 0; kind < LATENCY_TURN_KINDS; kind++) {
+        op = w->done[kind] != 0 ? (unsigned)w->batch[0].op : op;
+    }
+    op = w->quantum.longest_nsec > 0 ? (unsigned)w->quantum.longest_op : op;
+    assert(op <= OPS);
+    longest_raise(&w->latency->longest[op], (uint64_t)took);
+}
+
 static __attribute__((noinline)) void
 latency_mixed(struct worker *w, usec_t took)
 {
+    if (took >= (usec_t)HIST_EXACT) {
+        latency_attribute(w, took);
+    }
+    w->quantum.longest_nsec = 0;
+    hist_record(&w->latency->turns, took > 0 ? (uint64_t)took : 0);
 #pragma GCC unroll 8
     for (unsigned kind = 0; kind < LATENCY_TURN_KINDS; kind++) {
         if (w->done[kind] != 0) {
@@ -57,7 +84,9 @@ latency_turn(struct worker *w, usec_t took)
     if ((done[LATENCY_STORE] | done[LATENCY_DELETE] | done[LATENCY_ARITH] | done[LATENCY_TOUCH] |
          done[LATENCY_OTHER]) != 0 || (uint64_t)took >= HIST_EXACT) {
         latency_mixed(w, took);
-    } else if (done[LATENCY_GET] != 0) {
+    } else {
+        w->quantum.longest_nsec = 0;
+        hist_record(&w->latency->turns, (uint64_t)took);
         hist_add(&w->latency->kind[LATENCY_GET], (uint64_t)took, done[LATENCY_GET]);
         w->done[LATENCY_GET] = 0;
     }
@@ -75,6 +104,10 @@ latency_collect(const struct node *n)
         for (unsigned kind = 0; kind < LATENCY_KINDS; kind++) {
             hist_merge(&sum->kind[kind], &n->workers[i]->latency->kind[kind]);
         }
+        hist_merge(&sum->turns, &n->workers[i]->latency->turns);
+        for (unsigned op = 0; op <= OPS; op++) {
+            longest_raise(&sum->longest[op], atomic_load(&n->workers[i]->latency->longest[op]));
+        }
     }
     return sum;
 }
@@ -88,6 +121,9 @@ latency_sum(struct node *n)
     for (unsigned kind = 0; sum && n->latency_base && kind < LATENCY_KINDS; kind++) {
         hist_subtract(&sum->kind[kind], &n->latency_base->kind[kind]);
     }
+    if (sum && n->latency_base) {
+        hist_subtract(&sum->turns, &n->latency_base->turns);
+    }
     spin_unlock(&n->latency_lock);
     return sum;
 }
@@ -97,6 +133,11 @@ latency_reset(struct node *n)
 {
     struct latency *sum = latency_collect(n), *before;
 
+    for (unsigned i = 0; sum && i < n->worker_count; i++) {
+        for (unsigned op = 0; op <= OPS; op++) {
+            atomic_store(&n->workers[i]->latency->longest[op], 0);
+        }
+    }
     if (sum) {
         spin_lock(&n->latency_lock);
         before = n->latency_base;

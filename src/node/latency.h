@@ -32,6 +32,10 @@ enum latency_kind {
 /* Of one worker, or a sum: usec. */
 struct latency {
     struct hist kind[LATENCY_KINDS];
+    struct hist turns; /* the length of each turn, with or without commands */
+    /* The longest turn by the command that took longest in it; at OPS, without any command.  Turns
+     * below HIST_EXACT are not recorded here. */
+    _Atomic uint64_t longest[OPS + 1];
 };
 
 /* The kind of each command. */

@@ -11,6 +11,7 @@
 #define LATER_WAIT   (5 * USEC_PER_MSEC) /* until the same is asked again */
 #define PAGE_BYTES   (56u << 10)         /* of records; then it ends at the next bucket */
 #define PAGE_BUCKETS 2048u               /* that are looked at for one */
+#define PAGE_STEP    128u                /* ... between two readings of the clock */
 #define PAGE_ROOM    (160u << 10)        /* of the send buffer: a bucket may hold a lot */
 #define TTL_MIN      5u                  /* seconds: what ends sooner is not worth the trip */
 #define KNOWN_MIN    16u                 /* bytes of a value: a shorter one is sent all the same */
@@ -336,6 +337,9 @@ page_fill(struct page *p, uint64_t *cursor)
             end = false;
             at = 0;
             p->pass++;
+        }
+        if (n % PAGE_STEP == PAGE_STEP - 1 && !quantum_admit(&w->quantum, OP_CLUSTER)) {
+            break;
         }
     }
     *cursor = (uint64_t)p->pass << CURSOR_PASS_SHIFT |

@@ -187,7 +187,7 @@ batch_add(struct dialog *d, const struct resp_world *world, unsigned n)
 }
 
 unsigned
-redis_batch(struct dialog *d, bool *ret_more)
+redis_batch(struct dialog *d, unsigned most, bool *ret_more)
 {
     struct worker *w = d->worker;
     struct redis *r = d->redis;
@@ -199,7 +199,7 @@ redis_batch(struct dialog *d, bool *ret_more)
     if (r->hole && !sum_close(d)) {
         return 0;
     }
-    while (n < BATCH_MAX && d->in.rest.len > 0 && step <= STEP_TAKEN &&
+    while (n < most && d->in.rest.len > 0 && step <= STEP_TAKEN &&
            answer_has_room(w, &d->out)) {
         struct resp_world world = {
             .now_ms = w->now / USEC_PER_MSEC,
@@ -210,6 +210,9 @@ redis_batch(struct dialog *d, bool *ret_more)
 
         step = batch_add(d, &world, n);
         n += step == STEP_ADDED;
+        if (step == STEP_TAKEN && n == 0 && !quantum_admit(&w->quantum, OP_REDIS)) {
+            break;
+        }
     }
     d->waiting = step == STEP_MORE;
     *ret_more = step == STEP_MORE && !d->is_summing; /* else it is called again to count */

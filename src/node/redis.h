@@ -35,9 +35,10 @@ void redis_drop(struct dialog *d);
 
 /*
  * The first pass of a batch: parses commands into the worker's, and answers what it can before the
- * first of them.  Returns how many there are; *ret_more: the input ends within a command.
+ * first of them.  Returns how many there are, up to most.  *ret_more: the input ends within a
+ * command.
  */
-unsigned redis_batch(struct dialog *d, bool *ret_more);
+unsigned redis_batch(struct dialog *d, unsigned most, bool *ret_more);
 
 /* Answers a command about the connection or the node: redis_own.c. */
 void redis_own(struct dialog *d, const struct command *c, const struct resp_words *words);

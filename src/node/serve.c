@@ -329,7 +329,7 @@ serve_commands(struct dialog *d, const struct peer_frame *f, struct slice body)
     }
     for (; s->executed < f->count; s->executed++) {
         if (!answer_has_room(w, &d->out) || s->lane.bytes > LANE_MAX ||
-            !gates_has_room(w)) {
+            !gates_has_room(w) || !quantum_admit(&w->quantum, w->batch[s->executed].op)) {
             answers_end(&a);
             return SERVE_FULL;
         }
@@ -527,6 +527,9 @@ serve_frame(struct dialog *d)
         return SERVE_GO;
     }
     body = slice_of(d->in.rest.ptr + PEER_HEADER, f.body_len);
+    if (f.type != PEER_COMMANDS && !quantum_admit(&d->worker->quantum, OP_CLUSTER)) {
+        return SERVE_FULL;
+    }
     switch (f.type) {
     case PEER_COMMANDS:
         end = serve_commands(d, &f, body);

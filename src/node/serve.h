@@ -18,7 +18,7 @@ struct serve;
 enum serve_end {
     SERVE_GO,   /* call again */
     SERVE_MORE, /* the frame is not all there */
-    SERVE_FULL, /* answers have to go first */
+    SERVE_FULL, /* answers have to go first, or the quantum is over */
 };
 
 /* The state of a connection of that kind; NULL without memory.  Gives. */

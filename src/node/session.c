@@ -18,11 +18,6 @@
  */
 #define DIRECT_MIN 8192u
 
-/* Bytes: what a worker's connections may keep however small read_buf_mem_limit is. */
-#define READ_SHARE_MIN 16384u
-/* ... and what all connections may keep without one: more than anybody needs who ends his lines. */
-#define READ_MEMORY    (256u << 20)
-
 /* Where session_rx_space() sent the bytes. */
 enum rx_target { RX_NOWHERE, RX_INPUT, RX_ITEM };
 
@@ -263,21 +258,34 @@ session_park(struct session *s)
  * True if there is memory for what is left of the input when the turn ends: read_buf_mem_limit is
  * that of all connections and shared out among the workers, as in memcached.
  */
-static bool
+static inline bool
 session_may_keep(const struct session *s)
 {
     const struct worker *w = s->dialog.worker;
-    const struct settings *set = w->node->settings;
-    size_t share, others;
+    size_t others;
 
     if (s->dialog.in.rest.len == 0) {
         return true;
     }
-    share = (set->net.read_buf_mem_limit > 0 ? set->net.read_buf_mem_limit : READ_MEMORY) /
-            (size_t)set->net.threads;
-    share = share < READ_SHARE_MIN ? READ_SHARE_MIN : share;
     others = (size_t)metric_get(&w->metrics, M_READ_BUF_BYTES) - WORKER_RX_BYTES - s->in_counted;
-    return others + s->dialog.in.rest.len <= share;
+    return others + s->dialog.in.rest.len <= worker_buffer_share(w);
+}
+
+/* Handles input that may not be kept.  A pipeline that has only yielded runs on instead. */
+static __attribute__((cold, noinline)) void
+session_shed_input(struct session *s)
+{
+    struct dialog *d = &s->dialog;
+    size_t before = SIZE_MAX;
+
+    while (!session_may_keep(s)) {
+        if (!d->work || d->is_datagram || d->in.rest.len == before) {
+            dialog_starve(d);
+            return;
+        }
+        before = d->in.rest.len;
+        dialog_run(d);
+    }
 }
 
 /* One turn of work on the worker's buffers. */
@@ -303,7 +311,7 @@ session_run(struct session *s, usec_t now)
     };
     dialog_run(&s->dialog);
     if (!session_may_keep(s)) {
-        dialog_starve(&s->dialog);
+        session_shed_input(s);
     }
     w->client = (struct worker_client){ .fd = -1 };
     if (s->dialog.watcher && !watched) {
@@ -359,6 +367,8 @@ session_rx_space(struct session *s)
             room = input_space(&d->in, w->rx, WORKER_RX_BYTES);
             if (!room.iov_base) {
                 dialog_fail(d, M_READ_BUF_OOM);
+            } else if (room.iov_len > w->read_max && !d->is_datagram) {
+                room.iov_len = w->read_max;
             }
         }
     }

@@ -88,7 +88,7 @@ void session_rx(struct session *s, size_t n, usec_t now);
 void session_rx_end(struct session *s);
 
 /*
- * True if there is input that was left because of fairness (reqs_per_event) or because replies had
+ * True if there is input that was left because of fairness (quantum.h) or because replies had
  * to go first: call session_resume() when the replies are sent, or in the next turn.
  */
 bool session_has_work(const struct session *s);

@@ -1,8 +1,8 @@
 #include "node/stats.h"
-#include "base/base64.h"
 #include "base/num.h"
 #include "base/spin.h"
 #include "node/conns.h"
+#include "node/dump.h"
 #include "node/latency.h"
 #include "node/prefixes.h"
 #include "node/words.h"
@@ -13,8 +13,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define DUMP_BYTES_MAX (2u << 20) /* of one cachedump */
-#define DUMP_LINE_MIN  19u        /* bytes of the shortest line of it */
 #define CLASSES_CLASSIC 63u       /* ids that memcached knows */
 
 /* -- the sink ---------------------------------------------------------------------------------- */
@@ -421,44 +419,10 @@ stats_detail(struct worker *w, const struct command *c, const struct words *word
 
 /* -- cachedump --------------------------------------------------------------------------------- */
 
-struct dump {
-    struct stats_sink *sink;
-    int64_t            epoch; /* unix time of store second 0 */
-};
-
 static void
-dump_item(void *arg, const struct store_record *record, uint8_t class_id)
-{
-    struct dump *d = arg;
-    struct stats_sink *s = d->sink;
-    struct buf *b = &s->worker->blob;
-    char text[BASE64_TEXT_LEN(KEY_MAX)];
-    struct slice key = record->key;
-
-    (void)class_id;
-    if (s->failed || record->tombstone || b->len + sizeof text + 64 > DUMP_BYTES_MAX) {
-        return;
-    }
-    /* A key that came as base64 may hold line ends. */
-    if (record->key_binary) {
-        size_t len = 0;
-
-        if (!base64_encode(key, text, sizeof text, &len)) {
-            return;
-        }
-        key = slice_of(text, len);
-    }
-    s->failed = !buf_add(b, "ITEM ", 5) || !buf_add(b, key.ptr, key.len) ||
-                !buf_printf(b, " [%zu b; %lld s]\r\n", record->value.len,
-                            record->expires ? (long long)(d->epoch + record->expires) : 0LL);
-}
-
-static void
-stats_dump(struct worker *w, const struct command *c, const struct words *words, struct reply *r)
+stats_dump(struct worker *w, const struct words *words, struct reply *r)
 {
     struct store_stats all;
-    struct stats_sink s;
-    struct dump d = { .sink = &s, .epoch = store_epoch(w->node->store) };
     uint32_t id, limit;
 
     if (!w->node->settings->admin.dump_enabled) {
@@ -478,14 +442,7 @@ stats_dump(struct worker *w, const struct command *c, const struct words *words,
         r->code = RPL_DUMP_SLAB;
         return;
     }
-    if (limit == 0 || limit > DUMP_BYTES_MAX / DUMP_LINE_MIN) {
-        limit = DUMP_BYTES_MAX / DUMP_LINE_MIN;
-    }
-    sink_init(&s, w, c);
-    if (id >= 1 && id <= all.classes) {
-        store_walk_class(w->ctx, (uint8_t)id, limit, dump_item, &d);
-    }
-    sink_finish(&s, r);
+    dump_class(w, id <= all.classes ? (uint8_t)id : 0, limit, r);
 }
 
 /* -- which list -------------------------------------------------------------------------------- */
@@ -538,7 +495,7 @@ stats_run(struct worker *w, const struct command *c, struct reply *r)
     } else if (slice_is(words.word[0], "detail")) {
         stats_detail(w, c, &words, r);
     } else if (slice_is(words.word[0], "cachedump") && !binary) {
-        stats_dump(w, c, &words, r);
+        stats_dump(w, &words, r);
     } else {
         r->code = binary ? RPL_NOT_FOUND : RPL_ERROR;
     }

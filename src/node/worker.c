@@ -9,6 +9,7 @@
 #include "node/peers.h"
 #include "node/pending.h"
 #include "node/login.h"
+#include "node/request_limit.h"
 #include "node/slow.h"
 #include "node/strays.h"
 #include "node/watch.h"
@@ -19,6 +20,19 @@
 /* The kernel copies into and out of these two at every turn: whole cache lines, and the slack
  * behind rx lets a scanner look at words. */
 #define RX_SLACK 64u
+
+#define BUFFER_SHARE_MIN 16384u       /* bytes per worker, however small read_buf_mem_limit is */
+#define BUFFER_MEMORY    (256u << 20) /* bytes for all workers if it is not set */
+
+size_t
+worker_buffer_share(const struct worker *w)
+{
+    const struct settings *s = w->node->settings;
+    size_t all = s->net.read_buf_mem_limit > 0 ? s->net.read_buf_mem_limit : BUFFER_MEMORY;
+    size_t share = all / (size_t)s->net.threads;
+
+    return share < BUFFER_SHARE_MIN ? BUFFER_SHARE_MIN : share;
+}
 
 struct worker *
 worker_new(struct node *n, unsigned index)
@@ -47,6 +61,8 @@ worker_new(struct node *n, unsigned index)
     memset(w->rx + WORKER_RX_BYTES, 0, RX_SLACK);
     txq_pool_init(&w->txq, w->ctx);
     answer_limit(w);
+    quantum_init(&w->quantum, n->settings);
+    request_limit_init(w);
     w->tells = n->journal != NULL;
     (void)journal_turn_end(w); /* the store notes from now on what it evicts */
     metric_add(&w->metrics, M_READ_BUFS, 1);

@@ -11,6 +11,7 @@
 #include "cluster/view.h"
 #include "node/latency.h"
 #include "node/node.h"
+#include "node/quantum.h"
 #include "node/txq.h"
 #include "proto/resp.h"
 #include "proto/text.h"
@@ -120,6 +121,10 @@ struct worker {
     size_t            tx_used;  /* bytes of tx that hold replies of the holder */
     size_t            tx_queued; /* the first so many of them are in its queue */
     size_t            owes_max; /* bytes that a client may be owed: answer_limit() */
+    struct quantum    quantum;  /* of the holder */
+    bool              limits_requests; /* request_limit.h applies */
+    size_t            replies_max; /* ... with this bound on stacked replies */
+    size_t            read_max; /* ... and on the bytes of one read, so that they can be kept */
     _Atomic(struct session *) holder; /* see worker_holder() */
     struct worker_client client; /* whose commands are executed */
     struct command    batch[BATCH_MAX];
@@ -176,6 +181,9 @@ worker_waits(const struct worker *w)
     return w->view && (w->view->waits || (w->slept_view == w->view->number &&
                                           w->now < w->slept_until));
 }
+
+/* Returns the worker's share of read_buf_mem_limit, in bytes. */
+size_t worker_buffer_share(const struct worker *w);
 
 /* Tells the worker (and its store ctx) the time of day, and adopts the node's newest view. */
 void worker_turn(struct worker *w, usec_t now);

@@ -46,6 +46,7 @@ shown_give(struct store_ctx *c, struct shown *one, store_scan_fn *each, void *ar
 #define CHAIN_END UINT_MAX
 #define AHEAD     2 /* buckets */
 #define LINKS_AHEAD 2 /* ... of their chains */
+#define WALK_CHUNKS 256u /* per call of store_walk_class() */
 
 /*
  * The last item of a bucket's chain before its n-th slot, counted from 1; returns the number of its
@@ -177,60 +178,41 @@ store_scan(struct store_ctx *c, uint64_t *cursor, unsigned budget, store_scan_fn
     return *cursor >= atomic_load_explicit(&t->count, memory_order_acquire);
 }
 
-/* Takes the next live item of a class from a place on, which goes on; false at the page's end.
- * Class locked. */
+/* Takes the item in a chunk of a class; false if it holds no live one.  Class locked. */
 static bool
-page_next_locked(struct store_ctx *c, struct slab_class *k, uint32_t page, uint32_t *number,
-                 struct shown *ret)
+chunk_show_locked(struct store_ctx *c, struct slab_class *k, uint64_t number, struct shown *ret)
 {
     struct store *s = c->store;
-    char *start = slab_page_start(&s->slab, k->pages[page]);
+    char *start = slab_page_start(&s->slab, k->pages[number / k->per_page]);
+    struct item *chunk = (struct item *)(void *)(start + number % k->per_page * k->chunk);
+    struct item *it = grip_item(&s->slab, chunk);
+    struct grip g;
 
-    while (*number < k->per_page) {
-        struct item *chunk = (struct item *)(void *)(start + (size_t)(*number)++ * k->chunk);
-        struct item *it = grip_item(&s->slab, chunk);
-        struct grip g;
-        if (it != NULL && store_judge(s, c->sec, it) == STORE_HIT &&
-            grip_take(s, it, &g)) {
-            shown_take(s, it, ret);
-            grip_drop(&g);
-            return true;
-        }
+    if (it == NULL || store_judge(s, c->sec, it) != STORE_HIT || !grip_take(s, it, &g)) {
+        return false;
     }
-    return false;
+    shown_take(s, it, ret);
+    grip_drop(&g);
+    return true;
 }
 
-/* The same over all pages, one for each hold of the lock; false at the end. */
-static bool
-class_next(struct store_ctx *c, struct slab_class *k, uint32_t *page, uint32_t *number,
-           struct shown *ret)
-{
-    for (;; ++*page, *number = 0) {
-        spin_lock(&k->lock);
-        bool more = *page < k->page_count;
-        bool found = more && page_next_locked(c, k, *page, number, ret);
-        spin_unlock(&k->lock);
-        if (found || !more) {
-            return found;
-        }
-    }
-}
-
-void
-store_walk_class(struct store_ctx *c, uint8_t class_id, unsigned limit, store_scan_fn *each,
+bool
+store_walk_class(struct store_ctx *c, uint8_t class_id, uint64_t *cursor, store_scan_fn *each,
                  void *arg)
 {
-    struct store *s = c->store;
-    uint32_t page = 0, number = 0;
+    bool more = class_id >= 1 && class_id <= c->store->slab.table.count;
     struct shown one;
 
-    if (class_id < 1 || class_id > s->slab.table.count) {
-        return;
-    }
-    for (unsigned n = 0; n < limit; n++) {
-        if (!class_next(c, &s->slab.classes[class_id], &page, &number, &one)) {
-            return;
+    for (unsigned n = 0; more && n < WALK_CHUNKS; n++) {
+        struct slab_class *k = &c->store->slab.classes[class_id];
+
+        spin_lock(&k->lock);
+        more = *cursor < (uint64_t)k->page_count * k->per_page;
+        bool found = more && chunk_show_locked(c, k, (*cursor)++, &one);
+        spin_unlock(&k->lock);
+        if (found) {
+            shown_give(c, &one, each, arg);
         }
-        shown_give(c, &one, each, arg);
     }
+    return !more;
 }

@@ -663,7 +663,7 @@ void store_get_stats(struct store *s, struct store_stats *ret);
 void store_get_class_stats(struct store *s, uint8_t class_id, struct store_class_stats *ret);
 /* The zero point of per-class counters for "stats reset". */
 void store_reset_stats(struct store *s);
-/* Calls each() for up to limit live items of a class, in address order, and for no tombstone; as
- * store_scan() otherwise. */
-void store_walk_class(struct store_ctx *c, uint8_t class_id, unsigned limit, store_scan_fn *each,
+/* Calls each() for the live items in the next few chunks of a class, and for no tombstone; as
+ * store_scan() otherwise.  *cursor starts at 0.  Returns true at the end. */
+bool store_walk_class(struct store_ctx *c, uint8_t class_id, uint64_t *cursor, store_scan_fn *each,
                       void *arg);

@@ -310,12 +310,21 @@ sim_check_figures(struct sim *s)
     }
 }
 
+/* Ends every quantum at its second reading, also in the middle of a batch. */
+static nsec_t
+sim_slow_clock(void)
+{
+    static nsec_t now;
+
+    return now += 2 * QUANTUM_NSEC;
+}
+
 /* Returns how many commands there were. */
 static uint64_t
 sim_run(uint64_t seed)
 {
     static const char *const options[] = { "memory_limit=256m", "item_size_max=140k",
-                                           "reqs_per_event=1", NULL };
+                                           "reqs_per_event=64", NULL };
     static struct sim sim;
     struct sim *s = &sim;
 
@@ -323,6 +332,7 @@ sim_run(uint64_t seed)
     s->seed = seed;
     rng_init(&s->rng, seed);
     drive_node_init(&s->node, options);
+    s->node.worker->quantum.clock = seed % 2 == 0 ? sim_slow_clock : NULL;
     for (unsigned i = 0; i < TALK_CLIENTS; i++) {
         client_start(s, &s->client[i]);
     }

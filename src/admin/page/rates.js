@@ -73,7 +73,7 @@ export function waits(nodes) {
         error,
     } of nodes) {
         for (const [kind, now] of Object.entries(!error && latency?.before ? latency.now : {})) {
-            if (kind !== "other") {
+            if (kind !== "other" && !kind.startsWith("turn_")) {
                 addBuckets(kind === "forwarded" ? forwarded : own, now, latency.before.now[kind]);
             }
         }

@@ -74,7 +74,7 @@ Test(buffers, the_error_follows_the_answers)
         cr_assert(buf_printf(&in, "key%d ", i + 100000));
     }
     drive_init(&d, &n, SESSION_AUTO);
-    (void)drive_turn(&d, in.ptr, in.len, DRIVE_ALL, DRIVE_ALL);
+    drive_say(&d, in.ptr, in.len, DRIVE_ALL);
     cr_expect(d.session == NULL);
     cr_assert(eq(sz, d.got.len, 4 + sizeof starved - 1));
     cr_expect(eq(int, memcmp(d.got.ptr, "MN\r\nSERVER_ERROR out", 20), 0));

@@ -538,7 +538,7 @@ Test(session, sessions_of_a_worker_take_turns)
 /* One busy connection must not starve the others, yet what it sent is served. */
 Test(session, a_long_pipeline_yields)
 {
-    static const char *const options[] = { "reqs_per_event=1", NULL };
+    static const char *const options[] = { "reqs_per_event=64", NULL };
     struct drive_node n;
     struct drive d;
     struct buf in = { 0 };

@@ -51,7 +51,8 @@ shown(struct engine *e)
     while (!store_scan(e->ctx, &cursor, 100, count_record, &n)) {
     }
     for (uint8_t id = 1; id < STORE_CLASSES_MAX; id++) {
-        store_walk_class(e->ctx, id, UINT32_MAX, count_record, &n);
+        for (uint64_t at = 0; !store_walk_class(e->ctx, id, &at, count_record, &n);) {
+        }
     }
     return n;
 }
