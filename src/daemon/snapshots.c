@@ -23,6 +23,7 @@
 #define LOOK_EVERY   (100 * USEC_PER_MSEC) /* a fast disk's log grows by some 20 MB meanwhile */
 #define TELL_EVERY   USEC_PER_SEC          /* how large the files are */
 #define RETRY_EVERY  (10 * USEC_PER_SEC)  /* after one that failed */
+#define RETRY_FACTOR 4 /* if the files are behind: after so many times as long as the attempt */
 #define SCAN_BUCKETS 64u                  /* between two looks at the clock */
 #define NOTHING_NEW  256u                 /* bytes of log: it tells the flushes, and no more */
 #define LOG_AHEAD    (UINT64_C(32) << 20)  /* bytes: by so much the log may be ahead of us */
@@ -38,6 +39,8 @@ struct snapshots {
     uint64_t          begun;      /* ... and when the one that is being taken began */
     uint64_t          last_bytes; /* size of the last one */
     usec_t            retry;      /* no new one before */
+    usec_t            retry_urgent; /* ... or before this, while a restart would begin empty */
+    usec_t            log_next;   /* no further failure is logged before */
     bool              works;      /* the last one that was due is whole */
     usec_t            aside_warned; /* of persist_aside_step() */
     pthread_t         id;
@@ -147,6 +150,21 @@ snapshots_take(struct snapshots *all, uint64_t number, uint64_t doubts, bool las
     return e;
 }
 
+/* Schedules the next attempt after one that began at started. */
+static void
+snapshots_failed(struct snapshots *all, usec_t started, const struct err_detail *d)
+{
+    usec_t now = clock_now();
+
+    metric_add(&all->config.node->snapshots, M_DISK_ERRORS, 1);
+    all->retry = now + RETRY_EVERY;
+    all->retry_urgent = now + RETRY_FACTOR * (now - started);
+    if (now >= all->log_next) {
+        all->log_next = now + RETRY_EVERY;
+        log_line(LOG_LEVEL_ERROR, "disk: no snapshot, the log goes on: %s", d->text);
+    }
+}
+
 /* A new one in place of the old one and the log before it. */
 static void
 snapshots_renew(struct snapshots *all, bool last)
@@ -154,6 +172,7 @@ snapshots_renew(struct snapshots *all, bool last)
     struct metrics *m = &all->config.node->snapshots;
     struct scribe *scribe = writer_scribe(all->config.writer);
     uint64_t lacks, doubts, number;
+    usec_t started = clock_now();
     struct err_detail d = { "" };
     err_t e;
 
@@ -175,12 +194,11 @@ snapshots_renew(struct snapshots *all, bool last)
         return;
     }
     if (e) {
-        metric_add(m, M_DISK_ERRORS, 1);
-        all->retry = clock_now() + RETRY_EVERY;
-        log_line(LOG_LEVEL_ERROR, "disk: no snapshot, the log goes on: %s", d.text);
+        snapshots_failed(all, started, &d);
         return;
     }
     all->works = true;
+    all->retry = 0;
     all->covered = all->begun;
     scribe_covered(scribe, lacks);
     facts_covered(all->config.facts, doubts);
@@ -224,9 +242,13 @@ snapshots_after(const struct snapshots *all)
 static bool
 snapshots_due(const struct snapshots *all)
 {
-    return clock_now() >= all->retry &&
-           (!scribe_is_true(writer_scribe(all->config.writer)) || facts_lack(all->config.facts) ||
-            snapshots_log(all) > snapshots_after(all));
+    usec_t now = clock_now();
+
+    if (!scribe_is_true(writer_scribe(all->config.writer))) {
+        return now >= all->retry || now >= all->retry_urgent;
+    }
+    return now >= all->retry &&
+           (facts_lack(all->config.facts) || snapshots_log(all) > snapshots_after(all));
 }
 
 /* Clients do not outrun who is about to take one; but nobody waits for one that cannot be taken. */

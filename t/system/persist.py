@@ -421,6 +421,28 @@ def full_heals():
     full("continue", check, fsync="always")
 
 
+def full_briefly():
+    """A failed snapshot is retried at once while a crash would cost all data."""
+    with Small() as disk:
+        if not disk.mounted:
+            tap.skip("a disk that is full for a moment", "no tmpfs can be mounted here")
+            return
+        s = start(disk, "--snapshot-after", "1g")
+        with s.conn() as c:
+            c.set(b"first", os.urandom(100000))
+            tap.ok(wait_until(lambda: figure(s, "journal_syncs") > 1), "the log has a value")
+            value = os.urandom(900000)
+            with Filler(disk):
+                c.set(b"big", value)
+                tap.ok(wait_until(lambda: "no snapshot" in s.stderr()), "a snapshot fails",
+                       s.stderr())
+            tap.ok(wait_until(lambda: "finds all data again" in s.stderr(), 5),
+                   "the next does not wait for 10 s", s.stderr())
+        crash(s)
+        with start(disk) as again, again.conn() as d:
+            tap.is_(d.get(b"big"), value, "a crash then loses nothing")
+
+
 def full_start():
     """A node finds its data although there is no room for more."""
     with Small() as disk:
@@ -484,4 +506,4 @@ if __name__ == "__main__":
     program_exists()
     tap.run([clean_stop, crashes, flush_all, evicted, less_memory, killed_always, killed_interval,
              stopped_twice, damaged, strict, lone_nodes, refused, full_continue, full_heals,
-             full_start, full_end, full_readonly, full_stop])
+             full_briefly, full_start, full_end, full_readonly, full_stop])
