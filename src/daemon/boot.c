@@ -400,6 +400,8 @@ boot_prepare(struct boot *b)
 
     /* Two families are usual; the reserve has room for some more. */
     reserved += s->net.udp_port != 0 ? 2 * (size_t)s->net.threads : 0;
+    /* The event loops of the handshake threads. */
+    reserved += s->tls.tls_cert[0] != '\0' ? 2 * (size_t)s->net.threads : 0;
     reserved += gossip_wanted(s) ? BOOT_CLUSTER_FDS(s->net.threads) : 0;
     reserved += strcmp(s->admin.http, "no") != 0 ? HTTP_FDS : 0;
     e = privileges_find(s->process.user, &b->privileges, &d);
@@ -598,6 +600,7 @@ boot_start(struct boot *b)
         .node = b->node,
         .trust = b->trust,
         .count = (unsigned)b->settings->net.threads,
+        .tls = b->certs != NULL,
         .udp = &b->udp,
         .left = boot_on_left,
         .requested = boot_on_request,

@@ -1,6 +1,7 @@
 #include "daemon/clients.h"
 #include "base/log.h"
 #include "daemon/links.h"
+#include "daemon/shakes.h"
 #include "net/stream.h"
 #include "node/watch.h"
 #include "node/worker.h"
@@ -10,9 +11,17 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 
 #define CLIENTS_SWEEP_SECONDS 1.
 #define FAULT_INTERVAL        (10 * USEC_PER_SEC) /* between two lines about TLS */
+#define HANDSHAKES_MAX        16384u /* at once in the handshake thread; the worker runs the rest */
+
+enum client_phase {
+    CLIENT_STREAM,    /* the stream has the channel */
+    CLIENT_HANDSHAKE, /* the handshake thread has it */
+    CLIENT_CANCELLED, /* ... and the client is closed when it comes back */
+};
 
 struct client {
     struct stream stream;
@@ -22,6 +31,7 @@ struct client {
     struct client *next, *prev;
     struct channel channel; /* until the stream has it */
     enum session_accepts accepts;
+    enum client_phase phase;
     bool hidden;
 };
 
@@ -169,6 +179,22 @@ client_shaken(void *arg)
     }
 }
 
+/* Tells watchers why the connection failed. */
+static void
+client_watch_failure(const struct client *c, const struct watch_from *from)
+{
+    const struct stream *s = &c->stream;
+    char why[TLS_ERROR_TEXT];
+
+    if (s->tls != NULL && s->error == EPROTO) {
+        watch_tls_failed(from, c->row->fd, tls_error(s->tls, why));
+    } else if (stream_is_shaking(s)) {
+        watch_tls_failed(from, c->row->fd, strerror(s->error));
+    } else {
+        watch_failed(from, c->row->fd, strerror(s->error));
+    }
+}
+
 static void
 client_closed(void *arg, enum stream_end why)
 {
@@ -180,7 +206,7 @@ client_closed(void *arg, enum stream_end why)
         struct watch_from from = { watches, &all->worker->metrics, all->loop->now };
 
         if (why == STREAM_RESET) {
-            watch_failed(&from, c->row->fd, strerror(c->stream.error));
+            client_watch_failure(c, &from);
         }
         watch_closed(&from, &c->row->peer, end_reason(c, why), c->row->fd);
     }
@@ -261,13 +287,73 @@ client_free(struct node *n, struct client *c)
     free(c);
 }
 
+/* -- TLS handshakes ------------------------------------------------------------------------ */
+
+static void
+client_on_handshake(void *arg, void *who, const struct channel *channel, int error)
+{
+    struct clients *all = arg;
+    struct client *c = who;
+    bool cancelled = c->phase == CLIENT_CANCELLED || (all->ending && error != 0);
+
+    all->shaking--;
+    c->phase = CLIENT_STREAM;
+    stream_start(&c->stream, all->loop, *channel, &client_ops, c);
+    if (cancelled) {
+        stream_kill(&c->stream);
+    } else if (error != 0) {
+        stream_fail(&c->stream, error);
+    } else {
+        client_shaken(c);
+        if (all->ending) {
+            stream_drain(&c->stream);
+        }
+    }
+}
+
+/* Gives the channel to the handshake thread or to the stream.  Returns false if out of memory. */
+static bool
+client_start(struct clients *all, struct client *c)
+{
+    if (c->channel.tls == NULL || tls_is_up(c->channel.tls) || all->shakes == NULL ||
+        all->shaking == HANDSHAKES_MAX) {
+        stream_start(&c->stream, all->loop, c->channel, &client_ops, c);
+        return true;
+    }
+    if (!shakes_begin(all->shakes, &c->channel, 0, c)) { /* the sweep applies login_timeout */
+        return false;
+    }
+    c->phase = CLIENT_HANDSHAKE;
+    all->shaking++;
+    return true;
+}
+
+/* Closes the client, now or when the handshake thread has seen the shutdown. */
+static void
+client_kill(struct client *c)
+{
+    if (c->phase == CLIENT_STREAM) {
+        stream_kill(&c->stream);
+    } else {
+        c->phase = CLIENT_CANCELLED;
+        (void)shutdown(c->row->fd, SHUT_RDWR);
+    }
+}
+
+err_t
+clients_start_handshakes(struct clients *all)
+{
+    return shakes_start(all->loop, HANDSHAKES_MAX, client_on_handshake, all, &all->shakes);
+}
+
 /* -- all of them --------------------------------------------------------------------------- */
 
 /* True while nobody knows who it is: login_timeout is for him. */
 static bool
 client_is_stranger(const struct client *c)
 {
-    return stream_is_shaking(&c->stream) || session_is_stranger(c->session);
+    return c->phase != CLIENT_STREAM || stream_is_shaking(&c->stream) ||
+           session_is_stranger(c->session);
 }
 
 /*
@@ -280,7 +366,7 @@ client_patience(const struct client *c)
     const struct settings *s = c->owner->worker->node->settings;
 
     if (client_is_stranger(c)) {
-        return SETTINGS_LIVE(s->auth.login_timeout);
+        return c->phase == CLIENT_CANCELLED ? 0 : SETTINGS_LIVE(s->auth.login_timeout);
     }
     return client_counts(c) && !session_is_busy(c->session) ? SETTINGS_LIVE(s->net.idle_timeout)
                                                             : 0;
@@ -293,10 +379,10 @@ client_kick(struct client *c, usec_t timeout)
 
     metric_add(&c->owner->worker->metrics, stranger ? M_LOGIN_KICKS : M_IDLE_KICKS, 1);
     if (log_wants(LOG_LEVEL_DEBUG)) {
-        log_line(LOG_LEVEL_DEBUG, "clients: <%d %s for over %llds, closed", stream_fd(&c->stream),
+        log_line(LOG_LEVEL_DEBUG, "clients: <%d %s for over %llds, closed", c->row->fd,
                  stranger ? "not logged in" : "idle", (long long)(timeout / USEC_PER_SEC));
     }
-    stream_kill(&c->stream);
+    client_kill(c);
 }
 
 /* The key by which another node was let in; 0: there is none. */
@@ -364,7 +450,11 @@ clients_add(struct clients *all, struct client *c)
     all->first = c;
     all->count++;
     all->peers += client_is_peer(c);
-    stream_start(&c->stream, all->loop, c->channel, &client_ops, c);
+    if (!client_start(all, c)) {
+        metric_add(&all->worker->metrics, M_MALLOC_FAILS, 1);
+        client_closed(c, STREAM_NOMEM);
+        return;
+    }
     if (client_is_peer(c)) {
         stream_limit_unsent(&c->stream, LINKS_UNSENT_MAX);
     }
@@ -404,7 +494,9 @@ clients_drain(struct clients *all, bool peers)
         if (client_is_peer(c) != peers) {
             continue;
         }
-        if (session_is_shown(c->session)) {
+        if (c->phase != CLIENT_STREAM) {
+            (void)shutdown(c->row->fd, SHUT_RD); /* the handshake uses what has arrived */
+        } else if (session_is_shown(c->session)) {
             stream_kill(&c->stream);
         } else {
             stream_drain(&c->stream);
@@ -437,9 +529,18 @@ clients_relieve(struct clients *all)
 void
 clients_fini(struct clients *all)
 {
+    struct client *next;
+
     all->ending = true;
-    while (all->first != NULL) {
-        stream_kill(&all->first->stream);
+    shakes_stop(all->shakes); /* closes the channels that it has */
+    all->shakes = NULL;
+    for (struct client *c = all->first; c != NULL; c = next) {
+        next = c->next;
+        if (c->phase == CLIENT_STREAM) {
+            stream_kill(&c->stream);
+        } else {
+            client_closed(c, STREAM_KILLED);
+        }
     }
     ev_timer_stop(all->loop->ev, &all->sweep);
 }

@@ -22,6 +22,7 @@
 
 struct client;
 struct node;
+struct shakes;
 struct worker;
 
 struct clients {
@@ -33,6 +34,8 @@ struct clients {
     struct client *first;  /* a list, in no order */
     size_t         count;  /* of all of them */
     size_t         peers;  /* those among them that are other nodes */
+    struct shakes *shakes; /* the thread for TLS handshakes, or NULL */
+    unsigned       shaking; /* clients whose channel it has */
     bool           ending; /* they are being closed because the node ends */
     usec_t         fault_next;    /* when the log may hear of the next handshake that failed */
     unsigned       faults_missed; /* ... and of how many it has not heard */
@@ -41,6 +44,8 @@ struct clients {
 
 void clients_init(struct clients *all, struct worker *worker, struct loop *loop,
                   void (*left)(void *arg), void *arg);
+/* Starts a thread for TLS handshakes; clients_fini() stops it. */
+MUST_CHECK err_t clients_start_handshakes(struct clients *all);
 /* Sends watchers what came for them; at the end of a turn. */
 void clients_feed(struct clients *all);
 /* Runs a turn of a session that has got something to send, or may go on. */
@@ -53,11 +58,11 @@ void clients_push(struct session *s);
 void clients_drain(struct clients *all, bool peers);
 /* Nothing can be stored: closes who has kept memory from others for over CLIENTS_HOARD_MAX. */
 void clients_relieve(struct clients *all);
-/* Closes everything at once. */
+/* Closes everything at once.  May be called again. */
 void clients_fini(struct clients *all);
 
 /*
- * A connected socket on its way to a worker, who goes through the handshake if it is under TLS;
+ * A connected socket on its way to a worker, which arranges the handshake if it is under TLS;
  * *channel is taken on success only (it is a closed one then).  Opens its row of "stats conns".
  * NULL without memory.  Any thread.
  */

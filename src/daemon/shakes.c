@@ -113,7 +113,9 @@ shakes_on_begun(void *arg, void *message)
     k->io.data = k;
     ev_timer_init(&k->deadline, shake_on_deadline, (double)k->patience / (double)USEC_PER_SEC, 0.);
     k->deadline.data = k;
-    ev_timer_start(s->loop.ev, &k->deadline);
+    if (k->patience > 0) {
+        ev_timer_start(s->loop.ev, &k->deadline);
+    }
     shake_step(k);
 }
 
@@ -129,7 +131,7 @@ shakes_main(void *arg)
     return NULL;
 }
 
-/* -- in main ----------------------------------------------------------------------------------- */
+/* -- in the owner ------------------------------------------------------------------------------ */
 
 static void
 shake_free(struct shake *k)

@@ -1,8 +1,8 @@
 /*
- * shakes.h - handshakes of TLS for the cluster port, in a thread of their own: neither gossip nor
- * clients wait for the arithmetic that anybody who connects can ask for.
+ * shakes.h - runs TLS handshakes in a thread of their own, so that no event loop waits for them.
  *
- * Main thread.
+ * The main thread owns one instance for the cluster port, and each worker one for its clients.
+ * All calls: the owner's thread.
  */
 #pragma once
 #include "base/clock.h"
@@ -19,10 +19,11 @@ struct shakes;
  */
 typedef void (*shakes_done)(void *arg, void *who, const struct channel *channel, int error);
 
-/* For max handshakes at once.  Keeps loop, which is the main thread's, and arg.  Gives. */
+/* For max handshakes at once.  Keeps loop, which is the owner's, and arg.  Gives. */
 MUST_CHECK err_t shakes_start(struct loop *loop, unsigned max, shakes_done done, void *arg,
                               struct shakes **ret);
-/* Begins with one over a channel under TLS, which is taken.  False: no memory; it is closed. */
+/* Takes a channel under TLS and begins its handshake; patience 0 means no timeout.  Returns false
+ * if out of memory; the channel is closed then. */
 MUST_CHECK bool shakes_begin(struct shakes *s, struct channel *channel, usec_t patience, void *who);
 /* Closes what is under way without a word to done(), and ends the thread.  NULL is fine. */
 void shakes_stop(struct shakes *s);

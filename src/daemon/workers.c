@@ -347,6 +347,9 @@ thread_init(struct thread *t, struct workers *all)
     t->beats = true;
     ev_async_start(t->loop.ev, &t->beat);
     e = udp_start(&t->udp, all->config.udp, t->worker, &t->loop);
+    if (!e && all->config.tls) {
+        e = clients_start_handshakes(&t->clients);
+    }
     if (e) {
         return e;
     }
@@ -443,6 +446,9 @@ thread_fini(struct thread *t)
     }
     mailbox_fini(&t->mailbox);
     udp_stop(&t->udp); /* of a thread that never ran */
+    if (t->clients.loop != NULL) {
+        clients_fini(&t->clients); /* likewise */
+    }
     loop_fini(&t->loop);
 }
 

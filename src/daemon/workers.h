@@ -20,6 +20,7 @@ struct workers_config {
     struct node *node;
     struct trust *trust; /* kept; NULL: other nodes need no keys */
     unsigned     count; /* 1..NODE_WORKERS_MAX */
+    bool         tls;   /* clients may use TLS: each worker gets a handshake thread */
     struct udp  *udp;   /* its sockets are taken */
     /* A client is gone.  Called in a worker's thread. */
     void (*left)(void *arg);

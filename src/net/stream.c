@@ -326,6 +326,13 @@ stream_drain(struct stream *s)
 }
 
 void
+stream_fail(struct stream *s, int error)
+{
+    s->error = error;
+    stream_close(s, STREAM_RESET);
+}
+
+void
 stream_kill(struct stream *s)
 {
     stream_close(s, STREAM_KILLED);

@@ -91,6 +91,8 @@ void stream_push(struct stream *s);
  * gone when this returns.
  */
 void stream_drain(struct stream *s);
+/* Closes as if the socket had failed with this errno.  The stream may be gone afterwards. */
+void stream_fail(struct stream *s, int error);
 /* Closes at once.  The stream may be gone when this returns. */
 void stream_kill(struct stream *s);
 /* The same, and what the kernel has not delivered yet never arrives. */

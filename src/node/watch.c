@@ -465,6 +465,12 @@ watch_failed(const struct watch_from *f, int fd, const char *message)
 }
 
 void
+watch_tls_failed(const struct watch_from *f, int fd, const char *message)
+{
+    line_printf(f, WATCH_CONNEVENTS, "type=conntlserr fd=%d msg=%.200s", fd, message);
+}
+
+void
 watch_member(const struct watch_from *f, const char *event, node_id id, const char *client)
 {
     char text[KEY_TEXT];

@@ -111,6 +111,8 @@ void watch_closed(const struct watch_from *f, const struct conn_addr *peer, cons
                   int fd);
 /* A connection whose socket failed, before watch_closed(). */
 void watch_failed(const struct watch_from *f, int fd, const char *message);
+/* The same if TLS failed, in the handshake or later. */
+void watch_tls_failed(const struct watch_from *f, int fd, const char *message);
 /* What happened to a member of the cluster, and to a node's place in the ring: one word. */
 void watch_member(const struct watch_from *f, const char *event, node_id id, const char *client);
 void watch_place(const struct watch_from *f, const char *place, node_id id);

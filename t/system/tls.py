@@ -437,6 +437,32 @@ def counted():
                 ["yes", WORLD.node.cert, "tlsv1.2"], "stats settings")
 
 
+def watched():
+    """watch connevents says why TLS failed."""
+    if REFERENCE:
+        tap.skip("conntlserr", "1.6.18 does not have it")
+        return
+    with Server("-Z", *WORLD.words()) as s, connect(s) as c:
+        wait_until(lambda: c.stats()["ssl_handshake_errors"] == "1")  # the start's probe
+        c.ask(b"watch connevents\r\n")
+        plainly(s.port)
+        line = [c.line() for _ in range(3)][1]
+        tap.ok(b"type=conntlserr fd=" in line and b"msg=wrong version number" in line,
+               "conntlserr has the reason", line)
+
+
+def stopped_in_a_handshake():
+    """Unfinished handshakes do not delay the end."""
+    if REFERENCE:
+        tap.skip("the end in a handshake", BLOCKS)
+        return
+    with Server("-Z", "-v", *WORLD.words()) as s, connect(s) as c, s.socket() as silent_one:
+        silent_one.sendall(b"\x16")
+        wait_until(lambda: int(c.stats()["total_connections"]) >= 3)
+        tap.is_(s.stop(), 0, "the server ends")
+        tap.ok("did not finish" not in s.stderr(), "without its grace period", s.stderr())
+
+
 def mistakes():
     """A server that could not be talked to does not start."""
     for words, want in (
@@ -514,4 +540,5 @@ if __name__ == "__main__":
     certs.program_exists()
     WORLD = World()
     tap.run([protocols, sealed_by_kernel, late, pieces, big_answers, strangers, believes, versions, plain, listeners,
-             refresh, sessions, silent, counted, mistakes, ending, datagrams, tools])
+             refresh, sessions, silent, counted, watched,
+             stopped_in_a_handshake, mistakes, ending, datagrams, tools])
