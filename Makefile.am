@@ -1766,6 +1766,9 @@ bench-persist: all t/bench/log$(EXEEXT)
 	    BENCH_DIR='$(BENCH_DIR)' BENCH_LOG='$(abs_builddir)/t/bench/log$(EXEEXT)' \
 	    BENCH_SECONDS='$(BENCH_SECONDS)' BENCH_PAGE='$(abs_top_srcdir)/doc/performance.md' \
 	    $(PYTHON3) $(srcdir)/t/bench/persist.py
+bench-stalls: all
+	@$(AM_TESTS_ENVIRONMENT) BENCH_ONLY='$(BENCH_ONLY)' BENCH_SCALE='$(BENCH_SCALE)' \
+	    $(PYTHON3) $(srcdir)/t/bench/stalls.py
 bench-tls: all
 	@$(AM_TESTS_ENVIRONMENT) BENCH_ONLY='$(BENCH_ONLY)' BENCH_ROUNDS='$(BENCH_ROUNDS)' \
 	    BENCH_SECONDS='$(BENCH_SECONDS)' BENCH_PAGE='$(abs_top_srcdir)/doc/performance.md' \
@@ -1831,7 +1834,7 @@ cost-peers: all
 	@$(COST) peers
 else
 # Figures are of a build as it is shipped: one below this one.
-bench bench-copies bench-keys bench-log bench-persist bench-tls cost cost-peers cost-update gossip-speed ring-speed sim:
+bench bench-copies bench-keys bench-log bench-persist bench-stalls bench-tls cost cost-peers cost-update gossip-speed ring-speed sim:
 	$(MKDIR_P) plain
 	cd plain && { test -f Makefile || $(SHELL) $(abs_top_srcdir)/configure CC='$(CC)'; }
 	cd plain && $(MAKE) $(AM_MAKEFLAGS) $@
@@ -1864,6 +1867,7 @@ help:
 	@echo 'make bench-keys      what encryption between nodes costs, likewise'
 	@echo 'make bench-log       what it costs to write a log in BENCH_DIR=$(BENCH_DIR)'
 	@echo 'make bench-persist   what it costs to keep data on a disk, also beside Redis, likewise'
+	@echo 'make bench-stalls    how long a get waits beside a busy client, and with memcached'
 	@echo 'make bench-tls       what TLS costs, and what it costs memcached, likewise'
 	@echo 'make sim             clusters of up to 5,000 nodes, simulated; writes doc/simulation.md'
 	@echo 'make model           all that can happen to three nodes that die, join and leave, up to a bound'
@@ -1912,6 +1916,7 @@ EXTRA_DIST += \
 	t/bench/reads.py \
 	t/bench/restart.py \
 	t/bench/speed.py \
+	t/bench/stalls.py \
 	t/bench/three.py \
 	t/bench/tls.py \
 	t/bench/turns.py \
@@ -1947,4 +1952,4 @@ clean-local:
 distclean-local:
 	rm -rf fuzz packages plain tsan
 
-.PHONY: analyze bench bench-cluster bench-copies bench-keys bench-log bench-persist bench-tls check-machine check-package check-tsan cost cost-peers cost-update docs fuzz fuzz-coverage gossip-speed help lint model ring-speed sim sim-disk sim-nodes soak soak-clients soak-cluster soak-persist twin twin-cluster
+.PHONY: analyze bench bench-cluster bench-copies bench-keys bench-log bench-persist bench-stalls bench-tls check-machine check-package check-tsan cost cost-peers cost-update docs fuzz fuzz-coverage gossip-speed help lint model ring-speed sim sim-disk sim-nodes soak soak-clients soak-cluster soak-persist twin twin-cluster

@@ -233,6 +233,14 @@ client_closed(void *arg, enum stream_end why)
     free(c);
 }
 
+static bool
+client_must_spill(void *arg)
+{
+    const struct client *c = arg;
+
+    return client_counts(c) && session_pins_scarce_memory(c->session);
+}
+
 static const struct stream_ops client_ops = {
     .rx_space = client_rx_space,
     .wants_more = client_wants_more,
@@ -246,6 +254,7 @@ static const struct stream_ops client_ops = {
     .is_over = client_is_over,
     .closed = client_closed,
     .shaken = client_shaken,
+    .must_spill = client_must_spill,
 };
 
 /* -- one client ---------------------------------------------------------------------------- */
@@ -504,6 +513,16 @@ clients_drain(struct clients *all, bool peers)
     }
 }
 
+/* True if it holds item memory and makes no progress.  A slow reader wakes the worker rarely, so
+ * the kernel is asked too. */
+static bool
+client_hoards(const struct client *c)
+{
+    return session_rx_stalled_for(c->session) > CLIENTS_HOARD_MAX ||
+           (session_tx_stalled_for(c->session) > CLIENTS_HOARD_MAX &&
+            stream_stalled_for(&c->stream) > CLIENTS_HOARD_MAX * USEC_PER_SEC);
+}
+
 void
 clients_relieve(struct clients *all)
 {
@@ -512,7 +531,7 @@ clients_relieve(struct clients *all)
 
     for (struct client *c = all->first; c != NULL; c = next) {
         next = c->next;
-        if (client_counts(c) && session_hoards_for(c->session) > CLIENTS_HOARD_MAX) {
+        if (client_counts(c) && client_hoards(c)) {
             stream_kill(&c->stream);
             closed++;
         }

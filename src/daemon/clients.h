@@ -56,7 +56,8 @@ void clients_push(struct session *s);
  * have no end: they are closed at once.  Either the clients, or (peers) the other nodes.
  */
 void clients_drain(struct clients *all, bool peers);
-/* Nothing can be stored: closes who has kept memory from others for over CLIENTS_HOARD_MAX. */
+/* Nothing can be stored: closes clients that hold item memory and have made no progress for over
+ * CLIENTS_HOARD_MAX. */
 void clients_relieve(struct clients *all);
 /* Closes everything at once.  May be called again. */
 void clients_fini(struct clients *all);

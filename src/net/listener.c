@@ -13,11 +13,6 @@
 
 /* Connections a turn: a storm does not keep the loop from the rest. */
 #define LISTENER_ACCEPTS_MAX 64
-/*
- * Bytes that the kernel takes of a connection beyond what may be on its way.  Without a limit it is
- * some MiB of its memory for everybody who does not read.  Costs nothing that could be measured.
- */
-#define LISTENER_UNSENT_MAX (256 << 10)
 
 static void
 listener_on_event(struct ev_loop *ev, struct ev_io *w, int events)

@@ -12,6 +12,12 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
+/*
+ * Bytes that the kernel takes of a connection beyond what may be on its way.  Without a limit it is
+ * some MiB of its memory for everybody who does not read.  Costs nothing that could be measured.
+ */
+#define LISTENER_UNSENT_MAX (256 << 10)
+
 struct listener;
 
 /* What a listener tells its owner. */

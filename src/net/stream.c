@@ -1,7 +1,9 @@
 #include "net/stream.h"
+#include "net/listener.h"
 
 #include <assert.h>
 #include <errno.h>
+#include <limits.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <string.h>
@@ -81,7 +83,7 @@ spans_trim(struct iovec *iov, int *count, size_t max)
 
 /* Sends what there is, until it is gone, the socket is full, or the turn has sent enough. */
 static enum stream_flushed
-stream_flush(struct stream *s)
+stream_send(struct stream *s)
 {
     struct channel c = stream_channel(s);
     size_t budget = s->tls != NULL ? STREAM_TLS_BYTES_MAX : STREAM_BYTES_MAX;
@@ -112,6 +114,27 @@ stream_flush(struct stream *s)
         budget -= total;
     }
     return STREAM_LEFT;
+}
+
+/* The same, and lets the kernel take the rest if the owner needs its memory back. */
+static enum stream_flushed
+stream_flush(struct stream *s)
+{
+    enum stream_flushed flushed = stream_send(s);
+
+    if (flushed == STREAM_LEFT && !s->spilling && s->ops->must_spill != NULL &&
+        s->ops->must_spill(s->arg)) {
+        s->spilling = true;
+        stream_limit_unsent(s, INT_MAX);
+        flushed = stream_send(s);
+    }
+    if (flushed == STREAM_EMPTY && s->spilling) {
+        s->spilling = false;
+        stream_limit_unsent(s, LISTENER_UNSENT_MAX);
+        /* Further commands wait until the peer has caught up, or they would fill the buffer. */
+        return s->ops->has_work(s->arg) ? STREAM_LEFT : STREAM_EMPTY;
+    }
+    return flushed;
 }
 
 /* True if input is to be read that the socket does not tell of. */
@@ -350,10 +373,16 @@ stream_abort(struct stream *s)
     stream_close(s, STREAM_KILLED);
 }
 
-int
-stream_fd(const struct stream *s)
+usec_t
+stream_stalled_for(const struct stream *s)
 {
-    return s->io.fd;
+    struct tcp_info info = { 0 };
+    socklen_t len = sizeof info;
+
+    if (getsockopt(s->io.fd, IPPROTO_TCP, TCP_INFO, &info, &len) < 0) {
+        return INT64_MAX;
+    }
+    return info.tcpi_last_data_sent * USEC_PER_MSEC;
 }
 
 void

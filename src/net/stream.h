@@ -59,6 +59,9 @@ struct stream_ops {
     void (*closed)(void *arg, enum stream_end why);
     /* The handshake is over, if there is one; may be NULL. */
     void (*shaken)(void *arg);
+    /* True if unsent bytes hold scarce memory: the kernel then takes them beyond
+     * LISTENER_UNSENT_MAX, as far as its send buffer allows.  May be NULL. */
+    bool (*must_spill)(void *arg);
 };
 
 /* Small, because there is one for each connection.  A zeroed one is not started. */
@@ -72,6 +75,7 @@ struct stream {
     int error;           /* errno of what made it STREAM_RESET, else 0; EPROTO: of TLS */
     bool eof;            /* rx_end() was told */
     bool draining;       /* ends as soon as nothing is left to read or send */
+    bool spilling;       /* the kernel's limit is lifted, see must_spill() */
 };
 
 /*
@@ -97,7 +101,8 @@ void stream_fail(struct stream *s, int error);
 void stream_kill(struct stream *s);
 /* The same, and what the kernel has not delivered yet never arrives. */
 void stream_abort(struct stream *s);
-int stream_fd(const struct stream *s);
+/* Returns the time since the kernel last sent data to the peer; INT64_MAX if it is not TCP. */
+usec_t stream_stalled_for(const struct stream *s);
 /* True before the end of the handshake. */
 bool stream_is_shaking(const struct stream *s);
 

@@ -18,7 +18,7 @@ struct pending {
     struct command      command;
     struct item        *item;   /* private until the command is executed */
     struct value_cursor cursor; /* where the next byte of the value goes */
-    uint32_t            since;  /* seconds on the store's clock */
+    uint32_t            since;  /* store second of the last progress */
     char                key[KEY_MAX];
     char                key_sent[KEY_MAX];
     char                opaque[OPAQUE_MAX + 1];

@@ -18,6 +18,11 @@
  */
 #define DIRECT_MIN 8192u
 
+/* Bytes of a value that count as progress: a trickle of single bytes must not hold memory. */
+#define PROGRESS_BYTES 4096u
+/* Memory is scarce when unsent replies pin more than this part of the cache. */
+#define PINNED_PART 16u
+
 /* Where session_rx_space() sent the bytes. */
 enum rx_target { RX_NOWHERE, RX_INPUT, RX_ITEM };
 
@@ -26,11 +31,13 @@ struct session {
     struct conn_row *row;
     void *driver;
     struct session *watching_next; /* in the worker's list of those that watch */
-    size_t rx_room;     /* bytes offered by session_rx_space() */
+    uint32_t rx_room;   /* bytes offered by session_rx_space() */
+    uint32_t tx_since;  /* store second since which replies wait and no byte was taken */
     size_t in_counted;  /* what READ_BUF_BYTES holds of us */
     size_t out_counted; /* what RESP_BUF_BYTES holds of us */
     enum rx_target rx_target;
     bool ended; /* the peer sends no more */
+    bool tx_waits; /* tx_since is valid */
 };
 _Static_assert(sizeof(struct session) <= 320, "an idle connection is small");
 
@@ -246,6 +253,10 @@ session_park(struct session *s)
         dialog_fail(d, M_RESP_BUF_OOM);
         ok = false;
     }
+    if (d->out.bytes > 0 && !s->tx_waits) {
+        s->tx_waits = true;
+        s->tx_since = store_seconds(d->worker->ctx);
+    }
     session_release(s);
     session_account(s);
     if (s->row) {
@@ -372,7 +383,7 @@ session_rx_space(struct session *s)
             }
         }
     }
-    s->rx_room = room.iov_len;
+    s->rx_room = (uint32_t)room.iov_len;
     return room;
 }
 
@@ -389,6 +400,9 @@ session_rx(struct session *s, size_t n, usec_t now)
     assert(!d->closing && !s->ended && (!worker_holder(w) || worker_holder(w) == s));
     worker_set_holder(w, s);
     metric_add(&w->metrics, M_BYTES_READ, (int64_t)n);
+    if (d->pending && n > d->pending->cursor.left % PROGRESS_BYTES) {
+        d->pending->since = store_seconds(w->ctx);
+    }
     if (s->rx_target == RX_ITEM) {
         assert(d->pending && n < d->pending->cursor.left);
         value_cursor_advance(&d->pending->cursor, w->node->store, n);
@@ -455,6 +469,7 @@ session_tx_done(struct session *s, size_t n)
     } else {
         txq_done(out, &w->txq, n);
     }
+    s->tx_waits = false;
     metric_add(&w->metrics, M_BYTES_WRITTEN, (int64_t)n);
     if (out->lent_bytes == 0 && worker_holder(w) == s) {
         answer_reset(w);
@@ -519,14 +534,29 @@ session_is_stranger(const struct session *s)
 }
 
 uint32_t
-session_hoards_for(const struct session *s)
+session_rx_stalled_for(const struct session *s)
+{
+    const struct pending *p = s->dialog.pending;
+
+    return p ? store_seconds(s->dialog.worker->ctx) - p->since : 0;
+}
+
+uint32_t
+session_tx_stalled_for(const struct session *s)
+{
+    const struct dialog *d = &s->dialog;
+
+    return txq_has_pins(&d->out) ? store_seconds(d->worker->ctx) - s->tx_since : 0;
+}
+
+bool
+session_pins_scarce_memory(const struct session *s)
 {
     const struct worker *w = s->dialog.worker;
-    const struct pending *p = s->dialog.pending;
-    uint32_t taking = p ? store_seconds(w->ctx) - p->since : 0;
-    uint32_t giving = txq_pinned_for(&s->dialog.out, &w->txq);
+    const struct settings *set = w->node->settings;
+    size_t share = SETTINGS_LIVE(set->store.memory_limit) / PINNED_PART / (size_t)set->net.threads;
 
-    return taking > giving ? taking : giving;
+    return w->txq.pinned_bytes > share && txq_has_pins(&s->dialog.out);
 }
 
 bool

@@ -118,11 +118,12 @@ usec_t session_last_active(const struct session *s);
 /* True while in the middle of a value, with unsent replies, or watching: idle_timeout leaves it
  * alone. */
 bool session_is_busy(const struct session *s);
-/*
- * For how many seconds it has kept memory of the cache from others: for a value that is half
- * received, or for one that its client does not read.
- */
-uint32_t session_hoards_for(const struct session *s);
+/* Returns for how many seconds a half-received value has made no progress; 0 if there is none. */
+uint32_t session_rx_stalled_for(const struct session *s);
+/* Returns for how many seconds the client has taken no byte of replies that pin items, or 0. */
+uint32_t session_tx_stalled_for(const struct session *s);
+/* True if its replies pin items, and those of the worker pin a large part of the cache. */
+bool session_pins_scarce_memory(const struct session *s);
 
 /* True for a client that has to log in and has not done so: login_timeout is for him. */
 bool session_is_stranger(const struct session *s);

@@ -34,7 +34,7 @@ struct txq_segment {
         } bytes;
         struct {
             struct value_cursor cursor;
-            uint32_t            since; /* seconds on the store's clock */
+            uint32_t            bytes; /* of the whole value */
         } item;                        /* TXQ_ITEM */
     } u;
 };
@@ -154,6 +154,7 @@ segment_drop(struct txq *q, struct txq_pool *p, struct txq_segment *s)
         free(s->u.bytes.blob);
         break;
     case TXQ_ITEM:
+        p->pinned_bytes -= s->u.item.bytes;
         store_unpin(p->ctx, s->u.item.cursor.item);
         break;
     }
@@ -303,7 +304,8 @@ txq_pin(struct txq *q, struct txq_pool *p, struct item *item)
     s->kind = TXQ_ITEM;
     value_cursor_init(&s->u.item.cursor, store_of(p->ctx), item);
     s->left = s->u.item.cursor.left;
-    s->u.item.since = store_seconds(p->ctx);
+    s->u.item.bytes = s->u.item.cursor.left;
+    p->pinned_bytes += s->left;
     segment_append(q, s);
     return true;
 }
@@ -665,15 +667,15 @@ txq_keep(struct txq *q, struct txq_pool *p)
     return true;
 }
 
-uint32_t
-txq_pinned_for(const struct txq *q, const struct txq_pool *p)
+bool
+txq_has_pins(const struct txq *q)
 {
     const struct txq_segment *s = q->first;
 
     while (s && s->kind != TXQ_ITEM) {
         s = s->next;
     }
-    return s ? store_seconds(p->ctx) - s->u.item.since : 0;
+    return s != NULL;
 }
 
 void

@@ -32,6 +32,7 @@ struct txq_pool {
     struct store_ctx   *ctx;   /* kept: pins are dropped through it */
     struct txq_segment *spare;
     size_t              spare_count;
+    size_t              pinned_bytes; /* of the values in all queues, once per pin */
     struct txq_block   *block[TXQ_CLASSES];
     unsigned            block_count[TXQ_CLASSES];
 };
@@ -104,8 +105,7 @@ void txq_done(struct txq *q, struct txq_pool *p, size_t n);
 /* Copies what is lent into blocks of its own.  False: no memory; the queue is then only good for
  * txq_drop(). */
 MUST_CHECK bool txq_keep(struct txq *q, struct txq_pool *p);
-/* For how many seconds the first value that is sent from the slab has been in the queue; 0: there
- * is none. */
-uint32_t txq_pinned_for(const struct txq *q, const struct txq_pool *p);
+/* True if a value in the queue is sent from the slab. */
+bool txq_has_pins(const struct txq *q);
 /* Throws everything away, pins included. */
 void txq_drop(struct txq *q, struct txq_pool *p);
