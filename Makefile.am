@@ -220,10 +220,12 @@ libnode_a_SOURCES = \
 	src/node/control.c \
 	src/node/control.h \
 	src/node/control_agree.c \
+	src/node/control_compare.c \
 	src/node/control_dead.c \
 	src/node/control_impl.h \
 	src/node/control_keys.c \
 	src/node/control_leave.c \
+	src/node/control_majority.c \
 	src/node/control_packet.c \
 	src/node/control_place.c \
 	src/node/control_restore.c \
@@ -285,6 +287,10 @@ libnode_a_SOURCES = \
 	src/node/node.c \
 	src/node/node.h \
 	src/node/observe.c \
+	src/node/offers.c \
+	src/node/offers.h \
+	src/node/offers_serve.c \
+	src/node/offers_serve.h \
 	src/node/outbox.c \
 	src/node/outbox.h \
 	src/node/packets.c \
@@ -1355,7 +1361,7 @@ t_sim_nodes_LDFLAGS = \
 	-Wl,--wrap=execute,--wrap=requests_learn \
 	-Wl,--wrap=control_place_step,--wrap=commits_hold,--wrap=commits_hold_node,--wrap=copies_tell \
 	-Wl,--wrap=intake_records,--wrap=pull_answered,--wrap=requests_find \
-	-Wl,--wrap=store_confirm,--wrap=store_doubt,--wrap=store_merge,--wrap=store_version_at
+	-Wl,--wrap=store_confirm,--wrap=store_doubt,--wrap=store_merge,--wrap=peer_write_pull
 t_sim_nodes_LDADD = $(NODE_LIBS)
 t_sim_nodes_SOURCES = \
 	t/sim/conn.c \

@@ -82,11 +82,13 @@ latest_stamp(const struct ring_ops *ops)
 static void
 nodes_judge(struct view *v, const struct ring_ops *ops)
 {
+    v->fallback = v->replicas > 1;
     for (uint16_t i = 0; i < v->count; i++) {
         struct view_node     *n = &v->node[i];
         const struct ring_op *op = ring_ops_find(ops, n->info.id);
 
         assert(i == 0 || v->node[i - 1].info.id < n->info.id);
+        v->fallback &= n->state >= MEMBER_DEAD || (n->info.features & CLUSTER_OFFERS) != 0;
         if (!op || op->kind != RING_OP_MEMBER) {
             continue;
         }
@@ -192,13 +194,13 @@ past_extend(struct view *v, const struct view *before)
     v->ring_number = same ? before->ring_number : v->number;
     v->held_number = before->held_number;
     v->past_lost = before->past_lost;
-    v->copies_lost = before->copies_lost;
     for (; v->past_count < before->past_count; v->past_count++) {
         v->past[v->past_count] = before->past[v->past_count];
         ring_hold(v->past[v->past_count].ring);
         ring_hold(v->past[v->past_count].next);
     }
-    if (before->ring_places == v->ring_places && before->next_places == v->next_places) {
+    if (before->ring_places == v->ring_places && before->next_places == v->next_places &&
+        (same || !before->orphans)) { /* else the fallback of some keys may have changed */
         return;
     }
     v->held_number = v->number;
@@ -208,7 +210,7 @@ past_extend(struct view *v, const struct view *before)
     }
     v->past[v->past_count++] = (struct view_past){ .ring = ring_hold(before->ring),
                                                    .next = ring_hold(before->next),
-                                                   .self = before->self, .until = v->number };
+                                                   .self = before->self };
 }
 
 /* -- the view ---------------------------------------------------------------------------------- */
@@ -262,6 +264,7 @@ view_copy(const struct view *before, uint64_t number)
     if (v) {
         memcpy(v, before, size);
         v->number = number;
+        v->before = NULL;
         ring_hold(v->ring);
         ring_hold(v->next);
         for (uint16_t i = 0; i < v->past_count; i++) {
@@ -280,20 +283,13 @@ view_forget_past(struct view *v)
         ring_free(v->past[i].next);
     }
     v->past_count = 0;
-    v->past_lost = v->copies_lost = false;
+    v->past_lost = false;
 }
 
 void
 view_lose_past(struct view *v)
 {
     v->past_lost = true;
-    v->held_number = v->number;
-}
-
-void
-view_lose_copies(struct view *v)
-{
-    v->copies_lost = true;
     v->held_number = v->number;
 }
 
@@ -307,13 +303,15 @@ view_new(uint64_t number, node_id self, const struct view_node *members, size_t 
 void
 view_free(struct view *v)
 {
-    if (!v) {
-        return;
+    while (v) {
+        struct view *before = v->before;
+
+        view_forget_past(v);
+        ring_free(v->ring);
+        ring_free(v->next);
+        free(v);
+        v = before;
     }
-    view_forget_past(v);
-    ring_free(v->ring);
-    ring_free(v->next);
-    free(v);
 }
 
 unsigned
@@ -350,13 +348,37 @@ ring_acting(const struct view *v, const struct ring *ring, uint32_t position)
     return VIEW_NOBODY;
 }
 
+/* Picks one of the nodes that act, by rendezvous hashing. */
+static uint16_t
+fallback_at(const struct view *v, uint32_t position)
+{
+    uint16_t best = VIEW_NOBODY;
+    uint64_t best_score = 0;
+
+    for (uint16_t i = 0; i < v->count; i++) {
+        uint64_t part[2] = { v->node[i].info.id, position }, score = hash_bytes(part, sizeof part);
+
+        if (v->node[i].acts && v->node[i].info.weight > 0 && score >= best_score) {
+            best = i;
+            best_score = score;
+        }
+    }
+    return best;
+}
+
+static uint16_t
+acting_at(const struct view *v, uint32_t position)
+{
+    uint16_t i = ring_acting(v, v->ring, position);
+
+    i = i == VIEW_NOBODY && v->next != v->ring ? ring_acting(v, v->next, position) : i;
+    return i == VIEW_NOBODY && v->fallback ? fallback_at(v, position) : i;
+}
+
 uint16_t
 view_acting_other(const struct view *v, struct slice key, uint64_t hash)
 {
-    uint32_t position = ring_position(v->ring, key, hash);
-    uint16_t i = ring_acting(v, v->ring, position);
-
-    return i == VIEW_NOBODY && v->next != v->ring ? ring_acting(v, v->next, position) : i;
+    return acting_at(v, ring_position(v->ring, key, hash));
 }
 
 unsigned
@@ -407,7 +429,8 @@ bool
 view_holds(const struct view *v, struct slice key, uint64_t hash)
 {
     return ring_names(v->ring, v->self, key, hash) ||
-           (v->next != v->ring && ring_names(v->next, v->self, key, hash));
+           (v->next != v->ring && ring_names(v->next, v->self, key, hash)) ||
+           (v->orphans && view_acting(v, key, hash) == v->self);
 }
 
 bool
@@ -421,21 +444,18 @@ view_lacks(const struct view *v, uint16_t place, struct slice key, uint64_t hash
     return v->next != v->ring && ring_names(v->next, place, key, hash);
 }
 
-uint64_t
-view_held_since(const struct view *v, struct slice key, uint64_t hash)
+bool
+view_has_held(const struct view *v, struct slice key, uint64_t hash)
 {
-    if (v->past_lost || (v->copies_lost && view_acting(v, key, hash) != v->self)) {
-        return v->held_number; /* it may have been another's until then */
-    }
-    for (uint16_t i = v->past_count; i > 0; i--) {
-        const struct view_past *past = &v->past[i - 1];
+    for (uint16_t i = 0; !v->past_lost && i < v->past_count; i++) {
+        const struct view_past *past = &v->past[i];
 
         if (!ring_names(past->ring, past->self, key, hash) &&
             (past->next == past->ring || !ring_names(past->next, past->self, key, hash))) {
-            return past->until;
+            return false;
         }
     }
-    return 0;
+    return !v->past_lost;
 }
 
 /* -- all keys ---------------------------------------------------------------------------------- */
@@ -475,4 +495,67 @@ view_has_orphans(const struct view *v)
         }
     }
     return false;
+}
+
+/* The i-th position of the rings of two views; returns false behind the last. */
+static bool
+position_of_either(const struct view *a, const struct view *b, size_t i, uint32_t *ret)
+{
+    size_t first = ring_points(a->ring);
+
+    if (i >= first && (a->placement == RING_NATIVE || a->ring_places == b->ring_places ||
+                       i - first >= ring_points(b->ring))) {
+        return false;
+    }
+    *ret = i < first ? ring_position_at(a->ring, i) : ring_position_at(b->ring, i - first);
+    return true;
+}
+
+enum view_uncopied
+view_uncopied(const struct view *v, const struct view *before, bool copied)
+{
+    enum view_uncopied worst = VIEW_UNCOPIED_NONE;
+    bool acted = view_acts(before);
+    uint32_t at;
+
+    if (v->placement != before->placement) {
+        return VIEW_UNCOPIED_PRIMARY;
+    }
+    if (v->ring_places == before->ring_places ? copied || (acted && !before->copies_all)
+                                              : copied && v->ring_places == before->next_places) {
+        return VIEW_UNCOPIED_NONE;
+    }
+    for (size_t i = 0; position_of_either(v, before, i, &at); i++) {
+        if (!ring_names_at(v->ring, v->self, at)) {
+            continue;
+        }
+        bool owned = ring_names_at(before->ring, before->self, at);
+        if (copied ? owned || ring_names_at(before->next, before->self, at)
+                   : (acted && owned && !before->copies_all) ||
+                         acting_at(before, at) == before->self) {
+            continue;
+        }
+        if (ring_acting(v, v->ring, at) == v->self) {
+            return VIEW_UNCOPIED_PRIMARY;
+        }
+        worst = owned && acted ? worst : VIEW_UNCOPIED_REPLICA; /* or it is comparing already */
+    }
+    return worst;
+}
+
+void
+view_take_over(struct view *v, const struct view *before)
+{
+    uint32_t at;
+
+    assert(!v->before && v->placement == before->placement);
+    v->before = view_copy(before, before->number);
+    for (size_t i = 0; position_of_either(v, before, i, &at); i++) {
+        uint16_t was = acting_at(v, at) == v->self ? acting_at(before, at) : before->self;
+
+        if (was != VIEW_NOBODY && was != before->self &&
+            (was = view_find(v, before->node[was].info.id)) != VIEW_NOBODY) {
+            v->node[was].hands_over = true;
+        }
+    }
 }

@@ -18,6 +18,7 @@ struct view_node {
     enum ring_state    place;   /* ... of this kind, or in the next one */
     bool               in_next; /* will have one when all have the copies that they are to hold */
     bool               acts;    /* executes commands: a place that is UP or LEAVING */
+    bool               hands_over; /* was the primary, by view->before, of keys of this node */
     usec_t             since;   /* time of day at which the state began */
     usec_t             fact;    /* stamp of what the ring says of it; 0: nothing */
 };
@@ -28,7 +29,6 @@ struct view_node {
 struct view_past {
     struct ring *ring, *next;
     uint16_t     self;
-    uint64_t     until; /* held_number of what followed */
 };
 
 /*
@@ -52,16 +52,22 @@ struct view {
     uint64_t          next_places; /* the same of next: the goal of all copying */
     bool              waits;       /* others may still live by older facts: this node executes
                                       nothing until they have said that they do not */
+    struct view      *before;      /* ... but for its keys by this view; NULL: there are none */
+    bool              minority;    /* this node reaches no majority of the ring */
+    bool              fallback;    /* any node that acts may serve a key whose holders do not */
+    bool              orphans;     /* there are keys whose owners all do not act */
     uint64_t          copies;      /* not 0: this node lacks copies that it is to hold, and may read
                                       them; another number: all of them anew */
     bool              copies_all;  /* ... also of those that others know it to hold */
     usec_t            told_from;   /* who tells this node by an older fact about it than this does
                                       not know yet that it started over */
-    bool              lacks;       /* it has not got all copies that it is to hold yet */
-    usec_t            sure_until;  /* time of day until when it was surely told everything */
+    bool              lacks;       /* it has copies to read, now or once it may */
+    usec_t            sure_until;  /* it probably has the values that are older than this time */
+    usec_t            degraded_at; /* since when it may have missed writes; 0: it has not */
+    bool              keeps_deletions; /* a member may come back with old records */
+    uint64_t          compare_round;   /* a new number: all other nodes are to compare */
     uint16_t          past_count;
     bool              past_lost;   /* ... is not known: too many of them, or view_lose_past() */
-    bool              copies_lost; /* ... is not to be trusted of what others act for */
     struct view_past  past[VIEW_PAST_MAX];
     struct view_node  node[];      /* in the order of their ids */
 };
@@ -85,13 +91,10 @@ struct view *view_next(const struct view *before, uint64_t number, node_id self,
 struct view *view_copy(const struct view *before, uint64_t number);
 /* It has no past: the node holds nothing that belongs to others. */
 void view_forget_past(struct view *v);
-/*
- * This node was away for a while, and what rings the others lived by meanwhile is not known: all
- * that it holds is from before it became the owner, as far as it knows.
- */
+/* This node may have missed writes: all its records of other primaries are to be compared. */
 void view_lose_past(struct view *v);
-/* This node was not told everything: what it holds of keys that others act for may be old. */
-void view_lose_copies(struct view *v);
+/* Keeps a copy of before as v->before, and sets hands_over.  No effect if out of memory. */
+void view_take_over(struct view *v, const struct view *before);
 void view_free(struct view *v);
 
 /* Returns the number of dead members, with or without a place. */
@@ -109,8 +112,8 @@ uint16_t view_find(const struct view *v, node_id id);
 
 /*
  * Who executes commands on this key now: the first of its owners that acts; if none of them does,
- * the first that acts of those who will own it.  VIEW_NOBODY: nobody does.  hash is
- * store_hash(key), which is XXH3.
+ * the first that acts of those who will own it; if none of those does, the fallback, which is one
+ * of the other nodes.  VIEW_NOBODY: no node does.  hash is store_hash(key), which is XXH3.
  */
 uint16_t view_acting_other(const struct view *v, struct slice key, uint64_t hash);
 static inline uint16_t
@@ -129,7 +132,7 @@ view_acting(const struct view *v, struct slice key, uint64_t hash)
 /* All that hold a copy of the key or are to get one, its owners first; returns how many. */
 unsigned view_holders(const struct view *v, struct slice key, uint64_t hash,
                       uint16_t ret[VIEW_HOLDERS_MAX]);
-/* True if this node is one of them. */
+/* True if this node is one of them, or the fallback. */
 bool view_holds(const struct view *v, struct slice key, uint64_t hash);
 /* True if the node at this place is to hold a copy that it need not have yet: it has no place, or
  * missed something, or the key will be its own only by the next ring.  all: it says that it lacks
@@ -148,15 +151,18 @@ bool view_gains(const struct view *v);
 /* True if there are keys whose owners all do not act. */
 bool view_has_orphans(const struct view *v);
 
+/* The highest role that a node has for keys that it has not copied. */
+enum view_uncopied { VIEW_UNCOPIED_NONE, VIEW_UNCOPIED_REPLICA, VIEW_UNCOPIED_PRIMARY };
+/* Looks for such keys among those that v newly gives to this node.  copied: it had all its copies
+ * by the view before. */
+enum view_uncopied view_uncopied(const struct view *v, const struct view *before, bool copied);
+
 /* True if the ring has changed and what this node holds has not been gone through since. */
 static inline bool
 view_has_past(const struct view *v)
 {
-    return v->past_count > 0 || v->past_lost || v->copies_lost;
+    return v->past_count > 0 || v->past_lost;
 }
 
-/*
- * The held_number of the view with which this node began to hold copies of the key, for good so
- * far; 0: it has done so through all of the past.
- */
-uint64_t view_held_since(const struct view *v, struct slice key, uint64_t hash);
+/* True if this node has held the key through all of the past. */
+bool view_has_held(const struct view *v, struct slice key, uint64_t hash);

@@ -77,7 +77,7 @@ capture_purged(struct capture *c)
 err_t
 capture_step(struct capture *c, unsigned buckets, bool *ret_end, struct err_detail *d)
 {
-    *ret_end = store_scan(c->ctx, &c->cursor, buckets, capture_record, c);
+    *ret_end = store_scan_kinds(c->ctx, &c->cursor, buckets, STORE_ANY, capture_record, c);
     if (*ret_end) {
         capture_purged(c);
     }

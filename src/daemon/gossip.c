@@ -78,9 +78,12 @@ static void
 facts_tell(struct gossip *g, const struct view *v)
 {
     struct buf facts = { 0 };
+    uint64_t digest = v->ring_digest + (uint64_t)v->degraded_at;
 
-    if (v->ring_digest != g->facts_told && control_facts(g->control, &facts)) {
-        g->facts_told = v->ring_digest;
+    /* A node that has no place yet keeps the facts of its last run. */
+    if (control_phase(g->control) != PHASE_JOINING && digest != g->facts_told &&
+        control_facts(g->control, &facts)) {
+        g->facts_told = digest;
         g->config.facts(g->config.arg, slice_of(facts.ptr, facts.len));
     }
     buf_free(&facts);

@@ -36,7 +36,7 @@ struct gossip {
     struct control_work work; /* of the other threads, as control was told last */
     struct views        views;
     struct notes_dead   dead;
-    uint64_t            facts_told; /* ring_digest of those that config.facts() was told */
+    uint64_t            facts_told; /* digest of those that config.facts() was told */
     bool                is_up, leaves, has_left;
     bool                is_alone; /* said so, and nobody has come since */
     usec_t              refresh_next; /* of seeds */

@@ -215,6 +215,17 @@ notes_log(const struct control *c, const struct control_note *n)
                        "not judge them"
                      : "cluster: this node does not doubt itself any more");
         return;
+    case CONTROL_MINORITY:
+        log_line(n->on ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, n->on
+                     ? "cluster: no majority of the ring is reachable; quorum keys are refused and "
+                       "no node is replaced or added; use \"magpiectl forget\" for nodes that are "
+                       "gone for good"
+                     : "cluster: a majority of the ring is reachable again");
+        return;
+    case CONTROL_OUTAGE:
+        log_line(LOG_LEVEL_WARNING, "cluster: not all nodes are back with the same ring; serving "
+                                    "the copies of those that are, which may lack later writes");
+        return;
     case CONTROL_STRANGER:
         log_line(LOG_LEVEL_WARNING,
                  "cluster: a packet from %s is of another cluster or version, ignored",

@@ -75,7 +75,7 @@ persist_open(const struct persist_config *config, struct persist **ret, struct e
     }
     if (!e) {
         e = datadir_read_facts(&p->dir, &p->last_facts, d);
-        p->facts = facts_new(&p->dir, config->node->store);
+        p->facts = facts_new(&p->dir);
     }
     if (!e && p->facts == NULL) {
         e = err_set(d, ERR_NOMEM, "out of memory for the data directory");
@@ -142,8 +142,7 @@ persist_serve(struct persist *p, struct workers *workers, struct err_detail *d)
         .node = p->config.node, .dir = &p->dir, .facts = p->facts,
         .stop = persist_on_news, .arg = p,
     };
-    struct snapshots_config snapshots = { .node = p->config.node, .dir = &p->dir,
-                                          .facts = p->facts };
+    struct snapshots_config snapshots = { .node = p->config.node, .dir = &p->dir };
     struct buf notes = { 0 };
     err_t e = recovery_end(&p->recovery, &p->sum, &notes, d);
 

@@ -4,7 +4,6 @@
 #include "base/log.h"
 #include "base/panic.h"
 #include "daemon/capture.h"
-#include "daemon/facts.h"
 #include "daemon/persist_aside.h"
 #include "daemon/scribe.h"
 #include "daemon/systemd.h"
@@ -36,6 +35,7 @@ struct snapshots {
     struct store_ctx *ctx;
     uint64_t          covered;    /* scribe_bytes() when the last snapshot began; what was there at
                                      the start counts as written before: it may be "negative" */
+    uint64_t          doubts; /* snapshots_doubts() when the last whole one began */
     uint64_t          begun;      /* ... and when the one that is being taken began */
     uint64_t          last_bytes; /* size of the last one */
     usec_t            retry;      /* no new one before */
@@ -119,8 +119,7 @@ snapshots_tell(struct snapshots *all, const struct snapshot_sum *sum, usec_t too
 
 /* ERR_TIMEOUT: nothing is wrong, but it cannot be now. */
 static err_t
-snapshots_take(struct snapshots *all, uint64_t number, uint64_t doubts, bool last,
-               struct err_detail *d)
+snapshots_take(struct snapshots *all, uint64_t number, bool last, struct err_detail *d)
 {
     usec_t started = clock_now();
     struct snapshot_sum sum;
@@ -131,9 +130,6 @@ snapshots_take(struct snapshots *all, uint64_t number, uint64_t doubts, bool las
         return e;
     }
     e = snapshots_scan(all, &c, last, d);
-    if (!e && store_doubts(all->config.node->store) != doubts) {
-        e = ERR_TIMEOUT; /* some of it was put in doubt meanwhile, and passed over */
-    }
     if (e) {
         capture_drop(&c);
         return e;
@@ -165,21 +161,28 @@ snapshots_failed(struct snapshots *all, usec_t started, const struct err_detail 
     }
 }
 
+/* Changes when the last unverified record is gone: the disk may still have dropped ones. */
+static uint64_t
+snapshots_doubts(const struct snapshots *all)
+{
+    const struct store *s = all->config.node->store;
+    uint64_t doubts = store_doubts(s);
+
+    return store_doubtful(s) == 0 ? doubts : all->doubts;
+}
+
 /* A new one in place of the old one and the log before it. */
 static void
 snapshots_renew(struct snapshots *all, bool last)
 {
     struct metrics *m = &all->config.node->snapshots;
     struct scribe *scribe = writer_scribe(all->config.writer);
-    uint64_t lacks, doubts, number;
+    uint64_t lacks, number, doubts = snapshots_doubts(all);
     usec_t started = clock_now();
     struct err_detail d = { "" };
     err_t e;
 
     all->works = false;
-    if (!facts_begin(all->config.facts, &doubts)) {
-        return; /* what is in doubt would be missing */
-    }
     number = writer_cut(all->config.writer, &lacks);
     if (number == 0) {
         all->retry = clock_now() + USEC_PER_SEC;
@@ -188,7 +191,7 @@ snapshots_renew(struct snapshots *all, bool last)
     all->begun = scribe_bytes(scribe);
     scribe_make_room(scribe, number - 1);
     metric_set(m, M_SNAPSHOT_RUNNING, 1);
-    e = snapshots_take(all, number, doubts, last, &d);
+    e = snapshots_take(all, number, last, &d);
     metric_set(m, M_SNAPSHOT_RUNNING, 0);
     if (e == ERR_TIMEOUT) {
         return;
@@ -201,7 +204,7 @@ snapshots_renew(struct snapshots *all, bool last)
     all->retry = 0;
     all->covered = all->begun;
     scribe_covered(scribe, lacks);
-    facts_covered(all->config.facts, doubts);
+    all->doubts = doubts;
     if (datadir_clean(all->config.dir, number, &d)) {
         log_line(LOG_LEVEL_WARNING, "disk: %s", d.text);
     }
@@ -248,7 +251,7 @@ snapshots_due(const struct snapshots *all)
         return now >= all->retry || now >= all->retry_urgent;
     }
     return now >= all->retry &&
-           (facts_lack(all->config.facts) || snapshots_log(all) > snapshots_after(all));
+           (snapshots_doubts(all) != all->doubts || snapshots_log(all) > snapshots_after(all));
 }
 
 /* Clients do not outrun who is about to take one; but nobody waits for one that cannot be taken. */
@@ -332,7 +335,7 @@ snapshots_stop(struct snapshots *all, bool last)
     pthread_mutex_unlock(&all->lock);
     pthread_join(all->id, NULL);
     if (last && (snapshots_log(all) > NOTHING_NEW || !scribe_is_true(scribe) ||
-                 facts_lack(all->config.facts))) {
+                 snapshots_doubts(all) != all->doubts)) {
         snapshots_renew(all, true);
     }
     if (last && !scribe_is_true(scribe)) {

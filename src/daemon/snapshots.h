@@ -6,7 +6,6 @@
 #include "base/err.h"
 #include "disk/datadir.h"
 
-struct facts;
 struct node;
 struct snapshots;
 struct writer;
@@ -15,7 +14,6 @@ struct snapshots_config {
     struct node    *node;    /* kept */
     struct datadir *dir;     /* kept */
     struct writer  *writer;  /* kept */
-    struct facts   *facts;   /* kept */
     uint64_t        log_bytes; /* that lie in the log, not in the last snapshot */
     uint64_t        last_bytes; /* of the last snapshot; 0: there is none */
 };

@@ -144,7 +144,9 @@ thread_has_news(struct thread *t)
 {
     const struct worker *w = t->worker;
     uint64_t done = atomic_load_explicit(&w->view_seen, memory_order_relaxed) +
-                    atomic_load_explicit(&w->copied, memory_order_relaxed) +
+                    atomic_load_explicit(&w->lives_by, memory_order_relaxed) +
+                    (atomic_load_explicit(&w->copied, memory_order_relaxed) << 32) +
+                    ((uint64_t)w->unverified << 63) +
                     atomic_load_explicit(&w->node->swept, memory_order_relaxed) +
                     atomic_load_explicit(&w->node->upkeep_seen, memory_order_relaxed) +
                     atomic_load_explicit(&w->node->gap, memory_order_relaxed);

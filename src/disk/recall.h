@@ -47,7 +47,8 @@ struct recall_config {
     /* Called by recall_step() with the hashes (base/hash.h) of some keys whose records it may give
      * next, so that their places can be brought into the cache.  May be NULL. */
     void (*soon)(void *arg, const uint64_t *hashes, unsigned count);
-    /* Called by recall_step() with what snapshot_add_purged() has written.  May be NULL. */
+    /* Called by recall_step() with what snapshot_add_purged() has written, and for each record
+     * that was evicted or has expired.  May be NULL. */
     void (*purged)(void *arg, uint64_t hash, uint64_t version);
     void *arg;
 };

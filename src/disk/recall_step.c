@@ -51,19 +51,18 @@ lookups_give(struct lookups *l, const struct recall *r, recall_fn *each, void *a
     l->count = 0;
 }
 
-/* Of the log the first reading has taken all notes. */
+/* A record of that version is gone: a node that was away must not bring an older one back. */
 static void
-note_give(const struct recall *r, const struct entry *e, enum file_kind kind)
+floor_give(const struct recall *r, uint64_t hash, uint64_t version)
 {
-    if (kind == FILE_SNAPSHOT && r->config.purged != NULL && e->version <= RECORD_VERSION_MAX) {
-        r->config.purged(r->config.arg, e->hash, e->version);
+    if (r->config.purged != NULL && version <= RECORD_VERSION_MAX) {
+        r->config.purged(r->config.arg, hash, version);
     }
 }
 
 /* Calls each() for what may live in a payload; returns the newest version in it. */
 static uint64_t
-payload_give(const struct recall *r, enum file_kind kind, struct slice payload, recall_fn *each,
-             void *arg)
+payload_give(const struct recall *r, struct slice payload, recall_fn *each, void *arg)
 {
     uint64_t newest = 0;
     struct lookups l;
@@ -72,15 +71,18 @@ payload_give(const struct recall *r, enum file_kind kind, struct slice payload, 
     while (payload.len > 0 && entry_read(&payload, &l.entries[l.count]) == BLOCK_OK) {
         const struct record *record = &l.entries[l.count].record;
         if (l.entries[l.count].is_note) {
-            note_give(r, &l.entries[l.count], kind);
+            floor_give(r, l.entries[l.count].hash, l.entries[l.count].version);
             continue;
         }
         newest = record->version > newest ? record->version : newest;
-        if ((record->expires != 0 && record->expires <= r->config.now) || record->only_over ||
-            record->version <= r->sum.flushed) {
+        if (record->only_over || record->version <= r->sum.flushed) {
             continue;
         }
         l.hashes[l.count] = hash_bytes(record->key.ptr, record->key.len);
+        if (record->expires != 0 && record->expires <= r->config.now) {
+            floor_give(r, l.hashes[l.count], record->version);
+            continue;
+        }
         graves_prefetch(&r->graves, l.hashes[l.count++]);
         if (l.count == LOOKUPS) {
             lookups_give(&l, r, each, arg);
@@ -139,7 +141,7 @@ extent_read(struct recall *r, const struct extent *x, recall_fn *each, void *arg
             e = damage_find(r, name, &loss, d);
         }
         if (!e && found == WALK_BLOCK) {
-            version_raise(r, payload_give(r, head->kind, w.payload, each, arg));
+            version_raise(r, payload_give(r, w.payload, each, arg));
         }
     }
     if (!e && w.offset < x->to) { /* there were blocks up to there */

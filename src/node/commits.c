@@ -57,7 +57,9 @@ commits_begin(struct worker *w, const struct command *c)
     w->told.count = 0;
     w->told.missed = false;
     w->told.level = levels_of(s->write_levels, c->key, (enum level)SETTINGS_LIVE(s->write_level));
-    return w->told.level != LEVEL_QUORUM || 2 * holders_reached(w, c) > w->view->replicas;
+    return w->told.level != LEVEL_QUORUM ||
+           (2 * holders_reached(w, c) > w->view->replicas &&
+            (!w->view->minority || w->view->replicas == 1));
 }
 
 enum reply_code

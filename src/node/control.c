@@ -10,9 +10,6 @@
  */
 #define INCARNATION_UNIT (USEC_PER_SEC / 16)
 
-#define AWAY_TIME      (30 * USEC_PER_SEC) /* all news of a while away have come by then */
-#define AWAY_BEFORE    (2 * USEC_PER_SEC)
-
 /* -- what swim wants --------------------------------------------------------------------------- */
 
 static const enum metric change_metric[] = {
@@ -42,9 +39,13 @@ change_is_noted(struct control *c, const struct swim_change *ch, bool matters, u
 }
 
 void
-control_was_away(struct control *c, usec_t now)
+control_call(struct control *c, const struct cluster_addr *addr)
 {
-    c->away_until = now + AWAY_TIME;
+    struct cluster_addr *a = control_list_add(c, &c->sync, sizeof *a);
+
+    if (a) {
+        *a = *addr;
+    }
 }
 
 static void
@@ -58,12 +59,8 @@ change_take(struct control *c, const struct swim_change *ch, usec_t now)
     if (change_metric[ch->kind] != METRICS) {
         metric_add(c->metrics, change_metric[ch->kind], 1);
     }
-    if (ch->kind == SWIM_ACCUSED && ch->is_dead) {
-        control_was_away(c, now);
-        if (c->learned_at != 0 && now - c->learned_at < AWAY_BEFORE) {
-            c->ring_missed = true; /* both came in one state */
-            c->view_stale = true;
-        }
+    if (ch->kind == SWIM_SUSPECTED || ch->kind == SWIM_DIED) {
+        control_majority_poll(c, now);
     }
     if (known && c->envelope) {
         envelope_expect(c->envelope, ch->id, m.info->nonce);
@@ -100,11 +97,7 @@ control_feed(struct control *c, const struct swim_event *ev, usec_t now)
         control_packet_send(c, &out.send[i]);
     }
     for (size_t i = 0; i < out.sync_count; i++) {
-        struct cluster_addr *a = control_list_add(c, &c->sync, sizeof *a);
-
-        if (a) {
-            *a = out.sync[i];
-        }
+        control_call(c, &out.sync[i]);
     }
     for (size_t i = 0; i < out.tcp_count; i++) {
         struct swim_tcp *t = control_list_add(c, &c->tcp, sizeof *t);
@@ -178,9 +171,7 @@ control_finish(struct control *c, usec_t now, struct control_out *out)
 {
     size_t at = 0;
 
-    if (control_is_late(c, now)) {
-        control_was_away(c, now);
-    }
+    control_majority_step(c, now);
     control_ring_step(c, now);
     control_place_step(c, now);
     doubt_step(c);
@@ -192,6 +183,7 @@ control_finish(struct control *c, usec_t now, struct control_out *out)
         c->keys_told = true;
         control_introduce(c, now);
     }
+    control_compare_step(c, now);
     control_view_step(c, now);
     if (c->tell_ready) {
         c->tell_ready = false;
@@ -281,19 +273,21 @@ control_worked(struct control *c, const struct control_work *work, usec_t now,
 
     control_begin(c);
     if (work->adopted >= c->view->number) {
-        c->lived_by = c->view->ring_digest;
+        c->lived_by = c->view_facts;
     }
-    if (work->copied == c->view->copies && c->view->copies != 0 && !c->copied &&
-        !c->copies_missed) {
+    if (work->copied == c->view->copies && c->view->copies == c->copy_round &&
+        c->view->copies != 0 && !c->copied) {
+        c->view_stale = true;
         c->copied = true;
         c->misses_some = false;
         c->self.ready = c->view->next_places;
         control_ring_tell(c, now);
     }
     if (work->gap != 0) {
-        control_place_gap(c, now);
+        control_compare(c, false, now);
     }
-    if (work->swept == c->view->held_number && view_has_past(c->view)) {
+    c->unverified = work->unverified != 0;
+    if (work->swept == c->view->held_number && view_has_past(c->view) && !c->ring_missed) {
         v = view_copy(c->view, c->view->number + 1);
     }
     if (v) {
@@ -340,16 +334,12 @@ control_is_shut_out(const struct control *c)
 void
 control_differs(struct control *c, node_id id, usec_t now, struct control_out *out)
 {
-    struct cluster_addr *a;
     struct swim_member m;
 
     control_begin(c);
     if (now >= c->differs_next && swim_member_find(c->swim, id, &m)) {
         c->differs_next = now + CONTROL_DIFFERS_EVERY;
-        a = control_list_add(c, &c->sync, sizeof *a);
-        if (a) {
-            *a = m.info->addr;
-        }
+        control_call(c, &m.info->addr);
     }
     control_feed(c, &(struct swim_event){ .kind = SWIM_TICK }, now);
     control_finish(c, now, out);
@@ -457,6 +447,7 @@ self_init(struct control *c, const struct member_info *given, usec_t now)
     c->self.incarnation = (uint64_t)(now / INCARNATION_UNIT);
     c->self.weight = (uint16_t)set->weight;
     c->self.phase = PHASE_JOINING;
+    c->self.features |= CLUSTER_OFFERS;
     c->self.version_min = CLUSTER_VERSION_MIN;
     c->self.version_max = CLUSTER_VERSION;
     c->self.keys = c->envelope ? keyring_digest(envelope_ring(c->envelope)) : 0;
@@ -526,6 +517,7 @@ control_free(struct control *c)
     ring_ops_free(c->former);
     buf_free(&c->bytes);
     free(c->absent.items);
+    free(c->polled.items);
     free(c->agreed_by.items);
     free(c->send.items);
     free(c->sync.items);

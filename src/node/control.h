@@ -39,6 +39,8 @@ enum control_note_kind {
                           end of a place that this node did not know: who joins is told of all there
                           ever were */
     CONTROL_DOUBT,     /* this node began (on) or ceased (!on) to doubt itself */
+    CONTROL_MINORITY,  /* this node lost (on) or regained (!on) a majority of the ring */
+    CONTROL_OUTAGE,    /* this node gave up waiting for the nodes of its last run */
     CONTROL_PLACEMENT, /* the ring's placement, or how many copies there are of a key, is not what
                           this node's settings say */
     CONTROL_STRANGER,  /* a packet of another cluster, or of a version that we do not speak */
@@ -85,9 +87,7 @@ struct control_out {
  * everything until this time of day (about; not 0).  Where others act they confirm what is still
  * so.
  *
- * facts: what control_facts() gave last in that run, or nothing.  If all nodes ended then, and are
- * back, each goes on with what it has.  Otherwise, where nobody acts, the records are removed:
- * others may have changed them since.
+ * facts: what control_facts() gave last in that run, or nothing; see control_restore.c.
  */
 void control_holds(struct control *c, usec_t until, struct slice facts, usec_t now);
 void control_tick(struct control *c, usec_t now, struct control_out *out);
@@ -150,14 +150,13 @@ struct control_work {
     uint64_t copied;  /* view->copies, when all copies are here */
     uint64_t gap;     /* not 0: another node could not tell this one everything; the driver clears
                          it */
+    uint64_t unverified; /* not 0: the store has unverified records */
 };
 void control_worked(struct control *c, const struct control_work *work, usec_t now,
                     struct control_out *out);
 /*
  * Appends what is to be kept on disk beside the records, before any worker goes by a view with
- * another ring_digest.  It vouches for them: it must not be there from when something was put in
- * doubt (store_doubtful()) until a snapshot is whole that began when nothing was any more.  False:
- * no memory.
+ * another ring_digest or degraded_at.  Returns false if out of memory.
  */
 MUST_CHECK bool control_facts(struct control *c, struct buf *out);
 /*

@@ -11,7 +11,7 @@
 void
 control_agree_begin(struct control *c, usec_t now)
 {
-    c->agreed = false;
+    c->agreed = c->takes_over = false;
     c->agree_since = now;
     c->agree_next = now;
     c->agree_count = 0;
@@ -37,12 +37,21 @@ agree_ask(struct control *c, const struct swim_member *m)
 static bool
 agree_has(const struct control *c, node_id id)
 {
-    for (size_t i = 0; i < c->agree_count; i++) {
-        if (((const node_id *)c->agreed_by.items)[i] == id) {
-            return true;
-        }
+    return control_list_has(&c->agreed_by, c->agree_count, id);
+}
+
+/* True if the member can have served a key that this node is to serve. */
+static bool
+agree_needs(const struct control *c, const struct swim_member *m)
+{
+    uint16_t i = view_find(c->view, m->info->id);
+
+    if (c->takes_over && c->view_facts == c->digest && c->view->waits &&
+        (i == VIEW_NOBODY || !c->view->node[i].hands_over)) {
+        return false;
     }
-    return false;
+    return m->state < MEMBER_DEAD && m->info->phase != PHASE_JOINING &&
+           m->info->phase != PHASE_LEFT;
 }
 
 void
@@ -66,15 +75,13 @@ control_agree_answer(struct control *c)
 {
     struct gossip_message answer = { .kind = GOSSIP_AGREED, .seq = c->question.seq,
                                      .ring_digest = c->digest };
-    struct cluster_addr *a;
 
     if (c->questioner.port == 0) {
         return;
     }
     if (c->question.ring_digest != c->digest) {
-        a = c->sync.count == 0 ? control_list_add(c, &c->sync, sizeof *a) : NULL;
-        if (a) {
-            *a = c->questioner; /* one of us does not know all: it will ask again */
+        if (c->sync.count == 0) {
+            control_call(c, &c->questioner); /* one of us does not know all: it will ask again */
         }
     } else if (c->lived_by != c->digest) {
         return;
@@ -96,7 +103,7 @@ agree_max(const struct control *c)
 void
 control_agree_step(struct control *c, usec_t now)
 {
-    bool ask = now >= c->agree_next, all = true;
+    bool ask = now >= c->agree_next, all = true, rival = false;
     struct swim_member m;
 
     if (c->agreed) {
@@ -107,10 +114,9 @@ control_agree_step(struct control *c, usec_t now)
         c->agree_count = 0;
     }
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        if ((m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT) &&
-            m.info->phase != PHASE_JOINING && m.info->phase != PHASE_LEFT &&
-            !agree_has(c, m.info->id)) {
+        if (agree_needs(c, &m) && !agree_has(c, m.info->id)) {
             all = false;
+            rival |= control_fact_acts(ring_ops_find(c->ops, m.info->id));
             if (ask) {
                 agree_ask(c, &m);
             }
@@ -121,6 +127,9 @@ control_agree_step(struct control *c, usec_t now)
         c->view_stale = true;
         c->view_next = now;
         metric_add(c->metrics, M_CLUSTER_DISAGREED, !all);
+        if (rival && c->self.phase == PHASE_UP) {
+            control_compare(c, true, now); /* two nodes may serve a key for a while */
+        }
         return;
     }
     c->agree_next = ask ? now + AGREE_EVERY : c->agree_next;

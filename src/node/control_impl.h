@@ -23,6 +23,11 @@ struct control_list {
 #define CONTROL_DIFFERS_EVERY (20 * USEC_PER_MSEC) /* between two questions for what others know */
 #define CONTROL_ASKED_MAX 16 /* calls under way that are remembered; others are not made again */
 
+#define CONTROL_NEWS_FRESH (2 * USEC_PER_SEC) /* news reach all nodes within this time */
+#define CONTROL_VERDICT_STEP 64 /* by which a majority's fact is later than the one it replaces */
+
+enum control_majority { CONTROL_MAJORITY_YES, CONTROL_MAJORITY_POLLING, CONTROL_MAJORITY_NO };
+
 struct control {
     const struct settings *settings;
     struct metrics        *metrics;
@@ -43,11 +48,20 @@ struct control {
     usec_t ring_changed_at, tell_next, resync_next, forget_next, defend_next;
     usec_t forget_spread;
     usec_t due;         /* when the driver was asked to call, last */
-    usec_t doubted_at;  /* when it last took itself for the one that is cut off */
-    usec_t learned_at;  /* when another's news of the ring came last */
-    usec_t away_until;  /* it was stopped, or others held it dead: rings may have come and gone */
-    bool   ring_missed; /* ... and did: what it holds may be older than what others were told */
+    bool   ring_missed; /* the next view has this node compare all its copies */
     struct control_list absent; /* struct absent */
+    /* Whether it reaches a majority. */
+    enum control_majority majority;
+    usec_t poll_since, poll_next;
+    usec_t minority_until;      /* it skips dead nodes in its views until then, and deposes none */
+    struct control_list polled; /* node_id: heard from since the last suspicion */
+    uint64_t skipped;           /* digest of the nodes that it skips */
+    /* Whether records may be missing or old. */
+    usec_t whole_at;            /* when all members were last there, and this node in sync */
+    usec_t degraded_last;       /* when that was last not so */
+    bool   degraded, keeps_deletions;
+    bool   unverified;          /* the store has such records */
+    uint64_t compare_round;
     /* Its own place. */
     bool   leaves_for_good, left;
     bool   rests;         /* it has said that it ends, and acts on */
@@ -55,8 +69,7 @@ struct control {
     unsigned rest_asks;   /* so often the others were asked since */
     usec_t leave_until;
     usec_t slept_until;   /* it was stopped: others may have taken it for dead with reason */
-    bool   holds_nothing; /* it has never executed a command, nor copied anything */
-    bool   forget_past;   /* ... so that the next view has none */
+    bool   holds_records; /* it was started with those of its last run */
     usec_t told_from;     /* stamp of the fact by which copying began */
     usec_t heard;         /* when another node said something, last */
     usec_t silence;       /* since when nobody had, the last time that this was long ago */
@@ -64,17 +77,16 @@ struct control {
     usec_t sure_until;    /* until when it was told everything */
     struct ring_ops *former; /* the facts of its last run, if it has records of that */
     usec_t restore_until; /* so long it waits for the others of then; 0: it does not */
+    bool   former_told;   /* it has given up that, and added their facts to the ring */
     usec_t shut_until;    /* it was shut out, and does not go its own way; 0: it was not */
     usec_t restore_ask;   /* not before that it asks again for the facts of one that went on */
     uint64_t copy_round;  /* of copying: another one begins from the start */
     bool   copied;        /* it has the copies that it is to hold by the view that there is */
     bool   caught_up;     /* ... and said so: who agrees has told it what was done meanwhile */
-    bool   misses_some;   /* it acts, and was not told everything of what others act for: */
-    bool   copies_missed; /* ... the next view says so */
-    bool   copied_without; /* it acts, and lacks what those have who may object to being dead */
-    bool   orphans;       /* of some keys nobody acts who has copies */
+    bool   misses_some;   /* it acts, and was not told everything of what others act for */
     /* The others' word that they live by the same facts. */
     bool     agreed;
+    bool     takes_over;   /* only the former primaries of its new keys have to agree */
     uint32_t agree_seq;
     usec_t   agree_since, agree_next;
     uint64_t agree_digest; /* that was asked about */
@@ -91,6 +103,7 @@ struct control {
     bool     tell_ready;   /* it is ready for another ring */
     /* Views. */
     struct view *view;       /* the last one; the driver's own once it was given */
+    uint64_t     view_facts; /* digest of the shared facts that it was made of */
     bool         view_given; /* to the driver */
     bool         view_stale;
     usec_t       view_next;  /* not earlier than this */
@@ -125,8 +138,8 @@ struct control {
 void control_feed(struct control *c, const struct swim_event *ev, usec_t now);
 /* Tells the others what this node says of itself, as it is in c->self. */
 void control_introduce(struct control *c, usec_t now);
-/* It may have been away: what is learned of the ring in the next time may be old news. */
-void control_was_away(struct control *c, usec_t now);
+/* Has the driver exchange whole states with that address. */
+void control_call(struct control *c, const struct cluster_addr *addr);
 
 /* -- control_packet.c -------------------------------------------------------------------------- */
 
@@ -195,6 +208,8 @@ void control_ring_remove(struct control *c, node_id id, usec_t stamp, usec_t now
 void control_ring_forget(struct control *c, node_id id, usec_t now);
 /* Since when a node with a place in the ring is gone, or INT64_MAX if it is not. */
 usec_t control_ring_gone(struct control *c, node_id id, usec_t now);
+/* The same if others are to serve its keys; a node that gossip does not know gets some time. */
+usec_t control_ring_dead(struct control *c, const struct ring_op *op, usec_t now);
 /* This node's own word; its stamp is raised above what it replaces. */
 void control_ring_propose(struct control *c, struct ring_op op, usec_t now);
 /* How many copies there are to be of a key. */
@@ -207,19 +222,34 @@ void control_ring_taken(struct control *c, usec_t now);
 void control_ring_step(struct control *c, usec_t now);
 void control_ring_init(struct control *c, usec_t now);
 
+/* -- control_majority.c ------------------------------------------------------------------------ */
+
+/* A member is suspected or gone: finds out anew whether this node reaches a majority. */
+void control_majority_poll(struct control *c, usec_t now);
+/* A packet came from that member. */
+void control_majority_heard(struct control *c, node_id from, usec_t now);
+void control_majority_step(struct control *c, usec_t now);
+/* True if this node may change the places of others. */
+bool control_majority_decides(const struct control *c, usec_t now);
+/* Returns the facts in which the skipped nodes do not act; NULL if out of memory.  Gives. */
+struct ring_ops *control_majority_facts(struct control *c, usec_t now);
+
+/* -- control_compare.c ------------------------------------------------------------------------- */
+
+/* Compares this node's copies with their primaries'.  all: and has the other nodes do so. */
+void control_compare(struct control *c, bool all, usec_t now);
+/* Compares if a fact, or a view that is about to replace c->view, calls for it. */
+void control_compare_fact(struct control *c, const struct ring_op *was, const struct ring_op *is,
+                          usec_t now);
+void control_compare_view(struct control *c, const struct view *v, usec_t now);
+/* Tracks whether the cluster is degraded. */
+void control_compare_step(struct control *c, usec_t now);
+
 /* -- control_place.c --------------------------------------------------------------------------- */
 
 void control_place_init(struct control *c, usec_t now);
 /* Whatever is due: it looks for others, copies, acts, agrees with them, or leaves. */
 void control_place_step(struct control *c, usec_t now);
-/* Something was not told it: what it holds may be old. */
-void control_place_gap(struct control *c, usec_t now);
-/*
- * A fact took another's place.  Who objects to being held dead was not asked for copies yet; and of
- * keys that move to this node it may just have heard that it was not told everything.
- */
-void control_place_news(struct control *c, const struct ring_op *was, const struct ring_op *is,
-                        usec_t now);
 /* What the ring says of its place, or NULL. */
 const struct ring_op *control_place_fact(const struct control *c);
 /* Takes a place of that kind, and has the others agree. */
@@ -230,6 +260,7 @@ bool control_others_act(const struct control *c);
 /* True if all others that are there and will have a place have the copies that belong to the next
  * ring. */
 bool control_others_ready(const struct control *c);
+
 /* -- control_agree.c --------------------------------------------------------------------------- */
 
 /* Does not act from now on until all others that are there live by the facts as they are. */
@@ -262,15 +293,13 @@ void control_sure_heard(struct control *c, usec_t now);
 void control_sure_end(struct control *c, usec_t now);
 
 enum control_restore {
-    CONTROL_RESTORE_NOT,  /* others went on, or may have: what this node holds is old */
+    CONTROL_RESTORE_NOT,  /* it copies from the nodes that act, if there are any */
     CONTROL_RESTORE_WAIT, /* that is not known yet; it wakes up in time */
-    CONTROL_RESTORE_ALL,  /* nobody did */
+    CONTROL_RESTORE_ALL,  /* it serves what it has */
 };
 enum control_restore control_restore_look(struct control *c, usec_t now);
 /* Another node lives, and shuts this one out. */
 void control_restore_shut(struct control *c, usec_t now);
-/* The facts are those of the last run again. */
-void control_restore_facts(struct control *c, usec_t now);
 
 /* -- control_sync.c ---------------------------------------------------------------------------- */
 
@@ -289,6 +318,33 @@ control_is_late(const struct control *c, usec_t now)
 }
 
 /* -- small things ------------------------------------------------------------------------------ */
+
+/* True if the fact gives its node a place that executes commands. */
+static inline bool
+control_fact_acts(const struct ring_op *op)
+{
+    return op && op->kind == RING_OP_MEMBER && (op->state == RING_UP || op->state == RING_LEAVING);
+}
+
+/* True if only a minority says that the node does not act. */
+static inline bool
+control_fact_is_doubtful(const struct ring_op *op)
+{
+    return op && op->kind == RING_OP_MEMBER &&
+           (op->state == RING_DOUBTED || op->state == RING_MISSED);
+}
+
+/* True if one of the first count items, which are of node_id, is that one. */
+static inline bool
+control_list_has(const struct control_list *l, size_t count, node_id id)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (((const node_id *)l->items)[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}
 
 /* Room for one more item of that size behind the last, counted already; NULL without memory. */
 static inline void *

@@ -317,5 +317,6 @@ control_packet_take(struct control *c, enum control_way way, const struct cluste
     ev.message = c->message.items;
     ev.count = c->message.count;
     control_feed(c, &ev, now);
+    control_majority_heard(c, r.header.from, now);
     return true;
 }

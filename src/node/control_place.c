@@ -28,49 +28,34 @@ control_place_fact(const struct control *c)
 
 /* -- others ------------------------------------------------------------------------------------ */
 
-static bool
-member_is_here(const struct control *c, node_id id)
-{
-    struct swim_member m;
-
-    return swim_member_find(c->swim, id, &m) &&
-           (m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT);
-}
-
-/* True if only a minority says that the node does not act: it will say in a moment what is true. */
-static bool
-fact_is_doubtful(const struct ring_op *op)
-{
-    return op->state == RING_DOUBTED || op->state == RING_MISSED;
-}
-
-/*
- * True if another node was held dead by a minority, of those that are there or of all: when it
- * objects it acts at once, and has what nobody else could give away meanwhile.
- */
-static bool
-others_may_object(const struct control *c, bool here)
+bool
+control_others_act(const struct control *c)
 {
     for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
         const struct ring_op *op = ring_ops_at(c->ops, i);
+        struct swim_member m;
 
-        if (op->kind == RING_OP_MEMBER && op->node != c->self.id && op->weight > 0 &&
-            fact_is_doubtful(op) && (!here || member_is_here(c, op->node))) {
+        if (control_fact_acts(op) && op->node != c->self.id && op->weight > 0 &&
+            swim_member_find(c->swim, op->node, &m) && m.state < MEMBER_DEAD &&
+            m.info->nonce <= op->run) {
             return true;
         }
     }
     return false;
 }
 
-bool
-control_others_act(const struct control *c)
+/* True for a while after news of the ring, if it names others that act: gossip may lag behind. */
+static bool
+others_may_act(struct control *c, usec_t now)
 {
-    for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
+    usec_t until = c->ring_changed_at + control_scale(c, CONTROL_NEWS_FRESH);
+
+    for (size_t i = 0; now < until && i < ring_ops_count(c->ops); i++) {
         const struct ring_op *op = ring_ops_at(c->ops, i);
 
-        if (op->kind == RING_OP_MEMBER && op->node != c->self.id && op->weight > 0 &&
-            (op->state == RING_UP || op->state == RING_LEAVING || fact_is_doubtful(op)) &&
-            member_is_here(c, op->node)) {
+        if ((control_fact_acts(op) || control_fact_is_doubtful(op)) && op->node != c->self.id &&
+            op->weight > 0) {
+            control_wake_by(c, until);
             return true;
         }
     }
@@ -129,13 +114,26 @@ control_others_ready(const struct control *c)
 
 /* -- saying so --------------------------------------------------------------------------------- */
 
+/*
+ * A node without a majority, or one that starts a cluster, stamps its fact as low as it can.  What
+ * a majority has said of it meanwhile then counts, and it joins anew when they meet.
+ */
+static usec_t
+place_stamp(const struct control *c, enum ring_state state, usec_t now)
+{
+    if (c->majority == CONTROL_MAJORITY_NO) {
+        return 0;
+    }
+    return state == RING_UP && !control_others_act(c) ? STAMP_UNASKED(now) : now;
+}
+
 static struct ring_op
 place_op(const struct control *c, enum ring_state state, usec_t now)
 {
     struct ring_op op = {
         .kind = RING_OP_MEMBER,
         .node = c->self.id,
-        .stamp = now,
+        .stamp = place_stamp(c, state, now),
         .client_port = c->self.client_port,
         .weight = c->self.weight,
         .state = (uint8_t)state,
@@ -164,13 +162,9 @@ place_copy(struct control *c, enum ring_state state, usec_t now)
     if (c->self.phase == PHASE_UP) {
         control_sure_end(c, now);
     }
-    c->self.ready = 0;
-    c->copy_round++;
-    c->ring_missed = !c->holds_nothing;
-    c->forget_past = c->holds_nothing;
-    c->holds_nothing = false; /* the next time it has what it copied until then */
-    c->copied = c->caught_up = c->copied_without = false;
-    c->misses_some = c->copies_missed = false;
+    c->self.phase = PHASE_SYNCING;
+    c->misses_some = false;
+    control_compare(c, false, now);
     control_place_take(c, PHASE_SYNCING, state, now);
     c->told_from = control_place_fact(c) ? control_place_fact(c)->stamp : now;
 }
@@ -190,68 +184,9 @@ place_when_copying(const struct control *c)
     return anew ? RING_JOINING : RING_SYNCING;
 }
 
-/* What it has copied is not to be trusted: another round, and until then others act. */
-static void
-place_again(struct control *c, usec_t now)
-{
-    if (c->self.phase == PHASE_SYNCING) {
-        c->copy_round++;
-        c->self.ready = 0;
-        c->copied = c->caught_up = false;
-        c->view_stale = true;
-    } else if (c->self.phase == PHASE_UP && control_others_act(c)) {
-        place_copy(c, RING_SYNCING, now);
-    } else if (c->self.phase == PHASE_UP) {
-        c->ring_missed = true;
-    }
-}
-
-void
-control_place_gap(struct control *c, usec_t now)
-{
-    if (c->self.phase != PHASE_UP) {
-        place_again(c, now);
-    } else if (control_place_fact(c) && control_others_act(c)) {
-        /* It acts on: of its own keys nobody knows more, least of all whom it could not reach. */
-        control_sure_end(c, now);
-        c->copy_round++;
-        c->self.ready = 0;
-        c->copied = false;
-        c->misses_some = c->copies_missed = true;
-        c->view_stale = true;
-    }
-}
-
-static bool
-fact_acts(const struct ring_op *op)
-{
-    return op->kind == RING_OP_MEMBER && (op->state == RING_UP || op->state == RING_LEAVING);
-}
-
-void
-control_place_news(struct control *c, const struct ring_op *was, const struct ring_op *is,
-                   usec_t now)
-{
-    bool objects = was->kind == RING_OP_MEMBER && fact_is_doubtful(was) &&
-                   is->kind == RING_OP_MEMBER && is->state == RING_UP && is->run == was->run;
-
-    if (is->node == c->self.id || is->node == 0) {
-        return;
-    }
-    if (c->self.phase == PHASE_SYNCING && fact_acts(was) && fact_acts(is) && is->run != was->run) {
-        /* It was started again, and acts since nobody else does.  What it said before counts for
-         * nothing, and its versions may be lower now. */
-        place_copy(c, place_when_copying(c), now);
-    } else if ((objects && (c->self.phase == PHASE_SYNCING || c->copied_without)) ||
-        (fact_acts(was) != fact_acts(is) && (c->copies_missed || c->view->copies_lost))) {
-        place_again(c, now);
-    }
-}
-
 static void
 place_act(struct control *c, usec_t now)
 {
-    c->holds_nothing = false;
     control_place_take(c, PHASE_UP, RING_UP, now);
 }
 
@@ -268,26 +203,6 @@ placement_propose(struct control *c, usec_t now)
     };
 
     control_ring_propose(c, op, now);
-}
-
-/* With one copy of a key nobody else has what belongs to a node that has a place. */
-static bool
-place_has_copies(const struct control *c)
-{
-    return !control_place_fact(c) || control_replicas(c) > 1;
-}
-
-/* Everybody goes on with what he has; of the others' keys, who acts for them may have more. */
-static void
-place_restore(struct control *c, usec_t now)
-{
-    usec_t sure_until = c->sure_until;
-
-    control_restore_facts(c, now);
-    place_act(c, now);
-    control_place_gap(c, now);
-    c->forget_past = true; /* until now it had no place, and yet holds what is its own */
-    c->sure_until = sure_until;
 }
 
 /*
@@ -310,7 +225,7 @@ join_step(struct control *c, usec_t now)
     }
     switch (control_restore_look(c, now)) {
     case CONTROL_RESTORE_ALL:
-        place_restore(c, now);
+        place_act(c, now);
         return;
     case CONTROL_RESTORE_WAIT:
         return;
@@ -325,9 +240,8 @@ join_step(struct control *c, usec_t now)
     if (!ring_ops_find(c->ops, 0)) {
         placement_propose(c, now);
     }
-    if (c->self.weight == 0 || !control_others_act(c) || !place_has_copies(c)) {
-        /* Others may have acted since its last run, and have ended too: nobody knows. */
-        c->ring_missed |= !c->holds_nothing;
+    if (c->self.weight == 0 || (!control_others_act(c) && !control_place_fact(c)) ||
+        (control_place_fact(c) && control_replicas(c) == 1 && !c->holds_records)) {
         place_act(c, now);
     } else {
         place_copy(c, place_when_copying(c), now);
@@ -348,14 +262,14 @@ sync_step(struct control *c, usec_t now)
         (own->state != RING_JOINING && own->state != RING_SYNCING)) {
         place_copy(c, place_when_copying(c), now); /* others gave it up meanwhile */
     } else if (!control_others_act(c)) {
-        if (self_is_first(c)) {
+        if (self_is_first(c) && !others_may_act(c, now)) {
             place_act(c, now);
         }
     } else if (!c->copied || !c->agreed || c->lived_by != c->digest ||
-               !control_others_ready(c) || others_may_object(c, true)) {
+               !control_others_ready(c) || c->view_stale ||
+               (own->state == RING_JOINING && c->majority != CONTROL_MAJORITY_YES)) {
         return;
     } else if (c->caught_up) {
-        c->copied_without = others_may_object(c, false);
         place_act(c, now);
     } else {
         /* Says once more that it copies: who agrees has told it all that was done until then. */
@@ -366,30 +280,20 @@ sync_step(struct control *c, usec_t now)
 
 /* -- keeping it -------------------------------------------------------------------------------- */
 
-/* True if of those that executed commands more than half are there. */
-static bool
-most_are_here(const struct control *c)
-{
-    size_t all = 0, here = 0;
-
-    for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
-        const struct ring_op *op = ring_ops_at(c->ops, i);
-
-        if (op->kind == RING_OP_MEMBER && op->weight > 0 &&
-            (op->state == RING_UP || op->state == RING_LEAVING || fact_is_doubtful(op))) {
-            all++;
-            here += op->node == c->self.id || member_is_here(c, op->node);
-        }
-    }
-    return 2 * here > all;
-}
-
 /* True if the fact about this node says what is the case, but for its state. */
 static bool
 fact_fits(const struct control *c, const struct ring_op *own)
 {
     return own->client_port == c->self.client_port && own->weight == c->self.weight &&
            strcmp(own->host, c->self.host) == 0 && strcmp(own->zone, c->self.zone) == 0;
+}
+
+/* True if a minority took this node for dead while it was running in the majority. */
+static bool
+place_is_disputed(const struct control *c, const struct ring_op *own, usec_t now)
+{
+    return control_fact_is_doubtful(own) && own->run == c->self.nonce && now > c->slept_until &&
+           now >= c->minority_until;
 }
 
 /*
@@ -408,22 +312,14 @@ keep_step(struct control *c, usec_t now)
     if (now < c->taken_until) {
         return;
     }
-    if (now < c->defend_next) {
-        control_wake_by(c, c->defend_next);
-        return;
-    }
-    c->defend_next = now + control_scale(c, DEFEND_EVERY);
-    if (acts || c->self.weight == 0 ||
-        (own && fact_is_doubtful(own) && own->run == c->self.nonce && now > c->slept_until &&
-         most_are_here(c))) {
-        place_act(c, now); /* a minority was cut off, and took us for dead */
-    } else if (control_others_act(c) && place_has_copies(c)) {
+    if (c->self.weight > 0 && !acts && !place_is_disputed(c, own, now) &&
+        (!own || own->run <= c->self.nonce)) {
         place_copy(c, place_when_copying(c), now);
-    } else if (self_is_first(c) || !place_has_copies(c)) {
-        place_act(c, now);
+    } else if (now < c->defend_next) {
+        control_wake_by(c, c->defend_next);
     } else {
-        c->self.phase = PHASE_SYNCING;
-        c->defend_next = now;
+        c->defend_next = now + control_scale(c, DEFEND_EVERY);
+        place_act(c, now);
     }
 }
 
@@ -467,6 +363,5 @@ control_place_init(struct control *c, usec_t now)
 {
     c->join_until = now + JOIN_WAIT;
     c->agreed = true;
-    c->holds_nothing = true;
-    c->heard = now;
+    c->heard = c->whole_at = now;
 }

@@ -1,19 +1,15 @@
 /*
- * control_restore.c - what is known of the records that a node holds when it comes back: until when
- * it was told everything, and whether anybody can have changed them since.
+ * control_restore.c - decides how a node with the records of its last run rejoins the cluster.
  *
- * Who holds records of its last run cannot know by itself whether others went on without it, and
- * changed or deleted what it holds.  They can: a node that lives on, or comes to act after another
- * one, does so by a new fact.  So if all that acted by the facts of this node's last run are there,
- * were started again too, and had the same facts in the end, nobody has acted since for any key but
- * its own, and each goes on with what it has.
+ * If another node acts, it copies from that one like a node that was away.  Otherwise it waits for
+ * the nodes that acted in its last run.  If all are back with the same facts, none has served
+ * another's keys since, and each takes its place again at once.
  *
- * Until that is known this node does not act, for RESTORE_WAIT at most.
+ * After RESTORE_WAIT, or if their facts differ, the nodes that are back merge their facts.  Those
+ * that act by the result have the latest records and serve them; the others copy and offer theirs.
  *
- * A node that is shut out knows that others live, and cannot ask them.  If it went its own way, and
- * each of them did, all would take what they hold for old.  So it waits until it meets one.  If it
- * has records it waits on, for SHUT_WAIT: whoever shuts it out is one of those of then, and without
- * him the records would be gone before his keys are mended.
+ * A node whose cluster keys are refused knows that others live.  It waits until it meets one, and
+ * with records for SHUT_WAIT more, since the node that refuses it may have later ones.
  */
 #include "node/control_impl.h"
 #include "proto/gossip.h"
@@ -24,6 +20,7 @@
 
 /* For the profile "lan"; control_scale() makes the others of it. */
 #define LAST_WAIT    (3 * USEC_PER_SEC)  /* when all are there: for one that may go on */
+#define MERGE_WAIT   USEC_PER_SEC        /* for the facts of the others that are back */
 #define ASK_EVERY    (USEC_PER_SEC / 2) /* who went on is asked by which facts, until it says so */
 #define SILENCE      (3 * USEC_PER_SEC)  /* in which nobody says anything: it is cut off */
 #define NOTICED      (30 * USEC_PER_SEC) /* so soon it learns that it was not told everything */
@@ -63,6 +60,8 @@ former_read(struct control *c, struct slice facts)
     while (result == GOSSIP_OK && (result = gossip_next(&r, &m)) == GOSSIP_OK) {
         if (m.kind == GOSSIP_RING && m.op.stamp >= 0 && m.op.stamp <= RING_STAMP_MAX) {
             (void)ring_ops_merge(c->former, &m.op);
+        } else if (m.kind == GOSSIP_DIGEST && m.digest > 0 && m.digest < (uint64_t)c->whole_at) {
+            c->whole_at = (usec_t)m.digest;
         }
     }
 }
@@ -72,7 +71,8 @@ control_holds(struct control *c, usec_t until, struct slice facts, usec_t now)
 {
     assert(c->due == 0 && until > 0);
     control_place_init(c, now); /* to read them may have taken long */
-    c->holds_nothing = false;
+    c->holds_records = true;
+    c->whole_at = facts.len > 0 ? until : 1;
     c->sure_until = until;
     former_read(c, facts);
     if (ring_ops_find(c->former, c->self.id)) {
@@ -86,8 +86,7 @@ control_holds(struct control *c, usec_t until, struct slice facts, usec_t now)
 static bool
 fact_held(const struct ring_op *op)
 {
-    return op && op->kind == RING_OP_MEMBER && op->weight > 0 && op->state != RING_JOINING &&
-           op->state != RING_SYNCING && op->state != RING_LOST;
+    return (control_fact_acts(op) || control_fact_is_doubtful(op)) && op->weight > 0;
 }
 
 /*
@@ -176,14 +175,9 @@ restore_wait(struct control *c, usec_t now)
 static enum control_restore
 restore_ask(struct control *c, const struct cluster_addr *who, usec_t now)
 {
-    struct cluster_addr *a = NULL;
-
     if (now >= c->restore_ask) {
         c->restore_ask = now + control_scale(c, ASK_EVERY);
-        a = control_list_add(c, &c->sync, sizeof *a);
-    }
-    if (a) {
-        *a = *who;
+        control_call(c, who);
     }
     return restore_wait(c, now);
 }
@@ -225,10 +219,42 @@ former_look(struct control *c, usec_t now)
                is->run != own->run)) {
         return CONTROL_RESTORE_NOT;
     }
+    if (is && !control_others_act(c) && c->digest != ring_ops_digest(c->former)) {
+        return CONTROL_RESTORE_NOT; /* another node has given up waiting */
+    }
     if (back && same && fact_held(own)) {
         return CONTROL_RESTORE_ALL;
     }
     return back ? restore_wait(c, now) : CONTROL_RESTORE_WAIT;
+}
+
+/* Adds the facts of the last run to the ring. */
+static void
+former_tell(struct control *c, usec_t now)
+{
+    for (size_t i = 0; i < ring_ops_count(c->former); i++) {
+        control_ring_learn(c, ring_ops_at(c->former, i), now);
+    }
+    c->former_told = true;
+    control_majority_step(c, now);
+}
+
+/* No other node acts, and this one has waited long enough. */
+static enum control_restore
+outage_look(struct control *c, usec_t now)
+{
+    const struct ring_op *own = control_place_fact(c), *was = ring_ops_find(c->former, c->self.id);
+
+    if (!c->former_told) {
+        (void)control_note_add(c, CONTROL_OUTAGE);
+        former_tell(c, now);
+        c->restore_until = now + control_scale(c, MERGE_WAIT);
+    }
+    if (now < c->restore_until) {
+        return CONTROL_RESTORE_WAIT;
+    }
+    return control_fact_acts(own) && own->run == was->run ? CONTROL_RESTORE_ALL
+                                                          : CONTROL_RESTORE_NOT;
 }
 
 enum control_restore
@@ -241,20 +267,16 @@ control_restore_look(struct control *c, usec_t now)
     } else if (has_company(c)) {
         c->shut_until = 0;
     }
-    result = former_look(c, now);
-    if (result == CONTROL_RESTORE_NOT && now < c->shut_until && !control_others_act(c)) {
-        result = CONTROL_RESTORE_WAIT;
+    result = c->former_told ? outage_look(c, now) : former_look(c, now);
+    if (result == CONTROL_RESTORE_NOT && !control_others_act(c)) {
+        result = now < c->shut_until    ? CONTROL_RESTORE_WAIT
+                 : c->restore_until != 0 ? outage_look(c, now)
+                                         : result;
+    } else if (result == CONTROL_RESTORE_ALL) {
+        former_tell(c, now);
     }
     if (result == CONTROL_RESTORE_WAIT) {
         control_wake_by(c, now < c->restore_until ? c->restore_until : c->shut_until);
     }
     return result;
-}
-
-void
-control_restore_facts(struct control *c, usec_t now)
-{
-    for (size_t i = 0; i < ring_ops_count(c->former); i++) {
-        control_ring_learn(c, ring_ops_at(c->former, i), now);
-    }
 }

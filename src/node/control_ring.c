@@ -2,14 +2,12 @@
 #include <string.h>
 
 /* For the profile "lan"; control_scale() makes the others of it. */
-#define NEWS_FRESH     (2 * USEC_PER_SEC) /* what has happened since is not missed */
 #define FORGET_EVERY   USEC_PER_SEC       /* between two looks for members to forget */
 #define FORGET_SPREAD  (4 * USEC_PER_SEC) /* all but one node wait up to so long before they do */
 #define TELL_QUIET     (300 * USEC_PER_MSEC) /* the ring has not changed for so long: tell so */
 #define TELL_EVERY     (2 * USEC_PER_SEC)
 #define TAKEN_FOR      (5 * USEC_PER_SEC) /* longer than until the next look */
 #define RESYNC_EVERY   (3 * USEC_PER_SEC) /* between two looks for members with another ring */
-#define HALF_SINCE     (30 * USEC_PER_SEC) /* deaths that may be one event, seen from one side */
 
 /* A node that has a place in the ring and that gossip knows nothing of. */
 struct absent {
@@ -54,25 +52,6 @@ placement_check(struct control *c, const struct ring_op *op)
 }
 
 /*
- * Another's news.  If it is old, and this node was away, others may have lived by rings that it has
- * not heard of; if its own place was taken away, they certainly have, although it takes it back
- * before it lives by a ring without it.
- */
-static void
-ring_note_missed(struct control *c, const struct ring_op *op, usec_t now)
-{
-    if (op->proposer == c->self.id || c->self.phase != PHASE_UP || now - op->stamp < NEWS_FRESH ||
-        control_replicas(c) > 1) { /* with copies, who was away is deposed and starts over */
-        return;
-    }
-    c->learned_at = now;
-    if (now < c->away_until || control_is_late(c, now) ||
-        (op->node == c->self.id && op->kind == RING_OP_REMOVED)) {
-        c->ring_missed = true;
-    }
-}
-
-/*
  * True if a fact says that another node does not execute commands any more, and that one is there:
  * it may go on for a moment, and who acts for its keys has to wait for its word.  One that was
  * started again does not: it is not the process that executed them.
@@ -104,6 +83,7 @@ ring_take(struct control *c, const struct ring_op *op, usec_t now)
     const struct ring_op *old = ring_ops_find(c->ops, op->node);
     struct ring_op before = old ? *old : (struct ring_op){ .client_port = 0 };
     struct control_note *n = NULL;
+    bool settled = c->agreed && !c->view->waits && c->view_facts == c->digest;
 
     if (!ring_ops_merge(c->ops, op)) {
         return;
@@ -121,14 +101,15 @@ ring_take(struct control *c, const struct ring_op *op, usec_t now)
     }
     c->digest = ring_ops_digest(c->ops);
     c->ring_changed_at = now;
-    ring_note_missed(c, op, now);
-    control_place_news(c, &before, op, now);
+    c->takes_over = false;
+    control_compare_fact(c, &before, op, now);
     /* With one copy it is who leaves that hands its keys over. */
     if (c->self.phase == PHASE_UP &&
         (fact_ends_lost(&before, op) ||
          (fact_deposes(c, &before, op) &&
           (control_replicas(c) > 1 || before.state == RING_LEAVING)))) {
         control_agree_begin(c, now);
+        c->takes_over = settled;
     }
     c->view_stale = true;
     c->members_moved = true;
@@ -177,7 +158,7 @@ control_replicas(const struct control *c)
 /*
  * A place goes on in another state although its node says nothing.  Whoever comes to this
  * conclusion says the same, to the byte, so that nobody has to wait for anybody's word; and next to
- * nothing above what was, so that whatever the node says itself counts more.
+ * nothing above what was, so that whatever the node says itself in a majority counts more.
  */
 static void
 place_conclude(struct control *c, const struct ring_op *was, enum ring_state state, usec_t now)
@@ -185,51 +166,41 @@ place_conclude(struct control *c, const struct ring_op *was, enum ring_state sta
     struct ring_op op = *was;
 
     op.state = (uint8_t)state;
-    op.stamp++;
+    op.stamp += CONTROL_VERDICT_STEP;
     op.proposer = op.node;
     ring_take(c, &op, now);
 }
 
-/* Since when a node is gone that has a place and copies on others, or INT64_MAX: also if nobody is
- * to act for it. */
-static usec_t
-place_gone(const struct control *c, const struct ring_op *op)
+usec_t
+control_ring_dead(struct control *c, const struct ring_op *op, usec_t now)
 {
     struct swim_member m;
+    usec_t since;
 
-    if (op->kind != RING_OP_MEMBER || op->node == c->self.id ||
-        !swim_member_find(c->swim, op->node, &m) ||
-        (m.state != MEMBER_DEAD && m.state != MEMBER_LEFT) || control_leave_spares(c, &m)) {
+    if (op->kind != RING_OP_MEMBER || op->node == c->self.id) {
         return INT64_MAX;
     }
-    return m.since;
+    since = control_ring_gone(c, op->node, now);
+    if (!swim_member_find(c->swim, op->node, &m)) {
+        return now - since < control_scale(c, CONTROL_NEWS_FRESH) ? INT64_MAX : since;
+    }
+    return since == INT64_MAX || control_leave_spares(c, &m) ? INT64_MAX : since;
 }
 
-/*
- * True if at least half are surely alive, as seen from here, of those that execute commands or did
- * until lately: of a half that is cut off one node after the other seems to die.  Who said that it
- * leaves is no sign of that.
- */
-static bool
-self_has_half(const struct control *c, usec_t now)
+/* A skipped node that was restarted has to copy what it missed.  Saying so needs no majority,
+ * since the process that the fact is about has ended. */
+static void
+restarted_step(struct control *c, usec_t now)
 {
-    size_t all = 0, here = 0;
-
-    for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
-        const struct ring_op *op = ring_ops_at(c->ops, i);
-        usec_t since = place_gone(c, op);
+    for (uint16_t i = 0; c->view->ring_digest != c->view_facts && i < c->view->count; i++) {
+        const struct ring_op *op = ring_ops_find(c->ops, c->view->node[i].info.id);
         struct swim_member m;
-        bool known = swim_member_find(c->swim, op->node, &m);
 
-        if (op->kind == RING_OP_MEMBER && op->weight > 0 && !(known && m.state == MEMBER_LEFT) &&
-            (op->state == RING_UP || op->state == RING_LEAVING ||
-             (since == INT64_MAX ? op->state == RING_DOUBTED || op->state == RING_MISSED
-                                 : now - since < HALF_SINCE))) {
-            all++;
-            here += op->node == c->self.id || (known && m.state == MEMBER_ALIVE);
+        if (c->view->node[i].place == RING_DOUBTED && control_fact_acts(op) &&
+            swim_member_find(c->swim, op->node, &m) && m.info->nonce > op->run) {
+            place_conclude(c, op, RING_SYNCING, now);
         }
     }
-    return 2 * here >= all;
 }
 
 /*
@@ -240,38 +211,30 @@ static void
 depose_step(struct control *c, usec_t now)
 {
     usec_t after = SETTINGS_LIVE(c->settings->cluster.replace_after);
-    bool half = self_has_half(c, now); /* before the first of them is deposed */
 
-    c->doubted_at = c->doubts ? now : c->doubted_at;
-    if (control_replicas(c) < 2 || c->doubts || c->self.phase == PHASE_JOINING) {
+    if (control_replicas(c) < 2 || !control_majority_decides(c, now) ||
+        c->self.phase == PHASE_JOINING) {
         return;
-    }
-    if (now < c->doubted_at + control_scale(c, NEWS_FRESH)) {
-        control_wake_by(c, c->doubted_at + control_scale(c, NEWS_FRESH));
-        return; /* it hears somebody again, and is about to hear the others */
     }
     for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
         const struct ring_op *op = ring_ops_at(c->ops, i);
-        usec_t since = place_gone(c, op);
+        usec_t since = control_ring_dead(c, op, now);
 
         if (since == INT64_MAX) {
             continue;
         }
-        if (since < op->stamp && now < op->stamp + NEWS_FRESH && op->stamp < now + NEWS_FRESH) {
-            control_wake_by(c, op->stamp + NEWS_FRESH);
+        if (since < op->stamp && llabs(now - op->stamp) < CONTROL_NEWS_FRESH) {
+            control_wake_by(c, op->stamp + CONTROL_NEWS_FRESH);
             continue; /* its own word is newer than its death: it is about to be alive again */
         }
-        if (op->state == RING_UP || op->state == RING_LEAVING) {
-            place_conclude(c, op, half ? RING_SYNCING : RING_DOUBTED, now);
+        if (control_fact_acts(op) || control_fact_is_doubtful(op)) {
+            place_conclude(c, op, RING_SYNCING, now);
         } else if (op->state == RING_JOINING) {
-            control_ring_remove(c, op->node, 0, now);
-        } else if (!half && op->state != RING_DOUBTED && op->state != RING_MISSED &&
-                   now - since < HALF_SINCE) {
-            place_conclude(c, op, op->state == RING_LOST ? RING_MISSED : RING_DOUBTED, now);
-        } else if (op->state == RING_LOST || op->state == RING_MISSED || after == 0) {
+            control_ring_remove(c, op->node, op->stamp + CONTROL_VERDICT_STEP, now);
+        } else if (op->state == RING_LOST || after == 0) {
             continue;
-        } else if (c->orphans || now - since >= after) {
-            place_conclude(c, op, op->state == RING_DOUBTED ? RING_MISSED : RING_LOST, now);
+        } else if (c->view->orphans || now - since >= after) {
+            place_conclude(c, op, RING_LOST, now);
         } else {
             control_wake_by(c, since + after);
         }
@@ -392,7 +355,8 @@ forget_step(struct control *c, usec_t now)
     usec_t after = SETTINGS_LIVE(c->settings->cluster.auto_forget);
     struct control_list gone = { 0 }; /* node_id: the set must not change while it is read */
 
-    if (after == 0 || c->leaving || c->self.phase != PHASE_UP) {
+    if (after == 0 || c->leaving || c->self.phase != PHASE_UP ||
+        !control_majority_decides(c, now)) {
         return;
     }
     if (now < c->forget_next) {
@@ -401,7 +365,7 @@ forget_step(struct control *c, usec_t now)
     }
     c->forget_next = now + control_scale(c, FORGET_EVERY);
     control_wake_by(c, c->forget_next);
-    after += c->doubts ? INT64_MAX / 4 : self_is_first(c) ? 0 : c->forget_spread;
+    after += self_is_first(c) ? 0 : c->forget_spread;
     for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
         const struct ring_op *op = ring_ops_at(c->ops, i);
         usec_t since = op->kind == RING_OP_MEMBER && op->node != c->self.id
@@ -417,7 +381,9 @@ forget_step(struct control *c, usec_t now)
     for (size_t i = 0; i < gone.count; i++) {
         /* Next to nothing above the fact that it ends: whatever its node says when it is back
          * counts more, and what several nodes say at once is nearly the same. */
-        control_ring_remove(c, ((node_id *)gone.items)[i], 0, now);
+        node_id id = ((node_id *)gone.items)[i];
+
+        control_ring_remove(c, id, ring_ops_find(c->ops, id)->stamp + CONTROL_VERDICT_STEP, now);
         metric_add(c->metrics, M_CLUSTER_FORGOTTEN, 1);
     }
     free(gone.items);
@@ -488,11 +454,7 @@ resync_step(struct control *c, usec_t now)
         }
     }
     if (others > 0) {
-        struct cluster_addr *a = control_list_add(c, &c->sync, sizeof *a);
-
-        if (a) {
-            *a = chosen;
-        }
+        control_call(c, &chosen);
     }
 }
 
@@ -501,6 +463,7 @@ resync_step(struct control *c, usec_t now)
 void
 control_ring_step(struct control *c, usec_t now)
 {
+    restarted_step(c, now);
     depose_step(c, now);
     lost_step(c, now);
     forget_step(c, now);

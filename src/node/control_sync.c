@@ -130,12 +130,12 @@ state_add(const struct gossip_message *m, struct buf *out)
 
 /* Appends all facts; false: no memory. */
 static bool
-state_add_facts(const struct control *c, struct buf *out)
+state_add_facts(const struct ring_ops *ops, struct buf *out)
 {
     struct gossip_message m;
 
-    for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
-        m = (struct gossip_message){ .kind = GOSSIP_RING, .op = *ring_ops_at(c->ops, i) };
+    for (size_t i = 0; i < ring_ops_count(ops); i++) {
+        m = (struct gossip_message){ .kind = GOSSIP_RING, .op = *ring_ops_at(ops, i) };
         if (!state_add(&m, out)) {
             return false;
         }
@@ -160,7 +160,7 @@ state_add_all(struct control *c, struct buf *out)
             return false;
         }
     }
-    return state_add_facts(c, out);
+    return state_add_facts(c->ops, out);
 }
 
 /* Appends what every state begins with; false: no memory. */
@@ -182,10 +182,17 @@ state_open(struct control *c, struct buf *out)
     return true;
 }
 
+/* In the file, the digest of a GOSSIP_DIGEST is the time since which the cluster is degraded. */
 bool
 control_facts(struct control *c, struct buf *out)
 {
-    return state_open(c, out) && state_add_facts(c, out);
+    struct gossip_message degraded = { .kind = GOSSIP_DIGEST, .digest = (uint64_t)c->whole_at };
+    struct ring_ops *ops = control_majority_facts(c, c->swim_now);
+    bool ok = ops && state_open(c, out) && state_add_facts(ops, out) &&
+              (!c->degraded || state_add(&degraded, out));
+
+    ring_ops_free(ops);
+    return ok;
 }
 
 bool

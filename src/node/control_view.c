@@ -34,7 +34,7 @@ member_shows(const struct control *c, const struct swim_member *m)
 
 /* NULL without memory. */
 static struct view *
-view_make(struct control *c)
+view_make(struct control *c, const struct ring_ops *ops)
 {
     struct control_list nodes = { 0 };
     struct swim_member m;
@@ -48,7 +48,7 @@ view_make(struct control *c)
             *n = (struct view_node){ .info = *m.info, .state = m.state, .since = m.since };
         }
     }
-    v = view_next(c->view, number, c->self.id, nodes.items, nodes.count, c->ops);
+    v = view_next(c->view, number, c->self.id, nodes.items, nodes.count, ops);
     free(nodes.items);
     return v;
 }
@@ -64,18 +64,23 @@ view_instruct(struct control *c, struct view *v)
     bool lacks = c->self.phase == PHASE_SYNCING || c->misses_some || (acts && view_gains(v));
 
     v->waits = acts && (!c->agreed || c->self.phase == PHASE_JOINING);
+    if (v->waits && c->takes_over) {
+        view_take_over(v, c->view->before ? c->view->before : c->view);
+    }
     v->told_from = c->told_from;
-    v->lacks = lacks;
+    v->minority = c->majority == CONTROL_MAJORITY_NO;
+    v->degraded_at = c->degraded ? c->whole_at : 0;
+    v->keeps_deletions = c->keeps_deletions;
+    v->compare_round = c->compare_round;
     v->sure_until = c->sure_until;
     if (!lacks) {
         c->self.ready = v->next_places;
     }
     c->copy_round += !c->view || c->view->next_places != v->next_places;
-    v->copies = lacks && c->agreed && !view_has_past(v) && c->self.ready != v->next_places
-                    ? c->copy_round
-                    : 0;
+    v->lacks = c->self.ready != v->next_places;
+    v->copies = v->lacks && c->agreed && !view_has_past(v) ? c->copy_round : 0;
     v->copies_all = c->misses_some;
-    if (v->copies) {
+    if (v->lacks) {
         /* Should the ring turn back, what it had for that one has been told to others since. */
         c->copied = false;
         c->self.ready = 0;
@@ -101,13 +106,14 @@ control_view_take(struct control *c, struct view *v)
 bool
 control_view_init(struct control *c)
 {
-    c->view = view_make(c);
+    c->view = view_make(c, c->ops);
     return c->view != NULL;
 }
 
 void
 control_view_step(struct control *c, usec_t now)
 {
+    struct ring_ops *local;
     struct view *v;
 
     if (!c->view_stale) {
@@ -118,29 +124,27 @@ control_view_step(struct control *c, usec_t now)
         return;
     }
     control_dead_keep(c, now);
-    v = view_make(c);
+    local = control_majority_facts(c, now);
+    v = local ? view_make(c, local) : NULL;
+    ring_ops_free(local);
     if (!v) {
         metric_add(c->metrics, M_MALLOC_FAILS, 1);
         c->view_next = now + USEC_PER_SEC;
         control_wake_by(c, c->view_next);
         return;
     }
-    if (c->forget_past) {
-        view_forget_past(v);
+    v->orphans = view_has_orphans(v);
+    if (v->orphans != c->view->orphans || !c->agreed) {
+        control_wake_by(c, now + 1);
     }
+    control_compare_view(c, v, now);
     if (c->ring_missed) {
         view_lose_past(v);
-    } else if (c->copies_missed) {
-        view_lose_copies(v);
     }
-    c->forget_past = c->ring_missed = c->copies_missed = false;
+    c->ring_missed = false;
+    c->view_facts = c->digest;
     control_view_take(c, v);
     c->view_stale = false;
     c->view_soon = now + VIEW_PER_NODE * v->count;
     c->view_next = c->view_soon + VIEW_EVERY;
-    if (view_has_orphans(v) != c->orphans) {
-        c->orphans = !c->orphans;
-        c->members_moved = true;
-        control_wake_by(c, now + 1);
-    }
 }

@@ -12,19 +12,12 @@
 
 /* -- telling ----------------------------------------------------------------------------------- */
 
-/* The frame for this link with room for n bytes more; NULL: no memory. */
-static struct request *
-frame_open(struct link *l, size_t n)
+struct request *
+copies_frame_new(struct link *l)
 {
     struct peers *p = l->peers;
-    struct request *r = l->copying;
-    uint16_t place;
+    struct request *r = peers_request_new(p);
 
-    if (r && r->len + n <= OUTBOX_BLOCK && r->count < UINT16_MAX) {
-        return r;
-    }
-    copies_finish(l);
-    r = peers_request_new(p);
     if (!r) {
         return NULL;
     }
@@ -36,36 +29,26 @@ frame_open(struct link *l, size_t n)
     }
     r->is_copies = true;
     r->len = PEER_HEADER;
-    place = view_find(p->worker->view, l->node);
-    r->len += (uint32_t)peer_write_records_head(
-        p->worker->now / USEC_PER_MSEC,
-        place == VIEW_NOBODY ? 0 : p->worker->view->node[place].fact, r->block->bytes + r->len);
-    l->copying = r;
-    peers_making(p, l);
+    r->missing = 1;
     return r;
 }
 
-/* Puts the record into the frame for a link; false: that node will lack it. */
-static bool
-frame_add(struct link *l, struct record *r, struct item *pinned)
+size_t
+copies_record_bytes(const struct record *r)
 {
-    struct worker *w = l->peers->worker;
-    bool parts = r->value.len > PEER_INLINE_MAX;
-    size_t inlined = parts ? 0 : r->value.len;
-    struct request *frame = NULL;
-    char *out;
+    return RECORD_HEAD_MAX + (r->known || r->value.len > PEER_INLINE_MAX ? 0 : r->value.len);
+}
 
-    /* Long values stay in the store until they are sent, whatever it is short of. */
-    if (l->out.unsent + l->lane.bytes < LINK_QUEUE_MAX && l->flight < LINK_FLIGHT_MAX) {
-        frame = frame_open(l, RECORD_HEAD_MAX + inlined);
-    }
-    if (!frame) {
-        return false;
-    }
-    out = frame->block->bytes + frame->len;
-    if (parts) {
+bool
+copies_frame_put(struct request *frame, struct record *r, struct item *pinned)
+{
+    struct worker *w = frame->peers->worker;
+    size_t inlined = copies_record_bytes(r) - RECORD_HEAD_MAX;
+    char *out = frame->block->bytes + frame->len;
+
+    if (pinned && inlined == 0) {
         store_pin(w->ctx, pinned);
-        if (!lane_add(&l->lane, w->ctx, frame->id, frame->count, pinned, true)) {
+        if (!lane_add(&frame->link->lane, w->ctx, frame->id, frame->count, pinned, true)) {
             return false;
         }
         frame->in_parts = true;
@@ -82,8 +65,41 @@ frame_add(struct link *l, struct record *r, struct item *pinned)
     }
     frame->len += (uint32_t)inlined;
     frame->count++;
-    frame->missing = 1;
     return true;
+}
+
+/* The frame for this link with room for n bytes more; NULL: no memory. */
+static struct request *
+frame_open(struct link *l, size_t n)
+{
+    struct peers *p = l->peers;
+    struct request *r = l->copying;
+    uint16_t place;
+
+    if (r && r->len + n <= OUTBOX_BLOCK && r->count < UINT16_MAX) {
+        return r;
+    }
+    copies_finish(l);
+    r = copies_frame_new(l);
+    if (!r) {
+        return NULL;
+    }
+    place = view_find(p->worker->view, l->node);
+    r->len += (uint32_t)peer_write_records_head(
+        p->worker->now / USEC_PER_MSEC,
+        place == VIEW_NOBODY ? 0 : p->worker->view->node[place].fact, r->block->bytes + r->len);
+    l->copying = r;
+    peers_making(p, l);
+    return r;
+}
+
+/* Puts the record into the frame for a link; false: that node will lack it. */
+static bool
+frame_add(struct link *l, struct record *r, struct item *pinned)
+{
+    /* Long values stay in the store until they are sent, whatever it is short of. */
+    return l->out.unsent + l->lane.bytes < LINK_QUEUE_MAX && l->flight < LINK_FLIGHT_MAX &&
+           frame_open(l, copies_record_bytes(r)) && copies_frame_put(l->copying, r, pinned);
 }
 
 /* Notes whom the answer may have to wait for. */
@@ -180,6 +196,11 @@ copies_tell_absence(struct worker *w, struct store_txn *t)
 {
     struct store_record r;
 
+    if (w->view && w->view->keeps_deletions && !t->old && !t->changed) {
+        store_remove(t); /* a node that is away may have the key */
+        copies_tell(w, t);
+        return;
+    }
     if (store_absence(t, &r)) {
         if (w->node->journal) { /* an evicted record may still lie in the log */
             journal_put(w->node->journal, w->index, w->ctx, &r);
@@ -192,10 +213,53 @@ copies_tell_absence(struct worker *w, struct store_txn *t)
 }
 
 void
+copies_relay(struct worker *w, const struct store_record *record)
+{
+    struct record r = records_out(w->node->store, record);
+    uint16_t place[VIEW_HOLDERS_MAX];
+    unsigned n = view_holders(w->view, record->key, store_hash(record->key), place);
+
+    for (unsigned i = 0; i < n; i++) {
+        struct link *l = peers_at(w->peers, place[i]);
+
+        if (l && (node_is_out(&w->view->node[place[i]]) || !frame_add(l, &r, record->pinned))) {
+            l->gap = true;
+        } else if (l && !l->copying->has_relays) {
+            l->copying->has_relays = true;
+            l->relays++;
+        }
+    }
+}
+
+static void
+relay_shown(void *arg, const struct store_record *record, uint8_t class_id)
+{
+    (void)class_id;
+    copies_relay(arg, record);
+}
+
+void
+copies_relay_stored(struct worker *w, uint64_t hash)
+{
+    store_show(w->ctx, hash, STORE_VERIFIED, relay_shown, w);
+}
+
+bool
+copies_are_backed_up(const struct worker *w)
+{
+    for (const struct link *l = w->peers->first; l; l = l->next) {
+        if (l->relays > 0 && l->state == LINK_UP &&
+            l->out.unsent + l->lane.bytes > LINK_QUEUE_MAX / 4) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void
 copies_tell_gap(struct link *l)
 {
     if (l->gap && l->state == LINK_UP && !l->copying && frame_open(l, 0)) {
-        l->copying->missing = 1;
         copies_finish(l);
     }
 }
@@ -229,6 +293,7 @@ copies_finish(struct link *l)
 static void
 frame_end(struct request *r, enum commits_end end)
 {
+    r->link->relays -= r->has_relays;
     commits_heard(r, end);
     peers_copies_over(r->peers, r);
     peers_request_free(r->peers, r);
@@ -242,6 +307,10 @@ copies_again(struct link *l, struct request *r)
     const struct view_node *n = place == VIEW_NOBODY ? NULL : &v->node[place];
     bool is_here = !l->is_gone && n && !node_is_out(n);
 
+    if (r->is_offer) {
+        offers_lost(r);
+        return;
+    }
     /* The times in it are told by the clock that is in front of them. */
     peer_write_records_now(l->peers->worker->now / USEC_PER_MSEC,
                            r->block->bytes + r->at + PEER_HEADER);
@@ -271,7 +340,7 @@ copies_merged(struct link *l, const struct peer_frame *f)
     struct request *r = peers_request(l->peers, f->id);
     bool refused = (f->flags & PEER_REFUSED) != 0 && !flush_is_ours(l->peers->worker, f->ring);
 
-    if (!r || r->link != l || !r->is_copies) {
+    if (!r || r->link != l || !r->is_copies || r->is_offer) {
         return;
     }
     if (refused) {

@@ -17,6 +17,7 @@
 struct dialog;
 struct link;
 struct peer_frame;
+struct record;
 struct request;
 struct txq_segment;
 
@@ -35,6 +36,20 @@ copies_unlock(struct worker *w, struct store_txn *t)
         store_unlock(t);
     }
 }
+
+/* Tells the key's other holders of a record that came from an offer. */
+void copies_relay(struct worker *w, const struct store_record *record);
+/* The same for the record that the store has under that hash, if any. */
+void copies_relay_stored(struct worker *w, uint64_t hash);
+/* True if so much waits for a replica that no more should be relayed now. */
+bool copies_are_backed_up(const struct worker *w);
+
+/* Returns an empty frame of records for the link, with room for its header; NULL: no memory. */
+struct request *copies_frame_new(struct link *l);
+/* Bytes that the record takes in a frame at most. */
+size_t copies_record_bytes(const struct record *r);
+/* Appends a record, whose value lies in pinned unless that is NULL.  False: no memory. */
+bool copies_frame_put(struct request *frame, struct record *r, struct item *pinned);
 
 /* Something could not be told on this link: says so, if it stands, without waiting for news. */
 void copies_tell_gap(struct link *l);

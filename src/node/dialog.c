@@ -379,7 +379,7 @@ dialog_stream(struct dialog *d)
                                   route_command(w, c) != ROUTE_HERE && remote_must_wait(d))) {
         return false;
     }
-    if (worker_waits(w) && route_command(w, c) == ROUTE_HERE) {
+    if (worker_waits_for(w, c) && route_command(w, c) == ROUTE_HERE) {
         peers_hold(w->peers, d);
         return false;
     }
@@ -541,7 +541,7 @@ batch_own(struct dialog *d, const struct command *c)
     struct worker *w = d->worker;
     struct reply r = { 0 };
 
-    if (worker_waits(w)) {
+    if (worker_waits_for(w, c)) {
         peers_hold(w->peers, d);
         return false;
     }

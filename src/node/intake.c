@@ -1,5 +1,6 @@
 #include "node/intake.h"
 #include "cluster/view.h"
+#include "node/copies.h"
 #include "node/journal.h"
 #include "node/pending.h"
 #include "node/records.h"
@@ -19,6 +20,7 @@ struct intake_value {
     struct intake_value *next;
     uint64_t             id;     /* of its frame */
     uint16_t             number; /* in the frame */
+    bool                 offered;
     struct store_record  record;
     struct value_cursor  cursor;
     char                 key[KEY_MAX];
@@ -55,9 +57,10 @@ clock_shift(const struct worker *w, struct intake *in, int64_t sender_ms, bool t
 /* -- records ----------------------------------------------------------------------------------- */
 
 /* What was flushed while this node was away is to stay so. */
-static void
-flush_learn(struct worker *w, const struct peer_page *page, int64_t shift)
+int64_t
+intake_page(struct worker *w, struct intake *in, const struct peer_page *page)
 {
+    int64_t shift = clock_shift(w, in, page->now_ms, false);
     uint64_t floor, version;
     uint32_t at;
 
@@ -69,6 +72,7 @@ flush_learn(struct worker *w, const struct peer_page *page, int64_t shift)
         store_flush_below(w->ctx, records_expiry(w->node->store, page->flush_at, shift),
                           page->flush_version);
     }
+    return shift;
 }
 
 /*
@@ -126,6 +130,7 @@ value_begin(struct worker *w, struct intake *in, const struct peer_frame *f, uin
         return false;
     }
     *v = (struct intake_value){ .next = in->first, .id = f->id, .number = number, .record = *r };
+    v->offered = f->type == PEER_OFFER;
     memcpy(v->key, r->key.ptr, r->key.len);
     v->record.key.ptr = v->key;
     v->record.value = (struct slice){ 0 };
@@ -184,15 +189,26 @@ record_enter(struct worker *w, struct intake *in, const struct peer_frame *f, ui
     return INTAKE_DONE;
 }
 
-/*
- * Who acts may be told what is older than what it has in doubt.  Who starts over is not
- * (told_from), and what it holds may have been written where nobody else knew of it, by a clock
- * that is ahead.
- */
-static uint64_t
-told_as_of(const struct worker *w, const struct record *r)
+/* A record that was sent by other facts may be of a key that this node has ceased to hold. */
+static void
+stray_hide(struct worker *w, struct slice key)
 {
-    return w->view && !view_acts(w->view) ? r->version : 0;
+    uint64_t hash = store_hash(key);
+
+    if (w->view && !view_holds(w->view, key, hash)) {
+        (void)store_doubt(w->ctx, key, hash, UINT64_MAX);
+    }
+}
+
+bool
+intake_offered(struct worker *w, struct intake *in, const struct peer_frame *f, uint16_t number,
+               struct store_record *r)
+{
+    if (r->value.len > 0 && !r->value.ptr) {
+        return value_begin(w, in, f, number, r);
+    }
+    copies_relay(w, r);
+    return record_take(w, in, r);
 }
 
 enum intake_end
@@ -211,10 +227,7 @@ intake_records(struct worker *w, struct intake *in, const struct peer_frame *f, 
         *ret_refused = true; /* on its way since before this node started over: it may be undone */
         return INTAKE_DONE;
     }
-    shift = clock_shift(w, in, page.now_ms, told);
-    if (!told) {
-        flush_learn(w, &page, shift);
-    }
+    shift = told ? clock_shift(w, in, page.now_ms, true) : intake_page(w, in, &page);
     for (uint16_t i = 0; i < f->count; i++) {
         struct store_record here;
         struct record r;
@@ -228,13 +241,15 @@ intake_records(struct worker *w, struct intake *in, const struct peer_frame *f, 
             continue;
         }
         here = records_in(w->node->store, &r, shift);
-        here.as_of = told ? told_as_of(w, &r) : page.as_of;
+        here.as_of = page.as_of;
         if (told && w->node->journal && journal_refuses(w->node->journal)) {
             record_lose(w, &here);
             *ret_refused = true;
         } else if (record_enter(w, in, f, (uint16_t)(f->first + i), &r, &here, ret_refused) ==
                    INTAKE_MORE) {
             end = INTAKE_MORE;
+        } else if (w->view && f->ring != w->view->ring_digest) {
+            stray_hide(w, r.key);
         }
     }
     metric_add(&w->metrics, told ? M_COPIES_TAKEN : M_PULLED, f->count);
@@ -256,6 +271,11 @@ value_end(struct worker *w, struct intake *in, struct intake_value **at, bool wh
     } else if (!whole) {
         store_drop(w->ctx, v->record.item);
         record_lose(w, &v->record);
+    } else {
+        if (v->offered) {
+            copies_relay_stored(w, store_hash(v->record.key));
+        }
+        stray_hide(w, v->record.key);
     }
     free(v);
 }

@@ -42,7 +42,15 @@ enum intake_end {
 MUST_CHECK enum intake_end intake_records(struct worker *w, struct intake *in,
                                           const struct peer_frame *f, struct slice body, bool told,
                                           bool *ret_refused);
-/* The same for a PART.  DONE if it was the last of its frame; *ret_known is false if it belongs to
+/* Takes the flushes in the head of a page or an offer.  Returns the shift for records_in(). */
+int64_t intake_page(struct worker *w, struct intake *in, const struct peer_page *page);
+/*
+ * Merges the offered record of that number in its frame and relays it to the replicas, at once or
+ * when its PARTs have come.  Returns false if it is not kept.
+ */
+bool intake_offered(struct worker *w, struct intake *in, const struct peer_frame *f,
+                    uint16_t number, struct store_record *r);
+/* Takes a PART.  DONE if it was the last of its frame; *ret_known is false if it belongs to
  * no value of this intake. */
 MUST_CHECK enum intake_end intake_part(struct worker *w, struct intake *in,
                                        const struct peer_frame *f, struct slice body,

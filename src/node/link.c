@@ -1,6 +1,7 @@
 #include "node/link.h"
 #include "node/copies.h"
 #include "node/forward.h"
+#include "node/offers.h"
 #include "node/peers.h"
 #include "node/pull.h"
 #include "node/roam.h"
@@ -400,7 +401,7 @@ link_up(struct link *l, uint64_t nonce, usec_t now)
 {
     assert(l->state == LINK_DIALING);
     l->state = LINK_UP;
-    l->gap = l->gap && l->nonce == nonce; /* a new run begins with nothing, and copies all */
+    l->gap = l->gap && (l->nonce == nonce || !l->stood); /* a new run compares anyway */
     l->nonce = nonce;
     l->heard = now;
     l->pinged = 0;
@@ -517,6 +518,10 @@ link_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t
         breaker_good(&l->breaker, now);
         copies_merged(l, f);
         return true;
+    case PEER_FLOORS:
+        return pull_floors(l, f, body);
+    case PEER_VERDICTS:
+        return offers_answered(l, f, body);
     case PEER_PONG:
         l->pinged = 0;
         if (l->breaker.state == BREAKER_OPEN) {
@@ -530,6 +535,7 @@ link_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t
     case PEER_PING:
     case PEER_PULL:
     case PEER_HOT:
+    case PEER_OFFER:
         break;
     }
     return false;

@@ -61,6 +61,8 @@ struct request {
     bool                 in_parts;     /* the value of its only command is in the lane */
     bool                 is_flush;     /* its answer only says whether it was done */
     bool                 is_copies;    /* records for who holds them too: no commands */
+    bool                 is_offer;     /* is_copies: unverified ones for their primary, offers.h */
+    bool                 has_relays;   /* is_copies: some come from an offer */
     uint8_t              turned_away;  /* times that somebody said he does not act for it */
     node_id              named;        /* ... and who does, perhaps */
     bool                 is_hearsay;   /* some of it goes where another node said, not this one's
@@ -117,6 +119,8 @@ struct link {
     unsigned            flight;
     struct request     *making;     /* the frame that is being filled, or NULL */
     struct request     *copying;    /* the frame of records that is being filled, or NULL */
+    struct request     *offering;   /* the offer that is being filled, or NULL */
+    unsigned            relays;     /* frames with has_relays that are not acknowledged */
     bool                gap;        /* it was not told everything */
     bool                is_making;  /* among those that peers_finish() goes through */
     struct link        *making_next;
@@ -136,6 +140,7 @@ struct link {
         size_t   bytes;             /* of the page that is coming */
         bool     by_name;           /* the question is for what is wanted of the page before */
         bool     is_page;           /* it is here, but for long values */
+        bool     has_floors;
         bool     is_last, done;
     } pull;
     uint64_t           *hot;        /* hashes to be told it, by place, 0: none; or NULL: hints.h */

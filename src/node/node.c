@@ -233,6 +233,7 @@ node_work(const struct node *n, struct control_work *ret)
         .swept = atomic_load_explicit(&n->swept, memory_order_acquire),
         .copied = UINT64_MAX,
         .gap = atomic_load_explicit(&n->gap, memory_order_acquire),
+        .unverified = store_doubtful(n->store) > 0,
     };
     for (unsigned i = 0; i < n->worker_count; i++) {
         uint64_t adopted = atomic_load_explicit(&n->workers[i]->lives_by, memory_order_acquire);

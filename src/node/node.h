@@ -28,14 +28,6 @@ struct view;
 struct worker;
 
 #define NODE_WORKERS_MAX 64
-#define NODE_FENCES      64 /* rings whose beginning is remembered */
-
-/* The newest versions that were written here before a view, see strays.h. */
-struct strays_fence {
-    uint64_t held_number;
-    uint64_t version; /* before the first worker lived by it, */
-    uint64_t last;    /* ... and the last one */
-};
 
 /* What a command asked of the process; the daemon looks at it after each turn and at least once a
  * second. */
@@ -104,8 +96,6 @@ struct node {
     struct spin           latency_lock;
     _Atomic(struct view *) view;      /* NULL: the node is alone.  See worker_turn() */
     _Atomic uint64_t      upkeep_seen; /* number of the view that the upkeep thread uses */
-    struct strays_fence   fence[NODE_FENCES]; /* by held_number; under fence_lock */
-    struct spin           fence_lock;
     _Atomic uint64_t      swept;      /* held_number for which strays were looked for */
     _Atomic bool          gap;        /* another node could not tell us everything: what this one
                                          holds is to be copied anew */

@@ -151,10 +151,11 @@ peers_view(struct peers *p, const struct view *v, usec_t now)
         if (l && l->state != LINK_UP && l->first && !v->node[i].acts) {
             roam_link(l, now); /* others act for it now */
         }
-        if (l && !view_acts(v)) {
-            l->gap = false; /* what it did alone counts for nothing: others act for it */
+        if (l && p->worker->index == 0 && p->compare_round != v->compare_round) {
+            l->gap = true;
         }
     }
+    p->compare_round = v->compare_round;
     if (p->facts != v->ring_number) {
         p->facts = v->ring_number;
         p->copies_old = p->copies_flight;
@@ -278,6 +279,7 @@ peers_request_new(struct peers *p)
     r->joiners = NULL;
     r->renewals = 0;
     r->in_parts = r->is_flush = r->is_joined = r->is_copies = r->is_hearsay = false;
+    r->is_offer = r->has_relays = false;
     r->commits = NULL;
     r->origin = 0;
     r->turned_away = 0;

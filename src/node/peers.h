@@ -14,6 +14,7 @@
 #include "base/rng.h"
 #include "cluster/view.h"
 #include "node/link.h"
+#include "node/offers.h"
 #include "node/session.h"
 #include <stdbool.h>
 #include <stddef.h>
@@ -43,6 +44,8 @@ struct peers {
     uint64_t           facts;         /* ring_number of the view */
     unsigned           copies_flight; /* frames of records that are not acknowledged, */
     unsigned           copies_old;    /* ... and those of them from before this view's facts */
+    uint64_t           compare_round; /* of the view */
+    struct offers      offers;        /* of the first worker */
     usec_t             hints_at;      /* when hints are sent next: hints.h */
     unsigned           notes_left;    /* hits that may be noted until then */
     struct outbox_pool pool;

@@ -13,7 +13,7 @@
 #define PAGE_BUCKETS 2048u               /* that are looked at for one */
 #define PAGE_STEP    128u                /* ... between two readings of the clock */
 #define PAGE_ROOM    (160u << 10)        /* of the send buffer: a bucket may hold a lot */
-#define TTL_MIN      5u                  /* seconds: what ends sooner is not worth the trip */
+#define FLOORS_MAX   2048u               /* in one frame */
 #define KNOWN_MIN    16u                 /* bytes of a value: a shorter one is sent all the same */
 #define KNOWN_COST   64u                 /* bytes that a confirmation counts for beside its own */
 
@@ -23,6 +23,7 @@
 #define CURSOR_BEGUN_SHIFT 34
 #define BEGUN_MAX          ((1u << (CURSOR_PASS_SHIFT - CURSOR_BEGUN_SHIFT)) - 1) /* eight years */
 #define PASSES             3u
+#define CURSOR_FLOORS      UINT64_MAX /* behind the last pass */
 
 /* -- asking ------------------------------------------------------------------------------------ */
 
@@ -39,7 +40,8 @@ pull_ask(struct link *l, usec_t now)
         .since = store_doubtful(s) > 0 ? store_version_at(s, v->sure_until) : 0,
     };
     struct peer_frame f = { .type = PEER_PULL, .id = (uint64_t)now << 8 | 1,
-                            .flags = v->copies_all ? PEER_ALL : 0, .count = (uint16_t)names,
+                            .flags = PEER_WITH_FLOORS | (v->copies_all ? PEER_ALL : 0),
+                            .ring = v->ring_digest, .count = (uint16_t)names,
                             .body_len = PEER_PULL_HEAD + names * PEER_HASH };
     const struct journal *j = l->peers->worker->node->journal;
     char body[PEER_PULL_HEAD + INTAKE_WANTED_MAX * PEER_HASH];
@@ -76,6 +78,22 @@ pull_link(struct link *l, uint64_t round, usec_t now)
     return false;
 }
 
+/* True if the other workers have read their shares.  If not, the first one looks again soon. */
+static bool
+others_have_pulled(struct peers *p, usec_t now)
+{
+    const struct node *n = p->worker->node;
+    uint64_t round = p->worker->view->copies;
+
+    for (unsigned i = 1; round != 0 && i < n->worker_count; i++) {
+        if (atomic_load_explicit(&n->workers[i]->copied, memory_order_acquire) != round) {
+            p->due = now + LATER_WAIT < p->due ? now + LATER_WAIT : p->due;
+            return false;
+        }
+    }
+    return true;
+}
+
 void
 pull_step(struct peers *p, usec_t now)
 {
@@ -83,15 +101,18 @@ pull_step(struct peers *p, usec_t now)
     const struct view *v = w->view;
     bool all = true;
 
-    if (!v || !v->copies) {
+    if (!v) {
         return;
     }
-    for (unsigned i = 0; i < p->at_count; i++) {
+    for (unsigned i = 0; v->copies && i < p->at_count; i++) {
         struct link *l = p->at[i];
 
         if (v->node[i].acts && l && l->node % w->node->worker_count == w->index) {
             all = pull_link(l, v->copies, now) && all;
         }
+    }
+    if (all && w->index == 0 && (v->copies || !v->lacks)) {
+        all = others_have_pulled(p, now) && offers_step(p, now);
     }
     atomic_store_explicit(&w->copied, all ? v->copies : 0, memory_order_release);
 }
@@ -163,6 +184,35 @@ pull_value(struct link *l, const struct peer_frame *f, struct slice body, usec_t
 }
 
 bool
+pull_floors(struct link *l, const struct peer_frame *f, struct slice body)
+{
+    struct store_ctx *ctx = l->peers->worker->ctx;
+    uint64_t part, floor;
+
+    for (uint16_t i = 0; i < f->count; i++) {
+        if (peer_read_hash(&body, &part) != PEER_OK || peer_read_hash(&body, &floor) != PEER_OK ||
+            part >= STORE_PARTS) {
+            return false;
+        }
+        store_learn_purged(ctx, (unsigned)part, floor);
+    }
+    store_observe_version(ctx, f->ring);
+    l->pull.has_floors = true;
+    return body.len == 0;
+}
+
+/* A node that sends no floors may have lost anything that is older than its tombstones. */
+static void
+floors_assume(struct worker *w)
+{
+    uint64_t floor = store_version_at(w->node->store, w->now - 60 * USEC_PER_SEC);
+
+    for (unsigned part = 0; part < STORE_PARTS; part++) {
+        store_learn_purged(w->ctx, part, floor);
+    }
+}
+
+bool
 pull_answered(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
 {
     struct worker *w = l->peers->worker;
@@ -190,6 +240,9 @@ pull_answered(struct link *l, const struct peer_frame *f, struct slice body, use
         l->pull.after = f->ring;
         l->pull.is_last = (f->flags & PEER_LAST) != 0;
     }
+    if (l->pull.is_last && !l->pull.has_floors) {
+        floors_assume(w);
+    }
     l->pull.is_page = true;
     pull_went_on(l, now);
     return true;
@@ -214,9 +267,8 @@ static void
 page_begin_frame(struct page *p, uint64_t as_of)
 {
     struct worker *w = p->d->worker;
-    struct peer_page page = { .now_ms = w->now / USEC_PER_MSEC, .as_of = as_of };
+    struct peer_page page = records_page(w->node->store, w->now, as_of);
 
-    records_flushes(w->node->store, &page.flushed, &page.flush_at, &page.flush_version);
     p->head = w->tx + w->tx_used;
     w->tx_used += PEER_HEADER;
     peer_write_page(&page, w->tx + w->tx_used);
@@ -249,9 +301,8 @@ page_wants(const struct page *p, const struct store_record *r)
 
     /* What was hit since it began may have been too cold for a pass, and too hot for the next one:
      * the last one takes it.  What is asked for by name is of no pass. */
-    if ((p->asked->count == 0 && pass != p->pass &&
-         (p->pass + 1 < PASSES || r->accessed + 1 < p->begun)) ||
-        (r->expires != 0 && r->expires < store_seconds(w->ctx) + TTL_MIN)) {
+    if (p->asked->count == 0 && pass != p->pass &&
+        (p->pass + 1 < PASSES || r->accessed + 1 < p->begun)) {
         return false;
     }
     hash = store_hash(r->key);
@@ -354,10 +405,29 @@ page_fill_named(struct page *p, struct slice names)
     uint64_t count = 0, hash;
 
     while (p->bytes < PAGE_BYTES && peer_read_hash(&names, &hash) == PEER_OK) {
-        store_show(p->d->worker->ctx, hash, page_record, p);
+        store_show(p->d->worker->ctx, hash, STORE_VERIFIED, page_record, p);
         count++;
     }
     return count;
+}
+
+/* Writes the floors of all parts of the keys: 64 KiB at most. */
+static void
+floors_write(struct worker *w, uint64_t id)
+{
+    for (unsigned next = 0; next < STORE_PARTS;) {
+        struct peer_frame f = { .type = PEER_FLOORS, .id = id, .ring = store_last_version(w->ctx) };
+        char *head = w->tx + w->tx_used;
+        uint64_t hash, floor;
+
+        for (; f.count < FLOORS_MAX && store_next_purged(w->ctx, &next, &hash, &floor); f.count++) {
+            peer_write_hash(next - 1, head + PEER_HEADER + f.body_len);
+            peer_write_hash(floor, head + PEER_HEADER + f.body_len + PEER_HASH);
+            f.body_len += 2 * PEER_HASH;
+        }
+        peer_write_header(&f, head);
+        w->tx_used += PEER_HEADER + f.body_len;
+    }
 }
 
 enum serve_end
@@ -367,7 +437,7 @@ pull_serve(struct dialog *d, const struct peer_frame *f, struct slice body)
     struct page p = { .d = d, .asked = f };
     struct peer_frame later = { .type = PEER_LATER, .id = f->id };
     struct peer_pull pull;
-    bool end = false;
+    bool end = false, floors = (f->flags & PEER_WITH_FLOORS) != 0;
 
     if (peer_read_pull(&body, &pull) != PEER_OK || body.len != f->count * PEER_HASH || !w->view) {
         d->closing = d->broken = true;
@@ -377,16 +447,21 @@ pull_serve(struct dialog *d, const struct peer_frame *f, struct slice body)
         return SERVE_FULL;
     }
     p.place = view_find(w->view, pull.from);
-    if (!pull_is_told(w, &pull, p.place)) {
+    if (!pull_is_told(w, &pull, p.place) || (floors && f->ring != w->view->ring_digest)) {
         peer_write_header(&later, w->tx + w->tx_used);
         w->tx_used += PEER_HEADER;
         return SERVE_GO;
     }
     if (f->count > 0) {
         pull.cursor = page_fill_named(&p, body);
+    } else if (floors && pull.cursor == CURSOR_FLOORS) {
+        floors_write(w, f->id); /* last, to cover what was lost while the pages were read */
+        end = true;
     } else {
         p.since = pull.since;
         end = page_fill(&p, &pull.cursor);
+        pull.cursor = end && floors ? CURSOR_FLOORS : pull.cursor;
+        end = end && !floors;
     }
     if (!p.head) {
         page_begin_frame(&p, 0);

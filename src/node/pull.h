@@ -23,11 +23,13 @@
 struct link;
 struct peers;
 
-/* Asks whom it is time to ask; says in worker->copied when all is read. */
+/* Asks whom it is time to ask; says in worker->copied when all is read, and the rest offered. */
 void pull_step(struct peers *p, usec_t now);
 /* A page, or some of it, came (RECORDS), or the word that there is none yet (LATER).  False: it is
  * malformed. */
 bool pull_answered(struct link *l, const struct peer_frame *f, struct slice body, usec_t now);
+/* FLOORS came.  Returns false if the frame is malformed. */
+bool pull_floors(struct link *l, const struct peer_frame *f, struct slice body);
 /* A part of a long value came. */
 bool pull_value(struct link *l, const struct peer_frame *f, struct slice body, usec_t now);
 

@@ -4,6 +4,7 @@
  * They differ in their times: store seconds here, unix seconds there.
  */
 #pragma once
+#include "proto/peer.h"
 #include "store/store.h"
 #include "vocab/record.h"
 
@@ -34,3 +35,5 @@ struct store_record records_in(const struct store *s, const struct record *recor
 uint32_t records_expiry(const struct store *s, int64_t expires, int64_t shift);
 /* The same as store_flush_state(), but the time is in unix seconds; 0: no flush is to come. */
 void records_flushes(struct store *s, uint64_t *ret_floor, int64_t *ret_at, uint64_t *ret_version);
+/* Returns the head of a page or an offer. */
+struct peer_page records_page(struct store *s, usec_t now, uint64_t as_of);

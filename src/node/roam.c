@@ -137,7 +137,7 @@ command_send(struct request *r, unsigned i, struct frame_walk *k)
         k->c.request = requests_id(r->origin, r->id, i);
     }
     if (!named && place == w->view->self && place != VIEW_NOBODY) {
-        if (worker_waits(w) || !gates_has_room(w)) {
+        if (worker_waits_for(w, &k->c) || !gates_has_room(w)) {
             return ROAM_WAIT;
         }
         command_here(d, r->hole[i], &k->c);

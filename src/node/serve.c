@@ -6,6 +6,7 @@
 #include "node/gates.h"
 #include "node/hotkeys.h"
 #include "node/intake.h"
+#include "node/offers_serve.h"
 #include "node/pending.h"
 #include "node/pull.h"
 #include "node/requests.h"
@@ -188,7 +189,7 @@ serve_owns(const struct worker *w, const struct command *c, node_id *owner)
     if (!v || c->op == OP_FLUSH_ALL) {
         return v != NULL;
     }
-    if (worker_waits(w)) {
+    if (worker_waits_for(w, c)) {
         return false; /* soon, perhaps: who asks tries again.  Records behind it must not wait */
     }
     acting = view_acting(v, c->key, c->hash);
@@ -415,12 +416,7 @@ serve_records(struct dialog *d, const struct peer_frame *f, struct slice body)
     struct worker *w = d->worker;
     bool refused = false;
 
-    if ((f->flags & PEER_GAP) != 0 && w->view && f->ring != w->view->ring_digest &&
-        view_acts(w->view)) {
-        /* Perhaps from one who does not act any more, and does not know it: then this node's copies
-         * are the only ones.  It says so again when both have the same facts. */
-        refused = true;
-    } else if (f->flags & PEER_GAP) {
+    if (f->flags & PEER_GAP) {
         atomic_store_explicit(&w->node->gap, true, memory_order_release);
     }
     switch (intake_records(w, &d->serve->intake, f, body, true, &refused)) {
@@ -543,6 +539,9 @@ serve_frame(struct dialog *d)
     case PEER_PULL:
         end = pull_serve(d, &f, body);
         break;
+    case PEER_OFFER:
+        end = offers_serve(d, &d->serve->intake, &f, body);
+        break;
     case PEER_HOT:
         serve_hot(d, &f, body);
         break;
@@ -553,6 +552,8 @@ serve_frame(struct dialog *d)
     case PEER_PONG:
     case PEER_MERGED:
     case PEER_LATER:
+    case PEER_VERDICTS:
+    case PEER_FLOORS:
         d->closing = d->broken = true;
         break;
     }

@@ -99,7 +99,7 @@ copying_look(const struct worker *w)
     all = v->copies != 0 && work.copied == v->copies;
     return (struct copying){
         .copies = v->copies != 0 && !all,
-        .ready = view_acts(v) && !v->waits && work.gap == 0 && !v->copies_lost &&
+        .ready = view_acts(v) && !v->waits && work.gap == 0 && !v->past_lost &&
                  (v->copies == 0 || all) &&
                  (all || v->node[v->self].info.ready == v->next_places || !view_gains(v)),
     };
@@ -158,6 +158,8 @@ static const struct {
     { "future_records", M_VERSIONS_REFUSED },
     { "tombstone_bytes", M_TOMBSTONE_BYTES }, { "tombstones_purged", M_TOMBSTONES_PURGED },
     { "disagreed", M_CLUSTER_DISAGREED },
+    { "offered_records", M_OFFERS_SENT },     { "offers_taken", M_OFFERS_TAKEN },
+    { "offers_outdated", M_OFFERS_OUTDATED },
 };
 
 static void
@@ -234,6 +236,7 @@ stats_cluster_emit(struct stats_sink *s)
     stats_emit_number(s, "view", (int64_t)v->number);
     stats_emit(s, "in_sync", all_in_sync(v, &own) ? "all" : "no");
     stats_emit(s, "ready", own.ready ? "yes" : "no");
+    stats_emit(s, "majority", v->minority ? "no" : "yes");
     stats_emit(s, "copying", own.copies ? "yes" : "no");
     stats_emit(s, "sweeping", view_has_past(v) ? "yes" : "no");
     cluster_emit_members(s, v);

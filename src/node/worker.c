@@ -11,7 +11,6 @@
 #include "node/login.h"
 #include "node/request_limit.h"
 #include "node/slow.h"
-#include "node/strays.h"
 #include "node/watch.h"
 #include "vocab/probes.h"
 #include <assert.h>
@@ -127,7 +126,6 @@ worker_adopt(struct worker *w)
     w->view = v;
     w->tells = true;
     atomic_store_explicit(&w->copied, 0, memory_order_relaxed); /* until it is gone through anew */
-    strays_adopt(w);
     peers_view(w->peers, v, w->now);
     PROBE(view, w->index, v->number, v->count);
     atomic_store_explicit(&w->view_seen, v->number, memory_order_release);
@@ -151,6 +149,9 @@ worker_turn(struct worker *w, usec_t now)
     w->now = now;
     store_turn(w->ctx, now);
     worker_adopt(w);
+    if (__builtin_expect(w->view != NULL, 0)) {
+        w->unverified = view_has_past(w->view) || store_doubtful(w->node->store) > 0;
+    }
 }
 
 void

@@ -103,6 +103,7 @@ struct worker {
     usec_t            now;      /* of this turn */
     const struct view *view;    /* of the cluster, as of this turn; NULL: the node is alone */
     bool              tells;    /* what changes is told: there is a view, or a journal */
+    bool              unverified; /* the store may have unverified records: strays.h */
     struct peers     *peers;    /* links to the other nodes; NULL until there is a view */
     uint32_t          hint_in;  /* hits until one is noted for others, see hints.h; 0: none is */
     uint32_t          hot_in;   /* commands before one that is looked at: hotkeys.h */
@@ -180,6 +181,15 @@ worker_waits(const struct worker *w)
 {
     return w->view && (w->view->waits || (w->slept_view == w->view->number &&
                                           w->now < w->slept_until));
+}
+
+/* The same for the key of a command, whose hash is filled. */
+static inline bool
+worker_waits_for(const struct worker *w, const struct command *c)
+{
+    return worker_waits(w) &&
+           (!w->view->before || w->slept_view == w->view->number ||
+            view_acting(w->view->before, c->key, c->hash) != w->view->before->self);
 }
 
 /* Returns the worker's share of read_buf_mem_limit, in bytes. */

@@ -164,7 +164,7 @@ peer_read_frame(struct slice in, struct peer_frame *ret)
     take(&t, &ret->origin, sizeof ret->origin);
     take(&t, &check, sizeof check);
     if (magic != PEER_MAGIC || version != CLUSTER_VERSION || type < PEER_COMMANDS ||
-        type > PEER_HOT || ret->body_len > PEER_BODY_MAX ||
+        type > PEER_FLOORS || ret->body_len > PEER_BODY_MAX ||
         check != (uint32_t)hash_bytes(in.ptr, CHECKED)) {
         return PEER_MALFORMED;
     }
@@ -505,6 +505,24 @@ peer_read_page(struct slice *body, struct peer_page *ret)
     *ret = g;
     *body = slice_from(*body, PEER_PAGE_HEAD);
     return PEER_OK;
+}
+
+void
+peer_write_offer(const struct peer_offer *o, char out[PEER_OFFER_HEAD])
+{
+    peer_write_page(&o->page, out);
+    peer_write_hash(o->from, out + PEER_PAGE_HEAD);
+    peer_write_hash(o->clock, out + PEER_PAGE_HEAD + PEER_HASH);
+}
+
+enum peer_result
+peer_read_offer(struct slice *body, struct peer_offer *ret)
+{
+    bool whole = peer_read_page(body, &ret->page) == PEER_OK &&
+                 peer_read_hash(body, &ret->from) == PEER_OK &&
+                 peer_read_hash(body, &ret->clock) == PEER_OK;
+
+    return whole && ret->clock <= INT64_MAX ? PEER_OK : PEER_MALFORMED;
 }
 
 void

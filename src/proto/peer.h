@@ -32,6 +32,15 @@
  *   LATER     to the PULL with this id: not yet, ask again
  *   HOT       count hashes of keys that were read often lately (peer_write_hash)
  *
+ * Only between nodes with CLUSTER_OFFERS:
+ *
+ *   OFFER     count unverified records behind a head (peer_write_offer), with or without their
+ *             values; ring is the sender's digest
+ *   VERDICTS  to the OFFER with this id: one byte of enum peer_offer_verdict for each record;
+ *             REFUSED: none, the receiver has other facts or is busy
+ *   FLOORS    in front of the last page of a PULL with WITH_FLOORS: count pairs of a part of the
+ *             keys and its floor (peer_write_hash); ring is the sender's newest version
+ *
  * The caller numbers COMMANDS, RECORDS and PULLs of a connection in one row.  The order of answers
  * is not that of the frames: ids tell.  No allocation; all parsers check lengths first.
  */
@@ -99,13 +108,17 @@ enum peer_type {
     PEER_PULL,
     PEER_LATER,
     PEER_HOT,
+    PEER_OFFER,
+    PEER_VERDICTS,
+    PEER_FLOORS,
 };
 /* Flags. */
 enum {
     PEER_LAST = 1,    /* of a PART, and of RECORDS that answer a PULL */
-    PEER_REFUSED = 2, /* of MERGED */
+    PEER_REFUSED = 2, /* of MERGED and VERDICTS */
     PEER_GAP = 4,     /* of RECORDS: something before them was not told, the receiver lacks it */
     PEER_ALL = 8,     /* of PULL: the sender lacks also what others know it to hold */
+    PEER_WITH_FLOORS = 16, /* of PULL: the sender takes FLOORS, and ring is its digest */
 };
 
 struct peer_frame {
@@ -196,6 +209,21 @@ struct peer_page {
 void peer_write_page(const struct peer_page *g, char out[PEER_PAGE_HEAD]);
 /* Reads it at the front of *body and moves *body behind it. */
 enum peer_result peer_read_page(struct slice *body, struct peer_page *ret);
+
+#define PEER_OFFER_HEAD (PEER_PAGE_HEAD + 16u) /* bytes */
+struct peer_offer {
+    struct peer_page page;  /* as_of: the sender has missed nothing up to this version */
+    node_id          from;
+    uint64_t         clock; /* the sender's newest version */
+};
+enum peer_offer_verdict {
+    PEER_OFFER_KEEP, /* not all holders have it yet: offer it again later */
+    PEER_OFFER_SEND, /* offer it again with its value */
+    PEER_OFFER_DROP, /* the holders have it or something newer, or it is outdated */
+};
+void peer_write_offer(const struct peer_offer *o, char out[PEER_OFFER_HEAD]);
+/* Reads it at the front of *body and moves *body behind it. */
+enum peer_result peer_read_offer(struct slice *body, struct peer_offer *ret);
 
 #define PEER_PULL_HEAD 32u /* bytes */
 struct peer_pull {

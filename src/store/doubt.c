@@ -1,12 +1,13 @@
 /*
- * doubt.c - what is held but may be old: nobody sees it until somebody who knows confirms it.
+ * doubt.c - hides records that may be outdated until they have been compared with their primary's.
  *
- * A version names one value of a key, wherever it lies.  So what is in doubt counts as absent in
- * every way but two: who is told that this version is the current one need not be sent the value;
- * and what was on its way all the time, and is older still, does not take its place.  That is why
- * a deletion is put in doubt too.
- * An item says it by two bits that no other has together: a tombstone is never stale.  Which of
- * them it had before is forgotten, so what was marked is sent again.
+ * Such an unverified record counts as absent for clients.  An older record does not replace it.  It
+ * becomes visible again if the primary confirms its version, or if this node becomes the primary.
+ * Otherwise the node offers it to the primary (node/offers.h).
+ *
+ * An unverified value has the marks TOMBSTONE and STALE, which no other item has together; an
+ * unverified deletion has WIN_SENT too.  The former marks are lost, so a value that a client had
+ * marked becomes a deletion.
  */
 #include "store/impl.h"
 
@@ -17,7 +18,7 @@ static void
 item_set_marks(struct store_ctx *c, struct item *it, uint32_t marks)
 {
     item_count(c, it, -1);
-    item_set_meta(it, (item_meta(it) & ~(uint32_t)ITEM_DOUBTFUL) | marks);
+    item_set_meta(it, (item_meta(it) & ~(uint32_t)ITEM_MARKS) | marks);
     item_count(c, it, 1);
 }
 
@@ -31,7 +32,7 @@ store_doubt(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newes
                item_load_version(t.raw) <= newest;
     if (ret) {
         atomic_fetch_add_explicit(&c->store->doubts, 1, memory_order_release);
-        item_set_marks(c, t.raw, ITEM_DOUBTFUL);
+        item_set_marks(c, t.raw, item_meta(t.raw) & ITEM_MARKS ? ITEM_MARKS : ITEM_DOUBTFUL);
     }
     store_unlock(&t);
     return ret;
@@ -41,10 +42,11 @@ store_doubt(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newes
 static bool
 raw_is(const struct store_txn *t, const struct store_record *r)
 {
-    uint32_t meta = item_meta(t->raw), marks = meta & ITEM_MARKS & ~(uint32_t)ITEM_DOUBTFUL;
+    uint32_t meta = item_meta(t->raw);
 
     return item_load_version(t->raw) == r->version && item_size(t->raw, meta) == r->value.len &&
-           item_ext(t->raw, meta).touches == r->touches && marks == merge_marks(r);
+           item_ext(t->raw, meta).touches == r->touches && merge_marks(r) == 0 &&
+           !meta_is_deletion(meta);
 }
 
 static enum store_merged
@@ -93,40 +95,80 @@ store_doubtful(const struct store *s)
     return atomic_load_explicit(&s->doubtful, memory_order_relaxed);
 }
 
-/* Removes one item in doubt from a bucket; false: there is none.  Bucket locked. */
-static bool
-bucket_drop_one(struct store_ctx *c, struct bucket *first)
-{
-    struct store *s = c->store;
+/* -- offers ------------------------------------------------------------------------------------ */
 
-    for (struct bucket *b = first; b != NULL; b = bucket_next(&s->table, b)) {
-        for (int i = 0; i < TABLE_SLOTS; i++) {
-            uint64_t handle = slot_load(&b->slot[i]) & SLOT_HANDLE_MASK;
-            struct item *it = handle != 0 ? slab_item(&s->slab, handle) : NULL;
-            if (it != NULL && meta_is_doubtful(item_meta(it))) {
-                evict_unlink(c, it, first, &b->slot[i], -1);
-                item_release(c, it);
-                return true;
-            }
-        }
-    }
-    return false;
+static bool
+txn_is_doubtful(const struct store_txn *t)
+{
+    return t->raw != NULL && meta_is_doubtful(item_meta(t->raw));
+}
+
+/* True if a floor may stand for a newer record than that version, which was current at as_of. */
+static bool
+floor_outdates(uint64_t floor, uint64_t version, uint64_t as_of)
+{
+    return floor >= version && floor >= as_of;
 }
 
 bool
-store_drop_doubtful(struct store_ctx *c, uint64_t *cursor, unsigned budget)
+store_revive(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t as_of)
 {
-    struct table *t = &c->store->table;
+    struct store_txn t;
 
-    for (unsigned i = 0; i < budget; i++) {
-        if (*cursor >= atomic_load_explicit(&t->count, memory_order_acquire)) {
-            return true;
-        }
-        struct bucket *b = &t->buckets[(*cursor)++];
-        bucket_lock(b);
-        while (bucket_drop_one(c, b)) { /* what is behind it may have taken its slot */
-        }
-        bucket_unlock(b);
+    store_lock(c, key, hash, &t);
+    bool ret = txn_is_doubtful(&t);
+    /* The own floors do not count: a newer record would have replaced this one. */
+    if (ret && meta_is_deletion(item_meta(t.raw))) {
+        item_set_marks(c, t.raw, ITEM_TOMBSTONE);
+    } else if (ret && floor_outdates(purge_floor_learned(c->store, hash),
+                                     item_load_version(t.raw), as_of)) {
+        store_forget(&t);
+        ret = false;
+    } else if (ret) {
+        item_set_marks(c, t.raw, 0);
     }
-    return *cursor >= atomic_load_explicit(&t->count, memory_order_acquire);
+    store_unlock(&t);
+    return ret;
+}
+
+void
+store_drop_doubtful(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version)
+{
+    struct store_txn t;
+
+    store_lock(c, key, hash, &t);
+    if (txn_is_doubtful(&t) && item_load_version(t.raw) <= version) {
+        store_forget(&t);
+    }
+    store_unlock(&t);
+}
+
+static enum store_merged
+txn_judge_offer(const struct store_txn *t, const struct store_record *r)
+{
+    const struct store_ctx *c = t->ctx;
+
+    if (t->raw != NULL) {
+        return item_load_version(t->raw) >= r->version ? STORE_OLDER : STORE_MISSING;
+    }
+    if (item_judge(c->store, c->sec, r->version, r->expires, 0) != STORE_HIT) {
+        return STORE_REFUSED;
+    }
+    return floor_outdates(purge_floor(c->store, t->hash), r->version, r->as_of) ? STORE_PURGED
+                                                                                : STORE_MISSING;
+}
+
+enum store_merged
+store_judge_offer(struct store_ctx *c, const struct store_record *record)
+{
+    struct store_txn t;
+
+    if (store_is_future(c, record->version)) {
+        return STORE_FUTURE;
+    }
+    store_observe_version(c, record->version);
+    store_lock(c, record->key, store_hash(record->key), &t);
+    enum store_merged ret = txn_judge_offer(&t, record);
+    store_unlock(&t);
+    return ret;
 }

@@ -16,7 +16,6 @@
 #define STOCK_MAX       8u   /* free chunks a thread keeps per class */
 #define STOCK_CHUNK_MAX 1024 /* bytes; larger chunks are not kept */
 #define KEYS_STEP       16   /* keys a thread counts for itself before it tells the table */
-#define STORE_PARTS     4096 /* of the keys, by the upper bits of their hash: purge.c */
 
 #define VERSION_MS_SHIFT 20 /* what is above in a version are ms */
 
@@ -165,6 +164,10 @@ struct store {
     _Atomic int64_t doubtful; /* items */
     _Atomic uint64_t doubts;  /* ... and how many ever were */
     _Atomic uint64_t purged[STORE_PARTS]; /* floors: purge.c */
+    _Atomic uint64_t learned[STORE_PARTS]; /* floors that apply to unverified records only */
+    _Atomic uint32_t kept_since; /* tombstones that expire after this store second stay; 0: none */
+    bool tombstones_due;         /* kept ones were released, and are still in the table */
+    uint64_t tombstones_cursor;  /* of the walk that removes them */
 };
 
 /* Is this item dead, and how?  STORE_HIT if it lives (a tombstone does not). */
@@ -175,7 +178,9 @@ item_judge(const struct store *s, uint32_t sec, uint64_t version, uint32_t expir
         return STORE_FLUSHED;
     }
     if (expires != 0 && expires <= sec) {
-        return STORE_EXPIRED;
+        uint32_t kept = atomic_load_explicit(&s->kept_since, memory_order_relaxed);
+
+        return meta_is_deletion(meta) && kept != 0 && expires > kept ? STORE_MISS : STORE_EXPIRED;
     }
     return meta & ITEM_TOMBSTONE ? STORE_MISS : STORE_HIT;
 }
@@ -239,6 +244,10 @@ void purge_note(struct store_ctx *c, uint64_t hash, uint64_t version, bool delet
 void purge_note_item(struct store_ctx *c, uint64_t hash, const struct item *it);
 /* Is this version of a key that is not held one that may have been replaced?  Bucket locked. */
 bool purge_covers(const struct store_ctx *c, uint64_t hash, uint64_t version);
+/* The highest version that this node, or one that it copied from, has lost of the key's part. */
+uint64_t purge_floor(const struct store *s, uint64_t hash);
+/* The same of other nodes only. */
+uint64_t purge_floor_learned(const struct store *s, uint64_t hash);
 /* May one more deletion be remembered by a tombstone? */
 bool purge_has_room(const struct store *s);
 /* A tombstone enters (1) or leaves (-1) the table. */

@@ -129,6 +129,13 @@ meta_is_doubtful(uint32_t meta)
     return (meta & ITEM_DOUBTFUL) == ITEM_DOUBTFUL;
 }
 
+/* True for a tombstone, also an unverified one: that has all three marks. */
+static inline bool
+meta_is_deletion(uint32_t meta)
+{
+    return (meta & ITEM_TOMBSTONE) != 0 && (meta & ITEM_MARKS) != ITEM_DOUBTFUL;
+}
+
 static inline uint32_t
 meta_key_len(uint32_t meta)
 {

@@ -230,7 +230,7 @@ keep_fill(const struct store *s, struct keep *k)
     k->version = atomic_load_explicit(&s->removed, memory_order_relaxed);
     k->keys = (uint64_t)atomic_load_explicit(&s->table.keys, memory_order_relaxed);
     for (unsigned i = 0; i < STORE_PARTS; i++) {
-        k->purged[i] = atomic_load_explicit(&s->purged[i], memory_order_relaxed);
+        k->purged[i] = purge_floor(s, i * (UINT64_MAX / STORE_PARTS + 1));
     }
     for (uint32_t page = 0; page < k->pages; page++) {
         const struct page *p = &s->slab.pages[page];

@@ -116,6 +116,9 @@ txn_judge_new(const struct store_txn *t, const struct store_record *r)
 {
     struct store_ctx *c = t->ctx;
 
+    if (t->raw != NULL) {
+        return item_load_version(t->raw) > r->version ? STORE_OLDER : STORE_MERGED;
+    }
     if (r->tombstone) {
         return r->only_over || purge_covers(c, t->hash, r->version) ? STORE_OLDER : STORE_MERGED;
     }
@@ -135,19 +138,12 @@ merge_judge(const struct store_txn *t, const struct store_record *r)
     return lives ? txn_judge_new(t, r) : STORE_REFUSED;
 }
 
-/* What is in doubt may be old.  What is older still surely is, unless its sender knows better. */
-static bool
-raw_is_past(const struct store_txn *t, const struct store_record *r)
-{
-    return t->raw != NULL && r->as_of == 0 && item_load_version(t->raw) > r->version;
-}
-
 static enum store_merged
 txn_merge(struct store_txn *t, struct store_record *r)
 {
     bool held = t->raw != NULL && !meta_is_doubtful(item_meta(t->raw));
 
-    if (held ? raw_wins(t->ctx, t, r) : raw_is_past(t, r)) {
+    if (held && raw_wins(t->ctx, t, r)) {
         return STORE_OLDER;
     }
     enum store_merged ret = held ? STORE_MERGED : txn_judge_new(t, r);
@@ -219,7 +215,7 @@ store_outdate(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t ver
         return; /* it would not have been taken */
     }
     store_lock(c, key, hash, &t);
-    if (t.raw != NULL && item_load_version(t.raw) <= version) {
+    if (t.raw != NULL && item_load_version(t.raw) <= version - meta_is_doubtful(item_meta(t.raw))) {
         store_forget(&t);
     }
     if (version > 1) {

@@ -10,19 +10,36 @@
 struct shown {
     struct store_record record;
     uint8_t class_id;
+    unsigned kind; /* a bit of enum store_scan_kind; 0: it is dead */
     uint64_t key[34];
     uint64_t value[ITEM_BIG / 8 + 2];
 };
 
 /* Bucket locked. */
 static void
-shown_take(struct store *s, struct item *it, struct shown *ret)
+shown_take(struct store_ctx *c, struct item *it, struct shown *ret)
 {
+    struct store *s = c->store;
     uint32_t meta = item_meta(it), n = meta_key_len(meta), at = meta_key_at(meta);
 
     ret->class_id = slab_shown_class(&s->slab, it, meta);
     store_describe(it, &ret->record);
     ret->record.key = slice_of(item_get_bytes(it, at, n, ret->key), n);
+    ret->kind = meta_is_doubtful(meta) ? STORE_UNVERIFIED : STORE_VERIFIED;
+    if (item_is_dead(c, it)) {
+        ret->kind = 0;
+        purge_note_item(c, store_hash(ret->record.key), it); /* a copy of the store lacks it */
+    }
+    if (meta & ITEM_TOMBSTONE) {
+        ret->record.tombstone = meta_is_deletion(meta);
+        ret->record.stale = ret->record.win_sent = false;
+    }
+    if (ret->record.tombstone) {
+        if (ret->record.expires <= c->sec + 1) { /* its receiver is to keep it too */
+            ret->record.expires = c->sec + s->config.tombstone_life;
+        }
+        return;
+    }
     uint32_t size = item_size(it, meta);
     if (meta & ITEM_IS_BIG) {
         atomic_fetch_add_explicit(&item_big(it)->refs, 1, memory_order_relaxed);
@@ -69,26 +86,16 @@ bucket_before(struct store_ctx *c, struct bucket *b, unsigned n, struct shown *r
         }
     }
     if (number != 0) {
-        shown_take(s, slab_item(&s->slab, found), ret);
+        shown_take(c, slab_item(&s->slab, found), ret);
     }
     return number;
 }
 
-/* Dead, or in doubt. */
-static bool
-shown_is_void(const struct store_ctx *c, const struct shown *one)
-{
-    const struct store_record *r = &one->record;
-    enum store_found f = item_judge(c->store, c->sec, r->version, r->expires, 0);
-
-    return f != STORE_HIT || (r->tombstone && r->stale);
-}
-
 /* Shows what was taken, or drops it.  Bucket not locked. */
 static void
-shown_end(struct store_ctx *c, struct shown *one, store_scan_fn *each, void *arg)
+shown_end(struct store_ctx *c, struct shown *one, unsigned kinds, store_scan_fn *each, void *arg)
 {
-    if (!shown_is_void(c, one)) {
+    if (one->kind & kinds) {
         shown_give(c, one, each, arg);
     } else if (one->record.pinned != NULL) {
         store_unpin(c, one->record.pinned);
@@ -102,7 +109,7 @@ shown_end(struct store_ctx *c, struct shown *one, store_scan_fn *each, void *arg
  * is split, to one with a higher index.
  */
 static void
-scan_bucket(struct store_ctx *c, uint64_t index, store_scan_fn *each, void *arg)
+scan_bucket(struct store_ctx *c, uint64_t index, unsigned kinds, store_scan_fn *each, void *arg)
 {
     struct bucket *b = &c->store->table.buckets[index];
     struct shown one;
@@ -115,23 +122,23 @@ scan_bucket(struct store_ctx *c, uint64_t index, store_scan_fn *each, void *arg)
         if (n == 0) {
             return;
         }
-        shown_end(c, &one, each, arg);
+        shown_end(c, &one, kinds, each, arg);
     }
 }
 
 void
-store_show(struct store_ctx *c, uint64_t hash, store_scan_fn *each, void *arg)
+store_show(struct store_ctx *c, uint64_t hash, unsigned kinds, store_scan_fn *each, void *arg)
 {
     struct bucket *b = table_lock(&c->store->table, hash);
     struct item *it = store_find_hash(c->store, b, hash);
     struct shown one;
 
     if (it != NULL) {
-        shown_take(c->store, it, &one);
+        shown_take(c, it, &one);
     }
     bucket_unlock(b);
     if (it != NULL) {
-        shown_end(c, &one, each, arg);
+        shown_end(c, &one, kinds, each, arg);
     }
 }
 
@@ -164,7 +171,8 @@ scan_prefetch(const struct store *s, uint64_t index)
 }
 
 bool
-store_scan(struct store_ctx *c, uint64_t *cursor, unsigned budget, store_scan_fn *each, void *arg)
+store_scan_kinds(struct store_ctx *c, uint64_t *cursor, unsigned budget, unsigned kinds,
+                 store_scan_fn *each, void *arg)
 {
     struct table *t = &c->store->table;
 
@@ -173,9 +181,15 @@ store_scan(struct store_ctx *c, uint64_t *cursor, unsigned budget, store_scan_fn
             return true;
         }
         scan_prefetch(c->store, *cursor);
-        scan_bucket(c, (*cursor)++, each, arg);
+        scan_bucket(c, (*cursor)++, kinds, each, arg);
     }
     return *cursor >= atomic_load_explicit(&t->count, memory_order_acquire);
+}
+
+bool
+store_scan(struct store_ctx *c, uint64_t *cursor, unsigned budget, store_scan_fn *each, void *arg)
+{
+    return store_scan_kinds(c, cursor, budget, STORE_VERIFIED, each, arg);
 }
 
 /* Takes the item in a chunk of a class; false if it holds no live one.  Class locked. */
@@ -191,7 +205,7 @@ chunk_show_locked(struct store_ctx *c, struct slab_class *k, uint64_t number, st
     if (it == NULL || store_judge(s, c->sec, it) != STORE_HIT || !grip_take(s, it, &g)) {
         return false;
     }
-    shown_take(s, it, ret);
+    shown_take(c, it, ret);
     grip_drop(&g);
     return true;
 }

@@ -389,7 +389,7 @@ enum store_merged {
     STORE_REFUSED, /* dead by the flush floor or no memory */
     STORE_FUTURE,  /* from beyond config.clock_ahead_max: somebody's clock is wrong */
     STORE_PURGED,  /* it may have been replaced or deleted, which is no longer known for sure */
-    STORE_MISSING  /* of store_confirm() alone: the value is not here */
+    STORE_MISSING  /* the value is needed: store_confirm(), store_judge_offer() */
 };
 
 /*
@@ -427,8 +427,7 @@ void store_outdate(struct store_ctx *c, struct slice key, uint64_t hash, uint64_
  * short.
  *
  * Puts what is held under the key in doubt, a tombstone too, if its version is at most newest.
- * Records that are older still do not take its place, unless their sender knows them to be current
- * (as_of).  True if there was such.
+ * Records that are older still do not take its place.  True if there was such.
  */
 bool store_doubt(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest);
 /*
@@ -440,8 +439,25 @@ enum store_merged store_confirm(struct store_ctx *c, const struct store_record *
 /* How many items are in doubt; and how many ever were.  Any thread. */
 int64_t store_doubtful(const struct store *s);
 uint64_t store_doubts(const struct store *s);
-/* Removes what is in doubt, as store_scan() goes: true when the end is reached. */
-bool store_drop_doubtful(struct store_ctx *c, uint64_t *cursor, unsigned budget);
+/*
+ * Makes the key's unverified record visible; it was current at version as_of.  Removes it instead
+ * if another node may have lost a newer one since.  Returns true if a record became visible.
+ */
+bool store_revive(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t as_of);
+/* Removes the key's record if it is unverified and not newer than that version. */
+void store_drop_doubtful(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version);
+/*
+ * Judges another node's unverified record, which was current at record->as_of, without its value.
+ * MISSING: it is to be merged.  OLDER: this store has it, or a newer one.  PURGED: a newer one may
+ * have been lost.  REFUSED: it has expired or was flushed.  FUTURE: as for store_merge().
+ */
+enum store_merged store_judge_offer(struct store_ctx *c, const struct store_record *record);
+/*
+ * While keep is true, tombstones outlive their time; the oldest go when their memory runs out.
+ * Looks at up to budget buckets for released ones, and returns true if there are more to look at.
+ * The thread of store_tick().
+ */
+bool store_keep_deletions(struct store_ctx *c, bool keep, unsigned budget);
 /* About the version of what was written at that time of day, and the other way round. */
 uint64_t store_version_at(const struct store *s, usec_t time);
 usec_t store_time_of(uint64_t version);
@@ -493,8 +509,14 @@ void store_flush_state(struct store *s, uint64_t *ret_floor, uint32_t *ret_at,
 typedef void store_scan_fn(void *arg, const struct store_record *record, uint8_t class_id);
 bool store_scan(struct store_ctx *c, uint64_t *cursor, unsigned budget, store_scan_fn *each,
                 void *arg);
+/* The same for records of these kinds; store_scan() shows the verified ones. */
+enum store_scan_kind { STORE_VERIFIED = 1, STORE_UNVERIFIED = 2, STORE_ANY = 3 };
+bool store_scan_kinds(struct store_ctx *c, uint64_t *cursor, unsigned budget, unsigned kinds,
+                      store_scan_fn *each, void *arg);
 /* The same for the one whose key has this hash, if there is one. */
-void store_show(struct store_ctx *c, uint64_t hash, store_scan_fn *each, void *arg);
+void store_show(struct store_ctx *c, uint64_t hash, unsigned kinds, store_scan_fn *each, void *arg);
+
+#define STORE_PARTS 4096 /* of the keys, by the upper bits of their hash; each has a floor */
 
 /*
  * The floors that store_merge() speaks of, for a snapshot: gives the next one from *part on, which
@@ -504,6 +526,8 @@ bool store_next_purged(const struct store_ctx *c, unsigned *part, uint64_t *ret_
                        uint64_t *ret_version);
 /* Has that floor of an earlier run hold again.  Any thread. */
 void store_resume_purged(struct store *s, uint64_t hash, uint64_t version);
+/* Takes a floor of a node that this one copies from.  It applies to unverified records only. */
+void store_learn_purged(struct store_ctx *c, unsigned part, uint64_t version);
 
 /*
  * Background work: expiry, eviction ahead of need, table growth, moving pages between classes,

@@ -327,35 +327,32 @@ txn_bury(struct store_txn *t)
     struct store_ctx *c = t->ctx;
     struct store_spec spec = { .key = t->key, .expires = c->sec + c->store->config.tombstone_life };
     struct item *it = purge_has_room(c->store) ? item_make(c, &spec, 0) : NULL;
-    uint64_t v = store_next_version(c, item_load_version(t->raw));
+    uint64_t v = store_next_version(c, t->raw != NULL ? item_load_version(t->raw) : 0);
 
-    if (it == NULL) {
-        txn_unlink_raw(t);
-        purge_note(c, t->hash, v, true);
-        t->gone = v;
-        return;
+    if (it != NULL) {
+        item_set_meta(it, item_meta(it) | ITEM_TOMBSTONE);
+        item_store_version(it, v);
+        item_set_seen(it, 0);
+        if (store_link(t, &it)) {
+            return;
+        }
     }
-    item_set_meta(it, item_meta(it) | ITEM_TOMBSTONE);
-    item_store_version(it, v);
-    item_set_seen(it, c->sec << SEEN_SHIFT);
-    bool linked = txn_link(t, it);
-    assert(linked); /* there is a slot */
+    if (t->raw != NULL) {
+        txn_unlink_raw(t);
+    }
+    purge_note(c, t->hash, v, true);
+    t->gone = v;
 }
 
 void
 store_remove(struct store_txn *t)
 {
     assert(t->bucket != NULL);
-    if (t->old == NULL) {
-        if (t->raw != NULL && meta_is_doubtful(item_meta(t->raw))) {
-            txn_unlink_raw(t); /* its version is not that of the removal */
-        }
-        t->gone = 0;
-    } else if (t->ctx->store->config.tombstone_life != 0) {
+    t->gone = 0;
+    if (t->ctx->store->config.tombstone_life != 0) {
         txn_bury(t);
-    } else {
+    } else if (t->raw != NULL) {
         txn_unlink_raw(t);
-        t->gone = 0;
     }
     t->changed = true;
     t->found = STORE_MISS;

@@ -46,6 +46,7 @@ enum member_evidence {
 
 /* Bits of member_info.features. */
 #define CLUSTER_KEYS_UNSAVED 1u /* it cannot write its file of keys: new ones go when it ends */
+#define CLUSTER_OFFERS       2u /* it takes offers (node/offers.h), and acts as a fallback */
 
 /* What a node says of itself; only the node changes it, and raises the incarnation when it does. */
 struct member_info {
@@ -100,9 +101,9 @@ enum ring_state {
     RING_LEAVING, /* the same still; others copy what it holds */
     RING_JOINING, /* has no place yet: copies what is to be its own */
     RING_SYNCING, /* keeps its place and does not act: copies what it missed */
-    RING_DOUBTED, /* the same, but only a minority says so: the node may object */
+    RING_DOUBTED, /* the same in the views of a minority; a node that hears it objects */
     RING_LOST,    /* dead for long: others make the copies that it had */
-    RING_MISSED,  /* the same, but only a minority says so: the node may object */
+    RING_MISSED,  /* the same, said by a minority without CLUSTER_OFFERS */
 };
 const char *cluster_place_text(enum ring_state place);
 

@@ -45,7 +45,7 @@ add_memory(const struct holdings *all, struct host *h)
     struct holdings to = *all;
     uint64_t cursor = 0;
 
-    while (!store_scan(h->upkeep_ctx, &cursor, 1000, add_record, &to)) {
+    while (!store_scan_kinds(h->upkeep_ctx, &cursor, 1000, STORE_ANY, add_record, &to)) {
     }
 }
 

@@ -374,9 +374,10 @@ host_adopt(struct host *h, struct view *v)
         loop_hurry(&h->loop[1 + i]);
     }
     timer_hasten(h->world, &h->upkeep, h->world->now + 100);
-    world_note(h->world, "node %u: view %" PRIu64 ", %u nodes, ring %016" PRIx64 "%s%s", h->index,
-               v->number, v->count, v->ring_digest, view_acts(v) ? ", acts" : "",
-               v->waits ? ", waits" : "");
+    world_note(h->world, "node %u: view %" PRIu64 ", %u nodes, ring %016" PRIx64 "%s%s%s%s",
+               h->index, v->number, v->count, v->ring_digest, view_acts(v) ? ", acts" : "",
+               v->waits ? ", waits" : "", v->past_lost ? ", compares" : "",
+               v->copies ? ", copies" : "");
     if (other_ring) {
         h->ops->ring(h->ops->arg, h);
     }
@@ -392,11 +393,18 @@ host_take_note(struct host *h, const struct control_note *n)
                    n->change);
         break;
     case CONTROL_RING:
-        world_note(h->world, "node %u: ring op %d, place %d, of %016" PRIx64, h->index,
-                   n->op.kind, n->op.state, n->op.node);
+        world_note(h->world, "node %u: ring op %d, place %s, of %s, stamp %" PRId64, h->index,
+                   n->op.kind, cluster_place_text(n->op.state),
+                   n->op.host[0] ? n->op.host : n->info.host, n->op.stamp);
         break;
     case CONTROL_DOUBT:
         world_note(h->world, "node %u: doubts itself: %d", h->index, n->on);
+        break;
+    case CONTROL_MINORITY:
+        world_note(h->world, "node %u: in a minority: %d", h->index, n->on);
+        break;
+    case CONTROL_OUTAGE:
+        world_note(h->world, "node %u: stops waiting for the nodes of its last run", h->index);
         break;
     case CONTROL_BAD:
     case CONTROL_STRANGER:
@@ -445,7 +453,7 @@ host_obey(struct host *h, const struct control_out *out)
         }
     }
     /* Who looks for others has no facts yet, and keeps those of its last run. */
-    if (out->view && h->has_disk && out->view->ring_digest != h->ring_digest) {
+    if (out->view && h->has_disk && control_phase(h->control) != PHASE_JOINING) {
         h->disk.facts.len = 0;
         world_need(control_facts(h->control, &h->disk.facts));
     }

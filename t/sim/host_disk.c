@@ -43,7 +43,7 @@ disk_write(struct disk *d, struct store_ctx *c, usec_t now)
     store_flush_state(w.store, &d->flushed, &at, &later);
     d->records.len = 0;
     d->until = now;
-    while (!store_scan(c, &cursor, 1000, write_record, &w)) {
+    while (!store_scan_kinds(c, &cursor, 1000, STORE_ANY, write_record, &w)) {
     }
 }
 

@@ -238,15 +238,16 @@ __wrap_store_doubt(struct store_ctx *c, struct slice key, uint64_t hash, uint64_
     return !plant_strikes(PLANTED_TRUSTING, 1) && __real_store_doubt(c, key, hash, newest);
 }
 
-__typeof__(store_version_at) __real_store_version_at, __wrap_store_version_at;
+__typeof__(peer_write_pull) __real_peer_write_pull, __wrap_peer_write_pull;
 
-/* Runs are short: who was away says that it has everything, and has to ask for what it has not. */
-uint64_t
-__wrap_store_version_at(const struct store *s, usec_t time)
+/* Runs are short: a node says that it has all values, and has to ask for those that it lacks. */
+void
+__wrap_peer_write_pull(const struct peer_pull *p, char out[PEER_PULL_HEAD])
 {
-    (void)s;
-    (void)time;
-    return INT64_MAX;
+    struct peer_pull all = *p;
+
+    all.since = p->since != 0 ? INT64_MAX : 0;
+    __real_peer_write_pull(&all, out);
 }
 
 __typeof__(intake_records) __real_intake_records, __wrap_intake_records;

@@ -1,0 +1,99 @@
+/*
+ * control_compare.c - decides when this node compares its copies with their primaries'.
+ *
+ * Normally a node copies its keys before it serves them, and receives every write afterwards.  It
+ * compares whenever that did not hold: it hides its replicas (strays.h), reads the primaries'
+ * versions (pull.h) and offers what they lack (offers.h).  It serves its own keys meanwhile.  If
+ * these may be incomplete, it has all other nodes compare too.
+ */
+#include "node/control_impl.h"
+
+#define KEEP_AFTER (60 * USEC_PER_SEC) /* for the other nodes to finish their offers */
+
+void
+control_compare(struct control *c, bool all, usec_t now)
+{
+    if (c->self.phase == PHASE_JOINING || c->self.weight == 0) {
+        return;
+    }
+    if (c->self.phase != PHASE_SYNCING) {
+        control_sure_end(c, now);
+        c->misses_some = true;
+        c->compare_round += all;
+    }
+    c->copy_round++;
+    c->tell_ready |= c->self.ready != 0;
+    c->self.ready = 0;
+    c->copied = c->caught_up = false;
+    c->ring_missed = c->view_stale = true;
+}
+
+/* A node that acts without having been seen to copy comes from another cluster or an outage. */
+void
+control_compare_fact(struct control *c, const struct ring_op *was, const struct ring_op *is,
+                     usec_t now)
+{
+    if (is->node != c->self.id && control_fact_acts(is) && is->weight > 0 &&
+        (was->kind != RING_OP_MEMBER || was->run != is->run || was->state > RING_SYNCING)) {
+        control_compare(c, false, now);
+    }
+}
+
+void
+control_compare_view(struct control *c, const struct view *v, usec_t now)
+{
+    const struct view *before = c->view;
+    enum view_uncopied uncopied = VIEW_UNCOPIED_NONE;
+    bool skipped_is_back = false, primary_went = false;
+
+    for (uint16_t i = 0; i < before->count; i++) {
+        uint16_t at = view_find(v, before->node[i].info.id);
+        bool acts = at != VIEW_NOBODY && v->node[at].acts;
+
+        /* With one copy of a key a dead node keeps the place UP. */
+        skipped_is_back |= acts && !before->node[i].acts && before->node[i].in_ring &&
+                           (before->node[i].place == RING_DOUBTED ||
+                            before->node[i].state >= MEMBER_DEAD);
+        primary_went |= !acts && before->node[i].acts;
+    }
+    if (view_acts(v) && v->count > 1 && v->ring_digest != before->ring_digest) {
+        uncopied = view_uncopied(v, before, c->self.ready == before->next_places);
+    }
+    if (skipped_is_back || uncopied != VIEW_UNCOPIED_NONE) {
+        control_compare(c, skipped_is_back || uncopied == VIEW_UNCOPIED_PRIMARY, now);
+    }
+    c->copy_round += primary_went; /* its keys may have moved to a node that was read already */
+}
+
+/* True if all members are there and act, and this node has compared everything. */
+static bool
+cluster_is_whole(const struct control *c)
+{
+    const struct view *v = c->view;
+
+    for (uint16_t i = 0; i < v->count; i++) {
+        if (v->node[i].state != MEMBER_ALIVE || !v->node[i].acts) {
+            return false;
+        }
+    }
+    return (c->joined || c->settings->cluster.join[0] == '\0') && c->agreed && !c->misses_some &&
+           !c->unverified && !view_has_past(v);
+}
+
+void
+control_compare_step(struct control *c, usec_t now)
+{
+    bool degraded = !cluster_is_whole(c) || control_is_late(c, now), keeps;
+
+    if (degraded) {
+        c->degraded_last = now;
+    } else if (c->degraded && now - c->degraded_last < control_scale(c, CONTROL_NEWS_FRESH)) {
+        degraded = true; /* it may be about to hear what it has missed */
+    } else {
+        c->whole_at = now;
+    }
+    keeps = now - c->degraded_last < KEEP_AFTER;
+    c->view_stale |= degraded != c->degraded || keeps != c->keeps_deletions;
+    c->degraded = degraded;
+    c->keeps_deletions = keeps;
+}
