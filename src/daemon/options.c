@@ -225,6 +225,9 @@ environment_forget(void)
 static err_t
 option_set(struct settings *s, int c, const char *arg, struct err_detail *d)
 {
+    if (arg != NULL) {
+        arg += strspn(arg, SETTINGS_BLANKS); /* container manifests pass "-m 64" as one argument */
+    }
     if (c == 'o') {
         return settings_set_words(s, arg, d);
     }

@@ -31,11 +31,11 @@ text_cut(struct text *t, const char *word)
     return true;
 }
 
-/* Cuts "inside]:" from the front of t. */
+/* Cuts "inside]:" from the front of t, with closer in the place of "]". */
 static bool
-text_cut_bracket(struct text *t, struct text *ret_inside)
+text_cut_bracket(struct text *t, char closer, struct text *ret_inside)
 {
-    const char *end = memchr(t->ptr, ']', t->len);
+    const char *end = memchr(t->ptr, closer, t->len);
     size_t len;
 
     if (end == NULL) {
@@ -48,6 +48,20 @@ text_cut_bracket(struct text *t, struct text *ret_inside)
     *ret_inside = (struct text){ t->ptr, len };
     t->ptr += len + 2;
     t->len -= len + 2;
+    return true;
+}
+
+/* Cuts "tag[name]:" or its form for shells, "tag_name_:", from the front of t. */
+static bool
+text_cut_tag(struct text *t, struct text *ret_name)
+{
+    struct text rest = *t;
+    char closer = text_cut(&rest, "tag[") ? ']' : text_cut(&rest, "tag_") ? '_' : '\0';
+
+    if (closer == '\0' || !text_cut_bracket(&rest, closer, ret_name)) {
+        return false;
+    }
+    *t = rest;
     return true;
 }
 
@@ -83,17 +97,14 @@ prefixes_parse(struct text *t, struct addr_spec *ret, struct err_detail *d)
         } else if (text_cut(t, "proto[")) {
             err_t e = ERR_INVALID;
 
-            if (!text_cut_bracket(t, &inside)) {
+            if (!text_cut_bracket(t, ']', &inside)) {
                 return err_set(d, e, "'proto[' without ']:'");
             }
             e = proto_parse(inside, &ret->proto, d);
             if (e) {
                 return e;
             }
-        } else if (text_cut(t, "tag[")) {
-            if (!text_cut_bracket(t, &inside)) {
-                return err_set(d, ERR_INVALID, "'tag[' without ']:'");
-            }
+        } else if (text_cut_tag(t, &inside)) {
             if (inside.len == 0 || inside.len > ADDR_TAG_MAX) {
                 return err_set(d, ERR_INVALID,
                                "Listener tags must be between 1 and %d characters: \"%.*s\"",
@@ -101,6 +112,8 @@ prefixes_parse(struct text *t, struct addr_spec *ret, struct err_detail *d)
             }
             memcpy(ret->tag, inside.ptr, inside.len);
             ret->tag[inside.len] = '\0';
+        } else if (text_cut(t, "tag[")) {
+            return err_set(d, ERR_INVALID, "'tag[' without ']:'");
         } else {
             return ERR_OK;
         }

@@ -442,13 +442,60 @@ settings_is_below(const struct setting *row, const char *text, enum setting_unit
     return row->type == SETTING_TYPE_REAL ? v.real < min.real : v.number < min.number;
 }
 
+#define COMPARED_MAX 64 /* bytes of an unknown name that are compared and shown */
+
+/* Returns the edit distance (Levenshtein) between two names. */
+static size_t
+name_distance(const char *typed, const char *known)
+{
+    size_t len = strnlen(typed, COMPARED_MAX), cost[COMPARED_MAX + 1] = { 0 };
+
+    for (size_t i = 0; i <= len; i++) {
+        cost[i] = i;
+    }
+    for (; *known != '\0'; known++) {
+        size_t diagonal = cost[0]++;
+
+        for (size_t i = 1; i <= len; i++) {
+            size_t replace = diagonal + (typed[i - 1] != *known);
+            size_t gap = 1 + (cost[i] < cost[i - 1] ? cost[i] : cost[i - 1]);
+
+            diagonal = cost[i];
+            cost[i] = replace < gap ? replace : gap;
+        }
+    }
+    return cost[len];
+}
+
+/* Describes an unknown name, with the nearest setting if at least half of that matches. */
+static err_t
+name_refuse(const char *name, struct err_detail *d)
+{
+    const char *nearest = NULL;
+    size_t least = SIZE_MAX;
+
+    for (size_t i = 0; i < setting_count; i++) {
+        size_t distance = name_distance(name, setting_table[i].name);
+
+        if (distance < least && 2 * distance <= strlen(setting_table[i].name)) {
+            least = distance;
+            nearest = setting_table[i].name;
+        }
+    }
+    if (nearest == NULL) {
+        return err_set(d, ERR_UNKNOWN, "no setting is called '%.*s'", COMPARED_MAX, name);
+    }
+    return err_set(d, ERR_UNKNOWN, "no setting is called '%.*s'; did you mean '%s'?", COMPARED_MAX,
+                   name, nearest);
+}
+
 err_t
 settings_set(struct settings *s, const char *name, const char *text, struct err_detail *d)
 {
     const struct setting *row = settings_find(name);
 
     if (row == NULL) {
-        return err_set(d, ERR_UNKNOWN, "no setting is called '%.64s'", name);
+        return name_refuse(name, d);
     }
     return settings_set_row(s, row, text, SETTING_UNIT_ONE, d);
 }

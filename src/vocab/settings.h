@@ -24,6 +24,7 @@
 #include <stdint.h>
 
 #define SETTINGS_TEXT_MAX 1024 /* bytes of a TEXT value, its NUL included */
+#define SETTINGS_BLANKS " \t\n\v\f\r" /* skipped in front of an option's value */
 
 /* The C types behind the types of settings.def. */
 typedef bool     setting_BOOL;

@@ -127,15 +127,50 @@ settings_parse_text(struct settings *s, const char *filename, struct slice text,
 
 /* -- environment --------------------------------------------------------------------------- */
 
+/* True if *text starts with one of the words, which end with NULL.  Moves *text behind it. */
+static bool
+prefix_take(const char **text, const char *const *words)
+{
+    for (; *words != NULL; words++) {
+        if (strncmp(*text, *words, strlen(*words)) == 0) {
+            *text += strlen(*words);
+            return true;
+        }
+    }
+    return false;
+}
+
+#define TAKES(text, ...) prefix_take(&(text), (const char *const[]){ __VA_ARGS__, NULL })
+
+/* True if text, the rest of "NAME=value", is what Kubernetes appends to the name of a service. */
+static bool
+suffix_is_service_link(const char *text)
+{
+    size_t digits;
+
+    if (!TAKES(text, "_PORT_")) {
+        return TAKES(text, "_SERVICE_HOST=", "_SERVICE_PORT=", "_SERVICE_PORT_");
+    }
+    digits = strspn(text, "0123456789");
+    text += digits;
+    return digits > 0 && TAKES(text, "_TCP", "_UDP", "_SCTP") &&
+           TAKES(text, "=", "_PROTO=", "_PORT=", "_ADDR=");
+}
+
 /*
- * Container platforms describe a service called "magpie" in variables of our prefix:
- * MAGPIE_SERVICE_HOST=10.0.0.7, MAGPIE_PORT=tcp://10.0.0.7:11211, MAGPIE_PORT_11211_TCP=tcp://...
+ * Container platforms describe services called "magpie" or "magpie-..." in variables of our prefix:
+ * MAGPIE_PORT=tcp://10.0.0.7:11211, MAGPIE_HTTP_SERVICE_HOST=10.0.0.8.  name points into the same
+ * string as value, behind the prefix.
  */
 static bool
 variable_is_foreign(const char *name, const char *value)
 {
-    return strncmp(name, "SERVICE_", 8) == 0 || strncmp(name, "PORT_", 5) == 0 ||
-           strncmp(value, "tcp://", 6) == 0 || strncmp(value, "udp://", 6) == 0;
+    for (const char *at = name; at < value; at++) {
+        if (suffix_is_service_link(at)) {
+            return true;
+        }
+    }
+    return TAKES(name, "SERVICE_", "PORT_") || TAKES(value, "tcp://", "udp://", "sctp://");
 }
 
 static err_t

@@ -8,13 +8,34 @@
 
 #define WORD_MAX_BYTES 1200 /* of one element of -o, NUL included */
 
+/* Returns a number's text without surrounding blanks, which memcached ignores.  May use room. */
+static const char *
+number_trim(const char *text, char *room, size_t size)
+{
+    size_t len;
+
+    text += strspn(text, SETTINGS_BLANKS);
+    len = strcspn(text, SETTINGS_BLANKS);
+    if (len >= size || text[len + strspn(text + len, SETTINGS_BLANKS)] != '\0') {
+        return text;
+    }
+    memcpy(room, text, len);
+    room[len] = '\0';
+    return room;
+}
+
 /* As settings_set_row(), for memcached's own options: complains in its words. */
 static err_t
 option_set(struct settings *s, const struct setting *row, const char *text, enum setting_unit unit,
            struct err_detail *d)
 {
-    err_t e = settings_set_row(s, row, text, unit, d);
+    char room[2 * NUM_PRINT_MAX];
+    err_t e;
 
+    if (row->type != SETTING_TYPE_TEXT) {
+        text = number_trim(text, room, sizeof room);
+    }
+    e = settings_set_row(s, row, text, unit, d);
     if (e == ERR_INVALID || e == ERR_RANGE) {
         complaint_value(d, settings_id(row),
                         settings_is_below(row, text, unit) ? COMPLAINT_LOW
@@ -274,6 +295,7 @@ static err_t
 idle_value_check(const char *word, enum word_value wants, const char *value, struct err_detail *d)
 {
     struct slice name = slice_of(word, strlen(word)), none = { 0 };
+    char room[2 * NUM_PRINT_MAX];
     size_t digits, rest;
     uint64_t n;
 
@@ -283,6 +305,7 @@ idle_value_check(const char *word, enum word_value wants, const char *value, str
     if (value == NULL) {
         return complaint_set(d, ERR_INVALID, COMPLAINT_WORD_MISSING, name, none);
     }
+    value = number_trim(value, room, sizeof room);
     digits = strspn(value, "0123456789");
     if (wants == WORD_REAL) {
         rest = value[digits] == '.' ? 1 + strspn(value + digits + 1, "0123456789") : 0;

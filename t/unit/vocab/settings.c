@@ -164,7 +164,8 @@ Test(settings, bad_values_and_what_they_say, .init = start)
         err_t       error;
         const char *says;
     } row[] = {
-        { "memory_limt", "1g", ERR_UNKNOWN, "no setting is called 'memory_limt'" },
+        { "memory_limt", "1g", ERR_UNKNOWN,
+          "no setting is called 'memory_limt'; did you mean 'memory_limit'?" },
         { "", "1g", ERR_UNKNOWN, "no setting is called ''" },
         { "port", "70000", ERR_RANGE, "port: '70000' is not between -1 and 65535" },
         { "port", "-2", ERR_RANGE, "port: '-2' is not between -1 and 65535" },
@@ -296,7 +297,7 @@ Test(settings, bad_files, .init = start)
         const char *says;
     } row[] = {
         { "threads = 2\nmemory_limt = 1g\n",
-          "magpie.conf: line 2: no setting is called 'memory_limt'" },
+          "magpie.conf: line 2: no setting is called 'memory_limt'; did you mean 'memory_limit'?" },
         { "threads = 2\n\n\nport = 70000",
           "magpie.conf: line 4: port: '70000' is not between -1 and 65535" },
         { "threads = 2\n[store]\n",
@@ -355,7 +356,8 @@ Test(settings, environment, .init = start)
     cr_expect(eq(int, settings_env(&settings, foreign, &d), ERR_OK), "%s", d.text);
     cr_expect(eq(i64, settings.net.port, 11211));
     cr_expect(eq(int, settings_env(&settings, wrong, &d), ERR_UNKNOWN));
-    cr_expect_str_eq(d.text, "environment: MAGPIE_THRAEDS: no setting is called 'thraeds'");
+    cr_expect_str_eq(d.text, "environment: MAGPIE_THRAEDS: no setting is called 'thraeds'; "
+                             "did you mean 'threads'?");
     cr_expect(eq(i64, settings.net.threads, 4), "nothing of a bad environment is taken");
     cr_expect(eq(int, settings_env(&settings, bad, &d), ERR_INVALID));
     cr_expect_str_eq(d.text, "environment: MAGPIE_THREADS: threads: 'many' is not a whole number");
