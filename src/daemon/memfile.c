@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -26,6 +27,38 @@ file_claim(const struct memfile *m, struct err_detail *d)
     return ERR_OK;
 }
 
+/*
+ * Handles FILE.meta, in which memcached describes its own memory file.  A valid one is removed, as
+ * memcached does: after a rollback it would describe memory that has been overwritten.
+ */
+static err_t
+metadata_discard(const struct memfile *m, struct err_detail *d)
+{
+    static const char tag[] = "Tmain\n"; /* its first line */
+    char path[SETTINGS_TEXT_MAX + sizeof ".meta"], head[sizeof tag] = "";
+    ssize_t len;
+    int fd;
+
+    snprintf(path, sizeof path, "%s.meta", m->path);
+    fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0) {
+        if (errno != ENOENT && errno != ENAMETOOLONG) {
+            log_line(LOG_LEVEL_WARNING, "memory file: cannot read %s: %s; ignored", path,
+                     strerror(errno));
+        }
+        return ERR_OK;
+    }
+    len = read(fd, head, sizeof head - 1);
+    (void)close(fd);
+    if (len <= 0 || strcmp(head, tag) != 0) {
+        return err_set(d, ERR_INVALID, "memory file (-e): metadata file %s is %s; remove it to "
+                                       "start", path, len == 0 ? "empty" : "corrupt");
+    }
+    log_line(LOG_LEVEL_WARNING, "memory file: %s is memcached's, whose items cannot be reused; %s",
+             path, unlink(path) == 0 ? "removed" : "remove it before memcached runs again");
+    return ERR_OK;
+}
+
 err_t
 memfile_open(struct memfile *m, const struct settings *s, bool in_cluster,
              struct node_facts *facts, struct err_detail *d)
@@ -42,6 +75,9 @@ memfile_open(struct memfile *m, const struct settings *s, bool in_cluster,
     }
     m->is_open = true;
     e = file_claim(m, d);
+    if (!e) {
+        e = metadata_discard(m, d);
+    }
     if (e) {
         return e;
     }
