@@ -35,11 +35,23 @@ num_parse_u64(struct slice text, uint64_t *ret)
 }
 
 bool
+num_token_u64(struct slice text, uint64_t *ret)
+{
+    return digits_parse(text, UINT64_MAX, ret);
+}
+
+bool
 num_parse_u32(struct slice text, uint32_t *ret)
+{
+    return num_token_u32(plus_cut(text), ret);
+}
+
+bool
+num_token_u32(struct slice text, uint32_t *ret)
 {
     uint64_t value;
 
-    if (!digits_parse(plus_cut(text), UINT32_MAX, &value)) {
+    if (!digits_parse(text, UINT32_MAX, &value)) {
         return false;
     }
     *ret = (uint32_t)value;
@@ -84,6 +96,12 @@ num_parse_i32(struct slice text, int32_t *ret)
     }
     *ret = (int32_t)value;
     return true;
+}
+
+bool
+num_token_i32(struct slice text, int32_t *ret)
+{
+    return text.len > 0 && text.ptr[0] != '+' && num_parse_i32(text, ret);
 }
 
 static size_t

@@ -17,6 +17,11 @@ bool num_parse_u32(struct slice text, uint32_t *ret);
 bool num_parse_i64(struct slice text, int64_t *ret);
 bool num_parse_i32(struct slice text, int32_t *ret);
 
+/* The same without "+", as memcached 1.6.45 reads most numbers of a command line. */
+bool num_token_u64(struct slice text, uint64_t *ret);
+bool num_token_u32(struct slice text, uint32_t *ret);
+bool num_token_i32(struct slice text, int32_t *ret);
+
 /* Write without a NUL to out, which has NUM_PRINT_MAX bytes; return the length. */
 size_t num_print_u64(char *out, uint64_t value);
 size_t num_print_i64(char *out, int64_t value);

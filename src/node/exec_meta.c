@@ -207,12 +207,13 @@ exec_meta_get(struct worker *w, const struct command *c, struct item *item, stru
 
 /* -- md ---------------------------------------------------------------------------------------- */
 
-/* Takes value and client flags away, but keeps the key.  False: no memory. */
+/* Keeps the key with an empty value and the client flags of F, or 0.  False: no memory. */
 static bool
 delete_empty(struct worker *w, const struct command *c, struct store_txn *t)
 {
     struct store_spec spec = {
         .key = c->key,
+        .client_flags = c->client_flags,
         .expires = exec_has(c, 'T') ? exec_expiry(w, c->meta.ttl) : 0,
         .cas = exec_has(c, 'E') ? c->meta.new_cas : exec_has(c, 'I') ? 0 : t->hit.cas,
         .key_binary = t->hit.key_binary,

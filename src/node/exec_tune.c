@@ -73,7 +73,7 @@ slabs_reassign(struct worker *w, const struct words *words)
     if (!SETTINGS_LIVE(w->node->settings->store.slab_reassign)) {
         return RPL_REASSIGN_OFF;
     }
-    if (!num_parse_i32(words->word[1], &from) || !num_parse_i32(words->word[2], &to)) {
+    if (!num_token_i32(words->word[1], &from) || !num_token_i32(words->word[2], &to)) {
         return RPL_BAD_FORMAT;
     }
     return answer[store_move_page(w->node->store, from, to)];
@@ -92,12 +92,12 @@ slabs_automove(struct worker *w, const struct words *words)
         return tune_word(w, "slab_automove_freeratio", value) ? RPL_OK : RPL_ERROR;
     }
     if (slice_is(what, "window")) {
-        if (!num_parse_u32(value, &number)) {
+        if (!num_token_u32(value, &number)) {
             return RPL_BAD_FORMAT;
         }
         return tune_word(w, "slab_automove_window", value) ? RPL_OK : RPL_AUTOMOVE_WINDOW;
     }
-    if (!num_parse_u32(what, &number)) {
+    if (!num_token_u32(what, &number)) {
         return RPL_BAD_FORMAT;
     }
     return tune_word(w, "slab_automove", what) ? RPL_OK : RPL_ERROR;
@@ -150,7 +150,7 @@ lru_tune(struct worker *w, const struct words *words)
     double hot_factor, warm_factor;
     uint32_t hot, warm;
 
-    if (words->count < 5 || !num_parse_u32(word[1], &hot) || !num_parse_u32(word[2], &warm) ||
+    if (words->count < 5 || !num_token_u32(word[1], &hot) || !num_token_u32(word[2], &warm) ||
         !factor_parse(word[3], &hot_factor) || !factor_parse(word[4], &warm_factor)) {
         return RPL_ERROR;
     }
@@ -174,7 +174,7 @@ lru_temp_ttl(struct worker *w, struct slice word)
 {
     int32_t ttl;
 
-    if (!num_parse_i32(word, &ttl)) {
+    if (!num_token_i32(word, &ttl)) {
         return RPL_ERROR;
     }
     if (ttl < 0) {
@@ -298,7 +298,7 @@ crawler_value(struct worker *w, const struct words *words)
     uint32_t number;
     char text[WORD_TEXT];
 
-    if (!num_parse_u32(words->word[1], &number)) {
+    if (!num_token_u32(words->word[1], &number)) {
         return RPL_BAD_FORMAT;
     }
     if (slice_is(words->word[0], "tocrawl")) {

@@ -111,7 +111,7 @@ text_step(struct dialog *d)
     line.len -= line.len > 0 && line.ptr[line.len - 1] == '\r';
     words_split(line, &words);
     if (words.count < 5 || !slice_is(words.word[0], "set") ||
-        !num_parse_u32(words.word[4], &len)) {
+        !num_token_u32(words.word[4], &len)) {
         d->in.rest = value;
         say(d, PROTO_TEXT, RPL_STRANGER);
         return true;

@@ -433,7 +433,7 @@ stats_dump(struct worker *w, const struct words *words, struct reply *r)
         r->code = RPL_DUMP_LINE;
         return;
     }
-    if (!num_parse_u32(words->word[1], &id) || !num_parse_u32(words->word[2], &limit)) {
+    if (!num_token_u32(words->word[1], &id) || !num_token_u32(words->word[2], &limit)) {
         r->code = RPL_BAD_FORMAT;
         return;
     }

@@ -36,32 +36,32 @@ meta_argument(char letter, struct slice text, uint8_t place, struct command *c)
         break;
     case 'T':
         m->at_T = place;
-        good = num_parse_i32(text, &m->ttl);
+        good = num_token_i32(text, &m->ttl);
         break;
     case 'N':
         m->at_N = place;
-        good = num_parse_i32(text, &m->vivify_ttl);
+        good = num_token_i32(text, &m->vivify_ttl);
         break;
     case 'R':
         m->at_R = place;
-        good = num_parse_i32(text, &m->recache_ttl);
+        good = num_token_i32(text, &m->recache_ttl);
         break;
     case 'C':
-        good = num_parse_u64(text, &c->cas);
+        good = num_token_u64(text, &c->cas);
         break;
     case 'E':
-        good = num_parse_u64(text, &m->new_cas);
+        good = num_token_u64(text, &m->new_cas);
         break;
     case 'F':
-        good = num_parse_u32(text, &c->client_flags);
+        good = num_token_u32(text, &c->client_flags);
         bad = RPL_BAD_FORMAT;
         break;
     case 'J':
-        good = num_parse_u64(text, &c->initial);
+        good = num_token_u64(text, &c->initial);
         bad = RPL_META_BAD_INITIAL;
         break;
     case 'D':
-        good = num_parse_u64(text, &c->delta);
+        good = num_token_u64(text, &c->delta);
         bad = RPL_META_BAD_DELTA;
         break;
     case 'O':
@@ -201,7 +201,7 @@ meta_read(struct slice rest, struct command *c)
     c->meta.key_sent = c->key;
     if (c->op == OP_META_SET) {
         bytes = token_next(&rest);
-        if (!num_parse_u32(bytes, &value_len) || value_len > VALUE_LEN_MAX) {
+        if (!num_token_u32(bytes, &value_len) || value_len > VALUE_LEN_MAX) {
             return RPL_BAD_FORMAT;
         }
         c->has_value = true;

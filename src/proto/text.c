@@ -136,7 +136,7 @@ text_retrieve_touch(struct text_parser *p, struct slice rest, struct command *c)
         text_fail(c, RPL_BAD_FORMAT);
         return;
     }
-    if (!num_parse_i32(exptime, &seconds)) {
+    if (!num_token_i32(exptime, &seconds)) {
         text_fail(c, RPL_BAD_EXPTIME);
         return;
     }
@@ -147,16 +147,14 @@ text_retrieve_touch(struct text_parser *p, struct slice rest, struct command *c)
 
 /* -- storage ----------------------------------------------------------------------------------- */
 
-/* As num_parse_i64(), but what has no room in 32 bits is gone already, as in memcached. */
+/* As num_parse_i64(), but only the low 32 bits count, with their sign, as in memcached. */
 static bool
 text_exptime(struct slice text, int64_t *ret)
 {
     if (!num_parse_i64(text, ret)) {
         return false;
     }
-    if (*ret > INT32_MAX) {
-        *ret = -1;
-    }
+    *ret = (int32_t)(uint32_t)*ret;
     return true;
 }
 
@@ -179,7 +177,7 @@ text_store(struct slice rest, struct command *c)
     if (c->op == OP_CAS) {
         unique = token_next(&rest);
     }
-    if (!num_parse_u32(bytes, &value_len) || value_len > VALUE_LEN_MAX) {
+    if (!num_token_u32(bytes, &value_len) || value_len > VALUE_LEN_MAX) {
         text_fail(c, RPL_BAD_FORMAT);
         c->quiet = false; /* memcached looks for "noreply" only in a line that it can follow */
         return;
@@ -188,7 +186,7 @@ text_store(struct slice rest, struct command *c)
     c->value_len = value_len;
     good = text_key_ok(c->key) && num_parse_u32(flags, &c->client_flags) &&
            text_exptime(exptime, &c->exptime) &&
-           (c->op != OP_CAS || num_parse_u64(unique, &c->cas));
+           (c->op != OP_CAS || num_token_u64(unique, &c->cas));
     if (!good) {
         text_fail(c, RPL_BAD_FORMAT);
     }
@@ -226,10 +224,10 @@ text_modify(struct slice rest, struct command *c)
     if (!text_key_ok(c->key) || number.len == 0) {
         text_fail(c, RPL_BAD_FORMAT);
     } else if (c->op != OP_TOUCH) {
-        if (!num_parse_u64(number, &c->delta)) {
+        if (!num_token_u64(number, &c->delta)) {
             text_fail(c, RPL_BAD_DELTA);
         }
-    } else if (num_parse_i32(number, &seconds)) {
+    } else if (num_token_i32(number, &seconds)) {
         c->exptime = seconds;
         c->has_exptime = true;
     } else {
@@ -250,7 +248,7 @@ text_flush(struct slice rest, struct command *c)
     if (exptime.len == 0) {
         return;
     }
-    if (!num_parse_i32(exptime, &seconds)) {
+    if (!num_token_i32(exptime, &seconds)) {
         c->error = RPL_BAD_EXPTIME; /* the command counts, and -F refuses it first */
         return;
     }
@@ -258,17 +256,16 @@ text_flush(struct slice rest, struct command *c)
     c->has_exptime = true;
 }
 
-/* A number: verbosity, cache_memlimit.  otherwise: the answer to a word that is none. */
+/* A number: verbosity, cache_memlimit.  otherwise: the reply if it is missing or invalid. */
 static void
 text_tune(struct slice rest, struct command *c, enum reply_code otherwise)
 {
-    struct slice number;
+    uint32_t number;
 
     c->quiet = text_cut_noreply(&rest);
-    number = token_next(&rest);
-    if (number.len == 0) {
-        text_fail(c, RPL_BAD_FORMAT);
-    } else if (!num_parse_u64(number, &c->delta)) {
+    if (num_token_u32(token_next(&rest), &number)) {
+        c->delta = number;
+    } else {
         text_fail(c, otherwise);
     }
 }

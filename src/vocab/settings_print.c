@@ -322,10 +322,11 @@ enum stat_form {
     AS_TYPE,
     AS_ON_OFF,
     AS_NULL,  /* empty text is "NULL" */
-    AS_NIL,   /* empty text and 0 are "(null)": what memcached's printf makes of a null pointer */
+    AS_NIL,   /* empty text is "(null)": what memcached's printf makes of a null pointer */
     AS_NO,    /* empty text is "no" */
     AS_PROTOCOL,
     AS_NUMBER, /* of a choice, from 1 */
+    AS_THOUSANDTHS,
     AS_TLS_VERSION,
     AS_FIXED, /* nothing that can be set here */
 };
@@ -389,6 +390,7 @@ static const struct stat_row {
     { "read_buf_mem_limit", SETTING_read_buf_mem_limit, AS_TYPE, NULL },
     { "track_sizes", SETTING_track_sizes, AS_TYPE, NULL },
     { "inline_ascii_response", SETTING_inline_ascii_resp, AS_TYPE, NULL },
+    { "slab_automove_freeratio", SETTING_slab_automove_freeratio, AS_THOUSANDTHS, NULL },
     { "ssl_enabled", SETTING_tls, AS_TYPE, NULL },
     { "ssl_chain_cert", SETTING_tls_cert, AS_NIL, NULL },
     { "ssl_key", SETTING_tls_key, AS_NIL, NULL },
@@ -400,7 +402,7 @@ static const struct stat_row {
     { "ssl_session_cache", SETTING_tls_session_cache, AS_TYPE, NULL },
     { "ssl_kernel_tls", SETTING_tls_kernel, AS_TYPE, NULL },
     { "ssl_min_version", SETTING_tls_min_version, AS_TLS_VERSION, NULL },
-    { "num_napi_ids", SETTING_napi_ids, AS_NIL, NULL },
+    { "num_napi_ids", SETTING_napi_ids, AS_TYPE, NULL },
     { "memory_file", SETTING_memory_file, AS_NIL, NULL },
     { "client_flags_size", SETTINGS, AS_FIXED, "4" },
 };
@@ -442,7 +444,7 @@ stat_value(const struct settings *s, const struct stat_row *stat, char *room, si
     }
     row = &setting_table[stat->id];
     plain_print(s, row, room, size);
-    empty = room[0] == '\0' || strcmp(room, "0") == 0;
+    empty = room[0] == '\0';
     switch (stat->form) {
     case AS_ON_OFF:
         return strcmp(room, "yes") == 0 ? "on" : "off";
@@ -456,6 +458,9 @@ stat_value(const struct settings *s, const struct stat_row *stat, char *room, si
         return strcmp(room, "auto") == 0 ? "auto-negotiate" : room;
     case AS_NUMBER:
         snprintf(room, size, "%lld", (long long)number_get(s, row) + 1);
+        return room;
+    case AS_THOUSANDTHS:
+        snprintf(room, size, "%.3f", real_get(s, row));
         return room;
     case AS_TLS_VERSION:
         return strcmp(room, "3") == 0 ? "tlsv1.3" : "tlsv1.2"; /* the oldest that is spoken */

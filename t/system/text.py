@@ -207,7 +207,7 @@ def general(s):
         ("verbosity without a number", b"verbosity\r\n", FORMAT, NEW),
         ("quit", b"mn\r\nquit\r\nmn\r\n", b"MN\r\n"),
         ("shutdown is off", b"shutdown\r\nmn\r\n",
-         b"ERROR: shutdown not enabled\r\nMN\r\n"),
+         b"SERVER_ERROR: shutdown not enabled\r\nMN\r\n", NEW),
         ("refresh_certs without TLS", b"refresh_certs\r\n",
          pattern(rb"(Error TLS not enabled|ERROR)\r\n")),
         ("unknown statistics", b"stats nonsense\r\nmn\r\n", pattern(rb"(ERROR|END)\r\nMN\r\n")),

@@ -236,7 +236,7 @@ Test(conversations, administration)
           "OK\r\nOK\r\nCLIENT_ERROR bad command line format\r\n"
           "CLIENT_ERROR bad command line format\r\n" },
         { "shutdown is off", "shutdown\r\nshutdown graceful\r\n",
-          "ERROR: shutdown not enabled\r\nERROR: shutdown not enabled\r\n" },
+          "SERVER_ERROR: shutdown not enabled\r\nSERVER_ERROR: shutdown not enabled\r\n" },
         { "cache_memlimit", "cache_memlimit 32\r\ncache_memlimit 7\r\n"
           "cache_memlimit 1000000001\r\ncache_memlimit 999999999\r\n"
           "cache_memlimit x\r\n",
