@@ -338,6 +338,8 @@ libnode_a_SOURCES = \
 	src/node/strays.h \
 	src/node/txq.c \
 	src/node/txq.h \
+	src/node/upload.c \
+	src/node/upload.h \
 	src/node/watch.c \
 	src/node/watch.h \
 	src/node/words.h \

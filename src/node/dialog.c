@@ -16,6 +16,7 @@
 #include "node/serve.h"
 #include "node/slow.h"
 #include "node/strays.h"
+#include "node/upload.h"
 #include "node/watch.h"
 #include "proto/binary.h"
 #include <assert.h>
@@ -30,8 +31,7 @@
 enum batch_end {
     BATCH_GO,     /* it did not */
     BATCH_MORE,   /* the input ends within a command */
-    BATCH_STREAM, /* the value of the last command is to be streamed */
-    BATCH_SKIP,   /* what follows the last command is to be swallowed */
+    BATCH_STREAM, /* the value of the last command is to be streamed, or discarded */
     BATCH_CLOSE,  /* the input cannot be followed any further */
     BATCH_LOGIN,  /* somebody who is let in logs in again */
 };
@@ -210,13 +210,6 @@ command_stores(const struct command *c)
     return (c->op >= OP_SET && c->op <= OP_CAS) || c->op == OP_META_SET;
 }
 
-/* Bytes from the end of the command's line to the next command. */
-static inline uint64_t
-command_trail(const struct command *c)
-{
-    return (uint64_t)c->value_len + (c->protocol == PROTO_BINARY ? 0 : 2);
-}
-
 /*
  * Gives a command its value, if all of it is here.  A text value that does not end in "\r\n" leaves
  * c->value.ptr NULL.
@@ -224,7 +217,7 @@ command_trail(const struct command *c)
 static enum batch_end
 value_take(struct dialog *d, struct command *c, const struct worker_mark *mark)
 {
-    uint64_t trail = command_trail(c);
+    uint64_t trail = upload_bytes(c);
 
     assert(!d->pending && d->swallow == 0);
     if (trail <= d->in.rest.len) {
@@ -246,157 +239,11 @@ value_take(struct dialog *d, struct command *c, const struct worker_mark *mark)
         d->waiting = true;
         return BATCH_MORE;
     }
-    if (command_stores(c)) {
-        return BATCH_STREAM;
-    }
-    if (c->op != OP_ERROR) { /* nobody authenticates with that much */
+    if (!command_stores(c) && c->op != OP_ERROR) { /* no login is that long */
         c->op = OP_ERROR;
         c->error = RPL_LOGIN_WRONG;
     }
-    d->swallow = trail - d->in.rest.len;
-    d->in.rest = (struct slice){ 0 };
-    return BATCH_SKIP;
-}
-
-/* Throws input away as long as some is owed; false if that was all there was. */
-static bool
-dialog_swallow(struct dialog *d)
-{
-    size_t n = d->swallow < d->in.rest.len ? (size_t)d->swallow : d->in.rest.len;
-
-    d->in.rest = slice_from(d->in.rest, n);
-    d->swallow -= n;
-    d->active = d->worker->now;
-    return d->swallow == 0;
-}
-
-/* Begins to receive a value into an item of its own. */
-static void
-dialog_reserve(struct dialog *d, const struct command *c, uint16_t place)
-{
-    struct worker *w = d->worker;
-    struct reply r = { 0 };
-    struct item *item = place != ROUTE_HERE       ? execute_hold(w, c)
-                        : gates_refuse(w, c, &r) ? NULL
-                                                 : execute_reserve(w, c, &r);
-
-    if (!item && place != ROUTE_HERE) {
-        remote_send(d, c, place, PEER_VALUE_REFUSED, NULL);
-        d->swallow = command_trail(c);
-        return;
-    }
-    if (item) {
-        d->pending = pending_new(w, c, item);
-        if (d->pending) {
-            return;
-        }
-        store_drop(w->ctx, item);
-        metric_add(&w->metrics, M_MALLOC_FAILS, 1);
-        r.code = RPL_NO_MEMORY;
-    }
-    dialog_reply(d, c, &r);
-    d->swallow = command_trail(c);
-}
-
-/* Gives up receiving a value that there is no memory for; false if more of it is to come. */
-static bool
-dialog_give_up(struct dialog *d)
-{
-    struct worker *w = d->worker;
-    struct pending *p = d->pending;
-    const struct command *c = &p->command;
-    struct reply r = { 0 };
-
-    d->pending = NULL;
-    d->swallow = command_trail(c) - (c->value_len - p->cursor.left);
-    store_drop(w->ctx, p->item); /* others may need what it has: the removal below, for one */
-    p->item = NULL;
-    if (route_command(w, c) != ROUTE_HERE) {
-        remote_send(d, c, route_command(w, c), PEER_VALUE_REFUSED, NULL);
-    } else {
-        execute_starved(w, c, &r);
-        dialog_reply(d, c, &r);
-    }
-    pending_free(w, p);
-    return dialog_swallow(d);
-}
-
-/* The value of a command is whole, in item; NULL: it did not end as it should.  Takes item. */
-static void
-dialog_execute_pending(struct dialog *d, const struct command *c, struct item *item)
-{
-    uint16_t place = route_command(d->worker, c);
-    struct reply r = { 0 };
-
-    if (item && place != ROUTE_HERE) {
-        if (c->value_len > PEER_INLINE_MAX) {
-            remote_long(d, c, place, item);
-        } else {
-            remote_send(d, c, place, PEER_VALUE_HERE, item);
-        }
-        return;
-    }
-    if (!item) {
-        execute_bad_chunk(d->worker, c, &r);
-    } else if (gates_refuse(d->worker, c, &r)) {
-        store_drop(d->worker->ctx, item);
-    } else if (d->worker->view && !commits_begin(d->worker, c)) {
-        store_drop(d->worker->ctx, item);
-        r.code = commits_too_few(c);
-    } else if (d->worker->view) {
-        strays_check(d->worker, c);
-        execute(d->worker, c, item, &r);
-        if (commits_hold(d, c, &r, NULL)) {
-            return;
-        }
-    } else {
-        execute(d->worker, c, item, &r);
-    }
-    dialog_reply(d, c, &r);
-}
-
-/* Goes on receiving a value, and executes its command when it is whole; false if it is not. */
-static bool
-dialog_stream(struct dialog *d)
-{
-    struct worker *w = d->worker;
-    struct pending *p = d->pending;
-    struct command *c = &p->command;
-    struct item *item = p->item;
-
-    assert(item && d->swallow == 0);
-    d->active = d->worker->now;
-    if (w->node->journal && route_command(w, c) == ROUTE_HERE && !gates_admit(d, c)) {
-        return false;
-    }
-    if (!pending_write(w, &p->cursor, &d->in.rest)) {
-        return dialog_give_up(d);
-    }
-    if (p->cursor.left > 0) {
-        return false;
-    }
-    if (remote_must_settle(d) || (c->value_len > PEER_INLINE_MAX &&
-                                  route_command(w, c) != ROUTE_HERE && remote_must_wait(d))) {
-        return false;
-    }
-    if (worker_waits_for(w, c) && route_command(w, c) == ROUTE_HERE) {
-        peers_hold(w->peers, d);
-        return false;
-    }
-    if (c->protocol != PROTO_BINARY) {
-        if (d->in.rest.len < 2) {
-            return false;
-        }
-        if (d->in.rest.ptr[0] != '\r' || d->in.rest.ptr[1] != '\n') {
-            item = NULL;
-        }
-        d->in.rest = slice_from(d->in.rest, 2);
-    }
-    d->pending = NULL;
-    p->item = item ? NULL : p->item;
-    dialog_execute_pending(d, c, item);
-    pending_free(w, p);
-    return true;
+    return BATCH_STREAM;
 }
 
 /* -- batches ---------------------------------------------------------------------------------- */
@@ -513,7 +360,6 @@ batch_put_back(struct dialog *d, unsigned i)
 {
     d->in.rest = d->worker->marks[i].in;
     d->parser = d->worker->marks[i].parser;
-    d->swallow = 0;
 }
 
 /* Executes one command of the batch, which is all there, here. */
@@ -656,7 +502,7 @@ batch_execute(struct dialog *d, unsigned n, enum batch_end end)
                 batch_put_back(d, i);
                 return i;
             }
-            dialog_reserve(d, c, w->marks[i].place);
+            upload_begin(d, c, w->marks[i].place);
             break;
         }
         turn = __builtin_expect(w->tells, 0) ? batch_told(d, c, &w->marks[i]) : TURN_HERE;
@@ -819,7 +665,7 @@ dialog_work(struct dialog *d)
             dialog_pause(d);
             break;
         }
-        if ((d->swallow > 0 && !dialog_swallow(d)) || (d->pending && !dialog_stream(d))) {
+        if ((d->swallow > 0 && !upload_discard(d)) || (d->pending && !upload_continue(d))) {
             break;
         }
         if (done >= q->requests_max || quantum_is_spent(q)) {

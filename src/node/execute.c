@@ -283,6 +283,17 @@ execute_starved(struct worker *w, const struct command *c, struct reply *r)
 }
 
 void
+execute_refused(struct worker *w, const struct command *c, struct reply *r)
+{
+    struct item *item = execute_reserve(w, c, r);
+
+    if (item) {
+        store_drop(w->ctx, item);
+        execute_starved(w, c, r);
+    }
+}
+
+void
 execute_bad_chunk(struct worker *w, const struct command *c, struct reply *r)
 {
     (void)c;

@@ -40,6 +40,8 @@ struct item *execute_hold(struct worker *w, const struct command *c);
  * removed as for lack of memory before.  The caller drops the item and swallows the rest.
  */
 void execute_starved(struct worker *w, const struct command *c, struct reply *r);
+/* Refuses a command whose value execute_hold() had no item for, here or on another node. */
+void execute_refused(struct worker *w, const struct command *c, struct reply *r);
 
 /*
  * A data block that did not end in "\r\n": what the client is told; the old item stays. Counts

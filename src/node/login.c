@@ -5,6 +5,7 @@
 #include "node/execute.h"
 #include "node/inquiry.h"
 #include "node/redis.h"
+#include "node/upload.h"
 #include "node/words.h"
 #include "proto/binary.h"
 
@@ -116,9 +117,8 @@ text_step(struct dialog *d)
         say(d, PROTO_TEXT, RPL_STRANGER);
         return true;
     }
-    if (len > TOKEN_MAX) {
+    if (len > TOKEN_MAX) { /* as in memcached, the next line is a command again */
         d->in.rest = value;
-        d->swallow = (uint64_t)len + 2;
         say(d, PROTO_TEXT, RPL_TOKEN_LONG);
         return true;
     }
@@ -211,9 +211,8 @@ binary_step(struct dialog *d)
         return true;
     }
     if (c->value_len > SASL_MAX && !c->close_after) {
-        d->swallow = c->value_len;
         d->in.rest = rest;
-        dialog_reply(d, c, &r);
+        upload_refuse(d, c, r.code);
         return true;
     }
     if (rest.len < c->value_len && !c->close_after) {
@@ -300,6 +299,9 @@ redis_step(struct dialog *d)
     d->swallow = skip;
     if (what == RESP_SUM) {
         resp_refuse(c, RESP_STRANGER, SLICE(""));
+    } else if (d->parser.resp.too_long) { /* Redis closes at once, too */
+        resp_refuse(c, RESP_TOO_LONG, SLICE(""));
+        what = RESP_CMD;
     }
     /* The keys that follow the beginning of a command are no commands of their own. */
     if ((!in_keys || c->close_after) &&
@@ -406,7 +408,8 @@ login_run(struct dialog *d)
     bool heard = true;
 
     assert(d->speaks < DIALOG_TEXT);
-    while (heard && d->speaks < DIALOG_TEXT && !d->closing && d->in.rest.len > 0) {
+    while (heard && d->speaks < DIALOG_TEXT && !d->closing &&
+           (d->in.rest.len > 0 || (d->pending && d->swallow == 0))) {
         if (d->swallow > 0) {
             value_skip(d);
             continue;
@@ -415,7 +418,7 @@ login_run(struct dialog *d)
             d->work = true;
             break;
         }
-        heard = stranger_hear(d);
+        heard = d->pending ? upload_continue(d) : stranger_hear(d);
     }
     if (d->speaks < DIALOG_TEXT) {
         return false;

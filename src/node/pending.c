@@ -39,7 +39,10 @@ pending_new(struct worker *w, const struct command *c, struct item *item)
     }
     p->item = item;
     p->since = store_seconds(w->ctx);
-    value_cursor_init(&p->cursor, w->node->store, item);
+    p->cursor.left = 0;
+    if (item) {
+        value_cursor_init(&p->cursor, w->node->store, item);
+    }
     return p;
 }
 

@@ -16,7 +16,8 @@ struct pending {
     struct pending     *next;   /* among the worker's spare ones, or those of a serve */
     uint64_t            id;     /* of the frame it came in, in a serve */
     struct command      command;
-    struct item        *item;   /* private until the command is executed */
+    struct item        *item;   /* private until the command is executed; NULL: refused */
+    enum reply_code     refusal; /* the reply if refused; RPL_NOTHING: the primary decides */
     struct value_cursor cursor; /* where the next byte of the value goes */
     uint32_t            since;  /* store second of the last progress */
     char                key[KEY_MAX];

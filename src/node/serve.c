@@ -226,18 +226,6 @@ serve_reserve(struct dialog *d, const struct command *c, uint64_t id, struct rep
     return false;
 }
 
-/* The sender has no room for the value, or found it too large: so it is for us. */
-static void
-serve_refused(struct worker *w, const struct command *c, struct reply *r)
-{
-    struct item *item = execute_reserve(w, c, r);
-
-    if (item) {
-        store_drop(w->ctx, item);
-        execute_starved(w, c, r);
-    }
-}
-
 static void
 serve_command(struct answers *a, unsigned i, struct command *c, enum peer_value value, bool check)
 {
@@ -280,7 +268,7 @@ serve_command(struct answers *a, unsigned i, struct command *c, enum peer_value 
         }
         break;
     case PEER_VALUE_REFUSED:
-        serve_refused(w, c, &r);
+        execute_refused(w, c, &r);
         break;
     }
     w->request = 0;

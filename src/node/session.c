@@ -229,11 +229,11 @@ session_state(const struct session *s)
     if (d->out.bytes > 0) {
         return CONN_MWRITE;
     }
-    if (d->pending || d->waiting) {
-        return CONN_NREAD;
-    }
     if (d->swallow > 0) {
         return CONN_SWALLOW;
+    }
+    if (d->pending || d->waiting) {
+        return CONN_NREAD;
     }
     return d->in.rest.len > 0 ? CONN_WAITING : CONN_READ;
 }
@@ -538,7 +538,7 @@ session_rx_stalled_for(const struct session *s)
 {
     const struct pending *p = s->dialog.pending;
 
-    return p ? store_seconds(s->dialog.worker->ctx) - p->since : 0;
+    return p && p->item ? store_seconds(s->dialog.worker->ctx) - p->since : 0;
 }
 
 uint32_t

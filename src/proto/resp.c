@@ -394,10 +394,23 @@ word_skip(struct resp_parser *p, struct slice in, struct command *ret, size_t *u
     (void)number_take(&rest, &len);
     p->skip--;
     /* The last line end is for who ends the command. */
-    p->line_end = p->in_keys && p->skip == 0;
+    p->line_end = (p->in_keys || p->too_long) && p->skip == 0;
     *used = in.len - rest.len;
     *skip = (uint64_t)len + (p->line_end ? 0 : 2);
     return RESP_SKIP;
+}
+
+/* Refuses a skipped command at its last line end: proxies cannot handle an earlier reply. */
+static enum resp_result
+skipped_refuse(struct resp_parser *p, struct slice in, struct command *ret, size_t *used)
+{
+    if (in.len < 2) {
+        return RESP_MORE;
+    }
+    *used = 2;
+    p->too_long = false;
+    resp_refuse(ret, RESP_TOO_LONG, SLICE(""));
+    return RESP_CMD;
 }
 
 static bool
@@ -510,8 +523,8 @@ words_parse(struct resp_parser *p, const struct resp_world *world, struct slice 
         if (end == WORD_LONG) {
             p->skip = words->count - i;
             *used = in.len - rest.len;
-            resp_refuse(ret, RESP_TOO_LONG, SLICE(""));
-            return RESP_CMD;
+            p->too_long = true;
+            return RESP_EMPTY;
         }
         rest = slice_from(rest, 2);
         room -= words->word[i].len;
@@ -539,6 +552,9 @@ resp_parse(struct resp_parser *p, const struct resp_world *world, struct slice i
     command_reset(ret);
     if (p->skip > 0) {
         return word_skip(p, in, ret, used, skip);
+    }
+    if (p->too_long) {
+        return skipped_refuse(p, in, ret, used);
     }
     if (p->in_keys) {
         assert(!p->is_inline || in.len > p->line); /* it was there when it began */

@@ -44,6 +44,7 @@ struct resp_parser {
     bool     is_inline; /* ... in a line */
     bool     line_end;  /* the end of the word before, of a part, is still in front */
     bool     three;     /* RESP3: set by who answers HELLO */
+    bool     too_long;  /* the command is being skipped, and is refused at its end */
     uint32_t left;      /* keys, or pairs, that are to come */
     uint32_t line;      /* bytes left of the line, without its end */
     uint32_t skip;      /* words to throw away */
