@@ -244,6 +244,8 @@ libnode_a_SOURCES = \
 	src/node/dump.h \
 	src/node/envelope.c \
 	src/node/envelope.h \
+	src/node/exchange.c \
+	src/node/exchange.h \
 	src/node/exec.h \
 	src/node/exec_admin.c \
 	src/node/exec_arith.c \
@@ -284,6 +286,7 @@ libnode_a_SOURCES = \
 	src/node/link.h \
 	src/node/login.c \
 	src/node/login.h \
+	src/node/login_sasl.c \
 	src/node/node.c \
 	src/node/node.h \
 	src/node/observe.c \
@@ -1523,6 +1526,7 @@ SYSTEM_TESTS = \
 	t/system/clients.py \
 	t/system/crawler.py \
 	t/system/ctl.py \
+	t/system/drop_in.py \
 	t/system/geometry.py \
 	t/system/handover.py \
 	t/system/http_api.py \

@@ -3,18 +3,21 @@
  * PAM, LDAP and the like.
  *
  * As memcached's -S: the configuration is that of the application "memcached" (memcached.conf in
- * SASL_CONF_PATH or where the library looks).  Only passwords are checked; mechanisms other than
- * PLAIN are not offered.  Main thread, save where something else is said.
+ * SASL_CONF_PATH or where the library looks).  Its mech_list decides the mechanisms, except that
+ * ANONYMOUS is never offered.  Main thread, save where something else is said.
  */
 #pragma once
 #include "base/err.h"
 
 struct cyrus;
+struct exchange_queue;
 struct node;
 struct workers;
 
 /* Loads the library's plugins, so before privileges are dropped.  DENIED: it is not built in. */
 MUST_CHECK err_t cyrus_init(struct err_detail *d);
+/* Sets q->mechanisms, after cyrus_init(). */
+void cyrus_list_mechanisms(struct exchange_queue *q);
 /* Answers what the node's logins ask, which are to be for that, and wakes the workers then.  Keeps
  * both until cyrus_stop().  Gives. */
 MUST_CHECK err_t cyrus_start(struct node *n, struct workers *workers, struct cyrus **ret,

@@ -133,6 +133,7 @@ logins_open(struct node *n, struct err_detail *d)
         if (elsewhere == NULL) {
             return err_set(d, ERR_NOMEM, "out of memory");
         }
+        cyrus_list_mechanisms(inquiry_exchanges(elsewhere));
     }
     if (getrandom(secret, sizeof secret, 0) != (ssize_t)sizeof secret) {
         return err_set(d, ERR_IO, "getrandom(): %s", strerror(errno));

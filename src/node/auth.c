@@ -199,36 +199,76 @@ login_digest(const struct auth *a, struct slice name, struct slice password, str
     return true;
 }
 
+/* line: the digest of name and password, or NULL if the password is not known. */
+static struct guess
+guess_of(const struct auth *a, const struct conn_addr *from, int64_t per_minute, struct slice name,
+         const uint8_t *line)
+{
+    struct guess guess = { .from = from, .per_minute = per_minute };
+    uint8_t user[HMAC_BYTES];
+
+    digest(a, name, user);
+    memcpy(&guess.user, user, sizeof guess.user);
+    if (line) {
+        memcpy(&guess.password, line, sizeof guess.password);
+    }
+    return guess;
+}
+
+/*
+ * Returns the verdict that a failed login is told.  It depends on all failures of the address, not
+ * on those of the user, so that it does not reveal which users exist.
+ */
+static enum auth_verdict
+failure_report(struct auth *a, const struct guess *guess, enum auth_verdict verdict, usec_t now)
+{
+    if (!guesses_allow(&a->guesses, guess->from, guess->per_minute, now)) {
+        return AUTH_TOO_MANY;
+    }
+    guesses_add(&a->guesses, guess->from, guess->per_minute, now);
+    return verdict;
+}
+
+static enum auth_verdict
+file_check(struct auth *a, const struct guess *guess, const struct login *asked, usec_t now)
+{
+    enum auth_verdict verdict = login_find(a, asked);
+
+    if (!guesses_allow_user(&a->guesses, guess, now)) {
+        verdict = verdict == AUTH_RIGHT ? AUTH_WRONG : verdict;
+    } else if (verdict == AUTH_WRONG) {
+        guesses_add_user(&a->guesses, guess, now);
+    }
+    return verdict == AUTH_RIGHT ? verdict : failure_report(a, guess, verdict, now);
+}
+
 enum auth_verdict
 auth_check(struct auth *a, const struct conn_addr *from, int64_t per_minute, struct slice name,
            struct slice password, usec_t now)
 {
-    enum inquiry_state known = INQUIRY_UNKNOWN;
-    enum auth_verdict verdict;
+    struct guess guess = { .from = from, .per_minute = per_minute };
+    enum inquiry_state known;
     struct login asked;
-    bool possible = login_digest(a, name, password, &asked);
 
-    if (possible && a->inquiry) {
-        known = inquiry_look(a->inquiry, asked.line, now);
+    if (!login_digest(a, name, password, &asked)) {
+        return failure_report(a, &guess, AUTH_NOBODY, now);
     }
+    guess = guess_of(a, from, per_minute, name, asked.line);
+    if (!a->inquiry) {
+        return file_check(a, &guess, &asked, now);
+    }
+    known = inquiry_look(a->inquiry, asked.line, now);
     if (known == INQUIRY_NO) {
         return AUTH_NOBODY; /* auth_answer() has counted it */
     }
-    if (!guesses_allow(&a->guesses, from, per_minute, now)) {
+    if (!guesses_allow_user(&a->guesses, &guess, now)) {
         return AUTH_TOO_MANY;
     }
     if (known == INQUIRY_YES) {
         return AUTH_RIGHT;
     }
-    if (possible && a->inquiry) {
-        inquiry_ask(a->inquiry, from, asked.line, name, password);
-        return AUTH_ASKED;
-    }
-    verdict = possible ? login_find(a, &asked) : AUTH_NOBODY;
-    if (verdict != AUTH_RIGHT) {
-        guesses_add(&a->guesses, from, per_minute, now);
-    }
-    return verdict;
+    inquiry_ask(a->inquiry, from, asked.line, name, password);
+    return AUTH_ASKED;
 }
 
 void
@@ -236,7 +276,26 @@ auth_answer(struct auth *a, const struct inquiry_question *q, bool yes, int64_t 
             usec_t now)
 {
     if (!yes) {
-        guesses_add(&a->guesses, &q->from, per_minute, now);
+        struct slice name = slice_of(q->text, q->name_len);
+        struct guess guess = guess_of(a, &q->from, per_minute, name, q->digest);
+
+        guesses_add_user(&a->guesses, &guess, now);
     }
     inquiry_answer(a->inquiry, yes, now);
+}
+
+void
+auth_limit_step(struct auth *a, struct exchange_step *step, struct slice name, int64_t per_minute,
+                usec_t now)
+{
+    struct guess guess = guess_of(a, &step->from, per_minute, name, NULL);
+
+    if (name.len == 0 && step->result == EXCHANGE_MORE) {
+        return; /* no password has been checked yet */
+    }
+    if (!guesses_allow_user(&a->guesses, &guess, now)) {
+        step->result = EXCHANGE_LIMITED;
+    } else if (step->result == EXCHANGE_FAILED) {
+        guesses_add_user(&a->guesses, &guess, now);
+    }
 }

@@ -21,10 +21,11 @@ enum auth_verdict {
     AUTH_ASKED,    /* nobody knows yet: check again when inquiry_answers() has changed */
     AUTH_WRONG,    /* the name is known, the password is not its own */
     AUTH_NOBODY,   /* nor is the name, which may be a password in the wrong place */
-    AUTH_TOO_MANY, /* not looked at: too many from that address were wrong (guesses.h) */
+    AUTH_TOO_MANY, /* refused, after too many failures from that address (guesses.h) */
 };
 
 struct auth;
+struct exchange_step;
 struct inquiry; /* node/inquiry.h */
 struct inquiry_question;
 
@@ -50,7 +51,7 @@ MUST_CHECK err_t auth_load(struct auth *a, struct slice text, unsigned *ret_coun
 MUST_CHECK err_t auth_load_pwdb(struct auth *a, struct slice text, unsigned *ret_count,
                                 struct err_detail *d);
 
-/* The verdict.  Up to per_minute (0: any number) may be wrong in a minute from one address. */
+/* Returns the verdict.  An address may try per_minute wrong passwords for each user; 0: any. */
 enum auth_verdict auth_check(struct auth *a, const struct conn_addr *from, int64_t per_minute,
                              struct slice name, struct slice password, usec_t now);
 /*
@@ -59,3 +60,9 @@ enum auth_verdict auth_check(struct auth *a, const struct conn_addr *from, int64
  */
 void auth_answer(struct auth *a, const struct inquiry_question *q, bool yes, int64_t per_minute,
                  usec_t now);
+/*
+ * Applies the same limit to the result of a SASL step (exchange.h), and counts a failure.  name is
+ * empty until the mechanism knows the user.
+ */
+void auth_limit_step(struct auth *a, struct exchange_step *step, struct slice name,
+                     int64_t per_minute, usec_t now);

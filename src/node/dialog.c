@@ -47,6 +47,9 @@ dialog_fini(struct dialog *d)
     if (d->wait == WAIT_LOGIN) {
         login_abandon(d);
     }
+    if (d->speaks == DIALOG_BINARY_LOGIN) {
+        login_sasl_end(d);
+    }
     if (w->peers) {
         peers_unhold(w->peers, d);
     }

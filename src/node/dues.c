@@ -5,9 +5,9 @@
 
 /* Decides on a place in each row: 32 bits for each. */
 static uint64_t
-places_of(const struct dues *d, const struct conn_addr *from)
+places_of(const struct dues *d, const struct conn_addr *from, uint64_t account)
 {
-    struct { uint64_t salt, kind, net; } who = { .salt = d->salt, .kind = from->kind };
+    struct { uint64_t salt, kind, net; } who = { .salt = d->salt ^ account, .kind = from->kind };
 
     if (from->kind == CONN_TCP || from->kind == CONN_UDP) {
         memcpy(&who.net, from->u.ip, 4);
@@ -18,9 +18,9 @@ places_of(const struct dues *d, const struct conn_addr *from)
 }
 
 usec_t
-dues_of(const struct dues *d, const struct conn_addr *from, usec_t now)
+dues_of(const struct dues *d, const struct conn_addr *from, uint64_t account, usec_t now)
 {
-    uint64_t places = places_of(d, from);
+    uint64_t places = places_of(d, from, account);
     int64_t least = INT64_MAX;
 
     for (unsigned row = 0; row < DUES_ROWS; row++, places >>= 32) {
@@ -33,9 +33,9 @@ dues_of(const struct dues *d, const struct conn_addr *from, usec_t now)
 }
 
 void
-dues_add(struct dues *d, const struct conn_addr *from, usec_t cost, usec_t now)
+dues_add(struct dues *d, const struct conn_addr *from, uint64_t account, usec_t cost, usec_t now)
 {
-    uint64_t places = places_of(d, from);
+    uint64_t places = places_of(d, from, account);
 
     for (unsigned row = 0; row < DUES_ROWS; row++, places >>= 32) {
         _Atomic int64_t *clear = &d->clear[row][places % DUES_PLACES];

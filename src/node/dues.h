@@ -25,6 +25,7 @@ struct dues {
     _Atomic int64_t clear[DUES_ROWS][DUES_PLACES]; /* usec_t: when all is paid */
 };
 
-/* How long it takes until the address owes nothing. */
-usec_t dues_of(const struct dues *d, const struct conn_addr *from, usec_t now);
-void dues_add(struct dues *d, const struct conn_addr *from, usec_t cost, usec_t now);
+/* How long it takes until the address owes nothing.  Each account of an address counts apart. */
+usec_t dues_of(const struct dues *d, const struct conn_addr *from, uint64_t account, usec_t now);
+void dues_add(struct dues *d, const struct conn_addr *from, uint64_t account, usec_t cost,
+              usec_t now);

@@ -161,18 +161,16 @@ exec_cache_memlimit(struct worker *w, const struct command *c, struct item *item
     r->code = RPL_OK;
 }
 
-/* A stranger's, or just the list of who is let in already. */
+/* Lists the mechanisms.  On a node with users, logins go to login_sasl_step() instead. */
 void
 exec_sasl(struct worker *w, const struct command *c, struct item *item, struct reply *r)
 {
     (void)item;
-    if (!w->node->auth) {
-        r->code = RPL_BIN_UNKNOWN;
-    } else if (c->op == OP_SASL_LIST) {
+    if (w->node->auth && c->op == OP_SASL_LIST) {
         r->code = RPL_BLOB;
-        r->value = SLICE("PLAIN");
+        r->value = login_sasl_mechanisms(w);
     } else {
-        r->code = login_sasl(w, c);
+        r->code = RPL_BIN_UNKNOWN;
     }
 }
 

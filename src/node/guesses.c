@@ -4,6 +4,10 @@
 
 #define MINUTE     (60 * USEC_PER_SEC)
 #define NEIGHBOURS 16 /* so many times as much has a network, whose clock runs faster */
+#define USERS      16 /* an address may use up the limits of so many users */
+
+/* Accounts of an address, beside one for each user. */
+enum { ACCOUNT_ADDRESS, ACCOUNT_ALL_USERS };
 
 void
 guesses_init(struct guesses *g, uint64_t salt)
@@ -31,23 +35,62 @@ guesses_are_shared(const struct conn_addr *a, const struct conn_addr *b)
     return one.kind == other.kind && memcmp(one.u.ip, other.u.ip, sizeof one.u.ip) == 0;
 }
 
-bool
-guesses_allow(const struct guesses *g, const struct conn_addr *from, int64_t per_minute, usec_t now)
+static bool
+account_allows(const struct guesses *g, const struct conn_addr *from, uint64_t account,
+               int64_t per_minute, usec_t now)
 {
     struct conn_addr net = network_of(from);
     usec_t one = per_minute > 0 ? MINUTE / per_minute : 0;
 
-    return one == 0 || (dues_of(&g->address, from, now) + one <= MINUTE &&
-                        dues_of(&g->network, &net, now * NEIGHBOURS) + one <= MINUTE * NEIGHBOURS);
+    return one == 0 ||
+           (dues_of(&g->address, from, account, now) + one <= MINUTE &&
+            dues_of(&g->network, &net, account, now * NEIGHBOURS) + one <= MINUTE * NEIGHBOURS);
+}
+
+static void
+account_add(struct guesses *g, const struct conn_addr *from, uint64_t account, int64_t per_minute,
+            usec_t now)
+{
+    struct conn_addr net = network_of(from);
+
+    if (per_minute > 0) {
+        dues_add(&g->address, from, account, MINUTE / per_minute, now);
+        dues_add(&g->network, &net, account, MINUTE / per_minute, now * NEIGHBOURS);
+    }
+}
+
+bool
+guesses_allow(const struct guesses *g, const struct conn_addr *from, int64_t per_minute, usec_t now)
+{
+    return account_allows(g, from, ACCOUNT_ADDRESS, per_minute, now);
 }
 
 void
 guesses_add(struct guesses *g, const struct conn_addr *from, int64_t per_minute, usec_t now)
 {
-    struct conn_addr net = network_of(from);
+    account_add(g, from, ACCOUNT_ADDRESS, per_minute, now);
+}
 
-    if (per_minute > 0) {
-        dues_add(&g->address, from, MINUTE / per_minute, now);
-        dues_add(&g->network, &net, MINUTE / per_minute, now * NEIGHBOURS);
+bool
+guesses_allow_user(const struct guesses *g, const struct guess *guess, usec_t now)
+{
+    return account_allows(g, guess->from, guess->user, guess->per_minute, now) &&
+           account_allows(g, guess->from, ACCOUNT_ALL_USERS, guess->per_minute * USERS, now);
+}
+
+/* Remembers a wrong password.  Returns true if it was remembered already. */
+static bool
+password_is_repeated(struct guesses *g, uint64_t password)
+{
+    return password != 0 && atomic_exchange_explicit(&g->wrong[password % GUESSES_REMEMBERED],
+                                                     password, memory_order_relaxed) == password;
+}
+
+void
+guesses_add_user(struct guesses *g, const struct guess *guess, usec_t now)
+{
+    if (!password_is_repeated(g, guess->password)) {
+        account_add(g, guess->from, guess->user, guess->per_minute, now);
+        account_add(g, guess->from, ACCOUNT_ALL_USERS, guess->per_minute * USERS, now);
     }
 }

@@ -21,6 +21,7 @@ struct inquiry {
     uint64_t                asked; /* less those that are answered: how many wait */
     struct inquiry_question question[QUESTIONS]; /* by their number */
     struct answer           answer[ANSWERS];     /* likewise */
+    struct exchange_queue   exchanges;           /* has its own lock */
 };
 
 struct inquiry *
@@ -33,15 +34,29 @@ void
 inquiry_free(struct inquiry *i)
 {
     if (i) {
+        exchange_queue_fini(&i->exchanges);
         explicit_bzero(i, sizeof *i);
         free(i);
     }
 }
 
+static uint64_t
+questions_answered(const struct inquiry *i)
+{
+    return atomic_load_explicit(&i->answered, memory_order_acquire);
+}
+
 uint64_t
 inquiry_answers(const struct inquiry *i)
 {
-    return atomic_load_explicit(&i->answered, memory_order_acquire);
+    return questions_answered(i) +
+           atomic_load_explicit(&i->exchanges.answered, memory_order_acquire);
+}
+
+struct exchange_queue *
+inquiry_exchanges(struct inquiry *i)
+{
+    return &i->exchanges;
 }
 
 enum inquiry_state
@@ -66,7 +81,7 @@ static bool
 question_fits(const struct inquiry *i, const struct conn_addr *from,
               const uint8_t digest[HMAC_BYTES])
 {
-    uint64_t first = inquiry_answers(i);
+    uint64_t first = questions_answered(i);
 
     for (uint64_t n = first; n < i->asked; n++) {
         const struct inquiry_question *q = &i->question[n % QUESTIONS];
@@ -98,17 +113,25 @@ inquiry_ask(struct inquiry *i, const struct conn_addr *from, const uint8_t diges
     spin_unlock(&i->lock);
 }
 
+static bool
+flag_take(_Atomic bool *flag)
+{
+    return atomic_load_explicit(flag, memory_order_relaxed) &&
+           atomic_exchange_explicit(flag, false, memory_order_acquire);
+}
+
 bool
 inquiry_is_new(struct inquiry *i)
 {
-    return atomic_load_explicit(&i->is_new, memory_order_relaxed) &&
-           atomic_exchange_explicit(&i->is_new, false, memory_order_acquire);
+    bool has_step = flag_take(&i->exchanges.is_new);
+
+    return flag_take(&i->is_new) || has_step;
 }
 
 bool
 inquiry_next(struct inquiry *i, struct inquiry_question *ret)
 {
-    uint64_t next = inquiry_answers(i);
+    uint64_t next = questions_answered(i);
     bool there;
 
     spin_lock(&i->lock);
@@ -123,7 +146,7 @@ inquiry_next(struct inquiry *i, struct inquiry_question *ret)
 void
 inquiry_answer(struct inquiry *i, bool yes, usec_t now)
 {
-    uint64_t number = inquiry_answers(i);
+    uint64_t number = questions_answered(i);
     struct inquiry_question *q = &i->question[number % QUESTIONS];
     struct answer *a = &i->answer[number % ANSWERS];
 

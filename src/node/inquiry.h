@@ -11,6 +11,7 @@
 #include "base/hmac.h"
 #include "base/slice.h"
 #include "node/conns.h"
+#include "node/exchange.h"
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -38,6 +39,8 @@ enum inquiry_state inquiry_look(struct inquiry *i, const uint8_t digest[HMAC_BYT
 /* Asks, now or when it is said again: look, and ask, when inquiry_answers() has changed. */
 void inquiry_ask(struct inquiry *i, const struct conn_addr *from, const uint8_t digest[HMAC_BYTES],
                  struct slice name, struct slice password);
+/* Returns the queue for SASL mechanisms other than PLAIN.  The next two calls cover it as well. */
+struct exchange_queue *inquiry_exchanges(struct inquiry *i);
 /* How many answers came so far. */
 uint64_t inquiry_answers(const struct inquiry *i);
 

@@ -12,11 +12,9 @@
 #include <assert.h>
 
 /* What memcached and Redis let strangers say, in bytes: longer things are not waited for. */
-#define TOKEN_MAX     16384u
-#define SASL_MAX      2048u
-#define MECHANISM_MAX 32u
-#define BULK_MAX      16384u
-#define BULKS_MAX     10
+#define TOKEN_MAX 16384u
+#define BULK_MAX  16384u
+#define BULKS_MAX 10
 
 /*
  * A step hears one thing that is said and answers it; false: it is not all there.  Who is let in
@@ -44,15 +42,27 @@ refusal_note(struct worker *w, const struct conn_addr *from, enum auth_verdict v
     }
 }
 
+const struct conn_addr *
+login_address(const struct worker *w)
+{
+    static const struct conn_addr nowhere;
+
+    return w->client.row ? &w->client.row->peer : &nowhere;
+}
+
 enum reply_code
 login_check(struct worker *w, struct slice name, struct slice password)
 {
-    static const struct conn_addr nowhere;
-    const struct conn_addr *from = w->client.row ? &w->client.row->peer : &nowhere;
     int64_t per_minute = SETTINGS_LIVE(w->node->settings->auth.failed_logins);
     enum auth_verdict verdict =
-        auth_check(w->node->auth, from, per_minute, name, password, w->now);
+        auth_check(w->node->auth, login_address(w), per_minute, name, password, w->now);
 
+    return login_conclude(w, verdict, name);
+}
+
+enum reply_code
+login_conclude(struct worker *w, enum auth_verdict verdict, struct slice name)
+{
     if (verdict == AUTH_ASKED) {
         w->strangers->put_off = true;
         return RPL_NOTHING;
@@ -63,7 +73,7 @@ login_check(struct worker *w, struct slice name, struct slice password)
     }
     metric_add(&w->metrics, M_AUTH_ERRORS, 1);
     metric_add(&w->metrics, M_AUTH_UNSEEN, verdict == AUTH_TOO_MANY);
-    refusal_note(w, from, verdict, name);
+    refusal_note(w, login_address(w), verdict, name);
     return verdict == AUTH_TOO_MANY ? RPL_LOGIN_LATER : RPL_LOGIN_WRONG;
 }
 
@@ -138,46 +148,6 @@ text_step(struct dialog *d)
 
 /* -- binary ------------------------------------------------------------------------------------ */
 
-/*
- * PLAIN is "identity NUL name NUL password": whom he wants to act for, which can only be himself,
- * who he is, and how he shows it.
- */
-static enum reply_code
-plain_check(struct worker *w, struct slice message)
-{
-    const char *first = memchr(message.ptr, '\0', message.len), *second;
-    struct slice identity, name, password;
-
-    if (!first) {
-        return RPL_LOGIN_WRONG;
-    }
-    identity = slice_of(message.ptr, (size_t)(first - message.ptr));
-    name = slice_from(message, identity.len + 1);
-    second = memchr(name.ptr, '\0', name.len);
-    if (!second) {
-        return RPL_LOGIN_WRONG;
-    }
-    name.len = (size_t)(second - name.ptr);
-    password = slice_from(message, identity.len + name.len + 2);
-    if (memchr(password.ptr, '\0', password.len) ||
-        (identity.len > 0 && !slice_eq(identity, name))) {
-        return RPL_LOGIN_WRONG;
-    }
-    return login_check(w, name, password);
-}
-
-enum reply_code
-login_sasl(struct worker *w, const struct command *c)
-{
-    if (c->key.len > MECHANISM_MAX) {
-        return RPL_BIN_INVALID;
-    }
-    if (!resp_is(c->key, "plain")) {
-        return RPL_LOGIN_WRONG;
-    }
-    return c->value.len > 0 ? plain_check(w, c->value) : RPL_LOGIN_MORE;
-}
-
 /* True if a stranger may say that. */
 static bool
 binary_is_allowed(const struct command *c)
@@ -210,9 +180,9 @@ binary_step(struct dialog *d)
         dialog_reply(d, c, &r);
         return true;
     }
-    if (c->value_len > SASL_MAX && !c->close_after) {
+    if (c->value_len > EXCHANGE_DATA_MAX && !c->close_after) {
         d->in.rest = rest;
-        upload_refuse(d, c, r.code);
+        upload_refuse(d, c, login_conclude(d->worker, AUTH_NOBODY, SLICE("")));
         return true;
     }
     if (rest.len < c->value_len && !c->close_after) {
@@ -220,10 +190,11 @@ binary_step(struct dialog *d)
     }
     c->value = slice_of(rest.ptr, c->close_after ? 0 : c->value_len);
     d->in.rest = slice_from(rest, c->value.len);
-    if (c->op != OP_SASL_STEP || d->parser.in_sasl) {
+    if (login_is_said(c)) {
+        login_sasl_step(d, c, &r);
+    } else {
         execute(d->worker, c, NULL, &r);
     }
-    d->parser.in_sasl = r.code == RPL_LOGIN_MORE;
     dialog_reply(d, c, &r);
     if (r.code == RPL_OK && login_is_said(c)) {
         d->speaks = DIALOG_BINARY;
@@ -333,7 +304,9 @@ login_put_off(struct dialog *d, struct slice in, union parser parser)
     }
     s->put_off = false;
     d->in.rest = in;
-    d->parser = parser;
+    if (d->speaks != DIALOG_BINARY_LOGIN) { /* a SASL exchange goes on */
+        d->parser = parser;
+    }
     d->wait = WAIT_LOGIN;
     d->held_next = s->waiting;
     s->waiting = d;

@@ -3,12 +3,13 @@
  *
  * Where the node has logins (auth.h) a client's dialog begins here, in whatever protocol, and goes
  * on as any other once he is let in; so commands are not asked who sends them.  Text: memcached's
- * "set", whose key means nothing and whose value is "name password".  Binary: SASL PLAIN.  Redis:
+ * "set", whose key means nothing and whose value is "name password".  Binary: SASL.  Redis:
  * AUTH, and HELLO with AUTH.
  *
  * All calls: the worker's thread.
  */
 #pragma once
+#include "node/auth.h"
 #include "node/conns.h"
 #include "node/dialog.h"
 
@@ -54,6 +55,11 @@ void login_abandon(struct dialog *d);
  * and notes who was wrong.
  */
 enum reply_code login_check(struct worker *w, struct slice name, struct slice password);
+/* The same for a verdict that was reached otherwise. */
+enum reply_code login_conclude(struct worker *w, enum auth_verdict verdict, struct slice name);
+/* Returns the address of that client. */
+const struct conn_addr *login_address(const struct worker *w);
+
 /* True for SASL_AUTH and SASL_STEP. */
 static inline bool
 login_is_said(const struct command *c)
@@ -61,5 +67,9 @@ login_is_said(const struct command *c)
     return c->op == OP_SASL_AUTH || c->op == OP_SASL_STEP;
 }
 
-/* Answers them. */
-enum reply_code login_sasl(struct worker *w, const struct command *c);
+/* Executes one of them.  RPL_NOTHING as above; RPL_BLOB: r->value is a challenge. */
+void login_sasl_step(struct dialog *d, const struct command *c, struct reply *r);
+/* Drops the unfinished login, if any, of a dialog in DIALOG_BINARY_LOGIN. */
+void login_sasl_end(struct dialog *d);
+/* Returns the names of the mechanisms, separated by blanks. */
+struct slice login_sasl_mechanisms(const struct worker *w);

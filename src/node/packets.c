@@ -137,14 +137,14 @@ answer_is_due(struct packets *p, size_t bytes)
     /* Who gets so many times as much pays for the same with a clock that is so much faster. */
     for (unsigned i = 0; i < PACKETS_SHARES; i++) {
         who[i] = share_of(&p->from, i);
-        if (dues_of(&p->dues[i], &who[i], w->now * share[i].times) >
+        if (dues_of(&p->dues[i], &who[i], 0, w->now * share[i].times) >
             USEC_PER_SEC * share[i].times) {
             metric_add(&w->metrics, M_UDP_REFUSED, 1);
             return false;
         }
     }
     for (unsigned i = 0; i < PACKETS_SHARES; i++) {
-        dues_add(&p->dues[i], &who[i], (usec_t)bytes * USEC_PER_SEC / rate,
+        dues_add(&p->dues[i], &who[i], 0, (usec_t)bytes * USEC_PER_SEC / rate,
                  w->now * share[i].times);
     }
     return true;

@@ -40,7 +40,10 @@ struct watcher; /* node/watch.h */
 union parser {
     struct text_parser text;
     struct resp_parser resp;
-    bool               in_sasl; /* binary: a login has begun, its next step is to come */
+    struct {
+        bool             in_plain; /* a PLAIN login has begun, its next step is to come */
+        struct exchange *exchange; /* a login by another mechanism has, or NULL */
+    } sasl;
 };
 
 /* Where a command of the batch began, should it have to be parsed again. */

@@ -410,7 +410,10 @@ binary_write_head(const struct command *c, const struct reply *r, char *out)
         if (c->op == OP_STATS) {
             return 0; /* the bytes are packets */
         }
-        header_write(c, out, 0, (uint32_t)r->value.len);
+        if (c->op == OP_SASL_AUTH || c->op == OP_SASL_STEP) {
+            status = reply_status(RPL_LOGIN_MORE); /* the bytes are a challenge */
+        }
+        header_write(c, out, status, (uint32_t)r->value.len);
         return BINARY_HEADER;
     default:
         return status ? failure_write(c, out, r->code) : success_write(c, r, out);

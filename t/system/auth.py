@@ -5,6 +5,7 @@ with us, compared byte by byte; real clients; every port; files that change; who
 
 import base64
 import contextlib
+import hmac
 import json
 import os
 import re
@@ -112,11 +113,21 @@ BINARY = [
 ]
 
 
+def auth_counters(server):
+    """Returns auth_cmds and auth_errors."""
+    answers = packets.answers(server.once(plain(b"\0bob\0s3cret") + packet("stat")))
+    rows = {answer.key: answer.value for answer in answers}
+    return [int(rows[b"auth_cmds"]), int(rows[b"auth_errors"])]
+
+
 def binary(ours, theirs, who):
     """Each dialog with both."""
+    before = [auth_counters(server) for server in (ours, theirs)]
     for name, request in BINARY:
         heard = [server.once(request) for server in (ours, theirs)]
         tap.is_(heard[0], heard[1], "%s: %s" % (who, name))
+    tap.is_(*[[new - old for new, old in zip(auth_counters(server), start)]
+              for server, start in zip((ours, theirs), before)], "%s: auth_cmds, auth_errors" % who)
     tap.is_(ours.once(b"get a\r\n"), b"", "%s: no text with -S" % who)
 
 
@@ -137,10 +148,48 @@ def cyrus(folder, theirs):
             log = ours.stderr()
             tap.ok(not re.search("s3cret|wrong", log), "the log has no password", log)
         patience()
+        mechanisms(folder)
     except NotStarted as error:
         if "not built in" not in str(error):
             raise
         tap.skip("Cyrus SASL", "it is not built in")
+
+
+def cram_md5(server, password, user=b"bob"):
+    """Logs in by RFC 2195.  Returns the statuses of both steps and of a command behind them."""
+    with server.conn() as conn:
+        conn.send(plain(b"", mechanism=b"CRAM-MD5"))
+        challenge = packets.read(conn)
+        digest = hmac.new(password, challenge.value, "md5").hexdigest().encode()
+        conn.send(plain(user + b" " + digest, "sasl_step", b"CRAM-MD5") + NOOP)
+        return [challenge.status] + [packets.read(conn).status for _ in range(2)]
+
+
+def mechanisms(folder):
+    """The mechanisms of mech_list are offered, work, and are rate limited."""
+    def start(names, *options):
+        with open(os.path.join(folder, "memcached.conf"), "w") as conf:
+            conf.write("mech_list: %s\nsasldb_path: %s/sasldb\n" % (names, folder))
+        return Server("-S", *options, env={"SASL_CONF_PATH": folder, "MEMCACHED_SASL_PWDB": None})
+
+    accepted, refused = [0x21, packets.OK, packets.OK], [0x21, packets.AUTH, packets.AUTH]
+    with start("plain cram-md5 anonymous", "--failed-logins=2") as s:
+        tap.is_(packets.answers(s.once(packet("sasl_list")))[0].value, b"CRAM-MD5 PLAIN",
+                "list_mechs follows mech_list")
+        for name in (b"ANONYMOUS", b"LOGIN"):
+            tap.is_([a.status for a in packets.answers(s.once(plain(b"x", mechanism=name) + NOOP))],
+                    [packets.AUTH] * 2, "%s is refused" % name.decode())
+        s.once(plain(b"", mechanism=b"CRAM-MD5") * 2)  # left unfinished, for the leak checker
+        tap.is_([cram_md5(s, b"x", b"eve") for _ in range(3)], [refused] * 3, "CRAM-MD5: no user")
+        tap.is_([cram_md5(s, word) for word in (b"s3cret", b"a", b"s3cret", b"b", b"s3cret")],
+                [accepted, refused, accepted, refused, refused], "CRAM-MD5: failed_logins by user")
+    for name in ("scram-sha-256", "digest-md5"):
+        with start(name) as s:
+            report = []
+            scripts.run(report, "pylibmc by " + name, "python3-pylibmc", "/usr/bin/python3",
+                        os.path.join(HERE, "clients", "login.py"), ["pylibmc", "127.0.0.1", s.port],
+                        dict(os.environ, PYTHONDONTWRITEBYTECODE="1"))
+            scripts.show(report)
 
 
 def beside_memcached(folder, users):
@@ -346,7 +395,9 @@ def guesses(users):
         said = [conn.ask(login(b"guess%d" % i)) for i in range(5)]
         late = b"SERVER_ERROR too many failed logins, try again later\r\n"
         tap.is_(said, [WRONG] * 3 + [late] * 2, "who guesses is not listened to any more")
-        tap.is_(server.once(login()), late, "nor is who comes from the same address")
+        tap.is_(server.once(login()), late, "nor is that user from the same address")
+        tap.is_(server.once(login(b"old", b"alice") * 100 + login(b"hush", b"alice")),
+                late * 100 + b"STORED\r\n", "another user gets in, also after an outdated password")
         log = wait_until(lambda: re.search(r"login refused, too many.*from=\"127", server.stderr()))
         tap.ok(log, "the log says who", server.stderr())
         tap.ok("guess" not in server.stderr(), "not with what", server.stderr())
@@ -386,7 +437,7 @@ def http(users):
                  (basic("bob:hush"), "Bearer bob", "Basic !", "Bearer " + "x" * 600,
                   basic("bob:x\r\nstats"), basic("bob s3cret:"))], [401] * 6, "http: wrong ones")
         asks(server, "/stats", basic("bob:x"))
-        asks(server, "/stats", basic("bob:x"))
+        asks(server, "/stats", basic("bob:y"))
         tap.is_([asks(server, "/stats", basic("bob:s3cret")), server.once(login())[:12]],
                 [401, b"SERVER_ERROR"], "http: guesses count together with those of other clients")
     with Server("-Y", users, "--http=127.0.0.1:0", "--http-token=sesame") as server:

@@ -71,7 +71,7 @@ def storage(s):
         ("hexadecimal flags", b"set fa 0x5 0 2\r\nmn\r\nmn\r\n", FORMAT + b"MN\r\n", NEW),
         ("leading zeroes", b"set z0 05 00 01\r\nx\r\nget z0\r\n",
          b"STORED\r\n" + value(b"z0", b"x", 5) + END),
-        ("length with a sign", b"set fp 0 0 +2\r\nhi\r\nget fp\r\n",
+        ("flags and exptime with a sign", b"set fp +0 +0 2\r\nhi\r\nget fp\r\n",
          b"STORED\r\n" + value(b"fp", b"hi") + END),
         ("exptime that is no number", b"set fa 0 abc 2\r\nmn\r\nmn\r\n", FORMAT + b"MN\r\n", NEW),
         ("length that is no number", b"set fa 0 0 abc\r\nmn\r\n", FORMAT + b"MN\r\n"),

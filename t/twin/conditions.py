@@ -159,14 +159,6 @@ def bad_storage_before(step):
     return bool(line and step.tail) and bad_line(line[-1].removesuffix(b"\r").split())
 
 
-def lacks_data(step):
-    """The data of a storage line is not all there."""
-    found = words(step)
-    at = 2 if found[0] == b"ms" else 4
-    return len(found) > at and _number(found[at], 0, 2**31 - 3) and \
-        len(step.request.partition(b"\n")[2]) < int(found[at]) + 2
-
-
 def body_length(step):
     return int.from_bytes(step.request[8:12], "big") if len(step.request) >= 24 else 0
 

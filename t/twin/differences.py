@@ -9,7 +9,7 @@ import re
 from conditions import (
     BAD, STORAGE, bad_storage, bad_storage_before, blank_together, body_beyond_header,
     body_length, closes, counter, cut_off_together, flags, flushed_otherwise, held_back_together,
-    held_together, lacks_data, lacks_key, misaligned, open_counter, reclaimed, short_body,
+    held_together, lacks_key, misaligned, open_counter, reclaimed, short_body,
     time_lost, too_few, too_many, wide_flags, wide_time, withdrawn_together, words)
 
 OLD = "as 1.6.45; 1.6.18"      # what 1.6.18 does, and 1.6.45 does not any more
@@ -168,12 +168,11 @@ LIST = [
                parts=True),
     Difference("bad-line-data-begun", OLD + ": the same, and the data's last line was not whole "
                "yet", rb".*", rb".*", rb".*", parts=True, when=bad_storage_before),
-    Difference("refusal-before-data", OURS + ": a bad line is answered at once and not behind its "
-               "data", rb"(?:" + STORAGE + rb"|ms [^\n]*\n.*)", rb"",
-               rb"(?:CLIENT|SERVER)_ERROR[^\r]*\r\n", parts=True, when=lacks_data),
-    Difference("bin-refusal-before-data", OURS + ": the same in the binary protocol",
-               rb"\x80.*", rb"", rb"op=.. status=03 .*", parts=True, binary=True,
-               when=lambda s: len(s.request) < 24 + body_length(s)),
+    Difference("plus-sign", OLD + ": takes a plus in front of any number",
+               rb"[^\n]* [A-Z]?\+\d[^\n]*\n.*", rb".*", rb"(?:(?:CLIENT_)?ERROR.*)?", parts=True),
+    Difference("shutdown-refused", OLD + ": refuses shutdown with ERROR, not SERVER_ERROR",
+               rb"shutdown[^\n]*\n", rb"ERROR: shutdown not enabled\r\n",
+               rb"SERVER_ERROR: shutdown not enabled\r\n"),
     Difference("bin-refusal-before-key", OURS + ": a packet whose lengths are wrong is refused as "
                "they are read; memcached first waits for its extras and key", rb"\x80.*", rb"",
                rb"op=.. status=04 .*\(closed\)", parts=True, binary=True, when=lacks_key),

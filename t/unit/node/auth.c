@@ -238,6 +238,35 @@ Test(inquiry, counts_wrong_guesses_of_who_has_left)
     auth_free(a);
 }
 
+/* Otherwise every connection that closes during a login would leak the library's state. */
+Test(exchange, state_of_a_closed_connection_returns_to_the_sasl_thread)
+{
+    for (int during_step = 0; during_step < 2; during_step++) {
+        struct exchange_queue q = { 0 };
+        struct exchange *x = exchange_new(&here, SLICE("CRAM-MD5"));
+        struct exchange_step step;
+        struct slice challenge;
+
+        cr_assert(eq(int, exchange_poll(&q, x, SLICE(""), &challenge), EXCHANGE_WAITING));
+        cr_assert(exchange_next(&q, &step));
+        step.state = &q;
+        step.result = EXCHANGE_MORE;
+        if (during_step) {
+            exchange_release(&q, x);
+            exchange_answer(&q, &step);
+        } else {
+            exchange_answer(&q, &step);
+            exchange_release(&q, x);
+        }
+        cr_assert(exchange_next(&q, &step));
+        cr_expect(step.is_abandoned && step.state == &q);
+        step.state = NULL;
+        step.result = EXCHANGE_FAILED;
+        exchange_answer(&q, &step);
+        cr_expect(not(exchange_next(&q, &step)));
+    }
+}
+
 /* -- guesses ----------------------------------------------------------------------------------- */
 
 Test(guesses, are_forgotten_one_by_one)
@@ -247,7 +276,9 @@ Test(guesses, are_forgotten_one_by_one)
     struct conn_addr other = { .kind = CONN_TCP, .u.ip = { 10, 0, 0, 1 } };
 
     for (unsigned i = 0; i < 6; i++) {
-        cr_expect(eq(int, auth_check(a, &here, 6, bob, wrong, NOW), AUTH_WRONG), "%u", i);
+        struct slice guess = slice_of("abcdef", i + 1);
+
+        cr_expect(eq(int, auth_check(a, &here, 6, bob, guess, NOW), AUTH_WRONG), "%u", i);
     }
     cr_expect(eq(int, auth_check(a, &here, 6, bob, wrong, NOW), AUTH_TOO_MANY));
     cr_expect(eq(int, auth_check(a, &here, 6, bob, right, NOW), AUTH_TOO_MANY), "not even looked");
@@ -262,6 +293,62 @@ Test(guesses, are_forgotten_one_by_one)
                      AUTH_RIGHT));
     }
     auth_free(a);
+}
+
+/* Makes count logins fail.  NULL: a new name or password each time. */
+static enum auth_verdict
+fail(struct auth *a, const char *name, const char *password, unsigned count)
+{
+    enum auth_verdict last = AUTH_RIGHT;
+
+    for (unsigned i = 0; i < count; i++) {
+        char text[16];
+        struct slice fresh = slice_of(text, (size_t)snprintf(text, sizeof text, "%u", i));
+
+        last = auth_check(a, &here, 6, name ? slice_of(name, strlen(name)) : fresh,
+                          password ? slice_of(password, strlen(password)) : fresh, NOW);
+    }
+    return last;
+}
+
+Test(guesses, lock_out_only_the_user_whose_password_is_guessed)
+{
+    static const struct {
+        const char       *why, *name, *password;
+        enum auth_verdict bob;
+    } row[] = {
+        { "an outdated password", "bob", "old", AUTH_RIGHT },
+        { "guesses for another user", "alice", NULL, AUTH_RIGHT },
+        { "users that do not exist", NULL, NULL, AUTH_RIGHT },
+        { "guesses for this user", "bob", NULL, AUTH_TOO_MANY },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        struct auth *a = auth_of("bob:secret\nalice:hush");
+
+        cr_expect(eq(int, fail(a, row[i].name, row[i].password, 500), AUTH_TOO_MANY));
+        cr_expect(eq(int, auth_check(a, &here, 6, SLICE("bob"), SLICE("secret"), NOW), row[i].bob),
+                  "%s", row[i].why);
+        cr_expect(eq(int, fail(a, "bob", "x", 1), fail(a, "eve", "x", 1)), "bob is not revealed");
+        auth_free(a);
+    }
+}
+
+Test(guesses, for_many_users_have_a_common_limit)
+{
+    struct guesses *g = calloc(1, sizeof *g);
+    unsigned allowed = 0;
+
+    for (uint64_t user = 100; user < 1000; user++) {
+        struct guess guess = { .from = &here, .user = user, .per_minute = 6 };
+
+        if (guesses_allow_user(g, &guess, NOW)) {
+            guesses_add_user(g, &guess, NOW);
+            allowed++;
+        }
+    }
+    cr_expect(eq(uint, allowed, 16 * 6));
+    free(g);
 }
 
 Test(guesses, a_network_of_ipv6_is_one_address)

@@ -78,6 +78,7 @@ say(struct drive *d, const char *text)
 /* Who was told that a value is stored finds it after a power failure. */
 Test(gates, an_answer_waits_for_the_disk)
 {
+    static char too_large[9000100];
     static const char *const row[][2] = {
         { "set k 0 0 1\r\nv\r\n", "STORED\r\n" },
         { "append k 0 0 1\r\nw\r\n", "STORED\r\n" },
@@ -92,10 +93,11 @@ Test(gates, an_answer_waits_for_the_disk)
         { "mg k\r\n", "HD X W\r\n" }, /* a token is handed out: that is a change */
         { "delete k\r\n", "DELETED\r\n" },
         { "delete k\r\n", "NOT_FOUND\r\n" }, /* an evicted one may lie on the disk */
-        { "set k 0 0 9000000\r\n", "SERVER_ERROR object too large for cache\r\n" },
+        { too_large, "SERVER_ERROR object too large for cache\r\n" },
     };
     struct drive d;
 
+    snprintf(too_large, sizeof too_large, "set k 0 0 9000000\r\n%9000000s\r\n", "");
     begin(true);
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
         bool changes = strcmp(row[i][0], "mg k N10 t\r\n") != 0;

@@ -49,7 +49,7 @@ rows_check(enum session_accepts accepts, const struct row *row, size_t count)
 
 Test(login, text)
 {
-    static char long_line[2100], long_value[16387];
+    static char long_line[2100];
     struct row row[] = {
         { "a command", SLICE("get a\r\n"), SLICE(STRANGER), false },
         { "a meta command", SLICE("mg a v\r\n"), SLICE(STRANGER), false },
@@ -71,8 +71,8 @@ Test(login, text)
           SLICE("CLIENT_ERROR bad command line termination\r\n"), false },
         { "too long", SLICE("set x 0 0 16385\r\n"),
           SLICE("CLIENT_ERROR auth token too long\r\n"), false },
-        { "a length that wraps", SLICE("set x 0 0 4294967295\r\nbob secret\r\n"),
-          SLICE("CLIENT_ERROR auth token too long\r\n"), false },
+        { "a login behind a token that never comes", SLICE("set x 0 0 4294967295\r\n" LOGIN),
+          SLICE("CLIENT_ERROR auth token too long\r\nSTORED\r\n"), false },
         { "no length", SLICE("set x 0 0 -1\r\nadd x 0 0 10\r\n"), SLICE(STRANGER STRANGER), false },
         { "half a login", SLICE("set x 0 0 10\r\nbob secret"), SLICE(""), false },
         { "a line without end", slice_of(long_line, sizeof long_line), SLICE(""), true },
@@ -81,23 +81,6 @@ Test(login, text)
     memset(long_line, 'a', sizeof long_line);
     rows_check(SESSION_AUTO, row, sizeof row / sizeof *row);
     rows_check(SESSION_TEXT, row, sizeof row / sizeof *row);
-
-    memset(long_value, 'a', sizeof long_value);
-    memcpy(long_value + 16385, "\r\n", 2);
-    {
-        struct drive_node n;
-        struct drive d;
-
-        drive_node_init_auth(&n, NULL, USERS);
-        drive_init(&d, &n, SESSION_AUTO);
-        drive_say(&d, "set x 0 0 16385\r\n", 17, DRIVE_ALL);
-        drive_say(&d, long_value, sizeof long_value, 1000);
-        drive_say(&d, LOGIN, sizeof LOGIN - 1, DRIVE_ALL);
-        cr_expect(slice_is(slice_of(d.got.ptr, d.got.len),
-                           "CLIENT_ERROR auth token too long\r\nSTORED\r\n"), "skipped");
-        drive_fini(&d);
-        drive_node_fini(&n);
-    }
 }
 
 /* More than the answers have room for, and who does not read them. */
@@ -315,7 +298,7 @@ Test(login, is_counted_and_noted_without_the_password)
 {
     static const char said[] = "set x 0 0 10\r\nbob Secret\r\n"
                                "set x 0 0 10\r\nhush hushh\r\n"
-                               "set x 0 0 10\r\nbob secret\r\n";
+                               "set x 0 0 10\r\nbob SECRET\r\n";
     struct drive_node n;
     struct drive d;
 

@@ -21,9 +21,10 @@ static const char settings_of_memcached[] =
     "hot_max_factor 0.20\nwarm_max_factor 2.00\ntemp_lru no\ntemporary_ttl 61\n"
     "idle_timeout 0\nwatcher_logbuf_size 262144\nworker_logbuf_size 65536\n"
     "read_buf_mem_limit 0\ntrack_sizes no\ninline_ascii_response no\n"
+    "slab_automove_freeratio 0.010\n"
     "ssl_enabled no\nssl_chain_cert (null)\nssl_key (null)\nssl_verify_mode 0\nssl_keyformat 1\n"
     "ssl_ciphers NULL\nssl_ca_cert NULL\nssl_wbuf_size 16384\nssl_session_cache no\n"
-    "ssl_kernel_tls no\nssl_min_version tlsv1.2\nnum_napi_ids (null)\n"
+    "ssl_kernel_tls no\nssl_min_version tlsv1.2\nnum_napi_ids 0\n"
     "memory_file (null)\nclient_flags_size 4\n";
 
 static void
