@@ -21,7 +21,7 @@ struct watcher {
     bool            is_log; /* watches_add_log() made it */
     unsigned        streams, worker;
     size_t          size;
-    uint64_t        skipped;         /* lines that found no room since the last that did; locked */
+    _Atomic uint64_t skipped;        /* dropped lines not reported yet; changed under the lock */
     _Atomic bool    hungry;          /* its worker found nothing to send: tell it of more */
     _Atomic bool    fed;             /* ... and there is more since then */
     _Atomic uint64_t head, tail;     /* bytes ever sent, and written (by whoever holds the lock) */
@@ -235,6 +235,18 @@ ring_room(const struct watcher *w)
     return w->size - (size_t)used;
 }
 
+static void
+skipped_report_locked(struct watcher *w)
+{
+    if (w->skipped > 0 && ring_room(w) >= SKIPPED_ROOM) {
+        char text[SKIPPED_ROOM];
+        int len = snprintf(text, sizeof text, "skipped=%llu\n", (unsigned long long)w->skipped);
+
+        ring_put(w, text, (size_t)len);
+        w->skipped = 0;
+    }
+}
+
 /* One line for one watcher; false: there was no room.  Locked. */
 static bool
 watcher_put(struct watcher *w, const char *line, size_t n)
@@ -243,13 +255,7 @@ watcher_put(struct watcher *w, const char *line, size_t n)
         w->skipped++;
         return false;
     }
-    if (w->skipped > 0) {
-        char text[SKIPPED_ROOM];
-        int len = snprintf(text, sizeof text, "skipped=%llu\n", (unsigned long long)w->skipped);
-
-        ring_put(w, text, (size_t)len);
-        w->skipped = 0;
-    }
+    skipped_report_locked(w);
     ring_put(w, line, n);
     if (atomic_load_explicit(&w->hungry, memory_order_seq_cst)) {
         atomic_store_explicit(&w->hungry, false, memory_order_relaxed);
@@ -292,6 +298,12 @@ watcher_done(struct watcher *w, size_t n)
 
     assert(n <= atomic_load_explicit(&w->tail, memory_order_relaxed) - head);
     atomic_store_explicit(&w->head, head + n, memory_order_release);
+    /* A watcher that has caught up learns of its gap now: another line may never come. */
+    if (w->skipped > 0 && ring_room(w) == w->size) {
+        spin_lock(&w->all->lock);
+        skipped_report_locked(w);
+        spin_unlock(&w->all->lock);
+    }
 }
 
 bool

@@ -194,16 +194,15 @@ Test(watch, a_slow_watcher_misses_lines_and_is_told)
         shown++;
     }
     cr_expect(shown > 5 && shown < 20, "%u", shown);
+    {
+        char want[32];
+
+        snprintf(want, sizeof want, "|skipped=%u|", 100 - shown);
+        cr_expect(strstr(lines, want) != NULL, "the gap is reported without a further event");
+    }
     say(&client, "get a\r\n");
     watched(&watcher, lines, sizeof lines);
-    {
-        char want[128];
-
-        snprintf(want, sizeof want,
-                 "skipped=%u|type=item_get key=a status=not_found clsid=0 cfd=-1 size=0|",
-                 100 - shown);
-        cr_expect(eq(str, lines, want));
-    }
+    cr_expect(eq(str, lines, "type=item_get key=a status=not_found clsid=0 cfd=-1 size=0|"));
     cr_expect(eq(i64, drive_metric(&n, M_LOG_SKIPPED), 100 - shown));
     cr_expect(eq(i64, drive_metric(&n, M_LOG_SENT), shown + 1));
     cr_expect(eq(i64, drive_metric(&n, M_LOG_WRITTEN), 101));
