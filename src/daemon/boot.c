@@ -399,7 +399,7 @@ boot_prepare(struct boot *b)
     err_t e;
 
     /* Two families are usual; the reserve has room for some more. */
-    reserved += s->net.udp_port != 0 ? 2 * (size_t)s->net.threads : 0;
+    reserved += settings_has_udp(s) ? 2 * (size_t)s->net.threads : 0;
     /* The event loops of the handshake threads. */
     reserved += s->tls.tls_cert[0] != '\0' ? 2 * (size_t)s->net.threads : 0;
     reserved += gossip_wanted(s) ? BOOT_CLUSTER_FDS(s->net.threads) : 0;

@@ -83,7 +83,7 @@ contexts_make(const struct certs *owner, struct contexts *ret, struct err_detail
         e = tls_context_new(&config, &c.by[ADDR_TLS_ON], d);
     }
     config.verify = TLS_VERIFY_REQUIRE;
-    if (!e && config.ca != NULL) {
+    if (!e) {
         e = tls_context_new(&config, &c.by[ADDR_TLS_MUTUAL], d);
     }
     if (e) {

@@ -268,7 +268,7 @@ udp_open(struct udp *u, struct node *n, struct err_detail *d)
     err_t e;
 
     *u = (struct udp){ .node = n, .workers = (unsigned)s->net.threads };
-    if (s->net.udp_port == 0 || s->net.unix_socket[0] != '\0') {
+    if (!settings_has_udp(s)) {
         return ERR_OK;
     }
     u->place = calloc(UDP_PLACES_MAX, sizeof *u->place);

@@ -236,6 +236,10 @@ struct settings_http settings_http_of(const struct settings *s);
 bool settings_has_tls(const struct settings *s);
 /* True if clients, or those of HTTP, are asked for certificates anywhere. */
 bool settings_asks_certificates(const struct settings *s);
+/* True if a client or HTTP listener has the prefix mtls:. */
+bool settings_has_mtls(const struct settings *s);
+/* True if clients are served by UDP.  It stays off where it would bypass client certificates. */
+bool settings_has_udp(const struct settings *s);
 /* The part of settings_check() about TLS: what it needs is named, and where clients must show
  * certificates nobody comes in without. */
 MUST_CHECK err_t settings_check_tls(const struct settings *s, struct err_detail *d);

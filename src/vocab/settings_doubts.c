@@ -27,7 +27,7 @@ list_is_local(const char *list)
 const char *
 settings_doubt(const struct settings *s, unsigned which)
 {
-    bool has_udp = s->net.udp_port != 0 && s->net.unix_socket[0] == '\0';
+    bool has_udp = settings_has_udp(s), has_unix = s->net.unix_socket[0] != '\0';
     const struct settings_cluster *c = &s->cluster;
     bool is_member = c->cluster || c->join[0] != '\0';
     bool has_keys = is_member && c->cluster_keys[0] != '\0';
@@ -38,6 +38,12 @@ settings_doubt(const struct settings *s, unsigned which)
         bool is_so;
         const char *text;
     } row[] = {
+        { s->net.port == 0 && s->net.resp_port == 0 && !has_udp && !has_unix,
+          "port: -p 0 turns TCP off, and there is no UDP or Unix socket; no client can connect" },
+        { s->net.udp_port != 0 && !has_udp && !has_unix,
+          "udp_port (-U): UDP would bypass client certificates; UDP stays off" },
+        { settings_has_mtls(s) && s->tls.tls_ca[0] == '\0',
+          "tls_ca (-o ssl_ca_cert): not set; mtls: listeners refuse every client" },
         { has_udp && settings_has_tls(s),
           "TLS does not protect UDP (-U): who reaches that port can read and change everything" },
         { s->tls.tls_cert[0] != '\0' && !settings_has_tls(s),

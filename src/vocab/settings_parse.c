@@ -462,10 +462,5 @@ settings_check(const struct settings *s, struct err_detail *d)
 err_t
 settings_refuse(const struct settings *s, struct err_detail *d)
 {
-    if (s->net.port == 0 && s->net.udp_port == 0 && s->net.resp_port == 0 &&
-        s->net.unix_socket[0] == '\0') {
-        return err_set(d, ERR_INVALID, "nothing to listen on: -p 0 turns TCP off, there is no -U, "
-                                       "and -s names no Unix socket");
-    }
     return levels_check(s->cluster.write_levels, d);
 }

@@ -29,9 +29,8 @@ settings_has_tls(const struct settings *s)
            (http.is_on && http.tls != SETTINGS_TLS_OFF);
 }
 
-/* True if clients, or those of HTTP, are listened to behind mtls:. */
-static bool
-has_mtls(const struct settings *s)
+bool
+settings_has_mtls(const struct settings *s)
 {
     struct settings_http http = settings_http_of(s);
 
@@ -41,7 +40,7 @@ has_mtls(const struct settings *s)
 bool
 settings_asks_certificates(const struct settings *s)
 {
-    return (s->tls.tls && s->tls.tls_verify > 0) || has_mtls(s);
+    return (s->tls.tls && s->tls.tls_verify > 0) || settings_has_mtls(s);
 }
 
 /* True if clients must show certificates somewhere. */
@@ -49,6 +48,12 @@ static bool
 clients_show(const struct settings *s)
 {
     return (s->tls.tls && s->tls.tls_verify >= 2) || listen_has(s, "mtls:");
+}
+
+bool
+settings_has_udp(const struct settings *s)
+{
+    return s->net.udp_port != 0 && s->net.unix_socket[0] == '\0' && !clients_show(s);
 }
 
 /* True if who sends requests must show a certificate, bear a token, or be a user. */
@@ -69,10 +74,6 @@ doors_check(const struct settings *s, struct err_detail *d)
     if (!clients_show(s)) {
         return ERR_OK;
     }
-    if (s->net.udp_port != 0 && s->net.unix_socket[0] == '\0') {
-        return err_set(d, ERR_INVALID, "udp_port (-U): UDP lets in everybody, other clients must "
-                                       "show certificates (-U 0 to disable)");
-    }
     if (http.is_on && !http.is_local && !http_asks(s, &http)) {
         return err_set(d, ERR_INVALID, "http: it lets in everybody from other machines, and other "
                                        "clients must show certificates: give it mtls: before the "
@@ -87,11 +88,9 @@ settings_check_tls(const struct settings *s, struct err_detail *d)
     if (settings_has_tls(s) && s->tls.tls_cert[0] == '\0') {
         return err_set(d, ERR_INVALID, "tls_cert (-o ssl_chain_cert): TLS needs a certificate");
     }
-    if (settings_has_tls(s) && s->tls.tls_ca[0] == '\0' &&
-        (s->tls.tls_verify >= 2 || has_mtls(s))) {
-        return err_set(d, ERR_INVALID,
-                       "tls_ca (-o ssl_ca_cert): %s wants certificates of clients, and without it "
-                       "none is good", s->tls.tls_verify >= 2 ? "tls_verify" : "mtls:");
+    if (settings_has_tls(s) && s->tls.tls_ca[0] == '\0' && s->tls.tls_verify >= 2) {
+        return err_set(d, ERR_INVALID, "tls_ca (-o ssl_ca_cert): tls_verify wants certificates of "
+                                       "clients, and without it none is good");
     }
     return doors_check(s, d);
 }

@@ -86,7 +86,6 @@ REFUSED = [
     ("-l tag[toolongtag]:127.0.0.1",
      'Listener tags must be between 1 and 8 characters: "toolongtag"'),
     ("-l btls:127.0.0.1", "TLS needs a certificate", NEW),
-    ("-l mtls:127.0.0.1 -o ssl_chain_cert=/dev/null", "without it none is good", NEW),
     ("-q", "invalid option -- 'q'\nIllegal argument \"?\""),
     ("--nonsense", "unrecognized option '--nonsense'\nIllegal argument \"?\""),
     ("-m", "option requires an argument -- 'm'"),

@@ -46,7 +46,7 @@ WRONG = [
     (("-a", "999"), OURS),
     (("-Y", "/nonexistent/users"),), (("-S", "-B", "ascii"),), (("--threads=0",),),
     (("--threads",),),
-    (("--config=/nonexistent/file",), OURS), (("-p", "0"), OURS),
+    (("--config=/nonexistent/file",), OURS),
 ]
 
 

@@ -502,11 +502,19 @@ def datagrams():
         return
     for args in (("-l", "127.0.0.1", "-Z", *WORLD.words(ca, "ssl_verify_mode=2")),
                  ("-l", "127.0.0.1", "-l", "mtls:127.0.0.2", *WORLD.words(ca))):
-        code, said = exits("-p", "-1", "-U", "-1", *args)
-        tap.ok(code not in (None, 0) and "UDP lets in everybody" in said,
-               "refused where clients must show certificates", (code, said))
+        with Server("-U", "-1", *args) as s:
+            tap.ok("UDP INET" not in s.ports and "UDP stays off" in s.stderr(),
+                   "off where clients must show certificates", (s.ports, s.stderr()))
     with Server("-Z", "-U", "-1", *WORLD.words()) as s:
         tap.ok("TLS does not protect UDP" in s.stderr(), "a warning where they need not")
+
+
+def mtls_without_authority():
+    """The node starts, as memcached does, and that listener accepts no client."""
+    with Server("-Z", "-l", "mtls:127.0.0.1", *WORLD.words()) as s:
+        tap.is_([meets(s), meets(s, WORLD.ours.issue("client.example"))], ["out"] * 2,
+                "mtls: without tls_ca refuses clients with and without a certificate")
+        tap.ok(b"MN" not in s.once(b"mn\r\nmn\r\n"), "and those without TLS")
 
 
 def tools():
@@ -541,4 +549,4 @@ if __name__ == "__main__":
     WORLD = World()
     tap.run([protocols, sealed_by_kernel, late, pieces, big_answers, strangers, believes, versions, plain, listeners,
              refresh, sessions, silent, counted, watched,
-             stopped_in_a_handshake, mistakes, ending, datagrams, tools])
+             stopped_in_a_handshake, mistakes, ending, datagrams, mtls_without_authority, tools])
