@@ -289,7 +289,12 @@ sim_turn(struct sim *s)
     }
     client_turn(s, c, false);
     if (pick(s, 100) == 0 && !session_has_work(c->drive.session)) {
-        client_stop(c); /* what the session has not read whole is never executed */
+        const struct ask *o = &c->asked[c->first];
+
+        if (c->count > 0 && o->kind == K_LARGE && c->read >= o->end - o->len - 2) {
+            s->model.entry[o->key].there = false; /* its line was read */
+        }
+        client_stop(c); /* any other command that was not read whole is never executed */
         client_start(s, c);
     } else if (pick(s, 500) == 0) {
         sim_flush(s);

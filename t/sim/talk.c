@@ -107,7 +107,9 @@ talk_random(struct ask *o, struct rng *r, const struct model *m, unsigned client
     if (o->kind == K_LARGE && pick(r, 20) != 0) {
         o->kind = K_GET;
     }
-    o->key = talk_is_private(o->kind) ? base + pick(r, TALK_PRIVATE) : pick(r, TALK_SHARED);
+    /* A value that is too large removes the old one at its line, long before it is answered. */
+    o->key = talk_is_private(o->kind) || o->kind == K_LARGE ? base + pick(r, TALK_PRIVATE)
+                                                            : pick(r, TALK_SHARED);
     o->count = o->kind == K_MULTI ? 1 + pick(r, base + TALK_PRIVATE - o->key) : 1;
     o->flags = pick(r, 3) ? 0 : (uint32_t)rng_next(r);
     o->ttl = pick(r, 3) ? 0 : 1 + pick(r, 5);
