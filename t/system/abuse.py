@@ -81,22 +81,19 @@ def who_says_nothing():
 
 def what_is_announced():
     """Sizes are only words: nothing is reserved for them."""
-    huge = (
-        ("set", b"set a 0 0 2000000000\r\n", b"SERVER_ERROR object too large for cache\r\n"),
-        ("ms", b"ms a 2000000000\r\n", b"SERVER_ERROR object too large for cache\r\n"),
-        ("an endless line", b"x" * 4096, b""),
-    )
+    huge = (b"set a 0 0 2000000000\r\n", b"ms a 2000000000\r\n", b"x" * 4096)
     with Server() as s, s.conn() as c:
         before = resident(s)
-        for name, line, answer in huge:
-            with s.conn() as k:
-                k.send(line + b"x")
-                tap.is_(k.line(), answer, "%s: refused at once" % name)
+        tap.is_([s.once(line + b"x") for line in huge[:2]] + [c.stats()["store_too_large"]],
+                [b"", b"", "2"], "set and ms: refused at once, answered only behind the data")
+        with s.conn() as k:
+            k.send(huge[2])
+            tap.is_(k.line(), b"", "an endless line: refused at once")
         head = packet("set", b"a", b"", b"\0" * 8, bodylen=0xffffffff)
         with s.conn() as k:
             k.send(head)
             tap.ok(k.exact(8)[6:8] in (b"\0\3", b"\0\4", b""), "a binary packet of 4 GiB, too")
-        held = [crowd(s, 50, line + b"x") for _, line, _ in huge]
+        held = [crowd(s, 50, line + b"x") for line in huge]
         held.append(crowd(s, 50, head))
         grows(s, before, 4 * MIB, "and nothing is kept for them")
         tap.is_(c.set(b"a", b"1"), b"STORED\r\n", "others are served")
