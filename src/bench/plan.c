@@ -116,8 +116,8 @@ static const struct row rows[] = {
       "compare every value with what was stored; misses are fine" },
 
     { GROUP_TRACE, "trace", "FILE", TYPE_TEXT, AT(trace), 0, 0,
-      "replay its lines \"time,key,size,op,ttl\": seconds, a name,\n"
-      "bytes of the value, get, set, delete or incr, seconds.  What a\n"
+      "replay a table with the columns key, op, size and optionally\n"
+      "time and ttl, or a trace of Twitter or CacheLib.  What a\n"
       "get does not find is stored.  The requests of a key stay in\n"
       "order: they share a connection, and a set waits for the gets\n"
       "before it.  With --threads, each reads the file" },

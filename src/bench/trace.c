@@ -6,7 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define ROOM (256u << 10) /* bytes read at a time */
+#define ROOM       (256u << 10) /* bytes read at a time */
+#define TITLES_MAX 32u          /* lines above the header */
 
 struct trace {
     const char         *path;
@@ -148,6 +149,40 @@ line_take(struct trace *t, struct slice *ret, bool *ret_end, struct err_detail *
     }
 }
 
+/* True for a comment, and for the line in which spreadsheets name their separator. */
+static bool
+line_is_remark(struct slice line)
+{
+    return line.ptr[0] == '#' || (line.len == 5 && memcmp(line.ptr, "sep=", 4) == 0);
+}
+
+/*
+ * Learns the columns from *line, the first with text, or from a later line, which replaces it.
+ * Titles are skipped only above a header: without one they could be damaged requests.
+ */
+static err_t
+columns_find(struct trace *t, struct slice *line, bool *ret_names, struct err_detail *d)
+{
+    bool has_title = false, end = false;
+    struct err_detail why;
+
+    for (unsigned i = 0; i <= TITLES_MAX && !end; i++) {
+        if (!trace_table_is_blank(*line)) {
+            if (trace_table_begin(&t->table, *line, ret_names, &why)) {
+                return *ret_names || !has_title ? ERR_OK : ERR_CORRUPT;
+            }
+            if (!has_title || *ret_names) {
+                (void)trace_fail(t, why.text, d);
+            }
+            has_title = has_title || *ret_names || !line_is_remark(*line);
+        }
+        if (line_take(t, line, &end, d)) {
+            break;
+        }
+    }
+    return ERR_CORRUPT;
+}
+
 /* Reads on to the next request that is made at all. */
 static err_t
 record_read(struct trace *t, bool *ret_end, struct err_detail *d)
@@ -166,12 +201,17 @@ record_read(struct trace *t, bool *ret_end, struct err_detail *d)
         if (trace_table_is_blank(line)) {
             continue;
         }
-        if ((t->table.fields == 0 && !trace_table_begin(&t->table, line, &names, &why)) ||
-            (!names && !trace_table_read(&t->table, line, &t->record, &why))) {
+        e = t->table.fields == 0 ? columns_find(t, &line, &names, d) : ERR_OK;
+        if (e) {
+            return e;
+        }
+        if (!names && !trace_table_read(&t->table, line, &t->record, &why)) {
             return trace_fail(t, why.text, d);
         }
         if (!names && t->record.time < last) {
-            return trace_fail(t, "the time runs backwards", d);
+            (void)err_set(&why, ERR_CORRUPT, "column %u (time): expected rows sorted by time, but "
+                                             "the time runs backwards", t->table.at[TRACE_TIME]);
+            return trace_fail(t, why.text, d);
         }
         t->record.late = offset >= t->late_from;
         t->left = names ? 0 : t->record.count;

@@ -346,6 +346,27 @@ is_named(struct slice text, const char *name)
     return *name == '\0';
 }
 
+/* Returns a column's name without a leading "#" and without a unit that is the expected one. */
+static struct slice
+name_bare(struct slice text)
+{
+    static const char *const units[] = { "s", "sec", "secs", "seconds", "b", "bytes" };
+    size_t start, end;
+
+    if (text.len > 0 && text.ptr[0] == '#') {
+        text = slice_from(text, 1);
+    }
+    end = text.len - (text.len > 0 && memchr(")]", text.ptr[text.len - 1], 2));
+    for (start = end; start > 0 && !memchr(" _-([", text.ptr[start - 1], 5); start--) {
+    }
+    for (size_t i = 0; i < sizeof units / sizeof units[0] && start > 0; i++) {
+        if (is_named(slice_of(text.ptr + start, end - start), units[i])) {
+            return slice_of(text.ptr, start - 1);
+        }
+    }
+    return text;
+}
+
 static enum trace_column
 column_of(struct slice text)
 {
@@ -385,7 +406,7 @@ names_read(struct trace_table *t, const struct row *r, unsigned ret_count[TRACE_
     memset(t->at, 0, sizeof t->at);
     t->fields = 0;
     for (unsigned i = 0; i < r->count; i++) {
-        enum trace_column c = column_of(text_of(r->field[i]));
+        enum trace_column c = column_of(name_bare(text_of(r->field[i])));
 
         t->fields = r->field[i].len > 0 ? i + 1 : t->fields;
         if (c < TRACE_COLUMNS) {

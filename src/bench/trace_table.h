@@ -1,8 +1,8 @@
 /*
  * trace_table.h - reads the rows of a trace of requests, in whatever order its columns are.
  *
- * The first row may name the columns.  Letter case, blanks, "_" and "-" in names do not count, and
- * columns with other names are ignored:
+ * A header may name the columns.  Letter case, blanks, "_", "-" and a unit like "(s)" or "bytes" do
+ * not count, and columns with other names are ignored:
  *
  *   key       1 to 250 bytes without blanks and control characters; also "anonymized key"
  *   op        get, set, delete or incr, or a command that is counted as one of them; "operation"

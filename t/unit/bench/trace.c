@@ -96,6 +96,16 @@ Test(trace, a_bad_line_is_named)
     cr_expect(strstr(d.text, path) != NULL && strstr(d.text, ": line 3: ") != NULL, "%s", d.text);
 }
 
+Test(trace, damaged_first_request_is_not_skipped_as_a_title)
+{
+    struct err_detail d;
+    unsigned late;
+
+    file_renew("0,key\n1,key-0,1,get,0\n");
+    cr_expect(eq(uint, read_all(0, &late, &d), 0));
+    cr_expect(strstr(d.text, ": line 1: ") != NULL, "%s", d.text);
+}
+
 Test(trace, a_late_header_and_an_early_time_are_bad)
 {
     static const char *const rows[] = {
@@ -119,6 +129,9 @@ Test(trace, a_table_is_read_as_people_save_it)
         "key,op,size,op_count\nkey-0,get,1,1\nkey-1,get,1,1\nkey-2,get,1,1\n",
         "\n\nkey,op,size\n\nkey-0,get,1\n,,\n  \nkey-1,get,1\nkey-2,get,1\n;;;\n\n",
         "\xef\xbb\xbfkey;op;size\r\nkey-0;GET;1\r\n;;\r\nkey-1;GET;1\r\nkey-2;GET;1",
+        "Requests of Monday\nhost:,a\n\nkey,op,size\nkey-0,get,1\nkey-1,get,1\nkey-2,get,1\n",
+        "sep=;\n# no header\n0;key-0;1;get;0\n0;key-1;1;get;0\n0;key-2;1;get;0\n",
+        "# key,op,Size (bytes),ops\nkey-0,get,1,9\nkey-1,get,1,9\nkey-2,get,1,9\n",
         "key\top\tsize\rkey-0\tget\t1\rkey-1\tget\t1\rkey-2\tget\t1\r",
         "key,op,size,op_count\nkey-0,get,1,\nx,get,1,0\nkey-1,get,1,1\nkey-2,get,1,1\n",
     };
