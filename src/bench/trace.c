@@ -163,24 +163,25 @@ line_is_remark(struct slice line)
 static err_t
 columns_find(struct trace *t, struct slice *line, bool *ret_names, struct err_detail *d)
 {
+    struct err_detail why, first = { "" };
     bool has_title = false, end = false;
-    struct err_detail why;
 
     for (unsigned i = 0; i <= TITLES_MAX && !end; i++) {
-        if (!trace_table_is_blank(*line)) {
-            if (trace_table_begin(&t->table, *line, ret_names, &why)) {
-                return *ret_names || !has_title ? ERR_OK : ERR_CORRUPT;
+        if (trace_table_begin(&t->table, *line, ret_names, &why)) {
+            if (*ret_names || !has_title) {
+                return ERR_OK;
             }
-            if (!has_title || *ret_names) {
-                (void)trace_fail(t, why.text, d);
-            }
-            has_title = has_title || *ret_names || !line_is_remark(*line);
+            break;
         }
-        if (line_take(t, line, &end, d)) {
+        if (!trace_table_is_blank(*line) && (!has_title || *ret_names)) {
+            (void)trace_fail(t, why.text, &first);
+            has_title = *ret_names || !line_is_remark(*line);
+        }
+        if (line_take(t, line, &end, &why)) {
             break;
         }
     }
-    return ERR_CORRUPT;
+    return err_set(d, ERR_CORRUPT, "%s", first.text);
 }
 
 /* Reads on to the next request that is made at all. */
