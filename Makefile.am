@@ -220,6 +220,7 @@ libnode_a_SOURCES = \
 	src/node/control.c \
 	src/node/control.h \
 	src/node/control_agree.c \
+	src/node/control_clock.c \
 	src/node/control_compare.c \
 	src/node/control_dead.c \
 	src/node/control_impl.h \
@@ -328,6 +329,8 @@ libnode_a_SOURCES = \
 	src/node/serve.h \
 	src/node/session.c \
 	src/node/session.h \
+	src/node/skew.c \
+	src/node/skew.h \
 	src/node/slow.c \
 	src/node/slow.h \
 	src/node/stats.c \
@@ -601,6 +604,8 @@ magpied_SOURCES = \
 	src/daemon/verbose.h \
 	src/daemon/views.c \
 	src/daemon/views.h \
+	src/daemon/wallclock.c \
+	src/daemon/wallclock.h \
 	src/daemon/warnings.c \
 	src/daemon/warnings.h \
 	src/daemon/watchdog.c \
@@ -1572,6 +1577,7 @@ CLUSTER_TESTS = \
 	t/cluster/alone.py \
 	t/cluster/basics.py \
 	t/cluster/clients.py \
+	t/cluster/clocks.py \
 	t/cluster/copies.py \
 	t/cluster/deaths.py \
 	t/cluster/differential.py \
@@ -1949,6 +1955,7 @@ EXTRA_DIST += \
 	t/fuzz/keep \
 	t/fuzz/run \
 	t/lib \
+	t/lib/machine.c \
 	t/package \
 	t/soak \
 	t/stress/soak \

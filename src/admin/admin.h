@@ -65,7 +65,7 @@ struct admin_request {
     struct slice body;
     bool local; /* the client is on this machine */
     bool known; /* ... and has logged in as a user of the node */
-    usec_t now;
+    usec_t now; /* time of day */
 };
 
 #define ADMIN_PREFIX_MAX 250 /* bytes */

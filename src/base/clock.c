@@ -2,11 +2,17 @@
 
 #include <assert.h>
 #include <pthread.h>
+#include <stdatomic.h>
+#include <stdlib.h>
 #include <sys/resource.h>
 #include <time.h>
 
+#define STEP_MIN (50 * USEC_PER_MSEC) /* smaller differences are not followed */
+#define READ_MAX USEC_PER_MSEC        /* a slower reading was interrupted, and is ignored */
+
 static pthread_once_t clock_once = PTHREAD_ONCE_INIT;
 static usec_t         clock_offset; /* wall clock less monotonic clock; set once */
+static _Atomic usec_t clock_stepped;
 
 static nsec_t
 clock_read(clockid_t id)
@@ -30,6 +36,26 @@ clock_now(void)
 {
     pthread_once(&clock_once, clock_start);
     return clock_offset + clock_read(CLOCK_MONOTONIC) / NSEC_PER_USEC;
+}
+
+usec_t
+clock_wall(void)
+{
+    return clock_read(CLOCK_REALTIME) / NSEC_PER_USEC;
+}
+
+usec_t
+clock_step(void)
+{
+    usec_t known = atomic_load(&clock_stepped);
+    usec_t before = clock_now();
+    usec_t step = clock_wall() - before;
+
+    if (llabs(step - known) >= STEP_MIN && clock_now() - before <= READ_MAX &&
+        atomic_compare_exchange_strong(&clock_stepped, &known, step)) {
+        return step;
+    }
+    return known;
 }
 
 nsec_t

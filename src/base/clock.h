@@ -15,10 +15,26 @@ typedef int64_t nsec_t; /* nanoseconds; as a point in time: since some moment be
 #define NSEC_PER_USEC ((nsec_t)1000)
 
 /*
- * Now, as microseconds since 1970.  Never runs backwards: the wall clock is
- * read once at start, and CLOCK_MONOTONIC is added to it.  Any thread.
+ * Returns the steady time, for timers and durations: the time of day at the start of the process
+ * plus CLOCK_MONOTONIC since then.  It never jumps.  Any thread.
  */
 usec_t clock_now(void);
+
+/*
+ * Returns the time of day minus the steady time.  It is 0 until the clock is set or the machine is
+ * suspended, and constant between such steps.  Any thread.
+ */
+usec_t clock_step(void);
+
+/* Returns the time of day, for dates that leave the process.  It may jump.  Any thread. */
+usec_t clock_wall(void);
+
+/* Rounds a duration to the nearest second. */
+static inline int64_t
+clock_round(usec_t time)
+{
+    return time / USEC_PER_SEC + time % USEC_PER_SEC / (USEC_PER_SEC / 2);
+}
 
 /* CLOCK_MONOTONIC, for what is shorter than a microsecond.  Any thread. */
 nsec_t clock_nsec(void);

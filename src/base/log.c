@@ -111,7 +111,7 @@ line_print(struct line *l, const char *fmt, ...)
 static void
 line_time(struct line *l)
 {
-    usec_t    now = clock_now();
+    usec_t    now = clock_wall();
     time_t    seconds = (time_t)(now / USEC_PER_SEC);
     struct tm tm;
     char      text[32];

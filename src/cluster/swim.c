@@ -468,6 +468,7 @@ packet_step(struct swim *s, const struct swim_event *ev)
         case GOSSIP_AGREED:
         case GOSSIP_KEYS:
         case GOSSIP_GONE:
+        case GOSSIP_CLOCK:
             break;
         }
     }

@@ -25,6 +25,7 @@ struct answer {
     char     cluster[WORD_MAX], self[WORD_MAX], phase[WORD_MAX], digest[WORD_MAX];
     char     in_sync[WORD_MAX], ready[WORD_MAX], copying[WORD_MAX];
     char     replicas[WORD_MAX], records[WORD_MAX], bytes[WORD_MAX];
+    char     skew[WORD_MAX], skew_peer[WORD_MAX], refusals[WORD_MAX];
     struct member *member; /* in the order of their ids */
     size_t   members;
 };
@@ -84,6 +85,8 @@ row_take(struct answer *a, struct slice row)
         { "in_sync", a->in_sync }, { "ready", a->ready },     { "copying", a->copying },
         { "replicas", a->replicas }, { "ring_digest", a->digest },
         { "copied_records", a->records }, { "copied_bytes", a->bytes },
+        { "clock_skew", a->skew }, { "clock_peer", a->skew_peer },
+        { "clock_refusals", a->refusals },
     };
     const char *blank = memchr(row.ptr, ' ', row.len);
     struct slice name = slice_of(row.ptr, blank ? (size_t)(blank - row.ptr) : row.len);
@@ -130,12 +133,32 @@ says(const char *word, const char *what)
 
 /* -- all of them ------------------------------------------------------------------------------- */
 
+/* Returns the client address of a member, or the id if it is unknown. */
+static const char *
+member_name(const struct answer *a, const char *id)
+{
+    for (size_t i = 0; i < a->members; i++) {
+        if (says(a->member[i].id, id)) {
+            return a->member[i].client;
+        }
+    }
+    return id;
+}
+
 /* What is wrong with a node, by its own word; empty: nothing, or only with others. */
 static void
 answer_judge(const struct answer *a, const struct answer *first, char *out, size_t size)
 {
+    bool behind = a->skew[0] == '-', refusals = says(a->refusals, "yes");
+
     out[0] = '\0';
-    if (says(a->copying, "yes")) {
+    if (a->skew[0] != '\0' && !says(a->skew, "0")) {
+        snprintf(out, size, "has a clock %s s %s %s%s", a->skew + behind,
+                 behind ? "behind" : "ahead of", member_name(a, a->skew_peer),
+                 refusals ? "; copies are missing" : "");
+    } else if (refusals) {
+        snprintf(out, size, "lacks copies that it refused because of a wrong clock");
+    } else if (says(a->copying, "yes")) {
         snprintf(out, size, "copies what it is to hold, %s records and %s bytes so far",
                  a->records, a->bytes);
     } else if (!says(a->ready, "yes")) {

@@ -22,6 +22,7 @@
 #include "daemon/trust.h"
 #include "daemon/udp.h"
 #include "daemon/upkeep.h"
+#include "daemon/wallclock.h"
 #include "daemon/warnings.h"
 #include "daemon/watchdog.h"
 #include "daemon/workers.h"
@@ -193,6 +194,7 @@ boot_turn_end(void *arg)
     if (b->node == NULL) {
         return;
     }
+    wallclock_follow(b->node);
     boot_obey(b);
     if (store_is_asked(b->node->store)) {
         upkeep_wake(b->upkeep);

@@ -298,6 +298,7 @@ gossip_new(const struct gossip_config *config, struct gossip **ret, struct err_d
     if (!e) {
         control.settings = g->settings;
         control.self = g->self;
+        control.node = config->node;
         control.keys = gossip_keys_ring(g, &ring);
         control.seed = g->self.nonce ^ g->self.id ^ (uint64_t)clock_nsec() << 20;
         g->control = control_new(&control, clock_now());

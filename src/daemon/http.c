@@ -229,7 +229,7 @@ http_read_head(struct MHD_Connection *connection, const char *method, const stru
         .body = slice_of(v->body.ptr, v->body.len),
         .local = http_is_local(connection),
         .known = v->known,
-        .now = clock_now(),
+        .now = clock_wall(),
     };
     for (int i = 0; i < ADMIN_HEADERS; i++) {
         ret->header[i] = slice_of_text(MHD_lookup_connection_value(
@@ -258,7 +258,7 @@ http_begin(struct http *h, struct MHD_Connection *connection, const struct admin
                    q->header[ADMIN_AUTHORIZATION].len > 0) {
             struct conn_addr from = http_port_from(connection);
 
-            guesses_add(&h->guesses, &from, SETTINGS_LIVE(s->auth.failed_logins), q->now);
+            guesses_add(&h->guesses, &from, SETTINGS_LIVE(s->auth.failed_logins), clock_now());
         }
         return http_reply(connection, &r);
     }
@@ -287,7 +287,7 @@ http_is_barred(struct http *h, struct MHD_Connection *connection, const struct a
     struct conn_addr from = http_port_from(connection);
 
     return h->admin.token[0] != '\0' && q->header[ADMIN_AUTHORIZATION].len > 0 &&
-           !guesses_allow(&h->guesses, &from, SETTINGS_LIVE(s->auth.failed_logins), q->now);
+           !guesses_allow(&h->guesses, &from, SETTINGS_LIVE(s->auth.failed_logins), clock_now());
 }
 
 /* Called for the head, for each piece of the body, and when all is there. */

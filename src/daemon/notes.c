@@ -4,6 +4,7 @@
 #include "node/envelope.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #define NAME_MAX_BYTES 160
 #define DEAD_EVERY     (3600 * USEC_PER_SEC) /* between two reminders of dead members */
@@ -196,6 +197,27 @@ seal_text(const struct control_note *n, char out[SEAL_TEXT_MAX])
     return "";
 }
 
+static void
+clock_log(const struct control_note *n)
+{
+    char name[NAME_MAX_BYTES];
+    long long seconds = llabs(clock_round(n->ahead));
+
+    if (n->kind == CONTROL_FUTURE && n->ahead != 0) {
+        log_line(LOG_LEVEL_WARNING, "cluster: copies refused, their sender's clock is %lld s ahead "
+                 "(max_clock_ahead); they are missing until the clocks agree", seconds);
+    } else if (n->kind == CONTROL_FUTURE) {
+        log_line(LOG_LEVEL_NOTICE, "cluster: reading the refused copies again");
+    } else if (n->ahead != 0) {
+        log_line(LOG_LEVEL_WARNING, "cluster: clock of %s is %lld s %s this node's; copies %s it "
+                 "are refused (max_clock_ahead), check NTP", member_name(&n->info, name), seconds,
+                 n->ahead > 0 ? "ahead of" : "behind", n->ahead > 0 ? "from" : "for");
+    } else {
+        log_line(LOG_LEVEL_NOTICE, "cluster: clock of %s agrees with this node's again",
+                 member_name(&n->info, name));
+    }
+}
+
 void
 notes_log(const struct control *c, const struct control_note *n)
 {
@@ -208,6 +230,10 @@ notes_log(const struct control *c, const struct control_note *n)
     case CONTROL_RING:
     case CONTROL_PLACEMENT:
         ring_log(c, n);
+        return;
+    case CONTROL_CLOCK:
+    case CONTROL_FUTURE:
+        clock_log(n);
         return;
     case CONTROL_DOUBT:
         log_line(n->on ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, n->on

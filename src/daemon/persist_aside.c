@@ -13,7 +13,7 @@ dir_start_over(struct datadir *dir, enum aside_why why, struct err_detail *d)
 {
     char folder[ASIDE_NAME_MAX];
     bool removed;
-    err_t e = datadir_set_aside(dir, why, clock_now() / USEC_PER_SEC, folder, &removed, d);
+    err_t e = datadir_set_aside(dir, why, clock_wall() / USEC_PER_SEC, folder, &removed, d);
 
     if (!e && removed) {
         log_line(LOG_LEVEL_WARNING, "disk: the disk is full; the oldest segment of the log was "

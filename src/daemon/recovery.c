@@ -223,12 +223,12 @@ static void
 recovery_check_clock(const struct recovery *all)
 {
     const struct node *n = all->config.node;
-    usec_t behind = store_time_of(all->sum.version) - node_time(n, all->started);
+    usec_t wall = store_wall(n->store, node_time(n, all->started));
+    usec_t behind = store_time_of(all->sum.version) - wall;
 
     if (behind > CLOCK_SLACK) {
         log_line(LOG_LEVEL_WARNING, "recovery: the clock is %lld s behind the last write before "
-                 "this start: it is wrong now, or was then. Nodes of a cluster refuse what is "
-                 "written here if it is too far ahead of their clocks",
+                 "this start: it is wrong now, or was then. Versions continue from that write",
                  (long long)(behind / USEC_PER_SEC));
     }
 }
@@ -239,7 +239,7 @@ recovery_read(struct recovery *all)
     const struct node *n = all->config.node;
     struct recall_config config = {
         .dir = all->config.dir,
-        .now = node_time(n, clock_now()) / USEC_PER_SEC,
+        .now = store_wall(n->store, node_time(n, clock_now())) / USEC_PER_SEC,
         .strict = n->settings->disk.recovery == SETTINGS_RECOVERY_STRICT,
         .report = recovery_report,
         .go_on = recovery_go_on,

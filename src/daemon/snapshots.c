@@ -43,6 +43,7 @@ struct snapshots {
     usec_t            log_next;   /* no further failure is logged before */
     bool              works;      /* the last one that was due is whole */
     usec_t            aside_warned; /* of persist_aside_step() */
+    usec_t            step;       /* clock_step() of the dates of expiry in the last one */
     pthread_t         id;
     pthread_mutex_t   lock; /* of stop */
     pthread_cond_t    changed;
@@ -110,7 +111,7 @@ snapshots_tell(struct snapshots *all, const struct snapshot_sum *sum, usec_t too
     metric_add(m, M_SNAPSHOTS, 1);
     metric_set(m, M_SNAPSHOT_RECORDS, (int64_t)sum->records);
     metric_set(m, M_SNAPSHOT_BYTES, (int64_t)sum->bytes);
-    metric_set(m, M_SNAPSHOT_TIME, clock_now() / USEC_PER_SEC);
+    metric_set(m, M_SNAPSHOT_TIME, clock_wall() / USEC_PER_SEC);
     metric_set(m, M_SNAPSHOT_USEC, took);
     log_line(LOG_LEVEL_INFO, "disk: snapshot of %llu records, %llu MB, in %lld.%03llds",
              (unsigned long long)sum->records, (unsigned long long)(sum->bytes >> 20),
@@ -171,6 +172,13 @@ snapshots_doubts(const struct snapshots *all)
     return store_doubtful(s) == 0 ? doubts : all->doubts;
 }
 
+/* True if the time of day was set since the last one: the files have wrong dates of expiry. */
+static bool
+snapshots_have_old_dates(const struct snapshots *all)
+{
+    return llabs(store_wall(all->config.node->store, 0) - all->step) > 2 * USEC_PER_SEC;
+}
+
 /* A new one in place of the old one and the log before it. */
 static void
 snapshots_renew(struct snapshots *all, bool last)
@@ -179,10 +187,15 @@ snapshots_renew(struct snapshots *all, bool last)
     struct scribe *scribe = writer_scribe(all->config.writer);
     uint64_t lacks, number, doubts = snapshots_doubts(all);
     usec_t started = clock_now();
+    usec_t step = store_wall(all->config.node->store, 0);
     struct err_detail d = { "" };
     err_t e;
 
     all->works = false;
+    if (snapshots_have_old_dates(all)) {
+        /* Recovery reads the segment before a snapshot for records that have expired. */
+        (void)writer_cut(all->config.writer, &lacks);
+    }
     number = writer_cut(all->config.writer, &lacks);
     if (number == 0) {
         all->retry = clock_now() + USEC_PER_SEC;
@@ -203,6 +216,7 @@ snapshots_renew(struct snapshots *all, bool last)
     all->works = true;
     all->retry = 0;
     all->covered = all->begun;
+    all->step = step;
     scribe_covered(scribe, lacks);
     all->doubts = doubts;
     if (datadir_clean(all->config.dir, number, &d)) {
@@ -251,7 +265,8 @@ snapshots_due(const struct snapshots *all)
         return now >= all->retry || now >= all->retry_urgent;
     }
     return now >= all->retry &&
-           (snapshots_doubts(all) != all->doubts || snapshots_log(all) > snapshots_after(all));
+           (snapshots_doubts(all) != all->doubts || snapshots_log(all) > snapshots_after(all) ||
+            snapshots_have_old_dates(all));
 }
 
 /* Clients do not outrun who is about to take one; but nobody waits for one that cannot be taken. */

@@ -21,7 +21,7 @@ void
 warnings_of_certificate(const char *setting, struct tls_life life, struct metrics *m,
                         enum metric begin, enum metric end)
 {
-    int64_t left = life.ends - clock_now() / USEC_PER_SEC;
+    int64_t left = life.ends - clock_wall() / USEC_PER_SEC;
     int64_t enough = (life.ends - life.begins) / 3;
 
     metric_set(m, begin, life.begins);

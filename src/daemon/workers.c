@@ -9,6 +9,7 @@
 #include "daemon/thread.h"
 #include "daemon/udp.h"
 #include "daemon/verbose.h"
+#include "daemon/wallclock.h"
 #include "net/mailbox.h"
 #include "node/auth.h"
 #include "node/inquiry.h"
@@ -44,6 +45,7 @@ struct thread {
     struct ev_timer deadline; /* of draining */
     pthread_t       id;
     bool            started;
+    usec_t          clock_next; /* when the time of day is checked again */
     bool            draining; /* clients are answered what they have said */
     bool            parting;  /* ... and other nodes, too */
     int64_t         verbosity; /* what the log was told last */
@@ -70,6 +72,10 @@ thread_turn(void *arg, usec_t now)
 {
     struct thread *t = arg;
 
+    if (now >= t->clock_next) {
+        t->clock_next = now + WALLCLOCK_EVERY;
+        wallclock_follow(t->worker->node);
+    }
     now = node_time(t->worker->node, now);
     worker_turn(t->worker, now);
     return now;

@@ -122,7 +122,8 @@ err_t
 log_begin_segment(struct log *l, struct err_detail *d)
 {
     struct file_head head = {
-        .kind = FILE_LOG, .node = l->dir->node, .number = l->dir->next, .created = clock_now()
+        .kind = FILE_LOG, .node = l->dir->node, .number = l->dir->next,
+        .created = clock_now() + clock_step()
     };
     char name[DATADIR_NAME_MAX];
 

@@ -34,7 +34,8 @@ err_t
 snapshot_begin(struct datadir *dir, uint64_t number, struct snapshot **ret, struct err_detail *d)
 {
     struct file_head head = {
-        .kind = FILE_SNAPSHOT, .node = dir->node, .number = number, .created = clock_now()
+        .kind = FILE_SNAPSHOT, .node = dir->node, .number = number,
+        .created = clock_now() + clock_step()
     };
     struct snapshot *s = malloc(sizeof *s);
     char name[DATADIR_NAME_MAX];

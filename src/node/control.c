@@ -90,6 +90,7 @@ control_feed(struct control *c, const struct swim_event *ev, usec_t now)
 {
     struct swim_out out = { 0 };
 
+    c->swim_now = now;
     if (swim_step(c->swim, ev, now, &out)) {
         metric_add(c->metrics, M_MALLOC_FAILS, 1);
     }
@@ -110,7 +111,6 @@ control_feed(struct control *c, const struct swim_event *ev, usec_t now)
         change_take(c, &out.change[i], now);
     }
     c->swim_wake = out.wake_at;
-    c->swim_now = now;
 }
 
 void
@@ -175,6 +175,7 @@ control_finish(struct control *c, usec_t now, struct control_out *out)
     control_ring_step(c, now);
     control_place_step(c, now);
     doubt_step(c);
+    control_clock_step(c, now);
     if (c->members_moved) {
         count_members(c);
     }
@@ -484,6 +485,7 @@ control_new(const struct control_config *config, usec_t now)
     }
     c->settings = config->settings;
     c->metrics = config->metrics;
+    c->node = config->node;
     rng_init(&c->rng, config->seed);
     c->label = gossip_label(c->settings->cluster.cluster_name);
     c->ops = ring_ops_new();

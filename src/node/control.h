@@ -18,6 +18,7 @@
 #include "vocab/settings.h"
 
 struct control;
+struct node;
 
 struct control_config {
     const struct settings *settings; /* kept; the section "cluster" */
@@ -25,6 +26,7 @@ struct control_config {
     struct metrics        *metrics;  /* the owner thread's row; kept */
     const struct keyring  *keys;     /* NULL: nothing is encrypted */
     uint64_t               seed;
+    struct node           *node;     /* for its clock; kept.  NULL: clocks are not compared */
 };
 
 /* NULL without memory.  Gives. */
@@ -48,6 +50,9 @@ enum control_note_kind {
     CONTROL_SEALED,    /* a packet that this node cannot or may not read: change, of enum
                           envelope_result, or ENVELOPE_OK: it is not sealed; key */
     CONTROL_KEYS,      /* there is another key ring; on: another node brought it */
+    CONTROL_CLOCK,     /* the clock of member info is ahead, or behind; ahead is 0: not any more */
+    CONTROL_FUTURE,    /* copies were refused, their sender's clock is ahead; ahead is 0: they are
+                          read again */
 };
 struct control_note {
     enum control_note_kind kind;
@@ -58,6 +63,7 @@ struct control_note {
     struct ring_op         op;
     struct cluster_addr    addr;
     uint64_t               key; /* its id */
+    usec_t                 ahead;
 };
 
 struct control_datagram {

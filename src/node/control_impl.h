@@ -28,7 +28,25 @@ struct control_list {
 
 enum control_majority { CONTROL_MAJORITY_YES, CONTROL_MAJORITY_POLLING, CONTROL_MAJORITY_NO };
 
+#define CONTROL_SKEWS_MAX 8 /* members with another time that are tracked at once */
+
+/* A member whose clock differs by more than max_clock_ahead. */
+struct control_skew {
+    node_id id;      /* 0: the slot is free */
+    usec_t  ahead;   /* its time of day minus this node's */
+    bool    refuses; /* it has refused copies */
+    usec_t  send_next, warn_next;
+};
+
+struct control_clock {
+    struct control_skew skew[CONTROL_SKEWS_MAX];
+    usec_t              refused_at; /* the last refusal that was seen */
+    usec_t              repair_next, warn_next;
+};
+
 struct control {
+    struct node           *node; /* may be NULL */
+    struct control_clock   clock;
     const struct settings *settings;
     struct metrics        *metrics;
     struct rng             rng;
@@ -155,6 +173,19 @@ enum control_way {
 /* Reads and follows what came that way.  False: it was not for us. */
 bool control_packet_take(struct control *c, enum control_way way, const struct cluster_addr *from,
                          struct slice bytes, usec_t now);
+
+/* -- control_clock.c --------------------------------------------------------------------------- */
+
+/* Returns the time of day at a steady time: for stamps, which other nodes compare. */
+usec_t control_clock_wall(const struct control *c, usec_t now);
+/* Returns a time of day that is not after the versions given at a past steady time. */
+usec_t control_clock_past(const struct control *c, usec_t time);
+/* Makes a GOSSIP_CLOCK.  c->node must not be NULL. */
+struct gossip_message control_clock_message(const struct control *c, usec_t now);
+void control_clock_heard(struct control *c, node_id from, const struct gossip_message *m,
+                         usec_t now);
+/* Does what is due: compares clocks again, warns, has refused copies read again. */
+void control_clock_step(struct control *c, usec_t now);
 
 /* -- control_dead.c ---------------------------------------------------------------------------- */
 

@@ -123,7 +123,8 @@ ring_hear(struct control *c, const struct gossip_message *m, usec_t now)
 {
     struct keyring ring;
 
-    if (m->stamp < now + STAMP_AHEAD && keyring_unpack(m->keys, m->stamp, &ring) &&
+    if (m->stamp < control_clock_wall(c, now) + STAMP_AHEAD &&
+        keyring_unpack(m->keys, m->stamp, &ring) &&
         ring_compare(c, m->stamp, keyring_digest(&ring)) > 0) {
         ring_use(c, &ring, true);
     }
@@ -170,6 +171,7 @@ control_keys_change(struct control *c, enum keyring_change what, uint64_t id,
 {
     struct keyring ring;
     err_t e = ERR_OK;
+    usec_t wall = control_clock_wall(c, now);
 
     if (!c->envelope) {
         return ERR_UNKNOWN;
@@ -179,13 +181,13 @@ control_keys_change(struct control *c, enum keyring_change what, uint64_t id,
     case KEYRING_NOTHING:
         return ERR_OK;
     case KEYRING_INSTALL:
-        e = keyring_install(&ring, fresh, now);
+        e = keyring_install(&ring, fresh, wall);
         break;
     case KEYRING_USE:
-        e = control_keys_behind(c) > 0 ? ERR_DENIED : keyring_use(&ring, id, now);
+        e = control_keys_behind(c) > 0 ? ERR_DENIED : keyring_use(&ring, id, wall);
         break;
     case KEYRING_REMOVE:
-        e = control_keys_behind(c) > 0 ? ERR_DENIED : keyring_remove(&ring, id, now);
+        e = control_keys_behind(c) > 0 ? ERR_DENIED : keyring_remove(&ring, id, wall);
         break;
     }
     if (!e && ring.stamp != envelope_ring(c->envelope)->stamp) {
@@ -199,8 +201,9 @@ control_keys_written(struct control *c, const struct keyring *ring, usec_t now)
 {
     usec_t stamp = envelope_ring(c->envelope)->stamp;
     struct keyring r = *ring;
+    usec_t wall = control_clock_wall(c, now);
 
-    r.stamp = now > stamp ? now : stamp + 1;
+    r.stamp = wall > stamp ? wall : stamp + 1;
     ring_use(c, &r, false);
 }
 

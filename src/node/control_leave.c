@@ -149,7 +149,7 @@ hand_over_step(struct control *c, usec_t now)
             control_wake_by(c, c->leave_until);
             return;
         }
-        control_ring_remove(c, c->self.id, now, now);
+        control_ring_remove(c, c->self.id, control_clock_wall(c, now), now);
         control_agree_begin(c, now);
         c->view_next = now;
         return;

@@ -81,6 +81,12 @@ control_packet_seal(struct control *c, const struct swim_send *s, uint64_t key)
             used += n;
         }
         assert(used > 0 || s->count == 0); /* every message fits a packet */
+        if (c->node && used > 0 &&
+            (s->message[0].kind == GOSSIP_PING || s->message[0].kind == GOSSIP_ACK)) {
+            struct gossip_message time = control_clock_message(c, c->swim_now);
+
+            used += gossip_write(&time, c->bytes.ptr + c->bytes.len + head + used, room - used);
+        }
         packet_end(c, &s->addr, head + used, key);
     } while (i < s->count);
 }
@@ -272,6 +278,8 @@ packet_sort(struct control *c, enum control_way way, node_id from,
         } else if (m[i].kind == GOSSIP_AGREE) {
             c->question = m[i];
             c->questioner = *addr;
+        } else if (m[i].kind == GOSSIP_CLOCK) {
+            control_clock_heard(c, from, &m[i], now);
         } else if (m[i].kind == GOSSIP_KEYS) {
             control_keys_heard(c, way, &m[i], addr, now);
         } else if (m[i].kind == GOSSIP_ALIVE || m[i].kind == GOSSIP_GONE) {

@@ -121,10 +121,12 @@ control_others_ready(const struct control *c)
 static usec_t
 place_stamp(const struct control *c, enum ring_state state, usec_t now)
 {
+    usec_t wall = control_clock_wall(c, now);
+
     if (c->majority == CONTROL_MAJORITY_NO) {
         return 0;
     }
-    return state == RING_UP && !control_others_act(c) ? STAMP_UNASKED(now) : now;
+    return state == RING_UP && !control_others_act(c) ? STAMP_UNASKED(wall) : wall;
 }
 
 static struct ring_op
@@ -197,7 +199,7 @@ placement_propose(struct control *c, usec_t now)
 {
     struct ring_op op = {
         .kind = RING_OP_PLACEMENT,
-        .stamp = STAMP_UNASKED(now),
+        .stamp = STAMP_UNASKED(control_clock_wall(c, now)),
         .placement = (uint8_t)c->settings->cluster.placement,
         .replicas = (uint8_t)c->settings->cluster.replicas,
     };

@@ -72,7 +72,7 @@ control_holds(struct control *c, usec_t until, struct slice facts, usec_t now)
     assert(c->due == 0 && until > 0);
     control_place_init(c, now); /* to read them may have taken long */
     c->holds_records = true;
-    c->whole_at = facts.len > 0 ? until : 1;
+    c->whole_at = facts.len == 0 ? 1 : until < now ? until : now; /* the clock may be behind */
     c->sure_until = until;
     former_read(c, facts);
     if (ring_ops_find(c->former, c->self.id)) {

@@ -218,13 +218,13 @@ depose_step(struct control *c, usec_t now)
     }
     for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
         const struct ring_op *op = ring_ops_at(c->ops, i);
-        usec_t since = control_ring_dead(c, op, now);
+        usec_t since = control_ring_dead(c, op, now), said = op->stamp - control_clock_wall(c, 0);
 
         if (since == INT64_MAX) {
             continue;
         }
-        if (since < op->stamp && llabs(now - op->stamp) < CONTROL_NEWS_FRESH) {
-            control_wake_by(c, op->stamp + CONTROL_NEWS_FRESH);
+        if (since < said && llabs(now - said) < CONTROL_NEWS_FRESH) {
+            control_wake_by(c, said + CONTROL_NEWS_FRESH);
             continue; /* its own word is newer than its death: it is about to be alive again */
         }
         if (control_fact_acts(op) || control_fact_is_doubtful(op)) {
@@ -318,7 +318,7 @@ control_ring_forget(struct control *c, node_id id, usec_t now)
     const struct ring_op *op = ring_ops_find(c->ops, id);
 
     if (control_replicas(c) < 2) {
-        control_ring_remove(c, id, now, now);
+        control_ring_remove(c, id, control_clock_wall(c, now), now);
         metric_add(c->metrics, M_CLUSTER_FORGOTTEN, 1);
     } else if (op->state != RING_LOST) {
         place_conclude(c, op, RING_LOST, now);

@@ -186,7 +186,8 @@ state_open(struct control *c, struct buf *out)
 bool
 control_facts(struct control *c, struct buf *out)
 {
-    struct gossip_message degraded = { .kind = GOSSIP_DIGEST, .digest = (uint64_t)c->whole_at };
+    struct gossip_message degraded = { .kind = GOSSIP_DIGEST,
+                                       .digest = (uint64_t)control_clock_past(c, c->whole_at) };
     struct ring_ops *ops = control_majority_facts(c, c->swim_now);
     bool ok = ops && state_open(c, out) && state_add_facts(ops, out) &&
               (!c->degraded || state_add(&degraded, out));

@@ -86,7 +86,7 @@ frame_open(struct link *l, size_t n)
     }
     place = view_find(p->worker->view, l->node);
     r->len += (uint32_t)peer_write_records_head(
-        p->worker->now / USEC_PER_MSEC,
+        worker_wall_ms(p->worker),
         place == VIEW_NOBODY ? 0 : p->worker->view->node[place].fact, r->block->bytes + r->len);
     l->copying = r;
     peers_making(p, l);
@@ -312,7 +312,7 @@ copies_again(struct link *l, struct request *r)
         return;
     }
     /* The times in it are told by the clock that is in front of them. */
-    peer_write_records_now(l->peers->worker->now / USEC_PER_MSEC,
+    peer_write_records_now(worker_wall_ms(l->peers->worker),
                            r->block->bytes + r->at + PEER_HEADER);
     /* Long values went another way, and are gone. */
     if (is_here && !r->in_parts && l->out.unsent < LINK_QUEUE_MAX && link_send_again(l, r)) {

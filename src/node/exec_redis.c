@@ -8,7 +8,8 @@
 static int64_t
 ms_left(const struct worker *w, uint32_t expires)
 {
-    int64_t end = (store_epoch(w->node->store) + expires) * 1000, now = w->now / USEC_PER_MSEC;
+    int64_t end = (int64_t)expires * 1000;
+    int64_t now = (int64_t)store_seconds(w->ctx) * 1000 + w->now / USEC_PER_MSEC % 1000;
 
     return expires == 0 ? -1 : end > now ? end - now : 0;
 }

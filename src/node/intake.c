@@ -13,6 +13,7 @@
 
 #define VALUES_MAX 256u                    /* of one connection at a time */
 #define SAME_TIME  (500 * USEC_PER_MSEC)   /* clocks that lie no further apart are taken for one */
+#define SET_BACK_MS 10000                  /* a frame so much older than the last: a step */
 #define TIMING     USEC_PER_SEC            /* until a connection has shown how far they are apart */
 
 /* A record whose value is on its way. */
@@ -37,8 +38,14 @@ struct intake_value {
 static int64_t
 clock_shift(const struct worker *w, struct intake *in, int64_t sender_ms, bool told)
 {
-    int64_t by = w->now / USEC_PER_MSEC - sender_ms;
+    int64_t by = worker_wall_ms(w) - sender_ms, same = SAME_TIME / USEC_PER_MSEC;
+    usec_t step = store_wall(w->node->store, 0);
 
+    if (step != in->step || sender_ms < in->sender_ms - SET_BACK_MS || llabs(by) <= same) {
+        in->least_ms = by; /* one of the clocks was set, or they agree: older frames say nothing */
+    }
+    in->step = step;
+    in->sender_ms = sender_ms;
     if (in->timed_since == 0) {
         in->timed_since = w->now;
         in->least_ms = by;
@@ -48,7 +55,7 @@ clock_shift(const struct worker *w, struct intake *in, int64_t sender_ms, bool t
     if (told && by > 0 && w->now - in->timed_since < TIMING) {
         return 0;
     }
-    if (by <= SAME_TIME / USEC_PER_MSEC && by >= -(SAME_TIME / USEC_PER_MSEC)) {
+    if (llabs(by) <= same) {
         return 0;
     }
     return by >= 0 ? by / 1000 : -((999 - by) / 1000); /* rather earlier than later */
@@ -66,6 +73,9 @@ intake_page(struct worker *w, struct intake *in, const struct peer_page *page)
 
     store_flush_state(w->node->store, &floor, &at, &version);
     if (page->flushed > floor) {
+        if (page->flushed > store_version_limit(w->ctx)) {
+            store_accept(w->node->store, page->flushed, w->now);
+        }
         store_flush_below(w->ctx, 0, page->flushed);
     }
     if (page->flush_at != 0 && page->flush_version > version) {
@@ -218,6 +228,7 @@ intake_records(struct worker *w, struct intake *in, const struct peer_frame *f, 
     enum intake_end end = INTAKE_DONE;
     struct peer_page page = { 0 };
     int64_t shift, fact = 0;
+    uint64_t limit = store_version_limit(w->ctx);
 
     if (told ? peer_read_records_head(&body, &page.now_ms, &fact) != PEER_OK
              : peer_read_page(&body, &page) != PEER_OK) {
@@ -238,6 +249,10 @@ intake_records(struct worker *w, struct intake *in, const struct peer_frame *f, 
         if (told && record_is_late(w, f, &r)) {
             *ret_refused = true;
             metric_add(&w->metrics, M_COPIES_REFUSED, 1);
+            continue;
+        }
+        if (r.version > limit && !skew_admits(w, &r, page.now_ms, !told)) {
+            *ret_refused = true;
             continue;
         }
         here = records_in(w->node->store, &r, shift);

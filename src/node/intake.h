@@ -23,6 +23,8 @@ struct intake {
     uint64_t             spoiled; /* 1 + the last frame of which a value was not kept; 0: none */
     usec_t               timed_since; /* when the first frame came; 0: none has */
     int64_t              least_ms;    /* by which our clock was ahead of a frame's */
+    int64_t              sender_ms;   /* the sender's time of day in the last frame */
+    usec_t               step;        /* of this node's clock at that moment */
     uint64_t            *wanted;      /* hashes of keys that were confirmed and are not held; NULL
                                          until there was one */
     unsigned             wanted_count;

@@ -242,7 +242,7 @@ redis_step(struct dialog *d)
     struct worker *w = d->worker;
     struct redis *redis = d->redis;
     struct command *c = &w->batch[0];
-    struct resp_world world = { .now_ms = w->now / USEC_PER_MSEC, .word_max = BULK_MAX,
+    struct resp_world world = { .now_ms = worker_wall_ms(w), .word_max = BULK_MAX,
                                 .room = redis->room.ptr, .room_size = redis->room.cap };
     bool in_keys = d->parser.resp.in_keys;
     struct resp_words words;

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/spin.h"
+#include "node/skew.h"
 #include "vocab/keyring.h"
 #include "vocab/metrics.h"
 #include "vocab/settings.h"
@@ -99,6 +100,7 @@ struct node {
     _Atomic uint64_t      swept;      /* held_number for which strays were looked for */
     _Atomic bool          gap;        /* another node could not tell us everything: what this one
                                          holds is to be copied anew */
+    struct skew           skew;
     _Atomic int           request;    /* enum node_request */
     _Atomic uint64_t      forget;     /* node_id of a dead member whose place is to end; 0: none */
     _Atomic(char *)       join;       /* where else members may be found, as in the setting of that
@@ -122,7 +124,7 @@ void node_free(struct node *n);
 /* The next worker; NULL without memory.  Kept and freed by the node. */
 struct worker *node_add_worker(struct node *n);
 
-/* The time of day that the node believes in, when really it is now: see debugtime.  Any
+/* The steady time that the node believes in, when really it is now: see debugtime.  Any
  * thread. */
 static inline usec_t
 node_time(const struct node *n, usec_t now)

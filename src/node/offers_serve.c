@@ -58,6 +58,9 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
         return PEER_OFFER_KEEP;
     }
     offers_revive(w, r->key, hash);
+    if (r->version > store_version_limit(w->ctx)) {
+        store_accept(w->node->store, r->version, w->now); /* it may be the only copy */
+    }
     here.as_of = r->tombstone ? 0 : o->head.page.as_of;
     switch (store_judge_offer(w->ctx, &here)) {
     case STORE_MERGED:

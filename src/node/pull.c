@@ -205,7 +205,10 @@ pull_floors(struct link *l, const struct peer_frame *f, struct slice body)
 static void
 floors_assume(struct worker *w)
 {
-    uint64_t floor = store_version_at(w->node->store, w->now - 60 * USEC_PER_SEC);
+    /* Not the version of a past time: that is too low if the clock was set since. */
+    uint64_t now = store_version_at(w->node->store, w->now);
+    uint64_t minute = store_version_at(w->node->store, w->now + 60 * USEC_PER_SEC) - now;
+    uint64_t floor = now > minute ? now - minute : 0;
 
     for (unsigned part = 0; part < STORE_PARTS; part++) {
         store_learn_purged(w->ctx, part, floor);

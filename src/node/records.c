@@ -41,7 +41,7 @@ records_flushes(struct store *s, uint64_t *ret_floor, int64_t *ret_at, uint64_t 
 struct peer_page
 records_page(struct store *s, usec_t now, uint64_t as_of)
 {
-    struct peer_page page = { .now_ms = now / USEC_PER_MSEC, .as_of = as_of };
+    struct peer_page page = { .now_ms = store_wall(s, now) / USEC_PER_MSEC, .as_of = as_of };
 
     records_flushes(s, &page.flushed, &page.flush_at, &page.flush_version);
     return page;

@@ -202,7 +202,7 @@ redis_batch(struct dialog *d, unsigned most, bool *ret_more)
     while (n < most && d->in.rest.len > 0 && step <= STEP_TAKEN &&
            answer_has_room(w, &d->out)) {
         struct resp_world world = {
-            .now_ms = w->now / USEC_PER_MSEC,
+            .now_ms = worker_wall_ms(w),
             .word_max = w->node->settings->store.item_size_max + WORDS_BYTES,
             .room = n == 0 ? r->room.ptr : NULL, /* its words last until the batch is executed */
             .room_size = n == 0 ? r->room.cap : 0,

@@ -86,6 +86,7 @@ emit_client_of_node(struct stats_sink *s, const struct member_info *m)
 struct copying {
     bool copies; /* reads some from others */
     bool ready;  /* executes commands, and has all of them */
+    bool skewed; /* copies from or to it were refused because of a clock */
 };
 
 static struct copying
@@ -93,12 +94,14 @@ copying_look(const struct worker *w)
 {
     const struct view *v = w->view;
     struct control_work work;
+    bool skewed = skew_lacks_copies(&w->node->skew); /* before the gap that it turns into */
     bool all;
 
     node_work(w->node, &work);
     all = v->copies != 0 && work.copied == v->copies;
     return (struct copying){
         .copies = v->copies != 0 && !all,
+        .skewed = skewed,
         .ready = view_acts(v) && !v->waits && work.gap == 0 && !v->past_lost &&
                  (v->copies == 0 || all) &&
                  (all || v->node[v->self].info.ready == v->next_places || !view_gains(v)),
@@ -122,7 +125,7 @@ all_in_sync(const struct view *v, const struct copying *own)
             return false;
         }
     }
-    return own->ready && !own->copies && v->next_places == v->ring_places;
+    return own->ready && !own->copies && !own->skewed && v->next_places == v->ring_places;
 }
 
 /* -- stats cluster ----------------------------------------------------------------------------- */
@@ -239,6 +242,9 @@ stats_cluster_emit(struct stats_sink *s)
     stats_emit(s, "majority", v->minority ? "no" : "yes");
     stats_emit(s, "copying", own.copies ? "yes" : "no");
     stats_emit(s, "sweeping", view_has_past(v) ? "yes" : "no");
+    stats_emit(s, "clock_refusals", own.skewed ? "yes" : "no");
+    stats_emit_number(s, "clock_skew", metric_get(&s->worker->node->shared, M_CLUSTER_CLOCK_SKEW));
+    emit_hex(s, "clock_peer", atomic_load(&s->worker->node->skew.peer));
     cluster_emit_members(s, v);
     stats_emit_number(s, "replicas", v->replicas);
     stats_emit_number(s, "ring_ops", v->ring_ops);

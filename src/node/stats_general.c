@@ -61,7 +61,7 @@ figure_uptime(const struct figures *f)
 static int64_t
 figure_time(const struct figures *f)
 {
-    return f->worker->now / USEC_PER_SEC;
+    return worker_wall_ms(f->worker) / 1000;
 }
 
 static void

@@ -360,12 +360,13 @@ line_printf(const struct watch_from *f, unsigned stream, const char *fmt, ...)
 {
     char line[LINE_ROOM];
     uint64_t gid = atomic_fetch_add_explicit(&f->all->gid, 1, memory_order_relaxed) + 1;
+    usec_t wall = store_wall(f->all->store, f->now);
     int n, m;
     va_list ap;
 
     /* The microseconds have no leading zeroes, and readers of these lines know it so. */
-    n = snprintf(line, sizeof line, "ts=%lld.%d gid=%llu ", (long long)(f->now / USEC_PER_SEC),
-                 (int)(f->now % USEC_PER_SEC), (unsigned long long)gid);
+    n = snprintf(line, sizeof line, "ts=%lld.%d gid=%llu ", (long long)(wall / USEC_PER_SEC),
+                 (int)(wall % USEC_PER_SEC), (unsigned long long)gid);
     va_start(ap, fmt);
     m = vsnprintf(line + n, sizeof line - (size_t)n, fmt, ap);
     va_end(ap);

@@ -202,3 +202,10 @@ size_t worker_buffer_share(const struct worker *w);
 void worker_turn(struct worker *w, usec_t now);
 /* Looks who observes; once a turn is often enough. */
 void worker_look(struct worker *w);
+
+/* Returns the time of day of this turn in ms; w->now is steady time (base/clock.h). */
+static inline int64_t
+worker_wall_ms(const struct worker *w)
+{
+    return store_wall(w->node->store, w->now) / USEC_PER_MSEC;
+}

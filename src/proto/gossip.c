@@ -235,6 +235,25 @@ put_keys(char *p, const struct gossip_message *m)
 }
 
 static char *
+put_clock(char *p, const struct gossip_message *m)
+{
+    p = put(p, (uint64_t)m->stamp, 8);
+    p = put(p, m->digest, 8);
+    p = put(p, m->id, 8);
+    return put(p, m->refused, 1);
+}
+
+static void
+get_clock(struct input *in, struct gossip_message *m)
+{
+    m->stamp = (usec_t)get(in, 8);
+    m->digest = get(in, 8);
+    m->id = get(in, 8);
+    m->refused = get(in, 1) != 0;
+    in->bad |= m->stamp < 0;
+}
+
+static char *
 put_gone(char *p, const struct gossip_message *m)
 {
     p = put(p, m->state == MEMBER_LEFT, 1);
@@ -313,6 +332,9 @@ put_body(char *p, const struct gossip_message *m)
         break;
     case GOSSIP_KEYS:
         p = put_keys(p, m);
+        break;
+    case GOSSIP_CLOCK:
+        p = put_clock(p, m);
         break;
     case GOSSIP_GONE:
         p = put_gone(p, m);
@@ -422,6 +444,9 @@ body_read(struct input *in, struct gossip_message *m, struct member_info *info)
     case GOSSIP_ALIVE:
         get_alive(in, m, info);
         break;
+    case GOSSIP_CLOCK:
+        get_clock(in, m);
+        break;
     case GOSSIP_GONE:
         get_gone(in, m, info);
         break;
@@ -468,7 +493,7 @@ gossip_next(struct gossip_reader *r, struct gossip_message *ret)
             return GOSSIP_MALFORMED; /* gossip_open() refused it, and it was read all the same */
         }
         r->rest = slice_from(in.rest, (size_t)len);
-        if (type < GOSSIP_PING || type > GOSSIP_GONE) {
+        if (type < GOSSIP_PING || type > GOSSIP_CLOCK) {
             continue;
         }
         in.rest.len = (size_t)len;

@@ -1,6 +1,9 @@
 /*
  * clock.c - what time it is: seconds for what expires, versions for what was written when, and the
  * floor that flush_all puts under the versions.
+ *
+ * Seconds count steady time.  Versions follow the time of day, but never back: where they are ahead
+ * of it by a step, they have a lead, and advance at half speed until the lead is used up.
  */
 #include "store/impl.h"
 
@@ -11,6 +14,7 @@
 #define VERSION_LOW_MASK (VERSION_MS - 1) /* counter and tag */
 #define VERSION_TAG_MASK UINT64_C(0xff)
 #define VERSION_MAX      (UINT64_C(1) << 62) /* in 2163; without a limit, so that none runs over */
+#define LEAD_MAX         (VERSION_MAX / 4 * 3) /* in 2128: a lead leaves room to advance */
 /* How far the clocks of two threads may lie apart: a long turn is 256 ms. */
 #define TURN_MAX         (256 * VERSION_MS)
 /* 16 ms that others' clocks may wander without being followed: if each little lead were, the nodes
@@ -19,6 +23,12 @@
 /* So often a lead gets shorter by a ms, lest one wrong clock is followed for ever.  A node that is
  * still ahead makes up for it with its next record. */
 #define CALM_SECONDS     60
+
+static uint64_t
+max_u64(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
 
 static uint64_t
 version_of_ms(int64_t unix_ms)
@@ -36,23 +46,122 @@ version_max(const struct store *s, int64_t unix_ms)
     return max == 0 ? VERSION_MAX : version_of_ms(unix_ms + max / USEC_PER_MSEC + 1) - 1;
 }
 
-/* The same, but this node's clock never counts as earlier than it was in an earlier run. */
-static uint64_t
-version_believed(const struct store *s, int64_t unix_ms)
+usec_t
+store_wall(const struct store *s, usec_t time)
 {
-    uint64_t max = version_max(s, unix_ms);
+    return time + atomic_load_explicit(&s->step, memory_order_acquire);
+}
+
+/* The least time in the versions at a steady time.  Read it after step and ahead. */
+static usec_t
+lead_time(const struct store *s, usec_t time)
+{
+    return (time + atomic_load_explicit(&s->lead_end, memory_order_relaxed)) / 2;
+}
+
+/* The greatest version that is believed at a steady time, given a lead or an earlier run. */
+static uint64_t
+version_believed(const struct store *s, usec_t time)
+{
+    usec_t wall = store_wall(s, time), lead = lead_time(s, time);
+    uint64_t max = version_max(s, (wall > lead ? wall : lead) / USEC_PER_MSEC);
     uint64_t resumed = atomic_load_explicit(&s->resumed, memory_order_relaxed);
 
     return max > resumed ? max : resumed;
+}
+
+static inline uint64_t
+version_at(const struct store *s, usec_t time)
+{
+    usec_t wall = store_wall(s, time);
+    uint64_t version = version_of_ms(wall / USEC_PER_MSEC) +
+                       atomic_load_explicit(&s->ahead, memory_order_acquire);
+    usec_t lead = lead_time(s, time);
+
+    return lead > wall ? max_u64(version, version_of_ms(lead / USEC_PER_MSEC)) : version;
+}
+
+uint64_t
+store_version_at(const struct store *s, usec_t time)
+{
+    if (time < atomic_load(&s->jumped_at)) {
+        return version_of_ms((time + atomic_load(&s->step_least)) / USEC_PER_MSEC);
+    }
+    return version_at(s, time);
+}
+
+/* Keeps versions above this one from now on. */
+static void
+lead_raise_locked(struct store *s, uint64_t version, usec_t now)
+{
+    usec_t end = 2 * (store_time_of(version) + USEC_PER_MSEC) - now;
+
+    if (end > atomic_load(&s->lead_end)) {
+        atomic_store(&s->lead_end, end);
+    }
+}
+
+/* Versions have jumped: a delayed flush must still cover all that is written before it. */
+static void
+flush_restamp_locked(struct store *s)
+{
+    uint32_t at = atomic_load(&s->flush_at);
+    uint64_t version = version_at(s, (s->epoch + at) * USEC_PER_SEC);
+
+    if (at != 0 && version != 0) {
+        store_raise(&s->flush_version, version - 1);
+    }
+}
+
+usec_t
+store_set_step(struct store *s, usec_t step, usec_t now)
+{
+    if (step == atomic_load(&s->step)) {
+        return 0;
+    }
+    spin_lock(&s->flush_lock);
+    if (step < atomic_load(&s->step_least)) {
+        atomic_store(&s->step_least, step);
+    }
+    atomic_store(&s->jumped_at, now);
+    lead_raise_locked(s, version_at(s, now), now);
+    atomic_store(&s->ahead, 0); /* it was measured against the old time of day */
+    atomic_store(&s->step_seconds, clock_round(step));
+    usec_t change = step - atomic_exchange(&s->step, step);
+    flush_restamp_locked(s);
+    spin_unlock(&s->flush_lock);
+    return change;
+}
+
+void
+store_accept(struct store *s, uint64_t version, usec_t now)
+{
+    if (version > LEAD_MAX ||
+        (version <= version_at(s, now) + AHEAD_SLACK && version <= version_believed(s, now))) {
+        return;
+    }
+    spin_lock(&s->flush_lock);
+    if (version > version_at(s, now) + TURN_MAX) {
+        atomic_store(&s->jumped_at, now);
+    }
+    lead_raise_locked(s, version, now);
+    flush_restamp_locked(s);
+    spin_unlock(&s->flush_lock);
+}
+
+uint64_t
+store_lead(const struct store *s, usec_t now)
+{
+    usec_t wall = store_wall(s, now), lead = lead_time(s, now);
+
+    return lead > wall ? version_of_ms(lead / USEC_PER_MSEC) : 0;
 }
 
 /* The version that a turn begins with. */
 static uint64_t
 version_now(const struct store *s, usec_t now)
 {
-    uint64_t ahead = atomic_load_explicit(&s->ahead, memory_order_relaxed);
-
-    return (version_of_ms(now / USEC_PER_MSEC) + ahead) | s->config.node_tag;
+    return version_at(s, now) | s->config.node_tag;
 }
 
 /*
@@ -64,13 +173,17 @@ static void
 clock_follow(struct store_ctx *c, uint64_t seen)
 {
     struct store *s = c->store;
-    int64_t ms = c->now / USEC_PER_MSEC;
+    int64_t ms = store_wall(s, c->now) / USEC_PER_MSEC;
 
-    if (seen <= version_max(s, ms)) {
+    if (store_lead(s, c->now) != 0) {
+        store_accept(s, seen, c->now);
+    } else if (seen <= version_max(s, ms) && seen > version_of_ms(ms)) {
         store_raise(&s->ahead, (seen - version_of_ms(ms)) & ~VERSION_LOW_MASK);
-        store_raise(&s->removed, seen); /* for threads whose turn goes on */
-        c->wall = version_now(s, c->now);
+    } else {
+        return;
     }
+    store_raise(&s->removed, seen); /* for threads whose turn goes on */
+    c->wall = version_now(s, c->now);
 }
 
 void
@@ -105,7 +218,7 @@ store_seconds(const struct store_ctx *c)
 int64_t
 store_epoch(const struct store *s)
 {
-    return s->epoch;
+    return s->epoch + atomic_load_explicit(&s->step_seconds, memory_order_relaxed);
 }
 
 uint32_t
@@ -114,17 +227,11 @@ store_expiry(const struct store_ctx *c, int64_t exptime)
     if (exptime == 0) {
         return 0;
     }
-    int64_t at = exptime <= EXPTIME_REL_MAX ? exptime + c->sec : exptime - c->store->epoch;
+    int64_t at = exptime <= EXPTIME_REL_MAX ? exptime + c->sec : exptime - store_epoch(c->store);
     if (exptime < 0 || at <= STORE_CLOCK_START) {
         return 1;
     }
     return at > UINT32_MAX ? UINT32_MAX : (uint32_t)at;
-}
-
-static uint64_t
-max_u64(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
 }
 
 uint64_t
@@ -183,10 +290,16 @@ store_calm_clock(struct store_ctx *c)
     }
 }
 
+uint64_t
+store_version_limit(const struct store_ctx *c)
+{
+    return version_believed(c->store, c->now);
+}
+
 bool
 store_is_future(const struct store_ctx *c, uint64_t version)
 {
-    return version > version_believed(c->store, c->now / USEC_PER_MSEC);
+    return version > store_version_limit(c);
 }
 
 /*
@@ -200,13 +313,6 @@ store_note_removed(struct store_ctx *c, uint64_t version)
     if (version + TURN_MAX >= c->wall) {
         store_raise(&c->store->removed, version);
     }
-}
-
-uint64_t
-store_version_at(const struct store *s, usec_t time)
-{
-    return version_of_ms(time / USEC_PER_MSEC) +
-           atomic_load_explicit(&s->ahead, memory_order_relaxed);
 }
 
 usec_t
@@ -245,8 +351,7 @@ store_flush_stamp(struct store_ctx *c, uint32_t at)
     if (at <= c->sec) {
         return store_next_version(c, store_last_version(c));
     }
-    uint64_t ahead = atomic_load_explicit(&s->ahead, memory_order_relaxed);
-    return version_of_ms((s->epoch + at) * 1000) + ahead - 1;
+    return version_at(s, (s->epoch + at) * USEC_PER_SEC) - 1;
 }
 
 void
@@ -255,7 +360,7 @@ store_flush_below(struct store_ctx *c, uint32_t at, uint64_t version)
     struct store *s = c->store;
     bool now = at <= c->sec;
     /* Else one wrong clock would make all nodes write versions that they refuse from each other. */
-    uint64_t max = version_believed(s, now ? c->now / USEC_PER_MSEC : (s->epoch + at) * 1000);
+    uint64_t max = version_believed(s, now ? c->now : (s->epoch + at) * USEC_PER_SEC);
 
     version = version < max ? version : max;
     spin_lock(&s->flush_lock);

@@ -121,7 +121,7 @@ struct store {
     struct store_config config;
     struct tuning tuning;
     _Atomic unsigned watched; /* kinds of events that are kept */
-    int64_t epoch;                  /* unix second of store second 0 */
+    int64_t epoch;                  /* steady time of store second 0, in seconds */
     _Atomic uint64_t floor;         /* versions at or below are dead */
     _Atomic uint64_t removed;       /* highest version of a key that went soon after it was
                                        written, and of threads that ended */
@@ -129,6 +129,11 @@ struct store {
     _Atomic uint64_t flush_version; /* its floor */
     struct spin flush_lock;
     _Atomic uint64_t ahead; /* by how much versions run ahead of the own time of day: whole ms */
+    _Atomic usec_t step;    /* time of day minus steady time; changed under flush_lock */
+    _Atomic int64_t step_seconds; /* the same, rounded */
+    _Atomic usec_t step_least; /* the lowest step so far */
+    _Atomic usec_t jumped_at;  /* steady time of the last jump of the versions; 0: none */
+    _Atomic usec_t lead_end; /* see lead_time() in clock.c; changed under flush_lock */
     _Atomic uint64_t seen;  /* highest version from elsewhere that was ahead of them */
     _Atomic uint64_t resumed; /* highest that is believed whatever the clock says: an earlier run of
                                  this node was as far */

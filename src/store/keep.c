@@ -222,7 +222,7 @@ keep_fill(const struct store *s, struct keep *k)
 {
     k->pages = s->slab.fresh;
     k->granted = atomic_load_explicit(&s->slab.granted, memory_order_relaxed);
-    k->epoch = s->epoch;
+    k->epoch = store_epoch(s);
     k->floor = atomic_load_explicit(&s->floor, memory_order_relaxed);
     k->flush_version = atomic_load_explicit(&s->flush_version, memory_order_relaxed);
     k->flush_at = atomic_load_explicit(&s->flush_at, memory_order_relaxed);

@@ -9,7 +9,7 @@
  * which is a spin lock: the code between may not wait for anything.  Between store_lock() and
  * store_unlock() no second key may be locked by the same thread.
  *
- * Time: store_turn() gives the ctx the time of day; all expiry times are seconds on the store's
+ * Time: store_turn() gives the ctx the steady time; all expiry times are seconds on the store's
  * clock, which starts at STORE_CLOCK_START when the store is made, so that 0 can mean "never".
  *
  * Versions: 63-bit hybrid logical clock stamps: 43 bits of ms since 2024-01-01, 12 bits of counter,
@@ -137,11 +137,18 @@ struct store *store_of(struct store_ctx *c);
  * thread. */
 void store_tune(struct store *s, const struct store_tuning *t);
 
-/* Tells the ctx the time of day; once per turn of a loop. */
+/*
+ * Sets the time of day to the steady time plus step (base/clock.h).  Stored items keep their
+ * remaining time to live, and versions do not go back.  Returns the change.  Any thread.
+ */
+usec_t store_set_step(struct store *s, usec_t step, usec_t now);
+/* Returns the time of day at a steady time.  Any thread. */
+usec_t store_wall(const struct store *s, usec_t time);
+/* Tells the ctx the steady time; once per turn of a loop. */
 void store_turn(struct store_ctx *c, usec_t now);
 /* Seconds on the store's clock, as of the last store_turn(). */
 uint32_t store_seconds(const struct store_ctx *c);
-/* The unix time (seconds) that corresponds to 0 on the store's clock. */
+/* The unix time (seconds) that corresponds to 0 on the store's clock; it moves with a step. */
 int64_t store_epoch(const struct store *s);
 /*
  * Turns a client's exptime into seconds on the store's clock: 0 stays 0 (never), negative is
@@ -458,9 +465,21 @@ enum store_merged store_judge_offer(struct store_ctx *c, const struct store_reco
  * The thread of store_tick().
  */
 bool store_keep_deletions(struct store_ctx *c, bool keep, unsigned budget);
-/* About the version of what was written at that time of day, and the other way round. */
+/*
+ * Returns about the version of what was written at that steady time, or a lower one if versions
+ * have jumped since.  store_time_of() returns the time of day in a version.
+ */
 uint64_t store_version_at(const struct store *s, usec_t time);
 usec_t store_time_of(uint64_t version);
+/* Returns the greatest version that is not too far ahead (config.clock_ahead_max). */
+uint64_t store_version_limit(const struct store_ctx *c);
+/*
+ * Continues this store's versions from a trusted one, however far ahead it is.  They then advance
+ * at half speed until the time of day has caught up.  Any thread.
+ */
+void store_accept(struct store *s, uint64_t version, usec_t now);
+/* Returns the current version while the time of day is catching up, else 0.  Any thread. */
+uint64_t store_lead(const struct store *s, usec_t now);
 /* No version that this store has given so far is greater. */
 uint64_t store_last_version(struct store_ctx *c);
 /* What this ctx writes from now on has greater versions than this.  If it is ahead of the own

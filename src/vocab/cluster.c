@@ -79,6 +79,7 @@ gossip_size(const struct gossip_message *m)
     case GOSSIP_GONE:
         return TLV + 1 + 8 + 8 + info_size(m->info);
     case GOSSIP_SUSPECT:
+    case GOSSIP_CLOCK:
         return TLV + 8 + 8 + 8 + 1;
     case GOSSIP_DEAD:
         return TLV + 8 + 8 + 8;

@@ -141,6 +141,8 @@ enum gossip_kind {
                         keys: all of it, in a state that nobody else can read */
     GOSSIP_GONE,     /* state, incarnation, info of a member that is dead or has left; stamp: for
                         how long.  Only in a whole state */
+    GOSSIP_CLOCK,    /* stamp: the sender's time of day; digest: its store_lead(); refused: it has
+                        refused copies; id: the receiver if their clocks differ, else 0 */
 };
 
 struct gossip_message {

@@ -57,6 +57,7 @@ check_message(const struct gossip_message *m)
     case GOSSIP_AGREED:
         break;
     case GOSSIP_KEYS:
+    case GOSSIP_CLOCK:
         assert(m->stamp >= 0 && m->keys.len <= KEYRING_PACKED_MAX);
         break;
     }

@@ -421,6 +421,8 @@ host_take_note(struct host *h, const struct control_note *n)
                    n->key);
         break;
     case CONTROL_PLACEMENT:
+    case CONTROL_CLOCK:
+    case CONTROL_FUTURE:
         break;
     }
 }

@@ -207,6 +207,7 @@ FINDINGS = [
     ("view.ring.changing = true", "busy", "changing"),
     ("nodes[1].lists.cluster.now.ring_digest = 'b'", "bad", "digest"),
     ("nodes[1].lists.cluster.now.keys_behind = 1", "warn", "keys"),
+    ("nodes[1].lists.cluster.now.clock_skew = -60", "bad", "clocks"),
     ("view.rates.unanswered = 3", "bad", "unanswered"),
     ("view.rates.refused = 3", "bad", "memory"),
     ("nodes[1].lists.general.now.accepting_conns = 0", "bad", "connections"),

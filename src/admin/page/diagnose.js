@@ -127,6 +127,19 @@ function* keys({ nodes }) {
     }
 }
 
+function* clocks({ nodes }) {
+    const skew = (node) => Math.abs(node.error ? 0 : (node.lists.cluster?.now.clock_skew ?? 0));
+    const worst = Math.max(...nodes.map(skew));
+    if (worst > 0) {
+        yield {
+            level: "bad",
+            key: "clocks",
+            what: `The clocks of the nodes differ by ${seconds(worst)}: writes get no copies.`,
+            todo: "Check NTP, and stop no node until then. magpiectl sync-status names the nodes.",
+        };
+    }
+}
+
 function* links({ nodes }) {
     for (const node of nodes) {
         const open = Object.values(node.error ? {} : (node.lists.peers?.now ?? {})).filter((peer) =>
@@ -263,6 +276,7 @@ const CHECKS = [
     memory,
     full,
     disagreeing,
+    clocks,
     silent,
     keys,
     links,

@@ -344,7 +344,7 @@ Test(gossip, what_is_not_known_is_skipped)
         size_t n = gossip_write(&m[i], body, sizeof body);
 
         packet_tlv(&p, (int)m[i].kind, body + 3, n - 3 + 5); /* five bytes more than we know */
-        packet_tlv(&p, GOSSIP_GONE + 1, body, 40);
+        packet_tlv(&p, GOSSIP_CLOCK + 1, body, 40);
     }
     cr_assert(eq(int, gossip_open(&r, slice_of(p.bytes, p.len), header.label), GOSSIP_OK));
     for (size_t i = 0; i < KINDS; i++) {

@@ -254,3 +254,49 @@ Test(clock, a_node_that_was_here_before_believes_itself)
     cr_expect(engine_set(&e, "k", "later") < now + VERSION_MS(3702 * 1000), "it follows no clock");
     engine_fini(&e);
 }
+
+Test(clock, versions_rise_after_a_step_back_and_return_to_the_time_of_day)
+{
+    struct store_config config = engine_config(8 << 20);
+    struct engine e;
+
+    engine_init(&e, &config);
+    uint64_t last = store_version_at(e.store, e.now);
+    cr_expect_eq(store_set_step(e.store, -60 * USEC_PER_SEC, e.now), -60 * USEC_PER_SEC);
+    for (int i = 0; i < 121; i++) {
+        engine_pass(&e, 1);
+        cr_assert(store_version_at(e.store, e.now) >= last + VERSION_MS(499));
+        last = store_version_at(e.store, e.now);
+    }
+    cr_expect_eq(store_lead(e.store, e.now), 0);
+    cr_expect_eq(store_time_of(engine_set(&e, "k", "v")) / USEC_PER_SEC, e.now / USEC_PER_SEC - 60);
+    engine_fini(&e);
+}
+
+Test(clock, delayed_flush_covers_writes_after_versions_jumped)
+{
+    for (int by_step = 0; by_step <= 1; by_step++) {
+        struct store_config config = engine_config(8 << 20);
+        uint64_t floor, later;
+        uint32_t at;
+        struct engine e;
+
+        engine_init(&e, &config);
+        store_flush(e.ctx, store_seconds(e.ctx) + 10);
+        uint64_t past = store_version_at(e.store, e.now - 1);
+        if (by_step) {
+            (void)store_set_step(e.store, 60 * USEC_PER_SEC, e.now);
+        } else {
+            store_accept(e.store, store_version_at(e.store, e.now) + VERSION_MS(60000), e.now);
+        }
+        cr_expect_eq(store_version_at(e.store, e.now - 1), past, "the past does not jump");
+        engine_pass(&e, 5);
+        uint64_t version = engine_set(&e, "k", "v");
+        store_flush_state(e.store, &floor, &at, &later);
+        cr_expect_eq(floor, 0, "the delay is not cut short");
+        engine_pass(&e, 6);
+        store_flush_state(e.store, &floor, &at, &later);
+        cr_expect(floor >= version);
+        engine_fini(&e);
+    }
+}

@@ -1,0 +1,115 @@
+/*
+ * machine.c - gives one process a time of day and a network that a test can change (LD_PRELOAD).
+ *
+ * machines.py compiles it, and writes the struct machine in the file named by TEST_MACHINE.
+ * A connection to a blocked port fails at the end that opened it; datagrams to one are dropped.
+ */
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+
+struct machine {
+    int64_t ahead_seconds;
+    uint8_t blocked[UINT16_MAX + 1]; /* by port */
+};
+
+static const volatile struct machine *machine;
+static __typeof__(clock_gettime) *libc_clock_gettime;
+static __typeof__(connect) *libc_connect;
+static __typeof__(recv) *libc_recv;
+static __typeof__(sendmsg) *libc_sendmsg;
+static __typeof__(sendto) *libc_sendto;
+
+__attribute__((constructor)) static void
+machine_init(void)
+{
+    int fd = open(getenv("TEST_MACHINE"), O_RDONLY);
+
+    machine = mmap(NULL, sizeof *machine, PROT_READ, MAP_SHARED, fd, 0);
+    if (machine == MAP_FAILED) {
+        abort();
+    }
+    close(fd);
+    libc_clock_gettime = dlsym(RTLD_NEXT, "clock_gettime");
+    libc_connect = dlsym(RTLD_NEXT, "connect");
+    libc_recv = dlsym(RTLD_NEXT, "recv");
+    libc_sendmsg = dlsym(RTLD_NEXT, "sendmsg");
+    libc_sendto = dlsym(RTLD_NEXT, "sendto");
+}
+
+int
+clock_gettime(clockid_t id, struct timespec *ret)
+{
+    int result;
+
+    if (!libc_clock_gettime) { /* a sanitizer asks before constructors run */
+        return (int)syscall(SYS_clock_gettime, id, ret);
+    }
+    result = libc_clock_gettime(id, ret);
+    if (result == 0 && id == CLOCK_REALTIME) {
+        ret->tv_sec += machine->ahead_seconds;
+    }
+    return result;
+}
+
+/* Sets errno if the address is blocked. */
+static bool
+address_is_blocked(const void *address)
+{
+    const struct sockaddr_in *in = address;
+
+    if (!in || in->sin_family != AF_INET || !machine->blocked[ntohs(in->sin_port)]) {
+        return false;
+    }
+    errno = ENETUNREACH;
+    return true;
+}
+
+static bool
+peer_is_blocked(int fd)
+{
+    struct sockaddr_storage peer;
+    socklen_t size = sizeof peer;
+
+    return getpeername(fd, (struct sockaddr *)&peer, &size) == 0 && address_is_blocked(&peer);
+}
+
+int
+connect(int fd, const struct sockaddr *to, socklen_t size)
+{
+    return address_is_blocked(to) ? -1 : libc_connect(fd, to, size);
+}
+
+ssize_t
+recv(int fd, void *bytes, size_t len, int flags)
+{
+    return peer_is_blocked(fd) ? -1 : libc_recv(fd, bytes, len, flags);
+}
+
+ssize_t
+sendmsg(int fd, const struct msghdr *message, int flags)
+{
+    return peer_is_blocked(fd) ? -1 : libc_sendmsg(fd, message, flags);
+}
+
+ssize_t
+sendto(int fd, const void *bytes, size_t len, int flags, const struct sockaddr *to, socklen_t size)
+{
+    return address_is_blocked(to) ? (ssize_t)len : libc_sendto(fd, bytes, len, flags, to, size);
+}
+
+ssize_t
+send(int fd, const void *bytes, size_t len, int flags)
+{
+    return peer_is_blocked(fd) ? -1 : libc_sendto(fd, bytes, len, flags, NULL, 0);
+}

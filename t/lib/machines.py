@@ -1,0 +1,190 @@
+"""Runs a cluster whose nodes each have a clock, a network and a disk that a test can change.
+
+    with Machines(4) as c:
+        c.cut([0, 1], [2, 3]); c.apart([0, 1], [2, 3]); c.heal(); c.synced()
+
+Needs a C compiler for machine.c, and no privileges.
+"""
+
+import itertools
+import os
+import shutil
+import struct
+import subprocess
+import tempfile
+import threading
+import time
+
+import tap
+from cluster import AGREE, Cluster, states
+from server import PROGRAM, NotStarted, wait_until
+
+_folder = tempfile.TemporaryDirectory(prefix="magpie-t-")
+_CLOCK = struct.Struct("=q")  # in front of one byte for each port
+
+
+def _library():
+    path = os.path.join(_folder.name, "machine.so")
+    if not os.path.exists(path):
+        compiler = shutil.which("cc") or tap.skip_all("cc is not installed")
+        source = os.path.join(os.path.dirname(os.path.abspath(__file__)), "machine.c")
+        subprocess.run([compiler, "-shared", "-fPIC", "-o", path, source, "-ldl"], check=True)
+    return path
+
+
+class Machines(Cluster):
+    """As Cluster.  clocks: {index: seconds ahead}; disks: each node has a data directory."""
+
+    def __init__(self, count, clocks=None, disks=False, program=PROGRAM, **settings):
+        self.folder = tempfile.mkdtemp(dir=_folder.name)
+        self.program = program  # of the nodes that are started from now on
+        for index, ahead in (clocks or {}).items():
+            self.set_clock(index, ahead)
+        if disks:
+            settings["data_dir"] = os.path.join(self.folder, "data-%d")
+        super().__init__(count, "-v", "-t", "2", **settings)
+
+    def _file(self, index):
+        path = os.path.join(self.folder, "machine-%d" % index)
+        with open(path, "ab") as file:
+            file.truncate(_CLOCK.size + 65536)
+        return path
+
+    def _write(self, index, offset, data):
+        with open(self._file(index), "r+b") as file:
+            os.pwrite(file.fileno(), data, offset)
+
+    def start(self, index, **settings):
+        self.more["program"] = self.program
+        self.more["env"] = {
+            "LD_PRELOAD": _library(), "TEST_MACHINE": self._file(index),
+            "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+        return super().start(index, **settings)
+
+    def set_clock(self, index, ahead):
+        """Sets a node's time of day so many seconds ahead of the true one."""
+        self._write(index, 0, _CLOCK.pack(ahead))
+
+    def cut(self, *groups):
+        """Separates the groups, and ends earlier cuts.  A node in no group reaches all."""
+        side = {index: number for number, group in enumerate(groups) for index in group}
+        for a, b in itertools.permutations(range(len(self.nodes)), 2):
+            blocked = a in side and b in side and side[a] != side[b]
+            self._write(a, _CLOCK.size + self.cluster_ports[b], bytes([blocked]))
+
+    def heal(self):
+        """Ends all cuts."""
+        self.cut()
+
+    def power_off(self):
+        """Kills all nodes; none sees another one die."""
+        indices = [node.index for node in self.running()]
+        for index in indices:
+            self.pause(index)
+        for index in indices:
+            self.kill(index)
+
+    def until(self, condition, what, seconds=2 * AGREE):
+        """Waits for a condition, or raises NotStarted."""
+        if not wait_until(condition, seconds):
+            raise NotStarted("not true after %g s: %s" % (seconds, what))
+
+    def apart(self, *groups):
+        """Waits until each node takes only its own group for alive and unsuspected."""
+        self.until(lambda: all(list(states(self.node(i)).values()).count("alive") == len(group)
+                               for group in groups for i in group), "the cut is noticed")
+
+    def synced(self, group=None):
+        """Waits until these nodes, or all that run, are one cluster with no copy missing."""
+        nodes = self.running() if group is None else [self.node(i) for i in group]
+        self.until(lambda: self.agreed(nodes, len(nodes)) and
+                   all(node.cluster()["in_sync"] == "all" for node in nodes), "in sync")
+
+    def expect(self, values, name, group=None):
+        """Checks {key: value, or None for a miss} through these nodes, or all that run."""
+        wrong = {}
+        for node in self.running() if group is None else map(self.node, group):
+            bad = [(key, got, values[key]) for key, got in read(node, values).items()
+                   if got != values[key]]
+            if bad:
+                wrong[node.index] = "%d of %d; (key, got, want): %r" % (len(bad), len(values), bad[:2])
+        return tap.ok(not wrong, name, wrong)
+
+
+def records(prefix, count=500, value=b"first"):
+    """Returns {key: value} for so many keys."""
+    return {b"%s-%d" % (prefix, number): value for number in range(count)}
+
+
+def write(node, values, ttl=0):
+    """Stores {key: value}; None deletes.  Returns the part that was acknowledged."""
+    with node.conn() as conn:
+        conn.send(b"".join(b"delete %s\r\n" % key if value is None else
+                           b"set %s 0 %d %d\r\n%s\r\n" % (key, ttl, len(value), value)
+                           for key, value in values.items()))
+        return {key: value for key, value in values.items()
+                if conn.line() in (b"STORED\r\n", b"DELETED\r\n", b"NOT_FOUND\r\n")}
+
+
+def store(node, values, ttl=0):
+    """As write(), and checks that all are acknowledged."""
+    tap.is_(len(write(node, values, ttl)), len(values), "node %d acknowledges all" % node.index)
+    return dict(values)
+
+
+def read(node, keys):
+    """Returns {key: value, None for a miss, or the error line}.  Values have no line ends."""
+    def answer(conn):
+        line = conn.line()
+        return conn.line()[:-2] if line.startswith(b"VA ") else None if line == b"EN\r\n" else line
+
+    with node.conn() as conn:
+        conn.send(b"".join(b"mg %s v\r\n" % key for key in keys))
+        return {key: answer(conn) for key in keys}
+
+
+class Load:
+    """Calls step(round) in a thread for as long as the with block runs, and once after it."""
+
+    def __init__(self, step):
+        self.step, self.rounds, self.longest = step, 0, 0.0
+        self.error = None
+        self.stop = threading.Event()
+        self.thread = threading.Thread(target=self._run)
+
+    def _run(self):
+        try:
+            last = False
+            while not last:
+                last = self.stop.wait(0.001)
+                began = time.monotonic()
+                self.step(self.rounds)
+                self.longest = max(self.longest, time.monotonic() - began)
+                self.rounds += 1
+        except Exception as error:  # raised again in the test's thread
+            self.error = error
+
+    def __enter__(self):
+        self.thread.start()
+        wait_until(lambda: self.rounds > 0 or self.error)
+        return self
+
+    def __exit__(self, kind, error, trace):
+        self.stop.set()
+        self.thread.join()
+        if self.error and kind is None:
+            raise self.error
+
+
+def run(scenarios, names):
+    """Runs the named scenarios; with no names, those that TESTS selects, or all."""
+    known = {scenario.__name__: scenario for scenario in scenarios}
+    wanted = os.environ.get("TESTS", "")
+    names = names or (wanted.split(",") if wanted and "/" not in wanted else list(known))
+    if not set(names) <= set(known):
+        raise SystemExit("scenarios: " + " ".join(known))
+    for name in names:
+        began = time.monotonic()
+        tap.guarded(known[name])
+        tap.note("%s: %.1f s" % (name, time.monotonic() - began))
+    tap.done()
