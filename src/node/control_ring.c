@@ -76,6 +76,20 @@ fact_ends_lost(const struct ring_op *was, const struct ring_op *op)
     return was->kind == RING_OP_MEMBER && was->state == RING_LOST && op->kind == RING_OP_REMOVED;
 }
 
+/* Returns the weight that a fact gives its node in the current ring. */
+static unsigned
+fact_weight(const struct ring_op *op)
+{
+    return op->kind == RING_OP_MEMBER && op->state != RING_JOINING ? op->weight : 0;
+}
+
+/* True if a fact moves keys between other nodes: weighted ketama scales all points by the total. */
+static bool
+fact_rescales(const struct control *c, const struct ring_op *was, const struct ring_op *op)
+{
+    return c->view->placement == RING_KETAMA_WEIGHTED && fact_weight(was) != fact_weight(op);
+}
+
 /* Takes a fact in; if it is news, others shall know it too. */
 static void
 ring_take(struct control *c, const struct ring_op *op, usec_t now)
@@ -105,7 +119,7 @@ ring_take(struct control *c, const struct ring_op *op, usec_t now)
     control_compare_fact(c, &before, op, now);
     /* With one copy it is who leaves that hands its keys over. */
     if (c->self.phase == PHASE_UP &&
-        (fact_ends_lost(&before, op) ||
+        (fact_ends_lost(&before, op) || fact_rescales(c, &before, op) ||
          (fact_deposes(c, &before, op) &&
           (control_replicas(c) > 1 || before.state == RING_LEAVING)))) {
         control_agree_begin(c, now);
