@@ -1584,6 +1584,7 @@ CLUSTER_TESTS = \
 	t/cluster/examples.py \
 	t/cluster/faults.py \
 	t/cluster/hot.py \
+	t/cluster/joins.py \
 	t/cluster/keys.py \
 	t/cluster/network.py \
 	t/cluster/operators.py \
@@ -1733,6 +1734,17 @@ twin-cluster: all
 	$(AM_TESTS_ENVIRONMENT) TWIN_SECONDS='$(TWIN_SECONDS)' TWIN_SEED="$(TWIN_SEED)" \
 	    $(PYTHON3) $(srcdir)/t/cluster/differential.py
 
+# Builds the last release from git, unless OLD_MAGPIED names its magpied.
+RELEASE_COMMIT = 7fc4999
+RELEASE_DIR = release-$(RELEASE_COMMIT)
+check-upgrade: all
+	test -n '$(OLD_MAGPIED)' || test -x $(RELEASE_DIR)/magpied || { \
+	    rm -rf $(RELEASE_DIR) && $(MKDIR_P) $(RELEASE_DIR) && \
+	    git -C $(top_srcdir) archive $(RELEASE_COMMIT) | tar -x -C $(RELEASE_DIR) && \
+	    cd $(RELEASE_DIR) && ./bootstrap && ./configure CC='$(CC)' && $(MAKE) magpied; }
+	$(AM_TESTS_ENVIRONMENT) old='$(OLD_MAGPIED)'; OLD_MAGPIED="$${old:-$(RELEASE_DIR)/magpied}" \
+	    $(PYTHON3) $(srcdir)/t/cluster/upgrade.py
+
 SOAK_SECONDS = 600
 if HAVE_PYTHON3
 SOAK_CLIENTS = $(PYTHON3) $(srcdir)/t/system/soak.py
@@ -1868,6 +1880,7 @@ help:
 	@echo 'make check-tsan      the stress programs under ThreadSanitizer'
 	@echo 'make check-package   builds the packages for Debian, installs them in a bare one, and removes them'
 	@echo 'make check-machine   and then tries the service in a virtual machine, with crashes and a reboot'
+	@echo 'make check-upgrade   clusters and data directories shared with the last release; OLD_MAGPIED=PROGRAM'
 	@echo 'make fuzz            libFuzzer, FUZZ_SECONDS=$(FUZZ_SECONDS) for each target (clang)'
 	@echo 'make fuzz-coverage   how many lines of each parser the corpora reach (clang)'
 	@echo 'make soak-clients    all kinds of clients at once for SOAK_SECONDS=$(SOAK_SECONDS)'
@@ -1939,6 +1952,8 @@ EXTRA_DIST += \
 	t/bench/tls.py \
 	t/bench/turns.py \
 	t/cluster/clients \
+	t/cluster/partitions.py \
+	t/cluster/upgrade.py \
 	t/cost/baseline.py \
 	t/cost/baseline.tsv \
 	t/cost/callgrind.py \
@@ -1969,6 +1984,6 @@ clean-local:
 	rm -rf t/cost/out
 
 distclean-local:
-	rm -rf fuzz packages plain tsan
+	rm -rf fuzz packages plain tsan $(RELEASE_DIR)
 
-.PHONY: analyze bench bench-cluster bench-copies bench-keys bench-log bench-persist bench-stalls bench-tls check-machine check-package check-tsan cost cost-peers cost-update docs fuzz fuzz-coverage gossip-speed help lint model ring-speed sim sim-disk sim-nodes soak soak-clients soak-cluster soak-persist twin twin-cluster
+.PHONY: analyze bench bench-cluster bench-copies bench-keys bench-log bench-persist bench-stalls bench-tls check-machine check-package check-tsan check-upgrade cost cost-peers cost-update docs fuzz fuzz-coverage gossip-speed help lint model ring-speed sim sim-disk sim-nodes soak soak-clients soak-cluster soak-persist twin twin-cluster

@@ -1,0 +1,116 @@
+#!/usr/bin/python3
+"""Nodes of the last release and of this build form one cluster, and share data directories.
+
+OLD_MAGPIED names the released program; make check-upgrade builds it.  Arguments name the scenarios
+to run; without any, all run.
+"""
+
+import os
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import tap  # noqa: E402
+from machines import Load, Machines, read, records, run, store, write  # noqa: E402
+from server import PROGRAM  # noqa: E402
+
+OLD = os.path.abspath(os.environ.get("OLD_MAGPIED", ""))
+
+
+def fill(c):
+    """Stores keys, and deletes some of them.  Nodes that start from now on are of this build."""
+    c.synced()
+    c.program = PROGRAM
+    values = store(c.node(0), records(b"key", 1000))
+    values.update(store(c.node(0), records(b"key", 100, None)))
+    return values
+
+
+def upgrade(c, index):
+    """Restarts one node as the manual says."""
+    tap.is_(c.leave(index), 0, "node %d stops" % index)
+    c.restart(index)
+    c.synced()
+
+
+def rolling(disks=False):
+    """Upgrades node by node, while a client of another node reads and writes."""
+    with Machines(3, program=OLD, disks=disks, write_level="all") as c:
+        values = fill(c)
+        for index in range(3):
+            node, wrong = c.node((index + 1) % 3), []
+
+            def step(number, node=node, wrong=wrong):
+                wanted = records(b"load%d" % (number % 10), 20, b"%d-%d" % (node.index, number))
+                wrong.extend((key, "refused") for key in wanted.keys() - write(node, wanted).keys())
+                values.update(wanted)
+                wrong.extend(row for row in read(node, values).items() if row[1] != values[row[0]])
+
+            with Load(step) as load:
+                upgrade(c, index)
+            tap.ok(not wrong, "no miss, old value or refusal in %d rounds" % load.rounds,
+                   (len(wrong), wrong[:5]))
+        c.expect(values, "all keys are there")
+        tap.is_(c.node(0).ctl("sync-status", "--wait", "30")[0], 0, "sync-status")
+
+
+def rolling_with_disks():
+    """Each node also reads the data directory of the release."""
+    rolling(disks=True)
+
+
+def mixed(fault):
+    """Applies a fault to an old and to a new node, of two each.  fault() returns what ends it."""
+    for index, program in (3, OLD), (0, PROGRAM):
+        with Machines(4, program=OLD, write_level="all") as c:
+            values = fill(c)
+            upgrade(c, 0)
+            upgrade(c, 1)
+            c.program = program
+            rest = [i for i in range(4) if i != index]
+            undo = fault(c, index, rest)
+            c.agree(nodes=[c.node(i) for i in rest])
+            c.expect(values, "all keys are served without node %d" % index, rest)
+            values.update(store(c.node(1), {**records(b"key", 400, b"second"),
+                                            **records(b"key", 200, None)}))
+            undo()
+            c.synced()
+            c.expect(values, "and when it is back")
+
+
+def mixed_kill():
+    """A node is killed and started again."""
+    def fault(c, index, _):
+        c.kill(index)
+        return lambda: c.restart(index)
+
+    mixed(fault)
+
+
+def mixed_cut():
+    """A node is cut off until the others have taken over."""
+    def fault(c, index, rest):
+        c.cut(rest, [index])
+        return c.heal
+
+    mixed(fault)
+
+
+def whole_restart():
+    """All nodes of the release end at once, by SIGTERM or a power cut; this build starts."""
+    for end in Machines.end, Machines.power_off:
+        with Machines(3, program=OLD, disks=True, fsync="always", write_level="all") as c:
+            values = fill(c)
+            problem = end(c)
+            tap.ok(not problem, "all nodes end", problem)
+            for index in range(3):
+                c.restart(index)
+            c.synced()
+            c.expect(values, "all keys are there after " + end.__name__)
+
+
+if __name__ == "__main__":
+    if not os.path.isfile(OLD):
+        sys.exit("OLD_MAGPIED must name the released magpied; see make check-upgrade")
+    run([rolling, rolling_with_disks, mixed_kill, mixed_cut, whole_restart], sys.argv[1:])
