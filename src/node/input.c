@@ -80,7 +80,9 @@ input_keep(struct input *in)
 void
 input_drop(struct input *in)
 {
-    buf_free(&in->own);
+    if (in->own.ptr) { /* rare, and this runs after every read */
+        buf_free(&in->own);
+    }
     in->rest = (struct slice){ 0 };
     in->is_own = false;
 }

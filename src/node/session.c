@@ -335,7 +335,7 @@ session_run(struct session *s, usec_t now)
  * Room in the item whose value is being received: to the end of the piece that the next byte is in.
  * {NULL, 0}: there is no memory for that piece; bytes that come all the same find out for good.
  */
-static struct iovec
+static __attribute__((noinline)) struct iovec
 session_item_space(struct session *s)
 {
     struct worker *w = s->dialog.worker;
@@ -453,7 +453,7 @@ session_tx(struct session *s, struct iovec *iov, int max)
     if (d->serve) {
         return serve_tx(d, iov, max);
     }
-    return txq_iov(&d->out, &d->worker->txq, iov, max);
+    return d->out.first ? txq_iov(&d->out, &d->worker->txq, iov, max) : 0;
 }
 
 void
