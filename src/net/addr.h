@@ -34,7 +34,7 @@ struct addr_spec {
  *
  *     [prefix:]... host | host:port | [v6] | [v6]:port | v6 | * | *:port
  *
- * The prefixes are notls, btls, mtls, proto[ascii|binary|negotiating] and tag[name].
+ * The prefixes are notls, btls, mtls, proto[ascii|binary|negotiating], tag[name] and tag_name_.
  * An empty entry names every interface, as memcached has it for a lone "-l ''".
  */
 MUST_CHECK err_t addr_parse(const char *list, struct addr_spec *ret, const char **rest,

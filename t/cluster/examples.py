@@ -193,6 +193,12 @@ def looping(language, text):
     return setup.replace("<?php", "<?php function page() {") + LOOPS[language]
 
 
+def php_worker(text):
+    """Returns the PHP program with one client for all requests, and a probe before each."""
+    return (text.replace("$cache = new", "static $cache; if (!$cache) { $cache = new")
+            .replace("$cache->getVersion()", "} $cache->getVersion()", 1))
+
+
 def libraries_survive_a_killed_node(c, top, examples, ini):
     """Kills the first node of the list, to which every library is connected."""
     def one_round():
@@ -203,10 +209,12 @@ def libraries_survive_a_killed_node(c, top, examples, ini):
     with c.conn() as conn:
         for i in range(60):
             conn.set(b"k%d" % i, b"v")
-    programs = {language: Program(top, language, looping(language, text))
-                for language, text, _ in examples if language in LOOPS}
+    texts = {language: looping(language, text) for language, text, _ in examples
+             if language in LOOPS}
+    programs = {language: Program(top, language, text) for language, text in texts.items()}
     if "php" in programs:
         programs["php sessions"] = Program(top, "php", SESSIONS, ini)
+        programs["php worker"] = Program(top, "php", php_worker(texts["php"]))
     with contextlib.ExitStack() as stack:
         for program in programs.values():
             stack.callback(program.finish)
@@ -214,12 +222,13 @@ def libraries_survive_a_killed_node(c, top, examples, ini):
         wait_until(lambda: not c.astray([b"memc.sess.key.s%d" % i for i in range(60)])
                    or "php" not in programs)
         c.kill(0)
-        promised = time.monotonic() + 2
-        at_once = one_round()
-        time.sleep(max(0, promised - time.monotonic()))
-        for (name, program), *failed in zip(programs.items(), before, at_once, one_round()):
-            tap.note("%s: of 60 fail %d before, %d at once, %d after 2 s" % (name, *failed))
-            tap.ok(failed[0] == 0 and failed[1] <= 2 and failed[2] == 0,
+        killed, after = time.monotonic(), []
+        for seconds in (0, 2, 3.5):  # libmemcached tries a removed node again within 3 s
+            time.sleep(max(0, killed + seconds - time.monotonic()))
+            after.append(one_round())
+        for (name, program), *failed in zip(programs.items(), before, *after):
+            tap.note("%s: of 60 fail %d before, %d at once, %d and %d later" % (name, *failed))
+            tap.ok(failed[1] <= 2 and sum(failed) == failed[1],
                    "%s survives a killed node" % name, program.stderr())
 
 
