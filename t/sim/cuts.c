@@ -156,7 +156,7 @@ plan_draw_cuts(struct plan *p, uint64_t seed)
                             : pick(&r, sizeof shapes / sizeof *shapes)];
     p->nodes = s->nodes;
     plan_draw(p, seed);
-    p->keeps = true;
+    p->cuts = true;
     p->troubles = p->extra = 0;
     p->outage = p->halt = p->forgets = p->small_memory = false;
     p->keeps_all = pick(&r, 2);

@@ -17,7 +17,6 @@ history_fini(struct history *h)
     free(h->key_next);
     free(h->moved.span);
     free(h->cut.span);
-    free(h->rough.span);
     free(h->apart.span);
     free(h->loss);
     kept_fini(h);
@@ -79,24 +78,6 @@ void
 history_whole(struct history *h)
 {
     h->era += h->losses > 0 && h->loss[h->losses - 1].era == h->era;
-}
-
-bool
-history_gone(const struct history *h, usec_t from, usec_t until)
-{
-    uint32_t gone = 0;
-    unsigned era = 0;
-
-    for (size_t i = 0; i < h->losses && h->loss[i].at <= until; i++) {
-        const struct loss *l = &h->loss[i];
-
-        gone = (l->era == era ? gone : 0) | 1u << l->host;
-        era = l->era;
-        if (l->at >= from && (unsigned)__builtin_popcount(gone) >= h->copies) {
-            return true;
-        }
-    }
-    return false;
 }
 
 void

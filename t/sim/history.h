@@ -95,20 +95,17 @@ struct history {
     struct times moved;
     /* When one that runs was held for dead by another: it is not told of a flush_all. */
     struct times apart;
-    /* When some could not reach others at all, or did nothing; when it took long to reach them. */
-    struct times cut, rough;
+    /* When some could not reach others at all, or did nothing. */
+    struct times cut;
     struct loss *loss; /* in the order of time */
     size_t losses, losses_size;
     unsigned era;
-    /* kept.h judges what partitions may cost; else every loss after one is excused. */
-    bool keeps;
     struct sides sides;
     struct gone *gone;
     struct inventory *inventory;
     size_t gones, inventories;
     /* Figures of verdict(). */
     uint64_t checked, hits, misses, unknown;
-    uint64_t lost;      /* what was acknowledged, and those who had it ended, or were cut off */
     uint64_t unflushed; /* older than a flush_all, which a node was not told of */
     uint64_t undecided; /* keys for which the search took too long */
 };
@@ -127,10 +124,6 @@ void history_end(struct history *h, uint32_t number, enum done done);
 void history_lose(struct history *h, unsigned host);
 /* All nodes have all copies that they are to hold. */
 void history_whole(struct history *h);
-
-/* True if all copies of something may have gone between two moments: so many nodes lost what they
- * had before it was copied anew. */
-bool history_gone(const struct history *h, usec_t from, usec_t until);
 
 /* Adds a span, which ends no earlier than the last one; those that touch become one. */
 void times_add(struct times *t, usec_t from, usec_t until);

@@ -7,6 +7,8 @@
 #include "run_impl.h"
 #include "store/store.h"
 #include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -63,6 +65,50 @@ add_disk(const struct holdings *all, const struct host *h)
     }
 }
 
+/* A floor is what a node has of a record that it has evicted. */
+static void
+add_floors(const struct holdings *all, struct host *h)
+{
+    for (unsigned key = 0; key < all->keys; key++) {
+        char text[16];
+        struct slice name = slice_of(text, (size_t)sprintf(text, "k%u", key));
+        unsigned part = (unsigned)(store_hash(name) / (UINT64_MAX / STORE_PARTS + 1)), next = part;
+        uint64_t hash, floor;
+
+        if (store_next_purged(h->upkeep_ctx, &next, &hash, &floor) && next == part + 1) {
+            holdings_add(all, name, floor);
+        }
+    }
+}
+
+static void
+gone_add(struct run *r, const struct holdings *left, const struct holdings *had, bool on_disk)
+{
+    for (unsigned key = 0; key < had->keys; key++) {
+        if (had->version[key] > left->version[key]) {
+            kept_gone(&r->history, &(struct gone){ .key = key,
+                                                   .at = r->world.now,
+                                                   .until = HISTORY_NEVER,
+                                                   .on_disk = on_disk,
+                                                   .left = left->version[key],
+                                                   .had = had->version[key] });
+        }
+    }
+}
+
+/* True if single nodes end or join more than so often in this run.  An outage of all does not
+ * count: they wait for each other. */
+static bool
+plan_has_churn(const struct plan *p, unsigned more_than)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < p->troubles; i++) {
+        count += !p->trouble[i].skip && p->trouble[i].kind >= TROUBLE_CRASH;
+    }
+    return count > more_than;
+}
+
 void
 run_on_end(void *arg, struct host *h, bool in_peace)
 {
@@ -70,30 +116,31 @@ run_on_end(void *arg, struct host *h, bool in_peace)
     unsigned keys = r->plan.keys;
     struct holdings left = { .keys = keys }, had = { .keys = keys };
 
-    if (!r->plan.keeps || run_current != r) {
+    /* A node that stops in an otherwise healthy cluster has handed its records over. */
+    if (run_current != r || (in_peace && !sides_are_apart(&r->history.sides) &&
+                             !plan_has_churn(&r->plan, !r->plan.halt && !r->plan.outage))) {
         return;
     }
     left.version = world_alloc(keys * sizeof *left.version);
     had.version = world_alloc(keys * sizeof *had.version);
-
+    add_memory(&had, h);
+    if (r->plan.small_memory) {
+        add_floors(&had, h);
+    }
     for (unsigned i = 0; i < r->host_count; i++) {
         if (&r->host[i] != h && r->host[i].running) {
             add_memory(&left, &r->host[i]);
-        } else {
+        }
+    }
+    if (plan_has_churn(&r->plan, 0) || sides_are_apart(&r->history.sides)) {
+        gone_add(r, &left, &had, true);
+    }
+    for (unsigned i = 0; i < r->host_count; i++) {
+        if (&r->host[i] == h || !r->host[i].running) {
             add_disk(&left, &r->host[i]);
         }
     }
-    add_memory(&had, h);
-    /* A node that leaves has handed its records over, unless it was alone. */
-    for (unsigned key = 0; key < keys; key++) {
-        if (had.version[key] > left.version[key] &&
-            (!in_peace || sides_are_apart(&r->history.sides))) {
-            kept_gone(&r->history, &(struct gone){ .key = key,
-                                                   .at = r->world.now,
-                                                   .left = left.version[key],
-                                                   .had = had.version[key] });
-        }
-    }
+    gone_add(r, &left, &had, false);
     free(left.version);
     free(had.version);
 }
@@ -114,4 +161,32 @@ run_take_inventory(struct run *r, const char *when)
         }
     }
     kept_inventory(&r->history, when, version);
+}
+
+static void
+print_record(void *arg, const struct store_record *record, uint8_t class_id)
+{
+    (void)class_id;
+    printf("%" PRIx64 "%s%s", record->version & UINT64_C(0xfffffffff), record->tombstone ? "x" : "",
+           (const char *)arg);
+}
+
+void
+run_trace_key(struct run *r)
+{
+    char key[16], verified[] = "", unverified[] = "?";
+    uint64_t hash = store_hash(slice_of(key, (size_t)sprintf(key, "k%d", r->plan.watch)));
+
+    printf("%11.6f key", (double)r->world.now / 1e6);
+    for (unsigned i = 0; i < r->host_count; i++) {
+        const struct view *v = r->host[i].running ? atomic_load(&r->host[i].node->view) : NULL;
+
+        if (v) {
+            printf(" %u%c", i, view_acting(v, slice_of(key, strlen(key)), hash) == v->self ? '='
+                                                                                           : ':');
+            store_show(r->host[i].upkeep_ctx, hash, STORE_VERIFIED, print_record, verified);
+            store_show(r->host[i].upkeep_ctx, hash, STORE_UNVERIFIED, print_record, unverified);
+        }
+    }
+    printf("\n");
 }

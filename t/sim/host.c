@@ -455,7 +455,8 @@ host_obey(struct host *h, const struct control_out *out)
         }
     }
     /* Who looks for others has no facts yet, and keeps those of its last run. */
-    if (out->view && h->has_disk && control_phase(h->control) != PHASE_JOINING) {
+    if (out->view && h->has_disk && out->view->ring_ops > 0 &&
+        control_phase(h->control) != PHASE_JOINING) {
         h->disk.facts.len = 0;
         world_need(control_facts(h->control, &h->disk.facts));
     }

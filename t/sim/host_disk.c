@@ -37,13 +37,16 @@ void
 disk_write(struct disk *d, struct store_ctx *c, usec_t now)
 {
     struct writing w = { .out = &d->records, .store = store_of(c) };
-    uint64_t cursor = 0, later;
+    uint64_t cursor = 0, later, floor[2];
     uint32_t at;
 
     store_flush_state(w.store, &d->flushed, &at, &later);
-    d->records.len = 0;
+    d->records.len = d->floors.len = 0;
     d->until = now;
     while (!store_scan_kinds(c, &cursor, 1000, STORE_ANY, write_record, &w)) {
+    }
+    for (unsigned part = 0; store_next_purged(c, &part, &floor[0], &floor[1]);) {
+        world_need(buf_add(&d->floors, floor, sizeof floor));
     }
 }
 
@@ -71,11 +74,16 @@ disk_read(const struct disk *d, struct store_ctx *c)
             });
         }
     }
+    for (uint64_t at = 0, floor[2]; at < d->floors.len; at += sizeof floor) {
+        memcpy(floor, d->floors.ptr + at, sizeof floor);
+        store_resume_purged(store_of(c), floor[0], floor[1]);
+    }
 }
 
 void
 disk_fini(struct disk *d)
 {
     buf_free(&d->records);
+    buf_free(&d->floors);
     buf_free(&d->facts);
 }

@@ -10,6 +10,7 @@ struct store_ctx;
 
 /* A zeroed struct is an empty disk. */
 struct disk {
+    struct buf floors; /* pairs of a hash and a version: store_next_purged() */
     struct buf records;
     struct buf facts; /* of the ring: control_facts() */
     uint64_t flushed; /* versions up to this one are */

@@ -18,6 +18,7 @@ hunt_seeds(const struct wish *w)
     for (uint64_t seed = w->seed; seed < w->seed + w->seeds; seed++) {
         if (wish_fails(&one, seed, why)) {
             printf("%s\n  %s\n", wish_text(&one, seed), why);
+            fflush(stdout);
             failed++;
         }
     }
@@ -106,16 +107,14 @@ static const char page_text[] = PAGE_HEADING
     "- Who acts for a key takes no other's word of it, and a record does not come back "
     "below its tombstone.\n"
     "\n"
-    "An acknowledged write may be lost only if as many nodes as there are copies lost "
-    "what they had, and it was not copied anew in between; if nodes were cut off from "
-    "each other, or did nothing for a while; by eviction; and at level `one`, if who had "
-    "it ended before the others were told: within 50 ms, or as long as the network was "
-    "bad. Copies are not compared after a partition, nor those of a key whose writer ended so; "
-    "one that a `flush_all` reached may "
-    "lack what another has that was written at about that time, or that was not reached.\n"
+    "An acknowledged write may be lost only by eviction, or if no node and no disk had it any "
+    "more; the simulator reads all stores and disks to know. A read may return an older value "
+    "until the cluster has settled after a partition, and while the newer one is only on the disk "
+    "of a node that is down. A copy that a `flush_all` reached may lack what was written at about "
+    "that time.\n"
     "\n"
-    "`--cuts strict` draws plans with network partitions instead, and excuses none of these "
-    "losses: 5+5, 3+3, 3+2, 2+2+1 nodes, one node alone, one direction or one pair; for some "
+    "`--cuts`, and every third seed of `make check`, draws plans of network partitions: "
+    "5+5, 3+3, 3+2, 2+2+1 nodes, one node alone, one direction or one pair; for some "
     "seconds, for 15 s, and for longer than `auto_forget`; twice in different ways; from the first "
     "start on, so that two clusters become one; and while nodes restart whose network comes up "
     "later. After the heal a write that any side acknowledged must be readable, unless its value "

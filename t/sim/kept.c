@@ -29,6 +29,16 @@ kept_gone(struct history *h, const struct gone *g)
 }
 
 void
+kept_all_back(struct history *h)
+{
+    for (size_t i = 0; i < h->gones; i++) {
+        if (h->gone[i].on_disk && h->gone[i].until == HISTORY_NEVER) {
+            h->gone[i].until = h->world->now;
+        }
+    }
+}
+
+void
 kept_inventory(struct history *h, const char *when, uint64_t *version)
 {
     h->inventory = realloc(h->inventory, (h->inventories + 1) * sizeof *h->inventory);
@@ -99,7 +109,7 @@ kept_print(const struct history *h, unsigned key)
         inventory_print(h, &h->inventory[i], key);
     }
     for (size_t i = 0; i < h->gones; i++) {
-        if (h->gone[i].key == key) {
+        if (h->gone[i].key == key && !h->gone[i].on_disk) {
             fprintf(stderr, "  %11.6f the last copies above %" PRIx64 " up to %" PRIx64 " end\n",
                     (double)h->gone[i].at / 1e6, h->gone[i].left, h->gone[i].had);
         }
@@ -114,14 +124,15 @@ op_changed(const struct deed *o)
     return o->done == DONE_OK && o->act >= ACT_SET;
 }
 
-/* True if the last node that had the effect of o lost it before that time. */
+/* True if the last node that had the effect of o lost it before operation r. */
 static bool
-op_is_gone(const struct history *h, const struct deed *o, usec_t by)
+op_is_gone(const struct history *h, const struct deed *o, const struct deed *r)
 {
     for (size_t i = 0; i < h->gones; i++) {
         const struct gone *g = &h->gone[i];
 
-        if (g->key == o->key && g->at >= o->began && g->at <= by &&
+        if (g->key == o->key && g->at >= o->began && g->at <= r->ended && g->until >= r->began &&
+            !(g->on_disk && r->is_last) &&
             (o->version == 0 || (o->version > g->left && o->version <= g->had))) {
             return true;
         }
@@ -130,14 +141,15 @@ op_is_gone(const struct history *h, const struct deed *o, usec_t by)
 }
 
 /* True if the node of the later operation need not have known the earlier one: they ran on
- * different sides, and the cluster had not settled in between. */
+ * different sides, and the cluster had not settled in between; or no running node had it. */
 static bool
 ops_are_apart(const struct history *h, const struct deed *earlier, const struct deed *later)
 {
     usec_t from = earlier->ended + TELL_TIME;
 
     from = from < later->began ? from : later->began;
-    return sides_kept_apart(&h->sides, earlier->host, later->host, from, later->began) ||
+    return op_is_gone(h, earlier, later) ||
+           sides_kept_apart(&h->sides, earlier->host, later->host, from, later->began) ||
            (earlier->executed && later->executed &&
             sides_kept_apart(&h->sides, earlier->executor, later->executor, from, later->began));
 }
@@ -158,7 +170,7 @@ read_is_stale(const struct history *h, const struct deed *r)
         const struct deed *o = &h->op[i];
 
         if (op_changed(o) && o->began > w->ended && o->ended < r->began &&
-            !ops_are_apart(h, w, o) && !op_is_gone(h, o, r->ended)) {
+            !ops_are_apart(h, w, o) && !op_is_gone(h, o, r)) {
             return i;
         }
     }
@@ -207,7 +219,7 @@ read_lacks(const struct history *h, const struct deed *r)
         const struct deed *o = &h->op[i];
 
         if (op_changed(o) && o->act != ACT_DELETE && !op_may_be_removed(h, o) &&
-            !op_is_gone(h, o, r->ended)) {
+            !op_is_gone(h, o, r)) {
             found = i;
         }
     }
@@ -218,7 +230,8 @@ read_lacks(const struct history *h, const struct deed *r)
 static uint32_t
 write_is_on_both_sides(const struct history *h, const struct deed *w)
 {
-    if (h->level != LEVEL_QUORUM || h->copies < 2 || !op_changed(w) || h->sides.count == 0) {
+    if (h->level != LEVEL_QUORUM || h->copies < 2 || !op_changed(w) || h->sides.count == 0 ||
+        h->sides.phase[0].at == 0) { /* two clusters that have never met have a majority each */
         return 0;
     }
     for (uint32_t i = h->key_first[w->key]; i; i = h->key_next[i]) {

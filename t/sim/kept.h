@@ -10,7 +10,8 @@
  *   - A deleted key stays deleted, unless another side wrote it.
  *   - At level `quorum` only one side acknowledges writes, once the nodes had time to notice the
  *     partition.
- *   - Until the cluster has settled (sides.h) a read may return an old value, or a miss.
+ *   - Until the cluster has settled (sides.h) a read may return an old value, or a miss.  So it
+ *     may while the newer value is only on the disk of a node that is down.
  *
  * Which node had which version when a process ended is read from the stores and disks of all nodes
  * (holdings.c); it is not inferred from the operations.
@@ -22,7 +23,8 @@
  * disk has them. */
 struct gone {
     unsigned key;
-    usec_t at;
+    usec_t at, until;
+    bool on_disk; /* a disk may: they are out of reach only until kept_all_back() */
     uint64_t left, had;
 };
 
@@ -35,6 +37,8 @@ struct inventory {
 
 void kept_fini(struct history *h);
 void kept_gone(struct history *h, const struct gone *g);
+/* All nodes run, and the cluster has settled. */
+void kept_all_back(struct history *h);
 /* Takes ownership of `version`. */
 void kept_inventory(struct history *h, const char *when, uint64_t *version);
 

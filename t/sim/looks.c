@@ -2,6 +2,7 @@
  * looks.c - whether nodes agree, answer in time, and become as they should be.
  */
 #include "cluster/view.h"
+#include "kept.h"
 #include "node/control.h"
 #include "node/node.h"
 #include "run_impl.h"
@@ -103,24 +104,22 @@ host_is_there(const struct view *v, unsigned host)
     return at != VIEW_NOBODY && v->node[at].state < MEMBER_DEAD;
 }
 
-/* True if there are two clusters: nobody looks for who joined later, and if all others end it goes
- * on alone until it finds those that are started then. */
-static bool
-run_is_two(const struct run *r)
+/* Notes nodes that act without knowing of each other: a node that starts while all others are down
+ * begins a cluster of its own. */
+static void
+look_for_two_clusters(struct run *r)
 {
-    for (unsigned i = 0; i < r->host_count; i++) {
+    for (unsigned i = 0; r->talking && i < r->host_count; i++) {
         const struct view *v = run_view(r, i);
 
         for (unsigned j = 0; v && view_acts(v) && j < r->host_count; j++) {
             const struct view *other = run_view(r, j);
 
-            if (other && view_acts(other) && view_find(v, host_id(j)) == VIEW_NOBODY &&
-                !host_is_there(other, i)) {
-                return true;
+            if (other && view_acts(other) && !host_is_there(v, j) && !host_is_there(other, i)) {
+                sides_part(&r->history.sides, r->world.now, i, j);
             }
         }
     }
-    return false;
 }
 
 void
@@ -130,9 +129,7 @@ run_on_ring(void *arg, struct host *h)
 
     look_at_place(r, h);
     run_look_at_ring(r, true);
-    if (run_is_two(r)) {
-        times_add(&r->history.cut, r->world.now, r->world.now);
-    }
+    look_for_two_clusters(r);
 }
 
 /* -- from time to time ------------------------------------------------------------------------- */
@@ -227,15 +224,19 @@ run_on_look(void *arg)
     timer_set(&r->world, &r->look, now + LOOK_EVERY);
     plant_look(r);
     look_at_sides(r);
+    if (r->world.trace && r->plan.watch >= 0) {
+        run_trace_key(r);
+    }
     if (run_is_whole(r)) {
         history_whole(&r->history);
+        if (run_has_settled(r)) {
+            kept_all_back(&r->history);
+        }
     }
     if (run_is_apart(r)) {
         times_add(&r->history.apart, now - LOOK_EVERY, now + LOOK_EVERY);
     }
-    if (run_is_two(r)) {
-        times_add(&r->history.cut, now - LOOK_EVERY, now + LOOK_EVERY);
-    }
+    look_for_two_clusters(r);
     if (r->paths.squeeze > 0 || patience > ANSWER_MAX) {
         r->lenient_until = now + 10 * USEC_PER_SEC;
     }
@@ -339,7 +340,9 @@ run_unsettled(struct run *r)
             return "a link to a node that is alive is not in use";
         }
     }
-    return r->calm && sides_are_apart(&r->history.sides) ? run_incomplete(r) : NULL;
+    return r->calm && (sides_are_apart(&r->history.sides) || !run_has_settled(r))
+               ? run_incomplete(r)
+               : NULL;
 }
 
 /* A get through each node: breakers that are half open close by traffic alone. */
@@ -391,18 +394,6 @@ copy_version(struct host *h, struct slice key)
                : 0;
 }
 
-/* Who was cut off may not have heard that it missed something, or of a flush_all; and where nobody
- * acts who has copies, somebody goes on without, though one is left. */
-static bool
-copies_may_differ(const struct run *r)
-{
-    if (r->plan.keeps) {
-        return r->plan.small_memory;
-    }
-    return r->plan.small_memory || r->history.cut.count > 0 ||
-           history_gone(&r->history, 0, r->world.now);
-}
-
 /* The version that one of the nodes holds and none has a newer one; 0: all hold nothing. */
 static uint64_t
 copy_newest(struct run *r, struct slice name)
@@ -432,7 +423,7 @@ copy_is_flushed(const struct run *r, unsigned host, unsigned key, uint64_t versi
 void
 run_compare(struct run *r)
 {
-    if (copies_may_differ(r)) {
+    if (r->plan.small_memory) {
         return;
     }
     for (unsigned key = 0; key < r->plan.keys; key++) {
@@ -443,8 +434,7 @@ run_compare(struct run *r)
         for (unsigned i = 0; i < r->host_count; i++) {
             version = r->host[i].running ? copy_version(&r->host[i], name) : 1;
             if (version != 1 && version != newest &&
-                (version != 0 || !copy_is_flushed(r, i, key, newest)) &&
-                (r->plan.keeps || !verdict_may_be_untold(&r->history, key))) {
+                (version != 0 || !copy_is_flushed(r, i, key, newest))) {
                 verdict_print(&r->history, key);
                 world_fail(&r->world,
                            "key %u: node %u holds version %" PRIx64 ", another %" PRIx64

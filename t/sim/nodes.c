@@ -14,15 +14,14 @@
  *     their links in use, and what is written through any is read through any
  *   - one seed gives one run, to the byte
  *
- * Counted, and no failure: what may be lost ("lost"); and that a flush_all says OK although a node
- * that is held for dead, but lives, was not told.
+ * Counted, and no failure: a flush_all says OK although a living node was taken for dead.
  *
  * usage: nodes [--seed N] [--seeds N] [--nodes N] [--users N] [--keys N] [--until SECONDS]
- *              [--skip N,N] [--cut SECONDS] [--cuts strict] [--plant WORD] [--plan] [--trace]
- *              [--shrink | --hunt | --planted [--page FILE]]
+ *              [--skip N,N] [--cut SECONDS] [--cuts] [--plant WORD] [--plan] [--trace]
+ *              [--watch KEY] [--shrink | --hunt | --planted [--page FILE]]
  *
- * --cuts strict draws plans with network partitions (cuts.c), and excuses no loss that a node could
- * have made good (kept.h).  --shrink leaves out of a failing run what it does not need; --hunt runs
+ * --cuts draws plans of network partitions (cuts.c) instead of mixed faults; a run without
+ * arguments does both.  --shrink leaves out of a failing run what it does not need; --hunt runs
  * each seed in a process of its own and says which fail; --planted looks for the first seed that
  * finds each planted bug (plant.h).  Without arguments: the seeds of t/sim/seeds, the planted bugs
  * by the seeds that are known to find them, and 600 seeds or what there is time for; with
@@ -132,12 +131,10 @@ figures_print(const struct run_figures *f, uint64_t seeds, double took)
         " hits, %" PRIu64 " misses, %" PRIu64 " unknown, %" PRIu64 " errors\n"
         "nodes: %" PRIu64 " commands executed, %" PRIu64 " forwarded in %" PRIu64
         " frames, %" PRIu64 " evictions; settled within %.1f s\n"
-        "nodes: %" PRIu64
-        " reads of what was lost with those who had it, %" PRIu64
-        " of what a flush_all did not reach, %" PRIu64
+        "nodes: %" PRIu64 " reads of what a flush_all did not reach, %" PRIu64
         " keys undecided; nodes disagreed on the ring for %.0f s of %.0f\n",
         seeds, took, f->events, f->operations, f->hits, f->misses, f->unknown, f->errors,
-        f->executed, f->forwarded, f->frames, f->evictions, (double)f->settled_max / 1e6, f->lost,
+        f->executed, f->forwarded, f->frames, f->evictions, (double)f->settled_max / 1e6,
         f->unflushed, f->undecided, (double)f->disputed / 1e6, (double)f->talked / 1e6);
 }
 
@@ -162,7 +159,10 @@ run_listed(const struct wish *w, const char *path, struct run_figures *figures)
 
     while (f && fgets(line, sizeof line, f)) {
         if (line[0] >= '0' && line[0] <= '9') {
-            (void)wish_run(w, strtoull(line, NULL, 10), figures);
+            struct wish one = *w;
+
+            one.cuts = strstr(line, " --cuts") != NULL;
+            (void)wish_run(&one, strtoull(line, NULL, 10), figures);
             count++;
         }
     }
@@ -188,10 +188,13 @@ run_check(const struct wish *w)
         return 1;
     }
     for (; seconds() - began < most && (limit || count < SEEDS_DEFAULT); seed++, count++) {
-        uint64_t hash = wish_run(w, seed, &figures);
+        struct wish one = *w;
+        uint64_t hash;
 
+        one.cuts = seed % 3 == 0;
+        hash = wish_run(&one, seed, &figures);
         if (seed % 50 == 1) {
-            check_repeat(w, seed, hash);
+            check_repeat(&one, seed, hash);
         }
     }
     figures_print(&figures, count, seconds() - began);
@@ -253,9 +256,10 @@ struct task {
 static void
 wish_flag(struct wish *w, struct task *t, const char *name)
 {
-    static const char *const names[] = { "--plan",   "--trace", "--fixed",
+    static const char *const names[] = { "--plan",   "--trace", "--fixed", "--cuts",
                                          "--shrink", "--hunt",  "--planted" };
-    bool *const flags[] = { &w->plan, &w->trace, &w->fixed, &t->shrink, &t->hunt, &t->planted };
+    bool *const flags[] = { &w->plan, &w->trace, &w->fixed, &w->cuts,
+                            &t->shrink, &t->hunt, &t->planted };
 
     for (unsigned i = 0; i < sizeof flags / sizeof *flags; i++) {
         if (strcmp(name, names[i]) == 0) {
@@ -287,13 +291,10 @@ wish_value(struct wish *w, const char *name, char *value)
     VALUE("--cut", cut, double)
     VALUE("--depth", depth, unsigned)
     VALUE("--large", large, unsigned)
+    VALUE("--watch", watch, int)
 #undef VALUE
     if (strcmp(name, "--skip") == 0 && value) {
         w->skip = skip_read(value);
-        return true;
-    }
-    if (strcmp(name, "--cuts") == 0 && value && strcmp(value, "strict") == 0) {
-        w->cuts = true;
         return true;
     }
     if (strcmp(name, "--plant") == 0 && value) {
@@ -306,7 +307,7 @@ wish_value(struct wish *w, const char *name, char *value)
 int
 main(int argc, char **argv)
 {
-    struct wish w = { .seed = 1, .seeds = 1, .large = UINT32_MAX };
+    struct wish w = { .seed = 1, .seeds = 1, .watch = -1, .large = UINT32_MAX };
     struct task t = { 0 };
 
     for (int i = 1; i < argc; i++) {

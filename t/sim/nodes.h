@@ -73,7 +73,7 @@ struct run {
 /* Runs the plan to the end; a property that does not hold ends the process.  Returns the hash of
  * the trace; figures are added up. */
 struct run_figures {
-    uint64_t events, operations, hits, misses, unknown, lost, unflushed, undecided, errors;
+    uint64_t events, operations, hits, misses, unknown, unflushed, undecided, errors;
     uint64_t executed, forwarded, frames, evictions, key_changes;
     usec_t settled_max, talked, disputed;
 };

@@ -126,7 +126,6 @@ run_init(struct run *r, const struct plan *p, uint64_t seed)
     r->buried = world_alloc(r->host_count * p->keys * sizeof *r->buried);
     r->history.copies = p->replicas;
     r->history.level = p->level;
-    r->history.keeps = p->keeps;
     r->history.sides.hosts = r->host_count;
     run_options(r);
     r->ops = (struct host_ops){
@@ -204,11 +203,24 @@ run_talk(struct run *r)
     }
 }
 
+/* The machines that did not come back from an outage do so now that the others have gone on. */
+static void
+run_start_missing(struct run *r)
+{
+    for (unsigned i = 0; i < r->host_count; i++) {
+        if (r->host[i].runs > 0 && !r->host[i].running) {
+            run_give_keys(r, &r->host[i]);
+            host_start(&r->host[i]);
+        }
+    }
+    run_settle(r, SETTLE_MAX, "after all machines are back");
+}
+
 /* The troubles end, users hear what they are owed, all becomes as it should be. */
 static void
 run_calm(struct run *r)
 {
-    usec_t began = r->world.now, until = began + 30 * USEC_PER_SEC;
+    usec_t began = r->world.now, until;
     unsigned open = 1;
 
     run_end_troubles(r);
@@ -221,9 +233,13 @@ run_calm(struct run *r)
          * word is pinged after five seconds of silence. */
         for (usec_t quiet = began + QUIET_TIME; world_step(&r->world, quiet);) {
         }
-        run_settle(r, SETTLE_MAX, "after the last trouble");
+        if (r->plan.replicas > 1) { /* else the keys of a missing node have no other */
+            run_settle(r, SETTLE_MAX, "after the last trouble");
+        }
+        run_start_missing(r);
         r->settled = r->world.now - began;
     }
+    until = r->world.now + 30 * USEC_PER_SEC;
     while (open > 0 && world_step(&r->world, until)) {
         open = 0;
         for (unsigned i = 0; i < r->plan.users; i++) {
@@ -282,7 +298,6 @@ run_count(struct run *r, struct run_figures *f)
     f->hits += r->history.hits;
     f->misses += r->history.misses;
     f->unknown += r->history.unknown;
-    f->lost += r->history.lost;
     f->undecided += r->history.undecided;
     f->executed += r->executed;
     f->forwarded += r->forwarded;

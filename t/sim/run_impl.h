@@ -53,6 +53,8 @@ void run_compare(struct run *r);
 void run_on_end(void *arg, struct host *h, bool in_peace);
 /* Records which version of each key each node has. */
 void run_take_inventory(struct run *r, const char *when);
+/* Prints each node's version of plan.watch.  "=": primary; "x": deleted; "?": unverified. */
+void run_trace_key(struct run *r);
 
 /* -- witness.c --------------------------------------------------------------------------------- */
 

@@ -61,6 +61,17 @@ sides_cut(struct sides *s, usec_t now, const uint32_t cut[static SIDES_HOSTS])
 }
 
 void
+sides_part(struct sides *s, usec_t now, unsigned a, unsigned b)
+{
+    struct phase p = s->count > 0 ? s->phase[s->count - 1] : (struct phase){ .at = 0 };
+
+    p.at = now;
+    p.apart[a] |= 1u << b;
+    p.apart[b] |= 1u << a;
+    phase_add(s, &p);
+}
+
+void
 sides_settle(struct sides *s, usec_t now)
 {
     struct phase p;

@@ -30,6 +30,8 @@ struct sides {
 void sides_fini(struct sides *s);
 /* From now on these are cut from each other. */
 void sides_cut(struct sides *s, usec_t now, const uint32_t cut[static SIDES_HOSTS]);
+/* These two are apart from now on although they are not cut: they are in two clusters. */
+void sides_part(struct sides *s, usec_t now, unsigned a, unsigned b);
 /* The cluster has settled: nodes that are not cut are not apart any more. */
 void sides_settle(struct sides *s, usec_t now);
 

@@ -80,23 +80,21 @@ run_note_sides(struct run *r)
     uint32_t cut[SIDES_HOSTS] = { 0 };
     size_t before = r->history.sides.count;
 
-    for (unsigned a = 0; r->plan.keeps && a < r->host_count; a++) {
+    for (unsigned a = 0; a < r->host_count; a++) {
         for (unsigned b = 0; b < r->host_count; b++) {
             bool apart = a != b && (host_misses(r, a, b) || host_misses(r, b, a));
 
             cut[a] |= apart ? 1u << b : 0;
         }
     }
-    if (r->plan.keeps) {
-        sides_cut(&r->history.sides, r->world.now, cut);
-        r->cut_at = r->world.now;
-    }
+    sides_cut(&r->history.sides, r->world.now, cut);
+    r->cut_at = r->world.now;
     if (r->history.sides.count > before) {
         run_take_inventory(r, sides_are_cut(&r->history.sides) ? "a cut begins" : "it ends");
     }
 }
 
-/* Notes for how long others cannot be reached, or only slowly, and whose process ended. */
+/* Notes for how long others cannot be reached. */
 static void
 trouble_note(struct run *r, const struct trouble *t)
 {
@@ -108,13 +106,6 @@ trouble_note(struct run *r, const struct trouble *t)
     case TROUBLE_STOP:
     case TROUBLE_STALL:
         times_add(&r->history.cut, now, until);
-        break;
-    case TROUBLE_LOSS:
-    case TROUBLE_DELAY:
-    case TROUBLE_RESET:
-    case TROUBLE_SQUEEZE:
-    case TROUBLE_SLOW:
-        times_add(&r->history.rough, now, until);
         break;
     default:
         break;

@@ -186,7 +186,7 @@ plan_print(const struct plan *p, FILE *out)
             p->small_memory ? ", small memory" : "", p->clocks ? ", clocks" : "",
             p->slow_users ? ", slow users" : "", p->hanging_users ? ", users hang up" : "",
             p->large, (double)p->until / 1e6);
-    if (p->keeps) {
+    if (p->cuts) {
         fprintf(out,
                 "  replace_after %.1f s, auto_forget %.1f s (0: default)%s%s; no requests to "
                 "nodes %x from %.3f to %.3f s\n",

@@ -48,6 +48,7 @@ struct silence {
 };
 
 struct plan {
+    int watch; /* the key whose copies a trace shows; -1: none */
     unsigned nodes; /* at the start */
     unsigned extra; /* more that may join */
     unsigned users;
@@ -72,7 +73,7 @@ struct plan {
     bool fixed;         /* no gossip: everybody knows everybody for ever */
     usec_t until;       /* users stop asking */
     /* Of plan_draw_cuts(). */
-    bool keeps;         /* kept.h judges what partitions may cost */
+    bool cuts;          /* drawn by plan_draw_cuts() */
     bool keeps_all;     /* users delete nothing */
     bool begins_cut;    /* the partitions that begin at 0 are there when the nodes are started */
     usec_t replace_after, auto_forget; /* settings; 0: their defaults */

@@ -9,12 +9,7 @@
  *   - In the end, when all is well, what was acknowledged last is there.
  *   - While no ring moves, some order of the operations explains all answers (order.h).
  *
- * What was acknowledged may be lost, by an older value or a miss, only if
- *
- *   - as many nodes as there are copies lost what they held, and the copies were not made anew in
- *     between; or nodes were cut off from each other; or
- *   - at level `one` who had it ended before the others were told: within 50 ms if all was well,
- *     else as long as the network was bad.
+ * What was acknowledged may be lost only if no node had it any more (kept.h).
  *
  * flush_all goes by seconds and by each node's own clock: what is written shortly before or after
  * may survive it or not.
@@ -29,9 +24,5 @@ void verdict(struct history *h, const struct excuses *x);
 /* True if a flush_all came at about the time when the key was written last, or its user was not
  * told that all nodes have flushed: some may have what others have not. */
 bool verdict_may_be_flushed(const struct history *h, unsigned key);
-/* True if who wrote to the key ended before all others were told, and before it said so at the
- * levels above `one`: one of them may have what the next one to act has not, until the key is
- * written again. */
-bool verdict_may_be_untold(const struct history *h, unsigned key);
 /* Says on stderr what was done to a key. */
 void verdict_print(const struct history *h, unsigned key);

@@ -22,6 +22,7 @@ wish_plan(const struct wish *w, uint64_t seed, struct plan *p)
             (w->skip >> i & 1) != 0 || (w->fixed && p->trouble[i].kind >= TROUBLE_LEAVE);
     }
     p->until = w->cut > 0 && (usec_t)(w->cut * 1e6) < p->until ? (usec_t)(w->cut * 1e6) : p->until;
+    p->watch = w->watch;
     p->fixed = w->fixed;
     p->depth = w->depth ? w->depth : p->depth;
     p->large = w->large < p->large ? w->large : p->large;
@@ -46,7 +47,7 @@ wish_text(const struct wish *w, uint64_t seed)
     WORD(w->depth, " --depth %u", w->depth)
     WORD(w->large != UINT32_MAX, " --large %u", w->large)
     WORD(w->fixed, " --fixed")
-    WORD(w->cuts, " --cuts strict")
+    WORD(w->cuts, " --cuts")
     WORD(w->planted, " --plant %s", planted_word(w->planted))
     for (unsigned i = 0; i < TROUBLES_MAX; i++) {
         WORD(w->skip >> i & 1, "%s%u", (w->skip & ((1u << i) - 1)) ? "," : " --skip ", i)

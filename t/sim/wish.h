@@ -5,6 +5,7 @@
 #include "nodes.h"
 
 struct wish {
+    int watch; /* struct plan */
     uint64_t seed, seeds;
     unsigned nodes, users, keys;
     double until, cut;

@@ -112,16 +112,6 @@ witness_intake(const struct worker *w, bool told)
     intake.told = told;
 }
 
-/* True if who acts for the key says in a page that there is something older, and may have been cut
- * off when it was deleted: of what both sides did one is lost. */
-static bool
-record_is_other_sides(const struct run *r, const struct store_record *record,
-                      const struct run_buried *buried)
-{
-    return !intake.told && record->as_of > buried->version &&
-           times_touch(&r->history.cut, buried->at, r->world.now);
-}
-
 /* What a node was told is deleted does not come back there by an older record.  Who did nothing for
  * a while may be told so after the tombstone's time: it will start over.  And of a key that it does
  * not hold any more it throws away the tombstone, too. */
@@ -147,7 +137,6 @@ witness_merged(const struct store_record *record, enum store_merged end)
     if (record->tombstone && !record->only_over) {
         *buried = (struct run_buried){ record->version, r->world.now };
     } else if (!record->tombstone && record->version < buried->version &&
-               !record_is_other_sides(r, record, buried) &&
                (r->host[host].able_at == r->host[host].started_at ||
                 r->world.now - r->host[host].able_at > USEC_PER_SEC)) {
         world_fail(&r->world, "node %u takes key %s back, which it had been told is deleted", host,
@@ -159,8 +148,7 @@ witness_merged(const struct store_record *record, enum store_merged end)
 static void
 check_told(struct run *r, const struct record *record)
 {
-    /* After a cut the nodes compare what they have. */
-    const struct worker *w = intake.told && r->history.sides.count == 0 ? intake.worker : NULL;
+    const struct worker *w = intake.told ? intake.worker : NULL;
 
     if (w && w->view && !w->view->waits &&
         view_acting(w->view, record->key, store_hash(record->key)) == w->view->self) {
