@@ -82,7 +82,10 @@ node_state(const struct admin *a, struct slice cluster, struct slice persist)
     if (rows_say(cluster, "phase", "draining") || rows_say(cluster, "phase", "left")) {
         return "draining";
     }
-    return rows_say(cluster, "ready", "yes") ? "ready" : "joining";
+    if (rows_say(cluster, "ready", "yes")) {
+        return "ready";
+    }
+    return rows_say(cluster, "phase", "up") ? "copying" : "joining";
 }
 
 static struct slice
@@ -101,7 +104,9 @@ admin_health(struct call *c)
     if (admin_ask_rows(c, NULL, "stats cluster", &cluster) &&
         admin_ask_rows(c, NULL, "stats persist", &persist)) {
         state = node_state(c->admin, slice_of_buf(&cluster), slice_of_buf(&persist));
-        c->response->status = strcmp(state, "ready") == 0 ? 200 : 503;
+        /* All nodes may copy at once, and serve meanwhile: a load balancer must keep them. */
+        c->response->status =
+            strcmp(state, "ready") == 0 || strcmp(state, "copying") == 0 ? 200 : 503;
         j = admin_json(c);
         json_name(&j, SLICE("live"));
         json_put_bool(&j, true);

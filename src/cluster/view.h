@@ -64,6 +64,7 @@ struct view {
     bool              lacks;       /* it has copies to read, now or once it may */
     usec_t            sure_until;  /* it probably has the values that are older than this time */
     usec_t            degraded_at; /* since when it may have missed writes; 0: it has not */
+    bool              was_away;    /* it has unverified records from before it took its place */
     bool              keeps_deletions; /* a member may come back with old records */
     uint64_t          compare_round;   /* a new number: all other nodes are to compare */
     uint16_t          past_count;

@@ -81,7 +81,7 @@ facts_tell(struct gossip *g, const struct view *v)
     uint64_t digest = v->ring_digest + (uint64_t)v->degraded_at;
 
     /* A node that has no place yet keeps the facts of its last run. */
-    if (control_phase(g->control) != PHASE_JOINING && digest != g->facts_told &&
+    if (control_phase(g->control) != PHASE_JOINING && v->ring_ops > 0 && digest != g->facts_told &&
         control_facts(g->control, &facts)) {
         g->facts_told = digest;
         g->config.facts(g->config.arg, slice_of(facts.ptr, facts.len));

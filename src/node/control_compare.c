@@ -28,13 +28,21 @@ control_compare(struct control *c, bool all, usec_t now)
     c->ring_missed = c->view_stale = true;
 }
 
-/* A node that acts without having been seen to copy comes from another cluster or an outage. */
 void
 control_compare_fact(struct control *c, const struct ring_op *was, const struct ring_op *is,
                      usec_t now)
 {
-    if (is->node != c->self.id && control_fact_acts(is) && is->weight > 0 &&
-        (was->kind != RING_OP_MEMBER || was->run != is->run || was->state > RING_SYNCING)) {
+    /* A node that acts without having been seen to copy comes from another cluster or an outage. */
+    bool uncopied = control_fact_acts(is) && is->weight > 0 &&
+                    (was->kind != RING_OP_MEMBER || was->run != is->run ||
+                     was->state > RING_SYNCING);
+    /* A primary that fails may have sent a write to one replica and not to another. */
+    bool failed = control_fact_acts(was) && !control_fact_acts(is) && was->weight > 0 &&
+                  ((is->kind == RING_OP_MEMBER && is->run != was->run) ||
+                   is->stamp - was->stamp <= 3 * CONTROL_VERDICT_STEP) &&
+                  (control_replicas(c) > 2 || c->view->next_places != c->view->ring_places);
+
+    if (is->node != c->self.id && (uncopied || failed)) {
         control_compare(c, false, now);
     }
 }
@@ -85,6 +93,12 @@ control_compare_step(struct control *c, usec_t now)
 {
     bool degraded = !cluster_is_whole(c) || control_is_late(c, now), keeps;
 
+    if (c->self.phase < PHASE_UP) {
+        c->was_away = true;
+    } else if (c->was_away && view_acts(c->view) && !view_has_past(c->view) && !c->unverified) {
+        c->was_away = false;
+        c->view_stale = true;
+    }
     if (degraded) {
         c->degraded_last = now;
     } else if (c->degraded && now - c->degraded_last < control_scale(c, CONTROL_NEWS_FRESH)) {

@@ -9,8 +9,7 @@
  * others say so too, each ends with the facts as they are.  Who disappears having said so has ended
  * in that way, or was killed while it did: for who ends as well that is no reason to take over.
  *
- * Nodes that are mistaken about each other cost data, and no more: who has taken over has a fact
- * that the others have not, and then nobody goes on with what it held.
+ * If nodes are mistaken about each other, their facts differ, and the next start takes longer.
  */
 #include "node/control_impl.h"
 
@@ -81,10 +80,12 @@ copies_are_due(const struct control *c)
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
         const struct ring_op *op = ring_ops_find(c->ops, m.info->id);
+        bool returns = m.info->phase < PHASE_UP &&
+                       (!others_act || (op && op->state == RING_SYNCING));
+        bool compares = m.info->phase == PHASE_UP && m.info->ready == 0 &&
+                        (m.info->features & CLUSTER_OFFERS) != 0;
 
-        copying += m.state == MEMBER_ALIVE && m.info->weight > 0 &&
-                   (m.info->phase == PHASE_SYNCING || m.info->phase == PHASE_JOINING) &&
-                   (!others_act || (op && op->state == RING_SYNCING));
+        copying += m.state == MEMBER_ALIVE && m.info->weight > 0 && (returns || compares);
     }
     return copying > 0 && (!others_act || copying + 1 >= control_replicas(c));
 }
@@ -98,11 +99,19 @@ place_is_kept(const struct control *c)
     return own && own->state == RING_UP;
 }
 
-/* True if all are restarted one by one, and nobody waited: those who copy are given some time. */
+/* True if this node has records to offer that would end with it. */
+static bool
+offers_are_due(const struct control *c)
+{
+    return c->unverified && control_place_fact(c) && control_others_act(c) &&
+           (c->leaves_for_good || c->settings->disk.data_dir[0] == '\0');
+}
+
+/* True if other nodes still need its records, as after a restart that was not awaited. */
 static bool
 place_is_needed(const struct control *c, usec_t now)
 {
-    return place_is_kept(c) && now < c->leave_until && copies_are_due(c);
+    return now < c->leave_until && (offers_are_due(c) || (place_is_kept(c) && copies_are_due(c)));
 }
 
 /* Others act for its keys from now on, or as soon as they have them.  False: nobody could. */
@@ -179,8 +188,8 @@ control_leave_begin(struct control *c, bool for_good, usec_t now)
 
 /*
  * News are told a few times, to whom chance names: now and then one is not among them.  For a
- * moment that does no harm, but here it would cost all nodes their records.  Who has heard of all
- * is gone soon.
+ * moment that does no harm, but here it would leave the nodes with other facts.  A node that
+ * has heard of all is gone soon.
  */
 static void
 ask_others(struct control *c)
@@ -188,12 +197,8 @@ ask_others(struct control *c)
     struct swim_member m;
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        struct cluster_addr *a = m.state == MEMBER_ALIVE && !member_rests(c, &m)
-                                     ? control_list_add(c, &c->sync, sizeof *a)
-                                     : NULL;
-
-        if (a) {
-            *a = m.info->addr;
+        if (m.state == MEMBER_ALIVE && !member_rests(c, &m)) {
+            control_call(c, &m.info->addr);
         }
     }
 }

@@ -219,7 +219,7 @@ former_look(struct control *c, usec_t now)
                is->run != own->run)) {
         return CONTROL_RESTORE_NOT;
     }
-    if (is && !control_others_act(c) && c->digest != ring_ops_digest(c->former)) {
+    if (is && !control_others_act(c) && (!back || c->digest != ring_ops_digest(c->former))) {
         return CONTROL_RESTORE_NOT; /* another node has given up waiting */
     }
     if (back && same && fact_held(own)) {
@@ -246,7 +246,9 @@ outage_look(struct control *c, usec_t now)
     const struct ring_op *own = control_place_fact(c), *was = ring_ops_find(c->former, c->self.id);
 
     if (!c->former_told) {
-        (void)control_note_add(c, CONTROL_OUTAGE);
+        if (now >= c->restore_until) {
+            (void)control_note_add(c, CONTROL_OUTAGE);
+        }
         former_tell(c, now);
         c->restore_until = now + control_scale(c, MERGE_WAIT);
     }

@@ -226,15 +226,14 @@ depose_step(struct control *c, usec_t now)
 {
     usec_t after = SETTINGS_LIVE(c->settings->cluster.replace_after);
 
-    if (control_replicas(c) < 2 || !control_majority_decides(c, now) ||
-        c->self.phase == PHASE_JOINING) {
+    if (!control_majority_decides(c, now) || c->self.phase == PHASE_JOINING) {
         return;
     }
     for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
         const struct ring_op *op = ring_ops_at(c->ops, i);
         usec_t since = control_ring_dead(c, op, now), said = op->stamp - control_clock_wall(c, 0);
 
-        if (since == INT64_MAX) {
+        if (since == INT64_MAX || (control_replicas(c) < 2 && op->state != RING_JOINING)) {
             continue;
         }
         if (since < said && llabs(now - said) < CONTROL_NEWS_FRESH) {

@@ -70,6 +70,7 @@ view_instruct(struct control *c, struct view *v)
     v->told_from = c->told_from;
     v->minority = c->majority == CONTROL_MAJORITY_NO;
     v->degraded_at = c->degraded ? c->whole_at : 0;
+    v->was_away = c->was_away;
     v->keeps_deletions = c->keeps_deletions;
     v->compare_round = c->compare_round;
     v->sure_until = c->sure_until;
@@ -98,7 +99,7 @@ control_view_take(struct control *c, struct view *v)
     }
     c->view = v;
     c->view_given = false;
-    c->tell_ready |= ready != c->self.ready && v->next_places != v->ring_places;
+    c->tell_ready |= ready != c->self.ready && (ready == 0 || v->next_places != v->ring_places);
     metric_set(c->metrics, M_CLUSTER_VIEW, (int64_t)v->number);
     metric_set(c->metrics, M_CLUSTER_DEAD, view_dead_count(v));
 }

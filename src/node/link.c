@@ -415,6 +415,7 @@ link_up(struct link *l, uint64_t nonce, usec_t now)
     l->failures = 0;
     peer_row_add(l->row, PEER_ROW_RECONNECTS, l->stood);
     l->stood = true;
+    l->peers->due = now; /* a gap or a pull may have waited for it */
     link_show(l, now);
     if (l->out.unsent > 0) {
         link_touch(l);

@@ -28,7 +28,7 @@ offers_revive(struct worker *w, struct slice key, uint64_t hash)
     /* The first look takes no lock, so hits do not pay for one. */
     if (store_doubtful(w->node->store) > 0 &&
         store_get(w->ctx, key, hash, STORE_PEEK | STORE_NO_VALUE, &hit) != STORE_HIT &&
-        store_revive(w->ctx, key, hash, offers_as_of(w))) {
+        store_revive(w->ctx, key, hash, w->view->was_away ? offers_as_of(w) : UINT64_MAX)) {
         copies_relay_stored(w, hash);
     }
 }

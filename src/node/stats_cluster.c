@@ -86,6 +86,7 @@ emit_client_of_node(struct stats_sink *s, const struct member_info *m)
 struct copying {
     bool copies; /* reads some from others */
     bool ready;  /* executes commands, and has all of them */
+    bool offers; /* may have records that their holders lack */
     bool skewed; /* copies from or to it were refused because of a clock */
 };
 
@@ -102,6 +103,7 @@ copying_look(const struct worker *w)
     return (struct copying){
         .copies = v->copies != 0 && !all,
         .skewed = skewed,
+        .offers = work.unverified != 0 || view_has_past(v),
         .ready = view_acts(v) && !v->waits && work.gap == 0 && !v->past_lost &&
                  (v->copies == 0 || all) &&
                  (all || v->node[v->self].info.ready == v->next_places || !view_gains(v)),
@@ -125,7 +127,8 @@ all_in_sync(const struct view *v, const struct copying *own)
             return false;
         }
     }
-    return own->ready && !own->copies && !own->skewed && v->next_places == v->ring_places;
+    return own->ready && !own->copies && !own->offers && !own->skewed &&
+           v->next_places == v->ring_places;
 }
 
 /* -- stats cluster ----------------------------------------------------------------------------- */

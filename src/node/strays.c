@@ -43,9 +43,11 @@ strays_step(struct node *n, const struct view *v, struct store_ctx *ctx, struct 
     bool more = store_keep_deletions(ctx, v->keeps_deletions, budget);
 
     if (!view_has_past(v) || v->node[v->self].info.phase == PHASE_JOINING ||
-        atomic_load_explicit(&n->swept, memory_order_relaxed) >= v->held_number ||
-        !ring_is_adopted(n, v)) {
+        atomic_load_explicit(&n->swept, memory_order_relaxed) >= v->held_number) {
         return more;
+    }
+    if (!ring_is_adopted(n, v)) {
+        return true; /* the workers have been woken */
     }
     if (walk->held_number != v->held_number) {
         *walk = (struct strays_walk){ .held_number = v->held_number };

@@ -299,7 +299,7 @@ def finds(c, i, want, name):
 
 
 def halves(c, network):
-    """Two and three.  Each goes on with the copies that it has; in the end the larger one wins."""
+    """Two and three.  Each goes on with the copies that it has; in the end the later write wins."""
     two, three = [0, 1], [2, 3, 4]
     keys = [b"half-%d" % i for i in range(150)]
     c.owners(keys)
@@ -316,12 +316,8 @@ def halves(c, network):
         for i in half:
             finds(c, i, dict.fromkeys(keys, value), "and node %d finds what its half wrote" % i)
     healed(c, network)
-    # Keys that belong to the smaller half alone may be gone: it starts over.  None is an old one.
-    kept = [k for k in keys if any(k in held[i] for i in three)]
     for i in range(5):
-        finds(c, i, dict.fromkeys(kept, b"three"), "node %d finds what the larger half wrote" % i)
-        with c.conn(i) as conn:
-            tap.is_({conn.get(k) for k in keys} - {b"three", None}, set(), "and nothing else")
+        finds(c, i, dict.fromkeys(keys, b"two"), "node %d finds what was written last" % i)
 
 
 def halves_of_one_copy(c, network):

@@ -48,7 +48,8 @@ Test(cluster, health_is_one_word_and_a_status)
         { "started", "", "", "no", "joining", 503 },
         { "yes", "joining", "no", "no", "joining", 503 },
         { "yes", "up", "yes", "ok", "ready", 200 },
-        { "yes", "up", "no", "ok", "joining", 503 },
+        { "yes", "up", "no", "ok", "copying", 200 },
+        { "yes", "syncing", "no", "ok", "joining", 503 },
         { "yes", "draining", "yes", "ok", "draining", 503 },
         { "yes", "up", "yes", "recovering", "recovering", 503 },
     };
