@@ -403,7 +403,7 @@ boot_prepare(struct boot *b)
     /* Two families are usual; the reserve has room for some more. */
     reserved += settings_has_udp(s) ? 2 * (size_t)s->net.threads : 0;
     /* The event loops of the handshake threads. */
-    reserved += s->tls.tls_cert[0] != '\0' ? 2 * (size_t)s->net.threads : 0;
+    reserved += s->tls.tls_cert[0] != '\0' ? 3 * (size_t)s->net.threads : 0;
     reserved += gossip_wanted(s) ? BOOT_CLUSTER_FDS(s->net.threads) : 0;
     reserved += strcmp(s->admin.http, "no") != 0 ? HTTP_FDS : 0;
     e = privileges_find(s->process.user, &b->privileges, &d);

@@ -8,13 +8,16 @@
 #include <errno.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+#define READY_MAX 16 /* sockets per turn */
 
 /* One handshake.  It travels to the thread and back. */
 struct shake {
     struct shakes  *all;
     struct shake   *next, *prev; /* those at work */
     struct channel  channel;
-    struct ev_io    io;
     struct ev_timer deadline;
     usec_t          patience;
     void           *who;
@@ -24,6 +27,10 @@ struct shake {
 struct shakes {
     struct loop    loop; /* the thread's */
     struct mailbox begun, over;
+    /* The sockets have an epoll set of their own.  libev removes a socket from its set lazily, when
+     * the owner may have closed it already. */
+    int            epoll;
+    struct ev_io   ready;
     struct shake  *first;
     shakes_done    done;
     void          *arg;
@@ -33,12 +40,20 @@ struct shakes {
 
 /* -- in the thread ----------------------------------------------------------------------------- */
 
+static bool
+shake_watch(struct shake *k, int operation, uint32_t events)
+{
+    struct epoll_event event = { .events = events, .data.ptr = k };
+
+    return epoll_ctl(k->all->epoll, operation, k->channel.fd, &event) == 0;
+}
+
 static void
 shake_unlink(struct shake *k)
 {
     struct shakes *s = k->all;
 
-    ev_io_stop(s->loop.ev, &k->io);
+    (void)shake_watch(k, EPOLL_CTL_DEL, 0);
     ev_timer_stop(s->loop.ev, &k->deadline);
     if (k->next != NULL) {
         k->next->prev = k->prev;
@@ -65,7 +80,6 @@ shake_end(struct shake *k, int error)
 static void
 shake_step(struct shake *k)
 {
-    struct shakes *s = k->all;
     int result = tls_shake(k->channel.tls), error = errno;
     int flushed = result == 0 ? 1 : channel_flush(&k->channel);
 
@@ -75,19 +89,22 @@ shake_step(struct shake *k)
         shake_end(k, errno);
     } else if (result == 1 && flushed == 1) {
         shake_end(k, 0);
-    } else {
-        ev_io_stop(s->loop.ev, &k->io);
-        ev_io_set(&k->io, k->channel.fd, flushed == 1 ? EV_READ : EV_WRITE);
-        ev_io_start(s->loop.ev, &k->io);
+    } else if (!shake_watch(k, EPOLL_CTL_MOD, flushed == 1 ? EPOLLIN : EPOLLOUT)) {
+        shake_end(k, errno);
     }
 }
 
 static void
-shake_on_ready(struct ev_loop *ev, struct ev_io *w, int events)
+shakes_on_ready(struct ev_loop *ev, struct ev_io *w, int events)
 {
+    struct epoll_event ready[READY_MAX];
+    int count = epoll_wait(w->fd, ready, READY_MAX, 0);
+
     (void)ev;
     (void)events;
-    shake_step(w->data);
+    for (int i = 0; i < count; i++) {
+        shake_step(ready[i].data.ptr);
+    }
 }
 
 static void
@@ -109,14 +126,16 @@ shakes_on_begun(void *arg, void *message)
         k->next->prev = k;
     }
     s->first = k;
-    ev_io_init(&k->io, shake_on_ready, k->channel.fd, EV_READ);
-    k->io.data = k;
     ev_timer_init(&k->deadline, shake_on_deadline, (double)k->patience / (double)USEC_PER_SEC, 0.);
     k->deadline.data = k;
     if (k->patience > 0) {
         ev_timer_start(s->loop.ev, &k->deadline);
     }
-    shake_step(k);
+    if (shake_watch(k, EPOLL_CTL_ADD, EPOLLIN)) {
+        shake_step(k);
+    } else {
+        shake_end(k, errno);
+    }
 }
 
 static void *
@@ -126,7 +145,10 @@ shakes_main(void *arg)
 
     (void)pthread_setname_np(pthread_self(), "mp-shakes");
     panic_thread_start();
+    ev_io_init(&s->ready, shakes_on_ready, s->epoll, EV_READ);
+    ev_io_start(s->loop.ev, &s->ready);
     loop_run(&s->loop);
+    ev_io_stop(s->loop.ev, &s->ready);
     panic_thread_stop();
     return NULL;
 }
@@ -159,8 +181,8 @@ shakes_start(struct loop *loop, unsigned max, shakes_done done, void *arg, struc
     if (s == NULL) {
         return ERR_NOMEM;
     }
-    *s = (struct shakes){ .done = done, .arg = arg };
-    e = loop_init(&s->loop);
+    *s = (struct shakes){ .done = done, .arg = arg, .epoll = epoll_create1(EPOLL_CLOEXEC) };
+    e = s->epoll >= 0 ? loop_init(&s->loop) : ERR_NOMEM;
     if (!e) {
         e = mailbox_init(&s->begun, &s->loop, max, shakes_on_begun, s);
     }
@@ -229,5 +251,8 @@ shakes_stop(struct shakes *s)
     mailbox_empty(&s->begun);
     mailbox_empty(&s->over);
     loop_fini(&s->loop);
+    if (s->epoll >= 0) {
+        (void)close(s->epoll);
+    }
     free(s);
 }
