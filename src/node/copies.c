@@ -197,8 +197,12 @@ copies_tell_absence(struct worker *w, struct store_txn *t)
     struct store_record r;
 
     if (w->view && w->view->keeps_deletions && !t->old && !t->changed) {
+        uint64_t request = w->request;
+
         store_remove(t); /* a node that is away may have the key */
+        w->request = 0;  /* a retry must not be answered with DELETED */
         copies_tell(w, t);
+        w->request = request;
         return;
     }
     if (store_absence(t, &r)) {

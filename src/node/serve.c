@@ -239,6 +239,9 @@ serve_command(struct answers *a, unsigned i, struct command *c, enum peer_value 
         return;
     }
     enough = commits_begin(w, c);
+    if (c->request == 0) { /* its retry may have overtaken it, on a new connection */
+        c->request = requests_id(a->asked->origin, a->asked->id, i);
+    }
     if (execute_repeated(w, c, &r)) {
         if (!commits_hold_node(a->d, c, &r, a->asked, i)) {
             answers_put(a, i, c, &r);
@@ -250,7 +253,7 @@ serve_command(struct answers *a, unsigned i, struct command *c, enum peer_value 
         answers_put(a, i, c, &r);
         return;
     }
-    w->request = c->request != 0 ? c->request : requests_id(a->asked->origin, a->asked->id, i);
+    w->request = c->request;
     metric_add(&w->metrics, M_SERVED, 1);
     hotkeys_command(w, c);
     if (c->op != OP_FLUSH_ALL) {

@@ -56,6 +56,7 @@ struct deed {
     unsigned executed;       /* times, by any node */
     unsigned executor;
     unsigned forwards; /* frames in which it left a node */
+    bool in_minority;  /* its executor reached no majority */
     bool is_plain;     /* a get whose miss may mean that a peer was not reached */
     bool is_last;      /* a get when all was well again and nobody wrote any more */
     uint64_t request;  /* by which nodes know it */

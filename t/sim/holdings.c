@@ -82,14 +82,41 @@ add_floors(const struct holdings *all, struct host *h)
 }
 
 static void
-gone_add(struct run *r, const struct holdings *left, const struct holdings *had, bool on_disk)
+take_version(void *arg, const struct store_record *record, uint8_t class_id)
+{
+    (void)class_id;
+    *(uint64_t *)arg = record->version;
+}
+
+/* The oldest version of a key among the other holders that act; 0 if there are none. */
+static uint64_t
+version_served(struct run *r, const struct host *but, unsigned key)
+{
+    char text[16];
+    struct slice name = slice_of(text, (size_t)sprintf(text, "k%u", key));
+    uint64_t oldest = UINT64_MAX;
+
+    for (struct host *h = r->host; h < r->host + r->host_count; h++) {
+        const struct view *v = h != but && h->running ? atomic_load(&h->node->view) : NULL;
+        uint64_t version = 0;
+
+        if (v && view_acts(v) && view_holds(v, name, store_hash(name))) {
+            store_show(h->upkeep_ctx, store_hash(name), STORE_ANY, take_version, &version);
+            oldest = version < oldest ? version : oldest;
+        }
+    }
+    return oldest == UINT64_MAX ? 0 : oldest;
+}
+
+static void
+gone_add(struct run *r, const struct holdings *left, const struct holdings *had, bool for_now)
 {
     for (unsigned key = 0; key < had->keys; key++) {
         if (had->version[key] > left->version[key]) {
             kept_gone(&r->history, &(struct gone){ .key = key,
                                                    .at = r->world.now,
                                                    .until = HISTORY_NEVER,
-                                                   .on_disk = on_disk,
+                                                   .for_now = for_now,
                                                    .left = left->version[key],
                                                    .had = had->version[key] });
         }
@@ -127,16 +154,16 @@ run_on_end(void *arg, struct host *h, bool in_peace)
     if (r->plan.small_memory) {
         add_floors(&had, h);
     }
-    for (unsigned i = 0; i < r->host_count; i++) {
-        if (&r->host[i] != h && r->host[i].running) {
-            add_memory(&left, &r->host[i]);
-        }
+    for (unsigned key = 0; key < keys; key++) {
+        left.version[key] = version_served(r, h, key);
     }
     if (plan_has_churn(&r->plan, 0) || sides_are_apart(&r->history.sides)) {
         gone_add(r, &left, &had, true);
     }
     for (unsigned i = 0; i < r->host_count; i++) {
-        if (&r->host[i] == h || !r->host[i].running) {
+        if (&r->host[i] != h && r->host[i].running) {
+            add_memory(&left, &r->host[i]);
+        } else {
             add_disk(&left, &r->host[i]);
         }
     }

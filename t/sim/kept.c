@@ -32,7 +32,7 @@ void
 kept_all_back(struct history *h)
 {
     for (size_t i = 0; i < h->gones; i++) {
-        if (h->gone[i].on_disk && h->gone[i].until == HISTORY_NEVER) {
+        if (h->gone[i].for_now && h->gone[i].until == HISTORY_NEVER) {
             h->gone[i].until = h->world->now;
         }
     }
@@ -109,7 +109,7 @@ kept_print(const struct history *h, unsigned key)
         inventory_print(h, &h->inventory[i], key);
     }
     for (size_t i = 0; i < h->gones; i++) {
-        if (h->gone[i].key == key && !h->gone[i].on_disk) {
+        if (h->gone[i].key == key && !h->gone[i].for_now) {
             fprintf(stderr, "  %11.6f the last copies above %" PRIx64 " up to %" PRIx64 " end\n",
                     (double)h->gone[i].at / 1e6, h->gone[i].left, h->gone[i].had);
         }
@@ -132,7 +132,7 @@ op_is_gone(const struct history *h, const struct deed *o, const struct deed *r)
         const struct gone *g = &h->gone[i];
 
         if (g->key == o->key && g->at >= o->began && g->at <= r->ended && g->until >= r->began &&
-            !(g->on_disk && r->is_last) &&
+            !(g->for_now && r->is_last) &&
             (o->version == 0 || (o->version > g->left && o->version <= g->had))) {
             return true;
         }
@@ -154,11 +154,24 @@ ops_are_apart(const struct history *h, const struct deed *earlier, const struct 
             sides_kept_apart(&h->sides, earlier->executor, later->executor, from, later->began));
 }
 
+/* True if o ran on the side that rejoins after a partition.  If that side evicts the record, no
+ * node has it any more, and the other side's older value stays. */
+static bool
+op_was_cut_off(const struct history *h, const struct deed *o)
+{
+    bool rejoined = o->in_minority || o->executed == 0; /* of some the executor is not known */
+
+    for (size_t i = 0; i < h->losses; i++) {
+        rejoined |= h->loss[i].host == o->executor && h->loss[i].at > o->began;
+    }
+    return rejoined && sides_were_apart(&h->sides, o->began, o->ended + TELL_TIME);
+}
+
 /* -- rules ------------------------------------------------------------------------------ */
 
 /* The operation that had replaced the value that r read, on every side, or 0. */
 static uint32_t
-read_is_stale(const struct history *h, const struct deed *r)
+read_is_stale(const struct history *h, const struct deed *r, bool evicts)
 {
     const struct deed *w = &h->op[r->newest];
 
@@ -170,7 +183,7 @@ read_is_stale(const struct history *h, const struct deed *r)
         const struct deed *o = &h->op[i];
 
         if (op_changed(o) && o->began > w->ended && o->ended < r->began &&
-            !ops_are_apart(h, w, o) && !op_is_gone(h, o, r)) {
+            !ops_are_apart(h, w, o) && !op_is_gone(h, o, r) && !(evicts && op_was_cut_off(h, o))) {
             return i;
         }
     }
@@ -250,7 +263,7 @@ void
 kept_check(struct history *h, uint32_t number, bool evicts)
 {
     const struct deed *r = &h->op[number];
-    uint32_t by = read_is_stale(h, r);
+    uint32_t by = read_is_stale(h, r, evicts);
 
     if (by) {
         verdict_print(h, r->key);

@@ -11,7 +11,8 @@
  *   - At level `quorum` only one side acknowledges writes, once the nodes had time to notice the
  *     partition.
  *   - Until the cluster has settled (sides.h) a read may return an old value, or a miss.  So it
- *     may while the newer value is only on the disk of a node that is down.
+ *     may while the newer value is only on the disk of a node that is down, or had not reached
+ *     all replicas when its primary ended.
  *
  * Which node had which version when a process ended is read from the stores and disks of all nodes
  * (holdings.c); it is not inferred from the operations.
@@ -24,7 +25,7 @@
 struct gone {
     unsigned key;
     usec_t at, until;
-    bool on_disk; /* a disk may: they are out of reach only until kept_all_back() */
+    bool for_now; /* a disk or some replica may: they are out of reach until kept_all_back() */
     uint64_t left, had;
 };
 
