@@ -92,6 +92,11 @@ wire_end(struct wire *w)
 static void
 wire_kill(struct wire *w)
 {
+    if (w->stream.loop != NULL && link_is_over(w->link)) {
+        /* After a close the kernel would deliver old commands when a partition heals. */
+        stream_abort(&w->stream);
+        return;
+    }
     if (w->stream.loop != NULL) {
         stream_kill(&w->stream); /* ends in wire_closed() */
         return;

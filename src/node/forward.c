@@ -645,6 +645,8 @@ request_may_wait(struct request *r, usec_t now)
 void
 forward_expire(struct link *l, usec_t now)
 {
+    bool unsent = false;
+
     while (l->first && l->first->deadline <= now) {
         struct request *r = l->first;
 
@@ -662,5 +664,10 @@ forward_expire(struct link *l, usec_t now)
         peer_row_add(l->row, PEER_ROW_TIMEOUTS, 1);
         link_failed(l, false, now);
         forward_give_up(r, RPL_PEER_TIMEOUT);
+        unsent = l->state != LINK_UP;
+    }
+    if (unsent) {
+        lane_drop(&l->lane, l->peers->worker->ctx);
+        roam_link(l, now); /* empties the queue: the next connection must not deliver them */
     }
 }

@@ -175,3 +175,22 @@ Test(roam, a_client_that_went_takes_its_commands_along)
     mesh_client(&m, 0, &d);
     EXPECT_TEXT(say("get", "\r\n"), "END\r\n", "another client is served");
 }
+
+/* Its client has been told of the failure, and may have written the key again by another node. */
+Test(roam, write_that_timed_out_before_a_connection_stood_is_never_sent)
+{
+    struct link *l;
+
+    EXPECT_TEXT(say("set", " 0 0 3\r\nold\r\n"), "STORED\r\n", "while connected");
+    l = m.wire[0][1].link;
+    mesh_break(&m, 0, 1);
+    link_dialing(l, m.node[0].now);
+    EXPECT_TEXT(say("set", " 0 0 4\r\nlate\r\n"), "", "it waits for the connection");
+    for (unsigned i = 0; i < 20 && d.got.len == 0; i++) {
+        mesh_wait(&m, 100 * USEC_PER_MSEC);
+    }
+    cr_assert(strncmp(answer(), "SERVER_ERROR", 12) == 0, "%s", answer());
+    m.wire[0][1] = (struct mesh_wire){ l, session_new(m.node[1].worker, SESSION_PEER, NULL) };
+    link_up(l, 1, m.node[0].now);
+    cr_expect(strstr(say("get", "\r\n"), "old") != NULL, "%s", answer());
+}
