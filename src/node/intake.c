@@ -285,7 +285,9 @@ value_end(struct worker *w, struct intake *in, struct intake_value **at, bool wh
         in->spoiled = v->id + 1;
     } else if (!whole) {
         store_drop(w->ctx, v->record.item);
-        record_lose(w, &v->record);
+        if (!v->offered) { /* its sender offers it again, unless another transfer has brought it */
+            record_lose(w, &v->record);
+        }
     } else {
         if (v->offered) {
             copies_relay_stored(w, store_hash(v->record.key));
