@@ -95,6 +95,14 @@ bucket_before(struct store_ctx *c, struct bucket *b, unsigned n, struct shown *r
 static void
 shown_end(struct store_ctx *c, struct shown *one, unsigned kinds, store_scan_fn *each, void *arg)
 {
+    struct store_txn t;
+
+    /* The node stays degraded until the last unverified record is gone, and the crawler may never
+     * come for a few dead ones.  Locking a key removes its dead item. */
+    if (one->kind == 0 && kinds == STORE_UNVERIFIED) {
+        store_lock(c, one->record.key, store_hash(one->record.key), &t);
+        store_unlock(&t);
+    }
     if (one->kind & kinds) {
         shown_give(c, one, each, arg);
     } else if (one->record.pinned != NULL) {
