@@ -30,6 +30,8 @@ struct fuzz {
     unsigned asked_count[MESH_MAX];
     uint64_t told[MESH_MAX][ASKED]; /* RECORDS that are to be acknowledged, and PULLs */
     unsigned told_count[MESH_MAX];
+    struct peer_frame offer[MESH_MAX][ASKED]; /* OFFERs without an answer */
+    unsigned offer_count[MESH_MAX];
     struct buf out[MESH_MAX]; /* what was sent to each */
 };
 
@@ -177,7 +179,11 @@ asked_read(struct fuzz *f, unsigned node)
         unsigned at = f->asked_count[node] % ASKED;
 
         assert(h.type == PEER_COMMANDS || h.type == PEER_PART || h.type == PEER_PING ||
-               h.type == PEER_RECORDS || h.type == PEER_PULL);
+               h.type == PEER_RECORDS || h.type == PEER_PULL || h.type == PEER_OFFER);
+        if (h.type == PEER_OFFER) {
+            assert(f->offer_count[node] < ASKED);
+            f->offer[node][f->offer_count[node]++] = h;
+        }
         if (h.type == PEER_RECORDS || h.type == PEER_PULL) {
             f->told[node][f->told_count[node]++ % ASKED] = h.id;
         }
@@ -232,6 +238,7 @@ break_link(struct fuzz *f, unsigned node)
     struct link *l = link_to(f, node);
 
     f->out[node].len = 0;
+    f->offer_count[node] = 0;
     if (l->state == LINK_UP) {
         link_down(l, f->mesh.node[0].now);
         push(f);
@@ -327,6 +334,25 @@ step_answers(struct fuzz *f, unsigned node, bool honest)
     buf_free(&out);
 }
 
+/* Answers the last offer.  Behind the end of the input all verdicts are DROP. */
+static void
+step_verdicts(struct fuzz *f, unsigned node)
+{
+    struct peer_frame h = f->offer[node][--f->offer_count[node]];
+    unsigned how = frames_u8(&f->in);
+    struct buf body = { 0 }, out = { 0 };
+
+    h.type = PEER_VERDICTS;
+    h.flags = how & PEER_REFUSED;
+    for (unsigned i = 0; i < h.count + (how >> 7); i++) {
+        frames_add(&body, &(uint8_t){ (uint8_t)(frames_u8(&f->in) ^ PEER_OFFER_DROP) }, 1);
+    }
+    frames_put(&out, h, slice_of(body.ptr, body.len));
+    hear(f, node, slice_of(out.ptr, out.len));
+    buf_free(&body);
+    buf_free(&out);
+}
+
 /* All news are acknowledged, and all questions for records have no more to tell. */
 static void
 merge_all(struct fuzz *f, unsigned node)
@@ -346,6 +372,9 @@ merge_all(struct fuzz *f, unsigned node)
         buf_free(&out);
     }
     f->told_count[node] = 0;
+    while (f->offer_count[node] > 0) {
+        step_verdicts(f, node);
+    }
 }
 
 /* What answers news, and questions for records. */
@@ -379,7 +408,7 @@ step_frame(struct fuzz *f, unsigned node)
 {
     struct buf out = { 0 };
     uint16_t asked;
-    struct peer_frame h = { .type = (enum peer_type)(1 + frames_u8(&f->in) % 10) };
+    struct peer_frame h = { .type = (enum peer_type)(1 + frames_u8(&f->in) % PEER_FLOORS) };
 
     h.flags = (uint8_t)frames_u8(&f->in);
     h.id = id_pick(f, node, &asked);
@@ -426,7 +455,9 @@ step(struct fuzz *f)
         step_answers(f, node, true);
         break;
     case 4:
-        if (what & 128) {
+        if ((what & 64) && f->offer_count[node] > 0) {
+            step_verdicts(f, node);
+        } else if (what & 128) {
             step_copies(f, node);
         } else {
             step_frame(f, node);
@@ -472,12 +503,28 @@ settle(struct fuzz *f)
     for (struct link *l = peers_next(p, NULL); l; l = peers_next(p, l)) {
         assert(!l->first && l->flight == 0 && !l->making);
     }
+    /* Offers begin after the last page, which the input may have withheld. */
+    assert(p->offers.flight == 0);
+    assert(p->worker->view->lacks || store_doubtful(p->worker->node->store) == 0);
     for (unsigned k = 0; k < CLIENTS; k++) {
         assert(!f->client[k].session || session_wants_more(f->client[k].session));
     }
 }
 
-/* 0: each key is on one node; else on two, and with 2 this node reads what it is to hold. */
+static void
+unverified_add(struct worker *w, const char *key, size_t len)
+{
+    static const char zero[LONG];
+    struct store_record r = { .key = slice_of(key, strlen(key)), .value = slice_of(zero, len),
+                              .version = store_version_at(w->node->store, w->now) };
+    bool ok = store_merge(w->ctx, &r) == STORE_MERGED &&
+              store_doubt(w->ctx, r.key, store_hash(r.key), UINT64_MAX);
+
+    assert(ok);
+}
+
+/* 0: each key is on one node; else on two.  2: this node reads what it is to hold.  3: it has
+ * records to offer. */
 static void
 copies_begin_at(struct mesh *m, unsigned mode)
 {
@@ -488,6 +535,12 @@ copies_begin_at(struct mesh *m, unsigned mode)
         m->place[0] = mode == 2 ? RING_SYNCING : RING_UP;
         m->copies = 1;
         mesh_view(m, 0, all);
+        (void)mesh_sweep(m, 0);
+    }
+    if (mode == 3) {
+        unverified_add(m->node[0].worker, own, 5);
+        unverified_add(m->node[0].worker, near, 5);
+        unverified_add(m->node[0].worker, far, LONG);
     }
 }
 

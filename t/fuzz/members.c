@@ -277,7 +277,7 @@ static void
 event_bring(struct script *s, uint8_t what, struct control_out *out)
 {
     const struct view *v = control_view(s->control);
-    struct control_work work = { v->number, v->held_number, v->copies, 0 };
+    struct control_work work = { v->number, v->held_number, v->copies, 0, 0 };
     node_id id = id_take(s);
 
     switch (what % 8) {

@@ -3,8 +3,8 @@
  * meant, and what is cut is not understood.
  *
  * The first byte says what the rest is: a greeting, a frame, commands, entries of answers, or what
- * stands in front of a question for copies, of records, of a page of them, and hashes.  All memory
- * handed over is exactly as long as it says, so that a look behind the end is seen.
+ * stands in front of a question for copies, of records, of a page or an offer, and hashes.  All
+ * memory handed over is exactly as long as it says, so that a look behind the end is seen.
  *
  * parser: src/proto/peer.c
  */
@@ -66,7 +66,7 @@ frame_check(struct slice in)
         return;
     }
     assert(f.body_len <= PEER_BODY_MAX && PEER_HEADER + f.body_len <= in.len);
-    assert(f.type >= PEER_COMMANDS && f.type <= PEER_HOT);
+    assert(f.type >= PEER_COMMANDS && f.type <= PEER_FLOORS);
     peer_write_header(&f, head);
     assert(peer_read_frame(slice_of(head, PEER_HEADER), &again) ==
            (f.body_len > 0 ? PEER_MORE : PEER_OK));
@@ -247,6 +247,21 @@ page_run(const uint8_t *bytes, size_t len)
 }
 
 static void
+offer_run(const uint8_t *bytes, size_t len)
+{
+    char *copy = exactly(bytes, len), out[PEER_OFFER_HEAD];
+    struct slice body = slice_of(copy, len);
+    struct peer_offer offer;
+
+    if (peer_read_offer(&body, &offer) == PEER_OK) {
+        assert(body.len == len - PEER_OFFER_HEAD && offer.clock <= INT64_MAX);
+        peer_write_offer(&offer, out);
+        assert(memcmp(copy, out, PEER_OFFER_HEAD) == 0);
+    }
+    free(copy);
+}
+
+static void
 hashes_run(const uint8_t *bytes, size_t len)
 {
     char *copy = exactly(bytes, len), out[PEER_HASH];
@@ -265,11 +280,12 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     static void (*const run[])(const uint8_t *, size_t) = {
-        hello_run, frame_run, commands_run, entries_run, pull_run, records_run, page_run, hashes_run
+        hello_run, frame_run, commands_run, entries_run, pull_run, records_run, page_run,
+        hashes_run, offer_run
     };
 
     if (len > 0) {
-        run[bytes[0] % 8](bytes + 1, len - 1);
+        run[bytes[0] % (sizeof run / sizeof run[0])](bytes + 1, len - 1);
     }
     return 0;
 }

@@ -5,7 +5,7 @@
  * The first byte says how large the reads are, the second how slowly the answers are read; if that
  * is odd the other node is only joining, and may read copies.  Then come frames: a byte of type (0:
  * bytes without a header), flags, count, first, id, whether the ring is ours, two bytes of length,
- * and the body.  Those of records and questions for them may be made of the bytes instead.  The
+ * and the body.  Those of RECORDS, PULL and OFFER may be made of the bytes instead.  The
  * node is one of two, so that it acts for some keys and not for others.
  */
 #include "base/hash.h"
@@ -29,6 +29,26 @@ struct outcome {
 
 #define MADE 128 /* a flag that no frame has: the body is made of sound records */
 
+/* An offer of the other node; f->first says until when that one has missed no write. */
+static void
+offer_make(struct frames_in *in, const struct worker *w, const struct peer_frame *f,
+           struct buf *ret)
+{
+    uint64_t version = store_last_version(w->ctx);
+    struct peer_offer offer = {
+        .page = { .now_ms = w->now / USEC_PER_MSEC, .as_of = version + 256u * f->first },
+        .from = mesh_id(1),
+        .clock = version,
+    };
+    char head[PEER_OFFER_HEAD];
+
+    peer_write_offer(&offer, head);
+    frames_add(ret, head, sizeof head);
+    for (unsigned i = 0; i < f->count && in->left > 0; i++) {
+        frames_record(in, version, w->now / USEC_PER_SEC, ret);
+    }
+}
+
 /* A body that a node would send; false: it is as the fuzzer has it. */
 static bool
 body_made(struct frames_in *in, const struct worker *w, struct peer_frame *f, struct buf *ret)
@@ -37,7 +57,8 @@ body_made(struct frames_in *in, const struct worker *w, struct peer_frame *f, st
     struct peer_pull pull = { .goal = w->view->next_places, .from = mesh_id(1) };
     char bytes[PEER_PULL_HEAD + 4 * PEER_HASH] = { 0 };
 
-    if (!(f->flags & MADE) || (f->type != PEER_RECORDS && f->type != PEER_PULL)) {
+    if (!(f->flags & MADE) ||
+        (f->type != PEER_RECORDS && f->type != PEER_PULL && f->type != PEER_OFFER)) {
         return false;
     }
     f->flags &= (uint8_t)~MADE;
@@ -45,8 +66,12 @@ body_made(struct frames_in *in, const struct worker *w, struct peer_frame *f, st
         frames_records(in, f->count, true, version, w->now / USEC_PER_SEC, ret);
         return true;
     }
+    if (f->type == PEER_OFFER) {
+        offer_make(in, w, f, ret);
+        return true;
+    }
     pull.goal += f->first > 250;
-    pull.cursor = (uint64_t)f->first << (f->count % 64);
+    pull.cursor = f->first == 250 ? UINT64_MAX : (uint64_t)f->first << (f->count % 64);
     pull.since = f->first % 3 == 0 ? version : 0;
     f->count %= 5; /* names of keys */
     peer_write_pull(&pull, bytes);
@@ -62,7 +87,7 @@ frames_of(struct frames_in in, const struct worker *w)
 
     while (in.left > 0) {
         unsigned type = frames_u8(&in);
-        struct peer_frame f = { .type = (enum peer_type)(type % 11) };
+        struct peer_frame f = { .type = (enum peer_type)(type <= PEER_FLOORS ? type : type % 11) };
 
         f.flags = (uint8_t)frames_u8(&in);
         f.count = (uint16_t)frames_u8(&in);
@@ -134,6 +159,17 @@ page_read(const struct peer_frame *f, struct slice body, struct outcome *ret)
     ret->entries = mix(ret->entries, f->ring);
 }
 
+/* VERDICTS or FLOORS: count items of that size. */
+static void
+items_read(const struct peer_frame *f, struct slice body, size_t size, struct outcome *ret)
+{
+    assert(body.len == f->count * size);
+    for (size_t i = 0; f->type == PEER_VERDICTS && i < body.len; i++) {
+        assert((uint8_t)body.ptr[i] <= PEER_OFFER_DROP);
+    }
+    ret->entries = mix(mix(ret->entries, f->id << 8 | f->flags), hash_bytes(body.ptr, body.len));
+}
+
 /* The answers are whole frames, of the kinds that a serving node sends. */
 static void
 answers_check(struct slice got, bool closed, struct outcome *ret)
@@ -160,6 +196,8 @@ answers_check(struct slice got, bool closed, struct outcome *ret)
             ret->part_bytes += f.body_len;
         } else if (f.type == PEER_RECORDS) {
             page_read(&f, body, ret);
+        } else if (f.type == PEER_VERDICTS || f.type == PEER_FLOORS) {
+            items_read(&f, body, f.type == PEER_FLOORS ? 2 * PEER_HASH : 1, ret);
         } else {
             assert(f.type == PEER_PONG || f.type == PEER_MERGED || f.type == PEER_LATER);
             ret->pongs += f.type == PEER_PONG;

@@ -86,7 +86,7 @@ frames_entries(struct frames_in *in, unsigned count, struct buf *body)
 
 /*
  * A record that a node may send: what it is, its key, its age and the length of its value are the
- * fuzzer's.  Long values come in PARTs.
+ * fuzzer's.  Long values come in PARTs.  A length above 0xf000 makes a record without its value.
  */
 static inline void
 frames_record(struct frames_in *in, uint64_t version, int64_t now, struct buf *body)
@@ -113,7 +113,8 @@ frames_record(struct frames_in *in, uint64_t version, int64_t now, struct buf *b
     } else if (what & 128) {
         r.value.len = PEER_INLINE_MAX + 1 + len;
     } else {
-        r.value = slice_of(zero, len % 4096);
+        r.known = len >> 12 == 0xf && len % 4096 > 0;
+        r.value = slice_of(r.known ? NULL : zero, len % 4096);
     }
     frames_add(body, head, record_write(&r, head));
     frames_add(body, r.value.ptr, r.value.ptr ? r.value.len : 0);

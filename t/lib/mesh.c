@@ -60,12 +60,18 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
         member[k].info.client_port = op.client_port;
         member[k].info.phase = PHASE_UP;
         member[k].info.weight = 1;
-        member[k].state = MEMBER_ALIVE;
+        member[k].info.features = m->no_offers[k] ? 0 : CLUSTER_OFFERS;
+        member[k].state = m->dead[k] ? MEMBER_DEAD : MEMBER_ALIVE;
         memcpy(member[k].info.host, op.host, sizeof op.host);
     }
     v = view_next(m->node[i].node->view, ++m->view, mesh_id(i), member, m->count, ops);
     ring_ops_free(ops);
-    if (v && in[i] && (m->place[i] == RING_JOINING || m->place[i] == RING_SYNCING)) {
+    mesh_need(v != NULL, "no view");
+    v->orphans = view_has_orphans(v);
+    v->degraded_at = m->degraded_at;
+    v->keeps_deletions = m->keeps_deletions;
+    v->minority = m->minority;
+    if (in[i] && (m->place[i] == RING_JOINING || m->place[i] == RING_SYNCING)) {
         v->copies = m->copies;
         v->sure_until = m->sure_until;
         v->lacks = true;
@@ -95,7 +101,6 @@ mesh_views(struct mesh *m, unsigned i, const bool in[MESH_MAX], const bool then[
 {
     struct view *before = m->node[i].node->view, *unseen = mesh_make_view(m, i, in);
 
-    mesh_need(unseen != NULL, "no view");
     atomic_store(&m->node[i].node->view, unseen);
     mesh_adopt(m, i, mesh_make_view(m, i, then));
     view_free(before);

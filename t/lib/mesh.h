@@ -29,6 +29,10 @@ struct mesh {
     enum ring_state   place[MESH_MAX];          /* of each node in the ring, in views from now on */
     uint64_t          copies;                   /* round of copying of those that lack some */
     usec_t            sure_until;               /* ... and until when they were told everything */
+    bool              dead[MESH_MAX];           /* in views from now on, like the next four */
+    bool              no_offers[MESH_MAX];      /* it does not announce CLUSTER_OFFERS */
+    usec_t            degraded_at;
+    bool              keeps_deletions, minority;
     uint64_t          view;                     /* number of the last view */
     uint64_t          frames;                   /* moves of bytes from callers so far */
     struct drive     *slow;                     /* a client that reads nothing; or NULL */
@@ -44,7 +48,7 @@ void mesh_fini(struct mesh *m);
 void mesh_view(struct mesh *m, unsigned i, const bool in[MESH_MAX]);
 /* Two of them, the first of which no worker ever sees. */
 void mesh_views(struct mesh *m, unsigned i, const bool in[MESH_MAX], const bool then[MESH_MAX]);
-/* Removes what node i holds of others' keys, as the upkeep thread does; false: nothing to do. */
+/* Hides the records that node i has to compare, like the upkeep thread; false: nothing to do. */
 bool mesh_sweep(struct mesh *m, unsigned i);
 node_id mesh_id(unsigned i);
 /* The same view for all, of everybody and their places as they are set. */
