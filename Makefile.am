@@ -845,6 +845,7 @@ check_LIBRARIES = libtest.a
 libtest_a_SOURCES = \
 	t/lib/authority.c \
 	t/lib/authority.h \
+	t/lib/controls.h \
 	t/lib/datafile.h \
 	t/lib/disk.c \
 	t/lib/disk.h \
@@ -971,6 +972,7 @@ UNIT_TESTS = \
 	t/unit/node/conns \
 	t/unit/node/control \
 	t/unit/node/control_keys \
+	t/unit/node/control_majority \
 	t/unit/node/conversations \
 	t/unit/node/copies \
 	t/unit/node/counters \
@@ -988,6 +990,7 @@ UNIT_TESTS = \
 	t/unit/node/mesh \
 	t/unit/node/mesh_faults \
 	t/unit/node/node \
+	t/unit/node/offers \
 	t/unit/node/operator \
 	t/unit/node/outbox \
 	t/unit/node/packets \
@@ -1225,6 +1228,7 @@ t_unit_node_breaker_LDADD = $(NODE_UNIT)
 t_unit_node_buffers_LDADD = $(NODE_UNIT)
 t_unit_node_conns_LDADD = $(NODE_UNIT)
 t_unit_node_control_keys_LDADD = $(NODE_UNIT)
+t_unit_node_control_majority_LDADD = $(NODE_UNIT)
 t_unit_node_control_LDADD = $(NODE_UNIT)
 t_unit_node_conversations_LDADD = $(NODE_UNIT)
 t_unit_node_copies_LDADD = $(NODE_UNIT)
@@ -1236,6 +1240,7 @@ t_unit_node_latency_LDADD = $(NODE_UNIT)
 t_unit_node_login_LDADD = $(NODE_UNIT)
 t_unit_node_mesh_LDADD = $(NODE_UNIT)
 t_unit_node_mesh_faults_LDADD = $(NODE_UNIT)
+t_unit_node_offers_LDADD = $(NODE_UNIT)
 t_unit_node_operator_LDADD = $(NODE_UNIT)
 t_unit_node_outbox_LDADD = $(NODE_UNIT)
 t_unit_node_packets_LDADD = $(NODE_UNIT)
@@ -1313,6 +1318,7 @@ t_model_places_SOURCES = \
 	t/model/places.c \
 	t/model/scene.h \
 	t/model/state.c \
+	t/model/unverified.c \
 	t/model/walk.c \
 	t/model/workers.c \
 	t/model/workers.h \

@@ -69,6 +69,20 @@ do_agreed(struct world *w, int i, int j)
     return true;
 }
 
+/* Node i answers the poll of node j: control_majority_heard() */
+static bool
+do_pong(struct world *w, int i, int j)
+{
+    const struct control *c = &w->node[j]->control;
+
+    if (c->majority == CONTROL_MAJORITY_YES || c->swim->info[i].id == 0 ||
+        control_list_has(&c->polled, c->polled.count, MODEL_ID + (unsigned)i)) {
+        return false;
+    }
+    node_hear(w, j, i, false, &(struct gossip_message){ .kind = GOSSIP_ACK }, 1);
+    return true;
+}
+
 /* -- faults ------------------------------------------------------------------------------------ */
 
 static bool
@@ -124,6 +138,23 @@ do_bury(struct world *w, int i, int j)
     return true;
 }
 
+/* The answers to its poll are late: majority_judge() */
+static bool
+do_timeout(struct world *w, int i)
+{
+    struct control *c;
+
+    if (w->left.timeouts == 0 || w->node[i]->control.majority != CONTROL_MAJORITY_POLLING) {
+        return false;
+    }
+    w->left.timeouts--;
+    c = &world_own(w, i)->control;
+    c->majority = CONTROL_MAJORITY_NO;
+    c->view_stale = true;
+    node_control(w, i);
+    return true;
+}
+
 static bool
 do_rest(struct world *w, int i, bool for_good)
 {
@@ -174,6 +205,14 @@ move_do(struct world *w, struct move m)
         return both == false && n->runs && w->node[m.j]->run > 0 && do_bury(w, m.i, m.j);
     case MOVE_GAP:
         return both && worker_tell_gap(w, m.i, m.j, m.w);
+    case MOVE_OFFER:
+        return n->runs && worker_offer(w, m.i);
+    case MOVE_VERDICT:
+        return n->runs && worker_verdict(w, m.i);
+    case MOVE_PONG:
+        return both && do_pong(w, m.i, m.j);
+    case MOVE_TIMEOUT:
+        return n->runs && do_timeout(w, m.i);
     case MOVE_WRITE:
         return n->runs && worker_write(w, m.i, m.w, m.j);
     case MOVE_KILL:

@@ -87,6 +87,9 @@ move_is_one(struct move m, unsigned workers)
     case MOVE_ADOPT:
         return m.j == 0 && m.w < workers;
     case MOVE_SWEEP:
+    case MOVE_OFFER:
+    case MOVE_VERDICT:
+    case MOVE_TIMEOUT:
     case MOVE_EXIT:
     case MOVE_KILL:
     case MOVE_START:
@@ -261,6 +264,10 @@ static const struct scene scenes[] = {
     { "one of three rests or leaves", 3, 0, 1, 0, 1, true, { .writes = 2, .rests = 1 } },
     /* 15 */
     { "one of three is held for dead", 3, 1, 0, 1, 2, false, { .writes = 3, .burials = 1 } },
+    { "one of three dies, and a poll times out", 3, 0, 1, 0, 1, true,
+      { .writes = 2, .kills = 1, .starts = 1, .timeouts = 1 } },
+    { "one of three is held for dead by a minority", 3, 0, 1, 0, 1, true,
+      { .writes = 2, .burials = 1, .timeouts = 1 } },
 };
 #define SCENES (sizeof scenes / sizeof scenes[0])
 
@@ -277,13 +284,14 @@ look_without(void)
         [RULE_REFUSE] = { "records of who does not act any more are taken", 2 },
         [RULE_TOLD] = { "a page is read before all workers tell who asks", 6 },
         [RULE_TOMBSTONES] = { "deletions leave no tombstone", 3 },
+        [RULE_OFFERS] = { "unverified records are dropped without offers", 3 },
     };
     bool good = true;
 
     for (unsigned r = 1; r < RULES; r++) {
         printf("without a rule (%s), has to fail: ", rule[r].text);
         model.without = (enum rule)r;
-        if (look(&scenes[rule[r].scene], 100000, false, 4)) {
+        if (scene_walk(&scenes[rule[r].scene], 20000, 1, false)) {
             good = false;
             printf("NOT FOUND\n");
         }

@@ -14,7 +14,5 @@ struct scene {
 /* Its first world; nothing is wrong yet. */
 struct world *scene_begin(const struct scene *c);
 void scene_print(const struct scene *c, FILE *out);
-/* False: another move does the same, or it makes no sense. */
-bool move_is_one(struct move m, unsigned workers);
 /* Looks at so many ways that chance draws; false: something is wrong with one. */
 bool scene_walk(const struct scene *c, unsigned ways, uint64_t seed, bool show);

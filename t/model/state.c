@@ -30,7 +30,7 @@ struct paper {
 static void
 put(struct paper *p, uint64_t value)
 {
-    assert(p->words < WORDS_MAX);
+    assert(p->words < WORDS_MAX && value <= UINT16_MAX);
     p->word[p->words++] = (uint16_t)value;
 }
 
@@ -68,7 +68,15 @@ rank_order(const void *a, const void *b)
                                 : (p->value > q->value) - (p->value < q->value);
 }
 
-/* A fact that is concluded is next to the one before: so small distances count. */
+/* A fact is stamped 1 or CONTROL_VERDICT_STEP above the one before: so small distances count. */
+static uint16_t
+rank_distance(unsigned group, uint64_t by)
+{
+    uint64_t most = group < INCARNATIONS ? 3 * CONTROL_VERDICT_STEP : 1;
+
+    return (uint16_t)(by < most ? by : most);
+}
+
 static void
 put_ranks(struct paper *p)
 {
@@ -81,7 +89,7 @@ put_ranks(struct paper *p)
         uint64_t by = i > 0 && p->rank[i - 1].group == r->group ? r->value - last : r->value != 0;
 
         rank = i > 0 && p->rank[i - 1].group == r->group ? rank : 0;
-        rank = (uint16_t)(rank + (by > 3 ? 3 : by > 1 && r->group >= INCARNATIONS ? 1 : by));
+        rank = (uint16_t)(rank + rank_distance(r->group, by));
         last = r->value;
         p->word[r->at] = rank;
     }
@@ -98,12 +106,12 @@ put_view(struct paper *p, int i, const struct view *v)
     put_digest(p, v->ring_digest);
     put_digest(p, v->ring_places);
     put_digest(p, v->next_places);
-    put(p, (uint64_t)v->waits << 8 | (uint64_t)v->copies_lost << 5 | (uint64_t)v->past_lost << 4 |
-               v->past_count);
+    put_digest(p, v->before ? v->before->ring_digest : 0);
+    put(p, (uint64_t)v->waits << 11 | (uint64_t)v->lacks << 10 | (uint64_t)v->copies_all << 9 |
+               (uint64_t)v->past_lost << 8 | v->past_count);
     for (uint16_t k = 0; k < v->past_count; k++) {
         put_digest(p, (uint64_t)(uintptr_t)v->past[k].ring);
         put_digest(p, (uint64_t)(uintptr_t)v->past[k].next);
-        put_rank(p, VIEWS + (unsigned)i, v->past[k].until);
     }
     for (uint16_t k = 0; k < v->count; k++) {
         const struct view_node *n = &v->node[k];
@@ -126,12 +134,10 @@ put_control(struct paper *p, const struct control *c, const struct swim *s)
     }
     put(p, (uint64_t)c->joined | (uint64_t)c->leaving << 1 | (uint64_t)c->ring_missed << 2 |
                (uint64_t)c->leaves_for_good << 3 | (uint64_t)c->left << 4 |
-               (uint64_t)c->holds_nothing << 5 | (uint64_t)c->forget_past << 6 |
-               (uint64_t)c->copied << 7 | (uint64_t)c->orphans << 8 | (uint64_t)c->agreed << 9 |
-               (uint64_t)c->view_stale << 10 |
-               (uint64_t)c->caught_up << 11 |
-               (uint64_t)c->misses_some << 16 | (uint64_t)c->copies_missed << 17 |
-               (uint64_t)c->copied_without << 18 | (uint64_t)c->self.phase << 12);
+               (uint64_t)c->majority << 5 | (uint64_t)c->copied << 7 |
+               (uint64_t)c->takes_over << 8 | (uint64_t)c->agreed << 9 |
+               (uint64_t)c->view_stale << 10 | (uint64_t)c->caught_up << 11 |
+               (uint64_t)c->misses_some << 12 | (uint64_t)c->self.phase << 13);
     put_rank(p, STAMPS + (unsigned)(c->self.id - MODEL_ID), (uint64_t)c->told_from);
     put_digest(p, c->self.ready);
     put_digest(p, c->digest);
@@ -148,6 +154,8 @@ put_control(struct paper *p, const struct control *c, const struct swim *s)
         put_rank(p, INCARNATIONS + k, m->incarnation);
         put(p, m->nonce << 8 | (uint64_t)m->phase << 4 | s->state[k]);
         put_digest(p, m->ready);
+        put(p, c->majority != CONTROL_MAJORITY_YES &&
+                   control_list_has(&c->polled, c->polled.count, m->id));
     }
 }
 
@@ -166,7 +174,7 @@ put_node(struct paper *p, int i, const struct node *n)
                 put_digest(p, t->flight[f].ring);
                 put_rank(p, VIEWS + (unsigned)i, t->flight[f].facts);
                 put_rank(p, STAMPS + (unsigned)j, (uint64_t)t->flight[f].fact);
-                put(p, (uint64_t)t->flight[f].gap << 9 | (uint64_t)t->flight[f].only << 8 |
+                put(p, (uint64_t)t->flight[f].gap << 9 | (uint64_t)t->flight[f].relay << 8 |
                            t->flight[f].version);
             }
         }
@@ -175,6 +183,9 @@ put_node(struct paper *p, int i, const struct node *n)
         return;
     }
     put(p, (uint64_t)n->record << 8 | n->told);
+    put(p, (uint64_t)n->hidden << 8 | n->drop);
+    put(p, n->offered == n->lives[0]->view->copies);
+    put(p, n->lives[0]->view->compare_round == n->control.compare_round);
     put_control(p, &n->control, &n->swim);
     put_rank(p, ROUNDS + (unsigned)i, n->control.copy_round);
     put_view(p, i, n->made->view);
@@ -184,9 +195,6 @@ put_node(struct paper *p, int i, const struct node *n)
         if (n->lives[k] != n->made) {
             put_view(p, i, n->lives[k]->view);
         }
-        /* Of the fences, what they say of the views in use. */
-        put(p, view_has_past(n->lives[k]->view)
-                   ? node_fence(n, n->lives[k]->view->held_number) : 0);
     }
 }
 
@@ -205,15 +213,15 @@ world_hash(const struct world *w)
     put_ranks(&p);
     put(&p, (uint64_t)w->left.writes << 12 | (uint64_t)w->left.kills << 9 |
                 (uint64_t)w->left.starts << 6 | (uint64_t)w->left.burials << 3 | w->left.rests);
-    put(&p, w->left.drops);
+    put(&p, (uint64_t)w->left.timeouts << 8 | w->left.drops);
     put(&p, w->forgets);
     put(&p, (uint64_t)w->version << 8 | w->floor);
     put(&p, (uint64_t)w->cut_off[0] << 2 | (uint64_t)w->cut_off[1] << 1 | w->cut_off[2]);
     put(&p, (uint64_t)w->doubts[0] << 2 | (uint64_t)w->doubts[1] << 1 | w->doubts[2]);
     for (int i = 0; i < 2; i++) {
         put(&p, (uint64_t)w->wait[i].version << 8 | (uint64_t)w->wait[i].missing << 4 |
-                    (uint64_t)w->wait[i].by << 2 |
-                    (uint64_t)w->wait[i].only << 1 | w->wait[i].failed);
+                    (uint64_t)w->wait[i].by << 2 | w->wait[i].failed);
+        put(&p, (uint64_t)w->wait[i].vain << 1 | w->wait[i].forgets);
     }
     return hash_bytes(p.word, p.words * sizeof p.word[0]);
 }
@@ -241,13 +249,12 @@ world_check(const struct world *w)
         const struct node *n = w->node[i];
 
         for (unsigned k = 0; n->runs && k < model.workers; k++) {
-            uint8_t seen;
+            uint8_t seen = n->record; /* a command revives a hidden one: strays_check() */
 
             if (!worker_serves(n, k)) {
                 continue;
             }
             by[i] = n->lives[k]->view->ring_digest;
-            seen = worker_sees(n, k);
             if ((seen & 1) && seen < w->floor && !w->cut_off[i]) {
                 wrong("(%d) node %d shows an old value", model.all ? 1 : 2, i);
             }
@@ -260,6 +267,24 @@ world_check(const struct world *w)
                 }
             }
         }
+    }
+}
+
+/* The holders have the newest version that any running node has had, and the others have none. */
+static void
+check_record(const struct world *w, int i)
+{
+    const struct node *n = w->node[i];
+    uint8_t newest = 0;
+
+    for (int j = 0; view_holds(n->made->view, model_key, model.hash) && j < MODEL_NODES; j++) {
+        newest = w->node[j]->told > newest ? w->node[j]->told : newest;
+    }
+    if (n->hidden) {
+        wrong("(5) node %d keeps an unverified record for good", i);
+    }
+    if (n->record != newest && ((n->record | newest) & 1)) { /* deletions are all alike */
+        wrong("(6) in the end node %d has version %u instead of %u", i, n->record, newest);
     }
 }
 
@@ -289,6 +314,10 @@ world_check_end(const struct world *w)
             view_holds(n->made->view, model_key, model.hash)) {
             wrong("(%d) node %d keeps an old value, to show it one day", model.all ? 1 : 2, i);
         }
+        if (!view_acts(n->made->view) || n->made->view->lacks) {
+            wrong("(5) node %d copies for good", i);
+        }
+        check_record(w, i);
     }
     if (run > 0 && serve != 1) {
         wrong("(5) in the end %d nodes act for the key, of %d", serve, run);
@@ -307,8 +336,9 @@ world_settle(struct world *w, FILE *log)
                 struct move m = { (uint8_t)kind, (uint8_t)(at / 2 / MODEL_NODES),
                                   (uint8_t)(at / 2 % MODEL_NODES), at % 2 };
 
-                if (m.i != m.j && m.w < model.workers && move_do(w, m)) {
+                if (move_is_one(m, model.workers) && move_do(w, m)) {
                     moved = true;
+                    world_check(w);
                     if (log) {
                         fputs("    then ", log);
                         move_print(m, log);
@@ -332,7 +362,7 @@ move_print(struct move m, FILE *out)
         [MOVE_ASK] = { " asks ", " whether it lives by the same facts" },
         [MOVE_AGREED] = { "'s word that it does comes to ", "" },
         [MOVE_ADOPT] = { ": worker lives by the newest view" },
-        [MOVE_SWEEP] = { " removes strays" },
+        [MOVE_SWEEP] = { " hides strays" },
         [MOVE_EFFECT] = { "'s record comes to ", "" },
         [MOVE_GIVE_UP] = { "'s records for ", " are lost" },
         [MOVE_PULL] = { " asks ", " for copies, which reads them" },
@@ -340,6 +370,10 @@ move_print(struct move m, FILE *out)
         [MOVE_EXIT] = { " ends, having left" },
         [MOVE_MISS] = { " finds that ", " is dead" },
         [MOVE_GAP] = { " says that ", " was not told everything" },
+        [MOVE_OFFER] = { " offers or revives its unverified records" },
+        [MOVE_VERDICT] = { " gets the verdict DROP" },
+        [MOVE_PONG] = { " answers the poll of ", "" },
+        [MOVE_TIMEOUT] = { "'s poll times out" },
         [MOVE_KILL] = { " dies" },
         [MOVE_START] = { " starts again" },
         [MOVE_BURY] = { " holds ", " for dead, wrongly" },
@@ -375,8 +409,8 @@ world_print(const struct world *w, FILE *out)
         if (!n->runs) {
             continue;
         }
-        fprintf(out, "      %d: %s%s, record %u of %u;", i, phase[n->control.self.phase],
-                n->control.agreed ? "" : " waits", n->record, w->floor);
+        fprintf(out, "      %d: %s%s,%s record %u of %u;", i, phase[n->control.self.phase],
+                n->control.agreed ? "" : " waits", n->hidden ? " hidden" : "", n->record, w->floor);
         for (size_t k = 0; k < ring_ops_count(n->control.ops); k++) {
             const struct ring_op *op = ring_ops_at(n->control.ops, k);
 

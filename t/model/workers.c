@@ -1,5 +1,7 @@
 /*
  * workers.c - a model of what the workers of a node do with one key.
+ *
+ * Next to no time passes, so nodes keep deletions all along, also those of an absent key.
  */
 #include "workers.h"
 #include "cluster/view.h"
@@ -8,79 +10,6 @@
 
 #define IS_SET(version)   ((version) & 1)
 #define WHEN(version)     ((version) >> 1) /* a set and a deletion are not at one time */
-#define NEVER             0xff
-
-/* -- strays.c ---------------------------------------------------------------------------------- */
-
-/* fence_find() */
-uint8_t
-node_fence(const struct node *n, uint64_t held)
-{
-    uint64_t first = UINT64_MAX;
-    uint8_t version = NEVER;
-
-    for (int i = 0; i < FENCES; i++) {
-        if (n->fence[i].held >= held && n->fence[i].held < first) {
-            first = n->fence[i].held;
-            version = n->fence[i].version;
-        }
-    }
-    return version;
-}
-
-/* strays_adopt() */
-static void
-fence_add(struct node *n, uint64_t held, uint8_t version)
-{
-    int oldest = 0;
-
-    for (int i = 0; i < FENCES; i++) {
-        if (n->fence[i].held == held) {
-            return;
-        }
-        oldest = n->fence[i].held < n->fence[oldest].held ? i : oldest;
-    }
-    n->fence[oldest].held = held;
-    n->fence[oldest].version = version;
-}
-
-/* strays_expel(): what a command of this worker finds. */
-uint8_t
-worker_sees(const struct node *n, unsigned k)
-{
-    const struct view *v = n->lives[k]->view;
-    uint64_t since = view_has_past(v) ? view_held_since(v, model_key, model.hash) : 0;
-
-    return since != 0 && n->record <= node_fence(n, since) ? 0 : n->record;
-}
-
-/* strays_step() */
-bool
-worker_sweep(struct world *w, int i)
-{
-    const struct node *was = w->node[i];
-    const struct view *v = was->made->view;
-    uint64_t since;
-    struct node *n;
-
-    if (!view_has_past(v) || was->swept >= v->held_number) {
-        return false;
-    }
-    for (unsigned k = 0; k < model.workers; k++) {
-        if (was->lives[k]->view->number < v->held_number) {
-            return false;
-        }
-    }
-    n = world_own(w, i);
-    since = view_holds(v, model_key, model.hash) ? view_held_since(v, model_key, model.hash)
-                                                 : v->held_number + 1;
-    if (since != 0 && (n->record <= node_fence(n, since) || (v->past_lost && !view_acts(v)))) {
-        n->record = n->told = 0;
-    }
-    n->swept = v->held_number;
-    node_control(w, i);
-    return true;
-}
 
 /* -- who is cut off ---------------------------------------------------------------------------- */
 
@@ -95,7 +24,7 @@ waits_fail(struct world *w, int by)
 
 /*
  * Others hold that a node does not act any more, and not all of its workers have heard of it: what
- * is written or read there meanwhile is lost, or old.  Only time could prevent that.
+ * is read there meanwhile may be old.  Only time could prevent that.
  */
 static void
 cut_look(struct world *w, int i)
@@ -127,7 +56,7 @@ world_forget(struct world *w, int but)
     w->floor = newest < w->floor ? newest : w->floor;
 }
 
-/* True if by the view a minority holds somebody for dead, who may object: fact_is_doubtful() */
+/* True if by the view a minority skips a node. */
 static bool
 view_doubts(const struct view *v)
 {
@@ -139,7 +68,7 @@ view_doubts(const struct view *v)
     return false;
 }
 
-/* depose_step(): what it did since the first of them seemed to die is lost if they object. */
+/* fact_is_skipped(): the nodes that it skips may serve on without its writes. */
 void
 world_doubt(struct world *w, int who)
 {
@@ -150,7 +79,7 @@ world_doubt(struct world *w, int who)
     }
 }
 
-/* They have objected, and all of its workers know. */
+/* It skips no node any more, and all of its workers know. */
 static void
 doubt_look(struct world *w, int i)
 {
@@ -167,13 +96,14 @@ doubt_look(struct world *w, int i)
 /* -- records ----------------------------------------------------------------------------------- */
 
 /* store_merge() */
-static void
-record_merge(struct node *n, uint8_t version, bool only)
+void
+record_merge(struct node *n, uint8_t version)
 {
-    if (version <= n->record || (only && n->record == 0)) {
+    if (version == 0 || version < n->record) {
         return;
     }
     n->record = version;
+    n->hidden = false;
     n->told = version > n->told ? version : n->told;
     if (model.without == RULE_TOMBSTONES && !IS_SET(version)) {
         n->record = 0;
@@ -192,8 +122,10 @@ wait_heard(struct world *w, uint8_t version, bool merged)
         }
         c->failed |= !merged;
         if (--c->missing == 0) {
-            w->floor = !c->failed && !c->only && version > w->floor && !w->cut_off[c->by] ? version
-                                                                                      : w->floor;
+            bool counts = !c->failed && !c->vain && !w->cut_off[c->by];
+
+            w->floor = counts && version > w->floor ? version : w->floor;
+            w->forgets |= (c->forgets && !c->failed) << WHEN(version);
             *c = (struct commit_wait){ 0 };
         }
     }
@@ -225,7 +157,7 @@ tell(struct node *n, unsigned k, uint16_t place, struct effect e, uint8_t *waits
     if (to->state == MEMBER_LEFT) {
         return true;
     }
-    if (to->state == MEMBER_DEAD || n->track[k][j].flights == FLIGHT_MAX) {
+    if ((to->state == MEMBER_DEAD && !to->acts) || n->track[k][j].flights == FLIGHT_MAX) {
         n->track[k][j].gap = true;
         return !to->acts;
     }
@@ -234,16 +166,35 @@ tell(struct node *n, unsigned k, uint16_t place, struct effect e, uint8_t *waits
     return true;
 }
 
+/* copies_relay() */
+void
+record_relay(struct node *n, unsigned k)
+{
+    const struct view *v = n->lives[k]->view;
+    uint16_t place[VIEW_HOLDERS_MAX];
+    unsigned count = view_holders(v, model_key, model.hash, place);
+    uint8_t waits = 0;
+
+    for (unsigned h = 0; h < count; h++) {
+        if (place[h] != v->self) {
+            (void)tell(n, k, place[h], (struct effect){ .version = n->record, .relay = true },
+                       &waits);
+        }
+    }
+}
+
+/* serve_owns(), worker_waits_for() */
 bool
 worker_serves(const struct node *n, unsigned k)
 {
     const struct view *v = n->lives[k]->view;
 
-    return v->self != VIEW_NOBODY && !v->waits && view_acting(v, model_key, model.hash) == v->self;
+    return v->self != VIEW_NOBODY && view_acting(v, model_key, model.hash) == v->self &&
+           (!v->waits ||
+            (v->before && view_acting(v->before, model_key, model.hash) == v->before->self));
 }
 
-/* What is done by a view in which most others do not act, or may object, counts for nothing when
- * they do again. */
+/* A write by a view in which most others do not act reaches them only by offers. */
 static bool
 write_is_vain(const struct world *w, int i, unsigned k)
 {
@@ -268,24 +219,19 @@ worker_write(struct world *w, int i, unsigned k, bool set)
     struct commit_wait wait = { .version = e.version, .by = (uint8_t)i };
     struct node *n;
     unsigned count;
-    bool in_vain;
 
     if (w->left.writes == 0 || !worker_serves(w->node[i], k)) {
         return false;
     }
-    in_vain = write_is_vain(w, i, k);
-    wait.failed = in_vain;
+    wait.vain = write_is_vain(w, i, k);
     n = world_own(w, i);
     w->left.writes--;
     w->version = e.version;
-    n->record = worker_sees(n, k);
-    /* As if it were an incr: who does not see what was written forgets it. */
-    w->forgets |= (n->record != 0 && n->record < w->floor) << WHEN(e.version);
-    e.only = !set && (n->record == 0 || !IS_SET(n->record));
-    wait.only = e.only;
-    if (!e.only) {
-        record_merge(n, e.version, false);
-    }
+    /* As if it were an incr.  After a false death the later write wins, whatever it has seen; but
+     * no replica may acknowledge it. */
+    wait.forgets = n->record != 0 && n->record < w->floor;
+    w->forgets |= (wait.forgets && !w->cut_off[i]) << WHEN(e.version);
+    record_merge(n, e.version);
     count = view_holders(n->lives[k]->view, model_key, model.hash, place);
     for (unsigned h = 0; h < count; h++) {
         if (place[h] != n->lives[k]->view->self) {
@@ -293,7 +239,7 @@ worker_write(struct world *w, int i, unsigned k, bool set)
         }
     }
     if (!model.all || (wait.missing == 0 && !wait.failed)) {
-        w->floor = in_vain || e.only ? w->floor : e.version;
+        w->floor = wait.vain ? w->floor : e.version;
     } else if (wait.missing > 0) {
         w->wait[w->wait[0].version != 0] = wait;
     }
@@ -329,14 +275,12 @@ worker_hear(struct world *w, int i, int j, unsigned k)
     t->flight[t->flights] = (struct effect){ 0 };
     to = world_own(w, j);
     v = to->lives[k]->view;
-    refused = e.gap && e.ring != v->ring_digest && view_acts(v);
-    to->gap = to->gap || (e.gap && !refused);
-    if (e.fact >= v->told_from || model.without == RULE_REFUSE) {
-        if (e.version != 0 && effect_is_late(v, &e)) {
-            refused = true;
-        } else {
-            record_merge(to, e.version, e.only);
-        }
+    to->gap |= e.gap;
+    refused = (e.fact < v->told_from && model.without != RULE_REFUSE) ||
+              (e.version != 0 && effect_is_late(v, &e));
+    if (!refused && e.version != 0) {
+        record_merge(to, e.version);
+        to->hidden |= to->record != 0 && !view_holds(v, model_key, model.hash); /* stray_hide() */
     }
     wait_heard(w, e.version, !refused);
     t->gap = t->gap || (refused && e.gap);
@@ -386,7 +330,7 @@ worker_tell_gap(struct world *w, int i, int j, unsigned k)
 
 /* peers_view(): connections that are gone do not wait for nodes that are. */
 static void
-flights_look(struct world *w, int i, unsigned k)
+flights_look(struct world *w, int i, unsigned k, bool compare)
 {
     const struct view *v = w->node[i]->lives[k]->view;
 
@@ -396,49 +340,58 @@ flights_look(struct world *w, int i, unsigned k)
         if (!w->node[j]->runs && !v->node[p].acts && v->node[p].state != MEMBER_ALIVE) {
             worker_drop(w, i, j, k);
         }
-        if (!view_acts(v)) {
-            world_own(w, i)->track[k][j].gap = false;
+        if (compare && j != i) {
+            world_own(w, i)->track[k][j].gap = true;
         }
     }
 }
 
 /* -- pull.c ------------------------------------------------------------------------------------ */
 
-/* pull_step(), but for the question: true if all is read. */
+static bool
+worker_reads(const struct view *v, unsigned k, uint16_t p)
+{
+    return v->copies && v->node[p].acts && p != v->self && v->node[p].info.id % model.workers == k;
+}
+
+bool
+worker_has_pulled(const struct node *n, unsigned k)
+{
+    const struct view *v = n->lives[k]->view;
+
+    for (uint16_t p = 0; p < v->count; p++) {
+        if (worker_reads(v, k, p) && !n->track[k][node_of(v, p)].done) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* pull_step(), but for the question and the offers. */
 static void
 pull_look(struct node *n, unsigned k)
 {
     const struct view *v = n->lives[k]->view;
 
-    if (!v->copies) {
-        return;
-    }
     for (uint16_t p = 0; p < v->count; p++) {
         struct track *t = &n->track[k][node_of(v, p)];
 
-        if (!v->node[p].acts || p == v->self || v->node[p].info.id % model.workers != k) {
-            continue;
-        }
-        if (t->round != v->copies) {
+        if (worker_reads(v, k, p) && t->round != v->copies) {
             t->round = v->copies;
             t->done = t->paged = false;
             t->page = 0;
         }
-        if (!t->done) {
-            n->copied[k] = 0;
-            return;
-        }
     }
-    n->copied[k] = v->copies;
+    n->copied[k] = worker_has_pulled(n, k) && (k > 0 || n->offered == v->copies) ? v->copies : 0;
 }
 
 /* pull_is_told() */
 static bool
-is_told(const struct node *n, unsigned k, uint64_t goal, uint16_t place)
+is_told(const struct node *n, unsigned k, uint64_t digest, uint16_t place)
 {
     const struct view *v = n->lives[k]->view;
 
-    if (place == VIEW_NOBODY || v->next_places != goal || v->waits ||
+    if (place == VIEW_NOBODY || v->ring_digest != digest || v->waits ||
         v->node[place].state != MEMBER_ALIVE) {
         return false;
     }
@@ -466,14 +419,14 @@ worker_pull(struct world *w, int i, int j, unsigned k)
     }
     theirs = from->lives[k]->view;
     place = view_find(theirs, MODEL_ID + (unsigned)i);
-    if (!is_told(from, k, v->next_places, place)) {
+    if (!is_told(from, k, v->ring_digest, place)) {
         return false;
     }
     mine = &world_own(w, i)->track[k][j];
     mine->paged = true;
     if (view_acting(theirs, model_key, model.hash) == theirs->self &&
         view_lacks(theirs, place, model_key, model.hash, v->copies_all)) {
-        mine->page = from->record;
+        mine->page = from->hidden ? 0 : from->record;
     }
     return true;
 }
@@ -490,7 +443,9 @@ worker_page(struct world *w, int i, int j, unsigned k)
     }
     n = world_own(w, i);
     t = &n->track[k][j];
-    record_merge(n, t->page, false);
+    record_merge(n, t->page);
+    n->hidden |= t->page != 0 && n->record != 0 &&
+                 !view_holds(n->lives[k]->view, model_key, model.hash); /* stray_hide() */
     if (t->page != 0 && n->record == t->page && t->page < n->told) {
         snprintf(model.wrong, sizeof model.wrong, "(4) node %d reads version %u back, and was told "
                  "%u", i, t->page, n->told);
@@ -509,18 +464,21 @@ worker_page(struct world *w, int i, int j, unsigned k)
 bool
 worker_look(struct world *w, int i, unsigned k)
 {
+    const struct view *was = w->node[i]->lives[k]->view, *is = w->node[i]->made->view;
+    bool compare = k == 0 && was->compare_round != is->compare_round;
     struct node *n;
 
-    if (w->node[i]->lives[k] == w->node[i]->made) {
+    if (was == is) {
         return false;
     }
     n = world_own(w, i);
+    if (k == 0 && was->ring_number != is->ring_number) {
+        n->drop = 0; /* offers_answered() */
+    }
     sight_use(&n->lives[k], n->made);
-    fence_add(n, n->made->view->held_number, w->version);
-    n->copied[k] = 0;
     cut_look(w, i);
     doubt_look(w, i);
-    flights_look(w, i, k);
+    flights_look(w, i, k, compare);
     pull_look(n, k);
     node_control(w, i);
     return true;

@@ -1,6 +1,6 @@
 /*
  * workers.h - what a node's workers do with the key, in the place of src/node/{copies,intake,pull,
- * strays,peers,worker}.c: each rule names the function that has it.
+ * strays,offers,peers,worker}.c: each rule names the function that has it.
  *
  * Worker k of node i, with node j.  All return whether it can be done and makes a difference.
  */
@@ -20,7 +20,15 @@ bool worker_pull(struct world *w, int i, int j, unsigned k);
 bool worker_page(struct world *w, int i, int j, unsigned k);
 /* The upkeep thread's sweep. */
 bool worker_sweep(struct world *w, int i);
+/* The first worker offers or revives an unverified record; gets the verdict DROP. */
+bool worker_offer(struct world *w, int i);
+bool worker_verdict(struct world *w, int i);
 
+/* True if the worker has read all pages of its round of copying. */
+bool worker_has_pulled(const struct node *n, unsigned k);
+void record_merge(struct node *n, uint8_t version);
+/* Worker k sends the node's record to the other holders. */
+void record_relay(struct node *n, unsigned k);
 /* Its records for j are dropped. */
 void worker_drop(struct world *w, int i, int j, unsigned k);
 /* What only this node had need not be shown by others. */

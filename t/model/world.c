@@ -137,10 +137,10 @@ static void
 control_due(struct control *c, usec_t now)
 {
     c->due = c->view_next = c->view_soon = c->defend_next = c->tell_next = 0;
-    c->ring_changed_at = c->learned_at = c->away_until = c->slept_until = c->taken_until = 0;
-    c->resync_next = c->forget_next = c->differs_next = LATER;
+    c->ring_changed_at = c->minority_until = c->slept_until = c->taken_until = 0;
+    c->resync_next = c->forget_next = c->differs_next = c->poll_next = LATER;
     c->agree_next = 0;
-    c->agree_since = now;
+    c->agree_since = c->poll_since = now;
 }
 
 /* What came of a call. */
@@ -210,7 +210,7 @@ static struct control_work
 node_works(struct node *n)
 {
     struct control_work work = { .adopted = UINT64_MAX, .swept = n->swept, .copied = UINT64_MAX,
-                                 .gap = n->gap };
+                                 .gap = n->gap, .unverified = n->hidden };
 
     for (unsigned k = 0; k < model.workers; k++) {
         uint64_t number = worker_owes(n, k) ? 0 : n->lives[k]->view->number;
@@ -327,10 +327,9 @@ node_start(struct world *w, int i, bool alone)
         n->copied[k] = 0;
         memset(n->track[k], 0, sizeof n->track[k]);
     }
-    memset(n->fence, 0, sizeof n->fence);
-    n->swept = 0;
-    n->gap = false;
-    n->record = n->told = 0;
+    n->swept = n->offered = 0;
+    n->gap = n->hidden = false;
+    n->record = n->told = n->drop = 0;
     node_control(w, i);
 }
 
@@ -353,12 +352,23 @@ node_end(struct node *n)
     ring_ops_free(c->former);
     buf_free(&c->bytes);
     struct control_list *lists[] = { &c->absent, &c->agreed_by, &c->send, &c->sync, &c->tcp,
-                                     &c->note, &c->message, &c->info };
+                                     &c->note, &c->message, &c->info, &c->polled };
 
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         free(lists[i]->items);
     }
     *c = (struct control){ 0 };
+}
+
+static struct control_list
+ids_copy(struct control *c, const struct control_list *was, size_t count)
+{
+    struct control_list ret = { 0 };
+
+    for (size_t i = 0; i < count; i++) {
+        *(node_id *)control_list_add(c, &ret, sizeof(node_id)) = ((const node_id *)was->items)[i];
+    }
+    return ret;
 }
 
 static struct node *
@@ -378,11 +388,8 @@ node_copy(const struct node *was)
     c->bytes = (struct buf){ 0 };
     c->absent = c->send = c->sync = c->tcp = c->note = c->message = c->info =
         (struct control_list){ 0 };
-    c->agreed_by = (struct control_list){ 0 };
-    for (size_t i = 0; i < was->control.agree_count; i++) {
-        *(node_id *)control_list_add(c, &c->agreed_by, sizeof(node_id)) =
-            ((const node_id *)was->control.agreed_by.items)[i];
-    }
+    c->agreed_by = ids_copy(c, &was->control.agreed_by, c->agree_count);
+    c->polled = ids_copy(c, &was->control.polled, c->polled.count);
     c->former = ring_ops_new(); /* nobody here has records of an earlier run */
     c->ops = ring_ops_new();
     for (size_t i = 0; i < ring_ops_count(was->control.ops); i++) {

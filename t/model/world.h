@@ -12,7 +12,6 @@
 
 #define WORKERS_MAX 2
 #define FLIGHT_MAX  2 /* records on one link at a time */
-#define FENCES      8
 
 /* A view, and how many use it. */
 struct sight {
@@ -26,7 +25,7 @@ struct effect {
     uint64_t facts;   /* ring_number of the view that had them, */
     usec_t   fact;    /* and stamp of the one about the receiver */
     uint8_t  version; /* of the record: even for a deletion */
-    bool     only;    /* it is a deletion of what was not there */
+    bool     relay;   /* it comes from an offer */
     bool     gap;
 };
 
@@ -52,20 +51,24 @@ struct node {
     struct track  track[WORKERS_MAX][MODEL_NODES];
     uint64_t      copied[WORKERS_MAX], swept;
     bool          gap;
-    struct { uint64_t held; uint8_t version; } fence[FENCES];
-    uint8_t       record; /* the version that is in the store; 0: none */
-    uint8_t       told;   /* the newest that ever was, since it began anew */
+    uint64_t      offered; /* the last round of copying whose offers were answered */
+    uint8_t       record;  /* the version that is in the store; 0: none */
+    bool          hidden;  /* it is unverified */
+    uint8_t       drop;    /* a verdict DROP for this version is on its way here; 0: none */
+    uint8_t       told;    /* the newest version that the store has had in this run */
 };
 
 /* A write at level all that is not acknowledged. */
 struct commit_wait {
     uint8_t version, missing, by;
-    bool    failed, only;
+    bool    failed;
+    bool    vain;    /* its node is cut off: others may show older values until it is offered */
+    bool    forgets; /* it was made upon an old value */
 };
 
 /* How often what does not happen by itself still may. */
 struct budget {
-    uint8_t writes, kills, starts, burials, rests, drops;
+    uint8_t writes, kills, starts, burials, rests, drops, timeouts;
 };
 
 struct world {
@@ -88,6 +91,7 @@ enum rule {
     RULE_REFUSE,     /* effects of who was deposed are refused */
     RULE_TOLD,       /* a page is read when all workers tell who asks, and nobody copies earlier */
     RULE_TOMBSTONES, /* deletions leave one */
+    RULE_OFFERS,     /* an unverified record is offered before it is removed */
     RULES
 };
 
@@ -103,9 +107,9 @@ extern struct model model;
 enum move_kind {
     /* What goes on by itself. */
     MOVE_TALK, MOVE_ASK, MOVE_AGREED, MOVE_ADOPT, MOVE_SWEEP, MOVE_EFFECT, MOVE_GIVE_UP, MOVE_PULL,
-    MOVE_PAGE, MOVE_EXIT, MOVE_MISS, MOVE_GAP,
+    MOVE_PAGE, MOVE_EXIT, MOVE_MISS, MOVE_GAP, MOVE_OFFER, MOVE_VERDICT, MOVE_PONG,
     /* What is counted by the budget. */
-    MOVE_WRITE, MOVE_KILL, MOVE_START, MOVE_BURY, MOVE_REST, MOVE_DROP,
+    MOVE_WRITE, MOVE_KILL, MOVE_START, MOVE_BURY, MOVE_REST, MOVE_DROP, MOVE_TIMEOUT,
     MOVES
 };
 
@@ -122,6 +126,8 @@ void world_free(struct world *w);
 uint64_t world_hash(const struct world *w);
 /* Does it, if it can be done and makes a difference; false: not. */
 bool move_do(struct world *w, struct move m);
+/* False: another move does the same, or it makes no sense. */
+bool move_is_one(struct move m, unsigned workers);
 void move_print(struct move m, FILE *out);
 /* Without any more faults, until nothing changes.  log: NULL, or where it is told. */
 void world_settle(struct world *w, FILE *log);
@@ -152,7 +158,4 @@ node_of(const struct view *v, uint16_t place)
 }
 /* True if the worker executes commands on the key. */
 bool worker_serves(const struct node *n, unsigned worker);
-/* The record that it would find: 0: none. */
-uint8_t worker_sees(const struct node *n, unsigned worker);
-uint8_t node_fence(const struct node *n, uint64_t held);
 extern const struct slice model_key;

@@ -395,19 +395,21 @@ static const char page_model[] =
     "the key is a model (t/model/workers.c) in which each rule names the "
     "function that has it: whoever changes one changes the other.\n\n"
     "Scenes: a node dies and comes back, is held for dead wrongly, joins, rests "
-    "or leaves, and records that are dropped; levels `one` and `all`; one worker "
-    "or two. In every state: nobody shows a value older than one whose write was "
-    "acknowledged (at level `one`, and after a death, but for what only the dead "
-    "node had); no two act for the key by the same facts; a page never brings "
-    "back what was replaced. From some of all states on nothing more goes wrong, "
-    "and then all must have the same facts, one node must act, and no old copy "
-    "may be left. Five rules are left out one at a time, and each must be "
-    "missed.\n\n"
+    "or leaves; records are dropped; a poll for the majority times out; levels "
+    "`one` and `all`; one worker or two. In every state: no node shows a value "
+    "older than one whose write was acknowledged (at level `one`, and after a "
+    "death, but for what only the dead node had); no two act for the key by the "
+    "same facts; a page never brings back what was replaced. From some of all "
+    "states on nothing more goes wrong. Then all nodes must have the same facts "
+    "and act, the holders must have the newest version that any running node had, "
+    "and no other copy may be left. Six rules are left out one at a time, and "
+    "each must be missed.\n\n"
     "Not in it: agreement that is given up after a second, clocks that differ, "
-    "evictions, `flush_all`, minorities, frames that arrive in the middle of a "
-    "worker's turn, and both owners of a key gone at once. What is read or "
-    "written at a node that others hold for dead, until it hears of that, is not "
-    "looked at: without leases only time helps there.\n";
+    "evictions and their floors, `flush_all`, lasting partitions, frames that "
+    "arrive in the middle of a worker's turn, and both owners of a key gone at "
+    "once. A node that others hold for dead may show old values until it hears of "
+    "that: without leases only time helps there. Its writes, and those of a "
+    "minority, need to be visible only in the end.\n";
 
 /* The page is written when all is done: who interrupts a run keeps the page of the last one. */
 static FILE *

@@ -56,7 +56,7 @@ begin(const char *fsync)
     disk_init(&disk, 1);
     disk.hook = fail_syncs;
     cr_assert_eq(datadir_open(&disk.vfs, 0, "test", &dir, &d), ERR_OK, "%s", d.text);
-    facts = facts_new(&dir, n.node->store);
+    facts = facts_new(&dir);
     config.node = n.node;
     config.facts = facts;
     cr_assert_eq(writer_start(&config, &writer, &d), ERR_OK, "%s", d.text);

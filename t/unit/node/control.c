@@ -2,477 +2,11 @@
  * control.c - a few nodes that are one cluster, wired in memory: who has a place in the ring, who
  * loses it, and that all agree.
  *
- * Datagrams take 0.5 ms, whole states and probes 1 ms a way, unless a way is cut.  What swim alone
- * decides is tested in t/unit/cluster/swim.c.
+ * What swim alone decides is tested in t/unit/cluster/swim.c.
  */
-#include "node/control.h"
-#include "base/hash.h"
-#include "base/rng.h"
-#include "proto/gossip.h"
-#include <criterion/criterion.h>
-#include <criterion/new/assert.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
-#define NODES 6
-#define MSEC  USEC_PER_MSEC
-#define SEC   USEC_PER_SEC
-#define DIGEST_LEN (GOSSIP_HEADER + 3 + 16) /* bytes of a state that is no more than that */
-#define START (1750000000 * SEC)
-
-/* -- a world ----------------------------------------------------------------------------------- */
-
-enum flight_kind { DATAGRAM, STATE_ASKED, STATE_ANSWERED, PROBE, PROBE_ANSWERED, PROBE_REFUSED,
-                   SHUT_OUT };
-
-struct flight {
-    struct flight   *next;
-    enum flight_kind kind;
-    usec_t           at;
-    int              from, to;
-    struct buf       bytes;
-};
-
-struct one {
-    struct settings     settings;
-    struct metrics      metrics;
-    struct member_info  self;
-    struct control     *control; /* NULL: it does not run */
-    struct view        *view;    /* the newest it gave */
-    usec_t              wake;
-    bool                lost; /* it had to drop what it held */
-    bool                has_disk; /* ... and has it in its next run, */
-    struct buf          facts;    /* ... with these */
-    usec_t              works_at; /* when its threads live by the view */
-    bool           copies_late; /* it does not come to an end with copying */
-    bool           sweeps_late; /* nor with removing strays */
-    unsigned            views;
-    unsigned            spins; /* turns since it last wanted to sleep */
-    unsigned            noted[CONTROL_BAD + 1];
-    unsigned            changed[SWIM_REFUSED + 1];
-    unsigned            packets;
-};
-
-static struct world {
-    usec_t         now;
-    struct rng     rng;
-    struct one     node[NODES];
-    bool           cut[NODES][NODES]; /* nothing comes through */
-    unsigned       states, whole_states; /* that were sent in push/pull */
-    bool           refuses;           /* machines without a node refuse connections */
-    bool           no_facts;          /* datagrams with facts about the ring are lost */
-    bool           deaf[NODES];       /* no datagram comes to it */
-    int            keys[NODES];       /* who has others than oneself is a stranger */
-    struct flight *flights;           /* in the order of their time */
-} world;
-
-static struct cluster_addr
-addr_of(int i)
-{
-    return (struct cluster_addr){ .ip = { [10] = 0xff, [11] = 0xff, 10, 0, 0, (uint8_t)(i + 1) },
-                                  .port = 21211 };
-}
-
-/* Who is there, or -1. */
-static int
-node_at(const struct cluster_addr *a)
-{
-    for (int i = 0; i < NODES; i++) {
-        struct cluster_addr b = addr_of(i);
-
-        if (memcmp(&b, a, sizeof b) == 0) {
-            return i;
-        }
-    }
-    return -1;
-}
-
-static node_id
-id_of(int i)
-{
-    return (node_id)(100 + i);
-}
-
-static bool
-has_facts(struct slice packet)
-{
-    struct gossip_reader r;
-    struct gossip_message m;
-
-    cr_assert(eq(int, gossip_open(&r, packet, gossip_label("magpie")), GOSSIP_OK));
-    while (gossip_next(&r, &m) == GOSSIP_OK) {
-        if (m.kind == GOSSIP_RING) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static void
-fly(enum flight_kind kind, int from, int to, struct slice bytes)
-{
-    struct flight *f, **at = &world.flights;
-
-    if (to < 0 || world.cut[from][to] || (kind == DATAGRAM && world.deaf[to]) ||
-        (kind == DATAGRAM && world.no_facts && has_facts(bytes))) {
-        return;
-    }
-    f = calloc(1, sizeof *f);
-    cr_assert(f != NULL);
-    *f = (struct flight){ .kind = kind, .from = from, .to = to };
-    if (kind == STATE_ASKED || kind == STATE_ANSWERED) {
-        world.states++;
-        world.whole_states += bytes.len > DIGEST_LEN;
-    }
-    f->at = world.now + (kind == DATAGRAM ? MSEC / 2 : MSEC);
-    cr_assert(buf_add(&f->bytes, bytes.ptr, bytes.len));
-    while (*at && (*at)->at <= f->at) {
-        at = &(*at)->next;
-    }
-    f->next = *at;
-    *at = f;
-}
-
-/* What a node says to another when it calls, or in answer to what came last. */
-static struct slice
-said_by(int i, bool calls, int to, struct buf *b)
-{
-    struct cluster_addr addr = addr_of(to);
-
-    b->len = 0;
-    cr_assert(control_state(world.node[i].control, calls, false, &addr, b));
-    return slice_of(b->ptr, b->len);
-}
-
-/* The whole state of a node who is not asked by anybody. */
-static struct slice
-state_of(int i, struct buf *b)
-{
-    return said_by(i, false, i, b);
-}
-
-static void
-obey(int i, const struct control_out *out)
-{
-    struct one *n = &world.node[i];
-
-    for (size_t k = 0; k < out->send_count; k++) {
-        cr_assert(out->send[k].bytes.len <= GOSSIP_PACKET_MAX);
-        fly(DATAGRAM, i, node_at(&out->send[k].addr), out->send[k].bytes);
-        n->packets++;
-    }
-    for (size_t k = 0; k < out->tcp_count; k++) {
-        fly(PROBE, i, node_at(&out->tcp[k].addr), SLICE(""));
-    }
-    for (size_t k = 0; k < out->note_count; k++) {
-        n->noted[out->note[k].kind]++;
-        if (out->note[k].kind == CONTROL_MEMBER) {
-            n->changed[out->note[k].change]++;
-        }
-    }
-    if (out->view) {
-        cr_assert(n->view == NULL || out->view->number > n->view->number);
-        view_free(n->view);
-        n->view = out->view;
-        n->views++;
-        n->works_at = world.now + MSEC / 10; /* its threads need a moment */
-        n->lost |= n->view->past_lost;
-    }
-    cr_assert(control_view(n->control) == n->view);
-    /* What was said at the very moment for which there is a timer may need another turn. */
-    n->spins = out->wake_at > world.now ? 0 : n->spins + 1;
-    cr_assert(lt(uint, n->spins, 4u), "node %d would spin", i);
-    n->wake = n->works_at > world.now && n->works_at < out->wake_at ? n->works_at : out->wake_at;
-    if (out->sync_count > 0) {
-        struct cluster_addr to[64];
-        size_t count = out->sync_count < 64 ? out->sync_count : 64;
-        struct buf b = { 0 };
-
-        memcpy(to, out->sync, count * sizeof *to);
-        for (size_t k = 0; k < count; k++) {
-            int whom = node_at(&to[k]);
-
-            if (whom >= 0) {
-                fly(STATE_ASKED, i, whom, said_by(i, true, whom, &b));
-            }
-        }
-        buf_free(&b);
-    }
-}
-
-static void
-arrive(struct flight *f)
-{
-    struct one *n = &world.node[f->to];
-    struct cluster_addr from = addr_of(f->from);
-    struct slice bytes = slice_of(f->bytes.ptr, f->bytes.len);
-    struct control_out out;
-    struct buf b = { 0 };
-
-    if (f->kind == PROBE && !n->control && world.refuses) {
-        fly(PROBE_REFUSED, f->to, f->from, SLICE(""));
-    }
-    if (!n->control || world.cut[f->from][f->to]) {
-        return;
-    }
-    if (world.keys[f->from] != world.keys[f->to] && f->kind != SHUT_OUT) {
-        if (f->kind == STATE_ASKED) {
-            fly(SHUT_OUT, f->to, f->from, SLICE(""));
-        }
-        return;
-    }
-    switch (f->kind) {
-    case DATAGRAM:
-        control_datagram(n->control, &from, bytes, world.now, &out);
-        break;
-    case STATE_ASKED:
-    case STATE_ANSWERED:
-        control_synced(n->control, f->kind == STATE_ANSWERED, false, &from, bytes, world.now, &out);
-        break;
-    case PROBE:
-        fly(PROBE_ANSWERED, f->to, f->from, SLICE(""));
-        return;
-    case PROBE_ANSWERED:
-        control_tcp_ack(n->control, id_of(f->from), world.now, &out);
-        break;
-    case PROBE_REFUSED:
-        control_refused(n->control, id_of(f->from), world.now, &out);
-        break;
-    case SHUT_OUT:
-        control_shut_out(n->control, world.now, &out);
-        break;
-    }
-    obey(f->to, &out);
-    if (f->kind == STATE_ASKED) {
-        fly(STATE_ANSWERED, f->to, f->from, said_by(f->to, false, f->from, &b));
-        buf_free(&b);
-    }
-}
-
-/* Time for control, which hears what the node's threads have done. */
-static void
-work(int i, struct control_out *out)
-{
-    struct one *n = &world.node[i];
-    const struct view *v = n->view;
-    struct control_work done = { .adopted = v->number,
-                                 .swept = n->sweeps_late ? 0 : v->held_number,
-                                 .copied = n->copies_late ? 0 : v->copies };
-
-    if (n->works_at <= world.now) {
-        control_worked(n->control, &done, world.now, out);
-    } else {
-        control_tick(n->control, world.now, out);
-    }
-}
-
-/* The world goes on for so long. */
-static void
-pass(usec_t time)
-{
-    const usec_t end = world.now + time;
-
-    for (;;) {
-        usec_t next = end;
-        struct flight *f = world.flights;
-        struct control_out out;
-
-        for (int i = 0; i < NODES; i++) {
-            if (world.node[i].control && world.node[i].wake < next) {
-                next = world.node[i].wake;
-            }
-        }
-        if (f && f->at <= next) {
-            world.flights = f->next;
-            world.now = f->at;
-            arrive(f);
-            buf_free(&f->bytes);
-            free(f);
-            continue;
-        }
-        world.now = next;
-        if (next == end) {
-            return;
-        }
-        for (int i = 0; i < NODES; i++) {
-            if (world.node[i].control && world.node[i].wake <= next) {
-                work(i, &out);
-                obey(i, &out);
-            }
-        }
-    }
-}
-
-static void
-set(int i, const char *name, const char *value)
-{
-    struct err_detail d = { "" };
-
-    cr_assert(eq(int, settings_set(&world.node[i].settings, name, value, &d), ERR_OK), "%s",
-              d.text);
-}
-
-/* A new run of a node. */
-static void
-start(int i)
-{
-    struct one *n = &world.node[i];
-    struct control_config config = { .settings = &n->settings, .metrics = &n->metrics };
-    struct control_out out;
-
-    cr_assert(n->control == NULL);
-    n->self = (struct member_info){ .id = id_of(i), .nonce = (uint64_t)world.now + (uint64_t)i,
-                                    .addr = addr_of(i), .client_port = 11211, .workers = 2 };
-    snprintf(n->self.host, sizeof n->self.host, "10.0.0.%d", i + 1);
-    config.self = n->self;
-    config.seed = rng_next(&world.rng);
-    n->control = control_new(&config, world.now);
-    cr_assert(n->control != NULL);
-    if (n->has_disk) {
-        control_holds(n->control, world.now, slice_of(n->facts.ptr, n->facts.len), world.now);
-    }
-    control_tick(n->control, world.now, &out);
-    obey(i, &out);
-}
-
-/* Its process ends, without a word. */
-static void
-stop(int i)
-{
-    struct one *n = &world.node[i];
-
-    if (n->control && n->has_disk && n->view->ring_digest != 0) { /* else it has the last ones */
-        n->facts.len = 0;
-        cr_assert(control_facts(n->control, &n->facts));
-    }
-    control_free(n->control);
-    view_free(n->view);
-    n->control = NULL;
-    n->view = NULL;
-}
-
-static void
-seeds(int i, int from, int to)
-{
-    struct cluster_addr addr[NODES];
-    struct control_out out;
-    size_t count = 0;
-
-    for (int k = from; k < to; k++) {
-        addr[count++] = addr_of(k);
-    }
-    control_seeds(world.node[i].control, addr, count, world.now, &out);
-    obey(i, &out);
-}
-
-static void
-setup(void)
-{
-    memset(&world, 0, sizeof world);
-    world.now = START;
-    rng_init(&world.rng, 11);
-    for (int i = 0; i < NODES; i++) {
-        settings_defaults(&world.node[i].settings);
-        set(i, "join", "somewhere");
-        set(i, "replicas", "1"); /* where that matters it is said */
-    }
-}
-
-static void
-teardown(void)
-{
-    while (world.flights) {
-        struct flight *f = world.flights;
-
-        world.flights = f->next;
-        buf_free(&f->bytes);
-        free(f);
-    }
-    for (int i = 0; i < NODES; i++) {
-        stop(i);
-        buf_free(&world.node[i].facts);
-    }
-}
+#include "controls.h"
 
 TestSuite(control, .init = setup, .fini = teardown);
-
-/* The first of them is the first of its cluster, the others join it. */
-static void
-cluster(int count)
-{
-    set(0, "join", "");
-    set(0, "cluster", "yes");
-    start(0);
-    for (int i = 1; i < count; i++) {
-        start(i);
-        seeds(i, 0, 1);
-        pass(100 * MSEC);
-    }
-    pass(5 * SEC);
-}
-
-/* The same, each key on two of them. */
-static void
-cluster_with_copies(int count)
-{
-    for (int i = 0; i < count; i++) {
-        set(i, "replicas", "2");
-    }
-    cluster(count);
-}
-
-/* How many nodes have a place in the ring, as one sees it. */
-static unsigned
-places(int i)
-{
-    unsigned count = 0;
-
-    for (unsigned k = 0; k < world.node[i].view->count; k++) {
-        count += world.node[i].view->node[k].in_ring;
-    }
-    return count;
-}
-
-static unsigned
-acting(int i)
-{
-    unsigned count = 0;
-
-    for (unsigned k = 0; k < world.node[i].view->count; k++) {
-        count += world.node[i].view->node[k].acts;
-    }
-    return count;
-}
-
-static enum member_state
-state_at(int i, int of)
-{
-    uint16_t k = view_find(world.node[i].view, id_of(of));
-
-    return k == VIEW_NOBODY ? MEMBER_LEFT : world.node[i].view->node[k].state;
-}
-
-/* All that run have one ring, with so many places, and such a number of nodes acts. */
-static void
-agree(unsigned in_ring, unsigned act)
-{
-    const struct view *first = NULL;
-
-    for (int i = 0; i < NODES; i++) {
-        const struct view *v = world.node[i].view;
-
-        if (!world.node[i].control) {
-            continue;
-        }
-        first = first ? first : v;
-        cr_expect(eq(u64, v->ring_digest, first->ring_digest), "node %d", i);
-        cr_expect(eq(u32, v->ring_ops, first->ring_ops), "node %d", i);
-        cr_expect(eq(uint, places(i), in_ring), "node %d", i);
-        cr_expect(eq(uint, acting(i), act), "node %d", i);
-        cr_expect(v->self != VIEW_NOBODY && v->node[v->self].info.id == id_of(i));
-    }
-}
 
 /* -- coming ------------------------------------------------------------------------------------ */
 
@@ -660,11 +194,7 @@ Test(control, the_dead_keep_their_place)
     cr_expect(eq(i64, metric_get(&world.node[0].metrics, M_CLUSTER_DEAD), 1));
 }
 
-/*
- * Where keys have copies, each half of a cluster that is cut in two makes what it lacks anew and
- * goes on.  In the end the larger half has the word: were it nobody's, all but one node would drop
- * what they hold.
- */
+/* The smaller side of a partition compares its copies afterwards; the larger one need not. */
 Test(control, of_two_halves_the_larger_one_goes_on)
 {
     for (unsigned run = 0; run < 40; run++) {
@@ -682,15 +212,15 @@ Test(control, of_two_halves_the_larger_one_goes_on)
             for (int k = 0; k < 5; k++) {
                 world.cut[i][k] = (i >= small && i < small + 2) != (k >= small && k < small + 2);
             }
-            world.node[i].lost = false;
+            world.node[i].compared = false;
         }
         pass((5 + run) * SEC + rng_below(&world.rng, SEC));
         memset(world.cut, 0, sizeof world.cut);
         pass(90 * SEC);
         agree(5, 5);
         for (int i = 0; i < 5; i++) {
-            cr_expect(eq(int, world.node[i].lost, i >= small && i < small + 2), "run %u, node %d",
-                      run, i);
+            cr_expect(eq(int, world.node[i].compared, i >= small && i < small + 2),
+                      "run %u, node %d", run, i);
         }
     }
 }
@@ -843,13 +373,12 @@ Test(control, forgotten_alive)
     pass(60 * SEC);
     cr_expect(eq(uint, places(0), 2));
     memset(world.cut, 0, sizeof world.cut);
-    cr_expect(not(world.node[2].lost));
+    cr_expect(not(world.node[2].compared));
     pass(60 * SEC);
     agree(3, 3);
-    /* Each side forgot the other, and cannot know what clients were told there meanwhile. */
-    for (int i = 0; i < 3; i++) {
-        cr_expect(world.node[i].lost, "node %d", i);
-    }
+    /* The majority has served its keys meanwhile. */
+    cr_expect(world.node[2].compared && world.node[2].rejoined);
+    cr_expect(not(world.node[0].rejoined || world.node[1].rejoined));
 }
 
 /* A node came and went while another was cut off: that one's keys may have been somebody else's. */
@@ -868,16 +397,16 @@ Test(control, rings_that_came_and_went)
     obey(3, &out);
     pass(SEC);
     stop(3);
-    cr_expect(not(world.node[2].lost));
+    cr_expect(not(world.node[2].compared));
     memset(world.cut, 0, sizeof world.cut);
     pass(30 * SEC);
     agree(3, 3);
-    cr_expect(world.node[2].lost);
-    cr_expect(not(world.node[0].lost));
+    cr_expect(world.node[2].compared);
+    cr_expect(not(world.node[0].rejoined));
 }
 
-/* Who comes late to an old ring has missed nothing that it could hold anything of. */
-Test(control, late_comers_lose_nothing)
+/* Comparing costs a walk of the whole store. */
+Test(control, join_makes_no_other_node_compare)
 {
     cluster(2);
     pass(60 * SEC);
@@ -885,9 +414,7 @@ Test(control, late_comers_lose_nothing)
     seeds(2, 0, 1);
     pass(5 * SEC);
     agree(3, 3);
-    for (int i = 0; i < 3; i++) {
-        cr_expect(not(world.node[i].lost));
-    }
+    cr_expect(not(world.node[0].compared || world.node[1].compared));
 }
 
 Test(control, zero_never_forgets)
@@ -1073,20 +600,16 @@ Test(control, impossible_stamps_are_refused)
     agree(2, 2);
 }
 
-/* What is told by a clock that is behind looks like old news.  Who stands still after that has
- * heard it before, and has missed nothing. */
-Test(control, who_stands_still_after_news_keeps_what_it_has)
+/* It comes from another cluster or an outage, and lacks the keys that it takes. */
+Test(control, node_that_acts_without_having_copied_makes_the_others_compare)
 {
     cluster(2);
     pass(10 * SEC);
     hears_fact(&(struct ring_op){ .kind = RING_OP_MEMBER, .node = id_of(2), .proposer = id_of(2),
                                   .stamp = world.now - 5 * SEC, .weight = 1, .state = RING_UP,
                                   .client_port = 11211, .host = "10.0.0.3" });
-    world.deaf[0] = true;
-    pass(MSEC);
-    world.node[0].wake = world.now + 3 * SEC / 2;
-    pass(2 * SEC);
-    cr_expect(not(world.node[0].lost));
+    pass(100 * MSEC);
+    cr_expect(world.node[0].compared && !world.node[0].rejoined);
 }
 
 /* A clock that is wrong is no reason to fall. */
@@ -1134,6 +657,7 @@ whisper(int i, node_id about)
     size_t len = gossip_write_header(&h, packet, sizeof packet);
 
     m.op = (struct ring_op){ .kind = RING_OP_MEMBER, .node = about, .stamp = world.now,
+                             .state = RING_SYNCING,
                              .proposer = 77, .client_port = 1, .weight = 1, .host = "ghost" };
     len += gossip_write(&m, packet + len, sizeof packet - len);
     control_datagram(n->control, &from, slice_of(packet, len), world.now, &out);
@@ -1460,7 +984,7 @@ Test(control, quiet_when_idle)
     int64_t bytes;
 
     cluster(5);
-    pass(30 * SEC);
+    pass(70 * SEC); /* deletions are kept for a minute after the last join */
     views = world.node[0].views;
     packets = world.node[0].packets;
     bytes = metric_get(&world.node[0].metrics, M_GOSSIP_OUT_BYTES);
@@ -1482,7 +1006,7 @@ Test(control, few_views_for_one_newcomer)
     seeds(5, 0, 1);
     pass(20 * SEC);
     agree(6, 6);
-    cr_expect(le(uint, world.node[0].views - views, 8));
+    cr_expect(le(uint, world.node[0].views - views, 9), "one says that the cluster is whole");
 }
 
 /* The profiles are what they say: a death is known sooner or later. */
@@ -1566,6 +1090,22 @@ Test(control, whoever_takes_over_from_a_node_that_rests_waits_for_its_word)
     cr_assert(eq(int, world.node[1].view->waits, false));
 }
 
+/* Nodes 1 and 2 cannot talk, but only node 0 can have served the keys that move. */
+Test(control, takeover_waits_only_for_the_former_primary)
+{
+    struct control_out out;
+
+    cluster_with_copies(3);
+    world.cut[1][2] = world.cut[2][1] = true;
+    control_leave(world.node[0].control, false, world.now, &out);
+    obey(0, &out);
+    pass(MSEC * 6 / 10);
+    cr_expect(world.node[1].view->waits && world.node[1].view->before, "it serves its old keys");
+    pass(50 * MSEC);
+    cr_expect(acts(1) && acts(2) && acting(1) == 2);
+    cr_expect(zero(i64, metric_get(&world.node[1].metrics, M_CLUSTER_DISAGREED)));
+}
+
 /* Whose copies others have made has no place any more: with one, whoever joined could take its keys
  * from the only one that has them. */
 Test(control, who_is_replaced_has_no_place)
@@ -1627,16 +1167,15 @@ Test(control, who_misses_something_goes_on_acting)
     control_worked(world.node[0].control, &gap, world.now, &out);
     obey(0, &out);
     pass(MSEC / 20);
-    cr_expect(world.node[0].view->copies_lost, "it removes what others act for");
-    cr_expect(not(world.node[0].view->past_lost), "and nothing else");
+    cr_expect(world.node[0].view->past_lost, "it hides its replicas");
     pass(SEC);
     cr_expect(ne(u64, world.node[0].view->copies, round), "it copies that anew,");
     cr_expect(world.node[0].view->copies_all, "all of it,");
     cr_expect(shown(0, 0)->acts && shown(1, 0)->acts, "and acts all the while");
 }
 
-/* Of what the dead one acted for it cannot tell old from new: it starts over. */
-Test(control, who_misses_something_does_not_take_over)
+/* Its copies of the dead node's keys are the only ones. */
+Test(control, node_that_missed_writes_takes_over_and_has_all_compare)
 {
     struct control_out out;
     struct control_work gap;
@@ -1649,13 +1188,12 @@ Test(control, who_misses_something_does_not_take_over)
     obey(0, &out);
     stop(1);
     pass(10 * SEC);
-    cr_expect(shown(2, 2)->acts);
-    cr_expect(not(shown(2, 0)->acts), "it would show what it has");
+    cr_expect(shown(2, 2)->acts && shown(2, 0)->acts);
+    cr_expect(gt(u64, world.node[0].view->compare_round, 0));
 }
 
-/* Who acts for all keys is started again and has nothing: what it told in its last run may have
- * versions that are higher than those it gives now, and would be shown when the other one acts. */
-Test(control, who_copies_starts_over_with_the_one_it_copies_from)
+/* The only primary restarts empty, so the node that was joining has the only copies. */
+Test(control, primary_that_restarts_empty_has_a_joining_node_compare)
 {
     for (int i = 0; i < 2; i++) {
         set(i, "replicas", "2");
@@ -1667,12 +1205,11 @@ Test(control, who_copies_starts_over_with_the_one_it_copies_from)
     seeds(1, 0, 1);
     pass(SEC);
     cr_assert(eq(int, control_phase(world.node[1].control), PHASE_SYNCING));
-    world.node[1].lost = false;
     stop(0);
     start(0);
     seeds(0, 1, 2);
     pass(MSEC * 100);
-    cr_expect(shown(1, 0)->acts && world.node[1].lost);
+    cr_expect(shown(1, 0)->acts && world.node[0].view->compare_round > 0);
     world.node[1].copies_late = false;
     pass(5 * SEC);
     cr_expect(shown(0, 0)->acts && shown(0, 1)->acts);
@@ -1754,16 +1291,9 @@ outage(int count, usec_t apart)
 static void
 start_again(int i)
 {
-    world.node[i].lost = false;
+    world.node[i].rejoined = false;
     start(i);
     seeds(i, 0, 3);
-}
-
-static bool
-acts(int i)
-{
-    return control_phase(world.node[i].control) == PHASE_UP && view_acts(world.node[i].view) &&
-           !world.node[i].view->waits;
 }
 
 /* A power failure: whoever has what others lack shows it again, and nobody has to copy all. */
@@ -1777,12 +1307,12 @@ Test(control, all_that_are_back_go_on_with_what_they_had)
     }
     pass(SEC);
     for (int i = 0; i < 3; i++) {
-        cr_expect(acts(i) && !world.node[i].lost, "node %d", i);
+        cr_expect(acts(i) && !world.node[i].rejoined, "node %d", i);
     }
 }
 
-/* Who is missing may have gone on for a while: the others cannot know what it changed. */
-Test(control, without_one_of_them_they_have_nothing)
+/* They wait first, since the missing node may have later writes. */
+Test(control, nodes_serve_their_copies_after_an_outage_with_a_missing_node)
 {
     outage(3, 0);
     start_again(0);
@@ -1791,7 +1321,14 @@ Test(control, without_one_of_them_they_have_nothing)
     cr_expect(eq(int, acts(0) + acts(1), 0));
     pass(15 * SEC);
     cr_expect(acts(0) && acts(1));
-    cr_expect(world.node[0].lost && world.node[1].lost);
+    cr_expect(gt(uint, world.node[0].noted[CONTROL_OUTAGE], 0));
+    cr_expect(world.node[0].compared && world.node[1].compared);
+    cr_expect(not(world.node[0].rejoined || world.node[1].rejoined));
+    agree(3, 2);
+    start_again(2);
+    pass(10 * SEC);
+    agree(3, 3);
+    cr_expect(world.node[2].rejoined);
 }
 
 static void
@@ -1823,7 +1360,7 @@ Test(control, who_is_shut_out_keeps_what_it_has)
         pass(i == 0 ? 100 * SEC : 20 * SEC);
     }
     for (int i = 0; i < 3; i++) {
-        cr_expect(acts(i) && !world.node[i].lost, "node %d", i);
+        cr_expect(acts(i) && !world.node[i].rejoined, "node %d", i);
         cr_expect(eq(int, control_is_shut_out(world.node[i].control), false));
     }
 }
@@ -1864,7 +1401,7 @@ Test(control, who_has_records_waits_for_who_shuts_it_out)
         pass(i == 1 ? 300 * SEC : 20 * SEC);
     }
     for (int i = 0; i < 3; i++) {
-        cr_expect(acts(i) && !world.node[i].lost, "node %d", i);
+        cr_expect(acts(i) && !world.node[i].rejoined, "node %d", i);
     }
 }
 
@@ -1910,7 +1447,7 @@ Test(control, who_ended_earlier_does_not_go_on)
     for (int i = 0; i < 3; i++) {
         cr_expect(acts(i), "node %d", i);
     }
-    cr_expect(world.node[0].lost && world.node[1].lost);
+    cr_expect(world.node[0].rejoined && world.node[1].rejoined);
 }
 
 Test(control, who_was_started_again_alone_has_its_records_confirmed)
@@ -1918,10 +1455,10 @@ Test(control, who_was_started_again_alone_has_its_records_confirmed)
     outage(1, 0);
     start_again(0);
     pass(100 * MSEC);
-    cr_expect(world.node[0].lost);
+    cr_expect(world.node[0].rejoined);
     pass(10 * SEC);
     cr_expect(acts(0) && acts(1) && acts(2));
-    cr_expect(eq(int, world.node[1].lost + world.node[2].lost, 0));
+    cr_expect(eq(int, world.node[1].rejoined + world.node[2].rejoined, 0));
 }
 
 /* A node hears that another one is there, and nothing of the ring. */
@@ -1962,7 +1499,7 @@ Test(control, who_is_back_waits_for_the_facts_of_one_that_lives)
     world.deaf[0] = world.deaf[1] = false;
     pass(20 * SEC);
     cr_expect(acts(0) && acts(1) && acts(2));
-    cr_expect(not(world.node[2].lost));
+    cr_expect(not(world.node[2].rejoined));
 }
 
 /* -- all nodes are stopped at once ------------------------------------------------------------- */
@@ -2028,7 +1565,7 @@ all_go_on(int count)
     }
     pass(3 * SEC);
     for (int i = 0; i < count; i++) {
-        cr_expect(acts(i) && !world.node[i].lost, "node %d", i);
+        cr_expect(acts(i) && !world.node[i].rejoined, "node %d", i);
     }
 }
 
@@ -2154,7 +1691,7 @@ Test(control, one_that_is_not_stopped_takes_over)
     }
     pass(10 * SEC);
     cr_expect(acts(0) && acts(1) && acts(2));
-    cr_expect(world.node[0].lost && world.node[1].lost && !world.node[2].lost);
+    cr_expect(world.node[0].rejoined && world.node[1].rejoined && !world.node[2].rejoined);
 }
 
 /* The one that ended last comes last: the others have gone on without it meanwhile. */
@@ -2168,11 +1705,11 @@ Test(control, who_comes_late_does_not_go_on)
     stop(1);
     start_again(0);
     pass(40 * SEC);
-    cr_expect(acts(0) && world.node[0].lost);
+    cr_expect(acts(0) && world.node[0].noted[CONTROL_OUTAGE] == 1);
     start_again(1);
     pass(10 * SEC);
     cr_expect(acts(0) && acts(1));
-    cr_expect(world.node[1].lost, "it would show what the other one has changed");
+    cr_expect(world.node[1].rejoined, "it would show what the other one has changed");
 }
 
 /* Without a data directory there is nothing to go on with, and no reason to wait. */

@@ -298,9 +298,8 @@ Test(copies, who_comes_back_reads_only_what_it_missed)
     mesh_fini(&m);
 }
 
-/* It takes for old what it has when all of its threads know that it starts over.  What it is told
- * before the upkeep thread has gone through it all is true. */
-Test(copies, who_starts_over_believes_what_it_is_told)
+/* The sweep cannot tell old records from those that came since; copying confirms both. */
+Test(copies, node_that_starts_over_hides_all_replicas_until_it_has_copied)
 {
     struct view *v, *old;
     struct node *n;
@@ -319,7 +318,9 @@ Test(copies, who_starts_over_believes_what_it_is_told)
     mesh_wait(&m, 10000);
     ask_key(0, "set", "new", " 0 0 1\r\nx\r\n");
     cr_assert(mesh_sweep(&m, 1));
-    cr_expect(eq(i64, store_doubtful(n->store), 1));
+    cr_expect(eq(i64, store_doubtful(n->store), 2));
+    copy_all();
+    cr_expect(eq(uint, holders("old", "x") + holders("new", "x"), 4));
     mesh_fini(&m);
 }
 
@@ -327,6 +328,18 @@ Test(copies, who_starts_over_believes_what_it_is_told)
 
 #define NOT_ON_ALL "SERVER_ERROR stored, but not on all nodes that were to have it\r\n"
 #define TOO_FEW    "SERVER_ERROR too few nodes that hold the key can be reached\r\n"
+
+/* The majority may have given the key to other nodes. */
+Test(copies, minority_refuses_quorum_writes_although_it_reaches_all_holders)
+{
+    begin(3, 3, (const char *const[]){ "write_level=quorum", NULL });
+    EXPECT_TEXT(ask(0, "set k 0 0 1\r\nx\r\n"), "STORED\r\n", "in a majority");
+    m.minority = true;
+    mesh_settle(&m);
+    EXPECT_TEXT(ask(0, "set k 0 0 1\r\ny\r\n"), TOO_FEW, "in a minority");
+    cr_expect(eq(uint, holders("k", "x"), 3));
+    mesh_fini(&m);
+}
 
 /* In small steps: a worker that misses seconds holds that it was stopped. */
 static void

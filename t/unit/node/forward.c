@@ -725,7 +725,7 @@ Test(forward, a_ring_that_changes_under_way)
     end();
 }
 
-/* A key goes to another node, is written there, and comes back: the old value must not. */
+/* A key goes to another node, is written there, and comes back with the new value. */
 static void
 comes_back(bool sweep)
 {
@@ -737,10 +737,12 @@ comes_back(bool sweep)
         cr_expect(mesh_sweep(&m, 0));
         cr_expect(eq(i64, drive_metric(&m.node[0], M_CURR_ITEMS), 1));
     }
-    says(keyed("get %n\r\nset %n 0 0 3\r\nnew\r\nget %o\r\n"),
-         keyed("END\r\nSTORED\r\nVALUE %o 0 3\r\nown\r\nEND\r\n"));
+    mesh_wait(&m, USEC_PER_MSEC);
+    says(keyed("set %n 0 0 3\r\nnew\r\n"), "STORED\r\n");
     everyone_sees(only);
-    says(keyed("get %n\r\nget %o\r\n"), keyed("END\r\nVALUE %o 0 3\r\nown\r\nEND\r\n"));
+    cr_expect(mesh_sweep(&m, 1));
+    mesh_pump(&m);
+    says(keyed("get %n %o\r\n"), keyed("VALUE %n 0 3\r\nnew\r\nVALUE %o 0 3\r\nown\r\nEND\r\n"));
     says(keyed("set %n 0 0 4\r\nnext\r\nget %n\r\n"),
          keyed("STORED\r\nVALUE %n 0 4\r\nnext\r\nEND\r\n"));
     cr_expect(mesh_sweep(&m, 0));
@@ -750,7 +752,7 @@ comes_back(bool sweep)
     end();
 }
 
-Test(forward, a_key_that_comes_back_is_not_old)
+Test(forward, key_that_comes_back_gets_the_offered_value)
 {
     comes_back(false);
 }
@@ -779,8 +781,8 @@ Test(forward, a_ring_that_nobody_lived_by)
     end();
 }
 
-/* More changes than are kept: everything from before them is suspect. */
-Test(forward, many_changes)
+/* More changes than are kept: the node compares its replicas, and serves its own keys. */
+Test(forward, own_keys_survive_many_changes)
 {
     begin(NULL);
     for (unsigned i = 0; i < VIEW_PAST_MAX; i++) {
@@ -791,14 +793,14 @@ Test(forward, many_changes)
         everyone_sees(i % 2 == 0 ? only : all);
     }
     says(keyed("get %o\r\nset %o 0 0 1\r\np\r\nget %o\r\n"),
-         keyed("END\r\nSTORED\r\nVALUE %o 0 1\r\np\r\nEND\r\n"));
+         keyed("VALUE %o 0 1\r\no\r\nEND\r\nSTORED\r\nVALUE %o 0 1\r\np\r\nEND\r\n"));
     cr_expect(mesh_sweep(&m, 0));
     says(keyed("get %o\r\n"), keyed("VALUE %o 0 1\r\np\r\nEND\r\n"));
     end();
 }
 
-/* The ring changes while the upkeep thread goes by the one before: what is written now stays. */
-Test(forward, a_sweep_that_is_late)
+/* The ring changes while the upkeep thread goes by the one before: it hides too much. */
+Test(forward, late_sweep_loses_no_record)
 {
     struct strays_walk walk = { 0 };
     struct node *n;
@@ -818,8 +820,8 @@ Test(forward, a_sweep_that_is_late)
     says(keyed("set %n 0 0 3\r\nnew\r\n"), "STORED\r\n");
     while (strays_step(n, v, m.node[0].worker->ctx, &walk, 8)) {
     }
-    cr_expect(eq(i64, metric_get(&n->upkeep, M_STRAYS), 1));
-    says(keyed("get %n %f\r\n"), keyed("VALUE %n 0 3\r\nnew\r\nEND\r\n"));
+    cr_expect(eq(i64, metric_get(&n->upkeep, M_STRAYS), 2));
+    says(keyed("get %n %f\r\n"), keyed("VALUE %n 0 3\r\nnew\r\nVALUE %f 0 3\r\nold\r\nEND\r\n"));
     view_free(v);
     end();
 }

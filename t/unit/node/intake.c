@@ -311,9 +311,8 @@ Test(intake, half_a_value_leaves_nothing_behind)
     buf_free(&body);
 }
 
-/* What is in doubt is older than all that a node is told when it starts over, whatever the versions
- * say; one that missed something acts on, and may still be sent what it had before. */
-Test(intake, what_is_in_doubt_gives_way_to_news_alone)
+/* The unverified record may be the only copy of a later write. */
+Test(intake, older_record_does_not_replace_an_unverified_one)
 {
     struct record old = record("its-a", "old"), newer = record("its-a", "newer");
     struct slice key = text("its-a");
@@ -328,7 +327,8 @@ Test(intake, what_is_in_doubt_gives_way_to_news_alone)
         cr_expect(eq(int, take(&body, 1, w->view->ring_digest, &refused), INTAKE_DONE));
         cr_assert(store_doubt(w->ctx, key, store_hash(key), UINT64_MAX));
         cr_expect(eq(int, take(&again, 1, w->view->ring_digest, &refused), INTAKE_DONE));
-        cr_expect(eq(int, look("its-a", &h), i == 1), "%s", i == 0 ? "acts" : "starts over");
+        cr_expect(not(look("its-a", &h)), "%s", i == 0 ? "acts" : "starts over");
+        cr_expect(eq(i64, store_doubtful(w->node->store), 1));
         m.place[0] = RING_SYNCING;
         mesh_settle(&m);
         buf_free(&body);

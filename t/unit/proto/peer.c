@@ -155,7 +155,7 @@ Test(peer, frames_of_no_known_type_or_too_long)
     char out[PEER_HEADER];
 
     for (int type = 0; type < 256; type++) {
-        bool good = type >= PEER_COMMANDS && type <= PEER_HOT;
+        bool good = type >= PEER_COMMANDS && type <= PEER_FLOORS;
 
         f.type = (enum peer_type)type;
         f.body_len = 0;

@@ -58,11 +58,18 @@ shown(struct engine *e)
 }
 
 static void
+drop_record(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    (void)class_id;
+    store_drop_doubtful(arg, r->key, store_hash(r->key), r->version);
+}
+
+static void
 drop_all(struct engine *e)
 {
     uint64_t cursor = 0;
 
-    while (!store_drop_doubtful(e->ctx, &cursor, 100)) {
+    while (!store_scan_kinds(e->ctx, &cursor, 100, STORE_ANY, drop_record, e->ctx)) {
     }
 }
 
@@ -108,7 +115,7 @@ Test(doubt, nobody_sees_it_until_it_is_confirmed)
     engine_fini(&e);
 }
 
-Test(doubt, what_is_never_confirmed_is_removed)
+Test(doubt, drop_removes_only_unverified_records)
 {
     const struct store_config config = replica_config();
     struct engine e;
@@ -149,7 +156,7 @@ Test(doubt, a_client_writes_and_deletes_as_if_it_were_not_there)
     cr_expect(store_effect(&t, &r) && r.tombstone && r.version > b, "others may have more");
     store_unlock(&t);
     drop_all(&e);
-    cr_expect_eq(shown(&e), 2);
+    cr_expect_eq(shown(&e), 3, "the value in both walks, and the tombstone");
     engine_fini(&e);
 }
 
@@ -204,9 +211,64 @@ Test(doubt, what_is_older_still_does_not_take_its_place)
         cr_expect_eq(store_merge(e.ctx, &told), STORE_MERGED, "%s: what it was may come", key);
         cr_assert(doubt(&e, key));
         known.as_of = v + 1;
-        cr_expect_eq(store_merge(e.ctx, &known), STORE_MERGED, "%s: it is current after all", key);
-        cr_expect(engine_holds(&e, key, "old"));
+        cr_expect_eq(store_merge(e.ctx, &known), STORE_OLDER, "%s: it is to be offered", key);
+        cr_expect_eq(engine_look(&e, key, &hit), STORE_MISS, "%s", key);
     }
+    engine_fini(&e);
+}
+
+Test(doubt, record_is_revived_unless_another_node_may_have_lost_a_newer_one)
+{
+    static const struct {
+        int floor, as_of; /* versions, relative to the record's */
+        bool learned, revived;
+        const char *why;
+    } row[] = {
+        { -1, -9, true, true, "the other node lost only older records" },
+        { 1, -9, true, false, "it may have lost a newer one" },
+        { 1, 2, true, true, "this node would have received that one" },
+        { 1, -9, false, true, "the own floor is of another key" },
+    };
+    const struct store_config config = replica_config();
+    uint64_t hash = store_hash(SLICE("k"));
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        struct engine e;
+
+        engine_init(&e, &config);
+        uint64_t v = engine_set(&e, "k", "value"), floor = v + (uint64_t)row[i].floor;
+        cr_assert(doubt(&e, "k"));
+        if (row[i].learned) {
+            store_learn_purged(e.ctx, (unsigned)(hash / (UINT64_MAX / STORE_PARTS + 1)), floor);
+        } else {
+            store_resume_purged(e.store, hash, floor);
+        }
+        cr_expect_eq(store_revive(e.ctx, SLICE("k"), hash, v + (uint64_t)row[i].as_of),
+                     row[i].revived, "%s", row[i].why);
+        cr_expect_eq(engine_holds(&e, "k", "value"), row[i].revived, "%s", row[i].why);
+        cr_expect_eq(store_doubtful(e.store), 0);
+        engine_fini(&e);
+    }
+}
+
+Test(doubt, revived_deletion_stays_a_deletion)
+{
+    const struct store_config config = replica_config();
+    struct store_record old = { .key = SLICE("k") };
+    struct store_hit hit;
+    struct store_txn t;
+    struct engine e;
+
+    engine_init(&e, &config);
+    old.version = engine_set(&e, "k", "value");
+    engine_begin(&e, "k", &t);
+    store_remove(&t);
+    store_unlock(&t);
+    cr_assert(doubt(&e, "k"));
+    store_drop_doubtful(e.ctx, old.key, store_hash(old.key), old.version);
+    cr_expect(store_revive(e.ctx, old.key, store_hash(old.key), 0));
+    cr_expect_eq(engine_look(&e, "k", &hit), STORE_MISS);
+    cr_expect_eq(store_judge_offer(e.ctx, &old), STORE_OLDER);
     engine_fini(&e);
 }
 
@@ -281,11 +343,12 @@ same_answer(struct engine *one, struct engine *two, const char *key, unsigned st
     cr_assert(a.expires == b.expires && a.stale == b.stale, "step %u", step);
 }
 
-Test(doubt, it_is_as_if_it_had_been_forgotten_and_sent_again)
+Test(doubt, unverified_record_counts_as_absent_except_for_older_versions)
 {
     const struct store_config config = replica_config();
     struct engine one, two;
     unsigned last[KEYS] = { 0 };
+    uint64_t newest[KEYS] = { 0 };
     struct rng rng;
     char key[16];
 
@@ -303,7 +366,10 @@ Test(doubt, it_is_as_if_it_had_been_forgotten_and_sent_again)
         if (rng_below(&rng, 4) == 0) {
             (void)store_doubt(one.ctx, r.key, store_hash(r.key), r.version);
             (void)store_expel(two.ctx, r.key, store_hash(r.key), r.version);
+        } else if (r.version < newest[k]) {
+            cr_assert_eq(store_merge(one.ctx, &again), STORE_OLDER, "step %u", i);
         } else {
+            newest[k] = r.version;
             if (r.value.len == 0 || rng_below(&rng, 2) ||
                 store_confirm(one.ctx, &again) == STORE_MISSING) {
                 (void)store_merge(one.ctx, &again);

@@ -191,3 +191,70 @@ Test(purge, a_scan_says_up_to_when_it_would_have_seen_newer_records)
     cr_expect(as_of > v && engine_set(&e, "k", "w") > as_of);
     engine_fini(&e);
 }
+
+/* -- while a node is away ---------------------------------------------------------------------- */
+
+/* Returns the record that the node which is away still has. */
+static struct store_record
+set_and_delete(struct engine *e, const char *key)
+{
+    struct store_record r = { .key = engine_text(key), .version = engine_set(e, key, "v") };
+    struct store_txn t;
+
+    engine_begin(e, key, &t);
+    store_remove(&t);
+    store_unlock(&t);
+    return r;
+}
+
+static void
+upkeep(struct engine *e, bool keep, double seconds)
+{
+    engine_pass(e, seconds);
+    while (store_keep_deletions(e->ctx, keep, 100)) {
+    }
+    (void)store_tick(e->ctx, 100);
+}
+
+Test(purge, kept_deletion_outlives_its_time_and_leaves_a_floor)
+{
+    const struct store_config config = replica_config();
+    struct engine e;
+
+    engine_init(&e, &config);
+    upkeep(&e, true, 0);
+    struct store_record old = set_and_delete(&e, "k");
+    upkeep(&e, true, 3600);
+    engine_settle(&e);
+    cr_expect_eq(store_judge_offer(e.ctx, &old), STORE_OLDER);
+    upkeep(&e, false, 1);
+    cr_expect_eq(engine_metric(&e, M_TOMBSTONE_BYTES), 0);
+    cr_expect_eq(store_judge_offer(e.ctx, &old), STORE_PURGED);
+    engine_fini(&e);
+}
+
+Test(purge, oldest_kept_deletions_go_beyond_two_percent_of_memory)
+{
+    enum { COUNT = 2000 };
+    const struct store_config config = replica_config();
+    static struct store_record old[COUNT];
+    static char key[COUNT][16];
+    unsigned gone = 0;
+    struct engine e;
+
+    engine_init(&e, &config);
+    for (unsigned i = 0; i < COUNT; i++) {
+        upkeep(&e, true, 1);
+        snprintf(key[i], sizeof key[i], "key-%u", i);
+        old[i] = set_and_delete(&e, key[i]);
+        cr_assert_leq(engine_metric(&e, M_TOMBSTONE_BYTES), (1 << 20) / 50);
+    }
+    while (gone < COUNT && store_judge_offer(e.ctx, &old[gone]) == STORE_PURGED) {
+        gone++;
+    }
+    cr_expect(gone > 0 && gone < COUNT - 5 * config.tombstone_life, "%u are gone", gone);
+    for (unsigned i = gone; i < COUNT; i++) {
+        cr_assert_eq(store_judge_offer(e.ctx, &old[i]), STORE_OLDER, "%s", key[i]);
+    }
+    engine_fini(&e);
+}

@@ -1,0 +1,484 @@
+/*
+ * controls.h - runs the control of a few nodes on a network in memory, for unit tests.
+ *
+ * Datagrams take 0.5 ms, whole states and probes 1 ms a way, unless a way is cut.
+ */
+#pragma once
+#include "node/control.h"
+#include "base/hash.h"
+#include "base/rng.h"
+#include "proto/gossip.h"
+#include <criterion/criterion.h>
+#include <criterion/new/assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define NODES 6
+#define MSEC  USEC_PER_MSEC
+#define SEC   USEC_PER_SEC
+#define DIGEST_LEN (GOSSIP_HEADER + 3 + 16) /* bytes of a state that is no more than that */
+#define START (1750000000 * SEC)
+
+/* -- a world ----------------------------------------------------------------------------------- */
+
+enum flight_kind { DATAGRAM, STATE_ASKED, STATE_ANSWERED, PROBE, PROBE_ANSWERED, PROBE_REFUSED,
+                   SHUT_OUT };
+
+struct flight {
+    struct flight   *next;
+    enum flight_kind kind;
+    usec_t           at;
+    int              from, to;
+    struct buf       bytes;
+};
+
+struct one {
+    struct settings     settings;
+    struct metrics      metrics;
+    struct member_info  self;
+    struct control     *control; /* NULL: it does not run */
+    struct view        *view;    /* the newest it gave */
+    usec_t              wake;
+    bool                compared; /* it had to compare its copies */
+    bool                rejoined; /* it has copied its keys before it served them */
+    bool                has_disk; /* it has its records in its next run, */
+    struct buf          facts;    /* ... with these */
+    usec_t              works_at; /* when its threads live by the view */
+    bool           copies_late; /* it does not come to an end with copying */
+    bool           sweeps_late; /* nor with removing strays */
+    unsigned            views;
+    unsigned            spins; /* turns since it last wanted to sleep */
+    unsigned            noted[CONTROL_BAD + 1];
+    unsigned            changed[SWIM_REFUSED + 1];
+    unsigned            packets;
+};
+
+static struct world {
+    usec_t         now;
+    struct rng     rng;
+    struct one     node[NODES];
+    bool           cut[NODES][NODES]; /* nothing comes through */
+    unsigned       states, whole_states; /* that were sent in push/pull */
+    bool           refuses;           /* machines without a node refuse connections */
+    bool           no_facts;          /* datagrams with facts about the ring are lost */
+    bool           deaf[NODES];       /* no datagram comes to it */
+    int            keys[NODES];       /* who has others than oneself is a stranger */
+    struct flight *flights;           /* in the order of their time */
+} world;
+
+static inline struct cluster_addr
+addr_of(int i)
+{
+    return (struct cluster_addr){ .ip = { [10] = 0xff, [11] = 0xff, 10, 0, 0, (uint8_t)(i + 1) },
+                                  .port = 21211 };
+}
+
+/* Who is there, or -1. */
+static inline int
+node_at(const struct cluster_addr *a)
+{
+    for (int i = 0; i < NODES; i++) {
+        struct cluster_addr b = addr_of(i);
+
+        if (memcmp(&b, a, sizeof b) == 0) {
+            return i;
+        }
+    }
+    return -1;
+}
+
+static inline node_id
+id_of(int i)
+{
+    return (node_id)(100 + i);
+}
+
+static inline bool
+has_facts(struct slice packet)
+{
+    struct gossip_reader r;
+    struct gossip_message m;
+
+    cr_assert(eq(int, gossip_open(&r, packet, gossip_label("magpie")), GOSSIP_OK));
+    while (gossip_next(&r, &m) == GOSSIP_OK) {
+        if (m.kind == GOSSIP_RING) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static inline void
+fly(enum flight_kind kind, int from, int to, struct slice bytes)
+{
+    struct flight *f, **at = &world.flights;
+
+    if (to < 0 || world.cut[from][to] || (kind == DATAGRAM && world.deaf[to]) ||
+        (kind == DATAGRAM && world.no_facts && has_facts(bytes))) {
+        return;
+    }
+    f = calloc(1, sizeof *f);
+    cr_assert(f != NULL);
+    *f = (struct flight){ .kind = kind, .from = from, .to = to };
+    if (kind == STATE_ASKED || kind == STATE_ANSWERED) {
+        world.states++;
+        world.whole_states += bytes.len > DIGEST_LEN;
+    }
+    f->at = world.now + (kind == DATAGRAM ? MSEC / 2 : MSEC);
+    cr_assert(buf_add(&f->bytes, bytes.ptr, bytes.len));
+    while (*at && (*at)->at <= f->at) {
+        at = &(*at)->next;
+    }
+    f->next = *at;
+    *at = f;
+}
+
+/* What a node says to another when it calls, or in answer to what came last. */
+static inline struct slice
+said_by(int i, bool calls, int to, struct buf *b)
+{
+    struct cluster_addr addr = addr_of(to);
+
+    b->len = 0;
+    cr_assert(control_state(world.node[i].control, calls, false, &addr, b));
+    return slice_of(b->ptr, b->len);
+}
+
+/* The whole state of a node who is not asked by anybody. */
+static inline struct slice
+state_of(int i, struct buf *b)
+{
+    return said_by(i, false, i, b);
+}
+
+static inline void
+obey(int i, const struct control_out *out)
+{
+    struct one *n = &world.node[i];
+
+    for (size_t k = 0; k < out->send_count; k++) {
+        cr_assert(out->send[k].bytes.len <= GOSSIP_PACKET_MAX);
+        fly(DATAGRAM, i, node_at(&out->send[k].addr), out->send[k].bytes);
+        n->packets++;
+    }
+    for (size_t k = 0; k < out->tcp_count; k++) {
+        fly(PROBE, i, node_at(&out->tcp[k].addr), SLICE(""));
+    }
+    for (size_t k = 0; k < out->note_count; k++) {
+        n->noted[out->note[k].kind]++;
+        if (out->note[k].kind == CONTROL_MEMBER) {
+            n->changed[out->note[k].change]++;
+        }
+    }
+    if (out->view) {
+        cr_assert(n->view == NULL || out->view->number > n->view->number);
+        view_free(n->view);
+        n->view = out->view;
+        n->views++;
+        n->works_at = world.now + MSEC / 10; /* its threads need a moment */
+        n->compared |= n->view->past_lost;
+    }
+    n->rejoined |= control_phase(n->control) == PHASE_SYNCING;
+    cr_assert(control_view(n->control) == n->view);
+    /* What was said at the very moment for which there is a timer may need another turn. */
+    n->spins = out->wake_at > world.now ? 0 : n->spins + 1;
+    cr_assert(lt(uint, n->spins, 4u), "node %d would spin", i);
+    n->wake = n->works_at > world.now && n->works_at < out->wake_at ? n->works_at : out->wake_at;
+    if (out->sync_count > 0) {
+        struct cluster_addr to[64];
+        size_t count = out->sync_count < 64 ? out->sync_count : 64;
+        struct buf b = { 0 };
+
+        memcpy(to, out->sync, count * sizeof *to);
+        for (size_t k = 0; k < count; k++) {
+            int whom = node_at(&to[k]);
+
+            if (whom >= 0) {
+                fly(STATE_ASKED, i, whom, said_by(i, true, whom, &b));
+            }
+        }
+        buf_free(&b);
+    }
+}
+
+static inline void
+arrive(struct flight *f)
+{
+    struct one *n = &world.node[f->to];
+    struct cluster_addr from = addr_of(f->from);
+    struct slice bytes = slice_of(f->bytes.ptr, f->bytes.len);
+    struct control_out out;
+    struct buf b = { 0 };
+
+    if (f->kind == PROBE && !n->control && world.refuses) {
+        fly(PROBE_REFUSED, f->to, f->from, SLICE(""));
+    }
+    if (!n->control || world.cut[f->from][f->to]) {
+        return;
+    }
+    if (world.keys[f->from] != world.keys[f->to] && f->kind != SHUT_OUT) {
+        if (f->kind == STATE_ASKED) {
+            fly(SHUT_OUT, f->to, f->from, SLICE(""));
+        }
+        return;
+    }
+    switch (f->kind) {
+    case DATAGRAM:
+        control_datagram(n->control, &from, bytes, world.now, &out);
+        break;
+    case STATE_ASKED:
+    case STATE_ANSWERED:
+        control_synced(n->control, f->kind == STATE_ANSWERED, false, &from, bytes, world.now, &out);
+        break;
+    case PROBE:
+        fly(PROBE_ANSWERED, f->to, f->from, SLICE(""));
+        return;
+    case PROBE_ANSWERED:
+        control_tcp_ack(n->control, id_of(f->from), world.now, &out);
+        break;
+    case PROBE_REFUSED:
+        control_refused(n->control, id_of(f->from), world.now, &out);
+        break;
+    case SHUT_OUT:
+        control_shut_out(n->control, world.now, &out);
+        break;
+    }
+    obey(f->to, &out);
+    if (f->kind == STATE_ASKED) {
+        fly(STATE_ANSWERED, f->to, f->from, said_by(f->to, false, f->from, &b));
+        buf_free(&b);
+    }
+}
+
+/* Time for control, which hears what the node's threads have done. */
+static inline void
+work(int i, struct control_out *out)
+{
+    struct one *n = &world.node[i];
+    const struct view *v = n->view;
+    struct control_work done = { .adopted = v->number,
+                                 .swept = n->sweeps_late ? 0 : v->held_number,
+                                 .copied = n->copies_late ? 0 : v->copies };
+
+    if (n->works_at <= world.now) {
+        control_worked(n->control, &done, world.now, out);
+    } else {
+        control_tick(n->control, world.now, out);
+    }
+}
+
+/* The world goes on for so long. */
+static inline void
+pass(usec_t time)
+{
+    const usec_t end = world.now + time;
+
+    for (;;) {
+        usec_t next = end;
+        struct flight *f = world.flights;
+        struct control_out out;
+
+        for (int i = 0; i < NODES; i++) {
+            if (world.node[i].control && world.node[i].wake < next) {
+                next = world.node[i].wake;
+            }
+        }
+        if (f && f->at <= next) {
+            world.flights = f->next;
+            world.now = f->at;
+            arrive(f);
+            buf_free(&f->bytes);
+            free(f);
+            continue;
+        }
+        world.now = next;
+        if (next == end) {
+            return;
+        }
+        for (int i = 0; i < NODES; i++) {
+            if (world.node[i].control && world.node[i].wake <= next) {
+                work(i, &out);
+                obey(i, &out);
+            }
+        }
+    }
+}
+
+static inline void
+set(int i, const char *name, const char *value)
+{
+    struct err_detail d = { "" };
+
+    cr_assert(eq(int, settings_set(&world.node[i].settings, name, value, &d), ERR_OK), "%s",
+              d.text);
+}
+
+/* A new run of a node. */
+static inline void
+start(int i)
+{
+    struct one *n = &world.node[i];
+    struct control_config config = { .settings = &n->settings, .metrics = &n->metrics };
+    struct control_out out;
+
+    cr_assert(n->control == NULL);
+    n->self = (struct member_info){ .id = id_of(i), .nonce = (uint64_t)world.now + (uint64_t)i,
+                                    .addr = addr_of(i), .client_port = 11211, .workers = 2 };
+    snprintf(n->self.host, sizeof n->self.host, "10.0.0.%d", i + 1);
+    config.self = n->self;
+    config.seed = rng_next(&world.rng);
+    n->control = control_new(&config, world.now);
+    cr_assert(n->control != NULL);
+    if (n->has_disk) {
+        control_holds(n->control, world.now, slice_of(n->facts.ptr, n->facts.len), world.now);
+    }
+    control_tick(n->control, world.now, &out);
+    obey(i, &out);
+}
+
+/* Its process ends, without a word. */
+static inline void
+stop(int i)
+{
+    struct one *n = &world.node[i];
+
+    if (n->control && n->has_disk && control_phase(n->control) != PHASE_JOINING) {
+        n->facts.len = 0;
+        cr_assert(control_facts(n->control, &n->facts));
+    }
+    control_free(n->control);
+    view_free(n->view);
+    n->control = NULL;
+    n->view = NULL;
+}
+
+static inline void
+seeds(int i, int from, int to)
+{
+    struct cluster_addr addr[NODES];
+    struct control_out out;
+    size_t count = 0;
+
+    for (int k = from; k < to; k++) {
+        addr[count++] = addr_of(k);
+    }
+    control_seeds(world.node[i].control, addr, count, world.now, &out);
+    obey(i, &out);
+}
+
+static inline void
+setup(void)
+{
+    memset(&world, 0, sizeof world);
+    world.now = START;
+    rng_init(&world.rng, 11);
+    for (int i = 0; i < NODES; i++) {
+        settings_defaults(&world.node[i].settings);
+        set(i, "join", "somewhere");
+        set(i, "replicas", "1"); /* where that matters it is said */
+    }
+}
+
+static inline void
+teardown(void)
+{
+    while (world.flights) {
+        struct flight *f = world.flights;
+
+        world.flights = f->next;
+        buf_free(&f->bytes);
+        free(f);
+    }
+    for (int i = 0; i < NODES; i++) {
+        stop(i);
+        buf_free(&world.node[i].facts);
+    }
+}
+
+/* The first of them is the first of its cluster, the others join it. */
+static inline void
+cluster(int count)
+{
+    set(0, "join", "");
+    set(0, "cluster", "yes");
+    start(0);
+    for (int i = 1; i < count; i++) {
+        start(i);
+        seeds(i, 0, 1);
+        pass(100 * MSEC);
+    }
+    pass(5 * SEC);
+    for (int i = 0; i < count; i++) {
+        world.node[i].compared = world.node[i].rejoined = false;
+    }
+}
+
+/* The same, each key on two of them. */
+static inline void
+cluster_with_copies(int count)
+{
+    for (int i = 0; i < count; i++) {
+        set(i, "replicas", "2");
+    }
+    cluster(count);
+}
+
+/* How many nodes have a place in the ring, as one sees it. */
+static inline unsigned
+places(int i)
+{
+    unsigned count = 0;
+
+    for (unsigned k = 0; k < world.node[i].view->count; k++) {
+        count += world.node[i].view->node[k].in_ring;
+    }
+    return count;
+}
+
+static inline unsigned
+acting(int i)
+{
+    unsigned count = 0;
+
+    for (unsigned k = 0; k < world.node[i].view->count; k++) {
+        count += world.node[i].view->node[k].acts;
+    }
+    return count;
+}
+
+static inline enum member_state
+state_at(int i, int of)
+{
+    uint16_t k = view_find(world.node[i].view, id_of(of));
+
+    return k == VIEW_NOBODY ? MEMBER_LEFT : world.node[i].view->node[k].state;
+}
+
+/* All that run have one ring, with so many places, and such a number of nodes acts. */
+static inline void
+agree(unsigned in_ring, unsigned act)
+{
+    const struct view *first = NULL;
+
+    for (int i = 0; i < NODES; i++) {
+        const struct view *v = world.node[i].view;
+
+        if (!world.node[i].control) {
+            continue;
+        }
+        first = first ? first : v;
+        cr_expect(eq(u64, v->ring_digest, first->ring_digest), "node %d", i);
+        cr_expect(eq(u32, v->ring_ops, first->ring_ops), "node %d", i);
+        cr_expect(eq(uint, places(i), in_ring), "node %d", i);
+        cr_expect(eq(uint, acting(i), act), "node %d", i);
+        cr_expect(v->self != VIEW_NOBODY && v->node[v->self].info.id == id_of(i));
+    }
+}
+
+static inline bool
+acts(int i)
+{
+    return control_phase(world.node[i].control) == PHASE_UP && view_acts(world.node[i].view) &&
+           !world.node[i].view->waits;
+}

@@ -1,0 +1,204 @@
+/*
+ * unverified.c - models how a node hides its record, offers it, and revives it.
+ *
+ * An offer, the verdict SEND and the offer with the value are one step.  The verdict DROP travels
+ * on its own.  Nothing is evicted or expires, so there are no floors.
+ */
+#include "workers.h"
+
+static uint16_t
+primary_of(const struct view *v)
+{
+    return view_acting(v, model_key, model.hash);
+}
+
+/* strays_step() */
+bool
+worker_sweep(struct world *w, int i)
+{
+    const struct node *was = w->node[i];
+    const struct view *v = was->made->view;
+    struct node *n;
+
+    if (!view_has_past(v) || v->node[v->self].info.phase == PHASE_JOINING ||
+        was->swept >= v->held_number) {
+        return false;
+    }
+    for (unsigned k = 0; k < model.workers; k++) {
+        if (was->lives[k]->view->number < v->held_number) {
+            return false;
+        }
+    }
+    n = world_own(w, i);
+    n->hidden |= n->record != 0 && primary_of(v) != v->self &&
+                 !(view_holds(v, model_key, model.hash) && view_has_held(v, model_key, model.hash));
+    n->swept = v->held_number;
+    node_control(w, i);
+    return true;
+}
+
+/* -- offers_serve.c ---------------------------------------------------------------------------- */
+
+/* offer_is_welcome() */
+static bool
+offer_is_welcome(const struct node *to, const struct view *from)
+{
+    const struct view *v = to->runs ? to->lives[0]->view : NULL;
+
+    return v && v->ring_digest == from->ring_digest && view_acts(v) && !v->waits &&
+           view_find(v, from->node[from->self].info.id) != VIEW_NOBODY;
+}
+
+static bool
+track_has_relays(const struct track *t)
+{
+    for (unsigned f = 0; f < t->flights; f++) {
+        if (t->flight[f].relay) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* replicas_have() */
+static bool
+replicas_have(const struct node *n)
+{
+    const struct view *v = n->lives[0]->view;
+    uint16_t place[VIEW_HOLDERS_MAX];
+    unsigned count = view_holders(v, model_key, model.hash, place);
+
+    for (unsigned h = 0; h < count; h++) {
+        const struct view_node *replica = &v->node[place[h]];
+        const struct track *t = &n->track[0][node_of(v, place[h])];
+
+        if (place[h] != v->self && replica->state == MEMBER_ALIVE &&
+            ((replica->in_ring && !replica->acts) || t->gap || track_has_relays(t))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* verdict_on(): node j judges the record of node i.  Returns false if nothing changes. */
+static bool
+offer_judge(struct world *w, int i, int j)
+{
+    struct node *from = world_own(w, i), *to = world_own(w, j);
+    const struct view *v = to->lives[0]->view;
+    uint16_t sender = view_find(v, MODEL_ID + (unsigned)i);
+
+    if (primary_of(v) != v->self) {
+        return false;
+    }
+    if (to->hidden || to->record < from->record) {
+        record_merge(to, to->record < from->record ? from->record : to->record);
+        record_relay(to, 0);
+    } else if (view_lacks(v, sender, model_key, model.hash, true)) {
+        if (to->track[0][i].flights > 0 || to->track[0][i].gap) {
+            return false; /* it is relayed once at a time, so that the search ends */
+        }
+        record_relay(to, 0);
+    } else if (replicas_have(to)) {
+        from->drop = from->record;
+    } else {
+        return false;
+    }
+    return true;
+}
+
+/* -- offers.c ---------------------------------------------------------------------------------- */
+
+/* walk_record().  Returns false if nothing changes. */
+static bool
+record_offer(struct world *w, int i)
+{
+    const struct view *v = w->node[i]->lives[0]->view;
+    uint16_t primary = primary_of(v);
+    struct node *n;
+
+    if (primary == v->self) {
+        n = world_own(w, i);
+        n->hidden = false;
+        record_relay(n, 0);
+        return true;
+    }
+    if (primary == VIEW_NOBODY ||
+        (!view_lacks(v, primary, model_key, model.hash, true) && v->node[v->self].in_ring &&
+         view_holds(v, model_key, model.hash))) {
+        return false;
+    }
+    if (model.without == RULE_OFFERS) {
+        n = world_own(w, i);
+        n->drop = n->record;
+        return true;
+    }
+    return offer_is_welcome(w->node[node_of(v, primary)], v) &&
+           offer_judge(w, i, node_of(v, primary));
+}
+
+/* pull_step(), offers_step() */
+static bool
+walk_may_begin(const struct node *n)
+{
+    const struct view *v = n->lives[0]->view;
+
+    for (unsigned k = 1; v->copies && k < model.workers; k++) {
+        if (n->copied[k] != v->copies) {
+            return false;
+        }
+    }
+    return (v->copies ? worker_has_pulled(n, 0) : !v->lacks) && n->drop == 0 && !v->waits &&
+           !view_has_past(v);
+}
+
+/* walk_begin(): true if a round of copying ends, since all nodes that act answer an offer. */
+static bool
+walk_completes(const struct world *w, const struct node *n)
+{
+    const struct view *v = n->lives[0]->view;
+
+    for (uint16_t p = 0; p < v->count; p++) {
+        if (p != v->self && v->node[p].acts && !offer_is_welcome(w->node[node_of(v, p)], v)) {
+            return false;
+        }
+    }
+    return v->copies != 0 && n->offered != v->copies;
+}
+
+bool
+worker_offer(struct world *w, int i)
+{
+    bool changed;
+    struct node *n;
+
+    if (!walk_may_begin(w->node[i])) {
+        return false;
+    }
+    changed = w->node[i]->hidden && record_offer(w, i);
+    if (!walk_completes(w, w->node[i])) {
+        return changed;
+    }
+    n = world_own(w, i);
+    n->copied[0] = n->offered = n->lives[0]->view->copies;
+    node_control(w, i);
+    return true;
+}
+
+/* store_drop_doubtful() */
+bool
+worker_verdict(struct world *w, int i)
+{
+    struct node *n;
+
+    if (w->node[i]->drop == 0) {
+        return false;
+    }
+    n = world_own(w, i);
+    if (n->hidden && n->record <= n->drop) {
+        n->record = 0;
+        n->hidden = false;
+    }
+    n->drop = 0;
+    return true;
+}
