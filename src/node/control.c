@@ -285,7 +285,7 @@ control_worked(struct control *c, const struct control_work *work, usec_t now,
         control_ring_tell(c, now);
     }
     if (work->gap != 0) {
-        control_compare(c, false, now);
+        control_compare(c, !c->agreed, now); /* it may be taking over the keys of the gap */
     }
     c->unverified = work->unverified != 0;
     if (work->swept == c->view->held_number && view_has_past(c->view) && !c->ring_missed) {

@@ -40,7 +40,8 @@ control_compare_fact(struct control *c, const struct ring_op *was, const struct 
     bool failed = control_fact_acts(was) && !control_fact_acts(is) && was->weight > 0 &&
                   ((is->kind == RING_OP_MEMBER && is->run != was->run) ||
                    is->stamp - was->stamp <= 3 * CONTROL_VERDICT_STEP) &&
-                  (control_replicas(c) > 2 || c->view->next_places != c->view->ring_places);
+                  (control_replicas(c) > 2 || c->self.phase == PHASE_SYNCING ||
+                   c->view->next_places != c->view->ring_places);
 
     if (is->node != c->self.id && (uncopied || failed)) {
         control_compare(c, false, now);

@@ -269,6 +269,19 @@ copies_tell_gap(struct link *l)
 }
 
 void
+copies_hand_over(struct link *l)
+{
+    bool gap = l->gap;
+
+    for (const struct request *r = l->first; r && !gap; r = r->next) {
+        gap = r->is_copies && !r->is_offer && r->has_gap;
+    }
+    if (gap) {
+        atomic_store_explicit(&l->peers->worker->node->gap, true, memory_order_release);
+    }
+}
+
+void
 copies_finish(struct link *l)
 {
     struct request *r = l->copying;
@@ -323,6 +336,9 @@ copies_again(struct link *l, struct request *r)
         return;
     }
     l->gap = true;
+    if (is_here && n->acts && r->ring_number != v->ring_number) {
+        copies_hand_over(l);
+    }
     frame_end(r, is_here ? COMMITS_MISSED : COMMITS_NEEDLESS);
 }
 

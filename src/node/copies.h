@@ -53,6 +53,11 @@ bool copies_frame_put(struct request *frame, struct record *r, struct item *pinn
 
 /* Something could not be told on this link: says so, if it stands, without waiting for news. */
 void copies_tell_gap(struct link *l);
+/*
+ * The ring has changed, and the link's node acts.  If it has not acknowledged a gap, it may now be
+ * the primary of writes that it missed.  This node then compares, and so offers them.
+ */
+void copies_hand_over(struct link *l);
 /* The frame that is being made for a link is whole. */
 void copies_finish(struct link *l);
 

@@ -151,6 +151,9 @@ peers_view(struct peers *p, const struct view *v, usec_t now)
         if (l && l->state != LINK_UP && l->first && !v->node[i].acts) {
             roam_link(l, now); /* others act for it now */
         }
+        if (l && p->facts != v->ring_number && v->node[i].acts) {
+            copies_hand_over(l);
+        }
         if (l && p->worker->index == 0 && p->compare_round != v->compare_round) {
             l->gap = true;
         }

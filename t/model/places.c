@@ -117,6 +117,7 @@ scene_begin(const struct scene *c)
 
     model.workers = c->workers;
     model.all = c->all;
+    model.gaps = (c->left.drops > 0 && c->left.starts > 0) || (c->left.burials > 1 && !c->all);
     w = world_new(c->nodes, c->first, c->second, c->third);
     w->left = c->left;
     model.wrong[0] = '\0';
@@ -268,6 +269,17 @@ static const struct scene scenes[] = {
       { .writes = 2, .kills = 1, .starts = 1, .timeouts = 1 } },
     { "one of three is held for dead by a minority", 3, 0, 1, 0, 1, true,
       { .writes = 2, .burials = 1, .timeouts = 1 } },
+    { "a node joins while one is held for dead", 2, 0, 1, 2, 1, true,
+      { .writes = 2, .starts = 1, .burials = 1 } },
+    { "a node joins while one dies", 2, 0, 1, 2, 1, true,
+      { .writes = 2, .starts = 2, .kills = 1 } },
+    /* 20 */
+    { "two nodes hold each other for dead", 2, 0, 1, 0, 1, false, { .writes = 2, .burials = 2 } },
+    { "a node joins while one leaves", 2, 0, 1, 2, 1, true,
+      { .writes = 2, .starts = 1, .rests = 1 } },
+    { "both holders restart", 3, 0, 1, 0, 1, true, { .writes = 2, .starts = 2, .kills = 2 } },
+    { "a node joins while records are dropped", 2, 0, 1, 2, 1, false,
+      { .writes = 2, .starts = 1, .drops = 1 } },
 };
 #define SCENES (sizeof scenes / sizeof scenes[0])
 

@@ -255,10 +255,10 @@ world_check(const struct world *w)
                 continue;
             }
             by[i] = n->lives[k]->view->ring_digest;
-            if ((seen & 1) && seen < w->floor && !w->cut_off[i]) {
+            if ((seen & 1) && seen < w->floor && !w->cut_off[i] && !model.gaps) {
                 wrong("(%d) node %d shows an old value", model.all ? 1 : 2, i);
             }
-            if (w->forgets >> (seen >> 1) & 1 && !w->cut_off[i]) {
+            if (w->forgets >> (seen >> 1) & 1 && !w->cut_off[i] && !model.gaps) {
                 wrong("(1) node %d shows what was made of an old value", i);
             }
             for (int j = 0; j < i; j++) {

@@ -121,6 +121,7 @@ record_offer(struct world *w, int i)
         n = world_own(w, i);
         n->hidden = false;
         record_relay(n, 0);
+        node_control(w, i);
         return true;
     }
     if (primary == VIEW_NOBODY ||
@@ -200,5 +201,6 @@ worker_verdict(struct world *w, int i)
         n->hidden = false;
     }
     n->drop = 0;
+    node_control(w, i);
     return true;
 }

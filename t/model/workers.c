@@ -284,7 +284,7 @@ worker_hear(struct world *w, int i, int j, unsigned k)
     }
     wait_heard(w, e.version, !refused);
     t->gap = t->gap || (refused && e.gap);
-    if (to->gap) {
+    if (to->gap || to->hidden != to->control.unverified) {
         node_control(w, j);
     }
     if (from->runs) {
@@ -293,27 +293,59 @@ worker_hear(struct world *w, int i, int j, unsigned k)
     return true;
 }
 
+/* copies_hand_over() */
+static void
+gap_hand_over(struct node *n, unsigned k, int j)
+{
+    const struct view *v = n->lives[k]->view;
+    const struct track *t = &n->track[k][j];
+    uint16_t place = view_find(v, MODEL_ID + (unsigned)j);
+    bool gap = t->gap;
+
+    for (unsigned f = 0; f < t->flights; f++) {
+        gap |= t->flight[f].gap;
+    }
+    n->gap |= gap && place != VIEW_NOBODY && v->node[place].acts;
+}
+
 /* copies_again(), when the other node is gone. */
 void
 worker_drop(struct world *w, int i, int j, unsigned k)
 {
-    struct track *t = &world_own(w, i)->track[k][j];
+    struct node *n = world_own(w, i);
+    struct track *t = &n->track[k][j];
 
     t->gap |= t->flights > 0;
+    if (n->runs && t->flights > 0 && t->flight[0].facts != n->lives[k]->view->ring_number) {
+        gap_hand_over(n, k, j);
+    }
     for (; t->flights > 0; t->flights--) {
         wait_heard(w, t->flight[t->flights - 1].version, false);
         t->flight[t->flights - 1] = (struct effect){ 0 };
     }
 }
 
-/* What a node sent before it died comes, or not. */
+/* node_is_out(), and its connection is gone. */
+static bool
+link_is_lost(const struct world *w, int i, int j, unsigned k)
+{
+    const struct view *v = w->node[i]->lives[k]->view;
+    uint16_t p = view_find(v, MODEL_ID + (unsigned)j);
+
+    return !w->node[j]->runs &&
+           (p == VIEW_NOBODY || (!v->node[p].acts && v->node[p].state != MEMBER_ALIVE));
+}
+
 bool
 worker_give_up(struct world *w, int i, int j, unsigned k)
 {
-    if (w->node[i]->runs || w->node[i]->track[k][j].flights == 0) {
+    if (w->node[i]->track[k][j].flights == 0 || (w->node[i]->runs && !link_is_lost(w, i, j, k))) {
         return false;
     }
     worker_drop(w, i, j, k);
+    if (w->node[i]->runs) {
+        node_control(w, i);
+    }
     return true;
 }
 
@@ -337,7 +369,7 @@ flights_look(struct world *w, int i, unsigned k, bool compare)
     for (uint16_t p = 0; p < v->count; p++) {
         int j = node_of(v, p);
 
-        if (!w->node[j]->runs && !v->node[p].acts && v->node[p].state != MEMBER_ALIVE) {
+        if (link_is_lost(w, i, j, k)) {
             worker_drop(w, i, j, k);
         }
         if (compare && j != i) {
@@ -466,16 +498,20 @@ worker_look(struct world *w, int i, unsigned k)
 {
     const struct view *was = w->node[i]->lives[k]->view, *is = w->node[i]->made->view;
     bool compare = k == 0 && was->compare_round != is->compare_round;
+    bool new_facts = was->ring_number != is->ring_number;
     struct node *n;
 
     if (was == is) {
         return false;
     }
     n = world_own(w, i);
-    if (k == 0 && was->ring_number != is->ring_number) {
+    if (k == 0 && new_facts) {
         n->drop = 0; /* offers_answered() */
     }
     sight_use(&n->lives[k], n->made);
+    for (int j = 0; new_facts && j < MODEL_NODES; j++) {
+        gap_hand_over(n, k, j);
+    }
     cut_look(w, i);
     doubt_look(w, i);
     flights_look(w, i, k, compare);

@@ -12,7 +12,7 @@ bool worker_look(struct world *w, int i, unsigned k);
 bool worker_write(struct world *w, int i, unsigned k, bool set);
 /* Its first record on the way to j arrives. */
 bool worker_hear(struct world *w, int i, int j, unsigned k);
-/* Its node is dead, and what it sent does not arrive any more. */
+/* One of the two nodes is dead, and what it sent does not arrive any more. */
 bool worker_give_up(struct world *w, int i, int j, unsigned k);
 bool worker_tell_gap(struct world *w, int i, int j, unsigned k);
 /* Asks j for a page, which is read at once; gets it. */

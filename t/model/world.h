@@ -98,6 +98,7 @@ enum rule {
 struct model {
     unsigned    workers;
     bool        all;     /* write_level all; else one */
+    bool        gaps;    /* a primary may have missed writes: only the end has to be right */
     enum rule   without;
     uint64_t    hash;    /* of the key */
     char        wrong[200]; /* the first property that failed; "": none */

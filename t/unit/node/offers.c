@@ -276,6 +276,19 @@ Test(offers, offer_is_repeated_after_a_lost_connection)
     cr_expect(settled_on(150));
 }
 
+/* The new primary compares only its replicas, so it would serve the old value for good. */
+Test(offers, primary_compares_if_its_successor_has_not_heard_of_a_gap)
+{
+    m.held[PRIMARY][REPLICA] = true;
+    m.wire[PRIMARY][REPLICA].link->gap = true;
+    settle();
+    cr_expect_not(m.node[PRIMARY].node->gap, "no key has moved");
+    m.place[PRIMARY] = RING_SYNCING;
+    settle();
+    cr_expect(m.node[PRIMARY].node->gap);
+    cr_expect_not(m.node[OTHER].node->gap);
+}
+
 /* Sends an OFFER of a long value without its PARTs.  extra bytes are added to its body, or cut. */
 static void
 offer_say(struct drive *d, uint16_t count, int extra)
