@@ -99,7 +99,9 @@ control_view_take(struct control *c, struct view *v)
     }
     c->view = v;
     c->view_given = false;
-    c->tell_ready |= ready != c->self.ready && (ready == 0 || v->next_places != v->ring_places);
+    /* While it joins it announces the digest of its last run, which telling would replace. */
+    c->tell_ready |= ready != c->self.ready && c->self.phase != PHASE_JOINING &&
+                     (ready == 0 || v->next_places != v->ring_places);
     metric_set(c->metrics, M_CLUSTER_VIEW, (int64_t)v->number);
     metric_set(c->metrics, M_CLUSTER_DEAD, view_dead_count(v));
 }
