@@ -10,6 +10,8 @@ static char *table; /* "stats metrics" */
 static struct fake_answer answers[] = {
     { "stats metrics", NULL },
     { "stats latency",
+      "STAT turn_count 5\r\nSTAT turn_sum_us 3500\r\nSTAT turn_le_1000 4\r\n"
+      "STAT turn_longest_us:append 3000\r\n"
       "STAT get:count 9\r\nSTAT get:sum_us 2500000\r\nSTAT get:p50_us 70\r\nSTAT get:le_50 2\r\n"
       "STAT get:le_200000 8\r\nSTAT forwarded:count 0\r\nSTAT forwarded:sum_us 0\r\nEND\r\n" },
     { "stats slabs", "STAT 2:chunk_size 40\r\nSTAT active_slabs 1\r\nEND\r\n" },
@@ -128,6 +130,18 @@ Test(metrics, families_stand_together)
         memcpy(seen[count++], name, sizeof name);
         memcpy(last, name, sizeof name);
     }
+    free(text);
+}
+
+Test(metrics, turns_have_a_histogram_and_their_longest_commands)
+{
+    char *text = scrape("", "text/plain");
+
+    cr_expect(strstr(text, "magpie_turn_duration_seconds_bucket{le=\"0.001\"} 4\n"
+                           "magpie_turn_duration_seconds_bucket{le=\"+Inf\"} 5\n"
+                           "magpie_turn_duration_seconds_count 5\n"
+                           "magpie_turn_duration_seconds_sum 0.0035\n") != NULL);
+    cr_expect(strstr(text, "magpie_turn_longest_seconds{command=\"append\"} 0.003\n") != NULL);
     free(text);
 }
 
