@@ -1594,6 +1594,7 @@ CLUSTER_TESTS = \
 	t/cluster/keys.py \
 	t/cluster/network.py \
 	t/cluster/operators.py \
+	t/cluster/partitions.py \
 	t/cluster/recipe.py \
 	t/cluster/restart.py \
 	t/cluster/restore.py \
@@ -1958,7 +1959,6 @@ EXTRA_DIST += \
 	t/bench/tls.py \
 	t/bench/turns.py \
 	t/cluster/clients \
-	t/cluster/partitions.py \
 	t/cluster/upgrade.py \
 	t/cost/baseline.py \
 	t/cost/baseline.tsv \

@@ -66,7 +66,9 @@ control_compare_view(struct control *c, const struct view *v, usec_t now)
         primary_went |= !acts && before->node[i].acts;
     }
     if (view_acts(v) && v->count > 1 && v->ring_digest != before->ring_digest) {
-        uncopied = view_uncopied(v, before, c->self.ready == before->next_places);
+        bool copied = c->self.ready == before->next_places && (c->copied || view_acts(before));
+
+        uncopied = view_uncopied(v, before, copied);
     }
     if (skipped_is_back || uncopied != VIEW_UNCOPIED_NONE) {
         control_compare(c, skipped_is_back || uncopied == VIEW_UNCOPIED_PRIMARY, now);

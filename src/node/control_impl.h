@@ -82,6 +82,7 @@ struct control {
     uint64_t compare_round;
     /* Its own place. */
     bool   leaves_for_good, left;
+    bool   offers_orphans; /* it has begun to offer the keys that no other owner serves */
     bool   rests;         /* it has said that it ends, and acts on */
     unsigned resting;     /* so many others had said so, last */
     unsigned rest_asks;   /* so often the others were asked since */

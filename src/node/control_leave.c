@@ -139,6 +139,20 @@ hand_over(struct control *c, bool for_good, usec_t now)
     }
 }
 
+/* True while it offers its records of keys whose other owners are down, or stop too. */
+static bool
+orphans_are_due(struct control *c, usec_t now)
+{
+    if (now >= c->leave_until || !c->view->fallback || !control_others_act(c)) {
+        return false;
+    }
+    if (c->view->orphans && !c->offers_orphans) {
+        c->offers_orphans = true;
+        control_compare(c, false, now);
+    }
+    return c->offers_orphans && c->misses_some;
+}
+
 /* Ends when nobody counts on it any more. */
 static void
 hand_over_step(struct control *c, usec_t now)
@@ -161,6 +175,10 @@ hand_over_step(struct control *c, usec_t now)
         control_ring_remove(c, c->self.id, control_clock_wall(c, now), now);
         control_agree_begin(c, now);
         c->view_next = now;
+        return;
+    }
+    if (own && orphans_are_due(c, now)) {
+        control_wake_by(c, c->leave_until);
         return;
     }
     if (c->agreed && c->lived_by == c->digest) { /* nor does any of its own threads act */

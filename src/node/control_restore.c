@@ -244,7 +244,11 @@ static enum control_restore
 outage_look(struct control *c, usec_t now)
 {
     const struct ring_op *own = control_place_fact(c), *was = ring_ops_find(c->former, c->self.id);
+    struct cluster_addr who;
 
+    if (control_others_act(c) && somebody_went_on(c, &who)) {
+        return CONTROL_RESTORE_NOT;
+    }
     if (!c->former_told) {
         if (now >= c->restore_until) {
             (void)control_note_add(c, CONTROL_OUTAGE);

@@ -190,7 +190,7 @@ walk_record(void *arg, const struct store_record *r, uint8_t class_id)
         offers_revive(w, r->key, hash);
     } else if (primary == VIEW_NOBODY ||
                (!view_lacks(v, primary, r->key, hash, true) && v->node[v->self].in_ring &&
-                view_holds(v, r->key, hash))) {
+                v->node[v->self].info.phase != PHASE_DRAINING && view_holds(v, r->key, hash))) {
         return; /* no holder serves the key: this node will, or offers it to the one that does */
     } else if (v->node[primary].state == MEMBER_ALIVE && !node_takes_offers(&v->node[primary])) {
         store_drop_doubtful(w->ctx, r->key, hash, r->version); /* it may have been deleted there */

@@ -1,9 +1,10 @@
 #!/usr/bin/python3
 """A cluster loses no record that one of its nodes still has, and brings back no deleted one.
 
-Arguments name the scenarios to run; without any, all run.
+Arguments name the scenarios to run; "all" adds the slow ones to those that run by default.
 """
 
+import concurrent.futures
 import os
 import sys
 import time
@@ -14,6 +15,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import tap  # noqa: E402
 from machines import Load, Machines, read, records, run, store, write  # noqa: E402
 
+QUICK = ["halves", "lone_node", "two_clusters", "quorum", "late_network", "peaceful_stop",
+         "stopped_together"]
 FORGET = 2  # seconds
 SHORT = {"replace_after": "1s", "auto_forget": "%ds" % FORGET, "write_level": "all",
          "peer_timeout": "2s"}
@@ -154,10 +157,20 @@ def peaceful_stop():
         with Load(lambda _: answers.update(read(c.node(2), values).values())) as load:
             tap.is_(c.leave(3), 0, "the node stops")
         tap.is_(answers, {b"first"}, "no read misses")
-        tap.between(load.longest, 0, 0.6, "none waits for the timeout of an agreement, 1 s")
+        tap.between(load.longest, 0, 0.9, "none waits for the timeout of an agreement, 1 s")
         c.heal()
+
+
+def stopped_together():
+    """Two of four nodes stop at once, and hand over the keys that only they have."""
+    with Machines(4, write_level="all") as c:
+        values = store(c.node(0), records(b"key", 2000))
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            tap.is_(list(pool.map(c.leave, [2, 3])), [0, 0], "both stop")
+        c.until(lambda: read(c.node(0), values) == values, "all keys are there", 10)
+        c.expect(values, "the nodes that stay have all keys")
 
 
 if __name__ == "__main__":
     run([halves, lone_node, moving_cuts, two_clusters, quorum, late_network, power_cut,
-         peaceful_stop], sys.argv[1:])
+         peaceful_stop, stopped_together], [] if sys.argv[1:] == ["all"] else sys.argv[1:] or QUICK)

@@ -105,13 +105,16 @@ host_is_there(const struct view *v, unsigned host)
 }
 
 /* Notes nodes that act without knowing of each other: a node that starts while all others are down
- * begins a cluster of its own. */
+ * begins a cluster of its own.  Nor has a cluster settled while all owners of a key are down. */
 static void
 look_for_two_clusters(struct run *r)
 {
     for (unsigned i = 0; r->talking && i < r->host_count; i++) {
         const struct view *v = run_view(r, i);
 
+        if (v && view_acts(v) && v->orphans && v->replicas > 1) {
+            sides_unsettle(&r->history.sides, r->world.now);
+        }
         for (unsigned j = 0; v && view_acts(v) && j < r->host_count; j++) {
             const struct view *other = run_view(r, j);
 

@@ -72,6 +72,12 @@ sides_part(struct sides *s, usec_t now, unsigned a, unsigned b)
 }
 
 void
+sides_unsettle(struct sides *s, usec_t now)
+{
+    sides_part(s, now, SIDES_HOSTS - 1, SIDES_HOSTS - 1); /* no run has that host */
+}
+
+void
 sides_settle(struct sides *s, usec_t now)
 {
     struct phase p;

@@ -32,6 +32,8 @@ void sides_fini(struct sides *s);
 void sides_cut(struct sides *s, usec_t now, const uint32_t cut[static SIDES_HOSTS]);
 /* These two are apart from now on although they are not cut: they are in two clusters. */
 void sides_part(struct sides *s, usec_t now, unsigned a, unsigned b);
+/* The cluster has to settle, although no two nodes are apart. */
+void sides_unsettle(struct sides *s, usec_t now);
 /* The cluster has settled: nodes that are not cut are not apart any more. */
 void sides_settle(struct sides *s, usec_t now);
 
