@@ -215,6 +215,8 @@ libnode_a_SOURCES = \
 	src/node/auth.h \
 	src/node/breaker.c \
 	src/node/breaker.h \
+	src/node/commits.c \
+	src/node/commits.h \
 	src/node/conns.c \
 	src/node/conns.h \
 	src/node/control.c \
@@ -233,8 +235,6 @@ libnode_a_SOURCES = \
 	src/node/control_ring.c \
 	src/node/control_sync.c \
 	src/node/control_view.c \
-	src/node/commits.c \
-	src/node/commits.h \
 	src/node/copies.c \
 	src/node/copies.h \
 	src/node/dialog.c \
@@ -578,12 +578,16 @@ magpied_SOURCES = \
 	src/daemon/seeds.h \
 	src/daemon/self.c \
 	src/daemon/self.h \
+	src/daemon/server_events.c \
+	src/daemon/server_events.h \
 	src/daemon/shakes.c \
 	src/daemon/shakes.h \
 	src/daemon/slowlog.c \
 	src/daemon/slowlog.h \
 	src/daemon/snapshots.c \
 	src/daemon/snapshots.h \
+	src/daemon/startup.c \
+	src/daemon/startup.h \
 	src/daemon/systemd.c \
 	src/daemon/systemd.h \
 	src/daemon/talk.c \

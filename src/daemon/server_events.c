@@ -1,0 +1,331 @@
+#include "config.h"
+
+#include "daemon/server_events.h"
+#include "base/log.h"
+#include "daemon/certs.h"
+#include "daemon/cyrus.h"
+#include "daemon/logger.h"
+#include "daemon/logins.h"
+#include "daemon/systemd.h"
+#include "daemon/trust.h"
+#include "daemon/upkeep.h"
+#include "daemon/wallclock.h"
+#include "daemon/warnings.h"
+#include "node/node.h"
+#include "node/watch.h"
+#include "store/store.h"
+
+#include <signal.h>
+#include <string.h>
+#include <sysexits.h>
+
+/*
+ * Stops, and before that has the node's keys taken over by others; the second time at once.  One of
+ * a cluster always answers what it was asked: its clients go on with the other nodes, and nobody is
+ * to notice.
+ */
+static void
+server_begin_stop(struct server *srv, bool graceful)
+{
+    srv->graceful = graceful || (srv->gossip != NULL && srv->state != SERVER_LEAVING);
+    if (srv->gossip == NULL || srv->state == SERVER_LEAVING || srv->state == SERVER_RECOVERING) {
+        loop_stop(&srv->loop);
+        return;
+    }
+    srv->state = SERVER_LEAVING;
+    systemd_notify("STOPPING=1\nSTATUS=leaving the cluster");
+    gossip_leave(srv->gossip, graceful);
+}
+
+/* What a client asked for. */
+static void
+server_obey(struct server *srv)
+{
+    enum node_request request = (enum node_request)atomic_exchange_explicit(
+        &srv->node->request, NODE_REQUEST_NONE, memory_order_relaxed);
+
+    switch (request) {
+    case NODE_REQUEST_NONE:
+        return;
+    case NODE_REQUEST_STOP:
+    case NODE_REQUEST_STOP_GRACEFUL:
+        server_begin_stop(srv, request == NODE_REQUEST_STOP_GRACEFUL);
+        return;
+    case NODE_REQUEST_DRAIN:
+        if (srv->state != SERVER_LEAVING) {
+            log_line(LOG_LEVEL_INFO, "cluster: a client tells this node to drain; it ends when the "
+                                     "others have copied what it holds");
+            server_begin_stop(srv, true);
+        }
+        return;
+    }
+}
+
+void
+server_events_check_peer_cert(struct server *srv)
+{
+    warnings_of_certificate("peer_cert", trust_life(srv->trust), &srv->node->shared,
+                            M_PEER_CERT_BEGIN, M_PEER_CERT_END);
+}
+
+static void
+server_on_signal(struct ev_loop *ev, struct ev_signal *w, int events)
+{
+    struct server *srv = w->data;
+
+    (void)ev;
+    (void)events;
+    if (w->signum == SIGHUP) {
+        log_line(LOG_LEVEL_INFO, "signal: HUP, %s",
+                 logger_has_file() ? "the log begins anew" : "files are read again");
+        logger_reopen();
+        logins_reload(srv->node);
+        gossip_keys_reload(srv->gossip);
+        certs_reload(srv->certs);
+        trust_reload(srv->trust);
+        server_events_check_peer_cert(srv);
+        return;
+    }
+    server_obey(srv); /* it may have been said before */
+    if (srv->state == SERVER_LEAVING && !srv->signalled) {
+        /* A client has drained it, and a service manager stops what ends by itself. */
+        srv->signalled = true;
+        log_line(LOG_LEVEL_INFO, "signal: %s, stopping already; another one ends it at once",
+                 strsignal(w->signum));
+        return;
+    }
+    srv->signalled = true;
+    log_line(LOG_LEVEL_INFO, "signal: %s, stopping%s", strsignal(w->signum),
+             w->signum == SIGUSR1 ? " after the last answers" : "");
+    server_begin_stop(srv, w->signum == SIGUSR1);
+}
+
+void
+server_events_watch_signals(struct server *srv)
+{
+    static const int number[SERVER_SIGNALS] = {
+        [SERVER_TERM] = SIGTERM,
+        [SERVER_INT] = SIGINT,
+        [SERVER_USR1] = SIGUSR1,
+        [SERVER_HUP] = SIGHUP,
+    };
+
+    for (int i = 0; i < SERVER_SIGNALS; i++) {
+        ev_signal_init(&srv->signal[i], server_on_signal, number[i]);
+        srv->signal[i].data = srv;
+        ev_signal_start(srv->loop.ev, &srv->signal[i]);
+    }
+}
+
+void
+server_events_unwatch_signals(struct server *srv)
+{
+    for (int i = 0; i < SERVER_SIGNALS; i++) {
+        if (ev_is_active(&srv->signal[i])) {
+            ev_signal_stop(srv->loop.ev, &srv->signal[i]);
+        }
+    }
+}
+
+static void server_look_at_disk(struct server *srv);
+
+void
+server_events_poll(void *arg)
+{
+    struct server *srv = arg;
+
+    if (srv->node == NULL) {
+        return;
+    }
+    wallclock_follow(srv->node);
+    server_obey(srv);
+    if (store_is_asked(srv->node->store)) {
+        upkeep_wake(srv->upkeep);
+    }
+    if (srv->persist != NULL) {
+        server_look_at_disk(srv);
+    }
+    door_check(&srv->door);
+    gossip_look(srv->gossip);
+    if (srv->workers != NULL) {
+        workers_wake(srv->workers, watches_take_ready(srv->node->watches));
+    }
+}
+
+static void
+server_on_left(void *arg)
+{
+    door_left(&((struct server *)arg)->door);
+}
+
+static void
+server_on_request(void *arg)
+{
+    loop_wake(&((struct server *)arg)->loop);
+}
+
+void
+server_events_report_ready(struct server *srv)
+{
+    log_line(LOG_LEVEL_INFO, "node: magpied " MAGPIE_VERSION " serves, %lld threads",
+             (long long)srv->settings->net.threads);
+    systemd_notify("READY=1\nSTATUS=serving");
+}
+
+void
+server_events_accept(struct server *srv)
+{
+    if (!srv->open) {
+        srv->open = true;
+        door_start(&srv->door, srv->workers);
+    }
+}
+
+static void
+server_serve(struct server *srv)
+{
+    atomic_store_explicit(&srv->node->recovering, false, memory_order_relaxed);
+    server_events_accept(srv);
+    if (srv->state != SERVER_LEAVING) {
+        srv->state = SERVER_SERVING;
+    }
+    if (srv->runs) {
+        server_events_report_ready(srv);
+    }
+}
+
+void
+server_events_loaded(struct server *srv)
+{
+    if (srv->gossip != NULL && srv->persist != NULL) {
+        uint64_t last = persist_last_version(srv->persist);
+        struct slice facts = persist_last_facts(srv->persist);
+
+        /* Who held none of the keys counts as well: the others wait for all that were there. */
+        if (last != 0 || facts.len > 0) {
+            gossip_holds(srv->gossip, last != 0 ? store_time_of(last) : 1, facts);
+        }
+    }
+    if (srv->gossip != NULL) {
+        srv->state = SERVER_JOINING;
+        gossip_start(srv->gossip, srv->workers); /* opens the door when others were asked */
+    } else {
+        server_serve(srv);
+    }
+}
+
+/* What the disk has to say. */
+static void
+server_look_at_disk(struct server *srv)
+{
+    struct err_detail d = { "" };
+
+    if (srv->state == SERVER_RECOVERING && persist_is_ready(srv->persist)) {
+        srv->state = SERVER_STARTING;
+        if (persist_serve(srv->persist, srv->workers, &d) ||
+            upkeep_start(srv->node, srv->workers, &srv->upkeep, &d)) {
+            log_line(LOG_LEVEL_ERROR, "%s", d.text);
+            srv->code = EX_IOERR;
+            loop_stop(&srv->loop);
+            return;
+        }
+        startup_detach(&srv->startup);
+        server_events_loaded(srv);
+    }
+    if (persist_wants_stop(srv->persist) && srv->code == 0) {
+        srv->code = EX_IOERR;
+        server_begin_stop(srv, false);
+    }
+}
+
+/* The node has its place in the cluster. */
+static void
+server_on_up(void *arg)
+{
+    server_serve(arg);
+}
+
+/* It has none until an operator has looked after it, who is to be answered. */
+static void
+server_on_shut_out(void *arg)
+{
+    struct server *srv = arg;
+
+    atomic_store_explicit(&srv->node->recovering, true, memory_order_relaxed);
+    server_events_accept(srv);
+}
+
+static void
+server_on_view(void *arg)
+{
+    upkeep_wake(((struct server *)arg)->upkeep);
+}
+
+static void
+server_on_journal(void *arg)
+{
+    persist_wake(((struct server *)arg)->persist);
+}
+
+static void
+server_on_inquired(void *arg)
+{
+    cyrus_wake(((struct server *)arg)->cyrus);
+}
+
+static void
+server_on_ended(void *arg)
+{
+    struct server *srv = arg;
+
+    persist_unserve(srv->persist);
+    cyrus_stop(srv->cyrus);
+}
+
+static void
+server_on_facts(void *arg, struct slice facts)
+{
+    persist_learn_facts(((struct server *)arg)->persist, facts);
+}
+
+static void
+server_on_gone(void *arg)
+{
+    loop_stop(&((struct server *)arg)->loop);
+}
+
+static void
+server_on_evidence(void *arg, node_id id, enum member_evidence what)
+{
+    gossip_evidence(((struct server *)arg)->gossip, id, what);
+}
+
+void
+server_events_bind_cluster(struct server *srv, struct gossip_config *c)
+{
+    c->up = server_on_up;
+    c->shut_out = server_on_shut_out;
+    c->changed = server_on_view;
+    c->facts = server_on_facts;
+    c->left = server_on_gone;
+    c->arg = srv;
+}
+
+void
+server_events_bind_workers(struct server *srv, struct workers_config *c)
+{
+    c->left = server_on_left;
+    c->requested = server_on_request;
+    c->journal = server_on_journal;
+    c->inquired = server_on_inquired;
+    c->ended = server_on_ended;
+    c->evidence = server_on_evidence;
+    c->arg = srv;
+}
+
+void
+server_events_bind_persist(struct server *srv, struct persist_config *c)
+{
+    c->changed = server_on_request;
+    c->arg = srv;
+}

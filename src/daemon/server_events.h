@@ -1,0 +1,68 @@
+/*
+ * server_events.h - handles signals and the callbacks that connect the parts of a server.
+ *
+ * All calls: the main thread.
+ */
+#pragma once
+#include "daemon/door.h"
+#include "daemon/gossip.h"
+#include "daemon/memfile.h"
+#include "daemon/persist.h"
+#include "daemon/startup.h"
+#include "daemon/udp.h"
+#include "daemon/watchdog.h"
+#include "daemon/workers.h"
+#include "net/loop.h"
+
+enum { SERVER_TERM, SERVER_INT, SERVER_USR1, SERVER_HUP, SERVER_SIGNALS };
+
+enum server_state {
+    SERVER_STARTING,
+    SERVER_RECOVERING, /* reads the data directory */
+    SERVER_JOINING,    /* has its data and waits for its ring entry */
+    SERVER_SERVING,
+    SERVER_LEAVING,    /* hands its keys over before it stops */
+};
+
+struct server {
+    struct settings  *settings;
+    struct startup    startup;
+    struct loop       loop;
+    struct memfile    memfile;
+    struct node      *node;
+    struct certs     *certs;  /* NULL: clients speak no TLS */
+    struct door       door;
+    struct udp        udp;
+    struct trust     *trust;  /* NULL: other nodes need no keys */
+    struct gossip    *gossip; /* NULL: the node is alone */
+    struct http      *http;   /* NULL: it is not served */
+    struct workers   *workers;
+    struct cyrus     *cyrus;  /* NULL: it knows no users of ours */
+    struct upkeep    *upkeep;
+    struct persist   *persist; /* NULL: nothing is kept on a disk */
+    struct watchdog   watchdog;
+    struct ev_signal  signal[SERVER_SIGNALS];
+    enum server_state state;
+    bool              graceful;  /* pending replies are sent before it stops */
+    bool              signalled; /* a signal has requested the stop */
+    bool              runs;      /* the event loop has started */
+    bool              open;      /* the listeners accept clients; possible in any state */
+    int               code;      /* exit code */
+};
+
+void server_events_watch_signals(struct server *srv);
+void server_events_unwatch_signals(struct server *srv);
+/* Handles the requests of other threads after a loop iteration.  arg is the server. */
+void server_events_poll(void *arg);
+/* These set the callbacks in the configuration of a part. */
+void server_events_bind_cluster(struct server *srv, struct gossip_config *c);
+void server_events_bind_workers(struct server *srv, struct workers_config *c);
+void server_events_bind_persist(struct server *srv, struct persist_config *c);
+/* Warns if the certificate shown to other nodes expires soon. */
+void server_events_check_peer_cert(struct server *srv);
+/* Starts to accept clients.  A second call does nothing. */
+void server_events_accept(struct server *srv);
+/* The store is loaded: joins the cluster, or serves at once without one. */
+void server_events_loaded(struct server *srv);
+/* Reports to the log and the service manager that the node serves. */
+void server_events_report_ready(struct server *srv);
