@@ -197,6 +197,7 @@ libcluster_a_SOURCES = \
 	src/cluster/swim_hear.c \
 	src/cluster/swim_impl.h \
 	src/cluster/swim_join.c \
+	src/cluster/swim_output.c \
 	src/cluster/swim_probe.c \
 	src/cluster/swim_refused.c \
 	src/cluster/view.c \

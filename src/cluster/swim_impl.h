@@ -142,6 +142,8 @@ void swim_accuse(struct swim *s, struct draft *d, const struct member *m);
  * draft may be NULL. */
 void swim_bare(const struct swim *s, struct draft *d, node_id id);
 usec_t swim_vary(struct swim *s, usec_t around); /* +-50 % */
+/* Turns the drafts of this step into messages. */
+void swim_output_write(struct swim *s);
 
 static inline struct member *
 swim_self(const struct swim *s)
