@@ -36,6 +36,7 @@ libbase_a_SOURCES = \
 	src/base/err.c \
 	src/base/err.def \
 	src/base/err.h \
+	src/base/freelist.h \
 	src/base/hash.h \
 	src/base/hist.c \
 	src/base/hist.h \
@@ -53,6 +54,8 @@ libbase_a_SOURCES = \
 	src/base/panic.h \
 	src/base/rng.c \
 	src/base/rng.h \
+	src/base/row_table.c \
+	src/base/row_table.h \
 	src/base/seats.c \
 	src/base/seats.h \
 	src/base/secret.c \
@@ -319,6 +322,8 @@ libnode_a_SOURCES = \
 	src/node/redis_own.c \
 	src/node/remote.c \
 	src/node/remote.h \
+	src/node/replyq_pool.c \
+	src/node/replyq_pool.h \
 	src/node/request_limit.c \
 	src/node/request_limit.h \
 	src/node/requests.c \

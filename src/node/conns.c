@@ -1,4 +1,5 @@
 #include "node/conns.h"
+#include "base/row_table.h"
 #include "base/spin.h"
 
 #include <assert.h>
@@ -6,28 +7,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-/*
- * Rows are allocated in blocks of doubling size and stay where they are, so that a worker may
- * write to its row while the registry grows.
- */
-#define BLOCK_FIRST 64u
-#define BLOCKS_MAX  26
-#define COPY_MAX    64u /* rows looked at in one hold of the lock */
+#define COPY_MAX 64u /* rows looked at in one hold of the lock */
 
 struct conns {
     struct spin      lock;
-    struct conn_row *block[BLOCKS_MAX];
-    unsigned         blocks;
-    uint64_t         rows;  /* ever handed out; they fill the blocks in order */
-    uint64_t         room;  /* in all blocks */
-    struct conn_row *spare;
+    struct row_table table;
 };
-
-static uint64_t
-block_rows(unsigned index)
-{
-    return (uint64_t)BLOCK_FIRST << index;
-}
 
 struct conns *
 conns_new(void)
@@ -41,36 +26,8 @@ conns_free(struct conns *c)
     if (!c) {
         return;
     }
-    for (unsigned i = 0; i < c->blocks; i++) {
-        free(c->block[i]);
-    }
+    row_table_fini(&c->table);
     free(c);
-}
-
-/* A row nobody uses; NULL without memory.  Locked. */
-static struct conn_row *
-row_take(struct conns *c)
-{
-    struct conn_row *row = c->spare;
-
-    if (row) {
-        c->spare = row->next_free;
-        return row;
-    }
-    if (c->rows == c->room) {
-        if (c->blocks == BLOCKS_MAX) {
-            return NULL;
-        }
-        c->block[c->blocks] = calloc(block_rows(c->blocks), sizeof *row);
-        if (!c->block[c->blocks]) {
-            return NULL;
-        }
-        c->room += block_rows(c->blocks++);
-    }
-    row = &c->block[c->blocks - 1][c->rows - (c->room - block_rows(c->blocks - 1))];
-    c->rows++;
-    assert(c->rows <= c->room);
-    return row;
 }
 
 struct conn_row *
@@ -81,12 +38,11 @@ conns_open(struct conns *c, int fd, const struct conn_addr *peer, const struct c
 
     assert(c && peer && local);
     spin_lock(&c->lock);
-    row = row_take(c);
+    row = row_table_alloc(&c->table, sizeof *row);
     if (row) {
         row->fd = fd;
         row->peer = *peer;
         row->local = *local;
-        row->next_free = NULL;
         atomic_store_explicit(&row->state, CONN_NEW_CMD, memory_order_relaxed);
         atomic_store_explicit(&row->last_cmd, now, memory_order_relaxed);
         row->open = true;
@@ -103,8 +59,7 @@ conns_close(struct conns *c, struct conn_row *row)
     assert(row->open);
     row->open = false;
     atomic_store_explicit(&row->state, CONN_CLOSED, memory_order_relaxed);
-    row->next_free = c->spare;
-    c->spare = row;
+    row_table_release(&c->table, row);
     spin_unlock(&c->lock);
 }
 
@@ -114,7 +69,7 @@ conns_rows(struct conns *c)
     uint64_t rows;
 
     spin_lock(&c->lock);
-    rows = c->rows;
+    rows = c->table.count;
     spin_unlock(&c->lock);
     return rows;
 }
@@ -129,12 +84,9 @@ rows_copy(struct conns *c, uint64_t *at, struct conn_row copy[COPY_MAX])
     unsigned count = 0;
 
     spin_lock(&c->lock);
-    for (unsigned looked = 0; *at < c->rows && looked < COPY_MAX; looked++, (*at)++) {
-        /* Block b starts at row FIRST * (2^b - 1). */
-        unsigned b = 63u - (unsigned)__builtin_clzll(*at / BLOCK_FIRST + 1);
-        const struct conn_row *row = &c->block[b][*at + BLOCK_FIRST - block_rows(b)];
+    for (unsigned looked = 0; *at < c->table.count && looked < COPY_MAX; looked++, (*at)++) {
+        const struct conn_row *row = row_table_at(&c->table, *at);
 
-        assert(b < c->blocks);
         if (!row->open) {
             continue;
         }
@@ -142,7 +94,6 @@ rows_copy(struct conns *c, uint64_t *at, struct conn_row copy[COPY_MAX])
         copy[count].open = true;
         copy[count].peer = row->peer;
         copy[count].local = row->local;
-        copy[count].next_free = NULL;
         atomic_init(&copy[count].state, atomic_load_explicit(&row->state, memory_order_relaxed));
         atomic_init(&copy[count].last_cmd,
                     atomic_load_explicit(&row->last_cmd, memory_order_relaxed));

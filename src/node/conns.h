@@ -39,12 +39,12 @@ struct conn_addr {
 };
 
 struct conn_row {
+    void            *link; /* reserved for base/row_table.h */
     int              fd;
     bool             open;
     struct conn_addr peer, local;
     _Atomic int      state;       /* enum conn_state */
     _Atomic int64_t  last_cmd;    /* usec_t */
-    struct conn_row *next_free;
 };
 
 struct conns;

@@ -13,19 +13,6 @@ struct lane_value {
 
 #define SPARE_MAX 16u /* values */
 
-static struct lane_value *
-value_new(struct lane *l)
-{
-    struct lane_value *v = l->spare;
-
-    if (!v) {
-        return malloc(sizeof *v);
-    }
-    l->spare = v->next;
-    l->spare_count--;
-    return v;
-}
-
 static void
 value_free(struct lane *l, struct lane_value *v, struct store_ctx *ctx)
 {
@@ -34,13 +21,7 @@ value_free(struct lane *l, struct lane_value *v, struct store_ctx *ctx)
     } else {
         store_drop(ctx, v->item);
     }
-    if (l->spare_count == SPARE_MAX) {
-        free(v);
-        return;
-    }
-    v->next = l->spare;
-    l->spare = v;
-    l->spare_count++;
+    freelist_release(&l->spare, v, SPARE_MAX);
 }
 
 static void
@@ -59,7 +40,7 @@ bool
 lane_add(struct lane *l, struct store_ctx *ctx, uint64_t id, uint16_t first, struct item *item,
          bool pinned)
 {
-    struct lane_value *v = value_new(l);
+    struct lane_value *v = freelist_alloc(&l->spare, sizeof(struct lane_value));
 
     if (!v) {
         if (pinned) {
@@ -203,11 +184,6 @@ lane_drop(struct lane *l, struct store_ctx *ctx)
         l->first = v->next;
         value_free(l, v, ctx);
     }
-    while (l->spare) {
-        struct lane_value *v = l->spare;
-
-        l->spare = v->next;
-        free(v);
-    }
+    freelist_fini(&l->spare);
     *l = (struct lane){ 0 };
 }

@@ -10,6 +10,7 @@
  */
 #pragma once
 #include "base/err.h"
+#include "base/freelist.h"
 #include "proto/peer.h"
 #include "store/store.h"
 #include <stdbool.h>
@@ -24,8 +25,7 @@ struct lane_value; /* lane.c */
 /* A zeroed struct is an empty lane. */
 struct lane {
     struct lane_value *first, *last;
-    struct lane_value *spare;     /* those that were used */
-    unsigned           spare_count;
+    struct freelist    spare;     /* those that were used */
     size_t             bytes;     /* of values that are not sent yet */
     size_t             part_left; /* bytes of the first value that belong to the part in work */
     unsigned           head_left; /* bytes of its header */

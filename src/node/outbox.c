@@ -7,13 +7,7 @@
 void
 outbox_pool_fini(struct outbox_pool *p)
 {
-    while (p->spare) {
-        struct outbox_block *b = p->spare;
-
-        p->spare = b->next;
-        free(b);
-    }
-    p->spare_count = 0;
+    freelist_fini(&p->spare);
 }
 
 void
@@ -29,28 +23,16 @@ outbox_release(struct outbox_pool *p, struct outbox_block *b)
     if (--b->held > 0) {
         return;
     }
-    if (p->spare_count == SPARE_MAX) {
-        free(b);
-        return;
-    }
-    b->next = p->spare;
-    p->spare = b;
-    p->spare_count++;
+    freelist_release(&p->spare, b, SPARE_MAX);
 }
 
 struct outbox_block *
 outbox_block(struct outbox_pool *p)
 {
-    struct outbox_block *b = p->spare;
+    struct outbox_block *b = freelist_alloc(&p->spare, sizeof *b);
 
-    if (b) {
-        p->spare = b->next;
-        p->spare_count--;
-    } else {
-        b = malloc(sizeof *b);
-        if (!b) {
-            return NULL;
-        }
+    if (!b) {
+        return NULL;
     }
     b->next = NULL;
     b->held = 1;

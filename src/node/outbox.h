@@ -6,6 +6,7 @@
  * frames allocates nothing.  All calls: the worker's thread.
  */
 #pragma once
+#include "base/freelist.h"
 #include "proto/peer.h"
 #include <stdbool.h>
 #include <stddef.h>
@@ -22,8 +23,7 @@ struct outbox_block {
 };
 
 struct outbox_pool {
-    struct outbox_block *spare;
-    unsigned             spare_count;
+    struct freelist spare;
 };
 
 /* A zeroed struct is an empty outbox. */

@@ -1,24 +1,15 @@
 #include "node/peer_rows.h"
+#include "base/row_table.h"
 #include "base/spin.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-/*
- * Rows are allocated in blocks of doubling size and stay where they are, so that a worker may
- * write to its row while the registry grows.
- */
-#define BLOCK_FIRST 64u
-#define BLOCKS_MAX  26
-#define COPY_MAX    32u /* rows looked at in one hold of the lock */
+#define COPY_MAX 32u /* rows looked at in one hold of the lock */
 
 struct peer_rows {
     struct spin      lock;
-    struct peer_row *block[BLOCKS_MAX];
-    unsigned         blocks;
-    uint64_t         rows; /* ever handed out; they fill the blocks in order */
-    uint64_t         room; /* in all blocks */
-    struct peer_row *spare;
+    struct row_table table;
 };
 
 struct peer_rows *
@@ -33,51 +24,8 @@ peer_rows_free(struct peer_rows *r)
     if (!r) {
         return;
     }
-    for (unsigned i = 0; i < r->blocks; i++) {
-        free(r->block[i]);
-    }
+    row_table_fini(&r->table);
     free(r);
-}
-
-static uint64_t
-block_rows(unsigned index)
-{
-    return (uint64_t)BLOCK_FIRST << index;
-}
-
-/* Row number i of those handed out.  Locked. */
-static struct peer_row *
-row_at(const struct peer_rows *r, uint64_t i)
-{
-    /* Block b starts at row FIRST * (2^b - 1). */
-    unsigned b = 63u - (unsigned)__builtin_clzll(i / BLOCK_FIRST + 1);
-
-    assert(i < r->rows && b < r->blocks);
-    return &r->block[b][i + BLOCK_FIRST - block_rows(b)];
-}
-
-/* A row nobody uses; NULL without memory.  Locked. */
-static struct peer_row *
-row_take(struct peer_rows *r)
-{
-    struct peer_row *row = r->spare;
-
-    if (row) {
-        r->spare = row->next_free;
-        return row;
-    }
-    if (r->rows == r->room) {
-        if (r->blocks == BLOCKS_MAX) {
-            return NULL;
-        }
-        r->block[r->blocks] = calloc(block_rows(r->blocks), sizeof *row);
-        if (!r->block[r->blocks]) {
-            return NULL;
-        }
-        r->room += block_rows(r->blocks++);
-    }
-    r->rows++;
-    return row_at(r, r->rows - 1);
 }
 
 struct peer_row *
@@ -87,12 +35,11 @@ peer_rows_open(struct peer_rows *r, node_id node, unsigned worker, usec_t now)
 
     assert(r && node != 0);
     spin_lock(&r->lock);
-    row = row_take(r);
+    row = row_table_alloc(&r->table, sizeof *row);
     if (row) {
         assert(!row->open);
         row->node = node;
         row->worker = worker;
-        row->next_free = NULL;
         for (unsigned i = 0; i < PEER_ROW_FIELDS; i++) {
             peer_row_set(row, i, 0);
         }
@@ -113,8 +60,7 @@ peer_rows_close(struct peer_rows *r, struct peer_row *row)
     spin_lock(&r->lock);
     assert(row->open);
     row->open = false;
-    row->next_free = r->spare;
-    r->spare = row;
+    row_table_release(&r->table, row);
     spin_unlock(&r->lock);
 }
 
@@ -125,8 +71,8 @@ peer_rows_fault(struct peer_rows *r, node_id node, unsigned worker, enum peer_fa
 
     assert(r && fault < PEER_FAULTS);
     spin_lock(&r->lock);
-    for (uint64_t i = 0; i < r->rows; i++) {
-        struct peer_row *row = row_at(r, i);
+    for (uint64_t i = 0; i < r->table.count; i++) {
+        struct peer_row *row = row_table_at(&r->table, i);
 
         if (row->open && row->node == node && row->worker == worker) {
             is_new = peer_row_get(row, PEER_ROW_FAULT) != (int64_t)fault;
@@ -148,7 +94,7 @@ rows_copy(struct peer_rows *r, uint64_t *at, uint64_t end, struct peer_row copy[
 
     spin_lock(&r->lock);
     for (unsigned looked = 0; *at < end && looked < COPY_MAX; looked++, (*at)++) {
-        const struct peer_row *row = row_at(r, *at);
+        const struct peer_row *row = row_table_at(&r->table, *at);
 
         if (!row->open) {
             continue;
@@ -156,7 +102,6 @@ rows_copy(struct peer_rows *r, uint64_t *at, uint64_t end, struct peer_row copy[
         copy[count].node = row->node;
         copy[count].worker = row->worker;
         copy[count].open = true;
-        copy[count].next_free = NULL;
         for (unsigned i = 0; i < PEER_ROW_FIELDS; i++) {
             atomic_init(&copy[count].value[i], peer_row_get(row, i));
         }
@@ -174,7 +119,7 @@ peer_rows_each(struct peer_rows *r, void (*each)(void *arg, const struct peer_ro
 
     assert(r && each);
     spin_lock(&r->lock);
-    end = r->rows;
+    end = r->table.count;
     spin_unlock(&r->lock);
     /* Up to the rows of now: those that are opened meanwhile must not keep us here. */
     while (at < end) {

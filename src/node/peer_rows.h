@@ -57,10 +57,10 @@ enum peer_row_field {
 };
 
 struct peer_row {
+    void            *link; /* reserved for base/row_table.h */
     node_id          node;
     unsigned         worker;    /* whose link it is */
     bool             open;
-    struct peer_row *next_free;
     _Atomic int64_t  value[PEER_ROW_FIELDS]; /* written by the owning worker only */
 };
 

@@ -4,21 +4,11 @@
 #include <stdlib.h>
 
 #define POOL_MAX  1024u          /* spare segments a worker keeps */
-#define SPARE_MAX 32u            /* spare blocks of each class: 1 MiB in all */
-#define BLOCK_MIN 512u           /* bytes; so that a trickle of short replies shares a block */
 #define HOLD_MAX  (16u << 10)    /* bytes; more of them do not wait for what belongs with them */
 #define PIECE_MAX 1024u          /* bytes; longer pieces are not worth a copy */
 #define BLOCK_MAX (64u << 10)    /* bytes; only a single larger piece makes a larger block */
 
 enum txq_kind { TXQ_LENT, TXQ_BLOCK, TXQ_BLOB, TXQ_ITEM, TXQ_HOLE };
-
-/* Heap memory that several segments may point into. */
-struct txq_block {
-    struct txq_block *next; /* among the spare ones */
-    size_t            refs; /* segments */
-    size_t            cap, used;
-    char              bytes[];
-};
 
 struct txq_segment {
     struct txq_segment *next;
@@ -39,94 +29,29 @@ struct txq_segment {
     } u;
 };
 
-void
-txq_pool_init(struct txq_pool *p, struct store_ctx *ctx)
-{
-    *p = (struct txq_pool){ .ctx = ctx };
-}
-
-void
-txq_pool_fini(struct txq_pool *p)
-{
-    while (p->spare) {
-        struct txq_segment *s = p->spare;
-
-        p->spare = s->next;
-        free(s);
-    }
-    p->spare_count = 0;
-    for (unsigned i = 0; i < TXQ_CLASSES; i++) {
-        while (p->block[i]) {
-            struct txq_block *b = p->block[i];
-
-            p->block[i] = b->next;
-            free(b);
-        }
-        p->block_count[i] = 0;
-    }
-}
-
-/* The least class whose blocks take n bytes; TXQ_CLASSES: none does. */
-static unsigned
-block_class(size_t n)
-{
-    unsigned class = 0;
-
-    while (class < TXQ_CLASSES && (size_t)BLOCK_MIN << class < n) {
-        class++;
-    }
-    return class;
-}
-
 /* An empty block of the queue's for n bytes; no segment refers to it yet.  NULL: no memory. */
 static struct txq_block *
 block_new(struct txq *q, struct txq_pool *p, size_t n)
 {
-    unsigned class = block_class(n);
-    size_t cap = class < TXQ_CLASSES ? (size_t)BLOCK_MIN << class : n;
-    struct txq_block *b = class < TXQ_CLASSES ? p->block[class] : NULL;
+    struct txq_block *b = replyq_pool_alloc(p, n);
 
-    if (b) {
-        p->block[class] = b->next;
-        p->block_count[class]--;
-    } else {
-        b = malloc(sizeof *b + cap);
-        if (!b) {
-            return NULL;
-        }
-    }
-    *b = (struct txq_block){ .cap = cap };
-    q->heap_bytes += cap;
+    q->heap_bytes += b ? b->cap : 0;
     return b;
 }
 
 static void
 block_free(struct txq *q, struct txq_pool *p, struct txq_block *b)
 {
-    unsigned class = block_class(b->cap);
-
     assert(b->refs == 0 && q->heap_bytes >= b->cap);
     q->heap_bytes -= b->cap;
-    if (class == TXQ_CLASSES || p->block_count[class] == SPARE_MAX) {
-        free(b);
-        return;
-    }
-    b->next = p->block[class];
-    p->block[class] = b;
-    p->block_count[class]++;
+    replyq_pool_release(p, b);
 }
 
 static struct txq_segment *
 segment_new(struct txq_pool *p)
 {
-    struct txq_segment *s = p->spare;
+    struct txq_segment *s = freelist_alloc(&p->spare, sizeof *s);
 
-    if (s) {
-        p->spare = s->next;
-        p->spare_count--;
-    } else {
-        s = malloc(sizeof *s);
-    }
     if (s) {
         s->is_marked = false;
     }
@@ -165,13 +90,7 @@ static void
 segment_free(struct txq *q, struct txq_pool *p, struct txq_segment *s)
 {
     segment_drop(q, p, s);
-    if (p->spare_count == POOL_MAX) {
-        free(s);
-        return;
-    }
-    s->next = p->spare;
-    p->spare = s;
-    p->spare_count++;
+    freelist_release(&p->spare, s, POOL_MAX);
 }
 
 static void
@@ -228,7 +147,7 @@ block_find(struct txq *q, struct txq_pool *p, size_t n)
         }
     }
     /* Grows with the queue, so that a long one is made of few blocks. */
-    cap = q->bytes < BLOCK_MIN ? BLOCK_MIN : q->bytes > BLOCK_MAX ? BLOCK_MAX : q->bytes;
+    cap = q->bytes > BLOCK_MAX ? BLOCK_MAX : q->bytes;
     return block_new(q, p, n > cap ? n : cap);
 }
 

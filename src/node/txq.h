@@ -17,6 +17,7 @@
 #pragma once
 #include "base/buf.h"
 #include "base/err.h"
+#include "node/replyq_pool.h"
 #include "store/store.h"
 #include <stdbool.h>
 #include <stddef.h>
@@ -24,18 +25,6 @@
 
 struct txq_segment; /* txq.c */
 struct txq_block;   /* txq.c */
-
-#define TXQ_CLASSES 6 /* of blocks: 512 bytes, twice as many, and so on */
-
-/* Spare segments and blocks of one worker. */
-struct txq_pool {
-    struct store_ctx   *ctx;   /* kept: pins are dropped through it */
-    struct txq_segment *spare;
-    size_t              spare_count;
-    size_t              pinned_bytes; /* of the values in all queues, once per pin */
-    struct txq_block   *block[TXQ_CLASSES];
-    unsigned            block_count[TXQ_CLASSES];
-};
 
 /* A zeroed struct is an empty queue. */
 struct txq {
@@ -45,10 +34,6 @@ struct txq {
     size_t              heap_bytes; /* memory of its own: blocks, not segments, not items */
     size_t              holes;      /* not filled yet */
 };
-
-void txq_pool_init(struct txq_pool *p, struct store_ctx *ctx);
-/* Frees what is spare; every queue has been dropped by then. */
-void txq_pool_fini(struct txq_pool *p);
 
 /*
  * Each of these puts n bytes behind what is queued; n may be 0.  False: no memory, and the queue is

@@ -48,7 +48,7 @@ Test(outbox, nothing_is_in_a_new_one)
     cr_expect(eq(int, outbox_iov(&o, iov, 1), 0));
     outbox_done(&o, &pool, 0);
     outbox_drop(&o, &pool);
-    cr_expect(eq(u32, pool.spare_count, 0));
+    cr_expect(eq(u32, pool.spare.count, 0));
 }
 
 /* A frame lies in one block, whatever is left of the one before. */
@@ -92,11 +92,11 @@ Test(outbox, a_block_that_is_held_is_not_written_again)
     }
     cr_expect(eq(int, memcmp(a->bytes, before, 100), 0));
     outbox_drop(&o, &pool);
-    cr_expect(eq(u32, pool.spare_count, 3));
+    cr_expect(eq(u32, pool.spare.count, 3));
     outbox_release(&pool, a);
-    cr_expect(eq(u32, pool.spare_count, 4));
+    cr_expect(eq(u32, pool.spare.count, 4));
     outbox_pool_fini(&pool);
-    cr_expect(eq(u32, pool.spare_count, 0));
+    cr_expect(eq(u32, pool.spare.count, 0));
 }
 
 Test(outbox, a_steady_stream_needs_one_block)
@@ -111,7 +111,7 @@ Test(outbox, a_steady_stream_needs_one_block)
         cr_assert(eq(u32, first->used, 1000));
         take(&o, 1000, 1, &sent);
     }
-    cr_expect(eq(u32, pool.spare_count, 0));
+    cr_expect(eq(u32, pool.spare.count, 0));
     outbox_drop(&o, &pool);
     outbox_pool_fini(&pool);
 }
@@ -161,6 +161,6 @@ Test(outbox, any_sequence)
             }
         }
     }
-    cr_expect(le(u32, pool.spare_count, 64));
+    cr_expect(le(u32, pool.spare.count, 64));
     outbox_pool_fini(&pool);
 }

@@ -145,7 +145,7 @@ Test(txq, a_trickle_shares_blocks)
     cr_expect(lt(sz, q.heap_bytes, 3 * 8 * SHORT_ONES));
     txq_drop(&q, &n.worker->txq);
     cr_expect(eq(sz, q.heap_bytes, 0));
-    cr_expect(lt(sz, n.worker->txq.spare_count, 100), "segments are shared, too");
+    cr_expect(lt(sz, n.worker->txq.spare.count, 100), "segments are shared, too");
     drive_node_fini(&n);
 }
 
@@ -326,7 +326,7 @@ Test(txq, a_hole_filled_with_nothing)
     txq_fill(&q, hole[1], "", 0);
     cr_assert(txq_fill_copy(&q, hole[2], NULL, 0));
     txq_done(&q, &n.worker->txq, 0);
-    cr_expect(eq(u64, n.worker->txq.spare_count, 3), "they are gone");
+    cr_expect(eq(u64, n.worker->txq.spare.count, 3), "they are gone");
     txq_fill(&q, hole[4], "y", 1);
     shows(&q, n.worker, "");
     txq_fill(&q, hole[3], "", 0);
