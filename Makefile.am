@@ -580,6 +580,7 @@ magpied_SOURCES = \
 	src/daemon/sandbox.h \
 	src/daemon/scribe.c \
 	src/daemon/scribe.h \
+	src/daemon/scribe_impl.h \
 	src/daemon/seeds.c \
 	src/daemon/seeds.h \
 	src/daemon/self.c \
@@ -614,6 +615,7 @@ magpied_SOURCES = \
 	src/daemon/verbose.h \
 	src/daemon/views.c \
 	src/daemon/views.h \
+	src/daemon/wal_errors.c \
 	src/daemon/wallclock.c \
 	src/daemon/wallclock.h \
 	src/daemon/warnings.c \
@@ -1170,6 +1172,8 @@ t_unit_daemon_sandbox_SOURCES = \
 	t/unit/daemon/sandbox.c
 t_unit_daemon_scribe_LDADD = libtest.a libdisk.a $(NODE_LIBS) $(CRITERION_LIBS)
 t_unit_daemon_scribe_SOURCES = \
+	src/daemon/wal_errors.c \
+	src/daemon/scribe_impl.h \
 	src/daemon/scribe.c \
 	src/daemon/scribe.h \
 	t/unit/daemon/scribe.c
@@ -1199,6 +1203,8 @@ t_unit_daemon_writer_LDADD = libtest.a libdisk.a $(NODE_LIBS) $(CRITERION_LIBS)
 t_unit_daemon_writer_SOURCES = \
 	src/daemon/facts.c \
 	src/daemon/facts.h \
+	src/daemon/wal_errors.c \
+	src/daemon/scribe_impl.h \
 	src/daemon/scribe.c \
 	src/daemon/scribe.h \
 	src/daemon/thread.c \
@@ -1349,6 +1355,8 @@ t_sim_disk_SOURCES = \
 	src/daemon/capture.h \
 	src/daemon/restore.c \
 	src/daemon/restore.h \
+	src/daemon/wal_errors.c \
+	src/daemon/scribe_impl.h \
 	src/daemon/scribe.c \
 	src/daemon/scribe.h \
 	t/sim/disk.c \

@@ -1,6 +1,7 @@
 #include "daemon/scribe.h"
 #include "base/buf.h"
 #include "base/log.h"
+#include "daemon/scribe_impl.h"
 #include "disk/log.h"
 #include "node/journal.h"
 #include "node/records.h"
@@ -14,55 +15,10 @@
 #include <stdlib.h>
 
 #define BLOCK_BYTES    (256u << 10)          /* a block ends behind this */
-#define BLOCK_SPANS    512                   /* ... or with so many pieces of memory */
 #define SPANS_MIN      16                    /* journal_read() has room for at least */
 #define SEGMENT_BYTES  (UINT64_C(64) << 20)
 #define ZEROS_AHEAD    (UINT64_C(1) << 20)   /* where every write is synced */
 #define LOOK_EVERY     (100 * USEC_PER_MSEC) /* at the lanes, if nobody is in a hurry */
-#define RETRY_EVERY    (250 * USEC_PER_MSEC) /* of a disk that fails */
-#define FLUSHES_UNTOLD UINT64_MAX            /* of a segment that has no block yet */
-
-struct lane {
-    uint64_t read;    /* entries in front of this are in blocks of the log */
-    uint64_t kept;    /* ... and in front of this, no longer in the lane */
-    uint64_t head;    /* where the lane ended when this round began */
-};
-
-/* The block that is being put together. */
-struct draft {
-    struct iovec span[BLOCK_SPANS];
-    int          spans;
-    size_t       bytes;
-};
-
-/* What the data directory says of itself. */
-enum mark { MARK_CURRENT, MARK_BEHIND, MARK_UNSURE };
-
-struct scribe {
-    struct scribe_config config;
-    struct store_ctx    *ctx; /* to end pins */
-    struct log          *log;
-    enum settings_fsync  fsync;
-    usec_t               every;  /* between two syncs; 0: there are none, or each round has one */
-    unsigned             lanes;
-    struct lane         *lane;
-    struct draft         draft;
-    struct block         flushes; /* as told by the last block */
-    struct buf           notes;   /* of the start, until they are written */
-    usec_t               synced;  /* when the log was synced last */
-    bool                 dirty;   /* something was written since */
-    bool                 loose;   /* ... that is in no lane any more */
-    bool                 needed;  /* the segment has what is in no lane any more */
-    bool                 failing;
-    bool                 skipped; /* something, since it fails */
-    usec_t               retry;   /* then the disk is asked again, unless somebody wishes it */
-    _Atomic bool         wants_stop;
-    _Atomic uint64_t     bytes;
-    _Atomic uint64_t     lacks;
-    uint64_t             covered; /* of lacks; under marking */
-    _Atomic enum mark    mark;    /* likewise */
-    pthread_mutex_t      marking; /* the data directory as behind, or not */
-};
 
 /* -- blocks ------------------------------------------------------------------------------------ */
 
@@ -132,7 +88,7 @@ notes_write(struct scribe *s)
 static err_t
 lane_write(struct scribe *s, unsigned i)
 {
-    struct lane *l = &s->lane[i];
+    struct wal_cursor *l = &s->lane[i];
     struct draft *b = &s->draft;
     err_t e = ERR_OK;
 
@@ -191,14 +147,13 @@ log_settle(struct scribe *s, usec_t now)
     return ERR_OK;
 }
 
-/* Who waited for what was read may go on; false: nothing was. */
-static bool
-lanes_release(struct scribe *s)
+bool
+scribe_release(struct scribe *s)
 {
     bool any = false;
 
     for (unsigned i = 0; i < s->lanes; i++) {
-        struct lane *l = &s->lane[i];
+        struct wal_cursor *l = &s->lane[i];
 
         if (l->kept < l->read) {
             journal_written(s->config.journal, i, l->read, s->ctx);
@@ -210,49 +165,7 @@ lanes_release(struct scribe *s)
     return any;
 }
 
-/* -- when the disk fails ----------------------------------------------------------------------- */
-
-/* Marks the directory as behind, unless it is.  first: that is said, or that it failed. */
-static void
-scribe_mark(struct scribe *s, bool first)
-{
-    struct err_detail d = { "" };
-
-    if (s->mark != MARK_BEHIND) {
-        s->mark = datadir_set_behind(s->config.dir, true, &d) ? MARK_UNSURE : MARK_BEHIND;
-    }
-    if (s->mark == MARK_UNSURE && first) {
-        log_line(LOG_LEVEL_ERROR,
-                 "disk: %s; should the node end now, empty the data directory before it starts "
-                 "again, or it may have old values", d.text);
-    } else if (first) {
-        log_line(LOG_LEVEL_WARNING, "disk: the files lack what was changed: until a new snapshot "
-                                    "is whole, a restart would begin empty");
-    }
-}
-
-/* The files do not say what is true any more; a snapshot will. */
-static void
-scribe_lack(struct scribe *s)
-{
-    pthread_mutex_lock(&s->marking);
-    scribe_mark(s, s->covered == atomic_load_explicit(&s->lacks, memory_order_relaxed));
-    atomic_fetch_add_explicit(&s->lacks, 1, memory_order_release);
-    pthread_mutex_unlock(&s->marking);
-    s->loose = false;
-}
-
-/* Entries that were not released are to be written again. */
-static void
-lanes_rewind(struct scribe *s)
-{
-    for (unsigned i = 0; i < s->lanes; i++) {
-        s->lane[i].read = s->lane[i].kept;
-    }
-    s->draft.spans = 0;
-    s->draft.bytes = 0;
-    s->flushes.flushed = FLUSHES_UNTOLD;
-}
+/* -- rounds ------------------------------------------------------------------------------------ */
 
 /* Begins a segment between two rounds. */
 static err_t
@@ -279,94 +192,19 @@ segment_renew(struct scribe *s)
 {
     err_t e;
 
-    lanes_rewind(s);
+    wal_errors_rewind(s);
     if (!s->needed) {
         log_remove_segment(s->log);
     }
     e = segment_begin(s);
     if (!e) {
         if (s->loose) {
-            scribe_lack(s);
+            wal_errors_mark_gap(s);
         }
         s->dirty = false;
     }
     return e;
 }
-
-/* True if something was changed that is in no file, or perhaps in none. */
-static bool
-lanes_wait(const struct scribe *s)
-{
-    bool ret = s->loose;
-
-    for (unsigned i = 0; i < s->lanes; i++) {
-        ret = ret || s->lane[i].kept < journal_position(s->config.journal, i);
-    }
-    return ret;
-}
-
-/* Nobody waits for a disk that fails. */
-static void
-lanes_skip(struct scribe *s)
-{
-    if (!lanes_wait(s)) {
-        pthread_mutex_lock(&s->marking);
-        if (s->mark == MARK_UNSURE) { /* a disk that fails may not have taken that either */
-            scribe_mark(s, false);
-        }
-        pthread_mutex_unlock(&s->marking);
-        return;
-    }
-    scribe_lack(s);
-    s->skipped = true;
-    for (unsigned i = 0; i < s->lanes; i++) {
-        s->lane[i].read = journal_position(s->config.journal, i);
-    }
-    (void)lanes_release(s);
-}
-
-/* Does what on_disk_error says. */
-static void
-scribe_suffer(struct scribe *s, usec_t now)
-{
-    static const char *const words[] = {
-        [SETTINGS_DISK_ERROR_CONTINUE] = "clients are served all the same",
-        [SETTINGS_DISK_ERROR_READONLY] = "writes are refused until it can",
-        [SETTINGS_DISK_ERROR_STOP] = "the node stops",
-    };
-    unsigned what = SETTINGS_LIVE(s->config.settings->disk.on_disk_error);
-
-    if (!s->failing) {
-        log_line(LOG_LEVEL_ERROR, "disk: the log cannot be written; %s (on_disk_error)",
-                 words[what]);
-        metric_add(s->config.metrics, M_DISK_FAILED, 1);
-        s->failing = true;
-    }
-    s->retry = now + RETRY_EVERY;
-    journal_refuse(s->config.journal, what == SETTINGS_DISK_ERROR_READONLY);
-    lanes_rewind(s);
-    if (what == SETTINGS_DISK_ERROR_CONTINUE) {
-        lanes_skip(s);
-        if (s->skipped) { /* what there is may have filled the disk, and no snapshot will save it */
-            scribe_make_room(s, scribe_segment(s));
-        }
-    } else if (what == SETTINGS_DISK_ERROR_STOP) {
-        atomic_store_explicit(&s->wants_stop, true, memory_order_relaxed);
-    }
-}
-
-static void
-scribe_heal(struct scribe *s)
-{
-    if (s->failing) {
-        log_line(LOG_LEVEL_NOTICE, "disk: the log can be written again");
-        metric_add(s->config.metrics, M_DISK_FAILED, -1);
-        s->failing = s->skipped = false;
-        journal_refuse(s->config.journal, false);
-    }
-}
-
-/* -- rounds ------------------------------------------------------------------------------------ */
 
 static bool
 sync_is_due(const struct scribe *s, usec_t now)
@@ -403,15 +241,15 @@ round_end(struct scribe *s)
 {
     uint64_t missed = journal_take_missed(s->config.journal);
 
-    if (lanes_release(s) || s->notes.len > 0) {
+    if (scribe_release(s) || s->notes.len > 0) {
         s->needed = true;
         s->loose = s->dirty;
         buf_free(&s->notes);
     }
-    scribe_heal(s);
+    wal_errors_end(s);
     if (missed > 0) {
         metric_add(s->config.metrics, M_JOURNAL_MISSED, (int64_t)missed);
-        scribe_lack(s);
+        wal_errors_mark_gap(s);
     }
 }
 
@@ -419,7 +257,7 @@ static bool
 round_settle(struct scribe *s, usec_t now, err_t e)
 {
     if (e) {
-        scribe_suffer(s, now);
+        wal_errors_begin(s, now);
     } else {
         round_end(s);
     }
@@ -433,7 +271,7 @@ scribe_round(struct scribe *s, usec_t now, bool cut, bool sync)
     err_t e;
 
     if (scribe_goes_on(s) && now < s->retry && !cut && !sync) {
-        lanes_skip(s);
+        wal_errors_skip(s);
         return false;
     }
     e = s->failing ? ERR_IO : round_try(s, now, cut, sync);
