@@ -62,8 +62,11 @@ libbase_a_SOURCES = \
 	src/base/secret.h \
 	src/base/slice.h \
 	src/base/spin.h \
+	src/base/stat_rows.c \
+	src/base/stat_rows.h \
 	src/base/tame.c \
 	src/base/tame.h \
+	src/base/tokenize.h \
 	src/base/uri.c \
 	src/base/uri.h \
 	src/base/vm.c \
@@ -134,8 +137,7 @@ libproto_a_SOURCES = \
 	src/proto/resp_answer.c \
 	src/proto/resp_words.c \
 	src/proto/text.c \
-	src/proto/text.h \
-	src/proto/token.h
+	src/proto/text.h
 
 # --- store ------------------------------------------------------------------
 
@@ -354,7 +356,6 @@ libnode_a_SOURCES = \
 	src/node/upload.h \
 	src/node/watch.c \
 	src/node/watch.h \
-	src/node/words.h \
 	src/node/worker.c \
 	src/node/worker.h
 

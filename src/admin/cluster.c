@@ -26,7 +26,7 @@ put_plain_rows(struct json *j, struct slice rows, const char *but)
 {
     struct slice name, value, id, of;
 
-    while (rows_next(&rows, &name, &value)) {
+    while (stat_rows_next(&rows, &name, &value)) {
         if (!split_row(name, &id, &of) && !slice_is(name, but)) {
             admin_json_row(j, name, value);
         }
@@ -44,7 +44,7 @@ put_nodes(struct json *j, struct slice rows,
     struct slice name, value, id, of, last = SLICE("");
 
     json_open(j, '[');
-    while (rows_next(&rows, &name, &value)) {
+    while (stat_rows_next(&rows, &name, &value)) {
         if (!split_row(name, &id, &of)) {
             continue;
         }
@@ -135,8 +135,8 @@ admin_live(struct call *c)
 static void
 put_shares(struct json *j, struct slice id, struct slice ring)
 {
-    admin_json_row(j, SLICE("share"), rows_find_of(ring, id, "share"));
-    admin_json_row(j, SLICE("next_share"), rows_find_of(ring, id, "next_share"));
+    admin_json_row(j, SLICE("share"), stat_rows_find_of(ring, id, "share"));
+    admin_json_row(j, SLICE("next_share"), stat_rows_find_of(ring, id, "next_share"));
 }
 
 /* A node that has never heard of others, in the words of one that has. */
@@ -200,7 +200,7 @@ put_ranges(struct json *j, struct slice rows)
     struct slice name, value;
 
     json_open(j, '[');
-    while (rows_next(&rows, &name, &value)) {
+    while (stat_rows_next(&rows, &name, &value)) {
         const char *dash = name.len > 0 ? memchr(name.ptr, '-', name.len) : NULL;
 
         if (dash) {

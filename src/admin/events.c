@@ -66,15 +66,15 @@ events_places(const struct events *e, struct buf *ret)
         return false;
     }
     all = rest = slice_of(rows.ptr, rows.len);
-    self = rows_find(all, "self");
-    while (ok && rows_next(&rest, &name, &value)) {
+    self = stat_rows_find(all, "self");
+    while (ok && stat_rows_next(&rest, &name, &value)) {
         const char *colon = memchr(name.ptr, ':', name.len);
         struct slice id = slice_of(name.ptr, colon ? (size_t)(colon - name.ptr) : 0), state;
 
         if (id.len == 0 || slice_eq(id, self) || !slice_is(slice_from(name, id.len), ":cluster")) {
             continue;
         }
-        state = rows_find_of(all, id, "state");
+        state = stat_rows_find_of(all, id, "state");
         if (slice_is(state, "alive") || slice_is(state, "suspect")) {
             ok = buf_add(ret, value.ptr, value.len) && buf_add(ret, "", 1);
         }
@@ -229,7 +229,7 @@ evictions_now(const struct events *e)
     int64_t count = -1;
 
     if (!door->ask(door->arg, NULL, &command, 1, &rows, NULL) &&
-        !num_parse_i64(rows_find(slice_of(rows.ptr, rows.len), "evictions"), &count)) {
+        !num_parse_i64(stat_rows_find(slice_of(rows.ptr, rows.len), "evictions"), &count)) {
         count = -1;
     }
     buf_free(&rows);

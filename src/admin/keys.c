@@ -108,7 +108,7 @@ admin_key_node(struct call *c, const struct key *k, char ret[ADMIN_ID_TEXT])
     where_command(k, part);
     /* What was asked for is there all the same: no error becomes the response. */
     if (!c->admin->door.ask(c->admin->door.arg, NULL, part, WHERE_PARTS, &answer, NULL)) {
-        acting = rows_find(slice_of(answer.ptr, answer.len), "acting");
+        acting = stat_rows_find(slice_of(answer.ptr, answer.len), "acting");
         id = word_next(&acting);
         if (!slice_is(id, "0")) {
             snprintf(ret, ADMIN_ID_TEXT, "%.*s", (int)id.len, id.ptr);
@@ -321,7 +321,7 @@ admin_where(struct call *c)
     rest = slice_of(answer.ptr, answer.len);
     j = admin_json(c);
     admin_json_text(&j, "key", k.bytes);
-    while (rows_next(&rest, &name, &value) && !slice_is(name, "holder")) {
+    while (stat_rows_next(&rest, &name, &value) && !slice_is(name, "holder")) {
         if (slice_is(name, "acting")) {
             json_name(&j, name);
             put_holder(&j, value);
@@ -331,7 +331,7 @@ admin_where(struct call *c)
     }
     json_name(&j, SLICE("holders"));
     json_open(&j, '[');
-    for (rest = slice_of(answer.ptr, answer.len); rows_next(&rest, &name, &value);) {
+    for (rest = slice_of(answer.ptr, answer.len); stat_rows_next(&rest, &name, &value);) {
         if (slice_is(name, "holder")) {
             put_holder(&j, value);
         }

@@ -102,7 +102,7 @@ put_table(struct prom *p, struct slice rows)
     struct slice name, value;
     const char *last = "";
 
-    for (int id = 0; id < METRICS && rows_next(&rows, &name, &value); id++) {
+    for (int id = 0; id < METRICS && stat_rows_next(&rows, &name, &value); id++) {
         const char *prom = metric_prom((enum metric)id);
 
         if (strcmp(prom, last) != 0) {
@@ -143,7 +143,7 @@ put_general(struct prom *p, struct slice rows)
             last = figures[i].family;
         }
         sample(p, slice_of(figures[i].name, strlen(figures[i].name)),
-               rows_find(rows, figures[i].stat));
+               stat_rows_find(rows, figures[i].stat));
     }
 }
 
@@ -194,7 +194,7 @@ put_classes(struct prom *p, struct slice slabs, struct slice items)
         struct slice rows = figures[i].of_items ? items : slabs;
 
         family(p, figures[i].name, figures[i].type, figures[i].help);
-        while (rows_next(&rows, &name, &value)) {
+        while (stat_rows_next(&rows, &name, &value)) {
             if (class_fits(name, figures[i].stat, &class_id) && class_id.len < 8) {
                 snprintf(text, sizeof text, "%s{class=\"%.*s\"}", figures[i].name,
                          (int)class_id.len, class_id.ptr);
@@ -220,11 +220,11 @@ put_seconds(struct prom *p, struct slice usec)
 static void
 put_histogram(struct prom *p, struct slice rows, struct slice kind)
 {
-    struct slice count = rows_find_of(rows, kind, "count"), rest = rows, name, value;
+    struct slice count = stat_rows_find_of(rows, kind, "count"), rest = rows, name, value;
     const int len = (int)kind.len;
 
 #define HISTOGRAM "magpie_command_duration_seconds"
-    while (rows_next(&rest, &name, &value)) {
+    while (stat_rows_next(&rest, &name, &value)) {
         if (name.len > kind.len + 4 && memcmp(name.ptr, kind.ptr, kind.len) == 0 &&
             memcmp(name.ptr + kind.len, ":le_", 4) == 0) {
             p->failed = p->failed || !buf_printf(p->out, HISTOGRAM "_bucket{command=\"%.*s\",le=\"",
@@ -240,7 +240,7 @@ put_histogram(struct prom *p, struct slice rows, struct slice kind)
                               "_count{command=\"%.*s\"} %.*s\n" HISTOGRAM "_sum{command=\"%.*s\"} ",
                     len, kind.ptr, (int)count.len, count.ptr, len, kind.ptr, (int)count.len,
                     count.ptr, len, kind.ptr);
-    put_seconds(p, rows_find_of(rows, kind, "sum_us"));
+    put_seconds(p, stat_rows_find_of(rows, kind, "sum_us"));
     add_text(p, "\n");
 #undef HISTOGRAM
 }
@@ -253,7 +253,7 @@ put_latencies(struct prom *p, struct slice rows)
     family(p, "command_duration_seconds", "histogram",
            "From a command's bytes being read to its answer being given to the socket, since "
            "\"stats reset\".");
-    while (rows_next(&rest, &name, &value)) {
+    while (stat_rows_next(&rest, &name, &value)) {
         const char *colon = memchr(name.ptr, ':', name.len);
 
         if (colon && slice_is(slice_from(name, (size_t)(colon - name.ptr)), ":count")) {
@@ -267,7 +267,7 @@ static bool
 next_with_prefix(struct slice *rows, struct slice prefix, struct slice *ret_rest,
                  struct slice *ret_value)
 {
-    while (rows_next(rows, ret_rest, ret_value)) {
+    while (stat_rows_next(rows, ret_rest, ret_value)) {
         if (ret_rest->len > prefix.len && memcmp(ret_rest->ptr, prefix.ptr, prefix.len) == 0) {
             *ret_rest = slice_from(*ret_rest, prefix.len);
             return true;
@@ -280,7 +280,7 @@ next_with_prefix(struct slice *rows, struct slice prefix, struct slice *ret_rest
 static void
 put_turns(struct prom *p, struct slice rows)
 {
-    struct slice count = rows_find(rows, "turn_count"), rest = rows, name, value;
+    struct slice count = stat_rows_find(rows, "turn_count"), rest = rows, name, value;
 
     if (count.len == 0) {
         return;
@@ -297,7 +297,7 @@ put_turns(struct prom *p, struct slice rows)
     sample(p, SLICE("turn_duration_seconds_bucket{le=\"+Inf\"}"), count);
     sample(p, SLICE("turn_duration_seconds_count"), count);
     add_text(p, "magpie_turn_duration_seconds_sum ");
-    put_seconds(p, rows_find(rows, "turn_sum_us"));
+    put_seconds(p, stat_rows_find(rows, "turn_sum_us"));
     add_text(p, "\n");
     family(p, "turn_longest_seconds", "gauge",
            "Longest turn by the command that took longest in it, since \"stats reset\".");

@@ -4,6 +4,7 @@
 #pragma once
 #include "admin/admin.h"
 #include "base/json.h"
+#include "base/stat_rows.h"
 #include "vocab/cluster.h"
 #include "vocab/limits.h"
 
@@ -75,14 +76,8 @@ bool admin_ask_rows(struct call *c, const char *place, const char *command, stru
 /* Makes the answer to a command that failed an error, the status according to what it says. */
 void admin_complain(struct call *c, struct slice answer);
 
-/* The next row of a list; false: it is over. */
-bool rows_next(struct slice *rest, struct slice *ret_name, struct slice *ret_value);
 /* True if it can be the name of a JSON member, which all names are that a sane node sends. */
 bool rows_name_ok(struct slice name);
-/* The value of a row; empty: there is none. */
-struct slice rows_find(struct slice rows, const char *name);
-/* The value of the row "<id>:<name>" of a node. */
-struct slice rows_find_of(struct slice rows, struct slice id, const char *name);
 /* True if the row is there and says so. */
 bool rows_say(struct slice rows, const char *name, const char *value);
 

@@ -171,56 +171,9 @@ admin_complain(struct call *c, struct slice answer)
 /* -- rows -------------------------------------------------------------------------------------- */
 
 bool
-rows_next(struct slice *rest, struct slice *ret_name, struct slice *ret_value)
-{
-    const char *end = rest->len > 5 ? memchr(rest->ptr, '\r', rest->len) : NULL, *blank;
-
-    if (!end || memcmp(rest->ptr, "STAT ", 5) != 0) {
-        return false;
-    }
-    *ret_name = slice_of(rest->ptr + 5, (size_t)(end - rest->ptr) - 5);
-    *ret_value = (struct slice){ end, 0 };
-    blank = ret_name->len > 0 ? memchr(ret_name->ptr, ' ', ret_name->len) : NULL;
-    if (blank) {
-        *ret_value = slice_of(blank + 1, (size_t)(end - blank) - 1);
-        ret_name->len = (size_t)(blank - ret_name->ptr);
-    }
-    end += end + 1 < rest->ptr + rest->len ? 2 : 1;
-    *rest = slice_from(*rest, (size_t)(end - rest->ptr));
-    return true;
-}
-
-struct slice
-rows_find(struct slice rows, const char *name)
-{
-    struct slice found, value;
-
-    while (rows_next(&rows, &found, &value)) {
-        if (slice_is(found, name)) {
-            return value;
-        }
-    }
-    return SLICE("");
-}
-
-struct slice
-rows_find_of(struct slice rows, struct slice id, const char *name)
-{
-    struct slice found, value;
-
-    while (rows_next(&rows, &found, &value)) {
-        if (found.len > id.len && memcmp(found.ptr, id.ptr, id.len) == 0 &&
-            found.ptr[id.len] == ':' && slice_is(slice_from(found, id.len + 1), name)) {
-            return value;
-        }
-    }
-    return SLICE("");
-}
-
-bool
 rows_say(struct slice rows, const char *name, const char *value)
 {
-    return slice_is(rows_find(rows, name), value);
+    return slice_is(stat_rows_find(rows, name), value);
 }
 
 /* -- JSON -------------------------------------------------------------------------------------- */

@@ -87,13 +87,13 @@ put_stats(struct json *j, struct slice rows)
     size_t count = 0;
     bool nests = false;
 
-    while (rows_next(&rest, &name, &value)) {
+    while (stat_rows_next(&rest, &name, &value)) {
         count++;
     }
     row = calloc(count + 1, sizeof *row);
     j->failed = j->failed || !row;
     count = 0;
-    while (row && rows_next(&rows, &name, &value)) {
+    while (row && stat_rows_next(&rows, &name, &value)) {
         if (rows_name_ok(name)) {
             row[count++] = (struct row){ name, value };
             nests = nests || memchr(name.ptr, ':', name.len);
@@ -123,14 +123,15 @@ struct asked {
 static struct asked
 asked_self(const struct call *c, struct slice members)
 {
-    struct slice id = rows_find(members, "self");
+    struct slice id = stat_rows_find(members, "self");
 
     if (id.len == 0) {
         return (struct asked){ .id = SLICE("0"),
                                .client = slice_of(c->admin->client, strlen(c->admin->client)),
                                .self = true };
     }
-    return (struct asked){ .id = id, .client = rows_find_of(members, id, "client"), .self = true };
+    return (
+        struct asked){ .id = id, .client = stat_rows_find_of(members, id, "client"), .self = true };
 }
 
 /* The next of the members; false: there are no more. */
@@ -139,13 +140,13 @@ asked_next(struct slice members, struct slice *rest, struct slice self, struct a
 {
     struct slice name, value;
 
-    while (rows_next(rest, &name, &value)) {
+    while (stat_rows_next(rest, &name, &value)) {
         size_t len = name.len > 0 ? part_len(name, 0) : 0;
 
         if (len > 0 && slice_is(slice_from(name, len + 1), "client")) {
             ret->id = slice_of(name.ptr, len);
             ret->client = value;
-            ret->place = rows_find_of(members, ret->id, "cluster");
+            ret->place = stat_rows_find_of(members, ret->id, "cluster");
             ret->self = slice_eq(ret->id, self);
             return true;
         }
@@ -201,7 +202,7 @@ tell_all(struct call *c, struct slice members, const char *command)
         put_one(c, &j, &self, command);
     }
     while (asked_next(members, &rest, self.id, &who)) {
-        struct slice state = rows_find_of(members, who.id, "state");
+        struct slice state = stat_rows_find_of(members, who.id, "state");
 
         if (slice_is(state, "alive") || slice_is(state, "suspect")) {
             put_one(c, &j, &who, command);

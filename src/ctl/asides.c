@@ -28,7 +28,7 @@ dir_ask(struct verbs_call *c, struct buf *path, struct err_detail *d)
 
     e = e ? e : rows_ask(&c->link, "stats persist", &rows, d);
     if (!e) {
-        dir = rows_find(rows_of(&rows), "data_dir");
+        dir = stat_rows_find(rows_of(&rows), "data_dir");
         e = dir.len == 0 ? err_set(d, ERR_UNKNOWN, "%s has no data directory", c->link.place)
             : buf_add(path, dir.ptr, dir.len) ? ERR_OK
                                               : err_set(d, ERR_NOMEM, "no memory for a path");

@@ -14,7 +14,7 @@ cluster_rows(struct ask *l, struct buf *ret, struct err_detail *d)
     err_t e = rows_ask(l, "stats cluster", ret, d);
 
     /* A memcached says nothing, or that it does not know the word. */
-    if (e == ERR_UNKNOWN || (!e && !slice_is(rows_find(rows_of(ret), "cluster"), "yes"))) {
+    if (e == ERR_UNKNOWN || (!e && !slice_is(stat_rows_find(rows_of(ret), "cluster"), "yes"))) {
         ret->len = 0;
         return ERR_OK;
     }
@@ -54,14 +54,14 @@ node_add(struct table *t, struct slice rows, struct slice ring, struct slice id,
 {
     for (size_t i = 0; i < t->columns; i++) {
         const char *name = t->column[i].name;
-        struct slice cell = rows_find_of(rows, id, name);
+        struct slice cell = stat_rows_find_of(rows, id, name);
 
         if (strcmp(name, "node") == 0) {
             cell = id;
         } else if (strcmp(name, "client") == 0) {
             cell = client;
         } else if (strstr(name, "share")) {
-            cell = rows_find_of(ring, id, name);
+            cell = stat_rows_find_of(ring, id, name);
         }
         table_add(t, cell);
     }
@@ -95,12 +95,12 @@ nodes_say(struct verbs_call *c, struct slice rows, const struct table *t, struct
         return say_list(t, d);
     }
     say_begin(&s);
-    say_text(&s, "self", rows.len > 0 ? rows_find(rows, "self") : SLICE("0"));
+    say_text(&s, "self", rows.len > 0 ? stat_rows_find(rows, "self") : SLICE("0"));
     say_flag(&s, "cluster", rows.len > 0);
     if (rows.len > 0) {
-        say_stat(&s, "name", rows_find(rows, "name"));
-        say_stat(&s, "in_sync", rows_find(rows, "in_sync"));
-        say_stat(&s, "replicas", rows_find(rows, "replicas"));
+        say_stat(&s, "name", stat_rows_find(rows, "name"));
+        say_stat(&s, "in_sync", stat_rows_find(rows, "in_sync"));
+        say_stat(&s, "replicas", stat_rows_find(rows, "replicas"));
     }
     say_table(&s, "members", t);
     return say_end(&s, d);
@@ -171,7 +171,7 @@ ranges_count(struct slice ranges, struct slice id)
     struct slice name, value, first, last;
     unsigned n = 0;
 
-    while (rows_next(&ranges, &name, &value)) {
+    while (stat_rows_next(&ranges, &name, &value)) {
         n += range_read(name, &first, &last) && slice_eq(value, id);
     }
     return n;
@@ -191,7 +191,7 @@ ring_fill(struct table *t, struct slice ring, struct slice ranges)
             } else if (strcmp(name, "client") == 0) {
                 table_add(t, client);
             } else if (strcmp(name, "ranges") != 0) {
-                table_add(t, rows_find_of(ring, id, name));
+                table_add(t, stat_rows_find_of(ring, id, name));
             } else if (ranges.len > 0) {
                 table_addf(t, "%u", ranges_count(ranges, id));
             } else {
@@ -212,9 +212,9 @@ ring_say(struct slice ring, struct slice ranges, const struct table *nodes, stru
 
     say_begin(&s);
     for (size_t i = 0; i < sizeof plain / sizeof *plain; i++) {
-        say_stat(&s, plain[i], rows_find(ring, plain[i]));
+        say_stat(&s, plain[i], stat_rows_find(ring, plain[i]));
     }
-    while (rows_next(&ranges, &name, &value)) {
+    while (stat_rows_next(&ranges, &name, &value)) {
         if (range_read(name, &first, &last)) {
             table_add(&t, first);
             table_add(&t, last);
@@ -236,7 +236,7 @@ cluster_ring(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
     err_t e = rows_ask(&c->link, "stats ring", &ring, d);
 
     (void)ret;
-    if (!e && rows_find(rows_of(&ring), "placement").len == 0) {
+    if (!e && stat_rows_find(rows_of(&ring), "placement").len == 0) {
         e = cluster_refuse(d);
     }
     if (!e) {
@@ -277,8 +277,8 @@ static err_t
 where_say(struct verbs_call *c, struct slice rows, const struct table *holders,
           struct err_detail *d)
 {
-    struct slice acting = rows_find(rows, "acting"), hash = rows_find(rows, "hash");
-    struct slice partition = rows_find(rows, "partition"), key;
+    struct slice acting = stat_rows_find(rows, "acting"), hash = stat_rows_find(rows, "hash");
+    struct slice partition = stat_rows_find(rows, "partition"), key;
     struct say s;
     char bytes[KEY_MAX];
 
@@ -322,7 +322,7 @@ cluster_where(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
              (c->given & VERBS_BASE64) != 0 ? " b" : "");
     e = e ? e : cluster_explain(rows_ask(&c->link, line, &rows, d), d);
     rest = rows_of(&rows);
-    while (!e && rows_next(&rest, &name, &value)) {
+    while (!e && stat_rows_next(&rest, &name, &value)) {
         if (slice_is(name, "holder")) {
             holder_add(&t, value);
         }

@@ -75,7 +75,7 @@ ring_read(struct slice rows)
     struct slice rest = rows, name, value;
     struct ring ring = { .count = 0 };
 
-    while (rows_next(&rest, &name, &value)) {
+    while (stat_rows_next(&rest, &name, &value)) {
         if (slice_is(name, "key") && ring.count < KEYRING_MAX) {
             struct slice id = talk_word(value, 0);
 
@@ -84,9 +84,9 @@ ring_read(struct slice rows)
     }
     ring.members = rows_number(rows, "members");
     ring.behind = rows_number(rows, "behind");
-    value = rows_find(rows, "without");
+    value = stat_rows_find(rows, "without");
     snprintf(ring.without, sizeof ring.without, "%.*s", (int)value.len, value.ptr);
-    value = rows_find(rows, "encrypt");
+    value = stat_rows_find(rows, "encrypt");
     snprintf(ring.encrypt, sizeof ring.encrypt, "%.*s", (int)value.len, value.ptr);
     return ring;
 }
@@ -123,7 +123,7 @@ unsaved_next(struct slice *rest, struct slice *ret)
 {
     struct slice name;
 
-    while (rows_next(rest, &name, ret)) {
+    while (stat_rows_next(rest, &name, ret)) {
         if (slice_is(name, "unsaved")) {
             return true;
         }

@@ -244,7 +244,7 @@ demo_look(struct demo *d, struct table *t)
 
         table_addf(t, "%u", i + 1);
         table_add(t, slice_of(n->client, strlen(n->client)));
-        share = id.len > 0 ? rows_find_of(rows, id, "share") : id;
+        share = id.len > 0 ? stat_rows_find_of(rows, id, "share") : id;
         if (n->process.pid != 0) {
             node_count(d, n, &keys, &copied);
             table_addf(t, "%d", (int)n->process.pid);
@@ -252,7 +252,7 @@ demo_look(struct demo *d, struct table *t)
             table_add(t, SLICE(""));
         }
         table_add(t, n->process.pid != 0 ? SLICE("alive") : SLICE("dead"));
-        table_add(t, id.len > 0 ? rows_find_of(rows, id, "place") : id);
+        table_add(t, id.len > 0 ? stat_rows_find_of(rows, id, "place") : id);
         table_add(t, share);
         table_add(t, share);
         table_addf(t, "%llu", (unsigned long long)keys);

@@ -33,11 +33,10 @@ rows_read(struct ask *l, const char *line, struct buf *ret, struct err_detail *d
     err_t e = ask_text(l, &answer, d);
 
     while (!e && answer.len > 5 && memcmp(answer.ptr, "STAT ", 5) == 0) {
-        answer = slice_from(answer, 5);
         if (ret->len > ANSWER_MAX || clock_now() > until) {
             return err_set(d, ERR_CORRUPT, "%s: an answer without an end", l->place);
         }
-        if (!buf_add(ret, answer.ptr, answer.len) || !buf_add(ret, "\n", 1)) {
+        if (!buf_add(ret, answer.ptr, answer.len) || !buf_add(ret, "\r\n", 2)) {
             return err_set(d, ERR_NOMEM, "no memory for the answer");
         }
         e = ask_text(l, &answer, d);
@@ -54,69 +53,12 @@ rows_read(struct ask *l, const char *line, struct buf *ret, struct err_detail *d
 
 /* -- looking up -------------------------------------------------------------------------------- */
 
-bool
-rows_next(struct slice *rest, struct slice *ret_name, struct slice *ret_value)
-{
-    const char *end = rest->len > 0 ? memchr(rest->ptr, '\n', rest->len) : NULL, *blank;
-
-    if (!end) {
-        return false;
-    }
-    *ret_name = slice_of(rest->ptr, (size_t)(end - rest->ptr));
-    *ret_value = slice_of(end, 0);
-    blank = ret_name->len > 0 ? memchr(ret_name->ptr, ' ', ret_name->len) : NULL;
-    if (blank) {
-        *ret_value = slice_of(blank + 1, (size_t)(end - blank) - 1);
-        ret_name->len = (size_t)(blank - ret_name->ptr);
-    }
-    *rest = slice_from(*rest, (size_t)(end + 1 - rest->ptr));
-    return true;
-}
-
-struct slice
-rows_find(struct slice rows, const char *name)
-{
-    struct slice found, value;
-
-    while (rows_next(&rows, &found, &value)) {
-        if (slice_is(found, name)) {
-            return value;
-        }
-    }
-    return SLICE("");
-}
-
-/* What of a name stands behind "<head>:"; false: it does not begin so. */
-static bool
-name_cut(struct slice name, struct slice head, struct slice *ret)
-{
-    if (name.len <= head.len || name.ptr[head.len] != ':' ||
-        !slice_eq(slice_of(name.ptr, head.len), head)) {
-        return false;
-    }
-    *ret = slice_from(name, head.len + 1);
-    return true;
-}
-
-struct slice
-rows_find_of(struct slice rows, struct slice id, const char *name)
-{
-    struct slice found, value, tail;
-
-    while (rows_next(&rows, &found, &value)) {
-        if (name_cut(found, id, &tail) && slice_is(tail, name)) {
-            return value;
-        }
-    }
-    return SLICE("");
-}
-
 uint64_t
 rows_number(struct slice rows, const char *name)
 {
     uint64_t n = 0;
 
-    return num_parse_u64(rows_find(rows, name), &n) ? n : 0;
+    return num_parse_u64(stat_rows_find(rows, name), &n) ? n : 0;
 }
 
 bool
@@ -124,7 +66,7 @@ rows_member(struct slice *rest, struct slice *ret_id, struct slice *ret_client)
 {
     struct slice name;
 
-    while (rows_next(rest, &name, ret_client)) {
+    while (stat_rows_next(rest, &name, ret_client)) {
         const char *colon = name.len > 0 ? memchr(name.ptr, ':', name.len) : NULL;
 
         if (colon && slice_is(slice_from(name, (size_t)(colon - name.ptr)), ":client")) {
@@ -143,7 +85,7 @@ group_json(struct json *j, struct slice *rest, struct slice head, unsigned depth
 {
     struct slice next = *rest, name, value;
 
-    while (rows_next(&next, &name, &value) && name.len >= head.len &&
+    while (stat_rows_next(&next, &name, &value) && name.len >= head.len &&
            slice_eq(slice_of(name.ptr, head.len), head)) {
         struct slice tail = slice_from(name, head.len);
         const char *colon = tail.len > 0 ? memchr(tail.ptr, ':', tail.len) : NULL;

@@ -1,12 +1,13 @@
 /*
  * rows.h - "STAT name value" lines of an answer, gathered to look things up in.
  *
- * Rows are text: "name value\n", one after the other.  All slices are lent by it.
+ * Rows are text: "STAT name value\r\n", one after the other.  All slices are lent by it.
  */
 #pragma once
 #include "base/buf.h"
 #include "base/json.h"
 #include "base/slice.h"
+#include "base/stat_rows.h"
 #include "net/ask.h"
 #include <stdbool.h>
 
@@ -19,12 +20,6 @@ MUST_CHECK err_t rows_ask(struct ask *l, const char *line, struct buf *ret, stru
 MUST_CHECK err_t rows_read(struct ask *l, const char *line, struct buf *ret, struct err_detail *d);
 struct slice rows_of(const struct buf *b);
 
-/* The next row; false: it was the last one. */
-bool rows_next(struct slice *rest, struct slice *ret_name, struct slice *ret_value);
-/* A value; empty if there is no such row. */
-struct slice rows_find(struct slice rows, const char *name);
-/* The value of the row "<id>:<name>". */
-struct slice rows_find_of(struct slice rows, struct slice id, const char *name);
 /* The number in a row, or 0. */
 uint64_t rows_number(struct slice rows, const char *name);
 /* The next member of "stats cluster": its id, and where clients reach it. */

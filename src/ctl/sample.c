@@ -33,7 +33,7 @@ latency_read(struct sample *s, struct slice rows)
     struct slice name, value;
     uint64_t n, us;
 
-    while (rows_next(&rows, &name, &value)) {
+    while (stat_rows_next(&rows, &name, &value)) {
         const char *colon = name.len > 0 ? memchr(name.ptr, ':', name.len) : NULL;
         struct slice what = colon ? slice_from(name, (size_t)(colon + 1 - name.ptr)) : SLICE("");
 

@@ -22,7 +22,7 @@ percent(uint64_t part, uint64_t whole)
 static void
 status_print(struct slice rows)
 {
-    struct slice version = rows_find(rows, "version");
+    struct slice version = stat_rows_find(rows, "version");
     unsigned long long uptime = rows_number(rows, "uptime");
     uint64_t bytes = rows_number(rows, "bytes"), limit = rows_number(rows, "limit_maxbytes");
     uint64_t gets = rows_number(rows, "cmd_get");
@@ -51,8 +51,8 @@ dead_next(struct slice *rest, struct slice *ret_client, uint64_t *ret_since)
     struct slice id;
 
     while (rows_member(rest, &id, ret_client)) {
-        if (slice_is(rows_find_of(*rest, id, "state"), "dead") &&
-            num_parse_u64(rows_find_of(*rest, id, "since"), ret_since)) {
+        if (slice_is(stat_rows_find_of(*rest, id, "state"), "dead") &&
+            num_parse_u64(stat_rows_find_of(*rest, id, "since"), ret_since)) {
             return true;
         }
     }
@@ -95,13 +95,13 @@ status_say_dead(struct say *s, struct slice rows)
 static void
 status_print_cluster(struct slice rows)
 {
-    struct slice name = rows_find(rows, "name"), phase = rows_find(rows, "phase");
+    struct slice name = stat_rows_find(rows, "name"), phase = stat_rows_find(rows, "phase");
 
     printf("cluster      %.*s: %llu of %llu nodes alive, each key on %llu, %s; this one is %.*s\n",
            (int)name.len, name.ptr, (unsigned long long)rows_number(rows, "alive"),
            (unsigned long long)rows_number(rows, "members"),
            (unsigned long long)rows_number(rows, "replicas"),
-           slice_is(rows_find(rows, "in_sync"), "all") ? "in sync" : "not in sync",
+           slice_is(stat_rows_find(rows, "in_sync"), "all") ? "in sync" : "not in sync",
            (int)phase.len, phase.ptr);
     status_print_dead(rows);
 }
@@ -122,11 +122,11 @@ status_say(const struct verbs_call *c, struct slice rows, struct slice cluster,
     say_begin(&s);
     say_text(&s, "server", slice_of(c->link.place, strlen(c->link.place)));
     for (size_t i = 0; i < sizeof plain / sizeof *plain; i++) {
-        say_stat(&s, plain[i], rows_find(rows, plain[i]));
+        say_stat(&s, plain[i], stat_rows_find(rows, plain[i]));
     }
     say_flag(&s, "cluster", cluster.len > 0);
     for (size_t i = 0; cluster.len > 0 && i < sizeof of_cluster / sizeof *of_cluster; i++) {
-        say_stat(&s, of_cluster[i], rows_find(cluster, of_cluster[i]));
+        say_stat(&s, of_cluster[i], stat_rows_find(cluster, of_cluster[i]));
     }
     if (cluster.len > 0) {
         status_say_dead(&s, cluster);
@@ -256,8 +256,8 @@ all_ask(struct verbs_call *c, const char *line, struct all *a, struct err_detail
         struct one *one;
         struct ask l = { 0 };
 
-        if (slice_is(rows_find_of(rest, id, "state"), "dead") &&
-            slice_is(rows_find_of(rest, id, "place"), "-")) {
+        if (slice_is(stat_rows_find_of(rest, id, "state"), "dead") &&
+            slice_is(stat_rows_find_of(rest, id, "place"), "-")) {
             continue;
         }
         one = all_add(a, id, client);
@@ -323,13 +323,13 @@ all_list(const struct all *a, struct err_detail *d)
     if (!e) {
         column[0] = (struct table_column){ .title = "NAME", .kind = TABLE_TEXT };
     }
-    while (!e && rows_next(&rest, &name, &value)) {
+    while (!e && stat_rows_next(&rest, &name, &value)) {
         char text[128];
 
         snprintf(text, sizeof text, "%.*s", (int)name.len, name.ptr);
         table_add(&t, name);
         for (size_t i = 0; i < a->count; i++) {
-            table_add(&t, rows_find(rows_of(&a->one[i].rows), text));
+            table_add(&t, stat_rows_find(rows_of(&a->one[i].rows), text));
         }
     }
     e = e ? e : say_list(&t, d);

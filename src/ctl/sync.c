@@ -32,7 +32,7 @@ struct answer {
 
 struct round {
     struct ask   *link;   /* to the server that the user named */
-    struct buf    report; /* who is not in sync, a line each */
+    struct buf    report; /* a STAT row for each node that is not in sync */
     struct answer first;  /* of that server */
     size_t        replaced; /* dead members without a place */
 };
@@ -192,7 +192,7 @@ member_ask(struct round *r, const struct member *m, bool *all)
         *all = *all && says(a->in_sync, "all");
     }
     *all = *all && why[0] == '\0';
-    ok = why[0] == '\0' || buf_printf(&r->report, "%s %s\n", m->client, why);
+    ok = why[0] == '\0' || buf_printf(&r->report, "STAT %s %s\r\n", m->client, why);
     ask_close(&l);
     free(own.member);
     return ok;
@@ -206,7 +206,8 @@ member_report_replaced(struct round *r, const struct member *m)
 
     r->replaced++;
     table_seconds(strtod(m->since, NULL), since, sizeof since);
-    return buf_printf(&r->report, "%s is dead for %s and has no place; start it or forget it\n",
+    return buf_printf(&r->report,
+                      "STAT %s is dead for %s and has no place; start it or forget it\r\n",
                       m->client, since);
 }
 
@@ -259,7 +260,7 @@ round_say(const struct round *r, bool all, struct err_detail *d)
     struct say s;
     err_t e;
 
-    while (rows_next(&rest, &client, &problem)) {
+    while (stat_rows_next(&rest, &client, &problem)) {
         table_add(&t, client);
         table_add(&t, problem);
     }
@@ -301,7 +302,11 @@ sync_status(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
     } else if (!e && all) {
         printf("in sync: %zu nodes, each key on %s\n", r.first.members, r.first.replicas);
     } else if (!e) {
-        fwrite(r.report.ptr, 1, r.report.len, stdout);
+        struct slice rest = rows_of(&r.report), client, problem;
+
+        while (stat_rows_next(&rest, &client, &problem)) {
+            printf("%.*s %.*s\n", (int)client.len, client.ptr, (int)problem.len, problem.ptr);
+        }
         puts("not in sync");
     }
     *ret = all ? VERBS_OK : VERBS_NO;

@@ -134,9 +134,9 @@ top_look(struct top *t, struct err_detail *d)
         t->place[i].is_listed = false;
     }
     rest = rows_of(&cluster);
-    self = rows_find(rest, "self");
+    self = stat_rows_find(rest, "self");
     while (!e && rows_member(&rest, &id, &client)) {
-        struct slice state = rows_find_of(rest, id, "state");
+        struct slice state = stat_rows_find_of(rest, id, "state");
 
         p = place_find(t, client);
         if (!p) {

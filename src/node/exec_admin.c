@@ -4,10 +4,10 @@
 #include "config.h"
 
 #include "node/exec.h"
+#include "base/tokenize.h"
 #include "node/journal.h"
 #include "node/login.h"
 #include "node/stats.h"
-#include "node/words.h"
 
 #include <assert.h>
 

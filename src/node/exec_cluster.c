@@ -14,9 +14,9 @@
  */
 #include "node/exec.h"
 
+#include "base/tokenize.h"
 #include "cluster/view.h"
 #include "node/conns.h"
-#include "node/words.h"
 #include "proto/peer.h"
 
 #include <assert.h>

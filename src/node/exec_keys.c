@@ -7,8 +7,8 @@
  * changes the ring is done by the main thread, which may still find that it cannot be.
  */
 #include "node/exec.h"
+#include "base/tokenize.h"
 
-#include "node/words.h"
 
 #include <ctype.h>
 #include <stdlib.h>

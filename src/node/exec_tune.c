@@ -2,10 +2,10 @@
  * exec_tune.c - what operators turn while the node runs: slabs, lru, lru_crawler, and watch.
  */
 #include "base/num.h"
+#include "base/tokenize.h"
 #include "node/dump.h"
 #include "node/exec.h"
 #include "node/watch.h"
-#include "node/words.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -4,8 +4,8 @@
 #include "node/exec.h"
 
 #include "base/base64.h"
+#include "base/tokenize.h"
 #include "cluster/view.h"
-#include "node/words.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -1,12 +1,12 @@
 #include "node/login.h"
 #include "base/num.h"
+#include "base/tokenize.h"
 #include "node/answer.h"
 #include "node/auth.h"
 #include "node/execute.h"
 #include "node/inquiry.h"
 #include "node/redis.h"
 #include "node/upload.h"
-#include "node/words.h"
 #include "proto/binary.h"
 
 #include <assert.h>

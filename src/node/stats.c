@@ -1,11 +1,11 @@
 #include "node/stats.h"
 #include "base/num.h"
 #include "base/spin.h"
+#include "base/tokenize.h"
 #include "node/conns.h"
 #include "node/dump.h"
 #include "node/latency.h"
 #include "node/prefixes.h"
-#include "node/words.h"
 #include "proto/binary.h"
 #include "vocab/limits.h"
 

@@ -1,8 +1,8 @@
 #include "proto/meta.h"
 #include "base/base64.h"
 #include "base/num.h"
+#include "base/tokenize.h"
 #include "proto/emit.h"
-#include "proto/token.h"
 #include <assert.h>
 
 #define VALUE_LEN_MAX 2147483645 /* bytes that an ms line may announce: 2^31 - 3 */

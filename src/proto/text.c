@@ -3,9 +3,9 @@
 #endif
 #include "proto/text.h"
 #include "base/num.h"
+#include "base/tokenize.h"
 #include "proto/emit.h"
 #include "proto/meta.h"
-#include "proto/token.h"
 #include <assert.h>
 
 #define LINE_MIN      4          /* bytes with the line end; memcached takes nothing shorter */

@@ -2,14 +2,14 @@
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 
-static const char cluster[] = "cluster yes\n"
-                              "self 0123456789012345\n"
-                              "alive 2\n"
-                              "00aa:client 127.0.0.1:1\n"
-                              "00aa:state alive\n"
-                              "00aa:zone -\n"
-                              "0123456789012345:client [::1]:2\n"
-                              "0123456789012345:state dead\n";
+static const char cluster[] = "STAT cluster yes\r\n"
+                              "STAT self 0123456789012345\r\n"
+                              "STAT alive 2\r\n"
+                              "STAT 00aa:client 127.0.0.1:1\r\n"
+                              "STAT 00aa:state alive\r\n"
+                              "STAT 00aa:zone -\r\n"
+                              "STAT 0123456789012345:client [::1]:2\r\n"
+                              "STAT 0123456789012345:state dead\r\n";
 
 static void
 expect_json(const char *rows, const char *want)
@@ -29,12 +29,12 @@ Test(rows, find_what_a_node_says)
 {
     struct slice rows = SLICE(cluster);
 
-    cr_expect(slice_is(rows_find(rows, "alive"), "2"));
+    cr_expect(slice_is(stat_rows_find(rows, "alive"), "2"));
     cr_expect(eq(u64, rows_number(rows, "alive"), 2));
     cr_expect(eq(u64, rows_number(rows, "cluster"), 0), "no number");
-    cr_expect(eq(sz, rows_find(rows, "aliv").len, 0), "part of a name");
-    cr_expect(slice_is(rows_find_of(rows, SLICE("0123456789012345"), "state"), "dead"));
-    cr_expect(eq(sz, rows_find_of(rows, SLICE("0123"), "state").len, 0), "part of an id");
+    cr_expect(eq(sz, stat_rows_find(rows, "aliv").len, 0), "part of a name");
+    cr_expect(slice_is(stat_rows_find_of(rows, SLICE("0123456789012345"), "state"), "dead"));
+    cr_expect(eq(sz, stat_rows_find_of(rows, SLICE("0123"), "state").len, 0), "part of an id");
 }
 
 Test(rows, list_the_members)
@@ -52,22 +52,23 @@ Test(rows, list_the_members)
 Test(rows, become_json)
 {
     expect_json("", "{}");
-    expect_json("a 1\nb 0.25\nc yes\nd no\ne -\nf\ng a b\nh 01\n",
+    expect_json("STAT a 1\r\nSTAT b 0.25\r\nSTAT c yes\r\nSTAT d no\r\nSTAT e -\r\nSTAT f\r\nSTAT "
+                "g a b\r\nSTAT h 01\r\n",
                 "{\"a\":1,\"b\":0.25,\"c\":true,\"d\":false,\"e\":null,\"f\":null,\"g\":\"a b\","
                 "\"h\":\"01\"}");
-    expect_json("self 1234567890123456\n", "{\"self\":\"1234567890123456\"}");
-    expect_json("get:count 3\nget:max_us 9\nset:count 1\nall 4\n",
+    expect_json("STAT self 1234567890123456\r\n", "{\"self\":\"1234567890123456\"}");
+    expect_json("STAT get:count 3\r\nSTAT get:max_us 9\r\nSTAT set:count 1\r\nSTAT all 4\r\n",
                 "{\"get\":{\"count\":3,\"max_us\":9},\"set\":{\"count\":1},\"all\":4}");
-    expect_json("items:1:number 2\nitems:1:age 3\nitems:2:number 4\n",
+    expect_json("STAT items:1:number 2\r\nSTAT items:1:age 3\r\nSTAT items:2:number 4\r\n",
                 "{\"items\":{\"1\":{\"number\":2,\"age\":3},\"2\":{\"number\":4}}}");
 }
 
 /* A server may say anything. */
 Test(rows, of_a_strange_server_are_json_too)
 {
-    expect_json("a:b:c:d:e:f:g 1\n", "{\"a\":{\"b\":{\"c\":{\"d:e:f:g\":1}}}}");
-    expect_json(":: 1\n", "{\"\":{\"\":{\"\":1}}}");
-    expect_json("x \xff\n", "{\"x\":\"(not text)\"}");
-    expect_json("\xff 1\n", "{\"(not text)\":1}");
-    expect_json("x 1\nno line end", "{\"x\":1}");
+    expect_json("STAT a:b:c:d:e:f:g 1\r\n", "{\"a\":{\"b\":{\"c\":{\"d:e:f:g\":1}}}}");
+    expect_json("STAT :: 1\r\n", "{\"\":{\"\":{\"\":1}}}");
+    expect_json("STAT x \xff\r\n", "{\"x\":\"(not text)\"}");
+    expect_json("STAT \xff 1\r\n", "{\"(not text)\":1}");
+    expect_json("STAT x 1\r\nno line end", "{\"x\":1}");
 }

@@ -14,8 +14,11 @@ sample_of(usec_t when, const char *stats, const char *latency)
 
 Test(sample, counts_all_commands_for_keys)
 {
-    struct sample s = sample_of(1, "cmd_get 10\nget_hits 9\ncmd_set 5\ndelete_misses 2\n"
-                                   "incr_hits 1\ncmd_flush 7\ncurr_items 3\n", "");
+    struct sample s =
+        sample_of(1,
+                  "STAT cmd_get 10\r\nSTAT get_hits 9\r\nSTAT cmd_set 5\r\nSTAT delete_misses 2\r\n"
+                  "STAT incr_hits 1\r\nSTAT cmd_flush 7\r\nSTAT curr_items 3\r\n",
+                  "");
 
     cr_expect(eq(u64, s.commands, 18));
     cr_expect(eq(u64, s.hits, 9));
@@ -34,11 +37,15 @@ Test(sample, tells_a_rate)
 /* Kinds are added up, and only what came since the last look counts. */
 Test(sample, tells_how_long_most_commands_take)
 {
-    struct sample a = sample_of(1, "", "get:count 1000\nget:le_50 0\nget:le_100 0\nget:le_200 0\n");
-    struct sample b = sample_of(2, "",
-                                "get:count 1060\nget:le_50 50\nget:le_100 60\nget:le_200 60\n"
-                                "store:count 40\nstore:le_50 0\nstore:le_100 40\nstore:le_200 40\n"
-                                "forwarded:count 900\nforwarded:le_50 0\n");
+    struct sample a = sample_of(
+        1, "",
+        "STAT get:count 1000\r\nSTAT get:le_50 0\r\nSTAT get:le_100 0\r\nSTAT get:le_200 0\r\n");
+    struct sample b = sample_of(
+        2, "",
+        "STAT get:count 1060\r\nSTAT get:le_50 50\r\nSTAT get:le_100 60\r\nSTAT get:le_200 60\r\n"
+        "STAT store:count 40\r\nSTAT store:le_50 0\r\nSTAT store:le_100 40\r\nSTAT store:le_200 "
+        "40\r\n"
+        "STAT forwarded:count 900\r\nSTAT forwarded:le_50 0\r\n");
 
     cr_expect(eq(dbl, sample_quantile(&a, &b, 0.5), 50), "half of them are within the first bound");
     cr_expect(eq(dbl, sample_quantile(&a, &b, 0.75), 75), "evenly spread within the second");
@@ -50,7 +57,8 @@ Test(sample, tells_how_long_most_commands_take)
 Test(sample, says_the_last_bound_of_what_took_longer)
 {
     struct sample a = { .when = 1 };
-    struct sample b = sample_of(2, "", "get:count 10\nget:le_50 1\nget:le_100 2\n");
+    struct sample b =
+        sample_of(2, "", "STAT get:count 10\r\nSTAT get:le_50 1\r\nSTAT get:le_100 2\r\n");
 
     cr_expect(eq(dbl, sample_quantile(&a, &b, 0.99), 100));
 }
@@ -62,9 +70,9 @@ Test(sample, takes_any_bounds)
     struct sample a = { .when = 1 }, b;
 
     for (int i = 60; i > 0; i--) {
-        snprintf(text + strlen(text), sizeof text - strlen(text), "get:le_%d 5\n", i);
+        snprintf(text + strlen(text), sizeof text - strlen(text), "STAT get:le_%d 5\r\n", i);
     }
-    strcat(text, "get:count 5\nget:le_x 1\nget:le_ 1\n");
+    strcat(text, "STAT get:count 5\r\nSTAT get:le_x 1\r\nSTAT get:le_ 1\r\n");
     b = sample_of(2, "", text);
     cr_expect(eq(uint, b.bounds, SAMPLE_BOUNDS));
     for (unsigned i = 1; i < b.bounds; i++) {

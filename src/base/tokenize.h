@@ -1,5 +1,5 @@
 /*
- * token.h - words of a line, told apart by runs of blanks.  Private to proto/.
+ * tokenize.h - splits a command line into words at runs of spaces.
  *
  * Only the space separates: tabs and all other bytes belong to words, as in memcached.
  */
@@ -46,4 +46,23 @@ token_key(struct slice *rest)
     word = slice_of(rest->ptr, end ? (size_t)(end - rest->ptr) : rest->len);
     *rest = slice_from(*rest, word.len);
     return word;
+}
+
+#define WORDS_MAX 16 /* no command has more */
+
+struct words {
+    struct slice word[WORDS_MAX]; /* from count on: empty */
+    unsigned     count;           /* words there are, also those beyond WORDS_MAX */
+};
+
+/* Splits at runs of blanks; the words point into text. */
+static inline void
+words_split(struct slice text, struct words *ret)
+{
+    *ret = (struct words){ .count = 0 };
+    for (struct slice word; text.len > 0 && (word = token_next(&text)).len > 0; ret->count++) {
+        if (ret->count < WORDS_MAX) {
+            ret->word[ret->count] = word;
+        }
+    }
 }

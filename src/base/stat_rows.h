@@ -1,0 +1,15 @@
+/*
+ * stat_rows.h - parses the "STAT name value" lines of a reply.
+ *
+ * Results point into the text of the reply.
+ */
+#pragma once
+#include "base/slice.h"
+#include <stdbool.h>
+
+/* Takes the next row off *rest.  False at the first line that is not a row. */
+bool stat_rows_next(struct slice *rest, struct slice *ret_name, struct slice *ret_value);
+/* Returns the value of a row, or an empty slice if there is no such row. */
+struct slice stat_rows_find(struct slice rows, const char *name);
+/* The same for the row "<id>:<name>". */
+struct slice stat_rows_find_of(struct slice rows, struct slice id, const char *name);
