@@ -632,25 +632,19 @@ noinst_LIBRARIES += libctl.a
 libctl_a_CFLAGS = $(SRC_CFLAGS) $(SMARTCOLS_CFLAGS) $(EDIT_CFLAGS)
 libctl_a_SOURCES = \
 	src/ctl/asides.c \
-	src/ctl/asides.h \
 	src/ctl/cluster.c \
-	src/ctl/cluster.h \
 	src/ctl/clusterkeys.c \
-	src/ctl/clusterkeys.h \
+	src/ctl/command_table.c \
+	src/ctl/commands.h \
 	src/ctl/completion.c \
-	src/ctl/completion.h \
 	src/ctl/config.c \
-	src/ctl/config.h \
 	src/ctl/demo.c \
-	src/ctl/demo.h \
 	src/ctl/inspect.c \
-	src/ctl/inspect.h \
 	src/ctl/interrupt.c \
 	src/ctl/interrupt.h \
 	src/ctl/keylist.c \
 	src/ctl/keylist.h \
 	src/ctl/keys.c \
-	src/ctl/keys.h \
 	src/ctl/live.c \
 	src/ctl/live.h \
 	src/ctl/rows.c \
@@ -660,13 +654,10 @@ libctl_a_SOURCES = \
 	src/ctl/say.c \
 	src/ctl/say.h \
 	src/ctl/shell.c \
-	src/ctl/shell.h \
 	src/ctl/spawn.c \
 	src/ctl/spawn.h \
 	src/ctl/status.c \
-	src/ctl/status.h \
 	src/ctl/sync.c \
-	src/ctl/sync.h \
 	src/ctl/table.c \
 	src/ctl/table.h \
 	src/ctl/talk.c \
@@ -674,13 +665,10 @@ libctl_a_SOURCES = \
 	src/ctl/tally.c \
 	src/ctl/tally.h \
 	src/ctl/top.c \
-	src/ctl/top.h \
 	src/ctl/verbs.c \
 	src/ctl/verbs.h \
 	src/ctl/warm.c \
-	src/ctl/warm.h \
-	src/ctl/watch.c \
-	src/ctl/watch.h
+	src/ctl/watch.c
 
 bin_PROGRAMS += magpiectl
 magpiectl_CFLAGS = $(SRC_CFLAGS)

@@ -1,4 +1,11 @@
-#include "ctl/asides.h"
+/*
+ * asides.c - `magpiectl aside` and `magpiectl restore`: what nodes have set aside, and how it comes
+ * back.
+ *
+ * Both read the files themselves, so they run on the machine where these are, as root or as the
+ * user that the node runs as.
+ */
+#include "ctl/commands.h"
 #include "base/base64.h"
 #include "ctl/rows.h"
 #include "ctl/say.h"

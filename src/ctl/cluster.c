@@ -1,4 +1,7 @@
-#include "ctl/cluster.h"
+/*
+ * cluster.c - verbs that show a cluster as one of its nodes sees it, and tell that node what to do.
+ */
+#include "ctl/commands.h"
 #include "base/base64.h"
 #include "base/num.h"
 #include "ctl/rows.h"

@@ -1,4 +1,9 @@
-#include "ctl/clusterkeys.h"
+/*
+ * clusterkeys.c - the verb "keys": the keys by which the nodes of a cluster know each other.
+ *
+ * No key is ever sent to a server or shown by one: nodes make new ones themselves.
+ */
+#include "ctl/commands.h"
 #include "ctl/interrupt.h"
 #include "ctl/rows.h"
 #include "ctl/say.h"

@@ -1,4 +1,8 @@
-#include "ctl/completion.h"
+/*
+ * completion.c - what may come next on a line, for bash, zsh and our own shell, from the tables of
+ * verbs.h.
+ */
+#include "ctl/commands.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -71,12 +75,12 @@ bash_print(void)
           "    done\n"
           "    case $verb in\n"
           "    '') words='", stdout);
-    for (const struct verb *v = verbs_table; v->name; v++) {
+    for (const struct verb *v = command_table_rows; v->name; v++) {
         printf("%s ", v->name);
     }
     options_print(NULL);
     puts("' ;;");
-    for (const struct verb *v = verbs_table; v->name; v++) {
+    for (const struct verb *v = command_table_rows; v->name; v++) {
         printf("    %s) words='%s%s", v->name, strcmp(v->name, "config") == 0 ? "check " : "",
                completion_words(v->words));
         options_print(v);
@@ -86,7 +90,7 @@ bash_print(void)
           "    COMPREPLY=($(compgen -W \"$words\" -- \"$cur\"))\n"
           "    case $verb in\n"
           "    ", stdout);
-    for (const struct verb *v = verbs_table; v->name; v++) {
+    for (const struct verb *v = command_table_rows; v->name; v++) {
         if (v->words == WORDS_FILE) {
             printf("%s%s", is_next ? " | " : "", v->name);
             is_next = true;
@@ -134,7 +138,7 @@ zsh_print(void)
          "    local -a verbs\n"
          "    local state line curcontext=\"$curcontext\"\n"
          "    verbs=(");
-    for (const struct verb *v = verbs_table; v->name; v++) {
+    for (const struct verb *v = command_table_rows; v->name; v++) {
         printf("        '%s:", v->name);
         zsh_text(v->help, "");
         puts("'");
@@ -147,7 +151,7 @@ zsh_print(void)
          "    verb) _describe verb verbs ;;\n"
          "    words)\n"
          "        case $words[1] in");
-    for (const struct verb *v = verbs_table; v->name; v++) {
+    for (const struct verb *v = command_table_rows; v->name; v++) {
         const char *words = completion_words(v->words);
 
         printf("        %s) _arguments", v->name);

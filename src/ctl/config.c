@@ -1,4 +1,7 @@
-#include "ctl/config.h"
+/*
+ * config.c - `magpiectl config check`: what is wrong with a file of settings, as far as it shows.
+ */
+#include "ctl/commands.h"
 #include "ctl/rows.h"
 #include "ctl/say.h"
 #include "ctl/table.h"

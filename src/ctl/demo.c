@@ -1,13 +1,15 @@
-#include "ctl/demo.h"
+/*
+ * demo.c - `magpiectl demo`: a cluster to play with, on this machine, that ends with the tool.
+ *
+ * One adds, kills and restarts its nodes at the prompt, and sees the ring change and keys move.
+ */
+#include "ctl/commands.h"
 #include "base/num.h"
-#include "ctl/cluster.h"
 #include "ctl/interrupt.h"
 #include "ctl/live.h"
 #include "ctl/rows.h"
 #include "ctl/say.h"
-#include "ctl/shell.h"
 #include "ctl/spawn.h"
-#include "ctl/sync.h"
 #include "ctl/table.h"
 #include "ctl/talk.h"
 #include <signal.h>

@@ -1,4 +1,10 @@
-#include "ctl/inspect.h"
+/*
+ * inspect.c - `magpiectl inspect`: what lies in a data directory.
+ *
+ * Only reads, and takes no lock: a node may be at work there.  What it is writing at that moment is
+ * no damage.
+ */
+#include "ctl/commands.h"
 #include "base/buf.h"
 #include "base/uri.h"
 #include "ctl/say.h"

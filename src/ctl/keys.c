@@ -1,4 +1,7 @@
-#include "ctl/keys.h"
+/*
+ * keys.c - verbs for single keys, by meta commands: any bytes may be a key, in base64.
+ */
+#include "ctl/commands.h"
 #include "base/base64.h"
 #include "base/num.h"
 #include "base/tame.h"

@@ -1,7 +1,7 @@
 /*
  * main.c - magpiectl: the operator's tool.  What it can do stands in verbs.c.
  */
-#include "ctl/verbs.h"
+#include "ctl/commands.h"
 #include <locale.h>
 
 #define PLACE "127.0.0.1:11211"
@@ -13,5 +13,5 @@ main(int argc, char **argv)
 
     /* For the width of characters in tables; numbers stay as they are everywhere. */
     setlocale(LC_CTYPE, "");
-    return verbs_run(&session, argc, argv);
+    return verbs_run(command_table_rows, &session, argc, argv);
 }

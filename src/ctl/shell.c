@@ -1,7 +1,7 @@
-#include "ctl/shell.h"
-#include "ctl/cluster.h"
-#include "ctl/completion.h"
-#include "ctl/demo.h"
+/*
+ * shell.c - a prompt for the verbs, with history and completion; or a script from a pipe.
+ */
+#include "ctl/commands.h"
 #include "ctl/interrupt.h"
 #include "ctl/rows.h"
 #include <histedit.h>
@@ -39,7 +39,7 @@ line_run(struct verbs_session *s, Tokenizer *words, const char *line)
         (void)demo_choose(s->demo);
     }
     memcpy(argv + 1, word, (size_t)count * sizeof *argv);
-    return verbs_run(s, count + 1, argv);
+    return verbs_run(command_table_rows, s, count + 1, argv);
 }
 
 /* From a pipe or a file: no prompt. */
@@ -130,13 +130,13 @@ match_find(struct match *m, const struct verbs_session *s, const char *line, siz
     const struct verb *v;
 
     if (head + verb_len >= len) {
-        for (v = verbs_table; v->name; v++) {
+        for (v = command_table_rows; v->name; v++) {
             match_add(m, slice_of(v->name, strlen(v->name)));
         }
         return;
     }
     snprintf(name, sizeof name, "%.*s", (int)verb_len, line + head);
-    v = verbs_find(name);
+    v = verbs_find(command_table_rows, name);
     if (m->begin.len > 0 && m->begin.ptr[0] == '-') {
         for (const struct verbs_option_row *o = verbs_options; v && o->name; o++) {
             char option[32];

@@ -1,6 +1,8 @@
-#include "ctl/status.h"
+/*
+ * status.c - verbs that show statistics: the few that tell how a server is, or all of them.
+ */
+#include "ctl/commands.h"
 #include "base/num.h"
-#include "ctl/cluster.h"
 #include "ctl/rows.h"
 #include "ctl/say.h"
 #include "ctl/table.h"

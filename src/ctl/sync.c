@@ -1,4 +1,7 @@
-#include "ctl/sync.h"
+/*
+ * sync.c - whether every node of a cluster has its copies: what a rolling restart waits for.
+ */
+#include "ctl/commands.h"
 #include "ctl/interrupt.h"
 #include "ctl/rows.h"
 #include "ctl/say.h"

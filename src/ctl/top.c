@@ -1,5 +1,7 @@
-#include "ctl/top.h"
-#include "ctl/cluster.h"
+/*
+ * top.c - the load of each node of a cluster now, drawn anew every second.
+ */
+#include "ctl/commands.h"
 #include "ctl/live.h"
 #include "ctl/rows.h"
 #include "ctl/sample.h"

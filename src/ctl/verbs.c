@@ -1,126 +1,15 @@
-#include <config.h> /* the one of the build, not ctl/config.h */
+#include "config.h"
 #include "ctl/verbs.h"
 #include "base/num.h"
-#include "ctl/asides.h"
-#include "ctl/cluster.h"
-#include "ctl/clusterkeys.h"
-#include "ctl/completion.h"
-#include "ctl/config.h"
-#include "ctl/demo.h"
-#include "ctl/inspect.h"
-#include "ctl/keys.h"
-#include "ctl/shell.h"
-#include "ctl/status.h"
-#include "ctl/sync.h"
 #include "ctl/talk.h"
-#include "ctl/top.h"
-#include "ctl/warm.h"
-#include "ctl/watch.h"
 #include "proto/hello.h"
 #include <getopt.h>
-#include <limits.h>
 #include <stdio.h>
 
 #define TIMEOUT     5 /* seconds */
 #define TIMEOUT_MAX 3600
 #define OPTIONS_MAX 40
 #define LONG_BASE   0x100 /* of what getopt_long() returns: the index of the row is added */
-
-static err_t
-verb_flush(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
-{
-    (void)ret;
-    return talk_tell(c, d, "flush_all");
-}
-
-static err_t
-verb_help(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
-{
-    const struct verb *verb = c->argc > 0 ? verbs_find(c->argv[0]) : NULL;
-
-    (void)ret;
-    if (c->argc == 0) {
-        verbs_print_help();
-    } else if (!verb) {
-        return err_set(d, ERR_INVALID, "%s: no such verb", c->argv[0]);
-    } else {
-        printf("%s%s\n\t%s\n", verb->name, verb->usage, verb->help);
-    }
-    return ERR_OK;
-}
-
-static err_t
-verb_exit(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
-{
-    (void)ret;
-    (void)d;
-    c->session->is_over = true;
-    return ERR_OK;
-}
-
-const struct verb verbs_table[] = {
-    { "status", 0, 0, 0, false, WORDS_ANY, "", "the server's health on one screen", status_run },
-    { "nodes", 0, 0, 0, false, WORDS_ANY, "", "the members of its cluster, and how they are",
-      cluster_nodes },
-    { "ring", 0, 0, 0, false, WORDS_ANY, "", "who owns which share of the keys", cluster_ring },
-    { "where", 1, 1, VERBS_BASE64, false, WORDS_ANY, " KEY", "which nodes hold a key",
-      cluster_where },
-    { "stats", 0, 1, VERBS_ALL, false, WORDS_STATS, " [NAME] [--all]",
-      "statistics; NAME: settings, items, slabs, ...", status_stats },
-    { "top", 0, 0, VERBS_EVERY | VERBS_COUNT, false, WORDS_ANY, " [OPTION]...",
-      "the load of each node, live", top_run },
-    { "watch", 0, 9, VERBS_COUNT, false, WORDS_LOGS, " [LOG]... [--count N]",
-      "what happens, as it happens; LOG: sysevents, ...", watch_run },
-    { "get", 1, 1, VERBS_BASE64, false, WORDS_ANY, " KEY", "print a value", keys_get },
-    { "set", 2, 2, VERBS_TTL | VERBS_BASE64, false, WORDS_ANY, " KEY VALUE [--ttl S]",
-      "store a value; \"-\" reads standard input", keys_set },
-    { "put", 2, 2, VERBS_TTL | VERBS_BASE64, false, WORDS_ANY, " KEY VALUE [--ttl S]",
-      "the same as set", keys_set },
-    { "delete", 1, 1, VERBS_BASE64, false, WORDS_ANY, " KEY", "remove a key", keys_delete },
-    { "touch", 2, 2, VERBS_BASE64, false, WORDS_ANY, " KEY SECONDS",
-      "give a key another time to live; 0: for ever", keys_touch },
-    { "incr", 1, 2, VERBS_BASE64, false, WORDS_ANY, " KEY [N]", "add to a number", keys_incr },
-    { "decr", 1, 2, VERBS_BASE64, false, WORDS_ANY, " KEY [N]", "subtract from a number",
-      keys_decr },
-    { "flush", 0, 0, 0, false, WORDS_ANY, "", "forget every key", verb_flush },
-    { "sync-status", 0, 0, VERBS_WAIT, false, WORDS_ANY, " [--wait S]",
-      "whether all nodes have their copies", sync_status },
-    { "drain", 0, 0, 0, false, WORDS_ANY, "", "have the node hand over what it holds, and end",
-      cluster_drain },
-    { "leave", 0, 0, 0, false, WORDS_ANY, "", "the same as drain", cluster_drain },
-    { "join", 1, 1, 0, false, WORDS_NODE, " PLACE", "have the node look for its cluster there, too",
-      cluster_join },
-    { "forget", 1, 1, 0, false, WORDS_NODE, " NODE",
-      "take a dead node's place away; NODE: id or HOST:PORT", cluster_forget },
-    { "keys", 1, 2, VERBS_WAIT, true, WORDS_KEYS, " list|new|install|use|remove|rotate [ID|FILE]",
-      "the keys by which nodes know each other; new: a file for a new cluster", clusterkeys_run },
-    { "version", 0, 0, 0, false, WORDS_ANY, "", "print the server's version", status_version },
-    { "warm-from", 1, 1, VERBS_RATE | VERBS_PREFIX | VERBS_DRY_RUN, false, WORDS_NODE,
-      " PLACE [OPTION]...", "copy what another server has and this one has not", warm_from },
-    { "inspect", 1, 1, VERBS_VERIFY | VERBS_DUMP | VERBS_VALUES, true, WORDS_FILE,
-      " DIR [OPTION]...", "what lies in a data directory", inspect_run },
-    { "aside", 0, 1, 0, true, WORDS_FILE, " [DIR]",
-      "what a node has set aside in its data directory", asides_list },
-    { "restore", 1, 1, VERBS_DRY_RUN, true, WORDS_FILE, " DIR [--dry-run]",
-      "store the records of a data directory, or of what was set aside", asides_restore },
-    { "config", 2, 2, 0, true, WORDS_FILE, " check FILE", "what is wrong with a file of settings",
-      config_run },
-    { "completion", 1, 1, 0, true, WORDS_SHELLS, " bash|zsh", "print what completes these words",
-      completion_run },
-    { "shell", 0, 0, 0, true, WORDS_ANY, "", "a prompt for all of these words", shell_run },
-    { "demo", 0, INT_MAX, VERBS_NODES | VERBS_PORT | VERBS_KEYS, true, WORDS_ANY,
-      " [OPTION]... [-- ARG...]", "a throw-away cluster with a prompt; ARG: magpied's", demo_run },
-    { "show-nodes", 0, 0, 0, true, WORDS_ANY, "", "in the shell: the nodes, with their keys",
-      demo_show },
-    { "add-node", 0, 0, 0, true, WORDS_ANY, "", "in a demo: start one more", demo_add },
-    { "fail-node", 1, 1, 0, true, WORDS_NODE, " NODE", "in a demo: kill one; NODE: 1, 2, ...",
-      demo_fail },
-    { "heal-node", 1, 1, 0, true, WORDS_NODE, " NODE", "in a demo: start it again", demo_heal },
-    { "help", 0, 1, 0, true, WORDS_ANY, " [VERB]", "print this", verb_help },
-    { "exit", 0, 0, 0, true, WORDS_ANY, "", "leave the shell", verb_exit },
-    { "quit", 0, 0, 0, true, WORDS_ANY, "", "the same as exit", verb_exit },
-    { .name = NULL },
-};
 
 #define AT(field) offsetof(struct verbs_call, field)
 
@@ -165,9 +54,9 @@ const struct verbs_option_row verbs_options[] = {
 /* -- looking up -------------------------------------------------------------------------------- */
 
 const struct verb *
-verbs_find(const char *name)
+verbs_find(const struct verb *table, const char *name)
 {
-    for (const struct verb *v = verbs_table; v->name; v++) {
+    for (const struct verb *v = table; v->name; v++) {
         if (strcmp(name, v->name) == 0) {
             return v;
         }
@@ -176,10 +65,10 @@ verbs_find(const char *name)
 }
 
 void
-verbs_print_help(void)
+verbs_print_help(const struct verb *table)
 {
     puts("usage: magpiectl [OPTION]... VERB [WORD]...\n");
-    for (const struct verb *v = verbs_table; v->name; v++) {
+    for (const struct verb *v = table; v->name; v++) {
         printf("  %s%-*s %s\n", v->name, (int)(31 - strlen(v->name)), v->usage, v->help);
     }
     putchar('\n');
@@ -281,7 +170,7 @@ verb_run(const struct verb *verb, struct verbs_call *call, enum verbs_exit *ret,
 }
 
 int
-verbs_run(struct verbs_session *s, int argc, char **argv)
+verbs_run(const struct verb *table, struct verbs_session *s, int argc, char **argv)
 {
     struct verbs_call call = { .session = s, .given = s->json ? VERBS_JSON : 0 };
     enum verbs_exit status = VERBS_OK;
@@ -294,7 +183,7 @@ verbs_run(struct verbs_session *s, int argc, char **argv)
         return complaint;
     }
     if ((call.given & VERBS_HELP) != 0) {
-        verbs_print_help();
+        verbs_print_help(table);
         return VERBS_OK;
     }
     if ((call.given & VERBS_VERSION) != 0) {
@@ -304,7 +193,7 @@ verbs_run(struct verbs_session *s, int argc, char **argv)
     if (optind == argc) {
         return usage_complain("no verb", "want one of status, nodes, get, set, ...");
     }
-    verb = verbs_find(argv[optind]);
+    verb = verbs_find(table, argv[optind]);
     if (!verb) {
         return usage_complain(argv[optind], "no such verb");
     }

@@ -106,15 +106,14 @@ struct verbs_option_row {
     const char *help;
 };
 
-/* Both end with a row without a name. */
-extern const struct verb verbs_table[];
+/* Ends with a row without a name. */
 extern const struct verbs_option_row verbs_options[];
 
 /* NULL: no such verb. */
-const struct verb *verbs_find(const char *name);
-void verbs_print_help(void);
+const struct verb *verbs_find(const struct verb *table, const char *name);
+void verbs_print_help(const struct verb *table);
 /*
  * Does what the words of a line say, argv[0] being the program's name; complains on standard error.
  * argv is reordered.  An exit code of the program.
  */
-int verbs_run(struct verbs_session *s, int argc, char **argv);
+int verbs_run(const struct verb *table, struct verbs_session *s, int argc, char **argv);

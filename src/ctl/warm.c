@@ -1,4 +1,7 @@
-#include "ctl/warm.h"
+/*
+ * warm.c - fills a cache from another server that is in use, so that a migration starts warm.
+ */
+#include "ctl/commands.h"
 #include "base/num.h"
 #include "ctl/keylist.h"
 #include "ctl/tally.h"

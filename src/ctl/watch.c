@@ -1,4 +1,7 @@
-#include "ctl/watch.h"
+/*
+ * watch.c - what happens in a node, as it tells it: the lines of "watch".
+ */
+#include "ctl/commands.h"
 #include "base/tame.h"
 #include "ctl/live.h"
 #include "ctl/rows.h"
