@@ -473,6 +473,8 @@ libnet_a_SOURCES = \
 	src/net/mailbox.h \
 	src/net/napi.c \
 	src/net/napi.h \
+	src/net/socket.c \
+	src/net/socket.h \
 	src/net/stream.c \
 	src/net/stream.h \
 	src/net/tls.c \

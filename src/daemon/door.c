@@ -297,43 +297,33 @@ accepts_of(const struct settings *s, enum addr_proto proto)
     return s->auth.sasl ? SESSION_BINARY : by_setting[s->net.protocol];
 }
 
-/*
- * All addresses of one entry: at least one must do, and none may be somebody else's.  port counts
- * where the entry names none.
- */
+struct binding {
+    struct door         *door;
+    enum session_accepts accepts;
+    enum addr_tls        tls;
+};
+
+static err_t
+door_bind(void *arg, const struct addrinfo *ai, struct err_detail *d)
+{
+    const struct binding *b = arg;
+    struct door *door = b->door;
+    err_t e;
+
+    if (door->count == DOOR_LISTENERS_MAX) {
+        return err_set(d, ERR_RANGE, "more than %d addresses", DOOR_LISTENERS_MAX);
+    }
+    e = listener_open_tcp(&door->listener[door->count], ai->ai_addr, ai->ai_addrlen,
+                          (int)door->node->settings->net.backlog, d);
+    return e ? e : door_keep(door, b->accepts, b->tls, d);
+}
+
+/* Listens on all addresses of one entry.  port is used if the entry has none. */
 static err_t
 door_open_spec(struct door *door, const struct addr_spec *spec, int port,
                enum session_accepts accepts, struct err_detail *d)
 {
-    const struct settings *s = door->node->settings;
-    struct addrinfo *found = NULL;
-    size_t before = door->count;
-    err_t e;
-
-    e = addr_resolve(spec, port, AF_UNSPEC, &found, d);
-    for (struct addrinfo *ai = found; ai != NULL; ai = ai->ai_next) {
-        if (door->count == DOOR_LISTENERS_MAX) {
-            e = err_set(d, ERR_RANGE, "more than %d addresses", DOOR_LISTENERS_MAX);
-            break;
-        }
-        e = listener_open_tcp(&door->listener[door->count], ai->ai_addr, ai->ai_addrlen,
-                              (int)s->net.backlog, d);
-        if (!e) {
-            e = door_keep(door, accepts, spec->tls, d);
-        }
-        if (e == ERR_INUSE || e == ERR_DENIED || e == ERR_NOMEM) {
-            break;
-        }
-        /* A family that this machine does not have is no reason to fail. */
-        e = ERR_OK;
-    }
-    if (found != NULL) {
-        freeaddrinfo(found);
-        if (!e && door->count == before) {
-            e = ERR_IO;
-        }
-    }
-    return e;
+    return addr_each(spec, port, door_bind, &(struct binding){ door, accepts, spec->tls }, d);
 }
 
 static err_t

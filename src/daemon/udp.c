@@ -176,12 +176,16 @@ place_addr(int fd)
 
 /* A socket for each worker; the first one finds the port, if any will do. */
 static err_t
-udp_open_place(struct udp *u, const struct addrinfo *ai, struct err_detail *d)
+udp_open_place(void *arg, const struct addrinfo *ai, struct err_detail *d)
 {
+    struct udp *u = arg;
     struct udp_place *place = &u->place[u->count];
     char text[160];
     err_t e;
 
+    if (u->count == UDP_PLACES_MAX) {
+        return err_set(d, ERR_RANGE, "more than %d addresses", UDP_PLACES_MAX);
+    }
     for (unsigned i = 0; i < NODE_WORKERS_MAX; i++) {
         place->fd[i] = -1;
     }
@@ -202,42 +206,12 @@ udp_open_place(struct udp *u, const struct addrinfo *ai, struct err_detail *d)
     return e == ERR_OK ? ERR_OK : ERR_NOMEM; /* half of the workers is worse than none */
 }
 
-/* All addresses of one entry: at least one must do, and none may be somebody else's. */
-static err_t
-udp_open_spec(struct udp *u, const struct addr_spec *spec, struct err_detail *d)
-{
-    const struct settings *s = u->node->settings;
-    int port = s->net.udp_port < 0 ? 0 : (int)s->net.udp_port;
-    struct addrinfo *found = NULL;
-    size_t before = u->count;
-    err_t e = addr_resolve(spec, port, AF_UNSPEC, &found, d);
-
-    for (struct addrinfo *ai = found; ai != NULL; ai = ai->ai_next) {
-        if (u->count == UDP_PLACES_MAX) {
-            e = err_set(d, ERR_RANGE, "more than %d addresses", UDP_PLACES_MAX);
-            break;
-        }
-        e = udp_open_place(u, ai, d);
-        if (e == ERR_INUSE || e == ERR_DENIED || e == ERR_NOMEM) {
-            break;
-        }
-        /* A family that this machine does not have is no reason to fail. */
-        e = ERR_OK;
-    }
-    if (found != NULL) {
-        freeaddrinfo(found);
-        if (!e && u->count == before) {
-            e = ERR_IO;
-        }
-    }
-    return e;
-}
-
 /* All entries of -l. */
 static err_t
 udp_open_list(struct udp *u, struct err_detail *d)
 {
     const struct settings *s = u->node->settings;
+    int port = s->net.udp_port < 0 ? 0 : (int)s->net.udp_port;
     const char *rest = s->net.listen;
 
     while (rest != NULL) {
@@ -246,7 +220,7 @@ udp_open_list(struct udp *u, struct err_detail *d)
         err_t e = addr_parse(rest, &spec, &rest, &why);
 
         if (!e) {
-            e = udp_open_spec(u, &spec, &why);
+            e = addr_each(&spec, port, udp_open_place, u, &why);
         }
         if (e && s->net.listen[0] != '\0') {
             return err_set(d, e, "failed to listen on one of interface(s) %.100s: %.140s",

@@ -252,3 +252,27 @@ addr_port(const struct sockaddr *sa)
     }
     return ntohs(port);
 }
+
+err_t
+addr_each(const struct addr_spec *spec, int port, addr_bind_fn *bind_one, void *arg,
+          struct err_detail *d)
+{
+    struct addrinfo *found = NULL;
+    err_t result = ERR_IO, e = addr_resolve(spec, port, AF_UNSPEC, &found, d);
+
+    if (e) {
+        return e;
+    }
+    for (struct addrinfo *ai = found; ai != NULL; ai = ai->ai_next) {
+        e = bind_one(arg, ai, d);
+        if (e == ERR_INUSE || e == ERR_DENIED || e == ERR_NOMEM || e == ERR_RANGE) {
+            result = e;
+            break;
+        }
+        if (!e) {
+            result = ERR_OK;
+        }
+    }
+    freeaddrinfo(found);
+    return result;
+}

@@ -47,5 +47,15 @@ MUST_CHECK err_t addr_parse(const char *list, struct addr_spec *ret, const char 
 MUST_CHECK err_t addr_resolve(const struct addr_spec *spec, int port, int family,
                               struct addrinfo **ret, struct err_detail *d);
 
+typedef err_t addr_bind_fn(void *arg, const struct addrinfo *ai, struct err_detail *d);
+
+/*
+ * Calls bind_one for each address of an entry; at least one call must succeed.  ERR_INUSE,
+ * ERR_DENIED, ERR_NOMEM and ERR_RANGE are fatal.  Other errors skip the address, because the
+ * machine may lack its family.
+ */
+MUST_CHECK err_t addr_each(const struct addr_spec *spec, int port, addr_bind_fn *bind_one,
+                           void *arg, struct err_detail *d);
+
 /* The port of an IP socket address, or 0. */
 uint16_t addr_port(const struct sockaddr *sa);

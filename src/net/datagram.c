@@ -1,4 +1,5 @@
 #include "net/datagram.h"
+#include "net/socket.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -11,26 +12,6 @@
 
 /* -- opening ------------------------------------------------------------------------------- */
 
-static err_t
-datagram_fail(int fd, struct err_detail *d, const char *what)
-{
-    int error = errno;
-
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    return err_set(d, error == EADDRINUSE ? ERR_INUSE : error == EACCES ? ERR_DENIED : ERR_IO,
-                   "%s: %s", what, strerror(error));
-}
-
-static err_t
-option_set(int fd, int level, int name, struct err_detail *d, const char *what)
-{
-    static const int on = 1;
-
-    return setsockopt(fd, level, name, &on, sizeof on) < 0 ? datagram_fail(-1, d, what) : ERR_OK;
-}
-
 /* A socket bound to sa, that shares the place from the beginning or not. */
 static err_t
 datagram_bind(const struct sockaddr *sa, socklen_t len, bool shares, int *ret_fd,
@@ -40,20 +21,20 @@ datagram_bind(const struct sockaddr *sa, socklen_t len, bool shares, int *ret_fd
     err_t e = ERR_OK;
 
     if (fd < 0) {
-        return datagram_fail(-1, d, "socket()");
+        return socket_fail(-1, d, "socket()");
     }
     if (sa->sa_family == AF_INET6) {
-        e = option_set(fd, IPPROTO_IPV6, IPV6_V6ONLY, d, "setsockopt(IPV6_V6ONLY)");
+        e = socket_enable(fd, IPPROTO_IPV6, IPV6_V6ONLY, d, "setsockopt(IPV6_V6ONLY)");
     }
     if (!e && shares) {
-        e = option_set(fd, SOL_SOCKET, SO_REUSEPORT, d, "setsockopt(SO_REUSEPORT)");
+        e = socket_enable(fd, SOL_SOCKET, SO_REUSEPORT, d, "setsockopt(SO_REUSEPORT)");
     }
     if (e) {
         (void)close(fd);
         return e;
     }
     if (bind(fd, sa, len) < 0) {
-        return datagram_fail(fd, d, "bind()");
+        return socket_fail(fd, d, "bind()");
     }
     *ret_fd = fd;
     return ERR_OK;
@@ -70,7 +51,7 @@ datagram_open(const struct sockaddr *sa, socklen_t len, int *ret_fd, struct err_
     err_t e = datagram_bind(sa, len, false, &fd, d);
 
     if (!e) {
-        e = option_set(fd, SOL_SOCKET, SO_REUSEPORT, d, "setsockopt(SO_REUSEPORT)");
+        e = socket_enable(fd, SOL_SOCKET, SO_REUSEPORT, d, "setsockopt(SO_REUSEPORT)");
         if (e) {
             (void)close(fd);
         } else {
@@ -87,7 +68,7 @@ datagram_open_beside(int fd, int *ret_fd, struct err_detail *d)
     socklen_t len = sizeof place;
 
     if (getsockname(fd, (struct sockaddr *)&place, &len) < 0) {
-        return datagram_fail(-1, d, "getsockname()");
+        return socket_fail(-1, d, "getsockname()");
     }
     return datagram_bind((struct sockaddr *)&place, len, true, ret_fd, d);
 }

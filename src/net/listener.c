@@ -1,5 +1,6 @@
 #define _GNU_SOURCE /* accept4() */
 #include "net/listener.h"
+#include "net/socket.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -41,18 +42,6 @@ listener_on_event(struct ev_loop *ev, struct ev_io *w, int events)
     }
 }
 
-static err_t
-listener_fail(int fd, struct err_detail *d, const char *what)
-{
-    int error = errno;
-
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    return err_set(d, error == EADDRINUSE ? ERR_INUSE : error == EACCES ? ERR_DENIED : ERR_IO,
-                   "%s: %s", what, strerror(error));
-}
-
 /* What must be said before bind(). */
 static err_t
 listener_set_options(int fd, int family, struct err_detail *d)
@@ -60,10 +49,10 @@ listener_set_options(int fd, int family, struct err_detail *d)
     static const int on = 1;
 
     if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) < 0) {
-        return listener_fail(-1, d, "setsockopt(SO_REUSEADDR)");
+        return socket_fail(-1, d, "setsockopt(SO_REUSEADDR)");
     }
     if (family == AF_INET6 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on) < 0) {
-        return listener_fail(-1, d, "setsockopt(IPV6_V6ONLY)");
+        return socket_fail(-1, d, "setsockopt(IPV6_V6ONLY)");
     }
     return ERR_OK;
 }
@@ -78,10 +67,10 @@ listener_set_inherited(int fd, int family, struct err_detail *d)
         return ERR_OK;
     }
     if (setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on) < 0) {
-        return listener_fail(-1, d, "setsockopt(SO_KEEPALIVE)");
+        return socket_fail(-1, d, "setsockopt(SO_KEEPALIVE)");
     }
     if (setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) < 0) {
-        return listener_fail(-1, d, "setsockopt(TCP_NODELAY)");
+        return socket_fail(-1, d, "setsockopt(TCP_NODELAY)");
     }
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_max, sizeof unsent_max);
     return ERR_OK;
@@ -97,17 +86,17 @@ listener_adopt(struct listener *l, int fd, struct err_detail *d)
     assert(!l->is_open);
     memset(&l->local, 0, sizeof l->local);
     if (getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &listens, &listens_len) < 0) {
-        return listener_fail(fd, d, "getsockopt(SO_ACCEPTCONN)");
+        return socket_fail(fd, d, "getsockopt(SO_ACCEPTCONN)");
     }
     if (!listens) {
         (void)close(fd);
         return err_set(d, ERR_INVALID, "descriptor %d is no listening stream socket", fd);
     }
     if (fcntl(fd, F_SETFL, O_NONBLOCK) < 0 || fcntl(fd, F_SETFD, FD_CLOEXEC) < 0) {
-        return listener_fail(fd, d, "fcntl()");
+        return socket_fail(fd, d, "fcntl()");
     }
     if (getsockname(fd, (struct sockaddr *)&l->local, &len) < 0) {
-        return listener_fail(fd, d, "getsockname()");
+        return socket_fail(fd, d, "getsockname()");
     }
     e = listener_set_inherited(fd, l->local.ss_family, d);
     if (e) {
@@ -133,7 +122,7 @@ listener_open_tcp(struct listener *l, const struct sockaddr *sa, socklen_t len, 
     err_t e;
 
     if (fd < 0) {
-        return listener_fail(-1, d, "socket()");
+        return socket_fail(-1, d, "socket()");
     }
     e = listener_set_options(fd, sa->sa_family, d);
     if (e) {
@@ -141,10 +130,10 @@ listener_open_tcp(struct listener *l, const struct sockaddr *sa, socklen_t len, 
         return e;
     }
     if (bind(fd, sa, len) < 0) {
-        return listener_fail(fd, d, "bind()");
+        return socket_fail(fd, d, "bind()");
     }
     if (listen(fd, backlog) < 0) {
-        return listener_fail(fd, d, "listen()");
+        return socket_fail(fd, d, "listen()");
     }
     return listener_adopt(l, fd, d);
 }
@@ -161,7 +150,7 @@ listener_unlink_stale(const struct sockaddr_un *sa, struct err_detail *d)
     }
     fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) {
-        return listener_fail(-1, d, "socket()");
+        return socket_fail(-1, d, "socket()");
     }
     if (connect(fd, (const struct sockaddr *)sa, sizeof *sa) == 0 || errno == EAGAIN) {
         (void)close(fd);
@@ -188,7 +177,7 @@ listener_open_unix(struct listener *l, const char *path, unsigned mode, int back
     strcpy(sa.sun_path, path);
     fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) {
-        return listener_fail(-1, d, "socket()");
+        return socket_fail(-1, d, "socket()");
     }
     e = listener_set_options(fd, AF_UNIX, d);
     if (!e) {
@@ -203,10 +192,10 @@ listener_open_unix(struct listener *l, const char *path, unsigned mode, int back
     rc = bind(fd, (struct sockaddr *)&sa, sizeof sa);
     umask(umask_before);
     if (rc < 0) {
-        return listener_fail(fd, d, "bind()");
+        return socket_fail(fd, d, "bind()");
     }
     if (listen(fd, backlog) < 0) {
-        return listener_fail(fd, d, "listen()");
+        return socket_fail(fd, d, "listen()");
     }
     return listener_adopt(l, fd, d);
 }

@@ -1,0 +1,10 @@
+/*
+ * socket.h - sets socket options and turns failed socket calls into errors.
+ */
+#pragma once
+#include "base/err.h"
+
+/* Returns the error for errno, and closes fd unless it is -1.  what names the failed call. */
+err_t socket_fail(int fd, struct err_detail *d, const char *what);
+/* Turns a boolean option on.  fd stays open on failure. */
+MUST_CHECK err_t socket_enable(int fd, int level, int name, struct err_detail *d, const char *what);
