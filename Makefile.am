@@ -550,6 +550,7 @@ magpied_SOURCES = \
 	src/daemon/keys.h \
 	src/daemon/links.c \
 	src/daemon/links.h \
+	src/daemon/log_limit.h \
 	src/daemon/logger.c \
 	src/daemon/logger.h \
 	src/daemon/logins.c \

@@ -190,22 +190,16 @@ refusal_log(const struct login_note *n, uint64_t missed)
 }
 
 void
-logins_turn(struct logins_log *l, struct worker *w)
+logins_turn(struct log_limit *l, struct worker *w)
 {
     struct strangers *refused = w->strangers;
 
-    if (w->now - l->second >= USEC_PER_SEC || w->now < l->second) {
-        l->second = w->now;
-        l->lines = 0;
-    }
     for (unsigned i = 0; i < refused->count; i++) {
-        if (l->lines == LINES_MAX) {
-            l->missed++;
-            continue;
+        uint64_t missed;
+
+        if (log_limit_allow(l, w->now, LINES_MAX, &missed)) {
+            refusal_log(&refused->note[i], missed);
         }
-        l->lines++;
-        refusal_log(&refused->note[i], l->missed);
-        l->missed = 0;
     }
     l->missed += refused->missed;
     refused->count = refused->missed = 0;

@@ -7,6 +7,7 @@
 #pragma once
 #include "base/clock.h"
 #include "base/err.h"
+#include "daemon/log_limit.h"
 #include <stdint.h>
 
 struct node;
@@ -18,12 +19,5 @@ MUST_CHECK err_t logins_open(struct node *n, struct err_detail *d);
  * thread. */
 void logins_reload(struct node *n);
 
-/* Of one worker; zeroed: nothing was logged yet. */
-struct logins_log {
-    usec_t   second; /* when the lines of this second began */
-    unsigned lines;  /* in it */
-    uint64_t missed; /* refusals since the last line */
-};
-
 /* Logs who was not let in during the turn, some a second.  The worker's thread. */
-void logins_turn(struct logins_log *l, struct worker *w);
+void logins_turn(struct log_limit *l, struct worker *w);

@@ -57,7 +57,7 @@ note_log(const struct worker *w, const struct slow_note *n, uint64_t missed)
 }
 
 void
-slowlog_turn(struct slowlog *l, struct worker *w, usec_t took)
+slowlog_turn(struct log_limit *l, struct worker *w, usec_t took)
 {
     struct slow *s = w->slow;
 
@@ -65,18 +65,12 @@ slowlog_turn(struct slowlog *l, struct worker *w, usec_t took)
     if (s->count == 0) {
         return;
     }
-    if (w->now - l->second >= USEC_PER_SEC || w->now < l->second) {
-        l->second = w->now;
-        l->lines = 0;
-    }
     for (unsigned i = 0; i < s->count; i++) {
-        if (l->lines == LINES_MAX) {
-            l->missed++;
-            continue;
+        uint64_t missed;
+
+        if (log_limit_allow(l, w->now, LINES_MAX, &missed)) {
+            note_log(w, &s->note[i], missed);
         }
-        l->lines++;
-        note_log(w, &s->note[i], l->missed);
-        l->missed = 0;
     }
     l->missed += s->missed;
     s->count = s->missed = 0;

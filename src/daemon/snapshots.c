@@ -44,10 +44,7 @@ struct snapshots {
     bool              works;      /* the last one that was due is whole */
     usec_t            aside_warned; /* of persist_aside_step() */
     usec_t            step;       /* clock_step() of the dates of expiry in the last one */
-    pthread_t         id;
-    pthread_mutex_t   lock; /* of stop */
-    pthread_cond_t    changed;
-    _Atomic bool      stop;
+    struct thread_worker thread;
 };
 
 /*
@@ -62,7 +59,7 @@ snapshots_pace(struct snapshots *all, const struct capture *c, usec_t *started)
     usec_t due = *started + (usec_t)((double)snapshot_bytes(c->out) / rate * USEC_PER_SEC);
     usec_t now = clock_now();
 
-    while (now < due && !atomic_load_explicit(&all->stop, memory_order_relaxed) &&
+    while (now < due && !atomic_load_explicit(&all->thread.stop, memory_order_relaxed) &&
            scribe_bytes(scribe) - all->begun <= snapshot_bytes(c->out) && scribe_is_true(scribe)) {
         usec_t rest = due - now < PACE_MAX ? due - now : PACE_MAX;
 
@@ -92,7 +89,7 @@ snapshots_scan(struct snapshots *all, struct capture *c, bool last, struct err_d
             /* The log is to grow no faster than the snapshot, however fast clients write. */
             writer_bound(all->config.writer, all->begun + snapshot_bytes(c->out) + LOG_AHEAD);
             snapshots_pace(all, c, &started);
-            if (atomic_load_explicit(&all->stop, memory_order_relaxed)) {
+            if (atomic_load_explicit(&all->thread.stop, memory_order_relaxed)) {
                 return ERR_TIMEOUT;
             }
         } else if (now - told > EXTEND_EVERY) {
@@ -286,9 +283,9 @@ snapshots_main(void *arg)
     (void)pthread_setname_np(pthread_self(), "mp-snapshot");
     (void)setpriority(PRIO_PROCESS, (id_t)gettid(), NICE);
     panic_thread_start();
-    pthread_mutex_lock(&all->lock);
-    while (!atomic_load_explicit(&all->stop, memory_order_relaxed)) {
-        pthread_mutex_unlock(&all->lock);
+    pthread_mutex_lock(&all->thread.lock);
+    while (!atomic_load_explicit(&all->thread.stop, memory_order_relaxed)) {
+        pthread_mutex_unlock(&all->thread.lock);
         store_turn(all->ctx, node_time(all->config.node, clock_now()));
         if (snapshots_due(all)) {
             snapshots_renew(all, false);
@@ -298,12 +295,12 @@ snapshots_main(void *arg)
             told = clock_now();
             snapshots_look_at_room(all, told);
         }
-        pthread_mutex_lock(&all->lock);
-        if (!atomic_load_explicit(&all->stop, memory_order_relaxed)) {
-            thread_sleep(&all->changed, &all->lock, LOOK_EVERY);
+        pthread_mutex_lock(&all->thread.lock);
+        if (!atomic_load_explicit(&all->thread.stop, memory_order_relaxed)) {
+            thread_sleep(&all->thread.changed, &all->thread.lock, LOOK_EVERY);
         }
     }
-    pthread_mutex_unlock(&all->lock);
+    pthread_mutex_unlock(&all->thread.lock);
     panic_thread_stop();
     return NULL;
 }
@@ -322,9 +319,7 @@ snapshots_start(const struct snapshots_config *config, struct snapshots **ret, s
     all->covered = 0 - config->log_bytes;
     all->last_bytes = config->last_bytes;
     all->ctx = store_ctx_new(config->node->store, &config->node->snapshots);
-    pthread_mutex_init(&all->lock, NULL);
-    thread_bed_init(&all->changed);
-    if (all->ctx == NULL || !thread_start(&all->id, snapshots_main, all)) {
+    if (all->ctx == NULL || !thread_worker_start(&all->thread, snapshots_main, all)) {
         if (all->ctx != NULL) {
             store_ctx_free(all->ctx);
         }
@@ -344,11 +339,7 @@ snapshots_stop(struct snapshots *all, bool last)
         return;
     }
     scribe = writer_scribe(all->config.writer);
-    pthread_mutex_lock(&all->lock);
-    atomic_store_explicit(&all->stop, true, memory_order_relaxed);
-    pthread_cond_signal(&all->changed);
-    pthread_mutex_unlock(&all->lock);
-    pthread_join(all->id, NULL);
+    thread_worker_stop(&all->thread);
     if (last && (snapshots_log(all) > NOTHING_NEW || !scribe_is_true(scribe) ||
                  snapshots_doubts(all) != all->doubts)) {
         snapshots_renew(all, true);
@@ -357,8 +348,6 @@ snapshots_stop(struct snapshots *all, bool last)
         log_line(LOG_LEVEL_ERROR, "disk: there is no whole snapshot, and the log lacks what was "
                                   "changed: the next start begins empty");
     }
-    pthread_cond_destroy(&all->changed);
-    pthread_mutex_destroy(&all->lock);
     store_ctx_free(all->ctx);
     free(all);
 }

@@ -40,3 +40,34 @@ thread_sleep(pthread_cond_t *bed, pthread_mutex_t *lock, usec_t time)
     until.tv_nsec %= 1000000000;
     (void)pthread_cond_timedwait(bed, lock, &until);
 }
+
+bool
+thread_worker_start(struct thread_worker *t, void *(*run)(void *arg), void *arg)
+{
+    t->stop = false;
+    t->woken = false;
+    pthread_mutex_init(&t->lock, NULL);
+    thread_bed_init(&t->changed);
+    return thread_start(&t->id, run, arg);
+}
+
+void
+thread_worker_wake(struct thread_worker *t)
+{
+    pthread_mutex_lock(&t->lock);
+    t->woken = true;
+    pthread_cond_signal(&t->changed);
+    pthread_mutex_unlock(&t->lock);
+}
+
+void
+thread_worker_stop(struct thread_worker *t)
+{
+    pthread_mutex_lock(&t->lock);
+    t->stop = true;
+    pthread_cond_signal(&t->changed);
+    pthread_mutex_unlock(&t->lock);
+    pthread_join(t->id, NULL);
+    pthread_cond_destroy(&t->changed);
+    pthread_mutex_destroy(&t->lock);
+}

@@ -23,11 +23,7 @@ struct upkeep {
     struct store_ctx *ctx;
     struct strays_walk strays;
     uint64_t          swept; /* as workers were told last */
-    pthread_t         id;
-    pthread_mutex_t   lock; /* of stop and woken */
-    pthread_cond_t    changed;
-    bool              stop;
-    bool              woken; /* since the last tick began */
+    struct thread_worker thread;
 };
 
 /* Looks for records that belong to other nodes since the ring changed; true if there is more. */
@@ -84,19 +80,19 @@ upkeep_main(void *arg)
 
     (void)pthread_setname_np(pthread_self(), "mp-upkeep");
     panic_thread_start();
-    pthread_mutex_lock(&u->lock);
-    while (!u->stop) {
+    pthread_mutex_lock(&u->thread.lock);
+    while (!u->thread.stop) {
         usec_t sleep;
 
-        u->woken = false;
-        pthread_mutex_unlock(&u->lock);
+        u->thread.woken = false;
+        pthread_mutex_unlock(&u->thread.lock);
         sleep = upkeep_step(u);
-        pthread_mutex_lock(&u->lock);
-        if (!u->stop && !u->woken) {
-            thread_sleep(&u->changed, &u->lock, sleep);
+        pthread_mutex_lock(&u->thread.lock);
+        if (!u->thread.stop && !u->thread.woken) {
+            thread_sleep(&u->thread.changed, &u->thread.lock, sleep);
         }
     }
-    pthread_mutex_unlock(&u->lock);
+    pthread_mutex_unlock(&u->thread.lock);
     panic_thread_stop();
     return NULL;
 }
@@ -112,9 +108,7 @@ upkeep_start(struct node *n, struct workers *workers, struct upkeep **ret, struc
     u->node = n;
     u->workers = workers;
     u->ctx = store_ctx_new(n->store, &n->upkeep);
-    pthread_mutex_init(&u->lock, NULL);
-    thread_bed_init(&u->changed);
-    if (u->ctx == NULL || !thread_start(&u->id, upkeep_main, u)) {
+    if (u->ctx == NULL || !thread_worker_start(&u->thread, upkeep_main, u)) {
         if (u->ctx != NULL) {
             store_ctx_free(u->ctx);
         }
@@ -131,10 +125,7 @@ upkeep_wake(struct upkeep *u)
     if (u == NULL) {
         return;
     }
-    pthread_mutex_lock(&u->lock);
-    u->woken = true;
-    pthread_cond_signal(&u->changed);
-    pthread_mutex_unlock(&u->lock);
+    thread_worker_wake(&u->thread);
 }
 
 void
@@ -143,13 +134,7 @@ upkeep_stop(struct upkeep *u)
     if (u == NULL) {
         return;
     }
-    pthread_mutex_lock(&u->lock);
-    u->stop = true;
-    pthread_cond_signal(&u->changed);
-    pthread_mutex_unlock(&u->lock);
-    pthread_join(u->id, NULL);
-    pthread_cond_destroy(&u->changed);
-    pthread_mutex_destroy(&u->lock);
+    thread_worker_stop(&u->thread);
     store_ctx_free(u->ctx);
     free(u);
 }

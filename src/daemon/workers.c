@@ -40,8 +40,8 @@ struct thread {
     struct clients  clients;
     struct links    links; /* to the other nodes */
     struct udp_desk udp;
-    struct slowlog  slowlog;
-    struct logins_log logins_log;
+    struct log_limit  slowlog;
+    struct log_limit logins_log;
     struct ev_timer deadline; /* of draining */
     pthread_t       id;
     bool            started;

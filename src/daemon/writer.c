@@ -20,13 +20,10 @@ enum wish { WISH_NOTHING, WISH_CUT, WISH_SYNC };
 struct writer {
     struct writer_config config;
     struct scribe   *scribe;
-    pthread_t        id;
     pthread_mutex_t  wishing; /* held by who waits for a wish */
-    pthread_mutex_t  lock; /* of the following */
-    pthread_cond_t   changed;
+    struct thread_worker thread; /* its lock protects the following */
     pthread_cond_t   granted;
     struct workers  *workers;
-    bool             stop, woken;
     enum wish        wish;
     bool             worked; /* the round that was wished for */
     uint64_t         segment, lacks; /* after it */
@@ -56,8 +53,8 @@ writer_sleep(struct writer *w)
     atomic_store_explicit(&w->sleeps, true, memory_order_relaxed);
     /* Between that and the look at the lanes: who puts something looks the other way round. */
     atomic_thread_fence(memory_order_seq_cst);
-    if (!w->woken && pause > 0 && !anybody_is_in_a_hurry(w)) {
-        thread_sleep(&w->changed, &w->lock, pause);
+    if (!w->thread.woken && pause > 0 && !anybody_is_in_a_hurry(w)) {
+        thread_sleep(&w->thread.changed, &w->thread.lock, pause);
     }
     atomic_store_explicit(&w->sleeps, false, memory_order_relaxed);
 }
@@ -68,8 +65,8 @@ writer_rest(struct writer *w)
 {
     usec_t now = clock_now(), end = now + scribe_pause(w->scribe, now);
 
-    for (; !w->stop && now < end; now = clock_now()) {
-        thread_sleep(&w->changed, &w->lock, end - now);
+    for (; !w->thread.stop && now < end; now = clock_now()) {
+        thread_sleep(&w->thread.changed, &w->thread.lock, end - now);
     }
 }
 
@@ -79,9 +76,9 @@ writer_hold(struct writer *w)
 {
     usec_t now = clock_now(), end = now + scribe_patience(w->scribe, now);
 
-    while (!w->stop && w->wish == WISH_NOTHING && clock_now() < end &&
+    while (!w->thread.stop && w->wish == WISH_NOTHING && clock_now() < end &&
            scribe_bytes(w->scribe) > atomic_load_explicit(&w->most, memory_order_relaxed)) {
-        thread_sleep(&w->changed, &w->lock, HOLD_STEP);
+        thread_sleep(&w->thread.changed, &w->thread.lock, HOLD_STEP);
     }
 }
 
@@ -110,30 +107,30 @@ writer_main(void *arg)
 
     (void)pthread_setname_np(pthread_self(), "mp-journal");
     panic_thread_start();
-    pthread_mutex_lock(&w->lock);
-    while (!w->stop) {
+    pthread_mutex_lock(&w->thread.lock);
+    while (!w->thread.stop) {
         enum wish wish = w->wish;
         bool worked;
 
-        w->woken = false;
-        pthread_mutex_unlock(&w->lock);
+        w->thread.woken = false;
+        pthread_mutex_unlock(&w->thread.lock);
         worked = scribe_round(w->scribe, clock_now(), wish == WISH_CUT, wish == WISH_SYNC);
         if (!worked && scribe_wants_stop(w->scribe)) {
             w->config.stop(w->config.arg);
         }
         facts_step(w->config.facts);
-        pthread_mutex_lock(&w->lock);
+        pthread_mutex_lock(&w->thread.lock);
         writer_tell(w, wish, worked);
         if (!worked && !scribe_goes_on(w->scribe)) {
             writer_rest(w);
-        } else if (!w->stop) {
+        } else if (!w->thread.stop) {
             writer_sleep(w);
             if (worked) {
                 writer_hold(w);
             }
         }
     }
-    pthread_mutex_unlock(&w->lock);
+    pthread_mutex_unlock(&w->thread.lock);
     (void)scribe_round(w->scribe, clock_now(), false, true);
     facts_step(w->config.facts);
     panic_thread_stop();
@@ -162,11 +159,9 @@ writer_start(const struct writer_config *config, struct writer **ret, struct err
     w->config = *config;
     w->most = UINT64_MAX;
     pthread_mutex_init(&w->wishing, NULL);
-    pthread_mutex_init(&w->lock, NULL);
-    thread_bed_init(&w->changed);
     thread_bed_init(&w->granted);
     e = scribe_new(&scribe, clock_now(), &w->scribe, d);
-    if (!e && !thread_start(&w->id, writer_main, w)) {
+    if (!e && !thread_worker_start(&w->thread, writer_main, w)) {
         e = err_set(d, ERR_NOMEM, "cannot start the journal's thread");
     }
     if (e) {
@@ -181,9 +176,9 @@ writer_start(const struct writer_config *config, struct writer **ret, struct err
 void
 writer_serve(struct writer *w, struct workers *workers)
 {
-    pthread_mutex_lock(&w->lock);
+    pthread_mutex_lock(&w->thread.lock);
     w->workers = workers;
-    pthread_mutex_unlock(&w->lock);
+    pthread_mutex_unlock(&w->thread.lock);
 }
 
 void
@@ -193,10 +188,7 @@ writer_wake(struct writer *w)
     if (!atomic_load_explicit(&w->sleeps, memory_order_relaxed)) {
         return; /* it looks at all lanes before it does */
     }
-    pthread_mutex_lock(&w->lock);
-    w->woken = true;
-    pthread_cond_signal(&w->changed);
-    pthread_mutex_unlock(&w->lock);
+    thread_worker_wake(&w->thread);
 }
 
 struct scribe *
@@ -210,10 +202,10 @@ static bool
 writer_wish(struct writer *w, enum wish wish)
 {
     w->wish = wish;
-    w->woken = true;
-    pthread_cond_signal(&w->changed);
+    w->thread.woken = true;
+    pthread_cond_signal(&w->thread.changed);
     while (w->wish != WISH_NOTHING) {
-        pthread_cond_wait(&w->granted, &w->lock);
+        pthread_cond_wait(&w->granted, &w->thread.lock);
     }
     return w->worked;
 }
@@ -224,10 +216,10 @@ writer_cut(struct writer *w, uint64_t *ret_lacks)
     uint64_t segment;
 
     pthread_mutex_lock(&w->wishing);
-    pthread_mutex_lock(&w->lock);
+    pthread_mutex_lock(&w->thread.lock);
     segment = writer_wish(w, WISH_CUT) ? w->segment : 0;
     *ret_lacks = w->lacks;
-    pthread_mutex_unlock(&w->lock);
+    pthread_mutex_unlock(&w->thread.lock);
     pthread_mutex_unlock(&w->wishing);
     return segment;
 }
@@ -238,9 +230,9 @@ writer_sync(struct writer *w)
     bool worked;
 
     pthread_mutex_lock(&w->wishing);
-    pthread_mutex_lock(&w->lock);
+    pthread_mutex_lock(&w->thread.lock);
     worked = writer_wish(w, WISH_SYNC);
-    pthread_mutex_unlock(&w->lock);
+    pthread_mutex_unlock(&w->thread.lock);
     pthread_mutex_unlock(&w->wishing);
     return worked;
 }
@@ -257,16 +249,12 @@ writer_stop(struct writer *w)
     if (w == NULL) {
         return;
     }
-    pthread_mutex_lock(&w->lock);
-    w->stop = true;
+    pthread_mutex_lock(&w->thread.lock);
     w->workers = NULL;
-    pthread_cond_signal(&w->changed);
-    pthread_mutex_unlock(&w->lock);
-    pthread_join(w->id, NULL);
-    pthread_cond_destroy(&w->changed);
+    pthread_mutex_unlock(&w->thread.lock);
+    thread_worker_stop(&w->thread);
     pthread_cond_destroy(&w->granted);
     pthread_mutex_destroy(&w->wishing);
-    pthread_mutex_destroy(&w->lock);
     scribe_free(w->scribe);
     free(w);
 }
