@@ -134,12 +134,12 @@ token_is_right(const char *token, struct slice authorization)
     return differ == 0;
 }
 
-/* False: the response says why not. */
+/* Checks the token or the login.  False: ret holds the refusal. */
 static bool
-client_may(const struct admin *a, const struct admin_request *q, const struct route *route,
-           struct admin_response *ret)
+credentials_check(const struct admin *a, const struct admin_request *q, const struct route *route,
+                  struct admin_response *ret)
 {
-    bool has_token = a->token[0] != '\0', is_closed = has_token || a->logins;
+    bool has_token = a->token[0] != '\0';
 
     if (has_token && !route->open && !token_is_right(a->token, q->header[ADMIN_AUTHORIZATION])) {
         admin_refuse(ret, 401, "a bearer token is needed (http_token)");
@@ -152,6 +152,16 @@ client_may(const struct admin *a, const struct admin_request *q, const struct ro
                                "NAME:PASSWORD as a bearer token");
         return false;
     }
+    return true;
+}
+
+/* Checks host, origin and address.  False: ret holds the refusal. */
+static bool
+origin_check(const struct admin *a, const struct admin_request *q, const struct route *route,
+             struct admin_response *ret)
+{
+    bool is_closed = a->token[0] != '\0' || a->logins;
+
     if (a->loopback && !is_closed && !host_is_ours(a, q->header[ADMIN_HOST])) {
         admin_refuse(ret, 403, "this node is not called so; use its address, or localhost");
         return false;
@@ -170,6 +180,14 @@ client_may(const struct admin *a, const struct admin_request *q, const struct ro
         return false;
     }
     return true;
+}
+
+/* Authorizes a request.  False: ret holds the refusal. */
+static bool
+client_may(const struct admin *a, const struct admin_request *q, const struct route *route,
+           struct admin_response *ret)
+{
+    return credentials_check(a, q, route, ret) && origin_check(a, q, route, ret);
 }
 
 /* -- which route ------------------------------------------------------------------------------- */

@@ -8,7 +8,7 @@
 
 /* "1.2.3.4:5" */
 static void
-place_print(const struct cluster_addr *a, char *out, size_t size)
+addr_format(const struct cluster_addr *a, char *out, size_t size)
 {
     static const uint8_t v4_prefix[12] = { [10] = 0xff, [11] = 0xff };
     struct conn_addr c = { .kind = CONN_TCP6, .port = a->port };
@@ -190,7 +190,7 @@ cluster_emit_member(struct stats_sink *s, const struct view_node *m)
     char text[64];
 
     emit_client_of_node(s, &m->info);
-    place_print(&m->info.addr, text, sizeof text);
+    addr_format(&m->info.addr, text, sizeof text);
     emit_of_node(s, id, "cluster", text);
     emit_of_node(s, id, "state", cluster_state_text(m->state));
     emit_of_node(s, id, "phase", cluster_phase_text(m->info.phase));

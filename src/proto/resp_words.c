@@ -291,16 +291,32 @@ build_keyless(enum redis_verb verb, const struct resp_words *w, struct command *
     }
 }
 
+/* Commands without arguments besides the key. */
+static const struct {
+    bool listed;
+    enum op op;
+    enum resp_shape reply;
+} key_only[REDIS_VERBS] = {
+    [REDIS_GET] = { true, OP_GET, RESP_VALUE },
+    [REDIS_MGET] = { true, OP_GET, RESP_VALUE },
+    [REDIS_DEL] = { true, OP_DELETE, RESP_FLAG },
+    [REDIS_UNLINK] = { true, OP_DELETE, RESP_FLAG },
+    [REDIS_EXISTS] = { true, OP_LOOK, RESP_FLAG },
+    [REDIS_STRLEN] = { true, OP_LOOK, RESP_LENGTH },
+    [REDIS_TTL] = { true, OP_LOOK, RESP_TTL },
+    [REDIS_PTTL] = { true, OP_LOOK, RESP_PTTL },
+};
+
 /* Commands with one key, which is set. */
 static void
 build_keyed(enum redis_verb verb, const struct resp_world *world, const struct resp_words *w,
             struct command *c)
 {
+    if (key_only[verb].listed) {
+        build_plain(c, key_only[verb].op, key_only[verb].reply);
+        return;
+    }
     switch ((int)verb) {
-    case REDIS_GET:
-    case REDIS_MGET:
-        build_plain(c, OP_GET, RESP_VALUE);
-        break;
     case REDIS_SET:
         build_set(world, w, c);
         break;
@@ -322,20 +338,6 @@ build_keyed(enum redis_verb verb, const struct resp_world *world, const struct r
         break;
     case REDIS_APPEND:
         build_store(c, OP_APPEND, w->word[2], RESP_LENGTH);
-        break;
-    case REDIS_DEL:
-    case REDIS_UNLINK:
-        build_plain(c, OP_DELETE, RESP_FLAG);
-        break;
-    case REDIS_EXISTS:
-        build_plain(c, OP_LOOK, RESP_FLAG);
-        break;
-    case REDIS_STRLEN:
-        build_plain(c, OP_LOOK, RESP_LENGTH);
-        break;
-    case REDIS_TTL:
-    case REDIS_PTTL:
-        build_plain(c, OP_LOOK, verb == REDIS_TTL ? RESP_TTL : RESP_PTTL);
         break;
     case REDIS_PERSIST:
         build_plain(c, OP_EXPIRE, RESP_FLAG);

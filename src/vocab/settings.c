@@ -259,7 +259,7 @@ choice_parse(const struct setting *row, const char *text, struct value *ret)
 
 /* For a TEXT the number is its length: min and max bound that. */
 static err_t
-text_parse(const char *text, struct value *ret)
+string_parse(const char *text, struct value *ret)
 {
     for (const char *at = text; *at != '\0'; at++) {
         if ((unsigned char)*at < 0x20) {
@@ -290,7 +290,7 @@ value_parse(const struct setting *row, const char *text, enum setting_unit unit,
     case SETTING_TYPE_OCTAL:
         return octal_parse(text, ret);
     case SETTING_TYPE_TEXT:
-        return text_parse(text, ret);
+        return string_parse(text, ret);
     case SETTING_TYPE_CHOICE:
         return choice_parse(row, text, ret);
     }

@@ -384,7 +384,7 @@ net_check(const struct settings *s, struct err_detail *d)
 }
 
 static err_t
-auth_check(const struct settings *s, struct err_detail *d)
+login_options_check(const struct settings *s, struct err_detail *d)
 {
     bool has_udp = s->net.udp_port != 0 && s->net.unix_socket[0] == '\0';
 
@@ -454,7 +454,7 @@ settings_check(const struct settings *s, struct err_detail *d)
         e = peers_check(&s->cluster, d);
     }
     if (!e) {
-        e = auth_check(s, d);
+        e = login_options_check(s, d);
     }
     return e ? e : settings_check_tls(s, d);
 }
