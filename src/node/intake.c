@@ -228,16 +228,15 @@ intake_records(struct worker *w, struct intake *in, const struct peer_frame *f, 
     enum intake_end end = INTAKE_DONE;
     struct peer_page page = { 0 };
     int64_t shift, fact = 0;
+    bool early;
     uint64_t limit = store_version_limit(w->ctx);
 
     if (told ? peer_read_records_head(&body, &page.now_ms, &fact) != PEER_OK
              : peer_read_page(&body, &page) != PEER_OK) {
         return INTAKE_BAD;
     }
-    if (told && w->view && fact < w->view->told_from) {
-        *ret_refused = true; /* on its way since before this node started over: it may be undone */
-        return INTAKE_DONE;
-    }
+    /* Sent before the sender knew that this node started over: its primary may know better. */
+    early = told && w->view && fact < w->view->told_from;
     shift = told ? clock_shift(w, in, page.now_ms, true) : intake_page(w, in, &page);
     for (uint16_t i = 0; i < f->count; i++) {
         struct store_record here;
@@ -246,7 +245,7 @@ intake_records(struct worker *w, struct intake *in, const struct peer_frame *f, 
         if (record_read(&body, &r) != PEER_OK || (told && r.known)) {
             return INTAKE_BAD;
         }
-        if (told && record_is_late(w, f, &r)) {
+        if ((told && record_is_late(w, f, &r)) || (early && r.value.len > 0 && !r.value.ptr)) {
             *ret_refused = true;
             metric_add(&w->metrics, M_COPIES_REFUSED, 1);
             continue;
@@ -263,6 +262,8 @@ intake_records(struct worker *w, struct intake *in, const struct peer_frame *f, 
         } else if (record_enter(w, in, f, (uint16_t)(f->first + i), &r, &here, ret_refused) ==
                    INTAKE_MORE) {
             end = INTAKE_MORE;
+        } else if (early) {
+            (void)store_doubt(w->ctx, r.key, store_hash(r.key), r.version);
         } else if (w->view && f->ring != w->view->ring_digest) {
             stray_hide(w, r.key);
         }

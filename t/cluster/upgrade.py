@@ -12,13 +12,10 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
-from machines import Load, Machines, read, records, run, store  # noqa: E402
+from machines import Load, Machines, read, records, run, store, write  # noqa: E402
 from server import PROGRAM  # noqa: E402
 
 OLD = os.path.abspath(os.environ.get("OLD_MAGPIED", ""))
-# Level all may give the second answer while a replica restarts, also between nodes of the release.
-# The value must be read back after either.
-EXECUTED = (b"STORED\r\n", b"SERVER_ERROR stored, but not on all nodes that were to have it\r\n")
 
 
 def fill(c):
@@ -46,9 +43,7 @@ def rolling(disks=False):
 
             def step(number, node=node, wrong=wrong):
                 wanted = records(b"load%d" % (number % 10), 20, b"%d-%d" % (node.index, number))
-                with node.conn() as conn:
-                    answers = [conn.set(key, value) for key, value in wanted.items()]
-                wrong.extend(answer for answer in answers if answer not in EXECUTED)
+                wrong.extend((key, "refused") for key in wanted.keys() - write(node, wanted).keys())
                 values.update(wanted)
                 wrong.extend(row for row in read(node, values).items() if row[1] != values[row[0]])
 

@@ -276,11 +276,11 @@ worker_hear(struct world *w, int i, int j, unsigned k)
     to = world_own(w, j);
     v = to->lives[k]->view;
     to->gap |= e.gap;
-    refused = (e.fact < v->told_from && model.without != RULE_REFUSE) ||
-              (e.version != 0 && effect_is_late(v, &e));
+    refused = e.version != 0 && effect_is_late(v, &e);
     if (!refused && e.version != 0) {
         record_merge(to, e.version);
         to->hidden |= to->record != 0 && !view_holds(v, model_key, model.hash); /* stray_hide() */
+        to->hidden |= to->record == e.version && e.fact < v->told_from;
     }
     wait_heard(w, e.version, !refused);
     t->gap = t->gap || (refused && e.gap);

@@ -221,19 +221,21 @@ Test(intake, news_of_who_does_not_act_any_more_are_refused)
     buf_free(&body);
 }
 
-/* A node that starts over drops what it held: news from before would come back as the latest. */
-Test(intake, news_by_an_older_fact_about_this_node_are_not_taken)
+/* They may be outdated.  A refusal would fail writes at level "all" while a replica restarts. */
+Test(intake, news_by_an_older_fact_about_this_node_are_kept_unverified)
 {
     struct record r = record(its, "v");
     struct buf body = told_at(m.node[0].now); /* by the fact of stamp 7 */
     struct view *v = m.node[0].node->view;
     struct store_hit h;
-    bool refused;
+    bool refused = false;
 
     add(&body, &r);
     v->told_from = 8;
     cr_expect(eq(int, take(&body, 1, w->view->ring_digest, &refused), INTAKE_DONE));
     cr_expect(not(look(its, &h)));
+    cr_expect(not(refused));
+    cr_expect(eq(i64, store_doubtful(w->node->store), 1));
     v->told_from = 7;
     cr_expect(eq(int, take(&body, 1, w->view->ring_digest, &refused), INTAKE_DONE));
     cr_expect(look(its, &h));
