@@ -16,6 +16,7 @@
 /* For the profile "lan"; control_scale() makes the others of it. */
 #define POLL_EVERY  (100 * USEC_PER_MSEC)
 #define POLL_MAX    (500 * USEC_PER_MSEC) /* then it is a minority, and pings at this interval */
+#define SILENT_MIN  (3 * USEC_PER_SEC)
 #define POLL_VOTERS 64u /* a larger ring goes by gossip alone: all nodes would ping all */
 
 static bool
@@ -90,7 +91,7 @@ control_majority_heard(struct control *c, node_id from, usec_t now)
     if (id) {
         *id = from;
     }
-    if (m.state == MEMBER_DEAD) {
+    if (m.state == MEMBER_DEAD || c->skipped != 0) {
         control_call(c, &m.info->addr); /* the partition has healed */
     }
 }
@@ -151,11 +152,23 @@ control_majority_decides(const struct control *c, usec_t now)
 
 /* -- the views of a minority ------------------------------------------------------------------- */
 
+/* True if a member has been suspect and silent for long.  A node that suspects most others is
+ * slow to declare them dead. */
+static bool
+member_is_silent(const struct control *c, node_id id, usec_t now)
+{
+    struct swim_member m;
+
+    return swim_member_find(c->swim, id, &m) && m.state == MEMBER_SUSPECT &&
+           now - m.since > control_scale(c, SILENT_MIN) &&
+           !control_list_has(&c->polled, c->polled.count, id);
+}
+
 static bool
 fact_is_skipped(struct control *c, const struct ring_op *op, usec_t now)
 {
     return now < c->minority_until && control_fact_acts(op) && control_replicas(c) > 1 &&
-           control_ring_dead(c, op, now) != INT64_MAX;
+           (control_ring_dead(c, op, now) != INT64_MAX || member_is_silent(c, op->node, now));
 }
 
 struct ring_ops *

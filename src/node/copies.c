@@ -124,7 +124,7 @@ told_add(struct worker *w, struct request *frame)
 static bool
 node_is_out(const struct view_node *n)
 {
-    return (n->state == MEMBER_DEAD || n->state == MEMBER_LEFT) && !n->acts;
+    return (n->state >= MEMBER_DEAD || n->place == RING_DOUBTED) && !n->acts;
 }
 
 /* Tells one node that holds the key, or is to. */

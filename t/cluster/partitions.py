@@ -82,6 +82,17 @@ def lone_node():
         healed(c, values)
 
 
+def one_of_four():
+    """A node that suspects all others serves its replicas too."""
+    with Machines(4, write_level="all") as c:
+        values = store(c.node(0), records(b"key"))
+        held = {key: values[key] for key in c.node(3).held()}
+        c.cut([0, 1, 2], [3])
+        c.until(lambda: c.node(3).cluster()["acting"] == "1", "it skips the others", 12)
+        tap.is_(read(c.node(3), held), held, "it serves all that it holds")
+        healed(c, values)
+
+
 def moving_cuts():
     """The majority consists of other nodes each time, and the network is never whole between."""
     with Machines(5, **SHORT) as c:
@@ -172,5 +183,5 @@ def stopped_together():
 
 
 if __name__ == "__main__":
-    run([halves, lone_node, moving_cuts, two_clusters, quorum, late_network, power_cut,
+    run([halves, lone_node, one_of_four, moving_cuts, two_clusters, quorum, late_network, power_cut,
          peaceful_stop, stopped_together], [] if sys.argv[1:] == ["all"] else sys.argv[1:] or QUICK)

@@ -158,7 +158,7 @@ worker_links(struct loop *l)
         next = peers_next(l->worker->peers, k);
         if (link_is_over(k)) {
             if (c) {
-                conn_free(c, false);
+                conn_free(c, true);
             } else {
                 link_down(k, host_now(h));
             }
