@@ -546,7 +546,7 @@ session_tx_stalled_for(const struct session *s)
 {
     const struct dialog *d = &s->dialog;
 
-    return txq_has_pins(&d->out) ? store_seconds(d->worker->ctx) - s->tx_since : 0;
+    return txq_find_pinned(&d->out) ? store_seconds(d->worker->ctx) - s->tx_since : 0;
 }
 
 bool
@@ -555,8 +555,10 @@ session_pins_scarce_memory(const struct session *s)
     const struct worker *w = s->dialog.worker;
     const struct settings *set = w->node->settings;
     size_t share = SETTINGS_LIVE(set->store.memory_limit) / PINNED_PART / (size_t)set->net.threads;
+    const struct item *item = w->txq.pinned_bytes > share ? txq_find_pinned(&s->dialog.out) : NULL;
 
-    return w->txq.pinned_bytes > share && txq_has_pins(&s->dialog.out);
+    /* Many readers of one value hold its memory only once. */
+    return item && w->txq.pinned_bytes / value_pins(item) > share;
 }
 
 bool

@@ -586,15 +586,15 @@ txq_keep(struct txq *q, struct txq_pool *p)
     return true;
 }
 
-bool
-txq_has_pins(const struct txq *q)
+const struct item *
+txq_find_pinned(const struct txq *q)
 {
     const struct txq_segment *s = q->first;
 
     while (s && s->kind != TXQ_ITEM) {
         s = s->next;
     }
-    return s != NULL;
+    return s ? s->u.item.cursor.item : NULL;
 }
 
 void

@@ -90,7 +90,7 @@ void txq_done(struct txq *q, struct txq_pool *p, size_t n);
 /* Copies what is lent into blocks of its own.  False: no memory; the queue is then only good for
  * txq_drop(). */
 MUST_CHECK bool txq_keep(struct txq *q, struct txq_pool *p);
-/* True if a value in the queue is sent from the slab. */
-bool txq_has_pins(const struct txq *q);
+/* Returns the first item whose value is sent from the slab, or NULL. */
+const struct item *txq_find_pinned(const struct txq *q);
 /* Throws everything away, pins included. */
 void txq_drop(struct txq *q, struct txq_pool *p);

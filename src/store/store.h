@@ -207,6 +207,8 @@ bool store_warm(struct store_ctx *c, uint64_t hash);
 void store_pin(struct store_ctx *c, struct item *item);
 /* Ends a pin; any ctx of the store may do it, once per pin. */
 void store_unpin(struct store_ctx *c, struct item *item);
+/* Returns about how many pins an item has that the caller has pinned; at least 1. */
+uint32_t value_pins(const struct item *item);
 
 /* A place in an item's value: contiguous spans, one after the other. */
 struct value_cursor {

@@ -111,6 +111,14 @@ store_read_value(const struct store *s, struct item *item, char *out)
     }
 }
 
+uint32_t
+value_pins(const struct item *item)
+{
+    uint32_t refs = atomic_load_explicit(&item_big(item)->refs, memory_order_relaxed);
+
+    return refs > 1 ? refs - 1 : 1; /* one is usually the table's */
+}
+
 int
 value_cursor_iov(const struct value_cursor *v, const struct store *s, struct iovec *iov, int max)
 {

@@ -14,7 +14,7 @@ sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import hogs
 from server import PROGRAM, Server
 
-SECONDS = 1.5  # per row and server
+SECONDS = 1  # per row and server
 PAUSE = 0.0002  # between two gets
 
 

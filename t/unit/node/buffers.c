@@ -131,3 +131,32 @@ Test(buffers, free_buffers_are_those_of_idle_workers)
     drive_fini(&d);
     drive_node_fini(&n);
 }
+
+/* Copying a popular value to the kernel for each slow reader would free next to nothing. */
+Test(buffers, pinned_memory_is_scarce_only_if_the_values_differ)
+{
+    static const char *const options[] = { "memory_limit=16m", "threads=1", NULL };
+
+    for (int values = 1; values <= 20; values += 19) {
+        struct drive_node n;
+        struct drive d[20];
+        struct buf in = { 0 };
+
+        drive_node_init(&n, options);
+        for (int i = 0; i < 20; i++) {
+            drive_init(&d[i], &n, SESSION_AUTO);
+            cr_assert(buf_printf(&in, "set k%d 0 0 100000\r\n%100000d\r\n", i, i));
+            drive_say(&d[i], in.ptr, in.len, DRIVE_ALL);
+            in.len = 0;
+            cr_assert(buf_printf(&in, "get k%d\r\n", i % values));
+            (void)drive_turn(&d[i], in.ptr, in.len, DRIVE_ALL, 0);
+            buf_free(&in);
+        }
+        cr_expect(eq(int, session_pins_scarce_memory(d[19].session), values > 1));
+        for (int i = 0; i < 20; i++) {
+            drive_fini(&d[i]);
+        }
+        cr_expect(zero(sz, n.worker->txq.pinned_bytes));
+        drive_node_fini(&n);
+    }
+}
