@@ -28,6 +28,22 @@ control_compare(struct control *c, bool all, usec_t now)
     c->ring_missed = c->view_stale = true;
 }
 
+/* True if a primary that fails may have sent a write to this node and not to the next primary. */
+static bool
+replicas_may_differ(const struct control *c)
+{
+    return control_replicas(c) > 2 || c->self.phase == PHASE_SYNCING ||
+           c->view->next_places != c->view->ring_places;
+}
+
+/* True if a node was stopping, and its process ended before it had handed over. */
+static bool
+stop_has_failed(const struct view_node *was, const struct view_node *is)
+{
+    return was->state < MEMBER_DEAD && was->info.phase == PHASE_DRAINING &&
+           (is->state == MEMBER_DEAD || is->info.nonce != was->info.nonce);
+}
+
 void
 control_compare_fact(struct control *c, const struct ring_op *was, const struct ring_op *is,
                      usec_t now)
@@ -36,12 +52,10 @@ control_compare_fact(struct control *c, const struct ring_op *was, const struct 
     bool uncopied = control_fact_acts(is) && is->weight > 0 &&
                     (was->kind != RING_OP_MEMBER || was->run != is->run ||
                      was->state > RING_SYNCING);
-    /* A primary that fails may have sent a write to one replica and not to another. */
     bool failed = control_fact_acts(was) && !control_fact_acts(is) && was->weight > 0 &&
                   ((is->kind == RING_OP_MEMBER && is->run != was->run) ||
                    is->stamp - was->stamp <= 3 * CONTROL_VERDICT_STEP) &&
-                  (control_replicas(c) > 2 || c->self.phase == PHASE_SYNCING ||
-                   c->view->next_places != c->view->ring_places);
+                  replicas_may_differ(c);
 
     if (is->node != c->self.id && (uncopied || failed)) {
         control_compare(c, false, now);
@@ -53,7 +67,7 @@ control_compare_view(struct control *c, const struct view *v, usec_t now)
 {
     const struct view *before = c->view;
     enum view_uncopied uncopied = VIEW_UNCOPIED_NONE;
-    bool skipped_is_back = false, primary_went = false;
+    bool skipped_is_back = false, primary_went = false, failed = false;
 
     for (uint16_t i = 0; i < before->count; i++) {
         uint16_t at = view_find(v, before->node[i].info.id);
@@ -64,13 +78,14 @@ control_compare_view(struct control *c, const struct view *v, usec_t now)
                            (before->node[i].place == RING_DOUBTED ||
                             before->node[i].state >= MEMBER_DEAD);
         primary_went |= !acts && before->node[i].acts;
+        failed |= at != VIEW_NOBODY && stop_has_failed(&before->node[i], &v->node[at]);
     }
     if (view_acts(v) && v->count > 1 && v->ring_digest != before->ring_digest) {
         bool copied = c->self.ready == before->next_places && (c->copied || view_acts(before));
 
         uncopied = view_uncopied(v, before, copied);
     }
-    if (skipped_is_back || uncopied != VIEW_UNCOPIED_NONE) {
+    if (skipped_is_back || uncopied != VIEW_UNCOPIED_NONE || (failed && replicas_may_differ(c))) {
         control_compare(c, skipped_is_back || uncopied == VIEW_UNCOPIED_PRIMARY, now);
     }
     c->copy_round += primary_went; /* its keys may have moved to a node that was read already */

@@ -70,6 +70,7 @@ struct control {
     struct control_list absent; /* struct absent */
     /* Whether it reaches a majority. */
     enum control_majority majority;
+    bool   minority_noted;      /* in the log and the metric */
     usec_t poll_since, poll_next;
     usec_t minority_until;      /* it skips dead nodes in its views until then, and deposes none */
     struct control_list polled; /* node_id: heard from since the last suspicion */

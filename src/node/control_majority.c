@@ -130,17 +130,19 @@ majority_judge(const struct control *c, usec_t now)
 static void
 majority_set(struct control *c, enum control_majority is)
 {
-    bool minority = is == CONTROL_MAJORITY_NO;
+    /* A node that has just started may know the ring before it knows the members. */
+    bool minority = is == CONTROL_MAJORITY_NO && c->self.phase != PHASE_JOINING;
 
-    if (minority != (c->majority == CONTROL_MAJORITY_NO)) {
+    if (minority != c->minority_noted) {
         struct control_note *n = c->leaving ? NULL : control_note_add(c, CONTROL_MINORITY);
 
         if (n) {
             n->on = minority;
         }
         metric_set(c->metrics, M_CLUSTER_MINORITY, minority);
-        c->view_stale = true;
+        c->minority_noted = minority;
     }
+    c->view_stale |= (is == CONTROL_MAJORITY_NO) != c->view->minority;
     c->majority = is;
 }
 

@@ -54,7 +54,7 @@ verdict_may_be_flushed(const struct history *h, unsigned key)
         const struct deed *f = &h->op[i];
 
         if (f->act == ACT_FLUSH && f->ended > last->began - VERDICT_FLUSH_BLUR &&
-            (f->done != DONE_OK || f->began < last->ended + VERDICT_FLUSH_BLUR)) {
+            (f->done != DONE_OK || f->began - VERDICT_FLUSH_BLUR < last->ended)) {
             return true;
         }
     }
