@@ -64,6 +64,7 @@ Test(tables, error_texts_start_as_clients_expect)
             cr_expect(ne(int, reply_status(code), 0), "%s", text);
             cr_expect(strncmp(text, "ERROR", 5) == 0 || strncmp(text, "CLIENT_ERROR ", 13) == 0 ||
                           strncmp(text, "SERVER_ERROR ", 13) == 0 ||
+                          code == RPL_SHUTDOWN_REFUSED || /* memcached's has a colon */
                           strncmp(text, "MEMLIMIT_", 9) == 0 || is_operators(text),
                       "%s", text);
         }
