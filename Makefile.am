@@ -77,6 +77,8 @@ libbase_a_SOURCES = \
 noinst_LIBRARIES += libvocab.a
 libvocab_a_CFLAGS = $(SRC_CFLAGS)
 libvocab_a_SOURCES = \
+	src/vocab/client_addr.c \
+	src/vocab/client_addr.h \
 	src/vocab/cluster.c \
 	src/vocab/cluster.h \
 	src/vocab/command.c \
@@ -245,6 +247,8 @@ libnode_a_SOURCES = \
 	src/node/copies.h \
 	src/node/dialog.c \
 	src/node/dialog.h \
+	src/node/dispatch.c \
+	src/node/dispatch.h \
 	src/node/dues.c \
 	src/node/dues.h \
 	src/node/dump.c \
@@ -257,8 +261,11 @@ libnode_a_SOURCES = \
 	src/node/exec_admin.c \
 	src/node/exec_arith.c \
 	src/node/exec_cluster.c \
+	src/node/exec_ctx.h \
 	src/node/exec_keys.c \
 	src/node/exec_meta.c \
+	src/node/exec_owned.c \
+	src/node/exec_owned.h \
 	src/node/exec_redis.c \
 	src/node/exec_store.c \
 	src/node/exec_tune.c \
@@ -267,6 +274,8 @@ libnode_a_SOURCES = \
 	src/node/execute.h \
 	src/node/forward.c \
 	src/node/forward.h \
+	src/node/forward_coalesce.c \
+	src/node/forward_coalesce.h \
 	src/node/frame.c \
 	src/node/frame.h \
 	src/node/gates.c \
@@ -291,11 +300,20 @@ libnode_a_SOURCES = \
 	src/node/latency.h \
 	src/node/link.c \
 	src/node/link.h \
+	src/node/link_handlers.c \
+	src/node/link_handlers.h \
+	src/node/listener_protocol.h \
 	src/node/login.c \
 	src/node/login.h \
+	src/node/login_check.c \
+	src/node/login_check.h \
 	src/node/login_sasl.c \
+	src/node/membership_progress.c \
+	src/node/membership_progress.h \
 	src/node/node.c \
 	src/node/node.h \
+	src/node/node_setup.c \
+	src/node/node_setup.h \
 	src/node/observe.c \
 	src/node/offers.c \
 	src/node/offers.h \
@@ -357,7 +375,9 @@ libnode_a_SOURCES = \
 	src/node/watch.c \
 	src/node/watch.h \
 	src/node/worker.c \
-	src/node/worker.h
+	src/node/worker.h \
+	src/node/worker_turn.c \
+	src/node/worker_turn.h
 
 # --- admin ------------------------------------------------------------------
 

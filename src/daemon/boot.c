@@ -22,6 +22,7 @@
 #include "net/loop.h"
 #include "node/auth.h"
 #include "node/node.h"
+#include "node/node_setup.h"
 
 #include <errno.h>
 #include <stdio.h>

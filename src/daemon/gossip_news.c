@@ -1,5 +1,6 @@
 #include "base/log.h"
 #include "daemon/gossip_impl.h"
+#include "node/membership_progress.h"
 #include "node/node.h"
 
 #include <stdlib.h>
@@ -150,7 +151,7 @@ gossip_look(struct gossip *g)
     forget_take(g);
     join_take(g);
     gossip_keys_obey(g);
-    node_work(g->config.node, &work);
+    membership_progress_get(g->config.node, &work);
     if (memcmp(&work, &g->work, sizeof work) == 0) {
         return;
     }

@@ -3,6 +3,7 @@
 #include "daemon/call.h"
 #include "net/stream.h"
 #include "node/peers.h"
+#include "node/session.h"
 #include "node/worker.h"
 #include "proto/gossip.h"
 
@@ -129,7 +130,7 @@ links_push_answered(struct links *all)
     struct session *s;
     unsigned count = 0;
 
-    while ((s = peers_next_answered(p)) != NULL) {
+    while ((s = session_next_answered(p)) != NULL) {
         all->config.push(s);
         count++;
     }

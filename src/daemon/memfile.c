@@ -1,6 +1,7 @@
 #include "daemon/memfile.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "node/node_setup.h"
 #include "store/store.h"
 
 #include <errno.h>

@@ -15,8 +15,11 @@
 #include "node/inquiry.h"
 #include "node/journal.h"
 #include "node/login.h"
+#include "node/node_setup.h"
+#include "node/session.h"
 #include "node/watch.h"
 #include "node/worker.h"
+#include "node/worker_turn.h"
 #include "store/store.h"
 #include "vocab/probes.h"
 
@@ -207,7 +210,7 @@ thread_push_synced(struct thread *t)
 {
     struct session *s;
 
-    while ((s = journal_next_session(t->worker)) != NULL) {
+    while ((s = session_next_logged(t->worker)) != NULL) {
         thread_push(s);
     }
 }

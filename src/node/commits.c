@@ -3,7 +3,6 @@
 #include "node/answer.h"
 #include "node/dialog.h"
 #include "node/peers.h"
-#include "node/serve.h"
 #include "vocab/levels.h"
 
 #include <assert.h>
@@ -50,14 +49,13 @@ holders_reached(const struct worker *w, const struct command *c)
 }
 
 bool
-commits_begin(struct worker *w, const struct command *c)
+commits_begin(struct exec_ctx *x, const struct command *c)
 {
+    struct worker *w = x->worker;
     const struct settings_cluster *s = &w->node->settings->cluster;
 
-    w->told.count = 0;
-    w->told.missed = false;
-    w->told.level = levels_of(s->write_levels, c->key, (enum level)SETTINGS_LIVE(s->write_level));
-    return w->told.level != LEVEL_QUORUM ||
+    x->acks.level = levels_of(s->write_levels, c->key, (enum level)SETTINGS_LIVE(s->write_level));
+    return x->acks.level != LEVEL_QUORUM ||
            (2 * holders_reached(w, c) > w->view->replicas &&
             (!w->view->minority || w->view->replicas == 1));
 }
@@ -126,8 +124,7 @@ commit_answer_node(struct commit *m, struct slice text)
     m->value = NULL;
     peer_write_header(&f, head);
     peer_write_entry(&e, head + PEER_HEADER);
-    return (!value || lane_add(serve_lane(d->serve), d->worker->ctx, m->id, m->index, value,
-                               true)) &&
+    return (!value || lane_add(d->lane, d->worker->ctx, m->id, m->index, value, true)) &&
            txq_copy(&d->out, &d->worker->txq, head, sizeof head) &&
            txq_copy(&d->out, &d->worker->txq, text.ptr, text.len);
 }
@@ -177,7 +174,7 @@ commit_end(struct worker *w, struct commit *m)
 
 /* True if the answer to what was executed last has to wait for others. */
 static bool
-answer_waits(const struct worker_told *t, const struct command *c, const struct reply *r)
+answer_waits(const struct exec_acks *t, const struct command *c, const struct reply *r)
 {
     /* A read that moved an expiry, or took a token, has its value at once. */
     return t->level != LEVEL_ONE && (t->count > 0 || t->missed) &&
@@ -219,14 +216,14 @@ commit_make(struct dialog *d, const struct command *c, const struct reply *r)
 
 /* It waits for all frames that hold what was told last. */
 static void
-commit_start(struct worker *w, struct commit *m)
+commit_start(struct exec_ctx *x, struct commit *m)
 {
-    const struct worker_told *t = &w->told;
+    const struct exec_acks *t = &x->acks;
 
     m->failed = t->missed;
     m->missing = t->count;
     m->have = 1;
-    m->need = t->level == LEVEL_QUORUM ? w->view->replicas / 2 + 1 : 1;
+    m->need = t->level == LEVEL_QUORUM ? x->worker->view->replicas / 2 + 1 : 1;
     m->next = m->dialog->commits;
     m->dialog->commits = m;
     for (unsigned i = 0; i < t->count; i++) {
@@ -234,7 +231,7 @@ commit_start(struct worker *w, struct commit *m)
         t->frame[i]->commits = &m->wait[i];
     }
     if (m->missing == 0) {
-        commit_end(w, m);
+        commit_end(x->worker, m);
     }
 }
 
@@ -250,12 +247,13 @@ answer_unsure(struct worker *w, struct reply *r)
 }
 
 bool
-commits_hold(struct dialog *d, const struct command *c, struct reply *r, struct txq_segment *hole)
+commits_hold(struct exec_ctx *x, const struct command *c, struct reply *r, struct txq_segment *hole)
 {
-    struct worker *w = d->worker;
+    struct dialog *d = x->client;
+    struct worker *w = x->worker;
     struct commit *m;
 
-    if (!answer_waits(&w->told, c, r)) {
+    if (!answer_waits(&x->acks, c, r)) {
         return false;
     }
     m = hole || answer_queue(w, &d->out) ? commit_make(d, c, r) : NULL;
@@ -267,28 +265,28 @@ commits_hold(struct dialog *d, const struct command *c, struct reply *r, struct 
         commit_free(w, m);
         return answer_unsure(w, r);
     }
-    commit_start(w, m);
+    commit_start(x, m);
     return true;
 }
 
 bool
-commits_hold_node(struct dialog *d, const struct command *c, struct reply *r,
+commits_hold_node(struct exec_ctx *x, const struct command *c, struct reply *r,
                  const struct peer_frame *asked, unsigned index)
 {
-    const struct worker_told *t = &d->worker->told;
+    const struct exec_acks *t = &x->acks;
     struct commit *m;
 
     if (!answer_waits(t, c, r)) {
         return false;
     }
     /* If nobody could be told: no frame of its own in the middle of another. */
-    m = t->count > 0 ? commit_make(d, c, r) : NULL;
+    m = t->count > 0 ? commit_make(x->client, c, r) : NULL;
     if (!m) {
-        return answer_unsure(d->worker, r);
+        return answer_unsure(x->worker, r);
     }
     m->id = asked->id;
     m->index = (uint16_t)index;
-    commit_start(d->worker, m);
+    commit_start(x, m);
     return true;
 }
 

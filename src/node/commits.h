@@ -8,7 +8,7 @@
  * All calls: the worker's thread.
  */
 #pragma once
-#include "node/worker.h"
+#include "node/exec_ctx.h"
 #include "vocab/command.h"
 #include "vocab/reply.h"
 
@@ -19,7 +19,7 @@ struct txq_segment;
 
 /* Before a command: what it tells is noted from now on.  False: the others are too few for its
  * level, and it is not to be executed. */
-bool commits_begin(struct worker *w, const struct command *c);
+bool commits_begin(struct exec_ctx *x, const struct command *c);
 /* ... but answered so: what is read may be older than what others have. */
 enum reply_code commits_too_few(const struct command *c);
 /*
@@ -27,10 +27,10 @@ enum reply_code commits_too_few(const struct command *c);
  * fill the hole in the client's queue, or one of its own if that is NULL.  False: it may go, and
  * says so if others lack what was written.
  */
-bool commits_hold(struct dialog *d, const struct command *c, struct reply *r,
+bool commits_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
                  struct txq_segment *hole);
 /* The same for another node's command, the index-th of that frame: it gets a frame of its own. */
-bool commits_hold_node(struct dialog *d, const struct command *c, struct reply *r,
+bool commits_hold_node(struct exec_ctx *x, const struct command *c, struct reply *r,
                       const struct peer_frame *asked, unsigned index);
 /* What became of a frame of records. */
 enum commits_end {

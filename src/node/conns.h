@@ -9,6 +9,7 @@
 #pragma once
 #include "base/buf.h"
 #include "base/clock.h"
+#include "vocab/client_addr.h"
 #include "vocab/metrics.h"
 #include <stdbool.h>
 #include <stdint.h>
@@ -26,16 +27,6 @@ enum conn_state {
     CONN_MWRITE,
     CONN_CLOSED,
     CONN_WATCH,
-};
-
-/* An address, small: the socket library stays outside. */
-struct conn_addr {
-    enum { CONN_NONE, CONN_TCP, CONN_TCP6, CONN_UDP, CONN_UDP6, CONN_UNIX } kind;
-    uint16_t port;
-    union {
-        uint8_t     ip[16];  /* network order; 4 bytes for v4 */
-        const char *path;    /* kept */
-    } u;
 };
 
 struct conn_row {
@@ -62,15 +53,7 @@ uint64_t conns_rows(struct conns *c);
  */
 void conns_each(struct conns *c, void (*each)(void *arg, const struct conn_row *row), void *arg);
 /*
- * Writes "tcp:1.2.3.4:5", "tcp6:[::1]:5", "unix:/path" with its NUL into out (at least 140
- * bytes).
- */
-void conn_addr_print(const struct conn_addr *a, char *out, size_t size);
-/*
  * True if a connection begins on this machine: by a Unix socket, from a loopback address, or from
  * the very address that is listened at.  Of datagrams nobody knows.
  */
 bool conn_is_local(const struct conn_row *row);
-/* The address alone, with its NUL, into out (at least CONN_IP_TEXT bytes); not of a Unix socket. */
-#define CONN_IP_TEXT 46
-void conn_ip_print(const struct conn_addr *a, char *out);

@@ -147,7 +147,7 @@ bool control_has_left(const struct control *c);
 err_t control_forget(struct control *c, node_id id, usec_t now, struct control_out *out);
 /*
  * What the other threads of this node have done, to be told whenever it may have changed.  The
- * driver has it from the node: node_work().
+ * driver has it from the node: membership_progress_get().
  */
 struct control_work {
     uint64_t adopted; /* all live by the view of this number, or a later one, and others have heard

@@ -2,6 +2,7 @@
 #include "cluster/view.h"
 #include "node/commits.h"
 #include "node/journal.h"
+#include "node/offers.h"
 #include "node/peers.h"
 #include "node/records.h"
 #include "node/requests.h"
@@ -27,7 +28,9 @@ copies_frame_new(struct link *l)
         peers_request_free(p, r);
         return NULL;
     }
-    r->is_copies = true;
+    r->kind = REQUEST_RECORDS;
+    r->commits = NULL;
+    r->has_gap = r->has_relays = false;
     r->len = PEER_HEADER;
     r->missing = 1;
     return r;
@@ -104,9 +107,9 @@ frame_add(struct link *l, struct record *r, struct item *pinned)
 
 /* Notes whom the answer may have to wait for. */
 static void
-told_add(struct worker *w, struct request *frame)
+told_add(struct exec_ctx *x, struct request *frame)
 {
-    struct worker_told *t = &w->told;
+    struct exec_acks *t = &x->acks;
 
     for (unsigned i = 0; i < t->count; i++) {
         if (t->frame[i] == frame) {
@@ -129,8 +132,9 @@ node_is_out(const struct view_node *n)
 
 /* Tells one node that holds the key, or is to. */
 static void
-tell_node(struct worker *w, uint16_t place, struct record *r, struct item *pinned)
+tell_node(struct exec_ctx *x, uint16_t place, struct record *r, struct item *pinned)
 {
+    struct worker *w = x->worker;
     const struct view_node *n = &w->view->node[place];
     struct link *l = peers_at(w->peers, place);
 
@@ -139,36 +143,38 @@ tell_node(struct worker *w, uint16_t place, struct record *r, struct item *pinne
     }
     if (node_is_out(n) || !frame_add(l, r, pinned)) {
         l->gap = true; /* also of one who does not act: it may be copying, and not dead at all */
-        w->told.missed = w->told.missed || n->acts;
+        x->acks.missed = x->acks.missed || n->acts;
         return;
     }
-    if (w->told.level != LEVEL_ONE) {
-        told_add(w, l->copying);
+    if (x->acks.level != LEVEL_ONE) {
+        told_add(x, l->copying);
     }
     metric_add(&w->metrics, M_COPIES_SENT, 1);
 }
 
 static void
-tell_all(struct worker *w, const struct store_txn *t, const struct store_record *record)
+tell_all(struct exec_ctx *x, const struct store_txn *t, const struct store_record *record)
 {
+    struct worker *w = x->worker;
     struct record r = records_out(w->node->store, record);
     uint16_t place[VIEW_HOLDERS_MAX];
     unsigned n = view_holders(w->view, t->key, t->hash, place);
 
-    r.request = w->request;
+    r.request = x->request;
     if (r.request != 0) {
         requests_learn(w->node->requests, &r);
     }
     for (unsigned i = 0; i < n; i++) {
         if (place[i] != w->view->self) {
-            tell_node(w, place[i], &r, record->pinned);
+            tell_node(x, place[i], &r, record->pinned);
         }
     }
 }
 
 void
-copies_tell(struct worker *w, struct store_txn *t)
+copies_tell(struct exec_ctx *x, struct store_txn *t)
 {
+    struct worker *w = x->worker;
     struct journal *j = w->node->journal;
     struct store_record r;
 
@@ -180,29 +186,30 @@ copies_tell(struct worker *w, struct store_txn *t)
         journal_put(j, w->index, w->ctx, &r);
     }
     if (w->view && !r.pinned) {
-        tell_all(w, t, &r); /* the value is lent as long as the key is locked */
+        tell_all(x, t, &r); /* the value is lent as long as the key is locked */
     }
     store_unlock(t);
     if (r.pinned) {
         if (w->view) {
-            tell_all(w, t, &r);
+            tell_all(x, t, &r);
         }
         store_unpin(w->ctx, r.pinned);
     }
 }
 
 void
-copies_tell_absence(struct worker *w, struct store_txn *t)
+copies_tell_absence(struct exec_ctx *x, struct store_txn *t)
 {
+    struct worker *w = x->worker;
     struct store_record r;
 
     if (w->view && w->view->keeps_deletions && !t->old && !t->changed) {
-        uint64_t request = w->request;
+        uint64_t request = x->request;
 
         store_remove(t); /* a node that is away may have the key */
-        w->request = 0;  /* a retry must not be answered with DELETED */
-        copies_tell(w, t);
-        w->request = request;
+        x->request = 0;  /* a retry must not be answered with DELETED */
+        copies_tell(x, t);
+        x->request = request;
         return;
     }
     if (store_absence(t, &r)) {
@@ -210,7 +217,7 @@ copies_tell_absence(struct worker *w, struct store_txn *t)
             journal_put(w->node->journal, w->index, w->ctx, &r);
         }
         if (w->view) {
-            tell_all(w, t, &r);
+            tell_all(x, t, &r);
         }
     }
     store_unlock(t);
@@ -274,7 +281,7 @@ copies_hand_over(struct link *l)
     bool gap = l->gap;
 
     for (const struct request *r = l->first; r && !gap; r = r->next) {
-        gap = r->is_copies && !r->is_offer && r->has_gap;
+        gap = r->kind == REQUEST_RECORDS && r->has_gap;
     }
     if (gap) {
         atomic_store_explicit(&l->peers->worker->node->gap, true, memory_order_release);
@@ -324,7 +331,7 @@ copies_again(struct link *l, struct request *r)
     const struct view_node *n = place == VIEW_NOBODY ? NULL : &v->node[place];
     bool is_here = !l->is_gone && n && !node_is_out(n);
 
-    if (r->is_offer) {
+    if (r->kind == REQUEST_OFFER) {
         offers_lost(r);
         return;
     }
@@ -360,7 +367,7 @@ copies_merged(struct link *l, const struct peer_frame *f)
     struct request *r = peers_request(l->peers, f->id);
     bool refused = (f->flags & PEER_REFUSED) != 0 && !flush_is_ours(l->peers->worker, f->ring);
 
-    if (!r || r->link != l || !r->is_copies || r->is_offer) {
+    if (!r || r->link != l || r->kind != REQUEST_RECORDS) {
         return;
     }
     if (refused) {

@@ -9,7 +9,7 @@
  * All calls: the worker's thread; copies_tell() with the key locked.
  */
 #pragma once
-#include "node/worker.h"
+#include "node/exec_ctx.h"
 #include "store/store.h"
 #include "vocab/command.h"
 #include "vocab/reply.h"
@@ -22,16 +22,16 @@ struct request;
 struct txq_segment;
 
 /* Unlocks a key, and tells the journal and the others what became of it. */
-void copies_tell(struct worker *w, struct store_txn *t);
+void copies_tell(struct exec_ctx *x, struct store_txn *t);
 /* The same if it is not there, but others may still hold it. */
-void copies_tell_absence(struct worker *w, struct store_txn *t);
+void copies_tell_absence(struct exec_ctx *x, struct store_txn *t);
 
 /* Ends a transaction.  A lone node without a journal pays one look. */
 static inline void
-copies_unlock(struct worker *w, struct store_txn *t)
+copies_unlock(struct exec_ctx *x, struct store_txn *t)
 {
-    if (__builtin_expect(w->tells, 0) && t->changed) {
-        copies_tell(w, t);
+    if (__builtin_expect(x->worker->tells, 0) && t->changed) {
+        copies_tell(x, t);
     } else {
         store_unlock(t);
     }

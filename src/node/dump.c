@@ -161,8 +161,9 @@ dump_step(struct dump *d, struct worker *w, bool *ret_done)
 }
 
 void
-dump_class(struct worker *w, uint8_t class_id, uint32_t limit, struct reply *r)
+dump_class(struct exec_ctx *x, uint8_t class_id, uint32_t limit, struct reply *r)
 {
+    struct worker *w = x->worker;
     struct dump *d = dump_new(DUMP_CLASS, 0);
     bool ok, done = false;
 
@@ -175,13 +176,13 @@ dump_class(struct worker *w, uint8_t class_id, uint32_t limit, struct reply *r)
     w->blob.len = 0;
     do {
         ok = dump_append(d, w, &done);
-    } while (ok && !done && w->client.is_datagram);
+    } while (ok && !done && x->client->is_datagram);
     if (ok) {
         r->code = RPL_BLOB;
         r->value = slice_of(w->blob.ptr, w->blob.len);
     }
     if (ok && !done) {
-        w->made_dump = d;
+        x->client->dump = d;
     } else {
         dump_free(d);
     }

@@ -8,6 +8,7 @@
  */
 #pragma once
 #include "base/err.h"
+#include "node/exec_ctx.h"
 #include "node/worker.h"
 #include <stdbool.h>
 #include <stdint.h>
@@ -24,9 +25,9 @@ struct dump;
 struct dump *dump_new(enum dump_kind kind, uint64_t classes);
 /*
  * Answers "stats cachedump" with at most limit items (0: no limit) and 2 MiB.  *r holds the first
- * lines; w->made_dump is set if more follow.  A datagram gets all lines at once.
+ * lines; x->client->dump is set if more follow.  A datagram gets all lines at once.
  */
-void dump_class(struct worker *w, uint8_t class_id, uint32_t limit, struct reply *r);
+void dump_class(struct exec_ctx *x, uint8_t class_id, uint32_t limit, struct reply *r);
 /* Returns the command that the dump answers. */
 enum op dump_op(const struct dump *d);
 /* NULL is fine. */

@@ -8,7 +8,7 @@
 #pragma once
 #include "base/slice.h"
 #include "base/spin.h"
-#include "node/conns.h"
+#include "vocab/client_addr.h"
 #include <stdatomic.h>
 
 #define EXCHANGE_MECHANISM_MAX 32u   /* bytes of a mechanism's name */

@@ -13,13 +13,14 @@
  * One command: fills *r.  item is the value of a storing command that was streamed (taken), else
  * NULL.
  */
-typedef void exec_fn(struct worker *w, const struct command *c, struct item *item, struct reply *r);
+typedef void exec_fn(struct exec_ctx *x, const struct command *c, struct item *item,
+                     struct reply *r);
 
 /* exec_store.c */
 exec_fn exec_store_run; /* set, add, replace, append, prepend, cas, ms */
-struct item *exec_store_reserve(struct worker *w, const struct command *c, struct reply *r);
+struct item *exec_store_reserve(struct exec_ctx *x, const struct command *c, struct reply *r);
 struct item *exec_store_hold(struct worker *w, const struct command *c);
-void exec_store_starved(struct worker *w, const struct command *c, struct reply *r);
+void exec_store_starved(struct exec_ctx *x, const struct command *c, struct reply *r);
 
 /* exec_arith.c */
 exec_fn exec_arith_run; /* incr, decr, ma */
@@ -56,7 +57,7 @@ void exec_keys_run(struct worker *w, const struct words *words, struct reply *r)
 exec_fn exec_slabs, exec_lru, exec_lru_crawler, exec_watch;
 
 /* observe.c: what "stats detail" and watchers are to know of a command that was executed. */
-void observe_command(struct worker *w, const struct command *c, const struct reply *r);
+void observe_command(struct exec_ctx *x, const struct command *c, const struct reply *r);
 /* The store's own doings, as far as they are watched. */
 void observe_store(struct worker *w);
 
@@ -69,15 +70,15 @@ exec_is_observed(const struct worker *w)
 
 /* Notes what a command found under its key, before it changes it. */
 static inline void
-exec_saw(struct worker *w, enum store_found found, const struct store_hit *h)
+exec_saw(struct exec_ctx *x, enum store_found found, const struct store_hit *h)
 {
-    if (exec_is_observed(w)) {
+    if (exec_is_observed(x->worker)) {
         bool hit = found == STORE_HIT;
 
-        w->sight.looked = true;
-        w->sight.found = found;
-        w->sight.class_id = hit ? h->class_id : 0;
-        w->sight.value_len = hit ? h->value_len : 0;
+        x->trace.looked = true;
+        x->trace.found = found;
+        x->trace.class_id = hit ? h->class_id : 0;
+        x->trace.value_len = hit ? h->value_len : 0;
     }
 }
 
@@ -183,10 +184,10 @@ exec_new_expiry(const struct worker *w, const struct command *c, uint8_t before)
 
 /* The key is not there, and its client wants it to be so: others may still hold a copy. */
 static inline void
-exec_unlock_absent(struct worker *w, struct store_txn *t)
+exec_unlock_absent(struct exec_ctx *x, struct store_txn *t)
 {
-    if (__builtin_expect(w->tells, 0)) {
-        copies_tell_absence(w, t);
+    if (__builtin_expect(x->worker->tells, 0)) {
+        copies_tell_absence(x, t);
     } else {
         store_unlock(t);
     }
@@ -194,16 +195,16 @@ exec_unlock_absent(struct worker *w, struct store_txn *t)
 
 /* Removes a key whose new value cannot be stored: better no value than an old one. */
 static inline void
-exec_forget(struct worker *w, const struct command *c)
+exec_forget(struct exec_ctx *x, const struct command *c)
 {
     struct store_txn t;
 
-    store_lock(w->ctx, c->key, c->hash, &t);
-    exec_count_gone(w, t.found);
+    store_lock(x->worker->ctx, c->key, c->hash, &t);
+    exec_count_gone(x->worker, t.found);
     if (!t.old) {
-        exec_unlock_absent(w, &t);
+        exec_unlock_absent(x, &t);
         return;
     }
     store_remove(&t);
-    copies_unlock(w, &t);
+    copies_unlock(x, &t);
 }

@@ -6,7 +6,7 @@
 #include "node/exec.h"
 #include "base/tokenize.h"
 #include "node/journal.h"
-#include "node/login.h"
+#include "node/login_check.h"
 #include "node/stats.h"
 
 #include <assert.h>
@@ -20,34 +20,35 @@
 #define MEMLIMIT_MB_MAX 1000000000
 
 void
-exec_error(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_error(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
-    (void)w;
+    (void)x;
     (void)item;
     r->code = c->error;
 }
 
 void
-exec_meta_noop(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_meta_noop(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
-    (void)w;
+    (void)x;
     (void)c;
     (void)item;
     r->code = RPL_META_NOOP;
 }
 
 void
-exec_noop(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_noop(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
-    (void)w;
+    (void)x;
     (void)c;
     (void)item;
     r->code = RPL_OK;
 }
 
 void
-exec_flush(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_flush(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
+    struct worker *w = x->worker;
     bool refused = !w->node->settings->admin.flush_enabled;
     uint64_t version;
     uint32_t at;
@@ -67,7 +68,7 @@ exec_flush(struct worker *w, const struct command *c, struct item *item, struct 
     /* No time, or one that is over, means now. */
     at = c->has_exptime && c->exptime > 0 ? store_expiry(w->ctx, c->exptime) : 0;
     version = store_flush_stamp(w->ctx, at);
-    if (w->request != 0 && c->cas > version) {
+    if (x->request != 0 && c->cas > version) {
         version = c->cas; /* of the node that was asked: what is on its way among us is to go too */
     }
     store_flush_below(w->ctx, at, version);
@@ -78,9 +79,9 @@ exec_flush(struct worker *w, const struct command *c, struct item *item, struct 
 }
 
 void
-exec_version(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_version(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
-    (void)w;
+    (void)x;
     (void)c;
     (void)item;
     r->code = RPL_VERSION;
@@ -88,40 +89,40 @@ exec_version(struct worker *w, const struct command *c, struct item *item, struc
 }
 
 void
-exec_verbosity(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_verbosity(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
     int64_t level = c->delta < VERBOSITY_MAX ? (int64_t)c->delta : VERBOSITY_MAX;
 
     (void)item;
-    __atomic_store_n(&w->node->settings->admin.verbosity, level, __ATOMIC_RELAXED);
+    __atomic_store_n(&x->worker->node->settings->admin.verbosity, level, __ATOMIC_RELAXED);
     r->code = RPL_OK;
 }
 
 void
-exec_quit(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_quit(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
-    (void)w;
+    (void)x;
     (void)item;
     /* The binary protocol says goodbye. */
     r->code = c->protocol == PROTO_BINARY && c->close_after ? RPL_OK : RPL_CLOSE;
 }
 
 void
-exec_stats(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_stats(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
     (void)item;
-    stats_run(w, c, r);
+    stats_run(x, c, r);
 }
 
 void
-exec_shutdown(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_shutdown(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
     struct words words;
     struct slice mode;
     int request = NODE_REQUEST_STOP;
 
     (void)item;
-    if (!w->node->settings->admin.shutdown_command) {
+    if (!x->worker->node->settings->admin.shutdown_command) {
         r->code = RPL_SHUTDOWN_REFUSED;
         return;
     }
@@ -133,14 +134,14 @@ exec_shutdown(struct worker *w, const struct command *c, struct item *item, stru
         r->code = RPL_SHUTDOWN_MODE;
         return;
     }
-    atomic_store_explicit(&w->node->request, request, memory_order_relaxed);
+    atomic_store_explicit(&x->worker->node->request, request, memory_order_relaxed);
     r->code = RPL_CLOSE;
 }
 
 void
-exec_cache_memlimit(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_cache_memlimit(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
-    struct settings_store *s = &w->node->settings->store;
+    struct settings_store *s = &x->worker->node->settings->store;
     size_t bytes;
 
     (void)item;
@@ -153,7 +154,7 @@ exec_cache_memlimit(struct worker *w, const struct command *c, struct item *item
         return;
     }
     bytes = (size_t)c->delta << 20;
-    if (!store_set_limit(w->node->store, bytes)) {
+    if (!store_set_limit(x->worker->node->store, bytes)) {
         r->code = RPL_MEMLIMIT_BOUNDS;
         return;
     }
@@ -163,20 +164,21 @@ exec_cache_memlimit(struct worker *w, const struct command *c, struct item *item
 
 /* Lists the mechanisms.  On a node with users, logins go to login_sasl_step() instead. */
 void
-exec_sasl(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_sasl(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
     (void)item;
-    if (w->node->auth && c->op == OP_SASL_LIST) {
+    if (x->worker->node->auth && c->op == OP_SASL_LIST) {
         r->code = RPL_BLOB;
-        r->value = login_sasl_mechanisms(w);
+        r->value = login_sasl_mechanisms(x->worker);
     } else {
         r->code = RPL_BIN_UNKNOWN;
     }
 }
 
 void
-exec_refresh_certs(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_refresh_certs(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
+    struct worker *w = x->worker;
     const struct node_certs *certs = &w->node->certs;
     struct err_detail d = { "" };
 
@@ -198,11 +200,11 @@ exec_refresh_certs(struct worker *w, const struct command *c, struct item *item,
  * it and "debugtime r" lets it go on.  A clock that was stopped jumps to where it would have been.
  */
 void
-exec_debugtime(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_debugtime(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
     (void)item;
 #ifdef MAGPIE_DEBUG
-    struct node *n = w->node;
+    struct node *n = x->worker->node;
     struct words words;
     struct slice what;
     int32_t seconds;
@@ -211,7 +213,7 @@ exec_debugtime(struct worker *w, const struct command *c, struct item *item, str
     what = words.word[0];
     r->code = RPL_OK;
     if (slice_is(what, "p")) {
-        atomic_store_explicit(&n->clock_held, w->now, memory_order_relaxed);
+        atomic_store_explicit(&n->clock_held, x->worker->now, memory_order_relaxed);
     } else if (slice_is(what, "r")) {
         atomic_store_explicit(&n->clock_held, 0, memory_order_relaxed);
     } else if (num_parse_i32(what, &seconds)) {
@@ -224,7 +226,7 @@ exec_debugtime(struct worker *w, const struct command *c, struct item *item, str
         r->code = RPL_ERROR;
     }
 #else
-    (void)w;
+    (void)x;
     (void)c;
     r->code = RPL_ERROR;
 #endif

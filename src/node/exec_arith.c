@@ -134,8 +134,9 @@ sum_publish(struct worker *w, struct store_txn *t, struct store_spec *spec, stru
 
 /* The counter is not there. */
 static enum reply_code
-sum_create(struct worker *w, const struct command *c, const struct sum *s, struct store_txn *t)
+sum_create(struct exec_ctx *x, const struct command *c, const struct sum *s, struct store_txn *t)
 {
+    struct worker *w = x->worker;
     char digits[NUM_PRINT_MAX];
     size_t len = num_print_u64(digits, s->initial);
     struct store_spec spec = { .cas = s->new_cas,
@@ -146,12 +147,12 @@ sum_create(struct worker *w, const struct command *c, const struct sum *s, struc
                                           : exec_expiry(w, s->new_time);
     code = sum_publish(w, t, &spec, slice_of(digits, len));
     if (exec_is_observed(w) && code == RPL_NUMBER) {
-        w->sight.stored = true;
-        w->sight.status = RPL_STORED;
-        w->sight.command = "add";
-        w->sight.new_class = t->hit.class_id;
-        w->sight.new_len = (uint32_t)len;
-        w->sight.ttl = spec.expires > store_seconds(w->ctx) ? spec.expires - store_seconds(w->ctx)
+        x->trace.stored = true;
+        x->trace.status = RPL_STORED;
+        x->trace.command = "add";
+        x->trace.new_class = t->hit.class_id;
+        x->trace.new_len = (uint32_t)len;
+        x->trace.ttl = spec.expires > store_seconds(w->ctx) ? spec.expires - store_seconds(w->ctx)
                                                             : 0;
     }
     return code == RPL_NO_MEMORY_INCR ? RPL_NO_MEMORY_ITEM : code;
@@ -212,9 +213,10 @@ sum_retime(struct worker *w, const struct command *c, struct store_txn *t, struc
 }
 
 static enum reply_code
-sum_run(struct worker *w, const struct command *c, const struct sum *s, struct store_txn *t,
+sum_run(struct exec_ctx *x, const struct command *c, const struct sum *s, struct store_txn *t,
         struct reply *r)
 {
+    struct worker *w = x->worker;
     enum reply_code code;
 
     exec_count_gone(w, t->found);
@@ -224,7 +226,7 @@ sum_run(struct worker *w, const struct command *c, const struct sum *s, struct s
     }
     if (!t->old) {
         r->number = s->initial;
-        code = sum_create(w, c, s, t);
+        code = sum_create(x, c, s, t);
         if (c->op == OP_META_ARITH) {
             r->ttl = exec_ttl(w, exec_new_expiry(w, c, c->meta.at_t));
         }
@@ -249,7 +251,7 @@ sum_run(struct worker *w, const struct command *c, const struct sum *s, struct s
 }
 
 void
-exec_arith_run(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_arith_run(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
     struct store_txn t;
     struct sum s;
@@ -260,10 +262,10 @@ exec_arith_run(struct worker *w, const struct command *c, struct item *item, str
         return;
     }
     r->key_binary = c->op == OP_META_ARITH && c->key_binary;
-    store_lock(w->ctx, c->key, c->hash, &t);
-    exec_saw(w, t.found, &t.hit);
-    r->code = sum_run(w, c, &s, &t, r);
-    copies_unlock(w, &t);
+    store_lock(x->worker->ctx, c->key, c->hash, &t);
+    exec_saw(x, t.found, &t.hit);
+    r->code = sum_run(x, c, &s, &t, r);
+    copies_unlock(x, &t);
     /* "ma" shows the number only to who asks for it. */
     if (r->code == RPL_NUMBER && c->op == OP_META_ARITH && !exec_has(c, 'v')) {
         r->code = RPL_DONE;
@@ -316,18 +318,19 @@ signed_run(struct worker *w, const struct command *c, struct store_txn *t, int64
 }
 
 void
-exec_arith_count(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_arith_count(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
+    struct worker *w = x->worker;
     struct sum s = { .subtract = (int64_t)c->delta < 0 };
     struct store_txn t;
     int64_t number;
 
     (void)item;
     store_lock(w->ctx, c->key, c->hash, &t);
-    exec_saw(w, t.found, &t.hit);
+    exec_saw(x, t.found, &t.hit);
     exec_count_gone(w, t.found);
     sum_count(w, &s, t.old ? STORE_HIT : STORE_MISS, t.old ? t.hit.class_id : 0);
     r->code = signed_run(w, c, &t, &number);
     r->number = (uint64_t)number;
-    copies_unlock(w, &t);
+    copies_unlock(x, &t);
 }

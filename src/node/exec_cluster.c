@@ -104,8 +104,9 @@ list_add(struct buf *b, const struct view *v)
 /* -- the commands ------------------------------------------------------------------------------ */
 
 void
-exec_config(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_config(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
+    struct worker *w = x->worker;
     struct buf list = { 0 };
     struct words words;
 
@@ -149,11 +150,11 @@ exec_cluster_value(struct worker *w, struct reply *r)
 
 /* Who is heard may take keys away from nodes. */
 static bool
-operator_may(const struct worker *w)
+operator_may(const struct exec_ctx *x)
 {
-    switch ((enum settings_commands)w->node->settings->admin.cluster_commands) {
+    switch ((enum settings_commands)x->worker->node->settings->admin.cluster_commands) {
     case SETTINGS_COMMANDS_LOCAL:
-        return w->client.row && conn_is_local(w->client.row);
+        return x->client->row && conn_is_local(x->client->row);
     case SETTINGS_COMMANDS_YES:
         return true;
     case SETTINGS_COMMANDS_NO:
@@ -246,8 +247,9 @@ cluster_join(struct worker *w, struct slice place)
 }
 
 void
-exec_cluster(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_cluster(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
+    struct worker *w = x->worker;
     struct words words;
 
     (void)item;
@@ -256,7 +258,7 @@ exec_cluster(struct worker *w, const struct command *c, struct item *item, struc
         r->code = RPL_ERROR; /* as a memcached that has never heard of it */
     } else if (exec_where(w, &words, r)) {
         return;
-    } else if (!operator_may(w)) {
+    } else if (!operator_may(x)) {
         r->code = RPL_CLUSTER_REFUSED;
     } else if (words.count == 1 &&
                (slice_is(words.word[0], "drain") || slice_is(words.word[0], "leave"))) {

@@ -136,9 +136,10 @@ get_created(struct worker *w, const struct command *c, struct store_txn *t, stru
 }
 
 static void
-get_locked(struct worker *w, const struct command *c, const struct store_hit *before,
+get_locked(struct exec_ctx *x, const struct command *c, const struct store_hit *before,
            struct reply *r)
 {
+    struct worker *w = x->worker;
     struct store_txn t;
     enum store_found found;
     uint8_t class_id;
@@ -146,7 +147,7 @@ get_locked(struct worker *w, const struct command *c, const struct store_hit *be
 
     store_lock(w->ctx, c->key, c->hash, &t);
     found = t.found;
-    exec_saw(w, found, &t.hit);
+    exec_saw(x, found, &t.hit);
     if (t.old) {
         get_change(w, c, &t, before, r);
     } else if (!exec_has(c, 'N')) {
@@ -158,7 +159,7 @@ get_locked(struct worker *w, const struct command *c, const struct store_hit *be
         r->code = RPL_NO_MEMORY_ITEM;
     }
     class_id = t.old ? t.hit.class_id : 0;
-    copies_unlock(w, &t);
+    copies_unlock(x, &t);
     if (created) {
         exec_count_gone(w, found);
         found = STORE_HIT;
@@ -171,8 +172,9 @@ get_locked(struct worker *w, const struct command *c, const struct store_hit *be
 }
 
 void
-exec_meta_get(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_meta_get(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
+    struct worker *w = x->worker;
     struct store_hit h;
     int options = (exec_has(c, 'v') ? 0 : STORE_NO_VALUE) | (exec_has(c, 'u') ? STORE_PEEK : 0);
     enum store_found found;
@@ -180,20 +182,20 @@ exec_meta_get(struct worker *w, const struct command *c, struct item *item, stru
     (void)item; /* it brings no value */
     r->key_binary = c->key_binary;
     if (exec_has(c, 'T')) {
-        get_locked(w, c, NULL, r);
+        get_locked(x, c, NULL, r);
         return;
     }
     /* Most readers change nothing but the access time: no lock for them. */
     found = store_get(w->ctx, c->key, c->hash, options, &h);
-    exec_saw(w, found, &h);
+    exec_saw(x, found, &h);
     if (found != STORE_HIT && exec_has(c, 'N')) {
         exec_count_gone(w, found); /* and is gone: nobody will meet it again */
-        get_locked(w, c, NULL, r);
+        get_locked(x, c, NULL, r);
     } else if (found == STORE_HIT && get_wins(w, c, &h)) {
         if (h.pinned) {
             store_unpin(w->ctx, h.pinned);
         }
-        get_locked(w, c, &h, r);
+        get_locked(x, c, &h, r);
     } else if (found == STORE_HIT) {
         get_describe(w, &h, r);
         get_value(w, c, &h, r);
@@ -278,19 +280,19 @@ delete_run(struct worker *w, const struct command *c, struct store_txn *t, struc
 }
 
 void
-exec_meta_delete(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_meta_delete(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
     struct store_txn t;
 
     (void)item; /* it brings no value */
     r->key_binary = c->key_binary;
-    store_lock(w->ctx, c->key, c->hash, &t);
-    exec_saw(w, t.found, &t.hit);
-    r->code = delete_run(w, c, &t, r);
+    store_lock(x->worker->ctx, c->key, c->hash, &t);
+    exec_saw(x, t.found, &t.hit);
+    r->code = delete_run(x->worker, c, &t, r);
     if (r->code == RPL_NOT_FOUND) {
-        exec_unlock_absent(w, &t);
+        exec_unlock_absent(x, &t);
     } else {
-        copies_unlock(w, &t);
+        copies_unlock(x, &t);
     }
 }
 
@@ -310,8 +312,9 @@ debug_key(const struct command *c, const struct store_hit *h, char *out, size_t 
 }
 
 void
-exec_meta_debug(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_meta_debug(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
+    struct worker *w = x->worker;
     char key[BASE64_TEXT_LEN(KEY_MAX)];
     uint32_t now = store_seconds(w->ctx);
     enum store_found found;

@@ -15,14 +15,15 @@ ms_left(const struct worker *w, uint32_t expires)
 }
 
 void
-exec_look(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_look(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
+    struct worker *w = x->worker;
     struct store_hit h;
     enum store_found found =
         store_get(w->ctx, c->key, c->hash, STORE_PEEK | STORE_NO_VALUE, &h);
 
     (void)item;
-    exec_saw(w, found, &h);
+    exec_saw(x, found, &h);
     if (found != STORE_HIT) {
         exec_count_gone(w, found);
         r->code = RPL_MISS;
@@ -43,15 +44,16 @@ expire_may(uint32_t options, uint32_t old, uint32_t fresh)
 }
 
 void
-exec_expire(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_expire(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
+    struct worker *w = x->worker;
     uint32_t expires = c->has_exptime ? exec_expiry(w, c->exptime) : 0;
     struct store_txn t;
     uint8_t class_id = 0;
 
     (void)item;
     store_lock(w->ctx, c->key, c->hash, &t);
-    exec_saw(w, t.found, &t.hit);
+    exec_saw(x, t.found, &t.hit);
     r->code = RPL_NOT_FOUND;
     if (t.old) {
         class_id = t.hit.class_id;
@@ -64,7 +66,7 @@ exec_expire(struct worker *w, const struct command *c, struct item *item, struct
             }
         }
     }
-    copies_unlock(w, &t);
+    copies_unlock(x, &t);
     exec_count_touch(w, t.found, class_id);
 }
 

@@ -119,34 +119,34 @@ put_spec(const struct worker *w, const struct command *c, const struct put *p,
 
 /* Notes for observers what became of the value. */
 static __attribute__((cold, noinline)) void
-put_saw(struct worker *w, const struct command *c, const struct put *p, const struct reply *r,
+put_saw(struct exec_ctx *x, const struct command *c, const struct put *p, const struct reply *r,
         uint8_t class_id)
 {
     static const char *const word[] = { "set",   "add",    "replace",
                                         "merge", "append", "prepend" };
-    uint32_t now = store_seconds(w->ctx), expires = put_expiry(w, c, p);
+    uint32_t now = store_seconds(x->worker->ctx), expires = put_expiry(x->worker, c, p);
 
-    w->sight.stored = true;
-    w->sight.status = r->code;
-    w->sight.command = p->compare && !put_joins(p) ? "cas" : word[p->mode];
-    w->sight.new_class = class_id;
-    w->sight.new_len = r->value_len;
-    w->sight.ttl = expires > now ? expires - now : 0;
+    x->trace.stored = true;
+    x->trace.status = r->code;
+    x->trace.command = p->compare && !put_joins(p) ? "cas" : word[p->mode];
+    x->trace.new_class = class_id;
+    x->trace.new_len = r->value_len;
+    x->trace.ttl = expires > now ? expires - now : 0;
 }
 
 /* There is no item for the value: the old one goes if it must. */
 static void
-put_refuse(struct worker *w, const struct command *c, const struct put *p, enum reply_code code,
+put_refuse(struct exec_ctx *x, const struct command *c, const struct put *p, enum reply_code code,
            struct reply *r)
 {
     r->code = code;
-    metric_add(&w->metrics, code == RPL_TOO_LARGE ? M_TOO_LARGE : M_NO_MEMORY, 1);
-    if (exec_is_observed(w)) {
+    metric_add(&x->worker->metrics, code == RPL_TOO_LARGE ? M_TOO_LARGE : M_NO_MEMORY, 1);
+    if (exec_is_observed(x->worker)) {
         r->value_len = c->value_len;
-        put_saw(w, c, p, r, 0);
+        put_saw(x, c, p, r, 0);
     }
     if (p->clears) {
-        exec_forget(w, c);
+        exec_forget(x, c);
     }
 }
 
@@ -155,26 +155,27 @@ put_refuse(struct worker *w, const struct command *c, const struct put *p, enum 
  * must.  streamed: the value comes later.
  */
 static struct item *
-put_reserve(struct worker *w, const struct command *c, const struct put *p, bool streamed,
+put_reserve(struct exec_ctx *x, const struct command *c, const struct put *p, bool streamed,
             struct reply *r)
 {
+    struct worker *w = x->worker;
     struct store_spec spec;
     struct item *item;
 
     put_spec(w, c, p, &spec);
     if (!store_fits(w->node->store, &spec)) {
-        put_refuse(w, c, p, RPL_TOO_LARGE, r);
+        put_refuse(x, c, p, RPL_TOO_LARGE, r);
         return NULL;
     }
     item = streamed ? store_begin(w->ctx, &spec) : store_alloc(w->ctx, &spec);
     if (!item) {
-        put_refuse(w, c, p, RPL_NO_MEMORY, r);
+        put_refuse(x, c, p, RPL_NO_MEMORY, r);
     }
     return item;
 }
 
 struct item *
-exec_store_reserve(struct worker *w, const struct command *c, struct reply *r)
+exec_store_reserve(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct put p;
 
@@ -182,7 +183,7 @@ exec_store_reserve(struct worker *w, const struct command *c, struct reply *r)
         r->code = RPL_META_SET_MODE;
         return NULL;
     }
-    return put_reserve(w, c, &p, true, r);
+    return put_reserve(x, c, &p, true, r);
 }
 
 struct item *
@@ -199,8 +200,9 @@ exec_store_hold(struct worker *w, const struct command *c)
 }
 
 void
-exec_store_starved(struct worker *w, const struct command *c, struct reply *r)
+exec_store_starved(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
+    struct worker *w = x->worker;
     struct put p;
     struct store_spec spec;
     bool known = put_read(c, &p);
@@ -208,7 +210,7 @@ exec_store_starved(struct worker *w, const struct command *c, struct reply *r)
     assert(known); /* exec_store_reserve() made an item for it */
     put_spec(w, c, &p, &spec);
     /* memcached takes all memory before it reads, if it can be one chunk. */
-    put_refuse(w, c, &p,
+    put_refuse(x, c, &p,
                store_is_chunked(w->node->store, &spec) ? RPL_NO_MEMORY_READ : RPL_NO_MEMORY, r);
 }
 
@@ -360,9 +362,10 @@ put_return(struct worker *w, const struct reply *old, struct reply *r)
  * may have options; known when this is compiled, because all others come by here too.
  */
 static inline __attribute__((always_inline)) void
-put_run(struct worker *w, const struct command *c, const struct put *p, struct item **item,
+put_run(struct exec_ctx *x, const struct command *c, const struct put *p, struct item **item,
         struct reply *r, const bool is_redis)
 {
+    struct worker *w = x->worker;
     const bool returns = is_redis && (c->opaque & RESP_RETURN) != 0;
     const bool keeps = is_redis && (c->opaque & RESP_KEEP_TTL) != 0;
     enum reply_code code;
@@ -372,7 +375,7 @@ put_run(struct worker *w, const struct command *c, const struct put *p, struct i
     uint8_t class_id = *item ? item_class(w->node->store, *item) : 0;
 
     store_lock(w->ctx, c->key, c->hash, &t);
-    exec_saw(w, t.found, &t.hit);
+    exec_saw(x, t.found, &t.hit);
     exec_count_gone(w, t.found);
     code = put_decide(p, c, &t, &stale);
     if (returns && !put_look(w, &t, &old)) {
@@ -391,11 +394,11 @@ put_run(struct worker *w, const struct command *c, const struct put *p, struct i
         store_remove(&t);
     }
     class_id = t.old ? t.hit.class_id : class_id;
-    copies_unlock(w, &t);
+    copies_unlock(x, &t);
     put_count(w, p, code, class_id);
     r->code = code;
     if (exec_is_observed(w)) {
-        put_saw(w, c, p, r, class_id);
+        put_saw(x, c, p, r, class_id);
     }
     if (returns) {
         put_return(w, &old, r);
@@ -403,10 +406,10 @@ put_run(struct worker *w, const struct command *c, const struct put *p, struct i
 }
 
 static __attribute__((cold, noinline)) void
-put_run_redis(struct worker *w, const struct command *c, const struct put *p, struct item **item,
+put_run_redis(struct exec_ctx *x, const struct command *c, const struct put *p, struct item **item,
               struct reply *r)
 {
-    put_run(w, c, p, item, r, true);
+    put_run(x, c, p, item, r, true);
 }
 
 /*
@@ -414,9 +417,10 @@ put_run_redis(struct worker *w, const struct command *c, const struct put *p, st
  * unless something newer is here, or is known to have been.  I: its client had marked it as stale.
  */
 static __attribute__((cold, noinline)) void
-put_merge(struct worker *w, const struct command *c, const struct put *p, struct item **item,
+put_merge(struct exec_ctx *x, const struct command *c, const struct put *p, struct item **item,
           struct reply *r)
 {
+    struct worker *w = x->worker;
     struct store_record record = {
         .key = c->key,
         .item = *item,
@@ -438,20 +442,21 @@ put_merge(struct worker *w, const struct command *c, const struct put *p, struct
     enum store_merged merged = store_merge_lock(w->ctx, &record, &t);
     r->code = merged == STORE_MERGED ? RPL_STORED : RPL_NOT_STORED;
     if (merged != STORE_FUTURE) {
-        copies_unlock(w, &t);
+        copies_unlock(x, &t);
     }
     r->has_item = merged == STORE_MERGED;
     r->cas = record.version;
     r->client_flags = record.client_flags;
     put_count(w, p, r->code, class_id);
     if (exec_is_observed(w)) {
-        put_saw(w, c, p, r, class_id);
+        put_saw(x, c, p, r, class_id);
     }
 }
 
 void
-exec_store_run(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_store_run(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
+    struct worker *w = x->worker;
     struct put p;
 
     if (!put_read(c, &p)) {
@@ -460,7 +465,7 @@ exec_store_run(struct worker *w, const struct command *c, struct item *item, str
         return;
     }
     if (!item && (!put_joins(&p) || p.create)) {
-        item = put_reserve(w, c, &p, false, r);
+        item = put_reserve(x, c, &p, false, r);
         if (!item) {
             return;
         }
@@ -469,11 +474,11 @@ exec_store_run(struct worker *w, const struct command *c, struct item *item, str
     r->value_len = c->value_len;
     r->key_binary = c->op == OP_META_SET && c->key_binary;
     if (__builtin_expect(p.mode == PUT_MERGE, 0)) {
-        put_merge(w, c, &p, &item, r);
+        put_merge(x, c, &p, &item, r);
     } else if (__builtin_expect(c->protocol == PROTO_RESP, 0)) {
-        put_run_redis(w, c, &p, &item, r);
+        put_run_redis(x, c, &p, &item, r);
     } else {
-        put_run(w, c, &p, &item, r, false);
+        put_run(x, c, &p, &item, r, false);
         if (c->protocol == PROTO_BINARY) {
             r->code = put_binary_code(&p, r->code);
         }

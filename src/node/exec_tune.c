@@ -104,7 +104,7 @@ slabs_automove(struct worker *w, const struct words *words)
 }
 
 void
-exec_slabs(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_slabs(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
     struct words words;
 
@@ -112,9 +112,9 @@ exec_slabs(struct worker *w, const struct command *c, struct item *item, struct 
     words_split(c->args, &words);
     r->code = RPL_ERROR;
     if (slice_is(words.word[0], "reassign") && words.count == 3) {
-        r->code = slabs_reassign(w, &words);
+        r->code = slabs_reassign(x->worker, &words);
     } else if (slice_is(words.word[0], "automove") && words.count >= 2) {
-        r->code = slabs_automove(w, &words);
+        r->code = slabs_automove(x->worker, &words);
     }
 }
 
@@ -185,8 +185,9 @@ lru_temp_ttl(struct worker *w, struct slice word)
 }
 
 void
-exec_lru(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_lru(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
+    struct worker *w = x->worker;
     bool maintained = w->node->settings->store.lru_maintainer;
     struct words words;
     struct slice mode;
@@ -265,18 +266,18 @@ crawler_crawl(struct worker *w, struct slice list)
 }
 
 static enum reply_code
-crawler_dump(struct worker *w, enum dump_kind kind, struct slice list)
+crawler_dump(struct exec_ctx *x, enum dump_kind kind, struct slice list)
 {
     bool meta = kind == DUMP_META;
     uint64_t classes = 0;
 
-    if (w->client.is_datagram) {
+    if (x->client->is_datagram) {
         return RPL_ERROR; /* there is nobody to send the rest to */
     }
-    if (!w->node->settings->admin.dump_enabled) {
+    if (!x->worker->node->settings->admin.dump_enabled) {
         return meta ? RPL_METADUMP_REFUSED : RPL_MGDUMP_REFUSED;
     }
-    if (worker_owes(w)) {
+    if (dialog_owes(x->client)) {
         return meta ? RPL_METADUMP_PIPELINED : RPL_MGDUMP_PIPELINED;
     }
     if (slice_is(list, "hash")) {
@@ -287,9 +288,9 @@ crawler_dump(struct worker *w, enum dump_kind kind, struct slice list)
     if (classes == 0) {
         return RPL_CRAWLER_NOTHING;
     }
-    assert(!w->made_dump);
-    w->made_dump = dump_new(kind, classes);
-    return w->made_dump ? RPL_DUMPING : RPL_NO_MEMORY_STATS;
+    assert(!x->client->dump);
+    x->client->dump = dump_new(kind, classes);
+    return x->client->dump ? RPL_DUMPING : RPL_NO_MEMORY_STATS;
 }
 
 static enum reply_code
@@ -310,8 +311,9 @@ crawler_value(struct worker *w, const struct words *words)
 
 /* Commands with something behind their word. */
 static enum reply_code
-crawler_run(struct worker *w, const struct words *words)
+crawler_run(struct exec_ctx *x, const struct words *words)
 {
+    struct worker *w = x->worker;
     struct slice what = words->word[0], value = words->word[1];
     bool work = slice_is(what, "crawl") || slice_is(what, "metadump") || slice_is(what, "mgdump");
 
@@ -322,7 +324,7 @@ crawler_run(struct worker *w, const struct words *words)
         return crawler_crawl(w, value);
     }
     if (work) {
-        return crawler_dump(w, slice_is(what, "metadump") ? DUMP_META : DUMP_MG, value);
+        return crawler_dump(x, slice_is(what, "metadump") ? DUMP_META : DUMP_MG, value);
     }
     if (slice_is(what, "sleep") || slice_is(what, "tocrawl")) {
         return crawler_value(w, words);
@@ -348,7 +350,7 @@ crawler_switch(struct worker *w, struct slice what)
 }
 
 void
-exec_lru_crawler(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_lru_crawler(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
     struct words words;
 
@@ -356,19 +358,21 @@ exec_lru_crawler(struct worker *w, const struct command *c, struct item *item, s
     words_split(c->args, &words);
     r->code = RPL_ERROR;
     if (words.count == 2) {
-        r->code = crawler_run(w, &words);
+        r->code = crawler_run(x, &words);
     } else if (words.count == 1) {
-        r->code = crawler_switch(w, words.word[0]);
+        r->code = crawler_switch(x->worker, words.word[0]);
     }
 }
 
 /* -- watch ------------------------------------------------------------------------------------- */
 
 static enum reply_code
-watch_start(struct worker *w, unsigned streams)
+watch_start(struct exec_ctx *x, unsigned streams)
 {
-    assert(!w->made_watcher);
-    switch (watches_add(w->node->watches, streams, w->index, &w->made_watcher)) {
+    struct worker *w = x->worker;
+
+    assert(!x->client->watcher);
+    switch (watches_add(w->node->watches, streams, w->index, &x->client->watcher)) {
     case WATCH_ADDED:
         return RPL_WATCHING;
     case WATCH_TOO_MANY:
@@ -381,22 +385,22 @@ watch_start(struct worker *w, unsigned streams)
 }
 
 void
-exec_watch(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_watch(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
     unsigned streams = 0;
     struct words words;
 
     (void)item;
     words_split(c->args, &words);
-    if (w->client.is_datagram) {
+    if (x->client->is_datagram) {
         r->code = RPL_ERROR;
         return;
     }
-    if (!w->node->settings->admin.watch_enabled) {
+    if (!x->worker->node->settings->admin.watch_enabled) {
         r->code = RPL_WATCH_REFUSED;
         return;
     }
-    if (worker_owes(w)) {
+    if (dialog_owes(x->client)) {
         r->code = RPL_WATCH_PIPELINED;
         return;
     }
@@ -409,5 +413,5 @@ exec_watch(struct worker *w, const struct command *c, struct item *item, struct 
         }
         streams |= named;
     }
-    r->code = watch_start(w, words.count > 0 ? streams : WATCH_FETCHERS);
+    r->code = watch_start(x, words.count > 0 ? streams : WATCH_FETCHERS);
 }

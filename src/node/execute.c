@@ -22,13 +22,14 @@ hit_reply(const struct store_hit *h, struct reply *r)
 }
 
 static void
-exec_get(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_get(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
+    struct worker *w = x->worker;
     struct store_hit h;
     enum store_found found = store_get(w->ctx, c->key, c->hash, 0, &h);
 
     (void)item;
-    exec_saw(w, found, &h);
+    exec_saw(x, found, &h);
     if (__builtin_expect(found == STORE_HIT, 1)) {
         hit_reply(&h, r);
         exec_count_get(w, STORE_HIT, h.class_id);
@@ -45,14 +46,15 @@ exec_get(struct worker *w, const struct command *c, struct item *item, struct re
 
 /* gat, gats and touch: they differ in what they answer. */
 static void
-exec_touch(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_touch(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
+    struct worker *w = x->worker;
     struct store_txn t;
     uint8_t class_id = 0;
 
     (void)item;
     store_lock(w->ctx, c->key, c->hash, &t);
-    exec_saw(w, t.found, &t.hit);
+    exec_saw(x, t.found, &t.hit);
     if (t.old) {
         class_id = t.hit.class_id;
         if (!store_retime(&t, exec_expiry(w, c->exptime))) {
@@ -67,7 +69,7 @@ exec_touch(struct worker *w, const struct command *c, struct item *item, struct 
     } else {
         r->code = RPL_MISS;
     }
-    copies_unlock(w, &t);
+    copies_unlock(x, &t);
     exec_count_touch(w, t.found, class_id);
     if (c->op == OP_TOUCH) {
         r->code = r->code == RPL_HIT ? RPL_TOUCHED : r->code == RPL_MISS ? RPL_NOT_FOUND : r->code;
@@ -75,17 +77,18 @@ exec_touch(struct worker *w, const struct command *c, struct item *item, struct 
 }
 
 static void
-exec_delete(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+exec_delete(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
+    struct worker *w = x->worker;
     struct store_txn t;
 
     (void)item;
     store_lock(w->ctx, c->key, c->hash, &t);
-    exec_saw(w, t.found, &t.hit);
+    exec_saw(x, t.found, &t.hit);
     if (!t.old) {
         exec_count_delete(w, t.found, 0);
         r->code = RPL_NOT_FOUND;
-        exec_unlock_absent(w, &t);
+        exec_unlock_absent(x, &t);
         return;
     }
     if (c->cas != 0 && c->cas != t.hit.cas) {
@@ -95,7 +98,7 @@ exec_delete(struct worker *w, const struct command *c, struct item *item, struct
         store_remove(&t);
         r->code = RPL_DELETED;
     }
-    copies_unlock(w, &t);
+    copies_unlock(x, &t);
 }
 
 /* -- the way in -------------------------------------------------------------------------------- */
@@ -162,56 +165,56 @@ exec_comes_early(const struct worker *w, const struct command *c, struct reply *
 
 /* Apart, so that the others pass by quickly. */
 static __attribute__((cold, noinline)) void
-execute_observed(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+execute_observed(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
-    if (exec_comes_early(w, c, r)) {
-        store_drop(w->ctx, item);
+    if (exec_comes_early(x->worker, c, r)) {
+        store_drop(x->worker->ctx, item);
         return;
     }
-    w->sight = (struct worker_sight){ .looked = false };
-    exec_table[c->op](w, c, item, r);
-    observe_command(w, c, r);
+    x->trace = (struct exec_trace){ .looked = false };
+    exec_table[c->op](x, c, item, r);
+    observe_command(x, c, r);
 }
 
 void
-execute(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+execute(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
     assert((unsigned)c->op < OPS);
-    w->done[latency_kinds[c->op]]++;
+    x->worker->done[latency_kinds[c->op]]++;
     PROBE(command, c->op, c->key.ptr, c->key.len, c->hash);
-    if (exec_is_observed(w)) {
-        execute_observed(w, c, item, r);
+    if (exec_is_observed(x->worker)) {
+        execute_observed(x, c, item, r);
     } else {
-        exec_table[c->op](w, c, item, r);
+        exec_table[c->op](x, c, item, r);
     }
 }
 
 /* Whoever waited for the others' word is gone: they are told what there is now. */
 static void
-tell_again(struct worker *w, const struct command *c, uint64_t version)
+tell_again(struct exec_ctx *x, const struct command *c, uint64_t version)
 {
-    uint64_t request = w->request;
+    uint64_t request = x->request;
     struct store_txn t;
 
-    store_lock(w->ctx, c->key, c->hash, &t);
+    store_lock(x->worker->ctx, c->key, c->hash, &t);
     t.changed = t.old != NULL;
     /* Others learn that it was this command, unless there is more in it by now. */
-    w->request = t.old && t.hit.version == version ? c->request : 0;
+    x->request = t.old && t.hit.version == version ? request : 0;
     if (t.changed) {
-        copies_tell(w, &t);
+        copies_tell(x, &t);
     } else {
-        copies_tell_absence(w, &t);
+        copies_tell_absence(x, &t);
     }
-    w->request = request;
+    x->request = request;
 }
 
 bool
-execute_repeated(struct worker *w, const struct command *c, struct reply *r)
+execute_repeated(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     uint64_t version, number;
 
-    if (c->request == 0 || op_kind(c->op) == KIND_RETRIEVE || c->op == OP_META_GET ||
-        !requests_find(w->node->requests, c->request, &version, &number)) {
+    if (op_kind(c->op) == KIND_RETRIEVE || c->op == OP_META_GET ||
+        !requests_find(x->worker->node->requests, x->request, &version, &number)) {
         return false;
     }
     r->has_item = true;
@@ -240,26 +243,27 @@ execute_repeated(struct worker *w, const struct command *c, struct reply *r)
     if (c->protocol == PROTO_RESP) {
         exec_redis_repeated(c, r);
     }
-    if (w->told.level != LEVEL_ONE) {
-        tell_again(w, c, version);
+    if (x->acks.level != LEVEL_ONE) {
+        tell_again(x, c, version);
     }
     return true;
 }
 
 struct item *
-execute_reserve(struct worker *w, const struct command *c, struct reply *r)
+execute_reserve(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
+    struct worker *w = x->worker;
     struct item *item;
 
     assert((c->op >= OP_SET && c->op <= OP_CAS) || c->op == OP_META_SET);
     if (exec_comes_early(w, c, r)) {
         return NULL;
     }
-    w->sight = (struct worker_sight){ .looked = false };
-    item = exec_store_reserve(w, c, r);
+    x->trace = (struct exec_trace){ .looked = false };
+    item = exec_store_reserve(x, c, r);
     w->done[LATENCY_STORE] += !item;
     if (!item && exec_is_observed(w)) {
-        observe_command(w, c, r);
+        observe_command(x, c, r);
     }
     return item;
 }
@@ -271,25 +275,25 @@ execute_hold(struct worker *w, const struct command *c)
 }
 
 void
-execute_starved(struct worker *w, const struct command *c, struct reply *r)
+execute_starved(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
-    w->sight = (struct worker_sight){ .looked = false };
-    w->told.level = LEVEL_ONE; /* nobody waits to hear that nothing was stored */
-    w->done[LATENCY_STORE]++;
-    exec_store_starved(w, c, r);
-    if (exec_is_observed(w)) {
-        observe_command(w, c, r);
+    x->trace = (struct exec_trace){ .looked = false };
+    x->acks.level = LEVEL_ONE; /* nobody waits to hear that nothing was stored */
+    x->worker->done[LATENCY_STORE]++;
+    exec_store_starved(x, c, r);
+    if (exec_is_observed(x->worker)) {
+        observe_command(x, c, r);
     }
 }
 
 void
-execute_refused(struct worker *w, const struct command *c, struct reply *r)
+execute_refused(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
-    struct item *item = execute_reserve(w, c, r);
+    struct item *item = execute_reserve(x, c, r);
 
     if (item) {
-        store_drop(w->ctx, item);
-        execute_starved(w, c, r);
+        store_drop(x->worker->ctx, item);
+        execute_starved(x, c, r);
     }
 }
 

@@ -1,6 +1,7 @@
 #include "node/forward.h"
 #include "node/answer.h"
 #include "node/commits.h"
+#include "node/forward_coalesce.h"
 #include "node/frame.h"
 #include "node/peers.h"
 #include "node/roam.h"
@@ -10,7 +11,6 @@
 
 #include <assert.h>
 
-#define RENEWALS_MAX 8 /* a node that is slow, not silent, gets so many time-outs more */
 #define TURNED_AWAY_WAIT (5 * USEC_PER_MSEC)
 #define PARTS_RATE 4 /* bytes in a microsecond: a long value may take longer */
 
@@ -67,82 +67,6 @@ hole_excuse(struct dialog *d, struct txq_segment *hole, const struct command *c,
 
 /* -- out --------------------------------------------------------------------------------------- */
 
-/* -- joining ----------------------------------------------------------------------------------- */
-
-/*
- * A get that is the same, byte for byte, as one of another client that has not been given to the
- * kernel waits for that one's answer.  Not for one that was sent: its answer may be older than what
- * this client has been told since.
- */
-static struct request *
-recent_find(const struct dialog *d, const struct link *l, const struct link_get *g, uint64_t hash,
-            const char *bytes, size_t n)
-{
-    struct request *r;
-
-    if (g->n != n || g->hash != hash) {
-        return NULL;
-    }
-    r = peers_request(l->peers, g->id);
-    if (!r || r->link != l || r->waiter == d || (r != l->making && link_has_sent(l, r)) ||
-        memcmp(r->block->bytes + r->at + g->at, bytes, n) != 0) {
-        return NULL;
-    }
-    return r;
-}
-
-/* Makes the hole wait for what request r is answered to its command at g.  False: no memory. */
-static bool
-recent_join(struct dialog *d, struct link *l, const struct link_get *g, struct request *r,
-            struct txq_segment *hole)
-{
-    struct request *j = peers_request_new(l->peers);
-
-    if (!j) {
-        return false;
-    }
-    j->link = l;
-    j->waiter = d;
-    j->block = r->block;
-    outbox_hold(j->block);
-    j->at = r->at + g->at - PEER_HEADER; /* as if it had a frame of its own */
-    j->len = PEER_HEADER + g->n;
-    j->deadline = r->deadline;
-    j->asked = d->worker->now;
-    j->hole[0] = hole;
-    j->count = 1;
-    j->missing = 1;
-    j->is_joined = true;
-    j->join_index = g->index;
-    j->join_next = r->joiners;
-    r->joiners = j;
-    forward_await(j);
-    metric_add(&d->worker->metrics, M_COALESCED, 1);
-    return true;
-}
-
-/* The n bytes in room are a command that is about to be sent: true if it joined another. */
-static bool
-recent_take(struct dialog *d, struct link *l, const struct command *c, const char *room, size_t n,
-            struct txq_segment *hole)
-{
-    struct link_get *g = &l->recent[c->hash % LINK_RECENT];
-    struct request *r;
-
-    if (c->op != OP_GET) {
-        g->n = 0; /* what is asked from now on comes behind this */
-        return false;
-    }
-    r = recent_find(d, l, g, c->hash, room, n);
-    if (r) {
-        return recent_join(d, l, g, r, hole);
-    }
-    r = l->making;
-    *g = (struct link_get){ .hash = c->hash, .id = r->id, .at = r->len,
-                            .n = (uint32_t)n, .index = r->count };
-    return false;
-}
-
 /* Puts the command into a frame; false: no memory. */
 static bool
 frame_command(struct dialog *d, struct link *l, const struct command *c, enum peer_value value,
@@ -161,7 +85,7 @@ frame_command(struct dialog *d, struct link *l, const struct command *c, enum pe
     } else if (inlined > 0) {
         memcpy(room + n, c->value.ptr, inlined);
     }
-    if (hole && recent_take(d, l, c, room, n, hole)) {
+    if (hole && forward_coalesce_try(d, l, c, room, n, hole)) {
         return true;
     }
     link_add(l, n + inlined, hole);
@@ -243,7 +167,7 @@ forward_flush(struct dialog *d, const struct command *c)
             d->flush_failed = true;
             continue;
         }
-        l->making->is_flush = true;
+        l->making->kind = REQUEST_FLUSH;
         memset(l->recent, 0, sizeof l->recent);
         link_finish(l);
         told++;
@@ -252,13 +176,6 @@ forward_flush(struct dialog *d, const struct command *c)
 }
 
 /* -- who waits --------------------------------------------------------------------------------- */
-
-void
-forward_await(struct request *r)
-{
-    r->waiter_next = r->waiter->requests;
-    r->waiter->requests = r;
-}
 
 static void
 waiter_leave(struct request *r)
@@ -340,7 +257,7 @@ forward_give_up(struct request *r, enum reply_code why)
             forward_told(r, i);
         }
     }
-    if (d && r->is_flush) {
+    if (d && r->kind == REQUEST_FLUSH) {
         d->flush_failed = true;
     }
     forward_end(r);
@@ -379,7 +296,7 @@ forward_copy(struct request *one, const struct request *r, unsigned i)
     one->hole[0] = r->hole[i];
     one->count = 1;
     one->missing = 1;
-    forward_await(one);
+    link_await(one);
 }
 
 /*
@@ -440,7 +357,7 @@ answer_take(struct request *r, unsigned i, const struct peer_entry *e, struct sl
     struct dialog *d = r->waiter;
     struct txq_segment *between;
 
-    if (r->is_flush) {
+    if (r->kind == REQUEST_FLUSH) {
         answer_flush(r, e, bytes);
         return true;
     }
@@ -518,7 +435,10 @@ request_find(const struct link *l, uint64_t id)
 {
     struct request *r = peers_request(l->peers, id);
 
-    return r && r->link == l && !r->is_joined ? r : NULL;
+    if (!r || r->link != l) {
+        return NULL;
+    }
+    return r->kind == REQUEST_COMMANDS || r->kind == REQUEST_FLUSH ? r : NULL;
 }
 
 bool
@@ -542,7 +462,7 @@ forward_answers(struct link *l, const struct peer_frame *f, struct slice body)
             good = false; /* but those before it were taken */
             break;
         }
-        if (r->hole[i] || r->is_flush) {
+        if (r->hole[i] || r->kind == REQUEST_FLUSH) {
             joiners_take(r, i, &e, bytes);
             answered += answer_take(r, i, &e, bytes);
         }
@@ -613,12 +533,6 @@ forward_part(struct link *l, const struct peer_frame *f, struct slice body)
 
 /* -- failures ---------------------------------------------------------------------------------- */
 
-usec_t
-forward_patience(const struct worker *w)
-{
-    return (1 + RENEWALS_MAX) * SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
-}
-
 /*
  * A node answers in order, more or less: as long as something comes, what was asked later is not
  * lost but in the queue.  While long answers come in it may wait for any time, else for some more
@@ -634,7 +548,7 @@ request_may_wait(struct request *r, usec_t now)
         link_renew(l, r, l->parts_at + time);
         return true;
     }
-    if (l->heard + time > now && r->renewals < RENEWALS_MAX) {
+    if (l->heard + time > now && r->renewals < LINK_RENEWALS_MAX) {
         r->renewals++;
         link_renew(l, r, l->heard + time);
         return true;
@@ -650,7 +564,7 @@ forward_expire(struct link *l, usec_t now)
     while (l->first && l->first->deadline <= now) {
         struct request *r = l->first;
 
-        if (r->is_copies) {
+        if (request_has_records(r)) {
             commits_heard(r, COMMITS_MISSED); /* it may be merged all the same */
             link_renew(l, r, now + 4 * SETTINGS_LIVE(
                                            l->peers->worker->node->settings->cluster.peer_timeout));

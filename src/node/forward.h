@@ -46,10 +46,6 @@ void forward_abandon(struct dialog *d);
 
 /* -- a link's side: node/link.c, node/peers.c -------------------------------------------------- */
 
-/* How long a request may wait in all, as long as the link is not silent. */
-usec_t forward_patience(const struct worker *w);
-/* The request's waiter waits for it. */
-void forward_await(struct request *r);
 /* The i-th of its commands has its answer, or an excuse: counts how long that took. */
 void forward_told(const struct request *r, unsigned i);
 /* All that was asked is answered, one way or another: it is over.  It is on no link. */

@@ -278,21 +278,10 @@ gates_fini(struct worker *w)
     }
 }
 
-struct session *
-journal_next_session(struct worker *w)
+struct dialog *
+gates_next_ready(struct worker *w)
 {
-    struct dialog *d;
+    struct dialog *d = gates_next_synced(w);
 
-    if (!w->node->journal) {
-        return NULL;
-    }
-    d = gates_next_synced(w);
-    if (!d) {
-        d = gates_next_held(w);
-    }
-    if (!d) {
-        return NULL;
-    }
-    session_answered(session_of(d));
-    return session_of(d);
+    return d ? d : gates_next_held(w);
 }

@@ -46,7 +46,7 @@ gates_concern(const struct command *c)
 
 /*
  * Before a command, or a frame of another node (c is NULL), is executed here.  False: not now; the
- * dialog takes no input until journal_next_session() names it, or it has failed.
+ * dialog takes no input until session_next_logged() names it, or it has failed.
  */
 bool gates_admit(struct dialog *d, const struct command *c);
 /* The dialog's turn ends. */
@@ -64,6 +64,9 @@ bool gates_refuse(const struct worker *w, const struct command *c, struct reply 
 struct gate *gates_open(struct dialog *d, struct txq_segment **hole);
 /* The command is executed.  NULL is fine. */
 void gates_close(struct worker *w, struct gate *g);
+
+/* Takes the next client whose wait for the disk or for room is over; NULL if there is none. */
+struct dialog *gates_next_ready(struct worker *w);
 
 /* The dialog goes, or forgets all: nothing waits for it any more.  Also without a journal. */
 void gates_abandon(struct dialog *d);

@@ -10,8 +10,8 @@
 #include "base/clock.h"
 #include "base/hmac.h"
 #include "base/slice.h"
-#include "node/conns.h"
 #include "node/exchange.h"
+#include "vocab/client_addr.h"
 #include <stdbool.h>
 #include <stdint.h>
 

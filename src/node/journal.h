@@ -22,7 +22,6 @@
 #include <sys/uio.h>
 
 struct journal;
-struct session;
 struct worker;
 
 struct journal_config {
@@ -79,10 +78,6 @@ bool journal_turn_end(struct worker *w);
 uint64_t journal_position(const struct journal *j, unsigned lane);
 bool journal_is_synced(const struct journal *j, unsigned lane, uint64_t position);
 bool journal_is_always(const struct journal *j);
-
-/* The next session of this worker that waited for the disk, or for room, and need not any more; its
- * driver pushes it, as those of peers_next_answered().  NULL: there is none. */
-struct session *journal_next_session(struct worker *w);
 
 /* -- the writer -------------------------------------------------------------------------------- */
 

@@ -1,10 +1,6 @@
 #include "node/link.h"
-#include "node/copies.h"
-#include "node/forward.h"
-#include "node/offers.h"
+#include "node/dialog.h"
 #include "node/peers.h"
-#include "node/pull.h"
-#include "node/roam.h"
 #include "node/worker.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -19,13 +15,15 @@ link_new(struct peers *p, const struct view_node *n, usec_t now)
 {
     struct link *l = calloc(1, sizeof *l);
 
-    if (l) {
-        l->peers = p;
-        l->node = n->info.id;
-        l->addr = n->info.addr;
-        l->heard = now;
-        l->row = peer_rows_open(p->worker->node->peer_rows, l->node, p->worker->index, now);
+    if (!l || !p->ops->init(l)) {
+        free(l);
+        return NULL;
     }
+    l->peers = p;
+    l->node = n->info.id;
+    l->addr = n->info.addr;
+    l->heard = now;
+    l->row = peer_rows_open(p->worker->node->peer_rows, l->node, p->worker->index, now);
     return l;
 }
 
@@ -42,7 +40,7 @@ link_free(struct link *l)
     outbox_drop(&l->out, &p->pool);
     lane_drop(&l->lane, p->worker->ctx);
     input_drop(&l->in);
-    intake_drop(p->worker, &l->intake);
+    p->ops->fini(l);
     free(l->hot);
     peer_rows_close(p->worker->node->peer_rows, l->row);
     free(l);
@@ -211,6 +209,19 @@ link_add(struct link *l, size_t n, struct txq_segment *hole)
     return r;
 }
 
+void
+link_await(struct request *r)
+{
+    r->waiter_next = r->waiter->requests;
+    r->waiter->requests = r;
+}
+
+usec_t
+link_patience(const struct worker *w)
+{
+    return (1 + LINK_RENEWALS_MAX) * SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
+}
+
 /* Writes the frame's header; the rest of it is there. */
 static void
 frame_head(struct link *l, struct request *r)
@@ -222,7 +233,7 @@ frame_head(struct link *l, struct request *r)
         .id = r->id,
         .ring = r->is_hearsay ? 0 : w->view->ring_digest,
         .count = r->count,
-        .deadline_ms = (uint32_t)(forward_patience(w) / USEC_PER_MSEC),
+        .deadline_ms = (uint32_t)(link_patience(w) / USEC_PER_MSEC),
         .origin = l->peers->origin,
     };
 
@@ -248,7 +259,7 @@ link_finish(struct link *l)
         peers_request_free(l->peers, r);
         return;
     }
-    forward_await(r);
+    link_await(r);
     frame_head(l, r);
 }
 
@@ -465,12 +476,9 @@ link_down(struct link *l, usec_t now)
     l->is_bad = false;
     peers_keep_answers(p); /* some may be here that came before what broke it */
     input_drop(&l->in);
-    intake_drop(p->worker, &l->intake);
-    l->pull.id = 0; /* the page is read once more */
-    l->pull.is_page = l->pull.is_last = false;
-    l->pull.bytes = 0;
+    p->ops->disconnected(l);
     lane_drop(&l->lane, p->worker->ctx);
-    roam_link(l, now);
+    p->ops->reroute(l, now);
     link_show(l, now);
     if (l->is_gone) {
         peers_remove(p, l);
@@ -501,45 +509,21 @@ link_rx_space(struct link *l)
     return input_space(&l->in, l->peers->rx, WORKER_RX_BYTES);
 }
 
-/* One frame; false: it is none that a peer may send here. */
+/* Handles one received frame.  Returns false on a protocol error. */
 static bool
 link_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
 {
-    switch (f->type) {
-    case PEER_ANSWERS:
-        breaker_good(&l->breaker, now);
-        return forward_answers(l, f, body);
-    case PEER_PART:
-        return l->pull.id != 0 && f->id == l->pull.id ? pull_value(l, f, body, now)
-                                                      : forward_part(l, f, body);
-    case PEER_RECORDS:
-    case PEER_LATER:
-        return pull_answered(l, f, body, now);
-    case PEER_MERGED:
-        breaker_good(&l->breaker, now);
-        copies_merged(l, f);
-        return true;
-    case PEER_FLOORS:
-        return pull_floors(l, f, body);
-    case PEER_VERDICTS:
-        return offers_answered(l, f, body);
-    case PEER_PONG:
-        l->pinged = 0;
-        if (l->breaker.state == BREAKER_OPEN) {
-            breaker_half(&l->breaker, now);
-        }
-        if (l->breaker.state == BREAKER_HALF) {
-            breaker_good(&l->breaker, now); /* as good a proof as the answer to a request */
-        }
-        return true;
-    case PEER_COMMANDS:
-    case PEER_PING:
-    case PEER_PULL:
-    case PEER_HOT:
-    case PEER_OFFER:
-        break;
+    if (f->type != PEER_PONG) {
+        return l->peers->ops->frame(l, f, body, now);
     }
-    return false;
+    l->pinged = 0;
+    if (l->breaker.state == BREAKER_OPEN) {
+        breaker_half(&l->breaker, now);
+    }
+    if (l->breaker.state == BREAKER_HALF) {
+        breaker_good(&l->breaker, now); /* as good a proof as the answer to a request */
+    }
+    return true;
 }
 
 bool

@@ -8,7 +8,7 @@
  * The driver keeps the connection and moves bytes as with a session:
  *
  *     link_wants -> connect, greet -> link_up
- *     link_rx_space -> read -> link_rx -> peers_next_answered(): push those sessions
+ *     link_rx_space -> read -> link_rx -> session_next_answered(): push those sessions
  *     at the end of a turn, peers_next_dirty(): link_tx -> writev -> link_tx_done
  *
  * Answers are lent to the waiting sessions out of the worker's buffer for links: push those
@@ -21,10 +21,11 @@
 #include "cluster/view.h"
 #include "node/breaker.h"
 #include "node/input.h"
-#include "node/intake.h"
 #include "node/lane.h"
 #include "node/outbox.h"
 #include "node/peer_rows.h"
+#include "node/worker.h"
+#include "proto/peer.h"
 #include "vocab/limits.h"
 #include <stdbool.h>
 #include <stddef.h>
@@ -33,13 +34,23 @@
 
 #define LINK_QUEUE_MAX  (8u << 20) /* bytes that wait to be sent; more are refused */
 #define LINK_FLIGHT_MAX 10000u     /* frames that wait for answers; more are refused */
+#define LINK_RENEWALS_MAX 8 /* a node that is slow, not silent, gets so many time-outs more */
 
 struct commit_wait; /* node/copies.c */
 struct dialog;
 struct peers;
+struct pull;
 struct txq_segment;
 
-/* A frame of commands of one session that waits for its answers. */
+enum request_kind {
+    REQUEST_COMMANDS,  /* forwarded commands of one client */
+    REQUEST_FLUSH,     /* flush_all; the reply only says whether it was done */
+    REQUEST_COALESCED, /* a get that shares another request's reply; never sent, on no list */
+    REQUEST_RECORDS,   /* records for a replica */
+    REQUEST_OFFER,     /* unverified records for their primary: offers.h */
+};
+
+/* A frame that waits for its reply. */
 struct request {
     struct request      *next, *prev;  /* among the link's, the oldest first */
     struct request      *waiter_next;  /* among the waiter's */
@@ -52,32 +63,39 @@ struct request {
     uint64_t             id;           /* index, and above it how often it was used */
     uint64_t             position;     /* of its first byte among all that the link sent */
     usec_t               deadline;
-    usec_t               asked;        /* when the first of its commands came */
-    uint16_t             count;        /* commands */
-    uint16_t             missing;      /* those that are not answered */
-    uint8_t              renewals;     /* of its deadline, because others were answered */
-    uint64_t             begun;        /* bits of commands whose client has some of the answer: they
-                                          can neither be excused nor asked for again */
-    bool                 in_parts;     /* the value of its only command is in the lane */
-    bool                 is_flush;     /* its answer only says whether it was done */
-    bool                 is_copies;    /* records for who holds them too: no commands */
-    bool                 is_offer;     /* is_copies: unverified ones for their primary, offers.h */
-    bool                 has_relays;   /* is_copies: some come from an offer */
-    uint8_t              turned_away;  /* times that somebody said he does not act for it */
-    node_id              named;        /* ... and who does, perhaps */
-    bool                 is_hearsay;   /* some of it goes where another node said, not this one's
-                                          ring: who gets it has to look whether it acts */
-    uint64_t             ring_number;  /* is_copies: of the view by which they were told */
-    uint32_t             origin;       /* who first sent it, once it was sent again */
-    bool                 has_gap;      /* is_copies: and said that something is missing */
-    struct commit_wait  *commits;      /* answers that wait until those are merged */
-    struct request      *joiners;      /* those that wait for one of its answers as well */
-    struct request      *join_next;    /* among such */
-    uint16_t             join_index;   /* whose answer that is */
-    bool                 is_joined;    /* it is one of those: on no link's list, and never sent, so
-                                          that nobody answers it by its id */
-    struct txq_segment  *hole[BATCH_MAX]; /* where each answer belongs; NULL: it is there */
+    uint16_t             count;        /* commands or records */
+    uint16_t             missing;      /* replies that have not arrived */
+    enum request_kind    kind;
+    bool                 in_parts;     /* a value of it is in the lane */
+    union {
+        struct { /* COMMANDS, FLUSH, COALESCED */
+            usec_t          asked;       /* when its first command arrived */
+            uint64_t        begun;       /* bit i: the client has a part of reply i, so that the
+                                            command can neither fail nor be retried */
+            node_id         named;       /* the primary that the last NOT_OWNER named, or 0 */
+            struct request *joiners;     /* COALESCED requests that share one of its replies */
+            uint32_t        origin;      /* of its first attempt, once it is retried */
+            uint8_t         renewals;    /* of its deadline */
+            uint8_t         turned_away; /* NOT_OWNER replies so far */
+            bool            is_hearsay;  /* follows a redirect: the receiver checks ownership */
+            uint16_t        join_index;  /* COALESCED: which reply it shares */
+            struct request *join_next;   /* COALESCED: in the list of joiners */
+            struct txq_segment *hole[BATCH_MAX]; /* where each reply belongs; NULL: it is there */
+        };
+        struct { /* RECORDS, OFFER */
+            uint64_t            ring_number; /* of the view by which it was sent */
+            struct commit_wait *commits;     /* replies that wait for its acknowledgement */
+            bool                has_gap;     /* it reports that earlier records were dropped */
+            bool                has_relays;  /* some records come from an offer */
+        };
+    };
 };
+
+static inline bool
+request_has_records(const struct request *r)
+{
+    return r->kind == REQUEST_RECORDS || r->kind == REQUEST_OFFER;
+}
 
 #define LINK_RECENT 16u /* gets that others may join */
 
@@ -130,19 +148,7 @@ struct link {
     bool                part_first; /* link_tx() named a part in front of the frames */
     struct lane         lane;
     struct input        in;
-    struct intake       intake;     /* of what it was asked for: pull.h */
-    struct link_pull {
-        uint64_t round;             /* view->copies: what this is about */
-        uint64_t cursor;            /* where to go on, */
-        uint64_t after;             /* ... and where when all of this page is here */
-        uint64_t id;                /* of the question that is not answered; 0: none */
-        usec_t   asked, next;       /* when that was, when the next may be */
-        size_t   bytes;             /* of the page that is coming */
-        bool     by_name;           /* the question is for what is wanted of the page before */
-        bool     is_page;           /* it is here, but for long values */
-        bool     has_floors;
-        bool     is_last, done;
-    } pull;
+    struct pull        *pull;       /* resync state; pull.c owns it */
     uint64_t           *hot;        /* hashes to be told it, by place, 0: none; or NULL: hints.h */
     struct peer_row    *row;        /* of "stats peers" */
 };
@@ -173,6 +179,10 @@ bool link_send_again(struct link *l, struct request *r);
 bool link_send_frame(struct link *l, const struct peer_frame *f, const char *body);
 /* Takes a request off the link; it is not answered any more.  The caller frees it. */
 void link_take_off(struct link *l, struct request *r);
+/* How long a request may wait in all, as long as the link is not silent. */
+usec_t link_patience(const struct worker *w);
+/* The request's waiter waits for it. */
+void link_await(struct request *r);
 /* It has another deadline. */
 void link_renew(struct link *l, struct request *r, usec_t deadline);
 /* True if a byte of its frame was sent already, so that it may have been executed. */

@@ -6,6 +6,7 @@
 #include "node/execute.h"
 #include "node/inquiry.h"
 #include "node/redis.h"
+#include "node/session.h"
 #include "node/upload.h"
 #include "proto/binary.h"
 
@@ -21,62 +22,6 @@
  * speaks DIALOG_TEXT, DIALOG_BINARY or DIALOG_RESP behind it.
  */
 
-/* -- who it is --------------------------------------------------------------------------------- */
-
-static void
-refusal_note(struct worker *w, const struct conn_addr *from, enum auth_verdict verdict,
-             struct slice name)
-{
-    struct strangers *notes = w->strangers;
-    struct login_note *n;
-
-    if (notes->count == LOGIN_NOTES) {
-        notes->missed++;
-        return;
-    }
-    n = &notes->note[notes->count++];
-    *n = (struct login_note){ .from = *from, .verdict = (uint8_t)verdict };
-    if (verdict == AUTH_WRONG) {
-        n->name_len = (uint8_t)(name.len < sizeof n->name ? name.len : sizeof n->name);
-        memcpy(n->name, name.ptr, n->name_len);
-    }
-}
-
-const struct conn_addr *
-login_address(const struct worker *w)
-{
-    static const struct conn_addr nowhere;
-
-    return w->client.row ? &w->client.row->peer : &nowhere;
-}
-
-enum reply_code
-login_check(struct worker *w, struct slice name, struct slice password)
-{
-    int64_t per_minute = SETTINGS_LIVE(w->node->settings->auth.failed_logins);
-    enum auth_verdict verdict =
-        auth_check(w->node->auth, login_address(w), per_minute, name, password, w->now);
-
-    return login_conclude(w, verdict, name);
-}
-
-enum reply_code
-login_conclude(struct worker *w, enum auth_verdict verdict, struct slice name)
-{
-    if (verdict == AUTH_ASKED) {
-        w->strangers->put_off = true;
-        return RPL_NOTHING;
-    }
-    metric_add(&w->metrics, M_AUTH_CMDS, 1);
-    if (verdict == AUTH_RIGHT) {
-        return RPL_OK;
-    }
-    metric_add(&w->metrics, M_AUTH_ERRORS, 1);
-    metric_add(&w->metrics, M_AUTH_UNSEEN, verdict == AUTH_TOO_MANY);
-    refusal_note(w, login_address(w), verdict, name);
-    return verdict == AUTH_TOO_MANY ? RPL_LOGIN_LATER : RPL_LOGIN_WRONG;
-}
-
 /* -- text -------------------------------------------------------------------------------------- */
 
 /* Answers without a command. */
@@ -91,7 +36,7 @@ say(struct dialog *d, enum protocol protocol, enum reply_code code)
 
 /* What the value of a "set" is worth. */
 static enum reply_code
-token_check(struct worker *w, struct slice token)
+token_check(struct dialog *d, struct slice token)
 {
     const char *gap = memchr(token.ptr, ' ', token.len);
     size_t name_len = gap ? (size_t)(gap - token.ptr) : 0;
@@ -100,7 +45,7 @@ token_check(struct worker *w, struct slice token)
     if (!gap) {
         return RPL_TOKEN_FORMAT;
     }
-    code = login_check(w, slice_of(token.ptr, name_len), slice_from(token, name_len + 1));
+    code = login_check(d, slice_of(token.ptr, name_len), slice_from(token, name_len + 1));
     return code == RPL_OK ? RPL_STORED : code;
 }
 
@@ -136,7 +81,7 @@ text_step(struct dialog *d)
         return false;
     }
     if (value.ptr[len] == '\r' && value.ptr[len + 1] == '\n') {
-        code = token_check(d->worker, slice_of(value.ptr, len));
+        code = token_check(d, slice_of(value.ptr, len));
     }
     d->in.rest = slice_from(value, len + 2);
     say(d, PROTO_TEXT, code);
@@ -182,7 +127,7 @@ binary_step(struct dialog *d)
     }
     if (c->value_len > EXCHANGE_DATA_MAX && !c->close_after) {
         d->in.rest = rest;
-        upload_refuse(d, c, login_conclude(d->worker, AUTH_NOBODY, SLICE("")));
+        upload_refuse(d, c, login_conclude(d, AUTH_NOBODY, SLICE("")));
         return true;
     }
     if (rest.len < c->value_len && !c->close_after) {
@@ -193,7 +138,7 @@ binary_step(struct dialog *d)
     if (login_is_said(c)) {
         login_sasl_step(d, c, &r);
     } else {
-        execute(d->worker, c, NULL, &r);
+        execute_keyless(d, c, &r);
     }
     dialog_reply(d, c, &r);
     if (r.code == RPL_OK && login_is_said(c)) {
@@ -232,7 +177,7 @@ redis_answer(struct dialog *d, struct command *c, const struct resp_words *words
     } else if (c->op != OP_ERROR && !c->close_after) { /* he may leave */
         resp_refuse(c, RESP_STRANGER, SLICE(""));
     }
-    execute(d->worker, c, NULL, &r);
+    execute_keyless(d, c, &r);
     dialog_reply(d, c, &r);
 }
 

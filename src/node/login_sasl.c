@@ -3,37 +3,37 @@
  * mechanisms go to Cyrus SASL (exchange.h).
  */
 #include "node/inquiry.h"
-#include "node/login.h"
+#include "node/login_check.h"
 
 static enum reply_code
-login_fail(struct worker *w)
+login_fail(struct dialog *d)
 {
-    return login_conclude(w, AUTH_NOBODY, SLICE(""));
+    return login_conclude(d, AUTH_NOBODY, SLICE(""));
 }
 
 /* Checks "authzid NUL name NUL password" (RFC 4616).  authzid must be empty or the name. */
 static enum reply_code
-plain_check(struct worker *w, struct slice message)
+plain_check(struct dialog *d, struct slice message)
 {
     const char *first = memchr(message.ptr, '\0', message.len), *second;
     struct slice identity, name, password;
 
     if (!first) {
-        return login_fail(w);
+        return login_fail(d);
     }
     identity = slice_of(message.ptr, (size_t)(first - message.ptr));
     name = slice_from(message, identity.len + 1);
     second = memchr(name.ptr, '\0', name.len);
     if (!second) {
-        return login_fail(w);
+        return login_fail(d);
     }
     name.len = (size_t)(second - name.ptr);
     password = slice_from(message, identity.len + name.len + 2);
     if (memchr(password.ptr, '\0', password.len) ||
         (identity.len > 0 && !slice_eq(identity, name))) {
-        return login_fail(w);
+        return login_fail(d);
     }
-    return login_check(w, name, password);
+    return login_check(d, name, password);
 }
 
 /* Returns NULL if the users are those of a file. */
@@ -71,7 +71,7 @@ mechanism_start(struct dialog *d, struct slice mechanism)
     if (resp_is(mechanism, "plain")) {
         d->parser.sasl.in_plain = true;
     } else if (queue_of(d->worker)) {
-        d->parser.sasl.exchange = exchange_new(login_address(d->worker), mechanism);
+        d->parser.sasl.exchange = exchange_new(login_address(d), mechanism);
     }
 }
 
@@ -87,7 +87,7 @@ exchange_run(struct dialog *d, struct slice response, struct slice *ret_challeng
     enum exchange_result result =
         exchange_poll(queue_of(w), d->parser.sasl.exchange, response, ret_challenge);
 
-    return result == EXCHANGE_MORE ? RPL_BLOB : login_conclude(w, verdict[result], SLICE(""));
+    return result == EXCHANGE_MORE ? RPL_BLOB : login_conclude(d, verdict[result], SLICE(""));
 }
 
 void
@@ -105,9 +105,9 @@ login_sasl_step(struct dialog *d, const struct command *c, struct reply *r)
     if (d->parser.sasl.exchange) {
         r->code = exchange_run(d, c->value, &r->value);
     } else if (d->parser.sasl.in_plain) {
-        r->code = c->value.len > 0 ? plain_check(d->worker, c->value) : RPL_LOGIN_MORE;
+        r->code = c->value.len > 0 ? plain_check(d, c->value) : RPL_LOGIN_MORE;
     } else {
-        r->code = login_fail(d->worker);
+        r->code = login_fail(d);
     }
     if (r->code != RPL_NOTHING && r->code != RPL_LOGIN_MORE && r->code != RPL_BLOB) {
         login_sasl_end(d);

@@ -18,6 +18,7 @@
 
 struct auth;
 struct store;
+struct store_tuning;
 struct conns;
 struct journal;
 struct latency;
@@ -113,17 +114,6 @@ struct node {
     _Atomic int64_t       clock_held;  /* usec_t; debugtime stopped the clock here; 0: it runs */
 };
 
-/* Makes a node: the store, the registries.  Takes nothing, keeps settings.  Gives. */
-struct node *node_new(struct settings *settings, const struct node_facts *facts, usec_t now,
-                      struct err_detail *d);
-/* Ends the workers: nobody uses the store any more.  Only node_free() may follow, which does it as
- * well. */
-void node_retire(struct node *n);
-void node_free(struct node *n);
-
-/* The next worker; NULL without memory.  Kept and freed by the node. */
-struct worker *node_add_worker(struct node *n);
-
 /* The steady time that the node believes in, when really it is now: see debugtime.  Any
  * thread. */
 static inline usec_t
@@ -147,10 +137,8 @@ node_is_asked(const struct node *n)
 /* The key ring has a key with that id.  Any thread. */
 bool node_has_key(const struct node *n, uint64_t id);
 
-struct control_work;
-/* What its threads have done, for control.  Any thread. */
-void node_work(const struct node *n, struct control_work *ret);
-
+/* Returns the current values of the store's LIVE settings. */
+struct store_tuning node_tuning(const struct settings *s);
 /* Tells the store what the LIVE settings are now; to be called after one of its own has changed.
  * Any thread. */
 void node_tune(struct node *n);

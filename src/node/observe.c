@@ -3,8 +3,15 @@
  *
  * Runs only while somebody observes.
  */
+#include "node/conns.h"
 #include "node/exec.h"
 #include "node/prefixes.h"
+
+static int
+client_fd(const struct dialog *d)
+{
+    return d->row ? d->row->fd : -1;
+}
 
 static struct watch_from
 from_worker(struct worker *w)
@@ -68,11 +75,12 @@ found_word(enum store_found found)
 
 /* In memcached's order: every command looks its key up first. */
 static void
-tell_watchers(struct worker *w, const struct command *c, const struct reply *r)
+tell_watchers(struct exec_ctx *x, const struct command *c, const struct reply *r)
 {
-    const struct worker_sight *sight = &w->sight;
+    struct worker *w = x->worker;
+    const struct exec_trace *sight = &x->trace;
     struct watch_from from = from_worker(w);
-    int fd = w->client.fd;
+    int fd = client_fd(x->client);
 
     if (sight->looked && (w->observed & WATCH_FETCHERS)) {
         watch_fetch(&from, c->key, found_word(sight->found), sight->class_id, fd,
@@ -97,23 +105,25 @@ observe_store(struct worker *w)
 }
 
 void
-observe_command(struct worker *w, const struct command *c, const struct reply *r)
+observe_command(struct exec_ctx *x, const struct command *c, const struct reply *r)
 {
+    struct worker *w = x->worker;
+
     if (w->observed & WORKER_DETAIL) {
         detail_count(w, c, r);
     }
-    tell_watchers(w, c, r);
+    tell_watchers(x, c, r);
     if (w->observed & (WATCH_EVICTIONS | WATCH_SYSEVENTS)) {
         observe_store(w);
     }
 }
 
 void
-observe_line(struct worker *w, struct slice in)
+observe_line(struct exec_ctx *x, struct slice in)
 {
     const char *end = memchr(in.ptr, '\n', in.len);
-    struct watch_from from = from_worker(w);
+    struct watch_from from = from_worker(x->worker);
 
-    watch_raw(&from, w->client.fd,
+    watch_raw(&from, client_fd(x->client),
               slice_of(in.ptr, end ? (size_t)(end - in.ptr) : in.len));
 }

@@ -51,7 +51,7 @@ frame_send(struct link *l)
     f.count = r->count;
     r->deadline = w->now + SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
     r->ring_number = w->view->ring_number;
-    l->peers->offers.flight++;
+    l->peers->offers->flight++;
     link_send_block(l, r, &f);
 }
 
@@ -77,7 +77,7 @@ frame_open(struct link *l, size_t n)
     };
     peer_write_offer(&head, l->offering->block->bytes + PEER_HEADER);
     l->offering->len += PEER_OFFER_HEAD;
-    l->offering->is_offer = true;
+    l->offering->kind = REQUEST_OFFER;
     return true;
 }
 
@@ -99,7 +99,7 @@ frame_free(struct request *r)
 {
     struct peers *p = r->peers;
 
-    p->offers.flight--;
+    p->offers->flight--;
     p->due = p->worker->now;
     peers_request_free(p, r);
 }
@@ -107,7 +107,7 @@ frame_free(struct request *r)
 void
 offers_lost(struct request *r)
 {
-    r->peers->offers.failed = true;
+    r->peers->offers->failed = true;
     frame_free(r);
 }
 
@@ -117,7 +117,7 @@ static void
 value_send(void *arg, const struct store_record *r, uint8_t class_id)
 {
     struct link *l = arg;
-    struct offers *o = &l->peers->offers;
+    struct offers *o = l->peers->offers;
     uint64_t rate = SETTINGS_LIVE(l->peers->worker->node->settings->cluster.copy_rate);
 
     (void)class_id;
@@ -149,7 +149,7 @@ offers_answered(struct link *l, const struct peer_frame *f, struct slice body)
     struct request *r = peers_request(l->peers, f->id);
     bool refused = (f->flags & PEER_REFUSED) != 0;
 
-    if (!r || r->link != l || !r->is_offer) {
+    if (!r || r->link != l || r->kind != REQUEST_OFFER) {
         return true;
     }
     if (!refused && body.len != r->count) {
@@ -185,7 +185,7 @@ walk_record(void *arg, const struct store_record *r, uint8_t class_id)
     struct link *l = peers_at(p, primary);
 
     (void)class_id;
-    p->offers.bytes += RECORD_HEAD_MAX + r->value.len;
+    p->offers->bytes += RECORD_HEAD_MAX + r->value.len;
     if (primary == v->self) {
         offers_revive(w, r->key, hash);
     } else if (primary == VIEW_NOBODY ||
@@ -197,7 +197,7 @@ walk_record(void *arg, const struct store_record *r, uint8_t class_id)
     } else if (l && frame_add(l, r, false)) {
         metric_add(&w->metrics, M_OFFERS_SENT, 1);
     } else {
-        p->offers.failed = true;
+        p->offers->failed = true;
     }
 }
 
@@ -206,7 +206,7 @@ static void
 walk_begin(struct peers *p)
 {
     const struct view *v = p->worker->view;
-    struct offers *o = &p->offers;
+    struct offers *o = p->offers;
 
     o->state = OFFERS_WALKING;
     o->cursor = 0;
@@ -222,7 +222,7 @@ static void
 walk_on(struct peers *p)
 {
     struct worker *w = p->worker;
-    struct offers *o = &p->offers;
+    struct offers *o = p->offers;
     bool end = store_doubtful(w->node->store) == 0;
 
     o->bytes = 0;
@@ -251,7 +251,7 @@ links_are_busy(const struct peers *p)
 static void
 walk_step(struct peers *p, usec_t now)
 {
-    struct offers *o = &p->offers;
+    struct offers *o = p->offers;
 
     if (o->state == OFFERS_ENDING) {
         o->state = OFFERS_IDLE;
@@ -273,7 +273,7 @@ bool
 offers_step(struct peers *p, usec_t now)
 {
     const struct view *v = p->worker->view;
-    struct offers *o = &p->offers;
+    struct offers *o = p->offers;
 
     if (o->round != v->copies || o->facts != v->ring_number) {
         bool complete = v->copies == 0 || (o->round == v->copies && o->complete);

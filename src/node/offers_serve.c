@@ -3,6 +3,7 @@
 #include "node/answer.h"
 #include "node/copies.h"
 #include "node/journal.h"
+#include "node/offers.h"
 #include "node/peers.h"
 #include "node/records.h"
 #include "proto/record.h"
@@ -111,7 +112,7 @@ offer_judge(struct offer *o, struct slice body, char *verdict)
     return body.len == 0;
 }
 
-enum serve_end
+bool
 offers_serve(struct dialog *d, struct intake *in, const struct peer_frame *f, struct slice body)
 {
     struct worker *w = d->worker;
@@ -121,10 +122,10 @@ offers_serve(struct dialog *d, struct intake *in, const struct peer_frame *f, st
 
     if (!w->view || peer_read_offer(&body, &o.head) != PEER_OK) {
         d->closing = d->broken = true;
-        return SERVE_GO;
+        return true;
     }
     if (WORKER_TX_BYTES - w->tx_used < ANSWER_ROOM + PEER_HEADER + f->count) {
-        return SERVE_FULL;
+        return false;
     }
     o.sender = view_find(w->view, o.head.from);
     if (!offer_is_welcome(&o)) {
@@ -133,9 +134,9 @@ offers_serve(struct dialog *d, struct intake *in, const struct peer_frame *f, st
         answer.body_len = answer.count = f->count;
     } else {
         d->closing = d->broken = true;
-        return SERVE_GO;
+        return true;
     }
     peer_write_header(&answer, out);
     w->tx_used += PEER_HEADER + answer.body_len;
-    return SERVE_GO;
+    return true;
 }

@@ -5,9 +5,10 @@
  * unless a newer one may have been deleted, evicted or expired here.  The worker's thread.
  */
 #pragma once
+#include "node/dialog.h"
 #include "node/intake.h"
-#include "node/serve.h"
 
-/* Answers an OFFER with VERDICTS.  Long values follow by the connection's intake. */
-enum serve_end offers_serve(struct dialog *d, struct intake *in, const struct peer_frame *f,
-                            struct slice body);
+/* Answers an OFFER with VERDICTS.  Long values follow by the connection's intake.  Returns false if
+ * there is no room for the reply yet. */
+bool offers_serve(struct dialog *d, struct intake *in, const struct peer_frame *f,
+                  struct slice body);

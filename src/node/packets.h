@@ -31,7 +31,7 @@
  * datagrams says how many they are; one that becomes too long is lost with the commands behind it,
  * and so is one that its owner does not end.
  *
- *     packets_awaits(), peers_next_answered() names the session -> packets_has_work() if all of it
+ *     packets_awaits(), session_next_answered() names it -> packets_has_work() if all of it
  *     is here: packets_resume(), and send;  packets_park()
  *
  * It works through the buffers of its worker as a session does, see session.h, and allocates

@@ -1,9 +1,5 @@
 #include "node/peers.h"
-#include "node/copies.h"
-#include "node/forward.h"
-#include "node/hints.h"
-#include "node/pull.h"
-#include "node/roam.h"
+#include "node/dialog.h"
 #include "node/worker.h"
 
 #include <assert.h>
@@ -18,7 +14,7 @@
 #define RX_SLACK    64u
 
 struct peers *
-peers_new(struct worker *w, uint64_t seed)
+peers_new(struct worker *w, const struct link_ops *ops, uint64_t seed)
 {
     struct peers *p = calloc(1, sizeof *p);
 
@@ -26,11 +22,13 @@ peers_new(struct worker *w, uint64_t seed)
         return NULL;
     }
     p->rx = aligned_alloc(64, WORKER_RX_BYTES + RX_SLACK);
-    if (!p->rx) {
+    if (!p->rx || !ops->peers_init(p)) {
+        free(p->rx);
         free(p);
         return NULL;
     }
     p->worker = w;
+    p->ops = ops;
     rng_init(&p->rng, seed);
     p->origin = (uint32_t)seed;
     return p;
@@ -49,7 +47,7 @@ peers_free(struct peers *p)
         l->is_gone = true;
         link_down(l, p->worker->now);
     }
-    roam_drop(p);
+    p->ops->peers_fini(p);
     for (uint32_t i = 0; i < p->request_count; i++) {
         free(p->request[i]);
     }
@@ -115,11 +113,11 @@ node_needs_link(const struct view_node *n)
     return n->state != MEMBER_LEFT && !view_node_is_replaced(n);
 }
 
-void
-peers_view(struct peers *p, const struct view *v, usec_t now)
+/* Rebuilds p->at for the view, and creates links to new nodes. */
+static void
+links_index(struct peers *p, const struct view *v, usec_t now)
 {
     struct before was = { .at = p->at, .count = p->at_count };
-    struct link *next;
 
     p->at = calloc(v->count, sizeof p->at[0]);
     p->at_count = p->at ? v->count : 0;
@@ -129,11 +127,30 @@ peers_view(struct peers *p, const struct view *v, usec_t now)
         if (i != v->self && node_needs_link(n)) {
             p->at[i] = peers_link(p, n, &was, now);
         }
+    }
+    free(was.at);
+}
+
+/* Ends the reconnect backoff for nodes that have returned. */
+static void
+links_reconnect(struct peers *p, const struct view *v, usec_t now)
+{
+    for (unsigned i = 0; i < p->at_count; i++) {
+        const struct view_node *n = &v->node[i];
+
         if (p->at[i] && n->state == MEMBER_ALIVE && p->at[i]->failures > 0 &&
             p->at[i]->dial_at > now && n->since > p->at[i]->told) {
-            p->at[i]->dial_at = now; /* gossip has it that it is back */
+            p->at[i]->dial_at = now;
         }
     }
+}
+
+/* Closes the links to nodes that have left the view. */
+static void
+links_close_gone(struct peers *p, const struct view *v, usec_t now)
+{
+    struct link *next;
+
     for (struct link *l = p->first; l; l = next) {
         next = l->next;
         if (view_find(v, l->node) == VIEW_NOBODY ||
@@ -144,21 +161,44 @@ peers_view(struct peers *p, const struct view *v, usec_t now)
             link_down(l, now);
         }
     }
-    free(was.at);
+}
+
+/* Follows a change of primaries: retries requests elsewhere and hands over missed writes. */
+static void
+links_reroute(struct peers *p, const struct view *v, usec_t now)
+{
     for (unsigned i = 0; i < p->at_count; i++) {
         struct link *l = p->at[i];
 
         if (l && l->state != LINK_UP && l->first && !v->node[i].acts) {
-            roam_link(l, now); /* others act for it now */
+            p->ops->reroute(l, now);
         }
         if (l && p->facts != v->ring_number && v->node[i].acts) {
-            copies_hand_over(l);
+            p->ops->hand_over(l);
         }
-        if (l && p->worker->index == 0 && p->compare_round != v->compare_round) {
-            l->gap = true;
+    }
+}
+
+/* Makes all peers resync if the view starts a new round of comparison. */
+static void
+links_request_resync(struct peers *p, const struct view *v)
+{
+    for (unsigned i = 0; i < p->at_count; i++) {
+        if (p->at[i] && p->worker->index == 0 && p->compare_round != v->compare_round) {
+            p->at[i]->gap = true;
         }
     }
     p->compare_round = v->compare_round;
+}
+
+void
+peers_view(struct peers *p, const struct view *v, usec_t now)
+{
+    links_index(p, v, now);
+    links_reconnect(p, v, now);
+    links_close_gone(p, v, now);
+    links_reroute(p, v, now);
+    links_request_resync(p, v);
     if (p->facts != v->ring_number) {
         p->facts = v->ring_number;
         p->copies_old = p->copies_flight;
@@ -218,7 +258,9 @@ peers_finish(struct peers *p)
         p->making = l->making_next;
         l->is_making = false;
         link_finish(l);
-        copies_finish(l);
+        if (l->copying) {
+            p->ops->flush_records(l);
+        }
     }
 }
 
@@ -281,9 +323,8 @@ peers_request_new(struct peers *p)
     r->begun = 0;
     r->joiners = NULL;
     r->renewals = 0;
-    r->in_parts = r->is_flush = r->is_joined = r->is_copies = r->is_hearsay = false;
-    r->is_offer = r->has_relays = false;
-    r->commits = NULL;
+    r->kind = REQUEST_COMMANDS;
+    r->in_parts = r->is_hearsay = false;
     r->origin = 0;
     r->turned_away = 0;
     r->named = 0;
@@ -294,7 +335,7 @@ peers_request_new(struct peers *p)
 void
 peers_request_free(struct peers *p, struct request *r)
 {
-    assert(!r->waiter && !r->commits);
+    assert(!r->waiter && !(request_has_records(r) && r->commits));
     if (r->block) {
         outbox_release(&p->pool, r->block);
     }
@@ -359,18 +400,15 @@ peers_unanswered(struct peers *p, struct dialog *d)
     d->answered = false;
 }
 
-struct session *
+struct dialog *
 peers_next_answered(struct peers *p)
 {
-    struct session *s;
+    struct dialog *d = p->answered;
 
-    if (!p || !p->answered) {
-        return NULL;
+    if (d) {
+        peers_unanswered(p, d);
     }
-    s = session_of(p->answered);
-    peers_unanswered(p, p->answered);
-    session_answered(s);
-    return s;
+    return d;
 }
 
 /* -- records on their way ---------------------------------------------------------------------- */
@@ -496,9 +534,7 @@ peers_tick(struct peers *p, usec_t now)
 
     p->due = now + TICK_IDLE;
     held_release(p);
-    roam_step(p, now);
-    pull_step(p, now);
-    hints_step(p, now);
+    p->ops->peers_tick(p, now);
     if (p->held && now + HELD_LOOK < p->due) {
         p->due = now + HELD_LOOK;
     }
@@ -511,9 +547,9 @@ peers_tick(struct peers *p, usec_t now)
             link_down(l, now);
             continue;
         }
-        forward_expire(l, now);
+        p->ops->expire(l, now);
         link_probe(l, now);
-        copies_tell_gap(l);
+        p->ops->report_gap(l);
         due = link_due(l, now);
         p->due = due < p->due ? due : p->due;
         if (!l->first && !l->making && l->out.unsent == 0) {

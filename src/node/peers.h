@@ -3,8 +3,8 @@
  * through at the end of a turn.  No socket; link.h says how the driver moves their bytes.
  *
  *     worker_turn() adopts a view -> for each link of peers_next(): link_wants() -> connect
- *     a turn's events; each link_rx() -> peers_next_answered() -> push
- *     at its end: peers_next_dirty() -> write; peers_next_answered() -> push
+ *     a turn's events; each link_rx() -> session_next_answered() -> push
+ *     at its end: peers_next_dirty() -> write; session_next_answered() -> push
  *     when peers_due() is over: peers_tick() -> the same again
  *
  * Struct peers is open to node/ only.  All calls: the worker's thread.
@@ -14,16 +14,33 @@
 #include "base/rng.h"
 #include "cluster/view.h"
 #include "node/link.h"
-#include "node/offers.h"
-#include "node/session.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
+struct offers;
 struct worker;
+
+/* Callbacks into forwarding and replication.  All are set. */
+struct link_ops {
+    bool (*init)(struct link *l); /* false: no memory */
+    void (*fini)(struct link *l);
+    /* Handles a received frame other than PONG.  Returns false on a protocol error. */
+    bool (*frame)(struct link *l, const struct peer_frame *f, struct slice body, usec_t now);
+    void (*flush_records)(struct link *l);       /* sends l->copying */
+    void (*disconnected)(struct link *l);
+    void (*reroute)(struct link *l, usec_t now); /* takes over all requests in flight */
+    void (*hand_over)(struct link *l);           /* the ring has changed; the peer is a primary */
+    void (*expire)(struct link *l, usec_t now);  /* handles requests past their deadline */
+    void (*report_gap)(struct link *l);          /* tells the peer if it has missed records */
+    bool (*peers_init)(struct peers *p);         /* false: no memory */
+    void (*peers_fini)(struct peers *p);
+    void (*peers_tick)(struct peers *p, usec_t now);
+};
 
 struct peers {
     struct worker     *worker;
+    const struct link_ops *ops;
     struct rng         rng;
     struct link       *first;    /* all links */
     struct link      **at;       /* by their places in the view; NULL: this node, or none */
@@ -31,7 +48,7 @@ struct peers {
     struct link       *making;   /* those that have a frame in the making */
     struct link       *news_at;  /* where peers_take_evidence() goes on; NULL: at the first */
     struct link       *dirty;    /* those that peers_next_dirty() will name */
-    struct dialog     *answered; /* those that peers_next_answered() will name */
+    struct dialog     *answered; /* those that session_next_answered() will name */
     struct dialog     *answered_last;
     struct request   **request;  /* all of them, by index */
     uint32_t           request_count;
@@ -45,7 +62,7 @@ struct peers {
     unsigned           copies_flight; /* frames of records that are not acknowledged, */
     unsigned           copies_old;    /* ... and those of them from before this view's facts */
     uint64_t           compare_round; /* of the view */
-    struct offers      offers;        /* of the first worker */
+    struct offers     *offers;        /* of the first worker */
     usec_t             hints_at;      /* when hints are sent next: hints.h */
     unsigned           notes_left;    /* hits that may be noted until then */
     struct outbox_pool pool;
@@ -54,7 +71,7 @@ struct peers {
 };
 
 /* NULL without memory; the worker keeps it.  seed: of jitter. */
-struct peers *peers_new(struct worker *w, uint64_t seed);
+struct peers *peers_new(struct worker *w, const struct link_ops *ops, uint64_t seed);
 /* Sessions that wait have been freed by then.  NULL is fine. */
 void peers_free(struct peers *p);
 
@@ -70,11 +87,8 @@ void peers_view(struct peers *p, const struct view *v, usec_t now);
 struct link *peers_next(struct peers *p, struct link *after);
 /* A link that has something to send and is up; each is named once a turn.  NULL: no more. */
 struct link *peers_next_dirty(struct peers *p);
-/*
- * A session that has got answers, or may go on: its driver pushes it (sends; session_resume() if it
- * has work).  Each is named once.  NULL: no more.
- */
-struct session *peers_next_answered(struct peers *p);
+/* Takes the next client that has got replies or may continue; NULL if there is none. */
+struct dialog *peers_next_answered(struct peers *p);
 
 /* When peers_tick() is to be called next; it changes as requests are made.  p may be NULL. */
 usec_t peers_due(const struct peers *p);
@@ -110,7 +124,7 @@ peers_making(struct peers *p, struct link *l)
 /* Ends all frames that are being made. */
 void peers_finish(struct peers *p);
 
-/* A zeroed request with an id; NULL: no memory. */
+/* An empty REQUEST_COMMANDS with an id; NULL: no memory. */
 struct request *peers_request_new(struct peers *p);
 /* It is on no list any more. */
 void peers_request_free(struct peers *p, struct request *r);

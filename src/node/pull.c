@@ -1,12 +1,15 @@
 #include "node/pull.h"
 #include "cluster/view.h"
 #include "node/answer.h"
+#include "node/intake.h"
 #include "node/journal.h"
+#include "node/offers.h"
 #include "node/peers.h"
 #include "node/records.h"
 #include "proto/record.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 #define LATER_WAIT   (5 * USEC_PER_MSEC) /* until the same is asked again */
 #define PAGE_BYTES   (56u << 10)         /* of records; then it ends at the next bucket */
@@ -25,6 +28,49 @@
 #define PASSES             3u
 #define CURSOR_FLOORS      UINT64_MAX /* behind the last pass */
 
+/* The state of the resync from one node. */
+struct pull {
+    struct intake intake;
+    uint64_t round;             /* view->copies: what this is about */
+    uint64_t cursor;            /* where to go on, */
+    uint64_t after;             /* ... and where when all of this page is here */
+    uint64_t id;                /* of the question that is not answered; 0: none */
+    usec_t   asked, next;       /* when that was, when the next may be */
+    size_t   bytes;             /* of the page that is coming */
+    bool     by_name;           /* the question is for what is wanted of the page before */
+    bool     is_page;           /* it is here, but for long values */
+    bool     has_floors;
+    bool     is_last, done;
+};
+
+struct pull *
+pull_new(void)
+{
+    return calloc(1, sizeof(struct pull));
+}
+
+void
+pull_free(struct link *l)
+{
+    intake_drop(l->peers->worker, &l->pull->intake);
+    free(l->pull);
+}
+
+void
+pull_disconnected(struct link *l)
+{
+    intake_drop(l->peers->worker, &l->pull->intake);
+    l->pull->id = 0;
+    l->pull->is_page = l->pull->is_last = false;
+    l->pull->bytes = 0;
+}
+
+bool
+pull_awaits(const struct link *l, uint64_t id)
+{
+    return l->pull->id != 0 && id == l->pull->id;
+}
+
 /* -- asking ------------------------------------------------------------------------------------ */
 
 static void
@@ -32,11 +78,11 @@ pull_ask(struct link *l, usec_t now)
 {
     const struct view *v = l->peers->worker->view;
     const struct store *s = l->peers->worker->node->store;
-    unsigned names = l->intake.wanted_count;
+    unsigned names = l->pull->intake.wanted_count;
     struct peer_pull pull = {
         .goal = v->next_places,
         .from = v->node[v->self].info.id,
-        .cursor = l->pull.cursor,
+        .cursor = l->pull->cursor,
         .since = store_doubtful(s) > 0 ? store_version_at(s, v->sure_until) : 0,
     };
     struct peer_frame f = { .type = PEER_PULL, .id = (uint64_t)now << 8 | 1,
@@ -48,14 +94,14 @@ pull_ask(struct link *l, usec_t now)
 
     peer_write_pull(&pull, body);
     for (unsigned i = 0; i < names; i++) {
-        peer_write_hash(l->intake.wanted[i], body + PEER_PULL_HEAD + (size_t)i * PEER_HASH);
+        peer_write_hash(l->pull->intake.wanted[i], body + PEER_PULL_HEAD + (size_t)i * PEER_HASH);
     }
-    l->pull.by_name = names > 0;
+    l->pull->by_name = names > 0;
     if ((!j || journal_has_room(j, l->peers->worker->index)) && link_send_frame(l, &f, body)) {
-        l->pull.id = f.id;
-        l->pull.asked = now;
+        l->pull->id = f.id;
+        l->pull->asked = now;
     } else {
-        l->pull.next = now + LATER_WAIT;
+        l->pull->next = now + LATER_WAIT;
     }
 }
 
@@ -63,17 +109,17 @@ pull_ask(struct link *l, usec_t now)
 static bool
 pull_link(struct link *l, uint64_t round, usec_t now)
 {
-    if (l->pull.round != round) {
-        l->pull = (struct link_pull){ .round = round };
-        intake_drop(l->peers->worker, &l->intake); /* what is left of the round before */
+    if (l->pull->round != round) {
+        *l->pull = (struct pull){ .round = round, .intake = l->pull->intake };
+        intake_drop(l->peers->worker, &l->pull->intake); /* what is left of the round before */
     }
-    if (l->pull.done) {
+    if (l->pull->done) {
         return true;
     }
-    if (l->state == LINK_UP && l->pull.id == 0 && now >= l->pull.next) {
+    if (l->state == LINK_UP && l->pull->id == 0 && now >= l->pull->next) {
         pull_ask(l, now);
-    } else if (l->pull.id == 0 && l->pull.next > now && l->pull.next < l->peers->due) {
-        l->peers->due = l->pull.next;
+    } else if (l->pull->id == 0 && l->pull->next > now && l->pull->next < l->peers->due) {
+        l->peers->due = l->pull->next;
     }
     return false;
 }
@@ -135,8 +181,8 @@ pull_pause(const struct link *l, size_t bytes, usec_t now)
 {
     const struct worker *w = l->peers->worker;
     uint64_t rate = SETTINGS_LIVE(w->node->settings->cluster.copy_rate) / pull_sources(w->view);
-    usec_t by_rate = l->pull.asked + (usec_t)(bytes * USEC_PER_SEC / (rate > 0 ? rate : 1));
-    usec_t by_time = now + (now - l->pull.asked);
+    usec_t by_rate = l->pull->asked + (usec_t)(bytes * USEC_PER_SEC / (rate > 0 ? rate : 1));
+    usec_t by_time = now + (now - l->pull->asked);
 
     return by_rate > by_time ? by_rate : by_time;
 }
@@ -155,18 +201,18 @@ pull_strike(struct intake *in, uint64_t count)
 static void
 pull_went_on(struct link *l, usec_t now)
 {
-    if (!l->pull.is_page || l->intake.count > 0) {
+    if (!l->pull->is_page || l->pull->intake.count > 0) {
         return; /* long values are still coming */
     }
-    metric_add(&l->peers->worker->metrics, M_PULLED_BYTES, (int64_t)l->pull.bytes);
-    l->pull.next = pull_pause(l, l->pull.bytes, now);
-    if (l->intake.wanted_count == 0) {
-        l->pull.cursor = l->pull.after;
-        l->pull.done = l->pull.is_last;
+    metric_add(&l->peers->worker->metrics, M_PULLED_BYTES, (int64_t)l->pull->bytes);
+    l->pull->next = pull_pause(l, l->pull->bytes, now);
+    if (l->pull->intake.wanted_count == 0) {
+        l->pull->cursor = l->pull->after;
+        l->pull->done = l->pull->is_last;
     }
-    l->pull.is_page = false;
-    l->pull.bytes = 0;
-    l->pull.id = 0;
+    l->pull->is_page = false;
+    l->pull->bytes = 0;
+    l->pull->id = 0;
     pull_step(l->peers, now);
 }
 
@@ -175,10 +221,10 @@ pull_value(struct link *l, const struct peer_frame *f, struct slice body, usec_t
 {
     bool known;
 
-    if (intake_part(l->peers->worker, &l->intake, f, body, &known) == INTAKE_BAD) {
+    if (intake_part(l->peers->worker, &l->pull->intake, f, body, &known) == INTAKE_BAD) {
         return false;
     }
-    l->pull.bytes += f->body_len;
+    l->pull->bytes += f->body_len;
     pull_went_on(l, now);
     return true;
 }
@@ -197,7 +243,7 @@ pull_floors(struct link *l, const struct peer_frame *f, struct slice body)
         store_learn_purged(ctx, (unsigned)part, floor);
     }
     store_observe_version(ctx, f->ring);
-    l->pull.has_floors = true;
+    l->pull->has_floors = true;
     return body.len == 0;
 }
 
@@ -221,32 +267,32 @@ pull_answered(struct link *l, const struct peer_frame *f, struct slice body, use
     struct worker *w = l->peers->worker;
     bool refused = false;
 
-    if (f->id != l->pull.id || l->pull.id == 0) {
+    if (f->id != l->pull->id || l->pull->id == 0) {
         return true; /* of a round that is over */
     }
     if (f->type == PEER_LATER) {
-        l->pull.id = 0;
-        l->pull.next = now + LATER_WAIT;
+        l->pull->id = 0;
+        l->pull->next = now + LATER_WAIT;
         pull_step(l->peers, now);
         return true;
     }
-    if (intake_records(w, &l->intake, f, body, false, &refused) == INTAKE_BAD) {
+    if (intake_records(w, &l->pull->intake, f, body, false, &refused) == INTAKE_BAD) {
         return false;
     }
-    l->pull.bytes += f->body_len;
+    l->pull->bytes += f->body_len;
     if (f->ring == 0 && !(f->flags & PEER_LAST)) {
         return true; /* the page goes on */
     }
-    if (l->pull.by_name) {
-        pull_strike(&l->intake, f->ring);
+    if (l->pull->by_name) {
+        pull_strike(&l->pull->intake, f->ring);
     } else {
-        l->pull.after = f->ring;
-        l->pull.is_last = (f->flags & PEER_LAST) != 0;
+        l->pull->after = f->ring;
+        l->pull->is_last = (f->flags & PEER_LAST) != 0;
     }
-    if (l->pull.is_last && !l->pull.has_floors) {
+    if (l->pull->is_last && !l->pull->has_floors) {
         floors_assume(w);
     }
-    l->pull.is_page = true;
+    l->pull->is_page = true;
     pull_went_on(l, now);
     return true;
 }
@@ -342,7 +388,7 @@ page_record(void *arg, const struct store_record *r, uint8_t class_id)
     }
     if (r->pinned && !known) {
         store_pin(w->ctx, r->pinned);
-        p->d->lost = !lane_add(serve_lane(p->d->serve), w->ctx, p->asked->id,
+        p->d->lost = !lane_add(p->d->lane, w->ctx, p->asked->id,
                                (uint16_t)(p->first + p->count), r->pinned, true) || p->d->lost;
     }
     head = record_write(&out, w->tx + w->tx_used);
@@ -433,7 +479,7 @@ floors_write(struct worker *w, uint64_t id)
     }
 }
 
-enum serve_end
+bool
 pull_serve(struct dialog *d, const struct peer_frame *f, struct slice body)
 {
     struct worker *w = d->worker;
@@ -444,16 +490,16 @@ pull_serve(struct dialog *d, const struct peer_frame *f, struct slice body)
 
     if (peer_read_pull(&body, &pull) != PEER_OK || body.len != f->count * PEER_HASH || !w->view) {
         d->closing = d->broken = true;
-        return SERVE_GO;
+        return true;
     }
     if (WORKER_TX_BYTES - w->tx_used < PAGE_ROOM) {
-        return SERVE_FULL;
+        return false;
     }
     p.place = view_find(w->view, pull.from);
     if (!pull_is_told(w, &pull, p.place) || (floors && f->ring != w->view->ring_digest)) {
         peer_write_header(&later, w->tx + w->tx_used);
         w->tx_used += PEER_HEADER;
-        return SERVE_GO;
+        return true;
     }
     if (f->count > 0) {
         pull.cursor = page_fill_named(&p, body);
@@ -470,5 +516,5 @@ pull_serve(struct dialog *d, const struct peer_frame *f, struct slice body)
         page_begin_frame(&p, 0);
     }
     page_end_frame(&p, pull.cursor, end);
-    return SERVE_GO;
+    return true;
 }

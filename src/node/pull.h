@@ -17,11 +17,20 @@
 #pragma once
 #include "base/clock.h"
 #include "base/slice.h"
-#include "node/serve.h"
+#include "node/dialog.h"
 #include "proto/peer.h"
 
 struct link;
 struct peers;
+struct pull;
+
+/* Returns the resync state for a new link; NULL without memory. */
+struct pull *pull_new(void);
+void pull_free(struct link *l);
+/* Drops the unfinished page, so that the next connection requests it again. */
+void pull_disconnected(struct link *l);
+/* True if id is that of the page request in flight. */
+bool pull_awaits(const struct link *l, uint64_t id);
 
 /* Asks whom it is time to ask; says in worker->copied when all is read, and the rest offered. */
 void pull_step(struct peers *p, usec_t now);
@@ -33,5 +42,5 @@ bool pull_floors(struct link *l, const struct peer_frame *f, struct slice body);
 /* A part of a long value came. */
 bool pull_value(struct link *l, const struct peer_frame *f, struct slice body, usec_t now);
 
-/* Answers a question with a page. */
-enum serve_end pull_serve(struct dialog *d, const struct peer_frame *f, struct slice body);
+/* Answers a question with a page.  Returns false if there is no room for it yet. */
+bool pull_serve(struct dialog *d, const struct peer_frame *f, struct slice body);

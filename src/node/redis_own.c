@@ -151,7 +151,7 @@ static bool
 user_enters(struct own *o, struct slice user, struct slice password)
 {
     struct worker *w = o->d->worker;
-    enum reply_code code = w->node->auth              ? login_check(w, user, password)
+    enum reply_code code = w->node->auth              ? login_check(o->d, user, password)
                            : slice_is(user, "default") ? RPL_OK
                                                        : RPL_LOGIN_WRONG;
 

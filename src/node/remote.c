@@ -116,7 +116,7 @@ remote_flush(struct dialog *d, const struct command *c)
         if (remote_must_wait(d)) {
             return false;
         }
-        execute(d->worker, c, NULL, &r);
+        execute_keyless(d, c, &r);
         if (r.code != RPL_OK) {
             dialog_reply(d, c, &r);
             return true;

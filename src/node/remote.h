@@ -7,7 +7,7 @@
  * by which the key may have another owner) waits until all that was sent before is answered, and
  * stays at the front of the input meanwhile.
  *
- * All calls: the worker's thread, from within dialog_run().
+ * All calls: the worker's thread, from within dispatch_run().
  */
 #pragma once
 #include "cluster/view.h"

@@ -50,9 +50,11 @@ has_too_many_keys(const struct worker *w, unsigned i)
 }
 
 unsigned
-request_limit_admit(const struct worker *w, unsigned n, unsigned done)
+request_limit_admit(const struct dialog *d, unsigned n, unsigned done)
 {
-    if (w->quantum.is_exact && done > w->replies_max && worker_owes(w)) {
+    const struct worker *w = d->worker;
+
+    if (w->quantum.is_exact && done > w->replies_max && dialog_owes(d)) {
         return 0;
     }
     for (unsigned i = 0; i < n; i++) {

@@ -22,7 +22,7 @@ void request_limit_init(struct worker *w);
  * Returns how many of the n parsed commands may run, after done requests in this quantum.  The
  * caller puts the others back, and calls request_limit_refuse() if none may run.
  */
-unsigned request_limit_admit(const struct worker *w, unsigned n, unsigned done);
+unsigned request_limit_admit(const struct dialog *d, unsigned n, unsigned done);
 /* Refuses the request at the front of the input, and counts response_obj_oom. */
 void request_limit_refuse(struct dialog *d);
 /* Returns how many requests the first n commands of the batch complete. */

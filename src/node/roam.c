@@ -1,14 +1,12 @@
 #include "node/roam.h"
 #include "node/answer.h"
-#include "node/commits.h"
 #include "node/copies.h"
-#include "node/execute.h"
+#include "node/exec_owned.h"
 #include "node/forward.h"
 #include "node/frame.h"
 #include "node/gates.h"
 #include "node/peers.h"
 #include "node/requests.h"
-#include "node/strays.h"
 
 #include <assert.h>
 
@@ -18,7 +16,8 @@
 static bool
 request_may_roam(const struct request *r, usec_t now)
 {
-    return r->waiter && !r->is_flush && !r->in_parts && r->begun == 0 && r->deadline > now;
+    return r->waiter && r->kind != REQUEST_FLUSH && !r->in_parts && r->begun == 0 &&
+           r->deadline > now;
 }
 
 void
@@ -30,7 +29,7 @@ roam_begin(struct request *r, usec_t at)
     r->joiners = NULL;
     for (; joiners; joiners = next) { /* each has bytes of its own, and goes its own way */
         next = joiners->join_next;
-        joiners->is_joined = false;
+        joiners->kind = REQUEST_COMMANDS;
         roam_begin(joiners, at);
     }
     if (!request_may_roam(r, p->worker->now)) {
@@ -57,7 +56,7 @@ roam_link(struct link *l, usec_t now)
 
     for (struct request *r = link_sort(link_take_all(l)); r; r = next) {
         next = r->next;
-        if (r->is_copies) {
+        if (request_has_records(r)) {
             copies_again(l, r);
         } else {
             roam_begin(r, now);
@@ -75,22 +74,10 @@ command_run(struct dialog *d, struct txq_segment *hole, const struct command *c)
     char head[PROTO_HEAD_MAX], tail[PROTO_TAIL_MAX];
     struct reply r = { 0 };
     struct buf text = { 0 };
-    bool ok, enough, done;
+    struct exec_origin from = { .client = d, .request = c->request, .hole = hole };
+    bool ok;
 
-    w->request = c->request;
-    enough = commits_begin(w, c);
-    done = execute_repeated(w, c, &r);
-    if (!done && gates_refuse(w, c, &r)) {
-        done = true;
-    } else if (!done && enough) {
-        strays_check(w, c);
-        execute(w, c, NULL, &r);
-        done = true;
-    }
-    w->request = 0;
-    if (!done) {
-        r.code = commits_too_few(c);
-    } else if (commits_hold(d, c, &r, hole)) {
+    if (!exec_owned(&from, c, &r)) {
         return;
     }
     ok = buf_add(&text, head, answer_head(c, &r, head));

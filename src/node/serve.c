@@ -1,7 +1,7 @@
 #include "node/serve.h"
 #include "cluster/view.h"
 #include "node/answer.h"
-#include "node/commits.h"
+#include "node/exec_owned.h"
 #include "node/execute.h"
 #include "node/gates.h"
 #include "node/hotkeys.h"
@@ -10,7 +10,6 @@
 #include "node/pending.h"
 #include "node/pull.h"
 #include "node/requests.h"
-#include "node/strays.h"
 #include "proto/peer.h"
 
 #include <assert.h>
@@ -19,6 +18,12 @@
 #define LANE_MAX      (8u << 20)  /* bytes of long values owed; more, and no frame is executed */
 #define ANSWERS_BYTES (40u << 10) /* a frame of answers that has so many is sent */
 #define RECEIVING_MAX 256u        /* values that come in parts at one time */
+
+enum serve_end {
+    SERVE_GO,   /* call again */
+    SERVE_MORE, /* the frame is not all there */
+    SERVE_FULL, /* answers have to go first, or the quantum is over */
+};
 
 struct serve {
     struct lane     lane;
@@ -201,16 +206,13 @@ serve_owns(const struct worker *w, const struct command *c, node_id *owner)
 
 /* A value that comes in parts: true if the command is answered already, for it cannot be stored. */
 static bool
-serve_reserve(struct dialog *d, const struct command *c, uint64_t id, struct reply *r)
+serve_expect(struct dialog *d, const struct command *c, uint64_t id, struct item *item,
+             struct reply *r)
 {
     struct worker *w = d->worker;
     struct serve *s = d->serve;
     struct pending *p = NULL;
-    struct item *item = execute_reserve(w, c, r);
 
-    if (!item) {
-        return true;
-    }
     if (s->receiving_count < RECEIVING_MAX) {
         p = pending_new(w, c, item);
     }
@@ -231,51 +233,22 @@ serve_command(struct answers *a, unsigned i, struct command *c, enum peer_value 
 {
     struct worker *w = a->d->worker;
     struct reply r = { 0 };
+    struct exec_origin from = { .client = a->d, .frame = a->asked, .index = i, .value = value };
     node_id owner;
-    bool enough;
+    bool is_ready;
 
     if (check && !serve_owns(w, c, &owner)) {
         answers_refuse(a, i, PEER_NOT_OWNER, owner);
         return;
     }
-    enough = commits_begin(w, c);
-    if (c->request == 0) { /* its retry may have overtaken it, on a new connection */
-        c->request = requests_id(a->asked->origin, a->asked->id, i);
+    /* A first attempt needs an id too: its retry may have overtaken it on a new connection. */
+    from.request = c->request != 0 ? c->request : requests_id(a->asked->origin, a->asked->id, i);
+    is_ready = exec_owned(&from, c, &r);
+    if (from.admitted) {
+        metric_add(&w->metrics, M_SERVED, 1);
+        hotkeys_command(w, c);
     }
-    if (execute_repeated(w, c, &r)) {
-        if (!commits_hold_node(a->d, c, &r, a->asked, i)) {
-            answers_put(a, i, c, &r);
-        }
-        return;
-    }
-    if (!enough || gates_refuse(w, c, &r)) {
-        r.code = enough ? r.code : commits_too_few(c);
-        answers_put(a, i, c, &r);
-        return;
-    }
-    w->request = c->request;
-    metric_add(&w->metrics, M_SERVED, 1);
-    hotkeys_command(w, c);
-    if (c->op != OP_FLUSH_ALL) {
-        strays_check(w, c);
-    }
-    switch (value) {
-    case PEER_VALUE_NONE:
-    case PEER_VALUE_HERE:
-        execute(w, c, NULL, &r);
-        break;
-    case PEER_VALUE_PARTS:
-        if (!serve_reserve(a->d, c, a->asked->id, &r)) {
-            w->request = 0; /* others' commands come before its value is whole */
-            return;
-        }
-        break;
-    case PEER_VALUE_REFUSED:
-        execute_refused(w, c, &r);
-        break;
-    }
-    w->request = 0;
-    if (!commits_hold_node(a->d, c, &r, a->asked, i)) {
+    if (from.item ? serve_expect(a->d, c, a->asked->id, from.item, &r) : is_ready) {
         answers_put(a, i, c, &r);
     }
 }
@@ -358,7 +331,7 @@ serve_value_end(struct dialog *d, const struct peer_frame *f, struct pending **a
     struct pending *p = *at;
     struct item *item = p->item;
     struct reply r = { 0 };
-    bool enough = commits_begin(w, &p->command);
+    struct exec_origin from = { .client = d, .frame = f, .item = item }; /* is never retried */
     node_id owner;
 
     *at = p->next;
@@ -367,23 +340,17 @@ serve_value_end(struct dialog *d, const struct peer_frame *f, struct pending **a
     if (!serve_owns(w, &p->command, &owner)) { /* not any more */
         store_drop(w->ctx, item);
         answers_refuse(&a, 0, PEER_NOT_OWNER, owner);
-        answers_end(&a);
-        pending_free(w, p);
-        return;
-    }
-    if (whole && enough && !gates_refuse(w, &p->command, &r)) {
-        execute(w, &p->command, item, &r);
-    } else {
+    } else if (!whole) {
+        struct exec_ctx x;
+
         store_drop(w->ctx, item);
-        r.code = enough ? r.code : commits_too_few(&p->command);
-    }
-    if (!whole) {
-        execute_starved(w, &p->command, &r);
-    }
-    if (!commits_hold_node(d, &p->command, &r, f, 0)) {
+        exec_ctx_init(&x, d);
+        execute_starved(&x, &p->command, &r);
         answers_put(&a, 0, &p->command, &r);
-        answers_end(&a);
+    } else if (exec_owned(&from, &p->command, &r)) {
+        answers_put(&a, 0, &p->command, &r);
     }
+    answers_end(&a);
     pending_free(w, p);
 }
 
@@ -497,7 +464,8 @@ serve_ping(struct dialog *d, const struct peer_frame *f)
     w->tx_used += PEER_HEADER;
 }
 
-enum serve_end
+/* Executes the frame at the front of the input, or some more of it. */
+static enum serve_end
 serve_frame(struct dialog *d)
 {
     struct peer_frame f = { 0 };
@@ -528,10 +496,10 @@ serve_frame(struct dialog *d)
         serve_records(d, &f, body);
         break;
     case PEER_PULL:
-        end = pull_serve(d, &f, body);
+        end = pull_serve(d, &f, body) ? SERVE_GO : SERVE_FULL;
         break;
     case PEER_OFFER:
-        end = offers_serve(d, &d->serve->intake, &f, body);
+        end = offers_serve(d, &d->serve->intake, &f, body) ? SERVE_GO : SERVE_FULL;
         break;
     case PEER_HOT:
         serve_hot(d, &f, body);
@@ -552,6 +520,40 @@ serve_frame(struct dialog *d)
         d->in.rest = slice_from(d->in.rest, PEER_HEADER + f.body_len);
     }
     return end;
+}
+
+void
+serve_run(struct dialog *d)
+{
+    int64_t budget = d->worker->node->settings->net.reqs_per_event, done = 0;
+
+    d->waiting = false;
+    while (!d->closing && d->in.rest.len > 0) {
+        enum serve_end end;
+
+        if (!answer_has_room(d->worker, &d->out)) {
+            dialog_pause(d);
+            break;
+        }
+        if (done++ >= budget) {
+            d->work = true;
+            break;
+        }
+        if (d->worker->node->journal && !gates_admit(d, NULL)) {
+            break;
+        }
+        end = serve_frame(d);
+        if (end == SERVE_FULL && quantum_is_spent(&d->worker->quantum)) {
+            d->work = true;
+        } else if (end == SERVE_FULL) {
+            dialog_pause(d);
+        }
+        d->waiting = end == SERVE_MORE;
+        if (end != SERVE_GO) {
+            break;
+        }
+    }
+    d->active = d->worker->now;
 }
 
 /* -- bytes ------------------------------------------------------------------------------------- */

@@ -3,7 +3,7 @@
  * their clients' protocols.
  *
  * It is the inside of a session that speaks frames (SESSION_PEER).  What is executed here is never
- * sent on.  All calls: the worker's thread; serve_frame() while the session holds the worker's
+ * sent on.  All calls: the worker's thread; serve_run() while the session holds the worker's
  * buffers.
  */
 #pragma once
@@ -15,12 +15,6 @@
 
 struct serve;
 
-enum serve_end {
-    SERVE_GO,   /* call again */
-    SERVE_MORE, /* the frame is not all there */
-    SERVE_FULL, /* answers have to go first, or the quantum is over */
-};
-
 /* The state of a connection of that kind; NULL without memory.  Gives. */
 struct serve *serve_new(void);
 /* NULL is fine. */
@@ -28,8 +22,8 @@ void serve_free(struct worker *w, struct serve *s);
 
 /* Some more of the input was read: what is in it waits from now on, see PEER_EXPIRED. */
 void serve_heard(struct serve *s, usec_t now);
-/* Executes the frame at the front of the input, or some more of it. */
-enum serve_end serve_frame(struct dialog *d);
+/* Executes frames until the input, the room for replies or the time slice is used up. */
+void serve_run(struct dialog *d);
 
 /* As session_tx() and session_tx_done(): the answers, and long values in parts between them. */
 int serve_tx(struct dialog *d, struct iovec *iov, int max);

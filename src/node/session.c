@@ -1,12 +1,14 @@
 #include "node/session.h"
 #include "node/answer.h"
 #include "node/conns.h"
-#include "node/dialog.h"
+#include "node/dispatch.h"
+#include "node/gates.h"
+#include "node/peers.h"
 #include "node/pending.h"
 #include "node/redis.h"
 #include "node/serve.h"
 #include "node/watch.h"
-#include "node/worker.h"
+#include "node/worker_turn.h"
 #include <assert.h>
 #include <stddef.h>
 #include <stdlib.h>
@@ -28,7 +30,6 @@ enum rx_target { RX_NOWHERE, RX_INPUT, RX_ITEM };
 
 struct session {
     struct dialog dialog;
-    struct conn_row *row;
     void *driver;
     struct session *watching_next; /* in the worker's list of those that watch */
     uint32_t rx_room;   /* bytes offered by session_rx_space() */
@@ -57,6 +58,7 @@ session_new(struct worker *w, enum session_accepts accepts, struct conn_row *row
                 free(s);
                 return NULL;
             }
+            s->dialog.lane = serve_lane(s->dialog.serve);
         }
         if (accepts == SESSION_RESP) {
             s->dialog.speaks = w->node->auth ? DIALOG_RESP_LOGIN : DIALOG_RESP;
@@ -67,7 +69,7 @@ session_new(struct worker *w, enum session_accepts accepts, struct conn_row *row
             }
         }
         s->dialog.active = w->now;
-        s->row = row;
+        s->dialog.row = row;
     }
     return s;
 }
@@ -151,6 +153,7 @@ session_answered(struct session *s)
     size_t n = 0;
 
     dialog_answered(&s->dialog);
+    dispatch_reap(&s->dialog);
     if (!worker_holder(w)) {
         /* One piece costs the kernel less than many. */
         n = txq_gather(&s->dialog.out, &w->txq, w->tx, WORKER_TX_BYTES - ANSWER_ROOM);
@@ -160,6 +163,28 @@ session_answered(struct session *s)
         w->tx_used = n;
         w->tx_queued = n;
     }
+}
+
+static struct session *
+session_wake(struct dialog *d)
+{
+    if (!d) {
+        return NULL;
+    }
+    session_answered(session_of(d));
+    return session_of(d);
+}
+
+struct session *
+session_next_answered(struct peers *p)
+{
+    return p && p->answered ? session_wake(peers_next_answered(p)) : NULL;
+}
+
+struct session *
+session_next_logged(struct worker *w)
+{
+    return w->node->journal ? session_wake(gates_next_ready(w)) : NULL;
 }
 
 void
@@ -197,7 +222,7 @@ session_free(struct session *s)
     if (s->dialog.watcher) {
         session_unwatch(s);
     }
-    dialog_fini(&s->dialog);
+    dispatch_release(&s->dialog);
     serve_free(s->dialog.worker, s->dialog.serve);
     redis_free(s->dialog.redis);
     session_account(s);
@@ -208,7 +233,7 @@ session_free(struct session *s)
 void
 session_reset(struct session *s)
 {
-    dialog_reset(&s->dialog);
+    dispatch_reset(&s->dialog);
     session_account(s);
     session_release(s);
     s->ended = false;
@@ -247,10 +272,12 @@ session_park(struct session *s)
     assert(!worker_holder(d->worker) || worker_holder(d->worker) == s);
     if (!input_keep(&d->in)) {
         dialog_fail(d, M_READ_BUF_OOM);
+        dispatch_reap(d);
         ok = false;
     }
     if (!txq_keep(&d->out, &d->worker->txq)) {
         dialog_fail(d, M_RESP_BUF_OOM);
+        dispatch_reap(d);
         ok = false;
     }
     if (d->out.bytes > 0 && !s->tx_waits) {
@@ -259,8 +286,8 @@ session_park(struct session *s)
     }
     session_release(s);
     session_account(s);
-    if (s->row) {
-        atomic_store_explicit(&s->row->state, session_state(s), memory_order_relaxed);
+    if (s->dialog.row) {
+        atomic_store_explicit(&s->dialog.row->state, session_state(s), memory_order_relaxed);
     }
     return ok;
 }
@@ -292,10 +319,11 @@ session_shed_input(struct session *s)
     while (!session_may_keep(s)) {
         if (!d->work || d->is_datagram || d->in.rest.len == before) {
             dialog_starve(d);
+            dispatch_reap(d);
             return;
         }
         before = d->in.rest.len;
-        dialog_run(d);
+        dispatch_run(d);
     }
 }
 
@@ -309,22 +337,15 @@ session_run(struct session *s, usec_t now)
     if (now != w->now) {
         worker_turn(w, now);
     }
-    if (s->row) {
-        atomic_store_explicit(&s->row->state, CONN_PARSE_CMD, memory_order_relaxed);
-        atomic_store_explicit(&s->row->last_cmd, now, memory_order_relaxed);
+    if (s->dialog.row) {
+        atomic_store_explicit(&s->dialog.row->state, CONN_PARSE_CMD, memory_order_relaxed);
+        atomic_store_explicit(&s->dialog.row->last_cmd, now, memory_order_relaxed);
     }
-    worker_look(w);
-    w->client = (struct worker_client){
-        .fd = s->row ? s->row->fd : -1,
-        .is_datagram = s->dialog.is_datagram,
-        .out = &s->dialog.out,
-        .row = s->row,
-    };
-    dialog_run(&s->dialog);
+    watch_refresh(w);
+    dispatch_run(&s->dialog);
     if (!session_may_keep(s)) {
         session_shed_input(s);
     }
-    w->client = (struct worker_client){ .fd = -1 };
     if (s->dialog.watcher && !watched) {
         s->watching_next = w->watching;
         w->watching = s;
@@ -378,6 +399,7 @@ session_rx_space(struct session *s)
             room = input_space(&d->in, w->rx, WORKER_RX_BYTES);
             if (!room.iov_base) {
                 dialog_fail(d, M_READ_BUF_OOM);
+                dispatch_reap(d);
             } else if (room.iov_len > w->read_max && !d->is_datagram) {
                 room.iov_len = w->read_max;
             }

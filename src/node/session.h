@@ -14,24 +14,16 @@
 #pragma once
 #include "base/clock.h"
 #include "base/slice.h"
+#include "node/listener_protocol.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/uio.h>
 
+struct peers;
 struct worker;
 struct session;
 struct conn_row; /* node/conns.h: what "stats conns" shows; may be NULL */
-
-/* Which protocols a listener lets in (-B, proto[...] prefixes); another node is greeted first. */
-enum session_accepts {
-    SESSION_AUTO,
-    SESSION_TEXT,
-    SESSION_BINARY,
-    SESSION_RESP, /* clients of Redis, and nobody else */
-    SESSION_TRUSTED, /* as AUTO, of this process or a node that was greeted: it need not log in */
-    SESSION_PEER, /* commands of another node, in frames (proto/peer.h), and nothing else */
-};
 
 /* NULL without memory.  row is kept.  Gives. */
 struct session *session_new(struct worker *w, enum session_accepts accepts, struct conn_row *row);
@@ -46,6 +38,13 @@ struct session *session_of(struct dialog *d);
  * session_park(), because the worker's buffers may be in use for it.
  */
 void session_answered(struct session *s);
+/*
+ * Returns the next session that has got replies from other nodes, after session_answered(); NULL if
+ * there is none.  p may be NULL.
+ */
+struct session *session_next_answered(struct peers *p);
+/* The same for sessions that waited for the write-ahead log. */
+struct session *session_next_logged(struct worker *w);
 /* Drops everything, pins included.  NULL is fine. */
 void session_free(struct session *s);
 

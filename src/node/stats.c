@@ -6,6 +6,7 @@
 #include "node/dump.h"
 #include "node/latency.h"
 #include "node/prefixes.h"
+#include "node/watch.h"
 #include "proto/binary.h"
 #include "vocab/limits.h"
 
@@ -408,7 +409,7 @@ stats_detail(struct worker *w, const struct command *c, const struct words *word
     } else if (slice_is(what, "on") || slice_is(what, "off")) {
         __atomic_store_n(&w->node->settings->admin.detail_enabled, slice_is(what, "on"),
                          __ATOMIC_RELAXED);
-        worker_look(w); /* other workers do in their next turn */
+        watch_refresh(w); /* other workers do in their next turn */
         r->code = RPL_OK;
     } else if (slice_is(what, "dump")) {
         detail_dump(w, c, r);
@@ -420,12 +421,12 @@ stats_detail(struct worker *w, const struct command *c, const struct words *word
 /* -- cachedump --------------------------------------------------------------------------------- */
 
 static void
-stats_dump(struct worker *w, const struct words *words, struct reply *r)
+stats_dump(struct exec_ctx *x, const struct words *words, struct reply *r)
 {
     struct store_stats all;
     uint32_t id, limit;
 
-    if (!w->node->settings->admin.dump_enabled) {
+    if (!x->worker->node->settings->admin.dump_enabled) {
         r->code = RPL_DUMP_REFUSED;
         return;
     }
@@ -437,12 +438,12 @@ stats_dump(struct worker *w, const struct words *words, struct reply *r)
         r->code = RPL_BAD_FORMAT;
         return;
     }
-    store_get_stats(w->node->store, &all);
+    store_get_stats(x->worker->node->store, &all);
     if (id > CLASSES_CLASSIC && id > all.classes) {
         r->code = RPL_DUMP_SLAB;
         return;
     }
-    dump_class(w, id <= all.classes ? (uint8_t)id : 0, limit, r);
+    dump_class(x, id <= all.classes ? (uint8_t)id : 0, limit, r);
 }
 
 /* -- which list -------------------------------------------------------------------------------- */
@@ -473,8 +474,9 @@ stats_list(struct worker *w, const struct command *c, void (*run)(struct stats_s
 }
 
 void
-stats_run(struct worker *w, const struct command *c, struct reply *r)
+stats_run(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
+    struct worker *w = x->worker;
     bool binary = c->protocol == PROTO_BINARY;
     struct words words;
 
@@ -495,7 +497,7 @@ stats_run(struct worker *w, const struct command *c, struct reply *r)
     } else if (slice_is(words.word[0], "detail")) {
         stats_detail(w, c, &words, r);
     } else if (slice_is(words.word[0], "cachedump") && !binary) {
-        stats_dump(w, &words, r);
+        stats_dump(x, &words, r);
     } else {
         r->code = binary ? RPL_NOT_FOUND : RPL_ERROR;
     }

@@ -5,12 +5,13 @@
  * thread.
  */
 #pragma once
+#include "node/exec_ctx.h"
 #include "node/worker.h"
 #include "vocab/command.h"
 #include "vocab/reply.h"
 
 /* Answers a "stats" command with whatever stands behind the word. */
-void stats_run(struct worker *w, const struct command *c, struct reply *r);
+void stats_run(struct exec_ctx *x, const struct command *c, struct reply *r);
 
 /* Where the rows of one answer go: w->blob.  Inside of the files of this module. */
 struct stats_sink {

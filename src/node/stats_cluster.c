@@ -1,6 +1,7 @@
 #include "cluster/view.h"
 #include "node/conns.h"
 #include "node/control.h"
+#include "node/membership_progress.h"
 #include "node/peer_rows.h"
 #include "node/stats.h"
 
@@ -98,7 +99,7 @@ copying_look(const struct worker *w)
     bool skewed = skew_lacks_copies(&w->node->skew); /* before the gap that it turns into */
     bool all;
 
-    node_work(w->node, &work);
+    membership_progress_get(w->node, &work);
     all = v->copies != 0 && work.copied == v->copies;
     return (struct copying){
         .copies = v->copies != 0 && !all,

@@ -1,12 +1,11 @@
 #include "node/upload.h"
-#include "node/commits.h"
+#include "node/exec_owned.h"
 #include "node/execute.h"
 #include "node/gates.h"
 #include "node/peers.h"
 #include "node/pending.h"
 #include "node/remote.h"
 #include "node/route.h"
-#include "node/strays.h"
 
 #include <assert.h>
 
@@ -59,14 +58,17 @@ upload_begin(struct dialog *d, const struct command *c, uint16_t place)
     struct item *item = NULL;
 
     if (c->op == OP_ERROR) {
-        execute(w, c, NULL, &r);
+        execute_keyless(d, c, &r);
         upload_refuse(d, c, r.code);
         return;
     }
     if (place != ROUTE_HERE) {
         item = execute_hold(w, c);
     } else if (!gates_refuse(w, c, &r)) {
-        item = execute_reserve(w, c, &r);
+        struct exec_ctx x;
+
+        exec_ctx_init(&x, d);
+        item = execute_reserve(&x, c, &r);
     }
     upload_keep(d, c, item, item ? RPL_NOTHING : r.code);
 }
@@ -85,7 +87,10 @@ upload_abort(struct dialog *d)
     p->item = NULL;
     p->cursor.left = 0;
     if (route_command(w, c) == ROUTE_HERE) {
-        execute_starved(w, c, &r);
+        struct exec_ctx x;
+
+        exec_ctx_init(&x, d);
+        execute_starved(&x, c, &r);
     }
     p->refusal = r.code;
 }
@@ -98,14 +103,12 @@ upload_end_refused(struct dialog *d)
     struct pending *p = d->pending;
     const struct command *c = &p->command;
     struct reply r = { .code = p->refusal };
+    struct exec_origin from = { .client = d, .value = PEER_VALUE_REFUSED };
 
     d->pending = NULL;
     if (r.code == RPL_NOTHING && route_command(w, c) != ROUTE_HERE) {
         remote_send(d, c, route_command(w, c), PEER_VALUE_REFUSED, NULL);
-    } else {
-        if (r.code == RPL_NOTHING && !gates_refuse(w, c, &r)) {
-            execute_refused(w, c, &r); /* this node has become the key's primary meanwhile */
-        }
+    } else if (r.code != RPL_NOTHING || exec_owned(&from, c, &r)) {
         dialog_reply(d, c, &r);
     }
     pending_free(w, p);
@@ -128,19 +131,8 @@ upload_execute(struct dialog *d, const struct command *c, struct item *item)
     }
     if (!item) {
         execute_bad_chunk(d->worker, c, &r);
-    } else if (gates_refuse(d->worker, c, &r)) {
-        store_drop(d->worker->ctx, item);
-    } else if (d->worker->view && !commits_begin(d->worker, c)) {
-        store_drop(d->worker->ctx, item);
-        r.code = commits_too_few(c);
-    } else if (d->worker->view) {
-        strays_check(d->worker, c);
-        execute(d->worker, c, item, &r);
-        if (commits_hold(d, c, &r, NULL)) {
-            return;
-        }
-    } else {
-        execute(d->worker, c, item, &r);
+    } else if (!exec_owned(&(struct exec_origin){ .client = d, .item = item }, c, &r)) {
+        return;
     }
     dialog_reply(d, c, &r);
 }

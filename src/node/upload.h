@@ -6,7 +6,7 @@
  * the connection that all its clients share.
  *
  * The state is the dialog's: pending is the command, swallow the bytes still to discard.  All
- * calls: the worker's thread, within dialog_run().
+ * calls: the worker's thread, within dispatch_run().
  */
 #pragma once
 #include "node/dialog.h"

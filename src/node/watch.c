@@ -1,8 +1,9 @@
 #include "node/watch.h"
 #include "base/spin.h"
 #include "base/uri.h"
-#include "node/conns.h"
+#include "node/worker.h"
 #include "store/store.h"
+#include "vocab/client_addr.h"
 #include "vocab/limits.h"
 
 #include <assert.h>
@@ -538,4 +539,17 @@ watch_store_events(const struct watch_from *f, struct store_ctx *ctx)
         event_tell(f, &e);
     }
     metric_add(f->metrics, M_LOG_DROPPED, (int64_t)store_lost_events(ctx));
+}
+
+void
+watch_refresh(struct worker *w)
+{
+    bool detail = SETTINGS_LIVE(w->node->settings->admin.detail_enabled);
+
+    w->observed = (watches_streams(w->node->watches) & ~(unsigned)WATCH_ASIDE) |
+                  (detail ? WORKER_DETAIL : 0);
+    w->names = SETTINGS_LIVE(w->node->settings->log.slow_log) != 0;
+    if (__builtin_expect(atomic_load_explicit(&w->node->recovering, memory_order_relaxed), 0)) {
+        w->observed |= WORKER_RECOVERING;
+    }
 }

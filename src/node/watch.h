@@ -119,3 +119,7 @@ void watch_place(const struct watch_from *f, const char *place, node_id id);
 /* Tells all that waits in a ctx of the store: evictions, page moves, walks of the crawler.  The
  * thread of the ctx. */
 void watch_store_events(const struct watch_from *f, struct store_ctx *ctx);
+
+struct worker;
+/* Updates w->observed and w->names.  The worker's thread; once per loop iteration is enough. */
+void watch_refresh(struct worker *w);

@@ -23,18 +23,15 @@
 #define WORKER_RX_BYTES (64u << 10)  /* room for one read */
 #define WORKER_TX_BYTES (256u << 10) /* replies of one turn; a full one ends the turn's parsing */
 
-struct conn_row;
 struct commit;  /* node/copies.c */
 struct dialog;  /* node/dialog.h */
-struct dump;    /* node/dump.h */
 struct gate;    /* node/gates.c */
 struct hotkeys; /* node/hotkeys.h */
 struct strangers; /* node/login.h */
 struct peers;   /* node/peers.h */
 struct pending; /* node/pending.h */
-struct request; /* node/link.h */
+struct session; /* node/session.h */
 struct slow;    /* node/slow.h */
-struct watcher; /* node/watch.h */
 
 /* What the parser of a connection's protocol remembers. */
 union parser {
@@ -51,36 +48,6 @@ struct worker_mark {
     struct slice in;
     union parser parser;
     uint16_t     place; /* of the node that executes it, in the view; ROUTE_HERE: this one */
-};
-
-/* Of a command that is observed: what it found, and what became of a value it brought. */
-struct worker_sight {
-    bool             looked;     /* the next three say something */
-    enum store_found found;
-    uint8_t          class_id;
-    uint32_t         value_len;
-    bool             stored;     /* it was a storing command, and the next four say something */
-    enum reply_code  status;
-    const char      *command;    /* memcached's word for what it was */
-    uint8_t          new_class;
-    uint32_t         new_len;    /* bytes of the value, with what it was joined to */
-    uint32_t         ttl;        /* seconds, 0: for ever */
-};
-
-/* What a command may want to know of the connection it came on. */
-struct worker_client {
-    int               fd;  /* -1: none is known */
-    bool              is_datagram; /* nobody is there to send more to, once it is answered */
-    const struct txq *out; /* replies that wait */
-    const struct conn_row *row; /* node/conns.h: where it comes from; NULL: it is not known */
-};
-
-/* What the command in work told other nodes, see copies.h. */
-struct worker_told {
-    enum level      level;  /* at which its answer waits for them */
-    bool            missed; /* one could not be told */
-    unsigned        count;
-    struct request *frame[VIEW_HOLDERS_MAX];
 };
 
 /* What waits for the journal, see gates.h. */
@@ -130,7 +97,6 @@ struct worker {
     size_t            replies_max; /* ... with this bound on stacked replies */
     size_t            read_max; /* ... and on the bytes of one read, so that they can be kept */
     _Atomic(struct session *) holder; /* see worker_holder() */
-    struct worker_client client; /* whose commands are executed */
     struct command    batch[BATCH_MAX];
     struct worker_mark marks[BATCH_MAX]; /* of the batch */
     struct buf        blob;     /* RPL_BLOB answers are built here; who sends them takes it */
@@ -140,23 +106,12 @@ struct worker {
     uint64_t          slept_view;  /* number of the view by which it was stopped: others may have
                                       gone on without this node until there is another */
     usec_t            slept_until; /* ... or until then */
-    uint64_t          request;  /* id of another node's command that is in work; 0: a client's */
-    struct worker_told told;
     struct commit    *commit_spare;
     struct worker_gates gates;
-    unsigned          observed; /* by whom, as of the last worker_look(); 0: by nobody */
-    struct worker_sight sight;  /* of the command in work, if it is observed */
-    struct watcher   *made_watcher; /* RPL_WATCHING: taken by the session that answers it */
-    struct dump      *made_dump;    /* RPL_DUMPING: likewise */
+    unsigned          observed; /* by whom, as of the last watch_refresh(); 0: by nobody */
     struct session   *watching;     /* list of sessions that watch */
     uint64_t          redis_clients; /* that it has had */
 };
-
-/* A worker of the node, which keeps it: called by node_add_worker() and node_free().  NULL without
- * memory. */
-struct worker *worker_new(struct node *n, unsigned index);
-/* Its sessions are gone by then.  NULL is fine. */
-void worker_free(struct worker *w);
 
 /* Whose bytes lie in rx and tx, or NULL.  Any thread; session.c asserts on it and sets it. */
 static inline struct session *
@@ -169,13 +124,6 @@ static inline void
 worker_set_holder(struct worker *w, struct session *s)
 {
     atomic_store_explicit(&w->holder, s, memory_order_relaxed);
-}
-
-/* True if replies to earlier commands of the client wait to be sent. */
-static inline bool
-worker_owes(const struct worker *w)
-{
-    return w->client.out->bytes > 0 || w->client.out->holes > 0 || w->tx_used > w->tx_queued;
 }
 
 /* True if this node acts, but may not execute anything yet: others may act for it still. */
@@ -197,11 +145,6 @@ worker_waits_for(const struct worker *w, const struct command *c)
 
 /* Returns the worker's share of read_buf_mem_limit, in bytes. */
 size_t worker_buffer_share(const struct worker *w);
-
-/* Tells the worker (and its store ctx) the time of day, and adopts the node's newest view. */
-void worker_turn(struct worker *w, usec_t now);
-/* Looks who observes; once a turn is often enough. */
-void worker_look(struct worker *w);
 
 /* Returns the time of day of this turn in ms; w->now is steady time (base/clock.h). */
 static inline int64_t

@@ -17,6 +17,7 @@
 #include "base/rng.h"
 #include "drive.h"
 #include "node/journal.h"
+#include "node/worker_turn.h"
 #include <gnu/libc-version.h>
 #include <stdio.h>
 #include <stdlib.h>

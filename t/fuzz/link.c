@@ -10,6 +10,9 @@
 #include "node/link.h"
 #include "frames.h"
 #include "mesh.h"
+#include "node/offers.h"
+#include "node/session.h"
+#include "node/worker_turn.h"
 #include "store/store.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -53,7 +56,7 @@ push(struct fuzz *f)
 {
     struct session *s;
 
-    while ((s = peers_next_answered(f->mesh.node[0].worker->peers)) != NULL) {
+    while ((s = session_next_answered(f->mesh.node[0].worker->peers)) != NULL) {
         (void)drive_turn(session_driver(s), "", 0, DRIVE_ALL, f->slow);
     }
 }
@@ -504,7 +507,7 @@ settle(struct fuzz *f)
         assert(!l->first && l->flight == 0 && !l->making);
     }
     /* Offers begin after the last page, which the input may have withheld. */
-    assert(p->offers.flight == 0);
+    assert(p->offers->flight == 0);
     assert(p->worker->view->lacks || store_doubtful(p->worker->node->store) == 0);
     for (unsigned k = 0; k < CLIENTS; k++) {
         assert(!f->client[k].session || session_wants_more(f->client[k].session));

@@ -2,6 +2,8 @@
 #include "node/auth.h"
 #include "node/inquiry.h"
 #include "node/journal.h"
+#include "node/node_setup.h"
+#include "node/worker_turn.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

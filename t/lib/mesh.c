@@ -1,7 +1,9 @@
 #include "mesh.h"
 #include "cluster/view.h"
 #include "node/journal.h"
+#include "node/session.h"
 #include "node/strays.h"
+#include "node/worker_turn.h"
 #include "store/store.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -221,7 +223,7 @@ mesh_answer(struct mesh *m, unsigned i)
 {
     struct session *s;
 
-    while ((s = peers_next_answered(m->node[i].worker->peers)) != NULL) {
+    while ((s = session_next_answered(m->node[i].worker->peers)) != NULL) {
         mesh_push(m, s);
     }
 }
@@ -235,7 +237,7 @@ mesh_sync(struct mesh *m, unsigned i)
 
     journal_written(j, w->index, journal_position(j, w->index), w->ctx);
     journal_synced(j, w->index, journal_position(j, w->index));
-    while ((s = journal_next_session(w)) != NULL) {
+    while ((s = session_next_logged(w)) != NULL) {
         mesh_push(m, s);
     }
 }

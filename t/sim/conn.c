@@ -260,7 +260,7 @@ conn_push_answered(struct loop *l)
 {
     struct session *s;
 
-    while ((s = peers_next_answered(l->worker->peers)) != NULL) {
+    while ((s = session_next_answered(l->worker->peers)) != NULL) {
         session_push(session_driver(s));
     }
 }

@@ -7,8 +7,11 @@
 #include "node/control.h"
 #include "node/envelope.h"
 #include "node/link.h"
+#include "node/membership_progress.h"
+#include "node/node_setup.h"
 #include "node/peers.h"
 #include "node/session.h"
+#include "node/worker_turn.h"
 #include "store/store.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -286,7 +289,7 @@ main_loop_turn(struct loop *l)
     if (h->control) {
         struct control_work work;
 
-        node_work(h->node, &work);
+        membership_progress_get(h->node, &work);
         if (memcmp(&work, &h->work, sizeof work) != 0) {
             atomic_store(&h->node->gap, false);
             h->work = work;

@@ -4,6 +4,7 @@
 #include "cluster/view.h"
 #include "kept.h"
 #include "node/control.h"
+#include "node/membership_progress.h"
 #include "node/node.h"
 #include "run_impl.h"
 #include "store/store.h"
@@ -186,7 +187,7 @@ host_is_whole(const struct host *h, const struct view *v)
 {
     struct control_work work;
 
-    node_work(h->node, &work);
+    membership_progress_get(h->node, &work);
     return view_acts(v) && !v->waits && !work.gap && !view_has_past(v) &&
            (v->copies == 0 || work.copied == v->copies) && v->next_places == v->ring_places &&
            store_doubtful(h->node->store) == 0;
@@ -292,7 +293,7 @@ run_incomplete(struct run *r)
         struct control_work work;
 
         if (v && !host_is_whole(&r->host[i], v)) {
-            node_work(r->host[i].node, &work);
+            membership_progress_get(r->host[i].node, &work);
             world_note(&r->world,
                        "node %u: acts %d, waits %d, gap %d, past %d, copies %" PRIu64 " of %" PRIu64
                        ", in doubt %" PRId64,

@@ -142,7 +142,6 @@ plant_frame(struct run *r, char *bytes, size_t len, const struct peer_frame *f)
     return 1;
 }
 
-
 /* -- copies ------------------------------------------------------------------------------------ */
 
 /* True if the bug is there, and strikes this time: once in so many. */
@@ -156,12 +155,12 @@ plant_strikes(enum planted p, unsigned once_in)
 __typeof__(copies_tell) __real_copies_tell, __wrap_copies_tell;
 
 void
-__wrap_copies_tell(struct worker *w, struct store_txn *t)
+__wrap_copies_tell(struct exec_ctx *x, struct store_txn *t)
 {
     if (plant_strikes(PLANTED_UNTOLD, 10)) {
         store_unlock(t);
     } else {
-        __real_copies_tell(w, t);
+        __real_copies_tell(x, t);
     }
 }
 
@@ -271,19 +270,19 @@ __wrap_intake_records(struct worker *w, struct intake *in, const struct peer_fra
 __typeof__(commits_hold) __real_commits_hold, __wrap_commits_hold;
 
 bool
-__wrap_commits_hold(struct dialog *d, const struct command *c, struct reply *r,
+__wrap_commits_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
                    struct txq_segment *hole)
 {
-    return !plant_strikes(PLANTED_EARLY, 1) && __real_commits_hold(d, c, r, hole);
+    return !plant_strikes(PLANTED_EARLY, 1) && __real_commits_hold(x, c, r, hole);
 }
 
 __typeof__(commits_hold_node) __real_commits_hold_node, __wrap_commits_hold_node;
 
 bool
-__wrap_commits_hold_node(struct dialog *d, const struct command *c, struct reply *r,
+__wrap_commits_hold_node(struct exec_ctx *x, const struct command *c, struct reply *r,
                         const struct peer_frame *asked, unsigned index)
 {
-    return !plant_strikes(PLANTED_EARLY, 1) && __real_commits_hold_node(d, c, r, asked, index);
+    return !plant_strikes(PLANTED_EARLY, 1) && __real_commits_hold_node(x, c, r, asked, index);
 }
 
 __typeof__(pull_answered) __real_pull_answered, __wrap_pull_answered;

@@ -2,6 +2,8 @@
 #include "daemon/restore.h"
 #include "disk/recall.h"
 #include "node/journal.h"
+#include "node/node_setup.h"
+#include "node/worker_turn.h"
 #include "vault.h"
 #include <inttypes.h>
 #include <stdio.h>

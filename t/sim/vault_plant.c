@@ -144,8 +144,8 @@ bool __real_graves_add(struct graves *g, uint64_t hash, uint64_t version, uint16
 bool __wrap_graves_add(struct graves *g, uint64_t hash, uint64_t version, uint16_t touches);
 bool __real_store_take_gone(struct store_ctx *c, struct store_gone *ret);
 bool __wrap_store_take_gone(struct store_ctx *c, struct store_gone *ret);
-void __real_copies_tell_absence(struct worker *w, struct store_txn *t);
-void __wrap_copies_tell_absence(struct worker *w, struct store_txn *t);
+void __real_copies_tell_absence(struct exec_ctx *x, struct store_txn *t);
+void __wrap_copies_tell_absence(struct exec_ctx *x, struct store_txn *t);
 
 usec_t
 __wrap_clock_now(void)
@@ -270,11 +270,11 @@ __wrap_store_take_gone(struct store_ctx *c, struct store_gone *ret)
 }
 
 void
-__wrap_copies_tell_absence(struct worker *w, struct store_txn *t)
+__wrap_copies_tell_absence(struct exec_ctx *x, struct store_txn *t)
 {
     if (planted(PLANT_ABSENT)) {
         store_unlock(t);
     } else {
-        __real_copies_tell_absence(w, t);
+        __real_copies_tell_absence(x, t);
     }
 }

@@ -2,6 +2,9 @@
 #include "node/execute.h"
 #include "node/gates.h"
 #include "node/journal.h"
+#include "node/session.h"
+#include "node/watch.h"
+#include "node/worker_turn.h"
 #include "vault.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,12 +13,14 @@
 
 static struct user *speaking; /* whose commands are executed */
 
-void __real_execute(struct worker *w, const struct command *c, struct item *item, struct reply *r);
-void __wrap_execute(struct worker *w, const struct command *c, struct item *item, struct reply *r);
-struct item *__real_execute_reserve(struct worker *w, const struct command *c, struct reply *r);
-struct item *__wrap_execute_reserve(struct worker *w, const struct command *c, struct reply *r);
-void __real_execute_starved(struct worker *w, const struct command *c, struct reply *r);
-void __wrap_execute_starved(struct worker *w, const struct command *c, struct reply *r);
+void __real_execute(struct exec_ctx *x, const struct command *c, struct item *item,
+                    struct reply *r);
+void __wrap_execute(struct exec_ctx *x, const struct command *c, struct item *item,
+                    struct reply *r);
+struct item *__real_execute_reserve(struct exec_ctx *x, const struct command *c, struct reply *r);
+struct item *__wrap_execute_reserve(struct exec_ctx *x, const struct command *c, struct reply *r);
+void __real_execute_starved(struct exec_ctx *x, const struct command *c, struct reply *r);
+void __wrap_execute_starved(struct exec_ctx *x, const struct command *c, struct reply *r);
 bool __real_gates_refuse(const struct worker *w, const struct command *c, struct reply *r);
 bool __wrap_gates_refuse(const struct worker *w, const struct command *c, struct reply *r);
 
@@ -230,7 +235,7 @@ ask_starve(struct vault *v, struct ask *a, const struct reply *r)
 }
 
 void
-__wrap_execute(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+__wrap_execute(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
     static struct buf bytes;
     struct vault *v = vault_at_work;
@@ -247,7 +252,7 @@ __wrap_execute(struct worker *w, const struct command *c, struct item *item, str
     e = effect_of(v, a, &old, &bytes);
     v->ledger.act++;
     v->figures->commands++;
-    __real_execute(w, c, item, r);
+    __real_execute(x, c, item, r);
     u->done++;
     vault_trace(v, "act %" PRIu64 ": %s k%u %u (%u bytes, %" PRId64 "): %s", v->ledger.act,
                 op_word(a->op), a->key, a->id, a->len, a->exptime, answer_text(r->code));
@@ -289,9 +294,9 @@ ask_fail(const struct reply *r)
 }
 
 struct item *
-__wrap_execute_reserve(struct worker *w, const struct command *c, struct reply *r)
+__wrap_execute_reserve(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
-    struct item *item = __real_execute_reserve(w, c, r);
+    struct item *item = __real_execute_reserve(x, c, r);
 
     if (!item) {
         ask_fail(r);
@@ -300,9 +305,9 @@ __wrap_execute_reserve(struct worker *w, const struct command *c, struct reply *
 }
 
 void
-__wrap_execute_starved(struct worker *w, const struct command *c, struct reply *r)
+__wrap_execute_starved(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
-    __real_execute_starved(w, c, r);
+    __real_execute_starved(x, c, r);
     ask_fail(r);
 }
 
@@ -438,7 +443,7 @@ turn_end(struct vault *v, unsigned worker)
     struct worker *w = v->worker[worker].worker;
     struct session *s;
 
-    while ((s = journal_next_session(w)) != NULL) {
+    while ((s = session_next_logged(w)) != NULL) {
         user_drive(v, session_driver(s));
     }
     if (journal_turn_end(w) && v->writer.next > v->now) {
@@ -471,7 +476,7 @@ users_turn(struct vault *v, unsigned worker, bool speaks)
     struct worker *w = v->worker[worker].worker;
 
     worker_turn(w, v->now);
-    worker_look(w);
+    watch_refresh(w);
     if (speaks) {
         struct user *u = user_draw(v, worker);
 

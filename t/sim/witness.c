@@ -180,8 +180,10 @@ __wrap_requests_learn(struct requests *q, const struct record *record)
     }
 }
 
-void __real_execute(struct worker *w, const struct command *c, struct item *item, struct reply *r);
-void __wrap_execute(struct worker *w, const struct command *c, struct item *item, struct reply *r);
+void __real_execute(struct exec_ctx *x, const struct command *c, struct item *item,
+                    struct reply *r);
+void __wrap_execute(struct exec_ctx *x, const struct command *c, struct item *item,
+                    struct reply *r);
 
 /* True if the command changed something: one that did not may be executed again. */
 static bool
@@ -193,22 +195,23 @@ reply_did(enum reply_code code)
 
 /* Instead of execute(), by the linker: --wrap. */
 void
-__wrap_execute(struct worker *w, const struct command *c, struct item *item, struct reply *r)
+__wrap_execute(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
+    struct worker *w = x->worker;
     struct run *run = run_current;
     uint32_t number = run ? command_number(run, c, c->value) : 0;
-    bool is_clients = w->request == 0, known;
+    bool is_clients = x->request == 0, known;
 
     if (!run) {
-        __real_execute(w, c, item, r);
+        __real_execute(x, c, item, r);
         return;
     }
     known = host_holds(run, host_of(run->hosts, run->host_count, w)->index,
                        &run->history.op[number]);
-    w->request = is_clients ? UINT64_C(1) << 63 | number : w->request; /* known here alone */
-    run->history.op[number].request = w->request;
+    x->request = is_clients ? UINT64_C(1) << 63 | number : x->request; /* known here alone */
+    run->history.op[number].request = x->request;
     if (!plant_forgets(run, c, item, r)) {
-        __real_execute(w, c, item, r);
+        __real_execute(x, c, item, r);
     }
     if (number > 0) {
         world_note(&run->world, "node %u: executes operation %u: %s",
@@ -218,7 +221,7 @@ __wrap_execute(struct worker *w, const struct command *c, struct item *item, str
     if (reply_did(r->code)) {
         run_executed(run, w, c, number, known);
     }
-    w->request = is_clients ? 0 : w->request;
+    x->request = is_clients ? 0 : x->request;
 }
 
 static void

@@ -6,6 +6,7 @@
 #include "node/node.h"
 #include "node/peer_rows.h"
 #include "node/peers.h"
+#include "node/session.h"
 #include "node/worker.h"
 #include "proto/gossip.h"
 #include "proto/peer.h"
@@ -98,7 +99,7 @@ peers_next_dirty(struct peers *p)
 }
 
 struct session *
-peers_next_answered(struct peers *p)
+session_next_answered(struct peers *p)
 {
     (void)p;
     return answered_count > 0 ? answered[--answered_count] : NULL;

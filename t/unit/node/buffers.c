@@ -1,5 +1,6 @@
 /* Memory for what clients have sent by halves. */
 #include "drive.h"
+#include "node/node_setup.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>

@@ -4,6 +4,7 @@
  * protocol has its own file.
  */
 #include "drive.h"
+#include "node/worker_turn.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>

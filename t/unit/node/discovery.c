@@ -2,6 +2,7 @@
  * ElastiCache's auto discovery: "config get cluster" and "get AmazonElastiCache:cluster".
  */
 #include "cluster/view.h"
+#include "node/worker_turn.h"
 #include "drive.h"
 #include "mesh.h"
 

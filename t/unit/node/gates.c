@@ -6,6 +6,7 @@
 #include "drive.h"
 #include "mail.h"
 #include "node/journal.h"
+#include "node/session.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>
@@ -36,7 +37,7 @@ push(void)
     struct session *s;
     unsigned count = 0;
 
-    for (; (s = journal_next_session(n.worker)) != NULL; count++) {
+    for (; (s = session_next_logged(n.worker)) != NULL; count++) {
         if (session_is_datagram(s)) {
             turn();
         } else {

@@ -7,6 +7,7 @@
 #define _GNU_SOURCE /* memmem() */
 #include "mesh.h"
 #include "base/rng.h"
+#include "node/worker_turn.h"
 #include "proto/binary.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>

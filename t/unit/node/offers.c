@@ -5,6 +5,7 @@
  */
 #include "frames.h"
 #include "mesh.h"
+#include "node/offers.h"
 #include "node/pull.h"
 #include "store/store.h"
 #include <criterion/criterion.h>

@@ -4,6 +4,7 @@
 #include "cluster/view.h"
 #include "drive.h"
 #include "node/conns.h"
+#include "node/worker_turn.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>

@@ -1,5 +1,6 @@
 #include "drive.h"
 #include "node/journal.h"
+#include "node/session.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -134,7 +135,7 @@ Test(redis, one_answer_waits_for_the_disk)
     cr_assert(position > 0);
     journal_written(t.n.node->journal, 0, position, t.n.worker->ctx);
     journal_synced(t.n.node->journal, 0, position);
-    cr_expect(journal_next_session(t.n.worker) == t.d.session);
+    cr_expect(session_next_logged(t.n.worker) == t.d.session);
     talk_expect(&t, "", DRIVE_ALL, "+OK\r\n");
     talk_expect(&t, "EXISTS a b x\r\n", DRIVE_ALL, ":2\r\n");
     talk_fini(&t);

@@ -9,6 +9,7 @@
 #include "mesh.h"
 #include "node/journal.h"
 #include "node/records.h"
+#include "node/worker_turn.h"
 #include "proto/block.h"
 #include <criterion/new/assert.h>
 

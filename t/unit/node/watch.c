@@ -3,6 +3,7 @@
  */
 #include "drive.h"
 #include "node/conns.h"
+#include "node/worker_turn.h"
 #include "node/watch.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -352,7 +353,7 @@ Test(watch, members_without_the_rest)
     drive_node_init(&n, NULL);
     drive_init(&watcher, &n, SESSION_AUTO);
     say(&watcher, "watch members\r\n");
-    worker_look(n.worker);
+    watch_refresh(n.worker);
     cr_expect(eq(uint, n.worker->observed, 0));
     {
         struct watch_from from = { n.node->watches, &n.node->shared, n.now };

@@ -1,0 +1,250 @@
+#include "node/node_setup.h"
+#include "node/answer.h"
+#include "node/auth.h"
+#include "node/commits.h"
+#include "node/conns.h"
+#include "node/gates.h"
+#include "node/hotkeys.h"
+#include "node/journal.h"
+#include "node/login_check.h"
+#include "node/peer_rows.h"
+#include "node/peers.h"
+#include "node/pending.h"
+#include "node/prefixes.h"
+#include "node/request_limit.h"
+#include "node/requests.h"
+#include "node/slow.h"
+#include "node/watch.h"
+#include "node/worker.h"
+#include "store/store.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#define TOMBSTONE_LIFE 60u /* seconds, in a cluster, where nothing else is said */
+
+/* The kernel copies into and out of these two at every turn: whole cache lines, and the slack
+ * behind rx lets a scanner look at words. */
+#define RX_SLACK 64u
+
+/* The sessions of the worker must have been freed. */
+static void
+worker_free(struct worker *w)
+{
+    assert(!worker_holder(w) && !w->watching);
+    peers_free(w->peers);
+    pending_fini(w);
+    commits_fini(w);
+    gates_fini(w);
+    txq_pool_fini(&w->txq);
+    buf_free(&w->blob);
+    if (w->ctx) {
+        store_ctx_free(w->ctx);
+    }
+    free(w->strangers);
+    free(w->slow);
+    hotkeys_free(w->hotkeys);
+    free(w->latency);
+    free(w->rx);
+    free(w->tx);
+    free(w);
+}
+
+static struct worker *
+worker_new(struct node *n, unsigned index)
+{
+    struct worker *w = aligned_alloc(_Alignof(struct worker), sizeof *w);
+
+    assert(n);
+    if (!w) {
+        return NULL;
+    }
+    memset(w, 0, sizeof *w);
+    w->node = n;
+    w->index = index;
+    w->rx = aligned_alloc(64, WORKER_RX_BYTES + RX_SLACK);
+    w->tx = aligned_alloc(64, WORKER_TX_BYTES);
+    w->ctx = store_ctx_new(n->store, &w->metrics);
+    w->latency = calloc(1, sizeof *w->latency);
+    w->hotkeys = hotkeys_new(index);
+    w->slow = calloc(1, sizeof *w->slow);
+    w->strangers = n->auth ? calloc(1, sizeof *w->strangers) : NULL;
+    if (!w->rx || !w->tx || !w->ctx || !w->latency || !w->hotkeys || !w->slow ||
+        (n->auth && !w->strangers)) {
+        worker_free(w);
+        return NULL;
+    }
+    memset(w->rx + WORKER_RX_BYTES, 0, RX_SLACK);
+    txq_pool_init(&w->txq, w->ctx);
+    answer_limit(w);
+    quantum_init(&w->quantum, n->settings);
+    request_limit_init(w);
+    w->tells = n->journal != NULL;
+    (void)journal_turn_end(w); /* the store notes from now on what it evicts */
+    metric_add(&w->metrics, M_READ_BUFS, 1);
+    metric_add(&w->metrics, M_READ_BUF_BYTES, WORKER_RX_BYTES);
+    return w;
+}
+
+/*
+ * The small numbers by which nodes tell their versions apart.  Of a cluster's node without a name
+ * it is as good as random; a node that is alone needs none.
+ */
+static uint8_t
+node_tag(const struct settings *s, const struct node_facts *facts)
+{
+    struct slice name = slice_of(s->process.node_id, strlen(s->process.node_id));
+    struct { int64_t pid; usec_t start; } run = { facts->pid, facts->start };
+
+    if (name.len > 0) {
+        return (uint8_t)(store_hash(name) >> 56);
+    }
+    if (s->cluster.cluster || s->cluster.join[0] != '\0') {
+        return (uint8_t)(store_hash(slice_of(&run, sizeof run)) >> 56);
+    }
+    return 0;
+}
+
+/* What is reserved is locked with the rest under -k, and counts against the user's limit. */
+static size_t
+node_memory_max(const struct settings *s)
+{
+    if (s->store.memory_max == 0 && s->process.lock_memory) {
+        return 2 * s->store.memory_limit;
+    }
+    return s->store.memory_max;
+}
+
+static bool
+node_is_alone(const struct settings *s)
+{
+    return !s->cluster.cluster && s->cluster.join[0] == '\0';
+}
+
+/*
+ * Seconds.  Among others a delete is remembered for longer than a record may be on its way between
+ * two nodes.
+ */
+static unsigned
+node_tombstone_life(const struct settings *s)
+{
+    return s->store.tombstone_life == 0 && !node_is_alone(s)
+               ? TOMBSTONE_LIFE
+               : (unsigned)(s->store.tombstone_life / USEC_PER_SEC);
+}
+
+static struct store_config
+node_store_config(const struct settings *s, const struct node_facts *facts, usec_t now)
+{
+    /* memcached's sizes are only for those who ask for them: our own table wastes less. */
+    bool classic = settings_has_geometry(s);
+
+    return (struct store_config){
+        .memory_limit = s->store.memory_limit,
+        .memory_max = node_memory_max(s),
+        .item_size_max = s->store.item_size_max,
+        .page_size = classic ? 1 << 20 : 0, /* memcached's, so that its classes come out the same */
+        .factor = classic ? s->store.growth_factor : 0,
+        .chunk_min = (unsigned)s->store.chunk_size,
+        .chunk_max = classic ? (uint32_t)s->store.slab_chunk_max : 0,
+        .hash_power = (unsigned)s->store.hashpower,
+        .preallocate = s->store.preallocate,
+        .pages_stay = !s->store.slab_reassign,
+        .tuning = node_tuning(s),
+        .event_bytes = s->admin.worker_logbuf_size,
+        .evict = s->store.evict,
+        .no_cas = !s->store.cas,
+        .items_max = (uint64_t)s->store.max_items,
+        .tombstone_life = node_tombstone_life(s),
+        .node_tag = node_tag(s, facts),
+        /* Who is alone has only its own records from before a restart, and the clock may have been
+         * set back since. */
+        .clock_ahead_max = node_is_alone(s) ? 0 : s->cluster.max_clock_ahead,
+        .start = now,
+        .in_file = facts->in_file,
+        .file = facts->memory_file,
+    };
+}
+
+struct node *
+node_new(struct settings *settings, const struct node_facts *facts, usec_t now,
+         struct err_detail *d)
+{
+    struct store_config config = node_store_config(settings, facts, now);
+    struct node *n = aligned_alloc(_Alignof(struct node), sizeof *n);
+    uint32_t sizes[SETTINGS_SLAB_SIZES_MAX];
+
+    assert(settings && facts);
+    if (settings_slab_sizes(settings, sizes, &config.chunk_size_count, d)) {
+        free(n);
+        return NULL;
+    }
+    config.chunk_sizes = config.chunk_size_count > 0 ? sizes : NULL;
+    if (!n) {
+        err_set(d, ERR_NOMEM, "out of memory for the node");
+        return NULL;
+    }
+    memset(n, 0, sizeof *n);
+    n->settings = settings;
+    n->facts = *facts;
+    atomic_store_explicit(&n->accepting, 1, memory_order_relaxed);
+    n->store = store_new(&config, d);
+    if (!n->store) {
+        node_free(n);
+        return NULL;
+    }
+    n->conns = conns_new();
+    n->peer_rows = peer_rows_new();
+    n->requests = requests_new();
+    n->prefixes = prefixes_new();
+    n->watches = watches_new(n->store, settings->admin.watcher_logbuf_size);
+    if (!n->conns || !n->peer_rows || !n->requests || !n->prefixes || !n->watches) {
+        err_set(d, ERR_NOMEM, "out of memory for the node's registries");
+        node_free(n);
+        return NULL;
+    }
+    return n;
+}
+
+void
+node_retire(struct node *n)
+{
+    while (n->worker_count > 0) {
+        worker_free(n->workers[--n->worker_count]);
+    }
+}
+
+void
+node_free(struct node *n)
+{
+    if (!n) {
+        return;
+    }
+    node_retire(n);
+    journal_free(n->journal, NULL);
+    watches_free(n->watches);
+    prefixes_free(n->prefixes);
+    auth_free(n->auth);
+    conns_free(n->conns);
+    peer_rows_free(n->peer_rows);
+    requests_free(n->requests);
+    store_free(n->store);
+    free(atomic_load_explicit(&n->join, memory_order_relaxed));
+    free(n->latency_base);
+    free(n);
+}
+
+struct worker *
+node_add_worker(struct node *n)
+{
+    struct worker *w;
+
+    if (n->worker_count == NODE_WORKERS_MAX) {
+        return NULL;
+    }
+    w = worker_new(n, n->worker_count);
+    if (w) {
+        n->workers[n->worker_count++] = w;
+    }
+    return w;
+}
