@@ -147,6 +147,8 @@ noinst_LIBRARIES += libstore.a
 libstore_a_CFLAGS = $(SRC_CFLAGS)
 libstore_a_SOURCES = \
 	src/store/adopt.c \
+	src/store/age.c \
+	src/store/age.h \
 	src/store/alloc.c \
 	src/store/arena.c \
 	src/store/arena.h \
@@ -173,6 +175,12 @@ libstore_a_SOURCES = \
 	src/store/move.c \
 	src/store/move.h \
 	src/store/purge.c \
+	src/store/rank.c \
+	src/store/rank.h \
+	src/store/reclaim.c \
+	src/store/reuse.c \
+	src/store/reuse.h \
+	src/store/room.c \
 	src/store/scan.c \
 	src/store/slab.c \
 	src/store/slab.h \
@@ -180,6 +188,7 @@ libstore_a_SOURCES = \
 	src/store/store.h \
 	src/store/table.c \
 	src/store/table.h \
+	src/store/table_shrink.c \
 	src/store/txn.c \
 	src/store/value.c
 
@@ -876,6 +885,7 @@ libtest_a_SOURCES = \
 	t/lib/drive.c \
 	t/lib/drive.h \
 	t/lib/engine.h \
+	t/lib/engine_load.h \
 	t/lib/engine_file.h \
 	t/lib/fakedoor.h \
 	t/lib/found.h \
@@ -1059,6 +1069,8 @@ UNIT_TESTS = \
 	t/unit/store/memory \
 	t/unit/store/merge \
 	t/unit/store/purge \
+	t/unit/store/rank \
+	t/unit/store/room \
 	t/unit/store/store \
 	t/unit/store/table \
 	t/unit/vocab/complaints \
@@ -1316,6 +1328,8 @@ t_unit_store_keep_LDADD = $(STORE_UNIT)
 t_unit_store_memory_LDADD = $(STORE_UNIT)
 t_unit_store_merge_LDADD = $(STORE_UNIT)
 t_unit_store_purge_LDADD = $(STORE_UNIT)
+t_unit_store_rank_LDADD = $(STORE_UNIT)
+t_unit_store_room_LDADD = $(STORE_UNIT)
 t_unit_store_store_LDADD = $(STORE_UNIT)
 t_unit_store_table_LDADD = $(STORE_UNIT)
 t_unit_vocab_complaints_LDADD = $(VOCAB_UNIT)
@@ -1807,12 +1821,13 @@ BENCH_ONLY =
 BENCH_ROUNDS =
 BENCH_SECONDS =
 BENCH_DIR = .
-EXTRA_PROGRAMS = t/bench/readers t/bench/recall t/bench/traces
+EXTRA_PROGRAMS = t/bench/readers t/bench/recall t/bench/replay t/bench/traces
 t_bench_readers_LDADD = $(TEST_LIBS)
 t_bench_recall_LDADD = libdisk.a $(PROTO_LIBS)
+t_bench_replay_LDADD = $(TEST_LIBS)
 t_bench_traces_LDADD = $(TEST_LIBS)
 if PLAIN
-bench: all t/bench/readers$(EXEEXT) t/bench/traces$(EXEEXT)
+bench: all t/bench/readers$(EXEEXT) t/bench/replay$(EXEEXT) t/bench/traces$(EXEEXT)
 	@$(AM_TESTS_ENVIRONMENT) BENCH_ONLY='$(BENCH_ONLY)' BENCH_ROUNDS='$(BENCH_ROUNDS)' \
 	    BENCH_SECONDS='$(BENCH_SECONDS)' BENCH_PAGE='$(abs_top_srcdir)/doc/performance.md' \
 	    $(PYTHON3) $(srcdir)/t/bench/main.py
@@ -1983,6 +1998,7 @@ EXTRA_DIST += \
 	t/bench/persist.py \
 	t/bench/reads.py \
 	t/bench/restart.py \
+	t/bench/situations.py \
 	t/bench/speed.py \
 	t/bench/stalls.py \
 	t/bench/three.py \

@@ -14,7 +14,7 @@ node_tuning(const struct settings *s)
         .moves = SETTINGS_LIVE(t->slab_reassign) && automove != 0,
         .moves_eager = automove == 2,
         .move_ratio = ratio,
-        /* Not asked for, our own way: a look every second, and each one counts. */
+        /* Pages move at once unless a window is given. */
         .move_window = SETTINGS_LIVE(s->given[SETTING_slab_automove_window])
                            ? (unsigned)SETTINGS_LIVE(t->slab_automove_window)
                            : 0,
@@ -22,7 +22,7 @@ node_tuning(const struct settings *s)
         .crawler_sleep = SETTINGS_LIVE(t->lru_crawler_sleep),
         .crawler_max = (uint32_t)SETTINGS_LIVE(t->lru_crawler_tocrawl),
         .flat = !SETTINGS_LIVE(t->lru_segmented),
-        .small_percent = SETTINGS_LIVE(s->given[SETTING_hot_lru_pct])
+        .new_percent = SETTINGS_LIVE(s->given[SETTING_hot_lru_pct])
                              ? (unsigned)SETTINGS_LIVE(t->hot_lru_pct)
                              : 0,
         .temporary_ttl =

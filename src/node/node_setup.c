@@ -149,6 +149,7 @@ node_store_config(const struct settings *s, const struct node_facts *facts, usec
         .chunk_max = classic ? (uint32_t)s->store.slab_chunk_max : 0,
         .hash_power = (unsigned)s->store.hashpower,
         .preallocate = s->store.preallocate,
+        .track_sizes = s->store.track_sizes,
         .pages_stay = !s->store.slab_reassign,
         .tuning = node_tuning(s),
         .event_bytes = s->admin.worker_logbuf_size,

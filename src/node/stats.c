@@ -137,10 +137,7 @@ emit_of_class(struct stats_sink *s, const char *prefix, unsigned id, const char 
     stats_emit_number(s, key, (int64_t)value);
 }
 
-/*
- * The small queue is what memcached calls hot; main items are warm, or cold if nobody asked for
- * them since the hand last came by.
- */
+/* Uses memcached's names: hot items are unread, cold ones were read once, warm ones more often. */
 static void
 items_of_class(struct stats_sink *s, unsigned id, const struct store_class_stats *k,
                const struct settings_store *set)
@@ -150,14 +147,14 @@ items_of_class(struct stats_sink *s, unsigned id, const struct store_class_stats
 #define ITEMS_ROW(name, value) emit_of_class(s, "items:", id, name, (uint64_t)(value))
     ITEMS_ROW("number", k->items);
     if (queues) {
-        ITEMS_ROW("number_hot", k->items_small);
-        ITEMS_ROW("number_warm", k->items_main - k->items_cold);
-        ITEMS_ROW("number_cold", k->items_cold);
+        ITEMS_ROW("number_hot", k->items_unread);
+        ITEMS_ROW("number_warm", k->items_often);
+        ITEMS_ROW("number_cold", k->items_once);
         if (set->temp_lru) {
             ITEMS_ROW("number_temp", k->items_temp);
         }
-        ITEMS_ROW("age_hot", k->age_small);
-        ITEMS_ROW("age_warm", k->age_main);
+        ITEMS_ROW("age_hot", k->age_unread);
+        ITEMS_ROW("age_warm", k->age_often);
     }
     ITEMS_ROW("age", k->age);
     ITEMS_ROW("mem_requested", k->bytes);
@@ -180,9 +177,9 @@ items_of_class(struct stats_sink *s, unsigned id, const struct store_class_stats
         ITEMS_ROW("moves_to_warm", k->moves_to_warm);
         ITEMS_ROW("moves_within_lru", k->moves_within);
         ITEMS_ROW("direct_reclaims", k->direct_reclaims);
-        ITEMS_ROW("hits_to_hot", k->hits_small);
-        ITEMS_ROW("hits_to_warm", k->hits_main);
-        ITEMS_ROW("hits_to_cold", k->hits_cold);
+        ITEMS_ROW("hits_to_hot", k->hits_unread);
+        ITEMS_ROW("hits_to_warm", k->hits_often);
+        ITEMS_ROW("hits_to_cold", k->hits_once);
         ITEMS_ROW("hits_to_temp", k->hits_temp);
     }
 #undef ITEMS_ROW
@@ -251,51 +248,21 @@ stats_slabs(struct stats_sink *s)
 
 /* -- sizes ------------------------------------------------------------------------------------- */
 
-#define SIZES_STEP 32u       /* bytes of a bucket */
-#define SIZES_MAX  (1u << 16) /* buckets; the last one takes all that is larger */
-#define SIZES_SCAN 4096u     /* hash buckets a step */
-
-static void
-sizes_count(void *arg, const struct store_record *record, uint8_t class_id)
-{
-    uint32_t *bucket = arg;
-    size_t i = (16 + record->key.len + record->value.len + SIZES_STEP - 1) / SIZES_STEP;
-
-    (void)class_id;
-    if (!record->tombstone) {
-        bucket[i < SIZES_MAX ? i : SIZES_MAX - 1]++;
-    }
-}
-
-/*
- * Looks at every item: costs as much as that, and is off unless the node was started with
- * track_sizes.
- */
 static void
 stats_sizes(struct stats_sink *s)
 {
-    uint32_t *bucket;
-    uint64_t cursor = 0;
+    const struct node *n = s->worker->node;
+    unsigned step = 0;
     char key[24];
 
-    if (!s->worker->node->settings->store.track_sizes) {
+    if (!n->settings->store.track_sizes) {
         stats_emit(s, "sizes_status", "disabled");
         return;
     }
-    bucket = calloc(SIZES_MAX, sizeof *bucket);
-    if (!bucket) {
-        s->failed = true;
-        return;
+    for (uint32_t items; (items = store_next_size(n->store, &step)) > 0;) {
+        snprintf(key, sizeof key, "%u", step * STORE_SIZE_STEP);
+        stats_emit_number(s, key, items);
     }
-    while (!store_scan(s->worker->ctx, &cursor, SIZES_SCAN, sizes_count, bucket)) {
-    }
-    for (unsigned i = 0; i < SIZES_MAX; i++) {
-        if (bucket[i] > 0) {
-            snprintf(key, sizeof key, "%u", i * SIZES_STEP);
-            stats_emit_number(s, key, bucket[i]);
-        }
-    }
-    free(bucket);
 }
 
 /* -- conns ------------------------------------------------------------------------------------- */

@@ -22,6 +22,7 @@
 struct adoption {
     struct store_ctx *ctx;
     uint64_t version;  /* no item's is greater */
+    uint32_t seconds;  /* store second in which the file was saved */
     uint64_t *claimed; /* a bit for each grain of the arena in which a piece of an item begins */
     size_t claimed_bytes;
     struct {
@@ -141,19 +142,19 @@ item_is_sound(const struct adoption *a, const struct item *it, uint32_t chunk)
                               : meta_key_at(meta) + key_len + item_size(it, meta) <= chunk;
 }
 
-/* Forgets what only the last process knew: who reads it, and which queue it was in. */
+/* Forgets what only the last process knew: its readers and its epoch. */
 static void
-item_refresh(const struct store_ctx *c, struct item *it)
+item_refresh(const struct adoption *a, struct item *it)
 {
     uint32_t meta = item_meta(it), seen = item_seen(it);
 
     if (meta & ITEM_IS_BIG) {
         atomic_store_explicit(&item_big(it)->refs, 1, memory_order_relaxed);
     }
-    if (seen >> SEEN_SHIFT > c->sec) {
-        item_set_seen(it, c->sec << SEEN_SHIFT | (seen & (SEEN_FETCHED | SEEN_FREQ_MASK)));
+    if (age_plain(seen, a->seconds) != seen) {
+        item_set_seen(it, age_plain(seen, a->seconds));
     }
-    if ((meta & ITEM_TEMP) && ((meta & ITEM_MAIN) || item_ext(it, meta).expires == 0)) {
+    if ((meta & ITEM_TEMP) && item_ext(it, meta).expires == 0) {
         item_set_meta(it, meta & ~ITEM_TEMP);
     }
 }
@@ -191,7 +192,7 @@ twin_drop(struct adoption *a, struct bucket *b, _Atomic uint64_t *slot)
     struct store_ctx *c = a->ctx;
     struct item *it = slab_item(&c->store->slab, slot_load(slot) & SLOT_HANDLE_MASK);
 
-    table_remove(&c->store->table, b, slot, -1);
+    table_remove(&c->store->table, b, slot);
     item_count(c, it, -1);
     store_count_key(c, -1);
     pieces_claim(a, it, false);
@@ -208,7 +209,6 @@ item_link(struct adoption *a, struct item *it, uint64_t hash)
     struct bucket *b = table_bucket(&s->table, hash);
     _Atomic uint64_t *twin = twin_find(s, b, it, hash);
     uint32_t meta = item_meta(it);
-    bool ghost;
 
     if (twin != NULL) {
         const struct item *other = slab_item(&s->slab, slot_load(twin) & SLOT_HANDLE_MASK);
@@ -218,14 +218,14 @@ item_link(struct adoption *a, struct item *it, uint64_t hash)
         }
         twin_drop(a, b, twin);
     }
-    if (table_insert(&s->table, b, hash, slab_handle(&s->slab, it), &ghost) == NULL) {
+    if (table_insert(&s->table, b, hash, slab_handle(&s->slab, it)) == NULL) {
         return false;
     }
+    bucket_untouch(b, 2); /* 0 is the sequence of a bucket whose memory was given back */
     pieces_claim(a, it, true);
     item_count(c, it, 1);
     store_count_key(c, 1);
-    expire_note(c, slab_shown_class(&s->slab, it, meta), item_ext(it, meta).expires);
-    evict_admit(c, it);
+    reclaim_note(s, it, item_ext(it, meta).expires);
     return true;
 }
 
@@ -260,7 +260,7 @@ chunk_link(struct adoption *a, struct item *it)
         slab_wipe(it);
         return;
     }
-    item_refresh(a->ctx, it);
+    item_refresh(a, it);
     uint64_t hash = store_hash_item(it);
     store_prefetch_bucket(a->ctx->store, hash);
     a->batch[a->waiting].it = it;
@@ -303,7 +303,7 @@ adopt_items(struct store_ctx *c, const struct keep *keep, struct store_adopted *
             struct err_detail *d)
 {
     const struct slab *s = &c->store->slab;
-    struct adoption a = { .ctx = c, .version = keep->version };
+    struct adoption a = { .ctx = c, .version = keep->version, .seconds = keep->seconds };
     size_t grains = ((size_t)s->fresh << s->page_shift) / GRAIN;
 
     /* Little of it is touched: only pieces need it. */

@@ -6,7 +6,9 @@
 #include <assert.h>
 
 /* A store under heavy load may lose what it evicted to another thread a few times, not for ever. */
-#define TAKE_ROUNDS 64
+#define TAKE_ROUNDS 128
+/* Rounds that may go to dead items of other classes: enough for the smallest in a page of 1 MiB. */
+#define RECLAIM_ROUNDS 64
 
 /* One of the thread's own, or of some that it gets from the class. */
 static struct item *
@@ -51,8 +53,8 @@ chunk_take(struct store_ctx *c, uint8_t class_id)
         if (chunk != NULL) {
             return chunk;
         }
-        metric_add(c->metrics, M_DIRECT_RECLAIMS, 1);
-        if (!evict_one(c, class_id) && !move_steal(c, class_id)) {
+        metric_add(c->metrics, M_DIRECT_RECLAIMS, round == 0);
+        if (!room_make(c, k, round < RECLAIM_ROUNDS)) {
             break;
         }
     }
@@ -334,17 +336,34 @@ item_total_bytes(const struct item *it)
 void
 item_count(struct store_ctx *c, const struct item *it, int sign)
 {
-    if (meta_is_doubtful(item_meta(it))) {
-        atomic_fetch_add_explicit(&c->store->doubtful, sign, memory_order_relaxed);
-        metric_add(c->metrics, M_DOUBTFUL_ITEMS, sign);
+    struct store *s = c->store;
+    uint32_t meta = item_meta(it);
+
+    if (meta & ITEM_TOMBSTONE) {
+        if (meta_is_doubtful(meta)) {
+            atomic_fetch_add_explicit(&s->doubtful, sign, memory_order_relaxed);
+            metric_add(c->metrics, M_DOUBTFUL_ITEMS, sign);
+        } else {
+            purge_count(c, it, sign);
+        }
         return;
     }
-    if (item_meta(it) & ITEM_TOMBSTONE) {
-        purge_count(c, it, sign);
-        return;
-    }
+    struct class_tally *tally = &c->tallies[slab_shown_class(&s->slab, it, meta)];
+    uint32_t payload = meta_key_len(meta) + item_size(it, meta);
+    int64_t bytes = sign * (int64_t)(meta_key_at(meta) + payload);
+
     metric_add(c->metrics, M_CURR_ITEMS, sign);
-    metric_add(c->metrics, M_CURR_BYTES, sign * (int64_t)item_total_bytes(it));
+    metric_add(c->metrics, M_CURR_BYTES, bytes);
+    tally_add(&tally->items, sign);
+    tally_add(&tally->bytes, bytes);
+    if (meta & ITEM_TEMP) {
+        tally_add(&tally->items_temp, sign);
+    }
+    if (s->sizes != NULL) {
+        size_t i = (sizeof *it + payload + STORE_SIZE_STEP - 1) / STORE_SIZE_STEP;
+        atomic_fetch_add_explicit(&s->sizes[i < STORE_SIZES ? i : STORE_SIZES - 1], (uint32_t)sign,
+                                  memory_order_relaxed);
+    }
 }
 
 /* -- the public face ----------------------------------------------------------------------------

@@ -202,7 +202,9 @@ store_turn(struct store_ctx *c, usec_t now)
     if (seen > c->wall + AHEAD_SLACK) {
         clock_follow(c, seen);
     }
-    event_turn(c);
+    if (atomic_load_explicit(&s->watched, memory_order_relaxed) != 0) {
+        event_turn(c);
+    }
     uint32_t at = atomic_load_explicit(&s->flush_at, memory_order_relaxed);
     if (at != 0 && c->sec >= at) {
         store_due_flush(c);

@@ -6,7 +6,7 @@
 #include <assert.h>
 
 void
-store_describe(const struct item *it, struct store_record *ret)
+store_describe(const struct store *s, const struct item *it, struct store_record *ret)
 {
     uint32_t meta = item_meta(it), seen = item_seen(it);
     struct item_ext x = item_ext(it, meta);
@@ -21,7 +21,7 @@ store_describe(const struct item *it, struct store_record *ret)
         .stale = (meta & ITEM_STALE) != 0,
         .win_sent = (meta & ITEM_WIN_SENT) != 0,
         .key_binary = (meta & ITEM_KEY_BINARY) != 0,
-        .accessed = seen >> SEEN_SHIFT,
+        .accessed = age_second(seen, atomic_load_explicit(&s->now, memory_order_relaxed)),
         .fetched = (seen & SEEN_FETCHED) != 0,
         .frequency = seen & SEEN_FREQ_MASK,
         .size = item_total_bytes(it),

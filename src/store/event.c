@@ -35,7 +35,7 @@ event_turn(struct store_ctx *c)
     struct event_ring *r = &c->events;
     size_t bytes = c->store->config.event_bytes;
 
-    if (r->bytes == NULL && atomic_load_explicit(&c->store->watched, memory_order_relaxed) != 0) {
+    if (r->bytes == NULL) {
         r->cap = bytes == 0 ? RING_BYTES : bytes < UINT32_MAX ? (uint32_t)bytes : UINT32_MAX;
         r->bytes = malloc(r->cap);
     }
@@ -101,7 +101,7 @@ event_evicted(struct store_ctx *c, const struct grip *g, uint8_t class_id)
                                      .fetched = (seen & SEEN_FETCHED) != 0 };
     const struct event_item item = {
         .ttl = expires == 0 ? -1 : (int64_t)expires - c->sec,
-        .idle = c->sec > seen >> SEEN_SHIFT ? c->sec - (seen >> SEEN_SHIFT) : 0,
+        .idle = age_idle_seconds(seen, c->sec),
         .value_len = item_size(g->it, g->meta),
     };
 

@@ -1,93 +1,24 @@
 /*
- * expire.c - giving back the memory of items whose time is over before anybody asks for them.
+ * expire.c - the crawler: walks whole classes and frees their dead items.
  *
- * Each class counts what expires in which slot of 16 seconds.  When a slot has passed and held a
- * share of the class worth the trip, the crawler walks the class's chunks in address order, some
- * at a time per hold of its lock.  A walk counts anew what it leaves alive.  What expires beyond
- * the 64 slots is counted in the last of them, so that it is looked at, and counted again, once in
- * the 17 minutes that they span.  A flush starts a walk of all classes, and store_crawl() of those
- * that it names.  A walk goes as far as the class went when it began.
+ * It walks the classes that store_crawl() names, and all classes when it is switched on.  A walk
+ * goes as far as the class went when it began.  Between walks it drives reclaim.c.
  */
 #include "store/grip.h"
 
-#define SLOT_SHIFT    4 /* 16 s */
-#define SLOT_COUNT    64u
-#define WORTH_PERCENT 2
-#define HOLD_MAX      1024u /* chunks per hold of a class */
-
-static uint32_t
-slot_of(uint32_t sec)
-{
-    return (sec >> SLOT_SHIFT) % SLOT_COUNT;
-}
-
-void
-expire_note(const struct store_ctx *c, uint8_t class_id, uint32_t expires)
-{
-    uint32_t last = c->sec + ((SLOT_COUNT - 1) << SLOT_SHIFT);
-
-    if (expires == 0) {
-        return;
-    }
-    uint32_t at = expires > last ? last : expires < c->sec ? c->sec : expires;
-    atomic_fetch_add_explicit(&c->store->slab.classes[class_id].ttl_slot[slot_of(at)], 1,
-                              memory_order_relaxed);
-}
-
-/* Class locked. */
-static void
-class_start_walk_locked(const struct store_ctx *c, struct slab_class *k, enum walk_kind why)
-{
-    k->walk = why;
-    k->crawl_page = k->crawl_chunk = 0;
-    k->crawl_end = k->page_count;
-    k->crawl_since = c->sec;
-    k->crawl_seen = k->crawl_dead = 0;
-    for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
-        atomic_store_explicit(&k->ttl_slot[slot], 0, memory_order_relaxed);
-    }
-    metric_add(c->metrics, M_CRAWLER_STARTS, k->crawl_end > 0);
-}
+#define HOLD_MAX 1024u /* chunks per hold of a class */
 
 static void
 class_start_walk(const struct store_ctx *c, struct slab_class *k, enum walk_kind why)
 {
     spin_lock(&k->lock);
-    class_start_walk_locked(c, k, why);
+    k->walk = why;
+    k->crawl_page = k->crawl_chunk = 0;
+    k->crawl_end = k->page_count;
+    k->crawl_since = c->sec;
+    k->crawl_seen = k->crawl_dead = 0;
     spin_unlock(&k->lock);
-}
-
-/* Looks whether the slots that have passed call for a walk. */
-static void
-class_consider(const struct store_ctx *c, struct slab_class *k, uint32_t from, uint32_t to)
-{
-    uint32_t due = 0;
-
-    for (uint32_t slot = from; slot != to; slot = (slot + 1) % SLOT_COUNT) {
-        due += atomic_exchange_explicit(&k->ttl_slot[slot], 0, memory_order_relaxed);
-    }
-    spin_lock(&k->lock);
-    uint64_t held = (uint64_t)k->page_count * k->per_page - k->free_chunks;
-    if (due > 0 && (uint64_t)due * 100 >= held * WORTH_PERCENT && k->walk == WALK_NONE) {
-        class_start_walk_locked(c, k, WALK_DUE);
-    } else if (due > 0) { /* not yet: let them wait for more */
-        atomic_fetch_add_explicit(&k->ttl_slot[to], due, memory_order_relaxed);
-    }
-    spin_unlock(&k->lock);
-}
-
-/* The crawler was off, and slots passed that nobody looked at. */
-static void
-class_catch_up(const struct store_ctx *c, struct slab_class *k)
-{
-    uint32_t counted = 0;
-
-    for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
-        counted += atomic_load_explicit(&k->ttl_slot[slot], memory_order_relaxed);
-    }
-    if (counted > 0 && k->walk == WALK_NONE) {
-        class_start_walk(c, k, WALK_DUE);
-    }
+    metric_add(c->metrics, M_CRAWLER_STARTS, k->crawl_end > 0);
 }
 
 /* -- walking ------------------------------------------------------------------------------------
@@ -116,10 +47,8 @@ step_look(struct store_ctx *c, struct slab_class *k, struct step *step)
         return;
     }
     step->items++;
-    if (item_is_dead(c, it) && evict_item(c, k, it, REMOVE_DEAD_CRAWLER)) {
+    if (item_is_dead(c, it) && evict_dead(c, k, it, REMOVE_DEAD_CRAWLER)) {
         step->dead[step->count++] = it;
-    } else { /* alive, or busy: for another time */
-        expire_note(c, k->id, item_ext(it, item_meta(it)).expires);
     }
 }
 
@@ -130,7 +59,7 @@ class_is_walked(const struct store *s, const struct slab_class *k)
     uint32_t end = k->crawl_end < k->page_count ? k->crawl_end : k->page_count;
     uint32_t max = TUNED(s, crawler_max);
 
-    return k->crawl_page >= end || (max != 0 && k->crawl_seen >= max && k->walk != WALK_FLUSH);
+    return k->crawl_page >= end || (max != 0 && k->crawl_seen >= max);
 }
 
 static void
@@ -204,9 +133,9 @@ walk_step(struct store_ctx *c, unsigned budget)
 /* -- when ---------------------------------------------------------------------------------------
  */
 
-/* Starts what the histograms call for. */
+/* Follows the switch of the tuning. */
 static void
-walks_due(struct store_ctx *c, uint32_t slot)
+walks_due(struct store_ctx *c)
 {
     struct store *s = c->store;
     bool on = TUNED(s, crawler);
@@ -215,14 +144,11 @@ walks_due(struct store_ctx *c, uint32_t slot)
         struct slab_class *k = &s->slab.classes[id];
         if (!on && k->walk == WALK_DUE) {
             k->walk = WALK_NONE; /* switched off on the way */
-        } else if (on && !s->tick_crawler) {
-            class_catch_up(c, k);
-        } else if (on && slot != s->tick_slot) {
-            class_consider(c, k, s->tick_slot, slot);
+        } else if (on && !s->tick_crawler && k->walk == WALK_NONE) {
+            class_start_walk(c, k, WALK_DUE);
         }
     }
     s->tick_crawler = on;
-    s->tick_slot = slot;
 }
 
 /* Starts what was asked for. */
@@ -247,23 +173,16 @@ usec_t
 expire_tick(struct store_ctx *c, unsigned budget)
 {
     struct store *s = c->store;
-    uint64_t floor = atomic_load_explicit(&s->floor, memory_order_relaxed);
     usec_t sleep = TUNED(s, crawler_sleep), since = c->now - s->crawled;
     bool was = atomic_load_explicit(&s->crawling, memory_order_relaxed);
 
-    walks_due(c, slot_of(c->sec));
-    bool flushed = floor != s->tick_floor && TUNED(s, crawler);
-    for (unsigned id = 1; id <= s->slab.table.count && flushed; id++) {
-        struct slab_class *k = &s->slab.classes[id]; /* all of it is dead */
-        class_start_walk(c, k, k->walk == WALK_ASKED ? WALK_ASKED : WALK_FLUSH);
-    }
-    s->tick_floor = floor;
+    walks_due(c);
     walks_asked(c);
     if (was && since > 0 && since < sleep) { /* called for something else meanwhile */
         return sleep - since;
     }
     s->crawled = c->now;
-    bool walking = walk_step(c, budget);
+    bool walking = walk_step(c, budget) || reclaim_tick(c, budget);
     atomic_store_explicit(&s->crawling, walking, memory_order_relaxed);
     return walking ? sleep : USEC_PER_SEC;
 }

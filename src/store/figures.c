@@ -5,7 +5,7 @@
 
 #include <assert.h>
 
-#define CENSUS_PAGES 64 /* of one class that are looked at, up to twice as many */
+#define CENSUS_CHUNKS 256u /* of one class that are looked at */
 
 void
 store_get_stats(struct store *s, struct store_stats *ret)
@@ -47,25 +47,34 @@ class_add_ctxs(struct store *s, uint8_t id, struct store_class_stats *ret)
     for (int i = 0; i < STORE_COUNTS; i++) {
         ret->counts[i] = s->gone[id].counts[i];
     }
-    ret->hits_small = s->gone[id].hits_small;
-    ret->hits_main = s->gone[id].hits_main;
-    ret->hits_cold = s->gone[id].hits_cold;
+    ret->hits_unread = s->gone[id].hits_unread;
+    ret->hits_once = s->gone[id].hits_once;
+    ret->hits_often = s->gone[id].hits_often;
     ret->hits_temp = s->gone[id].hits_temp;
+    ret->items = s->gone[id].items;
+    ret->items_temp = s->gone[id].items_temp;
+    ret->bytes = s->gone[id].bytes;
     for (unsigned x = 0; x < STORE_CTX_MAX; x++) {
         struct store_ctx *c = s->ctxs[x];
+        if (c == NULL) {
+            continue;
+        }
         /* A thread's spare chunks are free, wherever they are kept. */
-        uint64_t spare = c != NULL ? stock_count(&c->stocks[id]) : 0;
+        uint64_t spare = stock_count(&c->stocks[id]);
         spare = spare < ret->chunks_used ? spare : ret->chunks_used;
         ret->chunks_used -= spare;
         ret->chunks_free += spare;
-        for (int i = 0; c != NULL && i < STORE_COUNTS; i++) {
+        for (int i = 0; i < STORE_COUNTS; i++) {
             ret->counts[i] += count_load(&c->counts[id][i]);
         }
-        if (c != NULL) {
-            store_add_hits(ret, c, id);
-        }
+        store_add_tally(ret, c, id);
     }
     spin_unlock(&s->ctx_lock);
+    /* The threads are read one after the other, so a sum may be slightly below zero. */
+    ret->items = (int64_t)ret->items > 0 ? ret->items : 0;
+    ret->bytes = (int64_t)ret->bytes > 0 ? ret->bytes : 0;
+    ret->items_temp = (int64_t)ret->items_temp > 0 ? ret->items_temp : 0;
+    ret->items_temp = ret->items_temp < ret->items ? ret->items_temp : ret->items;
 }
 
 static void
@@ -112,71 +121,66 @@ store_class_in_use(struct store *s, uint8_t class_id)
     return k.chunks_used > 0;
 }
 
-/* What is seen of a class's chunks. */
+/* A sample of a class's items, by their reads: none, one, more. */
 struct census {
-    uint64_t pages, items_small, items_main, items_cold, items_temp, bytes;
-    uint32_t oldest_small, oldest_main; /* store seconds */
+    uint64_t items[3];
+    uint32_t idle[3]; /* longest, in seconds */
 };
 
-/* One page; the class is locked. */
+/* Looks at up to CENSUS_CHUNKS chunks, spread evenly over the first `chunks` of the class. */
 static void
-census_page(struct store *s, const struct slab_class *k, uint32_t page, struct census *n)
+census_take_locked(struct store *s, const struct slab_class *k, uint64_t chunks, struct census *n)
 {
-    const char *at = slab_page_start(&s->slab, k->pages[page]);
+    uint32_t now = atomic_load_explicit(&s->now, memory_order_relaxed);
+    unsigned count = chunks < CENSUS_CHUNKS ? (unsigned)chunks : CENSUS_CHUNKS;
+    struct item *chunk[CENSUS_CHUNKS];
 
-    n->pages++;
-    for (uint32_t i = 0; i < k->per_page; i++, at += k->chunk) {
-        const struct item *it = grip_item(&s->slab, (struct item *)(uintptr_t)at);
-        if (it == NULL || meta_is_doubtful(item_meta(it))) {
+    for (unsigned i = 0; i < count; i++) {
+        chunk[i] = slab_chunk_locked(&s->slab, k, chunks * i / count);
+        __builtin_prefetch(chunk[i]);
+    }
+    for (unsigned i = 0; i < count; i++) {
+        const struct item *it = grip_item(&s->slab, chunk[i]);
+        if (it == NULL || (item_meta(it) & (ITEM_TOMBSTONE | ITEM_TEMP))) {
             continue;
         }
-        uint32_t meta = item_meta(it), seen = item_seen(it) >> SEEN_SHIFT;
-        n->bytes += item_total_bytes(it);
-        if (meta & ITEM_TEMP) {
-            n->items_temp++;
-        } else if (meta & ITEM_MAIN) {
-            n->items_main++;
-            n->items_cold += (item_seen(it) & SEEN_FREQ_MASK) == 0;
-            n->oldest_main = seen < n->oldest_main ? seen : n->oldest_main;
-        } else {
-            n->items_small++;
-            n->oldest_small = seen < n->oldest_small ? seen : n->oldest_small;
-        }
+        uint32_t seen = item_seen(it), idle = age_idle_seconds(seen, now);
+        uint32_t reads = (seen & SEEN_FREQ_MASK) < 2 ? seen & SEEN_FREQ_MASK : 2;
+        n->items[reads]++;
+        n->idle[reads] = idle > n->idle[reads] ? idle : n->idle[reads];
     }
 }
 
-/*
- * Looks at the chunks of a class, a page per hold of its lock.  Of a class of many pages only some,
- * spread evenly, and makes the numbers of all out of them: somebody polls this every few seconds,
- * and a worker that reads gigabytes for it serves nobody meanwhile.
- */
+/* Estimates what the threads do not count.  The cost does not depend on the size of the class. */
 static void
 class_census(struct store *s, uint8_t id, struct store_class_stats *ret)
 {
     struct slab_class *k = &s->slab.classes[id];
-    struct census n = { .oldest_small = UINT32_MAX, .oldest_main = UINT32_MAX };
-    uint32_t step = (uint32_t)(ret->pages / CENSUS_PAGES) + 1;
-    bool more = true;
+    uint64_t items = ret->items - ret->items_temp;
+    struct census n = { .items = { 0 } };
 
-    for (uint32_t page = 0; more; page += step) {
-        spin_lock(&k->lock);
-        more = page < k->page_count;
-        if (more) {
-            census_page(s, k, page, &n);
-        }
-        spin_unlock(&k->lock);
+    if (items == 0) {
+        return;
     }
-    uint64_t looked = n.pages > 0 ? n.pages : 1, all = step > 1 ? ret->pages : looked;
-    ret->items_small = n.items_small * all / looked;
-    ret->items_main = n.items_main * all / looked;
-    ret->items_cold = n.items_cold * all / looked;
-    ret->items_temp = n.items_temp * all / looked;
-    ret->items = ret->items_main + ret->items_small + ret->items_temp;
-    ret->bytes = n.bytes * all / looked;
-    uint32_t now = atomic_load_explicit(&s->now, memory_order_relaxed);
-    ret->age_small = n.oldest_small < now ? now - n.oldest_small : 0;
-    ret->age_main = n.oldest_main < now ? now - n.oldest_main : 0;
-    ret->age = ret->age_main > ret->age_small ? ret->age_main : ret->age_small;
+    spin_lock(&k->lock);
+    uint64_t chunks = slab_chunks_locked(k), used = chunks - k->free_chunks;
+    /* A page fills from its start, so the few items of a young class lie there. */
+    if (used <= CENSUS_CHUNKS && chunks > CENSUS_CHUNKS) {
+        census_take_locked(s, k, CENSUS_CHUNKS, &n);
+    }
+    if (n.items[0] + n.items[1] + n.items[2] < items) {
+        census_take_locked(s, k, chunks, &n);
+    }
+    spin_unlock(&k->lock);
+
+    uint64_t met = n.items[0] + n.items[1] + n.items[2];
+    ret->items_once = met > 0 ? items * n.items[1] / met : 0;
+    ret->items_often = met > 0 ? items * n.items[2] / met : 0;
+    ret->items_unread = items - ret->items_once - ret->items_often;
+    ret->age_unread = n.idle[0];
+    ret->age_often = n.idle[2];
+    ret->age = n.idle[0] > n.idle[1] ? n.idle[0] : n.idle[1];
+    ret->age = n.idle[2] > ret->age ? n.idle[2] : ret->age;
 }
 
 static void
@@ -200,6 +204,19 @@ store_get_class_stats(struct store *s, uint8_t class_id, struct store_class_stat
     spin_lock(&s->ctx_lock);
     class_subtract(ret, &s->reset_base[class_id]);
     spin_unlock(&s->ctx_lock);
+}
+
+uint32_t
+store_next_size(const struct store *s, unsigned *step)
+{
+    for (unsigned i = *step + 1; s->sizes != NULL && i < STORE_SIZES; i++) {
+        uint32_t items = atomic_load_explicit(&s->sizes[i], memory_order_relaxed);
+        if (items > 0) {
+            *step = i;
+            return items;
+        }
+    }
+    return 0;
 }
 
 void

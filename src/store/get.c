@@ -6,7 +6,7 @@
  * another item, or half of one: so lengths are clamped to the page, and nothing found is acted on
  * before the second look.
  */
-#include "store/impl.h"
+#include "store/rank.h"
 
 #define OPTIMISTIC_ROUNDS 16
 
@@ -62,13 +62,14 @@ probe_chain(const struct store *s, struct slice key, uint64_t hash, struct probe
 static bool
 probe_ok(const struct store *s, uint64_t hash, const struct probe *p)
 {
-    return bucket_read_ok(p->bucket, p->seq) && p->bucket == table_bucket(&s->table, hash);
+    /* In this order: between the two, a merge could undo a split. */
+    return p->bucket == table_bucket(&s->table, hash) && bucket_read_ok(p->bucket, p->seq);
 }
 
 /* Forced into store_get(): as a function it makes each get find out again what is known there. */
 static inline __attribute__((always_inline)) void
-hit_fill(const struct store_ctx *c, const struct item *it, uint32_t meta, uint32_t key_at,
-         struct store_hit *ret)
+hit_fill_as(const struct store_ctx *c, const struct item *it, uint32_t meta, uint32_t key_at,
+            struct store_hit *ret)
 {
     const struct store *s = c->store;
     struct item_ext x = item_ext(it, meta);
@@ -81,7 +82,7 @@ hit_fill(const struct store_ctx *c, const struct item *it, uint32_t meta, uint32
     ret->value_len = item_size(it, meta);
     ret->client_flags = meta & ITEM_HAS_FLAGS ? item_flags(it, meta) : x.flags;
     ret->expires = x.expires;
-    ret->accessed = seen >> SEEN_SHIFT;
+    ret->accessed = age_second(seen, c->sec);
     ret->cas = s->config.no_cas ? 0 : own != 0 ? own : ret->version;
     ret->class_id = slab_class_of(&s->slab, it);
     if (meta & ITEM_IS_BIG) {
@@ -94,6 +95,23 @@ hit_fill(const struct store_ctx *c, const struct item *it, uint32_t meta, uint32
     ret->key_binary = (meta & ITEM_KEY_BINARY) != 0;
 }
 
+/* Most items have none of the rare bits; the compiler leaves out what those need. */
+static inline __attribute__((always_inline)) void
+hit_fill(const struct store_ctx *c, const struct item *it, uint32_t meta, uint32_t key_at,
+         struct store_hit *ret)
+{
+    const uint32_t marks = ITEM_KEY_BINARY | ITEM_STALE | ITEM_WIN_SENT;
+    const uint32_t rare = marks | ITEM_IS_BIG | ITEM_HAS_FLAGS | ITEM_HAS_CAS;
+
+    if (__builtin_expect((meta & rare) == 0, 1)) {
+        hit_fill_as(c, it, meta & ~rare, key_at, ret);
+    } else if ((meta & (marks | ITEM_LAYOUT)) == ITEM_LAYOUT) {
+        hit_fill_as(c, it, (meta & ~marks) | ITEM_LAYOUT, key_at, ret);
+    } else {
+        hit_fill_as(c, it, meta, key_at, ret);
+    }
+}
+
 void
 store_fill_hit(const struct store_ctx *c, const struct item *it, struct store_hit *ret)
 {
@@ -104,26 +122,19 @@ store_fill_hit(const struct store_ctx *c, const struct item *it, struct store_hi
 
 /* The seen word after a hit now. */
 static uint32_t
-seen_after_hit(uint32_t seen, uint32_t sec)
+seen_after_hit(const struct store_ctx *c, uint32_t seen)
 {
     uint32_t freq = seen & SEEN_FREQ_MASK;
 
-    return sec << SEEN_SHIFT | SEEN_FETCHED | (freq < SEEN_FREQ_MASK ? freq + 1 : freq);
+    return age_stamp(&c->store->age, c->sec) | SEEN_FETCHED |
+           (freq < SEEN_FREQ_MASK ? freq + 1 : freq);
 }
-
-static_assert(ITEM_MAIN >> 30 == HIT_MAIN && ITEM_TEMP >> 30 == HIT_TEMP &&
-                  HIT_COLD == (HIT_MAIN | 2),
-              "a hit's kind comes from the item's bits");
 
 static inline void
 hit_count(struct store_ctx *c, uint8_t class_id, uint32_t meta, uint32_t seen)
 {
-    uint32_t place = meta >> 30;
-    uint32_t cold = place & ((seen & SEEN_FREQ_MASK) == 0);
-    _Atomic int64_t *n = &c->hits[class_id][place | cold << 1];
-
-    atomic_store_explicit(n, atomic_load_explicit(n, memory_order_relaxed) + 1,
-                          memory_order_relaxed);
+    tally_add(&c->tallies[class_id].hits[meta & ITEM_TEMP ? REUSE_KINDS : seen & SEEN_FREQ_MASK],
+              1);
 }
 
 /*
@@ -132,29 +143,47 @@ hit_count(struct store_ctx *c, uint8_t class_id, uint32_t meta, uint32_t seen)
  * on, the item does not learn of the hit.
  */
 static void
-probe_bump(struct store_ctx *c, const struct probe *p, uint8_t class_id)
+probe_bump(struct store_ctx *c, const struct probe *p, uint64_t hash, const struct store_hit *hit)
 {
-    uint32_t seen = item_seen(p->item), now = seen_after_hit(seen, c->sec);
+    uint32_t seen = item_seen(p->item), now = seen_after_hit(c, seen);
 
-    hit_count(c, class_id, p->meta, seen);
+    hit_count(c, hit->class_id, p->meta, seen);
     if (seen == now) {
         return;
     }
     if (bucket_touch(p->bucket, p->seq)) {
         item_set_seen(p->item, now);
         bucket_untouch(p->bucket, p->seq);
+        rank_note_access(c, hash, hit->size, now, true);
     } else {
         metric_add(c->metrics, M_BUMPS_DROPPED, 1);
     }
+}
+
+static inline void
+item_use(struct store_ctx *c, struct item *it, uint64_t hash, uint32_t bytes, bool fetched)
+{
+    uint32_t seen = item_seen(it), now = seen_after_hit(c, seen);
+
+    now &= fetched ? ~0u : seen | ~SEEN_FETCHED;
+    if (now != seen) {
+        item_set_seen(it, now);
+        rank_note_access(c, hash, bytes, now, true);
+    }
+}
+
+void
+store_use(struct store_txn *t)
+{
+    item_use(t->ctx, t->old, t->hash, t->hit.size, false);
 }
 
 void
 store_bump(struct store_txn *t)
 {
     if (t->old != NULL) {
-        uint32_t seen = item_seen(t->old);
-        item_set_seen(t->old, seen_after_hit(seen, t->ctx->sec));
-        hit_count(t->ctx, t->hit.class_id, item_meta(t->old), seen);
+        hit_count(t->ctx, t->hit.class_id, item_meta(t->old), item_seen(t->old));
+        item_use(t->ctx, t->old, t->hash, t->hit.size, true);
     }
 }
 
@@ -182,9 +211,7 @@ store_warm(struct store_ctx *c, uint64_t hash)
     bool lives = it != NULL && store_judge(s, c->sec, it) == STORE_HIT;
 
     if (lives) {
-        uint32_t seen = item_seen(it);
-
-        item_set_seen(it, (seen_after_hit(seen, c->sec) & ~SEEN_FETCHED) | (seen & SEEN_FETCHED));
+        item_use(c, it, hash, item_total_bytes(it), false);
     }
     bucket_unlock(b);
     return lives;
@@ -250,10 +277,13 @@ store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options, str
         p.seq = bucket_read_begin(p.bucket);
         probe_chain(s, key, hash, &p);
         if (p.item == NULL) {
-            if (probe_ok(s, hash, &p)) {
-                return STORE_MISS;
+            if (!probe_ok(s, hash, &p)) {
+                continue;
             }
-            continue;
+            if (!(options & STORE_PEEK)) {
+                rank_note_absent(c, hash, true);
+            }
+            return STORE_MISS;
         }
         hit_fill(c, p.item, p.meta, p.key_at, ret);
         bool with_value = !(options & STORE_NO_VALUE), is_big = (p.meta & ITEM_IS_BIG) != 0;
@@ -271,7 +301,7 @@ store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options, str
             continue;
         }
         if (found == STORE_HIT && !(options & STORE_PEEK)) {
-            probe_bump(c, &p, ret->class_id);
+            probe_bump(c, &p, hash, ret);
         }
         return found;
     }

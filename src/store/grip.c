@@ -1,4 +1,5 @@
 #include "store/grip.h"
+#include "store/rank.h"
 #include "vocab/probes.h"
 
 bool
@@ -10,7 +11,8 @@ grip_take(struct store *s, struct item *it, struct grip *g)
         meta_key_at(meta) + meta_key_len(meta) > slab_room(&s->slab, it)) {
         return false;
     }
-    g->bucket = table_trylock(&s->table, store_hash_item(it));
+    g->hash = store_hash_item(it);
+    g->bucket = table_trylock(&s->table, g->hash);
     if (g->bucket == NULL) {
         return false;
     }
@@ -36,7 +38,7 @@ grip_owner(const struct slab *s, const struct item *piece)
         return NULL;
     }
     struct item *owner = slab_item(s, handle);
-    return slab_room(s, owner) >= sizeof *owner + sizeof(struct item_big) ? owner : NULL;
+    return slab_room(s, owner) >= meta_key_at(ITEM_IS_BIG | ITEM_HAS_EXT) ? owner : NULL;
 }
 
 struct item *
@@ -77,8 +79,7 @@ victim_count(struct store_ctx *c, struct slab_class *k, const struct grip *g, en
     bool fetched = (seen & SEEN_FETCHED) != 0;
 
     if (why == REMOVE_EVICT) {
-        uint32_t last = seen >> SEEN_SHIFT;
-        k->victim_age = c->sec > last ? c->sec - last : 0;
+        k->victim_age = age_idle_seconds(seen, c->sec);
         k->figures.evicted++;
         k->figures.evicted_nonzero += item_ext(g->it, g->meta).expires != 0;
         k->figures.evicted_unfetched += !fetched;
@@ -96,8 +97,10 @@ victim_count(struct store_ctx *c, struct slab_class *k, const struct grip *g, en
         return;
     }
     bool crawler = why == REMOVE_DEAD_CRAWLER;
-    *(crawler ? &k->figures.crawler_reclaimed : &k->figures.reclaimed) += 1;
-    metric_add(c->metrics, crawler ? M_CRAWLER_RECLAIMED : M_RECLAIMED, 1);
+    k->figures.reclaimed++;
+    k->figures.crawler_reclaimed += crawler;
+    metric_add(c->metrics, M_RECLAIMED, 1);
+    metric_add(c->metrics, crawler ? M_CRAWLER_RECLAIMED : M_WRITER_RECLAIMED, 1);
     if (!fetched && store_judge(c->store, c->sec, g->it) == STORE_EXPIRED) {
         k->figures.expired_unfetched++;
         metric_add(c->metrics, M_EXPIRED_UNFETCHED, 1);
@@ -105,15 +108,16 @@ victim_count(struct store_ctx *c, struct slab_class *k, const struct grip *g, en
 }
 
 struct item *
-grip_remove(struct store_ctx *c, struct slab_class *k, struct grip *g, enum removal why,
-            int ghost_epoch)
+grip_remove(struct store_ctx *c, struct slab_class *k, struct grip *g, enum removal why)
 {
     victim_count(c, k, g, why);
     purge_note_item(c, slot_load(g->slot), g->it); /* a slot begins as its key's hash does */
     if (why == REMOVE_EVICT) {
         gone_note(c, g->it);
+    } else {
+        rank_note_absent(c, g->hash, false);
     }
-    evict_unlink(c, g->it, g->bucket, g->slot, ghost_epoch);
+    evict_unlink(c, g->it, g->bucket, g->slot);
     grip_drop(g);
     return g->it;
 }

@@ -12,6 +12,7 @@ struct grip {
     struct bucket *bucket;
     _Atomic uint64_t *slot;
     struct item *it;
+    uint64_t hash;
     uint32_t meta;
 };
 
@@ -33,4 +34,4 @@ bool grip_is_pinned(const struct grip *g);
 /* Counts (into the class, which is locked) and unlinks; the grip is dropped. Returns the item, to
  * be released when no class is locked. */
 struct item *grip_remove(struct store_ctx *c, struct slab_class *k, struct grip *g,
-                         enum removal why, int ghost_epoch);
+                         enum removal why);

@@ -2,13 +2,15 @@
  * impl.h - what the files of store/ share: the store, a thread's handle, and the functions between
  * them.
  *
- * Private to store/.  Lock order: bucket, class, pool; who holds a class's lock only tries buckets.
+ * Private to store/.  Lock order: bucket, reclaim, class, pool.  A thread that holds a class's lock
+ * only tries buckets.
  */
 #pragma once
 #include "base/hash.h"
 #include "base/rng.h"
 #include "base/spin.h"
 #include "store/item.h"
+#include "store/reuse.h"
 #include "store/slab.h"
 #include "store/store.h"
 #include "store/table.h"
@@ -66,8 +68,19 @@ struct gone_list {
     bool grows;
 };
 
-/* How a hit is counted: by what the item was.  The first three are the upper bits of its meta. */
-enum hit_kind { HIT_SMALL, HIT_MAIN, HIT_TEMP, HIT_COLD, HIT_KINDS };
+/* One thread's share of a class's figures. */
+struct class_tally {
+    _Atomic int64_t hits[REUSE_KINDS + 1]; /* by the item's reads before; last: temporary items */
+    _Atomic int64_t items, bytes, items_temp;
+};
+
+/* Only the owner's thread adds. */
+static inline void
+tally_add(_Atomic int64_t *n, int64_t more)
+{
+    atomic_store_explicit(n, atomic_load_explicit(n, memory_order_relaxed) + more,
+                          memory_order_relaxed);
+}
 
 struct store_ctx {
     struct store *store;
@@ -78,9 +91,11 @@ struct store_ctx {
     uint64_t wall;          /* version of this turn's millisecond: counter and tag zero */
     _Atomic uint64_t clock; /* last version given or seen; others read it for flush_all */
     int32_t keys_delta;     /* keys not yet told to the table */
-    struct rng rng;         /* of the sampling in move.c */
+    uint32_t written, inserts, misses; /* bytes, keys and reads since rank_flush() */
+    unsigned surveyed;      /* class: room_survey_next() */
+    struct rng rng;         /* for samples of chunks and pages */
     _Atomic int64_t (*counts)[STORE_COUNTS]; /* by class */
-    _Atomic int64_t (*hits)[HIT_KINDS];      /* by class */
+    struct class_tally *tallies;             /* by class */
     struct stock *stocks;                    /* by class */
     struct event_ring events;
     struct gone_list gone;
@@ -90,24 +105,43 @@ struct store_ctx {
 /* What the clearing of a page met that would not go: as last_busy of struct store_stats. */
 enum move_busy { BUSY_NOT, BUSY_WRITER, BUSY_READER, BUSY_NOMEM, BUSY_TAKEN };
 
+enum move_kind {
+    MOVE_SPARE,    /* only if the class has free chunks for all items of the page */
+    MOVE_CHEAPEST, /* the class loses items if it must */
+    MOVE_ASKED,    /* the same, for store_move_page() */
+};
+
 /* A page on its way out of a class. */
 struct move {
     uint32_t page; /* SLAB_NO_PAGE: none */
     uint8_t class_id;
     uint8_t to; /* class, 0: the pool */
-    bool asked; /* by store_move_page() */
+    enum move_kind kind;
     enum move_busy busy;
     uint32_t next_chunk;
     unsigned rounds; /* passes over the page so far */
     uint32_t freed;  /* free chunks at the end of the last pass */
-    bool rescue;     /* live items move to other chunks instead of being evicted */
+    uint64_t cutoff; /* no other item is evicted to rescue one up to this rank */
+};
+
+/* The pass of reclaim.c.  The atomic members are read without the lock. */
+struct reclaim {
+    _Atomic uint64_t floor; /* of versions, when the pass began */
+    _Atomic uint32_t done;  /* `began` once the pass has ended, else 0 */
+    struct spin lock;
+    uint32_t began, reviewed; /* store seconds: this pass, and the last over all pages */
+    bool all_pages;
+    bool review;               /* all pages without a flush */
+    uint32_t page, chunk, end; /* where it goes on; its last page + 1 */
+    uint8_t class_id;          /* of that page */
+    uint32_t items, freed;     /* in that page so far */
 };
 
 /* struct store_tuning, each field for itself: nobody needs two that fit together. */
 struct tuning {
     _Atomic bool moves, moves_eager, crawler, flat;
     _Atomic double move_ratio;
-    _Atomic unsigned move_window, small_percent;
+    _Atomic unsigned move_window, new_percent;
     _Atomic usec_t crawler_sleep;
     _Atomic uint32_t crawler_max, temporary_ttl;
 };
@@ -120,6 +154,10 @@ struct store {
     struct table table;
     struct store_config config;
     struct tuning tuning;
+    struct reuse *reuse;
+    _Atomic uint64_t sample_rate; /* for reuse_samples() */
+    _Atomic uint32_t flush_bytes; /* that a thread writes before rank_flush() */
+    _Atomic uint32_t *sizes;      /* STORE_SIZES counts of items; NULL without track_sizes */
     _Atomic unsigned watched; /* kinds of events that are kept */
     int64_t epoch;                  /* steady time of store second 0, in seconds */
     _Atomic uint64_t floor;         /* versions at or below are dead */
@@ -137,34 +175,35 @@ struct store {
     _Atomic uint64_t seen;  /* highest version from elsewhere that was ahead of them */
     _Atomic uint64_t resumed; /* highest that is believed whatever the clock says: an earlier run of
                                  this node was as far */
-    _Atomic uint64_t ghost_epoch; /* counts small-queue evictions */
     _Atomic uint32_t now;         /* latest store second anybody was told, for figures */
     _Atomic bool crawling;        /* classes are being walked for what is dead */
     _Atomic bool moving;          /* a page is being drained */
     _Atomic int last_busy;        /* enum move_busy of the last page */
-    _Atomic bool asked;           /* one of the next two is new */
+    _Atomic bool asked;           /* store_tick() has new work */
     _Atomic uint64_t asked_crawl; /* classes to be walked, until they have been */
     _Atomic uint32_t asked_move;  /* balance.c; until it is done */
     struct spin ctx_lock;
     struct store_ctx *ctxs[STORE_CTX_MAX];
     struct store_class_stats *reset_base; /* by class; under ctx_lock */
     struct store_class_stats *gone;       /* counts of ctxs that were freed */
+    struct age_clock age;
+    struct reclaim reclaim;
+    _Atomic usec_t reuse_learned;  /* time of day of the last reuse_learn() */
+    _Atomic uint8_t growing_class; /* has lately taken a page from a cheaper class; 0: none */
     /* store_tick()'s own */
     struct move move;
-    struct spin steal_lock; /* one page is stolen at a time */
     uint32_t tick_class;    /* where the crawler goes on */
-    uint32_t tick_slot;     /* last slot of ttl_slot[] that was looked at */
-    uint64_t tick_floor;    /* floor that has been crawled for */
     bool tick_crawler;      /* the tuning had one at the last look */
     uint64_t tick_asked;    /* classes of asked_crawl that are being walked */
     usec_t crawled;         /* time of day of the last step of a walk */
     uint32_t tick_calm;     /* second when the lead of versions was last shortened */
+    uint32_t tick_shrink;   /* second of the last look at the table's size */
+    unsigned shrink_waits;  /* such looks in a row that found it too large */
     uint32_t tick_balance;  /* second of the last look at the classes */
-    bool tick_moves;        /* the rebalancer may move a page in this second, */
-    bool tick_over;         /* ... or give one back, if memory is above the limit */
-    double move_credit;     /* as far as this goes: balance.c */
+    uint8_t reserve_class;  /* growing_class at the last look, */
+    uint32_t reserve_pages; /* its pages then, */
+    uint32_t reserve_credit; /* and pages that may be emptied for it */
     unsigned tick_failed;   /* pages that could not be emptied in this second */
-    uint32_t gap_since; /* store second when the gap opened */
     _Atomic int64_t tombstone_bytes;
     _Atomic int64_t doubtful; /* items */
     _Atomic uint64_t doubts;  /* ... and how many ever were */
@@ -219,8 +258,8 @@ void store_calm_clock(struct store_ctx *c);
 uint64_t store_hash_of_handle(const void *store, uint64_t handle);
 uint64_t store_hash_item(const struct item *it);
 void store_count_key(struct store_ctx *c, int delta);
-/* Adds a ctx's hits of a class. */
-void store_add_hits(struct store_class_stats *to, const struct store_ctx *c, unsigned id);
+/* Adds a ctx's tally of a class. */
+void store_add_tally(struct store_class_stats *to, const struct store_ctx *c, unsigned id);
 
 /* txn.c */
 /* Links a private item, as it is, in place of what is there; takes it.  False: no room in the
@@ -260,7 +299,7 @@ void purge_count(struct store_ctx *c, const struct item *it, int sign);
 
 /* effect.c */
 /* All of a record but key and value, from a linked item. */
-void store_describe(const struct item *it, struct store_record *ret);
+void store_describe(const struct store *s, const struct item *it, struct store_record *ret);
 
 /* alloc.c: chunks and items */
 struct item *chunk_take(struct store_ctx *c, uint8_t class_id);
@@ -285,6 +324,8 @@ void item_count(struct store_ctx *c, const struct item *it, int sign);
 
 /* get.c */
 void store_fill_hit(const struct store_ctx *c, const struct item *it, struct store_hit *ret);
+/* Counts as a read of t->old for eviction, but not as a fetch or a hit. */
+void store_use(struct store_txn *t);
 /* The item whose key has this hash, dead or alive; NULL: none.  Bucket locked. */
 struct item *store_find_hash(const struct store *s, const struct bucket *b, uint64_t hash);
 
@@ -299,23 +340,38 @@ evict_is_temporary(const struct store_ctx *c, uint32_t expires)
 {
     return expires > c->sec && expires - c->sec <= TUNED(c->store, temporary_ttl);
 }
-/* Frees one chunk of the class, or returns false. */
-bool evict_one(struct store_ctx *c, uint8_t class_id);
-/*
- * A linked item that is not main enters the small queue; or main, as long as nothing needs to be
- * evicted. Its bucket is locked.
- */
-void evict_admit(struct store_ctx *c, struct item *it);
-/* Takes a linked item out of the table for good, if its bucket is free; why says which counters
- * move. */
+#define SURVEY_EPOCHS 4u /* for which a survey is valid */
+/* Renews k->survey. */
+void evict_survey(struct store_ctx *c, struct slab_class *k);
+void evict_survey_locked(struct store_ctx *c, struct slab_class *k);
+static inline bool
+evict_survey_is_old(const struct store *s, const struct slab_class *k)
+{
+    uint32_t until = atomic_load_explicit(&k->survey.until, memory_order_relaxed);
+
+    return until - age_epoch(&s->age) - 1 >= SURVEY_EPOCHS;
+}
+static inline void
+evict_survey_expire(const struct store *s, struct slab_class *k)
+{
+    atomic_store_explicit(&k->survey.until, age_epoch(&s->age), memory_order_relaxed);
+}
+/* Corrects page_price of a class with one page by looking at every item, because none of them can
+ * be rescued.  Returns true if the price rises. */
+bool evict_price_last_page(struct store_ctx *c, struct slab_class *k);
+/* Frees a chunk of the class by its last survey.  Returns false if that is used up. */
+bool evict_next(struct store_ctx *c, struct slab_class *k);
+/* The same, with a new survey if necessary.  Returns false if nothing can be evicted. */
+bool evict_one(struct store_ctx *c, struct slab_class *k);
+/* Which counters move when an item is removed. */
 enum removal { REMOVE_EVICT, REMOVE_DEAD_WRITER, REMOVE_DEAD_CRAWLER };
-/* Class locked; the caller releases the item (item_release) when it no longer is. */
-bool evict_item(struct store_ctx *c, struct slab_class *k, struct item *it, enum removal why);
-/* Evicts while there are more items than items_max. */
+/* Unlinks an item if it is dead and not in use.  Class locked; the caller releases the item
+ * (item_release) after unlocking. */
+bool evict_dead(struct store_ctx *c, struct slab_class *k, struct item *it, enum removal why);
+/* Evicts while there are more items than items_max, which is not 0. */
 void evict_to_count(struct store_ctx *c, uint8_t class_id);
-/* The counters of an item that leaves: by expiry or by eviction.  Bucket locked. */
-void evict_unlink(struct store_ctx *c, struct item *it, struct bucket *b, _Atomic uint64_t *slot,
-                  int ghost_epoch);
+/* Takes an item out of the table and the counts.  Bucket locked. */
+void evict_unlink(struct store_ctx *c, struct item *it, struct bucket *b, _Atomic uint64_t *slot);
 
 /* event.c */
 /* True if somebody wants such events: a relaxed load. */
@@ -342,15 +398,40 @@ gone_note(struct store_ctx *c, const struct item *it)
     }
 }
 
-/* move.c */
-/* Takes a page from some other class for this one, at once. */
-bool move_steal(struct store_ctx *c, uint8_t for_class);
+/* room.c */
+/* Frees some memory for the class; another call may be necessary.  Returns false if it cannot. */
+bool room_make(struct store_ctx *c, struct slab_class *k, bool may_reclaim);
+/* Returns the class with the cheapest page whose bit is not in `excluded`; NULL: there is none. */
+struct slab_class *room_cheapest(struct store *s, uint64_t excluded);
+/* Returns the class from which `to` should take a page instead of evicting, or NULL. */
+struct slab_class *room_donor(struct store_ctx *c, struct slab_class *to);
+/* Renews one old survey, of each class in turn. */
+void room_survey_next(struct store_ctx *c);
+
 /* balance.c */
-/* A step of the rebalancer and of shrinking; returns true if there is more to do soon. */
-bool balance_tick(struct store_ctx *c, unsigned budget);
+/* Moves pages for about `budget` items; returns the time until the next step is due. */
+usec_t balance_tick(struct store_ctx *c, unsigned budget);
+/* Returns true if balance_tick() should empty pages ahead of the writers.  Any thread. */
+bool balance_wants_reserve(const struct store *s);
+
+/* reclaim.c */
+/* Has the page of a linked item swept in that store second; 0: never. */
+void reclaim_note(struct store *s, const struct item *it, uint32_t expires);
+/* Returns true if there may be dead items that reclaim_step() would find. */
+static inline bool
+reclaim_is_due(const struct store_ctx *c)
+{
+    const struct store *s = c->store;
+
+    return atomic_load_explicit(&s->reclaim.done, memory_order_relaxed) < c->sec ||
+           atomic_load_explicit(&s->reclaim.floor, memory_order_relaxed) !=
+               atomic_load_explicit(&s->floor, memory_order_relaxed);
+}
+/* Looks at a few hundred chunks at most.  Returns the number of items that it has freed. */
+unsigned reclaim_step(struct store_ctx *c, enum removal why);
+/* Does steps for about `budget` items.  Returns true if there is more to do. */
+bool reclaim_tick(struct store_ctx *c, unsigned budget);
 
 /* expire.c */
-/* Counts an expiry of the class, so that the crawler comes when it is over. */
-void expire_note(const struct store_ctx *c, uint8_t class_id, uint32_t expires);
 /* A step of the crawler; returns the time until the next one is due, at most a second. */
 usec_t expire_tick(struct store_ctx *c, unsigned budget);

@@ -5,7 +5,7 @@
  * or private (being filled by the thread that allocated it).  All start with the same 16 bytes:
  *
  *     version   u64   HLC stamp (item) | next piece (piece) | next free chunk of the page (free)
- *     seen      u32   last access << 3 | fetched << 2 | frequency 0..3
+ *     seen      u32   access stamp (age.h) | fetched << 2 | reads so far, up to 3
  *     meta      u32   key length 8 | size 12 | bits 12 (item) | bytes in it 20 | kind (piece)
  *
  * behind which an item has, each only if its bit says so and in this order,
@@ -26,7 +26,7 @@
  * Readers look at items while writers reuse them; a bucket's sequence tells them afterwards.  So
  * every word that a reader may see is read and written by relaxed atomics, eight bytes at a time.
  * meta of a linked item changes only under its bucket's lock; seen is a hint, written under the
- * bucket's lock (hits) or the class's (the clock hand, which may come too late and write into what
+ * bucket's lock (hits) or the class's (reclaim.c, which may come too late and write into what
  * the chunk has become: nothing may depend on it).
  */
 #pragma once
@@ -60,9 +60,9 @@ enum item_bits {
     ITEM_STALE = 1 << 27,
     ITEM_WIN_SENT = 1 << 28,
     ITEM_TOMBSTONE = 1 << 29,
-    ITEM_MAIN = 1 << 30, /* swept by the clock hand; without it: in the small queue */
+    ITEM_UNUSED = 1 << 30, /* may be set in the memory file of an older release */
 };
-#define ITEM_TEMP   (1u << 31) /* waits for its end, in no queue */
+#define ITEM_TEMP   (1u << 31) /* evicted last: tuning.temporary_ttl */
 #define ITEM_LAYOUT (ITEM_IS_BIG | ITEM_HAS_EXT | ITEM_HAS_FLAGS | ITEM_HAS_CAS)
 #define ITEM_MARKS  (ITEM_TOMBSTONE | ITEM_STALE | ITEM_WIN_SENT)
 #define ITEM_DOUBTFUL (ITEM_TOMBSTONE | ITEM_STALE) /* it has a value that may be old: doubt.c */
@@ -97,6 +97,7 @@ meta_grows(uint32_t meta)
 
 #define SEEN_FREQ_MASK 3u
 #define SEEN_FETCHED   4u
+#define SEEN_READS     (SEEN_FETCHED | SEEN_FREQ_MASK)
 #define SEEN_SHIFT     3
 
 static inline uint32_t

@@ -146,7 +146,7 @@ take_up_clocks(struct store *s, const struct keep *k)
     atomic_store_explicit(&s->flush_at, k->flush_at, memory_order_relaxed);
     atomic_store_explicit(&s->removed, k->version, memory_order_relaxed);
     atomic_store_explicit(&s->seen, k->version, memory_order_relaxed);
-    s->tick_floor = k->floor;
+    atomic_store_explicit(&s->reclaim.floor, k->floor, memory_order_relaxed);
     for (unsigned i = 0; i < STORE_PARTS; i++) {
         atomic_store_explicit(&s->purged[i], k->purged[i], memory_order_relaxed);
     }

@@ -3,17 +3,17 @@
  *
  * A page is drained: it is taken out of its class, so that its free chunks are not handed out, and
  * what lies in the others is moved to other chunks of the class (rescue) or evicted.  When all its
- * chunks are free it goes to the pool or to the class that wants it.  Who asks is balance.c, in the
- * background, and a write that finds nothing to evict in its own class (move_steal), at once.  A
- * page that does not empty (a reader holds a value, a thread's stock a chunk) goes back.
+ * chunks are free it goes to the pool or to the class that wants it.  The class loses its items of
+ * lowest rank, not those that happen to lie in the page.  A page that does not empty (a reader
+ * holds a value, a thread's stock a chunk) goes back, and is not chosen again in that second.
  */
 #include "store/move.h"
 #include "store/grip.h"
+#include "store/rank.h"
 
 #include <assert.h>
 
-#define STEAL_TRIES 8
-#define EMPTY_LOOKS 256u /* pages looked at for one that is empty already */
+#define PAGE_LOOKS 32u /* pages that are considered for one move */
 
 static void
 chunk_copy(struct item *to, const struct item *from, uint32_t bytes)
@@ -57,26 +57,22 @@ static void
 gripped_evict(struct store_ctx *c, struct slab_class *k, struct grip *g, enum removal why)
 {
     spin_lock(&k->lock);
-    struct item *it = grip_remove(c, k, g, why, -1);
-    k->evicted_before += why == REMOVE_EVICT; /* no sign that the class wants more memory */
+    struct item *it = grip_remove(c, k, g, why);
     spin_unlock(&k->lock);
     item_release(c, it);
 }
 
 /*
- * A free chunk for what lives in a page that is being cleared.  Who asked for a page of this class
- * wants the class to have one less; otherwise memory that nobody has is better than a loss.  What
- * was hit lately may have the chunk of what the class would evict next.
+ * Returns a free chunk for an item, or one of its pieces, in a page that is being cleared.  An item
+ * above the cutoff gets the chunk of a victim.  Returns NULL if the item should be evicted.
  */
 static struct item *
-rescue_chunk(struct store_ctx *c, struct slab_class *k, const struct move *m, bool wanted)
+rescue_chunk(struct store_ctx *c, struct slab_class *k, const struct move *m, const struct item *it)
 {
-    struct item *to = m->rescue ? chunk_take_free(c, k->id, !m->asked) : NULL;
+    struct item *to = chunk_take_free(c, k->id, false);
 
-    if (to == NULL && m->rescue && wanted && c->store->config.evict && evict_one(c, k->id)) {
-        spin_lock(&k->lock);
-        k->evicted_before++; /* as in gripped_evict() */
-        spin_unlock(&k->lock);
+    /* Another thread may take the victim's chunk. */
+    for (int i = 0; i < 2 && to == NULL && rank_of(c, it) > m->cutoff && evict_one(c, k); i++) {
         to = chunk_take_free(c, k->id, false);
     }
     return to;
@@ -87,7 +83,7 @@ static bool
 item_rescue(struct store_ctx *c, struct slab_class *k, struct grip *g, const struct move *m)
 {
     struct store *s = c->store;
-    struct item *to = rescue_chunk(c, k, m, (item_seen(g->it) & SEEN_FREQ_MASK) > 0);
+    struct item *to = rescue_chunk(c, k, m, g->it);
 
     if (to == NULL) {
         return false;
@@ -96,7 +92,7 @@ item_rescue(struct store_ctx *c, struct slab_class *k, struct grip *g, const str
     pieces_set_owner(s, to);
     uint64_t v = slot_load(g->slot) & ~SLOT_HANDLE_MASK;
     atomic_store_explicit(g->slot, v | slab_handle(&s->slab, to), memory_order_relaxed);
-    evict_admit(c, to);
+    reclaim_note(s, to, item_ext(to, g->meta).expires);
     chunk_leave(c, g->it);
     grip_drop(g);
     moved_count(c, M_MOVE_RESCUES);
@@ -182,7 +178,12 @@ chunk_clear_piece(struct store_ctx *c, struct slab_class *k, struct item *piece,
         move_is_busy(c, m, mine ? BUSY_READER : BUSY_WRITER);
         return;
     }
-    struct item *to = rescue_chunk(c, k, m, (item_seen(owner) & SEEN_FREQ_MASK) > 0);
+    if (item_is_dead(c, owner)) {
+        gripped_evict(c, k, &g, REMOVE_DEAD_WRITER);
+        moved_count(c, M_MOVE_RECLAIMS);
+        return;
+    }
+    struct item *to = rescue_chunk(c, k, m, owner);
     if (to != NULL) {
         chunk_copy(to, piece, PIECE_HEADER + piece_bytes(piece));
         piece_relink(s, owner, piece, to);
@@ -209,6 +210,7 @@ move_walk(struct store_ctx *c, struct move *m, unsigned budget)
     for (; m->next_chunk < k->per_page && n < budget; m->next_chunk++, n++) {
         struct item *it =
             (struct item *)(void *)(slab_page_start(s, m->page) + (size_t)m->next_chunk * k->chunk);
+        __builtin_prefetch((char *)it + 4 * k->chunk);
         switch (meta_kind(item_meta(it))) {
         case ITEM_LINKED:
             chunk_clear_item(c, k, it, m);
@@ -224,12 +226,78 @@ move_walk(struct store_ctx *c, struct move *m, unsigned budget)
     return n;
 }
 
-void
-move_begin_locked(struct store_ctx *c, struct move *m, struct slab_class *k, uint32_t slot,
-                  uint8_t to)
+/* Returns the page with most free chunks among the first that have any, or SLAB_NO_PAGE. */
+static uint32_t
+page_emptiest_locked(const struct store_ctx *c, const struct slab_class *k)
 {
-    *m = (struct move){ .page = k->pages[slot], .class_id = k->id, .to = to };
-    slab_page_drain_locked(&c->store->slab, k, m->page);
+    const struct page *pages = c->store->slab.pages;
+    uint32_t best = SLAB_NO_PAGE, most = 0, page = k->partial;
+
+    for (unsigned i = 0; i < PAGE_LOOKS && page != SLAB_NO_PAGE && most < k->per_page; i++) {
+        if (pages[page].free_count > most && pages[page].stuck != c->sec) {
+            best = page;
+            most = pages[page].free_count;
+        }
+        page = pages[page].next;
+    }
+    return best;
+}
+
+/* Returns the page of the survey's next pick, else any page. */
+static uint32_t
+page_cheapest_locked(struct store_ctx *c, struct slab_class *k)
+{
+    struct class_survey *v = &k->survey;
+
+    if (v->next * 2 >= v->count || evict_survey_is_old(c->store, k)) {
+        evict_survey_locked(c, k);
+    }
+    while (v->next < v->count) {
+        uint64_t slot = v->pick[v->next++] / k->per_page;
+        if (slot < k->page_count && c->store->slab.pages[k->pages[slot]].stuck != c->sec) {
+            return k->pages[slot];
+        }
+    }
+    return k->pages[rng_below(&c->rng, k->page_count)];
+}
+
+bool
+move_begin(struct store_ctx *c, struct move *m, struct slab_class *from, uint8_t to,
+           enum move_kind kind)
+{
+    uint32_t page = SLAB_NO_PAGE;
+
+    spin_lock(&from->lock);
+    if (from->free_chunks >= from->per_page) {
+        page = page_emptiest_locked(c, from);
+    }
+    if (page == SLAB_NO_PAGE && kind != MOVE_SPARE && from->page_count > 0) {
+        page = page_cheapest_locked(c, from);
+    }
+    *m = (struct move){ .page = page, .class_id = from->id, .to = to, .kind = kind,
+                        .cutoff = from->survey.cutoff };
+    if (page != SLAB_NO_PAGE) {
+        slab_page_drain_locked(&c->store->slab, from, page);
+    }
+    spin_unlock(&from->lock);
+    return page != SLAB_NO_PAGE;
+}
+
+static void
+move_finish(struct store_ctx *c, struct move *m, bool empty)
+{
+    struct slab *s = &c->store->slab;
+
+    if (!empty) { /* reclaim.c skips a page that is being drained */
+        reclaim_note(c->store, (struct item *)(void *)slab_page_start(s, m->page), c->sec);
+    } else if (m->to == 0) {
+        slab_page_put(s, m->page);
+    } else {
+        (void)slab_page_pass(s, m->page, &s->classes[m->to]);
+    }
+    metric_add(c->metrics, M_PAGES_MOVED, empty);
+    event_moved(c, m->class_id, m->to, empty);
+    m->page = SLAB_NO_PAGE;
 }
 
 enum move_result
@@ -252,121 +320,30 @@ move_look(struct store_ctx *c, struct move *m, unsigned rounds_max)
         m->rounds = free_count > m->freed ? 1 : m->rounds + 1;
         if (m->rounds >= rounds_max) {
             slab_page_restore_locked(s, k, m->page);
+            s->pages[m->page].stuck = c->sec;
             r = MOVE_GAVE_UP;
         }
     }
     m->freed = free_count;
     m->next_chunk = 0;
+    if (r != MOVE_GOES_ON && k->page_count < SURVEY_PICKS * 4) { /* one page changes its prices */
+        evict_survey_expire(c->store, k);
+    }
     spin_unlock(&k->lock);
+    if (r != MOVE_GOES_ON) {
+        move_finish(c, m, r == MOVE_DONE);
+    }
     return r;
 }
 
-int64_t
-move_empty_page_locked(const struct slab *s, const struct slab_class *k)
+bool
+move_now(struct store_ctx *c, struct slab_class *from, struct slab_class *to, enum move_kind kind)
 {
-    uint32_t page = k->free_chunks >= k->per_page ? k->partial : SLAB_NO_PAGE;
+    struct move m;
 
-    for (unsigned i = 0; i < EMPTY_LOOKS && page != SLAB_NO_PAGE; i++, page = s->pages[page].next) {
-        if (s->pages[page].free_count == k->per_page) {
-            return s->pages[page].slot;
-        }
-    }
-    return -1;
-}
-
-/* Begins with an empty page of any class but the one that wants it. */
-static bool
-steal_empty(struct store_ctx *c, struct move *m, uint8_t but)
-{
-    struct store *s = c->store;
-    bool found = false;
-
-    for (unsigned id = 1; id <= s->slab.table.count && !found; id++) {
-        struct slab_class *k = &s->slab.classes[id];
-        if (id == but) {
-            continue;
-        }
-        spin_lock(&k->lock);
-        int64_t slot = move_empty_page_locked(&s->slab, k);
-        if (slot >= 0) {
-            move_begin_locked(c, m, k, (uint32_t)slot, but);
-            found = true;
-        }
-        spin_unlock(&k->lock);
-    }
-    return found;
-}
-
-/* Does nothing live in the page?  Looks no further than the first that does. Class locked. */
-static bool
-page_is_dead_locked(const struct store_ctx *c, const struct slab_class *k, uint32_t page)
-{
-    const char *start = slab_page_start(&c->store->slab, page);
-
-    for (uint32_t i = 0; i < k->per_page; i++) {
-        const struct item *it = (const void *)(start + (size_t)i * k->chunk);
-        enum item_kind kind = meta_kind(item_meta(it));
-        if (kind != ITEM_FREE && (kind != ITEM_LINKED || !item_is_dead(c, it))) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* Begins with some page of the class that has most, with luck another one each time. */
-static bool
-steal_full(struct store_ctx *c, struct move *m, uint8_t but, unsigned attempt)
-{
-    struct store *s = c->store;
-    struct slab_class *best = NULL;
-    uint32_t most = 0;
-
-    for (unsigned id = 1; id <= s->slab.table.count; id++) {
-        struct slab_class *k = &s->slab.classes[id];
-        spin_lock(&k->lock);
-        uint32_t pages = k->page_count;
-        spin_unlock(&k->lock);
-        /* Later attempts look elsewhere: the largest class may be all pinned. */
-        if (id != but && pages > most &&
-            (attempt < STEAL_TRIES / 2 || rng_below(&c->rng, 2) == 0)) {
-            best = k;
-            most = pages;
-        }
-    }
-    if (best == NULL) {
+    if (!move_begin(c, &m, from, to->id, kind)) {
         return false;
     }
-    spin_lock(&best->lock);
-    uint32_t slot = best->page_count > 0 ? (uint32_t)rng_below(&c->rng, best->page_count) : 0;
-    bool ok = best->page_count > 0 &&
-              (s->config.evict || page_is_dead_locked(c, best, best->pages[slot]));
-    if (ok) {
-        move_begin_locked(c, m, best, slot, but);
-    }
-    spin_unlock(&best->lock);
-    return ok;
-}
-
-bool
-move_steal(struct store_ctx *c, uint8_t for_class)
-{
-    struct store *s = c->store;
-    struct slab_class *to = &s->slab.classes[for_class];
-    bool got = false;
-
-    spin_lock(&s->steal_lock);
-    for (unsigned i = 0; i < STEAL_TRIES && !got; i++) {
-        struct move m;
-        if (!steal_empty(c, &m, for_class) && !steal_full(c, &m, for_class, i)) {
-            continue;
-        }
-        (void)move_walk(c, &m, UINT32_MAX);
-        if (move_look(c, &m, 1) == MOVE_DONE) {
-            got = slab_page_pass(&s->slab, m.page, to);
-            event_moved(c, m.class_id, for_class, got);
-            metric_add(c->metrics, M_PAGES_MOVED, 1);
-        }
-    }
-    spin_unlock(&s->steal_lock);
-    return got;
+    (void)move_walk(c, &m, UINT32_MAX);
+    return move_look(c, &m, 1) == MOVE_DONE;
 }

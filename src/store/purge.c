@@ -146,7 +146,7 @@ bucket_purge_one(struct store_ctx *c, struct bucket *first)
             struct item *it = handle != 0 ? slab_item(&s->slab, handle) : NULL;
             if (it != NULL && meta_is_deletion(item_meta(it)) && item_is_dead(c, it)) {
                 purge_note_item(c, slot, it);
-                evict_unlink(c, it, first, &b->slot[i], -1);
+                evict_unlink(c, it, first, &b->slot[i]);
                 item_release(c, it);
                 return true;
             }
@@ -162,13 +162,17 @@ tombstones_walk(struct store_ctx *c, unsigned budget)
     struct store *s = c->store;
 
     for (unsigned i = 0; i < budget && s->tombstones_due; i++) {
-        if (s->tombstones_cursor >= atomic_load_explicit(&s->table.count, memory_order_acquire) ||
+        enum table_scan next = table_scan_at(&s->table, &s->tombstones_cursor);
+
+        if (next == TABLE_SCAN_WAIT) {
+            continue;
+        }
+        if (next == TABLE_SCAN_END ||
             atomic_load_explicit(&s->tombstone_bytes, memory_order_relaxed) == 0) {
             s->tombstones_due = false;
             return;
         }
-        struct bucket *b = &s->table.buckets[s->tombstones_cursor++];
-        bucket_lock(b);
+        struct bucket *b = table_lock(&s->table, s->tombstones_cursor++);
         while (bucket_purge_one(c, b)) { /* the chain's last item may have taken the slot */
         }
         bucket_unlock(b);

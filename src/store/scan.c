@@ -23,7 +23,7 @@ shown_take(struct store_ctx *c, struct item *it, struct shown *ret)
     uint32_t meta = item_meta(it), n = meta_key_len(meta), at = meta_key_at(meta);
 
     ret->class_id = slab_shown_class(&s->slab, it, meta);
-    store_describe(it, &ret->record);
+    store_describe(s, it, &ret->record);
     ret->record.key = slice_of(item_get_bytes(it, at, n, ret->key), n);
     ret->kind = meta_is_doubtful(meta) ? STORE_UNVERIFIED : STORE_VERIFIED;
     if (item_is_dead(c, it)) {
@@ -119,12 +119,11 @@ shown_end(struct store_ctx *c, struct shown *one, unsigned kinds, store_scan_fn 
 static void
 scan_bucket(struct store_ctx *c, uint64_t index, unsigned kinds, store_scan_fn *each, void *arg)
 {
-    struct bucket *b = &c->store->table.buckets[index];
     struct shown one;
     unsigned n = CHAIN_END;
 
     for (;;) {
-        bucket_lock(b);
+        struct bucket *b = table_lock(&c->store->table, index);
         n = bucket_before(c, b, n, &one);
         bucket_unlock(b);
         if (n == 0) {
@@ -185,13 +184,17 @@ store_scan_kinds(struct store_ctx *c, uint64_t *cursor, unsigned budget, unsigne
     struct table *t = &c->store->table;
 
     for (unsigned i = 0; i < budget; i++) {
-        if (*cursor >= atomic_load_explicit(&t->count, memory_order_acquire)) {
+        enum table_scan next = table_scan_at(t, cursor);
+
+        if (next == TABLE_SCAN_END) {
             return true;
         }
-        scan_prefetch(c->store, *cursor);
-        scan_bucket(c, (*cursor)++, kinds, each, arg);
+        if (next == TABLE_SCAN_BUCKET) {
+            scan_prefetch(c->store, *cursor % TABLE_BUCKETS_MAX);
+            scan_bucket(c, (*cursor)++, kinds, each, arg);
+        }
     }
-    return *cursor >= atomic_load_explicit(&t->count, memory_order_acquire);
+    return table_scan_at(t, cursor) == TABLE_SCAN_END;
 }
 
 bool

@@ -6,8 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TABLE_SHARE 20 /* see slab_used() */
-
 err_t
 slab_init(struct slab *s, const struct class_table *table, const struct slab_room *room,
           _Atomic size_t *table_bytes, struct err_detail *d)
@@ -21,7 +19,9 @@ slab_init(struct slab *s, const struct class_table *table, const struct slab_roo
     }
     s->page_max = (uint32_t)(s->arena.reserved >> s->page_shift);
     s->pages = vm_reserve(s->page_max * sizeof *s->pages);
-    if (s->pages == NULL || !vm_commit(s->pages, s->page_max * sizeof *s->pages)) {
+    s->group_due = calloc(s->page_max / SLAB_GROUP + 1, sizeof *s->group_due);
+    if (s->pages == NULL || s->group_due == NULL ||
+        !vm_commit(s->pages, s->page_max * sizeof *s->pages)) {
         return err_set(d, ERR_NOMEM, "cannot reserve the page table of %u pages", s->page_max);
     }
     /* Page 0 is never used: handle 0 means none. */
@@ -56,12 +56,13 @@ slab_fini(struct slab *s)
 {
     for (unsigned id = 1; id <= s->table.count; id++) {
         free(s->classes[id].pages);
-        free(s->classes[id].ring);
     }
     if (s->pages != NULL) {
         vm_release(s->pages, s->page_max * sizeof *s->pages);
     }
     s->pages = NULL;
+    free(s->group_due);
+    s->group_due = NULL;
     arena_fini(&s->arena);
 }
 
@@ -80,6 +81,9 @@ static size_t
 slab_used(const struct slab *s, size_t limit)
 {
     size_t table = atomic_load_explicit(s->table_bytes, memory_order_relaxed);
+    size_t excess = atomic_load_explicit(&s->table_excess, memory_order_relaxed);
+
+    table -= excess < table ? excess : table;
     bool is_free = s->table.classic || table <= limit / TABLE_SHARE;
 
     return pages_bytes(s, &s->in_classes) + pages_bytes(s, &s->spare_count) +
@@ -100,21 +104,13 @@ slab_is_over(const struct slab *s)
     return slab_used(s, limit) > limit + pages_bytes(s, &s->granted);
 }
 
-/* One that is not in the pool. */
-static bool
+bool
 slab_may_grow(const struct slab *s)
 {
     size_t limit = slab_limit(s);
 
     return slab_used(s, limit) + ((size_t)1 << s->page_shift) <= limit &&
            !arena_is_short(&s->arena);
-}
-
-bool
-slab_has_room(const struct slab *s)
-{
-    return slab_may_grow(s) ||
-           (atomic_load_explicit(&s->spare_count, memory_order_relaxed) > 0 && !slab_is_over(s));
 }
 
 void
@@ -127,9 +123,6 @@ slab_set_limit(struct slab *s, size_t bytes)
     atomic_store_explicit(&s->limit, bytes, memory_order_relaxed);
     if (beyond < atomic_load_explicit(&s->granted, memory_order_relaxed)) {
         atomic_store_explicit(&s->granted, beyond, memory_order_relaxed);
-    }
-    if (slab_has_room(s)) {
-        atomic_store_explicit(&s->full, false, memory_order_relaxed);
     }
     bool whole = bytes >= s->arena.committed;
     spin_unlock(&s->lock);
@@ -187,6 +180,9 @@ pool_take(struct slab *s, bool grant)
 {
     uint32_t page = SLAB_NO_PAGE;
 
+    if (!grant && pages_bytes(s, &s->spare_count) == 0 && !slab_may_grow(s)) {
+        return page; /* every write to a full store comes here */
+    }
     spin_lock(&s->lock);
     if (s->spare != SLAB_NO_PAGE && !slab_is_over(s)) {
         page = list_take(s, &s->spare);
@@ -201,8 +197,6 @@ pool_take(struct slab *s, bool grant)
     }
     if (page != SLAB_NO_PAGE) {
         count_add(&s->in_classes, 1);
-    } else {
-        atomic_store_explicit(&s->full, true, memory_order_relaxed);
     }
     spin_unlock(&s->lock);
     return page;
@@ -247,9 +241,6 @@ pool_give(struct slab *s, uint32_t page)
     list_give(s, &s->spare, page);
     count_add(&s->spare_count, 1);
     count_add(&s->in_classes, -1);
-    if (slab_has_room(s)) {
-        atomic_store_explicit(&s->full, false, memory_order_relaxed);
-    }
     spin_unlock(&s->lock);
 }
 
@@ -297,6 +288,22 @@ slab_wipe(struct item *chunk)
     item_set_meta(chunk, 0);
 }
 
+static void
+mask_set(_Atomic uint64_t *mask, uint64_t bit, bool on)
+{
+    if (((atomic_load_explicit(mask, memory_order_relaxed) & bit) != 0) != on) {
+        atomic_fetch_xor_explicit(mask, bit, memory_order_relaxed);
+    }
+}
+
+/* Updates the class's bits in with_pages and with_spare. */
+static void
+class_publish_locked(struct slab *s, const struct slab_class *c)
+{
+    mask_set(&s->with_pages, slab_class_bit(c), c->page_count > 0);
+    mask_set(&s->with_spare, slab_class_bit(c), c->free_chunks >= c->per_page);
+}
+
 /* Makes a page the class's, without a free chunk. */
 static void
 page_assign(struct slab *s, struct slab_class *c, uint32_t page)
@@ -304,10 +311,11 @@ page_assign(struct slab *s, struct slab_class *c, uint32_t page)
     struct page *p = &s->pages[page];
 
     atomic_store_explicit(&p->class_id, c->id, memory_order_relaxed);
-    atomic_store_explicit(&p->state, PAGE_IN_CLASS, memory_order_relaxed);
+    atomic_store_explicit(&p->state, PAGE_IN_CLASS, memory_order_release);
     p->listed = false;
     p->free_head = 0;
     p->free_count = 0;
+    c->had_page = true;
     p->slot = c->page_count;
     c->pages[c->page_count++] = page;
 }
@@ -354,6 +362,7 @@ class_attach_locked(struct slab *s, struct slab_class *c, uint32_t page)
     page_assign(s, c, page);
     page_carve(s, c, page);
     c->free_chunks += c->per_page;
+    class_publish_locked(s, c);
     partial_link(s, c, page);
 }
 
@@ -363,8 +372,8 @@ class_add_page_locked(struct slab *s, struct slab_class *c)
     if (!class_reserve(c)) {
         return false;
     }
-    /* memcached's classes are never without a page, and neither are those that are like them. */
-    uint32_t page = pool_take(s, s->table.classic && c->page_count + c->draining == 0);
+    /* As in memcached, a classic class gets its very first page whatever the limit. */
+    uint32_t page = pool_take(s, s->table.classic && !c->had_page);
     if (page == SLAB_NO_PAGE) {
         return false;
     }
@@ -389,7 +398,9 @@ slab_take(struct slab *s, uint8_t class_id, struct item **ret, unsigned max, boo
         struct item *chunk = page_chunk(s, page, c->chunk, p->free_head - 1u);
         p->free_head = (uint16_t)item_load_version(chunk);
         p->free_count--;
-        c->free_chunks--;
+        if (c->free_chunks-- == c->per_page) {
+            class_publish_locked(s, c);
+        }
         if (p->free_head == 0) {
             partial_unlink(s, c, page);
         }
@@ -412,7 +423,9 @@ slab_give_locked(struct slab *s, struct slab_class *c, struct item *chunk)
     p->free_head = (uint16_t)(number + 1);
     p->free_count++;
     if (atomic_load_explicit(&p->state, memory_order_relaxed) == PAGE_IN_CLASS) {
-        c->free_chunks++;
+        if (++c->free_chunks == c->per_page) {
+            class_publish_locked(s, c);
+        }
         if (!p->listed) {
             partial_link(s, c, page);
         }
@@ -445,6 +458,7 @@ slab_page_drain_locked(struct slab *s, struct slab_class *c, uint32_t page)
     uint32_t last = c->pages[--c->page_count];
     c->pages[p->slot] = last;
     s->pages[last].slot = p->slot;
+    class_publish_locked(s, c);
 }
 
 void
@@ -458,6 +472,7 @@ slab_page_restore_locked(struct slab *s, struct slab_class *c, uint32_t page)
     p->slot = c->page_count;
     c->pages[c->page_count++] = page;
     c->free_chunks += p->free_count;
+    class_publish_locked(s, c);
     if (p->free_count > 0) {
         partial_link(s, c, page);
     }
@@ -526,6 +541,7 @@ slab_take_up(struct slab *s, const uint8_t *class_of, uint32_t pages, uint32_t g
             list_give(s, &s->gone, page);
         } else if (class_reserve(c)) {
             page_assign(s, c, page);
+            class_publish_locked(s, c);
             count_add(&s->in_classes, 1);
         } else {
             return err_set(d, ERR_NOMEM, "no memory for the lists of pages");
@@ -533,6 +549,5 @@ slab_take_up(struct slab *s, const uint8_t *class_of, uint32_t pages, uint32_t g
     }
     s->fresh = pages > s->fresh ? pages : s->fresh;
     atomic_store_explicit(&s->granted, granted, memory_order_relaxed);
-    atomic_store_explicit(&s->full, !slab_has_room(s), memory_order_relaxed);
     return ERR_OK;
 }

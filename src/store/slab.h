@@ -5,7 +5,7 @@
  * under it.  A chunk is named by a handle: its offset in the arena in units of 8 bytes, never 0.
  * Pages go from the pool of spare pages to a class and back (move.h drains them first).
  *
- * Locks: each class has one (its pages, free chunks, small queue and hand), the pool has one.
+ * Locks: each class has one (its pages, free chunks, survey and counters), the pool has one.
  * Order: bucket, then class, then pool.  A thread that holds a class's lock may only try a
  * bucket's.
  */
@@ -18,6 +18,9 @@
 #include "vocab/metrics.h"
 
 #define SLAB_NO_PAGE UINT32_MAX
+#define SLAB_GROUP   64u /* pages that share an entry of group_due */
+#define TABLE_SHARE  20  /* the table does not count up to this fraction of the limit */
+#define SURVEY_PICKS 10u
 
 enum page_state { PAGE_SPARE, PAGE_IN_CLASS, PAGE_DRAINING };
 
@@ -25,10 +28,14 @@ struct page {
     _Atomic uint8_t class_id;
     _Atomic uint8_t state; /* enum page_state */
     bool listed;           /* in its class's list of pages with free chunks */
+    uint8_t rest;          /* reclaim.c: seconds after a sweep in which there is no other */
     uint16_t free_head;    /* chunk number + 1, 0: none */
     uint16_t free_count;
     uint32_t slot;       /* where in its class's pages[] */
     uint32_t next, prev; /* list of pages with free chunks; spare pages use next */
+    uint32_t stuck;       /* move.c: store second in which it could not be emptied */
+    uint32_t swept;       /* reclaim.c: store second of the last sweep, */
+    _Atomic uint32_t due; /* and of the first expiry; 0: none */
 };
 
 /* Counters of one class that belong to its lock. */
@@ -39,18 +46,27 @@ struct class_figures {
 };
 
 /* Why a class is walked. */
-enum walk_kind { WALK_NONE, WALK_DUE, WALK_FLUSH, WALK_ASKED };
+enum walk_kind { WALK_NONE, WALK_DUE, WALK_ASKED };
 
-/* What the rebalancer saw of a class when it last looked. */
-struct class_look {
-    double price; /* of keeping its next victim: see class_price() */
-    bool evicts;
-    bool spare; /* it has had pages' worth of free chunks for long */
+/* What evict.c found in a sample of a class.  The atomic members are read without the lock. */
+struct class_survey {
+    uint64_t cutoff;             /* items up to this rank may be evicted */
+    uint64_t pick[SURVEY_PICKS]; /* chunks of such items, lowest rank first */
+    uint32_t count, next;        /* of pick[] */
+    uint32_t block;              /* chunks that the hand sweeps around a pick */
+    uint32_t left;               /* of those */
+    uint64_t hand;               /* the next of those */
+    uint64_t doubts;             /* store_doubts() at the time */
+    _Atomic float chunk_price;   /* worth of a typical victim */
+    _Atomic float page_price;    /* worth of the best item that is lost with a page */
+    _Atomic uint32_t until;      /* epoch from which on it is too old */
+    _Atomic bool compared;       /* room.c has found no cheaper class */
 };
 
 struct slab_class {
     _Alignas(64) struct spin lock;
     uint8_t id;
+    bool had_page;     /* ever */
     uint32_t chunk;    /* bytes */
     uint32_t per_page; /* chunks */
     uint32_t *pages;   /* page numbers; page_cap allocated */
@@ -58,23 +74,16 @@ struct slab_class {
     uint32_t draining; /* pages taken out of pages[] that may come back */
     uint32_t partial;  /* first page with free chunks, or SLAB_NO_PAGE */
     uint64_t free_chunks;
-    /* evict.h */
-    uint64_t *ring; /* the small queue: handles and parts of versions */
-    uint32_t ring_cap, ring_head, ring_count;
-    uint32_t hand_page, hand_chunk;
-    uint32_t hand_weary;    /* victims until it looks again for any but temporary items */
-    uint32_t hand_vain;     /* ... until it looks again for those in doubt: there were none */
+    struct class_survey survey;
     uint32_t victim_age; /* seconds since the last victim was used when it was evicted */
-    double hand_age;     /* the same of the hand's victims, on the average of the latest; 0: none */
-    uint32_t hand_sec;   /* when it took the last of them */
+    /* room.c */
+    _Atomic uint32_t short_until; /* epoch until which it counts as short of memory */
+    _Atomic uint32_t stuck;       /* store second in which its free chunks gave no page */
+    uint32_t wants_since;         /* store second since when a move would pay; 0: it would not */
     /* balance.c */
-    int64_t evicted_before; /* figure at the last look of the rebalancer */
-    double evict_rate;      /* items a second, on the average of the latest looks */
-    uint32_t spare_since;   /* store second since when it has had chunks to spare */
-    struct class_look look;
+    uint32_t spare_since; /* store second since when it has had chunks to spare */
     struct class_figures figures;
-    /* expire.h */
-    _Atomic uint32_t ttl_slot[64]; /* items that expire in that slot of 16 s */
+    /* expire.c */
     enum walk_kind walk;
     uint32_t crawl_page, crawl_chunk; /* where it goes on */
     uint32_t crawl_end;               /* pages that there were when it began */
@@ -86,6 +95,8 @@ struct slab {
     struct arena arena;
     struct class_table table;
     unsigned page_shift;
+    struct page *pages;
+    _Atomic uint32_t *group_due; /* not later than `due` of any page of the group */
     _Alignas(64) struct spin lock; /* the pool, and the arena's end */
     uint32_t first;                /* those before it are never in a class */
     uint32_t fresh;                /* pages from here on were never used */
@@ -97,8 +108,9 @@ struct slab {
     _Atomic uint32_t granted;    /* pages beyond the limit: first ones of their classes */
     _Atomic size_t limit;        /* bytes: see slab_used() */
     _Atomic size_t *table_bytes; /* what the table takes of it; kept */
-    _Atomic bool full;           /* the pool could not give a page: evict from now on */
-    struct page *pages;
+    _Atomic size_t table_excess; /* the part of that which the table is about to give back */
+    _Atomic uint64_t with_pages; /* bit i: class i has a page, */
+    _Atomic uint64_t with_spare; /* and as many free chunks as a page holds */
     struct slab_class classes[CLASS_MAX + 1];
 };
 
@@ -173,6 +185,35 @@ slab_page_start(const struct slab *s, uint32_t page)
     return s->arena.base + ((size_t)page << s->page_shift);
 }
 
+static inline uint64_t
+slab_class_bit(const struct slab_class *c)
+{
+    return UINT64_C(1) << c->id;
+}
+
+static inline uint64_t
+slab_chunks_locked(const struct slab_class *c)
+{
+    return (uint64_t)c->page_count * c->per_page;
+}
+
+/* index is below slab_chunks_locked(). */
+static inline struct item *
+slab_chunk_locked(const struct slab *s, const struct slab_class *c, uint64_t index)
+{
+    char *start = slab_page_start(s, c->pages[index / c->per_page]);
+
+    return (struct item *)(void *)(start + index % c->per_page * c->chunk);
+}
+
+/* Returns true if the page belongs to this class and is not being drained. */
+static inline bool
+slab_page_is_in_locked(const struct slab *s, const struct slab_class *c, uint32_t page)
+{
+    return atomic_load_explicit(&s->pages[page].state, memory_order_acquire) == PAGE_IN_CLASS &&
+           atomic_load_explicit(&s->pages[page].class_id, memory_order_relaxed) == c->id;
+}
+
 /* Bytes that may be read from a chunk's start on, whatever was found there: to the end of its page.
  */
 static inline uint32_t
@@ -210,5 +251,5 @@ bool slab_page_pass(struct slab *s, uint32_t page, struct slab_class *to);
 void slab_set_limit(struct slab *s, size_t bytes);
 /* True if pages, and the table beyond its share, are above the limit. */
 bool slab_is_over(const struct slab *s);
-/* True if one more page is within it. */
-bool slab_has_room(const struct slab *s);
+/* True if one more page, beyond those of the pool, is within it. */
+bool slab_may_grow(const struct slab *s);

@@ -1,5 +1,6 @@
 #include "store/keep.h"
 
+#include "store/rank.h"
 #include "vocab/limits.h"
 
 #include <assert.h>
@@ -10,6 +11,7 @@
 #define BYTES_PER_KEY    UINT64_C(12)         /* of a table as full as it gets before it grows */
 #define BYTES_PER_BUCKET 128 /* of arena, at the least: 32-byte chunks, five or six to a bucket */
 #define BYTES_PER_ITEM   96  /* ... usually, with its key and value */
+#define SHRINK_WAIT_MAX  60u /* seconds that scans can keep the table from shrinking */
 
 static size_t
 reserve_for(const struct store_config *config)
@@ -24,11 +26,11 @@ reserve_for(const struct store_config *config)
 
 /* The hint for the table's size, as far as the table then takes an eighth of the memory at most. */
 static unsigned
-hash_power_of(const struct store_config *config)
+hash_power_of(const struct store_config *config, size_t limit)
 {
     unsigned power = config->hash_power < 40 ? config->hash_power : 40;
 
-    while (power > 0 && (BYTES_PER_KEY << power) > config->memory_limit / 8) {
+    while (power > 0 && (BYTES_PER_KEY << power) > limit / 8) {
         power--;
     }
     return power;
@@ -50,7 +52,8 @@ store_reserve(struct store *s, const struct class_table *table, struct err_detai
                                         .head = keep_bytes(bytes / table->page_size + 64) };
         e = slab_init(&s->slab, table, &room, &s->table.bytes, d);
         if (!e) {
-            e = table_init(&s->table, bytes / BYTES_PER_BUCKET, hash_power_of(&s->config), d);
+            e = table_init(&s->table, bytes / BYTES_PER_BUCKET,
+                           hash_power_of(&s->config, room.limit), d);
         }
         if (!e || reserve == s->config.memory_limit) {
             return e;
@@ -72,7 +75,7 @@ store_tune(struct store *s, const struct store_tuning *t)
     TUNE(crawler_sleep, t->crawler_sleep);
     TUNE(crawler_max, t->crawler_max);
     TUNE(flat, t->flat);
-    TUNE(small_percent, t->small_percent);
+    TUNE(new_percent, t->new_percent);
     TUNE(temporary_ttl, t->temporary_ttl);
 #undef TUNE
 }
@@ -105,7 +108,11 @@ store_new(const struct store_config *config, struct err_detail *d)
     s->tick_crawler = config->tuning.crawler;
     s->reset_base = calloc(STORE_CLASSES_MAX, sizeof *s->reset_base);
     s->gone = calloc(STORE_CLASSES_MAX, sizeof *s->gone);
-    if (s->reset_base == NULL || s->gone == NULL || store_reserve(s, &table, d) ||
+    s->reuse = calloc(1, sizeof *s->reuse);
+    s->sizes = config->track_sizes ? calloc(STORE_SIZES, sizeof *s->sizes) : NULL;
+    rank_set_limit(s, config->memory_limit);
+    if (s->reset_base == NULL || s->gone == NULL || s->reuse == NULL ||
+        (config->track_sizes && s->sizes == NULL) || store_reserve(s, &table, d) ||
         (config->preallocate && !config->in_file && slab_preallocate(&s->slab, d))) {
         store_free(s);
         return NULL;
@@ -126,6 +133,8 @@ store_free(struct store *s)
     table_fini(&s->table);
     free(s->reset_base);
     free(s->gone);
+    free(s->reuse);
+    free(s->sizes);
     free(s);
 }
 
@@ -136,7 +145,7 @@ ctx_release(struct store_ctx *c)
     gone_fini(c);
     free(c->stocks);
     free(c->counts);
-    free(c->hits);
+    free(c->tallies);
     free(c);
 }
 
@@ -154,10 +163,10 @@ store_ctx_new(struct store *s, struct metrics *metrics)
     c->metrics = metrics;
     c->stocks = calloc(classes, sizeof *c->stocks);
     c->counts = calloc(classes, sizeof *c->counts);
-    c->hits = calloc(classes, sizeof *c->hits);
-    bool placed = false;
+    c->tallies = calloc(classes, sizeof *c->tallies);
+    bool whole = c->stocks != NULL && c->counts != NULL && c->tallies != NULL, placed = false;
     spin_lock(&s->ctx_lock);
-    for (unsigned i = 0; i < STORE_CTX_MAX && !placed && c->stocks && c->counts && c->hits; i++) {
+    for (unsigned i = 0; i < STORE_CTX_MAX && !placed && whole; i++) {
         if (s->ctxs[i] == NULL) {
             c->index = i;
             rng_init(&c->rng, i);
@@ -175,14 +184,19 @@ store_ctx_new(struct store *s, struct metrics *metrics)
 }
 
 void
-store_add_hits(struct store_class_stats *to, const struct store_ctx *c, unsigned id)
+store_add_tally(struct store_class_stats *to, const struct store_ctx *c, unsigned id)
 {
-    const _Atomic int64_t *n = c->hits[id];
+    const struct class_tally *t = &c->tallies[id];
 
-    to->hits_small += atomic_load_explicit(&n[HIT_SMALL], memory_order_relaxed);
-    to->hits_main += atomic_load_explicit(&n[HIT_MAIN], memory_order_relaxed);
-    to->hits_cold += atomic_load_explicit(&n[HIT_COLD], memory_order_relaxed);
-    to->hits_temp += atomic_load_explicit(&n[HIT_TEMP], memory_order_relaxed);
+#define TALLY(field) atomic_load_explicit(&t->field, memory_order_relaxed)
+    to->hits_unread += TALLY(hits[0]);
+    to->hits_once += TALLY(hits[1]);
+    to->hits_often += TALLY(hits[2]) + TALLY(hits[3]);
+    to->hits_temp += TALLY(hits[REUSE_KINDS]);
+    to->items += (uint64_t)TALLY(items);
+    to->items_temp += (uint64_t)TALLY(items_temp);
+    to->bytes += (uint64_t)TALLY(bytes);
+#undef TALLY
 }
 
 void
@@ -205,7 +219,7 @@ store_ctx_free(struct store_ctx *c)
         for (int i = 0; i < STORE_COUNTS; i++) {
             s->gone[id].counts[i] += atomic_load_explicit(&c->counts[id][i], memory_order_relaxed);
         }
-        store_add_hits(&s->gone[id], c, id);
+        store_add_tally(&s->gone[id], c, id);
     }
     spin_unlock(&s->ctx_lock);
     ctx_release(c);
@@ -326,6 +340,7 @@ store_set_limit(struct store *s, size_t bytes)
         return false;
     }
     slab_set_limit(&s->slab, bytes);
+    rank_set_limit(s, bytes);
     return true;
 }
 
@@ -338,6 +353,33 @@ store_expect(struct store_ctx *c, uint64_t records)
     records = records < limit / BYTES_PER_ITEM ? records : limit / BYTES_PER_ITEM;
     while (table_is_small(t, records) && table_split(t, store_hash_of_handle, c->store)) {
     }
+}
+
+/* Shrinks a sparse table that takes memory from items.  Returns true if there is more to do. */
+static bool
+shrink_tick(struct store_ctx *c, unsigned budget)
+{
+    struct store *s = c->store;
+    struct table *t = &s->table;
+    size_t limit = atomic_load_explicit(&s->slab.limit, memory_order_relaxed);
+    size_t bytes = atomic_load_explicit(&t->bytes, memory_order_relaxed);
+    uint64_t target = table_shrink_target(t, UINT64_C(1) << hash_power_of(&s->config, limit));
+    size_t needed = target * TABLE_SLOTS * BYTES_PER_KEY;
+    bool wanted = target != 0 && bytes > limit / TABLE_SHARE && bytes > needed;
+
+    /* No item is evicted for memory that the table is about to give back. */
+    atomic_store_explicit(&s->slab.table_excess, wanted ? bytes - needed : 0, memory_order_relaxed);
+    if (s->tick_shrink != c->sec) {
+        bool later = atomic_exchange(&t->scanned, false) || slab_is_over(&s->slab);
+
+        s->tick_shrink = c->sec;
+        s->shrink_waits = wanted ? s->shrink_waits + 1 : 0;
+        if (wanted && (!later || s->shrink_waits > SHRINK_WAIT_MAX)) {
+            table_shrink_begin(t, target);
+            s->shrink_waits = 0;
+        }
+    }
+    return table_shrink(t, budget);
 }
 
 usec_t
@@ -356,6 +398,8 @@ store_tick(struct store_ctx *c, unsigned budget)
             break;
         }
     }
-    usec_t walk = expire_tick(c, budget);
-    return balance_tick(c, budget) && walk > USEC_PER_MSEC ? USEC_PER_MSEC : walk;
+    rank_tick(c);
+    bool shrinks = shrink_tick(c, budget);
+    usec_t walk = expire_tick(c, budget), move = balance_tick(c, budget);
+    return shrinks ? 0 : walk < move ? walk : move;
 }

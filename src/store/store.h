@@ -40,14 +40,14 @@ struct item; /* opaque outside store/ */
 /* What may change while the store is used. */
 struct store_tuning {
     bool moves;           /* pages move between classes without being told */
-    bool moves_eager;     /* ... as soon as a class evicts, whatever the ages are */
-    double move_ratio;    /* pages move between ages further apart than this; 0: 0.8 */
-    unsigned move_window; /* seconds in a row that the gap must have held; 0: every look counts */
+    bool moves_eager;     /* ... as with a move_ratio of 1 */
+    double move_ratio;    /* a page moves if it costs less than this share of evicting; 0: 0.8 */
+    unsigned move_window; /* seconds in a row for which that must have held; 0: it moves at once */
     bool crawler;         /* expired items are looked for in the background */
     usec_t crawler_sleep; /* between two steps of a walk */
     uint32_t crawler_max; /* items of a class that one walk looks at; 0: all of them */
-    bool flat;            /* plain clock without a small queue ("lru mode flat") */
-    unsigned small_percent; /* share of a class that its small queue may take; 0: 10 */
+    bool flat;            /* plain LRU ("lru mode flat") */
+    unsigned new_percent; /* of the memory is written before an unread item may go; 0: 6 */
     /* Items that are stored to live no longer than this many seconds wait for their end: nothing
      * evicts them while anything else can be.  0: there are none such. */
     uint32_t temporary_ttl;
@@ -71,6 +71,7 @@ struct store_config {
     bool evict;           /* false: a full store refuses (-M) */
     bool no_cas;          /* clients see cas 0 (-C) */
     bool preallocate;     /* all memory is taken now, and the limit stays as it is */
+    bool track_sizes;     /* for store_next_size() */
     bool pages_stay;      /* store_move_page() is refused */
     struct store_tuning tuning; /* to begin with */
     size_t event_bytes;   /* of the queue of events of one thread; 0: 64 KiB */
@@ -360,7 +361,7 @@ struct store_record {
      * unknown.  store_scan() fills it in.  Who carries it along is not refused what is old but
      * current (STORE_PURGED). */
     uint64_t as_of;
-    uint8_t frequency; /* 0..3: accesses that the clock hand has not worn off yet; a hint, which
+    uint8_t frequency; /* 0..3: reads so far; a hint, which
                           orders nothing: what was wanted there is kept longer here */
     /* What was seen beside; store_merge() does not look at it. */
     uint32_t accessed; /* store seconds of the last access */
@@ -523,7 +524,7 @@ void store_flush_state(struct store *s, uint64_t *ret_floor, uint32_t *ret_at,
 /*
  * Calls each() for every live record and every tombstone (record->tombstone) whose time is not
  * over, bucket by bucket: each that is there from start to end is seen at least once (twice if the
- * table grows meanwhile).  *cursor starts at 0; returns true when the end is reached.  At most
+ * table is resized).  *cursor starts at 0 and stays below 2^34; returns true at the end.  At most
  * about budget buckets a call.  The record is lent for the call, its pinned value too; each() runs
  * with the bucket unlocked.
  */
@@ -589,13 +590,13 @@ enum store_asked {
  */
 enum store_asked store_move_page(struct store *s, int src, int dst);
 /*
- * Walks the classes whose bits are set (bit i: class i) for what is dead, all of them whatever
- * their histograms say, and crawler_max items of each if the tuning says so.  BADCLASS: a bit above
+ * Walks the classes whose bits are set (bit i: class i) for what is dead, crawler_max items of
+ * each if the tuning says so.  BADCLASS: a bit above
  * the largest class, or none set; BUSY while such a walk goes on; NOTHING: none of them has a chunk
  * in use; OFF: the tuning has no crawler.  Any thread.
  */
 enum store_asked store_crawl(struct store *s, uint64_t classes);
-/* Something was asked for that store_tick() does not know yet: whoever calls it should be woken.
+/* Returns true if store_tick() has new work, from an operator or from writes: wake its thread.
  * A relaxed load.  Any thread. */
 bool store_is_asked(const struct store *s);
 
@@ -676,18 +677,18 @@ void store_count(struct store_ctx *c, uint8_t class_id, enum store_count what);
 struct store_class_stats {
     uint32_t chunk_size, chunks_per_page;
     uint64_t pages, chunks_used, chunks_free;
-    /* items is the sum of small, main and temp; cold are those of main that were not hit since the
-     * hand last came by.  Of a class with many pages all are estimates from some of them. */
-    uint64_t items, items_small, items_main, items_cold, items_temp;
+    uint64_t items, items_temp; /* without tombstones and items in doubt */
+    /* The items that are not temporary, by their reads so far.  Estimated from a sample in a class
+     * of more than 256 chunks, like the ages. */
+    uint64_t items_unread, items_once, items_often;
     uint64_t bytes; /* of headers, keys, values */
-    uint32_t age; /* seconds since the next victim was last used */
-    uint32_t age_small, age_main;
+    uint32_t age, age_unread, age_often; /* longest time without an access, in seconds */
     uint32_t evicted_time; /* seconds between the last victim's access and its eviction */
     int64_t evicted, evicted_nonzero, outofmemory, reclaimed, expired_unfetched, evicted_unfetched,
         evicted_active, crawler_reclaimed, crawler_checked, lrutail_reflocked, moves_to_cold,
         moves_to_warm, moves_within, direct_reclaims;
-    /* Hits by what the item was at that moment; main does not count the cold. */
-    int64_t hits_small, hits_main, hits_cold, hits_temp;
+    /* Hits by what the item was until then. */
+    int64_t hits_unread, hits_once, hits_often, hits_temp;
     int64_t counts[STORE_COUNTS];
 };
 
@@ -706,6 +707,14 @@ struct store_stats {
 /* Any thread; figures of a moment, gathered without stopping anybody. */
 void store_get_stats(struct store *s, struct store_stats *ret);
 void store_get_class_stats(struct store *s, uint8_t class_id, struct store_class_stats *ret);
+
+#define STORE_SIZE_STEP 32u        /* bytes */
+#define STORE_SIZES     (1u << 16) /* steps; the last takes all larger items */
+/*
+ * Advances *step to the next size that items have, in units of STORE_SIZE_STEP, and returns their
+ * number.  *step starts at 0.  Returns 0 at the end, and without config.track_sizes.  Any thread.
+ */
+uint32_t store_next_size(const struct store *s, unsigned *step);
 /* The zero point of per-class counters for "stats reset". */
 void store_reset_stats(struct store *s);
 /* Calls each() for the live items in the next few chunks of a class, and for no tombstone; as

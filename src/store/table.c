@@ -5,7 +5,6 @@
 #include <assert.h>
 #include <string.h>
 
-#define TABLE_START 1024u /* buckets: 64 KiB */
 #define COMMIT_STEP                                                                                \
     16384u /* buckets made writable at a time: 1 MiB of address space; touched as used */
 #define FILL_PERCENT 100 /* of the slots, before a bucket is split */
@@ -41,7 +40,8 @@ table_init(struct table *t, uint64_t max, unsigned hash_power, struct err_detail
 {
     memset(t, 0, sizeof *t);
     t->max = (max + COMMIT_STEP - 1) / COMMIT_STEP * COMMIT_STEP;
-    t->overflow_max = t->max < UINT32_MAX ? t->max : UINT32_MAX / COMMIT_STEP * COMMIT_STEP;
+    t->max = t->max < TABLE_BUCKETS_MAX ? t->max : TABLE_BUCKETS_MAX - COMMIT_STEP;
+    t->overflow_max = t->max + t->max % (2 * COMMIT_STEP); /* two halves of whole steps */
     t->buckets = vm_reserve(t->max * sizeof *t->buckets);
     t->overflow = vm_reserve(t->overflow_max * sizeof *t->overflow);
     uint64_t start = start_count(t->max, UINT64_C(1) << (hash_power < 40 ? hash_power : 40));
@@ -85,7 +85,7 @@ table_fini(struct table *t)
 }
 
 uint32_t
-bucket_read_begin(const struct bucket *b)
+bucket_read_wait(const struct bucket *b)
 {
     uint32_t seq = atomic_load_explicit(&b->seq, memory_order_acquire);
 
@@ -126,38 +126,55 @@ bucket_unlock(struct bucket *b)
     atomic_store_explicit(&b->seq, seq + 1, memory_order_release);
 }
 
+static inline struct bucket *
+hash_trylock(struct table *t, uint64_t hash)
+{
+    struct bucket *b = table_bucket(t, hash);
+    uint32_t seq = atomic_load_explicit(&b->seq, memory_order_relaxed), locked = seq + 1;
+
+    if (seq & 1 || !bucket_touch(b, seq)) {
+        return NULL;
+    }
+    atomic_thread_fence(memory_order_release); /* as in bucket_trylock() */
+    if (b == table_bucket(t, hash) &&
+        atomic_load_explicit(&b->seq, memory_order_relaxed) == locked) {
+        return b;
+    }
+    /* It was split or merged meanwhile.  A merged bucket may be zeroed or reused at any time. */
+    (void)atomic_compare_exchange_strong(&b->seq, &locked, seq);
+    return NULL;
+}
+
+static __attribute__((noinline)) struct bucket *
+hash_lock_waiting(struct table *t, uint64_t hash)
+{
+    struct bucket *b;
+
+    for (unsigned round = 0; (b = hash_trylock(t, hash)) == NULL; round++) {
+        spin_pause(round);
+    }
+    return b;
+}
+
 struct bucket *
 table_lock(struct table *t, uint64_t hash)
 {
-    for (;;) {
-        struct bucket *b = table_bucket(t, hash);
-        bucket_lock(b);
-        if (b == table_bucket(t, hash)) {
-            return b;
-        }
-        bucket_unlock(b); /* it was split while we waited */
-    }
+    struct bucket *b = hash_trylock(t, hash);
+
+    return b != NULL ? b : hash_lock_waiting(t, hash);
 }
 
 struct bucket *
 table_trylock(struct table *t, uint64_t hash)
 {
-    struct bucket *b = table_bucket(t, hash);
-
-    if (!bucket_trylock(b)) {
-        return NULL;
-    }
-    if (b != table_bucket(t, hash)) {
-        bucket_unlock(b);
-        return NULL;
-    }
-    return b;
+    return hash_trylock(t, hash);
 }
 
 _Atomic uint64_t *
 table_slot_of(const struct table *t, struct bucket *b, uint64_t handle)
 {
     for (; b != NULL; b = bucket_next(t, b)) {
+#pragma GCC unroll 8
         for (int i = 0; i < TABLE_SLOTS; i++) {
             if ((slot_load(&b->slot[i]) & SLOT_HANDLE_MASK) == handle) {
                 return &b->slot[i];
@@ -167,8 +184,8 @@ table_slot_of(const struct table *t, struct bucket *b, uint64_t handle)
     return NULL;
 }
 
-static uint32_t
-overflow_take(struct table *t)
+uint32_t
+table_overflow_take(struct table *t)
 {
     uint32_t n = 0;
 
@@ -176,7 +193,7 @@ overflow_take(struct table *t)
     if (t->overflow_free != 0) {
         n = t->overflow_free;
         t->overflow_free = atomic_load_explicit(&t->overflow[n].next, memory_order_relaxed);
-    } else if (t->overflow_fresh < t->overflow_max) {
+    } else if (table_overflow_is_current(t, t->overflow_fresh)) {
         if (t->overflow_fresh >= t->overflow_committed &&
             vm_commit(&t->overflow[t->overflow_committed], COMMIT_STEP * sizeof(struct bucket))) {
             t->overflow_committed += COMMIT_STEP;
@@ -186,7 +203,6 @@ overflow_take(struct table *t)
             bytes_add(t, sizeof(struct bucket));
         }
     }
-    t->overflow_used += n != 0;
     spin_unlock(&t->overflow_lock);
     atomic_thread_fence(memory_order_release); /* as in chunk_take_free() */
     if (n != 0) {
@@ -202,15 +218,15 @@ static void
 overflow_give(struct table *t, uint32_t n)
 {
     spin_lock(&t->overflow_lock);
-    atomic_store_explicit(&t->overflow[n].next, t->overflow_free, memory_order_relaxed);
-    t->overflow_free = n;
-    assert(t->overflow_used > 0);
-    t->overflow_used--;
+    if (table_overflow_is_current(t, n)) { /* the other half is given back as a whole */
+        atomic_store_explicit(&t->overflow[n].next, t->overflow_free, memory_order_relaxed);
+        t->overflow_free = n;
+    }
     spin_unlock(&t->overflow_lock);
 }
 
-static void
-overflow_give_chain(struct table *t, uint32_t n)
+void
+table_overflow_give(struct table *t, uint32_t n)
 {
     while (n != 0) {
         uint32_t next = atomic_load_explicit(&t->overflow[n].next, memory_order_relaxed);
@@ -226,53 +242,28 @@ slot_store(_Atomic uint64_t *slot, uint64_t hash, uint64_t handle)
                           memory_order_relaxed);
 }
 
-/* Ages of ghosts are compared modulo 128: the one furthest behind the newest goes first. */
-static bool
-ghost_is_older(uint64_t a, uint64_t b)
-{
-    uint64_t ea = a >> SLOT_EPOCH_SHIFT & SLOT_EPOCH_MASK,
-             eb = b >> SLOT_EPOCH_SHIFT & SLOT_EPOCH_MASK;
-
-    return ((eb - ea) & SLOT_EPOCH_MASK) < 64;
-}
-
 _Atomic uint64_t *
-table_insert(struct table *t, struct bucket *b, uint64_t hash, uint64_t handle, bool *was_ghost)
+table_insert(struct table *t, struct bucket *b, uint64_t hash, uint64_t handle)
 {
-    _Atomic uint64_t *empty = NULL, *oldest = NULL;
-    uint64_t tag = hash >> SLOT_TAG_SHIFT;
     struct bucket *last = b;
 
     assert(handle != 0 && handle <= SLOT_HANDLE_MASK);
-    *was_ghost = false;
     for (; b != NULL; last = b, b = bucket_next(t, b)) {
+#pragma GCC unroll 8
         for (int i = 0; i < TABLE_SLOTS; i++) {
-            uint64_t v = slot_load(&b->slot[i]);
-            if (v == 0) {
-                empty = empty != NULL ? empty : &b->slot[i];
-            } else if ((v & SLOT_HANDLE_MASK) == 0) {
-                if (v >> SLOT_TAG_SHIFT == tag) {
-                    *was_ghost = true;
-                    slot_store(&b->slot[i], hash, handle);
-                    return &b->slot[i];
-                }
-                if (oldest == NULL || ghost_is_older(v, slot_load(oldest))) {
-                    oldest = &b->slot[i];
-                }
+            if (slot_load(&b->slot[i]) == 0) {
+                slot_store(&b->slot[i], hash, handle);
+                return &b->slot[i];
             }
         }
     }
-    _Atomic uint64_t *slot = empty != NULL ? empty : oldest;
-    if (slot == NULL) {
-        uint32_t n = overflow_take(t);
-        if (n == 0) {
-            return NULL;
-        }
-        slot = &t->overflow[n].slot[0];
-        atomic_store_explicit(&last->next, n, memory_order_relaxed);
+    uint32_t n = table_overflow_take(t);
+    if (n == 0) {
+        return NULL;
     }
-    slot_store(slot, hash, handle);
-    return slot;
+    atomic_store_explicit(&last->next, n, memory_order_relaxed);
+    slot_store(&t->overflow[n].slot[0], hash, handle);
+    return &t->overflow[n].slot[0];
 }
 
 /* A slot of one bucket that holds an item, or NULL. */
@@ -304,9 +295,8 @@ chain_shorten(struct table *t, struct bucket *b, _Atomic uint64_t *hole)
     _Atomic uint64_t *from = bucket_some_item(last);
     bool is_in_last = (uintptr_t)hole - (uintptr_t)last < sizeof *last;
     if (from != NULL && !is_in_last) {
-        uint64_t ghost = slot_load(hole);
         atomic_store_explicit(hole, slot_load(from), memory_order_relaxed);
-        atomic_store_explicit(from, ghost, memory_order_relaxed);
+        atomic_store_explicit(from, 0, memory_order_relaxed);
         from = bucket_some_item(last);
     }
     if (from == NULL) {
@@ -315,16 +305,10 @@ chain_shorten(struct table *t, struct bucket *b, _Atomic uint64_t *hole)
 }
 
 void
-table_remove(struct table *t, struct bucket *b, _Atomic uint64_t *slot, int ghost_epoch)
+table_remove(struct table *t, struct bucket *b, _Atomic uint64_t *slot)
 {
-    uint64_t v = 0;
-
     assert((slot_load(slot) & SLOT_HANDLE_MASK) != 0);
-    if (ghost_epoch >= 0) {
-        v = slot_load(slot) >> SLOT_TAG_SHIFT << SLOT_TAG_SHIFT | SLOT_GHOST |
-            ((uint64_t)ghost_epoch & SLOT_EPOCH_MASK) << SLOT_EPOCH_SHIFT;
-    }
-    atomic_store_explicit(slot, v, memory_order_relaxed);
+    atomic_store_explicit(slot, 0, memory_order_relaxed);
     if (atomic_load_explicit(&b->next, memory_order_relaxed) != 0) {
         chain_shorten(t, b, slot);
     }
@@ -384,7 +368,7 @@ chain_append(struct table *t, struct bucket **at, int *slot, uint64_t v, struct 
     atomic_store_explicit(&(*at)->slot[(*slot)++], v, memory_order_relaxed);
 }
 
-/* Moves the slots; what stays is packed to the front of the chain, ghosts are dropped. */
+/* Moves the slots; what stays is packed to the front of the chain. */
 static void
 split_move(struct table *t, struct bucket *src, struct bucket *dst, uint64_t count,
            uint64_t (*hash_of)(const void *arg, uint64_t handle), const void *arg, struct split *sp)
@@ -411,7 +395,7 @@ split_move(struct table *t, struct bucket *src, struct bucket *dst, uint64_t cou
             atomic_store_explicit(&keep->slot[keep_slot++], v, memory_order_relaxed);
         }
     }
-    overflow_give_chain(t, atomic_exchange_explicit(&keep->next, 0, memory_order_relaxed));
+    table_overflow_give(t, atomic_exchange_explicit(&keep->next, 0, memory_order_relaxed));
 }
 
 static bool
@@ -420,7 +404,7 @@ split_reserve(struct table *t, struct split *sp)
     uint64_t need = sp->go_count > TABLE_SLOTS ? (sp->go_count - 1) / TABLE_SLOTS : 0;
 
     for (; need > 0; need--) {
-        uint32_t n = overflow_take(t);
+        uint32_t n = table_overflow_take(t);
         if (n == 0) {
             return false;
         }
@@ -449,6 +433,9 @@ table_split(struct table *t, uint64_t (*hash_of)(const void *arg, uint64_t handl
         bucket_lock(src);
         split_count(t, src, count, hash_of, arg, &sp);
         if (split_reserve(t, &sp)) {
+            /* If it was in the table before, a slow reader must not see an old number again. */
+            atomic_store_explicit(&t->buckets[count].seq, atomic_load(&src->seq) + 1,
+                                  memory_order_relaxed);
             split_move(t, src, &t->buckets[count], count, hash_of, arg, &sp);
             if ((count & (count - 1)) == 0) {
                 atomic_store_explicit(&t->mask, 2 * count - 1, memory_order_release);
@@ -458,7 +445,7 @@ table_split(struct table *t, uint64_t (*hash_of)(const void *arg, uint64_t handl
             done = true;
         }
         bucket_unlock(src);
-        overflow_give_chain(t, sp.spare);
+        table_overflow_give(t, sp.spare);
     }
     spin_unlock(&t->grow_lock);
     return done;

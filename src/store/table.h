@@ -1,5 +1,5 @@
 /*
- * table.h - from hash to item: a hash table of cache lines that grows one bucket at a time.
+ * table.h - from hash to item: a hash table of cache lines that resizes one bucket at a time.
  *
  * A bucket is 64 bytes: a sequence word, a link to an overflow bucket, and seven slots of 8 bytes
  * (16 bits of the hash as a tag, 8 spare bits, a 40-bit handle).  A miss costs one cache line, a
@@ -8,9 +8,6 @@
  *
  * The sequence word is a seqlock over the bucket and its overflow chain: odd while a writer is at
  * work. Readers take no lock; see store_get().
- *
- * A slot without a handle but not zero is a ghost: it remembers, in space that would be empty, the
- * tag of an item that was evicted from the small queue (evict.h).
  */
 #pragma once
 #include "base/err.h"
@@ -18,12 +15,12 @@
 #include "base/spin.h"
 #include "store/item.h"
 
+#define TABLE_START       1024u /* buckets: 64 KiB */
+#define TABLE_BUCKETS_MAX (UINT64_C(1) << 30) /* never reached; a scan's cursor has 34 bits */
+
 #define TABLE_SLOTS      7
 #define SLOT_HANDLE_MASK ((UINT64_C(1) << 40) - 1)
 #define SLOT_TAG_SHIFT   48
-#define SLOT_GHOST       (UINT64_C(1) << 47)
-#define SLOT_EPOCH_SHIFT 40
-#define SLOT_EPOCH_MASK  UINT64_C(0x7f)
 
 struct bucket {
     _Atomic uint32_t seq;
@@ -31,6 +28,8 @@ struct bucket {
     _Atomic uint64_t slot[TABLE_SLOTS];
 };
 static_assert(sizeof(struct bucket) == 64, "a bucket is a cache line");
+
+enum table_phase { TABLE_STABLE, TABLE_MERGING, TABLE_RELOCATING, TABLE_DISCARDING };
 
 struct table {
     struct bucket *buckets;  /* reserved: max */
@@ -42,8 +41,16 @@ struct table {
     struct spin grow_lock;
     uint64_t committed; /* buckets that are writable */
     struct spin overflow_lock;
-    uint32_t overflow_free, overflow_fresh, overflow_committed, overflow_used;
+    uint32_t overflow_free, overflow_fresh, overflow_committed;
+    uint32_t overflow_base; /* start of the half of `overflow` that is in use */
     _Atomic size_t bytes; /* memory of both */
+    /* table_shrink.c; written under grow_lock */
+    _Atomic enum table_phase phase;
+    _Atomic uint32_t shrinks;
+    uint64_t shrink_at;           /* merging: the count to reach; relocating: the next bucket */
+    uint64_t old_count;           /* buckets whose memory has not been given back */
+    uint32_t old_base, old_fresh; /* the same of the other half of `overflow` */
+    _Atomic bool scanned;         /* set by every scan */
 };
 
 /* At most max buckets, to begin with as many as 2^hash_power keys want (0: few). */
@@ -93,8 +100,15 @@ bucket_next(const struct table *t, const struct bucket *b)
     return n != 0 ? &t->overflow[n] : NULL;
 }
 
-/* Begins a read; waits out a writer. */
-uint32_t bucket_read_begin(const struct bucket *b);
+/* Both begin a read, and wait out a writer. */
+uint32_t bucket_read_wait(const struct bucket *b);
+static inline uint32_t
+bucket_read_begin(const struct bucket *b)
+{
+    uint32_t seq = atomic_load_explicit(&b->seq, memory_order_acquire);
+
+    return __builtin_expect(seq & 1, 0) ? bucket_read_wait(b) : seq;
+}
 /* True if nothing changed since. */
 static inline bool
 bucket_read_ok(const struct bucket *b, uint32_t seq)
@@ -107,6 +121,7 @@ bucket_read_ok(const struct bucket *b, uint32_t seq)
 struct bucket *table_lock(struct table *t, uint64_t hash);
 /* NULL if somebody else holds it. */
 struct bucket *table_trylock(struct table *t, uint64_t hash);
+/* For the holder of grow_lock: without that, the bucket may leave the table. */
 void bucket_lock(struct bucket *b);
 void bucket_unlock(struct bucket *b);
 /*
@@ -127,18 +142,14 @@ bucket_untouch(struct bucket *b, uint32_t seq)
 
 /* The slot that holds this handle, or NULL.  Bucket locked. */
 _Atomic uint64_t *table_slot_of(const struct table *t, struct bucket *b, uint64_t handle);
+/* Puts a handle into an empty slot, if need be of a new overflow bucket.  Returns NULL if out of
+ * memory.  Bucket locked. */
+_Atomic uint64_t *table_insert(struct table *t, struct bucket *b, uint64_t hash, uint64_t handle);
 /*
- * Puts a handle into a free slot: a ghost of the same tag (then *was_ghost), an empty one, the
- * oldest ghost, or one of a new overflow bucket.  NULL: no memory.  Bucket locked.
+ * Empties a slot of this bucket's chain.  Another item of the chain may come into its place, from
+ * further behind: forget what was found of its slots.  Bucket locked.
  */
-_Atomic uint64_t *table_insert(struct table *t, struct bucket *b, uint64_t hash, uint64_t handle,
-                               bool *was_ghost);
-/*
- * Empties a slot of this bucket's chain; ghost_epoch < 0: leaves nothing, else a ghost.  Another
- * item of the chain may come into its place, from further behind: forget what was found of its
- * slots.  Bucket locked.
- */
-void table_remove(struct table *t, struct bucket *b, _Atomic uint64_t *slot, int ghost_epoch);
+void table_remove(struct table *t, struct bucket *b, _Atomic uint64_t *slot);
 
 /* True if so many keys are more than the buckets should hold; if those are that there are. */
 bool table_is_small(const struct table *t, uint64_t keys);
@@ -146,3 +157,30 @@ bool table_wants_growth(const struct table *t);
 /* Splits one bucket; hash_of() gives the hash of the item with that handle. False: not now. */
 bool table_split(struct table *t, uint64_t (*hash_of)(const void *arg, uint64_t handle),
                  const void *arg);
+
+/* Overflow buckets, by number.  Returns an empty one, or 0 if out of memory. */
+uint32_t table_overflow_take(struct table *t);
+/* Frees one and those that are chained to it; 0 is a no-op. */
+void table_overflow_give(struct table *t, uint32_t n);
+/* The caller holds overflow_lock or grow_lock. */
+static inline bool
+table_overflow_is_current(const struct table *t, uint32_t n)
+{
+    return n - t->overflow_base < t->overflow_max / 2;
+}
+
+/* table_shrink.c */
+/* Returns the buckets for the table's keys, but for keys_min at least; 0 if shrinking does not
+ * pay and is not under way. */
+uint64_t table_shrink_target(const struct table *t, uint64_t keys_min);
+/* Starts to shrink to so many buckets, unless that is under way. */
+void table_shrink_begin(struct table *t, uint64_t target);
+/* Goes on for up to `budget` buckets.  Returns true if there is more to do. */
+bool table_shrink(struct table *t, unsigned budget);
+
+enum table_scan { TABLE_SCAN_BUCKET, TABLE_SCAN_WAIT, TABLE_SCAN_END };
+/*
+ * Checks the cursor of a scan, which starts at 0, and resets it if the table has shrunk.  After
+ * BUCKET the caller visits table_lock(t, *cursor) and adds 1.  After WAIT it asks again.
+ */
+enum table_scan table_scan_at(struct table *t, uint64_t *cursor);

@@ -1,7 +1,7 @@
 /*
  * txn.c - one key under its bucket's lock: looking, publishing, changing.
  */
-#include "store/impl.h"
+#include "store/rank.h"
 
 #include <assert.h>
 
@@ -46,7 +46,8 @@ txn_unlink_raw(struct store_txn *t)
     struct item *it = t->raw;
 
     assert(it != NULL && t->slot != NULL);
-    evict_unlink(t->ctx, it, t->bucket, t->slot, -1);
+    evict_unlink(t->ctx, it, t->bucket, t->slot);
+    rank_note_absent(t->ctx, t->hash, false);
     item_release(t->ctx, it);
     t->raw = NULL;
     t->slot = NULL;
@@ -97,11 +98,20 @@ store_unlock(struct store_txn *t)
     }
 }
 
-/*
- * Puts a private item where the key's slot is, or into a new one.  heir: it is another form of the
- * old item and keeps its place in the eviction order; a new value of a main key stays main as well.
- * False: no room in the table.
- */
+/* Counts that the key's dead item, which store_lock() removed, has made room for a new one. */
+static void
+txn_count_reclaimed(struct store_txn *t, const struct item *it)
+{
+    struct slab_class *k = &t->ctx->store->slab.classes[item_class(t->ctx->store, it)];
+
+    spin_lock(&k->lock);
+    k->figures.reclaimed++;
+    spin_unlock(&k->lock);
+    metric_add(t->ctx->metrics, M_RECLAIMED, 1);
+    metric_add(t->ctx->metrics, M_WRITER_RECLAIMED, 1);
+}
+
+/* Puts a private item where the key's slot is, or into a new one.  False: no room in the table. */
 static bool
 txn_link(struct store_txn *t, struct item *it)
 {
@@ -109,7 +119,7 @@ txn_link(struct store_txn *t, struct item *it)
     struct store *s = c->store;
     struct item *raw = t->raw;
     uint64_t handle = slab_handle(&s->slab, it);
-    bool heir = raw != NULL && (item_meta(raw) & ITEM_MAIN), ghost = false;
+    uint32_t had = t->old != NULL ? t->hit.size : 0;
 
     assert(!meta_grows(item_meta(it))); /* readers trust the chain to reach to the value's end */
     if (raw != NULL) {
@@ -119,26 +129,36 @@ txn_link(struct store_txn *t, struct item *it)
         item_set_meta(raw, meta_with_kind(item_meta(raw), ITEM_PRIVATE));
         item_release(c, raw);
     } else {
-        t->slot = table_insert(&s->table, t->bucket, t->hash, handle, &ghost);
+        t->slot = table_insert(&s->table, t->bucket, t->hash, handle);
         if (t->slot == NULL) {
             return false;
         }
         store_count_key(c, 1);
+        if (t->found == STORE_EXPIRED || t->found == STORE_FLUSHED) {
+            txn_count_reclaimed(t, it);
+        }
     }
     uint32_t meta = meta_with_kind(item_meta(it), ITEM_LINKED);
     uint32_t expires = item_ext(it, meta).expires;
-    uint8_t class_id = slab_shown_class(&s->slab, it, meta);
     bool temporary = evict_is_temporary(c, expires) && !(meta & ITEM_TOMBSTONE);
-    uint32_t place = temporary ? ITEM_TEMP : heir || ghost ? ITEM_MAIN : 0;
-    item_set_meta(it, meta | place);
+    item_set_meta(it, meta | (temporary ? ITEM_TEMP : 0));
     item_count(c, it, 1);
-    expire_note(c, class_id, expires);
+    if (expires != 0) {
+        reclaim_note(s, it, expires);
+    }
     t->raw = it;
-    t->found = item_meta(it) & ITEM_TOMBSTONE ? STORE_MISS : STORE_HIT;
+    t->found = meta & ITEM_TOMBSTONE ? STORE_MISS : STORE_HIT;
     txn_set_old(t, t->found == STORE_HIT ? it : NULL);
-    evict_admit(c, it);
-    if (raw == NULL) {
-        evict_to_count(c, class_id);
+    if (meta & ITEM_TOMBSTONE) {
+        rank_note_absent(c, t->hash, false);
+    } else {
+        rank_note_access(c, t->hash, t->hit.size, item_seen(it), false);
+        if (t->hit.size > had) {
+            rank_note_growth(c, t->hit.size - had);
+        }
+    }
+    if (raw == NULL && s->config.items_max != 0) {
+        evict_to_count(c, item_class(s, it));
     }
     return true;
 }
@@ -149,7 +169,8 @@ store_link(struct store_txn *t, struct item **item)
     struct item *it = *item;
 
     *item = NULL;
-    item_set_seen(it, t->ctx->sec << SEEN_SHIFT | (item_seen(it) & SEEN_FREQ_MASK));
+    item_set_seen(it, age_stamp(&t->ctx->store->age, t->ctx->sec) |
+                          (item_seen(it) & SEEN_FREQ_MASK));
     if (!txn_link(t, it)) {
         store_drop(t->ctx, it);
         return false;
@@ -176,7 +197,7 @@ store_publish(struct store_txn *t, struct item **item)
     *item = NULL;
     assert(meta_kind(item_meta(it)) == ITEM_PRIVATE && meta_key_len(item_meta(it)) == t->key.len);
     item_store_version(it, v);
-    item_set_seen(it, c->sec << SEEN_SHIFT | freq);
+    item_set_seen(it, age_stamp(&c->store->age, c->sec) | freq);
     metric_add(c->metrics, M_TOTAL_ITEMS, 1);
     if (!txn_link(t, it)) {
         store_drop(c, it);
@@ -297,9 +318,6 @@ store_restamp(struct store_txn *t, uint64_t cas)
     if (meta & ITEM_HAS_CAS) {
         item_store_word(t->old, meta_cas_at(meta), cas);
     }
-    /* Its entry in the small queue bears the old version and will not be known again; what is
-     * changed in place has been wanted twice. */
-    item_set_meta(t->old, meta | (meta & ITEM_TEMP ? 0 : ITEM_MAIN));
     item_store_version(t->old, store_next_version(t->ctx, item_load_version(t->old)));
     t->changed = true;
     txn_set_old(t, t->old);
@@ -317,6 +335,7 @@ store_rewrite(struct store_txn *t, struct slice bytes, uint64_t cas)
     }
     meta = item_meta(t->old);
     item_put_bytes(t->old, meta_key_at(meta) + meta_key_len(meta), bytes.ptr, bytes.len);
+    store_use(t);
     return true;
 }
 
@@ -383,9 +402,9 @@ store_retime(struct store_txn *t, uint32_t expires)
     t->changed = true;
     if ((item_meta(t->old) & ITEM_TEMP) && !evict_is_temporary(t->ctx, expires)) {
         item_set_meta(t->old, item_meta(t->old) & ~ITEM_TEMP);
-        evict_admit(t->ctx, t->old);
+        tally_add(&t->ctx->tallies[t->hit.class_id].items_temp, -1);
     }
-    expire_note(t->ctx, t->hit.class_id, expires);
+    reclaim_note(t->ctx->store, t->old, expires);
     txn_set_old(t, t->old);
     return true;
 }

@@ -1,15 +1,15 @@
 /*
- * growth.c - a table that grows under readers: what is in it is found, at every moment.
+ * growth.c - a table that is resized under readers: what is in it is found, at every moment.
  *
  * Nothing is evicted here and nothing expires, so a key that was published and never removed may
  * not be missed, neither by a get nor by a scan, whatever is split meanwhile.  Other keys come and
  * go between them, so that chains get shorter and their buckets are used by other chains.  Every
- * round begins with a new table, of which the size doubles several times.  Argument: seconds
- * (default 3).
+ * round begins with a new table, of which the size doubles several times.  In every other round a
+ * thread shrinks and enlarges it again and again.  Argument: seconds (default 3).
  */
 #include "base/clock.h"
 #include "base/rng.h"
-#include "store/store.h"
+#include "store/impl.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -20,12 +20,13 @@
 #define READERS   2u
 #define KEYS      60000u /* of each writer, to stay */
 #define PASSING   64u    /* keys of each writer that are there for a while */
+#define SHRINKS   6u
 #define DOUBLINGS 3u
 
 static struct store *store;
 static struct metrics rows[WRITERS + READERS + 1];
 static _Atomic uint32_t made[WRITERS]; /* keys of each writer that are there to stay */
-static _Atomic bool stop;
+static _Atomic bool stop, resizing;
 
 /* Of the one that is to be found. */
 struct want {
@@ -187,25 +188,48 @@ all_made(void)
     return true;
 }
 
+static void *
+resizer(void *arg)
+{
+    struct table *t = &store->table;
+
+    (void)arg;
+    for (unsigned i = 1; i <= SHRINKS; i++) {
+        while (atomic_load(&made[0]) < KEYS * i / (SHRINKS + 1)) {
+            sched_yield();
+        }
+        for (uint64_t n = atomic_load(&t->count) * 2; n > 0; n--) {
+            (void)table_split(t, store_hash_of_handle, store);
+        }
+        table_shrink_begin(t, TABLE_START);
+        while (table_shrink(t, 16)) {
+        }
+    }
+    resizing = false;
+    return NULL;
+}
+
 /* Fills a new store; returns how many scans went through it meanwhile. */
 static unsigned
-fill(const struct store_config *config)
+fill(const struct store_config *config, bool shrinks)
 {
     struct store_stats before, after;
-    pthread_t threads[WRITERS + READERS];
+    pthread_t threads[WRITERS + READERS + 1];
     struct err_detail d;
     unsigned scans = 0;
 
     memset(made, 0, sizeof made);
     stop = false;
+    resizing = shrinks;
     store = store_new(config, &d);
     if (store == NULL) {
         fprintf(stderr, "stress/growth: %s\n", d.text);
         exit(1);
     }
     store_get_stats(store, &before);
-    for (unsigned i = 0; i < WRITERS + READERS; i++) {
-        if (pthread_create(&threads[i], NULL, i < WRITERS ? writer : reader,
+    for (unsigned i = 0; i < WRITERS + READERS + shrinks; i++) {
+        if (pthread_create(&threads[i], NULL,
+                           i < WRITERS ? writer : i < WRITERS + READERS ? reader : resizer,
                            (void *)(uintptr_t)i) != 0) {
             fprintf(stderr, "stress/growth: no thread\n");
             exit(1);
@@ -213,11 +237,11 @@ fill(const struct store_config *config)
     }
     struct store_ctx *c = store_ctx_new(store, &rows[WRITERS + READERS]);
     for (bool last = false; !last; scans++) {
-        last = all_made();
+        last = all_made() && !resizing;
         scan(c);
     }
     stop = true;
-    for (unsigned i = 0; i < WRITERS + READERS; i++) {
+    for (unsigned i = 0; i < WRITERS + READERS + shrinks; i++) {
         pthread_join(threads[i], NULL);
     }
     store_get_stats(store, &after);
@@ -241,7 +265,7 @@ main(int argc, char **argv)
     unsigned fills = 0, scans = 0;
 
     do {
-        scans += fill(&config);
+        scans += fill(&config, fills % 2 == 0);
         fills++;
     } while (clock_now() < end);
     printf("stress/growth: %u tables, %u scans\n", fills, scans);

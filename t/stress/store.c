@@ -512,7 +512,7 @@ random_tuning(uint64_t *seed)
                                   .crawler_sleep = rnd(seed) % 3 * 100,
                                   .crawler_max = rnd(seed) % 2 * 500,
                                   .flat = rnd(seed) % 4 == 0,
-                                  .small_percent = rnd(seed) % 40,
+                                  .new_percent = rnd(seed) % 40,
                                   .temporary_ttl = rnd(seed) % 4 };
 }
 
@@ -606,7 +606,7 @@ report(uint32_t scanned, uint64_t asked)
            (long long)total(M_TOTAL_ITEMS), (long long)total(M_CURR_ITEMS),
            (long long)total(M_EVICTIONS), (long long)total(M_PAGES_MOVED),
            (long long)total(M_MOVE_RESCUES), (long long)total(M_CRAWLER_CHECKED),
-           (long long)(total(M_RECLAIMED) + total(M_CRAWLER_RECLAIMED)),
+           (long long)(total(M_RECLAIMED)),
            (unsigned long long)st.table_buckets, scanned, (unsigned long long)merged,
            (st.pages_bytes + st.table_bytes) >> 10, (unsigned long long)asked,
            (unsigned long long)events);

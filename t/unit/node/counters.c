@@ -111,7 +111,7 @@ Test(counters, storing)
     static const struct move row[] = {
         { "", A, "cmd_set=1 curr_items=1 total_items=1" },
         { A, A, "cmd_set=1 total_items=1" },
-        { GONE, A, "cmd_set=1 get_expired=1 total_items=1" },
+        { GONE, A, "cmd_set=1 get_expired=1 total_items=1 reclaimed=1" },
         { GONE, "replace a 0 0 1\r\n1\r\n", "cmd_set=1 get_expired=1 curr_items=-1" },
         { A, "add a 0 0 1\r\n1\r\n", "cmd_set=1" },
         { "", "add a 0 0 1\r\n1\r\n", "cmd_set=1 curr_items=1 total_items=1" },

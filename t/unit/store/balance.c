@@ -263,7 +263,11 @@ Test(balance, the_eager_rebalancer_asks_for_no_gap)
                 engine_settle(&e);
             }
         }
-        moved[eager] = shift(&e, 30, &n);
+        int64_t before = engine_metric(&e, M_PAGES_MOVED);
+        for (; n < 120000; n++) { /* both go on, in other proportions */
+            (void)put_sized(&e, n, n % 8 == 0 ? 1500 : 60);
+        }
+        moved[eager] = engine_metric(&e, M_PAGES_MOVED) - before;
         engine_fini(&e);
     }
     cr_expect(moved[1] > moved[0] + 10, "%lld, %lld", (long long)moved[0], (long long)moved[1]);
@@ -333,7 +337,7 @@ Test(balance, what_was_hit_outlives_its_page)
 }
 
 /* What lies in a page that is being cleared is no use to who needs a chunk, even if all that the
- * small queue has to offer for a while lies there. */
+ * survey has to offer for a while lies there. */
 Test(balance, writes_find_room_beside_a_page_that_is_cleared)
 {
     struct engine e;

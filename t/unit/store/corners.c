@@ -360,8 +360,8 @@ Test(corners, an_owner_that_is_no_place_is_not_looked_at)
     engine_fini(&e);
 }
 
-/* After a flush the small queue is full of what is gone; no single write has to clean up. */
-Test(corners, what_is_gone_leaves_the_small_queue_bit_by_bit)
+/* After a flush writers use the dead items' memory; no single write has to clean up. */
+Test(corners, writers_free_flushed_items_bit_by_bit)
 {
     const struct store_config config = engine_config(16 << 20);
     struct engine e;
@@ -370,23 +370,20 @@ Test(corners, what_is_gone_leaves_the_small_queue_bit_by_bit)
     int n = 0;
 
     engine_init(&e, &config);
-    uint8_t id = class_for(&e.store->slab.table, 16 + 8 + 1);
-    const struct slab_class *k = &e.store->slab.classes[id];
-    for (; n < 700000; n++) {
-        snprintf(key, sizeof key, "%08d", n);
+    while (engine_metric(&e, M_EVICTIONS) == 0) {
+        snprintf(key, sizeof key, "%08d", n++);
         (void)engine_set(&e, key, "v");
     }
-    cr_assert(k->ring_count > 10000, "%u", k->ring_count);
     store_flush(e.ctx, 0);
-    engine_settle(&e);
-    for (; n < 1400000; n++) {
-        uint32_t before = k->ring_count;
+    for (int end = n + n * 9 / 10; n < end; n++) {
+        int64_t before = engine_metric(&e, M_RECLAIMED);
         snprintf(key, sizeof key, "%08d", n);
         (void)engine_set(&e, key, "v");
-        most =
-            before > k->ring_count && before - k->ring_count > most ? before - k->ring_count : most;
+        uint32_t freed = (uint32_t)(engine_metric(&e, M_RECLAIMED) - before);
+        most = freed > most ? freed : most;
     }
-    cr_expect(most <= 1000, "%u entries in one write", most);
+    cr_expect(most > 0 && most <= 1000, "%u items in one write", most);
+    cr_expect_eq(engine_metric(&e, M_EVICTIONS), 1);
     engine_fini(&e);
 }
 

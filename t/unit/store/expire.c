@@ -29,7 +29,7 @@ put_many(struct engine *e, const char *prefix, int n, int64_t exptime)
     }
 }
 
-/* "lru_crawler crawl": what is over is free at once, not when a share of the class is over. */
+/* "lru_crawler crawl": every item is looked at, and what is over is free at once. */
 Test(expire, a_walk_that_was_asked_for_reclaims_at_once)
 {
     struct engine e;
@@ -40,8 +40,6 @@ Test(expire, a_walk_that_was_asked_for_reclaims_at_once)
     put_many(&e, "long-", 20000, 0);
     put_many(&e, "short-", 100, 5); /* half a percent */
     engine_pass(&e, 6);
-    engine_settle(&e);
-    cr_assert_eq(engine_metric(&e, M_CRAWLER_RECLAIMED), 0, "nothing calls for a walk");
     int64_t starts = engine_metric(&e, M_CRAWLER_STARTS);
     store_watch_events(e.store, STORE_EVENT_CRAWLED);
     store_turn(e.ctx, e.now);

@@ -146,7 +146,7 @@ Test(memory, pages_follow_the_sizes)
     engine_fini(&e);
 }
 
-/* The same where those that leave are evicted, and leave ghosts. */
+/* The same where those that leave are evicted. */
 Test(memory, the_table_stays_small_when_keys_come_and_go)
 {
     struct engine e;
@@ -302,6 +302,10 @@ hit_ratio(struct engine *e, int accesses, int keys, double skew, int scan_every)
         if (!found) {
             (void)put_sized(e, key, 200);
         }
+        if (i % 1000 == 0) {
+            engine_pass(e, 0.1);
+            engine_settle(e);
+        }
     }
     free(cdf);
     return (double)hits / counted;
@@ -310,7 +314,7 @@ hit_ratio(struct engine *e, int accesses, int keys, double skew, int scan_every)
 /*
  * What is asked for again is kept.  A strict LRU that holds 16,600 of these items (what the engine
  * holds) reaches 0.792 and 0.540 on the same two traces; the engine had 0.807 and 0.560 when this
- * was written.  A slip in the queue, the ghosts or the hand shows.
+ * was written.  A slip in the model, the ranks or the survey shows.
  */
 Test(memory, the_policy_keeps_what_is_wanted)
 {
@@ -327,11 +331,11 @@ Test(memory, the_policy_keeps_what_is_wanted)
     engine_init(&e, &config);
     double flat = hit_ratio(&e, 600000, 100000, 1.0, 4);
     engine_fini(&e);
-    fprintf(stderr, "hit ratio: zipf %.4f, with scans %.4f, plain clock with scans %.4f\n", zipf,
+    fprintf(stderr, "hit ratio: zipf %.4f, with scans %.4f, plain LRU with scans %.4f\n", zipf,
             scans, flat);
     cr_expect(zipf > 0.80, "%.4f", zipf);
     cr_expect(scans > 0.55, "%.4f", scans);
-    cr_expect(scans > flat + 0.005, "small queue %.4f, plain clock %.4f", scans, flat);
+    cr_expect(scans > flat + 0.005, "learned %.4f, plain LRU %.4f", scans, flat);
 }
 
 static int
@@ -385,7 +389,7 @@ Test(memory, items_of_a_short_life_outlast_the_others)
         if (on) {
             struct store_class_stats k = class_of(&e, "t0");
             cr_expect_eq(k.items_temp, 1000, "%llu", (unsigned long long)k.items_temp);
-            cr_expect_eq(k.items, k.items_small + k.items_main + k.items_temp);
+            cr_expect_eq(k.items, k.items_unread + k.items_once + k.items_often + k.items_temp);
             cr_expect_eq(k.hits_temp, 1001);
         }
         engine_fini(&e);
@@ -440,8 +444,8 @@ Test(memory, a_touch_ends_a_short_life)
     engine_fini(&e);
 }
 
-/* What the hand would take next is cold, and a hit on it says that it nearly went. */
-Test(memory, cold_items_are_told_from_the_others)
+/* "stats items" shows these as hot, cold and warm. */
+Test(memory, items_and_hits_are_counted_by_reads)
 {
     struct engine e;
     const struct store_config config = engine_config(4 << 20);
@@ -459,39 +463,33 @@ Test(memory, cold_items_are_told_from_the_others)
         (void)engine_look(&e, key, &hit);
     }
     struct store_class_stats k = class_of(&e, "k00");
-    cr_expect_eq(k.items_main, 100);
-    cr_expect_eq(k.items_cold, 70, "%llu", (unsigned long long)k.items_cold);
-    cr_expect_eq(k.hits_cold, 30, "%lld", (long long)k.hits_cold);
-    cr_expect_eq(k.hits_main, 31, "%lld", (long long)k.hits_main);
+    cr_expect_eq(k.items, 100);
+    cr_expect_eq(k.items_unread, 70);
+    cr_expect_eq(k.items_often, 30);
+    cr_expect_eq(k.hits_unread, 30);
+    cr_expect_eq(k.hits_once, 30);
+    cr_expect_eq(k.hits_often, 1);
     store_reset_stats(e.store);
-    cr_expect_eq(class_of(&e, "k00").hits_cold, 0);
+    cr_expect_eq(class_of(&e, "k00").hits_unread, 0);
     engine_fini(&e);
 }
 
-/* hot_lru_pct and "lru mode" take effect on a store that is full already. */
-Test(memory, the_small_queue_can_be_tuned_while_it_is_used)
+/* hot_lru_pct takes effect on a store that is full already. */
+Test(memory, the_share_of_new_items_can_be_tuned_while_it_is_used)
 {
     struct engine e;
     struct store_config config = engine_config(4 << 20);
-    struct store_tuning t = config.tuning;
-    uint64_t small[3];
-    int n = 0;
+    uint64_t unread[2];
 
     engine_init(&e, &config);
-    for (int i = 0; i < 3; i++) {
-        for (int j = 0; j < 100000; j++) {
-            (void)put_sized(&e, n++, 60);
-        }
-        char key[32];
-        snprintf(key, sizeof key, "key-%d", n - 1);
-        small[i] = class_of(&e, key).items_small;
-        t.small_percent = 40;
-        t.flat = i == 1;
-        store_tune(e.store, &t);
+    for (int i = 0; i < 2; i++) {
+        (void)hit_ratio(&e, 150000, 100000, 1.0, 0);
+        unread[i] = class_of(&e, "key-10").items_unread;
+        config.tuning.new_percent = 79;
+        store_tune(e.store, &config.tuning);
     }
-    cr_expect(small[1] > 3 * small[0], "%llu, then %llu", (unsigned long long)small[0],
-              (unsigned long long)small[1]);
-    cr_expect(small[2] < small[0], "%llu without a queue", (unsigned long long)small[2]);
+    cr_expect(2 * unread[1] > 3 * unread[0], "%llu, then %llu", (unsigned long long)unread[0],
+              (unsigned long long)unread[1]);
     engine_fini(&e);
 }
 

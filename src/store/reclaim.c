@@ -1,0 +1,201 @@
+/*
+ * reclaim.c - frees expired and flushed items as soon as they are dead.
+ *
+ * Every page knows the second in which its first item expires, and so does every group of pages.
+ * Once a second a pass sweeps the pages that are due; after a flush it sweeps all pages.  The
+ * upkeep thread drives the pass, and so does a writer that would otherwise have to evict.
+ *
+ * A page that yields little rests for twice as long each time, up to REST_MAX.  Otherwise scattered
+ * expiry times would have the whole memory swept every second.  Eviction still takes the dead items
+ * of resting pages first, as far as its survey meets them.
+ */
+#include "store/grip.h"
+
+#define SLICE_CHUNKS   256u /* per hold of the locks */
+#define SEEK_STEPS     512u /* pages and groups that are skipped per hold */
+#define YIELD_SHARE    32u  /* a sweep paid if it freed one in so many items */
+#define REST_MAX       63u  /* seconds */
+#define REVIEW_SECONDS (STAMP_SECONDS / 8) /* between two passes over all pages: 9 hours */
+
+static bool
+is_due(const _Atomic uint32_t *due, uint32_t now)
+{
+    return atomic_load_explicit(due, memory_order_relaxed) - 1 < now;
+}
+
+/* 0 means never in both. */
+static void
+due_lower(_Atomic uint32_t *due, uint32_t to)
+{
+    uint32_t have = atomic_load_explicit(due, memory_order_relaxed);
+
+    while (to - 1 < have - 1 && !atomic_compare_exchange_weak(due, &have, to)) {
+    }
+}
+
+static _Atomic uint32_t *
+group_due(const struct slab *s, uint32_t page)
+{
+    return &s->group_due[page / SLAB_GROUP];
+}
+
+void
+reclaim_note(struct store *s, const struct item *it, uint32_t expires)
+{
+    uint32_t page = slab_page_of(&s->slab, it);
+
+    due_lower(&s->slab.pages[page].due, expires);
+    due_lower(group_due(&s->slab, page), expires);
+}
+
+/* Starts a pass if one is due.  Returns false if there is nothing to do. */
+static bool
+pass_prepare(struct store_ctx *c, struct reclaim *r)
+{
+    struct store *s = c->store;
+    uint64_t floor = atomic_load_explicit(&s->floor, memory_order_relaxed);
+    bool flushed = floor != atomic_load_explicit(&r->floor, memory_order_relaxed);
+
+    if (!flushed && (r->page < r->end || c->sec <= r->began)) {
+        return r->page < r->end;
+    }
+    r->review = !flushed && c->sec - r->reviewed >= REVIEW_SECONDS;
+    r->all_pages = flushed || r->review;
+    r->reviewed = r->all_pages ? c->sec : r->reviewed;
+    r->began = c->sec;
+    r->page = r->chunk = 0;
+    spin_lock(&s->slab.lock);
+    r->end = s->slab.page_max - s->slab.fresh > SLAB_GROUP /* whole groups */
+                 ? (s->slab.fresh | (SLAB_GROUP - 1)) + 1
+                 : s->slab.page_max;
+    spin_unlock(&s->slab.lock);
+    atomic_store_explicit(&r->done, 0, memory_order_relaxed);
+    atomic_store_explicit(&r->floor, floor, memory_order_relaxed);
+    return true;
+}
+
+/* Moves on to a page that must be swept.  Returns false if it has found none yet. */
+static bool
+pass_seek(const struct store_ctx *c, struct reclaim *r)
+{
+    const struct slab *s = &c->store->slab;
+
+    for (unsigned i = 0; i < SEEK_STEPS && r->page < r->end; i++) {
+        struct page *p = &s->pages[r->page];
+
+        if (r->page % SLAB_GROUP == 0) {
+            if (!r->all_pages && !is_due(group_due(s, r->page), c->sec)) {
+                r->page += SLAB_GROUP;
+                continue;
+            }
+            atomic_store(group_due(s, r->page), 0); /* its pages lower it again */
+        }
+        if (r->all_pages || (is_due(&p->due, c->sec) && c->sec - p->swept > p->rest)) {
+            r->class_id = atomic_load_explicit(&p->class_id, memory_order_relaxed);
+            r->items = r->freed = 0;
+            atomic_store(&p->due, 0);
+            return true;
+        }
+        due_lower(group_due(s, r->page++), atomic_load(&p->due));
+    }
+    return false;
+}
+
+/* Returns true if it has unlinked the item.  Class locked. */
+static bool
+item_sweep_locked(struct store_ctx *c, struct slab_class *k, struct item *it, enum removal why)
+{
+    uint32_t seen = item_seen(it);
+    bool dead = item_is_dead(c, it);
+
+    if (dead && evict_dead(c, k, it, why)) {
+        return true;
+    }
+    reclaim_note(c->store, it, dead ? c->sec : item_ext(it, item_meta(it)).expires);
+    if ((seen & STAMP_PRECISE) && age_idle_seconds(seen, c->sec) >= REVIEW_SECONDS) {
+        (void)atomic_compare_exchange_strong(&it->seen, &seen, age_plain(seen, c->sec));
+    }
+    return false;
+}
+
+static void
+page_finish(const struct store_ctx *c, struct reclaim *r)
+{
+    struct page *p = &c->store->slab.pages[r->page++];
+    bool paid = r->all_pages || r->freed * YIELD_SHARE >= r->items;
+    bool rested = c->sec - p->swept > 2 * REST_MAX;
+
+    p->rest = paid || rested ? 0 : (uint8_t)((2u * p->rest + 1) & REST_MAX);
+    p->swept = c->sec;
+    r->chunk = 0;
+}
+
+/* Sweeps the next slice of the page.  Returns the number of items that it has put into dead[]. */
+static unsigned
+slice_sweep(struct store_ctx *c, struct reclaim *r, enum removal why, struct item **dead)
+{
+    struct slab *s = &c->store->slab;
+    struct slab_class *k = &s->classes[r->class_id];
+    char *start = slab_page_start(s, r->page);
+    unsigned count = 0, items = 0;
+
+    spin_lock(&k->lock);
+    bool held = slab_page_is_in_locked(s, k, r->page);
+    for (unsigned i = 0; held && i < SLICE_CHUNKS && r->chunk < k->per_page; i++) {
+        struct item *it = (struct item *)(void *)(start + (size_t)r->chunk++ * k->chunk);
+
+        __builtin_prefetch((char *)it + 8 * k->chunk);
+        if (meta_kind(item_meta(it)) == ITEM_LINKED) {
+            items++;
+            dead[count] = it;
+            count += item_sweep_locked(c, k, it, why);
+        }
+    }
+    k->figures.crawler_checked += items;
+    spin_unlock(&k->lock);
+    metric_add(c->metrics, M_CRAWLER_CHECKED, items);
+    r->items += items;
+    r->freed += count;
+    if (!held || r->chunk == k->per_page) {
+        page_finish(c, r);
+    }
+    return count;
+}
+
+unsigned
+reclaim_step(struct store_ctx *c, enum removal why)
+{
+    struct reclaim *r = &c->store->reclaim;
+    struct item *dead[SLICE_CHUNKS];
+    unsigned count = 0;
+
+    spin_lock(&r->lock);
+    if (pass_prepare(c, r) && (r->chunk > 0 || pass_seek(c, r))) {
+        count = slice_sweep(c, r, why, dead);
+    }
+    if (r->page >= r->end) {
+        atomic_store_explicit(&r->done, r->began, memory_order_relaxed);
+    }
+    spin_unlock(&r->lock);
+    for (unsigned i = 0; i < count; i++) {
+        item_release(c, dead[i]);
+    }
+    return count;
+}
+
+bool
+reclaim_tick(struct store_ctx *c, unsigned budget)
+{
+    struct reclaim *r = &c->store->reclaim;
+
+    spin_lock(&r->lock);
+    bool review = (r->review && r->page < r->end) || c->sec - r->reviewed >= REVIEW_SECONDS;
+    spin_unlock(&r->lock);
+    if (!TUNED(c->store, crawler) && !review) {
+        return false;
+    }
+    for (unsigned spent = 0; spent < budget && reclaim_is_due(c); spent += SLICE_CHUNKS / 4) {
+        spent += reclaim_step(c, REMOVE_DEAD_CRAWLER);
+    }
+    return reclaim_is_due(c);
+}
