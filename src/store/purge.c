@@ -52,7 +52,11 @@ purge_note_item(struct store_ctx *c, uint64_t hash, const struct item *it)
     struct store *s = c->store;
     uint32_t meta = item_meta(it);
 
-    if (s->config.tombstone_life == 0 || (meta & ITEM_MARKS) == ITEM_DOUBTFUL) {
+    if (s->config.tombstone_life == 0) {
+        return;
+    }
+    if ((meta & ITEM_MARKS) == ITEM_DOUBTFUL) { /* its primary may still send this version */
+        store_raise(&s->purged[hash >> PART_SHIFT], item_load_version(it) - 1);
         return;
     }
     enum store_found found = store_judge(s, c->sec, it);
