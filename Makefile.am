@@ -1582,6 +1582,7 @@ SYSTEM_TESTS = \
 	t/system/crawler.py \
 	t/system/ctl.py \
 	t/system/drop_in.py \
+	t/system/drop_in_memory.py \
 	t/system/geometry.py \
 	t/system/handover.py \
 	t/system/http_api.py \
