@@ -196,7 +196,8 @@ stats_items(struct stats_sink *s)
         struct store_class_stats k;
 
         store_get_class_stats(n->store, (uint8_t)id, &k);
-        if (k.items > 0) {
+        /* A class with only pieces of large values has no items, but counts their evictions. */
+        if (k.items > 0 || (k.chunks_used > 0 && k.evicted + k.reclaimed + k.outofmemory > 0)) {
             items_of_class(s, id, &k, &n->settings->store);
         }
     }
