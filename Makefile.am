@@ -670,7 +670,11 @@ libctl_a_SOURCES = \
 	src/ctl/commands.h \
 	src/ctl/completion.c \
 	src/ctl/config.c \
+	src/ctl/config_convert.c \
+	src/ctl/config_convert.h \
 	src/ctl/demo.c \
+	src/ctl/demo_ports.c \
+	src/ctl/demo_ports.h \
 	src/ctl/inspect.c \
 	src/ctl/interrupt.c \
 	src/ctl/interrupt.h \
@@ -824,6 +828,17 @@ EXTRA_DIST += \
 	doc/security.md \
 	doc/settings.md \
 	doc/simulation.md
+
+# The manual and the examples that it links to, in the layout of the source tree.
+MANUAL_FILES = cd $(top_srcdir) && \
+	ls doc/*.md doc/*.png contrib/container/* contrib/kubernetes/* contrib/monitoring/*
+install-data-local:
+	set -e; for file in $$($(MANUAL_FILES)); do \
+	    $(MKDIR_P) "$(DESTDIR)$(docdir)/$${file%/*}"; \
+	    $(INSTALL_DATA) "$(top_srcdir)/$$file" "$(DESTDIR)$(docdir)/$$file"; \
+	done
+uninstall-local:
+	for file in $$($(MANUAL_FILES)); do rm -f "$(DESTDIR)$(docdir)/$$file"; done
 
 # Every setting with its default, to be copied to /etc/magpie.
 example_DATA = doc/magpie.conf
@@ -1579,6 +1594,7 @@ SYSTEM_TESTS = \
 	t/system/auth.py \
 	t/system/binary.py \
 	t/system/clients.py \
+	t/system/convert.py \
 	t/system/crawler.py \
 	t/system/ctl.py \
 	t/system/drop_in.py \

@@ -81,7 +81,8 @@ bash_print(void)
     options_print(NULL);
     puts("' ;;");
     for (const struct verb *v = command_table_rows; v->name; v++) {
-        printf("    %s) words='%s%s", v->name, strcmp(v->name, "config") == 0 ? "check " : "",
+        printf("    %s) words='%s%s", v->name,
+               strcmp(v->name, "config") == 0 ? "check convert " : "",
                completion_words(v->words));
         options_print(v);
         puts("' ;;");
@@ -157,7 +158,7 @@ zsh_print(void)
         printf("        %s) _arguments", v->name);
         zsh_options(v);
         if (strcmp(v->name, "config") == 0) {
-            fputs(" \\\n        '1: :(check)' '2: :_files'", stdout);
+            fputs(" \\\n        '1: :(check convert)' '2: :_files'", stdout);
         } else if (v->words == WORDS_FILE) {
             fputs(" \\\n        '1: :_files'", stdout);
         } else if (*words != '\0') {

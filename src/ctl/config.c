@@ -1,7 +1,8 @@
 /*
- * config.c - `magpiectl config check`: what is wrong with a file of settings, as far as it shows.
+ * config.c - `magpiectl config`: checks a configuration file, or converts one of memcached.
  */
 #include "ctl/commands.h"
+#include "ctl/config_convert.h"
 #include "ctl/rows.h"
 #include "ctl/say.h"
 #include "ctl/table.h"
@@ -83,6 +84,45 @@ wrong_print(const char *path, const struct table *wrong, const struct table *dou
     }
 }
 
+/* Prints the converted file, or the first error and no settings at all. */
+static err_t
+file_convert(const struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
+{
+    const char *path = c->argv[1];
+    struct buf text = { 0 }, out = { 0 };
+    struct err_detail why;
+    struct say s;
+    unsigned line;
+    err_t e = file_read(path, &text, d);
+
+    if (e) {
+        goto out;
+    }
+    *ret = config_convert(rows_of(&text), &out, &line, &why) ? VERBS_NO : VERBS_OK;
+    if ((c->given & VERBS_JSON) != 0) {
+        say_begin(&s);
+        say_text(&s, "file", slice_of(path, strlen(path)));
+        say_flag(&s, "ok", *ret == VERBS_OK);
+        if (*ret == VERBS_OK) {
+            say_bytes(&s, "config", rows_of(&out));
+        } else {
+            say_number(&s, "line", line);
+            say_text(&s, "error", slice_of(why.text, strlen(why.text)));
+        }
+        e = say_end(&s, d);
+    } else if (*ret == VERBS_OK) {
+        say_plain(rows_of(&out));
+    } else if (line > 0) {
+        fprintf(stderr, "%s:%u: %s\n", path, line, why.text);
+    } else {
+        fprintf(stderr, "%s: %s\n", path, why.text);
+    }
+out:
+    buf_free(&text);
+    buf_free(&out);
+    return e;
+}
+
 err_t
 config_run(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
 {
@@ -91,8 +131,11 @@ config_run(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
     struct say s;
     err_t e;
 
+    if (strcmp(c->argv[0], "convert") == 0) {
+        return file_convert(c, ret, d);
+    }
     if (strcmp(c->argv[0], "check") != 0) {
-        return err_set(d, ERR_INVALID, "config %s: want \"config check FILE\"", c->argv[0]);
+        return err_set(d, ERR_INVALID, "config %s: expected check or convert", c->argv[0]);
     }
     e = file_read(c->argv[1], &text, d);
     if (!e) {

@@ -5,6 +5,7 @@
  */
 #include "ctl/commands.h"
 #include "base/num.h"
+#include "ctl/demo_ports.h"
 #include "ctl/interrupt.h"
 #include "ctl/live.h"
 #include "ctl/rows.h"
@@ -27,14 +28,12 @@
 #define START_MAX   (20 * USEC_PER_SEC)
 #define SETTLE_MAX  (60 * USEC_PER_SEC)
 #define LOOK_EVERY  (200 * USEC_PER_MSEC)
-#define PORT_HTTP   8080 /* of the first; the next one has the next */
-#define WORDS_OWN   11
+#define WORDS_OWN   10
 #define HOST        "127.0.0.1"
 
 struct node {
     struct spawn process;
     uint16_t     port;
-    uint16_t     http; /* 0: it was taken, and the node serves none */
     char         client[32];
     uint64_t     copied; /* records it had from others when the last change began */
 };
@@ -45,6 +44,7 @@ struct demo {
     char      **words; /* for each node, behind our own */
     int         word_count;
     uint32_t    port;  /* that the user wants for the first; 0: any */
+    struct demo_ports ports;
     struct node node[NODES_MAX];
     unsigned    nodes;
 };
@@ -76,20 +76,18 @@ seeds_print(const struct demo *d, const struct node *self, char *out, size_t siz
 static err_t
 node_start(struct demo *d, struct node *n, struct err_detail *detail)
 {
-    char port[16], peers[32], http[40], name[48], seeds[24 * NODES_MAX], join[sizeof seeds + 16];
-    char *own[WORDS_OWN] = { d->program, "-l", HOST, port, peers, http, name, join,
+    char port[16], peers[32], name[48], seeds[24 * NODES_MAX], join[sizeof seeds + 16];
+    char *own[WORDS_OWN] = { d->program, "-l", HOST, port, peers, name, join,
                              "--gossip-profile=local", "--replace-after=2s", "--auto-forget=4s" };
-    char **words = calloc(WORDS_OWN + (size_t)d->word_count + 1, sizeof *words);
+    struct demo_ports_options last; /* they override the user's, which are for the first node */
+    char **words = calloc(WORDS_OWN + (size_t)d->word_count + 3, sizeof *words);
     err_t e;
 
     if (!words) {
-        return err_set(detail, ERR_NOMEM, "no memory for a node");
+        return err_set(detail, ERR_NOMEM, "out of memory");
     }
     snprintf(port, sizeof port, "-p%u", n->port);
     snprintf(peers, sizeof peers, "--cluster-port=%u", n->port + PORT_PEERS);
-    n->http = (uint16_t)(PORT_HTTP + (n - d->node));
-    n->http = spawn_port_is_free(n->http) ? n->http : 0;
-    snprintf(http, sizeof http, n->http != 0 ? "--http=" HOST ":%u" : "--http=no", n->http);
     snprintf(name, sizeof name, "--cluster-name=demo-%d", (int)getpid());
     seeds_print(d, n, seeds, sizeof seeds);
     snprintf(join, sizeof join, seeds[0] != '\0' ? "--join=%s" : "--cluster=yes", seeds);
@@ -97,6 +95,9 @@ node_start(struct demo *d, struct node *n, struct err_detail *detail)
     if (d->word_count > 0) {
         memcpy(words + WORDS_OWN, d->words, (size_t)d->word_count * sizeof *words);
     }
+    demo_ports_write(&d->ports, (unsigned)(n - d->node), &last);
+    words[WORDS_OWN + d->word_count] = last.http;
+    words[WORDS_OWN + d->word_count + 1] = last.resp[0] != '\0' ? last.resp : NULL;
     e = spawn_start(&n->process, d->program, words, detail);
     free(words);
     return e;
@@ -146,7 +147,7 @@ node_add(struct demo *d, struct err_detail *detail)
 {
     struct node *n = &d->node[d->nodes];
     uint32_t port = d->nodes > 0 ? d->node[d->nodes - 1].port + 1u : d->port ? d->port : PORT;
-    err_t e = err_set(detail, ERR_RANGE, "no port is left");
+    err_t e = err_set(detail, ERR_RANGE, "no free port found");
 
     if (d->nodes == NODES_MAX) {
         return err_set(detail, ERR_RANGE, "a demo has at most %d nodes", NODES_MAX);
@@ -348,7 +349,7 @@ demo_find(struct verbs_call *c, struct node **ret, struct err_detail *d)
             return ERR_OK;
         }
     }
-    return err_set(d, ERR_INVALID, "%s is no node of this demo: want 1..%u", c->argv[0],
+    return err_set(d, ERR_INVALID, "%s is not a node of this demo; expected 1..%u", c->argv[0],
                    demo->nodes);
 }
 
@@ -398,7 +399,7 @@ demo_fail(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
         return e;
     }
     if (n->process.pid == 0) {
-        fprintf(stderr, "magpiectl: node %s does not run\n", c->argv[0]);
+        fprintf(stderr, "magpiectl: node %s is not running\n", c->argv[0]);
         *ret = VERBS_NO;
         return ERR_OK;
     }
@@ -418,7 +419,7 @@ demo_heal(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
         return e;
     }
     if (n->process.pid != 0) {
-        fprintf(stderr, "magpiectl: node %s runs\n", c->argv[0]);
+        fprintf(stderr, "magpiectl: node %s is already running\n", c->argv[0]);
         *ret = VERBS_NO;
         return ERR_OK;
     }
@@ -445,7 +446,7 @@ keys_fill(const struct demo *d, uint32_t count, struct err_detail *detail)
     }
     e = ok && buf_printf(&out, "mn\r\n")
             ? ask_open(&l, d->session->way, d->session->place, START_MAX, detail)
-            : err_set(detail, ERR_NOMEM, "no memory for the keys");
+            : err_set(detail, ERR_NOMEM, "out of memory");
     e = e ? e : ask_send(&l, rows_of(&out), detail);
     e = e ? e : ask_line(&l, &line, detail);
     e = e || slice_is(line, "MN") ? e : talk_refuse(&l, line, detail);
@@ -499,12 +500,10 @@ demo_greet(struct demo *d, struct err_detail *detail)
     (void)demo_look(d, &t);
     e = say_list(&t, detail);
     table_free(&t);
-    puts("They are one cache; any memcached client may talk to any of them. Try: put a 1,\n"
-         "where a, top, fail-node 2, heal-node 2, add-node. \"help\" lists all words,\n"
-         "\"exit\" ends the nodes.");
-    if (d->node[0].http != 0 && !spawn_port_is_free(d->node[0].http)) {
-        printf("http://" HOST ":%u shows them in a browser.\n", d->node[0].http);
-    }
+    puts("These nodes are one cache; clients can connect to any of them.");
+    demo_ports_print(&d->ports, d->nodes);
+    puts("Try: set a 1, where a, top, fail-node 2, heal-node 2, add-node.\n"
+         "\"help\" lists the commands, \"exit\" stops the nodes.");
     return e;
 }
 
@@ -525,10 +524,11 @@ demo_run(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
     }
     demo = calloc(1, sizeof *demo);
     if (!demo) {
-        return err_set(d, ERR_NOMEM, "no memory for a demo");
+        return err_set(d, ERR_NOMEM, "out of memory");
     }
     *demo = (struct demo){ .session = &session, .words = c->argv, .word_count = c->argc,
                            .port = port };
+    demo_ports_init(&demo->ports, c->argc, c->argv);
     session.demo = demo;
     interrupt_catch();
     e = demo_begin(demo, nodes, keys, d);

@@ -4,6 +4,7 @@
 import os
 import re
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -169,6 +170,25 @@ def piped():
     tap.ok(done.returncode == 3 and b"nonsense" in done.stderr, "an option that there is not", done)
 
 
+def each_node_gets_its_own_ports():
+    """--http and --resp-port count up from the first node."""
+    port = free_row(6)
+    with subprocess.Popen([CTL, "demo", "--nodes", "2", "--port", str(port), "--keys", "1", "--",
+                           "--http", str(port + 2), "--resp-port=%d" % (port + 4)],
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                          stderr=subprocess.PIPE) as tool:
+        tool.stdin.write(b"frob\n")
+        tool.stdin.flush()
+        tool.stderr.readline()  # the error for "frob": both nodes run
+        for offset, request in (3, b"GET /get/demo:0 HTTP/1.0\r\n\r\n"), \
+                (5, b"GET demo:0\r\nQUIT\r\n"):
+            with socket.create_connection(("127.0.0.1", port + offset), AGREE) as sock:
+                sock.sendall(request)
+                tap.ok(b"0" * 100 in sock.makefile("rb").read(), "node 2 serves %r" % request)
+        out = tool.communicate(timeout=4 * AGREE)[0]
+    tap.ok(b"Dashboard: http://127.0.0.1:%d\n" % (port + 2) in out, "the dashboard is named", out)
+
+
 def strict():
     """Nodes that want a login get the tool's own; without one it ends, instead of trying on."""
     with tempfile.NamedTemporaryFile("w") as users:
@@ -206,7 +226,8 @@ def ended():
 def main():
     """Every function of this file."""
     program_exists()
-    tap.run([piped, strict, ended] + ([prompt, plain, drawn, demo, killed] if needs_tmux() else []))
+    tap.run([piped, each_node_gets_its_own_ports, strict, ended] +
+            ([prompt, plain, drawn, demo, killed] if needs_tmux() else []))
 
 
 main()

@@ -1,0 +1,27 @@
+/*
+ * demo_ports.h - gives each node of `magpiectl demo` its own HTTP port and Redis port.
+ *
+ * --http and --resp-port among magpied's arguments apply to the first node; each further node uses
+ * the next port.  Values without a port to count from ("no", 0, errors) reach magpied unchanged.
+ */
+#pragma once
+#include <stdbool.h>
+
+struct demo_ports {
+    const char *http;            /* the first node's value */
+    const char *resp;            /* NULL if not given */
+    bool        is_http_default; /* true if a busy port turns HTTP off and is no error */
+    bool        has_dashboard;   /* true if the first node serves HTTP on a known port */
+};
+
+struct demo_ports_options {
+    char http[300];
+    char resp[64]; /* empty if there is no Redis port */
+};
+
+/* Reads magpied's arguments.  Stores pointers into argv; it must outlive p. */
+void demo_ports_init(struct demo_ports *p, int argc, char **argv);
+/* Writes the options of a node that is about to start; index counts from 0. */
+void demo_ports_write(const struct demo_ports *p, unsigned index, struct demo_ports_options *ret);
+/* Prints the address of the dashboard and the Redis ports. */
+void demo_ports_print(const struct demo_ports *p, unsigned node_count);
