@@ -1654,6 +1654,7 @@ CLUSTER_TESTS = \
 	t/cluster/joins.py \
 	t/cluster/keys.py \
 	t/cluster/network.py \
+	t/cluster/manual.py \
 	t/cluster/operators.py \
 	t/cluster/partitions.py \
 	t/cluster/recipe.py \
