@@ -8,6 +8,10 @@ replaced:
 """
 
 import os
+import re
+
+GOAL_COLUMN = re.compile(r"at (most|least)\b|no worse")
+GOAL_REMARK = re.compile(r" \(goal: [^)]*\)")
 
 
 class Bad(Exception):
@@ -31,12 +35,29 @@ def replaced(text, name, lines):
     return "\n".join(rows[:first + 1] + list(lines) + rows[last:])
 
 
+def without_goals(lines):
+    """Returns the lines without goals and verdicts, which only the terminal shows."""
+    kept, dropped = [], None
+    for line in lines:
+        if not line.startswith("|"):
+            kept.append(GOAL_REMARK.sub("", line))
+            dropped = None
+            continue
+        cells = line.split("|")[1:-1]
+        if dropped is None:
+            goals = {i for i, cell in enumerate(cells) if GOAL_COLUMN.match(cell.strip())}
+            verdicts = {i for i, cell in enumerate(cells) if i - 1 in goals and not cell.strip()}
+            dropped = goals | verdicts
+        kept.append("|%s|" % "|".join(cell for i, cell in enumerate(cells) if i not in dropped))
+    return kept
+
+
 def write(path, tables):
     """Replaces all tables (name to lines), or none if the page does not have one of them."""
     with open(path) as page:
         text = page.read()
     for name, lines in tables.items():
-        text = replaced(text, name, lines)
+        text = replaced(text, name, without_goals(lines))
     with open(path + ".tmp", "w") as page:
         page.write(text)
     os.replace(path + ".tmp", path)

@@ -60,6 +60,15 @@ def markers():
             tap.is_(lines.read().split("\n")[1:4], [begin, "new", end], "else it is written")
 
 
+def page_gets_figures_without_goals():
+    """Columns and remarks with goals are dropped; an untitled first column stays."""
+    lines = ["| | ratio | at most | | us |", "|---|---|---|---|---|",
+             "| get | 0.9 | 0.8 | **not met** | 5 |", "", "It adds 0.9 (goal: at most 1, met)."]
+    tap.is_(page.without_goals(lines),
+            ["| | ratio | us |", "|---|---|---|", "| get | 0.9 | 5 |", "", "It adds 0.9."],
+            "the page gets no goals")
+
+
 def the_page():
     """doc/performance.md has a place for every table."""
     with open(os.path.join(TOP, "doc", "performance.md")) as lines:
@@ -134,4 +143,4 @@ def whole():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run((markers, the_page, goals, options, whole))
+    tap.run((markers, page_gets_figures_without_goals, the_page, goals, options, whole))
