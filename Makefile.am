@@ -827,7 +827,8 @@ EXTRA_DIST += \
 	doc/replies.md \
 	doc/security.md \
 	doc/settings.md \
-	doc/simulation.md
+	doc/simulation.md \
+	doc/troubleshooting.md
 
 # The manual and the examples that it links to, in the layout of the source tree.
 MANUAL_FILES = cd $(top_srcdir) && \

@@ -3,7 +3,7 @@
  * answers to bytes.
  *
  * No sockets, no clock, no allocation: the caller owns every byte.  A parser is a plain value; a
- * zeroed one is ready to use.  Behaviour follows Redis 7.0 save for what doc/compatibility.md
+ * zeroed one is ready to use.  Behaviour follows Redis 7.0 save for what doc/protocol.md
  * lists.
  *
  * A command must lie in the input whole, but for those of many keys: these are handed out one

@@ -116,7 +116,7 @@ def command(rng):
 
 
 def allowed(words, theirs, ours):
-    """True if the answers are the same, or differ as doc/compatibility.md says."""
+    """True if the answers are the same, or differ as doc/protocol.md says."""
     if theirs == ours:
         return True
     if words[0].upper() in (b"TTL", b"PTTL"):  # whole seconds, and two clocks

@@ -128,9 +128,8 @@ class Search:
 
 
 def documented():
-    """The rows of the list that doc/compatibility.md does not have."""
-    page = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "doc",
-                        "compatibility.md")
+    """The rows of the list that differences.md does not have."""
+    page = os.path.join(os.path.dirname(os.path.abspath(__file__)), "differences.md")
     with open(page) as source:
         lines = source.read().splitlines()
     return [row for row in differences.table() if row not in lines]
@@ -145,7 +144,7 @@ def report(search):
     tap.ok(not search.failures, "what memcached answers, Magpie answers, but for the list",
            "%d failures, above" % len(search.failures))
     missing = documented()
-    tap.ok(not missing, "doc/compatibility.md has every entry of the list of differences",
+    tap.ok(not missing, "differences.md has every entry of the list of differences",
            "python3 t/twin/differences.py prints the table; missing:\n" + "\n".join(missing))
     stale = [entry.name for entry in differences.LIST + differences.TOGETHER if entry.met == 0]
     if SECONDS >= STALE_SECONDS and not search.failures:
