@@ -803,7 +803,6 @@ EXTRA_DIST += \
 	doc/cluster.md \
 	doc/commands.md \
 	doc/compatibility.md \
-	doc/dashboard.md \
 	doc/dashboard.png \
 	doc/drop-in.md \
 	doc/drop-in.sh \
@@ -812,6 +811,7 @@ EXTRA_DIST += \
 	doc/files.sh \
 	doc/glossary.md \
 	doc/http.md \
+	doc/install.md \
 	doc/locks.md \
 	doc/magpie-bench.1.scd.in \
 	doc/magpiectl.1.scd.in \
@@ -1610,6 +1610,7 @@ SYSTEM_TESTS = \
 	t/system/meta.py \
 	t/system/options.py \
 	t/system/persist.py \
+	t/system/recipes.py \
 	t/system/privileges.py \
 	t/system/process.py \
 	t/system/resp.py \

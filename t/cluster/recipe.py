@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""The recipe for a secure cluster in doc/security.md does what it says: its files make three nodes,
-and what it shows of them is what one sees.  Addresses, port and folders are those of the test; the
-lines that need root, users and systemd are left out."""
+"""Runs the examples of doc/security.md with loopback addresses and temporary directories.
+
+The test starts the nodes itself, in place of scp and systemctl."""
 
 import doctest
 import glob
@@ -11,62 +11,38 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import textwrap
 
 sys.dont_write_bytecode = True
 TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 sys.path.insert(0, os.path.join(TOP, "t", "lib"))
 
 import certs  # noqa: E402
+import pages  # noqa: E402
 import tap  # noqa: E402
 from cluster import free_row  # noqa: E402
 from server import Server, program_exists  # noqa: E402
 
-CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
 NET = "127.%d.%d." % (os.getpid() >> 8 & 127, os.getpid() & 255)  # in place of 10.0.0.
 PYTHON = "/usr/bin/python3"  # has Debian's libraries
 
 
-def parts():
-    """The indented lines of the section, by the first word of the paragraph above them."""
-    with open(os.path.join(TOP, "doc", "security.md")) as page:
-        section = re.search(r"^## A secure cluster\n(.*?)^## ", page.read(), re.M | re.S).group(1)
-    found = re.findall(r"^(?:\*\*)?(\w+).*\n\n((?:(?: {4}.*)?\n)+)", section, re.M)
-    return {word: textwrap.dedent(text) for word, text in found}
+def localize(text, home):
+    """Replaces the page's addresses, directories and user."""
+    text = re.sub(r"^(scp|systemctl) .*\n", "", text, flags=re.M).replace("10.0.0.", NET)
+    text = text.replace("-o magpie", "-o %d" % os.getuid())
+    text = text.replace("-g magpie", "-g %d" % os.getgid())
+    return text.replace("/var/lib/magpie", home + "/lib").replace("/etc/magpie", home + "/etc")
 
 
-def shell(folder, text):
-    """Runs commands there, with our magpiectl; what they print."""
-    path = os.path.dirname(CTL) + ":" + os.environ["PATH"]
-    done = subprocess.run(["bash", "-c", "shopt -s expand_aliases\n" + text], cwd=folder,
-                          env=dict(os.environ, PATH=path),
-                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, timeout=100, check=False)
-    return done.stdout.decode()
-
-
-def make(home, text):
-    """The folder that the first part makes, for nodes that run here."""
-    folder = os.path.join(home, "magpie")
-    text = re.sub(r"^scp .*\n", "", text, flags=re.M).replace("10.0.0.", NET)
-    text = text.replace("/var/lib/magpie/.", folder + "/").replace("/etc/magpie", folder)
-    said = shell(home, "set -e\n%s\nopenssl verify -x509_strict -CAfile ca.pem node.pem" % text)
-    tap.ok(said.endswith("node.pem: OK\n"), "files are made, and strict clients like them", said)
-    return folder
-
-
-def see(folder, port, text):
-    """Each command that is shown prints what stands below it."""
-    alias, *shown = re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", text, re.M)
-    for command, want in shown:
-        here = re.sub(r"10\.0\.0\.(\d)", r"%s\1:%d" % (NET, port), command)
-        got = re.sub(r"%s(\d):%d" % (re.escape(NET), port), r"10.0.0.\1",
-                     shell(folder, alias[0] + "\n" + here))
-        tap.is_(got.rstrip("\n"), want.rstrip("\n"), command)
+def node(home, number, port):
+    """Starts a node with its own copy of the key file, as on its own machine."""
+    keys = shutil.copy(home + "/lib/.cluster.keys", "%s/lib/%d.keys" % (home, number))
+    return Server("--config", home + "/etc/magpie.conf", "-p", port, "--cluster-keys", keys,
+                  host=NET + str(number))
 
 
 def ask(folder, port, text):
-    """The same for the lines of Python."""
+    """Runs the Python session."""
     if not glob.glob("/usr/lib/python3/dist-packages/pymemcache"):
         tap.skip("from an application", "no python3-pymemcache")
         return
@@ -81,19 +57,22 @@ def ask(folder, port, text):
 
 
 def recipe():
-    """From the first line to the last."""
-    told = parts()
-    home = tempfile.mkdtemp(prefix="magpie-t-")
-    try:
-        folder = make(home, told["Once"])
-        port = free_row(1, "0.0.0.0")
-        args = ("--config", os.path.join(folder, "magpie.conf"), "-p", port)
-        with Server(*args, host=NET + "1"), Server(*args, host=NET + "2"), \
-                Server(*args, host=NET + "3"):
-            see(folder, port, told["See"])
-            ask(folder, port, told["and"])
-    finally:
-        shutil.rmtree(home)
+    """Sets the cluster up with keys alone, then with peer certificates too."""
+    def blocks(language):
+        return "".join(pages.blocks("doc/security.md", language))
+
+    with tempfile.TemporaryDirectory(prefix="magpie-t-") as home:
+        said = pages.shell(home, "set -e\n%s\nopenssl verify -x509_strict -CAfile ca.pem node.pem"
+                           % localize(blocks("sh"), home))
+        tap.ok(said.endswith("node.pem: OK\n"), "the files pass strict verification", said)
+        for more in "", blocks("ini"):
+            with open(home + "/etc/magpie.conf", "a") as file:
+                file.write(localize(more, home))
+            port = free_row(1, "0.0.0.0")
+            with node(home, 1, port), node(home, 2, port), node(home, 3, port):
+                pages.check(home + "/magpie", re.sub(r"10\.0\.0\.(\d)", r"%s\1:%d" % (NET, port),
+                                                     blocks("console")))
+                ask(home + "/magpie", port, blocks("pycon"))
 
 
 if __name__ == "__main__":

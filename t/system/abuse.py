@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What a stranger can take: every row of the table of that name in doc/security.md, tried out."""
+"""Exceeds the resource limits in the table "Limits" of doc/security.md."""
 
 import contextlib
 import http.client
