@@ -1,4 +1,4 @@
-"""Gossip between nodes, written a second time from doc/security.md: datagrams sealed with a key of
+"""Gossip between nodes, implemented independently of src/: datagrams sealed with a key of
 the key ring.
 
     voice = Voice(keys_in(path)[0], sender=7)
