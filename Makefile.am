@@ -1600,6 +1600,7 @@ SYSTEM_TESTS = \
 	t/system/ctl.py \
 	t/system/drop_in.py \
 	t/system/drop_in_memory.py \
+	t/system/fairness.py \
 	t/system/geometry.py \
 	t/system/handover.py \
 	t/system/http_api.py \
