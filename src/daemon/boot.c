@@ -42,7 +42,7 @@ server_bound_threads(struct settings *s)
 {
     if (s->net.threads > NODE_WORKERS_MAX) {
         log_line(LOG_LEVEL_WARNING,
-                 "warning: %lld worker threads (-t) are more than a node has use for, %d start",
+                 "warning: %lld worker threads (-t) exceed the maximum; starting %d",
                  (long long)s->net.threads, NODE_WORKERS_MAX);
         s->net.threads = NODE_WORKERS_MAX;
     }
@@ -138,7 +138,7 @@ server_build(struct server *srv)
     srv->loop.turn_end = server_events_poll;
     srv->loop.arg = srv;
     if (loop_init(&srv->loop)) {
-        err_set(&d, ERR_NOMEM, "cannot make an event loop");
+        err_set(&d, ERR_NOMEM, "cannot create an event loop");
         return startup_fail(&d, EX_OSERR);
     }
     /* From here on a signal is not lost: it waits for the first turn. */

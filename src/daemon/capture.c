@@ -57,7 +57,7 @@ capture_record(void *arg, const struct store_record *r, uint8_t class_id)
         spans = capture_spans(c, r);
         out.value.ptr = ""; /* it is there, but not in one piece */
     }
-    c->error = spans < 0 ? err_set(&c->detail, ERR_NOMEM, "out of memory for a long value")
+    c->error = spans < 0 ? err_set(&c->detail, ERR_NOMEM, "out of memory for a large value")
                          : snapshot_add(c->out, &out, r->pinned != NULL ? c->span : NULL, spans,
                                         &c->detail);
 }

@@ -156,9 +156,9 @@ certs_reload(struct certs *c)
         return;
     }
     if (certs_read(c, true, &d)) {
-        log_line(LOG_LEVEL_ERROR, "tls: %s; the certificates stay as they were", d.text);
+        log_line(LOG_LEVEL_ERROR, "tls: %s; keeping the previous certificates", d.text);
     } else {
-        log_line(LOG_LEVEL_INFO, "tls: the certificates are read again, for connections to come");
+        log_line(LOG_LEVEL_INFO, "tls: certificates reloaded; new connections use them");
     }
 }
 
@@ -183,8 +183,8 @@ certs_open(struct node *n, struct certs **ret, struct err_detail *d)
     (void)pthread_mutex_init(&c->lock, NULL);
     c->by_kernel = n->settings->tls.tls_kernel && kernel_tls_is_there();
     if (n->settings->tls.tls_kernel && !c->by_kernel) {
-        log_line(LOG_LEVEL_WARNING, "tls_kernel: this kernel has no module \"tls\": the process "
-                                    "seals what it sends itself");
+        log_line(LOG_LEVEL_WARNING,
+                 "tls_kernel: kernel module \"tls\" not available; encrypting in user space");
     }
     e = certs_read(c, true, d);
     if (e) {

@@ -100,9 +100,9 @@ client_is_over(void *arg)
 /* Behind "closed" in the log. */
 static const char *const end_words[] = {
     [STREAM_DONE] = "",
-    [STREAM_RESET] = ", the socket failed",
-    [STREAM_NOMEM] = ", there is no memory for what is left over",
-    [STREAM_KILLED] = " by us",
+    [STREAM_RESET] = ", socket error",
+    [STREAM_NOMEM] = ", out of memory for pending data",
+    [STREAM_KILLED] = " by the server",
 };
 
 /* The words of memcached's watchers for it; who is killed outside of an ending was idle. */
@@ -161,8 +161,8 @@ client_blame(struct clients *all, const struct client *c)
         return;
     }
     conn_ip_print(&c->row->peer, from);
-    log_line(LOG_LEVEL_WARNING, "tls: the %s with a client from %s failed: %s; %u more since the "
-                                "last line", up ? "connection" : "handshake", from,
+    log_line(LOG_LEVEL_WARNING, "tls: %s with client %s failed: %s; %u similar lines suppressed",
+             up ? "connection" : "handshake", from,
              tls_error(c->stream.tls, why), all->faults_missed);
     all->fault_next = all->loop->now + FAULT_INTERVAL;
     all->faults_missed = 0;
@@ -539,8 +539,8 @@ clients_relieve(struct clients *all)
     metric_add(&all->worker->metrics, M_HOARD_KICKS, closed);
     if (closed > 0) {
         log_line(LOG_LEVEL_WARNING,
-                 "clients: there was no memory to store anything: %u closed that kept it for half "
-                 "a value, or for answers that they did not read",
+                 "clients: out of item memory; closed %u connections that held it for unfinished "
+                 "uploads or unread replies",
                  closed);
     }
 }

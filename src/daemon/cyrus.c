@@ -261,7 +261,7 @@ cyrus_start(struct node *n, struct workers *workers, struct cyrus **ret, struct 
     struct cyrus *c = calloc(1, sizeof *c);
 
     if (c == NULL) {
-        return err_set(d, ERR_NOMEM, "out of memory for the thread of SASL");
+        return err_set(d, ERR_NOMEM, "out of memory for the SASL thread");
     }
     c->node = n;
     c->workers = workers;
@@ -270,7 +270,7 @@ cyrus_start(struct node *n, struct workers *workers, struct cyrus **ret, struct 
     pthread_cond_init(&c->changed, NULL);
     if (!thread_start(&c->id, cyrus_main, c)) {
         free(c);
-        return err_set(d, ERR_NOMEM, "cannot start the thread of SASL");
+        return err_set(d, ERR_NOMEM, "cannot start the SASL thread");
     }
     *ret = c;
     return ERR_OK;
@@ -313,7 +313,8 @@ cyrus_close(struct cyrus *c)
     clock_gettime(CLOCK_REALTIME, &until);
     until.tv_sec += CLOSE_SECONDS;
     if (pthread_timedjoin_np(c->id, NULL, &until) != 0) {
-        log_line(LOG_LEVEL_WARNING, "sasl: no answer for %d s, the node ends without it",
+        log_line(LOG_LEVEL_WARNING,
+                 "sasl: library did not respond for %d s; exiting without waiting for it",
                  CLOSE_SECONDS);
         return; /* the thread has the rest */
     }
@@ -328,8 +329,8 @@ cyrus_close(struct cyrus *c)
 err_t
 cyrus_init(struct err_detail *d)
 {
-    return err_set(d, ERR_DENIED, "sasl (-S): there are no passwords; name their file by auth_file "
-                                  "(-Y), or by MEMCACHED_SASL_PWDB.  Cyrus SASL is not built in");
+    return err_set(d, ERR_DENIED, "sasl (-S): no password file, and Cyrus SASL is not built in; "
+                   "set auth_file (-Y) or MEMCACHED_SASL_PWDB");
 }
 
 void

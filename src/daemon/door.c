@@ -150,7 +150,7 @@ door_on_accepted(void *arg, struct listener *l, int fd, const struct sockaddr_st
         char text[160];
 
         conn_addr_print(&from, text, sizeof text);
-        log_line(LOG_LEVEL_DEBUG, "door: <%d new client %s", fd, text);
+        log_line(LOG_LEVEL_DEBUG, "listener: <%d new client %s", fd, text);
     }
     if (watches_streams(n->watches) & WATCH_CONNEVENTS) {
         struct watch_from here = { n->watches, &n->shared, node_time(n, now) };
@@ -170,7 +170,8 @@ door_on_accepted(void *arg, struct listener *l, int fd, const struct sockaddr_st
     metric_add(&n->shared, M_CURR_CONNS, 1);
     atomic_fetch_add(&door->inside, 1);
     if (!door_deal(door, queue, &c)) {
-        log_line(LOG_LEVEL_WARNING, "door: a worker has too many new clients waiting, one closed");
+        log_line(LOG_LEVEL_WARNING,
+                 "listener: connection queue of a worker thread is full; new connection closed");
         client_free(n, c);
         metric_add(&n->shared, M_CURR_CONNS, -1);
         metric_add(&n->shared, M_REJECTED_CONNS, 1);
@@ -194,7 +195,7 @@ door_on_starved(void *arg, struct listener *l, int error)
     (void)l;
     if (!door->starved) {
         log_line(LOG_LEVEL_WARNING,
-                 "door: cannot accept: %s; waiting until a connection closes, %lld are open",
+                 "listener: cannot accept: %s; waiting until a connection closes, %lld are open",
                  strerror(error), (long long)atomic_load(&door->inside));
     }
     door->starved = true;
@@ -269,7 +270,7 @@ door_keep(struct door *door, enum session_accepts accepts, enum addr_tls tls, st
     atomic_store_explicit(&door->row[door->count]->state, CONN_LISTENING, memory_order_relaxed);
     if (log_wants(LOG_LEVEL_INFO)) {
         conn_addr_print(&door->local[door->count], text, sizeof text);
-        log_line(LOG_LEVEL_INFO, "door: <%d server listening at %s", listener_fd(l), text);
+        log_line(LOG_LEVEL_INFO, "listener: <%d server listening at %s", listener_fd(l), text);
     }
     door->count++;
     return ERR_OK;
@@ -441,8 +442,9 @@ door_warn(const struct door *door)
 
         if (door->tls[i] == ADDR_TLS_OFF && !conn_is_local(&alone)) {
             conn_addr_print(&door->local[i], text, sizeof text);
-            log_line(LOG_LEVEL_WARNING, "warning: passwords of clients can be read on their way to "
-                                        "%s, which has no TLS", text);
+            log_line(LOG_LEVEL_WARNING,
+                     "warning: listener %s has no TLS; client passwords are sent unencrypted",
+                     text);
             return;
         }
     }

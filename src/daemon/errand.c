@@ -13,7 +13,7 @@ errand_fail(const struct errand *e, const struct channel *c, const char *place,
     char why[TRUST_TEXT];
 
     if (errno == EAGAIN || errno == EWOULDBLOCK) {
-        return err_set(d, ERR_TIMEOUT, "%s: no answer in time", place);
+        return err_set(d, ERR_TIMEOUT, "%s: timed out", place);
     }
     return err_set(d, ERR_IO, "%s: %s%s", place, c->tls != NULL ? "it " : "",
                    c->tls != NULL ? trust_explain(e->trust, c->tls, errno, why) : strerror(errno));
@@ -61,7 +61,7 @@ errand_greet(const struct errand *e, struct channel *c, const char *place, struc
     return peer_read_hello(hello, &h) && h.verdict == PEER_WELCOME &&
                    trust_believes(e->trust, c->tls, hello)
                ? ERR_OK
-               : err_set(d, ERR_DENIED, "%s: it does not take this node for one of its cluster",
+               : err_set(d, ERR_DENIED, "%s: it does not accept this node as a cluster member",
                          place);
 }
 

@@ -51,10 +51,10 @@ alone_log(struct gossip *g)
                   control_alive(g->control) <= 1;
     if (g->is_alone && !was) {
         log_line(LOG_LEVEL_WARNING,
-                 "cluster: no other member was found by \"%.100s\" (join), this node serves "
-                 "alone; it goes on looking", g->settings->cluster.join);
+                 "cluster: no other member found at \"%.100s\" (join); serving alone and retrying",
+                 g->settings->cluster.join);
     } else if (was && !g->is_alone) {
-        log_line(LOG_LEVEL_NOTICE, "cluster: this node is not alone any more, %zu members",
+        log_line(LOG_LEVEL_NOTICE, "cluster: other members found; %zu members",
                  control_alive(g->control));
     }
 }
@@ -127,8 +127,8 @@ gossip_do(struct gossip *g, const struct control_out *out)
     if (g->leaves && !g->has_left && control_has_left(g->control)) {
         g->has_left = true; /* a few rounds of gossip more, for who has not heard of it */
         if (control_phase(g->control) == PHASE_UP) {
-            log_line(LOG_LEVEL_INFO, "cluster: all nodes end, none takes over from another; they "
-                                     "go on with their data when all are back");
+            log_line(LOG_LEVEL_INFO, "cluster: all nodes are stopping, no failover; they resume "
+                     "with their data when all are back");
         }
         ev_timer_set(&g->leaving,
                      (double)gossip_scale(g, GOSSIP_LEAVE_WAIT) / (double)USEC_PER_SEC, 0.);
@@ -149,8 +149,8 @@ shut_out_tell(struct gossip *g)
 {
     if (control_is_shut_out(g->control) && gossip_may_log(g, &g->shut_next)) {
         g->config.shut_out(g->config.arg);
-        systemd_notify("EXTEND_TIMEOUT_USEC=120000000\n"
-                       "STATUS=waiting: other nodes have none of its cluster_keys");
+        systemd_notify("EXTEND_TIMEOUT_USEC=120000000\nSTATUS=waiting: no cluster key in common "
+                       "with the other nodes (cluster_keys)");
     }
 }
 
@@ -198,7 +198,7 @@ gossip_on_starved(void *arg, int error)
     struct gossip *g = arg;
 
     if (gossip_may_log(g, &g->odd_next)) {
-        log_line(LOG_LEVEL_WARNING, "cluster: cannot accept other nodes: %s", strerror(error));
+        log_line(LOG_LEVEL_WARNING, "cluster: cannot accept connections: %s", strerror(error));
     }
 }
 
@@ -285,7 +285,7 @@ gossip_new(const struct gossip_config *config, struct gossip **ret, struct err_d
     g->settings = config->node->settings;
     g->views.node = config->node;
     pthread_mutex_init(&g->lock, NULL);
-    e = watchers_init(g) == ERR_OK ? ERR_OK : err_set(d, ERR_NOMEM, "no descriptors are left");
+    e = watchers_init(g) == ERR_OK ? ERR_OK : err_set(d, ERR_NOMEM, "out of file descriptors");
     if (!e) {
         e = places_open(&g->places, g->settings, config->client_port, d);
     }
@@ -339,7 +339,7 @@ gossip_start(struct gossip *g, struct workers *workers)
     assert(g->workers == NULL);
     g->workers = workers;
     g->config.loop->now = clock_now();
-    log_line(LOG_LEVEL_INFO, "cluster: this is node %016llx of \"%s\", reached at %s",
+    log_line(LOG_LEVEL_INFO, "cluster: this is node %016llx of \"%s\", advertised at %s",
              (unsigned long long)g->self.id, g->settings->cluster.cluster_name,
              place_print(&g->self.addr, place));
     gossip_keys_begin(g);

@@ -48,8 +48,8 @@ gossip_keys_begin(struct gossip *g)
         control_keys_saved(g->control, keys_are_saved(keys));
     } else if (!places_are_local(&g->places)) {
         log_line(LOG_LEVEL_WARNING,
-                 "cluster: nothing that nodes say to each other is encrypted, and who reaches port "
-                 "%u can read and change all keys; see cluster_keys", (unsigned)g->self.addr.port);
+                 "cluster: traffic between nodes is not encrypted; any host that reaches port %u "
+                 "can read and change all data; set cluster_keys", (unsigned)g->self.addr.port);
     }
 }
 
@@ -67,16 +67,16 @@ static const char *
 failure_text(err_t e)
 {
     return e == ERR_OK       ? ""
-           : e == ERR_DENIED ? ", which cannot be done now"
-           : e == ERR_RANGE  ? ", but there are too many"
-                             : ", which is not there any more";
+           : e == ERR_DENIED ? "; refused, not possible now"
+           : e == ERR_RANGE  ? "; refused, too many keys"
+                             : "; refused, no such key";
 }
 
 void
 gossip_keys_obey(struct gossip *g)
 {
     static const char *const verb[] = {
-        [KEYRING_INSTALL] = "make a new key",
+        [KEYRING_INSTALL] = "create a key",
         [KEYRING_USE] = "use key",
         [KEYRING_REMOVE] = "remove key",
     };
@@ -93,7 +93,7 @@ gossip_keys_obey(struct gossip *g)
     }
     atomic_store_explicit(&k->asked, KEYRING_NOTHING, memory_order_release);
     if (getrandom(fresh, sizeof fresh, 0) != sizeof fresh) {
-        log_line(LOG_LEVEL_ERROR, "cluster: the system has no random bytes for a key");
+        log_line(LOG_LEVEL_ERROR, "cluster: cannot create a key, no random bytes available");
         return;
     }
     if (id != 0) {
@@ -101,7 +101,7 @@ gossip_keys_obey(struct gossip *g)
     }
     e = control_key(g->control, (enum keyring_change)what, id, fresh, g->config.loop->now, &out);
     explicit_bzero(fresh, sizeof fresh);
-    log_line(e ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO, "cluster: a client tells this node to %s%s%s",
+    log_line(e ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO, "cluster: client request to %s%s%s",
              verb[what], which, failure_text(e));
     gossip_do(g, &out);
     secret_wipe_stack();

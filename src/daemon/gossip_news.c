@@ -65,7 +65,7 @@ seeds_take(struct gossip *g)
     size_t count = seeds_get(g->seeds, addr, &news);
 
     if (news) {
-        log_line(LOG_LEVEL_INFO, "cluster: %zu addresses of seeds", count);
+        log_line(LOG_LEVEL_INFO, "cluster: %zu seed addresses", count);
         control_seeds(g->control, addr, count, g->config.loop->now, &out);
         gossip_do(g, &out);
     }
@@ -116,8 +116,8 @@ join_take(struct gossip *g)
     }
     e = g->seeds != NULL ? seeds_add(g->seeds, list, &d) : gossip_seek(g, list, &d);
     log_line(e ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO,
-             "cluster: a client tells this node to look for members at %s%s%s",
-             log_quote(slice_of(list, strlen(list)), quoted), e ? ", ignored: " : "", d.text);
+             "cluster: client request to join %s%s%s",
+             log_quote(slice_of(list, strlen(list)), quoted), e ? "; ignored: " : "", d.text);
     free(list);
 }
 
@@ -134,8 +134,9 @@ forget_take(struct gossip *g)
     }
     e = control_forget(g->control, id, g->config.loop->now, &out);
     log_line(e ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO,
-             "cluster: a client tells this node to forget node %016llx%s", (unsigned long long)id,
-             e == ERR_DENIED ? ", but that one is back" : e ? ", which has no place any more" : "");
+             "cluster: client request to forget node %016llx%s", (unsigned long long)id,
+             e == ERR_DENIED ? "; refused, the node is alive"
+             : e ? "; ignored, the node is not in the ring" : "");
     gossip_do(g, &out);
 }
 

@@ -69,8 +69,8 @@ double_log(struct gossip *g, const struct cluster_addr *from)
     metric_add(&g->config.node->shared, M_CLUSTER_CONFLICTS, 1);
     if (gossip_may_log(g, &g->double_next)) {
         log_line(LOG_LEVEL_ERROR,
-                 "cluster: another process at %s says that it is this node (%016llx); "
-                 "give each its own node_id or host",
+                 "cluster: another process at %s uses this node's ID (%016llx); give each its "
+                 "own node_id or host",
                  place_print(from, place), (unsigned long long)g->self.id);
     }
 }
@@ -90,7 +90,7 @@ gossip_on_odd(void *arg, const struct cluster_addr *from, const struct peer_hell
     }
     metric_add(&g->config.node->shared, h == NULL ? M_GOSSIP_BAD : M_GOSSIP_STRANGERS, 1);
     if (gossip_may_log(g, &g->odd_next)) {
-        log_line(LOG_LEVEL_WARNING, "cluster: a connection from %s %s, refused",
+        log_line(LOG_LEVEL_WARNING, "cluster: connection from %s %s; refused",
                  place_print(from, place), why);
     }
 }
@@ -100,9 +100,9 @@ static const char *
 failure_text(const struct talks_result *r)
 {
     static const char *const refusal[] = {
-        [PEER_LABEL] = "is of another cluster (cluster_name)",
-        [PEER_VERSION] = "speaks another version",
-        [PEER_PLAIN] = "wants encryption, for which this node needs cluster_keys",
+        [PEER_LABEL] = "belongs to another cluster (cluster_name)",
+        [PEER_VERSION] = "uses an incompatible protocol version",
+        [PEER_PLAIN] = "requires encryption, but this node has no cluster_keys",
         [PEER_KEY] = "has none of this node's keys (cluster_keys)",
     };
 
@@ -110,10 +110,9 @@ failure_text(const struct talks_result *r)
     case TALKS_DONE:
         break;
     case TALKS_FAILED:
-        return r->error != 0 ? strerror(r->error) : "the connection broke";
+        return r->error != 0 ? strerror(r->error) : "connection lost";
     case TALKS_STRANGER:
-        return "is no node of a cluster; a cluster port is meant, by default "
-               "10000 above that of clients";
+        return "is not a cluster port (by default the client port plus 10000)";
     case TALKS_REFUSED:
         return refusal[r->hello.verdict] != NULL ? refusal[r->hello.verdict] : "refuses";
     case TALKS_UNTRUSTED:
@@ -166,12 +165,12 @@ gossip_on_ended(void *arg, const struct talks_result *r)
     }
     if (gossip_may_log(g, failed ? &g->fail_next : &g->wrong_next)) {
         log_line(failed ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING,
-                 "cluster: %s cannot be asked: %s%s; %s",
+                 "cluster: cannot exchange state with %s: %s%s; %s",
                  place_print(&r->addr, place), r->end == TALKS_FAILED ? "" : "it ",
                  failure_text(r),
                  control_is_shut_out(g->control)
-                     ? "this node waits, does not serve, and keeps what is in its data_dir"
-                     : "it is tried again");
+                     ? "waiting without serving, data_dir is kept"
+                     : "retrying");
     }
     if (g->seeds != NULL && g->config.loop->now >= g->refresh_next) {
         g->refresh_next = g->config.loop->now + USEC_PER_SEC;

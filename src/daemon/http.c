@@ -415,7 +415,8 @@ http_open(const struct http_config *config, struct http **ret, struct err_detail
         return err_set(d, e, "failed to serve HTTP at %.80s (http): %.140s", s->admin.http,
                        why.text);
     }
-    log_line(LOG_LEVEL_WARNING, "http: %s is not to be had, so there is no dashboard: %s",
+    log_line(LOG_LEVEL_WARNING,
+             "http: cannot listen on %s: %s; HTTP and the dashboard are disabled",
              s->admin.http, why.text);
     return ERR_OK;
 }
@@ -489,11 +490,11 @@ http_start(struct http *h, struct workers *workers, struct err_detail *d)
         MHD_OPTION_NOTIFY_CONNECTION, http_port_on_connection, &h->port, MHD_OPTION_END);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (h->server == NULL) {
-        return err_set(d, ERR_IO, "cannot start the threads of HTTP");
+        return err_set(d, ERR_IO, "cannot start the HTTP threads");
     }
     http_port_start(&h->port, h->config.loop, h->server);
-    log_line(LOG_LEVEL_INFO, "http: serving at port %u%s", http_port_number(&h->port, 0),
-             h->port.tls != ADDR_TLS_OFF ? ", under TLS" : "");
+    log_line(LOG_LEVEL_INFO, "http: listening on port %u%s", http_port_number(&h->port, 0),
+             h->port.tls != ADDR_TLS_OFF ? " with TLS" : "");
     return ERR_OK;
 }
 

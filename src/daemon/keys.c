@@ -57,7 +57,7 @@ ring_read(const char *path, struct keyring *ret, struct err_detail *d)
     if (e == ERR_IO) {
         return err_set(d, e, "cluster_keys: %.150s: %s", path, strerror(errno));
     }
-    e = e ? err_set(&why, ERR_INVALID, "it is too large")
+    e = e ? err_set(&why, ERR_INVALID, "file too large")
           : keyring_parse(slice_of(text, len), ret, &why);
     explicit_bzero(text, sizeof text);
     if (e) {
@@ -65,8 +65,8 @@ ring_read(const char *path, struct keyring *ret, struct err_detail *d)
     }
     if (st.st_mode & (S_IRWXG | S_IRWXO)) {
         log_line(LOG_LEVEL_WARNING,
-                 "cluster_keys: others than its owner have access to %.150s (mode %03o); who reads "
-                 "it is a node of the cluster", path, (unsigned)st.st_mode & 0777);
+                 "cluster_keys: %.150s is accessible to other users (mode %03o), which lets them "
+                 "join the cluster; run chmod 600", path, (unsigned)st.st_mode & 0777);
     }
     return ERR_OK;
 }
@@ -118,8 +118,8 @@ keys_try(struct keys *k)
     }
     if (error != 0) {
         log_line(LOG_LEVEL_WARNING,
-                 "cluster_keys: %.150s cannot be written: %s; when keys are exchanged this node "
-                 "will not find the others again after a restart", k->path, strerror(error));
+                 "cluster_keys: %.150s is not writable: %s; after a key rotation and a restart "
+                 "this node cannot rejoin", k->path, strerror(error));
     }
     buf_free(&name);
     k->saved = error == 0;
@@ -147,8 +147,8 @@ ring_write(const char *path, const struct keyring *ring)
     }
     if (error != 0) {
         log_line(LOG_LEVEL_WARNING,
-                 "cluster_keys: %.150s cannot be written: %s; the keys have changed, and with "
-                 "those in the file this node may not find the others again", path,
+                 "cluster_keys: cannot save changed keys to %.150s: %s; this node may fail to "
+                 "rejoin after a restart", path,
                  strerror(error));
     }
     buf_free(&name);
@@ -207,7 +207,7 @@ keys_reload(struct keys *k, struct keyring *ret)
     uint32_t found;
 
     if (ring_read(k->path, &ring, &d)) {
-        log_line(LOG_LEVEL_ERROR, "%s; the keys stay as they were", d.text);
+        log_line(LOG_LEVEL_ERROR, "%s; keeping the previous keys", d.text);
         return false;
     }
     found = keyring_digest(&ring);

@@ -188,8 +188,8 @@ static void
 lost_log(struct logger *g, uint64_t *lost)
 {
     if (*lost > 0 && !g->file.failed) {
-        log_line(LOG_LEVEL_WARNING, "log: %llu lines were lost, they came faster than they could "
-                                    "be written", (unsigned long long)*lost);
+        log_line(LOG_LEVEL_WARNING, "log: %llu lines dropped, the output is too slow",
+                 (unsigned long long)*lost);
         *lost = 0;
     }
 }
@@ -261,7 +261,7 @@ path_set(char out[PATH_ROOM], const char *path, struct err_detail *d)
     char here[4096] = "";
 
     if (path[0] != '/' && (getcwd(here, sizeof here - 1) == NULL || here[0] != '/')) {
-        return err_set(d, ERR_IO, "cannot tell where the log file %.200s is: %s", path,
+        return err_set(d, ERR_IO, "cannot resolve the path of the log file %.200s: %s", path,
                        strerror(errno));
     }
     snprintf(out, PATH_ROOM, "%s%s%s", here, here[0] != '\0' ? "/" : "", path);
@@ -352,7 +352,7 @@ logger_start(struct err_detail *d)
     pthread_mutex_unlock(&g->lock);
     log_set_output(g->form, logger_put);
     return g->started ? ERR_OK
-                      : err_set(d, ERR_NOMEM, "cannot start the thread that writes the log");
+                      : err_set(d, ERR_NOMEM, "cannot start the log thread");
 }
 
 bool

@@ -41,8 +41,8 @@ file_read(const char *name, int fd, char *out, size_t *ret_len, struct err_detai
     err_t e;
 
     if (fstat(fd, &st) == 0 && (st.st_mode & S_IROTH) != 0) {
-        log_line(LOG_LEVEL_WARNING, "warning: everybody on this machine can read the passwords in "
-                                    "%s (chmod 600)", name);
+        log_line(LOG_LEVEL_WARNING, "warning: password file %s is world-readable; run chmod 600",
+                 name);
     }
     e = textfile_read(fd, out, FILE_MAX, ret_len);
     if (e == ERR_IO) {
@@ -72,8 +72,8 @@ blanks_warn(const char *name, struct slice text)
         line.len -= line.len > 0 && line.ptr[line.len - 1] == '\r';
         if (colon && (has_blank_end(slice_of(line.ptr, user_len)) ||
                       has_blank_end(slice_from(line, user_len + 1)))) {
-            log_line(LOG_LEVEL_WARNING, "warning: auth_file: line %u of %s: the name or the "
-                                        "password begins or ends with a blank, which is part of it",
+            log_line(LOG_LEVEL_WARNING, "warning: auth_file: line %u of %s: name or password "
+                     "begins or ends with whitespace; it counts as part of the value",
                      number, name);
         }
     }
@@ -156,9 +156,10 @@ logins_reload(struct node *n)
         return;
     }
     if (logins_read(n->settings, n->auth, &count, &d)) {
-        log_line(LOG_LEVEL_ERROR, "%s; the users stay as they were", d.text);
+        log_line(LOG_LEVEL_ERROR, "%s; keeping the previous users", d.text);
     } else {
-        log_line(LOG_LEVEL_INFO, "auth: %u users from now on, who is logged in stays so", count);
+        log_line(LOG_LEVEL_INFO, "auth: %u users loaded; authenticated connections stay open",
+                 count);
     }
 }
 
@@ -169,8 +170,8 @@ refusal_log(const struct login_note *n, uint64_t missed)
 {
     static const char *const why[] = { /* of each verdict that is a refusal */
         [AUTH_WRONG] = "wrong password",
-        [AUTH_NOBODY] = "nobody has that name and password",
-        [AUTH_TOO_MANY] = "too many were wrong (failed_logins), this one was not looked at",
+        [AUTH_NOBODY] = "invalid user name or password",
+        [AUTH_TOO_MANY] = "too many failures (failed_logins); password not checked",
     };
     struct log_field field[3];
     char from[CONN_IP_TEXT] = "a Unix socket";

@@ -83,7 +83,7 @@ memfile_open(struct memfile *m, const struct settings *s, bool in_cluster,
         return e;
     }
     if (in_cluster) {
-        log_line(LOG_LEVEL_WARNING, "memory file %s: a node of a cluster starts empty all the same",
+        log_line(LOG_LEVEL_WARNING, "memory file %s: not reused in a cluster; starting empty",
                  m->path);
         m->is_lost = true;
     }
@@ -103,7 +103,7 @@ adoption_log(const struct memfile *m, const struct store_adopted *got, usec_t be
 
     if (got->warm) {
         log_line(LOG_LEVEL_INFO,
-                 "memory file %s: %llu items are back after %lld ms, left %lld s ago", m->path,
+                 "memory file %s: %llu items restored in %lld ms, saved %lld s ago", m->path,
                  (unsigned long long)got->items, (long long)((now - begin) / USEC_PER_MSEC),
                  (long long)((now - got->until) / USEC_PER_SEC));
     } else {
@@ -111,7 +111,7 @@ adoption_log(const struct memfile *m, const struct store_adopted *got, usec_t be
                  "memory file %s: the cache starts empty because %s", m->path, got->why.text);
     }
     if (got->lost > 0) {
-        log_line(LOG_LEVEL_WARNING, "memory file %s: %llu items were damaged and are lost", m->path,
+        log_line(LOG_LEVEL_WARNING, "memory file %s: %llu damaged items dropped", m->path,
                  (unsigned long long)got->lost);
     }
 }
@@ -147,7 +147,7 @@ memfile_save(struct memfile *m, struct node *n)
     m->is_used = false;
     node_retire(n);
     if (store_save(n->store, &d)) {
-        log_line(LOG_LEVEL_ERROR, "memory file %s: %s; the next start will be with an empty cache",
+        log_line(LOG_LEVEL_ERROR, "memory file %s: %s; the cache will be empty after a restart",
                  m->path, d.text);
     }
 }

@@ -63,17 +63,19 @@ member_log(const struct control *c, const struct control_note *n)
                  place_print(&n->info.addr, place));
         return;
     case SWIM_SUSPECTED:
-        log_line(LOG_LEVEL_INFO, "cluster: %s does not answer, says %s; it has time to object", who,
+        log_line(LOG_LEVEL_INFO, "cluster: %s suspected, reported by %s", who,
                  id_name(c, n->from, from));
         return;
     case SWIM_REFUTED:
-        log_line(LOG_LEVEL_INFO, "cluster: %s is alive after all", who);
+        log_line(LOG_LEVEL_INFO, "cluster: %s is alive, suspicion refuted", who);
         return;
     case SWIM_DIED:
         log_line(LOG_LEVEL_WARNING,
-                 "cluster: %s is dead, says %s; its keys are %s until it is back, %u members", who,
+                 "cluster: %s declared dead by %s; %s; %u members left", who,
                  id_name(c, n->from, from),
-                 control_view(c)->replicas > 1 ? "served by others" : "misses", members_alive(c));
+                 control_view(c)->replicas > 1 ? "replicas serve its keys"
+                                               : "its keys miss until it is back",
+                 members_alive(c));
         return;
     case SWIM_RETURNED:
         /* Of whom a warning said that it is dead, who read it is told that it is back. */
@@ -84,20 +86,20 @@ member_log(const struct control *c, const struct control_note *n)
         log_line(LOG_LEVEL_INFO, "cluster: %s left, %u members", who, members_alive(c));
         return;
     case SWIM_FORGOTTEN:
-        log_line(LOG_LEVEL_INFO, "cluster: %s is not asked for any more", who);
+        log_line(LOG_LEVEL_INFO, "cluster: %s removed from the member list", who);
         return;
     case SWIM_ACCUSED:
         log_line(LOG_LEVEL_WARNING,
-                 "cluster: this node was held for dead by %s, and objected; is it overloaded, or "
-                 "does a firewall drop UDP?", id_name(c, n->from, from));
+                 "cluster: %s suspected this node or declared it dead; refuted. Check for "
+                 "overload or a firewall that drops UDP", id_name(c, n->from, from));
         return;
     case SWIM_CONFLICT:
         log_line(LOG_LEVEL_ERROR,
-                 "cluster: there are two of %s, another at %s; the later one stays out, give each "
-                 "its own node_id", who, place_print(&n->addr, place));
+                 "cluster: duplicate ID of %s at %s; the later node is refused, give each its "
+                 "own node_id", who, place_print(&n->addr, place));
         return;
     case SWIM_REFUSED:
-        log_line(LOG_LEVEL_ERROR, "cluster: %s refused, there are %u members already", who,
+        log_line(LOG_LEVEL_ERROR, "cluster: %s refused, limit of %u members reached", who,
                  members_alive(c));
         return;
     }
@@ -109,22 +111,22 @@ place_text(enum ring_state state, bool same)
 {
     switch (state) {
     case RING_UP:
-        return "acts for its share of the keys";
+        return "is up as primary for its keys";
     case RING_LEAVING:
-        return "is leaving, and acts until others have copied what it holds";
+        return "is leaving; it stays primary until its data is transferred";
     case RING_JOINING:
-        return "is joining, and copies what is to be its own";
+        return "is joining; it receives its share of the data";
     case RING_SYNCING:
-        return same ? "does not act; others serve its keys until it has all copies again"
-                    : "is back, and copies what it missed; others serve its keys meanwhile";
+        return same ? "is out of sync; replicas serve its keys until it has resynced"
+                    : "is back and resyncing; replicas serve its keys meanwhile";
     case RING_DOUBTED:
-        return "does not act, says a minority; others serve its keys unless it objects";
+        return "is declared dead by a minority; replicas serve its keys unless it refutes";
     case RING_LOST:
-        return "is given up; others make the copies that it had";
+        return "is lost; other nodes re-replicate its data";
     case RING_MISSED:
-        return "is given up by a minority, which makes the copies that it had unless it objects";
+        return "is declared lost by a minority, which re-replicates its data unless it refutes";
     }
-    return "has a place";
+    return "is in the ring";
 }
 
 static void
@@ -160,16 +162,16 @@ ring_log(const struct control *c, const struct control_note *n)
         return;
     case RING_OP_REMOVED:
         log_line(op->node == op->proposer ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING,
-                 "ring: %s has no place any more, says %s; its keys are the others' now",
+                 "ring: %s removed by %s; its keys moved to other nodes",
                  member_name(&n->info, name),
                  op->node == op->proposer ? "itself" : id_name(c, op->proposer, from));
         return;
     case RING_OP_PLACEMENT:
         log_line(n->kind == CONTROL_PLACEMENT ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO,
-                 "ring: keys are placed as %s, each on %u nodes%s",
+                 "ring: placement %s, %u replicas%s",
                  known ? placement[op->placement] : "unknown", op->replicas,
                  n->kind == CONTROL_PLACEMENT
-                     ? ", which is not what this node's settings say; the cluster's word counts"
+                     ? "; this node's settings differ and are ignored"
                      : "");
         return;
     }
@@ -186,13 +188,13 @@ seal_text(const struct control_note *n, char out[SEAL_TEXT_MAX])
         return "is not encrypted (cluster_encrypt=require)";
     case ENVELOPE_KEY:
         snprintf(out, SEAL_TEXT_MAX,
-                 "is sealed with key %016llx, which this node does not have (cluster_keys)",
+                 "is encrypted with unknown key %016llx (cluster_keys)",
                  (unsigned long long)n->key);
         return out;
     case ENVELOPE_FORGED:
-        return "is forged, or of another cluster (cluster_name)";
+        return "is forged or belongs to another cluster (cluster_name)";
     case ENVELOPE_REPLAY:
-        return "came before";
+        return "is a replay";
     }
     return "";
 }
@@ -204,14 +206,16 @@ clock_log(const struct control_note *n)
     long long seconds = llabs(clock_round(n->ahead));
 
     if (n->kind == CONTROL_FUTURE && n->ahead != 0) {
-        log_line(LOG_LEVEL_WARNING, "cluster: copies refused, their sender's clock is %lld s ahead "
-                 "(max_clock_ahead); they are missing until the clocks agree", seconds);
+        log_line(LOG_LEVEL_WARNING, "cluster: replicated writes refused, the sender's clock is "
+                 "%lld s ahead (max_clock_ahead); they are missing until the clocks agree",
+                 seconds);
     } else if (n->kind == CONTROL_FUTURE) {
-        log_line(LOG_LEVEL_NOTICE, "cluster: reading the refused copies again");
+        log_line(LOG_LEVEL_NOTICE, "cluster: resyncing the refused writes");
     } else if (n->ahead != 0) {
-        log_line(LOG_LEVEL_WARNING, "cluster: clock of %s is %lld s %s this node's; copies %s it "
-                 "are refused (max_clock_ahead), check NTP", member_name(&n->info, name), seconds,
-                 n->ahead > 0 ? "ahead of" : "behind", n->ahead > 0 ? "from" : "for");
+        log_line(LOG_LEVEL_WARNING, "cluster: clock of %s is %lld s %s this node's; writes "
+                 "replicated %s it are refused (max_clock_ahead), check NTP",
+                 member_name(&n->info, name), seconds,
+                 n->ahead > 0 ? "ahead of" : "behind", n->ahead > 0 ? "from" : "to");
     } else {
         log_line(LOG_LEVEL_NOTICE, "cluster: clock of %s agrees with this node's again",
                  member_name(&n->info, name));
@@ -237,37 +241,37 @@ notes_log(const struct control *c, const struct control_note *n)
         return;
     case CONTROL_DOUBT:
         log_line(n->on ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, n->on
-                     ? "cluster: this node doubts itself, too many others seem to be gone; it does "
-                       "not judge them"
-                     : "cluster: this node does not doubt itself any more");
+                     ? "cluster: too many members unreachable, this node may be isolated; not "
+                       "declaring others dead"
+                     : "cluster: this node is no longer isolated");
         return;
     case CONTROL_MINORITY:
         log_line(n->on ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, n->on
-                     ? "cluster: no majority of the ring is reachable; quorum keys are refused and "
-                       "no node is replaced or added; use \"magpiectl forget\" for nodes that are "
-                       "gone for good"
+                     ? "cluster: no majority of the ring is reachable; quorum keys are refused "
+                       "and no node is replaced or added; use \"magpiectl forget\" for "
+                       "permanently lost nodes"
                      : "cluster: a majority of the ring is reachable again");
         return;
     case CONTROL_OUTAGE:
         log_line(LOG_LEVEL_WARNING, "cluster: not all nodes are back with the same ring; serving "
-                                    "the copies of those that are, which may lack later writes");
+                 "the available replicas, which may lack later writes");
         return;
     case CONTROL_STRANGER:
         log_line(LOG_LEVEL_WARNING,
-                 "cluster: a packet from %s is of another cluster or version, ignored",
+                 "cluster: packet from %s belongs to another cluster or version; ignored",
                  place_print(&n->addr, place));
         return;
     case CONTROL_BAD:
-        log_line(LOG_LEVEL_WARNING, "cluster: a packet from %s is malformed, ignored",
+        log_line(LOG_LEVEL_WARNING, "cluster: packet from %s is malformed; ignored",
                  place_print(&n->addr, place));
         return;
     case CONTROL_SEALED:
-        log_line(LOG_LEVEL_WARNING, "cluster: a packet from %s %s, ignored",
+        log_line(LOG_LEVEL_WARNING, "cluster: packet from %s %s; ignored",
                  place_print(&n->addr, place), seal_text(n, seal));
         return;
     case CONTROL_KEYS:
-        log_line(LOG_LEVEL_INFO, "cluster: there are other keys%s, %016llx seals what is sent",
-                 n->on ? ", says another node" : "", (unsigned long long)n->key);
+        log_line(LOG_LEVEL_INFO, "cluster: keys changed%s; encrypting with key %016llx",
+                 n->on ? " by another node" : "", (unsigned long long)n->key);
         return;
     }
 }
@@ -309,7 +313,7 @@ notes_log_dead(struct notes_dead *last, const struct view *v, usec_t now)
                  "node or run magpiectl forget", count, v->count, member_name(&n->info, name),
                  (long long)((now - n->since) / USEC_PER_SEC));
     } else if (count == 0 && last->count > 0) {
-        log_line(LOG_LEVEL_NOTICE, "cluster: no member is dead any more");
+        log_line(LOG_LEVEL_NOTICE, "cluster: no dead members remain");
     }
     *last = (struct notes_dead){ v->number, v->ring_digest, n ? count : 0, now };
 }

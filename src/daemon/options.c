@@ -154,8 +154,8 @@ options_look_at_file(const struct settings *s, const char *name, int fd)
     struct stat st;
 
     if (s->admin.http_token[0] != '\0' && fstat(fd, &st) == 0 && (st.st_mode & S_IROTH) != 0) {
-        log_line(LOG_LEVEL_WARNING, "warning: everybody on this machine can read http_token in %s "
-                                    "(chmod 640)", name);
+        log_line(LOG_LEVEL_WARNING, "warning: http_token in %s is world-readable; run chmod 640",
+                 name);
     }
 }
 
@@ -265,7 +265,7 @@ options_argv(struct settings *s, const struct table *t, int argc, char **argv, b
         switch (c) {
         case '?':
             /* getopt_long() has named the option; the rest is memcached's, and is no help. */
-            fprintf(stderr, "Illegal argument \"?\"\nmagpied --help says more.\n");
+            fprintf(stderr, "Illegal argument \"?\"\nTry magpied --help.\n");
             return OPTIONS_BAD;
         case 'h':
             return options_help();
@@ -309,7 +309,8 @@ options_gather(struct settings *ret, const struct settings *trial, const struct 
     }
     if (optind < argc) {
         /* memcached takes no notice of them; they are a mistake all the same. */
-        fprintf(stderr, "magpied: warning: argument '%s' is no option, ignored\n", argv[optind]);
+        fprintf(stderr, "magpied: warning: argument '%s' is not an option; ignored\n",
+                argv[optind]);
     }
     if (settings_check(ret, &d) || settings_refuse(ret, &d)) {
         return options_complain(&d);

@@ -24,12 +24,13 @@ path_complete(const char *what, const char *path, char ret[SETTINGS_TEXT_MAX], s
     int len;
 
     if (path[0] != '/' && getcwd(here, sizeof here) == NULL) {
-        return err_set(d, ERR_IO, "%s: cannot tell where %.150s is: %s", what, path,
+        return err_set(d, ERR_IO, "%s: cannot resolve the path %.150s: %s", what, path,
                        strerror(errno));
     }
     len = snprintf(ret, SETTINGS_TEXT_MAX, "%s%s%s", here, here[0] != '\0' ? "/" : "", path);
     return len < SETTINGS_TEXT_MAX ? ERR_OK
-                                   : err_set(d, ERR_RANGE, "%s: %.150s is too far from the root",
+                                   : err_set(d, ERR_RANGE,
+                                             "%s: the absolute path of %.150s is too long",
                                              what, path);
 }
 
@@ -72,8 +73,8 @@ paths_check(const struct settings *s)
             (void)close(fd);
         } else if (path[0] != '\0') {
             log_line(LOG_LEVEL_WARNING,
-                     "warning: %s: the user that the node runs as (-u) cannot read %.150s again: "
-                     "%s; a reload will fail", row->name, path, strerror(errno));
+                     "warning: %s: the service user (-u) cannot read %.150s: %s; a reload will "
+                     "fail", row->name, path, strerror(errno));
         }
     }
 }

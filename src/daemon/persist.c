@@ -42,7 +42,8 @@ persist_make_dir(const struct settings *s, uid_t uid, gid_t gid)
     const char *path = s->disk.data_dir;
 
     if (path[0] != '\0' && mkdir(path, 0700) == 0 && chown(path, uid, gid) != 0) {
-        log_line(LOG_LEVEL_WARNING, "disk: %s cannot be given to user %u: %s", path, (unsigned)uid,
+        log_line(LOG_LEVEL_WARNING, "disk: cannot change the owner of %s to user %u: %s",
+                 path, (unsigned)uid,
                  strerror(errno));
     }
 }
@@ -86,7 +87,8 @@ persist_open(const struct persist_config *config, struct persist **ret, struct e
     }
     if (!e) {
         config->node->journal = journal_new(&journal);
-        e = config->node->journal == NULL ? err_set(d, ERR_NOMEM, "out of memory for the journal")
+        e = config->node->journal == NULL ? err_set(d, ERR_NOMEM,
+                                                    "out of memory for the write-ahead log")
                                           : ERR_OK;
     }
     if (e) {

@@ -16,8 +16,8 @@ dir_start_over(struct datadir *dir, enum aside_why why, struct err_detail *d)
     err_t e = datadir_set_aside(dir, why, clock_wall() / USEC_PER_SEC, folder, &removed, d);
 
     if (!e && removed) {
-        log_line(LOG_LEVEL_WARNING, "disk: the disk is full; the oldest segment of the log was "
-                                    "removed to make room for the folder %s/%s",
+        log_line(LOG_LEVEL_WARNING,
+                 "disk: no space left; removed the oldest write-ahead log segment to create %s/%s",
                  dir->vfs->path, folder);
     }
     return e;
@@ -37,8 +37,8 @@ asides_tell(struct vfs *v)
         const struct aside *a = &there.list[i];
 
         log_line(LOG_LEVEL_NOTICE,
-                 "disk: %.1f MB lie aside in %s/%s, because %s; \"magpiectl restore %s/%s\" brings "
-                 "them back, \"rm -r\" removes them",
+                 "disk: %.1f MB set aside in %s/%s, because %s; \"magpiectl restore %s/%s\" "
+                 "restores them, \"rm -r\" removes them",
                  MB(a->bytes), v->path, a->name, aside_text(a->why), v->path, a->name);
     }
     aside_free(&there);
@@ -57,9 +57,8 @@ persist_aside_open(struct vfs *v, const struct settings *s, uint64_t node, const
         e = e ? e : datadir_open(v, node, name, ret, d);
     }
     if (!e && ret->behind) {
-        log_line(LOG_LEVEL_WARNING, "disk: the last run ended while its disk did not take what was "
-                                    "written: the files in %s may be old; they are set aside and "
-                                    "the node starts empty", v->path);
+        log_line(LOG_LEVEL_WARNING, "disk: the last run ended during a disk failure, the files "
+                 "in %s may be stale; they are set aside and the node starts empty", v->path);
         e = dir_start_over(ret, ASIDE_BEHIND, d);
     }
     if (!e) {
@@ -86,7 +85,7 @@ oldest_remove(struct datadir *dir, const struct aside *a)
 {
     struct err_detail d = { "" };
 
-    log_line(LOG_LEVEL_WARNING, "disk: there is still too little room; removing %s/%s, %.1f MB",
+    log_line(LOG_LEVEL_WARNING, "disk: still low on space; removing %s/%s, %.1f MB",
              dir->vfs->path, a->name, MB(a->bytes));
     if (aside_remove(dir->vfs, a->name, &d)) {
         log_line(LOG_LEVEL_WARNING, "disk: %s", d.text);
@@ -113,9 +112,9 @@ persist_aside_step(struct datadir *dir, usec_t *warned, usec_t now)
         *warned = 0; /* the next one has its own notice */
     } else {
         log_line(LOG_LEVEL_WARNING,
-                 "disk: less than %d %% of the disk is free, or a write found no room: in %d min "
-                 "the oldest files that lie aside are removed, %.1f MB in %s/%s; \"magpiectl "
-                 "restore\" brings them back",
+                 "disk: less than %d %% free, or a write found no space; in %d min the oldest "
+                 "set-aside files are removed, %.1f MB in %s/%s; \"magpiectl restore\" restores "
+                 "them",
                  PERSIST_ASIDE_FREE, (int)(PERSIST_ASIDE_NOTICE / USEC_PER_SEC / 60),
                  MB(there.list[0].bytes), dir->vfs->path, there.list[0].name);
         *warned = now;

@@ -246,12 +246,12 @@ places_open(struct places *all, const struct settings *settings, unsigned client
 
     all->settings = settings;
     if (wanted == 0 && client_port == 0) {
-        return err_set(d, ERR_INVALID, "without a TCP port for clients a cluster_port is needed");
+        return err_set(d, ERR_INVALID, "cluster_port is required without a TCP client port");
     }
     if (wanted == 0) {
         wanted = (int64_t)client_port + SETTINGS_CLUSTER_OFFSET;
         if (wanted > 65535 && all->settings->net.port > 0) {
-            return err_set(d, ERR_RANGE, "port %u + %d is none, give a cluster_port",
+            return err_set(d, ERR_RANGE, "port %u + %d is out of range; set cluster_port",
                            client_port, SETTINGS_CLUSTER_OFFSET);
         }
     }

@@ -78,10 +78,10 @@ privileges_drop(const struct privileges *p, struct err_detail *d)
                        (unsigned)p->uid, strerror(errno));
     }
     if (geteuid() != 0 && !capabilities_drop()) {
-        return err_set(d, ERR_DENIED, "failed to give up capabilities: %s", strerror(errno));
+        return err_set(d, ERR_DENIED, "failed to drop capabilities: %s", strerror(errno));
     }
     if (p->change && !identity_is(p)) {
-        return err_set(d, ERR_DENIED, "the process can still become another user than %u",
+        return err_set(d, ERR_DENIED, "the process can still switch from user %u to another user",
                        (unsigned)p->uid);
     }
     return ERR_OK;
@@ -93,7 +93,7 @@ privileges_seal(bool core_dumps, struct err_detail *d)
     /* Who has changed the user counts as not to be dumped, unless he says so again. */
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0 ||
         prctl(PR_SET_DUMPABLE, core_dumps ? 1 : 0, 0, 0, 0) < 0) {
-        return err_set(d, ERR_DENIED, "failed to shut the process off: %s", strerror(errno));
+        return err_set(d, ERR_DENIED, "failed to restrict the process: %s", strerror(errno));
     }
     return ERR_OK;
 }

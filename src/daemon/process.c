@@ -170,7 +170,8 @@ process_write_pid(const char *path, uid_t owner, struct err_detail *d)
     if (write(fd, text, (size_t)len) != len) {
         e = err_set(d, ERR_IO, "could not write the pid file %s: %s", path, strerror(errno));
     } else if (owner != (uid_t)-1 && fchown(fd, owner, (gid_t)-1) < 0) {
-        e = err_set(d, ERR_IO, "could not give the pid file %s away: %s", path, strerror(errno));
+        e = err_set(d, ERR_IO, "could not change the owner of the pid file %s: %s",
+                    path, strerror(errno));
     }
     (void)close(fd);
     if (!e) {

@@ -113,7 +113,7 @@ recovery_go_on(void *arg, uint64_t bytes)
     char text[64];
 
     if (recovery_may_tell(all)) {
-        snprintf(text, sizeof text, "%llu MB looked through", (unsigned long long)(bytes >> 20));
+        snprintf(text, sizeof text, "%llu MB scanned", (unsigned long long)(bytes >> 20));
         recovery_tell(text);
     }
     return !atomic_load_explicit(&all->stop, memory_order_relaxed);
@@ -227,8 +227,8 @@ recovery_check_clock(const struct recovery *all)
     usec_t behind = store_time_of(all->sum.version) - wall;
 
     if (behind > CLOCK_SLACK) {
-        log_line(LOG_LEVEL_WARNING, "recovery: the clock is %lld s behind the last write before "
-                 "this start: it is wrong now, or was then. Versions continue from that write",
+        log_line(LOG_LEVEL_WARNING, "recovery: the clock is %lld s behind the last write on "
+                 "disk; versions continue from that write, check NTP",
                  (long long)(behind / USEC_PER_SEC));
     }
 }
@@ -298,8 +298,8 @@ recovery_tell_end(struct recovery *all)
     metric_set(m, M_RECOVERY_TORN, (int64_t)all->sum.torn_bytes);
     metric_set(m, M_RECOVERY_DAMAGED, (int64_t)all->sum.damaged_bytes);
     log_line(all->sum.damaged_bytes > 0 ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
-             "recovery: %lld records of %llu MB in %lld.%03llds; unfinished at the end %llu bytes, "
-             "damaged %llu",
+             "recovery: %lld records of %llu MB in %lld.%03llds; %llu bytes truncated, %llu "
+             "damaged",
              (long long)records, (unsigned long long)(all->sum.bytes >> 20),
              (long long)(took / USEC_PER_SEC), (long long)(took / USEC_PER_MSEC % 1000),
              (unsigned long long)all->sum.torn_bytes, (unsigned long long)all->sum.damaged_bytes);

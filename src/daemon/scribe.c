@@ -319,7 +319,7 @@ scribe_new(const struct scribe_config *config, usec_t now, struct scribe **ret,
     err_t e;
 
     if (s == NULL) {
-        return err_set(d, ERR_NOMEM, "out of memory for the log");
+        return err_set(d, ERR_NOMEM, "out of memory for the write-ahead log");
     }
     pthread_mutex_init(&s->marking, NULL);
     s->config = *config;
@@ -331,7 +331,7 @@ scribe_new(const struct scribe_config *config, usec_t now, struct scribe **ret,
     e = settings_fsync(config->settings, &s->fsync, &s->every, d);
     s->every /= 2; /* nothing is to be lost that is older, and a sync takes its time */
     if (!e && (s->lane == NULL || s->ctx == NULL)) {
-        e = err_set(d, ERR_NOMEM, "out of memory for the log");
+        e = err_set(d, ERR_NOMEM, "out of memory for the write-ahead log");
     }
     if (!e) {
         log.ahead = s->fsync == SETTINGS_FSYNC_ALWAYS ? ZEROS_AHEAD : 0;
@@ -339,7 +339,7 @@ scribe_new(const struct scribe_config *config, usec_t now, struct scribe **ret,
         e = log_open(&log, &s->log, d);
     }
     if (!e && !buf_add(&s->notes, config->notes.ptr, config->notes.len)) {
-        e = err_set(d, ERR_NOMEM, "out of memory for the log");
+        e = err_set(d, ERR_NOMEM, "out of memory for the write-ahead log");
     }
     if (e) {
         scribe_free(s);
@@ -410,10 +410,10 @@ scribe_covered(struct scribe *s, uint64_t lacks)
     if (lacks == scribe_lacks(s) && s->mark != MARK_CURRENT) {
         s->mark = datadir_set_behind(s->config.dir, false, &d) ? MARK_UNSURE : MARK_CURRENT;
         if (s->mark == MARK_UNSURE) {
-            log_line(LOG_LEVEL_ERROR, "disk: %s; a restart would begin empty", d.text);
+            log_line(LOG_LEVEL_ERROR, "disk: %s; the cache would be empty after a restart", d.text);
         } else {
-            log_line(LOG_LEVEL_NOTICE, "disk: a snapshot has what the files lacked, a restart "
-                                       "finds all data again");
+            log_line(LOG_LEVEL_NOTICE,
+                     "disk: snapshot complete; a restart recovers all data again");
         }
     }
     pthread_mutex_unlock(&s->marking);

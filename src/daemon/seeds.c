@@ -103,7 +103,7 @@ gather_host(struct gathering *g, const char *entry, struct err_detail *d)
     err_t e = addr_parse(entry, &spec, &rest, d);
 
     if (!e && (rest != NULL || spec.host[0] == '\0' || spec.port == 0)) {
-        e = err_set(d, ERR_INVALID, "\"%.100s\" is not one place", entry);
+        e = err_set(d, ERR_INVALID, "\"%.100s\" is not a single address", entry);
     }
     return e ? e : gather_spec(g, &spec, d);
 }
@@ -118,7 +118,7 @@ gather_targets(struct gathering *g, const char *name, const unsigned char *answe
     int count;
 
     if (ns_initparse(answer, len, &msg) < 0) {
-        return err_set(d, ERR_CORRUPT, "srv:%.100s: the answer cannot be read", name);
+        return err_set(d, ERR_CORRUPT, "srv:%.100s: malformed DNS response", name);
     }
     count = ns_msg_count(msg, ns_s_an);
     for (int i = 0; i < count && i < SEEDS_SRV_MAX; i++) {
@@ -264,7 +264,7 @@ list_check(const char *list, bool *ret_repeats, struct err_detail *d)
                 return err_set(d, ERR_INVALID, "join: \"%.100s\": %.120s", entry, why.text);
             }
             if (behind != NULL || spec.host[0] == '\0' || spec.port == 0) {
-                return err_set(d, ERR_INVALID, "join: \"%.100s\" is not one place", entry);
+                return err_set(d, ERR_INVALID, "join: \"%.100s\" is not a single address", entry);
             }
             *ret_repeats = *ret_repeats || !place_parse_ip(spec.host, NULL);
         }
@@ -324,10 +324,10 @@ static void
 failures_log(const struct gathering *g, struct err_detail *told, usec_t again)
 {
     if (g->failed > 0 && strcmp(g->why.text, told->text) != 0) {
-        log_line(LOG_LEVEL_WARNING, "seeds: %s (entries that failed: %u); again in %.1fs",
+        log_line(LOG_LEVEL_WARNING, "seeds: %s (%u entries failed); retrying in %.1fs",
                  g->why.text, g->failed, (double)again / (double)USEC_PER_SEC);
     } else if (g->failed == 0 && told->text[0] != '\0') {
-        log_line(LOG_LEVEL_INFO, "seeds: all names are found again, %zu addresses", g->count);
+        log_line(LOG_LEVEL_INFO, "seeds: all names resolve again, %zu addresses", g->count);
     }
     *told = g->failed > 0 ? g->why : (struct err_detail){ "" };
 }
@@ -427,7 +427,7 @@ seeds_start(const struct seeds_config *config, struct seeds **ret, struct err_de
     s->owners = 2;
     if (!thread_start(&s->id, seeds_main, s)) {
         seeds_free(s);
-        return err_set(d, ERR_NOMEM, "cannot start the resolver's thread");
+        return err_set(d, ERR_NOMEM, "cannot start the resolver thread");
     }
     (void)pthread_detach(s->id);
     *ret = s;
@@ -480,7 +480,7 @@ seeds_add(struct seeds *s, const char *list, struct err_detail *d)
     pthread_mutex_lock(&s->lock);
     used = strlen(s->list);
     if (used + 1 + strlen(list) >= sizeof s->list) {
-        e = err_set(d, ERR_RANGE, "join: too many places");
+        e = err_set(d, ERR_RANGE, "join: too many addresses");
     } else {
         (void)snprintf(s->list + used, sizeof s->list - used, ",%s", list);
         s->repeats = s->repeats || repeats;

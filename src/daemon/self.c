@@ -54,11 +54,11 @@ static err_t
 name_check(const char *what, const char *name, size_t max, struct err_detail *d)
 {
     if (strlen(name) > max) {
-        return err_set(d, ERR_RANGE, "%s has at most %zu characters", what, max);
+        return err_set(d, ERR_RANGE, "%s is longer than %zu characters", what, max);
     }
     for (const char *p = name; *p != '\0'; p++) {
         if (*p <= ' ' || *p > '~' || *p == '|') {
-            return err_set(d, ERR_INVALID, "%s has a character that is not allowed", what);
+            return err_set(d, ERR_INVALID, "%s contains an invalid character", what);
         }
     }
     return ERR_OK;

@@ -53,8 +53,8 @@ server_obey(struct server *srv)
         return;
     case NODE_REQUEST_DRAIN:
         if (srv->state != SERVER_LEAVING) {
-            log_line(LOG_LEVEL_INFO, "cluster: a client tells this node to drain; it ends when the "
-                                     "others have copied what it holds");
+            log_line(LOG_LEVEL_INFO, "cluster: client request to drain; this node exits when its "
+                     "data is transferred");
             server_begin_stop(srv, true);
         }
         return;
@@ -77,7 +77,7 @@ server_on_signal(struct ev_loop *ev, struct ev_signal *w, int events)
     (void)events;
     if (w->signum == SIGHUP) {
         log_line(LOG_LEVEL_INFO, "signal: HUP, %s",
-                 logger_has_file() ? "the log begins anew" : "files are read again");
+                 logger_has_file() ? "reopening the log" : "reloading files");
         logger_reopen();
         logins_reload(srv->node);
         gossip_keys_reload(srv->gossip);
@@ -90,13 +90,13 @@ server_on_signal(struct ev_loop *ev, struct ev_signal *w, int events)
     if (srv->state == SERVER_LEAVING && !srv->signalled) {
         /* A client has drained it, and a service manager stops what ends by itself. */
         srv->signalled = true;
-        log_line(LOG_LEVEL_INFO, "signal: %s, stopping already; another one ends it at once",
+        log_line(LOG_LEVEL_INFO, "signal: %s, already stopping; another signal exits immediately",
                  strsignal(w->signum));
         return;
     }
     srv->signalled = true;
     log_line(LOG_LEVEL_INFO, "signal: %s, stopping%s", strsignal(w->signum),
-             w->signum == SIGUSR1 ? " after the last answers" : "");
+             w->signum == SIGUSR1 ? " after pending replies" : "");
     server_begin_stop(srv, w->signum == SIGUSR1);
 }
 

@@ -51,8 +51,8 @@ note_log(const struct worker *w, const struct slow_note *n, uint64_t missed)
         field[count++] = (struct log_field){ .name = "not_logged", .number = (int64_t)missed };
     }
     log_fields(LOG_LEVEL_WARNING, field, count, "slow: %s took longer than slow_log",
-              n->commands > 1 ? "several commands together, of which one is named,"
-              : n->node != 0  ? "a command at another node"
+              n->commands > 1 ? "a batch of commands (one is shown)"
+              : n->node != 0  ? "a forwarded command"
                               : "a command");
 }
 

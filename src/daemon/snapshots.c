@@ -134,7 +134,7 @@ snapshots_take(struct snapshots *all, uint64_t number, bool last, struct err_det
     }
     if (!writer_sync(all->config.writer)) { /* it must not be ahead of the log: disk/snapshot.h */
         capture_drop(&c);
-        return err_set(d, ERR_IO, "the log could not be synced");
+        return err_set(d, ERR_IO, "cannot sync the write-ahead log");
     }
     e = capture_end(&c, &sum, d);
     if (!e) {
@@ -155,7 +155,8 @@ snapshots_failed(struct snapshots *all, usec_t started, const struct err_detail 
     all->retry_urgent = now + RETRY_FACTOR * (now - started);
     if (now >= all->log_next) {
         all->log_next = now + RETRY_EVERY;
-        log_line(LOG_LEVEL_ERROR, "disk: no snapshot, the log goes on: %s", d->text);
+        log_line(LOG_LEVEL_ERROR, "disk: snapshot failed: %s; the write-ahead log continues",
+                 d->text);
     }
 }
 
@@ -324,7 +325,7 @@ snapshots_start(const struct snapshots_config *config, struct snapshots **ret, s
             store_ctx_free(all->ctx);
         }
         free(all);
-        return err_set(d, ERR_NOMEM, "cannot start the thread for snapshots");
+        return err_set(d, ERR_NOMEM, "cannot start the snapshot thread");
     }
     *ret = all;
     return ERR_OK;
@@ -345,8 +346,8 @@ snapshots_stop(struct snapshots *all, bool last)
         snapshots_renew(all, true);
     }
     if (last && !scribe_is_true(scribe)) {
-        log_line(LOG_LEVEL_ERROR, "disk: there is no whole snapshot, and the log lacks what was "
-                                  "changed: the next start begins empty");
+        log_line(LOG_LEVEL_ERROR, "disk: no complete snapshot and write-ahead log incomplete; "
+                 "the cache will be empty after a restart");
     }
     store_ctx_free(all->ctx);
     free(all);

@@ -68,7 +68,8 @@ startup_finish_as_root(struct startup *st)
     }
     if (p->change && s->net.unix_socket[0] != '\0' &&
         chown(s->net.unix_socket, p->uid, p->gid) < 0) {
-        err_set(&d, ERR_DENIED, "failed to give the UNIX socket to user %u", (unsigned)p->uid);
+        err_set(&d, ERR_DENIED, "failed to change the owner of the UNIX socket to user %u",
+                (unsigned)p->uid);
         return startup_fail(&d, EX_OSERR);
     }
     return 0;

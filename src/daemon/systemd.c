@@ -79,7 +79,7 @@ systemd_notify(const char *state)
     sent = sendto(fd, state, strlen(state), MSG_NOSIGNAL, (const struct sockaddr *)&sa,
                   (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len));
     if (sent < 0) {
-        log_line(LOG_LEVEL_WARNING, "systemd: cannot tell %s: %s", path, strerror(errno));
+        log_line(LOG_LEVEL_WARNING, "systemd: cannot notify %s: %s", path, strerror(errno));
     }
     (void)close(fd);
 }

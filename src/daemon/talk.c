@@ -213,12 +213,12 @@ talk_judge(const struct talk *k)
 }
 
 static const char *const odd_words[] = {
-    [PEER_WELCOME] = "does not speak as a node",
-    [PEER_LABEL] = "is of another cluster (cluster_name)",
-    [PEER_VERSION] = "speaks another version",
+    [PEER_WELCOME] = "does not use the cluster protocol",
+    [PEER_LABEL] = "belongs to another cluster (cluster_name)",
+    [PEER_VERSION] = "uses an incompatible protocol version",
     [PEER_BUSY] = "",
-    [PEER_SELF] = "says that it is this node",
-    [PEER_PLAIN] = "does not encrypt what it says (cluster_keys)",
+    [PEER_SELF] = "uses this node's ID",
+    [PEER_PLAIN] = "does not use encryption (cluster_keys)",
     [PEER_KEY] = "has a certificate, but none of this node's keys (cluster_keys)",
 };
 

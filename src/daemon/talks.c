@@ -145,7 +145,7 @@ talk_open(struct talk *k)
         return talk_shake(k);
     }
     t->ops->odd(t->arg, &k->addr, NULL, PEER_WELCOME,
-                "encrypts, and this node has no cluster_keys");
+                "requires encryption, but this node has no cluster_keys");
     tls_turn_away(k->channel.fd);
     talk_end(k, TALKS_STRANGER, 0);
     return false;

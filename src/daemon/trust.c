@@ -184,7 +184,7 @@ trust_reload(struct trust *t)
         return;
     }
     if (contexts_make(t, &c, &d)) {
-        log_line(LOG_LEVEL_ERROR, "cluster: %s; the certificates stay as they were", d.text);
+        log_line(LOG_LEVEL_ERROR, "cluster: %s; keeping the previous certificates", d.text);
         return;
     }
     (void)pthread_mutex_lock(&t->lock);
@@ -192,8 +192,7 @@ trust_reload(struct trust *t)
     t->contexts = c;
     (void)pthread_mutex_unlock(&t->lock);
     contexts_free(&old);
-    log_line(LOG_LEVEL_INFO, "cluster: the certificates of nodes are read again, for connections "
-                             "to come");
+    log_line(LOG_LEVEL_INFO, "cluster: peer certificates reloaded; new connections use them");
 }
 
 /* -- connections ------------------------------------------------------------------------------- */
@@ -311,14 +310,14 @@ trust_explain(const struct trust *t, const struct tls *tls, int error, char out[
     char why[TLS_ERROR_TEXT];
 
     if (error == ETIMEDOUT) {
-        return "does not go on with TLS";
+        return "did not complete the TLS handshake";
     }
     if (error != EPROTO) { /* who knows nothing of TLS may only close */
-        return "ends TLS at once; has it cluster_keys?";
+        return "closed the connection during the TLS handshake (check its cluster_keys)";
     }
     if (t->settings->peer_cert[0] == '\0') {
         return "has none of this node's keys (cluster_keys), or another cluster_name";
     }
-    snprintf(out, TRUST_TEXT, "does not get through TLS: %.120s", tls_error(tls, why));
+    snprintf(out, TRUST_TEXT, "failed the TLS handshake: %.120s", tls_error(tls, why));
     return out;
 }

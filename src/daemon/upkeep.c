@@ -103,7 +103,7 @@ upkeep_start(struct node *n, struct workers *workers, struct upkeep **ret, struc
     struct upkeep *u = calloc(1, sizeof *u);
 
     if (u == NULL) {
-        return err_set(d, ERR_NOMEM, "out of memory for the upkeep thread");
+        return err_set(d, ERR_NOMEM, "out of memory for the maintenance thread");
     }
     u->node = n;
     u->workers = workers;
@@ -113,7 +113,7 @@ upkeep_start(struct node *n, struct workers *workers, struct upkeep **ret, struc
             store_ctx_free(u->ctx);
         }
         free(u);
-        return err_set(d, ERR_NOMEM, "cannot start the upkeep thread");
+        return err_set(d, ERR_NOMEM, "cannot start the maintenance thread");
     }
     *ret = u;
     return ERR_OK;

@@ -20,11 +20,11 @@ scribe_mark(struct scribe *s, bool first)
     }
     if (s->mark == MARK_UNSURE && first) {
         log_line(LOG_LEVEL_ERROR,
-                 "disk: %s; should the node end now, empty the data directory before it starts "
-                 "again, or it may have old values", d.text);
+                 "disk: %s; if the node stops now, empty the data directory before restarting, "
+                 "or it may serve stale values", d.text);
     } else if (first) {
-        log_line(LOG_LEVEL_WARNING, "disk: the files lack what was changed: until a new snapshot "
-                                    "is whole, a restart would begin empty");
+        log_line(LOG_LEVEL_WARNING, "disk: write-ahead log incomplete; a restart before the next "
+                 "snapshot starts with an empty cache");
     }
 }
 
@@ -84,14 +84,14 @@ void
 wal_errors_begin(struct scribe *s, usec_t now)
 {
     static const char *const words[] = {
-        [SETTINGS_DISK_ERROR_CONTINUE] = "clients are served all the same",
-        [SETTINGS_DISK_ERROR_READONLY] = "writes are refused until it can",
-        [SETTINGS_DISK_ERROR_STOP] = "the node stops",
+        [SETTINGS_DISK_ERROR_CONTINUE] = "still serving clients",
+        [SETTINGS_DISK_ERROR_READONLY] = "refusing writes",
+        [SETTINGS_DISK_ERROR_STOP] = "stopping",
     };
     unsigned what = SETTINGS_LIVE(s->config.settings->disk.on_disk_error);
 
     if (!s->failing) {
-        log_line(LOG_LEVEL_ERROR, "disk: the log cannot be written; %s (on_disk_error)",
+        log_line(LOG_LEVEL_ERROR, "disk: write-ahead log cannot be written; %s (on_disk_error)",
                  words[what]);
         metric_add(s->config.metrics, M_DISK_FAILED, 1);
         s->failing = true;
@@ -113,7 +113,7 @@ void
 wal_errors_end(struct scribe *s)
 {
     if (s->failing) {
-        log_line(LOG_LEVEL_NOTICE, "disk: the log can be written again");
+        log_line(LOG_LEVEL_NOTICE, "disk: write-ahead log can be written again");
         metric_add(s->config.metrics, M_DISK_FAILED, -1);
         s->failing = s->skipped = false;
         journal_refuse(s->config.journal, false);

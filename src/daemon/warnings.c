@@ -29,10 +29,10 @@ warnings_of_certificate(const char *setting, struct tls_life life, struct metric
     enough = enough < DAYS_LEFT * DAY ? enough : DAYS_LEFT * DAY;
     if (life.ends != 0 && left <= 0) {
         log_line(LOG_LEVEL_WARNING,
-                 "warning: %s: the certificate has been over for %lld days; who checks it does not "
+                 "warning: %s: certificate expired %lld days ago; clients that verify it cannot "
                  "connect", setting, (long long)(-left / DAY));
     } else if (life.ends != 0 && left <= enough) {
-        log_line(LOG_LEVEL_WARNING, "warning: %s: the certificate is over in %lld %s", setting,
+        log_line(LOG_LEVEL_WARNING, "warning: %s: certificate expires in %lld %s", setting,
                  (long long)(left / (left < 2 * DAY ? HOUR : DAY)),
                  left < 2 * DAY ? "hours" : "days");
     }

@@ -15,8 +15,8 @@ watchdog_on_time(struct ev_loop *ev, struct ev_timer *timer, int events)
         systemd_notify("WATCHDOG=1");
     } else if (!w->complained) {
         log_line(LOG_LEVEL_WARNING,
-                 "node: a worker has not come round for %.1fs; if it goes on so, the service "
-                 "manager ends this process", w->timer.repeat);
+                 "watchdog: worker thread stalled for %.1fs; the service manager will end the "
+                 "process if this continues", w->timer.repeat);
     }
     w->complained = !works;
 }

@@ -154,7 +154,7 @@ writer_start(const struct writer_config *config, struct writer **ret, struct err
     err_t e;
 
     if (w == NULL) {
-        return err_set(d, ERR_NOMEM, "out of memory for the journal's thread");
+        return err_set(d, ERR_NOMEM, "out of memory for the write-ahead log thread");
     }
     w->config = *config;
     w->most = UINT64_MAX;
@@ -162,7 +162,7 @@ writer_start(const struct writer_config *config, struct writer **ret, struct err
     thread_bed_init(&w->granted);
     e = scribe_new(&scribe, clock_now(), &w->scribe, d);
     if (!e && !thread_worker_start(&w->thread, writer_main, w)) {
-        e = err_set(d, ERR_NOMEM, "cannot start the journal's thread");
+        e = err_set(d, ERR_NOMEM, "cannot start the write-ahead log thread");
     }
     if (e) {
         scribe_free(w->scribe);

@@ -15,9 +15,9 @@
 static const struct {
     const char *word, *text;
 } whys[] = {
-    [ASIDE_BEHIND] = { "-behind", "the disk did not take all that was changed" },
+    [ASIDE_BEHIND] = { "-behind", "disk writes failed" },
     [ASIDE_LATER] = { "-later", "a later version wrote it" },
-    [ASIDE_WHYS] = { "", "the reason is not known" },
+    [ASIDE_WHYS] = { "", "the reason is unknown" },
 };
 
 const char *
@@ -110,7 +110,7 @@ aside_list(struct vfs *v, struct aside_folders *ret, struct err_detail *d)
         aside_free(&l.found);
         return error != 0 ? err_set(d, ERR_IO, "cannot list the data directory %.150s: %s", v->path,
                                     strerror(error))
-                          : err_set(d, ERR_NOMEM, "no memory for the names of folders");
+                          : err_set(d, ERR_NOMEM, "out of memory for directory names");
     }
     if (l.found.count > 0) {
         qsort(l.found.list, l.found.count, sizeof *l.found.list, aside_compare);

@@ -134,8 +134,9 @@ owner_read(struct vfs *v, struct owner *ret, struct err_detail *d)
     }
     if (sscanf(line, "magpie-data 1 node=%16" SCNx64 " name=%255[^\n]", &ret->node, ret->name) <
         1) {
-        return err_set(d, ERR_CORRUPT, "%.130s/owner does not say which node's data this is: if it "
-                       "is this one's, remove that file", v->path);
+        return err_set(d, ERR_CORRUPT,
+                       "%.130s/owner is malformed; remove it if the data belongs to this node",
+                       v->path);
     }
     return ERR_OK;
 }
@@ -187,13 +188,13 @@ owner_check(struct vfs *v, bool is_there, uint64_t node, const char *name, struc
         return e;
     }
     if (owner.node != 0 && node != 0 && owner.node != node) {
-        return err_set(d, ERR_DENIED, "the data directory %.100s is that of node %016" PRIx64
-                       " (%.50s), not of this one, %016" PRIx64 ": give each its own", v->path,
+        return err_set(d, ERR_DENIED, "the data directory %.100s belongs to node %016" PRIx64 " "
+                       "(%.50s), not to this node, %016" PRIx64 "; give each its own", v->path,
                        owner.node, owner.name, node);
     }
     if (owner.name[0] != '\0' && name[0] != '\0' && !has_same_name) {
-        return err_set(d, ERR_DENIED, "the data directory %.70s is that of node \"%.50s\", not of "
-                       "this one, \"%.50s\": give each its own", v->path, owner.name, name);
+        return err_set(d, ERR_DENIED, "the data directory %.70s belongs to node \"%.50s\", not "
+                       "to this node, \"%.50s\"; give each its own", v->path, owner.name, name);
     }
     if (is_there && (owner.node == node || node == 0) && (has_same_name || name[0] == '\0')) {
         return ERR_OK;
@@ -212,8 +213,8 @@ directory_lock(struct vfs *v, struct err_detail *d)
     case 0:
         return ERR_OK;
     case EWOULDBLOCK:
-        return err_set(d, ERR_INUSE, "another process uses the data directory %.100s; \"fuser "
-                       "%.100s\" says which", v->path, v->path);
+        return err_set(d, ERR_INUSE, "another process uses the data directory %.100s; find it "
+                       "with \"fuser %.100s\"", v->path, v->path);
     case EACCES:
     case EPERM:
         return err_set(d, ERR_IO, "cannot write to the data directory %.100s: %s; it must belong "
@@ -305,8 +306,8 @@ datadir_open(struct vfs *v, uint64_t node, const char *name, struct datadir *ret
 
     *ret = (struct datadir){ .vfs = v, .node = node };
     if (e == ERR_OK && !c.has_owner && c.stranger[0] != '\0') {
-        return err_set(d, ERR_DENIED, "%.120s is no data directory, but has other files in it "
-                       "(%.40s): name one that is empty or missing", v->path, c.stranger);
+        return err_set(d, ERR_DENIED, "%.120s is not a data directory and contains other files "
+                       "(%.40s); use an empty or new directory", v->path, c.stranger);
     }
     e = e != ERR_OK ? e : directory_lock(v, d);
     /* Once more: until now it may have been another process's. */

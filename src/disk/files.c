@@ -60,7 +60,7 @@ files_list(struct vfs *v, struct files *ret, struct err_detail *d)
         files_free(&l.files);
         return error != 0 ? err_set(d, ERR_IO, "the data directory cannot be listed: %s",
                                     strerror(error))
-                          : err_set(d, ERR_NOMEM, "no memory for the names of files");
+                          : err_set(d, ERR_NOMEM, "out of memory for file names");
     }
     if (l.files.count > 0) {
         qsort(l.files.list, l.files.count, sizeof *l.files.list, file_compare);

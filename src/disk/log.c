@@ -148,7 +148,7 @@ log_begin_segment(struct log *l, struct err_detail *d)
      * something is left under it. */
     l->dir->next += error == 0 || error == EEXIST;
     if (error != 0) {
-        return log_fail(l, error, "make", d);
+        return log_fail(l, error, "create", d);
     }
     l->error = 0;
     l->has_new_name = true;

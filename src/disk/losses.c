@@ -46,8 +46,9 @@ void
 loss_describe(const struct loss *loss, const char *name, struct err_detail *ret)
 {
     if (loss->is_mended) {
-        (void)err_set(ret, ERR_CORRUPT, "%s, offset %llu: a byte of this block was wrong; nothing "
-                      "is lost", name, (unsigned long long)loss->offset);
+        (void)err_set(ret, ERR_CORRUPT,
+                      "%s, offset %llu: corrected one corrupt byte; no data lost",
+                      name, (unsigned long long)loss->offset);
         return;
     }
     (void)err_set(ret, ERR_CORRUPT, "%s, offset %llu: %llu bytes are damaged%s%s", name,

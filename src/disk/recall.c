@@ -59,7 +59,7 @@ recall_go_on(struct recall *r, uint64_t bytes, struct err_detail *d)
     r->told_at = r->looked;
     return r->config.go_on(r->config.arg, r->looked)
                ? ERR_OK
-               : err_set(d, ERR_TIMEOUT, "the data directory was not read to its end");
+               : err_set(d, ERR_TIMEOUT, "the data directory was not read completely");
 }
 
 /* -- files ------------------------------------------------------------------------------------- */
@@ -82,7 +82,7 @@ file_open(struct recall *r, struct files_file *f, struct walk *w, bool *ret_dama
     f->head = w->head;
     if (f->head.node != expected.node && f->head.node != 0 && expected.node != 0) {
         walk_close(w);
-        return err_set(d, ERR_CORRUPT, "%s is of another node, %016llx", name,
+        return err_set(d, ERR_CORRUPT, "%s belongs to another node, %016llx", name,
                        (unsigned long long)f->head.node);
     }
     return ERR_OK;
@@ -174,7 +174,7 @@ entry_salvage(struct recall *r, const struct entry *e)
 static err_t
 out_of_memory(struct err_detail *d)
 {
-    return err_set(d, ERR_NOMEM, "no memory for recovery");
+    return err_set(d, ERR_NOMEM, "out of memory for recovery");
 }
 
 /* -- the log ----------------------------------------------------------------------------------- */
@@ -242,7 +242,7 @@ losses_judge(struct recall *r, const struct losses *l, const struct files_file *
     }
     if (torn > 0 && !e) {
         r->sum.torn_bytes += torn;
-        recall_report(r, "%s, offset %llu: %llu bytes were being written at the end, and are cut",
+        recall_report(r, "%s, offset %llu: incomplete last write; %llu bytes truncated",
                       name, (unsigned long long)first, (unsigned long long)torn);
     }
     return e;
@@ -388,7 +388,7 @@ recall_snapshot(struct recall *r, struct files_file *f, bool *ret_whole, struct 
     *ret_whole = false;
     w.heads_only = true;
     datadir_name(f->head.kind, f->head.number, false, name);
-    e = is_damaged ? recall_complain(r, FILE_HEAD, d, "%s, offset 0: its head is damaged", name)
+    e = is_damaged ? recall_complain(r, FILE_HEAD, d, "%s, offset 0: damaged header", name)
                    : ERR_OK;
     while (!e && !*ret_whole && (found = walk_next(&w)) != WALK_END) {
         struct loss loss = loss_found(&w);
@@ -410,7 +410,7 @@ recall_snapshot(struct recall *r, struct files_file *f, bool *ret_whole, struct 
         }
     }
     if (!e && !*ret_whole) {
-        e = recall_complain(r, 0, d, "%s is not whole: it has no index", name);
+        e = recall_complain(r, 0, d, "%s is incomplete, it has no index", name);
     }
     walk_close(&w);
     return e;
@@ -491,7 +491,7 @@ recall_open(const struct recall_config *config, struct recall **ret, struct err_
 
     *ret = NULL;
     if (!r) {
-        return err_set(d, ERR_NOMEM, "no memory for reading the data directory");
+        return err_set(d, ERR_NOMEM, "out of memory for reading the data directory");
     }
     r->config = *config;
     e = files_list(config->dir->vfs, &r->files, d);

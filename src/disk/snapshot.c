@@ -210,7 +210,7 @@ snapshot_end(struct snapshot **s, const struct block *flushes, struct snapshot_s
     e = e != ERR_OK ? e : name_give(taken, d);
     if (e == ERR_OK) {
         int error = v->ops->sync_names(v);
-        e = error != 0 ? snapshot_fail(taken, error, "keep the name of", d) : ERR_OK;
+        e = error != 0 ? snapshot_fail(taken, error, "sync the directory of", d) : ERR_OK;
     }
     if (e == ERR_OK) {
         *ret = (struct snapshot_sum){ .records = taken->records, .bytes = taken->file.end };

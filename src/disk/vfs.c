@@ -289,8 +289,8 @@ directory_make(const char *path, struct err_detail *d)
         if (errno == EEXIST) {
             return ERR_OK;
         }
-        return err_set(d, ERR_IO, "cannot make the directory %.150s: %s%s", path, strerror(errno),
-                       errno == ENOENT ? "; the one it lies in is missing" : "");
+        return err_set(d, ERR_IO, "cannot create the directory %.150s: %s%s", path, strerror(errno),
+                       errno == ENOENT ? "; its parent directory is missing" : "");
     }
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int above = fd >= 0 ? openat(fd, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;

@@ -73,7 +73,7 @@ ask_receive(struct ask *a, struct err_detail *d)
     buf_shift(&a->in, a->used);
     a->used = 0;
     if (!buf_reserve(&a->in, CHUNK)) {
-        return err_set(d, ERR_NOMEM, "no memory for the answer");
+        return err_set(d, ERR_NOMEM, "out of memory for the reply");
     }
     do {
         n = channel_recv(&a->link, a->in.ptr + a->in.len, CHUNK);
@@ -112,10 +112,10 @@ ask_line(struct ask *a, struct slice *ret, struct err_detail *d)
         }
         searched = rest.len;
         if (searched > ASK_LINE_MAX) {
-            return err_set(d, ERR_CORRUPT, "%s: a line without an end", a->place);
+            return err_set(d, ERR_CORRUPT, "%s: unterminated line", a->place);
         }
         if (until != 0 && clock_now() > until) {
-            return err_set(d, ERR_TIMEOUT, "%s: no whole line in time", a->place);
+            return err_set(d, ERR_TIMEOUT, "%s: timed out in the middle of a line", a->place);
         }
         until = until != 0 ? until : clock_now() + 2 * a->timeout;
         e = ask_receive(a, d);

@@ -61,7 +61,7 @@ path_connect(const char *path, usec_t timeout, int *ret, struct err_detail *d)
     int fd;
 
     if (strlen(path) >= sizeof sa.sun_path) {
-        return err_set(d, ERR_RANGE, "%s: too long for a socket", path);
+        return err_set(d, ERR_RANGE, "%s: socket path too long", path);
     }
     memcpy(sa.sun_path, path, strlen(path));
     fd = address_connect((const struct sockaddr *)&sa, sizeof sa, timeout);

@@ -90,7 +90,7 @@ listener_adopt(struct listener *l, int fd, struct err_detail *d)
     }
     if (!listens) {
         (void)close(fd);
-        return err_set(d, ERR_INVALID, "descriptor %d is no listening stream socket", fd);
+        return err_set(d, ERR_INVALID, "descriptor %d is not a listening stream socket", fd);
     }
     if (fcntl(fd, F_SETFL, O_NONBLOCK) < 0 || fcntl(fd, F_SETFD, FD_CLOEXEC) < 0) {
         return socket_fail(fd, d, "fcntl()");
@@ -171,7 +171,7 @@ listener_open_unix(struct listener *l, const char *path, unsigned mode, int back
     err_t e;
 
     if (strlen(path) >= sizeof sa.sun_path) {
-        return err_set(d, ERR_INVALID, "the path of a Unix socket has at most %zu characters",
+        return err_set(d, ERR_INVALID, "the Unix socket path is longer than %zu characters",
                        sizeof sa.sun_path - 1);
     }
     strcpy(sa.sun_path, path);

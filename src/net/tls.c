@@ -452,7 +452,7 @@ tls_error(const struct tls *t, char out[TLS_ERROR_TEXT])
     long verdict = SSL_get_verify_result(t->ssl);
     const char *reason = ERR_reason_error_string(t->error);
 
-    snprintf(out, TLS_ERROR_TEXT, "%s%s%s", reason != NULL ? reason : "the connection broke",
+    snprintf(out, TLS_ERROR_TEXT, "%s%s%s", reason != NULL ? reason : "connection lost",
              verdict != X509_V_OK ? ": " : "",
              verdict != X509_V_OK ? X509_verify_cert_error_string(verdict) : "");
     return out;

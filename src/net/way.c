@@ -72,7 +72,7 @@ password_read(const struct way_options *o, struct buf *ret, struct err_detail *d
     ssize_t n;
 
     if (!buf_reserve(&b, PASSWORD_MAX + 1)) {
-        return err_set(d, ERR_NOMEM, "no memory for a password");
+        return err_set(d, ERR_NOMEM, "out of memory for a password");
     }
     if (o->password_file) {
         n = file_read(o->password_file, b.ptr, PASSWORD_MAX + 1);
@@ -104,7 +104,7 @@ way_learn(struct way *w, const struct way_options *o, way_hello *hello, struct e
 
     if (!e && !hello(&w->hello, slice_of(o->user, strlen(o->user)),
                      slice_of(password.ptr, password.len), &w->welcome)) {
-        e = err_set(d, ERR_NOMEM, "no memory for a login");
+        e = err_set(d, ERR_NOMEM, "out of memory for a login");
     }
     password_free(&password);
     return e;
@@ -162,7 +162,7 @@ way_secure(const struct way *w, const char *place, const char *host, struct chan
 
     c->tls = tls_new(w->tls, c->fd);
     if (!c->tls || !tls_expect(c->tls, w->name ? w->name : host)) {
-        return err_set(d, ERR_NOMEM, "no memory for TLS");
+        return err_set(d, ERR_NOMEM, "out of memory for TLS");
     }
     up = tls_shake(c->tls);
     if (up == 0) {

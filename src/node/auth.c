@@ -126,7 +126,7 @@ file_read(const struct auth *a, struct slice text, line_reader *reads, struct lo
             e = reads(a, line, number, to, d);
         }
     }
-    return e || to->count > 0 ? e : err_set(d, ERR_INVALID, "there is no user in it");
+    return e || to->count > 0 ? e : err_set(d, ERR_INVALID, "the file contains no users");
 }
 
 static err_t

@@ -311,7 +311,7 @@ adopt_items(struct store_ctx *c, const struct keep *keep, struct store_adopted *
     a.claimed = vm_reserve(a.claimed_bytes);
     if (a.claimed == NULL || !vm_commit(a.claimed, a.claimed_bytes)) {
         vm_release(a.claimed, a.claimed_bytes);
-        return err_set(d, ERR_NOMEM, "no memory to read the file");
+        return err_set(d, ERR_NOMEM, "out of memory for reading the file");
     }
     walk_pages(&a, chunk_link);
     batch_link(&a);

@@ -77,9 +77,9 @@ shape_is_same(const struct store *s, const struct keep_shape *had, struct err_de
     if (had->item_size_max != now.item_size_max) {
         what = "the largest item (-I)";
     } else if (had->no_cas != now.no_cas) {
-        what = "whether clients see a cas (-C)";
+        what = "CAS support (-C)";
     } else if (had->tombstone_life != now.tombstone_life) {
-        what = "how long deletions are remembered (tombstone_life, or being in a cluster)";
+        what = "tombstone lifetime (tombstone_life, or cluster mode)";
     } else if (memcmp(&had->classes, &now.classes, sizeof now.classes) != 0) {
         what = "the sizes of chunks (-f, -n, slab_sizes, slab_chunk_max)";
     } else if (had->first != now.first) {
@@ -87,7 +87,7 @@ shape_is_same(const struct store *s, const struct keep_shape *had, struct err_de
     } else {
         return true;
     }
-    (void)err_set(why, ERR_INVALID, "another setting was in force: %s", what);
+    (void)err_set(why, ERR_INVALID, "a setting changed: %s", what);
     return false;
 }
 
@@ -117,7 +117,7 @@ keep_is_whole(const struct store *s, struct err_detail *why)
     } else if (k->magic != KEEP_MAGIC || k->shape.format != KEEP_FORMAT) {
         wrong = "it was not written by this version";
     } else if (k->sum == 0) {
-        wrong = "who used it last did not end cleanly";
+        wrong = "the last process did not exit cleanly";
     } else if (!shape_is_same(s, &k->shape, why)) {
         return false;
     } else if (keep_bytes(k->pages) > front_bytes(s) || keep_sum(k) != k->sum ||
@@ -178,7 +178,7 @@ take_up(struct store *s, struct metrics *metrics, struct store_adopted *ret, str
     table_expect(&s->table, k->keys);
     struct store_ctx *c = store_ctx_new(s, metrics);
     if (c == NULL) {
-        return err_set(d, ERR_NOMEM, "no memory to read the file");
+        return err_set(d, ERR_NOMEM, "out of memory for reading the file");
     }
     e = adopt_items(c, k, ret, d);
     store_ctx_free(c);
@@ -196,12 +196,12 @@ store_adopt(struct store *s, struct metrics *metrics, struct store_adopted *ret,
     assert(s->config.in_file && s->slab.fresh == s->slab.first);
     *ret = (struct store_adopted){ .items = 0 };
     if (!arena_commit(a, front)) {
-        return err_set(d, ERR_NOMEM, "there is no room for it");
+        return err_set(d, ERR_NOMEM, "not enough disk space");
     }
     ret->is_new = store_keep(s)->magic == 0;
     ret->warm = keep_is_whole(s, &ret->why);
     if (ret->warm && !arena_commit(a, (size_t)store_keep(s)->pages << s->slab.page_shift)) {
-        (void)err_set(&ret->why, ERR_NOMEM, "there is no room for what it held");
+        (void)err_set(&ret->why, ERR_NOMEM, "not enough space for its items");
         ret->warm = false;
     }
     if (!ret->warm && !arena_empty(a, front)) {

@@ -27,11 +27,11 @@ def nobody():
     """
     port, = free_ports(1)
     with Node(0, "--join=127.0.0.1:%d" % port, LOCAL, "--cluster-port=-1") as first:
-        tap.ok(says(first, "serves alone"), "a node that finds nobody says so", first.stderr())
+        tap.ok(says(first, "serving alone"), "a node that finds nobody says so", first.stderr())
         with first.conn() as conn:
             tap.is_(conn.set(b"alone", b"1"), b"STORED\r\n", "and serves")
         with Node(1, "--cluster=yes", LOCAL, "--cluster-port=%d" % port) as second:
-            tap.ok(says(first, "not alone any more"), "and that it is not any more",
+            tap.ok(says(first, "other members found"), "and that it is not any more",
                    first.stderr())
             tap.is_(second.stderr(), "", "who is the first of all has nothing to say")
 
@@ -43,7 +43,7 @@ def strangers():
         with Node(1, "--cluster=yes", "--cluster-name=other", LOCAL,
                   "--cluster-port=%d" % port) as second:
             for node in (first, second):
-                tap.ok(says(node, "of another cluster (cluster_name)"),
+                tap.ok(says(node, "to another cluster (cluster_name)"),
                        "node %d names the setting" % node.index, node.stderr())
             tap.is_(cluster.alive(first)[0], 1, "they stay apart")
 
@@ -54,7 +54,7 @@ def in_order():
     with Node(0, "-v", "--join=127.0.0.1:%d" % port, LOCAL, "--cluster-port=-1") as node:
         tap.ok(says(node, " serves, "), "it says that it serves", node.stderr())
         lines = node.stderr()
-        tap.ok(-1 < lines.find("acts for its share") < lines.find(" serves, "), "with its place", lines)
+        tap.ok(-1 < lines.find("as primary") < lines.find(" serves, "), "after joining", lines)
 
 
 def version_six():

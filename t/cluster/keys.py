@@ -90,7 +90,7 @@ def exposed():
         with Server("-v", "-l", listen, "--host=127.0.0.1", "--cluster=yes",
                     "--cluster-port=-1") as s:
             wait_until(lambda: " serves, " in s.stderr())
-            tap.is_("can read and change all keys" in s.stderr(), want,
+            tap.is_("can read and change all data" in s.stderr(), want,
                     "without keys, at %s: the log %s" % (listen, "warns" if want else "is silent"))
 
 
@@ -147,7 +147,7 @@ def rotate():
         c.agree(3)
         tap.ok(True, "a node that is started again finds the others with its file")
         late = c.add(cluster_keys=old)
-        tap.ok(wait_until(lambda: figures(c)["no_key"] > 0 or "cannot be asked" in
+        tap.ok(wait_until(lambda: figures(c)["no_key"] > 0 or "cannot exchange" in
                           c.node(late).stderr(), AGREE), "who has only the old key is a stranger")
         tap.is_({int(c.node(i).cluster()["members"]) for i in range(3)}, {3}, "and does not join")
         c.kill(late)
@@ -165,7 +165,7 @@ def unsaved():
         text = ctl("keys", "list", node=c.node(0))[1]
         tap.is_([line.split()[0] for line in text.splitlines()
                  if "cannot write its file of keys" in line], [place], "so does keys list")
-        tap.ok("2 cannot be written: " in c.node(2).stderr(), "so does that node's log",
+        tap.ok("/2: File exists; " in c.node(2).stderr(), "so does that node's log",
                c.node(2).stderr())
         tap.is_(json.loads(ctl("--json", "keys", "list", node=c.node(1))[1])["unsaved"], [place],
                 "and keys list, anywhere")
@@ -204,7 +204,7 @@ def by_hand():
         with open(path(2), "w") as out:
             out.write("nonsense\n")
         c.node(2).proc.send_signal(signal.SIGHUP)
-        tap.ok(wait_until(lambda: "the keys stay as they were" in c.node(2).stderr(), AGREE),
+        tap.ok(wait_until(lambda: "keeping the previous keys" in c.node(2).stderr(), AGREE),
                "nonsense changes nothing", c.node(2).stderr())
         tap.is_(len(ring(c.node(2))), 2, "it has its keys")
 
@@ -238,7 +238,7 @@ def shut_out():
             if mistake:
                 for node in c.nodes:
                     tap.ok(wait_until(lambda n=node: "none of this node's keys (cluster_keys), or "
-                                      "another cluster_name; this node waits" in n.stderr(), AGREE),
+                                      "another cluster_name; waiting without" in n.stderr(), AGREE),
                            "node %d says that it waits, and why" % node.index, node.stderr())
                     tap.ok(wait_until(lambda n=node: ctl("sync-status", node=n)[0] == NO, AGREE),
                            "... and that it is not in sync", ctl("sync-status", node=node))
@@ -268,7 +268,7 @@ def without_steps():
         assert ctl("keys", "new", path("sudden")) == (DONE, "")
         c.leave(1)
         c.restart(1, cluster_keys=path("sudden"))
-        tap.ok(wait_until(lambda: "this node waits" in c.node(1).stderr(), AGREE),
+        tap.ok(wait_until(lambda: "waiting without serving" in c.node(1).stderr(), AGREE),
                "a node with keys waits among others without", c.node(1).stderr())
         c.leave(1)
         c.restart(1)

@@ -64,7 +64,7 @@ def stranger(node):
     """A node of another cluster calls."""
     with Node(3, "--join=127.0.0.1:%d" % node.cluster_port, "--cluster-port=-1",
               "--cluster-name=elsewhere", *COMMON) as other:
-        tap.ok(wait_until(lambda: "of another cluster" in other.stderr()),
+        tap.ok(wait_until(lambda: "to another cluster" in other.stderr()),
                "a node of another cluster is refused, and told why", other.stderr())
         tap.ok(wait_until(lambda: node.figure("gossip_strangers") > 0), "which is counted",
                node.cluster())

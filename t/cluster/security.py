@@ -134,7 +134,7 @@ def plain():
                         "with keys he who wants %s in plain is told to encrypt, and nothing else"
                         % name)
             tap.is_(members(c.node(0)), before, "the members are as they were")
-            tap.ok("does not encrypt what it says" in c.node(0).stderr(), "the log says it",
+            tap.ok("does not use encryption" in c.node(0).stderr(), "the log says it",
                    c.node(0).stderr())
 
 
@@ -162,7 +162,7 @@ def other_keys():
         with Cluster(2, "-v", cluster_keys=path) as c:
             intruder(c.node(0), "a node with another key", "has none of this node's keys",
                      "has none of this node's keys", cluster_keys=keys.make("two"))
-            intruder(c.node(1), "a node without keys", "wants encryption", "does not encrypt")
+            intruder(c.node(1), "a node without keys", "requires encryption", "not use encryption")
             added = c.add()
             c.agree(3)
             with c.conn(added) as conn:
@@ -262,14 +262,14 @@ def reloaded(c, ca, good):
     """SIGHUP has a node read its certificate again; one that is not good changes nothing."""
     port, node = c.cluster_ports[0], c.node(0)
     links = node.figure("served")
-    tap.ok("peer_cert: the certificate is over in " in node.stderr(),
+    tap.ok("peer_cert: certificate expires in " in node.stderr(),
            "the log says that the certificate ends soon", node.stderr())
     old, new = seen(port, good), ca.issue("magpie")
     shutil.copy(good.cert, good.cert + ".old")
     shutil.copy(good.key, good.key + ".old")
     shutil.copy(new.cert, good.cert)
     node.proc.send_signal(signal.SIGHUP)  # the key is still that of the old one
-    tap.ok(wait_until(lambda: "the certificates stay as they were" in node.stderr()),
+    tap.ok(wait_until(lambda: "keeping the previous certificates" in node.stderr()),
            "a key that does not belong to the certificate is complained of", node.stderr())
     tap.is_(seen(port, new), old, "... and the old one is shown")
     shutil.copy(new.key, good.key)

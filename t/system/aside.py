@@ -130,7 +130,7 @@ def full_disk():
         with start(disk) as s, s.conn() as c:
             with Filler(disk):
                 c.set(b"big", os.urandom(900000))
-                tap.ok(wait_until(lambda: "the oldest files that lie aside are removed" in
+                tap.ok(wait_until(lambda: "the oldest set-aside files are removed" in
                                   s.stderr()), "there is a warning", s.stderr())
                 tap.is_(len(folders(s)), 1, "the folder is still there")
             code, text = ctl(s, "restore", folders(s)[0]["folder"])

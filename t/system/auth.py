@@ -468,7 +468,7 @@ def together(users):
 
 def starts(folder, users):
     """Files that a node does not start with."""
-    for content, said in (("sesame\n", "line 1 is malformed"), ("", "there is no user in it")):
+    for content, said in (("sesame\n", "line 1 is malformed"), ("", "contains no users")):
         name = os.path.join(folder, "wrong")
         with open(name, "w") as file:
             file.write(content)
@@ -481,13 +481,13 @@ def starts(folder, users):
         file.write("bob:s3cret\ntrailing:s3cret \r\nyaml: s3cret\n\ntab:s3cret\t\nin:my s3cret\r\n"
                    "before :s3cret")
     with Server("-Y", name) as server:
-        lines = re.findall(r"warning: auth_file: line (\d+) of .*blank", server.stderr())
+        lines = re.findall(r"warning: auth_file: line (\d+) of .*whitespace", server.stderr())
         tap.is_(lines, ["2", "3", "5", "7"], "blanks that nobody sees are warned of",
                 server.stderr())
         tap.ok("s3cret" not in server.stderr(), "without the password")
     os.chmod(users, 0o644)
     with Server("-Y", users) as server:
-        tap.ok("everybody on this machine can read" in server.stderr(), "a file for all to read")
+        tap.ok("is world-readable" in server.stderr(), "a file for all to read")
         tap.ok("no TLS" not in server.stderr(), "who listens to this machine alone is not warned")
     with Server("-Y", users, "-l", "0.0.0.0") as server:
         tap.ok("0.0.0.0" in server.stderr() and "no TLS" in server.stderr(),

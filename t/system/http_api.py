@@ -424,7 +424,7 @@ def setting():
             tap.ok("HTTP" not in s.ports, value + " turns it off")
     unsaid = {"MAGPIE_HTTP": None}
     with Server("-v", env=unsaid) as s:  # another program may have the port
-        said = r"http: (serving at port 8080|127\.0\.0\.1:8080 is not to be had)"
+        said = r"http: (listening on port 8080|cannot listen on 127\.0\.0\.1:8080)"
         tap.ok(wait_until(lambda: re.search(said, s.stderr())), "if nothing is said, port 8080 is tried", s.stderr())
     with tempfile.TemporaryDirectory() as folder:
         path = os.path.join(folder, "sock")

@@ -156,13 +156,13 @@ def full():
             tap.ok(wait_until(lambda: "cannot write" in s.stderr()),
                    "who looks at standard error learns that the log's disk is full")
             resource.prlimit(s.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
-            tap.ok(wait_until(lambda: c.ask(b"get later\r\n") and b"lines were lost" in read(path)),
+            tap.ok(wait_until(lambda: c.ask(b"get later\r\n") and b"lines dropped" in read(path)),
                    "when there is room again the log says what it lacks")
         lines = read(path).splitlines(keepends=True)
         odd = [line for line in lines if not re.fullmatch(rb"2\S+Z (info|debug|notice|warning) .+\n", line)]
         tap.is_(odd, [], "all of its lines are whole")
         asked = len([line for line in lines if b"lost" in line and b"get" in line])
-        lost = sum(int(n) for n in re.findall(rb"log: (\d+) lines were lost", read(path)))
+        lost = sum(int(n) for n in re.findall(rb"log: (\d+) lines dropped", read(path)))
         tap.ok(0 < asked < 100 and lost >= 100 - asked, "and those that are missing are counted",
                "%d of 100 are there, %d lost" % (asked, lost))
 
@@ -218,7 +218,7 @@ def stuck():
             tap.is_(c.ask(b"mn\r\n"), b"MN\r\n", "10,000 lines that nobody takes")
             os.set_blocking(reader, True)
             text = b""
-            while b"lines were lost" not in text:
+            while b"lines dropped" not in text:
                 text += os.read(reader, 1 << 20)
                 c.ask(b"mn\r\n")
             tap.ok(True, "when it goes on, the log says what it lacks")

@@ -75,7 +75,7 @@ def clean_stops():
                 ttl = int(c.ask(b"mg mortal t\r\n").split()[1][1:])
                 tap.ok(900 < ttl <= 1000, "and the time left", ttl)
                 tap.is_(c.stats()["curr_items"], "6", "and curr_items")
-                tap.ok("6 items are back" in s.stderr(), "and a line says so", s.stderr())
+                tap.ok("6 items restored" in s.stderr(), "and a line says so", s.stderr())
                 old = int(had[b"plain"][0][2][1:])
                 c.set(b"plain", b"new")
                 new = int(c.ask(b"mg plain c\r\n").split()[1][1:])
@@ -97,7 +97,7 @@ def cold_starts():
     """A crash, other settings and a damaged file."""
     with Place() as place:
         cold(place, "it is new", stop=signal.SIGKILL)
-        cold(place, "did not end cleanly")
+        cold(place, "did not exit cleanly")
         cold(place, "(-m) was 64 MiB and is 128 MiB", "-m", "128")
         cold(place, "(-I)", "-m", "128", "-I", "2m")
         cold(place, "(-C)", "-m", "128", "-I", "2m", "-C")
@@ -123,7 +123,7 @@ def in_a_cluster():
         for _ in range(2):
             with place.server(*cluster) as s, s.conn() as c:
                 tap.is_(c.get(b"plain"), None, "a node of a cluster starts empty")
-                tap.ok("starts empty all the same" in s.stderr(), "and says so", s.stderr())
+                tap.ok("not reused in a cluster" in s.stderr(), "and says so", s.stderr())
                 fill(c)
         tap.is_(os.stat(place.file).st_blocks, 0, "and leaves no memory behind")
         cold(place, "it is new")
@@ -178,7 +178,7 @@ def full_file_system():
             with open(place.dir + "/ballast", "wb", buffering=0) as f:
                 f.write(bytes(30 << 20))  # as far as it goes
             code, said = exits("-l", "127.0.0.1", "-p", "-1", "-e", place.file)
-            tap.ok(code not in (0, None) and "no room" in said, "no room at all is said at once",
+            tap.ok(code not in (0, None) and "not enough" in said, "no room at all is said at once",
                    "code %s: %s" % (code, said))
         finally:
             subprocess.run(["umount", place.dir], check=True)

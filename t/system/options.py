@@ -94,7 +94,7 @@ REFUSED = [
     ("-S -B ascii", "ERROR: You cannot allow the ASCII protocol while using SASL."),
     ("-S -B auto", "ERROR: You cannot allow the ASCII protocol while using SASL."),
     ("-S -U -1", "ERROR: Cannot enable UDP while using binary SASL authentication."),
-    ("-Y /dev/null", "there is no user in it", "memcached lets nobody in"),
+    ("-Y /dev/null", "contains no users", "memcached lets nobody in"),
     ("-Y /nonexistent/users", "/nonexistent/users"),
     ("-Y /dev/null -B binary",
      "ERROR: You cannot allow the BINARY protocol while using ascii authentication tokens."),

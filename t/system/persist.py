@@ -401,7 +401,7 @@ def full_continue():
                 tap.ok(wait_until(lambda: state(s) == "failed"), "it is said so", state(s))
                 tap.is_(c.set(b"first", b"2"), STORED, "writes go on")
                 tap.is_(c.get(b"first"), b"2", "reads too")
-                tap.ok(wait_until(lambda: "restart would begin empty" in s.stderr()), "and in the log",
+                tap.ok(wait_until(lambda: "write-ahead log incomplete" in s.stderr()), "logged",
                        s.stderr())
                 crash(s)
         with start(disk) as again, again.conn() as d:
@@ -411,7 +411,7 @@ def full_continue():
 def full_heals():
     """What the node itself has filled the disk with makes room when it is of no use any more."""
     def check(s, c, disk):
-        tap.ok("restart would begin empty" in s.stderr(), "it was full", s.stderr())
+        tap.ok("write-ahead log incomplete" in s.stderr(), "it was full", s.stderr())
         tap.ok(wait_until(lambda: state(s) == "ok"), "it heals by itself", s.stderr())
         tap.is_(c.set(b"first", b"2"), STORED, "writes go on")
         crash(s)
@@ -434,9 +434,9 @@ def full_briefly():
             value = os.urandom(900000)
             with Filler(disk):
                 c.set(b"big", value)
-                tap.ok(wait_until(lambda: "no snapshot" in s.stderr()), "a snapshot fails",
+                tap.ok(wait_until(lambda: "snapshot failed" in s.stderr()), "a snapshot fails",
                        s.stderr())
-            tap.ok(wait_until(lambda: "finds all data again" in s.stderr(), 5),
+            tap.ok(wait_until(lambda: "recovers all data again" in s.stderr(), 5),
                    "the next does not wait for 10 s", s.stderr())
         crash(s)
         with start(disk) as again, again.conn() as d:
@@ -458,7 +458,7 @@ def full_start():
                 tap.is_(c.get(b"first"), b"1", "what is there")
             crash(s)
             code, text = exits("--data-dir", disk.path, "--on-disk-error", "stop")
-            tap.ok(code not in (0, None) and "the node stops" in text, "unless it is to stop then",
+            tap.ok(code not in (0, None) and "; stopping (" in text, "unless it is to stop then",
                    "%r: %s" % (code, text))
         with start(disk) as s, s.conn() as c:
             tap.is_(c.get(b"first"), b"1", "nothing was lost by that")
@@ -476,7 +476,7 @@ def full_end():
             tap.ok(wait_until(lambda: state(s) == "failed"), "the disk is full", state(s))
             s.proc.terminate()
             s.proc.wait()
-            tap.ok("the next start begins empty" in s.stderr(), "it says so", s.stderr())
+            tap.ok("will be empty after a restart" in s.stderr(), "it says so", s.stderr())
             crash(s)
 
 

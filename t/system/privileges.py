@@ -156,7 +156,7 @@ def readable():
         for mode in (0o640, 0o644):
             os.chmod(file.name, mode)
             with Server("--config=" + file.name) as s:
-                tap.is_("everybody on this machine can read http_token" in s.stderr(),
+                tap.is_("is world-readable; run chmod 640" in s.stderr(),
                         mode == 0o644, "a token in a file of mode %o" % mode)
 
 

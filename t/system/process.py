@@ -492,8 +492,8 @@ def daemon_reload():
             try:
                 os.kill(pid, signal.SIGHUP)
                 log = os.path.join(folder, "log")
-                tap.ok(wait_until(lambda path=log: "read again, for" in contents(path)) and
-                       "1 users from now on" in contents(log), "and reads all again",
+                tap.ok(wait_until(lambda path=log: "reloaded; new" in contents(path)) and
+                       "1 users loaded" in contents(log), "and reads all again",
                        contents(log))
             finally:
                 os.kill(pid, signal.SIGKILL)

@@ -170,7 +170,7 @@ def sealed_by_kernel():
         return
     with Server("-Z", "-I", "8m", *WORLD.words("ssl_kernel_tls")) as s:
         before = connections()
-        tap.is_("no module \"tls\"" in s.stderr(), before is None, "the log says if it cannot")
+        tap.is_("module \"tls\" not" in s.stderr(), before is None, "the log says if it cannot")
         speak(s)
         tap.is_(renewed(s, False), [b"VERSION"] * 2, "a client may have new keys")
         tap.is_(renewed(s, True), [b"VERSION"] * (2 if before is None else 1),
@@ -349,7 +349,7 @@ def refresh():
             with open(files[0], "w") as broken:
                 broken.write("nonsense")
             s.proc.send_signal(signal.SIGHUP)
-            tap.ok(wait_until(lambda: "stay as they were" in s.stderr()), "a broken file is logged",
+            tap.ok(wait_until(lambda: "keeping the prev" in s.stderr()), "a broken file is logged",
                    s.stderr())
             tap.is_(shown_by(s), "node.example", "and changes nothing")
     with Server() as s, s.conn() as c:
@@ -485,13 +485,13 @@ def ending():
     if REFERENCE:
         tap.skip("certificates that end", "memcached says nothing")
         return
-    for issued, want in ((WORLD.expired, "over for 1 days"), (WORLD.node, None),
-                         (WORLD.ours.issue("long.example", days=29.5, age=300), "over in 29 days"),
+    for issued, want in ((WORLD.expired, "expired 1 days"), (WORLD.node, None),
+                         (WORLD.ours.issue("long.example", days=29.5, age=300), "in 29 days"),
                          (WORLD.ours.issue("short.example", days=5, age=9), None),
-                         (WORLD.ours.issue("late.example", days=1.52, age=9), "over in 36 hours")):
+                         (WORLD.ours.issue("late.example", days=1.52, age=9), "in 36 hours")):
         with Server("-Z", "-o", "ssl_chain_cert=" + issued.both) as s:
             said = s.stderr()
-            tap.ok(want in said if want else "over" not in said, "the log: %s" % want, said)
+            tap.ok(want in said if want else "expire" not in said, "the log: %s" % want, said)
 
 
 def datagrams():

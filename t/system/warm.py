@@ -341,7 +341,7 @@ def odd_servers(target):
              (FAILED, summary(gone=1, failed=3)), "3 lines"),
             ("a line without an end", lister([b"a" * 70000]),
              (FAILED, summary(failed=1)), "1 lines"),
-            ("an endless line", lister([b"a" * 200000]), (FAILED, {}), "without an end"),
+            ("an endless line", lister([b"a" * 200000]), (FAILED, {}), "unterminated"),
             ("an error for each key", lister([b"a", b"b"], b"SERVER_ERROR out of it\r\n"),
              (FAILED, summary(failed=2)), "out of it"),
             ("thousands of errors", lister([b"%d" % i for i in range(5000)], b"SERVER_ERROR\r\n"),

@@ -215,11 +215,11 @@ def ill_will():
             time.sleep(0.1)  # this is the fault, not a wait for something
 
     with Liar(lambda: slow(b"x")) as s:
-        refused(ctl(s.port, "version", "--timeout", "1"), "no whole line in time", "byte by byte")
+        refused(ctl(s.port, "version", "--timeout", "1"), "middle of a line", "byte by byte")
     with Liar(lambda: slow(b"STAT a 1\r\n")) as s:
         refused(ctl(s.port, "stats", "--timeout", "1"), "an answer without an end", "row by row")
     with Liar(lambda: endless(b"x")) as s:
-        refused(ctl(s.port, "version"), "a line without an end", "a line without an end")
+        refused(ctl(s.port, "version"), "unterminated line", "a line without an end")
     with Liar(lambda: [b"VA 4294967295 f0\r\n"]) as s:
         refused(ctl(s.port, "get", "k"), "answers: VA", "a value that no server has")
 

@@ -126,7 +126,7 @@ Test(datadir, another_name_is_refused)
     }
     cr_expect(eq(int, datadir_open(&disk.vfs, 7, "", &dir, &detail), ERR_OK));
     cr_expect(eq(int, datadir_open(&disk.vfs, 7, "beta", &dir, &detail), ERR_DENIED));
-    cr_expect(strstr(detail.text, "\"alpha\", not of this one, \"beta\"") != NULL, "%s",
+    cr_expect(strstr(detail.text, "\"alpha\", not to this node, \"beta\"") != NULL, "%s",
               detail.text);
 }
 
@@ -178,9 +178,9 @@ Test(datadir, owners_that_cannot_be_read)
         const char *line, *want;
         err_t error;
     } row[] = {
-        { "", "disk/owner does not say", ERR_CORRUPT },
-        { "something else\n", "disk/owner does not say", ERR_CORRUPT },
-        { "magpie-data 1 node=\n", "disk/owner does not say", ERR_CORRUPT },
+        { "", "disk/owner is malformed", ERR_CORRUPT },
+        { "something else\n", "disk/owner is malformed", ERR_CORRUPT },
+        { "magpie-data 1 node=\n", "disk/owner is malformed", ERR_CORRUPT },
         { "magpie-data 2 whatever\n", "of format 2, which a later version wrote; this one reads "
                                       "formats up to 1", ERR_FORMAT },
     };

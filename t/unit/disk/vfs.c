@@ -238,7 +238,7 @@ Test(vfs, what_is_no_directory)
     cr_expect(eq(int, vfs_open(path, false, &v, &d), ERR_IO));
     cr_expect(strstr(d.text, path) != NULL, "%s", d.text);
     cr_expect(eq(int, vfs_open(path, true, &v, &d), ERR_IO));
-    cr_expect(strstr(d.text, path) != NULL && strstr(d.text, "the one it lies in") != NULL, "%s",
+    cr_expect(strstr(d.text, path) != NULL && strstr(d.text, "parent directory") != NULL, "%s",
               d.text);
     both[0]->ops->close(made(both[0], "file", ""));
     snprintf(path, sizeof path, "%s/data/file", scratch);

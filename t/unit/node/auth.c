@@ -66,8 +66,8 @@ Test(auth, knows_its_users)
 Test(auth, says_what_is_wrong_with_a_file_and_keeps_the_old)
 {
     static const char *const row[][2] = {
-        { "", "there is no user in it" },
-        { "\n\r\n", "there is no user in it" },
+        { "", "the file contains no users" },
+        { "\n\r\n", "the file contains no users" },
         { "a:b\nhush\n", "line 2 is malformed: it should be \"user:password\"" },
         { ":hush\n", "line 1 is malformed: it should be \"user:password\"" },
         { "hush:\n", "line 1 is malformed: it should be \"user:password\"" },

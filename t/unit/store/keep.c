@@ -119,7 +119,7 @@ Test(keep, other_settings_begin_empty)
     EXPECT_COLD(config.item_size_max *= 2, "-I");
     EXPECT_COLD(config.no_cas = true, "-C");
     EXPECT_COLD(config.factor = 1.25, "-f");
-    EXPECT_COLD(config.tombstone_life = 60, "deletions");
+    EXPECT_COLD(config.tombstone_life = 60, "tombstone_life");
     EXPECT_COLD(config.memory_max = (size_t)64 << 40, "address space");
 }
 
@@ -142,7 +142,7 @@ Test(keep, a_crash_begins_empty)
     file_close(&e, false);
     struct store_adopted got = file_open(&e, &config);
     cr_expect_not(got.warm);
-    cr_expect_str_eq(got.why.text, "who used it last did not end cleanly");
+    cr_expect_str_eq(got.why.text, "the last process did not exit cleanly");
     file_close(&e, true);
 }
 
