@@ -787,7 +787,7 @@ noinst_PROGRAMS += doc/tables
 doc_tables_CFLAGS = $(SRC_CFLAGS)
 doc_tables_SOURCES = doc/tables.c
 
-DOC_TABLES = commands metrics probes replies settings
+DOC_TABLES = commands metrics probes settings
 
 docs: doc/tables$(EXEEXT)
 	$(AM_V_GEN)set -e; for table in $(DOC_TABLES); do \
@@ -796,6 +796,8 @@ docs: doc/tables$(EXEEXT)
 	$(SHELL) $(top_srcdir)/doc/files.sh $(top_srcdir) > $(top_srcdir)/doc/files.md
 	$(AM_V_at)AWK='$(AWK)' $(SHELL) $(top_srcdir)/doc/drop-in.sh $(top_srcdir) > doc/drop-in.tmp && \
 	    mv doc/drop-in.tmp $(top_srcdir)/doc/drop-in.md
+	$(AM_V_at)$(PYTHON3) $(top_srcdir)/doc/messages.py $(top_srcdir) > doc/messages.tmp && \
+	    mv doc/messages.tmp $(top_srcdir)/doc/messages.md
 
 EXTRA_DIST += \
 	doc/ARCHITECTURE.md \
@@ -813,6 +815,9 @@ EXTRA_DIST += \
 	doc/http.md \
 	doc/install.md \
 	doc/locks.md \
+	doc/messages.md \
+	doc/messages.py \
+	doc/messages.txt \
 	doc/magpie-bench.1.scd.in \
 	doc/magpiectl.1.scd.in \
 	doc/magpie.conf.5.scd.in \
@@ -824,7 +829,6 @@ EXTRA_DIST += \
 	doc/persistence.md \
 	doc/probes.md \
 	doc/protocol.md \
-	doc/replies.md \
 	doc/security.md \
 	doc/settings.md \
 	doc/simulation.md \
@@ -1679,6 +1683,7 @@ LINT_TESTS = \
 	t/lint/sources \
 	t/lint/symbols \
 	t/lint/hardened \
+	t/lint/messages \
 	t/lint/generated
 
 EXTRA_DIST += \

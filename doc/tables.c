@@ -1,7 +1,7 @@
 /*
  * tables.c - prints the pages of doc/ that are made from the tables of src/vocab.
  *
- * "tables commands|metrics|probes|replies|settings" prints a Markdown page, "tables man"
+ * "tables commands|metrics|probes|settings" prints a Markdown page, "tables man"
  * the options of magpied(1) for scdoc and "tables conf-man" the settings of magpie.conf(5),
  * "tables conf" a configuration file with all defaults.  It includes the tables and links nothing.
  */
@@ -44,14 +44,6 @@ static const struct {
 } probe_rows[] = {
 #define TRACEPOINT(name, count, arguments, help) { #name, arguments, help },
 #include "vocab/probes.def"
-};
-
-static const struct {
-    const char *id, *text, *meta;
-    unsigned    status;
-} reply_rows[] = {
-#define REPLY(id, text, meta, status) { #id, text, meta, status },
-#include "vocab/replies.def"
 };
 
 #define COUNT_OF(array) (sizeof(array) / sizeof(array)[0])
@@ -144,21 +136,6 @@ page_metrics(void)
         cell_print(strncmp(metric_rows[i].kind, "GAUGE", 5) == 0 ? "gauge" : "counter", false);
         cell_print(metric_rows[i].help, false);
         putchar('\n');
-    }
-}
-
-static void
-page_replies(void)
-{
-    page_open("Replies", "Every answer a command can get, from `src/vocab/replies.def`. An empty "
-                         "cell is an answer that is put together or left out.");
-    table_open("reply|text|meta|binary status");
-    for (size_t i = 0; i < COUNT_OF(reply_rows); i++) {
-        printf("|");
-        cell_print(reply_rows[i].id, true);
-        cell_print(reply_rows[i].text, true);
-        cell_print(reply_rows[i].meta, true);
-        printf(" `0x%02x` |\n", reply_rows[i].status);
     }
 }
 
@@ -393,7 +370,7 @@ main(int argc, char **argv)
         void (*print)(void);
     } page[] = {
         { "commands", page_commands }, { "metrics", page_metrics }, { "probes", page_probes },
-        { "replies", page_replies },   { "settings", page_settings }, { "man", page_man },
+        { "settings", page_settings }, { "man", page_man },
         { "conf", page_conf },         { "conf-man", page_conf_man },
     };
 
@@ -403,6 +380,6 @@ main(int argc, char **argv)
             return fflush(stdout) == 0 ? 0 : 1;
         }
     }
-    fprintf(stderr, "usage: tables commands|metrics|probes|replies|settings|man|conf|conf-man\n");
+    fprintf(stderr, "usage: tables commands|metrics|probes|settings|man|conf|conf-man\n");
     return 2;
 }
