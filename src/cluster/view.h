@@ -53,7 +53,7 @@ struct view {
     bool              waits;       /* others may still live by older facts: this node executes
                                       nothing until they have said that they do not */
     struct view      *before;      /* ... but for its keys by this view; NULL: there are none */
-    bool              minority;    /* this node reaches no majority of the ring */
+    bool              minority;    /* it reaches no majority of the ring, or still skips nodes */
     bool              fallback;    /* any node that acts may serve a key whose holders do not */
     bool              orphans;     /* there are keys whose owners all do not act */
     uint64_t          copies;      /* not 0: this node lacks copies that it is to hold, and may read

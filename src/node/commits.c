@@ -43,7 +43,8 @@ holders_reached(const struct worker *w, const struct command *c)
 
         /* The link to a machine without power stands for a while. */
         reached += place[i] == w->view->self ||
-                   (l && l->state == LINK_UP && w->view->node[place[i]].state != MEMBER_DEAD);
+                   (l && l->state == LINK_UP && w->view->node[place[i]].state != MEMBER_DEAD &&
+                    w->view->node[place[i]].place != RING_DOUBTED);
     }
     return reached;
 }

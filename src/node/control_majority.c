@@ -142,7 +142,7 @@ majority_set(struct control *c, enum control_majority is)
         metric_set(c->metrics, M_CLUSTER_MINORITY, minority);
         c->minority_noted = minority;
     }
-    c->view_stale |= (is == CONTROL_MAJORITY_NO) != c->view->minority;
+    c->view_stale |= (is == CONTROL_MAJORITY_NO) != (c->majority == CONTROL_MAJORITY_NO);
     c->majority = is;
 }
 

@@ -68,7 +68,7 @@ view_instruct(struct control *c, struct view *v)
         view_take_over(v, c->view->before ? c->view->before : c->view);
     }
     v->told_from = c->told_from;
-    v->minority = c->majority == CONTROL_MAJORITY_NO;
+    v->minority = c->majority == CONTROL_MAJORITY_NO || c->skipped != 0;
     v->degraded_at = c->degraded ? c->whole_at : 0;
     v->was_away = c->was_away;
     v->keeps_deletions = c->keeps_deletions;

@@ -68,8 +68,9 @@ owed_to(const struct run *r, const struct worker *w, const struct command *c)
     }
     for (unsigned i = 0; i < n; i++) {
         const struct view_node *other = &v->node[place[i]];
+        unsigned site = site_of(&other->info.addr);
 
-        hosts |= other->acts ? 1u << site_of(&other->info.addr) : 0;
+        hosts |= other->acts && site < r->host_count && r->host[site].running ? 1u << site : 0;
     }
     return hosts;
 }
