@@ -72,7 +72,7 @@ chunk_give(struct store_ctx *c, struct item *chunk)
     struct stock *stock = &c->stocks[class_id];
 
     slab_wipe(chunk);
-    if (stock_count(stock) < STOCK_MAX && s->classes[class_id].chunk <= STOCK_CHUNK_MAX &&
+    if (stock->count < STOCK_MAX && s->classes[class_id].chunk <= STOCK_CHUNK_MAX &&
         !slab_is_draining(s, chunk)) {
         stock_push(stock, chunk);
         return;

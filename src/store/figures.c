@@ -60,7 +60,10 @@ class_add_ctxs(struct store *s, uint8_t id, struct store_class_stats *ret)
             continue;
         }
         /* A thread's spare chunks are free, wherever they are kept. */
-        uint64_t spare = stock_count(&c->stocks[id]);
+        uint64_t spare = 0;
+        for (unsigned i = 0; i < STOCK_MAX; i++) {
+            spare += atomic_load_explicit(&c->stocks[id].chunk[i], memory_order_relaxed) != NULL;
+        }
         spare = spare < ret->chunks_used ? spare : ret->chunks_used;
         ret->chunks_used -= spare;
         ret->chunks_free += spare;

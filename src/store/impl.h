@@ -21,37 +21,28 @@
 
 #define VERSION_MS_SHIFT 20 /* what is above in a version are ms */
 
+/* A stack of one thread.  A page move in another thread may take any chunk, and leaves NULL. */
 struct stock {
-    _Atomic uint32_t count;
-    struct item *chunk[STOCK_MAX];
+    uint32_t count;
+    struct item *_Atomic chunk[STOCK_MAX];
 };
-
-static inline uint32_t
-stock_count(const struct stock *st)
-{
-    return atomic_load_explicit(&st->count, memory_order_relaxed);
-}
 
 static inline void
 stock_push(struct stock *st, struct item *chunk)
 {
-    uint32_t n = stock_count(st);
-
-    st->chunk[n] = chunk;
-    atomic_store_explicit(&st->count, n + 1, memory_order_relaxed);
+    atomic_store_explicit(&st->chunk[st->count++], chunk, memory_order_release);
 }
 
 /* NULL if there is none. */
 static inline struct item *
 stock_pop(struct stock *st)
 {
-    uint32_t n = stock_count(st);
+    struct item *chunk = NULL;
 
-    if (n == 0) {
-        return NULL;
+    while (chunk == NULL && st->count > 0) {
+        chunk = atomic_exchange_explicit(&st->chunk[--st->count], NULL, memory_order_relaxed);
     }
-    atomic_store_explicit(&st->count, n - 1, memory_order_relaxed);
-    return st->chunk[n - 1];
+    return chunk;
 }
 
 /* Events of one thread: event.c. */

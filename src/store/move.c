@@ -5,7 +5,7 @@
  * what lies in the others is moved to other chunks of the class (rescue) or evicted.  When all its
  * chunks are free it goes to the pool or to the class that wants it.  The class loses its items of
  * lowest rank, not those that happen to lie in the page.  A page that does not empty (a reader
- * holds a value, a thread's stock a chunk) goes back, and is not chosen again in that second.
+ * holds a value, a writer a chunk) goes back, and is not chosen again in that second.
  */
 #include "store/move.h"
 #include "store/grip.h"
@@ -300,6 +300,31 @@ move_finish(struct store_ctx *c, struct move *m, bool empty)
     m->page = SLAB_NO_PAGE;
 }
 
+/* Takes the page's chunks out of all stocks.  An idle thread would keep them for ever. */
+static void
+stocks_recall(struct store *s, const struct move *m)
+{
+    struct item *found[STORE_CTX_MAX * STOCK_MAX];
+    unsigned count = 0;
+
+    spin_lock(&s->ctx_lock);
+    for (unsigned x = 0; x < STORE_CTX_MAX; x++) {
+        for (unsigned i = 0; s->ctxs[x] != NULL && i < STOCK_MAX; i++) {
+            struct item *_Atomic *place = &s->ctxs[x]->stocks[m->class_id].chunk[i];
+            struct item *chunk = atomic_load_explicit(place, memory_order_relaxed);
+
+            if (chunk != NULL && slab_page_of(&s->slab, chunk) == m->page &&
+                atomic_compare_exchange_strong(place, &chunk, NULL)) {
+                found[count++] = chunk;
+            }
+        }
+    }
+    spin_unlock(&s->ctx_lock);
+    while (count > 0) {
+        slab_give(&s->slab, found[--count]);
+    }
+}
+
 enum move_result
 move_look(struct store_ctx *c, struct move *m, unsigned rounds_max)
 {
@@ -307,9 +332,8 @@ move_look(struct store_ctx *c, struct move *m, unsigned rounds_max)
     struct slab_class *k = &s->classes[m->class_id];
     enum move_result r = MOVE_GOES_ON;
 
-    /* Our own stock must not be what it waits for. */
-    for (struct item *chunk; (chunk = stock_pop(&c->stocks[k->id])) != NULL;) {
-        slab_give(s, chunk);
+    if (k->chunk <= STOCK_CHUNK_MAX) {
+        stocks_recall(c->store, m);
     }
     spin_lock(&k->lock);
     uint32_t free_count = s->pages[m->page].free_count;

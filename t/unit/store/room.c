@@ -60,6 +60,25 @@ Test(room, dead_items_of_any_size_make_room_before_a_live_one_goes)
     }
 }
 
+/* A thread keeps the first chunks that it frees; here one of every page. */
+Test(room, spare_chunks_of_an_idle_thread_do_not_hold_pages_back)
+{
+    struct load_keys old = load_keys_of('o', 500, 6);
+    struct engine e;
+
+    start(&e, 8, true);
+    load_set_all(&e, old);
+    for (int n = 0; n < old.count; n++) {
+        delete_key(&e, old, n * 1747 % old.count);
+    }
+    struct store_ctx *idle = e.ctx;
+    e.ctx = store_ctx_new(e.store, e.row);
+    load_set_all(&e, load_keys_of('n', 4000, 6));
+    cr_expect_eq(engine_metric(&e, M_EVICTIONS), 0);
+    store_ctx_free(idle);
+    engine_fini(&e);
+}
+
 /* Returns the hits in per cent of three random reads a key. */
 static double
 use(struct engine *e, struct load_keys k)
