@@ -98,7 +98,7 @@ file_convert(const struct verbs_call *c, enum verbs_exit *ret, struct err_detail
     if (e) {
         goto out;
     }
-    *ret = config_convert(rows_of(&text), &out, &line, &why) ? VERBS_NO : VERBS_OK;
+    *ret = config_convert_text(rows_of(&text), &out, &line, &why) ? VERBS_NO : VERBS_OK;
     if ((c->given & VERBS_JSON) != 0) {
         say_begin(&s);
         say_text(&s, "file", slice_of(path, strlen(path)));

@@ -271,7 +271,7 @@ rows_write(const struct settings *s, struct buf *out, struct err_detail *d)
 }
 
 err_t
-config_convert(struct slice text, struct buf *out, unsigned *ret_line, struct err_detail *d)
+config_convert_text(struct slice text, struct buf *out, unsigned *ret_line, struct err_detail *d)
 {
     struct converter *c;
     err_t e;

@@ -14,5 +14,5 @@
  * Appends the converted text to *out.  On failure *d names the first error, and *ret_line is its
  * line, or 0 if the error concerns the whole file.
  */
-MUST_CHECK err_t config_convert(struct slice text, struct buf *out, unsigned *ret_line,
-                                struct err_detail *d);
+MUST_CHECK err_t config_convert_text(struct slice text, struct buf *out, unsigned *ret_line,
+                                     struct err_detail *d);
