@@ -78,7 +78,8 @@ node_start(struct demo *d, struct node *n, struct err_detail *detail)
 {
     char port[16], peers[32], name[48], seeds[24 * NODES_MAX], join[sizeof seeds + 16];
     char *own[WORDS_OWN] = { d->program, "-l", HOST, port, peers, name, join,
-                             "--gossip-profile=local", "--replace-after=2s", "--auto-forget=4s" };
+                             "--gossip-profile=local", "--rereplicate-after=2s",
+                             "--remove-dead-after=4s" };
     struct demo_ports_options last; /* they override the user's, which are for the first node */
     char **words = calloc(WORDS_OWN + (size_t)d->word_count + 3, sizeof *words);
     err_t e;

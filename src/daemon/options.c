@@ -27,7 +27,7 @@ extern char **environ;
 struct table {
     char          letters[256];
     struct option row[OPTIONS_LONG_MAX];
-    char          name[SETTINGS][64]; /* of our own long options, with dashes */
+    char          name[OPTIONS_LONG_MAX][64]; /* of our own long options, with dashes */
 };
 
 static void
@@ -58,14 +58,14 @@ table_has(const struct table *t, size_t count, const char *name)
 
 /* Names of settings are long options too, written with "_" or with "-"; memcached's come first. */
 static size_t
-table_add_setting(struct table *t, size_t count, size_t index)
+table_add_setting(struct table *t, size_t count, size_t index, const char *name)
 {
     const struct setting *setting = &setting_table[index];
-    const char *spelling[2] = { setting->name, t->name[index] };
+    const char *spelling[2] = { name, t->name[count] };
     int has_arg = setting->type == SETTING_TYPE_BOOL ? optional_argument : required_argument;
 
-    snprintf(t->name[index], sizeof t->name[index], "%s", setting->name);
-    for (char *c = t->name[index]; *c != '\0'; c++) {
+    snprintf(t->name[count], sizeof t->name[count], "%s", name);
+    for (char *c = t->name[count]; *c != '\0'; c++) {
         *c = *c == '_' ? '-' : *c;
     }
     for (size_t i = 0; i < 2; i++) {
@@ -100,7 +100,10 @@ table_init(struct table *t)
         if (setting->letter != 0) {
             letters_add(t, setting->letter, setting->alone == NULL);
         }
-        count = table_add_setting(t, count, i);
+        count = table_add_setting(t, count, i, setting->name);
+        if (settings_alias(setting) != NULL) {
+            count = table_add_setting(t, count, i, settings_alias(setting));
+        }
     }
 }
 

@@ -224,7 +224,7 @@ restarted_step(struct control *c, usec_t now)
 static void
 depose_step(struct control *c, usec_t now)
 {
-    usec_t after = SETTINGS_LIVE(c->settings->cluster.replace_after);
+    usec_t after = SETTINGS_LIVE(c->settings->cluster.rereplicate_after);
 
     if (!control_majority_decides(c, now) || c->self.phase == PHASE_JOINING) {
         return;
@@ -361,11 +361,11 @@ lost_step(struct control *c, usec_t now)
     }
 }
 
-/* Takes members off the ring that have been dead for auto_forget. */
+/* Takes members off the ring that have been dead for remove_dead_after. */
 static void
 forget_step(struct control *c, usec_t now)
 {
-    usec_t after = SETTINGS_LIVE(c->settings->cluster.auto_forget);
+    usec_t after = SETTINGS_LIVE(c->settings->cluster.remove_dead_after);
     struct control_list gone = { 0 }; /* node_id: the set must not change while it is read */
 
     if (after == 0 || c->leaving || c->self.phase != PHASE_UP ||

@@ -118,7 +118,7 @@ value_send(void *arg, const struct store_record *r, uint8_t class_id)
 {
     struct link *l = arg;
     struct offers *o = l->peers->offers;
-    uint64_t rate = SETTINGS_LIVE(l->peers->worker->node->settings->cluster.copy_rate);
+    uint64_t rate = SETTINGS_LIVE(l->peers->worker->node->settings->cluster.resync_rate);
 
     (void)class_id;
     o->failed |= !frame_add(l, r, true);

@@ -180,7 +180,7 @@ static usec_t
 pull_pause(const struct link *l, size_t bytes, usec_t now)
 {
     const struct worker *w = l->peers->worker;
-    uint64_t rate = SETTINGS_LIVE(w->node->settings->cluster.copy_rate) / pull_sources(w->view);
+    uint64_t rate = SETTINGS_LIVE(w->node->settings->cluster.resync_rate) / pull_sources(w->view);
     usec_t by_rate = l->pull->asked + (usec_t)(bytes * USEC_PER_SEC / (rate > 0 ? rate : 1));
     usec_t by_time = now + (now - l->pull->asked);
 

@@ -11,7 +11,7 @@
  * that it should have, the answer says only which version is current.  Those that turn out not to
  * be here it asks for by name, before the next page.
  *
- * Who asks sets the pace: copy_rate, and a pause as long as the answer took.  Each worker asks its
+ * The reader paces: resync_rate, and a pause as long as the answer took.  Each worker asks its
  * share of the nodes.  All calls: the worker's thread.
  */
 #pragma once

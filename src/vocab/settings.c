@@ -87,11 +87,24 @@ name_matches(const char *name, const char *wanted)
     return *name == *wanted;
 }
 
+const char *
+settings_alias(const struct setting *row)
+{
+    static const char *const alias[SETTINGS] = {
+#define ALIAS(name, old) [SETTING_##name] = (old),
+#include "vocab/settings.def"
+    };
+
+    return alias[settings_id(row)];
+}
+
 const struct setting *
 settings_find(const char *name)
 {
     for (size_t i = 0; i < SETTINGS; i++) {
-        if (name_matches(setting_table[i].name, name)) {
+        const char *alias = settings_alias(&setting_table[i]);
+
+        if (name_matches(setting_table[i].name, name) || (alias && name_matches(alias, name))) {
             return &setting_table[i];
         }
     }

@@ -139,7 +139,9 @@ struct setting {
 extern const struct setting setting_table[];
 extern const size_t         setting_count;
 
-/* The row, or NULL.  Names may be written with dashes for underscores. */
+/* Returns the setting's former name, which stays valid, or NULL. */
+const char *settings_alias(const struct setting *row);
+/* Returns the row with this name or alias, or NULL.  Dashes may replace underscores. */
 const struct setting *settings_find(const char *name);
 const struct setting *settings_find_letter(char letter);
 /* By word of -o, without "no_" and value. */
@@ -271,8 +273,8 @@ MUST_CHECK bool settings_print_help(struct buf *out);
 
 /* True if its value opens a door, and is nobody's to read: its name ends in _token. */
 bool settings_is_secret(const struct setting *row);
-/* Calls emit for every setting, by its own name, with its value as a file would have it; secrets
- * are not told.  Any thread. */
+/* Calls emit for every setting, and again for its alias, with the value in file syntax.  Secrets
+ * are masked.  Any thread. */
 void settings_each(const struct settings *s,
                    void (*emit)(void *arg, const char *key, const char *value), void *arg);
 

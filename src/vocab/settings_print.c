@@ -150,9 +150,14 @@ settings_each(const struct settings *s,
 
     for (size_t i = 0; i < setting_count; i++) {
         const struct setting *row = &setting_table[i];
+        const char *shown;
 
         settings_print(s, row, value, sizeof value);
-        emit(arg, row->name, settings_is_secret(row) && value[0] != '\0' ? "(secret)" : value);
+        shown = settings_is_secret(row) && value[0] != '\0' ? "(secret)" : value;
+        emit(arg, row->name, shown);
+        if (settings_alias(row) != NULL) {
+            emit(arg, settings_alias(row), shown);
+        }
     }
 }
 
@@ -229,7 +234,7 @@ unit_words(const struct setting *row)
                                             : "";
 }
 
-/* memcached's long name for it, which works as well; NULL: it has none, or the same. */
+/* Returns memcached's long option if it differs, else the alias, or NULL. */
 static const char *
 other_name(const struct setting *row)
 {
@@ -244,7 +249,7 @@ other_name(const struct setting *row)
             return o->name[i] == row->name[i] ? NULL : o->name;
         }
     }
-    return NULL;
+    return settings_alias(row);
 }
 
 static bool
@@ -260,7 +265,7 @@ row_help(struct buf *out, const struct setting *row)
     if (row->alone != NULL && row->letter == 'v') {
         alone = " Each -v adds one.";
     } else if (row->alone != NULL) {
-        alone = strcmp(row->alone, "no") == 0 ? " The letter turns it off." : "";
+        alone = strcmp(row->alone, "no") == 0 ? " The short option turns it off." : "";
     }
     n = snprintf(text, sizeof text, "%s%s%s%s%s", row->help, alone, other != NULL ? " Also --" : "",
                  other != NULL ? other : "", other != NULL ? "." : "");
@@ -271,7 +276,7 @@ row_help(struct buf *out, const struct setting *row)
         assert(n > 0 && (size_t)n < sizeof text - len);
         len += (size_t)n;
     } else if (row->letter != 0 && *unit_words(row) != '\0') {
-        n = snprintf(text + len, sizeof text - len, " A bare number counts%s.", unit_words(row));
+        n = snprintf(text + len, sizeof text - len, " A number without a unit is%s.", unit_words(row));
         assert(n > 0 && (size_t)n < sizeof text - len);
         len += (size_t)n;
     }
