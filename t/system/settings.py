@@ -16,6 +16,10 @@ import tap  # noqa: E402
 from server import PROGRAM, Server  # noqa: E402
 
 CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
+# New name: released name, and a value that is not the default.
+RENAMED = {"remove_dead_after": ("auto_forget", "7m"),
+           "rereplicate_after": ("replace_after", "9s"),
+           "resync_rate": ("copy_rate", "3m")}
 
 
 def says(*args):
@@ -39,11 +43,32 @@ def manuals(names):
         tap.is_(missing, [], page)
 
 
+def both_names_set_a_renamed_setting():
+    """From every source; "stats settings all" shows the value under both names."""
+    old = dict(RENAMED.values())
+    new = {name: value for name, (_, value) in RENAMED.items()}
+    both = {**old, **new}
+    for kind, given in (("old", old.items()), ("new", new.items())):
+        with tempfile.NamedTemporaryFile("w", suffix=".conf") as file:
+            file.writelines("%s = %s\n" % pair for pair in given)
+            file.flush()
+            for source, args, env in (
+                    ("a file", ["--config", file.name], {}),
+                    ("the environment", [], {"MAGPIE_" + k.upper(): v for k, v in given}),
+                    ("--x_y", ["--%s=%s" % pair for pair in given], {}),
+                    ("--x-y, over the environment",
+                     ["--%s=%s" % (k.replace("_", "-"), v) for k, v in given],
+                     {"MAGPIE_" + k.upper(): "5m" for k in both})):
+                with Server(*args, env=env) as server, server.conn() as conn:
+                    shown = conn.stats(b"settings all")
+                tap.is_({k: shown.get(k) for k in both}, both, "%s names in %s" % (kind, source))
+
+
 def main():
     """The names of a running node, looked for everywhere else."""
     with Server("--http-token=hush") as server, server.conn() as conn:
         shown = conn.stats(b"settings all")
-    names = sorted(shown)
+    names = sorted(set(shown) - set(dict(RENAMED.values())))
     tap.is_(shown["http_token"], "(secret)", "a secret is not told")
     tap.is_([name for name in ("memory_limit", "replicas", "data_dir", "http") if
              name not in shown], [], "stats settings all")
@@ -64,6 +89,7 @@ def main():
         file.flush()
         code, text = says(CTL, "config", "check", file.name)
         tap.ok(code == 1 and "replicaz" in text, "and no other", text)
+    both_names_set_a_renamed_setting()
     tap.done()
 
 
