@@ -1,5 +1,5 @@
-# What an operator of a Magpie cluster is woken for, and what can wait until the morning.
-# Each alert says what to look at; doc/operations.md has the rest.
+# Prometheus recording rules and alerts for Magpie.
+# See doc/troubleshooting.md for causes and remedies.
 groups:
   - name: magpie
     rules:
@@ -18,51 +18,51 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: "Its keys are served from their copies. Start it again; if it will not be back, magpiectl forget it."
+          description: "In a cluster, replicas serve its keys. Restart it, or run magpiectl forget if it will not return."
       - alert: MagpieMemberDead
         expr: magpie_cluster_dead > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} holds {{ $value }} members for dead"
-          description: "The cache lacks their memory. magpiectl status names them; start them, or magpiectl forget them."
+          summary: "{{ $labels.instance }} reports {{ $value }} dead members"
+          description: "The cache has less memory. magpiectl status lists them. Restart them, or remove them with magpiectl forget."
       - alert: MagpieViewsDiffer
         expr: max by (job) (magpie_cluster_members) != min by (job) (magpie_cluster_members)
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "Nodes of {{ $labels.job }} do not agree on who is there"
-          description: "The network is cut, or a firewall drops UDP between some of them (the cluster port)."
+          summary: "Nodes of {{ $labels.job }} disagree about membership"
+          description: "Check for a network partition, or a firewall that drops UDP on the cluster port."
       - alert: MagpieDiskFailed
         expr: magpie_disk_failed == 1
         labels: {severity: critical}
         annotations:
-          summary: "The disk of {{ $labels.instance }} does not take what is written"
-          description: "The node serves on (on_disk_error), but would begin empty after a restart. The log has the reason."
+          summary: "Disk writes fail on {{ $labels.instance }}"
+          description: "By default the node keeps serving (on_disk_error), but a restart would empty its cache. The log has the reason."
       - alert: MagpieDiskBehind
         expr: magpie_disk_behind == 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "A restart of {{ $labels.instance }} would begin empty"
-          description: "Its files lack what was changed while the disk failed, until the next snapshot is whole."
+          summary: "A restart of {{ $labels.instance }} would empty its cache"
+          description: "The write-ahead log is incomplete. Wait for the next snapshot before a restart."
       - alert: MagpieDiskAside
         expr: magpie_disk_aside_bytes > 0
         for: 10m
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of files set aside"
-          description: "magpiectl aside lists them, magpiectl restore brings them back, rm -r removes them."
+          description: "List them with magpiectl aside. Load them with magpiectl restore, or delete them."
       - alert: MagpieCertificateEnds
-        # Short ones, as of an ACME authority, are renewed late: less than a sixth of their life is left.
+        # Short-lived (ACME) certificates alert only in the last sixth of their validity.
         expr: >
           0 < magpie_certificate_end_seconds < time() + 14 * 86400
           and magpie_certificate_end_seconds - time()
           < (magpie_certificate_end_seconds - magpie_certificate_begin_seconds) / 6
         labels: {severity: warning}
         annotations:
-          summary: "The {{ $labels.setting }} of {{ $labels.instance }} is over soon, or already"
-          description: "Put a new certificate in its place, then systemctl reload magpied."
+          summary: "The {{ $labels.setting }} of {{ $labels.instance }} expires soon or has expired"
+          description: "Replace the certificate file, then run systemctl reload magpied."
       - alert: MagpieForwardingFails
         expr: >
           sum without (answer) (rate(magpie_forward_failures_total[5m]))
@@ -70,8 +70,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "More than 1 % of what {{ $labels.instance }} forwards is not answered"
-          description: "magpiectl stats peers says which link; the node behind it is slow or not reachable."
+          summary: "More than 1 % of the commands forwarded by {{ $labels.instance }} fail"
+          description: "Another node is slow or unreachable. magpiectl stats peers shows which."
       - alert: MagpieRefusesWrites
         expr: rate(magpie_refused_total{reason="no_memory"}[5m]) > 0
         for: 5m
@@ -85,11 +85,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refuses connections over max_connections"
-          description: "Raise -c, or find the client that does not close its own."
+          description: "Raise -c, or find the client that leaks connections."
       - alert: MagpieSlow
         expr: magpie:command_duration_seconds:p99_5m{command="get"} > 0.01
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "1 % of the gets at {{ $labels.instance }} take longer than 10 ms"
-          description: "CPU of the machine, a hot key (magpiectl stats hotkeys), or a slow peer (command=\"forwarded\")."
+          description: "Check CPU load, hot keys (magpiectl stats hotkeys) and slow peers (command=\"forwarded\")."

@@ -1,6 +1,7 @@
-# A scrape configuration to begin with.  Nodes answer at their `http` address; with `http_token` add
+# Sample scrape configuration.  Targets are the nodes' `http` addresses, by default on loopback only.
+# With `http_token`, add
 #     authorization: {credentials: TOKEN}
-# and where clients speak TLS and log in
+# With TLS and authentication, add
 #     scheme: https
 #     tls_config: {ca_file: ca.pem, server_name: magpie}
 #     basic_auth: {username: app, password_file: password}

@@ -79,7 +79,7 @@ def finds_keys(page, cluster):
     page.value("document.querySelector('#key').focus()")
     page.call("Input.insertText", text=HOSTILE.decode())
     page.press("Enter", 13, "\r")
-    tap.ok(shows(page, "answers for it", "#found"), "a key's node is named",
+    tap.ok(shows(page, "is the primary", "#found"), "a key's node is named",
            page.value("document.querySelector('#found').innerText"))
     with cluster.conn() as c:
         if c.ask(b"stats hotkeys\r\n", None).startswith(b"ERROR"):
@@ -179,7 +179,7 @@ def wants_a_token(page):
     with Cluster(0, wait=False) as cluster:
         address, = serving(cluster, 1, http_token="secret")
         page.go(address)
-        for token, note in (("wrong", ""), ("secret", "not right")):
+        for token, note in (("wrong", ""), ("secret", "rejected")):
             tap.ok(page.wait("document.querySelector('#token')?.open") and
                    shows(page, note, "#token-note"), "a token is asked for")
             page.value("document.querySelector('#bearer').focus()")

@@ -30,7 +30,7 @@ export class Charts {
             of: "p99",
             isLog: true,
             format: usec,
-            hint: "From a command's arrival in the node to its answer, other nodes' work included",
+            hint: "Time from receiving a command to its reply, including forwarding",
             lines: [
                 { name: "p50", color: "--line-1" },
                 { name: "p99", color: "--line-2" },
@@ -40,7 +40,7 @@ export class Charts {
         this.#evictions = new Chart(place, {
             title: "Evictions/s",
             format: count,
-            hint: "Items that had to go before their time, for want of memory",
+            hint: "Unexpired items removed to free memory",
             lines: [{ name: "items", color: "--line-2" }],
         });
     }

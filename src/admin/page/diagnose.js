@@ -33,13 +33,13 @@ function* away({ nodes, cluster, at }) {
         what:
             `${names(gone)} ${are(gone)} ${how} since ${clock(since).slice(0, 5)}. ` +
             (isSafe
-                ? `Clients are served: other nodes have copies of ${one ? "its" : "their"} keys.`
-                : "Keys of which all copies were there are misses."),
+                ? `Clients are served: other nodes have replicas of ${one ? "its" : "their"} keys.`
+                : "Keys with no live replica are misses."),
         todo:
             (one
-                ? "Start it again: it keeps its place"
-                : "Start them again: they keep their places") +
-            ` for some minutes. If ${one ? "it" : "one"} is gone for good: ` +
+                ? "Start it again: it stays in the ring"
+                : "Start them again: they stay in the ring") +
+            ` for some minutes. If ${one ? "it" : "one"} will not return: ` +
             `magpiectl forget ${name(gone[0])}`,
     };
 }
@@ -56,7 +56,7 @@ function* replaced({ nodes }) {
                 `${names(dead)} ${are(dead)} dead for ${seconds(longest)}. Clients are served ` +
                 `by ${nodes.length - dead.length} of ${nodes.length} nodes, with less memory.`,
             todo:
-                `Start ${dead.length > 1 ? "them" : "it"} again. If a node is gone for good: ` +
+                `Start ${dead.length > 1 ? "them" : "it"} again. If a node will not return: ` +
                 `magpiectl forget ${name(dead[0])}`,
         };
     }
@@ -71,10 +71,10 @@ function* silent({ nodes }) {
             patience: 3000,
             what:
                 `${names(quiet)} ${quiet.length > 1 ? "do" : "does"} not answer. Requests for ` +
-                "such a node's keys may wait, or be misses.",
+                "the affected keys may be delayed or miss.",
             todo:
-                "If it stands still it is held for dead in some seconds, and others take over. " +
-                "If this lasts, look at its load, and for a firewall before its client port.",
+                "A hung node is declared dead within seconds, and replicas take over. " +
+                "If this lasts, check its load and any firewall on its client port.",
         };
     }
 }
@@ -87,7 +87,7 @@ function* unanswered({ rates }) {
             patience: 5000,
             what:
                 `${count(Math.ceil(rates.unanswered))} requests a second get no answer from the ` +
-                "node that has the key: misses and errors for clients.",
+                "key's primary. Clients see misses and errors.",
             todo: "Normal for a few seconds when a node dies. If it lasts, see the links below.",
         };
     }
@@ -105,9 +105,9 @@ function* disagreeing({ nodes }) {
             level: "bad",
             key: "digest",
             patience: SOON,
-            what: "The nodes do not agree on who has which key: clients may read old values.",
+            what: "The nodes disagree about the ring: clients may read old values.",
             todo:
-                "Some cannot reach others. Look at the network between them, TCP and UDP of the " +
+                "Some nodes cannot reach each other. Check TCP and UDP on the " +
                 "cluster port.",
         };
     }
@@ -121,8 +121,8 @@ function* keys({ nodes }) {
             level: "warn",
             key: "keys",
             patience: SOON,
-            what: "Not all nodes have the same cluster_keys. Who lacks the one in use is cut off.",
-            todo: "Normal while a key is exchanged. If it lasts: magpiectl keys install",
+            what: "The nodes' cluster_keys differ. A node without the active key is cut off.",
+            todo: "Normal during key rotation. If it lasts: magpiectl keys install",
         };
     }
 }
@@ -134,7 +134,7 @@ function* clocks({ nodes }) {
         yield {
             level: "bad",
             key: "clocks",
-            what: `The clocks of the nodes differ by ${seconds(worst)}: writes get no copies.`,
+            what: `The clocks of the nodes differ by ${seconds(worst)}: replication fails.`,
             todo: "Check NTP, and stop no node until then. magpiectl sync-status names the nodes.",
         };
     }
@@ -153,7 +153,7 @@ function* links({ nodes }) {
                 level: "warn",
                 key: `links ${node.id}`,
                 patience: SOON,
-                what: `${name(node)} has given up its links to ${names(living)} for the moment.`,
+                what: `${name(node)} has an open circuit breaker for ${names(living)}.`,
                 todo: "That node is overloaded, or the network between the two fails.",
             };
         }
@@ -168,15 +168,15 @@ function* disks({ nodes }) {
                 level: state === "failed" ? "warn" : "bad",
                 key: `disk ${node.id}`,
                 what:
-                    `The disk of ${name(node)} takes nothing. ` +
+                    `Disk writes fail on ${name(node)}. ` +
                     (state === "failed" ? "Clients are served." : "It refuses writes."),
-                todo: "Is it full, or broken? Do not restart the node before it is mended.",
+                todo: "Check for a full or faulty disk. Fix it before you restart the node.",
             };
         } else if (state === "behind") {
             yield {
                 level: "warn",
                 key: `disk ${node.id}`,
-                what: `A restart of ${name(node)} would begin empty: its disk had failed.`,
+                what: `A restart of ${name(node)} would lose its data: the log is incomplete.`,
                 todo: "Wait for the next snapshot before you restart it.",
             };
         }
@@ -194,7 +194,7 @@ function* full({ nodes }) {
             level: "bad",
             key: "connections",
             patience: 2000,
-            what: `${names(crowded)} ${are(crowded)} full: new clients wait for a connection.`,
+            what: `${names(crowded)} ${are(crowded)} at the connection limit: new clients wait.`,
             todo: "Raise max_connections, or find the client that opens so many.",
         };
     }
@@ -218,9 +218,9 @@ function* starting({ cluster, nodes }) {
             key: "starting",
             what:
                 nodes[0].member.phase === "recovering"
-                    ? "This node reads what it had from its disk."
-                    : "This node looks for the others.",
-            todo: "Wait a moment. Clients are let in when it is done.",
+                    ? "This node is recovering its data from disk."
+                    : "This node is joining its cluster.",
+            todo: "Wait. The node serves clients when it is done.",
         };
     }
 }
@@ -232,7 +232,7 @@ function* copying({ nodes, ring }) {
         yield {
             level: "busy",
             key: "leaving",
-            what: `${names(leaving)} ${are(leaving)} leaving: the others copy what is there.`,
+            what: `${names(leaving)} ${are(leaving)} leaving: other nodes copy the data.`,
             todo: "Nothing to do. It ends by itself.",
         };
     }
@@ -250,7 +250,7 @@ function* copying({ nodes, ring }) {
         yield {
             level: "busy",
             key: "changing",
-            what: "Copies are being made for the new ring.",
+            what: "Replicas are being created for the new ring.",
             todo: "Nothing to do, but stop no other node before it is done.",
         };
     }
@@ -264,7 +264,7 @@ function* suspects({ nodes }) {
             key: "suspect",
             what:
                 `${names(suspect)} ${suspect.length > 1 ? "do" : "does"} not answer other nodes. ` +
-                "It has some seconds to object, then others take over.",
+                "If this lasts a few seconds, replicas take over.",
             todo: "Wait a moment.",
         };
     }
@@ -295,7 +295,7 @@ function well({ nodes, cluster }) {
         what: "All is well.",
         todo:
             here === 1
-                ? "One node, alone: nobody has copies of its keys."
+                ? "Single node, without replicas."
                 : `${many(here, "node")}, each key on ${Math.min(cluster.replicas, here)}.`,
     };
 }

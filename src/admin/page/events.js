@@ -10,20 +10,20 @@ const AGAIN = 3000; // ms until a lost stream is asked for again
 const MEMBER = {
     joined: "joined",
     suspected: "is suspected to be dead",
-    refuted: "is alive after all",
+    refuted: "refuted the suspicion",
     died: "is dead",
     returned: "is back",
     left: "has stopped",
     forgotten: "is forgotten",
 };
 const PLACES = {
-    up: "acts for its share",
+    up: "is the primary of its keys",
     leaving: "is leaving",
     joining: "is joining, and copies its share",
-    syncing: "does not act, until it has all copies",
-    lost: "is given up: others make its copies",
-    doubted: "does not act, says a minority",
-    missed: "is given up by a minority",
+    syncing: "is not a primary until it has resynced",
+    lost: "is lost: other nodes re-create its replicas",
+    doubted: "is declared dead by a minority",
+    missed: "is declared lost by a minority",
 };
 const TONES = {
     died: "bad",
@@ -92,7 +92,7 @@ export class Events {
         } else if (name === "member") {
             this.#tell(node, MEMBER[data.event], TONES[data.event], time);
         } else if (name === "ring") {
-            const place = data.place === null ? "has no place any more" : PLACES[data.place];
+            const place = data.place === null ? "is out of the ring" : PLACES[data.place];
             this.#tell(node, place, TONES[data.place], time);
         }
     }

@@ -84,7 +84,7 @@ function pairs(nodes) {
 }
 
 function linkState({ state, fault }) {
-    const text = { open: "given up", half: "trying again" }[state] ?? state;
+    const text = { open: "breaker open", half: "retrying" }[state] ?? state;
     return {
         text,
         tone: TONES[state] ?? "",
@@ -107,7 +107,7 @@ export class Lists {
             },
             { name: "Rate", end: true, cell: ({ rate }) => count(rate) },
         ],
-        "No key stands out.",
+        "No hot keys.",
     );
 
     #slabs = new Table(
@@ -151,7 +151,7 @@ export class Lists {
                 cell: ({ timeouts }) => (typeof timeouts === "number" ? count(timeouts) : NOTHING),
             },
         ],
-        "There are none.",
+        "No links.",
     );
 
     show({ nodes }) {

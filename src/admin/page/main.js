@@ -73,10 +73,10 @@ function showSilence(error) {
             level: "bad",
             what: `The node at ${location.host} does not answer${since}.`,
             todo:
-                (error.status ? `It says: ${printable(error.message)}. ` : "") +
-                "Look whether magpied runs there. " +
+                (error.status ? `Error: ${printable(error.message)}. ` : "") +
+                "Check that magpied is running. " +
                 (others.length > 0
-                    ? `How the others do, their own pages tell: ${others.join(", ")}.`
+                    ? `Try the dashboard of another node: ${others.join(", ")}.`
                     : ""),
         },
     ]);
@@ -96,7 +96,7 @@ function wantToken() {
             },
             { once: true },
         );
-        say(byId("token-note"), hasToken() ? "The last one was not right." : "");
+        say(byId("token-note"), hasToken() ? "The token was rejected." : "");
         dialog.showModal();
     });
     return asked;
@@ -123,8 +123,8 @@ function fail(error) {
     tell([
         {
             level: "bad",
-            what: "This page has failed, and knows nothing of the cluster.",
-            todo: `Ask magpiectl status. The page says: ${error.message}`,
+            what: "The dashboard failed; the state of the cluster is unknown.",
+            todo: `Use magpiectl status. Error: ${error.message}`,
         },
     ]);
 }

@@ -78,7 +78,7 @@ export class Members {
                         text: printable(node.client),
                         color: node.color,
                         mark: true,
-                        note: node.isSelf ? "this page's" : "",
+                        note: node.isSelf ? "this node" : "",
                         title: `id ${node.id}`,
                     }),
                 },
@@ -99,7 +99,7 @@ export class Members {
                     cell: live(usec, (node) => quantile(waits([node]), 0.99)),
                 },
                 { name: "Memory", cell: memory },
-                { name: "Copies", cell: copies },
+                { name: "Replicas", cell: copies },
             ],
             "None.",
         );

@@ -45,7 +45,7 @@ function slice(node, from, ranges, partitions) {
 const caption = ({ partitions, points, replicas, placement }) => [
     draw("text", { x: MIDDLE, y: 94 }, placement === "native" ? partitions : points),
     draw("text", { x: MIDDLE, y: 108 }, placement === "native" ? "partitions" : "points"),
-    draw("text", { x: MIDDLE, y: 121 }, `${replicas} copies of each key`),
+    draw("text", { x: MIDDLE, y: 121 }, `${replicas} replicas per key`),
 ];
 
 export class Ring {

@@ -14,12 +14,12 @@ export function answerWhere(ring) {
                 .map(({ client }) => printable(client));
             say(
                 byId("found"),
-                `${printable(found.acting.client)} answers for it` +
-                    (others.length > 0 ? `; a copy is on ${others.join(", ")}` : ""),
+                `${printable(found.acting.client)} is the primary` +
+                    (others.length > 0 ? `; replicas: ${others.join(", ")}` : ""),
             );
             ring.point(found.partition ?? null, 4096);
         } catch (error) {
-            say(byId("found"), printable(error.message || "The node wants a token"));
+            say(byId("found"), printable(error.message || "The node requires a token"));
             ring.point(null);
         }
     });
