@@ -163,11 +163,11 @@ origin_check(const struct admin *a, const struct admin_request *q, const struct 
     bool is_closed = a->token[0] != '\0' || a->logins;
 
     if (a->loopback && !is_closed && !host_is_ours(a, q->header[ADMIN_HOST])) {
-        admin_refuse(ret, 403, "this node is not called so; use its address, or localhost");
+        admin_refuse(ret, 403, "Host header not allowed; use the node's address or localhost");
         return false;
     }
     if (route->does != ROUTE_LOOKS && !origin_is_ours(q)) {
-        admin_refuse(ret, 403, "pages of other origins may not change anything");
+        admin_refuse(ret, 403, "cross-origin requests may not change anything");
         return false;
     }
     /* A page whose own name was made to point here comes from this machine, too. */

@@ -262,7 +262,8 @@ tell_node(struct call *c, const char *word, struct slice argument)
             json_put_bool(&j, true);
             admin_json_end(c, &j);
         } else if (slice_is(slice_of_buf(&answer), "ERROR\r\n")) {
-            admin_refuse(c->response, 409, "this node is not one of a cluster (join, cluster=yes)");
+            admin_refuse(c->response, 409,
+                         "this node is not in a cluster (set join or cluster=yes)");
         } else {
             admin_complain(c, slice_of_buf(&answer));
         }
@@ -295,7 +296,8 @@ tell_member(struct call *c, const char *word, const char *member)
     if (good) {
         tell_node(c, word, value);
     } else {
-        admin_refuse(c->response, 400, "the body is {\"%s\": \"...\"}, without blanks", member);
+        admin_refuse(c->response, 400,
+                     "the body must be {\"%s\": \"...\"}, without blanks", member);
     }
     json_decref(body);
 }

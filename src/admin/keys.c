@@ -63,7 +63,7 @@ admin_key_read(struct call *c, struct key *k)
             break;
         }
     } else if (!uri_decode(c->tail, k->room, sizeof k->room, &len)) {
-        admin_refuse(c->response, 400, "a key has 1 to %d bytes, and two digits behind a %%",
+        admin_refuse(c->response, 400, "a key has 1 to %d bytes, and two hex digits after each %%",
                      KEY_MAX);
         return false;
     }
@@ -216,7 +216,7 @@ tell_value(struct call *c, const struct key *k, struct buf *answer)
     struct slice line, value;
 
     if (!end || answer->len < (size_t)(end - answer->ptr) + 4) {
-        admin_refuse(c->response, 502, "an answer without an end");
+        admin_refuse(c->response, 502, "truncated reply");
         return;
     }
     line = slice_of(answer->ptr, (size_t)(end - answer->ptr));

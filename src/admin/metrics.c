@@ -123,17 +123,17 @@ put_general(struct prom *p, struct slice rows)
     static const struct {
         const char *stat, *family, *name, *type, *help;
     } figures[] = {
-        { "uptime", "uptime_seconds", "uptime_seconds", "gauge", "Time since the start." },
+        { "uptime", "uptime_seconds", "uptime_seconds", "gauge", "Time since startup." },
         { "rusage_user", "cpu_seconds_total", "cpu_seconds_total{mode=\"user\"}", "counter",
           "CPU time used." },
         { "rusage_system", "cpu_seconds_total", "cpu_seconds_total{mode=\"system\"}", "counter",
           "CPU time used." },
         { "max_connections", "connections_limit", "connections_limit", "gauge",
-          "Most client connections at once." },
+          "Maximum number of client connections." },
         { "limit_maxbytes", "memory_limit_bytes", "memory_limit_bytes", "gauge",
-          "Memory for items." },
+          "Memory limit for items." },
         { "hash_bytes", "hash_bytes", "hash_bytes", "gauge", "Memory of the hash table." },
-        { "threads", "workers", "workers", "gauge", "Threads that serve clients." },
+        { "threads", "workers", "workers", "gauge", "Worker threads." },
     };
     const char *last = "";
 
@@ -175,17 +175,18 @@ put_classes(struct prom *p, struct slice slabs, struct slice items)
         bool of_items;
         const char *stat, *name, *type, *help;
     } figures[] = {
-        { false, "chunk_size", "slab_chunk_bytes", "gauge", "Size of a chunk of the class." },
-        { false, "total_pages", "slab_pages", "gauge", "Pages of the class." },
+        { false, "chunk_size", "slab_chunk_bytes", "gauge", "Chunk size of the slab class." },
+        { false, "total_pages", "slab_pages", "gauge", "Pages of the slab class." },
         { false, "used_chunks", "slab_chunks_used", "gauge", "Chunks in use." },
-        { false, "free_chunks", "slab_chunks_free", "gauge", "Chunks that are free." },
-        { true, "number", "slab_items", "gauge", "Items in the class." },
-        { true, "mem_requested", "slab_item_bytes", "gauge", "Bytes that its items need." },
+        { false, "free_chunks", "slab_chunks_free", "gauge", "Free chunks." },
+        { true, "number", "slab_items", "gauge", "Items in the slab class." },
+        { true, "mem_requested", "slab_item_bytes", "gauge",
+          "Bytes of the items in the slab class." },
         { true, "age", "slab_age_seconds", "gauge", "Age of the item that would be evicted next." },
         { true, "evicted", "slab_evictions_total", "counter",
           "Live items removed to make room, since \"stats reset\"." },
         { true, "outofmemory", "slab_out_of_memory_total", "counter",
-          "Writes that found no room, since \"stats reset\"." },
+          "Writes refused for lack of memory, since \"stats reset\"." },
     };
     struct slice name, value, class_id;
     char text[96];
@@ -251,8 +252,7 @@ put_latencies(struct prom *p, struct slice rows)
     struct slice rest = rows, name, value;
 
     family(p, "command_duration_seconds", "histogram",
-           "From a command's bytes being read to its answer being given to the socket, since "
-           "\"stats reset\".");
+           "Time from reading a command to writing its reply, since \"stats reset\".");
     while (stat_rows_next(&rest, &name, &value)) {
         const char *colon = memchr(name.ptr, ':', name.len);
 
@@ -300,7 +300,7 @@ put_turns(struct prom *p, struct slice rows)
     put_seconds(p, stat_rows_find(rows, "turn_sum_us"));
     add_text(p, "\n");
     family(p, "turn_longest_seconds", "gauge",
-           "Longest turn by the command that took longest in it, since \"stats reset\".");
+           "Longest event loop iteration, by its slowest command, since \"stats reset\".");
     while (next_with_prefix(&rows, SLICE("turn_longest_us:"), &name, &value)) {
         add_text(p, "magpie_turn_longest_seconds{command=\"");
         add(p, name);

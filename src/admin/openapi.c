@@ -97,7 +97,7 @@ put_route(struct json *j, const struct route *r)
     json_close(j, '}');
     json_close(j, '}');
     open_member(j, "default", '{');
-    put_text(j, "description", "{\"error\": \"what is wrong, in words\"}");
+    put_text(j, "description", "{\"error\": \"description\"}");
     json_close(j, '}');
     json_close(j, '}');
     json_close(j, '}');

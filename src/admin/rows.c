@@ -85,11 +85,12 @@ admin_query_fits(struct call *c)
             continue; /* "&&" */
         }
         if (!query_is_known(c, name)) {
-            admin_refuse(c->response, 400, "\"%.*s\" is no parameter of this path", len, name.ptr);
+            admin_refuse(c->response, 400,
+                         "\"%.*s\" is not a parameter of this path", len, name.ptr);
             return false;
         }
         if (!sign || query_is_repeated(c->query, name)) {
-            admin_refuse(c->response, 400, sign ? "%.*s= is there twice" : "%.*s has no \"=\"", len,
+            admin_refuse(c->response, 400, sign ? "%.*s= is given twice" : "%.*s has no \"=\"", len,
                          name.ptr);
             return false;
         }
@@ -157,7 +158,7 @@ admin_complain(struct call *c, struct slice answer)
         }
     }
     if (status == 501) {
-        admin_refuse(c->response, status, "the node does not know this");
+        admin_refuse(c->response, status, "not supported by this node");
         return;
     }
     if (is_his ||

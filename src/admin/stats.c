@@ -263,7 +263,7 @@ command_of(struct call *c, char *out, size_t size)
             return true;
         }
     }
-    admin_refuse(c->response, 404, "there are no such statistics");
+    admin_refuse(c->response, 404, "unknown statistics group");
     return false;
 }
 

@@ -99,7 +99,7 @@ tell_written(struct call *c, const struct key *k, struct slice answer)
         admin_key_outcome(c, k, 412,
                           memcmp(line.ptr, "EX", 2) == 0 ? "the key has another version"
                           : asked                        ? "no such key"
-                                                         : "the key is there already");
+                                                         : "the key already exists");
     }
 }
 
@@ -227,14 +227,14 @@ put_object(struct call *c, json_t *body)
     if (!room) {
         admin_refuse(c->response, 500, "out of memory");
     } else if (unknown) {
-        admin_refuse(c->response, 400, "\"%.64s\" is no member of what is put", unknown);
+        admin_refuse(c->response, 400, "unknown member \"%.64s\"", unknown);
     } else if (!member_bytes(body, "key", "key_base64", k.room, sizeof k.room, &key)) {
         admin_refuse(c->response, 400, "\"key\" (text) or \"key_base64\" is missing or wrong");
     } else if (!member_bytes(body, "value", "value_base64", room, room_len, &e.value)) {
         admin_refuse(c->response, 400, "\"value\" (text) or \"value_base64\" is missing or wrong");
     } else if (!member_number(body, "ttl", &ttl) || !member_number(body, "flags", &flags) ||
                flags < 0 || flags > UINT32_MAX) {
-        admin_refuse(c->response, 400, "\"ttl\" and \"flags\" are whole numbers");
+        admin_refuse(c->response, 400, "\"ttl\" and \"flags\" must be whole numbers");
     } else if (admin_key_take(c, key, &k)) {
         e.ttl = ttl == -1 ? 0 : ttl;
         e.flags = (uint32_t)flags;
@@ -271,7 +271,7 @@ query_number(struct call *c, const char *name, int64_t *ret)
     enum query_found found = admin_query(c, name, text, sizeof text, &len);
 
     if (found == QUERY_FOUND && !num_parse_i64(slice_of(text, len), ret)) {
-        admin_refuse(c->response, 400, "%s= is a whole number", name);
+        admin_refuse(c->response, 400, "%s= must be a whole number", name);
         found = QUERY_BAD;
     }
     return found != QUERY_BAD;
@@ -323,7 +323,7 @@ admin_delete(struct call *c)
     case BAD:
         return;
     case ABSENT:
-        admin_refuse(c->response, 400, "what is not there cannot be removed");
+        admin_refuse(c->response, 400, "a delete does not accept If-None-Match: *");
         return;
     case ONE_VERSION:
         snprintf(only, sizeof only, " C%llu", (unsigned long long)version);

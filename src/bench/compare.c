@@ -93,7 +93,7 @@ servers_settle(struct compare *c)
         }
         before = now;
     }
-    fprintf(c->progress, "a server is busy without any load; it is not waited for\n");
+    fprintf(c->progress, "a server uses CPU without load; continuing anyway\n");
     c->restless = true;
     return true;
 }
@@ -254,7 +254,7 @@ load_compare(struct compare *c, unsigned number)
               !keys_init(keys, &plan->keys);
 
     if (!ok) {
-        fputs("magpie-bench: no memory\n", stderr);
+        fputs("magpie-bench: out of memory\n", stderr);
     }
     fprintf(c->progress, "\n%s%s%s\n", load->name, *load->options ? ": " : "", load->options);
     if (ok && plan->prefill &&
@@ -297,7 +297,7 @@ compare_run(const struct suite *suite)
     bool ok;
 
     if (!c || !(c->result = malloc(sizeof *c->result))) {
-        fputs("magpie-bench: no memory\n", stderr);
+        fputs("magpie-bench: out of memory\n", stderr);
         free(c);
         return false;
     }

@@ -64,7 +64,7 @@ conn_pool_init(struct conn_pool *p, unsigned count)
         ok = ok && !pipeline_init(&p->conns[i].line, plan->depth, plan->multi, plan->set_on_miss,
                                   plan->trace);
     }
-    return ok ? ERR_OK : err_set(p->detail, ERR_NOMEM, "no memory for %u connections", count);
+    return ok ? ERR_OK : err_set(p->detail, ERR_NOMEM, "out of memory for %u connections", count);
 }
 
 void
@@ -165,7 +165,7 @@ err_t
 conn_push(struct conn_pool *p, struct conn *c, struct slot *s)
 {
     if (!slot_write(p, c, s)) {
-        return err_set(p->detail, ERR_NOMEM, "no memory for requests");
+        return err_set(p->detail, ERR_NOMEM, "out of memory for requests");
     }
     pipeline_push(&c->line);
     p->busy++;
@@ -191,8 +191,8 @@ conn_lost(struct conn_pool *p, struct conn *c, const char *how)
                        p->plan->place, p->result->complaint);
     }
     return err_set(p->detail, ERR_IO,
-                   "%s: the server closed a connection without any answer%s; perhaps it takes no "
-                   "%u connections, or another protocol", p->plan->place, how,
+                   "%s: the server closed a connection without a reply%s; check that it allows %u "
+                   "connections and this protocol", p->plan->place, how,
                    p->plan->connections + p->plan->idle);
 }
 
@@ -378,7 +378,7 @@ conn_value(struct conn_pool *p, struct conn *c, struct slot *s, const struct ans
         return ERR_OK;
     }
     if (!slot_find(p, c, s, a, &i)) {
-        pool_count_wrong(p, "a key that was not asked for", a->key);
+        pool_count_wrong(p, "a key that was not requested", a->key);
         return ERR_OK;
     }
     e = slot_miss(p, c, s, i);
@@ -409,7 +409,7 @@ conn_value_more(struct conn_pool *p, struct conn *c, struct slice *in, bool *ret
     *in = slice_from(*in, n);
     n = c->tail_left < in->len ? c->tail_left : in->len;
     if (p->plan->verify && memcmp(in->ptr, &"\r\n"[2 - c->tail_left], n) != 0) {
-        pool_count_wrong(p, "no line end behind a value", slice_of(in->ptr, n));
+        pool_count_wrong(p, "no line end after a value", slice_of(in->ptr, n));
     }
     c->tail_left -= (uint32_t)n;
     *in = slice_from(*in, n);
@@ -534,7 +534,7 @@ conn_receive_once(struct conn_pool *p, struct conn *c)
     c->rest.len = 0;
     return in.len == 0 || buf_add(&c->rest, in.ptr, in.len)
                ? ERR_OK
-               : err_set(p->detail, ERR_NOMEM, "no memory for answers");
+               : err_set(p->detail, ERR_NOMEM, "out of memory for answers");
 }
 
 err_t

@@ -58,7 +58,7 @@ counters_answer(struct counters *c, uint64_t id, uint64_t floor, uint64_t answer
     if (answer < floor) {
         wrong = "an increment was lost";
     } else if (answer > n->most + n->sent) {
-        wrong = "an increment was made twice";
+        wrong = "an increment was applied twice";
     }
     n->highest = answer > n->highest ? answer : n->highest;
     spin_unlock(&c->lock);

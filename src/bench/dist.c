@@ -128,8 +128,8 @@ dist_parse(const char *text, uint32_t min, uint32_t max, struct dist *ret, struc
     }
     if (!ok) {
         return err_set(d, ERR_INVALID,
-                       "want N, MIN-MAX, lognormal:MEDIAN:SIGMA[:MAX], geometric:MEAN[:MAX] or up "
-                       "to %d parts N:WEIGHT,MIN-MAX:WEIGHT; numbers of %u to %u",
+                       "expected N, MIN-MAX, lognormal:MEDIAN:SIGMA[:MAX], geometric:MEAN[:MAX] or "
+                       "up to %d parts N:WEIGHT,MIN-MAX:WEIGHT; numbers of %u to %u",
                        DIST_PARTS, min, max);
     }
     *ret = dist;

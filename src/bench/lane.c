@@ -193,7 +193,7 @@ trace_read(struct lane *l)
         if (e || end) {
             l->exhausted = end;
             return e || l->has_base ? e
-                                    : err_set(&l->detail, ERR_INVALID, "%s: holds no request",
+                                    : err_set(&l->detail, ERR_INVALID, "%s: contains no request",
                                               team->plan->trace);
         }
         if (!l->has_base) {
@@ -205,7 +205,7 @@ trace_read(struct lane *l)
             l->base = r->time;
         }
         if (r->verb == VERB_INCR && team->plan->verify) {
-            return err_set(&l->detail, ERR_INVALID, "%s: with --verify there may be no incr",
+            return err_set(&l->detail, ERR_INVALID, "%s: --verify does not support incr",
                            team->plan->trace);
         }
         l->record_hash = hash_bytes(r->key.ptr, r->key.len);
@@ -513,7 +513,7 @@ lane_open(struct lane *l, struct lane_team *team, unsigned index)
     l->timer_fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
     l->dirty = calloc(count, sizeof *l->dirty);
     if (!l->dirty) {
-        return err_set(&l->detail, ERR_NOMEM, "no memory for %u connections", count);
+        return err_set(&l->detail, ERR_NOMEM, "out of memory for %u connections", count);
     }
     if (l->pool.epoll < 0 || l->timer_fd < 0) {
         return lane_fail(l, "epoll");

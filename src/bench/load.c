@@ -68,8 +68,9 @@ descriptors_allow(const struct plan *p, struct err_detail *d)
     }
     return want <= r.rlim_max
                ? ERR_OK
-               : err_set(d, ERR_RANGE, "%u connections want %llu open files; the limit of this "
-                         "program is %llu (ulimit -n)", p->connections + p->idle,
+               : err_set(d, ERR_RANGE,
+                         "%u connections need %llu open files; the limit of this program is %llu "
+                         "(ulimit -n)", p->connections + p->idle,
                          (unsigned long long)want, (unsigned long long)r.rlim_max);
 }
 
@@ -80,7 +81,7 @@ idle_open(struct load *l, struct err_detail *d)
 
     l->idle = calloc(l->plan->idle + 1u, sizeof *l->idle);
     if (!l->idle) {
-        return err_set(d, ERR_NOMEM, "no memory for idle connections");
+        return err_set(d, ERR_NOMEM, "out of memory for idle connections");
     }
     while (l->idle_count < l->plan->idle && !e) {
         e = way_connect(&l->way, l->plan->place, PORT, DIAL_TIMEOUT, &l->idle[l->idle_count], d);
@@ -111,14 +112,14 @@ load_open(struct load *l, struct err_detail *d)
     }
     if (l->plan->verify && l->plan->share[VERB_INCR] > 0 && !l->team.fills) {
         if (counters_init(&l->counters, l->plan->keys.counters)) {
-            return err_set(d, ERR_NOMEM, "no memory for counters");
+            return err_set(d, ERR_NOMEM, "out of memory for counters");
         }
         team->counters = &l->counters;
     }
     e = idle_open(l, d);
     l->lanes = calloc(team->count, sizeof *l->lanes);
     if (!e && !l->lanes) {
-        e = err_set(d, ERR_NOMEM, "no memory for threads");
+        e = err_set(d, ERR_NOMEM, "out of memory for threads");
     }
     while (!e && l->opened < team->count) {
         struct lane *lane = &l->lanes[l->opened];
@@ -326,7 +327,7 @@ load_perform(const struct plan *p, const struct keys *k, bool fills, struct load
     memset(ret, 0, sizeof *ret);
     ret->server_cpu = -1;
     if (!l) {
-        return err_set(d, ERR_NOMEM, "no memory for a load");
+        return err_set(d, ERR_NOMEM, "out of memory for a load");
     }
     l->plan = p;
     l->team = (struct lane_team){ .plan = p, .way = &l->way, .keys = k, .count = p->threads,
@@ -368,7 +369,7 @@ load_prefill(const struct plan *p, const struct keys *k, struct err_detail *d)
     err_t e;
 
     if (!result) {
-        return err_set(d, ERR_NOMEM, "no memory");
+        return err_set(d, ERR_NOMEM, "out of memory");
     }
     plan.multi = 1;
     plan.connections = PREFILL_CONNECTIONS;

@@ -21,7 +21,7 @@ output_finish(void)
     if (fflush(stdout) == 0 && !ferror(stdout)) {
         return true;
     }
-    fputs("magpie-bench: the output could not be written, or not all of it\n", stderr);
+    fputs("magpie-bench: cannot write the output\n", stderr);
     return false;
 }
 
@@ -30,18 +30,16 @@ help_print(void)
 {
     fputs("usage: magpie-bench [OPTION]...\n"
           "       magpie-bench compare [OPTION]... [--load NAME [OPTION]...]...\n"
-          "                            -- 'SERVER COMMAND A' -- 'SERVER COMMAND B'...\n"
-          "\n"
-          "Makes load on a server that speaks memcached's protocols and prints rate, latency and,\n"
-          "with --pid, what it cost the server.  compare starts servers on free loopback ports\n"
-          "(it appends -l and -p, or replaces {port}), runs the loads on them in turn, and prints\n"
-          "each one's figures and the ratios of each pair.  Defaults in brackets.\n"
-          "\n",
+          "                            -- 'SERVER COMMAND A' -- 'SERVER COMMAND B'...\n\n"
+          "Generates load on a memcached or Redis server and prints throughput, latency and,\n"
+          "with --pid, server CPU time.  compare starts servers on free loopback ports\n"
+          "(it appends -l and -p, or replaces {port}), runs the loads on them in turn, and\n"
+          "prints results and ratios.  Defaults are in parentheses.\n\n",
           stdout);
     plan_print_help();
     suite_print_help();
-    fputs("\nCtrl-C ends a run early and prints what was measured.\n"
-          "Exit status: 0 fine; 1 errors, wrong values or no server; 2 wrong usage.\n",
+    fputs("\nCtrl-C ends a run early and prints the results so far.\n"
+          "Exit status: 0 success; 1 errors, wrong values or no server; 2 usage error.\n",
           stdout);
     return output_finish() ? EXIT_SUCCESS : EXIT_FAILURE;
 }
@@ -49,7 +47,8 @@ help_print(void)
 static int
 usage_complain(const char *why)
 {
-    fprintf(stderr, "magpie-bench: %s\nmagpie-bench --help says more.\n", why);
+    fprintf(stderr, "magpie-bench: %s\n"
+                    "See magpie-bench --help.\n", why);
     return EXIT_USAGE;
 }
 
@@ -132,7 +131,7 @@ bench_single(struct plan *plan)
     plan->progress = plan->progress || isatty(STDERR_FILENO);
     signals_install();
     if (!result || !keys || keys_init(keys, &plan->keys)) {
-        fputs("magpie-bench: no memory\n", stderr);
+        fputs("magpie-bench: out of memory\n", stderr);
     } else {
         fine = single_run(plan, keys, result);
         keys_fini(keys);
@@ -177,7 +176,7 @@ main(int argc, char **argv)
         return usage_complain(d.text);
     }
     if (rest < argc) {
-        return usage_complain("words that are no options");
+        return usage_complain("unexpected arguments");
     }
     return bench_single(&plan);
 }

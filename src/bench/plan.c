@@ -31,8 +31,8 @@ enum group { GROUP_SERVER, GROUP_REQUESTS, GROUP_KEYS, GROUP_RUN, GROUP_TRACE, G
              GROUPS };
 
 static const char *const titles[GROUPS] = {
-    "The server", "Requests", "Keys and values", "The run", "A trace instead of all that",
-    "The report",
+    "Server", "Requests", "Keys and values", "Run", "Trace replay",
+    "Report",
 };
 
 /* An option; what it stands for lies in struct plan. */
@@ -48,89 +48,86 @@ struct row {
 #define AT(field) offsetof(struct plan, field)
 
 static const struct row rows[] = {
-    { GROUP_SERVER, "server", "PLACE", TYPE_TEXT, AT(place), 0, 0,
+    { GROUP_SERVER, "server", "ADDR", TYPE_TEXT, AT(place), 0, 0,
       "or -s: HOST, HOST:PORT or the path of a socket (127.0.0.1:11211)" },
     { GROUP_SERVER, "protocol", "NAME", TYPE_DIALECT, AT(dialect), 0, 0,
-      "text, meta or binary, or resp, which Redis speaks (text)" },
+      "text, meta, binary, or resp for Redis (text)" },
     { GROUP_SERVER, "connections", "N", TYPE_COUNT, AT(connections), 1, 20000, "(50)" },
     { GROUP_SERVER, "threads", "N", TYPE_COUNT, AT(threads), 1, 256,
-      "of this program; they share the connections (1)" },
+      "client threads; they share the connections (1)" },
     { GROUP_SERVER, "idle", "N", TYPE_COUNT, AT(idle), 0, 100000,
-      "connections beside them that say nothing (0)" },
+      "additional idle connections (0)" },
     { GROUP_SERVER, "pid", "PID", TYPE_PID, AT(pid), 1, INT32_MAX,
-      "of the server: counts its CPU time" },
-    { GROUP_SERVER, "tls", NULL, TYPE_YES, AT(way.tls), 0, 0, "connect under TLS" },
+      "measure the CPU time of this server process" },
+    { GROUP_SERVER, "tls", NULL, TYPE_YES, AT(way.tls), 0, 0, "connect with TLS" },
     { GROUP_SERVER, "ca", "FILE", TYPE_TEXT, AT(way.ca), 0, 0,
-      "who signed the server's certificate (whom the system trusts)" },
+      "CA file for server certificates (system CAs)" },
     { GROUP_SERVER, "tls-name", "NAME", TYPE_TEXT, AT(way.name), 0, 0,
-      "whom it is for (the host of --server)" },
+      "expected name in the certificate (the server's host)" },
     { GROUP_SERVER, "insecure", NULL, TYPE_YES, AT(way.insecure), 0, 0,
-      "believe any certificate" },
-    { GROUP_SERVER, "cert", "FILE", TYPE_TEXT, AT(way.cert), 0, 0, "our own certificate" },
-    { GROUP_SERVER, "key", "FILE", TYPE_TEXT, AT(way.key), 0, 0, "... and its key, if not in it" },
+      "do not verify certificates" },
+    { GROUP_SERVER, "cert", "FILE", TYPE_TEXT, AT(way.cert), 0, 0, "client certificate" },
+    { GROUP_SERVER, "key", "FILE", TYPE_TEXT, AT(way.key), 0, 0, "private key, if not in --cert" },
     { GROUP_SERVER, "user", "NAME", TYPE_TEXT, AT(way.user), 0, 0, "log in on each connection" },
     { GROUP_SERVER, "password-file", "FILE", TYPE_TEXT, AT(way.password_file), 0, 0,
-      "its first line is the password ($" WAY_PASSWORD ")" },
+      "file with the password ($" WAY_PASSWORD ")" },
 
     { GROUP_REQUESTS, "depth", "N", TYPE_COUNT, AT(depth), 1, 4096,
-      "requests under way on each connection (1; of a trace 32)" },
+      "pipelined requests per connection (1; with --trace 32)" },
     { GROUP_REQUESTS, "multi", "N", TYPE_COUNT, AT(multi), 1, 4096,
-      "keys of one get; binary: getkq and a noop (1)" },
+      "keys per get; binary: getkq and a noop (1)" },
     { GROUP_REQUESTS, "gets", "PERCENT", TYPE_GETS, AT(share), 0, 100,
-      "requests that fetch; the others store (90)" },
+      "share of gets; the rest are sets (90)" },
     { GROUP_REQUESTS, "mix", "LIST", TYPE_MIX, AT(share), 0, 0,
       "instead of --gets: shares of get, set, delete and incr,\n"
       "like get=90,set=8,delete=1,incr=1" },
     { GROUP_REQUESTS, "set-on-miss", NULL, TYPE_YES, AT(set_on_miss), 0, 0,
       "store every key that a get did not find" },
     { GROUP_REQUESTS, "rate", "N", TYPE_REAL, AT(rate), 0, 1e9,
-      "requests a second, sent when they are due whatever the\n"
-      "server does (up to --depth on each connection); latency\n"
-      "counts from that moment, so a pause of the server counts for\n"
-      "all that it kept waiting.  0: send as answers arrive (0)" },
+      "requests per second, open loop, up to --depth per connection;\n"
+      "latency counts from the scheduled time of each request.\n"
+      "0: send as replies arrive (0)" },
     { GROUP_REQUESTS, "poisson", NULL, TYPE_YES, AT(poisson), 0, 0,
-      "with --rate: at random moments, not evenly" },
+      "with --rate: Poisson arrivals" },
 
     { GROUP_KEYS, "keys", "N", TYPE_NUMBER, AT(keys.count), 1, (double)KEYS_MAX, "(100000)" },
     { GROUP_KEYS, "counters", "N", TYPE_NUMBER, AT(keys.counters), 1, (double)KEYS_MAX,
-      "keys of their own that are incremented (1000)" },
+      "number of separate keys for incr (1000)" },
     { GROUP_KEYS, "key-size", "SIZE", TYPE_TEXT, AT(key_size), 0, 0, "bytes, see below (24)" },
     { GROUP_KEYS, "value-size", "SIZE", TYPE_TEXT, AT(value_size), 0, 0,
       "bytes, see below (100)" },
     { GROUP_KEYS, "ttl", "SIZE", TYPE_TEXT, AT(ttl), 0, 0,
-      "seconds, see below; 0: for ever (0)" },
+      "seconds, see below; 0: no expiry (0)" },
     { GROUP_KEYS, "flags", NULL, TYPE_YES, AT(keys.flags), 0, 0,
-      "each key has client flags of its own; else they are 0" },
+      "give each key its own client flags instead of 0" },
     { GROUP_KEYS, "zipf", "EXPONENT", TYPE_REAL, AT(keys.zipf), 0, 10,
-      "how uneven the keys are chosen, 0: all alike (0)" },
-    { GROUP_KEYS, "seed", "N", TYPE_NUMBER, AT(seed), 0, 0x1p64, "of every choice (1)" },
+      "skew of key popularity; 0: uniform (0)" },
+    { GROUP_KEYS, "seed", "N", TYPE_NUMBER, AT(seed), 0, 0x1p64, "random seed (1)" },
 
     { GROUP_RUN, "seconds", "S", TYPE_SECONDS, AT(duration), 1e-6, DAY, "measured (5)" },
     { GROUP_RUN, "requests", "N", TYPE_NUMBER, AT(requests), 1, 1e15,
-      "measure so many instead of --seconds" },
+      "measure N requests instead of --seconds" },
     { GROUP_RUN, "warmup", "S", TYPE_SECONDS, AT(warmup), 0, DAY,
-      "not measured, before (1; with --requests 0)" },
+      "warm-up time, not measured (1; with --requests 0)" },
     { GROUP_RUN, "no-prefill", NULL, TYPE_NO, AT(prefill), 0, 0,
       "do not store every key first" },
     { GROUP_RUN, "verify", NULL, TYPE_YES, AT(verify), 0, 0,
-      "compare every value with what was stored; misses are fine" },
+      "verify every value; misses are allowed" },
 
     { GROUP_TRACE, "trace", "FILE", TYPE_TEXT, AT(trace), 0, 0,
       "replay a table with the columns key, op, size and optionally\n"
-      "time and ttl, or a trace of Twitter or CacheLib.  What a\n"
-      "get does not find is stored.  The requests of a key stay in\n"
-      "order: they share a connection, and a set waits for the gets\n"
-      "before it.  With --threads, each reads the file" },
+      "time and ttl, or a Twitter or CacheLib trace.  A missed key\n"
+      "is stored.  Requests for the same key stay in order" },
     { GROUP_TRACE, "trace-speed", "X", TYPE_REAL, AT(trace_speed), 0, 1e6,
-      "keep to its times, X times as fast, and shorten the ttls\n"
-      "alike; 0: as fast as it goes (0)" },
+      "follow the timestamps at X times the speed, with TTLs\n"
+      "scaled to match; 0: as fast as possible (0)" },
     { GROUP_TRACE, "trace-warmup", "SHARE", TYPE_REAL, AT(trace_warmup), 0, 1,
-      "of the file that does not count for the hit ratio (0.3)" },
+      "initial fraction excluded from the hit ratio (0.3)" },
 
     { GROUP_REPORT, "output", "FORMAT", TYPE_OUTPUT, AT(output), 0, 0,
       "text, json or csv (text)" },
     { GROUP_REPORT, "progress", NULL, TYPE_YES, AT(progress), 0, 0,
-      "a line on standard error each second, as on a terminal" },
+      "print progress to standard error each second" },
 };
 
 #define ROWS (sizeof rows / sizeof *rows)
@@ -162,8 +159,8 @@ plan_print_help(void)
         }
         fputs("\n", stdout);
     }
-    printf("A SIZE is N, MIN-MAX (all alike), lognormal:MEDIAN:SIGMA[:MAX], geometric:MEAN[:MAX]\n"
-           "(cut at %d if not said) or a list like 32:50,1024:40,2000-9000:10 (size:weight).\n",
+    printf("A SIZE is N, MIN-MAX (uniform), lognormal:MEDIAN:SIGMA[:MAX], geometric:MEAN[:MAX]\n"
+           "(default MAX: %d) or a list like 32:50,1024:40,2000-9000:10 (size:weight).\n",
            DIST_CAP);
 }
 
@@ -182,7 +179,7 @@ number_parse(const struct row *o, const char *text, uint64_t *ret, struct err_de
     char want[64];
 
     if (!num_parse_u64(slice_of(text, strlen(text)), &n) || n < (uint64_t)o->min || n > max) {
-        snprintf(want, sizeof want, "want %.0f..%llu", o->min, (unsigned long long)max);
+        snprintf(want, sizeof want, "expected %.0f..%llu", o->min, (unsigned long long)max);
         return option_bad(o, text, want, d);
     }
     *ret = n;
@@ -196,7 +193,7 @@ real_parse(const struct row *o, const char *text, double *ret, struct err_detail
     double n = strtod(text, &end);
 
     if (end == text || *end || !(n >= o->min && n <= o->max)) {
-        snprintf(want, sizeof want, "want %g..%g", o->min, o->max);
+        snprintf(want, sizeof want, "expected %g..%g", o->min, o->max);
         return option_bad(o, text, want, d);
     }
     *ret = n;
@@ -227,7 +224,7 @@ mix_parse(const struct row *o, const char *text, double share[VERBS], struct err
         at = *end && end[1] ? end + 1 : end; /* a comma at the end is left over */
     }
     if (*at || !(sum > 0)) {
-        return option_bad(o, text, "want shares like get=90,set=8,delete=1,incr=1", d);
+        return option_bad(o, text, "expected shares like get=90,set=8,delete=1,incr=1", d);
     }
     for (int v = 0; v < VERBS; v++) {
         share[v] = of[v] / sum;
@@ -246,7 +243,7 @@ output_parse(const struct row *o, const char *text, enum plan_output *ret, struc
             return ERR_OK;
         }
     }
-    return option_bad(o, text, "want text, json or csv", d);
+    return option_bad(o, text, "expected text, json or csv", d);
 }
 
 /* Sets what the option stands for; text is NULL if it has no argument. */
@@ -295,7 +292,8 @@ option_set(const struct row *o, const char *text, struct plan *p, struct err_det
         break;
     }
     return dialect_parse_name(text, at) ? ERR_OK
-                                        : option_bad(o, text, "want text, meta, binary or resp", d);
+                                        : option_bad(o, text,
+                                                     "expected text, meta, binary or resp", d);
 }
 
 /* -- the whole --------------------------------------------------------------------------------- */
@@ -335,13 +333,13 @@ plan_check_given(uint64_t given, struct err_detail *d)
 
     for (size_t i = 0; i < sizeof apart / sizeof *apart; i++) {
         if (is_given(given, apart[i].one) && is_given(given, apart[i].other)) {
-            return err_set(d, ERR_INVALID, "--%s and --%s do not go together", apart[i].one,
+            return err_set(d, ERR_INVALID, "--%s and --%s cannot be combined", apart[i].one,
                            apart[i].other);
         }
     }
     for (size_t i = 0; i < sizeof needs / sizeof *needs; i++) {
         if (is_given(given, needs[i].what) && !is_given(given, needs[i].with)) {
-            return err_set(d, ERR_INVALID, "--%s goes with --%s", needs[i].what, needs[i].with);
+            return err_set(d, ERR_INVALID, "--%s requires --%s", needs[i].what, needs[i].with);
         }
     }
     return ERR_OK;
@@ -368,8 +366,8 @@ key_size_parse(const struct plan *p, struct dist *ret, struct err_detail *d)
         return e;
     }
     return size_parse("key-size", p->key_size, least, KEYS_NAME_MAX, ret, NULL)
-               ? err_set(d, ERR_INVALID, "--key-size %s: names of so many keys have at least %u "
-                         "bytes", p->key_size, least)
+               ? err_set(d, ERR_INVALID,
+                         "--key-size %s: this many keys need at least %u bytes", p->key_size, least)
                : ERR_OK;
 }
 
@@ -384,7 +382,7 @@ plan_finish(struct plan *p, uint64_t given, struct err_detail *d)
         e = err_set(d, ERR_INVALID, "--threads %u: more than there are connections", p->threads);
     }
     if (!e && p->dialect == DIALECT_RESP && (p->multi > 1 || p->keys.flags)) {
-        e = err_set(d, ERR_INVALID, "--protocol resp and --%s do not go together",
+        e = err_set(d, ERR_INVALID, "--protocol resp and --%s cannot be combined",
                     p->multi > 1 ? "multi" : "flags");
     }
     p->keys.seed = p->seed;
@@ -425,7 +423,7 @@ options_read(int argc, char **argv, struct plan *p, uint64_t *given, struct err_
 
         if (option == '?' || option == ':') {
             return err_set(d, ERR_INVALID,
-                           option == '?' ? "%s: no such option" : "%s: wants a value",
+                           option == '?' ? "%s: no such option" : "%s: needs a value",
                            argv[optind - 1]);
         }
         index = option == 's' ? 0 : option - OPTION_BASE;

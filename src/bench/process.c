@@ -299,7 +299,7 @@ process_start(struct process *p, const char *command, const struct cores *cores,
     }
     snprintf(p->place, sizeof p->place, "127.0.0.1:%d", port);
     if (!command_write(&line, command, port)) {
-        e = err_set(d, ERR_NOMEM, "no memory");
+        e = err_set(d, ERR_NOMEM, "out of memory");
     }
     e = e ? e : process_fork(p, line.ptr, cores, d);
     e = e ? e : process_wait(p, port, d);
@@ -344,7 +344,7 @@ process_rss(pid_t pid, uint64_t *ret, struct err_detail *d)
     }
     fclose(f);
     if (!found) {
-        return err_set(d, ERR_CORRUPT, "%s: says no Rss", path);
+        return err_set(d, ERR_CORRUPT, "%s: no Rss field", path);
     }
     *ret = (uint64_t)kib * 1024;
     return ERR_OK;

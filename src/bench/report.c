@@ -99,11 +99,11 @@ operations_print(const struct load_result *r)
         printf(" (%llu on a miss)", (unsigned long long)r->filled);
     }
     if (deletes > 0) {
-        printf(", %llu deleted (%llu were there)", (unsigned long long)deletes,
+        printf(", %llu deleted (%llu found)", (unsigned long long)deletes,
                (unsigned long long)r->found[VERB_DELETE]);
     }
     if (incrs > 0) {
-        printf(", %llu incremented (%llu were there)", (unsigned long long)incrs,
+        printf(", %llu incremented (%llu found)", (unsigned long long)incrs,
                (unsigned long long)r->found[VERB_INCR]);
     }
     printf(" in %.2f s\n", seconds_of(r));
@@ -117,7 +117,7 @@ report_print(const struct plan *p, const struct load_result *r)
 
     operations_print(r);
     if (p->trace && r->late_gets > 0) {
-        printf("behind the first %.4g %% of the trace: %llu keys fetched, %.3f %% of them hits\n",
+        printf("after the first %.4g %% of the trace: %llu keys fetched, %.3f %% of them hits\n",
                p->trace_warmup * 100, (unsigned long long)r->late_gets,
                100 * result_late_hit_ratio(r));
     }

@@ -20,12 +20,12 @@ void
 suite_print_help(void)
 {
     fputs("\ncompare only:\n"
-          "  --rounds N            on each server (5)\n"
-          "  --load NAME           options behind it are of this load, those in front of the\n"
-          "                        first one of all loads\n"
-          "  --output FORMAT       text, markdown, json or csv (text); but for text the rounds\n"
-          "                        are told on standard error\n"
-          "  --no-pin              servers and load on any core, not on cores of their own\n",
+          "  --rounds N            runs per server (5)\n"
+          "  --load NAME           start the options of a named load; options before the\n"
+          "                        first --load apply to all loads\n"
+          "  --output FORMAT       text, markdown, json or csv (text); except with text,\n"
+          "                        rounds are printed to standard error\n"
+          "  --no-pin              do not pin servers and load to separate cores\n",
           stdout);
 }
 
@@ -71,20 +71,20 @@ servers_parse(int argc, char **argv, struct suite *s, struct err_detail *d)
             at++;
         }
         if (at == first) {
-            return err_set(d, ERR_INVALID, "compare: no command behind --");
+            return err_set(d, ERR_INVALID, "compare: no command after --");
         }
         if (s->servers == PROCESS_MAX) {
             return err_set(d, ERR_INVALID, "compare: more than %d servers", PROCESS_MAX);
         }
         s->commands[s->servers] = words_join(argv + first, at - first);
         if (!s->commands[s->servers]) {
-            return err_set(d, ERR_NOMEM, "no memory");
+            return err_set(d, ERR_NOMEM, "out of memory");
         }
         s->servers++;
     }
     return s->servers >= 2
                ? ERR_OK
-               : err_set(d, ERR_INVALID, "compare wants at least two commands: -- 'A' -- 'B'");
+               : err_set(d, ERR_INVALID, "compare needs at least two commands: -- 'A' -- 'B'");
 }
 
 /* -- compare's own options -------------------------------------------------------------------- */
@@ -109,7 +109,7 @@ own_set(struct suite *s, const char *option, const char *value, struct err_detai
 
     if (strcmp(option, "--rounds") == 0) {
         if (!num_parse_u64(slice_of(value, strlen(value)), &n) || n < 1 || n > ROUNDS_MAX) {
-            return err_set(d, ERR_INVALID, "--rounds %s: want 1..%d", value, ROUNDS_MAX);
+            return err_set(d, ERR_INVALID, "--rounds %s: expected 1..%d", value, ROUNDS_MAX);
         }
         s->rounds = (unsigned)n;
         return ERR_OK;
@@ -121,7 +121,7 @@ own_set(struct suite *s, const char *option, const char *value, struct err_detai
                 return ERR_OK;
             }
         }
-        return err_set(d, ERR_INVALID, "--output %s: want text, markdown, json or csv", value);
+        return err_set(d, ERR_INVALID, "--output %s: expected text, markdown, json or csv", value);
     }
     s->loads[s->load_count++].name = value; /* --load */
     return ERR_OK;
@@ -142,7 +142,7 @@ own_parse(int argc, char **argv, int *at, struct suite *s, bool *ret_own, struct
     for (size_t i = 0; i < sizeof with_value / sizeof *with_value; i++) {
         if (word_is(argv[*at], with_value[i], &value)) {
             if (!value && *at + 1 == argc) {
-                return err_set(d, ERR_INVALID, "%s: wants a value", with_value[i]);
+                return err_set(d, ERR_INVALID, "%s: needs a value", with_value[i]);
             }
             return own_set(s, with_value[i], value ? value : argv[++*at], d);
         }
@@ -161,13 +161,13 @@ load_parse(struct suite_load *load, struct words *w, struct err_detail *d)
 
     load->options = words_join(w->at + 1, w->count - 1);
     e = load->options ? plan_parse(w->count, w->at, &load->plan, &rest, d)
-                      : err_set(d, ERR_NOMEM, "no memory");
+                      : err_set(d, ERR_NOMEM, "out of memory");
     if (!e && rest < w->count) {
-        e = err_set(d, ERR_INVALID, "%s: no option", w->at[rest]);
+        e = err_set(d, ERR_INVALID, "%s: not an option", w->at[rest]);
     } else if (!e && (load->plan.place || load->plan.pid)) {
         e = err_set(d, ERR_INVALID, "compare starts its own servers: no --server, no --pid");
     } else if (!e && load->plan.output != PLAN_OUTPUT_TEXT) {
-        e = err_set(d, ERR_INVALID, "compare: --output wants to be written in full");
+        e = err_set(d, ERR_INVALID, "compare: --output cannot be abbreviated");
     }
     return e;
 }
@@ -217,7 +217,7 @@ suite_parse(int argc, char **argv, struct suite *ret, struct err_detail *d)
     }
     s.loads = calloc((size_t)argc + 1, sizeof *s.loads);
     if (!s.loads || !w.at) {
-        e = err_set(d, ERR_NOMEM, "no memory");
+        e = err_set(d, ERR_NOMEM, "out of memory");
     } else {
         w.at[0] = "compare";
     }

@@ -87,7 +87,7 @@ trace_open(const char *path, double warmup, struct trace **ret, struct err_detai
     err_t e = ERR_OK;
 
     if (!t) {
-        return err_set(d, ERR_NOMEM, "no memory for a trace");
+        return err_set(d, ERR_NOMEM, "out of memory for a trace");
     }
     memset(t, 0, offsetof(struct trace, room));
     t->path = path;
@@ -95,7 +95,7 @@ trace_open(const char *path, double warmup, struct trace **ret, struct err_detai
     if (t->fd < 0 || fstat(t->fd, &st) != 0) {
         e = err_set(d, ERR_IO, "%s: %s", path, strerror(errno));
     } else if (!S_ISREG(st.st_mode)) {
-        e = err_set(d, ERR_INVALID, "%s: a trace is a regular file", path);
+        e = err_set(d, ERR_INVALID, "%s: a trace must be a regular file", path);
     }
     if (e) {
         trace_close(t);

@@ -38,7 +38,7 @@ dir_ask(struct verbs_call *c, struct buf *path, struct err_detail *d)
         dir = stat_rows_find(rows_of(&rows), "data_dir");
         e = dir.len == 0 ? err_set(d, ERR_UNKNOWN, "%s has no data directory", c->link.place)
             : buf_add(path, dir.ptr, dir.len) ? ERR_OK
-                                              : err_set(d, ERR_NOMEM, "no memory for a path");
+                                              : err_set(d, ERR_NOMEM, "out of memory for a path");
     }
     buf_free(&rows);
     return e;
@@ -55,7 +55,7 @@ dir_open(struct verbs_call *c, const char *name, struct buf *path, struct vfs **
 
     if (!e && !(buf_printf(path, "%s%s", is_listed && name ? "/" : "", name ? name : "") &&
                 buf_add(path, "", 1))) {
-        e = err_set(d, ERR_NOMEM, "no memory for a path");
+        e = err_set(d, ERR_NOMEM, "out of memory for a path");
     }
     return e ? e : vfs_open(path->ptr, false, ret, d);
 }
@@ -66,7 +66,7 @@ static const struct table_column columns[] = {
     { "FOLDER", "folder", TABLE_TEXT },
     { "SIZE", "bytes", TABLE_BYTES },
     { "SET ASIDE", "time", TABLE_TEXT },
-    { "BECAUSE", "because", TABLE_TEXT },
+    { "REASON", "because", TABLE_TEXT },
 };
 
 static void
@@ -110,7 +110,8 @@ asides_list(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
         printf("nothing is set aside in %s\n", path.ptr);
     } else if (!e) {
         e = say_list(&table, d);
-        printf("\n\"magpiectl restore %s/FOLDER\" brings one back, \"rm -r\" removes it.\n",
+        printf("\nRestore a folder with \"magpiectl restore %s/FOLDER\", or delete it with \"rm "
+               "-r\".\n",
                path.ptr);
     }
     aside_free(&there);
@@ -147,11 +148,11 @@ batch_send(struct restoring *r, struct err_detail *d)
         return ERR_OK;
     }
     e = buf_add(&r->out, "mn\r\n", 4) ? ask_send(r->to, rows_of(&r->out), d)
-                                      : err_set(d, ERR_NOMEM, "no memory for what is sent");
+                                      : err_set(d, ERR_NOMEM, "out of memory for requests");
     r->out.len = 0;
     while (!e && !(e = ask_line(r->to, &line, d)) && !slice_is(line, "MN")) {
         if (++refused > r->sent) {
-            return err_set(d, ERR_CORRUPT, "%s answers more than it was asked", r->to->place);
+            return err_set(d, ERR_CORRUPT, "%s sent more replies than requested", r->to->place);
         }
         if (slice_is(line, "NS")) {
             r->tally.present++;
@@ -215,7 +216,7 @@ record_see(void *arg, const struct record *record)
         (void)err_set(&r->complaint, ERR_RANGE, "a key with blanks or control characters is too "
                                                 "long to be sent");
     } else if (is_short) {
-        r->error = err_set(&r->detail, ERR_NOMEM, "no memory for what is sent");
+        r->error = err_set(&r->detail, ERR_NOMEM, "out of memory for requests");
     } else if (++r->sent == BATCH_RECORDS || r->out.len >= BATCH_BYTES) {
         r->error = batch_send(r, &r->detail);
         tally_line_show(&r->line, &r->tally, r->count);

@@ -27,7 +27,7 @@ cluster_rows(struct ask *l, struct buf *ret, struct err_detail *d)
 static err_t
 cluster_refuse(struct err_detail *d)
 {
-    return err_set(d, ERR_DENIED, "this node is not one of a cluster (join, cluster=yes)");
+    return err_set(d, ERR_DENIED, "this node is not in a cluster (set join or cluster=yes)");
 }
 
 /* "cluster ..." is unknown to whoever is in none; say so rather than that a word is wrong. */
@@ -262,7 +262,7 @@ cluster_ring(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
 /* -- where ------------------------------------------------------------------------------------- */
 
 static const struct table_column holder_columns[] = {
-    { "HOLDER", "client", TABLE_TEXT },
+    { "REPLICA", "client", TABLE_TEXT },
     { "PLACE", "place", TABLE_STATE },
     { "ID", "node", TABLE_TEXT },
 };
@@ -286,7 +286,7 @@ where_say(struct verbs_call *c, struct slice rows, const struct table *holders,
     char bytes[KEY_MAX];
 
     if ((c->given & VERBS_JSON) == 0) {
-        printf("%.*s executes commands for it; hash %.*s", (int)talk_word(acting, 1).len,
+        printf("%.*s is the primary; hash %.*s", (int)talk_word(acting, 1).len,
                talk_word(acting, 1).ptr, (int)hash.len, hash.ptr);
         printf(partition.len > 0 ? ", partition %.*s\n" : "\n", (int)partition.len, partition.ptr);
         return say_list(holders, d);
@@ -358,7 +358,7 @@ cluster_join(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
 err_t
 cluster_forget(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
 {
-    err_t e = talk_check(c->argv[0], "a node, called by its id or as HOST:PORT,", d);
+    err_t e = talk_check(c->argv[0], "a node ID or HOST:PORT", d);
 
     (void)ret;
     e = e ? e : talk_tell(c, d, "cluster forget %s", c->argv[0]);

@@ -55,7 +55,7 @@ keys_new(const char *name, struct err_detail *d)
     e = keyring_install(&ring, bytes, 0);
     ring.stamp = 0; /* whatever a cluster has already counts more */
     if (!e && !keyring_print(&ring, &text)) {
-        e = err_set(d, ERR_NOMEM, "no memory for a key");
+        e = err_set(d, ERR_NOMEM, "out of memory for a key");
     }
     e = e ? e : file_make(name, slice_of(text.ptr, text.len), d);
     buf_free(&text);
@@ -114,10 +114,10 @@ behind_text(const struct ring *r, char out[BEHIND_MAX])
     const char *name = r->without[0] != '\0' ? r->without : "a member";
 
     if (r->behind > 1) {
-        snprintf(out, BEHIND_MAX, "%s and %llu more members have other keys", name,
+        snprintf(out, BEHIND_MAX, "%s and %llu more members have different keys", name,
                  (unsigned long long)r->behind - 1);
     } else {
-        snprintf(out, BEHIND_MAX, "%s has other keys", name);
+        snprintf(out, BEHIND_MAX, "%s has different keys", name);
     }
     return out;
 }
@@ -166,13 +166,13 @@ list_print(const struct table *t, const struct ring *ring, struct slice rows, st
         puts(behind_text(ring, text));
     }
     while (unsaved_next(&rows, &node)) {
-        printf("%.*s cannot write its file of keys, and will not know new ones after a restart; "
-               "see its log\n", (int)node.len, node.ptr);
+        printf("%.*s cannot write its key file and will lose new keys at a restart; see its "
+               "log\n", (int)node.len, node.ptr);
     }
     if (strcmp(ring->encrypt, "accept") == 0) {
-        printf("nothing is encrypted, and who has no key gets in (cluster_encrypt=accept)\n");
+        printf("traffic is unencrypted, nodes without a key can join (cluster_encrypt=accept)\n");
     } else if (strcmp(ring->encrypt, "prefer") == 0) {
-        printf("who has no key gets in all the same (cluster_encrypt=prefer)\n");
+        printf("nodes without a key can still join (cluster_encrypt=prefer)\n");
     }
     return e;
 }
@@ -231,8 +231,9 @@ ring_wait(struct verbs_call *c, const struct want *want, struct ring *ret, struc
     while (!e) {
         e = ring_ask(&c->link, ret, d);
         if (!e && ret->members < want->members) {
-            return err_set(d, ERR_DENIED, "%s, and is gone: the old keys stay, for it may be back "
-                           "and know no other; if not, go on with keys list, use, remove", text);
+            return err_set(d, ERR_DENIED,
+                           "%s and is down; the old keys stay so that it can return. If it will "
+                           "not, continue with keys list, use, remove", text);
         }
         if (!e && ring_fits(ret, want)) {
             return ERR_OK;
@@ -241,8 +242,9 @@ ring_wait(struct verbs_call *c, const struct want *want, struct ring *ret, struc
             behind_text(ret, text);
         }
         if (!e && (clock_now() - began >= wait * USEC_PER_SEC || interrupt_came())) {
-            return err_set(d, ERR_TIMEOUT, "%s; nothing is lost, go on with keys list, use, remove "
-                           "when all are back", text);
+            return err_set(d, ERR_TIMEOUT,
+                           "%s; no key was lost. When all nodes are back, continue with keys list, "
+                           "use, remove", text);
         }
         if (!e && !said && ret->behind > 0 && clock_now() - began > SAY_AFTER) {
             said = true;
@@ -277,8 +279,9 @@ ring_is_saved(struct verbs_call *c, struct err_detail *d)
     struct slice rest = rows_of(&rows), node;
 
     if (!e && unsaved_next(&rest, &node)) {
-        e = err_set(d, ERR_DENIED, "%.*s cannot write its file of keys, see its log: the old keys "
-                    "stay, or it would be shut out after a restart; mend that, then rotate again",
+        e = err_set(d, ERR_DENIED,
+                    "%.*s cannot write its key file; the old keys stay so that it can restart. Fix "
+                    "the cause in its log, then rotate again",
                     (int)node.len, node.ptr);
     }
     buf_free(&rows);
@@ -325,9 +328,9 @@ clusterkeys_run(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d
     if (names != (word != NULL) || !(names || strcmp(what, "list") == 0 ||
                                      strcmp(what, "install") == 0 || strcmp(what, "rotate") == 0)) {
         return err_set(d, ERR_INVALID,
-                       "want keys list, new [FILE], install, use ID, remove ID or rotate");
+                       "expected keys list, new [FILE], install, use ID, remove ID or rotate");
     }
-    e = names ? talk_check(word, "the id of a key", d) : ERR_OK;
+    e = names ? talk_check(word, "a key ID", d) : ERR_OK;
     e = e ? e : ask_reopen(&c->link, d);
     if (e) {
         return e;

@@ -182,7 +182,7 @@ completion_run(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
     } else if (strcmp(c->argv[0], "zsh") == 0) {
         zsh_print();
     } else {
-        return err_set(d, ERR_INVALID, "completion %s: want bash or zsh", c->argv[0]);
+        return err_set(d, ERR_INVALID, "completion %s: expected bash or zsh", c->argv[0]);
     }
     return ERR_OK;
 }

@@ -153,7 +153,7 @@ config_run(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
         }
     }
     if (!e && (wrong.failed || doubts.failed)) {
-        e = err_set(d, ERR_NOMEM, "no memory for the errors");
+        e = err_set(d, ERR_NOMEM, "out of memory for the errors");
     }
     table_free(&wrong);
     table_free(&doubts);

@@ -157,7 +157,7 @@ node_add(struct demo *d, struct err_detail *detail)
     for (; e && port <= PORT_MAX; port++) {
         if (!spawn_port_is_free((uint16_t)port) ||
             !spawn_port_is_free((uint16_t)(port + PORT_PEERS))) {
-            e = err_set(detail, ERR_INUSE, "port %u or %u is taken", port, port + PORT_PEERS);
+            e = err_set(detail, ERR_INUSE, "port %u or %u is in use", port, port + PORT_PEERS);
         } else {
             n->port = (uint16_t)port;
             snprintf(n->client, sizeof n->client, HOST ":%u", port);
@@ -338,7 +338,7 @@ demo_find(struct verbs_call *c, struct node **ret, struct err_detail *d)
     uint32_t number;
 
     if (!demo) {
-        return err_set(d, ERR_INVALID, "this is for the nodes that \"magpiectl demo\" starts");
+        return err_set(d, ERR_INVALID, "available only in \"magpiectl demo\"");
     }
     if (!ret) {
         return ERR_OK;
@@ -483,7 +483,7 @@ demo_begin(struct demo *d, uint32_t nodes, uint32_t keys, struct err_detail *det
     }
     while (!e && !demo_is_in_sync(d, nodes)) {
         if (interrupt_came() || clock_now() > until) {
-            return err_set(detail, ERR_TIMEOUT, "the nodes have not become one cluster");
+            return err_set(detail, ERR_TIMEOUT, "the nodes did not form a cluster");
         }
         nanosleep(&pause, NULL);
     }
@@ -515,7 +515,7 @@ demo_run(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
                                      .in_shell = true };
     struct demo *demo;
     uint32_t nodes, keys, port;
-    err_t e = c->session->in_shell ? err_set(d, ERR_INVALID, "this is a shell already") : ERR_OK;
+    err_t e = c->session->in_shell ? err_set(d, ERR_INVALID, "already in a shell") : ERR_OK;
 
     e = e ? e : talk_number(c->nodes, "nodes", 1, NODES_MAX, NODES, &nodes, d);
     e = e ? e : talk_number(c->keys, "keys", 0, KEYS_MAX, KEYS, &keys, d);

@@ -125,7 +125,7 @@ entries_take(struct inspect *i, struct slice payload, struct tally *t)
         t->records += !e.is_note;
         if (i->dumps && i->has_json) {
             if (entry_say(&e, i->with_values)) {
-                inspect_complain(i, "no memory to print an entry");
+                inspect_complain(i, "out of memory; cannot print an entry");
             }
         } else if (i->dumps) {
             entry_print(&e, i->with_values);
@@ -177,7 +177,7 @@ losses_print(struct inspect *i, const struct losses *losses, bool is_log, const 
     for (size_t n = 0; n < losses->count; n++) {
         const struct loss *loss = &losses->list[n];
         if (is_log && losses_is_torn(losses, loss)) {
-            fprintf(stderr, "magpiectl: %s, offset %llu: %llu bytes were being written\n", name,
+            fprintf(stderr, "magpiectl: %s, offset %llu: incomplete write of %llu bytes\n", name,
                     (unsigned long long)loss->offset, (unsigned long long)loss->bytes);
         } else {
             loss_describe(loss, name, &text);
@@ -247,7 +247,7 @@ file_take(struct inspect *i, const struct files *files, size_t n, struct err_det
     }
     losses_print(i, &losses, is_log, name);
     if (!e && !is_log && !tally.has_index) {
-        (void)err_set(d, ERR_CORRUPT, "%s is not whole: it has no index", name);
+        (void)err_set(d, ERR_CORRUPT, "%s is incomplete: it has no index", name);
         inspect_complain(i, d->text);
     }
     if (!e && !i->dumps) {
@@ -256,7 +256,7 @@ file_take(struct inspect *i, const struct files *files, size_t n, struct err_det
     losses_free(&losses);
     buf_free(&offsets);
     walk_close(&w);
-    return e ? err_set(d, e, "no memory for a list of damage") : ERR_OK;
+    return e ? err_set(d, e, "out of memory for a list of damage") : ERR_OK;
 }
 
 /* A file that cannot be read is damage, and the others are read all the same; one that has gone

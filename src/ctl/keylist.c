@@ -167,7 +167,8 @@ dump_begin(struct keylist *k, struct ask *l, struct slice *line, struct err_deta
             return slice_is(*line, "OK") ? ask_line(l, line, d) : ERR_OK;
         }
     }
-    return err_set(d, ERR_DENIED, "%s cannot list its keys: it knows neither mgdump nor metadump",
+    return err_set(d, ERR_DENIED,
+                   "%s cannot list its keys: it supports neither mgdump nor metadump",
                    l->place);
 }
 
@@ -185,7 +186,7 @@ keylist_ask(struct keylist *k, struct ask *l, struct err_detail *d)
         return e;
     }
     if (slice_begins(line, SLICE("BUSY")) || slice_begins(line, SLICE("ERROR locked"))) {
-        return err_set(d, ERR_INUSE, "%s is busy with another list or sweep", l->place);
+        return err_set(d, ERR_INUSE, "%s is busy with another dump or crawl", l->place);
     }
     if (!line_is_end(k, line) && !slice_begins(line, slice_of(k->dump->begin, 3))) {
         return err_set(d, ERR_DENIED, "%s does not list its keys: %.*s", l->place,

@@ -26,7 +26,7 @@ key_check(const struct verbs_call *c, struct err_detail *d)
     char bytes[KEY_MAX];
 
     if (len == 0 || len > KEY_MAX) {
-        return err_set(d, ERR_INVALID, "a key has 1..%d bytes, this one %zu", KEY_MAX, len);
+        return err_set(d, ERR_INVALID, "a key must have 1..%d bytes, not %zu", KEY_MAX, len);
     }
     if ((c->given & VERBS_BASE64) != 0) {
         return base64_decode(slice_of(key, len), bytes, sizeof bytes, &used)
@@ -132,7 +132,7 @@ value_print(struct slice value, bool ends_line, struct err_detail *d)
 
     if (isatty(STDOUT_FILENO)) {
         if (!buf_add(&tamed, value.ptr, value.len)) {
-            return err_set(d, ERR_NOMEM, "no memory for the value");
+            return err_set(d, ERR_NOMEM, "out of memory for the value");
         }
         tame_text(tamed.ptr, tamed.len);
         value = slice_of(tamed.ptr, tamed.len);
@@ -183,7 +183,7 @@ ttl_parse(const char *text, const char *what, int64_t *ret, struct err_detail *d
     uint32_t ttl = 0;
 
     if (text && !num_parse_u32(slice_of(text, strlen(text)), &ttl)) {
-        return err_set(d, ERR_INVALID, "%s %s: want seconds", what, text);
+        return err_set(d, ERR_INVALID, "%s %s: expected seconds", what, text);
     }
     *ret = talk_ttl(ttl);
     return ERR_OK;
@@ -198,7 +198,7 @@ set_send(struct verbs_call *c, int64_t ttl, struct slice value, struct err_detai
                          (long long)ttl, key_flag(c)) &&
               buf_add(&out, value.ptr, value.len) && buf_add(&out, "\r\n", 2);
     err_t e = ok ? ask_send(&c->link, slice_of(out.ptr, out.len), d)
-                 : err_set(d, ERR_NOMEM, "no memory for the value");
+                 : err_set(d, ERR_NOMEM, "out of memory for the value");
 
     buf_free(&out);
     return e;
@@ -256,7 +256,7 @@ key_count(struct verbs_call *c, char mode, enum verbs_exit *ret, struct err_deta
     err_t e = key_check(c, d);
 
     if (!e && c->argc > 1 && !num_parse_u64(slice_of(c->argv[1], strlen(c->argv[1])), &by)) {
-        e = err_set(d, ERR_INVALID, "%s: want a number", c->argv[1]);
+        e = err_set(d, ERR_INVALID, "%s: expected a number", c->argv[1]);
     }
     e = e ? e
           : talk_line(&c->link, &line, d, "ma %s v M%c D%llu%s", c->argv[0], mode,

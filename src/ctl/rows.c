@@ -19,7 +19,7 @@ rows_ask(struct ask *l, const char *line, struct buf *ret, struct err_detail *d)
 {
     struct buf out = { 0 };
     err_t e = buf_printf(&out, "%s\r\n", line) ? ask_send(l, rows_of(&out), d)
-                                               : err_set(d, ERR_NOMEM, "no memory");
+                                               : err_set(d, ERR_NOMEM, "out of memory");
 
     buf_free(&out);
     return e ? e : rows_read(l, line, ret, d);
@@ -34,10 +34,10 @@ rows_read(struct ask *l, const char *line, struct buf *ret, struct err_detail *d
 
     while (!e && answer.len > 5 && memcmp(answer.ptr, "STAT ", 5) == 0) {
         if (ret->len > ANSWER_MAX || clock_now() > until) {
-            return err_set(d, ERR_CORRUPT, "%s: an answer without an end", l->place);
+            return err_set(d, ERR_CORRUPT, "%s: truncated reply", l->place);
         }
         if (!buf_add(ret, answer.ptr, answer.len) || !buf_add(ret, "\r\n", 2)) {
-            return err_set(d, ERR_NOMEM, "no memory for the answer");
+            return err_set(d, ERR_NOMEM, "out of memory for the answer");
         }
         e = ask_text(l, &answer, d);
     }
@@ -45,7 +45,7 @@ rows_read(struct ask *l, const char *line, struct buf *ret, struct err_detail *d
         return e;
     }
     if (slice_is(answer, "ERROR")) {
-        return err_set(d, ERR_UNKNOWN, "%s does not know \"%s\"", l->place, line);
+        return err_set(d, ERR_UNKNOWN, "%s does not support \"%s\"", l->place, line);
     }
     return err_set(d, ERR_DENIED, "%s answers: %.*s", l->place,
                    (int)(answer.len < 150 ? answer.len : 150), answer.ptr);

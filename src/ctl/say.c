@@ -26,7 +26,7 @@ say_end(struct say *s, struct err_detail *d)
         putchar('\n');
     }
     buf_free(&s->text);
-    return ok ? ERR_OK : err_set(d, ERR_NOMEM, "no memory for the JSON");
+    return ok ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for the JSON");
 }
 
 static void

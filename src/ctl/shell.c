@@ -297,7 +297,7 @@ shell_loop(struct verbs_session *s)
     int status = VERBS_OK;
 
     if (!words) {
-        fputs("magpiectl: no memory for a shell\n", stderr);
+        fputs("magpiectl: out of memory for a shell\n", stderr);
         return VERBS_FAILED;
     }
     if (isatty(STDIN_FILENO) && isatty(STDOUT_FILENO)) {
@@ -321,7 +321,7 @@ shell_run(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
     };
 
     if (c->session->in_shell) {
-        return err_set(d, ERR_INVALID, "this is a shell already");
+        return err_set(d, ERR_INVALID, "already in a shell");
     }
     interrupt_catch();
     *ret = shell_loop(&session);

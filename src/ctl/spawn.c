@@ -91,7 +91,7 @@ child_become(const char *program, int program_fd, char *const *words, const stru
     dup2(log, STDERR_FILENO);
     if (user && (setgroups(0, NULL) != 0 || setgid(user->pw_gid) != 0 ||
                  setuid(user->pw_uid) != 0)) {
-        fprintf(stderr, "cannot become %s: %s\n", user->pw_name, strerror(errno));
+        fprintf(stderr, "cannot execute %s: %s\n", user->pw_name, strerror(errno));
         _exit(1);
     }
     prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -149,7 +149,7 @@ spawn_is_alive(struct spawn *s, struct err_detail *d)
     fseek(s->log, size > (long)sizeof last ? size - (long)sizeof last : 0, SEEK_SET);
     last[fread(last, 1, sizeof last - 1, s->log)] = '\0';
     last[strcspn(last, "\n")] = '\0';
-    (void)err_set(d, ERR_IO, "a node has ended: %s", last);
+    (void)err_set(d, ERR_IO, "a node exited: %s", last);
     return false;
 }
 

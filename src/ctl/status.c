@@ -264,7 +264,7 @@ all_ask(struct verbs_call *c, const char *line, struct all *a, struct err_detail
         }
         one = all_add(a, id, client);
         if (!one) {
-            e = err_set(d, ERR_NOMEM, "no memory for the answers");
+            e = err_set(d, ERR_NOMEM, "out of memory for the answers");
         } else if (ask_open(&l, c->link.way, one->client, c->link.timeout, &one->why) ||
                    rows_ask(&l, line, &one->rows, &one->why)) {
             one->rows.len = 0;
@@ -275,7 +275,7 @@ all_ask(struct verbs_call *c, const char *line, struct all *a, struct err_detail
     }
     if (!e && cluster.len == 0) {
         struct one *one = all_add(a, SLICE("0"), slice_of(c->link.place, strlen(c->link.place)));
-        e = one ? rows_ask(&c->link, line, &one->rows, d) : err_set(d, ERR_NOMEM, "no memory");
+        e = one ? rows_ask(&c->link, line, &one->rows, d) : err_set(d, ERR_NOMEM, "out of memory");
     }
     buf_free(&cluster);
     return e;
@@ -316,7 +316,7 @@ all_list(const struct all *a, struct err_detail *d)
     struct table_column *column = calloc(a->count + 1, sizeof *column);
     struct table t = { .column = column, .columns = a->count + 1 };
     struct slice rest = SLICE(""), name, value;
-    err_t e = column ? ERR_OK : err_set(d, ERR_NOMEM, "no memory for the table");
+    err_t e = column ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for the table");
 
     for (size_t i = 0; !e && i < a->count; i++) {
         column[i + 1] = (struct table_column){ .title = a->one[i].client, .kind = TABLE_NUMBER };
@@ -349,7 +349,7 @@ status_stats(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
     err_t e;
 
     if (strpbrk(about, "\r\n") || strlen(about) > sizeof line - sizeof "stats ") {
-        return err_set(d, ERR_INVALID, "no statistics have such a name");
+        return err_set(d, ERR_INVALID, "unknown statistics group");
     }
     snprintf(line, sizeof line, "stats%s%s", *about ? " " : "", about);
     if ((c->given & VERBS_ALL) == 0) {

@@ -118,12 +118,12 @@ answer_read(struct ask *l, struct answer *ret, struct err_detail *d)
     e = e ? e : ask_text(l, &line, d);
     while (!e && line.len > 5 && memcmp(line.ptr, "STAT ", 5) == 0) {
         if (!row_take(ret, slice_from(line, 5))) {
-            return err_set(d, ERR_NOMEM, "no memory for the answer");
+            return err_set(d, ERR_NOMEM, "out of memory for the answer");
         }
         e = ask_text(l, &line, d);
     }
     if (!e && (!slice_is(line, "END") || ret->in_sync[0] == '\0')) {
-        return err_set(d, ERR_DENIED, "%s is no node of a cluster", l->place);
+        return err_set(d, ERR_DENIED, "%s is not in a cluster", l->place);
     }
     return e;
 }
@@ -158,16 +158,16 @@ answer_judge(const struct answer *a, const struct answer *first, char *out, size
     if (a->skew[0] != '\0' && !says(a->skew, "0")) {
         snprintf(out, size, "has a clock %s s %s %s%s", a->skew + behind,
                  behind ? "behind" : "ahead of", member_name(a, a->skew_peer),
-                 refusals ? "; copies are missing" : "");
+                 refusals ? "; replicas are missing" : "");
     } else if (refusals) {
-        snprintf(out, size, "lacks copies that it refused because of a wrong clock");
+        snprintf(out, size, "lacks replicas that it refused because of clock skew");
     } else if (says(a->copying, "yes")) {
-        snprintf(out, size, "copies what it is to hold, %s records and %s bytes so far",
+        snprintf(out, size, "is resyncing, %s records and %s bytes so far",
                  a->records, a->bytes);
     } else if (!says(a->ready, "yes")) {
         snprintf(out, size, "is not ready (%s)", a->phase);
     } else if (!says(a->digest, first->digest)) {
-        snprintf(out, size, "has another ring than %.16s", first->self);
+        snprintf(out, size, "has a different ring than %.16s", first->self);
     }
 }
 
@@ -188,7 +188,7 @@ member_ask(struct round *r, const struct member *m, bool *all)
         snprintf(why, sizeof why, "is %s", says(m->state, "dead") ? "dead" : "stopped");
     } else if (ask_open(&l, r->link->way, m->client, r->link->timeout, &d) ||
                answer_read(&l, &own, &d)) {
-        snprintf(why, sizeof why, "cannot be asked: %s", d.text);
+        snprintf(why, sizeof why, "cannot be queried: %s", d.text);
     }
     if (why[0] == '\0') {
         answer_judge(a, &r->first, why, sizeof why);
@@ -210,7 +210,7 @@ member_report_replaced(struct round *r, const struct member *m)
     r->replaced++;
     table_seconds(strtod(m->since, NULL), since, sizeof since);
     return buf_printf(&r->report,
-                      "STAT %s is dead for %s and has no place; start it or forget it\r\n",
+                      "STAT %s is dead for %s and not in the ring; start it or forget it\r\n",
                       m->client, since);
 }
 
@@ -231,7 +231,7 @@ round_run(struct round *r, bool *ret_all, struct err_detail *d)
         bool replaced = says(m->state, "dead") && says(m->place, "-");
 
         if (!(replaced ? member_report_replaced(r, m) : member_ask(r, m, ret_all))) {
-            e = err_set(d, ERR_NOMEM, "no memory for the report");
+            e = err_set(d, ERR_NOMEM, "out of memory for the report");
         }
     }
     return e;

@@ -242,7 +242,7 @@ table_print(const struct table *t, struct buf *ret, struct err_detail *d)
     ok = ok && (!text || (buf_add(ret, text, strlen(text)) && buf_add(ret, "\n", 1)));
     free(text);
     scols_unref_table(s);
-    return ok ? ERR_OK : err_set(d, ERR_NOMEM, "no memory for the table");
+    return ok ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for the table");
 }
 
 /* -- for programs ------------------------------------------------------------------------------ */

@@ -15,7 +15,7 @@ line_send(struct ask *l, struct slice *ret, struct err_detail *d, const char *fm
     err_t e;
 
     if (len < 0 || (size_t)len >= sizeof line - 2) {
-        return err_set(d, ERR_INVALID, "these words are too long for one line");
+        return err_set(d, ERR_INVALID, "the command is too long");
     }
     memcpy(line + len, "\r\n", 2);
     e = ask_send(l, slice_of(line, (size_t)len + 2), d);
@@ -54,11 +54,11 @@ err_t
 talk_refuse(const struct ask *l, struct slice line, struct err_detail *d)
 {
     if (slice_is(line, "ERROR")) {
-        return err_set(d, ERR_UNKNOWN, "%s does not know this command", l->place);
+        return err_set(d, ERR_UNKNOWN, "%s does not support this command", l->place);
     }
     (void)err_set(d, ERR_DENIED, "%s answers: %.*s%s", l->place,
                   (int)(line.len < 150 ? line.len : 150), line.ptr,
-                  slice_is(line, "CLIENT_ERROR unauthenticated") ? "; does it want --user?" : "");
+                  slice_is(line, "CLIENT_ERROR unauthenticated") ? "; try --user" : "");
     if (d) {
         tame_text(d->text, strlen(d->text));
     }
@@ -92,10 +92,11 @@ talk_check(const char *word, const char *what, struct err_detail *d)
 {
     for (const char *p = word; *p != '\0'; p++) {
         if ((unsigned char)*p <= ' ' || *p == 0x7f) {
-            return err_set(d, ERR_INVALID, "%s has no blanks and no control characters", what);
+            return err_set(d, ERR_INVALID,
+                           "%s must not contain blanks or control characters", what);
         }
     }
-    return *word != '\0' ? ERR_OK : err_set(d, ERR_INVALID, "%s is not empty", what);
+    return *word != '\0' ? ERR_OK : err_set(d, ERR_INVALID, "%s must not be empty", what);
 }
 
 err_t
@@ -105,7 +106,7 @@ talk_number(const char *text, const char *option, uint32_t min, uint32_t max, ui
     uint32_t n = standard;
 
     if (text && (!num_parse_u32(slice_of(text, strlen(text)), &n) || n < min || n > max)) {
-        return err_set(d, ERR_INVALID, "--%s %s: want %u..%u", option, text, min, max);
+        return err_set(d, ERR_INVALID, "--%s %s: expected %u..%u", option, text, min, max);
     }
     *ret = n;
     return ERR_OK;

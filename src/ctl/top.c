@@ -142,7 +142,7 @@ top_look(struct top *t, struct err_detail *d)
 
         p = place_find(t, client);
         if (!p) {
-            e = err_set(d, ERR_NOMEM, "no memory for the nodes");
+            e = err_set(d, ERR_NOMEM, "out of memory for the nodes");
             break;
         }
         p->is_listed = true;
@@ -246,10 +246,10 @@ top_show(struct top *t, struct live *live, struct err_detail *d)
         e = say_end(&s, d);
         fflush(stdout);
     } else {
-        e = top_sum(t, &text) ? ERR_OK : err_set(d, ERR_NOMEM, "no memory");
+        e = top_sum(t, &text) ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory");
         e = e ? e : table_print(&table, &text, d);
         if (!e && live->has_keys && !buf_printf(&text, "q ends\n")) {
-            e = err_set(d, ERR_NOMEM, "no memory");
+            e = err_set(d, ERR_NOMEM, "out of memory");
         }
         if (!e) {
             live_show(live, slice_of(text.ptr, text.len));

@@ -14,39 +14,39 @@
 #define AT(field) offsetof(struct verbs_call, field)
 
 const struct verbs_option_row verbs_options[] = {
-    { "server", 's', "PLACE", VERBS_SERVER, AT(server),
+    { "server", 's', "ADDR", VERBS_SERVER, AT(server),
       "HOST, HOST:PORT, [V6]:PORT or the path of a socket (127.0.0.1:11211)" },
-    { "timeout", 0, "SECONDS", VERBS_TIMEOUT, AT(timeout), "for each step (5)" },
-    { "tls", 0, NULL, VERBS_TLS | VERBS_WAY, 0, "connect under TLS" },
+    { "timeout", 0, "SECONDS", VERBS_TIMEOUT, AT(timeout), "timeout of each step (5)" },
+    { "tls", 0, NULL, VERBS_TLS | VERBS_WAY, 0, "connect with TLS" },
     { "ca", 0, "FILE", VERBS_WAY, AT(way.ca),
-      "who signed the servers' certificates (whom the system trusts)" },
+      "CA file for server certificates (system CAs)" },
     { "tls-name", 0, "NAME", VERBS_WAY, AT(way.name),
-      "whom their certificates are for (the host that is asked)" },
-    { "insecure", 0, NULL, VERBS_INSECURE | VERBS_WAY, 0, "believe any certificate" },
-    { "cert", 0, "FILE", VERBS_WAY, AT(way.cert), "our own certificate" },
-    { "key", 0, "FILE", VERBS_WAY, AT(way.key), "... and its key, if it is not in that file" },
-    { "user", 0, "NAME", VERBS_WAY, AT(way.user), "log in" },
+      "expected name in the certificate (the server's host)" },
+    { "insecure", 0, NULL, VERBS_INSECURE | VERBS_WAY, 0, "do not verify certificates" },
+    { "cert", 0, "FILE", VERBS_WAY, AT(way.cert), "client certificate" },
+    { "key", 0, "FILE", VERBS_WAY, AT(way.key), "private key, if not in --cert" },
+    { "user", 0, "NAME", VERBS_WAY, AT(way.user), "log in as this user" },
     { "password-file", 0, "FILE", VERBS_WAY, AT(way.password_file),
-      "its first line is the password ($" WAY_PASSWORD ")" },
-    { "json", 0, NULL, VERBS_JSON, 0, "print JSON, one value a line" },
-    { "ttl", 0, "SECONDS", VERBS_TTL, AT(ttl), "set: when the value expires" },
-    { "base64", 0, NULL, VERBS_BASE64, 0, "KEY is in base64, and may have any bytes" },
-    { "all", 0, NULL, VERBS_ALL, 0, "stats: of every node, side by side" },
-    { "every", 0, "SECONDS", VERBS_EVERY, AT(every), "top: between two looks (1)" },
-    { "count", 0, "N", VERBS_COUNT, AT(count), "top, watch: end after so many" },
+      "file with the password ($" WAY_PASSWORD ")" },
+    { "json", 0, NULL, VERBS_JSON, 0, "print JSON, one value per line" },
+    { "ttl", 0, "SECONDS", VERBS_TTL, AT(ttl), "set: time to live" },
+    { "base64", 0, NULL, VERBS_BASE64, 0, "KEY is base64-encoded" },
+    { "all", 0, NULL, VERBS_ALL, 0, "stats: show all nodes side by side" },
+    { "every", 0, "SECONDS", VERBS_EVERY, AT(every), "top: refresh interval (1)" },
+    { "count", 0, "N", VERBS_COUNT, AT(count), "top, watch: exit after N updates" },
     { "wait", 0, "SECONDS", VERBS_WAIT, AT(wait),
-      "how long at most; sync-status: until all are in sync (0), keys rotate: each step (60)" },
+      "maximum wait: sync-status (0), each step of keys rotate (60)" },
     { "rate", 0, "BYTES", VERBS_RATE, AT(rate),
-      "warm-from: a second; 500k, 64m, 0 for no limit (64m)" },
-    { "prefix", 0, "TEXT", VERBS_PREFIX, AT(prefix), "warm-from: only keys that begin so" },
+      "warm-from: bytes per second; 0: no limit (64m)" },
+    { "prefix", 0, "TEXT", VERBS_PREFIX, AT(prefix), "warm-from: only keys with this prefix" },
     { "dry-run", 0, NULL, VERBS_DRY_RUN, 0, "warm-from, restore: only count" },
-    { "verify", 0, NULL, VERBS_VERIFY, 0, "inspect: read everything; damage is exit status 1" },
+    { "verify", 0, NULL, VERBS_VERIFY, 0, "inspect: read all records; exit with 1 on damage" },
     { "dump", 0, NULL, VERBS_DUMP, 0, "inspect: print the records" },
-    { "values", 0, NULL, VERBS_VALUES | VERBS_DUMP, 0, "inspect: ... and their values" },
-    { "nodes", 0, "N", VERBS_NODES, AT(nodes), "demo: how many to begin with (3)" },
-    { "port", 0, "PORT", VERBS_PORT, AT(port), "demo: of the first; the next one is one higher" },
-    { "keys", 0, "N", VERBS_KEYS, AT(keys), "demo: store so many, to see them move (10000)" },
-    { "help", 'h', NULL, VERBS_HELP, 0, "print this" },
+    { "values", 0, NULL, VERBS_VALUES | VERBS_DUMP, 0, "inspect: also print the values" },
+    { "nodes", 0, "N", VERBS_NODES, AT(nodes), "demo: initial number of nodes (3)" },
+    { "port", 0, "PORT", VERBS_PORT, AT(port), "demo: first of the consecutive client ports" },
+    { "keys", 0, "N", VERBS_KEYS, AT(keys), "demo: number of sample keys (10000)" },
+    { "help", 'h', NULL, VERBS_HELP, 0, "print help" },
     { "version", 'V', NULL, VERBS_VERSION, 0, "print magpiectl's own version" },
     { .name = NULL },
 };
@@ -82,9 +82,9 @@ verbs_print_help(const struct verb *table)
                  o->value ? o->value : "");
         printf("  %-24s %s\n", left, o->help);
     }
-    puts("  --                       the words behind it are no options\n\n"
-         "Exit status: 0 done; 1 no such key, not in sync, damaged, wrong settings;\n"
-         "2 wrong usage; 3 no server, or an error.");
+    puts("  --                       end of options\n\n"
+         "Exit status: 0 success; 1 no such key, not in sync, damaged, invalid settings;\n"
+         "2 usage error; 3 connection or server error.");
 }
 
 /* -- running ----------------------------------------------------------------------------------- */
@@ -92,7 +92,8 @@ verbs_print_help(const struct verb *table)
 static int
 usage_complain(const char *what, const char *why)
 {
-    fprintf(stderr, "magpiectl: %s: %s\nmagpiectl --help says more.\n", what, why);
+    fprintf(stderr, "magpiectl: %s: %s\n"
+                    "See magpiectl --help.\n", what, why);
     return VERBS_USAGE;
 }
 
@@ -116,7 +117,7 @@ options_read(int argc, char **argv, struct verbs_call *call)
 
         if (option == ':' || option == '?') {
             return usage_complain(argv[optind - 1],
-                                  option == ':' ? "wants a value" : "no such option");
+                                  option == ':' ? "needs a value" : "no such option");
         }
         while (option < LONG_BASE ? o->letter != option : option - LONG_BASE != o - verbs_options) {
             o++;
@@ -191,7 +192,7 @@ verbs_run(const struct verb *table, struct verbs_session *s, int argc, char **ar
         return VERBS_OK;
     }
     if (optind == argc) {
-        return usage_complain("no verb", "want one of status, nodes, get, set, ...");
+        return usage_complain("no verb", "expected one of status, nodes, get, set, ...");
     }
     verb = verbs_find(table, argv[optind]);
     if (!verb) {

@@ -116,7 +116,7 @@ static err_t
 out_add(struct warm *w, struct slice bytes, struct err_detail *d)
 {
     if (!buf_add(&w->out, bytes.ptr, bytes.len)) {
-        return err_set(d, ERR_NOMEM, "no memory for what is sent");
+        return err_set(d, ERR_NOMEM, "out of memory for requests");
     }
     return w->out.len >= out_chunk(w) ? out_send(w, d) : ERR_OK;
 }
@@ -133,7 +133,7 @@ item_announce(struct warm *w, const struct keylist_key *key, const struct answer
               (a->ttl < 0 || buf_printf(&w->out, " T%lld", (long long)talk_ttl(a->ttl))) &&
               buf_add(&w->out, "\r\n", 2);
 
-    return ok ? ERR_OK : err_set(d, ERR_NOMEM, "no memory for what is sent");
+    return ok ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for requests");
 }
 
 static void
@@ -163,7 +163,7 @@ batch_settle(struct warm *w, struct err_detail *d)
             break;
         }
         if (++refused > b->stored) {
-            return err_set(d, ERR_CORRUPT, "%s answers more than it was asked", w->to->place);
+            return err_set(d, ERR_CORRUPT, "%s sent more replies than requested", w->to->place);
         }
         if (slice_is(line, "NS")) {
             b->tally.present++;
@@ -205,7 +205,7 @@ batch_ask(struct warm *w, struct err_detail *d)
         }
         if (!buf_printf(&ask, "mg %.*s u f t %s%s\r\n", (int)key->len, key->text,
                         w->dry ? "s" : "v", form[key->form])) {
-            e = err_set(d, ERR_NOMEM, "no memory for %u keys", w->read.count);
+            e = err_set(d, ERR_NOMEM, "out of memory for %u keys", w->read.count);
             break;
         }
         w->read.count++;
@@ -301,7 +301,7 @@ value_pass(struct warm *w, size_t left, bool wanted, struct err_detail *d)
     }
     e = e ? e : ask_bytes(&w->from, 2, &part, d);
     if (!e && !slice_is(part, "\r\n")) {
-        e = err_set(d, ERR_CORRUPT, "%s: a value without an end", w->from.place);
+        e = err_set(d, ERR_CORRUPT, "%s: unterminated value", w->from.place);
     }
     return e || !wanted ? e : out_add(w, part, d);
 }
@@ -403,7 +403,7 @@ link_greet(struct ask *l, struct err_detail *d)
     e = e ? e : ask_line(l, &line, d);
     return e || slice_is(line, "MN")
                ? e
-               : err_set(d, ERR_DENIED, "%s knows no meta commands; it answers: %.*s", l->place,
+               : err_set(d, ERR_DENIED, "%s does not support meta commands; reply: %.*s", l->place,
                          (int)(line.len < 150 ? line.len : 150), line.ptr);
 }
 
@@ -456,7 +456,8 @@ rate_parse(const char *text, uint64_t *ret, struct err_detail *d)
 
     if (!num_parse_u64(slice_of(text, len - (unit != NULL)), &n) || n > UINT64_MAX >> 34 ||
         (n > 0 && n << shift < RATE_MIN)) {
-        return err_set(d, ERR_INVALID, "--rate %s: want bytes a second, such as 500k or 64m, or 0",
+        return err_set(d, ERR_INVALID,
+                       "--rate %s: expected bytes per second, such as 500k or 64m, or 0",
                        text);
     }
     *ret = n << shift;
@@ -475,7 +476,7 @@ warm_from(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
     }
     tally_line_begin(&w.line);
     w.keys = malloc(BATCH_KEYS * sizeof *w.keys);
-    e = w.keys ? ERR_OK : err_set(d, ERR_NOMEM, "no memory for %d keys", BATCH_KEYS);
+    e = w.keys ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for %d keys", BATCH_KEYS);
     e = e ? e : keylist_open(&w.list, slice_of(prefix, strlen(prefix)), d);
     e = e ? e : ask_open(&w.from, c->link.way, c->argv[0], c->link.timeout, d);
     e = e ? e : warm_persist(&w, warm_list, d);
@@ -484,7 +485,7 @@ warm_from(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
         w.tally.failed = w.list.odd;
         if (w.list.open_end) {
             tally_line_clear(&w.line);
-            fprintf(stderr, "magpiectl: %s does not say where its list ends; %llu keys came\n",
+            fprintf(stderr, "magpiectl: %s sent no end of its key list; received %llu keys\n",
                     w.from.place, (unsigned long long)w.list.count);
         }
         e = warm_persist(&w, warm_copy, d);
@@ -497,7 +498,7 @@ warm_from(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
     }
     if (w.list.odd > 0) {
         fprintf(stderr,
-                "magpiectl: %llu lines of the list name no key, or one too long for base64\n",
+                "magpiectl: skipped %llu lines of the key list: no key, or too long for base64\n",
                 (unsigned long long)w.list.odd);
     }
     if (w.complaint.text[0] != '\0') {

@@ -45,7 +45,7 @@ line_print(const struct verbs_call *c, struct slice line, struct err_detail *d)
         printf("%.*s\n", (int)text.len, text.ptr);
     }
     buf_free(&text);
-    return j.failed ? err_set(d, ERR_NOMEM, "no memory for a line") : ERR_OK;
+    return j.failed ? err_set(d, ERR_NOMEM, "out of memory for a line") : ERR_OK;
 }
 
 /* Prints the whole lines at the front of what has come, at most *left of them. */
@@ -66,7 +66,7 @@ lines_print(const struct verbs_call *c, struct buf *come, uint32_t *left, struct
     }
     buf_shift(come, come->len - rest.len);
     fflush(stdout);
-    return e ? e : come->len > ASK_LINE_MAX ? err_set(d, ERR_CORRUPT, "a line without an end") : e;
+    return e ? e : come->len > ASK_LINE_MAX ? err_set(d, ERR_CORRUPT, "unterminated line") : e;
 }
 
 /* Sends "watch" with what is to be watched, and reads whether that goes. */
@@ -79,9 +79,9 @@ watch_begin(struct verbs_call *c, struct err_detail *d)
     err_t e = ERR_OK;
 
     for (int i = 0; !e && i < c->argc; i++) {
-        e = talk_check(c->argv[i], "what is watched", d);
+        e = talk_check(c->argv[i], "a log name", d);
         if (!e && len + strlen(c->argv[i]) + 2 > sizeof words) {
-            e = err_set(d, ERR_INVALID, "there is not so much to watch");
+            e = err_set(d, ERR_INVALID, "too many logs to watch");
         }
         len += e ? 0 : (size_t)snprintf(words + len, sizeof words - len, "%s%s", len > 0 ? " " : "",
                                         c->argv[i]);
@@ -119,7 +119,7 @@ watch_run(struct verbs_call *c, enum verbs_exit *ret, struct err_detail *d)
         }
         e = ask_some(&c->link, ASK_LINE_MAX, &part, d);
         if (!e && !buf_add(&come, part.ptr, part.len)) {
-            e = err_set(d, ERR_NOMEM, "no memory for a line");
+            e = err_set(d, ERR_NOMEM, "out of memory for a line");
         }
         if (!e) {
             tame_text(come.ptr + come.len - part.len, part.len);

@@ -411,7 +411,7 @@ range_explain(const struct setting *row, const char *text, struct err_detail *d)
     const char *max = row->max;
 
     if (row->type == SETTING_TYPE_TEXT) {
-        return err_set(d, ERR_RANGE, "%s: '%.32s...' has not %s to %s bytes", row->name, text,
+        return err_set(d, ERR_RANGE, "%s: '%.32s...' must have %s to %s bytes", row->name, text,
                        row->min == NULL ? "0" : row->min, max == NULL ? "1023" : max);
     }
     if (row->min == NULL || max == NULL) {

@@ -45,27 +45,24 @@ settings_doubt(const struct settings *s, unsigned which)
         { settings_has_mtls(s) && s->tls.tls_ca[0] == '\0',
           "tls_ca (-o ssl_ca_cert): not set; mtls: listeners refuse every client" },
         { has_udp && settings_has_tls(s),
-          "TLS does not protect UDP (-U): who reaches that port can read and change everything" },
+          "TLS does not protect UDP (-U): any client that reaches that port can read and change "
+          "all data" },
         { s->tls.tls_cert[0] != '\0' && !settings_has_tls(s),
-          "tls_cert has no effect: clients speak no TLS without tls (-Z), or btls: or mtls: before "
-          "an address" },
+          "tls_cert has no effect without tls (-Z), or btls: or mtls: before an address" },
         { (s->tls.tls_ca[0] != '\0' || s->tls.tls_verify > 0) && !settings_asks_certificates(s),
-          "tls_ca and tls_verify have no effect: no client is asked for a certificate but by both "
-          "with tls (-Z), or by mtls: before an address" },
+          "tls_ca and tls_verify have no effect: client certificates need both with tls (-Z), or "
+          "mtls: before an address" },
         { http.is_on && !http.is_local && http.tls == SETTINGS_TLS_OFF && has_secret,
-          "http: passwords and tokens can be read on their way, since it has no TLS (btls:)" },
+          "http: passwords and tokens are sent unencrypted; put btls: before the address" },
         { s->net.listen[0] != '\0' && list_is_local(s->net.listen) && !list_is_local(c->join),
-          "listen: no other machine reaches this node, so those that join names cannot be one "
-          "cluster with it" },
+          "listen: loopback only; the remote nodes in join cannot reach this node" },
         { !is_member && c->cluster_keys[0] != '\0',
-          "cluster_keys has no effect, and the file is not read: the node is alone without join or "
-          "cluster=yes" },
+          "cluster_keys has no effect without join or cluster=yes; the file is not read" },
         { has_keys && c->cluster_encrypt == SETTINGS_ENCRYPT_ACCEPT,
-          "cluster_encrypt=accept: in spite of cluster_keys nodes encrypt nothing, and who has no "
-          "key gets in; go on to prefer, and then to require" },
+          "cluster_encrypt=accept: traffic is unencrypted and nodes without a key can join; "
+          "continue with prefer, then require" },
         { has_keys && c->cluster_encrypt == SETTINGS_ENCRYPT_PREFER,
-          "cluster_encrypt=prefer: in spite of cluster_keys who has no key gets in; go on to "
-          "require" },
+          "cluster_encrypt=prefer: nodes without a key can join; continue with require" },
     };
 
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {

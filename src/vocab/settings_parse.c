@@ -94,7 +94,7 @@ settings_parse_line(struct settings *s, struct slice line, struct err_detail *d)
     }
     right = blanks_trim(slice_from(text, (size_t)(sign - text.ptr) + 1));
     if (!quotes_cut(&right)) {
-        return err_set(d, ERR_INVALID, "%s: quotes must stand around the whole value", name);
+        return err_set(d, ERR_INVALID, "%s: quotes must enclose the whole value", name);
     }
     if (!slice_copy(right, value, sizeof value)) {
         return err_set(d, ERR_RANGE, "%s: the value is longer than %d bytes or holds a NUL", name,
@@ -411,8 +411,7 @@ disk_check(const struct settings *s, struct err_detail *d)
     usec_t interval;
 
     if (s->disk.data_dir[0] != '\0' && s->ext.memory_file[0] != '\0') {
-        return err_set(d, ERR_INVALID, "data_dir and memory_file (-e) are two ways to keep data "
-                                       "over a restart: give one of them");
+        return err_set(d, ERR_INVALID, "data_dir and memory_file (-e) cannot be combined");
     }
     return settings_fsync(s, &fsync, &interval, d);
 }
@@ -424,16 +423,16 @@ peers_check(const struct settings_cluster *s, struct err_detail *d)
     if (s->peer_cert[0] == '\0') {
         return s->peer_key[0] == '\0' && s->peer_ca[0] == '\0'
                    ? ERR_OK
-                   : err_set(d, ERR_INVALID, "peer_key and peer_ca: of no use without peer_cert");
+                   : err_set(d, ERR_INVALID, "peer_key and peer_ca: require peer_cert");
     }
     if (s->cluster_keys[0] == '\0') {
-        return err_set(d, ERR_INVALID, "peer_cert: needs cluster_keys, too; certificates do not "
-                                       "protect gossip, by which anybody could become a member");
+        return err_set(d, ERR_INVALID,
+                       "peer_cert: needs cluster_keys, because certificates do not protect gossip");
     }
     return s->peer_ca[0] != '\0'
                ? ERR_OK
-               : err_set(d, ERR_INVALID, "peer_cert: needs peer_ca, who signs the certificates of "
-                                         "this cluster's nodes, and of nobody else");
+               : err_set(d, ERR_INVALID,
+                         "peer_cert: needs peer_ca, a CA that signs only this cluster's nodes");
 }
 
 err_t

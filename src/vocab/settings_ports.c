@@ -91,7 +91,7 @@ cluster_port(const struct settings *s, int64_t client, int64_t *ret, struct err_
         return err_set(d, ERR_INVALID, "without a TCP port for clients a cluster_port is needed");
     }
     if (client > UINT16_MAX - SETTINGS_CLUSTER_OFFSET) {
-        return err_set(d, ERR_RANGE, "port %lld + %d is none, give a cluster_port",
+        return err_set(d, ERR_RANGE, "port %lld + %d is out of range; set cluster_port",
                        (long long)client, SETTINGS_CLUSTER_OFFSET);
     }
     *ret = client > 0 ? client + SETTINGS_CLUSTER_OFFSET : 0;

@@ -75,9 +75,9 @@ doors_check(const struct settings *s, struct err_detail *d)
         return ERR_OK;
     }
     if (http.is_on && !http.is_local && !http_asks(s, &http)) {
-        return err_set(d, ERR_INVALID, "http: it lets in everybody from other machines, and other "
-                                       "clients must show certificates: give it mtls: before the "
-                                       "address, an http_token, or an address of this machine");
+        return err_set(d, ERR_INVALID,
+                       "http: remote clients would bypass client certificates; use mtls: before "
+                       "the address, an http_token, or a loopback address");
     }
     return ERR_OK;
 }
@@ -89,8 +89,9 @@ settings_check_tls(const struct settings *s, struct err_detail *d)
         return err_set(d, ERR_INVALID, "tls_cert (-o ssl_chain_cert): TLS needs a certificate");
     }
     if (settings_has_tls(s) && s->tls.tls_ca[0] == '\0' && s->tls.tls_verify >= 2) {
-        return err_set(d, ERR_INVALID, "tls_ca (-o ssl_ca_cert): tls_verify wants certificates of "
-                                       "clients, and without it none is good");
+        return err_set(d, ERR_INVALID,
+                       "tls_ca (-o ssl_ca_cert): required by tls_verify to verify client "
+                       "certificates");
     }
     return doors_check(s, d);
 }

@@ -159,12 +159,12 @@ def unsaved():
         place, old = "127.0.0.1:%d" % c.client_ports[2], ring(c.node(0))[0]
         os.makedirs(path("2.new/full"))  # where the new file is written first
         code, text = ctl("keys", "rotate", node=c.node(0))
-        tap.ok(code == FAILED and place + " cannot write its file of keys" in text,
+        tap.ok(code == FAILED and place + " cannot write its key file" in text,
                "rotate says who cannot keep the new key", text)
         tap.ok(old in ring(c.node(0)), "and removes none", ring(c.node(0)))
         text = ctl("keys", "list", node=c.node(0))[1]
         tap.is_([line.split()[0] for line in text.splitlines()
-                 if "cannot write its file of keys" in line], [place], "so does keys list")
+                 if "cannot write its key file" in line], [place], "so does keys list")
         tap.ok("/2: File exists; " in c.node(2).stderr(), "so does that node's log",
                c.node(2).stderr())
         tap.is_(json.loads(ctl("--json", "keys", "list", node=c.node(1))[1])["unsaved"], [place],
@@ -184,8 +184,8 @@ def missed():
         name = "127.0.0.1:%d" % c.client_ports[2]
         c.kill(2)
         code, text = ctl("keys", "rotate", "--wait", "60", node=c.node(0))
-        tap.ok(code == FAILED and "waiting: %s has other keys\n" % name in text and
-               "%s has other keys, and is gone" % name in text, "rotate says who is missing", text)
+        tap.ok(code == FAILED and "waiting: %s has different keys\n" % name in text and
+               "%s has different keys and is down" % name in text, "rotate names the node", text)
         tap.ok(old in ring(c.node(0)), "the key that it knows is kept", ring(c.node(0)))
         c.restart(2)
         c.agree(3)

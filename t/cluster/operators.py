@@ -175,7 +175,7 @@ def refused():
         tap.is_(s.once(b"cluster drain\r\n"), b"ERROR\r\n", "as memcached, alone")
         done = subprocess.run([CTL, "-s", "127.0.0.1:%d" % s.port, "sync-status"],
                               stderr=subprocess.PIPE, timeout=60)
-        tap.ok(done.returncode == FAILED and b"no node of a cluster" in done.stderr,
+        tap.ok(done.returncode == FAILED and b"not in a cluster" in done.stderr,
                "sync-status of a node that is alone", done)
 
 

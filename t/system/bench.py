@@ -116,7 +116,7 @@ def text_report(s):
     tap.ok(code == 0 and re.search(r"operations/s: 0 keys fetched and \d+ stored in ", out),
            "the report of sets alone", out)
     code, _, err = bench(s.port, "--keys", "1000", "--key-size", "4")
-    tap.ok(code == USAGE and "so many keys have at least 5 bytes" in err, "keys that are too short",
+    tap.ok(code == USAGE and "this many keys need at least 5 bytes" in err, "keys that are too short",
            err)
     code, out, _ = bench(s.port, "--help")
     tap.ok(code == 0 and "--trace-speed X" in out and "compare only:" in out, "the help", out)
@@ -276,11 +276,11 @@ class Liar:
                 value = value[:-1]
             elif self.flaw == "wrong flags":
                 flags += 1
-            elif self.flaw == "a key that was not asked for":
+            elif self.flaw == "a key that was not requested":
                 key += b"x"
             elif self.flaw == "value of another key":
                 flags, value = self.items[min(self.items)]
-            elif self.flaw == "no line end behind a value":
+            elif self.flaw == "no line end after a value":
                 return b"VALUE %s %d %d\r\n%sxx" % (key, flags, len(value), value)
             elif self.flaw == "unexpected answer":
                 return b"STORED\r\n"
@@ -303,8 +303,8 @@ def lies():
                       ("--multi", "5", "--depth", "3")):
             code, out, err = bench(liar.port, *words, *LIAR)
             tap.ok(code == 0 and not err, "an honest server, %s" % " ".join(words), (out, err))
-    for flaw in ("wrong bytes", "wrong length", "wrong flags", "a key that was not asked for",
-                 "no line end behind a value"):
+    for flaw in ("wrong bytes", "wrong length", "wrong flags", "a key that was not requested",
+                 "no line end after a value"):
         for multi in ("1", "5"):
             with Liar(flaw) as liar:
                 code, out, err = bench(liar.port, "--gets", "100", "--multi", multi, *LIAR)
@@ -316,7 +316,7 @@ def lies():
         tap.ok(code == 1 and "TROUBLE: 0 errors, " in out, "the value of another key",
                (code, out, err))
     for flaw, words in (("loses increments", "an increment was lost"),
-                        ("increments twice", "an increment was made twice")):
+                        ("increments twice", "an increment was applied twice")):
         with Liar(flaw) as liar:
             code, out, err = bench(liar.port, "--mix", "incr=1", "--counters", "1", *LIAR)
             tap.ok(code == 1 and words + ': "c-' in out, flaw, (code, out, err))
@@ -340,7 +340,7 @@ def failures():
                    "a server that takes no connection: its words", (code, err))
     with Liar("hangs up") as liar:
         code, _, err = bench(liar.port, "--no-prefill", *LIAR)
-        tap.ok(code == 1 and "perhaps it takes no 2 connections" in err,
+        tap.ok(code == 1 and "check that it allows 2 connections" in err,
                "a server that hangs up: what it may be", (code, err))
     with Liar("is silent") as liar:
         for words in (("--depth", "3"), ("--rate", "100")):
@@ -419,7 +419,7 @@ def traces(s):
         tap.is_((got["incrs"], got["incr_hits"], got["sets"]), (3, 2, 2), "increments of a trace")
         tap.is_(s.once(b"get n\r\n"), b"VALUE n 0 1\r\n2\r\nEND\r\n", "a counter begins at 0")
         code, _, err = bench(s.port, "--trace", path, "--verify")
-        tap.ok(code == 1 and "may be no incr" in err, "which cannot be verified", err)
+        tap.ok(code == 1 and "does not support incr" in err, "which cannot be verified", err)
 
 
 def trace_of_many(s):
@@ -451,12 +451,12 @@ def bad_traces(s):
     for name, lines in (("an empty file", ()), ("nothing but a header", ("time,key,size,op,ttl",))):
         with Trace(*lines) as path:
             code, _, err = bench(s.port, "--trace", path)
-            tap.ok(code == 1 and ": holds no request" in err, "trace: " + name, (code, err))
+            tap.ok(code == 1 and ": contains no request" in err, "trace: " + name, (code, err))
     with tempfile.TemporaryDirectory() as folder:
         path = os.path.join(folder, "fifo")
         os.mkfifo(path)
         code, _, err = bench(s.port, "--trace", path)
-        tap.ok(code == 1 and "a trace is a regular file" in err, "trace: a FIFO", (code, err))
+        tap.ok(code == 1 and "a trace must be a regular file" in err, "trace: a FIFO", (code, err))
 
 
 TWITTER = ("0,q:q:1:8WT,9,213,4,get,0", "0,q:q:1:8WT,9,213,4,gets,0", "1,nz:a,6,20,7,add,86400",
@@ -531,7 +531,7 @@ def notices(s):
                 "127.0.0.1:%d" % s.port, "--keys", "10", "--connections", "200"]
     done = subprocess.run(with_few, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           stderr=subprocess.PIPE, timeout=60, check=False)
-    tap.ok(done.returncode == 1 and b"200 connections want " in done.stderr and
+    tap.ok(done.returncode == 1 and b"200 connections need " in done.stderr and
            b"is 100 (ulimit -n)" in done.stderr, "more connections than open files", done)
     for words in (("--multi", "0"), ("--frob",), ("--seed",), ("word",), ("--protocol", "x"),
                   ("--seconds", "0"), ("--value-size", "9-1"), ("--gets", "5", "--mix", "get=1"),
@@ -547,7 +547,7 @@ def unwritten(s):
         with open("/dev/full", "w") as full:
             done = subprocess.run((BENCH,) + words, stdin=subprocess.DEVNULL, stdout=full,
                                   stderr=subprocess.PIPE, timeout=60, check=False)
-        tap.ok(done.returncode == 1 and b"could not be written" in done.stderr,
+        tap.ok(done.returncode == 1 and b"cannot write the output" in done.stderr,
                "a full disk, %s" % " ".join(words[2:] or words), done)
 
 

@@ -290,7 +290,7 @@ def unwritten():
         done = subprocess.run([BENCH, "compare", *QUICK, *servers(SERVER, SERVER)],
                               stdin=subprocess.DEVNULL, stdout=full, stderr=subprocess.PIPE,
                               timeout=120, check=False)
-    tap.ok(done.returncode == 1 and b"could not be written" in done.stderr, "a full disk", done)
+    tap.ok(done.returncode == 1 and b"cannot write the output" in done.stderr, "a full disk", done)
 
 
 def stored_in_all(*words):

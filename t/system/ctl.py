@@ -18,7 +18,7 @@ from server import Server, program_exists, wait_until  # noqa: E402
 
 CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
 DONE, NO, USAGE, FAILED = range(4)
-ALONE = b"this node is not one of a cluster (join, cluster=yes)"
+ALONE = b"this node is not in a cluster (set join or cluster=yes)"
 
 
 def tool(*words, text=b""):

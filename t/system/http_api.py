@@ -161,7 +161,7 @@ def views(s):
     tap.is_([status(s, "GET", "/stats" + q) for q in ("?of=reset", "?of=", "?node=1", "?of=%zz")],
             [404, 404, 404, 400], "what there is not")
     code, _, data = ask(s, "POST", "/cluster/drain")
-    tap.ok(code == 409 and "not one of a cluster" in data["error"], "a lone node leaves nothing", data)
+    tap.ok(code == 409 and "not in a cluster" in data["error"], "a lone node leaves nothing", data)
     code, answer, data = ask(s, "GET", "/")
     tap.ok(code == 200 and b"<title>" in data and
            "default-src 'none'" in answer.getheader("Content-Security-Policy"), "the page")

@@ -103,7 +103,7 @@ REFUSED = [
     ("-Z -p 0", "ERROR: You cannot enable SSL without a TCP port."),
     ("-Z -o ssl_chain_cert=/nonexistent/cert", "/nonexistent/cert"),
     ("-Z -o ssl_chain_cert=/dev/null", "/dev/null"),
-    ("-Z -o ssl_chain_cert=/dev/null,ssl_verify_mode=2", "without it none is good",
+    ("-Z -o ssl_chain_cert=/dev/null,ssl_verify_mode=2", "required by tls_verify",
      "memcached starts, and refuses everybody"),
     ("-e /nonexistent/items", "memory file /nonexistent/items (-e): No such file", "memcached aborts"),
     ("-s /nonexistent/socket", "failed to listen on UNIX socket"),

@@ -163,7 +163,7 @@ def piped():
     with Server() as s:
         done = subprocess.run([CTL, "demo", "--port", str(s.port)], stdin=subprocess.DEVNULL,
                               stdout=subprocess.PIPE, stderr=subprocess.PIPE, timeout=AGREE)
-        tap.ok(done.returncode == 3 and b"is taken" in done.stderr, "a port that is taken", done)
+        tap.ok(done.returncode == 3 and b"is in use" in done.stderr, "a port that is taken", done)
     done = subprocess.run([CTL, "demo", "--port", str(free_row(4)), "--", "--nonsense"],
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                           timeout=AGREE)
@@ -195,7 +195,7 @@ def strict():
         users.write("app:open-sesame\n")
         users.flush()
         os.chmod(users.name, 0o644)  # root's demo runs as nobody
-        for words, code, out in (([], 3, b"does it want --user?"),
+        for words, code, out in (([], 3, b"try --user"),
                                  (["--user", "app"], 0, b"%0100d" % 1)):
             done = subprocess.run([CTL, *words, "demo", "--nodes", "2", "--keys", "10", "--",
                                    "--http=no", "--auth-file=" + users.name],

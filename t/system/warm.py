@@ -347,15 +347,15 @@ def odd_servers(target):
             ("thousands of errors", lister([b"%d" % i for i in range(5000)], b"SERVER_ERROR\r\n"),
              (FAILED, None), "answers: SERVER_ERROR"),
             ("no meta commands", lambda line: b"ERROR\r\n" if line == b"mn\r\n"
-             else lister([b"a"])(line), (FAILED, summary()), "no meta commands"),
-            ("a list without an end", old, (DONE, summary(gone=1)), "does not say where"),
+             else lister([b"a"])(line), (FAILED, summary()), "support meta commands"),
+            ("a list without an end", old, (DONE, summary(gone=1)), "sent no end"),
             ("nonsense", lambda line: b"HTTP/1.1 400 Bad Request\r\n", (FAILED, {}), "400 Bad"),
             ("a size that is none", lister([b"a"], b"VA -1 f0 t-1\r\n"),
              (FAILED, summary()), "VA -1"),
             ("a size beyond all", lister([b"a"], b"VA 4000000000 f0 t-1\r\n"),
              (FAILED, summary()), "VA 4000000000"),
             ("a value without its end", lister([b"a"], b"VA 1 f0 t-1\r\nabcdef\r\n"),
-             (FAILED, summary()), "without an end"),
+             (FAILED, summary()), "unterminated value"),
             ("flags of 33 bits", lister([b"a"], b"VA 9 f4294967296 t-1\r\nflush_all\r\n"),
              (FAILED, summary(failed=1)), "CLIENT_ERROR"),
             ("an item without flags", lister([b"bare"], b"VA 1\r\na\r\n"), (DONE, summary(1)), "")]:

@@ -238,7 +238,7 @@ Test(admin, what_the_node_refuses_has_the_right_status)
           "the owner of the key did not answer in time" },
         { "SERVER_ERROR out of memory storing object\r\n", 503, "out of memory storing object" },
         { "CLIENT_ERROR bad \"x\"\r\n", 400, "bad \\\"x\\\"" },
-        { "ERROR\r\n", 501, "the node does not know this" },
+        { "ERROR\r\n", 501, "not supported by this node" },
         { NULL, 504, "no answer in time" },
         { "", 503, "" },
     };

@@ -183,7 +183,7 @@ Test(cluster, statistics_nest_and_are_had_of_all)
            "\"set\":{\"count\":1}}}");
     expect(&fake_admin, "/stats?of=hotkeys", 200,
            "{\"node\":\"a1\",\"client\":\"h:1\",\"stats\":{\"0\":{\"key\":\"42\",\"rate\":7}}}");
-    expect(&fake_admin, "/stats?of=reset", 404, "{\"error\":\"there are no such statistics\"}");
+    expect(&fake_admin, "/stats?of=reset", 404, "{\"error\":\"unknown statistics group\"}");
     expect(&fake_admin, "/stats?node=c3", 404, "{\"error\":\"there is no such node\"}");
     expect(&fake_admin, "/stats?of=persist&node=b2", 504, "{\"error\":\"no answer in time\"}");
     expect(&fake_admin, "/stats?of=persist&node=all", 200,

@@ -157,7 +157,7 @@ Test(keys, put)
           .question = "ms k 1 T0 F0 c ME\r\nv\r\n",
           .answer = "NS c0\r\n",
           .status = 412,
-          .json = "{\"error\":\"the key is there already\",\"key\":\"k\",\"node\":\"0\"}" },
+          .json = "{\"error\":\"the key already exists\",\"key\":\"k\",\"node\":\"0\"}" },
         { .method = "PUT",
           .target = "/put",
           .body = "{\"key\":\"k\",\"value\":\"v\"}",
@@ -213,7 +213,7 @@ Test(keys, put)
           .target = "/put",
           .body = "{\"key\":\"k\",\"value\":\"\",\"tll\":5}",
           .status = 400,
-          .json = "{\"error\":\"\\\"tll\\\" is no member of what is put\"}" },
+          .json = "{\"error\":\"unknown member \\\"tll\\\"\"}" },
     };
 
     CHECK(rows);

@@ -199,7 +199,7 @@ Test(settings, bad_values_and_what_they_say, .init = start)
         { "unix_mode", "1777", ERR_RANGE, "unix_mode: '1777' is not between 0 and 777" },
         { "protocol", "http", ERR_INVALID, "protocol: 'http' is not one of auto|ascii|binary" },
         { "protocol", "", ERR_INVALID, "protocol: '' is not one of auto|ascii|binary" },
-        { "detail_prefix", "::", ERR_RANGE, "detail_prefix: '::...' has not 1 to 1 bytes" },
+        { "detail_prefix", "::", ERR_RANGE, "detail_prefix: '::...' must have 1 to 1 bytes" },
         { "user", "a\nb", ERR_INVALID, "user: 'a\nb' is not text without control characters" },
     };
 
@@ -304,11 +304,11 @@ Test(settings, bad_files, .init = start)
           "magpie.conf: line 2: '[store]' is not of the form name = value" },
         { "threads = 2\n = 3\n", "magpie.conf: line 2: no setting is called ''" },
         { "user = \"root\n",
-          "magpie.conf: line 1: user: quotes must stand around the whole value" },
+          "magpie.conf: line 1: user: quotes must enclose the whole value" },
         { "user = \"a\"b\"\n",
-          "magpie.conf: line 1: user: quotes must stand around the whole value" },
+          "magpie.conf: line 1: user: quotes must enclose the whole value" },
         { "user = \"\n",
-          "magpie.conf: line 1: user: quotes must stand around the whole value" },
+          "magpie.conf: line 1: user: quotes must enclose the whole value" },
     };
 
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
