@@ -785,11 +785,14 @@ magpie_bench_SOURCES = \
 
 noinst_PROGRAMS += doc/tables
 doc_tables_CFLAGS = $(SRC_CFLAGS)
-doc_tables_SOURCES = doc/tables.c
+doc_tables_SOURCES = doc/statistics.def doc/tables.c
 
-DOC_TABLES = commands metrics probes settings
+DOC_TABLES = commands statistics probes settings
 
 docs: doc/tables$(EXEEXT)
+	$(AM_V_at)set -e; cd $(top_srcdir)/doc; for tool in magpiectl magpie-bench; do \
+	    $(AWK) -f man_to_markdown.awk $$tool.1.scd.in > $$tool.md; \
+	done
 	$(AM_V_GEN)set -e; for table in $(DOC_TABLES); do \
 	    ./doc/tables $$table > $(top_srcdir)/doc/$$table.md; \
 	done; \
@@ -822,7 +825,9 @@ EXTRA_DIST += \
 	doc/magpiectl.1.scd.in \
 	doc/magpie.conf.5.scd.in \
 	doc/magpied.1.scd.in \
-	doc/metrics.md \
+	doc/magpie-bench.md \
+	doc/magpiectl.md \
+	doc/man_to_markdown.awk \
 	doc/migrating.md \
 	doc/operations.md \
 	doc/performance.md \
@@ -831,6 +836,7 @@ EXTRA_DIST += \
 	doc/protocol.md \
 	doc/security.md \
 	doc/settings.md \
+	doc/statistics.md \
 	doc/simulation.md \
 	doc/troubleshooting.md
 
@@ -1623,6 +1629,7 @@ SYSTEM_TESTS = \
 	t/system/shell.py \
 	t/system/slabs.py \
 	t/system/stats.py \
+	t/system/stats_page.py \
 	t/system/text.py \
 	t/system/tls.py \
 	t/system/tools.py \

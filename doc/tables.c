@@ -1,10 +1,11 @@
 /*
  * tables.c - prints the pages of doc/ that are made from the tables of src/vocab.
  *
- * "tables commands|metrics|probes|settings" prints a Markdown page, "tables man"
+ * "tables commands|statistics|probes|settings" prints a Markdown page, "tables man"
  * the options of magpied(1) for scdoc and "tables conf-man" the settings of magpie.conf(5),
  * "tables conf" a configuration file with all defaults.  It includes the tables and links nothing.
  */
+#include <assert.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -33,10 +34,27 @@ static const struct {
 };
 
 static const struct {
-    const char *id, *kind, *stat, *prom, *labels, *help;
+    const char *stat, *prom, *help;
 } metric_rows[] = {
-#define METRIC(id, kind, stat, prom, labels, help) { #id, #kind, stat, prom, labels, help },
+#define METRIC(id, kind, stat, prom, labels, help) \
+    { stat, sizeof labels > 1 ? prom "{" labels "}" : prom, help },
 #include "vocab/metrics.def"
+};
+
+/* A row with a group starts a section. */
+static const struct stat_row {
+    const char *group, *key, *prom, *help;
+} stat_rows[] = {
+#define GROUP(command, help)  { command, NULL, NULL, help },
+#define STAT(key, prom, help) { NULL, key, prom, help },
+#include "statistics.def"
+};
+
+static const struct {
+    const char *name, *old;
+} alias_rows[] = {
+#define ALIAS(name, old) { #name, old },
+#include "vocab/settings.def"
 };
 
 static const struct {
@@ -89,7 +107,7 @@ table_open(const char *columns)
 static void
 page_commands(void)
 {
-    page_open("Commands", "Every command a client can give, from `src/vocab/commands.def`.");
+    page_open("Commands", "For client authors: every command that the server accepts.");
     table_open("command|word in text|kind|what it does");
     for (size_t i = 0; i < COUNT_OF(command_rows); i++) {
         putchar('|');
@@ -104,9 +122,9 @@ page_commands(void)
 static void
 page_probes(void)
 {
-    page_open("Probes", "Marks in `magpied` for tracers (USDT), from `src/vocab/probes.def`. They "
-                        "are built in where `sys/sdt.h` is present, and cost next to nothing.");
-    printf("\nKeys that are read and written, as they come:\n\n"
+    page_open("Probes", "For tracing `magpied`: its static probes (USDT). They are built in if "
+                        "`sys/sdt.h` is present.");
+    printf("\nPrint the key of every command:\n\n"
            "    bpftrace -e 'usdt:/usr/bin/magpied:magpied:command "
            "{ printf(\"%%s\\n\", str(arg1, arg2)); }'\n");
     table_open("probe|arguments|when");
@@ -120,22 +138,72 @@ page_probes(void)
 }
 
 static void
-page_metrics(void)
+stat_print(const char *key, const char *prom, const char *help)
 {
-    page_open("Metrics", "Everything a node counts, from `src/vocab/metrics.def`: the key in "
-                         "`stats`, and the Prometheus name.");
-    table_open("stats|Prometheus|kind|what it counts");
-    for (size_t i = 0; i < COUNT_OF(metric_rows); i++) {
-        char name[256];
+    for (size_t i = 0; i < COUNT_OF(metric_rows) && prom && !help; i++) {
+        if (strcmp(metric_rows[i].prom, prom) == 0) {
+            help = metric_rows[i].help;
+        }
+    }
+    assert(help);
+    putchar('|');
+    if (key) {
+        cell_print(key, true);
+    }
+    cell_print(help, false);
+    if (prom) {
+        printf(" `magpie_%s`", prom);
+    }
+    printf(" |\n");
+}
 
-        snprintf(name, sizeof name, *metric_rows[i].labels ? "magpie_%s{%s}" : "magpie_%s%s",
-                 metric_rows[i].prom, metric_rows[i].labels);
-        putchar('|');
-        cell_print(metric_rows[i].stat, true);
-        cell_print(name, true);
-        cell_print(strncmp(metric_rows[i].kind, "GAUGE", 5) == 0 ? "gauge" : "counter", false);
-        cell_print(metric_rows[i].help, false);
-        putchar('\n');
+static bool
+stat_has_metric(const char *prom)
+{
+    for (size_t i = 0; i < COUNT_OF(stat_rows); i++) {
+        if (stat_rows[i].prom && strcmp(stat_rows[i].prom, prom) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void
+stat_group_open(const struct stat_row *row)
+{
+    printf("\n## %s\n\n%s\n", row->group, row->help);
+    table_open("key|meaning|Prometheus");
+    for (size_t i = 0; i < COUNT_OF(metric_rows); i++) {
+        if (metric_rows[i].stat && strcmp(row->group, "stats") == 0) {
+            stat_print(metric_rows[i].stat, metric_rows[i].prom, metric_rows[i].help);
+        }
+    }
+}
+
+static void
+page_statistics(void)
+{
+    page_open("Statistics", "For operators: every key of `stats` and every Prometheus metric.");
+    printf("\n    magpiectl stats                  # one node\n"
+           "    magpiectl stats cluster --all    # all nodes side by side\n"
+           "    curl 127.0.0.1:8080/metrics\n\n"
+           "Values are per node. Counters in `stats` count from startup or `stats reset`. "
+           "Metrics that end in `_total` are counters. Keys that end in `_us` are in "
+           "microseconds; metrics use seconds.\n");
+    for (size_t i = 0; i < COUNT_OF(stat_rows); i++) {
+        if (stat_rows[i].group) {
+            stat_group_open(&stat_rows[i]);
+        } else {
+            stat_print(stat_rows[i].key, stat_rows[i].prom, stat_rows[i].help);
+        }
+    }
+    printf("\n## Other metrics\n\nThese appear only in `/metrics` and, without the prefix "
+           "`magpie_`, in `stats metrics`.\n");
+    table_open("meaning|Prometheus");
+    for (size_t i = 0; i < COUNT_OF(metric_rows); i++) {
+        if (!metric_rows[i].stat && !stat_has_metric(metric_rows[i].prom)) {
+            stat_print(NULL, metric_rows[i].prom, metric_rows[i].help);
+        }
     }
 }
 
@@ -170,42 +238,115 @@ setting_range(const struct setting_row *row, char out[128])
     return out;
 }
 
+/* How a type is called in magpie.conf. */
+static const char *
+type_text(const struct setting_row *row)
+{
+    static const struct {
+        const char *type, *text;
+    } word[] = {
+        { "BYTES", "size" }, { "USEC", "time" }, { "BOOL", "yes|no" }, { "COUNT", "number" },
+        { "REAL", "number" }, { "OCTAL", "octal number" }, { "CHOICE", "word" },
+    };
+
+    for (size_t i = 0; i < COUNT_OF(word); i++) {
+        if (strcmp(row->type, word[i].type) == 0) {
+            return word[i].text;
+        }
+    }
+    return "text";
+}
+
+/* "text" of a file's setting names no values, but how long it may be. */
+static bool
+range_is_length(const struct setting_row *row)
+{
+    return strcmp(row->type, "TEXT") == 0;
+}
+
+/* Prints a sentence with the setting's former name, if it has one. */
+static void
+alias_print(const struct setting_row *row, const char *quote)
+{
+    for (size_t i = 0; i < COUNT_OF(alias_rows); i++) {
+        if (strcmp(alias_rows[i].name, row->name) == 0) {
+            printf(" Alias: %s%s%s.", quote, alias_rows[i].old, quote);
+        }
+    }
+}
+
 static void
 setting_print_markdown(const struct setting_row *row)
 {
     char range[128];
+    bool has_range = *setting_range(row, range) && !range_is_length(row);
 
-    (void)setting_range(row, range);
     printf("|");
     cell_print(row->name, true);
+    cell_print(row->def, true);
+    printf(" %s%s", row->help, strcmp(row->when, "LIVE") == 0 ? " **Live.**" : "");
+    alias_print(row, "`");
+    printf(" |");
+    if (has_range && strcmp(row->type, "CHOICE") != 0) {
+        printf(" %s", type_text(row));
+    }
+    cell_print(has_range ? range : type_text(row), false);
     printf(" ");
     setting_print_memcached(row, "`");
     printf(" |");
-    cell_print(row->type, false);
-    cell_print(row->def, true);
-    cell_print(range, false);
-    cell_print(strcmp(row->when, "LIVE") == 0 ? "live" : "start", false);
     cell_print(row->stat, true);
-    cell_print(row->help, false);
     putchar('\n');
+}
+
+static bool
+setting_is_ignored(const struct setting_row *row)
+{
+    return strncmp(row->help, "No effect", strlen("No effect")) == 0;
+}
+
+static const char settings_intro[] =
+    "\n    magpied --memory-limit=4g         # argument; memcached's -m 4096 works too\n"
+    "    MAGPIE_MEMORY_LIMIT=4g magpied    # environment\n"
+    "    memory_limit = 4g                 # /etc/magpie/magpie.conf\n\n"
+    "Arguments override the environment, which overrides the file. Sizes take `k`, `m`, `g` or "
+    "`t`. Times take `us`, `ms`, `s` (the default), `m`, `h` or `d`. `magpiectl config check FILE` "
+    "validates a file.\n\n"
+    "A change needs a restart; SIGHUP does not reload settings. Only those marked **Live** can "
+    "change at run time, through the commands `cache_memlimit`, `slabs automove`, `lru`, "
+    "`lru_crawler`, `verbosity` and `stats detail`.\n\n"
+    "| task | start with |\n|---|---|\n"
+    "| [size the cache](#memory-and-eviction) | `memory_limit`, `item_size_max` |\n"
+    "| [accept clients](#network) | `listen`, `port`, `max_connections`, `threads` |\n"
+    "| [form a cluster](#cluster) | `join`, `replicas`, `write_level`, `zone`, `cluster_keys` |\n"
+    "| [keep data across restarts](#persistence) | `data_dir`, `fsync` |\n"
+    "| [monitor](#administration-and-http) | `http`, `http_token` |\n"
+    "| [log](#logging) | `log_file`, `slow_log`, `verbosity` |\n"
+    "| [encrypt client traffic](#tls-for-clients) | `tls`, `tls_cert`, `tls_key` |\n"
+    "| [require logins](#authentication) | `auth_file` |\n";
+
+static void
+settings_open(const char *title)
+{
+    printf("\n## %s\n", title);
+    table_open("setting|default|effect|values|memcached|stats settings");
 }
 
 static void
 page_settings(void)
 {
-    page_open("Settings",
-              "Everything a node can be told, from `src/vocab/settings.def`. A setting `x_y` is "
-              "`--x-y VALUE` on the command line, `MAGPIE_X_Y` in the environment and "
-              "`x_y = VALUE` in the file; memcached's own letters and words work as well. "
-              "Arguments win over the environment, the environment over the file. "
-              "What says \"live\" changes while the node runs, where memcached has a "
-              "command for it; the rest, and what has none, by a restart.");
+    page_open("Settings", "For operators: every setting of `magpied`, by task.");
+    fputs(settings_intro, stdout);
     for (size_t i = 0; i < COUNT_OF(setting_rows); i++) {
-        if (setting_rows[i].name) {
+        if (!setting_rows[i].name) {
+            settings_open(setting_rows[i].help);
+        } else if (!setting_is_ignored(&setting_rows[i])) {
             setting_print_markdown(&setting_rows[i]);
-        } else {
-            printf("\n## %s\n", setting_rows[i].help);
-            table_open("setting|memcached's|type|default|range|changes|stats settings|meaning");
+        }
+    }
+    settings_open("Accepted for compatibility");
+    for (size_t i = 0; i < COUNT_OF(setting_rows); i++) {
+        if (setting_is_ignored(&setting_rows[i])) {
+            setting_print_markdown(&setting_rows[i]);
         }
     }
 }
@@ -246,13 +387,14 @@ page_man(void)
         }
         printf("*--");
         name_print_dashed(row->name);
-        printf("* _%s_", row->type);
+        printf("* _%s_", type_text(row));
         if (row->letter || row->word) {
             printf("; memcached's ");
             setting_print_memcached(row, "*");
         }
         printf("\n\t");
         scdoc_print(row->help);
+        alias_print(row, "*");
         if (row->def && *row->def) {
             printf(" Default: ");
             scdoc_print(row->def);
@@ -260,32 +402,6 @@ page_man(void)
         }
         printf("\n\n");
     }
-}
-
-/* How a type is called in magpie.conf. */
-static const char *
-type_text(const struct setting_row *row)
-{
-    static const struct {
-        const char *type, *text;
-    } word[] = {
-        { "BYTES", "size" }, { "USEC", "time" }, { "BOOL", "yes|no" }, { "COUNT", "number" },
-        { "REAL", "number" }, { "OCTAL", "octal number" }, { "CHOICE", "word" },
-    };
-
-    for (size_t i = 0; i < COUNT_OF(word); i++) {
-        if (strcmp(row->type, word[i].type) == 0) {
-            return word[i].text;
-        }
-    }
-    return "text";
-}
-
-/* "text" of a file's setting names no values, but how long it may be. */
-static bool
-range_is_length(const struct setting_row *row)
-{
-    return strcmp(row->type, "TEXT") == 0;
 }
 
 static void
@@ -301,6 +417,7 @@ page_conf_man(void)
         }
         printf("*%s* = _%s_\n\t", row->name, type_text(row));
         scdoc_print(row->help);
+        alias_print(row, "*");
         if (*setting_range(row, range) && !range_is_length(row)) {
             printf(strcmp(row->type, "CHOICE") == 0 ? " One of: " : " Range: ");
             scdoc_print(range);
@@ -340,8 +457,7 @@ static void
 page_conf(void)
 {
     comment_print("magpie.conf - the settings of magpied, each with its default; magpie.conf(5) "
-                  "says more. What is changed in the arguments or the environment of the node "
-                  "wins over this file.");
+                  "has the syntax. Arguments and environment variables override this file.");
     for (size_t i = 0; i < COUNT_OF(setting_rows); i++) {
         const struct setting_row *row = &setting_rows[i];
         char range[128];
@@ -369,7 +485,7 @@ main(int argc, char **argv)
         const char *name;
         void (*print)(void);
     } page[] = {
-        { "commands", page_commands }, { "metrics", page_metrics }, { "probes", page_probes },
+        { "commands", page_commands }, { "statistics", page_statistics }, { "probes", page_probes },
         { "settings", page_settings }, { "man", page_man },
         { "conf", page_conf },         { "conf-man", page_conf_man },
     };
@@ -380,6 +496,6 @@ main(int argc, char **argv)
             return fflush(stdout) == 0 ? 0 : 1;
         }
     }
-    fprintf(stderr, "usage: tables commands|metrics|probes|settings|man|conf|conf-man\n");
+    fprintf(stderr, "usage: tables commands|statistics|probes|settings|man|conf|conf-man\n");
     return 2;
 }

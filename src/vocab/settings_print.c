@@ -276,7 +276,7 @@ row_help(struct buf *out, const struct setting *row)
         assert(n > 0 && (size_t)n < sizeof text - len);
         len += (size_t)n;
     } else if (row->letter != 0 && *unit_words(row) != '\0') {
-        n = snprintf(text + len, sizeof text - len, " A number without a unit is%s.", unit_words(row));
+        n = snprintf(text + len, sizeof text - len, " A plain number is%s.", unit_words(row));
         assert(n > 0 && (size_t)n < sizeof text - len);
         len += (size_t)n;
     }

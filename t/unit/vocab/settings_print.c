@@ -109,8 +109,15 @@ count_all(void *arg, const char *key, const char *value)
 {
     unsigned *count = arg;
 
-    cr_expect(eq(int, strcmp(key, setting_table[*count].name), 0), "%s", key);
     cr_expect(eq(ptr, strstr(value, "hush"), NULL), "%s", key);
+    if (*count > 0) {
+        const char *alias = settings_alias(&setting_table[*count - 1]);
+
+        if (alias != NULL && strcmp(key, alias) == 0) {
+            return;
+        }
+    }
+    cr_expect(eq(int, strcmp(key, setting_table[*count].name), 0), "%s", key);
     ++*count;
 }
 

@@ -1,0 +1,82 @@
+#!/usr/bin/python3
+"""doc/statistics.md has a row for every key and metric that a node shows, and no other row."""
+
+import os
+import re
+import sys
+import tempfile
+
+sys.dont_write_bytecode = True
+TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
+sys.path.insert(0, os.path.join(TOP, "t", "lib"))
+
+import tap  # noqa: E402
+import web  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from server import Server, program_exists, wait_until  # noqa: E402
+
+PLACEHOLDERS = {"ID": "[0-9a-f]{16}", "N": r"\d+", "COMMAND": r"\w+", "BOUND": '[^"]+',
+                "KIND": "(get|store|delete|arith|touch|other|forwarded)"}
+GROUPS = ("", "cluster", "ring", "peers", "persist", "latency", "hotkeys", "items", "slabs",
+          "sizes", "conns", "settings")
+NEED_TLS = {"ssl_new_sessions", "ssl_handshake_errors", "ssl_proto_errors",
+            "time_since_server_cert_refresh"}
+
+
+def page(name):
+    """The text of a page in doc/."""
+    with open(os.path.join(TOP, "doc", name)) as file:
+        return file.read()
+
+
+def compare(what, shown, rows):
+    """Every name matches a row, and every row a name."""
+    covered, unused = set(), set()
+    for row in rows:
+        pattern = re.sub("[A-Z]+", lambda m: PLACEHOLDERS.get(m[0], m[0]), re.escape(row))
+        matches = set(filter(re.compile(pattern).fullmatch, shown))
+        covered |= matches
+        if not matches:
+            unused.add(row)
+    tap.is_(sorted(shown - covered), [], what + ": every key has a row")
+    tap.is_(sorted(unused - NEED_TLS), [], what + ": every row has a key")
+
+
+def collect(node, shown):
+    """Puts load on a node and adds its keys to shown."""
+    with node.conn() as conn:
+        for i in range(50):
+            conn.set(b"key%d" % i, b"value")
+
+        def has_hot_key():
+            for _ in range(200):
+                conn.get(b"key0")
+            return conn.stats(b"hotkeys")
+        if not shown["hotkeys"]:
+            wait_until(has_hot_key)
+        for group in GROUPS:
+            shown[group] |= set(conn.stats(group.encode()))
+
+
+def page_matches_running_nodes():
+    """A single node with optional features on, and a cluster node."""
+    shown = {group: set() for group in GROUPS}
+    with tempfile.TemporaryDirectory() as folder, \
+            Server("--data-dir", folder, "-U", "-1",
+                   "-o", "track_sizes,idle_timeout=600,temporary_ttl=10") as node:
+        collect(node, shown)
+    with Cluster(2, http="127.0.0.1:0") as cluster:
+        collect(cluster.node(0), shown)
+        metrics = web.ask(cluster.node(0), "GET", "/metrics")[2].decode()
+    text = page("statistics.md")
+    sections = dict(part.split("\n", 1) for part in text.split("\n## "))
+    shown["settings"] -= set(re.findall(r"^\| `.* `(\w+)` \|$", page("settings.md"), re.M))
+    for group in GROUPS:
+        title = ("stats " + group).strip()
+        compare(title, shown[group], re.findall(r"^\| `([^`]+)` \|", sections[title], re.M))
+    compare("/metrics", set(re.findall(r"^magpie_\S+", metrics, re.M)),
+            re.findall(r"`(magpie_[^`]+)` \|", text))
+
+
+program_exists()
+tap.run([page_matches_running_nodes])
