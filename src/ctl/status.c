@@ -192,7 +192,11 @@ stats_of_one(struct verbs_call *c, const char *line, struct err_detail *d)
 
     text = rows_of(&rows);
     if (!e && (c->given & VERBS_JSON) == 0) {
-        say_plain(text);
+        struct slice name, value;
+
+        while (stat_rows_next(&text, &name, &value)) {
+            printf("%.*s %.*s\n", (int)name.len, name.ptr, (int)value.len, value.ptr);
+        }
     } else if (!e) {
         say_begin(&s);
         say_text(&s, "client", slice_of(c->link.place, strlen(c->link.place)));
