@@ -216,7 +216,7 @@ tell_value(struct call *c, const struct key *k, struct buf *answer)
     struct slice line, value;
 
     if (!end || answer->len < (size_t)(end - answer->ptr) + 4) {
-        admin_refuse(c->response, 502, "truncated reply");
+        admin_refuse(c->response, 502, "unterminated reply");
         return;
     }
     line = slice_of(answer->ptr, (size_t)(end - answer->ptr));

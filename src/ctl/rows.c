@@ -34,7 +34,7 @@ rows_read(struct ask *l, const char *line, struct buf *ret, struct err_detail *d
 
     while (!e && answer.len > 5 && memcmp(answer.ptr, "STAT ", 5) == 0) {
         if (ret->len > ANSWER_MAX || clock_now() > until) {
-            return err_set(d, ERR_CORRUPT, "%s: truncated reply", l->place);
+            return err_set(d, ERR_CORRUPT, "%s: unterminated reply", l->place);
         }
         if (!buf_add(ret, answer.ptr, answer.len) || !buf_add(ret, "\r\n", 2)) {
             return err_set(d, ERR_NOMEM, "out of memory for the answer");

@@ -217,7 +217,7 @@ def ill_will():
     with Liar(lambda: slow(b"x")) as s:
         refused(ctl(s.port, "version", "--timeout", "1"), "middle of a line", "byte by byte")
     with Liar(lambda: slow(b"STAT a 1\r\n")) as s:
-        refused(ctl(s.port, "stats", "--timeout", "1"), "truncated reply", "row by row")
+        refused(ctl(s.port, "stats", "--timeout", "1"), "unterminated reply", "row by row")
     with Liar(lambda: endless(b"x")) as s:
         refused(ctl(s.port, "version"), "unterminated line", "a line without an end")
     with Liar(lambda: [b"VA 4294967295 f0\r\n"]) as s:
