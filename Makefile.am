@@ -533,132 +533,132 @@ magpied_CFLAGS = $(SRC_CFLAGS) $(MICROHTTPD_CFLAGS) $(SASL_CFLAGS) $(SECCOMP_CFL
 magpied_LDADD = $(ADMIN_LIBS) $(MICROHTTPD_LIBS) libnet.a libdisk.a $(NODE_LIBS) $(EV_LIBS) $(SSL_LIBS) \
 	$(SASL_LIBS) $(RESOLV_LIBS) $(SECCOMP_LIBS)
 magpied_SOURCES = \
-	src/daemon/address.c \
-	src/daemon/address.h \
-	src/daemon/boot.c \
-	src/daemon/boot.h \
-	src/daemon/call.c \
-	src/daemon/call.h \
-	src/daemon/capture.c \
-	src/daemon/capture.h \
-	src/daemon/certs.c \
-	src/daemon/certs.h \
-	src/daemon/clients.c \
-	src/daemon/clients.h \
-	src/daemon/cyrus.c \
-	src/daemon/cyrus.h \
-	src/daemon/door.c \
-	src/daemon/door.h \
-	src/daemon/errand.c \
-	src/daemon/errand.h \
-	src/daemon/facts.c \
-	src/daemon/facts.h \
-	src/daemon/gossip.c \
-	src/daemon/gossip.h \
-	src/daemon/gossip_impl.h \
-	src/daemon/gossip_keys.c \
-	src/daemon/gossip_news.c \
-	src/daemon/gossip_talks.c \
-	src/daemon/http.c \
-	src/daemon/http.h \
-	src/daemon/http_crowd.c \
-	src/daemon/http_crowd.h \
-	src/daemon/http_door.c \
-	src/daemon/http_door.h \
-	src/daemon/http_guest.c \
-	src/daemon/http_guest.h \
-	src/daemon/http_port.c \
-	src/daemon/http_port.h \
-	src/daemon/http_relay.c \
-	src/daemon/http_relay.h \
-	src/daemon/http_stream.c \
-	src/daemon/http_stream.h \
-	src/daemon/inlet.c \
-	src/daemon/inlet.h \
-	src/daemon/keys.c \
-	src/daemon/keys.h \
-	src/daemon/links.c \
-	src/daemon/links.h \
-	src/daemon/log_limit.h \
-	src/daemon/logger.c \
-	src/daemon/logger.h \
-	src/daemon/logins.c \
-	src/daemon/logins.h \
+	src/daemon/client/sockaddr_conv.c \
+	src/daemon/client/sockaddr_conv.h \
+	src/daemon/server.c \
+	src/daemon/server.h \
+	src/daemon/peer/peer_dial.c \
+	src/daemon/peer/peer_dial.h \
+	src/daemon/persist/snapshot_scan.c \
+	src/daemon/persist/snapshot_scan.h \
+	src/daemon/client/client_certs.c \
+	src/daemon/client/client_certs.h \
+	src/daemon/client/client_conns.c \
+	src/daemon/client/client_conns.h \
+	src/daemon/client/cyrus.c \
+	src/daemon/client/cyrus.h \
+	src/daemon/client/acceptor.c \
+	src/daemon/client/acceptor.h \
+	src/daemon/peer/peer_text.c \
+	src/daemon/peer/peer_text.h \
+	src/daemon/persist/ring_file.c \
+	src/daemon/persist/ring_file.h \
+	src/daemon/cluster/cluster_io.c \
+	src/daemon/cluster/cluster_io.h \
+	src/daemon/cluster/cluster_io_impl.h \
+	src/daemon/cluster/cluster_io_keys.c \
+	src/daemon/cluster/cluster_io_events.c \
+	src/daemon/cluster/cluster_io_tcp.c \
+	src/daemon/http/http.c \
+	src/daemon/http/http.h \
+	src/daemon/http/http_conns.c \
+	src/daemon/http/http_conns.h \
+	src/daemon/http/http_backend.c \
+	src/daemon/http/http_backend.h \
+	src/daemon/http/http_auth.c \
+	src/daemon/http/http_auth.h \
+	src/daemon/http/http_listener.c \
+	src/daemon/http/http_listener.h \
+	src/daemon/http/http_tls_proxy.c \
+	src/daemon/http/http_tls_proxy.h \
+	src/daemon/http/http_stream.c \
+	src/daemon/http/http_stream.h \
+	src/daemon/client/internal_client.c \
+	src/daemon/client/internal_client.h \
+	src/daemon/peer/keyring_file.c \
+	src/daemon/peer/keyring_file.h \
+	src/daemon/peer/link_io.c \
+	src/daemon/peer/link_io.h \
+	src/daemon/os/log_limit.h \
+	src/daemon/os/logger.c \
+	src/daemon/os/logger.h \
+	src/daemon/client/auth_file.c \
+	src/daemon/client/auth_file.h \
 	src/daemon/main.c \
 	src/daemon/memfile.c \
 	src/daemon/memfile.h \
-	src/daemon/notes.c \
-	src/daemon/notes.h \
+	src/daemon/cluster/cluster_log.c \
+	src/daemon/cluster/cluster_log.h \
 	src/daemon/options.c \
 	src/daemon/options.h \
-	src/daemon/paths.c \
-	src/daemon/paths.h \
-	src/daemon/persist.c \
-	src/daemon/persist.h \
-	src/daemon/persist_aside.c \
-	src/daemon/persist_aside.h \
-	src/daemon/place.c \
-	src/daemon/place.h \
-	src/daemon/places.c \
-	src/daemon/places.h \
-	src/daemon/privileges.c \
-	src/daemon/privileges.h \
-	src/daemon/process.c \
-	src/daemon/process.h \
-	src/daemon/recovery.c \
-	src/daemon/recovery.h \
-	src/daemon/restore.c \
-	src/daemon/restore.h \
-	src/daemon/sandbox.c \
-	src/daemon/sandbox.h \
-	src/daemon/scribe.c \
-	src/daemon/scribe.h \
-	src/daemon/scribe_impl.h \
-	src/daemon/seeds.c \
-	src/daemon/seeds.h \
-	src/daemon/self.c \
-	src/daemon/self.h \
+	src/daemon/os/config_paths.c \
+	src/daemon/os/config_paths.h \
+	src/daemon/persist/persist.c \
+	src/daemon/persist/persist.h \
+	src/daemon/persist/persist_quarantine.c \
+	src/daemon/persist/persist_quarantine.h \
+	src/daemon/peer/node_addr.c \
+	src/daemon/peer/node_addr.h \
+	src/daemon/peer/cluster_sockets.c \
+	src/daemon/peer/cluster_sockets.h \
+	src/daemon/os/privileges.c \
+	src/daemon/os/privileges.h \
+	src/daemon/os/process.c \
+	src/daemon/os/process.h \
+	src/daemon/persist/recovery.c \
+	src/daemon/persist/recovery.h \
+	src/daemon/persist/recovery_apply.c \
+	src/daemon/persist/recovery_apply.h \
+	src/daemon/os/sandbox.c \
+	src/daemon/os/sandbox.h \
+	src/daemon/persist/wal_writer.c \
+	src/daemon/persist/wal_writer.h \
+	src/daemon/persist/wal_writer_impl.h \
+	src/daemon/cluster/seeds.c \
+	src/daemon/cluster/seeds.h \
+	src/daemon/cluster/local_member.c \
+	src/daemon/cluster/local_member.h \
 	src/daemon/server_events.c \
 	src/daemon/server_events.h \
-	src/daemon/shakes.c \
-	src/daemon/shakes.h \
-	src/daemon/slowlog.c \
-	src/daemon/slowlog.h \
-	src/daemon/snapshots.c \
-	src/daemon/snapshots.h \
-	src/daemon/startup.c \
-	src/daemon/startup.h \
-	src/daemon/systemd.c \
-	src/daemon/systemd.h \
-	src/daemon/talk.c \
-	src/daemon/talk.h \
-	src/daemon/talks.c \
-	src/daemon/talks.h \
-	src/daemon/textfile.c \
-	src/daemon/textfile.h \
-	src/daemon/thread.c \
-	src/daemon/thread.h \
-	src/daemon/trust.c \
-	src/daemon/trust.h \
-	src/daemon/udp.c \
-	src/daemon/udp.h \
-	src/daemon/upkeep.c \
-	src/daemon/upkeep.h \
-	src/daemon/verbose.c \
-	src/daemon/verbose.h \
-	src/daemon/views.c \
-	src/daemon/views.h \
-	src/daemon/wal_errors.c \
-	src/daemon/wallclock.c \
-	src/daemon/wallclock.h \
-	src/daemon/warnings.c \
-	src/daemon/warnings.h \
+	src/daemon/peer/tls_handshakes.c \
+	src/daemon/peer/tls_handshakes.h \
+	src/daemon/client/slowlog.c \
+	src/daemon/client/slowlog.h \
+	src/daemon/persist/snapshot_thread.c \
+	src/daemon/persist/snapshot_thread.h \
+	src/daemon/os/startup.c \
+	src/daemon/os/startup.h \
+	src/daemon/os/systemd.c \
+	src/daemon/os/systemd.h \
+	src/daemon/peer/cluster_conn.c \
+	src/daemon/peer/cluster_conn.h \
+	src/daemon/peer/cluster_conns.c \
+	src/daemon/peer/cluster_conns.h \
+	src/daemon/os/small_file.c \
+	src/daemon/os/small_file.h \
+	src/daemon/os/thread.c \
+	src/daemon/os/thread.h \
+	src/daemon/peer/peer_auth.c \
+	src/daemon/peer/peer_auth.h \
+	src/daemon/client/udp.c \
+	src/daemon/client/udp.h \
+	src/daemon/maintenance.c \
+	src/daemon/maintenance.h \
+	src/daemon/client/verbose.c \
+	src/daemon/client/verbose.h \
+	src/daemon/cluster/view_reclaim.c \
+	src/daemon/cluster/view_reclaim.h \
+	src/daemon/persist/wal_errors.c \
+	src/daemon/client/wallclock.c \
+	src/daemon/client/wallclock.h \
+	src/daemon/os/startup_warnings.c \
+	src/daemon/os/startup_warnings.h \
 	src/daemon/watchdog.c \
 	src/daemon/watchdog.h \
-	src/daemon/workers.c \
-	src/daemon/workers.h \
-	src/daemon/writer.c \
-	src/daemon/writer.h
+	src/daemon/client/worker_threads.c \
+	src/daemon/client/worker_threads.h \
+	src/daemon/persist/wal_thread.c \
+	src/daemon/persist/wal_thread.h
 
 noinst_LIBRARIES += libctl.a
 libctl_a_CFLAGS = $(SRC_CFLAGS) $(SMARTCOLS_CFLAGS) $(EDIT_CFLAGS)
@@ -993,18 +993,18 @@ UNIT_TESTS = \
 	t/unit/ctl/rows \
 	t/unit/ctl/sample \
 	t/unit/ctl/table \
-	t/unit/daemon/call \
-	t/unit/daemon/certs \
-	t/unit/daemon/http_crowd \
-	t/unit/daemon/http_relay \
-	t/unit/daemon/keys \
-	t/unit/daemon/links \
-	t/unit/daemon/restore \
-	t/unit/daemon/sandbox \
-	t/unit/daemon/scribe \
-	t/unit/daemon/seeds \
-	t/unit/daemon/talks \
-	t/unit/daemon/writer \
+	t/unit/daemon/peer/peer_dial \
+	t/unit/daemon/client/client_certs \
+	t/unit/daemon/http/http_conns \
+	t/unit/daemon/http/http_tls_proxy \
+	t/unit/daemon/peer/keyring_file \
+	t/unit/daemon/peer/link_io \
+	t/unit/daemon/persist/recovery_apply \
+	t/unit/daemon/os/sandbox \
+	t/unit/daemon/persist/wal_writer \
+	t/unit/daemon/cluster/seeds \
+	t/unit/daemon/peer/cluster_conns \
+	t/unit/daemon/persist/wal_thread \
 	t/unit/disk/aside \
 	t/unit/disk/datadir \
 	t/unit/disk/graves \
@@ -1157,111 +1157,111 @@ t_unit_cluster_swim_LDADD = $(CLUSTER_UNIT)
 t_unit_ctl_rows_LDADD = $(CTL_UNIT)
 t_unit_ctl_sample_LDADD = $(CTL_UNIT)
 t_unit_ctl_table_LDADD = $(CTL_UNIT)
-t_unit_daemon_call_LDADD = libtest.a $(DAEMON_UNIT)
-t_unit_daemon_call_SOURCES = \
-	src/daemon/call.c \
-	src/daemon/keys.c \
-	src/daemon/place.c \
-	src/daemon/textfile.c \
-	src/daemon/textfile.h \
-	src/daemon/trust.c \
-	t/unit/daemon/call.c
-t_unit_daemon_certs_LDADD = libtest.a $(DAEMON_UNIT)
-t_unit_daemon_certs_SOURCES = \
-	src/daemon/certs.c \
-	src/daemon/certs.h \
-	src/daemon/warnings.c \
-	t/unit/daemon/certs.c
-t_unit_daemon_http_crowd_LDADD = $(DAEMON_UNIT)
-t_unit_daemon_http_crowd_SOURCES = \
-	src/daemon/http_crowd.c \
-	src/daemon/http_crowd.h \
-	t/unit/daemon/http_crowd.c
-t_unit_daemon_http_relay_LDADD = $(DAEMON_UNIT)
-t_unit_daemon_http_relay_SOURCES = \
-	src/daemon/http_relay.c \
-	src/daemon/http_relay.h \
-	src/daemon/thread.c \
-	src/daemon/thread.h \
-	t/unit/daemon/http_relay.c
-t_unit_daemon_keys_LDADD = $(VOCAB_LIBS) $(CRYPTO_LIBS) $(CRITERION_LIBS)
-t_unit_daemon_keys_SOURCES = \
-	src/daemon/keys.c \
-	src/daemon/textfile.c \
-	src/daemon/textfile.h \
-	t/unit/daemon/keys.c
+t_unit_daemon_peer_peer_dial_LDADD = libtest.a $(DAEMON_UNIT)
+t_unit_daemon_peer_peer_dial_SOURCES = \
+	src/daemon/peer/peer_dial.c \
+	src/daemon/peer/keyring_file.c \
+	src/daemon/peer/node_addr.c \
+	src/daemon/os/small_file.c \
+	src/daemon/os/small_file.h \
+	src/daemon/peer/peer_auth.c \
+	t/unit/daemon/peer/peer_dial.c
+t_unit_daemon_client_client_certs_LDADD = libtest.a $(DAEMON_UNIT)
+t_unit_daemon_client_client_certs_SOURCES = \
+	src/daemon/client/client_certs.c \
+	src/daemon/client/client_certs.h \
+	src/daemon/os/startup_warnings.c \
+	t/unit/daemon/client/client_certs.c
+t_unit_daemon_http_http_conns_LDADD = $(DAEMON_UNIT)
+t_unit_daemon_http_http_conns_SOURCES = \
+	src/daemon/http/http_conns.c \
+	src/daemon/http/http_conns.h \
+	t/unit/daemon/http/http_conns.c
+t_unit_daemon_http_http_tls_proxy_LDADD = $(DAEMON_UNIT)
+t_unit_daemon_http_http_tls_proxy_SOURCES = \
+	src/daemon/http/http_tls_proxy.c \
+	src/daemon/http/http_tls_proxy.h \
+	src/daemon/os/thread.c \
+	src/daemon/os/thread.h \
+	t/unit/daemon/http/http_tls_proxy.c
+t_unit_daemon_peer_keyring_file_LDADD = $(VOCAB_LIBS) $(CRYPTO_LIBS) $(CRITERION_LIBS)
+t_unit_daemon_peer_keyring_file_SOURCES = \
+	src/daemon/peer/keyring_file.c \
+	src/daemon/os/small_file.c \
+	src/daemon/os/small_file.h \
+	t/unit/daemon/peer/keyring_file.c
 
-t_unit_daemon_links_LDADD = $(DAEMON_UNIT)
-t_unit_daemon_links_SOURCES = \
-	src/daemon/call.c \
-	src/daemon/call.h \
-	src/daemon/keys.c \
-	src/daemon/links.c \
-	src/daemon/links.h \
-	src/daemon/logger.c \
-	src/daemon/logger.h \
-	src/daemon/textfile.c \
-	src/daemon/textfile.h \
-	src/daemon/thread.c \
-	src/daemon/thread.h \
-	src/daemon/trust.c \
+t_unit_daemon_peer_link_io_LDADD = $(DAEMON_UNIT)
+t_unit_daemon_peer_link_io_SOURCES = \
+	src/daemon/peer/peer_dial.c \
+	src/daemon/peer/peer_dial.h \
+	src/daemon/peer/keyring_file.c \
+	src/daemon/peer/link_io.c \
+	src/daemon/peer/link_io.h \
+	src/daemon/os/logger.c \
+	src/daemon/os/logger.h \
+	src/daemon/os/small_file.c \
+	src/daemon/os/small_file.h \
+	src/daemon/os/thread.c \
+	src/daemon/os/thread.h \
+	src/daemon/peer/peer_auth.c \
 	src/node/peer_rows.c \
 	src/node/peer_rows.h \
-	t/unit/daemon/links.c
-t_unit_daemon_restore_LDADD = libtest.a libdisk.a $(NODE_LIBS) $(CRITERION_LIBS)
-t_unit_daemon_restore_SOURCES = \
-	src/daemon/capture.c \
-	src/daemon/capture.h \
-	src/daemon/restore.c \
-	src/daemon/restore.h \
-	t/unit/daemon/restore.c
-t_unit_daemon_sandbox_LDADD = $(DAEMON_UNIT) $(SECCOMP_LIBS)
-t_unit_daemon_sandbox_SOURCES = \
-	src/daemon/sandbox.c \
-	src/daemon/sandbox.h \
-	t/unit/daemon/sandbox.c
-t_unit_daemon_scribe_LDADD = libtest.a libdisk.a $(NODE_LIBS) $(CRITERION_LIBS)
-t_unit_daemon_scribe_SOURCES = \
-	src/daemon/wal_errors.c \
-	src/daemon/scribe_impl.h \
-	src/daemon/scribe.c \
-	src/daemon/scribe.h \
-	t/unit/daemon/scribe.c
-t_unit_daemon_seeds_LDADD = $(DAEMON_UNIT) $(RESOLV_LIBS)
-t_unit_daemon_seeds_SOURCES = \
-	src/daemon/place.c \
-	src/daemon/place.h \
-	src/daemon/seeds.c \
-	src/daemon/seeds.h \
-	src/daemon/thread.c \
-	src/daemon/thread.h \
-	t/unit/daemon/seeds.c
-t_unit_daemon_talks_LDADD = libtest.a $(DAEMON_UNIT)
-t_unit_daemon_talks_SOURCES = \
-	src/daemon/place.c \
-	src/daemon/place.h \
-	src/daemon/keys.c \
-	src/daemon/shakes.c \
-	src/daemon/talk.c \
-	src/daemon/talks.c \
-	src/daemon/textfile.c \
-	src/daemon/textfile.h \
-	src/daemon/thread.c \
-	src/daemon/trust.c \
-	t/unit/daemon/talks.c
-t_unit_daemon_writer_LDADD = libtest.a libdisk.a $(NODE_LIBS) $(CRITERION_LIBS)
-t_unit_daemon_writer_SOURCES = \
-	src/daemon/facts.c \
-	src/daemon/facts.h \
-	src/daemon/wal_errors.c \
-	src/daemon/scribe_impl.h \
-	src/daemon/scribe.c \
-	src/daemon/scribe.h \
-	src/daemon/thread.c \
-	src/daemon/thread.h \
-	src/daemon/writer.c \
-	src/daemon/writer.h \
-	t/unit/daemon/writer.c
+	t/unit/daemon/peer/link_io.c
+t_unit_daemon_persist_recovery_apply_LDADD = libtest.a libdisk.a $(NODE_LIBS) $(CRITERION_LIBS)
+t_unit_daemon_persist_recovery_apply_SOURCES = \
+	src/daemon/persist/snapshot_scan.c \
+	src/daemon/persist/snapshot_scan.h \
+	src/daemon/persist/recovery_apply.c \
+	src/daemon/persist/recovery_apply.h \
+	t/unit/daemon/persist/recovery_apply.c
+t_unit_daemon_os_sandbox_LDADD = $(DAEMON_UNIT) $(SECCOMP_LIBS)
+t_unit_daemon_os_sandbox_SOURCES = \
+	src/daemon/os/sandbox.c \
+	src/daemon/os/sandbox.h \
+	t/unit/daemon/os/sandbox.c
+t_unit_daemon_persist_wal_writer_LDADD = libtest.a libdisk.a $(NODE_LIBS) $(CRITERION_LIBS)
+t_unit_daemon_persist_wal_writer_SOURCES = \
+	src/daemon/persist/wal_errors.c \
+	src/daemon/persist/wal_writer_impl.h \
+	src/daemon/persist/wal_writer.c \
+	src/daemon/persist/wal_writer.h \
+	t/unit/daemon/persist/wal_writer.c
+t_unit_daemon_cluster_seeds_LDADD = $(DAEMON_UNIT) $(RESOLV_LIBS)
+t_unit_daemon_cluster_seeds_SOURCES = \
+	src/daemon/peer/node_addr.c \
+	src/daemon/peer/node_addr.h \
+	src/daemon/cluster/seeds.c \
+	src/daemon/cluster/seeds.h \
+	src/daemon/os/thread.c \
+	src/daemon/os/thread.h \
+	t/unit/daemon/cluster/seeds.c
+t_unit_daemon_peer_cluster_conns_LDADD = libtest.a $(DAEMON_UNIT)
+t_unit_daemon_peer_cluster_conns_SOURCES = \
+	src/daemon/peer/node_addr.c \
+	src/daemon/peer/node_addr.h \
+	src/daemon/peer/keyring_file.c \
+	src/daemon/peer/tls_handshakes.c \
+	src/daemon/peer/cluster_conn.c \
+	src/daemon/peer/cluster_conns.c \
+	src/daemon/os/small_file.c \
+	src/daemon/os/small_file.h \
+	src/daemon/os/thread.c \
+	src/daemon/peer/peer_auth.c \
+	t/unit/daemon/peer/cluster_conns.c
+t_unit_daemon_persist_wal_thread_LDADD = libtest.a libdisk.a $(NODE_LIBS) $(CRITERION_LIBS)
+t_unit_daemon_persist_wal_thread_SOURCES = \
+	src/daemon/persist/ring_file.c \
+	src/daemon/persist/ring_file.h \
+	src/daemon/persist/wal_errors.c \
+	src/daemon/persist/wal_writer_impl.h \
+	src/daemon/persist/wal_writer.c \
+	src/daemon/persist/wal_writer.h \
+	src/daemon/os/thread.c \
+	src/daemon/os/thread.h \
+	src/daemon/persist/wal_thread.c \
+	src/daemon/persist/wal_thread.h \
+	t/unit/daemon/persist/wal_thread.c
 t_unit_disk_aside_LDADD = $(DISK_UNIT)
 t_unit_disk_datadir_LDADD = $(DISK_UNIT)
 t_unit_disk_graves_LDADD = $(DISK_UNIT)
@@ -1403,14 +1403,14 @@ t_sim_disk_LDFLAGS = \
 	-Wl,--wrap=execute_starved,--wrap=gates_refuse
 t_sim_disk_LDADD = libtest.a libdisk.a $(NODE_LIBS)
 t_sim_disk_SOURCES = \
-	src/daemon/capture.c \
-	src/daemon/capture.h \
-	src/daemon/restore.c \
-	src/daemon/restore.h \
-	src/daemon/wal_errors.c \
-	src/daemon/scribe_impl.h \
-	src/daemon/scribe.c \
-	src/daemon/scribe.h \
+	src/daemon/persist/snapshot_scan.c \
+	src/daemon/persist/snapshot_scan.h \
+	src/daemon/persist/recovery_apply.c \
+	src/daemon/persist/recovery_apply.h \
+	src/daemon/persist/wal_errors.c \
+	src/daemon/persist/wal_writer_impl.h \
+	src/daemon/persist/wal_writer.c \
+	src/daemon/persist/wal_writer.h \
 	t/sim/disk.c \
 	t/sim/ledger.c \
 	t/sim/ledger.h \

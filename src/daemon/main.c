@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "base/panic.h"
 #include "base/secret.h"
-#include "daemon/boot.h"
+#include "daemon/server.h"
 #include "daemon/options.h"
 
 #include <stdlib.h>
@@ -25,7 +25,7 @@ main(int argc, char **argv)
     }
     switch (options_read(settings, argc, argv)) {
     case OPTIONS_RUN:
-        return boot_run(settings);
+        return server_run(settings);
     case OPTIONS_DONE:
         return EXIT_SUCCESS;
     case OPTIONS_BAD:

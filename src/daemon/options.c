@@ -3,7 +3,7 @@
 #include "daemon/options.h"
 #include "base/log.h"
 #include "base/secret.h"
-#include "daemon/textfile.h"
+#include "daemon/os/small_file.h"
 #include "net/loop.h"
 
 #include <assert.h>
@@ -179,7 +179,7 @@ options_file(struct settings *s, const char *path, struct err_detail *d)
         return err_set(d, ERR_IO, "%s: %s", name, strerror(errno));
     }
     text = secret_new(OPTIONS_FILE_MAX); /* there may be one among the settings */
-    e = text == NULL ? ERR_NOMEM : textfile_read(fd, text, OPTIONS_FILE_MAX, &len);
+    e = text == NULL ? ERR_NOMEM : small_file_read(fd, text, OPTIONS_FILE_MAX, &len);
     if (e == ERR_IO) {
         err_set(d, e, "%s: %s", name, strerror(errno));
     } else if (e) {

@@ -2,15 +2,15 @@
 
 #include "daemon/server_events.h"
 #include "base/log.h"
-#include "daemon/certs.h"
-#include "daemon/cyrus.h"
-#include "daemon/logger.h"
-#include "daemon/logins.h"
-#include "daemon/systemd.h"
-#include "daemon/trust.h"
-#include "daemon/upkeep.h"
-#include "daemon/wallclock.h"
-#include "daemon/warnings.h"
+#include "daemon/client/client_certs.h"
+#include "daemon/client/cyrus.h"
+#include "daemon/os/logger.h"
+#include "daemon/client/auth_file.h"
+#include "daemon/os/systemd.h"
+#include "daemon/peer/peer_auth.h"
+#include "daemon/maintenance.h"
+#include "daemon/client/wallclock.h"
+#include "daemon/os/startup_warnings.h"
 #include "node/node.h"
 #include "node/watch.h"
 #include "store/store.h"
@@ -34,7 +34,7 @@ server_begin_stop(struct server *srv, bool graceful)
     }
     srv->state = SERVER_LEAVING;
     systemd_notify("STOPPING=1\nSTATUS=leaving the cluster");
-    gossip_leave(srv->gossip, graceful);
+    cluster_io_leave(srv->gossip, graceful);
 }
 
 /* What a client asked for. */
@@ -64,7 +64,7 @@ server_obey(struct server *srv)
 void
 server_events_check_peer_cert(struct server *srv)
 {
-    warnings_of_certificate("peer_cert", trust_life(srv->trust), &srv->node->shared,
+    startup_warnings_of_certificate("peer_cert", peer_auth_life(srv->trust), &srv->node->shared,
                             M_PEER_CERT_BEGIN, M_PEER_CERT_END);
 }
 
@@ -79,10 +79,10 @@ server_on_signal(struct ev_loop *ev, struct ev_signal *w, int events)
         log_line(LOG_LEVEL_INFO, "signal: HUP, %s",
                  logger_has_file() ? "reopening the log" : "reloading files");
         logger_reopen();
-        logins_reload(srv->node);
-        gossip_keys_reload(srv->gossip);
-        certs_reload(srv->certs);
-        trust_reload(srv->trust);
+        auth_file_reload(srv->node);
+        cluster_io_keys_reload(srv->gossip);
+        client_certs_reload(srv->certs);
+        peer_auth_reload(srv->trust);
         server_events_check_peer_cert(srv);
         return;
     }
@@ -140,22 +140,22 @@ server_events_poll(void *arg)
     wallclock_follow(srv->node);
     server_obey(srv);
     if (store_is_asked(srv->node->store)) {
-        upkeep_wake(srv->upkeep);
+        maintenance_wake(srv->upkeep);
     }
     if (srv->persist != NULL) {
         server_look_at_disk(srv);
     }
-    door_check(&srv->door);
-    gossip_look(srv->gossip);
+    acceptor_resume(&srv->door);
+    cluster_io_poll(srv->gossip);
     if (srv->workers != NULL) {
-        workers_wake(srv->workers, watches_take_ready(srv->node->watches));
+        worker_threads_wake(srv->workers, watches_take_ready(srv->node->watches));
     }
 }
 
 static void
 server_on_left(void *arg)
 {
-    door_left(&((struct server *)arg)->door);
+    acceptor_client_closed(&((struct server *)arg)->door);
 }
 
 static void
@@ -177,7 +177,7 @@ server_events_accept(struct server *srv)
 {
     if (!srv->open) {
         srv->open = true;
-        door_start(&srv->door, srv->workers);
+        acceptor_start(&srv->door, srv->workers);
     }
 }
 
@@ -203,12 +203,12 @@ server_events_loaded(struct server *srv)
 
         /* Who held none of the keys counts as well: the others wait for all that were there. */
         if (last != 0 || facts.len > 0) {
-            gossip_holds(srv->gossip, last != 0 ? store_time_of(last) : 1, facts);
+            cluster_io_holds(srv->gossip, last != 0 ? store_time_of(last) : 1, facts);
         }
     }
     if (srv->gossip != NULL) {
         srv->state = SERVER_JOINING;
-        gossip_start(srv->gossip, srv->workers); /* opens the door when others were asked */
+        cluster_io_start(srv->gossip, srv->workers); /* opens the door when others were asked */
     } else {
         server_serve(srv);
     }
@@ -223,7 +223,7 @@ server_look_at_disk(struct server *srv)
     if (srv->state == SERVER_RECOVERING && persist_is_ready(srv->persist)) {
         srv->state = SERVER_STARTING;
         if (persist_serve(srv->persist, srv->workers, &d) ||
-            upkeep_start(srv->node, srv->workers, &srv->upkeep, &d)) {
+            maintenance_start(srv->node, srv->workers, &srv->upkeep, &d)) {
             log_line(LOG_LEVEL_ERROR, "%s", d.text);
             srv->code = EX_IOERR;
             loop_stop(&srv->loop);
@@ -258,7 +258,7 @@ server_on_shut_out(void *arg)
 static void
 server_on_view(void *arg)
 {
-    upkeep_wake(((struct server *)arg)->upkeep);
+    maintenance_wake(((struct server *)arg)->upkeep);
 }
 
 static void
@@ -297,11 +297,11 @@ server_on_gone(void *arg)
 static void
 server_on_evidence(void *arg, node_id id, enum member_evidence what)
 {
-    gossip_evidence(((struct server *)arg)->gossip, id, what);
+    cluster_io_report(((struct server *)arg)->gossip, id, what);
 }
 
 void
-server_events_bind_cluster(struct server *srv, struct gossip_config *c)
+server_events_bind_cluster(struct server *srv, struct cluster_io_config *c)
 {
     c->up = server_on_up;
     c->shut_out = server_on_shut_out;
@@ -312,7 +312,7 @@ server_events_bind_cluster(struct server *srv, struct gossip_config *c)
 }
 
 void
-server_events_bind_workers(struct server *srv, struct workers_config *c)
+server_events_bind_workers(struct server *srv, struct worker_threads_config *c)
 {
     c->left = server_on_left;
     c->requested = server_on_request;

@@ -4,14 +4,14 @@
  * All calls: the main thread.
  */
 #pragma once
-#include "daemon/door.h"
-#include "daemon/gossip.h"
+#include "daemon/client/acceptor.h"
+#include "daemon/cluster/cluster_io.h"
 #include "daemon/memfile.h"
-#include "daemon/persist.h"
-#include "daemon/startup.h"
-#include "daemon/udp.h"
+#include "daemon/persist/persist.h"
+#include "daemon/os/startup.h"
+#include "daemon/client/udp.h"
 #include "daemon/watchdog.h"
-#include "daemon/workers.h"
+#include "daemon/client/worker_threads.h"
 #include "net/loop.h"
 
 enum { SERVER_TERM, SERVER_INT, SERVER_USR1, SERVER_HUP, SERVER_SIGNALS };
@@ -30,15 +30,15 @@ struct server {
     struct loop       loop;
     struct memfile    memfile;
     struct node      *node;
-    struct certs     *certs;  /* NULL: clients speak no TLS */
-    struct door       door;
+    struct client_certs     *certs;  /* NULL: clients speak no TLS */
+    struct acceptor       door;
     struct udp        udp;
-    struct trust     *trust;  /* NULL: other nodes need no keys */
-    struct gossip    *gossip; /* NULL: the node is alone */
+    struct peer_auth     *trust;  /* NULL: other nodes need no keys */
+    struct cluster_io    *gossip; /* NULL: the node is alone */
     struct http      *http;   /* NULL: it is not served */
-    struct workers   *workers;
+    struct worker_threads   *workers;
     struct cyrus     *cyrus;  /* NULL: it knows no users of ours */
-    struct upkeep    *upkeep;
+    struct maintenance    *upkeep;
     struct persist   *persist; /* NULL: nothing is kept on a disk */
     struct watchdog   watchdog;
     struct ev_signal  signal[SERVER_SIGNALS];
@@ -55,8 +55,8 @@ void server_events_unwatch_signals(struct server *srv);
 /* Handles the requests of other threads after a loop iteration.  arg is the server. */
 void server_events_poll(void *arg);
 /* These set the callbacks in the configuration of a part. */
-void server_events_bind_cluster(struct server *srv, struct gossip_config *c);
-void server_events_bind_workers(struct server *srv, struct workers_config *c);
+void server_events_bind_cluster(struct server *srv, struct cluster_io_config *c);
+void server_events_bind_workers(struct server *srv, struct worker_threads_config *c);
 void server_events_bind_persist(struct server *srv, struct persist_config *c);
 /* Warns if the certificate shown to other nodes expires soon. */
 void server_events_check_peer_cert(struct server *srv);

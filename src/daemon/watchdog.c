@@ -1,13 +1,13 @@
 #include "daemon/watchdog.h"
 #include "base/log.h"
-#include "daemon/systemd.h"
-#include "daemon/workers.h"
+#include "daemon/os/systemd.h"
+#include "daemon/client/worker_threads.h"
 
 static void
 watchdog_on_time(struct ev_loop *ev, struct ev_timer *timer, int events)
 {
     struct watchdog *w = timer->data;
-    bool works = workers_beat(w->workers);
+    bool works = worker_threads_check(w->workers);
 
     (void)ev;
     (void)events;
@@ -22,7 +22,7 @@ watchdog_on_time(struct ev_loop *ev, struct ev_timer *timer, int events)
 }
 
 void
-watchdog_start(struct watchdog *w, struct loop *loop, struct workers *workers)
+watchdog_start(struct watchdog *w, struct loop *loop, struct worker_threads *workers)
 {
     usec_t time = systemd_watchdog();
 

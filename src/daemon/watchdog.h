@@ -8,17 +8,17 @@
 #pragma once
 #include "net/loop.h"
 
-struct workers;
+struct worker_threads;
 
 /* Zeroed: it does not run. */
 struct watchdog {
     struct loop    *loop;
-    struct workers *workers;
+    struct worker_threads *workers;
     struct ev_timer timer;
     bool            complained; /* a worker was late, and the log says so */
 };
 
 /* Keeps both until watchdog_stop(). */
-void watchdog_start(struct watchdog *w, struct loop *loop, struct workers *workers);
+void watchdog_start(struct watchdog *w, struct loop *loop, struct worker_threads *workers);
 /* One that does not run is fine. */
 void watchdog_stop(struct watchdog *w);

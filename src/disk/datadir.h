@@ -6,7 +6,7 @@
  *     snapshot.000000000015    everything from before segment 15
  *     current, or behind       empty; behind while the log lacks something that was changed:
  *                              then what the other files say may be old
- *     facts                    of a cluster's node: see daemon/facts.h
+ *     facts                    of a cluster's node: see daemon/persist/ring_file.h
  *     *.new                    not whole; removed at the next start
  *     aside-*                  folders with files that are not used: see aside.h
  *

@@ -2,7 +2,7 @@
  * control.h - what one node knows and decides about its cluster: SWIM, the ring's facts, and the
  * views made of them.  No socket, no clock.
  *
- * The driver (daemon/gossip, or the simulator) feeds it datagrams, whole states and time, and does
+ * The driver (daemon/cluster/cluster_io, or the simulator) feeds it datagrams, whole states and time, and does
  * what struct control_out says: sends, exchanges whole states by TCP, logs, hands a new view to the
  * workers.  One owner thread (main).
  */

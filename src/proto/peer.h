@@ -55,7 +55,7 @@
 /* -- the greeting ------------------------------------------------------------------------------ */
 
 #define PEER_HELLO 64 /* bytes */
-#define PEER_PROOF 24 /* the last of them: nothing, or proof of a key (daemon/trust.h) */
+#define PEER_PROOF 24 /* the last of them: nothing, or proof of a key (daemon/peer/peer_auth.h) */
 
 enum peer_purpose {
     PEER_DATA = 1, /* frames of commands follow, for as long as the connection lives */

@@ -521,7 +521,7 @@ write_log(struct worker *w)
     }
 }
 
-/* Turns of net/stream and daemon/workers, until all is read and answered. */
+/* Turns of net/stream and daemon/client/worker_threads, until all is read and answered. */
 static void
 play_turn(struct drive_node *n, struct session *s, struct slice in, struct buf *got)
 {

@@ -3,7 +3,7 @@
  */
 #pragma once
 #include "authority.h"
-#include "daemon/trust.h"
+#include "daemon/peer/peer_auth.h"
 #include "vocab/settings.h"
 
 #include <criterion/criterion.h>
@@ -18,7 +18,7 @@
 
 struct trusted {
     struct settings settings;
-    struct trust   *trust;
+    struct peer_auth   *trust;
 };
 
 /* Nodes that are to be opened have a certificate, too: all of them the same. */
@@ -50,7 +50,7 @@ trusted_forget(const struct trusted *t)
 }
 
 /* text is that of the key file, which is gone afterwards. */
-static inline struct trust *
+static inline struct peer_auth *
 trusted_open(struct trusted *t, const char *text, enum settings_encrypt encrypt)
 {
     char *path = t->settings.cluster.cluster_keys;
@@ -62,7 +62,7 @@ trusted_open(struct trusted *t, const char *text, enum settings_encrypt encrypt)
     t->settings.cluster.cluster_encrypt = encrypt;
     fd = mkstemp(path);
     cr_assert(fd >= 0 && write(fd, text, strlen(text)) == (ssize_t)strlen(text));
-    cr_assert(eq(int, trust_open(&t->settings, &t->trust, &d), ERR_OK), "%s", d.text);
+    cr_assert(eq(int, peer_auth_open(&t->settings, &t->trust, &d), ERR_OK), "%s", d.text);
     close(fd);
     unlink(path);
     return t->trust;

@@ -286,7 +286,7 @@ life_step(struct vault *v)
         vault_upkeep(v);
     } else if (v->snapshot.state != SNAPSHOT_NONE ||
                (vault_has(v, TRAIT_SNAPSHOT) &&
-                (!scribe_is_true(v->scribe) || vault_pick(v, 20) == 0))) {
+                (!wal_writer_is_complete(v->scribe) || vault_pick(v, 20) == 0))) {
         vault_snapshot(v);
     }
 }

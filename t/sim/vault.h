@@ -2,8 +2,8 @@
  * vault.h - a node with a data directory, in one process and in virtual time, whose disk fails and
  * whose machine stops.
  *
- * The node is real: its workers execute what clients send, daemon/scribe writes the log,
- * daemon/capture takes snapshots, disk/recall and daemon/restore read them back.  Only the threads
+ * The node is real: its workers execute what clients send, daemon/persist/wal_writer writes the log,
+ * daemon/persist/snapshot_scan takes snapshots, disk/recall and daemon/persist/recovery_apply read them back.  Only the threads
  * are not: each is a function that does one step, and they take turns as chance has it, also in the
  * middle of each other's calls (vault_weave).
  *
@@ -15,8 +15,8 @@
  */
 #pragma once
 #include "base/rng.h"
-#include "daemon/capture.h"
-#include "daemon/scribe.h"
+#include "daemon/persist/snapshot_scan.h"
+#include "daemon/persist/wal_writer.h"
 #include "disk.h"
 #include "disk/datadir.h"
 #include "drive.h"
@@ -123,7 +123,7 @@ struct vault {
     struct drive_node worker[VAULT_WORKERS];
     struct user user[VAULT_USERS];
     struct datadir dir;
-    struct scribe *scribe;
+    struct wal_writer *scribe;
     struct metrics eye_row, upkeep_row;
     struct store_ctx *eye; /* looks at what is there */
     struct store_ctx *upkeep;
@@ -146,11 +146,11 @@ struct vault {
         enum { SNAPSHOT_NONE, SNAPSHOT_CUT, SNAPSHOT_SCAN, SNAPSHOT_SYNC } state;
         bool is_at_work;
         struct store_ctx *ctx;
-        struct capture capture;
+        struct snapshot_scan capture;
         uint64_t number, lacks;
         uint64_t begun; /* acts when its scan began */
         uint64_t kept;  /* ... of the last one that is whole */
-        uint64_t log;   /* scribe_bytes() then */
+        uint64_t log;   /* wal_writer_bytes() then */
     } snapshot;
 
     bool faulted;  /* the disk did something wrong in this life */

@@ -1,5 +1,5 @@
 #include "base/hash.h"
-#include "daemon/restore.h"
+#include "daemon/persist/recovery_apply.h"
 #include "disk/recall.h"
 #include "node/journal.h"
 #include "node/node_setup.h"
@@ -12,7 +12,7 @@
 
 #define LANE_BYTES  (1u << 20)
 #define RECOVERERS  2    /* threads that read */
-#define NOTHING_NEW 256u /* as in daemon/snapshots.c */
+#define NOTHING_NEW 256u /* as in daemon/persist/snapshot_thread.c */
 
 struct holding
 vault_look(struct vault *v, unsigned key, struct buf *bytes)
@@ -93,7 +93,7 @@ recovery_report(void *arg, const char *text)
 static void
 recovery_take(void *arg, const struct record *record)
 {
-    bool taken = restore_record(arg, record);
+    bool taken = recovery_apply_record(arg, record);
 
     vault_trace(vault_at_work, "recovery: %.*s, version %" PRIx64 ".%u, %zu bytes, flags %u%s: %s",
                 (int)record->key.len, record->key.ptr, record->version, record->touches,
@@ -109,7 +109,7 @@ recovery_run(struct vault *v, struct recall_sum *sum, struct buf *notes)
         .dir = &v->dir, .now = v->now / USEC_PER_SEC, .report = recovery_report, .arg = v
     };
     struct metrics *rows = aligned_alloc(64, RECOVERERS * sizeof *rows);
-    struct restore restore[RECOVERERS] = { 0 };
+    struct recovery_apply restore[RECOVERERS] = { 0 };
     _Atomic uint64_t swept = 0;
     struct err_detail d = { "" };
     struct recall *recall;
@@ -129,12 +129,12 @@ recovery_run(struct vault *v, struct recall_sum *sum, struct buf *notes)
         store_turn(restore[i].ctx, v->now);
     }
     recall_get_sum(recall, sum);
-    restore_begin(restore[0].ctx, sum);
+    recovery_apply_begin(restore[0].ctx, sum);
     for (unsigned i = 0; recall_step(recall, recovery_take, &restore[i], &e, &d);) {
         i = vault_pick(v, RECOVERERS);
     }
-    while (restore_was_short(restore, RECOVERERS) &&
-           restore_sweep(restore, RECOVERERS, restore[0].ctx, &swept)) {
+    while (recovery_apply_was_short(restore, RECOVERERS) &&
+           recovery_apply_sweep(restore, RECOVERERS, restore[0].ctx, &swept)) {
     }
     recall_get_sum(recall, sum);
     for (unsigned i = 0; i < RECOVERERS; i++) {
@@ -142,7 +142,7 @@ recovery_run(struct vault *v, struct recall_sum *sum, struct buf *notes)
         if (!buf_add(notes, restore[i].notes.ptr, restore[i].notes.len)) {
             vault_fail(v, "recovery: no memory");
         }
-        restore_fini(&restore[i]);
+        recovery_apply_fini(&restore[i]);
     }
     recall_free(recall);
     free(rows);
@@ -184,7 +184,7 @@ recovery_check(struct vault *v, const struct promise *p)
     v->base = v->ledger.act;
 }
 
-/* Takes the directory as daemon/persist does.  False: the power went off. */
+/* Takes the directory as daemon/persist/persist does.  False: the power went off. */
 static bool
 dir_open(struct vault *v, struct promise *p)
 {
@@ -212,7 +212,7 @@ dir_open(struct vault *v, struct promise *p)
 bool
 vault_start(struct vault *v, struct promise *p)
 {
-    struct scribe_config config = { .settings = &v->settings, .dir = &v->dir };
+    struct wal_writer_config config = { .settings = &v->settings, .dir = &v->dir };
     struct recall_sum sum = { 0 };
     struct err_detail d = { "" };
     struct buf notes = { 0 };
@@ -228,7 +228,7 @@ vault_start(struct vault *v, struct promise *p)
     config.metrics = &v->node->disk;
     memset(&v->writer, 0, sizeof v->writer);
     config.notes = slice_of(notes.ptr, notes.len);
-    e = scribe_new(&config, v->now, &v->scribe, &d);
+    e = wal_writer_new(&config, v->now, &v->scribe, &d);
     buf_free(&notes);
     if (e) {
         if (!v->disk.is_off) {
@@ -257,7 +257,7 @@ vault_write(struct vault *v)
     int wanted = (int)v->writer.wanted;
 
     v->writer.is_at_work = true;
-    worked = scribe_round(v->scribe, v->now, wanted == WANTED_CUT, wanted == WANTED_SYNC);
+    worked = wal_writer_run(v->scribe, v->now, wanted == WANTED_CUT, wanted == WANTED_SYNC);
     v->writer.is_at_work = false;
     if (worked) {
         v->writer.written = acts;
@@ -265,14 +265,14 @@ vault_write(struct vault *v)
         v->writer.fails_since = v->now;
     }
     v->writer.fails = !worked;
-    v->wants_stop = v->wants_stop || (!worked && scribe_wants_stop(v->scribe));
-    v->woken |= scribe_awaited(v->scribe);
+    v->wants_stop = v->wants_stop || (!worked && wal_writer_wants_stop(v->scribe));
+    v->woken |= wal_writer_awaited(v->scribe);
     if (wanted != WANTED_NOTHING) {
-        v->writer.segment = worked ? scribe_segment(v->scribe) : 0;
-        v->writer.lacks = scribe_lacks(v->scribe);
+        v->writer.segment = worked ? wal_writer_segment(v->scribe) : 0;
+        v->writer.lacks = wal_writer_gaps(v->scribe);
         v->writer.wanted = WANTED_NOTHING;
     }
-    v->writer.next = v->now + scribe_pause(v->scribe, v->now);
+    v->writer.next = v->now + wal_writer_idle_time(v->scribe, v->now);
     vault_trace(v, "%s up to act %" PRIu64 " is written, next in %.6f s",
                 worked ? "all" : "nothing", acts, (double)(v->writer.next - v->now) / 1e6);
     for (unsigned i = 0; i < journal_lanes(v->node->journal) && worked; i++) {
@@ -293,7 +293,7 @@ static void
 snapshot_give_up(struct vault *v, const char *why)
 {
     vault_trace(v, "snapshot %" PRIu64 " is given up: %s", v->snapshot.number, why);
-    capture_drop(&v->snapshot.capture);
+    snapshot_scan_drop(&v->snapshot.capture);
     v->snapshot.state = SNAPSHOT_NONE;
 }
 
@@ -307,10 +307,10 @@ snapshot_begin_scan(struct vault *v)
     v->snapshot.begun = v->ledger.act;
     v->snapshot.state = SNAPSHOT_NONE;
     if (v->writer.segment != 0) {
-        scribe_make_room(v->scribe, v->writer.segment - 1);
+        wal_writer_make_room(v->scribe, v->writer.segment - 1);
     }
     if (v->writer.segment != 0 &&
-        !capture_begin(&v->snapshot.capture, &v->dir, v->snapshot.ctx, v->snapshot.number, &d)) {
+        !snapshot_scan_begin(&v->snapshot.capture, &v->dir, v->snapshot.ctx, v->snapshot.number, &d)) {
         vault_trace(v, "snapshot %" PRIu64 " begins", v->snapshot.number);
         v->snapshot.state = SNAPSHOT_SCAN;
     }
@@ -323,15 +323,15 @@ snapshot_finish(struct vault *v)
     struct snapshot_sum sum;
 
     v->snapshot.state = SNAPSHOT_NONE;
-    if (capture_end(&v->snapshot.capture, &sum, &d)) {
+    if (snapshot_scan_end(&v->snapshot.capture, &sum, &d)) {
         vault_trace(v, "no snapshot: %s", d.text);
         return;
     }
     vault_trace(v, "snapshot %" PRIu64 " has %" PRIu64 " records", v->snapshot.number, sum.records);
     v->figures->snapshots++;
     v->snapshot.kept = v->snapshot.begun;
-    v->snapshot.log = scribe_bytes(v->scribe);
-    scribe_covered(v->scribe, v->snapshot.lacks);
+    v->snapshot.log = wal_writer_bytes(v->scribe);
+    wal_writer_gaps_closed(v->scribe, v->snapshot.lacks);
     if (datadir_clean(&v->dir, v->snapshot.number, &d)) {
         vault_trace(v, "%s", d.text);
     }
@@ -356,7 +356,7 @@ vault_snapshot(struct vault *v)
         break;
     case SNAPSHOT_SCAN:
         store_turn(v->snapshot.ctx, v->now);
-        if (capture_step(&v->snapshot.capture, 1 + vault_pick(v, v->scan), &end, &d)) {
+        if (snapshot_scan_step(&v->snapshot.capture, 1 + vault_pick(v, v->scan), &end, &d)) {
             snapshot_give_up(v, d.text);
         } else if (end) {
             writer_ask(v, WANTED_SYNC);
@@ -393,7 +393,7 @@ vault_stop(struct vault *v)
     }
     v->snapshot.state = SNAPSHOT_NONE;
     if (!v->wants_stop &&
-        (scribe_bytes(v->scribe) - v->snapshot.log > NOTHING_NEW || !scribe_is_true(v->scribe))) {
+        (wal_writer_bytes(v->scribe) - v->snapshot.log > NOTHING_NEW || !wal_writer_is_complete(v->scribe))) {
         do {
             vault_snapshot(v);
             if (v->writer.wanted != WANTED_NOTHING) {
@@ -402,7 +402,7 @@ vault_stop(struct vault *v)
         } while (v->snapshot.state != SNAPSHOT_NONE);
     }
     v->writer.fails_since = v->writer.fails ? v->writer.fails_since : v->now;
-    v->writer.fails = !scribe_round(v->scribe, v->now, false, true);
+    v->writer.fails = !wal_writer_run(v->scribe, v->now, false, true);
 }
 
 void
@@ -413,7 +413,7 @@ vault_drop(struct vault *v)
         snapshot_give_up(v, "the node is gone");
     }
     v->snapshot.state = SNAPSHOT_NONE;
-    scribe_free(v->scribe);
+    wal_writer_free(v->scribe);
     v->scribe = NULL;
     store_ctx_free(v->snapshot.ctx);
     store_ctx_free(v->upkeep);

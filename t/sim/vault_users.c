@@ -436,7 +436,7 @@ user_drive(struct vault *v, struct user *u)
     user_hear(v, u);
 }
 
-/* As in daemon/workers.c. */
+/* As in daemon/client/worker_threads.c. */
 static void
 turn_end(struct vault *v, unsigned worker)
 {

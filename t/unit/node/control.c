@@ -1533,7 +1533,7 @@ cluster_with_disks(int count, const char *replicas)
     pass(5 * SEC);
 }
 
-/* Their processes end as soon as they may, as daemon/gossip does; returns how long that took. */
+/* Their processes end as soon as they may, as daemon/cluster/cluster_io does; returns how long that took. */
 static usec_t
 end_all(int count)
 {

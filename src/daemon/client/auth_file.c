@@ -1,0 +1,207 @@
+#include "daemon/client/auth_file.h"
+#include "base/buf.h"
+#include "base/log.h"
+#include "daemon/client/cyrus.h"
+#include "daemon/os/config_paths.h"
+#include "daemon/os/small_file.h"
+#include "node/auth.h"
+#include "node/inquiry.h"
+#include "node/login.h"
+#include "node/node.h"
+#include "node/worker.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define FILE_MAX  ((AUTH_LINE_MAX + 2u) * AUTH_LOGINS_MAX) /* bytes: no useful one is longer */
+#define LINES_MAX 10u                                      /* a second */
+
+/* -- the file ------------------------------------------------------------------------------ */
+
+/* Where the passwords are.  NULL: nowhere. */
+static const char *
+file_name(const struct settings *s)
+{
+    const char *variable = getenv(CONFIG_PATHS_USERS);
+
+    return s->auth.auth_file[0] != '\0'                ? s->auth.auth_file
+           : variable != NULL && variable[0] != '\0' ? variable
+                                                     : NULL;
+}
+
+static err_t
+file_read(const char *name, int fd, char *out, size_t *ret_len, struct err_detail *d)
+{
+    struct stat st;
+    err_t e;
+
+    if (fstat(fd, &st) == 0 && (st.st_mode & S_IROTH) != 0) {
+        log_line(LOG_LEVEL_WARNING, "warning: password file %s is world-readable; run chmod 600",
+                 name);
+    }
+    e = small_file_read(fd, out, FILE_MAX, ret_len);
+    if (e == ERR_IO) {
+        return err_set(d, e, "auth_file: cannot read %s: %s", name, strerror(errno));
+    }
+    return e ? err_set(d, e, "auth_file: %s has more than %u bytes", name, FILE_MAX) : ERR_OK;
+}
+
+/* True if it begins or ends with a blank. */
+static bool
+has_blank_end(struct slice s)
+{
+    return s.len > 0 && (strchr(" \t", s.ptr[0]) || strchr(" \t", s.ptr[s.len - 1]));
+}
+
+/* They are part of a name or a password, as with memcached, but they cannot be seen. */
+static void
+blanks_warn(const char *name, struct slice text)
+{
+    for (unsigned number = 1; text.len > 0; number++) {
+        const char *end = memchr(text.ptr, '\n', text.len);
+        struct slice line = slice_of(text.ptr, end ? (size_t)(end - text.ptr) : text.len);
+        const char *colon = line.len > 0 ? memchr(line.ptr, ':', line.len) : NULL;
+        size_t user_len = colon ? (size_t)(colon - line.ptr) : 0;
+
+        text = slice_from(text, line.len + (end != NULL));
+        line.len -= line.len > 0 && line.ptr[line.len - 1] == '\r';
+        if (colon && (has_blank_end(slice_of(line.ptr, user_len)) ||
+                      has_blank_end(slice_from(line, user_len + 1)))) {
+            log_line(LOG_LEVEL_WARNING, "warning: auth_file: line %u of %s: name or password "
+                     "begins or ends with whitespace; it counts as part of the value",
+                     number, name);
+        }
+    }
+}
+
+/* *ret_count: how many users there are now. */
+static err_t
+logins_read(const struct settings *s, struct auth *a, unsigned *ret_count, struct err_detail *d)
+{
+    bool ours = s->auth.auth_file[0] != '\0';
+    const char *name = file_name(s);
+    int fd = open(name, O_RDONLY | O_CLOEXEC);
+    struct err_detail why = { "" };
+    char *text;
+    size_t len = 0;
+    err_t e;
+
+    if (fd < 0) {
+        return err_set(d, ERR_IO, "auth_file: cannot open %s: %s", name, strerror(errno));
+    }
+    text = malloc(FILE_MAX);
+    e = text != NULL ? file_read(name, fd, text, &len, d) : err_set(d, ERR_NOMEM, "out of memory");
+    if (!e) {
+        e = ours ? auth_load(a, slice_of(text, len), ret_count, &why)
+                 : auth_load_pwdb(a, slice_of(text, len), ret_count, &why);
+        if (e) {
+            err_set(d, e, "auth_file: %s: %s", name, why.text);
+        } else {
+            blanks_warn(name, slice_of(text, len));
+        }
+        explicit_bzero(text, len);
+    }
+    free(text);
+    (void)close(fd);
+    return e;
+}
+
+err_t
+auth_file_open(struct node *n, struct err_detail *d)
+{
+    const struct settings *s = n->settings;
+    const char *name = file_name(s);
+    struct inquiry *elsewhere = NULL;
+    uint8_t secret[AUTH_SECRET_BYTES];
+    unsigned count;
+
+    if (!s->auth.sasl && s->auth.auth_file[0] == '\0') {
+        return ERR_OK;
+    }
+    if (name == NULL) {
+        err_t e = cyrus_init(d);
+
+        if (e) {
+            return e;
+        }
+        elsewhere = inquiry_new();
+        if (elsewhere == NULL) {
+            return err_set(d, ERR_NOMEM, "out of memory");
+        }
+        cyrus_list_mechanisms(inquiry_exchanges(elsewhere));
+    }
+    if (getrandom(secret, sizeof secret, 0) != (ssize_t)sizeof secret) {
+        return err_set(d, ERR_IO, "getrandom(): %s", strerror(errno));
+    }
+    n->auth = auth_new(secret, &elsewhere);
+    explicit_bzero(secret, sizeof secret);
+    if (n->auth == NULL) {
+        return err_set(d, ERR_NOMEM, "out of memory");
+    }
+    return name != NULL ? logins_read(s, n->auth, &count, d) : ERR_OK;
+}
+
+void
+auth_file_reload(struct node *n)
+{
+    struct err_detail d = { "" };
+    unsigned count = 0;
+
+    if (n->auth == NULL || auth_inquiry(n->auth) != NULL) {
+        return;
+    }
+    if (logins_read(n->settings, n->auth, &count, &d)) {
+        log_line(LOG_LEVEL_ERROR, "%s; keeping the previous users", d.text);
+    } else {
+        log_line(LOG_LEVEL_INFO, "auth: %u users loaded; authenticated connections stay open",
+                 count);
+    }
+}
+
+/* -- the log ------------------------------------------------------------------------------- */
+
+static void
+refusal_log(const struct login_note *n, uint64_t missed)
+{
+    static const char *const why[] = { /* of each verdict that is a refusal */
+        [AUTH_WRONG] = "wrong password",
+        [AUTH_NOBODY] = "invalid user name or password",
+        [AUTH_TOO_MANY] = "too many failures (failed_logins); password not checked",
+    };
+    struct log_field field[3];
+    char from[CONN_IP_TEXT] = "a Unix socket";
+    size_t count = 0;
+
+    if (n->from.kind != CONN_UNIX && n->from.kind != CONN_NONE) {
+        conn_ip_print(&n->from, from);
+    }
+    field[count++] = (struct log_field){ "from", slice_of(from, strlen(from)), 0 };
+    if (n->name_len > 0) {
+        field[count++] = (struct log_field){ "user", slice_of(n->name, n->name_len), 0 };
+    }
+    if (missed > 0) {
+        field[count++] = (struct log_field){ .name = "not_logged", .number = (int64_t)missed };
+    }
+    log_fields(LOG_LEVEL_WARNING, field, count, "auth: login refused, %s", why[n->verdict]);
+}
+
+void
+auth_file_turn(struct log_limit *l, struct worker *w)
+{
+    struct strangers *refused = w->strangers;
+
+    for (unsigned i = 0; i < refused->count; i++) {
+        uint64_t missed;
+
+        if (log_limit_allow(l, w->now, LINES_MAX, &missed)) {
+            refusal_log(&refused->note[i], missed);
+        }
+    }
+    l->missed += refused->missed;
+    refused->count = refused->missed = 0;
+}

@@ -1,0 +1,222 @@
+#include "daemon/client/client_certs.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "daemon/os/startup_warnings.h"
+#include "net/kernel_tls.h"
+#include "node/node.h"
+#include "vocab/settings.h"
+
+#include <assert.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+/*
+ * By prefix.  They have nothing in common: a session that began where nobody was asked for a
+ * certificate must not be resumed where everybody is.
+ */
+struct contexts {
+    struct tls_context *by[ADDR_TLS_MUTUAL + 1];
+};
+
+/* Tells a file from another one, and from itself before somebody changed it. */
+struct stamp {
+    uint64_t dev, ino;
+    int64_t  sec, nsec; /* of the last change */
+};
+
+#define FILES 3
+
+struct client_certs {
+    struct node    *node;
+    pthread_mutex_t reading; /* held while files are read, which are in force in that order */
+    struct stamp    read[FILES]; /* those in force; under reading */
+    pthread_mutex_t lock; /* of the contexts, which are exchanged whole */
+    struct contexts now;
+    bool            by_kernel; /* which seals what clients are sent */
+};
+
+/* -- reading ----------------------------------------------------------------------------------- */
+
+static void
+contexts_free(struct contexts *c)
+{
+    for (size_t i = 0; i < sizeof c->by / sizeof *c->by; i++) {
+        tls_context_free(c->by[i]);
+    }
+}
+
+static enum tls_verify
+verify_of(const struct settings_tls *s)
+{
+    /* 3 asks once for connections that shake hands again; there are none. */
+    return s->tls_verify == 0   ? TLS_VERIFY_NONE
+           : s->tls_verify == 1 ? TLS_VERIFY_SHOWN
+                                : TLS_VERIFY_REQUIRE;
+}
+
+static err_t
+contexts_make(const struct client_certs *owner, struct contexts *ret, struct err_detail *d)
+{
+    const struct settings_tls *s = &owner->node->settings->tls;
+    struct tls_config config = {
+        .serves = true,
+        .cert = s->tls_cert,
+        .key = settings_said(s->tls_key),
+        .key_is_der = s->tls_key_format == SETTINGS_TLS_KEY_FORMAT_DER,
+        .ca = settings_said(s->tls_ca),
+        .ciphers = settings_said(s->tls_ciphers),
+        .only_13 = s->tls_min_version == 3,
+        .caches = s->tls_session_cache,
+        .by_kernel = owner->by_kernel,
+        .only_data = owner->node->auth == NULL &&
+                     owner->node->settings->admin.http_token[0] == '\0',
+    };
+    struct contexts c = { { NULL } };
+    err_t e;
+
+    config.verify = verify_of(s);
+    e = tls_context_new(&config, &c.by[ADDR_TLS_UNSAID], d);
+    config.verify = TLS_VERIFY_NONE;
+    if (!e) {
+        e = tls_context_new(&config, &c.by[ADDR_TLS_ON], d);
+    }
+    config.verify = TLS_VERIFY_REQUIRE;
+    if (!e) {
+        e = tls_context_new(&config, &c.by[ADDR_TLS_MUTUAL], d);
+    }
+    if (e) {
+        contexts_free(&c);
+        return e;
+    }
+    *ret = c;
+    return ERR_OK;
+}
+
+/* How the files look now; one that is not there looks like none that was read. */
+static void
+files_look(const struct settings_tls *s, struct stamp ret[FILES])
+{
+    const char *const name[FILES] = { s->tls_cert, s->tls_key, s->tls_ca };
+    struct stat st;
+
+    memset(ret, 0, FILES * sizeof *ret);
+    for (unsigned i = 0; i < FILES; i++) {
+        if (name[i][0] != '\0' && stat(name[i], &st) == 0) {
+            ret[i] = (struct stamp){ st.st_dev, st.st_ino, st.st_ctim.tv_sec, st.st_ctim.tv_nsec };
+        }
+    }
+}
+
+/* Reads the files, if they look otherwise than those in force, or in any case. */
+static err_t
+certs_read(struct client_certs *c, bool anyway, struct err_detail *d)
+{
+    struct contexts fresh, old = { { NULL } };
+    struct stamp look[FILES];
+    err_t e = ERR_OK;
+
+    (void)pthread_mutex_lock(&c->reading);
+    files_look(&c->node->settings->tls, look);
+    if (anyway || memcmp(look, c->read, sizeof look) != 0) {
+        e = contexts_make(c, &fresh, d);
+        if (!e) {
+            startup_warnings_of_certificate("tls_cert", tls_context_life(fresh.by[ADDR_TLS_UNSAID]),
+                                    &c->node->shared, M_TLS_CERT_BEGIN, M_TLS_CERT_END);
+            memcpy(c->read, look, sizeof look);
+            (void)pthread_mutex_lock(&c->lock);
+            old = c->now;
+            c->now = fresh;
+            (void)pthread_mutex_unlock(&c->lock);
+        }
+    }
+    if (!e) {
+        atomic_store_explicit(&c->node->certs.read_at, clock_now(), memory_order_relaxed);
+    }
+    (void)pthread_mutex_unlock(&c->reading);
+    contexts_free(&old);
+    return e;
+}
+
+/* Any client may ask for it, as often as he likes: reading takes some ms, and ends what sessions
+ * could be resumed. */
+static err_t
+certs_refresh(void *arg, struct err_detail *d)
+{
+    return certs_read(arg, false, d);
+}
+
+void
+client_certs_reload(struct client_certs *c)
+{
+    struct err_detail d = { "" };
+
+    if (c == NULL) {
+        return;
+    }
+    if (certs_read(c, true, &d)) {
+        log_line(LOG_LEVEL_ERROR, "tls: %s; keeping the previous certificates", d.text);
+    } else {
+        log_line(LOG_LEVEL_INFO, "tls: certificates reloaded; new connections use them");
+    }
+}
+
+/* -- opening ----------------------------------------------------------------------------------- */
+
+err_t
+client_certs_open(struct node *n, struct client_certs **ret, struct err_detail *d)
+{
+    struct client_certs *c;
+    err_t e;
+
+    *ret = NULL;
+    if (!settings_has_tls(n->settings)) {
+        return ERR_OK;
+    }
+    c = calloc(1, sizeof *c);
+    if (c == NULL) {
+        return err_set(d, ERR_NOMEM, "out of memory for certificates");
+    }
+    c->node = n;
+    (void)pthread_mutex_init(&c->reading, NULL);
+    (void)pthread_mutex_init(&c->lock, NULL);
+    c->by_kernel = n->settings->tls.tls_kernel && kernel_tls_is_there();
+    if (n->settings->tls.tls_kernel && !c->by_kernel) {
+        log_line(LOG_LEVEL_WARNING,
+                 "tls_kernel: kernel module \"tls\" not available; encrypting in user space");
+    }
+    e = certs_read(c, true, d);
+    if (e) {
+        client_certs_close(c);
+        return e;
+    }
+    n->certs.arg = c;
+    n->certs.refresh = certs_refresh;
+    *ret = c;
+    return ERR_OK;
+}
+
+void
+client_certs_close(struct client_certs *c)
+{
+    if (c == NULL) {
+        return;
+    }
+    contexts_free(&c->now);
+    (void)pthread_mutex_destroy(&c->reading);
+    (void)pthread_mutex_destroy(&c->lock);
+    free(c);
+}
+
+struct tls_context *
+client_certs_context(struct client_certs *c, enum addr_tls prefix)
+{
+    struct tls_context *found;
+
+    (void)pthread_mutex_lock(&c->lock);
+    assert(c->now.by[prefix] != NULL);
+    found = tls_context_share(c->now.by[prefix]);
+    (void)pthread_mutex_unlock(&c->lock);
+    return found;
+}

@@ -1,0 +1,565 @@
+#include "daemon/client/client_conns.h"
+#include "base/log.h"
+#include "daemon/peer/link_io.h"
+#include "daemon/peer/tls_handshakes.h"
+#include "net/stream.h"
+#include "node/watch.h"
+#include "node/worker.h"
+#include "vocab/probes.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#define CLIENTS_SWEEP_SECONDS 1.
+#define FAULT_INTERVAL        (10 * USEC_PER_SEC) /* between two lines about TLS */
+#define HANDSHAKES_MAX        16384u /* at once in the handshake thread; the worker runs the rest */
+
+enum client_phase {
+    CLIENT_STREAM,    /* the stream has the channel */
+    CLIENT_HANDSHAKE, /* the handshake thread has it */
+    CLIENT_CANCELLED, /* ... and the client is closed when it comes back */
+};
+
+struct client_conn {
+    struct stream stream;
+    struct session *session;
+    struct conn_row *row;
+    struct client_conns *owner;
+    struct client_conn *next, *prev;
+    struct channel channel; /* until the stream has it */
+    enum session_accepts accepts;
+    enum client_phase phase;
+    bool hidden;
+};
+
+/* -- the session as the stream sees it ----------------------------------------------------- */
+
+static bool
+client_wants_more(void *arg)
+{
+    return session_wants_more(((struct client_conn *)arg)->session);
+}
+
+static struct iovec
+client_rx_space(void *arg)
+{
+    return session_rx_space(((struct client_conn *)arg)->session);
+}
+
+static void
+client_rx(void *arg, size_t n, usec_t now)
+{
+    session_rx(((struct client_conn *)arg)->session, n, now);
+}
+
+static void
+client_rx_end(void *arg)
+{
+    session_rx_end(((struct client_conn *)arg)->session);
+}
+
+static int
+client_tx(void *arg, struct iovec *iov, int max)
+{
+    return session_tx(((struct client_conn *)arg)->session, iov, max);
+}
+
+static void
+client_tx_done(void *arg, size_t n)
+{
+    session_tx_done(((struct client_conn *)arg)->session, n);
+}
+
+static bool
+client_has_work(void *arg)
+{
+    return session_has_work(((struct client_conn *)arg)->session);
+}
+
+static void
+client_resume(void *arg, usec_t now)
+{
+    session_resume(((struct client_conn *)arg)->session, now);
+}
+
+static bool
+client_park(void *arg)
+{
+    return session_park(((struct client_conn *)arg)->session);
+}
+
+static bool
+client_is_over(void *arg)
+{
+    return session_is_over(((struct client_conn *)arg)->session);
+}
+
+/* Behind "closed" in the log. */
+static const char *const end_words[] = {
+    [STREAM_DONE] = "",
+    [STREAM_RESET] = ", socket error",
+    [STREAM_NOMEM] = ", out of memory for pending data",
+    [STREAM_KILLED] = " by the server",
+};
+
+/* The words of memcached's watchers for it; who is killed outside of an ending was idle. */
+static const char *
+end_reason(const struct client_conn *c, enum stream_end why)
+{
+    if (why == STREAM_KILLED) {
+        return c->owner->ending ? "shutdown" : "idle_timeout";
+    }
+    return why == STREAM_DONE && !session_is_broken(c->session) ? "normal" : "error";
+}
+
+/* Another node is none of those who are counted, and limited, as clients. */
+static bool
+client_is_peer(const struct client_conn *c)
+{
+    return c->accepts == SESSION_PEER;
+}
+
+/* ... nor is the process itself. */
+static bool
+client_counts(const struct client_conn *c)
+{
+    return !client_is_peer(c) && !c->hidden;
+}
+
+/* Tells who counts clients. */
+static void
+client_gone(struct client_conns *all, const struct client_conn *c)
+{
+    if (!client_counts(c)) {
+        return;
+    }
+    metric_add(&all->worker->metrics, M_CURR_CONNS, -1);
+    if (all->left != NULL) {
+        all->left(all->arg);
+    }
+}
+
+/* Counts and logs what was wrong with TLS; strangers must not fill the log. */
+static void
+client_blame(struct client_conns *all, const struct client_conn *c)
+{
+    bool up = !stream_is_shaking(&c->stream);
+    char from[CONN_IP_TEXT], why[TLS_ERROR_TEXT];
+
+    if (c->stream.tls == NULL || !client_counts(c) || (up && c->stream.error != EPROTO)) {
+        return;
+    }
+    metric_add(&all->worker->metrics, up ? M_TLS_BROKEN : M_TLS_REFUSED, 1);
+    if (c->stream.error != EPROTO) {
+        return; /* who only looks whether the port is open is no news */
+    }
+    if (all->loop->now < all->fault_next) {
+        all->faults_missed++;
+        return;
+    }
+    conn_ip_print(&c->row->peer, from);
+    log_line(LOG_LEVEL_WARNING, "tls: %s with client %s failed: %s; %u similar lines suppressed",
+             up ? "connection" : "handshake", from,
+             tls_error(c->stream.tls, why), all->faults_missed);
+    all->fault_next = all->loop->now + FAULT_INTERVAL;
+    all->faults_missed = 0;
+}
+
+static void
+client_shaken(void *arg)
+{
+    const struct client_conn *c = arg;
+
+    if (client_counts(c)) {
+        metric_add(&c->owner->worker->metrics,
+                   tls_is_resumed(c->stream.tls) ? M_TLS_RESUMED : M_TLS_SESSIONS, 1);
+    }
+}
+
+/* Tells watchers why the connection failed. */
+static void
+client_watch_failure(const struct client_conn *c, const struct watch_from *from)
+{
+    const struct stream *s = &c->stream;
+    char why[TLS_ERROR_TEXT];
+
+    if (s->tls != NULL && s->error == EPROTO) {
+        watch_tls_failed(from, c->row->fd, tls_error(s->tls, why));
+    } else if (stream_is_shaking(s)) {
+        watch_tls_failed(from, c->row->fd, strerror(s->error));
+    } else {
+        watch_failed(from, c->row->fd, strerror(s->error));
+    }
+}
+
+static void
+client_closed(void *arg, enum stream_end why)
+{
+    struct client_conn *c = arg;
+    struct client_conns *all = c->owner;
+    struct watches *watches = all->worker->node->watches;
+
+    if (watches_streams(watches) & WATCH_CONNEVENTS) {
+        struct watch_from from = { watches, &all->worker->metrics, all->loop->now };
+
+        if (why == STREAM_RESET) {
+            client_watch_failure(c, &from);
+        }
+        watch_closed(&from, &c->row->peer, end_reason(c, why), c->row->fd);
+    }
+    if (why == STREAM_RESET) {
+        client_blame(all, c);
+    }
+    if (log_wants(LOG_LEVEL_DEBUG)) {
+        log_line(LOG_LEVEL_DEBUG, "clients: <%d closed%s", c->row->fd, end_words[why]);
+    }
+    PROBE(closed, all->worker->index, c->row->fd);
+    session_free(c->session);
+    conns_close(all->worker->node->conns, c->row);
+    if (c->next != NULL) {
+        c->next->prev = c->prev;
+    }
+    if (c->prev != NULL) {
+        c->prev->next = c->next;
+    } else {
+        all->first = c->next;
+    }
+    all->count--;
+    all->peers -= client_is_peer(c);
+    client_gone(all, c);
+    free(c);
+}
+
+static bool
+client_must_spill(void *arg)
+{
+    const struct client_conn *c = arg;
+
+    return client_counts(c) && session_pins_scarce_memory(c->session);
+}
+
+static const struct stream_ops client_ops = {
+    .rx_space = client_rx_space,
+    .wants_more = client_wants_more,
+    .rx = client_rx,
+    .rx_end = client_rx_end,
+    .tx = client_tx,
+    .tx_done = client_tx_done,
+    .has_work = client_has_work,
+    .resume = client_resume,
+    .park = client_park,
+    .is_over = client_is_over,
+    .closed = client_closed,
+    .shaken = client_shaken,
+    .must_spill = client_must_spill,
+};
+
+/* -- one client ---------------------------------------------------------------------------- */
+
+struct client_conn *
+client_new(struct node *n, struct channel *channel, enum session_accepts accepts,
+           const struct conn_addr *peer, const struct conn_addr *local, usec_t now)
+{
+    struct client_conn *c = calloc(1, sizeof *c);
+
+    if (c == NULL) {
+        return NULL;
+    }
+    c->row = conns_open(n->conns, channel->fd, peer, local, now);
+    if (c->row == NULL) {
+        free(c);
+        return NULL;
+    }
+    c->channel = *channel;
+    c->accepts = accepts;
+    *channel = channel_of(-1);
+    return c;
+}
+
+void
+client_hide(struct client_conn *c)
+{
+    c->hidden = true;
+}
+
+void
+client_free(struct node *n, struct client_conn *c)
+{
+    if (c == NULL) {
+        return;
+    }
+    conns_close(n->conns, c->row);
+    channel_close(&c->channel);
+    free(c);
+}
+
+/* -- TLS handshakes ------------------------------------------------------------------------ */
+
+static void
+client_on_handshake(void *arg, void *who, const struct channel *channel, int error)
+{
+    struct client_conns *all = arg;
+    struct client_conn *c = who;
+    bool cancelled = c->phase == CLIENT_CANCELLED || (all->ending && error != 0);
+
+    all->shaking--;
+    c->phase = CLIENT_STREAM;
+    stream_start(&c->stream, all->loop, *channel, &client_ops, c);
+    if (cancelled) {
+        stream_kill(&c->stream);
+    } else if (error != 0) {
+        stream_fail(&c->stream, error);
+    } else {
+        client_shaken(c);
+        if (all->ending) {
+            stream_drain(&c->stream);
+        }
+    }
+}
+
+/* Gives the channel to the handshake thread or to the stream.  Returns false if out of memory. */
+static bool
+client_start(struct client_conns *all, struct client_conn *c)
+{
+    if (c->channel.tls == NULL || tls_is_up(c->channel.tls) || all->shakes == NULL ||
+        all->shaking == HANDSHAKES_MAX) {
+        stream_start(&c->stream, all->loop, c->channel, &client_ops, c);
+        return true;
+    }
+    if (!tls_handshakes_begin(all->shakes, &c->channel, 0, c)) { /* the sweep applies login_timeout */
+        return false;
+    }
+    c->phase = CLIENT_HANDSHAKE;
+    all->shaking++;
+    return true;
+}
+
+/* Closes the client, now or when the handshake thread has seen the shutdown. */
+static void
+client_kill(struct client_conn *c)
+{
+    if (c->phase == CLIENT_STREAM) {
+        stream_kill(&c->stream);
+    } else {
+        c->phase = CLIENT_CANCELLED;
+        (void)shutdown(c->row->fd, SHUT_RDWR);
+    }
+}
+
+err_t
+client_conns_start_handshakes(struct client_conns *all)
+{
+    return tls_handshakes_start(all->loop, HANDSHAKES_MAX, client_on_handshake, all, &all->shakes);
+}
+
+/* -- all of them --------------------------------------------------------------------------- */
+
+/* True while nobody knows who it is: login_timeout is for him. */
+static bool
+client_is_stranger(const struct client_conn *c)
+{
+    return c->phase != CLIENT_STREAM || stream_is_shaking(&c->stream) ||
+           session_is_stranger(c->session);
+}
+
+/*
+ * How long a client may be silent; 0: for ever.  In the middle of a value, or while waiting for
+ * another node, nobody is silent; a stranger is, whatever he says.
+ */
+static usec_t
+client_patience(const struct client_conn *c)
+{
+    const struct settings *s = c->owner->worker->node->settings;
+
+    if (client_is_stranger(c)) {
+        return c->phase == CLIENT_CANCELLED ? 0 : SETTINGS_LIVE(s->auth.login_timeout);
+    }
+    return client_counts(c) && !session_is_busy(c->session) ? SETTINGS_LIVE(s->net.idle_timeout)
+                                                            : 0;
+}
+
+static void
+client_kick(struct client_conn *c, usec_t timeout)
+{
+    bool stranger = client_is_stranger(c);
+
+    metric_add(&c->owner->worker->metrics, stranger ? M_LOGIN_KICKS : M_IDLE_KICKS, 1);
+    if (log_wants(LOG_LEVEL_DEBUG)) {
+        log_line(LOG_LEVEL_DEBUG, "clients: <%d %s for over %llds, closed", c->row->fd,
+                 stranger ? "not logged in" : "idle", (long long)(timeout / USEC_PER_SEC));
+    }
+    client_kill(c);
+}
+
+/* The key by which another node was let in; 0: there is none. */
+static uint64_t
+client_key(const struct client_conn *c)
+{
+    return c->stream.tls != NULL ? tls_key(c->stream.tls) : 0;
+}
+
+/* Closes who has been silent for too long, and whose key counts no more: he may be a stranger now.
+ * A node comes back with another one, and asks again what it was not answered. */
+static void
+clients_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events)
+{
+    struct client_conns *all = w->data;
+    bool watch = SETTINGS_LIVE(all->worker->node->settings->net.idle_timeout) > 0;
+    struct client_conn *next;
+
+    (void)events;
+    for (struct client_conn *c = all->first; c != NULL; c = next) {
+        usec_t timeout = client_patience(c);
+        uint64_t key = client_key(c);
+
+        next = c->next;
+        watch |= timeout > 0 || key != 0;
+        if (key != 0 && !node_has_key(all->worker->node, key)) {
+            stream_kill(&c->stream);
+        } else if (timeout > 0 && all->loop->now - session_last_active(c->session) > timeout) {
+            client_kick(c, timeout);
+        }
+    }
+    if (all->first == NULL || !watch) {
+        ev_timer_stop(ev, w);
+    }
+}
+
+void
+client_conns_init(struct client_conns *all, struct worker *worker, struct loop *loop, void (*left)(void *arg),
+             void *arg)
+{
+    *all = (struct client_conns){ .worker = worker, .loop = loop, .left = left, .arg = arg };
+    ev_timer_init(&all->sweep, clients_on_sweep, CLIENTS_SWEEP_SECONDS, CLIENTS_SWEEP_SECONDS);
+    all->sweep.data = all;
+}
+
+void
+client_conns_add(struct client_conns *all, struct client_conn *c)
+{
+    struct node *n = all->worker->node;
+
+    c->session = session_new(all->worker, c->accepts, c->row);
+    if (c->session == NULL) {
+        metric_add(&all->worker->metrics, M_MALLOC_FAILS, 1);
+        client_gone(all, c);
+        client_free(n, c);
+        return;
+    }
+    PROBE(connected, all->worker->index, c->channel.fd);
+    session_set_driver(c->session, c);
+    c->owner = all;
+    c->next = all->first;
+    if (c->next != NULL) {
+        c->next->prev = c;
+    }
+    all->first = c;
+    all->count++;
+    all->peers += client_is_peer(c);
+    if (!client_start(all, c)) {
+        metric_add(&all->worker->metrics, M_MALLOC_FAILS, 1);
+        client_closed(c, STREAM_NOMEM);
+        return;
+    }
+    if (client_is_peer(c)) {
+        stream_limit_unsent(&c->stream, LINK_IO_UNSENT_MAX);
+    }
+    if ((client_patience(c) > 0 || client_key(c) != 0) && !ev_is_active(&all->sweep)) {
+        ev_timer_again(all->loop->ev, &all->sweep);
+    }
+}
+
+void
+client_conns_push_watchers(struct client_conns *all)
+{
+    struct session *next;
+
+    for (struct session *s = session_next_fed(all->worker, NULL); s != NULL; s = next) {
+        next = session_next_fed(all->worker, s); /* a push may end this one */
+        stream_push(&((struct client_conn *)session_driver(s))->stream);
+    }
+}
+
+void
+client_conns_push(struct session *s)
+{
+    struct client_conn *c = session_driver(s);
+
+    assert(c != NULL && c->session == s);
+    stream_push(&c->stream);
+}
+
+void
+client_conns_drain(struct client_conns *all, bool peers)
+{
+    struct client_conn *next;
+
+    all->ending = true;
+    for (struct client_conn *c = all->first; c != NULL; c = next) {
+        next = c->next;
+        if (client_is_peer(c) != peers) {
+            continue;
+        }
+        if (c->phase != CLIENT_STREAM) {
+            (void)shutdown(c->row->fd, SHUT_RD); /* the handshake uses what has arrived */
+        } else if (session_is_shown(c->session)) {
+            stream_kill(&c->stream);
+        } else {
+            stream_drain(&c->stream);
+        }
+    }
+}
+
+/* True if it holds item memory and makes no progress.  A slow reader wakes the worker rarely, so
+ * the kernel is asked too. */
+static bool
+client_hoards(const struct client_conn *c)
+{
+    return session_rx_stalled_for(c->session) > CLIENT_CONNS_HOARD_MAX ||
+           (session_tx_stalled_for(c->session) > CLIENT_CONNS_HOARD_MAX &&
+            stream_stalled_for(&c->stream) > CLIENT_CONNS_HOARD_MAX * USEC_PER_SEC);
+}
+
+void
+client_conns_shed(struct client_conns *all)
+{
+    struct client_conn *next;
+    unsigned closed = 0;
+
+    for (struct client_conn *c = all->first; c != NULL; c = next) {
+        next = c->next;
+        if (client_counts(c) && client_hoards(c)) {
+            stream_kill(&c->stream);
+            closed++;
+        }
+    }
+    metric_add(&all->worker->metrics, M_HOARD_KICKS, closed);
+    if (closed > 0) {
+        log_line(LOG_LEVEL_WARNING,
+                 "clients: out of item memory; closed %u connections that held it for unfinished "
+                 "uploads or unread replies",
+                 closed);
+    }
+}
+
+void
+client_conns_fini(struct client_conns *all)
+{
+    struct client_conn *next;
+
+    all->ending = true;
+    tls_handshakes_stop(all->shakes); /* closes the channels that it has */
+    all->shakes = NULL;
+    for (struct client_conn *c = all->first; c != NULL; c = next) {
+        next = c->next;
+        if (c->phase == CLIENT_STREAM) {
+            stream_kill(&c->stream);
+        } else {
+            client_closed(c, STREAM_KILLED);
+        }
+    }
+    ev_timer_stop(all->loop->ev, &all->sweep);
+}

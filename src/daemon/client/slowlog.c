@@ -1,0 +1,77 @@
+#include "daemon/client/slowlog.h"
+#include "base/log.h"
+#include "cluster/view.h"
+#include "node/slow.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define LINES_MAX 10u /* a second: the log is not to make slow what was not */
+#define FIELDS     7
+
+/* "host:port", or the id of a node that is off the view. */
+static const char *
+node_name(const struct worker *w, node_id id, char out[CLUSTER_NAME_MAX])
+{
+    uint16_t i = w->view != NULL ? view_find(w->view, id) : VIEW_NOBODY;
+
+    if (i != VIEW_NOBODY && w->view->node[i].info.host[0] != '\0') {
+        const struct member_info *m = &w->view->node[i].info;
+
+        return cluster_name_print(m->host, m->client_port, out);
+    }
+    snprintf(out, CLUSTER_NAME_MAX, "%016llx", (unsigned long long)id);
+    return out;
+}
+
+static void
+note_log(const struct worker *w, const struct slow_note *n, uint64_t missed)
+{
+    struct log_field field[FIELDS];
+    const char *word = n->op != OP_ERROR ? op_word(n->op) : NULL;
+    char node[CLUSTER_NAME_MAX];
+    size_t count = 0;
+
+    field[count++] = (struct log_field){ .name = "us", .number = n->took };
+    if (word != NULL) {
+        field[count++] = (struct log_field){ "command", slice_of(word, strlen(word)), 0 };
+    }
+    if (n->key_len > 0) {
+        field[count++] = (struct log_field){ "key", slice_of(n->key, n->key_len), 0 };
+    }
+    if (n->node != 0) {
+        node_name(w, n->node, node);
+        field[count++] = (struct log_field){ "node", slice_of(node, strlen(node)), 0 };
+    }
+    if (n->commands > 1) {
+        field[count++] = (struct log_field){ .name = "commands", .number = n->commands };
+    }
+    field[count++] = (struct log_field){ .name = "worker", .number = w->index };
+    if (missed > 0) {
+        field[count++] = (struct log_field){ .name = "not_logged", .number = (int64_t)missed };
+    }
+    log_fields(LOG_LEVEL_WARNING, field, count, "slow: %s took longer than slow_log",
+              n->commands > 1 ? "a batch of commands (one is shown)"
+              : n->node != 0  ? "a forwarded command"
+                              : "a command");
+}
+
+void
+slowlog_turn(struct log_limit *l, struct worker *w, usec_t took)
+{
+    struct slow *s = w->slow;
+
+    slow_turn(w, took);
+    if (s->count == 0) {
+        return;
+    }
+    for (unsigned i = 0; i < s->count; i++) {
+        uint64_t missed;
+
+        if (log_limit_allow(l, w->now, LINES_MAX, &missed)) {
+            note_log(w, &s->note[i], missed);
+        }
+    }
+    l->missed += s->missed;
+    s->count = s->missed = 0;
+}

@@ -1,0 +1,17 @@
+#include "daemon/client/wallclock.h"
+#include "base/log.h"
+#include "store/store.h"
+
+#include <stdlib.h>
+
+void
+wallclock_follow(struct node *n)
+{
+    usec_t by = store_set_step(n->store, clock_step(), node_time(n, clock_now()));
+
+    if (by != 0) {
+        log_line(LOG_LEVEL_NOTICE, "clock: time of day set %s by %.1f s; timers and times to live "
+                 "are not affected", by > 0 ? "forward" : "back",
+                 (double)llabs(by) / (double)USEC_PER_SEC);
+    }
+}

@@ -1,0 +1,495 @@
+#define _GNU_SOURCE /* pthread_setname_np() */
+#include "daemon/client/worker_threads.h"
+#include "base/log.h"
+#include "base/panic.h"
+#include "daemon/client/client_conns.h"
+#include "daemon/peer/link_io.h"
+#include "daemon/client/auth_file.h"
+#include "daemon/client/slowlog.h"
+#include "daemon/os/thread.h"
+#include "daemon/client/udp.h"
+#include "daemon/client/verbose.h"
+#include "daemon/client/wallclock.h"
+#include "net/mailbox.h"
+#include "node/auth.h"
+#include "node/inquiry.h"
+#include "node/journal.h"
+#include "node/login.h"
+#include "node/node_setup.h"
+#include "node/session.h"
+#include "node/watch.h"
+#include "node/worker.h"
+#include "node/worker_turn.h"
+#include "store/store.h"
+#include "vocab/probes.h"
+
+#include <assert.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define WORKERS_MAILBOX 8192 /* clients that may wait for a busy worker */
+#define SLOW_MIN        100  /* usec: no shorter turn is slow, whatever slow_log says */
+
+/* What main wants of a thread. */
+enum wish { WISH_SERVE, WISH_DRAIN };
+
+struct thread {
+    struct worker_threads *all;
+    struct worker  *worker;
+    struct loop     loop;
+    struct mailbox  mailbox;
+    struct client_conns  clients;
+    struct link_io    links; /* to the other nodes */
+    struct udp_desk udp;
+    struct log_limit  slowlog;
+    struct log_limit logins_log;
+    struct ev_timer deadline; /* of draining */
+    pthread_t       id;
+    bool            started;
+    usec_t          clock_next; /* when the time of day is checked again */
+    bool            draining; /* clients are answered what they have said */
+    bool            parting;  /* ... and other nodes, too */
+    int64_t         verbosity; /* what the log was told last */
+    uint64_t        told;      /* what of the cluster's work main was woken for last */
+    int64_t         refused;   /* writes that found no memory, as of the last turn */
+    usec_t          short_seen; /* all->short_at, as of the last turn */
+    struct verbose  verbose;   /* of the first thread */
+    _Atomic int     wish; /* enum wish */
+    struct ev_async beat; /* main asks whether we still run */
+    _Atomic bool    beats; /* we do */
+};
+
+struct worker_threads {
+    struct worker_threads_config config;
+    unsigned              next; /* whose turn it is */
+    _Atomic usec_t        short_at; /* when a write found no memory; a second apart at least */
+    struct thread         thread[];
+};
+
+/* -- in the thread ------------------------------------------------------------------------- */
+
+static usec_t
+thread_turn(void *arg, usec_t now)
+{
+    struct thread *t = arg;
+
+    if (now >= t->clock_next) {
+        t->clock_next = now + WALLCLOCK_EVERY;
+        wallclock_follow(t->worker->node);
+    }
+    now = node_time(t->worker->node, now);
+    worker_turn(t->worker, now);
+    return now;
+}
+
+static void
+thread_on_deadline(struct ev_loop *ev, struct ev_timer *w, int events)
+{
+    struct thread *t = w->data;
+
+    (void)ev;
+    (void)events;
+    log_line(LOG_LEVEL_INFO, "workers: %zu connections did not finish within %ds, closed",
+             t->clients.count, WORKER_THREADS_GRACE_SECONDS);
+    loop_stop(&t->loop);
+}
+
+static void
+thread_drain(struct thread *t)
+{
+    if (!t->draining) {
+        t->draining = true;
+        ev_timer_start(t->loop.ev, &t->deadline);
+        udp_stop(&t->udp);
+        client_conns_drain(&t->clients, false);
+    }
+    if (t->clients.count == t->clients.peers && !t->parting) {
+        /* Only now: other nodes that end as well may wait for us, as our clients did for them. */
+        t->parting = true;
+        client_conns_drain(&t->clients, true);
+    }
+    if (t->clients.count == 0) {
+        loop_stop(&t->loop);
+    }
+}
+
+/* Does what main wishes, as far as it goes by now. */
+static void
+thread_obey(struct thread *t)
+{
+    if (atomic_load_explicit(&t->wish, memory_order_acquire) == WISH_DRAIN) {
+        thread_drain(t);
+    }
+}
+
+/* A session may go on: it has got answers of other nodes, or the disk has what it wrote. */
+static void
+thread_push(struct session *s)
+{
+    if (session_is_datagram(s)) {
+        udp_push(s);
+    } else {
+        client_conns_push(s);
+    }
+}
+
+/* The first thread writes what clients say into the log. */
+static void
+thread_verbose(struct thread *t)
+{
+    struct node *n = t->worker->node;
+
+    if (t->worker->index == 0 &&
+        verbose_turn(&t->verbose, n, 0, SETTINGS_LIVE(n->settings->admin.verbosity))) {
+        loop_wake(&t->loop);
+    }
+}
+
+/* True if this thread, or the upkeep thread, has done something for the cluster since. */
+static bool
+thread_has_news(struct thread *t)
+{
+    const struct worker *w = t->worker;
+    uint64_t done = atomic_load_explicit(&w->view_seen, memory_order_relaxed) +
+                    atomic_load_explicit(&w->lives_by, memory_order_relaxed) +
+                    (atomic_load_explicit(&w->copied, memory_order_relaxed) << 32) +
+                    ((uint64_t)w->unverified << 63) +
+                    atomic_load_explicit(&w->node->swept, memory_order_relaxed) +
+                    atomic_load_explicit(&w->node->upkeep_seen, memory_order_relaxed) +
+                    atomic_load_explicit(&w->node->gap, memory_order_relaxed);
+    bool news = done != t->told;
+
+    t->told = done;
+    return news;
+}
+
+/* Lets speak again who was put off, and has others asked. */
+static void
+thread_push_strangers(struct thread *t)
+{
+    struct inquiry *i = auth_inquiry(t->worker->node->auth);
+    struct session *s;
+
+    while ((s = login_next_session(t->worker)) != NULL) {
+        thread_push(s);
+    }
+    if (i != NULL && inquiry_is_new(i)) {
+        t->all->config.inquired(t->all->config.arg);
+    }
+}
+
+/*
+ * A write has found no memory although old items may be evicted: clients keep it, of whatever
+ * thread.
+ */
+static void
+thread_relieve(struct thread *t)
+{
+    struct worker_threads *all = t->all;
+    int64_t refused = metric_get(&t->worker->metrics, M_NO_MEMORY);
+    usec_t at = atomic_load_explicit(&all->short_at, memory_order_relaxed);
+
+    if (refused != t->refused && t->loop.now - at >= USEC_PER_SEC &&
+        all->config.node->settings->store.evict) {
+        at = t->loop.now;
+        atomic_store_explicit(&all->short_at, at, memory_order_relaxed);
+        worker_threads_wake(all, UINT64_MAX >> (NODE_WORKERS_MAX - all->config.count));
+    }
+    t->refused = refused;
+    if (at != t->short_seen) {
+        t->short_seen = at;
+        client_conns_shed(&t->clients);
+    }
+}
+
+/* Lets go on who waited for the disk. */
+static void
+thread_push_synced(struct thread *t)
+{
+    struct session *s;
+
+    while ((s = session_next_logged(t->worker)) != NULL) {
+        thread_push(s);
+    }
+}
+
+static void
+thread_turn_end(void *arg)
+{
+    struct thread *t = arg;
+    struct node *n = t->worker->node;
+    int64_t verbosity = SETTINGS_LIVE(n->settings->admin.verbosity);
+
+    thread_verbose(t);
+    thread_relieve(t);
+    thread_push_synced(t);
+    if (t->worker->strangers != NULL) {
+        thread_push_strangers(t);
+    }
+    if (t->worker->watching != NULL) {
+        client_conns_push_watchers(&t->clients);
+    }
+    thread_obey(t); /* in front of the links: clients that are drained may have asked by them */
+    link_io_turn_end(&t->links);
+    thread_obey(t);
+    if (journal_turn_end(t->worker)) { /* behind all that may still have changed something */
+        t->all->config.journal(t->all->config.arg);
+    }
+    worker_threads_wake(t->all, watches_take_ready(n->watches));
+
+    if (verbosity != t->verbosity) {
+        /* A client said "verbosity"; the log is not the node's to touch. */
+        t->verbosity = verbosity;
+        log_set_verbosity((int)verbosity);
+        worker_threads_wake(t->all, 1); /* the first thread logs what clients say */
+    }
+    if (node_is_asked(n) || store_is_asked(n->store) ||
+        (t->worker->view != NULL && thread_has_news(t))) {
+        t->all->config.requested(t->all->config.arg);
+    }
+}
+
+/* All answers of the turn have been given to the kernel. */
+static void
+thread_rest(void *arg, usec_t took)
+{
+    struct thread *t = arg;
+
+    if (took >= SLOW_MIN || t->worker->peers != NULL) {
+        slowlog_turn(&t->slowlog, t->worker, took);
+    }
+    if (t->worker->strangers != NULL) {
+        auth_file_turn(&t->logins_log, t->worker);
+    }
+    latency_turn(t->worker, took);
+    PROBE(turn, t->worker->index, took);
+}
+
+static void
+thread_receive(void *arg, void *message)
+{
+    struct thread *t = arg;
+
+    client_conns_add(&t->clients, message);
+    if (t->draining) {
+        client_conns_drain(&t->clients, false);
+    }
+    if (t->parting) {
+        client_conns_drain(&t->clients, true);
+    }
+}
+
+static void *
+thread_main(void *arg)
+{
+    struct thread *t = arg;
+    char name[16];
+
+    snprintf(name, sizeof name, "mp-worker-%u", t->worker->index);
+    (void)pthread_setname_np(pthread_self(), name);
+    panic_thread_start();
+    thread_verbose(t); /* before the first turn: others wake us for what is to be logged */
+    loop_run(&t->loop);
+    ev_timer_stop(t->loop.ev, &t->deadline);
+    client_conns_fini(&t->clients);
+    udp_stop(&t->udp);
+    link_io_fini(&t->links); /* behind those who wait for them */
+    verbose_end(&t->verbose);
+    panic_thread_stop();
+    return NULL;
+}
+
+static void
+thread_on_beat(struct ev_loop *ev, struct ev_async *w, int events)
+{
+    struct thread *t = w->data;
+
+    (void)ev;
+    (void)events;
+    atomic_store_explicit(&t->beats, true, memory_order_relaxed);
+}
+
+/* -- in main ------------------------------------------------------------------------------- */
+
+static void
+thread_init_links(struct thread *t)
+{
+    struct link_io_config config = {
+        .worker = t->worker,
+        .loop = &t->loop,
+        .trust = t->all->config.trust,
+        .push = thread_push,
+        .evidence = t->all->config.evidence,
+        .arg = t->all->config.arg,
+    };
+
+    link_io_init(&t->links, &config);
+}
+
+static err_t
+thread_init(struct thread *t, struct worker_threads *all)
+{
+    err_t e;
+
+    t->all = all;
+    t->verbosity = SETTINGS_LIVE(all->config.node->settings->admin.verbosity);
+    t->worker = node_add_worker(all->config.node);
+    if (t->worker == NULL) {
+        return ERR_NOMEM;
+    }
+    t->worker->quantum.clock = clock_nsec;
+    t->loop.turn = thread_turn;
+    t->loop.turn_end = thread_turn_end;
+    t->loop.rest = thread_rest;
+    t->loop.arg = t;
+    e = loop_init(&t->loop);
+    if (e) {
+        return e;
+    }
+    thread_verbose(t); /* now: the first thread to run need not be the one that logs */
+    client_conns_init(&t->clients, t->worker, &t->loop, all->config.left, all->config.arg);
+    thread_init_links(t);
+    ev_timer_init(&t->deadline, thread_on_deadline, WORKER_THREADS_GRACE_SECONDS, 0.);
+    t->deadline.data = t;
+    ev_async_init(&t->beat, thread_on_beat);
+    t->beat.data = t;
+    t->beats = true;
+    ev_async_start(t->loop.ev, &t->beat);
+    e = udp_start(&t->udp, all->config.udp, t->worker, &t->loop);
+    if (!e && all->config.tls) {
+        e = client_conns_start_handshakes(&t->clients);
+    }
+    if (e) {
+        return e;
+    }
+    return mailbox_init(&t->mailbox, &t->loop, WORKERS_MAILBOX, thread_receive, t);
+}
+
+err_t
+worker_threads_start(const struct worker_threads_config *config, struct worker_threads **ret, struct err_detail *d)
+{
+    size_t size = sizeof(struct worker_threads) + config->count * sizeof(struct thread);
+    /* The mailboxes keep the two sides on cache lines of their own. */
+    struct worker_threads *w = aligned_alloc(_Alignof(struct thread),
+                                      (size + _Alignof(struct thread) - 1) /
+                                          _Alignof(struct thread) * _Alignof(struct thread));
+    err_t e = ERR_OK;
+
+    assert(config->count >= 1 && config->count <= NODE_WORKERS_MAX);
+    if (w == NULL) {
+        return err_set(d, ERR_NOMEM, "out of memory for the workers");
+    }
+    memset(w, 0, size);
+    w->config = *config;
+    for (unsigned i = 0; i < config->count && !e; i++) {
+        e = thread_init(&w->thread[i], w);
+    }
+    for (unsigned i = 0; i < config->count && !e; i++) {
+        w->thread[i].started = thread_start(&w->thread[i].id, thread_main, &w->thread[i]);
+        e = w->thread[i].started ? ERR_OK : ERR_NOMEM;
+    }
+    if (e) {
+        worker_threads_stop(w, false);
+        return err_set(d, e, "cannot start %u worker threads (-t): %s", config->count,
+                       err_text(e));
+    }
+    *ret = w;
+    return ERR_OK;
+}
+
+bool
+worker_threads_assign_to(struct worker_threads *w, unsigned index, struct client_conn **c)
+{
+    assert(index < w->config.count);
+    if (!mailbox_put(&w->thread[index].mailbox, *c)) {
+        return false;
+    }
+    *c = NULL;
+    return true;
+}
+
+bool
+worker_threads_assign(struct worker_threads *w, struct client_conn **c)
+{
+    if (!worker_threads_assign_to(w, w->next, c)) {
+        return false;
+    }
+    w->next = (w->next + 1) % w->config.count;
+    return true;
+}
+
+void
+worker_threads_wake(struct worker_threads *w, uint64_t set)
+{
+    for (; set != 0; set &= set - 1) {
+        loop_wake(&w->thread[__builtin_ctzll(set)].loop);
+    }
+}
+
+bool
+worker_threads_check(struct worker_threads *w)
+{
+    bool all = true;
+
+    for (unsigned i = 0; i < w->config.count; i++) {
+        struct thread *t = &w->thread[i];
+
+        if (!atomic_exchange_explicit(&t->beats, false, memory_order_relaxed)) {
+            all = false;
+        }
+        ev_async_send(t->loop.ev, &t->beat);
+    }
+    return all;
+}
+
+static void
+thread_fini(struct thread *t)
+{
+    void *message;
+
+    verbose_end(&t->verbose);
+    if (t->mailbox.ring != NULL) {
+        while ((message = mailbox_take(&t->mailbox)) != NULL) {
+            client_free(t->worker->node, message);
+        }
+    }
+    mailbox_fini(&t->mailbox);
+    udp_stop(&t->udp); /* of a thread that never ran */
+    if (t->clients.loop != NULL) {
+        client_conns_fini(&t->clients); /* likewise */
+    }
+    loop_fini(&t->loop);
+}
+
+void
+worker_threads_stop(struct worker_threads *w, bool graceful)
+{
+    if (w == NULL) {
+        return;
+    }
+    for (unsigned i = 0; i < w->config.count; i++) {
+        struct thread *t = &w->thread[i];
+
+        if (t->started && graceful) {
+            atomic_store_explicit(&t->wish, WISH_DRAIN, memory_order_release);
+            loop_wake(&t->loop);
+        } else if (t->started) {
+            loop_stop(&t->loop);
+        }
+    }
+    for (unsigned i = 0; i < w->config.count; i++) {
+        if (w->thread[i].started) {
+            pthread_join(w->thread[i].id, NULL);
+        }
+    }
+    if (w->config.ended != NULL) {
+        w->config.ended(w->config.arg);
+    }
+    /* Only now: until the last of them has ended they wake each other for their watchers. */
+    for (unsigned i = 0; i < w->config.count; i++) {
+        thread_fini(&w->thread[i]);
+    }
+    free(w);
+}

@@ -1,0 +1,403 @@
+#include "daemon/cluster/cluster_io.h"
+#include "base/log.h"
+#include "cluster/view.h"
+#include "daemon/cluster/cluster_io_impl.h"
+#include "daemon/cluster/cluster_log.h"
+#include "daemon/peer/node_addr.h"
+#include "daemon/cluster/local_member.h"
+#include "daemon/os/systemd.h"
+#include "daemon/client/worker_threads.h"
+#include "node/node.h"
+#include "node/watch.h"
+#include "node/worker.h"
+#include "proto/gossip.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define GOSSIP_LOG_EVERY  (10 * USEC_PER_SEC)
+#define GOSSIP_LEAVE_WAIT (300 * USEC_PER_MSEC)
+
+bool
+cluster_io_wanted(const struct settings *s)
+{
+    return s->cluster.cluster || s->cluster.join[0] != '\0';
+}
+
+usec_t
+cluster_io_scale(const struct cluster_io *g, usec_t lan)
+{
+    return g->settings->cluster.gossip_profile == SETTINGS_PROFILE_WAN ? 5 * lan : lan;
+}
+
+bool
+cluster_io_may_log(const struct cluster_io *g, usec_t *next)
+{
+    if (g->config.loop->now < *next) {
+        return false;
+    }
+    *next = g->config.loop->now + GOSSIP_LOG_EVERY;
+    return true;
+}
+
+/* Who should have found others may be half of a cluster: that must not be silent. */
+static void
+alone_log(struct cluster_io *g)
+{
+    bool was = g->is_alone;
+
+    g->is_alone = g->is_up && g->settings->cluster.join[0] != '\0' &&
+                  control_alive(g->control) <= 1;
+    if (g->is_alone && !was) {
+        log_line(LOG_LEVEL_WARNING,
+                 "cluster: no other member found at \"%.100s\" (join); serving alone and retrying",
+                 g->settings->cluster.join);
+    } else if (was && !g->is_alone) {
+        log_line(LOG_LEVEL_NOTICE, "cluster: other members found; %zu members",
+                 control_alive(g->control));
+    }
+}
+
+/* -- what control wants ------------------------------------------------------------------------ */
+
+static void
+wake_at(struct cluster_io *g, usec_t at)
+{
+    struct ev_loop *ev = g->config.loop->ev;
+    usec_t in = at - clock_now();
+
+    ev_timer_stop(ev, &g->wake);
+    ev_now_update(ev);
+    ev_timer_set(&g->wake, in > USEC_PER_MSEC ? (double)in / (double)USEC_PER_SEC : 0.001, 0.);
+    ev_timer_start(ev, &g->wake);
+}
+
+/* A view has other facts than the last one: who keeps them is told. */
+static void
+facts_tell(struct cluster_io *g, const struct view *v)
+{
+    struct buf facts = { 0 };
+    uint64_t digest = v->ring_digest + (uint64_t)v->degraded_at;
+
+    /* A node that has no place yet keeps the facts of its last run. */
+    if (control_phase(g->control) != PHASE_JOINING && v->ring_ops > 0 && digest != g->facts_told &&
+        control_facts(g->control, &facts)) {
+        g->facts_told = digest;
+        g->config.facts(g->config.arg, slice_of(facts.ptr, facts.len));
+    }
+    buf_free(&facts);
+}
+
+void
+cluster_io_apply(struct cluster_io *g, const struct control_out *out)
+{
+    if (out->keys != NULL) {
+        cluster_io_keys_take(g, out->keys);
+    }
+    if (out->view != NULL) {
+        facts_tell(g, out->view);
+        view_reclaim_publish(&g->views, out->view);
+        worker_threads_wake(g->workers, UINT64_MAX >> (64 - g->config.node->worker_count));
+        g->config.changed(g->config.arg);
+    }
+    for (size_t i = 0; i < out->send_count; i++) {
+        const struct control_datagram *s = &out->send[i];
+
+        /* A lost packet is what the protocol is built for. */
+        if (!cluster_sockets_send(&g->places, &s->addr, s->bytes.ptr, s->bytes.len)) {
+            metric_add(&g->config.node->shared, M_GOSSIP_UNSENT, 1);
+        }
+    }
+    for (size_t i = 0; i < out->sync_count; i++) {
+        cluster_conns_call(&g->talks, PEER_SYNC, &out->sync[i], 0);
+    }
+    for (size_t i = 0; i < out->tcp_count; i++) {
+        cluster_conns_call(&g->talks, PEER_PROBE, &out->tcp[i].addr, out->tcp[i].id);
+    }
+    for (size_t i = 0; i < out->note_count; i++) {
+        struct node *n = g->config.node;
+        struct watch_from here = { n->watches, &n->shared, node_time(n, g->config.loop->now) };
+
+        cluster_log_event(g->control, &out->note[i]);
+        cluster_log_tell(&here, &out->note[i]);
+    }
+    cluster_log_dead_members(&g->dead, control_view(g->control), g->config.loop->now);
+    wake_at(g, out->wake_at);
+    if (g->leaves && !g->has_left && control_has_left(g->control)) {
+        g->has_left = true; /* a few rounds of gossip more, for who has not heard of it */
+        if (control_phase(g->control) == PHASE_UP) {
+            log_line(LOG_LEVEL_INFO, "cluster: all nodes are stopping, no failover; they resume "
+                     "with their data when all are back");
+        }
+        ev_timer_set(&g->leaving,
+                     (double)cluster_io_scale(g, GOSSIP_LEAVE_WAIT) / (double)USEC_PER_SEC, 0.);
+        ev_timer_start(g->config.loop->ev, &g->leaving);
+    }
+    if (!g->is_up && control_phase(g->control) != PHASE_JOINING) {
+        g->is_up = true;
+        g->config.up(g->config.arg);
+        alone_log(g);
+    } else if (g->is_alone) {
+        alone_log(g);
+    }
+}
+
+/* Whoever waits for the service goes on waiting: started again, it might not find out. */
+static void
+shut_out_tell(struct cluster_io *g)
+{
+    if (control_is_shut_out(g->control) && cluster_io_may_log(g, &g->shut_next)) {
+        g->config.shut_out(g->config.arg);
+        systemd_notify("EXTEND_TIMEOUT_USEC=120000000\nSTATUS=waiting: no cluster key in common "
+                       "with the other nodes (cluster_keys)");
+    }
+}
+
+static void
+gossip_on_wake(struct ev_loop *ev, struct ev_timer *w, int events)
+{
+    struct cluster_io *g = w->data;
+    struct control_out out;
+
+    (void)ev;
+    (void)events;
+    view_reclaim_sweep(&g->views);
+    cluster_sockets_resume(&g->places);
+    control_tick(g->control, g->config.loop->now, &out);
+    cluster_io_apply(g, &out);
+    shut_out_tell(g);
+}
+
+/* -- datagrams and newcomers ------------------------------------------------------------------- */
+
+static void
+gossip_on_datagram(void *arg, const struct cluster_addr *from, size_t n)
+{
+    struct cluster_io *g = arg;
+    struct control_out out;
+
+    if (n > sizeof g->places.rx) {
+        metric_add(&g->config.node->shared, M_GOSSIP_BAD, 1);
+        return;
+    }
+    control_datagram(g->control, from, slice_of(g->places.rx, n), g->config.loop->now, &out);
+    cluster_io_apply(g, &out);
+}
+
+static void
+gossip_on_accepted(void *arg, int fd, const struct cluster_addr *from)
+{
+    cluster_conns_accept(&((struct cluster_io *)arg)->talks, fd, from);
+}
+
+/* The next wake-up tries again: what is missing is missing for all, and clients come first. */
+static void
+gossip_on_starved(void *arg, int error)
+{
+    struct cluster_io *g = arg;
+
+    if (cluster_io_may_log(g, &g->odd_next)) {
+        log_line(LOG_LEVEL_WARNING, "cluster: cannot accept connections: %s", strerror(error));
+    }
+}
+
+static const struct cluster_sockets_ops gossip_places = {
+    .datagram = gossip_on_datagram,
+    .accepted = gossip_on_accepted,
+    .starved = gossip_on_starved,
+};
+
+/* -- from outside ------------------------------------------------------------------------------ */
+
+static void
+gossip_on_left(struct ev_loop *ev, struct ev_timer *w, int events)
+{
+    struct cluster_io *g = w->data;
+
+    (void)ev;
+    (void)events;
+    g->config.left(g->config.arg);
+}
+
+node_id
+cluster_io_id(const struct cluster_io *g)
+{
+    return g == NULL ? 0 : g->self.id;
+}
+
+struct peer_hello
+cluster_io_hello(const struct cluster_io *g)
+{
+    return g == NULL ? (struct peer_hello){ 0 } : g->talks.self;
+}
+
+/* Who we are, and what we say of ourselves when we greet. */
+static err_t
+introduce(struct cluster_io *g, struct err_detail *d)
+{
+    struct local_member_config config = {
+        .settings = g->settings,
+        .places = &g->places,
+        .seeds = g->seeds,
+        .client_port = g->config.client_port,
+    };
+    err_t e = local_member_make(&config, &g->self, d);
+
+    g->talks.self = (struct peer_hello){
+        .version_min = CLUSTER_VERSION_MIN,
+        .version_max = CLUSTER_VERSION,
+        .label = gossip_label(g->settings->cluster.cluster_name),
+        .from = g->self.id,
+        .nonce = g->self.nonce,
+    };
+    return e;
+}
+
+static err_t
+watchers_init(struct cluster_io *g)
+{
+    err_t e = cluster_conns_open(&g->talks, g->config.loop, g->config.trust, &cluster_io_tcp_ops, g);
+
+    g->talks.patience = cluster_io_scale(g, USEC_PER_SEC);
+    ev_timer_init(&g->wake, gossip_on_wake, 0., 0.);
+    g->wake.data = g;
+    ev_timer_init(&g->leaving, gossip_on_left, 0., 0.);
+    g->leaving.data = g;
+    ev_async_init(&g->news, cluster_io_on_event);
+    g->news.data = g;
+    ev_async_start(g->config.loop->ev, &g->news);
+    return e;
+}
+
+err_t
+cluster_io_new(const struct cluster_io_config *config, struct cluster_io **ret, struct err_detail *d)
+{
+    struct cluster_io *g = calloc(1, sizeof *g);
+    struct control_config control = { .metrics = &config->node->shared };
+    struct keyring ring;
+    err_t e;
+
+    if (g == NULL) {
+        return err_set(d, ERR_NOMEM, "out of memory for the cluster");
+    }
+    g->config = *config;
+    g->settings = config->node->settings;
+    g->views.node = config->node;
+    pthread_mutex_init(&g->lock, NULL);
+    e = watchers_init(g) == ERR_OK ? ERR_OK : err_set(d, ERR_NOMEM, "out of file descriptors");
+    if (!e) {
+        e = cluster_sockets_open(&g->places, g->settings, config->client_port, d);
+    }
+    if (!e) {
+        e = cluster_io_add_seeds(g, g->settings->cluster.join, d);
+    }
+    if (!e) {
+        e = introduce(g, d);
+    }
+    if (!e) {
+        control.settings = g->settings;
+        control.self = g->self;
+        control.node = config->node;
+        control.keys = cluster_io_keys_ring(g, &ring);
+        control.seed = g->self.nonce ^ g->self.id ^ (uint64_t)clock_nsec() << 20;
+        g->control = control_new(&control, clock_now());
+        e = g->control != NULL ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for the cluster");
+    }
+    if (e) {
+        cluster_io_stop(g);
+        cluster_io_free(g);
+        return e;
+    }
+    *ret = g;
+    return ERR_OK;
+}
+
+void
+cluster_io_write_ports(const struct cluster_io *g, FILE *out)
+{
+    if (g != NULL) {
+        fprintf(out, "CLUSTER: %u\n", g->places.port);
+    }
+}
+
+void
+cluster_io_holds(struct cluster_io *g, usec_t until, struct slice facts)
+{
+    assert(g->workers == NULL);
+    control_holds(g->control, until, facts, clock_now());
+}
+
+void
+cluster_io_start(struct cluster_io *g, struct worker_threads *workers)
+{
+    char place[NODE_ADDR_TEXT_MAX];
+    struct control_out out;
+    struct cluster_addr addr[SEEDS_MAX];
+    bool news;
+
+    assert(g->workers == NULL);
+    g->workers = workers;
+    g->config.loop->now = clock_now();
+    log_line(LOG_LEVEL_INFO, "cluster: this is node %016llx of \"%s\", advertised at %s",
+             (unsigned long long)g->self.id, g->settings->cluster.cluster_name,
+             node_addr_print(&g->self.addr, place));
+    cluster_io_keys_begin(g);
+    cluster_sockets_start(&g->places, g->config.loop, &gossip_places, g);
+    control_tick(g->control, g->config.loop->now, &out);
+    cluster_io_apply(g, &out);
+    if (g->seeds != NULL) {
+        size_t count = seeds_get(g->seeds, addr, &news);
+
+        control_seeds(g->control, addr, count, g->config.loop->now, &out);
+        cluster_io_apply(g, &out);
+    }
+}
+
+void
+cluster_io_leave(struct cluster_io *g, bool for_good)
+{
+    struct control_out out;
+
+    if (g->workers == NULL || g->has_left) {
+        return;
+    }
+    g->leaves = true;
+    if (control_alive(g->control) <= 1) {
+        g->has_left = true;
+        g->config.left(g->config.arg);
+        return;
+    }
+    control_leave(g->control, for_good, clock_now(), &out);
+    cluster_io_apply(g, &out);
+}
+
+void
+cluster_io_stop(struct cluster_io *g)
+{
+    struct ev_loop *ev;
+
+    if (g == NULL) {
+        return;
+    }
+    ev = g->config.loop->ev;
+    seeds_stop(g->seeds);
+    g->seeds = NULL;
+    cluster_conns_close(&g->talks);
+    cluster_sockets_close(&g->places);
+    ev_timer_stop(ev, &g->wake);
+    ev_timer_stop(ev, &g->leaving);
+    ev_async_stop(ev, &g->news);
+}
+
+void
+cluster_io_free(struct cluster_io *g)
+{
+    if (g == NULL) {
+        return;
+    }
+    control_free(g->control);
+    view_reclaim_free(&g->views);
+    pthread_mutex_destroy(&g->lock);
+    free(g);
+}

@@ -1,0 +1,164 @@
+#include "base/log.h"
+#include "daemon/cluster/cluster_io_impl.h"
+#include "node/membership_progress.h"
+#include "node/node.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define PORT_DEFAULT 21211 /* of seeds, when our own says nothing about theirs */
+#define SEEDS_EVERY  (10 * USEC_PER_SEC)
+
+/* In the thread of the resolver. */
+static void
+gossip_on_seeds(void *arg)
+{
+    struct cluster_io *g = arg;
+
+    ev_async_send(g->config.loop->ev, &g->news);
+}
+
+void
+cluster_io_report(struct cluster_io *g, node_id id, enum member_evidence what)
+{
+    if (g == NULL) {
+        return;
+    }
+    pthread_mutex_lock(&g->lock);
+    if (g->evidence_count < CLUSTER_IO_EVIDENCE_MAX) {
+        g->evidence[g->evidence_count++] = (struct evidence){ .id = id, .what = what };
+    }
+    pthread_mutex_unlock(&g->lock);
+    ev_async_send(g->config.loop->ev, &g->news);
+}
+
+static void
+evidence_take(struct cluster_io *g)
+{
+    static void (*const control_tell[])(struct control *, node_id, usec_t, struct control_out *) = {
+        [EVIDENCE_HEARD] = control_heard,
+        [EVIDENCE_SILENT] = control_doubted,
+        [EVIDENCE_REFUSED] = control_refused,
+        [EVIDENCE_DIFFERS] = control_differs,
+    };
+    struct evidence taken[CLUSTER_IO_EVIDENCE_MAX];
+    struct control_out out;
+    size_t count;
+
+    pthread_mutex_lock(&g->lock);
+    count = g->evidence_count;
+    memcpy(taken, g->evidence, count * sizeof *taken);
+    g->evidence_count = 0;
+    pthread_mutex_unlock(&g->lock);
+    for (size_t i = 0; i < count; i++) {
+        control_tell[taken[i].what](g->control, taken[i].id, g->config.loop->now, &out);
+        cluster_io_apply(g, &out);
+    }
+}
+
+static void
+seeds_take(struct cluster_io *g)
+{
+    struct cluster_addr addr[SEEDS_MAX];
+    struct control_out out;
+    bool news;
+    size_t count = seeds_get(g->seeds, addr, &news);
+
+    if (news) {
+        log_line(LOG_LEVEL_INFO, "cluster: %zu seed addresses", count);
+        control_seeds(g->control, addr, count, g->config.loop->now, &out);
+        cluster_io_apply(g, &out);
+    }
+}
+
+void
+cluster_io_on_event(struct ev_loop *ev, struct ev_async *w, int events)
+{
+    struct cluster_io *g = w->data;
+
+    (void)ev;
+    (void)events;
+    if (g->workers == NULL) {
+        return; /* the disk is being read; cluster_io_start() asks for what came meanwhile */
+    }
+    evidence_take(g);
+    if (g->seeds != NULL) {
+        seeds_take(g);
+    }
+}
+
+err_t
+cluster_io_add_seeds(struct cluster_io *g, const char *list, struct err_detail *d)
+{
+    struct seeds_config config = {
+        .list = list,
+        .port = g->settings->cluster.cluster_port < 0 ? PORT_DEFAULT
+                                                      : (uint16_t)g->places.port,
+        .interval = cluster_io_scale(g, SEEDS_EVERY),
+        .changed = gossip_on_seeds,
+        .arg = g,
+    };
+
+    return list[0] == '\0' ? ERR_OK : seeds_start(&config, &g->seeds, d);
+}
+
+/* A client told this node where else members may be. */
+static void
+join_take(struct cluster_io *g)
+{
+    char *list = atomic_exchange_explicit(&g->config.node->join, NULL, memory_order_acquire);
+    char quoted[LOG_QUOTE_MAX];
+    struct err_detail d = { "" };
+    err_t e;
+
+    if (list == NULL) {
+        return;
+    }
+    e = g->seeds != NULL ? seeds_add(g->seeds, list, &d) : cluster_io_add_seeds(g, list, &d);
+    log_line(e ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO,
+             "cluster: client request to join %s%s%s",
+             log_quote(slice_of(list, strlen(list)), quoted), e ? "; ignored: " : "", d.text);
+    free(list);
+}
+
+/* A client told this node that a dead one will not be back. */
+static void
+forget_take(struct cluster_io *g)
+{
+    node_id id = atomic_exchange_explicit(&g->config.node->forget, 0, memory_order_relaxed);
+    struct control_out out;
+    err_t e;
+
+    if (id == 0) {
+        return;
+    }
+    e = control_forget(g->control, id, g->config.loop->now, &out);
+    log_line(e ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO,
+             "cluster: client request to forget node %016llx%s", (unsigned long long)id,
+             e == ERR_DENIED ? "; refused, the node is alive"
+             : e ? "; ignored, the node is not in the ring" : "");
+    cluster_io_apply(g, &out);
+}
+
+void
+cluster_io_poll(struct cluster_io *g)
+{
+    struct control_work work;
+    struct control_out out;
+
+    if (g == NULL || g->workers == NULL) {
+        return;
+    }
+    forget_take(g);
+    join_take(g);
+    cluster_io_keys_obey(g);
+    membership_progress_get(g->config.node, &work);
+    if (memcmp(&work, &g->work, sizeof work) == 0) {
+        return;
+    }
+    work.gap = atomic_exchange_explicit(&g->config.node->gap, false, memory_order_acq_rel);
+    g->work = work;
+    g->work.gap = false;
+    control_worked(g->control, &work, g->config.loop->now, &out);
+    cluster_io_apply(g, &out);
+}

@@ -1,0 +1,125 @@
+/*
+ * cluster_io_keys.c - the key ring between control, who decides about it, its file, and clients who ask
+ * for changes.
+ */
+#include "base/log.h"
+#include "base/secret.h"
+#include "daemon/cluster/cluster_io_impl.h"
+#include "daemon/peer/keyring_file.h"
+#include "daemon/peer/node_addr.h"
+#include "daemon/peer/peer_auth.h"
+#include "node/node.h"
+
+#include <string.h>
+#include <sys/random.h>
+
+const struct keyring *
+cluster_io_keys_ring(const struct cluster_io *g, struct keyring *room)
+{
+    const struct keyring_file *keys = peer_auth_keys(g->config.trust);
+
+    if (keys == NULL) {
+        return NULL;
+    }
+    *room = keyring_file_ring(keys);
+    return room;
+}
+
+/* Workers see which keys there are. */
+static void
+keys_show(struct node *n, const struct keyring *ring)
+{
+    for (unsigned i = 0; i < KEYRING_MAX; i++) {
+        atomic_store_explicit(&n->keys.id[i], i < ring->count ? ring->key[i].id : 0,
+                              memory_order_relaxed);
+    }
+}
+
+void
+cluster_io_keys_begin(struct cluster_io *g)
+{
+    struct keyring_file *keys = peer_auth_keys(g->config.trust);
+    struct keyring room;
+    const struct keyring *ring = cluster_io_keys_ring(g, &room);
+
+    if (ring != NULL) {
+        keys_show(g->config.node, ring);
+        keyring_file_try(keys); /* as the user that it runs as by now */
+        control_keys_saved(g->control, keyring_file_are_saved(keys));
+    } else if (!cluster_sockets_are_local(&g->places)) {
+        log_line(LOG_LEVEL_WARNING,
+                 "cluster: traffic between nodes is not encrypted; any host that reaches port %u "
+                 "can read and change all data; set cluster_keys", (unsigned)g->self.addr.port);
+    }
+}
+
+void
+cluster_io_keys_take(struct cluster_io *g, const struct keyring *ring)
+{
+    struct keyring_file *keys = peer_auth_keys(g->config.trust);
+
+    keyring_file_take(keys, ring);
+    control_keys_saved(g->control, keyring_file_are_saved(keys));
+    keys_show(g->config.node, ring);
+}
+
+static const char *
+failure_text(err_t e)
+{
+    return e == ERR_OK       ? ""
+           : e == ERR_DENIED ? "; refused, not possible now"
+           : e == ERR_RANGE  ? "; refused, too many keys"
+                             : "; refused, no such key";
+}
+
+void
+cluster_io_keys_obey(struct cluster_io *g)
+{
+    static const char *const verb[] = {
+        [KEYRING_INSTALL] = "create a key",
+        [KEYRING_USE] = "use key",
+        [KEYRING_REMOVE] = "remove key",
+    };
+    struct node_keys *k = &g->config.node->keys;
+    int what = atomic_load_explicit(&k->asked, memory_order_acquire);
+    uint64_t id = atomic_load_explicit(&k->asked_id, memory_order_relaxed);
+    uint8_t fresh[KEYRING_KEY];
+    struct control_out out;
+    char which[20] = "";
+    err_t e;
+
+    if (what <= KEYRING_NOTHING) {
+        return;
+    }
+    atomic_store_explicit(&k->asked, KEYRING_NOTHING, memory_order_release);
+    if (getrandom(fresh, sizeof fresh, 0) != sizeof fresh) {
+        log_line(LOG_LEVEL_ERROR, "cluster: cannot create a key, no random bytes available");
+        return;
+    }
+    if (id != 0) {
+        snprintf(which, sizeof which, " %016llx", (unsigned long long)id);
+    }
+    e = control_key(g->control, (enum keyring_change)what, id, fresh, g->config.loop->now, &out);
+    explicit_bzero(fresh, sizeof fresh);
+    log_line(e ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO, "cluster: client request to %s%s%s",
+             verb[what], which, failure_text(e));
+    cluster_io_apply(g, &out);
+    secret_wipe_stack();
+}
+
+void
+cluster_io_keys_reload(struct cluster_io *g)
+{
+    struct keyring_file *keys = g == NULL || g->workers == NULL ? NULL : peer_auth_keys(g->config.trust);
+    struct control_out out;
+    struct keyring ring;
+
+    if (keys != NULL && keyring_file_reload(keys, &ring)) {
+        control_keys(g->control, &ring, g->config.loop->now, &out);
+        cluster_io_apply(g, &out);
+        secret_wipe(&ring, sizeof ring);
+    } else if (keys != NULL) {
+        control_keys_saved(g->control, keyring_file_are_saved(keys));
+    }
+    secret_wipe_stack(); /* it has had the file */
+}

@@ -1,0 +1,187 @@
+#include "base/log.h"
+#include "base/secret.h"
+#include "daemon/client/sockaddr_conv.h"
+#include "daemon/client/client_conns.h"
+#include "daemon/cluster/cluster_io_impl.h"
+#include "daemon/peer/node_addr.h"
+#include "daemon/client/worker_threads.h"
+#include "node/worker.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+static void
+gossip_on_linked(void *arg, const struct channel *channel, const struct cluster_addr *from,
+                 const struct peer_hello *h)
+{
+    struct cluster_io *g = arg;
+    struct node *n = g->config.node;
+    struct channel taken = *channel;
+    struct sockaddr_storage sa, own = { .ss_family = AF_UNSPEC };
+    socklen_t len = sizeof own;
+    struct conn_addr peer, local;
+    struct client_conn *c;
+
+    (void)node_addr_sockaddr(from, &sa);
+    (void)getsockname(taken.fd, (struct sockaddr *)&own, &len);
+    peer = sockaddr_conv_of(&sa);
+    local = sockaddr_conv_of(&own);
+    c = client_new(n, &taken, h->purpose == PEER_DATA ? SESSION_PEER : SESSION_TRUSTED, &peer,
+                   &local, g->config.loop->now);
+    if (c == NULL) {
+        metric_add(&n->shared, M_MALLOC_FAILS, 1);
+        channel_close(&taken);
+        return;
+    }
+    client_hide(c);
+    if (!worker_threads_assign_to(g->workers, h->worker % n->worker_count, &c)) {
+        client_free(n, c);
+    }
+}
+
+static void
+gossip_on_synced(void *arg, bool calls, bool secret, const struct cluster_addr *from,
+                 struct slice bytes)
+{
+    struct cluster_io *g = arg;
+    struct control_out out;
+
+    control_synced(g->control, calls, secret, from, bytes, g->config.loop->now, &out);
+    cluster_io_apply(g, &out);
+    if (secret) {
+        secret_wipe_stack(); /* there were keys in it */
+    }
+}
+
+static bool
+gossip_on_state(void *arg, bool calls, bool secret, const struct cluster_addr *to, struct buf *out)
+{
+    return control_state(((struct cluster_io *)arg)->control, calls, secret, to, out);
+}
+
+/* Somebody else has our id. */
+static void
+double_log(struct cluster_io *g, const struct cluster_addr *from)
+{
+    char place[NODE_ADDR_TEXT_MAX];
+
+    metric_add(&g->config.node->shared, M_CLUSTER_CONFLICTS, 1);
+    if (cluster_io_may_log(g, &g->double_next)) {
+        log_line(LOG_LEVEL_ERROR,
+                 "cluster: another process at %s uses this node's ID (%016llx); give each its "
+                 "own node_id or host",
+                 node_addr_print(from, place), (unsigned long long)g->self.id);
+    }
+}
+
+static void
+gossip_on_odd(void *arg, const struct cluster_addr *from, const struct peer_hello *h,
+              enum peer_verdict verdict, const char *why)
+{
+    struct cluster_io *g = arg;
+    char place[NODE_ADDR_TEXT_MAX];
+
+    if (h != NULL && verdict == PEER_SELF) {
+        if (h->nonce != g->self.nonce) {
+            double_log(g, from);
+        }
+        return;
+    }
+    metric_add(&g->config.node->shared, h == NULL ? M_GOSSIP_BAD : M_GOSSIP_STRANGERS, 1);
+    if (cluster_io_may_log(g, &g->odd_next)) {
+        log_line(LOG_LEVEL_WARNING, "cluster: connection from %s %s; refused",
+                 node_addr_print(from, place), why);
+    }
+}
+
+/* Why a call came to nothing; behind "it", unless it just failed. */
+static const char *
+failure_text(const struct cluster_conns_result *r)
+{
+    static const char *const refusal[] = {
+        [PEER_LABEL] = "belongs to another cluster (cluster_name)",
+        [PEER_VERSION] = "uses an incompatible protocol version",
+        [PEER_PLAIN] = "requires encryption, but this node has no cluster_keys",
+        [PEER_KEY] = "has none of this node's keys (cluster_keys)",
+    };
+
+    switch (r->end) {
+    case CLUSTER_CONNS_DONE:
+        break;
+    case CLUSTER_CONNS_FAILED:
+        return r->error != 0 ? strerror(r->error) : "connection lost";
+    case CLUSTER_CONNS_STRANGER:
+        return "is not a cluster port (by default the client port plus 10000)";
+    case CLUSTER_CONNS_REFUSED:
+        return refusal[r->hello.verdict] != NULL ? refusal[r->hello.verdict] : "refuses";
+    case CLUSTER_CONNS_UNTRUSTED:
+        return r->why;
+    }
+    return "";
+}
+
+/* True if a node answered, and this one has not the keys for it, or is not believed. */
+static bool
+is_shut_out(const struct cluster_conns_result *r)
+{
+    return r->end == CLUSTER_CONNS_UNTRUSTED ? r->error == EPROTO
+                                     : r->end == CLUSTER_CONNS_REFUSED && r->hello.verdict == PEER_PLAIN;
+}
+
+static void
+gossip_on_ended(void *arg, const struct cluster_conns_result *r)
+{
+    struct cluster_io *g = arg;
+    /* One that ends may do so in the middle of TLS. */
+    bool failed = r->end == CLUSTER_CONNS_FAILED || (r->end == CLUSTER_CONNS_UNTRUSTED && r->error != EPROTO);
+    char place[NODE_ADDR_TEXT_MAX];
+    struct control_out out;
+
+    if (r->end == CLUSTER_CONNS_DONE) {
+        if (r->purpose == PEER_PROBE) {
+            control_tcp_ack(g->control, r->id, g->config.loop->now, &out);
+            cluster_io_apply(g, &out);
+        }
+        return;
+    }
+    if (r->end == CLUSTER_CONNS_REFUSED && r->hello.verdict == PEER_SELF) {
+        if (r->hello.nonce != g->self.nonce) {
+            double_log(g, &r->addr);
+        }
+        return;
+    }
+    if (r->purpose != PEER_SYNC) {
+        if (failed && r->error == ECONNREFUSED) {
+            /* Not now: it may be refused while we still do what control asked for. */
+            cluster_io_report(g, r->id, EVIDENCE_REFUSED);
+        }
+        return;
+    }
+    metric_add(&g->config.node->shared, M_CLUSTER_SYNC_FAILS, 1);
+    if (is_shut_out(r)) {
+        control_shut_out(g->control, g->config.loop->now, &out);
+        cluster_io_apply(g, &out);
+    }
+    if (cluster_io_may_log(g, failed ? &g->fail_next : &g->wrong_next)) {
+        log_line(failed ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING,
+                 "cluster: cannot exchange state with %s: %s%s; %s",
+                 node_addr_print(&r->addr, place), r->end == CLUSTER_CONNS_FAILED ? "" : "it ",
+                 failure_text(r),
+                 control_is_shut_out(g->control)
+                     ? "waiting without serving, data_dir is kept"
+                     : "retrying");
+    }
+    if (g->seeds != NULL && g->config.loop->now >= g->refresh_next) {
+        g->refresh_next = g->config.loop->now + USEC_PER_SEC;
+        seeds_refresh(g->seeds);
+    }
+}
+
+const struct cluster_conns_ops cluster_io_tcp_ops = {
+    .linked = gossip_on_linked,
+    .synced = gossip_on_synced,
+    .state = gossip_on_state,
+    .odd = gossip_on_odd,
+    .ended = gossip_on_ended,
+};

@@ -1,0 +1,349 @@
+#include "daemon/cluster/cluster_log.h"
+#include "base/log.h"
+#include "daemon/peer/node_addr.h"
+#include "node/envelope.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define NAME_MAX_BYTES 160
+#define DEAD_EVERY     (3600 * USEC_PER_SEC) /* between two reminders of dead members */
+
+/* "host:port (id)", or only the id if nothing else is known. */
+static const char *
+member_name(const struct member_info *m, char out[NAME_MAX_BYTES])
+{
+    char client[CLUSTER_NAME_MAX];
+
+    if (m->host[0] == '\0') {
+        snprintf(out, NAME_MAX_BYTES, "node %016llx", (unsigned long long)m->id);
+    } else {
+        snprintf(out, NAME_MAX_BYTES, "node %s (%016llx)",
+                 cluster_name_print(m->host, m->client_port, client), (unsigned long long)m->id);
+    }
+    return out;
+}
+
+/* What the view says of a node's name, or its id. */
+static const char *
+id_name(const struct control *c, node_id id, char out[NAME_MAX_BYTES])
+{
+    const struct view *v = control_view(c);
+    uint16_t i = view_find(v, id);
+
+    if (i == VIEW_NOBODY) {
+        return member_name(&(struct member_info){ .id = id }, out);
+    }
+    return member_name(&v->node[i].info, out);
+}
+
+/* For the end of a line. */
+static unsigned
+members_alive(const struct control *c)
+{
+    return (unsigned)control_alive(c);
+}
+
+static void
+member_log(const struct control *c, const struct control_note *n)
+{
+    char name[NAME_MAX_BYTES], from[NAME_MAX_BYTES], place[NODE_ADDR_TEXT_MAX];
+    const char *who = member_name(&n->info, name);
+
+    switch ((enum swim_change_kind)n->change) {
+    case SWIM_JOINED:
+        log_line(LOG_LEVEL_INFO, "cluster: %s joined from %s, %u members", who,
+                 node_addr_print(&n->info.addr, place), members_alive(c));
+        return;
+    case SWIM_REPORTED: /* see cluster_log_dead_members() */
+        return;
+    case SWIM_CHANGED:
+        log_line(LOG_LEVEL_DEBUG, "cluster: %s is %s now, weight %u, at %s", who,
+                 cluster_phase_text(n->info.phase), n->info.weight,
+                 node_addr_print(&n->info.addr, place));
+        return;
+    case SWIM_SUSPECTED:
+        log_line(LOG_LEVEL_INFO, "cluster: %s suspected, reported by %s", who,
+                 id_name(c, n->from, from));
+        return;
+    case SWIM_REFUTED:
+        log_line(LOG_LEVEL_INFO, "cluster: %s is alive, suspicion refuted", who);
+        return;
+    case SWIM_DIED:
+        log_line(LOG_LEVEL_WARNING,
+                 "cluster: %s declared dead by %s; %s; %u members left", who,
+                 id_name(c, n->from, from),
+                 control_view(c)->replicas > 1 ? "replicas serve its keys"
+                                               : "its keys miss until it is back",
+                 members_alive(c));
+        return;
+    case SWIM_RETURNED:
+        /* Of whom a warning said that it is dead, who read it is told that it is back. */
+        log_line(n->from == n->info.id ? LOG_LEVEL_INFO : LOG_LEVEL_NOTICE,
+                 "cluster: %s is back, %u members", who, members_alive(c));
+        return;
+    case SWIM_LEFT:
+        log_line(LOG_LEVEL_INFO, "cluster: %s left, %u members", who, members_alive(c));
+        return;
+    case SWIM_FORGOTTEN:
+        log_line(LOG_LEVEL_INFO, "cluster: %s removed from the member list", who);
+        return;
+    case SWIM_ACCUSED:
+        log_line(LOG_LEVEL_WARNING,
+                 "cluster: %s suspected this node or declared it dead; refuted. Check for "
+                 "overload or a firewall that drops UDP", id_name(c, n->from, from));
+        return;
+    case SWIM_CONFLICT:
+        log_line(LOG_LEVEL_ERROR,
+                 "cluster: duplicate ID of %s at %s; the later node is refused, give each its "
+                 "own node_id", who, node_addr_print(&n->addr, place));
+        return;
+    case SWIM_REFUSED:
+        log_line(LOG_LEVEL_ERROR, "cluster: %s refused, limit of %u members reached", who,
+                 members_alive(c));
+        return;
+    }
+}
+
+/* What a node does with its place now; same: it is the process that had it before. */
+static const char *
+place_text(enum ring_state state, bool same)
+{
+    switch (state) {
+    case RING_UP:
+        return "is up as primary for its keys";
+    case RING_LEAVING:
+        return "is leaving; it stays primary until its data is transferred";
+    case RING_JOINING:
+        return "is joining; it receives its share of the data";
+    case RING_SYNCING:
+        return same ? "is out of sync; replicas serve its keys until it has resynced"
+                    : "is back and resyncing; replicas serve its keys meanwhile";
+    case RING_DOUBTED:
+        return "is declared dead by a minority; replicas serve its keys unless it refutes";
+    case RING_LOST:
+        return "is lost; other nodes re-replicate its data";
+    case RING_MISSED:
+        return "is declared lost by a minority, which re-replicates its data unless it refutes";
+    }
+    return "is in the ring";
+}
+
+static void
+place_log(const struct control_note *n)
+{
+    const struct ring_op *op = &n->op;
+    char client[CLUSTER_NAME_MAX], weight[24] = "";
+
+    if (op->state == RING_UP) {
+        snprintf(weight, sizeof weight, ", weight %u", op->weight);
+    }
+    log_line(op->state == RING_LOST || op->state == RING_MISSED ? LOG_LEVEL_WARNING
+                                                                : LOG_LEVEL_INFO,
+             "ring: node %s (%016llx) %s%s",
+             cluster_name_print(op->host, op->client_port, client), (unsigned long long)op->node,
+             place_text((enum ring_state)op->state, n->on), weight);
+}
+
+static void
+ring_log(const struct control *c, const struct control_note *n)
+{
+    static const char *const placement[] = {
+        [RING_NATIVE] = "native", [RING_KETAMA_WEIGHTED] = "ketama-weighted",
+        [RING_KETAMA_OAT] = "ketama-oat",
+    };
+    char name[NAME_MAX_BYTES], from[NAME_MAX_BYTES];
+    const struct ring_op *op = &n->op;
+    bool known = op->placement <= RING_KETAMA_OAT;
+
+    switch (op->kind) {
+    case RING_OP_MEMBER:
+        place_log(n);
+        return;
+    case RING_OP_REMOVED:
+        log_line(op->node == op->proposer ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING,
+                 "ring: %s removed by %s; its keys moved to other nodes",
+                 member_name(&n->info, name),
+                 op->node == op->proposer ? "itself" : id_name(c, op->proposer, from));
+        return;
+    case RING_OP_PLACEMENT:
+        log_line(n->kind == CONTROL_PLACEMENT ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO,
+                 "ring: placement %s, %u replicas%s",
+                 known ? placement[op->placement] : "unknown", op->replicas,
+                 n->kind == CONTROL_PLACEMENT
+                     ? "; this node's settings differ and are ignored"
+                     : "");
+        return;
+    }
+}
+
+#define SEAL_TEXT_MAX 120
+
+/* What is wrong with how a packet is sealed. */
+static const char *
+seal_text(const struct control_note *n, char out[SEAL_TEXT_MAX])
+{
+    switch ((enum envelope_result)n->change) {
+    case ENVELOPE_OK:
+        return "is not encrypted (cluster_encrypt=require)";
+    case ENVELOPE_KEY:
+        snprintf(out, SEAL_TEXT_MAX,
+                 "is encrypted with unknown key %016llx (cluster_keys)",
+                 (unsigned long long)n->key);
+        return out;
+    case ENVELOPE_FORGED:
+        return "is forged or belongs to another cluster (cluster_name)";
+    case ENVELOPE_REPLAY:
+        return "is a replay";
+    }
+    return "";
+}
+
+static void
+clock_log(const struct control_note *n)
+{
+    char name[NAME_MAX_BYTES];
+    long long seconds = llabs(clock_round(n->ahead));
+
+    if (n->kind == CONTROL_FUTURE && n->ahead != 0) {
+        log_line(LOG_LEVEL_WARNING, "cluster: replicated writes refused, the sender's clock is "
+                 "%lld s ahead (max_clock_ahead); they are missing until the clocks agree",
+                 seconds);
+    } else if (n->kind == CONTROL_FUTURE) {
+        log_line(LOG_LEVEL_NOTICE, "cluster: resyncing the refused writes");
+    } else if (n->ahead != 0) {
+        log_line(LOG_LEVEL_WARNING, "cluster: clock of %s is %lld s %s this node's; writes "
+                 "replicated %s it are refused (max_clock_ahead), check NTP",
+                 member_name(&n->info, name), seconds,
+                 n->ahead > 0 ? "ahead of" : "behind", n->ahead > 0 ? "from" : "to");
+    } else {
+        log_line(LOG_LEVEL_NOTICE, "cluster: clock of %s agrees with this node's again",
+                 member_name(&n->info, name));
+    }
+}
+
+void
+cluster_log_event(const struct control *c, const struct control_note *n)
+{
+    char place[NODE_ADDR_TEXT_MAX], seal[SEAL_TEXT_MAX];
+
+    switch (n->kind) {
+    case CONTROL_MEMBER:
+        member_log(c, n);
+        return;
+    case CONTROL_RING:
+    case CONTROL_PLACEMENT:
+        ring_log(c, n);
+        return;
+    case CONTROL_CLOCK:
+    case CONTROL_FUTURE:
+        clock_log(n);
+        return;
+    case CONTROL_DOUBT:
+        log_line(n->on ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, n->on
+                     ? "cluster: too many members unreachable, this node may be isolated; not "
+                       "declaring others dead"
+                     : "cluster: this node is no longer isolated");
+        return;
+    case CONTROL_MINORITY:
+        log_line(n->on ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, n->on
+                     ? "cluster: no majority of the ring is reachable; quorum keys are refused "
+                       "and no node is replaced or added; use \"magpiectl forget\" for "
+                       "permanently lost nodes"
+                     : "cluster: a majority of the ring is reachable again");
+        return;
+    case CONTROL_OUTAGE:
+        log_line(LOG_LEVEL_WARNING, "cluster: not all nodes are back with the same ring; serving "
+                 "the available replicas, which may lack later writes");
+        return;
+    case CONTROL_STRANGER:
+        log_line(LOG_LEVEL_WARNING,
+                 "cluster: packet from %s belongs to another cluster or version; ignored",
+                 node_addr_print(&n->addr, place));
+        return;
+    case CONTROL_BAD:
+        log_line(LOG_LEVEL_WARNING, "cluster: packet from %s is malformed; ignored",
+                 node_addr_print(&n->addr, place));
+        return;
+    case CONTROL_SEALED:
+        log_line(LOG_LEVEL_WARNING, "cluster: packet from %s %s; ignored",
+                 node_addr_print(&n->addr, place), seal_text(n, seal));
+        return;
+    case CONTROL_KEYS:
+        log_line(LOG_LEVEL_INFO, "cluster: keys changed%s; encrypting with key %016llx",
+                 n->on ? " by another node" : "", (unsigned long long)n->key);
+        return;
+    }
+}
+
+/* Returns the replaced member that died last, or NULL. */
+static const struct view_node *
+dead_latest(const struct view *v)
+{
+    const struct view_node *latest = NULL;
+
+    for (uint16_t i = 0; i < v->count; i++) {
+        if (view_node_is_replaced(&v->node[i]) && (!latest || v->node[i].since > latest->since)) {
+            latest = &v->node[i];
+        }
+    }
+    return latest;
+}
+
+void
+cluster_log_dead_members(struct cluster_log_dead *last, const struct view *v, usec_t now)
+{
+    char name[NAME_MAX_BYTES];
+    const struct view_node *n;
+    unsigned count;
+    bool due = last->count > 0 && now >= last->at + DEAD_EVERY;
+
+    if (v->number == last->view && !due) {
+        return;
+    }
+    last->view = v->number;
+    count = view_dead_count(v);
+    if (count == last->count && v->ring_digest == last->ring_digest && !due) {
+        return;
+    }
+    n = dead_latest(v);
+    if (n) {
+        log_line(LOG_LEVEL_WARNING,
+                 "cluster: %u of %u members dead, %s for %lld s; the cache is smaller, start the "
+                 "node or run magpiectl forget", count, v->count, member_name(&n->info, name),
+                 (long long)((now - n->since) / USEC_PER_SEC));
+    } else if (count == 0 && last->count > 0) {
+        log_line(LOG_LEVEL_NOTICE, "cluster: no dead members remain");
+    }
+    *last = (struct cluster_log_dead){ v->number, v->ring_digest, n ? count : 0, now };
+}
+
+/* Words of "watch sysevents". */
+static const char *
+member_event(int change)
+{
+    static const char *const word[] = {
+        [SWIM_JOINED] = "joined",       [SWIM_CHANGED] = "changed",
+        [SWIM_SUSPECTED] = "suspected", [SWIM_REFUTED] = "refuted",
+        [SWIM_DIED] = "died",           [SWIM_RETURNED] = "returned",
+        [SWIM_LEFT] = "left",           [SWIM_FORGOTTEN] = "forgotten",
+        [SWIM_ACCUSED] = "accused",     [SWIM_CONFLICT] = "conflict",
+        [SWIM_REFUSED] = "refused",     [SWIM_REPORTED] = "reported",
+    };
+
+    return word[change];
+}
+
+void
+cluster_log_tell(const struct watch_from *f, const struct control_note *n)
+{
+    char client[CLUSTER_NAME_MAX];
+
+    if (n->kind == CONTROL_MEMBER) {
+        watch_member(f, member_event(n->change), n->info.id,
+                     cluster_name_print(n->info.host, n->info.client_port, client));
+    } else if (n->kind == CONTROL_RING && n->op.kind != RING_OP_PLACEMENT) {
+        watch_place(f, n->op.kind == RING_OP_MEMBER ? cluster_place_text(n->op.state) : "removed",
+                    n->op.node);
+    }
+}

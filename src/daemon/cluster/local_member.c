@@ -1,0 +1,104 @@
+#include "daemon/cluster/local_member.h"
+#include "base/clock.h"
+#include "base/hash.h"
+#include "daemon/peer/node_addr.h"
+#include "daemon/peer/cluster_sockets.h"
+#include "daemon/cluster/seeds.h"
+#include "vocab/settings.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define ADDRESS_WAIT USEC_PER_SEC /* for the names of seeds */
+
+/* Our address on the way to a seed, to one elsewhere if there is any. */
+static bool
+address_by_seeds(const struct local_member_config *c, struct cluster_addr *ret)
+{
+    struct cluster_addr addr[SEEDS_MAX];
+    bool news, found = false;
+    size_t count;
+
+    if (c->seeds == NULL) {
+        return false;
+    }
+    seeds_wait(c->seeds, ADDRESS_WAIT);
+    count = seeds_get(c->seeds, addr, &news);
+    for (size_t i = 0; i < count; i++) {
+        struct cluster_addr a;
+
+        if ((!found || node_addr_is_loopback(ret)) && node_addr_towards(&addr[i], &a)) {
+            *ret = a;
+            found = true;
+        }
+    }
+    return found;
+}
+
+/* How others reach us. */
+static struct cluster_addr
+address_find(const struct local_member_config *c)
+{
+    struct cluster_addr a;
+
+    if (!node_addr_parse_ip(c->settings->net.host, &a) && !cluster_sockets_address(c->places, &a) &&
+        !address_by_seeds(c, &a) && !node_addr_outward(&a)) {
+        (void)node_addr_parse_ip("127.0.0.1", &a);
+    }
+    a.port = (uint16_t)c->places->port;
+    return a;
+}
+
+/* Names that travel between nodes and into lists are plain. */
+static err_t
+name_check(const char *what, const char *name, size_t max, struct err_detail *d)
+{
+    if (strlen(name) > max) {
+        return err_set(d, ERR_RANGE, "%s is longer than %zu characters", what, max);
+    }
+    for (const char *p = name; *p != '\0'; p++) {
+        if (*p <= ' ' || *p > '~' || *p == '|') {
+            return err_set(d, ERR_INVALID, "%s contains an invalid character", what);
+        }
+    }
+    return ERR_OK;
+}
+
+/* The same for a node that is started again, and 0 for nobody. */
+static node_id
+self_id(const struct settings *s, const struct member_info *self)
+{
+    const char *name = s->process.node_id;
+    char text[CLUSTER_HOST_MAX + 16];
+    node_id id;
+
+    if (name[0] == '\0') {
+        snprintf(text, sizeof text, "%s:%u", self->host, self->client_port);
+        name = text;
+    }
+    id = hash_bytes(name, strlen(name));
+    return id != 0 ? id : 1;
+}
+
+err_t
+local_member_make(const struct local_member_config *config, struct member_info *ret, struct err_detail *d)
+{
+    const struct settings *s = config->settings;
+    err_t e = name_check("host", s->net.host, CLUSTER_HOST_MAX, d);
+    char text[NODE_ADDR_TEXT_MAX];
+
+    if (!e) {
+        e = name_check("zone", s->cluster.zone, CLUSTER_ZONE_MAX, d);
+    }
+    if (e) {
+        return e;
+    }
+    ret->addr = address_find(config);
+    snprintf(ret->host, sizeof ret->host, "%.63s",
+             s->net.host[0] != '\0' ? s->net.host : node_addr_print_ip(&ret->addr, text));
+    ret->client_port = (uint16_t)config->client_port;
+    ret->workers = (uint16_t)s->net.threads;
+    ret->nonce = (uint64_t)clock_now();
+    ret->id = self_id(s, ret);
+    return ERR_OK;
+}

@@ -1,0 +1,71 @@
+#include "daemon/cluster/view_reclaim.h"
+#include "cluster/view.h"
+#include "node/node.h"
+#include "node/worker.h"
+
+#include <stdlib.h>
+
+/* A view that a worker may still have. */
+struct old_view {
+    struct view     *view;
+    struct old_view *next;
+};
+
+void
+view_reclaim_sweep(struct view_reclaim *all)
+{
+    const struct node *n = all->node;
+    uint64_t seen = UINT64_MAX;
+
+    if (all->newest == NULL || all->newest->next == NULL) {
+        return;
+    }
+    for (unsigned i = 0; i < n->worker_count; i++) {
+        uint64_t one = atomic_load_explicit(&n->workers[i]->view_seen, memory_order_acquire);
+
+        seen = one < seen ? one : seen;
+    }
+    if (atomic_load_explicit(&n->upkeep_seen, memory_order_acquire) < seen) {
+        seen = atomic_load_explicit(&n->upkeep_seen, memory_order_acquire);
+    }
+    for (struct old_view **at = &all->newest->next; *at != NULL;) {
+        struct old_view *old = *at;
+
+        if (old->view->number < seen) {
+            *at = old->next;
+            view_free(old->view);
+            free(old);
+        } else {
+            at = &old->next;
+        }
+    }
+}
+
+void
+view_reclaim_publish(struct view_reclaim *all, struct view *v)
+{
+    struct old_view *o = malloc(sizeof *o);
+
+    if (o == NULL) {
+        /* Control has no other one, so it must live on; without a place in the list it is never
+         * freed, which is better than workers without it. */
+        metric_add(&all->node->shared, M_MALLOC_FAILS, 1);
+    } else {
+        *o = (struct old_view){ .view = v, .next = all->newest };
+        all->newest = o;
+    }
+    atomic_store_explicit(&all->node->view, v, memory_order_release);
+    view_reclaim_sweep(all);
+}
+
+void
+view_reclaim_free(struct view_reclaim *all)
+{
+    while (all->newest != NULL) {
+        struct old_view *o = all->newest;
+
+        all->newest = o->next;
+        view_free(o->view);
+        free(o);
+    }
+}

@@ -1,0 +1,518 @@
+#define _GNU_SOURCE /* pthread_setname_np() */
+#include "daemon/http/http.h"
+#include "admin/admin.h"
+#include "base/log.h"
+#include "base/num.h"
+#include "daemon/client/sockaddr_conv.h"
+#include "daemon/http/http_backend.h"
+#include "daemon/http/http_auth.h"
+#include "daemon/http/http_listener.h"
+#include "daemon/http/http_stream.h"
+#include "daemon/client/internal_client.h"
+#include "node/guesses.h"
+#include "node/node.h"
+#include "store/store.h"
+
+#include <errno.h>
+#include <microhttpd.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#define HTTP_HEAD_MAX       32768u /* bytes of a request without its body */
+/* Connections.  More than ever come, see http_conns.h: libmicrohttpd 0.9.75 locks itself up at its
+ * limit. */
+#define HTTP_LIBRARY_MAX    1000000u
+#define HTTP_BLOCK          16384u /* bytes of events sent at once, at most */
+#define HTTP_STREAM_SILENCE 60     /* seconds that a stream may not take what it is sent */
+
+struct http {
+    struct http_config config;
+    struct admin admin;
+    struct internal_client inlet;
+    struct http_backend door;
+    size_t body_max; /* bytes */
+    int stop;        /* readable when all is to end */
+    _Atomic int streams;
+    struct http_listener port;
+    struct guesses guesses; /* of the token */
+    struct MHD_Daemon *server;
+    char client[ADDR_HOST_MAX + 16];
+};
+
+/* One request while it is being read. */
+struct visit {
+    struct buf body;
+    bool begun;
+    bool known;  /* he has logged in */
+    bool barred; /* he has guessed too often: his token is not looked at */
+    char target[]; /* path and query, as they were sent */
+};
+
+static void
+http_allow_silence(struct MHD_Connection *connection, unsigned seconds)
+{
+    (void)MHD_set_connection_option(connection, MHD_CONNECTION_OPTION_TIMEOUT, seconds);
+}
+
+/* -- answering --------------------------------------------------------------------------------- */
+
+static void
+http_add_headers(struct MHD_Response *m, const struct admin_response *r)
+{
+    if (r->status != 304) {
+        (void)MHD_add_response_header(m, "Content-Type", r->type);
+    }
+    if (r->etag[0] != '\0') {
+        (void)MHD_add_response_header(m, "ETag", r->etag);
+    }
+    if (r->varies) {
+        (void)MHD_add_response_header(m, "Vary", "Accept");
+    }
+    if (r->allow != NULL) {
+        (void)MHD_add_response_header(m, "Allow", r->allow);
+    }
+    if (r->policy != NULL) {
+        (void)MHD_add_response_header(m, "Content-Security-Policy", r->policy);
+        (void)MHD_add_response_header(m, "Referrer-Policy", "no-referrer");
+    }
+    if (r->status == 401 && r->basic) {
+        (void)MHD_add_response_header(m, "WWW-Authenticate",
+                                      "Basic realm=\"Magpie\", charset=\"UTF-8\"");
+    }
+    if (r->status == 401) {
+        (void)MHD_add_response_header(m, "WWW-Authenticate", "Bearer");
+    }
+    (void)MHD_add_response_header(m, "Cache-Control", "no-cache");
+    (void)MHD_add_response_header(m, "X-Content-Type-Options", "nosniff");
+}
+
+/* Sends a response and frees its body. */
+static enum MHD_Result
+http_reply(struct MHD_Connection *connection, struct admin_response *r)
+{
+    bool has_body = r->body.len > 0;
+    struct MHD_Response *m =
+        MHD_create_response_from_buffer(r->body.len, has_body ? r->body.ptr : "",
+                                        has_body ? MHD_RESPMEM_MUST_FREE : MHD_RESPMEM_PERSISTENT);
+    enum MHD_Result result;
+
+    if (!has_body || m == NULL) {
+        buf_free(&r->body);
+    }
+    if (m == NULL) {
+        return MHD_NO;
+    }
+    http_add_headers(m, r);
+    result = MHD_queue_response(connection, r->status, m);
+    MHD_destroy_response(m);
+    return result;
+}
+
+/* -- events ------------------------------------------------------------------------------------ */
+
+struct show {
+    struct http *http;
+    struct http_stream *stream;
+};
+
+static ssize_t
+http_on_read(void *arg, uint64_t at, char *out, size_t max)
+{
+    size_t n = http_stream_read(((struct show *)arg)->stream, out, max);
+
+    (void)at;
+    return n > 0 ? (ssize_t)n : MHD_CONTENT_READER_END_OF_STREAM;
+}
+
+static void
+http_on_read_end(void *arg)
+{
+    struct show *show = arg;
+
+    http_stream_close(show->stream);
+    atomic_fetch_sub(&show->http->streams, 1);
+    free(show);
+}
+
+/* Begins a stream; false: *r says why not. */
+static bool
+http_open_stream(struct http *h, struct MHD_Connection *connection, struct admin_response *r,
+                 struct show **ret)
+{
+    const union MHD_ConnectionInfo *info =
+        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
+    struct show *show = calloc(1, sizeof *show);
+    struct err_detail d = { "" };
+    err_t e;
+
+    if (show == NULL || info == NULL) {
+        free(show);
+        admin_refuse(r, 500, "out of memory");
+        return false;
+    }
+    if (atomic_fetch_add(&h->streams, 1) >= HTTP_STREAMS_MAX) {
+        atomic_fetch_sub(&h->streams, 1);
+        free(show);
+        admin_refuse(r, 503, "%d others are shown events, which is the most", HTTP_STREAMS_MAX);
+        return false;
+    }
+    show->http = h;
+    e = http_stream_open(&h->admin, r, &h->door, info->connect_fd, h->stop, &show->stream, &d);
+    if (e) {
+        http_on_read_end(show);
+        admin_refuse(r, 503, "%s", d.text);
+        return false;
+    }
+    *ret = show;
+    return true;
+}
+
+static enum MHD_Result
+http_show(struct http *h, struct MHD_Connection *connection, struct admin_response *r)
+{
+    struct MHD_Response *m;
+    struct show *show;
+    enum MHD_Result result;
+
+    if (!http_open_stream(h, connection, r, &show)) {
+        return http_reply(connection, r);
+    }
+    m = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, HTTP_BLOCK, http_on_read, show,
+                                          http_on_read_end);
+    if (m == NULL) {
+        http_on_read_end(show);
+        return MHD_NO;
+    }
+    http_allow_silence(connection, HTTP_STREAM_SILENCE);
+    http_add_headers(m, r);
+    result = MHD_queue_response(connection, r->status, m);
+    MHD_destroy_response(m);
+    return result;
+}
+
+/* -- requests ---------------------------------------------------------------------------------- */
+
+static struct slice
+slice_of_text(const char *text)
+{
+    return slice_of(text != NULL ? text : "", text != NULL ? strlen(text) : 0);
+}
+
+/* True for a client on this machine. */
+static bool
+http_is_local(struct MHD_Connection *connection)
+{
+    const union MHD_ConnectionInfo *fd =
+        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
+    struct conn_row row = { .peer = http_listener_from(connection) };
+    struct sockaddr_storage to = { .ss_family = AF_UNSPEC };
+    socklen_t len = sizeof to;
+
+    if (fd != NULL && getsockname(fd->connect_fd, (struct sockaddr *)&to, &len) == 0) {
+        row.local = sockaddr_conv_of(&to);
+    }
+    return conn_is_local(&row);
+}
+
+static void
+http_read_head(struct MHD_Connection *connection, const char *method, const struct visit *v,
+               struct admin_request *ret)
+{
+    *ret = (struct admin_request){
+        .method = slice_of_text(method),
+        .target = slice_of_text(v->target),
+        .body = slice_of(v->body.ptr, v->body.len),
+        .local = http_is_local(connection),
+        .known = v->known,
+        .now = clock_wall(),
+    };
+    for (int i = 0; i < ADMIN_HEADERS; i++) {
+        ret->header[i] = slice_of_text(MHD_lookup_connection_value(
+            connection, MHD_HEADER_KIND, admin_header_name((enum admin_header)i)));
+    }
+    if (v->barred) {
+        ret->header[ADMIN_AUTHORIZATION] = (struct slice){ 0 };
+    }
+}
+
+/* The head is there: refuses at once what would be refused anyway; no body is sent in vain. */
+static enum MHD_Result
+http_begin(struct http *h, struct MHD_Connection *connection, const struct admin_request *q,
+           bool is_barred)
+{
+    const struct settings *s = h->config.node->settings;
+    struct admin_response r = { 0 };
+    struct slice length = slice_of_text(
+        MHD_lookup_connection_value(connection, MHD_HEADER_KIND, MHD_HTTP_HEADER_CONTENT_LENGTH));
+    uint64_t len = 0;
+
+    if (!admin_admits(&h->admin, q, &r)) {
+        if (r.status == 401 && is_barred) {
+            admin_refuse(&r, 429, "too many wrong tokens from this address, wait a minute");
+        } else if (r.status == 401 && h->admin.token[0] != '\0' &&
+                   q->header[ADMIN_AUTHORIZATION].len > 0) {
+            struct conn_addr from = http_listener_from(connection);
+
+            guesses_add(&h->guesses, &from, SETTINGS_LIVE(s->auth.failed_logins), clock_now());
+        }
+        return http_reply(connection, &r);
+    }
+    if (length.len > 0 && num_parse_u64(length, &len) && len > h->body_max) {
+        admin_refuse(&r, 413, "a body has at most %zu bytes (item_size_max)", h->body_max);
+        return http_reply(connection, &r);
+    }
+    return MHD_YES;
+}
+
+/* True if the request bears name and password of a user: asks the node as he would himself. */
+static bool
+http_login(struct http *h, struct MHD_Connection *connection, const struct admin_request *q)
+{
+    struct conn_addr from = http_listener_from(connection);
+
+    return q->header[ADMIN_AUTHORIZATION].len > 0 &&
+           http_auth_enters(&h->inlet, &from, q->header[ADMIN_AUTHORIZATION]);
+}
+
+/* True if the client has shown too many wrong tokens of late for this one to be looked at. */
+static bool
+http_is_barred(struct http *h, struct MHD_Connection *connection, const struct admin_request *q)
+{
+    const struct settings *s = h->config.node->settings;
+    struct conn_addr from = http_listener_from(connection);
+
+    return h->admin.token[0] != '\0' && q->header[ADMIN_AUTHORIZATION].len > 0 &&
+           !guesses_allow(&h->guesses, &from, SETTINGS_LIVE(s->auth.failed_logins), clock_now());
+}
+
+/* Called for the head, for each piece of the body, and when all is there. */
+static enum MHD_Result
+http_on_request(void *arg, struct MHD_Connection *connection, const char *url, const char *method,
+                const char *version, const char *bytes, size_t *len, void **visit)
+{
+    struct http *h = arg;
+    struct visit *v = *visit;
+    struct admin_request q;
+    struct admin_response r;
+
+    (void)url; /* decoded, so a NUL byte ends it */
+    (void)version;
+    if (v == NULL) {
+        return MHD_NO;
+    }
+    if (v->begun && *len > 0) {
+        bool fits = *len <= h->body_max - v->body.len && buf_add(&v->body, bytes, *len);
+
+        *len = 0;
+        return fits ? MHD_YES : MHD_NO; /* only who did not announce it comes to this */
+    }
+    http_read_head(connection, method, v, &q);
+    if (!v->begun) {
+        v->begun = true;
+        v->known = h->admin.logins && http_login(h, connection, &q);
+        v->barred = http_is_barred(h, connection, &q);
+        http_read_head(connection, method, v, &q);
+        return http_begin(h, connection, &q, v->barred);
+    }
+    http_conns_note(&h->port.crowd, connection, 0);
+    admin_answer(&h->admin, &q, &r);
+    if (r.stream && strcmp(method, "HEAD") != 0) {
+        return http_show(h, connection, &r);
+    }
+    http_conns_note(&h->port.crowd, connection, clock_now());
+    return http_reply(connection, &r);
+}
+
+/* The first word of a request: its target as it was sent, which the library does not keep. */
+static void *
+http_on_target(void *arg, const char *target, struct MHD_Connection *connection)
+{
+    static __thread bool is_named;
+    size_t len = strlen(target) + 1;
+    struct visit *v = calloc(1, sizeof *v + len);
+
+    http_conns_note(&((struct http *)arg)->port.crowd, connection, clock_now());
+    http_allow_silence(connection, HTTP_SILENCE_MAX);
+    if (!is_named) {
+        is_named = true;
+        (void)pthread_setname_np(pthread_self(), "mp-http");
+    }
+    if (v != NULL) {
+        memcpy(v->target, target, len);
+    }
+    return v;
+}
+
+static void
+http_on_end(void *arg, struct MHD_Connection *connection, void **visit,
+            enum MHD_RequestTerminationCode why)
+{
+    struct visit *v = *visit;
+
+    http_conns_note(&((struct http *)arg)->port.crowd, connection, clock_now());
+    if (why == MHD_REQUEST_TERMINATED_COMPLETED_OK) {
+        http_allow_silence(connection, HTTP_IDLE_MAX);
+    }
+    if (v != NULL) {
+        buf_free(&v->body);
+        free(v);
+        *visit = NULL;
+    }
+}
+
+/* -- up and down ------------------------------------------------------------------------------- */
+
+static void
+http_free(struct http *h)
+{
+    http_listener_close(&h->port);
+    if (h->stop >= 0) {
+        (void)close(h->stop);
+    }
+    free(h);
+}
+
+err_t
+http_open(const struct http_config *config, struct http **ret, struct err_detail *d)
+{
+    const struct settings *s = config->node->settings;
+    struct err_detail why = { "" };
+    struct settings_http place;
+    struct http *h;
+    uint64_t salt = 0;
+    err_t e = settings_http(s, &place, d);
+
+    *ret = NULL;
+    if (e) {
+        return e;
+    }
+    /* A Unix socket lets in whom its file does; a port beside it, that nobody asked for, would let
+     * in all. */
+    if (!place.is_on || (config->client_port == 0 && !s->given[SETTING_http])) {
+        return ERR_OK;
+    }
+    h = calloc(1, sizeof *h);
+    if (h == NULL) {
+        return err_set(d, ERR_NOMEM, "out of memory for HTTP");
+    }
+    h->config = *config;
+    h->stop = eventfd(0, EFD_CLOEXEC);
+    e = h->stop < 0 || getrandom(&salt, sizeof salt, 0) < 0
+            ? err_set(&why, ERR_IO, "eventfd(), getrandom(): %s", strerror(errno))
+            : http_listener_open(&h->port, config->node, config->certs, &place, &why);
+    guesses_init(&h->guesses, salt);
+    if (!e) {
+        *ret = h;
+        return ERR_OK;
+    }
+    http_free(h);
+    if (s->given[SETTING_http]) {
+        return err_set(d, e, "failed to serve HTTP at %.80s (http): %.140s", s->admin.http,
+                       why.text);
+    }
+    log_line(LOG_LEVEL_WARNING,
+             "http: cannot listen on %s: %s; HTTP and the dashboard are disabled",
+             s->admin.http, why.text);
+    return ERR_OK;
+}
+
+void
+http_write_ports(const struct http *h, FILE *out)
+{
+    bool asked = h != NULL && h->config.node->settings->given[SETTING_http];
+
+    for (unsigned i = 0; asked && http_listener_number(&h->port, i) != 0; i++) {
+        fprintf(out, "HTTP: %u\n", http_listener_number(&h->port, i));
+    }
+}
+
+/* What the node itself would say of a value's size. */
+static bool
+http_fits(void *arg, struct slice key, size_t value_len, uint32_t flags)
+{
+    const struct store_spec spec = { .key = key,
+                                     .value_len = (uint32_t)value_len,
+                                     .client_flags = flags };
+
+    return value_len <= UINT32_MAX && store_fits(((const struct node *)arg)->store, &spec);
+}
+
+/* What admin is told of this node. */
+static void
+http_describe(struct http *h)
+{
+    const struct settings *s = h->config.node->settings;
+    const char *host = h->config.host[0] != '\0' ? h->config.host : "127.0.0.1";
+
+    if (h->config.client_port != 0) {
+        snprintf(h->client, sizeof h->client, strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host,
+                 h->config.client_port);
+    }
+    h->admin.door = (struct admin_door){ .ask = http_backend_ask, .arg = &h->door };
+    h->admin.client = h->client;
+    h->admin.host = h->port.host;
+    h->admin.loopback = h->port.is_loopback;
+    h->admin.token = s->admin.http_token;
+    h->admin.logins = h->config.node->auth != NULL;
+    h->admin.clustered = h->config.clustered;
+    h->admin.fits = http_fits;
+    h->admin.fits_arg = h->config.node;
+    h->admin.commands = (enum settings_commands)s->admin.cluster_commands;
+    h->body_max = 2 * (size_t)s->store.item_size_max + HTTP_HEAD_MAX; /* room for escapes */
+}
+
+err_t
+http_start(struct http *h, struct worker_threads *workers, struct err_detail *d)
+{
+    sigset_t all, before;
+
+    if (h == NULL) {
+        return ERR_OK;
+    }
+    http_describe(h);
+    internal_client_open(&h->inlet, h->config.node, h->config.loop, workers);
+    http_backend_init(&h->door, &h->inlet, &h->config.errand);
+    /* Its threads inherit the mask. */
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    h->server = MHD_start_daemon(
+        MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL |
+            MHD_USE_ITC | MHD_USE_NO_LISTEN_SOCKET,
+        0, NULL, NULL, http_on_request, h, MHD_OPTION_CONNECTION_LIMIT,
+        HTTP_LIBRARY_MAX, MHD_OPTION_CONNECTION_TIMEOUT,
+        (unsigned)HTTP_SILENCE_MAX, MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_HEAD_MAX,
+        MHD_OPTION_URI_LOG_CALLBACK, http_on_target, h, MHD_OPTION_NOTIFY_COMPLETED, http_on_end, h,
+        MHD_OPTION_NOTIFY_CONNECTION, http_listener_on_connection, &h->port, MHD_OPTION_END);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    if (h->server == NULL) {
+        return err_set(d, ERR_IO, "cannot start the HTTP threads");
+    }
+    http_listener_start(&h->port, h->config.loop, h->server);
+    log_line(LOG_LEVEL_INFO, "http: listening on port %u%s", http_listener_number(&h->port, 0),
+             h->port.tls != ADDR_TLS_OFF ? " with TLS" : "");
+    return ERR_OK;
+}
+
+void
+http_stop(struct http *h)
+{
+    static const uint64_t one = 1;
+
+    if (h == NULL) {
+        return;
+    }
+    internal_client_close(&h->inlet);
+    (void)!write(h->stop, &one, sizeof one); /* an eventfd takes it */
+    http_listener_close(&h->port);
+    if (h->server != NULL) {
+        MHD_stop_daemon(h->server);
+    }
+    http_tls_proxy_wait(&h->port.relays);
+    http_backend_fini(&h->door);
+    http_free(h);
+}

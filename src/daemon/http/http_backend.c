@@ -1,0 +1,180 @@
+#include "daemon/http/http_backend.h"
+#include "base/num.h"
+#include "daemon/peer/peer_text.h"
+#include "daemon/client/internal_client.h"
+
+/* This node may have to wait for another, which it does not for long. */
+#define HERE_TIMEOUT  (10 * USEC_PER_SEC)
+#define THERE_TIMEOUT (2 * USEC_PER_SEC)
+#define GATHER_MAX    16384u /* bytes: shorter parts leave together */
+
+void
+http_backend_init(struct http_backend *door, struct internal_client *inlet, const struct peer_text *errand)
+{
+    *door = (struct http_backend){ .inlet = inlet, .errand = errand };
+    pthread_mutex_init(&door->lock, NULL);
+}
+
+void
+http_backend_fini(struct http_backend *door)
+{
+    while (door->count > 0) {
+        ask_close(&door->idle[--door->count]);
+    }
+}
+
+err_t
+http_backend_open(struct http_backend *door, const char *place, struct ask *ret, struct err_detail *d)
+{
+    struct channel link = channel_of(-1);
+    err_t e;
+
+    if (place != NULL) {
+        e = peer_text_open(door->errand, place, THERE_TIMEOUT, &link, d);
+        if (!e) {
+            ask_adopt(ret, &link, place, THERE_TIMEOUT);
+        }
+        return e;
+    }
+    e = internal_client_connect(door->inlet, NULL, &link.fd, d);
+    if (!e) {
+        ask_adopt(ret, &link, "this node", HERE_TIMEOUT);
+    }
+    return e;
+}
+
+/* A connection to this node that somebody has used before; false: there is none. */
+static bool
+door_take(struct http_backend *door, struct ask *ret)
+{
+    bool found;
+
+    pthread_mutex_lock(&door->lock);
+    found = door->count > 0;
+    if (found) {
+        *ret = door->idle[--door->count];
+    }
+    pthread_mutex_unlock(&door->lock);
+    return found;
+}
+
+/* Keeps a connection on which nothing is left to be read, or closes it. */
+static void
+door_give(struct http_backend *door, struct ask *a)
+{
+    /* One large value is no reason to hold so much memory for ever. */
+    if (a->in.cap > 16 * GATHER_MAX) {
+        buf_free(&a->in);
+        a->used = 0;
+    }
+    pthread_mutex_lock(&door->lock);
+    if (door->count < HTTP_BACKEND_IDLE) {
+        door->idle[door->count++] = *a;
+        a->link = channel_of(-1);
+        a->in = (struct buf){ 0 };
+    }
+    pthread_mutex_unlock(&door->lock);
+    ask_close(a);
+}
+
+/* Sends all parts in as few pieces as there need be. */
+static err_t
+door_send(struct ask *a, const struct slice *part, size_t parts, struct err_detail *d)
+{
+    struct buf line = { 0 };
+    err_t e = ERR_OK;
+
+    for (size_t i = 0; i < parts && !e; i++) {
+        if (part[i].len <= GATHER_MAX) {
+            e = buf_add(&line, part[i].ptr, part[i].len) ? ERR_OK : ERR_NOMEM;
+            continue;
+        }
+        e = ask_send(a, slice_of(line.ptr, line.len), d);
+        line.len = 0;
+        if (!e) {
+            e = ask_send(a, part[i], d);
+        }
+    }
+    if (!e) {
+        e = ask_send(a, slice_of(line.ptr, line.len), d);
+    }
+    buf_free(&line);
+    return e;
+}
+
+/* The bytes of a value that follow such a line, with their line end; 0: none do. */
+static uint64_t
+value_behind(struct slice line)
+{
+    size_t end = 3;
+    uint64_t len;
+
+    if (line.len <= end || memcmp(line.ptr, "VA ", 3) != 0) {
+        return 0;
+    }
+    while (end < line.len && line.ptr[end] != ' ') {
+        end++;
+    }
+    return num_parse_u64(slice_of(line.ptr + 3, end - 3), &len) ? len + 2 : 0;
+}
+
+static err_t
+door_add(struct buf *ret, struct slice bytes, struct err_detail *d)
+{
+    return buf_add(ret, bytes.ptr, bytes.len) ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory");
+}
+
+static err_t
+door_receive(struct ask *a, struct buf *ret, struct err_detail *d)
+{
+    struct slice line;
+    uint64_t left;
+    bool is_row;
+    err_t e;
+
+    do {
+        e = ask_line(a, &line, d);
+        if (e) {
+            return e;
+        }
+        is_row = line.len > 5 && memcmp(line.ptr, "STAT ", 5) == 0;
+        left = value_behind(line);
+        e = door_add(ret, line, d);
+        if (!e) {
+            e = door_add(ret, SLICE("\r\n"), d);
+        }
+    } while (is_row && !e);
+    while (left > 0 && !e) {
+        e = ask_some(a, left, &line, d);
+        if (!e) {
+            left -= line.len;
+            e = door_add(ret, line, d);
+        }
+    }
+    return e;
+}
+
+err_t
+http_backend_ask(void *arg, const char *place, const struct slice *part, size_t parts, struct buf *ret,
+              struct err_detail *d)
+{
+    struct http_backend *door = arg;
+    struct ask a = { 0 };
+    err_t e = ERR_OK;
+
+    if (place != NULL || !door_take(door, &a)) {
+        e = http_backend_open(door, place, &a, d);
+    }
+    if (!e) {
+        e = door_send(&a, part, parts, d);
+    }
+    if (!e) {
+        e = door_receive(&a, ret, d);
+    }
+    if (!e && place == NULL) {
+        door_give(door, &a);
+    } else {
+        ask_close(&a);
+    }
+    return e;
+}

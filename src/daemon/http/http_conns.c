@@ -1,0 +1,70 @@
+#include "daemon/http/http_conns.h"
+
+#include <string.h>
+#include <sys/socket.h>
+
+void
+http_conns_init(struct http_conns *c)
+{
+    memset(c, 0, sizeof *c);
+    (void)pthread_mutex_init(&c->lock, NULL);
+}
+
+/* The place of that one, or (NULL) a free one; HTTP_CONNECTIONS_MAX: there is none. */
+static unsigned
+crowd_find(const struct http_conns *c, const void *who)
+{
+    unsigned i = 0;
+
+    while (i < HTTP_CONNECTIONS_MAX && c->guest[i].who != who) {
+        i++;
+    }
+    return i;
+}
+
+void
+http_conns_enter(struct http_conns *c, const void *who, int fd, const struct conn_addr *from,
+                 usec_t now)
+{
+    unsigned i;
+
+    (void)pthread_mutex_lock(&c->lock);
+    i = crowd_find(c, NULL);
+    if (i == HTTP_CONNECTIONS_MAX) {
+        i = seats_choose(c->seat, HTTP_CONNECTIONS_MAX);
+        (void)shutdown(i < HTTP_CONNECTIONS_MAX ? c->guest[i].fd : fd, SHUT_RDWR);
+        atomic_fetch_add_explicit(&c->sent_away, 1, memory_order_relaxed);
+    }
+    if (i < HTTP_CONNECTIONS_MAX) {
+        c->guest[i] = (struct http_guest){ .who = who, .fd = fd };
+        c->seat[i].since = now;
+        memcpy(c->seat[i].ip, from->u.ip, sizeof c->seat[i].ip);
+    }
+    (void)pthread_mutex_unlock(&c->lock);
+}
+
+void
+http_conns_note(struct http_conns *c, const void *who, usec_t now)
+{
+    unsigned i;
+
+    (void)pthread_mutex_lock(&c->lock);
+    i = crowd_find(c, who);
+    if (i < HTTP_CONNECTIONS_MAX) {
+        c->seat[i].since = now;
+    }
+    (void)pthread_mutex_unlock(&c->lock);
+}
+
+void
+http_conns_leave(struct http_conns *c, const void *who)
+{
+    unsigned i;
+
+    (void)pthread_mutex_lock(&c->lock);
+    i = crowd_find(c, who);
+    if (i < HTTP_CONNECTIONS_MAX) {
+        c->guest[i].who = NULL;
+    }
+    (void)pthread_mutex_unlock(&c->lock);
+}

@@ -1,0 +1,50 @@
+/*
+ * http_listener.h - where HTTP is served: the addresses, TLS if it is spoken there, and how connections
+ * come to the library that serves them.
+ *
+ * Main thread.
+ */
+#pragma once
+#include "base/err.h"
+#include "daemon/http/http_conns.h"
+#include "daemon/http/http_tls_proxy.h"
+#include "net/addr.h"
+#include "net/listener.h"
+#include "vocab/settings.h"
+#include <microhttpd.h>
+#include <stdbool.h>
+
+#define HTTP_LISTENERS_MAX 4 /* addresses of one name */
+
+struct client_certs;
+struct node;
+
+struct http_listener {
+    struct node       *node;   /* kept */
+    struct client_certs      *certs;  /* kept; NULL: there is no TLS */
+    struct loop       *loop;   /* kept */
+    struct MHD_Daemon *server; /* kept; from http_listener_start() on */
+    enum addr_tls      tls;    /* ADDR_TLS_OFF: plain */
+    char               host[ADDR_HOST_MAX + 1];
+    bool               is_loopback; /* nobody from elsewhere gets here */
+    unsigned           count;
+    struct listener    listener[HTTP_LISTENERS_MAX];
+    struct ev_timer    retry; /* after a shortage of descriptors */
+    struct http_conns  crowd;
+    struct http_relays relays;
+};
+
+/* Binds all addresses of the setting's host.  On failure nothing is open. */
+MUST_CHECK err_t http_listener_open(struct http_listener *p, struct node *n, struct client_certs *certs,
+                                const struct settings_http *place, struct err_detail *d);
+/* The port of its first, second, ... address; 0: it has not so many. */
+unsigned http_listener_number(const struct http_listener *p, unsigned which);
+/* Keeps the crowd: the library's MHD_OPTION_NOTIFY_CONNECTION, with the port. */
+void http_listener_on_connection(void *arg, struct MHD_Connection *connection, void **context,
+                             enum MHD_ConnectionNotificationCode what);
+/* Where a connection comes from.  Any thread. */
+struct conn_addr http_listener_from(struct MHD_Connection *connection);
+/* Begins to accept. */
+void http_listener_start(struct http_listener *p, struct loop *loop, struct MHD_Daemon *server);
+/* Accepts nobody any more.  Twice is fine. */
+void http_listener_close(struct http_listener *p);

@@ -1,0 +1,287 @@
+#define _GNU_SOURCE /* POLLRDHUP */
+#include "daemon/http/http_stream.h"
+#include "daemon/http/http_backend.h"
+#include "vocab/cluster.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define NODES_MAX    64      /* watched at once; events of more are not shown */
+#define LINE_BYTES   4096u   /* bytes; no watcher writes a longer line */
+#define FAILURES_MAX 7       /* attempts to reach a node, in two minutes */
+#define OUT_MAX      262144u /* bytes made before the client is sent some */
+
+enum { POLL_STOP, POLL_CLIENT, POLL_NODES };
+
+/* A node, or one that is gone: its place may be taken by the next. */
+struct watched {
+    struct ask ask;
+    struct buf rest;              /* a line whose end is not there yet */
+    char place[CLUSTER_NAME_MAX]; /* empty: this one */
+    unsigned failures;            /* attempts in a row to reach it */
+    usec_t again_at;              /* no other before */
+};
+
+struct http_stream {
+    struct http_backend *door; /* kept */
+    struct events events;
+    struct buf places; /* of the other nodes, see events_places() */
+    struct buf out;
+    size_t sent; /* bytes of out */
+    usec_t tick_at;
+    bool missing; /* a node could not be reached, and is to be tried again */
+    int client, stop;
+    size_t nodes;
+    struct watched node[NODES_MAX];
+};
+
+/* -- lines ------------------------------------------------------------------------------------- */
+
+/* Makes events of the whole lines that there are; false: the watcher is not to be read any more. */
+static bool
+take_lines(struct http_stream *s, struct watched *w)
+{
+    struct slice rest = slice_of(w->rest.ptr, w->rest.len);
+    const char *end;
+
+    while (rest.len > 0 && (end = memchr(rest.ptr, '\n', rest.len)) != NULL) {
+        size_t len = (size_t)(end - rest.ptr);
+
+        if (!events_line(&s->events, slice_of(rest.ptr, len), &s->out)) {
+            return false;
+        }
+        rest = slice_from(rest, len + 1);
+    }
+    buf_shift(&w->rest, w->rest.len - rest.len);
+    return rest.len <= LINE_BYTES;
+}
+
+/* Something can be read. */
+static bool
+read_node(struct http_stream *s, struct watched *w)
+{
+    struct err_detail ignored;
+    struct slice bytes;
+
+    return ask_some(&w->ask, OUT_MAX, &bytes, &ignored) == ERR_OK &&
+           buf_add(&w->rest, bytes.ptr, bytes.len) && take_lines(s, w);
+}
+
+/* -- opening ----------------------------------------------------------------------------------- */
+
+static void
+watch_end(struct watched *w)
+{
+    ask_close(&w->ask);
+    buf_free(&w->rest);
+}
+
+/* Connects to a node and has it show what happens; place is empty for this one. */
+static err_t
+watch_begin(struct http_stream *s, struct watched *w, const char *place, struct err_detail *d)
+{
+    const char *command = events_command(&s->events, place[0] == '\0');
+    struct slice line;
+    err_t e;
+
+    snprintf(w->place, sizeof w->place, "%s", place);
+    e = http_backend_open(s->door, place[0] == '\0' ? NULL : w->place, &w->ask, d);
+    if (!e) {
+        e = ask_send(&w->ask, slice_of(command, strlen(command)), d);
+    }
+    if (!e) {
+        e = ask_line(&w->ask, &line, d);
+    }
+    if (!e && !slice_is(line, "OK")) {
+        e = err_set(d, ERR_DENIED, "the node says: %.*s", (int)(line.len < 100 ? line.len : 100),
+                    line.ptr);
+    }
+    /* What came with that line would make no socket readable any more. */
+    if (!e && ask_has_more(&w->ask) && !read_node(s, w)) {
+        e = err_set(d, ERR_IO, "the watcher ended at once");
+    }
+    if (e) {
+        watch_end(w);
+    }
+    return e;
+}
+
+/* The place of the watcher of a node, which may have one already; NULL: there is no room. */
+static struct watched *
+watch_slot(struct http_stream *s, const char *place)
+{
+    struct watched *free_one = NULL;
+
+    for (size_t i = 1; i < s->nodes; i++) {
+        struct watched *w = &s->node[i];
+
+        if (strcmp(w->place, place) == 0) {
+            return w;
+        }
+        if (w->ask.link.fd < 0 && (free_one == NULL || w->failures == 0)) {
+            free_one = w;
+        }
+    }
+    if (free_one == NULL && s->nodes < NODES_MAX) {
+        free_one = &s->node[s->nodes++];
+        free_one->ask.link = channel_of(-1);
+    }
+    if (free_one != NULL) {
+        free_one->failures = 0;
+        free_one->again_at = 0;
+    }
+    return free_one;
+}
+
+/*
+ * Watches a node, if it is not watched.  While one is tried nothing is shown, so each attempt waits
+ * twice as long as the one before, and after some there is none.
+ */
+static void
+watch_try(struct http_stream *s, const char *place)
+{
+    struct watched *w = watch_slot(s, place);
+    struct err_detail ignored;
+
+    if (w == NULL || w->ask.link.fd >= 0 || w->failures == FAILURES_MAX) {
+        return;
+    }
+    if (clock_now() >= w->again_at) {
+        if (watch_begin(s, w, place, &ignored) == ERR_OK) {
+            w->failures = 0;
+            return;
+        }
+        w->again_at = clock_now() + (EVENTS_PACE << w->failures);
+        w->failures++;
+    }
+    s->missing = s->missing || w->failures < FAILURES_MAX;
+}
+
+/*
+ * Watches the other nodes, as far as they are there: that one tells nothing is no reason to end.
+ * False: no memory, or this node does not say who they are.
+ */
+static bool
+watch_others(struct http_stream *s)
+{
+    for (size_t i = 1; i < s->nodes && s->events.joined; i++) {
+        s->node[i].failures = 0; /* it may be the one that has come */
+        s->node[i].again_at = 0;
+    }
+    s->events.joined = false;
+    s->missing = false;
+    if (!events_places(&s->events, &s->places)) {
+        return false;
+    }
+    for (size_t at = 0; at < s->places.len; at += strlen(s->places.ptr + at) + 1) {
+        watch_try(s, s->places.ptr + at);
+    }
+    return true;
+}
+
+err_t
+http_stream_open(const struct admin *a, const struct admin_response *response,
+                 struct http_backend *door, int client, int stop, struct http_stream **ret,
+                 struct err_detail *d)
+{
+    struct http_stream *s = calloc(1, sizeof *s);
+    err_t e;
+
+    if (s == NULL) {
+        return err_set(d, ERR_NOMEM, "out of memory");
+    }
+    s->door = door;
+    s->client = client;
+    s->stop = stop;
+    events_init(&s->events, a, response);
+    s->nodes = 1;
+    e = watch_begin(s, &s->node[0], "", d);
+    if (!e && (!watch_others(s) || !buf_printf(&s->out, "retry: 2000\n\n"))) {
+        e = err_set(d, ERR_NOMEM, "cannot list the other nodes");
+    }
+    if (e) {
+        http_stream_close(s);
+        return e;
+    }
+    *ret = s;
+    return ERR_OK;
+}
+
+void
+http_stream_close(struct http_stream *s)
+{
+    if (s == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < s->nodes; i++) {
+        watch_end(&s->node[i]);
+    }
+    buf_free(&s->places);
+    buf_free(&s->out);
+    free(s);
+}
+
+/* -- reading ----------------------------------------------------------------------------------- */
+
+/* TLS has read what the socket does not show any more. */
+static bool
+has_more(const struct watched *w)
+{
+    return w->ask.link.fd >= 0 && ask_has_more(&w->ask);
+}
+
+/* Waits for lines, or until the next tick; false: the stream is over. */
+static bool
+wait_for_more(struct http_stream *s)
+{
+    struct pollfd poller[POLL_NODES + NODES_MAX];
+    usec_t now = clock_now();
+    int patience = (int)((s->tick_at - now) / USEC_PER_MSEC) + 1;
+
+    if (now >= s->tick_at) {
+        s->tick_at = now + EVENTS_PACE;
+        return ((!s->events.joined && !s->missing) || watch_others(s)) &&
+               events_tick(&s->events, &s->out);
+    }
+    poller[POLL_STOP] = (struct pollfd){ .fd = s->stop, .events = POLLIN };
+    poller[POLL_CLIENT] = (struct pollfd){ .fd = s->client, .events = POLLRDHUP };
+    for (size_t i = 0; i < s->nodes; i++) {
+        poller[POLL_NODES + i] = (struct pollfd){ .fd = s->node[i].ask.link.fd, .events = POLLIN };
+        patience = has_more(&s->node[i]) ? 0 : patience;
+    }
+    if (poll(poller, POLL_NODES + s->nodes, patience) < 0) {
+        return true;
+    }
+    if (poller[POLL_STOP].revents != 0 || poller[POLL_CLIENT].revents != 0) {
+        return false;
+    }
+    for (size_t i = 0; i < s->nodes; i++) {
+        struct watched *w = &s->node[i];
+
+        if ((poller[POLL_NODES + i].revents != 0 || has_more(w)) && !read_node(s, w)) {
+            watch_end(w);
+            s->missing = true;
+        }
+    }
+    return s->node[0].ask.link.fd >= 0;
+}
+
+size_t
+http_stream_read(struct http_stream *s, char *out, size_t max)
+{
+    size_t len;
+
+    if (s->sent == s->out.len) {
+        s->sent = s->out.len = 0;
+    }
+    while (s->out.len == 0) {
+        if (!wait_for_more(s)) {
+            return 0;
+        }
+    }
+    len = s->out.len - s->sent < max ? s->out.len - s->sent : max;
+    memcpy(out, s->out.ptr + s->sent, len);
+    s->sent += len;
+    return len;
+}

@@ -1,0 +1,140 @@
+#define _GNU_SOURCE /* pthread_setname_np() */
+#include "daemon/maintenance.h"
+#include "base/clock.h"
+#include "base/panic.h"
+#include "daemon/os/thread.h"
+#include "daemon/client/worker_threads.h"
+#include "node/journal.h"
+#include "node/node.h"
+#include "node/strays.h"
+#include "node/watch.h"
+#include "store/store.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+
+#define UPKEEP_BUDGET    1000u               /* items a tick looks at */
+#define UPKEEP_SLEEP_MAX USEC_PER_SEC
+#define UPKEEP_SLEEP_MIN ((usec_t)100)       /* a busy store must not own a processor */
+
+struct maintenance {
+    struct node      *node;
+    struct worker_threads   *workers;
+    struct store_ctx *ctx;
+    struct strays_walk strays;
+    uint64_t          swept; /* as workers were told last */
+    struct thread_worker thread;
+};
+
+/* Looks for records that belong to other nodes since the ring changed; true if there is more. */
+static bool
+maintenance_strays(struct maintenance *u)
+{
+    struct node *n = u->node;
+    const struct view *v = atomic_load_explicit(&n->view, memory_order_acquire);
+
+    if (v == NULL) {
+        return false;
+    }
+    if (atomic_exchange_explicit(&n->upkeep_seen, v->number, memory_order_release) != v->number) {
+        worker_threads_wake(u->workers, 1); /* which tells main */
+    }
+    if (strays_step(n, v, u->ctx, &u->strays, UPKEEP_BUDGET)) {
+        return true;
+    }
+    if (atomic_load_explicit(&n->swept, memory_order_relaxed) != u->swept) {
+        u->swept = atomic_load_explicit(&n->swept, memory_order_relaxed);
+        worker_threads_wake(u->workers, 1);
+    }
+    return false;
+}
+
+/* One step of work, and what watchers are to know of it; how long to sleep. */
+static usec_t
+maintenance_step(struct maintenance *u)
+{
+    struct node *n = u->node;
+    struct watch_from from = { n->watches, &n->upkeep, node_time(n, clock_now()) };
+    usec_t sleep;
+
+    store_turn(u->ctx, from.now);
+    sleep = store_tick(u->ctx, UPKEEP_BUDGET);
+    if (maintenance_strays(u)) {
+        sleep = 0;
+    }
+    if (n->journal != NULL) {
+        journal_put_gone(n->journal, n->worker_count, u->ctx);
+    }
+    if (watches_streams(n->watches) != 0) {
+        watch_store_events(&from, u->ctx);
+        worker_threads_wake(u->workers, watches_take_ready(n->watches));
+    }
+    return sleep < UPKEEP_SLEEP_MIN ? UPKEEP_SLEEP_MIN
+                                    : sleep > UPKEEP_SLEEP_MAX ? UPKEEP_SLEEP_MAX : sleep;
+}
+
+static void *
+maintenance_main(void *arg)
+{
+    struct maintenance *u = arg;
+
+    (void)pthread_setname_np(pthread_self(), "mp-upkeep");
+    panic_thread_start();
+    pthread_mutex_lock(&u->thread.lock);
+    while (!u->thread.stop) {
+        usec_t sleep;
+
+        u->thread.woken = false;
+        pthread_mutex_unlock(&u->thread.lock);
+        sleep = maintenance_step(u);
+        pthread_mutex_lock(&u->thread.lock);
+        if (!u->thread.stop && !u->thread.woken) {
+            thread_cond_wait(&u->thread.changed, &u->thread.lock, sleep);
+        }
+    }
+    pthread_mutex_unlock(&u->thread.lock);
+    panic_thread_stop();
+    return NULL;
+}
+
+err_t
+maintenance_start(struct node *n, struct worker_threads *workers, struct maintenance **ret, struct err_detail *d)
+{
+    struct maintenance *u = calloc(1, sizeof *u);
+
+    if (u == NULL) {
+        return err_set(d, ERR_NOMEM, "out of memory for the maintenance thread");
+    }
+    u->node = n;
+    u->workers = workers;
+    u->ctx = store_ctx_new(n->store, &n->upkeep);
+    if (u->ctx == NULL || !thread_worker_start(&u->thread, maintenance_main, u)) {
+        if (u->ctx != NULL) {
+            store_ctx_free(u->ctx);
+        }
+        free(u);
+        return err_set(d, ERR_NOMEM, "cannot start the maintenance thread");
+    }
+    *ret = u;
+    return ERR_OK;
+}
+
+void
+maintenance_wake(struct maintenance *u)
+{
+    if (u == NULL) {
+        return;
+    }
+    thread_worker_wake(&u->thread);
+}
+
+void
+maintenance_stop(struct maintenance *u)
+{
+    if (u == NULL) {
+        return;
+    }
+    thread_worker_stop(&u->thread);
+    store_ctx_free(u->ctx);
+    free(u);
+}

@@ -1,0 +1,101 @@
+#include "daemon/os/startup.h"
+#include "base/log.h"
+#include "daemon/os/logger.h"
+#include "daemon/os/config_paths.h"
+#include "daemon/os/process.h"
+#include "daemon/os/sandbox.h"
+#include "daemon/os/startup_warnings.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+int
+startup_fail(const struct err_detail *d, int code)
+{
+    log_line(LOG_LEVEL_ERROR, "%s", d->text);
+    if (logger_has_file()) {
+        fprintf(stderr, "magpied: %s\n", d->text);
+    }
+    return code;
+}
+
+int
+startup_prepare(struct startup *st, size_t reserved)
+{
+    const struct settings *s = st->settings;
+    struct err_detail d = { "" };
+    err_t e;
+
+    e = privileges_find(s->process.user, &st->privileges, &d);
+    if (e) {
+        return startup_fail(&d, e == ERR_UNKNOWN ? EX_NOUSER : EX_USAGE);
+    }
+    if (s->process.core_dumps && process_limit_core(&d)) {
+        return startup_fail(&d, EX_OSERR);
+    }
+    if (process_limit_files((size_t)s->net.max_connections, reserved, &d)) {
+        return startup_fail(&d, EX_OSERR);
+    }
+    if (s->process.daemonize &&
+        (config_paths_complete(st->settings, &d) || process_daemonize(&st->ready, &d))) {
+        return startup_fail(&d, EX_OSERR);
+    }
+    signal(SIGPIPE, SIG_IGN);
+    signal(SIGXFSZ, SIG_IGN); /* a file that may not grow is one that cannot be written */
+    if (logger_open(&s->log, st->privileges.change ? st->privileges.uid : (uid_t)-1,
+                     st->privileges.gid, &d)) {
+        return startup_fail(&d, EX_CANTCREAT);
+    }
+    startup_warnings_of_settings(s);
+    return 0;
+}
+
+int
+startup_finish_as_root(struct startup *st)
+{
+    const struct settings *s = st->settings;
+    const struct privileges *p = &st->privileges;
+    struct err_detail d = { "" };
+
+    if (s->process.lock_memory && process_lock_memory(&d)) {
+        log_line(LOG_LEVEL_WARNING, "warning: %s", d.text);
+    }
+    if (s->process.pid_file[0] != '\0' &&
+        process_write_pid(s->process.pid_file, p->change ? p->uid : (uid_t)-1, &d)) {
+        return startup_fail(&d, EX_OSERR);
+    }
+    if (p->change && s->net.unix_socket[0] != '\0' &&
+        chown(s->net.unix_socket, p->uid, p->gid) < 0) {
+        err_set(&d, ERR_DENIED, "failed to change the owner of the UNIX socket to user %u",
+                (unsigned)p->uid);
+        return startup_fail(&d, EX_OSERR);
+    }
+    return 0;
+}
+
+int
+startup_confine(struct startup *st)
+{
+    const struct settings_process *s = &st->settings->process;
+    struct err_detail d = { "" };
+
+    if (privileges_drop(&st->privileges, &d) || privileges_seal(s->core_dumps, &d)) {
+        return startup_fail(&d, EX_OSERR);
+    }
+    if (s->drop_privileges && sandbox_close(&d)) {
+        log_line(LOG_LEVEL_INFO, "process: %s", d.text);
+    }
+    config_paths_check(st->settings);
+    return logger_start(&d) ? startup_fail(&d, EX_OSERR) : 0;
+}
+
+void
+startup_detach(struct startup *st)
+{
+    const struct settings *s = st->settings;
+
+    process_ready(st->ready, s->admin.verbosity == 0, !s->process.core_dumps);
+    st->ready = -1;
+}

@@ -1,0 +1,26 @@
+/*
+ * startup.h - sets up the process: resource limits, daemon mode, log file, privileges.
+ *
+ * Functions that return int log their error and return an exit code, or 0.  Main thread.
+ */
+#pragma once
+#include "base/err.h"
+#include "daemon/os/privileges.h"
+#include "vocab/settings.h"
+
+struct startup {
+    struct settings  *settings;
+    struct privileges privileges;
+    int               ready; /* descriptor on which the parent of a daemon waits, or -1 */
+};
+
+/* Logs why the start failed, also to standard error.  Returns code. */
+int startup_fail(const struct err_detail *d, int code);
+/* The first step.  reserved: descriptors needed besides those of clients. */
+int startup_prepare(struct startup *st, size_t reserved);
+/* Does the last things that need root: locks memory, writes the pid file, hands over the socket. */
+int startup_finish_as_root(struct startup *st);
+/* Drops privileges, enters the sandbox and starts the log thread. */
+int startup_confine(struct startup *st);
+/* Lets the parent of a daemon exit with success. */
+void startup_detach(struct startup *st);

@@ -1,0 +1,39 @@
+#include "daemon/os/startup_warnings.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "vocab/settings.h"
+
+#define HOUR      3600 /* seconds */
+#define DAY       (24 * HOUR)
+#define DAYS_LEFT 30 /* that are enough for a new certificate, or a third of a short life */
+
+void
+startup_warnings_of_settings(const struct settings *s)
+{
+    const char *text;
+
+    for (unsigned i = 0; (text = settings_doubt(s, i)) != NULL; i++) {
+        log_line(LOG_LEVEL_WARNING, "warning: %s", text);
+    }
+}
+
+void
+startup_warnings_of_certificate(const char *setting, struct tls_life life, struct metrics *m,
+                        enum metric begin, enum metric end)
+{
+    int64_t left = life.ends - clock_wall() / USEC_PER_SEC;
+    int64_t enough = (life.ends - life.begins) / 3;
+
+    metric_set(m, begin, life.begins);
+    metric_set(m, end, life.ends);
+    enough = enough < DAYS_LEFT * DAY ? enough : DAYS_LEFT * DAY;
+    if (life.ends != 0 && left <= 0) {
+        log_line(LOG_LEVEL_WARNING,
+                 "warning: %s: certificate expired %lld days ago; clients that verify it cannot "
+                 "connect", setting, (long long)(-left / DAY));
+    } else if (life.ends != 0 && left <= enough) {
+        log_line(LOG_LEVEL_WARNING, "warning: %s: certificate expires in %lld %s", setting,
+                 (long long)(left / (left < 2 * DAY ? HOUR : DAY)),
+                 left < 2 * DAY ? "hours" : "days");
+    }
+}

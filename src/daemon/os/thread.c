@@ -1,0 +1,73 @@
+#include "daemon/os/thread.h"
+
+#include <signal.h>
+#include <time.h>
+
+bool
+thread_start(pthread_t *id, void *(*run)(void *arg), void *arg)
+{
+    sigset_t all, before;
+    int rc;
+
+    /* A new thread inherits the mask it is made under. */
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    rc = pthread_create(id, NULL, run, arg);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return rc == 0;
+}
+
+void
+thread_cond_init(pthread_cond_t *bed)
+{
+    pthread_condattr_t attr;
+
+    pthread_condattr_init(&attr);
+    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
+    pthread_cond_init(bed, &attr);
+    pthread_condattr_destroy(&attr);
+}
+
+void
+thread_cond_wait(pthread_cond_t *bed, pthread_mutex_t *lock, usec_t time)
+{
+    struct timespec until;
+
+    time = time > 0 ? time : 0;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_nsec += (long)(time % USEC_PER_SEC) * 1000;
+    until.tv_sec += (time_t)(time / USEC_PER_SEC) + until.tv_nsec / 1000000000;
+    until.tv_nsec %= 1000000000;
+    (void)pthread_cond_timedwait(bed, lock, &until);
+}
+
+bool
+thread_worker_start(struct thread_worker *t, void *(*run)(void *arg), void *arg)
+{
+    t->stop = false;
+    t->woken = false;
+    pthread_mutex_init(&t->lock, NULL);
+    thread_cond_init(&t->changed);
+    return thread_start(&t->id, run, arg);
+}
+
+void
+thread_worker_wake(struct thread_worker *t)
+{
+    pthread_mutex_lock(&t->lock);
+    t->woken = true;
+    pthread_cond_signal(&t->changed);
+    pthread_mutex_unlock(&t->lock);
+}
+
+void
+thread_worker_stop(struct thread_worker *t)
+{
+    pthread_mutex_lock(&t->lock);
+    t->stop = true;
+    pthread_cond_signal(&t->changed);
+    pthread_mutex_unlock(&t->lock);
+    pthread_join(t->id, NULL);
+    pthread_cond_destroy(&t->changed);
+    pthread_mutex_destroy(&t->lock);
+}

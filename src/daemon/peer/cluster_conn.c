@@ -1,0 +1,389 @@
+#include "daemon/peer/cluster_conn.h"
+#include "base/secret.h"
+#include "daemon/peer/peer_auth.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+
+#define LENGTH_BYTES 4u          /* in front of a state */
+#define READ_BYTES   (64u << 10)
+#define SYNC_FACTOR  5           /* of patience */
+
+/* -- the end ----------------------------------------------------------------------------------- */
+
+struct channel
+cluster_conn_release(struct cluster_conn *k)
+{
+    struct channel c = k->channel;
+
+    (void)epoll_ctl(k->all->epoll, EPOLL_CTL_DEL, c.fd, NULL);
+    ev_timer_stop(k->all->loop->ev, &k->deadline);
+    k->channel = channel_of(-1);
+    k->events = 0;
+    return c;
+}
+
+void
+cluster_conn_free(struct cluster_conn *k)
+{
+    struct cluster_conns *t = k->all;
+    struct channel c = cluster_conn_release(k);
+
+    if (c.tls != NULL && k->purpose == PEER_SYNC) { /* states by TLS have the key ring */
+        secret_wipe(k->in.ptr, k->in.cap);
+        secret_wipe(k->out.ptr, k->out.cap);
+    }
+    channel_close(&c);
+    if (k->next != NULL) {
+        k->next->prev = k->prev;
+    }
+    if (k->prev != NULL) {
+        k->prev->next = k->next;
+    } else {
+        t->first = k->next;
+    }
+    if (k->calls) {
+        t->out--;
+    } else if (k->leaves) {
+        t->leaving--;
+    } else {
+        t->in--;
+    }
+    t->held -= k->held;
+    buf_free(&k->in);
+    buf_free(&k->out);
+    free(k);
+}
+
+void
+cluster_conn_end(struct cluster_conn *k, enum cluster_conns_end end, int error)
+{
+    struct cluster_conns *t = k->all;
+    struct cluster_conns_result r = {
+        .end = end, .purpose = k->purpose, .addr = k->addr, .id = k->id, .error = error,
+        .hello = k->hello,
+    };
+    char why[PEER_AUTH_TEXT];
+    bool calls = k->calls;
+
+    if (end == CLUSTER_CONNS_UNTRUSTED) {
+        r.why = peer_auth_error_text(t->trust, k->channel.tls, error, why);
+    }
+    cluster_conn_free(k);
+    if (calls) {
+        t->ops->ended(t->arg, &r);
+    }
+}
+
+void
+cluster_conn_break(struct cluster_conn *k, int error)
+{
+    struct cluster_conns *t = k->all;
+    bool untrusted = k->channel.tls != NULL && k->step == CLUSTER_CONN_GREETING;
+    char why[PEER_AUTH_TEXT];
+
+    if (untrusted && !k->calls && error == EPROTO) {
+        t->ops->odd(t->arg, &k->addr, NULL, PEER_WELCOME,
+                    peer_auth_error_text(t->trust, k->channel.tls, error, why));
+    }
+    cluster_conn_end(k, untrusted ? CLUSTER_CONNS_UNTRUSTED : CLUSTER_CONNS_FAILED, error);
+}
+
+static void
+cluster_conn_on_deadline(struct ev_loop *ev, struct ev_timer *w, int events)
+{
+    struct cluster_conn *k = w->data;
+
+    (void)ev;
+    (void)events;
+    cluster_conn_end(k, k->step == CLUSTER_CONN_GREETING ? CLUSTER_CONNS_STRANGER : CLUSTER_CONNS_FAILED, ETIMEDOUT);
+}
+
+void
+cluster_conn_allow(struct cluster_conn *k, usec_t time)
+{
+    struct ev_loop *ev = k->all->loop->ev;
+
+    ev_timer_stop(ev, &k->deadline);
+    ev_timer_init(&k->deadline, cluster_conn_on_deadline, (double)time / (double)USEC_PER_SEC, 0.);
+    k->deadline.data = k;
+    ev_timer_start(ev, &k->deadline);
+}
+
+/* -- what is said ------------------------------------------------------------------------------ */
+
+bool
+cluster_conn_greet(struct cluster_conn *k, enum peer_verdict verdict)
+{
+    struct peer_hello h = k->all->self;
+
+    if (verdict >= PEER_PLAIN) {
+        memset(&h, 0, sizeof h);
+    }
+    h.purpose = k->purpose;
+    h.verdict = verdict;
+    if (!buf_reserve(&k->out, PEER_HELLO)) {
+        return false;
+    }
+    peer_write_hello(&h, k->out.ptr + k->out.len);
+    if (verdict < PEER_PLAIN) {
+        peer_auth_add_proof(k->all->trust, k->channel.tls, k->out.ptr + k->out.len);
+    }
+    k->out.len += PEER_HELLO;
+    return true;
+}
+
+/* Our state behind its length. */
+static bool
+cluster_conn_add_state(struct cluster_conn *k)
+{
+    size_t at = k->out.len;
+    uint32_t len;
+
+    if (!buf_add(&k->out, "\0\0\0\0", LENGTH_BYTES) ||
+        !k->all->ops->state(k->all->arg, k->calls, k->channel.tls != NULL, &k->addr, &k->out)) {
+        return false;
+    }
+    len = (uint32_t)(k->out.len - at - LENGTH_BYTES);
+    for (unsigned i = 0; i < LENGTH_BYTES; i++) {
+        k->out.ptr[at + i] = (char)(len >> 8 * i);
+    }
+    return true;
+}
+
+/* How long the state is that comes, by the bytes in front of it, which are there. */
+static uint32_t
+state_length(const struct cluster_conn *k)
+{
+    uint32_t len = 0;
+
+    for (unsigned i = 0; i < LENGTH_BYTES; i++) {
+        len |= (uint32_t)(unsigned char)k->in.ptr[i] << 8 * i;
+    }
+    return len;
+}
+
+/* The state in what came, or a slice without bytes: it is not whole yet.  False: it never will. */
+static bool
+cluster_conn_state(const struct cluster_conn *k, struct slice *ret)
+{
+    uint32_t len;
+
+    *ret = (struct slice){ NULL, 0 };
+    if (k->in.len < LENGTH_BYTES) {
+        return true;
+    }
+    len = state_length(k);
+    if (len == 0 || len > GOSSIP_STATE_MAX || k->in.len > LENGTH_BYTES + (size_t)len) {
+        return false;
+    }
+    if (k->in.len == LENGTH_BYTES + (size_t)len) {
+        *ret = slice_of(k->in.ptr + LENGTH_BYTES, len);
+    }
+    return true;
+}
+
+static enum peer_verdict
+hello_judge(const struct peer_hello *self, const struct peer_hello *h)
+{
+    if (h->label != self->label) {
+        return PEER_LABEL;
+    }
+    if (h->from == self->from) {
+        return PEER_SELF;
+    }
+    return h->version_max < self->version_min || h->version_min > self->version_max ? PEER_VERSION
+                                                                                    : PEER_WELCOME;
+}
+
+/* What we think of who called. */
+static enum peer_verdict
+cluster_conn_judge(const struct cluster_conn *k)
+{
+    if (k->channel.tls == NULL && !peer_auth_accepts_plain(k->all->trust)) {
+        return PEER_PLAIN;
+    }
+    return peer_auth_check_proof(k->all->trust, k->channel.tls, k->in.ptr)
+               ? hello_judge(&k->all->self, &k->hello)
+               : PEER_KEY;
+}
+
+static const char *const odd_words[] = {
+    [PEER_WELCOME] = "does not use the cluster protocol",
+    [PEER_LABEL] = "belongs to another cluster (cluster_name)",
+    [PEER_VERSION] = "uses an incompatible protocol version",
+    [PEER_BUSY] = "",
+    [PEER_SELF] = "uses this node's ID",
+    [PEER_PLAIN] = "does not use encryption (cluster_keys)",
+    [PEER_KEY] = "has a certificate, but none of this node's keys (cluster_keys)",
+};
+
+/* -- one step after the other; false: the conversation is over, and freed --------------------- */
+
+/* Somebody called, and has said what for. */
+static bool
+cluster_conn_answer(struct cluster_conn *k)
+{
+    struct cluster_conns *t = k->all;
+
+    if (!peer_read_hello(k->in.ptr, &k->hello)) {
+        t->ops->odd(t->arg, &k->addr, NULL, PEER_WELCOME, odd_words[PEER_WELCOME]);
+        cluster_conn_end(k, CLUSTER_CONNS_STRANGER, 0);
+        return false;
+    }
+    k->purpose = k->hello.purpose;
+    k->verdict = cluster_conn_judge(k);
+    buf_shift(&k->in, PEER_HELLO);
+    if (k->verdict != PEER_WELCOME) {
+        t->ops->odd(t->arg, &k->addr, &k->hello, k->verdict, odd_words[k->verdict]);
+    }
+    if (!cluster_conn_greet(k, k->verdict)) {
+        cluster_conn_end(k, CLUSTER_CONNS_FAILED, ENOMEM);
+        return false;
+    }
+    if (k->verdict == PEER_WELCOME && k->purpose == PEER_SYNC) {
+        k->step = CLUSTER_CONN_RECEIVING;
+        cluster_conn_allow(k, SYNC_FACTOR * t->patience);
+    } else {
+        k->step = CLUSTER_CONN_PARTING;
+    }
+    return true;
+}
+
+/* We called, and are answered. */
+static bool
+cluster_conn_answered(struct cluster_conn *k)
+{
+    struct cluster_conns *t = k->all;
+
+    if (!peer_read_hello(k->in.ptr, &k->hello)) {
+        cluster_conn_end(k, CLUSTER_CONNS_STRANGER, 0);
+        return false;
+    }
+    if (k->hello.verdict == PEER_WELCOME &&
+        !peer_auth_check_proof(t->trust, k->channel.tls, k->in.ptr)) {
+        k->hello.verdict = PEER_KEY; /* of this side, and no other than theirs would be */
+    }
+    buf_shift(&k->in, PEER_HELLO);
+    if (k->hello.verdict != PEER_WELCOME) {
+        cluster_conn_end(k, CLUSTER_CONNS_REFUSED, 0);
+    } else if (hello_judge(&t->self, &k->hello) != PEER_WELCOME ||
+               (k->id != 0 && k->hello.from != k->id)) {
+        cluster_conn_end(k, CLUSTER_CONNS_STRANGER, 0);
+    } else if (k->purpose == PEER_PROBE) {
+        cluster_conn_end(k, CLUSTER_CONNS_DONE, 0);
+    } else if (!cluster_conn_add_state(k)) {
+        cluster_conn_end(k, CLUSTER_CONNS_FAILED, ENOMEM);
+    } else {
+        k->step = CLUSTER_CONN_SENDING;
+        cluster_conn_allow(k, SYNC_FACTOR * t->patience);
+        return true;
+    }
+    return false;
+}
+
+/* Something of a state came, maybe all of it. */
+static bool
+cluster_conn_receive(struct cluster_conn *k)
+{
+    struct cluster_conns *t = k->all;
+    struct slice state;
+
+    if (!cluster_conn_state(k, &state)) {
+        t->ops->odd(t->arg, &k->addr, NULL, PEER_WELCOME, odd_words[PEER_WELCOME]);
+        cluster_conn_end(k, CLUSTER_CONNS_STRANGER, 0);
+        return false;
+    }
+    if (state.len == 0) {
+        return true;
+    }
+    /* What follows from it may be another call to the same place. */
+    k->step = k->calls ? CLUSTER_CONN_PARTING : k->step;
+    t->ops->synced(t->arg, k->calls, k->channel.tls != NULL, &k->addr, state);
+    if (k->calls) {
+        cluster_conn_end(k, CLUSTER_CONNS_DONE, 0);
+        return false;
+    }
+    /* Only now, so that they hear of what theirs changed at ours. */
+    if (!cluster_conn_add_state(k)) {
+        cluster_conn_end(k, CLUSTER_CONNS_FAILED, ENOMEM);
+        return false;
+    }
+    k->step = CLUSTER_CONN_PARTING;
+    return true;
+}
+
+/* All that was to be sent is gone, and it was the last. */
+static void
+cluster_conn_part(struct cluster_conn *k)
+{
+    struct cluster_conns *t = k->all;
+
+    if ((k->purpose == PEER_DATA || k->purpose == PEER_TEXT) && k->verdict == PEER_WELCOME) {
+        struct cluster_addr from = k->addr;
+        struct peer_hello h = k->hello;
+        struct channel c = cluster_conn_release(k);
+
+        cluster_conn_free(k);
+        t->ops->linked(t->arg, &c, &from, &h);
+        return;
+    }
+    /* The caller closes; what he did not read would be lost if we did so first. */
+    if (k->channel.tls == NULL) {
+        (void)shutdown(k->channel.fd, SHUT_WR);
+    }
+    cluster_conn_end(k, CLUSTER_CONNS_DONE, 0);
+}
+
+size_t
+cluster_conn_room(const struct cluster_conn *k)
+{
+    size_t left;
+
+    if (k->step == CLUSTER_CONN_GREETING) {
+        return PEER_HELLO - k->in.len;
+    }
+    if (k->step != CLUSTER_CONN_RECEIVING) {
+        return 0;
+    }
+    if (k->in.len < LENGTH_BYTES) {
+        return LENGTH_BYTES - k->in.len;
+    }
+    left = LENGTH_BYTES + (size_t)state_length(k) - k->in.len;
+    return left < READ_BYTES ? left : READ_BYTES;
+}
+
+bool
+cluster_conn_received(struct cluster_conn *k, size_t n)
+{
+    k->in.len += n;
+    if (k->step == CLUSTER_CONN_RECEIVING) {
+        k->held += n;
+        k->all->held += n;
+        if (k->all->held > CLUSTER_CONNS_BYTES_MAX) {
+            cluster_conn_end(k, CLUSTER_CONNS_FAILED, ENOBUFS);
+            return false;
+        }
+        return cluster_conn_receive(k);
+    }
+    if (k->in.len < PEER_HELLO) {
+        return true;
+    }
+    return k->calls ? cluster_conn_answered(k) : cluster_conn_answer(k);
+}
+
+bool
+cluster_conn_sent(struct cluster_conn *k)
+{
+    if (k->step == CLUSTER_CONN_SENDING) {
+        k->step = CLUSTER_CONN_RECEIVING;
+    } else if (k->step == CLUSTER_CONN_PARTING) {
+        cluster_conn_part(k);
+        return false;
+    }
+    return true;
+}

@@ -1,0 +1,401 @@
+#include "daemon/peer/cluster_conns.h"
+#include "base/seats.h"
+#include "daemon/peer/node_addr.h"
+#include "daemon/peer/tls_handshakes.h"
+#include "daemon/peer/cluster_conn.h"
+#include "daemon/peer/peer_auth.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+#define READS_MAX  8    /* in one turn */
+#define EVENTS_MAX 64   /* likewise, of all conversations */
+#define TLS_BEGINS 0x16 /* first byte of a handshake, RFC 8446 5.1 */
+
+/* -- bytes ------------------------------------------------------------------------------------- */
+
+/* Waits for these events; false: the kernel has no memory for it. */
+static bool
+talk_watch(struct cluster_conn *k, uint32_t events)
+{
+    struct epoll_event e = { .events = events, .data.ptr = k };
+    int op = k->events == 0 ? EPOLL_CTL_ADD : EPOLL_CTL_MOD;
+
+    if (k->events != events && epoll_ctl(k->all->epoll, op, k->channel.fd, &e) < 0) {
+        return false;
+    }
+    k->events = events;
+    return true;
+}
+
+/* Reads some; *ret_more: it may be that there is more. */
+static bool
+talk_read(struct cluster_conn *k, bool *ret_more)
+{
+    size_t room = cluster_conn_room(k);
+    ssize_t n;
+
+    *ret_more = false;
+    if (room == 0) {
+        return true;
+    }
+    if (!buf_reserve(&k->in, room)) {
+        cluster_conn_end(k, CLUSTER_CONNS_FAILED, ENOMEM);
+        return false;
+    }
+    n = channel_recv(&k->channel, k->in.ptr + k->in.len, room);
+    if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR)) {
+        return true;
+    }
+    if (n <= 0) {
+        cluster_conn_break(k, n < 0 ? errno : 0);
+        return false;
+    }
+    *ret_more = true;
+    return cluster_conn_received(k, (size_t)n);
+}
+
+/* Sends what there is. */
+static bool
+talk_write(struct cluster_conn *k)
+{
+    int gone;
+
+    while (k->sent < k->out.len) {
+        struct iovec iov = { k->out.ptr + k->sent, k->out.len - k->sent };
+        ssize_t n = channel_send(&k->channel, &iov, 1);
+
+        if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR)) {
+            return true;
+        }
+        if (n < 0) {
+            cluster_conn_break(k, errno);
+            return false;
+        }
+        k->sent += (size_t)n;
+    }
+    gone = channel_flush(&k->channel);
+    if (gone < 0) {
+        cluster_conn_break(k, errno);
+    }
+    if (gone <= 0) {
+        return gone == 0; /* out is kept: that is what there is to be sent */
+    }
+    k->out.len = k->sent = 0;
+    return cluster_conn_sent(k);
+}
+
+/* Has TLS begin; the talk goes on in cluster_conns_on_shaken().  False, always: it is not here now. */
+static bool
+talk_shake(struct cluster_conn *k)
+{
+    struct cluster_conns *t = k->all;
+    struct channel c = cluster_conn_release(k);
+
+    c.tls = k->calls ? peer_auth_call(t->trust, c.fd) : peer_auth_answer(t->trust, c.fd);
+    k->step = CLUSTER_CONN_SHAKING;
+    k->shakes_fd = c.fd;
+    if (c.tls == NULL) {
+        channel_close(&c);
+        cluster_conn_end(k, CLUSTER_CONNS_FAILED, ENOMEM);
+    } else if (!tls_handshakes_begin(t->shakes, &c, t->patience, k)) {
+        cluster_conn_end(k, CLUSTER_CONNS_FAILED, ENOMEM);
+    }
+    return false;
+}
+
+/* An alert, RFC 8446 6: who calls must know that a node is here, and not that nobody is.  What it
+ * said is read, or the system would take the answer back. */
+static void
+tls_turn_away(int fd)
+{
+    static const char handshake_failure[] = { 0x15, 3, 3, 0, 2, 2, 40 };
+    char hello[2048];
+
+    (void)!recv(fd, hello, sizeof hello, MSG_DONTWAIT);
+    (void)!send(fd, handshake_failure, sizeof handshake_failure, MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
+/* The first byte came: it tells TLS from a greeting. */
+static bool
+talk_open(struct cluster_conn *k)
+{
+    struct cluster_conns *t = k->all;
+    unsigned char first;
+    ssize_t n = recv(k->channel.fd, &first, 1, MSG_PEEK);
+
+    if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR)) {
+        return false;
+    }
+    if (n <= 0) {
+        cluster_conn_end(k, CLUSTER_CONNS_FAILED, n < 0 ? errno : 0);
+        return false;
+    }
+    if (first != TLS_BEGINS) {
+        k->step = CLUSTER_CONN_GREETING;
+        return true;
+    }
+    if (t->trust != NULL) {
+        return talk_shake(k);
+    }
+    t->ops->odd(t->arg, &k->addr, NULL, PEER_WELCOME,
+                "requires encryption, but this node has no cluster_keys");
+    tls_turn_away(k->channel.fd);
+    cluster_conn_end(k, CLUSTER_CONNS_STRANGER, 0);
+    return false;
+}
+
+static bool
+talk_connected(struct cluster_conn *k)
+{
+    int error = 0;
+    socklen_t len = sizeof error;
+
+    if (getsockopt(k->channel.fd, SOL_SOCKET, SO_ERROR, &error, &len) < 0) {
+        error = errno;
+    }
+    if (error != 0) {
+        cluster_conn_end(k, CLUSTER_CONNS_FAILED, error);
+        return false;
+    }
+    if (!peer_auth_sends_plain(k->all->trust)) {
+        return talk_shake(k);
+    }
+    k->step = CLUSTER_CONN_GREETING;
+    return true;
+}
+
+static void
+talk_turn(struct cluster_conn *k)
+{
+    bool more = true;
+    uint32_t events;
+
+    if ((k->step == CLUSTER_CONN_CONNECTING && !talk_connected(k)) ||
+        (k->step == CLUSTER_CONN_OPENING && !talk_open(k))) {
+        return;
+    }
+    for (int i = 0; i < READS_MAX && more; i++) {
+        more = false;
+        if (!talk_write(k) || (k->out.len == 0 && !talk_read(k, &more))) {
+            return;
+        }
+    }
+    events = k->out.len > 0 ? EPOLLOUT : EPOLLIN;
+    if (channel_has_more(&k->channel)) {
+        events |= EPOLLOUT; /* the socket says nothing of what TLS has: but that it has room */
+    }
+    if (!talk_watch(k, events)) {
+        cluster_conn_end(k, CLUSTER_CONNS_FAILED, errno);
+    }
+}
+
+static void
+cluster_conns_on_shaken(void *arg, void *who, const struct channel *channel, int error)
+{
+    struct cluster_conns *t = arg;
+    struct cluster_conn *k = who;
+
+    k->channel = *channel;
+    k->step = CLUSTER_CONN_GREETING;
+    if (k->leaves) {
+        cluster_conn_free(k);
+        return;
+    }
+    if (error != 0) {
+        cluster_conn_break(k, error);
+        return;
+    }
+    if (k->calls) {
+        peer_auth_add_proof(t->trust, k->channel.tls, k->out.ptr);
+    }
+    cluster_conn_allow(k, t->patience);
+    talk_turn(k); /* what comes first may have been read already */
+}
+
+/* One after the other: what one of them leads to may be the end of another. */
+static void
+cluster_conns_on_ready(struct ev_loop *ev, struct ev_io *w, int events)
+{
+    struct cluster_conns *t = w->data;
+    struct epoll_event e;
+
+    (void)ev;
+    (void)events;
+    for (int i = 0; i < EVENTS_MAX && t->epoll >= 0 && epoll_wait(t->epoll, &e, 1, 0) == 1; i++) {
+        talk_turn(e.data.ptr);
+    }
+}
+
+/* -- beginning --------------------------------------------------------------------------------- */
+
+/* NULL without memory; takes fd all the same. */
+static struct cluster_conn *
+talk_new(struct cluster_conns *t, int fd, const struct cluster_addr *addr, bool calls)
+{
+    struct cluster_conn *k = calloc(1, sizeof *k);
+
+    if (k == NULL) {
+        (void)close(fd);
+        return NULL;
+    }
+    k->all = t;
+    k->addr = *addr;
+    k->calls = calls;
+    k->next = t->first;
+    if (t->first != NULL) {
+        t->first->prev = k;
+    }
+    t->first = k;
+    if (calls) {
+        t->out++;
+    } else {
+        t->in++;
+    }
+    k->channel = channel_of(fd);
+    if (!talk_watch(k, calls ? EPOLLOUT : EPOLLIN)) {
+        cluster_conn_free(k);
+        return NULL;
+    }
+    cluster_conn_allow(k, t->patience);
+    return k;
+}
+
+err_t
+cluster_conns_open(struct cluster_conns *t, struct loop *loop, struct peer_auth *trust, const struct cluster_conns_ops *ops,
+           void *arg)
+{
+    *t = (struct cluster_conns){ .loop = loop, .trust = trust, .ops = ops, .arg = arg };
+    t->epoll = epoll_create1(EPOLL_CLOEXEC);
+    if (t->epoll < 0) {
+        return ERR_NOMEM;
+    }
+    ev_io_init(&t->ready, cluster_conns_on_ready, t->epoll, EV_READ);
+    t->ready.data = t;
+    ev_io_start(loop->ev, &t->ready);
+    return trust != NULL ? tls_handshakes_start(loop, 3 * CLUSTER_CONNS_MAX, cluster_conns_on_shaken, t, &t->shakes)
+                         : ERR_OK;
+}
+
+/* It called, and has not yet said who it is: another node says so at once. */
+static bool
+is_nobody(const struct cluster_conn *k)
+{
+    return !k->calls && !k->leaves &&
+           (k->step == CLUSTER_CONN_OPENING || k->step == CLUSTER_CONN_SHAKING || k->step == CLUSTER_CONN_GREETING);
+}
+
+/* Has one go that is nobody yet. */
+static void
+cluster_conns_make_room(struct cluster_conns *t)
+{
+    struct cluster_conn *who[CLUSTER_CONNS_MAX + 1] = { NULL }, *found;
+    struct seat seat[CLUSTER_CONNS_MAX];
+    unsigned n = 0;
+
+    for (struct cluster_conn *k = t->first; k != NULL; k = k->next) {
+        if (is_nobody(k)) {
+            assert(n < CLUSTER_CONNS_MAX);
+            seat[n].since = CLUSTER_CONNS_MAX - n; /* the newest is the first */
+            memcpy(seat[n].ip, k->addr.ip, sizeof seat[n].ip);
+            who[n++] = k;
+        }
+    }
+    found = who[seats_choose(seat, n)];
+    if (found != NULL && found->step != CLUSTER_CONN_SHAKING) {
+        cluster_conn_free(found);
+    } else if (found != NULL && t->leaving < CLUSTER_CONNS_MAX) {
+        (void)shutdown(found->shakes_fd, SHUT_RDWR);
+        found->leaves = true;
+        t->leaving++;
+        t->in--;
+    }
+}
+
+void
+cluster_conns_accept(struct cluster_conns *t, int fd, const struct cluster_addr *from)
+{
+    struct cluster_conn *k;
+
+    assert(fd >= 0);
+    if (t->in >= CLUSTER_CONNS_MAX) {
+        cluster_conns_make_room(t);
+    }
+    if (t->in >= CLUSTER_CONNS_MAX) {
+        (void)close(fd);
+        return;
+    }
+    k = talk_new(t, fd, from, false);
+    if (k != NULL) {
+        k->step = CLUSTER_CONN_OPENING;
+    }
+}
+
+/* True if there is a call like that already. */
+static bool
+cluster_conns_has(const struct cluster_conns *t, enum peer_purpose purpose, const struct cluster_addr *to)
+{
+    for (const struct cluster_conn *k = t->first; k != NULL; k = k->next) {
+        if (k->calls && k->step != CLUSTER_CONN_PARTING && k->purpose == purpose &&
+            memcmp(&k->addr, to, sizeof *to) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void
+cluster_conns_call(struct cluster_conns *t, enum peer_purpose purpose, const struct cluster_addr *to, node_id id)
+{
+    static const int on = 1;
+    struct cluster_conns_result r = { .end = CLUSTER_CONNS_FAILED, .purpose = purpose, .addr = *to, .id = id };
+    struct sockaddr_storage sa;
+    socklen_t len = node_addr_sockaddr(to, &sa);
+    struct cluster_conn *k;
+    int fd;
+
+    assert(purpose == PEER_SYNC || purpose == PEER_PROBE);
+    if (t->out >= CLUSTER_CONNS_MAX || cluster_conns_has(t, purpose, to)) {
+        return;
+    }
+    fd = socket(sa.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0 || (connect(fd, (struct sockaddr *)&sa, len) < 0 && errno != EINPROGRESS)) {
+        r.error = errno;
+        if (fd >= 0) {
+            (void)close(fd);
+        }
+        t->ops->ended(t->arg, &r);
+        return;
+    }
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    k = talk_new(t, fd, to, true);
+    if (k != NULL) {
+        k->purpose = purpose;
+        k->id = id;
+        k->step = CLUSTER_CONN_CONNECTING;
+        if (!cluster_conn_greet(k, PEER_WELCOME)) {
+            cluster_conn_end(k, CLUSTER_CONNS_FAILED, ENOMEM);
+        }
+    }
+}
+
+void
+cluster_conns_close(struct cluster_conns *t)
+{
+    tls_handshakes_stop(t->shakes);
+    t->shakes = NULL;
+    while (t->first != NULL) {
+        cluster_conn_free(t->first);
+    }
+    if (t->epoll >= 0) {
+        ev_io_stop(t->loop->ev, &t->ready);
+        (void)close(t->epoll);
+        t->epoll = -1;
+    }
+}

@@ -1,0 +1,283 @@
+#include "daemon/peer/keyring_file.h"
+#include "base/buf.h"
+#include "base/hmac.h"
+#include "base/log.h"
+#include "base/secret.h"
+#include "daemon/os/small_file.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define FILE_MAX   8192            /* bytes: eight keys and what somebody has to say about them */
+#define PEERS_TEXT "magpie peers " /* and the cluster's name: what a key signs for connections */
+
+struct keyring_file {
+    const char     *path;
+    const char     *cluster;
+    pthread_mutex_t lock; /* of the ring, which only the owner thread changes */
+    struct keyring  ring;
+    uint32_t        file; /* keyring_digest() of what the file holds */
+    bool            saved; /* the file could be written when it was tried last */
+};
+
+/* -- the file ---------------------------------------------------------------------------------- */
+
+/* As small_file_read(). */
+static err_t
+file_read(const char *path, char text[FILE_MAX], size_t *ret_len, struct stat *ret)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    err_t e = fd >= 0 && fstat(fd, ret) == 0 ? small_file_read(fd, text, FILE_MAX, ret_len) : ERR_IO;
+
+    if (fd >= 0) {
+        int error = errno;
+
+        (void)close(fd);
+        errno = error;
+    }
+    return e;
+}
+
+static err_t
+ring_read(const char *path, struct keyring *ret, struct err_detail *d)
+{
+    char text[FILE_MAX];
+    struct err_detail why = { "" };
+    struct stat st = { 0 };
+    size_t len = 0;
+    err_t e = file_read(path, text, &len, &st);
+
+    if (e == ERR_IO) {
+        return err_set(d, e, "cluster_keys: %.150s: %s", path, strerror(errno));
+    }
+    e = e ? err_set(&why, ERR_INVALID, "file too large")
+          : keyring_parse(slice_of(text, len), ret, &why);
+    explicit_bzero(text, sizeof text);
+    if (e) {
+        return err_set(d, e, "cluster_keys: %.150s: %s", path, why.text);
+    }
+    if (st.st_mode & (S_IRWXG | S_IRWXO)) {
+        log_line(LOG_LEVEL_WARNING,
+                 "cluster_keys: %.150s is accessible to other users (mode %03o), which lets them "
+                 "join the cluster; run chmod 600", path, (unsigned)st.st_mode & 0777);
+    }
+    return ERR_OK;
+}
+
+/* 0, or errno.  What it writes is on the disk before it has its name: without the file the node
+ * would not find back. */
+static int
+file_write(const char *path, struct slice text)
+{
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
+    int error = fd < 0 ? errno : 0;
+    ssize_t n;
+
+    while (error == 0 && text.len > 0) {
+        n = write(fd, text.ptr, text.len);
+        error = n < 0 ? errno : 0;
+        text = slice_from(text, n > 0 ? (size_t)n : 0);
+    }
+    error = error == 0 && fsync(fd) < 0 ? errno : error;
+    if (fd >= 0 && close(fd) < 0 && error == 0) {
+        error = errno;
+    }
+    return error;
+}
+
+/* 0, or errno.  The names of files are on the disk when their folder is. */
+static int
+folder_sync(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int error = fd < 0 || fsync(fd) < 0 ? errno : 0;
+
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return error;
+}
+
+void
+keyring_file_try(struct keyring_file *k)
+{
+    struct buf name = { 0 };
+    int error = ENOMEM;
+
+    if (buf_printf(&name, "%s.new", k->path) && buf_add(&name, "", 1)) {
+        (void)unlink(name.ptr);
+        error = file_write(name.ptr, SLICE(""));
+        (void)unlink(name.ptr);
+    }
+    if (error != 0) {
+        log_line(LOG_LEVEL_WARNING,
+                 "cluster_keys: %.150s is not writable: %s; after a key rotation and a restart "
+                 "this node cannot rejoin", k->path, strerror(error));
+    }
+    buf_free(&name);
+    k->saved = error == 0;
+}
+
+/* False: it still has what it had. */
+static bool
+ring_write(const char *path, const struct keyring *ring)
+{
+    struct buf name = { 0 }, text = { 0 };
+    int error = ENOMEM;
+
+    /* All of the text fits from the first: a buffer that grows leaves a copy behind. */
+    if (buf_printf(&name, "%s.new", path) && buf_add(&name, "", 1) &&
+        buf_reserve(&text, FILE_MAX) && keyring_print(ring, &text)) {
+        (void)unlink(name.ptr); /* of a process that ended in the middle */
+        error = file_write(name.ptr, slice_of(text.ptr, text.len));
+        error = error == 0 && rename(name.ptr, path) < 0 ? errno : error;
+        if (error != 0) {
+            (void)unlink(name.ptr);
+        } else {
+            error = folder_sync(dirname(name.ptr));
+        }
+        explicit_bzero(text.ptr, text.cap);
+    }
+    if (error != 0) {
+        log_line(LOG_LEVEL_WARNING,
+                 "cluster_keys: cannot save changed keys to %.150s: %s; this node may fail to "
+                 "rejoin after a restart", path,
+                 strerror(error));
+    }
+    buf_free(&name);
+    buf_free(&text);
+    return error == 0;
+}
+
+/* -- the ring ---------------------------------------------------------------------------------- */
+
+err_t
+keyring_file_open(const char *path, const char *cluster, struct keyring_file **ret, struct err_detail *d)
+{
+    struct keyring ring;
+    err_t e = ring_read(path, &ring, d);
+    struct keyring_file *k = e ? NULL : secret_new(sizeof *k);
+
+    if (k == NULL) {
+        return e ? e : err_set(d, ERR_NOMEM, "cluster_keys: %s", err_text(ERR_NOMEM));
+    }
+    *k = (struct keyring_file){ .path = path, .cluster = cluster, .ring = ring,
+                        .file = keyring_digest(&ring), .saved = true };
+    (void)pthread_mutex_init(&k->lock, NULL);
+    *ret = k;
+    return ERR_OK;
+}
+
+void
+keyring_file_close(struct keyring_file *k)
+{
+    if (k != NULL) {
+        (void)pthread_mutex_destroy(&k->lock);
+        secret_free(k, sizeof *k);
+    }
+}
+
+struct keyring
+keyring_file_ring(const struct keyring_file *k)
+{
+    return k->ring;
+}
+
+static void
+ring_save(struct keyring_file *k)
+{
+    k->saved = ring_write(k->path, &k->ring);
+    if (k->saved) {
+        k->file = keyring_digest(&k->ring);
+    }
+}
+
+bool
+keyring_file_reload(struct keyring_file *k, struct keyring *ret)
+{
+    struct err_detail d;
+    struct keyring ring;
+    uint32_t found;
+
+    if (ring_read(k->path, &ring, &d)) {
+        log_line(LOG_LEVEL_ERROR, "%s; keeping the previous keys", d.text);
+        return false;
+    }
+    found = keyring_digest(&ring);
+    if (found == keyring_digest(&k->ring)) {
+        k->file = found;
+        keyring_file_try(k);
+        return false;
+    }
+    if (found == k->file) { /* it could not be written, and is no operator's word */
+        ring_save(k);
+        return false;
+    }
+    k->file = found;
+    *ret = ring;
+    return true;
+}
+
+void
+keyring_file_take(struct keyring_file *k, const struct keyring *ring)
+{
+    assert(ring->count > 0);
+    (void)pthread_mutex_lock(&k->lock);
+    k->ring = *ring;
+    (void)pthread_mutex_unlock(&k->lock);
+    ring_save(k);
+}
+
+bool
+keyring_file_are_saved(const struct keyring_file *k)
+{
+    return k->saved;
+}
+
+/* -- connections between nodes ----------------------------------------------------------------- */
+
+/* The key that a connection has for that one of the ring; NULL is none. */
+static bool
+key_make(const struct keyring_file *k, const struct keyring_key *from, unsigned char key[KEYRING_KEY])
+{
+    char text[sizeof PEERS_TEXT + 256];
+    int n = snprintf(text, sizeof text, PEERS_TEXT "%s", k->cluster);
+
+    assert(n > 0 && (size_t)n < sizeof text); /* CLUSTER_LABEL_MAX */
+    if (from != NULL) {
+        hmac_bytes(slice_of(from->bytes, KEYRING_KEY), slice_of(text, (size_t)n), key);
+    }
+    return from != NULL;
+}
+
+bool
+keyring_file_find(void *arg, uint64_t id, unsigned char key[KEYRING_KEY])
+{
+    struct keyring_file *k = arg;
+    bool found;
+
+    (void)pthread_mutex_lock(&k->lock);
+    found = key_make(k, keyring_find(&k->ring, id), key);
+    (void)pthread_mutex_unlock(&k->lock);
+    return found;
+}
+
+bool
+keyring_file_first(void *arg, uint64_t *ret_id, unsigned char key[KEYRING_KEY])
+{
+    struct keyring_file *k = arg;
+    bool found;
+
+    (void)pthread_mutex_lock(&k->lock);
+    *ret_id = k->ring.key[0].id;
+    found = key_make(k, &k->ring.key[0], key);
+    (void)pthread_mutex_unlock(&k->lock);
+    return found;
+}

@@ -1,0 +1,323 @@
+#include "daemon/peer/peer_auth.h"
+#include "base/hmac.h"
+#include "base/log.h"
+#include "daemon/peer/keyring_file.h"
+#include "vocab/settings.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+/* Where the system would rather have P-384, each side of a handshake pays 3 ms instead of 0.2. */
+#define GROUPS "X25519:P-256:P-384"
+
+/* One for each side of a connection. */
+struct contexts {
+    struct tls_context *call, *answer;
+};
+
+struct peer_auth {
+    const struct settings_cluster *settings;
+    struct keyring_file    *keys;
+    pthread_mutex_t lock; /* of the contexts, which are exchanged whole */
+    struct contexts contexts;
+};
+
+/* -- contexts ---------------------------------------------------------------------------------- */
+
+static void
+contexts_free(struct contexts *c)
+{
+    tls_context_free(c->call);
+    tls_context_free(c->answer);
+}
+
+/* Both sides of a handshake in turn, until it is over; the one that does not like the other, or
+ * NULL. */
+static struct tls *
+shake_hands(struct tls *caller, struct tls *called)
+{
+    while (!tls_is_up(caller) || !tls_is_up(called)) {
+        if (tls_shake(called) != 1 && errno != EAGAIN) {
+            return called;
+        }
+        if (tls_shake(caller) != 1 && errno != EAGAIN) {
+            return caller;
+        }
+    }
+    return NULL;
+}
+
+/*
+ * Has the two sides meet: nobody else would believe a node that does not believe itself.  Then that
+ * is said by who can mend it, and not by all others, as "handshake failure".
+ */
+static err_t
+contexts_try(const struct contexts *c, struct err_detail *d)
+{
+    char why[TLS_ERROR_TEXT];
+    struct tls *caller = NULL, *called = NULL, *angry;
+    err_t e = ERR_OK;
+    int end[2];
+
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, end) < 0) {
+        return err_set(d, ERR_IO, "socketpair(): %s", strerror(errno));
+    }
+    caller = tls_new(c->call, end[0]);
+    called = tls_new(c->answer, end[1]);
+    if (caller == NULL || called == NULL) {
+        e = err_set(d, ERR_NOMEM, "out of memory for TLS");
+    } else {
+        angry = shake_hands(caller, called);
+        if (angry != NULL) {
+            e = err_set(d, ERR_INVALID, "peer_cert: other nodes would refuse it: %s",
+                        tls_error(angry, why));
+        }
+    }
+    tls_free(caller);
+    tls_free(called);
+    (void)close(end[0]);
+    (void)close(end[1]);
+    return e;
+}
+
+static err_t
+contexts_make(const struct peer_auth *t, struct contexts *ret, struct err_detail *d)
+{
+    const struct settings_cluster *s = t->settings;
+    struct tls_config config = { .only_13 = true, .groups = GROUPS };
+    struct contexts c = { NULL, NULL };
+    err_t e;
+
+    if (s->peer_cert[0] != '\0') {
+        config.cert = s->peer_cert;
+        config.key = settings_said(s->peer_key);
+        config.ca = s->peer_ca;
+        config.verify = TLS_VERIFY_REQUIRE;
+        config.name = s->peer_name[0] != '\0' ? s->peer_name : s->cluster_name;
+    } else {
+        config.keys = (struct tls_keys){ .find = keyring_file_find, .first = keyring_file_first, .arg = t->keys };
+    }
+    e = tls_context_new(&config, &c.call, d);
+    if (!e) {
+        config.serves = true;
+        e = tls_context_new(&config, &c.answer, d);
+    }
+    if (!e) {
+        e = contexts_try(&c, d);
+    }
+    if (e) {
+        contexts_free(&c);
+        return e;
+    }
+    *ret = c;
+    return ERR_OK;
+}
+
+/* -- opening ----------------------------------------------------------------------------------- */
+
+err_t
+peer_auth_open(const struct settings *settings, struct peer_auth **ret, struct err_detail *d)
+{
+    const struct settings_cluster *s = &settings->cluster;
+    struct peer_auth *t = NULL;
+    err_t e;
+
+    *ret = NULL;
+    if (s->cluster_keys[0] == '\0') {
+        return ERR_OK;
+    }
+    t = calloc(1, sizeof *t);
+    if (t == NULL) {
+        return err_set(d, ERR_NOMEM, "out of memory for the cluster's keys");
+    }
+    t->settings = s;
+    (void)pthread_mutex_init(&t->lock, NULL);
+    e = keyring_file_open(s->cluster_keys, s->cluster_name, &t->keys, d);
+    if (!e) {
+        e = contexts_make(t, &t->contexts, d);
+    }
+    if (e) {
+        peer_auth_close(t);
+        return e;
+    }
+    *ret = t;
+    return ERR_OK;
+}
+
+void
+peer_auth_close(struct peer_auth *t)
+{
+    if (t == NULL) {
+        return;
+    }
+    contexts_free(&t->contexts);
+    keyring_file_close(t->keys);
+    (void)pthread_mutex_destroy(&t->lock);
+    free(t);
+}
+
+struct tls_life
+peer_auth_life(const struct peer_auth *t)
+{
+    return t != NULL ? tls_context_life(t->contexts.answer) : (struct tls_life){ 0 };
+}
+
+struct keyring_file *
+peer_auth_keys(const struct peer_auth *t)
+{
+    return t != NULL ? t->keys : NULL;
+}
+
+void
+peer_auth_reload(struct peer_auth *t)
+{
+    struct contexts c, old;
+    struct err_detail d = { "" };
+
+    if (t == NULL || t->settings->peer_cert[0] == '\0') {
+        return;
+    }
+    if (contexts_make(t, &c, &d)) {
+        log_line(LOG_LEVEL_ERROR, "cluster: %s; keeping the previous certificates", d.text);
+        return;
+    }
+    (void)pthread_mutex_lock(&t->lock);
+    old = t->contexts;
+    t->contexts = c;
+    (void)pthread_mutex_unlock(&t->lock);
+    contexts_free(&old);
+    log_line(LOG_LEVEL_INFO, "cluster: peer certificates reloaded; new connections use them");
+}
+
+/* -- connections ------------------------------------------------------------------------------- */
+
+bool
+peer_auth_accepts_plain(const struct peer_auth *t)
+{
+    return t == NULL || t->settings->cluster_encrypt != SETTINGS_ENCRYPT_REQUIRE;
+}
+
+bool
+peer_auth_sends_plain(const struct peer_auth *t)
+{
+    return t == NULL || t->settings->cluster_encrypt == SETTINGS_ENCRYPT_ACCEPT;
+}
+
+/* TLS by one of the contexts; they may be exchanged meanwhile. */
+static struct tls *
+peer_auth_begin(struct peer_auth *t, struct tls_context *const *which, int fd)
+{
+    struct tls_context *c;
+    struct tls *tls;
+
+    assert(t != NULL);
+    (void)pthread_mutex_lock(&t->lock);
+    c = tls_context_share(*which);
+    (void)pthread_mutex_unlock(&t->lock);
+    tls = tls_new(c, fd);
+    tls_context_free(c);
+    return tls;
+}
+
+struct tls *
+peer_auth_call(struct peer_auth *t, int fd)
+{
+    return peer_auth_begin(t, &t->contexts.call, fd);
+}
+
+struct tls *
+peer_auth_answer(struct peer_auth *t, int fd)
+{
+    return peer_auth_begin(t, &t->contexts.answer, fd);
+}
+
+static bool
+is_proof_due(const struct peer_auth *t, const struct tls *tls)
+{
+    return t != NULL && tls != NULL && t->settings->peer_cert[0] != '\0';
+}
+
+/* What a side of this connection has to show for that key. */
+static bool
+proof_make(const struct peer_auth *t, const struct tls *tls, bool ours, uint64_t id,
+           uint8_t ret[HMAC_BYTES])
+{
+    unsigned char key[KEYRING_KEY], secret[TLS_KEY];
+    bool made = keyring_file_find(t->keys, id, key) && tls_secret(tls, ours, secret);
+
+    if (made) {
+        hmac_bytes(slice_of(key, sizeof key), slice_of(secret, sizeof secret), ret);
+    }
+    explicit_bzero(key, sizeof key);
+    explicit_bzero(secret, sizeof secret);
+    return made;
+}
+
+void
+peer_auth_add_proof(const struct peer_auth *t, struct tls *tls, char hello[PEER_HELLO])
+{
+    char *out = hello + PEER_HELLO - PEER_PROOF;
+    unsigned char key[KEYRING_KEY];
+    uint8_t proof[HMAC_BYTES];
+    uint64_t id;
+
+    if (!is_proof_due(t, tls)) {
+        return;
+    }
+    id = tls_key(tls);
+    if (id == 0) {
+        (void)keyring_file_first(t->keys, &id, key);
+        explicit_bzero(key, sizeof key);
+    }
+    if (proof_make(t, tls, true, id, proof)) {
+        memcpy(out, &id, sizeof id);
+        memcpy(out + sizeof id, proof, PEER_PROOF - sizeof id);
+    }
+}
+
+bool
+peer_auth_check_proof(const struct peer_auth *t, struct tls *tls, const char hello[PEER_HELLO])
+{
+    const char *in = hello + PEER_HELLO - PEER_PROOF;
+    uint8_t due[HMAC_BYTES], proof[HMAC_BYTES];
+    uint64_t id;
+
+    if (!is_proof_due(t, tls)) {
+        return true;
+    }
+    memcpy(&id, in, sizeof id);
+    if (!proof_make(t, tls, false, id, due)) {
+        return false;
+    }
+    memcpy(proof, due, sizeof proof); /* half of it travels */
+    memcpy(proof, in + sizeof id, PEER_PROOF - sizeof id);
+    if (!hmac_same(due, proof)) {
+        return false;
+    }
+    tls_add_key(tls, id);
+    return true;
+}
+
+const char *
+peer_auth_error_text(const struct peer_auth *t, const struct tls *tls, int error, char out[PEER_AUTH_TEXT])
+{
+    char why[TLS_ERROR_TEXT];
+
+    if (error == ETIMEDOUT) {
+        return "did not complete the TLS handshake";
+    }
+    if (error != EPROTO) { /* who knows nothing of TLS may only close */
+        return "closed the connection during the TLS handshake (check its cluster_keys)";
+    }
+    if (t->settings->peer_cert[0] == '\0') {
+        return "has none of this node's keys (cluster_keys), or another cluster_name";
+    }
+    snprintf(out, PEER_AUTH_TEXT, "failed the TLS handshake: %.120s", tls_error(tls, why));
+    return out;
+}

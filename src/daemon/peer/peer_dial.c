@@ -1,0 +1,252 @@
+#include "daemon/peer/peer_dial.h"
+#include "daemon/peer/peer_auth.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stddef.h>
+
+enum peer_fault
+peer_dial_fault(int error)
+{
+    switch (error) {
+    case 0:
+        return PEER_FAULT_NONE;
+    case ECONNREFUSED:
+        return PEER_FAULT_REFUSED;
+    case ETIMEDOUT:
+        return PEER_FAULT_TIMEOUT;
+    case ENETUNREACH:
+    case EHOSTUNREACH:
+    case ENETDOWN:
+    case EHOSTDOWN:
+    case EACCES:
+    case EPERM:
+    case EINVAL:
+    case EAFNOSUPPORT:
+        return PEER_FAULT_UNREACHABLE;
+    case EMFILE:
+    case ENFILE:
+    case ENOMEM:
+    case ENOBUFS:
+    case EADDRNOTAVAIL:
+    case EAGAIN:
+        return PEER_FAULT_RESOURCES;
+    default:
+        return PEER_FAULT_RESET;
+    }
+}
+
+/* Idle again.  Returns the channel, which is the caller's; it may be a closed one. */
+static struct channel
+call_end(struct peer_dial *c)
+{
+    struct channel channel = c->channel;
+
+    assert(c->loop != NULL);
+    connect_cancel(&c->connect);
+    if (channel.fd >= 0) {
+        ev_io_stop(c->loop->ev, &c->io);
+    }
+    ev_timer_stop(c->loop->ev, &c->timer);
+    c->channel = channel_of(-1);
+    c->loop = NULL;
+    return channel;
+}
+
+static void
+call_fail(struct peer_dial *c, const struct peer_hello *answer, enum peer_fault fault)
+{
+    struct channel channel = call_end(c);
+
+    assert(fault != PEER_FAULT_NONE);
+    channel_close(&channel);
+    c->done(c->arg, &channel, answer, fault);
+}
+
+/* The channel failed, or ended (error 0).  Until something is answered it may be TLS by which the
+ * other side turns this one away. */
+static void
+call_break(struct peer_dial *c, int error)
+{
+    char why[PEER_AUTH_TEXT];
+
+    if (c->channel.tls != NULL && c->got == 0) {
+        c->why = peer_auth_error_text(c->trust, c->channel.tls, error, why);
+        call_fail(c, NULL, PEER_FAULT_UNTRUSTED);
+        return;
+    }
+    call_fail(c, NULL, error == 0 ? PEER_FAULT_ENDED : peer_dial_fault(error));
+}
+
+/* Whether what was answered is what we hoped for. */
+static enum peer_fault
+answer_judge(const struct peer_dial *c, const struct peer_hello *answer)
+{
+    static const enum peer_fault fault[] = {
+        [PEER_WELCOME] = PEER_FAULT_NONE, [PEER_LABEL] = PEER_FAULT_LABEL,
+        [PEER_VERSION] = PEER_FAULT_VERSION, [PEER_BUSY] = PEER_FAULT_BUSY,
+        [PEER_SELF] = PEER_FAULT_SELF, [PEER_PLAIN] = PEER_FAULT_PLAIN,
+        [PEER_KEY] = PEER_FAULT_UNTRUSTED,
+    };
+
+    if (answer->verdict != PEER_WELCOME) {
+        return fault[answer->verdict];
+    }
+    if (!peer_auth_check_proof(c->trust, c->channel.tls, c->hello)) {
+        return PEER_FAULT_UNTRUSTED;
+    }
+    if (answer->label != c->said.label) {
+        return PEER_FAULT_LABEL;
+    }
+    if (answer->version_max < c->said.version_min || answer->version_min > c->said.version_max) {
+        return PEER_FAULT_VERSION;
+    }
+    if (answer->from == c->said.from) {
+        return PEER_FAULT_SELF;
+    }
+    return c->callee != 0 && answer->from != c->callee ? PEER_FAULT_STRANGER : PEER_FAULT_NONE;
+}
+
+static void
+call_answered(struct peer_dial *c)
+{
+    struct channel channel;
+    struct peer_hello answer;
+    enum peer_fault fault;
+
+    if (!peer_read_hello(c->hello, &answer)) {
+        call_fail(c, NULL, PEER_FAULT_MALFORMED);
+        return;
+    }
+    fault = answer_judge(c, &answer);
+    if (fault != PEER_FAULT_NONE) {
+        call_fail(c, &answer, fault);
+        return;
+    }
+    channel = call_end(c);
+    c->done(c->arg, &channel, &answer, PEER_FAULT_NONE);
+}
+
+/* Greets, behind the handshake if there is one; false: not yet, or the call is over. */
+static bool
+call_greet(struct peer_dial *c)
+{
+    struct iovec hello = { c->hello, PEER_HELLO };
+    int up = c->channel.tls == NULL ? 1 : tls_shake(c->channel.tls);
+    ssize_t n;
+
+    if (up != 1) {
+        if (up == 0 || errno != EAGAIN) {
+            call_break(c, up == 0 ? 0 : errno);
+        }
+        return false;
+    }
+    peer_auth_add_proof(c->trust, c->channel.tls, c->hello);
+    /* The first bytes of a connection: there is room for so few, or it is broken. */
+    n = channel_send(&c->channel, &hello, 1);
+    if (n != PEER_HELLO) {
+        call_fail(c, NULL, n < 0 ? peer_dial_fault(errno) : PEER_FAULT_RESET);
+        return false;
+    }
+    c->greeted = true;
+    return true;
+}
+
+static void
+call_on_readable(struct ev_loop *ev, struct ev_io *w, int events)
+{
+    struct peer_dial *c = w->data;
+    ssize_t n;
+
+    (void)ev;
+    (void)events;
+    if (!c->greeted && !call_greet(c)) {
+        return;
+    }
+    /* Not a byte more: what comes behind is for the owner. */
+    n = channel_recv(&c->channel, c->hello + c->got, PEER_HELLO - c->got);
+    if (n <= 0) {
+        if (n == 0 || (errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR)) {
+            call_break(c, n == 0 ? 0 : errno);
+        }
+        return;
+    }
+    c->got += (unsigned)n;
+    assert(c->got <= PEER_HELLO);
+    if (c->got == PEER_HELLO) {
+        call_answered(c);
+    }
+}
+
+static void
+call_on_connected(void *arg, int fd, int error)
+{
+    struct peer_dial *c = arg;
+
+    if (fd < 0) {
+        call_fail(c, NULL, peer_dial_fault(error));
+        return;
+    }
+    c->channel = channel_of(fd);
+    ev_io_init(&c->io, call_on_readable, fd, EV_READ);
+    c->io.data = c;
+    ev_io_start(c->loop->ev, &c->io);
+    if (!peer_auth_sends_plain(c->trust)) {
+        c->channel.tls = peer_auth_call(c->trust, fd);
+        if (c->channel.tls == NULL) {
+            call_fail(c, NULL, PEER_FAULT_RESOURCES);
+            return;
+        }
+    }
+    (void)call_greet(c);
+}
+
+static void
+call_on_timer(struct ev_loop *ev, struct ev_timer *w, int events)
+{
+    (void)ev;
+    (void)events;
+    call_fail(w->data, NULL, PEER_FAULT_TIMEOUT);
+}
+
+enum peer_fault
+peer_dial_start(struct peer_dial *c, struct loop *loop, const struct cluster_addr *addr,
+           const struct peer_hello *hello, node_id callee, usec_t timeout, call_done done,
+           void *arg)
+{
+    int error;
+
+    assert(c->loop == NULL && hello->from != 0 && hello->verdict == PEER_WELCOME);
+    c->why = NULL;
+    if (addr->port == 0) { /* nobody has said yet where it is */
+        return PEER_FAULT_UNREACHABLE;
+    }
+    error = connect_start(&c->connect, loop, addr->ip, addr->port, timeout, call_on_connected, c);
+    if (error != 0) {
+        return peer_dial_fault(error);
+    }
+    c->loop = loop;
+    c->channel = channel_of(-1);
+    c->greeted = false;
+    c->got = 0;
+    c->said = *hello;
+    c->callee = callee;
+    c->done = done;
+    c->arg = arg;
+    peer_write_hello(hello, c->hello);
+    ev_timer_init(&c->timer, call_on_timer, (double)timeout / (double)USEC_PER_SEC, 0.);
+    c->timer.data = c;
+    ev_timer_start(loop->ev, &c->timer);
+    return PEER_FAULT_NONE;
+}
+
+void
+peer_dial_cancel(struct peer_dial *c)
+{
+    struct channel channel;
+
+    if (c->loop != NULL) {
+        channel = call_end(c);
+        channel_close(&channel);
+    }
+}

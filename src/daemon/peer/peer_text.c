@@ -1,0 +1,92 @@
+#include "daemon/peer/peer_text.h"
+#include "daemon/peer/peer_auth.h"
+#include "net/dial.h"
+#include "net/way.h"
+
+#include <errno.h>
+#include <string.h>
+
+static err_t
+peer_text_fail(const struct peer_text *e, const struct channel *c, const char *place,
+            struct err_detail *d)
+{
+    char why[PEER_AUTH_TEXT];
+
+    if (errno == EAGAIN || errno == EWOULDBLOCK) {
+        return err_set(d, ERR_TIMEOUT, "%s: timed out", place);
+    }
+    return err_set(d, ERR_IO, "%s: %s%s", place, c->tls != NULL ? "it " : "",
+                   c->tls != NULL ? peer_auth_error_text(e->trust, c->tls, errno, why) : strerror(errno));
+}
+
+/* Receives all of it: false, and errno, if it does not come. */
+static bool
+channel_fill(struct channel *c, char *out, size_t len)
+{
+    while (len > 0) {
+        ssize_t n = channel_recv(c, out, len);
+
+        if (n == 0) {
+            errno = ECONNRESET;
+        }
+        if (n <= 0) {
+            return false;
+        }
+        out += n;
+        len -= (size_t)n;
+    }
+    return true;
+}
+
+/* Greets over a connected channel, and hears whether it is welcome. */
+static err_t
+peer_text_greet(const struct peer_text *e, struct channel *c, const char *place, struct err_detail *d)
+{
+    struct peer_hello h = e->self;
+    char hello[PEER_HELLO];
+    struct iovec iov = { hello, sizeof hello };
+
+    h.purpose = PEER_TEXT;
+    h.verdict = PEER_WELCOME;
+    h.worker = (uint16_t)c->fd; /* any: so that they are not all one's */
+    peer_write_hello(&h, hello);
+    if (c->tls != NULL && tls_shake(c->tls) != 1) {
+        return peer_text_fail(e, c, place, d);
+    }
+    peer_auth_add_proof(e->trust, c->tls, hello);
+    if (channel_send(c, &iov, 1) != (ssize_t)sizeof hello || channel_flush(c) != 1 ||
+        !channel_fill(c, hello, sizeof hello)) {
+        return peer_text_fail(e, c, place, d);
+    }
+    return peer_read_hello(hello, &h) && h.verdict == PEER_WELCOME &&
+                   peer_auth_check_proof(e->trust, c->tls, hello)
+               ? ERR_OK
+               : err_set(d, ERR_DENIED, "%s: it does not accept this node as a cluster member",
+                         place);
+}
+
+err_t
+peer_text_open(const struct peer_text *e, const char *place, usec_t timeout, struct channel *ret,
+             struct err_detail *d)
+{
+    struct channel c = channel_of(-1);
+    err_t error = dial_connect(place, 0, timeout, &c.fd, d);
+
+    if (error) {
+        return error;
+    }
+    way_limit(&c, timeout);
+    if (!peer_auth_sends_plain(e->trust)) {
+        c.tls = peer_auth_call(e->trust, c.fd);
+        error = c.tls != NULL ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for TLS");
+    }
+    if (!error) {
+        error = peer_text_greet(e, &c, place, d);
+    }
+    if (error) {
+        channel_close(&c);
+        return error;
+    }
+    *ret = c;
+    return ERR_OK;
+}

@@ -1,0 +1,258 @@
+#define _GNU_SOURCE /* pthread_setname_np() */
+#include "daemon/peer/tls_handshakes.h"
+#include "base/panic.h"
+#include "daemon/os/thread.h"
+#include "net/mailbox.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+#define READY_MAX 16 /* sockets per turn */
+
+/* One handshake.  It travels to the thread and back. */
+struct shake {
+    struct tls_handshakes  *all;
+    struct shake   *next, *prev; /* those at work */
+    struct channel  channel;
+    struct ev_timer deadline;
+    usec_t          patience;
+    void           *who;
+    int             error;
+};
+
+struct tls_handshakes {
+    struct loop    loop; /* the thread's */
+    struct mailbox begun, over;
+    /* The sockets have an epoll set of their own.  libev removes a socket from its set lazily, when
+     * the owner may have closed it already. */
+    int            epoll;
+    struct ev_io   ready;
+    struct shake  *first;
+    shakes_done    done;
+    void          *arg;
+    pthread_t      id;
+    bool           started;
+};
+
+/* -- in the thread ----------------------------------------------------------------------------- */
+
+static bool
+shake_watch(struct shake *k, int operation, uint32_t events)
+{
+    struct epoll_event event = { .events = events, .data.ptr = k };
+
+    return epoll_ctl(k->all->epoll, operation, k->channel.fd, &event) == 0;
+}
+
+static void
+shake_unlink(struct shake *k)
+{
+    struct tls_handshakes *s = k->all;
+
+    (void)shake_watch(k, EPOLL_CTL_DEL, 0);
+    ev_timer_stop(s->loop.ev, &k->deadline);
+    if (k->next != NULL) {
+        k->next->prev = k->prev;
+    }
+    if (k->prev != NULL) {
+        k->prev->next = k->next;
+    } else {
+        s->first = k->next;
+    }
+}
+
+static void
+shake_end(struct shake *k, int error)
+{
+    bool sent;
+
+    shake_unlink(k);
+    k->error = error;
+    sent = mailbox_put(&k->all->over, k);
+    assert(sent); /* there is room for all that were let in */
+}
+
+/* Goes on as far as the socket allows. */
+static void
+shake_step(struct shake *k)
+{
+    int result = tls_shake(k->channel.tls), error = errno;
+    int flushed = result == 0 ? 1 : channel_flush(&k->channel);
+
+    if (result == 0 || (result < 0 && error != EAGAIN)) {
+        shake_end(k, result == 0 ? ECONNRESET : error);
+    } else if (flushed < 0) {
+        shake_end(k, errno);
+    } else if (result == 1 && flushed == 1) {
+        shake_end(k, 0);
+    } else if (!shake_watch(k, EPOLL_CTL_MOD, flushed == 1 ? EPOLLIN : EPOLLOUT)) {
+        shake_end(k, errno);
+    }
+}
+
+static void
+tls_handshakes_on_ready(struct ev_loop *ev, struct ev_io *w, int events)
+{
+    struct epoll_event ready[READY_MAX];
+    int count = epoll_wait(w->fd, ready, READY_MAX, 0);
+
+    (void)ev;
+    (void)events;
+    for (int i = 0; i < count; i++) {
+        shake_step(ready[i].data.ptr);
+    }
+}
+
+static void
+shake_on_deadline(struct ev_loop *ev, struct ev_timer *w, int events)
+{
+    (void)ev;
+    (void)events;
+    shake_end(w->data, ETIMEDOUT);
+}
+
+static void
+tls_handshakes_on_begun(void *arg, void *message)
+{
+    struct tls_handshakes *s = arg;
+    struct shake *k = message;
+
+    k->next = s->first;
+    if (k->next != NULL) {
+        k->next->prev = k;
+    }
+    s->first = k;
+    ev_timer_init(&k->deadline, shake_on_deadline, (double)k->patience / (double)USEC_PER_SEC, 0.);
+    k->deadline.data = k;
+    if (k->patience > 0) {
+        ev_timer_start(s->loop.ev, &k->deadline);
+    }
+    if (shake_watch(k, EPOLL_CTL_ADD, EPOLLIN)) {
+        shake_step(k);
+    } else {
+        shake_end(k, errno);
+    }
+}
+
+static void *
+tls_handshakes_main(void *arg)
+{
+    struct tls_handshakes *s = arg;
+
+    (void)pthread_setname_np(pthread_self(), "mp-shakes");
+    panic_thread_start();
+    ev_io_init(&s->ready, tls_handshakes_on_ready, s->epoll, EV_READ);
+    ev_io_start(s->loop.ev, &s->ready);
+    loop_run(&s->loop);
+    ev_io_stop(s->loop.ev, &s->ready);
+    panic_thread_stop();
+    return NULL;
+}
+
+/* -- in the owner ------------------------------------------------------------------------------ */
+
+static void
+shake_free(struct shake *k)
+{
+    channel_close(&k->channel);
+    free(k);
+}
+
+static void
+tls_handshakes_on_over(void *arg, void *message)
+{
+    struct tls_handshakes *s = arg;
+    struct shake k = *(struct shake *)message;
+
+    free(message);
+    s->done(s->arg, k.who, &k.channel, k.error);
+}
+
+err_t
+tls_handshakes_start(struct loop *loop, unsigned max, shakes_done done, void *arg, struct tls_handshakes **ret)
+{
+    struct tls_handshakes *s = aligned_alloc(_Alignof(struct tls_handshakes), sizeof *s);
+    err_t e;
+
+    if (s == NULL) {
+        return ERR_NOMEM;
+    }
+    *s = (struct tls_handshakes){ .done = done, .arg = arg, .epoll = epoll_create1(EPOLL_CLOEXEC) };
+    e = s->epoll >= 0 ? loop_init(&s->loop) : ERR_NOMEM;
+    if (!e) {
+        e = mailbox_init(&s->begun, &s->loop, max, tls_handshakes_on_begun, s);
+    }
+    if (!e) {
+        e = mailbox_init(&s->over, loop, max, tls_handshakes_on_over, s);
+    }
+    if (!e) {
+        s->started = thread_start(&s->id, tls_handshakes_main, s);
+        e = s->started ? ERR_OK : ERR_NOMEM;
+    }
+    if (e) {
+        tls_handshakes_stop(s);
+        return e;
+    }
+    *ret = s;
+    return ERR_OK;
+}
+
+bool
+tls_handshakes_begin(struct tls_handshakes *s, struct channel *channel, usec_t patience, void *who)
+{
+    struct shake *k = calloc(1, sizeof *k);
+
+    assert(channel->tls != NULL);
+    if (k == NULL) {
+        channel_close(channel);
+        return false;
+    }
+    *k = (struct shake){ .all = s, .channel = *channel, .patience = patience, .who = who };
+    *channel = channel_of(-1);
+    if (!mailbox_put(&s->begun, k)) {
+        shake_free(k);
+        return false;
+    }
+    return true;
+}
+
+/* Those that nobody will take. */
+static void
+mailbox_empty(struct mailbox *m)
+{
+    struct shake *k;
+
+    while (m->ring != NULL && (k = mailbox_take(m)) != NULL) {
+        shake_free(k);
+    }
+    mailbox_fini(m);
+}
+
+void
+tls_handshakes_stop(struct tls_handshakes *s)
+{
+    if (s == NULL) {
+        return;
+    }
+    if (s->started) {
+        loop_stop(&s->loop);
+        (void)pthread_join(s->id, NULL);
+    }
+    while (s->first != NULL) {
+        struct shake *k = s->first;
+
+        shake_unlink(k);
+        shake_free(k);
+    }
+    mailbox_empty(&s->begun);
+    mailbox_empty(&s->over);
+    loop_fini(&s->loop);
+    if (s->epoll >= 0) {
+        (void)close(s->epoll);
+    }
+    free(s);
+}

@@ -1,0 +1,225 @@
+#include "daemon/persist/persist.h"
+#include "base/log.h"
+#include "daemon/persist/ring_file.h"
+#include "daemon/persist/persist_quarantine.h"
+#include "daemon/persist/recovery.h"
+#include "daemon/persist/wal_writer.h"
+#include "daemon/persist/snapshot_thread.h"
+#include "daemon/persist/wal_thread.h"
+#include "node/journal.h"
+#include "node/node.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+struct persist {
+    struct persist_config config;
+    struct vfs       *vfs;
+    struct datadir    dir;
+    struct recovery  *recovery;
+    struct recall_sum sum; /* of what the last run left */
+    struct ring_file     *facts;
+    struct buf        last_facts; /* of the last run */
+    struct wal_thread    *writer;
+    struct snapshot_thread *snapshots;
+};
+
+static void
+persist_free(struct persist *p)
+{
+    ring_file_free(p->facts);
+    buf_free(&p->last_facts);
+    vfs_close(p->vfs);
+    free(p);
+}
+
+void
+persist_make_dir(const struct settings *s, uid_t uid, gid_t gid)
+{
+    const char *path = s->disk.data_dir;
+
+    if (path[0] != '\0' && mkdir(path, 0700) == 0 && chown(path, uid, gid) != 0) {
+        log_line(LOG_LEVEL_WARNING, "disk: cannot change the owner of %s to user %u: %s",
+                 path, (unsigned)uid,
+                 strerror(errno));
+    }
+}
+
+err_t
+persist_open(const struct persist_config *config, struct persist **ret, struct err_detail *d)
+{
+    const struct settings *s = config->node->settings;
+    struct journal_config journal = {
+        .store = config->node->store,
+        .lanes = (unsigned)s->net.threads + 1,
+    };
+    enum settings_fsync fsync;
+    struct persist *p;
+    usec_t interval;
+    err_t e;
+
+    *ret = NULL;
+    if (s->disk.data_dir[0] == '\0') {
+        return ERR_OK;
+    }
+    p = calloc(1, sizeof *p);
+    if (p == NULL) {
+        return err_set(d, ERR_NOMEM, "out of memory for the data directory");
+    }
+    p->config = *config;
+    e = vfs_open(s->disk.data_dir, true, &p->vfs, d);
+    if (!e) {
+        e = persist_quarantine_open(p->vfs, s, config->id, config->name, &p->dir, d);
+    }
+    if (!e) {
+        e = datadir_read_facts(&p->dir, &p->last_facts, d);
+        p->facts = ring_file_new(&p->dir);
+    }
+    if (!e && p->facts == NULL) {
+        e = err_set(d, ERR_NOMEM, "out of memory for the data directory");
+    }
+    if (!e) {
+        e = settings_fsync(s, &fsync, &interval, d);
+        journal.always = fsync == SETTINGS_FSYNC_ALWAYS;
+    }
+    if (!e) {
+        config->node->journal = journal_new(&journal);
+        e = config->node->journal == NULL ? err_set(d, ERR_NOMEM,
+                                                    "out of memory for the write-ahead log")
+                                          : ERR_OK;
+    }
+    if (e) {
+        persist_free(p);
+        return e;
+    }
+    *ret = p;
+    return ERR_OK;
+}
+
+static void
+persist_on_news(void *arg)
+{
+    struct persist *p = arg;
+
+    p->config.changed(p->config.arg);
+}
+
+/* More threads than processors only wait for each other. */
+static unsigned
+recovery_threads(const struct settings *s)
+{
+    long cpus = sysconf(_SC_NPROCESSORS_ONLN);
+
+    return cpus > 0 && cpus < s->net.threads ? (unsigned)cpus : (unsigned)s->net.threads;
+}
+
+err_t
+persist_recover(struct persist *p, struct err_detail *d)
+{
+    struct recovery_config config = {
+        .node = p->config.node,
+        .dir = &p->dir,
+        .threads = recovery_threads(p->config.node->settings),
+        .done = persist_on_news,
+        .arg = p,
+    };
+
+    atomic_store_explicit(&p->config.node->recovering, true, memory_order_relaxed);
+    return recovery_start(&config, &p->recovery, d);
+}
+
+bool
+persist_is_ready(const struct persist *p)
+{
+    return p->recovery != NULL && recovery_is_done(p->recovery);
+}
+
+err_t
+persist_serve(struct persist *p, struct worker_threads *workers, struct err_detail *d)
+{
+    struct wal_thread_config writer = {
+        .node = p->config.node, .dir = &p->dir, .facts = p->facts,
+        .stop = persist_on_news, .arg = p,
+    };
+    struct snapshot_thread_config snapshots = { .node = p->config.node, .dir = &p->dir };
+    struct buf notes = { 0 };
+    err_t e = recovery_end(&p->recovery, &p->sum, &notes, d);
+
+    writer.notes = slice_of(notes.ptr, notes.len);
+    if (!e) {
+        e = wal_thread_start(&writer, &p->writer, d);
+    }
+    buf_free(&notes);
+    if (e) {
+        return e;
+    }
+    wal_thread_serve(p->writer, workers);
+    snapshots.writer = p->writer;
+    snapshots.log_bytes = p->sum.log_bytes;
+    snapshots.last_bytes = p->sum.bytes - p->sum.log_bytes;
+    return snapshot_thread_start(&snapshots, &p->snapshots, d);
+}
+
+uint64_t
+persist_last_version(const struct persist *p)
+{
+    return p->sum.version;
+}
+
+bool
+persist_wants_stop(const struct persist *p)
+{
+    return p->writer != NULL && wal_writer_wants_stop(wal_thread_scribe(p->writer));
+}
+
+struct slice
+persist_last_facts(const struct persist *p)
+{
+    return slice_of(p->last_facts.ptr, p->last_facts.len);
+}
+
+void
+persist_learn_facts(struct persist *p, struct slice facts)
+{
+    if (p != NULL) {
+        ring_file_set(p->facts, facts);
+        persist_wake(p);
+    }
+}
+
+void
+persist_wake(struct persist *p)
+{
+    if (p != NULL && p->writer != NULL) {
+        wal_thread_wake(p->writer);
+    }
+}
+
+void
+persist_unserve(struct persist *p)
+{
+    if (p != NULL && p->writer != NULL) {
+        wal_thread_serve(p->writer, NULL);
+        /* Before anything that takes its time: the last snapshot may be cut short. */
+        (void)wal_thread_sync(p->writer);
+    }
+}
+
+void
+persist_close(struct persist *p)
+{
+    struct err_detail d = { "" };
+    struct buf notes = { 0 };
+
+    if (p == NULL) {
+        return;
+    }
+    (void)recovery_end(&p->recovery, &p->sum, &notes, &d); /* it is stopped before it was ready */
+    buf_free(&notes);
+    snapshot_thread_stop(p->snapshots, !persist_wants_stop(p));
+    wal_thread_stop(p->writer);
+    persist_free(p);
+}

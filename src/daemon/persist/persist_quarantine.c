@@ -1,0 +1,123 @@
+#include "daemon/persist/persist_quarantine.h"
+#include "base/log.h"
+#include "vocab/settings.h"
+
+#include <sys/statvfs.h>
+
+#define MB(bytes) ((double)(bytes) / (1 << 20))
+
+/* -- the start --------------------------------------------------------------------------------- */
+
+static err_t
+dir_start_over(struct datadir *dir, enum aside_why why, struct err_detail *d)
+{
+    char folder[ASIDE_NAME_MAX];
+    bool removed;
+    err_t e = datadir_set_aside(dir, why, clock_wall() / USEC_PER_SEC, folder, &removed, d);
+
+    if (!e && removed) {
+        log_line(LOG_LEVEL_WARNING,
+                 "disk: no space left; removed the oldest write-ahead log segment to create %s/%s",
+                 dir->vfs->path, folder);
+    }
+    return e;
+}
+
+/* At each start: the line that was logged when it happened may be long gone. */
+static void
+asides_tell(struct vfs *v)
+{
+    struct aside_folders there = { 0 };
+    struct err_detail d = { "" };
+
+    if (aside_list(v, &there, &d)) {
+        log_line(LOG_LEVEL_WARNING, "disk: %s", d.text);
+    }
+    for (size_t i = 0; i < there.count; i++) {
+        const struct aside *a = &there.list[i];
+
+        log_line(LOG_LEVEL_NOTICE,
+                 "disk: %.1f MB set aside in %s/%s, because %s; \"magpiectl restore %s/%s\" "
+                 "restores them, \"rm -r\" removes them",
+                 MB(a->bytes), v->path, a->name, aside_text(a->why), v->path, a->name);
+    }
+    aside_free(&there);
+}
+
+err_t
+persist_quarantine_open(struct vfs *v, const struct settings *s, uint64_t node, const char *name,
+                   struct datadir *ret, struct err_detail *d)
+{
+    err_t e = datadir_open(v, node, name, ret, d);
+
+    if (e == ERR_FORMAT && s->disk.recovery != SETTINGS_RECOVERY_STRICT) {
+        log_line(LOG_LEVEL_WARNING, "disk: %s; the files are set aside and the node starts empty",
+                 d->text);
+        e = dir_start_over(ret, ASIDE_LATER, d);
+        e = e ? e : datadir_open(v, node, name, ret, d);
+    }
+    if (!e && ret->behind) {
+        log_line(LOG_LEVEL_WARNING, "disk: the last run ended during a disk failure, the files "
+                 "in %s may be stale; they are set aside and the node starts empty", v->path);
+        e = dir_start_over(ret, ASIDE_BEHIND, d);
+    }
+    if (!e) {
+        asides_tell(v);
+    }
+    return e;
+}
+
+/* -- room -------------------------------------------------------------------------------------- */
+
+/* Quotas show only when a write fails. */
+static bool
+room_is_short(const struct datadir *dir)
+{
+    struct statvfs st;
+
+    return atomic_load_explicit(&dir->is_full, memory_order_relaxed) ||
+           (statvfs(dir->vfs->path, &st) == 0 &&
+            st.f_bavail < st.f_blocks / 100 * PERSIST_QUARANTINE_FREE);
+}
+
+static void
+oldest_remove(struct datadir *dir, const struct aside *a)
+{
+    struct err_detail d = { "" };
+
+    log_line(LOG_LEVEL_WARNING, "disk: still low on space; removing %s/%s, %.1f MB",
+             dir->vfs->path, a->name, MB(a->bytes));
+    if (aside_remove(dir->vfs, a->name, &d)) {
+        log_line(LOG_LEVEL_WARNING, "disk: %s", d.text);
+    }
+    atomic_store_explicit(&dir->is_full, false, memory_order_relaxed); /* a write will tell */
+}
+
+void
+persist_quarantine_step(struct datadir *dir, usec_t *warned, usec_t now)
+{
+    struct aside_folders there = { 0 };
+
+    if (!room_is_short(dir)) {
+        *warned = 0;
+        return;
+    }
+    if ((*warned != 0 && now - *warned < PERSIST_QUARANTINE_NOTICE) ||
+        aside_list(dir->vfs, &there, NULL) || there.count == 0) {
+        aside_free(&there);
+        return;
+    }
+    if (*warned != 0) {
+        oldest_remove(dir, &there.list[0]);
+        *warned = 0; /* the next one has its own notice */
+    } else {
+        log_line(LOG_LEVEL_WARNING,
+                 "disk: less than %d %% free, or a write found no space; in %d min the oldest "
+                 "set-aside files are removed, %.1f MB in %s/%s; \"magpiectl restore\" restores "
+                 "them",
+                 PERSIST_QUARANTINE_FREE, (int)(PERSIST_QUARANTINE_NOTICE / USEC_PER_SEC / 60),
+                 MB(there.list[0].bytes), dir->vfs->path, there.list[0].name);
+        *warned = now;
+    }
+    aside_free(&there);
+}

@@ -1,0 +1,106 @@
+#include "daemon/persist/recovery_apply.h"
+#include "node/records.h"
+#include "proto/block.h"
+
+#define SWEEP_BUCKETS 4096u /* a part of the store */
+
+void
+recovery_apply_begin(struct store_ctx *ctx, const struct recall_sum *sum)
+{
+    int64_t at = sum->flush_at - store_epoch(store_of(ctx));
+
+    /* Records of the log are mostly of keys that the snapshot has, too. */
+    store_expect(ctx, (uint64_t)((double)sum->records * (double)(sum->bytes - sum->log_bytes) /
+                                 (double)(sum->bytes > 0 ? sum->bytes : 1)));
+    store_resume(ctx, sum->version);
+    if (sum->flushed > 0) {
+        store_flush_below(ctx, 0, sum->flushed);
+    }
+    if (sum->flush_at != 0) {
+        store_flush_below(ctx, at <= STORE_CLOCK_START ? 0 : (uint32_t)at, sum->flush_version);
+    }
+}
+
+static void
+gone_note(struct recovery_apply *r, uint64_t hash, uint64_t version, uint16_t touches)
+{
+    char note[BLOCK_NOTE];
+
+    entry_write_note(hash, version, note);
+    r->lost = !graves_add(&r->gone, hash, version, touches) ||
+              !buf_add(&r->notes, note, sizeof note) || r->lost;
+}
+
+bool
+recovery_apply_record(struct recovery_apply *r, const struct record *record)
+{
+    struct store_record here = records_in(store_of(r->ctx), record, 0);
+    enum store_merged merged;
+    struct store_gone gone;
+
+    /* It was current when the last run ended: floors are for what other nodes send. */
+    here.as_of = UINT64_MAX;
+    merged = store_merge(r->ctx, &here);
+    if (merged == STORE_FUTURE) { /* newer than all of the log: it is from a snapshot */
+        store_resume(r->ctx, record->version);
+        merged = store_merge(r->ctx, &here);
+    }
+    if (merged == STORE_REFUSED || merged == STORE_FUTURE) {
+        gone_note(r, store_hash(record->key), record->version, record->touches);
+    }
+    while (store_take_gone(r->ctx, &gone)) {
+        gone_note(r, gone.hash, gone.version, GRAVES_ALL_TOUCHES);
+    }
+    return merged == STORE_MERGED;
+}
+
+bool
+recovery_apply_was_short(const struct recovery_apply *all, unsigned count)
+{
+    for (unsigned i = 0; i < count; i++) {
+        if (all[i].gone.count > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* -- the end ----------------------------------------------------------------------------------- */
+
+struct sweep {
+    const struct recovery_apply *all;
+    unsigned              count;
+    struct store_ctx     *ctx;
+};
+
+static void
+sweep_record(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    const struct sweep *s = arg;
+    uint64_t hash = store_hash(r->key);
+
+    (void)class_id;
+    for (unsigned i = 0; i < s->count; i++) {
+        if (graves_hold(&s->all[i].gone, hash, r->version, (uint16_t)r->touches)) {
+            (void)store_expel(s->ctx, r->key, hash, r->version);
+            return;
+        }
+    }
+}
+
+bool
+recovery_apply_sweep(const struct recovery_apply *all, unsigned count, struct store_ctx *ctx,
+              _Atomic uint64_t *cursor)
+{
+    struct sweep s = { .all = all, .count = count, .ctx = ctx };
+    uint64_t at = atomic_fetch_add_explicit(cursor, SWEEP_BUCKETS, memory_order_relaxed);
+
+    return !store_scan(ctx, &at, SWEEP_BUCKETS, sweep_record, &s);
+}
+
+void
+recovery_apply_fini(struct recovery_apply *r)
+{
+    graves_free(&r->gone);
+    buf_free(&r->notes);
+}

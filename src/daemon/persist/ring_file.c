@@ -1,0 +1,94 @@
+#include "daemon/persist/ring_file.h"
+#include "base/buf.h"
+#include "base/log.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+
+struct ring_file {
+    struct datadir *dir;
+    pthread_mutex_t lock; /* of the next two */
+    struct buf      bytes;
+    bool            changed; /* since they were written */
+    /* The owner thread's. */
+    bool            failed;   /* the last step, and it was said */
+};
+
+struct ring_file *
+ring_file_new(struct datadir *dir)
+{
+    struct ring_file *f = calloc(1, sizeof *f);
+
+    if (f != NULL) {
+        f->dir = dir;
+        pthread_mutex_init(&f->lock, NULL);
+    }
+    return f;
+}
+
+void
+ring_file_free(struct ring_file *f)
+{
+    if (f != NULL) {
+        pthread_mutex_destroy(&f->lock);
+        buf_free(&f->bytes);
+        free(f);
+    }
+}
+
+void
+ring_file_set(struct ring_file *f, struct slice facts)
+{
+    pthread_mutex_lock(&f->lock);
+    f->bytes.len = 0;
+    f->changed = buf_add(&f->bytes, facts.ptr, facts.len);
+    pthread_mutex_unlock(&f->lock);
+}
+
+static void
+ring_file_set_changed(struct ring_file *f)
+{
+    pthread_mutex_lock(&f->lock);
+    f->changed = f->bytes.len > 0;
+    pthread_mutex_unlock(&f->lock);
+}
+
+/* A copy of the facts, if they are not written yet; it is the caller's to free. */
+static struct buf
+ring_file_take(struct ring_file *f)
+{
+    struct buf ret = { 0 };
+
+    pthread_mutex_lock(&f->lock);
+    f->changed = f->changed && !buf_add(&ret, f->bytes.ptr, f->bytes.len);
+    pthread_mutex_unlock(&f->lock);
+    return ret;
+}
+
+static err_t
+ring_file_write(struct ring_file *f, struct err_detail *d)
+{
+    struct buf bytes = ring_file_take(f);
+    err_t e = ERR_OK;
+
+    if (bytes.len > 0) {
+        e = datadir_keep_facts(f->dir, slice_of(bytes.ptr, bytes.len), d);
+    }
+    buf_free(&bytes);
+    return e;
+}
+
+void
+ring_file_step(struct ring_file *f)
+{
+    struct err_detail d = { "" };
+    err_t e = ring_file_write(f, &d);
+
+    if (e) {
+        ring_file_set_changed(f); /* to be written when the disk works */
+    }
+    if (e && !f->failed) {
+        log_line(LOG_LEVEL_WARNING, "disk: %s", d.text);
+    }
+    f->failed = e != ERR_OK;
+}

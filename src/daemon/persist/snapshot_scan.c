@@ -1,0 +1,106 @@
+#include "daemon/persist/snapshot_scan.h"
+#include "node/records.h"
+
+#include <stdlib.h>
+
+#define SPANS_MORE 64
+
+err_t
+snapshot_scan_begin(struct snapshot_scan *c, struct datadir *dir, struct store_ctx *ctx, uint64_t number,
+              struct err_detail *d)
+{
+    *c = (struct snapshot_scan){ .ctx = ctx };
+    return snapshot_begin(dir, number, &c->out, d);
+}
+
+/* The pieces of a long value, all of them; -1: no memory. */
+static int
+capture_spans(struct snapshot_scan *c, const struct store_record *r)
+{
+    const struct store *store = store_of(c->ctx);
+    struct value_cursor v;
+    int n = 0;
+
+    value_cursor_init(&v, store, r->pinned);
+    while (v.left > 0) {
+        size_t len;
+
+        if (n == c->spans) {
+            struct iovec *more = realloc(c->span, (size_t)(n + SPANS_MORE) * sizeof *more);
+
+            if (more == NULL) {
+                return -1;
+            }
+            c->span = more;
+            c->spans += SPANS_MORE;
+        }
+        c->span[n].iov_base = value_cursor_span(&v, store, &len);
+        c->span[n++].iov_len = len;
+        value_cursor_advance(&v, store, len);
+    }
+    return n;
+}
+
+/* Deletions, too: a node that was away may still have, and send, what they removed. */
+static void
+capture_record(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct snapshot_scan *c = arg;
+    struct record out = records_out(store_of(c->ctx), r);
+    int spans = 0;
+
+    (void)class_id;
+    if (c->error) {
+        return;
+    }
+    if (r->pinned != NULL) {
+        spans = capture_spans(c, r);
+        out.value.ptr = ""; /* it is there, but not in one piece */
+    }
+    c->error = spans < 0 ? err_set(&c->detail, ERR_NOMEM, "out of memory for a large value")
+                         : snapshot_add(c->out, &out, r->pinned != NULL ? c->span : NULL, spans,
+                                        &c->detail);
+}
+
+/* What the store remembers of keys that it does not hold. */
+static void
+capture_purged(struct snapshot_scan *c)
+{
+    uint64_t hash, version;
+    unsigned part = 0;
+
+    while (!c->error && store_next_purged(c->ctx, &part, &hash, &version)) {
+        c->error = snapshot_add_purged(c->out, hash, version, &c->detail);
+    }
+}
+
+err_t
+snapshot_scan_step(struct snapshot_scan *c, unsigned buckets, bool *ret_end, struct err_detail *d)
+{
+    *ret_end = store_scan_kinds(c->ctx, &c->cursor, buckets, STORE_ANY, capture_record, c);
+    if (*ret_end) {
+        capture_purged(c);
+    }
+    *d = c->detail;
+    return c->error;
+}
+
+err_t
+snapshot_scan_end(struct snapshot_scan *c, struct snapshot_sum *ret, struct err_detail *d)
+{
+    struct block flushes = { .kind = BLOCK_INDEX };
+
+    records_flushes(store_of(c->ctx), &flushes.flushed, &flushes.flush_at, &flushes.flush_version);
+    free(c->span);
+    c->span = NULL;
+    return snapshot_end(&c->out, &flushes, ret, d);
+}
+
+void
+snapshot_scan_drop(struct snapshot_scan *c)
+{
+    free(c->span);
+    c->span = NULL;
+    snapshot_drop(c->out);
+    c->out = NULL;
+}

@@ -1,0 +1,354 @@
+#define _GNU_SOURCE /* pthread_setname_np(), gettid() */
+#include "daemon/persist/snapshot_thread.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/panic.h"
+#include "daemon/persist/snapshot_scan.h"
+#include "daemon/persist/persist_quarantine.h"
+#include "daemon/persist/wal_writer.h"
+#include "daemon/os/systemd.h"
+#include "daemon/os/thread.h"
+#include "daemon/persist/wal_thread.h"
+#include "node/node.h"
+#include "store/store.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <time.h>
+#include <unistd.h>
+
+#define LOOK_EVERY   (100 * USEC_PER_MSEC) /* a fast disk's log grows by some 20 MB meanwhile */
+#define TELL_EVERY   USEC_PER_SEC          /* how large the files are */
+#define RETRY_EVERY  (10 * USEC_PER_SEC)  /* after one that failed */
+#define RETRY_FACTOR 4 /* if the files are behind: after so many times as long as the attempt */
+#define SCAN_BUCKETS 64u                  /* between two looks at the clock */
+#define NOTHING_NEW  256u                 /* bytes of log: it tells the flushes, and no more */
+#define LOG_AHEAD    (UINT64_C(32) << 20)  /* bytes: by so much the log may be ahead of us */
+#define NICE         10                   /* clients go first */
+#define PACE_MAX     (50 * USEC_PER_MSEC) /* between two looks whether the node ends */
+#define EXTEND_EVERY (5 * USEC_PER_SEC)   /* the service manager is told that we still work */
+
+struct snapshot_thread {
+    struct snapshot_thread_config config;
+    struct store_ctx *ctx;
+    uint64_t          covered;    /* wal_writer_bytes() when the last snapshot began; what was there at
+                                     the start counts as written before: it may be "negative" */
+    uint64_t          doubts; /* snapshots_doubts() when the last whole one began */
+    uint64_t          begun;      /* ... and when the one that is being taken began */
+    uint64_t          last_bytes; /* size of the last one */
+    usec_t            retry;      /* no new one before */
+    usec_t            retry_urgent; /* ... or before this, while a restart would begin empty */
+    usec_t            log_next;   /* no further failure is logged before */
+    bool              works;      /* the last one that was due is whole */
+    usec_t            aside_warned; /* of persist_quarantine_step() */
+    usec_t            step;       /* clock_step() of the dates of expiry in the last one */
+    struct thread_worker thread;
+};
+
+/*
+ * Lets clients have the disk and the processor; unless the log grows faster than the snapshot,
+ * which would then take more and more room until it is replaced, or a restart would begin empty.
+ */
+static void
+snapshots_pace(struct snapshot_thread *all, const struct snapshot_scan *c, usec_t *started)
+{
+    struct wal_writer *scribe = wal_thread_scribe(all->config.writer);
+    double rate = (double)SETTINGS_LIVE(all->config.node->settings->disk.snapshot_rate);
+    usec_t due = *started + (usec_t)((double)snapshot_bytes(c->out) / rate * USEC_PER_SEC);
+    usec_t now = clock_now();
+
+    while (now < due && !atomic_load_explicit(&all->thread.stop, memory_order_relaxed) &&
+           wal_writer_bytes(scribe) - all->begun <= snapshot_bytes(c->out) && wal_writer_is_complete(scribe)) {
+        usec_t rest = due - now < PACE_MAX ? due - now : PACE_MAX;
+
+        (void)nanosleep(&(struct timespec){ .tv_nsec = (long)rest * 1000 }, NULL);
+        now = clock_now();
+    }
+    if (now - due > PACE_MAX) {
+        *started += now - due; /* others had the processor: it does not make up for that at once */
+    }
+}
+
+/* Everything that the store holds.  ERR_TIMEOUT: the node ends, and there will be a last one. */
+static err_t
+snapshots_scan(struct snapshot_thread *all, struct snapshot_scan *c, bool last, struct err_detail *d)
+{
+    usec_t started = clock_now(), told = started;
+    bool end = false;
+
+    while (!end) {
+        usec_t now = clock_now();
+
+        store_turn(all->ctx, node_time(all->config.node, now));
+        if (snapshot_scan_step(c, SCAN_BUCKETS, &end, d)) {
+            return ERR_IO;
+        }
+        if (!last) {
+            /* The log is to grow no faster than the snapshot, however fast clients write. */
+            wal_thread_bound(all->config.writer, all->begun + snapshot_bytes(c->out) + LOG_AHEAD);
+            snapshots_pace(all, c, &started);
+            if (atomic_load_explicit(&all->thread.stop, memory_order_relaxed)) {
+                return ERR_TIMEOUT;
+            }
+        } else if (now - told > EXTEND_EVERY) {
+            told = now;
+            systemd_notify("EXTEND_TIMEOUT_USEC=30000000\nSTATUS=writing the last snapshot");
+        }
+    }
+    return ERR_OK;
+}
+
+static void
+snapshots_tell(struct snapshot_thread *all, const struct snapshot_sum *sum, usec_t took)
+{
+    struct metrics *m = &all->config.node->snapshots;
+
+    metric_add(m, M_SNAPSHOTS, 1);
+    metric_set(m, M_SNAPSHOT_RECORDS, (int64_t)sum->records);
+    metric_set(m, M_SNAPSHOT_BYTES, (int64_t)sum->bytes);
+    metric_set(m, M_SNAPSHOT_TIME, clock_wall() / USEC_PER_SEC);
+    metric_set(m, M_SNAPSHOT_USEC, took);
+    log_line(LOG_LEVEL_INFO, "disk: snapshot of %llu records, %llu MB, in %lld.%03llds",
+             (unsigned long long)sum->records, (unsigned long long)(sum->bytes >> 20),
+             (long long)(took / USEC_PER_SEC), (long long)(took / USEC_PER_MSEC % 1000));
+}
+
+/* ERR_TIMEOUT: nothing is wrong, but it cannot be now. */
+static err_t
+snapshots_take(struct snapshot_thread *all, uint64_t number, bool last, struct err_detail *d)
+{
+    usec_t started = clock_now();
+    struct snapshot_sum sum;
+    struct snapshot_scan c;
+    err_t e = snapshot_scan_begin(&c, all->config.dir, all->ctx, number, d);
+
+    if (e) {
+        return e;
+    }
+    e = snapshots_scan(all, &c, last, d);
+    if (e) {
+        snapshot_scan_drop(&c);
+        return e;
+    }
+    if (!wal_thread_sync(all->config.writer)) { /* it must not be ahead of the log: disk/snapshot.h */
+        snapshot_scan_drop(&c);
+        return err_set(d, ERR_IO, "cannot sync the write-ahead log");
+    }
+    e = snapshot_scan_end(&c, &sum, d);
+    if (!e) {
+        all->last_bytes = sum.bytes;
+        snapshots_tell(all, &sum, clock_now() - started);
+    }
+    return e;
+}
+
+/* Schedules the next attempt after one that began at started. */
+static void
+snapshots_failed(struct snapshot_thread *all, usec_t started, const struct err_detail *d)
+{
+    usec_t now = clock_now();
+
+    metric_add(&all->config.node->snapshots, M_DISK_ERRORS, 1);
+    all->retry = now + RETRY_EVERY;
+    all->retry_urgent = now + RETRY_FACTOR * (now - started);
+    if (now >= all->log_next) {
+        all->log_next = now + RETRY_EVERY;
+        log_line(LOG_LEVEL_ERROR, "disk: snapshot failed: %s; the write-ahead log continues",
+                 d->text);
+    }
+}
+
+/* Changes when the last unverified record is gone: the disk may still have dropped ones. */
+static uint64_t
+snapshots_doubts(const struct snapshot_thread *all)
+{
+    const struct store *s = all->config.node->store;
+    uint64_t doubts = store_doubts(s);
+
+    return store_doubtful(s) == 0 ? doubts : all->doubts;
+}
+
+/* True if the time of day was set since the last one: the files have wrong dates of expiry. */
+static bool
+snapshots_have_old_dates(const struct snapshot_thread *all)
+{
+    return llabs(store_wall(all->config.node->store, 0) - all->step) > 2 * USEC_PER_SEC;
+}
+
+/* A new one in place of the old one and the log before it. */
+static void
+snapshots_renew(struct snapshot_thread *all, bool last)
+{
+    struct metrics *m = &all->config.node->snapshots;
+    struct wal_writer *scribe = wal_thread_scribe(all->config.writer);
+    uint64_t lacks, number, doubts = snapshots_doubts(all);
+    usec_t started = clock_now();
+    usec_t step = store_wall(all->config.node->store, 0);
+    struct err_detail d = { "" };
+    err_t e;
+
+    all->works = false;
+    if (snapshots_have_old_dates(all)) {
+        /* Recovery reads the segment before a snapshot for records that have expired. */
+        (void)wal_thread_rotate(all->config.writer, &lacks);
+    }
+    number = wal_thread_rotate(all->config.writer, &lacks);
+    if (number == 0) {
+        all->retry = clock_now() + USEC_PER_SEC;
+        return; /* the writer says why */
+    }
+    all->begun = wal_writer_bytes(scribe);
+    wal_writer_make_room(scribe, number - 1);
+    metric_set(m, M_SNAPSHOT_RUNNING, 1);
+    e = snapshots_take(all, number, last, &d);
+    metric_set(m, M_SNAPSHOT_RUNNING, 0);
+    if (e == ERR_TIMEOUT) {
+        return;
+    }
+    if (e) {
+        snapshots_failed(all, started, &d);
+        return;
+    }
+    all->works = true;
+    all->retry = 0;
+    all->covered = all->begun;
+    all->step = step;
+    wal_writer_gaps_closed(scribe, lacks);
+    all->doubts = doubts;
+    if (datadir_clean(all->config.dir, number, &d)) {
+        log_line(LOG_LEVEL_WARNING, "disk: %s", d.text);
+    }
+}
+
+/* How much of the disk is used; and makes room if it must be. */
+static void
+snapshots_look_at_room(struct snapshot_thread *all, usec_t now)
+{
+    struct metrics *m = &all->config.node->snapshots;
+    int64_t aside, bytes = datadir_bytes(all->config.dir, &aside);
+
+    metric_set(m, M_DISK_BYTES, bytes);
+    metric_set(m, M_DISK_ASIDE, aside);
+    if (aside > 0) {
+        persist_quarantine_step(all->config.dir, &all->aside_warned, now);
+    }
+}
+
+/* -- when -------------------------------------------------------------------------------------- */
+
+/* What the log has grown by since the last one began. */
+static uint64_t
+snapshots_log(const struct snapshot_thread *all)
+{
+    return wal_writer_bytes(wal_thread_scribe(all->config.writer)) - all->covered;
+}
+
+/* By how much it grows before there is a new one. */
+static uint64_t
+snapshots_after(const struct snapshot_thread *all)
+{
+    uint64_t after = SETTINGS_LIVE(all->config.node->settings->disk.snapshot_after);
+
+    return all->last_bytes > after ? all->last_bytes : after;
+}
+
+static bool
+snapshots_due(const struct snapshot_thread *all)
+{
+    usec_t now = clock_now();
+
+    if (!wal_writer_is_complete(wal_thread_scribe(all->config.writer))) {
+        return now >= all->retry || now >= all->retry_urgent;
+    }
+    return now >= all->retry &&
+           (snapshots_doubts(all) != all->doubts || snapshots_log(all) > snapshots_after(all) ||
+            snapshots_have_old_dates(all));
+}
+
+/* Clients do not outrun who is about to take one; but nobody waits for one that cannot be taken. */
+static void
+snapshots_bound(const struct snapshot_thread *all)
+{
+    wal_thread_bound(all->config.writer,
+                 all->works ? all->covered + snapshots_after(all) + LOG_AHEAD : UINT64_MAX);
+}
+
+static void *
+snapshots_main(void *arg)
+{
+    struct snapshot_thread *all = arg;
+    usec_t told = 0;
+
+    (void)pthread_setname_np(pthread_self(), "mp-snapshot");
+    (void)setpriority(PRIO_PROCESS, (id_t)gettid(), NICE);
+    panic_thread_start();
+    pthread_mutex_lock(&all->thread.lock);
+    while (!atomic_load_explicit(&all->thread.stop, memory_order_relaxed)) {
+        pthread_mutex_unlock(&all->thread.lock);
+        store_turn(all->ctx, node_time(all->config.node, clock_now()));
+        if (snapshots_due(all)) {
+            snapshots_renew(all, false);
+        }
+        snapshots_bound(all);
+        if (clock_now() - told >= TELL_EVERY) {
+            told = clock_now();
+            snapshots_look_at_room(all, told);
+        }
+        pthread_mutex_lock(&all->thread.lock);
+        if (!atomic_load_explicit(&all->thread.stop, memory_order_relaxed)) {
+            thread_cond_wait(&all->thread.changed, &all->thread.lock, LOOK_EVERY);
+        }
+    }
+    pthread_mutex_unlock(&all->thread.lock);
+    panic_thread_stop();
+    return NULL;
+}
+
+/* -- from outside ------------------------------------------------------------------------------ */
+
+err_t
+snapshot_thread_start(const struct snapshot_thread_config *config, struct snapshot_thread **ret, struct err_detail *d)
+{
+    struct snapshot_thread *all = calloc(1, sizeof *all);
+
+    if (all == NULL) {
+        return err_set(d, ERR_NOMEM, "out of memory for snapshots");
+    }
+    all->config = *config;
+    all->covered = 0 - config->log_bytes;
+    all->last_bytes = config->last_bytes;
+    all->ctx = store_ctx_new(config->node->store, &config->node->snapshots);
+    if (all->ctx == NULL || !thread_worker_start(&all->thread, snapshots_main, all)) {
+        if (all->ctx != NULL) {
+            store_ctx_free(all->ctx);
+        }
+        free(all);
+        return err_set(d, ERR_NOMEM, "cannot start the snapshot thread");
+    }
+    *ret = all;
+    return ERR_OK;
+}
+
+void
+snapshot_thread_stop(struct snapshot_thread *all, bool last)
+{
+    struct wal_writer *scribe;
+
+    if (all == NULL) {
+        return;
+    }
+    scribe = wal_thread_scribe(all->config.writer);
+    thread_worker_stop(&all->thread);
+    if (last && (snapshots_log(all) > NOTHING_NEW || !wal_writer_is_complete(scribe) ||
+                 snapshots_doubts(all) != all->doubts)) {
+        snapshots_renew(all, true);
+    }
+    if (last && !wal_writer_is_complete(scribe)) {
+        log_line(LOG_LEVEL_ERROR, "disk: no complete snapshot and write-ahead log incomplete; "
+                 "the cache will be empty after a restart");
+    }
+    store_ctx_free(all->ctx);
+    free(all);
+}

@@ -1,0 +1,121 @@
+/*
+ * wal_errors.c - handles a full or failing disk under the write-ahead log.
+ */
+#include "daemon/persist/wal_writer_impl.h"
+#include "base/log.h"
+#include "node/journal.h"
+#include "vocab/metrics.h"
+#include "vocab/settings.h"
+
+#define RETRY_EVERY (250 * USEC_PER_MSEC)
+
+/* Marks the directory as behind, unless it is.  first: that is said, or that it failed. */
+static void
+scribe_mark(struct wal_writer *s, bool first)
+{
+    struct err_detail d = { "" };
+
+    if (s->mark != MARK_BEHIND) {
+        s->mark = datadir_set_behind(s->config.dir, true, &d) ? MARK_UNSURE : MARK_BEHIND;
+    }
+    if (s->mark == MARK_UNSURE && first) {
+        log_line(LOG_LEVEL_ERROR,
+                 "disk: %s; if the node stops now, empty the data directory before restarting, "
+                 "or it may serve stale values", d.text);
+    } else if (first) {
+        log_line(LOG_LEVEL_WARNING, "disk: write-ahead log incomplete; a restart before the next "
+                 "snapshot starts with an empty cache");
+    }
+}
+
+void
+wal_errors_mark_gap(struct wal_writer *s)
+{
+    pthread_mutex_lock(&s->marking);
+    scribe_mark(s, s->covered == atomic_load_explicit(&s->lacks, memory_order_relaxed));
+    atomic_fetch_add_explicit(&s->lacks, 1, memory_order_release);
+    pthread_mutex_unlock(&s->marking);
+    s->loose = false;
+}
+
+void
+wal_errors_rewind(struct wal_writer *s)
+{
+    for (unsigned i = 0; i < s->lanes; i++) {
+        s->lane[i].read = s->lane[i].kept;
+    }
+    s->draft.spans = 0;
+    s->draft.bytes = 0;
+    s->flushes.flushed = FLUSHES_UNTOLD;
+}
+
+/* True if something was changed that is in no file, or perhaps in none. */
+static bool
+lanes_wait(const struct wal_writer *s)
+{
+    bool ret = s->loose;
+
+    for (unsigned i = 0; i < s->lanes; i++) {
+        ret = ret || s->lane[i].kept < journal_position(s->config.journal, i);
+    }
+    return ret;
+}
+
+void
+wal_errors_skip(struct wal_writer *s)
+{
+    if (!lanes_wait(s)) {
+        pthread_mutex_lock(&s->marking);
+        if (s->mark == MARK_UNSURE) { /* a disk that fails may not have taken that either */
+            scribe_mark(s, false);
+        }
+        pthread_mutex_unlock(&s->marking);
+        return;
+    }
+    wal_errors_mark_gap(s);
+    s->skipped = true;
+    for (unsigned i = 0; i < s->lanes; i++) {
+        s->lane[i].read = journal_position(s->config.journal, i);
+    }
+    (void)wal_writer_release(s);
+}
+
+void
+wal_errors_begin(struct wal_writer *s, usec_t now)
+{
+    static const char *const words[] = {
+        [SETTINGS_DISK_ERROR_CONTINUE] = "still serving clients",
+        [SETTINGS_DISK_ERROR_READONLY] = "refusing writes",
+        [SETTINGS_DISK_ERROR_STOP] = "stopping",
+    };
+    unsigned what = SETTINGS_LIVE(s->config.settings->disk.on_disk_error);
+
+    if (!s->failing) {
+        log_line(LOG_LEVEL_ERROR, "disk: write-ahead log cannot be written; %s (on_disk_error)",
+                 words[what]);
+        metric_add(s->config.metrics, M_DISK_FAILED, 1);
+        s->failing = true;
+    }
+    s->retry = now + RETRY_EVERY;
+    journal_refuse(s->config.journal, what == SETTINGS_DISK_ERROR_READONLY);
+    wal_errors_rewind(s);
+    if (what == SETTINGS_DISK_ERROR_CONTINUE) {
+        wal_errors_skip(s);
+        if (s->skipped) { /* what there is may have filled the disk, and no snapshot will save it */
+            wal_writer_make_room(s, wal_writer_segment(s));
+        }
+    } else if (what == SETTINGS_DISK_ERROR_STOP) {
+        atomic_store_explicit(&s->wants_stop, true, memory_order_relaxed);
+    }
+}
+
+void
+wal_errors_end(struct wal_writer *s)
+{
+    if (s->failing) {
+        log_line(LOG_LEVEL_NOTICE, "disk: write-ahead log can be written again");
+        metric_add(s->config.metrics, M_DISK_FAILED, -1);
+        s->failing = s->skipped = false;
+        journal_refuse(s->config.journal, false);
+    }
+}

@@ -1,0 +1,260 @@
+#define _GNU_SOURCE /* pthread_setname_np() */
+#include "daemon/persist/wal_thread.h"
+#include "base/clock.h"
+#include "base/panic.h"
+#include "daemon/persist/ring_file.h"
+#include "daemon/persist/wal_writer.h"
+#include "daemon/os/thread.h"
+#include "daemon/client/worker_threads.h"
+#include "node/journal.h"
+#include "node/node.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+
+#define HOLD_STEP (10 * USEC_PER_MSEC) /* between two looks whether the log may grow */
+
+/* What another thread waits for. */
+enum wish { WISH_NOTHING, WISH_CUT, WISH_SYNC };
+
+struct wal_thread {
+    struct wal_thread_config config;
+    struct wal_writer   *scribe;
+    pthread_mutex_t  wishing; /* held by who waits for a wish */
+    struct thread_worker thread; /* its lock protects the following */
+    pthread_cond_t   granted;
+    struct worker_threads  *workers;
+    enum wish        wish;
+    bool             worked; /* the round that was wished for */
+    uint64_t         segment, lacks; /* after it */
+    _Atomic bool     sleeps;
+    _Atomic uint64_t most;   /* see wal_thread_bound() */
+};
+
+static bool
+anybody_is_in_a_hurry(const struct wal_thread *w)
+{
+    const struct journal *j = w->config.node->journal;
+
+    for (unsigned i = 0; i < journal_lanes(j); i++) {
+        if (journal_is_urgent(j, i)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Sleeps until somebody is in a hurry, or it is time.  Locked. */
+static void
+writer_sleep(struct wal_thread *w)
+{
+    usec_t pause = wal_writer_idle_time(w->scribe, clock_now());
+
+    atomic_store_explicit(&w->sleeps, true, memory_order_relaxed);
+    /* Between that and the look at the lanes: who puts something looks the other way round. */
+    atomic_thread_fence(memory_order_seq_cst);
+    if (!w->thread.woken && pause > 0 && !anybody_is_in_a_hurry(w)) {
+        thread_cond_wait(&w->thread.changed, &w->thread.lock, pause);
+    }
+    atomic_store_explicit(&w->sleeps, false, memory_order_relaxed);
+}
+
+/* Lets a disk that fails be, whoever is in a hurry: they all are, all the time.  Locked. */
+static void
+writer_rest(struct wal_thread *w)
+{
+    usec_t now = clock_now(), end = now + wal_writer_idle_time(w->scribe, now);
+
+    for (; !w->thread.stop && now < end; now = clock_now()) {
+        thread_cond_wait(&w->thread.changed, &w->thread.lock, end - now);
+    }
+}
+
+/* Waits until the log may grow; clients wait as soon as their lanes are full.  Locked. */
+static void
+writer_hold(struct wal_thread *w)
+{
+    usec_t now = clock_now(), end = now + wal_writer_max_delay(w->scribe, now);
+
+    while (!w->thread.stop && w->wish == WISH_NOTHING && clock_now() < end &&
+           wal_writer_bytes(w->scribe) > atomic_load_explicit(&w->most, memory_order_relaxed)) {
+        thread_cond_wait(&w->thread.changed, &w->thread.lock, HOLD_STEP);
+    }
+}
+
+/* Wakes who waited for the last round, and tells who wished for it.  Locked. */
+static void
+writer_tell(struct wal_thread *w, enum wish wish, bool worked)
+{
+    uint64_t awaited = wal_writer_awaited(w->scribe);
+
+    if (awaited != 0 && w->workers != NULL) {
+        worker_threads_wake(w->workers, awaited);
+    }
+    if (wish != WISH_NOTHING) {
+        w->worked = worked;
+        w->segment = wal_writer_segment(w->scribe);
+        w->lacks = wal_writer_gaps(w->scribe);
+        w->wish = WISH_NOTHING;
+        pthread_cond_signal(&w->granted);
+    }
+}
+
+static void *
+writer_main(void *arg)
+{
+    struct wal_thread *w = arg;
+
+    (void)pthread_setname_np(pthread_self(), "mp-journal");
+    panic_thread_start();
+    pthread_mutex_lock(&w->thread.lock);
+    while (!w->thread.stop) {
+        enum wish wish = w->wish;
+        bool worked;
+
+        w->thread.woken = false;
+        pthread_mutex_unlock(&w->thread.lock);
+        worked = wal_writer_run(w->scribe, clock_now(), wish == WISH_CUT, wish == WISH_SYNC);
+        if (!worked && wal_writer_wants_stop(w->scribe)) {
+            w->config.stop(w->config.arg);
+        }
+        ring_file_step(w->config.facts);
+        pthread_mutex_lock(&w->thread.lock);
+        writer_tell(w, wish, worked);
+        if (!worked && !wal_writer_goes_on(w->scribe)) {
+            writer_rest(w);
+        } else if (!w->thread.stop) {
+            writer_sleep(w);
+            if (worked) {
+                writer_hold(w);
+            }
+        }
+    }
+    pthread_mutex_unlock(&w->thread.lock);
+    (void)wal_writer_run(w->scribe, clock_now(), false, true);
+    ring_file_step(w->config.facts);
+    panic_thread_stop();
+    return NULL;
+}
+
+/* -- from outside ------------------------------------------------------------------------------ */
+
+err_t
+wal_thread_start(const struct wal_thread_config *config, struct wal_thread **ret, struct err_detail *d)
+{
+    struct wal_writer_config scribe = {
+        .settings = config->node->settings,
+        .store = config->node->store,
+        .journal = config->node->journal,
+        .dir = config->dir,
+        .metrics = &config->node->disk,
+        .notes = config->notes,
+    };
+    struct wal_thread *w = calloc(1, sizeof *w);
+    err_t e;
+
+    if (w == NULL) {
+        return err_set(d, ERR_NOMEM, "out of memory for the write-ahead log thread");
+    }
+    w->config = *config;
+    w->most = UINT64_MAX;
+    pthread_mutex_init(&w->wishing, NULL);
+    thread_cond_init(&w->granted);
+    e = wal_writer_new(&scribe, clock_now(), &w->scribe, d);
+    if (!e && !thread_worker_start(&w->thread, writer_main, w)) {
+        e = err_set(d, ERR_NOMEM, "cannot start the write-ahead log thread");
+    }
+    if (e) {
+        wal_writer_free(w->scribe);
+        free(w);
+        return e;
+    }
+    *ret = w;
+    return ERR_OK;
+}
+
+void
+wal_thread_serve(struct wal_thread *w, struct worker_threads *workers)
+{
+    pthread_mutex_lock(&w->thread.lock);
+    w->workers = workers;
+    pthread_mutex_unlock(&w->thread.lock);
+}
+
+void
+wal_thread_wake(struct wal_thread *w)
+{
+    atomic_thread_fence(memory_order_seq_cst); /* between what was put, and whether it sleeps */
+    if (!atomic_load_explicit(&w->sleeps, memory_order_relaxed)) {
+        return; /* it looks at all lanes before it does */
+    }
+    thread_worker_wake(&w->thread);
+}
+
+struct wal_writer *
+wal_thread_scribe(struct wal_thread *w)
+{
+    return w->scribe;
+}
+
+/* A round that begins after this call is over when it returns, and whether it worked.  Locked. */
+static bool
+writer_wish(struct wal_thread *w, enum wish wish)
+{
+    w->wish = wish;
+    w->thread.woken = true;
+    pthread_cond_signal(&w->thread.changed);
+    while (w->wish != WISH_NOTHING) {
+        pthread_cond_wait(&w->granted, &w->thread.lock);
+    }
+    return w->worked;
+}
+
+uint64_t
+wal_thread_rotate(struct wal_thread *w, uint64_t *ret_lacks)
+{
+    uint64_t segment;
+
+    pthread_mutex_lock(&w->wishing);
+    pthread_mutex_lock(&w->thread.lock);
+    segment = writer_wish(w, WISH_CUT) ? w->segment : 0;
+    *ret_lacks = w->lacks;
+    pthread_mutex_unlock(&w->thread.lock);
+    pthread_mutex_unlock(&w->wishing);
+    return segment;
+}
+
+bool
+wal_thread_sync(struct wal_thread *w)
+{
+    bool worked;
+
+    pthread_mutex_lock(&w->wishing);
+    pthread_mutex_lock(&w->thread.lock);
+    worked = writer_wish(w, WISH_SYNC);
+    pthread_mutex_unlock(&w->thread.lock);
+    pthread_mutex_unlock(&w->wishing);
+    return worked;
+}
+
+void
+wal_thread_bound(struct wal_thread *w, uint64_t bytes)
+{
+    atomic_store_explicit(&w->most, bytes, memory_order_relaxed);
+}
+
+void
+wal_thread_stop(struct wal_thread *w)
+{
+    if (w == NULL) {
+        return;
+    }
+    pthread_mutex_lock(&w->thread.lock);
+    w->workers = NULL;
+    pthread_mutex_unlock(&w->thread.lock);
+    thread_worker_stop(&w->thread);
+    pthread_cond_destroy(&w->granted);
+    pthread_mutex_destroy(&w->wishing);
+    wal_writer_free(w->scribe);
+    free(w);
+}

@@ -1,0 +1,439 @@
+#include "daemon/persist/wal_writer.h"
+#include "base/buf.h"
+#include "base/log.h"
+#include "daemon/persist/wal_writer_impl.h"
+#include "disk/log.h"
+#include "node/journal.h"
+#include "node/records.h"
+#include "store/store.h"
+#include "vocab/metrics.h"
+#include "vocab/probes.h"
+#include "vocab/settings.h"
+
+#include <assert.h>
+#include <pthread.h>
+#include <stdlib.h>
+
+#define BLOCK_BYTES    (256u << 10)          /* a block ends behind this */
+#define SPANS_MIN      16                    /* journal_read() has room for at least */
+#define SEGMENT_BYTES  (UINT64_C(64) << 20)
+#define ZEROS_AHEAD    (UINT64_C(1) << 20)   /* where every write is synced */
+#define LOOK_EVERY     (100 * USEC_PER_MSEC) /* at the lanes, if nobody is in a hurry */
+
+/* -- blocks ------------------------------------------------------------------------------------ */
+
+/* The store's flushes now; true if the segment has not been told. */
+static bool
+flushes_differ(const struct wal_writer *s, struct block *ret)
+{
+    *ret = (struct block){ .kind = BLOCK_ENTRIES };
+    records_flushes(s->config.store, &ret->flushed, &ret->flush_at, &ret->flush_version);
+    return ret->flushed != s->flushes.flushed || ret->flush_at != s->flushes.flush_at ||
+           ret->flush_version != s->flushes.flush_version;
+}
+
+/* Says so once: a disk that fails does so all the time. */
+static void
+wal_writer_complain(struct wal_writer *s, const struct err_detail *d)
+{
+    metric_add(s->config.metrics, M_DISK_ERRORS, 1);
+    if (!s->failing) {
+        log_line(LOG_LEVEL_ERROR, "disk: %s", d->text);
+    }
+}
+
+/* Writes the block that was put together. */
+static err_t
+draft_write(struct wal_writer *s)
+{
+    struct err_detail d = { "" };
+    struct block flushes;
+    uint64_t before = log_bytes(s->log);
+    err_t e;
+
+    if (!flushes_differ(s, &flushes) && s->draft.spans == 0) {
+        return ERR_OK;
+    }
+    e = log_append(s->log, s->draft.span, s->draft.spans, &flushes, &d);
+    s->draft.spans = 0;
+    s->draft.bytes = 0;
+    if (e) {
+        wal_writer_complain(s, &d);
+        return e;
+    }
+    s->flushes = flushes;
+    s->dirty = true;
+    metric_add(s->config.metrics, M_JOURNAL_BYTES, (int64_t)(log_bytes(s->log) - before));
+    atomic_store_explicit(&s->bytes, log_bytes(s->log), memory_order_relaxed);
+    return ERR_OK;
+}
+
+/* What the start has found no room for. */
+static err_t
+notes_write(struct wal_writer *s)
+{
+    size_t most = BLOCK_BYTES / BLOCK_NOTE * BLOCK_NOTE;
+    err_t e = ERR_OK;
+
+    for (size_t at = 0; at < s->notes.len && !e; at += most) {
+        size_t n = s->notes.len - at < most ? s->notes.len - at : most;
+
+        s->draft.span[s->draft.spans++] = (struct iovec){ s->notes.ptr + at, n };
+        e = draft_write(s);
+    }
+    return e;
+}
+
+/* Everything in a lane up to where it ended when the round began. */
+static err_t
+lane_write(struct wal_writer *s, unsigned i)
+{
+    struct wal_cursor *l = &s->lane[i];
+    struct draft *b = &s->draft;
+    err_t e = ERR_OK;
+
+    while (l->read < l->head && !e) {
+        size_t bytes = 0;
+
+        b->spans += journal_read(s->config.journal, i, l->read, BLOCK_BYTES - b->bytes,
+                                 b->span + b->spans, BLOCK_SPANS - b->spans, &l->read, &bytes);
+        b->bytes += bytes;
+        if (b->bytes >= BLOCK_BYTES || b->spans > BLOCK_SPANS - SPANS_MIN) {
+            e = draft_write(s);
+        }
+    }
+    return e;
+}
+
+/*
+ * All lanes, each as far as it went when the round began.  Segments have whole rounds, so that what
+ * was changed first is at most one round behind what was changed later: see disk/recall.h.
+ */
+static err_t
+lanes_write(struct wal_writer *s)
+{
+    err_t e = notes_write(s);
+
+    for (unsigned i = 0; i < s->lanes; i++) {
+        s->lane[i].head = journal_position(s->config.journal, i);
+    }
+    for (unsigned i = 0; i < s->lanes && !e; i++) {
+        e = lane_write(s, i);
+    }
+    return e ? e : draft_write(s);
+}
+
+static err_t
+log_settle(struct wal_writer *s, usec_t now)
+{
+    struct metrics *m = s->config.metrics;
+    struct err_detail d = { "" };
+    usec_t start = clock_now(), took;
+    err_t e = log_sync(s->log, &d);
+
+    if (e) {
+        wal_writer_complain(s, &d);
+        return e;
+    }
+    took = clock_now() - start;
+    s->synced = now;
+    s->dirty = s->loose = false;
+    metric_add(m, M_JOURNAL_SYNCS, 1);
+    metric_add(m, M_JOURNAL_SYNC_USEC, took);
+    PROBE(synced, took);
+    if (took > metric_get(m, M_JOURNAL_SYNC_MAX)) {
+        metric_set(m, M_JOURNAL_SYNC_MAX, took);
+    }
+    return ERR_OK;
+}
+
+bool
+wal_writer_release(struct wal_writer *s)
+{
+    bool any = false;
+
+    for (unsigned i = 0; i < s->lanes; i++) {
+        struct wal_cursor *l = &s->lane[i];
+
+        if (l->kept < l->read) {
+            journal_written(s->config.journal, i, l->read, s->ctx);
+            journal_synced(s->config.journal, i, l->read);
+            l->kept = l->read;
+            any = true;
+        }
+    }
+    return any;
+}
+
+/* -- rounds ------------------------------------------------------------------------------------ */
+
+/* Begins a segment between two rounds. */
+static err_t
+segment_begin(struct wal_writer *s)
+{
+    struct err_detail d = { "" };
+    err_t e = log_begin_segment(s->log, &d);
+
+    if (e) {
+        wal_writer_complain(s, &d);
+    }
+    s->flushes.flushed = FLUSHES_UNTOLD;
+    s->needed = false;
+    return e;
+}
+
+/*
+ * After an error nobody knows what of this segment is on the disk since the last sync.  What is
+ * still in the lanes will be written again, to a new one; if that is not all, the log lacks
+ * something.
+ */
+static err_t
+segment_renew(struct wal_writer *s)
+{
+    err_t e;
+
+    wal_errors_rewind(s);
+    if (!s->needed) {
+        log_remove_segment(s->log);
+    }
+    e = segment_begin(s);
+    if (!e) {
+        if (s->loose) {
+            wal_errors_mark_gap(s);
+        }
+        s->dirty = false;
+    }
+    return e;
+}
+
+static bool
+sync_is_due(const struct wal_writer *s, usec_t now)
+{
+    return s->fsync == SETTINGS_FSYNC_ALWAYS ||
+           (s->fsync == SETTINGS_FSYNC_INTERVAL && now - s->synced >= s->every);
+}
+
+static err_t
+round_try(struct wal_writer *s, usec_t now, bool cut, bool sync)
+{
+    err_t e = lanes_write(s);
+    bool ends = cut || log_segment_bytes(s->log) >= SEGMENT_BYTES;
+
+    if (!e && s->dirty &&
+        (sync || sync_is_due(s, now) || (ends && s->fsync != SETTINGS_FSYNC_NO))) {
+        e = log_settle(s, now);
+    }
+    return !e && ends ? segment_begin(s) : e;
+}
+
+/* The same in a new segment, after an error. */
+static err_t
+round_retry(struct wal_writer *s, usec_t now, bool cut)
+{
+    err_t e = segment_renew(s);
+
+    return e ? e : round_try(s, now, cut, true);
+}
+
+/* The files have all that was read. */
+static void
+round_end(struct wal_writer *s)
+{
+    uint64_t missed = journal_take_missed(s->config.journal);
+
+    if (wal_writer_release(s) || s->notes.len > 0) {
+        s->needed = true;
+        s->loose = s->dirty;
+        buf_free(&s->notes);
+    }
+    wal_errors_end(s);
+    if (missed > 0) {
+        metric_add(s->config.metrics, M_JOURNAL_MISSED, (int64_t)missed);
+        wal_errors_mark_gap(s);
+    }
+}
+
+static bool
+round_settle(struct wal_writer *s, usec_t now, err_t e)
+{
+    if (e) {
+        wal_errors_begin(s, now);
+    } else {
+        round_end(s);
+    }
+    metric_set(s->config.metrics, M_DISK_BEHIND, s->mark != MARK_CURRENT);
+    return !e;
+}
+
+bool
+wal_writer_run(struct wal_writer *s, usec_t now, bool cut, bool sync)
+{
+    err_t e;
+
+    if (wal_writer_goes_on(s) && now < s->retry && !cut && !sync) {
+        wal_errors_skip(s);
+        return false;
+    }
+    e = s->failing ? ERR_IO : round_try(s, now, cut, sync);
+    return round_settle(s, now, e ? round_retry(s, now, cut) : ERR_OK);
+}
+
+uint64_t
+wal_writer_awaited(struct wal_writer *s)
+{
+    uint64_t set = 0;
+
+    for (unsigned i = 0; i < s->lanes && i < 64; i++) {
+        set |= journal_take_awaited(s->config.journal, i) ? UINT64_C(1) << i : 0;
+    }
+    return set;
+}
+
+usec_t
+wal_writer_max_delay(const struct wal_writer *s, usec_t now)
+{
+    usec_t rest = s->dirty ? s->synced + s->every - now : s->every;
+
+    return s->every == 0 ? USEC_PER_SEC : rest > 0 ? rest : 0;
+}
+
+usec_t
+wal_writer_idle_time(const struct wal_writer *s, usec_t now)
+{
+    usec_t rest = wal_writer_max_delay(s, now);
+
+    if (s->failing) {
+        return s->retry > now ? s->retry - now : 0;
+    }
+    return rest < LOOK_EVERY ? rest : LOOK_EVERY;
+}
+
+/* -- from outside ------------------------------------------------------------------------------ */
+
+err_t
+wal_writer_new(const struct wal_writer_config *config, usec_t now, struct wal_writer **ret,
+           struct err_detail *d)
+{
+    struct log_config log = { .dir = config->dir };
+    struct wal_writer *s = calloc(1, sizeof *s);
+    err_t e;
+
+    if (s == NULL) {
+        return err_set(d, ERR_NOMEM, "out of memory for the write-ahead log");
+    }
+    pthread_mutex_init(&s->marking, NULL);
+    s->config = *config;
+    s->synced = now;
+    s->flushes.flushed = FLUSHES_UNTOLD;
+    s->lanes = journal_lanes(config->journal);
+    s->lane = calloc(s->lanes, sizeof *s->lane);
+    s->ctx = store_ctx_new(config->store, config->metrics);
+    e = settings_fsync(config->settings, &s->fsync, &s->every, d);
+    s->every /= 2; /* nothing is to be lost that is older, and a sync takes its time */
+    if (!e && (s->lane == NULL || s->ctx == NULL)) {
+        e = err_set(d, ERR_NOMEM, "out of memory for the write-ahead log");
+    }
+    if (!e) {
+        log.ahead = s->fsync == SETTINGS_FSYNC_ALWAYS ? ZEROS_AHEAD : 0;
+        log.eager = s->fsync == SETTINGS_FSYNC_INTERVAL;
+        e = log_open(&log, &s->log, d);
+    }
+    if (!e && !buf_add(&s->notes, config->notes.ptr, config->notes.len)) {
+        e = err_set(d, ERR_NOMEM, "out of memory for the write-ahead log");
+    }
+    if (e) {
+        wal_writer_free(s);
+        return e;
+    }
+    /* With a sync: its number may have been that of a segment whose name was lost, and what that
+     * one left on the disk is not to be taken for it. */
+    (void)round_settle(s, now, round_retry(s, now, false));
+    *ret = s;
+    return ERR_OK;
+}
+
+void
+wal_writer_free(struct wal_writer *s)
+{
+    if (s == NULL) {
+        return;
+    }
+    log_close(s->log);
+    if (s->ctx != NULL) {
+        store_ctx_free(s->ctx);
+    }
+    pthread_mutex_destroy(&s->marking);
+    buf_free(&s->notes);
+    free(s->lane);
+    free(s);
+}
+
+uint64_t
+wal_writer_segment(const struct wal_writer *s)
+{
+    return log_segment(s->log);
+}
+
+bool
+wal_writer_goes_on(const struct wal_writer *s)
+{
+    return s->failing &&
+           SETTINGS_LIVE(s->config.settings->disk.on_disk_error) == SETTINGS_DISK_ERROR_CONTINUE;
+}
+
+bool
+wal_writer_wants_stop(const struct wal_writer *s)
+{
+    return atomic_load_explicit(&s->wants_stop, memory_order_relaxed);
+}
+
+uint64_t
+wal_writer_bytes(const struct wal_writer *s)
+{
+    return atomic_load_explicit(&s->bytes, memory_order_relaxed);
+}
+
+uint64_t
+wal_writer_gaps(const struct wal_writer *s)
+{
+    return atomic_load_explicit(&s->lacks, memory_order_acquire);
+}
+
+void
+wal_writer_gaps_closed(struct wal_writer *s, uint64_t lacks)
+{
+    struct err_detail d = { "" };
+
+    pthread_mutex_lock(&s->marking);
+    assert(lacks >= s->covered && lacks <= wal_writer_gaps(s));
+    s->covered = lacks;
+    if (lacks == wal_writer_gaps(s) && s->mark != MARK_CURRENT) {
+        s->mark = datadir_set_behind(s->config.dir, false, &d) ? MARK_UNSURE : MARK_CURRENT;
+        if (s->mark == MARK_UNSURE) {
+            log_line(LOG_LEVEL_ERROR, "disk: %s; the cache would be empty after a restart", d.text);
+        } else {
+            log_line(LOG_LEVEL_NOTICE,
+                     "disk: snapshot complete; a restart recovers all data again");
+        }
+    }
+    pthread_mutex_unlock(&s->marking);
+}
+
+bool
+wal_writer_is_complete(struct wal_writer *s)
+{
+    bool ret;
+
+    pthread_mutex_lock(&s->marking);
+    ret = s->covered == wal_writer_gaps(s) && s->mark == MARK_CURRENT;
+    pthread_mutex_unlock(&s->marking);
+    return ret;
+}
+
+void
+wal_writer_make_room(struct wal_writer *s, uint64_t segment)
+{
+    if (s->mark == MARK_BEHIND) {
+        datadir_make_room(s->config.dir, segment);
+    }
+}

@@ -1,0 +1,312 @@
+#include "daemon/server.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/secret.h"
+#include "daemon/client/client_certs.h"
+#include "daemon/client/cyrus.h"
+#include "daemon/client/acceptor.h"
+#include "daemon/cluster/cluster_io.h"
+#include "daemon/http/http.h"
+#include "daemon/os/logger.h"
+#include "daemon/client/auth_file.h"
+#include "daemon/memfile.h"
+#include "daemon/persist/persist.h"
+#include "daemon/os/process.h"
+#include "daemon/server_events.h"
+#include "daemon/os/systemd.h"
+#include "daemon/peer/peer_auth.h"
+#include "daemon/client/udp.h"
+#include "daemon/maintenance.h"
+#include "daemon/watchdog.h"
+#include "daemon/client/worker_threads.h"
+#include "net/loop.h"
+#include "node/auth.h"
+#include "node/node.h"
+#include "node/node_setup.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+/* Descriptors for other nodes: what comes and goes on the cluster port, and links. */
+#define SERVER_CLUSTER_FDS(threads) (256u + 1024u * (unsigned)(threads)) /* 500 members */
+
+/* -- up ------------------------------------------------------------------------------------ */
+
+/* As memcached, which warns of so many threads and starts all the same. */
+static void
+server_bound_threads(struct settings *s)
+{
+    if (s->net.threads > NODE_WORKERS_MAX) {
+        log_line(LOG_LEVEL_WARNING,
+                 "warning: %lld worker threads (-t) exceed the maximum; starting %d",
+                 (long long)s->net.threads, NODE_WORKERS_MAX);
+        s->net.threads = NODE_WORKERS_MAX;
+    }
+}
+
+/* Descriptors needed besides those of clients. */
+static size_t
+server_reserved_fds(const struct settings *s)
+{
+    size_t reserved = PROCESS_RESERVED_FDS(s->net.threads);
+
+    /* Two families are usual; the reserve has room for some more. */
+    reserved += settings_has_udp(s) ? 2 * (size_t)s->net.threads : 0;
+    /* The event loops of the handshake threads. */
+    reserved += s->tls.tls_cert[0] != '\0' ? 3 * (size_t)s->net.threads : 0;
+    reserved += cluster_io_wanted(s) ? SERVER_CLUSTER_FDS(s->net.threads) : 0;
+    reserved += strcmp(s->admin.http, "no") != 0 ? HTTP_FDS : 0;
+    return reserved;
+}
+
+/*
+ * Writes which ports were taken to a file, for tests that ask for any free one; the file appears
+ * whole.
+ */
+static err_t
+server_write_ports(const struct server *srv, const char *path, struct err_detail *d)
+{
+    char temporary[4096];
+    FILE *out;
+
+    if ((size_t)snprintf(temporary, sizeof temporary, "%s.lck", path) >= sizeof temporary) {
+        return err_set(d, ERR_INVALID, "MEMCACHED_PORT_FILENAME is too long");
+    }
+    out = fopen(temporary, "w");
+    if (out == NULL) {
+        return err_set(d, ERR_IO, "failed to open \"%.200s\": %s", temporary, strerror(errno));
+    }
+    acceptor_write_ports(&srv->door, out);
+    udp_write_ports(&srv->udp, out);
+    cluster_io_write_ports(srv->gossip, out);
+    http_write_ports(srv->http, out);
+    if (fclose(out) != 0 || rename(temporary, path) < 0) {
+        return err_set(d, ERR_IO, "failed to write \"%.200s\": %s", path, strerror(errno));
+    }
+    return ERR_OK;
+}
+
+/* The cluster port, and who we are there. */
+static err_t
+server_join(struct server *srv, struct err_detail *d)
+{
+    struct cluster_io_config config = {
+        .node = srv->node,
+        .loop = &srv->loop,
+        .trust = srv->trust,
+        .client_port = acceptor_port(&srv->door),
+    };
+
+    server_events_bind_cluster(srv, &config);
+    return cluster_io_new(&config, &srv->gossip, d);
+}
+
+static err_t
+server_open_http(struct server *srv, struct err_detail *d)
+{
+    struct http_config config = {
+        .node = srv->node,
+        .certs = srv->certs,
+        .loop = &srv->loop,
+        .host = srv->settings->net.host,
+        .client_port = acceptor_port(&srv->door),
+        .clustered = srv->gossip != NULL,
+        .errand = { .trust = srv->trust, .self = cluster_io_hello(srv->gossip) },
+    };
+
+    return http_open(&config, &srv->http, d);
+}
+
+static int
+server_build(struct server *srv)
+{
+    const struct settings *s = srv->settings;
+    struct err_detail d = { "" };
+    struct node_facts facts = {
+        .pid = getpid(),
+        .start = clock_now(),
+        .event_library = loop_library(),
+        .reserved_fds = PROCESS_RESERVED_FDS(s->net.threads),
+        .cpu = clock_cpu,
+    };
+    const char *ports = getenv("MEMCACHED_PORT_FILENAME");
+
+    srv->loop.turn_end = server_events_poll;
+    srv->loop.arg = srv;
+    if (loop_init(&srv->loop)) {
+        err_set(&d, ERR_NOMEM, "cannot create an event loop");
+        return startup_fail(&d, EX_OSERR);
+    }
+    /* From here on a signal is not lost: it waits for the first turn. */
+    server_events_watch_signals(srv);
+    if (memfile_open(&srv->memfile, s, cluster_io_wanted(s), &facts, &d)) {
+        return startup_fail(&d, EX_OSERR);
+    }
+    srv->node = node_new(srv->settings, &facts, facts.start, &d);
+    if (srv->node == NULL || memfile_take_up(&srv->memfile, srv->node, &d)) {
+        return startup_fail(&d, EX_OSERR);
+    }
+    if (auth_file_open(srv->node, &d)) {
+        return startup_fail(&d, EX_CONFIG);
+    }
+    if (client_certs_open(srv->node, &srv->certs, &d)) {
+        return startup_fail(&d, EX_USAGE);
+    }
+    if (acceptor_open(&srv->door, srv->node, srv->certs, &srv->loop, &d)) {
+        return startup_fail(&d, EX_OSERR);
+    }
+    if (udp_open(&srv->udp, srv->node, &d)) {
+        return startup_fail(&d, EX_OSERR);
+    }
+    if (cluster_io_wanted(s) && (peer_auth_open(s, &srv->trust, &d) || server_join(srv, &d))) {
+        return startup_fail(&d, EX_OSERR);
+    }
+    server_events_check_peer_cert(srv);
+    if (server_open_http(srv, &d)) {
+        return startup_fail(&d, EX_OSERR);
+    }
+    if (ports != NULL && server_write_ports(srv, ports, &d)) {
+        return startup_fail(&d, EX_OSERR);
+    }
+    return 0;
+}
+
+static int
+server_drop_root(struct server *srv)
+{
+    const struct privileges *p = &srv->startup.privileges;
+    int code = startup_finish_as_root(&srv->startup);
+
+    if (code != 0) {
+        return code;
+    }
+    if (p->change) {
+        persist_make_dir(srv->settings, p->uid, p->gid);
+    }
+    return startup_confine(&srv->startup);
+}
+
+static int
+server_start(struct server *srv)
+{
+    struct worker_threads_config config = {
+        .node = srv->node,
+        .trust = srv->trust,
+        .count = (unsigned)srv->settings->net.threads,
+        .tls = srv->certs != NULL,
+        .udp = &srv->udp,
+    };
+    struct persist_config persist = {
+        .node = srv->node,
+        .id = cluster_io_id(srv->gossip),
+        .name = srv->settings->process.node_id,
+    };
+    struct err_detail d = { "" };
+
+    server_events_bind_workers(srv, &config);
+    server_events_bind_persist(srv, &persist);
+    if (persist_open(&persist, &srv->persist, &d) || worker_threads_start(&config, &srv->workers, &d) ||
+        http_start(srv->http, srv->workers, &d)) {
+        return startup_fail(&d, EX_OSERR);
+    }
+    if (srv->node->auth != NULL && auth_inquiry(srv->node->auth) != NULL &&
+        cyrus_start(srv->node, srv->workers, &srv->cyrus, &d)) {
+        return startup_fail(&d, EX_OSERR);
+    }
+    if (srv->persist == NULL) {
+        if (maintenance_start(srv->node, srv->workers, &srv->upkeep, &d)) {
+            return startup_fail(&d, EX_OSERR);
+        }
+        server_events_loaded(srv);
+        return 0;
+    }
+    /* Nothing may leave the store before all is read (recovery_apply.h): no upkeep until then. */
+    if (persist_recover(srv->persist, &d)) {
+        return startup_fail(&d, EX_OSERR);
+    }
+    srv->state = SERVER_RECOVERING;
+    if (srv->gossip == NULL) {
+        server_events_accept(srv); /* clients get an error; in a cluster they try other nodes */
+    }
+    return 0;
+}
+
+/* -- down ---------------------------------------------------------------------------------- */
+
+/* Works on whatever was built. */
+static void
+server_stop(struct server *srv)
+{
+    http_stop(srv->http); /* its threads ask workers, and may wait for them */
+    srv->http = NULL;
+    if (srv->node != NULL && srv->door.node != NULL) {
+        acceptor_close(&srv->door);
+    }
+    cluster_io_stop(srv->gossip);
+    maintenance_stop(srv->upkeep); /* it wakes workers */
+    worker_threads_stop(srv->workers, srv->graceful);
+    srv->workers = NULL;
+    udp_close(&srv->udp);
+    if (srv->loop.ev != NULL) {
+        server_events_unwatch_signals(srv);
+    }
+    persist_close(srv->persist);
+    srv->persist = NULL;
+    memfile_save(&srv->memfile, srv->node);
+    process_remove_pid();
+    node_free(srv->node);
+    client_certs_close(srv->certs);
+    srv->node = NULL;
+    memfile_close(&srv->memfile);
+    cluster_io_free(srv->gossip);
+    srv->gossip = NULL;
+    peer_auth_close(srv->trust);
+    srv->trust = NULL;
+    loop_fini(&srv->loop);
+    cyrus_close(srv->cyrus); /* when all that matters is done: it may have to be waited for */
+    srv->cyrus = NULL;
+}
+
+int
+server_run(struct settings *settings)
+{
+    static struct server srv; /* large, and there is only one */
+    int code;
+
+    srv.settings = settings;
+    srv.startup = (struct startup){ .settings = settings, .ready = -1 };
+    log_set_verbosity((int)settings->admin.verbosity);
+    server_bound_threads(settings);
+    code = startup_prepare(&srv.startup, server_reserved_fds(settings));
+    if (code == 0) {
+        code = server_build(&srv);
+    }
+    if (code == 0) {
+        code = server_drop_root(&srv);
+    }
+    if (code == 0) {
+        code = server_start(&srv);
+    }
+    if (code == 0) {
+        if (srv.state != SERVER_RECOVERING) {
+            startup_detach(&srv.startup);
+        }
+        srv.runs = true;
+        if (srv.state == SERVER_SERVING) {
+            server_events_report_ready(&srv);
+        }
+        secret_wipe_stack(); /* it has had keys */
+        watchdog_start(&srv.watchdog, &srv.loop, srv.workers);
+        loop_run(&srv.loop);
+        watchdog_stop(&srv.watchdog);
+        systemd_notify("STOPPING=1");
+        code = srv.code;
+    }
+    server_stop(&srv);
+    logger_stop();
+    return code;
+}

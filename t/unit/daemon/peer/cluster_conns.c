@@ -1,0 +1,705 @@
+/*
+ * The short conversations of the cluster port: two sides on the loopback in one loop, and strangers
+ * who say anything.
+ */
+#include "daemon/peer/cluster_conns.h"
+#include "daemon/peer/node_addr.h"
+#include "net/listener.h"
+#include "proto/gossip.h"
+#include "trusted.h"
+
+#include <arpa/inet.h>
+#include <criterion/criterion.h>
+#include <criterion/new/assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define LABEL    0x1234
+#define STATE    (3u << 20) /* bytes of a whole state that does not fit any buffer */
+#define DEADLINE (10 * USEC_PER_SEC)
+
+/* One of the two sides, and what it saw. */
+struct side {
+    struct cluster_conns        talks;
+    struct cluster_addr addr;
+    struct listener     listener;
+    size_t              state_len;
+    char                letter; /* its state is made of */
+    struct channel      link;
+    struct peer_hello   data_hello;
+    unsigned            synced, odd, ended;
+    bool                synced_calls, state_calls;
+    unsigned            secrets; /* states that went or came by TLS */
+    unsigned            again; /* what came makes it call so often */
+    size_t              synced_len;
+    char                synced_letter;
+    enum peer_verdict   odd_verdict;
+    struct cluster_conns_result result;
+};
+
+static struct loop loop;
+static struct side a, b;
+static struct ev_timer pulse;
+
+/* -- what it asks for -------------------------------------------------------------------------- */
+
+static void
+on_linked(void *arg, const struct channel *c, const struct cluster_addr *from,
+          const struct peer_hello *h)
+{
+    struct side *s = arg;
+
+    cr_assert(node_addr_is_loopback(from));
+    s->link = *c;
+    s->data_hello = *h;
+}
+
+static void
+on_synced(void *arg, bool calls, bool secret, const struct cluster_addr *from, struct slice bytes)
+{
+    struct side *s = arg;
+
+    cr_assert(node_addr_is_loopback(from));
+    s->secrets += secret;
+    s->synced++;
+    s->synced_calls = calls;
+    s->synced_len = bytes.len;
+    s->synced_letter = bytes.ptr[0];
+    for (size_t i = 0; i < bytes.len; i++) {
+        cr_assert(eq(chr, bytes.ptr[i], bytes.ptr[0]));
+    }
+    if (s->again > 0) {
+        s->again--;
+        cluster_conns_call(&s->talks, PEER_SYNC, from, 0);
+    }
+}
+
+static bool
+on_state(void *arg, bool calls, bool secret, const struct cluster_addr *to, struct buf *out)
+{
+    struct side *s = arg;
+
+    cr_assert(node_addr_is_loopback(to));
+    s->secrets += secret;
+    s->state_calls = calls;
+    if (!buf_reserve(out, s->state_len)) {
+        return false;
+    }
+    memset(out->ptr + out->len, s->letter, s->state_len);
+    out->len += s->state_len;
+    return true;
+}
+
+static void
+on_odd(void *arg, const struct cluster_addr *from, const struct peer_hello *h,
+       enum peer_verdict verdict, const char *why)
+{
+    struct side *s = arg;
+
+    (void)from;
+    cr_expect(gt(sz, strlen(why), 0));
+    s->odd++;
+    s->odd_verdict = h != NULL ? verdict : PEER_WELCOME;
+}
+
+static void
+on_ended(void *arg, const struct cluster_conns_result *r)
+{
+    struct side *s = arg;
+
+    s->ended++;
+    s->result = *r;
+}
+
+static const struct cluster_conns_ops ops = {
+    .linked = on_linked, .synced = on_synced, .state = on_state, .odd = on_odd, .ended = on_ended,
+};
+
+static void
+on_accepted(void *arg, struct listener *l, int fd, const struct sockaddr_storage *peer)
+{
+    struct side *s = arg;
+    struct cluster_addr from;
+
+    (void)l;
+    cr_assert(node_addr_from_sockaddr((const struct sockaddr *)peer, &from));
+    cluster_conns_accept(&s->talks, fd, &from);
+}
+
+static void
+on_starved(void *arg, struct listener *l, int error)
+{
+    (void)arg;
+    (void)l;
+    cr_assert(zero(int, error));
+}
+
+static const struct listener_ops listener_ops = { .accepted = on_accepted, .starved = on_starved };
+
+/* -- a world ----------------------------------------------------------------------------------- */
+
+static void
+on_pulse(struct ev_loop *ev, struct ev_timer *w, int events)
+{
+    (void)ev;
+    (void)w;
+    (void)events;
+}
+
+static void
+side_open(struct side *s, node_id id, char letter, struct peer_auth *trust)
+{
+    struct sockaddr_storage sa;
+    struct err_detail d = { "" };
+
+    *s = (struct side){ .letter = letter, .state_len = 100, .link = channel_of(-1) };
+    cr_assert(node_addr_parse_ip("127.0.0.1", &s->addr));
+    socklen_t len = node_addr_sockaddr(&s->addr, &sa);
+
+    cr_assert(eq(int, listener_open_tcp(&s->listener, (struct sockaddr *)&sa, len, 64, &d),
+                 ERR_OK));
+    cr_assert(node_addr_from_sockaddr((struct sockaddr *)&s->listener.local, &s->addr));
+    cr_assert(eq(int, cluster_conns_open(&s->talks, &loop, trust, &ops, s), ERR_OK));
+    s->talks.self = (struct peer_hello){ .version_min = 1, .version_max = 1, .label = LABEL,
+                                         .from = id, .nonce = 1000 + id };
+    s->talks.patience = 5 * USEC_PER_SEC;
+    listener_start(&s->listener, &loop, &listener_ops, s);
+}
+
+static void
+setup(void)
+{
+    cr_assert(eq(int, loop_init(&loop), ERR_OK));
+    ev_timer_init(&pulse, on_pulse, 0.01, 0.01);
+    ev_timer_start(loop.ev, &pulse);
+    side_open(&a, 1, 'a', NULL);
+    side_open(&b, 2, 'b', NULL);
+}
+
+static struct trusted trusted[2];
+
+/* Texts of key files; NULL: that side has none. */
+static void
+setup_keys(const char *one, enum settings_encrypt one_wants, const char *two,
+           enum settings_encrypt two_wants)
+{
+    cr_assert(eq(int, loop_init(&loop), ERR_OK));
+    ev_timer_init(&pulse, on_pulse, 0.01, 0.01);
+    ev_timer_start(loop.ev, &pulse);
+    side_open(&a, 1, 'a', one != NULL ? trusted_open(&trusted[0], one, one_wants) : NULL);
+    side_open(&b, 2, 'b', two != NULL ? trusted_open(&trusted[1], two, two_wants) : NULL);
+}
+
+static void
+side_close(struct side *s)
+{
+    cluster_conns_close(&s->talks);
+    listener_close(&s->listener);
+    channel_close(&s->link);
+    cr_expect(zero(uint, s->talks.in));
+    cr_expect(zero(uint, s->talks.out));
+}
+
+static void
+teardown(void)
+{
+    side_close(&a);
+    side_close(&b);
+    ev_timer_stop(loop.ev, &pulse);
+    loop_fini(&loop);
+}
+
+static void
+teardown_keys(void)
+{
+    teardown();
+    peer_auth_close(trusted[0].trust);
+    peer_auth_close(trusted[1].trust);
+}
+
+TestSuite(talks, .init = setup, .fini = teardown, .timeout = 60);
+
+/* Turns the loop until *what is count, and both sides have come to rest. */
+static void
+until(const unsigned *what, unsigned count)
+{
+    usec_t end = clock_now() + DEADLINE;
+
+    while ((*what < count || a.talks.in + a.talks.out + b.talks.in + b.talks.out > 0) &&
+           clock_now() < end) {
+        ev_run(loop.ev, EVRUN_ONCE);
+    }
+    cr_expect(eq(uint, *what, count));
+}
+
+/* -- between nodes ----------------------------------------------------------------------------- */
+
+Test(talks, a_probe_is_answered)
+{
+    cluster_conns_call(&a.talks, PEER_PROBE, &b.addr, 2);
+    until(&a.ended, 1);
+    cr_expect(eq(int, a.result.end, CLUSTER_CONNS_DONE));
+    cr_expect(eq(int, a.result.purpose, PEER_PROBE));
+    cr_expect(eq(u64, a.result.id, 2));
+    cr_expect(zero(uint, b.odd));
+}
+
+/* Another node at that address is not the one that was asked for: that one may well be dead. */
+Test(talks, a_probe_is_for_one)
+{
+    cluster_conns_call(&a.talks, PEER_PROBE, &b.addr, 3);
+    until(&a.ended, 1);
+    cr_expect(eq(int, a.result.end, CLUSTER_CONNS_STRANGER));
+}
+
+Test(talks, states_are_exchanged)
+{
+    static const size_t size[] = { 1, 100, 65536, STATE };
+
+    for (size_t i = 0; i < sizeof size / sizeof size[0]; i++) {
+        a.state_len = size[i];
+        b.state_len = size[3 - i];
+        cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
+        until(&a.ended, (unsigned)i + 1);
+        cr_expect(eq(int, a.result.end, CLUSTER_CONNS_DONE));
+        cr_expect(eq(uint, a.synced, (unsigned)i + 1));
+        cr_expect(eq(uint, b.synced, (unsigned)i + 1));
+        cr_expect(eq(sz, a.synced_len, b.state_len));
+        cr_expect(eq(sz, b.synced_len, a.state_len));
+        cr_expect(eq(chr, a.synced_letter, 'b'));
+        cr_expect(eq(chr, b.synced_letter, 'a'));
+        cr_expect(a.synced_calls && a.state_calls);
+        cr_expect(zero(int, b.synced_calls || b.state_calls));
+    }
+}
+
+/* An answer may lead to a call to the same place at once. */
+Test(talks, again_at_once)
+{
+    a.again = 2;
+    cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
+    until(&a.ended, 3);
+    cr_expect(eq(int, a.result.end, CLUSTER_CONNS_DONE));
+    cr_expect(eq(uint, a.synced, 3));
+    cr_expect(eq(uint, b.synced, 3));
+}
+
+/* One of a kind to one place: who is slow is not asked ever more. */
+Test(talks, not_twice_at_once)
+{
+    for (int i = 0; i < 10; i++) {
+        cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
+    }
+    cr_expect(eq(uint, a.talks.out, 1));
+    until(&a.ended, 1);
+    cr_expect(eq(uint, b.synced, 1));
+}
+
+Test(talks, refusals)
+{
+    static const struct { uint16_t label; uint8_t version; node_id id; enum peer_verdict want; }
+    row[] = {
+        { LABEL + 1, 1, 2, PEER_LABEL },
+        { LABEL, 9, 2, PEER_VERSION },
+        { LABEL, 1, 1, PEER_SELF },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
+        b.talks.self.label = row[i].label;
+        b.talks.self.version_min = b.talks.self.version_max = row[i].version;
+        b.talks.self.from = row[i].id;
+        cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
+        until(&a.ended, (unsigned)i + 1);
+        cr_expect(eq(int, a.result.end, CLUSTER_CONNS_REFUSED), "row %zu", i);
+        cr_expect(eq(int, a.result.hello.verdict, row[i].want), "row %zu", i);
+        cr_expect(eq(int, b.odd_verdict, row[i].want), "row %zu", i);
+    }
+    cr_expect(zero(uint, a.synced));
+    cr_expect(zero(uint, b.synced));
+}
+
+Test(talks, nobody_there)
+{
+    listener_close(&b.listener);
+    cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
+    until(&a.ended, 1);
+    cr_expect(eq(int, a.result.end, CLUSTER_CONNS_FAILED));
+    cr_expect(eq(int, a.result.error, ECONNREFUSED));
+}
+
+/* Whoever takes the connection and says nothing must not hold it for ever. */
+Test(talks, silence_ends)
+{
+    listener_pause(&b.listener); /* the kernel accepts all the same */
+    a.talks.patience = 50 * USEC_PER_MSEC;
+    cluster_conns_call(&a.talks, PEER_PROBE, &b.addr, 2);
+    until(&a.ended, 1);
+    cr_expect(eq(int, a.result.end, CLUSTER_CONNS_STRANGER));
+}
+
+/* -- what others say --------------------------------------------------------------------------- */
+
+/* A connected, blocking socket of somebody at that address. */
+static int
+visit_from(const struct side *s, const char *ip)
+{
+    struct sockaddr_in from = { .sin_family = AF_INET, .sin_addr.s_addr = inet_addr(ip) };
+    struct sockaddr_storage sa;
+    socklen_t len = node_addr_sockaddr(&s->addr, &sa);
+    int fd = socket(AF_INET, SOCK_STREAM, 0);
+
+    cr_assert(ge(int, fd, 0));
+    cr_assert(zero(int, bind(fd, (struct sockaddr *)&from, sizeof from)));
+    cr_assert(zero(int, connect(fd, (struct sockaddr *)&sa, len)));
+    return fd;
+}
+
+static int
+visit(const struct side *s)
+{
+    return visit_from(s, "127.0.0.1");
+}
+
+static void
+say(int fd, const void *bytes, size_t n)
+{
+    cr_assert(eq(int, (int)send(fd, bytes, n, MSG_NOSIGNAL), (int)n));
+}
+
+static void
+turns(int count)
+{
+    for (int i = 0; i < count; i++) {
+        ev_run(loop.ev, EVRUN_ONCE);
+    }
+}
+
+static void
+hello_of(node_id from, enum peer_purpose purpose, char out[PEER_HELLO])
+{
+    struct peer_hello h = { .purpose = purpose, .version_min = 1, .version_max = 3,
+                            .label = LABEL, .worker = 7, .from = from, .nonce = 5 };
+
+    peer_write_hello(&h, out);
+}
+
+/* What stands behind the greeting of a data link belongs to the worker that gets it. */
+Test(talks, a_data_link_is_handed_on)
+{
+    char hello[PEER_HELLO], got[PEER_HELLO + 1];
+    int fd = visit(&a);
+    struct peer_hello h;
+
+    hello_of(9, PEER_DATA, hello);
+    for (size_t i = 0; i < PEER_HELLO; i++) { /* TCP may cut anywhere */
+        say(fd, hello + i, 1);
+        if (i % 16 == 0) {
+            turns(2);
+        }
+    }
+    say(fd, "frames", 6);
+    for (int i = 0; i < 500 && a.link.fd < 0; i++) {
+        turns(1);
+    }
+    cr_assert(ge(int, a.link.fd, 0));
+    cr_expect(eq(u16, a.data_hello.worker, 7));
+    cr_expect(eq(u64, a.data_hello.from, 9));
+    cr_expect(eq(int, (int)recv(a.link.fd, got, sizeof got, 0), 6));
+    cr_expect(zero(int, memcmp(got, "frames", 6)));
+    cr_assert(eq(int, (int)recv(fd, got, sizeof got, 0), PEER_HELLO));
+    cr_assert(peer_read_hello(got, &h));
+    cr_expect(eq(int, h.verdict, PEER_WELCOME));
+    cr_expect(eq(int, h.purpose, PEER_DATA));
+    cr_expect(eq(u64, h.from, 1));
+    cr_expect(eq(u64, h.nonce, 1001));
+    close(fd);
+}
+
+/* A client's command, a length that nobody has memory for, half a greeting: closed, counted. */
+Test(talks, strangers)
+{
+    char hello[PEER_HELLO + 4];
+    int fd;
+
+    fd = visit(&a);
+    memset(hello, 'x', sizeof hello);
+    say(fd, hello, sizeof hello);
+    until(&a.odd, 1);
+    close(fd);
+
+    fd = visit(&a);
+    hello_of(9, PEER_SYNC, hello);
+    memset(hello + PEER_HELLO, 0xff, 4);
+    say(fd, hello, sizeof hello);
+    until(&a.odd, 2);
+    close(fd);
+
+    fd = visit(&a);
+    memset(hello + PEER_HELLO, 0, 4);
+    say(fd, hello, sizeof hello);
+    until(&a.odd, 3);
+    close(fd);
+
+    fd = visit(&a);
+    say(fd, hello, 10);
+    close(fd);
+    turns(20);
+    cr_expect(zero(uint, a.talks.in));
+    cr_expect(zero(uint, a.synced));
+    cr_expect(eq(int, a.link.fd, -1));
+}
+
+/* Who only connects takes one of a few places, only for a while, and keeps nobody out. */
+Test(talks, a_crowd_waits_in_vain)
+{
+    int fd[CLUSTER_CONNS_MAX + 20];
+
+    a.talks.patience = 2 * USEC_PER_SEC;
+    for (size_t i = 0; i < sizeof fd / sizeof fd[0]; i++) {
+        fd[i] = visit(&a);
+        if (i % 32 == 31) {
+            turns(3);
+        }
+    }
+    turns(5);
+    cr_expect(eq(uint, a.talks.in, CLUSTER_CONNS_MAX));
+    usec_t end = clock_now() + DEADLINE;
+
+    cluster_conns_call(&b.talks, PEER_PROBE, &a.addr, 1);
+    while (b.ended == 0 && clock_now() < end) {
+        ev_run(loop.ev, EVRUN_ONCE);
+    }
+    cr_expect(eq(int, b.result.end, CLUSTER_CONNS_DONE));
+    cr_expect(ge(uint, a.talks.in, CLUSTER_CONNS_MAX - 1), "they are still there");
+
+    while (a.talks.in > 0 && clock_now() < end) {
+        turns(1);
+    }
+    cr_expect(zero(uint, a.talks.in));
+    for (size_t i = 0; i < sizeof fd / sizeof fd[0]; i++) {
+        close(fd[i]);
+    }
+    cluster_conns_call(&b.talks, PEER_PROBE, &a.addr, 1);
+    until(&b.ended, 2);
+    cr_expect(eq(int, b.result.end, CLUSTER_CONNS_DONE));
+}
+
+/* A crowd of strangers, each with most of a large state, does not take the memory. */
+Test(talks, a_crowd_brings_much)
+{
+    enum { CROWD = 12 };
+    static char part[6u << 20];
+    char hello[PEER_HELLO + 4] = "";
+    int fd[CROWD];
+    size_t most = 0, sent[CROWD] = { 0 };
+
+    hello_of(9, PEER_SYNC, hello);
+    memcpy(hello + PEER_HELLO, "\0\0\x70", 4); /* 7 MB */
+    for (int i = 0; i < CROWD; i++) {
+        fd[i] = visit(&a);
+        say(fd[i], hello, sizeof hello);
+    }
+    usec_t end = clock_now() + DEADLINE;
+
+    for (bool more = true; more && clock_now() < end;) {
+        more = false;
+        for (int i = 0; i < CROWD; i++) {
+            ssize_t n = send(fd[i], part, sizeof part - sent[i], MSG_NOSIGNAL | MSG_DONTWAIT);
+
+            sent[i] = n >= 0 ? sent[i] + (size_t)n : errno == EAGAIN ? sent[i] : sizeof part;
+            more |= sent[i] < sizeof part;
+        }
+        turns(1);
+        most = a.talks.held > most ? a.talks.held : most;
+    }
+    cr_expect(gt(sz, most, 16u << 20));
+    cr_expect(le(sz, most, CLUSTER_CONNS_BYTES_MAX));
+    cr_expect(gt(uint, a.talks.in, 0));
+    cr_expect(lt(uint, a.talks.in, CROWD));
+    for (int i = 0; i < CROWD; i++) {
+        close(fd[i]);
+    }
+    while (a.talks.in > 0 && clock_now() < end) {
+        turns(1);
+    }
+    cr_expect(zero(sz, a.talks.held));
+    cluster_conns_call(&b.talks, PEER_SYNC, &a.addr, 1);
+    until(&b.ended, 1);
+    cr_expect(eq(int, b.result.end, CLUSTER_CONNS_DONE));
+    cr_expect(zero(sz, b.talks.held));
+}
+
+/* -- with keys --------------------------------------------------------------------------------- */
+
+TestSuite(trusted, .fini = teardown_keys, .timeout = 60);
+
+#define REQUIRE SETTINGS_ENCRYPT_REQUIRE
+#define PREFER  SETTINGS_ENCRYPT_PREFER
+#define ACCEPT  SETTINGS_ENCRYPT_ACCEPT
+
+/* The first key of each side is in the other's ring: so keys are exchanged while a cluster runs. */
+Test(trusted, keys_in_common)
+{
+    setup_keys(KEY_ONE KEY_TWO, REQUIRE, KEY_TWO KEY_ONE, REQUIRE);
+    a.state_len = STATE;
+    cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 2);
+    until(&a.ended, 1);
+    cr_expect(eq(int, a.result.end, CLUSTER_CONNS_DONE));
+    cr_expect(eq(sz, b.synced_len, STATE));
+    cr_expect(a.secrets == 2 && b.secrets == 2, "both states");
+    b.state_len = STATE;
+    cluster_conns_call(&b.talks, PEER_SYNC, &a.addr, 1);
+    until(&b.ended, 1);
+    cr_expect(eq(int, b.result.end, CLUSTER_CONNS_DONE));
+    cr_expect(eq(uint, a.synced, 2));
+    cluster_conns_call(&a.talks, PEER_PROBE, &b.addr, 2);
+    until(&a.ended, 2);
+    cr_expect(eq(int, a.result.end, CLUSTER_CONNS_DONE));
+    cr_expect(zero(uint, a.odd + b.odd));
+}
+
+/* Who is turned away, on which side that is said, and that no state was told. */
+Test(trusted, no_key_in_common)
+{
+    setup_keys(KEY_ONE, REQUIRE, KEY_TWO, PREFER);
+    cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
+    until(&a.ended, 1);
+    cr_expect(eq(int, a.result.end, CLUSTER_CONNS_UNTRUSTED));
+    cr_expect(eq(uint, b.odd, 1));
+    cr_expect(zero(uint, a.synced + b.synced));
+}
+
+Test(trusted, one_without_keys_is_told_so)
+{
+    setup_keys(NULL, REQUIRE, KEY_ONE, REQUIRE);
+    cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
+    until(&a.ended, 1);
+    cr_expect(eq(int, a.result.end, CLUSTER_CONNS_REFUSED));
+    cr_expect(eq(int, a.result.hello.verdict, PEER_PLAIN));
+    cr_expect(zero(u64, a.result.hello.from), "it says nothing of itself");
+    cr_expect(eq(uint, b.odd, 1));
+    cluster_conns_call(&b.talks, PEER_SYNC, &a.addr, 0);
+    until(&b.ended, 1);
+    cr_expect(eq(int, b.result.end, CLUSTER_CONNS_UNTRUSTED));
+    cr_expect(eq(uint, a.odd, 1));
+    cr_expect(zero(uint, a.synced + b.synced));
+}
+
+/* Each calls the other, and has its state. */
+static void
+both_sync(void)
+{
+    cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
+    until(&a.ended, 1);
+    cluster_conns_call(&b.talks, PEER_SYNC, &a.addr, 0);
+    until(&b.ended, 1);
+    cr_expect(eq(uint, a.synced, 2));
+    cr_expect(eq(uint, b.synced, 2));
+}
+
+/* The steps of turning encryption on: none of them parts the old nodes from the new ones. */
+Test(trusted, accept_speaks_plain)
+{
+    setup_keys(NULL, REQUIRE, KEY_ONE, ACCEPT);
+    both_sync();
+    cr_expect(zero(uint, a.secrets + b.secrets));
+}
+
+Test(trusted, accept_hears_prefer)
+{
+    setup_keys(KEY_ONE, PREFER, KEY_ONE, ACCEPT);
+    both_sync();
+    cr_expect(a.secrets == 2 && b.secrets == 2, "the first time");
+}
+
+/* Whoever begins with TLS and does not go on holds one of a few places, and only for a while. */
+Test(trusted, half_a_handshake)
+{
+    int fd[CLUSTER_CONNS_MAX + 20];
+
+    setup_keys(KEY_ONE, REQUIRE, KEY_ONE, REQUIRE);
+    a.talks.patience = 300 * USEC_PER_MSEC;
+    for (size_t i = 0; i < sizeof fd / sizeof fd[0]; i++) {
+        fd[i] = visit(&a);
+        say(fd[i], "\x16\x03\x01\x02\x00\x01", 6);
+        if (i % 32 == 31) {
+            turns(3);
+        }
+    }
+    usec_t end = clock_now() + DEADLINE;
+
+    while (a.talks.in > 0 && clock_now() < end) {
+        turns(1);
+    }
+    cr_expect(zero(uint, a.talks.in));
+    for (size_t i = 0; i < sizeof fd / sizeof fd[0]; i++) {
+        close(fd[i]);
+    }
+    cluster_conns_call(&b.talks, PEER_PROBE, &a.addr, 1);
+    until(&b.ended, 1);
+    cr_expect(eq(int, b.result.end, CLUSTER_CONNS_DONE));
+}
+
+/* ... and whoever comes then takes the place of one of them, but not of one from elsewhere. */
+Test(trusted, a_crowd_of_half_handshakes)
+{
+    int fd[CLUSTER_CONNS_MAX];
+    char byte;
+
+    setup_keys(KEY_ONE, REQUIRE, KEY_ONE, REQUIRE);
+    for (unsigned i = 0; i < CLUSTER_CONNS_MAX; i++) {
+        fd[i] = visit_from(&a, i == 0 ? "127.0.0.2" : "127.0.0.1");
+        say(fd[i], "\x16\x03\x01\x02\x00\x01", 6);
+        while (a.talks.in <= i) {
+            turns(1);
+        }
+    }
+    turns(5);
+    cluster_conns_call(&b.talks, PEER_PROBE, &a.addr, 1);
+    while (b.ended == 0) {
+        turns(1);
+    }
+    cr_expect(eq(int, b.result.end, CLUSTER_CONNS_DONE));
+    cr_expect(eq(int, (int)recv(fd[0], &byte, 1, MSG_DONTWAIT), -1), "he is still there");
+    cr_expect(zero(int, (int)recv(fd[1], &byte, 1, 0)), "he is not");
+    for (int i = 0; i < CLUSTER_CONNS_MAX; i++) {
+        close(fd[i]);
+    }
+}
+
+static void
+setup_certificates(const char *one, const char *two)
+{
+    trusted_certify(trusted, 2);
+    setup_keys(one, REQUIRE, two, REQUIRE);
+    trusted_forget(trusted);
+}
+
+Test(trusted, certificates)
+{
+    setup_certificates(KEY_ONE KEY_TWO, KEY_TWO KEY_ONE);
+    cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 2);
+    until(&a.ended, 1);
+    cr_expect(eq(int, a.result.end, CLUSTER_CONNS_DONE));
+    cr_expect(a.secrets == 2 && b.secrets == 2, "both states");
+    cr_expect(zero(uint, a.odd + b.odd));
+}
+
+/* Who kept an old key when the others exchanged it is out, whatever certificate he has. */
+Test(trusted, certificates_without_a_key)
+{
+    setup_certificates(KEY_ONE, KEY_TWO);
+    cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
+    until(&a.ended, 1);
+    cr_expect(eq(int, a.result.end, CLUSTER_CONNS_REFUSED));
+    cr_expect(eq(int, a.result.hello.verdict, PEER_KEY));
+    cr_expect(zero(u64, a.result.hello.from), "it says nothing of itself");
+    cr_expect(eq(uint, b.odd, 1));
+    cr_expect(zero(uint, a.secrets + b.secrets + a.synced + b.synced));
+}

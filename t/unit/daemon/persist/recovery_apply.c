@@ -1,0 +1,189 @@
+/* What a disk gives back to a store of a cluster's node, whatever its clock says meanwhile. */
+#include "daemon/persist/recovery_apply.h"
+#include "daemon/persist/snapshot_scan.h"
+#include "disk.h"
+#include "engine.h"
+#include "node/records.h"
+
+#include <criterion/new/assert.h>
+
+#define HOUR (UINT64_C(3600 * 1000) << 20) /* of versions */
+
+static struct engine engine;
+static struct recovery_apply restore;
+
+static bool
+put_back(const char *key, const char *value, uint64_t version)
+{
+    struct record r = { .key = engine_text(key), .value = engine_text(value), .version = version };
+
+    return recovery_apply_record(&restore, &r);
+}
+
+/* The clock was set back by an hour: the last hour of records is the node's own, and what is older
+ * must not take its place. */
+Test(restore, a_clock_that_was_set_back)
+{
+    struct store_config config = engine_config(8 << 20);
+
+    config.clock_ahead_max = 10 * USEC_PER_SEC;
+    engine_init(&engine, &config);
+    restore.ctx = engine.ctx;
+    store_want_gone(engine.ctx);
+    uint64_t now = engine_set(&engine, "x", "v");
+    struct recall_sum sum = { .version = now + HOUR, .flushed = now + HOUR / 2 };
+
+    recovery_apply_begin(engine.ctx, &sum);
+    cr_expect(put_back("k", "new", now + HOUR));
+    cr_expect_not(put_back("k", "old", now - HOUR));
+    cr_expect_not(put_back("flushed", "v", now + HOUR / 2));
+    cr_expect(engine_holds(&engine, "k", "new"));
+    cr_expect(put_back("from a snapshot", "v", now + 2 * HOUR), "newer than all of the log");
+    cr_expect(engine_set(&engine, "from a snapshot", "next") > now + 2 * HOUR);
+    recovery_apply_fini(&restore);
+    engine_fini(&engine);
+}
+
+/* No clock can say that; but it was the last that was known of the key. */
+Test(restore, a_version_that_cannot_be)
+{
+    struct store_config config = engine_config(8 << 20);
+
+    engine_init(&engine, &config);
+    restore.ctx = engine.ctx;
+    cr_expect_not(put_back("k", "v", RECORD_VERSION_MAX));
+    cr_expect_not(restore.lost);
+    cr_expect(recovery_apply_was_short(&restore, 1));
+    recovery_apply_fini(&restore);
+    engine_fini(&engine);
+}
+
+/* -- snapshots --------------------------------------------------------------------------------- */
+
+static struct disk disk;
+static struct datadir dir;
+
+static void
+snapshot_take(struct engine *e)
+{
+    struct err_detail d = { "" };
+    struct snapshot_sum sum;
+    struct snapshot_scan c;
+    bool end = false;
+
+    cr_assert(eq(int, datadir_open(&disk.vfs, 1, "one", &dir, &d), ERR_OK), "%s", d.text);
+    cr_assert(eq(int, snapshot_scan_begin(&c, &dir, e->ctx, 1, &d), ERR_OK), "%s", d.text);
+    while (!end) {
+        cr_assert(eq(int, snapshot_scan_step(&c, 100, &end, &d), ERR_OK), "%s", d.text);
+    }
+    cr_assert(eq(int, snapshot_scan_end(&c, &sum, &d), ERR_OK), "%s", d.text);
+}
+
+static void
+snapshot_give(void *arg, const struct record *r)
+{
+    recovery_apply_record(arg, r);
+}
+
+static void
+snapshot_purged(void *arg, uint64_t hash, uint64_t version)
+{
+    const struct engine *e = arg;
+
+    store_resume_purged(e->store, hash, version);
+}
+
+/* What a node that is started at that time has of the snapshot. */
+static void
+snapshot_restore(struct engine *e, struct store_config *config, usec_t start)
+{
+    struct recall_config from = { .dir = &dir, .now = start / USEC_PER_SEC,
+                                  .purged = snapshot_purged, .arg = e };
+    struct err_detail d = { "" };
+    struct recall_sum sum;
+    struct recall *recall;
+    err_t error;
+
+    config->start = start;
+    engine_init(e, config);
+    restore = (struct recovery_apply){ .ctx = e->ctx };
+    store_want_gone(e->ctx);
+    cr_assert(eq(int, recall_open(&from, &recall, &d), ERR_OK), "%s", d.text);
+    recall_get_sum(recall, &sum);
+    recovery_apply_begin(e->ctx, &sum);
+    while (recall_step(recall, snapshot_give, &restore, &error, &d)) {
+    }
+    cr_assert(eq(int, error, ERR_OK), "%s", d.text);
+    recall_free(recall);
+    recovery_apply_fini(&restore);
+}
+
+static void
+delete(struct engine *e, const char *key)
+{
+    struct store_txn t;
+
+    engine_begin(e, key, &t);
+    store_remove(&t);
+    store_unlock(&t);
+}
+
+/* Another node, that was away, still has the value and sends it. */
+Test(restore, deleted_key_stays_deleted_after_restart)
+{
+    struct store_config config = engine_config(8 << 20);
+    struct store_record late = { .key = engine_text("k"), .value = engine_text("v") };
+    struct engine next;
+
+    disk_init(&disk, 1);
+    config.tombstone_life = 60;
+    engine_init(&engine, &config);
+    late.version = engine_set(&engine, "k", "v");
+    engine_set(&engine, "other", "v");
+    delete(&engine, "k");
+    snapshot_take(&engine);
+    snapshot_restore(&next, &config, engine.now + 10 * USEC_PER_SEC);
+    cr_expect(engine_holds(&next, "other", "v"));
+    cr_expect(eq(int, store_merge(next.ctx, &late), STORE_OLDER));
+    engine_fini(&next);
+    engine_fini(&engine);
+    disk_fini(&disk);
+}
+
+/* Deletions that find no room leave floors, below which nothing comes from other nodes. */
+Test(restore, deletions_without_room)
+{
+    enum { DELETED = 20000, KEPT = 2000 };
+    struct store_config config = engine_config(8 << 20);
+    struct store_record late = { .value = engine_text("v") };
+    struct engine next;
+    char key[32];
+    int there = 0;
+
+    disk_init(&disk, 1);
+    config.tombstone_life = 60;
+    engine_init(&engine, &config);
+    for (int i = 0; i < KEPT; i++) {
+        snprintf(key, sizeof key, "kept %d", i);
+        engine_set(&engine, key, "v");
+    }
+    for (int i = 0; i < DELETED; i++) {
+        snprintf(key, sizeof key, "deleted %d", i);
+        late.version = engine_set(&engine, key, "v");
+        delete(&engine, key);
+    }
+    late.key = engine_text(key);
+    snapshot_take(&engine);
+    config.tombstone_percent = 1;
+    snapshot_restore(&next, &config, engine.now + 10 * USEC_PER_SEC);
+    for (int i = 0; i < KEPT; i++) {
+        snprintf(key, sizeof key, "kept %d", i);
+        there += engine_holds(&next, key, "v");
+    }
+    cr_expect(eq(int, there, KEPT), "the node's own records are not below them");
+    snprintf(key, sizeof key, "deleted %d", DELETED - 1);
+    cr_expect(eq(int, store_merge(next.ctx, &late), STORE_PURGED), "it does not come back");
+    engine_fini(&next);
+    engine_fini(&engine);
+    disk_fini(&disk);
+}

@@ -1,0 +1,156 @@
+/* The thread that writes the log, on a disk in memory.  The test is the workers. */
+#include "daemon/persist/wal_thread.h"
+#include "base/clock.h"
+#include "daemon/persist/ring_file.h"
+#include "daemon/persist/wal_writer.h"
+#include "daemon/client/worker_threads.h"
+#include "disk.h"
+#include "drive.h"
+#include "node/journal.h"
+
+#include <criterion/criterion.h>
+#include <errno.h>
+#include <pthread.h>
+#include <time.h>
+
+static struct drive_node n;
+static struct disk disk;
+static struct datadir dir;
+static struct ring_file *facts;
+static struct wal_thread *writer;
+static _Atomic bool fails; /* each sync */
+
+void
+worker_threads_wake(struct worker_threads *w, uint64_t set)
+{
+    (void)w;
+    (void)set;
+}
+
+static void
+on_stop(void *arg)
+{
+    (void)arg;
+}
+
+static void
+fail_syncs(void *arg, enum disk_call call, const char *name, size_t bytes)
+{
+    (void)arg;
+    (void)name;
+    (void)bytes;
+    if (call == DISK_SYNC && fails) {
+        disk.fail[DISK_SYNC].in = 1;
+        disk.fail[DISK_SYNC].error = EIO;
+    }
+}
+
+static void
+begin(const char *fsync)
+{
+    const char *const options[] = { fsync, "on_disk_error=readonly", NULL };
+    struct wal_thread_config config = { .dir = &dir, .stop = on_stop };
+    struct err_detail d = { "" };
+
+    drive_node_init_log(&n, options, true);
+    disk_init(&disk, 1);
+    disk.hook = fail_syncs;
+    cr_assert_eq(datadir_open(&disk.vfs, 0, "test", &dir, &d), ERR_OK, "%s", d.text);
+    facts = ring_file_new(&dir);
+    config.node = n.node;
+    config.facts = facts;
+    cr_assert_eq(wal_thread_start(&config, &writer, &d), ERR_OK, "%s", d.text);
+}
+
+static void
+end(void)
+{
+    wal_thread_stop(writer);
+    ring_file_free(facts);
+    disk_fini(&disk);
+    drive_node_fini(&n);
+}
+
+static void
+pass(usec_t time)
+{
+    (void)nanosleep(&(struct timespec){ .tv_nsec = (long)time * 1000 }, NULL);
+}
+
+/* Who waits for the disk asks for another round as soon as one has failed. */
+Test(writer, a_disk_that_fails_is_left_alone, .timeout = 60)
+{
+    usec_t start, took;
+    uint64_t syncs;
+
+    begin("fsync=always");
+    cr_assert(wal_thread_sync(writer));
+    fails = true;
+    journal_put_note(n.node->journal, 0, 1, 1);
+    cr_assert_not(wal_thread_sync(writer));
+    start = clock_now();
+    syncs = disk.calls[DISK_SYNC];
+    while (clock_now() - start < 600 * USEC_PER_MSEC) {
+        journal_await(n.node->journal, 0, true);
+        wal_thread_wake(writer);
+        pass(100);
+    }
+    syncs = disk.calls[DISK_SYNC] - syncs;
+    took = clock_now() - start;
+    cr_expect_leq((usec_t)syncs, 2 + took / (250 * USEC_PER_MSEC), "%d attempts", (int)syncs);
+    fails = false;
+    end();
+}
+
+/* Clients write no faster than a snapshot is taken. */
+Test(writer, the_log_has_a_bound, .timeout = 60)
+{
+    uint64_t bytes;
+
+    begin("fsync=interval=60000");
+    wal_thread_bound(writer, 0);
+    cr_assert(wal_thread_sync(writer));
+    bytes = wal_writer_bytes(wal_thread_scribe(writer));
+    journal_put_note(n.node->journal, 0, 1, 1);
+    journal_await(n.node->journal, 0, true);
+    wal_thread_wake(writer);
+    pass(300 * USEC_PER_MSEC);
+    cr_expect_eq(wal_writer_bytes(wal_thread_scribe(writer)), bytes);
+    cr_expect(wal_thread_sync(writer), "who takes the snapshot needs that");
+    cr_expect_gt(wal_writer_bytes(wal_thread_scribe(writer)), bytes);
+    bytes = wal_writer_bytes(wal_thread_scribe(writer));
+    journal_put_note(n.node->journal, 0, 1, 2);
+    wal_thread_bound(writer, UINT64_MAX);
+    while (wal_writer_bytes(wal_thread_scribe(writer)) == bytes) {
+        pass(1000);
+    }
+    end();
+}
+
+static void *
+wish(void *arg)
+{
+    (void)arg;
+    for (unsigned i = 0; i < 2000; i++) {
+        cr_assert(wal_thread_sync(writer));
+    }
+    return NULL;
+}
+
+/* The node ends while a snapshot is taken: both want the log on the disk. */
+Test(writer, two_threads_have_their_wishes, .timeout = 60)
+{
+    uint64_t lacks, last = 0;
+    pthread_t other;
+
+    begin("fsync=interval=1000");
+    cr_assert_eq(pthread_create(&other, NULL, wish, NULL), 0);
+    for (unsigned i = 0; i < 2000; i++) {
+        uint64_t segment = wal_thread_rotate(writer, &lacks);
+
+        cr_assert_gt(segment, last);
+        last = segment;
+    }
+    pthread_join(other, NULL);
+    end();
+}

@@ -1,0 +1,294 @@
+#define _GNU_SOURCE /* memmem() */
+#include "daemon/persist/wal_writer.h"
+#include "disk.h"
+#include "engine.h"
+#include "node/journal.h"
+#include "vocab/settings.h"
+
+#include <criterion/criterion.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define LANE_BYTES (1u << 20)
+
+/* A store with one lane, and a log on a disk in memory. */
+struct world {
+    struct engine   engine;
+    struct journal *journal;
+    struct disk     disk;
+    struct datadir  dir;
+    struct settings settings;
+    struct wal_writer  *scribe;
+};
+
+static void
+scribe_begin(struct world *w, const char *notes)
+{
+    const struct wal_writer_config config = {
+        .settings = &w->settings, .store = w->engine.store, .journal = w->journal, .dir = &w->dir,
+        .metrics = w->engine.row, .notes = slice_of(notes, strlen(notes)),
+    };
+    struct err_detail d = { "" };
+
+    cr_assert_eq(wal_writer_new(&config, w->engine.now, &w->scribe, &d), ERR_OK, "%s", d.text);
+}
+
+static void
+set(struct world *w, const char *name, const char *value)
+{
+    struct err_detail d = { "" };
+
+    cr_assert_eq(settings_set(&w->settings, name, value, &d), ERR_OK, "%s", d.text);
+}
+
+static void
+world_init(struct world *w, const char *fsync)
+{
+    const struct store_config store = engine_config(8 << 20);
+    struct err_detail d = { "" };
+
+    engine_init(&w->engine, &store);
+    w->journal = journal_new(&(struct journal_config){ .store = w->engine.store, .lanes = 1,
+                                                       .lane_bytes = LANE_BYTES });
+    cr_assert_not_null(w->journal);
+    disk_init(&w->disk, 1);
+    cr_assert_eq(datadir_open(&w->disk.vfs, 0, "test", &w->dir, &d), ERR_OK, "%s", d.text);
+    settings_defaults(&w->settings);
+    set(w, "fsync", fsync);
+    scribe_begin(w, "");
+}
+
+static void
+world_fini(struct world *w)
+{
+    wal_writer_free(w->scribe);
+    journal_free(w->journal, w->engine.ctx);
+    disk_fini(&w->disk);
+    engine_fini(&w->engine);
+}
+
+/* A worker changes so much while the disk writes that it finds no room, and goes to sleep. */
+static void
+fill_at_write(void *arg, enum disk_call call, const char *name, size_t bytes)
+{
+    struct world *w = arg;
+
+    (void)name;
+    (void)bytes;
+    while (call == DISK_WRITE && journal_has_room(w->journal, 0)) {
+        journal_put_note(w->journal, 0, 1, 1);
+    }
+    if (call == DISK_WRITE) {
+        journal_await(w->journal, 0, true);
+    }
+}
+
+/* It was awake when the round began, and there is room when the next one does. */
+Test(scribe, who_found_no_room_is_woken_by_the_round_that_makes_it)
+{
+    struct world w;
+
+    world_init(&w, "interval=1000");
+    while (journal_position(w.journal, 0) < LANE_BYTES / 2 - 100) {
+        journal_put_note(w.journal, 0, 1, 1);
+    }
+    w.disk.hook = fill_at_write;
+    w.disk.hook_arg = &w;
+    cr_assert(wal_writer_run(w.scribe, w.engine.now, false, false));
+    w.disk.hook = NULL;
+    cr_assert(journal_has_room(w.journal, 0));
+    cr_expect_eq(wal_writer_awaited(w.scribe), 1);
+    cr_expect_not(journal_is_urgent(w.journal, 0), "nobody would ask for another round");
+    world_fini(&w);
+}
+
+/* What is changed just after a look at the lanes is to be on the disk within the interval, too. */
+Test(scribe, a_short_interval_is_kept_by_who_was_idle)
+{
+    struct world w;
+
+    world_init(&w, "interval=20");
+    cr_assert(wal_writer_run(w.scribe, w.engine.now, false, false));
+    journal_put_note(w.journal, 0, 1, 1);
+    cr_expect_leq(wal_writer_idle_time(w.scribe, w.engine.now), 10 * USEC_PER_MSEC);
+    world_fini(&w);
+}
+
+/* Else its number could be used again, and what is left of it be taken for the other one. */
+Test(scribe, the_first_segment_keeps_its_name)
+{
+    struct world w;
+
+    for (uint64_t seed = 0; seed < 10; seed++) {
+        world_init(&w, "interval=1000");
+        rng_init(&w.disk.rng, seed);
+        disk_crash(&w.disk);
+        cr_expect_geq(disk_size(&w.disk, "log.000000000001"), FILE_HEAD);
+        world_fini(&w);
+    }
+}
+
+/* A disk that fails may not take the mark either, and is asked again. */
+Test(scribe, the_directory_is_marked_as_soon_as_it_can_be)
+{
+    struct world w;
+
+    world_init(&w, "interval=1000");
+    w.disk.room = 1;
+    w.disk.fail[DISK_RENAME].in = 1;
+    w.disk.fail[DISK_RENAME].error = EIO;
+    journal_put_note(w.journal, 0, 1, 1);
+    cr_expect_not(wal_writer_run(w.scribe, w.engine.now, false, false));
+    cr_expect_geq(disk_size(&w.disk, "current"), 0);
+    cr_expect_not(wal_writer_run(w.scribe, w.engine.now, false, false));
+    cr_expect_geq(disk_size(&w.disk, "behind"), 0);
+    wal_writer_gaps_closed(w.scribe, wal_writer_gaps(w.scribe));
+    cr_expect_geq(disk_size(&w.disk, "current"), 0);
+    world_fini(&w);
+}
+
+/* Files that are there, of the first hundred segments. */
+static unsigned
+segments(struct world *w)
+{
+    char name[DATADIR_NAME_MAX];
+    unsigned count = 0;
+
+    for (uint64_t i = 1; i < 100; i++) {
+        datadir_name(FILE_LOG, i, false, name);
+        count += disk_size(&w->disk, name) >= 0;
+    }
+    return count;
+}
+
+static void
+fail_syncs(void *arg, enum disk_call call, const char *name, size_t bytes)
+{
+    struct world *w = arg;
+
+    (void)name;
+    (void)bytes;
+    if (call == DISK_SYNC) {
+        w->disk.fail[DISK_SYNC].in = 1;
+        w->disk.fail[DISK_SYNC].error = EIO;
+    }
+}
+
+/* It would be full after some minutes. */
+Test(scribe, a_disk_that_fails_is_not_filled_with_attempts)
+{
+    static const char *const row[][2] = {
+        { "always", "readonly" }, { "always", "continue" },
+        { "interval=1000", "readonly" }, { "interval=1000", "continue" },
+    };
+    struct world w;
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        world_init(&w, row[i][0]);
+        set(&w, "on_disk_error", row[i][1]);
+        journal_put_note(w.journal, 0, 1, 1);
+        cr_assert(wal_writer_run(w.scribe, w.engine.now, false, false));
+        w.disk.hook = fail_syncs;
+        w.disk.hook_arg = &w;
+        for (unsigned n = 0; n < 50; n++) {
+            journal_put_note(w.journal, 0, 1, 2 + n);
+            cr_assert_not(wal_writer_run(w.scribe, w.engine.now, false, true));
+        }
+        cr_expect_leq(segments(&w), 2, "%s, %s: %u files", row[i][0], row[i][1], segments(&w));
+        w.disk.hook = NULL;
+        cr_expect(wal_writer_run(w.scribe, w.engine.now, false, true));
+        world_fini(&w);
+    }
+}
+
+/* With on_disk_error=continue, between two attempts as well. */
+Test(scribe, nobody_waits_for_a_disk_that_fails)
+{
+    struct world w;
+    uint64_t calls;
+
+    world_init(&w, "always");
+    w.disk.hook = fail_syncs;
+    w.disk.hook_arg = &w;
+    journal_put_note(w.journal, 0, 1, 1);
+    cr_expect_not(wal_writer_run(w.scribe, w.engine.now, false, false));
+    calls = w.disk.calls[DISK_SYNC];
+    journal_put_note(w.journal, 0, 1, 2);
+    cr_expect_not(wal_writer_run(w.scribe, w.engine.now, false, false));
+    cr_expect(journal_is_synced(w.journal, 0, journal_position(w.journal, 0)));
+    cr_expect_eq(w.disk.calls[DISK_SYNC], calls, "it was asked just now");
+    w.disk.hook = NULL;
+    engine_pass(&w.engine, 0.3);
+    cr_expect(wal_writer_run(w.scribe, w.engine.now, false, false), "it works again");
+    world_fini(&w);
+}
+
+/* A node is not kept from its data by a disk that has no room for more. */
+Test(scribe, a_start_on_a_full_disk)
+{
+    static const char notes[] = "a note of something that is gone";
+    struct world w;
+
+    world_init(&w, "interval=1000");
+    wal_writer_free(w.scribe);
+    set(&w, "on_disk_error", "readonly");
+    w.disk.room = 1;
+    scribe_begin(&w, notes);
+    cr_expect(journal_refuses(w.journal));
+    cr_expect_not(wal_writer_run(w.scribe, w.engine.now, false, false));
+    cr_expect_geq(disk_size(&w.disk, "log.000000000001"), 0, "the data is still there");
+    cr_expect_geq(disk_size(&w.disk, "current"), 0, "and is true");
+    w.disk.room = 0;
+    cr_expect(wal_writer_run(w.scribe, w.engine.now, false, false));
+    cr_expect_not(journal_refuses(w.journal));
+    cr_expect(wal_writer_is_complete(w.scribe));
+    cr_expect_not_null(memmem(disk_bytes(&w.disk, "log.000000000002"),
+                              (size_t)disk_size(&w.disk, "log.000000000002"), notes,
+                              strlen(notes)), "what the start had to tell is not lost");
+    world_fini(&w);
+}
+
+/* Its own log has filled it, which is of no use once it lacks something. */
+Test(scribe, a_full_disk_heals_by_itself)
+{
+    struct world w;
+    bool worked = true;
+
+    world_init(&w, "interval=1000");
+    w.disk.room = 100000;
+    for (unsigned i = 0; i < 10000 && worked; i++) {
+        journal_put_note(w.journal, 0, 1, 1 + i);
+        worked = wal_writer_run(w.scribe, w.engine.now, i % 100 == 99, false);
+    }
+    cr_expect_not(worked);
+    cr_expect_geq(disk_size(&w.disk, "behind"), 0);
+    cr_expect_eq(metric_get(w.engine.row, M_DISK_BEHIND), 1);
+    engine_pass(&w.engine, 0.3);
+    cr_expect(wal_writer_run(w.scribe, w.engine.now, false, false));
+    cr_expect_eq(metric_get(w.engine.row, M_DISK_FAILED), 0);
+    cr_expect_eq(metric_get(w.engine.row, M_DISK_BEHIND), 1, "until there is a snapshot");
+    wal_writer_gaps_closed(w.scribe, wal_writer_gaps(w.scribe));
+    cr_expect(wal_writer_run(w.scribe, w.engine.now, false, false));
+    cr_expect_eq(metric_get(w.engine.row, M_DISK_BEHIND), 0);
+    world_fini(&w);
+}
+
+/* Each record that the log lacks counts. */
+Test(scribe, what_found_no_room_is_counted)
+{
+    struct world w;
+    unsigned count = 0;
+
+    world_init(&w, "interval=1000");
+    while (journal_position(w.journal, 0) + BLOCK_NOTE <= LANE_BYTES) {
+        journal_put_note(w.journal, 0, 1, 1);
+    }
+    for (; count < 5; count++) {
+        journal_put_note(w.journal, 0, 1, 1);
+    }
+    cr_expect(wal_writer_run(w.scribe, w.engine.now, false, false));
+    cr_expect_eq(metric_get(w.engine.row, M_JOURNAL_MISSED), count);
+    cr_expect_not(wal_writer_is_complete(w.scribe));
+    world_fini(&w);
+}
