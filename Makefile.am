@@ -663,48 +663,48 @@ magpied_SOURCES = \
 noinst_LIBRARIES += libctl.a
 libctl_a_CFLAGS = $(SRC_CFLAGS) $(SMARTCOLS_CFLAGS) $(EDIT_CFLAGS)
 libctl_a_SOURCES = \
-	src/ctl/asides.c \
-	src/ctl/cluster.c \
-	src/ctl/clusterkeys.c \
-	src/ctl/command_table.c \
-	src/ctl/commands.h \
-	src/ctl/completion.c \
-	src/ctl/config.c \
-	src/ctl/config_convert.c \
-	src/ctl/config_convert.h \
-	src/ctl/demo.c \
-	src/ctl/demo_ports.c \
-	src/ctl/demo_ports.h \
-	src/ctl/inspect.c \
-	src/ctl/interrupt.c \
-	src/ctl/interrupt.h \
-	src/ctl/keylist.c \
-	src/ctl/keylist.h \
-	src/ctl/keys.c \
-	src/ctl/live.c \
-	src/ctl/live.h \
-	src/ctl/rows.c \
-	src/ctl/rows.h \
-	src/ctl/sample.c \
-	src/ctl/sample.h \
-	src/ctl/say.c \
-	src/ctl/say.h \
-	src/ctl/shell.c \
-	src/ctl/spawn.c \
-	src/ctl/spawn.h \
-	src/ctl/status.c \
-	src/ctl/sync.c \
-	src/ctl/table.c \
-	src/ctl/table.h \
-	src/ctl/talk.c \
-	src/ctl/talk.h \
-	src/ctl/tally.c \
-	src/ctl/tally.h \
-	src/ctl/top.c \
-	src/ctl/verbs.c \
-	src/ctl/verbs.h \
-	src/ctl/warm.c \
-	src/ctl/watch.c
+	src/ctl/commands/cmd_aside.c \
+	src/ctl/commands/cmd_cluster.c \
+	src/ctl/commands/cmd_cluster_keys.c \
+	src/ctl/commands/command_table.c \
+	src/ctl/commands/commands.h \
+	src/ctl/commands/cmd_completion.c \
+	src/ctl/commands/cmd_config.c \
+	src/ctl/commands/config_convert.c \
+	src/ctl/commands/config_convert.h \
+	src/ctl/commands/cmd_demo.c \
+	src/ctl/commands/demo_ports.c \
+	src/ctl/commands/demo_ports.h \
+	src/ctl/commands/cmd_inspect.c \
+	src/ctl/cli/interrupt.c \
+	src/ctl/cli/interrupt.h \
+	src/ctl/cli/keylist.c \
+	src/ctl/cli/keylist.h \
+	src/ctl/commands/cmd_keys.c \
+	src/ctl/cli/screen.c \
+	src/ctl/cli/screen.h \
+	src/ctl/cli/stat_query.c \
+	src/ctl/cli/stat_query.h \
+	src/ctl/cli/stat_sample.c \
+	src/ctl/cli/stat_sample.h \
+	src/ctl/cli/output.c \
+	src/ctl/cli/output.h \
+	src/ctl/commands/cmd_shell.c \
+	src/ctl/cli/spawn.c \
+	src/ctl/cli/spawn.h \
+	src/ctl/commands/cmd_status.c \
+	src/ctl/commands/cmd_sync_status.c \
+	src/ctl/cli/text_table.c \
+	src/ctl/cli/text_table.h \
+	src/ctl/cli/server_request.c \
+	src/ctl/cli/server_request.h \
+	src/ctl/cli/copy_progress.c \
+	src/ctl/cli/copy_progress.h \
+	src/ctl/commands/cmd_top.c \
+	src/ctl/cli/subcommand.c \
+	src/ctl/cli/subcommand.h \
+	src/ctl/commands/cmd_warm_from.c \
+	src/ctl/commands/cmd_watch.c
 
 bin_PROGRAMS += magpiectl
 magpiectl_CFLAGS = $(SRC_CFLAGS)
@@ -990,9 +990,9 @@ UNIT_TESTS = \
 	t/unit/cluster/rumour \
 	t/unit/cluster/suspicion \
 	t/unit/cluster/swim \
-	t/unit/ctl/rows \
-	t/unit/ctl/sample \
-	t/unit/ctl/table \
+	t/unit/ctl/cli/stat_query \
+	t/unit/ctl/cli/stat_sample \
+	t/unit/ctl/cli/text_table \
 	t/unit/daemon/peer/peer_dial \
 	t/unit/daemon/client/client_certs \
 	t/unit/daemon/http/http_conns \
@@ -1154,9 +1154,9 @@ t_unit_cluster_roster_LDADD = $(CLUSTER_UNIT)
 t_unit_cluster_rumour_LDADD = $(CLUSTER_UNIT)
 t_unit_cluster_suspicion_LDADD = $(CLUSTER_UNIT)
 t_unit_cluster_swim_LDADD = $(CLUSTER_UNIT)
-t_unit_ctl_rows_LDADD = $(CTL_UNIT)
-t_unit_ctl_sample_LDADD = $(CTL_UNIT)
-t_unit_ctl_table_LDADD = $(CTL_UNIT)
+t_unit_ctl_cli_stat_query_LDADD = $(CTL_UNIT)
+t_unit_ctl_cli_stat_sample_LDADD = $(CTL_UNIT)
+t_unit_ctl_cli_text_table_LDADD = $(CTL_UNIT)
 t_unit_daemon_peer_peer_dial_LDADD = libtest.a $(DAEMON_UNIT)
 t_unit_daemon_peer_peer_dial_SOURCES = \
 	src/daemon/peer/peer_dial.c \

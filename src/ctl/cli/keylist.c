@@ -1,0 +1,245 @@
+#include "ctl/cli/keylist.h"
+#include "base/base64.h"
+#include "base/uri.h"
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define FOLDER    "/var/tmp" /* /tmp is memory on many machines */
+#define TAKE      5000       /* lines */
+#define HEAD_SIZE offsetof(struct keylist_key, text)
+
+/*
+ * The ways to ask, best first.  By "hash" each key comes once; "all" leaves out a few that are
+ * moved from one of memcached's lists to another meanwhile.  But one without mgdump locks items
+ * while a list by "hash" waits for the network, and its clients wait too.
+ */
+static const struct keylist_dump {
+    const char *ask, *begin, *end;
+    bool        meta; /* keys are percent-encoded, with words behind them */
+} dumps[] = {
+    { "lru_crawler mgdump hash\r\n", "mg ", "EN", false }, /* since 1.6.19 */
+    { "lru_crawler metadump all\r\n", "key=", "END", true },
+};
+
+static err_t
+file_fail(struct err_detail *d)
+{
+    return err_set(d, ERR_IO, "the list of keys, in $TMPDIR or " FOLDER ": %s", strerror(errno));
+}
+
+err_t
+keylist_open(struct keylist *k, struct slice prefix, struct err_detail *d)
+{
+    const char *folder = getenv("TMPDIR");
+    char path[4096];
+    int fd;
+
+    *k = (struct keylist){ .prefix = prefix };
+    snprintf(path, sizeof path, "%s/magpiectl-XXXXXX", folder && *folder ? folder : FOLDER);
+    fd = mkstemp(path);
+    if (fd < 0) {
+        return file_fail(d);
+    }
+    unlink(path);
+    k->file = fdopen(fd, "w+b");
+    if (!k->file) {
+        close(fd);
+        return file_fail(d);
+    }
+    return ERR_OK;
+}
+
+void
+keylist_close(struct keylist *k)
+{
+    if (k->file) {
+        fclose(k->file);
+    }
+    *k = (struct keylist){ 0 };
+}
+
+static bool
+slice_begins(struct slice s, struct slice with)
+{
+    return s.len >= with.len && slice_eq(slice_of(s.ptr, with.len), with);
+}
+
+/* Puts a key into a form in which it can be asked for; false: there is none. */
+static bool
+key_name(struct slice raw, bool is_plain, struct keylist_key *ret)
+{
+    size_t len = raw.len;
+
+    if (len == 0 || len > KEY_MAX) {
+        return false;
+    }
+    ret->form = is_plain ? KEYLIST_PLAIN : KEYLIST_UNKNOWN;
+    for (size_t i = 0; i < raw.len; i++) {
+        if (memchr(" \r\n", raw.ptr[i], sizeof " \r\n")) { /* or NUL */
+            ret->form = KEYLIST_BASE64;
+        }
+    }
+    if (ret->form != KEYLIST_BASE64) {
+        memcpy(ret->text, raw.ptr, len);
+    } else if (!base64_encode(raw, ret->text, sizeof ret->text, &len)) {
+        return false;
+    }
+    ret->len = (uint8_t)len;
+    return true;
+}
+
+/* The key of a line, maybe decoded into room; *ret_plain: it is stored as it stands there. */
+static bool
+line_parse(const struct keylist_dump *dump, struct slice line, char room[KEY_MAX],
+           struct slice *ret, bool *ret_plain)
+{
+    struct slice begin = slice_of(dump->begin, strlen(dump->begin));
+    size_t len;
+
+    if (!slice_begins(line, begin)) {
+        return false;
+    }
+    line = slice_from(line, begin.len);
+    *ret_plain = false;
+    if (dump->meta) {
+        const char *blank = memchr(line.ptr, ' ', line.len);
+
+        line.len = blank ? (size_t)(blank - line.ptr) : 0;
+        if (!uri_decode(line, room, KEY_MAX, &len)) {
+            return false;
+        }
+    } else if (line.len <= 2 || memcmp(line.ptr + line.len - 2, " b", 2) != 0 ||
+               !base64_decode(slice_of(line.ptr, line.len - 2), room, KEY_MAX, &len)) {
+        /* Even with blanks: memcached lists keys of the binary protocol as they are. */
+        *ret_plain = true;
+        *ret = line;
+        return true;
+    }
+    *ret = slice_of(room, len);
+    return true;
+}
+
+static err_t
+line_keep(struct keylist *k, struct slice line, struct err_detail *d)
+{
+    char room[KEY_MAX];
+    struct keylist_key key;
+    struct slice raw;
+    bool is_plain;
+
+    if (!line_parse(k->dump, line, room, &raw, &is_plain)) {
+        k->odd++;
+        return ERR_OK;
+    }
+    if (!slice_begins(raw, k->prefix)) {
+        return ERR_OK;
+    }
+    if (!key_name(raw, is_plain, &key)) {
+        k->odd++;
+        return ERR_OK;
+    }
+    k->count++;
+    return fwrite(&key, HEAD_SIZE + key.len, 1, k->file) == 1 ? ERR_OK : file_fail(d);
+}
+
+static bool
+line_is_end(const struct keylist *k, struct slice line)
+{
+    return slice_is(line, k->dump->end) || slice_begins(line, SLICE("NOTSTARTED"));
+}
+
+/* Asks in one way after the other until the server knows it; line is the first of the answer. */
+static err_t
+dump_begin(struct keylist *k, struct ask *l, struct slice *line, struct err_detail *d)
+{
+    for (size_t i = 0; i < sizeof dumps / sizeof *dumps; i++) {
+        err_t e = ask_send(l, slice_of(dumps[i].ask, strlen(dumps[i].ask)), d);
+
+        e = e ? e : ask_line(l, line, d);
+        if (e) {
+            return e;
+        }
+        if (!slice_is(*line, "ERROR") && !slice_begins(*line, SLICE("BADCLASS")) &&
+            !slice_begins(*line, SLICE("CLIENT_ERROR bad command"))) {
+            k->dump = &dumps[i];
+            return slice_is(*line, "OK") ? ask_line(l, line, d) : ERR_OK;
+        }
+    }
+    return err_set(d, ERR_DENIED,
+                   "%s cannot list its keys: it supports neither mgdump nor metadump",
+                   l->place);
+}
+
+err_t
+keylist_ask(struct keylist *k, struct ask *l, struct err_detail *d)
+{
+    struct slice line;
+    err_t e = keylist_go(k, 0, d);
+
+    k->count = k->odd = 0;
+    k->open_end = false;
+    e = e || ftruncate(fileno(k->file), 0) == 0 ? e : file_fail(d);
+    e = e ? e : dump_begin(k, l, &line, d);
+    if (e) {
+        return e;
+    }
+    if (slice_begins(line, SLICE("BUSY")) || slice_begins(line, SLICE("ERROR locked"))) {
+        return err_set(d, ERR_INUSE, "%s is busy with another dump or crawl", l->place);
+    }
+    if (!line_is_end(k, line) && !slice_begins(line, slice_of(k->dump->begin, 3))) {
+        return err_set(d, ERR_DENIED, "%s does not list its keys: %.*s", l->place,
+                       (int)(line.len < 150 ? line.len : 150), line.ptr);
+    }
+    ask_unread(l, line);
+    return ERR_OK;
+}
+
+err_t
+keylist_take(struct keylist *k, struct ask *l, bool *ret_more, struct err_detail *d)
+{
+    for (unsigned i = 0; i < TAKE; i++) {
+        struct slice line;
+        err_t e = ask_line(l, &line, d);
+
+        if (!e && line_is_end(k, line)) {
+            *ret_more = false;
+            return keylist_go(k, 0, d);
+        }
+        /* Old ones do not say that it is the end; their author's advice is to wait and see. */
+        if (e == ERR_TIMEOUT && k->dump->meta && k->count > 0) {
+            k->open_end = true;
+            *ret_more = false;
+            return keylist_go(k, 0, d);
+        }
+        e = e ? e : line_keep(k, line, d);
+        if (e) {
+            return e;
+        }
+    }
+    *ret_more = true;
+    return ERR_OK;
+}
+
+err_t
+keylist_next(struct keylist *k, struct keylist_key *ret, bool *ret_some, struct err_detail *d)
+{
+    *ret_some = fread(ret, HEAD_SIZE, 1, k->file) == 1;
+    if (*ret_some && fread(ret->text, ret->len, 1, k->file) == 1) {
+        return ERR_OK;
+    }
+    return *ret_some || ferror(k->file) ? file_fail(d) : ERR_OK;
+}
+
+int64_t
+keylist_place(const struct keylist *k)
+{
+    return ftello(k->file);
+}
+
+err_t
+keylist_go(struct keylist *k, int64_t place, struct err_detail *d)
+{
+    return fseeko(k->file, (off_t)place, SEEK_SET) == 0 ? ERR_OK : file_fail(d);
+}

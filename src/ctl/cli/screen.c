@@ -1,0 +1,90 @@
+#include "ctl/cli/screen.h"
+#include "ctl/cli/output.h"
+#include <poll.h>
+#include <stdio.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#define CTRL_C 3
+#define ESCAPE 27
+
+void
+screen_begin(struct screen *l)
+{
+    struct termios raw;
+
+    *l = (struct screen){ .draws = isatty(STDOUT_FILENO) };
+    l->has_keys = l->draws && isatty(STDIN_FILENO) && tcgetattr(STDIN_FILENO, &l->before) == 0;
+    if (l->has_keys) {
+        raw = l->before;
+        /* Ctrl-C is a key too: it ends what is shown, and not the shell around it. */
+        raw.c_lflag &= ~(tcflag_t)(ICANON | ECHO | ISIG);
+        raw.c_cc[VMIN] = 1;
+        raw.c_cc[VTIME] = 0;
+        tcsetattr(STDIN_FILENO, TCSANOW, &raw);
+    }
+}
+
+void
+screen_end(struct screen *l)
+{
+    if (l->has_keys) {
+        tcsetattr(STDIN_FILENO, TCSANOW, &l->before);
+    }
+    l->has_keys = false;
+    l->lines = 0;
+}
+
+void
+screen_show(struct screen *l, struct slice text)
+{
+    struct winsize size = { .ws_row = 0 };
+    unsigned room = 1000;
+
+    if (!l->draws) {
+        output_plain(text);
+        fflush(stdout);
+        return;
+    }
+    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row > 1) {
+        room = size.ws_row - 1u;
+    }
+    if (l->lines > 0) {
+        printf("\033[%uA\r", l->lines);
+    }
+    fputs("\033[J\033[?7l", stdout); /* a line that is too long is cut, and stays one line */
+    for (l->lines = 0; text.len > 0 && l->lines < room; l->lines++) {
+        const char *end = memchr(text.ptr, '\n', text.len);
+        size_t len = end ? (size_t)(end - text.ptr) : text.len;
+
+        printf("%.*s\n", (int)len, text.ptr);
+        text = slice_from(text, len + (end != NULL));
+    }
+    fputs("\033[?7h", stdout);
+    fflush(stdout);
+}
+
+enum screen_event
+screen_wait(struct screen *l, int fd, usec_t time)
+{
+    usec_t now = clock_now(), until = now + time;
+
+    for (; now < until; now = clock_now()) {
+        struct pollfd p[] = {
+            { .fd = l->has_keys ? STDIN_FILENO : -1, .events = POLLIN },
+            { .fd = fd, .events = POLLIN },
+        };
+        usec_t left = (until - now + USEC_PER_MSEC - 1) / USEC_PER_MSEC;
+        int n = poll(p, 2, left < 60000 ? (int)left : 60000);
+        char key;
+
+        if (n > 0 && p[0].revents != 0) {
+            if (read(STDIN_FILENO, &key, 1) != 1 || key == 'q' || key == CTRL_C || key == ESCAPE) {
+                return SCREEN_QUIT;
+            }
+        } else if (n > 0) {
+            return SCREEN_READY;
+        }
+    }
+    return SCREEN_TIME;
+}

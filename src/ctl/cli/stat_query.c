@@ -1,0 +1,112 @@
+#include "ctl/cli/stat_query.h"
+#include "base/num.h"
+#include "vocab/stat_json.h"
+
+#define ANSWER_MAX     (256u << 20) /* bytes; a server that has more to say is none of ours */
+#define ANSWER_TIMEOUTS 10 /* how long all of it may take */
+#define NAME_PARTS_MAX 4 /* objects in each other; a longer name keeps its colons */
+
+/* -- asking ------------------------------------------------------------------------------------ */
+
+struct slice
+stat_query_of(const struct buf *b)
+{
+    return b->ptr ? slice_of(b->ptr, b->len) : SLICE("");
+}
+
+err_t
+stat_query_ask(struct ask *l, const char *line, struct buf *ret, struct err_detail *d)
+{
+    struct buf out = { 0 };
+    err_t e = buf_printf(&out, "%s\r\n", line) ? ask_send(l, stat_query_of(&out), d)
+                                               : err_set(d, ERR_NOMEM, "out of memory");
+
+    buf_free(&out);
+    return e ? e : stat_query_read(l, line, ret, d);
+}
+
+err_t
+stat_query_read(struct ask *l, const char *line, struct buf *ret, struct err_detail *d)
+{
+    usec_t until = clock_now() + ANSWER_TIMEOUTS * l->timeout;
+    struct slice answer;
+    err_t e = ask_text(l, &answer, d);
+
+    while (!e && answer.len > 5 && memcmp(answer.ptr, "STAT ", 5) == 0) {
+        if (ret->len > ANSWER_MAX || clock_now() > until) {
+            return err_set(d, ERR_CORRUPT, "%s: unterminated reply", l->place);
+        }
+        if (!buf_add(ret, answer.ptr, answer.len) || !buf_add(ret, "\r\n", 2)) {
+            return err_set(d, ERR_NOMEM, "out of memory for the answer");
+        }
+        e = ask_text(l, &answer, d);
+    }
+    if (e || slice_is(answer, "END") || slice_is(answer, "RESET") || slice_is(answer, "OK")) {
+        return e;
+    }
+    if (slice_is(answer, "ERROR")) {
+        return err_set(d, ERR_UNKNOWN, "%s does not support \"%s\"", l->place, line);
+    }
+    return err_set(d, ERR_DENIED, "%s answers: %.*s", l->place,
+                   (int)(answer.len < 150 ? answer.len : 150), answer.ptr);
+}
+
+/* -- looking up -------------------------------------------------------------------------------- */
+
+uint64_t
+stat_query_number(struct slice rows, const char *name)
+{
+    uint64_t n = 0;
+
+    return num_parse_u64(stat_rows_find(rows, name), &n) ? n : 0;
+}
+
+bool
+stat_query_member(struct slice *rest, struct slice *ret_id, struct slice *ret_client)
+{
+    struct slice name;
+
+    while (stat_rows_next(rest, &name, ret_client)) {
+        const char *colon = name.len > 0 ? memchr(name.ptr, ':', name.len) : NULL;
+
+        if (colon && slice_is(slice_from(name, (size_t)(colon - name.ptr)), ":client")) {
+            *ret_id = slice_of(name.ptr, (size_t)(colon - name.ptr));
+            return true;
+        }
+    }
+    return false;
+}
+
+/* -- JSON -------------------------------------------------------------------------------------- */
+
+/* The rows at the front whose names begin with head, which ends with a colon or is empty. */
+static void
+group_json(struct json *j, struct slice *rest, struct slice head, unsigned depth)
+{
+    struct slice next = *rest, name, value;
+
+    while (stat_rows_next(&next, &name, &value) && name.len >= head.len &&
+           slice_eq(slice_of(name.ptr, head.len), head)) {
+        struct slice tail = slice_from(name, head.len);
+        const char *colon = tail.len > 0 ? memchr(tail.ptr, ':', tail.len) : NULL;
+
+        if (!colon || depth == NAME_PARTS_MAX) {
+            json_name(j, json_valid_text(tail) ? tail : SLICE("(not text)"));
+            stat_json_put(j, tail, value);
+            *rest = next;
+            continue;
+        }
+        tail.len = (size_t)(colon - tail.ptr);
+        json_name(j, json_valid_text(tail) ? tail : SLICE("(not text)"));
+        json_open(j, '{');
+        group_json(j, rest, slice_of(name.ptr, head.len + tail.len + 1), depth + 1);
+        json_close(j, '}');
+        next = *rest;
+    }
+}
+
+void
+stat_query_json(struct json *j, struct slice rows)
+{
+    group_json(j, &rows, SLICE(""), 1);
+}

@@ -1,0 +1,119 @@
+/*
+ * subcommand.h - what magpiectl can be told to do: one table of verbs and one of options, for the
+ * command line, the prompt of the shell, --help and completion alike.
+ */
+#pragma once
+#include "base/clock.h"
+#include "base/err.h"
+#include "net/ask.h"
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* Exit codes of the program. */
+enum subcommand_exit {
+    SUBCOMMAND_OK = 0,
+    SUBCOMMAND_NO = 1,     /* no such key, not stored, not in sync, damaged */
+    SUBCOMMAND_USAGE = 2,
+    SUBCOMMAND_FAILED = 3, /* no server, or it answered with an error */
+};
+
+/* Options; or-ed. */
+enum subcommand_option {
+    SUBCOMMAND_TTL = 1,
+    SUBCOMMAND_RATE = 2,
+    SUBCOMMAND_PREFIX = 4,
+    SUBCOMMAND_DRY_RUN = 8,
+    SUBCOMMAND_WAIT = 16, /* run() is called although there is no connection, and makes its own */
+    SUBCOMMAND_VERIFY = 32,
+    SUBCOMMAND_DUMP = 64,
+    SUBCOMMAND_VALUES = 128,
+    SUBCOMMAND_ALL = 256,
+    SUBCOMMAND_BASE64 = 512,
+    SUBCOMMAND_COUNT = 1024,
+    SUBCOMMAND_NODES = 2048,
+    SUBCOMMAND_PORT = 4096,
+    SUBCOMMAND_KEYS = 8192,
+    SUBCOMMAND_EVERY = 16384,
+    /* These go with every verb. */
+    SUBCOMMAND_JSON = 1 << 16,
+    SUBCOMMAND_SERVER = 1 << 17,
+    SUBCOMMAND_TIMEOUT = 1 << 18,
+    SUBCOMMAND_HELP = 1 << 19,
+    SUBCOMMAND_VERSION = 1 << 20,
+    SUBCOMMAND_WAY = 1 << 21, /* anything on how servers are reached */
+    SUBCOMMAND_TLS = 1 << 22,
+    SUBCOMMAND_INSECURE = 1 << 23,
+};
+#define SUBCOMMAND_ANYWHERE \
+    (SUBCOMMAND_JSON | SUBCOMMAND_SERVER | SUBCOMMAND_TIMEOUT | SUBCOMMAND_HELP | SUBCOMMAND_VERSION | SUBCOMMAND_WAY | \
+     SUBCOMMAND_TLS | SUBCOMMAND_INSECURE)
+
+struct demo;
+
+/* What stays from one line of the shell to the next; a command line is a session of one line. */
+struct subcommand_session {
+    const char  *place;    /* the server that is asked if none is named */
+    const char  *timeout;  /* as it was given, or NULL */
+    const struct way *way; /* how servers are reached if a line does not say it */
+    struct demo *demo;     /* its nodes, or NULL */
+    bool         in_shell;
+    bool         json;     /* also where a line does not say so */
+    bool         is_over;  /* "exit" was said */
+};
+
+struct subcommand_call {
+    struct ask            link;
+    struct subcommand_session *session;
+    int                   argc; /* words behind the verb */
+    char                **argv;
+    unsigned              given; /* enum subcommand_option */
+    /* Values of options; NULL if not given. */
+    const char *ttl, *rate, *prefix, *wait, *count, *nodes, *port, *keys, *every;
+    const char *server, *timeout;
+    struct way_options way;
+};
+
+/* What the words behind a verb are, for completion. */
+enum subcommand_words {
+    WORDS_ANY,
+    WORDS_NODE,
+    WORDS_FILE,
+    WORDS_STATS,
+    WORDS_LOGS,
+    WORDS_SHELLS,
+    WORDS_KEYS,
+};
+
+struct subcommand {
+    const char      *name;
+    int              min, max; /* words behind it */
+    unsigned         takes;    /* enum subcommand_option, without SUBCOMMAND_ANYWHERE */
+    bool             is_local; /* no server is asked */
+    enum subcommand_words words;
+    const char      *usage;
+    const char      *help;
+    /* Reports on stdout and stderr; d explains errors. */
+    err_t (*run)(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
+};
+
+struct subcommand_option_row {
+    const char *name;  /* without its dashes */
+    char        letter; /* 0: none */
+    const char *value; /* what its value is, or NULL: it takes none */
+    unsigned    sets;  /* enum subcommand_option; the first bit is the option's own */
+    size_t      at;    /* of its value in struct subcommand_call */
+    const char *help;
+};
+
+/* Ends with a row without a name. */
+extern const struct subcommand_option_row subcommand_options[];
+
+/* NULL: no such verb. */
+const struct subcommand *subcommand_find(const struct subcommand *table, const char *name);
+void subcommand_print_help(const struct subcommand *table);
+/*
+ * Does what the words of a line say, argv[0] being the program's name; complains on standard error.
+ * argv is reordered.  An exit code of the program.
+ */
+int subcommand_run(const struct subcommand *table, struct subcommand_session *s, int argc, char **argv);

@@ -1,0 +1,280 @@
+#define _GNU_SOURCE /* strverscmp() */
+#include "ctl/cli/text_table.h"
+#include "ctl/cli/stat_query.h"
+#include "vocab/stat_json.h"
+#include <libsmartcols/libsmartcols.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#define BAR_WIDTH 20 /* characters of a share of 1 */
+#define SHOWN_MAX 32 /* bytes of a number that is shown in another form */
+
+void
+text_table_add(struct text_table *t, struct slice cell)
+{
+    const char *nul = cell.len > 0 ? memchr(cell.ptr, '\0', cell.len) : NULL;
+
+    cell.len = nul ? (size_t)(nul - cell.ptr) : cell.len;
+    t->failed = t->failed || !buf_reserve(&t->text, cell.len + 1) ||
+                !buf_add(&t->text, cell.ptr, cell.len) || !buf_add(&t->text, "", 1);
+    t->cells++;
+}
+
+void
+text_table_addf(struct text_table *t, const char *fmt, ...)
+{
+    char cell[256];
+    va_list args;
+
+    va_start(args, fmt);
+    vsnprintf(cell, sizeof cell, fmt, args);
+    va_end(args);
+    text_table_add(t, slice_of(cell, strlen(cell)));
+}
+
+static int
+row_compare(const void *a, const void *b)
+{
+    return strverscmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+void
+text_table_sort(struct text_table *t)
+{
+    size_t count = t->cells / t->columns;
+    const char **row = count > 0 ? calloc(count, sizeof *row) : NULL, *cell = t->text.ptr;
+    struct buf sorted = { 0 };
+
+    for (size_t i = 0; row && i < t->cells; i++, cell += strlen(cell) + 1) {
+        if (i % t->columns == 0) {
+            row[i / t->columns] = cell;
+        }
+    }
+    if (row && buf_reserve(&sorted, t->text.len)) {
+        qsort(row, count, sizeof *row, row_compare);
+        for (size_t i = 0; i < count; i++) {
+            cell = row[i];
+            for (size_t k = 0; k < t->columns; k++) {
+                size_t len = strlen(cell) + 1;
+
+                memcpy(sorted.ptr + sorted.len, cell, len);
+                sorted.len += len;
+                cell += len;
+            }
+        }
+        buf_free(&t->text);
+        t->text = sorted;
+    }
+    free(row);
+}
+
+void
+text_table_free(struct text_table *t)
+{
+    buf_free(&t->text);
+    t->cells = 0;
+}
+
+/* -- for people -------------------------------------------------------------------------------- */
+
+bool
+text_table_has_colour(void)
+{
+    const char *no = getenv("NO_COLOR");
+
+    return isatty(STDOUT_FILENO) && !(no && *no);
+}
+
+static void
+bytes_show(double n, char out[SHOWN_MAX])
+{
+    static const char *const unit[] = { "B", "KiB", "MiB", "GiB", "TiB" };
+    size_t i = 0;
+
+    for (; n >= 1024 && i + 1 < sizeof unit / sizeof *unit; i++) {
+        n /= 1024;
+    }
+    snprintf(out, SHOWN_MAX, i > 0 ? "%.1f %s" : "%.0f %s", n, unit[i]);
+}
+
+void
+text_table_seconds(double n, char *out, size_t size)
+{
+    unsigned long long s = n > 0 && n < 1e15 ? (unsigned long long)n : 0;
+
+    if (s < 60) {
+        snprintf(out, size, "%llu s", s);
+    } else if (s < 3600) {
+        snprintf(out, size, "%llu m %02llu s", s / 60, s % 60);
+    } else if (s < 86400) {
+        snprintf(out, size, "%llu h %02llu m", s / 3600, s / 60 % 60);
+    } else {
+        snprintf(out, size, "%llu d %02llu h", s / 86400, s / 3600 % 24);
+    }
+}
+
+/* What a cell looks like; either itself, or out. */
+static const char *
+cell_show(enum text_table_kind kind, const char *cell, char out[SHOWN_MAX])
+{
+    char *end;
+    double n = strtod(cell, &end);
+    int width;
+
+    if (*cell == '\0') {
+        return "-";
+    }
+    if (end == cell || *end != '\0' || kind < TEXT_TABLE_BYTES) {
+        return cell;
+    }
+    switch (kind) {
+    case TEXT_TABLE_BYTES:
+        bytes_show(n, out);
+        break;
+    case TEXT_TABLE_SHARE:
+        snprintf(out, SHOWN_MAX, "%.1f %%", 100 * n);
+        break;
+    case TEXT_TABLE_BAR:
+        width = n > 0 ? (int)((n < 1 ? n : 1) * BAR_WIDTH + 0.5) : 0;
+        snprintf(out, SHOWN_MAX, "%.*s", width, "####################");
+        break;
+    case TEXT_TABLE_SECONDS:
+        text_table_seconds(n, out, SHOWN_MAX);
+        break;
+    case TEXT_TABLE_TEXT:
+    case TEXT_TABLE_STATE:
+    case TEXT_TABLE_NUMBER:
+        break;
+    }
+    return out;
+}
+
+/* How good the news is that a word brings; NULL: neither good nor bad. */
+static const char *
+word_colour(const char *word)
+{
+    static const struct {
+        const char *word, *colour;
+    } known[] = {
+        { "alive", "green" },    { "up", "green" },       { "suspect", "yellow" },
+        { "joining", "yellow" }, { "syncing", "yellow" }, { "leaving", "yellow" },
+        { "draining", "yellow" }, { "doubted", "yellow" }, { "missed", "yellow" },
+        { "dead", "red" },       { "left", "red" },       { "lost", "red" },
+        { "silent", "red" },
+    };
+
+    for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
+        if (strcmp(word, known[i].word) == 0) {
+            return known[i].colour;
+        }
+    }
+    return NULL;
+}
+
+static struct libscols_table *
+scols_begin(const struct text_table *t)
+{
+    struct libscols_table *s = scols_new_table();
+    struct winsize size = { .ws_col = 0 };
+
+    if (!s) {
+        return NULL;
+    }
+    scols_table_enable_colors(s, text_table_has_colour());
+    if (isatty(STDOUT_FILENO) && ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0) {
+        scols_table_set_termforce(s, SCOLS_TERMFORCE_ALWAYS);
+        scols_table_set_termwidth(s, size.ws_col);
+    }
+    for (size_t i = 0; i < t->columns; i++) {
+        const struct text_table_column *c = &t->column[i];
+        bool is_right = c->kind >= TEXT_TABLE_NUMBER && c->kind != TEXT_TABLE_BAR;
+
+        if (c->title && !scols_table_new_column(s, c->title, 0, is_right ? SCOLS_FL_RIGHT : 0)) {
+            scols_unref_table(s);
+            return NULL;
+        }
+    }
+    return s;
+}
+
+static bool
+scols_fill(const struct text_table *t, struct libscols_table *s)
+{
+    const char *cell = t->text.ptr;
+    struct libscols_line *line = NULL;
+    size_t column = 0;
+
+    for (size_t i = 0; i < t->cells; i++, cell += strlen(cell) + 1) {
+        const struct text_table_column *c = &t->column[i % t->columns];
+        char shown[SHOWN_MAX];
+
+        if (i % t->columns == 0) {
+            line = scols_table_new_line(s, NULL);
+            column = 0;
+        }
+        if (!line) {
+            return false;
+        }
+        if (!c->title) {
+            continue;
+        }
+        if (scols_line_set_data(line, column, cell_show(c->kind, cell, shown)) ||
+            (c->kind == TEXT_TABLE_STATE && word_colour(cell) &&
+             scols_cell_set_color(scols_line_get_cell(line, column), word_colour(cell)))) {
+            return false;
+        }
+        column++;
+    }
+    return true;
+}
+
+err_t
+text_table_print(const struct text_table *t, struct buf *ret, struct err_detail *d)
+{
+    struct libscols_table *s = t->failed ? NULL : scols_begin(t);
+    char *text = NULL;
+    bool ok = s && scols_fill(t, s) &&
+              (t->cells == 0 || scols_print_table_to_string(s, &text) == 0);
+
+    ok = ok && (!text || (buf_add(ret, text, strlen(text)) && buf_add(ret, "\n", 1)));
+    free(text);
+    scols_unref_table(s);
+    return ok ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for the table");
+}
+
+/* -- for programs ------------------------------------------------------------------------------ */
+
+void
+text_table_json(const struct text_table *t, struct json *j)
+{
+    const char *cell = t->text.ptr;
+
+    j->failed = j->failed || t->failed;
+    json_open(j, '[');
+    for (size_t i = 0; !j->failed && i < t->cells; i++, cell += strlen(cell) + 1) {
+        const struct text_table_column *c = &t->column[i % t->columns];
+
+        if (i % t->columns == 0) {
+            json_open(j, '{');
+        }
+        if (c->name) {
+            struct slice name = slice_of(c->name, strlen(c->name));
+            struct slice value = slice_of(cell, strlen(cell));
+
+            json_name(j, name);
+            if (c->kind == TEXT_TABLE_TEXT && value.len > 0 && !slice_is(value, "-") &&
+                json_valid_text(value) && json_valid_number(value)) {
+                json_put_string(j, value);
+            } else {
+                stat_json_put(j, name, value);
+            }
+        }
+        if ((i + 1) % t->columns == 0) {
+            json_close(j, '}');
+        }
+    }
+    json_close(j, ']');
+}

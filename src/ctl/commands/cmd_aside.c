@@ -1,0 +1,291 @@
+/*
+ * cmd_aside.c - `magpiectl aside` and `magpiectl restore`: what nodes have set aside, and how it comes
+ * back.
+ *
+ * Both read the files themselves, so they run on the machine where these are, as root or as the
+ * user that the node runs as.
+ */
+#include "ctl/commands/commands.h"
+#include "base/base64.h"
+#include "ctl/cli/stat_query.h"
+#include "ctl/cli/output.h"
+#include "ctl/cli/text_table.h"
+#include "ctl/cli/server_request.h"
+#include "ctl/cli/copy_progress.h"
+#include "disk/files.h"
+#include "disk/recall.h"
+#include "proto/meta.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#define BATCH_BYTES   (256u << 10) /* of what is sent before the answers are read */
+#define BATCH_RECORDS 1000u        /* ... whose answers fit into the buffers of the sockets */
+#define HOPELESS      10000u       /* failures, without any success */
+
+/* -- where ------------------------------------------------------------------------------------- */
+
+/* Appends the path of the server's data directory. */
+static err_t
+dir_ask(struct subcommand_call *c, struct buf *path, struct err_detail *d)
+{
+    struct buf rows = { 0 };
+    struct slice dir = { 0 };
+    err_t e = c->link.link.fd > 0 ? ERR_OK : ask_reopen(&c->link, d);
+
+    e = e ? e : stat_query_ask(&c->link, "stats persist", &rows, d);
+    if (!e) {
+        dir = stat_rows_find(stat_query_of(&rows), "data_dir");
+        e = dir.len == 0 ? err_set(d, ERR_UNKNOWN, "%s has no data directory", c->link.place)
+            : buf_add(path, dir.ptr, dir.len) ? ERR_OK
+                                              : err_set(d, ERR_NOMEM, "out of memory for a path");
+    }
+    buf_free(&rows);
+    return e;
+}
+
+/* Opens the directory that is named: a folder as the list has it lies in the server's. */
+static err_t
+dir_open(struct subcommand_call *c, const char *name, struct buf *path, struct vfs **ret,
+         struct err_detail *d)
+{
+    bool is_listed = !name || (strncmp(name, VFS_FOLDER, strlen(VFS_FOLDER)) == 0 &&
+                               strchr(name, '/') == NULL);
+    err_t e = is_listed ? dir_ask(c, path, d) : ERR_OK;
+
+    if (!e && !(buf_printf(path, "%s%s", is_listed && name ? "/" : "", name ? name : "") &&
+                buf_add(path, "", 1))) {
+        e = err_set(d, ERR_NOMEM, "out of memory for a path");
+    }
+    return e ? e : vfs_open(path->ptr, false, ret, d);
+}
+
+/* -- the list ---------------------------------------------------------------------------------- */
+
+static const struct text_table_column columns[] = {
+    { "FOLDER", "folder", TEXT_TABLE_TEXT },
+    { "SIZE", "bytes", TEXT_TABLE_BYTES },
+    { "SET ASIDE", "time", TEXT_TABLE_TEXT },
+    { "REASON", "because", TEXT_TABLE_TEXT },
+};
+
+static void
+table_add_aside(struct text_table *t, const struct aside *a)
+{
+    const char *text = aside_text(a->why);
+    time_t at = (time_t)a->time;
+    char when[32] = "-";
+    struct tm tm;
+
+    if (a->time > 0 && gmtime_r(&at, &tm)) {
+        strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%SZ", &tm);
+    }
+    text_table_add(t, slice_of(a->name, strlen(a->name)));
+    text_table_addf(t, "%llu", (unsigned long long)a->bytes);
+    text_table_add(t, slice_of(when, strlen(when)));
+    text_table_add(t, slice_of(text, strlen(text)));
+}
+
+err_t
+cmd_aside_list(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct text_table table = TABLE(columns);
+    struct aside_folders there = { 0 };
+    struct buf path = { 0 };
+    struct vfs *v = NULL;
+    struct output s;
+    err_t e = dir_open(c, c->argc > 0 ? c->argv[0] : NULL, &path, &v, d);
+
+    (void)ret;
+    e = e ? e : aside_list(v, &there, d);
+    for (size_t i = 0; i < there.count; i++) {
+        table_add_aside(&table, &there.list[i]);
+    }
+    if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
+        output_begin(&s);
+        output_text(&s, "directory", slice_of(path.ptr, strlen(path.ptr)));
+        output_table(&s, "folders", &table);
+        e = output_end(&s, d);
+    } else if (!e && there.count == 0) {
+        printf("nothing is set aside in %s\n", path.ptr);
+    } else if (!e) {
+        e = output_list(&table, d);
+        printf("\nRestore a folder with \"magpiectl restore %s/FOLDER\", or delete it with \"rm "
+               "-r\".\n",
+               path.ptr);
+    }
+    aside_free(&there);
+    text_table_free(&table);
+    vfs_close(v);
+    buf_free(&path);
+    return e;
+}
+
+/* -- bringing back ----------------------------------------------------------------------------- */
+
+struct restoring {
+    struct ask       *to; /* NULL: it is only counted */
+    int64_t           now;   /* unix seconds */
+    uint64_t          count; /* of records that may be there */
+    struct buf        out;
+    unsigned          sent; /* records in it */
+    struct copy_progress      tally;
+    struct copy_progress_line line;
+    err_t             error; /* the first that ends it */
+    struct err_detail detail;
+    struct err_detail complaint; /* the server's first */
+};
+
+/* Sends the batch, and reads what the server says to it: of a record that is stored, nothing. */
+static err_t
+batch_send(struct restoring *r, struct err_detail *d)
+{
+    unsigned refused = 0;
+    struct slice line;
+    err_t e;
+
+    if (r->sent == 0) {
+        return ERR_OK;
+    }
+    e = buf_add(&r->out, "mn\r\n", 4) ? ask_send(r->to, stat_query_of(&r->out), d)
+                                      : err_set(d, ERR_NOMEM, "out of memory for requests");
+    r->out.len = 0;
+    while (!e && !(e = ask_line(r->to, &line, d)) && !slice_is(line, "MN")) {
+        if (++refused > r->sent) {
+            return err_set(d, ERR_CORRUPT, "%s sent more replies than requested", r->to->place);
+        }
+        if (slice_is(line, "NS")) {
+            r->tally.present++;
+            continue;
+        }
+        r->tally.failed++;
+        if (r->complaint.text[0] == '\0') {
+            (void)server_request_refuse(r->to, line, &r->complaint);
+        }
+    }
+    r->tally.copied += e ? 0 : r->sent - refused;
+    r->sent = 0;
+    if (!e && r->tally.failed > HOPELESS && r->tally.copied + r->tally.present == 0) {
+        e = err_set(d, ERR_DENIED, "%s", r->complaint.text);
+    }
+    return e;
+}
+
+/* "ms" with the mode V: unless something newer is known.  False: the key fits no such line. */
+static bool
+record_write(struct restoring *r, const struct record *record, bool *ret_short)
+{
+    char coded[BASE64_TEXT_LEN(KEY_MAX)];
+    bool is_coded = record->key_binary || !meta_key_plain(record->key);
+    struct slice key = record->key;
+    size_t len;
+
+    if (is_coded) {
+        if (!base64_encode(record->key, coded, sizeof coded, &len) || len > KEY_MAX) {
+            return false;
+        }
+        key = slice_of(coded, len);
+    }
+    *ret_short = !buf_printf(&r->out, "ms %.*s %zu MV E%llu F%u q%s%s", (int)key.len, key.ptr,
+                             record->value.len, (unsigned long long)record->version,
+                             record->client_flags, is_coded ? " b" : "",
+                             record->stale ? " I" : "") ||
+                 (record->expires != 0 &&
+                  !buf_printf(&r->out, " T%lld",
+                              (long long)server_request_ttl(record->expires - r->now))) ||
+                 !buf_add(&r->out, "\r\n", 2) ||
+                 !buf_add(&r->out, record->value.ptr, record->value.len) ||
+                 !buf_add(&r->out, "\r\n", 2);
+    return true;
+}
+
+static void
+record_see(void *arg, const struct record *record)
+{
+    struct restoring *r = arg;
+    bool is_short = false;
+
+    if (r->error || record->tombstone) {
+        return;
+    }
+    r->tally.bytes += record->value.len;
+    if (!r->to) {
+        r->tally.copied++;
+    } else if (!record_write(r, record, &is_short)) {
+        r->tally.failed++;
+        (void)err_set(&r->complaint, ERR_RANGE, "a key with blanks or control characters is too "
+                                                "long to be sent");
+    } else if (is_short) {
+        r->error = err_set(&r->detail, ERR_NOMEM, "out of memory for requests");
+    } else if (++r->sent == BATCH_RECORDS || r->out.len >= BATCH_BYTES) {
+        r->error = batch_send(r, &r->detail);
+        copy_progress_line_show(&r->line, &r->tally, r->count);
+    }
+}
+
+static void
+recall_tell(void *arg, const char *text)
+{
+    (void)arg;
+    fprintf(stderr, "magpiectl: %s\n", text);
+}
+
+static err_t
+dir_send(struct restoring *r, struct vfs *v, struct err_detail *d)
+{
+    struct datadir dir = { .vfs = v };
+    struct recall_config config = { .dir = &dir, .now = r->now, .report = recall_tell, .arg = r };
+    struct recall *recall = NULL;
+    struct recall_sum sum;
+    struct files files = { 0 };
+    err_t e = datadir_check_formats(v, d);
+
+    e = e ? e : files_list(v, &files, d);
+    if (!e && files.count == 0) {
+        e = err_set(d, ERR_UNKNOWN, "%s has no segments and no snapshots", v->path);
+    }
+    dir.node = e ? 0 : files_find_node(&files, v);
+    e = e ? e : recall_open(&config, &recall, d);
+    if (!e) {
+        recall_get_sum(recall, &sum);
+        r->count = sum.records;
+    }
+    while (!e && !r->error && recall_step(recall, record_see, r, &e, d)) {
+    }
+    if (!e && r->error) {
+        *d = r->detail;
+        e = r->error;
+    }
+    e = e ? e : batch_send(r, d);
+    recall_free(recall);
+    files_free(&files);
+    return e;
+}
+
+err_t
+cmd_aside_restore(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    bool is_dry = (c->given & SUBCOMMAND_DRY_RUN) != 0;
+    struct restoring r = { .to = is_dry ? NULL : &c->link, .now = clock_now() / USEC_PER_SEC };
+    struct buf path = { 0 };
+    struct vfs *v = NULL;
+    err_t e = is_dry ? ERR_OK : ask_reopen(&c->link, d);
+
+    copy_progress_line_begin(&r.line);
+    e = e ? e : dir_open(c, c->argv[0], &path, &v, d);
+    e = e ? e : dir_send(&r, v, d);
+    copy_progress_line_clear(&r.line);
+    if ((c->given & SUBCOMMAND_JSON) == 0) {
+        copy_progress_print(&r.tally, clock_nsec() - r.line.begin, is_dry);
+    } else if (!e) {
+        e = copy_progress_say(&r.tally, is_dry, d);
+    }
+    if (r.complaint.text[0] != '\0') {
+        fprintf(stderr, "magpiectl: %s\n", r.complaint.text);
+    }
+    *ret = r.tally.failed > 0 ? SUBCOMMAND_FAILED : SUBCOMMAND_OK;
+    vfs_close(v);
+    buf_free(&path);
+    buf_free(&r.out);
+    return e;
+}

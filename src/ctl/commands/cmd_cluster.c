@@ -1,0 +1,366 @@
+/*
+ * cmd_cluster.c - verbs that show a cluster as one of its nodes sees it, and tell that node what to do.
+ */
+#include "ctl/commands/commands.h"
+#include "base/base64.h"
+#include "base/num.h"
+#include "ctl/cli/stat_query.h"
+#include "ctl/cli/output.h"
+#include "ctl/cli/text_table.h"
+#include "ctl/cli/server_request.h"
+#include "vocab/limits.h"
+#include <stdio.h>
+
+err_t
+cmd_cluster_rows(struct ask *l, struct buf *ret, struct err_detail *d)
+{
+    err_t e = stat_query_ask(l, "stats cluster", ret, d);
+
+    /* A memcached says nothing, or that it does not know the word. */
+    if (e == ERR_UNKNOWN || (!e && !slice_is(stat_rows_find(stat_query_of(ret), "cluster"), "yes"))) {
+        ret->len = 0;
+        return ERR_OK;
+    }
+    return e;
+}
+
+static err_t
+cluster_refuse(struct err_detail *d)
+{
+    return err_set(d, ERR_DENIED, "this node is not in a cluster (set join or cluster=yes)");
+}
+
+/* "cluster ..." is unknown to whoever is in none; say so rather than that a word is wrong. */
+static err_t
+cluster_explain(err_t e, struct err_detail *d)
+{
+    return e == ERR_UNKNOWN ? cluster_refuse(d) : e;
+}
+
+/* -- nodes ------------------------------------------------------------------------------------- */
+
+/* As GET /cluster has them. */
+static const struct text_table_column node_columns[] = {
+    { "NODE", "client", TEXT_TABLE_TEXT },     { "STATE", "state", TEXT_TABLE_STATE },
+    { "SINCE", "since", TEXT_TABLE_SECONDS },  { "PHASE", "phase", TEXT_TABLE_STATE },
+    { "PLACE", "place", TEXT_TABLE_STATE },    { "WEIGHT", "weight", TEXT_TABLE_NUMBER },
+    { "ZONE", "zone", TEXT_TABLE_TEXT },       { "SHARE", "share", TEXT_TABLE_SHARE },
+    { "NEXT", "next_share", TEXT_TABLE_SHARE }, { "ID", "node", TEXT_TABLE_TEXT },
+    { NULL, "cluster", TEXT_TABLE_TEXT },      { NULL, "in_ring", TEXT_TABLE_NUMBER },
+    { NULL, "acts", TEXT_TABLE_NUMBER },       { NULL, "workers", TEXT_TABLE_NUMBER },
+};
+
+/* rows: those behind the one that names the node. */
+static void
+node_add(struct text_table *t, struct slice rows, struct slice ring, struct slice id,
+         struct slice client)
+{
+    for (size_t i = 0; i < t->columns; i++) {
+        const char *name = t->column[i].name;
+        struct slice cell = stat_rows_find_of(rows, id, name);
+
+        if (strcmp(name, "node") == 0) {
+            cell = id;
+        } else if (strcmp(name, "client") == 0) {
+            cell = client;
+        } else if (strstr(name, "share")) {
+            cell = stat_rows_find_of(ring, id, name);
+        }
+        text_table_add(t, cell);
+    }
+}
+
+/* A server that is alone, in the same columns. */
+static void
+node_add_alone(struct text_table *t, const char *place)
+{
+    static const char *const known[][2] = {
+        { "node", "0" }, { "state", "alive" }, { "phase", "up" }, { "share", "1" },
+        { "next_share", "1" },
+    };
+
+    for (size_t i = 0; i < t->columns; i++) {
+        const char *cell = strcmp(t->column[i].name, "client") == 0 ? place : "";
+
+        for (size_t k = 0; k < sizeof known / sizeof *known; k++) {
+            cell = strcmp(t->column[i].name, known[k][0]) == 0 ? known[k][1] : cell;
+        }
+        text_table_add(t, slice_of(cell, strlen(cell)));
+    }
+}
+
+static err_t
+nodes_say(struct subcommand_call *c, struct slice rows, const struct text_table *t, struct err_detail *d)
+{
+    struct output s;
+
+    if ((c->given & SUBCOMMAND_JSON) == 0) {
+        return output_list(t, d);
+    }
+    output_begin(&s);
+    output_text(&s, "self", rows.len > 0 ? stat_rows_find(rows, "self") : SLICE("0"));
+    output_flag(&s, "cluster", rows.len > 0);
+    if (rows.len > 0) {
+        output_stat(&s, "name", stat_rows_find(rows, "name"));
+        output_stat(&s, "in_sync", stat_rows_find(rows, "in_sync"));
+        output_stat(&s, "replicas", stat_rows_find(rows, "replicas"));
+    }
+    output_table(&s, "members", t);
+    return output_end(&s, d);
+}
+
+err_t
+cmd_cluster_nodes(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct buf cluster = { 0 }, ring = { 0 };
+    struct text_table t = TABLE(node_columns);
+    struct slice rest, id, client;
+    err_t e = cmd_cluster_rows(&c->link, &cluster, d);
+
+    (void)ret;
+    if (!e && cluster.len > 0) {
+        e = stat_query_ask(&c->link, "stats ring", &ring, d);
+    }
+    rest = stat_query_of(&cluster);
+    while (!e && stat_query_member(&rest, &id, &client)) {
+        node_add(&t, rest, stat_query_of(&ring), id, client);
+    }
+    if (cluster.len == 0) {
+        node_add_alone(&t, c->link.place);
+    }
+    text_table_sort(&t);
+    e = e ? e : nodes_say(c, stat_query_of(&cluster), &t, d);
+    text_table_free(&t);
+    buf_free(&cluster);
+    buf_free(&ring);
+    return e;
+}
+
+/* -- ring -------------------------------------------------------------------------------------- */
+
+static const struct text_table_column ring_columns[] = {
+    { "NODE", "client", TEXT_TABLE_TEXT },      { "PLACE", "place", TEXT_TABLE_STATE },
+    { "WEIGHT", "weight", TEXT_TABLE_NUMBER },  { "RANGES", "ranges", TEXT_TABLE_NUMBER },
+    { "SHARE", "share", TEXT_TABLE_SHARE },     { "", NULL, TEXT_TABLE_BAR },
+    { "NEXT", "next_share", TEXT_TABLE_SHARE }, { "ID", "node", TEXT_TABLE_TEXT },
+    { NULL, "acts", TEXT_TABLE_NUMBER },
+};
+
+static const struct text_table_column range_columns[] = {
+    { "FIRST", "first", TEXT_TABLE_NUMBER },
+    { "LAST", "last", TEXT_TABLE_NUMBER },
+    { "NODE", "node", TEXT_TABLE_TEXT },
+};
+
+/* One row "<first>-<last> <node>"; false: it is something else. */
+static bool
+range_read(struct slice name, struct slice *ret_first, struct slice *ret_last)
+{
+    const char *dash = name.len > 0 ? memchr(name.ptr, '-', name.len) : NULL;
+    uint32_t n;
+
+    if (!dash) {
+        return false;
+    }
+    *ret_first = slice_of(name.ptr, (size_t)(dash - name.ptr));
+    *ret_last = slice_from(name, ret_first->len + 1);
+    return num_parse_u32(*ret_first, &n) && num_parse_u32(*ret_last, &n);
+}
+
+/* How many ranges are a node's first of all. */
+static unsigned
+ranges_count(struct slice ranges, struct slice id)
+{
+    struct slice name, value, first, last;
+    unsigned n = 0;
+
+    while (stat_rows_next(&ranges, &name, &value)) {
+        n += range_read(name, &first, &last) && slice_eq(value, id);
+    }
+    return n;
+}
+
+static void
+ring_fill(struct text_table *t, struct slice ring, struct slice ranges)
+{
+    struct slice rest = ring, id, client;
+
+    while (stat_query_member(&rest, &id, &client)) {
+        for (size_t i = 0; i < t->columns; i++) {
+            const char *name = t->column[i].name ? t->column[i].name : "share";
+
+            if (strcmp(name, "node") == 0) {
+                text_table_add(t, id);
+            } else if (strcmp(name, "client") == 0) {
+                text_table_add(t, client);
+            } else if (strcmp(name, "ranges") != 0) {
+                text_table_add(t, stat_rows_find_of(ring, id, name));
+            } else if (ranges.len > 0) {
+                text_table_addf(t, "%u", ranges_count(ranges, id));
+            } else {
+                text_table_add(t, SLICE(""));
+            }
+        }
+    }
+}
+
+static err_t
+ring_say(struct slice ring, struct slice ranges, const struct text_table *nodes, struct err_detail *d)
+{
+    static const char *const plain[] = { "placement", "replicas", "changing", "points" };
+    struct text_table t = TABLE(range_columns);
+    struct slice name, value, first, last;
+    struct output s;
+    err_t e;
+
+    output_begin(&s);
+    for (size_t i = 0; i < sizeof plain / sizeof *plain; i++) {
+        output_stat(&s, plain[i], stat_rows_find(ring, plain[i]));
+    }
+    while (stat_rows_next(&ranges, &name, &value)) {
+        if (range_read(name, &first, &last)) {
+            text_table_add(&t, first);
+            text_table_add(&t, last);
+            text_table_add(&t, value);
+        }
+    }
+    output_table(&s, "ranges", &t);
+    output_table(&s, "nodes", nodes);
+    e = output_end(&s, d);
+    text_table_free(&t);
+    return e;
+}
+
+err_t
+cmd_cluster_ring(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct buf ring = { 0 }, ranges = { 0 };
+    struct text_table t = TABLE(ring_columns);
+    err_t e = stat_query_ask(&c->link, "stats ring", &ring, d);
+
+    (void)ret;
+    if (!e && stat_rows_find(stat_query_of(&ring), "placement").len == 0) {
+        e = cluster_refuse(d);
+    }
+    if (!e) {
+        e = stat_query_ask(&c->link, "cluster ring", &ranges, d);
+        /* Shares are known without it, and a ketama has no ranges. */
+        e = e == ERR_UNKNOWN || e == ERR_DENIED ? ERR_OK : e;
+    }
+    if (!e) {
+        ring_fill(&t, stat_query_of(&ring), stat_query_of(&ranges));
+        text_table_sort(&t);
+        e = (c->given & SUBCOMMAND_JSON) != 0 ? ring_say(stat_query_of(&ring), stat_query_of(&ranges), &t, d)
+                                         : output_list(&t, d);
+    }
+    text_table_free(&t);
+    buf_free(&ring);
+    buf_free(&ranges);
+    return e;
+}
+
+/* -- where ------------------------------------------------------------------------------------- */
+
+static const struct text_table_column holder_columns[] = {
+    { "REPLICA", "client", TEXT_TABLE_TEXT },
+    { "PLACE", "place", TEXT_TABLE_STATE },
+    { "ID", "node", TEXT_TABLE_TEXT },
+};
+
+/* "<node> <client> <place>" as a row of the table. */
+static void
+holder_add(struct text_table *t, struct slice value)
+{
+    text_table_add(t, server_request_word(value, 1));
+    text_table_add(t, server_request_word(value, 2));
+    text_table_add(t, server_request_word(value, 0));
+}
+
+static err_t
+where_say(struct subcommand_call *c, struct slice rows, const struct text_table *holders,
+          struct err_detail *d)
+{
+    struct slice acting = stat_rows_find(rows, "acting"), hash = stat_rows_find(rows, "hash");
+    struct slice partition = stat_rows_find(rows, "partition"), key;
+    struct output s;
+    char bytes[KEY_MAX];
+
+    if ((c->given & SUBCOMMAND_JSON) == 0) {
+        printf("%.*s is the primary; hash %.*s", (int)server_request_word(acting, 1).len,
+               server_request_word(acting, 1).ptr, (int)hash.len, hash.ptr);
+        printf(partition.len > 0 ? ", partition %.*s\n" : "\n", (int)partition.len, partition.ptr);
+        return output_list(holders, d);
+    }
+    key = slice_of(c->argv[0], strlen(c->argv[0]));
+    if ((c->given & SUBCOMMAND_BASE64) != 0 && base64_decode(key, bytes, sizeof bytes, &key.len)) {
+        key.ptr = bytes;
+    }
+    output_begin(&s);
+    output_bytes(&s, "key", key);
+    output_text(&s, "hash", hash);
+    output_stat(&s, "partition", partition);
+    json_name(&s.json, SLICE("acting"));
+    json_open(&s.json, '{');
+    output_text(&s, "node", server_request_word(acting, 0));
+    output_text(&s, "client", server_request_word(acting, 1));
+    json_close(&s.json, '}');
+    output_table(&s, "holders", holders);
+    return output_end(&s, d);
+}
+
+err_t
+cmd_cluster_where(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct buf rows = { 0 };
+    struct text_table t = TABLE(holder_columns);
+    struct slice rest, name, value;
+    char line[KEY_MAX + 32];
+    err_t e = server_request_check(c->argv[0], "a key without --base64", d);
+
+    (void)ret;
+    if (!e && strlen(c->argv[0]) > KEY_MAX) {
+        e = err_set(d, ERR_INVALID, "a key has at most %d bytes", KEY_MAX);
+    }
+    snprintf(line, sizeof line, "cluster where %s%s", c->argv[0],
+             (c->given & SUBCOMMAND_BASE64) != 0 ? " b" : "");
+    e = e ? e : cluster_explain(stat_query_ask(&c->link, line, &rows, d), d);
+    rest = stat_query_of(&rows);
+    while (!e && stat_rows_next(&rest, &name, &value)) {
+        if (slice_is(name, "holder")) {
+            holder_add(&t, value);
+        }
+    }
+    e = e ? e : where_say(c, stat_query_of(&rows), &t, d);
+    text_table_free(&t);
+    buf_free(&rows);
+    return e;
+}
+
+/* -- what the node is told --------------------------------------------------------------------- */
+
+err_t
+cmd_cluster_drain(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    (void)ret;
+    return cluster_explain(server_request_tell(c, d, "cluster drain"), d);
+}
+
+err_t
+cmd_cluster_join(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    err_t e = server_request_check(c->argv[0], "a place", d);
+
+    (void)ret;
+    e = e ? e : server_request_tell(c, d, "cluster join %s", c->argv[0]);
+    return cluster_explain(e, d);
+}
+
+err_t
+cmd_cluster_forget(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    err_t e = server_request_check(c->argv[0], "a node ID or HOST:PORT", d);
+
+    (void)ret;
+    e = e ? e : server_request_tell(c, d, "cluster forget %s", c->argv[0]);
+    return cluster_explain(e, d);
+}

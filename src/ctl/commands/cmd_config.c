@@ -1,0 +1,162 @@
+/*
+ * cmd_config.c - `magpiectl config`: checks a configuration file, or converts one of memcached.
+ */
+#include "ctl/commands/commands.h"
+#include "ctl/commands/config_convert.h"
+#include "ctl/cli/stat_query.h"
+#include "ctl/cli/output.h"
+#include "ctl/cli/text_table.h"
+#include "ctl/cli/server_request.h"
+#include "vocab/settings.h"
+#include <errno.h>
+#include <stdio.h>
+
+#define FILE_BYTES_MAX (1u << 20)
+
+static const struct text_table_column columns[] = {
+    { "LINE", "line", TEXT_TABLE_NUMBER },
+    { "ERROR", "error", TEXT_TABLE_TEXT },
+};
+
+static const struct text_table_column doubt_columns[] = { { "WARNING", "warning", TEXT_TABLE_TEXT } };
+
+static err_t
+file_read(const char *path, struct buf *ret, struct err_detail *d)
+{
+    bool is_input = strcmp(path, "-") == 0;
+    FILE *file = is_input ? stdin : fopen(path, "rb");
+    err_t e;
+
+    if (!file) {
+        return err_set(d, ERR_IO, "%s: %s", path, strerror(errno));
+    }
+    e = server_request_file(file, path, FILE_BYTES_MAX, ret, d);
+    if (!is_input) {
+        fclose(file);
+    }
+    return e;
+}
+
+/* Each line that is wrong, or else what they say together. */
+static void
+text_check(struct slice text, struct text_table *wrong, struct text_table *doubts)
+{
+    static struct settings s; /* too large for the stack of a careful program */
+    struct err_detail why;
+    const char *doubt;
+
+    settings_defaults(&s);
+    for (unsigned line = 1; text.len > 0; line++) {
+        const char *end = memchr(text.ptr, '\n', text.len);
+        size_t len = end ? (size_t)(end - text.ptr) : text.len;
+
+        if (settings_parse_line(&s, slice_of(text.ptr, len), &why)) {
+            text_table_addf(wrong, "%u", line);
+            text_table_add(wrong, slice_of(why.text, strlen(why.text)));
+        }
+        text = slice_from(text, len + (end != NULL));
+    }
+    if (wrong->cells == 0 && (settings_check(&s, &why) || settings_refuse(&s, &why))) {
+        text_table_add(wrong, SLICE(""));
+        text_table_add(wrong, slice_of(why.text, strlen(why.text)));
+    }
+    for (unsigned i = 0; wrong->cells == 0 && (doubt = settings_doubt(&s, i)) != NULL; i++) {
+        text_table_add(doubts, slice_of(doubt, strlen(doubt)));
+    }
+}
+
+/* As a compiler says it, so that editors find the place. */
+static void
+wrong_print(const char *path, const struct text_table *wrong, const struct text_table *doubts)
+{
+    const char *cell = wrong->text.ptr;
+
+    for (size_t i = 0; i < wrong->cells; i += 2) {
+        const char *what = cell + strlen(cell) + 1;
+
+        fprintf(stderr, "%s:%s%s %s\n", path, cell, *cell != '\0' ? ":" : "", what);
+        cell = what + strlen(what) + 1;
+    }
+    cell = doubts->text.ptr;
+    for (size_t i = 0; i < doubts->cells; i++) {
+        fprintf(stderr, "%s: warning: %s\n", path, cell);
+        cell += strlen(cell) + 1;
+    }
+}
+
+/* Prints the converted file, or the first error and no settings at all. */
+static err_t
+file_convert(const struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    const char *path = c->argv[1];
+    struct buf text = { 0 }, out = { 0 };
+    struct err_detail why;
+    struct output s;
+    unsigned line;
+    err_t e = file_read(path, &text, d);
+
+    if (e) {
+        goto out;
+    }
+    *ret = config_convert_text(stat_query_of(&text), &out, &line, &why) ? SUBCOMMAND_NO : SUBCOMMAND_OK;
+    if ((c->given & SUBCOMMAND_JSON) != 0) {
+        output_begin(&s);
+        output_text(&s, "file", slice_of(path, strlen(path)));
+        output_flag(&s, "ok", *ret == SUBCOMMAND_OK);
+        if (*ret == SUBCOMMAND_OK) {
+            output_bytes(&s, "config", stat_query_of(&out));
+        } else {
+            output_number(&s, "line", line);
+            output_text(&s, "error", slice_of(why.text, strlen(why.text)));
+        }
+        e = output_end(&s, d);
+    } else if (*ret == SUBCOMMAND_OK) {
+        output_plain(stat_query_of(&out));
+    } else if (line > 0) {
+        fprintf(stderr, "%s:%u: %s\n", path, line, why.text);
+    } else {
+        fprintf(stderr, "%s: %s\n", path, why.text);
+    }
+out:
+    buf_free(&text);
+    buf_free(&out);
+    return e;
+}
+
+err_t
+cmd_config_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct text_table wrong = TABLE(columns), doubts = TABLE(doubt_columns);
+    struct buf text = { 0 };
+    struct output s;
+    err_t e;
+
+    if (strcmp(c->argv[0], "convert") == 0) {
+        return file_convert(c, ret, d);
+    }
+    if (strcmp(c->argv[0], "check") != 0) {
+        return err_set(d, ERR_INVALID, "config %s: expected check or convert", c->argv[0]);
+    }
+    e = file_read(c->argv[1], &text, d);
+    if (!e) {
+        text_check(stat_query_of(&text), &wrong, &doubts);
+        *ret = wrong.cells > 0 ? SUBCOMMAND_NO : SUBCOMMAND_OK;
+        if ((c->given & SUBCOMMAND_JSON) != 0) {
+            output_begin(&s);
+            output_text(&s, "file", slice_of(c->argv[1], strlen(c->argv[1])));
+            output_flag(&s, "ok", wrong.cells == 0);
+            output_table(&s, "errors", &wrong);
+            output_table(&s, "warnings", &doubts);
+            e = output_end(&s, d);
+        } else {
+            wrong_print(c->argv[1], &wrong, &doubts);
+        }
+    }
+    if (!e && (wrong.failed || doubts.failed)) {
+        e = err_set(d, ERR_NOMEM, "out of memory for the errors");
+    }
+    text_table_free(&wrong);
+    text_table_free(&doubts);
+    buf_free(&text);
+    return e;
+}

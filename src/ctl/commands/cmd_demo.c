@@ -1,0 +1,543 @@
+/*
+ * cmd_demo.c - `magpiectl demo`: a cluster to play with, on this machine, that ends with the tool.
+ *
+ * One adds, kills and restarts its nodes at the prompt, and sees the ring change and keys move.
+ */
+#include "ctl/commands/commands.h"
+#include "base/num.h"
+#include "ctl/commands/demo_ports.h"
+#include "ctl/cli/interrupt.h"
+#include "ctl/cli/screen.h"
+#include "ctl/cli/stat_query.h"
+#include "ctl/cli/output.h"
+#include "ctl/cli/spawn.h"
+#include "ctl/cli/text_table.h"
+#include "ctl/cli/server_request.h"
+#include <signal.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#define NODES_MAX   32
+#define NODES       3
+#define KEYS        10000
+#define KEYS_MAX    1000000
+#define PORT        12211 /* the first that is tried */
+#define PORT_PEERS  10000 /* above: where nodes talk to each other */
+#define PORT_MAX    (65535 - PORT_PEERS)
+#define START_MAX   (20 * USEC_PER_SEC)
+#define SETTLE_MAX  (60 * USEC_PER_SEC)
+#define LOOK_EVERY  (200 * USEC_PER_MSEC)
+#define WORDS_OWN   10
+#define HOST        "127.0.0.1"
+
+struct node {
+    struct spawn process;
+    uint16_t     port;
+    char         client[32];
+    uint64_t     copied; /* records it had from others when the last change began */
+};
+
+struct demo {
+    struct subcommand_session *session;
+    char        program[PATH_MAX];
+    char      **words; /* for each node, behind our own */
+    int         word_count;
+    uint32_t    port;  /* that the user wants for the first; 0: any */
+    struct demo_ports ports;
+    struct node node[NODES_MAX];
+    unsigned    nodes;
+};
+
+unsigned
+cmd_demo_nodes(const struct demo *d)
+{
+    return d->nodes;
+}
+
+/* -- one node ---------------------------------------------------------------------------------- */
+
+/* Where a new node finds those that run: ",127.0.0.1:22211,..."; empty: it is the first. */
+static void
+seeds_print(const struct demo *d, const struct node *self, char *out, size_t size)
+{
+    size_t len = 0;
+
+    out[0] = '\0';
+    for (unsigned i = 0; i < d->nodes; i++) {
+        if (&d->node[i] != self && d->node[i].process.pid != 0) {
+            len += (size_t)snprintf(out + len, size - len, "%s" HOST ":%u", len > 0 ? "," : "",
+                                    d->node[i].port + PORT_PEERS);
+        }
+    }
+}
+
+/* Starts the process.  Dead nodes lose their place after seconds, so that one sees it. */
+static err_t
+node_start(struct demo *d, struct node *n, struct err_detail *detail)
+{
+    char port[16], peers[32], name[48], seeds[24 * NODES_MAX], join[sizeof seeds + 16];
+    char *own[WORDS_OWN] = { d->program, "-l", HOST, port, peers, name, join,
+                             "--gossip-profile=local", "--rereplicate-after=2s",
+                             "--remove-dead-after=4s" };
+    struct demo_ports_options last; /* they override the user's, which are for the first node */
+    char **words = calloc(WORDS_OWN + (size_t)d->word_count + 3, sizeof *words);
+    err_t e;
+
+    if (!words) {
+        return err_set(detail, ERR_NOMEM, "out of memory");
+    }
+    snprintf(port, sizeof port, "-p%u", n->port);
+    snprintf(peers, sizeof peers, "--cluster-port=%u", n->port + PORT_PEERS);
+    snprintf(name, sizeof name, "--cluster-name=demo-%d", (int)getpid());
+    seeds_print(d, n, seeds, sizeof seeds);
+    snprintf(join, sizeof join, seeds[0] != '\0' ? "--join=%s" : "--cluster=yes", seeds);
+    memcpy(words, own, sizeof own);
+    if (d->word_count > 0) {
+        memcpy(words + WORDS_OWN, d->words, (size_t)d->word_count * sizeof *words);
+    }
+    demo_ports_write(&d->ports, (unsigned)(n - d->node), &last);
+    words[WORDS_OWN + d->word_count] = last.http;
+    words[WORDS_OWN + d->word_count + 1] = last.resp[0] != '\0' ? last.resp : NULL;
+    e = spawn_start(&n->process, d->program, words, detail);
+    free(words);
+    return e;
+}
+
+/* Asks once whether it serves us.  ERR_DENIED: it never will. */
+static err_t
+node_try(const struct demo *d, const struct node *n, struct err_detail *detail)
+{
+    struct ask l = { 0 };
+    struct slice line;
+    err_t e = ask_open(&l, d->session->way, n->client, USEC_PER_SEC, detail);
+
+    if (!e) {
+        e = server_request_line(&l, &line, detail, "version");
+        e = e == ERR_IO ? ERR_DENIED : e; /* it hangs up on who does not speak as it wants */
+        e = e || slice_is(server_request_word(line, 0), "VERSION") ? e : server_request_refuse(&l, line, detail);
+    }
+    ask_close(&l);
+    return e;
+}
+
+/* Waits until it answers.  ERR_INUSE: it has ended, since somebody else has its port. */
+static err_t
+node_wait(const struct demo *d, struct node *n, struct err_detail *detail)
+{
+    const struct timespec pause = { .tv_nsec = 20000000 };
+    usec_t until = clock_now() + START_MAX;
+
+    while (spawn_is_alive(&n->process, detail)) {
+        err_t e = node_try(d, n, detail);
+
+        if (!e || e == ERR_DENIED || clock_now() > until) {
+            return e;
+        }
+        if (interrupt_came()) {
+            return err_set(detail, ERR_TIMEOUT, "interrupted");
+        }
+        nanosleep(&pause, NULL);
+    }
+    return spawn_port_is_free(n->port) ? ERR_IO : ERR_INUSE;
+}
+
+/* Starts one more, on ports that are free. */
+static err_t
+node_add(struct demo *d, struct err_detail *detail)
+{
+    struct node *n = &d->node[d->nodes];
+    uint32_t port = d->nodes > 0 ? d->node[d->nodes - 1].port + 1u : d->port ? d->port : PORT;
+    err_t e = err_set(detail, ERR_RANGE, "no free port found");
+
+    if (d->nodes == NODES_MAX) {
+        return err_set(detail, ERR_RANGE, "a demo has at most %d nodes", NODES_MAX);
+    }
+    /* Somebody else may take a port between the look and the start: then the next one. */
+    for (; e && port <= PORT_MAX; port++) {
+        if (!spawn_port_is_free((uint16_t)port) ||
+            !spawn_port_is_free((uint16_t)(port + PORT_PEERS))) {
+            e = err_set(detail, ERR_INUSE, "port %u or %u is in use", port, port + PORT_PEERS);
+        } else {
+            n->port = (uint16_t)port;
+            snprintf(n->client, sizeof n->client, HOST ":%u", port);
+            e = node_start(d, n, detail);
+            e = e ? e : node_wait(d, n, detail);
+        }
+        if (e && (d->port != 0 || e != ERR_INUSE)) {
+            spawn_end(&n->process, SIGKILL);
+            return e;
+        }
+    }
+    d->nodes += !e;
+    return e;
+}
+
+unsigned
+cmd_demo_choose(struct demo *d)
+{
+    unsigned running = 0;
+
+    for (unsigned i = d->nodes; i-- > 0;) {
+        if (spawn_is_alive(&d->node[i].process, NULL)) {
+            d->session->place = d->node[i].client;
+            running++;
+        }
+    }
+    return running;
+}
+
+/* -- what one sees ----------------------------------------------------------------------------- */
+
+static const struct text_table_column columns[] = {
+    { "#", "number", TEXT_TABLE_NUMBER },     { "NODE", "client", TEXT_TABLE_TEXT },
+    { "PID", "pid", TEXT_TABLE_NUMBER },      { "STATE", "state", TEXT_TABLE_STATE },
+    { "PLACE", "place", TEXT_TABLE_STATE },   { "SHARE", "share", TEXT_TABLE_SHARE },
+    { "", NULL, TEXT_TABLE_BAR },             { "KEYS", "curr_items", TEXT_TABLE_NUMBER },
+    { "COPIED", "copied", TEXT_TABLE_NUMBER },
+};
+
+/* The id that a node has for the others; empty: they do not know it. */
+static struct slice
+id_find(struct slice rows, const char *client)
+{
+    struct slice id, found;
+
+    while (stat_query_member(&rows, &id, &found)) {
+        if (slice_is(found, client)) {
+            return id;
+        }
+    }
+    return SLICE("");
+}
+
+/* Asks a node for its keys, and for what it had from others since the last change. */
+static void
+node_count(const struct demo *d, const struct node *n, uint64_t *ret_keys, uint64_t *ret_copied)
+{
+    struct buf stats = { 0 }, cluster = { 0 };
+    struct ask l = { 0 };
+
+    if (!ask_open(&l, d->session->way, n->client, USEC_PER_SEC, NULL) &&
+        !stat_query_ask(&l, "stats", &stats, NULL) && !stat_query_ask(&l, "stats cluster", &cluster, NULL)) {
+        *ret_keys = stat_query_number(stat_query_of(&stats), "curr_items");
+        *ret_copied = stat_query_number(stat_query_of(&cluster), "copied_records");
+    }
+    ask_close(&l);
+    buf_free(&stats);
+    buf_free(&cluster);
+}
+
+/* Fills the table; how many keys have moved since the last change. */
+static uint64_t
+demo_look(struct demo *d, struct text_table *t)
+{
+    struct buf ring = { 0 };
+    struct ask l = { 0 };
+    uint64_t moved = 0;
+
+    if (ask_open(&l, d->session->way, d->session->place, USEC_PER_SEC, NULL) ||
+        stat_query_ask(&l, "stats ring", &ring, NULL)) {
+        ring.len = 0;
+    }
+    ask_close(&l);
+    for (unsigned i = 0; i < d->nodes; i++) {
+        const struct node *n = &d->node[i];
+        struct slice rows = stat_query_of(&ring), id = id_find(rows, n->client), share;
+        uint64_t keys = 0, copied = n->copied;
+
+        text_table_addf(t, "%u", i + 1);
+        text_table_add(t, slice_of(n->client, strlen(n->client)));
+        share = id.len > 0 ? stat_rows_find_of(rows, id, "share") : id;
+        if (n->process.pid != 0) {
+            node_count(d, n, &keys, &copied);
+            text_table_addf(t, "%d", (int)n->process.pid);
+        } else {
+            text_table_add(t, SLICE(""));
+        }
+        text_table_add(t, n->process.pid != 0 ? SLICE("alive") : SLICE("dead"));
+        text_table_add(t, id.len > 0 ? stat_rows_find_of(rows, id, "place") : id);
+        text_table_add(t, share);
+        text_table_add(t, share);
+        text_table_addf(t, "%llu", (unsigned long long)keys);
+        copied -= copied > n->copied ? n->copied : copied;
+        text_table_addf(t, "%llu", (unsigned long long)copied);
+        moved += copied;
+    }
+    buf_free(&ring);
+    return moved;
+}
+
+/* A change begins: what was copied before does not count. */
+static void
+demo_mark(struct demo *d)
+{
+    for (unsigned i = 0; i < d->nodes; i++) {
+        uint64_t keys = 0;
+
+        if (d->node[i].process.pid != 0) {
+            node_count(d, &d->node[i], &keys, &d->node[i].copied);
+        }
+    }
+}
+
+/* True if all nodes that run have their copies. */
+static bool
+demo_is_in_sync(const struct demo *d, unsigned running)
+{
+    struct ask l = { .way = d->session->way, .place = d->session->place,
+                     .timeout = USEC_PER_SEC };
+    bool in_sync = running == 0 || cmd_sync_status_check(&l, running);
+
+    ask_close(&l);
+    return in_sync;
+}
+
+/* Shows the nodes until all have their copies; on a terminal, as they get them. */
+static err_t
+demo_settle(struct demo *d, struct err_detail *detail)
+{
+    unsigned running = cmd_demo_choose(d);
+    usec_t begin = clock_now();
+    struct screen live;
+    uint64_t moved;
+    bool in_sync = false, ends = false;
+    err_t e = ERR_OK;
+
+    screen_begin(&live);
+    while (!e && !ends) {
+        struct text_table t = TABLE(columns);
+        struct buf text = { 0 };
+
+        in_sync = demo_is_in_sync(d, running);
+        ends = in_sync || clock_now() > begin + SETTLE_MAX;
+        moved = demo_look(d, &t);
+        e = text_table_print(&t, &text, detail);
+        if (!e && (live.draws || ends)) {
+            screen_show(&live, stat_query_of(&text));
+        }
+        buf_free(&text);
+        text_table_free(&t);
+        ends = ends || screen_wait(&live, -1, LOOK_EVERY) == SCREEN_QUIT || interrupt_came();
+    }
+    screen_end(&live);
+    if (!e) {
+        printf("%s after %.1f s; %llu keys were copied\n", in_sync ? "in sync" : "not in sync",
+               (double)(clock_now() - begin) / (double)USEC_PER_SEC, (unsigned long long)moved);
+    }
+    return e;
+}
+
+/* -- the verbs at its prompt ------------------------------------------------------------------- */
+
+/* The demo, and the node that the first word means, if ret is not NULL. */
+static err_t
+demo_find(struct subcommand_call *c, struct node **ret, struct err_detail *d)
+{
+    struct demo *demo = c->session->demo;
+    uint32_t number;
+
+    if (!demo) {
+        return err_set(d, ERR_INVALID, "available only in \"magpiectl demo\"");
+    }
+    if (!ret) {
+        return ERR_OK;
+    }
+    for (unsigned i = 0; i < demo->nodes; i++) {
+        if (strcmp(c->argv[0], demo->node[i].client) == 0 ||
+            (num_parse_u32(slice_of(c->argv[0], strlen(c->argv[0])), &number) && number == i + 1)) {
+            *ret = &demo->node[i];
+            return ERR_OK;
+        }
+    }
+    return err_set(d, ERR_INVALID, "%s is not a node of this demo; expected 1..%u", c->argv[0],
+                   demo->nodes);
+}
+
+err_t
+cmd_demo_show(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct text_table t = TABLE(columns);
+    struct output s;
+    err_t e;
+
+    if (!c->session->demo) {
+        e = ask_reopen(&c->link, d);
+        return e ? e : cmd_cluster_nodes(c, ret, d);
+    }
+    (void)demo_look(c->session->demo, &t);
+    if ((c->given & SUBCOMMAND_JSON) != 0) {
+        output_begin(&s);
+        output_table(&s, "nodes", &t);
+        e = output_end(&s, d);
+    } else {
+        e = output_list(&t, d);
+    }
+    text_table_free(&t);
+    return e;
+}
+
+err_t
+cmd_demo_add(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    err_t e = demo_find(c, NULL, d);
+
+    (void)ret;
+    if (!e) {
+        demo_mark(c->session->demo);
+        e = node_add(c->session->demo, d);
+    }
+    return e ? e : demo_settle(c->session->demo, d);
+}
+
+err_t
+cmd_demo_fail(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct node *n = NULL;
+    err_t e = demo_find(c, &n, d);
+
+    if (e) {
+        return e;
+    }
+    if (n->process.pid == 0) {
+        fprintf(stderr, "magpiectl: node %s is not running\n", c->argv[0]);
+        *ret = SUBCOMMAND_NO;
+        return ERR_OK;
+    }
+    demo_mark(c->session->demo);
+    spawn_end(&n->process, SIGKILL);
+    n->copied = 0;
+    return demo_settle(c->session->demo, d);
+}
+
+err_t
+cmd_demo_heal(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct node *n = NULL;
+    err_t e = demo_find(c, &n, d);
+
+    if (e) {
+        return e;
+    }
+    if (n->process.pid != 0) {
+        fprintf(stderr, "magpiectl: node %s is already running\n", c->argv[0]);
+        *ret = SUBCOMMAND_NO;
+        return ERR_OK;
+    }
+    demo_mark(c->session->demo);
+    e = node_start(c->session->demo, n, d);
+    e = e ? e : node_wait(c->session->demo, n, d);
+    return e ? e : demo_settle(c->session->demo, d);
+}
+
+/* -- the demo ---------------------------------------------------------------------------------- */
+
+/* Stores keys, so that there is something to see. */
+static err_t
+keys_fill(const struct demo *d, uint32_t count, struct err_detail *detail)
+{
+    struct ask l = { 0 };
+    struct buf out = { 0 };
+    struct slice line;
+    bool ok = true;
+    err_t e;
+
+    for (uint32_t i = 0; ok && i < count; i++) {
+        ok = buf_printf(&out, "ms demo:%u 100 q\r\n%0100u\r\n", i, i);
+    }
+    e = ok && buf_printf(&out, "mn\r\n")
+            ? ask_open(&l, d->session->way, d->session->place, START_MAX, detail)
+            : err_set(detail, ERR_NOMEM, "out of memory");
+    e = e ? e : ask_send(&l, stat_query_of(&out), detail);
+    e = e ? e : ask_line(&l, &line, detail);
+    e = e || slice_is(line, "MN") ? e : server_request_refuse(&l, line, detail);
+    ask_close(&l);
+    buf_free(&out);
+    return e;
+}
+
+/* Asks all of them to end before it waits for the first, so that none hands over to another. */
+static void
+demo_end(struct demo *d)
+{
+    for (unsigned i = 0; i < d->nodes; i++) {
+        if (d->node[i].process.pid != 0) {
+            kill(d->node[i].process.pid, SIGTERM);
+        }
+    }
+    for (unsigned i = 0; i < d->nodes; i++) {
+        spawn_end(&d->node[i].process, 0);
+    }
+}
+
+static err_t
+demo_begin(struct demo *d, uint32_t nodes, uint32_t keys, struct err_detail *detail)
+{
+    const struct timespec pause = { .tv_nsec = LOOK_EVERY * 1000 };
+    usec_t until = clock_now() + SETTLE_MAX;
+    err_t e = spawn_find(d->program, detail);
+
+    for (uint32_t i = 0; !e && i < nodes; i++) {
+        e = node_add(d, detail);
+        (void)cmd_demo_choose(d);
+    }
+    while (!e && !demo_is_in_sync(d, nodes)) {
+        if (interrupt_came() || clock_now() > until) {
+            return err_set(detail, ERR_TIMEOUT, "the nodes did not form a cluster");
+        }
+        nanosleep(&pause, NULL);
+    }
+    return e || keys == 0 ? e : keys_fill(d, keys, detail);
+}
+
+/* What the first screen says. */
+static err_t
+demo_greet(struct demo *d, struct err_detail *detail)
+{
+    struct text_table t = TABLE(columns);
+    err_t e;
+
+    demo_mark(d);
+    (void)demo_look(d, &t);
+    e = output_list(&t, detail);
+    text_table_free(&t);
+    puts("These nodes are one cache; clients can connect to any of them.");
+    demo_ports_print(&d->ports, d->nodes);
+    puts("Try: set a 1, where a, top, fail-node 2, heal-node 2, add-node.\n"
+         "\"help\" lists the commands, \"exit\" stops the nodes.");
+    return e;
+}
+
+err_t
+cmd_demo_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct subcommand_session session = { .timeout = c->timeout, .way = c->link.way,
+                                     .in_shell = true };
+    struct demo *demo;
+    uint32_t nodes, keys, port;
+    err_t e = c->session->in_shell ? err_set(d, ERR_INVALID, "already in a shell") : ERR_OK;
+
+    e = e ? e : server_request_number(c->nodes, "nodes", 1, NODES_MAX, NODES, &nodes, d);
+    e = e ? e : server_request_number(c->keys, "keys", 0, KEYS_MAX, KEYS, &keys, d);
+    e = e ? e : server_request_number(c->port, "port", 1, PORT_MAX, 0, &port, d);
+    if (e) {
+        return e;
+    }
+    demo = calloc(1, sizeof *demo);
+    if (!demo) {
+        return err_set(d, ERR_NOMEM, "out of memory");
+    }
+    *demo = (struct demo){ .session = &session, .words = c->argv, .word_count = c->argc,
+                           .port = port };
+    demo_ports_init(&demo->ports, c->argc, c->argv);
+    session.demo = demo;
+    interrupt_catch();
+    e = demo_begin(demo, nodes, keys, d);
+    e = e ? e : demo_greet(demo, d);
+    if (!e) {
+        *ret = cmd_shell_loop(&session);
+    }
+    demo_end(demo);
+    free(demo);
+    return e;
+}

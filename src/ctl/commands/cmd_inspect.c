@@ -1,0 +1,320 @@
+/*
+ * cmd_inspect.c - `magpiectl inspect`: what lies in a data directory.
+ *
+ * Only reads, and takes no lock: a node may be at work there.  What it is writing at that moment is
+ * no damage.
+ */
+#include "ctl/commands/commands.h"
+#include "base/buf.h"
+#include "base/uri.h"
+#include "ctl/cli/output.h"
+#include "disk/datadir.h"
+#include "disk/files.h"
+#include "disk/losses.h"
+#include "disk/tail.h"
+#include "disk/walk.h"
+#include <stdio.h>
+#include <time.h>
+
+#define CHUNK 4096u /* bytes of a value that are encoded at once */
+
+struct inspect {
+    struct vfs *vfs;
+    uint64_t    node;     /* that wrote the files */
+    bool        is_whole; /* all of it is read, not only what the table says */
+    bool        dumps, with_values;
+    bool        has_json; /* what is found is printed as JSON, an object a line */
+    uint64_t    damaged;  /* places */
+};
+
+/* What the table says of a file. */
+struct tally {
+    uint64_t blocks, records, notes;
+    uint64_t end; /* offset behind the last thing found */
+    bool     has_index;
+};
+
+static void
+inspect_complain(struct inspect *i, const char *what)
+{
+    i->damaged++;
+    fprintf(stderr, "magpiectl: %s\n", what);
+}
+
+/* -- records ----------------------------------------------------------------------------------- */
+
+/* As keys stand in lists, in pieces: a value may be long. */
+static void
+text_print(struct slice s)
+{
+    char text[URI_TEXT_MAX(CHUNK)];
+
+    while (s.len > 0) {
+        size_t n = s.len < CHUNK ? s.len : CHUNK;
+        fwrite(text, 1, uri_encode(slice_of(s.ptr, n), text), stdout);
+        s = slice_from(s, n);
+    }
+}
+
+static void
+entry_print(const struct entry *e, bool with_value)
+{
+    const struct record *r = &e->record;
+
+    if (e->is_note) {
+        printf("evicted hash=%016llx version=%llu\n", (unsigned long long)e->hash,
+               (unsigned long long)e->version);
+        return;
+    }
+    fputs(r->tombstone ? "deleted key=" : "record key=", stdout);
+    text_print(r->key);
+    printf(" version=%llu touches=%u exp=%lld", (unsigned long long)r->version, r->touches,
+           r->expires != 0 ? (long long)r->expires : -1);
+    if (!r->tombstone) {
+        printf(" flags=%u size=%zu", r->client_flags, r->value.len);
+    }
+    if (with_value && !r->tombstone) {
+        fputs(" value=", stdout);
+        text_print(r->value);
+    }
+    putchar('\n');
+}
+
+/* The same for programs. */
+static err_t
+entry_say(const struct entry *e, bool with_value)
+{
+    const struct record *r = &e->record;
+    char text[24];
+    struct output s;
+
+    output_begin(&s);
+    snprintf(text, sizeof text, "%llu",
+             (unsigned long long)(e->is_note ? e->version : r->version));
+    output_text(&s, "version", slice_of(text, strlen(text)));
+    if (e->is_note) {
+        snprintf(text, sizeof text, "%016llx", (unsigned long long)e->hash);
+        output_text(&s, "evicted_hash", slice_of(text, strlen(text)));
+        return output_end(&s, NULL);
+    }
+    output_bytes(&s, "key", r->key);
+    output_flag(&s, "deleted", r->tombstone);
+    output_number(&s, "touches", r->touches);
+    output_number(&s, "expires", r->expires != 0 ? (int64_t)r->expires : -1);
+    if (!r->tombstone) {
+        output_number(&s, "flags", r->client_flags);
+        output_number(&s, "size", (int64_t)r->value.len);
+    }
+    if (with_value && !r->tombstone) {
+        output_bytes(&s, "value", r->value);
+    }
+    return output_end(&s, NULL);
+}
+
+/* False: something in it is no entry. */
+static bool
+entries_take(struct inspect *i, struct slice payload, struct tally *t)
+{
+    struct entry e;
+
+    while (payload.len > 0) {
+        if (entry_read(&payload, &e) != BLOCK_OK) {
+            return false;
+        }
+        t->notes += e.is_note;
+        t->records += !e.is_note;
+        if (i->dumps && i->has_json) {
+            if (entry_say(&e, i->with_values)) {
+                inspect_complain(i, "out of memory; cannot print an entry");
+            }
+        } else if (i->dumps) {
+            entry_print(&e, i->with_values);
+        }
+    }
+    return true;
+}
+
+/* -- files ------------------------------------------------------------------------------------- */
+
+/* Reads all blocks.  A snapshot's index lists the offsets of all others, and so does *offsets. */
+static err_t
+blocks_take(struct inspect *i, struct walk *w, struct tally *t, struct losses *losses,
+            struct buf *offsets)
+{
+    enum walk_found found;
+    bool is_sound;
+
+    while (!t->has_index && (found = walk_next(w)) != WALK_END) {
+        losses->synced = w->block.synced > losses->synced ? w->block.synced : losses->synced;
+        t->end = (w->offset + w->bytes + BLOCK_ALIGN - 1) / BLOCK_ALIGN * BLOCK_ALIGN;
+        is_sound = found == WALK_BLOCK;
+        if (is_sound && w->block.kind == BLOCK_INDEX) {
+            uint64_t index_check = w->block.payload_check;
+            t->has_index = true;
+            is_sound = losses->count > 0 ||
+                       (index_check == block_check(slice_of(offsets->ptr, offsets->len)) &&
+                        (!i->is_whole || w->block.count == t->records));
+            t->records = w->block.count;
+        } else if (is_sound) {
+            t->blocks++;
+            is_sound = entries_take(i, w->payload, t);
+            if (!buf_add(offsets, &w->offset, sizeof w->offset)) {
+                return ERR_NOMEM;
+            }
+        }
+        if ((!is_sound || w->is_mended) && !losses_add(losses, loss_found(w))) {
+            return ERR_NOMEM;
+        }
+    }
+    return ERR_OK;
+}
+
+static void
+losses_print(struct inspect *i, const struct losses *losses, bool is_log, const char *name)
+{
+    struct err_detail text;
+
+    for (size_t n = 0; n < losses->count; n++) {
+        const struct loss *loss = &losses->list[n];
+        if (is_log && losses_is_torn(losses, loss)) {
+            fprintf(stderr, "magpiectl: %s, offset %llu: incomplete write of %llu bytes\n", name,
+                    (unsigned long long)loss->offset, (unsigned long long)loss->bytes);
+        } else {
+            loss_describe(loss, name, &text);
+            inspect_complain(i, text.text);
+        }
+    }
+}
+
+static err_t
+tally_print(const struct inspect *i, const struct files_file *f, const struct walk *w,
+            const char *name, const struct tally *t, struct err_detail *d)
+{
+    time_t created = (time_t)(w->head.created / USEC_PER_SEC);
+    char when[32] = "?";
+    struct output s;
+    struct tm tm;
+
+    if (w->head.created > 0 && gmtime_r(&created, &tm)) {
+        strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%SZ", &tm);
+    }
+    if (!i->has_json) {
+        printf("%-22s %-20s %13llu %8llu %11llu %9llu\n", name, when, (unsigned long long)f->bytes,
+               (unsigned long long)t->blocks, (unsigned long long)t->records,
+               (unsigned long long)t->notes);
+        return ERR_OK;
+    }
+    output_begin(&s);
+    output_text(&s, "file", slice_of(name, strlen(name)));
+    output_text(&s, "written", slice_of(when, strlen(when)));
+    output_number(&s, "bytes", (int64_t)f->bytes);
+    output_number(&s, "blocks", (int64_t)t->blocks);
+    output_number(&s, "records", (int64_t)t->records);
+    output_number(&s, "evicted", (int64_t)t->notes);
+    return output_end(&s, d);
+}
+
+static err_t
+file_take(struct inspect *i, const struct files *files, size_t n, struct err_detail *d)
+{
+    const struct files_file *f = &files->list[n];
+    struct file_head expected = f->head;
+    bool is_log = f->head.kind == FILE_LOG, is_damaged;
+    char name[DATADIR_NAME_MAX];
+    struct losses losses = { 0 };
+    struct buf offsets = { 0 };
+    struct tally tally = { .end = FILE_HEAD };
+    struct walk w;
+    err_t e;
+
+    expected.node = i->node;
+    datadir_name(f->head.kind, f->head.number, false, name);
+    e = walk_open(&w, i->vfs, name, &expected, f->bytes, &is_damaged, d);
+    if (e) {
+        return e;
+    }
+    w.heads_only = !is_log && !i->is_whole;
+    if (i->dumps && !i->has_json) {
+        printf("# %s\n", name);
+    }
+    if (is_damaged && f->bytes > 0 &&
+        !losses_add(&losses, (struct loss){ 0, FILE_HEAD, w.error, false })) {
+        e = ERR_NOMEM;
+    }
+    e = e ? e : blocks_take(i, &w, &tally, &losses, &offsets);
+    if (!e && is_log && !tail_look(&losses, tally.end, i->vfs, files, n)) {
+        e = ERR_NOMEM;
+    }
+    losses_print(i, &losses, is_log, name);
+    if (!e && !is_log && !tally.has_index) {
+        (void)err_set(d, ERR_CORRUPT, "%s is incomplete: it has no index", name);
+        inspect_complain(i, d->text);
+    }
+    if (!e && !i->dumps) {
+        e = tally_print(i, f, &w, name, &tally, d);
+    }
+    losses_free(&losses);
+    buf_free(&offsets);
+    walk_close(&w);
+    return e ? err_set(d, e, "out of memory for a list of damage") : ERR_OK;
+}
+
+/* A file that cannot be read is damage, and the others are read all the same; one that has gone
+ * meanwhile is neither. */
+static err_t
+files_take(struct inspect *i, const struct files *files, struct err_detail *d)
+{
+    uint64_t last = 0;
+    err_t e;
+
+    for (size_t n = 0; n < files->count; n++) {
+        const struct files_file *f = &files->list[n];
+        if (n > 0 && n < files->segments && f->head.number > last + 1) {
+            (void)err_set(d, ERR_CORRUPT, "segments %llu to %llu of the log are missing",
+                          (unsigned long long)last + 1, (unsigned long long)f->head.number - 1);
+            inspect_complain(i, d->text);
+        }
+        last = f->head.number;
+        e = file_take(i, files, n, d);
+        if (e == ERR_NOMEM) {
+            return e;
+        }
+        if (e && e != ERR_UNKNOWN) {
+            inspect_complain(i, d->text);
+        }
+    }
+    return ERR_OK;
+}
+
+err_t
+cmd_inspect_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct inspect i = {
+        .is_whole = (c->given & (SUBCOMMAND_VERIFY | SUBCOMMAND_DUMP)) != 0,
+        .dumps = (c->given & SUBCOMMAND_DUMP) != 0,
+        .with_values = (c->given & SUBCOMMAND_VALUES) != 0,
+        .has_json = (c->given & SUBCOMMAND_JSON) != 0,
+    };
+    struct files files = { 0 };
+    err_t e = vfs_open(c->argv[0], false, &i.vfs, d);
+
+    if (e) {
+        return e;
+    }
+    e = files_list(i.vfs, &files, d);
+    if (!e && files.count == 0) {
+        fprintf(stderr, "magpiectl: %s has no segments and no snapshots\n", c->argv[0]);
+        *ret = SUBCOMMAND_NO;
+    } else if (!e && !i.dumps && !i.has_json) {
+        printf("%-22s %-20s %13s %8s %11s %9s\n", "file", "written", "bytes", "blocks", "records",
+               "evicted");
+    }
+    i.node = e ? 0 : files_find_node(&files, i.vfs);
+    e = e ? e : files_take(&i, &files, d);
+    if ((c->given & SUBCOMMAND_VERIFY) != 0 && i.damaged > 0) {
+        *ret = SUBCOMMAND_NO;
+    }
+    files_free(&files);
+    vfs_close(i.vfs);
+    return e;
+}

@@ -1,0 +1,289 @@
+/*
+ * cmd_keys.c - verbs for single keys, by meta commands: any bytes may be a key, in base64.
+ */
+#include "ctl/commands/commands.h"
+#include "base/base64.h"
+#include "base/num.h"
+#include "base/tame.h"
+#include "ctl/cli/output.h"
+#include "ctl/cli/server_request.h"
+#include "vocab/limits.h"
+#include <stdio.h>
+#include <unistd.h>
+
+/* What stands behind a key that is in base64, and behind any other. */
+static const char *
+key_flag(const struct subcommand_call *c)
+{
+    return (c->given & SUBCOMMAND_BASE64) != 0 ? " b" : "";
+}
+
+static err_t
+key_check(const struct subcommand_call *c, struct err_detail *d)
+{
+    const char *key = c->argv[0];
+    size_t len = strlen(key), used;
+    char bytes[KEY_MAX];
+
+    if (len == 0 || len > KEY_MAX) {
+        return err_set(d, ERR_INVALID, "a key must have 1..%d bytes, not %zu", KEY_MAX, len);
+    }
+    if ((c->given & SUBCOMMAND_BASE64) != 0) {
+        return base64_decode(slice_of(key, len), bytes, sizeof bytes, &used)
+                   ? ERR_OK
+                   : err_set(d, ERR_INVALID, "the key is not base64: %s", key);
+    }
+    return server_request_check(key, "a key without --base64", d);
+}
+
+/* Begins the JSON of a verb with its key. */
+static void
+key_say(struct output *s, const struct subcommand_call *c)
+{
+    struct slice key = slice_of(c->argv[0], strlen(c->argv[0]));
+    char bytes[KEY_MAX];
+
+    output_begin(s);
+    if ((c->given & SUBCOMMAND_BASE64) != 0 && base64_decode(key, bytes, sizeof bytes, &key.len)) {
+        key.ptr = bytes;
+    }
+    output_bytes(s, "key", key);
+}
+
+static err_t
+key_missing(const struct subcommand_call *c, enum subcommand_exit *ret)
+{
+    fprintf(stderr, "magpiectl: no such key: %s\n", c->argv[0]);
+    *ret = SUBCOMMAND_NO;
+    return ERR_OK;
+}
+
+/* What a write has come to: done, no such key, or a complaint. */
+static err_t
+key_settle(struct subcommand_call *c, struct slice line, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct output s;
+
+    if (slice_is(line, "NF") || slice_is(line, "EN")) {
+        return key_missing(c, ret);
+    }
+    if (!slice_is(server_request_word(line, 0), "HD")) {
+        return server_request_refuse(&c->link, line, d);
+    }
+    if ((c->given & SUBCOMMAND_JSON) == 0) {
+        return ERR_OK;
+    }
+    key_say(&s, c);
+    output_flag(&s, "ok", true);
+    return output_end(&s, d);
+}
+
+/* The value behind a line "VA <bytes> ..."; lent until the next one. */
+static err_t
+value_take(struct subcommand_call *c, struct slice line, struct slice *ret, struct err_detail *d)
+{
+    uint32_t len;
+    err_t e;
+
+    if (!slice_is(server_request_word(line, 0), "VA") || !num_parse_u32(server_request_word(line, 1), &len) ||
+        len > VALUE_MAX) {
+        return server_request_refuse(&c->link, line, d);
+    }
+    e = ask_bytes(&c->link, (size_t)len + 2, ret, d);
+    ret->len -= e ? 0 : 2;
+    return e;
+}
+
+/* -- get --------------------------------------------------------------------------------------- */
+
+struct about {
+    int64_t  ttl;
+    uint32_t flags;
+    char     version[NUM_PRINT_MAX + 1];
+};
+
+/* The flags of "VA 5 f0 t-1 c17". */
+static struct about
+about_read(struct slice line)
+{
+    struct about a = { .ttl = -1 };
+
+    for (unsigned i = 2;; i++) {
+        struct slice word = server_request_word(line, i);
+
+        if (word.len == 0) {
+            return a;
+        }
+        if (word.ptr[0] == 'f') {
+            (void)num_parse_u32(slice_from(word, 1), &a.flags);
+        } else if (word.ptr[0] == 't') {
+            (void)num_parse_i64(slice_from(word, 1), &a.ttl);
+        } else if (word.ptr[0] == 'c') {
+            snprintf(a.version, sizeof a.version, "%.*s", (int)word.len - 1, word.ptr + 1);
+        }
+    }
+}
+
+/* A value as it is; on a terminal, what the terminal would obey is left out. */
+static err_t
+value_print(struct slice value, bool ends_line, struct err_detail *d)
+{
+    struct buf tamed = { 0 };
+
+    if (isatty(STDOUT_FILENO)) {
+        if (!buf_add(&tamed, value.ptr, value.len)) {
+            return err_set(d, ERR_NOMEM, "out of memory for the value");
+        }
+        tame_text(tamed.ptr, tamed.len);
+        value = slice_of(tamed.ptr, tamed.len);
+        ends_line = true;
+    }
+    fwrite(value.ptr, 1, value.len, stdout);
+    if (ends_line) {
+        putchar('\n');
+    }
+    buf_free(&tamed);
+    return ERR_OK;
+}
+
+err_t
+cmd_keys_get(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct slice line, value;
+    struct about about;
+    struct output s;
+    err_t e = key_check(c, d);
+
+    e = e ? e : server_request_line(&c->link, &line, d, "mg %s v f t c%s", c->argv[0], key_flag(c));
+    if (!e && slice_is(line, "EN")) {
+        return key_missing(c, ret);
+    }
+    about = e ? (struct about){ 0 } : about_read(line);
+    e = e ? e : value_take(c, line, &value, d);
+    if (e) {
+        return e;
+    }
+    if ((c->given & SUBCOMMAND_JSON) == 0) {
+        return value_print(value, c->session->in_shell, d);
+    }
+    key_say(&s, c);
+    output_bytes(&s, "value", value);
+    output_number(&s, "flags", about.flags);
+    output_number(&s, "ttl", about.ttl);
+    output_text(&s, "version", slice_of(about.version, strlen(about.version)));
+    return output_end(&s, d);
+}
+
+/* -- writes ------------------------------------------------------------------------------------ */
+
+/* *ret: as it is sent. */
+static err_t
+ttl_parse(const char *text, const char *what, int64_t *ret, struct err_detail *d)
+{
+    uint32_t ttl = 0;
+
+    if (text && !num_parse_u32(slice_of(text, strlen(text)), &ttl)) {
+        return err_set(d, ERR_INVALID, "%s %s: expected seconds", what, text);
+    }
+    *ret = server_request_ttl(ttl);
+    return ERR_OK;
+}
+
+/* Sends a whole set: line, value, line end. */
+static err_t
+set_send(struct subcommand_call *c, int64_t ttl, struct slice value, struct err_detail *d)
+{
+    struct buf out = { 0 };
+    bool ok = buf_printf(&out, "ms %s %zu T%lld%s\r\n", c->argv[0], value.len,
+                         (long long)ttl, key_flag(c)) &&
+              buf_add(&out, value.ptr, value.len) && buf_add(&out, "\r\n", 2);
+    err_t e = ok ? ask_send(&c->link, slice_of(out.ptr, out.len), d)
+                 : err_set(d, ERR_NOMEM, "out of memory for the value");
+
+    buf_free(&out);
+    return e;
+}
+
+err_t
+cmd_keys_set(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct buf input = { 0 };
+    struct slice line, value = slice_of(c->argv[1], strlen(c->argv[1]));
+    int64_t ttl;
+    err_t e = key_check(c, d);
+
+    e = e ? e : ttl_parse(c->ttl, "--ttl", &ttl, d);
+    if (!e && slice_is(value, "-")) {
+        e = server_request_file(stdin, "the value on standard input", VALUE_MAX, &input, d);
+        value = slice_of(input.ptr ? input.ptr : "", input.len);
+    }
+    e = e ? e : set_send(c, ttl, value, d);
+    buf_free(&input);
+    e = e ? e : ask_line(&c->link, &line, d);
+    return e ? e : key_settle(c, line, ret, d);
+}
+
+err_t
+cmd_keys_delete(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct slice line;
+    err_t e = key_check(c, d);
+
+    e = e ? e : server_request_line(&c->link, &line, d, "md %s%s", c->argv[0], key_flag(c));
+    return e ? e : key_settle(c, line, ret, d);
+}
+
+err_t
+cmd_keys_touch(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct slice line;
+    int64_t ttl;
+    err_t e = key_check(c, d);
+
+    e = e ? e : ttl_parse(c->argv[1], "touch KEY", &ttl, d);
+    e = e ? e : server_request_line(&c->link, &line, d, "mg %s T%lld%s", c->argv[0], (long long)ttl,
+                          key_flag(c));
+    return e ? e : key_settle(c, line, ret, d);
+}
+
+/* mode: of the meta command "ma". */
+static err_t
+key_count(struct subcommand_call *c, char mode, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct slice line, value;
+    struct output s;
+    uint64_t by = 1;
+    err_t e = key_check(c, d);
+
+    if (!e && c->argc > 1 && !num_parse_u64(slice_of(c->argv[1], strlen(c->argv[1])), &by)) {
+        e = err_set(d, ERR_INVALID, "%s: expected a number", c->argv[1]);
+    }
+    e = e ? e
+          : server_request_line(&c->link, &line, d, "ma %s v M%c D%llu%s", c->argv[0], mode,
+                      (unsigned long long)by, key_flag(c));
+    if (!e && slice_is(line, "NF")) {
+        return key_missing(c, ret);
+    }
+    e = e ? e : value_take(c, line, &value, d);
+    if (e) {
+        return e;
+    }
+    if ((c->given & SUBCOMMAND_JSON) == 0) {
+        return value_print(value, true, d);
+    }
+    key_say(&s, c);
+    output_stat(&s, "value", value);
+    return output_end(&s, d);
+}
+
+err_t
+cmd_keys_incr(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    return key_count(c, 'I', ret, d);
+}
+
+err_t
+cmd_keys_decr(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    return key_count(c, 'D', ret, d);
+}

@@ -1,0 +1,372 @@
+/*
+ * cmd_status.c - verbs that show statistics: the few that tell how a server is, or all of them.
+ */
+#include "ctl/commands/commands.h"
+#include "base/num.h"
+#include "ctl/cli/stat_query.h"
+#include "ctl/cli/output.h"
+#include "ctl/cli/text_table.h"
+#include "ctl/cli/server_request.h"
+#include "vocab/cluster.h"
+#include <stdio.h>
+#include <stdlib.h>
+
+#define MIB (1024.0 * 1024.0)
+
+/* -- status ------------------------------------------------------------------------------------ */
+
+static double
+percent(uint64_t part, uint64_t whole)
+{
+    return whole > 0 ? 100.0 * (double)part / (double)whole : 0;
+}
+
+static void
+status_print(struct slice rows)
+{
+    struct slice version = stat_rows_find(rows, "version");
+    unsigned long long uptime = stat_query_number(rows, "uptime");
+    uint64_t bytes = stat_query_number(rows, "bytes"), limit = stat_query_number(rows, "limit_maxbytes");
+    uint64_t gets = stat_query_number(rows, "cmd_get");
+
+    printf("version      %.*s, pid %llu, up %llu d %02llu:%02llu:%02llu, %llu threads\n",
+           (int)version.len, version.ptr, (unsigned long long)stat_query_number(rows, "pid"),
+           uptime / 86400, uptime / 3600 % 24, uptime / 60 % 60, uptime % 60,
+           (unsigned long long)stat_query_number(rows, "threads"));
+    printf("items        %llu, %.1f of %.0f MiB (%.1f %%), %llu evicted\n",
+           (unsigned long long)stat_query_number(rows, "curr_items"), (double)bytes / MIB,
+           (double)limit / MIB, percent(bytes, limit),
+           (unsigned long long)stat_query_number(rows, "evictions"));
+    printf("requests     %llu gets (%.2f %% hits), %llu sets\n", (unsigned long long)gets,
+           percent(stat_query_number(rows, "get_hits"), gets),
+           (unsigned long long)stat_query_number(rows, "cmd_set"));
+    printf("connections  %llu of %llu, %llu rejected\n",
+           (unsigned long long)stat_query_number(rows, "curr_connections"),
+           (unsigned long long)stat_query_number(rows, "max_connections"),
+           (unsigned long long)stat_query_number(rows, "rejected_connections"));
+}
+
+/* As stat_query_member(), for dead members only; *ret_since: for how many seconds. */
+static bool
+dead_next(struct slice *rest, struct slice *ret_client, uint64_t *ret_since)
+{
+    struct slice id;
+
+    while (stat_query_member(rest, &id, ret_client)) {
+        if (slice_is(stat_rows_find_of(*rest, id, "state"), "dead") &&
+            num_parse_u64(stat_rows_find_of(*rest, id, "since"), ret_since)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void
+status_print_dead(struct slice rows)
+{
+    struct slice client;
+    uint64_t since;
+    char text[32];
+
+    while (dead_next(&rows, &client, &since)) {
+        text_table_seconds((double)since, text, sizeof text);
+        printf("dead         %.*s for %s; start it or forget it\n", (int)client.len, client.ptr,
+               text);
+    }
+}
+
+static void
+status_say_dead(struct output *s, struct slice rows)
+{
+    struct slice client;
+    uint64_t since;
+    int64_t count = 0;
+
+    json_name(&s->json, SLICE("dead_members"));
+    json_open(&s->json, '[');
+    for (; dead_next(&rows, &client, &since); count++) {
+        json_open(&s->json, '{');
+        output_text(s, "client", client);
+        output_number(s, "since", (int64_t)since);
+        json_close(&s->json, '}');
+    }
+    json_close(&s->json, ']');
+    output_number(s, "dead", count);
+}
+
+static void
+status_print_cluster(struct slice rows)
+{
+    struct slice name = stat_rows_find(rows, "name"), phase = stat_rows_find(rows, "phase");
+
+    printf("cluster      %.*s: %llu of %llu nodes alive, each key on %llu, %s; this one is %.*s\n",
+           (int)name.len, name.ptr, (unsigned long long)stat_query_number(rows, "alive"),
+           (unsigned long long)stat_query_number(rows, "members"),
+           (unsigned long long)stat_query_number(rows, "replicas"),
+           slice_is(stat_rows_find(rows, "in_sync"), "all") ? "in sync" : "not in sync",
+           (int)phase.len, phase.ptr);
+    status_print_dead(rows);
+}
+
+static err_t
+status_say(const struct subcommand_call *c, struct slice rows, struct slice cluster,
+           struct err_detail *d)
+{
+    static const char *const plain[] = {
+        "version", "pid", "uptime", "threads", "curr_items", "bytes", "limit_maxbytes",
+        "evictions", "cmd_get", "get_hits", "cmd_set", "curr_connections", "max_connections",
+        "rejected_connections",
+    };
+    static const char *const of_cluster[] = { "self",  "name",    "phase",    "in_sync", "ready",
+                                              "alive", "members", "replicas" };
+    struct output s;
+
+    output_begin(&s);
+    output_text(&s, "server", slice_of(c->link.place, strlen(c->link.place)));
+    for (size_t i = 0; i < sizeof plain / sizeof *plain; i++) {
+        output_stat(&s, plain[i], stat_rows_find(rows, plain[i]));
+    }
+    output_flag(&s, "cluster", cluster.len > 0);
+    for (size_t i = 0; cluster.len > 0 && i < sizeof of_cluster / sizeof *of_cluster; i++) {
+        output_stat(&s, of_cluster[i], stat_rows_find(cluster, of_cluster[i]));
+    }
+    if (cluster.len > 0) {
+        status_say_dead(&s, cluster);
+    }
+    return output_end(&s, d);
+}
+
+err_t
+cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct buf rows = { 0 }, cluster = { 0 };
+    err_t e = stat_query_ask(&c->link, "stats", &rows, d);
+
+    (void)ret;
+    e = e ? e : cmd_cluster_rows(&c->link, &cluster, d);
+    if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
+        e = status_say(c, stat_query_of(&rows), stat_query_of(&cluster), d);
+    } else if (!e) {
+        printf("server       %s\n", c->link.place);
+        status_print(stat_query_of(&rows));
+        if (cluster.len > 0) {
+            status_print_cluster(stat_query_of(&cluster));
+        }
+    }
+    buf_free(&rows);
+    buf_free(&cluster);
+    return e;
+}
+
+err_t
+cmd_status_version(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct slice line;
+    struct output s;
+    err_t e = server_request_line(&c->link, &line, d, "version");
+
+    (void)ret;
+    if (e || !slice_is(server_request_word(line, 0), "VERSION")) {
+        return e ? e : server_request_refuse(&c->link, line, d);
+    }
+    line = slice_from(line, sizeof "VERSION" - 1);
+    line = slice_from(line, line.len > 0);
+    if ((c->given & SUBCOMMAND_JSON) == 0) {
+        printf("%.*s\n", (int)line.len, line.ptr);
+        return ERR_OK;
+    }
+    output_begin(&s);
+    output_text(&s, "version", line);
+    return output_end(&s, d);
+}
+
+/* -- stats of one node ------------------------------------------------------------------------- */
+
+static err_t
+stats_of_one(struct subcommand_call *c, const char *line, struct err_detail *d)
+{
+    struct buf rows = { 0 };
+    struct slice text;
+    struct output s;
+    err_t e = stat_query_ask(&c->link, line, &rows, d);
+
+    text = stat_query_of(&rows);
+    if (!e && (c->given & SUBCOMMAND_JSON) == 0) {
+        struct slice name, value;
+
+        while (stat_rows_next(&text, &name, &value)) {
+            printf("%.*s %.*s\n", (int)name.len, name.ptr, (int)value.len, value.ptr);
+        }
+    } else if (!e) {
+        output_begin(&s);
+        output_text(&s, "client", slice_of(c->link.place, strlen(c->link.place)));
+        json_name(&s.json, SLICE("stats"));
+        json_open(&s.json, '{');
+        stat_query_json(&s.json, text);
+        json_close(&s.json, '}');
+        e = output_end(&s, d);
+    }
+    buf_free(&rows);
+    return e;
+}
+
+/* -- stats of all nodes, side by side ---------------------------------------------------------- */
+
+struct one {
+    char       client[CLUSTER_NAME_MAX];
+    char       id[17];
+    struct buf rows;
+    struct err_detail why; /* it has not answered; or empty */
+};
+
+struct all {
+    struct one *one;
+    size_t      count;
+};
+
+static void
+all_free(struct all *a)
+{
+    for (size_t i = 0; i < a->count; i++) {
+        buf_free(&a->one[i].rows);
+    }
+    free(a->one);
+}
+
+/* The next one is NULL without memory. */
+static struct one *
+all_add(struct all *a, struct slice id, struct slice client)
+{
+    struct one *grown = realloc(a->one, (a->count + 1) * sizeof *grown);
+
+    if (!grown) {
+        return NULL;
+    }
+    a->one = grown;
+    grown = &a->one[a->count++];
+    *grown = (struct one){ .client = "" };
+    snprintf(grown->client, sizeof grown->client, "%.*s", (int)client.len, client.ptr);
+    snprintf(grown->id, sizeof grown->id, "%.*s", (int)id.len, id.ptr);
+    return grown;
+}
+
+static err_t
+all_ask(struct subcommand_call *c, const char *line, struct all *a, struct err_detail *d)
+{
+    struct buf cluster = { 0 };
+    struct slice rest, id, client;
+    err_t e = cmd_cluster_rows(&c->link, &cluster, d);
+
+    rest = stat_query_of(&cluster);
+    while (!e && stat_query_member(&rest, &id, &client)) {
+        struct one *one;
+        struct ask l = { 0 };
+
+        if (slice_is(stat_rows_find_of(rest, id, "state"), "dead") &&
+            slice_is(stat_rows_find_of(rest, id, "place"), "-")) {
+            continue;
+        }
+        one = all_add(a, id, client);
+        if (!one) {
+            e = err_set(d, ERR_NOMEM, "out of memory for the answers");
+        } else if (ask_open(&l, c->link.way, one->client, c->link.timeout, &one->why) ||
+                   stat_query_ask(&l, line, &one->rows, &one->why)) {
+            one->rows.len = 0;
+        } else {
+            one->why.text[0] = '\0';
+        }
+        ask_close(&l);
+    }
+    if (!e && cluster.len == 0) {
+        struct one *one = all_add(a, SLICE("0"), slice_of(c->link.place, strlen(c->link.place)));
+        e = one ? stat_query_ask(&c->link, line, &one->rows, d) : err_set(d, ERR_NOMEM, "out of memory");
+    }
+    buf_free(&cluster);
+    return e;
+}
+
+static err_t
+all_say(const struct all *a, struct err_detail *d)
+{
+    struct output s;
+
+    output_begin(&s);
+    json_name(&s.json, SLICE("nodes"));
+    json_open(&s.json, '[');
+    for (size_t i = 0; i < a->count; i++) {
+        const struct one *one = &a->one[i];
+
+        json_open(&s.json, '{');
+        output_text(&s, "node", slice_of(one->id, strlen(one->id)));
+        output_text(&s, "client", slice_of(one->client, strlen(one->client)));
+        if (one->why.text[0] != '\0') {
+            output_text(&s, "error", slice_of(one->why.text, strlen(one->why.text)));
+        } else {
+            json_name(&s.json, SLICE("stats"));
+            json_open(&s.json, '{');
+            stat_query_json(&s.json, stat_query_of(&one->rows));
+            json_close(&s.json, '}');
+        }
+        json_close(&s.json, '}');
+    }
+    json_close(&s.json, ']');
+    return output_end(&s, d);
+}
+
+/* A row for each name that the first node with an answer has; a column for each node. */
+static err_t
+all_list(const struct all *a, struct err_detail *d)
+{
+    struct text_table_column *column = calloc(a->count + 1, sizeof *column);
+    struct text_table t = { .column = column, .columns = a->count + 1 };
+    struct slice rest = SLICE(""), name, value;
+    err_t e = column ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for the table");
+
+    for (size_t i = 0; !e && i < a->count; i++) {
+        column[i + 1] = (struct text_table_column){ .title = a->one[i].client, .kind = TEXT_TABLE_NUMBER };
+        rest = rest.len > 0 ? rest : stat_query_of(&a->one[i].rows);
+    }
+    if (!e) {
+        column[0] = (struct text_table_column){ .title = "NAME", .kind = TEXT_TABLE_TEXT };
+    }
+    while (!e && stat_rows_next(&rest, &name, &value)) {
+        char text[128];
+
+        snprintf(text, sizeof text, "%.*s", (int)name.len, name.ptr);
+        text_table_add(&t, name);
+        for (size_t i = 0; i < a->count; i++) {
+            text_table_add(&t, stat_rows_find(stat_query_of(&a->one[i].rows), text));
+        }
+    }
+    e = e ? e : output_list(&t, d);
+    text_table_free(&t);
+    free(column);
+    return e;
+}
+
+err_t
+cmd_status_stats(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    const char *about = c->argc > 0 ? c->argv[0] : "";
+    struct all all = { .count = 0 };
+    char line[256];
+    err_t e;
+
+    if (strpbrk(about, "\r\n") || strlen(about) > sizeof line - sizeof "stats ") {
+        return err_set(d, ERR_INVALID, "unknown statistics group");
+    }
+    snprintf(line, sizeof line, "stats%s%s", *about ? " " : "", about);
+    if ((c->given & SUBCOMMAND_ALL) == 0) {
+        return stats_of_one(c, line, d);
+    }
+    e = all_ask(c, line, &all, d);
+    e = e ? e : (c->given & SUBCOMMAND_JSON) != 0 ? all_say(&all, d) : all_list(&all, d);
+    for (size_t i = 0; !e && i < all.count; i++) {
+        if (all.one[i].why.text[0] != '\0') {
+            fprintf(stderr, "magpiectl: %s\n", all.one[i].why.text);
+            *ret = SUBCOMMAND_FAILED;
+        }
+    }
+    all_free(&all);
+    return e;
+}

@@ -1,0 +1,319 @@
+/*
+ * cmd_sync_status.c - whether every node of a cluster has its copies: what a rolling restart waits for.
+ */
+#include "ctl/commands/commands.h"
+#include "ctl/cli/interrupt.h"
+#include "ctl/cli/stat_query.h"
+#include "ctl/cli/output.h"
+#include "ctl/cli/text_table.h"
+#include "ctl/cli/server_request.h"
+#include "vocab/cluster.h"
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#define ASK_EVERY (250 * USEC_PER_MSEC)
+#define WAIT_MAX  86400 /* seconds */
+
+#define WORD_MAX 24 /* bytes of an id, or of a word such as "syncing", with its NUL */
+
+/* A node as another one sees it. */
+struct member {
+    char id[WORD_MAX], state[WORD_MAX], place[WORD_MAX], since[WORD_MAX];
+    char client[CLUSTER_NAME_MAX];
+};
+
+/* What one node says. */
+struct answer {
+    char     cluster[WORD_MAX], self[WORD_MAX], phase[WORD_MAX], digest[WORD_MAX];
+    char     in_sync[WORD_MAX], ready[WORD_MAX], copying[WORD_MAX];
+    char     replicas[WORD_MAX], records[WORD_MAX], bytes[WORD_MAX];
+    char     skew[WORD_MAX], skew_peer[WORD_MAX], refusals[WORD_MAX];
+    struct member *member; /* in the order of their ids */
+    size_t   members;
+};
+
+struct round {
+    struct ask   *link;   /* to the server that the user named */
+    struct buf    report; /* a STAT row for each node that is not in sync */
+    struct answer first;  /* of that server */
+    size_t        replaced; /* dead members without a place */
+};
+
+/* -- what a node says -------------------------------------------------------------------------- */
+
+static void
+word_copy(char *out, size_t size, struct slice word)
+{
+    snprintf(out, size, "%.*s", (int)word.len, word.ptr);
+}
+
+/* A row "ID:name value".  False without memory. */
+static bool
+member_take(struct answer *a, struct slice id, struct slice name, struct slice value)
+{
+    struct member *m = a->members > 0 ? &a->member[a->members - 1] : NULL;
+
+    if (!m || !slice_is(id, m->id)) {
+        m = realloc(a->member, (a->members + 1) * sizeof *m);
+        if (!m) {
+            return false;
+        }
+        a->member = m;
+        m = &a->member[a->members++];
+        *m = (struct member){ .id = "" };
+        word_copy(m->id, sizeof m->id, id);
+    }
+    if (slice_is(name, "client")) {
+        word_copy(m->client, sizeof m->client, value);
+    } else if (slice_is(name, "state")) {
+        word_copy(m->state, sizeof m->state, value);
+    } else if (slice_is(name, "place")) {
+        word_copy(m->place, sizeof m->place, value);
+    } else if (slice_is(name, "since")) {
+        word_copy(m->since, sizeof m->since, value);
+    }
+    return true;
+}
+
+/* Any row, without "STAT ".  False without memory. */
+static bool
+row_take(struct answer *a, struct slice row)
+{
+    const struct {
+        const char *name;
+        char       *out;
+    } field[] = {
+        { "cluster", a->cluster }, { "self", a->self },       { "phase", a->phase },
+        { "in_sync", a->in_sync }, { "ready", a->ready },     { "copying", a->copying },
+        { "replicas", a->replicas }, { "ring_digest", a->digest },
+        { "copied_records", a->records }, { "copied_bytes", a->bytes },
+        { "clock_skew", a->skew }, { "clock_peer", a->skew_peer },
+        { "clock_refusals", a->refusals },
+    };
+    const char *blank = memchr(row.ptr, ' ', row.len);
+    struct slice name = slice_of(row.ptr, blank ? (size_t)(blank - row.ptr) : row.len);
+    struct slice value = slice_from(row, name.len + (blank != NULL));
+    const char *colon = memchr(name.ptr, ':', name.len);
+
+    if (colon) {
+        struct slice id = slice_of(name.ptr, (size_t)(colon - name.ptr));
+
+        return member_take(a, id, slice_from(name, id.len + 1), value);
+    }
+    for (size_t i = 0; i < sizeof field / sizeof *field; i++) {
+        if (slice_is(name, field[i].name)) {
+            word_copy(field[i].out, WORD_MAX, value);
+        }
+    }
+    return true;
+}
+
+static err_t
+answer_read(struct ask *l, struct answer *ret, struct err_detail *d)
+{
+    struct slice line;
+    err_t e = ask_send(l, SLICE("stats cluster\r\n"), d);
+
+    e = e ? e : ask_text(l, &line, d);
+    while (!e && line.len > 5 && memcmp(line.ptr, "STAT ", 5) == 0) {
+        if (!row_take(ret, slice_from(line, 5))) {
+            return err_set(d, ERR_NOMEM, "out of memory for the answer");
+        }
+        e = ask_text(l, &line, d);
+    }
+    if (!e && (!slice_is(line, "END") || ret->in_sync[0] == '\0')) {
+        return err_set(d, ERR_DENIED, "%s is not in a cluster", l->place);
+    }
+    return e;
+}
+
+static bool
+says(const char *word, const char *what)
+{
+    return strcmp(word, what) == 0;
+}
+
+/* -- all of them ------------------------------------------------------------------------------- */
+
+/* Returns the client address of a member, or the id if it is unknown. */
+static const char *
+member_name(const struct answer *a, const char *id)
+{
+    for (size_t i = 0; i < a->members; i++) {
+        if (says(a->member[i].id, id)) {
+            return a->member[i].client;
+        }
+    }
+    return id;
+}
+
+/* What is wrong with a node, by its own word; empty: nothing, or only with others. */
+static void
+answer_judge(const struct answer *a, const struct answer *first, char *out, size_t size)
+{
+    bool behind = a->skew[0] == '-', refusals = says(a->refusals, "yes");
+
+    out[0] = '\0';
+    if (a->skew[0] != '\0' && !says(a->skew, "0")) {
+        snprintf(out, size, "has a clock %s s %s %s%s", a->skew + behind,
+                 behind ? "behind" : "ahead of", member_name(a, a->skew_peer),
+                 refusals ? "; replicas are missing" : "");
+    } else if (refusals) {
+        snprintf(out, size, "lacks replicas that it refused because of clock skew");
+    } else if (says(a->copying, "yes")) {
+        snprintf(out, size, "is resyncing, %s records and %s bytes so far",
+                 a->records, a->bytes);
+    } else if (!says(a->ready, "yes")) {
+        snprintf(out, size, "is not ready (%s)", a->phase);
+    } else if (!says(a->digest, first->digest)) {
+        snprintf(out, size, "has a different ring than %.16s", first->self);
+    }
+}
+
+/* Asks a member, and reports it if it is not in sync.  False without memory. */
+static bool
+member_ask(struct round *r, const struct member *m, bool *all)
+{
+    struct answer own = { .cluster = "" };
+    const struct answer *a = &own;
+    struct ask l = { 0 };
+    struct err_detail d = { .text = "" };
+    char why[sizeof d.text + 20] = "";
+    bool ok;
+
+    if (says(m->id, r->first.self)) {
+        a = &r->first;
+    } else if (says(m->state, "dead") || says(m->state, "left")) {
+        snprintf(why, sizeof why, "is %s", says(m->state, "dead") ? "dead" : "stopped");
+    } else if (ask_open(&l, r->link->way, m->client, r->link->timeout, &d) ||
+               answer_read(&l, &own, &d)) {
+        snprintf(why, sizeof why, "cannot be queried: %s", d.text);
+    }
+    if (why[0] == '\0') {
+        answer_judge(a, &r->first, why, sizeof why);
+        *all = *all && says(a->in_sync, "all");
+    }
+    *all = *all && why[0] == '\0';
+    ok = why[0] == '\0' || buf_printf(&r->report, "STAT %s %s\r\n", m->client, why);
+    ask_close(&l);
+    free(own.member);
+    return ok;
+}
+
+/* Reports a dead member without a place.  Returns false if out of memory. */
+static bool
+member_report_replaced(struct round *r, const struct member *m)
+{
+    char since[WORD_MAX];
+
+    r->replaced++;
+    text_table_seconds(strtod(m->since, NULL), since, sizeof since);
+    return buf_printf(&r->report,
+                      "STAT %s is dead for %s and not in the ring; start it or forget it\r\n",
+                      m->client, since);
+}
+
+/* Asks everybody once.  *ret_all: no copy is missing, although members may be dead. */
+static err_t
+round_run(struct round *r, bool *ret_all, struct err_detail *d)
+{
+    err_t e = ask_reopen(r->link, d);
+
+    free(r->first.member);
+    r->first = (struct answer){ .cluster = "" };
+    r->report.len = 0;
+    r->replaced = 0;
+    *ret_all = true;
+    e = e ? e : answer_read(r->link, &r->first, d);
+    for (size_t i = 0; !e && i < r->first.members; i++) {
+        const struct member *m = &r->first.member[i];
+        bool replaced = says(m->state, "dead") && says(m->place, "-");
+
+        if (!(replaced ? member_report_replaced(r, m) : member_ask(r, m, ret_all))) {
+            e = err_set(d, ERR_NOMEM, "out of memory for the report");
+        }
+    }
+    return e;
+}
+
+bool
+cmd_sync_status_check(struct ask *l, size_t nodes)
+{
+    struct round r = { .link = l };
+    bool all = false;
+    err_t e = round_run(&r, &all, NULL);
+
+    all = !e && all && r.first.members - r.replaced == nodes;
+    free(r.first.member);
+    buf_free(&r.report);
+    return all;
+}
+
+/* -- the verb ---------------------------------------------------------------------------------- */
+
+/* "client what is wrong" in each line. */
+static err_t
+round_say(const struct round *r, bool all, struct err_detail *d)
+{
+    static const struct text_table_column columns[] = { { "NODE", "client", TEXT_TABLE_TEXT },
+                                                   { "PROBLEM", "problem", TEXT_TABLE_TEXT } };
+    struct text_table t = TABLE(columns);
+    struct slice rest = stat_query_of(&r->report), client, problem;
+    struct output s;
+    err_t e;
+
+    while (stat_rows_next(&rest, &client, &problem)) {
+        text_table_add(&t, client);
+        text_table_add(&t, problem);
+    }
+    output_begin(&s);
+    output_flag(&s, "in_sync", all);
+    output_number(&s, "nodes", (int64_t)r->first.members);
+    output_stat(&s, "replicas", slice_of(r->first.replicas, strlen(r->first.replicas)));
+    output_table(&s, "problems", &t);
+    e = output_end(&s, d);
+    text_table_free(&t);
+    return e;
+}
+
+err_t
+cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    const struct timespec pause = { .tv_nsec = ASK_EVERY * 1000 };
+    struct round r = { .link = &c->link };
+    uint32_t wait;
+    usec_t until;
+    bool all = false;
+    err_t e = server_request_number(c->wait, "wait", 0, WAIT_MAX, 0, &wait, d);
+
+    if (e) {
+        return e;
+    }
+    until = clock_now() + wait * USEC_PER_SEC;
+    for (;;) {
+        e = round_run(&r, &all, d);
+        all = all && r.replaced == 0;
+        if ((!e && all) || (e && e != ERR_IO && e != ERR_TIMEOUT) ||
+            clock_now() >= until || interrupt_came()) {
+            break;
+        }
+        nanosleep(&pause, NULL);
+    }
+    if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
+        e = round_say(&r, all, d);
+    } else if (!e && all) {
+        printf("in sync: %zu nodes, each key on %s\n", r.first.members, r.first.replicas);
+    } else if (!e) {
+        struct slice rest = stat_query_of(&r.report), client, problem;
+
+        while (stat_rows_next(&rest, &client, &problem)) {
+            printf("%.*s %.*s\n", (int)client.len, client.ptr, (int)problem.len, problem.ptr);
+        }
+        puts("not in sync");
+    }
+    *ret = all ? SUBCOMMAND_OK : SUBCOMMAND_NO;
+    free(r.first.member);
+    buf_free(&r.report);
+    return e;
+}

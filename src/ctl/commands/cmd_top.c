@@ -1,0 +1,289 @@
+/*
+ * cmd_top.c - the load of each node of a cluster now, drawn anew every second.
+ */
+#include "ctl/commands/commands.h"
+#include "ctl/cli/screen.h"
+#include "ctl/cli/stat_query.h"
+#include "ctl/cli/stat_sample.h"
+#include "ctl/cli/output.h"
+#include "ctl/cli/text_table.h"
+#include "ctl/cli/server_request.h"
+#include "vocab/cluster.h"
+#include <stdio.h>
+#include <stdlib.h>
+
+#define PATIENCE  (2 * USEC_PER_SEC) /* for one node of many */
+#define EVERY_MAX 3600               /* seconds */
+
+/* One of the nodes, found again by where its clients reach it. */
+struct place {
+    char          client[CLUSTER_NAME_MAX];
+    char          state[24];
+    struct stat_sample before, now;
+    bool          is_listed;
+};
+
+struct top {
+    struct subcommand_call *call;
+    struct place      *place;
+    size_t             places;
+    char               asked[CLUSTER_NAME_MAX]; /* for the others, since the user's has gone */
+};
+
+static const struct text_table_column columns[] = {
+    { "NODE", "client", TEXT_TABLE_TEXT },
+    { "STATE", "state", TEXT_TABLE_STATE },
+    { "OPS/S", "ops_per_second", TEXT_TABLE_NUMBER },
+    { "HITS", "hit_ratio", TEXT_TABLE_SHARE },
+    { "P99 US", "p99_us", TEXT_TABLE_NUMBER },
+    { "ITEMS", "curr_items", TEXT_TABLE_NUMBER },
+    { "MEMORY", "bytes", TEXT_TABLE_BYTES },
+    { "USED", "used", TEXT_TABLE_SHARE },
+    { "EVICTED/S", "evictions_per_second", TEXT_TABLE_NUMBER },
+    { "CONNS", "curr_connections", TEXT_TABLE_NUMBER },
+};
+
+/* -- looking ----------------------------------------------------------------------------------- */
+
+/* NULL without memory. */
+static struct place *
+place_find(struct top *t, struct slice client)
+{
+    struct place *p;
+
+    for (size_t i = 0; i < t->places; i++) {
+        if (slice_is(client, t->place[i].client)) {
+            return &t->place[i];
+        }
+    }
+    p = realloc(t->place, (t->places + 1) * sizeof *p);
+    if (!p) {
+        return NULL;
+    }
+    t->place = p;
+    p = &t->place[t->places++];
+    *p = (struct place){ .is_listed = false };
+    snprintf(p->client, sizeof p->client, "%.*s", (int)client.len, client.ptr);
+    return p;
+}
+
+static void
+place_look(struct place *p, struct ask *l)
+{
+    struct buf stats = { 0 }, latency = { 0 };
+    err_t e = stat_query_ask(l, "stats", &stats, NULL);
+
+    p->before = p->now;
+    p->now = (struct stat_sample){ .when = 0 };
+    /* A server that does not take times says an error, and the rest is shown without. */
+    if (e || (stat_query_ask(l, "stats latency", &latency, NULL) == ERR_IO)) {
+        snprintf(p->state, sizeof p->state, "silent");
+    } else {
+        stat_sample_read(&p->now, clock_now(), stat_query_of(&stats), stat_query_of(&latency));
+    }
+    buf_free(&stats);
+    buf_free(&latency);
+}
+
+/* Asks a node that is not the one that is asked for the others. */
+static void
+place_look_there(struct place *p, const struct way *way, usec_t timeout)
+{
+    struct ask l = { 0 };
+    bool is_gone = strcmp(p->state, "dead") == 0 || strcmp(p->state, "left") == 0;
+
+    if (is_gone || ask_open(&l, way, p->client, timeout, NULL)) {
+        p->before = p->now = (struct stat_sample){ .when = 0 };
+        if (!is_gone) {
+            snprintf(p->state, sizeof p->state, "silent");
+        }
+    } else {
+        place_look(p, &l);
+    }
+    ask_close(&l);
+}
+
+/* Asks for the members; if the node that was named goes away, another one. */
+static err_t
+top_ask(struct top *t, struct buf *ret, struct err_detail *d)
+{
+    struct ask *l = &t->call->link;
+    usec_t timeout = l->timeout;
+    err_t e = cmd_cluster_rows(l, ret, d);
+
+    for (size_t i = 0; (e == ERR_IO || e == ERR_TIMEOUT) && i < t->places; i++) {
+        ret->len = 0;
+        ask_close(l);
+        memcpy(t->asked, t->place[i].client, sizeof t->asked);
+        if (!ask_open(l, l->way, t->asked, timeout, NULL)) {
+            e = cmd_cluster_rows(l, ret, d);
+        }
+    }
+    return e;
+}
+
+static err_t
+top_look(struct top *t, struct err_detail *d)
+{
+    struct subcommand_call *c = t->call;
+    struct buf cluster = { 0 };
+    struct slice rest, id, client, self;
+    usec_t patience = c->link.timeout < PATIENCE ? c->link.timeout : PATIENCE;
+    struct place *p;
+    err_t e = top_ask(t, &cluster, d);
+
+    for (size_t i = 0; i < t->places; i++) {
+        t->place[i].is_listed = false;
+    }
+    rest = stat_query_of(&cluster);
+    self = stat_rows_find(rest, "self");
+    while (!e && stat_query_member(&rest, &id, &client)) {
+        struct slice state = stat_rows_find_of(rest, id, "state");
+
+        p = place_find(t, client);
+        if (!p) {
+            e = err_set(d, ERR_NOMEM, "out of memory for the nodes");
+            break;
+        }
+        p->is_listed = true;
+        snprintf(p->state, sizeof p->state, "%.*s", (int)state.len, state.ptr);
+        if (slice_eq(id, self)) {
+            place_look(p, &c->link);
+        } else {
+            place_look_there(p, c->link.way, patience);
+        }
+    }
+    if (!e && cluster.len == 0) {
+        p = place_find(t, slice_of(c->link.place, strlen(c->link.place)));
+        if (p) {
+            p->is_listed = true;
+            snprintf(p->state, sizeof p->state, "alive");
+            place_look(p, &c->link);
+        }
+    }
+    buf_free(&cluster);
+    return e;
+}
+
+/* -- showing ----------------------------------------------------------------------------------- */
+
+static void
+place_add(struct text_table *t, const struct place *p)
+{
+    const struct stat_sample *a = &p->before, *b = &p->now;
+    double gets = stat_sample_rate(a, b, a->gets, b->gets), p99 = stat_sample_quantile(a, b, 0.99);
+
+    text_table_add(t, slice_of(p->client, strlen(p->client)));
+    text_table_add(t, slice_of(p->state, strlen(p->state)));
+    if (b->when == 0) {
+        for (size_t i = 2; i < t->columns; i++) {
+            text_table_add(t, SLICE(""));
+        }
+        return;
+    }
+    if (a->when == 0) {
+        text_table_add(t, SLICE(""));
+    } else {
+        text_table_addf(t, "%.0f", stat_sample_rate(a, b, a->commands, b->commands));
+    }
+    if (a->when == 0 || gets == 0) {
+        text_table_add(t, SLICE(""));
+    } else {
+        text_table_addf(t, "%.4f", stat_sample_rate(a, b, a->hits, b->hits) / gets);
+    }
+    if (a->when == 0 || p99 < 0) {
+        text_table_add(t, SLICE(""));
+    } else {
+        text_table_addf(t, "%.0f", p99);
+    }
+    text_table_addf(t, "%llu", (unsigned long long)b->items);
+    text_table_addf(t, "%llu", (unsigned long long)b->bytes);
+    text_table_addf(t, "%.4f", b->limit > 0 ? (double)b->bytes / (double)b->limit : 0);
+    text_table_addf(t, "%.0f", stat_sample_rate(a, b, a->evictions, b->evictions));
+    text_table_addf(t, "%llu", (unsigned long long)b->connections);
+}
+
+/* A line about all of them. */
+static bool
+top_sum(const struct top *t, struct buf *out)
+{
+    double commands = 0, gets = 0, hits = 0;
+    unsigned count = 0, listed = 0;
+
+    for (size_t i = 0; i < t->places; i++) {
+        const struct stat_sample *a = &t->place[i].before, *b = &t->place[i].now;
+
+        listed += t->place[i].is_listed;
+        if (t->place[i].is_listed && b->when != 0) {
+            count++;
+            /* Without a look before there is no rate yet. */
+            commands += a->when != 0 ? stat_sample_rate(a, b, a->commands, b->commands) : 0;
+            gets += a->when != 0 ? stat_sample_rate(a, b, a->gets, b->gets) : 0;
+            hits += a->when != 0 ? stat_sample_rate(a, b, a->hits, b->hits) : 0;
+        }
+    }
+    return buf_printf(out, "%u of %u nodes answer: %.0f commands a second, %.1f %% of reads hit\n",
+                      count, listed, commands, gets > 0 ? 100 * hits / gets : 0);
+}
+
+static err_t
+top_show(struct top *t, struct screen *live, struct err_detail *d)
+{
+    struct text_table table = TABLE(columns);
+    struct buf text = { 0 };
+    struct output s;
+    err_t e;
+
+    for (size_t i = 0; i < t->places; i++) {
+        if (t->place[i].is_listed) {
+            place_add(&table, &t->place[i]);
+        }
+    }
+    text_table_sort(&table);
+    if ((t->call->given & SUBCOMMAND_JSON) != 0) {
+        output_begin(&s);
+        output_table(&s, "nodes", &table);
+        e = output_end(&s, d);
+        fflush(stdout);
+    } else {
+        e = top_sum(t, &text) ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory");
+        e = e ? e : text_table_print(&table, &text, d);
+        if (!e && live->has_keys && !buf_printf(&text, "q ends\n")) {
+            e = err_set(d, ERR_NOMEM, "out of memory");
+        }
+        if (!e) {
+            screen_show(live, slice_of(text.ptr, text.len));
+        }
+    }
+    buf_free(&text);
+    text_table_free(&table);
+    return e;
+}
+
+err_t
+cmd_top_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct top t = { .call = c };
+    struct screen live;
+    uint32_t every, count, shown = 0;
+    err_t e = server_request_number(c->every, "every", 1, EVERY_MAX, 1, &every, d);
+
+    (void)ret;
+    e = e ? e : server_request_number(c->count, "count", 1, UINT32_MAX, UINT32_MAX, &count, d);
+    if (e) {
+        return e;
+    }
+    screen_begin(&live);
+    e = top_look(&t, d);
+    /* Rates need two looks: who sits before a terminal sees the rest at once. */
+    e = e || !live.draws || (c->given & SUBCOMMAND_JSON) != 0 ? e : top_show(&t, &live, d);
+    while (!e && !ferror(stdout) && shown < count &&
+           screen_wait(&live, -1, every * USEC_PER_SEC) != SCREEN_QUIT) {
+        e = top_look(&t, d);
+        e = e ? e : top_show(&t, &live, d);
+        shown += count < UINT32_MAX;
+    }
+    screen_end(&live);
+    free(t.place);
+    return e;
+}

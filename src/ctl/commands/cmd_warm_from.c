@@ -1,0 +1,513 @@
+/*
+ * cmd_warm_from.c - fills a cache from another server that is in use, so that a migration starts warm.
+ */
+#include "ctl/commands/commands.h"
+#include "base/num.h"
+#include "ctl/cli/keylist.h"
+#include "ctl/cli/copy_progress.h"
+#include "ctl/cli/server_request.h"
+#include "vocab/limits.h"
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#define RATE         "64m"
+#define RATE_MIN     1024               /* bytes a second */
+#define BATCH_KEYS   512                /* asked for at once, at most */
+#define BATCH_ASK    (32 * 1024)        /* bytes of such requests: fit into any socket's buffer */
+#define BATCH_VALUES (1024 * 1024)      /* bytes of the answers, which the source keeps for us */
+#define VALUE_GUESS  (16 * 1024)        /* bytes of a value, before the first is seen */
+#define CHUNK        (64 * 1024)        /* bytes sent at once */
+#define TTL_MIN      3                  /* seconds; what has less is not worth the way */
+#define TRIES        6                  /* in a row without a step forward */
+#define TRY_WAIT     (NSEC_PER_SEC / 4) /* before the second; twice that before the next */
+#define BUSY_TRIES   120                /* a second apart */
+#define HOPELESS     1000               /* failures, and nothing copied: give up */
+
+/* Keys asked for together. */
+struct batch {
+    int64_t      place;  /* in the list, of the first */
+    unsigned     count;
+    unsigned     stored; /* sent to the target, which is silent about those it takes */
+    struct copy_progress tally;
+};
+
+struct warm {
+    struct ask  from;
+    struct ask *to;
+    struct keylist list;
+    struct keylist_key *keys; /* of the batch that is read, BATCH_KEYS of them */
+    struct batch read;        /* asked of the source */
+    struct batch sent;        /* to the target, whose answers are not read yet */
+    struct buf   out;
+    bool         dry;
+    uint64_t     rate;        /* bytes a second; 0: as fast as it goes */
+    nsec_t       due;         /* when the next bytes may be sent */
+    size_t       value_mean;  /* bytes, in the last batch: the next is taken to be like it */
+    unsigned     tries;
+    struct copy_progress tally;
+    struct copy_progress_line line;
+    struct err_detail complaint; /* the first one about a single item */
+};
+
+/* What the source says of one key. */
+struct answer {
+    enum { ANSWER_ITEM, ANSWER_MISS, ANSWER_COMPLAINT } kind;
+    uint32_t     size;
+    uint64_t     flags;     /* a memcached may be built for more than 32 bits */
+    int64_t      ttl;       /* seconds; -1: for ever */
+    bool         is_stale;  /* a client has called it that */
+    bool         is_locked; /* somebody is about to replace it */
+    bool         is_base64; /* its key is stored as */
+    struct slice key;       /* if asked for; lent like the line */
+};
+
+/* -- waiting ------------------------------------------------------------------------------- */
+
+static void
+warm_sleep(nsec_t time)
+{
+    struct timespec t = { .tv_sec = (time_t)(time / NSEC_PER_SEC),
+                          .tv_nsec = (long)(time % NSEC_PER_SEC) };
+
+    nanosleep(&t, NULL);
+}
+
+/* Sleeps as the rate wants it when bytes were sent.  Time that was lost is not made up for. */
+static void
+warm_pace(struct warm *w, size_t bytes)
+{
+    nsec_t now = clock_nsec();
+
+    if (w->rate == 0) {
+        return;
+    }
+    w->due = w->due > now - NSEC_PER_SEC / 10 ? w->due : now - NSEC_PER_SEC / 10;
+    w->due += (nsec_t)((double)bytes * (double)NSEC_PER_SEC / (double)w->rate);
+    if (w->due > now) {
+        warm_sleep(w->due - now);
+    }
+}
+
+/* -- the target ---------------------------------------------------------------------------- */
+
+static err_t
+out_send(struct warm *w, struct err_detail *d)
+{
+    size_t len = w->out.len;
+    err_t e = ask_send(w->to, slice_of(w->out.ptr, len), d);
+
+    w->out.len = 0;
+    if (!e) {
+        warm_pace(w, len);
+        copy_progress_line_show(&w->line, &w->tally, w->list.count);
+    }
+    return e;
+}
+
+/* Bytes to send at once: no more than is allowed in a tenth of a second. */
+static size_t
+out_chunk(const struct warm *w)
+{
+    return w->rate > 0 && w->rate / 10 < CHUNK ? (size_t)(w->rate / 10) : CHUNK;
+}
+
+static err_t
+out_add(struct warm *w, struct slice bytes, struct err_detail *d)
+{
+    if (!buf_add(&w->out, bytes.ptr, bytes.len)) {
+        return err_set(d, ERR_NOMEM, "out of memory for requests");
+    }
+    return w->out.len >= out_chunk(w) ? out_send(w, d) : ERR_OK;
+}
+
+/* Announces an item; "add", so that what clients have written wins. */
+static err_t
+item_announce(struct warm *w, const struct keylist_key *key, const struct answer *a,
+              struct err_detail *d)
+{
+    bool is_base64 = key->form == KEYLIST_BASE64 || a->is_base64;
+    struct slice name = a->is_base64 ? a->key : slice_of(key->text, key->len);
+    bool ok = buf_printf(&w->out, "ms %.*s %u ME q F%llu%s", (int)name.len, name.ptr, a->size,
+                         (unsigned long long)a->flags, is_base64 ? " b" : "") &&
+              (a->ttl < 0 || buf_printf(&w->out, " T%lld", (long long)server_request_ttl(a->ttl))) &&
+              buf_add(&w->out, "\r\n", 2);
+
+    return ok ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for requests");
+}
+
+static void
+item_complain(struct warm *w, const struct ask *l, struct slice line)
+{
+    if (w->complaint.text[0] == '\0') {
+        (void)err_set(&w->complaint, ERR_DENIED, "%s answers: %.*s", l->place,
+                      (int)(line.len < 150 ? line.len : 150), line.ptr);
+    }
+}
+
+/* Reads what the target says to the last batch: who is silent is stored. */
+static err_t
+batch_settle(struct warm *w, struct err_detail *d)
+{
+    struct batch *b = &w->sent;
+    unsigned refused = 0;
+    struct slice line;
+
+    while (b->stored > 0) {
+        err_t e = ask_line(w->to, &line, d);
+
+        if (e) {
+            return e;
+        }
+        if (slice_is(line, "MN")) {
+            break;
+        }
+        if (++refused > b->stored) {
+            return err_set(d, ERR_CORRUPT, "%s sent more replies than requested", w->to->place);
+        }
+        if (slice_is(line, "NS")) {
+            b->tally.present++;
+        } else {
+            item_complain(w, w->to, line);
+            b->tally.failed++;
+        }
+    }
+    b->tally.copied += b->stored - refused;
+    w->tries = b->count > 0 ? 0 : w->tries;
+    copy_progress_add(&w->tally, &b->tally);
+    *b = (struct batch){ 0 };
+    return ERR_OK;
+}
+
+/* -- the source ---------------------------------------------------------------------------- */
+
+/* Takes the next keys from the list and asks for them.  "u": it shall not look as if used. */
+static err_t
+batch_ask(struct warm *w, struct err_detail *d)
+{
+    static const char *const form[] = {
+        [KEYLIST_PLAIN] = "",
+        [KEYLIST_BASE64] = " b",
+        [KEYLIST_UNKNOWN] = " k",
+    };
+    size_t most = BATCH_VALUES / (w->value_mean + 1);
+    struct buf ask = { 0 };
+    bool some = true;
+    err_t e = ERR_OK;
+
+    w->read = (struct batch){ .place = keylist_place(&w->list) };
+    while (w->read.count < BATCH_KEYS && w->read.count <= most && ask.len < BATCH_ASK) {
+        struct keylist_key *key = &w->keys[w->read.count];
+
+        e = keylist_next(&w->list, key, &some, d);
+        if (e || !some) {
+            break;
+        }
+        if (!buf_printf(&ask, "mg %.*s u f t %s%s\r\n", (int)key->len, key->text,
+                        w->dry ? "s" : "v", form[key->form])) {
+            e = err_set(d, ERR_NOMEM, "out of memory for %u keys", w->read.count);
+            break;
+        }
+        w->read.count++;
+    }
+    e = e || ask.len == 0 ? e : ask_send(&w->from, slice_of(ask.ptr, ask.len), d);
+    buf_free(&ask);
+    return e;
+}
+
+static struct slice
+word_take(struct slice *line)
+{
+    const char *blank = memchr(line->ptr, ' ', line->len);
+    struct slice word = slice_of(line->ptr, blank ? (size_t)(blank - line->ptr) : line->len);
+
+    *line = slice_from(*line, word.len + (blank != NULL));
+    return word;
+}
+
+/* One flag of an answer; false: its number is none. */
+static bool
+flag_parse(struct slice word, struct answer *a)
+{
+    struct slice value = slice_from(word, word.len > 0);
+
+    switch (word.len > 0 ? word.ptr[0] : ' ') {
+    case 'f':
+        return num_parse_u64(value, &a->flags);
+    case 's':
+        return num_parse_u32(value, &a->size);
+    case 't':
+        return num_parse_i64(value, &a->ttl);
+    case 'k':
+        a->key = value;
+        return true;
+    case 'b':
+        a->is_base64 = a->key.len > 0;
+        return true;
+    case 'X':
+        a->is_stale = true;
+        return true;
+    case 'Z':
+        a->is_locked = true;
+        return true;
+    default:
+        return true;
+    }
+}
+
+static err_t
+answer_read(struct warm *w, struct answer *ret, struct err_detail *d)
+{
+    struct slice line, rest, word;
+    err_t e = ask_line(&w->from, &line, d);
+    bool ok = true;
+
+    *ret = (struct answer){ .kind = ANSWER_COMPLAINT, .ttl = -1 };
+    if (e) {
+        return e;
+    }
+    rest = line;
+    word = word_take(&rest);
+    if (slice_is(word, "EN")) {
+        ret->kind = ANSWER_MISS;
+    } else if (slice_is(word, w->dry ? "HD" : "VA")) {
+        ret->kind = ANSWER_ITEM;
+        ok = w->dry || num_parse_u32(word_take(&rest), &ret->size);
+        while (ok && rest.len > 0) {
+            ok = flag_parse(word_take(&rest), ret);
+        }
+        ok = ok && ret->size <= VALUE_MAX && ret->key.len <= KEY_MAX;
+    } else {
+        item_complain(w, &w->from, line);
+        /* What it says to a key is about that key; anything else is about all of them. */
+        ok = slice_is(word, "CLIENT_ERROR") || slice_is(word, "SERVER_ERROR");
+    }
+    return ok ? ERR_OK
+              : err_set(d, ERR_CORRUPT, "%s answers: %.*s", w->from.place,
+                        (int)(line.len < 150 ? line.len : 150), line.ptr);
+}
+
+/* Receives a value, and sends it on as it comes if it is wanted. */
+static err_t
+value_pass(struct warm *w, size_t left, bool wanted, struct err_detail *d)
+{
+    struct slice part;
+    err_t e = ERR_OK;
+
+    while (!e && left > 0) {
+        e = ask_some(&w->from, left < out_chunk(w) ? left : out_chunk(w), &part, d);
+        left -= e ? 0 : part.len;
+        e = e || !wanted ? e : out_add(w, part, d);
+    }
+    e = e ? e : ask_bytes(&w->from, 2, &part, d);
+    if (!e && !slice_is(part, "\r\n")) {
+        e = err_set(d, ERR_CORRUPT, "%s: unterminated value", w->from.place);
+    }
+    return e || !wanted ? e : out_add(w, part, d);
+}
+
+/*
+ * Stale items are wrong by their clients' word, and an empty one that is locked is the placeholder
+ * of one that somebody fetches: neither may look like an item elsewhere.  Who reads a stale one
+ * first is told to renew it; that is us now, so clients of the source keep it until it expires.
+ */
+static bool
+answer_is_wanted(const struct answer *a)
+{
+    return a->kind == ANSWER_ITEM && (a->ttl < 0 || (a->ttl >= TTL_MIN && a->ttl <= INT32_MAX)) &&
+           !a->is_stale && !(a->is_locked && a->size == 0);
+}
+
+static err_t
+item_copy(struct warm *w, const struct keylist_key *key, struct err_detail *d)
+{
+    struct batch *b = &w->read;
+    struct answer a;
+    err_t e = answer_read(w, &a, d);
+    bool wanted = !e && answer_is_wanted(&a);
+
+    if (e) {
+        return e;
+    }
+    b->tally.failed += a.kind == ANSWER_COMPLAINT;
+    b->tally.gone += a.kind != ANSWER_COMPLAINT && !wanted;
+    if (wanted) {
+        b->tally.bytes += a.size;
+        b->tally.copied += w->dry;
+        b->stored += !w->dry;
+    }
+    if (a.kind != ANSWER_ITEM || w->dry) {
+        return ERR_OK;
+    }
+    e = wanted ? item_announce(w, key, &a, d) : ERR_OK;
+    return e ? e : value_pass(w, a.size, wanted, d);
+}
+
+/* -- all of it ----------------------------------------------------------------------------- */
+
+/*
+ * The source works on a batch while the target does on the one before, and neither waits for us to
+ * read while we wait for it: requests of a batch, and the few answers to one, fit into the buffers
+ * of their sockets.
+ */
+static err_t
+warm_copy(struct warm *w, struct err_detail *d)
+{
+    err_t e = ERR_OK;
+
+    while (!e) {
+        e = batch_ask(w, d);
+        e = e ? e : batch_settle(w, d);
+        if (e || w->read.count == 0) {
+            return e;
+        }
+        if (w->tally.failed - w->list.odd >= HOPELESS && w->tally.copied + w->tally.present == 0) {
+            return err_set(d, ERR_DENIED, "%s", w->complaint.text);
+        }
+        for (unsigned i = 0; !e && i < w->read.count; i++) {
+            e = item_copy(w, &w->keys[i], d);
+        }
+        if (!e && w->read.stored > 0) {
+            e = out_add(w, SLICE("mn\r\n"), d);
+            e = e || w->out.len == 0 ? e : out_send(w, d);
+        }
+        if (!e) {
+            w->value_mean = (size_t)(w->read.tally.bytes / w->read.count);
+            w->sent = w->read;
+        }
+    }
+    return e;
+}
+
+static err_t
+warm_list(struct warm *w, struct err_detail *d)
+{
+    bool more = true;
+    err_t e = keylist_ask(&w->list, &w->from, d);
+
+    while (!e && more) {
+        e = keylist_take(&w->list, &w->from, &more, d);
+        copy_progress_line_show(&w->line, NULL, w->list.count);
+    }
+    return e;
+}
+
+/* Asks for a sign that a server knows meta commands: one that does not takes values for more. */
+static err_t
+link_greet(struct ask *l, struct err_detail *d)
+{
+    struct slice line;
+    err_t e = ask_reopen(l, d);
+
+    e = e ? e : ask_send(l, SLICE("mn\r\n"), d);
+    e = e ? e : ask_line(l, &line, d);
+    return e || slice_is(line, "MN")
+               ? e
+               : err_set(d, ERR_DENIED, "%s does not support meta commands; reply: %.*s", l->place,
+                         (int)(line.len < 150 ? line.len : 150), line.ptr);
+}
+
+/* Makes both connections anew and goes back to the first key whose fate is not known. */
+static err_t
+warm_return(struct warm *w, struct err_detail *d)
+{
+    err_t e = link_greet(&w->from, d);
+
+    w->out.len = 0;
+    e = e || w->dry ? e : link_greet(w->to, d);
+    e = e ? e : keylist_go(&w->list, w->sent.count > 0 ? w->sent.place : w->read.place, d);
+    if (!e) {
+        w->read = w->sent = (struct batch){ .place = keylist_place(&w->list) };
+    }
+    return e;
+}
+
+/* Does a step until it is done, or there is no use in trying again. */
+static err_t
+warm_persist(struct warm *w, err_t (*step)(struct warm *w, struct err_detail *d),
+             struct err_detail *d)
+{
+    for (unsigned busy = 0;; w->tries++) {
+        err_t e = w->tries > 0 || step == warm_copy ? warm_return(w, d) : ERR_OK;
+
+        e = e ? e : step(w, d);
+        if (e == ERR_INUSE && ++busy < BUSY_TRIES) {
+            w->tries = 0;
+            warm_sleep(NSEC_PER_SEC);
+        } else if ((e == ERR_IO || e == ERR_TIMEOUT) && w->tries + 1 < TRIES) {
+            copy_progress_line_clear(&w->line);
+            fprintf(stderr, "magpiectl: %s; trying again\n", d->text);
+            warm_sleep(TRY_WAIT << w->tries);
+        } else {
+            return e;
+        }
+    }
+}
+
+/* Digits, and k, m or g behind them. */
+static err_t
+rate_parse(const char *text, uint64_t *ret, struct err_detail *d)
+{
+    static const char units[] = "kmg";
+    size_t len = strlen(text);
+    const char *unit = len > 0 ? strchr(units, text[len - 1]) : NULL;
+    unsigned shift = unit ? 10 * (unsigned)(unit - units + 1) : 0;
+    uint64_t n;
+
+    if (!num_parse_u64(slice_of(text, len - (unit != NULL)), &n) || n > UINT64_MAX >> 34 ||
+        (n > 0 && n << shift < RATE_MIN)) {
+        return err_set(d, ERR_INVALID,
+                       "--rate %s: expected bytes per second, such as 500k or 64m, or 0",
+                       text);
+    }
+    *ret = n << shift;
+    return ERR_OK;
+}
+
+err_t
+cmd_warm_from_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct warm w = { .to = &c->link, .dry = c->given & SUBCOMMAND_DRY_RUN, .value_mean = VALUE_GUESS };
+    const char *prefix = c->prefix ? c->prefix : "";
+    err_t e = rate_parse(c->rate ? c->rate : RATE, &w.rate, d);
+
+    if (e) {
+        return e;
+    }
+    copy_progress_line_begin(&w.line);
+    w.keys = malloc(BATCH_KEYS * sizeof *w.keys);
+    e = w.keys ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for %d keys", BATCH_KEYS);
+    e = e ? e : keylist_open(&w.list, slice_of(prefix, strlen(prefix)), d);
+    e = e ? e : ask_open(&w.from, c->link.way, c->argv[0], c->link.timeout, d);
+    e = e ? e : warm_persist(&w, warm_list, d);
+    if (!e) {
+        w.tries = 0;
+        w.tally.failed = w.list.odd;
+        if (w.list.open_end) {
+            copy_progress_line_clear(&w.line);
+            fprintf(stderr, "magpiectl: %s sent no end of its key list; received %llu keys\n",
+                    w.from.place, (unsigned long long)w.list.count);
+        }
+        e = warm_persist(&w, warm_copy, d);
+        copy_progress_line_clear(&w.line);
+        if ((c->given & SUBCOMMAND_JSON) == 0) {
+            copy_progress_print(&w.tally, clock_nsec() - w.line.begin, w.dry);
+        } else if (!e) {
+            e = copy_progress_say(&w.tally, w.dry, d);
+        }
+    }
+    if (w.list.odd > 0) {
+        fprintf(stderr,
+                "magpiectl: skipped %llu lines of the key list: no key, or too long for base64\n",
+                (unsigned long long)w.list.odd);
+    }
+    if (w.complaint.text[0] != '\0') {
+        fprintf(stderr, "magpiectl: %s\n", w.complaint.text);
+    }
+    *ret = w.tally.failed > 0 ? SUBCOMMAND_FAILED : SUBCOMMAND_OK;
+    ask_close(&w.from);
+    keylist_close(&w.list);
+    buf_free(&w.out);
+    free(w.keys);
+    return e;
+}

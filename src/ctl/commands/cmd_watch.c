@@ -1,0 +1,132 @@
+/*
+ * cmd_watch.c - what happens in a node, as it tells it: the lines of "watch".
+ */
+#include "ctl/commands/commands.h"
+#include "base/tame.h"
+#include "ctl/cli/screen.h"
+#include "ctl/cli/stat_query.h"
+#include "ctl/cli/server_request.h"
+#include "vocab/stat_json.h"
+#include <stdio.h>
+
+#define STANDARD "sysevents" /* what is watched if nothing is named */
+
+void
+cmd_watch_json(struct json *j, struct slice line)
+{
+    json_open(j, '{');
+    while (line.len > 0) {
+        struct slice word = server_request_word(line, 0);
+        const char *sign = word.len > 0 ? memchr(word.ptr, '=', word.len) : NULL;
+
+        if (sign && json_valid_text(word)) {
+            struct slice name = slice_of(word.ptr, (size_t)(sign - word.ptr));
+
+            json_name(j, name);
+            stat_json_put(j, name, slice_from(word, name.len + 1));
+        }
+        line = slice_from(line, word.len + (word.len < line.len));
+    }
+    json_close(j, '}');
+}
+
+static err_t
+line_print(const struct subcommand_call *c, struct slice line, struct err_detail *d)
+{
+    struct buf text = { 0 };
+    struct json j = json_to(&text);
+
+    if ((c->given & SUBCOMMAND_JSON) == 0) {
+        printf("%.*s\n", (int)line.len, line.ptr);
+        return ERR_OK;
+    }
+    cmd_watch_json(&j, line);
+    if (!j.failed) {
+        printf("%.*s\n", (int)text.len, text.ptr);
+    }
+    buf_free(&text);
+    return j.failed ? err_set(d, ERR_NOMEM, "out of memory for a line") : ERR_OK;
+}
+
+/* Prints the whole lines at the front of what has come, at most *left of them. */
+static err_t
+lines_print(const struct subcommand_call *c, struct buf *come, uint32_t *left, struct err_detail *d)
+{
+    struct slice rest = stat_query_of(come);
+    const char *end;
+    err_t e = ERR_OK;
+
+    while (!e && *left > 0 && (end = rest.len > 0 ? memchr(rest.ptr, '\n', rest.len) : NULL)) {
+        struct slice line = slice_of(rest.ptr, (size_t)(end - rest.ptr));
+
+        rest = slice_from(rest, line.len + 1);
+        line.len -= line.len > 0 && line.ptr[line.len - 1] == '\r';
+        e = line_print(c, line, d);
+        *left -= *left < UINT32_MAX;
+    }
+    buf_shift(come, come->len - rest.len);
+    fflush(stdout);
+    return e ? e : come->len > ASK_LINE_MAX ? err_set(d, ERR_CORRUPT, "unterminated line") : e;
+}
+
+/* Sends "watch" with what is to be watched, and reads whether that goes. */
+static err_t
+watch_begin(struct subcommand_call *c, struct err_detail *d)
+{
+    char words[512] = STANDARD;
+    size_t len = 0;
+    struct slice line;
+    err_t e = ERR_OK;
+
+    for (int i = 0; !e && i < c->argc; i++) {
+        e = server_request_check(c->argv[i], "a log name", d);
+        if (!e && len + strlen(c->argv[i]) + 2 > sizeof words) {
+            e = err_set(d, ERR_INVALID, "too many logs to watch");
+        }
+        len += e ? 0 : (size_t)snprintf(words + len, sizeof words - len, "%s%s", len > 0 ? " " : "",
+                                        c->argv[i]);
+    }
+    e = e ? e : server_request_line(&c->link, &line, d, "watch %s", words);
+    return e || slice_is(line, "OK") ? e : server_request_refuse(&c->link, line, d);
+}
+
+err_t
+cmd_watch_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct buf come = { 0 };
+    struct slice part;
+    struct screen live;
+    uint32_t left;
+    err_t e = server_request_number(c->count, "count", 1, UINT32_MAX, UINT32_MAX, &left, d);
+
+    (void)ret;
+    e = e ? e : watch_begin(c, d);
+    if (e) {
+        return e;
+    }
+    screen_begin(&live);
+    /* What came with the OK is in the connection's buffer, where poll() does not see it. */
+    while (!e && left > 0 && !ferror(stdout)) {
+        if (!ask_has_more(&c->link)) {
+            enum screen_event event = screen_wait(&live, c->link.link.fd, USEC_PER_SEC);
+
+            if (event == SCREEN_QUIT) {
+                break;
+            }
+            if (event == SCREEN_TIME) {
+                continue;
+            }
+        }
+        e = ask_some(&c->link, ASK_LINE_MAX, &part, d);
+        if (!e && !buf_add(&come, part.ptr, part.len)) {
+            e = err_set(d, ERR_NOMEM, "out of memory for a line");
+        }
+        if (!e) {
+            tame_text(come.ptr + come.len - part.len, part.len);
+        }
+        e = e ? e : lines_print(c, &come, &left, d);
+    }
+    screen_end(&live);
+    buf_free(&come);
+    return e;
+}
