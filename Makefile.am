@@ -725,52 +725,52 @@ completion/_magpiectl: magpiectl$(EXEEXT)
 noinst_LIBRARIES += libbench.a
 libbench_a_CFLAGS = $(SRC_CFLAGS)
 libbench_a_SOURCES = \
-	src/bench/compare.c \
-	src/bench/compare.h \
-	src/bench/conn.c \
-	src/bench/conn.h \
-	src/bench/cores.c \
-	src/bench/cores.h \
-	src/bench/counters.c \
-	src/bench/counters.h \
-	src/bench/dialect.c \
-	src/bench/dialect.h \
-	src/bench/dist.c \
-	src/bench/dist.h \
-	src/bench/figures.c \
-	src/bench/figures.h \
-	src/bench/keys.c \
-	src/bench/keys.h \
-	src/bench/lane.c \
-	src/bench/lane.h \
-	src/bench/load.c \
-	src/bench/load.h \
-	src/bench/pace.c \
-	src/bench/pace.h \
-	src/bench/pipeline.c \
-	src/bench/pipeline.h \
-	src/bench/plan.c \
-	src/bench/plan.h \
-	src/bench/probe.c \
-	src/bench/probe.h \
-	src/bench/process.c \
-	src/bench/process.h \
-	src/bench/progress.c \
-	src/bench/progress.h \
-	src/bench/report.c \
-	src/bench/report.h \
-	src/bench/result.c \
-	src/bench/result.h \
-	src/bench/suite.c \
-	src/bench/suite.h \
-	src/bench/trace.c \
-	src/bench/trace.h \
-	src/bench/trace_table.c \
-	src/bench/trace_table.h \
-	src/bench/verdict.c \
-	src/bench/verdict.h \
-	src/bench/zipf.c \
-	src/bench/zipf.h
+	src/bench/compare/compare.c \
+	src/bench/compare/compare.h \
+	src/bench/load/load_conn.c \
+	src/bench/load/load_conn.h \
+	src/bench/load/cpu_affinity.c \
+	src/bench/load/cpu_affinity.h \
+	src/bench/load/incr_check.c \
+	src/bench/load/incr_check.h \
+	src/bench/workload/client_proto.c \
+	src/bench/workload/client_proto.h \
+	src/bench/workload/distribution.c \
+	src/bench/workload/distribution.h \
+	src/bench/compare/compare_stats.c \
+	src/bench/compare/compare_stats.h \
+	src/bench/workload/keyspace.c \
+	src/bench/workload/keyspace.h \
+	src/bench/load/load_thread.c \
+	src/bench/load/load_thread.h \
+	src/bench/load/load.c \
+	src/bench/load/load.h \
+	src/bench/load/pace.c \
+	src/bench/load/pace.h \
+	src/bench/load/pipeline.c \
+	src/bench/load/pipeline.h \
+	src/bench/load/load_options.c \
+	src/bench/load/load_options.h \
+	src/bench/compare/item_count.c \
+	src/bench/compare/item_count.h \
+	src/bench/load/server_process.c \
+	src/bench/load/server_process.h \
+	src/bench/load/progress.c \
+	src/bench/load/progress.h \
+	src/bench/load/report.c \
+	src/bench/load/report.h \
+	src/bench/load/result.c \
+	src/bench/load/result.h \
+	src/bench/compare/compare_options.c \
+	src/bench/compare/compare_options.h \
+	src/bench/workload/trace.c \
+	src/bench/workload/trace.h \
+	src/bench/workload/trace_table.c \
+	src/bench/workload/trace_table.h \
+	src/bench/compare/compare_report.c \
+	src/bench/compare/compare_report.h \
+	src/bench/workload/zipf.c \
+	src/bench/workload/zipf.h
 
 bin_PROGRAMS += magpie-bench
 magpie_bench_CFLAGS = $(SRC_CFLAGS)
@@ -968,20 +968,20 @@ UNIT_TESTS = \
 	t/unit/base/tame \
 	t/unit/base/uri \
 	t/unit/base/vm \
-	t/unit/bench/cores \
-	t/unit/bench/counters \
-	t/unit/bench/dialect \
-	t/unit/bench/dist \
-	t/unit/bench/figures \
-	t/unit/bench/keys \
-	t/unit/bench/pace \
-	t/unit/bench/pipeline \
-	t/unit/bench/plan \
-	t/unit/bench/process \
-	t/unit/bench/suite \
-	t/unit/bench/trace \
-	t/unit/bench/trace_table \
-	t/unit/bench/zipf \
+	t/unit/bench/load/cpu_affinity \
+	t/unit/bench/load/incr_check \
+	t/unit/bench/workload/client_proto \
+	t/unit/bench/workload/distribution \
+	t/unit/bench/compare/compare_stats \
+	t/unit/bench/workload/keyspace \
+	t/unit/bench/load/pace \
+	t/unit/bench/load/pipeline \
+	t/unit/bench/load/load_options \
+	t/unit/bench/load/server_process \
+	t/unit/bench/compare/compare_options \
+	t/unit/bench/workload/trace \
+	t/unit/bench/workload/trace_table \
+	t/unit/bench/workload/zipf \
 	t/unit/cluster/ketama \
 	t/unit/cluster/ring \
 	t/unit/cluster/ring_ops \
@@ -1132,20 +1132,20 @@ t_unit_base_secret_LDADD = $(BASE_UNIT)
 t_unit_base_tame_LDADD = $(BASE_UNIT)
 t_unit_base_uri_LDADD = $(BASE_UNIT)
 t_unit_base_vm_LDADD = $(BASE_UNIT)
-t_unit_bench_cores_LDADD = $(BENCH_UNIT)
-t_unit_bench_counters_LDADD = $(BENCH_UNIT)
-t_unit_bench_dialect_LDADD = $(BENCH_UNIT)
-t_unit_bench_dist_LDADD = $(BENCH_UNIT)
-t_unit_bench_figures_LDADD = $(BENCH_UNIT)
-t_unit_bench_keys_LDADD = $(BENCH_UNIT)
-t_unit_bench_pace_LDADD = $(BENCH_UNIT)
-t_unit_bench_pipeline_LDADD = $(BENCH_UNIT)
-t_unit_bench_plan_LDADD = $(BENCH_UNIT)
-t_unit_bench_process_LDADD = $(BENCH_UNIT)
-t_unit_bench_suite_LDADD = $(BENCH_UNIT)
-t_unit_bench_trace_LDADD = $(BENCH_UNIT)
-t_unit_bench_trace_table_LDADD = $(BENCH_UNIT)
-t_unit_bench_zipf_LDADD = $(BENCH_UNIT)
+t_unit_bench_load_cpu_affinity_LDADD = $(BENCH_UNIT)
+t_unit_bench_load_incr_check_LDADD = $(BENCH_UNIT)
+t_unit_bench_workload_client_proto_LDADD = $(BENCH_UNIT)
+t_unit_bench_workload_distribution_LDADD = $(BENCH_UNIT)
+t_unit_bench_compare_compare_stats_LDADD = $(BENCH_UNIT)
+t_unit_bench_workload_keyspace_LDADD = $(BENCH_UNIT)
+t_unit_bench_load_pace_LDADD = $(BENCH_UNIT)
+t_unit_bench_load_pipeline_LDADD = $(BENCH_UNIT)
+t_unit_bench_load_load_options_LDADD = $(BENCH_UNIT)
+t_unit_bench_load_server_process_LDADD = $(BENCH_UNIT)
+t_unit_bench_compare_compare_options_LDADD = $(BENCH_UNIT)
+t_unit_bench_workload_trace_LDADD = $(BENCH_UNIT)
+t_unit_bench_workload_trace_table_LDADD = $(BENCH_UNIT)
+t_unit_bench_workload_zipf_LDADD = $(BENCH_UNIT)
 t_unit_cluster_ketama_LDADD = $(CLUSTER_UNIT)
 t_unit_cluster_ring_LDADD = $(CLUSTER_UNIT)
 t_unit_cluster_ring_ops_LDADD = $(CLUSTER_UNIT)
@@ -1786,7 +1786,7 @@ PURE_FILES = \
 	$(libtest_a_SOURCES) \
 	$(libvocab_a_SOURCES)
 
-FUZZ_MORE_FILES = $(libdisk_a_SOURCES) src/bench/dialect.c src/bench/trace.c src/bench/trace_table.c
+FUZZ_MORE_FILES = $(libdisk_a_SOURCES) src/bench/workload/client_proto.c src/bench/workload/trace.c src/bench/workload/trace_table.c
 
 FUZZ_ENV = \
 	FUZZ_CC='$(FUZZ_CC)' \

@@ -1,10 +1,10 @@
 /*
  * main.c - magpie-bench: makes load on a memcached, and compares several.
  */
-#include "bench/compare.h"
-#include "bench/load.h"
-#include "bench/process.h"
-#include "bench/report.h"
+#include "bench/compare/compare.h"
+#include "bench/load/load.h"
+#include "bench/load/server_process.h"
+#include "bench/load/report.h"
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,8 +36,8 @@ help_print(void)
           "(it appends -l and -p, or replaces {port}), runs the loads on them in turn, and\n"
           "prints results and ratios.  Defaults are in parentheses.\n\n",
           stdout);
-    plan_print_help();
-    suite_print_help();
+    load_options_print_help();
+    compare_options_print_help();
     fputs("\nCtrl-C ends a run early and prints the results so far.\n"
           "Exit status: 0 success; 1 errors, wrong values or no server; 2 usage error.\n",
           stdout);
@@ -71,16 +71,16 @@ signals_install(void)
 
 /* In the form that is wanted; false: something went wrong. */
 static bool
-result_print(const struct plan *plan, const struct load_result *r)
+result_print(const struct load_options *plan, const struct load_result *r)
 {
     switch (plan->output) {
-    case PLAN_OUTPUT_JSON:
+    case LOAD_OPTIONS_OUTPUT_JSON:
         report_print_json(plan, r);
         break;
-    case PLAN_OUTPUT_CSV:
+    case LOAD_OPTIONS_OUTPUT_CSV:
         report_print_csv(plan, r);
         break;
-    case PLAN_OUTPUT_TEXT:
+    case LOAD_OPTIONS_OUTPUT_TEXT:
         report_print(plan, r);
         return report_print_trouble(r);
     }
@@ -89,19 +89,19 @@ result_print(const struct plan *plan, const struct load_result *r)
 
 /* Stores, makes the load, prints; false: something went wrong, and was told. */
 static bool
-single_run(const struct plan *plan, const struct keys *keys, struct load_result *result)
+single_run(const struct load_options *plan, const struct keyspace *keys, struct load_result *result)
 {
     struct err_detail d = { .text = "" };
     usec_t cpu;
     bool fine = false;
-    err_t e = plan->pid ? process_cpu(plan->pid, &cpu, &d) : ERR_OK; /* not only at the end */
+    err_t e = plan->pid ? server_process_cpu(plan->pid, &cpu, &d) : ERR_OK; /* not only at the end */
 
     if (!e && plan->prefill) {
         e = load_prefill(plan, keys, &d);
     }
     if (!e) {
-        if (plan->output == PLAN_OUTPUT_TEXT) {
-            plan_print(plan);
+        if (plan->output == LOAD_OPTIONS_OUTPUT_TEXT) {
+            load_options_print(plan);
             fflush(stdout);
         }
         e = load_run(plan, keys, result, &d);
@@ -121,20 +121,20 @@ single_run(const struct plan *plan, const struct keys *keys, struct load_result 
 
 /* One load on a running server. */
 static int
-bench_single(struct plan *plan)
+bench_single(struct load_options *plan)
 {
     struct load_result *result = calloc(1, sizeof *result);
-    struct keys *keys = malloc(sizeof *keys);
+    struct keyspace *keys = malloc(sizeof *keys);
     bool fine = false;
 
     plan->place = plan->place ? plan->place : PLACE;
     plan->progress = plan->progress || isatty(STDERR_FILENO);
     signals_install();
-    if (!result || !keys || keys_init(keys, &plan->keys)) {
+    if (!result || !keys || keyspace_init(keys, &plan->keys)) {
         fputs("magpie-bench: out of memory\n", stderr);
     } else {
         fine = single_run(plan, keys, result);
-        keys_fini(keys);
+        keyspace_fini(keys);
     }
     free(keys);
     free(result);
@@ -145,14 +145,14 @@ static int
 bench_compare(int argc, char **argv)
 {
     struct err_detail d = { .text = "" };
-    struct suite suite;
+    struct compare_options suite;
     bool ok;
 
-    if (suite_parse(argc, argv, &suite, &d)) {
+    if (compare_options_parse(argc, argv, &suite, &d)) {
         return usage_complain(d.text);
     }
     ok = compare_run(&suite);
-    suite_free(&suite);
+    compare_options_free(&suite);
     return output_finish() && ok ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
@@ -161,7 +161,7 @@ main(int argc, char **argv)
 {
     bool compares = argc > 1 && strcmp(argv[1], "compare") == 0;
     struct err_detail d = { .text = "" };
-    struct plan plan;
+    struct load_options plan;
     int rest;
 
     for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
@@ -172,7 +172,7 @@ main(int argc, char **argv)
     if (compares) {
         return bench_compare(argc - 2, argv + 2);
     }
-    if (plan_parse(argc, argv, &plan, &rest, &d)) {
+    if (load_options_parse(argc, argv, &plan, &rest, &d)) {
         return usage_complain(d.text);
     }
     if (rest < argc) {

@@ -4,7 +4,7 @@
  * The first byte chooses the protocol and the request, the second how the rest is cut.  All memory
  * handed over is exactly as long as it says, so that a look behind the end is seen.
  */
-#include "bench/dialect.h"
+#include "bench/workload/client_proto.h"
 #include <assert.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -20,8 +20,8 @@ struct trace {
 };
 
 struct asked {
-    enum dialect dialect;
-    enum verb    verb;
+    enum client_proto dialect;
+    enum subcommand    verb;
     bool         many;
 };
 
@@ -43,9 +43,9 @@ check_answer(const struct asked *q, const struct answer *a)
 {
     assert(a->kind == ANSWER_VALUE || (a->value_len == 0 || a->kind == ANSWER_NUMBER));
     assert(a->kind != ANSWER_NUMBER || q->verb == VERB_INCR);
-    assert(a->kind != ANSWER_VALUE || a->tail == (q->dialect == DIALECT_BINARY ? 0u : 2u));
+    assert(a->kind != ANSWER_VALUE || a->tail == (q->dialect == CLIENT_PROTO_BINARY ? 0u : 2u));
     assert(a->has_key || a->key.len == 0);
-    assert(a->ends || q->many || a->kind == ANSWER_VALUE || q->dialect == DIALECT_BINARY);
+    assert(a->ends || q->many || a->kind == ANSWER_VALUE || q->dialect == CLIENT_PROTO_BINARY);
 }
 
 /* Reads the stream, of which step bytes more are there each time. */
@@ -57,7 +57,7 @@ stream_read(const struct asked *q, const uint8_t *bytes, size_t len, size_t step
     t->count = 0;
     t->lost = false;
     while (!t->lost && (seen < len || at < seen)) {
-        enum dialect_result result = DIALECT_MORE;
+        enum client_proto_result result = CLIENT_PROTO_MORE;
         struct answer a;
         size_t used = 0;
 
@@ -67,8 +67,8 @@ stream_read(const struct asked *q, const uint8_t *bytes, size_t len, size_t step
 
             assert(copy);
             memcpy(copy, bytes + at, in.len);
-            result = dialect_read(q->dialect, q->verb, q->many, in, &a, &used);
-            if (result == DIALECT_ANSWER) {
+            result = client_proto_read(q->dialect, q->verb, q->many, in, &a, &used);
+            if (result == CLIENT_PROTO_ANSWER) {
                 assert(used > 0 && used <= in.len && t->count < ANSWERS_MAX);
                 check_answer(q, &a);
                 a.key = place_of(a.key, in, used, at);
@@ -78,8 +78,8 @@ stream_read(const struct asked *q, const uint8_t *bytes, size_t len, size_t step
             }
             free(copy);
         }
-        t->lost = result == DIALECT_LOST;
-        if (result == DIALECT_MORE || at > seen) {
+        t->lost = result == CLIENT_PROTO_LOST;
+        if (result == CLIENT_PROTO_MORE || at > seen) {
             if (seen == len) {
                 break;
             }
@@ -106,8 +106,8 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     if (len < 3 || len > ANSWERS_MAX) {
         return 0;
     }
-    q = (struct asked){ .dialect = (enum dialect)(bytes[0] % 4),
-                        .verb = (enum verb)(bytes[0] / 4 % 4),
+    q = (struct asked){ .dialect = (enum client_proto)(bytes[0] % 4),
+                        .verb = (enum subcommand)(bytes[0] / 4 % 4),
                         .many = bytes[0] / 16 % 2 };
     q.many = q.many && q.verb == VERB_GET;
     stream_read(&q, bytes + 2, len - 2, len, &whole);

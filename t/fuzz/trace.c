@@ -2,10 +2,10 @@
  * trace.c - any bytes as the file of a trace: what is read can be written as a table in another
  * order, and is then read as the same.
  *
- * parser: src/bench/trace.c src/bench/trace_table.c
+ * parser: src/bench/workload/trace.c src/bench/workload/trace_table.c
  */
 #define _GNU_SOURCE /* memfd_create() */
-#include "bench/trace.h"
+#include "bench/workload/trace.h"
 #include "vocab/limits.h"
 
 #include <assert.h>
@@ -34,7 +34,7 @@ file_open(int fd, struct err_detail *d)
 static void
 write_record(int out, const struct trace_record *r)
 {
-    int n = dprintf(out, "\"%s\";%u;%u;\"", dialect_verb(r->verb), r->ttl, r->size);
+    int n = dprintf(out, "\"%s\";%u;%u;\"", client_proto_verb(r->verb), r->ttl, r->size);
 
     for (size_t i = 0; i < r->key.len; i++) {
         n += dprintf(out, r->key.ptr[i] == '"' ? "\"\"" : "%c", r->key.ptr[i]);
