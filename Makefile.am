@@ -395,19 +395,19 @@ libadmin_a_CFLAGS = $(SRC_CFLAGS) $(JANSSON_CFLAGS)
 libadmin_a_SOURCES = \
 	src/admin/admin.c \
 	src/admin/admin.h \
-	src/admin/cluster.c \
-	src/admin/events.c \
-	src/admin/events.h \
-	src/admin/key.h \
-	src/admin/keys.c \
-	src/admin/metrics.c \
-	src/admin/openapi.c \
+	src/admin/admin_cluster.c \
+	src/admin/admin_events.c \
+	src/admin/admin_events.h \
+	src/admin/admin_keys.h \
+	src/admin/admin_keys.c \
+	src/admin/admin_metrics.c \
+	src/admin/admin_openapi.c \
 	src/admin/page.h \
-	src/admin/route.h \
-	src/admin/routes.c \
-	src/admin/rows.c \
-	src/admin/stats.c \
-	src/admin/writes.c
+	src/admin/admin_handler.h \
+	src/admin/admin_routes.c \
+	src/admin/admin_handler.c \
+	src/admin/admin_stats.c \
+	src/admin/admin_writes.c
 nodist_libadmin_a_SOURCES = \
 	src/admin/page.c
 
@@ -945,10 +945,10 @@ NET_UNIT = $(WHOLE) libnet.a $(NO_WHOLE) $(EV_LIBS) $(SSL_LIBS) $(BASE_LIBS) $(C
 
 UNIT_TESTS = \
 	t/unit/admin/admin \
-	t/unit/admin/cluster \
-	t/unit/admin/events \
-	t/unit/admin/keys \
-	t/unit/admin/metrics \
+	t/unit/admin/admin_cluster \
+	t/unit/admin/admin_events \
+	t/unit/admin/admin_keys \
+	t/unit/admin/admin_metrics \
 	t/unit/base/aead \
 	t/unit/base/base64 \
 	t/unit/base/buf \
@@ -1109,10 +1109,10 @@ UNIT_TESTS = \
 	t/unit/vocab/tables
 
 t_unit_admin_admin_LDADD = $(ADMIN_UNIT)
-t_unit_admin_cluster_LDADD = $(ADMIN_UNIT)
-t_unit_admin_events_LDADD = $(ADMIN_UNIT)
-t_unit_admin_keys_LDADD = $(ADMIN_UNIT)
-t_unit_admin_metrics_LDADD = $(ADMIN_UNIT)
+t_unit_admin_admin_cluster_LDADD = $(ADMIN_UNIT)
+t_unit_admin_admin_events_LDADD = $(ADMIN_UNIT)
+t_unit_admin_admin_keys_LDADD = $(ADMIN_UNIT)
+t_unit_admin_admin_metrics_LDADD = $(ADMIN_UNIT)
 t_unit_base_aead_LDADD = $(BASE_UNIT)
 t_unit_base_base64_LDADD = $(BASE_UNIT)
 t_unit_base_buf_LDADD = $(BASE_UNIT)

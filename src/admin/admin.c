@@ -1,6 +1,6 @@
 #include "admin/admin.h"
 #include "admin/page.h"
-#include "admin/route.h"
+#include "admin/admin_handler.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -136,7 +136,7 @@ token_is_right(const char *token, struct slice authorization)
 
 /* Checks the token or the login.  False: ret holds the refusal. */
 static bool
-credentials_check(const struct admin *a, const struct admin_request *q, const struct route *route,
+credentials_check(const struct admin *a, const struct admin_request *q, const struct admin_route *route,
                   struct admin_response *ret)
 {
     bool has_token = a->token[0] != '\0';
@@ -157,7 +157,7 @@ credentials_check(const struct admin *a, const struct admin_request *q, const st
 
 /* Checks host, origin and address.  False: ret holds the refusal. */
 static bool
-origin_check(const struct admin *a, const struct admin_request *q, const struct route *route,
+origin_check(const struct admin *a, const struct admin_request *q, const struct admin_route *route,
              struct admin_response *ret)
 {
     bool is_closed = a->token[0] != '\0' || a->logins;
@@ -166,12 +166,12 @@ origin_check(const struct admin *a, const struct admin_request *q, const struct 
         admin_refuse(ret, 403, "Host header not allowed; use the node's address or localhost");
         return false;
     }
-    if (route->does != ROUTE_LOOKS && !origin_is_ours(q)) {
+    if (route->does != ADMIN_ROUTE_READS && !origin_is_ours(q)) {
         admin_refuse(ret, 403, "cross-origin requests may not change anything");
         return false;
     }
     /* A page whose own name was made to point here comes from this machine, too. */
-    if (route->does == ROUTE_OPERATES && !is_closed &&
+    if (route->does == ADMIN_ROUTE_OPERATES && !is_closed &&
         !(q->local && host_is_ours(a, q->header[ADMIN_HOST])) &&
         a->commands != SETTINGS_COMMANDS_YES) {
         admin_refuse(ret, 403,
@@ -184,7 +184,7 @@ origin_check(const struct admin *a, const struct admin_request *q, const struct 
 
 /* Authorizes a request.  False: ret holds the refusal. */
 static bool
-client_may(const struct admin *a, const struct admin_request *q, const struct route *route,
+client_may(const struct admin *a, const struct admin_request *q, const struct admin_route *route,
            struct admin_response *ret)
 {
     return credentials_check(a, q, route, ret) && origin_check(a, q, route, ret);
@@ -193,14 +193,14 @@ client_may(const struct admin *a, const struct admin_request *q, const struct ro
 /* -- which route ------------------------------------------------------------------------------- */
 
 static bool
-method_fits(struct slice method, const struct route *r)
+method_fits(struct slice method, const struct admin_route *r)
 {
     return slice_is(method, r->method) || (slice_is(method, "HEAD") && !strcmp(r->method, "GET"));
 }
 
 /* True if the path is the route's; *ret_tail is set to what is left of it. */
 static bool
-path_fits(struct slice path, const struct route *r, struct slice *ret_tail)
+path_fits(struct slice path, const struct admin_route *r, struct slice *ret_tail)
 {
     size_t len = strlen(r->path);
 
@@ -235,7 +235,7 @@ call_route(struct call *c)
         path.len = (size_t)(mark - path.ptr);
     }
     path = path_of_page(path);
-    for (const struct route *r = admin_routes; r->method; r++) {
+    for (const struct admin_route *r = admin_routes; r->method; r++) {
         if (!path_fits(path, r, &c->tail)) {
             continue;
         }

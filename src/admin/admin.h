@@ -86,7 +86,7 @@ struct admin_response {
     bool varies;        /* another "Accept" may be answered otherwise */
     bool basic;         /* with 401: a name and a password are taken, so ask for them */
     struct buf body;    /* the caller's to free */
-    /* Not a body but a stream of events follows, see events.h. */
+    /* Not a body but a stream of events follows, see admin_events.h. */
     bool stream;
     struct admin_prefix mutations, evictions;
 };

@@ -6,12 +6,12 @@
  * the body, and behind "\n--\n" what nodes answer, one part for each question, separated the same
  * way.  Whatever is answered in JSON must be JSON, and events must keep their form.
  *
- * parser: src/admin/admin.c src/admin/cluster.c src/admin/events.c src/admin/keys.c
- * parser: src/admin/metrics.c src/admin/openapi.c src/admin/routes.c src/admin/rows.c
- * parser: src/admin/stats.c src/admin/writes.c
+ * parser: src/admin/admin.c src/admin/admin_cluster.c src/admin/admin_events.c src/admin/admin_keys.c
+ * parser: src/admin/admin_metrics.c src/admin/admin_openapi.c src/admin/admin_routes.c src/admin/admin_handler.c
+ * parser: src/admin/admin_stats.c src/admin/admin_writes.c
  */
 #include "admin/admin.h"
-#include "admin/events.h"
+#include "admin/admin_events.h"
 #include "admin/page.h"
 
 #include <jansson.h>
@@ -96,16 +96,16 @@ static void
 run_stream(const struct admin *a, const struct admin_response *r)
 {
     struct buf out = { 0 }, places = { 0 };
-    struct events e;
+    struct admin_events e;
 
-    events_init(&e, a, r);
-    (void)!events_places(&e, &places);
-    require(strlen(events_command(&e, false)) > 2 && strlen(events_command(&e, true)) > 2);
+    admin_events_init(&e, a, r);
+    (void)!admin_events_places(&e, &places);
+    require(strlen(admin_events_command(&e, false)) > 2 && strlen(admin_events_command(&e, true)) > 2);
     for (struct slice lines = answers; lines.len > 0;) {
-        require(events_line(&e, take(&lines, "\n"), &out));
+        require(admin_events_line(&e, take(&lines, "\n"), &out));
     }
     for (unsigned tick = 0; tick < 20; tick++) {
-        require(events_tick(&e, &out));
+        require(admin_events_tick(&e, &out));
     }
     check_events(slice_of(out.ptr, out.len));
     buf_free(&places);

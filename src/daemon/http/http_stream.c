@@ -25,8 +25,8 @@ struct watched {
 
 struct http_stream {
     struct http_backend *door; /* kept */
-    struct events events;
-    struct buf places; /* of the other nodes, see events_places() */
+    struct admin_events events;
+    struct buf places; /* of the other nodes, see admin_events_places() */
     struct buf out;
     size_t sent; /* bytes of out */
     usec_t tick_at;
@@ -48,7 +48,7 @@ take_lines(struct http_stream *s, struct watched *w)
     while (rest.len > 0 && (end = memchr(rest.ptr, '\n', rest.len)) != NULL) {
         size_t len = (size_t)(end - rest.ptr);
 
-        if (!events_line(&s->events, slice_of(rest.ptr, len), &s->out)) {
+        if (!admin_events_line(&s->events, slice_of(rest.ptr, len), &s->out)) {
             return false;
         }
         rest = slice_from(rest, len + 1);
@@ -81,7 +81,7 @@ watch_end(struct watched *w)
 static err_t
 watch_begin(struct http_stream *s, struct watched *w, const char *place, struct err_detail *d)
 {
-    const char *command = events_command(&s->events, place[0] == '\0');
+    const char *command = admin_events_command(&s->events, place[0] == '\0');
     struct slice line;
     err_t e;
 
@@ -152,7 +152,7 @@ watch_try(struct http_stream *s, const char *place)
             w->failures = 0;
             return;
         }
-        w->again_at = clock_now() + (EVENTS_PACE << w->failures);
+        w->again_at = clock_now() + (ADMIN_EVENTS_PACE << w->failures);
         w->failures++;
     }
     s->missing = s->missing || w->failures < FAILURES_MAX;
@@ -171,7 +171,7 @@ watch_others(struct http_stream *s)
     }
     s->events.joined = false;
     s->missing = false;
-    if (!events_places(&s->events, &s->places)) {
+    if (!admin_events_places(&s->events, &s->places)) {
         return false;
     }
     for (size_t at = 0; at < s->places.len; at += strlen(s->places.ptr + at) + 1) {
@@ -194,7 +194,7 @@ http_stream_open(const struct admin *a, const struct admin_response *response,
     s->door = door;
     s->client = client;
     s->stop = stop;
-    events_init(&s->events, a, response);
+    admin_events_init(&s->events, a, response);
     s->nodes = 1;
     e = watch_begin(s, &s->node[0], "", d);
     if (!e && (!watch_others(s) || !buf_printf(&s->out, "retry: 2000\n\n"))) {
@@ -240,9 +240,9 @@ wait_for_more(struct http_stream *s)
     int patience = (int)((s->tick_at - now) / USEC_PER_MSEC) + 1;
 
     if (now >= s->tick_at) {
-        s->tick_at = now + EVENTS_PACE;
+        s->tick_at = now + ADMIN_EVENTS_PACE;
         return ((!s->events.joined && !s->missing) || watch_others(s)) &&
-               events_tick(&s->events, &s->out);
+               admin_events_tick(&s->events, &s->out);
     }
     poller[POLL_STOP] = (struct pollfd){ .fd = s->stop, .events = POLLIN };
     poller[POLL_CLIENT] = (struct pollfd){ .fd = s->client, .events = POLLRDHUP };

@@ -4,7 +4,7 @@
  * The thread of its connection, which waits in http_stream_read().
  */
 #pragma once
-#include "admin/events.h"
+#include "admin/admin_events.h"
 #include "base/err.h"
 #include <sys/types.h>
 

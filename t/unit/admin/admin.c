@@ -1,6 +1,6 @@
 /* Which requests are let in, and which route they take. */
 #include "admin/admin.h"
-#include "admin/route.h"
+#include "admin/admin_handler.h"
 #include "fakedoor.h"
 
 #include <criterion/criterion.h>
@@ -208,7 +208,7 @@ Test(admin, the_description_names_every_route)
     all = json_loadb(r.body.ptr, r.body.len, JSON_REJECT_DUPLICATES, NULL);
     cr_assert(all != NULL);
     paths = json_object_get(all, "paths");
-    for (const struct route *route = admin_routes; route->method; route++) {
+    for (const struct admin_route *route = admin_routes; route->method; route++) {
         char name[64];
 
         snprintf(name, sizeof name, "%s%s%s%s", route->path, route->key ? "{" : "",

@@ -1,39 +1,39 @@
 /* Lines of watchers, and what a client is shown of them. */
-#include "admin/events.h"
+#include "admin/admin_events.h"
 #include "fakedoor.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 
-static struct events
+static struct admin_events
 begin(const char *target)
 {
     struct admin_request q = { .method = SLICE("GET"), .target = slice_of(target, strlen(target)) };
     struct admin_response r;
-    struct events e;
+    struct admin_events e;
 
     admin_answer(&fake_admin, &q, &r);
     cr_assert(r.stream);
-    events_init(&e, &fake_admin, &r);
+    admin_events_init(&e, &fake_admin, &r);
     buf_free(&r.body);
     return e;
 }
 
 static void
-expect(struct events *e, const char *line, const char *want)
+expect(struct admin_events *e, const char *line, const char *want)
 {
     struct buf out = { 0 };
 
-    cr_assert(events_line(e, slice_of(line, strlen(line)), &out));
+    cr_assert(admin_events_line(e, slice_of(line, strlen(line)), &out));
     cr_expect(slice_is(slice_of(out.ptr, out.len), want), "%s: %.*s", line, (int)out.len, out.ptr);
     buf_free(&out);
 }
 
 Test(events, members_and_the_ring)
 {
-    struct events e = begin("/events");
+    struct admin_events e = begin("/events");
 
-    cr_expect(strcmp(events_command(&e, true), "watch members\r\n") == 0);
+    cr_expect(strcmp(admin_events_command(&e, true), "watch members\r\n") == 0);
     expect(&e, "ts=17.42 gid=1 type=member event=died node=a1 client=127.0.0.1%3A11211",
            "event: member\ndata: {\"time\":17.000042,\"event\":\"died\",\"node\":\"a1\","
            "\"client\":\"127.0.0.1:11211\"}\n\n");
@@ -53,7 +53,7 @@ Test(events, the_rest_only_for_who_asks)
     static const char deleted[] = "ts=1.2 gid=3 type=deleted key=a cmd=md clsid=2 size=1";
     static const char evicted[] = "ts=1.2 gid=3 type=eviction key=b fetch=yes ttl=-1 la=3 clsid=1 "
                                   "size=9";
-    struct events none = begin("/events"), writes = begin("/events?mutations=a"),
+    struct admin_events none = begin("/events"), writes = begin("/events?mutations=a"),
                   all = begin("/events?mutations=&evictions=");
 
     expect(&none, stored, "");
@@ -77,22 +77,22 @@ Test(events, the_rest_only_for_who_asks)
 Test(events, evictions_are_counted_once_a_second)
 {
     struct fake_answer answers[] = { { "stats\r\n", "STAT evictions 5\r\nEND\r\n" }, { 0 } };
-    struct events e = begin("/events");
+    struct admin_events e = begin("/events");
     struct buf out = { 0 };
 
     fake_answers = answers;
-    cr_assert(events_tick(&e, &out) && events_tick(&e, &out));
+    cr_assert(admin_events_tick(&e, &out) && admin_events_tick(&e, &out));
     cr_expect(eq(sz, out.len, 0));
     answers[0].answer = "STAT evictions 12\r\nEND\r\n";
-    cr_assert(events_tick(&e, &out));
+    cr_assert(admin_events_tick(&e, &out));
     cr_expect(slice_is(slice_of(out.ptr, out.len), "event: eviction\ndata: {\"count\":7}\n\n"));
     out.len = 0;
     answers[0].answer = "STAT evictions 1\r\nEND\r\n"; /* "stats reset" */
     for (int i = 0; i < 14; i++) {
-        cr_assert(events_tick(&e, &out));
+        cr_assert(admin_events_tick(&e, &out));
     }
     cr_expect(eq(sz, out.len, 0));
-    cr_assert(events_tick(&e, &out));
+    cr_assert(admin_events_tick(&e, &out));
     cr_expect(eq(sz, out.len, strlen(": still here\n\n")), "who hears nothing hears that");
     buf_free(&out);
 }
@@ -106,14 +106,14 @@ Test(events, mutations_are_had_of_all_who_live)
           "STAT d:cluster h:4\r\nSTAT d:state alive\r\nEND\r\n" },
         { 0 },
     };
-    struct events none = begin("/events"), e = begin("/events?mutations=x");
+    struct admin_events none = begin("/events"), e = begin("/events?mutations=x");
     struct buf places = { 0 };
 
     fake_answers = answers;
-    cr_assert(events_places(&none, &places));
+    cr_assert(admin_events_places(&none, &places));
     cr_expect(eq(sz, places.len, 0));
-    cr_assert(events_places(&e, &places));
+    cr_assert(admin_events_places(&e, &places));
     cr_expect(slice_eq(slice_of(places.ptr, places.len), slice_of("h:2\0h:4\0", 8)));
-    cr_expect(strcmp(events_command(&e, false), "watch mutations deletions\r\n") == 0);
+    cr_expect(strcmp(admin_events_command(&e, false), "watch mutations deletions\r\n") == 0);
     buf_free(&places);
 }

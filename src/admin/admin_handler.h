@@ -1,5 +1,5 @@
 /*
- * route.h - what the files of this folder share: the table of routes, and what a handler gets.
+ * admin_handler.h - what the files of this folder share: the table of routes, and what a handler gets.
  */
 #pragma once
 #include "admin/admin.h"
@@ -8,10 +8,10 @@
 #include "vocab/cluster.h"
 #include "vocab/limits.h"
 
-#define ROUTE_QUERY_MAX 4 /* parameters of one route */
+#define ADMIN_ROUTE_QUERY_MAX 4 /* parameters of one route */
 
 /* One parameter of a query; the value is decoded by admin_query(). */
-struct route_query {
+struct admin_route_query {
     const char *name;
     const char *help;
 };
@@ -20,34 +20,34 @@ struct route_query {
 struct call {
     const struct admin *admin;
     const struct admin_request *request;
-    const struct route *route;
+    const struct admin_route *route;
     struct slice tail;  /* of the path, behind the route's; as it was sent */
     struct slice query; /* behind "?", as it was sent */
     struct admin_response *response;
 };
 
-enum route_does {
-    ROUTE_LOOKS,    /* changes nothing */
-    ROUTE_WRITES,   /* keys */
-    ROUTE_OPERATES, /* the cluster: for those who may */
+enum admin_route_kind {
+    ADMIN_ROUTE_READS,    /* changes nothing */
+    ADMIN_ROUTE_WRITES,   /* keys */
+    ADMIN_ROUTE_OPERATES, /* the cluster: for those who may */
 };
 
-struct route {
+struct admin_route {
     const char *method; /* HEAD comes with GET */
     const char *path;
     const char *key; /* the path goes on with this, such as "key"; NULL: it ends */
-    enum route_does does;
+    enum admin_route_kind does;
     bool open; /* needs no token */
     void (*run)(struct call *c);
     const char *body;   /* members of the JSON object that it takes, a blank behind each;
                            NULL: none */
     const char *answer; /* media type of success */
     const char *help;
-    struct route_query query[ROUTE_QUERY_MAX];
+    struct admin_route_query query[ADMIN_ROUTE_QUERY_MAX];
 };
 
 /* Ends with a row whose method is NULL. */
-extern const struct route admin_routes[];
+extern const struct admin_route admin_routes[];
 
 /* -- what was sent ----------------------------------------------------------------------------- */
 
@@ -77,9 +77,9 @@ bool admin_ask_rows(struct call *c, const char *place, const char *command, stru
 void admin_complain(struct call *c, struct slice answer);
 
 /* True if it can be the name of a JSON member, which all names are that a sane node sends. */
-bool rows_name_ok(struct slice name);
+bool admin_row_name_ok(struct slice name);
 /* True if the row is there and says so. */
-bool rows_say(struct slice rows, const char *name, const char *value);
+bool admin_row_equals(struct slice rows, const char *name, const char *value);
 
 /* -- answering --------------------------------------------------------------------------------- */
 

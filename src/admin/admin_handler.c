@@ -1,7 +1,7 @@
 /*
- * rows.c - asking a node, and what the lines of its answers become.
+ * admin_handler.c - asking a node, and what the lines of its answers become.
  */
-#include "admin/route.h"
+#include "admin/admin_handler.h"
 #include "base/base64.h"
 #include "base/uri.h"
 #include "vocab/reply.h"
@@ -41,9 +41,9 @@ admin_query(struct call *c, const char *name, char *out, size_t size, size_t *re
 static bool
 query_is_known(const struct call *c, struct slice name)
 {
-    const struct route *r = c->route;
+    const struct admin_route *r = c->route;
 
-    for (size_t i = 0; i < ROUTE_QUERY_MAX && r->query[i].name; i++) {
+    for (size_t i = 0; i < ADMIN_ROUTE_QUERY_MAX && r->query[i].name; i++) {
         if (slice_is(name, r->query[i].name)) {
             return true;
         }
@@ -73,7 +73,7 @@ admin_query_fits(struct call *c)
 {
     struct slice rest = c->query;
 
-    while (c->route->does != ROUTE_LOOKS && rest.len > 0) {
+    while (c->route->does != ADMIN_ROUTE_READS && rest.len > 0) {
         const char *end = memchr(rest.ptr, '&', rest.len);
         struct slice part = slice_of(rest.ptr, end ? (size_t)(end - rest.ptr) : rest.len);
         const char *sign = part.len > 0 ? memchr(part.ptr, '=', part.len) : NULL;
@@ -172,7 +172,7 @@ admin_complain(struct call *c, struct slice answer)
 /* -- rows -------------------------------------------------------------------------------------- */
 
 bool
-rows_say(struct slice rows, const char *name, const char *value)
+admin_row_equals(struct slice rows, const char *name, const char *value)
 {
     return slice_is(stat_rows_find(rows, name), value);
 }
@@ -227,7 +227,7 @@ admin_json_text(struct json *j, const char *name, struct slice text)
 }
 
 bool
-rows_name_ok(struct slice name)
+admin_row_name_ok(struct slice name)
 {
     return name.len > 0 && !memchr(name.ptr, '\0', name.len) && json_valid_text(name);
 }
@@ -237,7 +237,7 @@ rows_name_ok(struct slice name)
 void
 admin_json_row(struct json *j, struct slice name, struct slice value)
 {
-    if (!rows_name_ok(name)) {
+    if (!admin_row_name_ok(name)) {
         return;
     }
     json_name(j, name);

@@ -1,7 +1,7 @@
 /*
- * writes.c - stores and removes keys, by the meta commands.
+ * admin_writes.c - stores and removes keys, by the meta commands.
  */
-#include "admin/key.h"
+#include "admin/admin_keys.h"
 #include "base/base64.h"
 #include "base/num.h"
 #include "vocab/reply.h"

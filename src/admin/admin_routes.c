@@ -1,8 +1,8 @@
 /*
- * routes.c - the table of all routes, and the page.
+ * admin_routes.c - the table of all routes, and the page.
  */
 #include "admin/page.h"
-#include "admin/route.h"
+#include "admin/admin_handler.h"
 
 #define JSON_TYPE "application/json"
 #define BY_KEY                                                                                     \
@@ -10,7 +10,7 @@
         "key", "The key, percent-encoded; \"+\" is a blank."                                       \
     }
 
-const struct route admin_routes[] = {
+const struct admin_route admin_routes[] = {
     { .method = "GET",
       .path = "/get/",
       .key = "key",
@@ -26,14 +26,14 @@ const struct route admin_routes[] = {
       .query = { BY_KEY } },
     { .method = "PUT",
       .path = "/put",
-      .does = ROUTE_WRITES,
+      .does = ADMIN_ROUTE_WRITES,
       .run = admin_put,
       .answer = JSON_TYPE,
       .body = "key key_base64 value value_base64 ttl flags ",
       .help = "Stores a value. 412: If-Match or If-None-Match failed." },
     { .method = "POST",
       .path = "/set",
-      .does = ROUTE_WRITES,
+      .does = ADMIN_ROUTE_WRITES,
       .run = admin_set,
       .answer = JSON_TYPE,
       .help = "Stores the value parameter or the request body.",
@@ -44,13 +44,13 @@ const struct route admin_routes[] = {
     { .method = "DELETE",
       .path = "/delete/",
       .key = "key",
-      .does = ROUTE_WRITES,
+      .does = ADMIN_ROUTE_WRITES,
       .run = admin_delete,
       .answer = JSON_TYPE,
       .help = "Deletes a key. 404: no such key." },
     { .method = "DELETE",
       .path = "/delete",
-      .does = ROUTE_WRITES,
+      .does = ADMIN_ROUTE_WRITES,
       .run = admin_delete,
       .answer = JSON_TYPE,
       .help = "Returns a value; the key is a query parameter.",
@@ -114,26 +114,26 @@ const struct route admin_routes[] = {
                    "Also streams this node's evictions of keys with this prefix." } } },
     { .method = "POST",
       .path = "/cluster/drain",
-      .does = ROUTE_OPERATES,
+      .does = ADMIN_ROUTE_OPERATES,
       .run = admin_drain,
       .answer = JSON_TYPE,
       .help = "Moves the node's data away, removes it from the ring and stops it." },
     { .method = "POST",
       .path = "/cluster/leave",
-      .does = ROUTE_OPERATES,
+      .does = ADMIN_ROUTE_OPERATES,
       .run = admin_drain,
       .answer = JSON_TYPE,
       .help = "Alias of drain." },
     { .method = "POST",
       .path = "/cluster/join",
-      .does = ROUTE_OPERATES,
+      .does = ADMIN_ROUTE_OPERATES,
       .run = admin_join,
       .answer = JSON_TYPE,
       .body = "place ",
       .help = "Adds HOST:PORT to the node's seeds." },
     { .method = "POST",
       .path = "/cluster/forget",
-      .does = ROUTE_OPERATES,
+      .does = ADMIN_ROUTE_OPERATES,
       .run = admin_forget,
       .answer = JSON_TYPE,
       .body = "node ",

@@ -1,12 +1,12 @@
 /*
- * metrics.c - what Prometheus scrapes: the table of metrics.def, and some lists of "stats".
+ * admin_metrics.c - what Prometheus scrapes: the table of metrics.def, and some lists of "stats".
  *
  * As OpenMetrics for who asks for it, else in the text format 0.0.4, which names counters
  * otherwise.
  */
 #define _GNU_SOURCE /* memmem() */
 #include "vocab/metrics.h"
-#include "admin/route.h"
+#include "admin/admin_handler.h"
 #include "base/num.h"
 
 #include <stdio.h>

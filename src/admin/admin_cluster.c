@@ -1,7 +1,7 @@
 /*
- * cluster.c - who the nodes are, what each holds, how this one is; and the operator's words.
+ * admin_cluster.c - who the nodes are, what each holds, how this one is; and the operator's words.
  */
-#include "admin/route.h"
+#include "admin/admin_handler.h"
 
 #include <assert.h>
 #include <jansson.h>
@@ -73,19 +73,19 @@ put_nodes(struct json *j, struct slice rows,
 static const char *
 node_state(const struct admin *a, struct slice cluster, struct slice persist)
 {
-    if (rows_say(persist, "state", "recovering")) {
+    if (admin_row_equals(persist, "state", "recovering")) {
         return "recovering";
     }
-    if (!rows_say(cluster, "cluster", "yes")) {
+    if (!admin_row_equals(cluster, "cluster", "yes")) {
         return a->clustered ? "joining" : "ready";
     }
-    if (rows_say(cluster, "phase", "draining") || rows_say(cluster, "phase", "left")) {
+    if (admin_row_equals(cluster, "phase", "draining") || admin_row_equals(cluster, "phase", "left")) {
         return "draining";
     }
-    if (rows_say(cluster, "ready", "yes")) {
+    if (admin_row_equals(cluster, "ready", "yes")) {
         return "ready";
     }
-    return rows_say(cluster, "phase", "up") ? "copying" : "joining";
+    return admin_row_equals(cluster, "phase", "up") ? "copying" : "joining";
 }
 
 static struct slice
@@ -177,7 +177,7 @@ admin_cluster(struct call *c)
         struct slice rows = slice_of_buf(&cluster);
 
         j = admin_json(c);
-        if (rows_say(rows, "cluster", "yes")) {
+        if (admin_row_equals(rows, "cluster", "yes")) {
             put_plain_rows(&j, rows, "members");
             json_name(&j, SLICE("members"));
             put_nodes(&j, rows, put_shares, slice_of_buf(&ring));
@@ -223,7 +223,7 @@ admin_ring(struct call *c)
 
     if (admin_ask_rows(c, NULL, "stats ring", &ring) && admin_ask(c, NULL, &part, 1, &ranges)) {
         struct slice rows = slice_of_buf(&ring);
-        bool is_member = !rows_say(rows, "cluster", "no");
+        bool is_member = !admin_row_equals(rows, "cluster", "no");
 
         j = admin_json(c);
         json_name(&j, SLICE("cluster"));

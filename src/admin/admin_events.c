@@ -1,5 +1,5 @@
-#include "admin/events.h"
-#include "admin/route.h"
+#include "admin/admin_events.h"
+#include "admin/admin_handler.h"
 #include "base/num.h"
 #include "base/uri.h"
 
@@ -29,15 +29,15 @@ admin_events(struct call *c)
 }
 
 void
-events_init(struct events *e, const struct admin *a, const struct admin_response *r)
+admin_events_init(struct admin_events *e, const struct admin *a, const struct admin_response *r)
 {
-    *e = (struct events){ .admin = a, .evicted = -1 };
+    *e = (struct admin_events){ .admin = a, .evicted = -1 };
     e->mutations = r->mutations;
     e->evictions = r->evictions;
 }
 
 const char *
-events_command(const struct events *e, bool self)
+admin_events_command(const struct admin_events *e, bool self)
 {
     if (!self) {
         return "watch mutations deletions\r\n";
@@ -50,7 +50,7 @@ events_command(const struct events *e, bool self)
 }
 
 bool
-events_places(const struct events *e, struct buf *ret)
+admin_events_places(const struct admin_events *e, struct buf *ret)
 {
     const struct admin_door *door = &e->admin->door;
     struct slice command = SLICE("stats cluster\r\n"), all, rest, name, value, self;
@@ -170,7 +170,7 @@ put_event(const char *event, struct slice line, struct slice key, struct buf *ou
         admin_json_text(&j, "command", field_find(line, "cmd"));
     }
     while (field_next(&line, &name, &value)) {
-        bool hides = !rows_name_ok(name);
+        bool hides = !admin_row_name_ok(name);
 
         for (size_t i = 0; i < sizeof hidden / sizeof hidden[0]; i++) {
             hides = hides || slice_is(name, hidden[i]);
@@ -187,7 +187,7 @@ put_event(const char *event, struct slice line, struct slice key, struct buf *ou
 }
 
 bool
-events_line(struct events *e, struct slice line, struct buf *out)
+admin_events_line(struct admin_events *e, struct slice line, struct buf *out)
 {
     struct slice type = field_find(line, "type"), text = field_find(line, "key"), key = SLICE("");
     char room[KEY_MAX];
@@ -221,7 +221,7 @@ events_line(struct events *e, struct slice line, struct buf *out)
 
 /* How many items this node has evicted, as "stats" has it; -1: unknown. */
 static int64_t
-evictions_now(const struct events *e)
+evictions_now(const struct admin_events *e)
 {
     const struct admin_door *door = &e->admin->door;
     struct slice command = SLICE("stats\r\n");
@@ -237,7 +237,7 @@ evictions_now(const struct events *e)
 }
 
 bool
-events_tick(struct events *e, struct buf *out)
+admin_events_tick(struct admin_events *e, struct buf *out)
 {
     int64_t now = evictions_now(e), before = e->evicted;
 

@@ -1,11 +1,11 @@
 /*
- * key.h - the key that a request is about: reads it, names it in commands and in answers.
+ * admin_keys.h - the key that a request is about: reads it, names it in commands and in answers.
  *
  * A key may have any byte.  One that could not stand in a line of text goes as base64, which
  * memcached limits to KEY_MAX characters: such a key has BASE64_BYTES_MAX(KEY_MAX) bytes at most.
  */
 #pragma once
-#include "admin/route.h"
+#include "admin/admin_handler.h"
 
 struct key {
     struct slice bytes; /* the key, in room or where it was sent */

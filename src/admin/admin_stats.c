@@ -1,7 +1,7 @@
 /*
- * stats.c - the lists of "stats", of this node, another, or all.
+ * admin_stats.c - the lists of "stats", of this node, another, or all.
  */
-#include "admin/route.h"
+#include "admin/admin_handler.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -94,7 +94,7 @@ put_stats(struct json *j, struct slice rows)
     j->failed = j->failed || !row;
     count = 0;
     while (row && stat_rows_next(&rows, &name, &value)) {
-        if (rows_name_ok(name)) {
+        if (admin_row_name_ok(name)) {
             row[count++] = (struct row){ name, value };
             nests = nests || memchr(name.ptr, ':', name.len);
         }
@@ -198,7 +198,7 @@ tell_all(struct call *c, struct slice members, const char *command)
 
     json_name(&j, SLICE("nodes"));
     json_open(&j, '[');
-    if (!rows_say(members, "cluster", "yes")) {
+    if (!admin_row_equals(members, "cluster", "yes")) {
         put_one(c, &j, &self, command);
     }
     while (asked_next(members, &rest, self.id, &who)) {

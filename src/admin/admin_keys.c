@@ -1,8 +1,8 @@
 /*
- * keys.c - looks at keys, by the meta commands: their values, and which nodes hold them.
+ * admin_keys.c - looks at keys, by the meta commands: their values, and which nodes hold them.
  */
 #define _GNU_SOURCE /* memmem() */
-#include "admin/key.h"
+#include "admin/admin_keys.h"
 #include "base/base64.h"
 #include "base/uri.h"
 

@@ -1,7 +1,7 @@
 /*
- * openapi.c - the description of all routes, made of their table.
+ * admin_openapi.c - the description of all routes, made of their table.
  */
-#include "admin/route.h"
+#include "admin/admin_handler.h"
 
 #include <stdio.h>
 
@@ -38,7 +38,7 @@ put_parameter(struct json *j, const char *name, const char *in, const char *help
 
 /* The JSON object that a route takes. */
 static void
-put_body(struct json *j, const struct route *r)
+put_body(struct json *j, const struct admin_route *r)
 {
     const char *at = r->body;
 
@@ -65,7 +65,7 @@ put_body(struct json *j, const struct route *r)
 }
 
 static void
-put_route(struct json *j, const struct route *r)
+put_route(struct json *j, const struct admin_route *r)
 {
     static const struct {
         const char *method, *name;
@@ -81,7 +81,7 @@ put_route(struct json *j, const struct route *r)
     if (r->key) {
         put_parameter(j, r->key, "path", "The key, percent-encoded.");
     }
-    for (size_t i = 0; i < ROUTE_QUERY_MAX && r->query[i].name; i++) {
+    for (size_t i = 0; i < ADMIN_ROUTE_QUERY_MAX && r->query[i].name; i++) {
         put_parameter(j, r->query[i].name, "query", r->query[i].help);
     }
     json_close(j, ']');
@@ -89,7 +89,7 @@ put_route(struct json *j, const struct route *r)
         put_body(j, r);
     }
     open_member(j, "responses", '{');
-    open_member(j, r->does == ROUTE_OPERATES ? "202" : "200", '{');
+    open_member(j, r->does == ADMIN_ROUTE_OPERATES ? "202" : "200", '{');
     put_text(j, "description", "Done.");
     open_member(j, "content", '{');
     open_member(j, r->answer, '{');
@@ -114,7 +114,7 @@ admin_openapi(struct call *c)
     put_text(&j, "version", "1");
     json_close(&j, '}');
     open_member(&j, "paths", '{');
-    for (const struct route *r = admin_routes; r->method; r++) {
+    for (const struct admin_route *r = admin_routes; r->method; r++) {
         char path[64];
 
         snprintf(path, sizeof path, "%s%s%s%s", r->path, r->key ? "{" : "", r->key ? r->key : "",
