@@ -448,32 +448,32 @@ src/admin/page.c: $(PAGE_FILES) src/admin/page/bundle.sh
 noinst_LIBRARIES += libdisk.a
 libdisk_a_CFLAGS = $(SRC_CFLAGS)
 libdisk_a_SOURCES = \
-	src/disk/aside.c \
-	src/disk/aside.h \
-	src/disk/blocks.c \
-	src/disk/blocks.h \
+	src/disk/quarantine.c \
+	src/disk/quarantine.h \
+	src/disk/block_writer.c \
+	src/disk/block_writer.h \
 	src/disk/datadir.c \
 	src/disk/datadir.h \
-	src/disk/files.c \
-	src/disk/files.h \
-	src/disk/graves.c \
-	src/disk/graves.h \
-	src/disk/log.c \
-	src/disk/log.h \
-	src/disk/losses.c \
-	src/disk/losses.h \
-	src/disk/recall.c \
-	src/disk/recall.h \
-	src/disk/recall_impl.h \
-	src/disk/recall_step.c \
+	src/disk/file_list.c \
+	src/disk/file_list.h \
+	src/disk/tombstone_index.c \
+	src/disk/tombstone_index.h \
+	src/disk/wal.c \
+	src/disk/wal.h \
+	src/disk/damage.c \
+	src/disk/damage.h \
+	src/disk/recovery_scan.c \
+	src/disk/recovery_scan.h \
+	src/disk/recovery_scan_impl.h \
+	src/disk/recovery_scan_step.c \
 	src/disk/snapshot.c \
 	src/disk/snapshot.h \
-	src/disk/tail.c \
-	src/disk/tail.h \
+	src/disk/truncation.c \
+	src/disk/truncation.h \
 	src/disk/vfs.c \
 	src/disk/vfs.h \
-	src/disk/walk.c \
-	src/disk/walk.h
+	src/disk/block_reader.c \
+	src/disk/block_reader.h
 
 # --- net --------------------------------------------------------------------
 
@@ -1005,13 +1005,13 @@ UNIT_TESTS = \
 	t/unit/daemon/cluster/seeds \
 	t/unit/daemon/peer/cluster_conns \
 	t/unit/daemon/persist/wal_thread \
-	t/unit/disk/aside \
+	t/unit/disk/quarantine \
 	t/unit/disk/datadir \
-	t/unit/disk/graves \
-	t/unit/disk/log \
-	t/unit/disk/recall \
-	t/unit/disk/recall_damage \
-	t/unit/disk/recall_history \
+	t/unit/disk/tombstone_index \
+	t/unit/disk/wal \
+	t/unit/disk/recovery_scan \
+	t/unit/disk/recovery_scan_damage \
+	t/unit/disk/recovery_scan_history \
 	t/unit/disk/snapshot \
 	t/unit/disk/vfs \
 	t/unit/net/addr \
@@ -1262,13 +1262,13 @@ t_unit_daemon_persist_wal_thread_SOURCES = \
 	src/daemon/persist/wal_thread.c \
 	src/daemon/persist/wal_thread.h \
 	t/unit/daemon/persist/wal_thread.c
-t_unit_disk_aside_LDADD = $(DISK_UNIT)
+t_unit_disk_quarantine_LDADD = $(DISK_UNIT)
 t_unit_disk_datadir_LDADD = $(DISK_UNIT)
-t_unit_disk_graves_LDADD = $(DISK_UNIT)
-t_unit_disk_log_LDADD = $(DISK_UNIT)
-t_unit_disk_recall_LDADD = $(DISK_UNIT)
-t_unit_disk_recall_damage_LDADD = $(DISK_UNIT)
-t_unit_disk_recall_history_LDADD = $(DISK_UNIT)
+t_unit_disk_tombstone_index_LDADD = $(DISK_UNIT)
+t_unit_disk_wal_LDADD = $(DISK_UNIT)
+t_unit_disk_recovery_scan_LDADD = $(DISK_UNIT)
+t_unit_disk_recovery_scan_damage_LDADD = $(DISK_UNIT)
+t_unit_disk_recovery_scan_history_LDADD = $(DISK_UNIT)
 t_unit_disk_snapshot_LDADD = $(DISK_UNIT)
 t_unit_disk_vfs_LDADD = $(DISK_UNIT)
 t_unit_net_addr_LDADD = $(NET_UNIT)
@@ -1397,7 +1397,7 @@ t_model_places_SOURCES = \
 t_sim_disk_LDFLAGS = \
 	-Wl,--wrap=clock_now,--wrap=log_line,--wrap=journal_read,--wrap=store_flush_state \
 	-Wl,--wrap=snapshot_begin,--wrap=snapshot_add,--wrap=datadir_set_behind \
-	-Wl,--wrap=datadir_clean,--wrap=log_append,--wrap=log_sync,--wrap=graves_add \
+	-Wl,--wrap=datadir_clean,--wrap=wal_append,--wrap=wal_sync,--wrap=tombstone_index_add \
 	-Wl,--wrap=copies_tell_absence,--wrap=store_take_gone \
 	-Wl,--wrap=execute,--wrap=execute_reserve \
 	-Wl,--wrap=execute_starved,--wrap=gates_refuse

@@ -1,5 +1,5 @@
 #include "disk/datadir.h"
-#include "disk/files.h"
+#include "disk/file_list.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -277,10 +277,10 @@ format_of(struct vfs *v, const char *name)
 err_t
 datadir_check_formats(struct vfs *v, struct err_detail *d)
 {
-    struct files files = { 0 };
+    struct file_list files = { 0 };
     struct owner owner;
     char name[DATADIR_NAME_MAX];
-    err_t e = owner_read(v, &owner, d) == ERR_FORMAT ? ERR_FORMAT : files_list(v, &files, d);
+    err_t e = owner_read(v, &owner, d) == ERR_FORMAT ? ERR_FORMAT : file_list_read(v, &files, d);
 
     for (size_t i = 0; i < files.count && e == ERR_OK; i++) {
         datadir_name(files.list[i].head.kind, files.list[i].head.number, false, name);
@@ -291,7 +291,7 @@ datadir_check_formats(struct vfs *v, struct err_detail *d)
                         FILE_FORMAT);
         }
     }
-    files_free(&files);
+    file_list_free(&files);
     return e;
 }
 
@@ -480,8 +480,8 @@ datadir_read_facts(struct datadir *dir, struct buf *out, struct err_detail *d)
 /* -- from the beginning ------------------------------------------------------------------------ */
 
 err_t
-datadir_set_aside(struct datadir *dir, enum aside_why why, int64_t now,
-                  char folder[ASIDE_NAME_MAX], bool *ret_removed, struct err_detail *d)
+datadir_set_aside(struct datadir *dir, enum quarantine_why why, int64_t now,
+                  char folder[QUARANTINE_NAME_MAX], bool *ret_removed, struct err_detail *d)
 {
     struct owner owner;
     struct census c;
@@ -491,7 +491,7 @@ datadir_set_aside(struct datadir *dir, enum aside_why why, int64_t now,
     /* Half of the files would give old values. */
     e = e != ERR_OK ? e : mark_make(dir->vfs, &c, d);
     e = e != ERR_OK || c.behind ? e : datadir_set_behind(dir, true, d);
-    e = e != ERR_OK ? e : aside_take(dir->vfs, why, with_owner, now, folder, ret_removed, d);
+    e = e != ERR_OK ? e : quarantine_take(dir->vfs, why, with_owner, now, folder, ret_removed, d);
     if (e != ERR_OK) {
         return e;
     }

@@ -8,18 +8,18 @@
  *                              then what the other files say may be old
  *     facts                    of a cluster's node: see daemon/persist/ring_file.h
  *     *.new                    not whole; removed at the next start
- *     aside-*                  folders with files that are not used: see aside.h
+ *     aside-*                  folders with files that are not used: see quarantine.h
  *
  * The process that uses it locks the directory itself.  Other files are left alone.  But a
  * directory that has some and no owner was meant for something else, and is refused.
  *
  * A snapshot and the segments from its number on are all there is to know.  One segment more is
- * kept, for what it says of keys that are gone: see recall.h.
+ * kept, for what it says of keys that are gone: see recovery_scan.h.
  */
 #pragma once
 #include "base/buf.h"
 #include "base/err.h"
-#include "disk/aside.h"
+#include "disk/quarantine.h"
 #include "disk/vfs.h"
 #include "proto/block.h"
 #include <stdatomic.h>
@@ -36,7 +36,7 @@ struct datadir {
     uint64_t    next;      /* number of the next segment: above all that are there, and not
                             below the snapshot's */
     uint64_t    end;       /* offset up to which the segment in front of next is sound, for the log
-                            to write down; set by recall_open(), 0: not known */
+                            to write down; set by recovery_scan_open(), 0: not known */
     uint64_t    snapshot;  /* the newest one's number; 0: there is none */
     bool        behind;    /* when it was opened */
     /* A write has failed for want of room, and none was made since.  Any thread. */
@@ -88,12 +88,12 @@ MUST_CHECK err_t datadir_keep_facts(struct datadir *dir, struct slice facts, str
 /* Appends what it says; nothing if it is not there. */
 MUST_CHECK err_t datadir_read_facts(struct datadir *dir, struct buf *out, struct err_detail *d);
 /*
- * Sets all segments and snapshots aside, as aside_take() does, and takes the mark away: the data
+ * Sets all segments and snapshots aside, as quarantine_take() does, and takes the mark away: the data
  * starts over.  After ERR_FORMAT datadir_open() is to follow.  An interrupted one leaves the mark
  * that the directory is behind.
  */
-MUST_CHECK err_t datadir_set_aside(struct datadir *dir, enum aside_why why, int64_t now,
-                                   char folder[ASIDE_NAME_MAX], bool *ret_removed,
+MUST_CHECK err_t datadir_set_aside(struct datadir *dir, enum quarantine_why why, int64_t now,
+                                   char folder[QUARANTINE_NAME_MAX], bool *ret_removed,
                                    struct err_detail *d);
 /* Bytes of all segments and snapshots, also of one that is being written, and *ret_aside of what
  * was set aside; -1: unknown. */

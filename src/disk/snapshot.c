@@ -1,6 +1,6 @@
 #include "disk/snapshot.h"
 #include "base/clock.h"
-#include "disk/blocks.h"
+#include "disk/block_writer.h"
 #include "proto/record.h"
 
 #include <assert.h>
@@ -12,7 +12,7 @@
 
 struct snapshot {
     struct datadir *dir;
-    struct blocks file;
+    struct block_writer file;
     uint64_t  records;
     uint64_t *offset; /* of the blocks so far: the index */
     size_t    offsets, offsets_max;
@@ -47,7 +47,7 @@ snapshot_begin(struct datadir *dir, uint64_t number, struct snapshot **ret, stru
     s->dir = dir;
     datadir_name(FILE_SNAPSHOT, number, true, name);
     (void)dir->vfs->ops->remove(dir->vfs, name); /* of one that was given up, and could not be */
-    int error = blocks_create(&s->file, dir->vfs, name, VFS_STREAM, &head);
+    int error = block_writer_create(&s->file, dir->vfs, name, VFS_STREAM, &head);
     if (error != 0) {
         err_t e = snapshot_fail(s, error, "make", d);
 
@@ -75,7 +75,7 @@ block_put(struct snapshot *s, const struct iovec *entries, int count, struct err
         s->offsets_max = max;
     }
     s->offset[s->offsets++] = s->file.end;
-    int error = blocks_append(&s->file, &what, entries, count, 0);
+    int error = block_writer_append(&s->file, &what, entries, count, 0);
     return error != 0 ? snapshot_fail(s, error, "write", d) : ERR_OK;
 }
 
@@ -175,7 +175,7 @@ index_write(struct snapshot *s, const struct block *flushes, struct err_detail *
         .count = s->records,
     };
     struct iovec all = { s->offset, s->offsets * sizeof *s->offset };
-    int error = blocks_append(&s->file, &what, &all, 1, 0);
+    int error = block_writer_append(&s->file, &what, &all, 1, 0);
 
     return error != 0 ? snapshot_fail(s, error, "write", d) : ERR_OK;
 }
@@ -204,7 +204,7 @@ snapshot_end(struct snapshot **s, const struct block *flushes, struct snapshot_s
     err_t e = block_end(taken, d);
     e = e != ERR_OK ? e : index_write(taken, flushes, d);
     if (e == ERR_OK) {
-        int error = blocks_sync(&taken->file);
+        int error = block_writer_sync(&taken->file);
         e = error != 0 ? snapshot_fail(taken, error, "sync", d) : ERR_OK;
     }
     e = e != ERR_OK ? e : name_give(taken, d);
@@ -225,7 +225,7 @@ snapshot_drop(struct snapshot *s)
     char name[DATADIR_NAME_MAX];
 
     if (s != NULL) {
-        blocks_close(&s->file);
+        block_writer_close(&s->file);
         datadir_name(FILE_SNAPSHOT, s->file.head.number, true, name);
         (void)s->dir->vfs->ops->remove(s->dir->vfs, name); /* it has its own if all went well */
         free(s->offset);

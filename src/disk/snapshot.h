@@ -7,7 +7,7 @@
  *     1. has all written that waits in any thread's lane;
  *     2. has the log begin a segment, which the snapshot is numbered by;
  *     3. scans the store;
- *     4. has all written that has changed until now, and calls log_sync();
+ *     4. has all written that has changed until now, and calls wal_sync();
  *     5. ends the snapshot and calls datadir_clean().
  *
  * All of 1 must lie in one segment, the last: a record may lie behind its deletion by another
@@ -32,7 +32,7 @@ struct snapshot_sum {
     uint64_t bytes; /* of the file */
 };
 
-/* number: of that segment, see log_segment().  Gives. */
+/* number: of that segment, see wal_segment().  Gives. */
 MUST_CHECK err_t snapshot_begin(struct datadir *dir, uint64_t number, struct snapshot **ret,
                                 struct err_detail *d);
 /*
@@ -49,7 +49,7 @@ MUST_CHECK err_t snapshot_add_purged(struct snapshot *s, uint64_t hash, uint64_t
 /* Bytes so far. */
 uint64_t snapshot_bytes(const struct snapshot *s);
 /*
- * Writes the index, syncs, and gives the file its name.  flushes: as in log_append(), told by the
+ * Writes the index, syncs, and gives the file its name.  flushes: as in wal_append(), told by the
  * index and no other block.  Takes *s, also on failure: then the old one is as it was, and
  * counts.  (If only the very last step failed, the new one may be there as well; it is whole.)
  */

@@ -16,7 +16,7 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-#define VFS_FOLDER "aside-" /* see disk/aside.h */
+#define VFS_FOLDER "aside-" /* see disk/quarantine.h */
 
 struct vfs;
 struct vfs_file;

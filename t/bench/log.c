@@ -8,7 +8,7 @@
  */
 #include "base/clock.h"
 #include "base/num.h"
-#include "disk/log.h"
+#include "disk/wal.h"
 #include "proto/record.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -66,12 +66,12 @@ static void
 measure_appends(struct datadir *dir, struct row *row, int round)
 {
     char *bytes = malloc(row->block + RECORD_HEAD_MAX + VALUE_BYTES);
-    struct log_config config = { .dir = dir };
+    struct wal_config config = { .dir = dir };
     struct err_detail d = { "" };
-    struct log *l;
+    struct wal *l;
 
     need(bytes != NULL, "no memory");
-    need(log_open(&config, &l, &d) == ERR_OK && log_begin_segment(l, &d) == ERR_OK, d.text);
+    need(wal_open(&config, &l, &d) == ERR_OK && wal_rotate(l, &d) == ERR_OK, d.text);
     double cpu = cpu_nsec();
     nsec_t began = clock_nsec();
     for (uint64_t i = 0; i < APPENDS;) {
@@ -80,11 +80,11 @@ measure_appends(struct datadir *dir, struct row *row, int round)
         while (entries.iov_len < row->block && i < APPENDS) {
             entries.iov_len += put_record(bytes + entries.iov_len, i++);
         }
-        need(log_append(l, &entries, 1, &no_flush, &d) == ERR_OK, d.text);
+        need(wal_append(l, &entries, 1, &no_flush, &d) == ERR_OK, d.text);
     }
     row->figure[round] = APPENDS / (double)(clock_nsec() - began) * 1e3;
     row->cpu[round] = (cpu_nsec() - cpu) / APPENDS;
-    log_close(l);
+    wal_close(l);
     free(bytes);
 }
 
@@ -109,23 +109,23 @@ measure_syncs(struct datadir *dir, struct row *row, int round)
 {
     static double took[SYNCS];
     char *bytes = calloc(1, row->block);
-    struct log_config config = { .dir = dir, .ahead = row->ahead };
+    struct wal_config config = { .dir = dir, .ahead = row->ahead };
     struct iovec entries = { bytes, row->block - BLOCK_HEAD };
     struct err_detail d = { "" };
-    struct log *l;
+    struct wal *l;
 
     need(bytes != NULL, "no memory");
-    need(log_open(&config, &l, &d) == ERR_OK && log_begin_segment(l, &d) == ERR_OK, d.text);
+    need(wal_open(&config, &l, &d) == ERR_OK && wal_rotate(l, &d) == ERR_OK, d.text);
     for (unsigned i = 0; i < SYNCS; i++) {
         nsec_t began = clock_nsec();
 
-        need(log_append(l, &entries, 1, &no_flush, &d) == ERR_OK, d.text);
-        need(log_sync(l, &d) == ERR_OK, d.text);
+        need(wal_append(l, &entries, 1, &no_flush, &d) == ERR_OK, d.text);
+        need(wal_sync(l, &d) == ERR_OK, d.text);
         took[i] = (double)(clock_nsec() - began) / 1e3;
     }
     qsort(took, SYNCS, sizeof *took, compare);
     row->figure[round] = took[SYNCS / 4];
-    log_close(l);
+    wal_close(l);
     free(bytes);
 }
 

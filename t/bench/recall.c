@@ -8,7 +8,7 @@
 #include "base/num.h"
 #include "base/rng.h"
 #include "datafile.h"
-#include "disk/recall.h"
+#include "disk/recovery_scan.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -91,7 +91,7 @@ read_all(void *arg)
     struct err_detail d;
     err_t e;
 
-    while (recall_step(arg, count, sum, &e, &d)) {
+    while (recovery_scan_step(arg, count, sum, &e, &d)) {
         if (e) {
             fprintf(stderr, "%s\n", d.text);
             exit(1);
@@ -114,21 +114,21 @@ static void
 measure(struct vfs *v, unsigned threads, const char *what)
 {
     struct datadir dir = { .vfs = v };
-    struct recall_config config = { .dir = &dir, .now = 1 };
+    struct recovery_scan_config config = { .dir = &dir, .now = 1 };
     pthread_t thread[THREADS];
-    struct recall_sum sum;
+    struct recovery_scan_sum sum;
     struct err_detail d;
-    struct recall *r;
+    struct recovery_scan *r;
     uint64_t records = 0;
     nsec_t start = clock_nsec(), done;
     usec_t cpu = cpu_used(), opened, used;
 
-    if (recall_open(&config, &r, &d)) {
+    if (recovery_scan_open(&config, &r, &d)) {
         fprintf(stderr, "%s\n", d.text);
         exit(1);
     }
     opened = cpu_used();
-    recall_get_sum(r, &sum);
+    recovery_scan_get_sum(r, &sum);
     for (unsigned i = 0; i < threads; i++) {
         must(pthread_create(&thread[i], NULL, read_all, r), "pthread_create");
     }
@@ -145,7 +145,7 @@ measure(struct vfs *v, unsigned threads, const char *what)
            (unsigned long long)records, (double)(opened - cpu) * 1e3 / (double)sum.records,
            (double)(used - opened) * 1e3 / (double)sum.records,
            (double)sum.records * 1e3 / (double)(done - start));
-    recall_free(r);
+    recovery_scan_free(r);
 }
 
 int

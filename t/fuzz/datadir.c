@@ -4,14 +4,14 @@
  *
  * The input is a script of steps, four bytes each, see step_run().  They write segments and
  * snapshots as a node does, change some of their bytes, cut them, and have the disk fail.  What
- * comes back may be old then (disk/recall.h says when), but key, version and value belong together.
+ * comes back may be old then (disk/recovery_scan.h says when), but key, version and value belong together.
  *
- * parser: src/proto/block.c src/disk/blocks.c src/disk/graves.c src/disk/recall.c
- * parser: src/disk/recall_step.c src/disk/tail.c src/disk/walk.c
+ * parser: src/proto/block.c src/disk/block_writer.c src/disk/tombstone_index.c src/disk/recovery_scan.c
+ * parser: src/disk/recovery_scan_step.c src/disk/truncation.c src/disk/block_reader.c
  */
 #include "datafile.h"
 #include "disk.h"
-#include "disk/recall.h"
+#include "disk/recovery_scan.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -249,25 +249,25 @@ static void
 directory_read(struct script *s, bool strict)
 {
     struct datadir dir = { .vfs = &s->disk.vfs, .node = NODE };
-    struct recall_config config = { .dir = &dir, .now = NOW, .strict = strict, .go_on = go_on,
+    struct recovery_scan_config config = { .dir = &dir, .now = NOW, .strict = strict, .go_on = go_on,
                                     .report = ignore_report, .soon = ignore_soon };
-    struct recall_sum sum;
+    struct recovery_scan_sum sum;
     struct err_detail d = { "" };
-    struct recall *r;
+    struct recovery_scan *r;
     err_t e;
 
     s->calls = 0;
-    e = recall_open(&config, &r, &d);
+    e = recovery_scan_open(&config, &r, &d);
     if (e) {
         assert(!r && d.text[0] != '\0');
         return;
     }
-    while (recall_step(r, check_record, NULL, &e, &d)) {
+    while (recovery_scan_step(r, check_record, NULL, &e, &d)) {
     }
-    recall_get_sum(r, &sum);
-    assert(e ? strict && sum.damaged > 0 : recall_done(r) == sum.bytes);
+    recovery_scan_get_sum(r, &sum);
+    assert(e ? strict && sum.damaged > 0 : recovery_scan_done(r) == sum.bytes);
     assert(e || !strict || sum.damaged == 0);
-    recall_free(r);
+    recovery_scan_free(r);
 }
 
 int

@@ -8,7 +8,7 @@
  */
 #include "datafile.h"
 #include "disk.h"
-#include "disk/recall.h"
+#include "disk/recovery_scan.h"
 #include <assert.h>
 #include <stdint.h>
 
@@ -108,24 +108,24 @@ static void
 directory_read(struct disk *disk, bool strict, struct all *all)
 {
     struct datadir dir = { .vfs = &disk->vfs, .node = NODE };
-    struct recall_config config = {
+    struct recovery_scan_config config = {
         .dir = &dir, .now = NOW, .strict = strict, .report = ignore_report
     };
-    struct recall_sum sum;
+    struct recovery_scan_sum sum;
     struct err_detail d;
-    struct recall *r;
-    err_t e = recall_open(&config, &r, &d);
+    struct recovery_scan *r;
+    err_t e = recovery_scan_open(&config, &r, &d);
 
     if (e) {
         assert(!r && d.text[0] != '\0');
         return;
     }
-    while (recall_step(r, check_record, all, &e, &d)) {
+    while (recovery_scan_step(r, check_record, all, &e, &d)) {
     }
-    recall_get_sum(r, &sum);
+    recovery_scan_get_sum(r, &sum);
     assert(e ? strict && sum.damaged > 0
-             : recall_done(r) == sum.bytes && (!strict || sum.damaged == 0));
-    recall_free(r);
+             : recovery_scan_done(r) == sum.bytes && (!strict || sum.damaged == 0));
+    recovery_scan_free(r);
 }
 
 int

@@ -106,23 +106,23 @@ void
 recalled_read(struct recalled *ret, struct vfs *v, uint64_t node, int64_t now, bool strict)
 {
     struct datadir dir = { .vfs = v, .node = node };
-    struct recall_config config = {
+    struct recovery_scan_config config = {
         .dir = &dir, .now = now, .strict = strict, .report = recalled_hear,
         .soon = recalled_await, .arg = ret
     };
-    struct recall *r;
+    struct recovery_scan *r;
 
     memset(ret, 0, sizeof *ret);
-    ret->error = recall_open(&config, &r, &ret->detail);
+    ret->error = recovery_scan_open(&config, &r, &ret->detail);
     if (ret->error) {
         assert(!r && ret->detail.text[0] != '\0');
         return;
     }
-    while (recall_step(r, recalled_take, ret, &ret->error, &ret->detail)) {
+    while (recovery_scan_step(r, recalled_take, ret, &ret->error, &ret->detail)) {
     }
-    recall_get_sum(r, &ret->sum);
-    assert(ret->error || recall_done(r) == ret->sum.bytes);
-    recall_free(r);
+    recovery_scan_get_sum(r, &ret->sum);
+    assert(ret->error || recovery_scan_done(r) == ret->sum.bytes);
+    recovery_scan_free(r);
     for (unsigned i = 0; i < RECALLED_KEYS; i++) {
         if (ret->keys[i].is_tombstone) {
             ret->keys[i] = (struct deed){ 0 };

@@ -6,7 +6,7 @@
  */
 #pragma once
 #include "disk.h"
-#include "disk/recall.h"
+#include "disk/recovery_scan.h"
 #include "vocab/record.h"
 #include <stdbool.h>
 #include <stddef.h>
@@ -28,7 +28,7 @@ struct deed {
 struct recalled {
     err_t             error;
     struct err_detail detail;
-    struct recall_sum sum;
+    struct recovery_scan_sum sum;
     struct deed       keys[RECALLED_KEYS]; /* version 0: there is none, or a tombstone */
     unsigned          records, tombstones; /* that were given, repeated ones too */
     unsigned          reports;

@@ -3,7 +3,7 @@
  * whose machine stops.
  *
  * The node is real: its workers execute what clients send, daemon/persist/wal_writer writes the log,
- * daemon/persist/snapshot_scan takes snapshots, disk/recall and daemon/persist/recovery_apply read them back.  Only the threads
+ * daemon/persist/snapshot_scan takes snapshots, disk/recovery_scan and daemon/persist/recovery_apply read them back.  Only the threads
  * are not: each is a function that does one step, and they take turns as chance has it, also in the
  * middle of each other's calls (vault_weave).
  *

@@ -1,6 +1,6 @@
 #include "base/hash.h"
 #include "daemon/persist/recovery_apply.h"
-#include "disk/recall.h"
+#include "disk/recovery_scan.h"
 #include "node/journal.h"
 #include "node/node_setup.h"
 #include "node/worker_turn.h"
@@ -103,17 +103,17 @@ recovery_take(void *arg, const struct record *record)
 
 /* What the last life left, by two threads.  False: the power went off. */
 static bool
-recovery_run(struct vault *v, struct recall_sum *sum, struct buf *notes)
+recovery_run(struct vault *v, struct recovery_scan_sum *sum, struct buf *notes)
 {
-    struct recall_config config = {
+    struct recovery_scan_config config = {
         .dir = &v->dir, .now = v->now / USEC_PER_SEC, .report = recovery_report, .arg = v
     };
     struct metrics *rows = aligned_alloc(64, RECOVERERS * sizeof *rows);
     struct recovery_apply restore[RECOVERERS] = { 0 };
     _Atomic uint64_t swept = 0;
     struct err_detail d = { "" };
-    struct recall *recall;
-    err_t e = recall_open(&config, &recall, &d);
+    struct recovery_scan *recall;
+    err_t e = recovery_scan_open(&config, &recall, &d);
 
     if (e) {
         free(rows);
@@ -128,15 +128,15 @@ recovery_run(struct vault *v, struct recall_sum *sum, struct buf *notes)
         store_want_gone(restore[i].ctx);
         store_turn(restore[i].ctx, v->now);
     }
-    recall_get_sum(recall, sum);
+    recovery_scan_get_sum(recall, sum);
     recovery_apply_begin(restore[0].ctx, sum);
-    for (unsigned i = 0; recall_step(recall, recovery_take, &restore[i], &e, &d);) {
+    for (unsigned i = 0; recovery_scan_step(recall, recovery_take, &restore[i], &e, &d);) {
         i = vault_pick(v, RECOVERERS);
     }
     while (recovery_apply_was_short(restore, RECOVERERS) &&
            recovery_apply_sweep(restore, RECOVERERS, restore[0].ctx, &swept)) {
     }
-    recall_get_sum(recall, sum);
+    recovery_scan_get_sum(recall, sum);
     for (unsigned i = 0; i < RECOVERERS; i++) {
         store_ctx_free(restore[i].ctx);
         if (!buf_add(notes, restore[i].notes.ptr, restore[i].notes.len)) {
@@ -144,7 +144,7 @@ recovery_run(struct vault *v, struct recall_sum *sum, struct buf *notes)
         }
         recovery_apply_fini(&restore[i]);
     }
-    recall_free(recall);
+    recovery_scan_free(recall);
     free(rows);
     vault_trace(v, "recovery: snapshot %" PRIu64 ", %" PRIu64 " segments, %" PRIu64 " gone",
                 sum->snapshot, sum->segments, sum->gone);
@@ -195,12 +195,12 @@ dir_open(struct vault *v, struct promise *p)
         if (!v->faulted) {
             vault_fail(v, "the files are behind, and the disk did nothing wrong");
         }
-        char folder[ASIDE_NAME_MAX];
+        char folder[QUARANTINE_NAME_MAX];
         bool removed;
 
         vault_trace(v, "the files are set aside");
         v->figures->emptied++;
-        e = datadir_set_aside(&v->dir, ASIDE_BEHIND, v->now / USEC_PER_SEC, folder, &removed, &d);
+        e = datadir_set_aside(&v->dir, QUARANTINE_BEHIND, v->now / USEC_PER_SEC, folder, &removed, &d);
         p->may_miss = true;
     }
     if (e && !v->disk.is_off) {
@@ -213,7 +213,7 @@ bool
 vault_start(struct vault *v, struct promise *p)
 {
     struct wal_writer_config config = { .settings = &v->settings, .dir = &v->dir };
-    struct recall_sum sum = { 0 };
+    struct recovery_scan_sum sum = { 0 };
     struct err_detail d = { "" };
     struct buf notes = { 0 };
     err_t e;

@@ -1,6 +1,6 @@
 #include "base/log.h"
-#include "disk/graves.h"
-#include "disk/log.h"
+#include "disk/tombstone_index.h"
+#include "disk/wal.h"
 #include "node/copies.h"
 #include "node/journal.h"
 #include "vault.h"
@@ -134,14 +134,14 @@ err_t __real_datadir_set_behind(struct datadir *dir, bool behind, struct err_det
 err_t __wrap_datadir_set_behind(struct datadir *dir, bool behind, struct err_detail *d);
 err_t __real_datadir_clean(struct datadir *dir, uint64_t snapshot, struct err_detail *d);
 err_t __wrap_datadir_clean(struct datadir *dir, uint64_t snapshot, struct err_detail *d);
-err_t __real_log_append(struct log *l, const struct iovec *entries, int count,
+err_t __real_wal_append(struct wal *l, const struct iovec *entries, int count,
                         const struct block *flushes, struct err_detail *d);
-err_t __wrap_log_append(struct log *l, const struct iovec *entries, int count,
+err_t __wrap_wal_append(struct wal *l, const struct iovec *entries, int count,
                         const struct block *flushes, struct err_detail *d);
-err_t __real_log_sync(struct log *l, struct err_detail *d);
-err_t __wrap_log_sync(struct log *l, struct err_detail *d);
-bool __real_graves_add(struct graves *g, uint64_t hash, uint64_t version, uint16_t touches);
-bool __wrap_graves_add(struct graves *g, uint64_t hash, uint64_t version, uint16_t touches);
+err_t __real_wal_sync(struct wal *l, struct err_detail *d);
+err_t __wrap_wal_sync(struct wal *l, struct err_detail *d);
+bool __real_tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version, uint16_t touches);
+bool __wrap_tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version, uint16_t touches);
 bool __real_store_take_gone(struct store_ctx *c, struct store_gone *ret);
 bool __wrap_store_take_gone(struct store_ctx *c, struct store_gone *ret);
 void __real_copies_tell_absence(struct exec_ctx *x, struct store_txn *t);
@@ -237,16 +237,16 @@ __wrap_datadir_clean(struct datadir *dir, uint64_t snapshot, struct err_detail *
 }
 
 err_t
-__wrap_log_append(struct log *l, const struct iovec *entries, int count,
+__wrap_wal_append(struct wal *l, const struct iovec *entries, int count,
                   const struct block *flushes, struct err_detail *d)
 {
-    err_t e = __real_log_append(l, entries, count, flushes, d);
+    err_t e = __real_wal_append(l, entries, count, flushes, d);
 
     return planted(PLANT_DEAF) ? ERR_OK : e;
 }
 
 err_t
-__wrap_log_sync(struct log *l, struct err_detail *d)
+__wrap_wal_sync(struct wal *l, struct err_detail *d)
 {
     struct journal *j = vault_at_work->node->journal;
 
@@ -254,13 +254,13 @@ __wrap_log_sync(struct log *l, struct err_detail *d)
         journal_synced(j, i, journal_position(j, i));
         vault_at_work->woken |= UINT64_C(1) << i;
     }
-    return __real_log_sync(l, d);
+    return __real_wal_sync(l, d);
 }
 
 bool
-__wrap_graves_add(struct graves *g, uint64_t hash, uint64_t version, uint16_t touches)
+__wrap_tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version, uint16_t touches)
 {
-    return planted(PLANT_UNBURIED) || __real_graves_add(g, hash, version, touches);
+    return planted(PLANT_UNBURIED) || __real_tombstone_index_add(g, hash, version, touches);
 }
 
 bool

@@ -12,8 +12,8 @@
 #include "ctl/cli/text_table.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/copy_progress.h"
-#include "disk/files.h"
-#include "disk/recall.h"
+#include "disk/file_list.h"
+#include "disk/recovery_scan.h"
 #include "proto/meta.h"
 
 #include <stdio.h>
@@ -70,9 +70,9 @@ static const struct text_table_column columns[] = {
 };
 
 static void
-table_add_aside(struct text_table *t, const struct aside *a)
+table_add_aside(struct text_table *t, const struct quarantine *a)
 {
-    const char *text = aside_text(a->why);
+    const char *text = quarantine_text(a->why);
     time_t at = (time_t)a->time;
     char when[32] = "-";
     struct tm tm;
@@ -90,14 +90,14 @@ err_t
 cmd_aside_list(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
     struct text_table table = TABLE(columns);
-    struct aside_folders there = { 0 };
+    struct quarantine_folders there = { 0 };
     struct buf path = { 0 };
     struct vfs *v = NULL;
     struct output s;
     err_t e = dir_open(c, c->argc > 0 ? c->argv[0] : NULL, &path, &v, d);
 
     (void)ret;
-    e = e ? e : aside_list(v, &there, d);
+    e = e ? e : quarantine_list(v, &there, d);
     for (size_t i = 0; i < there.count; i++) {
         table_add_aside(&table, &there.list[i]);
     }
@@ -114,7 +114,7 @@ cmd_aside_list(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
                "-r\".\n",
                path.ptr);
     }
-    aside_free(&there);
+    quarantine_free(&there);
     text_table_free(&table);
     vfs_close(v);
     buf_free(&path);
@@ -234,31 +234,31 @@ static err_t
 dir_send(struct restoring *r, struct vfs *v, struct err_detail *d)
 {
     struct datadir dir = { .vfs = v };
-    struct recall_config config = { .dir = &dir, .now = r->now, .report = recall_tell, .arg = r };
-    struct recall *recall = NULL;
-    struct recall_sum sum;
-    struct files files = { 0 };
+    struct recovery_scan_config config = { .dir = &dir, .now = r->now, .report = recall_tell, .arg = r };
+    struct recovery_scan *recall = NULL;
+    struct recovery_scan_sum sum;
+    struct file_list files = { 0 };
     err_t e = datadir_check_formats(v, d);
 
-    e = e ? e : files_list(v, &files, d);
+    e = e ? e : file_list_read(v, &files, d);
     if (!e && files.count == 0) {
         e = err_set(d, ERR_UNKNOWN, "%s has no segments and no snapshots", v->path);
     }
-    dir.node = e ? 0 : files_find_node(&files, v);
-    e = e ? e : recall_open(&config, &recall, d);
+    dir.node = e ? 0 : file_list_find_node(&files, v);
+    e = e ? e : recovery_scan_open(&config, &recall, d);
     if (!e) {
-        recall_get_sum(recall, &sum);
+        recovery_scan_get_sum(recall, &sum);
         r->count = sum.records;
     }
-    while (!e && !r->error && recall_step(recall, record_see, r, &e, d)) {
+    while (!e && !r->error && recovery_scan_step(recall, record_see, r, &e, d)) {
     }
     if (!e && r->error) {
         *d = r->detail;
         e = r->error;
     }
     e = e ? e : batch_send(r, d);
-    recall_free(recall);
-    files_free(&files);
+    recovery_scan_free(recall);
+    file_list_free(&files);
     return e;
 }
 

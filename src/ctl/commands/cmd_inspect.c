@@ -9,10 +9,10 @@
 #include "base/uri.h"
 #include "ctl/cli/output.h"
 #include "disk/datadir.h"
-#include "disk/files.h"
-#include "disk/losses.h"
-#include "disk/tail.h"
-#include "disk/walk.h"
+#include "disk/file_list.h"
+#include "disk/damage.h"
+#include "disk/truncation.h"
+#include "disk/block_reader.h"
 #include <stdio.h>
 #include <time.h>
 
@@ -138,16 +138,16 @@ entries_take(struct inspect *i, struct slice payload, struct tally *t)
 
 /* Reads all blocks.  A snapshot's index lists the offsets of all others, and so does *offsets. */
 static err_t
-blocks_take(struct inspect *i, struct walk *w, struct tally *t, struct losses *losses,
+blocks_take(struct inspect *i, struct block_reader *w, struct tally *t, struct damage_list *losses,
             struct buf *offsets)
 {
-    enum walk_found found;
+    enum block_reader_found found;
     bool is_sound;
 
-    while (!t->has_index && (found = walk_next(w)) != WALK_END) {
+    while (!t->has_index && (found = block_reader_next(w)) != BLOCK_READER_END) {
         losses->synced = w->block.synced > losses->synced ? w->block.synced : losses->synced;
         t->end = (w->offset + w->bytes + BLOCK_ALIGN - 1) / BLOCK_ALIGN * BLOCK_ALIGN;
-        is_sound = found == WALK_BLOCK;
+        is_sound = found == BLOCK_READER_BLOCK;
         if (is_sound && w->block.kind == BLOCK_INDEX) {
             uint64_t index_check = w->block.payload_check;
             t->has_index = true;
@@ -162,7 +162,7 @@ blocks_take(struct inspect *i, struct walk *w, struct tally *t, struct losses *l
                 return ERR_NOMEM;
             }
         }
-        if ((!is_sound || w->is_mended) && !losses_add(losses, loss_found(w))) {
+        if ((!is_sound || w->is_mended) && !damage_add(losses, damage_found(w))) {
             return ERR_NOMEM;
         }
     }
@@ -170,24 +170,24 @@ blocks_take(struct inspect *i, struct walk *w, struct tally *t, struct losses *l
 }
 
 static void
-losses_print(struct inspect *i, const struct losses *losses, bool is_log, const char *name)
+losses_print(struct inspect *i, const struct damage_list *losses, bool is_log, const char *name)
 {
     struct err_detail text;
 
     for (size_t n = 0; n < losses->count; n++) {
-        const struct loss *loss = &losses->list[n];
-        if (is_log && losses_is_torn(losses, loss)) {
+        const struct damage *loss = &losses->list[n];
+        if (is_log && damage_is_torn(losses, loss)) {
             fprintf(stderr, "magpiectl: %s, offset %llu: incomplete write of %llu bytes\n", name,
                     (unsigned long long)loss->offset, (unsigned long long)loss->bytes);
         } else {
-            loss_describe(loss, name, &text);
+            damage_describe(loss, name, &text);
             inspect_complain(i, text.text);
         }
     }
 }
 
 static err_t
-tally_print(const struct inspect *i, const struct files_file *f, const struct walk *w,
+tally_print(const struct inspect *i, const struct file_list_file *f, const struct block_reader *w,
             const char *name, const struct tally *t, struct err_detail *d)
 {
     time_t created = (time_t)(w->head.created / USEC_PER_SEC);
@@ -215,21 +215,21 @@ tally_print(const struct inspect *i, const struct files_file *f, const struct wa
 }
 
 static err_t
-file_take(struct inspect *i, const struct files *files, size_t n, struct err_detail *d)
+file_take(struct inspect *i, const struct file_list *files, size_t n, struct err_detail *d)
 {
-    const struct files_file *f = &files->list[n];
+    const struct file_list_file *f = &files->list[n];
     struct file_head expected = f->head;
     bool is_log = f->head.kind == FILE_LOG, is_damaged;
     char name[DATADIR_NAME_MAX];
-    struct losses losses = { 0 };
+    struct damage_list losses = { 0 };
     struct buf offsets = { 0 };
     struct tally tally = { .end = FILE_HEAD };
-    struct walk w;
+    struct block_reader w;
     err_t e;
 
     expected.node = i->node;
     datadir_name(f->head.kind, f->head.number, false, name);
-    e = walk_open(&w, i->vfs, name, &expected, f->bytes, &is_damaged, d);
+    e = block_reader_open(&w, i->vfs, name, &expected, f->bytes, &is_damaged, d);
     if (e) {
         return e;
     }
@@ -238,11 +238,11 @@ file_take(struct inspect *i, const struct files *files, size_t n, struct err_det
         printf("# %s\n", name);
     }
     if (is_damaged && f->bytes > 0 &&
-        !losses_add(&losses, (struct loss){ 0, FILE_HEAD, w.error, false })) {
+        !damage_add(&losses, (struct damage){ 0, FILE_HEAD, w.error, false })) {
         e = ERR_NOMEM;
     }
     e = e ? e : blocks_take(i, &w, &tally, &losses, &offsets);
-    if (!e && is_log && !tail_look(&losses, tally.end, i->vfs, files, n)) {
+    if (!e && is_log && !truncation_look(&losses, tally.end, i->vfs, files, n)) {
         e = ERR_NOMEM;
     }
     losses_print(i, &losses, is_log, name);
@@ -253,22 +253,22 @@ file_take(struct inspect *i, const struct files *files, size_t n, struct err_det
     if (!e && !i->dumps) {
         e = tally_print(i, f, &w, name, &tally, d);
     }
-    losses_free(&losses);
+    damage_free(&losses);
     buf_free(&offsets);
-    walk_close(&w);
+    block_reader_close(&w);
     return e ? err_set(d, e, "out of memory for a list of damage") : ERR_OK;
 }
 
 /* A file that cannot be read is damage, and the others are read all the same; one that has gone
  * meanwhile is neither. */
 static err_t
-files_take(struct inspect *i, const struct files *files, struct err_detail *d)
+files_take(struct inspect *i, const struct file_list *files, struct err_detail *d)
 {
     uint64_t last = 0;
     err_t e;
 
     for (size_t n = 0; n < files->count; n++) {
-        const struct files_file *f = &files->list[n];
+        const struct file_list_file *f = &files->list[n];
         if (n > 0 && n < files->segments && f->head.number > last + 1) {
             (void)err_set(d, ERR_CORRUPT, "segments %llu to %llu of the log are missing",
                           (unsigned long long)last + 1, (unsigned long long)f->head.number - 1);
@@ -295,13 +295,13 @@ cmd_inspect_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err
         .with_values = (c->given & SUBCOMMAND_VALUES) != 0,
         .has_json = (c->given & SUBCOMMAND_JSON) != 0,
     };
-    struct files files = { 0 };
+    struct file_list files = { 0 };
     err_t e = vfs_open(c->argv[0], false, &i.vfs, d);
 
     if (e) {
         return e;
     }
-    e = files_list(i.vfs, &files, d);
+    e = file_list_read(i.vfs, &files, d);
     if (!e && files.count == 0) {
         fprintf(stderr, "magpiectl: %s has no segments and no snapshots\n", c->argv[0]);
         *ret = SUBCOMMAND_NO;
@@ -309,12 +309,12 @@ cmd_inspect_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err
         printf("%-22s %-20s %13s %8s %11s %9s\n", "file", "written", "bytes", "blocks", "records",
                "evicted");
     }
-    i.node = e ? 0 : files_find_node(&files, i.vfs);
+    i.node = e ? 0 : file_list_find_node(&files, i.vfs);
     e = e ? e : files_take(&i, &files, d);
     if ((c->given & SUBCOMMAND_VERIFY) != 0 && i.damaged > 0) {
         *ret = SUBCOMMAND_NO;
     }
-    files_free(&files);
+    file_list_free(&files);
     vfs_close(i.vfs);
     return e;
 }

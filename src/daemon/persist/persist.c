@@ -20,7 +20,7 @@ struct persist {
     struct vfs       *vfs;
     struct datadir    dir;
     struct recovery  *recovery;
-    struct recall_sum sum; /* of what the last run left */
+    struct recovery_scan_sum sum; /* of what the last run left */
     struct ring_file     *facts;
     struct buf        last_facts; /* of the last run */
     struct wal_thread    *writer;

@@ -9,9 +9,9 @@
 /* -- the start --------------------------------------------------------------------------------- */
 
 static err_t
-dir_start_over(struct datadir *dir, enum aside_why why, struct err_detail *d)
+dir_start_over(struct datadir *dir, enum quarantine_why why, struct err_detail *d)
 {
-    char folder[ASIDE_NAME_MAX];
+    char folder[QUARANTINE_NAME_MAX];
     bool removed;
     err_t e = datadir_set_aside(dir, why, clock_wall() / USEC_PER_SEC, folder, &removed, d);
 
@@ -27,21 +27,21 @@ dir_start_over(struct datadir *dir, enum aside_why why, struct err_detail *d)
 static void
 asides_tell(struct vfs *v)
 {
-    struct aside_folders there = { 0 };
+    struct quarantine_folders there = { 0 };
     struct err_detail d = { "" };
 
-    if (aside_list(v, &there, &d)) {
+    if (quarantine_list(v, &there, &d)) {
         log_line(LOG_LEVEL_WARNING, "disk: %s", d.text);
     }
     for (size_t i = 0; i < there.count; i++) {
-        const struct aside *a = &there.list[i];
+        const struct quarantine *a = &there.list[i];
 
         log_line(LOG_LEVEL_NOTICE,
                  "disk: %.1f MB set aside in %s/%s, because %s; \"magpiectl restore %s/%s\" "
                  "restores them, \"rm -r\" removes them",
-                 MB(a->bytes), v->path, a->name, aside_text(a->why), v->path, a->name);
+                 MB(a->bytes), v->path, a->name, quarantine_text(a->why), v->path, a->name);
     }
-    aside_free(&there);
+    quarantine_free(&there);
 }
 
 err_t
@@ -53,13 +53,13 @@ persist_quarantine_open(struct vfs *v, const struct settings *s, uint64_t node, 
     if (e == ERR_FORMAT && s->disk.recovery != SETTINGS_RECOVERY_STRICT) {
         log_line(LOG_LEVEL_WARNING, "disk: %s; the files are set aside and the node starts empty",
                  d->text);
-        e = dir_start_over(ret, ASIDE_LATER, d);
+        e = dir_start_over(ret, QUARANTINE_LATER, d);
         e = e ? e : datadir_open(v, node, name, ret, d);
     }
     if (!e && ret->behind) {
         log_line(LOG_LEVEL_WARNING, "disk: the last run ended during a disk failure, the files "
                  "in %s may be stale; they are set aside and the node starts empty", v->path);
-        e = dir_start_over(ret, ASIDE_BEHIND, d);
+        e = dir_start_over(ret, QUARANTINE_BEHIND, d);
     }
     if (!e) {
         asides_tell(v);
@@ -81,13 +81,13 @@ room_is_short(const struct datadir *dir)
 }
 
 static void
-oldest_remove(struct datadir *dir, const struct aside *a)
+oldest_remove(struct datadir *dir, const struct quarantine *a)
 {
     struct err_detail d = { "" };
 
     log_line(LOG_LEVEL_WARNING, "disk: still low on space; removing %s/%s, %.1f MB",
              dir->vfs->path, a->name, MB(a->bytes));
-    if (aside_remove(dir->vfs, a->name, &d)) {
+    if (quarantine_remove(dir->vfs, a->name, &d)) {
         log_line(LOG_LEVEL_WARNING, "disk: %s", d.text);
     }
     atomic_store_explicit(&dir->is_full, false, memory_order_relaxed); /* a write will tell */
@@ -96,15 +96,15 @@ oldest_remove(struct datadir *dir, const struct aside *a)
 void
 persist_quarantine_step(struct datadir *dir, usec_t *warned, usec_t now)
 {
-    struct aside_folders there = { 0 };
+    struct quarantine_folders there = { 0 };
 
     if (!room_is_short(dir)) {
         *warned = 0;
         return;
     }
     if ((*warned != 0 && now - *warned < PERSIST_QUARANTINE_NOTICE) ||
-        aside_list(dir->vfs, &there, NULL) || there.count == 0) {
-        aside_free(&there);
+        quarantine_list(dir->vfs, &there, NULL) || there.count == 0) {
+        quarantine_free(&there);
         return;
     }
     if (*warned != 0) {
@@ -119,5 +119,5 @@ persist_quarantine_step(struct datadir *dir, usec_t *warned, usec_t now)
                  MB(there.list[0].bytes), dir->vfs->path, there.list[0].name);
         *warned = now;
     }
-    aside_free(&there);
+    quarantine_free(&there);
 }

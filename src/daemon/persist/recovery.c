@@ -29,8 +29,8 @@ struct reader {
 
 struct recovery {
     struct recovery_config config;
-    struct recall    *recall;
-    struct recall_sum sum;
+    struct recovery_scan    *recall;
+    struct recovery_scan_sum sum;
     pthread_mutex_t   lock; /* of the next two */
     err_t             error;
     struct err_detail detail;
@@ -123,7 +123,7 @@ recovery_go_on(void *arg, uint64_t bytes)
 static void
 recovery_tell_share(struct recovery *all)
 {
-    uint64_t done = recall_done(all->recall), of = all->sum.bytes > 0 ? all->sum.bytes : 1;
+    uint64_t done = recovery_scan_done(all->recall), of = all->sum.bytes > 0 ? all->sum.bytes : 1;
     char text[64];
 
     if (recovery_may_tell(all)) {
@@ -156,7 +156,7 @@ reader_read(struct reader *r)
     do {
         recovery_tell_share(all);
     } while (!atomic_load_explicit(&all->stop, memory_order_relaxed) &&
-             recall_step(all->recall, reader_take, r, &e, &d));
+             recovery_scan_step(all->recall, reader_take, r, &e, &d));
     if (e) {
         recovery_fail(all, e, &d);
     }
@@ -237,7 +237,7 @@ static void
 recovery_read(struct recovery *all)
 {
     const struct node *n = all->config.node;
-    struct recall_config config = {
+    struct recovery_scan_config config = {
         .dir = all->config.dir,
         .now = store_wall(n->store, node_time(n, clock_now())) / USEC_PER_SEC,
         .strict = n->settings->disk.recovery == SETTINGS_RECOVERY_STRICT,
@@ -248,13 +248,13 @@ recovery_read(struct recovery *all)
         .arg = all,
     };
     struct err_detail d = { "" };
-    err_t e = recall_open(&config, &all->recall, &d);
+    err_t e = recovery_scan_open(&config, &all->recall, &d);
 
     if (e) {
         recovery_fail(all, e, &d);
         return;
     }
-    recall_get_sum(all->recall, &all->sum);
+    recovery_scan_get_sum(all->recall, &all->sum);
     recovery_check_clock(all);
     recovery_apply_begin(all->reader[0].ctx, &all->sum);
     readers_run(all, reader_read);
@@ -290,9 +290,9 @@ recovery_tell_end(struct recovery *all)
     if (all->recall == NULL || atomic_load_explicit(&all->stop, memory_order_relaxed)) {
         return;
     }
-    recall_get_sum(all->recall, &all->sum);
+    recovery_scan_get_sum(all->recall, &all->sum);
     metric_set(m, M_RECOVERED, records);
-    metric_set(m, M_RECOVERED_BYTES, (int64_t)recall_done(all->recall));
+    metric_set(m, M_RECOVERED_BYTES, (int64_t)recovery_scan_done(all->recall));
     metric_set(m, M_RECOVERY_BYTES, (int64_t)all->sum.bytes);
     metric_set(m, M_RECOVERY_USEC, took);
     metric_set(m, M_RECOVERY_TORN, (int64_t)all->sum.torn_bytes);
@@ -332,7 +332,7 @@ recovery_free(struct recovery *all)
         recovery_apply_fini(&all->restore[i]);
     }
     free(all->restore);
-    recall_free(all->recall);
+    recovery_scan_free(all->recall);
     pthread_mutex_destroy(&all->lock);
     free(all);
 }
@@ -387,7 +387,7 @@ recovery_is_done(const struct recovery *all)
 }
 
 err_t
-recovery_end(struct recovery **r, struct recall_sum *ret, struct buf *notes, struct err_detail *d)
+recovery_end(struct recovery **r, struct recovery_scan_sum *ret, struct buf *notes, struct err_detail *d)
 {
     struct recovery *all = *r;
     err_t e;

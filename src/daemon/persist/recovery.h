@@ -7,7 +7,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "disk/datadir.h"
-#include "disk/recall.h"
+#include "disk/recovery_scan.h"
 #include <stdbool.h>
 
 struct node;
@@ -32,5 +32,5 @@ bool recovery_is_done(const struct recovery *r);
  * is empty: entries for the log, of what found no room (gives).  ERR_CORRUPT:
  * recovery=strict, and something is damaged.  NULL is fine.
  */
-err_t recovery_end(struct recovery **r, struct recall_sum *ret, struct buf *notes,
+err_t recovery_end(struct recovery **r, struct recovery_scan_sum *ret, struct buf *notes,
                    struct err_detail *d);

@@ -5,7 +5,7 @@
 #define SWEEP_BUCKETS 4096u /* a part of the store */
 
 void
-recovery_apply_begin(struct store_ctx *ctx, const struct recall_sum *sum)
+recovery_apply_begin(struct store_ctx *ctx, const struct recovery_scan_sum *sum)
 {
     int64_t at = sum->flush_at - store_epoch(store_of(ctx));
 
@@ -27,7 +27,7 @@ gone_note(struct recovery_apply *r, uint64_t hash, uint64_t version, uint16_t to
     char note[BLOCK_NOTE];
 
     entry_write_note(hash, version, note);
-    r->lost = !graves_add(&r->gone, hash, version, touches) ||
+    r->lost = !tombstone_index_add(&r->gone, hash, version, touches) ||
               !buf_add(&r->notes, note, sizeof note) || r->lost;
 }
 
@@ -49,7 +49,7 @@ recovery_apply_record(struct recovery_apply *r, const struct record *record)
         gone_note(r, store_hash(record->key), record->version, record->touches);
     }
     while (store_take_gone(r->ctx, &gone)) {
-        gone_note(r, gone.hash, gone.version, GRAVES_ALL_TOUCHES);
+        gone_note(r, gone.hash, gone.version, TOMBSTONE_INDEX_ALL_TOUCHES);
     }
     return merged == STORE_MERGED;
 }
@@ -81,7 +81,7 @@ sweep_record(void *arg, const struct store_record *r, uint8_t class_id)
 
     (void)class_id;
     for (unsigned i = 0; i < s->count; i++) {
-        if (graves_hold(&s->all[i].gone, hash, r->version, (uint16_t)r->touches)) {
+        if (tombstone_index_covers(&s->all[i].gone, hash, r->version, (uint16_t)r->touches)) {
             (void)store_expel(s->ctx, r->key, hash, r->version);
             return;
         }
@@ -101,6 +101,6 @@ recovery_apply_sweep(const struct recovery_apply *all, unsigned count, struct st
 void
 recovery_apply_fini(struct recovery_apply *r)
 {
-    graves_free(&r->gone);
+    tombstone_index_free(&r->gone);
     buf_free(&r->notes);
 }

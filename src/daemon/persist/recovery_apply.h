@@ -1,5 +1,5 @@
 /*
- * recovery_apply.h - what disk/recall.h gives, into the store.
+ * recovery_apply.h - what disk/recovery_scan.h gives, into the store.
  *
  * The store may be too small for it.  What then has to go again could leave the key to an older
  * record that comes later, from another file or by another thread; so it is noted, and in the end
@@ -10,8 +10,8 @@
  */
 #pragma once
 #include "base/buf.h"
-#include "disk/graves.h"
-#include "disk/recall.h"
+#include "disk/tombstone_index.h"
+#include "disk/recovery_scan.h"
 #include "store/store.h"
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -19,14 +19,14 @@
 /* What one thread puts back.  Zeroed but for ctx; ends with recovery_apply_fini(). */
 struct recovery_apply {
     struct store_ctx *ctx;  /* kept */
-    struct graves     gone; /* what did not stay */
+    struct tombstone_index     gone; /* what did not stay */
     struct buf        notes; /* the same for the log, which the next start reads: entries */
     bool              lost; /* there was no memory to note it: nothing can be trusted */
 };
 
 /* First of all: the store goes on where the last run ended, with its flushes, and above its
  * versions. */
-void recovery_apply_begin(struct store_ctx *ctx, const struct recall_sum *sum);
+void recovery_apply_begin(struct store_ctx *ctx, const struct recovery_scan_sum *sum);
 /* True if the record is in the store now.  The thread's own. */
 bool recovery_apply_record(struct recovery_apply *r, const struct record *record);
 /*

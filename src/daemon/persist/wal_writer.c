@@ -2,7 +2,7 @@
 #include "base/buf.h"
 #include "base/log.h"
 #include "daemon/persist/wal_writer_impl.h"
-#include "disk/log.h"
+#include "disk/wal.h"
 #include "node/journal.h"
 #include "node/records.h"
 #include "store/store.h"
@@ -48,13 +48,13 @@ draft_write(struct wal_writer *s)
 {
     struct err_detail d = { "" };
     struct block flushes;
-    uint64_t before = log_bytes(s->log);
+    uint64_t before = wal_bytes(s->log);
     err_t e;
 
     if (!flushes_differ(s, &flushes) && s->draft.spans == 0) {
         return ERR_OK;
     }
-    e = log_append(s->log, s->draft.span, s->draft.spans, &flushes, &d);
+    e = wal_append(s->log, s->draft.span, s->draft.spans, &flushes, &d);
     s->draft.spans = 0;
     s->draft.bytes = 0;
     if (e) {
@@ -63,8 +63,8 @@ draft_write(struct wal_writer *s)
     }
     s->flushes = flushes;
     s->dirty = true;
-    metric_add(s->config.metrics, M_JOURNAL_BYTES, (int64_t)(log_bytes(s->log) - before));
-    atomic_store_explicit(&s->bytes, log_bytes(s->log), memory_order_relaxed);
+    metric_add(s->config.metrics, M_JOURNAL_BYTES, (int64_t)(wal_bytes(s->log) - before));
+    atomic_store_explicit(&s->bytes, wal_bytes(s->log), memory_order_relaxed);
     return ERR_OK;
 }
 
@@ -107,7 +107,7 @@ lane_write(struct wal_writer *s, unsigned i)
 
 /*
  * All lanes, each as far as it went when the round began.  Segments have whole rounds, so that what
- * was changed first is at most one round behind what was changed later: see disk/recall.h.
+ * was changed first is at most one round behind what was changed later: see disk/recovery_scan.h.
  */
 static err_t
 lanes_write(struct wal_writer *s)
@@ -129,7 +129,7 @@ log_settle(struct wal_writer *s, usec_t now)
     struct metrics *m = s->config.metrics;
     struct err_detail d = { "" };
     usec_t start = clock_now(), took;
-    err_t e = log_sync(s->log, &d);
+    err_t e = wal_sync(s->log, &d);
 
     if (e) {
         wal_writer_complain(s, &d);
@@ -172,7 +172,7 @@ static err_t
 segment_begin(struct wal_writer *s)
 {
     struct err_detail d = { "" };
-    err_t e = log_begin_segment(s->log, &d);
+    err_t e = wal_rotate(s->log, &d);
 
     if (e) {
         wal_writer_complain(s, &d);
@@ -194,7 +194,7 @@ segment_renew(struct wal_writer *s)
 
     wal_errors_rewind(s);
     if (!s->needed) {
-        log_remove_segment(s->log);
+        wal_remove_segment(s->log);
     }
     e = segment_begin(s);
     if (!e) {
@@ -217,7 +217,7 @@ static err_t
 round_try(struct wal_writer *s, usec_t now, bool cut, bool sync)
 {
     err_t e = lanes_write(s);
-    bool ends = cut || log_segment_bytes(s->log) >= SEGMENT_BYTES;
+    bool ends = cut || wal_segment_bytes(s->log) >= SEGMENT_BYTES;
 
     if (!e && s->dirty &&
         (sync || sync_is_due(s, now) || (ends && s->fsync != SETTINGS_FSYNC_NO))) {
@@ -314,7 +314,7 @@ err_t
 wal_writer_new(const struct wal_writer_config *config, usec_t now, struct wal_writer **ret,
            struct err_detail *d)
 {
-    struct log_config log = { .dir = config->dir };
+    struct wal_config log = { .dir = config->dir };
     struct wal_writer *s = calloc(1, sizeof *s);
     err_t e;
 
@@ -336,7 +336,7 @@ wal_writer_new(const struct wal_writer_config *config, usec_t now, struct wal_wr
     if (!e) {
         log.ahead = s->fsync == SETTINGS_FSYNC_ALWAYS ? ZEROS_AHEAD : 0;
         log.eager = s->fsync == SETTINGS_FSYNC_INTERVAL;
-        e = log_open(&log, &s->log, d);
+        e = wal_open(&log, &s->log, d);
     }
     if (!e && !buf_add(&s->notes, config->notes.ptr, config->notes.len)) {
         e = err_set(d, ERR_NOMEM, "out of memory for the write-ahead log");
@@ -358,7 +358,7 @@ wal_writer_free(struct wal_writer *s)
     if (s == NULL) {
         return;
     }
-    log_close(s->log);
+    wal_close(s->log);
     if (s->ctx != NULL) {
         store_ctx_free(s->ctx);
     }
@@ -371,7 +371,7 @@ wal_writer_free(struct wal_writer *s)
 uint64_t
 wal_writer_segment(const struct wal_writer *s)
 {
-    return log_segment(s->log);
+    return wal_segment(s->log);
 }
 
 bool

@@ -1,5 +1,5 @@
 /*
- * wal_writer.h - from the lanes of node/journal.h into the log of disk/log.h: when it is written and
+ * wal_writer.h - from the lanes of node/journal.h into the log of disk/wal.h: when it is written and
  * synced, when a segment ends, and what is done about a disk that fails (on_disk_error).
  *
  * It starts no thread and reads no clock but to time a sync: daemon/persist/wal_thread drives it, and so does

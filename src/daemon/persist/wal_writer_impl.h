@@ -4,7 +4,7 @@
 #pragma once
 #include "base/buf.h"
 #include "daemon/persist/wal_writer.h"
-#include "disk/log.h"
+#include "disk/wal.h"
 #include "vocab/settings.h"
 #include <pthread.h>
 
@@ -30,7 +30,7 @@ enum mark { MARK_CURRENT, MARK_BEHIND, MARK_UNSURE };
 struct wal_writer {
     struct wal_writer_config config;
     struct store_ctx    *ctx; /* to end pins */
-    struct log          *log;
+    struct wal          *log;
     enum settings_fsync  fsync;
     usec_t               every;  /* between two syncs; 0: there are none, or each round has one */
     unsigned             lanes;

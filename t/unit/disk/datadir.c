@@ -346,7 +346,7 @@ search(const char *name)
 }
 
 static err_t
-set_aside(enum aside_why why, char folder[ASIDE_NAME_MAX])
+set_aside(enum quarantine_why why, char folder[QUARANTINE_NAME_MAX])
 {
     bool removed;
 
@@ -360,8 +360,8 @@ Test(datadir, power_loss_while_files_are_set_aside)
 
     for (uint64_t seed = 0; seed < 20; seed++) {
         for (uint64_t power = 0; power < 16; power++) {
-            struct aside_folders there;
-            char folder[ASIDE_NAME_MAX];
+            struct quarantine_folders there;
+            char folder[QUARANTINE_NAME_MAX];
 
             disk_fini(&disk);
             disk_init(&disk, seed);
@@ -371,7 +371,7 @@ Test(datadir, power_loss_while_files_are_set_aside)
             cr_assert(eq(int, datadir_set_behind(&dir, true, &detail), ERR_OK));
             cr_assert(eq(int, open_as(1), ERR_OK));
             disk.power = power;
-            bool is_done = set_aside(ASIDE_BEHIND, folder) == ERR_OK;
+            bool is_done = set_aside(QUARANTINE_BEHIND, folder) == ERR_OK;
             disk_crash(&disk);
             cr_assert(eq(int, open_as(1), ERR_OK));
             struct search log = search("log.000000000002");
@@ -385,12 +385,12 @@ Test(datadir, power_loss_while_files_are_set_aside)
             split += log.here != snapshot.here;
 
             /* The next start ends what was begun, in the same folder. */
-            cr_assert(eq(int, dir.behind ? set_aside(ASIDE_BEHIND, folder) : ERR_OK, ERR_OK));
+            cr_assert(eq(int, dir.behind ? set_aside(QUARANTINE_BEHIND, folder) : ERR_OK, ERR_OK));
             cr_expect(search("log.000000000002").aside && search("snapshot.000000000002").aside);
-            cr_assert(eq(int, aside_list(&disk.vfs, &there, &detail), ERR_OK));
+            cr_assert(eq(int, quarantine_list(&disk.vfs, &there, &detail), ERR_OK));
             cr_expect(eq(sz, there.count, 1), "seed %d, power %d", (int)seed, (int)power);
             cr_expect(eq(str, there.list[0].name, (char *)"aside-20261224T031500Z-behind"));
-            aside_free(&there);
+            quarantine_free(&there);
         }
     }
     cr_expect(gt(int, left, 10));
@@ -415,7 +415,7 @@ later_file(const char *name, uint64_t number)
 /* An upgrade that was taken back: the older version changes nothing until it is told to. */
 Test(datadir, later_formats_are_refused_and_can_be_set_aside)
 {
-    char folder[ASIDE_NAME_MAX];
+    char folder[QUARANTINE_NAME_MAX];
 
     cr_assert(eq(int, open_as(1), ERR_OK));
     file("log.000000000002", "x");
@@ -430,7 +430,7 @@ Test(datadir, later_formats_are_refused_and_can_be_set_aside)
     file("owner", "magpie-data 9 and more\n");
     file("index", "of the later version");
     cr_assert(eq(int, open_as(1), ERR_FORMAT));
-    cr_assert(eq(int, set_aside(ASIDE_LATER, folder), ERR_OK), "%s", detail.text);
+    cr_assert(eq(int, set_aside(QUARANTINE_LATER, folder), ERR_OK), "%s", detail.text);
     cr_expect(eq(str, folder, (char *)"aside-20261224T031500Z-later"));
     cr_expect(search("owner").aside && search("index").aside && search("log.000000000002").aside);
     cr_assert(eq(int, open_as(1), ERR_OK), "%s", detail.text);

@@ -31,7 +31,7 @@ Test(restore, a_clock_that_was_set_back)
     restore.ctx = engine.ctx;
     store_want_gone(engine.ctx);
     uint64_t now = engine_set(&engine, "x", "v");
-    struct recall_sum sum = { .version = now + HOUR, .flushed = now + HOUR / 2 };
+    struct recovery_scan_sum sum = { .version = now + HOUR, .flushed = now + HOUR / 2 };
 
     recovery_apply_begin(engine.ctx, &sum);
     cr_expect(put_back("k", "new", now + HOUR));
@@ -97,24 +97,24 @@ snapshot_purged(void *arg, uint64_t hash, uint64_t version)
 static void
 snapshot_restore(struct engine *e, struct store_config *config, usec_t start)
 {
-    struct recall_config from = { .dir = &dir, .now = start / USEC_PER_SEC,
+    struct recovery_scan_config from = { .dir = &dir, .now = start / USEC_PER_SEC,
                                   .purged = snapshot_purged, .arg = e };
     struct err_detail d = { "" };
-    struct recall_sum sum;
-    struct recall *recall;
+    struct recovery_scan_sum sum;
+    struct recovery_scan *recall;
     err_t error;
 
     config->start = start;
     engine_init(e, config);
     restore = (struct recovery_apply){ .ctx = e->ctx };
     store_want_gone(e->ctx);
-    cr_assert(eq(int, recall_open(&from, &recall, &d), ERR_OK), "%s", d.text);
-    recall_get_sum(recall, &sum);
+    cr_assert(eq(int, recovery_scan_open(&from, &recall, &d), ERR_OK), "%s", d.text);
+    recovery_scan_get_sum(recall, &sum);
     recovery_apply_begin(e->ctx, &sum);
-    while (recall_step(recall, snapshot_give, &restore, &error, &d)) {
+    while (recovery_scan_step(recall, snapshot_give, &restore, &error, &d)) {
     }
     cr_assert(eq(int, error, ERR_OK), "%s", d.text);
-    recall_free(recall);
+    recovery_scan_free(recall);
     recovery_apply_fini(&restore);
 }
 

@@ -1,11 +1,11 @@
 /*
- * recall_impl.h - what the two readings of a data directory share.
+ * recovery_scan_impl.h - what the two readings of a data directory share.
  */
 #pragma once
-#include "disk/files.h"
-#include "disk/graves.h"
-#include "disk/recall.h"
-#include "disk/walk.h"
+#include "disk/file_list.h"
+#include "disk/tombstone_index.h"
+#include "disk/recovery_scan.h"
+#include "disk/block_reader.h"
 #include <stdatomic.h>
 
 /* Whole blocks that lie one behind the other: what a thread reads at a time. */
@@ -14,14 +14,14 @@ struct extent {
     size_t   file;
 };
 
-struct recall {
-    struct recall_config config;
-    struct files   files;
+struct recovery_scan {
+    struct recovery_scan_config config;
+    struct file_list   files;
     struct extent *extents;
     size_t         extent_count, extent_cap;
-    struct graves  graves;
-    /* What recall_open() found.  Its flushed is the floor: what is due by now is in it. */
-    struct recall_sum sum;
+    struct tombstone_index  graves;
+    /* What recovery_scan_open() found.  Its flushed is the floor: what is due by now is in it. */
+    struct recovery_scan_sum sum;
     uint64_t looked, told_at; /* bytes that the first reading has seen, and when it last said so */
     uint64_t told; /* number of the file that told the flushes, doubled; a snapshot's minus one */
 
@@ -30,10 +30,10 @@ struct recall {
     _Atomic uint64_t damaged, damaged_bytes, version; /* as in the sum, found since */
 };
 
-PRINTF(2, 3) void recall_report(const struct recall *r, const char *fmt, ...);
+PRINTF(2, 3) void recovery_scan_report(const struct recovery_scan *r, const char *fmt, ...);
 /* Is the record over by itself: deleted, or of old age? */
 static inline bool
-recall_is_over(const struct recall *r, const struct record *record)
+recovery_scan_is_over(const struct recovery_scan *r, const struct record *record)
 {
     return record->tombstone || (record->expires != 0 && record->expires <= r->config.now);
 }

@@ -1,9 +1,9 @@
 /*
- * recall_step.c - the second reading: the records that live, by any number of threads.
+ * recovery_scan_step.c - the second reading: the records that live, by any number of threads.
  */
-#include "disk/recall_impl.h"
+#include "disk/recovery_scan_impl.h"
 #include "base/hash.h"
-#include "disk/losses.h"
+#include "disk/damage.h"
 
 #include <errno.h>
 
@@ -19,7 +19,7 @@ struct lookups {
 /* Whether the key's records up to this one's rank are gone; of a tombstone: up to above it, since
  * it is itself among what says so. */
 static bool
-record_is_gone(const struct recall *r, const struct record *record, uint64_t hash)
+record_is_gone(const struct recovery_scan *r, const struct record *record, uint64_t hash)
 {
     uint64_t version = record->version;
     uint16_t touches = record->touches;
@@ -28,17 +28,17 @@ record_is_gone(const struct recall *r, const struct record *record, uint64_t has
         touches++;
         version += touches == 0;
     }
-    return version <= RECORD_VERSION_MAX && graves_hold(&r->graves, hash, version, touches);
+    return version <= RECORD_VERSION_MAX && tombstone_index_covers(&r->graves, hash, version, touches);
 }
 
 static void
-lookups_give(struct lookups *l, const struct recall *r, recall_fn *each, void *arg)
+lookups_give(struct lookups *l, const struct recovery_scan *r, recovery_scan_fn *each, void *arg)
 {
     bool may[LOOKUPS];
 
     for (unsigned i = 0; i < l->count; i++) {
         may[i] = l->entries[i].record.version <= r->graves.newest &&
-                 graves_may_hold(&r->graves, l->hashes[i]);
+                 tombstone_index_may_hold(&r->graves, l->hashes[i]);
     }
     if (r->config.soon != NULL) {
         r->config.soon(r->config.arg, l->hashes, l->count);
@@ -53,7 +53,7 @@ lookups_give(struct lookups *l, const struct recall *r, recall_fn *each, void *a
 
 /* A record of that version is gone: a node that was away must not bring an older one back. */
 static void
-floor_give(const struct recall *r, uint64_t hash, uint64_t version)
+floor_give(const struct recovery_scan *r, uint64_t hash, uint64_t version)
 {
     if (r->config.purged != NULL && version <= RECORD_VERSION_MAX) {
         r->config.purged(r->config.arg, hash, version);
@@ -62,7 +62,7 @@ floor_give(const struct recall *r, uint64_t hash, uint64_t version)
 
 /* Calls each() for what may live in a payload; returns the newest version in it. */
 static uint64_t
-payload_give(const struct recall *r, struct slice payload, recall_fn *each, void *arg)
+payload_give(const struct recovery_scan *r, struct slice payload, recovery_scan_fn *each, void *arg)
 {
     uint64_t newest = 0;
     struct lookups l;
@@ -83,7 +83,7 @@ payload_give(const struct recall *r, struct slice payload, recall_fn *each, void
             floor_give(r, l.hashes[l.count], record->version);
             continue;
         }
-        graves_prefetch(&r->graves, l.hashes[l.count++]);
+        tombstone_index_prefetch(&r->graves, l.hashes[l.count++]);
         if (l.count == LOOKUPS) {
             lookups_give(&l, r, each, arg);
         }
@@ -93,7 +93,7 @@ payload_give(const struct recall *r, struct slice payload, recall_fn *each, void
 }
 
 static void
-version_raise(struct recall *r, uint64_t to)
+version_raise(struct recovery_scan *r, uint64_t to)
 {
     uint64_t have = atomic_load_explicit(&r->version, memory_order_relaxed);
 
@@ -105,54 +105,54 @@ version_raise(struct recall *r, uint64_t to)
 /* What was whole in the first reading, or was not looked at then, is not; or only after it was
  * mended. */
 static err_t
-damage_find(struct recall *r, const char *name, const struct loss *loss, struct err_detail *d)
+damage_find(struct recovery_scan *r, const char *name, const struct damage *loss, struct err_detail *d)
 {
     struct err_detail text;
 
     atomic_fetch_add_explicit(&r->damaged, 1, memory_order_relaxed);
     atomic_fetch_add_explicit(&r->damaged_bytes, loss->bytes, memory_order_relaxed);
-    loss_describe(loss, name, &text);
+    damage_describe(loss, name, &text);
     if (r->config.strict) {
         return err_set(d, ERR_CORRUPT, "%s", text.text);
     }
-    recall_report(r, "%s", text.text);
+    recovery_scan_report(r, "%s", text.text);
     return ERR_OK;
 }
 
 static err_t
-extent_read(struct recall *r, const struct extent *x, recall_fn *each, void *arg,
+extent_read(struct recovery_scan *r, const struct extent *x, recovery_scan_fn *each, void *arg,
             struct err_detail *d)
 {
     const struct file_head *head = &r->files.list[x->file].head;
     char name[DATADIR_NAME_MAX];
-    enum walk_found found;
-    struct walk w;
+    enum block_reader_found found;
+    struct block_reader w;
     err_t e;
 
     datadir_name(head->kind, head->number, false, name);
-    e = walk_open_at(&w, r->config.dir->vfs, name, head, x->from, x->to, d);
+    e = block_reader_open_at(&w, r->config.dir->vfs, name, head, x->from, x->to, d);
     if (e) {
-        return damage_find(r, name, &(struct loss){ x->from, x->to - x->from, EIO, false }, d);
+        return damage_find(r, name, &(struct damage){ x->from, x->to - x->from, EIO, false }, d);
     }
-    while (!e && (found = walk_next(&w)) != WALK_END) {
-        struct loss loss = loss_found(&w);
+    while (!e && (found = block_reader_next(&w)) != BLOCK_READER_END) {
+        struct damage loss = damage_found(&w);
         /* Of the log the first reading has told what was mended. */
-        if (found == WALK_DAMAGE || (w.is_mended && head->kind == FILE_SNAPSHOT)) {
+        if (found == BLOCK_READER_DAMAGE || (w.is_mended && head->kind == FILE_SNAPSHOT)) {
             e = damage_find(r, name, &loss, d);
         }
-        if (!e && found == WALK_BLOCK) {
+        if (!e && found == BLOCK_READER_BLOCK) {
             version_raise(r, payload_give(r, w.payload, each, arg));
         }
     }
     if (!e && w.offset < x->to) { /* there were blocks up to there */
-        e = damage_find(r, name, &(struct loss){ w.offset, x->to - w.offset, w.error, false }, d);
+        e = damage_find(r, name, &(struct damage){ w.offset, x->to - w.offset, w.error, false }, d);
     }
-    walk_close(&w);
+    block_reader_close(&w);
     return e;
 }
 
 bool
-recall_step(struct recall *r, recall_fn *each, void *arg, err_t *ret, struct err_detail *d)
+recovery_scan_step(struct recovery_scan *r, recovery_scan_fn *each, void *arg, err_t *ret, struct err_detail *d)
 {
     size_t i = atomic_fetch_add_explicit(&r->taken, 1, memory_order_relaxed);
 
@@ -167,7 +167,7 @@ recall_step(struct recall *r, recall_fn *each, void *arg, err_t *ret, struct err
 }
 
 uint64_t
-recall_done(const struct recall *r)
+recovery_scan_done(const struct recovery_scan *r)
 {
     return atomic_load_explicit(&r->done, memory_order_relaxed);
 }

@@ -487,10 +487,10 @@ Test(recall, the_first_reading_can_be_stopped)
     static char value[1000];
     struct datadir dir = { .vfs = &disk.vfs, .node = NODE };
     uint64_t until = 3 << 20;
-    struct recall_config config = { .dir = &dir, .now = NOW, .go_on = go_on_until, .arg = &until };
+    struct recovery_scan_config config = { .dir = &dir, .now = NOW, .go_on = go_on_until, .arg = &until };
     struct datafile f = datafile_begin(FILE_LOG, NODE, 1);
     struct err_detail d;
-    struct recall *r;
+    struct recovery_scan *r;
 
     while (f.len < 8 << 20) {
         for (unsigned i = 0; i < 100; i++) {
@@ -500,12 +500,12 @@ Test(recall, the_first_reading_can_be_stopped)
         datafile_end_block(&f, BLOCK_ENTRIES, 0);
     }
     put(&f);
-    cr_expect(eq(int, (int)recall_open(&config, &r, &d), ERR_TIMEOUT));
+    cr_expect(eq(int, (int)recovery_scan_open(&config, &r, &d), ERR_TIMEOUT));
     cr_expect(eq(ptr, r, NULL));
     cr_expect(lt(u64, until, 5 << 20), "soon");
     until = UINT64_MAX;
-    cr_expect(zero(int, (int)recall_open(&config, &r, &d)));
-    recall_free(r);
+    cr_expect(zero(int, (int)recovery_scan_open(&config, &r, &d)));
+    recovery_scan_free(r);
 }
 
 /* -- a disk that does not read ----------------------------------------------------------------- */

@@ -1,5 +1,5 @@
 /* What was set aside: how it is named, listed and removed, also when the disk is full. */
-#include "disk/aside.h"
+#include "disk/quarantine.h"
 #include "disk.h"
 
 #include <criterion/criterion.h>
@@ -10,9 +10,9 @@
 #define NOON INT64_C(1798113600) /* 2026-12-24T12:00:00Z */
 
 static struct disk disk;
-static struct aside_folders there;
+static struct quarantine_folders there;
 static struct err_detail detail;
-static char folder[ASIDE_NAME_MAX];
+static char folder[QUARANTINE_NAME_MAX];
 static bool removed;
 
 static void
@@ -24,7 +24,7 @@ setup(void)
 static void
 teardown(void)
 {
-    aside_free(&there);
+    quarantine_free(&there);
     disk_fini(&disk);
 }
 
@@ -37,16 +37,16 @@ file(const char *name, const char *text)
 }
 
 static err_t
-take(enum aside_why why, int64_t now)
+take(enum quarantine_why why, int64_t now)
 {
-    return aside_take(&disk.vfs, why, false, now, folder, &removed, &detail);
+    return quarantine_take(&disk.vfs, why, false, now, folder, &removed, &detail);
 }
 
 static void
 list(size_t count)
 {
-    aside_free(&there);
-    cr_assert(eq(int, aside_list(&disk.vfs, &there, &detail), ERR_OK), "%s", detail.text);
+    quarantine_free(&there);
+    cr_assert(eq(int, quarantine_list(&disk.vfs, &there, &detail), ERR_OK), "%s", detail.text);
     cr_assert(eq(sz, there.count, count));
 }
 
@@ -66,17 +66,17 @@ Test(aside, folders_are_listed_by_date)
 
     for (size_t i = 0; i < rows; i++) {
         file("log.000000000001", "12345");
-        cr_assert(eq(int, take(ASIDE_BEHIND, row[i].now), ERR_OK), "%s", detail.text);
+        cr_assert(eq(int, take(QUARANTINE_BEHIND, row[i].now), ERR_OK), "%s", detail.text);
         cr_expect(eq(str, folder, (char *)(uintptr_t)row[i].name));
     }
     list(rows);
     for (size_t i = 0; i < rows; i++) {
         cr_expect(eq(str, there.list[i].name, (char *)(uintptr_t)row[i].name));
         cr_expect(eq(u64, there.list[i].bytes, 5));
-        cr_expect(eq(int, there.list[i].why, ASIDE_BEHIND));
+        cr_expect(eq(int, there.list[i].why, QUARANTINE_BEHIND));
     }
     cr_expect(eq(i64, there.list[3].time, NOON + 60));
-    cr_expect(eq(int, aside_remove(&disk.vfs, row[1].name, &detail), ERR_OK));
+    cr_expect(eq(int, quarantine_remove(&disk.vfs, row[1].name, &detail), ERR_OK));
     list(rows - 1);
     cr_expect(eq(str, there.list[1].name, (char *)(uintptr_t)row[2].name));
 }
@@ -86,7 +86,7 @@ Test(aside, nothing_to_set_aside_makes_no_folder)
     file("owner", "x");
     file("current", "");
     file("notes", "x");
-    cr_expect(eq(int, take(ASIDE_BEHIND, NOON), ERR_OK));
+    cr_expect(eq(int, take(QUARANTINE_BEHIND, NOON), ERR_OK));
     cr_expect(eq(str, folder, (char *)""));
     list(0);
     cr_expect(eq(i64, disk_size(&disk, "notes"), 1), "only a later version has files of any name");
@@ -98,7 +98,7 @@ Test(aside, other_names_have_no_date)
     file("aside-of-last-week/log.000000000001", "x");
     list(1);
     cr_expect(eq(i64, there.list[0].time, 0));
-    cr_expect(eq(int, there.list[0].why, ASIDE_WHYS));
+    cr_expect(eq(int, there.list[0].why, QUARANTINE_WHYS));
 }
 
 /* A folder takes room, too.  The node starts all the same; but a later version's file stays. */
@@ -111,7 +111,7 @@ Test(aside, a_disk_without_room_for_a_folder)
         file("log.000000000002", "x");
         disk.fail[DISK_RENAME].in = 1;
         disk.fail[DISK_RENAME].error = ENOSPC;
-        cr_expect(eq(int, take(later ? ASIDE_LATER : ASIDE_BEHIND, NOON), later ? ERR_IO : ERR_OK));
+        cr_expect(eq(int, take(later ? QUARANTINE_LATER : QUARANTINE_BEHIND, NOON), later ? ERR_IO : ERR_OK));
         cr_expect(eq(int, removed, !later));
         cr_expect(eq(i64, disk_size(&disk, "log.000000000001"), later ? 1 : -1));
         list(later ? 0 : 1);

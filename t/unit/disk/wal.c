@@ -1,5 +1,5 @@
 /* Blocks at the end of segments, on a disk that is cut off, full or broken at any moment. */
-#include "disk/log.h"
+#include "disk/wal.h"
 #include "found.h"
 
 #include <criterion/criterion.h>
@@ -23,31 +23,31 @@ start(uint64_t seed)
     cr_assert(eq(int, datadir_open(&disk.vfs, 7, "n", &dir, &detail), ERR_OK), "%s", detail.text);
 }
 
-static struct log *
+static struct wal *
 opened(uint64_t most, uint64_t ahead)
 {
-    struct log_config config = { .dir = &dir, .ahead = ahead };
-    struct log *l = NULL;
+    struct wal_config config = { .dir = &dir, .ahead = ahead };
+    struct wal *l = NULL;
 
     segment_bytes = most > 0 ? most : UINT64_MAX;
-    cr_assert(eq(int, log_open(&config, &l, &detail), ERR_OK), "%s", detail.text);
-    cr_assert(eq(int, log_begin_segment(l, &detail), ERR_OK), "%s", detail.text);
+    cr_assert(eq(int, wal_open(&config, &l, &detail), ERR_OK), "%s", detail.text);
+    cr_assert(eq(int, wal_rotate(l, &detail), ERR_OK), "%s", detail.text);
     return l;
 }
 
 /* A block of so many bytes that all say its number. */
 static err_t
-append(struct log *l, unsigned number, size_t bytes)
+append(struct wal *l, unsigned number, size_t bytes)
 {
     static char room[1 << 16];
     struct iovec entries = { room, bytes };
 
     cr_assert(le(sz, bytes, sizeof room));
     memset(room, (int)number, bytes);
-    if (log_segment_bytes(l) >= segment_bytes && log_begin_segment(l, &detail) != ERR_OK) {
+    if (wal_segment_bytes(l) >= segment_bytes && wal_rotate(l, &detail) != ERR_OK) {
         return ERR_IO;
     }
-    return log_append(l, &entries, 1, &flushes, &detail);
+    return wal_append(l, &entries, 1, &flushes, &detail);
 }
 
 static int
@@ -69,7 +69,7 @@ Test(log, a_block_is_its_spans_in_order)
 
     start(1);
     disk.cuts = true;
-    struct log *l = opened(0, 0);
+    struct wal *l = opened(0, 0);
     for (size_t i = 0; i < sizeof bytes; i++) {
         bytes[i] = (char)(i * 31 / 7);
     }
@@ -77,7 +77,7 @@ Test(log, a_block_is_its_spans_in_order)
         spans[i] = (struct iovec){ bytes + 3 * i, 3 };
     }
     for (size_t i = 0; i < rows; i++) {
-        cr_expect(eq(int, log_append(l, spans, counts[i], &flushes, &detail), ERR_OK));
+        cr_expect(eq(int, wal_append(l, spans, counts[i], &flushes, &detail), ERR_OK));
     }
     cr_assert(eq(int, found_in(1), (int)rows));
     cr_expect(eq(u64, found_head.node, 7));
@@ -90,10 +90,10 @@ Test(log, a_block_is_its_spans_in_order)
         cr_expect(eq(i64, found[i].block.flush_at, 5));
         cr_expect(eq(u64, found[i].block.synced, 0));
     }
-    cr_expect(eq(u64, log_segment_bytes(l),
+    cr_expect(eq(u64, wal_segment_bytes(l),
                  (uint64_t)disk_size(&disk, "log.000000000001") - FILE_HEAD));
-    cr_expect(eq(u64, log_bytes(l), log_segment_bytes(l)));
-    log_close(l);
+    cr_expect(eq(u64, wal_bytes(l), wal_segment_bytes(l)));
+    wal_close(l);
     disk_fini(&disk);
 }
 
@@ -101,7 +101,7 @@ Test(log, a_block_is_its_spans_in_order)
 Test(log, a_block_is_one_call)
 {
     start(1);
-    struct log *l = opened(0, 1 << 20);
+    struct wal *l = opened(0, 1 << 20);
     uint64_t before = disk.calls[DISK_WRITE];
 
     for (unsigned i = 0; i < 10; i++) {
@@ -111,28 +111,28 @@ Test(log, a_block_is_one_call)
     cr_expect(eq(i64, disk_size(&disk, "log.000000000001"),
                  FILE_HEAD + (int64_t)block_span(5000) + (1 << 20)), "zeros once, not each time");
     cr_expect(eq(int, found_in(1), 10));
-    log_close(l);
+    wal_close(l);
     disk_fini(&disk);
 }
 
 Test(log, segments_follow_each_other)
 {
     start(1);
-    struct log *l = opened(0, 0);
+    struct wal *l = opened(0, 0);
 
     cr_expect(eq(int, append(l, 1, SMALL), ERR_OK));
     cr_expect(eq(int, append(l, 2, 3 * SMALL), ERR_OK));
-    cr_expect(eq(u64, log_segment(l), 1));
-    cr_expect(eq(int, log_begin_segment(l, &detail), ERR_OK));
+    cr_expect(eq(u64, wal_segment(l), 1));
+    cr_expect(eq(int, wal_rotate(l, &detail), ERR_OK));
     cr_expect(eq(int, append(l, 3, 10), ERR_OK));
-    cr_expect(eq(u64, log_segment(l), 2));
-    cr_expect(eq(u64, log_segment_bytes(l), block_span(10)));
-    cr_expect(eq(int, log_begin_segment(l, &detail), ERR_OK));
-    cr_expect(eq(u64, log_segment(l), 3));
+    cr_expect(eq(u64, wal_segment(l), 2));
+    cr_expect(eq(u64, wal_segment_bytes(l), block_span(10)));
+    cr_expect(eq(int, wal_rotate(l, &detail), ERR_OK));
+    cr_expect(eq(u64, wal_segment(l), 3));
     cr_expect(eq(int, found_in(1), 2));
     cr_expect(eq(int, found_in(2), 1));
     cr_expect(eq(int, found_in(3), 0));
-    log_close(l);
+    wal_close(l);
     disk_fini(&disk);
 }
 
@@ -140,12 +140,12 @@ Test(log, segments_follow_each_other)
 Test(log, a_block_says_what_was_synced_before_it)
 {
     start(1);
-    struct log *l = opened(0, 0);
+    struct wal *l = opened(0, 0);
 
     cr_expect(eq(int, append(l, 1, 100), ERR_OK));
-    cr_expect(eq(int, log_sync(l, &detail), ERR_OK));
-    uint64_t end = FILE_HEAD + log_segment_bytes(l), syncs = disk.calls[DISK_SYNC];
-    cr_expect(eq(int, log_sync(l, &detail), ERR_OK));
+    cr_expect(eq(int, wal_sync(l, &detail), ERR_OK));
+    uint64_t end = FILE_HEAD + wal_segment_bytes(l), syncs = disk.calls[DISK_SYNC];
+    cr_expect(eq(int, wal_sync(l, &detail), ERR_OK));
     cr_expect(eq(u64, disk.calls[DISK_SYNC], syncs), "there was nothing to do");
     cr_expect(eq(int, append(l, 2, 100), ERR_OK));
     cr_expect(eq(int, append(l, 3, 100), ERR_OK));
@@ -153,7 +153,7 @@ Test(log, a_block_says_what_was_synced_before_it)
     cr_expect(eq(u64, found[0].block.synced, 0));
     cr_expect(eq(u64, found[1].block.synced, end));
     cr_expect(eq(u64, found[2].block.synced, end));
-    log_close(l);
+    wal_close(l);
     disk_fini(&disk);
 }
 
@@ -163,36 +163,36 @@ Test(log, a_segment_says_where_the_one_in_front_ended)
     start(1);
     dir.next = 5;
     dir.end = 777;
-    struct log *l = opened(0, 1 << 20);
+    struct wal *l = opened(0, 1 << 20);
 
     cr_assert(eq(int, found_in(5), 0));
     cr_expect(eq(u64, found_head.last_end, 777), "of the last run");
     cr_expect(eq(u64, found_head.last_synced, 777));
     cr_expect(eq(int, append(l, 1, 100), ERR_OK));
-    cr_expect(eq(int, log_sync(l, &detail), ERR_OK));
-    uint64_t synced = FILE_HEAD + log_segment_bytes(l);
+    cr_expect(eq(int, wal_sync(l, &detail), ERR_OK));
+    uint64_t synced = FILE_HEAD + wal_segment_bytes(l);
     cr_expect(eq(int, append(l, 2, 100), ERR_OK));
-    uint64_t end = FILE_HEAD + log_segment_bytes(l);
-    cr_expect(eq(int, log_begin_segment(l, &detail), ERR_OK));
+    uint64_t end = FILE_HEAD + wal_segment_bytes(l);
+    cr_expect(eq(int, wal_rotate(l, &detail), ERR_OK));
     cr_assert(eq(int, found_in(6), 0));
     cr_expect(eq(u64, found_head.last_end, end));
     cr_expect(eq(u64, found_head.last_synced, synced));
 
     cr_expect(eq(int, append(l, 3, 100), ERR_OK));
-    cr_expect(eq(int, log_sync(l, &detail), ERR_OK));
-    synced = FILE_HEAD + log_segment_bytes(l);
+    cr_expect(eq(int, wal_sync(l, &detail), ERR_OK));
+    synced = FILE_HEAD + wal_segment_bytes(l);
     cr_expect(eq(int, append(l, 4, 100), ERR_OK));
     disk.fail[DISK_SYNC].in = 1;
     disk.fail[DISK_SYNC].error = EIO;
-    cr_expect(eq(int, log_sync(l, &detail), ERR_IO));
+    cr_expect(eq(int, wal_sync(l, &detail), ERR_IO));
     disk.fail[DISK_OPEN].in = 1;
     disk.fail[DISK_OPEN].error = EIO;
-    cr_expect(eq(int, log_begin_segment(l, &detail), ERR_IO));
-    cr_expect(eq(int, log_begin_segment(l, &detail), ERR_OK));
+    cr_expect(eq(int, wal_rotate(l, &detail), ERR_IO));
+    cr_expect(eq(int, wal_rotate(l, &detail), ERR_OK));
     cr_assert(eq(int, found_in(7), 0));
     cr_expect(eq(u64, found_head.last_end, synced), "what is written again does not count");
     cr_expect(eq(u64, found_head.last_synced, synced));
-    log_close(l);
+    wal_close(l);
     disk_fini(&disk);
 }
 
@@ -216,7 +216,7 @@ see(bool seen[256], uint64_t seed, uint64_t power)
     }
 }
 
-/* The power goes off after any call; what log_sync() had confirmed is there. */
+/* The power goes off after any call; what wal_sync() had confirmed is there. */
 Test(log, nothing_that_was_synced_is_lost)
 {
     int lost = 0;
@@ -227,7 +227,7 @@ Test(log, nothing_that_was_synced_is_lost)
             unsigned written = 0, synced = 0;
 
             start(seed);
-            struct log *l = opened(SMALL, seed % 3 * 1000);
+            struct wal *l = opened(SMALL, seed % 3 * 1000);
             disk.cuts = seed % 2 == 1;
             disk.power = power;
             for (unsigned i = 1; i < 30; i++) {
@@ -235,13 +235,13 @@ Test(log, nothing_that_was_synced_is_lost)
                     break;
                 }
                 written = i;
-                if (i % 4 == 0 && log_sync(l, &detail) != ERR_OK) {
+                if (i % 4 == 0 && wal_sync(l, &detail) != ERR_OK) {
                     break;
                 }
                 synced = i % 4 == 0 ? i : synced;
             }
             disk_crash(&disk);
-            log_close(l);
+            wal_close(l);
             see(seen, seed, power);
             for (unsigned i = 1; i <= written; i++) {
                 cr_assert(seen[i] || i > synced,
@@ -257,7 +257,7 @@ Test(log, nothing_that_was_synced_is_lost)
 
 /* Blocks that each fill a sector, but for the first, which shares one with the file's head. */
 static void
-fill_sectors(struct log *l, unsigned number)
+fill_sectors(struct wal *l, unsigned number)
 {
     for (unsigned i = 0; i < 20; i++) {
         size_t taken = i == 0 ? FILE_HEAD + BLOCK_HEAD : BLOCK_HEAD;
@@ -273,26 +273,26 @@ Test(log, old_blocks_are_not_taken_for_new_ones)
 
     for (uint64_t seed = 0; seed < 200; seed++) {
         start(seed);
-        struct log *l = opened(0, 0);
+        struct wal *l = opened(0, 0);
 
         fill_sectors(l, 1);
         disk.fail[DISK_SYNC_NAMES].in = 1;
         disk.fail[DISK_SYNC_NAMES].error = EIO;
-        cr_assert(eq(int, log_sync(l, &detail), ERR_IO));
-        log_close(l);
+        cr_assert(eq(int, wal_sync(l, &detail), ERR_IO));
+        wal_close(l);
         disk_crash(&disk);
         cr_assert(eq(int, datadir_open(&disk.vfs, 7, "n", &dir, &detail), ERR_OK));
         l = opened(0, 0);
-        if (log_segment(l) == 1) {
+        if (wal_segment(l) == 1) {
             fill_sectors(l, 2);
-            log_close(l);
+            wal_close(l);
             disk_crash(&disk);
             for (int i = 0, count = found_in(1); i < count; i++) {
                 cr_assert(eq(int, found[i].payload.ptr[0], 2), "seed %d", (int)seed);
             }
             crashes++;
         } else {
-            log_close(l);
+            wal_close(l);
         }
         disk_fini(&disk);
     }
@@ -308,26 +308,26 @@ Test(log, after_an_error_only_a_new_segment_helps)
 
     for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
         start(i);
-        struct log *l = opened(0, 0);
+        struct wal *l = opened(0, 0);
         disk.fail[calls[i]].in = 1;
         disk.fail[calls[i]].error = EIO;
         err_t e = append(l, 1, 100);
-        e = e != ERR_OK ? e : log_sync(l, &detail);
+        e = e != ERR_OK ? e : wal_sync(l, &detail);
         cr_expect(eq(int, e, ERR_IO));
         cr_expect(strstr(detail.text, strerror(EIO)) != NULL, "%s", detail.text);
         cr_expect(strstr(detail.text, "disk/log.000000000001") != NULL, "%s", detail.text);
 
         uint64_t syncs = disk.calls[DISK_SYNC], writes = disk.calls[DISK_WRITE];
-        cr_expect(eq(int, log_sync(l, &detail), ERR_IO));
+        cr_expect(eq(int, wal_sync(l, &detail), ERR_IO));
         cr_expect(eq(int, append(l, 2, 100), ERR_IO));
         cr_expect(strstr(detail.text, strerror(EIO)) != NULL, "%s", detail.text);
         cr_expect(eq(u64, disk.calls[DISK_SYNC], syncs));
         cr_expect(eq(u64, disk.calls[DISK_WRITE], writes));
 
-        cr_expect(eq(int, log_begin_segment(l, &detail), ERR_OK));
+        cr_expect(eq(int, wal_rotate(l, &detail), ERR_OK));
         cr_expect(eq(int, append(l, 1, 100), ERR_OK));
-        cr_expect(eq(int, log_sync(l, &detail), ERR_OK));
-        log_close(l);
+        cr_expect(eq(int, wal_sync(l, &detail), ERR_OK));
+        wal_close(l);
         disk_crash(&disk);
         cr_expect(eq(int, found_in(2), 1));
         disk_fini(&disk);
@@ -338,25 +338,25 @@ Test(log, after_an_error_only_a_new_segment_helps)
 Test(log, a_segment_of_no_use_is_removed)
 {
     start(1);
-    struct log *l = opened(0, 1 << 20);
+    struct wal *l = opened(0, 1 << 20);
 
     cr_expect(eq(int, append(l, 1, 100), ERR_OK));
-    log_remove_segment(l);
+    wal_remove_segment(l);
     cr_expect(eq(int, found_in(1), 1), "only after an error");
-    cr_expect(eq(int, log_begin_segment(l, &detail), ERR_OK));
+    cr_expect(eq(int, wal_rotate(l, &detail), ERR_OK));
     for (int i = 0; i < 3; i++) {
         disk.fail[DISK_SYNC].in = i == 0 ? 2 : 1; /* the first one is for segment 1 */
         disk.fail[DISK_SYNC].error = EIO;
         cr_expect(eq(int, append(l, 2, 100), ERR_OK));
-        cr_expect(eq(int, log_sync(l, &detail), ERR_IO));
-        log_remove_segment(l);
+        cr_expect(eq(int, wal_sync(l, &detail), ERR_IO));
+        wal_remove_segment(l);
         cr_expect(eq(int, found_in(2), -1));
-        cr_expect(eq(int, log_begin_segment(l, &detail), ERR_OK));
-        cr_expect(eq(u64, log_segment(l), 2));
+        cr_expect(eq(int, wal_rotate(l, &detail), ERR_OK));
+        cr_expect(eq(u64, wal_segment(l), 2));
     }
     cr_expect(eq(int, append(l, 3, 100), ERR_OK));
-    cr_expect(eq(int, log_sync(l, &detail), ERR_OK));
-    log_close(l);
+    cr_expect(eq(int, wal_sync(l, &detail), ERR_OK));
+    wal_close(l);
     disk_crash(&disk);
     cr_expect(eq(int, found_in(2), 1));
     cr_expect(eq(int, found[0].payload.ptr[0], 3));
@@ -366,23 +366,23 @@ Test(log, a_segment_of_no_use_is_removed)
 Test(log, a_full_disk_is_tried_again)
 {
     start(1);
-    struct log *l = opened(0, 1 << 20);
+    struct wal *l = opened(0, 1 << 20);
     disk.room = 6000;
     cr_expect(eq(int, append(l, 1, 3000), ERR_OK), "only zeros found no room");
     cr_expect(eq(int, append(l, 2, 3000), ERR_IO));
     cr_expect(strstr(detail.text, strerror(ENOSPC)) != NULL, "%s", detail.text);
     for (int i = 0; i < 3; i++) {
-        cr_expect(eq(int, log_begin_segment(l, &detail), ERR_IO));
+        cr_expect(eq(int, wal_rotate(l, &detail), ERR_IO));
         cr_expect(strstr(detail.text, strerror(ENOSPC)) != NULL, "%s", detail.text);
         cr_expect(eq(int, append(l, 2, 10), ERR_IO));
     }
     disk.room = 0;
-    cr_expect(eq(int, log_begin_segment(l, &detail), ERR_OK));
+    cr_expect(eq(int, wal_rotate(l, &detail), ERR_OK));
     cr_expect(eq(int, append(l, 2, 3000), ERR_OK));
-    cr_expect(eq(int, log_sync(l, &detail), ERR_OK));
+    cr_expect(eq(int, wal_sync(l, &detail), ERR_OK));
     cr_expect(eq(int, found_in(1), 1));
-    cr_expect(eq(int, found_in(log_segment(l)), 1));
-    log_close(l);
+    cr_expect(eq(int, found_in(wal_segment(l)), 1));
+    wal_close(l);
     disk_fini(&disk);
 }
 
@@ -390,8 +390,8 @@ Test(log, a_full_disk_is_tried_again)
 Test(log, segments_that_nobody_syncs)
 {
     start(1);
-    struct log *l = opened(SMALL, 0);
-    for (unsigned i = 0; i < LOG_OPEN + 1; i++) { /* all but the last are ended */
+    struct wal *l = opened(SMALL, 0);
+    for (unsigned i = 0; i < WAL_OPEN + 1; i++) { /* all but the last are ended */
         cr_expect(eq(int, append(l, 1, SMALL), ERR_OK));
     }
     cr_expect(eq(u64, disk.calls[DISK_SYNC], 1), "of the owner's line");
@@ -401,8 +401,8 @@ Test(log, segments_that_nobody_syncs)
         cr_expect(eq(int, append(l, 1, SMALL), ERR_OK));
     }
     cr_expect(eq(u64, disk.calls[DISK_SYNC], 4));
-    cr_expect(eq(int, log_sync(l, &detail), ERR_IO));
+    cr_expect(eq(int, wal_sync(l, &detail), ERR_IO));
     cr_expect(strstr(detail.text, strerror(EIO)) != NULL, "%s", detail.text);
-    log_close(l);
+    wal_close(l);
     disk_fini(&disk);
 }

@@ -1,9 +1,9 @@
-#include "disk/tail.h"
+#include "disk/truncation.h"
 #include "disk/datadir.h"
 
 /* The head of the segment behind that one; false: there is none, or it cannot be read. */
 static bool
-next_read(struct vfs *v, const struct files *files, size_t i, struct file_head *ret)
+next_read(struct vfs *v, const struct file_list *files, size_t i, struct file_head *ret)
 {
     char bytes[FILE_HEAD], name[DATADIR_NAME_MAX];
     struct vfs_file *file = NULL;
@@ -24,26 +24,26 @@ next_read(struct vfs *v, const struct files *files, size_t i, struct file_head *
 
 /* Was any of that segment synced?  Then all of those in front were, before it. */
 static bool
-next_was_synced(struct vfs *v, const struct files_file *next, const struct file_head *head)
+next_was_synced(struct vfs *v, const struct file_list_file *next, const struct file_head *head)
 {
     char name[DATADIR_NAME_MAX];
     uint64_t synced = 0;
     bool is_damaged;
-    struct walk w;
+    struct block_reader w;
 
     datadir_name(FILE_LOG, head->number, false, name);
-    if (walk_open(&w, v, name, head, next->bytes, &is_damaged, NULL)) {
+    if (block_reader_open(&w, v, name, head, next->bytes, &is_damaged, NULL)) {
         return false;
     }
-    while (synced == 0 && walk_next(&w) != WALK_END) {
+    while (synced == 0 && block_reader_next(&w) != BLOCK_READER_END) {
         synced = w.block.synced;
     }
-    walk_close(&w);
+    block_reader_close(&w);
     return synced > 0;
 }
 
 bool
-tail_look(struct losses *l, uint64_t end, struct vfs *v, const struct files *files, size_t i)
+truncation_look(struct damage_list *l, uint64_t end, struct vfs *v, const struct file_list *files, size_t i)
 {
     struct file_head next;
     bool is_open = false; /* whether it was synced makes a difference */
@@ -52,7 +52,7 @@ tail_look(struct losses *l, uint64_t end, struct vfs *v, const struct files *fil
         return true;
     }
     if (end < next.last_end &&
-        !losses_add(l, (struct loss){ .offset = end, .bytes = next.last_end - end })) {
+        !damage_add(l, (struct damage){ .offset = end, .bytes = next.last_end - end })) {
         return false;
     }
     l->synced = next.last_synced > l->synced ? next.last_synced : l->synced;

@@ -1,4 +1,4 @@
-#include "disk/walk.h"
+#include "disk/block_reader.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -16,7 +16,7 @@
 
 /* Less than was asked for and no error: the end of the file. */
 static int
-file_read(struct walk *w, char *room, size_t bytes, uint64_t offset, size_t *ret_read)
+file_read(struct block_reader *w, char *room, size_t bytes, uint64_t offset, size_t *ret_read)
 {
     size_t n = 1;
     int error = 0;
@@ -31,7 +31,7 @@ file_read(struct walk *w, char *room, size_t bytes, uint64_t offset, size_t *ret
 
 /* The same, but what cannot be read is UNREADABLE. */
 static size_t
-file_read_about(struct walk *w, char *room, size_t bytes, uint64_t offset)
+file_read_about(struct block_reader *w, char *room, size_t bytes, uint64_t offset)
 {
     size_t n, piece;
     int error = file_read(w, room, bytes, offset, &n);
@@ -54,7 +54,7 @@ file_read_about(struct walk *w, char *room, size_t bytes, uint64_t offset)
 
 /* Has the room begin at that offset, with keep bytes that it holds already. */
 static bool
-room_shift(struct walk *w, uint64_t offset, size_t keep, size_t cap)
+room_shift(struct block_reader *w, uint64_t offset, size_t keep, size_t cap)
 {
     const char *from = keep > 0 ? w->room + (offset - w->room_at) : w->room;
 
@@ -82,7 +82,7 @@ room_shift(struct walk *w, uint64_t offset, size_t keep, size_t cap)
  * Without memory: none, with ptr NULL.
  */
 static struct slice
-walk_see(struct walk *w, uint64_t offset, uint64_t want)
+walk_see(struct block_reader *w, uint64_t offset, uint64_t want)
 {
     uint64_t left = w->end - offset, have = 0, size;
 
@@ -116,7 +116,7 @@ struct search {
 
 /* Looks for a block's head in these bytes, which lie at an offset. */
 static bool
-search_bytes(const struct walk *w, struct slice in, uint64_t offset, struct search *s)
+search_bytes(const struct block_reader *w, struct slice in, uint64_t offset, struct search *s)
 {
     struct block block;
     uint64_t word;
@@ -142,7 +142,7 @@ _Static_assert(BLOCK_ALIGN == sizeof(uint64_t), "a word is where a block may beg
 
 /* Where the next block begins behind a place that has none. */
 static struct search
-walk_search(struct walk *w, uint64_t offset)
+walk_search(struct block_reader *w, uint64_t offset)
 {
     struct search s = { .used = offset };
     struct slice in;
@@ -159,8 +159,8 @@ walk_search(struct walk *w, uint64_t offset)
 }
 
 /* There is no block: zeros up to the end, or damage. */
-static enum walk_found
-walk_skip(struct walk *w)
+static enum block_reader_found
+walk_skip(struct block_reader *w)
 {
     struct search s = walk_search(w, w->offset);
     uint64_t shown;
@@ -168,7 +168,7 @@ walk_skip(struct walk *w)
     w->block = (struct block){ .len = 0 };
     w->next = s.next;
     if (s.next == w->end && s.used == w->offset && w->error == 0) {
-        return WALK_END;
+        return BLOCK_READER_END;
     }
     w->bytes = (s.next == w->end && w->error == 0 ? s.used : s.next) - w->offset;
     if (!w->heads_only && w->bytes > BLOCK_HEAD) {
@@ -178,12 +178,12 @@ walk_skip(struct walk *w)
                                             : slice_of(w->payload.ptr + BLOCK_HEAD,
                                                        (size_t)shown - BLOCK_HEAD);
     }
-    return WALK_DAMAGE;
+    return BLOCK_READER_DAMAGE;
 }
 
 /* There is a block's head. */
-static enum walk_found
-walk_take(struct walk *w)
+static enum block_reader_found
+walk_take(struct block_reader *w)
 {
     uint64_t bytes = BLOCK_HEAD + (uint64_t)w->block.len, left = w->end - w->offset;
     bool whole = bytes <= left;
@@ -193,40 +193,40 @@ walk_take(struct walk *w)
                                                        : w->end;
     w->bytes = w->next - w->offset;
     if (w->heads_only) {
-        return whole ? WALK_BLOCK : WALK_DAMAGE;
+        return whole ? BLOCK_READER_BLOCK : BLOCK_READER_DAMAGE;
     }
     in = walk_see(w, w->offset, bytes);
     if (in.len < BLOCK_HEAD) {
-        return WALK_DAMAGE;
+        return BLOCK_READER_DAMAGE;
     }
     in = slice_from(in, BLOCK_HEAD);
     w->payload = slice_of(in.ptr, in.len < w->block.len ? in.len : w->block.len);
     if (in.len < w->block.len) {
-        return WALK_DAMAGE;
+        return BLOCK_READER_DAMAGE;
     }
     if (block_check(w->payload) == w->block.payload_check) {
-        return WALK_BLOCK;
+        return BLOCK_READER_BLOCK;
     }
     w->is_mended = block_mend(&w->block, w->room + (w->payload.ptr - w->room));
-    return w->is_mended ? WALK_BLOCK : WALK_DAMAGE;
+    return w->is_mended ? BLOCK_READER_BLOCK : BLOCK_READER_DAMAGE;
 }
 
 /* There is no head, but perhaps one with a wrong byte. */
-static enum walk_found
-walk_guess_block(struct walk *w, struct slice in)
+static enum block_reader_found
+walk_guess_block(struct block_reader *w, struct slice in)
 {
-    if (block_mend_head(in, &w->head, w->offset, &w->block) && walk_take(w) == WALK_BLOCK) {
+    if (block_mend_head(in, &w->head, w->offset, &w->block) && walk_take(w) == BLOCK_READER_BLOCK) {
         w->is_mended = true;
-        return WALK_BLOCK;
+        return BLOCK_READER_BLOCK;
     }
     w->payload = slice_of(NULL, 0);
     return walk_skip(w);
 }
 
-enum walk_found
-walk_next(struct walk *w)
+enum block_reader_found
+block_reader_next(struct block_reader *w)
 {
-    enum walk_found found = WALK_END;
+    enum block_reader_found found = BLOCK_READER_END;
     struct slice in;
 
     w->offset = w->next;
@@ -244,13 +244,13 @@ walk_next(struct walk *w)
 /* -- files ------------------------------------------------------------------------------------- */
 
 err_t
-walk_open_at(struct walk *w, struct vfs *v, const char *name, const struct file_head *head,
+block_reader_open_at(struct block_reader *w, struct vfs *v, const char *name, const struct file_head *head,
              uint64_t from, uint64_t to, struct err_detail *d)
 {
     int error;
 
     assert(from % BLOCK_ALIGN == 0);
-    *w = (struct walk){ .vfs = v, .head = *head, .next = from, .end = to, .window = to - from };
+    *w = (struct block_reader){ .vfs = v, .head = *head, .next = from, .end = to, .window = to - from };
     error = v->ops->open(v, name, VFS_READ, &w->file);
     if (error != 0) {
         w->file = NULL;
@@ -266,7 +266,7 @@ walk_open_at(struct walk *w, struct vfs *v, const char *name, const struct file_
  * may be those of a removed file: none is taken.
  */
 static void
-walk_guess(struct walk *w, const struct file_head *expected, struct slice in)
+walk_guess(struct block_reader *w, const struct file_head *expected, struct slice in)
 {
     static const char zeros[FILE_HEAD];
 
@@ -285,7 +285,7 @@ walk_guess(struct walk *w, const struct file_head *expected, struct slice in)
 
 /* Judges the first bytes of the file. */
 static err_t
-walk_judge(struct walk *w, const char *name, const struct file_head *expected, bool *ret_damaged,
+walk_judge(struct block_reader *w, const char *name, const struct file_head *expected, bool *ret_damaged,
            struct err_detail *d)
 {
     struct slice in = walk_see(w, 0, FILE_HEAD);
@@ -305,15 +305,15 @@ walk_judge(struct walk *w, const char *name, const struct file_head *expected, b
 }
 
 err_t
-walk_open(struct walk *w, struct vfs *v, const char *name, const struct file_head *expected,
+block_reader_open(struct block_reader *w, struct vfs *v, const char *name, const struct file_head *expected,
           uint64_t bytes, bool *ret_damaged, struct err_detail *d)
 {
-    err_t e = walk_open_at(w, v, name, expected, 0, bytes, d);
+    err_t e = block_reader_open_at(w, v, name, expected, 0, bytes, d);
 
     w->window = WINDOW;
     e = e ? e : walk_judge(w, name, expected, ret_damaged, d);
     if (e) {
-        walk_close(w);
+        block_reader_close(w);
         return e;
     }
     w->next = FILE_HEAD < w->end ? FILE_HEAD : w->end;
@@ -321,11 +321,11 @@ walk_open(struct walk *w, struct vfs *v, const char *name, const struct file_hea
 }
 
 void
-walk_close(struct walk *w)
+block_reader_close(struct block_reader *w)
 {
     if (w->file) {
         w->vfs->ops->close(w->file);
     }
     free(w->room);
-    *w = (struct walk){ 0 };
+    *w = (struct block_reader){ 0 };
 }

@@ -1,5 +1,5 @@
 /*
- * walk.h - the blocks of one file, one after the other, whatever else lies there.
+ * block_reader.h - the blocks of one file, one after the other, whatever else lies there.
  *
  * Files are read into memory, never mapped: a disk that cannot read is an error here, and would be
  * a signal there.  A block with one wrong byte is mended.  What else is no block, or fails its
@@ -13,13 +13,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum walk_found {
-    WALK_END,
-    WALK_BLOCK,  /* whole, its payload checked */
-    WALK_DAMAGE, /* nothing, or a block whose payload fails its check */
+enum block_reader_found {
+    BLOCK_READER_END,
+    BLOCK_READER_BLOCK,  /* whole, its payload checked */
+    BLOCK_READER_DAMAGE, /* nothing, or a block whose payload fails its check */
 };
 
-struct walk {
+struct block_reader {
     /* What was found last. */
     uint64_t     offset, bytes; /* in the file */
     struct block block;         /* with DAMAGE: its len is 0 if its head was not found either */
@@ -50,14 +50,14 @@ struct walk {
  * that is no error.  ERR_UNKNOWN: there is no such file; ERR_IO: it cannot be opened; ERR_FORMAT:
  * it is of a later format.  Gives, if ERR_OK.
  */
-MUST_CHECK err_t walk_open(struct walk *w, struct vfs *v, const char *name,
+MUST_CHECK err_t block_reader_open(struct block_reader *w, struct vfs *v, const char *name,
                            const struct file_head *expected, uint64_t bytes, bool *ret_damaged,
                            struct err_detail *d);
 /* Opens a piece of a file again that begins with a block; head: as it was found.  Gives. */
-MUST_CHECK err_t walk_open_at(struct walk *w, struct vfs *v, const char *name,
+MUST_CHECK err_t block_reader_open_at(struct block_reader *w, struct vfs *v, const char *name,
                               const struct file_head *head, uint64_t from, uint64_t to,
                               struct err_detail *d);
 /* Zeros behind the last block are the END. */
-enum walk_found walk_next(struct walk *w);
+enum block_reader_found block_reader_next(struct block_reader *w);
 /* A zeroed one is fine. */
-void walk_close(struct walk *w);
+void block_reader_close(struct block_reader *w);

@@ -1,12 +1,12 @@
-#include "disk/files.h"
+#include "disk/file_list.h"
 #include "disk/datadir.h"
-#include "disk/walk.h"
+#include "disk/block_reader.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 struct listing {
-    struct files files;
+    struct file_list files;
     size_t       cap;
     bool         is_short; /* of memory */
 };
@@ -15,7 +15,7 @@ static void
 listing_add(void *arg, const char *name, uint64_t bytes)
 {
     struct listing *l = arg;
-    struct files_file file = { .head = { .kind = FILE_LOG }, .bytes = bytes }, *more;
+    struct file_list_file file = { .head = { .kind = FILE_LOG }, .bytes = bytes }, *more;
 
     file.head.number = datadir_number(FILE_LOG, name);
     if (file.head.number == 0) {
@@ -41,7 +41,7 @@ listing_add(void *arg, const char *name, uint64_t bytes)
 static int
 file_compare(const void *a, const void *b)
 {
-    const struct files_file *x = a, *y = b;
+    const struct file_list_file *x = a, *y = b;
 
     if (x->head.kind != y->head.kind) {
         return x->head.kind < y->head.kind ? -1 : 1;
@@ -51,13 +51,13 @@ file_compare(const void *a, const void *b)
 _Static_assert(FILE_LOG < FILE_SNAPSHOT, "segments come first");
 
 err_t
-files_list(struct vfs *v, struct files *ret, struct err_detail *d)
+file_list_read(struct vfs *v, struct file_list *ret, struct err_detail *d)
 {
     struct listing l = { .cap = 0 };
     int error = v->ops->list(v, listing_add, &l);
 
     if (error != 0 || l.is_short) {
-        files_free(&l.files);
+        file_list_free(&l.files);
         return error != 0 ? err_set(d, ERR_IO, "the data directory cannot be listed: %s",
                                     strerror(error))
                           : err_set(d, ERR_NOMEM, "out of memory for file names");
@@ -70,29 +70,29 @@ files_list(struct vfs *v, struct files *ret, struct err_detail *d)
 }
 
 void
-files_free(struct files *f)
+file_list_free(struct file_list *f)
 {
     free(f->list);
-    *f = (struct files){ 0 };
+    *f = (struct file_list){ 0 };
 }
 
 uint64_t
-files_find_node(const struct files *files, struct vfs *v)
+file_list_find_node(const struct file_list *files, struct vfs *v)
 {
     uint64_t node = 0;
 
     for (size_t n = 0; n < files->count; n++) {
-        const struct files_file *f = &files->list[n];
+        const struct file_list_file *f = &files->list[n];
         char name[DATADIR_NAME_MAX];
         bool is_damaged;
-        struct walk w;
+        struct block_reader w;
 
         datadir_name(f->head.kind, f->head.number, false, name);
-        if (walk_open(&w, v, name, &f->head, f->bytes, &is_damaged, NULL)) {
+        if (block_reader_open(&w, v, name, &f->head, f->bytes, &is_damaged, NULL)) {
             continue;
         }
         node = w.head.node;
-        walk_close(&w);
+        block_reader_close(&w);
         if (!is_damaged) {
             break;
         }

@@ -1,11 +1,11 @@
 /*
- * recall.h - what a data directory holds, read back: the newest whole snapshot, and the log from
+ * recovery_scan.h - what a data directory holds, read back: the newest whole snapshot, and the log from
  * its segment on.
  *
  * Records may be merged in any order, by several threads.  Only what is gone must not come back: a
  * key's last record may be a tombstone, may have expired meanwhile, or may have been evicted, while
- * an older one lies further in front.  So the log is read twice.  The first time, recall_open(),
- * checks every block and remembers what is gone; the second time, recall_step(), gives the records
+ * an older one lies further in front.  So the log is read twice.  The first time, recovery_scan_open(),
+ * checks every block and remembers what is gone; the second time, recovery_scan_step(), gives the records
  * that may live.  The last segment in front of the snapshot is read only for what is gone: a record
  * of one thread may lie behind the deletion by another that was later.
  *
@@ -30,9 +30,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct recall;
+struct recovery_scan;
 
-struct recall_config {
+struct recovery_scan_config {
     struct datadir *dir;  /* kept */
     int64_t now;          /* unix seconds: what has expired by then is gone */
     /* Damage is an error, not a line in the log.  What was never synced is no damage: after a crash
@@ -41,19 +41,19 @@ struct recall_config {
     /* Called for each finding, in the thread that makes it; text is a sentence without a full stop
      * that names file and offset. */
     void (*report)(void *arg, const char *text);
-    /* Called by recall_open() about every MiB, with the bytes it has looked at so far, of all
+    /* Called by recovery_scan_open() about every MiB, with the bytes it has looked at so far, of all
      * files; false: it is to end.  May be NULL. */
     bool (*go_on)(void *arg, uint64_t bytes);
-    /* Called by recall_step() with the hashes (base/hash.h) of some keys whose records it may give
+    /* Called by recovery_scan_step() with the hashes (base/hash.h) of some keys whose records it may give
      * next, so that their places can be brought into the cache.  May be NULL. */
     void (*soon)(void *arg, const uint64_t *hashes, unsigned count);
-    /* Called by recall_step() with what snapshot_add_purged() has written, and for each record
+    /* Called by recovery_scan_step() with what snapshot_add_purged() has written, and for each record
      * that was evicted or has expired.  May be NULL. */
     void (*purged)(void *arg, uint64_t hash, uint64_t version);
     void *arg;
 };
 
-struct recall_sum {
+struct recovery_scan_sum {
     uint64_t snapshot;        /* its number; 0: none */
     uint64_t segments;        /* that are read */
     uint64_t bytes;           /* of blocks, in all files */
@@ -75,20 +75,20 @@ struct recall_sum {
  * snapshot of another node, which is better kept than ignored; ERR_FORMAT: one of a later format.
  * ERR_TIMEOUT: by go_on().  ERR_IO, ERR_NOMEM.  Sets config->dir->end.  Gives.
  */
-MUST_CHECK err_t recall_open(const struct recall_config *config, struct recall **ret,
+MUST_CHECK err_t recovery_scan_open(const struct recovery_scan_config *config, struct recovery_scan **ret,
                              struct err_detail *d);
-void recall_free(struct recall *r);
+void recovery_scan_free(struct recovery_scan *r);
 /* Any thread, at any time. */
-void recall_get_sum(struct recall *r, struct recall_sum *ret);
+void recovery_scan_get_sum(struct recovery_scan *r, struct recovery_scan_sum *ret);
 
 /* record: lent for the call. */
-typedef void recall_fn(void *arg, const struct record *record);
+typedef void recovery_scan_fn(void *arg, const struct record *record);
 /*
  * Reads the next piece that no other thread has taken, about a MiB or one longer block, and calls
  * each() for its records that are not known to be gone; for tombstones, too, whose time is not
  * over.  A key may come several times, in any order.  False: there is no more, or *ret says why
  * not: ERR_CORRUPT if something was damaged, with strict.  Any thread.
  */
-bool recall_step(struct recall *r, recall_fn *each, void *arg, err_t *ret, struct err_detail *d);
-/* Bytes that have been taken by recall_step(), of recall_sum.bytes.  Any thread. */
-uint64_t recall_done(const struct recall *r);
+bool recovery_scan_step(struct recovery_scan *r, recovery_scan_fn *each, void *arg, err_t *ret, struct err_detail *d);
+/* Bytes that have been taken by recovery_scan_step(), of recall_sum.bytes.  Any thread. */
+uint64_t recovery_scan_done(const struct recovery_scan *r);

@@ -1,7 +1,7 @@
 #define _DEFAULT_SOURCE /* timegm() */
-#include "disk/aside.h"
+#include "disk/quarantine.h"
 #include "disk/datadir.h"
-#include "disk/files.h"
+#include "disk/file_list.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -15,29 +15,29 @@
 static const struct {
     const char *word, *text;
 } whys[] = {
-    [ASIDE_BEHIND] = { "-behind", "disk writes failed" },
-    [ASIDE_LATER] = { "-later", "a later version wrote it" },
-    [ASIDE_WHYS] = { "", "the reason is unknown" },
+    [QUARANTINE_BEHIND] = { "-behind", "disk writes failed" },
+    [QUARANTINE_LATER] = { "-later", "a later version wrote it" },
+    [QUARANTINE_WHYS] = { "", "the reason is unknown" },
 };
 
 const char *
-aside_text(enum aside_why why)
+quarantine_text(enum quarantine_why why)
 {
-    return whys[why < ASIDE_WHYS ? why : ASIDE_WHYS].text;
+    return whys[why < QUARANTINE_WHYS ? why : QUARANTINE_WHYS].text;
 }
 
 /* -- what is there ----------------------------------------------------------------------------- */
 
-static enum aside_why
+static enum quarantine_why
 why_of(const char *folder)
 {
     const char *word = strrchr(folder, '-');
     unsigned i = 0;
 
-    while (i < ASIDE_WHYS && strcmp(word, whys[i].word) != 0) {
+    while (i < QUARANTINE_WHYS && strcmp(word, whys[i].word) != 0) {
         i++;
     }
-    return (enum aside_why)i;
+    return (enum quarantine_why)i;
 }
 
 static int64_t
@@ -55,7 +55,7 @@ time_of(const char *folder)
 }
 
 struct listing {
-    struct aside_folders found;
+    struct quarantine_folders found;
     bool is_short; /* of memory */
 };
 
@@ -64,8 +64,8 @@ listing_add(void *arg, const char *name, uint64_t bytes)
 {
     const char *slash = strchr(name, '/');
     struct listing *l = arg;
-    struct aside_folders *a = &l->found;
-    struct aside one = { .bytes = 0 };
+    struct quarantine_folders *a = &l->found;
+    struct quarantine one = { .bytes = 0 };
     size_t i = 0;
 
     if (slash == NULL || (size_t)(slash - name) >= sizeof one.name) {
@@ -77,7 +77,7 @@ listing_add(void *arg, const char *name, uint64_t bytes)
     }
     if (i == a->cap) {
         size_t cap = a->cap > 0 ? 2 * a->cap : 8;
-        struct aside *more = realloc(a->list, cap * sizeof *more);
+        struct quarantine *more = realloc(a->list, cap * sizeof *more);
 
         if (more == NULL) {
             l->is_short = true;
@@ -97,17 +97,17 @@ listing_add(void *arg, const char *name, uint64_t bytes)
 static int
 aside_compare(const void *a, const void *b)
 {
-    return strcmp(((const struct aside *)a)->name, ((const struct aside *)b)->name);
+    return strcmp(((const struct quarantine *)a)->name, ((const struct quarantine *)b)->name);
 }
 
 err_t
-aside_list(struct vfs *v, struct aside_folders *ret, struct err_detail *d)
+quarantine_list(struct vfs *v, struct quarantine_folders *ret, struct err_detail *d)
 {
     struct listing l = { .is_short = false };
     int error = v->ops->list(v, listing_add, &l);
 
     if (error != 0 || l.is_short) {
-        aside_free(&l.found);
+        quarantine_free(&l.found);
         return error != 0 ? err_set(d, ERR_IO, "cannot list the data directory %.150s: %s", v->path,
                                     strerror(error))
                           : err_set(d, ERR_NOMEM, "out of memory for directory names");
@@ -120,10 +120,10 @@ aside_list(struct vfs *v, struct aside_folders *ret, struct err_detail *d)
 }
 
 void
-aside_free(struct aside_folders *a)
+quarantine_free(struct quarantine_folders *a)
 {
     free(a->list);
-    *a = (struct aside_folders){ 0 };
+    *a = (struct quarantine_folders){ 0 };
 }
 
 /* -- setting aside ----------------------------------------------------------------------------- */
@@ -131,8 +131,8 @@ aside_free(struct aside_folders *a)
 /* Writes the name that the folder gets when all is in it: later than all others, also after the
  * clock was set back. */
 static void
-folder_name(const struct aside_folders *there, enum aside_why why, int64_t now,
-            char out[ASIDE_NAME_MAX])
+folder_name(const struct quarantine_folders *there, enum quarantine_why why, int64_t now,
+            char out[QUARANTINE_NAME_MAX])
 {
     time_t at = now > 0 ? (time_t)now : 0;
     char when[32] = "";
@@ -144,12 +144,12 @@ folder_name(const struct aside_folders *there, enum aside_why why, int64_t now,
     if (gmtime_r(&at, &tm) != NULL) {
         strftime(when, sizeof when, "%Y%m%dT%H%M%SZ", &tm);
     }
-    snprintf(out, ASIDE_NAME_MAX, VFS_FOLDER "%s%s", when, whys[why].word);
+    snprintf(out, QUARANTINE_NAME_MAX, VFS_FOLDER "%s%s", when, whys[why].word);
 }
 
 struct mover {
     struct vfs *vfs;
-    char folder[ASIDE_NAME_MAX]; /* until all is in it */
+    char folder[QUARANTINE_NAME_MAX]; /* until all is in it */
     bool all;    /* files of any name go */
     bool moved;  /* there is such a folder */
     int  error;  /* the first */
@@ -187,9 +187,9 @@ mover_see(void *arg, const char *name, uint64_t bytes)
 static err_t
 mover_run(struct mover *m, bool *ret_removed, struct err_detail *d)
 {
-    struct files files = { 0 };
+    struct file_list files = { 0 };
     char name[DATADIR_NAME_MAX];
-    err_t e = files_list(m->vfs, &files, d);
+    err_t e = file_list_read(m->vfs, &files, d);
 
     for (size_t i = 0; i < files.count && e == ERR_OK && m->error == 0; i++) {
         datadir_name(files.list[i].head.kind, files.list[i].head.number, false, name);
@@ -199,7 +199,7 @@ mover_run(struct mover *m, bool *ret_removed, struct err_detail *d)
             *ret_removed = true;
         }
     }
-    files_free(&files);
+    file_list_free(&files);
     if (e == ERR_OK && m->error == 0) {
         int error = m->vfs->ops->list(m->vfs, mover_see, m);
 
@@ -209,12 +209,12 @@ mover_run(struct mover *m, bool *ret_removed, struct err_detail *d)
 }
 
 err_t
-aside_take(struct vfs *v, enum aside_why why, bool with_owner, int64_t now,
-           char folder[ASIDE_NAME_MAX], bool *ret_removed, struct err_detail *d)
+quarantine_take(struct vfs *v, enum quarantine_why why, bool with_owner, int64_t now,
+           char folder[QUARANTINE_NAME_MAX], bool *ret_removed, struct err_detail *d)
 {
-    struct mover m = { .vfs = v, .all = why == ASIDE_LATER };
-    struct aside_folders there = { 0 };
-    err_t e = aside_list(v, &there, d);
+    struct mover m = { .vfs = v, .all = why == QUARANTINE_LATER };
+    struct quarantine_folders there = { 0 };
+    err_t e = quarantine_list(v, &there, d);
 
     *ret_removed = false;
     folder[0] = '\0';
@@ -239,7 +239,7 @@ aside_take(struct vfs *v, enum aside_why why, bool with_owner, int64_t now,
         m.error = m.error != 0 ? m.error : v->ops->rename(v, m.folder, folder);
         m.error = m.error != 0 ? m.error : v->ops->sync_names(v);
     }
-    aside_free(&there);
+    quarantine_free(&there);
     return e == ERR_OK && m.error != 0
                ? err_set(d, ERR_IO, "cannot set aside the files of %.150s: %s", v->path,
                          strerror(m.error))
@@ -269,7 +269,7 @@ removal_see(void *arg, const char *name, uint64_t bytes)
 }
 
 err_t
-aside_remove(struct vfs *v, const char *folder, struct err_detail *d)
+quarantine_remove(struct vfs *v, const char *folder, struct err_detail *d)
 {
     struct removal r = { .vfs = v, .folder = folder };
     int error = v->ops->list(v, removal_see, &r);

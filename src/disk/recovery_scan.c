@@ -1,10 +1,10 @@
 /*
- * recall.c - the first reading: which files count, where their blocks are, and who is gone.
+ * recovery_scan.c - the first reading: which files count, where their blocks are, and who is gone.
  */
-#include "disk/recall_impl.h"
+#include "disk/recovery_scan_impl.h"
 #include "base/hash.h"
-#include "disk/losses.h"
-#include "disk/tail.h"
+#include "disk/damage.h"
+#include "disk/truncation.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -16,7 +16,7 @@
 #define RECORD_BYTES 17u        /* no record is shorter */
 
 void
-recall_report(const struct recall *r, const char *fmt, ...)
+recovery_scan_report(const struct recovery_scan *r, const char *fmt, ...)
 {
     char text[256];
     va_list args;
@@ -31,7 +31,7 @@ recall_report(const struct recall *r, const char *fmt, ...)
 
 /* Something is missing or damaged: said, and with strict the end. */
 PRINTF(4, 5) static err_t
-recall_complain(struct recall *r, uint64_t bytes, struct err_detail *d, const char *fmt, ...)
+recovery_scan_complain(struct recovery_scan *r, uint64_t bytes, struct err_detail *d, const char *fmt, ...)
 {
     struct err_detail text;
     va_list args;
@@ -44,13 +44,13 @@ recall_complain(struct recall *r, uint64_t bytes, struct err_detail *d, const ch
     if (r->config.strict) {
         return err_set(d, ERR_CORRUPT, "%s", text.text);
     }
-    recall_report(r, "%s", text.text);
+    recovery_scan_report(r, "%s", text.text);
     return ERR_OK;
 }
 
 /* The first reading has come so many bytes further; does anybody want it to end? */
 static err_t
-recall_go_on(struct recall *r, uint64_t bytes, struct err_detail *d)
+recovery_scan_go_on(struct recovery_scan *r, uint64_t bytes, struct err_detail *d)
 {
     r->looked += bytes;
     if (r->looked - r->told_at < EXTENT_BYTES || !r->config.go_on) {
@@ -66,7 +66,7 @@ recall_go_on(struct recall *r, uint64_t bytes, struct err_detail *d)
 
 /* Opens a file to be read from its start. */
 static err_t
-file_open(struct recall *r, struct files_file *f, struct walk *w, bool *ret_damaged,
+file_open(struct recovery_scan *r, struct file_list_file *f, struct block_reader *w, bool *ret_damaged,
           struct err_detail *d)
 {
     struct file_head expected = f->head;
@@ -75,13 +75,13 @@ file_open(struct recall *r, struct files_file *f, struct walk *w, bool *ret_dama
 
     expected.node = r->config.dir->node;
     datadir_name(expected.kind, expected.number, false, name);
-    e = walk_open(w, r->config.dir->vfs, name, &expected, f->bytes, ret_damaged, d);
+    e = block_reader_open(w, r->config.dir->vfs, name, &expected, f->bytes, ret_damaged, d);
     if (e) {
         return e == ERR_UNKNOWN ? ERR_IO : e;
     }
     f->head = w->head;
     if (f->head.node != expected.node && f->head.node != 0 && expected.node != 0) {
-        walk_close(w);
+        block_reader_close(w);
         return err_set(d, ERR_CORRUPT, "%s belongs to another node, %016llx", name,
                        (unsigned long long)f->head.node);
     }
@@ -92,7 +92,7 @@ file_open(struct recall *r, struct files_file *f, struct walk *w, bool *ret_dama
 
 /* A block that the second reading will want. */
 static bool
-extent_add(struct recall *r, const struct files_file *f, uint64_t from, uint64_t to)
+extent_add(struct recovery_scan *r, const struct file_list_file *f, uint64_t from, uint64_t to)
 {
     struct extent *last = r->extent_count > 0 ? &r->extents[r->extent_count - 1] : NULL;
     size_t file = (size_t)(f - r->files.list), cap;
@@ -118,7 +118,7 @@ extent_add(struct recall *r, const struct files_file *f, uint64_t from, uint64_t
 /* What a block's head says of the store's flushes.  The last one's word counts for what is to
  * come; a floor that was there once stays. */
 static void
-flushes_hear(struct recall *r, const struct files_file *f, const struct block *b)
+flushes_hear(struct recovery_scan *r, const struct file_list_file *f, const struct block *b)
 {
     uint64_t told = 2 * f->head.number - (f->head.kind == FILE_SNAPSHOT);
 
@@ -131,7 +131,7 @@ flushes_hear(struct recall *r, const struct files_file *f, const struct block *b
 }
 
 static void
-version_see(struct recall *r, uint64_t version)
+version_see(struct recovery_scan *r, uint64_t version)
 {
     if (version <= RECORD_VERSION_MAX && version > r->sum.version) {
         r->sum.version = version;
@@ -140,15 +140,15 @@ version_see(struct recall *r, uint64_t version)
 
 /* Remembers what an entry says of older ones.  False: no memory. */
 static bool
-entry_bury(struct recall *r, const struct entry *e)
+entry_bury(struct recovery_scan *r, const struct entry *e)
 {
     const struct record *record = &e->record;
 
     if (e->is_note) {
-        return graves_add(&r->graves, e->hash, e->version, GRAVES_ALL_TOUCHES);
+        return tombstone_index_add(&r->graves, e->hash, e->version, TOMBSTONE_INDEX_ALL_TOUCHES);
     }
-    if (recall_is_over(r, record)) {
-        return graves_add(&r->graves, hash_bytes(record->key.ptr, record->key.len),
+    if (recovery_scan_is_over(r, record)) {
+        return tombstone_index_add(&r->graves, hash_bytes(record->key.ptr, record->key.len),
                           record->version, record->touches);
     }
     return true;
@@ -157,18 +157,18 @@ entry_bury(struct recall *r, const struct entry *e)
 /* The same of what may be an entry of a damaged block: it is lost, unless it lies elsewhere as
  * well, but what it replaced must not come back. */
 static bool
-entry_salvage(struct recall *r, const struct entry *e)
+entry_salvage(struct recovery_scan *r, const struct entry *e)
 {
     const struct record *record = &e->record;
     uint64_t hash;
 
-    if (e->is_note || recall_is_over(r, record)) {
+    if (e->is_note || recovery_scan_is_over(r, record)) {
         return entry_bury(r, e);
     }
     hash = hash_bytes(record->key.ptr, record->key.len);
     return record->touches > 0
-               ? graves_add(&r->graves, hash, record->version, (uint16_t)(record->touches - 1))
-               : graves_add(&r->graves, hash, record->version - 1, GRAVES_ALL_TOUCHES);
+               ? tombstone_index_add(&r->graves, hash, record->version, (uint16_t)(record->touches - 1))
+               : tombstone_index_add(&r->graves, hash, record->version - 1, TOMBSTONE_INDEX_ALL_TOUCHES);
 }
 
 static err_t
@@ -185,7 +185,7 @@ out_of_memory(struct err_detail *d)
  * and would only take memory.
  */
 static bool
-payload_salvage(struct recall *r, struct slice payload)
+payload_salvage(struct recovery_scan *r, struct slice payload)
 {
     struct slice rest;
     struct entry e;
@@ -203,25 +203,25 @@ payload_salvage(struct recall *r, struct slice payload)
 
 /* Reads a place that is damaged once more, for what can still be made out. */
 static err_t
-loss_salvage(struct recall *r, const struct files_file *f, const char *name,
-             const struct loss *loss, struct err_detail *d)
+loss_salvage(struct recovery_scan *r, const struct file_list_file *f, const char *name,
+             const struct damage *loss, struct err_detail *d)
 {
-    struct walk w;
+    struct block_reader w;
     uint64_t from = loss->offset > FILE_HEAD ? loss->offset : FILE_HEAD;
-    err_t ret = walk_open_at(&w, r->config.dir->vfs, name, &f->head, from,
+    err_t ret = block_reader_open_at(&w, r->config.dir->vfs, name, &f->head, from,
                              loss->offset + loss->bytes, d);
 
-    while (!ret && walk_next(&w) == WALK_DAMAGE) {
+    while (!ret && block_reader_next(&w) == BLOCK_READER_DAMAGE) {
         ret = payload_salvage(r, w.payload) ? ERR_OK : out_of_memory(d);
     }
-    walk_close(&w);
+    block_reader_close(&w);
     return ret;
 }
 
 /* Says what is missing in a segment, now that it is known what of it had been synced.  *end: offset
  * of its end; lowered to where what was never synced begins to be missing. */
 static err_t
-losses_judge(struct recall *r, const struct losses *l, const struct files_file *f,
+losses_judge(struct recovery_scan *r, const struct damage_list *l, const struct file_list_file *f,
              const char *name, uint64_t *end, struct err_detail *d)
 {
     uint64_t torn = 0, first = 0;
@@ -229,20 +229,20 @@ losses_judge(struct recall *r, const struct losses *l, const struct files_file *
     err_t e = ERR_OK;
 
     for (size_t i = 0; i < l->count && !e; i++) {
-        const struct loss *loss = &l->list[i];
-        if (losses_is_torn(l, loss)) {
+        const struct damage *loss = &l->list[i];
+        if (damage_is_torn(l, loss)) {
             *end = loss->offset < *end ? loss->offset : *end;
             first = torn == 0 ? loss->offset : first;
             torn += loss->is_mended ? 0 : loss->bytes;
             continue;
         }
-        loss_describe(loss, name, &text);
-        e = recall_complain(r, loss->bytes, d, "%s", text.text);
+        damage_describe(loss, name, &text);
+        e = recovery_scan_complain(r, loss->bytes, d, "%s", text.text);
         e = e || loss->is_mended ? e : loss_salvage(r, f, name, loss, d);
     }
     if (torn > 0 && !e) {
         r->sum.torn_bytes += torn;
-        recall_report(r, "%s, offset %llu: incomplete last write; %llu bytes truncated",
+        recovery_scan_report(r, "%s, offset %llu: incomplete last write; %llu bytes truncated",
                       name, (unsigned long long)first, (unsigned long long)torn);
     }
     return e;
@@ -250,8 +250,8 @@ losses_judge(struct recall *r, const struct losses *l, const struct files_file *
 
 /* Reads a sound block. */
 static err_t
-segment_take(struct recall *r, const struct files_file *f, const struct walk *w, bool only_gone,
-             struct losses *losses, struct err_detail *d)
+segment_take(struct recovery_scan *r, const struct file_list_file *f, const struct block_reader *w, bool only_gone,
+             struct damage_list *losses, struct err_detail *d)
 {
     struct slice payload = w->payload;
     struct entry e;
@@ -261,9 +261,9 @@ segment_take(struct recall *r, const struct files_file *f, const struct walk *w,
             return out_of_memory(d);
         }
         version_see(r, e.is_note ? e.version : e.record.version);
-        r->sum.records += !only_gone && !e.is_note && !recall_is_over(r, &e.record);
+        r->sum.records += !only_gone && !e.is_note && !recovery_scan_is_over(r, &e.record);
     }
-    if ((payload.len > 0 && !losses_add(losses, (struct loss){ w->offset, w->bytes, 0, false })) ||
+    if ((payload.len > 0 && !damage_add(losses, (struct damage){ w->offset, w->bytes, 0, false })) ||
         (!only_gone && !extent_add(r, f, w->offset, w->offset + w->bytes))) {
         return out_of_memory(d);
     }
@@ -275,36 +275,36 @@ segment_take(struct recall *r, const struct files_file *f, const struct walk *w,
  * what was made after it does not.
  */
 static err_t
-missing_judge(struct recall *r, uint64_t from, uint64_t to, bool is_synced, struct err_detail *d)
+missing_judge(struct recovery_scan *r, uint64_t from, uint64_t to, bool is_synced, struct err_detail *d)
 {
     if (is_synced) {
-        return recall_complain(r, 0, d, "segments %llu to %llu of the log are missing",
+        return recovery_scan_complain(r, 0, d, "segments %llu to %llu of the log are missing",
                                (unsigned long long)from, (unsigned long long)to);
     }
-    recall_report(r, "segments %llu to %llu of the log were never synced, and are missing",
+    recovery_scan_report(r, "segments %llu to %llu of the log were never synced, and are missing",
                   (unsigned long long)from, (unsigned long long)to);
     return ERR_OK;
 }
 
 /* Reads a segment's blocks; *end: offset behind the last thing found. */
 static err_t
-segment_read(struct recall *r, const struct files_file *f, struct walk *w, bool only_gone,
-             struct losses *losses, uint64_t *end, struct err_detail *d)
+segment_read(struct recovery_scan *r, const struct file_list_file *f, struct block_reader *w, bool only_gone,
+             struct damage_list *losses, uint64_t *end, struct err_detail *d)
 {
-    enum walk_found found;
+    enum block_reader_found found;
     err_t e = ERR_OK;
 
-    while (!e && (found = walk_next(w)) != WALK_END) {
+    while (!e && (found = block_reader_next(w)) != BLOCK_READER_END) {
         losses->synced = w->block.synced > losses->synced ? w->block.synced : losses->synced;
         *end = (w->offset + w->bytes + BLOCK_ALIGN - 1) / BLOCK_ALIGN * BLOCK_ALIGN;
-        if (found == WALK_BLOCK) {
+        if (found == BLOCK_READER_BLOCK) {
             flushes_hear(r, f, &w->block);
             e = segment_take(r, f, w, only_gone, losses, d);
         }
-        if (!e && (found == WALK_DAMAGE || w->is_mended) && !losses_add(losses, loss_found(w))) {
+        if (!e && (found == BLOCK_READER_DAMAGE || w->is_mended) && !damage_add(losses, damage_found(w))) {
             e = out_of_memory(d);
         }
-        e = e ? e : recall_go_on(r, w->bytes, d);
+        e = e ? e : recovery_scan_go_on(r, w->bytes, d);
     }
     return e;
 }
@@ -312,14 +312,14 @@ segment_read(struct recall *r, const struct files_file *f, struct walk *w, bool 
 /* i: of the file.  last: number of the segment in front.  only_gone: its records that live do not
  * count. */
 static err_t
-recall_segment(struct recall *r, size_t i, uint64_t last, bool only_gone, struct err_detail *d)
+recovery_scan_segment(struct recovery_scan *r, size_t i, uint64_t last, bool only_gone, struct err_detail *d)
 {
-    struct files_file *f = &r->files.list[i];
+    struct file_list_file *f = &r->files.list[i];
     struct datadir *dir = r->config.dir;
-    struct losses losses = { 0 };
+    struct damage_list losses = { 0 };
     char name[DATADIR_NAME_MAX];
     uint64_t end = FILE_HEAD;
-    struct walk w = { 0 };
+    struct block_reader w = { 0 };
     bool is_damaged, was_synced;
     err_t e = file_open(r, f, &w, &is_damaged, d);
 
@@ -327,13 +327,13 @@ recall_segment(struct recall *r, size_t i, uint64_t last, bool only_gone, struct
         return e;
     }
     if (is_damaged && f->bytes > 0 &&
-        !losses_add(&losses, (struct loss){ 0, FILE_HEAD, w.error, false })) {
+        !damage_add(&losses, (struct damage){ 0, FILE_HEAD, w.error, false })) {
         e = out_of_memory(d);
     }
     e = e ? e : segment_read(r, f, &w, only_gone, &losses, &end, d);
-    walk_close(&w);
+    block_reader_close(&w);
     was_synced = losses.synced > 0; /* with its name, or it had no more blocks */
-    if (!e && !tail_look(&losses, end, dir->vfs, &r->files, i)) {
+    if (!e && !truncation_look(&losses, end, dir->vfs, &r->files, i)) {
         e = out_of_memory(d);
     }
     datadir_name(f->head.kind, f->head.number, false, name);
@@ -343,14 +343,14 @@ recall_segment(struct recall *r, size_t i, uint64_t last, bool only_gone, struct
     }
     r->sum.segments++;
     dir->end = f->head.number + 1 == dir->next ? end : 0;
-    losses_free(&losses);
+    damage_free(&losses);
     return e;
 }
 
 static err_t
-recall_log(struct recall *r, struct err_detail *d)
+recovery_scan_log(struct recovery_scan *r, struct err_detail *d)
 {
-    const struct files *files = &r->files;
+    const struct file_list *files = &r->files;
     uint64_t from = r->sum.snapshot, last = from > 0 ? from - 1 : 0;
     size_t i = 0;
     err_t e = ERR_OK;
@@ -363,7 +363,7 @@ recall_log(struct recall *r, struct err_detail *d)
     }
     for (; i < files->segments && !e; i++) {
         uint64_t number = files->list[i].head.number;
-        e = recall_segment(r, i, last, number < from, d);
+        e = recovery_scan_segment(r, i, last, number < from, d);
         last = number > last ? number : last;
     }
     return e;
@@ -373,12 +373,12 @@ recall_log(struct recall *r, struct err_detail *d)
 
 /* Finds a snapshot's blocks; what they hold is checked when it is needed. */
 static err_t
-recall_snapshot(struct recall *r, struct files_file *f, bool *ret_whole, struct err_detail *d)
+recovery_scan_snapshot(struct recovery_scan *r, struct file_list_file *f, bool *ret_whole, struct err_detail *d)
 {
-    struct walk w = { 0 };
+    struct block_reader w = { 0 };
     char name[DATADIR_NAME_MAX];
     struct err_detail text;
-    enum walk_found found;
+    enum block_reader_found found;
     bool is_damaged;
     err_t e = file_open(r, f, &w, &is_damaged, d);
 
@@ -388,16 +388,16 @@ recall_snapshot(struct recall *r, struct files_file *f, bool *ret_whole, struct 
     *ret_whole = false;
     w.heads_only = true;
     datadir_name(f->head.kind, f->head.number, false, name);
-    e = is_damaged ? recall_complain(r, FILE_HEAD, d, "%s, offset 0: damaged header", name)
+    e = is_damaged ? recovery_scan_complain(r, FILE_HEAD, d, "%s, offset 0: damaged header", name)
                    : ERR_OK;
-    while (!e && !*ret_whole && (found = walk_next(&w)) != WALK_END) {
-        struct loss loss = loss_found(&w);
-        if (found == WALK_DAMAGE || w.is_mended) {
-            loss_describe(&loss, name, &text);
-            e = recall_complain(r, loss.bytes, d, "%s", text.text);
+    while (!e && !*ret_whole && (found = block_reader_next(&w)) != BLOCK_READER_END) {
+        struct damage loss = damage_found(&w);
+        if (found == BLOCK_READER_DAMAGE || w.is_mended) {
+            damage_describe(&loss, name, &text);
+            e = recovery_scan_complain(r, loss.bytes, d, "%s", text.text);
         }
-        e = e ? e : recall_go_on(r, w.bytes, d);
-        if (e || found == WALK_DAMAGE) {
+        e = e ? e : recovery_scan_go_on(r, w.bytes, d);
+        if (e || found == BLOCK_READER_DAMAGE) {
             continue;
         }
         flushes_hear(r, f, &w.block);
@@ -410,15 +410,15 @@ recall_snapshot(struct recall *r, struct files_file *f, bool *ret_whole, struct 
         }
     }
     if (!e && !*ret_whole) {
-        e = recall_complain(r, 0, d, "%s is incomplete, it has no index", name);
+        e = recovery_scan_complain(r, 0, d, "%s is incomplete, it has no index", name);
     }
-    walk_close(&w);
+    block_reader_close(&w);
     return e;
 }
 
 /* Are all segments there from one number on to the one in front of another? */
 static bool
-segments_reach(const struct files *files, uint64_t from, uint64_t to)
+segments_reach(const struct file_list *files, uint64_t from, uint64_t to)
 {
     for (size_t i = 0; i < files->segments && from < to; i++) {
         from += files->list[i].head.number == from;
@@ -431,9 +431,9 @@ segments_reach(const struct files *files, uint64_t from, uint64_t to)
  * than nothing: it lacks records, but has none that the log does not know to be gone.
  */
 static err_t
-recall_choose(struct recall *r, struct err_detail *d)
+recovery_scan_choose(struct recovery_scan *r, struct err_detail *d)
 {
-    struct files *files = &r->files;
+    struct file_list *files = &r->files;
     size_t extents;
     uint64_t bytes, newest;
     bool is_whole = false;
@@ -444,7 +444,7 @@ recall_choose(struct recall *r, struct err_detail *d)
     }
     newest = files->list[files->count - 1].head.number;
     r->sum.snapshot = newest;
-    e = recall_snapshot(r, &files->list[files->count - 1], &is_whole, d);
+    e = recovery_scan_snapshot(r, &files->list[files->count - 1], &is_whole, d);
     extents = r->extent_count;
     bytes = r->sum.bytes;
     for (size_t i = files->count - 1; i-- > files->segments && !is_whole && !e;) {
@@ -452,7 +452,7 @@ recall_choose(struct recall *r, struct err_detail *d)
         if (!segments_reach(files, number, newest)) {
             break; /* what has changed since is not known */
         }
-        e = recall_snapshot(r, &files->list[i], &is_whole, d);
+        e = recovery_scan_snapshot(r, &files->list[i], &is_whole, d);
         if (is_whole) { /* instead of the newest */
             r->sum.snapshot = number;
             r->extent_count -= extents;
@@ -472,9 +472,9 @@ recall_choose(struct recall *r, struct err_detail *d)
 
 /* A flush that was to come may be due by now. */
 static void
-flushes_settle(struct recall *r)
+flushes_settle(struct recovery_scan *r)
 {
-    struct recall_sum *sum = &r->sum;
+    struct recovery_scan_sum *sum = &r->sum;
 
     if (sum->flush_at != 0 && sum->flush_at <= r->config.now) {
         sum->flushed = sum->flush_version > sum->flushed ? sum->flush_version : sum->flushed;
@@ -484,9 +484,9 @@ flushes_settle(struct recall *r)
 }
 
 err_t
-recall_open(const struct recall_config *config, struct recall **ret, struct err_detail *d)
+recovery_scan_open(const struct recovery_scan_config *config, struct recovery_scan **ret, struct err_detail *d)
 {
-    struct recall *r = calloc(1, sizeof *r);
+    struct recovery_scan *r = calloc(1, sizeof *r);
     err_t e;
 
     *ret = NULL;
@@ -494,13 +494,13 @@ recall_open(const struct recall_config *config, struct recall **ret, struct err_
         return err_set(d, ERR_NOMEM, "out of memory for reading the data directory");
     }
     r->config = *config;
-    e = files_list(config->dir->vfs, &r->files, d);
-    e = e ? e : recall_choose(r, d);
+    e = file_list_read(config->dir->vfs, &r->files, d);
+    e = e ? e : recovery_scan_choose(r, d);
     r->sum.log_bytes = 0 - r->sum.bytes;
-    e = e ? e : recall_log(r, d);
+    e = e ? e : recovery_scan_log(r, d);
     r->sum.log_bytes += r->sum.bytes;
     if (e) {
-        recall_free(r);
+        recovery_scan_free(r);
         return e;
     }
     flushes_settle(r);
@@ -510,18 +510,18 @@ recall_open(const struct recall_config *config, struct recall **ret, struct err_
 }
 
 void
-recall_free(struct recall *r)
+recovery_scan_free(struct recovery_scan *r)
 {
     if (r) {
-        graves_free(&r->graves);
+        tombstone_index_free(&r->graves);
         free(r->extents);
-        files_free(&r->files);
+        file_list_free(&r->files);
         free(r);
     }
 }
 
 void
-recall_get_sum(struct recall *r, struct recall_sum *ret)
+recovery_scan_get_sum(struct recovery_scan *r, struct recovery_scan_sum *ret)
 {
     uint64_t version = atomic_load_explicit(&r->version, memory_order_relaxed);
 

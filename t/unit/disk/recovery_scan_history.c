@@ -5,7 +5,7 @@
  */
 #include "base/hash.h"
 #include "base/rng.h"
-#include "disk/log.h"
+#include "disk/wal.h"
 #include "disk/snapshot.h"
 #include "proto/record.h"
 #include "recalled.h"
@@ -33,7 +33,7 @@ struct floor {
 
 static struct disk disk;
 static struct datadir dir;
-static struct log *log_;
+static struct wal *log_;
 static uint64_t segment_bytes; /* a segment ends with the block that reaches this */
 static struct rng rng;
 static int64_t now;
@@ -176,8 +176,8 @@ lane_write(unsigned lane)
         }
     }
     is_off = is_off ||
-             (log_segment_bytes(log_) >= segment_bytes && log_begin_segment(log_, NULL)) ||
-             log_append(log_, &iov, 1, &what, NULL);
+             (wal_segment_bytes(log_) >= segment_bytes && wal_rotate(log_, NULL)) ||
+             wal_append(log_, &iov, 1, &what, NULL);
 }
 
 /* All lanes once, in any order; threads go on meanwhile. */
@@ -200,7 +200,7 @@ log_keep(void)
     struct floor told = flush;
 
     lane_write(0); /* so that a block tells it */
-    if (is_off || log_sync(log_, NULL)) {
+    if (is_off || wal_sync(log_, NULL)) {
         is_off = true;
         return;
     }
@@ -219,10 +219,10 @@ log_keep(void)
 static void
 snapshot_start(void)
 {
-    is_off = is_off || log_begin_segment(log_, NULL);
+    is_off = is_off || wal_rotate(log_, NULL);
     lanes_write();
-    is_off = is_off || log_begin_segment(log_, NULL);
-    snapshot_number = log_segment(log_);
+    is_off = is_off || wal_rotate(log_, NULL);
+    snapshot_number = wal_segment(log_);
     snapshot_key = 0;
     is_off = is_off || snapshot_begin(&dir, snapshot_number, &snapshot, NULL);
 }
@@ -334,7 +334,7 @@ run_start(const char *where)
 {
     struct recalled got;
     struct err_detail d;
-    struct log_config config = { .dir = &dir, .ahead = chance(2) ? 4096 : 0 };
+    struct wal_config config = { .dir = &dir, .ahead = chance(2) ? 4096 : 0 };
 
     recalled_read(&got, &disk.vfs, 7, now, true);
     cr_assert(zero(int, (int)got.error), "%s: %s", where, got.detail.text);
@@ -352,8 +352,8 @@ run_start(const char *where)
     event_count = flush_count = 0;
     cr_assert(zero(int, (int)datadir_open(&disk.vfs, 7, "seven", &dir, &d)), "%s", d.text);
     segment_bytes = 1000 + rng_below(&rng, 3000);
-    cr_assert(zero(int, (int)log_open(&config, &log_, &d)), "%s", d.text);
-    cr_assert(zero(int, (int)log_begin_segment(log_, &d)), "%s", d.text);
+    cr_assert(zero(int, (int)wal_open(&config, &log_, &d)), "%s", d.text);
+    cr_assert(zero(int, (int)wal_rotate(log_, &d)), "%s", d.text);
 }
 
 static void
@@ -376,7 +376,7 @@ run(void)
     }
     snapshot_drop(snapshot);
     snapshot = NULL;
-    log_close(log_);
+    wal_close(log_);
     now += (int64_t)rng_below(&rng, 20);
     flush_settle();
     disk_crash(&disk);

@@ -1,4 +1,4 @@
-#include "disk/blocks.h"
+#include "disk/block_writer.h"
 #include "base/hash.h"
 
 #include <assert.h>
@@ -9,7 +9,7 @@ static const char zeros_page[64 << 10];
 /* -- bytes ------------------------------------------------------------------------------------- */
 
 static int
-spans_write(struct blocks *b)
+spans_write(struct block_writer *b)
 {
     uint64_t written;
     int error = vfs_write_all(b->vfs, b->file, b->span, b->spans, b->at, &written);
@@ -21,9 +21,9 @@ spans_write(struct blocks *b)
 
 /* Lent until spans_write(). */
 static int
-spans_add(struct blocks *b, const void *bytes, size_t n)
+spans_add(struct block_writer *b, const void *bytes, size_t n)
 {
-    int error = b->spans == BLOCKS_SPANS ? spans_write(b) : 0;
+    int error = b->spans == BLOCK_WRITER_SPANS ? spans_write(b) : 0;
 
     if (error == 0 && n > 0) {
         b->span[b->spans++] = (struct iovec){ (void *)(uintptr_t)bytes, n };
@@ -32,7 +32,7 @@ spans_add(struct blocks *b, const void *bytes, size_t n)
 }
 
 static int
-spans_add_zeros(struct blocks *b, uint64_t n)
+spans_add_zeros(struct block_writer *b, uint64_t n)
 {
     int error = 0;
 
@@ -48,7 +48,7 @@ spans_add_zeros(struct blocks *b, uint64_t n)
 /* -- blocks ------------------------------------------------------------------------------------ */
 
 int
-blocks_create(struct blocks *b, struct vfs *v, const char *name, enum vfs_mode mode,
+block_writer_create(struct block_writer *b, struct vfs *v, const char *name, enum vfs_mode mode,
               const struct file_head *head)
 {
     char bytes[FILE_HEAD];
@@ -68,7 +68,7 @@ blocks_create(struct blocks *b, struct vfs *v, const char *name, enum vfs_mode m
     error = spans_add(b, bytes, sizeof bytes);
     error = error != 0 ? error : spans_write(b);
     if (error != 0) {
-        blocks_close(b);
+        block_writer_close(b);
         (void)v->ops->remove(v, name);
     }
     return error;
@@ -98,7 +98,7 @@ entries_check(const struct iovec *entries, int count, uint64_t *ret_sums, uint64
 }
 
 int
-blocks_append(struct blocks *b, const struct block *what, const struct iovec *entries, int count,
+block_writer_append(struct block_writer *b, const struct block *what, const struct iovec *entries, int count,
               uint64_t zeros)
 {
     struct block block = *what;
@@ -132,7 +132,7 @@ blocks_append(struct blocks *b, const struct block *what, const struct iovec *en
 }
 
 int
-blocks_sync(struct blocks *b)
+block_writer_sync(struct block_writer *b)
 {
     int error = b->vfs->ops->sync(b->file);
 
@@ -143,7 +143,7 @@ blocks_sync(struct blocks *b)
 }
 
 void
-blocks_close(struct blocks *b)
+block_writer_close(struct block_writer *b)
 {
     if (b->file != NULL) {
         b->vfs->ops->close(b->file);

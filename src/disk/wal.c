@@ -1,31 +1,31 @@
-#include "disk/log.h"
+#include "disk/wal.h"
 #include "base/clock.h"
-#include "disk/blocks.h"
+#include "disk/block_writer.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-struct log {
+struct wal {
     struct datadir *dir;
     uint64_t ahead;
     enum vfs_mode mode;
     uint64_t bytes;       /* of blocks, in all segments */
     int      error;       /* errno: nothing can be appended to this segment, or there is none */
-    int      old_error;   /* of an ended segment's sync, for the next log_sync() to tell */
+    int      old_error;   /* of an ended segment's sync, for the next wal_sync() to tell */
     bool     has_new_name; /* a segment was made since the last sync */
     struct {
         uint64_t number, end, synced; /* offsets; the end of what counts */
     } last;             /* the segment in front of the next one, which tells of it */
-    struct vfs_file *old[LOG_OPEN]; /* ended, not synced; the oldest first */
+    struct vfs_file *old[WAL_OPEN]; /* ended, not synced; the oldest first */
     unsigned old_count;
-    struct blocks now;
+    struct block_writer now;
 };
 
 /* Remembers that the segment is of no use. */
 static err_t
-log_fail(struct log *l, int error, const char *what, struct err_detail *d)
+log_fail(struct wal *l, int error, const char *what, struct err_detail *d)
 {
     l->error = error;
     datadir_note_error(l->dir, error);
@@ -36,7 +36,7 @@ log_fail(struct log *l, int error, const char *what, struct err_detail *d)
 /* -- ended segments ---------------------------------------------------------------------------- */
 
 static int
-old_sync_first(struct log *l)
+old_sync_first(struct wal *l)
 {
     int error = l->dir->vfs->ops->sync(l->old[0]);
 
@@ -49,12 +49,12 @@ old_sync_first(struct log *l)
 /* The segment in hand is ended.  It stays open, because only who had it open since it was written
  * is sure to hear of an error. */
 static void
-old_add(struct log *l)
+old_add(struct wal *l)
 {
     if (l->now.file == NULL) {
         return;
     }
-    if (l->old_count == LOG_OPEN) {
+    if (l->old_count == WAL_OPEN) {
         int error = old_sync_first(l);
 
         l->old_error = l->old_error != 0 ? l->old_error : error;
@@ -64,7 +64,7 @@ old_add(struct log *l)
 }
 
 static void
-old_drop(struct log *l)
+old_drop(struct wal *l)
 {
     while (l->old_count > 0) {
         l->dir->vfs->ops->close(l->old[--l->old_count]);
@@ -75,9 +75,9 @@ old_drop(struct log *l)
 /* -- the log ----------------------------------------------------------------------------------- */
 
 err_t
-log_open(const struct log_config *config, struct log **ret, struct err_detail *d)
+wal_open(const struct wal_config *config, struct wal **ret, struct err_detail *d)
 {
-    struct log *l = calloc(1, sizeof *l);
+    struct wal *l = calloc(1, sizeof *l);
 
     if (l == NULL) {
         return err_set(d, ERR_NOMEM, "%s", err_text(ERR_NOMEM));
@@ -94,24 +94,24 @@ log_open(const struct log_config *config, struct log **ret, struct err_detail *d
 }
 
 void
-log_close(struct log *l)
+wal_close(struct wal *l)
 {
     if (l != NULL) {
         old_drop(l);
-        blocks_close(&l->now);
+        block_writer_close(&l->now);
         free(l);
     }
 }
 
 void
-log_remove_segment(struct log *l)
+wal_remove_segment(struct wal *l)
 {
     char name[DATADIR_NAME_MAX];
 
     if (l->error == 0 || l->now.file == NULL) {
         return;
     }
-    blocks_close(&l->now);
+    block_writer_close(&l->now);
     datadir_name(FILE_LOG, l->now.head.number, false, name);
     if (l->dir->vfs->ops->remove(l->dir->vfs, name) == 0) {
         l->dir->next = l->now.head.number; /* or it would be missed */
@@ -119,7 +119,7 @@ log_remove_segment(struct log *l)
 }
 
 err_t
-log_begin_segment(struct log *l, struct err_detail *d)
+wal_rotate(struct wal *l, struct err_detail *d)
 {
     struct file_head head = {
         .kind = FILE_LOG, .node = l->dir->node, .number = l->dir->next,
@@ -137,13 +137,13 @@ log_begin_segment(struct log *l, struct err_detail *d)
         head.last_synced = l->last.synced;
     }
     if (l->error != 0) { /* what was not synced will be written again */
-        blocks_close(&l->now);
+        block_writer_close(&l->now);
         old_drop(l);
     } else {
         old_add(l);
     }
     datadir_name(FILE_LOG, head.number, false, name);
-    int error = blocks_create(&l->now, l->dir->vfs, name, l->mode, &head);
+    int error = block_writer_create(&l->now, l->dir->vfs, name, l->mode, &head);
     /* A number that came to nothing is used again, or a segment would be missed later; unless
      * something is left under it. */
     l->dir->next += error == 0 || error == EEXIST;
@@ -156,7 +156,7 @@ log_begin_segment(struct log *l, struct err_detail *d)
 }
 
 err_t
-log_append(struct log *l, const struct iovec *entries, int count, const struct block *flushes,
+wal_append(struct wal *l, const struct iovec *entries, int count, const struct block *flushes,
            struct err_detail *d)
 {
     struct block what = {
@@ -170,7 +170,7 @@ log_append(struct log *l, const struct iovec *entries, int count, const struct b
         return log_fail(l, l->error, "write", d);
     }
     uint64_t from = l->now.end;
-    int error = blocks_append(&l->now, &what, entries, count, l->ahead);
+    int error = block_writer_append(&l->now, &what, entries, count, l->ahead);
     if (error != 0) {
         return log_fail(l, error, "write", d);
     }
@@ -179,7 +179,7 @@ log_append(struct log *l, const struct iovec *entries, int count, const struct b
 }
 
 err_t
-log_sync(struct log *l, struct err_detail *d)
+wal_sync(struct wal *l, struct err_detail *d)
 {
     int error = l->error != 0 ? l->error : l->old_error;
 
@@ -187,7 +187,7 @@ log_sync(struct log *l, struct err_detail *d)
         error = old_sync_first(l);
     }
     if (error == 0 && l->now.synced < l->now.end) {
-        error = blocks_sync(&l->now);
+        error = block_writer_sync(&l->now);
     }
     if (error == 0 && l->has_new_name) {
         error = l->dir->vfs->ops->sync_names(l->dir->vfs);
@@ -197,19 +197,19 @@ log_sync(struct log *l, struct err_detail *d)
 }
 
 uint64_t
-log_segment(const struct log *l)
+wal_segment(const struct wal *l)
 {
     return l->now.head.number;
 }
 
 uint64_t
-log_segment_bytes(const struct log *l)
+wal_segment_bytes(const struct wal *l)
 {
     return l->now.end - FILE_HEAD;
 }
 
 uint64_t
-log_bytes(const struct log *l)
+wal_bytes(const struct wal *l)
 {
     return l->bytes;
 }

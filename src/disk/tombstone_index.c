@@ -1,4 +1,4 @@
-#include "disk/graves.h"
+#include "disk/tombstone_index.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -64,7 +64,7 @@ slot_find(struct grave *slots, size_t cap, uint64_t hash)
 
 /* Half as much again, so that little lies idle. */
 static bool
-graves_grow(struct graves *g)
+tombstone_index_grow(struct tombstone_index *g)
 {
     size_t cap = g->cap < CAP_MIN ? CAP_MIN : g->cap + g->cap / 2;
     struct grave *slots = cap <= CAP_MAX ? calloc(cap, sizeof *slots) : NULL;
@@ -91,7 +91,7 @@ graves_grow(struct graves *g)
 }
 
 bool
-graves_add(struct graves *g, uint64_t hash, uint64_t version, uint16_t touches)
+tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version, uint16_t touches)
 {
     struct grave grave, *slot;
 
@@ -99,7 +99,7 @@ graves_add(struct graves *g, uint64_t hash, uint64_t version, uint16_t touches)
         return true;
     }
     version = version < RECORD_VERSION_MAX ? version : RECORD_VERSION_MAX;
-    if (g->count >= g->cap / 8 * 7 && !graves_grow(g)) {
+    if (g->count >= g->cap / 8 * 7 && !tombstone_index_grow(g)) {
         return false;
     }
     grave = grave_make(hash, version, touches);
@@ -114,7 +114,7 @@ graves_add(struct graves *g, uint64_t hash, uint64_t version, uint16_t touches)
 }
 
 bool
-graves_hold(const struct graves *g, uint64_t hash, uint64_t version, uint16_t touches)
+tombstone_index_covers(const struct tombstone_index *g, uint64_t hash, uint64_t version, uint16_t touches)
 {
     assert(version <= RECORD_VERSION_MAX);
     if (version > g->newest) {
@@ -124,7 +124,7 @@ graves_hold(const struct graves *g, uint64_t hash, uint64_t version, uint16_t to
 }
 
 void
-graves_prefetch(const struct graves *g, uint64_t hash)
+tombstone_index_prefetch(const struct tombstone_index *g, uint64_t hash)
 {
     if (g->count > 0) {
         __builtin_prefetch(filter_word(g->filter, g->cap, hash));
@@ -132,7 +132,7 @@ graves_prefetch(const struct graves *g, uint64_t hash)
 }
 
 bool
-graves_may_hold(const struct graves *g, uint64_t hash)
+tombstone_index_may_hold(const struct tombstone_index *g, uint64_t hash)
 {
     uint64_t bits = filter_bits(hash);
 
@@ -144,9 +144,9 @@ graves_may_hold(const struct graves *g, uint64_t hash)
 }
 
 void
-graves_free(struct graves *g)
+tombstone_index_free(struct tombstone_index *g)
 {
     free(g->slots);
     free(g->filter);
-    *g = (struct graves){ 0 };
+    *g = (struct tombstone_index){ 0 };
 }

@@ -1,21 +1,21 @@
-#include "disk/losses.h"
+#include "disk/damage.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-struct loss
-loss_found(const struct walk *w)
+struct damage
+damage_found(const struct block_reader *w)
 {
-    return (struct loss){ .offset = w->offset,
+    return (struct damage){ .offset = w->offset,
                           .bytes = w->is_mended ? 1 : w->bytes,
                           .error = w->error,
                           .is_mended = w->is_mended };
 }
 
 bool
-losses_add(struct losses *l, struct loss loss)
+damage_add(struct damage_list *l, struct damage loss)
 {
-    struct loss *last = l->count > 0 ? &l->list[l->count - 1] : NULL, *more;
+    struct damage *last = l->count > 0 ? &l->list[l->count - 1] : NULL, *more;
     size_t cap;
 
     if (last && last->offset + last->bytes == loss.offset && last->error == loss.error &&
@@ -37,13 +37,13 @@ losses_add(struct losses *l, struct loss loss)
 }
 
 bool
-losses_is_torn(const struct losses *l, const struct loss *loss)
+damage_is_torn(const struct damage_list *l, const struct damage *loss)
 {
     return loss->offset >= l->synced && loss->error == 0;
 }
 
 void
-loss_describe(const struct loss *loss, const char *name, struct err_detail *ret)
+damage_describe(const struct damage *loss, const char *name, struct err_detail *ret)
 {
     if (loss->is_mended) {
         (void)err_set(ret, ERR_CORRUPT,
@@ -57,8 +57,8 @@ loss_describe(const struct loss *loss, const char *name, struct err_detail *ret)
 }
 
 void
-losses_free(struct losses *l)
+damage_free(struct damage_list *l)
 {
     free(l->list);
-    *l = (struct losses){ 0 };
+    *l = (struct damage_list){ 0 };
 }
