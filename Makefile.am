@@ -480,20 +480,20 @@ libdisk_a_SOURCES = \
 noinst_LIBRARIES += libnet.a
 libnet_a_CFLAGS = $(SRC_CFLAGS)
 libnet_a_SOURCES = \
-	src/net/addr.c \
-	src/net/addr.h \
-	src/net/ask.c \
-	src/net/ask.h \
+	src/net/listen_addr.c \
+	src/net/listen_addr.h \
+	src/net/client/text_client.c \
+	src/net/client/text_client.h \
 	src/net/channel.c \
 	src/net/channel.h \
 	src/net/connect.c \
 	src/net/connect.h \
 	src/net/datagram.c \
 	src/net/datagram.h \
-	src/net/dial.c \
-	src/net/dial.h \
-	src/net/kernel_tls.c \
-	src/net/kernel_tls.h \
+	src/net/client/dial.c \
+	src/net/client/dial.h \
+	src/net/tls/ktls.c \
+	src/net/tls/ktls.h \
 	src/net/listener.c \
 	src/net/listener.h \
 	src/net/loop.c \
@@ -506,12 +506,12 @@ libnet_a_SOURCES = \
 	src/net/socket.h \
 	src/net/stream.c \
 	src/net/stream.h \
-	src/net/tls.c \
-	src/net/tls.h \
-	src/net/tls_context.c \
-	src/net/tls_impl.h \
-	src/net/way.c \
-	src/net/way.h
+	src/net/tls/tls.c \
+	src/net/tls/tls.h \
+	src/net/tls/tls_context.c \
+	src/net/tls/tls_impl.h \
+	src/net/client/connector.c \
+	src/net/client/connector.h
 
 # --- what links what --------------------------------------------------------
 
@@ -1014,16 +1014,16 @@ UNIT_TESTS = \
 	t/unit/disk/recovery_scan_history \
 	t/unit/disk/snapshot \
 	t/unit/disk/vfs \
-	t/unit/net/addr \
+	t/unit/net/listen_addr \
 	t/unit/net/connect \
 	t/unit/net/datagram \
-	t/unit/net/kernel_tls \
+	t/unit/net/tls/ktls \
 	t/unit/net/listener \
 	t/unit/net/napi \
 	t/unit/net/stream \
 	t/unit/net/stream_tls \
-	t/unit/net/tls \
-	t/unit/net/tls_strangers \
+	t/unit/net/tls/tls \
+	t/unit/net/tls/tls_untrusted \
 	t/unit/node/arrivals \
 	t/unit/node/auth \
 	t/unit/node/binary \
@@ -1271,13 +1271,13 @@ t_unit_disk_recovery_scan_damage_LDADD = $(DISK_UNIT)
 t_unit_disk_recovery_scan_history_LDADD = $(DISK_UNIT)
 t_unit_disk_snapshot_LDADD = $(DISK_UNIT)
 t_unit_disk_vfs_LDADD = $(DISK_UNIT)
-t_unit_net_addr_LDADD = $(NET_UNIT)
+t_unit_net_listen_addr_LDADD = $(NET_UNIT)
 t_unit_net_connect_LDADD = $(NET_UNIT)
-t_unit_net_tls_LDADD = libtest.a $(NET_UNIT)
-t_unit_net_tls_strangers_LDADD = libtest.a $(NET_UNIT)
+t_unit_net_tls_tls_LDADD = libtest.a $(NET_UNIT)
+t_unit_net_tls_tls_untrusted_LDADD = libtest.a $(NET_UNIT)
 t_unit_net_datagram_LDADD = $(NET_UNIT)
 t_unit_net_listener_LDADD = $(NET_UNIT)
-t_unit_net_kernel_tls_LDADD = $(NET_UNIT)
+t_unit_net_tls_ktls_LDADD = $(NET_UNIT)
 t_unit_net_napi_LDADD = $(NET_UNIT)
 t_unit_net_stream_LDADD = $(NET_UNIT)
 t_unit_net_stream_tls_LDADD = $(NET_UNIT)

@@ -6,7 +6,7 @@
  */
 #pragma once
 #include "base/slice.h"
-#include "net/tls.h"
+#include "net/tls/tls.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>

@@ -124,7 +124,7 @@ servers_start(struct compare *c)
 /* -- rounds ----------------------------------------------------------------------------------- */
 
 static void
-server_read_memory(struct server *s, const struct way_options *way, double *values)
+server_read_memory(struct server *s, const struct connector_options *way, double *values)
 {
     uint64_t rss, items;
 

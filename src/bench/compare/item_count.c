@@ -1,6 +1,6 @@
 #include "bench/compare/item_count.h"
 #include "base/num.h"
-#include "net/ask.h"
+#include "net/client/text_client.h"
 #include "proto/hello.h"
 
 #define TIMEOUT USEC_PER_SEC
@@ -13,21 +13,21 @@ begins(struct slice line, struct slice with)
 }
 
 bool
-item_count_items(const struct way_options *way, const char *place, uint64_t *ret)
+item_count_items(const struct connector_options *way, const char *place, uint64_t *ret)
 {
-    struct way w = { 0 };
-    struct ask a = { 0 };
+    struct connector w = { 0 };
+    struct text_client a = { 0 };
     struct slice line;
     bool found = false;
 
-    if (!way_open(way, hello_text, &w, NULL) && !ask_open(&a, &w, place, TIMEOUT, NULL) &&
-        !ask_send(&a, SLICE("stats\r\n"), NULL)) {
-        while (!found && !ask_line(&a, &line, NULL) && begins(line, SLICE("STAT "))) {
+    if (!connector_open(way, hello_text, &w, NULL) && !text_client_open(&a, &w, place, TIMEOUT, NULL) &&
+        !text_client_send(&a, SLICE("stats\r\n"), NULL)) {
+        while (!found && !text_client_line(&a, &line, NULL) && begins(line, SLICE("STAT "))) {
             found = begins(line, SLICE(ITEMS)) &&
                     num_parse_u64(slice_from(line, sizeof ITEMS - 1), ret);
         }
     }
-    ask_close(&a);
-    way_close(&w);
+    text_client_close(&a);
+    connector_close(&w);
     return found;
 }

@@ -23,7 +23,7 @@
 
 struct load {
     const struct load_options  *plan;
-    struct way          way;
+    struct connector          way;
     struct load_thread_team    team;
     struct bulkq        *lanes;
     unsigned            opened, started; /* of lanes */
@@ -84,7 +84,7 @@ idle_open(struct load *l, struct err_detail *d)
         return err_set(d, ERR_NOMEM, "out of memory for idle connections");
     }
     while (l->idle_count < l->plan->idle && !e) {
-        e = way_connect(&l->way, l->plan->place, PORT, DIAL_TIMEOUT, &l->idle[l->idle_count], d);
+        e = connector_connect(&l->way, l->plan->place, PORT, DIAL_TIMEOUT, &l->idle[l->idle_count], d);
         l->idle_count += !e;
     }
     return e;
@@ -97,7 +97,7 @@ load_open(struct load *l, struct err_detail *d)
     struct load_thread_team *team = &l->team;
     err_t e = descriptors_allow(l->plan, d);
 
-    e = e ? e : way_open(&l->plan->way, client_proto_hello(l->plan->dialect), &l->way, d);
+    e = e ? e : connector_open(&l->plan->way, client_proto_hello(l->plan->dialect), &l->way, d);
     if (e) {
         return e;
     }
@@ -149,7 +149,7 @@ load_close(struct load *l)
         close(l->team.done_fd);
     }
     incr_check_fini(&l->counters);
-    way_close(&l->way);
+    connector_close(&l->way);
     free(l->idle);
     free(l->lanes);
 }

@@ -86,7 +86,7 @@ err_t
 load_conn_open(struct load_conn_pool *p, struct load_conn *c)
 {
     struct epoll_event ev = { .events = EPOLLIN, .data.ptr = c };
-    err_t e = way_connect(p->way, p->plan->place, PORT, DIAL_TIMEOUT, &c->link, p->detail);
+    err_t e = connector_connect(p->way, p->plan->place, PORT, DIAL_TIMEOUT, &c->link, p->detail);
 
     if (!e && (fcntl(c->link.fd, F_SETFL, O_NONBLOCK) != 0 ||
                epoll_ctl(p->epoll, EPOLL_CTL_ADD, c->link.fd, &ev) != 0)) {

@@ -13,7 +13,7 @@
 #include "bench/load/pipeline.h"
 #include "bench/load/load_options.h"
 #include "bench/load/result.h"
-#include "net/way.h"
+#include "net/client/connector.h"
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -38,7 +38,7 @@ struct load_conn {
 /* What the connections of one thread share. */
 struct load_conn_pool {
     const struct load_options  *plan;
-    const struct way   *way;
+    const struct connector   *way;
     const struct keyspace  *keys;
     struct incr_check    *counters; /* NULL: not verified */
     struct load_result *result;

@@ -70,7 +70,7 @@ static const struct row rows[] = {
     { GROUP_SERVER, "key", "FILE", TYPE_TEXT, AT(way.key), 0, 0, "private key, if not in --cert" },
     { GROUP_SERVER, "user", "NAME", TYPE_TEXT, AT(way.user), 0, 0, "log in on each connection" },
     { GROUP_SERVER, "password-file", "FILE", TYPE_TEXT, AT(way.password_file), 0, 0,
-      "file with the password ($" WAY_PASSWORD ")" },
+      "file with the password ($" CONNECTOR_PASSWORD ")" },
 
     { GROUP_REQUESTS, "depth", "N", TYPE_COUNT, AT(depth), 1, 4096,
       "pipelined requests per connection (1; with --trace 32)" },
@@ -377,7 +377,7 @@ plan_finish(struct load_options *p, uint64_t given, struct err_detail *d)
 {
     err_t e = plan_check_given(given, d);
 
-    e = e ? e : way_check(&p->way, d);
+    e = e ? e : connector_check(&p->way, d);
     if (!e && p->threads > p->connections) {
         e = err_set(d, ERR_INVALID, "--threads %u: more than there are connections", p->threads);
     }

@@ -6,7 +6,7 @@
 #include "base/err.h"
 #include "bench/workload/client_proto.h"
 #include "bench/workload/keyspace.h"
-#include "net/way.h"
+#include "net/client/connector.h"
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -15,7 +15,7 @@ enum load_options_output { LOAD_OPTIONS_OUTPUT_TEXT, LOAD_OPTIONS_OUTPUT_JSON, L
 
 struct load_options {
     const char  *place;       /* HOST:PORT or a path; NULL: not given */
-    struct way_options way;   /* how it is reached */
+    struct connector_options way;   /* how it is reached */
     enum client_proto dialect;
     unsigned     threads;     /* 1..connections */
     unsigned     connections;

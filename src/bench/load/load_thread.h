@@ -22,7 +22,7 @@
 /* What the lanes of a load have in common; nothing changes while they run. */
 struct load_thread_team {
     const struct load_options *plan;
-    const struct way  *way;
+    const struct connector  *way;
     const struct keyspace *keys;
     struct incr_check   *counters;  /* NULL: not verified */
     unsigned           count;     /* of lanes */

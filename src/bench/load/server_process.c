@@ -2,7 +2,7 @@
 #include "bench/load/server_process.h"
 #include "base/buf.h"
 #include "bench/load/cpu_affinity.h"
-#include "net/dial.h"
+#include "net/client/dial.h"
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>

@@ -40,7 +40,7 @@ client_proto_name(enum client_proto d)
     return names[d];
 }
 
-way_hello *
+connector_hello *
 client_proto_hello(enum client_proto d)
 {
     return d == CLIENT_PROTO_BINARY ? hello_binary : d == CLIENT_PROTO_RESP ? hello_resp : hello_text;

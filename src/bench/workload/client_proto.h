@@ -9,7 +9,7 @@
 #pragma once
 #include "base/buf.h"
 #include "base/slice.h"
-#include "net/way.h"
+#include "net/client/connector.h"
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -52,7 +52,7 @@ struct answer {
 bool client_proto_parse_name(const char *name, enum client_proto *ret);
 const char *client_proto_name(enum client_proto d);
 /* How a user logs in. */
-way_hello *client_proto_hello(enum client_proto d);
+connector_hello *client_proto_hello(enum client_proto d);
 /* "get", "set", "delete" or "incr"; false: none of them. */
 bool client_proto_parse_verb(struct slice name, enum subcommand *ret);
 const char *client_proto_verb(enum subcommand v);

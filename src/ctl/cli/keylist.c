@@ -152,19 +152,19 @@ line_is_end(const struct keylist *k, struct slice line)
 
 /* Asks in one way after the other until the server knows it; line is the first of the answer. */
 static err_t
-dump_begin(struct keylist *k, struct ask *l, struct slice *line, struct err_detail *d)
+dump_begin(struct keylist *k, struct text_client *l, struct slice *line, struct err_detail *d)
 {
     for (size_t i = 0; i < sizeof dumps / sizeof *dumps; i++) {
-        err_t e = ask_send(l, slice_of(dumps[i].ask, strlen(dumps[i].ask)), d);
+        err_t e = text_client_send(l, slice_of(dumps[i].ask, strlen(dumps[i].ask)), d);
 
-        e = e ? e : ask_line(l, line, d);
+        e = e ? e : text_client_line(l, line, d);
         if (e) {
             return e;
         }
         if (!slice_is(*line, "ERROR") && !slice_begins(*line, SLICE("BADCLASS")) &&
             !slice_begins(*line, SLICE("CLIENT_ERROR bad command"))) {
             k->dump = &dumps[i];
-            return slice_is(*line, "OK") ? ask_line(l, line, d) : ERR_OK;
+            return slice_is(*line, "OK") ? text_client_line(l, line, d) : ERR_OK;
         }
     }
     return err_set(d, ERR_DENIED,
@@ -173,7 +173,7 @@ dump_begin(struct keylist *k, struct ask *l, struct slice *line, struct err_deta
 }
 
 err_t
-keylist_ask(struct keylist *k, struct ask *l, struct err_detail *d)
+keylist_ask(struct keylist *k, struct text_client *l, struct err_detail *d)
 {
     struct slice line;
     err_t e = keylist_go(k, 0, d);
@@ -192,16 +192,16 @@ keylist_ask(struct keylist *k, struct ask *l, struct err_detail *d)
         return err_set(d, ERR_DENIED, "%s does not list its keys: %.*s", l->place,
                        (int)(line.len < 150 ? line.len : 150), line.ptr);
     }
-    ask_unread(l, line);
+    text_client_unread(l, line);
     return ERR_OK;
 }
 
 err_t
-keylist_take(struct keylist *k, struct ask *l, bool *ret_more, struct err_detail *d)
+keylist_take(struct keylist *k, struct text_client *l, bool *ret_more, struct err_detail *d)
 {
     for (unsigned i = 0; i < TAKE; i++) {
         struct slice line;
-        err_t e = ask_line(l, &line, d);
+        err_t e = text_client_line(l, &line, d);
 
         if (!e && line_is_end(k, line)) {
             *ret_more = false;

@@ -8,7 +8,7 @@
 #pragma once
 #include "base/err.h"
 #include "base/slice.h"
-#include "net/ask.h"
+#include "net/client/text_client.h"
 #include "vocab/limits.h"
 #include <stdbool.h>
 #include <stdint.h>
@@ -49,9 +49,9 @@ void keylist_close(struct keylist *k);
  * Asks a server for its keys; they will replace what is in the list.  ERR_INUSE: it is busy with
  * another list or sweep, ask later; ERR_DENIED: it gives none.
  */
-MUST_CHECK err_t keylist_ask(struct keylist *k, struct ask *l, struct err_detail *d);
+MUST_CHECK err_t keylist_ask(struct keylist *k, struct text_client *l, struct err_detail *d);
 /* Takes some thousand of them.  When there are no more the next key is the first. */
-MUST_CHECK err_t keylist_take(struct keylist *k, struct ask *l, bool *ret_more,
+MUST_CHECK err_t keylist_take(struct keylist *k, struct text_client *l, bool *ret_more,
                               struct err_detail *d);
 
 /* The next key; *ret_some is false behind the last one. */

@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 PRINTF(4, 0) static err_t
-line_send(struct ask *l, struct slice *ret, struct err_detail *d, const char *fmt, va_list args)
+line_send(struct text_client *l, struct slice *ret, struct err_detail *d, const char *fmt, va_list args)
 {
     char line[2048];
     int len = vsnprintf(line, sizeof line - 2, fmt, args);
@@ -18,12 +18,12 @@ line_send(struct ask *l, struct slice *ret, struct err_detail *d, const char *fm
         return err_set(d, ERR_INVALID, "the command is too long");
     }
     memcpy(line + len, "\r\n", 2);
-    e = ask_send(l, slice_of(line, (size_t)len + 2), d);
-    return e ? e : ask_text(l, ret, d);
+    e = text_client_send(l, slice_of(line, (size_t)len + 2), d);
+    return e ? e : text_client_text(l, ret, d);
 }
 
 err_t
-server_request_line(struct ask *l, struct slice *ret, struct err_detail *d, const char *fmt, ...)
+server_request_line(struct text_client *l, struct slice *ret, struct err_detail *d, const char *fmt, ...)
 {
     va_list args;
     err_t e;
@@ -51,7 +51,7 @@ server_request_word(struct slice line, unsigned count)
 }
 
 err_t
-server_request_refuse(const struct ask *l, struct slice line, struct err_detail *d)
+server_request_refuse(const struct text_client *l, struct slice line, struct err_detail *d)
 {
     if (slice_is(line, "ERROR")) {
         return err_set(d, ERR_UNKNOWN, "%s does not support this command", l->place);

@@ -8,12 +8,12 @@
 #include <stdio.h>
 
 /* Sends a line, without its end, and reads the first one of the answer. */
-MUST_CHECK PRINTF(4, 5) err_t server_request_line(struct ask *l, struct slice *ret, struct err_detail *d,
+MUST_CHECK PRINTF(4, 5) err_t server_request_line(struct text_client *l, struct slice *ret, struct err_detail *d,
                                         const char *fmt, ...);
 /* The word of a line that stands behind count blanks; empty if there is none. */
 struct slice server_request_word(struct slice line, unsigned count);
 /* What a server says that it should not, as an error. */
-err_t server_request_refuse(const struct ask *l, struct slice line, struct err_detail *d);
+err_t server_request_refuse(const struct text_client *l, struct slice line, struct err_detail *d);
 /* Sends a line whose answer is OK if it is done, and says so in JSON if that is wanted. */
 MUST_CHECK PRINTF(3, 4) err_t server_request_tell(struct subcommand_call *c, struct err_detail *d,
                                         const char *fmt, ...);

@@ -15,10 +15,10 @@ stat_query_of(const struct buf *b)
 }
 
 err_t
-stat_query_ask(struct ask *l, const char *line, struct buf *ret, struct err_detail *d)
+stat_query_ask(struct text_client *l, const char *line, struct buf *ret, struct err_detail *d)
 {
     struct buf out = { 0 };
-    err_t e = buf_printf(&out, "%s\r\n", line) ? ask_send(l, stat_query_of(&out), d)
+    err_t e = buf_printf(&out, "%s\r\n", line) ? text_client_send(l, stat_query_of(&out), d)
                                                : err_set(d, ERR_NOMEM, "out of memory");
 
     buf_free(&out);
@@ -26,11 +26,11 @@ stat_query_ask(struct ask *l, const char *line, struct buf *ret, struct err_deta
 }
 
 err_t
-stat_query_read(struct ask *l, const char *line, struct buf *ret, struct err_detail *d)
+stat_query_read(struct text_client *l, const char *line, struct buf *ret, struct err_detail *d)
 {
     usec_t until = clock_now() + ANSWER_TIMEOUTS * l->timeout;
     struct slice answer;
-    err_t e = ask_text(l, &answer, d);
+    err_t e = text_client_text(l, &answer, d);
 
     while (!e && answer.len > 5 && memcmp(answer.ptr, "STAT ", 5) == 0) {
         if (ret->len > ANSWER_MAX || clock_now() > until) {
@@ -39,7 +39,7 @@ stat_query_read(struct ask *l, const char *line, struct buf *ret, struct err_det
         if (!buf_add(ret, answer.ptr, answer.len) || !buf_add(ret, "\r\n", 2)) {
             return err_set(d, ERR_NOMEM, "out of memory for the answer");
         }
-        e = ask_text(l, &answer, d);
+        e = text_client_text(l, &answer, d);
     }
     if (e || slice_is(answer, "END") || slice_is(answer, "RESET") || slice_is(answer, "OK")) {
         return e;

@@ -8,16 +8,16 @@
 #include "base/json.h"
 #include "base/slice.h"
 #include "base/stat_rows.h"
-#include "net/ask.h"
+#include "net/client/text_client.h"
 #include <stdbool.h>
 
 /*
  * Adds the rows that a server answers to one line, which has no line end.  ERR_UNKNOWN: the server
  * does not know the command; ERR_DENIED: it complains.
  */
-MUST_CHECK err_t stat_query_ask(struct ask *l, const char *line, struct buf *ret, struct err_detail *d);
+MUST_CHECK err_t stat_query_ask(struct text_client *l, const char *line, struct buf *ret, struct err_detail *d);
 /* Reads the answer to a line that was sent already. */
-MUST_CHECK err_t stat_query_read(struct ask *l, const char *line, struct buf *ret, struct err_detail *d);
+MUST_CHECK err_t stat_query_read(struct text_client *l, const char *line, struct buf *ret, struct err_detail *d);
 struct slice stat_query_of(const struct buf *b);
 
 /* The number in a row, or 0. */

@@ -27,7 +27,7 @@ const struct subcommand_option_row subcommand_options[] = {
     { "key", 0, "FILE", SUBCOMMAND_WAY, AT(way.key), "private key, if not in --cert" },
     { "user", 0, "NAME", SUBCOMMAND_WAY, AT(way.user), "log in as this user" },
     { "password-file", 0, "FILE", SUBCOMMAND_WAY, AT(way.password_file),
-      "file with the password ($" WAY_PASSWORD ")" },
+      "file with the password ($" CONNECTOR_PASSWORD ")" },
     { "json", 0, NULL, SUBCOMMAND_JSON, 0, "print JSON, one value per line" },
     { "ttl", 0, "SECONDS", SUBCOMMAND_TTL, AT(ttl), "set: time to live" },
     { "base64", 0, NULL, SUBCOMMAND_BASE64, 0, "KEY is base64-encoded" },
@@ -132,7 +132,7 @@ options_read(int argc, char **argv, struct subcommand_call *call)
 
 /* Connects if the verb needs it, and runs it. */
 static err_t
-verb_start(const struct subcommand *verb, struct subcommand_call *call, const struct way *way,
+verb_start(const struct subcommand *verb, struct subcommand_call *call, const struct connector *way,
            enum subcommand_exit *ret, struct err_detail *d)
 {
     const char *place = call->server ? call->server : call->session->place;
@@ -143,9 +143,9 @@ verb_start(const struct subcommand *verb, struct subcommand_call *call, const st
     if (e) {
         return e;
     }
-    call->link = (struct ask){ .way = way, .place = place, .timeout = seconds * USEC_PER_SEC };
+    call->link = (struct text_client){ .way = way, .place = place, .timeout = seconds * USEC_PER_SEC };
     if (!verb->is_local) {
-        e = ask_open(&call->link, way, place, call->link.timeout, d);
+        e = text_client_open(&call->link, way, place, call->link.timeout, d);
     }
     return e && (call->given & SUBCOMMAND_WAIT) == 0 ? e : verb->run(call, ret, d);
 }
@@ -155,18 +155,18 @@ static err_t
 verb_run(const struct subcommand *verb, struct subcommand_call *call, enum subcommand_exit *ret,
          struct err_detail *d)
 {
-    struct way way = { 0 };
+    struct connector way = { 0 };
     err_t e = ERR_OK;
 
     if ((call->given & SUBCOMMAND_WAY) != 0) {
         call->way.tls = (call->given & SUBCOMMAND_TLS) != 0;
         call->way.insecure = (call->given & SUBCOMMAND_INSECURE) != 0;
-        e = way_open(&call->way, hello_text, &way, d);
+        e = connector_open(&call->way, hello_text, &way, d);
     }
     e = e ? e : verb_start(verb, call, (call->given & SUBCOMMAND_WAY) != 0 ? &way : call->session->way,
                            ret, d);
-    ask_close(&call->link);
-    way_close(&way);
+    text_client_close(&call->link);
+    connector_close(&way);
     return e;
 }
 

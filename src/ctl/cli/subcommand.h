@@ -5,7 +5,7 @@
 #pragma once
 #include "base/clock.h"
 #include "base/err.h"
-#include "net/ask.h"
+#include "net/client/text_client.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -55,7 +55,7 @@ struct demo;
 struct subcommand_session {
     const char  *place;    /* the server that is asked if none is named */
     const char  *timeout;  /* as it was given, or NULL */
-    const struct way *way; /* how servers are reached if a line does not say it */
+    const struct connector *way; /* how servers are reached if a line does not say it */
     struct demo *demo;     /* its nodes, or NULL */
     bool         in_shell;
     bool         json;     /* also where a line does not say so */
@@ -63,7 +63,7 @@ struct subcommand_session {
 };
 
 struct subcommand_call {
-    struct ask            link;
+    struct text_client            link;
     struct subcommand_session *session;
     int                   argc; /* words behind the verb */
     char                **argv;
@@ -71,7 +71,7 @@ struct subcommand_call {
     /* Values of options; NULL if not given. */
     const char *ttl, *rate, *prefix, *wait, *count, *nodes, *port, *keys, *every;
     const char *server, *timeout;
-    struct way_options way;
+    struct connector_options way;
 };
 
 /* What the words behind a verb are, for completion. */

@@ -31,7 +31,7 @@ dir_ask(struct subcommand_call *c, struct buf *path, struct err_detail *d)
 {
     struct buf rows = { 0 };
     struct slice dir = { 0 };
-    err_t e = c->link.link.fd > 0 ? ERR_OK : ask_reopen(&c->link, d);
+    err_t e = c->link.link.fd > 0 ? ERR_OK : text_client_reopen(&c->link, d);
 
     e = e ? e : stat_query_ask(&c->link, "stats persist", &rows, d);
     if (!e) {
@@ -124,7 +124,7 @@ cmd_aside_list(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
 /* -- bringing back ----------------------------------------------------------------------------- */
 
 struct restoring {
-    struct ask       *to; /* NULL: it is only counted */
+    struct text_client       *to; /* NULL: it is only counted */
     int64_t           now;   /* unix seconds */
     uint64_t          count; /* of records that may be there */
     struct buf        out;
@@ -147,10 +147,10 @@ batch_send(struct restoring *r, struct err_detail *d)
     if (r->sent == 0) {
         return ERR_OK;
     }
-    e = buf_add(&r->out, "mn\r\n", 4) ? ask_send(r->to, stat_query_of(&r->out), d)
+    e = buf_add(&r->out, "mn\r\n", 4) ? text_client_send(r->to, stat_query_of(&r->out), d)
                                       : err_set(d, ERR_NOMEM, "out of memory for requests");
     r->out.len = 0;
-    while (!e && !(e = ask_line(r->to, &line, d)) && !slice_is(line, "MN")) {
+    while (!e && !(e = text_client_line(r->to, &line, d)) && !slice_is(line, "MN")) {
         if (++refused > r->sent) {
             return err_set(d, ERR_CORRUPT, "%s sent more replies than requested", r->to->place);
         }
@@ -269,7 +269,7 @@ cmd_aside_restore(struct subcommand_call *c, enum subcommand_exit *ret, struct e
     struct restoring r = { .to = is_dry ? NULL : &c->link, .now = clock_now() / USEC_PER_SEC };
     struct buf path = { 0 };
     struct vfs *v = NULL;
-    err_t e = is_dry ? ERR_OK : ask_reopen(&c->link, d);
+    err_t e = is_dry ? ERR_OK : text_client_reopen(&c->link, d);
 
     copy_progress_line_begin(&r.line);
     e = e ? e : dir_open(c, c->argv[0], &path, &v, d);

@@ -12,7 +12,7 @@
 #include <stdio.h>
 
 err_t
-cmd_cluster_rows(struct ask *l, struct buf *ret, struct err_detail *d)
+cmd_cluster_rows(struct text_client *l, struct buf *ret, struct err_detail *d)
 {
     err_t e = stat_query_ask(l, "stats cluster", ret, d);
 

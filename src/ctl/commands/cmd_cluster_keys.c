@@ -97,7 +97,7 @@ ring_read(struct slice rows)
 }
 
 static err_t
-ring_ask(struct ask *l, struct ring *ret, struct err_detail *d)
+ring_ask(struct text_client *l, struct ring *ret, struct err_detail *d)
 {
     struct buf rows = { 0 };
     err_t e = stat_query_ask(l, "cluster keys list", &rows, d);
@@ -331,7 +331,7 @@ cmd_cluster_keys_run(struct subcommand_call *c, enum subcommand_exit *ret, struc
                        "expected keys list, new [FILE], install, use ID, remove ID or rotate");
     }
     e = names ? server_request_check(word, "a key ID", d) : ERR_OK;
-    e = e ? e : ask_reopen(&c->link, d);
+    e = e ? e : text_client_reopen(&c->link, d);
     if (e) {
         return e;
     }

@@ -108,16 +108,16 @@ node_start(struct demo *d, struct node *n, struct err_detail *detail)
 static err_t
 node_try(const struct demo *d, const struct node *n, struct err_detail *detail)
 {
-    struct ask l = { 0 };
+    struct text_client l = { 0 };
     struct slice line;
-    err_t e = ask_open(&l, d->session->way, n->client, USEC_PER_SEC, detail);
+    err_t e = text_client_open(&l, d->session->way, n->client, USEC_PER_SEC, detail);
 
     if (!e) {
         e = server_request_line(&l, &line, detail, "version");
         e = e == ERR_IO ? ERR_DENIED : e; /* it hangs up on who does not speak as it wants */
         e = e || slice_is(server_request_word(line, 0), "VERSION") ? e : server_request_refuse(&l, line, detail);
     }
-    ask_close(&l);
+    text_client_close(&l);
     return e;
 }
 
@@ -216,14 +216,14 @@ static void
 node_count(const struct demo *d, const struct node *n, uint64_t *ret_keys, uint64_t *ret_copied)
 {
     struct buf stats = { 0 }, cluster = { 0 };
-    struct ask l = { 0 };
+    struct text_client l = { 0 };
 
-    if (!ask_open(&l, d->session->way, n->client, USEC_PER_SEC, NULL) &&
+    if (!text_client_open(&l, d->session->way, n->client, USEC_PER_SEC, NULL) &&
         !stat_query_ask(&l, "stats", &stats, NULL) && !stat_query_ask(&l, "stats cluster", &cluster, NULL)) {
         *ret_keys = stat_query_number(stat_query_of(&stats), "curr_items");
         *ret_copied = stat_query_number(stat_query_of(&cluster), "copied_records");
     }
-    ask_close(&l);
+    text_client_close(&l);
     buf_free(&stats);
     buf_free(&cluster);
 }
@@ -233,14 +233,14 @@ static uint64_t
 demo_look(struct demo *d, struct text_table *t)
 {
     struct buf ring = { 0 };
-    struct ask l = { 0 };
+    struct text_client l = { 0 };
     uint64_t moved = 0;
 
-    if (ask_open(&l, d->session->way, d->session->place, USEC_PER_SEC, NULL) ||
+    if (text_client_open(&l, d->session->way, d->session->place, USEC_PER_SEC, NULL) ||
         stat_query_ask(&l, "stats ring", &ring, NULL)) {
         ring.len = 0;
     }
-    ask_close(&l);
+    text_client_close(&l);
     for (unsigned i = 0; i < d->nodes; i++) {
         const struct node *n = &d->node[i];
         struct slice rows = stat_query_of(&ring), id = id_find(rows, n->client), share;
@@ -285,11 +285,11 @@ demo_mark(struct demo *d)
 static bool
 demo_is_in_sync(const struct demo *d, unsigned running)
 {
-    struct ask l = { .way = d->session->way, .place = d->session->place,
+    struct text_client l = { .way = d->session->way, .place = d->session->place,
                      .timeout = USEC_PER_SEC };
     bool in_sync = running == 0 || cmd_sync_status_check(&l, running);
 
-    ask_close(&l);
+    text_client_close(&l);
     return in_sync;
 }
 
@@ -362,7 +362,7 @@ cmd_demo_show(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
     err_t e;
 
     if (!c->session->demo) {
-        e = ask_reopen(&c->link, d);
+        e = text_client_reopen(&c->link, d);
         return e ? e : cmd_cluster_nodes(c, ret, d);
     }
     (void)demo_look(c->session->demo, &t);
@@ -436,7 +436,7 @@ cmd_demo_heal(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
 static err_t
 keys_fill(const struct demo *d, uint32_t count, struct err_detail *detail)
 {
-    struct ask l = { 0 };
+    struct text_client l = { 0 };
     struct buf out = { 0 };
     struct slice line;
     bool ok = true;
@@ -446,12 +446,12 @@ keys_fill(const struct demo *d, uint32_t count, struct err_detail *detail)
         ok = buf_printf(&out, "ms demo:%u 100 q\r\n%0100u\r\n", i, i);
     }
     e = ok && buf_printf(&out, "mn\r\n")
-            ? ask_open(&l, d->session->way, d->session->place, START_MAX, detail)
+            ? text_client_open(&l, d->session->way, d->session->place, START_MAX, detail)
             : err_set(detail, ERR_NOMEM, "out of memory");
-    e = e ? e : ask_send(&l, stat_query_of(&out), detail);
-    e = e ? e : ask_line(&l, &line, detail);
+    e = e ? e : text_client_send(&l, stat_query_of(&out), detail);
+    e = e ? e : text_client_line(&l, &line, detail);
     e = e || slice_is(line, "MN") ? e : server_request_refuse(&l, line, detail);
-    ask_close(&l);
+    text_client_close(&l);
     buf_free(&out);
     return e;
 }

@@ -89,7 +89,7 @@ value_take(struct subcommand_call *c, struct slice line, struct slice *ret, stru
         len > VALUE_MAX) {
         return server_request_refuse(&c->link, line, d);
     }
-    e = ask_bytes(&c->link, (size_t)len + 2, ret, d);
+    e = text_client_bytes(&c->link, (size_t)len + 2, ret, d);
     ret->len -= e ? 0 : 2;
     return e;
 }
@@ -197,7 +197,7 @@ set_send(struct subcommand_call *c, int64_t ttl, struct slice value, struct err_
     bool ok = buf_printf(&out, "ms %s %zu T%lld%s\r\n", c->argv[0], value.len,
                          (long long)ttl, key_flag(c)) &&
               buf_add(&out, value.ptr, value.len) && buf_add(&out, "\r\n", 2);
-    err_t e = ok ? ask_send(&c->link, slice_of(out.ptr, out.len), d)
+    err_t e = ok ? text_client_send(&c->link, slice_of(out.ptr, out.len), d)
                  : err_set(d, ERR_NOMEM, "out of memory for the value");
 
     buf_free(&out);
@@ -219,7 +219,7 @@ cmd_keys_set(struct subcommand_call *c, enum subcommand_exit *ret, struct err_de
     }
     e = e ? e : set_send(c, ttl, value, d);
     buf_free(&input);
-    e = e ? e : ask_line(&c->link, &line, d);
+    e = e ? e : text_client_line(&c->link, &line, d);
     return e ? e : key_settle(c, line, ret, d);
 }
 

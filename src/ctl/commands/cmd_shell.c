@@ -104,20 +104,20 @@ match_add_nodes(struct match *m, const struct subcommand_session *s)
 {
     struct buf rows = { 0 };
     struct slice rest, id, client;
-    struct ask l = { 0 };
+    struct text_client l = { 0 };
     char number[12];
 
     for (unsigned i = 1; s->demo && i <= cmd_demo_nodes(s->demo); i++) {
         match_add(m, slice_of(number, (size_t)snprintf(number, sizeof number, "%u", i)));
     }
-    if (!ask_open(&l, s->way, s->place, NODE_PATIENCE, NULL) &&
+    if (!text_client_open(&l, s->way, s->place, NODE_PATIENCE, NULL) &&
         !cmd_cluster_rows(&l, &rows, NULL)) {
         rest = stat_query_of(&rows);
         while (stat_query_member(&rest, &id, &client)) {
             match_add(m, client);
         }
     }
-    ask_close(&l);
+    text_client_close(&l);
     buf_free(&rows);
 }
 

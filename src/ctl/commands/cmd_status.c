@@ -260,7 +260,7 @@ all_ask(struct subcommand_call *c, const char *line, struct all *a, struct err_d
     rest = stat_query_of(&cluster);
     while (!e && stat_query_member(&rest, &id, &client)) {
         struct one *one;
-        struct ask l = { 0 };
+        struct text_client l = { 0 };
 
         if (slice_is(stat_rows_find_of(rest, id, "state"), "dead") &&
             slice_is(stat_rows_find_of(rest, id, "place"), "-")) {
@@ -269,13 +269,13 @@ all_ask(struct subcommand_call *c, const char *line, struct all *a, struct err_d
         one = all_add(a, id, client);
         if (!one) {
             e = err_set(d, ERR_NOMEM, "out of memory for the answers");
-        } else if (ask_open(&l, c->link.way, one->client, c->link.timeout, &one->why) ||
+        } else if (text_client_open(&l, c->link.way, one->client, c->link.timeout, &one->why) ||
                    stat_query_ask(&l, line, &one->rows, &one->why)) {
             one->rows.len = 0;
         } else {
             one->why.text[0] = '\0';
         }
-        ask_close(&l);
+        text_client_close(&l);
     }
     if (!e && cluster.len == 0) {
         struct one *one = all_add(a, SLICE("0"), slice_of(c->link.place, strlen(c->link.place)));

@@ -34,7 +34,7 @@ struct answer {
 };
 
 struct round {
-    struct ask   *link;   /* to the server that the user named */
+    struct text_client   *link;   /* to the server that the user named */
     struct buf    report; /* a STAT row for each node that is not in sync */
     struct answer first;  /* of that server */
     size_t        replaced; /* dead members without a place */
@@ -110,17 +110,17 @@ row_take(struct answer *a, struct slice row)
 }
 
 static err_t
-answer_read(struct ask *l, struct answer *ret, struct err_detail *d)
+answer_read(struct text_client *l, struct answer *ret, struct err_detail *d)
 {
     struct slice line;
-    err_t e = ask_send(l, SLICE("stats cluster\r\n"), d);
+    err_t e = text_client_send(l, SLICE("stats cluster\r\n"), d);
 
-    e = e ? e : ask_text(l, &line, d);
+    e = e ? e : text_client_text(l, &line, d);
     while (!e && line.len > 5 && memcmp(line.ptr, "STAT ", 5) == 0) {
         if (!row_take(ret, slice_from(line, 5))) {
             return err_set(d, ERR_NOMEM, "out of memory for the answer");
         }
-        e = ask_text(l, &line, d);
+        e = text_client_text(l, &line, d);
     }
     if (!e && (!slice_is(line, "END") || ret->in_sync[0] == '\0')) {
         return err_set(d, ERR_DENIED, "%s is not in a cluster", l->place);
@@ -177,7 +177,7 @@ member_ask(struct round *r, const struct member *m, bool *all)
 {
     struct answer own = { .cluster = "" };
     const struct answer *a = &own;
-    struct ask l = { 0 };
+    struct text_client l = { 0 };
     struct err_detail d = { .text = "" };
     char why[sizeof d.text + 20] = "";
     bool ok;
@@ -186,7 +186,7 @@ member_ask(struct round *r, const struct member *m, bool *all)
         a = &r->first;
     } else if (says(m->state, "dead") || says(m->state, "left")) {
         snprintf(why, sizeof why, "is %s", says(m->state, "dead") ? "dead" : "stopped");
-    } else if (ask_open(&l, r->link->way, m->client, r->link->timeout, &d) ||
+    } else if (text_client_open(&l, r->link->way, m->client, r->link->timeout, &d) ||
                answer_read(&l, &own, &d)) {
         snprintf(why, sizeof why, "cannot be queried: %s", d.text);
     }
@@ -196,7 +196,7 @@ member_ask(struct round *r, const struct member *m, bool *all)
     }
     *all = *all && why[0] == '\0';
     ok = why[0] == '\0' || buf_printf(&r->report, "STAT %s %s\r\n", m->client, why);
-    ask_close(&l);
+    text_client_close(&l);
     free(own.member);
     return ok;
 }
@@ -218,7 +218,7 @@ member_report_replaced(struct round *r, const struct member *m)
 static err_t
 round_run(struct round *r, bool *ret_all, struct err_detail *d)
 {
-    err_t e = ask_reopen(r->link, d);
+    err_t e = text_client_reopen(r->link, d);
 
     free(r->first.member);
     r->first = (struct answer){ .cluster = "" };
@@ -238,7 +238,7 @@ round_run(struct round *r, bool *ret_all, struct err_detail *d)
 }
 
 bool
-cmd_sync_status_check(struct ask *l, size_t nodes)
+cmd_sync_status_check(struct text_client *l, size_t nodes)
 {
     struct round r = { .link = l };
     bool all = false;

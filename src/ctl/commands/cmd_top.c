@@ -68,7 +68,7 @@ place_find(struct top *t, struct slice client)
 }
 
 static void
-place_look(struct place *p, struct ask *l)
+place_look(struct place *p, struct text_client *l)
 {
     struct buf stats = { 0 }, latency = { 0 };
     err_t e = stat_query_ask(l, "stats", &stats, NULL);
@@ -87,12 +87,12 @@ place_look(struct place *p, struct ask *l)
 
 /* Asks a node that is not the one that is asked for the others. */
 static void
-place_look_there(struct place *p, const struct way *way, usec_t timeout)
+place_look_there(struct place *p, const struct connector *way, usec_t timeout)
 {
-    struct ask l = { 0 };
+    struct text_client l = { 0 };
     bool is_gone = strcmp(p->state, "dead") == 0 || strcmp(p->state, "left") == 0;
 
-    if (is_gone || ask_open(&l, way, p->client, timeout, NULL)) {
+    if (is_gone || text_client_open(&l, way, p->client, timeout, NULL)) {
         p->before = p->now = (struct stat_sample){ .when = 0 };
         if (!is_gone) {
             snprintf(p->state, sizeof p->state, "silent");
@@ -100,22 +100,22 @@ place_look_there(struct place *p, const struct way *way, usec_t timeout)
     } else {
         place_look(p, &l);
     }
-    ask_close(&l);
+    text_client_close(&l);
 }
 
 /* Asks for the members; if the node that was named goes away, another one. */
 static err_t
 top_ask(struct top *t, struct buf *ret, struct err_detail *d)
 {
-    struct ask *l = &t->call->link;
+    struct text_client *l = &t->call->link;
     usec_t timeout = l->timeout;
     err_t e = cmd_cluster_rows(l, ret, d);
 
     for (size_t i = 0; (e == ERR_IO || e == ERR_TIMEOUT) && i < t->places; i++) {
         ret->len = 0;
-        ask_close(l);
+        text_client_close(l);
         memcpy(t->asked, t->place[i].client, sizeof t->asked);
-        if (!ask_open(l, l->way, t->asked, timeout, NULL)) {
+        if (!text_client_open(l, l->way, t->asked, timeout, NULL)) {
             e = cmd_cluster_rows(l, ret, d);
         }
     }

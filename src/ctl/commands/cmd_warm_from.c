@@ -33,8 +33,8 @@ struct batch {
 };
 
 struct warm {
-    struct ask  from;
-    struct ask *to;
+    struct text_client  from;
+    struct text_client *to;
     struct keylist list;
     struct keylist_key *keys; /* of the batch that is read, BATCH_KEYS of them */
     struct batch read;        /* asked of the source */
@@ -95,7 +95,7 @@ static err_t
 out_send(struct warm *w, struct err_detail *d)
 {
     size_t len = w->out.len;
-    err_t e = ask_send(w->to, slice_of(w->out.ptr, len), d);
+    err_t e = text_client_send(w->to, slice_of(w->out.ptr, len), d);
 
     w->out.len = 0;
     if (!e) {
@@ -137,7 +137,7 @@ item_announce(struct warm *w, const struct keylist_key *key, const struct answer
 }
 
 static void
-item_complain(struct warm *w, const struct ask *l, struct slice line)
+item_complain(struct warm *w, const struct text_client *l, struct slice line)
 {
     if (w->complaint.text[0] == '\0') {
         (void)err_set(&w->complaint, ERR_DENIED, "%s answers: %.*s", l->place,
@@ -154,7 +154,7 @@ batch_settle(struct warm *w, struct err_detail *d)
     struct slice line;
 
     while (b->stored > 0) {
-        err_t e = ask_line(w->to, &line, d);
+        err_t e = text_client_line(w->to, &line, d);
 
         if (e) {
             return e;
@@ -210,7 +210,7 @@ batch_ask(struct warm *w, struct err_detail *d)
         }
         w->read.count++;
     }
-    e = e || ask.len == 0 ? e : ask_send(&w->from, slice_of(ask.ptr, ask.len), d);
+    e = e || ask.len == 0 ? e : text_client_send(&w->from, slice_of(ask.ptr, ask.len), d);
     buf_free(&ask);
     return e;
 }
@@ -259,7 +259,7 @@ static err_t
 answer_read(struct warm *w, struct answer *ret, struct err_detail *d)
 {
     struct slice line, rest, word;
-    err_t e = ask_line(&w->from, &line, d);
+    err_t e = text_client_line(&w->from, &line, d);
     bool ok = true;
 
     *ret = (struct answer){ .kind = ANSWER_COMPLAINT, .ttl = -1 };
@@ -295,11 +295,11 @@ value_pass(struct warm *w, size_t left, bool wanted, struct err_detail *d)
     err_t e = ERR_OK;
 
     while (!e && left > 0) {
-        e = ask_some(&w->from, left < out_chunk(w) ? left : out_chunk(w), &part, d);
+        e = text_client_some(&w->from, left < out_chunk(w) ? left : out_chunk(w), &part, d);
         left -= e ? 0 : part.len;
         e = e || !wanted ? e : out_add(w, part, d);
     }
-    e = e ? e : ask_bytes(&w->from, 2, &part, d);
+    e = e ? e : text_client_bytes(&w->from, 2, &part, d);
     if (!e && !slice_is(part, "\r\n")) {
         e = err_set(d, ERR_CORRUPT, "%s: unterminated value", w->from.place);
     }
@@ -394,13 +394,13 @@ warm_list(struct warm *w, struct err_detail *d)
 
 /* Asks for a sign that a server knows meta commands: one that does not takes values for more. */
 static err_t
-link_greet(struct ask *l, struct err_detail *d)
+link_greet(struct text_client *l, struct err_detail *d)
 {
     struct slice line;
-    err_t e = ask_reopen(l, d);
+    err_t e = text_client_reopen(l, d);
 
-    e = e ? e : ask_send(l, SLICE("mn\r\n"), d);
-    e = e ? e : ask_line(l, &line, d);
+    e = e ? e : text_client_send(l, SLICE("mn\r\n"), d);
+    e = e ? e : text_client_line(l, &line, d);
     return e || slice_is(line, "MN")
                ? e
                : err_set(d, ERR_DENIED, "%s does not support meta commands; reply: %.*s", l->place,
@@ -478,7 +478,7 @@ cmd_warm_from_run(struct subcommand_call *c, enum subcommand_exit *ret, struct e
     w.keys = malloc(BATCH_KEYS * sizeof *w.keys);
     e = w.keys ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for %d keys", BATCH_KEYS);
     e = e ? e : keylist_open(&w.list, slice_of(prefix, strlen(prefix)), d);
-    e = e ? e : ask_open(&w.from, c->link.way, c->argv[0], c->link.timeout, d);
+    e = e ? e : text_client_open(&w.from, c->link.way, c->argv[0], c->link.timeout, d);
     e = e ? e : warm_persist(&w, warm_list, d);
     if (!e) {
         w.tries = 0;
@@ -505,7 +505,7 @@ cmd_warm_from_run(struct subcommand_call *c, enum subcommand_exit *ret, struct e
         fprintf(stderr, "magpiectl: %s\n", w.complaint.text);
     }
     *ret = w.tally.failed > 0 ? SUBCOMMAND_FAILED : SUBCOMMAND_OK;
-    ask_close(&w.from);
+    text_client_close(&w.from);
     keylist_close(&w.list);
     buf_free(&w.out);
     free(w.keys);

@@ -66,7 +66,7 @@ lines_print(const struct subcommand_call *c, struct buf *come, uint32_t *left, s
     }
     buf_shift(come, come->len - rest.len);
     fflush(stdout);
-    return e ? e : come->len > ASK_LINE_MAX ? err_set(d, ERR_CORRUPT, "unterminated line") : e;
+    return e ? e : come->len > TEXT_CLIENT_LINE_MAX ? err_set(d, ERR_CORRUPT, "unterminated line") : e;
 }
 
 /* Sends "watch" with what is to be watched, and reads whether that goes. */
@@ -107,7 +107,7 @@ cmd_watch_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
     screen_begin(&live);
     /* What came with the OK is in the connection's buffer, where poll() does not see it. */
     while (!e && left > 0 && !ferror(stdout)) {
-        if (!ask_has_more(&c->link)) {
+        if (!text_client_has_more(&c->link)) {
             enum screen_event event = screen_wait(&live, c->link.link.fd, USEC_PER_SEC);
 
             if (event == SCREEN_QUIT) {
@@ -117,7 +117,7 @@ cmd_watch_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
                 continue;
             }
         }
-        e = ask_some(&c->link, ASK_LINE_MAX, &part, d);
+        e = text_client_some(&c->link, TEXT_CLIENT_LINE_MAX, &part, d);
         if (!e && !buf_add(&come, part.ptr, part.len)) {
             e = err_set(d, ERR_NOMEM, "out of memory for a line");
         }

@@ -31,7 +31,7 @@ err_t cmd_cluster_forget(struct subcommand_call *c, enum subcommand_exit *ret, s
 /*
  * Adds the rows of "stats cluster"; nothing, if the server is no node of a cluster.
  */
-MUST_CHECK err_t cmd_cluster_rows(struct ask *l, struct buf *ret, struct err_detail *d);
+MUST_CHECK err_t cmd_cluster_rows(struct text_client *l, struct buf *ret, struct err_detail *d);
 
 /* -- cmd_cluster_keys.c ----------------------------------------------------------------------------- */
 
@@ -101,7 +101,7 @@ err_t cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, 
 
 /* Asks once, over a new connection to the same place: true if there are so many nodes, and all of
  * them are in sync. */
-bool cmd_sync_status_check(struct ask *l, size_t nodes);
+bool cmd_sync_status_check(struct text_client *l, size_t nodes);
 
 /* -- cmd_top.c ------------------------------------------------------------------------------------- */
 

@@ -5,7 +5,7 @@
 #include "daemon/client/client_conns.h"
 #include "daemon/os/systemd.h"
 #include "daemon/client/worker_threads.h"
-#include "net/addr.h"
+#include "net/listen_addr.h"
 #include "node/node.h"
 #include "node/watch.h"
 
@@ -86,7 +86,7 @@ acceptor_refuse(struct acceptor *door, const struct listener *l, int fd)
 
     /* A new connection has room for so little; if not, it is closed all the same.  Who is to speak
      * TLS first would not understand it. */
-    if (door->tls[l - door->listener] == ADDR_TLS_OFF) {
+    if (door->tls[l - door->listener] == LISTEN_ADDR_TLS_OFF) {
         (void)send(fd, answer, strlen(answer), MSG_NOSIGNAL | MSG_DONTWAIT);
     }
     (void)close(fd);
@@ -117,10 +117,10 @@ acceptor_deal(struct acceptor *door, unsigned queue, struct client_conn **c)
 static bool
 acceptor_secure(const struct acceptor *door, const struct listener *l, struct channel *channel)
 {
-    enum addr_tls tls = door->tls[l - door->listener];
+    enum listen_addr_tls tls = door->tls[l - door->listener];
     struct tls_context *context;
 
-    if (tls == ADDR_TLS_OFF) {
+    if (tls == LISTEN_ADDR_TLS_OFF) {
         return true;
     }
     context = client_certs_context(door->certs, tls);
@@ -248,15 +248,15 @@ acceptor_close(struct acceptor *door)
 /* Takes the listener at door->count, which is open, into the list; tls is what stands before its
  * address. */
 static err_t
-acceptor_keep(struct acceptor *door, enum session_accepts accepts, enum addr_tls tls, struct err_detail *d)
+acceptor_keep(struct acceptor *door, enum session_accepts accepts, enum listen_addr_tls tls, struct err_detail *d)
 {
     struct listener *l = &door->listener[door->count];
     char text[160];
 
     l->tag = (int)accepts;
-    if (tls == ADDR_TLS_UNSAID &&
+    if (tls == LISTEN_ADDR_TLS_UNSAID &&
         (!door->node->settings->tls.tls || l->local.ss_family == AF_UNIX)) {
-        tls = ADDR_TLS_OFF; /* nobody else hears what is said to a Unix socket; so memcached */
+        tls = LISTEN_ADDR_TLS_OFF; /* nobody else hears what is said to a Unix socket; so memcached */
     }
     door->tls[door->count] = tls;
     door->local[door->count] = addr_of(&l->local, l);
@@ -277,7 +277,7 @@ acceptor_keep(struct acceptor *door, enum session_accepts accepts, enum addr_tls
 }
 
 static enum session_accepts
-accepts_of(const struct settings *s, enum addr_proto proto)
+accepts_of(const struct settings *s, enum listen_addr_proto proto)
 {
     static const enum session_accepts by_setting[] = {
         [SETTINGS_PROTOCOL_AUTO] = SESSION_AUTO,
@@ -286,13 +286,13 @@ accepts_of(const struct settings *s, enum addr_proto proto)
     };
 
     switch (proto) {
-    case ADDR_PROTO_AUTO:
+    case LISTEN_ADDR_PROTO_AUTO:
         return SESSION_AUTO;
-    case ADDR_PROTO_TEXT:
+    case LISTEN_ADDR_PROTO_TEXT:
         return SESSION_TEXT;
-    case ADDR_PROTO_BINARY:
+    case LISTEN_ADDR_PROTO_BINARY:
         return SESSION_BINARY;
-    case ADDR_PROTO_UNSAID:
+    case LISTEN_ADDR_PROTO_UNSAID:
         break;
     }
     return s->auth.sasl ? SESSION_BINARY : by_setting[s->net.protocol];
@@ -301,7 +301,7 @@ accepts_of(const struct settings *s, enum addr_proto proto)
 struct binding {
     struct acceptor         *door;
     enum session_accepts accepts;
-    enum addr_tls        tls;
+    enum listen_addr_tls        tls;
 };
 
 static err_t
@@ -321,10 +321,10 @@ acceptor_bind(void *arg, const struct addrinfo *ai, struct err_detail *d)
 
 /* Listens on all addresses of one entry.  port is used if the entry has none. */
 static err_t
-acceptor_open_spec(struct acceptor *door, const struct addr_spec *spec, int port,
+acceptor_open_spec(struct acceptor *door, const struct listen_addr_spec *spec, int port,
                enum session_accepts accepts, struct err_detail *d)
 {
-    return addr_each(spec, port, acceptor_bind, &(struct binding){ door, accepts, spec->tls }, d);
+    return listen_addr_each(spec, port, acceptor_bind, &(struct binding){ door, accepts, spec->tls }, d);
 }
 
 static err_t
@@ -334,9 +334,9 @@ acceptor_open_tcp(struct acceptor *door, struct err_detail *d)
     const char *rest = s->net.listen;
 
     while (rest != NULL) {
-        struct addr_spec spec;
+        struct listen_addr_spec spec;
         struct err_detail why = { "" };
-        err_t e = addr_parse(rest, &spec, &rest, &why);
+        err_t e = listen_addr_parse(rest, &spec, &rest, &why);
 
         if (!e) {
             e = acceptor_open_spec(door, &spec, s->net.port < 0 ? 0 : (int)s->net.port,
@@ -360,10 +360,10 @@ static bool
 acceptor_has_resp(const char *list, const char *before, const char *host)
 {
     struct err_detail why;
-    struct addr_spec spec;
+    struct listen_addr_spec spec;
 
     while (list != NULL && list != before) {
-        if (addr_parse(list, &spec, &list, &why) || strcmp(spec.host, host) == 0) {
+        if (listen_addr_parse(list, &spec, &list, &why) || strcmp(spec.host, host) == 0) {
             return true;
         }
     }
@@ -379,12 +379,12 @@ acceptor_open_resp(struct acceptor *door, struct err_detail *d)
 
     while (rest != NULL) {
         const char *entry = rest;
-        struct addr_spec spec;
+        struct listen_addr_spec spec;
         struct err_detail why = { "" };
-        err_t e = addr_parse(rest, &spec, &rest, &why);
+        err_t e = listen_addr_parse(rest, &spec, &rest, &why);
 
         if (!e && !acceptor_has_resp(s->net.listen, entry, spec.host)) {
-            spec.port = ADDR_PORT_NONE;
+            spec.port = LISTEN_ADDR_PORT_NONE;
             e = acceptor_open_spec(door, &spec, s->net.resp_port < 0 ? 0 : (int)s->net.resp_port,
                                SESSION_RESP, &why);
         }
@@ -408,7 +408,7 @@ acceptor_open_unix(struct acceptor *door, struct err_detail *d)
         return err_set(d, e, "failed to listen on UNIX socket %.100s: %.140s",
                        s->net.unix_socket, why.text);
     }
-    return acceptor_keep(door, accepts_of(s, ADDR_PROTO_UNSAID), ADDR_TLS_UNSAID, d);
+    return acceptor_keep(door, accepts_of(s, LISTEN_ADDR_PROTO_UNSAID), LISTEN_ADDR_TLS_UNSAID, d);
 }
 
 /* Sockets from outside: the settings' addresses do not count then. */
@@ -422,7 +422,7 @@ acceptor_adopt(struct acceptor *door, int first, int count, struct err_detail *d
         if (e) {
             return err_set(d, e, "cannot use a socket of the service manager: %.180s", why.text);
         }
-        e = acceptor_keep(door, accepts_of(door->node->settings, ADDR_PROTO_UNSAID), ADDR_TLS_UNSAID,
+        e = acceptor_keep(door, accepts_of(door->node->settings, LISTEN_ADDR_PROTO_UNSAID), LISTEN_ADDR_TLS_UNSAID,
                       d);
         if (e) {
             return e;
@@ -440,7 +440,7 @@ acceptor_warn(const struct acceptor *door)
     for (size_t i = 0; i < door->count && door->node->auth != NULL; i++) {
         const struct conn_row alone = { .peer = door->local[i] };
 
-        if (door->tls[i] == ADDR_TLS_OFF && !conn_is_local(&alone)) {
+        if (door->tls[i] == LISTEN_ADDR_TLS_OFF && !conn_is_local(&alone)) {
             conn_addr_print(&door->local[i], text, sizeof text);
             log_line(LOG_LEVEL_WARNING,
                      "warning: listener %s has no TLS; client passwords are sent unencrypted",

@@ -10,7 +10,7 @@
 #pragma once
 #include "base/clock.h"
 #include "base/err.h"
-#include "net/addr.h"
+#include "net/listen_addr.h"
 #include "net/listener.h"
 #include "net/napi.h"
 #include "node/conns.h"
@@ -34,7 +34,7 @@ struct acceptor {
     struct listener  listener[ACCEPTOR_LISTENERS_MAX];
     struct conn_addr local[ACCEPTOR_LISTENERS_MAX];
     struct conn_row *row[ACCEPTOR_LISTENERS_MAX];
-    enum addr_tls    tls[ACCEPTOR_LISTENERS_MAX]; /* ADDR_TLS_OFF: plain */
+    enum listen_addr_tls    tls[ACCEPTOR_LISTENERS_MAX]; /* LISTEN_ADDR_TLS_OFF: plain */
     size_t           count;
     struct ev_timer  retry;       /* after a shortage that is not our own doing */
     struct napi      napi;        /* -N: who has which network queue */

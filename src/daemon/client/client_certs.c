@@ -2,7 +2,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "daemon/os/startup_warnings.h"
-#include "net/kernel_tls.h"
+#include "net/tls/ktls.h"
 #include "node/node.h"
 #include "vocab/settings.h"
 
@@ -17,7 +17,7 @@
  * certificate must not be resumed where everybody is.
  */
 struct contexts {
-    struct tls_context *by[ADDR_TLS_MUTUAL + 1];
+    struct tls_context *by[LISTEN_ADDR_TLS_MUTUAL + 1];
 };
 
 /* Tells a file from another one, and from itself before somebody changed it. */
@@ -77,14 +77,14 @@ contexts_make(const struct client_certs *owner, struct contexts *ret, struct err
     err_t e;
 
     config.verify = verify_of(s);
-    e = tls_context_new(&config, &c.by[ADDR_TLS_UNSAID], d);
+    e = tls_context_new(&config, &c.by[LISTEN_ADDR_TLS_UNSAID], d);
     config.verify = TLS_VERIFY_NONE;
     if (!e) {
-        e = tls_context_new(&config, &c.by[ADDR_TLS_ON], d);
+        e = tls_context_new(&config, &c.by[LISTEN_ADDR_TLS_ON], d);
     }
     config.verify = TLS_VERIFY_REQUIRE;
     if (!e) {
-        e = tls_context_new(&config, &c.by[ADDR_TLS_MUTUAL], d);
+        e = tls_context_new(&config, &c.by[LISTEN_ADDR_TLS_MUTUAL], d);
     }
     if (e) {
         contexts_free(&c);
@@ -122,7 +122,7 @@ certs_read(struct client_certs *c, bool anyway, struct err_detail *d)
     if (anyway || memcmp(look, c->read, sizeof look) != 0) {
         e = contexts_make(c, &fresh, d);
         if (!e) {
-            startup_warnings_of_certificate("tls_cert", tls_context_life(fresh.by[ADDR_TLS_UNSAID]),
+            startup_warnings_of_certificate("tls_cert", tls_context_life(fresh.by[LISTEN_ADDR_TLS_UNSAID]),
                                     &c->node->shared, M_TLS_CERT_BEGIN, M_TLS_CERT_END);
             memcpy(c->read, look, sizeof look);
             (void)pthread_mutex_lock(&c->lock);
@@ -181,7 +181,7 @@ client_certs_open(struct node *n, struct client_certs **ret, struct err_detail *
     c->node = n;
     (void)pthread_mutex_init(&c->reading, NULL);
     (void)pthread_mutex_init(&c->lock, NULL);
-    c->by_kernel = n->settings->tls.tls_kernel && kernel_tls_is_there();
+    c->by_kernel = n->settings->tls.tls_kernel && ktls_is_there();
     if (n->settings->tls.tls_kernel && !c->by_kernel) {
         log_line(LOG_LEVEL_WARNING,
                  "tls_kernel: kernel module \"tls\" not available; encrypting in user space");
@@ -210,7 +210,7 @@ client_certs_close(struct client_certs *c)
 }
 
 struct tls_context *
-client_certs_context(struct client_certs *c, enum addr_tls prefix)
+client_certs_context(struct client_certs *c, enum listen_addr_tls prefix)
 {
     struct tls_context *found;
 

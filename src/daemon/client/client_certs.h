@@ -7,8 +7,8 @@
  */
 #pragma once
 #include "base/err.h"
-#include "net/addr.h"
-#include "net/tls.h"
+#include "net/listen_addr.h"
+#include "net/tls/tls.h"
 
 struct client_certs;
 struct node;
@@ -25,4 +25,4 @@ void client_certs_close(struct client_certs *c);
 void client_certs_reload(struct client_certs *c);
 
 /* What a listener with that prefix shows now, which must not be a plain one.  Gives. */
-struct tls_context *client_certs_context(struct client_certs *c, enum addr_tls prefix);
+struct tls_context *client_certs_context(struct client_certs *c, enum listen_addr_tls prefix);

@@ -1,5 +1,5 @@
 #include "daemon/client/sockaddr_conv.h"
-#include "net/addr.h"
+#include "net/listen_addr.h"
 
 #include <netinet/in.h>
 #include <string.h>
@@ -20,6 +20,6 @@ sockaddr_conv_of(const struct sockaddr_storage *sa)
         a.kind = CONN_TCP6;
         memcpy(a.u.ip, &in6->sin6_addr, 16);
     }
-    a.port = addr_port((const struct sockaddr *)sa);
+    a.port = listen_addr_port((const struct sockaddr *)sa);
     return a;
 }

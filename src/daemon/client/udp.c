@@ -2,7 +2,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "daemon/client/sockaddr_conv.h"
-#include "net/addr.h"
+#include "net/listen_addr.h"
 #include "net/datagram.h"
 #include "node/dues.h"
 #include "node/packets.h"
@@ -215,12 +215,12 @@ udp_open_list(struct udp *u, struct err_detail *d)
     const char *rest = s->net.listen;
 
     while (rest != NULL) {
-        struct addr_spec spec;
+        struct listen_addr_spec spec;
         struct err_detail why = { "" };
-        err_t e = addr_parse(rest, &spec, &rest, &why);
+        err_t e = listen_addr_parse(rest, &spec, &rest, &why);
 
         if (!e) {
-            e = addr_each(&spec, port, udp_open_place, u, &why);
+            e = listen_addr_each(&spec, port, udp_open_place, u, &why);
         }
         if (e && s->net.listen[0] != '\0') {
             return err_set(d, e, "failed to listen on one of interface(s) %.100s: %.140s",

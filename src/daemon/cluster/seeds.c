@@ -5,7 +5,7 @@
 #include "base/rng.h"
 #include "daemon/peer/node_addr.h"
 #include "daemon/os/thread.h"
-#include "net/addr.h"
+#include "net/listen_addr.h"
 #include "vocab/settings.h"
 
 #include <arpa/nameser.h>
@@ -76,10 +76,10 @@ gather_addr(struct gathering *g, const struct cluster_addr *a)
 
 /* Every address of a host. */
 static err_t
-gather_spec(struct gathering *g, const struct addr_spec *spec, struct err_detail *d)
+gather_spec(struct gathering *g, const struct listen_addr_spec *spec, struct err_detail *d)
 {
     struct addrinfo *found = NULL;
-    err_t e = addr_resolve(spec, g->port, AF_UNSPEC, &found, d);
+    err_t e = listen_addr_resolve(spec, g->port, AF_UNSPEC, &found, d);
 
     if (e) {
         return e;
@@ -98,9 +98,9 @@ gather_spec(struct gathering *g, const struct addr_spec *spec, struct err_detail
 static err_t
 gather_host(struct gathering *g, const char *entry, struct err_detail *d)
 {
-    struct addr_spec spec;
+    struct listen_addr_spec spec;
     const char *rest;
-    err_t e = addr_parse(entry, &spec, &rest, d);
+    err_t e = listen_addr_parse(entry, &spec, &rest, d);
 
     if (!e && (rest != NULL || spec.host[0] == '\0' || spec.port == 0)) {
         e = err_set(d, ERR_INVALID, "\"%.100s\" is not a single address", entry);
@@ -122,7 +122,7 @@ gather_targets(struct gathering *g, const char *name, const unsigned char *answe
     }
     count = ns_msg_count(msg, ns_s_an);
     for (int i = 0; i < count && i < SEEDS_SRV_MAX; i++) {
-        struct addr_spec spec = { .port = 0 };
+        struct listen_addr_spec spec = { .port = 0 };
         ns_rr rr;
 
         /* priority, weight, port, target */
@@ -255,12 +255,12 @@ list_check(const char *list, bool *ret_repeats, struct err_detail *d)
     while ((part = strsep(&rest, ",;")) != NULL) {
         const char *entry = entry_trim(part, false), *behind;
         struct err_detail why = { "" };
-        struct addr_spec spec;
+        struct listen_addr_spec spec;
 
         if (strncmp(entry, "file:", 5) == 0 || strncmp(entry, "srv:", 4) == 0) {
             *ret_repeats = true;
         } else if (*entry != '\0') {
-            if (addr_parse(entry, &spec, &behind, &why)) {
+            if (listen_addr_parse(entry, &spec, &behind, &why)) {
                 return err_set(d, ERR_INVALID, "join: \"%.100s\": %.120s", entry, why.text);
             }
             if (behind != NULL || spec.host[0] == '\0' || spec.port == 0) {

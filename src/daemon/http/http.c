@@ -41,7 +41,7 @@ struct http {
     struct http_listener port;
     struct guesses guesses; /* of the token */
     struct MHD_Daemon *server;
-    char client[ADDR_HOST_MAX + 16];
+    char client[LISTEN_ADDR_HOST_MAX + 16];
 };
 
 /* One request while it is being read. */
@@ -494,7 +494,7 @@ http_start(struct http *h, struct worker_threads *workers, struct err_detail *d)
     }
     http_listener_start(&h->port, h->config.loop, h->server);
     log_line(LOG_LEVEL_INFO, "http: listening on port %u%s", http_listener_number(&h->port, 0),
-             h->port.tls != ADDR_TLS_OFF ? " with TLS" : "");
+             h->port.tls != LISTEN_ADDR_TLS_OFF ? " with TLS" : "");
     return ERR_OK;
 }
 

@@ -19,12 +19,12 @@ void
 http_backend_fini(struct http_backend *door)
 {
     while (door->count > 0) {
-        ask_close(&door->idle[--door->count]);
+        text_client_close(&door->idle[--door->count]);
     }
 }
 
 err_t
-http_backend_open(struct http_backend *door, const char *place, struct ask *ret, struct err_detail *d)
+http_backend_open(struct http_backend *door, const char *place, struct text_client *ret, struct err_detail *d)
 {
     struct channel link = channel_of(-1);
     err_t e;
@@ -32,20 +32,20 @@ http_backend_open(struct http_backend *door, const char *place, struct ask *ret,
     if (place != NULL) {
         e = peer_text_open(door->errand, place, THERE_TIMEOUT, &link, d);
         if (!e) {
-            ask_adopt(ret, &link, place, THERE_TIMEOUT);
+            text_client_adopt(ret, &link, place, THERE_TIMEOUT);
         }
         return e;
     }
     e = internal_client_connect(door->inlet, NULL, &link.fd, d);
     if (!e) {
-        ask_adopt(ret, &link, "this node", HERE_TIMEOUT);
+        text_client_adopt(ret, &link, "this node", HERE_TIMEOUT);
     }
     return e;
 }
 
 /* A connection to this node that somebody has used before; false: there is none. */
 static bool
-door_take(struct http_backend *door, struct ask *ret)
+door_take(struct http_backend *door, struct text_client *ret)
 {
     bool found;
 
@@ -60,7 +60,7 @@ door_take(struct http_backend *door, struct ask *ret)
 
 /* Keeps a connection on which nothing is left to be read, or closes it. */
 static void
-door_give(struct http_backend *door, struct ask *a)
+door_give(struct http_backend *door, struct text_client *a)
 {
     /* One large value is no reason to hold so much memory for ever. */
     if (a->in.cap > 16 * GATHER_MAX) {
@@ -74,12 +74,12 @@ door_give(struct http_backend *door, struct ask *a)
         a->in = (struct buf){ 0 };
     }
     pthread_mutex_unlock(&door->lock);
-    ask_close(a);
+    text_client_close(a);
 }
 
 /* Sends all parts in as few pieces as there need be. */
 static err_t
-door_send(struct ask *a, const struct slice *part, size_t parts, struct err_detail *d)
+door_send(struct text_client *a, const struct slice *part, size_t parts, struct err_detail *d)
 {
     struct buf line = { 0 };
     err_t e = ERR_OK;
@@ -89,14 +89,14 @@ door_send(struct ask *a, const struct slice *part, size_t parts, struct err_deta
             e = buf_add(&line, part[i].ptr, part[i].len) ? ERR_OK : ERR_NOMEM;
             continue;
         }
-        e = ask_send(a, slice_of(line.ptr, line.len), d);
+        e = text_client_send(a, slice_of(line.ptr, line.len), d);
         line.len = 0;
         if (!e) {
-            e = ask_send(a, part[i], d);
+            e = text_client_send(a, part[i], d);
         }
     }
     if (!e) {
-        e = ask_send(a, slice_of(line.ptr, line.len), d);
+        e = text_client_send(a, slice_of(line.ptr, line.len), d);
     }
     buf_free(&line);
     return e;
@@ -125,7 +125,7 @@ door_add(struct buf *ret, struct slice bytes, struct err_detail *d)
 }
 
 static err_t
-door_receive(struct ask *a, struct buf *ret, struct err_detail *d)
+door_receive(struct text_client *a, struct buf *ret, struct err_detail *d)
 {
     struct slice line;
     uint64_t left;
@@ -133,7 +133,7 @@ door_receive(struct ask *a, struct buf *ret, struct err_detail *d)
     err_t e;
 
     do {
-        e = ask_line(a, &line, d);
+        e = text_client_line(a, &line, d);
         if (e) {
             return e;
         }
@@ -145,7 +145,7 @@ door_receive(struct ask *a, struct buf *ret, struct err_detail *d)
         }
     } while (is_row && !e);
     while (left > 0 && !e) {
-        e = ask_some(a, left, &line, d);
+        e = text_client_some(a, left, &line, d);
         if (!e) {
             left -= line.len;
             e = door_add(ret, line, d);
@@ -159,7 +159,7 @@ http_backend_ask(void *arg, const char *place, const struct slice *part, size_t 
               struct err_detail *d)
 {
     struct http_backend *door = arg;
-    struct ask a = { 0 };
+    struct text_client a = { 0 };
     err_t e = ERR_OK;
 
     if (place != NULL || !door_take(door, &a)) {
@@ -174,7 +174,7 @@ http_backend_ask(void *arg, const char *place, const struct slice *part, size_t 
     if (!e && place == NULL) {
         door_give(door, &a);
     } else {
-        ask_close(&a);
+        text_client_close(&a);
     }
     return e;
 }

@@ -7,7 +7,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/slice.h"
-#include "net/ask.h"
+#include "net/client/text_client.h"
 #include <pthread.h>
 #include <stddef.h>
 
@@ -21,7 +21,7 @@ struct http_backend {
     const struct peer_text *errand; /* kept */
     pthread_mutex_t lock; /* of what follows; never held while anything waits */
     unsigned count;
-    struct ask idle[HTTP_BACKEND_IDLE];
+    struct text_client idle[HTTP_BACKEND_IDLE];
 };
 
 void http_backend_init(struct http_backend *door, struct internal_client *inlet, const struct peer_text *errand);
@@ -29,7 +29,7 @@ void http_backend_fini(struct http_backend *door);
 
 /* Connects to the cluster port at place, or to this node if it is NULL.  The caller closes *ret;
  * place is kept. */
-MUST_CHECK err_t http_backend_open(struct http_backend *door, const char *place, struct ask *ret,
+MUST_CHECK err_t http_backend_open(struct http_backend *door, const char *place, struct text_client *ret,
                                 struct err_detail *d);
 /* See struct admin_door; arg is the struct http_backend. */
 err_t http_backend_ask(void *arg, const char *place, const struct slice *part, size_t parts,

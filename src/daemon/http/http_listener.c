@@ -11,9 +11,9 @@
 
 #define RETRY_SECONDS 1.
 
-_Static_assert((int)SETTINGS_TLS_OFF == (int)ADDR_TLS_OFF &&
-                   (int)SETTINGS_TLS_ON == (int)ADDR_TLS_ON &&
-                   (int)SETTINGS_TLS_MUTUAL == (int)ADDR_TLS_MUTUAL,
+_Static_assert((int)SETTINGS_TLS_OFF == (int)LISTEN_ADDR_TLS_OFF &&
+                   (int)SETTINGS_TLS_ON == (int)LISTEN_ADDR_TLS_ON &&
+                   (int)SETTINGS_TLS_MUTUAL == (int)LISTEN_ADDR_TLS_MUTUAL,
                "one prefix, two tables");
 
 /* -- connections ------------------------------------------------------------------------------- */
@@ -61,7 +61,7 @@ port_on_accepted(void *arg, struct listener *l, int fd, const struct sockaddr_st
 {
     struct http_listener *p = arg;
     struct sockaddr_storage from = *peer;
-    struct tls_context *context = p->tls != ADDR_TLS_OFF ? client_certs_context(p->certs, p->tls) : NULL;
+    struct tls_context *context = p->tls != LISTEN_ADDR_TLS_OFF ? client_certs_context(p->certs, p->tls) : NULL;
     int64_t sent_away = atomic_load_explicit(&p->crowd.sent_away, memory_order_relaxed);
     socklen_t len =
         peer->ss_family == AF_INET6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in);
@@ -138,15 +138,15 @@ err_t
 http_listener_open(struct http_listener *p, struct node *n, struct client_certs *certs,
                const struct settings_http *place, struct err_detail *d)
 {
-    struct addr_spec spec = { .port = (int)place->port };
+    struct listen_addr_spec spec = { .port = (int)place->port };
     struct addrinfo *found = NULL;
     err_t e;
 
-    *p = (struct http_listener){ .node = n, .certs = certs, .tls = (enum addr_tls)place->tls };
+    *p = (struct http_listener){ .node = n, .certs = certs, .tls = (enum listen_addr_tls)place->tls };
     http_conns_init(&p->crowd);
     http_tls_proxy_init(&p->relays);
     snprintf(spec.host, sizeof spec.host, "%s", place->host);
-    e = addr_resolve(&spec, spec.port, AF_UNSPEC, &found, d);
+    e = listen_addr_resolve(&spec, spec.port, AF_UNSPEC, &found, d);
     snprintf(p->host, sizeof p->host, "%s", e ? "" : spec.host);
     p->is_loopback = true;
     for (struct addrinfo *ai = found; ai != NULL && !e && p->count < HTTP_LISTENERS_MAX;
@@ -173,7 +173,7 @@ http_listener_open(struct http_listener *p, struct node *n, struct client_certs 
 unsigned
 http_listener_number(const struct http_listener *p, unsigned which)
 {
-    return which < p->count ? addr_port((const struct sockaddr *)&p->listener[which].local) : 0;
+    return which < p->count ? listen_addr_port((const struct sockaddr *)&p->listener[which].local) : 0;
 }
 
 void

@@ -8,7 +8,7 @@
 #include "base/err.h"
 #include "daemon/http/http_conns.h"
 #include "daemon/http/http_tls_proxy.h"
-#include "net/addr.h"
+#include "net/listen_addr.h"
 #include "net/listener.h"
 #include "vocab/settings.h"
 #include <microhttpd.h>
@@ -24,8 +24,8 @@ struct http_listener {
     struct client_certs      *certs;  /* kept; NULL: there is no TLS */
     struct loop       *loop;   /* kept */
     struct MHD_Daemon *server; /* kept; from http_listener_start() on */
-    enum addr_tls      tls;    /* ADDR_TLS_OFF: plain */
-    char               host[ADDR_HOST_MAX + 1];
+    enum listen_addr_tls      tls;    /* LISTEN_ADDR_TLS_OFF: plain */
+    char               host[LISTEN_ADDR_HOST_MAX + 1];
     bool               is_loopback; /* nobody from elsewhere gets here */
     unsigned           count;
     struct listener    listener[HTTP_LISTENERS_MAX];

@@ -16,7 +16,7 @@ enum { POLL_STOP, POLL_CLIENT, POLL_NODES };
 
 /* A node, or one that is gone: its place may be taken by the next. */
 struct watched {
-    struct ask ask;
+    struct text_client ask;
     struct buf rest;              /* a line whose end is not there yet */
     char place[CLUSTER_NAME_MAX]; /* empty: this one */
     unsigned failures;            /* attempts in a row to reach it */
@@ -64,7 +64,7 @@ read_node(struct http_stream *s, struct watched *w)
     struct err_detail ignored;
     struct slice bytes;
 
-    return ask_some(&w->ask, OUT_MAX, &bytes, &ignored) == ERR_OK &&
+    return text_client_some(&w->ask, OUT_MAX, &bytes, &ignored) == ERR_OK &&
            buf_add(&w->rest, bytes.ptr, bytes.len) && take_lines(s, w);
 }
 
@@ -73,7 +73,7 @@ read_node(struct http_stream *s, struct watched *w)
 static void
 watch_end(struct watched *w)
 {
-    ask_close(&w->ask);
+    text_client_close(&w->ask);
     buf_free(&w->rest);
 }
 
@@ -88,17 +88,17 @@ watch_begin(struct http_stream *s, struct watched *w, const char *place, struct 
     snprintf(w->place, sizeof w->place, "%s", place);
     e = http_backend_open(s->door, place[0] == '\0' ? NULL : w->place, &w->ask, d);
     if (!e) {
-        e = ask_send(&w->ask, slice_of(command, strlen(command)), d);
+        e = text_client_send(&w->ask, slice_of(command, strlen(command)), d);
     }
     if (!e) {
-        e = ask_line(&w->ask, &line, d);
+        e = text_client_line(&w->ask, &line, d);
     }
     if (!e && !slice_is(line, "OK")) {
         e = err_set(d, ERR_DENIED, "the node says: %.*s", (int)(line.len < 100 ? line.len : 100),
                     line.ptr);
     }
     /* What came with that line would make no socket readable any more. */
-    if (!e && ask_has_more(&w->ask) && !read_node(s, w)) {
+    if (!e && text_client_has_more(&w->ask) && !read_node(s, w)) {
         e = err_set(d, ERR_IO, "the watcher ended at once");
     }
     if (e) {
@@ -228,7 +228,7 @@ http_stream_close(struct http_stream *s)
 static bool
 has_more(const struct watched *w)
 {
-    return w->ask.link.fd >= 0 && ask_has_more(&w->ask);
+    return w->ask.link.fd >= 0 && text_client_has_more(&w->ask);
 }
 
 /* Waits for lines, or until the next tick; false: the stream is over. */

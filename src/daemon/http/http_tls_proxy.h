@@ -10,7 +10,7 @@
  */
 #pragma once
 #include "base/clock.h"
-#include "net/tls.h"
+#include "net/tls/tls.h"
 #include <pthread.h>
 
 #define HTTP_PARTING_MAX 64

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "net/tls.h"
+#include "net/tls/tls.h"
 #include "vocab/metrics.h"
 
 struct settings;

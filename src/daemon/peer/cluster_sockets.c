@@ -1,6 +1,6 @@
 #include "daemon/peer/cluster_sockets.h"
 #include "daemon/peer/node_addr.h"
-#include "net/addr.h"
+#include "net/listen_addr.h"
 #include "net/datagram.h"
 #include "vocab/settings.h"
 
@@ -174,7 +174,7 @@ place_open(struct cluster_sockets *all, const struct sockaddr *sa, struct err_de
     if (e) {
         return e;
     }
-    a.port = addr_port((struct sockaddr *)&p->tcp.local);
+    a.port = listen_addr_port((struct sockaddr *)&p->tcp.local);
     len = node_addr_sockaddr(&a, &at);
     e = datagram_open((struct sockaddr *)&at, len, &p->udp_fd, d);
     if (e) {
@@ -193,14 +193,14 @@ place_open(struct cluster_sockets *all, const struct sockaddr *sa, struct err_de
 
 /* All addresses of one entry of -l: at least one must do, and none may be somebody else's. */
 static err_t
-places_open_spec(struct cluster_sockets *all, struct addr_spec *spec, struct err_detail *d)
+places_open_spec(struct cluster_sockets *all, struct listen_addr_spec *spec, struct err_detail *d)
 {
     struct addrinfo *found = NULL;
     size_t before = all->count;
     err_t e;
 
-    spec->port = ADDR_PORT_NONE; /* that is for clients */
-    e = addr_resolve(spec, (int)all->port, AF_UNSPEC, &found, d);
+    spec->port = LISTEN_ADDR_PORT_NONE; /* that is for clients */
+    e = listen_addr_resolve(spec, (int)all->port, AF_UNSPEC, &found, d);
     for (struct addrinfo *ai = found; ai != NULL; ai = ai->ai_next) {
         e = place_open(all, ai->ai_addr, d);
         if (e == ERR_INUSE || e == ERR_DENIED || e == ERR_NOMEM || e == ERR_RANGE) {
@@ -223,9 +223,9 @@ places_open_at(struct cluster_sockets *all, unsigned port, struct err_detail *d)
 
     all->port = port;
     while (rest != NULL && !e) {
-        struct addr_spec spec;
+        struct listen_addr_spec spec;
 
-        e = addr_parse(rest, &spec, &rest, d);
+        e = listen_addr_parse(rest, &spec, &rest, d);
         if (!e) {
             e = places_open_spec(all, &spec, d);
         }

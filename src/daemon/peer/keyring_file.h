@@ -38,7 +38,7 @@ void keyring_file_take(struct keyring_file *k, const struct keyring *ring);
 bool keyring_file_are_saved(const struct keyring_file *k);
 
 /*
- * The functions of struct tls_keys (net/tls.h) with arg = struct keyring_file *: keys for the connections
+ * The functions of struct tls_keys (net/tls/tls.h) with arg = struct keyring_file *: keys for the connections
  * between nodes, each made from one of the ring, which itself never leaves it.  Any thread.
  */
 bool keyring_file_find(void *arg, uint64_t id, unsigned char key[KEYRING_KEY]);

@@ -11,7 +11,7 @@
  */
 #pragma once
 #include "base/err.h"
-#include "net/tls.h"
+#include "net/tls/tls.h"
 #include "proto/peer.h"
 #include <stdbool.h>
 

@@ -1,7 +1,7 @@
 #include "daemon/peer/peer_text.h"
 #include "daemon/peer/peer_auth.h"
-#include "net/dial.h"
-#include "net/way.h"
+#include "net/client/dial.h"
+#include "net/client/connector.h"
 
 #include <errno.h>
 #include <string.h>
@@ -75,7 +75,7 @@ peer_text_open(const struct peer_text *e, const char *place, usec_t timeout, str
     if (error) {
         return error;
     }
-    way_limit(&c, timeout);
+    connector_limit(&c, timeout);
     if (!peer_auth_sends_plain(e->trust)) {
         c.tls = peer_auth_call(e->trust, c.fd);
         error = c.tls != NULL ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for TLS");

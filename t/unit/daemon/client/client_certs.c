@@ -79,7 +79,7 @@ Test(certs, their_end_is_a_figure)
 static const struct tls_context *
 shown(void)
 {
-    struct tls_context *c = client_certs_context(certs, ADDR_TLS_UNSAID);
+    struct tls_context *c = client_certs_context(certs, LISTEN_ADDR_TLS_UNSAID);
 
     tls_context_free(c);
     return c;

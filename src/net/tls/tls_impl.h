@@ -6,8 +6,8 @@
  */
 #pragma once
 #include "base/buf.h"
-#include "net/kernel_tls.h"
-#include "net/tls.h"
+#include "net/tls/ktls.h"
+#include "net/tls/tls.h"
 
 #include <openssl/ssl.h>
 #include <stdatomic.h>
@@ -35,7 +35,7 @@ struct tls {
     uint64_t      key;     /* id of the one that both sides know */
     struct buf    unsent;  /* records that the socket had no room for, */
     size_t        sent;    /* ... and how much of them is gone since */
-    struct kernel_tls_keys *handover; /* for the kernel, when the handshake is over; or NULL */
+    struct ktls_keys *handover; /* for the kernel, when the handshake is over; or NULL */
     uint64_t      records; /* that were made with them since */
     bool          by_kernel; /* it seals what is sent: OpenSSL has nothing to say any more */
 };

@@ -1,4 +1,4 @@
-#include "net/tls_impl.h"
+#include "net/tls/tls_impl.h"
 
 #include <openssl/err.h>
 #include <stdio.h>
@@ -202,7 +202,7 @@ on_secret(const SSL *ssl, const char *line)
     }
     t->handover = OPENSSL_malloc(sizeof *t->handover);
     if (t->handover != NULL &&
-        !kernel_tls_derive(SSL_CIPHER_get_protocol_id(SSL_get_current_cipher(ssl)),
+        !ktls_derive(SSL_CIPHER_get_protocol_id(SSL_get_current_cipher(ssl)),
                            slice_of(secret, len), t->handover)) {
         tls_handover_end(t);
     }

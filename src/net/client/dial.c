@@ -1,5 +1,5 @@
-#include "net/dial.h"
-#include "net/addr.h"
+#include "net/client/dial.h"
+#include "net/listen_addr.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -76,7 +76,7 @@ err_t
 dial_connect(const char *place, int port, usec_t timeout, int *ret, struct err_detail *d)
 {
     struct addrinfo *list;
-    struct addr_spec spec;
+    struct listen_addr_spec spec;
     const char *rest;
     int fd = -1;
     err_t e;
@@ -84,14 +84,14 @@ dial_connect(const char *place, int port, usec_t timeout, int *ret, struct err_d
     if (strchr(place, '/')) {
         return path_connect(place, timeout, ret, d);
     }
-    e = addr_parse(place, &spec, &rest, d);
+    e = listen_addr_parse(place, &spec, &rest, d);
     if (e) {
         return e;
     }
     if (rest || spec.host[0] == '\0') {
         return err_set(d, ERR_INVALID, "\"%s\" is not one server", place);
     }
-    e = addr_resolve(&spec, port, AF_UNSPEC, &list, d);
+    e = listen_addr_resolve(&spec, port, AF_UNSPEC, &list, d);
     if (e) {
         return e;
     }

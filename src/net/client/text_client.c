@@ -1,4 +1,4 @@
-#include "net/ask.h"
+#include "net/client/text_client.h"
 #include "base/tame.h"
 #include <errno.h>
 #include <string.h>
@@ -6,24 +6,24 @@
 #define CHUNK 65536 /* bytes asked for at once */
 
 void
-ask_adopt(struct ask *a, struct channel *link, const char *place, usec_t timeout)
+text_client_adopt(struct text_client *a, struct channel *link, const char *place, usec_t timeout)
 {
-    *a = (struct ask){ .link = *link, .place = place, .timeout = timeout,
+    *a = (struct text_client){ .link = *link, .place = place, .timeout = timeout,
                        .heard = true };
     *link = channel_of(-1);
-    way_limit(&a->link, timeout);
+    connector_limit(&a->link, timeout);
 }
 
 err_t
-ask_open(struct ask *a, const struct way *way, const char *place, usec_t timeout,
+text_client_open(struct text_client *a, const struct connector *way, const char *place, usec_t timeout,
          struct err_detail *d)
 {
-    *a = (struct ask){ .link = channel_of(-1), .way = way, .place = place, .timeout = timeout };
-    return way_connect(way, place, ASK_PORT, timeout, &a->link, d);
+    *a = (struct text_client){ .link = channel_of(-1), .way = way, .place = place, .timeout = timeout };
+    return connector_connect(way, place, TEXT_CLIENT_PORT, timeout, &a->link, d);
 }
 
 void
-ask_close(struct ask *a)
+text_client_close(struct text_client *a)
 {
     if (a->link.fd > 0) {
         channel_close(&a->link);
@@ -33,14 +33,14 @@ ask_close(struct ask *a)
 }
 
 err_t
-ask_reopen(struct ask *a, struct err_detail *d)
+text_client_reopen(struct text_client *a, struct err_detail *d)
 {
-    ask_close(a);
-    return ask_open(a, a->way, a->place, a->timeout, d);
+    text_client_close(a);
+    return text_client_open(a, a->way, a->place, a->timeout, d);
 }
 
 static err_t
-ask_fail(const struct ask *a, const char *what, struct err_detail *d)
+ask_fail(const struct text_client *a, const char *what, struct err_detail *d)
 {
     char room[TLS_ERROR_TEXT];
 
@@ -52,21 +52,21 @@ ask_fail(const struct ask *a, const char *what, struct err_detail *d)
 }
 
 err_t
-ask_send(struct ask *a, struct slice bytes, struct err_detail *d)
+text_client_send(struct text_client *a, struct slice bytes, struct err_detail *d)
 {
     return channel_send_all(&a->link, bytes) < 0 ? ask_fail(a, "send()", d) : ERR_OK;
 }
 
 /* What was received and not handed out. */
 static struct slice
-ask_rest(const struct ask *a)
+ask_rest(const struct text_client *a)
 {
     return a->in.ptr ? slice_of(a->in.ptr + a->used, a->in.len - a->used) : SLICE("");
 }
 
 /* Receives some bytes behind the rest.  Only here it moves, so that short lines cost no copies. */
 static err_t
-ask_receive(struct ask *a, struct err_detail *d)
+ask_receive(struct text_client *a, struct err_detail *d)
 {
     ssize_t n;
 
@@ -92,7 +92,7 @@ ask_receive(struct ask *a, struct err_detail *d)
 }
 
 err_t
-ask_line(struct ask *a, struct slice *ret, struct err_detail *d)
+text_client_line(struct text_client *a, struct slice *ret, struct err_detail *d)
 {
     size_t searched = 0;
     usec_t until = 0; /* who sends it byte by byte does not keep us for ever */
@@ -111,7 +111,7 @@ ask_line(struct ask *a, struct slice *ret, struct err_detail *d)
             return ERR_OK;
         }
         searched = rest.len;
-        if (searched > ASK_LINE_MAX) {
+        if (searched > TEXT_CLIENT_LINE_MAX) {
             return err_set(d, ERR_CORRUPT, "%s: unterminated line", a->place);
         }
         if (until != 0 && clock_now() > until) {
@@ -126,9 +126,9 @@ ask_line(struct ask *a, struct slice *ret, struct err_detail *d)
 }
 
 err_t
-ask_text(struct ask *a, struct slice *ret, struct err_detail *d)
+text_client_text(struct text_client *a, struct slice *ret, struct err_detail *d)
 {
-    err_t e = ask_line(a, ret, d);
+    err_t e = text_client_line(a, ret, d);
 
     if (!e) {
         tame_text(a->in.ptr + (ret->ptr - a->in.ptr), ret->len);
@@ -137,13 +137,13 @@ ask_text(struct ask *a, struct slice *ret, struct err_detail *d)
 }
 
 void
-ask_unread(struct ask *a, struct slice line)
+text_client_unread(struct text_client *a, struct slice line)
 {
     a->used = (size_t)(line.ptr - a->in.ptr);
 }
 
 err_t
-ask_bytes(struct ask *a, size_t n, struct slice *ret, struct err_detail *d)
+text_client_bytes(struct text_client *a, size_t n, struct slice *ret, struct err_detail *d)
 {
     while (ask_rest(a).len < n) {
         err_t e = ask_receive(a, d);
@@ -158,7 +158,7 @@ ask_bytes(struct ask *a, size_t n, struct slice *ret, struct err_detail *d)
 }
 
 err_t
-ask_some(struct ask *a, size_t max, struct slice *ret, struct err_detail *d)
+text_client_some(struct text_client *a, size_t max, struct slice *ret, struct err_detail *d)
 {
     err_t e = ask_rest(a).len == 0 ? ask_receive(a, d) : ERR_OK;
 
@@ -171,7 +171,7 @@ ask_some(struct ask *a, size_t max, struct slice *ret, struct err_detail *d)
 }
 
 bool
-ask_has_more(const struct ask *a)
+text_client_has_more(const struct text_client *a)
 {
     return a->used < a->in.len || channel_has_more(&a->link);
 }

@@ -1,4 +1,4 @@
-#include "net/addr.h"
+#include "net/listen_addr.h"
 
 #include <assert.h>
 #include <netinet/in.h>
@@ -66,14 +66,14 @@ text_cut_tag(struct text *t, struct text *ret_name)
 }
 
 static err_t
-proto_parse(struct text name, enum addr_proto *ret, struct err_detail *d)
+proto_parse(struct text name, enum listen_addr_proto *ret, struct err_detail *d)
 {
     if (text_is(name, "ascii")) {
-        *ret = ADDR_PROTO_TEXT;
+        *ret = LISTEN_ADDR_PROTO_TEXT;
     } else if (text_is(name, "binary")) {
-        *ret = ADDR_PROTO_BINARY;
+        *ret = LISTEN_ADDR_PROTO_BINARY;
     } else if (text_is(name, "negotiating")) {
-        *ret = ADDR_PROTO_AUTO;
+        *ret = LISTEN_ADDR_PROTO_AUTO;
     } else {
         return err_set(d, ERR_INVALID, "Invalid protocol spec: \"%.*s\"", (int)name.len,
                        name.ptr);
@@ -83,17 +83,17 @@ proto_parse(struct text name, enum addr_proto *ret, struct err_detail *d)
 
 /* Cuts all prefixes from the front of t. */
 static err_t
-prefixes_parse(struct text *t, struct addr_spec *ret, struct err_detail *d)
+prefixes_parse(struct text *t, struct listen_addr_spec *ret, struct err_detail *d)
 {
     for (;;) {
         struct text inside;
 
         if (text_cut(t, "notls:")) {
-            ret->tls = ADDR_TLS_OFF;
+            ret->tls = LISTEN_ADDR_TLS_OFF;
         } else if (text_cut(t, "btls:")) {
-            ret->tls = ADDR_TLS_ON;
+            ret->tls = LISTEN_ADDR_TLS_ON;
         } else if (text_cut(t, "mtls:")) {
-            ret->tls = ADDR_TLS_MUTUAL;
+            ret->tls = LISTEN_ADDR_TLS_MUTUAL;
         } else if (text_cut(t, "proto[")) {
             err_t e = ERR_INVALID;
 
@@ -105,10 +105,10 @@ prefixes_parse(struct text *t, struct addr_spec *ret, struct err_detail *d)
                 return e;
             }
         } else if (text_cut_tag(t, &inside)) {
-            if (inside.len == 0 || inside.len > ADDR_TAG_MAX) {
+            if (inside.len == 0 || inside.len > LISTEN_ADDR_TAG_MAX) {
                 return err_set(d, ERR_INVALID,
                                "Listener tags must be between 1 and %d characters: \"%.*s\"",
-                               ADDR_TAG_MAX, (int)inside.len, inside.ptr);
+                               LISTEN_ADDR_TAG_MAX, (int)inside.len, inside.ptr);
             }
             memcpy(ret->tag, inside.ptr, inside.len);
             ret->tag[inside.len] = '\0';
@@ -141,7 +141,7 @@ port_parse(struct text t, int *ret, struct err_detail *d)
 
 /* Splits what the prefixes left into host and port. */
 static err_t
-place_parse(struct text t, struct addr_spec *ret, struct err_detail *d)
+place_parse(struct text t, struct listen_addr_spec *ret, struct err_detail *d)
 {
     struct text host = t;
     struct text port = { NULL, 0 };
@@ -176,7 +176,7 @@ place_parse(struct text t, struct addr_spec *ret, struct err_detail *d)
     if (text_is(host, "*")) {
         host.len = 0;
     }
-    if (host.len > ADDR_HOST_MAX) {
+    if (host.len > LISTEN_ADDR_HOST_MAX) {
         return err_set(d, ERR_INVALID, "a host name of %zu characters is too long", host.len);
     }
     if (host.len > 0) {
@@ -187,9 +187,9 @@ place_parse(struct text t, struct addr_spec *ret, struct err_detail *d)
 }
 
 err_t
-addr_parse(const char *list, struct addr_spec *ret, const char **rest, struct err_detail *d)
+listen_addr_parse(const char *list, struct listen_addr_spec *ret, const char **rest, struct err_detail *d)
 {
-    struct addr_spec spec = { .port = ADDR_PORT_NONE };
+    struct listen_addr_spec spec = { .port = LISTEN_ADDR_PORT_NONE };
     struct text t = { list, strcspn(list, ",;") };
     const char *after = list[t.len] == '\0' ? NULL : list + t.len + 1;
     err_t e;
@@ -215,7 +215,7 @@ addr_parse(const char *list, struct addr_spec *ret, const char **rest, struct er
 }
 
 err_t
-addr_resolve(const struct addr_spec *spec, int port, int family, struct addrinfo **ret,
+listen_addr_resolve(const struct listen_addr_spec *spec, int port, int family, struct addrinfo **ret,
              struct err_detail *d)
 {
     struct addrinfo hints = {
@@ -227,7 +227,7 @@ addr_resolve(const struct addr_spec *spec, int port, int family, struct addrinfo
     char service[8];
     int rc;
 
-    if (spec->port != ADDR_PORT_NONE) {
+    if (spec->port != LISTEN_ADDR_PORT_NONE) {
         port = spec->port;
     }
     assert(port >= 0 && port <= 65535);
@@ -241,7 +241,7 @@ addr_resolve(const struct addr_spec *spec, int port, int family, struct addrinfo
 }
 
 uint16_t
-addr_port(const struct sockaddr *sa)
+listen_addr_port(const struct sockaddr *sa)
 {
     uint16_t port = 0;
 
@@ -254,11 +254,11 @@ addr_port(const struct sockaddr *sa)
 }
 
 err_t
-addr_each(const struct addr_spec *spec, int port, addr_bind_fn *bind_one, void *arg,
+listen_addr_each(const struct listen_addr_spec *spec, int port, listen_addr_bind_fn *bind_one, void *arg,
           struct err_detail *d)
 {
     struct addrinfo *found = NULL;
-    err_t result = ERR_IO, e = addr_resolve(spec, port, AF_UNSPEC, &found, d);
+    err_t result = ERR_IO, e = listen_addr_resolve(spec, port, AF_UNSPEC, &found, d);
 
     if (e) {
         return e;

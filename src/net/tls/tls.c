@@ -1,5 +1,5 @@
 #include "base/slice.h"
-#include "net/tls_impl.h"
+#include "net/tls/tls_impl.h"
 
 #include <errno.h>
 #include <openssl/err.h>
@@ -206,7 +206,7 @@ void
 tls_close(struct tls *t)
 {
     if (!t->failed && t->by_kernel) {
-        kernel_tls_end(t->fd);
+        ktls_end(t->fd);
     } else if (!t->failed && SSL_is_init_finished(t->ssl)) {
         (void)SSL_shutdown(t->ssl);
         (void)wire_flush(t);
@@ -348,14 +348,14 @@ tls_flush(struct tls *t)
 bool
 tls_is_sent(const struct tls *t)
 {
-    return !t->by_kernel || kernel_tls_is_sent(t->fd);
+    return !t->by_kernel || ktls_is_sent(t->fd);
 }
 
 /* The last record of the handshake has left: has the kernel make those to come, if it can. */
 static void
 hand_over(struct tls *t)
 {
-    t->by_kernel = kernel_tls_begin(t->fd, t->handover, t->records);
+    t->by_kernel = ktls_begin(t->fd, t->handover, t->records);
     tls_handover_end(t);
 }
 
@@ -374,7 +374,7 @@ tls_send(struct tls *t, struct iovec *iov, int count)
         hand_over(t);
     }
     if (t->by_kernel) {
-        return kernel_tls_send(t->fd, iov, count);
+        return ktls_send(t->fd, iov, count);
     }
     errno = 0;
     while (result == 1 && done < SEND_MAX) {

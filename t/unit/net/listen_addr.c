@@ -1,5 +1,5 @@
 /* What may stand behind -l. */
-#include "net/addr.h"
+#include "net/listen_addr.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -12,8 +12,8 @@ Test(addr, every_form_is_understood)
     static const struct {
         const char     *in, *host;
         int             port;
-        enum addr_tls   tls;
-        enum addr_proto proto;
+        enum listen_addr_tls   tls;
+        enum listen_addr_proto proto;
         const char     *tag;
     } row[] = {
         { "127.0.0.1", "127.0.0.1", -1, 0, 0, "" },
@@ -27,21 +27,21 @@ Test(addr, every_form_is_understood)
         { "*:11213", "", 11213, 0, 0, "" },
         { "", "", -1, 0, 0, "" },
         { " 10.0.0.1 ", "10.0.0.1", -1, 0, 0, "" },
-        { "notls:127.0.0.1:1", "127.0.0.1", 1, ADDR_TLS_OFF, 0, "" },
-        { "btls:*:1", "", 1, ADDR_TLS_ON, 0, "" },
-        { "mtls:[::]:1", "::", 1, ADDR_TLS_MUTUAL, 0, "" },
-        { "proto[ascii]:127.0.0.1", "127.0.0.1", -1, 0, ADDR_PROTO_TEXT, "" },
-        { "proto[binary]:127.0.0.1:5", "127.0.0.1", 5, 0, ADDR_PROTO_BINARY, "" },
-        { "proto[negotiating]:*", "", -1, 0, ADDR_PROTO_AUTO, "" },
-        { "tag[a]:proto[binary]:notls:h:9", "h", 9, ADDR_TLS_OFF, ADDR_PROTO_BINARY, "a" },
+        { "notls:127.0.0.1:1", "127.0.0.1", 1, LISTEN_ADDR_TLS_OFF, 0, "" },
+        { "btls:*:1", "", 1, LISTEN_ADDR_TLS_ON, 0, "" },
+        { "mtls:[::]:1", "::", 1, LISTEN_ADDR_TLS_MUTUAL, 0, "" },
+        { "proto[ascii]:127.0.0.1", "127.0.0.1", -1, 0, LISTEN_ADDR_PROTO_TEXT, "" },
+        { "proto[binary]:127.0.0.1:5", "127.0.0.1", 5, 0, LISTEN_ADDR_PROTO_BINARY, "" },
+        { "proto[negotiating]:*", "", -1, 0, LISTEN_ADDR_PROTO_AUTO, "" },
+        { "tag[a]:proto[binary]:notls:h:9", "h", 9, LISTEN_ADDR_TLS_OFF, LISTEN_ADDR_PROTO_BINARY, "a" },
     };
 
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
-        struct addr_spec got;
+        struct listen_addr_spec got;
         struct err_detail d = { "" };
         const char *rest = "?";
 
-        cr_assert(eq(int, addr_parse(row[i].in, &got, &rest, &d), ERR_OK), "'%s': %s", row[i].in,
+        cr_assert(eq(int, listen_addr_parse(row[i].in, &got, &rest, &d), ERR_OK), "'%s': %s", row[i].in,
                   d.text);
         cr_expect(zero(int, strcmp(got.host, row[i].host)), "'%s'", row[i].in);
         cr_expect(eq(int, got.port, row[i].port), "'%s'", row[i].in);
@@ -73,19 +73,19 @@ Test(addr, nonsense_is_refused)
         { "tag[12345678901234567890123456789012345678901234567890123456789012345]:*", "65" },
     };
     char long_host[400];
-    struct addr_spec got;
+    struct listen_addr_spec got;
     const char *rest;
 
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
         struct err_detail d = { "" };
 
-        cr_expect(eq(int, addr_parse(row[i].in, &got, &rest, &d), ERR_INVALID), "'%s': %s",
+        cr_expect(eq(int, listen_addr_parse(row[i].in, &got, &rest, &d), ERR_INVALID), "'%s': %s",
                   row[i].in, row[i].why);
         cr_expect(ne(chr, d.text[0], '\0'), "'%s' without a message", row[i].in);
     }
     memset(long_host, 'h', sizeof long_host);
     long_host[sizeof long_host - 1] = '\0';
-    cr_expect(eq(int, addr_parse(long_host, &got, &rest, NULL), ERR_INVALID));
+    cr_expect(eq(int, listen_addr_parse(long_host, &got, &rest, NULL), ERR_INVALID));
 }
 
 /* Commas and semicolons both part a list. */
@@ -96,10 +96,10 @@ Test(addr, a_list_is_walked_entry_by_entry)
     size_t n = 0;
 
     for (; rest != NULL; n++) {
-        struct addr_spec got;
+        struct listen_addr_spec got;
 
         cr_assert(lt(sz, n, 4));
-        cr_assert(eq(int, addr_parse(rest, &got, &rest, NULL), ERR_OK));
+        cr_assert(eq(int, listen_addr_parse(rest, &got, &rest, NULL), ERR_OK));
         cr_expect(zero(int, strcmp(got.host, host[n])), "%s", got.host);
     }
     cr_expect(eq(sz, n, 4));
@@ -108,18 +108,18 @@ Test(addr, a_list_is_walked_entry_by_entry)
 /* Numeric addresses need no resolver, and the entry's port wins over the common one. */
 Test(addr, numbers_resolve_to_themselves)
 {
-    struct addr_spec spec = { .host = "127.0.0.1", .port = ADDR_PORT_NONE };
+    struct listen_addr_spec spec = { .host = "127.0.0.1", .port = LISTEN_ADDR_PORT_NONE };
     struct addrinfo *found = NULL;
 
-    cr_assert(eq(int, addr_resolve(&spec, 11211, AF_UNSPEC, &found, NULL), ERR_OK));
+    cr_assert(eq(int, listen_addr_resolve(&spec, 11211, AF_UNSPEC, &found, NULL), ERR_OK));
     cr_expect(eq(int, found->ai_family, AF_INET));
-    cr_expect(eq(int, addr_port(found->ai_addr), 11211));
+    cr_expect(eq(int, listen_addr_port(found->ai_addr), 11211));
     cr_expect(found->ai_next == NULL, "one address, one listener");
     freeaddrinfo(found);
-    spec = (struct addr_spec){ .host = "::1", .port = 7 };
-    cr_assert(eq(int, addr_resolve(&spec, 11211, AF_INET6, &found, NULL), ERR_OK));
-    cr_expect(eq(int, addr_port(found->ai_addr), 7));
+    spec = (struct listen_addr_spec){ .host = "::1", .port = 7 };
+    cr_assert(eq(int, listen_addr_resolve(&spec, 11211, AF_INET6, &found, NULL), ERR_OK));
+    cr_expect(eq(int, listen_addr_port(found->ai_addr), 7));
     freeaddrinfo(found);
-    spec = (struct addr_spec){ .host = "not a name", .port = 7 };
-    cr_expect(eq(int, addr_resolve(&spec, 11211, AF_UNSPEC, &found, NULL), ERR_UNKNOWN));
+    spec = (struct listen_addr_spec){ .host = "not a name", .port = 7 };
+    cr_expect(eq(int, listen_addr_resolve(&spec, 11211, AF_UNSPEC, &found, NULL), ERR_UNKNOWN));
 }

@@ -1,5 +1,5 @@
 /* The keys that the kernel is given.  What it does with them: t/system/tls.py. */
-#include "net/kernel_tls.h"
+#include "net/tls/ktls.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -20,9 +20,9 @@ static const uint8_t iv[12] = {
 
 Test(kernel_tls, derives_the_keys_of_rfc_8448)
 {
-    struct kernel_tls_keys keys;
+    struct ktls_keys keys;
 
-    cr_assert(kernel_tls_derive(0x1301, slice_of(secret, sizeof secret), &keys));
+    cr_assert(ktls_derive(0x1301, slice_of(secret, sizeof secret), &keys));
     cr_expect(eq(sz, keys.key_len, sizeof key));
     cr_expect(eq(int, memcmp(keys.key, key, sizeof key), 0));
     cr_expect(eq(int, memcmp(keys.iv, iv, sizeof iv), 0));
@@ -31,10 +31,10 @@ Test(kernel_tls, derives_the_keys_of_rfc_8448)
 Test(kernel_tls, leaves_other_ciphers_and_secrets_alone)
 {
     static const uint8_t longer[48];
-    struct kernel_tls_keys keys;
+    struct ktls_keys keys;
 
-    cr_expect(kernel_tls_derive(0x1302, slice_of(longer, 48), &keys));
-    cr_expect(not(kernel_tls_derive(0x1302, slice_of(longer, 32), &keys)), "a secret of SHA-256");
-    cr_expect(not(kernel_tls_derive(0x1303, slice_of(longer, 32), &keys)), "ChaCha20");
-    cr_expect(not(kernel_tls_derive(0xc02f, slice_of(longer, 48), &keys)), "TLS 1.2");
+    cr_expect(ktls_derive(0x1302, slice_of(longer, 48), &keys));
+    cr_expect(not(ktls_derive(0x1302, slice_of(longer, 32), &keys)), "a secret of SHA-256");
+    cr_expect(not(ktls_derive(0x1303, slice_of(longer, 32), &keys)), "ChaCha20");
+    cr_expect(not(ktls_derive(0xc02f, slice_of(longer, 48), &keys)), "TLS 1.2");
 }

@@ -1,8 +1,8 @@
-#include "net/way.h"
+#include "net/client/connector.h"
 #include "base/log.h"
 #include "base/secret.h"
-#include "net/addr.h"
-#include "net/dial.h"
+#include "net/listen_addr.h"
+#include "net/client/dial.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -16,7 +16,7 @@
 /* -- what the user says ------------------------------------------------------------------------ */
 
 err_t
-way_check(const struct way_options *o, struct err_detail *d)
+connector_check(const struct connector_options *o, struct err_detail *d)
 {
     if (!o->tls && (o->insecure || o->ca || o->cert || o->key || o->name)) {
         return err_set(d, ERR_INVALID, "--%s goes with --tls",
@@ -32,9 +32,9 @@ way_check(const struct way_options *o, struct err_detail *d)
     if (o->password_file && !o->user) {
         return err_set(d, ERR_INVALID, "--password-file goes with --user");
     }
-    if (o->user && !o->password_file && !getenv(WAY_PASSWORD)) {
+    if (o->user && !o->password_file && !getenv(CONNECTOR_PASSWORD)) {
         return err_set(d, ERR_INVALID, "--user wants a password: --password-file, or %s in the "
-                       "environment", WAY_PASSWORD);
+                       "environment", CONNECTOR_PASSWORD);
     }
     return ERR_OK;
 }
@@ -65,9 +65,9 @@ file_read(const char *path, char *room, size_t size)
 
 /* The password that belongs to the user. */
 static err_t
-password_read(const struct way_options *o, struct buf *ret, struct err_detail *d)
+password_read(const struct connector_options *o, struct buf *ret, struct err_detail *d)
 {
-    const char *said = getenv(WAY_PASSWORD), *end;
+    const char *said = getenv(CONNECTOR_PASSWORD), *end;
     struct buf b = { 0 };
     ssize_t n;
 
@@ -97,7 +97,7 @@ password_read(const struct way_options *o, struct buf *ret, struct err_detail *d
 
 /* What is said first on each connection. */
 static err_t
-way_learn(struct way *w, const struct way_options *o, way_hello *hello, struct err_detail *d)
+way_learn(struct connector *w, const struct connector_options *o, connector_hello *hello, struct err_detail *d)
 {
     struct buf password = { 0 };
     err_t e = password_read(o, &password, d);
@@ -111,12 +111,12 @@ way_learn(struct way *w, const struct way_options *o, way_hello *hello, struct e
 }
 
 err_t
-way_open(const struct way_options *o, way_hello *hello, struct way *ret, struct err_detail *d)
+connector_open(const struct connector_options *o, connector_hello *hello, struct connector *ret, struct err_detail *d)
 {
     struct tls_config config = { .cert = o->cert, .key = o->key, .ca = o->ca,
                                  .verify = o->insecure ? TLS_VERIFY_NONE : TLS_VERIFY_REQUIRE };
-    struct way w = { .name = o->name };
-    err_t e = way_check(o, d);
+    struct connector w = { .name = o->name };
+    err_t e = connector_check(o, d);
 
     if (!e && o->tls) {
         e = tls_context_new(&config, &w.tls, d);
@@ -125,7 +125,7 @@ way_open(const struct way_options *o, way_hello *hello, struct way *ret, struct 
         e = way_learn(&w, o, hello, d);
     }
     if (e) {
-        way_close(&w);
+        connector_close(&w);
         return e;
     }
     *ret = w;
@@ -133,11 +133,11 @@ way_open(const struct way_options *o, way_hello *hello, struct way *ret, struct 
 }
 
 void
-way_close(struct way *w)
+connector_close(struct connector *w)
 {
     tls_context_free(w->tls);
     password_free(&w->hello);
-    *w = (struct way){ 0 };
+    *w = (struct connector){ 0 };
 }
 
 /* -- connecting -------------------------------------------------------------------------------- */
@@ -155,7 +155,7 @@ way_fail(const struct channel *c, const char *place, const char *what, struct er
 
 /* host: whom the certificate must be for, if the user does not say it. */
 static err_t
-way_secure(const struct way *w, const char *place, const char *host, struct channel *c,
+way_secure(const struct connector *w, const char *place, const char *host, struct channel *c,
            struct err_detail *d)
 {
     int up;
@@ -173,7 +173,7 @@ way_secure(const struct way *w, const char *place, const char *host, struct chan
 
 /* Says the login, and hears whether it is welcome. */
 static err_t
-way_greet(const struct way *w, const char *place, struct channel *c, struct err_detail *d)
+way_greet(const struct connector *w, const char *place, struct channel *c, struct err_detail *d)
 {
     char answer[ANSWER_MAX], quoted[LOG_QUOTE_MAX];
     size_t len = 0;
@@ -199,7 +199,7 @@ way_greet(const struct way *w, const char *place, struct channel *c, struct err_
 }
 
 void
-way_limit(const struct channel *c, usec_t timeout)
+connector_limit(const struct channel *c, usec_t timeout)
 {
     struct timeval t = { .tv_sec = timeout / USEC_PER_SEC, .tv_usec = timeout % USEC_PER_SEC };
 
@@ -208,24 +208,24 @@ way_limit(const struct channel *c, usec_t timeout)
 }
 
 err_t
-way_connect(const struct way *w, const char *place, int port, usec_t timeout, struct channel *ret,
+connector_connect(const struct connector *w, const char *place, int port, usec_t timeout, struct channel *ret,
             struct err_detail *d)
 {
     struct channel c = channel_of(-1);
-    struct addr_spec spec = { .host = "" };
+    struct listen_addr_spec spec = { .host = "" };
     bool is_path = strchr(place, '/') != NULL;
     const char *rest;
-    err_t e = is_path ? ERR_OK : addr_parse(place, &spec, &rest, d);
+    err_t e = is_path ? ERR_OK : listen_addr_parse(place, &spec, &rest, d);
 
     e = e ? e : dial_connect(place, port, timeout, &c.fd, d);
     if (e) {
         return e;
     }
-    way_limit(&c, timeout);
-    if (w && w->tls && !is_path && spec.tls != ADDR_TLS_OFF) {
+    connector_limit(&c, timeout);
+    if (w && w->tls && !is_path && spec.tls != LISTEN_ADDR_TLS_OFF) {
         e = way_secure(w, place, spec.host, &c, d);
     }
-    if (!e && w && w->hello.len > 0 && spec.tls != ADDR_TLS_OFF) {
+    if (!e && w && w->hello.len > 0 && spec.tls != LISTEN_ADDR_TLS_OFF) {
         e = way_greet(w, place, &c, d);
     }
     if (e) {

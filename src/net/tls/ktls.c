@@ -1,5 +1,5 @@
 #define _GNU_SOURCE /* mempcpy() */
-#include "net/kernel_tls.h"
+#include "net/tls/ktls.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -25,7 +25,7 @@
 static const char module[] = "tls";
 
 bool
-kernel_tls_is_there(void)
+ktls_is_there(void)
 {
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     /* Of a socket that is not connected it cannot be had: that is said by whoever is there. */
@@ -56,7 +56,7 @@ expand(const EVP_MD *md, struct slice secret, const char *label, uint8_t *ret, s
 }
 
 bool
-kernel_tls_derive(uint16_t cipher, struct slice secret, struct kernel_tls_keys *ret)
+ktls_derive(uint16_t cipher, struct slice secret, struct ktls_keys *ret)
 {
     const EVP_MD *md = cipher == TLS_AES_128_GCM_SHA256   ? EVP_sha256()
                        : cipher == TLS_AES_256_GCM_SHA384 ? EVP_sha384()
@@ -77,7 +77,7 @@ kernel_tls_derive(uint16_t cipher, struct slice secret, struct kernel_tls_keys *
 #define SALT     TLS_CIPHER_AES_GCM_256_SALT_SIZE /* the iv's first part, as TLS 1.2 makes it */
 
 bool
-kernel_tls_begin(int fd, const struct kernel_tls_keys *keys, uint64_t records)
+ktls_begin(int fd, const struct ktls_keys *keys, uint64_t records)
 {
     const struct tls_crypto_info head = {
         .version = TLS_1_3_VERSION,
@@ -100,7 +100,7 @@ kernel_tls_begin(int fd, const struct kernel_tls_keys *keys, uint64_t records)
 }
 
 ssize_t
-kernel_tls_send(int fd, struct iovec *iov, int count)
+ktls_send(int fd, struct iovec *iov, int count)
 {
     struct msghdr msg = { .msg_iov = iov, .msg_iovlen = (size_t)count };
 
@@ -108,7 +108,7 @@ kernel_tls_send(int fd, struct iovec *iov, int count)
 }
 
 bool
-kernel_tls_is_sent(int fd)
+ktls_is_sent(int fd)
 {
     struct pollfd room = { .fd = fd, .events = POLLOUT };
 
@@ -116,7 +116,7 @@ kernel_tls_is_sent(int fd)
 }
 
 void
-kernel_tls_end(int fd)
+ktls_end(int fd)
 {
     static const uint8_t close_notify[] = { 1, 0 }; /* a warning, RFC 8446 6.1 */
     union {

@@ -1,0 +1,61 @@
+/*
+ * listen_addr.h - names of places to listen at: what -l is given, and the addresses behind it.
+ *
+ * listen_addr_parse() only reads text; listen_addr_resolve() may ask the system's resolver and
+ * so may block: at start only.
+ */
+#pragma once
+#include "base/err.h"
+#include <netdb.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/socket.h>
+
+#define LISTEN_ADDR_HOST_MAX  255 /* bytes */
+#define LISTEN_ADDR_TAG_MAX   8   /* bytes */
+#define LISTEN_ADDR_PORT_NONE (-1)
+
+enum listen_addr_tls { LISTEN_ADDR_TLS_UNSAID, LISTEN_ADDR_TLS_OFF, LISTEN_ADDR_TLS_ON, LISTEN_ADDR_TLS_MUTUAL };
+enum listen_addr_proto { LISTEN_ADDR_PROTO_UNSAID, LISTEN_ADDR_PROTO_AUTO, LISTEN_ADDR_PROTO_TEXT, LISTEN_ADDR_PROTO_BINARY };
+
+/* One entry of a list. */
+struct listen_addr_spec {
+    char            host[LISTEN_ADDR_HOST_MAX + 1]; /* without brackets; empty: every interface */
+    int             port;                    /* 0..65535, or LISTEN_ADDR_PORT_NONE */
+    enum listen_addr_tls   tls;
+    enum listen_addr_proto proto;
+    char            tag[LISTEN_ADDR_TAG_MAX + 1];
+};
+
+/*
+ * Reads the entry at the front of a list whose entries are separated by commas or
+ * semicolons; *rest is set to what follows, or to NULL at the end.
+ *
+ *     [prefix:]... host | host:port | [v6] | [v6]:port | v6 | * | *:port
+ *
+ * The prefixes are notls, btls, mtls, proto[ascii|binary|negotiating], tag[name] and tag_name_.
+ * An empty entry names every interface, as memcached has it for a lone "-l ''".
+ */
+MUST_CHECK err_t listen_addr_parse(const char *list, struct listen_addr_spec *ret, const char **rest,
+                            struct err_detail *d);
+
+/*
+ * Finds the stream socket addresses of an entry; port is used if the entry has none, family is
+ * AF_UNSPEC, AF_INET or AF_INET6.  Gives: freeaddrinfo().
+ */
+MUST_CHECK err_t listen_addr_resolve(const struct listen_addr_spec *spec, int port, int family,
+                              struct addrinfo **ret, struct err_detail *d);
+
+typedef err_t listen_addr_bind_fn(void *arg, const struct addrinfo *ai, struct err_detail *d);
+
+/*
+ * Calls bind_one for each address of an entry; at least one call must succeed.  ERR_INUSE,
+ * ERR_DENIED, ERR_NOMEM and ERR_RANGE are fatal.  Other errors skip the address, because the
+ * machine may lack its family.
+ */
+MUST_CHECK err_t listen_addr_each(const struct listen_addr_spec *spec, int port, listen_addr_bind_fn *bind_one,
+                           void *arg, struct err_detail *d);
+
+/* The port of an IP socket address, or 0. */
+uint16_t listen_addr_port(const struct sockaddr *sa);
