@@ -4,10 +4,10 @@
 #include "base/panic.h"
 #include "daemon/os/thread.h"
 #include "daemon/client/worker_threads.h"
-#include "node/journal.h"
-#include "node/node.h"
-#include "node/strays.h"
-#include "node/watch.h"
+#include "node/wal/wal_buffer.h"
+#include "node/core/node.h"
+#include "node/replication/ownership.h"
+#include "node/stats/watch.h"
 #include "store/store.h"
 
 #include <pthread.h>
@@ -21,7 +21,7 @@ struct maintenance {
     struct node      *node;
     struct worker_threads   *workers;
     struct store_ctx *ctx;
-    struct strays_walk strays;
+    struct ownership_cursor strays;
     uint64_t          swept; /* as workers were told last */
     struct thread_worker thread;
 };
@@ -39,7 +39,7 @@ maintenance_strays(struct maintenance *u)
     if (atomic_exchange_explicit(&n->upkeep_seen, v->number, memory_order_release) != v->number) {
         worker_threads_wake(u->workers, 1); /* which tells main */
     }
-    if (strays_step(n, v, u->ctx, &u->strays, UPKEEP_BUDGET)) {
+    if (ownership_cleanup(n, v, u->ctx, &u->strays, UPKEEP_BUDGET)) {
         return true;
     }
     if (atomic_load_explicit(&n->swept, memory_order_relaxed) != u->swept) {
@@ -63,7 +63,7 @@ maintenance_step(struct maintenance *u)
         sleep = 0;
     }
     if (n->journal != NULL) {
-        journal_put_gone(n->journal, n->worker_count, u->ctx);
+        wal_buffer_put_evicted(n->journal, n->worker_count, u->ctx);
     }
     if (watches_streams(n->watches) != 0) {
         watch_store_events(&from, u->ctx);

@@ -8,7 +8,7 @@
  */
 #pragma once
 #include "base/err.h"
-#include "node/node.h"
+#include "node/core/node.h"
 #include <stdbool.h>
 
 struct memfile {

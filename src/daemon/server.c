@@ -20,8 +20,8 @@
 #include "daemon/watchdog.h"
 #include "daemon/client/worker_threads.h"
 #include "net/loop.h"
-#include "node/auth.h"
-#include "node/node.h"
+#include "node/auth/auth.h"
+#include "node/core/node.h"
 #include "node/node_setup.h"
 
 #include <errno.h>
@@ -213,7 +213,7 @@ server_start(struct server *srv)
         http_start(srv->http, srv->workers, &d)) {
         return startup_fail(&d, EX_OSERR);
     }
-    if (srv->node->auth != NULL && auth_inquiry(srv->node->auth) != NULL &&
+    if (srv->node->auth != NULL && auth_get_lookup(srv->node->auth) != NULL &&
         cyrus_start(srv->node, srv->workers, &srv->cyrus, &d)) {
         return startup_fail(&d, EX_OSERR);
     }

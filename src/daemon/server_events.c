@@ -11,8 +11,8 @@
 #include "daemon/maintenance.h"
 #include "daemon/client/wallclock.h"
 #include "daemon/os/startup_warnings.h"
-#include "node/node.h"
-#include "node/watch.h"
+#include "node/core/node.h"
+#include "node/stats/watch.h"
 #include "store/store.h"
 
 #include <signal.h>

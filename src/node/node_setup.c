@@ -1,21 +1,21 @@
 #include "node/node_setup.h"
-#include "node/answer.h"
-#include "node/auth.h"
-#include "node/commits.h"
-#include "node/conns.h"
-#include "node/gates.h"
-#include "node/hotkeys.h"
-#include "node/journal.h"
-#include "node/login_check.h"
-#include "node/peer_rows.h"
-#include "node/peers.h"
-#include "node/pending.h"
-#include "node/prefixes.h"
-#include "node/request_limit.h"
-#include "node/requests.h"
-#include "node/slow.h"
-#include "node/watch.h"
-#include "node/worker.h"
+#include "node/core/reply_writer.h"
+#include "node/auth/auth.h"
+#include "node/replication/replica_wait.h"
+#include "node/core/conn_table.h"
+#include "node/wal/wal_wait.h"
+#include "node/stats/hotkeys.h"
+#include "node/wal/wal_buffer.h"
+#include "node/auth/login_check.h"
+#include "node/peer/link_stats.h"
+#include "node/peer/peers.h"
+#include "node/core/upload.h"
+#include "node/stats/stats_prefix.h"
+#include "node/session/request_limit.h"
+#include "node/replication/request_dedup.h"
+#include "node/stats/slow_commands.h"
+#include "node/stats/watch.h"
+#include "node/core/worker.h"
 #include "store/store.h"
 
 #include <assert.h>
@@ -33,10 +33,10 @@ worker_free(struct worker *w)
 {
     assert(!worker_holder(w) && !w->watching);
     peers_free(w->peers);
-    pending_fini(w);
-    commits_fini(w);
-    gates_fini(w);
-    txq_pool_fini(&w->txq);
+    upload_fini(w);
+    replica_wait_fini(w);
+    wal_wait_fini(w);
+    replyq_pool_fini(&w->txq);
     buf_free(&w->blob);
     if (w->ctx) {
         store_ctx_free(w->ctx);
@@ -75,12 +75,12 @@ worker_new(struct node *n, unsigned index)
         return NULL;
     }
     memset(w->rx + WORKER_RX_BYTES, 0, RX_SLACK);
-    txq_pool_init(&w->txq, w->ctx);
-    answer_limit(w);
-    quantum_init(&w->quantum, n->settings);
+    replyq_pool_init(&w->txq, w->ctx);
+    reply_writer_update_limit(w);
+    time_slice_init(&w->quantum, n->settings);
     request_limit_init(w);
     w->tells = n->journal != NULL;
-    (void)journal_turn_end(w); /* the store notes from now on what it evicts */
+    (void)wal_buffer_turn_end(w); /* the store notes from now on what it evicts */
     metric_add(&w->metrics, M_READ_BUFS, 1);
     metric_add(&w->metrics, M_READ_BUF_BYTES, WORKER_RX_BYTES);
     return w;
@@ -194,10 +194,10 @@ node_new(struct settings *settings, const struct node_facts *facts, usec_t now,
         node_free(n);
         return NULL;
     }
-    n->conns = conns_new();
-    n->peer_rows = peer_rows_new();
-    n->requests = requests_new();
-    n->prefixes = prefixes_new();
+    n->conns = conn_table_new();
+    n->peer_rows = link_stats_new();
+    n->requests = request_dedup_new();
+    n->prefixes = stats_prefix_new();
     n->watches = watches_new(n->store, settings->admin.watcher_logbuf_size);
     if (!n->conns || !n->peer_rows || !n->requests || !n->prefixes || !n->watches) {
         err_set(d, ERR_NOMEM, "out of memory for the node's registries");
@@ -222,13 +222,13 @@ node_free(struct node *n)
         return;
     }
     node_retire(n);
-    journal_free(n->journal, NULL);
+    wal_buffer_free(n->journal, NULL);
     watches_free(n->watches);
-    prefixes_free(n->prefixes);
+    stats_prefix_free(n->prefixes);
     auth_free(n->auth);
-    conns_free(n->conns);
-    peer_rows_free(n->peer_rows);
-    requests_free(n->requests);
+    conn_table_free(n->conns);
+    link_stats_free(n->peer_rows);
+    request_dedup_free(n->requests);
     store_free(n->store);
     free(atomic_load_explicit(&n->join, memory_order_relaxed));
     free(n->latency_base);

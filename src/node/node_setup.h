@@ -2,7 +2,7 @@
  * node_setup.h - creates and frees a node and its workers.
  */
 #pragma once
-#include "node/node.h"
+#include "node/core/node.h"
 
 /* Makes a node: the store, the registries.  Takes nothing, keeps settings.  Gives. */
 struct node *node_new(struct settings *settings, const struct node_facts *facts, usec_t now,

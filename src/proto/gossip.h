@@ -7,7 +7,7 @@
  * refused.  Fields behind those that are known are skipped as well, so that a message may grow.
  *
  * One flag says that it is sealed: what follows the header is encrypted, but for its last bytes,
- * which are {id of the key (8), tag (16)}.  Who has the keys opens it (node/envelope.h).
+ * which are {id of the key (8), tag (16)}.  Who has the keys opens it (membership/gossip_crypto.h).
  *
  * A state is the same header and any number of TLVs, of which the first is a digest: of all that
  * its sender holds if it is whole, or nothing but that digest.

@@ -3,7 +3,7 @@
  *
  * Such an unverified record counts as absent for clients.  An older record does not replace it.  It
  * becomes visible again if the primary confirms its version, or if this node becomes the primary.
- * Otherwise the node offers it to the primary (node/offers.h).
+ * Otherwise the node offers it to the primary (node/replication/handoff.h).
  *
  * An unverified value has the marks TOMBSTONE and STALE, which no other item has together; an
  * unverified deletion has WIN_SENT too.  The former marks are lost, so a value that a client had

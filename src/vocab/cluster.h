@@ -2,7 +2,7 @@
  * cluster.h - the words of a cluster: who a node is, what gossip says of it, what the ring is made
  * of.
  *
- * Values only.  cluster/ decides by them, proto/gossip turns them into bytes, node/control joins
+ * Values only.  cluster/ decides by them, proto/gossip turns them into bytes, membership/membership joins
  * the two; they know each other by nothing else.
  */
 #pragma once
@@ -46,7 +46,7 @@ enum member_evidence {
 
 /* Bits of member_info.features. */
 #define CLUSTER_KEYS_UNSAVED 1u /* it cannot write its file of keys: new ones go when it ends */
-#define CLUSTER_OFFERS       2u /* it takes offers (node/offers.h), and acts as a fallback */
+#define CLUSTER_OFFERS       2u /* it takes offers (node/replication/handoff.h), and acts as a fallback */
 
 /* What a node says of itself; only the node changes it, and raises the incarnation when it does. */
 struct member_info {

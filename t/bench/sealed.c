@@ -4,7 +4,7 @@
  *
  * `make sim` says how many there are: 5.00 a second sent, and as many heard, while nothing happens.
  */
-#include "node/envelope.h"
+#include "membership/gossip_crypto.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,7 +19,7 @@ struct packet {
     char   bytes[GOSSIP_PACKET_MAX];
 };
 
-static struct envelope *voice[MEMBERS];
+static struct gossip_crypto *voice[MEMBERS];
 static struct packet    packet[MEMBERS];
 
 /* CPU time of this thread: the machine has other work. */
@@ -44,10 +44,10 @@ write_packet(unsigned from, uint64_t number, size_t body)
 }
 
 static void
-measure(struct envelope *self, const char *what, size_t body)
+measure(struct gossip_crypto *self, const char *what, size_t body)
 {
     static uint64_t number;
-    uint64_t key = envelope_ring(self)->key[0].id, ret;
+    uint64_t key = gossip_crypto_keyring(self)->key[0].id, ret;
     double sealed = 0, opened = 0, began;
     struct slice messages;
 
@@ -58,7 +58,7 @@ measure(struct envelope *self, const char *what, size_t body)
         }
         began = cpu_usec();
         for (unsigned i = 0; i < MEMBERS; i++) {
-            packet[i].len = envelope_seal(voice[i], key, number, packet[i].bytes, packet[i].len);
+            packet[i].len = gossip_crypto_seal(voice[i], key, number, packet[i].bytes, packet[i].len);
         }
         sealed += cpu_usec() - began;
         began = cpu_usec();
@@ -67,7 +67,7 @@ measure(struct envelope *self, const char *what, size_t body)
             struct gossip_reader r;
 
             if (gossip_open(&r, bytes, 0) != GOSSIP_SEALED ||
-                envelope_open(self, &r.header, bytes, 1, &messages, &ret) != ENVELOPE_OK) {
+                gossip_crypto_open(self, &r.header, bytes, 1, &messages, &ret) != GOSSIP_CRYPTO_OK) {
                 abort();
             }
         }
@@ -84,12 +84,12 @@ main(void)
 {
     struct keyring ring = { 0 };
     uint8_t bytes[KEYRING_KEY] = { 1 };
-    struct envelope *self;
+    struct gossip_crypto *self;
 
     (void)keyring_install(&ring, bytes, 1);
-    self = envelope_new(&ring, "magpie", UINT64_MAX, 1);
+    self = gossip_crypto_new(&ring, "magpie", UINT64_MAX, 1);
     for (unsigned i = 0; i < MEMBERS; i++) {
-        voice[i] = envelope_new(&ring, "magpie", 1 + i, 1);
+        voice[i] = gossip_crypto_new(&ring, "magpie", 1 + i, 1);
         if (!self || !voice[i]) {
             return EXIT_FAILURE;
         }
@@ -97,8 +97,8 @@ main(void)
     measure(self, "probes", 27);
     measure(self, "full", GOSSIP_PACKET_MAX - GOSSIP_HEADER - GOSSIP_SEAL);
     for (unsigned i = 0; i < MEMBERS; i++) {
-        envelope_free(voice[i]);
+        gossip_crypto_free(voice[i]);
     }
-    envelope_free(self);
+    gossip_crypto_free(self);
     return EXIT_SUCCESS;
 }

@@ -16,8 +16,8 @@
 #include "base/buf.h"
 #include "base/rng.h"
 #include "drive.h"
-#include "node/journal.h"
-#include "node/worker_turn.h"
+#include "node/wal/wal_buffer.h"
+#include "node/session/worker_turn.h"
 #include <gnu/libc-version.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -514,10 +514,10 @@ receive(struct session *s, const char *in, size_t len, usec_t now)
 static void
 write_log(struct worker *w)
 {
-    struct journal *j = w->node->journal;
+    struct wal_buffer *j = w->node->journal;
 
     if (j) {
-        journal_written(j, w->index, journal_position(j, w->index), w->ctx);
+        wal_buffer_release(j, w->index, wal_buffer_position(j, w->index), w->ctx);
     }
 }
 
@@ -541,7 +541,7 @@ play_turn(struct drive_node *n, struct session *s, struct slice in, struct buf *
         send_all(s, got);
         parked = session_park(s);
         if (n->worker->node->journal) {
-            (void)journal_turn_end(n->worker);
+            (void)wal_buffer_turn_end(n->worker);
         }
         latency_turn(n->worker, TURN);
     }

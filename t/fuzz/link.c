@@ -7,12 +7,12 @@
  * nodes ask for keys of the other two, which answer by the fuzzer's bytes; connections break,
  * clients go, time passes.
  */
-#include "node/link.h"
+#include "node/peer/link.h"
 #include "frames.h"
 #include "mesh.h"
-#include "node/offers.h"
-#include "node/session.h"
-#include "node/worker_turn.h"
+#include "node/replication/handoff.h"
+#include "node/session/session.h"
+#include "node/session/worker_turn.h"
 #include "store/store.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -257,7 +257,7 @@ connect_links(struct fuzz *f)
         if (link_is_over(l) && l->state == LINK_UP) {
             break_link(f, node);
         }
-        if (link_wants(l, f->mesh.node[0].now)) {
+        if (link_is_due(l, f->mesh.node[0].now)) {
             link_dialing(l, f->mesh.node[0].now);
             link_up(l, 1, f->mesh.node[0].now);
         }

@@ -2,10 +2,10 @@
  * logins.c - fuzzes the file of names and passwords: who stands in it is let in, with his own
  * password and no other, a file that is refused changes nothing, and who guesses has to wait.
  *
- * parser: src/node/auth.c
+ * parser: src/node/auth/auth.c
  */
-#include "node/auth.h"
-#include "node/inquiry.h"
+#include "node/auth/auth.h"
+#include "node/auth/auth_lookup.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,13 +32,13 @@ line_check(struct auth *a, struct slice line)
     assert(colon && other);
     name = slice_of(line.ptr, (size_t)(colon - line.ptr));
     password = slice_from(line, name.len + 1);
-    assert(ask(a, name, password) == AUTH_RIGHT);
+    assert(ask(a, name, password) == AUTH_OK);
     /* One byte more is another password, which only another line may have. */
     memcpy(other, line.ptr, line.len);
     other[line.len] = '\n';
     verdict = ask(a, name, slice_of(other + name.len + 1, password.len + 1));
-    assert(verdict == (line.len < AUTH_LINE_MAX ? AUTH_WRONG : AUTH_NOBODY));
-    assert(ask(a, line, password) == AUTH_NOBODY); /* a name has no colon */
+    assert(verdict == (line.len < AUTH_LINE_MAX ? AUTH_BAD_PASSWORD : AUTH_UNKNOWN_USER));
+    assert(ask(a, line, password) == AUTH_UNKNOWN_USER); /* a name has no colon */
     free(other);
 }
 
@@ -71,10 +71,10 @@ guesses_check(struct auth *a, struct slice text)
 
     memcpy(from.u.ip, text.ptr, text.len < 4 ? text.len : 4);
     for (int64_t i = 0; i < per_minute; i++) {
-        assert(auth_check(a, &from, per_minute, SLICE(""), word, 1) == AUTH_NOBODY);
+        assert(auth_check(a, &from, per_minute, SLICE(""), word, 1) == AUTH_UNKNOWN_USER);
     }
-    assert(auth_check(a, &from, per_minute, name, word, 1) == AUTH_TOO_MANY);
-    assert(auth_check(a, &from, per_minute, name, word, 61 * USEC_PER_SEC) != AUTH_TOO_MANY);
+    assert(auth_check(a, &from, per_minute, name, word, 1) == AUTH_THROTTLED);
+    assert(auth_check(a, &from, per_minute, name, word, 61 * USEC_PER_SEC) != AUTH_THROTTLED);
 }
 
 /* Where somebody else knows the users, he hears what the client said, and his word counts. */
@@ -82,20 +82,20 @@ static void
 inquiry_check(struct slice text)
 {
     static const uint8_t secret[AUTH_SECRET_BYTES] = { 2 };
-    struct inquiry *elsewhere = inquiry_new();
+    struct auth_lookup *elsewhere = auth_lookup_new();
     struct auth *a = auth_new(secret, &elsewhere);
     struct slice name = slice_of(text.ptr, text.len / 2), word = slice_from(text, name.len);
     enum auth_verdict verdict;
-    struct inquiry_question q;
+    struct auth_lookup_question q;
 
-    assert(a && auth_inquiry(a));
+    assert(a && auth_get_lookup(a));
     verdict = ask(a, name, word);
-    assert((verdict == AUTH_ASKED) == inquiry_next(auth_inquiry(a), &q));
-    if (verdict == AUTH_ASKED) {
+    assert((verdict == AUTH_PENDING) == auth_lookup_next(auth_get_lookup(a), &q));
+    if (verdict == AUTH_PENDING) {
         assert(slice_eq(slice_of(q.text, q.name_len), name));
         assert(slice_eq(slice_of(q.text + q.name_len, q.password_len), word));
-        inquiry_answer(auth_inquiry(a), text.len % 3 != 0, 1);
-        assert(ask(a, name, word) == (text.len % 3 != 0 ? AUTH_RIGHT : AUTH_NOBODY));
+        auth_lookup_answer(auth_get_lookup(a), text.len % 3 != 0, 1);
+        assert(ask(a, name, word) == (text.len % 3 != 0 ? AUTH_OK : AUTH_UNKNOWN_USER));
     }
     auth_free(a);
 }
@@ -104,18 +104,18 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     static const uint8_t secret[AUTH_SECRET_BYTES] = { 1 };
-    struct inquiry *nobody = NULL;
+    struct auth_lookup *nobody = NULL;
     struct auth *a = auth_new(secret, &nobody);
     struct err_detail d = { "" };
     unsigned count = 0;
 
-    assert(a && ask(a, SLICE("first"), SLICE("word")) == AUTH_NOBODY);
+    assert(a && ask(a, SLICE("first"), SLICE("word")) == AUTH_UNKNOWN_USER);
     assert(auth_load(a, SLICE("first:word"), &count, &d) == ERR_OK && count == 1);
     if (auth_load(a, slice_of(bytes, len), &count, &d) == ERR_OK) {
         assert(count >= 1 && count <= AUTH_LOGINS_MAX);
         file_check(a, slice_of(bytes, len), count);
     } else {
-        assert(d.text[0] != '\0' && ask(a, SLICE("first"), SLICE("word")) == AUTH_RIGHT);
+        assert(d.text[0] != '\0' && ask(a, SLICE("first"), SLICE("word")) == AUTH_OK);
     }
     guesses_check(a, slice_of(bytes, len));
     inquiry_check(slice_of(bytes, len));

@@ -6,8 +6,8 @@
  * lies, or of any bytes; time; and what else a node hears of others.  The first byte says whether
  * the node joins, and whether there are keys: then the liars have them, too.
  */
-#include "node/control.h"
-#include "node/envelope.h"
+#include "membership/membership.h"
+#include "membership/gossip_crypto.h"
 #include "proto/gossip.h"
 
 #include <assert.h>
@@ -27,12 +27,12 @@ struct script {
     struct slice in;
     struct settings settings;
     struct metrics metrics;
-    struct control *control;
+    struct membership *control;
     struct view *view; /* the newest */
     usec_t now, wake;
     unsigned spins;
     struct keyring ring;                  /* empty: nothing is sealed */
-    struct envelope *envelope[OTHERS + 1]; /* of each other node, made when it speaks */
+    struct gossip_crypto *envelope[OTHERS + 1]; /* of each other node, made when it speaks */
     uint64_t sequence;
 };
 
@@ -94,9 +94,9 @@ info_take(struct script *s)
         .phase = (uint8_t)(bits >> 3 & 3),
         .version_min = CLUSTER_VERSION,
         .version_max = CLUSTER_VERSION,
-        .ring_ops = control_view(s->control)->count,
-        .ring_digest = bits & 32 ? number_take(s) : control_view(s->control)->ring_digest,
-        .ready = bits & 64 ? control_view(s->control)->next_places : 0,
+        .ring_ops = membership_view(s->control)->count,
+        .ring_digest = bits & 32 ? number_take(s) : membership_view(s->control)->ring_digest,
+        .ready = bits & 64 ? membership_view(s->control)->next_places : 0,
     };
 
     snprintf(info.host, sizeof info.host, "10.0.0.%u", (unsigned)id);
@@ -164,7 +164,7 @@ message_put(struct script *s, char *out, size_t size)
         m.from = id_take(s);
         m.addr = addr_of(m.from);
         m.refused = m.seq % 2;
-        m.digest = m.ring_digest = control_view(s->control)->ring_digest;
+        m.digest = m.ring_digest = membership_view(s->control)->ring_digest;
         break;
     }
     return gossip_write(&m, out, size);
@@ -174,13 +174,13 @@ message_put(struct script *s, char *out, size_t size)
 static size_t
 packet_seal(struct script *s, node_id from, char *out, size_t len)
 {
-    struct envelope **e = &s->envelope[from - SELF];
+    struct gossip_crypto **e = &s->envelope[from - SELF];
 
     if (!*e) {
-        *e = envelope_new(&s->ring, s->settings.cluster.cluster_name, from, (uint64_t)START + from);
+        *e = gossip_crypto_new(&s->ring, s->settings.cluster.cluster_name, from, (uint64_t)START + from);
         assert(*e);
     }
-    return envelope_seal(*e, s->ring.key[0].id, s->sequence, out, len);
+    return gossip_crypto_seal(*e, s->ring.key[0].id, s->sequence, out, len);
 }
 
 /* Messages, or any bytes, behind the header of this sender; returns the length. */
@@ -216,13 +216,13 @@ ring_spread(struct script *s, const struct keyring *ring)
 {
     s->ring = *ring;
     for (unsigned i = 0; i <= OTHERS; i++) {
-        envelope_free(s->envelope[i]);
+        gossip_crypto_free(s->envelope[i]);
         s->envelope[i] = NULL;
     }
 }
 
 static void
-obey(struct script *s, const struct control_out *out)
+obey(struct script *s, const struct membership_out *out)
 {
     if (out->keys) {
         assert(s->ring.count > 0 && out->keys->count > 0);
@@ -237,7 +237,7 @@ obey(struct script *s, const struct control_out *out)
         view_free(s->view);
         s->view = out->view;
     }
-    assert(control_view(s->control) == s->view && control_alive(s->control) >= 1);
+    assert(membership_view(s->control) == s->view && membership_alive(s->control) >= 1);
     s->wake = out->wake_at;
 }
 
@@ -245,11 +245,11 @@ static void
 time_pass(struct script *s, usec_t time)
 {
     const usec_t end = s->now + time;
-    struct control_out out;
+    struct membership_out out;
 
     for (unsigned turns = 0; s->wake <= end && turns < 100; turns++) {
         s->now = s->wake > s->now ? s->wake : s->now;
-        control_tick(s->control, s->now, &out);
+        membership_tick(s->control, s->now, &out);
         obey(s, &out);
         s->spins = s->wake > s->now ? 0 : s->spins + 1;
         assert(s->spins < 8);
@@ -260,50 +260,50 @@ time_pass(struct script *s, usec_t time)
 /* A whole state comes, asked for or not, and is answered. */
 static void
 state_bring(struct script *s, node_id from, struct slice bytes, bool called,
-            struct control_out *out)
+            struct membership_out *out)
 {
     struct cluster_addr addr = addr_of(from);
     struct buf answer = { 0 };
 
-    control_synced(s->control, called, true, &addr, bytes, s->now, out);
+    membership_on_state(s->control, called, true, &addr, bytes, s->now, out);
     obey(s, out);
-    assert(control_state(s->control, !called, true, &addr, &answer));
+    assert(membership_write_state(s->control, !called, true, &addr, &answer));
     assert(answer.len >= GOSSIP_HEADER && answer.len <= GOSSIP_STATE_MAX);
     buf_free(&answer);
 }
 
 /* What a node hears of another beside gossip, and what its own threads and operators tell it. */
 static void
-event_bring(struct script *s, uint8_t what, struct control_out *out)
+event_bring(struct script *s, uint8_t what, struct membership_out *out)
 {
-    const struct view *v = control_view(s->control);
-    struct control_work work = { v->number, v->held_number, v->copies, 0, 0 };
+    const struct view *v = membership_view(s->control);
+    struct membership_progress work = { v->number, v->held_number, v->copies, 0, 0 };
     node_id id = id_take(s);
 
     switch (what % 8) {
     case 0:
-        control_tcp_ack(s->control, id, s->now, out);
+        membership_tcp_ack(s->control, id, s->now, out);
         break;
     case 1:
-        control_heard(s->control, id, s->now, out);
+        membership_peer_alive(s->control, id, s->now, out);
         break;
     case 2:
-        control_doubted(s->control, id, s->now, out);
+        membership_peer_silent(s->control, id, s->now, out);
         break;
     case 3:
-        control_refused(s->control, id, s->now, out);
+        membership_peer_refused(s->control, id, s->now, out);
         break;
     case 4:
-        control_differs(s->control, id, s->now, out);
+        membership_ring_differs(s->control, id, s->now, out);
         break;
     case 5:
-        (void)control_forget(s->control, id, s->now, out);
+        (void)membership_remove_dead(s->control, id, s->now, out);
         break;
     case 6:
-        control_worked(s->control, &work, s->now, out);
+        membership_report_progress(s->control, &work, s->now, out);
         break;
     default:
-        control_leave(s->control, id % 2, s->now, out);
+        membership_leave(s->control, id % 2, s->now, out);
         break;
     }
 }
@@ -315,7 +315,7 @@ step_run(struct script *s)
     uint8_t what = byte_take(s);
     node_id from = SELF + 1 + what / 8 % OTHERS;
     struct cluster_addr addr = addr_of(from);
-    struct control_out out;
+    struct membership_out out;
     size_t len;
 
     switch (what % 8) {
@@ -324,7 +324,7 @@ step_run(struct script *s)
     case 2:
     case 3:
         len = packet_make(s, from, s->ring.count > 0, bytes);
-        control_datagram(s->control, &addr, slice_of(bytes, len), s->now, &out);
+        membership_datagram(s->control, &addr, slice_of(bytes, len), s->now, &out);
         break;
     case 4:
         len = packet_make(s, from, false, bytes);
@@ -345,14 +345,14 @@ static void
 script_begin(struct script *s, struct slice in)
 {
     static const uint8_t key[KEYRING_KEY] = { 1 };
-    struct control_config config = {
+    struct membership_config config = {
         .settings = &s->settings,
         .metrics = &s->metrics,
         .self = { .id = SELF, .nonce = (uint64_t)START + SELF, .addr = addr_of(SELF),
                   .client_port = 11211, .workers = 2, .host = "10.0.0.100" },
         .seed = 7,
     };
-    struct control_out out;
+    struct membership_out out;
     uint8_t what;
 
     *s = (struct script){ .in = in, .now = START };
@@ -363,9 +363,9 @@ script_begin(struct script *s, struct slice in)
         assert(!keyring_install(&s->ring, key, START));
         config.keys = &s->ring;
     }
-    s->control = control_new(&config, s->now);
+    s->control = membership_new(&config, s->now);
     assert(s->control);
-    control_tick(s->control, s->now, &out);
+    membership_tick(s->control, s->now, &out);
     obey(s, &out);
 }
 
@@ -379,7 +379,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         step_run(&s);
     }
     time_pass(&s, 10 * USEC_PER_SEC);
-    control_free(s.control);
+    membership_free(s.control);
     view_free(s.view);
     ring_spread(&s, &s.ring);
     return 0;

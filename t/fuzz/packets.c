@@ -2,12 +2,12 @@
  * packets.c - fuzzes datagrams: whatever they hold, answers are framed and nothing is left over.
  *
  * The input is a series of datagrams, each behind two bytes of length.  Two nodes at the same time
- * of day see the same ones: one through one struct packets, the other through a new one for each
+ * of day see the same ones: one through one struct udp_session, the other through a new one for each
  * datagram.  Statistics tell of counters that differ, so inputs that ask for them are only run.
  */
 #define _GNU_SOURCE /* memmem() */
 #include "drive.h"
-#include "node/packets.h"
+#include "node/session/udp_session.h"
 
 #include <assert.h>
 #include <stdint.h>
@@ -26,17 +26,17 @@ is_request(uint8_t first)
 
 /* Takes what is answered; true if it was anything. */
 static bool
-answers_take(struct packets *p, const uint8_t *head, struct buf *got, unsigned *sends)
+answers_take(struct udp_session *p, const uint8_t *head, struct buf *got, unsigned *sends)
 {
-    struct iovec iov[PACKETS_SPANS];
+    struct iovec iov[UDP_SESSION_SPANS];
     unsigned number = 0, total = 0;
     int count;
 
-    while ((count = packets_tx(p, iov)) > 0) {
+    while ((count = udp_session_tx(p, iov)) > 0) {
         const uint8_t *out = iov[0].iov_base;
         size_t size = 0;
 
-        assert(iov[0].iov_len == PACKETS_HEADER && count > 1);
+        assert(iov[0].iov_len == UDP_SESSION_HEADER && count > 1);
         total = number == 0 ? (unsigned)out[4] << 8 | out[5] : total;
         assert(memcmp(out, head, 2) == 0);
         assert(((unsigned)out[2] << 8 | out[3]) == number && number < total);
@@ -50,13 +50,13 @@ answers_take(struct packets *p, const uint8_t *head, struct buf *got, unsigned *
                 assert(buf_add(got, iov[i].iov_base, iov[i].iov_len));
             }
         }
-        assert(size <= PACKETS_HEADER + PACKETS_DATA);
-        assert(size == PACKETS_HEADER + PACKETS_DATA || number + 1 == total);
+        assert(size <= UDP_SESSION_HEADER + UDP_SESSION_DATA);
+        assert(size == UDP_SESSION_HEADER + UDP_SESSION_DATA || number + 1 == total);
         if (++*sends > SENDS_MAX) {
-            packets_tx_drop(p); /* the rest would only cost time */
+            udp_session_tx_drop(p); /* the rest would only cost time */
             return true;
         }
-        packets_tx_done(p);
+        udp_session_tx_done(p);
         number++;
     }
     assert(number == total);
@@ -65,31 +65,31 @@ answers_take(struct packets *p, const uint8_t *head, struct buf *got, unsigned *
 
 /* One request and its answers. */
 static void
-ask(struct packets *p, struct drive_node *n, const uint8_t *in, size_t len, struct buf *got)
+ask(struct udp_session *p, struct drive_node *n, const uint8_t *in, size_t len, struct buf *got)
 {
     struct iovec iov[2];
-    size_t head = len < PACKETS_HEADER ? len : PACKETS_HEADER;
+    size_t head = len < UDP_SESSION_HEADER ? len : UDP_SESSION_HEADER;
     uint8_t id[2] = { 0 };
     unsigned sends = 0;
     bool more = true;
 
-    packets_rx_space(p, iov);
+    udp_session_rx_space(p, iov);
     memcpy(iov[0].iov_base, in, head);
     memcpy(iov[1].iov_base, in + head, len - head);
     memcpy(id, in, head < 2 ? head : 2);
-    packets_rx(p, len, n->now);
+    udp_session_rx(p, len, n->now);
     while (more) {
         more = answers_take(p, id, got, &sends);
         if (sends % 3 == 1) {
-            packets_park(p);
+            udp_session_park(p);
         }
-        if (packets_has_work(p)) {
-            packets_resume(p, n->now);
+        if (udp_session_has_work(p)) {
+            udp_session_resume(p, n->now);
             more = true;
         }
     }
-    packets_park(p);
-    assert(!packets_has_work(p));
+    udp_session_park(p);
+    assert(!udp_session_has_work(p));
 }
 
 static void
@@ -97,10 +97,10 @@ run(const uint8_t *in, size_t len, bool anew, struct buf *ret)
 {
     static const char *const options[] = { "memory_limit=4m", "item_size_max=256k", NULL };
     struct drive_node n;
-    struct packets *p;
+    struct udp_session *p;
 
     drive_node_init(&n, options);
-    p = packets_new(n.worker, NULL);
+    p = udp_session_new(n.worker, NULL);
     assert(p);
     while (len >= 2) {
         size_t size = (size_t)in[0] << 8 | in[1];
@@ -111,12 +111,12 @@ run(const uint8_t *in, size_t len, bool anew, struct buf *ret)
         in += 2 + size;
         len -= 2 + size;
         if (anew) {
-            packets_free(p);
-            p = packets_new(n.worker, NULL);
+            udp_session_free(p);
+            p = udp_session_new(n.worker, NULL);
             assert(p);
         }
     }
-    packets_free(p);
+    udp_session_free(p);
     assert(!worker_holder(n.worker));
     drive_node_fini(&n);
 }

@@ -6,8 +6,8 @@
  * three times) seal packets with keys that the receiver has or not, and somebody on the way changes
  * them, cuts them, sends them again or makes some up.
  */
-#include "node/arrivals.h"
-#include "node/envelope.h"
+#include "membership/replay_window.h"
+#include "membership/gossip_crypto.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,7 +29,7 @@ struct packet {
 };
 
 struct script {
-    struct envelope *sender[SENDERS], *receiver;
+    struct gossip_crypto *sender[SENDERS], *receiver;
     uint64_t key[KEYS];
     uint64_t number[SENDERS]; /* of the last packet */
     uint64_t top[SENDERS];    /* the highest that was opened */
@@ -53,14 +53,14 @@ script_begin(struct script *s)
 
     for (unsigned i = 0; i < KEYS; i++) {
         if (i == KEYS - 1) {
-            s->receiver = envelope_new(&ring, "magpie", 9, 1);
+            s->receiver = gossip_crypto_new(&ring, "magpie", 9, 1);
         }
         memset(bytes, (int)i + 1, sizeof bytes);
         s->key[i] = keyring_id(bytes);
         assert(keyring_install(&ring, bytes, 1) == ERR_OK);
     }
     for (unsigned i = 0; i < SENDERS; i++) {
-        s->sender[i] = envelope_new(&ring, "magpie", 1 + i % 2, run_of(i));
+        s->sender[i] = gossip_crypto_new(&ring, "magpie", 1 + i % 2, run_of(i));
         assert(s->sender[i]);
     }
     assert(s->receiver);
@@ -70,26 +70,26 @@ static void
 script_end(struct script *s)
 {
     for (unsigned i = 0; i < SENDERS; i++) {
-        envelope_free(s->sender[i]);
+        gossip_crypto_free(s->sender[i]);
     }
-    envelope_free(s->receiver);
+    gossip_crypto_free(s->receiver);
 }
 
 /* Has the receiver open these bytes. */
-static enum envelope_result
+static enum gossip_crypto_result
 deliver(struct script *s, const char *bytes, size_t len, struct slice *messages)
 {
     char *copy = malloc(len ? len : 1); /* exactly so long, so that a look behind the end is seen */
-    enum envelope_result result = ENVELOPE_FORGED;
+    enum gossip_crypto_result result = GOSSIP_CRYPTO_BAD_TAG;
     struct gossip_reader r;
     uint64_t key = 0;
 
     assert(copy);
     memcpy(copy, bytes, len);
     if (gossip_open(&r, slice_of(copy, len), LABEL) == GOSSIP_SEALED) {
-        result = envelope_open(s->receiver, &r.header, slice_of(copy, len), ++s->now, messages,
+        result = gossip_crypto_open(s->receiver, &r.header, slice_of(copy, len), ++s->now, messages,
                                &key);
-        assert((result == ENVELOPE_KEY) == (key != s->key[0] && key != s->key[1]));
+        assert((result == GOSSIP_CRYPTO_UNKNOWN_KEY) == (key != s->key[0] && key != s->key[1]));
     }
     free(copy);
     return result;
@@ -111,7 +111,7 @@ packet_seal(struct script *s, unsigned sender, unsigned key, unsigned ahead)
     *p = (struct packet){ .sender = sender, .key = key, .number = h.sequence };
     p->len = gossip_write_header(&h, p->bytes, sizeof p->bytes);
     p->len += gossip_write(&ping, p->bytes + p->len, sizeof p->bytes - p->len);
-    p->len = envelope_seal(s->sender[sender], s->key[key], h.sequence, p->bytes, p->len);
+    p->len = gossip_crypto_seal(s->sender[sender], s->key[key], h.sequence, p->bytes, p->len);
     assert(p->len > 0);
 }
 
@@ -123,20 +123,20 @@ static void
 packet_bring(struct script *s, struct packet *p)
 {
     struct slice messages;
-    enum envelope_result result = deliver(s, p->bytes, p->len, &messages);
+    enum gossip_crypto_result result = deliver(s, p->bytes, p->len, &messages);
     uint64_t *top = &s->top[p->sender];
     unsigned *runs = &s->runs[p->sender % 2], all = *runs | 1u << p->sender / 2;
 
     if (p->len == 0) {
-        assert(result == ENVELOPE_FORGED);
+        assert(result == GOSSIP_CRYPTO_BAD_TAG);
     } else if (p->key == KEYS - 1) {
-        assert(result == ENVELOPE_KEY);
-    } else if (p->opened || p->number + ARRIVALS_WINDOW <= *top) {
-        assert(result == ENVELOPE_REPLAY);
-    } else if (result == ENVELOPE_REPLAY) {
+        assert(result == GOSSIP_CRYPTO_UNKNOWN_KEY);
+    } else if (p->opened || p->number + REPLAY_WINDOW_WINDOW <= *top) {
+        assert(result == GOSSIP_CRYPTO_REPLAY);
+    } else if (result == GOSSIP_CRYPTO_REPLAY) {
         assert(all == 7);
     } else {
-        assert(result == ENVELOPE_OK && messages.len == p->len - GOSSIP_HEADER - GOSSIP_SEAL);
+        assert(result == GOSSIP_CRYPTO_OK && messages.len == p->len - GOSSIP_HEADER - GOSSIP_SEAL);
         p->opened = true;
         *runs = all;
         *top = p->number > *top ? p->number : *top;
@@ -154,17 +154,17 @@ packet_forge(struct script *s, struct packet p, size_t at, uint8_t by, bool cut)
     }
     at %= p.len;
     p.bytes[at] = (char)(p.bytes[at] ^ (by ? by : 1));
-    assert(deliver(s, p.bytes, cut ? at : p.len, &messages) != ENVELOPE_OK);
+    assert(deliver(s, p.bytes, cut ? at : p.len, &messages) != GOSSIP_CRYPTO_OK);
 }
 
 /* The receiver gets a ring of the same keys, another one in front. */
 static void
 ring_turn(struct script *s)
 {
-    struct keyring ring = *envelope_ring(s->receiver);
+    struct keyring ring = *gossip_crypto_keyring(s->receiver);
 
     assert(keyring_use(&ring, ring.key[1].id, 2) == ERR_OK);
-    envelope_use(s->receiver, &ring);
+    gossip_crypto_set_keyring(s->receiver, &ring);
 }
 
 static void
@@ -203,7 +203,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 
     s = (struct script){ .now = 1 };
     script_begin(&s);
-    assert(deliver(&s, (const char *)bytes, len, &messages) != ENVELOPE_OK);
+    assert(deliver(&s, (const char *)bytes, len, &messages) != GOSSIP_CRYPTO_OK);
     for (size_t i = 0; i + 4 <= len && i < 4 * STEPS_MAX; i += 4) {
         step_run(&s, bytes + i);
     }

@@ -46,7 +46,7 @@ stranger_run(enum session_accepts accepts, const char *in, size_t len)
     owner_say(&n, "set k 0 0 5\r\n" JEWEL "\r\n", "STORED\r\n");
     drive_init(&d, &n, accepts);
     drive_say(&d, in, len, DRIVE_ALL);
-    assert(!d.session || session_is_stranger(d.session));
+    assert(!d.session || session_is_unauthenticated(d.session));
     assert(!holds(d.got.ptr, d.got.len, JEWEL) || holds(in, len, JEWEL));
     drive_fini(&d);
     owner_say(&n, "get k\r\n", "VALUE k 0 5\r\n" JEWEL "\r\nEND\r\n");

@@ -4,7 +4,7 @@
  * Datagrams take 0.5 ms, whole states and probes 1 ms a way, unless a way is cut.
  */
 #pragma once
-#include "node/control.h"
+#include "membership/membership.h"
 #include "base/hash.h"
 #include "base/rng.h"
 #include "proto/gossip.h"
@@ -37,7 +37,7 @@ struct one {
     struct settings     settings;
     struct metrics      metrics;
     struct member_info  self;
-    struct control     *control; /* NULL: it does not run */
+    struct membership     *control; /* NULL: it does not run */
     struct view        *view;    /* the newest it gave */
     usec_t              wake;
     bool                compared; /* it had to compare its copies */
@@ -49,7 +49,7 @@ struct one {
     bool           sweeps_late; /* nor with removing strays */
     unsigned            views;
     unsigned            spins; /* turns since it last wanted to sleep */
-    unsigned            noted[CONTROL_BAD + 1];
+    unsigned            noted[MEMBERSHIP_MALFORMED_PACKET + 1];
     unsigned            changed[SWIM_REFUSED + 1];
     unsigned            packets;
 };
@@ -141,7 +141,7 @@ said_by(int i, bool calls, int to, struct buf *b)
     struct cluster_addr addr = addr_of(to);
 
     b->len = 0;
-    cr_assert(control_state(world.node[i].control, calls, false, &addr, b));
+    cr_assert(membership_write_state(world.node[i].control, calls, false, &addr, b));
     return slice_of(b->ptr, b->len);
 }
 
@@ -153,7 +153,7 @@ state_of(int i, struct buf *b)
 }
 
 static inline void
-obey(int i, const struct control_out *out)
+obey(int i, const struct membership_out *out)
 {
     struct one *n = &world.node[i];
 
@@ -167,7 +167,7 @@ obey(int i, const struct control_out *out)
     }
     for (size_t k = 0; k < out->note_count; k++) {
         n->noted[out->note[k].kind]++;
-        if (out->note[k].kind == CONTROL_MEMBER) {
+        if (out->note[k].kind == MEMBERSHIP_MEMBER) {
             n->changed[out->note[k].change]++;
         }
     }
@@ -179,8 +179,8 @@ obey(int i, const struct control_out *out)
         n->works_at = world.now + MSEC / 10; /* its threads need a moment */
         n->compared |= n->view->past_lost;
     }
-    n->rejoined |= control_phase(n->control) == PHASE_SYNCING;
-    cr_assert(control_view(n->control) == n->view);
+    n->rejoined |= membership_phase(n->control) == PHASE_SYNCING;
+    cr_assert(membership_view(n->control) == n->view);
     /* What was said at the very moment for which there is a timer may need another turn. */
     n->spins = out->wake_at > world.now ? 0 : n->spins + 1;
     cr_assert(lt(uint, n->spins, 4u), "node %d would spin", i);
@@ -208,7 +208,7 @@ arrive(struct flight *f)
     struct one *n = &world.node[f->to];
     struct cluster_addr from = addr_of(f->from);
     struct slice bytes = slice_of(f->bytes.ptr, f->bytes.len);
-    struct control_out out;
+    struct membership_out out;
     struct buf b = { 0 };
 
     if (f->kind == PROBE && !n->control && world.refuses) {
@@ -225,23 +225,23 @@ arrive(struct flight *f)
     }
     switch (f->kind) {
     case DATAGRAM:
-        control_datagram(n->control, &from, bytes, world.now, &out);
+        membership_datagram(n->control, &from, bytes, world.now, &out);
         break;
     case STATE_ASKED:
     case STATE_ANSWERED:
-        control_synced(n->control, f->kind == STATE_ANSWERED, false, &from, bytes, world.now, &out);
+        membership_on_state(n->control, f->kind == STATE_ANSWERED, false, &from, bytes, world.now, &out);
         break;
     case PROBE:
         fly(PROBE_ANSWERED, f->to, f->from, SLICE(""));
         return;
     case PROBE_ANSWERED:
-        control_tcp_ack(n->control, id_of(f->from), world.now, &out);
+        membership_tcp_ack(n->control, id_of(f->from), world.now, &out);
         break;
     case PROBE_REFUSED:
-        control_refused(n->control, id_of(f->from), world.now, &out);
+        membership_peer_refused(n->control, id_of(f->from), world.now, &out);
         break;
     case SHUT_OUT:
-        control_shut_out(n->control, world.now, &out);
+        membership_locked_out(n->control, world.now, &out);
         break;
     }
     obey(f->to, &out);
@@ -253,18 +253,18 @@ arrive(struct flight *f)
 
 /* Time for control, which hears what the node's threads have done. */
 static inline void
-work(int i, struct control_out *out)
+work(int i, struct membership_out *out)
 {
     struct one *n = &world.node[i];
     const struct view *v = n->view;
-    struct control_work done = { .adopted = v->number,
+    struct membership_progress done = { .adopted = v->number,
                                  .swept = n->sweeps_late ? 0 : v->held_number,
                                  .copied = n->copies_late ? 0 : v->copies };
 
     if (n->works_at <= world.now) {
-        control_worked(n->control, &done, world.now, out);
+        membership_report_progress(n->control, &done, world.now, out);
     } else {
-        control_tick(n->control, world.now, out);
+        membership_tick(n->control, world.now, out);
     }
 }
 
@@ -277,7 +277,7 @@ pass(usec_t time)
     for (;;) {
         usec_t next = end;
         struct flight *f = world.flights;
-        struct control_out out;
+        struct membership_out out;
 
         for (int i = 0; i < NODES; i++) {
             if (world.node[i].control && world.node[i].wake < next) {
@@ -319,8 +319,8 @@ static inline void
 start(int i)
 {
     struct one *n = &world.node[i];
-    struct control_config config = { .settings = &n->settings, .metrics = &n->metrics };
-    struct control_out out;
+    struct membership_config config = { .settings = &n->settings, .metrics = &n->metrics };
+    struct membership_out out;
 
     cr_assert(n->control == NULL);
     n->self = (struct member_info){ .id = id_of(i), .nonce = (uint64_t)world.now + (uint64_t)i,
@@ -328,12 +328,12 @@ start(int i)
     snprintf(n->self.host, sizeof n->self.host, "10.0.0.%d", i + 1);
     config.self = n->self;
     config.seed = rng_next(&world.rng);
-    n->control = control_new(&config, world.now);
+    n->control = membership_new(&config, world.now);
     cr_assert(n->control != NULL);
     if (n->has_disk) {
-        control_holds(n->control, world.now, slice_of(n->facts.ptr, n->facts.len), world.now);
+        membership_has_data(n->control, world.now, slice_of(n->facts.ptr, n->facts.len), world.now);
     }
-    control_tick(n->control, world.now, &out);
+    membership_tick(n->control, world.now, &out);
     obey(i, &out);
 }
 
@@ -343,11 +343,11 @@ stop(int i)
 {
     struct one *n = &world.node[i];
 
-    if (n->control && n->has_disk && control_phase(n->control) != PHASE_JOINING) {
+    if (n->control && n->has_disk && membership_phase(n->control) != PHASE_JOINING) {
         n->facts.len = 0;
-        cr_assert(control_facts(n->control, &n->facts));
+        cr_assert(membership_write_ring(n->control, &n->facts));
     }
-    control_free(n->control);
+    membership_free(n->control);
     view_free(n->view);
     n->control = NULL;
     n->view = NULL;
@@ -357,13 +357,13 @@ static inline void
 seeds(int i, int from, int to)
 {
     struct cluster_addr addr[NODES];
-    struct control_out out;
+    struct membership_out out;
     size_t count = 0;
 
     for (int k = from; k < to; k++) {
         addr[count++] = addr_of(k);
     }
-    control_seeds(world.node[i].control, addr, count, world.now, &out);
+    membership_seeds(world.node[i].control, addr, count, world.now, &out);
     obey(i, &out);
 }
 
@@ -479,6 +479,6 @@ agree(unsigned in_ring, unsigned act)
 static inline bool
 acts(int i)
 {
-    return control_phase(world.node[i].control) == PHASE_UP && view_acts(world.node[i].view) &&
+    return membership_phase(world.node[i].control) == PHASE_UP && view_acts(world.node[i].view) &&
            !world.node[i].view->waits;
 }

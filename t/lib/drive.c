@@ -1,9 +1,9 @@
 #include "drive.h"
-#include "node/auth.h"
-#include "node/inquiry.h"
-#include "node/journal.h"
+#include "node/auth/auth.h"
+#include "node/auth/auth_lookup.h"
+#include "node/wal/wal_buffer.h"
 #include "node/node_setup.h"
-#include "node/worker_turn.h"
+#include "node/session/worker_turn.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -59,7 +59,7 @@ void
 drive_node_init_log(struct drive_node *n, const char *const *options, bool always)
 {
     node_make(n, options);
-    n->node->journal = journal_new(&(struct journal_config){
+    n->node->journal = wal_buffer_new(&(struct wal_buffer_config){
         .store = n->node->store, .lanes = 2, .always = always });
     drive_need(n->node->journal, "no journal");
     node_start(n);
@@ -69,7 +69,7 @@ void
 drive_node_init_auth(struct drive_node *n, const char *const *options, const char *users)
 {
     static const uint8_t secret[AUTH_SECRET_BYTES] = { 1 };
-    struct inquiry *test = users ? NULL : inquiry_new();
+    struct auth_lookup *test = users ? NULL : auth_lookup_new();
     struct err_detail d = { "" };
     unsigned count;
 

@@ -8,9 +8,9 @@
  */
 #pragma once
 #include "base/buf.h"
-#include "node/node.h"
-#include "node/session.h"
-#include "node/worker.h"
+#include "node/core/node.h"
+#include "node/session/session.h"
+#include "node/core/worker.h"
 #include "vocab/settings.h"
 #include <stdbool.h>
 #include <stddef.h>
@@ -32,7 +32,7 @@ void drive_node_init(struct drive_node *n, const char *const *options);
 /* The same with a journal, whose writer is the test. */
 void drive_node_init_log(struct drive_node *n, const char *const *options, bool always);
 /* The same with users who have to log in: a file as auth_load() reads it; NULL: the test knows
- * them, and is asked (node/inquiry.h). */
+ * them, and is asked (node/auth/auth_lookup.h). */
 void drive_node_init_auth(struct drive_node *n, const char *const *options, const char *users);
 void drive_node_fini(struct drive_node *n);
 int64_t drive_metric(struct drive_node *n, enum metric id);

@@ -1,9 +1,9 @@
 #include "mesh.h"
 #include "cluster/view.h"
-#include "node/journal.h"
-#include "node/session.h"
-#include "node/strays.h"
-#include "node/worker_turn.h"
+#include "node/wal/wal_buffer.h"
+#include "node/session/session.h"
+#include "node/replication/ownership.h"
+#include "node/session/worker_turn.h"
 #include "store/store.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -113,9 +113,9 @@ mesh_sweep(struct mesh *m, unsigned i)
 {
     struct node *n = m->node[i].node;
     struct view *v = n->view;
-    struct strays_walk walk = { 0 };
+    struct ownership_cursor walk = { 0 };
 
-    while (strays_step(n, v, m->node[i].worker->ctx, &walk, 8)) {
+    while (ownership_cleanup(n, v, m->node[i].worker->ctx, &walk, 8)) {
     }
     if (n->swept != v->held_number || !view_has_past(v)) {
         return false;
@@ -232,11 +232,11 @@ void
 mesh_sync(struct mesh *m, unsigned i)
 {
     struct worker *w = m->node[i].worker;
-    struct journal *j = w->node->journal;
+    struct wal_buffer *j = w->node->journal;
     struct session *s;
 
-    journal_written(j, w->index, journal_position(j, w->index), w->ctx);
-    journal_synced(j, w->index, journal_position(j, w->index));
+    wal_buffer_release(j, w->index, wal_buffer_position(j, w->index), w->ctx);
+    wal_buffer_synced(j, w->index, wal_buffer_position(j, w->index));
     while ((s = session_next_logged(w)) != NULL) {
         mesh_push(m, s);
     }
@@ -321,7 +321,7 @@ mesh_connect(struct mesh *m, unsigned from)
             mesh_break(m, from, to);
             continue;
         }
-        if (!link_wants(l, n->now)) {
+        if (!link_is_due(l, n->now)) {
             continue;
         }
         link_dialing(l, n->now);

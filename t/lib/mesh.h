@@ -6,7 +6,7 @@
  */
 #pragma once
 #include "drive.h"
-#include "node/peers.h"
+#include "node/peer/peers.h"
 #include <stdbool.h>
 #include <stddef.h>
 

@@ -32,11 +32,11 @@ do_talk(struct world *w, int i, int j)
 static bool
 do_ask(struct world *w, int i, int j)
 {
-    const struct control *c = &w->node[i]->control;
+    const struct membership *c = &w->node[i]->control;
     const struct ring_op *own = ring_ops_find(c->ops, c->self.id);
     struct gossip_message m[2] = { { .kind = GOSSIP_AGREE, .seq = 1, .ring_digest = c->digest },
                                    { .kind = GOSSIP_RING } };
-    const struct control *theirs = &w->node[j]->control;
+    const struct membership *theirs = &w->node[j]->control;
 
     if (c->agreed || w->node[i]->swim.info[j].id == 0 ||
         w->node[i]->swim.state[j] != MEMBER_ALIVE ||
@@ -69,14 +69,14 @@ do_agreed(struct world *w, int i, int j)
     return true;
 }
 
-/* Node i answers the poll of node j: control_majority_heard() */
+/* Node i answers the poll of node j: membership_majority_received() */
 static bool
 do_pong(struct world *w, int i, int j)
 {
-    const struct control *c = &w->node[j]->control;
+    const struct membership *c = &w->node[j]->control;
 
-    if (c->majority == CONTROL_MAJORITY_YES || c->swim->info[i].id == 0 ||
-        control_list_has(&c->polled, c->polled.count, MODEL_ID + (unsigned)i)) {
+    if (c->majority == MEMBERSHIP_MAJORITY_YES || c->swim->info[i].id == 0 ||
+        membership_list_has(&c->polled, c->polled.count, MODEL_ID + (unsigned)i)) {
         return false;
     }
     node_hear(w, j, i, false, &(struct gossip_message){ .kind = GOSSIP_ACK }, 1);
@@ -142,14 +142,14 @@ do_bury(struct world *w, int i, int j)
 static bool
 do_timeout(struct world *w, int i)
 {
-    struct control *c;
+    struct membership *c;
 
-    if (w->left.timeouts == 0 || w->node[i]->control.majority != CONTROL_MAJORITY_POLLING) {
+    if (w->left.timeouts == 0 || w->node[i]->control.majority != MEMBERSHIP_MAJORITY_POLLING) {
         return false;
     }
     w->left.timeouts--;
     c = &world_own(w, i)->control;
-    c->majority = CONTROL_MAJORITY_NO;
+    c->majority = MEMBERSHIP_MAJORITY_NO;
     c->view_stale = true;
     node_control(w, i);
     return true;
@@ -158,11 +158,11 @@ do_timeout(struct world *w, int i)
 static bool
 do_rest(struct world *w, int i, bool for_good)
 {
-    struct control_out out;
+    struct membership_out out;
     struct node *n = world_own(w, i);
 
     w->left.rests--;
-    control_leave(&n->control, for_good, world_time(w), &out);
+    membership_leave(&n->control, for_good, world_time(w), &out);
     if (out.view) {
         struct sight *s = calloc(1, sizeof *s);
 

@@ -68,11 +68,11 @@ rank_order(const void *a, const void *b)
                                 : (p->value > q->value) - (p->value < q->value);
 }
 
-/* A fact is stamped 1 or CONTROL_VERDICT_STEP above the one before: so small distances count. */
+/* A fact is stamped 1 or MEMBERSHIP_VERDICT_STEP above the one before: so small distances count. */
 static uint16_t
 rank_distance(unsigned group, uint64_t by)
 {
-    uint64_t most = group < INCARNATIONS ? 3 * CONTROL_VERDICT_STEP : 1;
+    uint64_t most = group < INCARNATIONS ? 3 * MEMBERSHIP_VERDICT_STEP : 1;
 
     return (uint16_t)(by < most ? by : most);
 }
@@ -122,7 +122,7 @@ put_view(struct paper *p, int i, const struct view *v)
 }
 
 static void
-put_control(struct paper *p, const struct control *c, const struct swim *s)
+put_control(struct paper *p, const struct membership *c, const struct swim *s)
 {
     for (size_t k = 0; k < ring_ops_count(c->ops); k++) {
         const struct ring_op *op = ring_ops_at(c->ops, k);
@@ -154,8 +154,8 @@ put_control(struct paper *p, const struct control *c, const struct swim *s)
         put_rank(p, INCARNATIONS + k, m->incarnation);
         put(p, m->nonce << 8 | (uint64_t)m->phase << 4 | s->state[k]);
         put_digest(p, m->ready);
-        put(p, c->majority != CONTROL_MAJORITY_YES &&
-                   control_list_has(&c->polled, c->polled.count, m->id));
+        put(p, c->majority != MEMBERSHIP_MAJORITY_YES &&
+                   membership_list_has(&c->polled, c->polled.count, m->id));
     }
 }
 
@@ -249,7 +249,7 @@ world_check(const struct world *w)
         const struct node *n = w->node[i];
 
         for (unsigned k = 0; n->runs && k < model.workers; k++) {
-            uint8_t seen = n->record; /* a command revives a hidden one: strays_check() */
+            uint8_t seen = n->record; /* a command revives a hidden one: ownership_check() */
 
             if (!worker_serves(n, k)) {
                 continue;

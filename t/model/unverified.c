@@ -12,7 +12,7 @@ primary_of(const struct view *v)
     return view_acting(v, model_key, model.hash);
 }
 
-/* strays_step() */
+/* ownership_cleanup() */
 bool
 worker_sweep(struct world *w, int i)
 {
@@ -37,7 +37,7 @@ worker_sweep(struct world *w, int i)
     return true;
 }
 
-/* -- offers_serve.c ---------------------------------------------------------------------------- */
+/* -- handoff_server.c ---------------------------------------------------------------------------- */
 
 /* offer_is_welcome() */
 static bool
@@ -107,7 +107,7 @@ offer_judge(struct world *w, int i, int j)
     return true;
 }
 
-/* -- offers.c ---------------------------------------------------------------------------------- */
+/* -- handoff.c ---------------------------------------------------------------------------------- */
 
 /* walk_record().  Returns false if nothing changes. */
 static bool
@@ -138,7 +138,7 @@ record_offer(struct world *w, int i)
            offer_judge(w, i, node_of(v, primary));
 }
 
-/* pull_step(), offers_step() */
+/* resync_run(), handoff_step() */
 static bool
 walk_may_begin(const struct node *n)
 {

@@ -131,7 +131,7 @@ wait_heard(struct world *w, uint8_t version, bool merged)
     }
 }
 
-/* copies_finish() */
+/* replicate_flush() */
 static void
 frame_send(struct node *n, unsigned k, int j, struct effect e)
 {
@@ -166,7 +166,7 @@ tell(struct node *n, unsigned k, uint16_t place, struct effect e, uint8_t *waits
     return true;
 }
 
-/* copies_relay() */
+/* replicate_relay() */
 void
 record_relay(struct node *n, unsigned k)
 {
@@ -210,7 +210,7 @@ write_is_vain(const struct world *w, int i, unsigned k)
     return w->cut_off[i] || w->doubts[i] || view_doubts(v) || 2 * out > run;
 }
 
-/* execute(), copies_tell() and commits_hold(). */
+/* execute(), replicate_change() and replica_wait_hold(). */
 bool
 worker_write(struct world *w, int i, unsigned k, bool set)
 {
@@ -254,7 +254,7 @@ effect_is_late(const struct view *v, const struct effect *e)
            view_acting(v, model_key, model.hash) == v->self;
 }
 
-/* serve_records(), intake_records(), copies_merged(); the turn begins with the newest view. */
+/* serve_records(), replica_apply_records(), replicate_acked(); the turn begins with the newest view. */
 bool
 worker_hear(struct world *w, int i, int j, unsigned k)
 {
@@ -293,7 +293,7 @@ worker_hear(struct world *w, int i, int j, unsigned k)
     return true;
 }
 
-/* copies_hand_over() */
+/* replicate_hand_over() */
 static void
 gap_hand_over(struct node *n, unsigned k, int j)
 {
@@ -308,7 +308,7 @@ gap_hand_over(struct node *n, unsigned k, int j)
     n->gap |= gap && place != VIEW_NOBODY && v->node[place].acts;
 }
 
-/* copies_again(), when the other node is gone. */
+/* replicate_resend(), when the other node is gone. */
 void
 worker_drop(struct world *w, int i, int j, unsigned k)
 {
@@ -349,7 +349,7 @@ worker_give_up(struct world *w, int i, int j, unsigned k)
     return true;
 }
 
-/* copies_tell_gap() */
+/* replicate_report_gap() */
 bool
 worker_tell_gap(struct world *w, int i, int j, unsigned k)
 {
@@ -378,7 +378,7 @@ flights_look(struct world *w, int i, unsigned k, bool compare)
     }
 }
 
-/* -- pull.c ------------------------------------------------------------------------------------ */
+/* -- resync.c ------------------------------------------------------------------------------------ */
 
 static bool
 worker_reads(const struct view *v, unsigned k, uint16_t p)
@@ -399,7 +399,7 @@ worker_has_pulled(const struct node *n, unsigned k)
     return true;
 }
 
-/* pull_step(), but for the question and the offers. */
+/* resync_run(), but for the question and the offers. */
 static void
 pull_look(struct node *n, unsigned k)
 {
@@ -417,7 +417,7 @@ pull_look(struct node *n, unsigned k)
     n->copied[k] = worker_has_pulled(n, k) && (k > 0 || n->offered == v->copies) ? v->copies : 0;
 }
 
-/* pull_is_told() */
+/* resync_is_told() */
 static bool
 is_told(const struct node *n, unsigned k, uint64_t digest, uint16_t place)
 {
@@ -435,7 +435,7 @@ is_told(const struct node *n, unsigned k, uint64_t digest, uint16_t place)
     return true;
 }
 
-/* Worker k of node i asks node j for a page: pull_ask(), pull_serve(), page_wants(). */
+/* Worker k of node i asks node j for a page: resync_ask(), resync_serve(), page_wants(). */
 bool
 worker_pull(struct world *w, int i, int j, unsigned k)
 {
@@ -463,7 +463,7 @@ worker_pull(struct world *w, int i, int j, unsigned k)
     return true;
 }
 
-/* pull_answered() */
+/* resync_on_page() */
 bool
 worker_page(struct world *w, int i, int j, unsigned k)
 {
@@ -506,7 +506,7 @@ worker_look(struct world *w, int i, unsigned k)
     }
     n = world_own(w, i);
     if (k == 0 && new_facts) {
-        n->drop = 0; /* offers_answered() */
+        n->drop = 0; /* handoff_on_reply() */
     }
     sight_use(&n->lives[k], n->made);
     for (int j = 0; new_facts && j < MODEL_NODES; j++) {

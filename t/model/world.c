@@ -134,7 +134,7 @@ world_time(const struct world *w)
 
 /* All that waits for its time has waited long enough. */
 static void
-control_due(struct control *c, usec_t now)
+control_due(struct membership *c, usec_t now)
 {
     c->due = c->view_next = c->view_soon = c->defend_next = c->tell_next = 0;
     c->ring_changed_at = c->minority_until = c->slept_until = c->taken_until = 0;
@@ -145,7 +145,7 @@ control_due(struct control *c, usec_t now)
 
 /* What came of a call. */
 static void
-control_obey(struct world *w, int i, const struct control_out *out)
+control_obey(struct world *w, int i, const struct membership_out *out)
 {
     struct node *n = w->node[i];
 
@@ -171,7 +171,7 @@ control_obey(struct world *w, int i, const struct control_out *out)
 
 /* RULE_AGREE, RULE_TOLD: it does not ask anybody. */
 static void
-control_break(struct control *c)
+control_break(struct membership *c)
 {
     if (!c->agreed && (model.without == RULE_AGREE ||
                        (model.without == RULE_TOLD && c->self.phase == PHASE_SYNCING))) {
@@ -182,7 +182,7 @@ control_break(struct control *c)
 
 /* RULE_COPY: that others hold it for dead is only a doubt. */
 static struct gossip_message
-message_break(const struct control *c, struct gossip_message m)
+message_break(const struct membership *c, struct gossip_message m)
 {
     if (model.without == RULE_COPY && m.kind == GOSSIP_RING && m.op.node == c->self.id &&
         m.op.state == RING_SYNCING && m.op.run == c->self.nonce) {
@@ -206,10 +206,10 @@ worker_owes(const struct node *n, unsigned k)
 }
 
 /* node_work() */
-static struct control_work
+static struct membership_progress
 node_works(struct node *n)
 {
-    struct control_work work = { .adopted = UINT64_MAX, .swept = n->swept, .copied = UINT64_MAX,
+    struct membership_progress work = { .adopted = UINT64_MAX, .swept = n->swept, .copied = UINT64_MAX,
                                  .gap = n->gap, .unverified = n->hidden };
 
     for (unsigned k = 0; k < model.workers; k++) {
@@ -226,20 +226,20 @@ void
 node_control(struct world *w, int i)
 {
     struct node *n = w->node[i];
-    struct control *c = &n->control;
+    struct membership *c = &n->control;
 
     for (int round = 0; round < 6; round++) {
-        struct control_work work = node_works(n);
+        struct membership_progress work = node_works(n);
         uint64_t digest = c->digest;
         const struct view *view = c->view;
         enum member_phase phase = (enum member_phase)c->self.phase;
         bool agreed = c->agreed, copied = c->copied;
-        struct control_out out;
+        struct membership_out out;
         usec_t now = world_time(w);
 
         control_due(c, now);
         control_break(c);
-        control_worked(c, &work, now, &out);
+        membership_report_progress(c, &work, now, &out);
         control_obey(w, i, &out);
         if (digest == c->digest && view == c->view && phase == c->self.phase &&
             agreed == c->agreed && copied == c->copied && !c->view_stale) {
@@ -264,7 +264,7 @@ node_hear(struct world *w, int i, int from, bool state, const struct gossip_mess
     struct cluster_addr addr = addr_of(from);
     char bytes[4096];
     size_t len = gossip_write_header(&h, bytes, sizeof bytes);
-    struct control_out out;
+    struct membership_out out;
     usec_t now = world_time(w);
 
     for (size_t k = 0; k < count; k++) {
@@ -275,9 +275,9 @@ node_hear(struct world *w, int i, int from, bool state, const struct gossip_mess
     control_due(&n->control, now);
     control_break(&n->control);
     if (state) {
-        control_synced(&n->control, false, false, &addr, slice_of(bytes, len), now, &out);
+        membership_on_state(&n->control, false, false, &addr, slice_of(bytes, len), now, &out);
     } else {
-        control_datagram(&n->control, &addr, slice_of(bytes, len), now, &out);
+        membership_datagram(&n->control, &addr, slice_of(bytes, len), now, &out);
     }
     control_obey(w, i, &out);
     node_control(w, i);
@@ -303,13 +303,13 @@ node_start(struct world *w, int i, bool alone)
     struct node *n = world_own(w, i);
     struct member_info self = { .id = MODEL_ID + (unsigned)i, .nonce = ++n->run, .addr = addr_of(i),
                                 .client_port = 1, .workers = (uint16_t)model.workers };
-    struct control_config config = { .settings = &settings[alone], .metrics = &metrics,
+    struct membership_config config = { .settings = &settings[alone], .metrics = &metrics,
                                      .self = self, .seed = 1 };
-    struct control *c;
+    struct membership *c;
 
     assert(!n->runs);
     snprintf(config.self.host, sizeof config.self.host, "n%d", i);
-    c = control_new(&config, MODEL_START);
+    c = membership_new(&config, MODEL_START);
     assert(c);
     n->control = *c;
     n->swim = *c->swim;
@@ -337,7 +337,7 @@ node_start(struct world *w, int i, bool alone)
 void
 node_end(struct node *n)
 {
-    struct control *c = &n->control;
+    struct membership *c = &n->control;
 
     if (!n->runs) {
         return;
@@ -351,22 +351,22 @@ node_end(struct node *n)
     ring_ops_free(c->ops);
     ring_ops_free(c->former);
     buf_free(&c->bytes);
-    struct control_list *lists[] = { &c->absent, &c->agreed_by, &c->send, &c->sync, &c->tcp,
+    struct membership_list *lists[] = { &c->absent, &c->agreed_by, &c->send, &c->sync, &c->tcp,
                                      &c->note, &c->message, &c->info, &c->polled };
 
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         free(lists[i]->items);
     }
-    *c = (struct control){ 0 };
+    *c = (struct membership){ 0 };
 }
 
-static struct control_list
-ids_copy(struct control *c, const struct control_list *was, size_t count)
+static struct membership_list
+ids_copy(struct membership *c, const struct membership_list *was, size_t count)
 {
-    struct control_list ret = { 0 };
+    struct membership_list ret = { 0 };
 
     for (size_t i = 0; i < count; i++) {
-        *(node_id *)control_list_add(c, &ret, sizeof(node_id)) = ((const node_id *)was->items)[i];
+        *(node_id *)membership_list_add(c, &ret, sizeof(node_id)) = ((const node_id *)was->items)[i];
     }
     return ret;
 }
@@ -375,7 +375,7 @@ static struct node *
 node_copy(const struct node *was)
 {
     struct node *n = malloc(sizeof *n);
-    struct control *c;
+    struct membership *c;
 
     assert(n);
     *n = *was;
@@ -387,7 +387,7 @@ node_copy(const struct node *was)
     c->swim = &n->swim;
     c->bytes = (struct buf){ 0 };
     c->absent = c->send = c->sync = c->tcp = c->note = c->message = c->info =
-        (struct control_list){ 0 };
+        (struct membership_list){ 0 };
     c->agreed_by = ids_copy(c, &was->control.agreed_by, c->agree_count);
     c->polled = ids_copy(c, &was->control.polled, c->polled.count);
     c->former = ring_ops_new(); /* nobody here has records of an earlier run */

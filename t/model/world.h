@@ -1,13 +1,13 @@
 /*
  * world.h - a small cluster in one value that can be copied, changed and compared: the C code of
- * src/node/control*.c and src/cluster/view.c, and one key that a model of the workers moves about.
+ * src/membership/membership*.c and src/cluster/view.c, and one key that a model of the workers moves about.
  *
  * Nodes are shared between worlds until one changes them.  What the model of the workers does names
  * the function whose rule it is.
  */
 #pragma once
 #include "members.h"
-#include "node/control_impl.h"
+#include "membership/membership_impl.h"
 #include <stdio.h>
 
 #define WORKERS_MAX 2
@@ -19,7 +19,7 @@ struct sight {
     unsigned     users;
 };
 
-/* A frame with one record (copies.c). */
+/* A frame with one record (replicate.c). */
 struct effect {
     uint64_t ring;    /* digest of the facts by which it was sent, */
     uint64_t facts;   /* ring_number of the view that had them, */
@@ -44,7 +44,7 @@ struct node {
     unsigned      users;
     bool          runs;
     uint8_t       run;
-    struct control control; /* its lists are its own */
+    struct membership control; /* its lists are its own */
     struct swim   swim;
     struct sight *made;              /* the newest view */
     struct sight *lives[WORKERS_MAX]; /* those that the workers live by */

@@ -1,8 +1,8 @@
 #include "conn.h"
-#include "node/control.h"
-#include "node/link.h"
-#include "node/peers.h"
-#include "node/session.h"
+#include "membership/membership.h"
+#include "node/peer/link.h"
+#include "node/peer/peers.h"
+#include "node/session/session.h"
 #include "proto/gossip.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -368,7 +368,7 @@ state_send(struct conn *c)
     struct cluster_addr to = site_addr(c->site);
     uint8_t n[4];
 
-    world_need(control_state(c->host->control, c->kind == CONN_SYNC_CALL, c->host->keys.count > 0,
+    world_need(membership_write_state(c->host->control, c->kind == CONN_SYNC_CALL, c->host->keys.count > 0,
                              &to, &state));
     for (int i = 0; i < 4; i++) {
         n[i] = (uint8_t)(state.len >> (8 * i));
@@ -381,7 +381,7 @@ state_send(struct conn *c)
 static bool
 state_read(struct conn *c)
 {
-    struct control_out out = { 0 };
+    struct membership_out out = { 0 };
     struct cluster_addr from = site_addr(c->site);
     size_t n = 0;
 
@@ -397,7 +397,7 @@ state_read(struct conn *c)
     if (!conn_gather(c, 4 + n)) {
         return false;
     }
-    control_synced(c->host->control, c->kind == CONN_SYNC_CALL, c->host->keys.count > 0, &from,
+    membership_on_state(c->host->control, c->kind == CONN_SYNC_CALL, c->host->keys.count > 0, &from,
                    slice_of(c->in.ptr + 4, n), host_now(c->host), &out);
     host_obey(c->host, &out);
     return true;
@@ -445,12 +445,12 @@ static void
 conn_refused(struct conn *c)
 {
     struct host *h = c->host;
-    struct control_out out = { 0 };
+    struct membership_out out = { 0 };
 
     if (c->kind == CONN_LINK) {
         link_refused(c->link);
     } else if (c->kind == CONN_PROBE) {
-        control_refused(h->control, c->id, host_now(h), &out);
+        membership_peer_refused(h->control, c->id, host_now(h), &out);
         host_obey(h, &out);
     }
 }
@@ -575,9 +575,9 @@ conn_call_turn(struct conn *c)
             conn_tap(c);
             link_up(c->link, 0, host_now(h));
         } else if (c->kind == CONN_PROBE) {
-            struct control_out out = { 0 };
+            struct membership_out out = { 0 };
 
-            control_tcp_ack(h->control, c->id, host_now(h), &out);
+            membership_tcp_ack(h->control, c->id, host_now(h), &out);
             host_obey(h, &out);
             conn_free(c, false);
             return;

@@ -49,4 +49,4 @@ void conn_push_answered(struct loop *l);
 /* The next turn comes soon. */
 void loop_hurry(struct loop *l);
 /* Does what control wants done. */
-void host_obey(struct host *h, const struct control_out *out);
+void host_obey(struct host *h, const struct membership_out *out);

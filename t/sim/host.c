@@ -3,15 +3,15 @@
 #include "cluster/swim.h"
 #include "cluster/view.h"
 #include "conn.h"
-#include "node/answer.h"
-#include "node/control.h"
-#include "node/envelope.h"
-#include "node/link.h"
-#include "node/membership_progress.h"
+#include "node/core/reply_writer.h"
+#include "membership/membership.h"
+#include "membership/gossip_crypto.h"
+#include "node/peer/link.h"
+#include "membership/membership_progress.h"
 #include "node/node_setup.h"
-#include "node/peers.h"
-#include "node/session.h"
-#include "node/worker_turn.h"
+#include "node/peer/peers.h"
+#include "node/session/session.h"
+#include "node/session/worker_turn.h"
 #include "store/store.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -165,7 +165,7 @@ worker_links(struct loop *l)
             } else {
                 link_down(k, host_now(h));
             }
-        } else if (!c && link_wants(k, host_now(h))) {
+        } else if (!c && link_is_due(k, host_now(h))) {
             struct cluster_addr addr = link_addr(k);
 
             link_dialing(k, host_now(h));
@@ -203,20 +203,20 @@ static void
 worker_evidence(struct loop *l)
 {
     struct host *h = l->host;
-    struct control_out out;
+    struct membership_out out;
     node_id id;
     enum member_evidence what;
 
-    while (peers_take_evidence(l->worker->peers, host_now(h), &id, &what)) {
-        out = (struct control_out){ 0 };
+    while (peers_next_evidence(l->worker->peers, host_now(h), &id, &what)) {
+        out = (struct membership_out){ 0 };
         if (what == EVIDENCE_HEARD) {
-            control_heard(h->control, id, host_now(h), &out);
+            membership_peer_alive(h->control, id, host_now(h), &out);
         } else if (what == EVIDENCE_SILENT) {
-            control_doubted(h->control, id, host_now(h), &out);
+            membership_peer_silent(h->control, id, host_now(h), &out);
         } else if (what == EVIDENCE_DIFFERS) {
-            control_differs(h->control, id, host_now(h), &out);
+            membership_ring_differs(h->control, id, host_now(h), &out);
         } else {
-            control_refused(h->control, id, host_now(h), &out);
+            membership_peer_refused(h->control, id, host_now(h), &out);
         }
         host_obey(h, &out);
     }
@@ -261,14 +261,14 @@ static void
 main_packets(struct host *h)
 {
     for (struct host_packet *p; (p = h->packets) != NULL;) {
-        struct control_out out = { 0 };
+        struct membership_out out = { 0 };
 
         h->packets = p->next;
         if (!h->packets) {
             h->packets_last = &h->packets;
         }
         h->packet_count--;
-        control_datagram(h->control, &p->from, slice_of(p->bytes, p->len), host_now(h), &out);
+        membership_datagram(h->control, &p->from, slice_of(p->bytes, p->len), host_now(h), &out);
         host_obey(h, &out);
         free(p);
     }
@@ -278,7 +278,7 @@ static void
 main_loop_turn(struct loop *l)
 {
     struct host *h = l->host;
-    struct control_out out = { 0 };
+    struct membership_out out = { 0 };
 
     if (h->stalled == 0) {
         loop_work(l);
@@ -287,16 +287,16 @@ main_loop_turn(struct loop *l)
         }
     }
     if (h->control) {
-        struct control_work work;
+        struct membership_progress work;
 
         membership_progress_get(h->node, &work);
         if (memcmp(&work, &h->work, sizeof work) != 0) {
             atomic_store(&h->node->gap, false);
             h->work = work;
             h->work.gap = false;
-            control_worked(h->control, &work, host_now(h), &out);
+            membership_report_progress(h->control, &work, host_now(h), &out);
         } else {
-            control_tick(h->control, host_now(h), &out);
+            membership_tick(h->control, host_now(h), &out);
         }
         host_obey(h, &out);
     }
@@ -387,51 +387,51 @@ host_adopt(struct host *h, struct view *v)
 }
 
 static void
-host_take_note(struct host *h, const struct control_note *n)
+host_take_note(struct host *h, const struct membership_event *n)
 {
     h->notes[n->kind % 16]++;
     switch (n->kind) {
-    case CONTROL_MEMBER:
+    case MEMBERSHIP_MEMBER:
         world_note(h->world, "node %u: member %u, change %d", h->index, site_of(&n->info.addr),
                    n->change);
         break;
-    case CONTROL_RING:
+    case MEMBERSHIP_RING:
         world_note(h->world, "node %u: ring op %d, place %s, of %s, stamp %" PRId64, h->index,
                    n->op.kind, cluster_place_text(n->op.state),
                    n->op.host[0] ? n->op.host : n->info.host, n->op.stamp);
         break;
-    case CONTROL_DOUBT:
+    case MEMBERSHIP_ISOLATED:
         world_note(h->world, "node %u: doubts itself: %d", h->index, n->on);
         break;
-    case CONTROL_MINORITY:
+    case MEMBERSHIP_MINORITY:
         world_note(h->world, "node %u: in a minority: %d", h->index, n->on);
         break;
-    case CONTROL_OUTAGE:
+    case MEMBERSHIP_OUTAGE:
         world_note(h->world, "node %u: stops waiting for the nodes of its last run", h->index);
         break;
-    case CONTROL_BAD:
-    case CONTROL_STRANGER:
+    case MEMBERSHIP_MALFORMED_PACKET:
+    case MEMBERSHIP_FOREIGN_PACKET:
         world_fail(h->world, "node %u takes a packet of node %u for nonsense", h->index,
                    site_of(&n->addr));
-    case CONTROL_SEALED:
-        if (n->change != ENVELOPE_REPLAY && n->change != ENVELOPE_KEY) {
+    case MEMBERSHIP_UNREADABLE_PACKET:
+        if (n->change != GOSSIP_CRYPTO_REPLAY && n->change != GOSSIP_CRYPTO_UNKNOWN_KEY) {
             world_fail(h->world, "node %u takes a packet of node %u for a forged one", h->index,
                        site_of(&n->addr));
         }
         break;
-    case CONTROL_KEYS:
+    case MEMBERSHIP_KEYS:
         world_note(h->world, "node %u: %u keys, first %016" PRIx64, h->index, h->keys.count,
                    n->key);
         break;
-    case CONTROL_PLACEMENT:
-    case CONTROL_CLOCK:
-    case CONTROL_FUTURE:
+    case MEMBERSHIP_PLACEMENT:
+    case MEMBERSHIP_CLOCK:
+    case MEMBERSHIP_FUTURE:
         break;
     }
 }
 
 void
-host_obey(struct host *h, const struct control_out *out)
+host_obey(struct host *h, const struct membership_out *out)
 {
     struct loop *main = &h->loop[0];
     struct cluster_addr sync[SYNCS_MAX];
@@ -459,17 +459,17 @@ host_obey(struct host *h, const struct control_out *out)
     }
     /* Who looks for others has no facts yet, and keeps those of its last run. */
     if (out->view && h->has_disk && out->view->ring_ops > 0 &&
-        control_phase(h->control) != PHASE_JOINING) {
+        membership_phase(h->control) != PHASE_JOINING) {
         h->disk.facts.len = 0;
-        world_need(control_facts(h->control, &h->disk.facts));
+        world_need(membership_write_ring(h->control, &h->disk.facts));
     }
     if (out->view) {
         host_adopt(h, out->view);
     }
-    if (h->leaving && control_has_left(h->control) && h->leave.place == 0) {
+    if (h->leaving && membership_has_left(h->control) && h->leave.place == 0) {
         timer_set(h->world, &h->leave, h->world->now + LEAVE_TIME);
     }
-    if (!h->is_up && control_phase(h->control) != PHASE_JOINING) {
+    if (!h->is_up && membership_phase(h->control) != PHASE_JOINING) {
         world_note(h->world, "node %u: is up", h->index);
         h->is_up = true;
     }
@@ -541,7 +541,7 @@ host_on_upkeep(void *arg)
         }
         if (v) {
             atomic_store(&h->node->upkeep_seen, v->number);
-            if (strays_step(h->node, v, h->upkeep_ctx, &h->strays, UPKEEP_BUDGET)) {
+            if (ownership_cleanup(h->node, v, h->upkeep_ctx, &h->strays, UPKEEP_BUDGET)) {
                 next = 100;
             }
             if (h->control) {
@@ -658,9 +658,9 @@ static void
 host_start_control(struct host *h)
 {
     struct cluster_addr seed[SITES_MAX];
-    struct control_out out = { 0 };
+    struct membership_out out = { 0 };
     const struct buf *former = &h->disk.facts;
-    struct control_config config = {
+    struct membership_config config = {
         .settings = &h->settings,
         .metrics = &h->node->shared,
         .seed = h->world->seed * 64 + h->index + (uint64_t)h->runs * 4096,
@@ -673,19 +673,19 @@ host_start_control(struct host *h)
     };
 
     snprintf(config.self.host, sizeof config.self.host, "10.0.0.%u", h->index + 1);
-    h->control = control_new(&config, host_now(h));
+    h->control = membership_new(&config, host_now(h));
     world_need(h->control);
     if (h->disk.until > 0) {
-        control_holds(h->control, h->disk.until, slice_of(former->ptr, former->len),
+        membership_has_data(h->control, h->disk.until, slice_of(former->ptr, former->len),
                       host_now(h));
     }
-    control_tick(h->control, host_now(h), &out);
+    membership_tick(h->control, host_now(h), &out);
     host_obey(h, &out);
     for (unsigned i = 0; i < h->seeds; i++) {
         seed[i] = site_addr(i);
     }
-    out = (struct control_out){ 0 };
-    control_seeds(h->control, seed, h->seeds, host_now(h), &out);
+    out = (struct membership_out){ 0 };
+    membership_seeds(h->control, seed, h->seeds, host_now(h), &out);
     host_obey(h, &out);
 }
 
@@ -702,9 +702,9 @@ host_start(struct host *h)
     h->leaving = h->has_left = false;
     h->able_at = h->started_at = h->world->now;
     h->view_number = 0;
-    h->work = (struct control_work){ 0 };
+    h->work = (struct membership_progress){ 0 };
     h->is_up = false;
-    h->strays = (struct strays_walk){ 0 };
+    h->strays = (struct ownership_cursor){ 0 };
     h->ring_digest = 0;
     host_settings(h);
     h->node = node_new(&h->settings, &facts, host_now(h), &d);
@@ -778,7 +778,7 @@ host_crash(struct host *h, bool silent)
     timer_stop(h->world, &h->upkeep);
     timer_stop(h->world, &h->leave);
     host_drop_packets(h);
-    control_free(h->control);
+    membership_free(h->control);
     h->control = NULL;
     view = atomic_load(&h->node->view);
     store_ctx_free(h->upkeep_ctx);
@@ -797,14 +797,14 @@ host_crash(struct host *h, bool silent)
 void
 host_leave(struct host *h, bool for_good)
 {
-    struct control_out out = { 0 };
+    struct membership_out out = { 0 };
 
     if (!h->running || !h->control || h->leaving) {
         return;
     }
     world_note(h->world, "node %u: leaves", h->index);
     h->leaving = true;
-    control_leave(h->control, for_good, host_now(h), &out);
+    membership_leave(h->control, for_good, host_now(h), &out);
     host_obey(h, &out);
 }
 
@@ -857,10 +857,10 @@ const char *
 host_bounds(struct host *h)
 {
     for (struct conn *c = h->conns; c; c = c->next) {
-        if (c->session && session_tx_bytes(c->session) > 4u * ANSWER_QUEUE_MAX) {
+        if (c->session && session_tx_bytes(c->session) > 4u * REPLY_WRITER_QUEUE_MAX) {
             return "a session has more than 4 MiB to send";
         }
-        if (c->link && c->link->out.unsent > LINK_QUEUE_MAX + OUTBOX_BLOCK) {
+        if (c->link && c->link->out.unsent > LINK_QUEUE_MAX + SENDQ_BLOCK) {
             return "a link has more to send than its queue may hold";
         }
         if (c->link && c->link->flight > LINK_FLIGHT_MAX) {

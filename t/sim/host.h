@@ -10,10 +10,10 @@
  */
 #pragma once
 #include "host_disk.h"
-#include "node/control.h"
-#include "node/node.h"
-#include "node/strays.h"
-#include "node/worker.h"
+#include "membership/membership.h"
+#include "node/core/node.h"
+#include "node/replication/ownership.h"
+#include "node/core/worker.h"
 #include "paths.h"
 #include "proto/peer.h"
 #include "tcp.h"
@@ -25,8 +25,8 @@
 #define HOST_START       (INT64_C(1750000000) * USEC_PER_SEC) /* time of day at the start */
 
 struct conn;
-struct control;
-struct control_out;
+struct membership;
+struct membership_out;
 struct host;
 struct host_packet;
 struct link;
@@ -87,12 +87,12 @@ struct host {
     usec_t able_at; /* since when it runs and none of those two is so */
     struct settings settings;
     struct node *node;
-    struct control *control;
+    struct membership *control;
     struct metrics control_metrics;
     struct store_ctx *upkeep_ctx;
     struct timer upkeep, leave;
-    struct strays_walk strays;
-    struct control_work work; /* that control was told of last */
+    struct ownership_cursor strays;
+    struct membership_progress work; /* that control was told of last */
     bool is_up;     /* it looked for others long enough: clients are let in */
     struct loop loop[1 + HOST_WORKERS_MAX];
     struct conn *conns;

@@ -12,7 +12,7 @@ struct store_ctx;
 struct disk {
     struct buf floors; /* pairs of a hash and a version: store_next_purged() */
     struct buf records;
-    struct buf facts; /* of the ring: control_facts() */
+    struct buf facts; /* of the ring: membership_write_ring() */
     uint64_t flushed; /* versions up to this one are */
     usec_t until; /* by the node's clock; 0: it has nothing */
 };

@@ -38,7 +38,7 @@ operator_works(struct run *r, struct host *h)
     };
     enum keyring_change what = h->keys.count < KEYS_WANTED ? KEYRING_INSTALL : KEYRING_REMOVE;
     uint64_t id = h->keys.key[rng_below(&r->keys_rng, h->keys.count)].id;
-    struct control_out out = { 0 };
+    struct membership_out out = { 0 };
     uint8_t fresh[KEYRING_KEY];
     err_t e;
 
@@ -50,7 +50,7 @@ operator_works(struct run *r, struct host *h)
         return;
     }
     key_draw(r, fresh);
-    e = control_key(h->control, what, id, fresh, host_now(h), &out);
+    e = membership_key(h->control, what, id, fresh, host_now(h), &out);
     world_note(&r->world, "node %u: %s a key: %s", h->index, word[what], e ? err_text(e) : "done");
     r->key_changes += !e;
     host_obey(h, &out);

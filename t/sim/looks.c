@@ -3,9 +3,9 @@
  */
 #include "cluster/view.h"
 #include "kept.h"
-#include "node/control.h"
-#include "node/membership_progress.h"
-#include "node/node.h"
+#include "membership/membership.h"
+#include "membership/membership_progress.h"
+#include "node/core/node.h"
 #include "run_impl.h"
 #include "store/store.h"
 #include "verdict.h"
@@ -185,7 +185,7 @@ run_is_whole(struct run *r)
 static bool
 host_is_whole(const struct host *h, const struct view *v)
 {
-    struct control_work work;
+    struct membership_progress work;
 
     membership_progress_get(h->node, &work);
     return view_acts(v) && !v->waits && !work.gap && !view_has_past(v) &&
@@ -290,7 +290,7 @@ run_incomplete(struct run *r)
 {
     for (unsigned i = 0; i < r->host_count; i++) {
         const struct view *v = run_view(r, i);
-        struct control_work work;
+        struct membership_progress work;
 
         if (v && !host_is_whole(&r->host[i], v)) {
             membership_progress_get(r->host[i].node, &work);

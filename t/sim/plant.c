@@ -1,11 +1,11 @@
 #include "plant.h"
 #include "cluster/view.h"
-#include "node/commits.h"
-#include "node/control_impl.h"
-#include "node/copies.h"
-#include "node/intake.h"
-#include "node/pull.h"
-#include "node/requests.h"
+#include "node/replication/replica_wait.h"
+#include "membership/membership_impl.h"
+#include "node/replication/replicate.h"
+#include "node/replication/replica_apply.h"
+#include "node/replication/resync.h"
+#include "node/replication/request_dedup.h"
 #include "run_impl.h"
 #include "store/store.h"
 #include <stdio.h>
@@ -152,24 +152,24 @@ plant_strikes(enum planted p, unsigned once_in)
            rng_below(&run_current->rng, once_in) == 0;
 }
 
-__typeof__(copies_tell) __real_copies_tell, __wrap_copies_tell;
+__typeof__(replicate_change) __real_replicate_change, __wrap_replicate_change;
 
 void
-__wrap_copies_tell(struct exec_ctx *x, struct store_txn *t)
+__wrap_replicate_change(struct exec_ctx *x, struct store_txn *t)
 {
     if (plant_strikes(PLANTED_UNTOLD, 10)) {
         store_unlock(t);
     } else {
-        __real_copies_tell(x, t);
+        __real_replicate_change(x, t);
     }
 }
 
-__typeof__(control_place_step) __real_control_place_step, __wrap_control_place_step;
+__typeof__(membership_self_step) __real_membership_self_step, __wrap_membership_self_step;
 
 void
-__wrap_control_place_step(struct control *c, usec_t now)
+__wrap_membership_self_step(struct membership *c, usec_t now)
 {
-    __real_control_place_step(c, now);
+    __real_membership_self_step(c, now);
     c->agreed = c->agreed || plant_strikes(PLANTED_HASTY, 1);
 }
 
@@ -194,14 +194,14 @@ plant_heal(struct run *r, uint32_t mask)
     }
 }
 
-__typeof__(requests_find) __real_requests_find, __wrap_requests_find;
+__typeof__(request_dedup_find) __real_request_dedup_find, __wrap_request_dedup_find;
 
 bool
-__wrap_requests_find(const struct requests *r, uint64_t id, uint64_t *ret_version,
+__wrap_request_dedup_find(const struct request_dedup *r, uint64_t id, uint64_t *ret_version,
                      uint64_t *ret_number)
 {
     return !plant_strikes(PLANTED_NAMELESS, 1) &&
-           __real_requests_find(r, id, ret_version, ret_number);
+           __real_request_dedup_find(r, id, ret_version, ret_number);
 }
 
 __typeof__(store_merge) __real_store_merge, __wrap_store_merge;
@@ -249,46 +249,46 @@ __wrap_peer_write_pull(const struct peer_pull *p, char out[PEER_PULL_HEAD])
     __real_peer_write_pull(&all, out);
 }
 
-__typeof__(intake_records) __real_intake_records, __wrap_intake_records;
+__typeof__(replica_apply_records) __real_replica_apply_records, __wrap_replica_apply_records;
 
-enum intake_end
-__wrap_intake_records(struct worker *w, struct intake *in, const struct peer_frame *f,
+enum replica_apply_end
+__wrap_replica_apply_records(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
                       struct slice body, bool told, bool *ret_refused)
 {
     struct peer_frame as_now = *f;
-    enum intake_end end;
+    enum replica_apply_end end;
 
     if (told && w->view && plant_strikes(PLANTED_DEPOSED, 1)) {
         as_now.ring = w->view->ring_digest;
     }
     witness_intake(w, told);
-    end = __real_intake_records(w, in, &as_now, body, told, ret_refused);
+    end = __real_replica_apply_records(w, in, &as_now, body, told, ret_refused);
     witness_intake(NULL, false);
     return end;
 }
 
-__typeof__(commits_hold) __real_commits_hold, __wrap_commits_hold;
+__typeof__(replica_wait_hold) __real_replica_wait_hold, __wrap_replica_wait_hold;
 
 bool
-__wrap_commits_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
-                   struct txq_segment *hole)
+__wrap_replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
+                   struct replyq_segment *hole)
 {
-    return !plant_strikes(PLANTED_EARLY, 1) && __real_commits_hold(x, c, r, hole);
+    return !plant_strikes(PLANTED_EARLY, 1) && __real_replica_wait_hold(x, c, r, hole);
 }
 
-__typeof__(commits_hold_node) __real_commits_hold_node, __wrap_commits_hold_node;
+__typeof__(replica_wait_hold_peer) __real_replica_wait_hold_peer, __wrap_replica_wait_hold_peer;
 
 bool
-__wrap_commits_hold_node(struct exec_ctx *x, const struct command *c, struct reply *r,
+__wrap_replica_wait_hold_peer(struct exec_ctx *x, const struct command *c, struct reply *r,
                         const struct peer_frame *asked, unsigned index)
 {
-    return !plant_strikes(PLANTED_EARLY, 1) && __real_commits_hold_node(x, c, r, asked, index);
+    return !plant_strikes(PLANTED_EARLY, 1) && __real_replica_wait_hold_peer(x, c, r, asked, index);
 }
 
-__typeof__(pull_answered) __real_pull_answered, __wrap_pull_answered;
+__typeof__(resync_on_page) __real_resync_on_page, __wrap_resync_on_page;
 
 bool
-__wrap_pull_answered(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+__wrap_resync_on_page(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
 {
     struct peer_frame last = *f;
 
@@ -298,5 +298,5 @@ __wrap_pull_answered(struct link *l, const struct peer_frame *f, struct slice bo
         last.count = 0;
         body.len = PEER_PAGE_HEAD;
     }
-    return __real_pull_answered(l, &last, body, now);
+    return __real_resync_on_page(l, &last, body, now);
 }

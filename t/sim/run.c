@@ -1,4 +1,4 @@
-#include "node/node.h"
+#include "node/core/node.h"
 #include "run_impl.h"
 #include "verdict.h"
 #include <stdlib.h>

@@ -321,7 +321,7 @@ sim_slow_clock(void)
 {
     static nsec_t now;
 
-    return now += 2 * QUANTUM_NSEC;
+    return now += 2 * TIME_SLICE_NSEC;
 }
 
 /* Returns how many commands there were. */

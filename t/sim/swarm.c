@@ -15,7 +15,7 @@ static_assert((uint64_t)(ID_FACTOR * ID_INVERSE) == 1, "ids can be turned back")
 #define LEAVE_TAKES     (3 * USEC_PER_SEC)
 #define LIES_EVERY      (200 * USEC_PER_MSEC)
 #define TICKS_IN_A_ROW  1000
-#define REDIAL_WITHIN   (20 * USEC_PER_MSEC) /* as src/node/link.c does; of one worker */
+#define REDIAL_WITHIN   (20 * USEC_PER_MSEC) /* as src/node/peer/link.c does; of one worker */
 #define CLOCK_BEHIND    (3600 * USEC_PER_SEC)
 #define GREETING_BYTES  64
 #define STATE_COUNT_MAX (1 + CLUSTER_MEMBERS_MAX) /* messages: a digest, and of all */

@@ -76,7 +76,7 @@ struct swarm_config {
     struct swim_config swim; /* of every node but for self and seed */
     bool   joining;          /* the first three are known at the start, and nobody else */
     bool   codec;
-    bool   digests;          /* push/pull is that of src/node/control_sync.c, of members alone;
+    bool   digests;          /* push/pull is that of src/membership/membership_sync.c, of members alone;
                                 without, whole states are exchanged each time */
     bool   own_infos;        /* each node keeps descriptions of its own */
     bool   check;            /* safety after every step; for small swarms */

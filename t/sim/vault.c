@@ -1,5 +1,5 @@
 #include "vault.h"
-#include "node/journal.h"
+#include "node/wal/wal_buffer.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>

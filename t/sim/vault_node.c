@@ -1,9 +1,9 @@
 #include "base/hash.h"
 #include "daemon/persist/recovery_apply.h"
 #include "disk/recovery_scan.h"
-#include "node/journal.h"
+#include "node/wal/wal_buffer.h"
 #include "node/node_setup.h"
-#include "node/worker_turn.h"
+#include "node/session/worker_turn.h"
 #include "vault.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -61,7 +61,7 @@ static void
 node_make(struct vault *v)
 {
     static const struct node_facts facts = { .event_library = "none" };
-    struct journal_config journal = { .lanes = v->workers + 1,
+    struct wal_buffer_config journal = { .lanes = v->workers + 1,
                                       .lane_bytes = LANE_BYTES,
                                       .always = v->fsync == SETTINGS_FSYNC_ALWAYS };
     struct err_detail d = { "" };
@@ -71,7 +71,7 @@ node_make(struct vault *v)
         vault_fail(v, "%s", d.text);
     }
     journal.store = v->node->store;
-    v->node->journal = journal_new(&journal);
+    v->node->journal = wal_buffer_new(&journal);
     for (unsigned i = 0; i < v->workers; i++) {
         v->worker[i].node = v->node;
         v->worker[i].worker = node_add_worker(v->node);
@@ -275,8 +275,8 @@ vault_write(struct vault *v)
     v->writer.next = v->now + wal_writer_idle_time(v->scribe, v->now);
     vault_trace(v, "%s up to act %" PRIu64 " is written, next in %.6f s",
                 worked ? "all" : "nothing", acts, (double)(v->writer.next - v->now) / 1e6);
-    for (unsigned i = 0; i < journal_lanes(v->node->journal) && worked; i++) {
-        if (journal_is_urgent(v->node->journal, i)) {
+    for (unsigned i = 0; i < wal_buffer_lanes(v->node->journal) && worked; i++) {
+        if (wal_buffer_is_urgent(v->node->journal, i)) {
             v->writer.next = v->now;
         }
     }
@@ -379,7 +379,7 @@ vault_upkeep(struct vault *v)
 {
     store_turn(v->upkeep, v->now);
     (void)store_tick(v->upkeep, 1 + vault_pick(v, 1000));
-    journal_put_gone(v->node->journal, v->workers, v->upkeep);
+    wal_buffer_put_evicted(v->node->journal, v->workers, v->upkeep);
 }
 
 /* -- the end ----------------------------------------------------------------------------------- */

@@ -1,8 +1,8 @@
 #include "base/log.h"
 #include "disk/tombstone_index.h"
 #include "disk/wal.h"
-#include "node/copies.h"
-#include "node/journal.h"
+#include "node/replication/replicate.h"
+#include "node/wal/wal_buffer.h"
 #include "vault.h"
 #include <stdarg.h>
 #include <stdio.h>
@@ -114,9 +114,9 @@ files_remove(struct datadir *dir, uint64_t log, uint64_t snapshot)
 
 usec_t __wrap_clock_now(void);
 void __wrap_log_line(enum log_level level, const char *fmt, ...);
-int __real_journal_read(struct journal *j, unsigned lane, uint64_t from, size_t bytes,
+int __real_wal_buffer_read(struct wal_buffer *j, unsigned lane, uint64_t from, size_t bytes,
                         struct iovec *iov, int max, uint64_t *ret_end, size_t *ret_bytes);
-int __wrap_journal_read(struct journal *j, unsigned lane, uint64_t from, size_t bytes,
+int __wrap_wal_buffer_read(struct wal_buffer *j, unsigned lane, uint64_t from, size_t bytes,
                         struct iovec *iov, int max, uint64_t *ret_end, size_t *ret_bytes);
 void __real_store_flush_state(struct store *s, uint64_t *ret_floor, uint32_t *ret_at,
                               uint64_t *ret_version);
@@ -144,8 +144,8 @@ bool __real_tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64
 bool __wrap_tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version, uint16_t touches);
 bool __real_store_take_gone(struct store_ctx *c, struct store_gone *ret);
 bool __wrap_store_take_gone(struct store_ctx *c, struct store_gone *ret);
-void __real_copies_tell_absence(struct exec_ctx *x, struct store_txn *t);
-void __wrap_copies_tell_absence(struct exec_ctx *x, struct store_txn *t);
+void __real_replicate_delete(struct exec_ctx *x, struct store_txn *t);
+void __wrap_replicate_delete(struct exec_ctx *x, struct store_txn *t);
 
 usec_t
 __wrap_clock_now(void)
@@ -167,11 +167,11 @@ __wrap_log_line(enum log_level level, const char *fmt, ...)
 }
 
 int
-__wrap_journal_read(struct journal *j, unsigned lane, uint64_t from, size_t bytes,
+__wrap_wal_buffer_read(struct wal_buffer *j, unsigned lane, uint64_t from, size_t bytes,
                     struct iovec *iov, int max, uint64_t *ret_end, size_t *ret_bytes)
 {
     vault_weave(vault_at_work);
-    return __real_journal_read(j, lane, from, bytes, iov, max, ret_end, ret_bytes);
+    return __real_wal_buffer_read(j, lane, from, bytes, iov, max, ret_end, ret_bytes);
 }
 
 void
@@ -248,10 +248,10 @@ __wrap_wal_append(struct wal *l, const struct iovec *entries, int count,
 err_t
 __wrap_wal_sync(struct wal *l, struct err_detail *d)
 {
-    struct journal *j = vault_at_work->node->journal;
+    struct wal_buffer *j = vault_at_work->node->journal;
 
-    for (unsigned i = 0; i < journal_lanes(j) && planted(PLANT_HASTY); i++) {
-        journal_synced(j, i, journal_position(j, i));
+    for (unsigned i = 0; i < wal_buffer_lanes(j) && planted(PLANT_HASTY); i++) {
+        wal_buffer_synced(j, i, wal_buffer_position(j, i));
         vault_at_work->woken |= UINT64_C(1) << i;
     }
     return __real_wal_sync(l, d);
@@ -270,11 +270,11 @@ __wrap_store_take_gone(struct store_ctx *c, struct store_gone *ret)
 }
 
 void
-__wrap_copies_tell_absence(struct exec_ctx *x, struct store_txn *t)
+__wrap_replicate_delete(struct exec_ctx *x, struct store_txn *t)
 {
     if (planted(PLANT_ABSENT)) {
         store_unlock(t);
     } else {
-        __real_copies_tell_absence(x, t);
+        __real_replicate_delete(x, t);
     }
 }

@@ -1,10 +1,10 @@
 #include "base/hash.h"
-#include "node/execute.h"
-#include "node/gates.h"
-#include "node/journal.h"
-#include "node/session.h"
-#include "node/watch.h"
-#include "node/worker_turn.h"
+#include "node/command/execute.h"
+#include "node/wal/wal_wait.h"
+#include "node/wal/wal_buffer.h"
+#include "node/session/session.h"
+#include "node/stats/watch.h"
+#include "node/session/worker_turn.h"
 #include "vault.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -21,8 +21,8 @@ struct item *__real_execute_reserve(struct exec_ctx *x, const struct command *c,
 struct item *__wrap_execute_reserve(struct exec_ctx *x, const struct command *c, struct reply *r);
 void __real_execute_starved(struct exec_ctx *x, const struct command *c, struct reply *r);
 void __wrap_execute_starved(struct exec_ctx *x, const struct command *c, struct reply *r);
-bool __real_gates_refuse(const struct worker *w, const struct command *c, struct reply *r);
-bool __wrap_gates_refuse(const struct worker *w, const struct command *c, struct reply *r);
+bool __real_wal_wait_reject(const struct worker *w, const struct command *c, struct reply *r);
+bool __wrap_wal_wait_reject(const struct worker *w, const struct command *c, struct reply *r);
 
 /* -- what comes of it -------------------------------------------------------------------------- */
 
@@ -312,11 +312,11 @@ __wrap_execute_starved(struct exec_ctx *x, const struct command *c, struct reply
 }
 
 bool
-__wrap_gates_refuse(const struct worker *w, const struct command *c, struct reply *r)
+__wrap_wal_wait_reject(const struct worker *w, const struct command *c, struct reply *r)
 {
     struct vault *v = vault_at_work;
 
-    if (!__real_gates_refuse(w, c, r)) {
+    if (!__real_wal_wait_reject(w, c, r)) {
         return false;
     }
     if (SETTINGS_LIVE(v->settings.disk.on_disk_error) != SETTINGS_DISK_ERROR_READONLY) {
@@ -409,7 +409,7 @@ user_hear(struct vault *v, struct user *u)
 static void
 user_return(struct vault *v, struct user *u)
 {
-    if (v->fsync != SETTINGS_FSYNC_ALWAYS || !journal_refuses(v->node->journal) ||
+    if (v->fsync != SETTINGS_FSYNC_ALWAYS || !wal_buffer_is_read_only(v->node->journal) ||
         u->told == u->done) {
         vault_fail(v, "user %td was hung up on", u - v->user);
     }
@@ -446,7 +446,7 @@ turn_end(struct vault *v, unsigned worker)
     while ((s = session_next_logged(w)) != NULL) {
         user_drive(v, session_driver(s));
     }
-    if (journal_turn_end(w) && v->writer.next > v->now) {
+    if (wal_buffer_turn_end(w) && v->writer.next > v->now) {
         v->writer.next = v->now + vault_pick(v, 500);
     }
 }

@@ -2,8 +2,8 @@
  * witness.c - what nodes execute and tell each other, seen by the linker's --wrap and on the wires.
  */
 #include "cluster/view.h"
-#include "node/execute.h"
-#include "node/requests.h"
+#include "node/command/execute.h"
+#include "node/replication/request_dedup.h"
 #include "plant.h"
 #include "proto/peer.h"
 #include "proto/record.h"
@@ -160,16 +160,16 @@ check_told(struct run *r, const struct record *record)
     }
 }
 
-void __real_requests_learn(struct requests *q, const struct record *record);
-void __wrap_requests_learn(struct requests *q, const struct record *record);
+void __real_request_dedup_add(struct request_dedup *q, const struct record *record);
+void __wrap_request_dedup_add(struct request_dedup *q, const struct record *record);
 
 /* A node has the effect of an operation: who executed it, and who was told. */
 void
-__wrap_requests_learn(struct requests *q, const struct record *record)
+__wrap_request_dedup_add(struct request_dedup *q, const struct record *record)
 {
     struct run *r = run_current;
 
-    __real_requests_learn(q, record);
+    __real_request_dedup_add(q, record);
     if (r) {
         check_told(r, record);
     }

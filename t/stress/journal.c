@@ -4,7 +4,7 @@
  * the store holds, and none comes later than one read of all lanes after one that replaced it.
  */
 #include "base/rng.h"
-#include "node/journal.h"
+#include "node/wal/wal_buffer.h"
 #include "proto/block.h"
 
 #include <assert.h>
@@ -22,7 +22,7 @@
 #define START   (INT64_C(1750000000) * USEC_PER_SEC)
 
 static struct store   *store;
-static struct journal *journal;
+static struct wal_buffer *journal;
 static struct metrics  rows[THREADS + 1];
 static _Atomic unsigned left = THREADS;
 
@@ -72,7 +72,7 @@ change(struct store_ctx *c, unsigned lane, struct rng *r)
     }
     bool changed = store_effect(&t, &record);
     assert(changed);
-    journal_put(journal, lane, c, &record);
+    wal_buffer_put(journal, lane, c, &record);
     store_unlock(&t);
     if (record.pinned != NULL) {
         store_unpin(c, record.pinned);
@@ -88,7 +88,7 @@ changer_main(void *arg)
 
     rng_init(&r, lane + 1);
     for (unsigned i = 0; i < CHANGES; i++) {
-        while (!journal_has_room(journal, lane)) {
+        while (!wal_buffer_has_room(journal, lane)) {
             sched_yield();
         }
         change(c, lane, &r);
@@ -122,7 +122,7 @@ lane_take(struct store_ctx *c, unsigned lane, uint64_t at)
     static char payload[16 << 20];
     struct iovec iov[SPANS];
     size_t bytes, n = 0;
-    int spans = journal_read(journal, lane, at, 1 << 20, iov, SPANS, &at, &bytes);
+    int spans = wal_buffer_read(journal, lane, at, 1 << 20, iov, SPANS, &at, &bytes);
 
     assert(bytes <= sizeof payload);
     for (int i = 0; i < spans; i++) {
@@ -137,8 +137,8 @@ lane_take(struct store_ctx *c, unsigned lane, uint64_t at)
         assert(ok == BLOCK_OK && !e.is_note);
         record_check(&e.record);
     }
-    journal_written(journal, lane, at, c);
-    journal_synced(journal, lane, at);
+    wal_buffer_release(journal, lane, at, c);
+    wal_buffer_synced(journal, lane, at);
     return at;
 }
 
@@ -153,12 +153,12 @@ pass(struct store_ctx *c, uint64_t at[THREADS])
         newest[1][k] = newest[0][k];
     }
     for (unsigned i = 0; i < THREADS; i++) {
-        uint64_t end = journal_position(journal, i);
+        uint64_t end = wal_buffer_position(journal, i);
 
         while (at[i] < end) {
             at[i] = lane_take(c, i, at[i]);
         }
-        all = all && at[i] == journal_position(journal, i);
+        all = all && at[i] == wal_buffer_position(journal, i);
     }
     return last && all;
 }
@@ -175,7 +175,7 @@ main(void)
 
     store = store_new(&config, &d);
     assert(store != NULL);
-    journal = journal_new(&(struct journal_config){ .store = store, .lanes = THREADS });
+    journal = wal_buffer_new(&(struct wal_buffer_config){ .store = store, .lanes = THREADS });
     assert(journal != NULL);
     c = ctx_new(THREADS);
     for (unsigned i = 0; i < THREADS; i++) {
@@ -196,9 +196,9 @@ main(void)
 
         assert(found != STORE_HIT || hit.version == newest[0][k]);
     }
-    assert(journal_take_missed(journal) == 0);
+    assert(wal_buffer_take_missed(journal) == 0);
     printf("%u changes in %llu passes\n", THREADS * CHANGES, (unsigned long long)passes);
-    journal_free(journal, c);
+    wal_buffer_free(journal, c);
     store_ctx_free(c);
     store_free(store);
     return 0;

@@ -3,7 +3,7 @@
  * watchers rely on: lines are whole, those of one thread in order, and every one is sent, skipped
  * or dropped, and counted as that; a watcher that is hungry is called when there is more.
  */
-#include "node/watch.h"
+#include "node/stats/watch.h"
 #include "store/store.h"
 
 #include <assert.h>

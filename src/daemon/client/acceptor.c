@@ -6,8 +6,8 @@
 #include "daemon/os/systemd.h"
 #include "daemon/client/worker_threads.h"
 #include "net/listen_addr.h"
-#include "node/node.h"
-#include "node/watch.h"
+#include "node/core/node.h"
+#include "node/stats/watch.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -236,7 +236,7 @@ acceptor_close(struct acceptor *door)
     for (size_t i = 0; i < door->count; i++) {
         listener_close(&door->listener[i]);
         if (door->row[i] != NULL) {
-            conns_close(door->node->conns, door->row[i]);
+            conn_table_close(door->node->conns, door->row[i]);
             door->row[i] = NULL;
         }
     }
@@ -260,7 +260,7 @@ acceptor_keep(struct acceptor *door, enum session_accepts accepts, enum listen_a
     }
     door->tls[door->count] = tls;
     door->local[door->count] = addr_of(&l->local, l);
-    door->row[door->count] = conns_open(door->node->conns, listener_fd(l),
+    door->row[door->count] = conn_table_open(door->node->conns, listener_fd(l),
                                         &door->local[door->count], &door->local[door->count],
                                         clock_now());
     if (door->row[door->count] == NULL) {

@@ -13,7 +13,7 @@
 #include "net/listen_addr.h"
 #include "net/listener.h"
 #include "net/napi.h"
-#include "node/conns.h"
+#include "node/core/conn_table.h"
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>

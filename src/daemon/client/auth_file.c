@@ -4,11 +4,11 @@
 #include "daemon/client/cyrus.h"
 #include "daemon/os/config_paths.h"
 #include "daemon/os/small_file.h"
-#include "node/auth.h"
-#include "node/inquiry.h"
-#include "node/login.h"
-#include "node/node.h"
-#include "node/worker.h"
+#include "node/auth/auth.h"
+#include "node/auth/auth_lookup.h"
+#include "node/session/login.h"
+#include "node/core/node.h"
+#include "node/core/worker.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -116,7 +116,7 @@ auth_file_open(struct node *n, struct err_detail *d)
 {
     const struct settings *s = n->settings;
     const char *name = file_name(s);
-    struct inquiry *elsewhere = NULL;
+    struct auth_lookup *elsewhere = NULL;
     uint8_t secret[AUTH_SECRET_BYTES];
     unsigned count;
 
@@ -129,11 +129,11 @@ auth_file_open(struct node *n, struct err_detail *d)
         if (e) {
             return e;
         }
-        elsewhere = inquiry_new();
+        elsewhere = auth_lookup_new();
         if (elsewhere == NULL) {
             return err_set(d, ERR_NOMEM, "out of memory");
         }
-        cyrus_list_mechanisms(inquiry_exchanges(elsewhere));
+        cyrus_list_mechanisms(auth_lookup_exchanges(elsewhere));
     }
     if (getrandom(secret, sizeof secret, 0) != (ssize_t)sizeof secret) {
         return err_set(d, ERR_IO, "getrandom(): %s", strerror(errno));
@@ -152,7 +152,7 @@ auth_file_reload(struct node *n)
     struct err_detail d = { "" };
     unsigned count = 0;
 
-    if (n->auth == NULL || auth_inquiry(n->auth) != NULL) {
+    if (n->auth == NULL || auth_get_lookup(n->auth) != NULL) {
         return;
     }
     if (logins_read(n->settings, n->auth, &count, &d)) {
@@ -169,9 +169,9 @@ static void
 refusal_log(const struct login_note *n, uint64_t missed)
 {
     static const char *const why[] = { /* of each verdict that is a refusal */
-        [AUTH_WRONG] = "wrong password",
-        [AUTH_NOBODY] = "invalid user name or password",
-        [AUTH_TOO_MANY] = "too many failures (failed_logins); password not checked",
+        [AUTH_BAD_PASSWORD] = "wrong password",
+        [AUTH_UNKNOWN_USER] = "invalid user name or password",
+        [AUTH_THROTTLED] = "too many failures (failed_logins); password not checked",
     };
     struct log_field field[3];
     char from[CONN_IP_TEXT] = "a Unix socket";
@@ -193,7 +193,7 @@ refusal_log(const struct login_note *n, uint64_t missed)
 void
 auth_file_turn(struct log_limit *l, struct worker *w)
 {
-    struct strangers *refused = w->strangers;
+    struct login_state *refused = w->strangers;
 
     for (unsigned i = 0; i < refused->count; i++) {
         uint64_t missed;

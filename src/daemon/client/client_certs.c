@@ -3,7 +3,7 @@
 #include "base/log.h"
 #include "daemon/os/startup_warnings.h"
 #include "net/tls/ktls.h"
-#include "node/node.h"
+#include "node/core/node.h"
 #include "vocab/settings.h"
 
 #include <assert.h>

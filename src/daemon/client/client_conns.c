@@ -3,8 +3,8 @@
 #include "daemon/peer/link_io.h"
 #include "daemon/peer/tls_handshakes.h"
 #include "net/stream.h"
-#include "node/watch.h"
-#include "node/worker.h"
+#include "node/stats/watch.h"
+#include "node/core/worker.h"
 #include "vocab/probes.h"
 
 #include <assert.h>
@@ -218,7 +218,7 @@ client_closed(void *arg, enum stream_end why)
     }
     PROBE(closed, all->worker->index, c->row->fd);
     session_free(c->session);
-    conns_close(all->worker->node->conns, c->row);
+    conn_table_close(all->worker->node->conns, c->row);
     if (c->next != NULL) {
         c->next->prev = c->prev;
     }
@@ -268,7 +268,7 @@ client_new(struct node *n, struct channel *channel, enum session_accepts accepts
     if (c == NULL) {
         return NULL;
     }
-    c->row = conns_open(n->conns, channel->fd, peer, local, now);
+    c->row = conn_table_open(n->conns, channel->fd, peer, local, now);
     if (c->row == NULL) {
         free(c);
         return NULL;
@@ -291,7 +291,7 @@ client_free(struct node *n, struct client_conn *c)
     if (c == NULL) {
         return;
     }
-    conns_close(n->conns, c->row);
+    conn_table_close(n->conns, c->row);
     channel_close(&c->channel);
     free(c);
 }
@@ -362,7 +362,7 @@ static bool
 client_is_stranger(const struct client_conn *c)
 {
     return c->phase != CLIENT_STREAM || stream_is_shaking(&c->stream) ||
-           session_is_stranger(c->session);
+           session_is_unauthenticated(c->session);
 }
 
 /*
@@ -477,8 +477,8 @@ client_conns_push_watchers(struct client_conns *all)
 {
     struct session *next;
 
-    for (struct session *s = session_next_fed(all->worker, NULL); s != NULL; s = next) {
-        next = session_next_fed(all->worker, s); /* a push may end this one */
+    for (struct session *s = session_next_watcher(all->worker, NULL); s != NULL; s = next) {
+        next = session_next_watcher(all->worker, s); /* a push may end this one */
         stream_push(&((struct client_conn *)session_driver(s))->stream);
     }
 }
@@ -505,7 +505,7 @@ client_conns_drain(struct client_conns *all, bool peers)
         }
         if (c->phase != CLIENT_STREAM) {
             (void)shutdown(c->row->fd, SHUT_RD); /* the handshake uses what has arrived */
-        } else if (session_is_shown(c->session)) {
+        } else if (session_is_streaming(c->session)) {
             stream_kill(&c->stream);
         } else {
             stream_drain(&c->stream);

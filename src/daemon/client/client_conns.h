@@ -13,8 +13,8 @@
 #include "base/clock.h"
 #include "net/channel.h"
 #include "net/loop.h"
-#include "node/conns.h"
-#include "node/session.h"
+#include "node/core/conn_table.h"
+#include "node/session/session.h"
 #include <stdbool.h>
 #include <stddef.h>
 

@@ -10,9 +10,9 @@
 #include "base/panic.h"
 #include "daemon/os/thread.h"
 #include "daemon/client/worker_threads.h"
-#include "node/auth.h"
-#include "node/inquiry.h"
-#include "node/node.h"
+#include "node/auth/auth.h"
+#include "node/auth/auth_lookup.h"
+#include "node/core/node.h"
 
 #include <pthread.h>
 #include <sasl/sasl.h>
@@ -82,7 +82,7 @@ conn_new(void)
 }
 
 void
-cyrus_list_mechanisms(struct exchange_queue *q)
+cyrus_list_mechanisms(struct sasl_exchange_queue *q)
 {
     sasl_conn_t *conn = conn_new();
     const char *list = NULL;
@@ -104,7 +104,7 @@ cyrus_list_mechanisms(struct exchange_queue *q)
 }
 
 static bool
-password_is_right(const struct inquiry_question *q)
+password_is_right(const struct auth_lookup_question *q)
 {
     sasl_conn_t *conn = conn_new();
     bool right = conn != NULL && sasl_checkpass(conn, q->text, q->name_len, q->text + q->name_len,
@@ -124,10 +124,10 @@ failed_logins(const struct cyrus *c)
 static bool
 question_serve_locked(struct cyrus *c)
 {
-    struct inquiry_question q;
+    struct auth_lookup_question q;
     bool right;
 
-    if (c->stop || !inquiry_next(auth_inquiry(c->node->auth), &q)) {
+    if (c->stop || !auth_lookup_next(auth_get_lookup(c->node->auth), &q)) {
         return false;
     }
     pthread_mutex_unlock(&c->lock);
@@ -167,7 +167,7 @@ context_free(struct context *x)
 
 /* Sets the step's result.  Returns the user's name, if known; valid while the step's state is. */
 static struct slice
-step_run(struct cyrus *c, struct exchange_step *step)
+step_run(struct cyrus *c, struct sasl_exchange_step *step)
 {
     struct context *x = step->state;
     const char *challenge = NULL;
@@ -181,9 +181,9 @@ step_run(struct cyrus *c, struct exchange_step *step)
         code = sasl_server_start(x->conn, step->mechanism, step->len > 0 ? step->data : NULL,
                                  (unsigned)step->len, &challenge, &len);
     }
-    step->result = code == SASL_OK ? EXCHANGE_OK : EXCHANGE_FAILED;
-    if (code == SASL_CONTINUE && len <= EXCHANGE_DATA_MAX) {
-        step->result = EXCHANGE_MORE;
+    step->result = code == SASL_OK ? SASL_EXCHANGE_OK : SASL_EXCHANGE_FAILED;
+    if (code == SASL_CONTINUE && len <= SASL_EXCHANGE_DATA_MAX) {
+        step->result = SASL_EXCHANGE_MORE;
         step->len = len;
         if (len > 0) {
             memcpy(step->data, challenge, len);
@@ -199,13 +199,13 @@ step_run(struct cyrus *c, struct exchange_step *step)
 static bool
 step_serve_locked(struct cyrus *c)
 {
-    struct exchange_queue *q = c->stop ? NULL : inquiry_exchanges(auth_inquiry(c->node->auth));
-    struct exchange_step step;
+    struct sasl_exchange_queue *q = c->stop ? NULL : auth_lookup_exchanges(auth_get_lookup(c->node->auth));
+    struct sasl_exchange_step step;
 
-    if (q == NULL || !exchange_next(q, &step)) {
+    if (q == NULL || !sasl_exchange_next(q, &step)) {
         return false;
     }
-    step.result = EXCHANGE_FAILED;
+    step.result = SASL_EXCHANGE_FAILED;
     if (!step.is_abandoned) {
         struct slice name;
 
@@ -216,12 +216,12 @@ step_serve_locked(struct cyrus *c)
             auth_limit_step(c->node->auth, &step, name, failed_logins(c), clock_now());
         }
     }
-    if (step.result != EXCHANGE_MORE) {
+    if (step.result != SASL_EXCHANGE_MORE) {
         context_free(step.state);
         step.state = NULL;
     }
     if (!c->stop) {
-        exchange_answer(q, &step);
+        sasl_exchange_answer(q, &step);
         worker_threads_wake(c->workers, c->all);
     }
     explicit_bzero(&step, sizeof step);
@@ -334,7 +334,7 @@ cyrus_init(struct err_detail *d)
 }
 
 void
-cyrus_list_mechanisms(struct exchange_queue *q)
+cyrus_list_mechanisms(struct sasl_exchange_queue *q)
 {
     (void)q;
 }

@@ -10,14 +10,14 @@
 #include "base/err.h"
 
 struct cyrus;
-struct exchange_queue;
+struct sasl_exchange_queue;
 struct node;
 struct worker_threads;
 
 /* Loads the library's plugins, so before privileges are dropped.  DENIED: it is not built in. */
 MUST_CHECK err_t cyrus_init(struct err_detail *d);
 /* Sets q->mechanisms, after cyrus_init(). */
-void cyrus_list_mechanisms(struct exchange_queue *q);
+void cyrus_list_mechanisms(struct sasl_exchange_queue *q);
 /* Answers what the node's logins ask, which are to be for that, and wakes the workers then.  Keeps
  * both until cyrus_stop().  Gives. */
 MUST_CHECK err_t cyrus_start(struct node *n, struct worker_threads *workers, struct cyrus **ret,

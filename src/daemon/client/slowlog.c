@@ -1,7 +1,7 @@
 #include "daemon/client/slowlog.h"
 #include "base/log.h"
 #include "cluster/view.h"
-#include "node/slow.h"
+#include "node/stats/slow_commands.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -25,7 +25,7 @@ node_name(const struct worker *w, node_id id, char out[CLUSTER_NAME_MAX])
 }
 
 static void
-note_log(const struct worker *w, const struct slow_note *n, uint64_t missed)
+note_log(const struct worker *w, const struct slow_commands_note *n, uint64_t missed)
 {
     struct log_field field[FIELDS];
     const char *word = n->op != OP_ERROR ? op_word(n->op) : NULL;
@@ -59,9 +59,9 @@ note_log(const struct worker *w, const struct slow_note *n, uint64_t missed)
 void
 slowlog_turn(struct log_limit *l, struct worker *w, usec_t took)
 {
-    struct slow *s = w->slow;
+    struct slow_commands *s = w->slow;
 
-    slow_turn(w, took);
+    slow_commands_turn(w, took);
     if (s->count == 0) {
         return;
     }

@@ -4,9 +4,9 @@
 #include "daemon/client/sockaddr_conv.h"
 #include "net/listen_addr.h"
 #include "net/datagram.h"
-#include "node/dues.h"
-#include "node/packets.h"
-#include "node/worker.h"
+#include "node/auth/rate_limit.h"
+#include "node/session/udp_session.h"
+#include "node/core/worker.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -15,11 +15,11 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-_Static_assert(DATAGRAM_SPANS == PACKETS_SPANS, "the two speak of the same spans");
+_Static_assert(DATAGRAM_SPANS == UDP_SESSION_SPANS, "the two speak of the same spans");
 
 struct udp_seat {
     struct datagram  datagram;
-    struct packets  *packets;
+    struct udp_session  *packets;
     struct conn_row *row;
 };
 
@@ -28,7 +28,7 @@ struct udp_seat {
 static int
 seat_rx_space(void *arg, struct iovec iov[DATAGRAM_SPANS])
 {
-    packets_rx_space(((struct udp_seat *)arg)->packets, iov);
+    udp_session_rx_space(((struct udp_seat *)arg)->packets, iov);
     return 2;
 }
 
@@ -39,50 +39,50 @@ seat_rx(void *arg, size_t n, usec_t now)
     struct conn_row row = { .peer = sockaddr_conv_of(&seat->datagram.peer) };
 
     /* The kernel takes no datagram from elsewhere whose sender claims to be this machine. */
-    packets_from(seat->packets, conn_is_local(&row) ? NULL : &row.peer);
-    packets_rx(seat->packets, n, now);
+    udp_session_from(seat->packets, conn_is_local(&row) ? NULL : &row.peer);
+    udp_session_rx(seat->packets, n, now);
 }
 
 static int
 seat_tx(void *arg, struct iovec iov[DATAGRAM_SPANS])
 {
-    return packets_tx(((struct udp_seat *)arg)->packets, iov);
+    return udp_session_tx(((struct udp_seat *)arg)->packets, iov);
 }
 
 static void
 seat_tx_done(void *arg, bool sent)
 {
-    struct packets *p = ((struct udp_seat *)arg)->packets;
+    struct udp_session *p = ((struct udp_seat *)arg)->packets;
 
     if (sent) {
-        packets_tx_done(p);
+        udp_session_tx_done(p);
     } else {
-        packets_tx_drop(p);
+        udp_session_tx_drop(p);
     }
 }
 
 static bool
 seat_has_work(void *arg)
 {
-    return packets_has_work(((struct udp_seat *)arg)->packets);
+    return udp_session_has_work(((struct udp_seat *)arg)->packets);
 }
 
 static void
 seat_resume(void *arg, usec_t now)
 {
-    packets_resume(((struct udp_seat *)arg)->packets, now);
+    udp_session_resume(((struct udp_seat *)arg)->packets, now);
 }
 
 static bool
 seat_awaits(void *arg)
 {
-    return packets_awaits(((struct udp_seat *)arg)->packets);
+    return udp_session_is_waiting(((struct udp_seat *)arg)->packets);
 }
 
 static void
 seat_park(void *arg)
 {
-    packets_park(((struct udp_seat *)arg)->packets);
+    udp_session_park(((struct udp_seat *)arg)->packets);
 }
 
 static const struct datagram_ops seat_ops = {
@@ -114,7 +114,7 @@ udp_start(struct udp_desk *desk, struct udp *u, struct worker *w, struct loop *l
         int fd = place->fd[w->index];
 
         assert(fd >= 0);
-        seat->row = conns_open(n->conns, fd, &place->local, &place->local, clock_now());
+        seat->row = conn_table_open(n->conns, fd, &place->local, &place->local, clock_now());
         if (seat->row == NULL) {
             return ERR_NOMEM;
         }
@@ -122,12 +122,12 @@ udp_start(struct udp_desk *desk, struct udp *u, struct worker *w, struct loop *l
         atomic_store_explicit(&seat->row->state, CONN_READ, memory_order_relaxed);
         metric_add(&n->shared, M_CURR_CONNS, 1);
         metric_add(&n->shared, M_TOTAL_CONNS, 1);
-        seat->packets = packets_new(w, seat->row);
+        seat->packets = udp_session_new(w, seat->row);
         if (seat->packets == NULL) {
             return ERR_NOMEM;
         }
-        packets_set_driver(seat->packets, seat);
-        packets_limit(seat->packets, u->dues);
+        udp_session_set_driver(seat->packets, seat);
+        udp_session_limit(seat->packets, u->dues);
         place->fd[w->index] = -1;
         datagram_start(&seat->datagram, loop, fd, &seat_ops, seat);
     }
@@ -150,8 +150,8 @@ udp_stop(struct udp_desk *desk)
         struct udp_seat *seat = &desk->seat[i];
 
         datagram_stop(&seat->datagram);
-        packets_free(seat->packets);
-        conns_close(desk->worker->node->conns, seat->row);
+        udp_session_free(seat->packets);
+        conn_table_close(desk->worker->node->conns, seat->row);
         metric_add(&desk->worker->metrics, M_CURR_CONNS, -1);
     }
     desk->count = 0;
@@ -246,7 +246,7 @@ udp_open(struct udp *u, struct node *n, struct err_detail *d)
         return ERR_OK;
     }
     u->place = calloc(UDP_PLACES_MAX, sizeof *u->place);
-    u->dues = calloc(PACKETS_SHARES, sizeof *u->dues);
+    u->dues = calloc(UDP_SESSION_SHARES, sizeof *u->dues);
     if (u->place == NULL || u->dues == NULL) {
         udp_close(u);
         return err_set(d, ERR_NOMEM, "out of memory for the UDP sockets");
@@ -254,7 +254,7 @@ udp_open(struct udp *u, struct node *n, struct err_detail *d)
     e = getrandom(&salt, sizeof salt, 0) == sizeof salt
             ? ERR_OK
             : err_set(d, ERR_IO, "getrandom(): %s", strerror(errno));
-    for (unsigned i = 0; i < PACKETS_SHARES; i++) {
+    for (unsigned i = 0; i < UDP_SESSION_SHARES; i++) {
         u->dues[i].salt = salt;
     }
     if (!e) {

@@ -8,14 +8,14 @@
  */
 #pragma once
 #include "base/err.h"
-#include "node/conns.h"
-#include "node/node.h"
+#include "node/core/conn_table.h"
+#include "node/core/node.h"
 #include <stddef.h>
 #include <stdio.h>
 
 #define UDP_PLACES_MAX 64
 
-struct dues;
+struct rate_limit;
 struct loop;
 struct session;
 struct udp_seat;
@@ -31,7 +31,7 @@ struct udp_place {
 struct udp {
     struct node      *node; /* kept */
     unsigned          workers;
-    struct dues      *dues; /* PACKETS_SHARES, of who is answered: see udp_rate */
+    struct rate_limit      *dues; /* UDP_SESSION_SHARES, of who is answered: see udp_rate */
     struct udp_place *place;
     size_t            count;
 };

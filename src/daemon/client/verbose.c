@@ -1,7 +1,7 @@
 #define _GNU_SOURCE /* memmem() */
 #include "daemon/client/verbose.h"
 #include "base/log.h"
-#include "node/watch.h"
+#include "node/stats/watch.h"
 
 #include <string.h>
 

@@ -6,7 +6,7 @@
  * that worker's thread.
  */
 #pragma once
-#include "node/node.h"
+#include "node/core/node.h"
 #include <stdbool.h>
 #include <stdint.h>
 

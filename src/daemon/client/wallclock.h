@@ -2,7 +2,7 @@
  * wallclock.h - makes a node follow the time of day when it is set.
  */
 #pragma once
-#include "node/node.h"
+#include "node/core/node.h"
 
 #define WALLCLOCK_EVERY (100 * USEC_PER_MSEC) /* between two checks by a busy worker */
 

@@ -11,15 +11,15 @@
 #include "daemon/client/verbose.h"
 #include "daemon/client/wallclock.h"
 #include "net/mailbox.h"
-#include "node/auth.h"
-#include "node/inquiry.h"
-#include "node/journal.h"
-#include "node/login.h"
+#include "node/auth/auth.h"
+#include "node/auth/auth_lookup.h"
+#include "node/wal/wal_buffer.h"
+#include "node/session/login.h"
 #include "node/node_setup.h"
-#include "node/session.h"
-#include "node/watch.h"
-#include "node/worker.h"
-#include "node/worker_turn.h"
+#include "node/session/session.h"
+#include "node/stats/watch.h"
+#include "node/core/worker.h"
+#include "node/session/worker_turn.h"
 #include "store/store.h"
 #include "vocab/probes.h"
 
@@ -169,13 +169,13 @@ thread_has_news(struct thread *t)
 static void
 thread_push_strangers(struct thread *t)
 {
-    struct inquiry *i = auth_inquiry(t->worker->node->auth);
+    struct auth_lookup *i = auth_get_lookup(t->worker->node->auth);
     struct session *s;
 
     while ((s = login_next_session(t->worker)) != NULL) {
         thread_push(s);
     }
-    if (i != NULL && inquiry_is_new(i)) {
+    if (i != NULL && auth_lookup_is_pending(i)) {
         t->all->config.inquired(t->all->config.arg);
     }
 }
@@ -234,7 +234,7 @@ thread_turn_end(void *arg)
     thread_obey(t); /* in front of the links: clients that are drained may have asked by them */
     link_io_turn_end(&t->links);
     thread_obey(t);
-    if (journal_turn_end(t->worker)) { /* behind all that may still have changed something */
+    if (wal_buffer_turn_end(t->worker)) { /* behind all that may still have changed something */
         t->all->config.journal(t->all->config.arg);
     }
     worker_threads_wake(t->all, watches_take_ready(n->watches));

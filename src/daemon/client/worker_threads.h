@@ -28,7 +28,7 @@ struct worker_threads_config {
     void (*requested)(void *arg);
     /* The journal waits for nobody else: write it.  Called in a worker's thread; may be NULL. */
     void (*journal)(void *arg);
-    /* Strangers are to be asked about (node/inquiry.h).  Called in a worker's thread; may be
+    /* Strangers are to be asked about (node/auth/auth_lookup.h).  Called in a worker's thread; may be
      * NULL. */
     void (*inquired)(void *arg);
     /* All threads have ended: nothing may wake them any more.  Called in worker_threads_stop(). */

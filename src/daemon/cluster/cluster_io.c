@@ -7,9 +7,9 @@
 #include "daemon/cluster/local_member.h"
 #include "daemon/os/systemd.h"
 #include "daemon/client/worker_threads.h"
-#include "node/node.h"
-#include "node/watch.h"
-#include "node/worker.h"
+#include "node/core/node.h"
+#include "node/stats/watch.h"
+#include "node/core/worker.h"
 #include "proto/gossip.h"
 
 #include <assert.h>
@@ -48,14 +48,14 @@ alone_log(struct cluster_io *g)
     bool was = g->is_alone;
 
     g->is_alone = g->is_up && g->settings->cluster.join[0] != '\0' &&
-                  control_alive(g->control) <= 1;
+                  membership_alive(g->control) <= 1;
     if (g->is_alone && !was) {
         log_line(LOG_LEVEL_WARNING,
                  "cluster: no other member found at \"%.100s\" (join); serving alone and retrying",
                  g->settings->cluster.join);
     } else if (was && !g->is_alone) {
         log_line(LOG_LEVEL_NOTICE, "cluster: other members found; %zu members",
-                 control_alive(g->control));
+                 membership_alive(g->control));
     }
 }
 
@@ -81,8 +81,8 @@ facts_tell(struct cluster_io *g, const struct view *v)
     uint64_t digest = v->ring_digest + (uint64_t)v->degraded_at;
 
     /* A node that has no place yet keeps the facts of its last run. */
-    if (control_phase(g->control) != PHASE_JOINING && v->ring_ops > 0 && digest != g->facts_told &&
-        control_facts(g->control, &facts)) {
+    if (membership_phase(g->control) != PHASE_JOINING && v->ring_ops > 0 && digest != g->facts_told &&
+        membership_write_ring(g->control, &facts)) {
         g->facts_told = digest;
         g->config.facts(g->config.arg, slice_of(facts.ptr, facts.len));
     }
@@ -90,7 +90,7 @@ facts_tell(struct cluster_io *g, const struct view *v)
 }
 
 void
-cluster_io_apply(struct cluster_io *g, const struct control_out *out)
+cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
 {
     if (out->keys != NULL) {
         cluster_io_keys_take(g, out->keys);
@@ -102,7 +102,7 @@ cluster_io_apply(struct cluster_io *g, const struct control_out *out)
         g->config.changed(g->config.arg);
     }
     for (size_t i = 0; i < out->send_count; i++) {
-        const struct control_datagram *s = &out->send[i];
+        const struct membership_datagram *s = &out->send[i];
 
         /* A lost packet is what the protocol is built for. */
         if (!cluster_sockets_send(&g->places, &s->addr, s->bytes.ptr, s->bytes.len)) {
@@ -122,11 +122,11 @@ cluster_io_apply(struct cluster_io *g, const struct control_out *out)
         cluster_log_event(g->control, &out->note[i]);
         cluster_log_tell(&here, &out->note[i]);
     }
-    cluster_log_dead_members(&g->dead, control_view(g->control), g->config.loop->now);
+    cluster_log_dead_members(&g->dead, membership_view(g->control), g->config.loop->now);
     wake_at(g, out->wake_at);
-    if (g->leaves && !g->has_left && control_has_left(g->control)) {
+    if (g->leaves && !g->has_left && membership_has_left(g->control)) {
         g->has_left = true; /* a few rounds of gossip more, for who has not heard of it */
-        if (control_phase(g->control) == PHASE_UP) {
+        if (membership_phase(g->control) == PHASE_UP) {
             log_line(LOG_LEVEL_INFO, "cluster: all nodes are stopping, no failover; they resume "
                      "with their data when all are back");
         }
@@ -134,7 +134,7 @@ cluster_io_apply(struct cluster_io *g, const struct control_out *out)
                      (double)cluster_io_scale(g, GOSSIP_LEAVE_WAIT) / (double)USEC_PER_SEC, 0.);
         ev_timer_start(g->config.loop->ev, &g->leaving);
     }
-    if (!g->is_up && control_phase(g->control) != PHASE_JOINING) {
+    if (!g->is_up && membership_phase(g->control) != PHASE_JOINING) {
         g->is_up = true;
         g->config.up(g->config.arg);
         alone_log(g);
@@ -147,7 +147,7 @@ cluster_io_apply(struct cluster_io *g, const struct control_out *out)
 static void
 shut_out_tell(struct cluster_io *g)
 {
-    if (control_is_shut_out(g->control) && cluster_io_may_log(g, &g->shut_next)) {
+    if (membership_is_locked_out(g->control) && cluster_io_may_log(g, &g->shut_next)) {
         g->config.shut_out(g->config.arg);
         systemd_notify("EXTEND_TIMEOUT_USEC=120000000\nSTATUS=waiting: no cluster key in common "
                        "with the other nodes (cluster_keys)");
@@ -158,13 +158,13 @@ static void
 gossip_on_wake(struct ev_loop *ev, struct ev_timer *w, int events)
 {
     struct cluster_io *g = w->data;
-    struct control_out out;
+    struct membership_out out;
 
     (void)ev;
     (void)events;
     view_reclaim_sweep(&g->views);
     cluster_sockets_resume(&g->places);
-    control_tick(g->control, g->config.loop->now, &out);
+    membership_tick(g->control, g->config.loop->now, &out);
     cluster_io_apply(g, &out);
     shut_out_tell(g);
 }
@@ -175,13 +175,13 @@ static void
 gossip_on_datagram(void *arg, const struct cluster_addr *from, size_t n)
 {
     struct cluster_io *g = arg;
-    struct control_out out;
+    struct membership_out out;
 
     if (n > sizeof g->places.rx) {
         metric_add(&g->config.node->shared, M_GOSSIP_BAD, 1);
         return;
     }
-    control_datagram(g->control, from, slice_of(g->places.rx, n), g->config.loop->now, &out);
+    membership_datagram(g->control, from, slice_of(g->places.rx, n), g->config.loop->now, &out);
     cluster_io_apply(g, &out);
 }
 
@@ -274,7 +274,7 @@ err_t
 cluster_io_new(const struct cluster_io_config *config, struct cluster_io **ret, struct err_detail *d)
 {
     struct cluster_io *g = calloc(1, sizeof *g);
-    struct control_config control = { .metrics = &config->node->shared };
+    struct membership_config control = { .metrics = &config->node->shared };
     struct keyring ring;
     err_t e;
 
@@ -301,7 +301,7 @@ cluster_io_new(const struct cluster_io_config *config, struct cluster_io **ret, 
         control.node = config->node;
         control.keys = cluster_io_keys_ring(g, &ring);
         control.seed = g->self.nonce ^ g->self.id ^ (uint64_t)clock_nsec() << 20;
-        g->control = control_new(&control, clock_now());
+        g->control = membership_new(&control, clock_now());
         e = g->control != NULL ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for the cluster");
     }
     if (e) {
@@ -325,14 +325,14 @@ void
 cluster_io_holds(struct cluster_io *g, usec_t until, struct slice facts)
 {
     assert(g->workers == NULL);
-    control_holds(g->control, until, facts, clock_now());
+    membership_has_data(g->control, until, facts, clock_now());
 }
 
 void
 cluster_io_start(struct cluster_io *g, struct worker_threads *workers)
 {
     char place[NODE_ADDR_TEXT_MAX];
-    struct control_out out;
+    struct membership_out out;
     struct cluster_addr addr[SEEDS_MAX];
     bool news;
 
@@ -344,12 +344,12 @@ cluster_io_start(struct cluster_io *g, struct worker_threads *workers)
              node_addr_print(&g->self.addr, place));
     cluster_io_keys_begin(g);
     cluster_sockets_start(&g->places, g->config.loop, &gossip_places, g);
-    control_tick(g->control, g->config.loop->now, &out);
+    membership_tick(g->control, g->config.loop->now, &out);
     cluster_io_apply(g, &out);
     if (g->seeds != NULL) {
         size_t count = seeds_get(g->seeds, addr, &news);
 
-        control_seeds(g->control, addr, count, g->config.loop->now, &out);
+        membership_seeds(g->control, addr, count, g->config.loop->now, &out);
         cluster_io_apply(g, &out);
     }
 }
@@ -357,18 +357,18 @@ cluster_io_start(struct cluster_io *g, struct worker_threads *workers)
 void
 cluster_io_leave(struct cluster_io *g, bool for_good)
 {
-    struct control_out out;
+    struct membership_out out;
 
     if (g->workers == NULL || g->has_left) {
         return;
     }
     g->leaves = true;
-    if (control_alive(g->control) <= 1) {
+    if (membership_alive(g->control) <= 1) {
         g->has_left = true;
         g->config.left(g->config.arg);
         return;
     }
-    control_leave(g->control, for_good, clock_now(), &out);
+    membership_leave(g->control, for_good, clock_now(), &out);
     cluster_io_apply(g, &out);
 }
 
@@ -396,7 +396,7 @@ cluster_io_free(struct cluster_io *g)
     if (g == NULL) {
         return;
     }
-    control_free(g->control);
+    membership_free(g->control);
     view_reclaim_free(&g->views);
     pthread_mutex_destroy(&g->lock);
     free(g);

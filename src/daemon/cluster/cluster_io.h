@@ -3,7 +3,7 @@
  *
  * One port, by UDP for gossip and by TCP for whole states, probes and the data links of other
  * nodes' workers, which are greeted here and handed to our own workers (daemon/peer/cluster_conns.h).  Seeds are
- * looked up in a thread of their own (daemon/cluster/seeds.h).  What is decided is decided by node/control.
+ * looked up in a thread of their own (daemon/cluster/seeds.h).  What is decided is decided by membership/membership.
  *
  * Main thread, except where said.
  */
@@ -38,7 +38,7 @@ struct cluster_io_config {
     void          (*shut_out)(void *arg);
     /* The node has another view: there may be work for the upkeep thread. */
     void          (*changed)(void *arg);
-    /* By these facts about the ring it holds its records from now on: control_facts(). */
+    /* By these facts about the ring it holds its records from now on: membership_write_ring(). */
     void          (*facts)(void *arg, struct slice facts);
     /* It has left, and has told; called after cluster_io_leave(). */
     void          (*left)(void *arg);

@@ -1,7 +1,7 @@
 #include "base/log.h"
 #include "daemon/cluster/cluster_io_impl.h"
-#include "node/membership_progress.h"
-#include "node/node.h"
+#include "membership/membership_progress.h"
+#include "node/core/node.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -35,14 +35,14 @@ cluster_io_report(struct cluster_io *g, node_id id, enum member_evidence what)
 static void
 evidence_take(struct cluster_io *g)
 {
-    static void (*const control_tell[])(struct control *, node_id, usec_t, struct control_out *) = {
-        [EVIDENCE_HEARD] = control_heard,
-        [EVIDENCE_SILENT] = control_doubted,
-        [EVIDENCE_REFUSED] = control_refused,
-        [EVIDENCE_DIFFERS] = control_differs,
+    static void (*const control_tell[])(struct membership *, node_id, usec_t, struct membership_out *) = {
+        [EVIDENCE_HEARD] = membership_peer_alive,
+        [EVIDENCE_SILENT] = membership_peer_silent,
+        [EVIDENCE_REFUSED] = membership_peer_refused,
+        [EVIDENCE_DIFFERS] = membership_ring_differs,
     };
     struct evidence taken[CLUSTER_IO_EVIDENCE_MAX];
-    struct control_out out;
+    struct membership_out out;
     size_t count;
 
     pthread_mutex_lock(&g->lock);
@@ -60,13 +60,13 @@ static void
 seeds_take(struct cluster_io *g)
 {
     struct cluster_addr addr[SEEDS_MAX];
-    struct control_out out;
+    struct membership_out out;
     bool news;
     size_t count = seeds_get(g->seeds, addr, &news);
 
     if (news) {
         log_line(LOG_LEVEL_INFO, "cluster: %zu seed addresses", count);
-        control_seeds(g->control, addr, count, g->config.loop->now, &out);
+        membership_seeds(g->control, addr, count, g->config.loop->now, &out);
         cluster_io_apply(g, &out);
     }
 }
@@ -126,13 +126,13 @@ static void
 forget_take(struct cluster_io *g)
 {
     node_id id = atomic_exchange_explicit(&g->config.node->forget, 0, memory_order_relaxed);
-    struct control_out out;
+    struct membership_out out;
     err_t e;
 
     if (id == 0) {
         return;
     }
-    e = control_forget(g->control, id, g->config.loop->now, &out);
+    e = membership_remove_dead(g->control, id, g->config.loop->now, &out);
     log_line(e ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO,
              "cluster: client request to forget node %016llx%s", (unsigned long long)id,
              e == ERR_DENIED ? "; refused, the node is alive"
@@ -143,8 +143,8 @@ forget_take(struct cluster_io *g)
 void
 cluster_io_poll(struct cluster_io *g)
 {
-    struct control_work work;
-    struct control_out out;
+    struct membership_progress work;
+    struct membership_out out;
 
     if (g == NULL || g->workers == NULL) {
         return;
@@ -159,6 +159,6 @@ cluster_io_poll(struct cluster_io *g)
     work.gap = atomic_exchange_explicit(&g->config.node->gap, false, memory_order_acq_rel);
     g->work = work;
     g->work.gap = false;
-    control_worked(g->control, &work, g->config.loop->now, &out);
+    membership_report_progress(g->control, &work, g->config.loop->now, &out);
     cluster_io_apply(g, &out);
 }

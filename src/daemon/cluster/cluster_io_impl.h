@@ -11,7 +11,7 @@
 #include "daemon/cluster/seeds.h"
 #include "daemon/peer/cluster_conns.h"
 #include "daemon/cluster/view_reclaim.h"
-#include "node/control.h"
+#include "membership/membership.h"
 #include <pthread.h>
 
 #define CLUSTER_IO_EVIDENCE_MAX 1024
@@ -25,7 +25,7 @@ struct cluster_io {
     struct cluster_io_config config;
     const struct settings *settings;
     struct worker_threads     *workers; /* NULL until cluster_io_start() */
-    struct control     *control;
+    struct membership     *control;
     struct seeds       *seeds; /* NULL: there are none */
     struct cluster_conns        talks;
     struct member_info  self;
@@ -33,7 +33,7 @@ struct cluster_io {
     struct ev_timer     wake;
     struct ev_timer     leaving;
     struct ev_async     news; /* of seeds, or evidence */
-    struct control_work work; /* of the other threads, as control was told last */
+    struct membership_progress work; /* of the other threads, as control was told last */
     struct view_reclaim        views;
     struct cluster_log_dead   dead;
     uint64_t            facts_told; /* digest of those that config.facts() was told */
@@ -49,7 +49,7 @@ struct cluster_io {
 };
 
 /* Does what control asked for. */
-void cluster_io_apply(struct cluster_io *g, const struct control_out *out);
+void cluster_io_apply(struct cluster_io *g, const struct membership_out *out);
 /* A time that depends on how fast gossip goes. */
 usec_t cluster_io_scale(const struct cluster_io *g, usec_t lan);
 /* True, and sets the time of the next, if a line of that kind may be written now. */

@@ -8,7 +8,7 @@
 #include "daemon/peer/keyring_file.h"
 #include "daemon/peer/node_addr.h"
 #include "daemon/peer/peer_auth.h"
-#include "node/node.h"
+#include "node/core/node.h"
 
 #include <string.h>
 #include <sys/random.h>
@@ -45,7 +45,7 @@ cluster_io_keys_begin(struct cluster_io *g)
     if (ring != NULL) {
         keys_show(g->config.node, ring);
         keyring_file_try(keys); /* as the user that it runs as by now */
-        control_keys_saved(g->control, keyring_file_are_saved(keys));
+        membership_keys_saved(g->control, keyring_file_are_saved(keys));
     } else if (!cluster_sockets_are_local(&g->places)) {
         log_line(LOG_LEVEL_WARNING,
                  "cluster: traffic between nodes is not encrypted; any host that reaches port %u "
@@ -59,7 +59,7 @@ cluster_io_keys_take(struct cluster_io *g, const struct keyring *ring)
     struct keyring_file *keys = peer_auth_keys(g->config.trust);
 
     keyring_file_take(keys, ring);
-    control_keys_saved(g->control, keyring_file_are_saved(keys));
+    membership_keys_saved(g->control, keyring_file_are_saved(keys));
     keys_show(g->config.node, ring);
 }
 
@@ -84,7 +84,7 @@ cluster_io_keys_obey(struct cluster_io *g)
     int what = atomic_load_explicit(&k->asked, memory_order_acquire);
     uint64_t id = atomic_load_explicit(&k->asked_id, memory_order_relaxed);
     uint8_t fresh[KEYRING_KEY];
-    struct control_out out;
+    struct membership_out out;
     char which[20] = "";
     err_t e;
 
@@ -99,7 +99,7 @@ cluster_io_keys_obey(struct cluster_io *g)
     if (id != 0) {
         snprintf(which, sizeof which, " %016llx", (unsigned long long)id);
     }
-    e = control_key(g->control, (enum keyring_change)what, id, fresh, g->config.loop->now, &out);
+    e = membership_key(g->control, (enum keyring_change)what, id, fresh, g->config.loop->now, &out);
     explicit_bzero(fresh, sizeof fresh);
     log_line(e ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO, "cluster: client request to %s%s%s",
              verb[what], which, failure_text(e));
@@ -111,15 +111,15 @@ void
 cluster_io_keys_reload(struct cluster_io *g)
 {
     struct keyring_file *keys = g == NULL || g->workers == NULL ? NULL : peer_auth_keys(g->config.trust);
-    struct control_out out;
+    struct membership_out out;
     struct keyring ring;
 
     if (keys != NULL && keyring_file_reload(keys, &ring)) {
-        control_keys(g->control, &ring, g->config.loop->now, &out);
+        membership_keys(g->control, &ring, g->config.loop->now, &out);
         cluster_io_apply(g, &out);
         secret_wipe(&ring, sizeof ring);
     } else if (keys != NULL) {
-        control_keys_saved(g->control, keyring_file_are_saved(keys));
+        membership_keys_saved(g->control, keyring_file_are_saved(keys));
     }
     secret_wipe_stack(); /* it has had the file */
 }

@@ -5,7 +5,7 @@
 #include "daemon/cluster/cluster_io_impl.h"
 #include "daemon/peer/node_addr.h"
 #include "daemon/client/worker_threads.h"
-#include "node/worker.h"
+#include "node/core/worker.h"
 
 #include <errno.h>
 #include <string.h>
@@ -45,9 +45,9 @@ gossip_on_synced(void *arg, bool calls, bool secret, const struct cluster_addr *
                  struct slice bytes)
 {
     struct cluster_io *g = arg;
-    struct control_out out;
+    struct membership_out out;
 
-    control_synced(g->control, calls, secret, from, bytes, g->config.loop->now, &out);
+    membership_on_state(g->control, calls, secret, from, bytes, g->config.loop->now, &out);
     cluster_io_apply(g, &out);
     if (secret) {
         secret_wipe_stack(); /* there were keys in it */
@@ -57,7 +57,7 @@ gossip_on_synced(void *arg, bool calls, bool secret, const struct cluster_addr *
 static bool
 gossip_on_state(void *arg, bool calls, bool secret, const struct cluster_addr *to, struct buf *out)
 {
-    return control_state(((struct cluster_io *)arg)->control, calls, secret, to, out);
+    return membership_write_state(((struct cluster_io *)arg)->control, calls, secret, to, out);
 }
 
 /* Somebody else has our id. */
@@ -136,11 +136,11 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
     /* One that ends may do so in the middle of TLS. */
     bool failed = r->end == CLUSTER_CONNS_FAILED || (r->end == CLUSTER_CONNS_UNTRUSTED && r->error != EPROTO);
     char place[NODE_ADDR_TEXT_MAX];
-    struct control_out out;
+    struct membership_out out;
 
     if (r->end == CLUSTER_CONNS_DONE) {
         if (r->purpose == PEER_PROBE) {
-            control_tcp_ack(g->control, r->id, g->config.loop->now, &out);
+            membership_tcp_ack(g->control, r->id, g->config.loop->now, &out);
             cluster_io_apply(g, &out);
         }
         return;
@@ -160,7 +160,7 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
     }
     metric_add(&g->config.node->shared, M_CLUSTER_SYNC_FAILS, 1);
     if (is_shut_out(r)) {
-        control_shut_out(g->control, g->config.loop->now, &out);
+        membership_locked_out(g->control, g->config.loop->now, &out);
         cluster_io_apply(g, &out);
     }
     if (cluster_io_may_log(g, failed ? &g->fail_next : &g->wrong_next)) {
@@ -168,7 +168,7 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
                  "cluster: cannot exchange state with %s: %s%s; %s",
                  node_addr_print(&r->addr, place), r->end == CLUSTER_CONNS_FAILED ? "" : "it ",
                  failure_text(r),
-                 control_is_shut_out(g->control)
+                 membership_is_locked_out(g->control)
                      ? "waiting without serving, data_dir is kept"
                      : "retrying");
     }

@@ -1,7 +1,7 @@
 #include "daemon/cluster/cluster_log.h"
 #include "base/log.h"
 #include "daemon/peer/node_addr.h"
-#include "node/envelope.h"
+#include "membership/gossip_crypto.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,9 +26,9 @@ member_name(const struct member_info *m, char out[NAME_MAX_BYTES])
 
 /* What the view says of a node's name, or its id. */
 static const char *
-id_name(const struct control *c, node_id id, char out[NAME_MAX_BYTES])
+id_name(const struct membership *c, node_id id, char out[NAME_MAX_BYTES])
 {
-    const struct view *v = control_view(c);
+    const struct view *v = membership_view(c);
     uint16_t i = view_find(v, id);
 
     if (i == VIEW_NOBODY) {
@@ -39,13 +39,13 @@ id_name(const struct control *c, node_id id, char out[NAME_MAX_BYTES])
 
 /* For the end of a line. */
 static unsigned
-members_alive(const struct control *c)
+members_alive(const struct membership *c)
 {
-    return (unsigned)control_alive(c);
+    return (unsigned)membership_alive(c);
 }
 
 static void
-member_log(const struct control *c, const struct control_note *n)
+member_log(const struct membership *c, const struct membership_event *n)
 {
     char name[NAME_MAX_BYTES], from[NAME_MAX_BYTES], place[NODE_ADDR_TEXT_MAX];
     const char *who = member_name(&n->info, name);
@@ -73,7 +73,7 @@ member_log(const struct control *c, const struct control_note *n)
         log_line(LOG_LEVEL_WARNING,
                  "cluster: %s declared dead by %s; %s; %u members left", who,
                  id_name(c, n->from, from),
-                 control_view(c)->replicas > 1 ? "replicas serve its keys"
+                 membership_view(c)->replicas > 1 ? "replicas serve its keys"
                                                : "its keys miss until it is back",
                  members_alive(c));
         return;
@@ -130,7 +130,7 @@ place_text(enum ring_state state, bool same)
 }
 
 static void
-place_log(const struct control_note *n)
+place_log(const struct membership_event *n)
 {
     const struct ring_op *op = &n->op;
     char client[CLUSTER_NAME_MAX], weight[24] = "";
@@ -146,7 +146,7 @@ place_log(const struct control_note *n)
 }
 
 static void
-ring_log(const struct control *c, const struct control_note *n)
+ring_log(const struct membership *c, const struct membership_event *n)
 {
     static const char *const placement[] = {
         [RING_NATIVE] = "native", [RING_KETAMA_WEIGHTED] = "ketama-weighted",
@@ -167,10 +167,10 @@ ring_log(const struct control *c, const struct control_note *n)
                  op->node == op->proposer ? "itself" : id_name(c, op->proposer, from));
         return;
     case RING_OP_PLACEMENT:
-        log_line(n->kind == CONTROL_PLACEMENT ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO,
+        log_line(n->kind == MEMBERSHIP_PLACEMENT ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO,
                  "ring: placement %s, %u replicas%s",
                  known ? placement[op->placement] : "unknown", op->replicas,
-                 n->kind == CONTROL_PLACEMENT
+                 n->kind == MEMBERSHIP_PLACEMENT
                      ? "; this node's settings differ and are ignored"
                      : "");
         return;
@@ -181,35 +181,35 @@ ring_log(const struct control *c, const struct control_note *n)
 
 /* What is wrong with how a packet is sealed. */
 static const char *
-seal_text(const struct control_note *n, char out[SEAL_TEXT_MAX])
+seal_text(const struct membership_event *n, char out[SEAL_TEXT_MAX])
 {
-    switch ((enum envelope_result)n->change) {
-    case ENVELOPE_OK:
+    switch ((enum gossip_crypto_result)n->change) {
+    case GOSSIP_CRYPTO_OK:
         return "is not encrypted (cluster_encrypt=require)";
-    case ENVELOPE_KEY:
+    case GOSSIP_CRYPTO_UNKNOWN_KEY:
         snprintf(out, SEAL_TEXT_MAX,
                  "is encrypted with unknown key %016llx (cluster_keys)",
                  (unsigned long long)n->key);
         return out;
-    case ENVELOPE_FORGED:
+    case GOSSIP_CRYPTO_BAD_TAG:
         return "is forged or belongs to another cluster (cluster_name)";
-    case ENVELOPE_REPLAY:
+    case GOSSIP_CRYPTO_REPLAY:
         return "is a replay";
     }
     return "";
 }
 
 static void
-clock_log(const struct control_note *n)
+clock_log(const struct membership_event *n)
 {
     char name[NAME_MAX_BYTES];
     long long seconds = llabs(clock_round(n->ahead));
 
-    if (n->kind == CONTROL_FUTURE && n->ahead != 0) {
+    if (n->kind == MEMBERSHIP_FUTURE && n->ahead != 0) {
         log_line(LOG_LEVEL_WARNING, "cluster: replicated writes refused, the sender's clock is "
                  "%lld s ahead (max_clock_ahead); they are missing until the clocks agree",
                  seconds);
-    } else if (n->kind == CONTROL_FUTURE) {
+    } else if (n->kind == MEMBERSHIP_FUTURE) {
         log_line(LOG_LEVEL_NOTICE, "cluster: resyncing the refused writes");
     } else if (n->ahead != 0) {
         log_line(LOG_LEVEL_WARNING, "cluster: clock of %s is %lld s %s this node's; writes "
@@ -223,53 +223,53 @@ clock_log(const struct control_note *n)
 }
 
 void
-cluster_log_event(const struct control *c, const struct control_note *n)
+cluster_log_event(const struct membership *c, const struct membership_event *n)
 {
     char place[NODE_ADDR_TEXT_MAX], seal[SEAL_TEXT_MAX];
 
     switch (n->kind) {
-    case CONTROL_MEMBER:
+    case MEMBERSHIP_MEMBER:
         member_log(c, n);
         return;
-    case CONTROL_RING:
-    case CONTROL_PLACEMENT:
+    case MEMBERSHIP_RING:
+    case MEMBERSHIP_PLACEMENT:
         ring_log(c, n);
         return;
-    case CONTROL_CLOCK:
-    case CONTROL_FUTURE:
+    case MEMBERSHIP_CLOCK:
+    case MEMBERSHIP_FUTURE:
         clock_log(n);
         return;
-    case CONTROL_DOUBT:
+    case MEMBERSHIP_ISOLATED:
         log_line(n->on ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, n->on
                      ? "cluster: too many members unreachable, this node may be isolated; not "
                        "declaring others dead"
                      : "cluster: this node is no longer isolated");
         return;
-    case CONTROL_MINORITY:
+    case MEMBERSHIP_MINORITY:
         log_line(n->on ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, n->on
                      ? "cluster: no majority of the ring is reachable; quorum keys are refused "
                        "and no node is replaced or added; use \"magpiectl forget\" for "
                        "permanently lost nodes"
                      : "cluster: a majority of the ring is reachable again");
         return;
-    case CONTROL_OUTAGE:
+    case MEMBERSHIP_OUTAGE:
         log_line(LOG_LEVEL_WARNING, "cluster: not all nodes are back with the same ring; serving "
                  "the available replicas, which may lack later writes");
         return;
-    case CONTROL_STRANGER:
+    case MEMBERSHIP_FOREIGN_PACKET:
         log_line(LOG_LEVEL_WARNING,
                  "cluster: packet from %s belongs to another cluster or version; ignored",
                  node_addr_print(&n->addr, place));
         return;
-    case CONTROL_BAD:
+    case MEMBERSHIP_MALFORMED_PACKET:
         log_line(LOG_LEVEL_WARNING, "cluster: packet from %s is malformed; ignored",
                  node_addr_print(&n->addr, place));
         return;
-    case CONTROL_SEALED:
+    case MEMBERSHIP_UNREADABLE_PACKET:
         log_line(LOG_LEVEL_WARNING, "cluster: packet from %s %s; ignored",
                  node_addr_print(&n->addr, place), seal_text(n, seal));
         return;
-    case CONTROL_KEYS:
+    case MEMBERSHIP_KEYS:
         log_line(LOG_LEVEL_INFO, "cluster: keys changed%s; encrypting with key %016llx",
                  n->on ? " by another node" : "", (unsigned long long)n->key);
         return;
@@ -335,14 +335,14 @@ member_event(int change)
 }
 
 void
-cluster_log_tell(const struct watch_from *f, const struct control_note *n)
+cluster_log_tell(const struct watch_from *f, const struct membership_event *n)
 {
     char client[CLUSTER_NAME_MAX];
 
-    if (n->kind == CONTROL_MEMBER) {
+    if (n->kind == MEMBERSHIP_MEMBER) {
         watch_member(f, member_event(n->change), n->info.id,
                      cluster_name_print(n->info.host, n->info.client_port, client));
-    } else if (n->kind == CONTROL_RING && n->op.kind != RING_OP_PLACEMENT) {
+    } else if (n->kind == MEMBERSHIP_RING && n->op.kind != RING_OP_PLACEMENT) {
         watch_place(f, n->op.kind == RING_OP_MEMBER ? cluster_place_text(n->op.state) : "removed",
                     n->op.node);
     }

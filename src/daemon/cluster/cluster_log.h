@@ -4,13 +4,13 @@
  * Main thread.
  */
 #pragma once
-#include "node/control.h"
-#include "node/watch.h"
+#include "membership/membership.h"
+#include "node/stats/watch.h"
 
 /* One line for a note of control, or none. */
-void cluster_log_event(const struct control *c, const struct control_note *n);
+void cluster_log_event(const struct membership *c, const struct membership_event *n);
 /* The same for who watches "sysevents", if it is about a member or its place. */
-void cluster_log_tell(const struct watch_from *f, const struct control_note *n);
+void cluster_log_tell(const struct watch_from *f, const struct membership_event *n);
 
 /* What cluster_log_dead_members() saw last.  Starts zeroed. */
 struct cluster_log_dead {

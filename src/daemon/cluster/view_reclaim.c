@@ -1,7 +1,7 @@
 #include "daemon/cluster/view_reclaim.h"
 #include "cluster/view.h"
-#include "node/node.h"
-#include "node/worker.h"
+#include "node/core/node.h"
+#include "node/core/worker.h"
 
 #include <stdlib.h>
 

@@ -9,8 +9,8 @@
 #include "daemon/http/http_listener.h"
 #include "daemon/http/http_stream.h"
 #include "daemon/client/internal_client.h"
-#include "node/guesses.h"
-#include "node/node.h"
+#include "node/auth/login_throttle.h"
+#include "node/core/node.h"
 #include "store/store.h"
 
 #include <errno.h>
@@ -39,7 +39,7 @@ struct http {
     int stop;        /* readable when all is to end */
     _Atomic int streams;
     struct http_listener port;
-    struct guesses guesses; /* of the token */
+    struct login_throttle guesses; /* of the token */
     struct MHD_Daemon *server;
     char client[LISTEN_ADDR_HOST_MAX + 16];
 };
@@ -258,7 +258,7 @@ http_begin(struct http *h, struct MHD_Connection *connection, const struct admin
                    q->header[ADMIN_AUTHORIZATION].len > 0) {
             struct conn_addr from = http_listener_from(connection);
 
-            guesses_add(&h->guesses, &from, SETTINGS_LIVE(s->auth.failed_logins), clock_now());
+            login_throttle_fail(&h->guesses, &from, SETTINGS_LIVE(s->auth.failed_logins), clock_now());
         }
         return http_reply(connection, &r);
     }
@@ -287,7 +287,7 @@ http_is_barred(struct http *h, struct MHD_Connection *connection, const struct a
     struct conn_addr from = http_listener_from(connection);
 
     return h->admin.token[0] != '\0' && q->header[ADMIN_AUTHORIZATION].len > 0 &&
-           !guesses_allow(&h->guesses, &from, SETTINGS_LIVE(s->auth.failed_logins), clock_now());
+           !login_throttle_allow(&h->guesses, &from, SETTINGS_LIVE(s->auth.failed_logins), clock_now());
 }
 
 /* Called for the head, for each piece of the body, and when all is there. */
@@ -405,7 +405,7 @@ http_open(const struct http_config *config, struct http **ret, struct err_detail
     e = h->stop < 0 || getrandom(&salt, sizeof salt, 0) < 0
             ? err_set(&why, ERR_IO, "eventfd(), getrandom(): %s", strerror(errno))
             : http_listener_open(&h->port, config->node, config->certs, &place, &why);
-    guesses_init(&h->guesses, salt);
+    login_throttle_init(&h->guesses, salt);
     if (!e) {
         *ret = h;
         return ERR_OK;

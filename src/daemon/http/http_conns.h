@@ -9,7 +9,7 @@
  */
 #pragma once
 #include "base/seats.h"
-#include "node/conns.h"
+#include "node/core/conn_table.h"
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdint.h>

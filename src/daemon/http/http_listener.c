@@ -2,7 +2,7 @@
 #include "base/log.h"
 #include "daemon/client/sockaddr_conv.h"
 #include "daemon/client/client_certs.h"
-#include "node/node.h"
+#include "node/core/node.h"
 
 #include <netinet/in.h>
 #include <stdio.h>

@@ -2,9 +2,9 @@
 #include "base/log.h"
 #include "daemon/peer/peer_dial.h"
 #include "net/stream.h"
-#include "node/peers.h"
-#include "node/session.h"
-#include "node/worker.h"
+#include "node/peer/peers.h"
+#include "node/session/session.h"
+#include "node/core/worker.h"
 #include "proto/gossip.h"
 
 #include <assert.h>
@@ -22,7 +22,7 @@ struct wire {
     struct peer_dial call;
     struct stream stream; /* once the call was answered */
     node_id node;
-    enum peer_fault fault; /* why it ends */
+    enum link_error fault; /* why it ends */
     bool over;
 };
 
@@ -30,7 +30,7 @@ struct wire {
 
 /* A fault that an operator can do something about, and that time does not heal. */
 static bool
-fault_is_ours(enum peer_fault fault)
+fault_is_ours(enum link_error fault)
 {
     switch (fault) {
     case PEER_FAULT_LABEL:
@@ -53,10 +53,10 @@ wire_note(const struct wire *w)
     const struct worker *worker = w->owner->config.worker;
     enum log_level level = fault_is_ours(w->fault) ? LOG_LEVEL_INFO : LOG_LEVEL_DEBUG;
 
-    if (peer_rows_fault(worker->node->peer_rows, w->node, worker->index, w->fault) &&
+    if (link_stats_fault(worker->node->peer_rows, w->node, worker->index, w->fault) &&
         log_wants(level)) {
         log_line(level, "links: worker %u has no link to node %016llx: %s%s%s", worker->index,
-                 (unsigned long long)w->node, peer_row_fault_text(w->fault),
+                 (unsigned long long)w->node, link_stats_error_text(w->fault),
                  w->call.why != NULL ? ", it " : "", w->call.why != NULL ? w->call.why : "");
     }
 }
@@ -253,7 +253,7 @@ static const struct stream_ops wire_ops = {
 
 static void
 wire_on_answer(void *arg, const struct channel *channel, const struct peer_hello *answer,
-               enum peer_fault fault)
+               enum link_error fault)
 {
     struct wire *w = arg;
     struct link_io *all = w->owner;
@@ -358,7 +358,7 @@ links_walk(struct link_io *all, struct peers *p, usec_t now)
             } else {
                 link_down(link, now);
             }
-        } else if (w == NULL && link_wants(link, now)) {
+        } else if (w == NULL && link_is_due(link, now)) {
             if (all->calls < LINK_IO_CALLS_MAX) {
                 links_call(all, link, now);
             } else {
@@ -415,7 +415,7 @@ links_give_evidence(struct link_io *all, struct peers *p, usec_t now)
     enum member_evidence what;
 
     all->evidence_at = now + EVIDENCE_EVERY;
-    while (peers_take_evidence(p, now, &id, &what)) {
+    while (peers_next_evidence(p, now, &id, &what)) {
         if (all->config.evidence != NULL) {
             all->config.evidence(all->config.arg, id, what);
         }

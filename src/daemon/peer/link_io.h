@@ -1,5 +1,5 @@
 /*
- * link_io.h - the connections of one worker to the other nodes: sockets on one side, node/link.h on
+ * link_io.h - the connections of one worker to the other nodes: sockets on one side, node/peer/link.h on
  * the other.
  *
  * Every worker calls every other node for itself, so that a command that belongs elsewhere crosses

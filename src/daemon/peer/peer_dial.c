@@ -5,7 +5,7 @@
 #include <errno.h>
 #include <stddef.h>
 
-enum peer_fault
+enum link_error
 peer_dial_fault(int error)
 {
     switch (error) {
@@ -54,7 +54,7 @@ call_end(struct peer_dial *c)
 }
 
 static void
-call_fail(struct peer_dial *c, const struct peer_hello *answer, enum peer_fault fault)
+call_fail(struct peer_dial *c, const struct peer_hello *answer, enum link_error fault)
 {
     struct channel channel = call_end(c);
 
@@ -79,10 +79,10 @@ call_break(struct peer_dial *c, int error)
 }
 
 /* Whether what was answered is what we hoped for. */
-static enum peer_fault
+static enum link_error
 answer_judge(const struct peer_dial *c, const struct peer_hello *answer)
 {
-    static const enum peer_fault fault[] = {
+    static const enum link_error fault[] = {
         [PEER_WELCOME] = PEER_FAULT_NONE, [PEER_LABEL] = PEER_FAULT_LABEL,
         [PEER_VERSION] = PEER_FAULT_VERSION, [PEER_BUSY] = PEER_FAULT_BUSY,
         [PEER_SELF] = PEER_FAULT_SELF, [PEER_PLAIN] = PEER_FAULT_PLAIN,
@@ -112,7 +112,7 @@ call_answered(struct peer_dial *c)
 {
     struct channel channel;
     struct peer_hello answer;
-    enum peer_fault fault;
+    enum link_error fault;
 
     if (!peer_read_hello(c->hello, &answer)) {
         call_fail(c, NULL, PEER_FAULT_MALFORMED);
@@ -209,7 +209,7 @@ call_on_timer(struct ev_loop *ev, struct ev_timer *w, int events)
     call_fail(w->data, NULL, PEER_FAULT_TIMEOUT);
 }
 
-enum peer_fault
+enum link_error
 peer_dial_start(struct peer_dial *c, struct loop *loop, const struct cluster_addr *addr,
            const struct peer_hello *hello, node_id callee, usec_t timeout, call_done done,
            void *arg)

@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "net/channel.h"
 #include "net/connect.h"
-#include "node/peer_rows.h"
+#include "node/peer/link_stats.h"
 #include "proto/peer.h"
 #include "vocab/cluster.h"
 #include <stdbool.h>
@@ -22,7 +22,7 @@ struct peer_auth;
  * is NULL if none came.  The call is idle again and may be freed.
  */
 typedef void (*call_done)(void *arg, const struct channel *channel,
-                          const struct peer_hello *answer, enum peer_fault fault);
+                          const struct peer_hello *answer, enum link_error fault);
 
 /* A zeroed one is idle. */
 struct peer_dial {
@@ -47,11 +47,11 @@ struct peer_dial {
  * is called later, never from within; NONE: it will be; another fault: it will not, there is no way
  * to begin.
  */
-enum peer_fault peer_dial_start(struct peer_dial *c, struct loop *loop, const struct cluster_addr *addr,
+enum link_error peer_dial_start(struct peer_dial *c, struct loop *loop, const struct cluster_addr *addr,
                            const struct peer_hello *hello, node_id callee, usec_t timeout,
                            call_done done, void *arg);
 /* Gives up without a word to done(); an idle one is fine. */
 void peer_dial_cancel(struct peer_dial *c);
 
 /* What an errno of a socket means for a link. */
-enum peer_fault peer_dial_fault(int error);
+enum link_error peer_dial_fault(int error);

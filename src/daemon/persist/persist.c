@@ -6,8 +6,8 @@
 #include "daemon/persist/wal_writer.h"
 #include "daemon/persist/snapshot_thread.h"
 #include "daemon/persist/wal_thread.h"
-#include "node/journal.h"
-#include "node/node.h"
+#include "node/wal/wal_buffer.h"
+#include "node/core/node.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -52,7 +52,7 @@ err_t
 persist_open(const struct persist_config *config, struct persist **ret, struct err_detail *d)
 {
     const struct settings *s = config->node->settings;
-    struct journal_config journal = {
+    struct wal_buffer_config journal = {
         .store = config->node->store,
         .lanes = (unsigned)s->net.threads + 1,
     };
@@ -86,7 +86,7 @@ persist_open(const struct persist_config *config, struct persist **ret, struct e
         journal.always = fsync == SETTINGS_FSYNC_ALWAYS;
     }
     if (!e) {
-        config->node->journal = journal_new(&journal);
+        config->node->journal = wal_buffer_new(&journal);
         e = config->node->journal == NULL ? err_set(d, ERR_NOMEM,
                                                     "out of memory for the write-ahead log")
                                           : ERR_OK;

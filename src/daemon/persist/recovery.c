@@ -6,7 +6,7 @@
 #include "daemon/persist/recovery_apply.h"
 #include "daemon/os/systemd.h"
 #include "daemon/os/thread.h"
-#include "node/node.h"
+#include "node/core/node.h"
 #include "store/store.h"
 
 #include <pthread.h>

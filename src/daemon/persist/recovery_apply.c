@@ -1,5 +1,5 @@
 #include "daemon/persist/recovery_apply.h"
-#include "node/records.h"
+#include "node/wal/record_convert.h"
 #include "proto/block.h"
 
 #define SWEEP_BUCKETS 4096u /* a part of the store */
@@ -34,7 +34,7 @@ gone_note(struct recovery_apply *r, uint64_t hash, uint64_t version, uint16_t to
 bool
 recovery_apply_record(struct recovery_apply *r, const struct record *record)
 {
-    struct store_record here = records_in(store_of(r->ctx), record, 0);
+    struct store_record here = record_convert_to_store(store_of(r->ctx), record, 0);
     enum store_merged merged;
     struct store_gone gone;
 

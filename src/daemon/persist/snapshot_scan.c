@@ -1,5 +1,5 @@
 #include "daemon/persist/snapshot_scan.h"
-#include "node/records.h"
+#include "node/wal/record_convert.h"
 
 #include <stdlib.h>
 
@@ -46,7 +46,7 @@ static void
 capture_record(void *arg, const struct store_record *r, uint8_t class_id)
 {
     struct snapshot_scan *c = arg;
-    struct record out = records_out(store_of(c->ctx), r);
+    struct record out = record_convert_to_wire(store_of(c->ctx), r);
     int spans = 0;
 
     (void)class_id;
@@ -90,7 +90,7 @@ snapshot_scan_end(struct snapshot_scan *c, struct snapshot_sum *ret, struct err_
 {
     struct block flushes = { .kind = BLOCK_INDEX };
 
-    records_flushes(store_of(c->ctx), &flushes.flushed, &flushes.flush_at, &flushes.flush_version);
+    record_convert_flushes(store_of(c->ctx), &flushes.flushed, &flushes.flush_at, &flushes.flush_version);
     free(c->span);
     c->span = NULL;
     return snapshot_end(&c->out, &flushes, ret, d);

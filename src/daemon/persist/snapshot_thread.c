@@ -9,7 +9,7 @@
 #include "daemon/os/systemd.h"
 #include "daemon/os/thread.h"
 #include "daemon/persist/wal_thread.h"
-#include "node/node.h"
+#include "node/core/node.h"
 #include "store/store.h"
 
 #include <pthread.h>

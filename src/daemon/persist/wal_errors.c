@@ -3,7 +3,7 @@
  */
 #include "daemon/persist/wal_writer_impl.h"
 #include "base/log.h"
-#include "node/journal.h"
+#include "node/wal/wal_buffer.h"
 #include "vocab/metrics.h"
 #include "vocab/settings.h"
 
@@ -56,7 +56,7 @@ lanes_wait(const struct wal_writer *s)
     bool ret = s->loose;
 
     for (unsigned i = 0; i < s->lanes; i++) {
-        ret = ret || s->lane[i].kept < journal_position(s->config.journal, i);
+        ret = ret || s->lane[i].kept < wal_buffer_position(s->config.journal, i);
     }
     return ret;
 }
@@ -75,7 +75,7 @@ wal_errors_skip(struct wal_writer *s)
     wal_errors_mark_gap(s);
     s->skipped = true;
     for (unsigned i = 0; i < s->lanes; i++) {
-        s->lane[i].read = journal_position(s->config.journal, i);
+        s->lane[i].read = wal_buffer_position(s->config.journal, i);
     }
     (void)wal_writer_release(s);
 }
@@ -97,7 +97,7 @@ wal_errors_begin(struct wal_writer *s, usec_t now)
         s->failing = true;
     }
     s->retry = now + RETRY_EVERY;
-    journal_refuse(s->config.journal, what == SETTINGS_DISK_ERROR_READONLY);
+    wal_buffer_set_read_only(s->config.journal, what == SETTINGS_DISK_ERROR_READONLY);
     wal_errors_rewind(s);
     if (what == SETTINGS_DISK_ERROR_CONTINUE) {
         wal_errors_skip(s);
@@ -116,6 +116,6 @@ wal_errors_end(struct wal_writer *s)
         log_line(LOG_LEVEL_NOTICE, "disk: write-ahead log can be written again");
         metric_add(s->config.metrics, M_DISK_FAILED, -1);
         s->failing = s->skipped = false;
-        journal_refuse(s->config.journal, false);
+        wal_buffer_set_read_only(s->config.journal, false);
     }
 }

@@ -6,8 +6,8 @@
 #include "daemon/persist/wal_writer.h"
 #include "daemon/os/thread.h"
 #include "daemon/client/worker_threads.h"
-#include "node/journal.h"
-#include "node/node.h"
+#include "node/wal/wal_buffer.h"
+#include "node/core/node.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -34,10 +34,10 @@ struct wal_thread {
 static bool
 anybody_is_in_a_hurry(const struct wal_thread *w)
 {
-    const struct journal *j = w->config.node->journal;
+    const struct wal_buffer *j = w->config.node->journal;
 
-    for (unsigned i = 0; i < journal_lanes(j); i++) {
-        if (journal_is_urgent(j, i)) {
+    for (unsigned i = 0; i < wal_buffer_lanes(j); i++) {
+        if (wal_buffer_is_urgent(j, i)) {
             return true;
         }
     }

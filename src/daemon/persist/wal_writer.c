@@ -3,8 +3,8 @@
 #include "base/log.h"
 #include "daemon/persist/wal_writer_impl.h"
 #include "disk/wal.h"
-#include "node/journal.h"
-#include "node/records.h"
+#include "node/wal/wal_buffer.h"
+#include "node/wal/record_convert.h"
 #include "store/store.h"
 #include "vocab/metrics.h"
 #include "vocab/probes.h"
@@ -15,7 +15,7 @@
 #include <stdlib.h>
 
 #define BLOCK_BYTES    (256u << 10)          /* a block ends behind this */
-#define SPANS_MIN      16                    /* journal_read() has room for at least */
+#define SPANS_MIN      16                    /* wal_buffer_read() has room for at least */
 #define SEGMENT_BYTES  (UINT64_C(64) << 20)
 #define ZEROS_AHEAD    (UINT64_C(1) << 20)   /* where every write is synced */
 #define LOOK_EVERY     (100 * USEC_PER_MSEC) /* at the lanes, if nobody is in a hurry */
@@ -27,7 +27,7 @@ static bool
 flushes_differ(const struct wal_writer *s, struct block *ret)
 {
     *ret = (struct block){ .kind = BLOCK_ENTRIES };
-    records_flushes(s->config.store, &ret->flushed, &ret->flush_at, &ret->flush_version);
+    record_convert_flushes(s->config.store, &ret->flushed, &ret->flush_at, &ret->flush_version);
     return ret->flushed != s->flushes.flushed || ret->flush_at != s->flushes.flush_at ||
            ret->flush_version != s->flushes.flush_version;
 }
@@ -95,7 +95,7 @@ lane_write(struct wal_writer *s, unsigned i)
     while (l->read < l->head && !e) {
         size_t bytes = 0;
 
-        b->spans += journal_read(s->config.journal, i, l->read, BLOCK_BYTES - b->bytes,
+        b->spans += wal_buffer_read(s->config.journal, i, l->read, BLOCK_BYTES - b->bytes,
                                  b->span + b->spans, BLOCK_SPANS - b->spans, &l->read, &bytes);
         b->bytes += bytes;
         if (b->bytes >= BLOCK_BYTES || b->spans > BLOCK_SPANS - SPANS_MIN) {
@@ -115,7 +115,7 @@ lanes_write(struct wal_writer *s)
     err_t e = notes_write(s);
 
     for (unsigned i = 0; i < s->lanes; i++) {
-        s->lane[i].head = journal_position(s->config.journal, i);
+        s->lane[i].head = wal_buffer_position(s->config.journal, i);
     }
     for (unsigned i = 0; i < s->lanes && !e; i++) {
         e = lane_write(s, i);
@@ -156,8 +156,8 @@ wal_writer_release(struct wal_writer *s)
         struct wal_cursor *l = &s->lane[i];
 
         if (l->kept < l->read) {
-            journal_written(s->config.journal, i, l->read, s->ctx);
-            journal_synced(s->config.journal, i, l->read);
+            wal_buffer_release(s->config.journal, i, l->read, s->ctx);
+            wal_buffer_synced(s->config.journal, i, l->read);
             l->kept = l->read;
             any = true;
         }
@@ -239,7 +239,7 @@ round_retry(struct wal_writer *s, usec_t now, bool cut)
 static void
 round_end(struct wal_writer *s)
 {
-    uint64_t missed = journal_take_missed(s->config.journal);
+    uint64_t missed = wal_buffer_take_missed(s->config.journal);
 
     if (wal_writer_release(s) || s->notes.len > 0) {
         s->needed = true;
@@ -284,7 +284,7 @@ wal_writer_awaited(struct wal_writer *s)
     uint64_t set = 0;
 
     for (unsigned i = 0; i < s->lanes && i < 64; i++) {
-        set |= journal_take_awaited(s->config.journal, i) ? UINT64_C(1) << i : 0;
+        set |= wal_buffer_take_awaited(s->config.journal, i) ? UINT64_C(1) << i : 0;
     }
     return set;
 }
@@ -325,7 +325,7 @@ wal_writer_new(const struct wal_writer_config *config, usec_t now, struct wal_wr
     s->config = *config;
     s->synced = now;
     s->flushes.flushed = FLUSHES_UNTOLD;
-    s->lanes = journal_lanes(config->journal);
+    s->lanes = wal_buffer_lanes(config->journal);
     s->lane = calloc(s->lanes, sizeof *s->lane);
     s->ctx = store_ctx_new(config->store, config->metrics);
     e = settings_fsync(config->settings, &s->fsync, &s->every, d);

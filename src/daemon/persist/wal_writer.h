@@ -1,5 +1,5 @@
 /*
- * wal_writer.h - from the lanes of node/journal.h into the log of disk/wal.h: when it is written and
+ * wal_writer.h - from the lanes of node/wal/wal_buffer.h into the log of disk/wal.h: when it is written and
  * synced, when a segment ends, and what is done about a disk that fails (on_disk_error).
  *
  * It starts no thread and reads no clock but to time a sync: daemon/persist/wal_thread drives it, and so does
@@ -13,7 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct journal;
+struct wal_buffer;
 struct metrics;
 struct wal_writer;
 struct settings;
@@ -22,7 +22,7 @@ struct store;
 struct wal_writer_config {
     const struct settings *settings; /* kept; the section "disk" */
     struct store   *store;   /* kept */
-    struct journal *journal; /* kept */
+    struct wal_buffer *journal; /* kept */
     struct datadir *dir;     /* kept */
     struct metrics *metrics; /* the owner thread's row; kept */
     struct slice    notes;   /* notes that the log begins with: proto/block.h.  May be empty */

@@ -7,9 +7,9 @@
 #include "base/rng.h"
 #include "engine.h"
 #include "mesh.h"
-#include "node/journal.h"
-#include "node/records.h"
-#include "node/worker_turn.h"
+#include "node/wal/wal_buffer.h"
+#include "node/wal/record_convert.h"
+#include "node/session/worker_turn.h"
 #include "proto/block.h"
 #include <criterion/new/assert.h>
 
@@ -73,7 +73,7 @@ copy_entries(struct copy *c, struct slice payload)
             copy_note(c, &entry);
             continue;
         }
-        r = records_in(c->e.store, &entry.record, 0);
+        r = record_convert_to_store(c->e.store, &entry.record, 0);
         cr_assert(ne(int, store_merge(c->e.ctx, &r), STORE_FUTURE));
     }
 }
@@ -95,17 +95,17 @@ copy_flushes(struct copy *c)
 static void
 copy_follow(struct copy *c)
 {
-    struct journal *j = c->of->node->journal;
+    struct wal_buffer *j = c->of->node->journal;
     struct store_ctx *ctx = c->of->worker->ctx;
     struct buf payload = { 0 };
 
-    (void)journal_turn_end(c->of->worker);
+    (void)wal_buffer_turn_end(c->of->worker);
     c->e.now = c->of->now;
     store_turn(c->e.ctx, c->e.now);
-    while (c->at < journal_position(j, 0)) {
+    while (c->at < wal_buffer_position(j, 0)) {
         struct iovec iov[16];
         size_t bytes;
-        int spans = journal_read(j, 0, c->at, 100000, iov, 16, &c->at, &bytes);
+        int spans = wal_buffer_read(j, 0, c->at, 100000, iov, 16, &c->at, &bytes);
 
         payload.len = 0;
         for (int i = 0; i < spans; i++) {
@@ -113,11 +113,11 @@ copy_follow(struct copy *c)
         }
         copy_flushes(c);
         copy_entries(c, slice_of(payload.ptr, payload.len));
-        journal_written(j, 0, c->at, ctx);
+        wal_buffer_release(j, 0, c->at, ctx);
     }
-    journal_synced(j, 0, c->at);
+    wal_buffer_synced(j, 0, c->at);
     buf_free(&payload);
-    cr_assert(eq(u64, journal_take_missed(j), 0));
+    cr_assert(eq(u64, wal_buffer_take_missed(j), 0));
 }
 
 /* -- comparing --------------------------------------------------------------------------------- */

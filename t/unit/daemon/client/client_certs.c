@@ -2,7 +2,7 @@
 #include "daemon/client/client_certs.h"
 #include "authority.h"
 #include "base/clock.h"
-#include "node/node.h"
+#include "node/core/node.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>

@@ -1,13 +1,13 @@
 /*
  * The connections of a worker to other nodes, which are listeners of this test on the loopback; the
- * links themselves (node/link.h) are made up.
+ * links themselves (node/peer/link.h) are made up.
  */
 #include "daemon/peer/link_io.h"
-#include "node/node.h"
-#include "node/peer_rows.h"
-#include "node/peers.h"
-#include "node/session.h"
-#include "node/worker.h"
+#include "node/core/node.h"
+#include "node/peer/link_stats.h"
+#include "node/peer/peers.h"
+#include "node/session/session.h"
+#include "node/core/worker.h"
 #include "proto/gossip.h"
 #include "proto/peer.h"
 
@@ -119,7 +119,7 @@ peers_tick(struct peers *p, usec_t now)
 }
 
 bool
-peers_take_evidence(struct peers *p, usec_t now, node_id *ret_id, enum member_evidence *ret_what)
+peers_next_evidence(struct peers *p, usec_t now, node_id *ret_id, enum member_evidence *ret_what)
 {
     cr_assert(p == &peers && now > 0);
     if (news == 0) {
@@ -155,7 +155,7 @@ link_driver(const struct link *l)
 }
 
 bool
-link_wants(const struct link *l, usec_t now)
+link_is_due(const struct link *l, usec_t now)
 {
     cr_assert(gt(i64, now, 0));
     return l->state == LINK_DOWN && fake_of(l)->wants;
@@ -335,7 +335,7 @@ link_make(unsigned i)
     fake[i] = (struct fake){ .exists = true, .wants = true };
     fake[i].link.node = i + 1;
     fake[i].link.addr = listening_at;
-    peer_rows_open(node.peer_rows, i + 1, worker->index, 1);
+    link_stats_open(node.peer_rows, i + 1, worker->index, 1);
 }
 
 static void
@@ -347,7 +347,7 @@ setup(void)
     cr_assert(eq(int, loop_init(&loop), ERR_OK));
     strcpy(settings.cluster.cluster_name, "test");
     node.settings = &settings;
-    node.peer_rows = peer_rows_new();
+    node.peer_rows = link_stats_new();
     view = calloc(1, sizeof *view + 2 * sizeof view->node[0]);
     view->number = 1;
     view->self = 1;
@@ -370,7 +370,7 @@ static void
 teardown(void)
 {
     link_io_fini(&links);
-    peer_rows_free(node.peer_rows);
+    link_stats_free(node.peer_rows);
     free(worker);
     free(view);
     close(listening);
@@ -457,23 +457,23 @@ up(void)
 
 /* The faults that were noted, by node. */
 static void
-fault_see(void *arg, const struct peer_row *row)
+fault_see(void *arg, const struct link_stats_row *row)
 {
-    ((int64_t *)arg)[row->node] = peer_row_get(row, PEER_ROW_FAULT);
+    ((int64_t *)arg)[row->node] = link_stats_get(row, PEER_ROW_FAULT);
 }
 
 static void
-expect_fault_of(node_id id, enum peer_fault want)
+expect_fault_of(node_id id, enum link_error want)
 {
     int64_t fault[MANY + 1] = { 0 };
 
-    peer_rows_each(node.peer_rows, fault_see, fault);
-    cr_expect(eq(str, (char *)(uintptr_t)peer_row_fault_text(fault[id]),
-                 (char *)(uintptr_t)peer_row_fault_text(want)));
+    link_stats_each(node.peer_rows, fault_see, fault);
+    cr_expect(eq(str, (char *)(uintptr_t)link_stats_error_text(fault[id]),
+                 (char *)(uintptr_t)link_stats_error_text(want)));
 }
 
 static void
-expect_fault(enum peer_fault want)
+expect_fault(enum link_error want)
 {
     expect_fault_of(1, want);
 }
@@ -529,7 +529,7 @@ Test(links, other_answers_are_refused)
         node_id from;
         enum peer_verdict verdict;
         unsigned version, label;
-        enum peer_fault fault;
+        enum link_error fault;
     } row[] = {
         { 1, PEER_LABEL, CLUSTER_VERSION, LABEL, PEER_FAULT_LABEL },
         { 1, PEER_VERSION, CLUSTER_VERSION, LABEL, PEER_FAULT_VERSION },
@@ -757,7 +757,7 @@ Test(links, what_cannot_be_read_ends_the_connection)
         close(other);
         fake[0].dials = fake[0].downs = 0;
         fake[0].bad = fake[0].no_memory = fake[0].no_park = false;
-        peer_rows_fault(node.peer_rows, 1, worker->index, PEER_FAULT_NONE);
+        link_stats_fault(node.peer_rows, 1, worker->index, PEER_FAULT_NONE);
         want(0);
         take_call(&h);
         answer(1, PEER_WELCOME, CLUSTER_VERSION, LABEL);

@@ -25,12 +25,12 @@ static bool prove; /* it has a key, which it proves */
 /* What the call came to. */
 static struct channel made;
 static bool over, answered;
-static enum peer_fault fault;
+static enum link_error fault;
 static char why[PEER_AUTH_TEXT];
 
 static void
 on_done(void *arg, const struct channel *channel, const struct peer_hello *answer,
-        enum peer_fault f)
+        enum link_error f)
 {
     cr_assert(arg == &call);
     made = *channel;

@@ -3,7 +3,7 @@
 #include "daemon/persist/snapshot_scan.h"
 #include "disk.h"
 #include "engine.h"
-#include "node/records.h"
+#include "node/wal/record_convert.h"
 
 #include <criterion/new/assert.h>
 

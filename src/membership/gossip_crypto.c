@@ -1,0 +1,167 @@
+#include "membership/gossip_crypto.h"
+#include "base/aead.h"
+#include "base/hmac.h"
+#include "base/secret.h"
+#include "membership/replay_window.h"
+
+#include <assert.h>
+#include <string.h>
+
+#define PURPOSE   "magpie gossip" /* what keys are made for: none serves two */
+#define KEY_ID    8u              /* bytes */
+#define TEXT_MAX  (sizeof PURPOSE - 1 + 2 * 8 + CLUSTER_LABEL_MAX) /* bytes that say what for */
+
+_Static_assert(GOSSIP_SEAL == KEY_ID + AEAD_TAG, "a seal is what this file writes");
+_Static_assert(AEAD_KEY == KEYRING_KEY && AEAD_KEY == HMAC_BYTES, "keys are made of keys");
+
+struct gossip_crypto {
+    struct aead   *aead;
+    struct keyring ring;
+    struct replay_window arrivals;
+    char           cluster[CLUSTER_LABEL_MAX + 1];
+    node_id        self;
+    uint64_t       run;
+    uint64_t       own_id; /* of the key below; 0: none */
+    uint8_t        own[AEAD_KEY]; /* with which this node sealed last */
+    char           opened[GOSSIP_PACKET_MAX];
+};
+
+static void
+put_u64(char *out, uint64_t value)
+{
+    for (unsigned i = 0; i < 8; i++) {
+        out[i] = (char)(unsigned char)(value >> (8 * i));
+    }
+}
+
+static uint64_t
+get_u64(const char *in)
+{
+    uint64_t value = 0;
+
+    for (unsigned i = 0; i < 8; i++) {
+        value |= (uint64_t)(unsigned char)in[i] << (8 * i);
+    }
+    return value;
+}
+
+/* The key for all packets of one run of a sender. */
+static void
+key_make(const struct gossip_crypto *e, const struct keyring_key *from, node_id sender, uint64_t run,
+         uint8_t ret[AEAD_KEY])
+{
+    char text[TEXT_MAX], *p = text;
+    size_t name = strlen(e->cluster);
+
+    memcpy(p, PURPOSE, sizeof PURPOSE - 1);
+    p += sizeof PURPOSE - 1;
+    put_u64(p, sender);
+    put_u64(p + 8, run);
+    memcpy(p + 16, e->cluster, name);
+    hmac_bytes(slice_of(from->bytes, KEYRING_KEY), slice_of(text, (size_t)(p - text) + 16 + name),
+               ret);
+}
+
+struct gossip_crypto *
+gossip_crypto_new(const struct keyring *ring, const char *cluster, node_id self, uint64_t run)
+{
+    struct gossip_crypto *e = secret_new(sizeof *e);
+
+    assert(ring->count > 0 && strlen(cluster) <= CLUSTER_LABEL_MAX);
+    if (!e) {
+        return NULL;
+    }
+    e->aead = aead_new();
+    if (!e->aead) {
+        secret_free(e, sizeof *e);
+        return NULL;
+    }
+    e->ring = *ring;
+    e->self = self;
+    e->run = run;
+    memcpy(e->cluster, cluster, strlen(cluster));
+    return e;
+}
+
+void
+gossip_crypto_free(struct gossip_crypto *e)
+{
+    if (e) {
+        replay_window_free(&e->arrivals);
+        aead_free(e->aead);
+        secret_free(e, sizeof *e);
+    }
+}
+
+const struct keyring *
+gossip_crypto_keyring(const struct gossip_crypto *e)
+{
+    return &e->ring;
+}
+
+void
+gossip_crypto_set_keyring(struct gossip_crypto *e, const struct keyring *ring)
+{
+    assert(ring->count > 0);
+    e->ring = *ring;
+}
+
+size_t
+gossip_crypto_seal(struct gossip_crypto *e, uint64_t key, uint64_t number, char *packet, size_t len)
+{
+    const struct keyring_key *from = keyring_find(&e->ring, key);
+
+    assert(from && len >= GOSSIP_HEADER);
+    if (e->own_id != key) {
+        key_make(e, from, e->self, e->run, e->own);
+        e->own_id = key;
+    }
+    put_u64(packet + len, key);
+    if (!aead_seal(e->aead, e->own, number, slice_of(packet, GOSSIP_HEADER),
+                   packet + GOSSIP_HEADER, len - GOSSIP_HEADER,
+                   (uint8_t *)packet + len + KEY_ID)) {
+        return 0;
+    }
+    return len + GOSSIP_SEAL;
+}
+
+void
+gossip_crypto_set_run(struct gossip_crypto *e, node_id id, uint64_t run)
+{
+    replay_window_set_run(&e->arrivals, id, run);
+}
+
+enum gossip_crypto_result
+gossip_crypto_open(struct gossip_crypto *e, const struct gossip_header *h, struct slice packet, usec_t now,
+              struct slice *messages, uint64_t *ret_key)
+{
+    size_t size = packet.len - GOSSIP_HEADER - GOSSIP_SEAL;
+    const char *seal = packet.ptr + packet.len - GOSSIP_SEAL;
+    const struct keyring_key *from;
+    uint8_t key[AEAD_KEY];
+    bool opened;
+
+    assert(packet.len >= GOSSIP_HEADER + GOSSIP_SEAL);
+    *ret_key = get_u64(seal);
+    from = keyring_find(&e->ring, *ret_key);
+    if (!from) {
+        return GOSSIP_CRYPTO_UNKNOWN_KEY;
+    }
+    if (size > sizeof e->opened) {
+        return GOSSIP_CRYPTO_BAD_TAG; /* nobody writes such a one */
+    }
+    key_make(e, from, h->from, h->nonce, key);
+    opened = aead_open(e->aead, key, h->sequence, slice_of(packet.ptr, GOSSIP_HEADER),
+                       slice_of(packet.ptr + GOSSIP_HEADER, size),
+                       (const uint8_t *)seal + KEY_ID, e->opened);
+    explicit_bzero(key, sizeof key);
+    if (!opened) {
+        return GOSSIP_CRYPTO_BAD_TAG;
+    }
+    /* Without memory for its sender it counts: gossip lives with a packet that comes twice. */
+    if (replay_window_check(&e->arrivals, h->from, h->nonce, h->sequence, now) == REPLAY_DUPLICATE) {
+        return GOSSIP_CRYPTO_REPLAY;
+    }
+    *messages = slice_of(e->opened, size);
+    return GOSSIP_CRYPTO_OK;
+}

@@ -1,0 +1,531 @@
+#include "membership/membership.h"
+#include "membership/membership_impl.h"
+#include "proto/gossip.h"
+#include <assert.h>
+#include <string.h>
+
+/*
+ * A run begins above all that the one before it said: each change of what a node says of itself
+ * takes one, and a node says a few things in its first second.
+ */
+#define INCARNATION_UNIT (USEC_PER_SEC / 16)
+
+/* -- what swim wants --------------------------------------------------------------------------- */
+
+static const enum metric change_metric[] = {
+    [SWIM_JOINED] = M_CLUSTER_JOINED,       [SWIM_CHANGED] = METRICS,
+    [SWIM_SUSPECTED] = M_CLUSTER_SUSPECTED, [SWIM_REFUTED] = M_CLUSTER_REFUTED,
+    [SWIM_DIED] = M_CLUSTER_DIED,           [SWIM_RETURNED] = M_CLUSTER_RETURNED,
+    [SWIM_LEFT] = M_CLUSTER_LEFT,           [SWIM_FORGOTTEN] = METRICS,
+    [SWIM_ACCUSED] = M_CLUSTER_ACCUSED,     [SWIM_CONFLICT] = M_CLUSTER_CONFLICTS,
+    [SWIM_REFUSED] = M_CLUSTER_REFUSED,     [SWIM_REPORTED] = METRICS,
+};
+
+/* True if it is to be noted; what strangers can make happen at will is only now and then. */
+static bool
+change_is_noted(struct membership *c, const struct swim_change *ch, bool matters, usec_t now)
+{
+    usec_t *next = ch->kind == SWIM_ACCUSED   ? &c->accused_next
+                   : ch->kind == SWIM_REFUSED ? &c->refused_next
+                                              : NULL;
+
+    if (next && now < *next) {
+        return false;
+    }
+    if (next) {
+        *next = now + MEMBERSHIP_NOTE_EVERY;
+    }
+    return ch->kind != SWIM_REPORTED && (ch->kind != SWIM_CHANGED || matters);
+}
+
+void
+membership_call(struct membership *c, const struct cluster_addr *addr)
+{
+    struct cluster_addr *a = membership_list_add(c, &c->sync, sizeof *a);
+
+    if (a) {
+        *a = *addr;
+    }
+}
+
+static void
+change_take(struct membership *c, const struct swim_change *ch, usec_t now)
+{
+    struct swim_member m = { 0 };
+    bool known = swim_member_find(c->swim, ch->id, &m);
+    bool matters = !known || ch->kind != SWIM_CHANGED || membership_view_cares(c, m.info);
+    struct membership_event *n = NULL;
+
+    if (change_metric[ch->kind] != METRICS) {
+        metric_add(c->metrics, change_metric[ch->kind], 1);
+    }
+    if (ch->kind == SWIM_SUSPECTED || ch->kind == SWIM_DIED) {
+        membership_majority_poll(c, now);
+    }
+    if (known && c->envelope) {
+        gossip_crypto_set_run(c->envelope, ch->id, m.info->nonce);
+    }
+    c->members_moved = true;
+    c->view_stale |= matters;
+    if (ch->kind == SWIM_DIED && c->view_soon < c->view_next) {
+        c->view_next = c->view_soon; /* the view before says that it was suspected, just now */
+    }
+    if (change_is_noted(c, ch, matters, now)) {
+        n = membership_note_add(c, MEMBERSHIP_MEMBER);
+    }
+    if (n) {
+        n->change = (int)ch->kind;
+        n->from = ch->from;
+        n->addr = ch->addr;
+        n->info.id = ch->id;
+        if (known) {
+            n->info = *m.info;
+        }
+    }
+}
+
+/* One step of swim; what it wants is kept in our own lists, for there may be more steps. */
+void
+membership_swim_step(struct membership *c, const struct swim_event *ev, usec_t now)
+{
+    struct swim_out out = { 0 };
+
+    c->swim_now = now;
+    if (swim_step(c->swim, ev, now, &out)) {
+        metric_add(c->metrics, M_MALLOC_FAILS, 1);
+    }
+    for (size_t i = 0; i < out.send_count; i++) {
+        membership_packet_send(c, &out.send[i]);
+    }
+    for (size_t i = 0; i < out.sync_count; i++) {
+        membership_call(c, &out.sync[i]);
+    }
+    for (size_t i = 0; i < out.tcp_count; i++) {
+        struct swim_tcp *t = membership_list_add(c, &c->tcp, sizeof *t);
+
+        if (t) {
+            *t = out.tcp[i];
+        }
+    }
+    for (size_t i = 0; i < out.change_count; i++) {
+        change_take(c, &out.change[i], now);
+    }
+    c->swim_wake = out.wake_at;
+}
+
+void
+membership_announce(struct membership *c, usec_t now)
+{
+    struct member_info said = c->self;
+
+    said.phase = c->rests ? PHASE_DRAINING : said.phase;
+    membership_swim_step(c, &(struct swim_event){ .kind = SWIM_INFO, .info = &said }, now);
+}
+
+/* -- the end of each call ---------------------------------------------------------------------- */
+
+static void
+doubt_step(struct membership *c)
+{
+    bool doubts = swim_doubts_itself(c->swim);
+    struct membership_event *n = doubts != c->doubts ? membership_note_add(c, MEMBERSHIP_ISOLATED) : NULL;
+
+    c->members_moved |= doubts != c->doubts;
+    c->doubts = doubts;
+    if (n) {
+        n->on = doubts;
+        n->info = c->self;
+    }
+}
+
+static void
+count_members(struct membership *c)
+{
+    int64_t count[MEMBER_LEFT + 1] = { 0 }, ring = 0;
+    struct swim_member m;
+
+    for (size_t i = 0; swim_member_at(c->swim, i, &m); i++) {
+        count[m.state]++;
+    }
+    for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
+        ring += ring_ops_at(c->ops, i)->kind == RING_OP_MEMBER;
+    }
+    metric_set(c->metrics, M_CLUSTER_MEMBERS, count[MEMBER_ALIVE] + count[MEMBER_SUSPECT]);
+    metric_set(c->metrics, M_CLUSTER_SUSPECTS, count[MEMBER_SUSPECT]);
+    metric_set(c->metrics, M_CLUSTER_RING_NODES, ring);
+    metric_set(c->metrics, M_CLUSTER_KEYS_BEHIND, (int64_t)membership_keys_behind(c));
+    c->members_moved = false;
+}
+
+static void
+membership_begin(struct membership *c)
+{
+    c->bytes.len = 0;
+    c->send.count = c->sync.count = c->tcp.count = c->note.count = 0;
+    c->wake_at = INT64_MAX;
+}
+
+/* What follows from whatever happened, and what the driver must do. */
+static void
+membership_finish(struct membership *c, usec_t now, struct membership_out *out)
+{
+    size_t at = 0;
+
+    membership_majority_step(c, now);
+    membership_ring_step(c, now);
+    membership_self_step(c, now);
+    doubt_step(c);
+    membership_clock_step(c, now);
+    if (c->members_moved) {
+        count_members(c);
+    }
+    metric_set(c->metrics, M_CLUSTER_AWARENESS, swim_awareness(c->swim));
+    if (c->keys_new || !c->keys_told) {
+        c->keys_told = true;
+        membership_announce(c, now);
+    }
+    membership_anti_entropy_step(c, now);
+    membership_view_step(c, now);
+    if (c->tell_ready) {
+        c->tell_ready = false;
+        membership_ring_tell(c, now); /* who waits for it is to know at once */
+    }
+    membership_agree_answer(c);
+    for (size_t i = 0; i < c->send.count; i++) {
+        struct slice *s = &((struct membership_datagram *)c->send.items)[i].bytes;
+
+        s->ptr = c->bytes.ptr + at;
+        at += s->len;
+    }
+    *out = (struct membership_out){
+        .send = c->send.items,
+        .send_count = c->send.count,
+        .sync = c->sync.items,
+        .sync_count = c->sync.count,
+        .tcp = c->tcp.items,
+        .tcp_count = c->tcp.count,
+        .note = c->note.items,
+        .note_count = c->note.count,
+        .view = c->view_given ? NULL : c->view,
+        .keys = c->keys_new ? gossip_crypto_keyring(c->envelope) : NULL,
+        .wake_at = c->wake_at < c->swim_wake ? c->wake_at : c->swim_wake,
+    };
+    c->view_given = true;
+    c->keys_new = false;
+    c->due = out->wake_at;
+}
+
+/* -- what the driver calls --------------------------------------------------------------------- */
+
+static void
+control_event(struct membership *c, const struct swim_event *ev, usec_t now, struct membership_out *out)
+{
+    membership_begin(c);
+    membership_swim_step(c, ev, now);
+    membership_finish(c, now, out);
+}
+
+void
+membership_tick(struct membership *c, usec_t now, struct membership_out *out)
+{
+    control_event(c, &(struct swim_event){ .kind = SWIM_TICK }, now, out);
+}
+
+void
+membership_datagram(struct membership *c, const struct cluster_addr *from, struct slice bytes,
+                 usec_t now, struct membership_out *out)
+{
+    assert(from);
+    metric_add(c->metrics, M_GOSSIP_IN, 1);
+    metric_add(c->metrics, M_GOSSIP_IN_BYTES, (int64_t)bytes.len);
+    membership_begin(c);
+    membership_contact(c, now);
+    membership_packet_take(c, MEMBERSHIP_DATAGRAM, from, bytes, now);
+    membership_finish(c, now, out);
+}
+
+void
+membership_on_state(struct membership *c, bool calls, bool secret, const struct cluster_addr *from,
+               struct slice bytes, usec_t now, struct membership_out *out)
+{
+    enum membership_way way = secret ? MEMBERSHIP_SECRET : MEMBERSHIP_STATE;
+
+    assert(from);
+    membership_begin(c);
+    membership_contact(c, now);
+    membership_sync_begin(c);
+    if (membership_packet_take(c, way, from, bytes, now) && calls) {
+        membership_sync_answered(c, from);
+    }
+    membership_finish(c, now, out);
+}
+
+void
+membership_tcp_ack(struct membership *c, node_id id, usec_t now, struct membership_out *out)
+{
+    control_event(c, &(struct swim_event){ .kind = SWIM_TCP_ACK, .id = id }, now, out);
+}
+
+void
+membership_report_progress(struct membership *c, const struct membership_progress *work, usec_t now,
+               struct membership_out *out)
+{
+    struct view *v = NULL;
+
+    membership_begin(c);
+    if (work->adopted >= c->view->number) {
+        c->lived_by = c->view_facts;
+    }
+    if (work->copied == c->view->copies && c->view->copies == c->copy_round &&
+        c->view->copies != 0 && !c->copied) {
+        c->view_stale = true;
+        c->copied = true;
+        c->misses_some = false;
+        c->self.ready = c->view->next_places;
+        membership_ring_tell(c, now);
+    }
+    if (work->gap != 0) {
+        membership_anti_entropy_request(c, !c->agreed, now); /* it may be taking over the keys of the gap */
+    }
+    c->unverified = work->unverified != 0;
+    if (work->swept == c->view->held_number && view_has_past(c->view) && !c->ring_missed) {
+        v = view_copy(c->view, c->view->number + 1);
+    }
+    if (v) {
+        view_forget_past(v);
+        membership_view_take(c, v);
+    }
+    membership_swim_step(c, &(struct swim_event){ .kind = SWIM_TICK }, now);
+    membership_finish(c, now, out);
+}
+
+void
+membership_peer_alive(struct membership *c, node_id id, usec_t now, struct membership_out *out)
+{
+    control_event(c, &(struct swim_event){ .kind = SWIM_HEARD, .id = id }, now, out);
+}
+
+void
+membership_peer_silent(struct membership *c, node_id id, usec_t now, struct membership_out *out)
+{
+    control_event(c, &(struct swim_event){ .kind = SWIM_DOUBT, .id = id }, now, out);
+}
+
+void
+membership_peer_refused(struct membership *c, node_id id, usec_t now, struct membership_out *out)
+{
+    control_event(c, &(struct swim_event){ .kind = SWIM_CALL_REFUSED, .id = id }, now, out);
+}
+
+void
+membership_locked_out(struct membership *c, usec_t now, struct membership_out *out)
+{
+    membership_begin(c);
+    membership_restore_shut(c, now);
+    membership_swim_step(c, &(struct swim_event){ .kind = SWIM_TICK }, now);
+    membership_finish(c, now, out);
+}
+
+bool
+membership_is_locked_out(const struct membership *c)
+{
+    return c->self.phase == PHASE_JOINING && c->shut_until != 0;
+}
+
+void
+membership_ring_differs(struct membership *c, node_id id, usec_t now, struct membership_out *out)
+{
+    struct swim_member m;
+
+    membership_begin(c);
+    if (now >= c->differs_next && swim_member_find(c->swim, id, &m)) {
+        c->differs_next = now + MEMBERSHIP_DIFFERS_EVERY;
+        membership_call(c, &m.info->addr);
+    }
+    membership_swim_step(c, &(struct swim_event){ .kind = SWIM_TICK }, now);
+    membership_finish(c, now, out);
+}
+
+void
+membership_seeds(struct membership *c, const struct cluster_addr *addr, size_t count, usec_t now,
+              struct membership_out *out)
+{
+    struct swim_event ev = { .kind = SWIM_SEEDS_FORGET };
+
+    membership_begin(c);
+    membership_swim_step(c, &ev, now);
+    for (size_t i = 0; i < count; i++) {
+        if (memcmp(&addr[i], &c->self.addr, sizeof addr[i]) != 0) {
+            ev = (struct swim_event){ .kind = SWIM_SEED, .addr = addr[i] };
+            membership_swim_step(c, &ev, now);
+        }
+    }
+    membership_finish(c, now, out);
+}
+
+void
+membership_leave(struct membership *c, bool for_good, usec_t now, struct membership_out *out)
+{
+    membership_begin(c);
+    for_good = for_good || c->settings->cluster.leave_on_stop == SETTINGS_LEAVE_YES;
+    if (!c->leaving || (for_good && !c->leaves_for_good && !c->left)) {
+        membership_leave_begin(c, for_good, now);
+    }
+    membership_finish(c, now, out);
+}
+
+bool
+membership_has_left(const struct membership *c)
+{
+    return c->left;
+}
+
+err_t
+membership_remove_dead(struct membership *c, node_id id, usec_t now, struct membership_out *out)
+{
+    const struct ring_op *op = ring_ops_find(c->ops, id);
+    err_t e = ERR_OK;
+
+    membership_begin(c);
+    if (id == 0 || !op || op->kind != RING_OP_MEMBER) {
+        e = membership_dead_forget(c, id, now) ? ERR_OK : ERR_UNKNOWN;
+    } else if (id == c->self.id || membership_ring_gone(c, id, now) == INT64_MAX) {
+        e = ERR_DENIED;
+    } else {
+        membership_ring_forget(c, id, now);
+        (void)membership_dead_forget(c, id, now);
+    }
+    membership_finish(c, now, out);
+    return e;
+}
+
+err_t
+membership_key(struct membership *c, enum keyring_change what, uint64_t id,
+            const uint8_t fresh[KEYRING_KEY], usec_t now, struct membership_out *out)
+{
+    err_t e;
+
+    membership_begin(c);
+    e = membership_keys_change(c, what, id, fresh, now);
+    membership_finish(c, now, out);
+    return e;
+}
+
+void
+membership_keys(struct membership *c, const struct keyring *ring, usec_t now, struct membership_out *out)
+{
+    membership_begin(c);
+    membership_keys_written(c, ring, now);
+    membership_finish(c, now, out);
+}
+
+const struct view *
+membership_view(const struct membership *c)
+{
+    return c->view;
+}
+
+enum member_phase
+membership_phase(const struct membership *c)
+{
+    return (enum member_phase)c->self.phase;
+}
+
+size_t
+membership_alive(const struct membership *c)
+{
+    return swim_alive(c->swim);
+}
+
+/* -- making one -------------------------------------------------------------------------------- */
+
+static void
+self_init(struct membership *c, const struct member_info *given, usec_t now)
+{
+    const struct settings_cluster *set = &c->settings->cluster;
+
+    c->self = *given;
+    c->self.incarnation = (uint64_t)(now / INCARNATION_UNIT);
+    c->self.weight = (uint16_t)set->weight;
+    c->self.phase = PHASE_JOINING;
+    c->self.features |= CLUSTER_OFFERS;
+    c->self.version_min = CLUSTER_VERSION_MIN;
+    c->self.version_max = CLUSTER_VERSION;
+    c->self.keys = c->envelope ? keyring_digest(gossip_crypto_keyring(c->envelope)) : 0;
+    c->digest = ring_ops_digest(c->ops);
+    c->self.ring_ops = ring_ops_count(c->ops);
+    c->self.ring_digest = c->digest;
+    memcpy(c->self.zone, set->zone, strnlen(set->zone, CLUSTER_ZONE_MAX));
+}
+
+static struct swim *
+swim_make(struct membership *c, usec_t now)
+{
+    struct swim_config s;
+
+    swim_config_defaults(&s);
+    s.self = c->self;
+    s.seed = rng_next(&c->rng);
+    s.probe_interval = membership_scale(c, s.probe_interval);
+    s.probe_timeout = membership_scale(c, s.probe_timeout);
+    s.gossip_interval = membership_scale(c, s.gossip_interval);
+    s.sync_interval = membership_scale(c, s.sync_interval);
+    s.rejoin_interval = membership_scale(c, s.rejoin_interval);
+    return swim_new(&s, now);
+}
+
+struct membership *
+membership_new(const struct membership_config *config, usec_t now)
+{
+    struct membership *c = calloc(1, sizeof *c);
+
+    assert(config->settings && config->metrics && config->self.id != 0);
+    if (!c) {
+        return NULL;
+    }
+    c->settings = config->settings;
+    c->metrics = config->metrics;
+    c->node = config->node;
+    rng_init(&c->rng, config->seed);
+    c->label = gossip_label(c->settings->cluster.cluster_name);
+    c->ops = ring_ops_new();
+    c->former = ring_ops_new();
+    if (c->ops && c->former && membership_keys_init(c, config)) {
+        self_init(c, &config->self, now);
+        c->swim = swim_make(c, now);
+    }
+    if (!c->swim || !membership_view_init(c)) {
+        membership_free(c);
+        return NULL;
+    }
+    membership_ring_init(c, now);
+    membership_self_init(c, now);
+    c->members_moved = c->keys_told = true;
+    return c;
+}
+
+void
+membership_free(struct membership *c)
+{
+    if (!c) {
+        return;
+    }
+    if (!c->view_given) {
+        view_free(c->view);
+    }
+    gossip_crypto_free(c->envelope);
+    swim_free(c->swim);
+    ring_ops_free(c->ops);
+    ring_ops_free(c->former);
+    buf_free(&c->bytes);
+    free(c->absent.items);
+    free(c->polled.items);
+    free(c->agreed_by.items);
+    free(c->send.items);
+    free(c->sync.items);
+    free(c->tcp.items);
+    free(c->note.items);
+    free(c->message.items);
+    free(c->info.items);
+    free(c);
+}

@@ -1,0 +1,131 @@
+/*
+ * membership_anti_entropy.c - decides when this node compares its copies with their primaries'.
+ *
+ * Normally a node copies its keys before it serves them, and receives every write afterwards.  It
+ * compares whenever that did not hold: it hides its replicas (ownership.h), reads the primaries'
+ * versions (resync.h) and offers what they lack (handoff.h).  It serves its own keys meanwhile.  If
+ * these may be incomplete, it has all other nodes compare too.
+ */
+#include "membership/membership_impl.h"
+
+#define KEEP_AFTER (60 * USEC_PER_SEC) /* for the other nodes to finish their offers */
+
+void
+membership_anti_entropy_request(struct membership *c, bool all, usec_t now)
+{
+    if (c->self.phase == PHASE_JOINING || c->self.weight == 0) {
+        return;
+    }
+    if (c->self.phase != PHASE_SYNCING) {
+        membership_contact_lost(c, now);
+        c->misses_some = true;
+        c->compare_round += all;
+    }
+    c->copy_round++;
+    c->tell_ready |= c->self.ready != 0;
+    c->self.ready = 0;
+    c->copied = c->caught_up = false;
+    c->ring_missed = c->view_stale = true;
+}
+
+/* True if a primary that fails may have sent a write to this node and not to the next primary. */
+static bool
+replicas_may_differ(const struct membership *c)
+{
+    return membership_replicas(c) > 2 || c->self.phase == PHASE_SYNCING ||
+           c->view->next_places != c->view->ring_places;
+}
+
+/* True if a node was stopping, and its process ended before it had handed over. */
+static bool
+stop_has_failed(const struct view_node *was, const struct view_node *is)
+{
+    return was->state < MEMBER_DEAD && was->info.phase == PHASE_DRAINING &&
+           (is->state == MEMBER_DEAD || is->info.nonce != was->info.nonce);
+}
+
+void
+membership_anti_entropy_on_entry(struct membership *c, const struct ring_op *was, const struct ring_op *is,
+                     usec_t now)
+{
+    /* A node that acts without having been seen to copy comes from another cluster or an outage. */
+    bool uncopied = membership_entry_is_serving(is) && is->weight > 0 &&
+                    (was->kind != RING_OP_MEMBER || was->run != is->run ||
+                     was->state > RING_SYNCING);
+    bool failed = membership_entry_is_serving(was) && !membership_entry_is_serving(is) && was->weight > 0 &&
+                  ((is->kind == RING_OP_MEMBER && is->run != was->run) ||
+                   is->stamp - was->stamp <= 3 * MEMBERSHIP_VERDICT_STEP) &&
+                  replicas_may_differ(c);
+
+    if (is->node != c->self.id && (uncopied || failed)) {
+        membership_anti_entropy_request(c, false, now);
+    }
+}
+
+void
+membership_anti_entropy_on_view(struct membership *c, const struct view *v, usec_t now)
+{
+    const struct view *before = c->view;
+    enum view_uncopied uncopied = VIEW_UNCOPIED_NONE;
+    bool skipped_is_back = false, primary_went = false, failed = false;
+
+    for (uint16_t i = 0; i < before->count; i++) {
+        uint16_t at = view_find(v, before->node[i].info.id);
+        bool acts = at != VIEW_NOBODY && v->node[at].acts;
+
+        /* With one copy of a key a dead node keeps the place UP. */
+        skipped_is_back |= acts && !before->node[i].acts && before->node[i].in_ring &&
+                           (before->node[i].place == RING_DOUBTED ||
+                            before->node[i].state >= MEMBER_DEAD);
+        primary_went |= !acts && before->node[i].acts;
+        failed |= at != VIEW_NOBODY && stop_has_failed(&before->node[i], &v->node[at]);
+    }
+    if (view_acts(v) && v->count > 1 && v->ring_digest != before->ring_digest) {
+        bool copied = c->self.ready == before->next_places && (c->copied || view_acts(before));
+
+        uncopied = view_uncopied(v, before, copied);
+    }
+    if (skipped_is_back || uncopied != VIEW_UNCOPIED_NONE || (failed && replicas_may_differ(c))) {
+        membership_anti_entropy_request(c, skipped_is_back || uncopied == VIEW_UNCOPIED_PRIMARY, now);
+    }
+    c->copy_round += primary_went; /* its keys may have moved to a node that was read already */
+}
+
+/* True if all members are there and act, and this node has compared everything. */
+static bool
+cluster_is_whole(const struct membership *c)
+{
+    const struct view *v = c->view;
+
+    for (uint16_t i = 0; i < v->count; i++) {
+        if (v->node[i].state != MEMBER_ALIVE || !v->node[i].acts) {
+            return false;
+        }
+    }
+    return (c->joined || c->settings->cluster.join[0] == '\0') && c->agreed && !c->misses_some &&
+           !c->unverified && !view_has_past(v);
+}
+
+void
+membership_anti_entropy_step(struct membership *c, usec_t now)
+{
+    bool degraded = !cluster_is_whole(c) || membership_is_late(c, now), keeps;
+
+    if (c->self.phase < PHASE_UP) {
+        c->was_away = true;
+    } else if (c->was_away && view_acts(c->view) && !view_has_past(c->view) && !c->unverified) {
+        c->was_away = false;
+        c->view_stale = true;
+    }
+    if (degraded) {
+        c->degraded_last = now;
+    } else if (c->degraded && now - c->degraded_last < membership_scale(c, MEMBERSHIP_NEWS_FRESH)) {
+        degraded = true; /* it may be about to hear what it has missed */
+    } else {
+        c->whole_at = now;
+    }
+    keeps = now - c->degraded_last < KEEP_AFTER;
+    c->view_stale |= degraded != c->degraded || keeps != c->keeps_deletions;
+    c->degraded = degraded;
+    c->keeps_deletions = keeps;
+}

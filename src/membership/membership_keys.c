@@ -1,0 +1,220 @@
+/*
+ * membership_keys.c - the key ring among nodes.
+ *
+ * Each sealed datagram says how new its sender's ring is.  Who hears of an older one says so,
+ * sealed with the key that the other has just used, for it may have no other; who hears of a newer
+ * one calls there, and has it with the state.  So a change comes to everybody about as fast as
+ * other news, and to who was away with its first packet.
+ *
+ * The ring itself never travels in a datagram.  Those are sealed with keys that are made of the
+ * ring's: who has recorded them all, and finds an old key one day, is not to read the next one
+ * there.
+ */
+#include "membership/membership_impl.h"
+#include <assert.h>
+#include <string.h>
+
+/*
+ * A ring from further ahead is not believed: nobody could change it any more.  No clock is that
+ * wrong, and what one that is has stamped must not stand against all later changes.
+ */
+#define STAMP_AHEAD (365 * 24 * 3600 * USEC_PER_SEC * 100)
+
+bool
+membership_keys_init(struct membership *c, const struct membership_config *config)
+{
+    if (!config->keys) {
+        return true;
+    }
+    c->envelope = gossip_crypto_new(config->keys, c->settings->cluster.cluster_name, config->self.id,
+                               config->self.nonce);
+    return c->envelope != NULL;
+}
+
+uint64_t
+membership_keys_first(const struct membership *c)
+{
+    if (!c->envelope || c->settings->cluster.cluster_encrypt == SETTINGS_ENCRYPT_ACCEPT) {
+        return 0;
+    }
+    return gossip_crypto_keyring(c->envelope)->key[0].id;
+}
+
+struct gossip_message
+membership_keys_stamp(const struct membership *c)
+{
+    return (struct gossip_message){ .kind = GOSSIP_KEYS,
+                                    .stamp = gossip_crypto_keyring(c->envelope)->stamp,
+                                    .digest = c->self.keys };
+}
+
+size_t
+membership_keys_behind(const struct membership *c)
+{
+    struct swim_member m;
+    size_t count = 0;
+
+    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) { /* the first is this node */
+        const struct ring_op *op = ring_ops_find(c->ops, m.info->id);
+
+        /* Who is dead and has a place will be back, or is forgotten. */
+        count += m.info->keys != c->self.keys &&
+                 (m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT ||
+                  (op && op->kind == RING_OP_MEMBER));
+    }
+    return count;
+}
+
+/* From now on that is the ring. */
+static void
+ring_use(struct membership *c, const struct keyring *ring, bool brought)
+{
+    struct membership_event *n = membership_note_add(c, MEMBERSHIP_KEYS);
+
+    gossip_crypto_set_keyring(c->envelope, ring);
+    c->self.keys = keyring_digest(ring);
+    c->keys_new = c->members_moved = c->view_stale = true;
+    if (n) {
+        n->on = brought;
+        n->key = ring->key[0].id;
+    }
+}
+
+/*
+ * Whether another's ring is newer than ours (1), older (-1) or neither.  Two sides of a split
+ * network may have changed it at the same time, by the same clock: then one of the two counts,
+ * whichever.  But files that were written by hand have no time, and are each node's own.
+ */
+static int
+ring_compare(const struct membership *c, usec_t stamp, uint64_t digest)
+{
+    usec_t own = gossip_crypto_keyring(c->envelope)->stamp;
+
+    if (stamp != own) {
+        return stamp > own ? 1 : -1;
+    }
+    return own == 0 || digest == c->self.keys ? 0 : digest > c->self.keys ? 1 : -1;
+}
+
+bool
+membership_keys_state(const struct membership *c, struct buf *out)
+{
+    char packed[KEYRING_PACKED_MAX];
+    struct gossip_message m;
+    size_t size;
+
+    if (!c->envelope) {
+        return true;
+    }
+    m = membership_keys_stamp(c);
+    m.keys = slice_of(packed, keyring_pack(gossip_crypto_keyring(c->envelope), packed));
+    size = gossip_size(&m);
+    if (!buf_reserve(out, size)) {
+        return false;
+    }
+    out->len += gossip_write(&m, out->ptr + out->len, size);
+    explicit_bzero(packed, sizeof packed);
+    return true;
+}
+
+/* A state has come, which nobody else could read. */
+static void
+ring_hear(struct membership *c, const struct gossip_message *m, usec_t now)
+{
+    struct keyring ring;
+
+    if (m->stamp < membership_clock_wall(c, now) + STAMP_AHEAD &&
+        keyring_unpack(m->keys, m->stamp, &ring) &&
+        ring_compare(c, m->stamp, keyring_digest(&ring)) > 0) {
+        ring_use(c, &ring, true);
+    }
+}
+
+/* It has the key that opened what came, and may not have ours. */
+static void
+stamp_tell(struct membership *c, const struct cluster_addr *to)
+{
+    struct gossip_message m = membership_keys_stamp(c);
+
+    membership_packet_seal(c, &(struct swim_send){ .addr = *to, .message = &m, .count = 1 },
+                        c->opened_by);
+}
+
+void
+membership_keys_heard(struct membership *c, enum membership_way way, const struct gossip_message *m,
+                   const struct cluster_addr *from, usec_t now)
+{
+    struct cluster_addr *a;
+    int order;
+
+    if (c->envelope && way == MEMBERSHIP_SECRET) {
+        ring_hear(c, m, now);
+    }
+    if (c->opened_by == 0) {
+        return; /* a state, or a datagram that anybody may have written */
+    }
+    order = ring_compare(c, m->stamp, m->digest);
+    if (order < 0) {
+        stamp_tell(c, from);
+    } else if (order > 0 && now >= c->differs_next) {
+        c->differs_next = now + MEMBERSHIP_DIFFERS_EVERY;
+        a = membership_list_add(c, &c->sync, sizeof *a);
+        if (a) {
+            *a = *from;
+        }
+    }
+}
+
+err_t
+membership_keys_change(struct membership *c, enum keyring_change what, uint64_t id,
+                    const uint8_t fresh[KEYRING_KEY], usec_t now)
+{
+    struct keyring ring;
+    err_t e = ERR_OK;
+    usec_t wall = membership_clock_wall(c, now);
+
+    if (!c->envelope) {
+        return ERR_UNKNOWN;
+    }
+    ring = *gossip_crypto_keyring(c->envelope);
+    switch (what) {
+    case KEYRING_NOTHING:
+        return ERR_OK;
+    case KEYRING_INSTALL:
+        e = keyring_install(&ring, fresh, wall);
+        break;
+    case KEYRING_USE:
+        e = membership_keys_behind(c) > 0 ? ERR_DENIED : keyring_use(&ring, id, wall);
+        break;
+    case KEYRING_REMOVE:
+        e = membership_keys_behind(c) > 0 ? ERR_DENIED : keyring_remove(&ring, id, wall);
+        break;
+    }
+    if (!e && ring.stamp != gossip_crypto_keyring(c->envelope)->stamp) {
+        ring_use(c, &ring, false);
+    }
+    return e;
+}
+
+void
+membership_keys_written(struct membership *c, const struct keyring *ring, usec_t now)
+{
+    usec_t stamp = gossip_crypto_keyring(c->envelope)->stamp;
+    struct keyring r = *ring;
+    usec_t wall = membership_clock_wall(c, now);
+
+    r.stamp = wall > stamp ? wall : stamp + 1;
+    ring_use(c, &r, false);
+}
+
+void
+membership_keys_saved(struct membership *c, bool saved)
+{
+    uint64_t unsaved = saved ? 0 : CLUSTER_KEYS_UNSAVED;
+
+    if ((c->self.features & CLUSTER_KEYS_UNSAVED) != unsaved) {
+        c->self.features ^= CLUSTER_KEYS_UNSAVED;
+        c->keys_told = false;
+        c->view_stale = true;
+    }
+}

@@ -1,0 +1,224 @@
+/*
+ * membership_majority.c - finds out whether this node reaches a majority of the ring.
+ *
+ * Only a majority changes places, so the two sides of a partition cannot depose each other.  The
+ * voters are the nodes that own keys, dead ones included.  Of two equal halves the one with the
+ * lowest id counts as the majority.  Of two nodes each does.
+ *
+ * The nodes behind a partition are suspected one after the other, so "not suspected yet" proves
+ * nothing.  After each suspicion this node pings the voters and counts only those that it hears.
+ *
+ * A minority skips dead nodes in its own views, so that replicas serve their keys.  It spreads no
+ * fact about that.
+ */
+#include "membership/membership_impl.h"
+
+/* For the profile "lan"; membership_scale() makes the others of it. */
+#define POLL_EVERY  (100 * USEC_PER_MSEC)
+#define POLL_MAX    (500 * USEC_PER_MSEC) /* then it is a minority, and pings at this interval */
+#define SILENT_MIN  (3 * USEC_PER_SEC)
+#define POLL_VOTERS 64u /* a larger ring goes by gossip alone: all nodes would ping all */
+
+static bool
+fact_votes(const struct ring_op *op)
+{
+    return op && op->kind == RING_OP_MEMBER && op->weight > 0 && op->state != RING_JOINING &&
+           op->state != RING_LOST;
+}
+
+static size_t
+voters_count(const struct membership *c)
+{
+    size_t voters = 0;
+
+    for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
+        voters += fact_votes(ring_ops_at(c->ops, i));
+    }
+    return voters;
+}
+
+/* True if a majority of the voters is not dead; with proof: and has been heard in this poll. */
+static bool
+majority_is_here(const struct membership *c, bool proof)
+{
+    size_t voters = voters_count(c), seen = 0, votes = 0;
+    bool has_lowest = false;
+
+    for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
+        const struct ring_op *op = ring_ops_at(c->ops, i);
+        struct swim_member m;
+        bool here;
+
+        if (!fact_votes(op)) {
+            continue;
+        }
+        here = swim_member_find(c->swim, op->node, &m) && m.state < MEMBER_DEAD;
+        if (here && proof) {
+            here = voters > POLL_VOTERS ? m.state == MEMBER_ALIVE
+                                        : membership_list_has(&c->polled, c->polled.count, op->node);
+        }
+        here |= op->node == c->self.id;
+        votes += here;
+        has_lowest |= seen++ == 0 && here;
+    }
+    return 2 * votes > voters || (2 * votes == voters && (has_lowest || voters <= 2));
+}
+
+/* -- the poll ---------------------------------------------------------------------------------- */
+
+void
+membership_majority_poll(struct membership *c, usec_t now)
+{
+    c->polled.count = 0;
+    c->poll_next = now;
+    if (c->majority == MEMBERSHIP_MAJORITY_YES) {
+        c->majority = MEMBERSHIP_MAJORITY_POLLING;
+        c->poll_since = now;
+    }
+}
+
+void
+membership_majority_received(struct membership *c, node_id from, usec_t now)
+{
+    struct swim_member m;
+    node_id *id;
+
+    if (membership_majority_decides(c, now) || membership_list_has(&c->polled, c->polled.count, from) ||
+        !swim_member_find(c->swim, from, &m)) {
+        return;
+    }
+    id = membership_list_add(c, &c->polled, sizeof *id);
+    if (id) {
+        *id = from;
+    }
+    if (m.state == MEMBER_DEAD || c->skipped != 0) {
+        membership_call(c, &m.info->addr); /* the partition has healed */
+    }
+}
+
+/* Pings the voters that have not been heard, and dead members, which may be back. */
+static void
+poll_send(struct membership *c)
+{
+    struct swim_member m;
+
+    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+        struct gossip_message ping = { .kind = GOSSIP_PING, .id = m.info->id };
+
+        if (m.state != MEMBER_LEFT && m.info->addr.port != 0 &&
+            fact_votes(ring_ops_find(c->ops, m.info->id)) &&
+            (m.state == MEMBER_DEAD ||
+             !membership_list_has(&c->polled, c->polled.count, m.info->id))) {
+            membership_packet_send(
+                c, &(struct swim_send){ .addr = m.info->addr, .message = &ping, .count = 1 });
+        }
+    }
+}
+
+static enum membership_majority
+majority_judge(const struct membership *c, usec_t now)
+{
+    if (!majority_is_here(c, false)) {
+        return MEMBERSHIP_MAJORITY_NO;
+    }
+    if (c->majority == MEMBERSHIP_MAJORITY_YES || majority_is_here(c, true)) {
+        return MEMBERSHIP_MAJORITY_YES;
+    }
+    return now - c->poll_since < membership_scale(c, POLL_MAX) ? c->majority : MEMBERSHIP_MAJORITY_NO;
+}
+
+static void
+majority_set(struct membership *c, enum membership_majority is)
+{
+    /* A node that has just started may know the ring before it knows the members. */
+    bool minority = is == MEMBERSHIP_MAJORITY_NO && c->self.phase != PHASE_JOINING;
+
+    if (minority != c->minority_noted) {
+        struct membership_event *n = c->leaving ? NULL : membership_note_add(c, MEMBERSHIP_MINORITY);
+
+        if (n) {
+            n->on = minority;
+        }
+        metric_set(c->metrics, M_CLUSTER_MINORITY, minority);
+        c->minority_noted = minority;
+    }
+    c->view_stale |= (is == MEMBERSHIP_MAJORITY_NO) != (c->majority == MEMBERSHIP_MAJORITY_NO);
+    c->majority = is;
+}
+
+bool
+membership_majority_decides(const struct membership *c, usec_t now)
+{
+    return c->majority == MEMBERSHIP_MAJORITY_YES && now >= c->minority_until;
+}
+
+/* -- the views of a minority ------------------------------------------------------------------- */
+
+/* True if a member has been suspect and silent for long.  A node that suspects most others is
+ * slow to declare them dead. */
+static bool
+member_is_silent(const struct membership *c, node_id id, usec_t now)
+{
+    struct swim_member m;
+
+    return swim_member_find(c->swim, id, &m) && m.state == MEMBER_SUSPECT &&
+           now - m.since > membership_scale(c, SILENT_MIN) &&
+           !membership_list_has(&c->polled, c->polled.count, id);
+}
+
+static bool
+fact_is_skipped(struct membership *c, const struct ring_op *op, usec_t now)
+{
+    return now < c->minority_until && membership_entry_is_serving(op) && membership_replicas(c) > 1 &&
+           (membership_ring_dead(c, op, now) != INT64_MAX || member_is_silent(c, op->node, now));
+}
+
+struct ring_ops *
+membership_majority_entries(struct membership *c, usec_t now)
+{
+    struct ring_ops *ops = ring_ops_new();
+
+    for (size_t i = 0; ops && i < ring_ops_count(c->ops); i++) {
+        struct ring_op op = *ring_ops_at(c->ops, i);
+
+        if (fact_is_skipped(c, &op, now)) {
+            op.state = RING_DOUBTED;
+        }
+        if (!ring_ops_merge(ops, &op)) {
+            ring_ops_free(ops);
+            return NULL;
+        }
+    }
+    return ops;
+}
+
+void
+membership_majority_step(struct membership *c, usec_t now)
+{
+    uint64_t skipped = 0;
+
+    c->poll_since = membership_is_late(c, now) ? now : c->poll_since;
+    majority_set(c, majority_judge(c, now));
+    if (c->majority == MEMBERSHIP_MAJORITY_NO ||
+        (c->majority == MEMBERSHIP_MAJORITY_POLLING && c->skipped != 0)) {
+        /* When the first nodes are back, the others that it holds for dead may be about to be. */
+        c->minority_until = now + membership_scale(c, MEMBERSHIP_NEWS_FRESH);
+    }
+    if (!membership_majority_decides(c, now)) {
+        if (now >= c->poll_next) {
+            c->poll_next =
+                now + membership_scale(c, c->majority == MEMBERSHIP_MAJORITY_NO ? POLL_MAX : POLL_EVERY);
+            if (voters_count(c) <= POLL_VOTERS) {
+                poll_send(c);
+            }
+        }
+        membership_wake_by(c, c->poll_next);
+    }
+    for (size_t i = 0; now < c->minority_until && i < ring_ops_count(c->ops); i++) {
+        const struct ring_op *op = ring_ops_at(c->ops, i);
+
+        skipped += fact_is_skipped(c, op, now) ? op->node : 0;
+    }
+    c->view_stale |= skipped != c->skipped;
+    c->skipped = skipped;
+}

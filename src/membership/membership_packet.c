@@ -1,0 +1,330 @@
+/*
+ * membership_packet.c - what others are sent and what comes from them: datagrams, and whole states.
+ */
+#include "membership/membership_impl.h"
+#include "proto/gossip.h"
+#include <assert.h>
+#include <string.h>
+
+/* -- writing ----------------------------------------------------------------------------------- */
+
+/* Writes the header, and the stamp of the key ring if the packet is to be sealed. */
+static size_t
+packet_begin(struct membership *c, size_t at, bool sealed, bool stamped)
+{
+    struct gossip_header h = {
+        .label = c->label,
+        .version = GOSSIP_FORMAT,
+        .flags = sealed ? GOSSIP_FLAG_SEALED : 0,
+        .from = c->self.id,
+        .nonce = c->self.nonce,
+        .sequence = ++c->sequence,
+    };
+    size_t len = gossip_write_header(&h, c->bytes.ptr + at, c->bytes.cap - at);
+
+    if (stamped) {
+        struct gossip_message stamp = membership_keys_stamp(c);
+
+        len += gossip_write(&stamp, c->bytes.ptr + at + len, c->bytes.cap - at - len);
+    }
+    return len;
+}
+
+/* Seals it with the key of that id, or none, and has it sent. */
+static void
+packet_end(struct membership *c, const struct cluster_addr *addr, size_t len, uint64_t key)
+{
+    struct membership_datagram *d;
+
+    if (key != 0) {
+        len = gossip_crypto_seal(c->envelope, key, c->sequence, c->bytes.ptr + c->bytes.len, len);
+    }
+    d = len > 0 ? membership_list_add(c, &c->send, sizeof *d) : NULL;
+    if (d) {
+        /* The bytes may still move; membership_finish() says where they are. */
+        *d = (struct membership_datagram){ .addr = *addr, .bytes = { NULL, len } };
+        c->bytes.len += len;
+        metric_add(c->metrics, M_GOSSIP_OUT, 1);
+        metric_add(c->metrics, M_GOSSIP_OUT_BYTES, (int64_t)len);
+    }
+}
+
+void
+membership_packet_send(struct membership *c, const struct swim_send *s)
+{
+    membership_packet_seal(c, s, membership_keys_first(c));
+}
+
+void
+membership_packet_seal(struct membership *c, const struct swim_send *s, uint64_t key)
+{
+    const size_t room = GOSSIP_PACKET_MAX - GOSSIP_OVERHEAD;
+    bool stamped = key != 0 && !(s->count > 0 && s->message[0].kind == GOSSIP_KEYS);
+    size_t i = 0;
+
+    do {
+        size_t head, used = 0;
+
+        if (!buf_reserve(&c->bytes, GOSSIP_PACKET_MAX)) {
+            metric_add(c->metrics, M_MALLOC_FAILS, 1);
+            return;
+        }
+        head = packet_begin(c, c->bytes.len, key != 0, stamped);
+        assert(head > 0 && head + (key != 0 ? GOSSIP_SEAL : 0) <= GOSSIP_OVERHEAD);
+        for (; i < s->count; i++) {
+            size_t n = gossip_write(&s->message[i], c->bytes.ptr + c->bytes.len + head + used,
+                                    room - used);
+
+            if (n == 0) {
+                break;
+            }
+            used += n;
+        }
+        assert(used > 0 || s->count == 0); /* every message fits a packet */
+        if (c->node && used > 0 &&
+            (s->message[0].kind == GOSSIP_PING || s->message[0].kind == GOSSIP_ACK)) {
+            struct gossip_message time = membership_clock_message(c, c->swim_now);
+
+            used += gossip_write(&time, c->bytes.ptr + c->bytes.len + head + used, room - used);
+        }
+        packet_end(c, &s->addr, head + used, key);
+    } while (i < s->count);
+}
+
+/* -- reading ----------------------------------------------------------------------------------- */
+
+/* A note of something that strangers can make happen as often as they like; NULL: not now. */
+static struct membership_event *
+note_limited(struct membership *c, enum membership_event_kind kind, const struct cluster_addr *addr,
+             usec_t *next, usec_t now)
+{
+    struct membership_event *n = now >= *next ? membership_note_add(c, kind) : NULL;
+
+    if (n) {
+        n->addr = *addr;
+        *next = now + MEMBERSHIP_NOTE_EVERY;
+    }
+    return n;
+}
+
+/* A datagram does not count, for it is not sealed as it should be: why, and by which key. */
+static void
+seal_refuse(struct membership *c, enum gossip_crypto_result why, uint64_t key,
+            const struct cluster_addr *from, usec_t now)
+{
+    static const enum metric count[] = {
+        [GOSSIP_CRYPTO_OK] = M_GOSSIP_PLAIN,
+        [GOSSIP_CRYPTO_UNKNOWN_KEY] = M_GOSSIP_NO_KEY,
+        [GOSSIP_CRYPTO_BAD_TAG] = M_GOSSIP_FORGED,
+        [GOSSIP_CRYPTO_REPLAY] = M_GOSSIP_REPLAYED,
+    };
+    struct membership_event *n = note_limited(c, MEMBERSHIP_UNREADABLE_PACKET, from, &c->sealed_next, now);
+
+    metric_add(c->metrics, count[why], 1);
+    if (n) {
+        n->change = (int)why;
+        n->key = key;
+    }
+}
+
+/* Opens a datagram that is sealed; false: it does not count. */
+static bool
+seal_open(struct membership *c, struct gossip_reader *r, struct slice bytes,
+          const struct cluster_addr *from, usec_t now, struct slice *ret)
+{
+    enum gossip_crypto_result result = GOSSIP_CRYPTO_UNKNOWN_KEY;
+    uint64_t key = 0;
+
+    if (r->header.from == c->self.id && r->header.nonce == c->self.nonce) {
+        return false; /* our own voice: a seed is this node itself */
+    }
+    if (c->envelope) {
+        result = gossip_crypto_open(c->envelope, &r->header, bytes, now, ret, &key);
+    }
+    if (result != GOSSIP_CRYPTO_OK) {
+        seal_refuse(c, result, key, from, now);
+        return false;
+    }
+    c->opened_by = key;
+    return true;
+}
+
+/*
+ * Opens what came; true if it is worth reading on.  What is not is counted, and noted now and
+ * then.  A whole state is never sealed: the connection that brings it is encrypted, or is not.
+ */
+static bool
+packet_open(struct membership *c, bool state, struct gossip_reader *r, struct slice bytes,
+            const struct cluster_addr *from, usec_t now)
+{
+    enum gossip_result result = gossip_open(r, bytes, c->label);
+
+    c->opened_by = 0;
+    if (result == GOSSIP_SEALED && !state) {
+        struct slice messages;
+
+        if (!seal_open(c, r, bytes, from, now, &messages)) {
+            return false;
+        }
+        result = gossip_unsealed(r, messages);
+    } else if (result == GOSSIP_OK && !state && c->envelope &&
+               c->settings->cluster.cluster_encrypt == SETTINGS_ENCRYPT_REQUIRE) {
+        seal_refuse(c, GOSSIP_CRYPTO_OK, 0, from, now);
+        return false;
+    }
+    switch (result) {
+    case GOSSIP_OK:
+        break;
+    case GOSSIP_LABEL:
+    case GOSSIP_VERSION:
+        metric_add(c->metrics, M_GOSSIP_STRANGERS, 1);
+        note_limited(c, MEMBERSHIP_FOREIGN_PACKET, from, &c->stranger_next, now);
+        return false;
+    case GOSSIP_END:
+    case GOSSIP_SEALED:
+    case GOSSIP_MALFORMED:
+        metric_add(c->metrics, M_GOSSIP_BAD, 1);
+        note_limited(c, MEMBERSHIP_MALFORMED_PACKET, from, &c->bad_next, now);
+        return false;
+    }
+    if (r->header.from != c->self.id && r->header.from != 0) {
+        return true;
+    }
+    /* What an earlier run has said may still be about.  Of two nodes the earlier one tells. */
+    if (r->header.nonce > c->self.nonce && now >= c->conflict_next) {
+        struct membership_event *n = membership_note_add(c, MEMBERSHIP_MEMBER);
+
+        metric_add(c->metrics, M_CLUSTER_CONFLICTS, 1);
+        c->conflict_next = now + MEMBERSHIP_NOTE_EVERY;
+        if (n) {
+            n->change = SWIM_CONFLICT;
+            n->info = c->self;
+            n->addr = *from;
+        }
+    }
+    return false; /* our own voice: a seed is this node itself */
+}
+
+/*
+ * Reads all messages of a packet into c->message before any of them counts.  False: the packet is
+ * none.
+ */
+static bool
+packet_read(struct membership *c, struct gossip_reader *r, size_t max)
+{
+    enum gossip_result result;
+    struct gossip_message m;
+
+    c->message.count = c->info.count = 0;
+    while ((result = gossip_next(r, &m)) == GOSSIP_OK) {
+        struct gossip_message *copy = NULL;
+        struct member_info *info = NULL;
+
+        if (c->message.count < max) {
+            copy = membership_list_add(c, &c->message, sizeof *copy);
+        }
+        if (copy) {
+            *copy = m;
+            info = m.info ? membership_list_add(c, &c->info, sizeof *info) : NULL;
+        }
+        if (info) {
+            *info = *m.info;
+        } else if (copy && m.info) {
+            c->message.count--; /* no memory */
+        }
+    }
+    return result == GOSSIP_END;
+}
+
+/* True if the state that was read has more than what is always said. */
+static bool
+state_is_whole(const struct membership *c)
+{
+    const struct gossip_message *m = c->message.items;
+    size_t i = 0;
+
+    while (i < c->message.count && (m[i].kind == GOSSIP_DIGEST || m[i].kind == GOSSIP_KEYS)) {
+        i++;
+    }
+    return i < c->message.count;
+}
+
+/* True if it tells of an earlier run of another node with our id, which is there still. */
+static bool
+self_is_taken(const struct membership *c, const struct gossip_message *m)
+{
+    return m->info->id == c->self.id && m->info->nonce < c->self.nonce &&
+           memcmp(&m->info->addr, &c->self.addr, sizeof c->self.addr) != 0 &&
+           (m->state == MEMBER_ALIVE || m->state == MEMBER_SUSPECT);
+}
+
+/* Merges the facts, and leaves in c->message what is for swim. */
+static void
+packet_sort(struct membership *c, enum membership_way way, node_id from,
+            const struct cluster_addr *addr, usec_t now)
+{
+    bool state = way != MEMBERSHIP_DATAGRAM;
+    struct gossip_message *m = c->message.items;
+    struct member_info *info = c->info.items;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < c->message.count; i++) {
+        if (m[i].kind == GOSSIP_RING) {
+            membership_ring_learn(c, &m[i].op, now);
+        } else if (state && m[i].kind == GOSSIP_DIGEST) {
+            membership_sync_digest(c, &m[i]);
+        } else if (m[i].kind == GOSSIP_AGREED) {
+            membership_agree_heard(c, from, m[i].ring_digest);
+        } else if (m[i].kind == GOSSIP_AGREE) {
+            c->question = m[i];
+            c->questioner = *addr;
+        } else if (m[i].kind == GOSSIP_CLOCK) {
+            membership_clock_received(c, from, &m[i], now);
+        } else if (m[i].kind == GOSSIP_KEYS) {
+            membership_keys_heard(c, way, &m[i], addr, now);
+        } else if (m[i].kind == GOSSIP_ALIVE || m[i].kind == GOSSIP_GONE) {
+            m[i].info = info++;
+            if (self_is_taken(c, &m[i])) {
+                membership_ring_taken(c, now);
+            }
+            m[kept++] = m[i];
+        } else if (!state || m[i].kind == GOSSIP_SUSPECT || m[i].kind == GOSSIP_DEAD) {
+            /* A state has accusations too, of incarnations that its sender cannot describe. */
+            m[kept++] = m[i];
+        }
+    }
+    c->message.count = kept;
+}
+
+bool
+membership_packet_take(struct membership *c, enum membership_way way, const struct cluster_addr *from,
+                    struct slice bytes, usec_t now)
+{
+    bool state = way != MEMBERSHIP_DATAGRAM;
+    struct gossip_reader r;
+    struct swim_event ev = { .kind = state ? SWIM_STATE : SWIM_PACKET, .addr = *from };
+
+    if (!packet_open(c, state, &r, bytes, from, now)) {
+        return false;
+    }
+    if (!packet_read(c, &r, state ? 3 * CLUSTER_MEMBERS_MAX + 4 : GOSSIP_PACKET_MAX)) {
+        metric_add(c->metrics, M_GOSSIP_BAD, 1);
+        note_limited(c, MEMBERSHIP_MALFORMED_PACKET, from, &c->bad_next, now);
+        return false;
+    }
+    if (way == MEMBERSHIP_SECRET && c->envelope) {
+        /* Who has just made a connection lives.  All others hear of its run from whom it told. */
+        gossip_crypto_set_run(c->envelope, r.header.from, r.header.nonce);
+    }
+    if (state && state_is_whole(c)) {
+        metric_add(c->metrics, M_CLUSTER_SYNCS, 1);
+        c->joined = true;
+    }
+    packet_sort(c, way, r.header.from, from, now);
+    ev.from = r.header.from;
+    ev.message = c->message.items;
+    ev.count = c->message.count;
+    membership_swim_step(c, &ev, now);
+    membership_majority_received(c, r.header.from, now);
+    return true;
+}

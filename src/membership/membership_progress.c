@@ -1,0 +1,22 @@
+#include "membership/membership_progress.h"
+#include "node/core/worker.h"
+#include "store/store.h"
+
+void
+membership_progress_get(const struct node *n, struct membership_progress *ret)
+{
+    *ret = (struct membership_progress){
+        .adopted = atomic_load_explicit(&n->upkeep_seen, memory_order_acquire),
+        .swept = atomic_load_explicit(&n->swept, memory_order_acquire),
+        .copied = UINT64_MAX,
+        .gap = atomic_load_explicit(&n->gap, memory_order_acquire),
+        .unverified = store_doubtful(n->store) > 0,
+    };
+    for (unsigned i = 0; i < n->worker_count; i++) {
+        uint64_t adopted = atomic_load_explicit(&n->workers[i]->lives_by, memory_order_acquire);
+        uint64_t copied = atomic_load_explicit(&n->workers[i]->copied, memory_order_acquire);
+
+        ret->adopted = adopted < ret->adopted || i == 0 ? adopted : ret->adopted;
+        ret->copied = copied < ret->copied ? copied : ret->copied;
+    }
+}

@@ -1,0 +1,369 @@
+/*
+ * membership_self.c - this node's own place in the ring: taking it, copying what belongs to it,
+ * keeping it.
+ */
+#include "membership/membership_impl.h"
+#include <string.h>
+
+/* For the profile "lan"; membership_scale() makes the others of it. */
+#define JOIN_WAIT    USEC_PER_SEC          /* for the seeds, before this node goes its own way */
+#define DEFEND_EVERY (5 * USEC_PER_SEC)    /* between two claims to the own place */
+#define SLEPT_TIME   (30 * USEC_PER_SEC)   /* what a node that slept is told is news for so long */
+
+/*
+ * What a node proposes only because nobody said anything: counts less than the word of anybody, and
+ * of two the older counts, so that a cluster keeps its placement when a node joins that was started
+ * with another one and could not ask in time.
+ */
+#define STAMP_UNASKED(now) ((now) < YEAR_2100 ? (YEAR_2100 - (now)) / 1024 : 0)
+#define YEAR_2100          (4102444800 * USEC_PER_SEC)
+
+const struct ring_op *
+membership_self_entry(const struct membership *c)
+{
+    const struct ring_op *op = ring_ops_find(c->ops, c->self.id);
+
+    return op && op->kind == RING_OP_MEMBER ? op : NULL;
+}
+
+/* -- others ------------------------------------------------------------------------------------ */
+
+bool
+membership_others_serve(const struct membership *c)
+{
+    for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
+        const struct ring_op *op = ring_ops_at(c->ops, i);
+        struct swim_member m;
+
+        if (membership_entry_is_serving(op) && op->node != c->self.id && op->weight > 0 &&
+            swim_member_find(c->swim, op->node, &m) && m.state < MEMBER_DEAD &&
+            m.info->nonce <= op->run) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* True for a while after news of the ring, if it names others that act: gossip may lag behind. */
+static bool
+others_may_act(struct membership *c, usec_t now)
+{
+    usec_t until = c->ring_changed_at + membership_scale(c, MEMBERSHIP_NEWS_FRESH);
+
+    for (size_t i = 0; now < until && i < ring_ops_count(c->ops); i++) {
+        const struct ring_op *op = ring_ops_at(c->ops, i);
+
+        if ((membership_entry_is_serving(op) || membership_entry_is_disputed(op)) && op->node != c->self.id &&
+            op->weight > 0) {
+            membership_wake_by(c, until);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* True if a node has a place, and with it most likely something to lose. */
+static bool
+node_has_place(const struct membership *c, node_id id)
+{
+    const struct ring_op *op = ring_ops_find(c->ops, id);
+
+    return op && op->kind == RING_OP_MEMBER && op->state != RING_JOINING;
+}
+
+/*
+ * Where nobody acts, one goes on with what it has, and the others copy that: of those who are there
+ * one who has a place, and of these the one with the lowest id.
+ */
+static bool
+self_is_first(const struct membership *c)
+{
+    bool has_place = node_has_place(c, c->self.id);
+    struct swim_member m;
+
+    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+        bool has = node_has_place(c, m.info->id);
+
+        if ((m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT) && m.info->weight > 0 &&
+            m.info->phase != PHASE_JOINING && (has != has_place ? has : m.info->id < c->self.id)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool
+membership_others_ready(const struct membership *c)
+{
+    struct swim_member m;
+
+    if (c->view->next_places == c->view->ring_places) {
+        return true;
+    }
+    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+        const struct ring_op *op = ring_ops_find(c->ops, m.info->id);
+
+        if ((m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT) && op &&
+            op->kind == RING_OP_MEMBER && op->state != RING_LEAVING && op->weight > 0 &&
+            m.info->ready != c->view->next_places) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* -- saying so --------------------------------------------------------------------------------- */
+
+/*
+ * A node without a majority, or one that starts a cluster, stamps its fact as low as it can.  What
+ * a majority has said of it meanwhile then counts, and it joins anew when they meet.
+ */
+static usec_t
+place_stamp(const struct membership *c, enum ring_state state, usec_t now)
+{
+    usec_t wall = membership_clock_wall(c, now);
+
+    if (c->majority == MEMBERSHIP_MAJORITY_NO) {
+        return 0;
+    }
+    return state == RING_UP && !membership_others_serve(c) ? STAMP_UNASKED(wall) : wall;
+}
+
+static struct ring_op
+place_op(const struct membership *c, enum ring_state state, usec_t now)
+{
+    struct ring_op op = {
+        .kind = RING_OP_MEMBER,
+        .node = c->self.id,
+        .stamp = place_stamp(c, state, now),
+        .client_port = c->self.client_port,
+        .weight = c->self.weight,
+        .state = (uint8_t)state,
+        .run = c->self.nonce,
+    };
+
+    memcpy(op.host, c->self.host, sizeof op.host);
+    memcpy(op.zone, c->self.zone, sizeof op.zone);
+    return op;
+}
+
+void
+membership_self_propose(struct membership *c, enum member_phase phase, enum ring_state state, usec_t now)
+{
+    c->self.phase = (uint8_t)phase;
+    membership_ring_propose(c, place_op(c, state, now), now);
+    membership_agree_begin(c, now);
+    membership_ring_tell(c, now);
+    c->view_next = now;
+}
+
+/* All that this node holds may be old, or belong to others: it starts over. */
+static void
+place_copy(struct membership *c, enum ring_state state, usec_t now)
+{
+    if (c->self.phase == PHASE_UP) {
+        membership_contact_lost(c, now);
+    }
+    c->self.phase = PHASE_SYNCING;
+    c->misses_some = false;
+    membership_anti_entropy_request(c, false, now);
+    membership_self_propose(c, PHASE_SYNCING, state, now);
+    c->told_from = membership_self_entry(c) ? membership_self_entry(c)->stamp : now;
+}
+
+/*
+ * The kind of place that it has until it has copied what it is to hold.  If others were to make its
+ * copies it comes anew: with its old place it would take from them the keys of which all owners
+ * were away, and nobody would act for those.
+ */
+static enum ring_state
+place_when_copying(const struct membership *c)
+{
+    const struct ring_op *own = membership_self_entry(c);
+    bool anew = !own || own->state == RING_JOINING || own->state == RING_LOST ||
+                own->state == RING_MISSED;
+
+    return anew ? RING_JOINING : RING_SYNCING;
+}
+
+static void
+place_act(struct membership *c, usec_t now)
+{
+    membership_self_propose(c, PHASE_UP, RING_UP, now);
+}
+
+/* -- becoming one of the cluster --------------------------------------------------------------- */
+
+static void
+placement_propose(struct membership *c, usec_t now)
+{
+    struct ring_op op = {
+        .kind = RING_OP_PLACEMENT,
+        .stamp = STAMP_UNASKED(membership_clock_wall(c, now)),
+        .placement = (uint8_t)c->settings->cluster.placement,
+        .replicas = (uint8_t)c->settings->cluster.replicas,
+    };
+
+    membership_ring_propose(c, op, now);
+}
+
+/*
+ * Takes a place in the ring as soon as another told us its facts, or when nobody answered in time.
+ * Where others act already it copies what is to be its own first.
+ */
+static void
+join_step(struct membership *c, usec_t now)
+{
+    bool alone = c->settings->cluster.join[0] == '\0';
+
+    if (!alone && !c->joined && now < c->join_until) {
+        membership_wake_by(c, c->join_until);
+        return;
+    }
+    if (now < c->taken_until) {
+        /* The name is another's: to take its place would make two of one. */
+        membership_wake_by(c, c->taken_until);
+        return;
+    }
+    switch (membership_restore_look(c, now)) {
+    case MEMBERSHIP_RESTORE_ALL:
+        place_act(c, now);
+        return;
+    case MEMBERSHIP_RESTORE_WAIT:
+        return;
+    case MEMBERSHIP_RESTORE_NOT:
+        break;
+    }
+    if (!alone && now < c->join_until && membership_self_entry(c) && !membership_others_serve(c)) {
+        /* Somebody has told what became of its last run, and is not known yet: he may act. */
+        membership_wake_by(c, c->join_until);
+        return;
+    }
+    if (!ring_ops_find(c->ops, 0)) {
+        placement_propose(c, now);
+    }
+    if (c->self.weight == 0 || (!membership_others_serve(c) && !membership_self_entry(c)) ||
+        (membership_self_entry(c) && membership_replicas(c) == 1 && !c->holds_records)) {
+        place_act(c, now);
+    } else {
+        place_copy(c, place_when_copying(c), now);
+    }
+}
+
+/* -- copying ----------------------------------------------------------------------------------- */
+
+static void
+sync_step(struct membership *c, usec_t now)
+{
+    const struct ring_op *own = membership_self_entry(c);
+
+    if (now < c->taken_until) {
+        return;
+    }
+    if (!own || own->run != c->self.nonce ||
+        (own->state != RING_JOINING && own->state != RING_SYNCING)) {
+        place_copy(c, place_when_copying(c), now); /* others gave it up meanwhile */
+    } else if (!membership_others_serve(c)) {
+        if (self_is_first(c) && !others_may_act(c, now)) {
+            place_act(c, now);
+        }
+    } else if (!c->copied || !c->agreed || c->lived_by != c->digest ||
+               !membership_others_ready(c) || c->view_stale ||
+               (own->state == RING_JOINING && c->majority != MEMBERSHIP_MAJORITY_YES)) {
+        return;
+    } else if (c->caught_up) {
+        place_act(c, now);
+    } else {
+        /* Says once more that it copies: who agrees has told it all that was done until then. */
+        c->caught_up = true;
+        membership_self_propose(c, PHASE_SYNCING, (enum ring_state)own->state, now);
+    }
+}
+
+/* -- keeping it -------------------------------------------------------------------------------- */
+
+/* True if the fact about this node says what is the case, but for its state. */
+static bool
+fact_fits(const struct membership *c, const struct ring_op *own)
+{
+    return own->client_port == c->self.client_port && own->weight == c->self.weight &&
+           strcmp(own->host, c->self.host) == 0 && strcmp(own->zone, c->self.zone) == 0;
+}
+
+/* True if a minority took this node for dead while it was running in the majority. */
+static bool
+place_is_disputed(const struct membership *c, const struct ring_op *own, usec_t now)
+{
+    return membership_entry_is_disputed(own) && own->run == c->self.nonce && now > c->slept_until &&
+           now >= c->minority_until;
+}
+
+/*
+ * Sees to it that the ring says of this node what is the case.  What others say counts: if they
+ * took its place away, or held it for dead, they have acted for it since.
+ */
+static void
+keep_step(struct membership *c, usec_t now)
+{
+    const struct ring_op *own = membership_self_entry(c);
+    bool acts = own && own->state == RING_UP && own->run == c->self.nonce;
+
+    if (acts && fact_fits(c, own)) {
+        return;
+    }
+    if (now < c->taken_until) {
+        return;
+    }
+    if (c->self.weight > 0 && !acts && !place_is_disputed(c, own, now) &&
+        (!own || own->run <= c->self.nonce)) {
+        place_copy(c, place_when_copying(c), now);
+    } else if (now < c->defend_next) {
+        membership_wake_by(c, c->defend_next);
+    } else {
+        c->defend_next = now + membership_scale(c, DEFEND_EVERY);
+        place_act(c, now);
+    }
+}
+
+/* -- all of it --------------------------------------------------------------------------------- */
+
+void
+membership_self_step(struct membership *c, usec_t now)
+{
+    c->taken = now < c->taken_until;
+    if (membership_is_late(c, now)) {
+        c->slept_until = now + SLEPT_TIME;
+        if (c->self.phase == PHASE_UP) {
+            membership_agree_begin(c, now); /* the others may have gone on without it */
+        }
+    }
+    switch ((enum member_phase)c->self.phase) {
+    case PHASE_JOINING:
+        join_step(c, now);
+        break;
+    case PHASE_SYNCING:
+        sync_step(c, now);
+        break;
+    case PHASE_UP:
+        if (c->rests) {
+            membership_leave_step(c, now);
+        } else {
+            keep_step(c, now);
+        }
+        break;
+    case PHASE_DRAINING:
+        membership_leave_step(c, now);
+        break;
+    case PHASE_LEFT:
+        break;
+    }
+    membership_barrier_step(c, now);
+}
+
+void
+membership_self_init(struct membership *c, usec_t now)
+{
+    c->join_until = now + JOIN_WAIT;
+    c->agreed = true;
+    c->heard = c->whole_at = now;
+}

@@ -1,0 +1,219 @@
+#include "membership/membership_impl.h"
+#include "proto/gossip.h"
+#include <assert.h>
+#include <string.h>
+
+/*
+ * The call with a digest alone is the usual one, and for those whom this node knows.  Whoever is
+ * nobody yet, or looks for whom it has lost, has little to say and much to hear.
+ */
+
+static bool
+addr_is(const struct cluster_addr *a, const struct cluster_addr *b)
+{
+    return memcmp(a, b, sizeof *a) == 0;
+}
+
+static uint64_t
+members_digest(const struct membership *c)
+{
+    return swim_digest(c->swim) + membership_dead_digest(c);
+}
+
+/* -- what came --------------------------------------------------------------------------------- */
+
+void
+membership_sync_begin(struct membership *c)
+{
+    c->digest_came = false;
+}
+
+void
+membership_sync_digest(struct membership *c, const struct gossip_message *m)
+{
+    assert(m->kind == GOSSIP_DIGEST);
+    c->digest_came = true;
+    c->their_digest = m->digest;
+    c->their_ring_digest = m->ring_digest;
+}
+
+/* True if they hold what this node holds.  Who did not say so wants to hear all. */
+static bool
+is_same(const struct membership *c)
+{
+    return c->digest_came && c->their_digest == members_digest(c) &&
+           c->their_ring_digest == c->digest;
+}
+
+/* True if the call that is answered, or made again, said a digest alone. */
+static bool
+asked_take(struct membership *c, const struct cluster_addr *addr)
+{
+    for (unsigned i = 0; i < MEMBERSHIP_ASKED_MAX; i++) {
+        if (addr_is(&c->asked[i], addr)) {
+            c->asked[i] = (struct cluster_addr){ .port = 0 };
+            return true;
+        }
+    }
+    return false;
+}
+
+void
+membership_sync_answered(struct membership *c, const struct cluster_addr *from)
+{
+    struct cluster_addr *again;
+
+    /* Once: the next call says all, and its answer is not looked at like this. */
+    if (asked_take(c, from) && !is_same(c)) {
+        again = membership_list_add(c, &c->sync, sizeof *again);
+        if (again) {
+            *again = *from;
+            c->tell = *from;
+        }
+    }
+    membership_sync_begin(c);
+}
+
+/* -- what is said ------------------------------------------------------------------------------ */
+
+/* True if this node holds that somebody is alive there. */
+static bool
+is_alive_at(const struct membership *c, const struct cluster_addr *addr)
+{
+    struct swim_member m;
+
+    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+        if (m.state == MEMBER_ALIVE && addr_is(&m.info->addr, addr)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* True if the state that is sent there now has to be whole. */
+static bool
+is_whole(struct membership *c, bool calls, const struct cluster_addr *to)
+{
+    bool same, tell;
+
+    if (!calls) {
+        same = is_same(c);
+        membership_sync_begin(c);
+        return !same;
+    }
+    tell = addr_is(&c->tell, to);
+    (void)asked_take(c, to); /* that call came to nothing */
+    if (tell) {
+        c->tell = (struct cluster_addr){ .port = 0 };
+    }
+    if (tell || c->taken || c->self.phase == PHASE_JOINING || !is_alive_at(c, to)) {
+        return true;
+    }
+    c->asked[c->asked_next++ % MEMBERSHIP_ASKED_MAX] = *to;
+    return false;
+}
+
+/* Appends one message; false: no memory. */
+static bool
+state_add(const struct gossip_message *m, struct buf *out)
+{
+    size_t size = gossip_size(m);
+
+    if (!buf_reserve(out, size)) {
+        return false;
+    }
+    size = gossip_write(m, out->ptr + out->len, out->cap - out->len);
+    assert(size > 0);
+    out->len += size;
+    return true;
+}
+
+/* Appends all facts; false: no memory. */
+static bool
+state_add_facts(const struct ring_ops *ops, struct buf *out)
+{
+    struct gossip_message m;
+
+    for (size_t i = 0; i < ring_ops_count(ops); i++) {
+        m = (struct gossip_message){ .kind = GOSSIP_RING, .op = *ring_ops_at(ops, i) };
+        if (!state_add(&m, out)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Appends all members and facts; false: no memory. */
+static bool
+state_add_all(struct membership *c, struct buf *out)
+{
+    struct gossip_message m;
+    struct swim_member member;
+
+    for (size_t i = 0; swim_state_at(c->swim, i, &m); i++) {
+        if (!state_add(&m, out)) {
+            return false;
+        }
+    }
+    for (size_t i = 1; swim_member_at(c->swim, i, &member); i++) {
+        if (membership_dead_message(&member, c->swim_now, &m) && !state_add(&m, out)) {
+            return false;
+        }
+    }
+    return state_add_facts(c->ops, out);
+}
+
+/* Appends what every state begins with; false: no memory. */
+static bool
+state_open(struct membership *c, struct buf *out)
+{
+    struct gossip_header h = {
+        .label = c->label,
+        .version = GOSSIP_FORMAT,
+        .from = c->self.id,
+        .nonce = c->self.nonce,
+        .sequence = ++c->sequence,
+    };
+
+    if (!buf_reserve(out, GOSSIP_OVERHEAD)) {
+        return false;
+    }
+    out->len += gossip_write_header(&h, out->ptr + out->len, out->cap - out->len);
+    return true;
+}
+
+/* In the file, the digest of a GOSSIP_DIGEST is the time since which the cluster is degraded. */
+bool
+membership_write_ring(struct membership *c, struct buf *out)
+{
+    struct gossip_message degraded = { .kind = GOSSIP_DIGEST,
+                                       .digest = (uint64_t)membership_clock_past(c, c->whole_at) };
+    struct ring_ops *ops = membership_majority_entries(c, c->swim_now);
+    bool ok = ops && state_open(c, out) && state_add_facts(ops, out) &&
+              (!c->degraded || state_add(&degraded, out));
+
+    ring_ops_free(ops);
+    return ok;
+}
+
+bool
+membership_write_state(struct membership *c, bool calls, bool secret, const struct cluster_addr *to,
+              struct buf *out)
+{
+    struct gossip_message digest = {
+        .kind = GOSSIP_DIGEST,
+        .digest = members_digest(c),
+        .ring_digest = c->digest,
+    };
+    /* Who is not sure to be itself wants to hear of itself, whatever the digests are. */
+    bool unsure = calls && (c->taken || c->self.phase == PHASE_JOINING);
+    bool whole = is_whole(c, calls, to);
+
+    assert(whole || !unsure);
+    if (!state_open(c, out) || (!unsure && !state_add(&digest, out)) ||
+        (whole && !state_add_all(c, out))) {
+        return false;
+    }
+    /* At last, for the buffer has its place by then: nothing of them stays behind in another. */
+    return !secret || membership_keys_state(c, out);
+}

@@ -1,0 +1,153 @@
+/*
+ * membership_view.c - the views that control makes for the workers.
+ */
+#include "cluster/view.h"
+#include "membership/membership_impl.h"
+#include <string.h>
+
+#define VIEW_EVERY    (5 * USEC_PER_MSEC)
+#define VIEW_PER_NODE ((usec_t)200) /* a view of many nodes is work */
+
+bool
+membership_view_cares(const struct membership *c, const struct member_info *m)
+{
+    uint16_t i = view_find(c->view, m->id);
+    const struct member_info *old = i == VIEW_NOBODY ? NULL : &c->view->node[i].info;
+
+    return !old || memcmp(&old->addr, &m->addr, sizeof m->addr) != 0 ||
+           old->nonce != m->nonce || old->client_port != m->client_port ||
+           old->weight != m->weight || old->workers != m->workers || old->phase != m->phase ||
+           old->version_max != m->version_max || old->features != m->features ||
+           old->keys != m->keys ||
+           strcmp(old->host, m->host) != 0 || strcmp(old->zone, m->zone) != 0;
+}
+
+/* True if workers are to know of a member. */
+static bool
+member_shows(const struct membership *c, const struct swim_member *m)
+{
+    const struct ring_op *op = ring_ops_find(c->ops, m->info->id);
+
+    return m->state != MEMBER_LEFT || m->info->id == c->self.id ||
+           (op && op->kind == RING_OP_MEMBER);
+}
+
+/* NULL without memory. */
+static struct view *
+view_make(struct membership *c, const struct ring_ops *ops)
+{
+    struct membership_list nodes = { 0 };
+    struct swim_member m;
+    struct view *v;
+    uint64_t number = c->view ? c->view->number + 1 : 1;
+
+    for (size_t i = 0; swim_member_at(c->swim, i, &m); i++) {
+        struct view_node *n = member_shows(c, &m) ? membership_list_add(c, &nodes, sizeof *n) : NULL;
+
+        if (n) {
+            *n = (struct view_node){ .info = *m.info, .state = m.state, .since = m.since };
+        }
+    }
+    v = view_next(c->view, number, c->self.id, nodes.items, nodes.count, ops);
+    free(nodes.items);
+    return v;
+}
+
+/*
+ * What this node is to do by the view: wait for the others' word before it acts; copy what it
+ * lacks.  With nothing to copy it is ready for the next ring.
+ */
+static void
+view_instruct(struct membership *c, struct view *v)
+{
+    bool acts = v->self != VIEW_NOBODY && v->node[v->self].acts;
+    bool lacks = c->self.phase == PHASE_SYNCING || c->misses_some || (acts && view_gains(v));
+
+    v->waits = acts && (!c->agreed || c->self.phase == PHASE_JOINING);
+    if (v->waits && c->takes_over) {
+        view_take_over(v, c->view->before ? c->view->before : c->view);
+    }
+    v->told_from = c->told_from;
+    v->minority = c->majority == MEMBERSHIP_MAJORITY_NO || c->skipped != 0;
+    v->degraded_at = c->degraded ? c->whole_at : 0;
+    v->was_away = c->was_away;
+    v->keeps_deletions = c->keeps_deletions;
+    v->compare_round = c->compare_round;
+    v->sure_until = c->sure_until;
+    if (!lacks) {
+        c->self.ready = v->next_places;
+    }
+    c->copy_round += !c->view || c->view->next_places != v->next_places;
+    v->lacks = c->self.ready != v->next_places;
+    v->copies = v->lacks && c->agreed && !view_has_past(v) ? c->copy_round : 0;
+    v->copies_all = c->misses_some;
+    if (v->lacks) {
+        /* Should the ring turn back, what it had for that one has been told to others since. */
+        c->copied = false;
+        c->self.ready = 0;
+    }
+}
+
+void
+membership_view_take(struct membership *c, struct view *v)
+{
+    uint64_t ready = c->self.ready;
+
+    view_instruct(c, v);
+    if (!c->view_given) {
+        view_free(c->view);
+    }
+    c->view = v;
+    c->view_given = false;
+    /* While it joins it announces the digest of its last run, which telling would replace. */
+    c->tell_ready |= ready != c->self.ready && c->self.phase != PHASE_JOINING &&
+                     (ready == 0 || v->next_places != v->ring_places);
+    metric_set(c->metrics, M_CLUSTER_VIEW, (int64_t)v->number);
+    metric_set(c->metrics, M_CLUSTER_DEAD, view_dead_count(v));
+}
+
+bool
+membership_view_init(struct membership *c)
+{
+    c->view = view_make(c, c->ops);
+    return c->view != NULL;
+}
+
+void
+membership_view_step(struct membership *c, usec_t now)
+{
+    struct ring_ops *local;
+    struct view *v;
+
+    if (!c->view_stale) {
+        return;
+    }
+    if (now < c->view_next) {
+        membership_wake_by(c, c->view_next);
+        return;
+    }
+    membership_dead_keep(c, now);
+    local = membership_majority_entries(c, now);
+    v = local ? view_make(c, local) : NULL;
+    ring_ops_free(local);
+    if (!v) {
+        metric_add(c->metrics, M_MALLOC_FAILS, 1);
+        c->view_next = now + USEC_PER_SEC;
+        membership_wake_by(c, c->view_next);
+        return;
+    }
+    v->orphans = view_has_orphans(v);
+    if (v->orphans != c->view->orphans || !c->agreed) {
+        membership_wake_by(c, now + 1);
+    }
+    membership_anti_entropy_on_view(c, v, now);
+    if (c->ring_missed) {
+        view_lose_past(v);
+    }
+    c->ring_missed = false;
+    c->view_facts = c->digest;
+    membership_view_take(c, v);
+    c->view_stale = false;
+    c->view_soon = now + VIEW_PER_NODE * v->count;
+    c->view_next = c->view_soon + VIEW_EVERY;
+}

@@ -1,0 +1,195 @@
+#include "membership/replay_window.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define SENDERS_MAX CLUSTER_MEMBERS_MAX
+#define WORDS       (REPLAY_WINDOW_WINDOW / 64)
+#define RUNS        2
+
+struct arrivals_run {
+    uint64_t run; /* 0: none */
+    uint64_t top; /* the highest number of it that has come */
+    uint64_t seen[WORDS]; /* a bit for each of the last REPLAY_WINDOW_WINDOW numbers up to that one */
+};
+
+struct replay_window_sender {
+    node_id            id;
+    uint64_t           present;     /* run, see replay_window_set_run(); 0: not known */
+    usec_t             heard[RUNS]; /* when, last */
+    struct arrivals_run *run[RUNS];   /* the second one mostly NULL */
+};
+
+/* -- numbers of one run ------------------------------------------------------------------------ */
+
+static bool
+run_take(struct arrivals_run *r, uint64_t number)
+{
+    uint64_t *word = &r->seen[number / 64 % WORDS], bit = UINT64_C(1) << number % 64;
+
+    if (number > r->top) {
+        if (number - r->top >= REPLAY_WINDOW_WINDOW) {
+            memset(r->seen, 0, sizeof r->seen);
+        } else {
+            for (uint64_t i = r->top + 1; i < number; i++) {
+                r->seen[i / 64 % WORDS] &= ~(UINT64_C(1) << i % 64);
+            }
+        }
+        r->top = number;
+        *word |= bit;
+        return true;
+    }
+    if (r->top - number >= REPLAY_WINDOW_WINDOW || (*word & bit)) {
+        return false;
+    }
+    *word |= bit;
+    return true;
+}
+
+/* -- senders ----------------------------------------------------------------------------------- */
+
+/* Where the sender is, or belongs. */
+static size_t
+sender_place(const struct replay_window *r, node_id id)
+{
+    size_t low = 0, high = r->count;
+
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+
+        if (r->sender[middle].id < id) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+static void
+sender_forget(struct replay_window *r, size_t at)
+{
+    for (unsigned i = 0; i < RUNS; i++) {
+        free(r->sender[at].run[i]);
+    }
+    r->count--;
+    memmove(&r->sender[at], &r->sender[at + 1], (r->count - at) * sizeof *r->sender);
+}
+
+static void
+silent_forget(struct replay_window *r)
+{
+    size_t oldest = 0;
+
+    for (size_t i = 1; i < r->count; i++) {
+        const struct replay_window_sender *a = &r->sender[i], *b = &r->sender[oldest];
+
+        if ((a->heard[0] > a->heard[1] ? a->heard[0] : a->heard[1]) <
+            (b->heard[0] > b->heard[1] ? b->heard[0] : b->heard[1])) {
+            oldest = i;
+        }
+    }
+    sender_forget(r, oldest);
+}
+
+/* NULL without memory. */
+static struct replay_window_sender *
+sender_get(struct replay_window *r, node_id id)
+{
+    size_t at = sender_place(r, id);
+
+    if (at < r->count && r->sender[at].id == id) {
+        return &r->sender[at];
+    }
+    if (r->count == SENDERS_MAX) {
+        silent_forget(r);
+        at = sender_place(r, id);
+    }
+    if (r->count == r->cap) {
+        size_t cap = r->cap ? 2 * r->cap : 16;
+        struct replay_window_sender *more = realloc(r->sender, cap * sizeof *more);
+
+        if (!more) {
+            return NULL;
+        }
+        r->sender = more;
+        r->cap = cap;
+    }
+    memmove(&r->sender[at + 1], &r->sender[at], (r->count - at) * sizeof *r->sender);
+    r->sender[at] = (struct replay_window_sender){ .id = id };
+    r->count++;
+    return &r->sender[at];
+}
+
+/*
+ * The place of a run that was not heard before: a free one, or that of the one that has been silent
+ * for longer, but for the present one, whose numbers would count again.  RUNS: it is an old one.
+ */
+static unsigned
+run_place(const struct replay_window_sender *s, uint64_t run)
+{
+    unsigned silent = s->heard[0] <= s->heard[1] ? 0 : 1;
+
+    for (unsigned i = 0; i < RUNS; i++) {
+        if (!s->run[i]) {
+            return i;
+        }
+    }
+    if (run != s->present && (run < s->run[0]->run || run < s->run[1]->run)) {
+        return RUNS;
+    }
+    return s->run[silent]->run == s->present ? 1 - silent : silent;
+}
+
+enum replay_result
+replay_window_check(struct replay_window *r, node_id from, uint64_t run, uint64_t number, usec_t now)
+{
+    struct replay_window_sender *s = sender_get(r, from);
+    unsigned i = 0;
+
+    if (!s) {
+        return REPLAY_NO_MEMORY;
+    }
+    while (i < RUNS && !(s->run[i] && s->run[i]->run == run)) {
+        i++;
+    }
+    if (i == RUNS) {
+        i = run_place(s, run);
+        if (i == RUNS) {
+            return REPLAY_DUPLICATE;
+        }
+        if (!s->run[i]) {
+            s->run[i] = malloc(sizeof *s->run[i]);
+        }
+        if (!s->run[i]) {
+            return REPLAY_NO_MEMORY;
+        }
+        *s->run[i] = (struct arrivals_run){ .run = run };
+    }
+    if (!run_take(s->run[i], number)) {
+        return REPLAY_DUPLICATE;
+    }
+    s->heard[i] = now;
+    return REPLAY_NEW;
+}
+
+void
+replay_window_set_run(struct replay_window *r, node_id from, uint64_t run)
+{
+    struct replay_window_sender *s = sender_get(r, from);
+
+    if (s) {
+        s->present = run;
+    }
+}
+
+void
+replay_window_free(struct replay_window *r)
+{
+    while (r->count > 0) {
+        sender_forget(r, r->count - 1);
+    }
+    free(r->sender);
+    *r = (struct replay_window){ 0 };
+}

@@ -1,0 +1,301 @@
+#include "node/auth/auth.h"
+#include "base/hmac.h"
+#include "base/spin.h"
+#include "node/auth/login_throttle.h"
+#include "node/auth/auth_lookup.h"
+
+#include <stdlib.h>
+
+/* The digests of a name, and of its whole line. */
+struct login {
+    uint8_t name[HMAC_BYTES];
+    uint8_t line[HMAC_BYTES];
+};
+
+struct logins {
+    unsigned     count;
+    struct login login[AUTH_LOGINS_MAX];
+};
+
+struct auth {
+    uint8_t        secret[AUTH_SECRET_BYTES];
+    struct login_throttle guesses;
+    struct auth_lookup *inquiry; /* NULL: the logins count */
+    struct spin    lock;   /* of the next */
+    struct logins *logins; /* NULL: there are none */
+};
+
+struct auth *
+auth_new(const uint8_t secret[AUTH_SECRET_BYTES], struct auth_lookup **elsewhere)
+{
+    struct auth *a = calloc(1, sizeof *a);
+    uint64_t salt;
+
+    if (!a) {
+        auth_lookup_free(*elsewhere);
+    } else {
+        a->inquiry = *elsewhere;
+        memcpy(a->secret, secret, sizeof a->secret);
+        memcpy(&salt, secret, sizeof salt);
+        login_throttle_init(&a->guesses, salt);
+    }
+    *elsewhere = NULL;
+    return a;
+}
+
+struct auth_lookup *
+auth_get_lookup(const struct auth *a)
+{
+    return a->inquiry;
+}
+
+void
+auth_free(struct auth *a)
+{
+    if (a) {
+        auth_lookup_free(a->inquiry);
+        free(a->logins);
+        free(a);
+    }
+}
+
+static void
+digest(const struct auth *a, struct slice in, uint8_t ret[HMAC_BYTES])
+{
+    hmac_bytes(slice_of(a->secret, sizeof a->secret), in, ret);
+}
+
+/* -- the file ---------------------------------------------------------------------------------- */
+
+static err_t
+line_read(const struct auth *a, struct slice line, unsigned number, struct logins *to,
+          struct err_detail *d)
+{
+    const char *colon = memchr(line.ptr, ':', line.len);
+    struct login *login = &to->login[to->count];
+
+    if (!colon || colon == line.ptr || colon + 1 == line.ptr + line.len) {
+        return err_set(d, ERR_INVALID,
+                       "line %u is malformed: it should be \"user:password\"", number);
+    }
+    if (line.len > AUTH_LINE_MAX) {
+        return err_set(d, ERR_RANGE, "line %u is longer than %d bytes", number, AUTH_LINE_MAX);
+    }
+    if (to->count == AUTH_LOGINS_MAX) {
+        return err_set(d, ERR_RANGE, "line %u: there are more than %d users", number,
+                       AUTH_LOGINS_MAX);
+    }
+    digest(a, slice_of(line.ptr, (size_t)(colon - line.ptr)), login->name);
+    digest(a, line, login->line);
+    to->count++;
+    return ERR_OK;
+}
+
+/* The passwords of a line that others may stand behind. */
+static err_t
+line_read_pwdb(const struct auth *a, struct slice line, unsigned number, struct logins *to,
+               struct err_detail *d)
+{
+    err_t e = line_read(a, line, number, to, d);
+    const char *colon = memchr(line.ptr, ':', line.len);
+
+    for (const char *at = line.ptr; !e && at < line.ptr + line.len; at++) {
+        if (*at == ':' && at > colon + 1) {
+            e = line_read(a, slice_of(line.ptr, (size_t)(at - line.ptr)), number, to, d);
+        }
+    }
+    return e;
+}
+
+typedef err_t line_reader(const struct auth *a, struct slice line, unsigned number,
+                          struct logins *to, struct err_detail *d);
+
+static err_t
+file_read(const struct auth *a, struct slice text, line_reader *reads, struct logins *to,
+          struct err_detail *d)
+{
+    err_t e = ERR_OK;
+
+    for (unsigned number = 1; text.len > 0 && !e; number++) {
+        const char *end = memchr(text.ptr, '\n', text.len);
+        struct slice line = slice_of(text.ptr, end ? (size_t)(end - text.ptr) : text.len);
+
+        text = slice_from(text, line.len + (end != NULL));
+        line.len -= line.len > 0 && line.ptr[line.len - 1] == '\r';
+        if (line.len > 0) {
+            e = reads(a, line, number, to, d);
+        }
+    }
+    return e || to->count > 0 ? e : err_set(d, ERR_INVALID, "the file contains no users");
+}
+
+static err_t
+file_load(struct auth *a, struct slice text, line_reader *reads, unsigned *ret_count,
+          struct err_detail *d)
+{
+    struct logins *fresh = calloc(1, sizeof *fresh), *old;
+    err_t e = fresh ? file_read(a, text, reads, fresh, d) : err_set(d, ERR_NOMEM, "out of memory");
+
+    if (e) {
+        free(fresh);
+        return e;
+    }
+    *ret_count = fresh->count;
+    spin_lock(&a->lock);
+    old = a->logins;
+    a->logins = fresh;
+    spin_unlock(&a->lock);
+    free(old);
+    return ERR_OK;
+}
+
+err_t
+auth_load(struct auth *a, struct slice text, unsigned *ret_count, struct err_detail *d)
+{
+    return file_load(a, text, line_read, ret_count, d);
+}
+
+err_t
+auth_load_pwdb(struct auth *a, struct slice text, unsigned *ret_count, struct err_detail *d)
+{
+    return file_load(a, text, line_read_pwdb, ret_count, d);
+}
+
+/* -- clients ----------------------------------------------------------------------------------- */
+
+/* Looks at every login, whether it was found or not: time tells nothing. */
+static enum auth_verdict
+login_find(struct auth *a, const struct login *asked)
+{
+    bool name = false, line = false;
+
+    spin_lock(&a->lock);
+    for (unsigned i = 0; a->logins && i < a->logins->count; i++) {
+        name |= hmac_same(a->logins->login[i].name, asked->name);
+        line |= hmac_same(a->logins->login[i].line, asked->line);
+    }
+    spin_unlock(&a->lock);
+    return line ? AUTH_OK : name ? AUTH_BAD_PASSWORD : AUTH_UNKNOWN_USER;
+}
+
+/* False: nobody can have such a name and password. */
+static bool
+login_digest(const struct auth *a, struct slice name, struct slice password, struct login *ret)
+{
+    char line[AUTH_LINE_MAX];
+    size_t len = name.len + 1 + password.len;
+
+    /* With a colon in it, the name would be that of somebody else with half of his password. */
+    if (name.len == 0 || password.len == 0 || len > sizeof line ||
+        memchr(name.ptr, ':', name.len)) {
+        return false;
+    }
+    memcpy(line, name.ptr, name.len);
+    line[name.len] = ':';
+    memcpy(line + name.len + 1, password.ptr, password.len);
+    digest(a, name, ret->name);
+    digest(a, slice_of(line, len), ret->line);
+    explicit_bzero(line, len);
+    return true;
+}
+
+/* line: the digest of name and password, or NULL if the password is not known. */
+static struct guess
+guess_of(const struct auth *a, const struct conn_addr *from, int64_t per_minute, struct slice name,
+         const uint8_t *line)
+{
+    struct guess guess = { .from = from, .per_minute = per_minute };
+    uint8_t user[HMAC_BYTES];
+
+    digest(a, name, user);
+    memcpy(&guess.user, user, sizeof guess.user);
+    if (line) {
+        memcpy(&guess.password, line, sizeof guess.password);
+    }
+    return guess;
+}
+
+/*
+ * Returns the verdict that a failed login is told.  It depends on all failures of the address, not
+ * on those of the user, so that it does not reveal which users exist.
+ */
+static enum auth_verdict
+failure_report(struct auth *a, const struct guess *guess, enum auth_verdict verdict, usec_t now)
+{
+    if (!login_throttle_allow(&a->guesses, guess->from, guess->per_minute, now)) {
+        return AUTH_THROTTLED;
+    }
+    login_throttle_fail(&a->guesses, guess->from, guess->per_minute, now);
+    return verdict;
+}
+
+static enum auth_verdict
+file_check(struct auth *a, const struct guess *guess, const struct login *asked, usec_t now)
+{
+    enum auth_verdict verdict = login_find(a, asked);
+
+    if (!login_throttle_allow_user(&a->guesses, guess, now)) {
+        verdict = verdict == AUTH_OK ? AUTH_BAD_PASSWORD : verdict;
+    } else if (verdict == AUTH_BAD_PASSWORD) {
+        login_throttle_fail_user(&a->guesses, guess, now);
+    }
+    return verdict == AUTH_OK ? verdict : failure_report(a, guess, verdict, now);
+}
+
+enum auth_verdict
+auth_check(struct auth *a, const struct conn_addr *from, int64_t per_minute, struct slice name,
+           struct slice password, usec_t now)
+{
+    struct guess guess = { .from = from, .per_minute = per_minute };
+    enum auth_lookup_state known;
+    struct login asked;
+
+    if (!login_digest(a, name, password, &asked)) {
+        return failure_report(a, &guess, AUTH_UNKNOWN_USER, now);
+    }
+    guess = guess_of(a, from, per_minute, name, asked.line);
+    if (!a->inquiry) {
+        return file_check(a, &guess, &asked, now);
+    }
+    known = auth_lookup_cached(a->inquiry, asked.line, now);
+    if (known == AUTH_LOOKUP_NO) {
+        return AUTH_UNKNOWN_USER; /* auth_answer() has counted it */
+    }
+    if (!login_throttle_allow_user(&a->guesses, &guess, now)) {
+        return AUTH_THROTTLED;
+    }
+    if (known == AUTH_LOOKUP_YES) {
+        return AUTH_OK;
+    }
+    auth_lookup_ask(a->inquiry, from, asked.line, name, password);
+    return AUTH_PENDING;
+}
+
+void
+auth_answer(struct auth *a, const struct auth_lookup_question *q, bool yes, int64_t per_minute,
+            usec_t now)
+{
+    if (!yes) {
+        struct slice name = slice_of(q->text, q->name_len);
+        struct guess guess = guess_of(a, &q->from, per_minute, name, q->digest);
+
+        login_throttle_fail_user(&a->guesses, &guess, now);
+    }
+    auth_lookup_answer(a->inquiry, yes, now);
+}
+
+void
+auth_limit_step(struct auth *a, struct sasl_exchange_step *step, struct slice name, int64_t per_minute,
+                usec_t now)
+{
+    struct guess guess = guess_of(a, &step->from, per_minute, name, NULL);
+
+    if (name.len == 0 && step->result == SASL_EXCHANGE_MORE) {
+        return; /* no password has been checked yet */
+    }
+    if (!login_throttle_allow_user(&a->guesses, &guess, now)) {
+        step->result = SASL_EXCHANGE_LIMITED;
+    } else if (step->result == SASL_EXCHANGE_FAILED) {
+        login_throttle_fail_user(&a->guesses, &guess, now);
+    }
+}

@@ -1,0 +1,59 @@
+#include "node/auth/login_check.h"
+#include "node/core/conn_table.h"
+
+static void
+refusal_note(struct worker *w, const struct conn_addr *from, enum auth_verdict verdict,
+             struct slice name)
+{
+    struct login_state *notes = w->strangers;
+    struct login_note *n;
+
+    if (notes->count == LOGIN_NOTES) {
+        notes->missed++;
+        return;
+    }
+    n = &notes->note[notes->count++];
+    *n = (struct login_note){ .from = *from, .verdict = (uint8_t)verdict };
+    if (verdict == AUTH_BAD_PASSWORD) {
+        n->name_len = (uint8_t)(name.len < sizeof n->name ? name.len : sizeof n->name);
+        memcpy(n->name, name.ptr, n->name_len);
+    }
+}
+
+const struct conn_addr *
+login_address(const struct client *d)
+{
+    static const struct conn_addr nowhere;
+
+    return d->row ? &d->row->peer : &nowhere;
+}
+
+enum reply_code
+login_check(struct client *d, struct slice name, struct slice password)
+{
+    struct worker *w = d->worker;
+    int64_t per_minute = SETTINGS_LIVE(w->node->settings->auth.failed_logins);
+    enum auth_verdict verdict =
+        auth_check(w->node->auth, login_address(d), per_minute, name, password, w->now);
+
+    return login_conclude(d, verdict, name);
+}
+
+enum reply_code
+login_conclude(struct client *d, enum auth_verdict verdict, struct slice name)
+{
+    struct worker *w = d->worker;
+
+    if (verdict == AUTH_PENDING) {
+        w->strangers->put_off = true;
+        return RPL_NOTHING;
+    }
+    metric_add(&w->metrics, M_AUTH_CMDS, 1);
+    if (verdict == AUTH_OK) {
+        return RPL_OK;
+    }
+    metric_add(&w->metrics, M_AUTH_ERRORS, 1);
+    metric_add(&w->metrics, M_AUTH_UNSEEN, verdict == AUTH_THROTTLED);
+    refusal_note(w, login_address(d), verdict, name);
+    return verdict == AUTH_THROTTLED ? RPL_LOGIN_LATER : RPL_LOGIN_WRONG;
+}

@@ -1,0 +1,49 @@
+#include "node/auth/rate_limit.h"
+#include "base/hash.h"
+
+#include <string.h>
+
+/* Decides on a place in each row: 32 bits for each. */
+static uint64_t
+places_of(const struct rate_limit *d, const struct conn_addr *from, uint64_t account)
+{
+    struct { uint64_t salt, kind, net; } who = { .salt = d->salt ^ account, .kind = from->kind };
+
+    if (from->kind == CONN_TCP || from->kind == CONN_UDP) {
+        memcpy(&who.net, from->u.ip, 4);
+    } else if (from->kind == CONN_TCP6 || from->kind == CONN_UDP6) {
+        memcpy(&who.net, from->u.ip, 8);
+    }
+    return hash_bytes(&who, sizeof who);
+}
+
+usec_t
+rate_limit_wait(const struct rate_limit *d, const struct conn_addr *from, uint64_t account, usec_t now)
+{
+    uint64_t places = places_of(d, from, account);
+    int64_t least = INT64_MAX;
+
+    for (unsigned row = 0; row < RATE_LIMIT_ROWS; row++, places >>= 32) {
+        int64_t clear = atomic_load_explicit(&d->clear[row][places % RATE_LIMIT_SLOTS],
+                                             memory_order_relaxed);
+
+        least = clear < least ? clear : least;
+    }
+    return least > now ? least - now : 0;
+}
+
+void
+rate_limit_charge(struct rate_limit *d, const struct conn_addr *from, uint64_t account, usec_t cost, usec_t now)
+{
+    uint64_t places = places_of(d, from, account);
+
+    for (unsigned row = 0; row < RATE_LIMIT_ROWS; row++, places >>= 32) {
+        _Atomic int64_t *clear = &d->clear[row][places % RATE_LIMIT_SLOTS];
+        int64_t was = atomic_load_explicit(clear, memory_order_relaxed), is;
+
+        do {
+            is = (was > now ? was : now) + cost;
+        } while (!atomic_compare_exchange_weak_explicit(clear, &was, is, memory_order_relaxed,
+                                                        memory_order_relaxed));
+    }
+}

@@ -1,0 +1,275 @@
+/*
+ * exec_cluster.c - what clients ask and tell a node about its cluster.
+ *
+ * "cluster drain" (or leave), "cluster forget" and "cluster join" are for operators.  The main
+ * thread does them; the answer comes at once, and says what the view of this thread says.
+ * "cluster where" and "cluster ring" only look: exec_locate.c.  "cluster keys": exec_cluster_keys.c.
+ *
+ * Which nodes there are is ElastiCache's auto discovery:
+ * "config get cluster" answers "CONFIG cluster 0 <bytes>", then as a value of so many bytes a
+ * version and "\n", the nodes as "<host>|<ip>|<port>" with blanks between them and "\n", and then
+ * "END".  The older "get AmazonElastiCache:cluster" answers the same value as that of any key, up
+ * to some 700 nodes.  Clients take a list whose version is greater than that of theirs; some
+ * (xmemcached) read it as a signed number of 32 bits.
+ */
+#include "node/command/exec_impl.h"
+
+#include "base/tokenize.h"
+#include "cluster/view.h"
+#include "node/core/conn_table.h"
+#include "proto/peer.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Versions are seconds since 2024-01-01, UTC: they fit into 31 bits until 2092. */
+#define VERSION_EPOCH (INT64_C(1704067200) * USEC_PER_SEC)
+
+/* -- the list ---------------------------------------------------------------------------------- */
+
+/* The address as text, or the name where none is known; false: no memory. */
+static bool
+list_add_ip(struct buf *b, const struct member_info *info)
+{
+    static const uint8_t mapped[12] = { [10] = 0xff, [11] = 0xff }, unknown[16];
+    const uint8_t *p = info->addr.ip;
+
+    if (memcmp(p, unknown, sizeof unknown) == 0) {
+        return buf_printf(b, "%s", info->host);
+    }
+    if (memcmp(p, mapped, sizeof mapped) == 0) {
+        return buf_printf(b, "%u.%u.%u.%u", p[12], p[13], p[14], p[15]);
+    }
+    return buf_printf(b, "%x:%x:%x:%x:%x:%x:%x:%x", p[0] << 8 | p[1], p[2] << 8 | p[3],
+                      p[4] << 8 | p[5], p[6] << 8 | p[7], p[8] << 8 | p[9], p[10] << 8 | p[11],
+                      p[12] << 8 | p[13], p[14] << 8 | p[15]);
+}
+
+/* A name is what its node says of itself: it must not end a line, or look like two. */
+static bool
+name_is_plain(const char *name)
+{
+    for (const char *p = name; *p != '\0'; p++) {
+        if (*p <= ' ' || *p > '~' || *p == '|') {
+            return false;
+        }
+    }
+    return *name != '\0';
+}
+
+/* True if clients are to go there: it has a place, and nobody holds it for dead. */
+static bool
+list_has(const struct view_node *n)
+{
+    return n->in_ring && (n->state == MEMBER_ALIVE || n->state == MEMBER_SUSPECT) &&
+           name_is_plain(n->info.host);
+}
+
+/*
+ * When the view last changed.  Every node says the same but for the seconds that news take, so a
+ * client may ask another one next time.  Two changes within a second may go by as one.
+ */
+static int64_t
+list_version(const struct view *v)
+{
+    usec_t last = v->ring_stamp;
+
+    for (uint16_t i = 0; i < v->count; i++) {
+        last = v->node[i].since > last ? v->node[i].since : last;
+    }
+    return last > VERSION_EPOCH ? (last - VERSION_EPOCH) / USEC_PER_SEC : 0;
+}
+
+/* Appends version and nodes; false: no memory. */
+static bool
+list_add(struct buf *b, const struct view *v)
+{
+    const char *blank = "";
+    bool ok = buf_printf(b, "%lld\n", (long long)list_version(v));
+
+    for (uint16_t i = 0; ok && i < v->count; i++) {
+        const struct member_info *info = &v->node[i].info;
+
+        if (list_has(&v->node[i])) {
+            ok = buf_printf(b, "%s%s|", blank, info->host) && list_add_ip(b, info) &&
+                 buf_printf(b, "|%u", (unsigned)info->client_port);
+            blank = " ";
+        }
+    }
+    return ok && buf_add(b, "\n", 1);
+}
+
+/* -- the commands ------------------------------------------------------------------------------ */
+
+void
+exec_config(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+{
+    struct worker *w = x->worker;
+    struct buf list = { 0 };
+    struct words words;
+
+    (void)item;
+    words_split(c->args, &words);
+    if (!w->view || words.count != 2 || !slice_is(words.word[0], "get") ||
+        !slice_is(words.word[1], "cluster")) {
+        r->code = RPL_ERROR; /* as a memcached that has never heard of it */
+        return;
+    }
+    w->blob.len = 0;
+    if (list_add(&list, w->view) && buf_printf(&w->blob, "CONFIG cluster 0 %zu\r\n", list.len) &&
+        buf_add(&w->blob, list.ptr, list.len) && buf_add(&w->blob, "\r\nEND\r\n", 7)) {
+        r->code = RPL_BLOB;
+        r->value = slice_of(w->blob.ptr, w->blob.len);
+    } else {
+        r->code = RPL_NO_MEMORY;
+    }
+    buf_free(&list);
+}
+
+void
+exec_cluster_value(struct worker *w, struct reply *r)
+{
+    assert(w->view);
+    w->blob.len = 0;
+    if (!list_add(&w->blob, w->view)) {
+        r->code = RPL_NO_MEMORY;
+        return;
+    }
+    if (w->blob.len > PEER_INLINE_MAX) {
+        r->code = RPL_MISS; /* the answer may be for another node's client, and fits no frame */
+        return;
+    }
+    r->code = RPL_HIT;
+    r->value = slice_of(w->blob.ptr, w->blob.len);
+    r->value_len = (uint32_t)w->blob.len;
+}
+
+/* -- for operators ----------------------------------------------------------------------------- */
+
+/* Who is heard may take keys away from nodes. */
+static bool
+operator_may(const struct exec_ctx *x)
+{
+    switch ((enum settings_commands)x->worker->node->settings->admin.cluster_commands) {
+    case SETTINGS_COMMANDS_LOCAL:
+        return x->client->row && conn_is_local(x->client->row);
+    case SETTINGS_COMMANDS_YES:
+        return true;
+    case SETTINGS_COMMANDS_NO:
+        break;
+    }
+    return false;
+}
+
+static bool
+member_is_here(const struct view_node *n)
+{
+    return n->state == MEMBER_ALIVE || n->state == MEMBER_SUSPECT;
+}
+
+/* This node hands over what it holds, gives up its place, and ends. */
+static enum reply_code
+cluster_drain(struct worker *w)
+{
+    const struct view *v = w->view;
+    int none = NODE_REQUEST_NONE;
+
+    for (uint16_t i = 0; i < v->count; i++) {
+        const struct view_node *n = &v->node[i];
+
+        if (i != v->self && n->acts && n->info.weight > 0 && member_is_here(n)) {
+            /* Who is asked to stop already does not need to hear this. */
+            (void)atomic_compare_exchange_strong_explicit(&w->node->request, &none,
+                                                          NODE_REQUEST_DRAIN, memory_order_relaxed,
+                                                          memory_order_relaxed);
+            return RPL_OK;
+        }
+    }
+    return RPL_CLUSTER_LAST;
+}
+
+/* True if that is how the node is called: its id, or where clients reach it. */
+static bool
+member_is_named(const struct view_node *n, struct slice name)
+{
+    char id[17], client[CLUSTER_NAME_MAX];
+
+    snprintf(id, sizeof id, "%016llx", (unsigned long long)n->info.id);
+    return slice_is(name, id) ||
+           slice_is(name, cluster_name_print(n->info.host, n->info.client_port, client));
+}
+
+/* Another node, which is dead, loses its place and no longer counts as dead. */
+static enum reply_code
+cluster_forget(struct worker *w, struct slice name)
+{
+    const struct view *v = w->view;
+    enum reply_code code = RPL_CLUSTER_UNKNOWN;
+
+    for (uint16_t i = 0; i < v->count; i++) {
+        const struct view_node *n = &v->node[i];
+        node_id id = n->info.id, none = 0;
+
+        if (!member_is_named(n, name)) {
+            continue;
+        }
+        if (member_is_here(n)) {
+            code = RPL_CLUSTER_ALIVE; /* but a dead one may have had the same address */
+        } else if (n->in_ring || n->in_next || n->state == MEMBER_DEAD) {
+            return atomic_compare_exchange_strong_explicit(&w->node->forget, &none, id,
+                                                           memory_order_relaxed,
+                                                           memory_order_relaxed) ||
+                           none == id
+                       ? RPL_OK
+                       : RPL_CLUSTER_BUSY;
+        }
+    }
+    return code;
+}
+
+/* Members are looked for there, too. */
+static enum reply_code
+cluster_join(struct worker *w, struct slice place)
+{
+    char *none = NULL, *text = strndup(place.ptr, place.len);
+
+    if (!text) {
+        return RPL_NO_MEMORY;
+    }
+    if (!atomic_compare_exchange_strong_explicit(&w->node->join, &none, text, memory_order_release,
+                                                 memory_order_relaxed)) {
+        free(text);
+        return RPL_CLUSTER_BUSY;
+    }
+    return RPL_OK;
+}
+
+void
+exec_cluster(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+{
+    struct worker *w = x->worker;
+    struct words words;
+
+    (void)item;
+    words_split(c->args, &words);
+    if (!w->view) {
+        r->code = RPL_ERROR; /* as a memcached that has never heard of it */
+    } else if (exec_where(w, &words, r)) {
+        return;
+    } else if (!operator_may(x)) {
+        r->code = RPL_CLUSTER_REFUSED;
+    } else if (words.count == 1 &&
+               (slice_is(words.word[0], "drain") || slice_is(words.word[0], "leave"))) {
+        r->code = cluster_drain(w);
+    } else if (words.count == 2 && slice_is(words.word[0], "forget")) {
+        r->code = cluster_forget(w, words.word[1]);
+    } else if (words.count == 2 && slice_is(words.word[0], "join")) {
+        r->code = cluster_join(w, words.word[1]);
+    } else if (words.count > 1 && slice_is(words.word[0], "keys")) {
+        exec_keys_run(w, &words, r);
+    } else {
+        r->code = RPL_CLUSTER_USAGE;
+    }
+}

@@ -1,0 +1,153 @@
+/*
+ * exec_cluster_keys.c - "cluster keys": the key ring, for operators.
+ *
+ * "list" says the ids of the keys, which are no secret, which members have another ring or cannot
+ * save it, and whether the keys are needed yet (cluster_encrypt).
+ * "install" has the node make a new key, so that none ever comes over a client's connection.  What
+ * changes the ring is done by the main thread, which may still find that it cannot be.
+ */
+#include "node/command/exec_impl.h"
+#include "base/tokenize.h"
+
+
+#include <ctype.h>
+#include <stdlib.h>
+
+/* Ids have 16 digits; 0: that is none. */
+static uint64_t
+id_parse(struct slice text)
+{
+    char digits[17] = { 0 };
+
+    if (text.len != sizeof digits - 1) {
+        return 0;
+    }
+    for (size_t i = 0; i < text.len; i++) {
+        if (!isxdigit((unsigned char)text.ptr[i])) {
+            return 0;
+        }
+        digits[i] = text.ptr[i];
+    }
+    return strtoull(digits, NULL, 16);
+}
+
+/* Where the key stands in the ring; KEYRING_MAX: nowhere. */
+static unsigned
+key_place(const struct node_keys *k, uint64_t id)
+{
+    unsigned i = 0;
+
+    while (i < KEYRING_MAX && atomic_load_explicit(&k->id[i], memory_order_relaxed) != id) {
+        i++;
+    }
+    return i;
+}
+
+/* All who are to have the keys: who is alive, or has a place and may be back.  Who has others, or
+ * will not know new ones after a restart, is named. */
+static bool
+members_list(const struct view *v, struct buf *b)
+{
+    char name[CLUSTER_NAME_MAX];
+    unsigned count = 0;
+
+    for (uint16_t i = 0; i < v->count; i++) {
+        const struct member_info *m = &v->node[i].info;
+
+        if (view_node_is_replaced(&v->node[i])) {
+            continue;
+        }
+        count++;
+        (void)cluster_name_print(m->host, m->client_port, name);
+        if ((m->keys != v->node[v->self].info.keys &&
+             !buf_printf(b, "STAT without %s\r\n", name)) ||
+            ((m->features & CLUSTER_KEYS_UNSAVED) != 0 &&
+             !buf_printf(b, "STAT unsaved %s\r\n", name))) {
+            return false;
+        }
+    }
+    return buf_printf(b, "STAT members %u\r\n", count);
+}
+
+static void
+keys_list(struct worker *w, struct reply *r)
+{
+    const struct node *n = w->node;
+    struct buf *b = &w->blob;
+    char encrypt[16];
+    bool ok = true;
+
+    b->len = 0;
+    settings_print(n->settings, &setting_table[SETTING_cluster_encrypt], encrypt, sizeof encrypt);
+    for (unsigned i = 0; ok && i < KEYRING_MAX; i++) {
+        uint64_t id = atomic_load_explicit(&n->keys.id[i], memory_order_relaxed);
+
+        ok = id == 0 || buf_printf(b, "STAT key %016llx %s\r\n", (unsigned long long)id,
+                                   i == 0 ? "seals" : "opens");
+    }
+    ok = ok && (!w->view || w->view->self == VIEW_NOBODY || members_list(w->view, b));
+    if (ok && buf_printf(b, "STAT behind %lld\r\nSTAT encrypt %s\r\nEND\r\n",
+                         (long long)metric_get(&n->shared, M_CLUSTER_KEYS_BEHIND), encrypt)) {
+        r->code = RPL_BLOB;
+        r->value = slice_of(b->ptr, b->len);
+    } else {
+        r->code = RPL_NO_MEMORY;
+    }
+}
+
+/* Why a change is out of the question by now; RPL_OK: it is not. */
+static enum reply_code
+change_check(const struct node *n, enum keyring_change what, uint64_t id)
+{
+    unsigned place;
+
+    if (what == KEYRING_INSTALL) {
+        return key_place(&n->keys, 0) == KEYRING_MAX ? RPL_KEYS_FULL : RPL_OK;
+    }
+    place = id == 0 ? KEYRING_MAX : key_place(&n->keys, id);
+    if (place == KEYRING_MAX) {
+        return RPL_KEYS_UNKNOWN;
+    }
+    if (what == KEYRING_REMOVE && place == 0) {
+        return RPL_KEYS_FIRST;
+    }
+    return metric_get(&n->shared, M_CLUSTER_KEYS_BEHIND) > 0 ? RPL_KEYS_BEHIND : RPL_OK;
+}
+
+static enum reply_code
+change_ask(struct node *n, enum keyring_change what, uint64_t id)
+{
+    enum reply_code code = change_check(n, what, id);
+    int nothing = KEYRING_NOTHING;
+
+    if (code != RPL_OK) {
+        return code;
+    }
+    if (!atomic_compare_exchange_strong_explicit(&n->keys.asked, &nothing, NODE_KEYS_ASKING,
+                                                 memory_order_acquire, memory_order_relaxed)) {
+        return RPL_CLUSTER_BUSY;
+    }
+    atomic_store_explicit(&n->keys.asked_id, id, memory_order_relaxed);
+    atomic_store_explicit(&n->keys.asked, (int)what, memory_order_release);
+    return RPL_OK;
+}
+
+void
+exec_keys_run(struct worker *w, const struct words *words, struct reply *r)
+{
+    struct slice what = words->word[1];
+
+    if (atomic_load_explicit(&w->node->keys.id[0], memory_order_relaxed) == 0) {
+        r->code = RPL_KEYS_NONE;
+    } else if (words->count == 2 && slice_is(what, "list")) {
+        keys_list(w, r);
+    } else if (words->count == 2 && slice_is(what, "install")) {
+        r->code = change_ask(w->node, KEYRING_INSTALL, 0);
+    } else if (words->count == 3 && slice_is(what, "use")) {
+        r->code = change_ask(w->node, KEYRING_USE, id_parse(words->word[2]));
+    } else if (words->count == 3 && slice_is(what, "remove")) {
+        r->code = change_ask(w->node, KEYRING_REMOVE, id_parse(words->word[2]));
+    } else {
+        r->code = RPL_KEYS_USAGE;
+    }
+}

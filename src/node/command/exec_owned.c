@@ -1,0 +1,55 @@
+#include "node/command/exec_owned.h"
+#include "node/replication/replica_wait.h"
+#include "node/command/execute.h"
+#include "node/wal/wal_wait.h"
+#include "node/replication/ownership.h"
+
+/* Returns false, with the reply in *r, if the command must not be executed. */
+static bool
+owned_admit(struct exec_ctx *x, const struct command *c, struct reply *r)
+{
+    const struct worker *w = x->worker;
+    bool has_quorum = !w->view || replica_wait_begin(x, c);
+
+    if (x->request != 0 && execute_repeated(x, c, r)) {
+        return false;
+    }
+    if (w->node->journal && wal_wait_reject(w, c, r)) {
+        return false;
+    }
+    if (!has_quorum) {
+        r->code = replica_wait_no_quorum(c);
+    }
+    return has_quorum;
+}
+
+bool
+exec_owned(struct exec_origin *from, const struct command *c, struct reply *r)
+{
+    struct item *item = from->item;
+    struct exec_ctx x;
+
+    exec_ctx_init(&x, from->client);
+    x.request = from->request;
+    from->item = NULL;
+    from->admitted = owned_admit(&x, c, r);
+    if (from->admitted) {
+        if (c->op != OP_FLUSH_ALL) {
+            ownership_check(x.worker, c);
+        }
+        if (from->value == PEER_VALUE_PARTS) {
+            from->item = execute_reserve(&x, c, r);
+        } else if (from->value == PEER_VALUE_REFUSED) {
+            execute_refused(&x, c, r);
+        } else {
+            execute(&x, c, item, r);
+        }
+    } else {
+        store_drop(x.worker->ctx, item);
+    }
+    if (x.acks.count == 0 && !x.acks.missed) {
+        return true;
+    }
+    return from->frame ? !replica_wait_hold_peer(&x, c, r, from->frame, from->index)
+                       : !replica_wait_hold(&x, c, r, from->hole);
+}

@@ -1,0 +1,30 @@
+/*
+ * exec_owned.h - executes a command on a key that this node owns, for clients, peers and retries.
+ *
+ * The steps, in order: detect a duplicate, check the disk, check the quorum, adopt an unverified
+ * record, execute and replicate, defer the reply until the replicas acknowledge.  The caller has
+ * checked ownership and room in the write-ahead log, since each caller waits in its own way.
+ *
+ * The worker's thread.
+ */
+#pragma once
+#include "node/core/client.h"
+#include "proto/peer.h"
+
+/* Where a command comes from.  All zero but client: a client's own command, with c->value. */
+struct exec_origin {
+    struct client           *client;
+    uint64_t                 request;  /* id of a command that may be retried */
+    struct replyq_segment      *hole;     /* the place of the reply, if it has one already */
+    const struct peer_frame *frame;    /* the frame of a peer's command, */
+    unsigned                 index;    /* ... and its position there */
+    enum peer_value          value;    /* PARTS: it arrives later; REFUSED: it was discarded */
+    struct item             *item;     /* in: the value, taken.  Out: with PARTS, room for it */
+    bool                     admitted; /* out: it was no duplicate and passed the checks */
+};
+
+/*
+ * Fills *r, which starts zeroed.  Returns false if the reply is deferred; replica_wait.h then sends it.
+ * If from->item is set on return, there is no reply yet: fill the item and call again with it.
+ */
+bool exec_owned(struct exec_origin *from, const struct command *c, struct reply *r);

@@ -1,0 +1,81 @@
+/*
+ * exec_redis.c - commands about a key that only clients of Redis have.
+ */
+#include "node/command/exec_impl.h"
+#include "proto/resp.h"
+
+/* Milliseconds that an item has left: -1 for ever. */
+static int64_t
+ms_left(const struct worker *w, uint32_t expires)
+{
+    int64_t end = (int64_t)expires * 1000;
+    int64_t now = (int64_t)store_seconds(w->ctx) * 1000 + w->now / USEC_PER_MSEC % 1000;
+
+    return expires == 0 ? -1 : end > now ? end - now : 0;
+}
+
+void
+exec_look(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+{
+    struct worker *w = x->worker;
+    struct store_hit h;
+    enum store_found found =
+        store_get(w->ctx, c->key, c->hash, STORE_PEEK | STORE_NO_VALUE, &h);
+
+    (void)item;
+    exec_saw(x, found, &h);
+    if (found != STORE_HIT) {
+        exec_count_gone(w, found);
+        r->code = RPL_MISS;
+        return;
+    }
+    r->code = RPL_DONE;
+    r->value_len = h.value_len;
+    r->ttl = ms_left(w, h.expires);
+}
+
+/* True if the options let an item that ends then, or never (0), end at that time. */
+static bool
+expire_may(uint32_t options, uint32_t old, uint32_t fresh)
+{
+    return !((options & RESP_IF_NEVER) && old != 0) && !((options & RESP_IF_TIMED) && old == 0) &&
+           !((options & RESP_IF_LATER) && (old == 0 || fresh <= old)) &&
+           !((options & RESP_IF_SOONER) && old != 0 && fresh >= old);
+}
+
+void
+exec_expire(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+{
+    struct worker *w = x->worker;
+    uint32_t expires = c->has_exptime ? exec_expiry(w, c->exptime) : 0;
+    struct store_txn t;
+    uint8_t class_id = 0;
+
+    (void)item;
+    store_lock(w->ctx, c->key, c->hash, &t);
+    exec_saw(x, t.found, &t.hit);
+    r->code = RPL_NOT_FOUND;
+    if (t.old) {
+        class_id = t.hit.class_id;
+        if (expire_may(c->opaque, t.hit.expires, expires)) {
+            r->code = RPL_TOUCHED;
+            if (c->exptime < 0) {
+                store_remove(&t); /* its time is over already */
+            } else if (!store_retime(&t, expires)) {
+                r->code = RPL_NO_MEMORY;
+            }
+        }
+    }
+    replicate_unlock(x, &t);
+    exec_count_touch(w, t.found, class_id);
+}
+
+void
+exec_redis_repeated(const struct command *c, struct reply *r)
+{
+    /* What it found, or how long it made a value. */
+    if (op_kind(c->op) == KIND_STORE &&
+        (c->op == OP_APPEND || (c->opaque & RESP_RETURN) != 0)) {
+        r->code = RPL_ANSWER_LOST;
+    }
+}

@@ -1,0 +1,487 @@
+/*
+ * exec_store.c - the commands that bring a value: set and its kin, in all protocols.
+ */
+#include "node/command/exec_impl.h"
+#include "proto/resp.h"
+
+#include <assert.h>
+
+/* What a storing command means, whatever it is called. */
+struct put {
+    enum put_mode { PUT_SET, PUT_ADD, PUT_REPLACE, PUT_MERGE, PUT_APPEND, PUT_PREPEND } mode;
+    bool compare;  /* only if the item's cas is c->cas */
+    bool stale_ok; /* ... or higher than that: then the new value is born stale (ms I) */
+    bool create;   /* append and prepend to what is not there (ms N, Redis) */
+    bool clears;   /* a refused value takes the old one with it */
+};
+
+static bool
+put_joins(const struct put *p)
+{
+    return p->mode >= PUT_APPEND;
+}
+
+static void
+put_read_classic(const struct command *c, struct put *p)
+{
+    static const enum put_mode mode[] = {
+        [OP_SET - OP_SET] = PUT_SET,         [OP_ADD - OP_SET] = PUT_ADD,
+        [OP_REPLACE - OP_SET] = PUT_REPLACE, [OP_APPEND - OP_SET] = PUT_APPEND,
+        [OP_PREPEND - OP_SET] = PUT_PREPEND, [OP_CAS - OP_SET] = PUT_SET,
+    };
+
+    p->mode = mode[c->op - OP_SET];
+    p->clears = c->op == OP_SET;
+    p->compare = c->op == OP_CAS || c->cas != 0;
+    /* In the binary protocol, add and replace that carry a cas are nothing but cas. */
+    if (p->compare && !put_joins(p)) {
+        p->mode = PUT_SET;
+    }
+    if (__builtin_expect(c->protocol == PROTO_RESP, 0)) {
+        p->clears = false;
+        p->create = put_joins(p);
+    }
+}
+
+/* False: no such mode. */
+static bool
+put_read_meta(const struct command *c, struct put *p)
+{
+    switch (c->meta.mode) {
+    case 0:
+    case 'S':
+        p->mode = PUT_SET;
+        break;
+    case 'E':
+        p->mode = PUT_ADD;
+        break;
+    case 'R':
+        p->mode = PUT_REPLACE;
+        break;
+    case 'A':
+        p->mode = PUT_APPEND;
+        break;
+    case 'P':
+        p->mode = PUT_PREPEND;
+        break;
+    case 'V':
+        p->mode = PUT_MERGE;
+        return exec_has(c, 'E');
+    default:
+        return false;
+    }
+    p->clears = true;
+    p->create = put_joins(p) && exec_has(c, 'N');
+    p->compare = exec_has(c, 'C') && p->mode != PUT_ADD;
+    if (p->compare && !put_joins(p)) {
+        p->mode = PUT_SET;
+        p->stale_ok = exec_has(c, 'I');
+    }
+    return true;
+}
+
+static bool
+put_read(const struct command *c, struct put *p)
+{
+    *p = (struct put){ .mode = PUT_SET };
+    if (c->op == OP_META_SET) {
+        return put_read_meta(c, p);
+    }
+    put_read_classic(c, p);
+    return true;
+}
+
+static inline uint32_t
+put_expiry(const struct worker *w, const struct command *c, const struct put *p)
+{
+    int64_t exptime = c->exptime;
+
+    if (c->op == OP_META_SET) {
+        exptime = p->create ? c->meta.vivify_ttl : exec_has(c, 'T') ? c->meta.ttl : 0;
+    }
+    return exec_expiry(w, exptime);
+}
+
+static inline void
+put_spec(const struct worker *w, const struct command *c, const struct put *p,
+         struct store_spec *spec)
+{
+    *spec = (struct store_spec){
+        .key = c->key,
+        .value_len = c->value_len,
+        .client_flags = c->client_flags,
+        .expires = put_expiry(w, c, p),
+        .cas = c->op == OP_META_SET && exec_has(c, 'E') && p->mode != PUT_MERGE ? c->meta.new_cas
+                                                                                : 0,
+        .key_binary = c->op == OP_META_SET && c->key_binary,
+    };
+}
+
+/* Notes for observers what became of the value. */
+static __attribute__((cold, noinline)) void
+put_saw(struct exec_ctx *x, const struct command *c, const struct put *p, const struct reply *r,
+        uint8_t class_id)
+{
+    static const char *const word[] = { "set",   "add",    "replace",
+                                        "merge", "append", "prepend" };
+    uint32_t now = store_seconds(x->worker->ctx), expires = put_expiry(x->worker, c, p);
+
+    x->trace.stored = true;
+    x->trace.status = r->code;
+    x->trace.command = p->compare && !put_joins(p) ? "cas" : word[p->mode];
+    x->trace.new_class = class_id;
+    x->trace.new_len = r->value_len;
+    x->trace.ttl = expires > now ? expires - now : 0;
+}
+
+/* There is no item for the value: the old one goes if it must. */
+static void
+put_refuse(struct exec_ctx *x, const struct command *c, const struct put *p, enum reply_code code,
+           struct reply *r)
+{
+    r->code = code;
+    metric_add(&x->worker->metrics, code == RPL_TOO_LARGE ? M_TOO_LARGE : M_NO_MEMORY, 1);
+    if (exec_is_observed(x->worker)) {
+        r->value_len = c->value_len;
+        put_saw(x, c, p, r, 0);
+    }
+    if (p->clears) {
+        exec_forget(x, c);
+    }
+}
+
+/*
+ * A private item for the command's value; NULL: *r says why, and the old value is gone if it
+ * must.  streamed: the value comes later.
+ */
+static struct item *
+put_reserve(struct exec_ctx *x, const struct command *c, const struct put *p, bool streamed,
+            struct reply *r)
+{
+    struct worker *w = x->worker;
+    struct store_spec spec;
+    struct item *item;
+
+    put_spec(w, c, p, &spec);
+    if (!store_fits(w->node->store, &spec)) {
+        put_refuse(x, c, p, RPL_TOO_LARGE, r);
+        return NULL;
+    }
+    item = streamed ? store_begin(w->ctx, &spec) : store_alloc(w->ctx, &spec);
+    if (!item) {
+        put_refuse(x, c, p, RPL_NO_MEMORY, r);
+    }
+    return item;
+}
+
+struct item *
+exec_store_reserve(struct exec_ctx *x, const struct command *c, struct reply *r)
+{
+    struct put p;
+
+    if (!put_read(c, &p)) {
+        r->code = RPL_META_SET_MODE;
+        return NULL;
+    }
+    return put_reserve(x, c, &p, true, r);
+}
+
+struct item *
+exec_store_hold(struct worker *w, const struct command *c)
+{
+    struct store_spec spec;
+    struct put p;
+
+    if (!put_read(c, &p)) {
+        return NULL;
+    }
+    put_spec(w, c, &p, &spec);
+    return store_fits(w->node->store, &spec) ? store_begin(w->ctx, &spec) : NULL;
+}
+
+void
+exec_store_starved(struct exec_ctx *x, const struct command *c, struct reply *r)
+{
+    struct worker *w = x->worker;
+    struct put p;
+    struct store_spec spec;
+    bool known = put_read(c, &p);
+
+    assert(known); /* exec_store_reserve() made an item for it */
+    put_spec(w, c, &p, &spec);
+    /* memcached takes all memory before it reads, if it can be one chunk. */
+    put_refuse(x, c, &p,
+               store_is_chunked(w->node->store, &spec) ? RPL_NO_MEMORY_READ : RPL_NO_MEMORY, r);
+}
+
+/* -- deciding ---------------------------------------------------------------------------------- */
+
+/*
+ * Whether the command may store, given what is there: RPL_STORED if so.  *stale: only as a stale
+ * value.
+ */
+static inline enum reply_code
+put_decide(const struct put *p, const struct command *c, const struct store_txn *t, bool *stale)
+{
+    if (!t->old) {
+        if (put_joins(p)) {
+            return p->create ? RPL_STORED : RPL_NOT_STORED;
+        }
+        if (p->compare) {
+            return RPL_NOT_FOUND;
+        }
+        return p->mode == PUT_REPLACE ? RPL_NOT_STORED : RPL_STORED;
+    }
+    if (p->mode == PUT_ADD) {
+        return RPL_NOT_STORED;
+    }
+    if (p->compare && (c->cas != t->hit.cas || c->cas == 0)) { /* 0 never matches */
+        *stale = p->stale_ok && c->cas != 0 && c->cas < t->hit.cas;
+        return *stale ? RPL_STORED : RPL_EXISTS;
+    }
+    return RPL_STORED;
+}
+
+/* The binary protocol says why something was not stored. */
+static enum reply_code
+put_binary_code(const struct put *p, enum reply_code code)
+{
+    if (code != RPL_NOT_STORED || put_joins(p)) {
+        return code;
+    }
+    return p->mode == PUT_ADD ? RPL_EXISTS : RPL_NOT_FOUND;
+}
+
+static inline void
+put_count(struct worker *w, const struct put *p, enum reply_code code, uint8_t class_id)
+{
+    metric_add(&w->metrics, M_CMD_SET, 1);
+    store_count(w->ctx, class_id, SC_CMD_SET);
+    if (!p->compare || put_joins(p)) {
+        return;
+    }
+    if (code == RPL_STORED) {
+        metric_add(&w->metrics, M_CAS_HITS, 1);
+        store_count(w->ctx, class_id, SC_CAS_HITS);
+    } else if (code == RPL_EXISTS) {
+        metric_add(&w->metrics, M_CAS_BADVAL, 1);
+        store_count(w->ctx, class_id, SC_CAS_BADVAL);
+    } else if (code == RPL_NOT_FOUND) {
+        metric_add(&w->metrics, M_CAS_MISSES, 1);
+    }
+}
+
+/* -- storing ----------------------------------------------------------------------------------- */
+
+/* Puts the value before or behind the old one. */
+static inline enum reply_code
+put_join(struct worker *w, const struct command *c, const struct put *p, struct store_txn *t,
+         struct item *item)
+{
+    uint64_t sum = (uint64_t)t->hit.value_len + c->value_len;
+    struct store_spec whole = {
+        .key = c->key,
+        .value_len = sum > VALUE_MAX ? VALUE_MAX : (uint32_t)sum,
+        .client_flags = t->hit.client_flags,
+    };
+
+    /* memcached does not tell this from a missing key, and clients know it so. */
+    if (!store_fits(w->node->store, &whole)) {
+        return RPL_NOT_STORED;
+    }
+    time_slice_copy(&w->quantum, c->op, whole.value_len);
+    if (!store_concat(t, p->mode == PUT_PREPEND, c->value, item)) {
+        metric_add(&w->metrics, M_NO_MEMORY, 1);
+        return RPL_NO_MEMORY;
+    }
+    if (c->op == OP_META_SET && exec_has(c, 'E') && !store_restamp(t, c->meta.new_cas)) {
+        metric_add(&w->metrics, M_NO_MEMORY, 1);
+        return RPL_NO_MEMORY;
+    }
+    return RPL_STORED;
+}
+
+/* Puts the item in the old one's place.  keeps: and lets it live as long as that would have. */
+static inline enum reply_code
+put_publish(struct worker *w, struct store_txn *t, struct item **item, bool stale, bool keeps)
+{
+    uint32_t expires = t->old ? t->hit.expires : 0;
+    bool win_sent = t->old && t->hit.win_sent;
+
+    if (store_publish(t, item) == 0) {
+        metric_add(&w->metrics, M_NO_MEMORY, 1);
+        return RPL_NO_MEMORY;
+    }
+    if (stale || keeps) {
+        /* Its writer was late: the time to live and the token are those of the newer value. */
+        if (!store_retime(t, expires)) {
+            store_remove(t);
+            return RPL_NO_MEMORY;
+        }
+    }
+    if (stale) {
+        store_mark(t, true, win_sent);
+    }
+    return RPL_STORED;
+}
+
+/* Takes a look at the value that will be replaced; false: no memory. */
+static bool
+put_look(struct worker *w, struct store_txn *t, struct reply *r)
+{
+    *r = (struct reply){ .code = RPL_MISS };
+    if (!t->old) {
+        return true;
+    }
+    store_fetch(t);
+    *r = (struct reply){ .code = RPL_HIT, .value_len = t->hit.value_len, .pinned = t->hit.pinned };
+    if (r->pinned) {
+        return true;
+    }
+    w->blob.len = 0; /* where it was read to, the new one will be */
+    if (!buf_add(&w->blob, t->hit.value.ptr, t->hit.value.len)) {
+        return false;
+    }
+    r->value = slice_of(w->blob.ptr, w->blob.len);
+    return true;
+}
+
+/* The answer is the value before, if the command was not refused. */
+static void
+put_return(struct worker *w, const struct reply *old, struct reply *r)
+{
+    if (!reply_is_error(r->code)) {
+        *r = *old;
+    } else if (old->pinned) {
+        store_unpin(w->ctx, old->pinned);
+    }
+}
+
+/*
+ * With the value in *item, or in c->value if the command only joins it to another.  is_redis: it
+ * may have options; known when this is compiled, because all others come by here too.
+ */
+static inline __attribute__((always_inline)) void
+put_run(struct exec_ctx *x, const struct command *c, const struct put *p, struct item **item,
+        struct reply *r, const bool is_redis)
+{
+    struct worker *w = x->worker;
+    const bool returns = is_redis && (c->opaque & RESP_RETURN) != 0;
+    const bool keeps = is_redis && (c->opaque & RESP_KEEP_TTL) != 0;
+    enum reply_code code;
+    struct store_txn t;
+    struct reply old;
+    bool stale = false;
+    uint8_t class_id = *item ? item_class(w->node->store, *item) : 0;
+
+    store_lock(w->ctx, c->key, c->hash, &t);
+    exec_saw(x, t.found, &t.hit);
+    exec_count_gone(w, t.found);
+    code = put_decide(p, c, &t, &stale);
+    if (returns && !put_look(w, &t, &old)) {
+        code = RPL_NO_MEMORY;
+    }
+    if (code == RPL_STORED) {
+        code = put_joins(p) && t.old ? put_join(w, c, p, &t, *item)
+                                     : put_publish(w, &t, item, stale, keeps);
+    }
+    if (code == RPL_STORED) {
+        r->has_item = true;
+        r->cas = t.hit.cas;
+        r->value_len = t.hit.value_len;
+        r->client_flags = t.hit.client_flags;
+    } else if (code == RPL_NO_MEMORY && p->clears) {
+        store_remove(&t);
+    }
+    class_id = t.old ? t.hit.class_id : class_id;
+    replicate_unlock(x, &t);
+    put_count(w, p, code, class_id);
+    r->code = code;
+    if (exec_is_observed(w)) {
+        put_saw(x, c, p, r, class_id);
+    }
+    if (returns) {
+        put_return(w, &old, r);
+    }
+}
+
+static __attribute__((cold, noinline)) void
+put_run_redis(struct exec_ctx *x, const struct command *c, const struct put *p, struct item **item,
+              struct reply *r)
+{
+    put_run(x, c, p, item, r, true);
+}
+
+/*
+ * The value comes from a backup (magpiectl restore) with the version that it had, E: it is stored
+ * unless something newer is here, or is known to have been.  I: its client had marked it as stale.
+ */
+static __attribute__((cold, noinline)) void
+put_merge(struct exec_ctx *x, const struct command *c, const struct put *p, struct item **item,
+          struct reply *r)
+{
+    struct worker *w = x->worker;
+    struct store_record record = {
+        .key = c->key,
+        .item = *item,
+        .client_flags = c->client_flags,
+        .expires = put_expiry(w, c, p),
+        .version = c->meta.new_cas,
+        .stale = exec_has(c, 'I'),
+        .key_binary = c->key_binary,
+    };
+    uint8_t class_id = item_class(w->node->store, *item);
+    uint64_t now = store_version_at(w->node->store, w->now), last = store_last_version(w->ctx);
+    struct store_txn t;
+
+    if (record.version == 0 || record.version > (now > last ? now : last)) {
+        r->code = RPL_META_VERSION; /* it would push this node's versions ahead */
+        return;
+    }
+    *item = NULL;
+    enum store_merged merged = store_merge_lock(w->ctx, &record, &t);
+    r->code = merged == STORE_MERGED ? RPL_STORED : RPL_NOT_STORED;
+    if (merged != STORE_FUTURE) {
+        replicate_unlock(x, &t);
+    }
+    r->has_item = merged == STORE_MERGED;
+    r->cas = record.version;
+    r->client_flags = record.client_flags;
+    put_count(w, p, r->code, class_id);
+    if (exec_is_observed(w)) {
+        put_saw(x, c, p, r, class_id);
+    }
+}
+
+void
+exec_store_run(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+{
+    struct worker *w = x->worker;
+    struct put p;
+
+    if (!put_read(c, &p)) {
+        r->code = RPL_META_SET_MODE;
+        store_drop(w->ctx, item);
+        return;
+    }
+    if (!item && (!put_joins(&p) || p.create)) {
+        item = put_reserve(x, c, &p, false, r);
+        if (!item) {
+            return;
+        }
+        item_write(w->ctx, item, 0, c->value.ptr, c->value.len);
+    }
+    r->value_len = c->value_len;
+    r->key_binary = c->op == OP_META_SET && c->key_binary;
+    if (__builtin_expect(p.mode == PUT_MERGE, 0)) {
+        put_merge(x, c, &p, &item, r);
+    } else if (__builtin_expect(c->protocol == PROTO_RESP, 0)) {
+        put_run_redis(x, c, &p, &item, r);
+    } else {
+        put_run(x, c, &p, &item, r, false);
+        if (c->protocol == PROTO_BINARY) {
+            r->code = put_binary_code(&p, r->code);
+        }
+    }
+    store_drop(w->ctx, item);
+}

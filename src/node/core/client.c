@@ -1,0 +1,74 @@
+#include "node/core/client.h"
+#include "node/core/upload.h"
+
+static void
+input_close(struct client *d)
+{
+    upload_free(d->worker, d->pending);
+    d->pending = NULL;
+    recvbuf_clear(&d->in);
+    d->swallow = 0;
+    d->work = false;
+    d->closing = true;
+}
+
+void
+client_abort(struct client *d)
+{
+    input_close(d);
+    d->broken = true;
+    d->aborted = true;
+}
+
+void
+client_fail(struct client *d, enum metric reason)
+{
+    struct metrics *m = &d->worker->metrics;
+
+    metric_add(m, reason, 1);
+    metric_add(m, M_MALLOC_FAILS, 1);
+    client_abort(d);
+    /* What was written for the queue but is not in it yet goes with it. */
+    d->worker->tx_used = d->worker->tx_queued;
+}
+
+void
+client_out_of_memory(struct client *d)
+{
+    struct slice text = d->redis ? SLICE("-OOM out of memory reading request\r\n")
+                                 : SLICE("SERVER_ERROR out of memory reading request\r\n");
+    struct worker *w = d->worker;
+
+    metric_add(&w->metrics, M_READ_BUF_OOM, 1);
+    input_close(d);
+    if (WORKER_TX_BYTES - w->tx_used >= text.len) {
+        memcpy(w->tx + w->tx_used, text.ptr, text.len);
+        w->tx_used += text.len;
+        if (!reply_writer_flush(w, &d->out)) {
+            client_fail(d, M_RESP_BUF_OOM);
+        }
+    }
+}
+
+void
+client_peer_replied(struct client *d)
+{
+    /* Answers of nothing at its front leave the queue, which may have nothing to send. */
+    replyq_sent(&d->out, &d->worker->txq, 0);
+    if (d->lost) {
+        client_fail(d, M_RESP_BUF_OOM);
+    } else if (d->wait == CLIENT_WAIT_ROOM || (d->wait == CLIENT_WAIT_REPLIES && !d->requests)) {
+        d->wait = CLIENT_READY;
+        d->work = true;
+    }
+}
+
+void
+client_pause(struct client *d)
+{
+    if (d->out.holes > d->is_summing) {
+        d->wait = CLIENT_WAIT_ROOM;
+    } else {
+        d->work = true;
+    }
+}

@@ -1,0 +1,32 @@
+/*
+ * clock_skew.h - decides about records whose versions are too far ahead of this node's clock.
+ *
+ * Versions never go back, so they stay ahead for a while after a fast clock was corrected.  The
+ * sender's clock therefore decides.  If it is at most max_clock_ahead ahead, this node's versions
+ * follow and the record is taken.  Otherwise the record is refused and counts as a missing copy
+ * until membership_clock.c has it read again.
+ */
+#pragma once
+#include "vocab/cluster.h"
+#include <stdatomic.h>
+
+struct record;
+struct worker;
+
+/* Shared by the workers and control.  Starts zeroed.  Any thread. */
+struct clock_skew {
+    _Atomic usec_t  refused_at;    /* when a worker last refused a copy; 0: none is missing */
+    _Atomic usec_t  refused_ahead; /* by how much its sender's clock was ahead */
+    _Atomic node_id peer;          /* the member whose clock differs most; 0: all agree */
+    _Atomic bool    is_refused;    /* another node refuses this node's copies */
+};
+
+/*
+ * Judges a record above store_version_limit().  sender_ms is the sender's time of day.  A record
+ * that this node asked for is always admitted: the node may be about to become its primary.
+ * Returns false if it is refused; the value that it replaces is then removed.  The worker's thread.
+ */
+bool clock_skew_admits(struct worker *w, const struct record *r, int64_t sender_ms, bool asked);
+
+/* True if copies from or to this node are missing because of a clock. */
+bool clock_skew_lacks_replicas(const struct clock_skew *k);

@@ -1,0 +1,145 @@
+#include "node/core/conn_table.h"
+#include "base/row_table.h"
+#include "base/spin.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define COPY_MAX 64u /* rows looked at in one hold of the lock */
+
+struct conn_table {
+    struct spin      lock;
+    struct row_table table;
+};
+
+struct conn_table *
+conn_table_new(void)
+{
+    return calloc(1, sizeof(struct conn_table));
+}
+
+void
+conn_table_free(struct conn_table *c)
+{
+    if (!c) {
+        return;
+    }
+    row_table_fini(&c->table);
+    free(c);
+}
+
+struct conn_row *
+conn_table_open(struct conn_table *c, int fd, const struct conn_addr *peer, const struct conn_addr *local,
+           usec_t now)
+{
+    struct conn_row *row;
+
+    assert(c && peer && local);
+    spin_lock(&c->lock);
+    row = row_table_alloc(&c->table, sizeof *row);
+    if (row) {
+        row->fd = fd;
+        row->peer = *peer;
+        row->local = *local;
+        atomic_store_explicit(&row->state, CONN_NEW_CMD, memory_order_relaxed);
+        atomic_store_explicit(&row->last_cmd, now, memory_order_relaxed);
+        row->open = true;
+    }
+    spin_unlock(&c->lock);
+    return row;
+}
+
+void
+conn_table_close(struct conn_table *c, struct conn_row *row)
+{
+    assert(c && row);
+    spin_lock(&c->lock);
+    assert(row->open);
+    row->open = false;
+    atomic_store_explicit(&row->state, CONN_CLOSED, memory_order_relaxed);
+    row_table_release(&c->table, row);
+    spin_unlock(&c->lock);
+}
+
+uint64_t
+conn_table_rows(struct conn_table *c)
+{
+    uint64_t rows;
+
+    spin_lock(&c->lock);
+    rows = c->table.count;
+    spin_unlock(&c->lock);
+    return rows;
+}
+
+/*
+ * Copies up to COPY_MAX open rows, from row number *at on, which becomes the number behind them;
+ * how many.  Field by field: a worker may be writing to the atomic ones.
+ */
+static unsigned
+rows_copy(struct conn_table *c, uint64_t *at, struct conn_row copy[COPY_MAX])
+{
+    unsigned count = 0;
+
+    spin_lock(&c->lock);
+    for (unsigned looked = 0; *at < c->table.count && looked < COPY_MAX; looked++, (*at)++) {
+        const struct conn_row *row = row_table_at(&c->table, *at);
+
+        if (!row->open) {
+            continue;
+        }
+        copy[count].fd = row->fd;
+        copy[count].open = true;
+        copy[count].peer = row->peer;
+        copy[count].local = row->local;
+        atomic_init(&copy[count].state, atomic_load_explicit(&row->state, memory_order_relaxed));
+        atomic_init(&copy[count].last_cmd,
+                    atomic_load_explicit(&row->last_cmd, memory_order_relaxed));
+        count++;
+    }
+    spin_unlock(&c->lock);
+    return count;
+}
+
+void
+conn_table_each(struct conn_table *c, void (*each)(void *arg, const struct conn_row *row), void *arg)
+{
+    struct conn_row copy[COPY_MAX];
+    uint64_t at = 0, end = conn_table_rows(c);
+
+    assert(each);
+    /* Up to the rows of now: those that are opened meanwhile must not keep us here. */
+    while (at < end) {
+        unsigned count = rows_copy(c, &at, copy);
+
+        for (unsigned i = 0; i < count; i++) {
+            each(arg, &copy[i]);
+        }
+    }
+}
+
+/* -- addresses --------------------------------------------------------------------------------- */
+
+bool
+conn_is_local(const struct conn_row *row)
+{
+    static const uint8_t v4[13] = { [10] = 0xff, [11] = 0xff, [12] = 127 }, v6[16] = { [15] = 1 };
+    const struct conn_addr *local = &row->local;
+    const uint8_t *ip = row->peer.u.ip;
+
+    switch (row->peer.kind) {
+    case CONN_TCP:
+        return ip[0] == 127 || (local->kind == CONN_TCP && memcmp(ip, local->u.ip, 4) == 0);
+    case CONN_TCP6:
+        return memcmp(ip, v6, sizeof v6) == 0 || memcmp(ip, v4, sizeof v4) == 0 ||
+               (local->kind == CONN_TCP6 && memcmp(ip, local->u.ip, 16) == 0);
+    case CONN_UNIX:
+        return true;
+    case CONN_NONE:
+    case CONN_UDP:
+    case CONN_UDP6:
+        break;
+    }
+    return false;
+}

@@ -1,0 +1,64 @@
+#include "node/core/node.h"
+#include "node/core/worker.h"
+#include "store/store.h"
+
+struct store_tuning
+node_tuning(const struct settings *s)
+{
+    const struct settings_store *t = &s->store;
+    int64_t automove = SETTINGS_LIVE(t->slab_automove);
+    double ratio;
+
+    __atomic_load(&t->slab_automove_ratio, &ratio, __ATOMIC_RELAXED);
+    return (struct store_tuning){
+        .moves = SETTINGS_LIVE(t->slab_reassign) && automove != 0,
+        .moves_eager = automove == 2,
+        .move_ratio = ratio,
+        /* Pages move at once unless a window is given. */
+        .move_window = SETTINGS_LIVE(s->given[SETTING_slab_automove_window])
+                           ? (unsigned)SETTINGS_LIVE(t->slab_automove_window)
+                           : 0,
+        .crawler = SETTINGS_LIVE(t->lru_crawler),
+        .crawler_sleep = SETTINGS_LIVE(t->lru_crawler_sleep),
+        .crawler_max = (uint32_t)SETTINGS_LIVE(t->lru_crawler_tocrawl),
+        .flat = !SETTINGS_LIVE(t->lru_segmented),
+        .new_percent = SETTINGS_LIVE(s->given[SETTING_hot_lru_pct])
+                             ? (unsigned)SETTINGS_LIVE(t->hot_lru_pct)
+                             : 0,
+        .temporary_ttl =
+            SETTINGS_LIVE(t->temp_lru) ? (uint32_t)SETTINGS_LIVE(t->temporary_ttl) : 0,
+    };
+}
+
+void
+node_tune(struct node *n)
+{
+    struct store_tuning t = node_tuning(n->settings);
+
+    store_tune(n->store, &t);
+}
+
+bool
+node_has_key(const struct node *n, uint64_t id)
+{
+    bool found = false;
+
+    for (unsigned i = 0; i < KEYRING_MAX; i++) {
+        found |= atomic_load_explicit(&n->keys.id[i], memory_order_relaxed) == id;
+    }
+    return found;
+}
+
+void
+node_metrics(struct node *n, struct metrics_sum *ret)
+{
+    *ret = (struct metrics_sum){ { 0 } };
+    metrics_collect(ret, &n->shared);
+    metrics_collect(ret, &n->upkeep);
+    metrics_collect(ret, &n->disk);
+    metrics_collect(ret, &n->snapshots);
+    metrics_collect(ret, &n->recovery);
+    for (unsigned i = 0; i < n->worker_count; i++) {
+        metrics_collect(ret, &n->workers[i]->metrics);
+    }
+}

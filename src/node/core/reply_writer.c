@@ -1,0 +1,141 @@
+#include "node/core/reply_writer.h"
+#include "proto/binary.h"
+#include "proto/meta.h"
+#include "proto/resp.h"
+#include "proto/text.h"
+#include <assert.h>
+
+bool
+reply_writer_flush(struct worker *w, struct replyq *q)
+{
+    assert(w->tx_queued <= w->tx_used && w->tx_used <= WORKER_TX_BYTES);
+    if (!replyq_push_borrowed(q, &w->txq, w->tx + w->tx_queued, w->tx_used - w->tx_queued)) {
+        return false;
+    }
+    w->tx_queued = w->tx_used;
+    return true;
+}
+
+void
+reply_writer_reset(struct worker *w)
+{
+    w->tx_used = 0;
+    w->tx_queued = 0;
+}
+
+/* Bytes that are only lent for the moment. */
+static bool
+answer_bytes(struct worker *w, struct replyq *q, struct slice bytes)
+{
+    if (bytes.len == 0) {
+        return true;
+    }
+    if (bytes.len + PROTO_TAIL_MAX <= WORKER_TX_BYTES - w->tx_used) {
+        memcpy(w->tx + w->tx_used, bytes.ptr, bytes.len);
+        w->tx_used += bytes.len;
+        return true;
+    }
+    if (!reply_writer_flush(w, q)) {
+        return false;
+    }
+    if (bytes.ptr == w->blob.ptr && bytes.len == w->blob.len) {
+        return replyq_push_buf(q, &w->txq, &w->blob);
+    }
+    return replyq_push_copy(q, &w->txq, bytes.ptr, bytes.len);
+}
+
+/* Text first: a switch takes longer to find it. */
+size_t
+reply_writer_head(const struct command *c, const struct reply *r, char *out)
+{
+    if (c->protocol == PROTO_TEXT) {
+        return text_write_head(c, r, out);
+    }
+    if (c->protocol == PROTO_META) {
+        return meta_write_head(c, r, out);
+    }
+    return c->protocol == PROTO_BINARY ? binary_write_head(c, r, out) : resp_write_head(c, r, out);
+}
+
+size_t
+reply_writer_tail(const struct command *c, const struct reply *r, char *out)
+{
+    if (c->protocol == PROTO_TEXT) {
+        return text_write_tail(c, r, out);
+    }
+    if (c->protocol == PROTO_META) {
+        return meta_write_tail(c, r, out);
+    }
+    return c->protocol == PROTO_BINARY ? 0 : resp_write_tail(c, r, out);
+}
+
+void
+reply_writer_update_limit(struct worker *w)
+{
+    size_t share = REPLY_WRITER_MEMORY / (size_t)w->node->settings->net.threads;
+    size_t limit = worker_buffer_share(w);
+
+    share = limit < share ? limit : share;
+    if ((size_t)metric_get(&w->metrics, M_RESP_BUF_BYTES) >= share) {
+        w->owes_max = REPLY_WRITER_QUEUE_MIN;
+    } else {
+        w->owes_max = limit < REPLY_WRITER_QUEUE_MAX ? limit : REPLY_WRITER_QUEUE_MAX;
+    }
+}
+
+/* A value and what stands behind it. */
+static bool
+answer_value(struct worker *w, struct replyq *q, const struct command *c, const struct reply *r)
+{
+    if (!r->pinned) {
+        if (!answer_bytes(w, q, r->value)) {
+            return false;
+        }
+    } else {
+        if (!reply_writer_flush(w, q)) {
+            store_unpin(w->ctx, r->pinned);
+            return false;
+        }
+        if (!replyq_push_item(q, &w->txq, r->pinned)) {
+            return false;
+        }
+    }
+    assert(w->tx_used + PROTO_TAIL_MAX <= WORKER_TX_BYTES);
+    w->tx_used += reply_writer_tail(c, r, w->tx + w->tx_used);
+    return true;
+}
+
+bool
+reply_writer_write(struct worker *w, struct replyq *q, const struct command *c, const struct reply *r)
+{
+    assert(w->tx_used + PROTO_HEAD_MAX + PROTO_TAIL_MAX <= WORKER_TX_BYTES);
+    w->tx_used += reply_writer_head(c, r, w->tx + w->tx_used);
+    if (r->code == RPL_HIT) {
+        return answer_value(w, q, c, r);
+    }
+    if (r->code == RPL_BLOB) {
+        return answer_bytes(w, q, r->value);
+    }
+    if (reply_is_error(r->code)) {
+        metric_add(&w->metrics, M_SESSION_ERRORS, 1);
+    }
+    return true;
+}
+
+bool
+reply_writer_copy_value(struct worker *w, struct buf *b, struct item *item)
+{
+    struct value_cursor v;
+    bool ok = true;
+
+    value_cursor_init(&v, w->node->store, item);
+    while (ok && v.left > 0) {
+        size_t n;
+        const void *span = value_cursor_span(&v, w->node->store, &n);
+
+        ok = buf_add(b, span, n);
+        value_cursor_advance(&v, w->node->store, n);
+    }
+    store_unpin(w->ctx, item);
+    return ok;
+}

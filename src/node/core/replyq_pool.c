@@ -1,0 +1,57 @@
+#include "node/core/replyq_pool.h"
+
+#define SPARE_MAX 32u            /* spare blocks of each class: 1 MiB in all */
+
+void
+replyq_pool_init(struct replyq_pool *p, struct store_ctx *ctx)
+{
+    *p = (struct replyq_pool){ .ctx = ctx };
+}
+
+void
+replyq_pool_fini(struct replyq_pool *p)
+{
+    freelist_fini(&p->spare);
+    for (unsigned i = 0; i < REPLYQ_POOL_CLASSES; i++) {
+        freelist_fini(&p->block[i]);
+    }
+}
+
+/* The least class whose blocks take n bytes; REPLYQ_POOL_CLASSES: none does. */
+static unsigned
+block_class(size_t n)
+{
+    unsigned class = 0;
+
+    while (class < REPLYQ_POOL_CLASSES && (size_t)REPLYQ_POOL_BLOCK_MIN << class < n) {
+        class++;
+    }
+    return class;
+}
+
+struct replyq_block *
+replyq_pool_alloc(struct replyq_pool *p, size_t n)
+{
+    unsigned class = block_class(n);
+    size_t cap = class < REPLYQ_POOL_CLASSES ? (size_t)REPLYQ_POOL_BLOCK_MIN << class : n;
+    size_t bytes = sizeof(struct replyq_block) + cap;
+    struct replyq_block *b =
+        class < REPLYQ_POOL_CLASSES ? freelist_alloc(&p->block[class], bytes) : malloc(bytes);
+
+    if (b) {
+        *b = (struct replyq_block){ .cap = cap };
+    }
+    return b;
+}
+
+void
+replyq_pool_release(struct replyq_pool *p, struct replyq_block *b)
+{
+    unsigned class = block_class(b->cap);
+
+    if (class == REPLYQ_POOL_CLASSES) {
+        free(b);
+    } else {
+        freelist_release(&p->block[class], b, SPARE_MAX);
+    }
+}

@@ -1,0 +1,587 @@
+#include "node/forward/forward.h"
+#include "node/core/reply_writer.h"
+#include "node/replication/replica_wait.h"
+#include "node/forward/forward_coalesce.h"
+#include "node/peer/frame_iter.h"
+#include "node/peer/peers.h"
+#include "node/forward/forward_retry.h"
+#include "node/stats/slow_commands.h"
+#include "node/core/worker.h"
+#include "vocab/probes.h"
+
+#include <assert.h>
+
+#define TURNED_AWAY_WAIT (5 * USEC_PER_MSEC)
+#define PARTS_RATE 4 /* bytes in a microsecond: a long value may take longer */
+
+_Static_assert(BATCH_MAX <= 64, "request.begun has a bit for each command of a frame");
+
+/* -- excuses ----------------------------------------------------------------------------------- */
+
+/* A retrieval that changes nothing and promises nothing: a miss is always a true answer to it. */
+static bool
+command_is_plain_get(const struct command *c)
+{
+    uint64_t more = META_BIT('N') | META_BIT('T') | META_BIT('R') | META_BIT('E') | META_BIT('c');
+
+    return c->op == OP_GET || c->op == OP_LOOK ||
+           (c->op == OP_META_GET && (c->meta.has & more) == 0);
+}
+
+bool
+forward_reports_error(const struct worker *w, const struct command *c)
+{
+    return SETTINGS_LIVE(w->node->settings->cluster.peer_error) == SETTINGS_PEER_ERROR_ERROR ||
+           !command_is_plain_get(c);
+}
+
+void
+forward_error_reply(struct worker *w, const struct command *c, enum reply_code why, struct reply *r)
+{
+    bool loud = forward_reports_error(w, c);
+
+    *r = (struct reply){ .code = loud ? why : RPL_MISS };
+    metric_add(&w->metrics, loud ? M_FORWARD_ERRORS : M_FORWARD_MISSES, 1);
+}
+
+/* Fills a hole with an excuse. */
+static void
+hole_excuse(struct client *d, struct replyq_segment *hole, const struct command *c,
+            enum reply_code why)
+{
+    char text[PROTO_HEAD_MAX];
+    struct reply r;
+    size_t n;
+
+    forward_error_reply(d->worker, c, why, &r);
+    n = reply_writer_head(c, &r, text);
+    if (c->protocol == PROTO_TEXT && c->op <= OP_GATS && !c->last && r.code != RPL_MISS) {
+        d->line_failed = true; /* one of several keys: said once, at the end of their line */
+        n = 0;
+    }
+    if (!replyq_fill_copy(&d->out, hole, text, n)) {
+        replyq_fill(&d->out, hole, NULL, 0);
+        d->lost = true;
+    }
+}
+
+/* -- out --------------------------------------------------------------------------------------- */
+
+/* Puts the command into a frame; false: no memory. */
+static bool
+frame_command(struct client *d, struct link *l, const struct command *c, enum peer_value value,
+              struct item *item, struct replyq_segment *hole)
+{
+    struct worker *w = d->worker;
+    size_t inlined = value == PEER_VALUE_HERE ? c->value_len : 0, n;
+    char *room = link_room(l, d, PEER_COMMAND_MAX + inlined, w->now);
+
+    if (!room) {
+        return false;
+    }
+    n = peer_write_command(c, value, room);
+    if (inlined > 0 && item) {
+        store_read_value(w->node->store, item, room + n);
+    } else if (inlined > 0) {
+        memcpy(room + n, c->value.ptr, inlined);
+    }
+    if (hole && forward_coalesce_try(d, l, c, room, n, hole)) {
+        return true;
+    }
+    link_add(l, n + inlined, hole);
+    metric_add(&w->metrics, M_FORWARDED, 1);
+    return true;
+}
+
+enum reply_code
+forward_command(struct client *d, uint16_t place, const struct command *c, enum peer_value value,
+                struct item *item)
+{
+    struct worker *w = d->worker;
+    struct link *l = peers_at(w->peers, place);
+    struct replyq_segment *hole;
+
+    if (!l || !link_allow(l, w->now)) {
+        store_drop(w->ctx, item);
+        return l && l->state == LINK_UP ? RPL_PEER_BUSY : RPL_PEER_DOWN;
+    }
+    hole = reply_writer_flush(w, &d->out) ? replyq_reserve(&d->out, &w->txq) : NULL;
+    if (!hole) {
+        d->lost = true;
+        store_drop(w->ctx, item);
+        return RPL_PEER_BUSY;
+    }
+    if (value == PEER_VALUE_PARTS) {
+        link_finish(l); /* it is alone in its frame */
+    }
+    if (!frame_command(d, l, c, value, item, hole)) {
+        replyq_fill(&d->out, hole, NULL, 0);
+        store_drop(w->ctx, item);
+        return RPL_PEER_BUSY;
+    }
+    if (value == PEER_VALUE_PARTS) {
+        l->making->in_parts = true;
+        l->making->deadline += (usec_t)c->value_len / PARTS_RATE;
+        /* Without memory for it the owner would wait for the value: the link starts over. */
+        l->is_bad = !bulkq_add(&l->lane, w->ctx, l->making->id, 0, item, false) || l->is_bad;
+        link_finish(l);
+    } else {
+        store_drop(w->ctx, item);
+        peers_making(w->peers, l);
+    }
+    return RPL_NOTHING;
+}
+
+void
+forward_batch_end(struct worker *w)
+{
+    peers_finish(w->peers);
+}
+
+unsigned
+forward_flush(struct client *d, const struct command *c)
+{
+    struct worker *w = d->worker;
+    uint32_t at = c->has_exptime && c->exptime > 0 ? store_expiry(w->ctx, c->exptime) : 0;
+    /* However it was said, the answer is to be read by us. */
+    struct command plain = { .op = OP_FLUSH_ALL, .protocol = PROTO_TEXT, .exptime = c->exptime,
+                             .has_exptime = c->has_exptime,
+                             .cas = store_flush_stamp(w->ctx, at) };
+    unsigned told = 0;
+
+    d->flush_failed = false;
+    for (uint16_t i = 0; i < w->view->count; i++) {
+        const struct view_node *n = &w->view->node[i];
+        struct link *l = peers_at(w->peers, i);
+
+        if (!l || n->state == MEMBER_LEFT || (n->state == MEMBER_DEAD && !n->in_ring)) {
+            continue; /* what it holds is not asked for */
+        }
+        if (n->state == MEMBER_DEAD) {
+            /* It may be back with all that it has, unless it is to copy first: then it is told. */
+            d->flush_failed |= n->place != RING_SYNCING && n->place != RING_LOST;
+            continue;
+        }
+        link_finish(l);
+        if (!link_allow(l, w->now) || !frame_command(d, l, &plain, PEER_VALUE_NONE, NULL, NULL)) {
+            d->flush_failed = true;
+            continue;
+        }
+        l->making->kind = REQUEST_FLUSH;
+        memset(l->recent, 0, sizeof l->recent);
+        link_finish(l);
+        told++;
+    }
+    return told;
+}
+
+/* -- who waits --------------------------------------------------------------------------------- */
+
+static void
+waiter_leave(struct request *r)
+{
+    struct request **at = &r->waiter->requests;
+
+    while (*at != r) {
+        assert(*at);
+        at = &(*at)->waiter_next;
+    }
+    *at = r->waiter_next;
+    r->waiter = NULL;
+}
+
+void
+forward_cancel(struct client *d)
+{
+    while (d->requests) {
+        struct request *r = d->requests;
+
+        d->requests = r->waiter_next;
+        r->waiter = NULL;
+    }
+    if (d->worker->peers) {
+        peers_forget_client(d->worker->peers, d);
+    }
+}
+
+void
+forward_end(struct request *r)
+{
+    struct peers *p = r->peers;
+
+    if (r->waiter) {
+        peers_answered(p, r->waiter);
+        waiter_leave(r);
+    }
+    peers_request_free(p, r);
+}
+
+void
+forward_record_latency(const struct request *r, unsigned i)
+{
+    struct worker *w = r->peers->worker;
+    usec_t took = w->now - r->asked;
+    struct frame_iter_walk k;
+
+    latency_add(w, LATENCY_FORWARDED, took, 1);
+    PROBE(forwarded, w->index, r->link ? r->link->node : 0, took);
+    if (__builtin_expect(slow_commands_is(w, took), 0) && slow_commands_has_room(w)) {
+        frame_iter_find(&k, r, i);
+        slow_commands_forwarded(w, &k.c, r->link ? r->link->node : 0, took);
+    }
+}
+
+/* -- excusing what was asked ------------------------------------------------------------------- */
+
+void
+forward_fail(struct request *r, enum reply_code why)
+{
+    struct client *d = r->waiter;
+    struct frame_iter_walk k;
+
+    while (r->joiners) {
+        struct request *j = r->joiners;
+
+        r->joiners = j->join_next;
+        forward_fail(j, why); /* which has no joiners itself */
+    }
+    frame_iter_walk(&k, r);
+    for (unsigned i = 0; i < r->count && d; i++) {
+        frame_iter_next(&k);
+        if ((r->begun >> i & 1) != 0 && r->hole[i]) {
+            /* The client has been told how long its value is: nothing but the rest is an answer. */
+            replyq_fill(&d->out, r->hole[i], NULL, 0);
+            d->lost = true;
+        } else if (r->hole[i]) {
+            hole_excuse(d, r->hole[i], &k.c, why);
+            forward_record_latency(r, i);
+        }
+    }
+    if (d && r->kind == REQUEST_FLUSH) {
+        d->flush_failed = true;
+    }
+    forward_end(r);
+}
+
+/* -- back -------------------------------------------------------------------------------------- */
+
+/* Whom we asked had no time for it. */
+static void
+answer_excuse(struct request *r, unsigned i, enum reply_code why)
+{
+    struct frame_iter_walk k;
+
+    frame_iter_walk(&k, r);
+    for (unsigned n = 0; n <= i; n++) {
+        frame_iter_next(&k);
+    }
+    hole_excuse(r->waiter, r->hole[i], &k.c, why);
+    forward_record_latency(r, i);
+}
+
+/* Makes a request of the i-th command of another, with its place in the same client's answers. */
+static void
+forward_copy(struct request *one, const struct request *r, unsigned i)
+{
+    struct frame_iter_walk k;
+
+    frame_iter_find(&k, r, i);
+    one->waiter = r->waiter;
+    one->block = r->block;
+    sendq_hold(one->block);
+    one->at = (uint32_t)(k.entry.ptr - r->block->bytes) - PEER_HEADER; /* as if it had a frame */
+    one->len = PEER_HEADER + (uint32_t)k.entry.len;
+    one->deadline = r->deadline;
+    one->asked = r->asked;
+    one->hole[0] = r->hole[i];
+    one->count = 1;
+    one->missing = 1;
+    link_await(one);
+}
+
+/*
+ * Whom we asked says that it does not act for the key, and perhaps who does: one of us does not
+ * know all yet.  The command looks for another, first at once, then every few ms; where nobody has
+ * copies there is nobody else to find.
+ */
+static void
+answer_not_owner(struct request *r, unsigned i, node_id named, usec_t now)
+{
+    struct request *one = peers_request_new(r->peers);
+    bool again = r->turned_away == 0 || named == 0 || r->waiter->worker->view->replicas > 1;
+
+    metric_add(&r->waiter->worker->metrics, M_NOT_OWNER, 1);
+    if (!one || r->in_parts || !again) {
+        if (one) {
+            peers_request_free(r->peers, one);
+        }
+        answer_excuse(r, i, RPL_PEER_DOWN);
+        return;
+    }
+    forward_copy(one, r, i);
+    one->turned_away = (uint8_t)(r->turned_away + (r->turned_away < UINT8_MAX));
+    one->named = named != r->link->node ? named : 0;
+    /* Twice as long each time: 5, 10, 20 ms. */
+    if (r->turned_away > 0) {
+        now += TURNED_AWAY_WAIT << (r->turned_away < 6 ? r->turned_away - 1 : 5);
+    }
+    forward_retry_start(one, now);
+}
+
+/* A flush is answered by the word that it was done. */
+static void
+answer_flush(struct request *r, const struct peer_entry *e, struct slice bytes)
+{
+    if (r->waiter && (e->kind != PEER_ANSWER || !slice_is(bytes, "OK\r\n"))) {
+        r->waiter->flush_failed = true;
+    }
+}
+
+/* An answer of n bytes came, or the beginning of a long one: learns what to expect of the next. */
+static void
+answer_learn(struct client *d, size_t n, bool is_long)
+{
+    size_t was = client_expected_reply(d);
+
+    if (!is_long) {
+        d->expect = (uint32_t)(was - was / 4 + n / 4);
+    } else if (was < CLIENT_EXPECT_LONG) {
+        d->expect = CLIENT_EXPECT_LONG;
+    }
+}
+
+/* One answer, to the i-th command.  True if that was all of it. */
+static bool
+answer_take(struct request *r, unsigned i, const struct peer_entry *e, struct slice bytes)
+{
+    struct client *d = r->waiter;
+    struct replyq_segment *between;
+
+    if (r->kind == REQUEST_FLUSH) {
+        answer_flush(r, e, bytes);
+        return true;
+    }
+    if (e->kind == PEER_ANSWER_PARTS) {
+        if (d) {
+            between = replyq_fill_partial(&d->out, &d->worker->txq, r->hole[i],
+                                      slice_of(bytes.ptr, bytes.len - e->tail),
+                                      slice_from(bytes, bytes.len - e->tail));
+            d->lost = d->lost || !between;
+            r->hole[i] = between ? between : r->hole[i];
+            answer_learn(d, bytes.len, true);
+        }
+        r->begun |= UINT64_C(1) << i;
+        return false;
+    }
+    if (d && e->kind == PEER_NOT_OWNER) {
+        node_id named;
+
+        memcpy(&named, bytes.ptr, sizeof named);
+        answer_not_owner(r, i, named, d->worker->now);
+    } else if (d && e->kind == PEER_EXPIRED) {
+        answer_excuse(r, i, RPL_PEER_BUSY);
+    } else if (d) {
+        replyq_fill(&d->out, r->hole[i], bytes.ptr, bytes.len);
+        answer_learn(d, bytes.len, false);
+        forward_record_latency(r, i);
+    }
+    r->hole[i] = NULL;
+    return true;
+}
+
+/* A joiner has got a part of its answer, which is only lent to it. */
+static void
+joiner_answered(const struct request *j)
+{
+    if (j->waiter) {
+        peers_answered(j->link->peers, j->waiter);
+    }
+}
+
+/* The same for whoever joined it. */
+static void
+joiners_take(struct request *r, unsigned i, const struct peer_entry *e, struct slice bytes)
+{
+    for (struct request **at = &r->joiners, *j; (j = *at) != NULL;) {
+        if (j->join_index != i) {
+            at = &j->join_next;
+        } else if (answer_take(j, 0, e, bytes)) {
+            *at = j->join_next;
+            forward_end(j);
+        } else {
+            joiner_answered(j);
+            at = &j->join_next;
+        }
+    }
+}
+
+/* The request is answered but for these. */
+static void
+request_answered(struct link *l, struct request *r, unsigned answered)
+{
+    r->missing = (uint16_t)(r->missing - answered);
+    link_stats_add(l->row, PEER_ROW_ANSWERED, answered);
+    if (r->missing == 0) {
+        link_take_off(l, r);
+        forward_end(r);
+    } else if (r->waiter) {
+        peers_answered(l->peers, r->waiter);
+    }
+}
+
+/* The request in flight on this link that has this id; NULL: there is none, or not any more. */
+static struct request *
+request_find(const struct link *l, uint64_t id)
+{
+    struct request *r = peers_request(l->peers, id);
+
+    if (!r || r->link != l) {
+        return NULL;
+    }
+    return r->kind == REQUEST_COMMANDS || r->kind == REQUEST_FLUSH ? r : NULL;
+}
+
+bool
+forward_on_replies(struct link *l, const struct peer_frame *f, struct slice body)
+{
+    struct request *r = request_find(l, f->id);
+    unsigned answered = 0;
+    bool good = true;
+
+    if (!r) {
+        return true; /* it came too late */
+    }
+    if ((unsigned)f->first + f->count > r->count) {
+        return false;
+    }
+    for (unsigned i = f->first; i < (unsigned)f->first + f->count; i++) {
+        struct peer_entry e;
+        struct slice bytes;
+
+        if (peer_read_entry(&body, &e, &bytes) != PEER_OK) {
+            good = false; /* but those before it were taken */
+            break;
+        }
+        if (r->hole[i] || r->kind == REQUEST_FLUSH) {
+            joiners_take(r, i, &e, bytes);
+            answered += answer_take(r, i, &e, bytes);
+        }
+    }
+    request_answered(l, r, answered);
+    return good && body.len == 0;
+}
+
+/* Some more of the answer to the i-th command. */
+static void
+part_take(struct request *r, unsigned i, struct slice body, bool last)
+{
+    struct client *d = r->waiter;
+    struct replyq_segment *rest;
+
+    if (d && last) {
+        replyq_fill(&d->out, r->hole[i], body.ptr, body.len);
+        forward_record_latency(r, i);
+    } else if (d) {
+        rest = replyq_fill_partial(&d->out, &d->worker->txq, r->hole[i], body, (struct slice){ 0 });
+        d->lost = d->lost || !rest;
+        r->hole[i] = rest ? rest : r->hole[i];
+    }
+    if (last) {
+        r->hole[i] = NULL;
+    }
+}
+
+/* The same for whoever joined it. */
+static void
+joiners_part(struct request *r, unsigned i, struct slice body, bool last)
+{
+    for (struct request **at = &r->joiners, *j; (j = *at) != NULL;) {
+        if (j->join_index != i) {
+            at = &j->join_next;
+            continue;
+        }
+        part_take(j, 0, body, last);
+        if (last) {
+            *at = j->join_next;
+            forward_end(j);
+        } else {
+            joiner_answered(j);
+            at = &j->join_next;
+        }
+    }
+}
+
+bool
+forward_on_chunk(struct link *l, const struct peer_frame *f, struct slice body)
+{
+    struct request *r = request_find(l, f->id);
+    bool last = (f->flags & PEER_LAST) != 0;
+
+    if (!r) {
+        return true;
+    }
+    if (f->first >= r->count || !r->hole[f->first] || (r->begun >> f->first & 1) == 0) {
+        return false;
+    }
+    joiners_part(r, f->first, body, last);
+    part_take(r, f->first, body, last);
+    /* A long answer is not late as long as it comes. */
+    l->parts_at = l->peers->worker->now;
+    request_answered(l, r, last);
+    return true;
+}
+
+/* -- failures ---------------------------------------------------------------------------------- */
+
+/*
+ * A node answers in order, more or less: as long as something comes, what was asked later is not
+ * lost but in the queue.  While long answers come in it may wait for any time, else for some more
+ * time-outs.  True if it has another deadline.
+ */
+static bool
+request_may_wait(struct request *r, usec_t now)
+{
+    struct link *l = r->link;
+    usec_t time = SETTINGS_LIVE(l->peers->worker->node->settings->cluster.peer_timeout);
+
+    if (l->parts_at + time > now) {
+        link_renew(l, r, l->parts_at + time);
+        return true;
+    }
+    if (l->heard + time > now && r->renewals < LINK_RENEWALS_MAX) {
+        r->renewals++;
+        link_renew(l, r, l->heard + time);
+        return true;
+    }
+    return false;
+}
+
+void
+forward_expire(struct link *l, usec_t now)
+{
+    bool unsent = false;
+
+    while (l->first && l->first->deadline <= now) {
+        struct request *r = l->first;
+
+        if (request_has_records(r)) {
+            replica_wait_acked(r, REPLICA_FAILED); /* it may be merged all the same */
+            link_renew(l, r, now + 4 * SETTINGS_LIVE(
+                                           l->peers->worker->node->settings->cluster.peer_timeout));
+            continue;
+        }
+        if (request_may_wait(r, now)) {
+            continue;
+        }
+        link_take_off(l, r);
+        metric_add(&l->peers->worker->metrics, M_FORWARD_TIMEOUTS, 1);
+        link_stats_add(l->row, PEER_ROW_TIMEOUTS, 1);
+        link_failed(l, false, now);
+        forward_fail(r, RPL_PEER_TIMEOUT);
+        unsent = l->state != LINK_UP;
+    }
+    if (unsent) {
+        bulkq_drop(&l->lane, l->peers->worker->ctx);
+        forward_retry_link(l, now); /* empties the queue: the next connection must not deliver them */
+    }
+}

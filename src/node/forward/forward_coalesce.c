@@ -1,0 +1,70 @@
+#include "node/forward/forward_coalesce.h"
+#include "node/peer/peers.h"
+
+static struct request *
+recent_find(const struct client *d, const struct link *l, const struct link_get *g, uint64_t hash,
+            const char *bytes, size_t n)
+{
+    struct request *r;
+
+    if (g->n != n || g->hash != hash) {
+        return NULL;
+    }
+    r = peers_request(l->peers, g->id);
+    if (!r || r->link != l || r->waiter == d || (r != l->making && link_has_sent(l, r)) ||
+        memcmp(r->block->bytes + r->at + g->at, bytes, n) != 0) {
+        return NULL;
+    }
+    return r;
+}
+
+/* Makes the hole wait for what request r is answered to its command at g.  False: no memory. */
+static bool
+recent_join(struct client *d, struct link *l, const struct link_get *g, struct request *r,
+            struct replyq_segment *hole)
+{
+    struct request *j = peers_request_new(l->peers);
+
+    if (!j) {
+        return false;
+    }
+    j->link = l;
+    j->waiter = d;
+    j->block = r->block;
+    sendq_hold(j->block);
+    j->at = r->at + g->at - PEER_HEADER; /* as if it had a frame of its own */
+    j->len = PEER_HEADER + g->n;
+    j->deadline = r->deadline;
+    j->asked = d->worker->now;
+    j->hole[0] = hole;
+    j->count = 1;
+    j->missing = 1;
+    j->kind = REQUEST_COALESCED;
+    j->join_index = g->index;
+    j->join_next = r->joiners;
+    r->joiners = j;
+    link_await(j);
+    metric_add(&d->worker->metrics, M_COALESCED, 1);
+    return true;
+}
+
+bool
+forward_coalesce_try(struct client *d, struct link *l, const struct command *c, const char *room,
+                     size_t n, struct replyq_segment *hole)
+{
+    struct link_get *g = &l->recent[c->hash % LINK_RECENT];
+    struct request *r;
+
+    if (c->op != OP_GET) {
+        g->n = 0; /* what is asked from now on comes behind this */
+        return false;
+    }
+    r = recent_find(d, l, g, c->hash, room, n);
+    if (r) {
+        return recent_join(d, l, g, r, hole);
+    }
+    r = l->making;
+    *g = (struct link_get){ .hash = c->hash, .id = r->id, .at = r->len,
+                            .n = (uint32_t)n, .index = r->count };
+    return false;
+}

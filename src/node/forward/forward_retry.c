@@ -1,0 +1,221 @@
+#include "node/forward/forward_retry.h"
+#include "node/core/reply_writer.h"
+#include "node/replication/replicate.h"
+#include "node/command/exec_owned.h"
+#include "node/forward/forward.h"
+#include "node/peer/frame_iter.h"
+#include "node/wal/wal_wait.h"
+#include "node/peer/peers.h"
+#include "node/replication/request_dedup.h"
+
+#include <assert.h>
+
+#define LOOK_EVERY (5 * USEC_PER_MSEC)
+
+/* True if its client can still be given any answer, and its value is here. */
+static bool
+request_may_roam(const struct request *r, usec_t now)
+{
+    return r->waiter && r->kind != REQUEST_FLUSH && !r->in_parts && r->begun == 0 &&
+           r->deadline > now;
+}
+
+void
+forward_retry_start(struct request *r, usec_t at)
+{
+    struct peers *p = r->peers;
+    struct request *joiners = r->joiners, *next;
+
+    r->joiners = NULL;
+    for (; joiners; joiners = next) { /* each has bytes of its own, and goes its own way */
+        next = joiners->join_next;
+        joiners->kind = REQUEST_COMMANDS;
+        forward_retry_start(joiners, at);
+    }
+    if (!request_may_roam(r, p->worker->now)) {
+        forward_fail(r, RPL_PEER_DOWN);
+        return;
+    }
+    r->origin = r->origin != 0 ? r->origin : p->origin;
+    r->link = NULL;
+    r->next = NULL;
+    if (p->roaming_last) {
+        p->roaming_last->next = r;
+    } else {
+        p->roaming = r;
+    }
+    p->roaming_last = r;
+    p->roam_at = at < p->roam_at || p->roaming == r ? at : p->roam_at;
+    p->due = at < p->due ? at : p->due;
+}
+
+void
+forward_retry_link(struct link *l, usec_t now)
+{
+    struct request *next;
+
+    for (struct request *r = link_sort(link_take_all(l)); r; r = next) {
+        next = r->next;
+        if (request_has_records(r)) {
+            replicate_resend(l, r);
+        } else {
+            forward_retry_start(r, now);
+        }
+    }
+}
+
+/* -- here -------------------------------------------------------------------------------------- */
+
+/* Executes the command, and fills the hole with the answer. */
+static void
+command_run(struct client *d, struct replyq_segment *hole, const struct command *c)
+{
+    struct worker *w = d->worker;
+    char head[PROTO_HEAD_MAX], tail[PROTO_TAIL_MAX];
+    struct reply r = { 0 };
+    struct buf text = { 0 };
+    struct exec_origin from = { .client = d, .request = c->request, .hole = hole };
+    bool ok;
+
+    if (!exec_owned(&from, c, &r)) {
+        return;
+    }
+    ok = buf_add(&text, head, reply_writer_head(c, &r, head));
+    if (r.code == RPL_HIT) {
+        ok = (r.pinned ? reply_writer_copy_value(w, &text, r.pinned)
+                       : buf_add(&text, r.value.ptr, r.value.len)) && ok;
+        ok = ok && buf_add(&text, tail, reply_writer_tail(c, &r, tail));
+    }
+    if (!ok || !replyq_fill_copy(&d->out, hole, text.ptr, text.len)) {
+        replyq_fill(&d->out, hole, NULL, 0);
+        d->lost = true;
+    }
+    buf_free(&text);
+}
+
+/* This node acts for the key now. */
+static void
+command_here(struct client *d, struct replyq_segment *hole, const struct command *c)
+{
+    struct wal_wait *g = wal_wait_open(d, &hole);
+
+    command_run(d, hole, c);
+    wal_wait_close(d->worker, g);
+}
+
+/* -- there ------------------------------------------------------------------------------------- */
+
+enum roam_end { ROAM_DONE, ROAM_WAIT, ROAM_NOWHERE };
+
+/* Sends one command of a request to who acts for it now.  NOWHERE: nobody else ever will. */
+static enum roam_end
+command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
+{
+    struct client *d = r->waiter;
+    struct worker *w = d->worker;
+    uint64_t hash = store_hash(k->c.key);
+    uint16_t place = view_acting(w->view, k->c.key, hash);
+    struct link *named = r->named != 0 ? peers_at(w->peers, view_find(w->view, r->named)) : NULL;
+    struct link *l = named ? named : peers_at(w->peers, place);
+    char *room;
+
+    k->c.hash = hash;
+    if (k->c.request == 0) {
+        k->c.request = request_dedup_id(r->origin, r->id, i);
+    }
+    if (!named && place == w->view->self && place != VIEW_NOBODY) {
+        if (worker_waits_for(w, &k->c) || !wal_wait_has_room(w)) {
+            return ROAM_WAIT;
+        }
+        command_here(d, r->hole[i], &k->c);
+        forward_record_latency(r, i);
+        return ROAM_DONE;
+    }
+    if (!l || !link_allow(l, w->now)) {
+        return w->view->replicas > 1 ? ROAM_WAIT : ROAM_NOWHERE;
+    }
+    room = link_room(l, d, PEER_COMMAND_MAX + k->c.value.len, w->now);
+    if (!room) {
+        return ROAM_WAIT;
+    }
+    size_t n = peer_write_command(&k->c, k->value, room);
+    if (k->value == PEER_VALUE_HERE) {
+        memcpy(room + n, k->c.value.ptr, k->c.value.len);
+        n += k->c.value.len;
+    }
+    link_add(l, n, r->hole[i])->deadline = r->deadline;
+    l->making->asked = r->asked < l->making->asked ? r->asked : l->making->asked;
+    l->making->turned_away = r->turned_away;
+    l->making->is_hearsay = l->making->is_hearsay || named;
+    link_stats_add(l->row, PEER_ROW_RETRIES, 1);
+    peers_making(w->peers, l);
+    return ROAM_DONE;
+}
+
+/* Sends what it can; WAIT: there is more. */
+static enum roam_end
+request_send(struct request *r)
+{
+    struct frame_iter_walk k;
+    enum roam_end end = ROAM_DONE, one;
+
+    frame_iter_walk(&k, r);
+    for (unsigned i = 0; i < r->count; i++) {
+        frame_iter_next(&k);
+        if (!r->hole[i]) {
+            continue;
+        }
+        one = command_send(r, i, &k);
+        if (one == ROAM_DONE) {
+            r->hole[i] = NULL;
+            r->missing--;
+        }
+        end = one > end ? one : end;
+    }
+    return end;
+}
+
+void
+forward_retry_step(struct peers *p, usec_t now)
+{
+    struct request *r = p->roaming, *next;
+
+    if (!r || now < p->roam_at) {
+        return;
+    }
+    p->roaming = p->roaming_last = NULL;
+    p->roam_at = now + LOOK_EVERY;
+    for (; r; r = next) {
+        next = r->next;
+        if (!request_may_roam(r, now)) {
+            forward_fail(r, RPL_PEER_DOWN);
+            continue;
+        }
+        switch (request_send(r)) {
+        case ROAM_DONE:
+            metric_add(&p->worker->metrics, M_FORWARD_RETRIES, 1);
+            forward_end(r);
+            break;
+        case ROAM_WAIT:
+            forward_retry_start(r, p->roam_at);
+            break;
+        case ROAM_NOWHERE:
+            forward_fail(r, RPL_PEER_DOWN);
+            break;
+        }
+    }
+    peers_finish(p);
+}
+
+void
+forward_retry_drop(struct peers *p)
+{
+    while (p->roaming) {
+        struct request *r = p->roaming;
+
+        p->roaming = r->next;
+        assert(!r->waiter);
+        peers_request_free(p, r);
+    }
+    p->roaming_last = NULL;
+}

@@ -1,0 +1,597 @@
+#include "node/forward/peer_server.h"
+#include "cluster/view.h"
+#include "node/core/reply_writer.h"
+#include "node/command/exec_owned.h"
+#include "node/command/execute.h"
+#include "node/wal/wal_wait.h"
+#include "node/stats/hotkeys.h"
+#include "node/replication/replica_apply.h"
+#include "node/replication/handoff_server.h"
+#include "node/core/upload.h"
+#include "node/replication/resync.h"
+#include "node/replication/request_dedup.h"
+#include "proto/peer.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#define LANE_MAX      (8u << 20)  /* bytes of long values owed; more, and no frame is executed */
+#define ANSWERS_BYTES (40u << 10) /* a frame of answers that has so many is sent */
+#define RECEIVING_MAX 256u        /* values that come in parts at one time */
+
+enum serve_end {
+    SERVE_GO,   /* call again */
+    SERVE_MORE, /* the frame is not all there */
+    SERVE_FULL, /* answers have to go first, or the quantum is over */
+};
+
+struct peer_server {
+    struct bulkq     lane;
+    struct replica_apply   intake;    /* records that the other node tells */
+    struct upload *receiving; /* commands whose values come in parts; by frame id */
+    unsigned        receiving_count;
+    unsigned        executed;  /* commands of the frame at the front of the input */
+    usec_t          heard;     /* when the input was read, the last of it: none has waited less */
+};
+
+/* The frame of answers that is being written. */
+struct answers {
+    struct client          *d;
+    const struct peer_frame *asked;
+    char                   *head;  /* where its header belongs; NULL: none is begun */
+    uint64_t                start; /* answer_made() behind the header */
+    uint16_t                first, count;
+};
+
+struct peer_server *
+peer_server_new(void)
+{
+    return calloc(1, sizeof(struct peer_server));
+}
+
+void
+peer_server_free(struct worker *w, struct peer_server *s)
+{
+    if (!s) {
+        return;
+    }
+    while (s->receiving) {
+        struct upload *p = s->receiving;
+
+        s->receiving = p->next;
+        upload_free(w, p);
+    }
+    bulkq_drop(&s->lane, w->ctx);
+    replica_apply_cancel(w, &s->intake);
+    free(s);
+}
+
+void
+peer_server_received(struct peer_server *s, usec_t now)
+{
+    s->heard = now;
+}
+
+size_t
+peer_server_unsent(const struct peer_server *s)
+{
+    return s->lane.bytes;
+}
+
+struct bulkq *
+peer_server_lane(struct peer_server *s)
+{
+    return &s->lane;
+}
+
+/* -- answers ----------------------------------------------------------------------------------- */
+
+/* Bytes that the session owes, those that are not in its queue yet included. */
+static size_t
+answer_made(const struct client *d)
+{
+    return d->out.bytes + (d->worker->tx_used - d->worker->tx_queued);
+}
+
+static void
+answers_begin(struct answers *a, unsigned first)
+{
+    struct worker *w = a->d->worker;
+
+    a->head = w->tx + w->tx_used;
+    w->tx_used += PEER_HEADER;
+    a->start = answer_made(a->d);
+    a->first = (uint16_t)first;
+    a->count = 0;
+}
+
+/* Ends the frame, if one is begun. */
+static void
+answers_end(struct answers *a)
+{
+    struct peer_frame f = {
+        .type = PEER_ANSWERS,
+        .id = a->asked->id,
+        .count = a->count,
+        .first = a->first,
+    };
+    const struct view *v = a->d->worker->view;
+
+    if (!a->head) {
+        return;
+    }
+    f.ring = v ? v->ring_digest : 0;
+    f.body_len = (uint32_t)(answer_made(a->d) - a->start);
+    peer_write_header(&f, a->head);
+    a->head = NULL;
+}
+
+/* Writes the answer to the i-th command. */
+static void
+answers_put(struct answers *a, unsigned i, const struct command *c, struct reply *r)
+{
+    struct client *d = a->d;
+    struct worker *w = d->worker;
+    struct peer_entry e = { .kind = PEER_ANSWER };
+    size_t before;
+    char *entry;
+
+    if (a->head && (i != (unsigned)a->first + a->count ||
+                    answer_made(d) - a->start > ANSWERS_BYTES ||
+                    (r->pinned && answer_made(d) - a->start + r->value_len > ANSWERS_BYTES))) {
+        answers_end(a);
+    }
+    if (!a->head) {
+        answers_begin(a, i);
+    }
+    entry = w->tx + w->tx_used;
+    w->tx_used += PEER_ENTRY;
+    before = answer_made(d);
+    if (r->code == RPL_HIT && r->pinned && r->value_len > PEER_INLINE_MAX) {
+        e.kind = PEER_ANSWER_PARTS;
+        w->tx_used += reply_writer_head(c, r, w->tx + w->tx_used);
+        e.tail = (uint8_t)reply_writer_tail(c, r, w->tx + w->tx_used);
+        w->tx_used += e.tail;
+        d->lost = !bulkq_add(&d->serve->lane, w->ctx, a->asked->id, (uint16_t)i, r->pinned, true) ||
+                  d->lost;
+    } else {
+        d->lost = !reply_writer_write(w, &d->out, c, r) || d->lost;
+    }
+    e.len = (uint32_t)(answer_made(d) - before);
+    peer_write_entry(&e, entry);
+    a->count++;
+}
+
+/* It is not executed: says why. */
+static void
+answers_refuse(struct answers *a, unsigned i, enum peer_entry_kind why, node_id owner)
+{
+    struct worker *w = a->d->worker;
+    struct peer_entry e = { .kind = why, .len = why == PEER_NOT_OWNER ? sizeof owner : 0 };
+
+    if (a->head && i != (unsigned)a->first + a->count) {
+        answers_end(a);
+    }
+    if (!a->head) {
+        answers_begin(a, i);
+    }
+    peer_write_entry(&e, w->tx + w->tx_used);
+    memcpy(w->tx + w->tx_used + PEER_ENTRY, &owner, e.len);
+    w->tx_used += PEER_ENTRY + e.len;
+    a->count++;
+}
+
+/* -- commands ---------------------------------------------------------------------------------- */
+
+/* By our own view of the ring; *owner is who is it otherwise. */
+static bool
+serve_owns(const struct worker *w, const struct command *c, node_id *owner)
+{
+    const struct view *v = w->view;
+    uint16_t acting;
+
+    *owner = 0;
+    if (!v || c->op == OP_FLUSH_ALL) {
+        return v != NULL;
+    }
+    if (worker_waits_for(w, c)) {
+        return false; /* soon, perhaps: who asks tries again.  Records behind it must not wait */
+    }
+    acting = view_acting(v, c->key, c->hash);
+    if (acting != VIEW_NOBODY) {
+        *owner = v->node[acting].info.id;
+    }
+    return acting == v->self;
+}
+
+/* A value that comes in parts: true if the command is answered already, for it cannot be stored. */
+static bool
+serve_expect(struct client *d, const struct command *c, uint64_t id, struct item *item,
+             struct reply *r)
+{
+    struct worker *w = d->worker;
+    struct peer_server *s = d->serve;
+    struct upload *p = NULL;
+
+    if (s->receiving_count < RECEIVING_MAX) {
+        p = upload_new(w, c, item);
+    }
+    if (!p) {
+        store_drop(w->ctx, item);
+        r->code = s->receiving_count < RECEIVING_MAX ? RPL_NO_MEMORY : RPL_PEER_BUSY;
+        return true;
+    }
+    p->id = id;
+    p->next = s->receiving;
+    s->receiving = p;
+    s->receiving_count++;
+    return false;
+}
+
+static void
+serve_command(struct answers *a, unsigned i, struct command *c, enum peer_value value, bool check)
+{
+    struct worker *w = a->d->worker;
+    struct reply r = { 0 };
+    struct exec_origin from = { .client = a->d, .frame = a->asked, .index = i, .value = value };
+    node_id owner;
+    bool is_ready;
+
+    if (check && !serve_owns(w, c, &owner)) {
+        answers_refuse(a, i, PEER_NOT_OWNER, owner);
+        return;
+    }
+    /* A first attempt needs an id too: its retry may have overtaken it on a new connection. */
+    from.request = c->request != 0 ? c->request : request_dedup_id(a->asked->origin, a->asked->id, i);
+    is_ready = exec_owned(&from, c, &r);
+    if (from.admitted) {
+        metric_add(&w->metrics, M_SERVED, 1);
+        hotkeys_command(w, c);
+    }
+    if (from.item ? serve_expect(a->d, c, a->asked->id, from.item, &r) : is_ready) {
+        answers_put(a, i, c, &r);
+    }
+}
+
+/* Reads the commands into the batch and asks memory for their buckets; false: malformed. */
+static bool
+serve_parse(struct worker *w, const struct peer_frame *f, struct slice body,
+            enum peer_value value[BATCH_MAX])
+{
+    if (f->count == 0 || f->count > BATCH_MAX) {
+        return false;
+    }
+    for (unsigned i = 0; i < f->count; i++) {
+        struct command *c = &w->batch[i];
+
+        if (peer_read_command(&body, c, &value[i]) != PEER_OK ||
+            (value[i] == PEER_VALUE_PARTS && (f->count > 1 || c->value_len == 0))) {
+            return false;
+        }
+        c->hash = store_hash(c->key);
+        store_prefetch_bucket(w->node->store, c->hash);
+    }
+    return body.len == 0;
+}
+
+/* Executes a frame of commands, or what is left of it. */
+static enum serve_end
+serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
+{
+    struct worker *w = d->worker;
+    struct peer_server *s = d->serve;
+    struct answers a = { .d = d, .asked = f };
+    enum peer_value value[BATCH_MAX];
+    bool check = !w->view || f->ring != w->view->ring_digest || !view_acts(w->view) ||
+                 worker_is_blocked(w);
+
+    if (!serve_parse(w, f, body, value)) {
+        d->closing = d->broken = true;
+        return SERVE_GO;
+    }
+    for (unsigned i = s->executed; i < f->count; i++) {
+        store_prefetch_item(w->node->store, w->batch[i].hash);
+    }
+    for (; s->executed < f->count; s->executed++) {
+        if (!reply_writer_has_room(w, &d->out) || s->lane.bytes > LANE_MAX ||
+            !wal_wait_has_room(w) || !time_slice_admit(&w->quantum, w->batch[s->executed].op)) {
+            answers_end(&a);
+            return SERVE_FULL;
+        }
+        if (w->now - s->heard > (usec_t)f->deadline_ms * USEC_PER_MSEC) {
+            answers_refuse(&a, s->executed, PEER_EXPIRED, 0);
+            continue;
+        }
+        serve_command(&a, s->executed, &w->batch[s->executed], value[s->executed], check);
+    }
+    answers_end(&a);
+    s->executed = 0;
+    return SERVE_GO;
+}
+
+/* -- parts ------------------------------------------------------------------------------------- */
+
+static struct upload **
+serve_find(struct peer_server *s, uint64_t id)
+{
+    struct upload **at = &s->receiving;
+
+    while (*at && (*at)->id != id) {
+        at = &(*at)->next;
+    }
+    return at;
+}
+
+/* The value is whole, or there is no memory for more of it: answers. */
+static void
+serve_value_end(struct client *d, const struct peer_frame *f, struct upload **at, bool whole)
+{
+    struct worker *w = d->worker;
+    struct answers a = { .d = d, .asked = f };
+    struct upload *p = *at;
+    struct item *item = p->item;
+    struct reply r = { 0 };
+    struct exec_origin from = { .client = d, .frame = f, .item = item }; /* is never retried */
+    node_id owner;
+
+    *at = p->next;
+    d->serve->receiving_count--;
+    p->item = NULL;
+    if (!serve_owns(w, &p->command, &owner)) { /* not any more */
+        store_drop(w->ctx, item);
+        answers_refuse(&a, 0, PEER_NOT_OWNER, owner);
+    } else if (!whole) {
+        struct exec_ctx x;
+
+        store_drop(w->ctx, item);
+        exec_ctx_init(&x, d);
+        execute_starved(&x, &p->command, &r);
+        answers_put(&a, 0, &p->command, &r);
+    } else if (exec_owned(&from, &p->command, &r)) {
+        answers_put(&a, 0, &p->command, &r);
+    }
+    answers_end(&a);
+    upload_free(w, p);
+}
+
+/* All records of a frame are in the store. */
+static void
+serve_merged(struct client *d, uint64_t id, bool refused)
+{
+    struct worker *w = d->worker;
+    struct peer_frame merged = { .type = PEER_MERGED, .flags = refused ? PEER_REFUSED : 0,
+                                 .id = id, .ring = d->serve->intake.floor };
+
+    d->serve->intake.floor = 0;
+    peer_write_header(&merged, w->tx + w->tx_used);
+    w->tx_used += PEER_HEADER;
+}
+
+/* What became of keys that this node holds too. */
+static void
+serve_records(struct client *d, const struct peer_frame *f, struct slice body)
+{
+    struct worker *w = d->worker;
+    bool refused = false;
+
+    if (f->flags & PEER_GAP) {
+        atomic_store_explicit(&w->node->gap, true, memory_order_release);
+    }
+    switch (replica_apply_records(w, &d->serve->intake, f, body, true, &refused)) {
+    case REPLICA_APPLY_DONE:
+        serve_merged(d, f->id, refused);
+        break;
+    case REPLICA_APPLY_MORE:
+        if (refused) { /* whatever becomes of the rest */
+            serve_merged(d, f->id, true);
+        }
+        break;
+    case REPLICA_APPLY_BAD:
+        d->closing = d->broken = true;
+        break;
+    }
+}
+
+/* True if it belongs to a record. */
+static bool
+serve_record_part(struct client *d, const struct peer_frame *f, struct slice body)
+{
+    bool known;
+
+    switch (replica_apply_part(d->worker, &d->serve->intake, f, body, &known)) {
+    case REPLICA_APPLY_DONE:
+        serve_merged(d, f->id, d->serve->intake.spoiled == f->id + 1);
+        break;
+    case REPLICA_APPLY_MORE:
+        break;
+    case REPLICA_APPLY_BAD:
+        d->closing = d->broken = true;
+        break;
+    }
+    return known;
+}
+
+/* Keys that are read often where they are executed are to stay here as well. */
+static void
+serve_hot(struct client *d, const struct peer_frame *f, struct slice body)
+{
+    uint64_t hash;
+
+    for (uint16_t i = 0; i < f->count; i++) {
+        if (peer_read_hash(&body, &hash) != PEER_OK) {
+            d->closing = d->broken = true;
+            return;
+        }
+        (void)store_warm(d->worker->ctx, hash);
+    }
+}
+
+static void
+serve_part(struct client *d, const struct peer_frame *f, struct slice body)
+{
+    struct upload **at;
+    struct upload *p;
+    bool last = (f->flags & PEER_LAST) != 0;
+
+    if (serve_record_part(d, f, body)) {
+        return;
+    }
+    at = serve_find(d->serve, f->id);
+    p = *at;
+    if (!p) {
+        return; /* it was refused already */
+    }
+    if (body.len > p->cursor.left || last != (body.len == p->cursor.left)) {
+        d->closing = d->broken = true;
+        return;
+    }
+    if (!upload_write(d->worker, &p->cursor, &body)) {
+        serve_value_end(d, f, at, false);
+    } else if (last) {
+        serve_value_end(d, f, at, true);
+    }
+}
+
+/* -- frames ------------------------------------------------------------------------------------ */
+
+static void
+serve_ping(struct client *d, const struct peer_frame *f)
+{
+    struct worker *w = d->worker;
+    struct peer_frame pong = { .type = PEER_PONG, .id = f->id };
+
+    peer_write_header(&pong, w->tx + w->tx_used);
+    w->tx_used += PEER_HEADER;
+}
+
+/* Executes the frame at the front of the input, or some more of it. */
+static enum serve_end
+serve_frame(struct client *d)
+{
+    struct peer_frame f = { 0 };
+    enum serve_end end = SERVE_GO;
+    struct slice body;
+
+    switch (peer_read_frame(d->in.rest, &f)) {
+    case PEER_OK:
+        break;
+    case PEER_MORE:
+        return SERVE_MORE;
+    case PEER_MALFORMED:
+        d->closing = d->broken = true;
+        return SERVE_GO;
+    }
+    body = slice_of(d->in.rest.ptr + PEER_HEADER, f.body_len);
+    if (f.type != PEER_COMMANDS && !time_slice_admit(&d->worker->quantum, OP_CLUSTER)) {
+        return SERVE_FULL;
+    }
+    switch (f.type) {
+    case PEER_COMMANDS:
+        end = serve_commands(d, &f, body);
+        break;
+    case PEER_PART:
+        serve_part(d, &f, body);
+        break;
+    case PEER_RECORDS:
+        serve_records(d, &f, body);
+        break;
+    case PEER_PULL:
+        end = resync_serve(d, &f, body) ? SERVE_GO : SERVE_FULL;
+        break;
+    case PEER_OFFER:
+        end = handoff_server_run(d, &d->serve->intake, &f, body) ? SERVE_GO : SERVE_FULL;
+        break;
+    case PEER_HOT:
+        serve_hot(d, &f, body);
+        break;
+    case PEER_PING:
+        serve_ping(d, &f);
+        break;
+    case PEER_ANSWERS:
+    case PEER_PONG:
+    case PEER_MERGED:
+    case PEER_LATER:
+    case PEER_VERDICTS:
+    case PEER_FLOORS:
+        d->closing = d->broken = true;
+        break;
+    }
+    if (end == SERVE_GO && !d->closing) {
+        d->in.rest = slice_from(d->in.rest, PEER_HEADER + f.body_len);
+    }
+    return end;
+}
+
+void
+peer_server_run(struct client *d)
+{
+    int64_t budget = d->worker->node->settings->net.reqs_per_event, done = 0;
+
+    d->waiting = false;
+    while (!d->closing && d->in.rest.len > 0) {
+        enum serve_end end;
+
+        if (!reply_writer_has_room(d->worker, &d->out)) {
+            client_pause(d);
+            break;
+        }
+        if (done++ >= budget) {
+            d->work = true;
+            break;
+        }
+        if (d->worker->node->journal && !wal_wait_admit(d, NULL)) {
+            break;
+        }
+        end = serve_frame(d);
+        if (end == SERVE_FULL && time_slice_is_spent(&d->worker->quantum)) {
+            d->work = true;
+        } else if (end == SERVE_FULL) {
+            client_pause(d);
+        }
+        d->waiting = end == SERVE_MORE;
+        if (end != SERVE_GO) {
+            break;
+        }
+    }
+    d->active = d->worker->now;
+}
+
+/* -- bytes ------------------------------------------------------------------------------------- */
+
+int
+peer_server_tx(struct client *d, struct iovec *iov, int max)
+{
+    struct worker *w = d->worker;
+    struct bulkq *l = &d->serve->lane;
+    int count;
+
+    d->part_first = l->begun;
+    if (d->part_first) {
+        count = bulkq_iov(l, w->node->store, iov, max);
+        if (!bulkq_is_complete(l, iov, count) || count == max) {
+            return count;
+        }
+        return count + replyq_iov(&d->out, &w->txq, iov + count, max - count);
+    }
+    count = replyq_iov(&d->out, &w->txq, iov, max);
+    return bulkq_append_iov(l, w->node->store, iov, count, max, d->out.bytes);
+}
+
+void
+peer_server_tx_done(struct client *d, size_t n)
+{
+    struct worker *w = d->worker;
+    size_t answers;
+
+    if (d->part_first) {
+        n -= bulkq_done(&d->serve->lane, w->ctx, n);
+        replyq_sent(&d->out, &w->txq, n);
+        return;
+    }
+    answers = n < d->out.bytes ? n : d->out.bytes;
+    replyq_sent(&d->out, &w->txq, answers);
+    if (n > answers) {
+        answers += bulkq_done(&d->serve->lane, w->ctx, n - answers);
+    }
+    assert(n == answers);
+}

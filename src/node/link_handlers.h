@@ -1,7 +1,0 @@
-/*
- * link_handlers.h - routes the frames and events of links to forwarding and replication.
- */
-#pragma once
-#include "node/peers.h"
-
-extern const struct link_ops link_handlers;

@@ -1,8 +1,0 @@
-/*
- * membership_progress.h - collects how far the node's threads are with views and resync.
- */
-#pragma once
-#include "node/control.h"
-
-/* Any thread. */
-void membership_progress_get(const struct node *n, struct control_work *ret);

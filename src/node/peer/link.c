@@ -1,0 +1,597 @@
+#include "node/peer/link.h"
+#include "node/core/client.h"
+#include "node/peer/peers.h"
+#include "node/core/worker.h"
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define REDIAL_FIRST (20 * USEC_PER_MSEC)  /* after a connection that stood */
+#define REDIAL_BASE  (100 * USEC_PER_MSEC) /* after one that could not be made; times 1.5 each */
+#define REDIAL_MAX   (5 * USEC_PER_SEC)
+
+struct link *
+link_new(struct peers *p, const struct view_node *n, usec_t now)
+{
+    struct link *l = calloc(1, sizeof *l);
+
+    if (!l || !p->ops->init(l)) {
+        free(l);
+        return NULL;
+    }
+    l->peers = p;
+    l->node = n->info.id;
+    l->addr = n->info.addr;
+    l->heard = now;
+    l->row = link_stats_open(p->worker->node->peer_rows, l->node, p->worker->index, now);
+    return l;
+}
+
+void
+link_free(struct link *l)
+{
+    struct peers *p;
+
+    if (!l) {
+        return;
+    }
+    assert(!l->first && !l->making && !l->copying && l->state == LINK_DOWN);
+    p = l->peers;
+    sendq_drop(&l->out, &p->pool);
+    bulkq_drop(&l->lane, p->worker->ctx);
+    recvbuf_clear(&l->in);
+    p->ops->fini(l);
+    free(l->hot);
+    link_stats_close(p->worker->node->peer_rows, l->row);
+    free(l);
+}
+
+/* -- what it is doing, for "stats peers" ------------------------------------------------------- */
+
+void
+link_show(struct link *l, usec_t now)
+{
+    static const enum peer_row_state of_state[] = {
+        [LINK_DOWN] = PEER_ROW_CLOSED, [LINK_DIALING] = PEER_ROW_DIALING, [LINK_UP] = PEER_ROW_UP,
+    };
+    enum peer_row_state state = l->breaker.state == BREAKER_OPEN   ? PEER_ROW_OPEN
+                                : l->breaker.state == BREAKER_HALF_OPEN ? PEER_ROW_HALF
+                                                                   : of_state[l->state];
+
+    link_stats_set_state(l->row, state, now);
+    link_stats_set(l->row, PEER_ROW_QUEUED_BYTES, (int64_t)(l->out.unsent + l->lane.bytes));
+    link_stats_set(l->row, PEER_ROW_IN_FLIGHT, l->flight);
+}
+
+/* -- sending ----------------------------------------------------------------------------------- */
+
+/*
+ * For a moment it is not known whether a node is gone: where others have copies, what is asked
+ * waits until they have said who acts for it, or the connection stands again.
+ */
+static bool
+link_may_be_replaced(const struct link *l, usec_t now)
+{
+    const struct worker *w = l->peers->worker;
+
+    return w->view->replicas > 1 &&
+           now - l->lost < SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
+}
+
+bool
+link_allow(struct link *l, usec_t now)
+{
+    if (l->is_gone || l->out.unsent >= LINK_QUEUE_MAX || l->flight >= LINK_FLIGHT_MAX) {
+        return false;
+    }
+    if (l->state != LINK_UP) {
+        return l->failures == 0 || link_may_be_replaced(l, now);
+    }
+    return breaker_allow(&l->breaker, now);
+}
+
+void
+link_mark_dirty(struct link *l)
+{
+    if (!l->is_dirty && l->state == LINK_UP) {
+        l->is_dirty = true;
+        l->dirty_next = l->peers->dirty;
+        l->peers->dirty = l;
+    }
+}
+
+/* Puts a request among those in flight, which are in the order of their deadlines. */
+static void
+flight_add(struct link *l, struct request *r)
+{
+    struct request *before = l->last;
+
+    while (before && before->deadline > r->deadline) {
+        before = before->prev;
+    }
+    r->prev = before;
+    r->next = before ? before->next : l->first;
+    if (r->next) {
+        r->next->prev = r;
+    } else {
+        l->last = r;
+    }
+    if (before) {
+        before->next = r;
+    } else {
+        l->first = r;
+    }
+    l->flight++;
+    if (r->deadline < l->peers->due) {
+        l->peers->due = r->deadline;
+    }
+}
+
+void
+link_take_off(struct link *l, struct request *r)
+{
+    if (r->prev) {
+        r->prev->next = r->next;
+    } else {
+        l->first = r->next;
+    }
+    if (r->next) {
+        r->next->prev = r->prev;
+    } else {
+        l->last = r->prev;
+    }
+    l->flight--;
+}
+
+void
+link_renew(struct link *l, struct request *r, usec_t deadline)
+{
+    link_take_off(l, r);
+    r->deadline = deadline;
+    flight_add(l, r);
+}
+
+bool
+link_has_sent(const struct link *l, const struct request *r)
+{
+    return r->position < l->position - l->out.unsent;
+}
+
+/* Is there room for so many bytes more in the frame that is being made for this waiter? */
+static bool
+making_fits(const struct link *l, const struct client *waiter, size_t n)
+{
+    const struct request *r = l->making;
+
+    return r && r->waiter == waiter && r->count < BATCH_MAX && r->len + n <= SENDQ_BLOCK &&
+           r->at + r->len + n <= SENDQ_BLOCK;
+}
+
+char *
+link_room(struct link *l, struct client *waiter, size_t n, usec_t now)
+{
+    struct request *r;
+
+    assert(PEER_HEADER + n <= SENDQ_BLOCK);
+    if (making_fits(l, waiter, n)) {
+        return l->making->block->bytes + l->making->at + l->making->len;
+    }
+    link_finish(l);
+    if (!sendq_reserve(&l->out, &l->peers->pool, PEER_HEADER + n)) {
+        return NULL;
+    }
+    r = peers_request_new(l->peers);
+    if (!r) {
+        return NULL;
+    }
+    r->link = l;
+    r->waiter = waiter;
+    r->block = l->out.last;
+    sendq_hold(r->block);
+    r->at = r->block->used;
+    r->len = PEER_HEADER;
+    r->deadline = now + SETTINGS_LIVE(l->peers->worker->node->settings->cluster.peer_timeout);
+    r->asked = now;
+    l->making = r;
+    return r->block->bytes + r->at + r->len;
+}
+
+struct request *
+link_add(struct link *l, size_t n, struct replyq_segment *hole)
+{
+    struct request *r = l->making;
+
+    assert(r && r->count < BATCH_MAX);
+    r->hole[r->count++] = hole;
+    r->missing++;
+    r->len += (uint32_t)n;
+    link_stats_add(l->row, PEER_ROW_SENT, 1);
+    return r;
+}
+
+void
+link_await(struct request *r)
+{
+    r->waiter_next = r->waiter->requests;
+    r->waiter->requests = r;
+}
+
+usec_t
+link_patience(const struct worker *w)
+{
+    return (1 + LINK_RENEWALS_MAX) * SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
+}
+
+/* Writes the frame's header; the rest of it is there. */
+static void
+frame_head(struct link *l, struct request *r)
+{
+    const struct worker *w = l->peers->worker;
+    struct peer_frame f = {
+        .type = PEER_COMMANDS,
+        .body_len = r->len - PEER_HEADER,
+        .id = r->id,
+        .ring = r->is_hearsay ? 0 : w->view->ring_digest,
+        .count = r->count,
+        .deadline_ms = (uint32_t)(link_patience(w) / USEC_PER_MSEC),
+        .origin = l->peers->origin,
+    };
+
+    peer_write_header(&f, r->block->bytes + r->at);
+    r->position = l->position;
+    l->position += r->len;
+    sendq_add(&l->out, r->len);
+    flight_add(l, r);
+    link_mark_dirty(l);
+}
+
+void
+link_finish(struct link *l)
+{
+    struct request *r = l->making;
+
+    if (!r) {
+        return;
+    }
+    l->making = NULL;
+    if (r->count == 0) { /* no memory, or its only command joined another */
+        r->waiter = NULL;
+        peers_request_free(l->peers, r);
+        return;
+    }
+    link_await(r);
+    frame_head(l, r);
+}
+
+struct request *
+link_take_all(struct link *l)
+{
+    struct request *all = l->first;
+
+    assert(!l->making && !l->copying);
+    sendq_drop(&l->out, &l->peers->pool);
+    l->first = NULL;
+    l->last = NULL;
+    l->flight = 0;
+    return all;
+}
+
+struct request *
+link_sort(struct request *list)
+{
+    struct request *half = list, *rest, *sorted = NULL, **at = &sorted;
+
+    if (!list || !list->next) {
+        return list;
+    }
+    for (rest = list->next; rest && rest->next; rest = rest->next->next) {
+        half = half->next;
+    }
+    rest = half->next;
+    half->next = NULL;
+    list = link_sort(list);
+    rest = link_sort(rest);
+    while (list && rest) {
+        struct request **from = list->position < rest->position ? &list : &rest;
+
+        *at = *from;
+        at = &(*at)->next;
+        *from = *at;
+    }
+    *at = list ? list : rest;
+    return sorted;
+}
+
+void
+link_send_block(struct link *l, struct request *r, const struct peer_frame *f)
+{
+    link_finish(l); /* or it would go on in another block */
+    peer_write_header(f, r->block->bytes);
+    r->position = l->position;
+    l->position += r->len;
+    sendq_append(&l->out, &l->peers->pool, r->block, r->len);
+    flight_add(l, r);
+    link_mark_dirty(l);
+}
+
+bool
+link_send_again(struct link *l, struct request *r)
+{
+    struct sendq_block *from = r->block;
+
+    assert(!l->making);
+    if (!sendq_reserve(&l->out, &l->peers->pool, r->len)) {
+        return false;
+    }
+    r->block = l->out.last;
+    sendq_hold(r->block);
+    memcpy(r->block->bytes + r->block->used, from->bytes + r->at, r->len);
+    r->at = r->block->used;
+    sendq_release(&l->peers->pool, from);
+    r->position = l->position;
+    l->position += r->len;
+    sendq_add(&l->out, r->len);
+    flight_add(l, r);
+    link_mark_dirty(l);
+    return true;
+}
+
+bool
+link_send_frame(struct link *l, const struct peer_frame *f, const char *body)
+{
+    size_t n = PEER_HEADER + f->body_len;
+    char *out;
+
+    link_finish(l);
+    if (!sendq_reserve(&l->out, &l->peers->pool, n)) {
+        return false;
+    }
+    out = l->out.last->bytes + l->out.last->used;
+    peer_write_header(f, out);
+    memcpy(out + PEER_HEADER, body, f->body_len);
+    sendq_add(&l->out, n);
+    l->position += n;
+    link_mark_dirty(l);
+    return true;
+}
+
+bool
+link_ping(struct link *l, usec_t now)
+{
+    struct peer_frame f = { .type = PEER_PING, .id = (uint64_t)now };
+
+    if (!link_send_frame(l, &f, "")) {
+        return false;
+    }
+    l->pinged = now;
+    return true;
+}
+
+/* -- the connection ---------------------------------------------------------------------------- */
+
+node_id
+link_node(const struct link *l)
+{
+    return l->node;
+}
+
+struct cluster_addr
+link_addr(const struct link *l)
+{
+    return l->addr;
+}
+
+void
+link_set_driver(struct link *l, void *driver)
+{
+    l->driver = driver;
+}
+
+void *
+link_driver(const struct link *l)
+{
+    return l->driver;
+}
+
+bool
+link_is_due(const struct link *l, usec_t now)
+{
+    return l->state == LINK_DOWN && !l->is_gone && l->addr.port != 0 && now >= l->dial_at;
+}
+
+void
+link_dialing(struct link *l, usec_t now)
+{
+    assert(l->state == LINK_DOWN);
+    l->state = LINK_DIALING;
+    link_show(l, now);
+}
+
+void
+link_up(struct link *l, uint64_t nonce, usec_t now)
+{
+    assert(l->state == LINK_DIALING);
+    l->state = LINK_UP;
+    l->gap = l->gap && (l->nonce == nonce || !l->stood); /* a new run compares anyway */
+    l->nonce = nonce;
+    l->heard = now;
+    l->pinged = 0;
+    l->news_good = true;
+    if (l->breaker.state == BREAKER_OPEN && l->failures > 0) {
+        l->breaker = (struct breaker){ .since = now }; /* it was not there, and now it is */
+    } else if (l->breaker.state == BREAKER_OPEN) {
+        breaker_half_open(&l->breaker, now);
+        (void)link_ping(l, now); /* without memory a request will be the proof */
+    }
+    l->failures = 0;
+    link_stats_add(l->row, PEER_ROW_RECONNECTS, l->stood);
+    l->stood = true;
+    l->peers->due = now; /* a gap or a pull may have waited for it */
+    link_show(l, now);
+    if (l->out.unsent > 0) {
+        link_mark_dirty(l);
+    }
+}
+
+void
+link_refused(struct link *l)
+{
+    l->news_refused |= l->state == LINK_DIALING;
+}
+
+/* When to connect again, after one that stood or after one more that could not be made. */
+static usec_t
+redial_at(struct link *l, bool stood, usec_t now)
+{
+    usec_t wait = REDIAL_BASE;
+
+    if (stood) {
+        return now + (usec_t)rng_below(&l->peers->rng, REDIAL_FIRST);
+    }
+    for (unsigned i = 1; i < l->failures && wait < REDIAL_MAX; i++) {
+        wait += wait / 2;
+    }
+    wait = wait < REDIAL_MAX ? wait : REDIAL_MAX;
+    return now + wait + (usec_t)rng_below(&l->peers->rng, (uint64_t)wait / 2);
+}
+
+void
+link_down(struct link *l, usec_t now)
+{
+    struct peers *p = l->peers;
+    bool stood = l->state == LINK_UP;
+
+    assert(l->state != LINK_DOWN || l->is_gone);
+    if (!stood) {
+        l->failures++;
+        link_failed(l, true, now);
+    }
+    l->lost = stood ? now : l->lost;
+    l->dial_at = redial_at(l, stood, now);
+    if (l->dial_at < p->due) {
+        p->due = l->dial_at;
+    }
+    l->state = LINK_DOWN;
+    l->pinged = 0;
+    l->is_bad = false;
+    peers_keep_answers(p); /* some may be here that came before what broke it */
+    recvbuf_clear(&l->in);
+    p->ops->disconnected(l);
+    bulkq_drop(&l->lane, p->worker->ctx);
+    p->ops->reroute(l, now);
+    link_show(l, now);
+    if (l->is_gone) {
+        peers_remove(p, l);
+    }
+}
+
+void
+link_failed(struct link *l, bool hard, usec_t now)
+{
+    if (breaker_failure(&l->breaker, hard, peers_may_open(l->peers), &l->peers->rng, now)) {
+        l->news_bad = true;
+        metric_add(&l->peers->worker->metrics, M_BREAKER_OPENED, 1);
+        link_show(l, now);
+    }
+}
+
+bool
+link_is_over(const struct link *l)
+{
+    return l->is_gone || l->is_bad;
+}
+
+/* -- bytes ------------------------------------------------------------------------------------- */
+
+struct iovec
+link_rx_space(struct link *l)
+{
+    return recvbuf_space(&l->in, l->peers->rx, WORKER_RX_BYTES);
+}
+
+/* Handles one received frame.  Returns false on a protocol error. */
+static bool
+link_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+{
+    if (f->type != PEER_PONG) {
+        return l->peers->ops->frame(l, f, body, now);
+    }
+    l->pinged = 0;
+    if (l->breaker.state == BREAKER_OPEN) {
+        breaker_half_open(&l->breaker, now);
+    }
+    if (l->breaker.state == BREAKER_HALF_OPEN) {
+        breaker_success(&l->breaker, now); /* as good a proof as the answer to a request */
+    }
+    return true;
+}
+
+bool
+link_rx(struct link *l, size_t n, usec_t now)
+{
+    enum peer_result got = PEER_OK;
+    struct peer_frame f;
+
+    recvbuf_received(&l->in, l->peers->rx, n);
+    l->heard = now;
+    l->news_good = true;
+    while (l->in.rest.len > 0) {
+        got = peer_read_frame(l->in.rest, &f);
+        if (got != PEER_OK) {
+            break;
+        }
+        if (!link_frame(l, &f, slice_of(l->in.rest.ptr + PEER_HEADER, f.body_len), now)) {
+            got = PEER_MALFORMED;
+            break;
+        }
+        l->in.rest = slice_from(l->in.rest, PEER_HEADER + f.body_len);
+    }
+    return got != PEER_MALFORMED;
+}
+
+bool
+link_park(struct link *l)
+{
+    return recvbuf_detach(&l->in);
+}
+
+int
+link_tx(struct link *l, struct iovec *iov, int max)
+{
+    const struct store *store = l->peers->worker->node->store;
+    int count;
+
+    if (l->state != LINK_UP) {
+        return 0;
+    }
+    l->part_first = l->lane.begun;
+    if (l->part_first) {
+        count = bulkq_iov(&l->lane, store, iov, max);
+        if (!bulkq_is_complete(&l->lane, iov, count)) {
+            return count;
+        }
+        return count + sendq_iov(&l->out, iov + count, max - count);
+    }
+    count = sendq_iov(&l->out, iov, max);
+    return bulkq_append_iov(&l->lane, store, iov, count, max, l->out.unsent);
+}
+
+void
+link_tx_done(struct link *l, size_t n)
+{
+    struct peers *p = l->peers;
+    size_t frames;
+
+    if (l->part_first) {
+        n -= bulkq_done(&l->lane, p->worker->ctx, n);
+        sendq_done(&l->out, &p->pool, n);
+        return;
+    }
+    frames = n < l->out.unsent ? n : l->out.unsent;
+    sendq_done(&l->out, &p->pool, frames);
+    n -= frames;
+    if (n > 0) {
+        n -= bulkq_done(&l->lane, p->worker->ctx, n);
+    }
+    assert(n == 0);
+}

@@ -1,0 +1,293 @@
+#include "node/replication/handoff.h"
+#include "cluster/view.h"
+#include "node/replication/replicate.h"
+#include "node/peer/peers.h"
+#include "node/wal/record_convert.h"
+#include "proto/record.h"
+
+#define STEP_BUCKETS 512u
+#define STEP_BYTES   (256u << 10) /* of records, as if all values were wanted */
+#define PAUSE_MIN    (5 * USEC_PER_MSEC)
+#define PAUSE_MAX    USEC_PER_SEC
+#define NOTICE_TIME  (20 * USEC_PER_SEC) /* from a missed write until a node knows of the fault */
+
+/* The version up to which this node has missed no write. */
+static uint64_t
+handoff_as_of(const struct worker *w)
+{
+    usec_t since = w->view->degraded_at != 0 ? w->view->degraded_at : w->now;
+
+    return store_version_at(w->node->store, since - NOTICE_TIME);
+}
+
+void
+handoff_revive(struct worker *w, struct slice key, uint64_t hash)
+{
+    struct store_hit hit;
+
+    /* The first look takes no lock, so hits do not pay for one. */
+    if (store_doubtful(w->node->store) > 0 &&
+        store_get(w->ctx, key, hash, STORE_PEEK | STORE_NO_VALUE, &hit) != STORE_HIT &&
+        store_revive(w->ctx, key, hash, w->view->was_away ? handoff_as_of(w) : UINT64_MAX)) {
+        replicate_relay_stored(w, hash);
+    }
+}
+
+/* -- frames ------------------------------------------------------------------------------------ */
+
+static void
+frame_send(struct link *l)
+{
+    struct request *r = l->offering;
+    const struct worker *w = l->peers->worker;
+    struct peer_frame f = { .type = PEER_OFFER, .ring = w->view->ring_digest };
+
+    if (!r) {
+        return;
+    }
+    l->offering = NULL;
+    f.body_len = r->len - PEER_HEADER;
+    f.id = r->id;
+    f.count = r->count;
+    r->deadline = w->now + SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
+    r->ring_number = w->view->ring_number;
+    l->peers->offers->flight++;
+    link_send_block(l, r, &f);
+}
+
+/* Makes room for n bytes in l->offering.  Returns false without a connection or memory. */
+static bool
+frame_open(struct link *l, size_t n)
+{
+    struct worker *w = l->peers->worker;
+    struct peer_offer head;
+
+    if (l->offering && l->offering->len + n <= SENDQ_BLOCK) {
+        return true;
+    }
+    frame_send(l);
+    l->offering = l->state == LINK_UP ? replicate_frame_new(l) : NULL;
+    if (!l->offering) {
+        return false;
+    }
+    head = (struct peer_offer){
+        .page = record_convert_page(w->node->store, w->now, handoff_as_of(w)),
+        .from = w->view->node[w->view->self].info.id,
+        .clock = store_last_version(w->ctx),
+    };
+    peer_write_offer(&head, l->offering->block->bytes + PEER_HEADER);
+    l->offering->len += PEER_OFFER_HEAD;
+    l->offering->kind = REQUEST_OFFER;
+    return true;
+}
+
+static bool
+frame_add(struct link *l, const struct store_record *record, bool with_value)
+{
+    struct record r = record_convert_to_wire(l->peers->worker->node->store, record);
+
+    if (!with_value && r.value.len > 0) {
+        r.value.ptr = NULL;
+        r.known = true;
+    }
+    return frame_open(l, replicate_record_bytes(&r)) &&
+           replicate_frame_put(l->offering, &r, with_value ? record->pinned : NULL);
+}
+
+static void
+frame_free(struct request *r)
+{
+    struct peers *p = r->peers;
+
+    p->offers->flight--;
+    p->due = p->worker->now;
+    peers_request_free(p, r);
+}
+
+void
+handoff_lost(struct request *r)
+{
+    r->peers->offers->failed = true;
+    frame_free(r);
+}
+
+/* -- verdicts ---------------------------------------------------------------------------------- */
+
+static void
+value_send(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct link *l = arg;
+    struct handoff *o = l->peers->offers;
+    uint64_t rate = SETTINGS_LIVE(l->peers->worker->node->settings->cluster.resync_rate);
+
+    (void)class_id;
+    o->failed |= !frame_add(l, r, true);
+    o->next += (usec_t)((uint64_t)r->size * USEC_PER_SEC / (rate > 0 ? rate : 1));
+}
+
+static void
+verdicts_obey(struct request *offer, const char *verdict)
+{
+    struct store_ctx *ctx = offer->peers->worker->ctx;
+    struct slice rest = slice_from(slice_of(offer->block->bytes + offer->at, offer->len),
+                                   PEER_HEADER + PEER_OFFER_HEAD);
+    struct record r;
+
+    for (uint16_t i = 0; i < offer->count && record_read(&rest, &r) == PEER_OK; i++) {
+        if (verdict[i] == PEER_OFFER_DROP) {
+            store_drop_doubtful(ctx, r.key, store_hash(r.key), r.version);
+        } else if (verdict[i] == PEER_OFFER_SEND && r.known) {
+            store_show(ctx, store_hash(r.key), STORE_UNVERIFIED, value_send, offer->link);
+        }
+    }
+    frame_send(offer->link);
+}
+
+bool
+handoff_on_reply(struct link *l, const struct peer_frame *f, struct slice body)
+{
+    struct request *r = peers_request(l->peers, f->id);
+    bool refused = (f->flags & PEER_REFUSED) != 0;
+
+    if (!r || r->link != l || r->kind != REQUEST_OFFER) {
+        return true;
+    }
+    if (!refused && body.len != r->count) {
+        return false;
+    }
+    link_take_off(l, r);
+    /* By other facts this node may have become a holder of what it was told to drop. */
+    if (refused || r->ring_number != l->peers->worker->view->ring_number) {
+        handoff_lost(r);
+    } else {
+        verdicts_obey(r, body.ptr);
+        frame_free(r);
+    }
+    return true;
+}
+
+/* -- the walk ---------------------------------------------------------------------------------- */
+
+static bool
+node_takes_offers(const struct view_node *n)
+{
+    return (n->info.features & CLUSTER_OFFERS) != 0;
+}
+
+static void
+walk_record(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct peers *p = arg;
+    struct worker *w = p->worker;
+    const struct view *v = w->view;
+    uint64_t hash = store_hash(r->key);
+    uint16_t primary = view_acting(v, r->key, hash);
+    struct link *l = peers_at(p, primary);
+
+    (void)class_id;
+    p->offers->bytes += RECORD_HEAD_MAX + r->value.len;
+    if (primary == v->self) {
+        handoff_revive(w, r->key, hash);
+    } else if (primary == VIEW_NOBODY ||
+               (!view_lacks(v, primary, r->key, hash, true) && v->node[v->self].in_ring &&
+                v->node[v->self].info.phase != PHASE_DRAINING && view_holds(v, r->key, hash))) {
+        return; /* no holder serves the key: this node will, or offers it to the one that does */
+    } else if (v->node[primary].state == MEMBER_ALIVE && !node_takes_offers(&v->node[primary])) {
+        store_drop_doubtful(w->ctx, r->key, hash, r->version); /* it may have been deleted there */
+    } else if (l && frame_add(l, r, false)) {
+        metric_add(&w->metrics, M_OFFERS_SENT, 1);
+    } else {
+        p->offers->failed = true;
+    }
+}
+
+/* In a round of copying each node gets an offer, be it empty: it has the flushes and the clock. */
+static void
+walk_begin(struct peers *p)
+{
+    const struct view *v = p->worker->view;
+    struct handoff *o = p->offers;
+
+    o->state = HANDOFF_WALKING;
+    o->cursor = 0;
+    o->failed = false;
+    for (unsigned i = 0; !o->complete && i < p->at_count; i++) {
+        if (p->at[i] && v->node[i].acts && node_takes_offers(&v->node[i])) {
+            o->failed |= !frame_open(p->at[i], 0);
+        }
+    }
+}
+
+static void
+walk_on(struct peers *p)
+{
+    struct worker *w = p->worker;
+    struct handoff *o = p->offers;
+    bool end = store_doubtful(w->node->store) == 0;
+
+    o->bytes = 0;
+    for (unsigned i = 0; !end && i < STEP_BUCKETS && o->bytes < STEP_BYTES; i++) {
+        end = store_scan_kinds(w->ctx, &o->cursor, 1, STORE_UNVERIFIED, walk_record, p);
+    }
+    for (struct link *l = p->first; l; l = l->next) {
+        frame_send(l);
+    }
+    peers_finish(p);
+    o->state = end ? HANDOFF_ENDING : HANDOFF_WALKING;
+}
+
+/* True while the values of the last step are still being sent. */
+static bool
+links_are_busy(const struct peers *p)
+{
+    for (const struct link *l = p->first; l; l = l->next) {
+        if (l->state == LINK_UP && l->lane.bytes > LINK_QUEUE_MAX / 4) {
+            return true;
+        }
+    }
+    return replicate_has_backlog(p->worker);
+}
+
+static void
+walk_step(struct peers *p, usec_t now)
+{
+    struct handoff *o = p->offers;
+
+    if (o->state == HANDOFF_ENDING) {
+        o->state = HANDOFF_IDLE;
+        o->complete |= !o->failed;
+        o->pause = o->pause < PAUSE_MAX / 2 ? 2 * o->pause + PAUSE_MIN : PAUSE_MAX;
+        o->next = now + o->pause;
+    } else if (links_are_busy(p)) {
+        o->next = now + PAUSE_MIN;
+    } else {
+        if (o->state == HANDOFF_IDLE) {
+            walk_begin(p);
+        }
+        walk_on(p);
+        o->next = now + (o->flight == 0 ? USEC_PER_MSEC : 0);
+    }
+}
+
+bool
+handoff_step(struct peers *p, usec_t now)
+{
+    const struct view *v = p->worker->view;
+    struct handoff *o = p->offers;
+
+    if (o->round != v->copies || o->facts != v->ring_number) {
+        bool complete = v->copies == 0 || (o->round == v->copies && o->complete);
+
+        *o = (struct handoff){ .round = v->copies, .facts = v->ring_number, .flight = o->flight,
+                              .complete = complete };
+    }
+    if (o->flight > 0 || v->waits || view_has_past(v) ||
+        (o->complete && store_doubtful(p->worker->node->store) == 0)) {
+        return o->complete;
+    }
+    if (now >= o->next) {
+        walk_step(p, now);
+    }
+    p->due = o->flight == 0 && o->next < p->due ? o->next : p->due;
+    return o->complete;
+}

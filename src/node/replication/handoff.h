@@ -1,0 +1,42 @@
+/*
+ * handoff.h - hands this node's unverified records to their primaries.
+ *
+ * A record that is still unverified after resync.h is missing at its primary, or newer, or of a key
+ * that this node does not hold any more.  The first worker walks the store and offers each by key
+ * and version.  The primary (handoff_server.h) asks for the values that it lacks.  A record is
+ * removed only on its verdict.  Walks repeat until no unverified record is left.
+ *
+ * All calls: the worker's thread.
+ */
+#pragma once
+#include "base/clock.h"
+#include "base/slice.h"
+#include "proto/peer.h"
+
+struct link;
+struct peers;
+struct request;
+struct worker;
+
+/* A zeroed struct is an idle one. */
+struct handoff {
+    uint64_t round;    /* view->copies, for which the walk began */
+    uint64_t facts;    /* view->ring_number, likewise */
+    uint64_t cursor;   /* in the store */
+    enum { HANDOFF_IDLE, HANDOFF_WALKING, HANDOFF_ENDING } state;
+    bool     failed;   /* an offer of this walk got no verdict */
+    bool     complete; /* a walk of this round has ended without that */
+    unsigned flight;   /* frames without an answer */
+    size_t   bytes;    /* of the records of this step */
+    usec_t   next;     /* no step before then */
+    usec_t   pause;    /* between two walks */
+};
+
+/* Offers the next records.  Returns true once the primaries have seen all of them in this round. */
+bool handoff_step(struct peers *p, usec_t now);
+/* VERDICTS came.  Returns false if the frame is malformed. */
+bool handoff_on_reply(struct link *l, const struct peer_frame *f, struct slice body);
+/* Frees an offer that is off its link without a verdict. */
+void handoff_lost(struct request *r);
+/* Takes this node's own unverified record of a key that it serves, if there is one. */
+void handoff_revive(struct worker *w, struct slice key, uint64_t hash);

@@ -1,0 +1,142 @@
+#include "node/replication/handoff_server.h"
+#include "cluster/view.h"
+#include "node/core/reply_writer.h"
+#include "node/replication/replicate.h"
+#include "node/wal/wal_buffer.h"
+#include "node/replication/handoff.h"
+#include "node/peer/peers.h"
+#include "node/wal/record_convert.h"
+#include "proto/record.h"
+
+/* The offer that is being judged. */
+struct offer {
+    struct worker           *w;
+    struct replica_apply           *in;
+    const struct peer_frame *frame;
+    struct peer_offer        head;
+    uint16_t                 sender; /* its index in the view */
+    int64_t                  shift;  /* of its clock, in seconds */
+};
+
+/* True if all living replicas of the key have acknowledged what this node has of it. */
+static bool
+replicas_have(const struct worker *w, struct slice key, uint64_t hash)
+{
+    uint16_t place[VIEW_HOLDERS_MAX];
+    unsigned n = view_holders(w->view, key, hash, place);
+
+    for (unsigned i = 0; i < n; i++) {
+        const struct view_node *replica = &w->view->node[place[i]];
+        const struct link *l = peers_at(w->peers, place[i]);
+
+        if (l && replica->state != MEMBER_DEAD &&
+            ((replica->in_ring && !replica->acts) || l->gap || l->relays > 0)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* This node has the record, or a newer one. */
+static enum peer_offer_verdict
+verdict_on_held(const struct offer *o, struct slice key, uint64_t hash)
+{
+    if (view_lacks(o->w->view, o->sender, key, hash, true)) {
+        replicate_relay_stored(o->w, hash); /* the sender is a replica: this replaces its record */
+        return PEER_OFFER_KEEP;
+    }
+    return replicas_have(o->w, key, hash) ? PEER_OFFER_DROP : PEER_OFFER_KEEP;
+}
+
+static enum peer_offer_verdict
+verdict_on(const struct offer *o, uint16_t number, const struct record *r)
+{
+    struct worker *w = o->w;
+    struct store_record here = record_convert_to_store(w->node->store, r, o->shift);
+    uint64_t hash = store_hash(r->key);
+
+    if (view_acting(w->view, r->key, hash) != w->view->self) {
+        return PEER_OFFER_KEEP;
+    }
+    handoff_revive(w, r->key, hash);
+    if (r->version > store_version_limit(w->ctx)) {
+        store_accept(w->node->store, r->version, w->now); /* it may be the only copy */
+    }
+    here.as_of = r->tombstone ? 0 : o->head.page.as_of;
+    switch (store_judge_offer(w->ctx, &here)) {
+    case STORE_MERGED:
+    case STORE_OLDER:
+        return verdict_on_held(o, r->key, hash);
+    case STORE_FUTURE:
+        return PEER_OFFER_KEEP;
+    case STORE_PURGED:
+        metric_add(&w->metrics, M_OFFERS_OUTDATED, !r->tombstone);
+        return PEER_OFFER_DROP;
+    case STORE_REFUSED:
+        return PEER_OFFER_DROP;
+    case STORE_MISSING:
+        break;
+    }
+    if (r->known) {
+        return PEER_OFFER_SEND;
+    }
+    metric_add(&w->metrics, M_OFFERS_TAKEN, 1);
+    /* A record that finds no memory counts as evicted. */
+    return replica_apply_handoff(w, o->in, o->frame, number, &here) ? PEER_OFFER_KEEP : PEER_OFFER_DROP;
+}
+
+static bool
+offer_is_welcome(const struct offer *o)
+{
+    const struct worker *w = o->w;
+
+    return o->sender != VIEW_NOBODY && o->frame->ring == w->view->ring_digest &&
+           view_acts(w->view) && !worker_is_blocked(w) && !replicate_has_backlog(w);
+}
+
+/* Writes a verdict for each record.  Returns false if the body is malformed. */
+static bool
+offer_judge(struct offer *o, struct slice body, char *verdict)
+{
+    const struct wal_buffer *j = o->w->node->journal;
+    struct record r;
+
+    o->shift = replica_apply_page(o->w, o->in, &o->head.page);
+    store_observe_version(o->w->ctx, o->head.clock);
+    for (uint16_t i = 0; i < o->frame->count; i++) {
+        if (record_read(&body, &r) != PEER_OK || (r.value.ptr && r.value.len > PEER_INLINE_MAX)) {
+            return false;
+        }
+        verdict[i] = (char)(j && wal_buffer_is_read_only(j) ? PEER_OFFER_KEEP : verdict_on(o, i, &r));
+    }
+    return body.len == 0;
+}
+
+bool
+handoff_server_run(struct client *d, struct replica_apply *in, const struct peer_frame *f, struct slice body)
+{
+    struct worker *w = d->worker;
+    struct offer o = { .w = w, .in = in, .frame = f };
+    struct peer_frame answer = { .type = PEER_VERDICTS, .id = f->id };
+    char *out = w->tx + w->tx_used;
+
+    if (!w->view || peer_read_offer(&body, &o.head) != PEER_OK) {
+        d->closing = d->broken = true;
+        return true;
+    }
+    if (WORKER_TX_BYTES - w->tx_used < REPLY_WRITER_ROOM + PEER_HEADER + f->count) {
+        return false;
+    }
+    o.sender = view_find(w->view, o.head.from);
+    if (!offer_is_welcome(&o)) {
+        answer.flags = PEER_REFUSED;
+    } else if (offer_judge(&o, body, out + PEER_HEADER)) {
+        answer.body_len = answer.count = f->count;
+    } else {
+        d->closing = d->broken = true;
+        return true;
+    }
+    peer_write_header(&answer, out);
+    w->tx_used += PEER_HEADER + answer.body_len;
+    return true;
+}

@@ -1,0 +1,60 @@
+#include "node/replication/ownership.h"
+#include "store/store.h"
+
+struct sweep {
+    struct node       *node;
+    const struct view *view;
+    struct store_ctx  *ctx;
+};
+
+static void
+sweep_record(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct sweep *s = arg;
+    const struct view *v = s->view;
+    uint64_t hash = store_hash(r->key);
+
+    (void)class_id;
+    if (view_acting(v, r->key, hash) != v->self &&
+        !(view_holds(v, r->key, hash) && view_has_held(v, r->key, hash)) &&
+        store_doubt(s->ctx, r->key, hash, UINT64_MAX)) {
+        metric_add(&s->node->upkeep, M_STRAYS, 1);
+    }
+}
+
+/* True if no worker goes by an older ring any more. */
+static bool
+ring_is_adopted(const struct node *n, const struct view *v)
+{
+    for (unsigned i = 0; i < n->worker_count; i++) {
+        if (atomic_load_explicit(&n->workers[i]->view_seen, memory_order_acquire) <
+            v->held_number) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool
+ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx, struct ownership_cursor *walk,
+            unsigned budget)
+{
+    struct sweep s = { .node = n, .view = v, .ctx = ctx };
+    bool more = store_keep_deletions(ctx, v->keeps_deletions, budget);
+
+    if (!view_has_past(v) || v->node[v->self].info.phase == PHASE_JOINING ||
+        atomic_load_explicit(&n->swept, memory_order_relaxed) >= v->held_number) {
+        return more;
+    }
+    if (!ring_is_adopted(n, v)) {
+        return true; /* the workers have been woken */
+    }
+    if (walk->held_number != v->held_number) {
+        *walk = (struct ownership_cursor){ .held_number = v->held_number };
+    }
+    if (!store_scan(ctx, &walk->cursor, budget, sweep_record, &s)) {
+        return true;
+    }
+    atomic_store_explicit(&n->swept, v->held_number, memory_order_release);
+    return more;
+}

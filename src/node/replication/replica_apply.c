@@ -1,0 +1,351 @@
+#include "node/replication/replica_apply.h"
+#include "cluster/view.h"
+#include "node/replication/replicate.h"
+#include "node/wal/wal_buffer.h"
+#include "node/core/upload.h"
+#include "node/wal/record_convert.h"
+#include "node/replication/request_dedup.h"
+#include "proto/record.h"
+#include "store/store.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#define VALUES_MAX 256u                    /* of one connection at a time */
+#define SAME_TIME  (500 * USEC_PER_MSEC)   /* clocks that lie no further apart are taken for one */
+#define SET_BACK_MS 10000                  /* a frame so much older than the last: a step */
+#define TIMING     USEC_PER_SEC            /* until a connection has shown how far they are apart */
+
+/* A record whose value is on its way. */
+struct replica_apply_value {
+    struct replica_apply_value *next;
+    uint64_t             id;     /* of its frame */
+    uint16_t             number; /* in the frame */
+    bool                 offered;
+    struct store_record  record;
+    struct value_cursor  cursor;
+    char                 key[KEY_MAX];
+};
+
+/* -- times ------------------------------------------------------------------------------------- */
+
+/*
+ * How many seconds a time by the sender's clock is later by ours.  Clocks that are kept by NTP lie
+ * closer together than a second has parts that matter: a time to live is not to change by being
+ * passed on.  Nor by being held up, where a machine or a network stood still: what was longest on
+ * its way says least about the clocks, and of what comes at first all may have waited.
+ */
+static int64_t
+clock_shift(const struct worker *w, struct replica_apply *in, int64_t sender_ms, bool told)
+{
+    int64_t by = worker_wall_ms(w) - sender_ms, same = SAME_TIME / USEC_PER_MSEC;
+    usec_t step = store_wall(w->node->store, 0);
+
+    if (step != in->step || sender_ms < in->sender_ms - SET_BACK_MS || llabs(by) <= same) {
+        in->least_ms = by; /* one of the clocks was set, or they agree: older frames say nothing */
+    }
+    in->step = step;
+    in->sender_ms = sender_ms;
+    if (in->timed_since == 0) {
+        in->timed_since = w->now;
+        in->least_ms = by;
+    }
+    in->least_ms = by < in->least_ms ? by : in->least_ms;
+    by = in->least_ms;
+    if (told && by > 0 && w->now - in->timed_since < TIMING) {
+        return 0;
+    }
+    if (llabs(by) <= same) {
+        return 0;
+    }
+    return by >= 0 ? by / 1000 : -((999 - by) / 1000); /* rather earlier than later */
+}
+
+/* -- records ----------------------------------------------------------------------------------- */
+
+/* What was flushed while this node was away is to stay so. */
+int64_t
+replica_apply_page(struct worker *w, struct replica_apply *in, const struct peer_page *page)
+{
+    int64_t shift = clock_shift(w, in, page->now_ms, false);
+    uint64_t floor, version;
+    uint32_t at;
+
+    store_flush_state(w->node->store, &floor, &at, &version);
+    if (page->flushed > floor) {
+        if (page->flushed > store_version_limit(w->ctx)) {
+            store_accept(w->node->store, page->flushed, w->now);
+        }
+        store_flush_below(w->ctx, 0, page->flushed);
+    }
+    if (page->flush_at != 0 && page->flush_version > version) {
+        store_flush_below(w->ctx, record_convert_expiry(w->node->store, page->flush_at, shift),
+                          page->flush_version);
+    }
+    return shift;
+}
+
+/*
+ * Takes a record; false: it is not kept.  After a flush_all that may be for as long as the clock of
+ * who wrote it is behind this node's, unless that one hears of it.  One whose time is over leaves
+ * nothing behind, as is right.
+ */
+static bool
+record_take(struct worker *w, struct replica_apply *in, struct store_record *r)
+{
+    struct wal_buffer *j = w->node->journal;
+    enum store_merged merged = j ? wal_buffer_merge(j, w->index, w->ctx, r) : store_merge(w->ctx, r);
+    uint64_t version = r->version, floor, later;
+    uint32_t at;
+
+    if (merged != STORE_REFUSED || (r->expires != 0 && r->expires <= store_seconds(w->ctx))) {
+        return true;
+    }
+    store_flush_state(w->node->store, &floor, &at, &later);
+    in->floor = version <= floor ? floor : in->floor;
+    return false;
+}
+
+/* The record could not be kept: what is older may not be shown, nor come back. */
+static void
+record_lose(struct worker *w, const struct store_record *r)
+{
+    uint64_t hash = store_hash(r->key);
+
+    store_outdate(w->ctx, r->key, hash, r->version);
+    if (w->node->journal) {
+        wal_buffer_put_note(w->node->journal, w->index, hash, r->version);
+    }
+}
+
+/* Makes room for a value that comes in parts.  False: no memory, and the older value is gone. */
+static bool
+value_begin(struct worker *w, struct replica_apply *in, const struct peer_frame *f, uint16_t number,
+            const struct store_record *r)
+{
+    struct store_spec spec = {
+        .key = r->key,
+        .value_len = (uint32_t)r->value.len,
+        .client_flags = r->client_flags,
+        .expires = r->expires,
+        .cas = r->cas,
+        .key_binary = r->key_binary,
+    };
+    struct replica_apply_value *v = in->count < VALUES_MAX ? malloc(sizeof *v) : NULL;
+    struct item *item = v && store_fits(w->node->store, &spec) ? store_begin(w->ctx, &spec) : NULL;
+
+    if (!item) {
+        free(v);
+        record_lose(w, r);
+        return false;
+    }
+    *v = (struct replica_apply_value){ .next = in->first, .id = f->id, .number = number, .record = *r };
+    v->offered = f->type == PEER_OFFER;
+    memcpy(v->key, r->key.ptr, r->key.len);
+    v->record.key.ptr = v->key;
+    v->record.value = (struct slice){ 0 };
+    v->record.item = item;
+    value_cursor_init(&v->cursor, w->node->store, item);
+    in->first = v;
+    in->count++;
+    return true;
+}
+
+/* True if this node acts for the key by facts that the sender does not have. */
+static bool
+record_is_late(const struct worker *w, const struct peer_frame *f, const struct record *r)
+{
+    const struct view *v = w->view;
+
+    return v && f->ring != v->ring_digest && !v->waits &&
+           view_acting(v, r->key, store_hash(r->key)) == v->self;
+}
+
+/* The value is not here after all: it is to be asked for.  Without memory that is a miss later. */
+static void
+want(struct replica_apply *in, struct slice key)
+{
+    if (!in->wanted) {
+        in->wanted = malloc(REPLICA_APPLY_WANTED_MAX * sizeof in->wanted[0]);
+    }
+    if (in->wanted && in->wanted_count < REPLICA_APPLY_WANTED_MAX) {
+        in->wanted[in->wanted_count++] = store_hash(key);
+    }
+}
+
+/* Takes the record of that number of a frame, whose value may be still to come (MORE); *ret_refused
+ * is set if it is not kept. */
+static enum replica_apply_end
+record_enter(struct worker *w, struct replica_apply *in, const struct peer_frame *f, uint16_t number,
+             const struct record *r, struct store_record *here, bool *ret_refused)
+{
+    if (r->request != 0) {
+        request_dedup_add(w->node->requests, r);
+    }
+    if (r->known) {
+        if (store_confirm(w->ctx, here) == STORE_MISSING) {
+            want(in, r->key);
+        }
+        return REPLICA_APPLY_DONE;
+    }
+    if (r->value.len > 0 && !r->value.ptr) {
+        if (value_begin(w, in, f, number, here)) {
+            return REPLICA_APPLY_MORE;
+        }
+        *ret_refused = true;
+    } else if (!record_take(w, in, here)) {
+        *ret_refused = true;
+    }
+    return REPLICA_APPLY_DONE;
+}
+
+/* A record that was sent by other facts may be of a key that this node has ceased to hold. */
+static void
+stray_hide(struct worker *w, struct slice key)
+{
+    uint64_t hash = store_hash(key);
+
+    if (w->view && !view_holds(w->view, key, hash)) {
+        (void)store_doubt(w->ctx, key, hash, UINT64_MAX);
+    }
+}
+
+bool
+replica_apply_handoff(struct worker *w, struct replica_apply *in, const struct peer_frame *f, uint16_t number,
+               struct store_record *r)
+{
+    if (r->value.len > 0 && !r->value.ptr) {
+        return value_begin(w, in, f, number, r);
+    }
+    replicate_relay(w, r);
+    return record_take(w, in, r);
+}
+
+enum replica_apply_end
+replica_apply_records(struct worker *w, struct replica_apply *in, const struct peer_frame *f, struct slice body,
+               bool told, bool *ret_refused)
+{
+    enum replica_apply_end end = REPLICA_APPLY_DONE;
+    struct peer_page page = { 0 };
+    int64_t shift, fact = 0;
+    bool early;
+    uint64_t limit = store_version_limit(w->ctx);
+
+    if (told ? peer_read_records_head(&body, &page.now_ms, &fact) != PEER_OK
+             : peer_read_page(&body, &page) != PEER_OK) {
+        return REPLICA_APPLY_BAD;
+    }
+    /* Sent before the sender knew that this node started over: its primary may know better. */
+    early = told && w->view && fact < w->view->told_from;
+    shift = told ? clock_shift(w, in, page.now_ms, true) : replica_apply_page(w, in, &page);
+    for (uint16_t i = 0; i < f->count; i++) {
+        struct store_record here;
+        struct record r;
+
+        if (record_read(&body, &r) != PEER_OK || (told && r.known)) {
+            return REPLICA_APPLY_BAD;
+        }
+        if ((told && record_is_late(w, f, &r)) || (early && r.value.len > 0 && !r.value.ptr)) {
+            *ret_refused = true;
+            metric_add(&w->metrics, M_COPIES_REFUSED, 1);
+            continue;
+        }
+        if (r.version > limit && !clock_skew_admits(w, &r, page.now_ms, !told)) {
+            *ret_refused = true;
+            continue;
+        }
+        here = record_convert_to_store(w->node->store, &r, shift);
+        here.as_of = page.as_of;
+        if (told && w->node->journal && wal_buffer_is_read_only(w->node->journal)) {
+            record_lose(w, &here);
+            *ret_refused = true;
+        } else if (record_enter(w, in, f, (uint16_t)(f->first + i), &r, &here, ret_refused) ==
+                   REPLICA_APPLY_MORE) {
+            end = REPLICA_APPLY_MORE;
+        } else if (early) {
+            (void)store_doubt(w->ctx, r.key, store_hash(r.key), r.version);
+        } else if (w->view && f->ring != w->view->ring_digest) {
+            stray_hide(w, r.key);
+        }
+    }
+    metric_add(&w->metrics, told ? M_COPIES_TAKEN : M_PULLED, f->count);
+    return body.len == 0 ? end : REPLICA_APPLY_BAD;
+}
+
+/* -- parts ------------------------------------------------------------------------------------- */
+
+/* Takes a value off the list; merged or dropped. */
+static void
+value_end(struct worker *w, struct replica_apply *in, struct replica_apply_value **at, bool whole)
+{
+    struct replica_apply_value *v = *at;
+
+    *at = v->next;
+    in->count--;
+    if (whole && !record_take(w, in, &v->record)) {
+        in->spoiled = v->id + 1;
+    } else if (!whole) {
+        store_drop(w->ctx, v->record.item);
+        if (!v->offered) { /* its sender offers it again, unless another transfer has brought it */
+            record_lose(w, &v->record);
+        }
+    } else {
+        if (v->offered) {
+            replicate_relay_stored(w, store_hash(v->record.key));
+        }
+        stray_hide(w, v->record.key);
+    }
+    free(v);
+}
+
+static bool
+frame_is_whole(const struct replica_apply *in, uint64_t id)
+{
+    for (const struct replica_apply_value *v = in->first; v; v = v->next) {
+        if (v->id == id) {
+            return false;
+        }
+    }
+    return true;
+}
+
+enum replica_apply_end
+replica_apply_part(struct worker *w, struct replica_apply *in, const struct peer_frame *f, struct slice body,
+            bool *ret_known)
+{
+    struct replica_apply_value **at = &in->first, *v;
+    bool last = (f->flags & PEER_LAST) != 0;
+
+    while (*at && ((*at)->id != f->id || (*at)->number != f->first)) {
+        at = &(*at)->next;
+    }
+    v = *at;
+    *ret_known = v != NULL;
+    if (!v) {
+        return REPLICA_APPLY_MORE;
+    }
+    if (body.len > v->cursor.left || last != (body.len == v->cursor.left)) {
+        return REPLICA_APPLY_BAD;
+    }
+    if (!upload_write(w, &v->cursor, &body)) {
+        value_end(w, in, at, false);
+        in->spoiled = f->id + 1;
+    } else if (last) {
+        value_end(w, in, at, true);
+    } else {
+        return REPLICA_APPLY_MORE;
+    }
+    return frame_is_whole(in, f->id) ? REPLICA_APPLY_DONE : REPLICA_APPLY_MORE;
+}
+
+void
+replica_apply_cancel(struct worker *w, struct replica_apply *in)
+{
+    while (in->first) {
+        value_end(w, in, &in->first, false);
+    }
+    in->timed_since = 0;
+    free(in->wanted);
+    in->wanted = NULL;
+    in->wanted_count = 0;
+}

@@ -1,0 +1,98 @@
+#include "node/replication/replica_heat.h"
+#include "node/peer/peers.h"
+#include "proto/peer.h"
+
+#include <stdlib.h>
+
+#define SEND_EVERY USEC_PER_SEC
+#define HITS_MOST  31u   /* from one that is noted to the next; 16 on average.  Not always the same,
+                            or of keys that are read in turn it would always be the same ones */
+#define NOTES_MAX  4096u /* a second: with more hits than that needs, their price goes to nothing */
+
+_Static_assert(REPLICA_HEAT_BYTES / NODE_WORKERS_MAX >= PEER_HEADER + PEER_HASH,
+               "each worker has a share");
+
+/* How many hashes a worker may send to a node at once. */
+static unsigned
+places(const struct worker *w)
+{
+    return (REPLICA_HEAT_BYTES / w->node->worker_count - PEER_HEADER) / PEER_HASH;
+}
+
+static uint32_t
+next_note(struct peers *p)
+{
+    return 1 + (uint32_t)rng_below(&p->rng, HITS_MOST);
+}
+
+/*
+ * Each hash has one place in the table of a link, and the last to come has it: a key that is read
+ * all the time takes no more room than another, and is the likeliest to be there in the end.  Two
+ * that share a place do so for a second only.
+ */
+__attribute__((cold, noinline)) void
+replica_heat_note(struct worker *w, const struct command *c)
+{
+    struct peers *p = w->peers;
+    uint16_t holder[VIEW_HOLDERS_MAX];
+    unsigned n, at;
+
+    if (!p || p->notes_left == 0) {
+        return; /* the count went all the way round */
+    }
+    w->hint_in = --p->notes_left > 0 ? next_note(p) : 0;
+    if (c->op == OP_META_GET && (c->meta.has & META_BIT('u')) != 0) {
+        return; /* it is not to count as an access */
+    }
+    at = (unsigned)((c->hash ^ (uint64_t)p->hints_at) % places(w));
+    n = view_holders(w->view, c->key, c->hash, holder);
+    for (unsigned i = 0; i < n; i++) {
+        struct link *l = peers_at(p, holder[i]);
+
+        if (l && l->hot) {
+            l->hot[at] = c->hash;
+        }
+    }
+}
+
+/* Sends and empties the table of a link. */
+static void
+link_tell(struct link *l, unsigned count)
+{
+    struct peer_frame f = { .type = PEER_HOT };
+    char body[REPLICA_HEAT_BYTES];
+
+    for (unsigned i = 0; i < count; i++) {
+        if (l->hot[i] != 0) {
+            peer_write_hash(l->hot[i], body + (size_t)f.count++ * PEER_HASH);
+            l->hot[i] = 0;
+        }
+    }
+    f.body_len = f.count * PEER_HASH;
+    /* Whoever has trouble taking what it must know is not told what it need not. */
+    if (f.count > 0 && l->state == LINK_UP && l->out.unsent < SENDQ_BLOCK &&
+        link_send_frame(l, &f, body)) {
+        metric_add(&l->peers->worker->metrics, M_HINTS_SENT, f.count);
+    }
+}
+
+void
+replica_heat_flush(struct peers *p, usec_t now)
+{
+    struct worker *w = p->worker;
+    bool tells = w->view->replicas > 1 && view_acts(w->view);
+
+    if (now < p->hints_at) {
+        return;
+    }
+    p->hints_at = now + SEND_EVERY;
+    p->notes_left = tells ? NOTES_MAX : 0;
+    w->hint_in = tells ? next_note(p) : 0;
+    for (struct link *l = p->first; l && tells; l = l->next) {
+        if (l->hot) {
+            link_tell(l, places(w));
+        } else {
+            l->hot = calloc(places(w), sizeof l->hot[0]); /* without memory, perhaps next time */
+        }
+    }
+}

@@ -1,0 +1,329 @@
+#include "node/replication/replica_wait.h"
+#include "cluster/view.h"
+#include "node/core/reply_writer.h"
+#include "node/core/client.h"
+#include "node/peer/peers.h"
+#include "vocab/levels.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#define TEXT_ROOM 160u /* bytes of both answers of most commands */
+
+/* An answer that waits for acknowledgements. */
+struct commit {
+    struct commit      *next;    /* among its dialog's, or the worker's spare ones */
+    struct client      *dialog;  /* NULL: it is gone */
+    struct replyq_segment *hole;    /* in a client's queue; NULL: another node asked */
+    uint64_t            id;      /* ... by this frame, */
+    uint16_t            index;   /* with this command */
+    unsigned            missing; /* frames that are not acknowledged */
+    unsigned            have;    /* nodes that have it, this one included */
+    unsigned            need;    /* so many of them, or it failed */
+    bool                failed;
+    struct commit_wait {
+        struct commit      *of;
+        struct commit_wait *next; /* among those that wait for one frame */
+    } wait[VIEW_HOLDERS_MAX];
+    struct item        *value;   /* pinned, and answered if all goes well; NULL: none */
+    uint32_t            good_len, tail_len, bad_len, room;
+    char                text[]; /* what is answered if all goes well, of which tail_len bytes stand
+                                 * behind the value, and what if not */
+};
+
+/* How many that hold the key, this node included, can be told now. */
+static unsigned
+holders_reached(const struct worker *w, const struct command *c)
+{
+    uint16_t place[VIEW_HOLDERS_MAX];
+    unsigned n = view_holders(w->view, c->key, c->hash, place), reached = 0;
+
+    for (unsigned i = 0; i < n; i++) {
+        const struct link *l = peers_at(w->peers, place[i]);
+
+        /* The link to a machine without power stands for a while. */
+        reached += place[i] == w->view->self ||
+                   (l && l->state == LINK_UP && w->view->node[place[i]].state != MEMBER_DEAD &&
+                    w->view->node[place[i]].place != RING_DOUBTED);
+    }
+    return reached;
+}
+
+bool
+replica_wait_begin(struct exec_ctx *x, const struct command *c)
+{
+    struct worker *w = x->worker;
+    const struct settings_cluster *s = &w->node->settings->cluster;
+
+    x->acks.level = levels_of(s->write_levels, c->key, (enum level)SETTINGS_LIVE(s->write_level));
+    return x->acks.level != LEVEL_QUORUM ||
+           (2 * holders_reached(w, c) > w->view->replicas &&
+            (!w->view->minority || w->view->replicas == 1));
+}
+
+enum reply_code
+replica_wait_no_quorum(const struct command *c)
+{
+    return op_kind(c->op) == KIND_RETRIEVE ? RPL_MISS : RPL_NO_QUORUM;
+}
+
+/* One with room for so many bytes; NULL: no memory. */
+static struct commit *
+commit_new(struct worker *w, size_t room)
+{
+    struct commit *m = w->commit_spare;
+
+    if (room > TEXT_ROOM || !m) {
+        room = room < TEXT_ROOM ? TEXT_ROOM : room;
+        m = malloc(sizeof *m + room);
+        if (m) {
+            m->room = (uint32_t)room;
+        }
+        return m;
+    }
+    w->commit_spare = m->next;
+    return m;
+}
+
+static void
+commit_free(struct worker *w, struct commit *m)
+{
+    if (m->room > TEXT_ROOM) {
+        free(m);
+        return;
+    }
+    m->next = w->commit_spare;
+    w->commit_spare = m;
+}
+
+static void
+commit_leave(struct commit *m)
+{
+    struct commit **at = &m->dialog->commits;
+
+    while (*at != m) {
+        assert(*at);
+        at = &(*at)->next;
+    }
+    *at = m->next;
+    m->dialog = NULL;
+}
+
+/* The answer to another node's command, in a frame of its own; a value goes beside it. */
+static bool
+commit_answer_node(struct commit *m, struct slice text)
+{
+    struct client *d = m->dialog;
+    struct peer_frame f = { .type = PEER_ANSWERS, .id = m->id, .first = m->index, .count = 1,
+                            .ring = d->worker->view->ring_digest,
+                            .body_len = (uint32_t)(PEER_ENTRY + text.len) };
+    struct peer_entry e = { .kind = m->value ? PEER_ANSWER_PARTS : PEER_ANSWER,
+                            .tail = (uint8_t)m->tail_len, .len = (uint32_t)text.len };
+    char head[PEER_HEADER + PEER_ENTRY];
+    struct item *value = m->value;
+
+    m->value = NULL;
+    peer_write_header(&f, head);
+    peer_write_entry(&e, head + PEER_HEADER);
+    return (!value || bulkq_add(d->lane, d->worker->ctx, m->id, m->index, value, true)) &&
+           replyq_push_copy(&d->out, &d->worker->txq, head, sizeof head) &&
+           replyq_push_copy(&d->out, &d->worker->txq, text.ptr, text.len);
+}
+
+/* The answer to a client of this node. */
+static bool
+commit_answer(struct commit *m, struct slice text)
+{
+    struct client *d = m->dialog;
+    struct buf all = { 0 };
+    struct item *value = m->value;
+    bool ok;
+
+    if (!value) {
+        return replyq_fill_copy(&d->out, m->hole, text.ptr, text.len);
+    }
+    m->value = NULL;
+    ok = buf_add(&all, text.ptr, text.len - m->tail_len);
+    ok = reply_writer_copy_value(d->worker, &all, value) && ok &&
+         buf_add(&all, text.ptr + text.len - m->tail_len, m->tail_len) &&
+         replyq_fill_copy(&d->out, m->hole, all.ptr, all.len);
+    buf_free(&all);
+    return ok;
+}
+
+/* All that it waited for is known: the answer goes. */
+static void
+commit_end(struct worker *w, struct commit *m)
+{
+    struct client *d = m->dialog;
+    struct slice text = m->failed ? slice_of(m->text + m->good_len, m->bad_len)
+                                  : slice_of(m->text, m->good_len);
+
+    if (m->value && (m->failed || !d)) {
+        store_unpin(w->ctx, m->value);
+        m->value = NULL;
+    }
+    if (d) {
+        if (m->hole ? !commit_answer(m, text) : !commit_answer_node(m, text)) {
+            d->lost = true;
+        }
+        peers_answered(w->peers, d);
+        commit_leave(m);
+    }
+    commit_free(w, m);
+}
+
+/* True if the answer to what was executed last has to wait for others. */
+static bool
+answer_waits(const struct exec_acks *t, const struct command *c, const struct reply *r)
+{
+    /* A read that moved an expiry, or took a token, has its value at once. */
+    return t->level != LEVEL_ONE && (t->count > 0 || t->missed) &&
+           (r->code != RPL_HIT || op_kind(c->op) == KIND_STORE);
+}
+
+/* An answer that waits, with what it says if all goes well and if not; it takes r->pinned.  NULL:
+ * no memory. */
+static struct commit *
+commit_make(struct client *d, const struct command *c, const struct reply *r)
+{
+    struct reply bad = { .code = RPL_NOT_COPIED };
+    char head[PROTO_HEAD_MAX], tail[PROTO_TAIL_MAX], bad_text[PROTO_HEAD_MAX];
+    size_t head_len = reply_writer_head(c, r, head), not_good = reply_writer_head(c, &bad, bad_text);
+    size_t tail_len = r->code == RPL_HIT ? reply_writer_tail(c, r, tail) : 0;
+    size_t value_len = r->code == RPL_HIT && !r->pinned ? r->value.len : 0;
+    struct commit *m = commit_new(d->worker, head_len + value_len + tail_len + not_good);
+    char *at = m ? m->text : NULL;
+
+    if (m) {
+        memcpy(at, head, head_len);
+        at += head_len;
+        if (value_len > 0) {
+            memcpy(at, r->value.ptr, value_len);
+            at += value_len;
+        }
+        memcpy(at, tail, tail_len);
+        memcpy(at + tail_len, bad_text, not_good);
+        m->good_len = (uint32_t)(head_len + value_len + tail_len);
+        m->tail_len = (uint32_t)tail_len;
+        m->bad_len = (uint32_t)not_good;
+        m->value = r->code == RPL_HIT ? r->pinned : NULL;
+        m->dialog = d;
+        m->hole = NULL;
+        m->id = m->index = 0;
+    }
+    return m;
+}
+
+/* It waits for all frames that hold what was told last. */
+static void
+commit_start(struct exec_ctx *x, struct commit *m)
+{
+    const struct exec_acks *t = &x->acks;
+
+    m->failed = t->missed;
+    m->missing = t->count;
+    m->have = 1;
+    m->need = t->level == LEVEL_QUORUM ? x->worker->view->replicas / 2 + 1 : 1;
+    m->next = m->dialog->commits;
+    m->dialog->commits = m;
+    for (unsigned i = 0; i < t->count; i++) {
+        m->wait[i] = (struct commit_wait){ .of = m, .next = t->frame[i]->commits };
+        t->frame[i]->commits = &m->wait[i];
+    }
+    if (m->missing == 0) {
+        commit_end(x->worker, m);
+    }
+}
+
+/* Nobody could be told, or there is no memory to wait with: others may lack it. */
+static bool
+answer_unsure(struct worker *w, struct reply *r)
+{
+    if (r->code == RPL_HIT && r->pinned) {
+        store_unpin(w->ctx, r->pinned);
+    }
+    *r = (struct reply){ .code = RPL_NOT_COPIED };
+    return false;
+}
+
+bool
+replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r, struct replyq_segment *hole)
+{
+    struct client *d = x->client;
+    struct worker *w = x->worker;
+    struct commit *m;
+
+    if (!answer_waits(&x->acks, c, r)) {
+        return false;
+    }
+    m = hole || reply_writer_flush(w, &d->out) ? commit_make(d, c, r) : NULL;
+    if (!m) {
+        return answer_unsure(w, r);
+    }
+    m->hole = hole ? hole : replyq_reserve(&d->out, &w->txq);
+    if (!m->hole) {
+        commit_free(w, m);
+        return answer_unsure(w, r);
+    }
+    commit_start(x, m);
+    return true;
+}
+
+bool
+replica_wait_hold_peer(struct exec_ctx *x, const struct command *c, struct reply *r,
+                 const struct peer_frame *asked, unsigned index)
+{
+    const struct exec_acks *t = &x->acks;
+    struct commit *m;
+
+    if (!answer_waits(t, c, r)) {
+        return false;
+    }
+    /* If nobody could be told: no frame of its own in the middle of another. */
+    m = t->count > 0 ? commit_make(x->client, c, r) : NULL;
+    if (!m) {
+        return answer_unsure(x->worker, r);
+    }
+    m->id = asked->id;
+    m->index = (uint16_t)index;
+    commit_start(x, m);
+    return true;
+}
+
+void
+replica_wait_acked(struct request *r, enum replica_wait_end end)
+{
+    struct worker *w = r->link->peers->worker;
+
+    while (r->commits) {
+        struct commit *m = r->commits->of;
+
+        r->commits = r->commits->next;
+        m->have += end == REPLICA_ACKED;
+        m->failed = m->failed || end == REPLICA_FAILED;
+        if (--m->missing == 0) {
+            m->failed = m->failed || m->have < m->need;
+            commit_end(w, m);
+        }
+    }
+}
+
+void
+replica_wait_cancel(struct client *d)
+{
+    while (d->commits) {
+        commit_leave(d->commits);
+    }
+}
+
+void
+replica_wait_fini(struct worker *w)
+{
+    while (w->commit_spare) {
+        struct commit *m = w->commit_spare;
+
+        w->commit_spare = m->next;
+        free(m);
+    }
+}

@@ -1,0 +1,379 @@
+#include "node/replication/replicate.h"
+#include "cluster/view.h"
+#include "node/replication/replica_wait.h"
+#include "node/wal/wal_buffer.h"
+#include "node/replication/handoff.h"
+#include "node/peer/peers.h"
+#include "node/wal/record_convert.h"
+#include "node/replication/request_dedup.h"
+#include "proto/record.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+/* -- telling ----------------------------------------------------------------------------------- */
+
+struct request *
+replicate_frame_new(struct link *l)
+{
+    struct peers *p = l->peers;
+    struct request *r = peers_request_new(p);
+
+    if (!r) {
+        return NULL;
+    }
+    r->block = sendq_block(&p->pool);
+    r->link = l;
+    if (!r->block) {
+        peers_request_free(p, r);
+        return NULL;
+    }
+    r->kind = REQUEST_RECORDS;
+    r->commits = NULL;
+    r->has_gap = r->has_relays = false;
+    r->len = PEER_HEADER;
+    r->missing = 1;
+    return r;
+}
+
+size_t
+replicate_record_bytes(const struct record *r)
+{
+    return RECORD_HEAD_MAX + (r->known || r->value.len > PEER_INLINE_MAX ? 0 : r->value.len);
+}
+
+bool
+replicate_frame_put(struct request *frame, struct record *r, struct item *pinned)
+{
+    struct worker *w = frame->peers->worker;
+    size_t inlined = replicate_record_bytes(r) - RECORD_HEAD_MAX;
+    char *out = frame->block->bytes + frame->len;
+
+    if (pinned && inlined == 0) {
+        store_pin(w->ctx, pinned);
+        if (!bulkq_add(&frame->link->lane, w->ctx, frame->id, frame->count, pinned, true)) {
+            return false;
+        }
+        frame->in_parts = true;
+    } else if (pinned) {
+        r->value.ptr = ""; /* it is there, but nowhere in one piece */
+    }
+    frame->len += (uint32_t)record_write(r, out);
+    out = frame->block->bytes + frame->len;
+    if (inlined > 0 && pinned) {
+        store_read_value(w->node->store, pinned, out);
+        r->value.ptr = NULL;
+    } else if (inlined > 0) {
+        memcpy(out, r->value.ptr, inlined);
+    }
+    frame->len += (uint32_t)inlined;
+    frame->count++;
+    return true;
+}
+
+/* The frame for this link with room for n bytes more; NULL: no memory. */
+static struct request *
+frame_open(struct link *l, size_t n)
+{
+    struct peers *p = l->peers;
+    struct request *r = l->copying;
+    uint16_t place;
+
+    if (r && r->len + n <= SENDQ_BLOCK && r->count < UINT16_MAX) {
+        return r;
+    }
+    replicate_flush(l);
+    r = replicate_frame_new(l);
+    if (!r) {
+        return NULL;
+    }
+    place = view_find(p->worker->view, l->node);
+    r->len += (uint32_t)peer_write_records_head(
+        worker_wall_ms(p->worker),
+        place == VIEW_NOBODY ? 0 : p->worker->view->node[place].fact, r->block->bytes + r->len);
+    l->copying = r;
+    peers_making(p, l);
+    return r;
+}
+
+/* Puts the record into the frame for a link; false: that node will lack it. */
+static bool
+frame_add(struct link *l, struct record *r, struct item *pinned)
+{
+    /* Long values stay in the store until they are sent, whatever it is short of. */
+    return l->out.unsent + l->lane.bytes < LINK_QUEUE_MAX && l->flight < LINK_FLIGHT_MAX &&
+           frame_open(l, replicate_record_bytes(r)) && replicate_frame_put(l->copying, r, pinned);
+}
+
+/* Notes whom the answer may have to wait for. */
+static void
+told_add(struct exec_ctx *x, struct request *frame)
+{
+    struct exec_acks *t = &x->acks;
+
+    for (unsigned i = 0; i < t->count; i++) {
+        if (t->frame[i] == frame) {
+            return;
+        }
+    }
+    if (t->count == VIEW_HOLDERS_MAX) {
+        t->missed = true; /* what was removed for lack of memory is no command's, and adds up */
+        return;
+    }
+    t->frame[t->count++] = frame;
+}
+
+/* True if nobody needs to tell a node anything.  As long as it is to act it may well live. */
+static bool
+node_is_out(const struct view_node *n)
+{
+    return (n->state >= MEMBER_DEAD || n->place == RING_DOUBTED) && !n->acts;
+}
+
+/* Tells one node that holds the key, or is to. */
+static void
+tell_node(struct exec_ctx *x, uint16_t place, struct record *r, struct item *pinned)
+{
+    struct worker *w = x->worker;
+    const struct view_node *n = &w->view->node[place];
+    struct link *l = peers_at(w->peers, place);
+
+    if (!l) {
+        return;
+    }
+    if (node_is_out(n) || !frame_add(l, r, pinned)) {
+        l->gap = true; /* also of one who does not act: it may be copying, and not dead at all */
+        x->acks.missed = x->acks.missed || n->acts;
+        return;
+    }
+    if (x->acks.level != LEVEL_ONE) {
+        told_add(x, l->copying);
+    }
+    metric_add(&w->metrics, M_COPIES_SENT, 1);
+}
+
+static void
+tell_all(struct exec_ctx *x, const struct store_txn *t, const struct store_record *record)
+{
+    struct worker *w = x->worker;
+    struct record r = record_convert_to_wire(w->node->store, record);
+    uint16_t place[VIEW_HOLDERS_MAX];
+    unsigned n = view_holders(w->view, t->key, t->hash, place);
+
+    r.request = x->request;
+    if (r.request != 0) {
+        request_dedup_add(w->node->requests, &r);
+    }
+    for (unsigned i = 0; i < n; i++) {
+        if (place[i] != w->view->self) {
+            tell_node(x, place[i], &r, record->pinned);
+        }
+    }
+}
+
+void
+replicate_change(struct exec_ctx *x, struct store_txn *t)
+{
+    struct worker *w = x->worker;
+    struct wal_buffer *j = w->node->journal;
+    struct store_record r;
+
+    if ((j && !w->view && wal_buffer_put_plain(j, w->index, t)) || !store_effect(t, &r)) {
+        store_unlock(t);
+        return;
+    }
+    if (j) { /* in the order in which the key changes, whoever does it */
+        wal_buffer_put(j, w->index, w->ctx, &r);
+    }
+    if (w->view && !r.pinned) {
+        tell_all(x, t, &r); /* the value is lent as long as the key is locked */
+    }
+    store_unlock(t);
+    if (r.pinned) {
+        if (w->view) {
+            tell_all(x, t, &r);
+        }
+        store_unpin(w->ctx, r.pinned);
+    }
+}
+
+void
+replicate_delete(struct exec_ctx *x, struct store_txn *t)
+{
+    struct worker *w = x->worker;
+    struct store_record r;
+
+    if (w->view && w->view->keeps_deletions && !t->old && !t->changed) {
+        uint64_t request = x->request;
+
+        store_remove(t); /* a node that is away may have the key */
+        x->request = 0;  /* a retry must not be answered with DELETED */
+        replicate_change(x, t);
+        x->request = request;
+        return;
+    }
+    if (store_absence(t, &r)) {
+        if (w->node->journal) { /* an evicted record may still lie in the log */
+            wal_buffer_put(w->node->journal, w->index, w->ctx, &r);
+        }
+        if (w->view) {
+            tell_all(x, t, &r);
+        }
+    }
+    store_unlock(t);
+}
+
+void
+replicate_relay(struct worker *w, const struct store_record *record)
+{
+    struct record r = record_convert_to_wire(w->node->store, record);
+    uint16_t place[VIEW_HOLDERS_MAX];
+    unsigned n = view_holders(w->view, record->key, store_hash(record->key), place);
+
+    for (unsigned i = 0; i < n; i++) {
+        struct link *l = peers_at(w->peers, place[i]);
+
+        if (l && (node_is_out(&w->view->node[place[i]]) || !frame_add(l, &r, record->pinned))) {
+            l->gap = true;
+        } else if (l && !l->copying->has_relays) {
+            l->copying->has_relays = true;
+            l->relays++;
+        }
+    }
+}
+
+static void
+relay_shown(void *arg, const struct store_record *record, uint8_t class_id)
+{
+    (void)class_id;
+    replicate_relay(arg, record);
+}
+
+void
+replicate_relay_stored(struct worker *w, uint64_t hash)
+{
+    store_show(w->ctx, hash, STORE_VERIFIED, relay_shown, w);
+}
+
+bool
+replicate_has_backlog(const struct worker *w)
+{
+    for (const struct link *l = w->peers->first; l; l = l->next) {
+        if (l->relays > 0 && l->state == LINK_UP &&
+            l->out.unsent + l->lane.bytes > LINK_QUEUE_MAX / 4) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void
+replicate_report_gap(struct link *l)
+{
+    if (l->gap && l->state == LINK_UP && !l->copying && frame_open(l, 0)) {
+        replicate_flush(l);
+    }
+}
+
+void
+replicate_hand_over(struct link *l)
+{
+    bool gap = l->gap;
+
+    for (const struct request *r = l->first; r && !gap; r = r->next) {
+        gap = r->kind == REQUEST_RECORDS && r->has_gap;
+    }
+    if (gap) {
+        atomic_store_explicit(&l->peers->worker->node->gap, true, memory_order_release);
+    }
+}
+
+void
+replicate_flush(struct link *l)
+{
+    struct request *r = l->copying;
+    const struct worker *w = l->peers->worker;
+    struct peer_frame f = { .type = PEER_RECORDS };
+
+    if (!r) {
+        return;
+    }
+    l->copying = NULL;
+    f.flags = l->gap ? PEER_GAP : 0;
+    f.body_len = r->len - PEER_HEADER;
+    f.id = r->id;
+    f.ring = w->view->ring_digest;
+    f.count = r->count;
+    r->deadline = w->now + SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
+    r->has_gap = l->gap;
+    l->gap = false;
+    peers_copies_sent(l->peers, r);
+    link_send_block(l, r, &f);
+}
+
+/* -- acknowledgements -------------------------------------------------------------------------- */
+
+/* It is off its link, and nothing more is heard of it. */
+static void
+frame_end(struct request *r, enum replica_wait_end end)
+{
+    r->link->relays -= r->has_relays;
+    replica_wait_acked(r, end);
+    peers_copies_over(r->peers, r);
+    peers_request_free(r->peers, r);
+}
+
+void
+replicate_resend(struct link *l, struct request *r)
+{
+    const struct view *v = l->peers->worker->view;
+    uint16_t place = v ? view_find(v, l->node) : VIEW_NOBODY;
+    const struct view_node *n = place == VIEW_NOBODY ? NULL : &v->node[place];
+    bool is_here = !l->is_gone && n && !node_is_out(n);
+
+    if (r->kind == REQUEST_OFFER) {
+        handoff_lost(r);
+        return;
+    }
+    /* The times in it are told by the clock that is in front of them. */
+    peer_write_records_now(worker_wall_ms(l->peers->worker),
+                           r->block->bytes + r->at + PEER_HEADER);
+    /* Long values went another way, and are gone. */
+    if (is_here && !r->in_parts && l->out.unsent < LINK_QUEUE_MAX && link_send_again(l, r)) {
+        return;
+    }
+    l->gap = true;
+    if (is_here && n->acts && r->ring_number != v->ring_number) {
+        replicate_hand_over(l);
+    }
+    frame_end(r, is_here ? REPLICA_FAILED : REPLICA_DEAD);
+}
+
+/* True if a flush_all refused the records that is in force here as well: they are gone anyway. */
+static bool
+flush_is_ours(struct worker *w, uint64_t floor)
+{
+    uint64_t own, later;
+    uint32_t at;
+
+    store_observe_version(w->ctx, floor); /* what is written from now on lies above it */
+    store_flush_state(w->node->store, &own, &at, &later);
+    return floor != 0 && own >= floor;
+}
+
+void
+replicate_acked(struct link *l, const struct peer_frame *f)
+{
+    struct request *r = peers_request(l->peers, f->id);
+    bool refused = (f->flags & PEER_REFUSED) != 0 && !flush_is_ours(l->peers->worker, f->ring);
+
+    if (!r || r->link != l || r->kind != REQUEST_RECORDS) {
+        return;
+    }
+    if (refused) {
+        l->news_differs = true; /* it has facts that this node has not heard of */
+        l->gap = l->gap || r->has_gap;
+    }
+    link_take_off(l, r);
+    frame_end(r, refused ? REPLICA_FAILED : REPLICA_ACKED);
+}

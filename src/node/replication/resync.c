@@ -1,0 +1,520 @@
+#include "node/replication/resync.h"
+#include "cluster/view.h"
+#include "node/core/reply_writer.h"
+#include "node/replication/replica_apply.h"
+#include "node/wal/wal_buffer.h"
+#include "node/replication/handoff.h"
+#include "node/peer/peers.h"
+#include "node/wal/record_convert.h"
+#include "proto/record.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#define LATER_WAIT   (5 * USEC_PER_MSEC) /* until the same is asked again */
+#define PAGE_BYTES   (56u << 10)         /* of records; then it ends at the next bucket */
+#define PAGE_BUCKETS 2048u               /* that are looked at for one */
+#define PAGE_STEP    128u                /* ... between two readings of the clock */
+#define PAGE_ROOM    (160u << 10)        /* of the send buffer: a bucket may hold a lot */
+#define FLOORS_MAX   2048u               /* in one frame */
+#define KNOWN_MIN    16u                 /* bytes of a value: a shorter one is sent all the same */
+#define KNOWN_COST   64u                 /* bytes that a confirmation counts for beside its own */
+
+/* Where a reader is: first the hot records, then others; at which store second it began; and how
+ * far in the table. */
+#define CURSOR_PASS_SHIFT  62
+#define CURSOR_BEGUN_SHIFT 34
+#define BEGUN_MAX          ((1u << (CURSOR_PASS_SHIFT - CURSOR_BEGUN_SHIFT)) - 1) /* eight years */
+#define PASSES             3u
+#define CURSOR_FLOORS      UINT64_MAX /* behind the last pass */
+
+/* The state of the resync from one node. */
+struct resync {
+    struct replica_apply intake;
+    uint64_t round;             /* view->copies: what this is about */
+    uint64_t cursor;            /* where to go on, */
+    uint64_t after;             /* ... and where when all of this page is here */
+    uint64_t id;                /* of the question that is not answered; 0: none */
+    usec_t   asked, next;       /* when that was, when the next may be */
+    size_t   bytes;             /* of the page that is coming */
+    bool     by_name;           /* the question is for what is wanted of the page before */
+    bool     is_page;           /* it is here, but for long values */
+    bool     has_floors;
+    bool     is_last, done;
+};
+
+struct resync *
+resync_new(void)
+{
+    return calloc(1, sizeof(struct resync));
+}
+
+void
+resync_free(struct link *l)
+{
+    replica_apply_cancel(l->peers->worker, &l->pull->intake);
+    free(l->pull);
+}
+
+void
+resync_disconnected(struct link *l)
+{
+    replica_apply_cancel(l->peers->worker, &l->pull->intake);
+    l->pull->id = 0;
+    l->pull->is_page = l->pull->is_last = false;
+    l->pull->bytes = 0;
+}
+
+bool
+resync_awaits(const struct link *l, uint64_t id)
+{
+    return l->pull->id != 0 && id == l->pull->id;
+}
+
+/* -- asking ------------------------------------------------------------------------------------ */
+
+static void
+resync_ask(struct link *l, usec_t now)
+{
+    const struct view *v = l->peers->worker->view;
+    const struct store *s = l->peers->worker->node->store;
+    unsigned names = l->pull->intake.wanted_count;
+    struct peer_pull pull = {
+        .goal = v->next_places,
+        .from = v->node[v->self].info.id,
+        .cursor = l->pull->cursor,
+        .since = store_doubtful(s) > 0 ? store_version_at(s, v->sure_until) : 0,
+    };
+    struct peer_frame f = { .type = PEER_PULL, .id = (uint64_t)now << 8 | 1,
+                            .flags = PEER_WITH_FLOORS | (v->copies_all ? PEER_ALL : 0),
+                            .ring = v->ring_digest, .count = (uint16_t)names,
+                            .body_len = PEER_PULL_HEAD + names * PEER_HASH };
+    const struct wal_buffer *j = l->peers->worker->node->journal;
+    char body[PEER_PULL_HEAD + REPLICA_APPLY_WANTED_MAX * PEER_HASH];
+
+    peer_write_pull(&pull, body);
+    for (unsigned i = 0; i < names; i++) {
+        peer_write_hash(l->pull->intake.wanted[i], body + PEER_PULL_HEAD + (size_t)i * PEER_HASH);
+    }
+    l->pull->by_name = names > 0;
+    if ((!j || wal_buffer_has_room(j, l->peers->worker->index)) && link_send_frame(l, &f, body)) {
+        l->pull->id = f.id;
+        l->pull->asked = now;
+    } else {
+        l->pull->next = now + LATER_WAIT;
+    }
+}
+
+/* True if all that this node has is read. */
+static bool
+resync_link(struct link *l, uint64_t round, usec_t now)
+{
+    if (l->pull->round != round) {
+        *l->pull = (struct resync){ .round = round, .intake = l->pull->intake };
+        replica_apply_cancel(l->peers->worker, &l->pull->intake); /* what is left of the round before */
+    }
+    if (l->pull->done) {
+        return true;
+    }
+    if (l->state == LINK_UP && l->pull->id == 0 && now >= l->pull->next) {
+        resync_ask(l, now);
+    } else if (l->pull->id == 0 && l->pull->next > now && l->pull->next < l->peers->due) {
+        l->peers->due = l->pull->next;
+    }
+    return false;
+}
+
+/* True if the other workers have read their shares.  If not, the first one looks again soon. */
+static bool
+others_have_pulled(struct peers *p, usec_t now)
+{
+    const struct node *n = p->worker->node;
+    uint64_t round = p->worker->view->copies;
+
+    for (unsigned i = 1; round != 0 && i < n->worker_count; i++) {
+        if (atomic_load_explicit(&n->workers[i]->copied, memory_order_acquire) != round) {
+            p->due = now + LATER_WAIT < p->due ? now + LATER_WAIT : p->due;
+            return false;
+        }
+    }
+    return true;
+}
+
+void
+resync_run(struct peers *p, usec_t now)
+{
+    struct worker *w = p->worker;
+    const struct view *v = w->view;
+    bool all = true;
+
+    if (!v) {
+        return;
+    }
+    for (unsigned i = 0; v->copies && i < p->at_count; i++) {
+        struct link *l = p->at[i];
+
+        if (v->node[i].acts && l && l->node % w->node->worker_count == w->index) {
+            all = resync_link(l, v->copies, now) && all;
+        }
+    }
+    if (all && w->index == 0 && (v->copies || !v->lacks)) {
+        all = others_have_pulled(p, now) && handoff_step(p, now);
+    }
+    atomic_store_explicit(&w->copied, all ? v->copies : 0, memory_order_release);
+}
+
+/* Others that pages may come from: the rate is for all of them together. */
+static unsigned
+resync_sources(const struct view *v)
+{
+    unsigned count = 0;
+
+    for (uint16_t i = 0; i < v->count; i++) {
+        count += i != v->self && v->node[i].acts;
+    }
+    return count > 0 ? count : 1;
+}
+
+/* When the next page may be asked for, after one of so many bytes. */
+static usec_t
+resync_pause(const struct link *l, size_t bytes, usec_t now)
+{
+    const struct worker *w = l->peers->worker;
+    uint64_t rate = SETTINGS_LIVE(w->node->settings->cluster.resync_rate) / resync_sources(w->view);
+    usec_t by_rate = l->pull->asked + (usec_t)(bytes * USEC_PER_SEC / (rate > 0 ? rate : 1));
+    usec_t by_time = now + (now - l->pull->asked);
+
+    return by_rate > by_time ? by_rate : by_time;
+}
+
+/* So many of those that were asked for by name have been looked for. */
+static void
+resync_strike(struct replica_apply *in, uint64_t count)
+{
+    unsigned n = count < in->wanted_count ? (unsigned)count : in->wanted_count;
+
+    in->wanted_count -= n;
+    memmove(in->wanted, in->wanted + n, in->wanted_count * sizeof in->wanted[0]);
+}
+
+/* What came last may have been the end of a page. */
+static void
+resync_went_on(struct link *l, usec_t now)
+{
+    if (!l->pull->is_page || l->pull->intake.count > 0) {
+        return; /* long values are still coming */
+    }
+    metric_add(&l->peers->worker->metrics, M_PULLED_BYTES, (int64_t)l->pull->bytes);
+    l->pull->next = resync_pause(l, l->pull->bytes, now);
+    if (l->pull->intake.wanted_count == 0) {
+        l->pull->cursor = l->pull->after;
+        l->pull->done = l->pull->is_last;
+    }
+    l->pull->is_page = false;
+    l->pull->bytes = 0;
+    l->pull->id = 0;
+    resync_run(l->peers, now);
+}
+
+bool
+resync_on_chunk(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+{
+    bool known;
+
+    if (replica_apply_part(l->peers->worker, &l->pull->intake, f, body, &known) == REPLICA_APPLY_BAD) {
+        return false;
+    }
+    l->pull->bytes += f->body_len;
+    resync_went_on(l, now);
+    return true;
+}
+
+bool
+resync_floors(struct link *l, const struct peer_frame *f, struct slice body)
+{
+    struct store_ctx *ctx = l->peers->worker->ctx;
+    uint64_t part, floor;
+
+    for (uint16_t i = 0; i < f->count; i++) {
+        if (peer_read_hash(&body, &part) != PEER_OK || peer_read_hash(&body, &floor) != PEER_OK ||
+            part >= STORE_PARTS) {
+            return false;
+        }
+        store_learn_purged(ctx, (unsigned)part, floor);
+    }
+    store_observe_version(ctx, f->ring);
+    l->pull->has_floors = true;
+    return body.len == 0;
+}
+
+/* A node that sends no floors may have lost anything that is older than its tombstones. */
+static void
+floors_assume(struct worker *w)
+{
+    /* Not the version of a past time: that is too low if the clock was set since. */
+    uint64_t now = store_version_at(w->node->store, w->now);
+    uint64_t minute = store_version_at(w->node->store, w->now + 60 * USEC_PER_SEC) - now;
+    uint64_t floor = now > minute ? now - minute : 0;
+
+    for (unsigned part = 0; part < STORE_PARTS; part++) {
+        store_learn_purged(w->ctx, part, floor);
+    }
+}
+
+bool
+resync_on_page(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+{
+    struct worker *w = l->peers->worker;
+    bool refused = false;
+
+    if (f->id != l->pull->id || l->pull->id == 0) {
+        return true; /* of a round that is over */
+    }
+    if (f->type == PEER_LATER) {
+        l->pull->id = 0;
+        l->pull->next = now + LATER_WAIT;
+        resync_run(l->peers, now);
+        return true;
+    }
+    if (replica_apply_records(w, &l->pull->intake, f, body, false, &refused) == REPLICA_APPLY_BAD) {
+        return false;
+    }
+    l->pull->bytes += f->body_len;
+    if (f->ring == 0 && !(f->flags & PEER_LAST)) {
+        return true; /* the page goes on */
+    }
+    if (l->pull->by_name) {
+        resync_strike(&l->pull->intake, f->ring);
+    } else {
+        l->pull->after = f->ring;
+        l->pull->is_last = (f->flags & PEER_LAST) != 0;
+    }
+    if (l->pull->is_last && !l->pull->has_floors) {
+        floors_assume(w);
+    }
+    l->pull->is_page = true;
+    resync_went_on(l, now);
+    return true;
+}
+
+/* -- answering --------------------------------------------------------------------------------- */
+
+/* The page that is being written into the worker's send buffer. */
+struct page {
+    struct client           *d;
+    const struct peer_frame *asked;
+    uint64_t                 since;  /* who asks has most values up to this version */
+    uint16_t                 place; /* of who asks */
+    unsigned                 pass;
+    uint32_t                 begun; /* the first page, in store seconds */
+    char                    *head;  /* of the frame in the making; NULL: there is none */
+    uint16_t                 first, count;
+    size_t                   bytes; /* of all frames */
+};
+
+static void
+page_begin_frame(struct page *p, uint64_t as_of)
+{
+    struct worker *w = p->d->worker;
+    struct peer_page page = record_convert_page(w->node->store, w->now, as_of);
+
+    p->head = w->tx + w->tx_used;
+    w->tx_used += PEER_HEADER;
+    peer_write_page(&page, w->tx + w->tx_used);
+    w->tx_used += PEER_PAGE_HEAD;
+    p->count = 0;
+}
+
+static void
+page_end_frame(struct page *p, uint64_t cursor, bool last)
+{
+    struct worker *w = p->d->worker;
+    size_t len = (size_t)(w->tx + w->tx_used - p->head);
+    struct peer_frame f = { .type = PEER_RECORDS, .flags = last ? PEER_LAST : 0,
+                            .id = p->asked->id, .ring = cursor, .first = p->first,
+                            .count = p->count, .body_len = (uint32_t)(len - PEER_HEADER) };
+
+    peer_write_header(&f, p->head);
+    p->first = (uint16_t)(p->first + p->count);
+    p->head = NULL;
+}
+
+/* True if the record belongs into this page. */
+static bool
+page_wants(const struct page *p, const struct store_record *r)
+{
+    static const uint8_t pass_of[] = { 2, 1, 0, 0 }; /* by how often it was hit lately */
+    const struct worker *w = p->d->worker;
+    unsigned pass = pass_of[r->frequency & 3];
+    uint64_t hash;
+
+    /* What was hit since it began may have been too cold for a pass, and too hot for the next one:
+     * the last one takes it.  What is asked for by name is of no pass. */
+    if (p->asked->count == 0 && pass != p->pass &&
+        (p->pass + 1 < PASSES || r->accessed + 1 < p->begun)) {
+        return false;
+    }
+    hash = store_hash(r->key);
+    return view_acting(w->view, r->key, hash) == w->view->self &&
+           view_lacks(w->view, p->place, r->key, hash, (p->asked->flags & PEER_ALL) != 0);
+}
+
+static void
+page_record(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct page *p = arg;
+    struct worker *w = p->d->worker;
+    bool known = r->version <= p->since && r->value.len >= KNOWN_MIN;
+    size_t inlined = r->pinned || known ? 0 : r->value.len, head;
+    struct record out = record_convert_to_wire(w->node->store, r);
+
+    (void)class_id;
+    if (!page_wants(p, r)) {
+        return;
+    }
+    if (known) {
+        out.value.ptr = NULL;
+        out.known = true;
+    }
+    if (p->head && (size_t)(w->tx + w->tx_used - p->head) + RECORD_HEAD_MAX + inlined >
+                       PEER_HEADER + PEER_BODY_MAX) {
+        page_end_frame(p, 0, false);
+    }
+    if (WORKER_TX_BYTES - w->tx_used < REPLY_WRITER_ROOM + RECORD_HEAD_MAX) {
+        return; /* hundreds of keys in one bucket: a miss later */
+    }
+    if (!p->head) {
+        page_begin_frame(p, r->as_of); /* the first one's is the lowest */
+    }
+    if (r->pinned && !known) {
+        store_pin(w->ctx, r->pinned);
+        p->d->lost = !bulkq_add(p->d->lane, w->ctx, p->asked->id,
+                               (uint16_t)(p->first + p->count), r->pinned, true) || p->d->lost;
+    }
+    head = record_write(&out, w->tx + w->tx_used);
+    memcpy(w->tx + w->tx_used + head, inlined > 0 ? r->value.ptr : "", inlined);
+    w->tx_used += head + inlined;
+    p->bytes += known ? head + KNOWN_COST : RECORD_HEAD_MAX + r->value.len;
+    p->count++;
+}
+
+/*
+ * True if all workers of this node tell the one who asks what is written to its keys: only then
+ * what is read here stays true.  While this node waits for others' word it may lack what they did.
+ */
+static bool
+resync_is_told(const struct worker *w, const struct peer_pull *pull, uint16_t place)
+{
+    const struct view *v = w->view;
+
+    if (place == VIEW_NOBODY || v->next_places != pull->goal || v->waits ||
+        (v->node[place].state != MEMBER_ALIVE && v->node[place].state != MEMBER_SUSPECT)) {
+        return false;
+    }
+    for (unsigned i = 0; i < w->node->worker_count; i++) {
+        if (atomic_load_explicit(&w->node->workers[i]->view_seen, memory_order_acquire) <
+            v->number) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Reads on from the cursor until the page is full; true: there is nothing behind it. */
+static bool
+page_fill(struct page *p, uint64_t *cursor)
+{
+    struct worker *w = p->d->worker;
+    uint64_t at = *cursor & ((UINT64_C(1) << CURSOR_BEGUN_SHIFT) - 1);
+    bool end = false;
+
+    p->pass = (unsigned)(*cursor >> CURSOR_PASS_SHIFT);
+    p->begun = *cursor == 0 ? store_seconds(w->ctx) & BEGUN_MAX
+                            : (uint32_t)(*cursor >> CURSOR_BEGUN_SHIFT) & BEGUN_MAX;
+    for (unsigned n = 0; n < PAGE_BUCKETS && p->bytes < PAGE_BYTES && !end; n++) {
+        end = store_scan(w->ctx, &at, 1, page_record, p);
+        if (end && p->pass + 1 < PASSES) {
+            end = false;
+            at = 0;
+            p->pass++;
+        }
+        if (n % PAGE_STEP == PAGE_STEP - 1 && !time_slice_admit(&w->quantum, OP_CLUSTER)) {
+            break;
+        }
+    }
+    *cursor = (uint64_t)p->pass << CURSOR_PASS_SHIFT |
+              (uint64_t)p->begun << CURSOR_BEGUN_SHIFT | at;
+    return end;
+}
+
+/* Reads what is asked for by name, until the page is full; returns how many names that were. */
+static uint64_t
+page_fill_named(struct page *p, struct slice names)
+{
+    uint64_t count = 0, hash;
+
+    while (p->bytes < PAGE_BYTES && peer_read_hash(&names, &hash) == PEER_OK) {
+        store_show(p->d->worker->ctx, hash, STORE_VERIFIED, page_record, p);
+        count++;
+    }
+    return count;
+}
+
+/* Writes the floors of all parts of the keys: 64 KiB at most. */
+static void
+floors_write(struct worker *w, uint64_t id)
+{
+    for (unsigned next = 0; next < STORE_PARTS;) {
+        struct peer_frame f = { .type = PEER_FLOORS, .id = id, .ring = store_last_version(w->ctx) };
+        char *head = w->tx + w->tx_used;
+        uint64_t hash, floor;
+
+        for (; f.count < FLOORS_MAX && store_next_purged(w->ctx, &next, &hash, &floor); f.count++) {
+            peer_write_hash(next - 1, head + PEER_HEADER + f.body_len);
+            peer_write_hash(floor, head + PEER_HEADER + f.body_len + PEER_HASH);
+            f.body_len += 2 * PEER_HASH;
+        }
+        peer_write_header(&f, head);
+        w->tx_used += PEER_HEADER + f.body_len;
+    }
+}
+
+bool
+resync_serve(struct client *d, const struct peer_frame *f, struct slice body)
+{
+    struct worker *w = d->worker;
+    struct page p = { .d = d, .asked = f };
+    struct peer_frame later = { .type = PEER_LATER, .id = f->id };
+    struct peer_pull pull;
+    bool end = false, floors = (f->flags & PEER_WITH_FLOORS) != 0;
+
+    if (peer_read_pull(&body, &pull) != PEER_OK || body.len != f->count * PEER_HASH || !w->view) {
+        d->closing = d->broken = true;
+        return true;
+    }
+    if (WORKER_TX_BYTES - w->tx_used < PAGE_ROOM) {
+        return false;
+    }
+    p.place = view_find(w->view, pull.from);
+    if (!resync_is_told(w, &pull, p.place) || (floors && f->ring != w->view->ring_digest)) {
+        peer_write_header(&later, w->tx + w->tx_used);
+        w->tx_used += PEER_HEADER;
+        return true;
+    }
+    if (f->count > 0) {
+        pull.cursor = page_fill_named(&p, body);
+    } else if (floors && pull.cursor == CURSOR_FLOORS) {
+        floors_write(w, f->id); /* last, to cover what was lost while the pages were read */
+        end = true;
+    } else {
+        p.since = pull.since;
+        end = page_fill(&p, &pull.cursor);
+        pull.cursor = end && floors ? CURSOR_FLOORS : pull.cursor;
+        end = end && !floors;
+    }
+    if (!p.head) {
+        page_begin_frame(&p, 0);
+    }
+    page_end_frame(&p, pull.cursor, end);
+    return true;
+}

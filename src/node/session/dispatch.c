@@ -1,0 +1,598 @@
+#include "node/session/dispatch.h"
+#include "node/core/reply_writer.h"
+#include "node/replication/replica_wait.h"
+#include "node/stats/metadump.h"
+#include "node/command/exec_owned.h"
+#include "node/command/execute.h"
+#include "node/forward/forward.h"
+#include "node/wal/wal_wait.h"
+#include "node/stats/hotkeys.h"
+#include "node/session/login.h"
+#include "node/peer/peers.h"
+#include "node/core/upload.h"
+#include "node/session/redis_session.h"
+#include "node/forward/remote.h"
+#include "node/session/request_limit.h"
+#include "node/core/route.h"
+#include "node/forward/peer_server.h"
+#include "node/stats/slow_commands.h"
+#include "node/session/upload_value.h"
+#include "node/stats/watch.h"
+#include "proto/binary.h"
+#include <assert.h>
+
+/* Bytes: a value that is not here yet, this short, is waited for; a longer one is streamed into its
+ * item. */
+#define WAIT_MAX 2048u
+/* The same if the command belongs to another node: a longer one is sent alone, between waits. */
+#define WAIT_MAX_FORWARD 32768u
+
+/* Why parsing stopped. */
+enum batch_end {
+    BATCH_GO,     /* it did not */
+    BATCH_MORE,   /* the input ends within a command */
+    BATCH_STREAM, /* the value of the last command is to be streamed, or discarded */
+    BATCH_CLOSE,  /* the input cannot be followed any further */
+    BATCH_LOGIN,  /* somebody who is let in logs in again */
+};
+
+void
+dispatch_release(struct client *d)
+{
+    struct worker *w = d->worker;
+
+    forward_cancel(d);
+    replica_wait_cancel(d);
+    wal_wait_cancel(d);
+    if (d->wait == CLIENT_WAIT_AUTH) {
+        login_abandon(d);
+    }
+    if (d->speaks == CLIENT_BINARY_LOGIN) {
+        login_sasl_end(d);
+    }
+    if (w->peers) {
+        peers_unhold(w->peers, d);
+    }
+    upload_free(w, d->pending);
+    d->pending = NULL;
+    metadump_free(d->dump);
+    d->dump = NULL;
+    replyq_clear(&d->out, &w->txq);
+    if (d->redis) {
+        redis_session_drop(d);
+    }
+    recvbuf_clear(&d->in);
+    d->swallow = 0;
+    d->aborted = false;
+    d->work = false;
+    d->wait = CLIENT_READY;
+    d->begun = BEGUN_NOTHING;
+}
+
+void
+dispatch_reset(struct client *d)
+{
+    dispatch_release(d);
+    d->parser = (union parser){ 0 };
+    d->speaks = CLIENT_UNKNOWN;
+    d->waiting = false;
+    d->closing = false;
+    d->broken = false;
+    d->lost = false;
+    d->line_failed = false;
+    d->line_loud = false;
+    d->flush_failed = false;
+    d->expect = 0;
+}
+
+/* Answers with some more of the keys. */
+static void
+dispatch_dump(struct client *d)
+{
+    static const struct command line = { .protocol = PROTO_TEXT };
+    struct worker *w = d->worker;
+    struct reply r = { .code = RPL_BLOB };
+    bool done = false;
+
+    d->active = w->now;
+    if (!time_slice_admit(&w->quantum, metadump_op(d->dump))) {
+        return;
+    }
+    if (!metadump_step(d->dump, w, &done)) {
+        client_fail(d, M_RESP_BUF_OOM);
+        return;
+    }
+    r.value = slice_of(w->blob.ptr, w->blob.len);
+    if (done) {
+        metadump_free(d->dump);
+        d->dump = NULL;
+    }
+    client_reply(d, &line, &r);
+}
+
+/* -- values ----------------------------------------------------------------------------------- */
+
+/* True for commands whose value becomes an item's. */
+static inline bool
+command_stores(const struct command *c)
+{
+    return (c->op >= OP_SET && c->op <= OP_CAS) || c->op == OP_META_SET;
+}
+
+/*
+ * Gives a command its value, if all of it is here.  A text value that does not end in "\r\n" leaves
+ * c->value.ptr NULL.
+ */
+static enum batch_end
+value_take(struct client *d, struct command *c, const struct worker_mark *mark)
+{
+    uint64_t trail = upload_value_bytes(c);
+
+    assert(!d->pending && d->swallow == 0);
+    if (trail <= d->in.rest.len) {
+        const char *end = d->in.rest.ptr + c->value_len;
+
+        c->value = slice_of(d->in.rest.ptr, c->value_len);
+        if (c->protocol != PROTO_BINARY && (end[0] != '\r' || end[1] != '\n')) {
+            c->value = (struct slice){ 0 };
+        }
+        d->in.rest = slice_from(d->in.rest, (size_t)trail);
+        return BATCH_GO;
+    }
+    c->value = (struct slice){ 0 };
+    if (d->is_datagram ||
+        (c->op != OP_ERROR &&
+         trail <= (mark->place == ROUTE_HERE ? WAIT_MAX : WAIT_MAX_FORWARD))) {
+        d->in.rest = mark->in;
+        d->parser = mark->parser;
+        d->waiting = true;
+        return BATCH_MORE;
+    }
+    if (!command_stores(c) && c->op != OP_ERROR) { /* no login is that long */
+        c->op = OP_ERROR;
+        c->error = RPL_LOGIN_WRONG;
+    }
+    return BATCH_STREAM;
+}
+
+/* -- batches ---------------------------------------------------------------------------------- */
+
+/* Reads one command off the front of the input. */
+static inline enum batch_end
+dispatch_parse(struct client *d, struct command *c)
+{
+    size_t used = 0;
+
+    if (d->speaks == CLIENT_TEXT) {
+        switch (text_parse(&d->parser.text, d->in.rest, c, &used)) {
+        case TEXT_CMD:
+            break;
+        case TEXT_MORE:
+            return BATCH_MORE;
+        case TEXT_CLOSE:
+            return BATCH_CLOSE;
+        }
+    } else {
+        switch (binary_parse(d->in.rest, c, &used)) {
+        case BINARY_CMD:
+            if (__builtin_expect(login_is_sasl(c), 0) && d->worker->strangers) {
+                return BATCH_LOGIN;
+            }
+            break;
+        case BINARY_MORE:
+            return BATCH_MORE;
+        case BINARY_CLOSE:
+            return BATCH_CLOSE;
+        }
+    }
+    assert(used <= d->in.rest.len);
+    d->in.rest = slice_from(d->in.rest, used);
+    return BATCH_GO;
+}
+
+/*
+ * First pass: parses commands into the batch, and asks memory for their buckets as soon as their
+ * keys are known.  Returns how many there are.
+ */
+static unsigned
+batch_parse(struct client *d, unsigned most, enum batch_end *ret_end)
+{
+    struct worker *w = d->worker;
+    enum batch_end end = BATCH_GO;
+    unsigned n = 0;
+
+    d->waiting = false;
+    while (n < most && d->in.rest.len > 0 && end == BATCH_GO) {
+        struct command *c = &w->batch[n];
+
+        w->marks[n] = (struct worker_mark){ .in = d->in.rest, .parser = d->parser,
+                                            .place = ROUTE_HERE };
+        end = dispatch_parse(d, c);
+        if (end != BATCH_GO) {
+            break;
+        }
+        if (route_has_key(c)) {
+            c->hash = store_hash(c->key);
+            w->marks[n].place = route_command(w, c);
+            if (w->marks[n].place == ROUTE_HERE) {
+                store_prefetch_bucket(w->node->store, c->hash);
+            }
+        }
+        if (c->has_value) {
+            end = value_take(d, c, &w->marks[n]);
+            if (end == BATCH_MORE) {
+                break;
+            }
+        }
+        n++;
+    }
+    *ret_end = end;
+    return n;
+}
+
+static unsigned
+batch_parse_redis(struct client *d, unsigned most, enum batch_end *ret_end)
+{
+    bool more;
+    unsigned n = redis_session_batch(d, most, &more);
+
+    *ret_end = more ? BATCH_MORE : BATCH_GO;
+    return n;
+}
+
+/* For who wants to know what is asked. */
+static inline void
+batch_note(struct worker *w, unsigned n)
+{
+    hotkeys_batch(w, n);
+    if (__builtin_expect(w->names, 0)) {
+        slow_commands_name(w, &w->batch[n - 1]);
+    }
+}
+
+/* Second pass: the buckets should be here by now, so ask for the items. */
+static void
+batch_prefetch(const struct worker *w, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++) {
+        const struct command *c = &w->batch[i];
+
+        if (route_has_key(c) && w->marks[i].place == ROUTE_HERE) {
+            store_prefetch_item(w->node->store, c->hash);
+        }
+    }
+}
+
+/* The commands of the batch from the i-th on are input again. */
+static void
+batch_put_back(struct client *d, unsigned i)
+{
+    d->in.rest = d->worker->marks[i].in;
+    d->parser = d->worker->marks[i].parser;
+}
+
+/* Executes one command of the batch, which is all there, here. */
+static inline void
+batch_here(struct client *d, struct exec_ctx *x, const struct command *c)
+{
+    struct reply r = { 0 };
+
+    if (c->has_value && !c->value.ptr && c->op != OP_ERROR) {
+        execute_bad_chunk(d->worker, c, &r);
+    } else {
+        execute(x, c, NULL, &r);
+    }
+    client_reply(d, c, &r);
+}
+
+/* The same for a key that this node acts for, among others that hold it.  False: not now. */
+static bool
+batch_own(struct client *d, const struct command *c)
+{
+    struct worker *w = d->worker;
+    struct reply r = { 0 };
+
+    if (worker_waits_for(w, c)) {
+        peers_hold(w->peers, d);
+        return false;
+    }
+    if (c->has_value && !c->value.ptr) {
+        execute_bad_chunk(w, c, &r);
+    } else if (!exec_owned(&(struct exec_origin){ .client = d }, c, &r)) {
+        return true;
+    }
+    client_reply(d, c, &r);
+    return true;
+}
+
+/* The same in a cluster, here or elsewhere.  False: not now, it is to be put back. */
+static __attribute__((noinline)) bool
+batch_there(struct client *d, struct command *c, const struct worker_mark *mark)
+{
+    struct worker *w = d->worker;
+    bool loud = remote_reports_error(w, c, mark), last = c->last;
+
+    if (__builtin_expect(d->begun == BEGUN_LINE, 0)) {
+        return remote_end_multiget(d, c); /* whatever peer_error says by now */
+    }
+    if (__builtin_expect(loud, 0)) {
+        d->line_failed = d->line_failed && mark->parser.text.in_keys;
+        d->line_loud = true;
+        c->last = false;
+    }
+    if (mark->place != ROUTE_HERE) {
+        if (!remote_command(d, c, mark->place)) {
+            return false;
+        }
+    } else if (__builtin_expect(c->op == OP_FLUSH_ALL, 0)) {
+        return remote_flush(d, c);
+    } else if (route_has_key(c)) {
+        return batch_own(d, c) && (!loud || !last || remote_end_multiget(d, c));
+    } else {
+        struct exec_ctx x;
+
+        exec_ctx_init(&x, d);
+        batch_here(d, &x, c);
+    }
+    return !loud || !last || remote_end_multiget(d, c);
+}
+
+/* What becomes of a command whose turn it is. */
+enum batch_turn { TURN_HERE, TURN_DONE, TURN_LATER };
+
+/* Asks the journal.  HERE: it is to be executed. */
+static __attribute__((noinline)) enum batch_turn
+batch_log(struct client *d, const struct command *c)
+{
+    struct reply r = { 0 };
+
+    if (!wal_wait_admit(d, c)) {
+        return TURN_LATER;
+    }
+    if (wal_wait_reject(d->worker, c, &r)) {
+        client_reply(d, c, &r);
+        return TURN_DONE;
+    }
+    d->worker->gates.passed = wal_wait_is_write(c);
+    return TURN_HERE;
+}
+
+/* Somebody is to be told what changes: other nodes, or the journal.  HERE: as on a lone node. */
+static __attribute__((noinline)) enum batch_turn
+batch_told(struct client *d, struct command *c, const struct worker_mark *mark)
+{
+    struct worker *w = d->worker;
+
+    if (mark == w->marks) {
+        w->gates.passed = false; /* a new batch */
+    }
+    if (!w->gates.passed && w->node->journal && mark->place == ROUTE_HERE && wal_wait_applies(c)) {
+        enum batch_turn turn = batch_log(d, c);
+
+        if (turn != TURN_HERE) {
+            return turn;
+        }
+    }
+    if (!w->view) {
+        return TURN_HERE;
+    }
+    return batch_there(d, c, mark) ? TURN_DONE : TURN_LATER;
+}
+
+/* Third pass: executes in order.  Returns how many were; the others are input again. */
+static unsigned
+batch_execute(struct client *d, unsigned n, enum batch_end end)
+{
+    struct worker *w = d->worker;
+    struct exec_ctx x;
+
+    exec_ctx_init(&x, d);
+    for (unsigned i = 0; i < n; i++) {
+        struct command *c = &w->batch[i];
+        enum batch_turn turn;
+
+        if (!client_has_room(d) || d->dump || d->wait != CLIENT_READY ||
+            remote_must_wait_for_ring(d) || !time_slice_admit(&w->quantum, c->op)) {
+            batch_put_back(d, i);
+            return i;
+        }
+        if (__builtin_expect(w->observed & WATCH_RAWCMDS, 0) && c->protocol < PROTO_BINARY &&
+            !w->marks[i].parser.text.in_keys && d->begun == BEGUN_NOTHING) {
+            exec_watch_line(&x, w->marks[i].in);
+        }
+        if (end == BATCH_STREAM && i == n - 1) {
+            if (w->node->journal && w->marks[i].place == ROUTE_HERE && !wal_wait_admit(d, c)) {
+                batch_put_back(d, i);
+                return i;
+            }
+            upload_value_begin(d, c, w->marks[i].place);
+            break;
+        }
+        turn = __builtin_expect(w->tells, 0) ? batch_told(d, c, &w->marks[i]) : TURN_HERE;
+        if (turn == TURN_HERE) {
+            batch_here(d, &x, c);
+        } else if (turn == TURN_LATER) {
+            batch_put_back(d, i);
+            return i;
+        }
+        if (d->closing || d->watcher) {
+            return i + 1;
+        }
+    }
+    if (end == BATCH_CLOSE && !d->dump) {
+        d->closing = true;
+        d->broken = true;
+    }
+    return n;
+}
+
+/* The first byte of a connection says which protocol it will speak. */
+static void
+dispatch_negotiate(struct client *d)
+{
+    bool binary = (unsigned char)d->in.rest.ptr[0] == BINARY_REQUEST;
+
+    if (d->worker->node->auth && d->accepts != SESSION_TRUSTED) {
+        d->speaks = binary ? CLIENT_BINARY_LOGIN : CLIENT_TEXT_LOGIN;
+    } else {
+        d->speaks = binary ? CLIENT_BINARY : CLIENT_TEXT;
+    }
+    if (d->accepts == (binary ? SESSION_TEXT : SESSION_BINARY)) {
+        d->closing = true;
+        d->broken = true;
+    }
+}
+
+/* Each answer to a datagram is numbered by itself: true if there is one, or is to come from another
+ * node. */
+static bool
+dispatch_has_answered(struct client *d, enum batch_end end)
+{
+    struct worker *w = d->worker;
+
+    if (d->out.holes > 0) {
+        d->wait = CLIENT_WAIT_REPLIES;
+        return true;
+    }
+    if (d->out.bytes + (w->tx_used - w->tx_queued) == 0) {
+        return false;
+    }
+    d->work = end != BATCH_MORE && d->in.rest.len > 0;
+    return true;
+}
+
+/* Who logs in again is a stranger until he is let in, as with memcached. */
+static void
+dispatch_estrange(struct client *d)
+{
+    if (!remote_must_wait(d)) {
+        d->speaks = CLIENT_BINARY_LOGIN;
+        d->active = d->worker->now;
+        d->work = true;
+    }
+}
+
+/* Parses and executes one batch, and adds its requests to *done.  Returns why parsing stopped. */
+static inline enum batch_end
+batch_run(struct client *d, unsigned *done)
+{
+    struct worker *w = d->worker;
+    unsigned n, executed, most = d->is_datagram ? 1 : BATCH_MAX;
+    enum batch_end end;
+
+    if (__builtin_expect(w->limits_requests, 0) && most > w->quantum.requests_max - *done) {
+        most = w->quantum.requests_max - *done;
+    }
+    n = d->speaks == CLIENT_RESP ? batch_parse_redis(d, most, &end) : batch_parse(d, most, &end);
+    if (n == 0 && end == BATCH_LOGIN) {
+        return end;
+    }
+    if (__builtin_expect(w->limits_requests, 0) && (most = request_limit_admit(d, n, *done)) < n) {
+        n = most;
+        end = BATCH_GO;
+        batch_put_back(d, n);
+        if (n == 0) {
+            request_limit_refuse(d);
+        }
+    }
+    if (n > 1) {
+        batch_prefetch(w, n);
+    }
+    executed = batch_execute(d, n, end);
+    if (executed > 0 && !d->broken) { /* a failed dialog has freed the input, with the keys */
+        d->active = w->now;
+        batch_note(w, executed);
+        *done += w->limits_requests ? request_limit_count(w, executed) : executed;
+    }
+    return executed < n || end != BATCH_MORE || d->dump ? BATCH_GO : BATCH_MORE;
+}
+
+/* Continues an upload, then runs one batch or a part of a key dump.  Returns false to stop. */
+static inline bool
+dispatch_step(struct client *d, unsigned *done)
+{
+    struct worker *w = d->worker;
+    struct time_slice *q = &w->quantum;
+    enum batch_end end;
+
+    if (!client_has_room(d)) {
+        client_pause(d);
+        return false;
+    }
+    if ((d->swallow > 0 && !upload_value_discard(d)) || (d->pending && !upload_value_continue(d))) {
+        return false;
+    }
+    if (*done >= q->requests_max || time_slice_is_spent(q)) {
+        d->work = d->in.rest.len > 0 || d->dump;
+        metric_add(&w->metrics, M_CONN_YIELDS,
+                   d->work && (*done >= q->requests_max || !q->is_exact));
+        return false;
+    }
+    if (d->dump) {
+        dispatch_dump(d);
+        *done += q->is_exact ? 0 : BATCH_MAX;
+        return true;
+    }
+    end = batch_run(d, done);
+    if (end == BATCH_LOGIN) {
+        dispatch_estrange(d);
+        return false;
+    }
+    return !(d->is_datagram && dispatch_has_answered(d, end)) && end != BATCH_MORE;
+}
+
+static inline bool
+dispatch_is_ready(const struct client *d)
+{
+    return !d->closing && !d->watcher && d->wait == CLIENT_READY &&
+           (d->in.rest.len > 0 || d->dump || (d->pending && d->pending->cursor.left == 0));
+}
+
+/* Ends what the turn has told others. */
+static void
+dispatch_told(struct client *d)
+{
+    if (d->worker->peers) {
+        forward_batch_end(d->worker);
+    }
+    if (d->worker->node->journal) {
+        wal_wait_end_turn(d);
+    }
+}
+
+void
+dispatch_run(struct client *d)
+{
+    assert(worker_holder(d->worker));
+    d->work = false;
+    if (d->worker->tells) {
+        replyq_set_boundary(&d->out);
+    }
+    if (d->speaks == CLIENT_UNKNOWN && d->in.rest.len > 0) {
+        dispatch_negotiate(d);
+    }
+    time_slice_begin(&d->worker->quantum);
+    if (d->speaks == CLIENT_PEER) {
+        peer_server_run(d);
+    } else if (d->speaks >= CLIENT_TEXT || login_run(d)) {
+        unsigned done = 0;
+
+        while (dispatch_is_ready(d) && dispatch_step(d, &done)) {
+        }
+    }
+    time_slice_end(&d->worker->quantum);
+    if (d->worker->tells) {
+        dispatch_told(d);
+    }
+    if (d->lost) {
+        client_fail(d, M_RESP_BUF_OOM);
+    }
+    if (!reply_writer_flush(d->worker, &d->out)) {
+        client_fail(d, M_RESP_BUF_OOM);
+    }
+    if (d->closing || d->watcher) {
+        dispatch_reap(d);
+        recvbuf_clear(&d->in);
+        d->work = false;
+    }
+}

@@ -1,0 +1,346 @@
+#include "node/session/login.h"
+#include "base/num.h"
+#include "base/tokenize.h"
+#include "node/core/reply_writer.h"
+#include "node/auth/auth.h"
+#include "node/command/execute.h"
+#include "node/auth/auth_lookup.h"
+#include "node/session/redis_session.h"
+#include "node/session/session.h"
+#include "node/session/upload_value.h"
+#include "proto/binary.h"
+
+#include <assert.h>
+
+/* What memcached and Redis let strangers say, in bytes: longer things are not waited for. */
+#define TOKEN_MAX 16384u
+#define BULK_MAX  16384u
+#define BULKS_MAX 10
+
+/*
+ * A step hears one thing that is said and answers it; false: it is not all there.  Who is let in
+ * speaks CLIENT_TEXT, CLIENT_BINARY or CLIENT_RESP behind it.
+ */
+
+/* -- text -------------------------------------------------------------------------------------- */
+
+/* Answers without a command. */
+static void
+say(struct client *d, enum protocol protocol, enum reply_code code)
+{
+    struct command plain = { .protocol = protocol };
+    struct reply r = { .code = code };
+
+    client_reply(d, &plain, &r);
+}
+
+/* What the value of a "set" is worth. */
+static enum reply_code
+token_check(struct client *d, struct slice token)
+{
+    const char *gap = memchr(token.ptr, ' ', token.len);
+    size_t name_len = gap ? (size_t)(gap - token.ptr) : 0;
+    enum reply_code code;
+
+    if (!gap) {
+        return RPL_TOKEN_FORMAT;
+    }
+    code = login_check(d, slice_of(token.ptr, name_len), slice_from(token, name_len + 1));
+    return code == RPL_OK ? RPL_STORED : code;
+}
+
+static bool
+text_step(struct client *d)
+{
+    struct slice in = d->in.rest, line, value;
+    const char *end = memchr(in.ptr, '\n', in.len);
+    enum reply_code code = RPL_TOKEN_END;
+    struct words words;
+    uint32_t len;
+
+    if (!end) {
+        d->closing = d->broken = in.len > LINE_MAX_BYTES;
+        return false;
+    }
+    line = slice_of(in.ptr, (size_t)(end - in.ptr));
+    value = slice_from(in, line.len + 1);
+    line.len -= line.len > 0 && line.ptr[line.len - 1] == '\r';
+    words_split(line, &words);
+    if (words.count < 5 || !slice_is(words.word[0], "set") ||
+        !num_token_u32(words.word[4], &len)) {
+        d->in.rest = value;
+        say(d, PROTO_TEXT, RPL_STRANGER);
+        return true;
+    }
+    if (len > TOKEN_MAX) { /* as in memcached, the next line is a command again */
+        d->in.rest = value;
+        say(d, PROTO_TEXT, RPL_TOKEN_LONG);
+        return true;
+    }
+    if (value.len < len + 2) {
+        return false;
+    }
+    if (value.ptr[len] == '\r' && value.ptr[len + 1] == '\n') {
+        code = token_check(d, slice_of(value.ptr, len));
+    }
+    d->in.rest = slice_from(value, len + 2);
+    say(d, PROTO_TEXT, code);
+    if (code == RPL_STORED) {
+        d->speaks = CLIENT_TEXT;
+    }
+    return true;
+}
+
+/* -- binary ------------------------------------------------------------------------------------ */
+
+/* True if a stranger may say that. */
+static bool
+binary_is_allowed(const struct command *c)
+{
+    return login_is_sasl(c) || c->op == OP_SASL_LIST || c->op == OP_VERSION ||
+           (c->op == OP_ERROR && c->error == RPL_BIN_INVALID);
+}
+
+static bool
+binary_step(struct client *d)
+{
+    struct command *c = &d->worker->batch[0];
+    struct reply r = { .code = RPL_LOGIN_WRONG };
+    struct slice rest;
+    size_t used;
+
+    switch (binary_parse(d->in.rest, c, &used)) {
+    case BINARY_CMD:
+        break;
+    case BINARY_MORE:
+        return false;
+    case BINARY_CLOSE:
+        d->closing = d->broken = true;
+        return false;
+    }
+    rest = slice_from(d->in.rest, used);
+    if (!binary_is_allowed(c)) {
+        c->quiet = false;
+        c->close_after = true;
+        client_reply(d, c, &r);
+        return true;
+    }
+    if (c->value_len > SASL_EXCHANGE_DATA_MAX && !c->close_after) {
+        d->in.rest = rest;
+        upload_value_refuse(d, c, login_conclude(d, AUTH_UNKNOWN_USER, SLICE("")));
+        return true;
+    }
+    if (rest.len < c->value_len && !c->close_after) {
+        return false;
+    }
+    c->value = slice_of(rest.ptr, c->close_after ? 0 : c->value_len);
+    d->in.rest = slice_from(rest, c->value.len);
+    if (login_is_sasl(c)) {
+        login_sasl_step(d, c, &r);
+    } else {
+        execute_keyless(d, c, &r);
+    }
+    client_reply(d, c, &r);
+    if (r.code == RPL_OK && login_is_sasl(c)) {
+        d->speaks = CLIENT_BINARY;
+    }
+    return true;
+}
+
+/* -- Redis ------------------------------------------------------------------------------------- */
+
+/* True if the input begins with more words than a stranger may say. */
+static bool
+redis_is_long(struct slice in)
+{
+    const char *end = in.len > 0 && *in.ptr == '*' ? memchr(in.ptr, '\r', in.len) : NULL;
+    int64_t count;
+
+    return end && resp_integer(slice_of(in.ptr + 1, (size_t)(end - in.ptr) - 1), &count) &&
+           count > BULKS_MAX;
+}
+
+/* Answers a command of which all words are there, or what is wrong with it. */
+static void
+redis_answer(struct client *d, struct command *c, const struct resp_words *words)
+{
+    struct reply r = { 0 };
+
+    if (c->op == OP_REDIS && (c->opcode == REDIS_AUTH || c->opcode == REDIS_HELLO ||
+                              c->opcode == REDIS_VERBS)) {
+        redis_server_command(d, c, words);
+        return;
+    }
+    if (c->op == OP_ERROR && c->opaque == RESP_TOO_LONG) {
+        resp_refuse(c, RESP_STRANGER_BULK, SLICE(""));
+        c->close_after = true;
+    } else if (c->op != OP_ERROR && !c->close_after) { /* he may leave */
+        resp_refuse(c, RESP_STRANGER, SLICE(""));
+    }
+    execute_keyless(d, c, &r);
+    client_reply(d, c, &r);
+}
+
+static bool
+redis_step(struct client *d)
+{
+    struct worker *w = d->worker;
+    struct redis_session *redis = d->redis;
+    struct command *c = &w->batch[0];
+    struct resp_world world = { .now_ms = worker_wall_ms(w), .word_max = BULK_MAX,
+                                .room = redis->room.ptr, .room_size = redis->room.cap };
+    bool in_keys = d->parser.resp.in_keys;
+    struct resp_words words;
+    enum resp_result what;
+    uint64_t skip = 0;
+    size_t used = 0;
+
+    if (!in_keys && redis_is_long(d->in.rest)) {
+        *c = (struct command){ .protocol = PROTO_RESP, .close_after = true };
+        resp_refuse(c, RESP_STRANGER_COUNT, SLICE(""));
+        redis_answer(d, c, NULL);
+        return true;
+    }
+    what = resp_parse(&d->parser.resp, &world, d->in.rest, &words, c, &used, &skip);
+    if (what == RESP_MORE) {
+        return false;
+    }
+    if (what == RESP_ROOM) {
+        if (!buf_reserve(&redis->room, used)) {
+            client_fail(d, M_READ_BUF_OOM);
+        }
+        return true;
+    }
+    d->in.rest = slice_from(d->in.rest, used);
+    d->swallow = skip;
+    if (what == RESP_SUM) {
+        resp_refuse(c, RESP_STRANGER, SLICE(""));
+    } else if (d->parser.resp.too_long) { /* Redis closes at once, too */
+        resp_refuse(c, RESP_TOO_LONG, SLICE(""));
+        what = RESP_CMD;
+    }
+    /* The keys that follow the beginning of a command are no commands of their own. */
+    if ((!in_keys || c->close_after) &&
+        (what == RESP_CMD || what == RESP_OWN || what == RESP_SUM)) {
+        redis_answer(d, c, &words);
+    }
+    return true;
+}
+
+/* ---------------------------------------------------------------------------------------------- */
+
+/* Throws away what was too long.  It is no sign of life: login_timeout counts from the start. */
+static void
+value_skip(struct client *d)
+{
+    size_t n = d->swallow < d->in.rest.len ? (size_t)d->swallow : d->in.rest.len;
+
+    d->in.rest = slice_from(d->in.rest, n);
+    d->swallow -= n;
+}
+
+bool
+login_defer(struct client *d, struct slice in, union parser parser)
+{
+    struct login_state *s = d->worker->strangers;
+
+    if (!s || !s->put_off) {
+        return false;
+    }
+    s->put_off = false;
+    d->in.rest = in;
+    if (d->speaks != CLIENT_BINARY_LOGIN) { /* a SASL exchange goes on */
+        d->parser = parser;
+    }
+    d->wait = CLIENT_WAIT_AUTH;
+    d->held_next = s->waiting;
+    s->waiting = d;
+    return true;
+}
+
+/* One step; who is put off has not said it yet. */
+static bool
+stranger_hear(struct client *d)
+{
+    struct slice in = d->in.rest;
+    union parser parser = d->parser;
+    bool heard = d->speaks == CLIENT_TEXT_LOGIN     ? text_step(d)
+                 : d->speaks == CLIENT_BINARY_LOGIN ? binary_step(d)
+                                                    : redis_step(d);
+
+    return !login_defer(d, in, parser) && heard;
+}
+
+static bool
+list_leave(struct client **at, const struct client *d)
+{
+    while (*at && *at != d) {
+        at = &(*at)->held_next;
+    }
+    if (!*at) {
+        return false;
+    }
+    *at = d->held_next;
+    return true;
+}
+
+void
+login_abandon(struct client *d)
+{
+    struct login_state *s = d->worker->strangers;
+    bool left = list_leave(&s->waiting, d) || list_leave(&s->going, d);
+
+    assert(left);
+    d->wait = CLIENT_READY;
+}
+
+struct session *
+login_next_session(struct worker *w)
+{
+    struct login_state *s = w->strangers;
+    struct client *d;
+
+    if (!s || (!s->waiting && !s->going)) {
+        return NULL;
+    }
+    if (!s->going) {
+        uint64_t answers = auth_lookup_count(auth_get_lookup(w->node->auth));
+
+        if (answers == s->answers) {
+            return NULL;
+        }
+        s->answers = answers;
+        s->going = s->waiting;
+        s->waiting = NULL;
+    }
+    d = s->going;
+    login_abandon(d);
+    d->work = true;
+    session_answered(session_of(d));
+    return session_of(d);
+}
+
+bool
+login_run(struct client *d)
+{
+    bool heard = true;
+
+    assert(d->speaks < CLIENT_TEXT);
+    while (heard && d->speaks < CLIENT_TEXT && !d->closing &&
+           (d->in.rest.len > 0 || (d->pending && d->swallow == 0))) {
+        if (d->swallow > 0) {
+            value_skip(d);
+            continue;
+        }
+        if (!reply_writer_has_room(d->worker, &d->out)) {
+            d->work = true;
+            break;
+        }
+        heard = d->pending ? upload_value_continue(d) : stranger_hear(d);
+    }
+    if (d->speaks < CLIENT_TEXT) {
+        return false;
+    }
+    d->active = d->worker->now;
+    return true;
+}

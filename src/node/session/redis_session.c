@@ -1,0 +1,220 @@
+#include "node/session/redis_session.h"
+#include "node/core/reply_writer.h"
+#include "node/forward/forward.h"
+#include "node/session/login.h"
+#include "node/peer/peers.h"
+#include "node/core/route.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#define WORDS_BYTES (64u << 10) /* that a command may have beside the largest value */
+
+struct redis_session *
+redis_session_new(struct worker *w)
+{
+    struct redis_session *r = calloc(1, sizeof *r);
+
+    if (r) {
+        r->id = ++w->redis_clients * STORE_CTX_MAX + w->index;
+    }
+    return r;
+}
+
+void
+redis_session_free(struct redis_session *r)
+{
+    if (r) {
+        buf_free(&r->room);
+        free(r);
+    }
+}
+
+void
+redis_session_drop(struct client *d)
+{
+    d->redis->hole = NULL;
+    d->is_summing = false;
+}
+
+/* -- one answer for many keys ------------------------------------------------------------------ */
+
+/* What is answered from now on is kept back. */
+static bool
+sum_open(struct client *d)
+{
+    struct worker *w = d->worker;
+
+    if (reply_writer_flush(w, &d->out)) {
+        replyq_set_boundary(&d->out); /* what was answered before need not wait */
+        d->redis->hole = replyq_reserve(&d->out, &w->txq);
+    }
+    if (!d->redis->hole) {
+        client_fail(d, M_RESP_BUF_OOM);
+        return false;
+    }
+    d->is_summing = true;
+    return true;
+}
+
+/* Counts what was kept back.  False: other nodes owe some of it. */
+static bool
+sum_close(struct client *d)
+{
+    struct worker *w = d->worker;
+    char part[BATCH_MAX * RESP_PART_MAX];
+    size_t n;
+
+    if (w->peers) {
+        forward_batch_end(w);
+    }
+    if (d->requests || d->commits) {
+        d->wait = CLIENT_WAIT_REPLIES;
+        return false;
+    }
+    if (!reply_writer_flush(w, &d->out)) {
+        client_fail(d, M_RESP_BUF_OOM);
+        return false;
+    }
+    n = replyq_retract(&d->out, &w->txq, d->redis->hole, part, sizeof part);
+    resp_sum_add(&d->redis->sum, n <= sizeof part ? slice_of(part, n) : SLICE("?"));
+    replyq_fill(&d->out, d->redis->hole, NULL, 0);
+    redis_session_drop(d);
+    return true;
+}
+
+static void
+sum_answer(struct client *d, enum redis_verb verb)
+{
+    static const struct command plain = { .protocol = PROTO_RESP };
+    struct reply r = { .code = RPL_BLOB };
+    char text[PROTO_HEAD_MAX];
+
+    r.value = slice_of(text, resp_write_sum(&d->redis->sum, verb, text));
+    client_reply(d, &plain, &r);
+    d->redis->sum = (struct resp_sum){ 0 };
+}
+
+/* -- batches ----------------------------------------------------------------------------------- */
+
+/* Finds out where the command belongs, and asks memory for its bucket. */
+static void
+command_place(struct worker *w, struct command *c, struct worker_mark *mark)
+{
+    if (route_has_key(c)) {
+        c->hash = store_hash(c->key);
+        mark->place = route_command(w, c);
+        if (mark->place == ROUTE_HERE) {
+            store_prefetch_bucket(w->node->store, c->hash);
+        }
+    }
+}
+
+static inline bool
+command_is_part(const struct command *c)
+{
+    return (c->opcode & RESP_SHAPES) == RESP_PART && c->op != OP_REDIS;
+}
+
+/*
+ * What is no command for the store, and first in its batch: used bytes of the input are its.
+ * False: the dialog does not go on now.
+ */
+static bool
+input_take(struct client *d, enum resp_result what, const struct command *c,
+           const struct resp_words *words, size_t used, uint64_t skip)
+{
+    if (what == RESP_ROOM) {
+        d->redis->room.len = 0;
+        if (!buf_reserve(&d->redis->room, used)) {
+            client_fail(d, M_READ_BUF_OOM);
+        }
+        return !d->closing;
+    }
+    d->in.rest = slice_from(d->in.rest, used);
+    if (what == RESP_TOTAL) {
+        sum_answer(d, (enum redis_verb)d->parser.resp.verb);
+    } else if (what == RESP_OWN) {
+        redis_server_command(d, c, words);
+        return !d->closing && !login_defer(d, d->worker->marks[0].in, d->worker->marks[0].parser);
+    } else if (what == RESP_SKIP) {
+        d->swallow = skip;
+        return false;
+    }
+    return !d->closing;
+}
+
+enum step {
+    STEP_ADDED, /* there is one more in the batch */
+    STEP_TAKEN, /* something else was said */
+    STEP_MORE,  /* the input ends within a command */
+    STEP_STOP,  /* the batch is to be executed first, or the dialog does not go on */
+};
+
+/* Reads one command, the n-th of the batch. */
+static enum step
+batch_add(struct client *d, const struct resp_world *world, unsigned n)
+{
+    struct worker *w = d->worker;
+    struct command *c = &w->batch[n];
+    enum resp_result what;
+    struct resp_words words;
+    uint64_t skip = 0;
+    size_t used = 0;
+
+    w->marks[n] = (struct worker_mark){ .in = d->in.rest, .parser = d->parser,
+                                        .place = ROUTE_HERE };
+    what = resp_parse(&d->parser.resp, world, d->in.rest, &words, c, &used, &skip);
+    if (what == RESP_MORE) {
+        return STEP_MORE;
+    }
+    /* What is answered here comes after the batch; so does the complaint that ends a connection in
+     * the middle of parts. */
+    if (n > 0 && (what == RESP_CMD ? command_is_part(c) != command_is_part(&w->batch[0])
+                                   : what != RESP_EMPTY)) {
+        d->parser = w->marks[n].parser;
+        return STEP_STOP;
+    }
+    if (what != RESP_CMD) {
+        return input_take(d, what, c, &words, used, skip) ? STEP_TAKEN : STEP_STOP;
+    }
+    if (n == 0 && command_is_part(c) && !sum_open(d)) {
+        return STEP_STOP;
+    }
+    d->in.rest = slice_from(d->in.rest, used);
+    command_place(w, c, &w->marks[n]);
+    return STEP_ADDED;
+}
+
+unsigned
+redis_session_batch(struct client *d, unsigned most, bool *ret_more)
+{
+    struct worker *w = d->worker;
+    struct redis_session *r = d->redis;
+    enum step step = STEP_TAKEN;
+    unsigned n = 0;
+
+    *ret_more = false;
+    d->waiting = false;
+    if (r->hole && !sum_close(d)) {
+        return 0;
+    }
+    while (n < most && d->in.rest.len > 0 && step <= STEP_TAKEN &&
+           reply_writer_has_room(w, &d->out)) {
+        struct resp_world world = {
+            .now_ms = worker_wall_ms(w),
+            .word_max = w->node->settings->store.item_size_max + WORDS_BYTES,
+            .room = n == 0 ? r->room.ptr : NULL, /* its words last until the batch is executed */
+            .room_size = n == 0 ? r->room.cap : 0,
+        };
+
+        step = batch_add(d, &world, n);
+        n += step == STEP_ADDED;
+        if (step == STEP_TAKEN && n == 0 && !time_slice_admit(&w->quantum, OP_REDIS)) {
+            break;
+        }
+    }
+    d->waiting = step == STEP_MORE;
+    *ret_more = step == STEP_MORE && !d->is_summing; /* else it is called again to count */
+    return n;
+}

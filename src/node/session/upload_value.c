@@ -1,0 +1,193 @@
+#include "node/session/upload_value.h"
+#include "node/command/exec_owned.h"
+#include "node/command/execute.h"
+#include "node/wal/wal_wait.h"
+#include "node/peer/peers.h"
+#include "node/core/upload.h"
+#include "node/forward/remote.h"
+#include "node/core/route.h"
+
+#include <assert.h>
+
+bool
+upload_value_discard(struct client *d)
+{
+    size_t n = d->swallow < d->in.rest.len ? (size_t)d->swallow : d->in.rest.len;
+
+    if (n > 0) {
+        d->in.rest = slice_from(d->in.rest, n);
+        d->swallow -= n;
+        d->active = d->worker->now;
+    }
+    return d->swallow == 0;
+}
+
+/* Keeps the command until its data has arrived.  Takes item; without one the data is discarded. */
+static void
+upload_keep(struct client *d, const struct command *c, struct item *item, enum reply_code refusal)
+{
+    d->pending = upload_new(d->worker, c, item);
+    if (!d->pending) {
+        store_drop(d->worker->ctx, item);
+        client_fail(d, M_READ_BUF_OOM);
+        return;
+    }
+    d->pending->refusal = refusal;
+    d->swallow = item ? 0 : upload_value_bytes(c);
+}
+
+void
+upload_value_refuse(struct client *d, const struct command *c, enum reply_code code)
+{
+    /* Only what the reply needs: the key and flags of a malformed command have any length. */
+    struct command error = { .op = OP_ERROR, .protocol = c->protocol, .quiet = c->quiet,
+                             .opcode = c->opcode, .opaque = c->opaque, .value_len = c->value_len };
+
+    if (c->close_after) { /* the announced length cannot be trusted */
+        client_reply(d, c, &(struct reply){ .code = code });
+    } else {
+        upload_keep(d, &error, NULL, code);
+    }
+}
+
+void
+upload_value_begin(struct client *d, const struct command *c, uint16_t place)
+{
+    struct worker *w = d->worker;
+    struct reply r = { .code = RPL_NOTHING };
+    struct item *item = NULL;
+
+    if (c->op == OP_ERROR) {
+        execute_keyless(d, c, &r);
+        upload_value_refuse(d, c, r.code);
+        return;
+    }
+    if (place != ROUTE_HERE) {
+        item = execute_hold(w, c);
+    } else if (!wal_wait_reject(w, c, &r)) {
+        struct exec_ctx x;
+
+        exec_ctx_init(&x, d);
+        item = execute_reserve(&x, c, &r);
+    }
+    upload_keep(d, c, item, item ? RPL_NOTHING : r.code);
+}
+
+/* Turns an upload that ran out of memory into a refused one. */
+static void
+upload_abort(struct client *d)
+{
+    struct worker *w = d->worker;
+    struct upload *p = d->pending;
+    const struct command *c = &p->command;
+    struct reply r = { .code = RPL_NOTHING };
+
+    d->swallow = upload_value_bytes(c) - (c->value_len - p->cursor.left);
+    store_drop(w->ctx, p->item); /* the removal of the old value may need this memory */
+    p->item = NULL;
+    p->cursor.left = 0;
+    if (route_command(w, c) == ROUTE_HERE) {
+        struct exec_ctx x;
+
+        exec_ctx_init(&x, d);
+        execute_starved(&x, c, &r);
+    }
+    p->refusal = r.code;
+}
+
+/* Answers a refused command whose data has been discarded. */
+static void
+upload_end_refused(struct client *d)
+{
+    struct worker *w = d->worker;
+    struct upload *p = d->pending;
+    const struct command *c = &p->command;
+    struct reply r = { .code = p->refusal };
+    struct exec_origin from = { .client = d, .value = PEER_VALUE_REFUSED };
+
+    d->pending = NULL;
+    if (r.code == RPL_NOTHING && route_command(w, c) != ROUTE_HERE) {
+        remote_send(d, c, route_command(w, c), PEER_VALUE_REFUSED, NULL);
+    } else if (r.code != RPL_NOTHING || exec_owned(&from, c, &r)) {
+        client_reply(d, c, &r);
+    }
+    upload_free(w, p);
+}
+
+/* The value of a command is whole, in item; NULL: it did not end as it should.  Takes item. */
+static void
+upload_execute(struct client *d, const struct command *c, struct item *item)
+{
+    uint16_t place = route_command(d->worker, c);
+    struct reply r = { 0 };
+
+    if (item && place != ROUTE_HERE) {
+        if (c->value_len > PEER_INLINE_MAX) {
+            remote_send_chunked(d, c, place, item);
+        } else {
+            remote_send(d, c, place, PEER_VALUE_HERE, item);
+        }
+        return;
+    }
+    if (!item) {
+        execute_bad_chunk(d->worker, c, &r);
+    } else if (!exec_owned(&(struct exec_origin){ .client = d, .item = item }, c, &r)) {
+        return;
+    }
+    client_reply(d, c, &r);
+}
+
+bool
+upload_value_continue(struct client *d)
+{
+    struct worker *w = d->worker;
+    struct upload *p = d->pending;
+    struct command *c = &p->command;
+    struct item *item = p->item;
+
+    assert(d->swallow == 0);
+    if (p->refusal != RPL_NOTHING) {
+        upload_end_refused(d);
+        return true;
+    }
+    d->active = d->worker->now;
+    if (w->node->journal && route_command(w, c) == ROUTE_HERE && !wal_wait_admit(d, c)) {
+        return false;
+    }
+    if (!upload_write(w, &p->cursor, &d->in.rest)) {
+        upload_abort(d);
+        item = NULL;
+        if (!upload_value_discard(d)) {
+            return false;
+        }
+    }
+    if (p->cursor.left > 0) {
+        return false;
+    }
+    if (remote_must_wait_for_ring(d) || (c->value_len > PEER_INLINE_MAX &&
+                                  route_command(w, c) != ROUTE_HERE && remote_must_wait(d))) {
+        return false;
+    }
+    if (worker_waits_for(w, c) && route_command(w, c) == ROUTE_HERE) {
+        peers_hold(w->peers, d);
+        return false;
+    }
+    if (!item) {
+        upload_end_refused(d);
+        return true;
+    }
+    if (c->protocol != PROTO_BINARY) {
+        if (d->in.rest.len < 2) {
+            return false;
+        }
+        if (d->in.rest.ptr[0] != '\r' || d->in.rest.ptr[1] != '\n') {
+            item = NULL;
+        }
+        d->in.rest = slice_from(d->in.rest, 2);
+    }
+    d->pending = NULL;
+    p->item = item ? NULL : p->item;
+    upload_execute(d, c, item);
+    upload_free(w, p);
+    return true;
+}

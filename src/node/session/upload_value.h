@@ -1,0 +1,31 @@
+/*
+ * upload_value.h - receives a client's value that arrives over several reads.
+ *
+ * An accepted value is written straight into its item.  A refused value is discarded, and the error
+ * is sent only after its last byte.  A proxy treats an earlier reply as a protocol error and closes
+ * the connection that all its clients share.
+ *
+ * The state is the dialog's: pending is the command, swallow the bytes still to discard.  All
+ * calls: the worker's thread, within dispatch_run().
+ */
+#pragma once
+#include "node/core/client.h"
+
+/* Returns the bytes from the end of the command's line to the next command. */
+static inline uint64_t
+upload_value_bytes(const struct command *c)
+{
+    return (uint64_t)c->value_len + (c->protocol == PROTO_BINARY ? 0 : 2);
+}
+
+/* Starts to receive the value of a storage command or of OP_ERROR.  place: see route.h. */
+void upload_value_begin(struct client *d, const struct command *c, uint16_t place);
+/* Starts to discard the command's value, which is then answered with code. */
+void upload_value_refuse(struct client *d, const struct command *c, enum reply_code code);
+/* Discards up to d->swallow bytes of input.  Returns false if more are to come. */
+bool upload_value_discard(struct client *d);
+/*
+ * Receives more of the value, and executes or refuses its command at the end.  Requires that
+ * nothing is left to discard.  Returns false if the command is still pending.
+ */
+bool upload_value_continue(struct client *d);

@@ -1,0 +1,23 @@
+#include "base/uri.h"
+#include "node/stats/hotkeys.h"
+#include "node/stats/stats.h"
+
+#include <stdio.h>
+
+void
+stats_hotkeys_emit(struct stats_sink *s)
+{
+    struct hotkeys_row row[HOTKEYS_SHOWN];
+    int count = hotkeys_list(s->worker->node, s->worker->now, row);
+
+    s->failed = s->failed || count < 0;
+    for (int i = 0; i < count; i++) {
+        char name[24], key[URI_TEXT_MAX(KEY_MAX) + 1];
+
+        key[uri_encode(slice_of(row[i].key, row[i].len), key)] = '\0';
+        snprintf(name, sizeof name, "%d:key", i);
+        stats_emit(s, name, key);
+        snprintf(name, sizeof name, "%d:rate", i);
+        stats_emit_number(s, name, (int64_t)(row[i].rate + 0.5));
+    }
+}

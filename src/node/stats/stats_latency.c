@@ -1,0 +1,86 @@
+#include "node/core/latency.h"
+#include "node/stats/stats.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* usec: how many commands took no longer is told for each of them. */
+static const uint32_t bounds[] = {
+    50,    100,   200,   500,    1000,   2000,   5000,
+    10000, 20000, 50000, 100000, 200000, 500000, 1000000,
+};
+
+static const enum latency_kind order[LATENCY_KINDS] = {
+    LATENCY_GET,   LATENCY_STORE, LATENCY_DELETE,    LATENCY_ARITH,
+    LATENCY_TOUCH, LATENCY_OTHER, LATENCY_FORWARDED,
+};
+
+static const struct {
+    const char *name;
+    double percent;
+} percentiles[] = { { "p50_us", 50 }, { "p90_us", 90 }, { "p99_us", 99 }, { "p999_us", 99.9 } };
+
+static void
+emit_row(struct stats_sink *s, const char *prefix, const char *name, uint64_t value)
+{
+    char key[48];
+
+    snprintf(key, sizeof key, "%s%s", prefix, name);
+    stats_emit_number(s, key, (int64_t)value);
+}
+
+static void
+emit_histogram(struct stats_sink *s, const char *prefix, const struct hist *h)
+{
+    char name[24];
+
+    emit_row(s, prefix, "count", hist_count(h));
+    emit_row(s, prefix, "sum_us", hist_sum(h));
+    for (size_t i = 0; i < sizeof percentiles / sizeof percentiles[0]; i++) {
+        emit_row(s, prefix, percentiles[i].name, hist_percentile(h, percentiles[i].percent));
+    }
+    emit_row(s, prefix, "max_us", hist_max(h));
+    for (size_t i = 0; i < sizeof bounds / sizeof bounds[0]; i++) {
+        snprintf(name, sizeof name, "le_%u", bounds[i]);
+        emit_row(s, prefix, name, hist_count_to(h, bounds[i]));
+    }
+}
+
+/* The longest turn of each command that has had a long one. */
+static void
+emit_longest(struct stats_sink *s, const struct latency *sum)
+{
+    uint64_t other = 0;
+
+    for (unsigned op = 0; op <= OPS; op++) {
+        const char *word = op < OPS ? op_word((enum op)op) : "none";
+        uint64_t took = sum->longest[op];
+
+        if (!word) {
+            other = took > other ? took : other;
+        } else if (took > 0) {
+            emit_row(s, "turn_longest_us:", word, took);
+        }
+    }
+    emit_row(s, "turn_longest_us:", "other", other);
+}
+
+void
+stats_latency_emit(struct stats_sink *s)
+{
+    struct latency *sum = latency_sum(s->worker->node);
+
+    s->failed = s->failed || !sum;
+    for (unsigned i = 0; sum && i < LATENCY_KINDS; i++) {
+        char prefix[16];
+
+        snprintf(prefix, sizeof prefix, "%s:", latency_name(order[i]));
+        emit_histogram(s, prefix, &sum->kind[order[i]]);
+    }
+    if (sum) {
+        /* No colon: readers add up all rows "KIND:count" as commands. */
+        emit_histogram(s, "turn_", &sum->turns);
+        emit_longest(s, sum);
+    }
+    free(sum);
+}

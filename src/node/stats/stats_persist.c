@@ -1,0 +1,62 @@
+#include "node/wal/wal_buffer.h"
+#include "node/stats/stats.h"
+
+/* Rows of "stats persist" that are a metric each. */
+static const struct {
+    const char *name;
+    enum metric metric;
+} persist_rows[] = {
+    { "disk_bytes", M_DISK_BYTES },
+    { "aside_bytes", M_DISK_ASIDE },
+    { "disk_errors", M_DISK_ERRORS },
+    { "journal_bytes", M_JOURNAL_BYTES },
+    { "journal_syncs", M_JOURNAL_SYNCS },
+    { "journal_sync_us", M_JOURNAL_SYNC_USEC },
+    { "journal_sync_max_us", M_JOURNAL_SYNC_MAX },
+    { "journal_waits", M_JOURNAL_WAITS },
+    { "journal_missed", M_JOURNAL_MISSED },
+    { "snapshots", M_SNAPSHOTS },
+    { "snapshot_running", M_SNAPSHOT_RUNNING },
+    { "snapshot_time", M_SNAPSHOT_TIME },
+    { "snapshot_records", M_SNAPSHOT_RECORDS },
+    { "snapshot_bytes", M_SNAPSHOT_BYTES },
+    { "snapshot_us", M_SNAPSHOT_USEC },
+    { "recovered_records", M_RECOVERED },
+    { "recovered_bytes", M_RECOVERED_BYTES },
+    { "recovery_bytes", M_RECOVERY_BYTES },
+    { "recovery_us", M_RECOVERY_USEC },
+    { "recovery_torn_bytes", M_RECOVERY_TORN },
+    { "recovery_damaged_bytes", M_RECOVERY_DAMAGED },
+};
+
+static const char *
+state_text(struct node *n, const struct metrics_sum *now)
+{
+    if (atomic_load_explicit(&n->recovering, memory_order_relaxed)) {
+        return "recovering";
+    }
+    if (now->value[M_DISK_FAILED] != 0) {
+        return wal_buffer_is_read_only(n->journal) ? "readonly" : "failed";
+    }
+    return now->value[M_DISK_BEHIND] != 0 ? "behind" : "ok";
+}
+
+void
+stats_persist_emit(struct stats_sink *s)
+{
+    struct node *n = s->worker->node;
+    struct metrics_sum now;
+
+    if (!n->journal) {
+        stats_emit(s, "persist", "no");
+        return;
+    }
+    node_metrics(n, &now);
+    stats_emit(s, "persist", "yes");
+    stats_emit(s, "state", state_text(n, &now));
+    stats_emit(s, "data_dir", n->settings->disk.data_dir);
+    stats_emit(s, "fsync", n->settings->disk.fsync);
+    for (size_t i = 0; i < sizeof persist_rows / sizeof persist_rows[0]; i++) {
+        stats_emit_number(s, persist_rows[i].name, now.value[persist_rows[i].metric]);
+    }
+}

@@ -1,0 +1,573 @@
+#include "node/wal/wal_buffer.h"
+#include "node/wal/record_convert.h"
+#include "node/core/worker.h"
+#include "proto/block.h"
+#include "proto/peer.h"
+#include "proto/record.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Of a ring, at most.  While the disk does something else, as long as 130 ms, a worker goes on: a
+ * million sets a second are 100 MB.  All of it is used only then. */
+#define LANE_BYTES (8u << 20)
+/* So many are written at a time.  The writer is called as soon as they are there: they are still in
+ * a cache, and it may come late, since a worker on its processor is let finish a time slice. */
+#define PART_BYTES (256u << 10)
+/* The longest entry that is copied: a record as it comes from another node. */
+#define ENTRY_MAX  (RECORD_HEAD_MAX + PEER_INLINE_MAX)
+/* Bytes for what was begun: a batch of short values that are as long as they can be, or frames of
+ * several nodes. */
+#define RESERVE    (6 * PEER_BODY_MAX)
+#define LONGS      1024u               /* values that wait in their items, of one lane */
+#define LONGS_SPARE 256u               /* ... of these kept for what was begun */
+#define PINNED_MAX (8u << 20)          /* bytes of them: so much cannot be evicted */
+
+/* An entry whose value was not copied. */
+struct long_value {
+    uint64_t     at;   /* position of the entry */
+    uint64_t     ring; /* where its head lies */
+    uint32_t     head; /* bytes of that */
+    uint32_t     len;  /* of the value, which lies in */
+    struct item *item;
+    char        *flat; /* the writer's: a copy in one piece, if it has too many; else NULL */
+};
+
+/*
+ * Positions count bytes of entries.  What was copied lies in the ring, at its own count modulo the
+ * ring's size; both move on together but for long values.
+ */
+struct journal_lane {
+    /* Written by the lane's thread. */
+    _Alignas(64) _Atomic uint64_t put;    /* position behind the last entry */
+    _Atomic uint64_t              longs_put;
+    _Atomic uint64_t              ring_put;
+    char                         *ring;   /* lane_bytes, and one entry more: it may pass the end */
+    struct long_value            *longs;  /* LONGS */
+    /* For each part of the ring, where in it the first entry begins. */
+    uint64_t                      cut[LANE_BYTES / PART_BYTES];
+    _Atomic uint64_t              missed;
+    _Atomic bool                  awaited; /* taken back by the writer */
+    /* Written by the writer. */
+    _Alignas(64) _Atomic uint64_t done;   /* position in front of which all room is free */
+    _Atomic uint64_t              longs_done;
+    _Atomic uint64_t              ring_done;
+    _Atomic uint64_t              synced;
+    uint64_t                      missed_told; /* by wal_buffer_take_missed() */
+};
+
+struct wal_buffer {
+    struct wal_buffer_config config;
+    _Atomic bool          refuses;
+    uint64_t              unread; /* entries that the writer had no memory for */
+    struct journal_lane   lane[];
+};
+
+#define LOAD(v)     atomic_load_explicit(&(v), memory_order_relaxed)
+#define ACQUIRE(v)  atomic_load_explicit(&(v), memory_order_acquire)
+#define STORE(v, x) atomic_store_explicit(&(v), (x), memory_order_relaxed)
+#define PUBLISH(v, x) atomic_store_explicit(&(v), (x), memory_order_release)
+
+struct wal_buffer *
+wal_buffer_new(const struct wal_buffer_config *config)
+{
+    size_t size = sizeof(struct wal_buffer) + config->lanes * sizeof(struct journal_lane);
+    struct wal_buffer *j = aligned_alloc(_Alignof(struct journal_lane), size);
+
+    if (!j) {
+        return NULL;
+    }
+    memset(j, 0, size);
+    j->config = *config;
+    if (config->lane_bytes == 0) {
+        j->config.lane_bytes = LANE_BYTES;
+    }
+    assert(config->store && config->lanes > 0);
+    assert((j->config.lane_bytes & (j->config.lane_bytes - 1)) == 0 &&
+           j->config.lane_bytes >= 2 * RESERVE && j->config.lane_bytes <= LANE_BYTES);
+    for (unsigned i = 0; i < config->lanes; i++) {
+        struct journal_lane *l = &j->lane[i];
+
+        l->ring = malloc(j->config.lane_bytes + ENTRY_MAX);
+        l->longs = calloc(LONGS, sizeof *l->longs);
+        if (!l->ring || !l->longs) {
+            wal_buffer_free(j, NULL);
+            return NULL;
+        }
+    }
+    return j;
+}
+
+void
+wal_buffer_free(struct wal_buffer *j, struct store_ctx *ctx)
+{
+    if (!j) {
+        return;
+    }
+    for (unsigned i = 0; i < j->config.lanes; i++) {
+        wal_buffer_release(j, i, LOAD(j->lane[i].put), ctx);
+        free(j->lane[i].ring);
+        free(j->lane[i].longs);
+    }
+    free(j);
+}
+
+/* -- a lane's own thread ----------------------------------------------------------------------- */
+
+static size_t
+lane_room(const struct wal_buffer *j, const struct journal_lane *l)
+{
+    return j->config.lane_bytes - (size_t)(LOAD(l->ring_put) - ACQUIRE(l->ring_done));
+}
+
+static uint64_t
+lane_longs_room(const struct journal_lane *l)
+{
+    return LONGS - (LOAD(l->longs_put) - ACQUIRE(l->longs_done));
+}
+
+bool
+wal_buffer_has_room(const struct wal_buffer *j, unsigned lane)
+{
+    const struct journal_lane *l = &j->lane[lane];
+
+    return lane_room(j, l) >= RESERVE && lane_longs_room(l) >= LONGS_SPARE &&
+           LOAD(l->put) - LOAD(l->done) < PINNED_MAX;
+}
+
+/* Room for an entry that needs so many bytes of the ring; NULL: there is none, which is counted. */
+static inline char *
+lane_begin(const struct wal_buffer *j, struct journal_lane *l, size_t n)
+{
+    assert(n <= ENTRY_MAX);
+    if (lane_room(j, l) < n) {
+        STORE(l->missed, LOAD(l->missed) + 1);
+        return NULL;
+    }
+    return l->ring + (LOAD(l->ring_put) & (j->config.lane_bytes - 1));
+}
+
+/* Of the part that has this place of the ring. */
+static uint64_t *
+lane_cut(const struct wal_buffer *j, struct journal_lane *l, uint64_t ring)
+{
+    return &l->cut[(ring & (j->config.lane_bytes - 1)) / PART_BYTES];
+}
+
+/* The entry that was written there is whole: n bytes, and so many that lie elsewhere. */
+static inline void
+lane_end(const struct wal_buffer *j, struct journal_lane *l, size_t n, size_t beside)
+{
+    uint64_t from = LOAD(l->ring_put), to = from + n;
+    size_t size = j->config.lane_bytes, end = (from & (size - 1)) + n;
+
+    if (end > size) {
+        memcpy(l->ring, l->ring + size, end - size);
+    }
+    if ((from ^ to) >= PART_BYTES) {
+        *lane_cut(j, l, to) = to;
+    }
+    STORE(l->ring_put, to);
+    PUBLISH(l->put, LOAD(l->put) + n + beside);
+}
+
+static void
+put_long(struct wal_buffer *j, struct journal_lane *l, struct store_ctx *ctx, struct record *r,
+         struct item *item)
+{
+    uint64_t i = LOAD(l->longs_put);
+    char *out = lane_longs_room(l) > 0 ? lane_begin(j, l, RECORD_HEAD_MAX) : NULL;
+    size_t head;
+
+    if (!out) {
+        STORE(l->missed, LOAD(l->missed) + (lane_longs_room(l) == 0));
+        return;
+    }
+    r->value.ptr = ""; /* it does follow */
+    head = record_write(r, out);
+    store_pin(ctx, item);
+    l->longs[i % LONGS] = (struct long_value){ .at = LOAD(l->put), .ring = LOAD(l->ring_put),
+                                               .head = (uint32_t)head,
+                                               .len = (uint32_t)r->value.len, .item = item };
+    PUBLISH(l->longs_put, i + 1);
+    lane_end(j, l, head, r->value.len);
+}
+
+void
+wal_buffer_put(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx,
+            const struct store_record *record)
+{
+    struct journal_lane *l = &j->lane[lane];
+    struct record r = record_convert_to_wire(j->config.store, record);
+    char *out;
+    size_t n;
+
+    if (record->pinned) {
+        put_long(j, l, ctx, &r, record->pinned);
+        return;
+    }
+    out = lane_begin(j, l, RECORD_HEAD_MAX + r.value.len);
+    if (!out) {
+        return;
+    }
+    n = record_write(&r, out);
+    if (r.value.len > 0) {
+        memcpy(out + n, r.value.ptr, r.value.len);
+    }
+    lane_end(j, l, n + r.value.len, 0);
+}
+
+bool
+wal_buffer_put_plain(struct wal_buffer *j, unsigned lane, const struct store_txn *t)
+{
+    struct journal_lane *l = &j->lane[lane];
+    struct store_plain p;
+    char *out;
+    size_t n;
+
+    if (!store_effect_plain(t, &p)) {
+        return false;
+    }
+    n = (size_t)p.key_len + p.value_len;
+    out = lane_begin(j, l, RECORD_HEAD + n);
+    if (out) {
+        record_write_plain(p.key_len, p.value_len, p.version, p.frequency, out);
+        memcpy(out + RECORD_HEAD, p.bytes, n);
+        lane_end(j, l, RECORD_HEAD + n, 0);
+    }
+    return true;
+}
+
+void
+wal_buffer_put_note(struct wal_buffer *j, unsigned lane, uint64_t hash, uint64_t version)
+{
+    struct journal_lane *l = &j->lane[lane];
+    char *out = lane_begin(j, l, BLOCK_NOTE);
+
+    if (out) {
+        entry_write_note(hash, version, out);
+        lane_end(j, l, BLOCK_NOTE, 0);
+    }
+}
+
+void
+wal_buffer_put_flush(struct wal_buffer *j, unsigned lane)
+{
+    wal_buffer_put_note(j, lane, 0, 0); /* no version is so low: it says nothing */
+}
+
+void
+wal_buffer_put_evicted(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx)
+{
+    struct store_gone gone;
+
+    while (lane_room(j, &j->lane[lane]) >= RESERVE && store_take_gone(ctx, &gone)) {
+        wal_buffer_put_note(j, lane, gone.hash, gone.version);
+    }
+}
+
+enum store_merged
+wal_buffer_merge(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx, struct store_record *record)
+{
+    struct store_txn t;
+    struct store_record now;
+    enum store_merged ret = store_merge_lock(ctx, record, &t);
+
+    if (ret == STORE_FUTURE) {
+        return ret;
+    }
+    if (store_effect(&t, &now)) {
+        wal_buffer_put(j, lane, ctx, &now);
+        if (now.pinned) {
+            store_unpin(ctx, now.pinned);
+        }
+    } else if (!t.old) {
+        /* Something older may lie in the log, of a record that was evicted. */
+        wal_buffer_put_note(j, lane, t.hash, record->version);
+    }
+    store_unlock(&t);
+    return ret;
+}
+
+bool
+wal_buffer_turn_end(struct worker *w)
+{
+    struct wal_buffer *j = w->node->journal;
+
+    if (!j) {
+        return false;
+    }
+    wal_buffer_put_evicted(j, w->index, w->ctx);
+    wal_buffer_await(j, w->index, w->gates.first || w->gates.held);
+    return wal_buffer_is_urgent(j, w->index);
+}
+
+bool
+wal_buffer_is_urgent(const struct wal_buffer *j, unsigned lane)
+{
+    const struct journal_lane *l = &j->lane[lane];
+
+    return LOAD(l->awaited) || lane_room(j, l) <= j->config.lane_bytes - PART_BYTES ||
+           lane_longs_room(l) < LONGS / 2 || LOAD(l->put) - LOAD(l->done) > PINNED_MAX / 2;
+}
+
+void
+wal_buffer_await(struct wal_buffer *j, unsigned lane, bool waits)
+{
+    if (LOAD(j->lane[lane].awaited) != waits) {
+        STORE(j->lane[lane].awaited, waits);
+    }
+}
+
+uint64_t
+wal_buffer_position(const struct wal_buffer *j, unsigned lane)
+{
+    return ACQUIRE(j->lane[lane].put);
+}
+
+bool
+wal_buffer_is_synced(const struct wal_buffer *j, unsigned lane, uint64_t position)
+{
+    return ACQUIRE(j->lane[lane].synced) >= position;
+}
+
+bool
+wal_buffer_is_always(const struct wal_buffer *j)
+{
+    return j->config.always;
+}
+
+/* -- the writer -------------------------------------------------------------------------------- */
+
+/* A place in a lane. */
+struct place {
+    uint64_t at;   /* as a position, */
+    uint64_t ring; /* in the ring, */
+    uint64_t next; /* and the number of the next long value */
+};
+
+/* Walks from what is done, over some hundreds of values at most. */
+static struct place
+place_find(const struct journal_lane *l, uint64_t at)
+{
+    uint64_t longs = ACQUIRE(l->longs_put);
+    struct place p = { LOAD(l->done), LOAD(l->ring_done), LOAD(l->longs_done) };
+
+    assert(at >= p.at);
+    while (p.next < longs && l->longs[p.next % LONGS].at < at) {
+        const struct long_value *v = &l->longs[p.next++ % LONGS];
+
+        p.at = v->at + v->head + v->len;
+        p.ring = v->ring + v->head;
+        assert(p.at <= at); /* entries are whole */
+    }
+    p.ring += at - p.at;
+    p.at = at;
+    return p;
+}
+
+unsigned
+wal_buffer_lanes(const struct wal_buffer *j)
+{
+    return j->config.lanes;
+}
+
+/* What is read so far. */
+struct reading {
+    const struct wal_buffer *j;
+    struct iovec *iov;
+    int           count, max;
+    size_t        bytes;
+};
+
+/* Adds bytes of a ring; they may pass its end.  False: too many spans. */
+static bool
+read_ring(struct reading *r, const struct journal_lane *l, uint64_t from, size_t n)
+{
+    size_t size = r->j->config.lane_bytes, at = from & (size - 1);
+    size_t first = n < size - at ? n : size - at;
+    struct iovec *last = r->count > 0 ? &r->iov[r->count - 1] : NULL;
+
+    if (r->count + 2 > r->max) {
+        return false;
+    }
+    if (last && (char *)last->iov_base + last->iov_len == l->ring + at) {
+        last->iov_len += first;
+    } else {
+        r->iov[r->count++] = (struct iovec){ l->ring + at, first };
+    }
+    if (n > first) {
+        r->iov[r->count++] = (struct iovec){ l->ring, n - first };
+    }
+    r->bytes += n;
+    return true;
+}
+
+/* Adds the value; false: it needs more spans than there are left. */
+static bool
+read_value(struct reading *r, const struct long_value *v)
+{
+    const struct store *s = r->j->config.store;
+    struct value_cursor cursor;
+    size_t len = 0;
+    int n;
+
+    if (v->flat) {
+        if (r->count == r->max) {
+            return false;
+        }
+        r->iov[r->count++] = (struct iovec){ v->flat, v->len };
+        r->bytes += v->len;
+        return true;
+    }
+    value_cursor_init(&cursor, s, v->item);
+    n = value_cursor_iov(&cursor, s, r->iov + r->count, r->max - r->count);
+    for (int i = 0; i < n; i++) {
+        len += r->iov[r->count + i].iov_len;
+    }
+    if (len < v->len) {
+        return false;
+    }
+    r->count += n;
+    r->bytes += len;
+    return true;
+}
+
+/* An entry with its long value, or nothing of it. */
+static bool
+read_long(struct reading *r, const struct journal_lane *l, const struct long_value *v)
+{
+    struct reading before = *r;
+    size_t last = r->count > 0 ? r->iov[r->count - 1].iov_len : 0;
+
+    if (read_ring(r, l, v->ring, v->head) && read_value(r, v)) {
+        return true;
+    }
+    *r = before;
+    if (r->count > 0) {
+        r->iov[r->count - 1].iov_len = last;
+    }
+    return false;
+}
+
+/* The first entry has more pieces than can be named: it is put into one.  False: no memory. */
+static bool
+read_flat(struct reading *r, const struct journal_lane *l, struct long_value *v)
+{
+    v->flat = malloc(v->len);
+    if (!v->flat) {
+        return false;
+    }
+    store_read_value(r->j->config.store, v->item, v->flat);
+    return read_long(r, l, v);
+}
+
+/* Of n bytes of short entries: as many as end where the next part begins. */
+static size_t
+part_rest(const struct wal_buffer *j, struct journal_lane *l, uint64_t ring, size_t n)
+{
+    uint64_t next = (ring / PART_BYTES + 1) * PART_BYTES;
+
+    return ring + n > next ? (size_t)(*lane_cut(j, l, next) - ring) : n;
+}
+
+int
+wal_buffer_read(struct wal_buffer *j, unsigned lane, uint64_t from, size_t bytes, struct iovec *iov,
+             int max, uint64_t *ret_end, size_t *ret_bytes)
+{
+    struct journal_lane *l = &j->lane[lane];
+    uint64_t end = ACQUIRE(l->put), longs = ACQUIRE(l->longs_put);
+    struct reading r = { .j = j, .iov = iov, .max = max };
+    struct place p = place_find(l, from);
+
+    assert(max >= 16);
+    while (p.at < end) {
+        struct long_value *v = p.next < longs ? &l->longs[p.next % LONGS] : NULL;
+        size_t n = (size_t)((v && v->at < end ? v->at : end) - p.at);
+
+        if (n > 0) {
+            n = part_rest(j, l, p.ring, n);
+            if ((r.bytes > 0 && r.bytes + n > bytes) || !read_ring(&r, l, p.ring, n)) {
+                break;
+            }
+            p.at += n;
+            p.ring += n;
+            continue;
+        }
+        if (r.bytes > 0 && r.bytes + v->len > bytes) {
+            break;
+        }
+        if (!read_long(&r, l, v)) {
+            if (r.bytes > 0) {
+                break;
+            }
+            j->unread += !read_flat(&r, l, v);
+        }
+        p.at += (uint64_t)v->head + v->len;
+        p.ring += v->head;
+        p.next++;
+    }
+    *ret_end = p.at;
+    *ret_bytes = r.bytes;
+    return r.count;
+}
+
+void
+wal_buffer_release(struct wal_buffer *j, unsigned lane, uint64_t position, struct store_ctx *ctx)
+{
+    struct journal_lane *l = &j->lane[lane];
+    struct place p = place_find(l, position);
+
+    for (uint64_t i = LOAD(l->longs_done); i < p.next; i++) {
+        struct long_value *v = &l->longs[i % LONGS];
+
+        if (ctx) {
+            store_unpin(ctx, v->item);
+        }
+        free(v->flat);
+    }
+    PUBLISH(l->longs_done, p.next);
+    PUBLISH(l->ring_done, p.ring);
+    PUBLISH(l->done, p.at);
+}
+
+void
+wal_buffer_synced(struct wal_buffer *j, unsigned lane, uint64_t position)
+{
+    PUBLISH(j->lane[lane].synced, position);
+}
+
+bool
+wal_buffer_take_awaited(struct wal_buffer *j, unsigned lane)
+{
+    return atomic_exchange_explicit(&j->lane[lane].awaited, false, memory_order_acq_rel);
+}
+
+uint64_t
+wal_buffer_take_missed(struct wal_buffer *j)
+{
+    uint64_t missed = j->unread;
+
+    j->unread = 0;
+    for (unsigned i = 0; i < j->config.lanes; i++) {
+        struct journal_lane *l = &j->lane[i];
+        uint64_t now = LOAD(l->missed);
+
+        missed += now - l->missed_told;
+        l->missed_told = now;
+    }
+    return missed;
+}
+
+void
+wal_buffer_set_read_only(struct wal_buffer *j, bool refuse)
+{
+    STORE(j->refuses, refuse);
+}
+
+bool
+wal_buffer_is_read_only(const struct wal_buffer *j)
+{
+    return LOAD(j->refuses);
+}

@@ -1,0 +1,287 @@
+#include "node/wal/wal_wait.h"
+#include "node/core/reply_writer.h"
+#include "node/wal/wal_buffer.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+struct wal_wait {
+    struct wal_wait        *next;
+    struct client      *dialog; /* NULL: it is gone, and the hole with it */
+    struct replyq_segment *hole;
+    uint64_t            position; /* in the lane: when it was made; then behind the last change */
+};
+
+bool
+wal_wait_reject(const struct worker *w, const struct command *c, struct reply *r)
+{
+    if (!w->node->journal || !wal_buffer_is_read_only(w->node->journal) || !wal_wait_is_write(c)) {
+        return false;
+    }
+    r->code = RPL_READ_ONLY;
+    return true;
+}
+
+bool
+wal_wait_has_room(const struct worker *w)
+{
+    const struct wal_buffer *j = w->node->journal;
+
+    /* Nobody waits for a disk that has failed, only to hear that. */
+    return !j || wal_buffer_has_room(j, w->index) || wal_buffer_is_read_only(j);
+}
+
+/* -- answers that wait for the disk ------------------------------------------------------------ */
+
+static struct wal_wait *
+gate_new(struct client *d, struct replyq_segment *hole)
+{
+    struct worker *w = d->worker;
+    struct wal_wait *g = w->gates.spare;
+
+    if (g) {
+        w->gates.spare = g->next;
+    } else {
+        g = malloc(sizeof *g);
+    }
+    if (g) {
+        *g = (struct wal_wait){ .dialog = d, .hole = hole,
+                            .position = wal_buffer_position(w->node->journal, w->index) };
+    }
+    return g;
+}
+
+static void
+gate_free(struct worker *w, struct wal_wait *g)
+{
+    g->next = w->gates.spare;
+    w->gates.spare = g;
+}
+
+struct wal_wait *
+wal_wait_open(struct client *d, struct replyq_segment **hole)
+{
+    struct worker *w = d->worker;
+    struct replyq_segment *behind;
+    struct wal_wait *g;
+
+    if (!w->node->journal || !wal_buffer_is_always(w->node->journal)) {
+        return NULL;
+    }
+    g = gate_new(d, *hole);
+    behind = g ? replyq_reserve_after(&d->out, &w->txq, *hole) : NULL;
+    if (!behind) {
+        if (g) {
+            gate_free(w, g);
+        }
+        d->lost = true;
+        return NULL;
+    }
+    *hole = behind;
+    return g;
+}
+
+void
+wal_wait_close(struct worker *w, struct wal_wait *g)
+{
+    uint64_t position;
+
+    if (!g) {
+        return;
+    }
+    position = wal_buffer_position(w->node->journal, w->index);
+    if (g->dialog && position == g->position) {
+        replyq_fill(&g->dialog->out, g->hole, NULL, 0);
+        g->dialog = NULL;
+    }
+    if (!g->dialog) {
+        gate_free(w, g);
+        return;
+    }
+    g->position = position;
+    g->next = NULL;
+    if (w->gates.last) {
+        w->gates.last->next = g;
+    } else {
+        w->gates.first = g;
+    }
+    w->gates.last = g;
+}
+
+/*
+ * The first of those that need not wait any more; NULL: there is none.  While writes are refused
+ * nobody knows whether the disk has what is still under way: the client hears neither yes nor no,
+ * its connection ends.
+ */
+static struct client *
+wal_wait_next_synced(struct worker *w)
+{
+    const struct wal_buffer *j = w->node->journal;
+    struct wal_wait *g;
+    struct client *d = NULL;
+    bool synced = true;
+
+    while (!d && (g = w->gates.first) != NULL) {
+        synced = !g->dialog || wal_buffer_is_synced(j, w->index, g->position);
+        if (!synced && !wal_buffer_is_read_only(j)) {
+            return NULL;
+        }
+        d = g->dialog;
+        w->gates.first = g->next;
+        w->gates.last = g->next ? w->gates.last : NULL;
+        if (d && synced) {
+            replyq_fill(&d->out, g->hole, NULL, 0);
+        }
+        gate_free(w, g);
+    }
+    if (d && !synced) {
+        client_abort(d);
+    }
+    return d;
+}
+
+/* -- commands that wait for room --------------------------------------------------------------- */
+
+static void
+dialog_hold(struct client *d)
+{
+    struct worker *w = d->worker;
+
+    assert(d->wait == CLIENT_READY);
+    metric_add(&w->metrics, M_JOURNAL_WAITS, 1);
+    d->wait = CLIENT_WAIT_WAL;
+    d->held_next = w->gates.held;
+    w->gates.held = d;
+}
+
+/* Takes it off a list; false: it is not there. */
+static bool
+held_leave(struct client **at, const struct client *d)
+{
+    while (*at && *at != d) {
+        at = &(*at)->held_next;
+    }
+    if (!*at) {
+        return false;
+    }
+    *at = d->held_next;
+    return true;
+}
+
+static void
+dialog_unhold(struct client *d)
+{
+    struct worker_gates *g = &d->worker->gates;
+    bool held = held_leave(&g->going, d) || held_leave(&g->held, d);
+
+    assert(held);
+    d->wait = CLIENT_READY;
+}
+
+/*
+ * The next one that may go on.  NULL: there is none, or all that waited have had their turn; who
+ * waits again by then does so until the next call, or nobody else would ever have one.
+ */
+static struct client *
+wal_wait_next_held(struct worker *w)
+{
+    struct worker_gates *g = &w->gates;
+    struct client *d;
+
+    if (!g->going && !g->went && wal_wait_has_room(w)) {
+        while ((d = g->held) != NULL) { /* who came first goes first */
+            g->held = d->held_next;
+            d->held_next = g->going;
+            g->going = d;
+        }
+    }
+    d = g->going;
+    g->went = d != NULL;
+    if (d) {
+        dialog_unhold(d);
+        d->work = true;
+    }
+    return d;
+}
+
+/* -- together ---------------------------------------------------------------------------------- */
+
+bool
+wal_wait_admit(struct client *d, const struct command *c)
+{
+    struct worker *w = d->worker;
+    bool changes = !c || wal_wait_is_write(c);
+    struct replyq_segment *hole;
+
+    if (changes && !wal_wait_has_room(w)) {
+        dialog_hold(d);
+        return false;
+    }
+    if (!wal_buffer_is_always(w->node->journal) || w->gates.now) {
+        return true;
+    }
+    hole = reply_writer_flush(w, &d->out) ? replyq_reserve(&d->out, &w->txq) : NULL;
+    w->gates.now = hole ? gate_new(d, hole) : NULL;
+    if (!w->gates.now) {
+        client_fail(d, M_RESP_BUF_OOM);
+        return false;
+    }
+    return true;
+}
+
+void
+wal_wait_end_turn(struct client *d)
+{
+    struct worker *w = d->worker;
+    struct wal_wait *g = w->gates.now;
+    bool waited = d->wait == CLIENT_WAIT_ROOM || d->wait == CLIENT_WAIT_REPLIES;
+
+    w->gates.now = NULL;
+    wal_wait_close(w, g);
+    if (waited && d->out.holes == d->is_summing) {
+        client_peer_replied(d); /* for nothing but its own gate, which is open again */
+    }
+}
+
+void
+wal_wait_cancel(struct client *d)
+{
+    struct worker *w = d->worker;
+
+    if (d->wait == CLIENT_WAIT_WAL) {
+        dialog_unhold(d);
+    }
+    if (w->gates.now && w->gates.now->dialog == d) {
+        w->gates.now->dialog = NULL;
+    }
+    for (struct wal_wait *g = d->out.holes > 0 ? w->gates.first : NULL; g; g = g->next) {
+        g->dialog = g->dialog == d ? NULL : g->dialog;
+    }
+}
+
+void
+wal_wait_fini(struct worker *w)
+{
+    assert(!w->gates.now && !w->gates.held && !w->gates.going);
+    while (w->gates.first) {
+        struct wal_wait *g = w->gates.first;
+
+        assert(!g->dialog);
+        w->gates.first = g->next;
+        gate_free(w, g);
+    }
+    while (w->gates.spare) {
+        struct wal_wait *g = w->gates.spare;
+
+        w->gates.spare = g->next;
+        free(g);
+    }
+}
+
+struct client *
+wal_wait_next_ready(struct worker *w)
+{
+    struct client *d = wal_wait_next_synced(w);
+
+    return d ? d : wal_wait_next_held(w);
+}

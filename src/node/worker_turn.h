@@ -1,8 +1,0 @@
-/*
- * worker_turn.h - starts a worker's event loop iteration: updates its time and its view.
- */
-#pragma once
-#include "node/worker.h"
-
-/* Tells the worker (and its store ctx) the time of day, and adopts the node's newest view. */
-void worker_turn(struct worker *w, usec_t now);

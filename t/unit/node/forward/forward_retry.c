@@ -1,0 +1,196 @@
+/*
+ * forward_retry.c - commands whose node is gone before it has answered: another one does, and what was done
+ * already is not done again.
+ */
+#include "node/forward/forward_retry.h"
+#include "mesh.h"
+#include <criterion/criterion.h>
+#include <criterion/new/assert.h>
+#include <stdio.h>
+#include <string.h>
+
+static struct mesh  m;
+static struct drive d; /* a client of node 0 */
+static char         key[64]; /* of node 1 */
+
+static void
+begin(void)
+{
+    mesh_init(&m, 3, NULL);
+    m.replicas = 2;
+    mesh_settle(&m);
+    mesh_key(&m, 1, "k", 0, key);
+    mesh_client(&m, 0, &d);
+}
+
+static void
+end(void)
+{
+    drive_fini(&d);
+    mesh_fini(&m);
+}
+
+TestSuite(roam, .init = begin, .fini = end);
+
+/* Says "before key after" and returns what has come since. */
+static const char *
+say(const char *before, const char *after)
+{
+    static char got[4096];
+    char line[512];
+    int n = snprintf(line, sizeof line, "%s %s%s", before, key, after);
+
+    d.got.len = 0;
+    mesh_say(&m, &d, line, (size_t)n, DRIVE_ALL);
+    snprintf(got, sizeof got, "%.*s", (int)d.got.len, d.got.ptr ? d.got.ptr : "");
+    return got;
+}
+
+/* What came since the last say(). */
+static const char *
+answer(void)
+{
+    static char got[4096];
+
+    snprintf(got, sizeof got, "%.*s", (int)d.got.len, d.got.ptr ? d.got.ptr : "");
+    return got;
+}
+
+#define EXPECT_TEXT(got, want, ...) \
+    cr_expect(eq(int, strcmp((got), (want)), 0), __VA_ARGS__)
+
+/* Node 1 is gone for all others; they do not know yet. */
+static void
+kill_it(void)
+{
+    for (unsigned i = 0; i < m.count; i++) {
+        if (i != 1) {
+            m.cut[i][1] = m.cut[1][i] = true;
+            m.held[i][1] = m.held[1][i] = m.mute[i][1] = false;
+            mesh_break(&m, i, 1);
+            mesh_break(&m, 1, i);
+        }
+    }
+}
+
+static void
+depose_it(void)
+{
+    m.place[1] = RING_SYNCING;
+    mesh_settle(&m);
+    mesh_wait(&m, 20000);
+}
+
+/* The user whose session was on the machine that burns sees nothing but a pause. */
+Test(roam, a_command_whose_node_dies_is_answered_by_the_next)
+{
+    static const struct {
+        const char *before, *after, *want;
+    } row[] = {
+        { "mg", " v\r\n", "VA 2\r\n10\r\n" },
+        { "incr", " 5\r\n", "15\r\n" },
+        { "append", " 0 0 1\r\nx\r\n", "STORED\r\n" },
+        { "delete", "\r\n", "DELETED\r\n" },
+        { "touch", " 50\r\n", "TOUCHED\r\n" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
+        EXPECT_TEXT(say("set", " 0 0 2\r\n10\r\n"), "STORED\r\n", "%s", row[i].before);
+        m.held[0][1] = true; /* it never hears of it */
+        EXPECT_TEXT(say(row[i].before, row[i].after), "", "%s waits", row[i].before);
+        kill_it();
+        mesh_pump(&m);
+        EXPECT_TEXT(answer(), "", "%s: nobody knows who acts", row[i].before);
+        depose_it();
+        EXPECT_TEXT(answer(), row[i].want, "%s", row[i].before);
+        end();
+        begin();
+    }
+}
+
+/* The node died after it did what was asked, and before it said so: a counter counts once. */
+Test(roam, what_was_done_is_not_done_again)
+{
+    static const struct {
+        const char *value, *before, *after, *answer, *then;
+    } row[] = {
+        { "10", "incr", " 5\r\n", "15\r\n", "15" },
+        { "10", "decr", " 5\r\n", "5\r\n", "5 " },
+        { "10", "append", " 0 0 1\r\nx\r\n", "STORED\r\n", "10x" },
+        { "10", "prepend", " 0 0 1\r\nx\r\n", "STORED\r\n", "x10" },
+        { "10", "ma", " v\r\n", "VA 2\r\n11\r\n", "11" },
+        { "10", "ms", " 1 MA\r\nx\r\n", "HD\r\n", "10x" },
+        { "10", "delete", "\r\n", "DELETED\r\n", NULL },
+        { "10", "md", "\r\n", "HD\r\n", NULL },
+        { NULL, "add", " 0 0 1\r\nx\r\n", "STORED\r\n", "x" },
+        { "10", "touch", " 100\r\n", "TOUCHED\r\n", "10" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
+        char set[64], want[200];
+
+        if (row[i].value) {
+            snprintf(set, sizeof set, " 0 0 %zu\r\n%s\r\n", strlen(row[i].value), row[i].value);
+            EXPECT_TEXT(say("set", set), "STORED\r\n", "%s", row[i].before);
+        }
+        m.mute[0][1] = true; /* it hears, and tells who holds the key, too */
+        EXPECT_TEXT(say(row[i].before, row[i].after), "", "%s waits", row[i].before);
+        kill_it();
+        depose_it();
+        EXPECT_TEXT(answer(), row[i].answer, "%s", row[i].before);
+        if (row[i].then) {
+            snprintf(want, sizeof want, "VALUE %s 0 %zu\r\n%s\r\nEND\r\n", key,
+                     strlen(row[i].then), row[i].then);
+        } else {
+            snprintf(want, sizeof want, "END\r\n");
+        }
+        EXPECT_TEXT(say("get", "\r\n"), want, "%s", row[i].before);
+        end();
+        begin();
+    }
+}
+
+/* Who waits for a node that nobody replaces is told so in time. */
+Test(roam, nobody_waits_for_ever)
+{
+    m.held[0][1] = true;
+    EXPECT_TEXT(say("incr", " 5\r\n"), "", "it waits");
+    kill_it();
+    mesh_wait(&m, 100 * USEC_PER_MSEC);
+    EXPECT_TEXT(answer(), "", "there is time yet");
+    mesh_wait(&m, 200 * USEC_PER_MSEC);
+    mesh_wait(&m, 20 * USEC_PER_MSEC);
+    EXPECT_TEXT(answer(), "SERVER_ERROR the owner of the key did not answer in time\r\n",
+                "after 250 ms");
+}
+
+/* A client that goes meanwhile is not written to, and its command is not kept. */
+Test(roam, a_client_that_went_takes_its_commands_along)
+{
+    m.held[0][1] = true;
+    EXPECT_TEXT(say("incr", " 5\r\n"), "", "it waits");
+    kill_it();
+    drive_fini(&d);
+    depose_it();
+    mesh_client(&m, 0, &d);
+    EXPECT_TEXT(say("get", "\r\n"), "END\r\n", "another client is served");
+}
+
+/* Its client has been told of the failure, and may have written the key again by another node. */
+Test(roam, write_that_timed_out_before_a_connection_stood_is_never_sent)
+{
+    struct link *l;
+
+    EXPECT_TEXT(say("set", " 0 0 3\r\nold\r\n"), "STORED\r\n", "while connected");
+    l = m.wire[0][1].link;
+    mesh_break(&m, 0, 1);
+    link_dialing(l, m.node[0].now);
+    EXPECT_TEXT(say("set", " 0 0 4\r\nlate\r\n"), "", "it waits for the connection");
+    for (unsigned i = 0; i < 20 && d.got.len == 0; i++) {
+        mesh_wait(&m, 100 * USEC_PER_MSEC);
+    }
+    cr_assert(strncmp(answer(), "SERVER_ERROR", 12) == 0, "%s", answer());
+    m.wire[0][1] = (struct mesh_wire){ l, session_new(m.node[1].worker, SESSION_PEER, NULL) };
+    link_up(l, 1, m.node[0].now);
+    cr_expect(strstr(say("get", "\r\n"), "old") != NULL, "%s", answer());
+}

@@ -1,0 +1,177 @@
+/*
+ * replica_heat.c - nodes that execute no reads of a key learn that it is read.
+ */
+#include "node/replication/replica_heat.h"
+#include "mesh.h"
+#include "store/store.h"
+#include <criterion/criterion.h>
+#include <criterion/new/assert.h>
+#include <stdio.h>
+#include <string.h>
+
+static struct mesh  m;
+static struct drive client; /* of node 0 */
+
+static void
+begin(unsigned nodes, unsigned replicas, const char *const *options)
+{
+    mesh_init(&m, nodes, options);
+    m.replicas = replicas;
+    mesh_settle(&m);
+    mesh_client(&m, 0, &client);
+    mesh_wait(&m, USEC_PER_SEC); /* whom to tell is looked at once a second, */
+    mesh_wait(&m, USEC_PER_SEC); /* ... and told the next time */
+}
+
+static void
+end(void)
+{
+    drive_fini(&client);
+    mesh_fini(&m);
+}
+
+static void
+say(const char *text)
+{
+    client.got.len = 0;
+    mesh_say(&m, &client, text, strlen(text), DRIVE_ALL);
+}
+
+static void
+set(const char *key, unsigned len)
+{
+    char text[2000];
+
+    snprintf(text, sizeof text, "set %s 0 0 %u\r\n%0*u\r\n", key, len, (int)len, 7u);
+    say(text);
+    cr_assert(eq(sz, client.got.len, strlen("STORED\r\n")));
+}
+
+static void
+read_often(const char *before, const char *key, const char *after, unsigned times)
+{
+    char text[100];
+
+    snprintf(text, sizeof text, "%s %s%s\r\n", before, key, after);
+    while (times-- > 0) {
+        say(text);
+    }
+}
+
+/* In this second; what was written in it looks the same. */
+static bool
+looks_read(unsigned node, const char *key)
+{
+    struct store_ctx *ctx = m.node[node].worker->ctx;
+    struct slice k = slice_of(key, strlen(key));
+    struct store_hit h;
+
+    return store_get(ctx, k, store_hash(k), STORE_PEEK, &h) == STORE_HIT &&
+           h.accessed == store_seconds(ctx);
+}
+
+/* Each sees what is read of its own keys, and of others' only what it is told. */
+Test(hints, who_holds_a_key_learns_that_it_is_read_and_nobody_else_does)
+{
+    static const struct {
+        const char *before, *after;
+        bool counts;
+    } row[] = {
+        { "get", "", true },
+        { "gets", "", true },
+        { "mg", " v", true },
+        { "mg", " v u", false }, /* its client wants nobody to know */
+    };
+    char key[64];
+
+    begin(3, 2, NULL);
+    for (unsigned i = 0; i < sizeof row / sizeof row[0]; i++) {
+        unsigned told = 0;
+
+        mesh_key(&m, 0, "k", i, key);
+        set(key, 10);
+        mesh_wait(&m, USEC_PER_SEC);
+        read_often(row[i].before, key, row[i].after, 64);
+        cr_expect(not(looks_read(1, key) || looks_read(2, key)), "not each hit is told");
+        mesh_wait(&m, USEC_PER_SEC);
+        told = looks_read(1, key) + looks_read(2, key);
+        cr_expect(eq(uint, told, row[i].counts), "%s%s", row[i].before, row[i].after);
+    }
+    cr_expect(eq(int, (int)drive_metric(&m.node[0], M_HINTS_SENT), 3), "each key once");
+    end();
+}
+
+/* However much is read, other nodes and the network have little to do with it. */
+Test(hints, a_second_has_an_end_to_what_is_told)
+{
+    static char text[4000 * 16];
+    char key[64];
+    size_t n = 0;
+
+    begin(2, 2, (const char *const[]){ "memory_limit=64m", NULL });
+    for (unsigned i = 0; i < 3000; i++) {
+        snprintf(key, sizeof key, "k%u", i);
+        set(key, 10);
+        n += (size_t)snprintf(text + n, sizeof text - n, "get k%u\r\n", i);
+    }
+    mesh_wait(&m, USEC_PER_SEC);
+    for (unsigned i = 0; i < 60; i++) {
+        say(text);
+    }
+    cr_expect(eq(uint, m.node[0].worker->hint_in > 1u << 31, 1u), "nothing is noted any more");
+    mesh_wait(&m, USEC_PER_SEC);
+    n = (size_t)drive_metric(&m.node[0], M_HINTS_SENT);
+    cr_expect(gt(sz, n, 300), "%zu", n);
+    cr_expect(le(sz, PEER_HEADER + n * PEER_HASH, REPLICA_HEAT_BYTES), "%zu", n);
+    cr_expect(le(uint, m.node[0].worker->hint_in, 31u), "and then it is again");
+    end();
+}
+
+/* With one copy of each key there is nobody to be told. */
+Test(hints, a_key_on_one_node_is_nobody_elses_business)
+{
+    char key[64];
+
+    begin(2, 1, NULL);
+    mesh_key(&m, 0, "k", 0, key);
+    set(key, 10);
+    read_often("get", key, "", 100);
+    mesh_wait(&m, USEC_PER_SEC);
+    cr_expect(eq(int, (int)drive_metric(&m.node[0], M_HINTS_SENT), 0));
+    end();
+}
+
+#define HOT 100u
+
+/*
+ * The next to act still has what is asked for most, though more was written since than fits its
+ * memory: otherwise the database behind the cache would get all of that at once, when a node dies.
+ */
+Test(hints, what_is_hot_stays_on_nodes_that_do_not_act_for_it)
+{
+    static char key[HOT][64];
+    char cold[32];
+    unsigned hits = 0, written = 0;
+
+    begin(2, 2, (const char *const[]){ "memory_limit=4m", NULL });
+    for (unsigned i = 0; i < HOT; i++) {
+        mesh_key(&m, 0, "hot", i, key[i]);
+        set(key[i], 1000);
+    }
+    for (unsigned second = 0; second < 20; second++) {
+        for (unsigned i = 0; i < 1000; i++) {
+            snprintf(cold, sizeof cold, "cold%u", written++);
+            set(cold, 1000);
+            read_often("get", key[i % HOT], "", 4);
+        }
+        mesh_wait(&m, USEC_PER_SEC);
+    }
+    m.place[0] = RING_SYNCING; /* it is gone: the other one acts */
+    mesh_settle(&m);
+    for (unsigned i = 0; i < HOT; i++) {
+        read_often("get", key[i], "", 1);
+        hits += client.got.len > 1000;
+    }
+    cr_expect(ge(uint, hits, HOT * 95 / 100), "%u of %u", hits, HOT);
+    end();
+}

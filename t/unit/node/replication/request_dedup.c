@@ -1,0 +1,124 @@
+#include "node/replication/request_dedup.h"
+#include <criterion/criterion.h>
+#include <criterion/new/assert.h>
+
+static struct request_dedup *r;
+
+static void
+begin(void)
+{
+    r = request_dedup_new();
+    cr_assert(ne(ptr, r, NULL));
+}
+
+static void
+end(void)
+{
+    request_dedup_free(r);
+}
+
+TestSuite(requests, .init = begin, .fini = end);
+
+static void
+learn(uint64_t id, uint64_t version, struct slice value)
+{
+    request_dedup_add(r, &(struct record){ .key = SLICE("k"), .value = value, .version = version,
+                                        .request = id });
+}
+
+static bool
+knows(uint64_t id)
+{
+    uint64_t version, number;
+
+    return request_dedup_find(r, id, &version, &number);
+}
+
+/* Two commands with one id would be taken for one: the second would not be executed. */
+Test(requests, every_part_of_a_name_makes_another_id)
+{
+    uint64_t id = request_dedup_id(7, 100, 3);
+
+    cr_expect(eq(u64, request_dedup_id(7, 100, 3), id), "the same when it is asked again");
+    cr_expect(ne(u64, request_dedup_id(8, 100, 3), id), "another thread");
+    cr_expect(ne(u64, request_dedup_id(7, 101, 3), id), "another frame");
+    cr_expect(ne(u64, request_dedup_id(7, 100, 4), id), "another command of it");
+    cr_expect(ne(u64, request_dedup_id(3, 100, 7), id), "two parts are not mixed up");
+    for (unsigned i = 0; i < 100000; i++) {
+        cr_assert(ne(u64, request_dedup_id(i, i, i), 0), "0 means none");
+    }
+}
+
+/* The client that asked again is told what it would have been told. */
+Test(requests, what_was_done_is_known_with_its_version_and_number)
+{
+    static const struct {
+        struct slice value;
+        uint64_t     number;
+        const char  *why;
+    } row[] = {
+        { { "42", 2 }, 42, "a counter" },
+        { { "9  ", 3 }, 9, "one that became shorter" },
+        { { "18446744073709551615", 20 }, UINT64_MAX, "the largest one" },
+        { { "4x", 2 }, 0, "no number" },
+        { { "a long value that begins with no digit", 38 }, 0, "nor this" },
+        { { NULL, 70000 }, 0, "a value that is elsewhere" },
+        { { NULL, 0 }, 0, "a deleted key" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
+        uint64_t id = request_dedup_id(1, i, 0), version = 0, number = 77;
+
+        cr_expect(not(knows(id)), "%s", row[i].why);
+        learn(id, 1000 + i, row[i].value);
+        cr_expect(request_dedup_find(r, id, &version, &number), "%s", row[i].why);
+        cr_expect(eq(u64, version, 1000 + i), "%s", row[i].why);
+        cr_expect(eq(u64, number, row[i].number), "%s", row[i].why);
+    }
+}
+
+/* A delete that said NOT_FOUND to a node that died would say DELETED the second time. */
+Test(requests, what_found_nothing_is_executed_again)
+{
+    request_dedup_add(r, &(struct record){ .key = SLICE("k"), .version = 7, .request = 5,
+                                        .tombstone = true });
+    request_dedup_add(r, &(struct record){ .key = SLICE("k"), .version = 8, .request = 6,
+                                        .tombstone = true, .only_over = true });
+    cr_expect(knows(5));
+    cr_expect(not(knows(6)));
+}
+
+/* Memory is bounded: the oldest of those that share a place goes, and only it. */
+Test(requests, the_oldest_is_forgotten_first)
+{
+    const uint64_t apart = UINT64_C(1) << 40; /* ids with these low bits lie in one set */
+    unsigned kept = 0;
+
+    for (uint64_t i = 1; i <= 20; i++) {
+        learn(5 + i * apart, i, SLICE("1"));
+        cr_expect(knows(5 + i * apart), "the last one");
+    }
+    while (kept < 20 && knows(5 + (20 - kept) * apart)) {
+        kept++;
+    }
+    cr_expect(ge(uint, kept, 4u), "some others");
+    for (uint64_t i = 1; i <= 20 - kept; i++) {
+        cr_expect(not(knows(5 + i * apart)), "and none that is older than one that is gone");
+    }
+    learn(6, 1, SLICE("1"));
+    cr_expect(knows(5 + 20 * apart), "another set is another matter");
+}
+
+/* Who asks again does so within a second: at 50,000 commands a second it must still be known. */
+Test(requests, tens_of_thousands_are_kept)
+{
+    unsigned lost = 0;
+
+    for (unsigned i = 0; i < 20000; i++) {
+        learn(request_dedup_id(1, i, 0), i + 1, SLICE("1"));
+    }
+    for (unsigned i = 0; i < 20000; i++) {
+        lost += !knows(request_dedup_id(1, i, 0));
+    }
+    cr_expect(lt(uint, lost, 400u), "%u of 20000 are lost", lost);
+}

@@ -1,0 +1,283 @@
+#include "node/wal/wal_buffer.h"
+#include "base/buf.h"
+#include "base/rng.h"
+#include "engine.h"
+#include "proto/block.h"
+#include <criterion/new/assert.h>
+
+#define LANE (1u << 20)
+
+static struct engine e;
+static struct wal_buffer *j;
+static struct buf read; /* the payload that the writer took last */
+
+static void
+begin_with(const struct wal_buffer_config *more)
+{
+    struct store_config config = engine_config(64 << 20);
+    struct wal_buffer_config c = *more;
+
+    config.item_size_max = 16 << 20;
+    engine_init(&e, &config);
+    c.store = e.store;
+    c.lanes = 2;
+    c.lane_bytes = LANE;
+    j = wal_buffer_new(&c);
+    cr_assert_not_null(j);
+    read = (struct buf){ 0 };
+}
+
+static void
+begin(void)
+{
+    begin_with(&(struct wal_buffer_config){ 0 });
+}
+
+static void
+end(void)
+{
+    wal_buffer_free(j, e.ctx);
+    buf_free(&read);
+    engine_fini(&e);
+}
+
+static char
+byte_of(unsigned number, size_t at)
+{
+    return (char)('a' + (at * 7 + at / 251 + number) % 26);
+}
+
+/* Sets a key whose value has this length, and tells the lane. */
+static void
+put(unsigned lane, unsigned number, size_t len)
+{
+    char key[16], *value = malloc(len + 1);
+    struct store_record r;
+    struct store_txn t;
+
+    snprintf(key, sizeof key, "key%u", number);
+    for (size_t i = 0; i < len; i++) {
+        value[i] = byte_of(number, i);
+    }
+    cr_assert(engine_put(&e, key, slice_of(value, len), 0, number) != 0);
+    engine_begin(&e, key, &t);
+    t.changed = true; /* as if it had been set here */
+    cr_assert(store_effect(&t, &r));
+    wal_buffer_put(j, lane, e.ctx, &r);
+    store_unlock(&t);
+    if (r.pinned) {
+        store_unpin(e.ctx, r.pinned);
+    }
+    free(value);
+}
+
+/* Reads what is there from a position on into `read`; returns where it ends. */
+static uint64_t
+take(unsigned lane, uint64_t from, size_t bytes, int max)
+{
+    struct iovec iov[64];
+    uint64_t after;
+    size_t n = 0, len;
+    int count = wal_buffer_read(j, lane, from, bytes, iov, max, &after, &len);
+
+    cr_assert(count <= max);
+    read.len = 0;
+    for (int i = 0; i < count; i++) {
+        cr_assert(buf_add(&read, iov[i].iov_base, iov[i].iov_len));
+        n += iov[i].iov_len;
+    }
+    cr_assert(eq(sz, n, len));
+    cr_assert(eq(u64, after, from + n), "positions count bytes");
+    return after;
+}
+
+/* `read` holds the records of these numbers, in order, and nothing else; returns how many. */
+static unsigned
+expect_records(unsigned first, const size_t *lens)
+{
+    struct slice rest = slice_of(read.ptr, read.len);
+    unsigned n = 0;
+
+    while (rest.len > 0) {
+        struct entry entry;
+        size_t len = lens[(first + n)];
+
+        cr_assert(eq(int, entry_read(&rest, &entry), BLOCK_OK));
+        cr_assert(eq(int, entry.is_note, 0));
+        cr_assert(eq(u32, entry.record.client_flags, first + n));
+        cr_assert(eq(sz, entry.record.value.len, len));
+        for (size_t i = 0; i < len; i++) {
+            cr_assert(entry.record.value.ptr[i] == byte_of(first + n, i), "%u at %zu", first + n,
+                      i);
+        }
+        n++;
+    }
+    return n;
+}
+
+/* The writer sees what was put, byte by byte, while the ring goes round many times, short and long
+ * values mixed, however it cuts its reading. */
+Test(journal, what_goes_in_comes_out, .init = begin, .fini = end)
+{
+    enum { RECORDS = 4000 };
+    static size_t lens[RECORDS];
+    struct rng rng;
+    unsigned next = 0, seen = 0;
+    uint64_t at = 0;
+
+    rng_init(&rng, 7);
+    while (seen < RECORDS) {
+        while (next < RECORDS && wal_buffer_has_room(j, 0) && rng_below(&rng, 40) != 0) {
+            lens[next] = rng_below(&rng, 12) == 0 ? rng_below(&rng, 200000) : rng_below(&rng, 4096);
+            put(0, next, lens[next]);
+            next++;
+        }
+        at = take(0, at, rng_below(&rng, 300000), 16 + (int)rng_below(&rng, 48));
+        seen += expect_records(seen, lens);
+        if (rng_below(&rng, 3) == 0) {
+            wal_buffer_release(j, 0, at, e.ctx);
+        }
+        cr_assert(seen <= next);
+    }
+    cr_expect(eq(u64, at, wal_buffer_position(j, 0)));
+    cr_expect(eq(u64, wal_buffer_take_missed(j), 0));
+    cr_expect(eq(u64, wal_buffer_position(j, 1), 0), "the other lane is another's");
+}
+
+/* Who reads, fails to write and reads again gets the same. */
+Test(journal, reading_takes_nothing, .init = begin, .fini = end)
+{
+    static const size_t lens[] = { 10, 5000, 0, 100000, 20 };
+    uint64_t half, all;
+
+    for (unsigned i = 0; i < 5; i++) {
+        put(0, i, lens[i]);
+    }
+    half = take(0, 0, 1000, 64);
+    cr_expect(eq(u32, expect_records(0, lens), 1), "the long one would make it more");
+    all = take(0, half, 1 << 20, 64);
+    cr_expect(eq(u32, expect_records(1, lens), 4));
+    cr_expect(eq(u64, take(0, 0, 1 << 20, 64), all));
+    cr_expect(eq(u32, expect_records(0, lens), 5));
+    wal_buffer_release(j, 0, half, e.ctx);
+    cr_expect(eq(u64, take(0, half, 1 << 20, 64), all));
+    cr_expect(eq(u32, expect_records(1, lens), 4));
+    cr_expect(eq(u64, take(0, all, 1, 64), all), "nothing more");
+    cr_expect(eq(sz, read.len, 0));
+}
+
+/* A value of hundreds of pieces needs no more spans than any other, and what was copied for it goes
+ * with it. */
+Test(journal, a_value_of_many_pieces_is_one_entry, .init = begin, .fini = end)
+{
+    static const size_t lens[] = { 10, 8 << 20, 10 };
+    uint64_t at;
+
+    for (unsigned i = 0; i < 3; i++) {
+        put(0, i, lens[i]);
+    }
+    at = take(0, 0, 1000, 16);
+    cr_expect(eq(u32, expect_records(0, lens), 1));
+    at = take(0, at, 9 << 20, 16);
+    cr_expect(eq(u32, expect_records(1, lens), 2), "and the short one behind it");
+    wal_buffer_release(j, 0, at, e.ctx);
+}
+
+/* A replaced value stays where it is until it is written, and no longer. */
+Test(journal, a_long_value_is_pinned_until_it_is_written, .init = begin, .fini = end)
+{
+    static const size_t lens[] = { 300000 };
+    uint64_t at;
+    struct store_class_stats c = { 0 };
+    struct store_stats all;
+    uint64_t used = 0;
+
+    put(0, 0, lens[0]);
+    cr_assert(engine_set(&e, "key0", "short") != 0);
+    at = take(0, 0, 1, 64);
+    cr_expect(eq(u32, expect_records(0, lens), 1));
+    wal_buffer_release(j, 0, at, e.ctx);
+    store_get_stats(e.store, &all);
+    for (unsigned i = 1; i <= all.classes; i++) {
+        store_get_class_stats(e.store, (uint8_t)i, &c);
+        used += c.chunk_size > 4096 ? c.chunks_used : 0;
+    }
+    cr_expect(eq(u64, used, 0));
+}
+
+/* A full lane says so while there is still room for what has begun; what comes all the same is
+ * counted, and the lane goes on when there is room. */
+Test(journal, a_full_lane_is_back_pressure, .init = begin, .fini = end)
+{
+    static size_t lens[2000];
+    unsigned n = 0, more = 0;
+
+    for (; wal_buffer_has_room(j, 0); n++) {
+        lens[n] = 1000;
+        put(0, n, lens[n]);
+    }
+    cr_expect(n > 100 && wal_buffer_is_urgent(j, 0));
+    for (; wal_buffer_take_missed(j) == 0; more++) {
+        lens[n + more] = 1000;
+        put(0, n + more, lens[n + more]);
+    }
+    cr_expect(more > 100, "what a whole frame brings: %u", more);
+    (void)take(0, 0, 1, 64);
+    cr_expect(read.len > 255000 && read.len < 265000, "a piece: %zu", read.len);
+    cr_expect(gt(u32, expect_records(0, lens), 0));
+    wal_buffer_release(j, 0, take(0, 0, LANE, 64), e.ctx);
+    cr_expect(eq(u32, expect_records(0, lens), n + more - 1));
+    cr_expect(wal_buffer_has_room(j, 0) && !wal_buffer_is_urgent(j, 0));
+    cr_expect(eq(u64, wal_buffer_take_missed(j), 0), "told once");
+}
+
+/* Long values take memory from everybody while they wait: there is a bound to that, too. */
+Test(journal, long_values_fill_a_lane_as_well, .init = begin, .fini = end)
+{
+    unsigned n = 0;
+
+    for (; wal_buffer_has_room(j, 0) && n < 1000; n++) {
+        put(0, n, 100000);
+    }
+    cr_expect(n > 50 && n < 100, "8 MiB: %u", n);
+    wal_buffer_release(j, 0, wal_buffer_position(j, 0), e.ctx);
+    cr_expect(wal_buffer_has_room(j, 0));
+    for (n = 0; wal_buffer_has_room(j, 0) && n < 1000; n++) {
+        put(0, n, 5000);
+    }
+    cr_expect(n > 700 && n < 1024, "%u values", n);
+}
+
+/* A flush changes no record, but somebody may wait for it to be on the disk. */
+Test(journal, a_flush_is_a_place_to_wait_for, .init = begin, .fini = end)
+{
+    struct slice rest;
+    struct entry entry;
+    uint64_t at;
+
+    wal_buffer_put_flush(j, 1);
+    at = wal_buffer_position(j, 1);
+    cr_expect(gt(u64, at, 0));
+    cr_expect(eq(int, wal_buffer_is_synced(j, 1, at), 0));
+    cr_expect(eq(u64, take(1, 0, 1, 16), at));
+    rest = slice_of(read.ptr, read.len);
+    cr_assert(eq(int, entry_read(&rest, &entry), BLOCK_OK));
+    cr_expect(entry.is_note && entry.version == 0, "it says nothing of any key");
+    wal_buffer_release(j, 1, at, e.ctx);
+    wal_buffer_synced(j, 1, at);
+    cr_expect(wal_buffer_is_synced(j, 1, at));
+}
+
+/* Who waits has the writer come at once, and not only when there is a lot; and is woken once. */
+Test(journal, who_waits_is_urgent, .init = begin, .fini = end)
+{
+    put(0, 0, 1);
+    cr_expect(eq(int, wal_buffer_is_urgent(j, 0), 0));
+    wal_buffer_await(j, 0, true);
+    cr_expect(wal_buffer_is_urgent(j, 0) && !wal_buffer_is_urgent(j, 1));
+    cr_expect(wal_buffer_take_awaited(j, 0) && !wal_buffer_take_awaited(j, 0));
+    cr_expect(eq(int, wal_buffer_is_urgent(j, 0), 0));
+    cr_expect(eq(int, wal_buffer_is_read_only(j), 0));
+    wal_buffer_set_read_only(j, true);
+    cr_expect(wal_buffer_is_read_only(j));
+}
