@@ -201,18 +201,18 @@ libcluster_a_SOURCES = \
 	src/cluster/ketama.h \
 	src/cluster/ring.c \
 	src/cluster/ring.h \
-	src/cluster/ring_ops.c \
-	src/cluster/roster.c \
-	src/cluster/roster.h \
-	src/cluster/rumour.c \
-	src/cluster/rumour.h \
+	src/cluster/ring_entries.c \
+	src/cluster/member_table.c \
+	src/cluster/member_table.h \
+	src/cluster/broadcast_queue.c \
+	src/cluster/broadcast_queue.h \
 	src/cluster/suspicion.c \
 	src/cluster/suspicion.h \
 	src/cluster/swim.c \
 	src/cluster/swim.h \
-	src/cluster/swim_hear.c \
+	src/cluster/swim_update.c \
 	src/cluster/swim_impl.h \
-	src/cluster/swim_join.c \
+	src/cluster/swim_sync.c \
 	src/cluster/swim_output.c \
 	src/cluster/swim_probe.c \
 	src/cluster/swim_refused.c \
@@ -984,10 +984,10 @@ UNIT_TESTS = \
 	t/unit/bench/workload/zipf \
 	t/unit/cluster/ketama \
 	t/unit/cluster/ring \
-	t/unit/cluster/ring_ops \
+	t/unit/cluster/ring_entries \
 	t/unit/cluster/view \
-	t/unit/cluster/roster \
-	t/unit/cluster/rumour \
+	t/unit/cluster/member_table \
+	t/unit/cluster/broadcast_queue \
 	t/unit/cluster/suspicion \
 	t/unit/cluster/swim \
 	t/unit/ctl/cli/stat_query \
@@ -1148,10 +1148,10 @@ t_unit_bench_workload_trace_table_LDADD = $(BENCH_UNIT)
 t_unit_bench_workload_zipf_LDADD = $(BENCH_UNIT)
 t_unit_cluster_ketama_LDADD = $(CLUSTER_UNIT)
 t_unit_cluster_ring_LDADD = $(CLUSTER_UNIT)
-t_unit_cluster_ring_ops_LDADD = $(CLUSTER_UNIT)
+t_unit_cluster_ring_entries_LDADD = $(CLUSTER_UNIT)
 t_unit_cluster_view_LDADD = $(CLUSTER_UNIT)
-t_unit_cluster_roster_LDADD = $(CLUSTER_UNIT)
-t_unit_cluster_rumour_LDADD = $(CLUSTER_UNIT)
+t_unit_cluster_member_table_LDADD = $(CLUSTER_UNIT)
+t_unit_cluster_broadcast_queue_LDADD = $(CLUSTER_UNIT)
 t_unit_cluster_suspicion_LDADD = $(CLUSTER_UNIT)
 t_unit_cluster_swim_LDADD = $(CLUSTER_UNIT)
 t_unit_ctl_cli_stat_query_LDADD = $(CTL_UNIT)

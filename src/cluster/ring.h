@@ -1,7 +1,7 @@
 /*
  * ring.h - who owns a key: the set of facts that nodes agree on, and the table made from it.
  *
- * struct ring_ops is the replicated set (grow-only, last writer wins for each node); struct ring is
+ * struct ring_entries is the replicated set (grow-only, last writer wins for each node); struct ring is
  * an immutable table for look-ups.  Two nodes with equal digests give every key the same owners in
  * the same order, on all kinds of machines: what is reckoned is reckoned in integers, and in
  * ketama.h in floats that are rounded after every step.
@@ -23,9 +23,9 @@
 #define RING_OPS_MAX   (CLUSTER_MEMBERS_MAX + 1) /* facts: about nodes, and the placement */
 #define RING_STAMP_MAX (INT64_MAX / 2) /* a later one is refused: any can be raised above */
 
-struct ring_ops;
-struct ring_ops *ring_ops_new(void);
-void ring_ops_free(struct ring_ops *o);
+struct ring_entries;
+struct ring_entries *ring_entries_new(void);
+void ring_entries_free(struct ring_entries *o);
 /*
  * Takes a fact in, without the fields that its kind does not have.  True if it was news (it
  * replaced another, or is the first about its node).  False too if it cannot be one (no such kind,
@@ -36,15 +36,15 @@ void ring_ops_free(struct ring_ops *o);
  * In a full set the end of a place that is longest ago makes room, or nodes that come and go would
  * fill it for ever; a fact of an end that is longer ago still is none then.
  */
-bool ring_ops_merge(struct ring_ops *o, const struct ring_op *op);
-uint32_t ring_ops_count(const struct ring_ops *o);
+bool ring_entries_merge(struct ring_entries *o, const struct ring_op *op);
+uint32_t ring_entries_count(const struct ring_entries *o);
 /* The same for equal sets, whatever order they were merged in; 0 for the empty one. */
-uint64_t ring_ops_digest(const struct ring_ops *o);
+uint64_t ring_entries_digest(const struct ring_entries *o);
 /* The i-th, for i below the count; in the order of node ids, the placement first if there is one.
  * Lent until the next merge. */
-const struct ring_op *ring_ops_at(const struct ring_ops *o, size_t i);
+const struct ring_op *ring_entries_at(const struct ring_entries *o, size_t i);
 /* The fact about a node (0: the placement), or NULL.  Lent until the next merge. */
-const struct ring_op *ring_ops_find(const struct ring_ops *o, node_id node);
+const struct ring_op *ring_entries_find(const struct ring_entries *o, node_id node);
 
 /* -- the table --------------------------------------------------------------------------------- */
 

@@ -37,7 +37,7 @@ swim_new(const struct swim_config *config, usec_t now)
 {
     struct swim              *s = calloc(1, sizeof *s);
     const struct member_info *self;
-    struct roster_share       store;
+    struct member_table_share       store;
 
     assert(config_is_legal(config));
     if (s == NULL) {
@@ -45,12 +45,12 @@ swim_new(const struct swim_config *config, usec_t now)
     }
     s->config = *config;
     s->now = s->wake_at = now;
-    store = (struct roster_share){ config->share, config->release, config->share_arg };
+    store = (struct member_table_share){ config->share, config->release, config->share_arg };
     rng_init(&s->rng, config->seed ^ config->self.id);
-    roster_init(&s->roster, &store, rng_next(&s->rng));
-    rumour_init(&s->rumours);
-    self = roster_share(&s->roster, &config->self);
-    if (self == NULL || roster_add(&s->roster, self, now) == ROSTER_NONE) {
+    member_table_init(&s->roster, &store, rng_next(&s->rng));
+    broadcast_queue_init(&s->rumours);
+    self = member_table_share(&s->roster, &config->self);
+    if (self == NULL || member_table_add(&s->roster, self, now) == MEMBER_TABLE_NONE) {
         swim_free(s);
         return NULL;
     }
@@ -58,8 +58,8 @@ swim_new(const struct swim_config *config, usec_t now)
     s->relay_at = s->gossip_at = s->forget_at = s->again_at = NEVER;
     s->gossip_phase = (usec_t)rng_below(&s->rng, (uint64_t)config->gossip_interval);
     s->probe_at = now + (usec_t)rng_below(&s->rng, (uint64_t)config->probe_interval);
-    swim_join_init(s);
-    swim_rumour(s, 0, GOSSIP_ALIVE, 0);
+    swim_sync_init(s);
+    swim_broadcast(s, 0, GOSSIP_ALIVE, 0);
     s->digest = swim_digest_part(swim_self(s));
     return s;
 }
@@ -70,9 +70,9 @@ swim_free(struct swim *s)
     if (s == NULL) {
         return;
     }
-    roster_fini(&s->roster);
+    member_table_fini(&s->roster);
     suspicion_fini(&s->suspicions);
-    rumour_fini(&s->rumours);
+    broadcast_queue_fini(&s->rumours);
     free(s->relay);
     free(s->seed);
     free(s->fallen);
@@ -91,7 +91,7 @@ somebody_listens(const struct swim *s)
     return swim_peers(s) + s->fallen_count > 0;
 }
 
-/* A member to gossip to: one of the round, or one that died lately.  ROSTER_NONE: a bad draw. */
+/* A member to gossip to: one of the round, or one that died lately.  MEMBER_TABLE_NONE: a bad draw. */
 static uint16_t
 listener_draw(struct swim *s)
 {
@@ -100,15 +100,15 @@ listener_draw(struct swim *s)
     uint16_t index;
 
     if (total == 0) {
-        return ROSTER_NONE;
+        return MEMBER_TABLE_NONE;
     }
     if (i < s->roster.round_count) {
         index = s->roster.round[i];
-        return member_is_here(&s->roster.at[index]) ? index : (uint16_t)ROSTER_NONE;
+        return member_is_here(&s->roster.at[index]) ? index : (uint16_t)MEMBER_TABLE_NONE;
     }
-    index = roster_find(&s->roster, s->fallen[i - s->roster.round_count].id);
-    if (index == ROSTER_NONE || s->roster.at[index].state != MEMBER_DEAD) {
-        return ROSTER_NONE;
+    index = member_table_find(&s->roster, s->fallen[i - s->roster.round_count].id);
+    if (index == MEMBER_TABLE_NONE || s->roster.at[index].state != MEMBER_DEAD) {
+        return MEMBER_TABLE_NONE;
     }
     return index;
 }
@@ -122,7 +122,7 @@ gossip_round(struct swim *s)
 
     for (unsigned tries = 0; tries < 10 * fanout && count < fanout; tries++) {
         uint16_t      index = listener_draw(s);
-        bool          again = index == ROSTER_NONE;
+        bool          again = index == MEMBER_TABLE_NONE;
         struct draft *d;
 
         for (unsigned i = 0; i < count; i++) {
@@ -202,11 +202,11 @@ accusation_step(struct swim *s, const struct swim_event *ev, const struct gossip
         }
         *refuted = true;
     } else if (m->kind == GOSSIP_SUSPECT && m->refused) {
-        swim_hear_refused(s, ev, m);
+        swim_refused_received(s, ev, m);
     } else if (m->kind == GOSSIP_SUSPECT) {
-        swim_hear_suspect(s, m->id, m->incarnation, m->from);
+        swim_update_suspect(s, m->id, m->incarnation, m->from);
     } else {
-        swim_hear_dead(s, m->id, m->incarnation, m->from);
+        swim_update_dead(s, m->id, m->incarnation, m->from);
     }
 }
 
@@ -245,7 +245,7 @@ packet_step(struct swim *s, const struct swim_event *ev)
             asked = true;
             break;
         case GOSSIP_ALIVE:
-            swim_hear_alive(s, m->info);
+            swim_update_alive(s, m->info);
             break;
         case GOSSIP_SUSPECT:
         case GOSSIP_DEAD:
@@ -271,31 +271,31 @@ static void
 state_hear(struct swim *s, const struct gossip_message *m, node_id from)
 {
     const struct member_info *info = m->info;
-    uint16_t                  index = roster_find(&s->roster, info->id);
-    bool                      known = index != ROSTER_NONE;
+    uint16_t                  index = member_table_find(&s->roster, info->id);
+    bool                      known = index != MEMBER_TABLE_NONE;
     bool suspected = known && s->roster.at[index].state == MEMBER_SUSPECT &&
                      info->incarnation <= member_incarnation(&s->roster.at[index]);
 
     switch (m->state) {
     case MEMBER_ALIVE:
-        swim_hear_alive(s, info);
+        swim_update_alive(s, info);
         break;
     case MEMBER_SUSPECT:
-        swim_hear_alive(s, info);
+        swim_update_alive(s, info);
         if (!suspected) {
-            swim_hear_suspect(s, info->id, info->incarnation, from);
+            swim_update_suspect(s, info->id, info->incarnation, from);
         }
         break;
     case MEMBER_DEAD:
         if (index == 0) {
-            swim_hear_dead(s, info->id, info->incarnation, from); /* of us: only to be refuted */
+            swim_update_dead(s, info->id, info->incarnation, from); /* of us: only to be refuted */
         } else if (known && !suspected) {
-            swim_hear_suspect(s, info->id, info->incarnation, from);
+            swim_update_suspect(s, info->id, info->incarnation, from);
         }
         break;
     case MEMBER_LEFT:
         if (known) {
-            swim_hear_dead(s, info->id, info->incarnation, info->id);
+            swim_update_dead(s, info->id, info->incarnation, info->id);
         }
         break;
     }
@@ -310,11 +310,11 @@ state_step(struct swim *s, const struct swim_event *ev)
         if (m->kind == GOSSIP_ALIVE) {
             state_hear(s, m, ev->from);
         } else if (m->kind == GOSSIP_GONE) {
-            swim_hear_gone(s, m);
+            swim_update_gone(s, m);
         } else if (m->kind == GOSSIP_SUSPECT) {
-            swim_hear_suspect(s, m->id, m->incarnation, m->from);
+            swim_update_suspect(s, m->id, m->incarnation, m->from);
         } else if (m->kind == GOSSIP_DEAD && m->from == m->id) {
-            swim_hear_dead(s, m->id, m->incarnation, m->from);
+            swim_update_dead(s, m->id, m->incarnation, m->from);
         }
     }
 }
@@ -331,7 +331,7 @@ leave_step(struct swim *s)
     self->state = MEMBER_LEFT;
     self->since = s->now;
     s->digest -= swim_digest_part(self);
-    swim_rumour(s, 0, GOSSIP_DEAD, self->info->id);
+    swim_broadcast(s, 0, GOSSIP_DEAD, self->info->id);
     s->gossip_last = 0; /* there may not be much time */
     s->gossip_at = NEVER;
 }
@@ -354,7 +354,7 @@ event_step(struct swim *s, const struct swim_event *ev)
     case SWIM_HEARD:
         swim_heard(s, ev->id, true);
         break;
-    case SWIM_DOUBT:
+    case SWIM_PEER_SILENT:
         swim_doubt(s, ev->id);
         break;
     case SWIM_CALL_REFUSED:
@@ -404,7 +404,7 @@ wake_reckon(const struct swim *s)
         wake = swim_earlier(wake, s->suspicions.slot[first].deadline);
     }
     wake = swim_earlier(wake, swim_probe_wake(s));
-    wake = swim_earlier(wake, swim_join_wake(s));
+    wake = swim_earlier(wake, swim_sync_wake(s));
     return wake < s->now ? s->now : wake;
 }
 
@@ -454,7 +454,7 @@ swim_step(struct swim *s, const struct swim_event *ev, usec_t now, struct swim_o
     swim_probe_run(s);
     swim_refused_run(s);
     gossip_run(s);
-    swim_join_run(s);
+    swim_sync_run(s);
     if (s->forget_at <= s->now) {
         swim_forget(s);
     }
@@ -472,7 +472,7 @@ err_t
 swim_spread(struct swim *s, const struct gossip_message *m)
 {
     assert(m->kind == GOSSIP_RING);
-    return rumour_of_ring(&s->rumours, &m->op) ? ERR_OK : ERR_NOMEM;
+    return broadcast_queue_of_ring(&s->rumours, &m->op) ? ERR_OK : ERR_NOMEM;
 }
 
 /* -- what is held ------------------------------------------------------------------------------ */
@@ -494,9 +494,9 @@ swim_member_at(const struct swim *s, size_t i, struct swim_member *ret)
 bool
 swim_member_find(const struct swim *s, node_id id, struct swim_member *ret)
 {
-    uint16_t index = roster_find(&s->roster, id);
+    uint16_t index = member_table_find(&s->roster, id);
 
-    return index != ROSTER_NONE && !s->roster.at[index].reported && swim_member_at(s, index, ret);
+    return index != MEMBER_TABLE_NONE && !s->roster.at[index].reported && swim_member_at(s, index, ret);
 }
 
 bool
@@ -536,7 +536,7 @@ swim_awareness(const struct swim *s)
 }
 
 bool
-swim_doubts_itself(const struct swim *s)
+swim_is_isolated(const struct swim *s)
 {
     size_t peers = swim_peers(s);
 

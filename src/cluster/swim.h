@@ -77,7 +77,7 @@ enum swim_event_kind {
                       steps before it writes its answer: that then has what it refuted */
     SWIM_TCP_ACK,  /* id: answered a probe by TCP */
     SWIM_HEARD,    /* id: sent us something on a data link */
-    SWIM_DOUBT,    /* id: does not answer on a data link: probe it at once */
+    SWIM_PEER_SILENT,    /* id: does not answer on a data link: probe it at once */
     SWIM_CALL_REFUSED, /* id: refused a connection to its port, of a data link or of a probe by TCP:
                       no process listens there */
     SWIM_SEED,     /* addr: a place where a member may be; those given before stay.  At most
@@ -117,7 +117,7 @@ enum swim_change_kind {
     SWIM_RETURNED,  /* was dead or had left, is alive */
     SWIM_LEFT,
     SWIM_FORGOTTEN, /* not called any more: gone for config.remember, or dead and then left */
-    SWIM_ACCUSED,   /* this node was suspected, or held dead, and refuted it */
+    SWIM_SELF_REFUTED,   /* this node was suspected, or held dead, and refuted it */
     SWIM_CONFLICT,  /* two nodes have one id (it may be this one's); addr: of the one that is not
                        believed, of the other one if it is this node's.  Told every 10 s at most */
     SWIM_REFUSED,   /* there are CLUSTER_MEMBERS_MAX already */
@@ -178,7 +178,7 @@ size_t swim_alive(const struct swim *s);
 unsigned swim_awareness(const struct swim *s);
 /* True if this node had better not judge others: its own score is 4 or more, or over half of its
  * peers seem to be gone at once. */
-bool swim_doubts_itself(const struct swim *s);
+bool swim_is_isolated(const struct swim *s);
 /*
  * The i-th message of the whole state, for push/pull: ALIVE with the state held, for each member;
  * only SUSPECT or DEAD of one whose description is older than what is held against it.  False

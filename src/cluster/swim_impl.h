@@ -2,14 +2,14 @@
  * swim_impl.h - the inside of swim, for the files that make it up.
  *
  *   swim.c          events, time, what the caller must do
- *   swim_hear.c     what others say of members, and what is held of them
+ *   swim_update.c     what others say of members, and what is held of them
  *   swim_probe.c    asking members whether they are there, for oneself and for others
- *   swim_join.c     whole states: seeds, push/pull, finding the dead again
+ *   swim_sync.c     whole states: seeds, push/pull, finding the dead again
  *   swim_refused.c  connections that are refused, since nobody listens any more
  */
 #pragma once
-#include "cluster/roster.h"
-#include "cluster/rumour.h"
+#include "cluster/member_table.h"
+#include "cluster/broadcast_queue.h"
 #include "cluster/suspicion.h"
 #include "cluster/swim.h"
 
@@ -71,7 +71,7 @@ struct relay {
 
 struct seed {
     struct cluster_addr addr;
-    uint16_t            member; /* who was there last, or ROSTER_NONE */
+    uint16_t            member; /* who was there last, or MEMBER_TABLE_NONE */
     bool                stale;  /* not in the list any more */
 };
 
@@ -80,9 +80,9 @@ struct swim {
     struct rng         rng;
     usec_t             now;
     usec_t             wake_at;
-    struct roster      roster; /* [0] is this node */
+    struct member_table      roster; /* [0] is this node */
     struct suspicions  suspicions;
-    struct rumours     rumours;
+    struct broadcast_queue     rumours;
     size_t             state_count[MEMBER_LEFT + 1]; /* of the others */
     uint64_t           digest;
     unsigned           awareness;
@@ -170,13 +170,13 @@ addr_equal(const struct cluster_addr *a, const struct cluster_addr *b)
     return a->port == b->port && memcmp(a->ip, b->ip, sizeof a->ip) == 0;
 }
 
-/* -- swim_hear.c ------------------------------------------------------------------------------- */
+/* -- swim_update.c ------------------------------------------------------------------------------- */
 
-void swim_hear_alive(struct swim *s, const struct member_info *info);
-void swim_hear_suspect(struct swim *s, node_id id, uint64_t incarnation, node_id from);
-void swim_hear_dead(struct swim *s, node_id id, uint64_t incarnation, node_id from);
+void swim_update_alive(struct swim *s, const struct member_info *info);
+void swim_update_suspect(struct swim *s, node_id id, uint64_t incarnation, node_id from);
+void swim_update_dead(struct swim *s, node_id id, uint64_t incarnation, node_id from);
 /* Takes a GOSSIP_GONE.  Does not change a member that is alive or suspected. */
-void swim_hear_gone(struct swim *s, const struct gossip_message *gone);
+void swim_update_gone(struct swim *s, const struct gossip_message *gone);
 /* See SWIM_FORGET. */
 void swim_dismiss(struct swim *s, node_id id);
 /* What a member adds to the digest while it is alive or suspected. */
@@ -189,7 +189,7 @@ void swim_judge(struct swim *s);
 void swim_forget(struct swim *s);
 void swim_member_forget(struct swim *s, uint16_t index);
 /* Has a rumour about a member, in place of one that there may be. */
-void swim_rumour(struct swim *s, uint16_t index, enum gossip_kind kind, node_id from);
+void swim_broadcast(struct swim *s, uint16_t index, enum gossip_kind kind, node_id from);
 /* This node says something new of itself: the description is *info, with an incarnation above
  * both ours and the one given. */
 void swim_announce(struct swim *s, const struct member_info *info, uint64_t above);
@@ -212,19 +212,19 @@ void swim_ask_by_tcp(struct swim *s, const struct member *m);
 
 void swim_refused(struct swim *s, node_id id);
 /* Another says that it was refused. */
-void swim_hear_refused(struct swim *s, const struct swim_event *ev, const struct gossip_message *m);
+void swim_refused_received(struct swim *s, const struct swim_event *ev, const struct gossip_message *m);
 /* True if that one is known to have been refused by a suspect. */
 bool swim_was_refused(const struct swim *s, const struct member *m, node_id from);
 /* A member says this of itself, which is news: what it refused before is void. */
 void swim_refusals_void(struct swim *s, const struct member *m, const struct member_info *news);
 void swim_refused_run(struct swim *s);
 
-/* -- swim_join.c ------------------------------------------------------------------------------- */
+/* -- swim_sync.c ------------------------------------------------------------------------------- */
 
-void swim_join_init(struct swim *s);
-void swim_join_run(struct swim *s);
-usec_t swim_join_wake(const struct swim *s);
+void swim_sync_init(struct swim *s);
+void swim_sync_run(struct swim *s);
+usec_t swim_sync_wake(const struct swim *s);
 void swim_seed(struct swim *s, const struct cluster_addr *addr);
 void swim_seeds_forget(struct swim *s);
 /* A member got another index. */
-void swim_join_moved(struct swim *s, uint16_t from, uint16_t to);
+void swim_sync_moved(struct swim *s, uint16_t from, uint16_t to);

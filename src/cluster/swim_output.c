@@ -56,10 +56,10 @@ swim_accuse(struct swim *s, struct draft *d, const struct member *m)
 void
 swim_bare(const struct swim *s, struct draft *d, node_id id)
 {
-    uint16_t index = roster_find(&s->roster, id);
+    uint16_t index = member_table_find(&s->roster, id);
 
     if (d != NULL) {
-        d->bare = index == ROSTER_NONE || !addr_equal(&s->roster.at[index].info->addr, &d->to);
+        d->bare = index == MEMBER_TABLE_NONE || !addr_equal(&s->roster.at[index].info->addr, &d->to);
     }
 }
 
@@ -107,7 +107,7 @@ message_add(struct swim *s, enum gossip_kind kind)
 }
 
 static void
-message_of_rumour(const struct swim *s, const struct rumour *r, struct gossip_message *m)
+message_of_rumour(const struct swim *s, const struct broadcast *r, struct gossip_message *m)
 {
     const struct member *about;
 
@@ -127,14 +127,14 @@ message_of_rumour(const struct swim *s, const struct rumour *r, struct gossip_me
 static void
 rumours_add(struct swim *s, size_t room)
 {
-    unsigned limit = rumour_limit(s->config.retransmit, swim_alive(s));
+    unsigned limit = broadcast_queue_limit(s->config.retransmit, swim_alive(s));
     uint16_t taken[GOSSIP_PACKET_MAX / ACCUSATION + 1];
     size_t   count = 0, looks = 2 * sizeof taken / sizeof *taken;
 
-    for (uint16_t i = rumour_first(&s->rumours);
-         i != RUMOUR_NONE && room >= ACCUSATION && looks > 0;
-         i = rumour_next(&s->rumours, i), looks--) {
-        const struct rumour   *r = &s->rumours.slot[i];
+    for (uint16_t i = broadcast_queue_first(&s->rumours);
+         i != BROADCAST_QUEUE_NONE && room >= ACCUSATION && looks > 0;
+         i = broadcast_queue_next(&s->rumours, i), looks--) {
+        const struct broadcast   *r = &s->rumours.slot[i];
         struct gossip_message *m = message_add(s, (enum gossip_kind)r->kind);
         size_t                 size;
 
@@ -154,8 +154,8 @@ rumours_add(struct swim *s, size_t room)
         uint16_t member = s->rumours.slot[taken[i]].member;
         bool     of_ring = s->rumours.slot[taken[i]].op != NULL;
 
-        if (rumour_told(&s->rumours, taken[i], limit) && !of_ring) {
-            s->roster.at[member].rumour = RUMOUR_NONE;
+        if (broadcast_queue_told(&s->rumours, taken[i], limit) && !of_ring) {
+            s->roster.at[member].rumour = BROADCAST_QUEUE_NONE;
         }
     }
 }

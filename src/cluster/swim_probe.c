@@ -39,20 +39,20 @@ probe_begin(struct swim *s, struct probe *p, const struct member *m)
     }
 }
 
-/* A member that may help: alive beyond doubt, and not the one in question.  Or ROSTER_NONE. */
+/* A member that may help: alive beyond doubt, and not the one in question.  Or MEMBER_TABLE_NONE. */
 static uint16_t
 helper_draw(struct swim *s, const struct probe *p)
 {
-    const struct roster *r = &s->roster;
+    const struct member_table *r = &s->roster;
     uint16_t             index = r->round[rng_below(&s->rng, r->round_count)];
     node_id              id = r->at[index].info->id;
 
     if (r->at[index].state != MEMBER_ALIVE || id == p->id) {
-        return ROSTER_NONE;
+        return MEMBER_TABLE_NONE;
     }
     for (unsigned i = 0; i < p->helpers; i++) {
         if (p->helper[i] == id) {
-            return ROSTER_NONE;
+            return MEMBER_TABLE_NONE;
         }
     }
     return index;
@@ -72,19 +72,19 @@ static void
 probe_ask_others(struct swim *s, struct probe *p)
 {
     unsigned wanted = s->config.indirect < HELPERS_MAX ? s->config.indirect : HELPERS_MAX;
-    uint16_t index = roster_find(&s->roster, p->id);
+    uint16_t index = member_table_find(&s->roster, p->id);
     usec_t   late = s->now - p->ask_at;
 
     p->phase = PROBE_INDIRECT;
     p->end_at += late; /* the helpers need their time */
-    if (index == ROSTER_NONE) {
+    if (index == MEMBER_TABLE_NONE) {
         return;
     }
     for (unsigned tries = 0; tries < 10 * wanted && p->helpers < wanted; tries++) {
         uint16_t      helper = helper_draw(s, p);
         struct draft *d;
 
-        if (helper == ROSTER_NONE) {
+        if (helper == MEMBER_TABLE_NONE) {
             continue;
         }
         p->helper[p->helpers++] = s->roster.at[helper].info->id;
@@ -112,11 +112,11 @@ probe_succeed(struct swim *s, struct probe *p)
 static void
 probe_fail(struct swim *s, struct probe *p)
 {
-    uint16_t index = roster_find(&s->roster, p->id);
+    uint16_t index = member_table_find(&s->roster, p->id);
 
     p->phase = PROBE_FREE;
-    if (index != ROSTER_NONE && !s->leaving) {
-        swim_hear_suspect(s, p->id, member_incarnation(&s->roster.at[index]),
+    if (index != MEMBER_TABLE_NONE && !s->leaving) {
+        swim_update_suspect(s, p->id, member_incarnation(&s->roster.at[index]),
                           swim_self(s)->info->id);
     }
     swim_score(s, p->helpers > 0 ? p->helpers - p->nacks : 1);
@@ -130,11 +130,11 @@ round_take(struct swim *s)
     uint32_t now = (uint32_t)(s->now >> 10), recent = (uint32_t)(s->config.probe_interval >> 10);
 
     for (; tries > 0; tries--) {
-        uint16_t       index = roster_round_next(&s->roster, &s->rng);
-        struct member *m = &s->roster.at[index == ROSTER_NONE ? 0 : index];
+        uint16_t       index = member_table_round_next(&s->roster, &s->rng);
+        struct member *m = &s->roster.at[index == MEMBER_TABLE_NONE ? 0 : index];
 
-        if (index == ROSTER_NONE) {
-            return ROSTER_NONE;
+        if (index == MEMBER_TABLE_NONE) {
+            return MEMBER_TABLE_NONE;
         }
         if (probe_of(s, m->info->id) != NULL) {
             continue;
@@ -146,7 +146,7 @@ round_take(struct swim *s)
         m->skips = 0;
         return index;
     }
-    return ROSTER_NONE;
+    return MEMBER_TABLE_NONE;
 }
 
 /* The next one of the round. */
@@ -162,8 +162,8 @@ round_step(struct swim *s)
         return;
     }
     s->probe_at = s->now + interval * ((usec_t)s->awareness + 1);
-    index = s->leaving ? (uint16_t)ROSTER_NONE : round_take(s);
-    if (index != ROSTER_NONE) {
+    index = s->leaving ? (uint16_t)MEMBER_TABLE_NONE : round_take(s);
+    if (index != MEMBER_TABLE_NONE) {
         probe_begin(s, &s->probe[0], &s->roster.at[index]);
     } else if (swim_peers(s) == 0) {
         swim_score(s, -1); /* no evidence against us either */
@@ -204,7 +204,7 @@ swim_ping_req(struct swim *s, const struct swim_event *ev, const struct gossip_m
     struct relay *r;
     struct draft *d;
 
-    if (roster_find(&s->roster, ev->from) == ROSTER_NONE || s->relay_count >= RELAYS_MAX ||
+    if (member_table_find(&s->roster, ev->from) == MEMBER_TABLE_NONE || s->relay_count >= RELAYS_MAX ||
         !swim_room(s, &s->relay, &s->relay_capacity, s->relay_count, sizeof *r)) {
         return;
     }
@@ -231,7 +231,7 @@ swim_ping_req(struct swim *s, const struct swim_event *ev, const struct gossip_m
 void
 swim_ping(struct swim *s, const struct swim_event *ev, const struct gossip_message *m)
 {
-    uint16_t      sender = roster_find(&s->roster, ev->from);
+    uint16_t      sender = member_table_find(&s->roster, ev->from);
     struct draft *d;
 
     if (m->id != swim_self(s)->info->id) {
@@ -243,7 +243,7 @@ swim_ping(struct swim *s, const struct swim_event *ev, const struct gossip_messa
     }
     d->seq = m->seq;
     swim_bare(s, d, ev->from);
-    if (sender != ROSTER_NONE) {
+    if (sender != MEMBER_TABLE_NONE) {
         swim_accuse(s, d, &s->roster.at[sender]);
     } else {
         d->accuse = ev->from; /* of before all its incarnations: it will say who it is */
@@ -292,10 +292,10 @@ swim_nack(struct swim *s, uint32_t seq, node_id from)
 void
 swim_heard(struct swim *s, node_id id, bool on_link)
 {
-    uint16_t      index = roster_find(&s->roster, id);
+    uint16_t      index = member_table_find(&s->roster, id);
     struct probe *p = probe_of(s, id);
 
-    if (index != ROSTER_NONE && on_link) {
+    if (index != MEMBER_TABLE_NONE && on_link) {
         s->roster.at[index].heard = (uint32_t)(s->now >> 10);
     }
     if (p != NULL) {
@@ -306,9 +306,9 @@ swim_heard(struct swim *s, node_id id, bool on_link)
 void
 swim_doubt(struct swim *s, node_id id)
 {
-    uint16_t index = roster_find(&s->roster, id);
+    uint16_t index = member_table_find(&s->roster, id);
 
-    if (index == ROSTER_NONE || index == 0 || s->leaving || probe_of(s, id) != NULL ||
+    if (index == MEMBER_TABLE_NONE || index == 0 || s->leaving || probe_of(s, id) != NULL ||
         !member_is_here(&s->roster.at[index])) {
         return;
     }

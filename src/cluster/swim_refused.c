@@ -90,7 +90,7 @@ refusal_tell(struct swim *s, const struct cluster_addr *to, const struct member 
 static void
 refusal_spread(struct swim *s, const struct member *m)
 {
-    const struct roster *r = &s->roster;
+    const struct member_table *r = &s->roster;
     size_t               count = r->round_count < TOLD_MAX ? r->round_count : TOLD_MAX;
     size_t               from = count == 0 ? 0 : (size_t)rng_below(&s->rng, r->round_count);
 
@@ -112,13 +112,13 @@ refused_die(struct swim *s, uint16_t index)
 {
     const struct member *m = &s->roster.at[index];
     node_id              from = s->suspicions.slot[m->suspicion].word_from;
-    uint16_t             first = roster_find(&s->roster, from);
+    uint16_t             first = member_table_find(&s->roster, from);
 
     assert(index != 0 && m->state == MEMBER_SUSPECT);
-    swim_hear_dead(s, m->info->id, member_incarnation(m), swim_self(s)->info->id);
+    swim_update_dead(s, m->info->id, member_incarnation(m), swim_self(s)->info->id);
     assert(m->state == MEMBER_DEAD);
     member_spare(s, m->info->id, s->now + WALL); /* should this very run come back */
-    if (first != ROSTER_NONE && first != 0) {
+    if (first != MEMBER_TABLE_NONE && first != 0) {
         refusal_tell(s, &s->roster.at[first].info->addr, m);
     }
 }
@@ -126,15 +126,15 @@ refused_die(struct swim *s, uint16_t index)
 void
 swim_refused(struct swim *s, node_id id)
 {
-    uint16_t          index = roster_find(&s->roster, id);
-    struct member    *m = &s->roster.at[index == ROSTER_NONE ? 0 : index];
+    uint16_t          index = member_table_find(&s->roster, id);
+    struct member    *m = &s->roster.at[index == MEMBER_TABLE_NONE ? 0 : index];
     node_id           self = swim_self(s)->info->id;
     struct suspicion *one;
 
     if (m == swim_self(s) || s->leaving || !member_is_here(m) || member_is_spared(s, id)) {
         return;
     }
-    swim_hear_suspect(s, id, member_incarnation(m), self);
+    swim_update_suspect(s, id, member_incarnation(m), self);
     if (m->suspicion == SUSPICION_NONE) { /* no memory */
         return;
     }
@@ -144,30 +144,30 @@ swim_refused(struct swim *s, node_id id)
         refused_die(s, index);
     } else if (!is_fresh(s, one->refused_at)) {
         one->refused_at = s->now;
-        swim_rumour(s, index, GOSSIP_SUSPECT, self);
+        swim_broadcast(s, index, GOSSIP_SUSPECT, self);
         refusal_spread(s, m);
         s->again_at = s->now + REFUSED_AGAIN;
     }
 }
 
 void
-swim_hear_refused(struct swim *s, const struct swim_event *ev, const struct gossip_message *m)
+swim_refused_received(struct swim *s, const struct swim_event *ev, const struct gossip_message *m)
 {
-    uint16_t          index = roster_find(&s->roster, m->id);
-    uint16_t          from = roster_find(&s->roster, m->from);
-    struct member    *about = &s->roster.at[index == ROSTER_NONE ? 0 : index];
+    uint16_t          index = member_table_find(&s->roster, m->id);
+    uint16_t          from = member_table_find(&s->roster, m->from);
+    struct member    *about = &s->roster.at[index == MEMBER_TABLE_NONE ? 0 : index];
     struct suspicion *one;
     bool              is_news;
 
     if (about->state == MEMBER_DEAD && m->incarnation <= member_incarnation(about)) {
-        if (m->from == ev->from && from != ROSTER_NONE && s->draft_count == 0) {
+        if (m->from == ev->from && from != MEMBER_TABLE_NONE && s->draft_count == 0) {
             refusal_tell(s, &ev->addr, about); /* one answer to a datagram, and to members */
         }
         return;
     }
-    swim_hear_suspect(s, m->id, m->incarnation, m->from);
+    swim_update_suspect(s, m->id, m->incarnation, m->from);
     if (about->suspicion == SUSPICION_NONE || m->incarnation != member_incarnation(about) ||
-        from == ROSTER_NONE || from == 0 || from == index ||
+        from == MEMBER_TABLE_NONE || from == 0 || from == index ||
         !member_is_here(&s->roster.at[from])) {
         return;
     }

@@ -51,12 +51,12 @@ node_unknown(const struct ring_op *op)
 
 /* Appends the ring's nodes that are not among the members, which are sorted. */
 static void
-nodes_add_unknown(struct view *v, const struct ring_ops *ops)
+nodes_add_unknown(struct view *v, const struct ring_entries *ops)
 {
     uint16_t known = v->count;
 
-    for (uint32_t i = 0; i < ring_ops_count(ops); i++) {
-        const struct ring_op *op = ring_ops_at(ops, i);
+    for (uint32_t i = 0; i < ring_entries_count(ops); i++) {
+        const struct ring_op *op = ring_entries_at(ops, i);
 
         if (op->kind == RING_OP_MEMBER && node_find(v, known, op->node) == VIEW_NOBODY) {
             assert(v->count < VIEW_NOBODY);
@@ -66,12 +66,12 @@ nodes_add_unknown(struct view *v, const struct ring_ops *ops)
 }
 
 static usec_t
-latest_stamp(const struct ring_ops *ops)
+latest_stamp(const struct ring_entries *ops)
 {
     usec_t latest = 0;
 
-    for (uint32_t i = 0; i < ring_ops_count(ops); i++) {
-        usec_t stamp = ring_ops_at(ops, i)->stamp;
+    for (uint32_t i = 0; i < ring_entries_count(ops); i++) {
+        usec_t stamp = ring_entries_at(ops, i)->stamp;
 
         latest = stamp > latest ? stamp : latest;
     }
@@ -80,12 +80,12 @@ latest_stamp(const struct ring_ops *ops)
 
 /* Says of each node whether it is in the ring, or will be, and whether it acts. */
 static void
-nodes_judge(struct view *v, const struct ring_ops *ops)
+nodes_judge(struct view *v, const struct ring_entries *ops)
 {
     v->fallback = v->replicas > 1;
     for (uint16_t i = 0; i < v->count; i++) {
         struct view_node     *n = &v->node[i];
-        const struct ring_op *op = ring_ops_find(ops, n->info.id);
+        const struct ring_op *op = ring_entries_find(ops, n->info.id);
 
         assert(i == 0 || v->node[i - 1].info.id < n->info.id);
         v->fallback &= n->state >= MEMBER_DEAD || (n->info.features & CLUSTER_OFFERS) != 0;
@@ -160,7 +160,7 @@ ring_known(const struct view *before, const struct view *v, uint64_t places)
 
 /* Makes both rings, as the facts name their nodes.  False without memory. */
 static bool
-rings_make(struct view *v, const struct view *before, const struct ring_ops *ops)
+rings_make(struct view *v, const struct view *before, const struct ring_entries *ops)
 {
     struct ring_node *nodes = malloc((v->count + (size_t)1) * sizeof *nodes);
 
@@ -171,7 +171,7 @@ rings_make(struct view *v, const struct view *before, const struct ring_ops *ops
 
         for (uint16_t i = 0; i < v->count; i++) {
             if (next ? v->node[i].in_next : v->node[i].in_ring) {
-                nodes[count++] = ring_node_of(ring_ops_find(ops, v->node[i].info.id), i);
+                nodes[count++] = ring_node_of(ring_entries_find(ops, v->node[i].info.id), i);
             }
         }
         *places = places_digest(v, nodes, count);
@@ -217,10 +217,10 @@ past_extend(struct view *v, const struct view *before)
 
 struct view *
 view_next(const struct view *before, uint64_t number, node_id self,
-          const struct view_node *members, size_t count, const struct ring_ops *ops)
+          const struct view_node *members, size_t count, const struct ring_entries *ops)
 {
-    const struct ring_op *placement = ring_ops_find(ops, 0);
-    size_t room = count + ring_ops_count(ops);
+    const struct ring_op *placement = ring_entries_find(ops, 0);
+    size_t room = count + ring_entries_count(ops);
     struct view *v;
 
     assert(count <= CLUSTER_MEMBERS_MAX && room < VIEW_NOBODY);
@@ -229,8 +229,8 @@ view_next(const struct view *before, uint64_t number, node_id self,
         return NULL;
     }
     v->number = number;
-    v->ring_ops = ring_ops_count(ops);
-    v->ring_digest = ring_ops_digest(ops);
+    v->ring_ops = ring_entries_count(ops);
+    v->ring_digest = ring_entries_digest(ops);
     v->ring_stamp = latest_stamp(ops);
     v->placement = placement ? (enum ring_placement)placement->placement : RING_NATIVE;
     v->replicas = placement ? placement->replicas : 1;
@@ -295,7 +295,7 @@ view_lose_past(struct view *v)
 
 struct view *
 view_new(uint64_t number, node_id self, const struct view_node *members, size_t count,
-         const struct ring_ops *ops)
+         const struct ring_entries *ops)
 {
     return view_next(NULL, number, self, members, count, ops);
 }
@@ -511,10 +511,10 @@ position_of_either(const struct view *a, const struct view *b, size_t i, uint32_
     return true;
 }
 
-enum view_uncopied
-view_uncopied(const struct view *v, const struct view *before, bool copied)
+enum view_under_replicated
+view_under_replicated(const struct view *v, const struct view *before, bool copied)
 {
-    enum view_uncopied worst = VIEW_UNCOPIED_NONE;
+    enum view_under_replicated worst = VIEW_UNCOPIED_NONE;
     bool acted = view_acts(before);
     uint32_t at;
 

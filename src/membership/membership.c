@@ -17,7 +17,7 @@ static const enum metric change_metric[] = {
     [SWIM_SUSPECTED] = M_CLUSTER_SUSPECTED, [SWIM_REFUTED] = M_CLUSTER_REFUTED,
     [SWIM_DIED] = M_CLUSTER_DIED,           [SWIM_RETURNED] = M_CLUSTER_RETURNED,
     [SWIM_LEFT] = M_CLUSTER_LEFT,           [SWIM_FORGOTTEN] = METRICS,
-    [SWIM_ACCUSED] = M_CLUSTER_ACCUSED,     [SWIM_CONFLICT] = M_CLUSTER_CONFLICTS,
+    [SWIM_SELF_REFUTED] = M_CLUSTER_ACCUSED,     [SWIM_CONFLICT] = M_CLUSTER_CONFLICTS,
     [SWIM_REFUSED] = M_CLUSTER_REFUSED,     [SWIM_REPORTED] = METRICS,
 };
 
@@ -25,7 +25,7 @@ static const enum metric change_metric[] = {
 static bool
 change_is_noted(struct membership *c, const struct swim_change *ch, bool matters, usec_t now)
 {
-    usec_t *next = ch->kind == SWIM_ACCUSED   ? &c->accused_next
+    usec_t *next = ch->kind == SWIM_SELF_REFUTED   ? &c->accused_next
                    : ch->kind == SWIM_REFUSED ? &c->refused_next
                                               : NULL;
 
@@ -127,7 +127,7 @@ membership_announce(struct membership *c, usec_t now)
 static void
 doubt_step(struct membership *c)
 {
-    bool doubts = swim_doubts_itself(c->swim);
+    bool doubts = swim_is_isolated(c->swim);
     struct membership_event *n = doubts != c->doubts ? membership_note_add(c, MEMBERSHIP_ISOLATED) : NULL;
 
     c->members_moved |= doubts != c->doubts;
@@ -147,8 +147,8 @@ count_members(struct membership *c)
     for (size_t i = 0; swim_member_at(c->swim, i, &m); i++) {
         count[m.state]++;
     }
-    for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
-        ring += ring_ops_at(c->ops, i)->kind == RING_OP_MEMBER;
+    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
+        ring += ring_entries_at(c->ops, i)->kind == RING_OP_MEMBER;
     }
     metric_set(c->metrics, M_CLUSTER_MEMBERS, count[MEMBER_ALIVE] + count[MEMBER_SUSPECT]);
     metric_set(c->metrics, M_CLUSTER_SUSPECTS, count[MEMBER_SUSPECT]);
@@ -308,7 +308,7 @@ membership_peer_alive(struct membership *c, node_id id, usec_t now, struct membe
 void
 membership_peer_silent(struct membership *c, node_id id, usec_t now, struct membership_out *out)
 {
-    control_event(c, &(struct swim_event){ .kind = SWIM_DOUBT, .id = id }, now, out);
+    control_event(c, &(struct swim_event){ .kind = SWIM_PEER_SILENT, .id = id }, now, out);
 }
 
 void
@@ -383,7 +383,7 @@ membership_has_left(const struct membership *c)
 err_t
 membership_remove_dead(struct membership *c, node_id id, usec_t now, struct membership_out *out)
 {
-    const struct ring_op *op = ring_ops_find(c->ops, id);
+    const struct ring_op *op = ring_entries_find(c->ops, id);
     err_t e = ERR_OK;
 
     membership_begin(c);
@@ -452,8 +452,8 @@ self_init(struct membership *c, const struct member_info *given, usec_t now)
     c->self.version_min = CLUSTER_VERSION_MIN;
     c->self.version_max = CLUSTER_VERSION;
     c->self.keys = c->envelope ? keyring_digest(gossip_crypto_keyring(c->envelope)) : 0;
-    c->digest = ring_ops_digest(c->ops);
-    c->self.ring_ops = ring_ops_count(c->ops);
+    c->digest = ring_entries_digest(c->ops);
+    c->self.ring_ops = ring_entries_count(c->ops);
     c->self.ring_digest = c->digest;
     memcpy(c->self.zone, set->zone, strnlen(set->zone, CLUSTER_ZONE_MAX));
 }
@@ -488,8 +488,8 @@ membership_new(const struct membership_config *config, usec_t now)
     c->node = config->node;
     rng_init(&c->rng, config->seed);
     c->label = gossip_label(c->settings->cluster.cluster_name);
-    c->ops = ring_ops_new();
-    c->former = ring_ops_new();
+    c->ops = ring_entries_new();
+    c->former = ring_entries_new();
     if (c->ops && c->former && membership_keys_init(c, config)) {
         self_init(c, &config->self, now);
         c->swim = swim_make(c, now);
@@ -515,8 +515,8 @@ membership_free(struct membership *c)
     }
     gossip_crypto_free(c->envelope);
     swim_free(c->swim);
-    ring_ops_free(c->ops);
-    ring_ops_free(c->former);
+    ring_entries_free(c->ops);
+    ring_entries_free(c->former);
     buf_free(&c->bytes);
     free(c->absent.items);
     free(c->polled.items);

@@ -66,7 +66,7 @@ void
 membership_anti_entropy_on_view(struct membership *c, const struct view *v, usec_t now)
 {
     const struct view *before = c->view;
-    enum view_uncopied uncopied = VIEW_UNCOPIED_NONE;
+    enum view_under_replicated uncopied = VIEW_UNCOPIED_NONE;
     bool skipped_is_back = false, primary_went = false, failed = false;
 
     for (uint16_t i = 0; i < before->count; i++) {
@@ -83,7 +83,7 @@ membership_anti_entropy_on_view(struct membership *c, const struct view *v, usec
     if (view_acts(v) && v->count > 1 && v->ring_digest != before->ring_digest) {
         bool copied = c->self.ready == before->next_places && (c->copied || view_acts(before));
 
-        uncopied = view_uncopied(v, before, copied);
+        uncopied = view_under_replicated(v, before, copied);
     }
     if (skipped_is_back || uncopied != VIEW_UNCOPIED_NONE || (failed && replicas_may_differ(c))) {
         membership_anti_entropy_request(c, skipped_is_back || uncopied == VIEW_UNCOPIED_PRIMARY, now);

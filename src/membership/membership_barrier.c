@@ -21,7 +21,7 @@ membership_agree_begin(struct membership *c, usec_t now)
 static void
 agree_ask(struct membership *c, const struct swim_member *m)
 {
-    const struct ring_op *own = ring_ops_find(c->ops, c->self.id);
+    const struct ring_op *own = ring_entries_find(c->ops, c->self.id);
     struct gossip_message message[2] = {
         { .kind = GOSSIP_AGREE, .seq = ++c->agree_seq, .ring_digest = c->digest },
         { .kind = GOSSIP_RING },
@@ -116,7 +116,7 @@ membership_barrier_step(struct membership *c, usec_t now)
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
         if (agree_needs(c, &m) && !agree_has(c, m.info->id)) {
             all = false;
-            rival |= membership_entry_is_serving(ring_ops_find(c->ops, m.info->id));
+            rival |= membership_entry_is_serving(ring_entries_find(c->ops, m.info->id));
             if (ask) {
                 agree_ask(c, &m);
             }

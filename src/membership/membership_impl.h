@@ -51,7 +51,7 @@ struct membership {
     struct metrics        *metrics;
     struct rng             rng;
     struct swim           *swim;
-    struct ring_ops       *ops;
+    struct ring_entries       *ops;
     struct member_info     self; /* as swim was told last */
     uint16_t               label;
     uint64_t               sequence; /* of the packet sent last */
@@ -95,7 +95,7 @@ struct membership {
     usec_t silence;       /* since when nobody had, the last time that this was long ago */
     usec_t silence_end;
     usec_t sure_until;    /* until when it was told everything */
-    struct ring_ops *former; /* the facts of its last run, if it has records of that */
+    struct ring_entries *former; /* the facts of its last run, if it has records of that */
     usec_t restore_until; /* so long it waits for the others of then; 0: it does not */
     bool   former_told;   /* it has given up that, and added their facts to the ring */
     usec_t shut_until;    /* it was shut out, and does not go its own way; 0: it was not */
@@ -265,7 +265,7 @@ void membership_majority_step(struct membership *c, usec_t now);
 /* True if this node may change the places of others. */
 bool membership_majority_decides(const struct membership *c, usec_t now);
 /* Returns the facts in which the skipped nodes do not act; NULL if out of memory.  Gives. */
-struct ring_ops *membership_majority_entries(struct membership *c, usec_t now);
+struct ring_entries *membership_majority_entries(struct membership *c, usec_t now);
 
 /* -- membership_anti_entropy.c ------------------------------------------------------------------------- */
 

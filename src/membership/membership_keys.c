@@ -55,7 +55,7 @@ membership_keys_behind(const struct membership *c)
     size_t count = 0;
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) { /* the first is this node */
-        const struct ring_op *op = ring_ops_find(c->ops, m.info->id);
+        const struct ring_op *op = ring_entries_find(c->ops, m.info->id);
 
         /* Who is dead and has a place will be back, or is forgotten. */
         count += m.info->keys != c->self.keys &&

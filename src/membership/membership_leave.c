@@ -25,7 +25,7 @@
 static bool
 member_rests(const struct membership *c, const struct swim_member *m)
 {
-    const struct ring_op *op = ring_ops_find(c->ops, m->info->id);
+    const struct ring_op *op = ring_entries_find(c->ops, m->info->id);
 
     return m->info->phase == PHASE_DRAINING && (!op || op->state != RING_LEAVING);
 }
@@ -79,7 +79,7 @@ copies_are_due(const struct membership *c)
     struct swim_member m;
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        const struct ring_op *op = ring_ops_find(c->ops, m.info->id);
+        const struct ring_op *op = ring_entries_find(c->ops, m.info->id);
         bool returns = m.info->phase < PHASE_UP &&
                        (!others_act || (op && op->state == RING_SYNCING));
         bool compares = m.info->phase == PHASE_UP && m.info->ready == 0 &&

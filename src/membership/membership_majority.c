@@ -31,8 +31,8 @@ voters_count(const struct membership *c)
 {
     size_t voters = 0;
 
-    for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
-        voters += fact_votes(ring_ops_at(c->ops, i));
+    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
+        voters += fact_votes(ring_entries_at(c->ops, i));
     }
     return voters;
 }
@@ -44,8 +44,8 @@ majority_is_here(const struct membership *c, bool proof)
     size_t voters = voters_count(c), seen = 0, votes = 0;
     bool has_lowest = false;
 
-    for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
-        const struct ring_op *op = ring_ops_at(c->ops, i);
+    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
+        const struct ring_op *op = ring_entries_at(c->ops, i);
         struct swim_member m;
         bool here;
 
@@ -106,7 +106,7 @@ poll_send(struct membership *c)
         struct gossip_message ping = { .kind = GOSSIP_PING, .id = m.info->id };
 
         if (m.state != MEMBER_LEFT && m.info->addr.port != 0 &&
-            fact_votes(ring_ops_find(c->ops, m.info->id)) &&
+            fact_votes(ring_entries_find(c->ops, m.info->id)) &&
             (m.state == MEMBER_DEAD ||
              !membership_list_has(&c->polled, c->polled.count, m.info->id))) {
             membership_packet_send(
@@ -173,19 +173,19 @@ fact_is_skipped(struct membership *c, const struct ring_op *op, usec_t now)
            (membership_ring_dead(c, op, now) != INT64_MAX || member_is_silent(c, op->node, now));
 }
 
-struct ring_ops *
+struct ring_entries *
 membership_majority_entries(struct membership *c, usec_t now)
 {
-    struct ring_ops *ops = ring_ops_new();
+    struct ring_entries *ops = ring_entries_new();
 
-    for (size_t i = 0; ops && i < ring_ops_count(c->ops); i++) {
-        struct ring_op op = *ring_ops_at(c->ops, i);
+    for (size_t i = 0; ops && i < ring_entries_count(c->ops); i++) {
+        struct ring_op op = *ring_entries_at(c->ops, i);
 
         if (fact_is_skipped(c, &op, now)) {
             op.state = RING_DOUBTED;
         }
-        if (!ring_ops_merge(ops, &op)) {
-            ring_ops_free(ops);
+        if (!ring_entries_merge(ops, &op)) {
+            ring_entries_free(ops);
             return NULL;
         }
     }
@@ -214,8 +214,8 @@ membership_majority_step(struct membership *c, usec_t now)
         }
         membership_wake_by(c, c->poll_next);
     }
-    for (size_t i = 0; now < c->minority_until && i < ring_ops_count(c->ops); i++) {
-        const struct ring_op *op = ring_ops_at(c->ops, i);
+    for (size_t i = 0; now < c->minority_until && i < ring_entries_count(c->ops); i++) {
+        const struct ring_op *op = ring_entries_at(c->ops, i);
 
         skipped += fact_is_skipped(c, op, now) ? op->node : 0;
     }

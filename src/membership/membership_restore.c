@@ -59,7 +59,7 @@ former_read(struct membership *c, struct slice facts)
 
     while (result == GOSSIP_OK && (result = gossip_next(&r, &m)) == GOSSIP_OK) {
         if (m.kind == GOSSIP_RING && m.op.stamp >= 0 && m.op.stamp <= RING_STAMP_MAX) {
-            (void)ring_ops_merge(c->former, &m.op);
+            (void)ring_entries_merge(c->former, &m.op);
         } else if (m.kind == GOSSIP_DIGEST && m.digest > 0 && m.digest < (uint64_t)c->whole_at) {
             c->whole_at = (usec_t)m.digest;
         }
@@ -75,9 +75,9 @@ membership_has_data(struct membership *c, usec_t until, struct slice facts, usec
     c->whole_at = facts.len == 0 ? 1 : until < now ? until : now; /* the clock may be behind */
     c->sure_until = until;
     former_read(c, facts);
-    if (ring_ops_find(c->former, c->self.id)) {
+    if (ring_entries_find(c->former, c->self.id)) {
         c->restore_until = now + RESTORE_WAIT;
-        c->self.ring_digest = ring_ops_digest(c->former); /* for the others, as long as it joins */
+        c->self.ring_digest = ring_entries_digest(c->former); /* for the others, as long as it joins */
         membership_swim_step(c, &(struct swim_event){ .kind = SWIM_INFO, .info = &c->self }, now);
     }
 }
@@ -97,11 +97,11 @@ fact_held(const struct ring_op *op)
 static bool
 somebody_went_on(const struct membership *c, struct cluster_addr *ret)
 {
-    bool is_known = ring_ops_find(c->ops, c->self.id) != NULL;
+    bool is_known = ring_entries_find(c->ops, c->self.id) != NULL;
     struct swim_member m;
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        const struct ring_op *was = ring_ops_find(c->former, m.info->id);
+        const struct ring_op *was = ring_entries_find(c->former, m.info->id);
 
         if ((m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT) &&
             m.info->phase != PHASE_JOINING && m.info->weight > 0 &&
@@ -123,8 +123,8 @@ all_are_back(const struct membership *c, bool *ret_same)
     struct swim_member m;
 
     *ret_same = true;
-    for (size_t i = 0; i < ring_ops_count(c->former); i++) {
-        const struct ring_op *op = ring_ops_at(c->former, i);
+    for (size_t i = 0; i < ring_entries_count(c->former); i++) {
+        const struct ring_op *op = ring_entries_at(c->former, i);
 
         if (!fact_held(op) || op->node == c->self.id) {
             continue;
@@ -133,7 +133,7 @@ all_are_back(const struct membership *c, bool *ret_same)
             m.info->phase != PHASE_JOINING || m.info->nonce == op->run) {
             return false;
         }
-        *ret_same &= m.info->ring_digest == ring_ops_digest(c->former);
+        *ret_same &= m.info->ring_digest == ring_entries_digest(c->former);
     }
     return true;
 }
@@ -145,9 +145,9 @@ all_went_back(const struct membership *c)
 {
     struct swim_member m;
 
-    for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
-        const struct ring_op *op = ring_ops_at(c->ops, i);
-        const struct ring_op *was = ring_ops_find(c->former, op->node);
+    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
+        const struct ring_op *op = ring_entries_at(c->ops, i);
+        const struct ring_op *was = ring_entries_find(c->former, op->node);
 
         if (fact_held(op) && op->node != c->self.id &&
             (!fact_held(was) || !swim_member_find(c->swim, op->node, &m) ||
@@ -186,7 +186,7 @@ restore_ask(struct membership *c, const struct cluster_addr *who, usec_t now)
 static bool
 has_company(const struct membership *c)
 {
-    return c->joined && ring_ops_count(c->former) == 0;
+    return c->joined && ring_entries_count(c->former) == 0;
 }
 
 void
@@ -205,8 +205,8 @@ static enum membership_restore
 former_look(struct membership *c, usec_t now)
 {
     struct cluster_addr who;
-    const struct ring_op *own = ring_ops_find(c->former, c->self.id);
-    const struct ring_op *is = ring_ops_find(c->ops, c->self.id);
+    const struct ring_op *own = ring_entries_find(c->former, c->self.id);
+    const struct ring_op *is = ring_entries_find(c->ops, c->self.id);
     bool same = true, back = is ? all_went_back(c) : all_are_back(c, &same);
 
     if (now >= c->restore_until) {
@@ -219,7 +219,7 @@ former_look(struct membership *c, usec_t now)
                is->run != own->run)) {
         return MEMBERSHIP_RESTORE_NOT;
     }
-    if (is && !membership_others_serve(c) && (!back || c->digest != ring_ops_digest(c->former))) {
+    if (is && !membership_others_serve(c) && (!back || c->digest != ring_entries_digest(c->former))) {
         return MEMBERSHIP_RESTORE_NOT; /* another node has given up waiting */
     }
     if (back && same && fact_held(own)) {
@@ -232,8 +232,8 @@ former_look(struct membership *c, usec_t now)
 static void
 former_tell(struct membership *c, usec_t now)
 {
-    for (size_t i = 0; i < ring_ops_count(c->former); i++) {
-        membership_ring_learn(c, ring_ops_at(c->former, i), now);
+    for (size_t i = 0; i < ring_entries_count(c->former); i++) {
+        membership_ring_learn(c, ring_entries_at(c->former, i), now);
     }
     c->former_told = true;
     membership_majority_step(c, now);
@@ -243,7 +243,7 @@ former_tell(struct membership *c, usec_t now)
 static enum membership_restore
 outage_look(struct membership *c, usec_t now)
 {
-    const struct ring_op *own = membership_self_entry(c), *was = ring_ops_find(c->former, c->self.id);
+    const struct ring_op *own = membership_self_entry(c), *was = ring_entries_find(c->former, c->self.id);
     struct cluster_addr who;
 
     if (membership_others_serve(c) && somebody_went_on(c, &who)) {

@@ -20,7 +20,7 @@ struct absent {
 void
 membership_ring_tell(struct membership *c, usec_t now)
 {
-    c->self.ring_ops = ring_ops_count(c->ops);
+    c->self.ring_ops = ring_entries_count(c->ops);
     c->self.ring_digest = c->digest;
     membership_announce(c, now);
 }
@@ -94,12 +94,12 @@ fact_rescales(const struct membership *c, const struct ring_op *was, const struc
 static void
 ring_take(struct membership *c, const struct ring_op *op, usec_t now)
 {
-    const struct ring_op *old = ring_ops_find(c->ops, op->node);
+    const struct ring_op *old = ring_entries_find(c->ops, op->node);
     struct ring_op before = old ? *old : (struct ring_op){ .client_port = 0 };
     struct membership_event *n = NULL;
     bool settled = c->agreed && !c->view->waits && c->view_facts == c->digest;
 
-    if (!ring_ops_merge(c->ops, op)) {
+    if (!ring_entries_merge(c->ops, op)) {
         return;
     }
     if (op->kind != RING_OP_REMOVED || before.kind == RING_OP_MEMBER) {
@@ -113,7 +113,7 @@ ring_take(struct membership *c, const struct ring_op *op, usec_t now)
         n->info.client_port = before.client_port;
         memcpy(n->info.host, before.host, sizeof before.host);
     }
-    c->digest = ring_ops_digest(c->ops);
+    c->digest = ring_entries_digest(c->ops);
     c->ring_changed_at = now;
     c->takes_over = false;
     membership_anti_entropy_on_entry(c, &before, op, now);
@@ -136,7 +136,7 @@ ring_take(struct membership *c, const struct ring_op *op, usec_t now)
 void
 membership_ring_propose(struct membership *c, struct ring_op op, usec_t now)
 {
-    const struct ring_op *old = ring_ops_find(c->ops, op.node);
+    const struct ring_op *old = ring_entries_find(c->ops, op.node);
 
     op.proposer = c->self.id;
     if (old && old->stamp >= op.stamp) {
@@ -154,7 +154,7 @@ membership_ring_learn(struct membership *c, const struct ring_op *op, usec_t now
     if (possible) {
         ring_take(c, op, now);
     }
-    if (!possible || (op->kind != RING_OP_REMOVED && !ring_ops_find(c->ops, op->node))) {
+    if (!possible || (op->kind != RING_OP_REMOVED && !ring_entries_find(c->ops, op->node))) {
         metric_add(c->metrics, M_CLUSTER_REFUSED, 1); /* or there are too many members */
     }
 }
@@ -164,7 +164,7 @@ membership_ring_learn(struct membership *c, const struct ring_op *op, usec_t now
 unsigned
 membership_replicas(const struct membership *c)
 {
-    const struct ring_op *op = ring_ops_find(c->ops, 0);
+    const struct ring_op *op = ring_entries_find(c->ops, 0);
 
     return op ? op->replicas : (unsigned)c->settings->cluster.replicas;
 }
@@ -207,7 +207,7 @@ static void
 restarted_step(struct membership *c, usec_t now)
 {
     for (uint16_t i = 0; c->view->ring_digest != c->view_facts && i < c->view->count; i++) {
-        const struct ring_op *op = ring_ops_find(c->ops, c->view->node[i].info.id);
+        const struct ring_op *op = ring_entries_find(c->ops, c->view->node[i].info.id);
         struct swim_member m;
 
         if (c->view->node[i].place == RING_DOUBTED && membership_entry_is_serving(op) &&
@@ -229,8 +229,8 @@ depose_step(struct membership *c, usec_t now)
     if (!membership_majority_decides(c, now) || c->self.phase == PHASE_JOINING) {
         return;
     }
-    for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
-        const struct ring_op *op = ring_ops_at(c->ops, i);
+    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
+        const struct ring_op *op = ring_entries_at(c->ops, i);
         usec_t since = membership_ring_dead(c, op, now), said = op->stamp - membership_clock_wall(c, 0);
 
         if (since == INT64_MAX || (membership_replicas(c) < 2 && op->state != RING_JOINING)) {
@@ -328,7 +328,7 @@ membership_ring_remove(struct membership *c, node_id id, usec_t stamp, usec_t no
 void
 membership_ring_forget(struct membership *c, node_id id, usec_t now)
 {
-    const struct ring_op *op = ring_ops_find(c->ops, id);
+    const struct ring_op *op = ring_entries_find(c->ops, id);
 
     if (membership_replicas(c) < 2) {
         membership_ring_remove(c, id, membership_clock_wall(c, now), now);
@@ -350,8 +350,8 @@ lost_step(struct membership *c, usec_t now)
         !membership_others_ready(c)) {
         return;
     }
-    for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
-        const struct ring_op *op = ring_ops_at(c->ops, i);
+    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
+        const struct ring_op *op = ring_entries_at(c->ops, i);
 
         if (op->kind == RING_OP_MEMBER && op->state == RING_LOST &&
             membership_ring_gone(c, op->node, now) != INT64_MAX) {
@@ -379,8 +379,8 @@ forget_step(struct membership *c, usec_t now)
     c->forget_next = now + membership_scale(c, FORGET_EVERY);
     membership_wake_by(c, c->forget_next);
     after += self_is_first(c) ? 0 : c->forget_spread;
-    for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
-        const struct ring_op *op = ring_ops_at(c->ops, i);
+    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
+        const struct ring_op *op = ring_entries_at(c->ops, i);
         usec_t since = op->kind == RING_OP_MEMBER && op->node != c->self.id
                            ? membership_ring_gone(c, op->node, now)
                            : INT64_MAX;
@@ -396,7 +396,7 @@ forget_step(struct membership *c, usec_t now)
          * counts more, and what several nodes say at once is nearly the same. */
         node_id id = ((node_id *)gone.items)[i];
 
-        membership_ring_remove(c, id, ring_ops_find(c->ops, id)->stamp + MEMBERSHIP_VERDICT_STEP, now);
+        membership_ring_remove(c, id, ring_entries_find(c->ops, id)->stamp + MEMBERSHIP_VERDICT_STEP, now);
         metric_add(c->metrics, M_CLUSTER_FORGOTTEN, 1);
     }
     free(gone.items);

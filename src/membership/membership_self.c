@@ -21,7 +21,7 @@
 const struct ring_op *
 membership_self_entry(const struct membership *c)
 {
-    const struct ring_op *op = ring_ops_find(c->ops, c->self.id);
+    const struct ring_op *op = ring_entries_find(c->ops, c->self.id);
 
     return op && op->kind == RING_OP_MEMBER ? op : NULL;
 }
@@ -31,8 +31,8 @@ membership_self_entry(const struct membership *c)
 bool
 membership_others_serve(const struct membership *c)
 {
-    for (size_t i = 0; i < ring_ops_count(c->ops); i++) {
-        const struct ring_op *op = ring_ops_at(c->ops, i);
+    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
+        const struct ring_op *op = ring_entries_at(c->ops, i);
         struct swim_member m;
 
         if (membership_entry_is_serving(op) && op->node != c->self.id && op->weight > 0 &&
@@ -50,8 +50,8 @@ others_may_act(struct membership *c, usec_t now)
 {
     usec_t until = c->ring_changed_at + membership_scale(c, MEMBERSHIP_NEWS_FRESH);
 
-    for (size_t i = 0; now < until && i < ring_ops_count(c->ops); i++) {
-        const struct ring_op *op = ring_ops_at(c->ops, i);
+    for (size_t i = 0; now < until && i < ring_entries_count(c->ops); i++) {
+        const struct ring_op *op = ring_entries_at(c->ops, i);
 
         if ((membership_entry_is_serving(op) || membership_entry_is_disputed(op)) && op->node != c->self.id &&
             op->weight > 0) {
@@ -66,7 +66,7 @@ others_may_act(struct membership *c, usec_t now)
 static bool
 node_has_place(const struct membership *c, node_id id)
 {
-    const struct ring_op *op = ring_ops_find(c->ops, id);
+    const struct ring_op *op = ring_entries_find(c->ops, id);
 
     return op && op->kind == RING_OP_MEMBER && op->state != RING_JOINING;
 }
@@ -101,7 +101,7 @@ membership_others_ready(const struct membership *c)
         return true;
     }
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        const struct ring_op *op = ring_ops_find(c->ops, m.info->id);
+        const struct ring_op *op = ring_entries_find(c->ops, m.info->id);
 
         if ((m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT) && op &&
             op->kind == RING_OP_MEMBER && op->state != RING_LEAVING && op->weight > 0 &&
@@ -239,7 +239,7 @@ join_step(struct membership *c, usec_t now)
         membership_wake_by(c, c->join_until);
         return;
     }
-    if (!ring_ops_find(c->ops, 0)) {
+    if (!ring_entries_find(c->ops, 0)) {
         placement_propose(c, now);
     }
     if (c->self.weight == 0 || (!membership_others_serve(c) && !membership_self_entry(c)) ||

@@ -130,12 +130,12 @@ state_add(const struct gossip_message *m, struct buf *out)
 
 /* Appends all facts; false: no memory. */
 static bool
-state_add_facts(const struct ring_ops *ops, struct buf *out)
+state_add_facts(const struct ring_entries *ops, struct buf *out)
 {
     struct gossip_message m;
 
-    for (size_t i = 0; i < ring_ops_count(ops); i++) {
-        m = (struct gossip_message){ .kind = GOSSIP_RING, .op = *ring_ops_at(ops, i) };
+    for (size_t i = 0; i < ring_entries_count(ops); i++) {
+        m = (struct gossip_message){ .kind = GOSSIP_RING, .op = *ring_entries_at(ops, i) };
         if (!state_add(&m, out)) {
             return false;
         }
@@ -188,11 +188,11 @@ membership_write_ring(struct membership *c, struct buf *out)
 {
     struct gossip_message degraded = { .kind = GOSSIP_DIGEST,
                                        .digest = (uint64_t)membership_clock_past(c, c->whole_at) };
-    struct ring_ops *ops = membership_majority_entries(c, c->swim_now);
+    struct ring_entries *ops = membership_majority_entries(c, c->swim_now);
     bool ok = ops && state_open(c, out) && state_add_facts(ops, out) &&
               (!c->degraded || state_add(&degraded, out));
 
-    ring_ops_free(ops);
+    ring_entries_free(ops);
     return ok;
 }
 

@@ -26,7 +26,7 @@ membership_view_cares(const struct membership *c, const struct member_info *m)
 static bool
 member_shows(const struct membership *c, const struct swim_member *m)
 {
-    const struct ring_op *op = ring_ops_find(c->ops, m->info->id);
+    const struct ring_op *op = ring_entries_find(c->ops, m->info->id);
 
     return m->state != MEMBER_LEFT || m->info->id == c->self.id ||
            (op && op->kind == RING_OP_MEMBER);
@@ -34,7 +34,7 @@ member_shows(const struct membership *c, const struct swim_member *m)
 
 /* NULL without memory. */
 static struct view *
-view_make(struct membership *c, const struct ring_ops *ops)
+view_make(struct membership *c, const struct ring_entries *ops)
 {
     struct membership_list nodes = { 0 };
     struct swim_member m;
@@ -116,7 +116,7 @@ membership_view_init(struct membership *c)
 void
 membership_view_step(struct membership *c, usec_t now)
 {
-    struct ring_ops *local;
+    struct ring_entries *local;
     struct view *v;
 
     if (!c->view_stale) {
@@ -129,7 +129,7 @@ membership_view_step(struct membership *c, usec_t now)
     membership_dead_keep(c, now);
     local = membership_majority_entries(c, now);
     v = local ? view_make(c, local) : NULL;
-    ring_ops_free(local);
+    ring_entries_free(local);
     if (!v) {
         metric_add(c->metrics, M_MALLOC_FAILS, 1);
         c->view_next = now + USEC_PER_SEC;

@@ -41,10 +41,10 @@ static struct view *
 mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
 {
     struct view_node member[MESH_MAX] = { 0 };
-    struct ring_ops *ops = ring_ops_new();
+    struct ring_entries *ops = ring_entries_new();
     struct view *v;
 
-    ring_ops_merge(ops, &(struct ring_op){ .kind = RING_OP_PLACEMENT, .stamp = 1, .proposer = 1,
+    ring_entries_merge(ops, &(struct ring_op){ .kind = RING_OP_PLACEMENT, .stamp = 1, .proposer = 1,
                                            .replicas = (uint8_t)(m->replicas ? m->replicas : 1) });
     for (unsigned k = 0; k < m->count; k++) {
         struct ring_op op = { .kind = in[k] ? RING_OP_MEMBER : RING_OP_REMOVED,
@@ -56,7 +56,7 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
                               .weight = 1 };
 
         snprintf(op.host, sizeof op.host, "10.0.0.%u", k + 1);
-        ring_ops_merge(ops, &op);
+        ring_entries_merge(ops, &op);
         member[k].info.id = mesh_id(k);
         member[k].info.addr.port = (uint16_t)(21211 + k);
         member[k].info.client_port = op.client_port;
@@ -67,7 +67,7 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
         memcpy(member[k].info.host, op.host, sizeof op.host);
     }
     v = view_next(m->node[i].node->view, ++m->view, mesh_id(i), member, m->count, ops);
-    ring_ops_free(ops);
+    ring_entries_free(ops);
     mesh_need(v != NULL, "no view");
     v->orphans = view_has_orphans(v);
     v->degraded_at = m->degraded_at;

@@ -27,7 +27,7 @@ member_hear(const struct swim *from, struct swim *to, int i)
             return false;
         }
         to->info[i].incarnation = is->incarnation + 1;
-        change_add(to, SWIM_ACCUSED, i, true);
+        change_add(to, SWIM_SELF_REFUTED, i, true);
         return true;
     }
     if (is->incarnation < was->incarnation ||
@@ -159,7 +159,7 @@ swim_awareness(const struct swim *s)
 }
 
 bool
-swim_doubts_itself(const struct swim *s)
+swim_is_isolated(const struct swim *s)
 {
     (void)s;
     return false;

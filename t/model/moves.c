@@ -13,7 +13,7 @@ do_talk(struct world *w, int i, int j)
     const struct node *from = w->node[i], *was = w->node[j];
     struct gossip_message m[MODEL_NODES + 1];
     struct swim swim = was->swim;
-    size_t count = ring_ops_count(from->control.ops);
+    size_t count = ring_entries_count(from->control.ops);
     bool news = members_tell(&from->swim, &swim);
 
     if (!news && from->control.digest == was->control.digest && was->control.joined) {
@@ -21,7 +21,7 @@ do_talk(struct world *w, int i, int j)
     }
     for (size_t k = 0; k < count; k++) {
         m[k] = (struct gossip_message){ .kind = GOSSIP_RING,
-                                        .op = *ring_ops_at(from->control.ops, k) };
+                                        .op = *ring_entries_at(from->control.ops, k) };
     }
     world_own(w, j)->swim = swim;
     node_hear(w, j, i, true, m, count);
@@ -33,7 +33,7 @@ static bool
 do_ask(struct world *w, int i, int j)
 {
     const struct membership *c = &w->node[i]->control;
-    const struct ring_op *own = ring_ops_find(c->ops, c->self.id);
+    const struct ring_op *own = ring_entries_find(c->ops, c->self.id);
     struct gossip_message m[2] = { { .kind = GOSSIP_AGREE, .seq = 1, .ring_digest = c->digest },
                                    { .kind = GOSSIP_RING } };
     const struct membership *theirs = &w->node[j]->control;

@@ -123,8 +123,8 @@ world_time(const struct world *w)
     for (int i = 0; i < MODEL_NODES; i++) {
         const struct node *n = w->node[i];
 
-        for (size_t k = 0; n && n->runs && k < ring_ops_count(n->control.ops); k++) {
-            usec_t stamp = ring_ops_at(n->control.ops, k)->stamp;
+        for (size_t k = 0; n && n->runs && k < ring_entries_count(n->control.ops); k++) {
+            usec_t stamp = ring_entries_at(n->control.ops, k)->stamp;
 
             latest = stamp > latest ? stamp : latest;
         }
@@ -348,8 +348,8 @@ node_end(struct node *n)
     for (unsigned k = 0; k < model.workers; k++) {
         sight_use(&n->lives[k], NULL);
     }
-    ring_ops_free(c->ops);
-    ring_ops_free(c->former);
+    ring_entries_free(c->ops);
+    ring_entries_free(c->former);
     buf_free(&c->bytes);
     struct membership_list *lists[] = { &c->absent, &c->agreed_by, &c->send, &c->sync, &c->tcp,
                                      &c->note, &c->message, &c->info, &c->polled };
@@ -390,10 +390,10 @@ node_copy(const struct node *was)
         (struct membership_list){ 0 };
     c->agreed_by = ids_copy(c, &was->control.agreed_by, c->agree_count);
     c->polled = ids_copy(c, &was->control.polled, c->polled.count);
-    c->former = ring_ops_new(); /* nobody here has records of an earlier run */
-    c->ops = ring_ops_new();
-    for (size_t i = 0; i < ring_ops_count(was->control.ops); i++) {
-        (void)ring_ops_merge(c->ops, ring_ops_at(was->control.ops, i));
+    c->former = ring_entries_new(); /* nobody here has records of an earlier run */
+    c->ops = ring_entries_new();
+    for (size_t i = 0; i < ring_entries_count(was->control.ops); i++) {
+        (void)ring_entries_merge(c->ops, ring_entries_at(was->control.ops, i));
     }
     n->made->users++;
     for (unsigned k = 0; k < model.workers; k++) {

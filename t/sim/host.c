@@ -624,7 +624,7 @@ static void
 host_fix_view(struct host *h)
 {
     struct view_node node[SITES_MAX];
-    struct ring_ops *ops = ring_ops_new();
+    struct ring_entries *ops = ring_entries_new();
 
     world_need(ops);
     memset(node, 0, sizeof node);
@@ -648,10 +648,10 @@ host_fix_view(struct host *h)
                                    .version_max = 1 };
         snprintf(m->host, sizeof m->host, "10.0.0.%u", i + 1);
         memcpy(op.host, m->host, sizeof op.host);
-        (void)ring_ops_merge(ops, &op);
+        (void)ring_entries_merge(ops, &op);
     }
     host_adopt(h, view_new(1, host_id(h->index), node, h->fixed, ops));
-    ring_ops_free(ops);
+    ring_entries_free(ops);
 }
 
 static void

@@ -429,7 +429,7 @@ change_count(struct swarm *w, unsigned node, const struct swim_change *c)
     w->figures.deaths += c->kind == SWIM_DIED;
     w->figures.refuted += c->kind == SWIM_REFUTED;
     w->figures.returned += c->kind == SWIM_RETURNED;
-    w->figures.accused += c->kind == SWIM_ACCUSED;
+    w->figures.accused += c->kind == SWIM_SELF_REFUTED;
     trace_change(w, node, c);
     if (w->config.on_change) {
         w->config.on_change(w, node, c);

@@ -88,7 +88,7 @@ member_log(const struct membership *c, const struct membership_event *n)
     case SWIM_FORGOTTEN:
         log_line(LOG_LEVEL_INFO, "cluster: %s removed from the member list", who);
         return;
-    case SWIM_ACCUSED:
+    case SWIM_SELF_REFUTED:
         log_line(LOG_LEVEL_WARNING,
                  "cluster: %s suspected this node or declared it dead; refuted. Check for "
                  "overload or a firewall that drops UDP", id_name(c, n->from, from));
@@ -327,7 +327,7 @@ member_event(int change)
         [SWIM_SUSPECTED] = "suspected", [SWIM_REFUTED] = "refuted",
         [SWIM_DIED] = "died",           [SWIM_RETURNED] = "returned",
         [SWIM_LEFT] = "left",           [SWIM_FORGOTTEN] = "forgotten",
-        [SWIM_ACCUSED] = "accused",     [SWIM_CONFLICT] = "conflict",
+        [SWIM_SELF_REFUTED] = "accused",     [SWIM_CONFLICT] = "conflict",
         [SWIM_REFUSED] = "refused",     [SWIM_REPORTED] = "reported",
     };
 

@@ -465,7 +465,7 @@ Test(swim, a_suspect_refutes_with_a_greater_incarnation)
     memset(world.cut, 0, sizeof world.cut);
     memset(world.cut_tcp, 0, sizeof world.cut_tcp);
     world_run(world.now + 30 * SEC);
-    cr_expect(noted(2, SWIM_ACCUSED, 2) != 0);
+    cr_expect(noted(2, SWIM_SELF_REFUTED, 2) != 0);
     cr_expect(eq(sz, noted_count(SWIM_DIED), 0));
     cr_expect(eq(sz, noted_count(SWIM_SUSPECTED), noted_count(SWIM_REFUTED)));
     for (int i = 0; i < 5; i++) {
@@ -671,7 +671,7 @@ Test(swim, a_refutation_goes_with_the_answer)
     cr_expect(eq(u64, m->info->incarnation, 1008));
     cr_expect(eq(u64, m->info->id, id_of(0)));
     cr_expect(eq(uint, swim_awareness(world.node[0]), 1));
-    cr_expect(noted(0, SWIM_ACCUSED, 0) != 0);
+    cr_expect(noted(0, SWIM_SELF_REFUTED, 0) != 0);
     world_end();
 }
 
@@ -709,7 +709,7 @@ Test(swim, a_node_whose_helpers_are_silent_blames_itself)
         node_step(0, &(struct swim_event){ .kind = SWIM_TICK });
         cr_assert(i < 1000, "awareness is %u", swim_awareness(world.node[0]));
     }
-    cr_expect(swim_doubts_itself(world.node[0]));
+    cr_expect(swim_is_isolated(world.node[0]));
     flights_forget();
     (void)run_to(GOSSIP_PING, &to);
     before = world.now;
@@ -784,7 +784,7 @@ Test(swim, a_stranger_is_asked_who_it_is)
     cr_assert(m != NULL);
     cr_expect(eq(u64, m->info->id, id_of(0)));
     cr_expect(eq(u64, m->info->incarnation, 1000), "nothing needs to be refuted");
-    cr_expect(zero(sz, noted_count(SWIM_ACCUSED)));
+    cr_expect(zero(sz, noted_count(SWIM_SELF_REFUTED)));
     world_end();
 }
 
@@ -868,11 +868,11 @@ Test(swim, whole_states_are_exchanged_more_seldom_in_large_clusters)
             struct member_info info = info_of(1, 1000);
 
             info.id = 0x9000 + n;
-            swim_hear_alive(s, &info);
+            swim_update_alive(s, &info);
         }
         world.synced = 0;
         s->sync_at = world.now;
-        swim_join_run(s);
+        swim_sync_run(s);
         cr_expect(eq(i64, s->sync_at - world.now, row[i].times * 15 * SEC), "%zu members", n);
     }
     world_end();
@@ -941,8 +941,8 @@ Test(swim, a_doubt_is_looked_into_at_once)
     cluster_begin(10, 17);
     begin = world.now;
     node_kill(4);
-    node_step(0, &(struct swim_event){ .kind = SWIM_DOUBT, .id = id_of(4) });
-    node_step(0, &(struct swim_event){ .kind = SWIM_DOUBT, .id = id_of(4) });
+    node_step(0, &(struct swim_event){ .kind = SWIM_PEER_SILENT, .id = id_of(4) });
+    node_step(0, &(struct swim_event){ .kind = SWIM_PEER_SILENT, .id = id_of(4) });
     cr_expect(flying(GOSSIP_PING, 4) != NULL);
     world_run(begin + 4 * SEC);
     cr_expect(noted(0, SWIM_SUSPECTED, 4) <= begin + world.config.probe_interval);
@@ -1031,7 +1031,7 @@ Test(swim, a_firewall_buries_nobody)
         }
         cr_expect(world.now > begin + 20 * SEC);
         cr_expect(eq(sz, noted_count(SWIM_DIED), 0));
-        cr_expect(eq(sz, noted_count(SWIM_ACCUSED), all ? 2 : 1));
+        cr_expect(eq(sz, noted_count(SWIM_SELF_REFUTED), all ? 2 : 1));
         cr_expect(eq(int, held(0, 2), MEMBER_ALIVE));
         world_end();
     }
@@ -1535,9 +1535,9 @@ check_whole(const struct swim *s, const struct swim_out *out, uint64_t *incarnat
         const struct member *m = &s->roster.at[i];
         size_t               id = (size_t)m->info->id;
 
-        cr_assert(roster_find(&s->roster, id) == i);
+        cr_assert(member_table_find(&s->roster, id) == i);
         cr_assert(eq(int, m->suspicion != SUSPICION_NONE, m->state == MEMBER_SUSPECT));
-        cr_assert(m->rumour == RUMOUR_NONE || s->rumours.slot[m->rumour].member == i);
+        cr_assert(m->rumour == BROADCAST_QUEUE_NONE || s->rumours.slot[m->rumour].member == i);
         cr_assert(member_is_here(m) ? i == 0 || m->in_round : true);
         cr_assert(id < ids);
         cr_assert(member_incarnation(m) >= incarnation[id], "the incarnation of %zu fell", id);

@@ -15,10 +15,10 @@ node(node_id id, enum member_phase phase, enum member_state state)
     return n;
 }
 
-static struct ring_ops *
+static struct ring_entries *
 facts(const node_id *id, size_t n)
 {
-    struct ring_ops *o = ring_ops_new();
+    struct ring_entries *o = ring_entries_new();
 
     for (size_t i = 0; i < n; i++) {
         struct ring_op op = { .kind = RING_OP_MEMBER, .node = id[i], .stamp = 7, .proposer = id[i],
@@ -26,13 +26,13 @@ facts(const node_id *id, size_t n)
 
         snprintf(op.host, sizeof op.host, "n%u", (unsigned)id[i]);
         snprintf(op.zone, sizeof op.zone, "z");
-        cr_assert(ring_ops_merge(o, &op));
+        cr_assert(ring_entries_merge(o, &op));
     }
     return o;
 }
 
 static struct view *
-view_of(const struct view_node *member, size_t n, const struct ring_ops *o)
+view_of(const struct view_node *member, size_t n, const struct ring_entries *o)
 {
     struct view *v = view_new(3, 1, member, n, o);
 
@@ -72,22 +72,22 @@ Test(view, who_acts)
     for (size_t i = 0; i < 2 * sizeof row / sizeof *row; i++) {
         unsigned replicas = 1 + i % 2;
         struct view_node member = node(in, PHASE_UP, row[i / 2].state);
-        struct ring_ops *o = facts(&in, 1);
-        struct ring_op   op = *ring_ops_at(o, 0);
+        struct ring_entries *o = facts(&in, 1);
+        struct ring_op   op = *ring_entries_at(o, 0);
         bool             acts = replicas > 1 ? row[i / 2].acts : row[i / 2].acts_alone;
         struct view     *v;
 
         op.stamp++;
         op.state = (uint8_t)row[i / 2].place;
-        cr_assert(ring_ops_merge(o, &op));
+        cr_assert(ring_entries_merge(o, &op));
         op = (struct ring_op){ .kind = RING_OP_PLACEMENT, .replicas = (uint8_t)replicas };
-        cr_assert(ring_ops_merge(o, &op));
+        cr_assert(ring_entries_merge(o, &op));
         v = view_of(&member, 1, o);
         cr_expect(eq(int, v->node[0].in_ring, row[i / 2].in_ring), "row %zu", i / 2);
         cr_expect(eq(int, v->node[0].acts, acts), "row %zu", i / 2);
         cr_expect(eq(u16, acting(v, 1), acts ? 0 : VIEW_NOBODY), "row %zu", i / 2);
         view_free(v);
-        ring_ops_free(o);
+        ring_entries_free(o);
     }
 }
 
@@ -97,7 +97,7 @@ Test(view, members_and_ring_are_joined)
     const node_id    in[] = { 40, 10, 30 };
     struct view_node member[] = { node(30, PHASE_UP, MEMBER_ALIVE), node(1, PHASE_UP, MEMBER_ALIVE),
                                   node(10, PHASE_UP, MEMBER_SUSPECT) };
-    struct ring_ops *o = facts(in, 3);
+    struct ring_entries *o = facts(in, 3);
     struct view     *v = view_of(member, 3, o);
     static const node_id want[] = { 1, 10, 30, 40 };
 
@@ -106,7 +106,7 @@ Test(view, members_and_ring_are_joined)
     cr_expect(eq(u64, v->number, 3));
     cr_expect(eq(u16, v->self, 0));
     cr_expect(eq(u32, v->ring_ops, 3));
-    cr_expect(eq(u64, v->ring_digest, ring_ops_digest(o)));
+    cr_expect(eq(u64, v->ring_digest, ring_entries_digest(o)));
     cr_expect(eq(i64, v->ring_stamp, 7));
     for (uint16_t i = 0; i < 4; i++) {
         cr_expect(eq(u64, v->node[i].info.id, want[i]));
@@ -124,7 +124,7 @@ Test(view, members_and_ring_are_joined)
     cr_expect(eq(dbl, ring_share(v->ring, 0), 0), "not in the ring");
     cr_expect(ring_share(v->ring, 3) > 0.2, "a dead node keeps its place");
     view_free(v);
-    ring_ops_free(o);
+    ring_entries_free(o);
     view_free(NULL);
 }
 
@@ -138,18 +138,18 @@ Test(view, the_next_owner_acts)
 
     for (uint8_t replicas = 1; replicas <= 2; replicas++) {
         for (uint8_t placement = RING_NATIVE; placement <= RING_KETAMA_OAT; placement++) {
-            struct ring_ops *o = facts(in, 3);
+            struct ring_entries *o = facts(in, 3);
             struct ring_op op = { .kind = RING_OP_PLACEMENT, .placement = placement,
                                   .replicas = replicas };
             struct view *all, *fewer;
             size_t       moved = 0;
 
-            cr_assert(ring_ops_merge(o, &op));
+            cr_assert(ring_entries_merge(o, &op));
             all = view_of(member, 3, o);
-            op = *ring_ops_find(o, 20);
+            op = *ring_entries_find(o, 20);
             op.stamp++;
             op.state = RING_SYNCING;
-            cr_assert(ring_ops_merge(o, &op));
+            cr_assert(ring_entries_merge(o, &op));
             fewer = view_of(member, 3, o);
             cr_expect(eq(int, all->placement, placement));
             cr_expect(eq(u64, all->ring_places, fewer->ring_places), "nothing moves");
@@ -167,7 +167,7 @@ Test(view, the_next_owner_acts)
             cr_expect(moved > 200 && moved < 500, "%zu of 1000", moved);
             view_free(all);
             view_free(fewer);
-            ring_ops_free(o);
+            ring_entries_free(o);
         }
     }
 }
@@ -178,13 +178,13 @@ Test(view, removed_nodes_own_nothing)
     const node_id    in[] = { 10, 20 };
     struct view_node member[] = { node(10, PHASE_UP, MEMBER_ALIVE),
                                   node(20, PHASE_UP, MEMBER_ALIVE) };
-    struct ring_ops *o = facts(in, 2);
+    struct ring_entries *o = facts(in, 2);
     struct ring_op   op = { .kind = RING_OP_REMOVED, .node = 20, .stamp = 8 };
     struct view     *v;
 
-    cr_assert(ring_ops_merge(o, &op));
+    cr_assert(ring_entries_merge(o, &op));
     op.node = 50; /* one that nobody knows */
-    cr_assert(ring_ops_merge(o, &op));
+    cr_assert(ring_entries_merge(o, &op));
     v = view_of(member, 2, o);
     cr_expect(eq(u16, v->count, 2));
     cr_expect(eq(u16, v->self, VIEW_NOBODY));
@@ -193,7 +193,7 @@ Test(view, removed_nodes_own_nothing)
         cr_expect(eq(u16, acting(v, i), 0));
     }
     view_free(v);
-    ring_ops_free(o);
+    ring_entries_free(o);
 }
 
 /* News of a member leave the ring alone; another member, or another fact, make a new one. */
@@ -203,7 +203,7 @@ Test(view, the_ring_is_kept_while_it_may)
     struct view_node member[] = { node(10, PHASE_UP, MEMBER_ALIVE),
                                   node(20, PHASE_UP, MEMBER_ALIVE),
                                   node(15, PHASE_UP, MEMBER_ALIVE) };
-    struct ring_ops *o = facts(in, 2);
+    struct ring_entries *o = facts(in, 2);
     struct ring_op   op = { .kind = RING_OP_PLACEMENT, .stamp = 8, .replicas = 2 };
     struct view     *v[5];
 
@@ -211,7 +211,7 @@ Test(view, the_ring_is_kept_while_it_may)
     member[0].state = MEMBER_DEAD;
     v[1] = view_next(v[0], 2, 10, member, 2, o);
     v[2] = view_next(v[1], 3, 10, member, 3, o); /* 20 has another index now */
-    cr_assert(ring_ops_merge(o, &op));
+    cr_assert(ring_entries_merge(o, &op));
     v[3] = view_next(v[2], 4, 10, member, 3, o);
     v[4] = view_next(v[3], 5, 10, member, 3, o);
     for (size_t i = 0; i < 5; i++) {
@@ -230,25 +230,25 @@ Test(view, the_ring_is_kept_while_it_may)
     for (size_t i = 1; i < 5; i++) {
         view_free(v[i]);
     }
-    ring_ops_free(o);
+    ring_entries_free(o);
 }
 
 /* The facts of count nodes with ids from 1 and several weights; the last one is joining. */
-static struct ring_ops *
+static struct ring_entries *
 facts_of_join(enum ring_placement placement, node_id count)
 {
     struct ring_op placed = { .kind = RING_OP_PLACEMENT, .placement = (uint8_t)placement,
                               .replicas = 1 };
-    struct ring_ops *o = ring_ops_new();
+    struct ring_entries *o = ring_entries_new();
 
-    cr_assert(ring_ops_merge(o, &placed));
+    cr_assert(ring_entries_merge(o, &placed));
     for (node_id id = 1; id <= count; id++) {
         struct ring_op op = { .kind = RING_OP_MEMBER, .node = id, .stamp = 7, .proposer = id,
                               .client_port = 11211, .weight = (uint16_t)(id % 7 + 1),
                               .state = id == count ? RING_JOINING : RING_UP };
 
         snprintf(op.host, sizeof op.host, "n%u", (unsigned)id);
-        cr_assert(ring_ops_merge(o, &op));
+        cr_assert(ring_entries_merge(o, &op));
     }
     return o;
 }
@@ -259,7 +259,7 @@ Test(view, node_that_gains_any_key_knows_it)
     enum { NODES = 63, KEYS = 200000 }; /* the last one has the least weight: others gain, too */
 
     for (enum ring_placement p = RING_NATIVE; p <= RING_KETAMA_OAT; p++) {
-        struct ring_ops *o = facts_of_join(p, NODES);
+        struct ring_entries *o = facts_of_join(p, NODES);
         struct view     *v = view_of(NULL, 0, o);
         bool             gains[NODES] = { false };
 
@@ -277,19 +277,19 @@ Test(view, node_that_gains_any_key_knows_it)
                       (unsigned)v->self + 1);
         }
         view_free(v);
-        ring_ops_free(o);
+        ring_entries_free(o);
     }
 }
 
 /* Before anybody is known. */
 Test(view, empty)
 {
-    struct ring_ops *o = ring_ops_new();
+    struct ring_entries *o = ring_entries_new();
     struct view     *v = view_of(NULL, 0, o);
 
     cr_expect(zero(u16, v->count));
     cr_expect(eq(int, v->placement, RING_NATIVE));
     cr_expect(eq(u16, acting(v, 1), VIEW_NOBODY));
     view_free(v);
-    ring_ops_free(o);
+    ring_entries_free(o);
 }

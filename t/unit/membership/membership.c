@@ -892,7 +892,7 @@ Test(control, accusations_make_few_lines)
         obey(0, &out);
     }
     cr_expect(eq(i64, metric_get(&world.node[0].metrics, M_CLUSTER_ACCUSED), 200));
-    cr_expect(eq(uint, world.node[0].changed[SWIM_ACCUSED], 1));
+    cr_expect(eq(uint, world.node[0].changed[SWIM_SELF_REFUTED], 1));
     pass(5 * SEC);
     agree(2, 2);
 }

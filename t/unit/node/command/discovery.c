@@ -19,7 +19,7 @@
 struct fixture {
     struct drive_node n;
     struct drive      d;
-    struct ring_ops  *ops;
+    struct ring_entries  *ops;
     struct view      *view;
 };
 
@@ -44,7 +44,7 @@ fact(struct fixture *f, enum ring_op_kind kind, node_id id, usec_t stamp)
                           .weight = id == 1,
                           .host = "cache", .client_port = 11211 };
 
-    cr_assert(ring_ops_merge(f->ops, &op));
+    cr_assert(ring_entries_merge(f->ops, &op));
 }
 
 static void
@@ -59,7 +59,7 @@ fixture_view(struct fixture *f, const struct view_node *members, size_t count)
 static void
 fixture_init(struct fixture *f)
 {
-    *f = (struct fixture){ .ops = ring_ops_new() };
+    *f = (struct fixture){ .ops = ring_entries_new() };
     drive_node_init(&f->n, (const char *const[]){ NULL });
     drive_init(&f->d, &f->n, SESSION_AUTO);
 }
@@ -90,7 +90,7 @@ fixture_fini(struct fixture *f)
     drive_fini(&f->d);
     drive_node_fini(&f->n);
     view_free(f->view);
-    ring_ops_free(f->ops);
+    ring_entries_free(f->ops);
 }
 
 static char *

@@ -20,7 +20,7 @@ struct fixture {
     struct drive_node n;
     struct drive      d;
     struct conn_row   row; /* where the client comes from */
-    struct ring_ops  *ops;
+    struct ring_entries  *ops;
     struct view      *view;
     struct view_node  member[4];
     size_t            count;
@@ -31,13 +31,13 @@ fixture_init(struct fixture *f, const char *who_may)
 {
     char option[64];
 
-    *f = (struct fixture){ .ops = ring_ops_new(), .row = { .peer = { .kind = CONN_UNIX } } };
+    *f = (struct fixture){ .ops = ring_entries_new(), .row = { .peer = { .kind = CONN_UNIX } } };
     snprintf(option, sizeof option, "cluster_commands=%s", who_may);
     drive_node_init(&f->n, (const char *const[]){ option, NULL });
     f->d = (struct drive){ .node = &f->n,
                            .session = session_new(f->n.worker, SESSION_AUTO, &f->row) };
     cr_assert(f->d.session != NULL);
-    cr_assert(ring_ops_merge(f->ops, &(struct ring_op){ .kind = RING_OP_PLACEMENT, .stamp = 1,
+    cr_assert(ring_entries_merge(f->ops, &(struct ring_op){ .kind = RING_OP_PLACEMENT, .stamp = 1,
                                                         .replicas = 2 }));
 }
 
@@ -55,7 +55,7 @@ fixture_add(struct fixture *f, enum member_state state, enum ring_state place)
                              .state = state };
     snprintf(m->info.host, sizeof m->info.host, "10.0.0.%zu", f->count);
     memcpy(op.host, m->info.host, sizeof op.host);
-    cr_assert(ring_ops_merge(f->ops, &op));
+    cr_assert(ring_entries_merge(f->ops, &op));
 }
 
 /* The worker lives by what was told. */
@@ -74,7 +74,7 @@ fixture_fini(struct fixture *f)
     drive_fini(&f->d);
     drive_node_fini(&f->n);
     view_free(f->view);
-    ring_ops_free(f->ops);
+    ring_entries_free(f->ops);
 }
 
 static const char *

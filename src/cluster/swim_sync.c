@@ -18,7 +18,7 @@ sync_interval(const struct swim *s)
 }
 
 void
-swim_join_init(struct swim *s)
+swim_sync_init(struct swim *s)
 {
     s->sync_at = s->now + (usec_t)rng_below(&s->rng, (uint64_t)s->config.sync_interval);
     s->rejoin_wait = s->config.rejoin_interval / HASTE + 1;
@@ -45,9 +45,9 @@ sync_with(struct swim *s, const struct cluster_addr *addr)
 static bool
 seed_is_held(struct swim *s, struct seed *seed)
 {
-    const struct roster *r = &s->roster;
+    const struct member_table *r = &s->roster;
 
-    if (seed->member != ROSTER_NONE && member_is_here(&r->at[seed->member]) &&
+    if (seed->member != MEMBER_TABLE_NONE && member_is_here(&r->at[seed->member]) &&
         addr_equal(&r->at[seed->member].info->addr, &seed->addr)) {
         return true;
     }
@@ -58,7 +58,7 @@ seed_is_held(struct swim *s, struct seed *seed)
             return true;
         }
     }
-    seed->member = ROSTER_NONE;
+    seed->member = MEMBER_TABLE_NONE;
     return false;
 }
 
@@ -109,7 +109,7 @@ swim_seed(struct swim *s, const struct cluster_addr *addr)
     }
     s->seed = seed;
     seed += s->seed_count++;
-    *seed = (struct seed){ .addr = *addr, .member = ROSTER_NONE };
+    *seed = (struct seed){ .addr = *addr, .member = MEMBER_TABLE_NONE };
     held = seed_is_held(s, seed);
     if (!held && s->eager > 0 && !s->leaving) {
         s->eager--;
@@ -118,7 +118,7 @@ swim_seed(struct swim *s, const struct cluster_addr *addr)
 }
 
 void
-swim_join_moved(struct swim *s, uint16_t from, uint16_t to)
+swim_sync_moved(struct swim *s, uint16_t from, uint16_t to)
 {
     for (size_t i = 0; i < s->seed_count; i++) {
         if (s->seed[i].member == from) {
@@ -249,7 +249,7 @@ sync_step(struct swim *s)
 }
 
 void
-swim_join_run(struct swim *s)
+swim_sync_run(struct swim *s)
 {
     if (s->sync_at <= s->now && s->state_count[MEMBER_ALIVE] > 0 && !s->leaving) {
         sync_step(s);
@@ -260,7 +260,7 @@ swim_join_run(struct swim *s)
 }
 
 usec_t
-swim_join_wake(const struct swim *s)
+swim_sync_wake(const struct swim *s)
 {
     usec_t wake = s->now + s->config.rejoin_interval;
 

@@ -41,21 +41,21 @@ member_lay(struct swim *s, struct member *m, enum member_state state)
 }
 
 void
-swim_rumour(struct swim *s, uint16_t index, enum gossip_kind kind, node_id from)
+swim_broadcast(struct swim *s, uint16_t index, enum gossip_kind kind, node_id from)
 {
     struct member *m = &s->roster.at[index];
-    uint16_t       slot = rumour_about(&s->rumours, m->rumour, index, kind, from);
+    uint16_t       slot = broadcast_queue_about(&s->rumours, m->rumour, index, kind, from);
 
-    s->starved |= slot == RUMOUR_NONE;
+    s->starved |= slot == BROADCAST_QUEUE_NONE;
     m->rumour = slot;
 }
 
 static void
 rumour_cancel(struct swim *s, struct member *m)
 {
-    if (m->rumour != RUMOUR_NONE) {
-        rumour_drop(&s->rumours, m->rumour);
-        m->rumour = RUMOUR_NONE;
+    if (m->rumour != BROADCAST_QUEUE_NONE) {
+        broadcast_queue_drop(&s->rumours, m->rumour);
+        m->rumour = BROADCAST_QUEUE_NONE;
     }
 }
 
@@ -80,16 +80,16 @@ swim_announce(struct swim *s, const struct member_info *info, uint64_t above)
     next.id = self->info->id;
     next.nonce = self->info->nonce;
     next.incarnation = (above > self->info->incarnation ? above : self->info->incarnation) + 1;
-    kept = roster_share(&s->roster, &next);
+    kept = member_table_share(&s->roster, &next);
     if (kept == NULL) {
         s->starved = true;
         return;
     }
     s->digest -= swim_digest_part(self);
-    roster_release(&s->roster, self->info);
+    member_table_release(&s->roster, self->info);
     self->info = kept;
     s->digest += swim_digest_part(self);
-    swim_rumour(s, 0, GOSSIP_ALIVE, 0);
+    swim_broadcast(s, 0, GOSSIP_ALIVE, 0);
 }
 
 void
@@ -116,7 +116,7 @@ self_refute(struct swim *s, uint64_t incarnation, node_id from, bool is_dead)
     }
     swim_announce(s, &info, incarnation);
     swim_score(s, 1);
-    swim_tell(s, SWIM_ACCUSED, info.id, from, NULL);
+    swim_tell(s, SWIM_SELF_REFUTED, info.id, from, NULL);
     if (s->change_count > 0) {
         s->change[s->change_count - 1].is_dead = is_dead;
     }
@@ -162,7 +162,7 @@ static bool
 oldest_forget(struct swim *s)
 {
     usec_t   since = NEVER;
-    uint16_t oldest = ROSTER_NONE;
+    uint16_t oldest = MEMBER_TABLE_NONE;
 
     if (s->state_count[MEMBER_DEAD] + s->state_count[MEMBER_LEFT] == 0) {
         return false;
@@ -175,7 +175,7 @@ oldest_forget(struct swim *s)
             oldest = (uint16_t)i;
         }
     }
-    assert(oldest != ROSTER_NONE);
+    assert(oldest != MEMBER_TABLE_NONE);
     swim_member_forget(s, oldest);
     return true;
 }
@@ -194,18 +194,18 @@ member_join(struct swim *s, const struct member_info *info)
         }
         return;
     }
-    kept = roster_share(&s->roster, info);
-    index = kept == NULL ? (uint16_t)ROSTER_NONE : roster_add(&s->roster, kept, s->now);
-    if (index == ROSTER_NONE) {
+    kept = member_table_share(&s->roster, info);
+    index = kept == NULL ? (uint16_t)MEMBER_TABLE_NONE : member_table_add(&s->roster, kept, s->now);
+    if (index == MEMBER_TABLE_NONE) {
         s->starved = true;
         return;
     }
     m = &s->roster.at[index];
     member_lay(s, m, MEMBER_ALIVE);
-    s->starved |= !roster_round_add(&s->roster, index, &s->rng);
+    s->starved |= !member_table_round_add(&s->roster, index, &s->rng);
     swim_tell(s, SWIM_JOINED, info->id, 0, &info->addr);
     if (!s->lonely) { /* or the others have told us, and there is nobody else to tell */
-        swim_rumour(s, index, GOSSIP_ALIVE, 0);
+        swim_broadcast(s, index, GOSSIP_ALIVE, 0);
     }
 }
 
@@ -251,7 +251,7 @@ member_renew(struct swim *s, uint16_t index, const struct member_info *kept)
 
     swim_refusals_void(s, m, kept);
     member_lift(s, m);
-    roster_release(&s->roster, m->info);
+    member_table_release(&s->roster, m->info);
     m->info = kept;
     m->ahead = 0;
     m->reported = false;
@@ -261,12 +261,12 @@ member_renew(struct swim *s, uint16_t index, const struct member_info *kept)
         swim_tell(s, SWIM_REFUTED, kept->id, 0, &kept->addr);
     } else if (was != MEMBER_ALIVE) {
         swim_tell(s, SWIM_RETURNED, kept->id, was == MEMBER_LEFT ? kept->id : 0, &kept->addr);
-        s->starved |= !roster_round_add(&s->roster, index, &s->rng);
+        s->starved |= !member_table_round_add(&s->roster, index, &s->rng);
     }
     if (!same && (was == MEMBER_ALIVE || was == MEMBER_SUSPECT)) {
         swim_tell(s, SWIM_CHANGED, kept->id, 0, &kept->addr);
     }
-    swim_rumour(s, index, GOSSIP_ALIVE, 0);
+    swim_broadcast(s, index, GOSSIP_ALIVE, 0);
 }
 
 /* The description that belongs to an incarnation which others have spoken of already. */
@@ -277,7 +277,7 @@ member_describe(struct swim *s, uint16_t index, const struct member_info *kept)
     uint64_t       held = member_incarnation(m);
     bool           same = info_equal(m->info, kept);
 
-    roster_release(&s->roster, m->info);
+    member_table_release(&s->roster, m->info);
     m->info = kept;
     m->ahead = (uint32_t)(held - kept->incarnation);
     if (!same) {
@@ -286,9 +286,9 @@ member_describe(struct swim *s, uint16_t index, const struct member_info *kept)
 }
 
 void
-swim_hear_alive(struct swim *s, const struct member_info *info)
+swim_update_alive(struct swim *s, const struct member_info *info)
 {
-    uint16_t                  index = roster_find(&s->roster, info->id);
+    uint16_t                  index = member_table_find(&s->roster, info->id);
     const struct member_info *kept;
     const struct member      *m;
     bool                      disproves;
@@ -297,7 +297,7 @@ swim_hear_alive(struct swim *s, const struct member_info *info)
         self_hear_alive(s, info);
         return;
     }
-    if (index == ROSTER_NONE) {
+    if (index == MEMBER_TABLE_NONE) {
         member_join(s, info);
         return;
     }
@@ -307,7 +307,7 @@ swim_hear_alive(struct swim *s, const struct member_info *info)
     if (!disproves && (info->incarnation <= m->info->incarnation || member_usurped(s, m, info))) {
         return;
     }
-    kept = roster_share(&s->roster, info);
+    kept = member_table_share(&s->roster, info);
     if (kept == NULL) {
         s->starved = true;
     } else if (disproves || info->incarnation > member_incarnation(m)) {
@@ -345,7 +345,7 @@ member_suspect(struct swim *s, uint16_t index, node_id from)
     s->suspicions.slot[m->suspicion].seconded = from != swim_self(s)->info->id;
     member_lift(s, m);
     member_lay(s, m, MEMBER_SUSPECT);
-    swim_rumour(s, index, GOSSIP_SUSPECT, from);
+    swim_broadcast(s, index, GOSSIP_SUSPECT, from);
     swim_tell(s, SWIM_SUSPECTED, m->info->id, from, NULL);
 }
 
@@ -372,16 +372,16 @@ member_advance(struct swim *s, struct member *m, uint64_t incarnation)
 }
 
 void
-swim_hear_suspect(struct swim *s, node_id id, uint64_t incarnation, node_id from)
+swim_update_suspect(struct swim *s, node_id id, uint64_t incarnation, node_id from)
 {
-    uint16_t       index = roster_find(&s->roster, id);
-    struct member *m = &s->roster.at[index == ROSTER_NONE ? 0 : index];
+    uint16_t       index = member_table_find(&s->roster, id);
+    struct member *m = &s->roster.at[index == MEMBER_TABLE_NONE ? 0 : index];
 
     if (index == 0) {
         self_refute(s, incarnation, from, false);
         return;
     }
-    if (index == ROSTER_NONE || !member_is_here(m) || !member_advance(s, m, incarnation)) {
+    if (index == MEMBER_TABLE_NONE || !member_is_here(m) || !member_advance(s, m, incarnation)) {
         return;
     }
     if (m->state == MEMBER_ALIVE) {
@@ -390,7 +390,7 @@ swim_hear_suspect(struct swim *s, node_id id, uint64_t incarnation, node_id from
     }
     s->suspicions.slot[m->suspicion].seconded |= from != swim_self(s)->info->id;
     if (suspicion_confirm(&s->suspicions, m->suspicion, from)) {
-        swim_rumour(s, index, GOSSIP_SUSPECT, from);
+        swim_broadcast(s, index, GOSSIP_SUSPECT, from);
     }
 }
 
@@ -418,7 +418,7 @@ member_die(struct swim *s, uint16_t index, node_id from)
     suspicion_cancel(s, m);
     member_lift(s, m);
     member_lay(s, m, left ? MEMBER_LEFT : MEMBER_DEAD);
-    swim_rumour(s, index, GOSSIP_DEAD, from);
+    swim_broadcast(s, index, GOSSIP_DEAD, from);
     swim_tell(s, change, m->info->id, from, NULL);
     if (!left) {
         fallen_add(s, m->info->id);
@@ -429,16 +429,16 @@ member_die(struct swim *s, uint16_t index, node_id from)
 }
 
 void
-swim_hear_dead(struct swim *s, node_id id, uint64_t incarnation, node_id from)
+swim_update_dead(struct swim *s, node_id id, uint64_t incarnation, node_id from)
 {
-    uint16_t       index = roster_find(&s->roster, id);
-    struct member *m = &s->roster.at[index == ROSTER_NONE ? 0 : index];
+    uint16_t       index = member_table_find(&s->roster, id);
+    struct member *m = &s->roster.at[index == MEMBER_TABLE_NONE ? 0 : index];
 
     if (index == 0) {
         self_refute(s, incarnation, from, true);
         return;
     }
-    if (index == ROSTER_NONE || m->state == MEMBER_LEFT ||
+    if (index == MEMBER_TABLE_NONE || m->state == MEMBER_LEFT ||
         (m->state == MEMBER_DEAD && from != id) || !member_advance(s, m, incarnation)) {
         return;
     }
@@ -448,9 +448,9 @@ swim_hear_dead(struct swim *s, node_id id, uint64_t incarnation, node_id from)
 void
 swim_dismiss(struct swim *s, node_id id)
 {
-    uint16_t index = roster_find(&s->roster, id);
+    uint16_t index = member_table_find(&s->roster, id);
 
-    if (index != ROSTER_NONE && s->roster.at[index].state == MEMBER_DEAD) {
+    if (index != MEMBER_TABLE_NONE && s->roster.at[index].state == MEMBER_DEAD) {
         member_die(s, index, id);
     }
 }
@@ -459,11 +459,11 @@ swim_dismiss(struct swim *s, node_id id)
 static void
 member_report(struct swim *s, uint16_t index, const struct gossip_message *gone)
 {
-    const struct member_info *kept = roster_share(&s->roster, gone->info);
-    bool                      known = index != ROSTER_NONE;
+    const struct member_info *kept = member_table_share(&s->roster, gone->info);
+    bool                      known = index != MEMBER_TABLE_NONE;
     struct member            *m;
 
-    if (kept == NULL || (!known && (index = roster_add(&s->roster, kept, s->now)) == ROSTER_NONE)) {
+    if (kept == NULL || (!known && (index = member_table_add(&s->roster, kept, s->now)) == MEMBER_TABLE_NONE)) {
         s->starved = true;
         return;
     }
@@ -471,7 +471,7 @@ member_report(struct swim *s, uint16_t index, const struct gossip_message *gone)
     if (known) {
         rumour_cancel(s, m);
         member_lift(s, m);
-        roster_release(&s->roster, m->info);
+        member_table_release(&s->roster, m->info);
     }
     m->info = kept;
     m->reported = m->reported || !known;
@@ -483,10 +483,10 @@ member_report(struct swim *s, uint16_t index, const struct gossip_message *gone)
 }
 
 void
-swim_hear_gone(struct swim *s, const struct gossip_message *gone)
+swim_update_gone(struct swim *s, const struct gossip_message *gone)
 {
-    uint16_t             index = roster_find(&s->roster, gone->info->id);
-    const struct member *m = index == ROSTER_NONE ? NULL : &s->roster.at[index];
+    uint16_t             index = member_table_find(&s->roster, gone->info->id);
+    const struct member *m = index == MEMBER_TABLE_NONE ? NULL : &s->roster.at[index];
 
     /* The margin keeps nodes from handing back a member that one of them has just dropped. */
     if (index == 0 || gone->stamp >= s->config.remember - s->config.sync_interval ||
@@ -509,7 +509,7 @@ judgement_waits(const struct swim *s, const struct suspicion *one)
 {
     size_t peers = swim_peers(s);
 
-    return !s->config.no_doubt && !one->seconded && swim_doubts_itself(s) &&
+    return !s->config.no_doubt && !one->seconded && swim_is_isolated(s) &&
            s->now - one->start < DOUBT_WAITS * one->max &&
            (peers >= 3 || s->state_count[MEMBER_ALIVE] > 0);
 }
@@ -545,8 +545,8 @@ swim_member_forget(struct swim *s, uint16_t index)
     swim_tell(s, SWIM_FORGOTTEN, m->info->id, 0, &m->info->addr);
     rumour_cancel(s, m);
     member_lift(s, m);
-    roster_remove(&s->roster, index, &moved);
-    swim_join_moved(s, index, ROSTER_NONE);
+    member_table_remove(&s->roster, index, &moved);
+    swim_sync_moved(s, index, MEMBER_TABLE_NONE);
     if (moved == index) {
         return;
     }
@@ -554,10 +554,10 @@ swim_member_forget(struct swim *s, uint16_t index)
     if (m->suspicion != SUSPICION_NONE) {
         s->suspicions.slot[m->suspicion].member = index;
     }
-    if (m->rumour != RUMOUR_NONE) {
+    if (m->rumour != BROADCAST_QUEUE_NONE) {
         s->rumours.slot[m->rumour].member = index;
     }
-    swim_join_moved(s, moved, index);
+    swim_sync_moved(s, moved, index);
 }
 
 void

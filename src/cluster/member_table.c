@@ -1,4 +1,4 @@
-#include "cluster/roster.h"
+#include "cluster/member_table.h"
 #include "base/panic.h"
 
 #include <assert.h>
@@ -7,10 +7,10 @@
 #define CAPACITY_FIRST 8
 
 static_assert(sizeof(struct member) == 32, "there may be thousands at each of thousands of nodes");
-static_assert(CLUSTER_MEMBERS_MAX < ROSTER_NONE, "an index has 16 bits");
+static_assert(CLUSTER_MEMBERS_MAX < MEMBER_TABLE_NONE, "an index has 16 bits");
 
 const struct member_info *
-roster_share(const struct roster *r, const struct member_info *info)
+member_table_share(const struct member_table *r, const struct member_info *info)
 {
     struct member_info *copy;
 
@@ -25,7 +25,7 @@ roster_share(const struct roster *r, const struct member_info *info)
 }
 
 void
-roster_release(const struct roster *r, const struct member_info *info)
+member_table_release(const struct member_table *r, const struct member_info *info)
 {
     if (r->store.share != NULL) {
         r->store.release(r->store.arg, info);
@@ -35,17 +35,17 @@ roster_release(const struct roster *r, const struct member_info *info)
 }
 
 void
-roster_init(struct roster *r, const struct roster_share *store, uint64_t salt)
+member_table_init(struct member_table *r, const struct member_table_share *store, uint64_t salt)
 {
     assert((store->share == NULL) == (store->release == NULL));
-    *r = (struct roster){ .store = *store, .salt = salt };
+    *r = (struct member_table){ .store = *store, .salt = salt };
 }
 
 void
-roster_fini(struct roster *r)
+member_table_fini(struct member_table *r)
 {
     for (size_t i = 0; i < r->count; i++) {
-        roster_release(r, r->at[i].info);
+        member_table_release(r, r->at[i].info);
     }
     free(r->at);
     free(r->table);
@@ -55,7 +55,7 @@ roster_fini(struct roster *r)
 /* -- by id ------------------------------------------------------------------------------------- */
 
 static size_t
-table_start(const struct roster *r, node_id id)
+table_start(const struct member_table *r, node_id id)
 {
     uint64_t x = (id ^ r->salt) * UINT64_C(0x9e3779b97f4a7c15);
 
@@ -64,11 +64,11 @@ table_start(const struct roster *r, node_id id)
 }
 
 static void
-table_put(struct roster *r, node_id id, uint16_t index)
+table_put(struct member_table *r, node_id id, uint16_t index)
 {
     size_t i = table_start(r, id);
 
-    while (r->table[i] != ROSTER_NONE) {
+    while (r->table[i] != MEMBER_TABLE_NONE) {
         i = (i + 1) & r->mask;
     }
     r->table[i] = index;
@@ -76,7 +76,7 @@ table_put(struct roster *r, node_id id, uint16_t index)
 
 /* Makes a table of so many places, a power of two, anew. */
 static bool
-table_make(struct roster *r, size_t places)
+table_make(struct member_table *r, size_t places)
 {
     uint16_t *table = malloc(places * sizeof *table);
 
@@ -94,21 +94,21 @@ table_make(struct roster *r, size_t places)
 }
 
 uint16_t
-roster_find(const struct roster *r, node_id id)
+member_table_find(const struct member_table *r, node_id id)
 {
     if (r->count == 0) {
-        return ROSTER_NONE;
+        return MEMBER_TABLE_NONE;
     }
-    for (size_t i = table_start(r, id); r->table[i] != ROSTER_NONE; i = (i + 1) & r->mask) {
+    for (size_t i = table_start(r, id); r->table[i] != MEMBER_TABLE_NONE; i = (i + 1) & r->mask) {
         if (r->at[r->table[i]].info->id == id) {
             return r->table[i];
         }
     }
-    return ROSTER_NONE;
+    return MEMBER_TABLE_NONE;
 }
 
 static bool
-roster_grow(struct roster *r)
+member_table_grow(struct member_table *r)
 {
     size_t         capacity = r->capacity == 0 ? CAPACITY_FIRST : r->capacity + r->capacity / 2;
     struct member *at;
@@ -131,20 +131,20 @@ roster_grow(struct roster *r)
 }
 
 uint16_t
-roster_add(struct roster *r, const struct member_info *info, usec_t now)
+member_table_add(struct member_table *r, const struct member_info *info, usec_t now)
 {
-    DEBUG_ASSERT(roster_find(r, info->id) == ROSTER_NONE);
+    DEBUG_ASSERT(member_table_find(r, info->id) == MEMBER_TABLE_NONE);
     assert(r->count < CLUSTER_MEMBERS_MAX);
-    if (!roster_grow(r)) {
-        roster_release(r, info);
-        return ROSTER_NONE;
+    if (!member_table_grow(r)) {
+        member_table_release(r, info);
+        return MEMBER_TABLE_NONE;
     }
     r->at[r->count] = (struct member){
         .info = info,
         .since = now,
         .heard = (uint32_t)(now >> 10) - UINT32_MAX / 2,
-        .suspicion = ROSTER_NONE,
-        .rumour = ROSTER_NONE,
+        .suspicion = MEMBER_TABLE_NONE,
+        .rumour = MEMBER_TABLE_NONE,
         .state = MEMBER_ALIVE,
     };
     table_put(r, info->id, (uint16_t)r->count);
@@ -153,7 +153,7 @@ roster_add(struct roster *r, const struct member_info *info, usec_t now)
 
 /* Takes an id out of the table and closes the gap. */
 static void
-table_remove(struct roster *r, node_id id)
+table_remove(struct member_table *r, node_id id)
 {
     size_t gap = table_start(r, id);
     size_t i;
@@ -161,7 +161,7 @@ table_remove(struct roster *r, node_id id)
     while (r->at[r->table[gap]].info->id != id) {
         gap = (gap + 1) & r->mask;
     }
-    for (i = (gap + 1) & r->mask; r->table[i] != ROSTER_NONE; i = (i + 1) & r->mask) {
+    for (i = (gap + 1) & r->mask; r->table[i] != MEMBER_TABLE_NONE; i = (i + 1) & r->mask) {
         size_t start = table_start(r, r->at[r->table[i]].info->id);
 
         /* It may move unless its search begins behind the gap. */
@@ -170,16 +170,16 @@ table_remove(struct roster *r, node_id id)
             gap = i;
         }
     }
-    r->table[gap] = ROSTER_NONE;
+    r->table[gap] = MEMBER_TABLE_NONE;
 }
 
 void
-roster_remove(struct roster *r, uint16_t index, uint16_t *ret_moved)
+member_table_remove(struct member_table *r, uint16_t index, uint16_t *ret_moved)
 {
     uint16_t last = (uint16_t)(r->count - 1);
     size_t   kept = 0;
 
-    assert(index < r->count && r->at[index].suspicion == ROSTER_NONE);
+    assert(index < r->count && r->at[index].suspicion == MEMBER_TABLE_NONE);
     for (size_t i = 0; i < r->round_count; i++) {
         if (r->round[i] == index) {
             r->round_at -= i < r->round_at;
@@ -189,7 +189,7 @@ roster_remove(struct roster *r, uint16_t index, uint16_t *ret_moved)
     }
     r->round_count = kept;
     table_remove(r, r->at[index].info->id);
-    roster_release(r, r->at[index].info);
+    member_table_release(r, r->at[index].info);
     if (index != last) {
         table_remove(r, r->at[last].info->id);
         r->at[index] = r->at[last];
@@ -202,7 +202,7 @@ roster_remove(struct roster *r, uint16_t index, uint16_t *ret_moved)
 /* -- the round --------------------------------------------------------------------------------- */
 
 bool
-roster_round_add(struct roster *r, uint16_t index, struct rng *rng)
+member_table_round_add(struct member_table *r, uint16_t index, struct rng *rng)
 {
     size_t place;
 
@@ -229,7 +229,7 @@ roster_round_add(struct roster *r, uint16_t index, struct rng *rng)
 
 /* A new round: without those that are gone, in another order. */
 static void
-round_renew(struct roster *r, struct rng *rng)
+round_renew(struct member_table *r, struct rng *rng)
 {
     size_t kept = 0;
 
@@ -252,7 +252,7 @@ round_renew(struct roster *r, struct rng *rng)
 }
 
 uint16_t
-roster_round_next(struct roster *r, struct rng *rng)
+member_table_round_next(struct member_table *r, struct rng *rng)
 {
     for (int round = 0; round < 2; round++) {
         while (r->round_at < r->round_count) {
@@ -264,5 +264,5 @@ roster_round_next(struct roster *r, struct rng *rng)
         }
         round_renew(r, rng);
     }
-    return ROSTER_NONE;
+    return MEMBER_TABLE_NONE;
 }

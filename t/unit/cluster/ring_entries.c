@@ -46,13 +46,13 @@ same_fact(const struct ring_op *a, const struct ring_op *b)
 }
 
 static bool
-same_set(const struct ring_ops *a, const struct ring_ops *b)
+same_set(const struct ring_entries *a, const struct ring_entries *b)
 {
-    if (ring_ops_count(a) != ring_ops_count(b)) {
+    if (ring_entries_count(a) != ring_entries_count(b)) {
         return false;
     }
-    for (size_t i = 0; i < ring_ops_count(a); i++) {
-        if (!same_fact(ring_ops_at(a, i), ring_ops_at(b, i))) {
+    for (size_t i = 0; i < ring_entries_count(a); i++) {
+        if (!same_fact(ring_entries_at(a, i), ring_entries_at(b, i))) {
             return false;
         }
     }
@@ -61,35 +61,35 @@ same_set(const struct ring_ops *a, const struct ring_ops *b)
 
 /* What push/pull does: all of one set into the other.  True if any was news. */
 static bool
-merge_all(struct ring_ops *into, const struct ring_ops *from)
+merge_all(struct ring_entries *into, const struct ring_entries *from)
 {
     bool news = false;
 
-    for (size_t i = 0; i < ring_ops_count(from); i++) {
-        news |= ring_ops_merge(into, ring_ops_at(from, i));
+    for (size_t i = 0; i < ring_entries_count(from); i++) {
+        news |= ring_entries_merge(into, ring_entries_at(from, i));
     }
     return news;
 }
 
-static struct ring_ops *
-merged(const struct ring_ops *a, const struct ring_ops *b)
+static struct ring_entries *
+merged(const struct ring_entries *a, const struct ring_entries *b)
 {
-    struct ring_ops *o = ring_ops_new();
+    struct ring_entries *o = ring_entries_new();
 
     merge_all(o, a);
     merge_all(o, b);
     return o;
 }
 
-static struct ring_ops *
+static struct ring_entries *
 random_set(struct rng *rng)
 {
-    struct ring_ops *o = ring_ops_new();
+    struct ring_entries *o = ring_entries_new();
 
     for (uint64_t n = rng_below(rng, 8); n > 0; n--) {
         struct ring_op op = random_fact(rng);
 
-        ring_ops_merge(o, &op);
+        ring_entries_merge(o, &op);
     }
     return o;
 }
@@ -98,14 +98,14 @@ random_set(struct rng *rng)
 Test(ring_ops, order_and_repetition_do_not_matter)
 {
     for (uint64_t seed = 1; seed <= 300; seed++) {
-        struct ring_ops *in_order = ring_ops_new(), *shuffled = ring_ops_new();
+        struct ring_entries *in_order = ring_entries_new(), *shuffled = ring_entries_new();
         struct ring_op   fact[FACTS];
         struct rng       rng;
 
         rng_init(&rng, seed);
         for (size_t i = 0; i < FACTS; i++) {
             fact[i] = random_fact(&rng);
-            ring_ops_merge(in_order, &fact[i]);
+            ring_entries_merge(in_order, &fact[i]);
         }
         for (size_t i = FACTS; i-- > 0;) {
             size_t other = rng_below(&rng, i + 1);
@@ -113,17 +113,17 @@ Test(ring_ops, order_and_repetition_do_not_matter)
 
             fact[i] = fact[other];
             fact[other] = kept;
-            ring_ops_merge(shuffled, &fact[i]);
+            ring_entries_merge(shuffled, &fact[i]);
             if (rng_below(&rng, 3) == 0) {
-                cr_expect(not(ring_ops_merge(shuffled, &fact[i])), "told twice is no news");
+                cr_expect(not(ring_entries_merge(shuffled, &fact[i])), "told twice is no news");
             }
         }
         cr_expect(same_set(in_order, shuffled), "seed %zu", (size_t)seed);
-        cr_expect(eq(u64, ring_ops_digest(in_order), ring_ops_digest(shuffled)), "seed %zu",
+        cr_expect(eq(u64, ring_entries_digest(in_order), ring_entries_digest(shuffled)), "seed %zu",
                   (size_t)seed);
         cr_expect(not(merge_all(in_order, shuffled)));
-        ring_ops_free(in_order);
-        ring_ops_free(shuffled);
+        ring_entries_free(in_order);
+        ring_entries_free(shuffled);
     }
 }
 
@@ -132,7 +132,7 @@ Test(ring_ops, sets_merge_as_sets_do)
 {
     for (uint64_t seed = 1; seed <= 300; seed++) {
         struct rng rng;
-        struct ring_ops *a, *b, *c, *ab, *ba, *bc, *left, *right, *aa;
+        struct ring_entries *a, *b, *c, *ab, *ba, *bc, *left, *right, *aa;
 
         rng_init(&rng, seed);
         a = random_set(&rng);
@@ -147,51 +147,51 @@ Test(ring_ops, sets_merge_as_sets_do)
         cr_expect(same_set(ab, ba), "seed %zu", (size_t)seed);
         cr_expect(same_set(left, right), "seed %zu", (size_t)seed);
         cr_expect(same_set(a, aa), "seed %zu", (size_t)seed);
-        cr_expect(eq(u64, ring_ops_digest(left), ring_ops_digest(right)));
-        cr_expect(eq(int, ring_ops_digest(a) == ring_ops_digest(b), same_set(a, b)));
-        ring_ops_free(a);
-        ring_ops_free(b);
-        ring_ops_free(c);
-        ring_ops_free(ab);
-        ring_ops_free(ba);
-        ring_ops_free(bc);
-        ring_ops_free(left);
-        ring_ops_free(right);
-        ring_ops_free(aa);
+        cr_expect(eq(u64, ring_entries_digest(left), ring_entries_digest(right)));
+        cr_expect(eq(int, ring_entries_digest(a) == ring_entries_digest(b), same_set(a, b)));
+        ring_entries_free(a);
+        ring_entries_free(b);
+        ring_entries_free(c);
+        ring_entries_free(ab);
+        ring_entries_free(ba);
+        ring_entries_free(bc);
+        ring_entries_free(left);
+        ring_entries_free(right);
+        ring_entries_free(aa);
     }
 }
 
 /* The later stamp counts, then the greater proposer. */
 Test(ring_ops, last_writer_wins)
 {
-    struct ring_ops *o = ring_ops_new();
+    struct ring_entries *o = ring_entries_new();
     struct ring_op   op = member(7, 100, 7);
 
-    cr_expect(zero(ptr, (void *)(uintptr_t)ring_ops_find(o, 7)));
-    cr_expect(eq(u64, ring_ops_digest(o), 0));
-    cr_expect(ring_ops_merge(o, &op));
+    cr_expect(zero(ptr, (void *)(uintptr_t)ring_entries_find(o, 7)));
+    cr_expect(eq(u64, ring_entries_digest(o), 0));
+    cr_expect(ring_entries_merge(o, &op));
     op.kind = RING_OP_REMOVED;
     op.stamp = 99;
-    cr_expect(not(ring_ops_merge(o, &op)), "an older one");
-    cr_expect(eq(int, ring_ops_find(o, 7)->kind, RING_OP_MEMBER));
+    cr_expect(not(ring_entries_merge(o, &op)), "an older one");
+    cr_expect(eq(int, ring_entries_find(o, 7)->kind, RING_OP_MEMBER));
     op.stamp = 100;
     op.proposer = 6;
-    cr_expect(not(ring_ops_merge(o, &op)), "a smaller proposer");
+    cr_expect(not(ring_entries_merge(o, &op)), "a smaller proposer");
     op.proposer = 8;
-    cr_expect(ring_ops_merge(o, &op), "a greater proposer");
-    cr_expect(eq(int, ring_ops_find(o, 7)->kind, RING_OP_REMOVED));
-    cr_expect(zero(sz, strlen(ring_ops_find(o, 7)->host)), "a removed node has no name");
+    cr_expect(ring_entries_merge(o, &op), "a greater proposer");
+    cr_expect(eq(int, ring_entries_find(o, 7)->kind, RING_OP_REMOVED));
+    cr_expect(zero(sz, strlen(ring_entries_find(o, 7)->host)), "a removed node has no name");
     op = member(7, 101, 1);
-    cr_expect(ring_ops_merge(o, &op), "it comes back");
-    cr_expect(eq(u32, ring_ops_count(o), 1));
-    ring_ops_free(o);
+    cr_expect(ring_entries_merge(o, &op), "it comes back");
+    cr_expect(eq(u32, ring_entries_count(o), 1));
+    ring_entries_free(o);
 }
 
 /* The digest tells sets apart by every field that a fact has, and by none that it has not. */
 Test(ring_ops, digest_is_of_what_counts)
 {
     struct ring_op   row[14];
-    struct ring_ops *o[14];
+    struct ring_entries *o[14];
     size_t           n = 0;
 
     for (size_t i = 0; i < 10; i++) {
@@ -214,14 +214,14 @@ Test(ring_ops, digest_is_of_what_counts)
     row[12].state = RING_SYNCING;
     row[13].run = 1;
     for (n = 0; n < 14; n++) {
-        o[n] = ring_ops_new();
-        cr_assert(ring_ops_merge(o[n], &row[n]));
+        o[n] = ring_entries_new();
+        cr_assert(ring_entries_merge(o[n], &row[n]));
         for (size_t i = 0; i < n; i++) {
-            cr_expect(ne(u64, ring_ops_digest(o[i]), ring_ops_digest(o[n])), "%zu and %zu", i, n);
+            cr_expect(ne(u64, ring_entries_digest(o[i]), ring_entries_digest(o[n])), "%zu and %zu", i, n);
         }
     }
     for (size_t i = 0; i < n; i++) {
-        uint64_t digest = ring_ops_digest(o[i]);
+        uint64_t digest = ring_entries_digest(o[i]);
 
         row[i].replicas += row[i].kind != RING_OP_PLACEMENT;
         row[i].placement += row[i].kind != RING_OP_PLACEMENT;
@@ -229,9 +229,9 @@ Test(ring_ops, digest_is_of_what_counts)
         row[i].state += row[i].kind != RING_OP_MEMBER;
         row[i].run += row[i].kind != RING_OP_MEMBER;
         row[i].host[20] = 'x'; /* behind the end of the text */
-        cr_expect(not(ring_ops_merge(o[i], &row[i])), "fact %zu", i);
-        cr_expect(eq(u64, ring_ops_digest(o[i]), digest), "fact %zu", i);
-        ring_ops_free(o[i]);
+        cr_expect(not(ring_entries_merge(o[i], &row[i])), "fact %zu", i);
+        cr_expect(eq(u64, ring_entries_digest(o[i]), digest), "fact %zu", i);
+        ring_entries_free(o[i]);
     }
 }
 
@@ -251,49 +251,49 @@ Test(ring_ops, unsound_facts_are_refused)
         { .kind = RING_OP_PLACEMENT, .node = 0, .stamp = 1, .replicas = CLUSTER_OWNERS_MAX + 1 },
         { .kind = RING_OP_PLACEMENT, .node = 0, .stamp = 1, .replicas = 1, .placement = 3 },
     };
-    struct ring_ops *o = ring_ops_new();
+    struct ring_entries *o = ring_entries_new();
 
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
-        cr_expect(not(ring_ops_merge(o, &row[i])), "row %zu", i);
+        cr_expect(not(ring_entries_merge(o, &row[i])), "row %zu", i);
     }
-    cr_expect(zero(u32, ring_ops_count(o)));
-    cr_expect(eq(u64, ring_ops_digest(o), 0));
-    ring_ops_free(o);
+    cr_expect(zero(u32, ring_entries_count(o)));
+    cr_expect(eq(u64, ring_entries_digest(o), 0));
+    ring_entries_free(o);
 }
 
 /* In the order of nodes, the placement first; full is full, but what is known may still change. */
 Test(ring_ops, order_and_bound)
 {
-    struct ring_ops *o = ring_ops_new();
+    struct ring_entries *o = ring_entries_new();
     struct ring_op   op = { .kind = RING_OP_PLACEMENT, .stamp = 1, .replicas = 1 };
     uint64_t         digest;
 
     for (uint32_t i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         struct ring_op m = member((i * 0x9e3779b1u & (CLUSTER_MEMBERS_MAX - 1)) + 1, 1, 1);
 
-        cr_assert(ring_ops_merge(o, &m), "member %u", i);
+        cr_assert(ring_entries_merge(o, &m), "member %u", i);
     }
-    cr_expect(ring_ops_merge(o, &op));
-    cr_expect(eq(u32, ring_ops_count(o), RING_OPS_MAX));
+    cr_expect(ring_entries_merge(o, &op));
+    cr_expect(eq(u32, ring_entries_count(o), RING_OPS_MAX));
     for (uint32_t i = 0; i < RING_OPS_MAX; i++) {
-        cr_expect(eq(u64, ring_ops_at(o, i)->node, i));
-        cr_expect(eq(ptr, (void *)(uintptr_t)ring_ops_find(o, i),
-                     (void *)(uintptr_t)ring_ops_at(o, i)));
+        cr_expect(eq(u64, ring_entries_at(o, i)->node, i));
+        cr_expect(eq(ptr, (void *)(uintptr_t)ring_entries_find(o, i),
+                     (void *)(uintptr_t)ring_entries_at(o, i)));
     }
-    digest = ring_ops_digest(o);
+    digest = ring_entries_digest(o);
     op = member(CLUSTER_MEMBERS_MAX + 1, 9, 9);
-    cr_expect(not(ring_ops_merge(o, &op)));
-    cr_expect(eq(u64, ring_ops_digest(o), digest));
+    cr_expect(not(ring_entries_merge(o, &op)));
+    cr_expect(eq(u64, ring_entries_digest(o), digest));
     op.node = 5;
-    cr_expect(ring_ops_merge(o, &op));
-    ring_ops_free(o);
-    ring_ops_free(NULL);
+    cr_expect(ring_entries_merge(o, &op));
+    ring_entries_free(o);
+    ring_entries_free(NULL);
 }
 
 /* Nodes that came and went fill the set, and still one more has its place: the oldest end goes. */
 Test(ring_ops, ends_make_room)
 {
-    struct ring_ops *o = ring_ops_new(), *reverse = ring_ops_new();
+    struct ring_entries *o = ring_entries_new(), *reverse = ring_entries_new();
     const uint32_t count = RING_OPS_MAX + 100;
 
     cr_assert(o != NULL && reverse != NULL);
@@ -302,22 +302,22 @@ Test(ring_ops, ends_make_room)
         struct ring_op b = member(count - i, 1000 + count - i - 1, 1);
 
         a.kind = b.kind = RING_OP_REMOVED;
-        (void)ring_ops_merge(o, &a);
-        (void)ring_ops_merge(reverse, &b);
+        (void)ring_entries_merge(o, &a);
+        (void)ring_entries_merge(reverse, &b);
     }
     struct ring_op here = member(900000, 5, 1);
 
-    cr_expect(ring_ops_merge(o, &here), "though it says so since long ago");
-    cr_expect(ring_ops_merge(reverse, &here));
-    cr_expect(eq(u32, ring_ops_count(o), RING_OPS_MAX));
+    cr_expect(ring_entries_merge(o, &here), "though it says so since long ago");
+    cr_expect(ring_entries_merge(reverse, &here));
+    cr_expect(eq(u32, ring_entries_count(o), RING_OPS_MAX));
     cr_expect(same_set(o, reverse), "in whatever order they were told");
-    cr_expect(eq(u64, ring_ops_digest(o), ring_ops_digest(reverse)));
-    cr_expect(eq(ptr, (void *)(uintptr_t)ring_ops_find(o, 101), NULL));
-    cr_expect(ne(ptr, (void *)(uintptr_t)ring_ops_find(o, 102), NULL));
+    cr_expect(eq(u64, ring_entries_digest(o), ring_entries_digest(reverse)));
+    cr_expect(eq(ptr, (void *)(uintptr_t)ring_entries_find(o, 101), NULL));
+    cr_expect(ne(ptr, (void *)(uintptr_t)ring_entries_find(o, 102), NULL));
     struct ring_op old = member(101, 1100, 1);
 
     old.kind = RING_OP_REMOVED;
-    cr_expect(not(ring_ops_merge(o, &old)), "it is not told for ever");
-    ring_ops_free(o);
-    ring_ops_free(reverse);
+    cr_expect(not(ring_entries_merge(o, &old)), "it is not told for ever");
+    ring_entries_free(o);
+    ring_entries_free(reverse);
 }

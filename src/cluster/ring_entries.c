@@ -9,7 +9,7 @@
 /* Bytes of a fact as the digest sees it: the fixed fields, and two texts with their lengths. */
 #define FACT_BYTES_MAX (40 + 1 + CLUSTER_HOST_MAX + 1 + CLUSTER_ZONE_MAX)
 
-struct ring_ops {
+struct ring_entries {
     struct ring_op *op; /* in the order of .node, no two of one node */
     uint32_t        count;
     uint32_t        cap;
@@ -18,14 +18,14 @@ struct ring_ops {
     bool            oldest_is_known;
 };
 
-struct ring_ops *
-ring_ops_new(void)
+struct ring_entries *
+ring_entries_new(void)
 {
-    return calloc(1, sizeof(struct ring_ops));
+    return calloc(1, sizeof(struct ring_entries));
 }
 
 void
-ring_ops_free(struct ring_ops *o)
+ring_entries_free(struct ring_entries *o)
 {
     if (!o) {
         return;
@@ -163,7 +163,7 @@ fact_bare(const struct ring_op *op)
 
 /* The place of a node's fact, or the one where it would be put in. */
 static uint32_t
-ops_place(const struct ring_ops *o, node_id node)
+ops_place(const struct ring_entries *o, node_id node)
 {
     uint32_t low = 0, high = o->count;
 
@@ -183,7 +183,7 @@ ops_place(const struct ring_ops *o, node_id node)
 }
 
 static bool
-ops_has(const struct ring_ops *o, uint32_t place, node_id node)
+ops_has(const struct ring_entries *o, uint32_t place, node_id node)
 {
     return place < o->count && o->op[place].node == node;
 }
@@ -200,7 +200,7 @@ end_order(const struct ring_op *a, const struct ring_op *b)
 
 /* Finds the end that is longest ago; false: there is none. */
 static bool
-ops_oldest(struct ring_ops *o)
+ops_oldest(struct ring_entries *o)
 {
     if (!o->oldest_is_known) {
         o->oldest = o->cap;
@@ -217,7 +217,7 @@ ops_oldest(struct ring_ops *o)
 
 /* Gives up the oldest end in a full set for a fact that counts more; false: there is none. */
 static bool
-ops_expire(struct ring_ops *o, const struct ring_op *news)
+ops_expire(struct ring_entries *o, const struct ring_op *news)
 {
     if (!ops_oldest(o) ||
         (news->kind == RING_OP_REMOVED && end_order(news, &o->op[o->oldest]) < 0)) {
@@ -232,7 +232,7 @@ ops_expire(struct ring_ops *o, const struct ring_op *news)
 
 /* Makes room for one more at the place; false: there is none. */
 static bool
-ops_open(struct ring_ops *o, uint32_t place)
+ops_open(struct ring_entries *o, uint32_t place)
 {
     if (o->count >= RING_OPS_MAX) {
         return false;
@@ -253,7 +253,7 @@ ops_open(struct ring_ops *o, uint32_t place)
 }
 
 bool
-ring_ops_merge(struct ring_ops *o, const struct ring_op *op)
+ring_entries_merge(struct ring_entries *o, const struct ring_op *op)
 {
     struct ring_op bare;
     uint32_t       place;
@@ -285,26 +285,26 @@ ring_ops_merge(struct ring_ops *o, const struct ring_op *op)
 }
 
 uint32_t
-ring_ops_count(const struct ring_ops *o)
+ring_entries_count(const struct ring_entries *o)
 {
     return o->count;
 }
 
 uint64_t
-ring_ops_digest(const struct ring_ops *o)
+ring_entries_digest(const struct ring_entries *o)
 {
     return o->digest;
 }
 
 const struct ring_op *
-ring_ops_at(const struct ring_ops *o, size_t i)
+ring_entries_at(const struct ring_entries *o, size_t i)
 {
     assert(i < o->count);
     return &o->op[i];
 }
 
 const struct ring_op *
-ring_ops_find(const struct ring_ops *o, node_id node)
+ring_entries_find(const struct ring_entries *o, node_id node)
 {
     uint32_t place = ops_place(o, node);
 
