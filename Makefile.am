@@ -146,51 +146,51 @@ libproto_a_SOURCES = \
 noinst_LIBRARIES += libstore.a
 libstore_a_CFLAGS = $(SRC_CFLAGS)
 libstore_a_SOURCES = \
-	src/store/adopt.c \
-	src/store/age.c \
-	src/store/age.h \
+	src/store/restart_items.c \
+	src/store/item_age.c \
+	src/store/item_age.h \
 	src/store/alloc.c \
-	src/store/arena.c \
-	src/store/arena.h \
-	src/store/balance.c \
-	src/store/class.c \
-	src/store/class.h \
-	src/store/clock.c \
-	src/store/doubt.c \
-	src/store/effect.c \
+	src/store/slab/arena.c \
+	src/store/slab/arena.h \
+	src/store/slab_automove.c \
+	src/store/slab/slab_class.c \
+	src/store/slab/slab_class.h \
+	src/store/hlc.c \
+	src/store/verify.c \
+	src/store/txn_record.c \
 	src/store/event.c \
 	src/store/evict.c \
 	src/store/expire.c \
-	src/store/figures.c \
+	src/store/store_stats.c \
 	src/store/get.c \
-	src/store/gone.c \
-	src/store/grip.c \
-	src/store/grip.h \
-	src/store/impl.h \
-	src/store/item.c \
-	src/store/item.h \
-	src/store/keep.c \
-	src/store/keep.h \
+	src/store/evicted_log.c \
+	src/store/item_lock.c \
+	src/store/item_lock.h \
+	src/store/store_impl.h \
+	src/store/slab/item.c \
+	src/store/slab/item.h \
+	src/store/restart.c \
+	src/store/restart.h \
 	src/store/merge.c \
-	src/store/move.c \
-	src/store/move.h \
-	src/store/purge.c \
-	src/store/rank.c \
-	src/store/rank.h \
+	src/store/slab_mover.c \
+	src/store/slab_mover.h \
+	src/store/tombstone_gc.c \
+	src/store/evict_rank.c \
+	src/store/evict_rank.h \
 	src/store/reclaim.c \
-	src/store/reuse.c \
-	src/store/reuse.h \
-	src/store/room.c \
+	src/store/reuse_distance.c \
+	src/store/reuse_distance.h \
+	src/store/alloc_slow.c \
 	src/store/scan.c \
-	src/store/slab.c \
-	src/store/slab.h \
+	src/store/slab/slab.c \
+	src/store/slab/slab.h \
 	src/store/store.c \
 	src/store/store.h \
-	src/store/table.c \
-	src/store/table.h \
-	src/store/table_shrink.c \
+	src/store/slab/hashtable.c \
+	src/store/slab/hashtable.h \
+	src/store/slab/hashtable_shrink.c \
 	src/store/txn.c \
-	src/store/value.c
+	src/store/value_cursor.c
 
 # --- cluster ----------------------------------------------------------------
 
@@ -1080,25 +1080,25 @@ UNIT_TESTS = \
 	t/unit/proto/record \
 	t/unit/proto/resp \
 	t/unit/proto/text \
-	t/unit/store/adopt \
-	t/unit/store/balance \
-	t/unit/store/class \
-	t/unit/store/clock \
+	t/unit/store/restart_items \
+	t/unit/store/slab_automove \
+	t/unit/store/slab/slab_class \
+	t/unit/store/hlc \
 	t/unit/store/corners \
-	t/unit/store/doubt \
-	t/unit/store/effect \
+	t/unit/store/verify \
+	t/unit/store/txn_record \
 	t/unit/store/event \
 	t/unit/store/expire \
 	t/unit/store/extend \
-	t/unit/store/item \
-	t/unit/store/keep \
+	t/unit/store/slab/item \
+	t/unit/store/restart \
 	t/unit/store/memory \
 	t/unit/store/merge \
-	t/unit/store/purge \
-	t/unit/store/rank \
-	t/unit/store/room \
+	t/unit/store/tombstone_gc \
+	t/unit/store/evict_rank \
+	t/unit/store/alloc_slow \
 	t/unit/store/store \
-	t/unit/store/table \
+	t/unit/store/slab/hashtable \
 	t/unit/vocab/complaints \
 	t/unit/vocab/keyring \
 	t/unit/vocab/levels \
@@ -1339,25 +1339,25 @@ t_unit_proto_peer_LDADD = $(PROTO_UNIT)
 t_unit_proto_record_LDADD = $(PROTO_UNIT)
 t_unit_proto_resp_LDADD = $(PROTO_UNIT)
 t_unit_proto_text_LDADD = $(PROTO_UNIT)
-t_unit_store_adopt_LDADD = $(STORE_UNIT)
-t_unit_store_balance_LDADD = $(STORE_UNIT)
-t_unit_store_class_LDADD = $(STORE_UNIT)
-t_unit_store_clock_LDADD = $(STORE_UNIT)
+t_unit_store_restart_items_LDADD = $(STORE_UNIT)
+t_unit_store_slab_automove_LDADD = $(STORE_UNIT)
+t_unit_store_slab_slab_class_LDADD = $(STORE_UNIT)
+t_unit_store_hlc_LDADD = $(STORE_UNIT)
 t_unit_store_corners_LDADD = $(STORE_UNIT)
-t_unit_store_doubt_LDADD = $(STORE_UNIT)
-t_unit_store_effect_LDADD = $(STORE_UNIT)
+t_unit_store_verify_LDADD = $(STORE_UNIT)
+t_unit_store_txn_record_LDADD = $(STORE_UNIT)
 t_unit_store_event_LDADD = $(STORE_UNIT)
 t_unit_store_expire_LDADD = $(STORE_UNIT)
 t_unit_store_extend_LDADD = $(STORE_UNIT)
-t_unit_store_item_LDADD = $(STORE_UNIT)
-t_unit_store_keep_LDADD = $(STORE_UNIT)
+t_unit_store_slab_item_LDADD = $(STORE_UNIT)
+t_unit_store_restart_LDADD = $(STORE_UNIT)
 t_unit_store_memory_LDADD = $(STORE_UNIT)
 t_unit_store_merge_LDADD = $(STORE_UNIT)
-t_unit_store_purge_LDADD = $(STORE_UNIT)
-t_unit_store_rank_LDADD = $(STORE_UNIT)
-t_unit_store_room_LDADD = $(STORE_UNIT)
+t_unit_store_tombstone_gc_LDADD = $(STORE_UNIT)
+t_unit_store_evict_rank_LDADD = $(STORE_UNIT)
+t_unit_store_alloc_slow_LDADD = $(STORE_UNIT)
 t_unit_store_store_LDADD = $(STORE_UNIT)
-t_unit_store_table_LDADD = $(STORE_UNIT)
+t_unit_store_slab_hashtable_LDADD = $(STORE_UNIT)
 t_unit_vocab_complaints_LDADD = $(VOCAB_UNIT)
 t_unit_vocab_keyring_LDADD = $(VOCAB_UNIT)
 t_unit_vocab_levels_LDADD = $(VOCAB_UNIT)
@@ -1398,7 +1398,7 @@ t_sim_disk_LDFLAGS = \
 	-Wl,--wrap=clock_now,--wrap=log_line,--wrap=wal_buffer_read,--wrap=store_flush_state \
 	-Wl,--wrap=snapshot_begin,--wrap=snapshot_add,--wrap=datadir_set_behind \
 	-Wl,--wrap=datadir_clean,--wrap=wal_append,--wrap=wal_sync,--wrap=tombstone_index_add \
-	-Wl,--wrap=replicate_delete,--wrap=store_take_gone \
+	-Wl,--wrap=replicate_delete,--wrap=store_next_evicted \
 	-Wl,--wrap=execute,--wrap=execute_reserve \
 	-Wl,--wrap=execute_starved,--wrap=wal_wait_reject
 t_sim_disk_LDADD = libtest.a libdisk.a $(NODE_LIBS)
@@ -1447,7 +1447,7 @@ t_sim_nodes_LDFLAGS = \
 	-Wl,--wrap=execute,--wrap=request_dedup_add \
 	-Wl,--wrap=membership_self_step,--wrap=replica_wait_hold,--wrap=replica_wait_hold_peer,--wrap=replicate_change \
 	-Wl,--wrap=replica_apply_records,--wrap=resync_on_page,--wrap=request_dedup_find \
-	-Wl,--wrap=store_confirm,--wrap=store_doubt,--wrap=store_merge,--wrap=peer_write_pull
+	-Wl,--wrap=store_verify,--wrap=store_mark_unverified,--wrap=store_merge,--wrap=peer_write_pull
 t_sim_nodes_LDADD = $(NODE_LIBS)
 t_sim_nodes_SOURCES = \
 	t/sim/conn.c \

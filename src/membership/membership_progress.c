@@ -10,7 +10,7 @@ membership_progress_get(const struct node *n, struct membership_progress *ret)
         .swept = atomic_load_explicit(&n->swept, memory_order_acquire),
         .copied = UINT64_MAX,
         .gap = atomic_load_explicit(&n->gap, memory_order_acquire),
-        .unverified = store_doubtful(n->store) > 0,
+        .unverified = store_unverified(n->store) > 0,
     };
     for (unsigned i = 0; i < n->worker_count; i++) {
         uint64_t adopted = atomic_load_explicit(&n->workers[i]->lives_by, memory_order_acquire);

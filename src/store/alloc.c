@@ -1,7 +1,7 @@
 /*
  * alloc.c - chunks and items: getting memory for them and giving it back.
  */
-#include "store/impl.h"
+#include "store/store_impl.h"
 
 #include <assert.h>
 
@@ -54,7 +54,7 @@ chunk_take(struct store_ctx *c, uint8_t class_id)
             return chunk;
         }
         metric_add(c->metrics, M_DIRECT_RECLAIMS, round == 0);
-        if (!room_make(c, k, round < RECLAIM_ROUNDS)) {
+        if (!alloc_slow(c, k, round < RECLAIM_ROUNDS)) {
             break;
         }
     }
@@ -113,8 +113,8 @@ piece_make(struct store_ctx *c, struct item *it, struct item *last, uint32_t lef
     struct slab *s = &c->store->slab;
     bool classic = s->table.classic;
 
-    uint8_t id = classic ? class_for_classic_piece(&s->table, left)
-                         : class_for_piece(&s->table, left, PIECE_HEADER);
+    uint8_t id = classic ? slab_class_for_classic_piece(&s->table, left)
+                         : slab_class_for_piece(&s->table, left, PIECE_HEADER);
     struct item *chunk = chunk_take(c, id);
     if (chunk == NULL) {
         return NULL;
@@ -244,14 +244,14 @@ item_fill(struct item *it, uint32_t meta, const struct store_spec *spec)
 static uint8_t
 place_classic(const struct store *s, const struct store_spec *spec, uint32_t head, bool *whole)
 {
-    const struct class_table *t = &s->slab.table;
+    const struct slab_class_table *t = &s->slab.table;
     size_t size = store_classic_size(s, spec);
 
     *whole = !spec_is_chained(s, spec);
     if (!*whole) {
         size += CLASSIC_PIECE_HEADER - 2 - spec->value_len;
     }
-    uint8_t id = class_for(t, (uint32_t)size);
+    uint8_t id = slab_class_for(t, (uint32_t)size);
     assert(id != 0 && t->chunk[id] >= head + (*whole ? spec->value_len : 0));
     return id;
 }
@@ -270,7 +270,7 @@ item_make_head(struct store_ctx *c, const struct store_spec *spec, uint32_t layo
     uint32_t head = meta_key_at(meta) + (uint32_t)spec->key.len;
     bool whole = (size_t)head + spec->value_len <= s->table.item_max;
     uint8_t id = s->table.classic ? place_classic(c->store, spec, head, &whole)
-                                  : class_for(&s->table, whole ? head + spec->value_len : head);
+                                  : slab_class_for(&s->table, whole ? head + spec->value_len : head);
     struct item *it = chunk_take(c, id);
     if (it == NULL) {
         return NULL;
@@ -344,7 +344,7 @@ item_count(struct store_ctx *c, const struct item *it, int sign)
             atomic_fetch_add_explicit(&s->doubtful, sign, memory_order_relaxed);
             metric_add(c->metrics, M_DOUBTFUL_ITEMS, sign);
         } else {
-            purge_count(c, it, sign);
+            tombstone_gc_count(c, it, sign);
         }
         return;
     }
@@ -378,7 +378,7 @@ store_fits(const struct store *s, const struct store_spec *spec)
 bool
 store_is_chunked(const struct store *s, const struct store_spec *spec)
 {
-    const struct class_table *t = &s->slab.table;
+    const struct slab_class_table *t = &s->slab.table;
 
     return store_classic_size(s, spec) > (t->classic ? t->item_max : CLASSIC_CHUNK_MAX);
 }

@@ -5,7 +5,7 @@
  * eviction, the key.  Only the ctx's owner writes and reads it, so it needs no lock.  Nothing is
  * allocated and nothing is written as long as nobody watches.
  */
-#include "store/grip.h"
+#include "store/item_lock.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -91,7 +91,7 @@ event_is_watched(const struct store *s, enum store_event_kind kind)
 }
 
 void
-event_evicted(struct store_ctx *c, const struct grip *g, uint8_t class_id)
+event_evicted(struct store_ctx *c, const struct item_lock *g, uint8_t class_id)
 {
     uint64_t room[34];
     uint32_t seen = item_seen(g->it), expires = item_ext(g->it, g->meta).expires;
@@ -101,7 +101,7 @@ event_evicted(struct store_ctx *c, const struct grip *g, uint8_t class_id)
                                      .fetched = (seen & SEEN_FETCHED) != 0 };
     const struct event_item item = {
         .ttl = expires == 0 ? -1 : (int64_t)expires - c->sec,
-        .idle = age_idle_seconds(seen, c->sec),
+        .idle = item_age_idle_seconds(seen, c->sec),
         .value_len = item_size(g->it, g->meta),
     };
 

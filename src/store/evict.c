@@ -1,5 +1,5 @@
 /*
- * evict.c - finds and evicts the items of lowest rank (rank.h) in a class.
+ * evict.c - finds and evicts the items of lowest rank (evict_rank.h) in a class.
  *
  * Items are in no list or queue.  A survey ranks an evenly spread sample of the class's chunks and
  * picks the lowest twelfth; the highest rank among the picks is the cutoff.  A hand then sweeps the
@@ -8,8 +8,8 @@
  *
  * A class of up to SURVEY_CHUNKS chunks is ranked completely, and evicts in exact order.
  */
-#include "store/grip.h"
-#include "store/rank.h"
+#include "store/item_lock.h"
+#include "store/evict_rank.h"
 
 #include <assert.h>
 
@@ -25,7 +25,7 @@ evict_unlink(struct store_ctx *c, struct item *it, struct bucket *b, _Atomic uin
     uint32_t meta = item_meta(it);
 
     assert(meta_kind(meta) == ITEM_LINKED);
-    table_remove(&c->store->table, b, slot);
+    hashtable_remove(&c->store->table, b, slot);
     item_count(c, it, -1);
     item_set_meta(it, meta_with_kind(meta, ITEM_PRIVATE));
     store_count_key(c, -1);
@@ -35,16 +35,16 @@ evict_unlink(struct store_ctx *c, struct item *it, struct bucket *b, _Atomic uin
 bool
 evict_dead(struct store_ctx *c, struct slab_class *k, struct item *it, enum removal why)
 {
-    struct grip g;
+    struct item_lock g;
 
-    if (!grip_take(c->store, it, &g)) {
+    if (!item_lock_try(c->store, it, &g)) {
         return false;
     }
-    if (grip_is_pinned(&g) || !item_is_dead(c, it)) {
-        grip_drop(&g);
+    if (item_lock_is_pinned(&g) || !item_is_dead(c, it)) {
+        item_unlock(&g);
         return false;
     }
-    (void)grip_remove(c, k, &g, why);
+    (void)item_lock_remove(c, k, &g, why);
     return true;
 }
 
@@ -52,7 +52,7 @@ evict_dead(struct store_ctx *c, struct slab_class *k, struct item *it, enum remo
 static struct item *
 chunk_holder(const struct slab *s, struct item *chunk)
 {
-    struct item *owner = meta_kind(item_meta(chunk)) == ITEM_PIECE ? grip_owner(s, chunk) : NULL;
+    struct item *owner = meta_kind(item_meta(chunk)) == ITEM_PIECE ? item_lock_owner(s, chunk) : NULL;
 
     return owner != NULL ? owner : chunk;
 }
@@ -107,9 +107,9 @@ survey_sample(struct store_ctx *c, const struct slab_class *k, unsigned count, s
     }
     for (unsigned i = 0; i < count; i++) {
         const struct item *it = chunk_holder(s, chunk[i]);
-        uint64_t rank = rank_of(c, it);
+        uint64_t rank = evict_rank_of(c, it);
 
-        if (rank != RANK_NONE) {
+        if (rank != EVICT_RANK_NONE) {
             lowest_add(ret, (struct sample){ rank, item_load_version(it), index[i] });
         } else {
             free_count += meta_kind(item_meta(chunk[i])) == ITEM_FREE;
@@ -123,9 +123,9 @@ static void
 survey_pick(struct class_survey *v, const struct lowest *l, unsigned max)
 {
     v->count = v->next = v->left = 0;
-    v->cutoff = RANK_DEAD;
+    v->cutoff = EVICT_RANK_DEAD;
     while (v->count < max && v->count < l->count &&
-           rank_worth(l->sample[v->count].rank) <= rank_worth(l->sample[0].rank) * PICK_SPREAD) {
+           evict_rank_worth(l->sample[v->count].rank) <= evict_rank_worth(l->sample[0].rank) * PICK_SPREAD) {
         v->cutoff = l->sample[v->count].rank;
         v->pick[v->count] = l->sample[v->count].index;
         v->count++;
@@ -146,17 +146,17 @@ evict_survey_locked(struct store_ctx *c, struct slab_class *k)
     l.max = picks > in_page ? picks : in_page;
     unsigned free_count = count > 0 ? survey_sample(c, k, count, &l) : 0;
     survey_pick(v, &l, picks);
-    v->doubts = store_doubts(c->store);
+    v->doubts = store_unverified_total(c->store);
     for (v->block = 1; v->block < BLOCK_MAX && v->block * count < chunks; v->block *= 2) {
     }
 
     unsigned middle = (picks < l.count ? picks : l.count) / 2;
     unsigned lost = in_page > free_count + middle ? in_page - free_count - 1 : middle;
-    float chunk_price = rank_worth(v->count > 0 ? l.sample[v->count / 2].rank : RANK_NONE);
-    float page_price = rank_worth(lost < l.count ? l.sample[lost].rank : RANK_NONE);
+    float chunk_price = evict_rank_worth(v->count > 0 ? l.sample[v->count / 2].rank : EVICT_RANK_NONE);
+    float page_price = evict_rank_worth(lost < l.count ? l.sample[lost].rank : EVICT_RANK_NONE);
     atomic_store_explicit(&v->chunk_price, chunk_price, memory_order_relaxed);
     atomic_store_explicit(&v->page_price, page_price, memory_order_relaxed);
-    atomic_store_explicit(&v->until, age_epoch(&c->store->age) + SURVEY_EPOCHS,
+    atomic_store_explicit(&v->until, item_age_epoch(&c->store->age) + SURVEY_EPOCHS,
                           memory_order_relaxed);
     atomic_store_explicit(&v->compared, false, memory_order_relaxed);
 }
@@ -173,20 +173,20 @@ bool
 evict_price_last_page(struct store_ctx *c, struct slab_class *k)
 {
     const struct slab *s = &c->store->slab;
-    uint64_t highest = RANK_DEAD;
+    uint64_t highest = EVICT_RANK_DEAD;
 
     spin_lock(&k->lock);
-    for (uint32_t i = 0; k->page_count == 1 && i < k->per_page && highest != RANK_NONE; i++) {
+    for (uint32_t i = 0; k->page_count == 1 && i < k->per_page && highest != EVICT_RANK_NONE; i++) {
         struct item *chunk = slab_chunk_locked(s, k, i);
 
         if (meta_kind(item_meta(chunk)) != ITEM_FREE) {
-            uint64_t rank = rank_of(c, chunk_holder(s, chunk));
+            uint64_t rank = evict_rank_of(c, chunk_holder(s, chunk));
             highest = rank > highest ? rank : highest;
         }
     }
-    bool rises = rank_worth(highest) > atomic_load(&k->survey.page_price);
+    bool rises = evict_rank_worth(highest) > atomic_load(&k->survey.page_price);
     if (rises) {
-        atomic_store(&k->survey.page_price, rank_worth(highest));
+        atomic_store(&k->survey.page_price, evict_rank_worth(highest));
     }
     spin_unlock(&k->lock);
     return rises;
@@ -233,15 +233,15 @@ hand_count_kept(struct store_ctx *c, struct slab_class *k, const struct item *it
 static bool
 hand_take(struct store_ctx *c, struct slab_class *k, struct item *it, uint64_t version, bool dead)
 {
-    struct grip g;
+    struct item_lock g;
 
-    if (grip_take(c->store, it, &g)) {
-        if (!grip_is_pinned(&g) && item_load_version(it) == version &&
-            (!dead || rank_of(c, it) == RANK_DEAD)) {
-            (void)grip_remove(c, k, &g, dead ? REMOVE_DEAD_WRITER : REMOVE_EVICT);
+    if (item_lock_try(c->store, it, &g)) {
+        if (!item_lock_is_pinned(&g) && item_load_version(it) == version &&
+            (!dead || evict_rank_of(c, it) == EVICT_RANK_DEAD)) {
+            (void)item_lock_remove(c, k, &g, dead ? REMOVE_DEAD_WRITER : REMOVE_EVICT);
             return true;
         }
-        grip_drop(&g);
+        item_unlock(&g);
     }
     k->figures.reflocked++;
     metric_add(c->metrics, M_LRUTAIL_REFLOCKED, 1);
@@ -254,20 +254,20 @@ hand_sweep(struct store_ctx *c, struct slab_class *k)
 {
     const struct slab *s = &c->store->slab;
 
-    if (k->survey.cutoff != RANK_DEAD &&
+    if (k->survey.cutoff != EVICT_RANK_DEAD &&
         atomic_load_explicit(&c->store->doubts, memory_order_relaxed) - k->survey.doubts >
             SURVEY_CHUNKS) {
         return NULL; /* there are better victims now */
     }
     for (struct item *chunk; (chunk = hand_next(s, k)) != NULL;) {
         struct item *it = chunk_holder(s, chunk);
-        uint64_t version = item_load_version(it), rank = rank_of(c, it);
+        uint64_t version = item_load_version(it), rank = evict_rank_of(c, it);
 
         if (rank <= k->survey.cutoff) {
-            if (hand_take(c, k, it, version, rank == RANK_DEAD)) {
+            if (hand_take(c, k, it, version, rank == EVICT_RANK_DEAD)) {
                 return it;
             }
-        } else if (rank != RANK_NONE) {
+        } else if (rank != EVICT_RANK_NONE) {
             hand_count_kept(c, k, it);
         }
     }
@@ -304,9 +304,9 @@ evict_any(struct store_ctx *c, struct slab_class *k)
     uint64_t chunks = slab_chunks_locked(k), from = rng_next(&c->rng) >> 1;
     for (uint64_t i = 0; i < chunks && i < ANY_CHUNKS && k->free_chunks < chunks && !victim; i++) {
         struct item *it = chunk_holder(s, slab_chunk_locked(s, k, (from + i) % chunks));
-        uint64_t version = item_load_version(it), rank = rank_of(c, it);
+        uint64_t version = item_load_version(it), rank = evict_rank_of(c, it);
 
-        if (rank != RANK_NONE && hand_take(c, k, it, version, rank == RANK_DEAD)) {
+        if (rank != EVICT_RANK_NONE && hand_take(c, k, it, version, rank == EVICT_RANK_DEAD)) {
             victim = it;
         }
     }

@@ -4,7 +4,7 @@
  * It walks the classes that store_crawl() names, and all classes when it is switched on.  A walk
  * goes as far as the class went when it began.  Between walks it drives reclaim.c.
  */
-#include "store/grip.h"
+#include "store/item_lock.h"
 
 #define HOLD_MAX 1024u /* chunks per hold of a class */
 
@@ -36,7 +36,7 @@ step_look(struct store_ctx *c, struct slab_class *k, struct step *step)
 {
     char *page = slab_page_start(&c->store->slab, k->pages[k->crawl_page]);
     struct item *chunk = (struct item *)(void *)(page + (size_t)k->crawl_chunk * k->chunk);
-    struct item *it = grip_item(&c->store->slab, chunk);
+    struct item *it = item_lock_item(&c->store->slab, chunk);
 
     step->looked++;
     if (++k->crawl_chunk >= k->per_page) {

@@ -6,7 +6,7 @@
  * another item, or half of one: so lengths are clamped to the page, and nothing found is acted on
  * before the second look.
  */
-#include "store/rank.h"
+#include "store/evict_rank.h"
 
 #define OPTIMISTIC_ROUNDS 16
 
@@ -45,7 +45,7 @@ probe_chain(const struct store *s, struct slice key, uint64_t hash, struct probe
     p->item = NULL;
     for (const struct bucket *b = p->bucket; b != NULL; b = bucket_next(&s->table, b)) {
 #pragma GCC unroll 8
-        for (int i = 0; i < TABLE_SLOTS; i++) {
+        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
             uint64_t v = slot_load(&b->slot[i]);
             if (v >> SLOT_TAG_SHIFT == tag && (v & SLOT_HANDLE_MASK) != 0 &&
                 slot_matches(s, v, key, p)) {
@@ -63,7 +63,7 @@ static bool
 probe_ok(const struct store *s, uint64_t hash, const struct probe *p)
 {
     /* In this order: between the two, a merge could undo a split. */
-    return p->bucket == table_bucket(&s->table, hash) && bucket_read_ok(p->bucket, p->seq);
+    return p->bucket == hashtable_bucket(&s->table, hash) && bucket_read_ok(p->bucket, p->seq);
 }
 
 /* Forced into store_get(): as a function it makes each get find out again what is known there. */
@@ -82,7 +82,7 @@ hit_fill_as(const struct store_ctx *c, const struct item *it, uint32_t meta, uin
     ret->value_len = item_size(it, meta);
     ret->client_flags = meta & ITEM_HAS_FLAGS ? item_flags(it, meta) : x.flags;
     ret->expires = x.expires;
-    ret->accessed = age_second(seen, c->sec);
+    ret->accessed = item_age_second(seen, c->sec);
     ret->cas = s->config.no_cas ? 0 : own != 0 ? own : ret->version;
     ret->class_id = slab_class_of(&s->slab, it);
     if (meta & ITEM_IS_BIG) {
@@ -126,14 +126,14 @@ seen_after_hit(const struct store_ctx *c, uint32_t seen)
 {
     uint32_t freq = seen & SEEN_FREQ_MASK;
 
-    return age_stamp(&c->store->age, c->sec) | SEEN_FETCHED |
+    return item_age_stamp(&c->store->age, c->sec) | SEEN_FETCHED |
            (freq < SEEN_FREQ_MASK ? freq + 1 : freq);
 }
 
 static inline void
 hit_count(struct store_ctx *c, uint8_t class_id, uint32_t meta, uint32_t seen)
 {
-    tally_add(&c->tallies[class_id].hits[meta & ITEM_TEMP ? REUSE_KINDS : seen & SEEN_FREQ_MASK],
+    tally_add(&c->tallies[class_id].hits[meta & ITEM_TEMP ? REUSE_DISTANCE_KINDS : seen & SEEN_FREQ_MASK],
               1);
 }
 
@@ -154,7 +154,7 @@ probe_bump(struct store_ctx *c, const struct probe *p, uint64_t hash, const stru
     if (bucket_touch(p->bucket, p->seq)) {
         item_set_seen(p->item, now);
         bucket_untouch(p->bucket, p->seq);
-        rank_note_access(c, hash, hit->size, now, true);
+        evict_rank_note_access(c, hash, hit->size, now, true);
     } else {
         metric_add(c->metrics, M_BUMPS_DROPPED, 1);
     }
@@ -168,7 +168,7 @@ item_use(struct store_ctx *c, struct item *it, uint64_t hash, uint32_t bytes, bo
     now &= fetched ? ~0u : seen | ~SEEN_FETCHED;
     if (now != seen) {
         item_set_seen(it, now);
-        rank_note_access(c, hash, bytes, now, true);
+        evict_rank_note_access(c, hash, bytes, now, true);
     }
 }
 
@@ -191,7 +191,7 @@ struct item *
 store_find_hash(const struct store *s, const struct bucket *b, uint64_t hash)
 {
     for (; b != NULL; b = bucket_next(&s->table, b)) {
-        for (int i = 0; i < TABLE_SLOTS; i++) {
+        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
             uint64_t v = slot_load(&b->slot[i]), handle = v & SLOT_HANDLE_MASK;
             if (v >> SLOT_TAG_SHIFT == hash >> SLOT_TAG_SHIFT && handle != 0 &&
                 store_hash_of_handle(s, handle) == hash) {
@@ -203,12 +203,12 @@ store_find_hash(const struct store *s, const struct bucket *b, uint64_t hash)
 }
 
 bool
-store_warm(struct store_ctx *c, uint64_t hash)
+store_count_access(struct store_ctx *c, uint64_t hash)
 {
     struct store *s = c->store;
-    struct bucket *b = table_lock(&s->table, hash);
+    struct bucket *b = hashtable_lock(&s->table, hash);
     struct item *it = store_find_hash(s, b, hash);
-    bool lives = it != NULL && store_judge(s, c->sec, it) == STORE_HIT;
+    bool lives = it != NULL && store_liveness(s, c->sec, it) == STORE_HIT;
 
     if (lives) {
         item_use(c, it, hash, item_total_bytes(it), false);
@@ -273,7 +273,7 @@ store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options, str
     const struct store *s = c->store;
 
     for (int round = 0; round < OPTIMISTIC_ROUNDS; round++) {
-        struct probe p = { .bucket = table_bucket(&s->table, hash) };
+        struct probe p = { .bucket = hashtable_bucket(&s->table, hash) };
         p.seq = bucket_read_begin(p.bucket);
         probe_chain(s, key, hash, &p);
         if (p.item == NULL) {
@@ -281,7 +281,7 @@ store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options, str
                 continue;
             }
             if (!(options & STORE_PEEK)) {
-                rank_note_absent(c, hash, true);
+                evict_rank_note_absent(c, hash, true);
             }
             return STORE_MISS;
         }

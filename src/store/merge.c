@@ -1,7 +1,7 @@
 /*
  * merge.c - taking a record into the store: the rule that decides every conflict.
  */
-#include "store/impl.h"
+#include "store/store_impl.h"
 
 #include <assert.h>
 
@@ -98,7 +98,7 @@ txn_take(struct store_txn *t, struct store_record *r)
     struct store_ctx *c = t->ctx;
 
     if (item_judge(c->store, c->sec, r->version, r->expires, 0) != STORE_HIT ||
-        (r->tombstone && !purge_has_room(c->store))) {
+        (r->tombstone && !tombstone_gc_has_room(c->store))) {
         return false;
     }
     struct item *it = r->item != NULL ? r->item : record_item(c, r);
@@ -120,9 +120,9 @@ txn_judge_new(const struct store_txn *t, const struct store_record *r)
         return item_load_version(t->raw) > r->version ? STORE_OLDER : STORE_MERGED;
     }
     if (r->tombstone) {
-        return r->only_over || purge_covers(c, t->hash, r->version) ? STORE_OLDER : STORE_MERGED;
+        return r->only_over || tombstone_gc_covers(c, t->hash, r->version) ? STORE_OLDER : STORE_MERGED;
     }
-    if (purge_covers(c, t->hash, r->version > r->as_of ? r->version : r->as_of)) {
+    if (tombstone_gc_covers(c, t->hash, r->version > r->as_of ? r->version : r->as_of)) {
         metric_add(c->metrics, M_PURGED_RECORDS, 1);
         return STORE_PURGED;
     }
@@ -130,7 +130,7 @@ txn_judge_new(const struct store_txn *t, const struct store_record *r)
 }
 
 enum store_merged
-merge_judge(const struct store_txn *t, const struct store_record *r)
+merge_decide(const struct store_txn *t, const struct store_record *r)
 {
     const struct store_ctx *c = t->ctx;
     bool lives = item_judge(c->store, c->sec, r->version, r->expires, 0) == STORE_HIT;
@@ -154,7 +154,7 @@ txn_merge(struct store_txn *t, struct store_record *r)
     if (t->raw != NULL) {
         store_forget(t);
     }
-    purge_note(t->ctx, t->hash, r->version, r->tombstone);
+    tombstone_gc_note(t->ctx, t->hash, r->version, r->tombstone);
     t->gone = r->version;
     return r->tombstone ? STORE_MERGED : STORE_REFUSED;
 }
@@ -191,7 +191,7 @@ store_merge(struct store_ctx *c, struct store_record *record)
 }
 
 bool
-store_expel(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest)
+store_drop_foreign(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest)
 {
     struct store_txn t;
     bool ret;
@@ -206,7 +206,7 @@ store_expel(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newes
 }
 
 void
-store_outdate(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version)
+store_drop_outdated(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version)
 {
     struct store_txn t;
 
@@ -219,7 +219,7 @@ store_outdate(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t ver
         store_forget(&t);
     }
     if (version > 1) {
-        purge_note(c, hash, version - 1, false); /* the record itself may be sent again */
+        tombstone_gc_note(c, hash, version - 1, false); /* the record itself may be sent again */
     }
     store_unlock(&t);
 }

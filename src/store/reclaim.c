@@ -9,7 +9,7 @@
  * expiry times would have the whole memory swept every second.  Eviction still takes the dead items
  * of resting pages first, as far as its survey meets them.
  */
-#include "store/grip.h"
+#include "store/item_lock.h"
 
 #define SLICE_CHUNKS   256u /* per hold of the locks */
 #define SEEK_STEPS     512u /* pages and groups that are skipped per hold */
@@ -112,8 +112,8 @@ item_sweep_locked(struct store_ctx *c, struct slab_class *k, struct item *it, en
         return true;
     }
     reclaim_note(c->store, it, dead ? c->sec : item_ext(it, item_meta(it)).expires);
-    if ((seen & STAMP_PRECISE) && age_idle_seconds(seen, c->sec) >= REVIEW_SECONDS) {
-        (void)atomic_compare_exchange_strong(&it->seen, &seen, age_plain(seen, c->sec));
+    if ((seen & STAMP_PRECISE) && item_age_idle_seconds(seen, c->sec) >= REVIEW_SECONDS) {
+        (void)atomic_compare_exchange_strong(&it->seen, &seen, item_age_plain(seen, c->sec));
     }
     return false;
 }

@@ -2,7 +2,7 @@
  * scan.c - going through everything: by bucket (records for replication, snapshots, dumps) and by
  * class.
  */
-#include "store/grip.h"
+#include "store/item_lock.h"
 
 #include <limits.h>
 
@@ -28,7 +28,7 @@ shown_take(struct store_ctx *c, struct item *it, struct shown *ret)
     ret->kind = meta_is_doubtful(meta) ? STORE_UNVERIFIED : STORE_VERIFIED;
     if (item_is_dead(c, it)) {
         ret->kind = 0;
-        purge_note_item(c, store_hash(ret->record.key), it); /* a copy of the store lacks it */
+        tombstone_gc_note_item(c, store_hash(ret->record.key), it); /* a copy of the store lacks it */
     }
     if (meta & ITEM_TOMBSTONE) {
         ret->record.tombstone = meta_is_deletion(meta);
@@ -77,7 +77,7 @@ bucket_before(struct store_ctx *c, struct bucket *b, unsigned n, struct shown *r
     unsigned number = 0;
 
     for (unsigned at = 1; b != NULL; b = bucket_next(&s->table, b)) {
-        for (int i = 0; i < TABLE_SLOTS && at < n; i++, at++) {
+        for (int i = 0; i < HASHTABLE_SLOTS && at < n; i++, at++) {
             uint64_t handle = slot_load(&b->slot[i]) & SLOT_HANDLE_MASK;
             if (handle != 0) {
                 found = handle;
@@ -123,7 +123,7 @@ scan_bucket(struct store_ctx *c, uint64_t index, unsigned kinds, store_scan_fn *
     unsigned n = CHAIN_END;
 
     for (;;) {
-        struct bucket *b = table_lock(&c->store->table, index);
+        struct bucket *b = hashtable_lock(&c->store->table, index);
         n = bucket_before(c, b, n, &one);
         bucket_unlock(b);
         if (n == 0) {
@@ -136,7 +136,7 @@ scan_bucket(struct store_ctx *c, uint64_t index, unsigned kinds, store_scan_fn *
 void
 store_show(struct store_ctx *c, uint64_t hash, unsigned kinds, store_scan_fn *each, void *arg)
 {
-    struct bucket *b = table_lock(&c->store->table, hash);
+    struct bucket *b = hashtable_lock(&c->store->table, hash);
     struct item *it = store_find_hash(c->store, b, hash);
     struct shown one;
 
@@ -156,7 +156,7 @@ store_show(struct store_ctx *c, uint64_t hash, unsigned kinds, store_scan_fn *ea
 static void
 scan_prefetch(const struct store *s, uint64_t index)
 {
-    const struct table *t = &s->table;
+    const struct hashtable *t = &s->table;
     const struct bucket *b = &t->buckets[index + AHEAD];
 
     if (index + 2 * AHEAD >= atomic_load_explicit(&t->count, memory_order_acquire)) {
@@ -164,7 +164,7 @@ scan_prefetch(const struct store *s, uint64_t index)
     }
     __builtin_prefetch(bucket_next(t, b + AHEAD));
     for (int links = 0; b != NULL && links < LINKS_AHEAD; links++, b = bucket_next(t, b)) {
-        for (int i = 0; i < TABLE_SLOTS; i++) {
+        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
             uint64_t handle = slot_load(&b->slot[i]) & SLOT_HANDLE_MASK;
 
             if (handle != 0) {
@@ -181,20 +181,20 @@ bool
 store_scan_kinds(struct store_ctx *c, uint64_t *cursor, unsigned budget, unsigned kinds,
                  store_scan_fn *each, void *arg)
 {
-    struct table *t = &c->store->table;
+    struct hashtable *t = &c->store->table;
 
     for (unsigned i = 0; i < budget; i++) {
-        enum table_scan next = table_scan_at(t, cursor);
+        enum hashtable_scan next = hashtable_scan_at(t, cursor);
 
-        if (next == TABLE_SCAN_END) {
+        if (next == HASHTABLE_SCAN_END) {
             return true;
         }
-        if (next == TABLE_SCAN_BUCKET) {
-            scan_prefetch(c->store, *cursor % TABLE_BUCKETS_MAX);
+        if (next == HASHTABLE_SCAN_BUCKET) {
+            scan_prefetch(c->store, *cursor % HASHTABLE_BUCKETS_MAX);
             scan_bucket(c, (*cursor)++, kinds, each, arg);
         }
     }
-    return table_scan_at(t, cursor) == TABLE_SCAN_END;
+    return hashtable_scan_at(t, cursor) == HASHTABLE_SCAN_END;
 }
 
 bool
@@ -210,14 +210,14 @@ chunk_show_locked(struct store_ctx *c, struct slab_class *k, uint64_t number, st
     struct store *s = c->store;
     char *start = slab_page_start(&s->slab, k->pages[number / k->per_page]);
     struct item *chunk = (struct item *)(void *)(start + number % k->per_page * k->chunk);
-    struct item *it = grip_item(&s->slab, chunk);
-    struct grip g;
+    struct item *it = item_lock_item(&s->slab, chunk);
+    struct item_lock g;
 
-    if (it == NULL || store_judge(s, c->sec, it) != STORE_HIT || !grip_take(s, it, &g)) {
+    if (it == NULL || store_liveness(s, c->sec, it) != STORE_HIT || !item_lock_try(s, it, &g)) {
         return false;
     }
     shown_take(c, it, ret);
-    grip_drop(&g);
+    item_unlock(&g);
     return true;
 }
 

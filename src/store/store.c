@@ -1,6 +1,6 @@
-#include "store/keep.h"
+#include "store/restart.h"
 
-#include "store/rank.h"
+#include "store/evict_rank.h"
 #include "vocab/limits.h"
 
 #include <assert.h>
@@ -38,7 +38,7 @@ hash_power_of(const struct store_config *config, size_t limit)
 
 /* Reserves address space, less of it where the system is stingy. */
 static err_t
-store_reserve(struct store *s, const struct class_table *table, struct err_detail *d)
+store_reserve(struct store *s, const struct slab_class_table *table, struct err_detail *d)
 {
     size_t reserve = reserve_for(&s->config);
     err_t e = ERR_OK;
@@ -49,17 +49,17 @@ store_reserve(struct store *s, const struct class_table *table, struct err_detai
         const struct slab_room room = { .reserve = bytes,
                                         .limit = s->config.memory_limit,
                                         .file = s->config.in_file ? s->config.file : -1,
-                                        .head = keep_bytes(bytes / table->page_size + 64) };
+                                        .head = restart_bytes(bytes / table->page_size + 64) };
         e = slab_init(&s->slab, table, &room, &s->table.bytes, d);
         if (!e) {
-            e = table_init(&s->table, bytes / BYTES_PER_BUCKET,
+            e = hashtable_init(&s->table, bytes / BYTES_PER_BUCKET,
                            hash_power_of(&s->config, room.limit), d);
         }
         if (!e || reserve == s->config.memory_limit) {
             return e;
         }
         slab_fini(&s->slab);
-        table_fini(&s->table);
+        hashtable_fini(&s->table);
     }
 }
 
@@ -84,7 +84,7 @@ struct store *
 store_new(const struct store_config *config, struct err_detail *d)
 {
     assert(config->memory_limit > 0 && config->item_size_max <= VALUE_MAX);
-    struct class_table table;
+    struct slab_class_table table;
     struct store *s = aligned_alloc(64, (sizeof *s + 63) / 64 * 64);
 
     if (s == NULL) {
@@ -95,13 +95,13 @@ store_new(const struct store_config *config, struct err_detail *d)
     s->config = *config;
     store_tune(s, &config->tuning);
     uint32_t page = config->page_size != 0 ? (uint32_t)config->page_size : DEFAULT_PAGE;
-    const struct class_shape shape = { .page_size = page,
+    const struct slab_class_shape shape = { .page_size = page,
                                        .factor = config->factor,
                                        .chunk_min = config->chunk_min,
                                        .chunk_max = config->chunk_max,
                                        .sizes = config->chunk_sizes,
                                        .size_count = config->chunk_size_count };
-    class_table_init(&table, &shape);
+    slab_class_table_init(&table, &shape);
     s->config.chunk_sizes = NULL; /* was lent */
     s->epoch = config->start / USEC_PER_SEC - STORE_CLOCK_START;
     s->move.page = SLAB_NO_PAGE;
@@ -110,7 +110,7 @@ store_new(const struct store_config *config, struct err_detail *d)
     s->gone = calloc(STORE_CLASSES_MAX, sizeof *s->gone);
     s->reuse = calloc(1, sizeof *s->reuse);
     s->sizes = config->track_sizes ? calloc(STORE_SIZES, sizeof *s->sizes) : NULL;
-    rank_set_limit(s, config->memory_limit);
+    evict_rank_set_limit(s, config->memory_limit);
     if (s->reset_base == NULL || s->gone == NULL || s->reuse == NULL ||
         (config->track_sizes && s->sizes == NULL) || store_reserve(s, &table, d) ||
         (config->preallocate && !config->in_file && slab_preallocate(&s->slab, d))) {
@@ -130,7 +130,7 @@ store_free(struct store *s)
         assert(s->ctxs[i] == NULL);
     }
     slab_fini(&s->slab);
-    table_fini(&s->table);
+    hashtable_fini(&s->table);
     free(s->reset_base);
     free(s->gone);
     free(s->reuse);
@@ -142,7 +142,7 @@ static void
 ctx_release(struct store_ctx *c)
 {
     event_fini(c);
-    gone_fini(c);
+    evicted_log_fini(c);
     free(c->stocks);
     free(c->counts);
     free(c->tallies);
@@ -192,7 +192,7 @@ store_add_tally(struct store_class_stats *to, const struct store_ctx *c, unsigne
     to->hits_unread += TALLY(hits[0]);
     to->hits_once += TALLY(hits[1]);
     to->hits_often += TALLY(hits[2]) + TALLY(hits[3]);
-    to->hits_temp += TALLY(hits[REUSE_KINDS]);
+    to->hits_temp += TALLY(hits[REUSE_DISTANCE_KINDS]);
     to->items += (uint64_t)TALLY(items);
     to->items_temp += (uint64_t)TALLY(items_temp);
     to->bytes += (uint64_t)TALLY(bytes);
@@ -260,19 +260,19 @@ store_hash_of_handle(const void *store, uint64_t handle)
 void
 store_prefetch_bucket(const struct store *s, uint64_t hash)
 {
-    __builtin_prefetch(table_bucket(&s->table, hash));
+    __builtin_prefetch(hashtable_bucket(&s->table, hash));
 }
 
 void
 store_prefetch_item(const struct store *s, uint64_t hash)
 {
     uint64_t tag = hash >> SLOT_TAG_SHIFT;
-    const struct bucket *b = table_bucket(&s->table, hash);
+    const struct bucket *b = hashtable_bucket(&s->table, hash);
 
     /* Who is beyond the first overflow bucket is rare. */
     for (int links = 0; b != NULL && links < 2; b = bucket_next(&s->table, b), links++) {
 #pragma GCC unroll 8
-        for (int i = 0; i < TABLE_SLOTS; i++) {
+        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
             uint64_t v = slot_load(&b->slot[i]);
             if (v >> SLOT_TAG_SHIFT == tag) {
                 const char *it = (const char *)slab_item(&s->slab, v & SLOT_HANDLE_MASK);
@@ -288,7 +288,7 @@ store_prefetch_item(const struct store *s, uint64_t hash)
 }
 
 enum store_found
-store_judge(const struct store *s, uint32_t sec, const struct item *it)
+store_liveness(const struct store *s, uint32_t sec, const struct item *it)
 {
     uint32_t meta = item_meta(it);
 
@@ -298,7 +298,7 @@ store_judge(const struct store *s, uint32_t sec, const struct item *it)
 bool
 item_is_dead(const struct store_ctx *c, const struct item *it)
 {
-    enum store_found f = store_judge(c->store, c->sec, it);
+    enum store_found f = store_liveness(c->store, c->sec, it);
 
     return f == STORE_EXPIRED || f == STORE_FLUSHED;
 }
@@ -306,7 +306,7 @@ item_is_dead(const struct store_ctx *c, const struct item *it)
 void
 store_count_key(struct store_ctx *c, int delta)
 {
-    struct table *t = &c->store->table;
+    struct hashtable *t = &c->store->table;
     int step = c->store->config.items_max != 0 ? 1 : KEYS_STEP;
 
     c->keys_delta += delta;
@@ -340,18 +340,18 @@ store_set_limit(struct store *s, size_t bytes)
         return false;
     }
     slab_set_limit(&s->slab, bytes);
-    rank_set_limit(s, bytes);
+    evict_rank_set_limit(s, bytes);
     return true;
 }
 
 void
 store_expect(struct store_ctx *c, uint64_t records)
 {
-    struct table *t = &c->store->table;
+    struct hashtable *t = &c->store->table;
     size_t limit = atomic_load_explicit(&c->store->slab.limit, memory_order_relaxed);
 
     records = records < limit / BYTES_PER_ITEM ? records : limit / BYTES_PER_ITEM;
-    while (table_is_small(t, records) && table_split(t, store_hash_of_handle, c->store)) {
+    while (hashtable_is_small(t, records) && hashtable_split(t, store_hash_of_handle, c->store)) {
     }
 }
 
@@ -360,11 +360,11 @@ static bool
 shrink_tick(struct store_ctx *c, unsigned budget)
 {
     struct store *s = c->store;
-    struct table *t = &s->table;
+    struct hashtable *t = &s->table;
     size_t limit = atomic_load_explicit(&s->slab.limit, memory_order_relaxed);
     size_t bytes = atomic_load_explicit(&t->bytes, memory_order_relaxed);
-    uint64_t target = table_shrink_target(t, UINT64_C(1) << hash_power_of(&s->config, limit));
-    size_t needed = target * TABLE_SLOTS * BYTES_PER_KEY;
+    uint64_t target = hashtable_shrink_target(t, UINT64_C(1) << hash_power_of(&s->config, limit));
+    size_t needed = target * HASHTABLE_SLOTS * BYTES_PER_KEY;
     bool wanted = target != 0 && bytes > limit / TABLE_SHARE && bytes > needed;
 
     /* No item is evicted for memory that the table is about to give back. */
@@ -375,17 +375,17 @@ shrink_tick(struct store_ctx *c, unsigned budget)
         s->tick_shrink = c->sec;
         s->shrink_waits = wanted ? s->shrink_waits + 1 : 0;
         if (wanted && (!later || s->shrink_waits > SHRINK_WAIT_MAX)) {
-            table_shrink_begin(t, target);
+            hashtable_shrink_begin(t, target);
             s->shrink_waits = 0;
         }
     }
-    return table_shrink(t, budget);
+    return hashtable_shrink(t, budget);
 }
 
 usec_t
 store_tick(struct store_ctx *c, unsigned budget)
 {
-    struct table *t = &c->store->table;
+    struct hashtable *t = &c->store->table;
 
     if (store_is_asked(c->store)) { /* before the requests are looked at */
         atomic_exchange_explicit(&c->store->asked, false, memory_order_acquire);
@@ -393,13 +393,13 @@ store_tick(struct store_ctx *c, unsigned budget)
     store_due_flush(c);
     store_calm_clock(c);
     metric_add(c->metrics, M_JUGGLES, 1);
-    for (unsigned i = 0; i < budget / 8 + 1 && table_wants_growth(t); i++) {
-        if (!table_split(t, store_hash_of_handle, c->store)) {
+    for (unsigned i = 0; i < budget / 8 + 1 && hashtable_wants_growth(t); i++) {
+        if (!hashtable_split(t, store_hash_of_handle, c->store)) {
             break;
         }
     }
-    rank_tick(c);
+    evict_rank_tick(c);
     bool shrinks = shrink_tick(c, budget);
-    usec_t walk = expire_tick(c, budget), move = balance_tick(c, budget);
+    usec_t walk = expire_tick(c, budget), move = slab_automove_tick(c, budget);
     return shrinks ? 0 : walk < move ? walk : move;
 }

@@ -85,7 +85,7 @@ struct store_config {
     usec_t clock_ahead_max;  /* what comes from further ahead of the own time of day is refused, and
                                 moves no clock; 0: only what no clock could say */
     usec_t start;            /* time of day now */
-    bool in_file; /* items lie in a file, not in memory alone: see store_adopt() */
+    bool in_file; /* items lie in a file, not in memory alone: see store_restart() */
     int file;     /* its descriptor, readable and writable; kept */
 };
 
@@ -118,10 +118,10 @@ struct store_adopted {
  *
  * Error: there is no memory for the store, not even an empty one.
  */
-MUST_CHECK err_t store_adopt(struct store *s, struct metrics *metrics, struct store_adopted *ret,
+MUST_CHECK err_t store_restart(struct store *s, struct metrics *metrics, struct store_adopted *ret,
                              struct err_detail *d);
 /*
- * Makes the file of a store whole, so that store_adopt() can take it up.  When all ctxs are freed;
+ * Makes the file of a store whole, so that store_restart() can take it up.  When all ctxs are freed;
  * only store_free() may follow.  Waits for the storage under the file.
  */
 MUST_CHECK err_t store_save(struct store *s, struct err_detail *d);
@@ -203,7 +203,7 @@ enum store_found store_get(struct store_ctx *c, struct slice key, uint64_t hash,
  * and its copy here is to live as long.  Whether it was fetched here stays as it is.  False: there
  * is none.
  */
-bool store_warm(struct store_ctx *c, uint64_t hash);
+bool store_count_access(struct store_ctx *c, uint64_t hash);
 /* One pin more of an item that is pinned. */
 void store_pin(struct store_ctx *c, struct item *item);
 /* Ends a pin; any ctx of the store may do it, once per pin. */
@@ -294,7 +294,7 @@ struct store_txn {
     enum store_found found;
     struct item *old;
     struct store_hit hit;
-    bool changed; /* what others that hold the key must know of: see store_effect() */
+    bool changed; /* what others that hold the key must know of: see store_txn_record() */
     /* Private to store/. */
     struct item *raw; /* what lies in the table, dead or a tombstone */
     void *bucket;
@@ -328,11 +328,11 @@ bool store_rewrite(struct store_txn *t, struct slice bytes, uint64_t cas);
  * that there is none: they may still have it. */
 void store_remove(struct store_txn *t);
 /* Sets the expiry, keeping the version (raises the touch count).  False: no memory. */
-bool store_retime(struct store_txn *t, uint32_t expires);
+bool store_set_expiry(struct store_txn *t, uint32_t expires);
 /* Marks: stale and win_sent are set to the given values; version and value stay. */
 void store_mark(struct store_txn *t, bool stale, bool win_sent);
 /* Gives the old item a new version (and cas, if not 0). False: no memory. */
-bool store_restamp(struct store_txn *t, uint64_t cas);
+bool store_new_version(struct store_txn *t, uint64_t cas);
 /* Counts an access, as store_get() does. */
 void store_bump(struct store_txn *t);
 /* Pins the old item if its value is large, else copies it to the ctx's scratch: fills t->hit.value
@@ -375,10 +375,10 @@ struct store_record {
  * tombstone, also where none was stored.  The key is the transaction's; a small value is lent until
  * store_unlock(), a large one is pinned: give it back by store_unpin().
  */
-bool store_effect(struct store_txn *t, struct store_record *ret);
+bool store_txn_record(struct store_txn *t, struct store_record *ret);
 /*
  * The same for a short value without expiry, flags, marks or a cas of its own, as most are, at a
- * fraction of the cost.  False: ask store_effect().
+ * fraction of the cost.  False: ask store_txn_record().
  */
 struct store_plain {
     const char *bytes; /* key and value, one behind the other; lent until store_unlock() */
@@ -386,12 +386,12 @@ struct store_plain {
     uint64_t    version;
     uint8_t     frequency;
 };
-bool store_effect_plain(const struct store_txn *t, struct store_plain *ret);
+bool store_txn_record_plain(const struct store_txn *t, struct store_plain *ret);
 /*
  * The same for a key that is not there, when others may still have it: a tombstone with a version
  * of its own and only_over set.  False: the key is there, or was until this transaction.
  */
-bool store_absence(struct store_txn *t, struct store_record *ret);
+bool store_txn_absent_record(struct store_txn *t, struct store_record *ret);
 
 enum store_merged {
     STORE_MERGED, /* what the record says is so now */
@@ -399,7 +399,7 @@ enum store_merged {
     STORE_REFUSED, /* dead by the flush floor or no memory */
     STORE_FUTURE,  /* from beyond config.clock_ahead_max: somebody's clock is wrong */
     STORE_PURGED,  /* it may have been replaced or deleted, which is no longer known for sure */
-    STORE_MISSING  /* the value is needed: store_confirm(), store_judge_offer() */
+    STORE_MISSING  /* the value is needed: store_verify(), store_decide_handoff() */
 };
 
 /*
@@ -416,7 +416,7 @@ enum store_merged store_merge(struct store_ctx *c, struct store_record *record);
 /*
  * The same, but the key is still locked afterwards, so that the caller can tell others in order:
  * call store_unlock(), unless it is STORE_FUTURE.  t->old says whether anything is there; with
- * STORE_MERGED store_effect() describes it.
+ * STORE_MERGED store_txn_record() describes it.
  */
 enum store_merged store_merge_lock(struct store_ctx *c, struct store_record *record,
                                    struct store_txn *t);
@@ -425,12 +425,12 @@ enum store_merged store_merge_lock(struct store_ctx *c, struct store_record *rec
  * Removes what is held under the key, a tombstone too, if its version is at most newest; leaves
  * nothing behind: it belongs to another node.  True if there was such.
  */
-bool store_expel(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest);
+bool store_drop_foreign(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest);
 /*
  * There is a record of that version, which could not be had: what is held under the key is removed
  * if it is not newer, and nothing older comes back by store_merge().
  */
-void store_outdate(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version);
+void store_drop_outdated(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version);
 /*
  * What may be old, because this node was not told everything, need not be read anew if who knows
  * says that it is not.  Until then it counts as absent in every way, and goes first when memory is
@@ -439,29 +439,29 @@ void store_outdate(struct store_ctx *c, struct slice key, uint64_t hash, uint64_
  * Puts what is held under the key in doubt, a tombstone too, if its version is at most newest.
  * Records that are older still do not take its place.  True if there was such.
  */
-bool store_doubt(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest);
+bool store_mark_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest);
 /*
  * The same as store_merge() of that record, whose value is not at hand but for its length
  * (value.len): it is the one that is in doubt here under this version.  MISSING: it is not, and the
  * record has to be read whole.
  */
-enum store_merged store_confirm(struct store_ctx *c, const struct store_record *record);
+enum store_merged store_verify(struct store_ctx *c, const struct store_record *record);
 /* How many items are in doubt; and how many ever were.  Any thread. */
-int64_t store_doubtful(const struct store *s);
-uint64_t store_doubts(const struct store *s);
+int64_t store_unverified(const struct store *s);
+uint64_t store_unverified_total(const struct store *s);
 /*
  * Makes the key's unverified record visible; it was current at version as_of.  Removes it instead
  * if another node may have lost a newer one since.  Returns true if a record became visible.
  */
 bool store_revive(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t as_of);
 /* Removes the key's record if it is unverified and not newer than that version. */
-void store_drop_doubtful(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version);
+void store_drop_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version);
 /*
  * Judges another node's unverified record, which was current at record->as_of, without its value.
  * MISSING: it is to be merged.  OLDER: this store has it, or a newer one.  PURGED: a newer one may
  * have been lost.  REFUSED: it has expired or was flushed.  FUTURE: as for store_merge().
  */
-enum store_merged store_judge_offer(struct store_ctx *c, const struct store_record *record);
+enum store_merged store_decide_handoff(struct store_ctx *c, const struct store_record *record);
 /*
  * While keep is true, tombstones outlive their time; the oldest go when their memory runs out.
  * Looks at up to budget buckets for released ones, and returns true if there are more to look at.
@@ -642,7 +642,7 @@ uint64_t store_lost_events(struct store_ctx *c);
 #define STORE_GONE_MAX 8192 /* of one thread at a time */
 
 /* A record that left the store without a successor: evicted, or expelled. */
-struct store_gone {
+struct store_evicted {
     uint64_t hash; /* of its key */
     uint64_t version;
 };
@@ -652,9 +652,9 @@ struct store_gone {
  * expired, was flushed or deleted is not among them.  Beyond STORE_GONE_MAX they are only counted
  * (M_GONE_MISSED).
  */
-bool store_take_gone(struct store_ctx *c, struct store_gone *ret);
+bool store_next_evicted(struct store_ctx *c, struct store_evicted *ret);
 /* From now on none is missed while there is memory.  For a thread that does not serve anybody. */
-void store_want_gone(struct store_ctx *c);
+void store_keep_all_evicted(struct store_ctx *c);
 
 /* -- figures -------------------------------------------------------------------------------------
  */

@@ -1,7 +1,7 @@
 /*
  * txn.c - one key under its bucket's lock: looking, publishing, changing.
  */
-#include "store/rank.h"
+#include "store/evict_rank.h"
 
 #include <assert.h>
 
@@ -14,7 +14,7 @@ txn_find(struct store_txn *t)
 
     for (struct bucket *b = t->bucket; b != NULL; b = bucket_next(&s->table, b)) {
 #pragma GCC unroll 8
-        for (int i = 0; i < TABLE_SLOTS; i++) {
+        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
             uint64_t v = slot_load(&b->slot[i]);
             if (v >> SLOT_TAG_SHIFT != tag || (v & SLOT_HANDLE_MASK) == 0) {
                 continue;
@@ -47,7 +47,7 @@ txn_unlink_raw(struct store_txn *t)
 
     assert(it != NULL && t->slot != NULL);
     evict_unlink(t->ctx, it, t->bucket, t->slot);
-    rank_note_absent(t->ctx, t->hash, false);
+    evict_rank_note_absent(t->ctx, t->hash, false);
     item_release(t->ctx, it);
     t->raw = NULL;
     t->slot = NULL;
@@ -64,12 +64,12 @@ store_lock(struct store_ctx *c, struct slice key, uint64_t hash, struct store_tx
     t->changed = false;
     t->old = t->raw = NULL;
     t->slot = NULL;
-    t->bucket = table_lock(&c->store->table, hash);
+    t->bucket = hashtable_lock(&c->store->table, hash);
     txn_find(t);
     if (t->raw == NULL) {
         return;
     }
-    t->found = store_judge(c->store, c->sec, t->raw);
+    t->found = store_liveness(c->store, c->sec, t->raw);
     if (t->found == STORE_HIT) {
         txn_set_old(t, t->raw);
     } else if (t->found != STORE_MISS) { /* a tombstone stays until its time is over */
@@ -78,7 +78,7 @@ store_lock(struct store_ctx *c, struct slice key, uint64_t hash, struct store_tx
         } else if (!(item_seen(t->raw) & SEEN_FETCHED) && t->found == STORE_EXPIRED) {
             metric_add(c->metrics, M_EXPIRED_UNFETCHED, 1);
         }
-        purge_note_item(c, hash, t->raw);
+        tombstone_gc_note_item(c, hash, t->raw);
         txn_unlink_raw(t);
     }
 }
@@ -89,10 +89,10 @@ store_unlock(struct store_txn *t)
     assert(t->bucket != NULL);
     bucket_unlock(t->bucket);
     t->bucket = NULL;
-    struct table *table = &t->ctx->store->table;
+    struct hashtable *table = &t->ctx->store->table;
     /* Grown by who fills it: a bucket or two for each handful of new keys. */
-    for (int i = 0; i < 2 * KEYS_STEP && table_wants_growth(table); i++) {
-        if (!table_split(table, store_hash_of_handle, t->ctx->store)) {
+    for (int i = 0; i < 2 * KEYS_STEP && hashtable_wants_growth(table); i++) {
+        if (!hashtable_split(table, store_hash_of_handle, t->ctx->store)) {
             break;
         }
     }
@@ -129,7 +129,7 @@ txn_link(struct store_txn *t, struct item *it)
         item_set_meta(raw, meta_with_kind(item_meta(raw), ITEM_PRIVATE));
         item_release(c, raw);
     } else {
-        t->slot = table_insert(&s->table, t->bucket, t->hash, handle);
+        t->slot = hashtable_insert(&s->table, t->bucket, t->hash, handle);
         if (t->slot == NULL) {
             return false;
         }
@@ -150,11 +150,11 @@ txn_link(struct store_txn *t, struct item *it)
     t->found = meta & ITEM_TOMBSTONE ? STORE_MISS : STORE_HIT;
     txn_set_old(t, t->found == STORE_HIT ? it : NULL);
     if (meta & ITEM_TOMBSTONE) {
-        rank_note_absent(c, t->hash, false);
+        evict_rank_note_absent(c, t->hash, false);
     } else {
-        rank_note_access(c, t->hash, t->hit.size, item_seen(it), false);
+        evict_rank_note_access(c, t->hash, t->hit.size, item_seen(it), false);
         if (t->hit.size > had) {
-            rank_note_growth(c, t->hit.size - had);
+            evict_rank_note_growth(c, t->hit.size - had);
         }
     }
     if (raw == NULL && s->config.items_max != 0) {
@@ -169,7 +169,7 @@ store_link(struct store_txn *t, struct item **item)
     struct item *it = *item;
 
     *item = NULL;
-    item_set_seen(it, age_stamp(&t->ctx->store->age, t->ctx->sec) |
+    item_set_seen(it, item_age_stamp(&t->ctx->store->age, t->ctx->sec) |
                           (item_seen(it) & SEEN_FREQ_MASK));
     if (!txn_link(t, it)) {
         store_drop(t->ctx, it);
@@ -181,7 +181,7 @@ store_link(struct store_txn *t, struct item **item)
 void
 store_forget(struct store_txn *t)
 {
-    gone_note(t->ctx, t->raw);
+    evicted_log_note(t->ctx, t->raw);
     txn_unlink_raw(t);
     t->found = STORE_MISS;
 }
@@ -197,7 +197,7 @@ store_publish(struct store_txn *t, struct item **item)
     *item = NULL;
     assert(meta_kind(item_meta(it)) == ITEM_PRIVATE && meta_key_len(item_meta(it)) == t->key.len);
     item_store_version(it, v);
-    item_set_seen(it, age_stamp(&c->store->age, c->sec) | freq);
+    item_set_seen(it, item_age_stamp(&c->store->age, c->sec) | freq);
     metric_add(c->metrics, M_TOTAL_ITEMS, 1);
     if (!txn_link(t, it)) {
         store_drop(c, it);
@@ -307,7 +307,7 @@ store_concat(struct store_txn *t, bool prepend, struct slice bytes, struct item 
 }
 
 bool
-store_restamp(struct store_txn *t, uint64_t cas)
+store_new_version(struct store_txn *t, uint64_t cas)
 {
     assert(t->bucket != NULL && t->old != NULL);
     cas = t->ctx->store->config.no_cas ? 0 : cas;
@@ -330,7 +330,7 @@ store_rewrite(struct store_txn *t, struct slice bytes, uint64_t cas)
     assert(t->bucket != NULL && t->old != NULL);
     uint32_t meta = item_meta(t->old);
 
-    if (meta & ITEM_IS_BIG || bytes.len != item_size(t->old, meta) || !store_restamp(t, cas)) {
+    if (meta & ITEM_IS_BIG || bytes.len != item_size(t->old, meta) || !store_new_version(t, cas)) {
         return false;
     }
     meta = item_meta(t->old);
@@ -345,7 +345,7 @@ txn_bury(struct store_txn *t)
 {
     struct store_ctx *c = t->ctx;
     struct store_spec spec = { .key = t->key, .expires = c->sec + c->store->config.tombstone_life };
-    struct item *it = purge_has_room(c->store) ? item_make(c, &spec, 0) : NULL;
+    struct item *it = tombstone_gc_has_room(c->store) ? item_make(c, &spec, 0) : NULL;
     uint64_t v = store_next_version(c, t->raw != NULL ? item_load_version(t->raw) : 0);
 
     if (it != NULL) {
@@ -359,7 +359,7 @@ txn_bury(struct store_txn *t)
     if (t->raw != NULL) {
         txn_unlink_raw(t);
     }
-    purge_note(c, t->hash, v, true);
+    tombstone_gc_note(c, t->hash, v, true);
     t->gone = v;
 }
 
@@ -378,7 +378,7 @@ store_remove(struct store_txn *t)
 }
 
 bool
-store_retime(struct store_txn *t, uint32_t expires)
+store_set_expiry(struct store_txn *t, uint32_t expires)
 {
     assert(t->bucket != NULL && t->old != NULL);
     if (expires == t->hit.expires) {
@@ -390,7 +390,7 @@ store_retime(struct store_txn *t, uint32_t expires)
     struct item_ext x = item_ext(t->old, item_meta(t->old));
     if (x.touches ==
         UINT16_MAX) { /* the order of records must not wrap: this touch is a new version */
-        if (!store_restamp(t, item_own_cas(t->old, item_meta(t->old)))) {
+        if (!store_new_version(t, item_own_cas(t->old, item_meta(t->old)))) {
             return false;
         }
         x.touches = 0;

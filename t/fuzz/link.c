@@ -508,7 +508,7 @@ settle(struct fuzz *f)
     }
     /* Offers begin after the last page, which the input may have withheld. */
     assert(p->offers->flight == 0);
-    assert(p->worker->view->lacks || store_doubtful(p->worker->node->store) == 0);
+    assert(p->worker->view->lacks || store_unverified(p->worker->node->store) == 0);
     for (unsigned k = 0; k < CLIENTS; k++) {
         assert(!f->client[k].session || session_wants_more(f->client[k].session));
     }
@@ -521,7 +521,7 @@ unverified_add(struct worker *w, const char *key, size_t len)
     struct store_record r = { .key = slice_of(key, strlen(key)), .value = slice_of(zero, len),
                               .version = store_version_at(w->node->store, w->now) };
     bool ok = store_merge(w->ctx, &r) == STORE_MERGED &&
-              store_doubt(w->ctx, r.key, store_hash(r.key), UINT64_MAX);
+              store_mark_unverified(w->ctx, r.key, store_hash(r.key), UINT64_MAX);
 
     assert(ok);
 }

@@ -186,7 +186,7 @@ worker_offer(struct world *w, int i)
     return true;
 }
 
-/* store_drop_doubtful() */
+/* store_drop_unverified() */
 bool
 worker_verdict(struct world *w, int i)
 {

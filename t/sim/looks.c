@@ -190,7 +190,7 @@ host_is_whole(const struct host *h, const struct view *v)
     membership_progress_get(h->node, &work);
     return view_acts(v) && !v->waits && !work.gap && !view_has_past(v) &&
            (v->copies == 0 || work.copied == v->copies) && v->next_places == v->ring_places &&
-           store_doubtful(h->node->store) == 0;
+           store_unverified(h->node->store) == 0;
 }
 
 /* True if all nodes that run act, have their copies, and have the same ring. */
@@ -298,8 +298,8 @@ run_incomplete(struct run *r)
                        "node %u: acts %d, waits %d, gap %d, past %d, copies %" PRIu64 " of %" PRIu64
                        ", in doubt %" PRId64,
                        i, view_acts(v), v->waits, work.gap != 0, view_has_past(v), work.copied,
-                       v->copies, store_doubtful(r->host[i].node->store));
-            return store_doubtful(r->host[i].node->store) ? "a node has records in doubt"
+                       v->copies, store_unverified(r->host[i].node->store));
+            return store_unverified(r->host[i].node->store) ? "a node has records in doubt"
                                                           : "a node has not all copies";
         }
     }

@@ -189,7 +189,7 @@ plant_heal(struct run *r, uint32_t mask)
             char text[16];
             struct slice name = slice_of(text, (size_t)sprintf(text, "k%u", key));
 
-            (void)store_expel(r->host[i].upkeep_ctx, name, store_hash(name), UINT64_MAX);
+            (void)store_drop_foreign(r->host[i].upkeep_ctx, name, store_hash(name), UINT64_MAX);
         }
     }
 }
@@ -213,28 +213,28 @@ __wrap_store_merge(struct store_ctx *c, struct store_record *record)
 
     witness_merged(record, end);
     if (record->tombstone && plant_strikes(PLANTED_UNBURIED, 1)) {
-        (void)store_expel(c, record->key, store_hash(record->key), record->version);
+        (void)store_drop_foreign(c, record->key, store_hash(record->key), record->version);
     }
     return end;
 }
 
-__typeof__(store_confirm) __real_store_confirm, __wrap_store_confirm;
+__typeof__(store_verify) __real_store_verify, __wrap_store_verify;
 
 enum store_merged
-__wrap_store_confirm(struct store_ctx *c, const struct store_record *record)
+__wrap_store_verify(struct store_ctx *c, const struct store_record *record)
 {
-    enum store_merged end = __real_store_confirm(c, record);
+    enum store_merged end = __real_store_verify(c, record);
 
     witness_merged(record, end);
     return end == STORE_MISSING && plant_strikes(PLANTED_CONTENT, 1) ? STORE_OLDER : end;
 }
 
-__typeof__(store_doubt) __real_store_doubt, __wrap_store_doubt;
+__typeof__(store_mark_unverified) __real_store_mark_unverified, __wrap_store_mark_unverified;
 
 bool
-__wrap_store_doubt(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest)
+__wrap_store_mark_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest)
 {
-    return !plant_strikes(PLANTED_TRUSTING, 1) && __real_store_doubt(c, key, hash, newest);
+    return !plant_strikes(PLANTED_TRUSTING, 1) && __real_store_mark_unverified(c, key, hash, newest);
 }
 
 __typeof__(peer_write_pull) __real_peer_write_pull, __wrap_peer_write_pull;

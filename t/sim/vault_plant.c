@@ -142,8 +142,8 @@ err_t __real_wal_sync(struct wal *l, struct err_detail *d);
 err_t __wrap_wal_sync(struct wal *l, struct err_detail *d);
 bool __real_tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version, uint16_t touches);
 bool __wrap_tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version, uint16_t touches);
-bool __real_store_take_gone(struct store_ctx *c, struct store_gone *ret);
-bool __wrap_store_take_gone(struct store_ctx *c, struct store_gone *ret);
+bool __real_store_next_evicted(struct store_ctx *c, struct store_evicted *ret);
+bool __wrap_store_next_evicted(struct store_ctx *c, struct store_evicted *ret);
 void __real_replicate_delete(struct exec_ctx *x, struct store_txn *t);
 void __wrap_replicate_delete(struct exec_ctx *x, struct store_txn *t);
 
@@ -264,9 +264,9 @@ __wrap_tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t ve
 }
 
 bool
-__wrap_store_take_gone(struct store_ctx *c, struct store_gone *ret)
+__wrap_store_next_evicted(struct store_ctx *c, struct store_evicted *ret)
 {
-    return __real_store_take_gone(c, ret) && !planted(PLANT_ABSENT);
+    return __real_store_next_evicted(c, ret) && !planted(PLANT_ABSENT);
 }
 
 void

@@ -8,7 +8,7 @@
 #include "proto/peer.h"
 #include "proto/record.h"
 #include "run_impl.h"
-#include "store/item.h"
+#include "store/slab/item.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

@@ -9,7 +9,7 @@
  */
 #include "base/clock.h"
 #include "base/rng.h"
-#include "store/impl.h"
+#include "store/store_impl.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -191,7 +191,7 @@ all_made(void)
 static void *
 resizer(void *arg)
 {
-    struct table *t = &store->table;
+    struct hashtable *t = &store->table;
 
     (void)arg;
     for (unsigned i = 1; i <= SHRINKS; i++) {
@@ -199,10 +199,10 @@ resizer(void *arg)
             sched_yield();
         }
         for (uint64_t n = atomic_load(&t->count) * 2; n > 0; n--) {
-            (void)table_split(t, store_hash_of_handle, store);
+            (void)hashtable_split(t, store_hash_of_handle, store);
         }
-        table_shrink_begin(t, TABLE_START);
-        while (table_shrink(t, 16)) {
+        hashtable_shrink_begin(t, HASHTABLE_START);
+        while (hashtable_shrink(t, 16)) {
         }
     }
     resizing = false;

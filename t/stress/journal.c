@@ -70,7 +70,7 @@ change(struct store_ctx *c, unsigned lane, struct rng *r)
     } else {
         store_remove(&t);
     }
-    bool changed = store_effect(&t, &record);
+    bool changed = store_txn_record(&t, &record);
     assert(changed);
     wal_buffer_put(journal, lane, c, &record);
     store_unlock(&t);

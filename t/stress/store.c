@@ -390,8 +390,8 @@ writer(void *arg)
             if (t.old != NULL && r < 80) {
                 store_remove(&t);
             } else if (t.old != NULL && r < 90) {
-                (void)store_retime(&t, store_seconds(c) + 5);
-                (void)store_restamp(&t, r & 1);
+                (void)store_set_expiry(&t, store_seconds(c) + 5);
+                (void)store_new_version(&t, r & 1);
             } else if (t.old != NULL && r < 95) {
                 store_mark(&t, r & 1, !(r & 1));
             }

@@ -150,7 +150,7 @@ reader_read(struct reader *r)
     struct err_detail d = { "" };
     err_t e = ERR_OK;
 
-    store_want_gone(r->ctx);
+    store_keep_all_evicted(r->ctx);
     /* Time stands still: recovery_apply.h. */
     store_turn(r->ctx, node_time(all->config.node, all->started));
     do {

@@ -36,7 +36,7 @@ recovery_apply_record(struct recovery_apply *r, const struct record *record)
 {
     struct store_record here = record_convert_to_store(store_of(r->ctx), record, 0);
     enum store_merged merged;
-    struct store_gone gone;
+    struct store_evicted gone;
 
     /* It was current when the last run ended: floors are for what other nodes send. */
     here.as_of = UINT64_MAX;
@@ -48,7 +48,7 @@ recovery_apply_record(struct recovery_apply *r, const struct record *record)
     if (merged == STORE_REFUSED || merged == STORE_FUTURE) {
         gone_note(r, store_hash(record->key), record->version, record->touches);
     }
-    while (store_take_gone(r->ctx, &gone)) {
+    while (store_next_evicted(r->ctx, &gone)) {
         gone_note(r, gone.hash, gone.version, TOMBSTONE_INDEX_ALL_TOUCHES);
     }
     return merged == STORE_MERGED;
@@ -82,7 +82,7 @@ sweep_record(void *arg, const struct store_record *r, uint8_t class_id)
     (void)class_id;
     for (unsigned i = 0; i < s->count; i++) {
         if (tombstone_index_covers(&s->all[i].gone, hash, r->version, (uint16_t)r->touches)) {
-            (void)store_expel(s->ctx, r->key, hash, r->version);
+            (void)store_drop_foreign(s->ctx, r->key, hash, r->version);
             return;
         }
     }

@@ -165,9 +165,9 @@ static uint64_t
 snapshots_doubts(const struct snapshot_thread *all)
 {
     const struct store *s = all->config.node->store;
-    uint64_t doubts = store_doubts(s);
+    uint64_t doubts = store_unverified_total(s);
 
-    return store_doubtful(s) == 0 ? doubts : all->doubts;
+    return store_unverified(s) == 0 ? doubts : all->doubts;
 }
 
 /* True if the time of day was set since the last one: the files have wrong dates of expiry. */

@@ -202,7 +202,7 @@ sum_retime(struct worker *w, const struct command *c, struct store_txn *t, struc
 {
     r->ttl = exec_ttl(w, t->hit.expires);
     if (exec_has(c, 'T')) {
-        if (!store_retime(t, exec_expiry(w, c->meta.ttl))) {
+        if (!store_set_expiry(t, exec_expiry(w, c->meta.ttl))) {
             return RPL_NO_MEMORY_INCR;
         }
         if (c->meta.at_t > c->meta.at_T) {

@@ -101,7 +101,7 @@ get_change(struct worker *w, const struct command *c, struct store_txn *t,
     }
     r->won = get_wins(w, c, &t->hit);
     if (exec_has(c, 'T')) {
-        if (!store_retime(t, exec_expiry(w, c->meta.ttl))) {
+        if (!store_set_expiry(t, exec_expiry(w, c->meta.ttl))) {
             r->code = RPL_NO_MEMORY;
             return;
         }
@@ -235,10 +235,10 @@ delete_empty(struct worker *w, const struct command *c, struct store_txn *t)
 static bool
 delete_mark(struct worker *w, const struct command *c, struct store_txn *t)
 {
-    if (exec_has(c, 'T') && !store_retime(t, exec_expiry(w, c->meta.ttl))) {
+    if (exec_has(c, 'T') && !store_set_expiry(t, exec_expiry(w, c->meta.ttl))) {
         return false;
     }
-    if (!store_restamp(t, exec_has(c, 'E') ? c->meta.new_cas : 0)) {
+    if (!store_new_version(t, exec_has(c, 'E') ? c->meta.new_cas : 0)) {
         return false;
     }
     store_mark(t, true, false);

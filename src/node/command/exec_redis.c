@@ -61,7 +61,7 @@ exec_expire(struct exec_ctx *x, const struct command *c, struct item *item, stru
             r->code = RPL_TOUCHED;
             if (c->exptime < 0) {
                 store_remove(&t); /* its time is over already */
-            } else if (!store_retime(&t, expires)) {
+            } else if (!store_set_expiry(&t, expires)) {
                 r->code = RPL_NO_MEMORY;
             }
         }

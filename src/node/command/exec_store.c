@@ -294,7 +294,7 @@ put_join(struct worker *w, const struct command *c, const struct put *p, struct 
         metric_add(&w->metrics, M_NO_MEMORY, 1);
         return RPL_NO_MEMORY;
     }
-    if (c->op == OP_META_SET && exec_has(c, 'E') && !store_restamp(t, c->meta.new_cas)) {
+    if (c->op == OP_META_SET && exec_has(c, 'E') && !store_new_version(t, c->meta.new_cas)) {
         metric_add(&w->metrics, M_NO_MEMORY, 1);
         return RPL_NO_MEMORY;
     }
@@ -314,7 +314,7 @@ put_publish(struct worker *w, struct store_txn *t, struct item **item, bool stal
     }
     if (stale || keeps) {
         /* Its writer was late: the time to live and the token are those of the newer value. */
-        if (!store_retime(t, expires)) {
+        if (!store_set_expiry(t, expires)) {
             store_remove(t);
             return RPL_NO_MEMORY;
         }

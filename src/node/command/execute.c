@@ -57,7 +57,7 @@ exec_touch(struct exec_ctx *x, const struct command *c, struct item *item, struc
     exec_saw(x, t.found, &t.hit);
     if (t.old) {
         class_id = t.hit.class_id;
-        if (!store_retime(&t, exec_expiry(w, c->exptime))) {
+        if (!store_set_expiry(&t, exec_expiry(w, c->exptime))) {
             r->code = RPL_NO_MEMORY;
         } else {
             if (c->op != OP_TOUCH) {

@@ -19,7 +19,7 @@ clock_skew_admits(struct worker *w, const struct record *r, int64_t sender_ms, b
     if (r->version <= store_version_limit(w->ctx)) {
         return true;
     }
-    (void)store_expel(w->ctx, r->key, store_hash(r->key), r->version);
+    (void)store_drop_foreign(w->ctx, r->key, store_hash(r->key), r->version);
     metric_add(&w->metrics, M_VERSIONS_REFUSED, 1);
     atomic_store(&n->skew.refused_ahead, ahead > 0 ? ahead : 1);
     atomic_store(&n->skew.refused_at, w->now);

@@ -46,7 +46,7 @@ struct node_facts {
     usec_t      start;            /* time of day */
     const char *event_library;    /* e.g. "libev 4.33" */
     unsigned    reserved_fds;
-    bool        in_file;          /* items lie in a file: see store_adopt() */
+    bool        in_file;          /* items lie in a file: see store_restart() */
     int         memory_file;      /* its descriptor; kept */
     /* CPU used so far; called by "stats".  May be NULL. */
     void (*cpu)(usec_t *ret_user, usec_t *ret_system);

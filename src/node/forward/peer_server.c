@@ -422,7 +422,7 @@ serve_hot(struct client *d, const struct peer_frame *f, struct slice body)
             d->closing = d->broken = true;
             return;
         }
-        (void)store_warm(d->worker->ctx, hash);
+        (void)store_count_access(d->worker->ctx, hash);
     }
 }
 

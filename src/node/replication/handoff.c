@@ -26,7 +26,7 @@ handoff_revive(struct worker *w, struct slice key, uint64_t hash)
     struct store_hit hit;
 
     /* The first look takes no lock, so hits do not pay for one. */
-    if (store_doubtful(w->node->store) > 0 &&
+    if (store_unverified(w->node->store) > 0 &&
         store_get(w->ctx, key, hash, STORE_PEEK | STORE_NO_VALUE, &hit) != STORE_HIT &&
         store_revive(w->ctx, key, hash, w->view->was_away ? handoff_as_of(w) : UINT64_MAX)) {
         replicate_relay_stored(w, hash);
@@ -135,7 +135,7 @@ verdicts_obey(struct request *offer, const char *verdict)
 
     for (uint16_t i = 0; i < offer->count && record_read(&rest, &r) == PEER_OK; i++) {
         if (verdict[i] == PEER_OFFER_DROP) {
-            store_drop_doubtful(ctx, r.key, store_hash(r.key), r.version);
+            store_drop_unverified(ctx, r.key, store_hash(r.key), r.version);
         } else if (verdict[i] == PEER_OFFER_SEND && r.known) {
             store_show(ctx, store_hash(r.key), STORE_UNVERIFIED, value_send, offer->link);
         }
@@ -193,7 +193,7 @@ walk_record(void *arg, const struct store_record *r, uint8_t class_id)
                 v->node[v->self].info.phase != PHASE_DRAINING && view_holds(v, r->key, hash))) {
         return; /* no holder serves the key: this node will, or offers it to the one that does */
     } else if (v->node[primary].state == MEMBER_ALIVE && !node_takes_offers(&v->node[primary])) {
-        store_drop_doubtful(w->ctx, r->key, hash, r->version); /* it may have been deleted there */
+        store_drop_unverified(w->ctx, r->key, hash, r->version); /* it may have been deleted there */
     } else if (l && frame_add(l, r, false)) {
         metric_add(&w->metrics, M_OFFERS_SENT, 1);
     } else {
@@ -223,7 +223,7 @@ walk_on(struct peers *p)
 {
     struct worker *w = p->worker;
     struct handoff *o = p->offers;
-    bool end = store_doubtful(w->node->store) == 0;
+    bool end = store_unverified(w->node->store) == 0;
 
     o->bytes = 0;
     for (unsigned i = 0; !end && i < STEP_BUCKETS && o->bytes < STEP_BYTES; i++) {
@@ -282,7 +282,7 @@ handoff_step(struct peers *p, usec_t now)
                               .complete = complete };
     }
     if (o->flight > 0 || v->waits || view_has_past(v) ||
-        (o->complete && store_doubtful(p->worker->node->store) == 0)) {
+        (o->complete && store_unverified(p->worker->node->store) == 0)) {
         return o->complete;
     }
     if (now >= o->next) {

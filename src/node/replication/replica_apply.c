@@ -112,7 +112,7 @@ record_lose(struct worker *w, const struct store_record *r)
 {
     uint64_t hash = store_hash(r->key);
 
-    store_outdate(w->ctx, r->key, hash, r->version);
+    store_drop_outdated(w->ctx, r->key, hash, r->version);
     if (w->node->journal) {
         wal_buffer_put_note(w->node->journal, w->index, hash, r->version);
     }
@@ -183,7 +183,7 @@ record_enter(struct worker *w, struct replica_apply *in, const struct peer_frame
         request_dedup_add(w->node->requests, r);
     }
     if (r->known) {
-        if (store_confirm(w->ctx, here) == STORE_MISSING) {
+        if (store_verify(w->ctx, here) == STORE_MISSING) {
             want(in, r->key);
         }
         return REPLICA_APPLY_DONE;
@@ -206,7 +206,7 @@ stray_hide(struct worker *w, struct slice key)
     uint64_t hash = store_hash(key);
 
     if (w->view && !view_holds(w->view, key, hash)) {
-        (void)store_doubt(w->ctx, key, hash, UINT64_MAX);
+        (void)store_mark_unverified(w->ctx, key, hash, UINT64_MAX);
     }
 }
 
@@ -263,7 +263,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
                    REPLICA_APPLY_MORE) {
             end = REPLICA_APPLY_MORE;
         } else if (early) {
-            (void)store_doubt(w->ctx, r.key, store_hash(r.key), r.version);
+            (void)store_mark_unverified(w->ctx, r.key, store_hash(r.key), r.version);
         } else if (w->view && f->ring != w->view->ring_digest) {
             stray_hide(w, r.key);
         }

@@ -178,7 +178,7 @@ replicate_change(struct exec_ctx *x, struct store_txn *t)
     struct wal_buffer *j = w->node->journal;
     struct store_record r;
 
-    if ((j && !w->view && wal_buffer_put_plain(j, w->index, t)) || !store_effect(t, &r)) {
+    if ((j && !w->view && wal_buffer_put_plain(j, w->index, t)) || !store_txn_record(t, &r)) {
         store_unlock(t);
         return;
     }
@@ -212,7 +212,7 @@ replicate_delete(struct exec_ctx *x, struct store_txn *t)
         x->request = request;
         return;
     }
-    if (store_absence(t, &r)) {
+    if (store_txn_absent_record(t, &r)) {
         if (w->node->journal) { /* an evicted record may still lie in the log */
             wal_buffer_put(w->node->journal, w->index, w->ctx, &r);
         }

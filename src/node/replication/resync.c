@@ -83,7 +83,7 @@ resync_ask(struct link *l, usec_t now)
         .goal = v->next_places,
         .from = v->node[v->self].info.id,
         .cursor = l->pull->cursor,
-        .since = store_doubtful(s) > 0 ? store_version_at(s, v->sure_until) : 0,
+        .since = store_unverified(s) > 0 ? store_version_at(s, v->sure_until) : 0,
     };
     struct peer_frame f = { .type = PEER_PULL, .id = (uint64_t)now << 8 | 1,
                             .flags = PEER_WITH_FLOORS | (v->copies_all ? PEER_ALL : 0),

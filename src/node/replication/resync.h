@@ -7,7 +7,7 @@
  * question says where to go on.  What is written meanwhile comes as it comes to everybody who holds
  * the key (replicate.h), so that records may be read in any order and twice.
  *
- * What it held before it was away is in doubt (store_doubt), and most of it is still so: of records
+ * What it held before it was away is in doubt (store_mark_unverified), and most of it is still so: of records
  * that it should have, the answer says only which version is current.  Those that turn out not to
  * be here it asks for by name, before the next page.
  *

@@ -61,6 +61,6 @@ worker_turn(struct worker *w, usec_t now)
     store_turn(w->ctx, now);
     worker_adopt(w);
     if (__builtin_expect(w->view != NULL, 0)) {
-        w->unverified = view_has_past(w->view) || store_doubtful(w->node->store) > 0;
+        w->unverified = view_has_past(w->view) || store_unverified(w->node->store) > 0;
     }
 }

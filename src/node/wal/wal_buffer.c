@@ -226,7 +226,7 @@ wal_buffer_put_plain(struct wal_buffer *j, unsigned lane, const struct store_txn
     char *out;
     size_t n;
 
-    if (!store_effect_plain(t, &p)) {
+    if (!store_txn_record_plain(t, &p)) {
         return false;
     }
     n = (size_t)p.key_len + p.value_len;
@@ -260,9 +260,9 @@ wal_buffer_put_flush(struct wal_buffer *j, unsigned lane)
 void
 wal_buffer_put_evicted(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx)
 {
-    struct store_gone gone;
+    struct store_evicted gone;
 
-    while (lane_room(j, &j->lane[lane]) >= RESERVE && store_take_gone(ctx, &gone)) {
+    while (lane_room(j, &j->lane[lane]) >= RESERVE && store_next_evicted(ctx, &gone)) {
         wal_buffer_put_note(j, lane, gone.hash, gone.version);
     }
 }
@@ -277,7 +277,7 @@ wal_buffer_merge(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx, str
     if (ret == STORE_FUTURE) {
         return ret;
     }
-    if (store_effect(&t, &now)) {
+    if (store_txn_record(&t, &now)) {
         wal_buffer_put(j, lane, ctx, &now);
         if (now.pinned) {
             store_unpin(ctx, now.pinned);

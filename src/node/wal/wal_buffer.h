@@ -46,7 +46,7 @@ bool wal_buffer_has_room(const struct wal_buffer *j, unsigned lane);
  * its own is taken). */
 void wal_buffer_put(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx,
                  const struct store_record *record);
-/* The same for what the transaction made of its key, if that is plain: see store_effect_plain().
+/* The same for what the transaction made of its key, if that is plain: see store_txn_record_plain().
  * False: it is not, and nothing is done. */
 bool wal_buffer_put_plain(struct wal_buffer *j, unsigned lane, const struct store_txn *t);
 /* What is there of the key with this hash, up to this version, is gone. */

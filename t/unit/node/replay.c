@@ -53,7 +53,7 @@ copy_note(struct copy *c, const struct entry *entry)
         struct slice key = key_of(i, room);
 
         if (store_hash(key) == entry->hash) {
-            (void)store_expel(c->e.ctx, key, entry->hash, entry->version);
+            (void)store_drop_foreign(c->e.ctx, key, entry->hash, entry->version);
             c->notes++;
             return;
         }
@@ -303,7 +303,7 @@ Test(replay, of_what_was_evicted_before)
     struct drive_node n;
     struct drive d;
     struct copy c;
-    struct store_gone gone;
+    struct store_evicted gone;
     static const char set[] = "set k1 0 0 1\r\nv\r\n";
     struct slice key = SLICE("k1");
 
@@ -314,8 +314,8 @@ Test(replay, of_what_was_evicted_before)
         drive_say(&d, set, sizeof set - 1, DRIVE_ALL);
         copy_follow(&c);
         cr_assert(engine_holds(&c.e, "k1", "v"));
-        cr_assert(store_expel(n.worker->ctx, key, store_hash(key), UINT64_MAX));
-        cr_assert(store_take_gone(n.worker->ctx, &gone), "as if there had been no room for it");
+        cr_assert(store_drop_foreign(n.worker->ctx, key, store_hash(key), UINT64_MAX));
+        cr_assert(store_next_evicted(n.worker->ctx, &gone), "as if there had been no room for it");
         drive_say(&d, row[i], strlen(row[i]), DRIVE_ALL);
         copy_follow(&c);
         cr_expect(eq(int, engine_holds(&c.e, "k1", "v"), 0), "%s", row[i]);

@@ -3,7 +3,7 @@
  * that change in place, without memory, without eviction, with clocks apart.
  */
 #include "engine.h"
-#include "store/grip.h"
+#include "store/item_lock.h"
 
 #define SCANNED 20000
 
@@ -349,14 +349,14 @@ Test(corners, an_owner_that_is_no_place_is_not_looked_at)
     uint64_t word;
     memcpy(&word, bytes, sizeof word);
     words[2] = word;
-    cr_expect_null(grip_owner(s, piece), "no address at all");
+    cr_expect_null(item_lock_owner(s, piece), "no address at all");
     words[2] = (uint64_t)(s->page_max - 1) << (s->page_shift - 3);
-    cr_expect_null(grip_owner(s, piece), "a page that was never used");
+    cr_expect_null(item_lock_owner(s, piece), "a page that was never used");
     (void)engine_set(&e, "k", "v");
     words[2] = ((uint64_t)2 << (s->page_shift - 3)) - 1;
-    cr_expect_null(grip_owner(s, piece), "too close to the page's end");
+    cr_expect_null(item_lock_owner(s, piece), "too close to the page's end");
     words[2] = (uint64_t)1 << (s->page_shift - 3);
-    cr_expect_not_null(grip_owner(s, piece), "a place in a page");
+    cr_expect_not_null(item_lock_owner(s, piece), "a place in a page");
     engine_fini(&e);
 }
 

@@ -2,7 +2,7 @@
  * Values that are on their way: their memory comes with their bytes.
  */
 #include "engine.h"
-#include "store/impl.h"
+#include "store/store_impl.h"
 #include <signal.h>
 
 #define MIB (1u << 20)

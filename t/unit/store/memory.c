@@ -431,7 +431,7 @@ Test(memory, a_touch_ends_a_short_life)
         snprintf(key, sizeof key, "t%d", i);
         (void)engine_put(&e, key, engine_text("some forty bytes that are not worth much"), 60, 0);
         engine_begin(&e, key, &t);
-        cr_assert(store_retime(&t, store_expiry(e.ctx, i % 2 ? 1000 : 50)));
+        cr_assert(store_set_expiry(&t, store_expiry(e.ctx, i % 2 ? 1000 : 50)));
         store_unlock(&t);
     }
     cr_expect_eq(class_of(&e, "t0").items_temp, 500);

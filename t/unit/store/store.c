@@ -286,7 +286,7 @@ Test(store, changes_under_the_lock)
     engine_init(&e, &config);
     uint64_t v = engine_put(&e, "k", SLICE("10"), 0, 7);
     engine_begin(&e, "k", &t);
-    cr_assert(store_retime(&t, store_seconds(e.ctx) + 50));
+    cr_assert(store_set_expiry(&t, store_seconds(e.ctx) + 50));
     store_unlock(&t);
     cr_assert_eq(engine_look(&e, "k", &hit), STORE_HIT);
     cr_expect_eq(hit.cas, v, "a touch keeps the cas");
@@ -303,7 +303,7 @@ Test(store, changes_under_the_lock)
     cr_assert(store_concat(&t, false, SLICE("tail"), NULL));
     cr_assert(store_concat(&t, true, SLICE("head"), NULL));
     store_mark(&t, true, true);
-    cr_assert(store_restamp(&t, 1));
+    cr_assert(store_new_version(&t, 1));
     store_unlock(&t);
     cr_assert_eq(engine_look(&e, "k", &hit), STORE_HIT);
     cr_expect(slice_is(hit.value, "head9 tail"));
@@ -313,7 +313,7 @@ Test(store, changes_under_the_lock)
     cr_expect(hit.version > v, "which does not touch the order of records");
     cr_expect(hit.stale && hit.win_sent);
     engine_begin(&e, "k", &t);
-    cr_assert(store_restamp(&t, 0));
+    cr_assert(store_new_version(&t, 0));
     cr_expect_eq(t.hit.cas, t.hit.version);
     store_unlock(&t);
     engine_fini(&e);
@@ -423,21 +423,21 @@ Test(store, an_access_elsewhere_counts_for_the_copy_here)
 
     config.tombstone_life = 60;
     engine_init(&e, &config);
-    cr_expect_not(store_warm(e.ctx, hash), "no such key");
+    cr_expect_not(store_count_access(e.ctx, hash), "no such key");
     (void)engine_set(&e, "k", "v");
     cr_expect_eq(scan_for_k(&e).frequency, 0);
     engine_pass(&e, 10);
     for (int n = 1; n <= 5; n++) {
-        cr_expect(store_warm(e.ctx, hash));
+        cr_expect(store_count_access(e.ctx, hash));
         struct store_record r = scan_for_k(&e);
         cr_expect_eq(r.frequency, n < 3 ? n : 3, "after %d", n);
         cr_expect(!r.fetched && r.accessed == store_seconds(e.ctx));
     }
-    cr_expect_not(store_warm(e.ctx, hash ^ 1 << 20), "the whole hash counts");
+    cr_expect_not(store_count_access(e.ctx, hash ^ 1 << 20), "the whole hash counts");
     engine_begin(&e, "k", &t);
     store_remove(&t);
     store_unlock(&t);
-    cr_expect_not(store_warm(e.ctx, hash), "a tombstone is no item");
+    cr_expect_not(store_count_access(e.ctx, hash), "a tombstone is no item");
     cr_expect(scan_for_k(&e).tombstone, "a scan shows it as what it is");
     engine_pass(&e, 61);
     cr_expect_eq(scan_for_k(&e).version, 0, "until its time is over");

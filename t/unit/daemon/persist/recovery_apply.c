@@ -29,7 +29,7 @@ Test(restore, a_clock_that_was_set_back)
     config.clock_ahead_max = 10 * USEC_PER_SEC;
     engine_init(&engine, &config);
     restore.ctx = engine.ctx;
-    store_want_gone(engine.ctx);
+    store_keep_all_evicted(engine.ctx);
     uint64_t now = engine_set(&engine, "x", "v");
     struct recovery_scan_sum sum = { .version = now + HOUR, .flushed = now + HOUR / 2 };
 
@@ -107,7 +107,7 @@ snapshot_restore(struct engine *e, struct store_config *config, usec_t start)
     config->start = start;
     engine_init(e, config);
     restore = (struct recovery_apply){ .ctx = e->ctx };
-    store_want_gone(e->ctx);
+    store_keep_all_evicted(e->ctx);
     cr_assert(eq(int, recovery_scan_open(&from, &recall, &d), ERR_OK), "%s", d.text);
     recovery_scan_get_sum(recall, &sum);
     recovery_apply_begin(e->ctx, &sum);

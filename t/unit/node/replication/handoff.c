@@ -90,7 +90,7 @@ static void
 put_unverified(unsigned i, unsigned second, size_t len)
 {
     put(i, second, len);
-    cr_assert(store_doubt(m.node[i].worker->ctx, key, hash, UINT64_MAX));
+    cr_assert(store_mark_unverified(m.node[i].worker->ctx, key, hash, UINT64_MAX));
     mesh_view(&m, i, all);
 }
 
@@ -108,7 +108,7 @@ visible(unsigned i)
 static int64_t
 unverified(unsigned i)
 {
-    return store_doubtful(m.node[i].node->store);
+    return store_unverified(m.node[i].node->store);
 }
 
 /* True if just the holders have the value of that second, and nothing is left to offer. */

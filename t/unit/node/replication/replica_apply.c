@@ -235,7 +235,7 @@ Test(intake, news_by_an_older_fact_about_this_node_are_kept_unverified)
     cr_expect(eq(int, take(&body, 1, w->view->ring_digest, &refused), REPLICA_APPLY_DONE));
     cr_expect(not(look(its, &h)));
     cr_expect(not(refused));
-    cr_expect(eq(i64, store_doubtful(w->node->store), 1));
+    cr_expect(eq(i64, store_unverified(w->node->store), 1));
     v->told_from = 7;
     cr_expect(eq(int, take(&body, 1, w->view->ring_digest, &refused), REPLICA_APPLY_DONE));
     cr_expect(look(its, &h));
@@ -327,10 +327,10 @@ Test(intake, older_record_does_not_replace_an_unverified_one)
         add(&body, &newer);
         add(&again, &old);
         cr_expect(eq(int, take(&body, 1, w->view->ring_digest, &refused), REPLICA_APPLY_DONE));
-        cr_assert(store_doubt(w->ctx, key, store_hash(key), UINT64_MAX));
+        cr_assert(store_mark_unverified(w->ctx, key, store_hash(key), UINT64_MAX));
         cr_expect(eq(int, take(&again, 1, w->view->ring_digest, &refused), REPLICA_APPLY_DONE));
         cr_expect(not(look("its-a", &h)), "%s", i == 0 ? "acts" : "starts over");
-        cr_expect(eq(i64, store_doubtful(w->node->store), 1));
+        cr_expect(eq(i64, store_unverified(w->node->store), 1));
         m.place[0] = RING_SYNCING;
         mesh_settle(&m);
         buf_free(&body);

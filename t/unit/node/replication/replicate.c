@@ -194,7 +194,7 @@ Test(copies, who_joins_reads_what_it_is_to_hold)
     for (unsigned i = 0; i < 300; i++) {
         struct slice k = slice_of(key, (size_t)snprintf(key, sizeof key, "key%u", i));
 
-        (void)store_expel(m.node[3].worker->ctx, k, store_hash(k), UINT64_MAX >> 1);
+        (void)store_drop_foreign(m.node[3].worker->ctx, k, store_hash(k), UINT64_MAX >> 1);
     }
     while (mesh_sweep(&m, 3)) {
     }
@@ -241,7 +241,7 @@ come_back(unsigned n)
     view_lose_past(m.node[1].node->view);
     cr_assert(mesh_sweep(&m, 1));
     mesh_settle(&m);
-    cr_assert(eq(i64, store_doubtful(m.node[1].node->store), n));
+    cr_assert(eq(i64, store_unverified(m.node[1].node->store), n));
 }
 
 static int64_t
@@ -273,13 +273,13 @@ Test(copies, who_comes_back_reads_only_what_it_missed)
     for (unsigned i = 100; i < 200; i++) { /* which it was short of memory for */
         struct slice k = slice_of(key, (size_t)snprintf(key, sizeof key, "key%u", i));
 
-        cr_assert(store_expel(m.node[1].worker->ctx, k, store_hash(k), UINT64_MAX >> 1));
+        cr_assert(store_drop_foreign(m.node[1].worker->ctx, k, store_hash(k), UINT64_MAX >> 1));
     }
     copy_all();
     cr_expect(eq(i64, metric_of(1, M_CONFIRMED), 2000 - 2 - 100));
     cr_expect(lt(i64, metric_of(1, M_PULLED_BYTES), 150000), "%ld bytes",
               (long)metric_of(1, M_PULLED_BYTES));
-    cr_expect(zero(i64, store_doubtful(m.node[1].node->store)));
+    cr_expect(zero(i64, store_unverified(m.node[1].node->store)));
     m.place[0] = RING_SYNCING; /* the other one acts for all keys */
     m.place[1] = RING_UP;
     m.copies = 0;
@@ -318,7 +318,7 @@ Test(copies, node_that_starts_over_hides_all_replicas_until_it_has_copied)
     mesh_wait(&m, 10000);
     ask_key(0, "set", "new", " 0 0 1\r\nx\r\n");
     cr_assert(mesh_sweep(&m, 1));
-    cr_expect(eq(i64, store_doubtful(n->store), 2));
+    cr_expect(eq(i64, store_unverified(n->store), 2));
     copy_all();
     cr_expect(eq(uint, holders("old", "x") + holders("new", "x"), 4));
     mesh_fini(&m);

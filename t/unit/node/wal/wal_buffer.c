@@ -62,7 +62,7 @@ put(unsigned lane, unsigned number, size_t len)
     cr_assert(engine_put(&e, key, slice_of(value, len), 0, number) != 0);
     engine_begin(&e, key, &t);
     t.changed = true; /* as if it had been set here */
-    cr_assert(store_effect(&t, &r));
+    cr_assert(store_txn_record(&t, &r));
     wal_buffer_put(j, lane, e.ctx, &r);
     store_unlock(&t);
     if (r.pinned) {

@@ -1,0 +1,149 @@
+#include "store/evict_rank.h"
+
+#include <math.h>
+
+/* Worth at age 0 of the groups in evict_rank.h.  Expected hits lie between the first two. */
+#define WORTH_UNUSED    1e-12f
+#define WORTH_NEW       1e4f
+#define WORTH_TEMPORARY 1e9f
+
+#define NEW_PERCENT     6u /* of the memory is written before an unread item competes */
+#define NEW_PERCENT_LOOP 1u /* in a loop, the newest items are needed last */
+#define PROVEN_READS    2u
+#define PROVEN_AGE      (0.5f * ITEM_AGE_TURNOVER)
+#define PROVEN_SLOWDOWN 64.0f
+#define FLUSH_BYTES_MAX (256u << 10)
+#define LEARN_PAUSE     (5 * USEC_PER_MSEC)
+
+float
+evict_rank_worth(uint64_t rank)
+{
+    uint32_t bits = (uint32_t)(rank >> 32);
+    float worth;
+
+    memcpy(&worth, &bits, sizeof worth);
+    return rank == EVICT_RANK_NONE ? INFINITY : worth;
+}
+
+bool
+evict_rank_is_estimate(float worth)
+{
+    return worth > WORTH_UNUSED;
+}
+
+/*
+ * Worth without expected hits.  Items that were read repeatedly age slowly after PROVEN_AGE:
+ * a bulk load gets that share of the memory at once, but does not flush the working set.
+ */
+static float
+worth_unused(uint32_t seen, uint32_t age)
+{
+    float idle = (float)age + 1;
+
+    if ((seen & SEEN_FREQ_MASK) >= PROVEN_READS && idle > PROVEN_AGE) {
+        idle = PROVEN_AGE + (idle - PROVEN_AGE) / PROVEN_SLOWDOWN;
+    }
+    return WORTH_UNUSED / idle;
+}
+
+static float
+worth_of(const struct store *s, uint32_t meta, uint32_t bytes, uint32_t seen, uint32_t age)
+{
+    unsigned percent = TUNED(s, new_percent), category = reuse_distance_category(bytes, seen);
+
+    if (meta & (ITEM_TEMP | ITEM_TOMBSTONE)) {
+        return WORTH_TEMPORARY / (float)(age + 1);
+    }
+    if (TUNED(s, flat)) {
+        return worth_unused(0, age);
+    }
+    if (percent == 0) {
+        percent = reuse_distance_is_loop(s->reuse, category) ? NEW_PERCENT_LOOP : NEW_PERCENT;
+    }
+    if (!(seen & SEEN_FETCHED) && age * 100 <= percent * ITEM_AGE_TURNOVER) {
+        return WORTH_NEW / (float)(age + 1);
+    }
+    float density = reuse_distance_density(s->reuse, category, age);
+    if (density == 0) {
+        return worth_unused(seen, age);
+    }
+    /* Per bytes^(3/4), not per byte: a hit on a large value usually saves more work. */
+    float root = sqrtf((float)bytes);
+    return density / (root * sqrtf(root)) + worth_unused(seen, age);
+}
+
+uint64_t
+evict_rank_of(struct store_ctx *c, const struct item *it)
+{
+    const struct store *s = c->store;
+    uint32_t meta = item_meta(it), seen = item_seen(it), bits;
+
+    if (meta_kind(meta) != ITEM_LINKED ||
+        ((meta & ITEM_IS_BIG) &&
+         atomic_load_explicit(&item_big(it)->refs, memory_order_relaxed) > 1)) {
+        return EVICT_RANK_NONE;
+    }
+    enum store_found found =
+        item_judge(s, c->sec, item_load_version(it), item_ext(it, meta).expires, meta);
+    if (found == STORE_EXPIRED || found == STORE_FLUSHED ||
+        (found == STORE_MISS && !meta_is_deletion(meta))) {
+        return EVICT_RANK_DEAD;
+    }
+    if (!s->config.evict) {
+        return EVICT_RANK_NONE;
+    }
+    uint32_t bytes = meta_key_at(meta) + meta_key_len(meta) + item_size(it, meta);
+    float worth = worth_of(s, meta, bytes, seen, item_age_of(&s->age, seen, c->sec));
+
+    memcpy(&bits, &worth, sizeof bits);
+    return (uint64_t)bits << 32 | item_age_second(seen, c->sec);
+}
+
+void
+evict_rank_set_limit(struct store *s, size_t bytes)
+{
+    size_t flush = bytes / ITEM_AGE_TURNOVER / 8;
+
+    flush = s->config.items_max != 0 ? 0 : flush < FLUSH_BYTES_MAX ? flush : FLUSH_BYTES_MAX;
+    atomic_store_explicit(&s->flush_bytes, (uint32_t)flush, memory_order_relaxed);
+    atomic_store_explicit(&s->sample_rate, reuse_distance_rate_for(bytes), memory_order_relaxed);
+}
+
+static bool
+learning_is_due(const struct store_ctx *c)
+{
+    usec_t since = c->now - atomic_load_explicit(&c->store->reuse_learned, memory_order_relaxed);
+
+    return since >= LEARN_PAUSE || since < -USEC_PER_SEC; /* the clock may have been set back */
+}
+
+void
+evict_rank_flush(struct store_ctx *c)
+{
+    struct store *s = c->store;
+    size_t limit = atomic_load_explicit(&s->slab.limit, memory_order_relaxed);
+    /* items_max items are a turnover too. */
+    uint64_t least = s->config.items_max != 0 ? limit / s->config.items_max : 0;
+
+    atomic_fetch_add_explicit(&s->reuse->inserts, c->inserts, memory_order_relaxed);
+    atomic_fetch_add_explicit(&s->reuse->misses, c->misses, memory_order_relaxed);
+    bool ended = item_age_advance(&s->age, c->written > least ? c->written : least, limit, c->sec);
+    c->written = c->inserts = c->misses = 0;
+    if ((ended && learning_is_due(c)) || slab_automove_wants_reserve(s)) {
+        atomic_store_explicit(&s->asked, true, memory_order_release);
+    }
+}
+
+void
+evict_rank_tick(struct store_ctx *c)
+{
+    struct store *s = c->store;
+    uint32_t epoch = item_age_epoch(&s->age);
+
+    if (epoch == s->reuse->epoch ||
+        (!learning_is_due(c) && epoch - s->reuse->epoch < SURVEY_EPOCHS)) {
+        return;
+    }
+    atomic_store_explicit(&s->reuse_learned, c->now, memory_order_relaxed);
+    reuse_distance_learn(s->reuse, epoch);
+}

@@ -1,0 +1,65 @@
+/*
+ * evict_rank.h - orders all items of a store, across classes, by how much they are worth keeping.
+ *
+ * From the lowest rank to the highest:
+ *
+ *   1. dead items and items in doubt
+ *   2. items for which no hits are expected, least recently used first
+ *   3. other items, by expected hits (reuse_distance.h) and size
+ *   4. items that were stored a moment ago and not read yet
+ *   5. temporary items (tuning.temporary_ttl) and tombstones
+ *
+ * Also passes the accesses to the clock and the model.  Private to store/.
+ */
+#pragma once
+#include "store/store_impl.h"
+
+/* A rank is the bits of a float, its worth, followed by the second of the last access. */
+#define EVICT_RANK_DEAD UINT64_C(0)
+#define EVICT_RANK_NONE UINT64_MAX /* cannot be evicted now */
+
+/* Returns the rank of a linked item.  Needs no lock; the item may change meanwhile. */
+uint64_t evict_rank_of(struct store_ctx *c, const struct item *it);
+/* Returns the worth in a rank; the ratio of two is meaningful. */
+float evict_rank_worth(uint64_t rank);
+/* Returns true if a worth stems from expected hits, and not from age alone. */
+bool evict_rank_is_estimate(float worth);
+
+/* Passes what the thread has written to the clock. */
+void evict_rank_flush(struct store_ctx *c);
+/* Adapts the sample and the clock to a memory limit. */
+void evict_rank_set_limit(struct store *s, size_t bytes);
+/* Updates the model, for store_tick(). */
+void evict_rank_tick(struct store_ctx *c);
+
+/* Notes a read or write of an item of so many bytes, which has this `seen` word afterwards. */
+static inline void
+evict_rank_note_access(struct store_ctx *c, uint64_t hash, uint32_t bytes, uint32_t seen, bool read)
+{
+    struct store *s = c->store;
+
+    if (reuse_distance_samples(atomic_load_explicit(&s->sample_rate, memory_order_relaxed), hash, bytes)) {
+        reuse_distance_access(s->reuse, hash, item_age_epoch(&s->age), reuse_distance_category(bytes, seen), read);
+    }
+}
+
+/* Notes that a read missed the key (read), or that its item was deleted or has expired. */
+static inline void
+evict_rank_note_absent(struct store_ctx *c, uint64_t hash, bool read)
+{
+    c->misses += read;
+    if (reuse_distance_has(c->store->reuse, hash)) {
+        reuse_distance_remove(c->store->reuse, hash, item_age_epoch(&c->store->age), read);
+    }
+}
+
+/* Notes that items take so many bytes more. */
+static inline void
+evict_rank_note_growth(struct store_ctx *c, uint32_t bytes)
+{
+    c->inserts++;
+    c->written += bytes;
+    if (c->written >= atomic_load_explicit(&c->store->flush_bytes, memory_order_relaxed)) {
+        evict_rank_flush(c);
+    }
+}

@@ -1,0 +1,65 @@
+/*
+ * evicted_log.c - what left the store without a successor, for a log of what it holds.
+ *
+ * Only the ctx's owner writes and reads its list.  Nothing is kept until somebody asks.
+ */
+#include "store/store_impl.h"
+
+#include <stdlib.h>
+
+static bool
+gone_reserve(struct gone_list *l, uint32_t cap)
+{
+    struct store_evicted *gone = realloc(l->gone, cap * sizeof *gone);
+
+    if (gone == NULL) {
+        return false;
+    }
+    l->gone = gone;
+    l->cap = cap;
+    return true;
+}
+
+void
+evicted_log_add(struct store_ctx *c, const struct item *it)
+{
+    struct gone_list *l = &c->gone;
+
+    if (l->count == l->cap && !(l->grows && gone_reserve(l, 2 * l->cap))) {
+        metric_add(c->metrics, M_GONE_MISSED, 1);
+        return;
+    }
+    l->gone[l->count++] =
+        (struct store_evicted){ .hash = store_hash_item(it), .version = item_load_version(it) };
+}
+
+bool
+store_next_evicted(struct store_ctx *c, struct store_evicted *ret)
+{
+    struct gone_list *l = &c->gone;
+
+    if (l->gone == NULL) {
+        (void)gone_reserve(l, STORE_GONE_MAX); /* or at the next call */
+    }
+    if (l->count == 0) {
+        return false;
+    }
+    *ret = l->gone[--l->count];
+    return true;
+}
+
+void
+store_keep_all_evicted(struct store_ctx *c)
+{
+    c->gone.grows = true;
+    if (!gone_reserve(&c->gone, STORE_GONE_MAX)) {
+        metric_add(c->metrics, M_GONE_MISSED, 1);
+    }
+}
+
+void
+evicted_log_fini(struct store_ctx *c)
+{
+    free(c->gone.gone);
+    c->gone = (struct gone_list){ 0 };
+}

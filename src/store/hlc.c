@@ -1,0 +1,407 @@
+/*
+ * hlc.c - what time it is: seconds for what expires, versions for what was written when, and the
+ * floor that flush_all puts under the versions.
+ *
+ * Seconds count steady time.  Versions follow the time of day, but never back: where they are ahead
+ * of it by a step, they have a lead, and advance at half speed until the lead is used up.
+ */
+#include "store/store_impl.h"
+
+#include <assert.h>
+
+#define VERSION_EPOCH_MS INT64_C(1704067200000) /* 2024-01-01T00:00:00Z */
+#define VERSION_MS       (UINT64_C(1) << VERSION_MS_SHIFT)
+#define VERSION_LOW_MASK (VERSION_MS - 1) /* counter and tag */
+#define VERSION_TAG_MASK UINT64_C(0xff)
+#define VERSION_MAX      (UINT64_C(1) << 62) /* in 2163; without a limit, so that none runs over */
+#define LEAD_MAX         (VERSION_MAX / 4 * 3) /* in 2128: a lead leaves room to advance */
+/* How far the clocks of two threads may lie apart: a long turn is 256 ms. */
+#define TURN_MAX         (256 * VERSION_MS)
+/* 16 ms that others' clocks may wander without being followed: if each little lead were, the nodes
+ * would drive each other on for ever. */
+#define AHEAD_SLACK      (16 * VERSION_MS)
+/* So often a lead gets shorter by a ms, lest one wrong clock is followed for ever.  A node that is
+ * still ahead makes up for it with its next record. */
+#define CALM_SECONDS     60
+
+static uint64_t
+max_u64(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static uint64_t
+version_of_ms(int64_t unix_ms)
+{
+    return unix_ms <= VERSION_EPOCH_MS ? 0
+                                       : (uint64_t)(unix_ms - VERSION_EPOCH_MS) << VERSION_MS_SHIFT;
+}
+
+/* The greatest version that is believed at a time of day, in ms. */
+static uint64_t
+version_max(const struct store *s, int64_t unix_ms)
+{
+    usec_t max = s->config.clock_ahead_max;
+
+    return max == 0 ? VERSION_MAX : version_of_ms(unix_ms + max / USEC_PER_MSEC + 1) - 1;
+}
+
+usec_t
+store_wall(const struct store *s, usec_t time)
+{
+    return time + atomic_load_explicit(&s->step, memory_order_acquire);
+}
+
+/* The least time in the versions at a steady time.  Read it after step and ahead. */
+static usec_t
+lead_time(const struct store *s, usec_t time)
+{
+    return (time + atomic_load_explicit(&s->lead_end, memory_order_relaxed)) / 2;
+}
+
+/* The greatest version that is believed at a steady time, given a lead or an earlier run. */
+static uint64_t
+version_believed(const struct store *s, usec_t time)
+{
+    usec_t wall = store_wall(s, time), lead = lead_time(s, time);
+    uint64_t max = version_max(s, (wall > lead ? wall : lead) / USEC_PER_MSEC);
+    uint64_t resumed = atomic_load_explicit(&s->resumed, memory_order_relaxed);
+
+    return max > resumed ? max : resumed;
+}
+
+static inline uint64_t
+version_at(const struct store *s, usec_t time)
+{
+    usec_t wall = store_wall(s, time);
+    uint64_t version = version_of_ms(wall / USEC_PER_MSEC) +
+                       atomic_load_explicit(&s->ahead, memory_order_acquire);
+    usec_t lead = lead_time(s, time);
+
+    return lead > wall ? max_u64(version, version_of_ms(lead / USEC_PER_MSEC)) : version;
+}
+
+uint64_t
+store_version_at(const struct store *s, usec_t time)
+{
+    if (time < atomic_load(&s->jumped_at)) {
+        return version_of_ms((time + atomic_load(&s->step_least)) / USEC_PER_MSEC);
+    }
+    return version_at(s, time);
+}
+
+/* Keeps versions above this one from now on. */
+static void
+lead_raise_locked(struct store *s, uint64_t version, usec_t now)
+{
+    usec_t end = 2 * (store_time_of(version) + USEC_PER_MSEC) - now;
+
+    if (end > atomic_load(&s->lead_end)) {
+        atomic_store(&s->lead_end, end);
+    }
+}
+
+/* Versions have jumped: a delayed flush must still cover all that is written before it. */
+static void
+flush_restamp_locked(struct store *s)
+{
+    uint32_t at = atomic_load(&s->flush_at);
+    uint64_t version = version_at(s, (s->epoch + at) * USEC_PER_SEC);
+
+    if (at != 0 && version != 0) {
+        store_raise(&s->flush_version, version - 1);
+    }
+}
+
+usec_t
+store_set_step(struct store *s, usec_t step, usec_t now)
+{
+    if (step == atomic_load(&s->step)) {
+        return 0;
+    }
+    spin_lock(&s->flush_lock);
+    if (step < atomic_load(&s->step_least)) {
+        atomic_store(&s->step_least, step);
+    }
+    atomic_store(&s->jumped_at, now);
+    lead_raise_locked(s, version_at(s, now), now);
+    atomic_store(&s->ahead, 0); /* it was measured against the old time of day */
+    atomic_store(&s->step_seconds, clock_round(step));
+    usec_t change = step - atomic_exchange(&s->step, step);
+    flush_restamp_locked(s);
+    spin_unlock(&s->flush_lock);
+    return change;
+}
+
+void
+store_accept(struct store *s, uint64_t version, usec_t now)
+{
+    if (version > LEAD_MAX ||
+        (version <= version_at(s, now) + AHEAD_SLACK && version <= version_believed(s, now))) {
+        return;
+    }
+    spin_lock(&s->flush_lock);
+    if (version > version_at(s, now) + TURN_MAX) {
+        atomic_store(&s->jumped_at, now);
+    }
+    lead_raise_locked(s, version, now);
+    flush_restamp_locked(s);
+    spin_unlock(&s->flush_lock);
+}
+
+uint64_t
+store_lead(const struct store *s, usec_t now)
+{
+    usec_t wall = store_wall(s, now), lead = lead_time(s, now);
+
+    return lead > wall ? version_of_ms(lead / USEC_PER_MSEC) : 0;
+}
+
+/* The version that a turn begins with. */
+static uint64_t
+version_now(const struct store *s, usec_t now)
+{
+    return version_at(s, now) | s->config.node_tag;
+}
+
+/*
+ * Makes versions run as far ahead of the time of day as those that came in do.  They are looked at
+ * when the next turn of any thread begins: the time of the turn in which a record came is older
+ * than the record may be, and would make every clock seem to be ahead.
+ */
+static void
+clock_follow(struct store_ctx *c, uint64_t seen)
+{
+    struct store *s = c->store;
+    int64_t ms = store_wall(s, c->now) / USEC_PER_MSEC;
+
+    if (store_lead(s, c->now) != 0) {
+        store_accept(s, seen, c->now);
+    } else if (seen <= version_max(s, ms) && seen > version_of_ms(ms)) {
+        store_raise(&s->ahead, (seen - version_of_ms(ms)) & ~VERSION_LOW_MASK);
+    } else {
+        return;
+    }
+    store_raise(&s->removed, seen); /* for threads whose turn goes on */
+    c->wall = version_now(s, c->now);
+}
+
+void
+store_turn(struct store_ctx *c, usec_t now)
+{
+    struct store *s = c->store;
+    int64_t sec = now / USEC_PER_SEC - s->epoch;
+
+    c->now = now;
+    c->sec = sec < STORE_CLOCK_START ? STORE_CLOCK_START : (uint32_t)sec;
+    if (c->sec != atomic_load_explicit(&s->now, memory_order_relaxed)) {
+        atomic_store_explicit(&s->now, c->sec, memory_order_relaxed);
+    }
+    c->wall = version_now(s, now);
+    uint64_t seen = atomic_load_explicit(&s->seen, memory_order_relaxed);
+    if (seen > c->wall + AHEAD_SLACK) {
+        clock_follow(c, seen);
+    }
+    if (atomic_load_explicit(&s->watched, memory_order_relaxed) != 0) {
+        event_turn(c);
+    }
+    uint32_t at = atomic_load_explicit(&s->flush_at, memory_order_relaxed);
+    if (at != 0 && c->sec >= at) {
+        store_due_flush(c);
+    }
+}
+
+uint32_t
+store_seconds(const struct store_ctx *c)
+{
+    return c->sec;
+}
+
+int64_t
+store_epoch(const struct store *s)
+{
+    return s->epoch + atomic_load_explicit(&s->step_seconds, memory_order_relaxed);
+}
+
+uint32_t
+store_expiry(const struct store_ctx *c, int64_t exptime)
+{
+    if (exptime == 0) {
+        return 0;
+    }
+    int64_t at = exptime <= EXPTIME_REL_MAX ? exptime + c->sec : exptime - store_epoch(c->store);
+    if (exptime < 0 || at <= STORE_CLOCK_START) {
+        return 1;
+    }
+    return at > UINT32_MAX ? UINT32_MAX : (uint32_t)at;
+}
+
+uint64_t
+store_next_version(struct store_ctx *c, uint64_t above)
+{
+    uint64_t last = atomic_load_explicit(&c->clock, memory_order_relaxed);
+    uint64_t floor = atomic_load_explicit(&c->store->floor, memory_order_relaxed);
+    uint64_t gone = atomic_load_explicit(&c->store->removed, memory_order_relaxed);
+
+    last = max_u64(max_u64(last, above), max_u64(floor, gone));
+    /* Behind the last one: the next counter, with our own tag. */
+    uint64_t v = max_u64(c->wall, (last | VERSION_TAG_MASK) + 1 + c->store->config.node_tag);
+    assert(v > above && v >> 63 == 0);
+    atomic_store_explicit(&c->clock, v, memory_order_relaxed);
+    return v;
+}
+
+void
+store_observe_version(struct store_ctx *c, uint64_t version)
+{
+    if (version > c->wall + AHEAD_SLACK) {
+        if (store_is_future(c, version)) {
+            return;
+        }
+        store_raise(&c->store->seen, version);
+    }
+    if (version > atomic_load_explicit(&c->clock, memory_order_relaxed)) {
+        atomic_store_explicit(&c->clock, version, memory_order_relaxed);
+    }
+}
+
+void
+store_resume(struct store_ctx *c, uint64_t version)
+{
+    struct store *s = c->store;
+    uint64_t lead = (uint64_t)s->config.clock_ahead_max / USEC_PER_MSEC * VERSION_MS;
+
+    version = version < VERSION_MAX ? version : VERSION_MAX;
+    store_raise(&s->resumed, version + lead);
+    store_raise(&s->removed, version); /* and not ahead: that would outlast the wrong clock */
+}
+
+void
+store_calm_clock(struct store_ctx *c)
+{
+    struct store *s = c->store;
+    uint64_t ahead = atomic_load_explicit(&s->ahead, memory_order_relaxed);
+
+    if (c->sec - s->tick_calm < CALM_SECONDS) {
+        return;
+    }
+    s->tick_calm = c->sec;
+    if (ahead > 0) { /* who raises it meanwhile wins */
+        (void)atomic_compare_exchange_strong_explicit(&s->ahead, &ahead, ahead - VERSION_MS,
+                                                      memory_order_relaxed, memory_order_relaxed);
+    }
+}
+
+uint64_t
+store_version_limit(const struct store_ctx *c)
+{
+    return version_believed(c->store, c->now);
+}
+
+bool
+store_is_future(const struct store_ctx *c, uint64_t version)
+{
+    return version > store_version_limit(c);
+}
+
+/*
+ * A key that goes takes its version with it; if it was stamped just now, another thread, whose turn
+ * began earlier, could give the key's next life the same or a lower stamp, and an old cas would
+ * match it.
+ */
+void
+store_note_removed(struct store_ctx *c, uint64_t version)
+{
+    if (version + TURN_MAX >= c->wall) {
+        store_raise(&c->store->removed, version);
+    }
+}
+
+usec_t
+store_time_of(uint64_t version)
+{
+    return ((int64_t)(version >> VERSION_MS_SHIFT) + VERSION_EPOCH_MS) * USEC_PER_MSEC;
+}
+
+uint64_t
+store_settled_version(const struct store_ctx *c)
+{
+    return c->wall > TURN_MAX ? c->wall - TURN_MAX : 0;
+}
+
+uint64_t
+store_last_version(struct store_ctx *c)
+{
+    struct store *s = c->store;
+    uint64_t v = max_u64(c->wall, atomic_load_explicit(&s->removed, memory_order_relaxed));
+
+    spin_lock(&s->ctx_lock);
+    for (unsigned i = 0; i < STORE_CTX_MAX; i++) {
+        if (s->ctxs[i] != NULL) {
+            v = max_u64(v, atomic_load_explicit(&s->ctxs[i]->clock, memory_order_relaxed));
+        }
+    }
+    spin_unlock(&s->ctx_lock);
+    return v;
+}
+
+uint64_t
+store_flush_stamp(struct store_ctx *c, uint32_t at)
+{
+    const struct store *s = c->store;
+
+    if (at <= c->sec) {
+        return store_next_version(c, store_last_version(c));
+    }
+    return version_at(s, (s->epoch + at) * USEC_PER_SEC) - 1;
+}
+
+void
+store_flush_below(struct store_ctx *c, uint32_t at, uint64_t version)
+{
+    struct store *s = c->store;
+    bool now = at <= c->sec;
+    /* Else one wrong clock would make all nodes write versions that they refuse from each other. */
+    uint64_t max = version_believed(s, now ? c->now : (s->epoch + at) * USEC_PER_SEC);
+
+    version = version < max ? version : max;
+    spin_lock(&s->flush_lock);
+    if (version > atomic_load_explicit(&s->floor, memory_order_relaxed)) {
+        atomic_store_explicit(&s->flush_version, version, memory_order_relaxed);
+        atomic_store_explicit(&s->flush_at, now ? 0 : at, memory_order_relaxed);
+        if (now) {
+            atomic_store_explicit(&s->floor, version, memory_order_relaxed);
+        }
+    }
+    spin_unlock(&s->flush_lock);
+}
+
+void
+store_flush(struct store_ctx *c, uint32_t at)
+{
+    store_flush_below(c, at, store_flush_stamp(c, at));
+}
+
+void
+store_flush_state(struct store *s, uint64_t *ret_floor, uint32_t *ret_at, uint64_t *ret_version)
+{
+    spin_lock(&s->flush_lock);
+    *ret_floor = atomic_load_explicit(&s->floor, memory_order_relaxed);
+    *ret_at = atomic_load_explicit(&s->flush_at, memory_order_relaxed);
+    *ret_version = atomic_load_explicit(&s->flush_version, memory_order_relaxed);
+    spin_unlock(&s->flush_lock);
+}
+
+void
+store_due_flush(struct store_ctx *c)
+{
+    struct store *s = c->store;
+
+    spin_lock(&s->flush_lock);
+    uint32_t at = atomic_load_explicit(&s->flush_at, memory_order_relaxed);
+    if (at != 0 && c->sec >= at) {
+        store_raise(&s->floor, atomic_load_explicit(&s->flush_version, memory_order_relaxed));
+        atomic_store_explicit(&s->flush_at, 0, memory_order_relaxed);
+    }
+    spin_unlock(&s->flush_lock);
+}

@@ -1,0 +1,105 @@
+/*
+ * item_age.h - measures how long items have been idle, in bytes written instead of seconds.
+ *
+ * An epoch ends when new items of 1/AGE_TURNOVER of the memory limit have been stored.  An item's
+ * age is the number of epochs since its last access, so pauses and bursts do not distort it.
+ *
+ * The access stamp in an item's `seen` word gives both the second and the epoch.  Its two forms:
+ *
+ *     plain     0 | second 28                      the epoch is the one in which that second began
+ *     precise   1 | epoch mod 2^10 | second mod 2^18      a new epoch had begun in that second
+ *
+ * A precise stamp is ambiguous after three days; reclaim.c makes it plain before that.
+ * Private to store/.  Any thread.
+ */
+#pragma once
+#include "base/spin.h"
+#include "store/slab/item.h"
+
+#define ITEM_AGE_TURNOVER 128u  /* epochs in which the whole memory is written once */
+#define ITEM_AGE_HISTORY  4096u /* epochs whose start is known */
+#define ITEM_AGE_MAX      4000u /* greater ages count as this */
+
+#define STAMP_PRECISE     (1u << 31)
+#define STAMP_SECONDS     (1u << 18)
+#define STAMP_EPOCHS      (1u << 10)
+#define STAMP_EPOCH_SHIFT (SEEN_SHIFT + 18)
+#define STAMP_AHEAD       4096u /* seconds that another thread's clock may be ahead */
+
+/* Zeroed, it is in epoch 0. */
+struct item_age_clock {
+    _Alignas(64) _Atomic uint32_t epoch;
+    _Atomic uint32_t stamp; /* precise stamp of the epoch's first second, */
+    _Atomic uint32_t since; /* and that store second */
+    _Alignas(64) struct spin lock;
+    uint64_t bytes;                      /* written in this epoch */
+    _Atomic uint32_t began[ITEM_AGE_HISTORY]; /* store second, by epoch */
+};
+
+static inline uint32_t
+item_age_epoch(const struct item_age_clock *a)
+{
+    return atomic_load_explicit(&a->epoch, memory_order_acquire);
+}
+
+/* Returns the stamp of an access in store second `now`; the low SEEN_SHIFT bits are zero. */
+static inline uint32_t
+item_age_stamp(const struct item_age_clock *a, uint32_t now)
+{
+    return atomic_load_explicit(&a->since, memory_order_acquire) == now
+               ? atomic_load_explicit(&a->stamp, memory_order_relaxed)
+               : now << SEEN_SHIFT;
+}
+
+/* Returns the store second of a `seen` word. */
+static inline uint32_t
+item_age_second(uint32_t seen, uint32_t now)
+{
+    if (__builtin_expect(!(seen & STAMP_PRECISE), 1)) {
+        return seen >> SEEN_SHIFT;
+    }
+    return now + STAMP_AHEAD - (now + STAMP_AHEAD - (seen >> SEEN_SHIFT)) % STAMP_SECONDS;
+}
+
+static inline uint32_t
+item_age_idle_seconds(uint32_t seen, uint32_t now)
+{
+    uint32_t last = item_age_second(seen, now);
+
+    return now > last ? now - last : 0;
+}
+
+/* Returns the `seen` word with a plain stamp that is not later than `now`. */
+static inline uint32_t
+item_age_plain(uint32_t seen, uint32_t now)
+{
+    return (now - item_age_idle_seconds(seen, now)) << SEEN_SHIFT | (seen & SEEN_READS);
+}
+
+/* Counts written bytes against a memory limit.  Returns true if an epoch ended. */
+bool item_age_advance(struct item_age_clock *a, uint64_t bytes, size_t limit, uint32_t now);
+
+static inline uint32_t
+item_age_epoch_began(const struct item_age_clock *a, uint32_t epoch)
+{
+    return atomic_load_explicit(&a->began[epoch % ITEM_AGE_HISTORY], memory_order_relaxed);
+}
+
+/* Returns the age of a `seen` word, 0 to ITEM_AGE_MAX. */
+static inline uint32_t
+item_age_of(const struct item_age_clock *a, uint32_t seen, uint32_t now)
+{
+    uint32_t epoch = item_age_epoch(a), second = item_age_second(seen, now), age = 0;
+
+    if (seen & STAMP_PRECISE) {
+        age = (epoch - (seen >> STAMP_EPOCH_SHIFT)) % STAMP_EPOCHS;
+        while (age < ITEM_AGE_MAX && item_age_epoch_began(a, epoch - age) > second) {
+            age += STAMP_EPOCHS;
+        }
+    } else { /* binary search: the number of epochs that began in that second or later */
+        for (uint32_t step = ITEM_AGE_HISTORY / 2; step > 0; step /= 2) {
+            age += item_age_epoch_began(a, epoch - (age + step - 1)) >= second ? step : 0;
+        }
+    }
+    return age < ITEM_AGE_MAX ? age : ITEM_AGE_MAX;
+}

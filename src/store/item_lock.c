@@ -1,0 +1,123 @@
+#include "store/item_lock.h"
+#include "store/evict_rank.h"
+#include "vocab/probes.h"
+
+bool
+item_lock_try(struct store *s, struct item *it, struct item_lock *g)
+{
+    uint32_t meta = item_meta(it);
+
+    if (meta_kind(meta) != ITEM_LINKED ||
+        meta_key_at(meta) + meta_key_len(meta) > slab_room(&s->slab, it)) {
+        return false;
+    }
+    g->hash = store_hash_item(it);
+    g->bucket = hashtable_trylock(&s->table, g->hash);
+    if (g->bucket == NULL) {
+        return false;
+    }
+    g->it = it;
+    g->slot = hashtable_slot_of(&s->table, g->bucket, slab_handle(&s->slab, it));
+    g->meta = item_meta(it);
+    if (g->slot == NULL) {
+        bucket_unlock(g->bucket);
+        return false;
+    }
+    return true;
+}
+
+struct item *
+item_lock_owner(const struct slab *s, const struct item *piece)
+{
+    uint64_t handle = item_load_word(piece, 16);
+    uint64_t page = handle >> (s->page_shift - 3);
+
+    /* Only pages that were in a class once are readable. */
+    if (page >= s->page_max ||
+        atomic_load_explicit(&s->pages[page].class_id, memory_order_relaxed) == 0) {
+        return NULL;
+    }
+    struct item *owner = slab_item(s, handle);
+    return slab_room(s, owner) >= meta_key_at(ITEM_IS_BIG | ITEM_HAS_EXT) ? owner : NULL;
+}
+
+struct item *
+item_lock_item(const struct slab *s, struct item *chunk)
+{
+    uint32_t meta = item_meta(chunk);
+
+    if (meta_kind(meta) == ITEM_LINKED) {
+        return slab_shown_class(s, chunk, meta) == slab_class_of(s, chunk) ? chunk : NULL;
+    }
+    if (meta_kind(meta) != ITEM_PIECE || !s->table.classic) {
+        return NULL;
+    }
+    struct item *owner = item_lock_owner(s, chunk);
+    bool first = owner != NULL && meta_kind(item_meta(owner)) == ITEM_LINKED &&
+                 item_first_piece(owner, item_meta(owner)) == slab_handle(s, chunk);
+    return first ? owner : NULL;
+}
+
+void
+item_unlock(struct item_lock *g)
+{
+    bucket_unlock(g->bucket);
+}
+
+bool
+item_lock_is_pinned(const struct item_lock *g)
+{
+    return (g->meta & ITEM_IS_BIG) &&
+           atomic_load_explicit(&item_big(g->it)->refs, memory_order_acquire) > 1;
+}
+
+/* Moves the counters for an item that leaves. */
+static void
+victim_count(struct store_ctx *c, struct slab_class *k, const struct item_lock *g, enum removal why)
+{
+    uint32_t seen = item_seen(g->it);
+    bool fetched = (seen & SEEN_FETCHED) != 0;
+
+    if (why == REMOVE_EVICT) {
+        k->victim_age = item_age_idle_seconds(seen, c->sec);
+        k->figures.evicted++;
+        k->figures.evicted_nonzero += item_ext(g->it, g->meta).expires != 0;
+        k->figures.evicted_unfetched += !fetched;
+        k->figures.evicted_active += (seen & SEEN_FREQ_MASK) != 0;
+        if (g->meta & ITEM_TOMBSTONE) {
+            return; /* memory was short, but nobody lost anything */
+        }
+        metric_add(c->metrics, M_EVICTIONS, 1);
+        PROBE(eviction, k->chunk, k->victim_age);
+        metric_add(c->metrics, M_EVICTED_UNFETCHED, !fetched);
+        metric_add(c->metrics, M_EVICTED_ACTIVE, (seen & SEEN_FREQ_MASK) != 0);
+        if (event_is_watched(c->store, STORE_EVENT_EVICTED)) {
+            event_evicted(c, g, slab_shown_class(&c->store->slab, g->it, g->meta));
+        }
+        return;
+    }
+    bool crawler = why == REMOVE_DEAD_CRAWLER;
+    k->figures.reclaimed++;
+    k->figures.crawler_reclaimed += crawler;
+    metric_add(c->metrics, M_RECLAIMED, 1);
+    metric_add(c->metrics, crawler ? M_CRAWLER_RECLAIMED : M_WRITER_RECLAIMED, 1);
+    if (!fetched && store_liveness(c->store, c->sec, g->it) == STORE_EXPIRED) {
+        k->figures.expired_unfetched++;
+        metric_add(c->metrics, M_EXPIRED_UNFETCHED, 1);
+    }
+}
+
+struct item *
+item_lock_remove(struct store_ctx *c, struct slab_class *k, struct item_lock *g, enum removal why)
+{
+    victim_count(c, k, g, why);
+    tombstone_gc_note_item(c, slot_load(g->slot), g->it); /* a slot begins as its key's hash does */
+    if (why == REMOVE_EVICT) {
+        evicted_log_note(c, g->it);
+    } else {
+        evict_rank_note_absent(c, g->hash, false);
+    }
+    evict_unlink(c, g->it, g->bucket, g->slot);
+    item_unlock(g);
+    return g->it;
+}

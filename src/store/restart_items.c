@@ -1,0 +1,324 @@
+/*
+ * restart_items.c - finding the items in pages that another process has filled.
+ *
+ * The table is made anew: all chunks are gone through, and those that are linked items enter it.
+ * Nothing that is read is believed.  An item must fit into its chunk, and the pieces of a large
+ * value must be the item's, none of them twice, and as long as the value together; so whoever uses
+ * the store later finds nothing but what a store writes.
+ *
+ * Two walks over the pages: the first links items and claims their pieces, the second frees all
+ * that is neither.
+ */
+#include "store/restart.h"
+
+#include "base/vm.h"
+
+#include <assert.h>
+
+#define BATCH      16u /* items whose buckets are fetched at once */
+#define GRAIN      sizeof(struct item) /* bytes in which no two chunks begin */
+#define GRAIN_BITS 64u
+
+struct adoption {
+    struct store_ctx *ctx;
+    uint64_t version;  /* no item's is greater */
+    uint32_t seconds;  /* store second in which the file was saved */
+    uint64_t *claimed; /* a bit for each grain of the arena in which a piece of an item begins */
+    size_t claimed_bytes;
+    struct {
+        struct item *it;
+        uint64_t hash;
+    } batch[BATCH];
+    unsigned waiting; /* in batch */
+    uint64_t lost;
+};
+
+/* -- pieces -------------------------------------------------------------------------------------
+ */
+
+static uint64_t
+grain_of(const struct adoption *a, const struct item *chunk)
+{
+    return slab_handle(&a->ctx->store->slab, chunk) * 8 / GRAIN;
+}
+
+static bool
+piece_is_claimed(const struct adoption *a, const struct item *piece)
+{
+    uint64_t g = grain_of(a, piece);
+
+    return a->claimed[g / GRAIN_BITS] >> g % GRAIN_BITS & 1;
+}
+
+/* Claims the pieces of an item that is sound, or lets go of them. */
+static void
+pieces_claim(struct adoption *a, const struct item *it, bool claim)
+{
+    const struct slab *s = &a->ctx->store->slab;
+
+    for (uint64_t h = item_first_piece(it, item_meta(it)); h != 0;) {
+        const struct item *piece = slab_item(s, h);
+        uint64_t g = grain_of(a, piece), bit = UINT64_C(1) << g % GRAIN_BITS;
+        uint64_t *word = &a->claimed[g / GRAIN_BITS];
+        *word = claim ? *word | bit : *word & ~bit;
+        h = item_load_version(piece);
+    }
+}
+
+/* The chunk with this handle, if there is one; *ret_bytes: its size. */
+static struct item *
+chunk_find(const struct slab *s, uint64_t handle, uint32_t *ret_bytes)
+{
+    uint64_t page = handle >> (s->page_shift - 3);
+    uint32_t at = (uint32_t)(handle * 8 & (((uint64_t)1 << s->page_shift) - 1));
+
+    if (page < s->first || page >= s->fresh ||
+        atomic_load_explicit(&s->pages[page].state, memory_order_relaxed) != PAGE_IN_CLASS) {
+        return NULL;
+    }
+    const struct slab_class *k = &s->classes[s->pages[page].class_id];
+    *ret_bytes = k->chunk;
+    return at % k->chunk == 0 && at / k->chunk < k->per_page ? slab_item(s, handle) : NULL;
+}
+
+/*
+ * Does the chain hold the value, no more and no less?  A piece belongs to one item; and a chain
+ * that came back to one of its own would not end, but the value does.
+ */
+static bool
+pieces_are_sound(const struct slab *s, const struct item *it, uint32_t size)
+{
+    uint64_t h = item_first_piece(it, item_meta(it)), owner = slab_handle(s, it);
+    uint32_t left = size;
+
+    while (h != 0) {
+        uint32_t chunk, n;
+        const struct item *piece = chunk_find(s, h, &chunk);
+        if (piece == NULL || meta_kind(item_meta(piece)) != ITEM_PIECE ||
+            item_load_word(piece, 16) != owner) {
+            return false;
+        }
+        n = piece_bytes(piece);
+        if (n == 0 || n > left || n + PIECE_HEADER > chunk) {
+            return false;
+        }
+        left -= n;
+        h = item_load_version(piece);
+    }
+    return left == 0;
+}
+
+/* -- items --------------------------------------------------------------------------------------
+ */
+
+/* A large item: its layout is always the same. */
+static bool
+big_is_sound(const struct store *s, const struct item *it, uint32_t meta, uint32_t chunk)
+{
+    uint32_t layout = ITEM_LAYOUT & ~(s->config.no_cas ? (uint32_t)ITEM_HAS_CAS : 0);
+    uint32_t head = meta_key_at(meta) + meta_key_len(meta), size = item_size(it, meta);
+
+    if ((meta & ITEM_LAYOUT) != layout || (meta >> ITEM_SIZE_SHIFT & ITEM_SIZE_MASK) != 0 ||
+        head > chunk || size > VALUE_MAX) {
+        return false;
+    }
+    return item_first_piece(it, meta) != 0 ? pieces_are_sound(&s->slab, it, size)
+                                           : size <= chunk - head;
+}
+
+/* Can this be an item that a store has linked into its table? */
+static bool
+item_is_sound(const struct adoption *a, const struct item *it, uint32_t chunk)
+{
+    const struct store *s = a->ctx->store;
+    uint32_t meta = item_meta(it), key_len = meta_key_len(meta);
+    uint64_t version = item_load_version(it);
+
+    if (key_len == 0 || key_len > KEY_MAX || version == 0 || version > a->version ||
+        ((meta & ITEM_TOMBSTONE) && s->config.tombstone_life == 0)) {
+        return false;
+    }
+    return meta & ITEM_IS_BIG ? big_is_sound(s, it, meta, chunk)
+                              : meta_key_at(meta) + key_len + item_size(it, meta) <= chunk;
+}
+
+/* Forgets what only the last process knew: its readers and its epoch. */
+static void
+item_refresh(const struct adoption *a, struct item *it)
+{
+    uint32_t meta = item_meta(it), seen = item_seen(it);
+
+    if (meta & ITEM_IS_BIG) {
+        atomic_store_explicit(&item_big(it)->refs, 1, memory_order_relaxed);
+    }
+    if (item_age_plain(seen, a->seconds) != seen) {
+        item_set_seen(it, item_age_plain(seen, a->seconds));
+    }
+    if ((meta & ITEM_TEMP) && item_ext(it, meta).expires == 0) {
+        item_set_meta(it, meta & ~ITEM_TEMP);
+    }
+}
+
+/* -- linking ------------------------------------------------------------------------------------
+ */
+
+/* The slot of another item with the same key, or NULL: there is one only in a damaged file. */
+static _Atomic uint64_t *
+twin_find(const struct store *s, struct bucket *b, const struct item *it, uint64_t hash)
+{
+    uint32_t meta = item_meta(it);
+    struct slice key = slice_of((const char *)it + meta_key_at(meta), meta_key_len(meta));
+
+    for (; b != NULL; b = bucket_next(&s->table, b)) {
+        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
+            uint64_t v = slot_load(&b->slot[i]);
+            if (v == 0 || v >> SLOT_TAG_SHIFT != hash >> SLOT_TAG_SHIFT) {
+                continue;
+            }
+            const struct item *other = slab_item(&s->slab, v & SLOT_HANDLE_MASK);
+            uint32_t theirs = item_meta(other);
+            if (meta_key_len(theirs) == key.len && item_key_is(other, meta_key_at(theirs), key)) {
+                return &b->slot[i];
+            }
+        }
+    }
+    return NULL;
+}
+
+/* Takes an item out again. */
+static void
+twin_drop(struct adoption *a, struct bucket *b, _Atomic uint64_t *slot)
+{
+    struct store_ctx *c = a->ctx;
+    struct item *it = slab_item(&c->store->slab, slot_load(slot) & SLOT_HANDLE_MASK);
+
+    hashtable_remove(&c->store->table, b, slot);
+    item_count(c, it, -1);
+    store_count_key(c, -1);
+    pieces_claim(a, it, false);
+    slab_wipe(it);
+}
+
+/* Puts an item into the table; false: there is no room, or a newer one has its key.  No bucket is
+ * locked, because nobody else is there yet. */
+static bool
+item_link(struct adoption *a, struct item *it, uint64_t hash)
+{
+    struct store_ctx *c = a->ctx;
+    struct store *s = c->store;
+    struct bucket *b = hashtable_bucket(&s->table, hash);
+    _Atomic uint64_t *twin = twin_find(s, b, it, hash);
+    uint32_t meta = item_meta(it);
+
+    if (twin != NULL) {
+        const struct item *other = slab_item(&s->slab, slot_load(twin) & SLOT_HANDLE_MASK);
+        a->lost++;
+        if (item_load_version(other) >= item_load_version(it)) {
+            return false;
+        }
+        twin_drop(a, b, twin);
+    }
+    if (hashtable_insert(&s->table, b, hash, slab_handle(&s->slab, it)) == NULL) {
+        return false;
+    }
+    bucket_untouch(b, 2); /* 0 is the sequence of a bucket whose memory was given back */
+    pieces_claim(a, it, true);
+    item_count(c, it, 1);
+    store_count_key(c, 1);
+    reclaim_note(s, it, item_ext(it, meta).expires);
+    return true;
+}
+
+static void
+batch_link(struct adoption *a)
+{
+    for (unsigned i = 0; i < a->waiting; i++) {
+        if (!item_link(a, a->batch[i].it, a->batch[i].hash)) {
+            slab_wipe(a->batch[i].it);
+        }
+    }
+    a->waiting = 0;
+}
+
+/* -- the two walks ------------------------------------------------------------------------------
+ */
+
+static void
+chunk_link(struct adoption *a, struct item *it)
+{
+    const struct slab *s = &a->ctx->store->slab;
+
+    if (meta_kind(item_meta(it)) != ITEM_LINKED) {
+        return;
+    }
+    if (!item_is_sound(a, it, s->classes[slab_class_of(s, it)].chunk)) {
+        a->lost++;
+        slab_wipe(it);
+        return;
+    }
+    if (item_is_dead(a->ctx, it)) {
+        slab_wipe(it);
+        return;
+    }
+    item_refresh(a, it);
+    uint64_t hash = store_hash_item(it);
+    store_prefetch_bucket(a->ctx->store, hash);
+    a->batch[a->waiting].it = it;
+    a->batch[a->waiting].hash = hash;
+    if (++a->waiting == BATCH) {
+        batch_link(a);
+    }
+}
+
+static void
+chunk_sweep(struct adoption *a, struct item *it)
+{
+    enum item_kind kind = meta_kind(item_meta(it));
+
+    if (kind != ITEM_LINKED && !(kind == ITEM_PIECE && piece_is_claimed(a, it))) {
+        slab_wipe(it);
+        slab_give(&a->ctx->store->slab, it);
+    }
+}
+
+static void
+walk_pages(struct adoption *a, void (*each)(struct adoption *a, struct item *it))
+{
+    const struct slab *s = &a->ctx->store->slab;
+
+    for (uint32_t page = s->first; page < s->fresh; page++) {
+        if (atomic_load_explicit(&s->pages[page].state, memory_order_relaxed) != PAGE_IN_CLASS) {
+            continue;
+        }
+        const struct slab_class *k = &s->classes[s->pages[page].class_id];
+        char *start = slab_page_start(s, page);
+        for (uint32_t i = k->per_page; i-- > 0;) { /* so that the first one is taken first */
+            each(a, (struct item *)(void *)(start + (size_t)i * k->chunk));
+        }
+    }
+}
+
+err_t
+restart_items_load(struct store_ctx *c, const struct restart_header *keep, struct store_adopted *ret,
+            struct err_detail *d)
+{
+    const struct slab *s = &c->store->slab;
+    struct adoption a = { .ctx = c, .version = keep->version, .seconds = keep->seconds };
+    size_t grains = ((size_t)s->fresh << s->page_shift) / GRAIN;
+
+    /* Little of it is touched: only pieces need it. */
+    a.claimed_bytes = grains / 8 + sizeof *a.claimed;
+    a.claimed = vm_reserve(a.claimed_bytes);
+    if (a.claimed == NULL || !vm_commit(a.claimed, a.claimed_bytes)) {
+        vm_release(a.claimed, a.claimed_bytes);
+        return err_set(d, ERR_NOMEM, "out of memory for reading the file");
+    }
+    walk_pages(&a, chunk_link);
+    batch_link(&a);
+    walk_pages(&a, chunk_sweep);
+    vm_release(a.claimed, a.claimed_bytes);
+    ret->lost = a.lost;
+    ret->items = (uint64_t)atomic_load_explicit(&c->store->table.keys, memory_order_relaxed) +
+                 (uint64_t)c->keys_delta;
+    return ERR_OK;
+}

@@ -1,0 +1,101 @@
+#include "store/slab/arena.h"
+
+#include "base/vm.h"
+
+#include <string.h>
+
+/* Memory is made writable in steps of a huge page, so that the kernel can use one; that of a file
+ * in small ones, because a file system in memory takes 0.6 ms to set 2 MiB aside, and writers
+ * wait. */
+#define STEP      ((size_t)2 << 20)
+#define FILE_STEP ((size_t)64 << 10)
+
+static size_t
+whole_steps(const struct arena *a, size_t bytes)
+{
+    size_t step = a->file < 0 ? STEP : FILE_STEP;
+
+    return (bytes + step - 1) & ~(step - 1);
+}
+
+err_t
+arena_init(struct arena *a, size_t reserve, int file, struct err_detail *d)
+{
+    memset(a, 0, sizeof *a);
+    a->file = file;
+    a->reserved = (reserve + STEP - 1) & ~(STEP - 1);
+    a->base = file < 0 ? vm_reserve(a->reserved) : vm_reserve_file(file, a->reserved);
+    if (a->base == NULL) {
+        return err_set(d, ERR_NOMEM, "cannot reserve %zu MiB of address space", a->reserved >> 20);
+    }
+    vm_huge(a->base, a->reserved);
+    return ERR_OK;
+}
+
+void
+arena_fini(struct arena *a)
+{
+    if (a->base != NULL) {
+        vm_release(a->base, a->reserved);
+    }
+    a->base = NULL;
+}
+
+bool
+arena_regain(struct arena *a, size_t at, size_t bytes)
+{
+    if (a->file >= 0 && !arena_is_short(a) && !vm_take_file(a->file, at, bytes)) {
+        atomic_store_explicit(&a->is_short, true, memory_order_relaxed);
+    }
+    return !arena_is_short(a);
+}
+
+bool
+arena_commit(struct arena *a, size_t bytes)
+{
+    bytes = whole_steps(a, bytes);
+    if (bytes <= a->committed) {
+        return true;
+    }
+    size_t more = bytes - a->committed;
+    if (bytes > a->reserved || !arena_regain(a, a->committed, more) ||
+        !vm_commit(a->base + a->committed, more)) {
+        return false;
+    }
+    a->committed = bytes;
+    return true;
+}
+
+bool
+arena_empty(struct arena *a, size_t bytes)
+{
+    arena_hope(a);
+    a->committed = 0;
+    return vm_empty_file(a->file) && arena_commit(a, bytes);
+}
+
+bool
+arena_populate(struct arena *a, size_t bytes)
+{
+    /* Parts may have been given back since they were committed. */
+    return arena_commit(a, bytes) && arena_regain(a, 0, whole_steps(a, bytes)) &&
+           vm_populate(a->base, whole_steps(a, bytes));
+}
+
+void
+arena_discard(struct arena *a, size_t at, size_t bytes)
+{
+    if (a->file < 0) {
+        vm_discard(a->base + at, bytes);
+    } else {
+        vm_discard_file(a->file, at, bytes);
+    }
+}
+
+void
+arena_set_small(struct arena *a, bool small)
+{
+    if (atomic_exchange_explicit(&a->small_pages, small, memory_order_relaxed) != small) {
+        (small ? vm_small : vm_huge)(a->base, a->reserved);
+    }
+}

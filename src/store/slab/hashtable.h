@@ -1,0 +1,186 @@
+/*
+ * hashtable.h - from hash to item: a hash table of cache lines that resizes one bucket at a time.
+ *
+ * A bucket is 64 bytes: a sequence word, a link to an overflow bucket, and seven slots of 8 bytes
+ * (16 bits of the hash as a tag, 8 spare bits, a 40-bit handle).  A miss costs one cache line, a
+ * hit two.  It grows by linear hashing (Litwin 1980): bucket `count - 2^k` is split in two, one at
+ * a time, in reserved address space, so that there is neither a pause nor a second table.
+ *
+ * The sequence word is a seqlock over the bucket and its overflow chain: odd while a writer is at
+ * work. Readers take no lock; see store_get().
+ */
+#pragma once
+#include "base/err.h"
+#include "base/slice.h"
+#include "base/spin.h"
+#include "store/slab/item.h"
+
+#define HASHTABLE_START       1024u /* buckets: 64 KiB */
+#define HASHTABLE_BUCKETS_MAX (UINT64_C(1) << 30) /* never reached; a scan's cursor has 34 bits */
+
+#define HASHTABLE_SLOTS      7
+#define SLOT_HANDLE_MASK ((UINT64_C(1) << 40) - 1)
+#define SLOT_TAG_SHIFT   48
+
+struct bucket {
+    _Atomic uint32_t seq;
+    _Atomic uint32_t next; /* overflow bucket's number, 0: none */
+    _Atomic uint64_t slot[HASHTABLE_SLOTS];
+};
+static_assert(sizeof(struct bucket) == 64, "a bucket is a cache line");
+
+enum hashtable_phase { HASHTABLE_STABLE, HASHTABLE_MERGING, HASHTABLE_RELOCATING, HASHTABLE_DISCARDING };
+
+struct hashtable {
+    struct bucket *buckets;  /* reserved: max */
+    struct bucket *overflow; /* reserved: overflow_max; number 0 is not used */
+    uint64_t max, overflow_max;
+    _Alignas(64) _Atomic uint64_t count; /* buckets in use */
+    _Atomic uint64_t mask;               /* see hashtable_bucket() */
+    _Alignas(64) _Atomic int64_t keys;   /* about; threads report in steps */
+    struct spin grow_lock;
+    uint64_t committed; /* buckets that are writable */
+    struct spin overflow_lock;
+    uint32_t overflow_free, overflow_fresh, overflow_committed;
+    uint32_t overflow_base; /* start of the half of `overflow` that is in use */
+    _Atomic size_t bytes; /* memory of both */
+    /* hashtable_shrink.c; written under grow_lock */
+    _Atomic enum hashtable_phase phase;
+    _Atomic uint32_t shrinks;
+    uint64_t shrink_at;           /* merging: the count to reach; relocating: the next bucket */
+    uint64_t old_count;           /* buckets whose memory has not been given back */
+    uint32_t old_base, old_fresh; /* the same of the other half of `overflow` */
+    _Atomic bool scanned;         /* set by every scan */
+};
+
+/* At most max buckets, to begin with as many as 2^hash_power keys want (0: few). */
+MUST_CHECK err_t hashtable_init(struct hashtable *t, uint64_t max, unsigned hash_power,
+                            struct err_detail *d);
+void hashtable_fini(struct hashtable *t);
+/* Makes a table that nobody has used yet as large as so many keys want, if there is memory: to grow
+ * under them costs more. */
+void hashtable_expect(struct hashtable *t, uint64_t keys);
+
+static inline uint64_t
+hashtable_index(uint64_t hash, uint64_t count)
+{
+    uint64_t half = UINT64_C(1) << (63 - __builtin_clzll(count));
+    uint64_t i = hash & (2 * half - 1) & (UINT64_MAX >> 16);
+
+    return i < count ? i : i & (half - 1);
+}
+
+/*
+ * hashtable_index() with what it needs of the count at hand: mask is 2^(k+1) - 1 from 2^k + 1 buckets
+ * on.  It is stored when there are 2^k, for which it and the one before come to the same, and so
+ * is never behind the count that is read first.  Where it is ahead, the bucket is one of the first
+ * mask / 2 + 1, as it was when there were so many; who acquires the mask sees what they hold.
+ */
+static inline struct bucket *
+hashtable_bucket(const struct hashtable *t, uint64_t hash)
+{
+    uint64_t count = atomic_load_explicit(&t->count, memory_order_acquire);
+    uint64_t mask = atomic_load_explicit(&t->mask, memory_order_acquire);
+    uint64_t i = hash & mask;
+
+    return &t->buckets[i < count ? i : i & mask >> 1];
+}
+
+static inline uint64_t
+slot_load(const _Atomic uint64_t *slot)
+{
+    return atomic_load_explicit(slot, memory_order_relaxed);
+}
+
+static inline struct bucket *
+bucket_next(const struct hashtable *t, const struct bucket *b)
+{
+    uint32_t n = atomic_load_explicit(&b->next, memory_order_relaxed);
+
+    return n != 0 ? &t->overflow[n] : NULL;
+}
+
+/* Both begin a read, and wait out a writer. */
+uint32_t bucket_read_wait(const struct bucket *b);
+static inline uint32_t
+bucket_read_begin(const struct bucket *b)
+{
+    uint32_t seq = atomic_load_explicit(&b->seq, memory_order_acquire);
+
+    return __builtin_expect(seq & 1, 0) ? bucket_read_wait(b) : seq;
+}
+/* True if nothing changed since. */
+static inline bool
+bucket_read_ok(const struct bucket *b, uint32_t seq)
+{
+    atomic_thread_fence(memory_order_acquire);
+    return atomic_load_explicit(&b->seq, memory_order_relaxed) == seq;
+}
+
+/* Locks the bucket that the hash belongs to now. */
+struct bucket *hashtable_lock(struct hashtable *t, uint64_t hash);
+/* NULL if somebody else holds it. */
+struct bucket *hashtable_trylock(struct hashtable *t, uint64_t hash);
+/* For the holder of grow_lock: without that, the bucket may leave the table. */
+void bucket_lock(struct bucket *b);
+void bucket_unlock(struct bucket *b);
+/*
+ * Locks a bucket that is unchanged since seq, to write words that the sequence does not protect (an
+ * item's seen); release with bucket_untouch(), after which readers do not notice.
+ */
+static inline bool
+bucket_touch(struct bucket *b, uint32_t seq)
+{
+    return atomic_compare_exchange_strong_explicit(&b->seq, &seq, seq + 1, memory_order_acquire,
+                                                   memory_order_relaxed);
+}
+static inline void
+bucket_untouch(struct bucket *b, uint32_t seq)
+{
+    atomic_store_explicit(&b->seq, seq, memory_order_release);
+}
+
+/* The slot that holds this handle, or NULL.  Bucket locked. */
+_Atomic uint64_t *hashtable_slot_of(const struct hashtable *t, struct bucket *b, uint64_t handle);
+/* Puts a handle into an empty slot, if need be of a new overflow bucket.  Returns NULL if out of
+ * memory.  Bucket locked. */
+_Atomic uint64_t *hashtable_insert(struct hashtable *t, struct bucket *b, uint64_t hash, uint64_t handle);
+/*
+ * Empties a slot of this bucket's chain.  Another item of the chain may come into its place, from
+ * further behind: forget what was found of its slots.  Bucket locked.
+ */
+void hashtable_remove(struct hashtable *t, struct bucket *b, _Atomic uint64_t *slot);
+
+/* True if so many keys are more than the buckets should hold; if those are that there are. */
+bool hashtable_is_small(const struct hashtable *t, uint64_t keys);
+bool hashtable_wants_growth(const struct hashtable *t);
+/* Splits one bucket; hash_of() gives the hash of the item with that handle. False: not now. */
+bool hashtable_split(struct hashtable *t, uint64_t (*hash_of)(const void *arg, uint64_t handle),
+                 const void *arg);
+
+/* Overflow buckets, by number.  Returns an empty one, or 0 if out of memory. */
+uint32_t hashtable_overflow_take(struct hashtable *t);
+/* Frees one and those that are chained to it; 0 is a no-op. */
+void hashtable_overflow_give(struct hashtable *t, uint32_t n);
+/* The caller holds overflow_lock or grow_lock. */
+static inline bool
+hashtable_overflow_is_current(const struct hashtable *t, uint32_t n)
+{
+    return n - t->overflow_base < t->overflow_max / 2;
+}
+
+/* hashtable_shrink.c */
+/* Returns the buckets for the table's keys, but for keys_min at least; 0 if shrinking does not
+ * pay and is not under way. */
+uint64_t hashtable_shrink_target(const struct hashtable *t, uint64_t keys_min);
+/* Starts to shrink to so many buckets, unless that is under way. */
+void hashtable_shrink_begin(struct hashtable *t, uint64_t target);
+/* Goes on for up to `budget` buckets.  Returns true if there is more to do. */
+bool hashtable_shrink(struct hashtable *t, unsigned budget);
+
+enum hashtable_scan { HASHTABLE_SCAN_BUCKET, HASHTABLE_SCAN_WAIT, HASHTABLE_SCAN_END };
+/*
+ * Checks the cursor of a scan, which starts at 0, and resets it if the table has shrunk.  After
+ * BUCKET the caller visits hashtable_lock(t, *cursor) and adds 1.  After WAIT it asks again.
+ */
+enum hashtable_scan hashtable_scan_at(struct hashtable *t, uint64_t *cursor);

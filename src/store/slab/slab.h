@@ -1,0 +1,255 @@
+/*
+ * slab.h - the arena's pages, all of one size, each cut into equal chunks for one class.
+ *
+ * Address space is reserved once and never unmapped, so a reader may look at a chunk that was freed
+ * under it.  A chunk is named by a handle: its offset in the arena in units of 8 bytes, never 0.
+ * Pages go from the pool of spare pages to a class and back (slab_mover.h drains them first).
+ *
+ * Locks: each class has one (its pages, free chunks, survey and counters), the pool has one.
+ * Order: bucket, then class, then pool.  A thread that holds a class's lock may only try a
+ * bucket's.
+ */
+#pragma once
+#include "base/err.h"
+#include "base/spin.h"
+#include "store/slab/arena.h"
+#include "store/slab/slab_class.h"
+#include "store/slab/item.h"
+#include "vocab/metrics.h"
+
+#define SLAB_NO_PAGE UINT32_MAX
+#define SLAB_GROUP   64u /* pages that share an entry of group_due */
+#define TABLE_SHARE  20  /* the table does not count up to this fraction of the limit */
+#define SURVEY_PICKS 10u
+
+enum page_state { PAGE_SPARE, PAGE_IN_CLASS, PAGE_DRAINING };
+
+struct page {
+    _Atomic uint8_t class_id;
+    _Atomic uint8_t state; /* enum page_state */
+    bool listed;           /* in its class's list of pages with free chunks */
+    uint8_t rest;          /* reclaim.c: seconds after a sweep in which there is no other */
+    uint16_t free_head;    /* chunk number + 1, 0: none */
+    uint16_t free_count;
+    uint32_t slot;       /* where in its class's pages[] */
+    uint32_t next, prev; /* list of pages with free chunks; spare pages use next */
+    uint32_t stuck;       /* slab_mover.c: store second in which it could not be emptied */
+    uint32_t swept;       /* reclaim.c: store second of the last sweep, */
+    _Atomic uint32_t due; /* and of the first expiry; 0: none */
+};
+
+/* Counters of one class that belong to its lock. */
+struct class_figures {
+    int64_t evicted, evicted_nonzero, outofmemory, reclaimed, expired_unfetched, evicted_unfetched,
+        evicted_active, crawler_reclaimed, crawler_checked, reflocked, to_cold, to_warm, within,
+        direct;
+};
+
+/* Why a class is walked. */
+enum walk_kind { WALK_NONE, WALK_DUE, WALK_ASKED };
+
+/* What evict.c found in a sample of a class.  The atomic members are read without the lock. */
+struct class_survey {
+    uint64_t cutoff;             /* items up to this rank may be evicted */
+    uint64_t pick[SURVEY_PICKS]; /* chunks of such items, lowest rank first */
+    uint32_t count, next;        /* of pick[] */
+    uint32_t block;              /* chunks that the hand sweeps around a pick */
+    uint32_t left;               /* of those */
+    uint64_t hand;               /* the next of those */
+    uint64_t doubts;             /* store_unverified_total() at the time */
+    _Atomic float chunk_price;   /* worth of a typical victim */
+    _Atomic float page_price;    /* worth of the best item that is lost with a page */
+    _Atomic uint32_t until;      /* epoch from which on it is too old */
+    _Atomic bool compared;       /* alloc_slow.c has found no cheaper class */
+};
+
+struct slab_class {
+    _Alignas(64) struct spin lock;
+    uint8_t id;
+    bool had_page;     /* ever */
+    uint32_t chunk;    /* bytes */
+    uint32_t per_page; /* chunks */
+    uint32_t *pages;   /* page numbers; page_cap allocated */
+    uint32_t page_count, page_cap;
+    uint32_t draining; /* pages taken out of pages[] that may come back */
+    uint32_t partial;  /* first page with free chunks, or SLAB_NO_PAGE */
+    uint64_t free_chunks;
+    struct class_survey survey;
+    uint32_t victim_age; /* seconds since the last victim was used when it was evicted */
+    /* alloc_slow.c */
+    _Atomic uint32_t short_until; /* epoch until which it counts as short of memory */
+    _Atomic uint32_t stuck;       /* store second in which its free chunks gave no page */
+    uint32_t wants_since;         /* store second since when a move would pay; 0: it would not */
+    /* slab_automove.c */
+    uint32_t spare_since; /* store second since when it has had chunks to spare */
+    struct class_figures figures;
+    /* expire.c */
+    enum walk_kind walk;
+    uint32_t crawl_page, crawl_chunk; /* where it goes on */
+    uint32_t crawl_end;               /* pages that there were when it began */
+    uint32_t crawl_since;             /* store second of that */
+    uint64_t crawl_seen, crawl_dead;  /* items */
+};
+
+struct slab {
+    struct arena arena;
+    struct slab_class_table table;
+    unsigned page_shift;
+    struct page *pages;
+    _Atomic uint32_t *group_due; /* not later than `due` of any page of the group */
+    _Alignas(64) struct spin lock; /* the pool, and the arena's end */
+    uint32_t first;                /* those before it are never in a class */
+    uint32_t fresh;                /* pages from here on were never used */
+    uint32_t page_max;
+    uint32_t spare;                /* list of the pool's pages: empty, their memory kept */
+    uint32_t gone;                 /* ... of those whose memory the system has again */
+    _Atomic uint32_t spare_count;
+    _Atomic uint32_t in_classes; /* pages */
+    _Atomic uint32_t granted;    /* pages beyond the limit: first ones of their classes */
+    _Atomic size_t limit;        /* bytes: see slab_used() */
+    _Atomic size_t *table_bytes; /* what the table takes of it; kept */
+    _Atomic size_t table_excess; /* the part of that which the table is about to give back */
+    _Atomic uint64_t with_pages; /* bit i: class i has a page, */
+    _Atomic uint64_t with_spare; /* and as many free chunks as a page holds */
+    struct slab_class classes[SLAB_CLASS_MAX + 1];
+};
+
+/* What pages are made of. */
+struct slab_room {
+    size_t reserve, limit; /* bytes of address space; of memory to begin with */
+    int file;              /* as arena_init() takes it */
+    size_t head;           /* bytes in front that no class gets, if it is a file; from its start */
+};
+
+MUST_CHECK err_t slab_init(struct slab *s, const struct slab_class_table *table,
+                           const struct slab_room *room, _Atomic size_t *table_bytes,
+                           struct err_detail *d);
+/*
+ * Gives classes the pages that they had in the file when it was used last, before any are used now.
+ * class_of has an id for each up to `pages`, 0 for those of the pool.  All chunks count as used:
+ * slab_give() takes those that are not.  granted is as in struct slab.
+ */
+MUST_CHECK err_t slab_take_up(struct slab *s, const uint8_t *class_of, uint32_t pages,
+                              uint32_t granted, struct err_detail *d);
+/* Takes the memory of the whole limit from the system now. */
+MUST_CHECK err_t slab_preallocate(struct slab *s, struct err_detail *d);
+void slab_fini(struct slab *s);
+
+static inline struct item *
+slab_item(const struct slab *s, uint64_t handle)
+{
+    return (struct item *)(void *)(s->arena.base + handle * 8);
+}
+
+static inline uint64_t
+slab_handle(const struct slab *s, const void *chunk)
+{
+    return (uint64_t)((const char *)chunk - s->arena.base) / 8;
+}
+
+static inline uint32_t
+slab_page_of(const struct slab *s, const void *chunk)
+{
+    return (uint32_t)((size_t)((const char *)chunk - s->arena.base) >> s->page_shift);
+}
+
+static inline uint8_t
+slab_class_of(const struct slab *s, const void *chunk)
+{
+    return atomic_load_explicit(&s->pages[slab_page_of(s, chunk)].class_id, memory_order_relaxed);
+}
+
+/* Is the chunk's page being cleared?  Then it is of no use to its class. */
+static inline bool
+slab_is_draining(const struct slab *s, const void *chunk)
+{
+    const struct page *p = &s->pages[slab_page_of(s, chunk)];
+
+    return atomic_load_explicit(&p->state, memory_order_relaxed) == PAGE_DRAINING;
+}
+
+/* The class that an item counts as: with a classic table, one of pieces belongs to the largest,
+ * wherever its head lies. */
+static inline uint8_t
+slab_shown_class(const struct slab *s, const struct item *it, uint32_t meta)
+{
+    if ((meta & ITEM_IS_BIG) && s->table.classic && item_first_piece(it, meta) != 0) {
+        return (uint8_t)s->table.count;
+    }
+    return slab_class_of(s, it);
+}
+
+static inline char *
+slab_page_start(const struct slab *s, uint32_t page)
+{
+    return s->arena.base + ((size_t)page << s->page_shift);
+}
+
+static inline uint64_t
+slab_class_bit(const struct slab_class *c)
+{
+    return UINT64_C(1) << c->id;
+}
+
+static inline uint64_t
+slab_chunks_locked(const struct slab_class *c)
+{
+    return (uint64_t)c->page_count * c->per_page;
+}
+
+/* index is below slab_chunks_locked(). */
+static inline struct item *
+slab_chunk_locked(const struct slab *s, const struct slab_class *c, uint64_t index)
+{
+    char *start = slab_page_start(s, c->pages[index / c->per_page]);
+
+    return (struct item *)(void *)(start + index % c->per_page * c->chunk);
+}
+
+/* Returns true if the page belongs to this class and is not being drained. */
+static inline bool
+slab_page_is_in_locked(const struct slab *s, const struct slab_class *c, uint32_t page)
+{
+    return atomic_load_explicit(&s->pages[page].state, memory_order_acquire) == PAGE_IN_CLASS &&
+           atomic_load_explicit(&s->pages[page].class_id, memory_order_relaxed) == c->id;
+}
+
+/* Bytes that may be read from a chunk's start on, whatever was found there: to the end of its page.
+ */
+static inline uint32_t
+slab_room(const struct slab *s, const void *chunk)
+{
+    size_t at = (size_t)((const char *)chunk - s->arena.base) & (((size_t)1 << s->page_shift) - 1);
+
+    return (uint32_t)(((size_t)1 << s->page_shift) - at);
+}
+
+/* Up to max free chunks of a class, which may get a page from the pool for them if grow is set;
+ * returns how many. */
+unsigned slab_take(struct slab *s, uint8_t class_id, struct item **ret, unsigned max, bool grow);
+/* Gives a chunk back. The caller cleared its kind (slab_wipe). */
+void slab_give(struct slab *s, struct item *chunk);
+void slab_give_locked(struct slab *s, struct slab_class *c, struct item *chunk);
+/* Marks a chunk free, for whoever walks over its page. */
+void slab_wipe(struct item *chunk);
+
+/* Takes a page that is in a class out of its lists; its free chunks come back to it but are not
+ * handed out. Class locked. */
+void slab_page_drain_locked(struct slab *s, struct slab_class *c, uint32_t page);
+/* Undoes that. */
+void slab_page_restore_locked(struct slab *s, struct slab_class *c, uint32_t page);
+/* A drained page whose chunks are all free goes to the pool. */
+void slab_page_put(struct slab *s, uint32_t page);
+/* Gives the pool's pages back to the system as long as the limit is exceeded. */
+void slab_trim(struct slab *s);
+/* One page of the pool goes to a class. False: there is none, or no memory for the class's list. */
+bool slab_page_grant(struct slab *s, struct slab_class *to);
+/* ... or straight to another class, whatever the limit says: no more is in use than before.
+ * False: no memory for the class's list; the page went to the pool. */
+bool slab_page_pass(struct slab *s, uint32_t page, struct slab_class *to);
+/* Changes the limit; pages that were granted beyond it are within it again as far as they fit. */
+void slab_set_limit(struct slab *s, size_t bytes);
+/* True if pages, and the table beyond its share, are above the limit. */
+bool slab_is_over(const struct slab *s);
+/* True if one more page, beyond those of the pool, is within it. */
+bool slab_may_grow(const struct slab *s);

@@ -1,0 +1,428 @@
+/*
+ * store_impl.h - what the files of store/ share: the store, a thread's handle, and the functions between
+ * them.
+ *
+ * Private to store/.  Lock order: bucket, reclaim, class, pool.  A thread that holds a class's lock
+ * only tries buckets.
+ */
+#pragma once
+#include "base/hash.h"
+#include "base/rng.h"
+#include "base/spin.h"
+#include "store/slab/item.h"
+#include "store/reuse_distance.h"
+#include "store/slab/slab.h"
+#include "store/store.h"
+#include "store/slab/hashtable.h"
+
+#define STOCK_MAX       8u   /* free chunks a thread keeps per class */
+#define STOCK_CHUNK_MAX 1024 /* bytes; larger chunks are not kept */
+#define KEYS_STEP       16   /* keys a thread counts for itself before it tells the table */
+
+#define VERSION_MS_SHIFT 20 /* what is above in a version are ms */
+
+/* A stack of one thread.  A page move in another thread may take any chunk, and leaves NULL. */
+struct stock {
+    uint32_t count;
+    struct item *_Atomic chunk[STOCK_MAX];
+};
+
+static inline void
+stock_push(struct stock *st, struct item *chunk)
+{
+    atomic_store_explicit(&st->chunk[st->count++], chunk, memory_order_release);
+}
+
+/* NULL if there is none. */
+static inline struct item *
+stock_pop(struct stock *st)
+{
+    struct item *chunk = NULL;
+
+    while (chunk == NULL && st->count > 0) {
+        chunk = atomic_exchange_explicit(&st->chunk[--st->count], NULL, memory_order_relaxed);
+    }
+    return chunk;
+}
+
+/* Events of one thread: event.c. */
+struct event_ring {
+    char *bytes; /* NULL until the first event */
+    uint32_t cap, head, used;
+    uint64_t lost;
+};
+
+/* What left the store by one thread: evicted_log.c. */
+struct gone_list {
+    struct store_evicted *gone; /* NULL: nobody wants to know */
+    uint32_t count, cap;
+    bool grows;
+};
+
+/* One thread's share of a class's figures. */
+struct class_tally {
+    _Atomic int64_t hits[REUSE_DISTANCE_KINDS + 1]; /* by the item's reads before; last: temporary items */
+    _Atomic int64_t items, bytes, items_temp;
+};
+
+/* Only the owner's thread adds. */
+static inline void
+tally_add(_Atomic int64_t *n, int64_t more)
+{
+    atomic_store_explicit(n, atomic_load_explicit(n, memory_order_relaxed) + more,
+                          memory_order_relaxed);
+}
+
+struct store_ctx {
+    struct store *store;
+    struct metrics *metrics;
+    unsigned index;
+    uint32_t sec;           /* store seconds of this turn */
+    usec_t now;             /* time of day of this turn */
+    uint64_t wall;          /* version of this turn's millisecond: counter and tag zero */
+    _Atomic uint64_t clock; /* last version given or seen; others read it for flush_all */
+    int32_t keys_delta;     /* keys not yet told to the table */
+    uint32_t written, inserts, misses; /* bytes, keys and reads since evict_rank_flush() */
+    unsigned surveyed;      /* class: alloc_survey_next() */
+    struct rng rng;         /* for samples of chunks and pages */
+    _Atomic int64_t (*counts)[STORE_COUNTS]; /* by class */
+    struct class_tally *tallies;             /* by class */
+    struct stock *stocks;                    /* by class */
+    struct event_ring events;
+    struct gone_list gone;
+    _Alignas(64) uint64_t scratch[ITEM_BIG / 8 + 2];
+};
+
+/* What the clearing of a page met that would not go: as last_busy of struct store_stats. */
+enum move_busy { BUSY_NOT, BUSY_WRITER, BUSY_READER, BUSY_NOMEM, BUSY_TAKEN };
+
+enum move_kind {
+    MOVE_SPARE,    /* only if the class has free chunks for all items of the page */
+    MOVE_CHEAPEST, /* the class loses items if it must */
+    MOVE_ASKED,    /* the same, for store_move_page() */
+};
+
+/* A page on its way out of a class. */
+struct move {
+    uint32_t page; /* SLAB_NO_PAGE: none */
+    uint8_t class_id;
+    uint8_t to; /* class, 0: the pool */
+    enum move_kind kind;
+    enum move_busy busy;
+    uint32_t next_chunk;
+    unsigned rounds; /* passes over the page so far */
+    uint32_t freed;  /* free chunks at the end of the last pass */
+    uint64_t cutoff; /* no other item is evicted to rescue one up to this rank */
+};
+
+/* The pass of reclaim.c.  The atomic members are read without the lock. */
+struct reclaim {
+    _Atomic uint64_t floor; /* of versions, when the pass began */
+    _Atomic uint32_t done;  /* `began` once the pass has ended, else 0 */
+    struct spin lock;
+    uint32_t began, reviewed; /* store seconds: this pass, and the last over all pages */
+    bool all_pages;
+    bool review;               /* all pages without a flush */
+    uint32_t page, chunk, end; /* where it goes on; its last page + 1 */
+    uint8_t class_id;          /* of that page */
+    uint32_t items, freed;     /* in that page so far */
+};
+
+/* struct store_tuning, each field for itself: nobody needs two that fit together. */
+struct tuning {
+    _Atomic bool moves, moves_eager, crawler, flat;
+    _Atomic double move_ratio;
+    _Atomic unsigned move_window, new_percent;
+    _Atomic usec_t crawler_sleep;
+    _Atomic uint32_t crawler_max, temporary_ttl;
+};
+
+/* A tuning's field as it is now. */
+#define TUNED(store, field) atomic_load_explicit(&(store)->tuning.field, memory_order_relaxed)
+
+struct store {
+    struct slab slab;
+    struct hashtable table;
+    struct store_config config;
+    struct tuning tuning;
+    struct reuse_distance *reuse;
+    _Atomic uint64_t sample_rate; /* for reuse_distance_samples() */
+    _Atomic uint32_t flush_bytes; /* that a thread writes before evict_rank_flush() */
+    _Atomic uint32_t *sizes;      /* STORE_SIZES counts of items; NULL without track_sizes */
+    _Atomic unsigned watched; /* kinds of events that are kept */
+    int64_t epoch;                  /* steady time of store second 0, in seconds */
+    _Atomic uint64_t floor;         /* versions at or below are dead */
+    _Atomic uint64_t removed;       /* highest version of a key that went soon after it was
+                                       written, and of threads that ended */
+    _Atomic uint32_t flush_at;      /* store second of a pending flush, 0: none */
+    _Atomic uint64_t flush_version; /* its floor */
+    struct spin flush_lock;
+    _Atomic uint64_t ahead; /* by how much versions run ahead of the own time of day: whole ms */
+    _Atomic usec_t step;    /* time of day minus steady time; changed under flush_lock */
+    _Atomic int64_t step_seconds; /* the same, rounded */
+    _Atomic usec_t step_least; /* the lowest step so far */
+    _Atomic usec_t jumped_at;  /* steady time of the last jump of the versions; 0: none */
+    _Atomic usec_t lead_end; /* see lead_time() in hlc.c; changed under flush_lock */
+    _Atomic uint64_t seen;  /* highest version from elsewhere that was ahead of them */
+    _Atomic uint64_t resumed; /* highest that is believed whatever the clock says: an earlier run of
+                                 this node was as far */
+    _Atomic uint32_t now;         /* latest store second anybody was told, for figures */
+    _Atomic bool crawling;        /* classes are being walked for what is dead */
+    _Atomic bool moving;          /* a page is being drained */
+    _Atomic int last_busy;        /* enum move_busy of the last page */
+    _Atomic bool asked;           /* store_tick() has new work */
+    _Atomic uint64_t asked_crawl; /* classes to be walked, until they have been */
+    _Atomic uint32_t asked_move;  /* slab_automove.c; until it is done */
+    struct spin ctx_lock;
+    struct store_ctx *ctxs[STORE_CTX_MAX];
+    struct store_class_stats *reset_base; /* by class; under ctx_lock */
+    struct store_class_stats *gone;       /* counts of ctxs that were freed */
+    struct item_age_clock age;
+    struct reclaim reclaim;
+    _Atomic usec_t reuse_learned;  /* time of day of the last reuse_distance_learn() */
+    _Atomic uint8_t growing_class; /* has lately taken a page from a cheaper class; 0: none */
+    /* store_tick()'s own */
+    struct move move;
+    uint32_t tick_class;    /* where the crawler goes on */
+    bool tick_crawler;      /* the tuning had one at the last look */
+    uint64_t tick_asked;    /* classes of asked_crawl that are being walked */
+    usec_t crawled;         /* time of day of the last step of a walk */
+    uint32_t tick_calm;     /* second when the lead of versions was last shortened */
+    uint32_t tick_shrink;   /* second of the last look at the table's size */
+    unsigned shrink_waits;  /* such looks in a row that found it too large */
+    uint32_t tick_balance;  /* second of the last look at the classes */
+    uint8_t reserve_class;  /* growing_class at the last look, */
+    uint32_t reserve_pages; /* its pages then, */
+    uint32_t reserve_credit; /* and pages that may be emptied for it */
+    unsigned tick_failed;   /* pages that could not be emptied in this second */
+    _Atomic int64_t tombstone_bytes;
+    _Atomic int64_t doubtful; /* items */
+    _Atomic uint64_t doubts;  /* ... and how many ever were */
+    _Atomic uint64_t purged[STORE_PARTS]; /* floors: tombstone_gc.c */
+    _Atomic uint64_t learned[STORE_PARTS]; /* floors that apply to unverified records only */
+    _Atomic uint32_t kept_since; /* tombstones that expire after this store second stay; 0: none */
+    bool tombstones_due;         /* kept ones were released, and are still in the table */
+    uint64_t tombstones_cursor;  /* of the walk that removes them */
+};
+
+/* Is this item dead, and how?  STORE_HIT if it lives (a tombstone does not). */
+static inline enum store_found
+item_judge(const struct store *s, uint32_t sec, uint64_t version, uint32_t expires, uint32_t meta)
+{
+    if (version <= atomic_load_explicit(&s->floor, memory_order_relaxed)) {
+        return STORE_FLUSHED;
+    }
+    if (expires != 0 && expires <= sec) {
+        uint32_t kept = atomic_load_explicit(&s->kept_since, memory_order_relaxed);
+
+        return meta_is_deletion(meta) && kept != 0 && expires > kept ? STORE_MISS : STORE_EXPIRED;
+    }
+    return meta & ITEM_TOMBSTONE ? STORE_MISS : STORE_HIT;
+}
+
+/* As above, from the item itself. */
+enum store_found store_liveness(const struct store *s, uint32_t sec, const struct item *it);
+/* Expired or flushed, a tombstone as well. */
+bool item_is_dead(const struct store_ctx *c, const struct item *it);
+
+/* Raises *v, if it is lower. */
+static inline void
+store_raise(_Atomic uint64_t *v, uint64_t to)
+{
+    uint64_t have = atomic_load_explicit(v, memory_order_relaxed);
+
+    while (have < to && !atomic_compare_exchange_weak_explicit(v, &have, to, memory_order_relaxed,
+                                                               memory_order_relaxed)) {
+    }
+}
+
+/* hlc.c */
+uint64_t store_next_version(struct store_ctx *c, uint64_t above);
+void store_note_removed(struct store_ctx *c, uint64_t version);
+/* True if it lies further ahead of the own time of day than config.clock_ahead_max. */
+bool store_is_future(const struct store_ctx *c, uint64_t version);
+void store_due_flush(struct store_ctx *c);
+/* Makes the lead of versions a little shorter now and then.  store_tick()'s own. */
+void store_calm_clock(struct store_ctx *c);
+
+/* store.c */
+uint64_t store_hash_of_handle(const void *store, uint64_t handle);
+uint64_t store_hash_item(const struct item *it);
+void store_count_key(struct store_ctx *c, int delta);
+/* Adds a ctx's tally of a class. */
+void store_add_tally(struct store_class_stats *to, const struct store_ctx *c, unsigned id);
+
+/* txn.c */
+/* Links a private item, as it is, in place of what is there; takes it.  False: no room in the
+ * table. */
+bool store_link(struct store_txn *t, struct item **item);
+/* Takes out what lies in the table, alive or tombstone, without leaving one. */
+void store_forget(struct store_txn *t);
+
+/* Whatever is written from now on, by any thread, has a greater version. */
+uint64_t store_settled_version(const struct store_ctx *c);
+
+/* merge.c */
+/* The record's marks as an item has them; the greater number is the later state of one version. */
+uint32_t merge_marks(const struct store_record *r);
+/* What lies in the table beside the record, values left out: below, at or above 0 if it is older,
+ * the same or newer. */
+int merge_compare(const struct store_txn *t, const struct store_record *r);
+/* What store_merge() would answer to a record of this key, which is not held, if it has memory. */
+enum store_merged merge_decide(const struct store_txn *t, const struct store_record *r);
+
+/* tombstone_gc.c */
+/* Something of that version under the key with this hash is gone, and what is older may still be on
+ * its way.  deletion: it was one.  The key's bucket is locked. */
+void tombstone_gc_note(struct store_ctx *c, uint64_t hash, uint64_t version, bool deletion);
+/* The same for a linked item that is about to leave the table. */
+void tombstone_gc_note_item(struct store_ctx *c, uint64_t hash, const struct item *it);
+/* Is this version of a key that is not held one that may have been replaced?  Bucket locked. */
+bool tombstone_gc_covers(const struct store_ctx *c, uint64_t hash, uint64_t version);
+/* The highest version that this node, or one that it copied from, has lost of the key's part. */
+uint64_t tombstone_gc_floor(const struct store *s, uint64_t hash);
+/* The same of other nodes only. */
+uint64_t tombstone_gc_floor_learned(const struct store *s, uint64_t hash);
+/* May one more deletion be remembered by a tombstone? */
+bool tombstone_gc_has_room(const struct store *s);
+/* A tombstone enters (1) or leaves (-1) the table. */
+void tombstone_gc_count(struct store_ctx *c, const struct item *it, int sign);
+
+/* txn_record.c */
+/* All of a record but key and value, from a linked item. */
+void store_describe(const struct store *s, const struct item *it, struct store_record *ret);
+
+/* alloc.c: chunks and items */
+struct item *chunk_take(struct store_ctx *c, uint8_t class_id);
+/* As above, but takes only what is free: evicts nothing.  grow: a page of the pool as well. */
+struct item *chunk_take_free(struct store_ctx *c, uint8_t class_id, bool grow);
+void chunk_give(struct store_ctx *c, struct item *chunk);
+/* Drops one reference (of a BIG item) or the item itself, once it is out of the table. */
+void item_release(struct store_ctx *c, struct item *it);
+/* Its bytes by memcached's sum: what -I means, and a classic table. */
+size_t store_classic_size(const struct store *s, const struct store_spec *spec);
+/* A private item with the layout bits `layout` at least; fields zero but the key. */
+struct item *item_make(struct store_ctx *c, const struct store_spec *spec, uint32_t layout);
+/* The same, but pieces are left to store_extend(). */
+struct item *item_make_head(struct store_ctx *c, const struct store_spec *spec, uint32_t layout);
+/* A private item with all of old's fields and another layout, value copied (or its pieces taken
+ * over: old then has none). */
+struct item *item_reshape(struct store_ctx *c, struct item *old, uint32_t layout);
+uint32_t item_total_bytes(const struct item *it);
+/* Moves curr_items and bytes for an item that enters (1) or leaves (-1) the table; tombstones and
+ * what is in doubt are counted for themselves. */
+void item_count(struct store_ctx *c, const struct item *it, int sign);
+
+/* get.c */
+void store_fill_hit(const struct store_ctx *c, const struct item *it, struct store_hit *ret);
+/* Counts as a read of t->old for eviction, but not as a fetch or a hit. */
+void store_use(struct store_txn *t);
+/* The item whose key has this hash, dead or alive; NULL: none.  Bucket locked. */
+struct item *store_find_hash(const struct store *s, const struct bucket *b, uint64_t hash);
+
+/* store_stats.c */
+/* Is any chunk of the class in use? */
+bool store_class_in_use(struct store *s, uint8_t class_id);
+
+/* evict.c */
+/* True if something that expires then, and is stored now, is to wait for that. */
+static inline bool
+evict_is_temporary(const struct store_ctx *c, uint32_t expires)
+{
+    return expires > c->sec && expires - c->sec <= TUNED(c->store, temporary_ttl);
+}
+#define SURVEY_EPOCHS 4u /* for which a survey is valid */
+/* Renews k->survey. */
+void evict_survey(struct store_ctx *c, struct slab_class *k);
+void evict_survey_locked(struct store_ctx *c, struct slab_class *k);
+static inline bool
+evict_survey_is_old(const struct store *s, const struct slab_class *k)
+{
+    uint32_t until = atomic_load_explicit(&k->survey.until, memory_order_relaxed);
+
+    return until - item_age_epoch(&s->age) - 1 >= SURVEY_EPOCHS;
+}
+static inline void
+evict_survey_expire(const struct store *s, struct slab_class *k)
+{
+    atomic_store_explicit(&k->survey.until, item_age_epoch(&s->age), memory_order_relaxed);
+}
+/* Corrects page_price of a class with one page by looking at every item, because none of them can
+ * be rescued.  Returns true if the price rises. */
+bool evict_price_last_page(struct store_ctx *c, struct slab_class *k);
+/* Frees a chunk of the class by its last survey.  Returns false if that is used up. */
+bool evict_next(struct store_ctx *c, struct slab_class *k);
+/* The same, with a new survey if necessary.  Returns false if nothing can be evicted. */
+bool evict_one(struct store_ctx *c, struct slab_class *k);
+/* Which counters move when an item is removed. */
+enum removal { REMOVE_EVICT, REMOVE_DEAD_WRITER, REMOVE_DEAD_CRAWLER };
+/* Unlinks an item if it is dead and not in use.  Class locked; the caller releases the item
+ * (item_release) after unlocking. */
+bool evict_dead(struct store_ctx *c, struct slab_class *k, struct item *it, enum removal why);
+/* Evicts while there are more items than items_max, which is not 0. */
+void evict_to_count(struct store_ctx *c, uint8_t class_id);
+/* Takes an item out of the table and the counts.  Bucket locked. */
+void evict_unlink(struct store_ctx *c, struct item *it, struct bucket *b, _Atomic uint64_t *slot);
+
+/* event.c */
+/* True if somebody wants such events: a relaxed load. */
+bool event_is_watched(const struct store *s, enum store_event_kind kind);
+struct item_lock;
+/* The gripped item is about to be evicted. */
+void event_evicted(struct store_ctx *c, const struct item_lock *g, uint8_t class_id);
+/* Makes the queue, once something is watched: later it would be made with a lock held. */
+void event_turn(struct store_ctx *c);
+void event_moved(struct store_ctx *c, uint8_t from, uint8_t to, bool ok);
+void event_crawled(struct store_ctx *c, uint8_t class_id, uint64_t examined, uint64_t reclaimed,
+                   uint32_t elapsed);
+void event_fini(struct store_ctx *c);
+
+/* evicted_log.c */
+void evicted_log_add(struct store_ctx *c, const struct item *it);
+void evicted_log_fini(struct store_ctx *c);
+/* A linked item leaves, and nothing comes in its place. */
+static inline void
+evicted_log_note(struct store_ctx *c, const struct item *it)
+{
+    if (__builtin_expect(c->gone.gone != NULL, 0)) {
+        evicted_log_add(c, it);
+    }
+}
+
+/* alloc_slow.c */
+/* Frees some memory for the class; another call may be necessary.  Returns false if it cannot. */
+bool alloc_slow(struct store_ctx *c, struct slab_class *k, bool may_reclaim);
+/* Returns the class with the cheapest page whose bit is not in `excluded`; NULL: there is none. */
+struct slab_class *alloc_cheapest_class(struct store *s, uint64_t excluded);
+/* Returns the class from which `to` should take a page instead of evicting, or NULL. */
+struct slab_class *alloc_donor_class(struct store_ctx *c, struct slab_class *to);
+/* Renews one old survey, of each class in turn. */
+void alloc_survey_next(struct store_ctx *c);
+
+/* slab_automove.c */
+/* Moves pages for about `budget` items; returns the time until the next step is due. */
+usec_t slab_automove_tick(struct store_ctx *c, unsigned budget);
+/* Returns true if slab_automove_tick() should empty pages ahead of the writers.  Any thread. */
+bool slab_automove_wants_reserve(const struct store *s);
+
+/* reclaim.c */
+/* Has the page of a linked item swept in that store second; 0: never. */
+void reclaim_note(struct store *s, const struct item *it, uint32_t expires);
+/* Returns true if there may be dead items that reclaim_step() would find. */
+static inline bool
+reclaim_is_due(const struct store_ctx *c)
+{
+    const struct store *s = c->store;
+
+    return atomic_load_explicit(&s->reclaim.done, memory_order_relaxed) < c->sec ||
+           atomic_load_explicit(&s->reclaim.floor, memory_order_relaxed) !=
+               atomic_load_explicit(&s->floor, memory_order_relaxed);
+}
+/* Looks at a few hundred chunks at most.  Returns the number of items that it has freed. */
+unsigned reclaim_step(struct store_ctx *c, enum removal why);
+/* Does steps for about `budget` items.  Returns true if there is more to do. */
+bool reclaim_tick(struct store_ctx *c, unsigned budget);
+
+/* expire.c */
+/* A step of the crawler; returns the time until the next one is due, at most a second. */
+usec_t expire_tick(struct store_ctx *c, unsigned budget);

@@ -1,0 +1,214 @@
+/*
+ * tombstone_gc.c - what cannot be remembered key by key: floors under the versions of many keys.
+ *
+ * A record may be on its way between nodes while its key is written again or deleted, and must not
+ * come back to life when it arrives.  What is newer is met in the table, be it a tombstone, but an
+ * item there may be evicted or expire, and deletes may take only so much memory.  Then it leaves
+ * its version as the floor of its part of the keys: whatever is not above that, of a key that is
+ * not held, may have been replaced and is refused.
+ *
+ * Nothing is on its way for longer than a tombstone lives, so for replication a floor holds that
+ * long.  For the unverified records of a node that was away (verify.c) it holds for ever.  While a
+ * node is away, tombstones outlive their time, because a floor also costs keys that were never
+ * deleted.  A lone node remembers no deletes and has no floors.
+ */
+#include "store/store_impl.h"
+
+#include <assert.h>
+
+#define PART_SHIFT        52
+#define TOMBSTONE_PERCENT 2
+#define RELEASE_MIN       16 /* seconds; a walk of the table releases a quarter of them or more */
+
+static_assert(STORE_PARTS == 1 << (64 - PART_SHIFT), "a part is the upper bits of a hash");
+static_assert(PART_SHIFT >= SLOT_TAG_SHIFT, "a slot's tag tells the part");
+
+/* How far behind the present versions may be that matter: clocks may have been apart. */
+static uint64_t
+purge_span(const struct store *s)
+{
+    usec_t span = s->config.tombstone_life * USEC_PER_SEC + s->config.clock_ahead_max;
+
+    return (uint64_t)(span / USEC_PER_MSEC) << VERSION_MS_SHIFT;
+}
+
+void
+tombstone_gc_note(struct store_ctx *c, uint64_t hash, uint64_t version, bool deletion)
+{
+    struct store *s = c->store;
+
+    assert(version != 0);
+    if (s->config.tombstone_life == 0) {
+        return;
+    }
+    store_raise(&s->purged[hash >> PART_SHIFT], version);
+    store_note_removed(c, version);
+    metric_add(c->metrics, M_TOMBSTONES_PURGED, deletion);
+}
+
+void
+tombstone_gc_note_item(struct store_ctx *c, uint64_t hash, const struct item *it)
+{
+    struct store *s = c->store;
+    uint32_t meta = item_meta(it);
+
+    if (s->config.tombstone_life == 0) {
+        return;
+    }
+    if ((meta & ITEM_MARKS) == ITEM_UNVERIFIED) { /* its primary may still send this version */
+        store_raise(&s->purged[hash >> PART_SHIFT], item_load_version(it) - 1);
+        return;
+    }
+    enum store_found found = store_liveness(s, c->sec, it);
+    tombstone_gc_note(c, hash, item_load_version(it), found == STORE_MISS);
+    if (found == STORE_EXPIRED && item_ext(it, meta).touches > 0) {
+        /* A touch keeps the version, so a node that missed it has a copy that has not expired. */
+        store_raise(&s->learned[hash >> PART_SHIFT], c->wall);
+    }
+}
+
+uint64_t
+tombstone_gc_floor_learned(const struct store *s, uint64_t hash)
+{
+    return atomic_load_explicit(&s->learned[hash >> PART_SHIFT], memory_order_relaxed);
+}
+
+uint64_t
+tombstone_gc_floor(const struct store *s, uint64_t hash)
+{
+    uint64_t own = atomic_load_explicit(&s->purged[hash >> PART_SHIFT], memory_order_relaxed);
+    uint64_t learned = tombstone_gc_floor_learned(s, hash);
+
+    return own > learned ? own : learned;
+}
+
+bool
+tombstone_gc_covers(const struct store_ctx *c, uint64_t hash, uint64_t version)
+{
+    const struct store *s = c->store;
+    uint64_t floor = atomic_load_explicit(&s->purged[hash >> PART_SHIFT], memory_order_relaxed);
+
+    return version <= floor && floor + purge_span(s) >= c->wall;
+}
+
+bool
+store_next_purged(const struct store_ctx *c, unsigned *part, uint64_t *ret_hash,
+                  uint64_t *ret_version)
+{
+    while (*part < STORE_PARTS) {
+        *ret_hash = (uint64_t)*part << PART_SHIFT;
+        *ret_version = tombstone_gc_floor(c->store, *ret_hash);
+        ++*part;
+        if (*ret_version != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void
+store_resume_purged(struct store *s, uint64_t hash, uint64_t version)
+{
+    store_raise(&s->purged[hash >> PART_SHIFT], version);
+}
+
+void
+store_learn_purged(struct store_ctx *c, unsigned part, uint64_t version)
+{
+    assert(part < STORE_PARTS);
+    store_raise(&c->store->learned[part], store_is_future(c, version) ? c->wall : version);
+}
+
+/* -- tombstones -------------------------------------------------------------------------------- */
+
+/* True if tombstones take less than so many eighths of the memory that they may take. */
+static bool
+tombstones_below(const struct store *s, unsigned eighths)
+{
+    unsigned percent = s->config.tombstone_percent;
+    uint64_t limit = atomic_load_explicit(&s->slab.limit, memory_order_relaxed);
+
+    return (uint64_t)atomic_load_explicit(&s->tombstone_bytes, memory_order_relaxed) <
+           limit / 100 * (percent != 0 ? percent : TOMBSTONE_PERCENT) * eighths / 8;
+}
+
+bool
+tombstone_gc_has_room(const struct store *s)
+{
+    return tombstones_below(s, 8);
+}
+
+/* Removes one tombstone whose time is over; returns false if there is none.  Bucket locked. */
+static bool
+bucket_purge_one(struct store_ctx *c, struct bucket *first)
+{
+    struct store *s = c->store;
+
+    for (struct bucket *b = first; b != NULL; b = bucket_next(&s->table, b)) {
+        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
+            uint64_t slot = slot_load(&b->slot[i]), handle = slot & SLOT_HANDLE_MASK;
+            struct item *it = handle != 0 ? slab_item(&s->slab, handle) : NULL;
+            if (it != NULL && meta_is_deletion(item_meta(it)) && item_is_dead(c, it)) {
+                tombstone_gc_note_item(c, slot, it);
+                evict_unlink(c, it, first, &b->slot[i]);
+                item_release(c, it);
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* The crawler comes when items expire, and has passed these by. */
+static void
+tombstones_walk(struct store_ctx *c, unsigned budget)
+{
+    struct store *s = c->store;
+
+    for (unsigned i = 0; i < budget && s->tombstones_due; i++) {
+        enum hashtable_scan next = hashtable_scan_at(&s->table, &s->tombstones_cursor);
+
+        if (next == HASHTABLE_SCAN_WAIT) {
+            continue;
+        }
+        if (next == HASHTABLE_SCAN_END ||
+            atomic_load_explicit(&s->tombstone_bytes, memory_order_relaxed) == 0) {
+            s->tombstones_due = false;
+            return;
+        }
+        struct bucket *b = hashtable_lock(&s->table, s->tombstones_cursor++);
+        while (bucket_purge_one(c, b)) { /* the chain's last item may have taken the slot */
+        }
+        bucket_unlock(b);
+    }
+}
+
+bool
+store_keep_deletions(struct store_ctx *c, bool keep, unsigned budget)
+{
+    struct store *s = c->store;
+    uint32_t was = atomic_load_explicit(&s->kept_since, memory_order_relaxed);
+    uint32_t since = !keep ? 0 : was != 0 ? was : c->sec;
+
+    if (keep && !s->tombstones_due && !tombstones_below(s, 7) && c->sec > since + RELEASE_MIN) {
+        since += (c->sec - since) / 4; /* the oldest go */
+    }
+    atomic_store_explicit(&s->kept_since, since, memory_order_relaxed);
+    if (was != 0 && since != was) {
+        s->tombstones_due = true;
+        s->tombstones_cursor = 0;
+    }
+    tombstones_walk(c, budget);
+    return s->tombstones_due;
+}
+
+void
+tombstone_gc_count(struct store_ctx *c, const struct item *it, int sign)
+{
+    const struct slab *s = &c->store->slab;
+    int64_t bytes = sign * (int64_t)s->table.chunk[slab_class_of(s, it)];
+
+    assert(item_meta(it) & ITEM_TOMBSTONE);
+    atomic_fetch_add_explicit(&c->store->tombstone_bytes, bytes, memory_order_relaxed);
+    metric_add(c->metrics, M_TOMBSTONE_BYTES, bytes);
+}

@@ -1,0 +1,132 @@
+/*
+ * txn_record.c - what became of a key, for the other nodes that hold it.
+ */
+#include "store/store_impl.h"
+
+#include <assert.h>
+
+void
+store_describe(const struct store *s, const struct item *it, struct store_record *ret)
+{
+    uint32_t meta = item_meta(it), seen = item_seen(it);
+    struct item_ext x = item_ext(it, meta);
+
+    *ret = (struct store_record){
+        .client_flags = item_flags(it, meta),
+        .expires = x.expires,
+        .touches = x.touches,
+        .version = item_load_version(it),
+        .cas = item_own_cas(it, meta),
+        .tombstone = (meta & ITEM_TOMBSTONE) != 0,
+        .stale = (meta & ITEM_STALE) != 0,
+        .win_sent = (meta & ITEM_WIN_SENT) != 0,
+        .key_binary = (meta & ITEM_KEY_BINARY) != 0,
+        .accessed = item_age_second(seen, atomic_load_explicit(&s->now, memory_order_relaxed)),
+        .fetched = (seen & SEEN_FETCHED) != 0,
+        .frequency = seen & SEEN_FREQ_MASK,
+        .size = item_total_bytes(it),
+    };
+}
+
+/* A version for an absence, which no item bears: what any thread writes next must be above it. */
+static uint64_t
+absence_version(struct store_txn *t)
+{
+    uint64_t v = store_next_version(t->ctx, t->raw != NULL ? item_load_version(t->raw) : 0);
+
+    store_note_removed(t->ctx, v);
+    return v;
+}
+
+static struct store_record
+absence_record(const struct store_txn *t, uint64_t version)
+{
+    unsigned life = t->ctx->store->config.tombstone_life;
+
+    return (struct store_record){ .key = t->key,
+                                  .expires = t->ctx->sec + (life != 0 ? life : 1),
+                                  .version = version,
+                                  .tombstone = true };
+}
+
+bool
+store_txn_record(struct store_txn *t, struct store_record *ret)
+{
+    assert(t->bucket != NULL);
+    if (!t->changed) {
+        return false;
+    }
+    if (t->old == NULL) {
+        if (t->raw == NULL && t->gone == 0) {
+            t->gone = absence_version(t);
+        }
+        *ret = absence_record(t, t->raw != NULL ? item_load_version(t->raw) : t->gone);
+        return true;
+    }
+    const struct store_hit *h = &t->hit;
+    struct item *it = t->old;
+    uint32_t meta = item_meta(it);
+    /* All fields: else all of it is zeroed first, at a third of the cost of the whole. */
+    *ret = (struct store_record){
+        .key = t->key,
+        .value = slice_of((const char *)it + meta_key_at(meta) + meta_key_len(meta), h->value_len),
+        .item = NULL,
+        .pinned = NULL,
+        .client_flags = h->client_flags,
+        .expires = h->expires,
+        .touches = item_ext(it, meta).touches,
+        .version = h->version,
+        .cas = item_own_cas(it, meta),
+        .tombstone = false,
+        .stale = h->stale,
+        .win_sent = h->win_sent,
+        .key_binary = h->key_binary,
+        .only_over = false,
+        .as_of = 0,
+        .frequency = item_seen(it) & SEEN_FREQ_MASK,
+        .accessed = 0,
+        .size = 0,
+        .fetched = false,
+    };
+    if (meta & ITEM_IS_BIG) {
+        store_fetch(t);
+        ret->value.ptr = NULL;
+        ret->pinned = t->hit.pinned;
+    }
+    return true;
+}
+
+bool
+store_txn_record_plain(const struct store_txn *t, struct store_plain *ret)
+{
+    const struct item *it = t->old;
+
+    assert(t->bucket != NULL);
+    if (!t->changed || it == NULL) {
+        return false;
+    }
+    uint32_t meta = item_meta(it);
+    if (meta & (ITEM_LAYOUT | ITEM_MARKS | ITEM_KEY_BINARY)) {
+        return false;
+    }
+    *ret = (struct store_plain){
+        .bytes = (const char *)it + meta_key_at(meta),
+        .key_len = meta_key_len(meta),
+        .value_len = item_size(it, meta),
+        .version = item_load_version(it),
+        .frequency = item_seen(it) & SEEN_FREQ_MASK,
+    };
+    return true;
+}
+
+bool
+store_txn_absent_record(struct store_txn *t, struct store_record *ret)
+{
+    assert(t->bucket != NULL);
+    if (t->old != NULL || t->changed) {
+        return false;
+    }
+    *ret = absence_record(t, absence_version(t));
+    ret->only_over = true;
+    return true;
+}

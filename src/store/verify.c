@@ -1,0 +1,174 @@
+/*
+ * verify.c - hides records that may be outdated until they have been compared with their primary's.
+ *
+ * Such an unverified record counts as absent for clients.  An older record does not replace it.  It
+ * becomes visible again if the primary confirms its version, or if this node becomes the primary.
+ * Otherwise the node offers it to the primary (node/replication/handoff.h).
+ *
+ * An unverified value has the marks TOMBSTONE and STALE, which no other item has together; an
+ * unverified deletion has WIN_SENT too.  The former marks are lost, so a value that a client had
+ * marked becomes a deletion.
+ */
+#include "store/store_impl.h"
+
+#include <assert.h>
+
+/* Bucket locked. */
+static void
+item_set_marks(struct store_ctx *c, struct item *it, uint32_t marks)
+{
+    item_count(c, it, -1);
+    item_set_meta(it, (item_meta(it) & ~(uint32_t)ITEM_MARKS) | marks);
+    item_count(c, it, 1);
+}
+
+bool
+store_mark_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest)
+{
+    struct store_txn t;
+
+    store_lock(c, key, hash, &t);
+    bool ret = t.raw != NULL && !meta_is_doubtful(item_meta(t.raw)) &&
+               item_load_version(t.raw) <= newest;
+    if (ret) {
+        atomic_fetch_add_explicit(&c->store->doubts, 1, memory_order_release);
+        item_set_marks(c, t.raw, item_meta(t.raw) & ITEM_MARKS ? ITEM_MARKS : ITEM_UNVERIFIED);
+    }
+    store_unlock(&t);
+    return ret;
+}
+
+/* True if the item in doubt is what the record says: its value, its time to live and its marks. */
+static bool
+raw_is(const struct store_txn *t, const struct store_record *r)
+{
+    uint32_t meta = item_meta(t->raw);
+
+    return item_load_version(t->raw) == r->version && item_size(t->raw, meta) == r->value.len &&
+           item_ext(t->raw, meta).touches == r->touches && merge_marks(r) == 0 &&
+           !meta_is_deletion(meta);
+}
+
+static enum store_merged
+txn_confirm(struct store_txn *t, const struct store_record *r)
+{
+    if (t->raw != NULL && !meta_is_doubtful(item_meta(t->raw))) {
+        return merge_compare(t, r) >= 0 ? STORE_OLDER : STORE_MISSING;
+    }
+    enum store_merged ret = merge_decide(t, r);
+    if (ret != STORE_MERGED) {
+        return ret;
+    }
+    if (t->raw == NULL || !raw_is(t, r)) {
+        return STORE_MISSING;
+    }
+    item_set_marks(t->ctx, t->raw, 0);
+    metric_add(t->ctx->metrics, M_CONFIRMED, 1);
+    return ret;
+}
+
+enum store_merged
+store_verify(struct store_ctx *c, const struct store_record *record)
+{
+    struct store_txn t;
+
+    assert(record->version != 0 && !record->tombstone);
+    if (store_is_future(c, record->version)) {
+        return STORE_FUTURE;
+    }
+    store_observe_version(c, record->version);
+    store_lock(c, record->key, store_hash(record->key), &t);
+    enum store_merged ret = txn_confirm(&t, record);
+    store_unlock(&t);
+    return ret;
+}
+
+uint64_t
+store_unverified_total(const struct store *s)
+{
+    return atomic_load_explicit(&s->doubts, memory_order_acquire);
+}
+
+int64_t
+store_unverified(const struct store *s)
+{
+    return atomic_load_explicit(&s->doubtful, memory_order_relaxed);
+}
+
+/* -- offers ------------------------------------------------------------------------------------ */
+
+static bool
+txn_is_doubtful(const struct store_txn *t)
+{
+    return t->raw != NULL && meta_is_doubtful(item_meta(t->raw));
+}
+
+/* True if a floor may stand for a newer record than that version, which was current at as_of. */
+static bool
+floor_outdates(uint64_t floor, uint64_t version, uint64_t as_of)
+{
+    return floor >= version && floor >= as_of;
+}
+
+bool
+store_revive(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t as_of)
+{
+    struct store_txn t;
+
+    store_lock(c, key, hash, &t);
+    bool ret = txn_is_doubtful(&t);
+    /* The own floors do not count: a newer record would have replaced this one. */
+    if (ret && meta_is_deletion(item_meta(t.raw))) {
+        item_set_marks(c, t.raw, ITEM_TOMBSTONE);
+    } else if (ret && floor_outdates(tombstone_gc_floor_learned(c->store, hash),
+                                     item_load_version(t.raw), as_of)) {
+        store_forget(&t);
+        ret = false;
+    } else if (ret) {
+        item_set_marks(c, t.raw, 0);
+    }
+    store_unlock(&t);
+    return ret;
+}
+
+void
+store_drop_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version)
+{
+    struct store_txn t;
+
+    store_lock(c, key, hash, &t);
+    if (txn_is_doubtful(&t) && item_load_version(t.raw) <= version) {
+        store_forget(&t);
+    }
+    store_unlock(&t);
+}
+
+static enum store_merged
+txn_judge_offer(const struct store_txn *t, const struct store_record *r)
+{
+    const struct store_ctx *c = t->ctx;
+
+    if (t->raw != NULL) {
+        return item_load_version(t->raw) >= r->version ? STORE_OLDER : STORE_MISSING;
+    }
+    if (item_judge(c->store, c->sec, r->version, r->expires, 0) != STORE_HIT) {
+        return STORE_REFUSED;
+    }
+    return floor_outdates(tombstone_gc_floor(c->store, t->hash), r->version, r->as_of) ? STORE_PURGED
+                                                                                : STORE_MISSING;
+}
+
+enum store_merged
+store_decide_handoff(struct store_ctx *c, const struct store_record *record)
+{
+    struct store_txn t;
+
+    if (store_is_future(c, record->version)) {
+        return STORE_FUTURE;
+    }
+    store_observe_version(c, record->version);
+    store_lock(c, record->key, store_hash(record->key), &t);
+    enum store_merged ret = txn_judge_offer(&t, record);
+    store_unlock(&t);
+    return ret;
+}

@@ -1,0 +1,98 @@
+/*
+ * evict_rank.c - which items stay.  Small versions of the situations in t/bench/situations.py.
+ */
+#include "base/rng.h"
+#include "engine_load.h"
+
+static struct engine e;
+
+static void
+setup(void)
+{
+    const struct store_config config = engine_config(8 << 20);
+
+    engine_init(&e, &config);
+}
+
+static void
+teardown(void)
+{
+    engine_fini(&e);
+}
+
+TestSuite(rank, .init = setup, .fini = teardown);
+
+/* A warm-up must replace what filled the cache first, whatever the sizes are. */
+Test(rank, without_reads_the_oldest_items_go)
+{
+    static const uint32_t sizes[] = { 500, 500, 30000, 200, 300000, 3000 };
+
+    for (unsigned i = 1; i < sizeof sizes / sizeof sizes[0]; i++) {
+        struct load_keys new = load_keys_of('n', sizes[i], 5.5);
+
+        teardown();
+        setup();
+        load_set_all(&e, load_keys_of('o', sizes[i - 1], 10));
+        load_set_all(&e, new);
+        cr_expect_eq(load_all(&e, new, load_read), 100, "%u bytes", sizes[i]);
+    }
+}
+
+/* LRU would fail here too: it keeps the items that have had their one read. */
+Test(rank, items_that_are_read_once_much_later_stay_beside_hot_ones)
+{
+    struct load_keys hot = load_keys_of('h', 1000, 2), late = load_keys_of('l', 1000, 4.5);
+    struct rng rng;
+    int misses = 0;
+
+    rng_init(&rng, 1);
+    for (int n = 0; n < 5 * late.count; n++) {
+        load_set(&e, late, n);
+        (void)load_get(&e, hot, (int)rng_below(&rng, (uint64_t)hot.count));
+        misses += n >= late.count && !load_read(&e, late, n - late.count);
+    }
+    cr_expect_leq(misses, late.count / 25, "%d misses", misses);
+    cr_expect_geq(load_all(&e, hot, load_read), 99);
+}
+
+Test(rank, a_scan_does_not_flush_the_working_set)
+{
+    struct load_keys hot = load_keys_of('h', 1000, 5);
+    struct rng rng;
+
+    rng_init(&rng, 1);
+    for (int n = 0; n < 8 * hot.count; n++) {
+        (void)load_get(&e, hot, (int)rng_below(&rng, (uint64_t)hot.count));
+    }
+    (void)load_all(&e, load_keys_of('s', 1000, 20), load_get);
+    cr_expect_geq(load_all(&e, hot, load_read), 99);
+}
+
+/* LRU has no hit at all; the optimum is 78 %. */
+Test(rank, a_loop_larger_than_the_memory_is_mostly_hit)
+{
+    struct load_keys keys = load_keys_of('k', 1000, 10);
+
+    load_set_all(&e, keys);
+    for (int lap = 0; lap < 5; lap++) {
+        double hits = load_all(&e, keys, load_get);
+        cr_expect_geq(hits, 65, "lap %d: %.1f %%", lap, hits);
+    }
+}
+
+/* The stamp of an access in a busy second has room for three days only. */
+Test(rank, the_time_of_the_last_access_stays_exact_for_weeks)
+{
+    struct slice key = SLICE("old");
+    struct store_hit hit;
+
+    load_set_all(&e, load_keys_of('k', 1000, 1));
+    (void)engine_set(&e, "old", "v");
+    uint32_t then = store_seconds(e.ctx);
+    for (int hour = 0; hour < 14 * 24; hour++) {
+        engine_pass(&e, 3600);
+        engine_settle(&e);
+        cr_assert_eq(store_get(e.ctx, key, store_hash(key), STORE_PEEK, &hit), STORE_HIT);
+        cr_assert_eq(hit.accessed, then, "after %d hours", hour);
+    }
+}

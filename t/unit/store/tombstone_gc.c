@@ -1,0 +1,260 @@
+#include "engine.h"
+
+#include "base/rng.h"
+
+#define KEYS     8000u
+#define VERSIONS 40u
+#define STEPS    400000u
+
+static struct store_config
+replica_config(void)
+{
+    struct store_config config = engine_config(1 << 20);
+
+    config.tombstone_life = 30;
+    config.clock_ahead_max = 10 * USEC_PER_SEC;
+    return config;
+}
+
+/* The n-th thing that ever happened to a key, always the same. */
+static struct store_record
+history(const char *key, unsigned n, uint64_t base)
+{
+    static const char value[1000];
+
+    return (struct store_record){ .key = engine_text(key),
+                                  .value = slice_of(value, n % 3 == 0 ? 0 : sizeof value),
+                                  .expires = n % 3 == 0 ? 1000 : n % 5 == 0 ? 4 : 0,
+                                  .version = base + n * 256,
+                                  .tombstone = n % 3 == 0 };
+}
+
+/* Writes and deletes of many keys arrive in any order and more than once, where memory is short for
+ * all of them: a client may miss a value, but never see one that was replaced or deleted. */
+Test(purge, what_was_replaced_or_deleted_never_comes_back)
+{
+    const struct store_config config = replica_config();
+    static unsigned newest[KEYS];
+    unsigned hits = 0, lies = 0;
+    struct store_hit hit;
+    struct engine e;
+    struct rng rng;
+    char key[16];
+
+    rng_init(&rng, 7);
+    engine_init(&e, &config);
+    uint64_t base = engine_set(&e, "first", "v");
+    for (unsigned i = 0; i < STEPS; i++) {
+        unsigned k = (unsigned)rng_below(&rng, KEYS), n = 1 + (unsigned)rng_below(&rng, VERSIONS);
+        snprintf(key, sizeof key, "key-%u", k);
+        struct store_record r = history(key, n, base);
+        (void)store_merge(e.ctx, &r);
+        newest[k] = n > newest[k] ? n : newest[k];
+        if (engine_look(&e, key, &hit) == STORE_HIT) {
+            hits++;
+            lies += hit.version != base + newest[k] * 256;
+        }
+        if (i % 1000 == 0) {
+            engine_pass(&e, 0.02);
+            (void)store_tick(e.ctx, 100);
+        }
+    }
+    cr_expect_eq(lies, 0, "%u of %u hits", lies, hits);
+    cr_expect_gt(hits, STEPS / 100, "it is of use all the same");
+    cr_expect_gt(engine_metric(&e, M_EVICTIONS), 0);
+    cr_expect_gt(engine_metric(&e, M_TOMBSTONES_PURGED), 0);
+    cr_expect_gt(engine_metric(&e, M_PURGED_RECORDS), 0);
+    engine_fini(&e);
+}
+
+/* Stores and deletes so much that deletes are no longer remembered one by one; returns the version
+ * of the last key, which is "last". */
+static uint64_t
+delete_many(struct engine *e)
+{
+    struct store_txn t;
+    uint64_t v = 0;
+    char key[16];
+
+    for (unsigned i = 0; i <= 20000; i++) {
+        snprintf(key, sizeof key, i < 20000 ? "key-%u" : "last", i);
+        v = engine_set(e, key, "v");
+        engine_begin(e, key, &t);
+        store_remove(&t);
+        store_unlock(&t);
+    }
+    return v;
+}
+
+/* An application that deletes all the time does not fill the cache with what is not there. */
+Test(purge, deletes_take_their_share_of_memory_and_no_more)
+{
+    struct store_config config = replica_config();
+    struct engine e;
+
+    for (config.tombstone_percent = 0; config.tombstone_percent <= 5;
+         config.tombstone_percent += 5) {
+        int64_t percent = config.tombstone_percent != 0 ? config.tombstone_percent : 2;
+        engine_init(&e, &config);
+        uint64_t v = delete_many(&e);
+        int64_t bytes = engine_metric(&e, M_TOMBSTONE_BYTES), max = (1 << 20) / 100 * percent;
+        cr_expect(bytes <= max + 100 && bytes > max - 100, "%lld of %lld", (long long)bytes,
+                  (long long)max);
+        struct store_record late = { .key = SLICE("last"), .value = SLICE("v"), .version = v };
+        cr_expect_eq(store_merge(e.ctx, &late), STORE_PURGED);
+        engine_pass(&e, 3600);
+        engine_settle(&e);
+        cr_expect_eq(engine_metric(&e, M_TOMBSTONE_BYTES), 0, "all is forgotten in the end");
+        engine_fini(&e);
+    }
+}
+
+/* A node that joins gets old records while others are being deleted: only what may really be out of
+ * date is refused. */
+Test(purge, what_is_known_to_be_current_is_taken)
+{
+    static const struct {
+        unsigned life;
+        double later;     /* seconds between the delete and the record */
+        int64_t as_of_ms; /* after the delete; 0: unknown */
+        enum store_merged merged;
+        const char *why;
+    } row[] = {
+        { 30, 1, 0, STORE_PURGED, "it may be what was deleted" },
+        { 30, 1, -100, STORE_PURGED, "it was read before the delete" },
+        { 30, 1, 100, STORE_MERGED, "it was read after the delete: another key's, or set anew" },
+        { 30, 50, 0, STORE_MERGED, "nothing is on its way for so long" },
+        { 0, 1, 0, STORE_MERGED, "this node remembers no deletes" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        struct store_config config = replica_config();
+        struct engine e;
+        config.tombstone_life = row[i].life;
+        engine_init(&e, &config);
+        uint64_t v = delete_many(&e);
+        engine_pass(&e, row[i].later);
+        struct store_record r = { .key = SLICE("last"), .value = SLICE("v"), .version = v };
+        r.as_of = row[i].as_of_ms != 0 ? v + (uint64_t)(row[i].as_of_ms * (1 << 20)) : 0;
+        cr_expect_eq(store_merge(e.ctx, &r), row[i].merged, "%s", row[i].why);
+        engine_fini(&e);
+    }
+}
+
+/* A value was on its way and broke off: nothing older may be seen, until it is sent again. */
+Test(purge, what_could_not_be_had_outdates_what_was_before)
+{
+    const struct store_config config = replica_config();
+    struct slice key = SLICE("k");
+    struct store_hit hit;
+    struct engine e;
+
+    engine_init(&e, &config);
+    uint64_t old = engine_set(&e, "k", "old"), v = old + 256, later = old + 512;
+    struct store_record late = { .key = key, .value = SLICE("old"), .version = old };
+    struct store_record again = { .key = key, .value = SLICE("new"), .version = v };
+    store_drop_outdated(e.ctx, key, store_hash(key), v);
+    cr_expect_eq(engine_look(&e, "k", &hit), STORE_MISS);
+    cr_expect_eq(store_merge(e.ctx, &late), STORE_PURGED);
+    cr_expect_eq(store_merge(e.ctx, &again), STORE_MERGED);
+    struct store_record newer = { .key = key, .value = SLICE("newer"), .version = later };
+    cr_expect_eq(store_merge(e.ctx, &newer), STORE_MERGED);
+    store_drop_outdated(e.ctx, key, store_hash(key), v);
+    cr_expect(engine_holds(&e, "k", "newer"), "that one is newer than what was lost");
+    store_drop_outdated(e.ctx, key, store_hash(key), 1); /* another node may say any version */
+    store_drop_outdated(e.ctx, key, store_hash(key), UINT64_MAX >> 1);
+    cr_expect(engine_holds(&e, "k", "newer"));
+    engine_fini(&e);
+}
+
+static void
+note_as_of(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    uint64_t *as_of = arg;
+
+    (void)class_id;
+    *as_of = r->as_of;
+}
+
+/* What a scan says of a record holds: whoever writes the key later gets a higher version. */
+Test(purge, a_scan_says_up_to_when_it_would_have_seen_newer_records)
+{
+    const struct store_config config = replica_config();
+    uint64_t as_of = 0, cursor = 0;
+    struct engine e;
+
+    engine_init(&e, &config);
+    uint64_t v = engine_set(&e, "k", "v");
+    engine_pass(&e, 10);
+    while (!store_scan(e.ctx, &cursor, 100, note_as_of, &as_of)) {
+    }
+    cr_expect(as_of > v && engine_set(&e, "k", "w") > as_of);
+    engine_fini(&e);
+}
+
+/* -- while a node is away ---------------------------------------------------------------------- */
+
+/* Returns the record that the node which is away still has. */
+static struct store_record
+set_and_delete(struct engine *e, const char *key)
+{
+    struct store_record r = { .key = engine_text(key), .version = engine_set(e, key, "v") };
+    struct store_txn t;
+
+    engine_begin(e, key, &t);
+    store_remove(&t);
+    store_unlock(&t);
+    return r;
+}
+
+static void
+upkeep(struct engine *e, bool keep, double seconds)
+{
+    engine_pass(e, seconds);
+    while (store_keep_deletions(e->ctx, keep, 100)) {
+    }
+    (void)store_tick(e->ctx, 100);
+}
+
+Test(purge, kept_deletion_outlives_its_time_and_leaves_a_floor)
+{
+    const struct store_config config = replica_config();
+    struct engine e;
+
+    engine_init(&e, &config);
+    upkeep(&e, true, 0);
+    struct store_record old = set_and_delete(&e, "k");
+    upkeep(&e, true, 3600);
+    engine_settle(&e);
+    cr_expect_eq(store_decide_handoff(e.ctx, &old), STORE_OLDER);
+    upkeep(&e, false, 1);
+    cr_expect_eq(engine_metric(&e, M_TOMBSTONE_BYTES), 0);
+    cr_expect_eq(store_decide_handoff(e.ctx, &old), STORE_PURGED);
+    engine_fini(&e);
+}
+
+Test(purge, oldest_kept_deletions_go_beyond_two_percent_of_memory)
+{
+    enum { COUNT = 2000 };
+    const struct store_config config = replica_config();
+    static struct store_record old[COUNT];
+    static char key[COUNT][16];
+    unsigned gone = 0;
+    struct engine e;
+
+    engine_init(&e, &config);
+    for (unsigned i = 0; i < COUNT; i++) {
+        upkeep(&e, true, 1);
+        snprintf(key[i], sizeof key[i], "key-%u", i);
+        old[i] = set_and_delete(&e, key[i]);
+        cr_assert_leq(engine_metric(&e, M_TOMBSTONE_BYTES), (1 << 20) / 50);
+    }
+    while (gone < COUNT && store_decide_handoff(e.ctx, &old[gone]) == STORE_PURGED) {
+        gone++;
+    }
+    cr_expect(gone > 0 && gone < COUNT - 5 * config.tombstone_life, "%u are gone", gone);
+    for (unsigned i = gone; i < COUNT; i++) {
+        cr_assert_eq(store_decide_handoff(e.ctx, &old[i]), STORE_OLDER, "%s", key[i]);
+    }
+    engine_fini(&e);
+}
