@@ -124,20 +124,20 @@ libproto_a_SOURCES = \
 	src/proto/block.c \
 	src/proto/block.h \
 	src/proto/emit.h \
-	src/proto/gossip.c \
-	src/proto/gossip.h \
-	src/proto/hello.c \
-	src/proto/hello.h \
+	src/proto/gossip_codec.c \
+	src/proto/gossip_codec.h \
+	src/proto/login_request.c \
+	src/proto/login_request.h \
 	src/proto/meta.c \
 	src/proto/meta.h \
 	src/proto/peer.c \
 	src/proto/peer.h \
-	src/proto/record.c \
-	src/proto/record.h \
+	src/proto/record_codec.c \
+	src/proto/record_codec.h \
 	src/proto/resp.c \
 	src/proto/resp.h \
-	src/proto/resp_answer.c \
-	src/proto/resp_words.c \
+	src/proto/resp_reply.c \
+	src/proto/resp_command.c \
 	src/proto/text.c \
 	src/proto/text.h
 
@@ -1073,11 +1073,11 @@ UNIT_TESTS = \
 	t/unit/node/stats/watch \
 	t/unit/proto/binary \
 	t/unit/proto/block \
-	t/unit/proto/gossip \
-	t/unit/proto/hello \
+	t/unit/proto/gossip_codec \
+	t/unit/proto/login_request \
 	t/unit/proto/meta \
 	t/unit/proto/peer \
-	t/unit/proto/record \
+	t/unit/proto/record_codec \
 	t/unit/proto/resp \
 	t/unit/proto/text \
 	t/unit/store/restart_items \
@@ -1332,11 +1332,11 @@ t_unit_node_core_replyq_LDADD = $(NODE_UNIT)
 t_unit_node_stats_watch_LDADD = $(NODE_UNIT)
 t_unit_proto_binary_LDADD = $(PROTO_UNIT)
 t_unit_proto_block_LDADD = $(PROTO_UNIT)
-t_unit_proto_gossip_LDADD = $(PROTO_UNIT)
-t_unit_proto_hello_LDADD = $(PROTO_UNIT)
+t_unit_proto_gossip_codec_LDADD = $(PROTO_UNIT)
+t_unit_proto_login_request_LDADD = $(PROTO_UNIT)
 t_unit_proto_meta_LDADD = $(PROTO_UNIT)
 t_unit_proto_peer_LDADD = $(PROTO_UNIT)
-t_unit_proto_record_LDADD = $(PROTO_UNIT)
+t_unit_proto_record_codec_LDADD = $(PROTO_UNIT)
 t_unit_proto_resp_LDADD = $(PROTO_UNIT)
 t_unit_proto_text_LDADD = $(PROTO_UNIT)
 t_unit_store_restart_items_LDADD = $(STORE_UNIT)

@@ -207,7 +207,7 @@ walk_take(struct block_reader *w)
     if (block_check(w->payload) == w->block.payload_check) {
         return BLOCK_READER_BLOCK;
     }
-    w->is_mended = block_mend(&w->block, w->room + (w->payload.ptr - w->room));
+    w->is_mended = block_repair(&w->block, w->room + (w->payload.ptr - w->room));
     return w->is_mended ? BLOCK_READER_BLOCK : BLOCK_READER_DAMAGE;
 }
 

@@ -1,7 +1,7 @@
 #include "disk/snapshot.h"
 #include "base/clock.h"
 #include "disk/block_writer.h"
-#include "proto/record.h"
+#include "proto/record_codec.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -94,7 +94,7 @@ static err_t
 block_put_long(struct snapshot *s, const struct record *record, const struct iovec *value,
                int spans, struct err_detail *d)
 {
-    char head[RECORD_HEAD_MAX];
+    char head[RECORD_CODEC_HEAD_MAX];
     err_t e = block_end(s, d);
 
     if (e != ERR_OK) {
@@ -109,7 +109,7 @@ block_put_long(struct snapshot *s, const struct record *record, const struct iov
         s->span = more;
         s->spans_max = spans + 1;
     }
-    s->span[0] = (struct iovec){ head, record_write(record, head) };
+    s->span[0] = (struct iovec){ head, record_codec_write(record, head) };
     memcpy(s->span + 1, value, (size_t)spans * sizeof *value);
     return block_put(s, s->span, spans + 1, d);
 }
@@ -119,7 +119,7 @@ snapshot_add(struct snapshot *s, const struct record *record, const struct iovec
              struct err_detail *d)
 {
     struct iovec whole = { (void *)(uintptr_t)record->value.ptr, record->value.len };
-    size_t most = RECORD_HEAD_MAX + record->value.len;
+    size_t most = RECORD_CODEC_HEAD_MAX + record->value.len;
     struct record r = *record;
     err_t e;
 
@@ -127,7 +127,7 @@ snapshot_add(struct snapshot *s, const struct record *record, const struct iovec
         value = &whole;
         spans = 1;
     }
-    r.value.ptr = ""; /* it follows: see record_write() */
+    r.value.ptr = ""; /* it follows: see record_codec_write() */
     s->records++;
     if (most > BLOCK_BYTES) {
         return block_put_long(s, &r, value, spans, d);
@@ -135,7 +135,7 @@ snapshot_add(struct snapshot *s, const struct record *record, const struct iovec
     if (s->used + most > BLOCK_BYTES && (e = block_end(s, d)) != ERR_OK) {
         return e;
     }
-    s->used += record_write(&r, s->block + s->used);
+    s->used += record_codec_write(&r, s->block + s->used);
     for (int i = 0; i < spans; i++) {
         if (value[i].iov_len > 0) {
             assert(value[i].iov_len <= BLOCK_BYTES - s->used);

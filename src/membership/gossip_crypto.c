@@ -11,7 +11,7 @@
 #define KEY_ID    8u              /* bytes */
 #define TEXT_MAX  (sizeof PURPOSE - 1 + 2 * 8 + CLUSTER_LABEL_MAX) /* bytes that say what for */
 
-_Static_assert(GOSSIP_SEAL == KEY_ID + AEAD_TAG, "a seal is what this file writes");
+_Static_assert(GOSSIP_CODEC_SEAL == KEY_ID + AEAD_TAG, "a seal is what this file writes");
 _Static_assert(AEAD_KEY == KEYRING_KEY && AEAD_KEY == HMAC_BYTES, "keys are made of keys");
 
 struct gossip_crypto {
@@ -111,18 +111,18 @@ gossip_crypto_seal(struct gossip_crypto *e, uint64_t key, uint64_t number, char 
 {
     const struct keyring_key *from = keyring_find(&e->ring, key);
 
-    assert(from && len >= GOSSIP_HEADER);
+    assert(from && len >= GOSSIP_CODEC_HEADER);
     if (e->own_id != key) {
         key_make(e, from, e->self, e->run, e->own);
         e->own_id = key;
     }
     put_u64(packet + len, key);
-    if (!aead_seal(e->aead, e->own, number, slice_of(packet, GOSSIP_HEADER),
-                   packet + GOSSIP_HEADER, len - GOSSIP_HEADER,
+    if (!aead_seal(e->aead, e->own, number, slice_of(packet, GOSSIP_CODEC_HEADER),
+                   packet + GOSSIP_CODEC_HEADER, len - GOSSIP_CODEC_HEADER,
                    (uint8_t *)packet + len + KEY_ID)) {
         return 0;
     }
-    return len + GOSSIP_SEAL;
+    return len + GOSSIP_CODEC_SEAL;
 }
 
 void
@@ -132,16 +132,16 @@ gossip_crypto_set_run(struct gossip_crypto *e, node_id id, uint64_t run)
 }
 
 enum gossip_crypto_result
-gossip_crypto_open(struct gossip_crypto *e, const struct gossip_header *h, struct slice packet, usec_t now,
+gossip_crypto_open(struct gossip_crypto *e, const struct gossip_codec_header *h, struct slice packet, usec_t now,
               struct slice *messages, uint64_t *ret_key)
 {
-    size_t size = packet.len - GOSSIP_HEADER - GOSSIP_SEAL;
-    const char *seal = packet.ptr + packet.len - GOSSIP_SEAL;
+    size_t size = packet.len - GOSSIP_CODEC_HEADER - GOSSIP_CODEC_SEAL;
+    const char *seal = packet.ptr + packet.len - GOSSIP_CODEC_SEAL;
     const struct keyring_key *from;
     uint8_t key[AEAD_KEY];
     bool opened;
 
-    assert(packet.len >= GOSSIP_HEADER + GOSSIP_SEAL);
+    assert(packet.len >= GOSSIP_CODEC_HEADER + GOSSIP_CODEC_SEAL);
     *ret_key = get_u64(seal);
     from = keyring_find(&e->ring, *ret_key);
     if (!from) {
@@ -151,8 +151,8 @@ gossip_crypto_open(struct gossip_crypto *e, const struct gossip_header *h, struc
         return GOSSIP_CRYPTO_BAD_TAG; /* nobody writes such a one */
     }
     key_make(e, from, h->from, h->nonce, key);
-    opened = aead_open(e->aead, key, h->sequence, slice_of(packet.ptr, GOSSIP_HEADER),
-                       slice_of(packet.ptr + GOSSIP_HEADER, size),
+    opened = aead_open(e->aead, key, h->sequence, slice_of(packet.ptr, GOSSIP_CODEC_HEADER),
+                       slice_of(packet.ptr + GOSSIP_CODEC_HEADER, size),
                        (const uint8_t *)seal + KEY_ID, e->opened);
     explicit_bzero(key, sizeof key);
     if (!opened) {

@@ -10,7 +10,7 @@
  * Nothing is allocated for a packet, but for the first of a sender.
  */
 #pragma once
-#include "proto/gossip.h"
+#include "proto/gossip_codec.h"
 #include "vocab/keyring.h"
 
 struct gossip_crypto;
@@ -26,8 +26,8 @@ const struct keyring *gossip_crypto_keyring(const struct gossip_crypto *e);
 void gossip_crypto_set_keyring(struct gossip_crypto *e, const struct keyring *ring);
 
 /*
- * Seals a packet that was written, of len bytes, with GOSSIP_FLAG_SEALED and number in its header,
- * with the key of that id.  There is room for GOSSIP_SEAL bytes behind it.  Returns how many there
+ * Seals a packet that was written, of len bytes, with GOSSIP_CODEC_FLAG_SEALED and number in its header,
+ * with the key of that id.  There is room for GOSSIP_CODEC_SEAL bytes behind it.  Returns how many there
  * are now; 0: it cannot be sent.
  */
 size_t gossip_crypto_seal(struct gossip_crypto *e, uint64_t key, uint64_t number, char *packet, size_t len);
@@ -42,8 +42,8 @@ enum gossip_crypto_result {
     GOSSIP_CRYPTO_REPLAY, /* it came before, or is too old to tell */
 };
 
-/* Opens a packet whose header was read with GOSSIP_SEALED.  *messages are lent until the next call;
+/* Opens a packet whose header was read with GOSSIP_CODEC_SEALED.  *messages are lent until the next call;
  * *ret_key is the id of the key. */
-enum gossip_crypto_result gossip_crypto_open(struct gossip_crypto *e, const struct gossip_header *h,
+enum gossip_crypto_result gossip_crypto_open(struct gossip_crypto *e, const struct gossip_codec_header *h,
                                    struct slice packet, usec_t now, struct slice *messages,
                                    uint64_t *ret_key);

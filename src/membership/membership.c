@@ -1,6 +1,6 @@
 #include "membership/membership.h"
 #include "membership/membership_impl.h"
-#include "proto/gossip.h"
+#include "proto/gossip_codec.h"
 #include <assert.h>
 #include <string.h>
 
@@ -487,7 +487,7 @@ membership_new(const struct membership_config *config, usec_t now)
     c->metrics = config->metrics;
     c->node = config->node;
     rng_init(&c->rng, config->seed);
-    c->label = gossip_label(c->settings->cluster.cluster_name);
+    c->label = gossip_codec_label(c->settings->cluster.cluster_name);
     c->ops = ring_entries_new();
     c->former = ring_entries_new();
     if (c->ops && c->former && membership_keys_init(c, config)) {

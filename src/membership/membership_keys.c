@@ -112,7 +112,7 @@ membership_keys_state(const struct membership *c, struct buf *out)
     if (!buf_reserve(out, size)) {
         return false;
     }
-    out->len += gossip_write(&m, out->ptr + out->len, size);
+    out->len += gossip_codec_write(&m, out->ptr + out->len, size);
     explicit_bzero(packed, sizeof packed);
     return true;
 }

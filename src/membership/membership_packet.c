@@ -2,7 +2,7 @@
  * membership_packet.c - what others are sent and what comes from them: datagrams, and whole states.
  */
 #include "membership/membership_impl.h"
-#include "proto/gossip.h"
+#include "proto/gossip_codec.h"
 #include <assert.h>
 #include <string.h>
 
@@ -12,20 +12,20 @@
 static size_t
 packet_begin(struct membership *c, size_t at, bool sealed, bool stamped)
 {
-    struct gossip_header h = {
+    struct gossip_codec_header h = {
         .label = c->label,
-        .version = GOSSIP_FORMAT,
-        .flags = sealed ? GOSSIP_FLAG_SEALED : 0,
+        .version = GOSSIP_CODEC_FORMAT,
+        .flags = sealed ? GOSSIP_CODEC_FLAG_SEALED : 0,
         .from = c->self.id,
         .nonce = c->self.nonce,
         .sequence = ++c->sequence,
     };
-    size_t len = gossip_write_header(&h, c->bytes.ptr + at, c->bytes.cap - at);
+    size_t len = gossip_codec_write_header(&h, c->bytes.ptr + at, c->bytes.cap - at);
 
     if (stamped) {
         struct gossip_message stamp = membership_keys_stamp(c);
 
-        len += gossip_write(&stamp, c->bytes.ptr + at + len, c->bytes.cap - at - len);
+        len += gossip_codec_write(&stamp, c->bytes.ptr + at + len, c->bytes.cap - at - len);
     }
     return len;
 }
@@ -70,9 +70,9 @@ membership_packet_seal(struct membership *c, const struct swim_send *s, uint64_t
             return;
         }
         head = packet_begin(c, c->bytes.len, key != 0, stamped);
-        assert(head > 0 && head + (key != 0 ? GOSSIP_SEAL : 0) <= GOSSIP_OVERHEAD);
+        assert(head > 0 && head + (key != 0 ? GOSSIP_CODEC_SEAL : 0) <= GOSSIP_OVERHEAD);
         for (; i < s->count; i++) {
-            size_t n = gossip_write(&s->message[i], c->bytes.ptr + c->bytes.len + head + used,
+            size_t n = gossip_codec_write(&s->message[i], c->bytes.ptr + c->bytes.len + head + used,
                                     room - used);
 
             if (n == 0) {
@@ -85,7 +85,7 @@ membership_packet_seal(struct membership *c, const struct swim_send *s, uint64_t
             (s->message[0].kind == GOSSIP_PING || s->message[0].kind == GOSSIP_ACK)) {
             struct gossip_message time = membership_clock_message(c, c->swim_now);
 
-            used += gossip_write(&time, c->bytes.ptr + c->bytes.len + head + used, room - used);
+            used += gossip_codec_write(&time, c->bytes.ptr + c->bytes.len + head + used, room - used);
         }
         packet_end(c, &s->addr, head + used, key);
     } while (i < s->count);
@@ -129,7 +129,7 @@ seal_refuse(struct membership *c, enum gossip_crypto_result why, uint64_t key,
 
 /* Opens a datagram that is sealed; false: it does not count. */
 static bool
-seal_open(struct membership *c, struct gossip_reader *r, struct slice bytes,
+seal_open(struct membership *c, struct gossip_codec_reader *r, struct slice bytes,
           const struct cluster_addr *from, usec_t now, struct slice *ret)
 {
     enum gossip_crypto_result result = GOSSIP_CRYPTO_UNKNOWN_KEY;
@@ -154,35 +154,35 @@ seal_open(struct membership *c, struct gossip_reader *r, struct slice bytes,
  * then.  A whole state is never sealed: the connection that brings it is encrypted, or is not.
  */
 static bool
-packet_open(struct membership *c, bool state, struct gossip_reader *r, struct slice bytes,
+packet_open(struct membership *c, bool state, struct gossip_codec_reader *r, struct slice bytes,
             const struct cluster_addr *from, usec_t now)
 {
-    enum gossip_result result = gossip_open(r, bytes, c->label);
+    enum gossip_codec_result result = gossip_codec_open(r, bytes, c->label);
 
     c->opened_by = 0;
-    if (result == GOSSIP_SEALED && !state) {
+    if (result == GOSSIP_CODEC_SEALED && !state) {
         struct slice messages;
 
         if (!seal_open(c, r, bytes, from, now, &messages)) {
             return false;
         }
-        result = gossip_unsealed(r, messages);
-    } else if (result == GOSSIP_OK && !state && c->envelope &&
+        result = gossip_codec_unsealed(r, messages);
+    } else if (result == GOSSIP_CODEC_OK && !state && c->envelope &&
                c->settings->cluster.cluster_encrypt == SETTINGS_ENCRYPT_REQUIRE) {
         seal_refuse(c, GOSSIP_CRYPTO_OK, 0, from, now);
         return false;
     }
     switch (result) {
-    case GOSSIP_OK:
+    case GOSSIP_CODEC_OK:
         break;
-    case GOSSIP_LABEL:
-    case GOSSIP_VERSION:
+    case GOSSIP_CODEC_LABEL:
+    case GOSSIP_CODEC_VERSION:
         metric_add(c->metrics, M_GOSSIP_STRANGERS, 1);
         note_limited(c, MEMBERSHIP_FOREIGN_PACKET, from, &c->stranger_next, now);
         return false;
-    case GOSSIP_END:
-    case GOSSIP_SEALED:
-    case GOSSIP_MALFORMED:
+    case GOSSIP_CODEC_END:
+    case GOSSIP_CODEC_SEALED:
+    case GOSSIP_CODEC_MALFORMED:
         metric_add(c->metrics, M_GOSSIP_BAD, 1);
         note_limited(c, MEMBERSHIP_MALFORMED_PACKET, from, &c->bad_next, now);
         return false;
@@ -210,13 +210,13 @@ packet_open(struct membership *c, bool state, struct gossip_reader *r, struct sl
  * none.
  */
 static bool
-packet_read(struct membership *c, struct gossip_reader *r, size_t max)
+packet_read(struct membership *c, struct gossip_codec_reader *r, size_t max)
 {
-    enum gossip_result result;
+    enum gossip_codec_result result;
     struct gossip_message m;
 
     c->message.count = c->info.count = 0;
-    while ((result = gossip_next(r, &m)) == GOSSIP_OK) {
+    while ((result = gossip_codec_next(r, &m)) == GOSSIP_CODEC_OK) {
         struct gossip_message *copy = NULL;
         struct member_info *info = NULL;
 
@@ -233,7 +233,7 @@ packet_read(struct membership *c, struct gossip_reader *r, size_t max)
             c->message.count--; /* no memory */
         }
     }
-    return result == GOSSIP_END;
+    return result == GOSSIP_CODEC_END;
 }
 
 /* True if the state that was read has more than what is always said. */
@@ -301,7 +301,7 @@ membership_packet_take(struct membership *c, enum membership_way way, const stru
                     struct slice bytes, usec_t now)
 {
     bool state = way != MEMBERSHIP_DATAGRAM;
-    struct gossip_reader r;
+    struct gossip_codec_reader r;
     struct swim_event ev = { .kind = state ? SWIM_STATE : SWIM_PACKET, .addr = *from };
 
     if (!packet_open(c, state, &r, bytes, from, now)) {

@@ -12,7 +12,7 @@
  * with records for SHUT_WAIT more, since the node that refuses it may have later ones.
  */
 #include "membership/membership_impl.h"
-#include "proto/gossip.h"
+#include "proto/gossip_codec.h"
 #include <assert.h>
 
 #define RESTORE_WAIT (30 * USEC_PER_SEC) /* for the others: machines do not start all at once */
@@ -53,11 +53,11 @@ membership_contact_lost(struct membership *c, usec_t now)
 static void
 former_read(struct membership *c, struct slice facts)
 {
-    struct gossip_reader r;
+    struct gossip_codec_reader r;
     struct gossip_message m;
-    enum gossip_result result = gossip_open(&r, facts, c->label);
+    enum gossip_codec_result result = gossip_codec_open(&r, facts, c->label);
 
-    while (result == GOSSIP_OK && (result = gossip_next(&r, &m)) == GOSSIP_OK) {
+    while (result == GOSSIP_CODEC_OK && (result = gossip_codec_next(&r, &m)) == GOSSIP_CODEC_OK) {
         if (m.kind == GOSSIP_RING && m.op.stamp >= 0 && m.op.stamp <= RING_STAMP_MAX) {
             (void)ring_entries_merge(c->former, &m.op);
         } else if (m.kind == GOSSIP_DIGEST && m.digest > 0 && m.digest < (uint64_t)c->whole_at) {

@@ -1,5 +1,5 @@
 #include "membership/membership_impl.h"
-#include "proto/gossip.h"
+#include "proto/gossip_codec.h"
 #include <assert.h>
 #include <string.h>
 
@@ -122,7 +122,7 @@ state_add(const struct gossip_message *m, struct buf *out)
     if (!buf_reserve(out, size)) {
         return false;
     }
-    size = gossip_write(m, out->ptr + out->len, out->cap - out->len);
+    size = gossip_codec_write(m, out->ptr + out->len, out->cap - out->len);
     assert(size > 0);
     out->len += size;
     return true;
@@ -167,9 +167,9 @@ state_add_all(struct membership *c, struct buf *out)
 static bool
 state_open(struct membership *c, struct buf *out)
 {
-    struct gossip_header h = {
+    struct gossip_codec_header h = {
         .label = c->label,
-        .version = GOSSIP_FORMAT,
+        .version = GOSSIP_CODEC_FORMAT,
         .from = c->self.id,
         .nonce = c->self.nonce,
         .sequence = ++c->sequence,
@@ -178,7 +178,7 @@ state_open(struct membership *c, struct buf *out)
     if (!buf_reserve(out, GOSSIP_OVERHEAD)) {
         return false;
     }
-    out->len += gossip_write_header(&h, out->ptr + out->len, out->cap - out->len);
+    out->len += gossip_codec_write_header(&h, out->ptr + out->len, out->cap - out->len);
     return true;
 }
 

@@ -1,6 +1,6 @@
 #include "proto/block.h"
 #include "base/hash.h"
-#include "proto/record.h"
+#include "proto/record_codec.h"
 
 #include <assert.h>
 #include <string.h>
@@ -263,7 +263,7 @@ block_sums_end(const struct block_sums *s)
 }
 
 bool
-block_mend(const struct block *b, char *payload)
+block_repair(const struct block *b, char *payload)
 {
     struct block_sums sums = { 0 };
     int64_t by, moment, from_end; /* what it lacks, and where */
@@ -349,7 +349,7 @@ entry_read(struct slice *payload, struct entry *ret)
     if (flags != NOTE_FLAGS) {
         ret->is_note = false;
         /* A value in PARTs is nowhere here. */
-        return record_read(payload, &ret->record) == PEER_OK &&
+        return record_codec_read(payload, &ret->record) == PEER_OK &&
                        (ret->record.value.ptr != NULL || ret->record.value.len == 0)
                    ? BLOCK_OK
                    : BLOCK_DAMAGED;

@@ -3,7 +3,7 @@
  *
  * Both are a file head and then blocks, each at an offset that is a multiple of BLOCK_ALIGN; behind
  * the last one there may be zeros, or what an earlier file left there.  A block is a head and a
- * payload of entries, one after the other: records as they travel between nodes (record.h, value
+ * payload of entries, one after the other: records as they travel between nodes (record_codec.h, value
  * included), and notes of what left the store without a successor.
  *
  *     file:   magic u64 . format u32 . kind u32 . node u64 . number u64 . created i64 .
@@ -116,7 +116,7 @@ uint64_t block_sums_end(const struct block_sums *s);
 
 /* For a payload of b->len bytes that fails its check: true if one byte was wrong, and is right now;
  * false: it was more, and nothing is changed. */
-bool block_mend(const struct block *b, char *payload);
+bool block_repair(const struct block *b, char *payload);
 /* The same for a place without a head that may have had one: as block_read_head() would have read
  * it, and in is not changed.  Takes some 10,000 hashes.  Now and then what never was a head is
  * taken for one: look at its payload. */

@@ -19,7 +19,7 @@
  *   PART      more bytes of the value of command (or answer, or record) first of frame id; LAST: no
  *             more
  *   PING      answered by PONG with the same id
- *   RECORDS   count records (record.h) behind the sender's time of day, by which the receiver
+ *   RECORDS   count records (record_codec.h) behind the sender's time of day, by which the receiver
  *             shifts the times when they expire (peer_write_records_head); ring is the sender's
  *             digest.  Either commands made them, of keys that the receiver holds too, and id
  *             numbers the frame; or they answer the PULL with this id, and the PARTs of one such

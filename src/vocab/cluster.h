@@ -2,7 +2,7 @@
  * cluster.h - the words of a cluster: who a node is, what gossip says of it, what the ring is made
  * of.
  *
- * Values only.  cluster/ decides by them, proto/gossip turns them into bytes, membership/membership joins
+ * Values only.  cluster/ decides by them, proto/gossip_codec turns them into bytes, membership/membership joins
  * the two; they know each other by nothing else.
  */
 #pragma once
@@ -165,7 +165,7 @@ struct gossip_message {
 #define GOSSIP_PACKET_MAX 1232 /* bytes of a datagram: fits every path of IPv6, in tunnels too */
 #define GOSSIP_STATE_MAX  (8u << 20) /* bytes of a whole state: all members and ops */
 
-/* Bytes that a message takes in a datagram; proto/gossip writes exactly so many. */
+/* Bytes that a message takes in a datagram; proto/gossip_codec writes exactly so many. */
 size_t gossip_size(const struct gossip_message *m);
 /* Bytes of a datagram that are not messages: header, and what encryption adds. */
 #define GOSSIP_OVERHEAD 72

@@ -3,7 +3,7 @@
  * copy, and later into a log.
  *
  * Of two records of one key the higher (version, touches) counts, whatever order they come in; so
- * they may be sent again, and overtake each other.  proto/record turns them into bytes.
+ * they may be sent again, and overtake each other.  proto/record_codec turns them into bytes.
  */
 #pragma once
 #include "base/slice.h"

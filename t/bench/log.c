@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/num.h"
 #include "disk/wal.h"
-#include "proto/record.h"
+#include "proto/record_codec.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -56,7 +56,7 @@ put_record(char *out, uint64_t number)
 
     memcpy(key + 4, &number, sizeof number);
     r.version = number + 1;
-    size_t n = record_write(&r, out);
+    size_t n = record_codec_write(&r, out);
     memcpy(out + n, value, sizeof value);
     return n + sizeof value;
 }
@@ -65,7 +65,7 @@ put_record(char *out, uint64_t number)
 static void
 measure_appends(struct datadir *dir, struct row *row, int round)
 {
-    char *bytes = malloc(row->block + RECORD_HEAD_MAX + VALUE_BYTES);
+    char *bytes = malloc(row->block + RECORD_CODEC_HEAD_MAX + VALUE_BYTES);
     struct wal_config config = { .dir = dir };
     struct err_detail d = { "" };
     struct wal *l;

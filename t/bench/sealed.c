@@ -35,12 +35,12 @@ cpu_usec(void)
 static void
 write_packet(unsigned from, uint64_t number, size_t body)
 {
-    struct gossip_header h = { .version = GOSSIP_FORMAT, .flags = GOSSIP_FLAG_SEALED,
+    struct gossip_codec_header h = { .version = GOSSIP_CODEC_FORMAT, .flags = GOSSIP_CODEC_FLAG_SEALED,
                                .from = 1 + from, .nonce = 1, .sequence = number };
     struct packet *p = &packet[from];
 
     memset(p->bytes, 0, sizeof p->bytes);
-    p->len = gossip_write_header(&h, p->bytes, sizeof p->bytes) + body;
+    p->len = gossip_codec_write_header(&h, p->bytes, sizeof p->bytes) + body;
 }
 
 static void
@@ -64,9 +64,9 @@ measure(struct gossip_crypto *self, const char *what, size_t body)
         began = cpu_usec();
         for (unsigned i = 0; i < MEMBERS; i++) {
             struct slice bytes = slice_of(packet[i].bytes, packet[i].len);
-            struct gossip_reader r;
+            struct gossip_codec_reader r;
 
-            if (gossip_open(&r, bytes, 0) != GOSSIP_SEALED ||
+            if (gossip_codec_open(&r, bytes, 0) != GOSSIP_CODEC_SEALED ||
                 gossip_crypto_open(self, &r.header, bytes, 1, &messages, &ret) != GOSSIP_CRYPTO_OK) {
                 abort();
             }
@@ -95,7 +95,7 @@ main(void)
         }
     }
     measure(self, "probes", 27);
-    measure(self, "full", GOSSIP_PACKET_MAX - GOSSIP_HEADER - GOSSIP_SEAL);
+    measure(self, "full", GOSSIP_PACKET_MAX - GOSSIP_CODEC_HEADER - GOSSIP_CODEC_SEAL);
     for (unsigned i = 0; i < MEMBERS; i++) {
         gossip_crypto_free(voice[i]);
     }

@@ -2,9 +2,9 @@
  * gossip.c - fuzzes gossip: whatever the bytes, they are read within their bounds, and what was
  * read is written as something that reads the same.
  *
- * parser: src/proto/gossip.c
+ * parser: src/proto/gossip_codec.c
  */
-#include "proto/gossip.h"
+#include "proto/gossip_codec.h"
 #include "vocab/keyring.h"
 #include <assert.h>
 #include <stddef.h>
@@ -67,40 +67,40 @@ check_message(const struct gossip_message *m)
 static void
 check_round(const struct gossip_message *m)
 {
-    struct gossip_header  h = { .version = GOSSIP_FORMAT, .from = 1 };
-    struct gossip_reader  r;
+    struct gossip_codec_header  h = { .version = GOSSIP_CODEC_FORMAT, .from = 1 };
+    struct gossip_codec_reader  r;
     struct gossip_message again;
     char                  one[512], two[512];
-    size_t                head = gossip_write_header(&h, one, sizeof one);
-    size_t                n = gossip_write(m, one + head, sizeof one - head);
+    size_t                head = gossip_codec_write_header(&h, one, sizeof one);
+    size_t                n = gossip_codec_write(m, one + head, sizeof one - head);
 
-    assert(n == gossip_size(m) && gossip_write(m, one + head, n - 1) == 0);
-    assert(gossip_open(&r, slice_of(one, head + n), 0) == GOSSIP_OK);
-    assert(gossip_next(&r, &again) == GOSSIP_OK);
-    assert(gossip_write(&again, two, sizeof two) == n && memcmp(one + head, two, n) == 0);
-    assert(gossip_next(&r, &again) == GOSSIP_END);
+    assert(n == gossip_size(m) && gossip_codec_write(m, one + head, n - 1) == 0);
+    assert(gossip_codec_open(&r, slice_of(one, head + n), 0) == GOSSIP_CODEC_OK);
+    assert(gossip_codec_next(&r, &again) == GOSSIP_CODEC_OK);
+    assert(gossip_codec_write(&again, two, sizeof two) == n && memcmp(one + head, two, n) == 0);
+    assert(gossip_codec_next(&r, &again) == GOSSIP_CODEC_END);
 }
 
 int
 LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     uint16_t              label = len < 6 ? 0 : (uint16_t)(bytes[4] | bytes[5] << 8);
-    struct gossip_reader  r;
+    struct gossip_codec_reader  r;
     struct gossip_message m;
-    enum gossip_result    result;
+    enum gossip_codec_result    result;
     size_t                count = 0;
 
     /* Nothing of another cluster is read. */
-    result = gossip_open(&r, slice_of(bytes, len), label ^ 1);
-    assert(result != GOSSIP_OK && result != GOSSIP_SEALED);
-    result = gossip_open(&r, slice_of(bytes, len), label);
-    if (result == GOSSIP_SEALED) { /* as if it had been opened; t/fuzz/sealed.c does that */
-        result = gossip_unsealed(&r, slice_of(r.rest.ptr, r.rest.len - GOSSIP_SEAL));
+    result = gossip_codec_open(&r, slice_of(bytes, len), label ^ 1);
+    assert(result != GOSSIP_CODEC_OK && result != GOSSIP_CODEC_SEALED);
+    result = gossip_codec_open(&r, slice_of(bytes, len), label);
+    if (result == GOSSIP_CODEC_SEALED) { /* as if it had been opened; t/fuzz/sealed.c does that */
+        result = gossip_codec_unsealed(&r, slice_of(r.rest.ptr, r.rest.len - GOSSIP_CODEC_SEAL));
     }
-    if (result != GOSSIP_OK) {
+    if (result != GOSSIP_CODEC_OK) {
         return 0;
     }
-    while (gossip_next(&r, &m) == GOSSIP_OK) {
+    while (gossip_codec_next(&r, &m) == GOSSIP_CODEC_OK) {
         check_message(&m);
         check_round(&m);
         count++;

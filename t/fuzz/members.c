@@ -8,7 +8,7 @@
  */
 #include "membership/membership.h"
 #include "membership/gossip_crypto.h"
-#include "proto/gossip.h"
+#include "proto/gossip_codec.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -167,7 +167,7 @@ message_put(struct script *s, char *out, size_t size)
         m.digest = m.ring_digest = membership_view(s->control)->ring_digest;
         break;
     }
-    return gossip_write(&m, out, size);
+    return gossip_codec_write(&m, out, size);
 }
 
 /* Seals a packet as its sender would, who has the first key; returns the length. */
@@ -187,14 +187,14 @@ packet_seal(struct script *s, node_id from, char *out, size_t len)
 static size_t
 packet_make(struct script *s, node_id from, bool sealed, char out[GOSSIP_PACKET_MAX])
 {
-    const size_t room = GOSSIP_PACKET_MAX - GOSSIP_SEAL;
+    const size_t room = GOSSIP_PACKET_MAX - GOSSIP_CODEC_SEAL;
     uint8_t count = byte_take(s);
-    struct gossip_header h = { .version = GOSSIP_FORMAT, .from = from,
+    struct gossip_codec_header h = { .version = GOSSIP_CODEC_FORMAT, .from = from,
                                .sequence = ++s->sequence,
-                               .flags = sealed ? GOSSIP_FLAG_SEALED : 0,
-                               .label = gossip_label(s->settings.cluster.cluster_name),
+                               .flags = sealed ? GOSSIP_CODEC_FLAG_SEALED : 0,
+                               .label = gossip_codec_label(s->settings.cluster.cluster_name),
                                .nonce = (uint64_t)START + from };
-    size_t len = gossip_write_header(&h, out, GOSSIP_PACKET_MAX), n;
+    size_t len = gossip_codec_write_header(&h, out, GOSSIP_PACKET_MAX), n;
 
     if (count >= 0xe0) {
         n = s->in.len < count ? s->in.len : count;
@@ -268,7 +268,7 @@ state_bring(struct script *s, node_id from, struct slice bytes, bool called,
     membership_on_state(s->control, called, true, &addr, bytes, s->now, out);
     obey(s, out);
     assert(membership_write_state(s->control, !called, true, &addr, &answer));
-    assert(answer.len >= GOSSIP_HEADER && answer.len <= GOSSIP_STATE_MAX);
+    assert(answer.len >= GOSSIP_CODEC_HEADER && answer.len <= GOSSIP_STATE_MAX);
     buf_free(&answer);
 }
 

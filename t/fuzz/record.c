@@ -2,9 +2,9 @@
  * record.c - fuzzes records as they come from other nodes: what is read lies within its bounds, and
  * is written as something that reads the same.
  *
- * parser: src/proto/record.c
+ * parser: src/proto/record_codec.c
  */
-#include "proto/record.h"
+#include "proto/record_codec.h"
 #include <assert.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -32,28 +32,28 @@ check_bounds(const struct record *r, struct slice taken)
 static void
 check_round(const struct record *r)
 {
-    char one[RECORD_HEAD_MAX], two[RECORD_HEAD_MAX], *whole;
-    size_t n = record_write(r, one), tail = r->value.ptr ? r->value.len : 0;
+    char one[RECORD_CODEC_HEAD_MAX], two[RECORD_CODEC_HEAD_MAX], *whole;
+    size_t n = record_codec_write(r, one), tail = r->value.ptr ? r->value.len : 0;
     struct record again;
     struct slice body;
 
-    assert(n <= RECORD_HEAD_MAX);
+    assert(n <= RECORD_CODEC_HEAD_MAX);
     whole = malloc(n + tail);
     assert(whole);
     memcpy(whole, one, n);
     if (tail > 0) {
         memcpy(whole + n, r->value.ptr, tail);
     }
-    if (n == RECORD_HEAD + r->key.len && r->value.ptr) {
-        record_write_plain(r->key.len, r->value.len, r->version, r->heat, two);
-        assert(memcmp(one, two, 2) != 0 || memcmp(one, two, RECORD_HEAD) == 0);
+    if (n == RECORD_CODEC_HEAD + r->key.len && r->value.ptr) {
+        record_codec_write_plain(r->key.len, r->value.len, r->version, r->heat, two);
+        assert(memcmp(one, two, 2) != 0 || memcmp(one, two, RECORD_CODEC_HEAD) == 0);
     }
     body = slice_of(whole, n + tail);
-    assert(record_read(&body, &again) == PEER_OK && body.len == 0);
+    assert(record_codec_read(&body, &again) == PEER_OK && body.len == 0);
     assert(slice_eq(again.key, r->key) && again.value.len == r->value.len);
-    assert(record_write(&again, two) == n && memcmp(one, two, n) == 0);
+    assert(record_codec_write(&again, two) == n && memcmp(one, two, n) == 0);
     body = slice_of(whole, n + tail - 1);
-    assert(record_read(&body, &again) == PEER_MALFORMED && body.len == n + tail - 1);
+    assert(record_codec_read(&body, &again) == PEER_MALFORMED && body.len == n + tail - 1);
     free(whole);
 }
 
@@ -63,7 +63,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     struct slice body = slice_of(bytes, len), before = body;
     struct record r;
 
-    while (record_read(&body, &r) == PEER_OK) {
+    while (record_codec_read(&body, &r) == PEER_OK) {
         check_bounds(&r, slice_of(before.ptr, before.len - body.len));
         check_round(&r);
         before = body;

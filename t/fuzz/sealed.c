@@ -81,12 +81,12 @@ deliver(struct script *s, const char *bytes, size_t len, struct slice *messages)
 {
     char *copy = malloc(len ? len : 1); /* exactly so long, so that a look behind the end is seen */
     enum gossip_crypto_result result = GOSSIP_CRYPTO_BAD_TAG;
-    struct gossip_reader r;
+    struct gossip_codec_reader r;
     uint64_t key = 0;
 
     assert(copy);
     memcpy(copy, bytes, len);
-    if (gossip_open(&r, slice_of(copy, len), LABEL) == GOSSIP_SEALED) {
+    if (gossip_codec_open(&r, slice_of(copy, len), LABEL) == GOSSIP_CODEC_SEALED) {
         result = gossip_crypto_open(s->receiver, &r.header, slice_of(copy, len), ++s->now, messages,
                                &key);
         assert((result == GOSSIP_CRYPTO_UNKNOWN_KEY) == (key != s->key[0] && key != s->key[1]));
@@ -102,15 +102,15 @@ static void
 packet_seal(struct script *s, unsigned sender, unsigned key, unsigned ahead)
 {
     struct packet *p = &s->kept[s->sealed++ % KEPT];
-    struct gossip_header h = { .label = LABEL, .version = GOSSIP_FORMAT,
-                               .flags = GOSSIP_FLAG_SEALED, .from = 1 + sender % 2,
+    struct gossip_codec_header h = { .label = LABEL, .version = GOSSIP_CODEC_FORMAT,
+                               .flags = GOSSIP_CODEC_FLAG_SEALED, .from = 1 + sender % 2,
                                .nonce = run_of(sender),
                                .sequence = s->number[sender] += 1 + ahead };
     struct gossip_message ping = { .kind = GOSSIP_PING, .seq = s->sealed, .id = 9 };
 
     *p = (struct packet){ .sender = sender, .key = key, .number = h.sequence };
-    p->len = gossip_write_header(&h, p->bytes, sizeof p->bytes);
-    p->len += gossip_write(&ping, p->bytes + p->len, sizeof p->bytes - p->len);
+    p->len = gossip_codec_write_header(&h, p->bytes, sizeof p->bytes);
+    p->len += gossip_codec_write(&ping, p->bytes + p->len, sizeof p->bytes - p->len);
     p->len = gossip_crypto_seal(s->sender[sender], s->key[key], h.sequence, p->bytes, p->len);
     assert(p->len > 0);
 }
@@ -136,7 +136,7 @@ packet_bring(struct script *s, struct packet *p)
     } else if (result == GOSSIP_CRYPTO_REPLAY) {
         assert(all == 7);
     } else {
-        assert(result == GOSSIP_CRYPTO_OK && messages.len == p->len - GOSSIP_HEADER - GOSSIP_SEAL);
+        assert(result == GOSSIP_CRYPTO_OK && messages.len == p->len - GOSSIP_CODEC_HEADER - GOSSIP_CODEC_SEAL);
         p->opened = true;
         *runs = all;
         *top = p->number > *top ? p->number : *top;

@@ -11,7 +11,7 @@
 #include "base/hash.h"
 #include "frames.h"
 #include "mesh.h"
-#include "proto/record.h"
+#include "proto/record_codec.h"
 #include "store/store.h"
 #include <stdlib.h>
 
@@ -150,7 +150,7 @@ page_read(const struct peer_frame *f, struct slice body, struct outcome *ret)
     for (unsigned i = 0; i < f->count; i++) {
         struct record r;
 
-        ok = record_read(&body, &r) == PEER_OK;
+        ok = record_codec_read(&body, &r) == PEER_OK;
         assert(ok);
         ret->promised += r.value.len > 0 && !r.value.ptr;
         ret->entries = mix(mix(ret->entries, r.version), hash_bytes(r.key.ptr, r.key.len));

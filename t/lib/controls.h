@@ -7,7 +7,7 @@
 #include "membership/membership.h"
 #include "base/hash.h"
 #include "base/rng.h"
-#include "proto/gossip.h"
+#include "proto/gossip_codec.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>
@@ -17,7 +17,7 @@
 #define NODES 6
 #define MSEC  USEC_PER_MSEC
 #define SEC   USEC_PER_SEC
-#define DIGEST_LEN (GOSSIP_HEADER + 3 + 16) /* bytes of a state that is no more than that */
+#define DIGEST_LEN (GOSSIP_CODEC_HEADER + 3 + 16) /* bytes of a state that is no more than that */
 #define START (1750000000 * SEC)
 
 /* -- a world ----------------------------------------------------------------------------------- */
@@ -97,11 +97,11 @@ id_of(int i)
 static inline bool
 has_facts(struct slice packet)
 {
-    struct gossip_reader r;
+    struct gossip_codec_reader r;
     struct gossip_message m;
 
-    cr_assert(eq(int, gossip_open(&r, packet, gossip_label("magpie")), GOSSIP_OK));
-    while (gossip_next(&r, &m) == GOSSIP_OK) {
+    cr_assert(eq(int, gossip_codec_open(&r, packet, gossip_codec_label("magpie")), GOSSIP_CODEC_OK));
+    while (gossip_codec_next(&r, &m) == GOSSIP_CODEC_OK) {
         if (m.kind == GOSSIP_RING) {
             return true;
         }

@@ -4,7 +4,7 @@
 #pragma once
 #include "base/hash.h"
 #include "proto/block.h"
-#include "proto/record.h"
+#include "proto/record_codec.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -55,8 +55,8 @@ datafile_open(struct datafile *f)
 static inline void
 datafile_record(struct datafile *f, const struct record *r)
 {
-    char head[RECORD_HEAD_MAX];
-    size_t n = record_write(r, head);
+    char head[RECORD_CODEC_HEAD_MAX];
+    size_t n = record_codec_write(r, head);
 
     datafile_open(f);
     memcpy(datafile_room(f, n), head, n);

@@ -5,7 +5,7 @@
 #pragma once
 #include "base/buf.h"
 #include "proto/peer.h"
-#include "proto/record.h"
+#include "proto/record_codec.h"
 #include <assert.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -93,7 +93,7 @@ frames_record(struct frames_in *in, uint64_t version, int64_t now, struct buf *b
 {
     static char zero[PEER_INLINE_MAX];
     unsigned what = frames_u8(in);
-    char key[16], head[RECORD_HEAD_MAX];
+    char key[16], head[RECORD_CODEC_HEAD_MAX];
     struct record r = {
         .key = slice_of(key, (size_t)snprintf(key, sizeof key, "k%u", frames_u8(in) % 64)),
         .version = version + 256 * (uint64_t)frames_u8(in),
@@ -116,7 +116,7 @@ frames_record(struct frames_in *in, uint64_t version, int64_t now, struct buf *b
         r.known = len >> 12 == 0xf && len % 4096 > 0;
         r.value = slice_of(r.known ? NULL : zero, len % 4096);
     }
-    frames_add(body, head, record_write(&r, head));
+    frames_add(body, head, record_codec_write(&r, head));
     frames_add(body, r.value.ptr, r.value.ptr ? r.value.len : 0);
 }
 

@@ -3,7 +3,7 @@
  * if all that it waits for were due, but never given a reason to be impatient.
  */
 #include "world.h"
-#include "proto/gossip.h"
+#include "proto/gossip_codec.h"
 #include "vocab/settings.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -151,11 +151,11 @@ control_obey(struct world *w, int i, const struct membership_out *out)
 
     for (size_t k = 0; k < out->send_count; k++) {
         unsigned to = out->send[k].addr.port - 1u;
-        struct gossip_reader r;
+        struct gossip_codec_reader r;
         struct gossip_message m;
 
-        if (gossip_open(&r, out->send[k].bytes, n->control.label) == GOSSIP_OK &&
-            gossip_next(&r, &m) == GOSSIP_OK && m.kind == GOSSIP_AGREED) {
+        if (gossip_codec_open(&r, out->send[k].bytes, n->control.label) == GOSSIP_CODEC_OK &&
+            gossip_codec_next(&r, &m) == GOSSIP_CODEC_OK && m.kind == GOSSIP_AGREED) {
             w->agreed[i][to] = m.ring_digest;
         }
     }
@@ -259,18 +259,18 @@ node_hear(struct world *w, int i, int from, bool state, const struct gossip_mess
           size_t count)
 {
     struct node *n = world_own(w, i);
-    struct gossip_header h = { .label = n->control.label, .version = GOSSIP_FORMAT,
+    struct gossip_codec_header h = { .label = n->control.label, .version = GOSSIP_CODEC_FORMAT,
                                .from = MODEL_ID + (unsigned)from, .nonce = 1 };
     struct cluster_addr addr = addr_of(from);
     char bytes[4096];
-    size_t len = gossip_write_header(&h, bytes, sizeof bytes);
+    size_t len = gossip_codec_write_header(&h, bytes, sizeof bytes);
     struct membership_out out;
     usec_t now = world_time(w);
 
     for (size_t k = 0; k < count; k++) {
         struct gossip_message one = message_break(&n->control, m[k]);
 
-        len += gossip_write(&one, bytes + len, sizeof bytes - len);
+        len += gossip_codec_write(&one, bytes + len, sizeof bytes - len);
     }
     control_due(&n->control, now);
     control_break(&n->control);

@@ -3,7 +3,7 @@
 #include "node/peer/link.h"
 #include "node/peer/peers.h"
 #include "node/session/session.h"
-#include "proto/gossip.h"
+#include "proto/gossip_codec.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -349,7 +349,7 @@ hello_send(struct conn *c, enum peer_purpose purpose, enum peer_verdict verdict)
         .verdict = verdict,
         .version_min = CLUSTER_VERSION_MIN,
         .version_max = CLUSTER_VERSION,
-        .label = gossip_label(h->settings.cluster.cluster_name),
+        .label = gossip_codec_label(h->settings.cluster.cluster_name),
         .worker = (uint16_t)(c->loop->index > 0 ? c->loop->index - 1 : 0),
         .from = host_id(h->index),
         .nonce = host_nonce(h),

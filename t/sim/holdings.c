@@ -3,7 +3,7 @@
  * before and after a process ends, and for the report of a failure.
  */
 #include "kept.h"
-#include "proto/record.h"
+#include "proto/record_codec.h"
 #include "run_impl.h"
 #include "store/store.h"
 #include <assert.h>
@@ -58,7 +58,7 @@ add_disk(const struct holdings *all, const struct host *h)
     struct record r;
 
     while (h->has_disk && rest.len > 0) {
-        enum peer_result read = record_read(&rest, &r);
+        enum peer_result read = record_codec_read(&rest, &r);
 
         assert(read == PEER_OK);
         holdings_add(all, r.key, r.version);

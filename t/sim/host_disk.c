@@ -1,5 +1,5 @@
 #include "host_disk.h"
-#include "proto/record.h"
+#include "proto/record_codec.h"
 #include "store/store.h"
 #include "world.h"
 #include <assert.h>
@@ -23,8 +23,8 @@ write_record(void *arg, const struct store_record *r, uint8_t class_id)
     };
 
     (void)class_id;
-    world_need(buf_reserve(w->out, RECORD_HEAD_MAX + r->value.len));
-    w->out->len += record_write(&out, w->out->ptr + w->out->len);
+    world_need(buf_reserve(w->out, RECORD_CODEC_HEAD_MAX + r->value.len));
+    w->out->len += record_codec_write(&out, w->out->ptr + w->out->len);
     if (r->pinned) {
         store_read_value(w->store, r->pinned, w->out->ptr + w->out->len);
     } else if (r->value.len > 0) {
@@ -61,7 +61,7 @@ disk_read(const struct disk *d, struct store_ctx *c)
         store_flush_below(c, 0, d->flushed);
     }
     while (rest.len > 0) {
-        enum peer_result read = record_read(&rest, &r);
+        enum peer_result read = record_codec_read(&rest, &r);
 
         assert(read == PEER_OK);
         if (r.expires == 0 || r.expires > epoch) {

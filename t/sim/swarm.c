@@ -1,6 +1,6 @@
 #include "swarm.h"
 
-#include "proto/gossip.h"
+#include "proto/gossip_codec.h"
 #include "safety.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -19,7 +19,7 @@ static_assert((uint64_t)(ID_FACTOR * ID_INVERSE) == 1, "ids can be turned back")
 #define CLOCK_BEHIND    (3600 * USEC_PER_SEC)
 #define GREETING_BYTES  64
 #define STATE_COUNT_MAX (1 + CLUSTER_MEMBERS_MAX) /* messages: a digest, and of all */
-#define STATE_BYTES     (GREETING_BYTES + 4 + GOSSIP_HEADER)
+#define STATE_BYTES     (GREETING_BYTES + 4 + GOSSIP_CODEC_HEADER)
 
 enum event_kind {
     EV_START, EV_LEARN, EV_TIMER, EV_PACKET, EV_FAULT, EV_FAULT_END, EV_CYCLE, EV_GONE, EV_LIE,
@@ -258,12 +258,12 @@ static void
 packet_code(struct swarm *w, struct packet *p)
 {
     static char bytes[GOSSIP_STATE_MAX];
-    struct gossip_header h = { .label = gossip_label("sim"), .from = p->from_id, .version = 1 };
-    struct gossip_reader r;
-    size_t n = gossip_write_header(&h, bytes, sizeof bytes);
+    struct gossip_codec_header h = { .label = gossip_codec_label("sim"), .from = p->from_id, .version = 1 };
+    struct gossip_codec_reader r;
+    size_t n = gossip_codec_write_header(&h, bytes, sizeof bytes);
 
     for (uint32_t i = 0; i < p->count; i++) {
-        size_t wrote = gossip_write(&p->message[i], bytes + n, sizeof bytes - n);
+        size_t wrote = gossip_codec_write(&p->message[i], bytes + n, sizeof bytes - n);
 
         if (wrote == 0 || wrote != gossip_size(&p->message[i])) {
             swarm_fail(w, "a message of kind %d was written as %zu bytes, not %zu",
@@ -271,7 +271,7 @@ packet_code(struct swarm *w, struct packet *p)
         }
         n += wrote;
     }
-    if (gossip_open(&r, slice_of(bytes, n), h.label) != GOSSIP_OK ||
+    if (gossip_codec_open(&r, slice_of(bytes, n), h.label) != GOSSIP_CODEC_OK ||
         r.header.from != p->from_id) {
         swarm_fail(w, "a header was not read as it was written");
         return;
@@ -279,7 +279,7 @@ packet_code(struct swarm *w, struct packet *p)
     for (uint32_t i = 0; i < p->count; i++) {
         struct gossip_message m;
 
-        if (gossip_next(&r, &m) != GOSSIP_OK || m.kind != p->message[i].kind) {
+        if (gossip_codec_next(&r, &m) != GOSSIP_CODEC_OK || m.kind != p->message[i].kind) {
             swarm_fail(w, "message %u of %u was not read as it was written", i, p->count);
             return;
         }

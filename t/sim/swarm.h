@@ -1,7 +1,7 @@
 /*
  * swarm.h - many struct swim in one process, on simulated links, in virtual time.
  *
- * Datagrams pass as values, counted as the bytes that proto/gossip would write, or really as bytes
+ * Datagrams pass as values, counted as the bytes that proto/gossip_codec would write, or really as bytes
  * (config.codec).  A node that is stopped, or whose I/O is blocked, finds at the end what its
  * sockets kept meanwhile.
  *

@@ -6,7 +6,7 @@
 #include "node/replication/request_dedup.h"
 #include "plant.h"
 #include "proto/peer.h"
-#include "proto/record.h"
+#include "proto/record_codec.h"
 #include "run_impl.h"
 #include "store/slab/item.h"
 #include <assert.h>

@@ -1,7 +1,7 @@
 #include "bench/compare/item_count.h"
 #include "base/num.h"
 #include "net/client/text_client.h"
-#include "proto/hello.h"
+#include "proto/login_request.h"
 
 #define TIMEOUT USEC_PER_SEC
 #define ITEMS   "STAT curr_items "
@@ -20,7 +20,7 @@ item_count_items(const struct connector_options *way, const char *place, uint64_
     struct slice line;
     bool found = false;
 
-    if (!connector_open(way, hello_text, &w, NULL) && !text_client_open(&a, &w, place, TIMEOUT, NULL) &&
+    if (!connector_open(way, login_request_text, &w, NULL) && !text_client_open(&a, &w, place, TIMEOUT, NULL) &&
         !text_client_send(&a, SLICE("stats\r\n"), NULL)) {
         while (!found && !text_client_line(&a, &line, NULL) && begins(line, SLICE("STAT "))) {
             found = begins(line, SLICE(ITEMS)) &&

@@ -1,7 +1,7 @@
 #include "bench/workload/client_proto.h"
 #include "base/num.h"
 #include "proto/binary.h"
-#include "proto/hello.h"
+#include "proto/login_request.h"
 #include "vocab/limits.h"
 #include <assert.h>
 
@@ -43,7 +43,7 @@ client_proto_name(enum client_proto d)
 connector_hello *
 client_proto_hello(enum client_proto d)
 {
-    return d == CLIENT_PROTO_BINARY ? hello_binary : d == CLIENT_PROTO_RESP ? hello_resp : hello_text;
+    return d == CLIENT_PROTO_BINARY ? login_request_binary : d == CLIENT_PROTO_RESP ? login_request_resp : login_request_text;
 }
 
 bool

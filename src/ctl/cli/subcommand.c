@@ -2,7 +2,7 @@
 #include "ctl/cli/subcommand.h"
 #include "base/num.h"
 #include "ctl/cli/server_request.h"
-#include "proto/hello.h"
+#include "proto/login_request.h"
 #include <getopt.h>
 #include <stdio.h>
 
@@ -161,7 +161,7 @@ verb_run(const struct subcommand *verb, struct subcommand_call *call, enum subco
     if ((call->given & SUBCOMMAND_WAY) != 0) {
         call->way.tls = (call->given & SUBCOMMAND_TLS) != 0;
         call->way.insecure = (call->given & SUBCOMMAND_INSECURE) != 0;
-        e = connector_open(&call->way, hello_text, &way, d);
+        e = connector_open(&call->way, login_request_text, &way, d);
     }
     e = e ? e : verb_start(verb, call, (call->given & SUBCOMMAND_WAY) != 0 ? &way : call->session->way,
                            ret, d);

@@ -10,7 +10,7 @@
 #include "node/core/node.h"
 #include "node/stats/watch.h"
 #include "node/core/worker.h"
-#include "proto/gossip.h"
+#include "proto/gossip_codec.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -247,7 +247,7 @@ introduce(struct cluster_io *g, struct err_detail *d)
     g->talks.self = (struct peer_hello){
         .version_min = CLUSTER_VERSION_MIN,
         .version_max = CLUSTER_VERSION,
-        .label = gossip_label(g->settings->cluster.cluster_name),
+        .label = gossip_codec_label(g->settings->cluster.cluster_name),
         .from = g->self.id,
         .nonce = g->self.nonce,
     };

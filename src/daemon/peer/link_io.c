@@ -5,7 +5,7 @@
 #include "node/peer/peers.h"
 #include "node/session/session.h"
 #include "node/core/worker.h"
-#include "proto/gossip.h"
+#include "proto/gossip_codec.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -285,7 +285,7 @@ links_call(struct link_io *all, struct link *link, usec_t now)
         .verdict = PEER_WELCOME,
         .version_min = CLUSTER_VERSION_MIN,
         .version_max = CLUSTER_VERSION,
-        .label = gossip_label(worker->node->settings->cluster.cluster_name),
+        .label = gossip_codec_label(worker->node->settings->cluster.cluster_name),
         .worker = (uint16_t)worker->index,
         .from = self->id,
         .nonce = self->nonce,

@@ -30,7 +30,7 @@ struct connector {
     struct slice welcome; /* the answer to it that lets us in; kept */
 };
 
-/* Appends a login in the form of a protocol, and says what answers it; proto/hello.h has some. */
+/* Appends a login in the form of a protocol, and says what answers it; proto/login_request.h has some. */
 typedef bool connector_hello(struct buf *out, struct slice user, struct slice password,
                        struct slice *ret_welcome);
 

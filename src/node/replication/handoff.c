@@ -3,7 +3,7 @@
 #include "node/replication/replicate.h"
 #include "node/peer/peers.h"
 #include "node/wal/record_convert.h"
-#include "proto/record.h"
+#include "proto/record_codec.h"
 
 #define STEP_BUCKETS 512u
 #define STEP_BYTES   (256u << 10) /* of records, as if all values were wanted */
@@ -133,7 +133,7 @@ verdicts_obey(struct request *offer, const char *verdict)
                                    PEER_HEADER + PEER_OFFER_HEAD);
     struct record r;
 
-    for (uint16_t i = 0; i < offer->count && record_read(&rest, &r) == PEER_OK; i++) {
+    for (uint16_t i = 0; i < offer->count && record_codec_read(&rest, &r) == PEER_OK; i++) {
         if (verdict[i] == PEER_OFFER_DROP) {
             store_drop_unverified(ctx, r.key, store_hash(r.key), r.version);
         } else if (verdict[i] == PEER_OFFER_SEND && r.known) {
@@ -185,7 +185,7 @@ walk_record(void *arg, const struct store_record *r, uint8_t class_id)
     struct link *l = peers_at(p, primary);
 
     (void)class_id;
-    p->offers->bytes += RECORD_HEAD_MAX + r->value.len;
+    p->offers->bytes += RECORD_CODEC_HEAD_MAX + r->value.len;
     if (primary == v->self) {
         handoff_revive(w, r->key, hash);
     } else if (primary == VIEW_NOBODY ||

@@ -6,7 +6,7 @@
 #include "node/replication/handoff.h"
 #include "node/peer/peers.h"
 #include "node/wal/record_convert.h"
-#include "proto/record.h"
+#include "proto/record_codec.h"
 
 /* The offer that is being judged. */
 struct offer {
@@ -104,7 +104,7 @@ offer_judge(struct offer *o, struct slice body, char *verdict)
     o->shift = replica_apply_page(o->w, o->in, &o->head.page);
     store_observe_version(o->w->ctx, o->head.clock);
     for (uint16_t i = 0; i < o->frame->count; i++) {
-        if (record_read(&body, &r) != PEER_OK || (r.value.ptr && r.value.len > PEER_INLINE_MAX)) {
+        if (record_codec_read(&body, &r) != PEER_OK || (r.value.ptr && r.value.len > PEER_INLINE_MAX)) {
             return false;
         }
         verdict[i] = (char)(j && wal_buffer_is_read_only(j) ? PEER_OFFER_KEEP : verdict_on(o, i, &r));

@@ -5,7 +5,7 @@
 #include "node/core/upload.h"
 #include "node/wal/record_convert.h"
 #include "node/replication/request_dedup.h"
-#include "proto/record.h"
+#include "proto/record_codec.h"
 #include "store/store.h"
 
 #include <assert.h>
@@ -242,7 +242,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         struct store_record here;
         struct record r;
 
-        if (record_read(&body, &r) != PEER_OK || (told && r.known)) {
+        if (record_codec_read(&body, &r) != PEER_OK || (told && r.known)) {
             return REPLICA_APPLY_BAD;
         }
         if ((told && record_is_late(w, f, &r)) || (early && r.value.len > 0 && !r.value.ptr)) {

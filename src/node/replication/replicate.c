@@ -6,7 +6,7 @@
 #include "node/peer/peers.h"
 #include "node/wal/record_convert.h"
 #include "node/replication/request_dedup.h"
-#include "proto/record.h"
+#include "proto/record_codec.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -39,14 +39,14 @@ replicate_frame_new(struct link *l)
 size_t
 replicate_record_bytes(const struct record *r)
 {
-    return RECORD_HEAD_MAX + (r->known || r->value.len > PEER_INLINE_MAX ? 0 : r->value.len);
+    return RECORD_CODEC_HEAD_MAX + (r->known || r->value.len > PEER_INLINE_MAX ? 0 : r->value.len);
 }
 
 bool
 replicate_frame_put(struct request *frame, struct record *r, struct item *pinned)
 {
     struct worker *w = frame->peers->worker;
-    size_t inlined = replicate_record_bytes(r) - RECORD_HEAD_MAX;
+    size_t inlined = replicate_record_bytes(r) - RECORD_CODEC_HEAD_MAX;
     char *out = frame->block->bytes + frame->len;
 
     if (pinned && inlined == 0) {
@@ -58,7 +58,7 @@ replicate_frame_put(struct request *frame, struct record *r, struct item *pinned
     } else if (pinned) {
         r->value.ptr = ""; /* it is there, but nowhere in one piece */
     }
-    frame->len += (uint32_t)record_write(r, out);
+    frame->len += (uint32_t)record_codec_write(r, out);
     out = frame->block->bytes + frame->len;
     if (inlined > 0 && pinned) {
         store_read_value(w->node->store, pinned, out);

@@ -6,7 +6,7 @@
 #include "node/replication/handoff.h"
 #include "node/peer/peers.h"
 #include "node/wal/record_convert.h"
-#include "proto/record.h"
+#include "proto/record_codec.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -376,11 +376,11 @@ page_record(void *arg, const struct store_record *r, uint8_t class_id)
         out.value.ptr = NULL;
         out.known = true;
     }
-    if (p->head && (size_t)(w->tx + w->tx_used - p->head) + RECORD_HEAD_MAX + inlined >
+    if (p->head && (size_t)(w->tx + w->tx_used - p->head) + RECORD_CODEC_HEAD_MAX + inlined >
                        PEER_HEADER + PEER_BODY_MAX) {
         page_end_frame(p, 0, false);
     }
-    if (WORKER_TX_BYTES - w->tx_used < REPLY_WRITER_ROOM + RECORD_HEAD_MAX) {
+    if (WORKER_TX_BYTES - w->tx_used < REPLY_WRITER_ROOM + RECORD_CODEC_HEAD_MAX) {
         return; /* hundreds of keys in one bucket: a miss later */
     }
     if (!p->head) {
@@ -391,10 +391,10 @@ page_record(void *arg, const struct store_record *r, uint8_t class_id)
         p->d->lost = !bulkq_add(p->d->lane, w->ctx, p->asked->id,
                                (uint16_t)(p->first + p->count), r->pinned, true) || p->d->lost;
     }
-    head = record_write(&out, w->tx + w->tx_used);
+    head = record_codec_write(&out, w->tx + w->tx_used);
     memcpy(w->tx + w->tx_used + head, inlined > 0 ? r->value.ptr : "", inlined);
     w->tx_used += head + inlined;
-    p->bytes += known ? head + KNOWN_COST : RECORD_HEAD_MAX + r->value.len;
+    p->bytes += known ? head + KNOWN_COST : RECORD_CODEC_HEAD_MAX + r->value.len;
     p->count++;
 }
 

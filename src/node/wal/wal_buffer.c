@@ -3,7 +3,7 @@
 #include "node/core/worker.h"
 #include "proto/block.h"
 #include "proto/peer.h"
-#include "proto/record.h"
+#include "proto/record_codec.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -16,7 +16,7 @@
  * a cache, and it may come late, since a worker on its processor is let finish a time slice. */
 #define PART_BYTES (256u << 10)
 /* The longest entry that is copied: a record as it comes from another node. */
-#define ENTRY_MAX  (RECORD_HEAD_MAX + PEER_INLINE_MAX)
+#define ENTRY_MAX  (RECORD_CODEC_HEAD_MAX + PEER_INLINE_MAX)
 /* Bytes for what was begun: a batch of short values that are as long as they can be, or frames of
  * several nodes. */
 #define RESERVE    (6 * PEER_BODY_MAX)
@@ -177,7 +177,7 @@ put_long(struct wal_buffer *j, struct journal_lane *l, struct store_ctx *ctx, st
          struct item *item)
 {
     uint64_t i = LOAD(l->longs_put);
-    char *out = lane_longs_room(l) > 0 ? lane_begin(j, l, RECORD_HEAD_MAX) : NULL;
+    char *out = lane_longs_room(l) > 0 ? lane_begin(j, l, RECORD_CODEC_HEAD_MAX) : NULL;
     size_t head;
 
     if (!out) {
@@ -185,7 +185,7 @@ put_long(struct wal_buffer *j, struct journal_lane *l, struct store_ctx *ctx, st
         return;
     }
     r->value.ptr = ""; /* it does follow */
-    head = record_write(r, out);
+    head = record_codec_write(r, out);
     store_pin(ctx, item);
     l->longs[i % LONGS] = (struct long_value){ .at = LOAD(l->put), .ring = LOAD(l->ring_put),
                                                .head = (uint32_t)head,
@@ -207,11 +207,11 @@ wal_buffer_put(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx,
         put_long(j, l, ctx, &r, record->pinned);
         return;
     }
-    out = lane_begin(j, l, RECORD_HEAD_MAX + r.value.len);
+    out = lane_begin(j, l, RECORD_CODEC_HEAD_MAX + r.value.len);
     if (!out) {
         return;
     }
-    n = record_write(&r, out);
+    n = record_codec_write(&r, out);
     if (r.value.len > 0) {
         memcpy(out + n, r.value.ptr, r.value.len);
     }
@@ -230,11 +230,11 @@ wal_buffer_put_plain(struct wal_buffer *j, unsigned lane, const struct store_txn
         return false;
     }
     n = (size_t)p.key_len + p.value_len;
-    out = lane_begin(j, l, RECORD_HEAD + n);
+    out = lane_begin(j, l, RECORD_CODEC_HEAD + n);
     if (out) {
-        record_write_plain(p.key_len, p.value_len, p.version, p.frequency, out);
-        memcpy(out + RECORD_HEAD, p.bytes, n);
-        lane_end(j, l, RECORD_HEAD + n, 0);
+        record_codec_write_plain(p.key_len, p.value_len, p.version, p.frequency, out);
+        memcpy(out + RECORD_CODEC_HEAD, p.bytes, n);
+        lane_end(j, l, RECORD_CODEC_HEAD + n, 0);
     }
     return true;
 }

@@ -7,7 +7,7 @@
 #include "base/rng.h"
 #include "disk/wal.h"
 #include "disk/snapshot.h"
-#include "proto/record.h"
+#include "proto/record_codec.h"
 #include "recalled.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -155,7 +155,7 @@ deed_write(const struct deed *d, char *out)
         return BLOCK_NOTE;
     }
     r = recalled_record(d);
-    n = record_write(&r, out);
+    n = record_codec_write(&r, out);
     if (r.value.len > 0) {
         memcpy(out + n, r.value.ptr, r.value.len);
     }

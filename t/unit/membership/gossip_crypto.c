@@ -40,14 +40,14 @@ node_of(int first, unsigned keys, const char *cluster, node_id self)
 static struct packet
 packet_of(struct gossip_crypto *e, node_id self, uint64_t number)
 {
-    struct gossip_header h = { .label = LABEL, .version = GOSSIP_FORMAT,
-                               .flags = GOSSIP_FLAG_SEALED, .from = self, .nonce = RUN,
+    struct gossip_codec_header h = { .label = LABEL, .version = GOSSIP_CODEC_FORMAT,
+                               .flags = GOSSIP_CODEC_FLAG_SEALED, .from = self, .nonce = RUN,
                                .sequence = number };
     struct gossip_message ping = { .kind = GOSSIP_PING, .seq = (uint32_t)number, .id = 9 };
     struct packet p;
 
-    p.len = gossip_write_header(&h, p.bytes, sizeof p.bytes);
-    p.len += gossip_write(&ping, p.bytes + p.len, sizeof p.bytes - p.len);
+    p.len = gossip_codec_write_header(&h, p.bytes, sizeof p.bytes);
+    p.len += gossip_codec_write(&ping, p.bytes + p.len, sizeof p.bytes - p.len);
     p.len = gossip_crypto_seal(e, gossip_crypto_keyring(e)->key[0].id, number, p.bytes, p.len);
     cr_assert(p.len > 0);
     return p;
@@ -57,18 +57,18 @@ packet_of(struct gossip_crypto *e, node_id self, uint64_t number)
 static enum gossip_crypto_result
 open_bytes(struct gossip_crypto *e, const char *bytes, size_t len, uint32_t *seq)
 {
-    struct gossip_reader r;
+    struct gossip_codec_reader r;
     struct gossip_message m;
     struct slice messages;
     uint64_t key;
     enum gossip_crypto_result result;
 
-    if (gossip_open(&r, slice_of(bytes, len), LABEL) != GOSSIP_SEALED) {
+    if (gossip_codec_open(&r, slice_of(bytes, len), LABEL) != GOSSIP_CODEC_SEALED) {
         return GOSSIP_CRYPTO_BAD_TAG;
     }
     result = gossip_crypto_open(e, &r.header, slice_of(bytes, len), 1, &messages, &key);
     if (result == GOSSIP_CRYPTO_OK) {
-        cr_assert(gossip_unsealed(&r, messages) == GOSSIP_OK && gossip_next(&r, &m) == GOSSIP_OK);
+        cr_assert(gossip_codec_unsealed(&r, messages) == GOSSIP_CODEC_OK && gossip_codec_next(&r, &m) == GOSSIP_CODEC_OK);
         *seq = m.seq;
     }
     return result;
@@ -118,8 +118,8 @@ Test(envelope, of_too_many_bytes)
     char large[2 * GOSSIP_PACKET_MAX] = { 0 };
     uint32_t seq = 0;
 
-    memcpy(large, p.bytes, GOSSIP_HEADER);
-    memcpy(large + sizeof large - GOSSIP_SEAL, p.bytes + p.len - GOSSIP_SEAL, GOSSIP_SEAL);
+    memcpy(large, p.bytes, GOSSIP_CODEC_HEADER);
+    memcpy(large + sizeof large - GOSSIP_CODEC_SEAL, p.bytes + p.len - GOSSIP_CODEC_SEAL, GOSSIP_CODEC_SEAL);
     cr_expect(eq(int, open_bytes(a, large, sizeof large, &seq), GOSSIP_CRYPTO_BAD_TAG));
     gossip_crypto_free(a);
 }

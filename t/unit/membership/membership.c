@@ -437,7 +437,7 @@ Test(control, the_unknown_are_forgotten_too)
     cluster(3);
     struct membership_out out;
     struct gossip_message m = { .kind = GOSSIP_RING };
-    struct gossip_header h = { .label = gossip_label("magpie"), .version = GOSSIP_FORMAT,
+    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"), .version = GOSSIP_CODEC_FORMAT,
                                .from = id_of(5), .nonce = 1, .sequence = 1 };
     struct cluster_addr from = addr_of(5);
     char packet[GOSSIP_PACKET_MAX];
@@ -445,8 +445,8 @@ Test(control, the_unknown_are_forgotten_too)
 
     m.op = (struct ring_op){ .kind = RING_OP_MEMBER, .node = 77, .stamp = world.now,
                              .proposer = 77, .client_port = 1, .weight = 1, .host = "ghost" };
-    n = gossip_write_header(&h, packet, sizeof packet);
-    n += gossip_write(&m, packet + n, sizeof packet - n);
+    n = gossip_codec_write_header(&h, packet, sizeof packet);
+    n += gossip_codec_write(&m, packet + n, sizeof packet - n);
     membership_datagram(world.node[0].control, &from, slice_of(packet, n), world.now, &out);
     obey(0, &out);
     pass(10 * SEC);
@@ -564,15 +564,15 @@ static void
 hears_fact(const struct ring_op *op)
 {
     struct gossip_message m = { .kind = GOSSIP_RING, .op = *op };
-    struct gossip_header h = { .label = gossip_label("magpie"), .version = GOSSIP_FORMAT,
+    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"), .version = GOSSIP_CODEC_FORMAT,
                                .from = id_of(1), .nonce = world.node[1].self.nonce,
                                .sequence = 1 << 30 };
     struct cluster_addr from = addr_of(1);
     struct membership_out out;
     char packet[GOSSIP_PACKET_MAX];
-    size_t n = gossip_write_header(&h, packet, sizeof packet);
+    size_t n = gossip_codec_write_header(&h, packet, sizeof packet);
 
-    n += gossip_write(&m, packet + n, sizeof packet - n);
+    n += gossip_codec_write(&m, packet + n, sizeof packet - n);
     membership_datagram(world.node[0].control, &from, slice_of(packet, n), world.now, &out);
     obey(0, &out);
 }
@@ -649,17 +649,17 @@ whisper(int i, node_id about)
 {
     struct one *n = &world.node[i];
     struct gossip_message m = { .kind = GOSSIP_RING };
-    struct gossip_header h = { .label = gossip_label("magpie"), .version = GOSSIP_FORMAT,
+    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"), .version = GOSSIP_CODEC_FORMAT,
                                .from = id_of(5), .nonce = 1, .sequence = 1 };
     struct cluster_addr from = addr_of(5);
     struct membership_out out;
     char packet[GOSSIP_PACKET_MAX];
-    size_t len = gossip_write_header(&h, packet, sizeof packet);
+    size_t len = gossip_codec_write_header(&h, packet, sizeof packet);
 
     m.op = (struct ring_op){ .kind = RING_OP_MEMBER, .node = about, .stamp = world.now,
                              .state = RING_SYNCING,
                              .proposer = 77, .client_port = 1, .weight = 1, .host = "ghost" };
-    len += gossip_write(&m, packet + len, sizeof packet - len);
+    len += gossip_codec_write(&m, packet + len, sizeof packet - len);
     membership_datagram(n->control, &from, slice_of(packet, len), world.now, &out);
     if (out.view) {
         view_free(n->view);
@@ -672,11 +672,11 @@ static struct slice
 claim(int from, uint64_t digest, char packet[DIGEST_LEN])
 {
     struct gossip_message m = { .kind = GOSSIP_DIGEST, .digest = digest, .ring_digest = 1 };
-    struct gossip_header h = { .label = gossip_label("magpie"), .version = GOSSIP_FORMAT,
+    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"), .version = GOSSIP_CODEC_FORMAT,
                                .from = id_of(from), .nonce = 1, .sequence = 1 };
-    size_t len = gossip_write_header(&h, packet, DIGEST_LEN);
+    size_t len = gossip_codec_write_header(&h, packet, DIGEST_LEN);
 
-    len += gossip_write(&m, packet + len, DIGEST_LEN - len);
+    len += gossip_codec_write(&m, packet + len, DIGEST_LEN - len);
     cr_assert(eq(sz, len, DIGEST_LEN));
     return slice_of(packet, len);
 }
@@ -791,7 +791,7 @@ Test(control, no_loop_of_calls)
  * wants to hear all as well. */
 Test(control, newcomers_and_the_lost_say_all)
 {
-    struct gossip_reader r;
+    struct gossip_codec_reader r;
     struct gossip_message m;
     struct buf b = { 0 };
 
@@ -802,14 +802,14 @@ Test(control, newcomers_and_the_lost_say_all)
     pass(10 * SEC);
     cr_expect(eq(int, state_at(0, 2), MEMBER_DEAD));
     cr_expect(gt(sz, said_by(0, true, 2, &b).len, 3 * DIGEST_LEN));
-    cr_assert(eq(int, gossip_open(&r, slice_of(b.ptr, b.len), gossip_label("magpie")), GOSSIP_OK));
-    cr_assert(eq(int, gossip_next(&r, &m), GOSSIP_OK));
+    cr_assert(eq(int, gossip_codec_open(&r, slice_of(b.ptr, b.len), gossip_codec_label("magpie")), GOSSIP_CODEC_OK));
+    cr_assert(eq(int, gossip_codec_next(&r, &m), GOSSIP_CODEC_OK));
     cr_expect(eq(int, m.kind, GOSSIP_DIGEST));
     start(4);
     cr_expect(eq(int, membership_phase(world.node[4].control), PHASE_JOINING));
     (void)said_by(4, true, 0, &b);
-    cr_assert(eq(int, gossip_open(&r, slice_of(b.ptr, b.len), gossip_label("magpie")), GOSSIP_OK));
-    cr_assert(eq(int, gossip_next(&r, &m), GOSSIP_OK));
+    cr_assert(eq(int, gossip_codec_open(&r, slice_of(b.ptr, b.len), gossip_codec_label("magpie")), GOSSIP_CODEC_OK));
+    cr_assert(eq(int, gossip_codec_next(&r, &m), GOSSIP_CODEC_OK));
     cr_expect(eq(int, m.kind, GOSSIP_ALIVE));
     buf_free(&b);
 }
@@ -881,13 +881,13 @@ Test(control, accusations_make_few_lines)
 
     cluster(2);
     for (int i = 0; i < 200; i++) {
-        struct gossip_header h = { .label = gossip_label("magpie"), .version = GOSSIP_FORMAT,
+        struct gossip_codec_header h = { .label = gossip_codec_label("magpie"), .version = GOSSIP_CODEC_FORMAT,
                                    .from = id_of(1), .nonce = 1, .sequence = (uint64_t)i };
-        size_t n = gossip_write_header(&h, packet, sizeof packet);
+        size_t n = gossip_codec_write_header(&h, packet, sizeof packet);
         struct membership_out out;
 
         m.incarnation = (uint64_t)(world.now / SEC + 1000 * (i + 1)) * 16;
-        n += gossip_write(&m, packet + n, sizeof packet - n);
+        n += gossip_codec_write(&m, packet + n, sizeof packet - n);
         membership_datagram(world.node[0].control, &from, slice_of(packet, n), world.now, &out);
         obey(0, &out);
     }
@@ -922,16 +922,16 @@ Test(control, a_double_is_told)
     cluster(2);
     /* What node 1 would say if it were another run of node 0. */
     state_of(1, &b);
-    struct gossip_header h = { .label = gossip_label("magpie"), .version = GOSSIP_FORMAT,
+    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"), .version = GOSSIP_CODEC_FORMAT,
                                .from = id_of(0), .nonce = world.node[0].self.nonce - 1,
                                .sequence = 1 };
 
-    cr_assert(eq(sz, gossip_write_header(&h, b.ptr, b.len), GOSSIP_HEADER));
+    cr_assert(eq(sz, gossip_codec_write_header(&h, b.ptr, b.len), GOSSIP_CODEC_HEADER));
     membership_datagram(world.node[0].control, &from, slice_of(b.ptr, b.len), world.now, &out);
     obey(0, &out);
     cr_expect(eq(uint, world.node[0].changed[SWIM_CONFLICT], 0), "an earlier run is over");
     h.nonce += 2;
-    cr_assert(eq(sz, gossip_write_header(&h, b.ptr, b.len), GOSSIP_HEADER));
+    cr_assert(eq(sz, gossip_codec_write_header(&h, b.ptr, b.len), GOSSIP_CODEC_HEADER));
     membership_datagram(world.node[0].control, &from, slice_of(b.ptr, b.len), world.now, &out);
     obey(0, &out);
     membership_datagram(world.node[0].control, &from, slice_of(b.ptr, b.len), world.now, &out);
@@ -1467,13 +1467,13 @@ hear_of(int i, int whom)
 {
     struct member_info info = shown(whom, whom)->info;
     struct gossip_message m = { .kind = GOSSIP_ALIVE, .info = &info };
-    struct gossip_header h = { .label = gossip_label("magpie"), .version = GOSSIP_FORMAT,
+    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"), .version = GOSSIP_CODEC_FORMAT,
                                .from = info.id, .nonce = info.nonce, .sequence = 1 << 30 };
     struct membership_out out;
     char packet[GOSSIP_PACKET_MAX];
-    size_t n = gossip_write_header(&h, packet, sizeof packet);
+    size_t n = gossip_codec_write_header(&h, packet, sizeof packet);
 
-    n += gossip_write(&m, packet + n, sizeof packet - n);
+    n += gossip_codec_write(&m, packet + n, sizeof packet - n);
     membership_datagram(world.node[i].control, &info.addr, slice_of(packet, n), world.now, &out);
     obey(i, &out);
 }

@@ -479,17 +479,17 @@ hear(int to, struct slice bytes)
 static size_t
 lie(char packet[GOSSIP_PACKET_MAX], uint8_t flags, usec_t stamp)
 {
-    struct gossip_header h = { .label = gossip_label("magpie"), .version = GOSSIP_FORMAT,
+    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"), .version = GOSSIP_CODEC_FORMAT,
                                .flags = flags, .from = 102, .nonce = 1, .sequence = 1 };
     struct gossip_message dead = { .kind = GOSSIP_DEAD, .id = 101, .from = 102,
                                    .incarnation = UINT64_MAX / 2 };
     struct gossip_message keys = { .kind = GOSSIP_KEYS, .stamp = stamp };
     char bytes[KEYRING_KEY] = { 66 };
-    size_t n = gossip_write_header(&h, packet, GOSSIP_PACKET_MAX);
+    size_t n = gossip_codec_write_header(&h, packet, GOSSIP_PACKET_MAX);
 
     keys.keys = slice_of(bytes, sizeof bytes);
-    n += gossip_write(&dead, packet + n, GOSSIP_PACKET_MAX - n);
-    return n + gossip_write(&keys, packet + n, GOSSIP_PACKET_MAX - n);
+    n += gossip_codec_write(&dead, packet + n, GOSSIP_PACKET_MAX - n);
+    return n + gossip_codec_write(&keys, packet + n, GOSSIP_PACKET_MAX - n);
 }
 
 Test(membership_keys, strangers_are_not_believed)
@@ -508,11 +508,11 @@ Test(membership_keys, strangers_are_not_believed)
     (void)key_bytes(9, bytes);
     cr_assert(keyring_install(&other, bytes, 1) == ERR_OK);
     e = gossip_crypto_new(&other, "magpie", 102, 1);
-    n = gossip_crypto_seal(e, other.key[0].id, 1, packet, lie(packet, GOSSIP_FLAG_SEALED, START * 2));
+    n = gossip_crypto_seal(e, other.key[0].id, 1, packet, lie(packet, GOSSIP_CODEC_FLAG_SEALED, START * 2));
     hear(0, slice_of(packet, n));
     cr_expect(eq(i64, count_of(0, M_GOSSIP_NO_KEY), 1));
     /* The id of the right key is no secret. */
-    memcpy(packet + n - GOSSIP_SEAL, &world.node[0].kept.key[0].id, 8);
+    memcpy(packet + n - GOSSIP_CODEC_SEAL, &world.node[0].kept.key[0].id, 8);
     hear(0, slice_of(packet, n));
     cr_expect(eq(i64, count_of(0, M_GOSSIP_FORGED), 1));
     gossip_crypto_free(e);
@@ -627,7 +627,7 @@ Test(membership_keys, a_ring_that_others_could_read_does_not_count)
     obey(0, &out);
     e = gossip_crypto_new(&world.node[0].kept, "magpie", 102, 1);
     n = gossip_crypto_seal(e, world.node[0].kept.key[0].id, 1, packet,
-                      lie(packet, GOSSIP_FLAG_SEALED, world.now));
+                      lie(packet, GOSSIP_CODEC_FLAG_SEALED, world.now));
     hear(0, slice_of(packet, n));
     gossip_crypto_free(e);
     check_rings(1, 1);

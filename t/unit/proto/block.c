@@ -1,6 +1,6 @@
 #include "proto/block.h"
 #include "base/hash.h"
-#include "proto/record.h"
+#include "proto/record_codec.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdlib.h>
@@ -137,11 +137,11 @@ Test(block, one_wrong_byte_is_mended_and_two_are_not)
     for (size_t at = 0; at < LEN; at += LEN / 7) {
         for (int value = 0; value < 255; value += 127) {
             payload[at] = (char)value;
-            cr_expect(block_mend(&b, payload), "byte %zu", at);
+            cr_expect(block_repair(&b, payload), "byte %zu", at);
             cr_expect(eq(int, payload[at], -1), "byte %zu", at);
         }
         payload[at] = payload[LEN - 1] = 3;
-        cr_expect(eq(int, block_mend(&b, payload), at == LEN - 1));
+        cr_expect(eq(int, block_repair(&b, payload), at == LEN - 1));
         cr_expect(eq(int, payload[at], 3), "nothing is changed");
         payload[at] = payload[LEN - 1] = -1;
     }
@@ -211,15 +211,15 @@ Test(block, entries_come_back_and_cut_ones_do_not)
 {
     struct record r = { .key = SLICE("key"), .value = SLICE("value"), .version = 5 };
     struct record gone = { .key = SLICE("other"), .version = 6, .tombstone = true, .expires = 9 };
-    char all[2 * RECORD_HEAD_MAX + BLOCK_NOTE + 5];
+    char all[2 * RECORD_CODEC_HEAD_MAX + BLOCK_NOTE + 5];
     size_t end[3];
 
-    end[0] = record_write(&r, all);
+    end[0] = record_codec_write(&r, all);
     memcpy(all + end[0], "value", 5);
     end[0] += 5;
     entry_write_note(0xabcdef, 77, all + end[0]);
     end[1] = end[0] + BLOCK_NOTE;
-    end[2] = end[1] + record_write(&gone, all + end[1]);
+    end[2] = end[1] + record_codec_write(&gone, all + end[1]);
     for (size_t len = 0; len <= end[2]; len++) {
         char *copy = malloc(len > 0 ? len : 1); /* so that a look behind it is seen */
         struct slice rest = slice_of(memcpy(copy, all, len), len);
@@ -246,8 +246,8 @@ Test(block, entries_come_back_and_cut_ones_do_not)
 Test(block, a_value_in_parts_is_damage)
 {
     struct record r = { .key = SLICE("key"), .value = { NULL, 5 }, .version = 5 };
-    char out[RECORD_HEAD_MAX];
-    struct slice rest = slice_of(out, record_write(&r, out));
+    char out[RECORD_CODEC_HEAD_MAX];
+    struct slice rest = slice_of(out, record_codec_write(&r, out));
     struct entry e;
 
     cr_expect(eq(int, entry_read(&rest, &e), BLOCK_DAMAGED));

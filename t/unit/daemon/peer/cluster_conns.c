@@ -5,7 +5,7 @@
 #include "daemon/peer/cluster_conns.h"
 #include "daemon/peer/node_addr.h"
 #include "net/listener.h"
-#include "proto/gossip.h"
+#include "proto/gossip_codec.h"
 #include "trusted.h"
 
 #include <arpa/inet.h>

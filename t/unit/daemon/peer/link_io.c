@@ -8,7 +8,7 @@
 #include "node/peer/peers.h"
 #include "node/session/session.h"
 #include "node/core/worker.h"
-#include "proto/gossip.h"
+#include "proto/gossip_codec.h"
 #include "proto/peer.h"
 
 #include <arpa/inet.h>
@@ -271,7 +271,7 @@ view_find(const struct view *v, node_id id)
 }
 
 uint16_t
-gossip_label(const char *cluster)
+gossip_codec_label(const char *cluster)
 {
     cr_expect(eq(str, (char *)(uintptr_t)cluster, "test"));
     return LABEL;

@@ -298,8 +298,8 @@ offer_say(struct drive *d, uint16_t count, int extra)
     struct peer_offer head = { .page.now_ms = w->now / MSEC, .from = mesh_id(OTHER) };
     struct record r = { .key = key, .value.len = LONG, .version = version(150) };
     struct peer_frame f = { .type = PEER_OFFER, .count = count, .ring = w->view->ring_digest };
-    char body[PEER_OFFER_HEAD + RECORD_HEAD_MAX + 1] = { 0 };
-    size_t len = PEER_OFFER_HEAD + record_write(&r, body + PEER_OFFER_HEAD);
+    char body[PEER_OFFER_HEAD + RECORD_CODEC_HEAD_MAX + 1] = { 0 };
+    size_t len = PEER_OFFER_HEAD + record_codec_write(&r, body + PEER_OFFER_HEAD);
     struct buf out = { 0 };
 
     peer_write_offer(&head, body);

@@ -5,7 +5,7 @@
 #include "node/replication/request_dedup.h"
 #include "frames.h"
 #include "mesh.h"
-#include "proto/record.h"
+#include "proto/record_codec.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>
@@ -60,9 +60,9 @@ record(const char *key, const char *value)
 static void
 add(struct buf *body, const struct record *r)
 {
-    char head[RECORD_HEAD_MAX];
+    char head[RECORD_CODEC_HEAD_MAX];
 
-    frames_add(body, head, record_write(r, head));
+    frames_add(body, head, record_codec_write(r, head));
     frames_add(body, r->value.ptr ? r->value.ptr : "", r->value.ptr ? r->value.len : 0);
 }
 

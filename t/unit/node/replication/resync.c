@@ -4,7 +4,7 @@
 #include "node/replication/resync.h"
 #include "frames.h"
 #include "mesh.h"
-#include "proto/record.h"
+#include "proto/record_codec.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>
@@ -69,7 +69,7 @@ read_records(struct slice body, unsigned count, struct page *ret, unsigned seen[
     for (unsigned i = 0; i < count; i++) {
         struct record r;
 
-        cr_assert(eq(int, record_read(&body, &r), PEER_OK));
+        cr_assert(eq(int, record_codec_read(&body, &r), PEER_OK));
         ret->promised += r.value.len > 0 && !r.value.ptr;
         if (seen && r.key.ptr[0] == 'k') {
             char text[KEY_MAX + 1] = { 0 };

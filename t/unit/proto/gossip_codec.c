@@ -1,4 +1,4 @@
-#include "proto/gossip.h"
+#include "proto/gossip_codec.h"
 #include "base/rng.h"
 #include "vocab/keyring.h"
 #include <criterion/criterion.h>
@@ -159,22 +159,22 @@ struct packet {
     size_t len;
 };
 
-static const struct gossip_header header = {
-    .label = 0x1234, .version = GOSSIP_FORMAT, .from = UINT64_C(0x99aabbccddeeff00),
+static const struct gossip_codec_header header = {
+    .label = 0x1234, .version = GOSSIP_CODEC_FORMAT, .from = UINT64_C(0x99aabbccddeeff00),
     .nonce = 2, .sequence = UINT64_MAX,
 };
 
 static void
 packet_begin(struct packet *p)
 {
-    p->len = gossip_write_header(&header, p->bytes, sizeof p->bytes);
-    cr_assert(eq(sz, p->len, GOSSIP_HEADER));
+    p->len = gossip_codec_write_header(&header, p->bytes, sizeof p->bytes);
+    cr_assert(eq(sz, p->len, GOSSIP_CODEC_HEADER));
 }
 
 static void
 packet_add(struct packet *p, const struct gossip_message *m)
 {
-    size_t n = gossip_write(m, p->bytes + p->len, sizeof p->bytes - p->len);
+    size_t n = gossip_codec_write(m, p->bytes + p->len, sizeof p->bytes - p->len);
 
     cr_assert(n > 0);
     p->len += n;
@@ -191,20 +191,20 @@ packet_tlv(struct packet *p, int type, const void *bytes, size_t len)
 }
 
 /* Reads all of it, from memory that ends where it ends; returns what it ended with. */
-static enum gossip_result
+static enum gossip_codec_result
 packet_read(const struct packet *p, size_t len, size_t *ret_count)
 {
-    struct gossip_reader  r;
+    struct gossip_codec_reader  r;
     struct gossip_message m;
-    enum gossip_result    result;
+    enum gossip_codec_result    result;
     char                 *copy = malloc(len ? len : 1);
 
     *ret_count = 0;
     memcpy(copy, p->bytes, len);
-    result = gossip_open(&r, slice_of(copy, len), header.label);
-    while (result == GOSSIP_OK) {
-        result = gossip_next(&r, &m);
-        *ret_count += result == GOSSIP_OK;
+    result = gossip_codec_open(&r, slice_of(copy, len), header.label);
+    while (result == GOSSIP_CODEC_OK) {
+        result = gossip_codec_next(&r, &m);
+        *ret_count += result == GOSSIP_CODEC_OK;
     }
     free(copy);
     return result;
@@ -214,7 +214,7 @@ Test(gossip, every_message_comes_back_as_it_was)
 {
     struct member_info plain, long_one;
     struct gossip_message m[KINDS], read;
-    struct gossip_reader r;
+    struct gossip_codec_reader r;
     struct packet p;
 
     messages_make(m, &plain, &long_one);
@@ -225,18 +225,18 @@ Test(gossip, every_message_comes_back_as_it_was)
         packet_add(&p, &m[i]);
         cr_expect(eq(sz, p.len - before, gossip_size(&m[i])), "message %zu", i);
     }
-    cr_assert(eq(int, gossip_open(&r, slice_of(p.bytes, p.len), header.label), GOSSIP_OK));
+    cr_assert(eq(int, gossip_codec_open(&r, slice_of(p.bytes, p.len), header.label), GOSSIP_CODEC_OK));
     cr_expect(eq(u16, r.header.label, header.label));
     cr_expect(eq(int, r.header.version, header.version));
     cr_expect(eq(u64, r.header.from, header.from));
     cr_expect(eq(u64, r.header.nonce, header.nonce));
     cr_expect(eq(u64, r.header.sequence, header.sequence));
     for (size_t i = 0; i < KINDS; i++) {
-        cr_assert(eq(int, gossip_next(&r, &read), GOSSIP_OK), "message %zu", i);
+        cr_assert(eq(int, gossip_codec_next(&r, &read), GOSSIP_CODEC_OK), "message %zu", i);
         check_message(&m[i], &read);
     }
-    cr_expect(eq(int, gossip_next(&r, &read), GOSSIP_END));
-    cr_expect(eq(int, gossip_next(&r, &read), GOSSIP_END));
+    cr_expect(eq(int, gossip_codec_next(&r, &read), GOSSIP_CODEC_END));
+    cr_expect(eq(int, gossip_codec_next(&r, &read), GOSSIP_CODEC_END));
 }
 
 /* The smallest datagrams are most of the traffic. */
@@ -252,7 +252,7 @@ Test(gossip, messages_are_small)
     cr_expect(eq(sz, gossip_size(&ack), 7));
     cr_expect(eq(sz, gossip_size(&dead), 27));
     cr_expect(gossip_size(&alive) * 12 <= GOSSIP_PACKET_MAX - GOSSIP_OVERHEAD);
-    cr_expect(GOSSIP_HEADER + gossip_size(&keys_stamp) + GOSSIP_SEAL <= GOSSIP_OVERHEAD);
+    cr_expect(GOSSIP_CODEC_HEADER + gossip_size(&keys_stamp) + GOSSIP_CODEC_SEAL <= GOSSIP_OVERHEAD);
 }
 
 /* Nothing is written that does not fit, and nothing behind the end. */
@@ -267,12 +267,12 @@ Test(gossip, what_does_not_fit_is_not_written)
         size_t n = gossip_size(&m[i]);
 
         memset(room, 0x55, sizeof room);
-        cr_expect(zero(sz, gossip_write(&m[i], room, n - 1)), "message %zu", i);
+        cr_expect(zero(sz, gossip_codec_write(&m[i], room, n - 1)), "message %zu", i);
         cr_expect(room[0] == 0x55);
-        cr_expect(eq(sz, gossip_write(&m[i], room, n), n));
+        cr_expect(eq(sz, gossip_codec_write(&m[i], room, n), n));
         cr_expect(room[n] == 0x55);
     }
-    cr_expect(zero(sz, gossip_write_header(&header, room, GOSSIP_HEADER - 1)));
+    cr_expect(zero(sz, gossip_codec_write_header(&header, room, GOSSIP_CODEC_HEADER - 1)));
 }
 
 /* A packet that is cut is malformed, or a shorter packet if the cut is between two messages. */
@@ -291,14 +291,14 @@ Test(gossip, a_cut_anywhere_is_seen)
         end[i + 1] = p.len;
     }
     for (size_t cut = 0; cut < p.len; cut++) {
-        enum gossip_result result = packet_read(&p, cut, &count);
+        enum gossip_codec_result result = packet_read(&p, cut, &count);
 
-        whole += cut > GOSSIP_HEADER && cut == end[whole + 1];
+        whole += cut > GOSSIP_CODEC_HEADER && cut == end[whole + 1];
         if (cut == end[whole]) {
-            cr_expect(eq(int, result, GOSSIP_END), "cut after %zu", cut);
+            cr_expect(eq(int, result, GOSSIP_CODEC_END), "cut after %zu", cut);
             cr_expect(eq(sz, count, whole), "cut after %zu", cut);
         } else {
-            cr_expect(eq(int, result, GOSSIP_MALFORMED), "cut after %zu", cut);
+            cr_expect(eq(int, result, GOSSIP_CODEC_MALFORMED), "cut after %zu", cut);
             cr_expect(zero(sz, count), "nothing of it is believed");
         }
     }
@@ -315,13 +315,13 @@ Test(gossip, a_short_body_is_malformed)
     messages_make(m, &plain, &long_one);
     for (size_t i = 0; i < KINDS; i++) {
         char   body[512];
-        size_t n = gossip_write(&m[i], body, sizeof body) - 3;
+        size_t n = gossip_codec_write(&m[i], body, sizeof body) - 3;
 
         for (size_t cut = 0; cut < n; cut++) {
             packet_begin(&p);
             packet_tlv(&p, (int)m[i].kind, body + 3, cut);
             packet_add(&p, &m[0]);
-            cr_expect(eq(int, packet_read(&p, p.len, &count), GOSSIP_MALFORMED),
+            cr_expect(eq(int, packet_read(&p, p.len, &count), GOSSIP_CODEC_MALFORMED),
                       "message %zu, %zu bytes of %zu", i, cut, n);
         }
     }
@@ -332,7 +332,7 @@ Test(gossip, what_is_not_known_is_skipped)
 {
     struct member_info plain, long_one;
     struct gossip_message m[KINDS], read;
-    struct gossip_reader r;
+    struct gossip_codec_reader r;
     struct packet p;
     char body[512];
 
@@ -341,41 +341,41 @@ Test(gossip, what_is_not_known_is_skipped)
     packet_tlv(&p, 0, "", 0);
     packet_tlv(&p, 0x7f, "anything", 8);
     for (size_t i = 0; i < KINDS; i++) {
-        size_t n = gossip_write(&m[i], body, sizeof body);
+        size_t n = gossip_codec_write(&m[i], body, sizeof body);
 
         packet_tlv(&p, (int)m[i].kind, body + 3, n - 3 + 5); /* five bytes more than we know */
         packet_tlv(&p, GOSSIP_CLOCK + 1, body, 40);
     }
-    cr_assert(eq(int, gossip_open(&r, slice_of(p.bytes, p.len), header.label), GOSSIP_OK));
+    cr_assert(eq(int, gossip_codec_open(&r, slice_of(p.bytes, p.len), header.label), GOSSIP_CODEC_OK));
     for (size_t i = 0; i < KINDS; i++) {
-        cr_assert(eq(int, gossip_next(&r, &read), GOSSIP_OK), "message %zu", i);
+        cr_assert(eq(int, gossip_codec_next(&r, &read), GOSSIP_CODEC_OK), "message %zu", i);
         check_message(&m[i], &read);
     }
-    cr_expect(eq(int, gossip_next(&r, &read), GOSSIP_END));
+    cr_expect(eq(int, gossip_codec_next(&r, &read), GOSSIP_CODEC_END));
 }
 
 /* Of a sealed packet only the header is read before somebody has opened it. */
 Test(gossip, sealed_packets)
 {
     struct gossip_message ack = { .kind = GOSSIP_ACK, .seq = 5 }, read;
-    struct gossip_reader r;
+    struct gossip_codec_reader r;
     struct packet p;
     char plain[16];
-    size_t n = gossip_write(&ack, plain, sizeof plain);
+    size_t n = gossip_codec_write(&ack, plain, sizeof plain);
 
     packet_begin(&p);
-    p.bytes[2] = GOSSIP_FLAG_SEALED;
-    memset(p.bytes + GOSSIP_HEADER, 0xff, GOSSIP_SEAL);
-    cr_expect(eq(int, gossip_open(&r, slice_of(p.bytes, GOSSIP_HEADER + GOSSIP_SEAL - 1),
-                                  header.label), GOSSIP_MALFORMED));
-    cr_assert(eq(int, gossip_open(&r, slice_of(p.bytes, GOSSIP_HEADER + GOSSIP_SEAL),
-                                  header.label), GOSSIP_SEALED));
+    p.bytes[2] = GOSSIP_CODEC_FLAG_SEALED;
+    memset(p.bytes + GOSSIP_CODEC_HEADER, 0xff, GOSSIP_CODEC_SEAL);
+    cr_expect(eq(int, gossip_codec_open(&r, slice_of(p.bytes, GOSSIP_CODEC_HEADER + GOSSIP_CODEC_SEAL - 1),
+                                  header.label), GOSSIP_CODEC_MALFORMED));
+    cr_assert(eq(int, gossip_codec_open(&r, slice_of(p.bytes, GOSSIP_CODEC_HEADER + GOSSIP_CODEC_SEAL),
+                                  header.label), GOSSIP_CODEC_SEALED));
     cr_expect(eq(u64, r.header.from, header.from));
-    cr_expect(eq(sz, r.rest.len, GOSSIP_SEAL));
-    cr_assert(eq(int, gossip_unsealed(&r, slice_of(plain, n)), GOSSIP_OK));
-    cr_assert(eq(int, gossip_next(&r, &read), GOSSIP_OK));
+    cr_expect(eq(sz, r.rest.len, GOSSIP_CODEC_SEAL));
+    cr_assert(eq(int, gossip_codec_unsealed(&r, slice_of(plain, n)), GOSSIP_CODEC_OK));
+    cr_assert(eq(int, gossip_codec_next(&r, &read), GOSSIP_CODEC_OK));
     cr_expect(eq(u32, read.seq, 5));
-    cr_expect(eq(int, gossip_unsealed(&r, slice_of(plain, n - 1)), GOSSIP_MALFORMED));
+    cr_expect(eq(int, gossip_codec_unsealed(&r, slice_of(plain, n - 1)), GOSSIP_CODEC_MALFORMED));
 }
 
 /* What must be understood and is not makes us read nothing of the packet. */
@@ -389,34 +389,34 @@ Test(gossip, critical_messages_refuse_the_packet)
         packet_begin(&p);
         packet_add(&p, &ack);
         packet_tlv(&p, type, "x", 1);
-        cr_expect(eq(int, packet_read(&p, p.len, &count), GOSSIP_VERSION));
+        cr_expect(eq(int, packet_read(&p, p.len, &count), GOSSIP_CODEC_VERSION));
         cr_expect(zero(sz, count));
     }
 }
 
 Test(gossip, strangers_are_told_apart)
 {
-    struct gossip_reader r;
+    struct gossip_codec_reader r;
     struct packet p;
     struct slice s;
 
     packet_begin(&p);
     s = slice_of(p.bytes, p.len);
-    cr_expect(eq(int, gossip_open(&r, s, header.label), GOSSIP_OK));
-    cr_expect(eq(int, gossip_open(&r, s, (uint16_t)(header.label + 1)), GOSSIP_LABEL));
+    cr_expect(eq(int, gossip_codec_open(&r, s, header.label), GOSSIP_CODEC_OK));
+    cr_expect(eq(int, gossip_codec_open(&r, s, (uint16_t)(header.label + 1)), GOSSIP_CODEC_LABEL));
     p.bytes[2] = 2;
-    cr_expect(eq(int, gossip_open(&r, s, header.label), GOSSIP_VERSION), "a flag that is none");
+    cr_expect(eq(int, gossip_codec_open(&r, s, header.label), GOSSIP_CODEC_VERSION), "a flag that is none");
     p.bytes[2] = 0;
     p.bytes[1]++;
-    cr_expect(eq(int, gossip_open(&r, s, header.label), GOSSIP_VERSION));
+    cr_expect(eq(int, gossip_codec_open(&r, s, header.label), GOSSIP_CODEC_VERSION));
     p.bytes[1]--;
     p.bytes[0]++;
-    cr_expect(eq(int, gossip_open(&r, s, header.label), GOSSIP_MALFORMED));
+    cr_expect(eq(int, gossip_codec_open(&r, s, header.label), GOSSIP_CODEC_MALFORMED));
     p.bytes[0]--;
     memset(p.bytes + 8, 0, 8);
-    cr_expect(eq(int, gossip_open(&r, s, header.label), GOSSIP_MALFORMED), "from nobody");
-    cr_expect(gossip_label("magpie") == gossip_label("magpie"));
-    cr_expect(gossip_label("magpie") != gossip_label("raven"));
+    cr_expect(eq(int, gossip_codec_open(&r, s, header.label), GOSSIP_CODEC_MALFORMED), "from nobody");
+    cr_expect(gossip_codec_label("magpie") == gossip_codec_label("magpie"));
+    cr_expect(gossip_codec_label("magpie") != gossip_codec_label("raven"));
 }
 
 /* What is said must make sense: names are printed as they are, numbers index tables. */
@@ -433,8 +433,8 @@ Test(gossip, nonsense_is_malformed)
         strcpy(plain.host, "?");
         packet_begin(&p);
         packet_add(&p, &m[5]);
-        *(char *)memchr(p.bytes + GOSSIP_HEADER + 60, '?', 20) = bad[i];
-        cr_expect(eq(int, packet_read(&p, p.len, &count), GOSSIP_MALFORMED), "0x%02x", bad[i]);
+        *(char *)memchr(p.bytes + GOSSIP_CODEC_HEADER + 60, '?', 20) = bad[i];
+        cr_expect(eq(int, packet_read(&p, p.len, &count), GOSSIP_CODEC_MALFORMED), "0x%02x", bad[i]);
     }
     for (int i = 0; i < 9; i++) {
         struct gossip_message x = m[i < 3 ? 6 : i < 5 ? 12 : i == 5 ? 0 : i == 8 ? 10 : 7];
@@ -473,6 +473,6 @@ Test(gossip, nonsense_is_malformed)
         }
         packet_begin(&p);
         packet_add(&p, &x);
-        cr_expect(eq(int, packet_read(&p, p.len, &count), GOSSIP_MALFORMED), "case %d", i);
+        cr_expect(eq(int, packet_read(&p, p.len, &count), GOSSIP_CODEC_MALFORMED), "case %d", i);
     }
 }

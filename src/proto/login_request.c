@@ -1,4 +1,4 @@
-#include "proto/hello.h"
+#include "proto/login_request.h"
 #include "proto/binary.h"
 
 #define MECHANISM     "PLAIN"
@@ -13,7 +13,7 @@ room_make(struct buf *out, struct slice user, struct slice password)
 }
 
 bool
-hello_text(struct buf *out, struct slice user, struct slice password, struct slice *ret_welcome)
+login_request_text(struct buf *out, struct slice user, struct slice password, struct slice *ret_welcome)
 {
     *ret_welcome = SLICE("STORED\r\n");
     return room_make(out, user, password) &&
@@ -22,7 +22,7 @@ hello_text(struct buf *out, struct slice user, struct slice password, struct sli
 }
 
 bool
-hello_binary(struct buf *out, struct slice user, struct slice password, struct slice *ret_welcome)
+login_request_binary(struct buf *out, struct slice user, struct slice password, struct slice *ret_welcome)
 {
     /* RFC 4616: whom to act for, which is nobody else, who it is, and the password. */
     size_t key = sizeof MECHANISM - 1, body = key + 2 + user.len + password.len;
@@ -37,7 +37,7 @@ hello_binary(struct buf *out, struct slice user, struct slice password, struct s
 }
 
 bool
-hello_resp(struct buf *out, struct slice user, struct slice password, struct slice *ret_welcome)
+login_request_resp(struct buf *out, struct slice user, struct slice password, struct slice *ret_welcome)
 {
     *ret_welcome = SLICE("+OK\r\n");
     return room_make(out, user, password) &&

@@ -1,5 +1,5 @@
 /*
- * gossip.h - gossip between nodes as bytes: datagrams, and the states that push/pull carries.
+ * gossip_codec.h - gossip between nodes as bytes: datagrams, and the states that push/pull carries.
  *
  * A datagram: a header {magic, version, flags, label (16 bits of the hash of the cluster's name),
  * sender (8), nonce (8), sequence (8)}, then TLVs {type u8, length u16, bytes}, little-endian.  A
@@ -21,8 +21,8 @@
 #include "base/slice.h"
 #include "vocab/cluster.h"
 
-struct gossip_header {
-    uint16_t label;    /* gossip_label() of the cluster's name */
+struct gossip_codec_header {
+    uint16_t label;    /* gossip_codec_label() of the cluster's name */
     uint8_t  version;  /* of the format */
     uint8_t  flags;
     node_id  from;
@@ -30,36 +30,36 @@ struct gossip_header {
     uint64_t sequence; /* rises by one with every packet of a run */
 };
 
-#define GOSSIP_HEADER    32u /* bytes */
-#define GOSSIP_FORMAT    1   /* the version that is written */
-#define GOSSIP_FLAG_SEALED 1 /* flags */
-#define GOSSIP_SEAL        24u /* bytes behind what is sealed: id of the key, tag */
+#define GOSSIP_CODEC_HEADER    32u /* bytes */
+#define GOSSIP_CODEC_FORMAT    1   /* the version that is written */
+#define GOSSIP_CODEC_FLAG_SEALED 1 /* flags */
+#define GOSSIP_CODEC_SEAL        24u /* bytes behind what is sealed: id of the key, tag */
 
-uint16_t gossip_label(const char *cluster);
+uint16_t gossip_codec_label(const char *cluster);
 
-enum gossip_result {
-    GOSSIP_OK,
-    GOSSIP_END,       /* no more messages */
-    GOSSIP_MALFORMED, /* not a packet */
-    GOSSIP_VERSION,   /* a version or a critical field that we do not speak */
-    GOSSIP_LABEL,     /* of another cluster */
-    GOSSIP_SEALED,    /* its messages cannot be read before gossip_unsealed() */
+enum gossip_codec_result {
+    GOSSIP_CODEC_OK,
+    GOSSIP_CODEC_END,       /* no more messages */
+    GOSSIP_CODEC_MALFORMED, /* not a packet */
+    GOSSIP_CODEC_VERSION,   /* a version or a critical field that we do not speak */
+    GOSSIP_CODEC_LABEL,     /* of another cluster */
+    GOSSIP_CODEC_SEALED,    /* its messages cannot be read before gossip_codec_unsealed() */
 };
 
 /* Where a reader is in a packet, and room for what its messages point to. */
-struct gossip_reader {
+struct gossip_codec_reader {
     struct slice         rest;
-    struct gossip_header header;
+    struct gossip_codec_header header;
     struct member_info   info; /* of the message read last */
 };
 
-/* Reads the header.  With GOSSIP_SEALED rest is what is sealed, and the seal behind it. */
-enum gossip_result gossip_open(struct gossip_reader *r, struct slice packet, uint16_t label);
+/* Reads the header.  With GOSSIP_CODEC_SEALED rest is what is sealed, and the seal behind it. */
+enum gossip_codec_result gossip_codec_open(struct gossip_codec_reader *r, struct slice packet, uint16_t label);
 /* Somebody has opened what was sealed, and these are the messages. */
-enum gossip_result gossip_unsealed(struct gossip_reader *r, struct slice messages);
+enum gossip_codec_result gossip_codec_unsealed(struct gossip_codec_reader *r, struct slice messages);
 /* Reads the next message; what it points to is lent until the next call. */
-enum gossip_result gossip_next(struct gossip_reader *r, struct gossip_message *ret);
+enum gossip_codec_result gossip_codec_next(struct gossip_codec_reader *r, struct gossip_message *ret);
 
 /* Write into out, which has size bytes; return how many, or 0 if it does not fit. */
-size_t gossip_write_header(const struct gossip_header *h, char *out, size_t size);
-size_t gossip_write(const struct gossip_message *m, char *out, size_t size);
+size_t gossip_codec_write_header(const struct gossip_codec_header *h, char *out, size_t size);
+size_t gossip_codec_write(const struct gossip_message *m, char *out, size_t size);

@@ -1,4 +1,4 @@
-#include "proto/record.h"
+#include "proto/record_codec.h"
 #include "base/rng.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -74,9 +74,9 @@ random_record(struct rng *rng)
 static size_t
 record_lay(const struct record *r, char *out)
 {
-    size_t n = record_write(r, out);
+    size_t n = record_codec_write(r, out);
 
-    cr_assert(le(sz, n, RECORD_HEAD_MAX));
+    cr_assert(le(sz, n, RECORD_CODEC_HEAD_MAX));
     if (r->value.ptr) {
         memcpy(out + n, r->value.ptr, r->value.len);
         n += r->value.len;
@@ -87,7 +87,7 @@ record_lay(const struct record *r, char *out)
 Test(record, any_record_is_read_as_it_was_written)
 {
     for (size_t seed = 1; seed <= 3000; seed++) {
-        char out[RECORD_HEAD_MAX + VALUE_BYTES], *copy;
+        char out[RECORD_CODEC_HEAD_MAX + VALUE_BYTES], *copy;
         struct record r, got;
         struct slice body;
         struct rng rng;
@@ -103,14 +103,14 @@ Test(record, any_record_is_read_as_it_was_written)
         copy = exactly(out, n);
         body = slice_of(copy, n);
         memset(&got, 0xaa, sizeof got);
-        cr_assert(eq(int, record_read(&body, &got), PEER_OK), "seed %zu", seed);
+        cr_assert(eq(int, record_codec_read(&body, &got), PEER_OK), "seed %zu", seed);
         cr_expect(zero(sz, body.len), "seed %zu", seed);
         same_record(&r, &got, seed);
         free(copy);
         for (size_t cut = 0; seed <= 100 && cut < n; cut++) {
             copy = exactly(out, cut);
             body = slice_of(copy, cut);
-            cr_expect(eq(int, record_read(&body, &got), PEER_MALFORMED), "seed %zu, %zu of %zu",
+            cr_expect(eq(int, record_codec_read(&body, &got), PEER_MALFORMED), "seed %zu, %zu of %zu",
                       seed, cut, n);
             cr_expect(body.ptr == copy && body.len == cut, "it is as it was");
             free(copy);
@@ -126,22 +126,22 @@ Test(record, the_bytes_of_the_format)
                                "\3\0\0\0\0\0\0\0" "\4\0" "\5\0\0\0\0\0\0\0" "\6\0\0\0\0\0\0\0" "k";
     struct record r = { .key = SLICE("key"), .value = SLICE("value"),
                         .version = UINT64_C(0x1122334455667788) };
-    char out[RECORD_HEAD_MAX];
+    char out[RECORD_CODEC_HEAD_MAX];
 
-    cr_expect(eq(sz, record_write(&r, out), 16 + 3));
+    cr_expect(eq(sz, record_codec_write(&r, out), 16 + 3));
     cr_expect(eq(int, memcmp(out, plain, 16 + 3), 0));
-    record_write_plain(3, 5, r.version, 0, out);
+    record_codec_write_plain(3, 5, r.version, 0, out);
     cr_expect(eq(int, memcmp(out, plain, 16), 0));
     r.heat = 3;
-    (void)record_write(&r, out);
-    record_write_plain(3, 5, r.version, 3, out + 16);
+    (void)record_codec_write(&r, out);
+    record_codec_write_plain(3, 5, r.version, 3, out + 16);
     cr_expect(eq(int, memcmp(out, out + 16, 16), 0));
     r = (struct record){
         .key = SLICE("k"), .version = 1, .client_flags = 2, .expires = 3, .touches = 4, .cas = 5,
         .request = 6, .heat = 3, .tombstone = true, .stale = true, .win_sent = true,
         .key_binary = true,
     };
-    cr_expect(eq(sz, record_write(&r, out), sizeof full - 1));
+    cr_expect(eq(sz, record_codec_write(&r, out), sizeof full - 1));
     cr_expect(eq(int, memcmp(out, full, sizeof full - 1), 0));
 }
 
@@ -158,12 +158,12 @@ Test(record, a_body_of_several)
     n += record_lay(&two, out + n);
     n += record_lay(&three, out + n);
     body = slice_of(out, n);
-    cr_assert(eq(int, record_read(&body, &got), PEER_OK));
+    cr_assert(eq(int, record_codec_read(&body, &got), PEER_OK));
     cr_expect(slice_is(got.key, "one") && slice_is(got.value, "1"));
-    cr_assert(eq(int, record_read(&body, &got), PEER_OK));
+    cr_assert(eq(int, record_codec_read(&body, &got), PEER_OK));
     cr_expect(slice_is(got.key, "two") && got.value.ptr == NULL);
     cr_expect(eq(sz, got.value.len, VALUE_MAX));
-    cr_assert(eq(int, record_read(&body, &got), PEER_OK));
+    cr_assert(eq(int, record_codec_read(&body, &got), PEER_OK));
     cr_expect(slice_is(got.key, "three") && got.tombstone);
     cr_expect(zero(sz, body.len));
 }
@@ -174,7 +174,7 @@ read_bytes(const char *bytes, size_t n)
     char *copy = exactly(bytes, n);
     struct slice body = slice_of(copy, n);
     struct record r;
-    enum peer_result got = record_read(&body, &r);
+    enum peer_result got = record_codec_read(&body, &r);
 
     free(copy);
     return got;

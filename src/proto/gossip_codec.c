@@ -1,4 +1,4 @@
-#include "proto/gossip.h"
+#include "proto/gossip_codec.h"
 #include "base/hash.h"
 #include "vocab/keyring.h"
 
@@ -9,7 +9,7 @@
 #define TLV      3u   /* bytes: type, length */
 
 uint16_t
-gossip_label(const char *cluster)
+gossip_codec_label(const char *cluster)
 {
     return (uint16_t)hash_bytes(cluster, strlen(cluster));
 }
@@ -201,12 +201,12 @@ get_op(struct input *in, struct ring_op *ret)
 /* -- messages ---------------------------------------------------------------------------------- */
 
 size_t
-gossip_write_header(const struct gossip_header *h, char *out, size_t size)
+gossip_codec_write_header(const struct gossip_codec_header *h, char *out, size_t size)
 {
     char *p = out;
 
     assert(h->from != 0);
-    if (size < GOSSIP_HEADER) {
+    if (size < GOSSIP_CODEC_HEADER) {
         return 0;
     }
     p = put(p, MAGIC, 1);
@@ -218,8 +218,8 @@ gossip_write_header(const struct gossip_header *h, char *out, size_t size)
     p = put(p, h->from, 8);
     p = put(p, h->nonce, 8);
     p = put(p, h->sequence, 8);
-    assert(p == out + GOSSIP_HEADER);
-    return GOSSIP_HEADER;
+    assert(p == out + GOSSIP_CODEC_HEADER);
+    return GOSSIP_CODEC_HEADER;
 }
 
 static char *
@@ -344,7 +344,7 @@ put_body(char *p, const struct gossip_message *m)
 }
 
 size_t
-gossip_write(const struct gossip_message *m, char *out, size_t size)
+gossip_codec_write(const struct gossip_message *m, char *out, size_t size)
 {
     size_t n = gossip_size(m);
     char  *p = out;
@@ -360,7 +360,7 @@ gossip_write(const struct gossip_message *m, char *out, size_t size)
 }
 
 /* Looks at all types and lengths, so that a packet is refused before anything in it is believed. */
-static enum gossip_result
+static enum gossip_codec_result
 packet_check(struct slice rest)
 {
     while (rest.len > 0) {
@@ -369,25 +369,25 @@ packet_check(struct slice rest)
         uint64_t     len = get(&in, 2);
 
         if (in.bad || len > in.rest.len) {
-            return GOSSIP_MALFORMED;
+            return GOSSIP_CODEC_MALFORMED;
         }
         if (type & CRITICAL) {
-            return GOSSIP_VERSION;
+            return GOSSIP_CODEC_VERSION;
         }
         rest = slice_from(in.rest, (size_t)len);
     }
-    return GOSSIP_OK;
+    return GOSSIP_CODEC_OK;
 }
 
-enum gossip_result
-gossip_open(struct gossip_reader *r, struct slice packet, uint16_t label)
+enum gossip_codec_result
+gossip_codec_open(struct gossip_codec_reader *r, struct slice packet, uint16_t label)
 {
     struct input          in = { .rest = packet };
-    struct gossip_header *h = &r->header;
+    struct gossip_codec_header *h = &r->header;
 
-    *r = (struct gossip_reader){ 0 };
-    if (get(&in, 1) != MAGIC || packet.len < GOSSIP_HEADER) {
-        return GOSSIP_MALFORMED;
+    *r = (struct gossip_codec_reader){ 0 };
+    if (get(&in, 1) != MAGIC || packet.len < GOSSIP_CODEC_HEADER) {
+        return GOSSIP_CODEC_MALFORMED;
     }
     h->version = (uint8_t)get(&in, 1);
     h->flags = (uint8_t)get(&in, 1);
@@ -397,27 +397,27 @@ gossip_open(struct gossip_reader *r, struct slice packet, uint16_t label)
     h->from = get(&in, 8);
     h->nonce = get(&in, 8);
     h->sequence = get(&in, 8);
-    if (h->version != GOSSIP_FORMAT) {
-        return GOSSIP_VERSION;
+    if (h->version != GOSSIP_CODEC_FORMAT) {
+        return GOSSIP_CODEC_VERSION;
     }
     if (h->label != label) {
-        return GOSSIP_LABEL;
+        return GOSSIP_CODEC_LABEL;
     }
-    if ((h->flags & ~GOSSIP_FLAG_SEALED) != 0) {
-        return GOSSIP_VERSION;
+    if ((h->flags & ~GOSSIP_CODEC_FLAG_SEALED) != 0) {
+        return GOSSIP_CODEC_VERSION;
     }
     if (h->from == 0) {
-        return GOSSIP_MALFORMED;
+        return GOSSIP_CODEC_MALFORMED;
     }
     r->rest = in.rest;
-    if (h->flags & GOSSIP_FLAG_SEALED) {
-        return r->rest.len >= GOSSIP_SEAL ? GOSSIP_SEALED : GOSSIP_MALFORMED;
+    if (h->flags & GOSSIP_CODEC_FLAG_SEALED) {
+        return r->rest.len >= GOSSIP_CODEC_SEAL ? GOSSIP_CODEC_SEALED : GOSSIP_CODEC_MALFORMED;
     }
     return packet_check(r->rest);
 }
 
-enum gossip_result
-gossip_unsealed(struct gossip_reader *r, struct slice messages)
+enum gossip_codec_result
+gossip_codec_unsealed(struct gossip_codec_reader *r, struct slice messages)
 {
     r->rest = messages;
     return packet_check(messages);
@@ -480,8 +480,8 @@ body_read(struct input *in, struct gossip_message *m, struct member_info *info)
     }
 }
 
-enum gossip_result
-gossip_next(struct gossip_reader *r, struct gossip_message *ret)
+enum gossip_codec_result
+gossip_codec_next(struct gossip_codec_reader *r, struct gossip_message *ret)
 {
     while (r->rest.len > 0) {
         struct gossip_message m = { 0 };
@@ -490,7 +490,7 @@ gossip_next(struct gossip_reader *r, struct gossip_message *ret)
         uint64_t              len = get(&in, 2);
 
         if (in.bad || len > in.rest.len || (type & CRITICAL)) {
-            return GOSSIP_MALFORMED; /* gossip_open() refused it, and it was read all the same */
+            return GOSSIP_CODEC_MALFORMED; /* gossip_codec_open() refused it, and it was read all the same */
         }
         r->rest = slice_from(in.rest, (size_t)len);
         if (type < GOSSIP_PING || type > GOSSIP_CLOCK) {
@@ -501,10 +501,10 @@ gossip_next(struct gossip_reader *r, struct gossip_message *ret)
         r->info = (struct member_info){ 0 };
         body_read(&in, &m, &r->info);
         if (in.bad) {
-            return GOSSIP_MALFORMED;
+            return GOSSIP_CODEC_MALFORMED;
         }
         *ret = m;
-        return GOSSIP_OK;
+        return GOSSIP_CODEC_OK;
     }
-    return GOSSIP_END;
+    return GOSSIP_CODEC_END;
 }

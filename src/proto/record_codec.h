@@ -1,5 +1,5 @@
 /*
- * record.h - records as bytes: what PEER_RECORDS frames are made of.
+ * record_codec.h - records as bytes: what PEER_RECORDS frames are made of.
  *
  * A record, little-endian:
  *
@@ -13,23 +13,23 @@
 #include "proto/peer.h"
 #include "vocab/record.h"
 
-#define RECORD_HEAD 16u /* bytes that all begin with */
-/* Bytes that record_write() needs at most. */
-#define RECORD_HEAD_MAX (RECORD_HEAD + 4 + 8 + 2 + 8 + 8 + KEY_MAX)
+#define RECORD_CODEC_HEAD 16u /* bytes that all begin with */
+/* Bytes that record_codec_write() needs at most. */
+#define RECORD_CODEC_HEAD_MAX (RECORD_CODEC_HEAD + 4 + 8 + 2 + 8 + 8 + KEY_MAX)
 
 /*
  * Writes everything but the value, and returns the bytes.  The caller puts value.len bytes behind
  * them, unless value.ptr is NULL: then they come in PARTs, or not at all.  What a record cannot be
  * is a bug.
  */
-size_t record_write(const struct record *r, char *out);
-/* The same for what has nothing but these, as most do: RECORD_HEAD bytes, and both the key and the
+size_t record_codec_write(const struct record *r, char *out);
+/* The same for what has nothing but these, as most do: RECORD_CODEC_HEAD bytes, and both the key and the
  * value are still to follow. */
-void record_write_plain(size_t key_len, size_t value_len, uint64_t version, unsigned heat,
-                        char out[RECORD_HEAD]);
+void record_codec_write_plain(size_t key_len, size_t value_len, uint64_t version, unsigned heat,
+                        char out[RECORD_CODEC_HEAD]);
 /*
  * Reads the record at the front of *body and moves *body behind it, value included.  OK or
  * MALFORMED; then *body is as it was, and *ret holds anything.  Key and value are lent as the body
  * is.
  */
-enum peer_result record_read(struct slice *body, struct record *ret);
+enum peer_result record_codec_read(struct slice *body, struct record *ret);

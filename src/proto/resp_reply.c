@@ -1,5 +1,5 @@
 /*
- * resp_answer.c - answers in the words of Redis.
+ * resp_reply.c - answers in the words of Redis.
  */
 #include "proto/emit.h"
 #include "proto/resp.h"

@@ -1,4 +1,4 @@
-#include "proto/record.h"
+#include "proto/record_codec.h"
 #include "base/panic.h"
 
 /* -- what a record can be ---------------------------------------------------------------------- */
@@ -22,7 +22,7 @@ struct head {
     uint32_t value_len;
     uint64_t version;
 };
-_Static_assert(sizeof(struct head) == RECORD_HEAD && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__,
+_Static_assert(sizeof(struct head) == RECORD_CODEC_HEAD && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__,
                "a head in memory is one on the wire");
 
 enum {
@@ -101,7 +101,7 @@ fields_put(char *p, const struct record *r, unsigned flags)
 }
 
 size_t
-record_write(const struct record *r, char *out)
+record_codec_write(const struct record *r, char *out)
 {
     unsigned flags = record_flags(r);
     struct head head = {
@@ -120,8 +120,8 @@ record_write(const struct record *r, char *out)
 }
 
 void
-record_write_plain(size_t key_len, size_t value_len, uint64_t version, unsigned heat,
-                   char out[RECORD_HEAD])
+record_codec_write_plain(size_t key_len, size_t value_len, uint64_t version, unsigned heat,
+                   char out[RECORD_CODEC_HEAD])
 {
     const struct head head = {
         .flags = (uint16_t)(heat << HEAT_SHIFT),
@@ -158,7 +158,7 @@ fields_take(struct slice *rest, struct record *r, unsigned flags)
 }
 
 enum peer_result
-record_read(struct slice *body, struct record *ret)
+record_codec_read(struct slice *body, struct record *ret)
 {
     struct slice rest = *body;
     struct head head;

@@ -1,4 +1,4 @@
-#include "proto/hello.h"
+#include "proto/login_request.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -15,17 +15,17 @@ out_is(struct slice want)
 
 Test(hello, lines)
 {
-    cr_assert(hello_text(&out, SLICE("me"), SLICE("my word"), &welcome));
+    cr_assert(login_request_text(&out, SLICE("me"), SLICE("my word"), &welcome));
     cr_expect(slice_is(welcome, "STORED\r\n"));
     out_is(SLICE("set auth 0 0 10\r\nme my word\r\n"));
-    cr_assert(hello_resp(&out, SLICE("me"), SLICE("my word"), &welcome));
+    cr_assert(login_request_resp(&out, SLICE("me"), SLICE("my word"), &welcome));
     cr_expect(slice_is(welcome, "+OK\r\n"));
     out_is(SLICE("*3\r\n$4\r\nAUTH\r\n$2\r\nme\r\n$7\r\nmy word\r\n"));
 }
 
 Test(hello, packets)
 {
-    cr_assert(hello_binary(&out, SLICE("me"), SLICE("my word"), &welcome));
+    cr_assert(login_request_binary(&out, SLICE("me"), SLICE("my word"), &welcome));
     cr_expect(eq(sz, welcome.len, 24 + 13));
     out_is(SLICE("\x80\x21\0\5\0\0\0\0\0\0\0\x10\0\0\0\0\0\0\0\0\0\0\0\0PLAIN\0me\0my word"));
 }

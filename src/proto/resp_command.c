@@ -1,5 +1,5 @@
 /*
- * resp_words.c - what the words of a Redis command mean: options, numbers, times.
+ * resp_command.c - what the words of a Redis command mean: options, numbers, times.
  */
 #include "proto/resp.h"
 #include <assert.h>
