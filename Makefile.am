@@ -77,42 +77,42 @@ libbase_a_SOURCES = \
 noinst_LIBRARIES += libvocab.a
 libvocab_a_CFLAGS = $(SRC_CFLAGS)
 libvocab_a_SOURCES = \
-	src/vocab/client_addr.c \
-	src/vocab/client_addr.h \
-	src/vocab/cluster.c \
-	src/vocab/cluster.h \
-	src/vocab/command.c \
-	src/vocab/command.h \
-	src/vocab/commands.def \
-	src/vocab/complaints.c \
-	src/vocab/complaints.def \
-	src/vocab/complaints.h \
-	src/vocab/keyring.c \
-	src/vocab/keyring.h \
-	src/vocab/levels.c \
-	src/vocab/levels.h \
-	src/vocab/limits.h \
-	src/vocab/metrics.c \
-	src/vocab/metrics.def \
-	src/vocab/metrics.h \
-	src/vocab/probes.def \
-	src/vocab/probes.h \
-	src/vocab/record.h \
-	src/vocab/redis.def \
-	src/vocab/replies.def \
-	src/vocab/reply.c \
-	src/vocab/reply.h \
-	src/vocab/settings.c \
-	src/vocab/settings.def \
-	src/vocab/settings.h \
-	src/vocab/settings_doubts.c \
-	src/vocab/settings_parse.c \
-	src/vocab/settings_ports.c \
-	src/vocab/settings_print.c \
-	src/vocab/settings_set.c \
-	src/vocab/settings_tls.c \
-	src/vocab/stat_json.c \
-	src/vocab/stat_json.h
+	src/types/client_addr.c \
+	src/types/client_addr.h \
+	src/types/cluster.c \
+	src/types/cluster.h \
+	src/types/command.c \
+	src/types/command.h \
+	src/types/commands.def \
+	src/settings/memcached_errors.c \
+	src/settings/memcached_errors.def \
+	src/settings/memcached_errors.h \
+	src/crypto/keyring.c \
+	src/crypto/keyring.h \
+	src/settings/write_level.c \
+	src/settings/write_level.h \
+	src/types/limits.h \
+	src/types/metrics.c \
+	src/types/metrics.def \
+	src/types/metrics.h \
+	src/types/tracepoints.def \
+	src/types/tracepoints.h \
+	src/types/record.h \
+	src/types/redis_commands.def \
+	src/types/replies.def \
+	src/types/reply.c \
+	src/types/reply.h \
+	src/settings/settings.c \
+	src/settings/settings.def \
+	src/settings/settings.h \
+	src/settings/settings_warnings.c \
+	src/settings/settings_parse.c \
+	src/settings/settings_ports.c \
+	src/settings/settings_print.c \
+	src/settings/settings_set.c \
+	src/settings/settings_tls.c \
+	src/encoding/stat_json.c \
+	src/encoding/stat_json.h
 
 # --- proto ------------------------------------------------------------------
 
@@ -1099,14 +1099,14 @@ UNIT_TESTS = \
 	t/unit/store/alloc_slow \
 	t/unit/store/store \
 	t/unit/store/slab/hashtable \
-	t/unit/vocab/complaints \
-	t/unit/vocab/keyring \
-	t/unit/vocab/levels \
-	t/unit/vocab/settings \
-	t/unit/vocab/settings_print \
-	t/unit/vocab/settings_set \
-	t/unit/vocab/settings_tls \
-	t/unit/vocab/tables
+	t/unit/settings/memcached_errors \
+	t/unit/crypto/keyring \
+	t/unit/settings/write_level \
+	t/unit/settings/settings \
+	t/unit/settings/settings_print \
+	t/unit/settings/settings_set \
+	t/unit/settings/settings_tls \
+	t/unit/types/tables
 
 t_unit_admin_admin_LDADD = $(ADMIN_UNIT)
 t_unit_admin_admin_cluster_LDADD = $(ADMIN_UNIT)
@@ -1358,14 +1358,14 @@ t_unit_store_evict_rank_LDADD = $(STORE_UNIT)
 t_unit_store_alloc_slow_LDADD = $(STORE_UNIT)
 t_unit_store_store_LDADD = $(STORE_UNIT)
 t_unit_store_slab_hashtable_LDADD = $(STORE_UNIT)
-t_unit_vocab_complaints_LDADD = $(VOCAB_UNIT)
-t_unit_vocab_keyring_LDADD = $(VOCAB_UNIT)
-t_unit_vocab_levels_LDADD = $(VOCAB_UNIT)
-t_unit_vocab_settings_LDADD = $(VOCAB_UNIT)
-t_unit_vocab_settings_print_LDADD = $(VOCAB_UNIT)
-t_unit_vocab_settings_set_LDADD = $(VOCAB_UNIT)
-t_unit_vocab_settings_tls_LDADD = $(VOCAB_UNIT)
-t_unit_vocab_tables_LDADD = $(VOCAB_UNIT)
+t_unit_settings_memcached_errors_LDADD = $(VOCAB_UNIT)
+t_unit_crypto_keyring_LDADD = $(VOCAB_UNIT)
+t_unit_settings_write_level_LDADD = $(VOCAB_UNIT)
+t_unit_settings_settings_LDADD = $(VOCAB_UNIT)
+t_unit_settings_settings_print_LDADD = $(VOCAB_UNIT)
+t_unit_settings_settings_set_LDADD = $(VOCAB_UNIT)
+t_unit_settings_settings_tls_LDADD = $(VOCAB_UNIT)
+t_unit_types_tables_LDADD = $(VOCAB_UNIT)
 
 # --- simulations, stress and fuzz: plain programs ----------------------------
 

@@ -23,14 +23,14 @@ static const struct setting_row setting_rows[] = {
     { #name, NULL, NULL, NULL, NULL, NULL, NULL, 0, NULL, NULL, NULL, title },
 #define SETTING(section, name, type, def, min, max, when, letter, alone, word, unit, stat, help) \
     { #section, #name, #type, def, min, max, #when, letter, alone, word, stat, help },
-#include "vocab/settings.def"
+#include "settings/settings.def"
 };
 
 static const struct {
     const char *id, *word, *kind, *help;
 } command_rows[] = {
 #define COMMAND(id, word, kind, help) { #id, word, #kind, help },
-#include "vocab/commands.def"
+#include "types/commands.def"
 };
 
 static const struct {
@@ -38,7 +38,7 @@ static const struct {
 } metric_rows[] = {
 #define METRIC(id, kind, stat, prom, labels, help) \
     { stat, sizeof labels > 1 ? prom "{" labels "}" : prom, help },
-#include "vocab/metrics.def"
+#include "types/metrics.def"
 };
 
 /* A row with a group starts a section. */
@@ -54,14 +54,14 @@ static const struct {
     const char *name, *old;
 } alias_rows[] = {
 #define ALIAS(name, old) { #name, old },
-#include "vocab/settings.def"
+#include "settings/settings.def"
 };
 
 static const struct {
     const char *name, *arguments, *help;
 } probe_rows[] = {
 #define TRACEPOINT(name, count, arguments, help) { #name, arguments, help },
-#include "vocab/probes.def"
+#include "types/tracepoints.def"
 };
 
 #define COUNT_OF(array) (sizeof(array) / sizeof(array)[0])

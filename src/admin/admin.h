@@ -12,7 +12,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/slice.h"
-#include "vocab/settings.h"
+#include "settings/settings.h"
 #include <stdbool.h>
 #include <stddef.h>
 

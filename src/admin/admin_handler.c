@@ -4,8 +4,8 @@
 #include "admin/admin_handler.h"
 #include "base/base64.h"
 #include "base/uri.h"
-#include "vocab/reply.h"
-#include "vocab/stat_json.h"
+#include "types/reply.h"
+#include "encoding/stat_json.h"
 
 #include <stdio.h>
 #include <stdlib.h>

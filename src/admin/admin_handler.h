@@ -5,8 +5,8 @@
 #include "admin/admin.h"
 #include "base/json.h"
 #include "base/stat_rows.h"
-#include "vocab/cluster.h"
-#include "vocab/limits.h"
+#include "types/cluster.h"
+#include "types/limits.h"
 
 #define ADMIN_ROUTE_QUERY_MAX 4 /* parameters of one route */
 

@@ -5,7 +5,7 @@
  * otherwise.
  */
 #define _GNU_SOURCE /* memmem() */
-#include "vocab/metrics.h"
+#include "types/metrics.h"
 #include "admin/admin_handler.h"
 #include "base/num.h"
 

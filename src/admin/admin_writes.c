@@ -4,7 +4,7 @@
 #include "admin/admin_keys.h"
 #include "base/base64.h"
 #include "base/num.h"
-#include "vocab/reply.h"
+#include "types/reply.h"
 
 #include <jansson.h>
 #include <stdio.h>

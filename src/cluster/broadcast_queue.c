@@ -117,9 +117,9 @@ broadcast_queue_about(struct broadcast_queue *q, uint16_t slot, uint16_t member,
 }
 
 bool
-broadcast_queue_of_ring(struct broadcast_queue *q, const struct ring_op *op)
+broadcast_queue_of_ring(struct broadcast_queue *q, const struct ring_entry *op)
 {
-    struct ring_op *copy = malloc(sizeof *copy);
+    struct ring_entry *copy = malloc(sizeof *copy);
     uint16_t        slot;
 
     if (copy == NULL) {

@@ -7,13 +7,13 @@
  * One owner thread.
  */
 #pragma once
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 
 #define BROADCAST_QUEUE_NONE     0xffffu
 #define BROADCAST_QUEUE_TOLD_MAX 48 /* times that one is told, at most */
 
 struct broadcast {
-    struct ring_op *op;       /* what it is about, or NULL: about a member */
+    struct ring_entry *op;       /* what it is about, or NULL: about a member */
     node_id         from;     /* SUSPECT, DEAD: who says so */
     uint16_t        member;   /* index in the roster */
     uint16_t        previous, next;
@@ -37,7 +37,7 @@ void broadcast_queue_fini(struct broadcast_queue *q);
 uint16_t broadcast_queue_about(struct broadcast_queue *q, uint16_t slot, uint16_t member, enum gossip_kind kind,
                       node_id from);
 /* One about the ring.  Copies.  False: no memory, or as many as there can be nodes already. */
-bool broadcast_queue_of_ring(struct broadcast_queue *q, const struct ring_op *op);
+bool broadcast_queue_of_ring(struct broadcast_queue *q, const struct ring_entry *op);
 void broadcast_queue_drop(struct broadcast_queue *q, uint16_t slot);
 /* The first, and the one behind a slot; BROADCAST_QUEUE_NONE at the end. */
 uint16_t broadcast_queue_first(const struct broadcast_queue *q);

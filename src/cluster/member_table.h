@@ -11,7 +11,7 @@
 #pragma once
 #include "base/clock.h"
 #include "base/rng.h"
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 
 #define MEMBER_TABLE_NONE 0xffffu
 

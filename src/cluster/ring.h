@@ -16,7 +16,7 @@
 #pragma once
 #include "base/err.h"
 #include "base/slice.h"
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 
 /* -- the set ----------------------------------------------------------------------------------- */
 
@@ -36,15 +36,15 @@ void ring_entries_free(struct ring_entries *o);
  * In a full set the end of a place that is longest ago makes room, or nodes that come and go would
  * fill it for ever; a fact of an end that is longer ago still is none then.
  */
-bool ring_entries_merge(struct ring_entries *o, const struct ring_op *op);
+bool ring_entries_merge(struct ring_entries *o, const struct ring_entry *op);
 uint32_t ring_entries_count(const struct ring_entries *o);
 /* The same for equal sets, whatever order they were merged in; 0 for the empty one. */
 uint64_t ring_entries_digest(const struct ring_entries *o);
 /* The i-th, for i below the count; in the order of node ids, the placement first if there is one.
  * Lent until the next merge. */
-const struct ring_op *ring_entries_at(const struct ring_entries *o, size_t i);
+const struct ring_entry *ring_entries_at(const struct ring_entries *o, size_t i);
 /* The fact about a node (0: the placement), or NULL.  Lent until the next merge. */
-const struct ring_op *ring_entries_find(const struct ring_entries *o, node_id node);
+const struct ring_entry *ring_entries_find(const struct ring_entries *o, node_id node);
 
 /* -- the table --------------------------------------------------------------------------------- */
 

@@ -10,7 +10,7 @@
 #define FACT_BYTES_MAX (40 + 1 + CLUSTER_HOST_MAX + 1 + CLUSTER_ZONE_MAX)
 
 struct ring_entries {
-    struct ring_op *op; /* in the order of .node, no two of one node */
+    struct ring_entry *op; /* in the order of .node, no two of one node */
     uint32_t        count;
     uint32_t        cap;
     uint64_t        digest; /* sum of fact_hash() of all */
@@ -57,7 +57,7 @@ fact_put_text(char *p, const char *text, size_t max)
 
 /* A fact as bytes that are the same on every machine; returns how many. */
 static size_t
-fact_bytes(const struct ring_op *op, char out[FACT_BYTES_MAX])
+fact_bytes(const struct ring_entry *op, char out[FACT_BYTES_MAX])
 {
     char *p = out;
 
@@ -78,7 +78,7 @@ fact_bytes(const struct ring_op *op, char out[FACT_BYTES_MAX])
 }
 
 static uint64_t
-fact_hash(const struct ring_op *op)
+fact_hash(const struct ring_entry *op)
 {
     char   bytes[FACT_BYTES_MAX];
     size_t len = fact_bytes(op, bytes);
@@ -98,7 +98,7 @@ order_of(uint64_t a, uint64_t b)
  * nodes still agree.
  */
 static int
-fact_order(const struct ring_op *a, const struct ring_op *b)
+fact_order(const struct ring_entry *a, const struct ring_entry *b)
 {
     char   bytes_a[FACT_BYTES_MAX], bytes_b[FACT_BYTES_MAX];
     size_t len_a, len_b;
@@ -120,17 +120,17 @@ fact_order(const struct ring_op *a, const struct ring_op *b)
 
 /* False: no node would say such a thing. */
 static bool
-fact_is_sound(const struct ring_op *op)
+fact_is_sound(const struct ring_entry *op)
 {
     if (op->stamp < 0 || op->stamp > RING_STAMP_MAX || op->weight > CLUSTER_WEIGHT_MAX) {
         return false;
     }
     switch (op->kind) {
-    case RING_OP_MEMBER:
-        return op->node != 0 && op->state <= RING_MISSED;
-    case RING_OP_REMOVED:
+    case RING_ENTRY_MEMBER:
+        return op->node != 0 && op->state <= RING_REPLACED_DISPUTED;
+    case RING_ENTRY_REMOVED:
         return op->node != 0;
-    case RING_OP_PLACEMENT:
+    case RING_ENTRY_PLACEMENT:
         return op->node == 0 && op->placement <= RING_KETAMA_OAT && op->replicas >= 1 &&
                op->replicas <= CLUSTER_OWNERS_MAX;
     }
@@ -138,21 +138,21 @@ fact_is_sound(const struct ring_op *op)
 }
 
 /* The fact without what its kind does not have, and with nothing behind the ends of its texts. */
-static struct ring_op
-fact_bare(const struct ring_op *op)
+static struct ring_entry
+fact_bare(const struct ring_entry *op)
 {
-    struct ring_op bare = {
+    struct ring_entry bare = {
         .kind = op->kind, .node = op->node, .stamp = op->stamp, .proposer = op->proposer
     };
 
-    if (op->kind == RING_OP_MEMBER) {
+    if (op->kind == RING_ENTRY_MEMBER) {
         bare.client_port = op->client_port;
         bare.weight = op->weight;
         bare.state = op->state;
         bare.run = op->run;
         memcpy(bare.host, op->host, strnlen(op->host, CLUSTER_HOST_MAX));
         memcpy(bare.zone, op->zone, strnlen(op->zone, CLUSTER_ZONE_MAX));
-    } else if (op->kind == RING_OP_PLACEMENT) {
+    } else if (op->kind == RING_ENTRY_PLACEMENT) {
         bare.placement = op->placement;
         bare.replicas = op->replicas;
     }
@@ -190,7 +190,7 @@ ops_has(const struct ring_entries *o, uint32_t place, node_id node)
 
 /* Which of two ends of places is longer ago: < 0 the first. */
 static int
-end_order(const struct ring_op *a, const struct ring_op *b)
+end_order(const struct ring_entry *a, const struct ring_entry *b)
 {
     int order = order_of((uint64_t)a->stamp, (uint64_t)b->stamp);
 
@@ -205,7 +205,7 @@ ops_oldest(struct ring_entries *o)
     if (!o->oldest_is_known) {
         o->oldest = o->cap;
         for (uint32_t i = 0; i < o->count; i++) {
-            if (o->op[i].kind == RING_OP_REMOVED &&
+            if (o->op[i].kind == RING_ENTRY_REMOVED &&
                 (o->oldest == o->cap || end_order(&o->op[i], &o->op[o->oldest]) < 0)) {
                 o->oldest = i;
             }
@@ -217,10 +217,10 @@ ops_oldest(struct ring_entries *o)
 
 /* Gives up the oldest end in a full set for a fact that counts more; false: there is none. */
 static bool
-ops_expire(struct ring_entries *o, const struct ring_op *news)
+ops_expire(struct ring_entries *o, const struct ring_entry *news)
 {
     if (!ops_oldest(o) ||
-        (news->kind == RING_OP_REMOVED && end_order(news, &o->op[o->oldest]) < 0)) {
+        (news->kind == RING_ENTRY_REMOVED && end_order(news, &o->op[o->oldest]) < 0)) {
         return false;
     }
     o->digest -= fact_hash(&o->op[o->oldest]);
@@ -239,7 +239,7 @@ ops_open(struct ring_entries *o, uint32_t place)
     }
     if (o->count == o->cap) {
         uint32_t        cap = o->cap == 0 ? 16 : o->cap * 2;
-        struct ring_op *op = realloc(o->op, cap * sizeof *op);
+        struct ring_entry *op = realloc(o->op, cap * sizeof *op);
 
         if (!op) {
             return false;
@@ -253,9 +253,9 @@ ops_open(struct ring_entries *o, uint32_t place)
 }
 
 bool
-ring_entries_merge(struct ring_entries *o, const struct ring_op *op)
+ring_entries_merge(struct ring_entries *o, const struct ring_entry *op)
 {
-    struct ring_op bare;
+    struct ring_entry bare;
     uint32_t       place;
 
     if (!fact_is_sound(op)) {
@@ -296,14 +296,14 @@ ring_entries_digest(const struct ring_entries *o)
     return o->digest;
 }
 
-const struct ring_op *
+const struct ring_entry *
 ring_entries_at(const struct ring_entries *o, size_t i)
 {
     assert(i < o->count);
     return &o->op[i];
 }
 
-const struct ring_op *
+const struct ring_entry *
 ring_entries_find(const struct ring_entries *o, node_id node)
 {
     uint32_t place = ops_place(o, node);

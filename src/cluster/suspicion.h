@@ -7,7 +7,7 @@
  * One owner thread.
  */
 #pragma once
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 
 #define SUSPICION_NONE       0xffffu
 #define SUSPICION_WANTED_MAX 8 /* confirmations that still shorten it */

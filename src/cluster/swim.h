@@ -28,7 +28,7 @@
 #pragma once
 #include "base/clock.h"
 #include "base/err.h"
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 
 #define SWIM_AWARENESS_MAX 7
 #define SWIM_SEEDS_MAX     256

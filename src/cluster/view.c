@@ -36,7 +36,7 @@ node_find(const struct view *v, uint16_t count, node_id id)
 
 /* A node that has a place in the ring, and of which nothing else is known. */
 static struct view_node
-node_unknown(const struct ring_op *op)
+node_unknown(const struct ring_entry *op)
 {
     struct view_node n = { .state = MEMBER_DEAD, .since = op->stamp };
 
@@ -56,9 +56,9 @@ nodes_add_unknown(struct view *v, const struct ring_entries *ops)
     uint16_t known = v->count;
 
     for (uint32_t i = 0; i < ring_entries_count(ops); i++) {
-        const struct ring_op *op = ring_entries_at(ops, i);
+        const struct ring_entry *op = ring_entries_at(ops, i);
 
-        if (op->kind == RING_OP_MEMBER && node_find(v, known, op->node) == VIEW_NOBODY) {
+        if (op->kind == RING_ENTRY_MEMBER && node_find(v, known, op->node) == VIEW_NOBODY) {
             assert(v->count < VIEW_NOBODY);
             v->node[v->count++] = node_unknown(op);
         }
@@ -85,17 +85,17 @@ nodes_judge(struct view *v, const struct ring_entries *ops)
     v->fallback = v->replicas > 1;
     for (uint16_t i = 0; i < v->count; i++) {
         struct view_node     *n = &v->node[i];
-        const struct ring_op *op = ring_entries_find(ops, n->info.id);
+        const struct ring_entry *op = ring_entries_find(ops, n->info.id);
 
         assert(i == 0 || v->node[i - 1].info.id < n->info.id);
         v->fallback &= n->state >= MEMBER_DEAD || (n->info.features & CLUSTER_OFFERS) != 0;
-        if (!op || op->kind != RING_OP_MEMBER) {
+        if (!op || op->kind != RING_ENTRY_MEMBER) {
             continue;
         }
         n->place = (enum ring_state)op->state;
         n->fact = op->stamp;
         n->in_ring = n->place != RING_JOINING;
-        n->in_next = n->place != RING_LEAVING && n->place != RING_LOST && n->place != RING_MISSED;
+        n->in_next = n->place != RING_LEAVING && n->place != RING_REPLACED && n->place != RING_REPLACED_DISPUTED;
         /* Of itself a node knows better: the fact may be about an earlier run, which held copies.
          * Who is dead still acts by the facts until they say otherwise, or two might; but where
          * there is nobody else who could, commands need not wait for it. */
@@ -108,7 +108,7 @@ nodes_judge(struct view *v, const struct ring_entries *ops)
 /* -- the rings --------------------------------------------------------------------------------- */
 
 static struct ring_node
-ring_node_of(const struct ring_op *op, uint16_t index)
+ring_node_of(const struct ring_entry *op, uint16_t index)
 {
     return (struct ring_node){ .id = op->node, .host = op->host, .port = op->client_port,
                                .weight = op->weight, .zone = op->zone, .index = index };
@@ -219,7 +219,7 @@ struct view *
 view_next(const struct view *before, uint64_t number, node_id self,
           const struct view_node *members, size_t count, const struct ring_entries *ops)
 {
-    const struct ring_op *placement = ring_entries_find(ops, 0);
+    const struct ring_entry *placement = ring_entries_find(ops, 0);
     size_t room = count + ring_entries_count(ops);
     struct view *v;
 

@@ -7,7 +7,7 @@
 #pragma once
 #include "base/slice.h"
 #include "cluster/ring.h"
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 
 #define VIEW_NOBODY 0xffffu /* as an index of nodes */
 

@@ -7,7 +7,7 @@
  * Prints its own messages.  At start, before threads.
  */
 #pragma once
-#include "vocab/settings.h"
+#include "settings/settings.h"
 
 enum options_verdict {
     OPTIONS_RUN,  /* *ret is filled: start */

@@ -4,7 +4,7 @@
  * Main thread.
  */
 #pragma once
-#include "vocab/settings.h"
+#include "settings/settings.h"
 
 /*
  * Builds the node, serves until a signal or a command ends it, and takes everything

@@ -26,7 +26,7 @@
 #pragma once
 #include "base/err.h"
 #include "disk/datadir.h"
-#include "vocab/record.h"
+#include "types/record.h"
 #include <stdbool.h>
 #include <stdint.h>
 

@@ -9,7 +9,7 @@
  */
 #pragma once
 #include "base/err.h"
-#include "vocab/record.h"
+#include "types/record.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>

@@ -11,7 +11,7 @@
  */
 #pragma once
 #include "proto/gossip_codec.h"
-#include "vocab/keyring.h"
+#include "crypto/keyring.h"
 
 struct gossip_crypto;
 

@@ -148,7 +148,7 @@ count_members(struct membership *c)
         count[m.state]++;
     }
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
-        ring += ring_entries_at(c->ops, i)->kind == RING_OP_MEMBER;
+        ring += ring_entries_at(c->ops, i)->kind == RING_ENTRY_MEMBER;
     }
     metric_set(c->metrics, M_CLUSTER_MEMBERS, count[MEMBER_ALIVE] + count[MEMBER_SUSPECT]);
     metric_set(c->metrics, M_CLUSTER_SUSPECTS, count[MEMBER_SUSPECT]);
@@ -383,11 +383,11 @@ membership_has_left(const struct membership *c)
 err_t
 membership_remove_dead(struct membership *c, node_id id, usec_t now, struct membership_out *out)
 {
-    const struct ring_op *op = ring_entries_find(c->ops, id);
+    const struct ring_entry *op = ring_entries_find(c->ops, id);
     err_t e = ERR_OK;
 
     membership_begin(c);
-    if (id == 0 || !op || op->kind != RING_OP_MEMBER) {
+    if (id == 0 || !op || op->kind != RING_ENTRY_MEMBER) {
         e = membership_dead_forget(c, id, now) ? ERR_OK : ERR_UNKNOWN;
     } else if (id == c->self.id || membership_ring_gone(c, id, now) == INT64_MAX) {
         e = ERR_DENIED;

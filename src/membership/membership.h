@@ -12,10 +12,10 @@
 #include "base/err.h"
 #include "cluster/swim.h"
 #include "cluster/view.h"
-#include "vocab/cluster.h"
-#include "vocab/keyring.h"
-#include "vocab/metrics.h"
-#include "vocab/settings.h"
+#include "types/cluster.h"
+#include "crypto/keyring.h"
+#include "types/metrics.h"
+#include "settings/settings.h"
 
 struct membership;
 struct node;
@@ -60,7 +60,7 @@ struct membership_event {
     bool                   on;
     node_id                from;
     struct member_info     info;
-    struct ring_op         op;
+    struct ring_entry         op;
     struct cluster_addr    addr;
     uint64_t               key; /* its id */
     usec_t                 ahead;

@@ -45,15 +45,15 @@ stop_has_failed(const struct view_node *was, const struct view_node *is)
 }
 
 void
-membership_anti_entropy_on_entry(struct membership *c, const struct ring_op *was, const struct ring_op *is,
+membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *was, const struct ring_entry *is,
                      usec_t now)
 {
     /* A node that acts without having been seen to copy comes from another cluster or an outage. */
     bool uncopied = membership_entry_is_serving(is) && is->weight > 0 &&
-                    (was->kind != RING_OP_MEMBER || was->run != is->run ||
+                    (was->kind != RING_ENTRY_MEMBER || was->run != is->run ||
                      was->state > RING_SYNCING);
     bool failed = membership_entry_is_serving(was) && !membership_entry_is_serving(is) && was->weight > 0 &&
-                  ((is->kind == RING_OP_MEMBER && is->run != was->run) ||
+                  ((is->kind == RING_ENTRY_MEMBER && is->run != was->run) ||
                    is->stamp - was->stamp <= 3 * MEMBERSHIP_VERDICT_STEP) &&
                   replicas_may_differ(c);
 
@@ -75,7 +75,7 @@ membership_anti_entropy_on_view(struct membership *c, const struct view *v, usec
 
         /* With one copy of a key a dead node keeps the place UP. */
         skipped_is_back |= acts && !before->node[i].acts && before->node[i].in_ring &&
-                           (before->node[i].place == RING_DOUBTED ||
+                           (before->node[i].place == RING_SYNCING_DISPUTED ||
                             before->node[i].state >= MEMBER_DEAD);
         primary_went |= !acts && before->node[i].acts;
         failed |= at != VIEW_NOBODY && stop_has_failed(&before->node[i], &v->node[at]);

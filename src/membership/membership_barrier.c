@@ -21,7 +21,7 @@ membership_agree_begin(struct membership *c, usec_t now)
 static void
 agree_ask(struct membership *c, const struct swim_member *m)
 {
-    const struct ring_op *own = ring_entries_find(c->ops, c->self.id);
+    const struct ring_entry *own = ring_entries_find(c->ops, c->self.id);
     struct gossip_message message[2] = {
         { .kind = GOSSIP_AGREE, .seq = ++c->agree_seq, .ring_digest = c->digest },
         { .kind = GOSSIP_RING },

@@ -52,10 +52,10 @@ membership_dead_keep(struct membership *c, usec_t now)
 {
     for (uint16_t i = 0; i < c->view->count; i++) {
         const struct view_node *n = &c->view->node[i];
-        const struct ring_op *op =
+        const struct ring_entry *op =
             n->state == MEMBER_DEAD && n->in_ring ? ring_entries_find(c->ops, n->info.id) : NULL;
 
-        if (op && op->kind == RING_OP_REMOVED && op->proposer != op->node) {
+        if (op && op->kind == RING_ENTRY_REMOVED && op->proposer != op->node) {
             dead_record(c, n, now);
         }
     }

@@ -234,7 +234,7 @@ bool membership_view_cares(const struct membership *c, const struct member_info 
 /* -- membership_ring.c ---------------------------------------------------------------------------- */
 
 /* Another's word: it is taken in if it is news. */
-void membership_ring_learn(struct membership *c, const struct ring_op *op, usec_t now);
+void membership_ring_learn(struct membership *c, const struct ring_entry *op, usec_t now);
 /* Takes a node off the ring; the stamp is raised above that of the fact that it ends. */
 void membership_ring_remove(struct membership *c, node_id id, usec_t stamp, usec_t now);
 /* An operator says that a dead node will not be back. */
@@ -242,9 +242,9 @@ void membership_ring_forget(struct membership *c, node_id id, usec_t now);
 /* Since when a node with a place in the ring is gone, or INT64_MAX if it is not. */
 usec_t membership_ring_gone(struct membership *c, node_id id, usec_t now);
 /* The same if others are to serve its keys; a node that gossip does not know gets some time. */
-usec_t membership_ring_dead(struct membership *c, const struct ring_op *op, usec_t now);
+usec_t membership_ring_dead(struct membership *c, const struct ring_entry *op, usec_t now);
 /* This node's own word; its stamp is raised above what it replaces. */
-void membership_ring_propose(struct membership *c, struct ring_op op, usec_t now);
+void membership_ring_propose(struct membership *c, struct ring_entry op, usec_t now);
 /* How many copies there are to be of a key. */
 unsigned membership_replicas(const struct membership *c);
 /* Tells swim what this node says of itself now. */
@@ -272,7 +272,7 @@ struct ring_entries *membership_majority_entries(struct membership *c, usec_t no
 /* Compares this node's copies with their primaries'.  all: and has the other nodes do so. */
 void membership_anti_entropy_request(struct membership *c, bool all, usec_t now);
 /* Compares if a fact, or a view that is about to replace c->view, calls for it. */
-void membership_anti_entropy_on_entry(struct membership *c, const struct ring_op *was, const struct ring_op *is,
+void membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *was, const struct ring_entry *is,
                           usec_t now);
 void membership_anti_entropy_on_view(struct membership *c, const struct view *v, usec_t now);
 /* Tracks whether the cluster is degraded. */
@@ -284,7 +284,7 @@ void membership_self_init(struct membership *c, usec_t now);
 /* Whatever is due: it looks for others, copies, acts, agrees with them, or leaves. */
 void membership_self_step(struct membership *c, usec_t now);
 /* What the ring says of its place, or NULL. */
-const struct ring_op *membership_self_entry(const struct membership *c);
+const struct ring_entry *membership_self_entry(const struct membership *c);
 /* Takes a place of that kind, and has the others agree. */
 void membership_self_propose(struct membership *c, enum member_phase phase, enum ring_state state,
                         usec_t now);
@@ -354,17 +354,17 @@ membership_is_late(const struct membership *c, usec_t now)
 
 /* True if the fact gives its node a place that executes commands. */
 static inline bool
-membership_entry_is_serving(const struct ring_op *op)
+membership_entry_is_serving(const struct ring_entry *op)
 {
-    return op && op->kind == RING_OP_MEMBER && (op->state == RING_UP || op->state == RING_LEAVING);
+    return op && op->kind == RING_ENTRY_MEMBER && (op->state == RING_UP || op->state == RING_LEAVING);
 }
 
 /* True if only a minority says that the node does not act. */
 static inline bool
-membership_entry_is_disputed(const struct ring_op *op)
+membership_entry_is_disputed(const struct ring_entry *op)
 {
-    return op && op->kind == RING_OP_MEMBER &&
-           (op->state == RING_DOUBTED || op->state == RING_MISSED);
+    return op && op->kind == RING_ENTRY_MEMBER &&
+           (op->state == RING_SYNCING_DISPUTED || op->state == RING_REPLACED_DISPUTED);
 }
 
 /* True if one of the first count items, which are of node_id, is that one. */

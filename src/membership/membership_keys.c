@@ -55,12 +55,12 @@ membership_keys_behind(const struct membership *c)
     size_t count = 0;
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) { /* the first is this node */
-        const struct ring_op *op = ring_entries_find(c->ops, m.info->id);
+        const struct ring_entry *op = ring_entries_find(c->ops, m.info->id);
 
         /* Who is dead and has a place will be back, or is forgotten. */
         count += m.info->keys != c->self.keys &&
                  (m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT ||
-                  (op && op->kind == RING_OP_MEMBER));
+                  (op && op->kind == RING_ENTRY_MEMBER));
     }
     return count;
 }

@@ -25,7 +25,7 @@
 static bool
 member_rests(const struct membership *c, const struct swim_member *m)
 {
-    const struct ring_op *op = ring_entries_find(c->ops, m->info->id);
+    const struct ring_entry *op = ring_entries_find(c->ops, m->info->id);
 
     return m->info->phase == PHASE_DRAINING && (!op || op->state != RING_LEAVING);
 }
@@ -79,7 +79,7 @@ copies_are_due(const struct membership *c)
     struct swim_member m;
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        const struct ring_op *op = ring_entries_find(c->ops, m.info->id);
+        const struct ring_entry *op = ring_entries_find(c->ops, m.info->id);
         bool returns = m.info->phase < PHASE_UP &&
                        (!others_act || (op && op->state == RING_SYNCING));
         bool compares = m.info->phase == PHASE_UP && m.info->ready == 0 &&
@@ -94,7 +94,7 @@ copies_are_due(const struct membership *c)
 static bool
 place_is_kept(const struct membership *c)
 {
-    const struct ring_op *own = membership_self_entry(c);
+    const struct ring_entry *own = membership_self_entry(c);
 
     return own && own->state == RING_UP;
 }
@@ -157,7 +157,7 @@ orphans_are_due(struct membership *c, usec_t now)
 static void
 hand_over_step(struct membership *c, usec_t now)
 {
-    const struct ring_op *own;
+    const struct ring_entry *own;
 
     if (place_is_needed(c, now)) {
         membership_wake_by(c, c->leave_until);
@@ -233,7 +233,7 @@ rest_ask_at(const struct membership *c)
 static void
 rest_step(struct membership *c, usec_t now)
 {
-    const struct ring_op *own = membership_self_entry(c);
+    const struct ring_entry *own = membership_self_entry(c);
     unsigned all, resting = count_resting(c, &all);
 
     if (own && own->state == RING_UP && resting == all) {

@@ -20,10 +20,10 @@
 #define POLL_VOTERS 64u /* a larger ring goes by gossip alone: all nodes would ping all */
 
 static bool
-fact_votes(const struct ring_op *op)
+fact_votes(const struct ring_entry *op)
 {
-    return op && op->kind == RING_OP_MEMBER && op->weight > 0 && op->state != RING_JOINING &&
-           op->state != RING_LOST;
+    return op && op->kind == RING_ENTRY_MEMBER && op->weight > 0 && op->state != RING_JOINING &&
+           op->state != RING_REPLACED;
 }
 
 static size_t
@@ -45,7 +45,7 @@ majority_is_here(const struct membership *c, bool proof)
     bool has_lowest = false;
 
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
-        const struct ring_op *op = ring_entries_at(c->ops, i);
+        const struct ring_entry *op = ring_entries_at(c->ops, i);
         struct swim_member m;
         bool here;
 
@@ -167,7 +167,7 @@ member_is_silent(const struct membership *c, node_id id, usec_t now)
 }
 
 static bool
-fact_is_skipped(struct membership *c, const struct ring_op *op, usec_t now)
+fact_is_skipped(struct membership *c, const struct ring_entry *op, usec_t now)
 {
     return now < c->minority_until && membership_entry_is_serving(op) && membership_replicas(c) > 1 &&
            (membership_ring_dead(c, op, now) != INT64_MAX || member_is_silent(c, op->node, now));
@@ -179,10 +179,10 @@ membership_majority_entries(struct membership *c, usec_t now)
     struct ring_entries *ops = ring_entries_new();
 
     for (size_t i = 0; ops && i < ring_entries_count(c->ops); i++) {
-        struct ring_op op = *ring_entries_at(c->ops, i);
+        struct ring_entry op = *ring_entries_at(c->ops, i);
 
         if (fact_is_skipped(c, &op, now)) {
-            op.state = RING_DOUBTED;
+            op.state = RING_SYNCING_DISPUTED;
         }
         if (!ring_entries_merge(ops, &op)) {
             ring_entries_free(ops);
@@ -215,7 +215,7 @@ membership_majority_step(struct membership *c, usec_t now)
         membership_wake_by(c, c->poll_next);
     }
     for (size_t i = 0; now < c->minority_until && i < ring_entries_count(c->ops); i++) {
-        const struct ring_op *op = ring_entries_at(c->ops, i);
+        const struct ring_entry *op = ring_entries_at(c->ops, i);
 
         skipped += fact_is_skipped(c, op, now) ? op->node : 0;
     }

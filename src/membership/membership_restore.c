@@ -84,7 +84,7 @@ membership_has_data(struct membership *c, usec_t until, struct slice facts, usec
 
 /* True if by this fact the node had keys that nobody else acted for. */
 static bool
-fact_held(const struct ring_op *op)
+fact_held(const struct ring_entry *op)
 {
     return (membership_entry_is_serving(op) || membership_entry_is_disputed(op)) && op->weight > 0;
 }
@@ -101,7 +101,7 @@ somebody_went_on(const struct membership *c, struct cluster_addr *ret)
     struct swim_member m;
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        const struct ring_op *was = ring_entries_find(c->former, m.info->id);
+        const struct ring_entry *was = ring_entries_find(c->former, m.info->id);
 
         if ((m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT) &&
             m.info->phase != PHASE_JOINING && m.info->weight > 0 &&
@@ -124,7 +124,7 @@ all_are_back(const struct membership *c, bool *ret_same)
 
     *ret_same = true;
     for (size_t i = 0; i < ring_entries_count(c->former); i++) {
-        const struct ring_op *op = ring_entries_at(c->former, i);
+        const struct ring_entry *op = ring_entries_at(c->former, i);
 
         if (!fact_held(op) || op->node == c->self.id) {
             continue;
@@ -146,8 +146,8 @@ all_went_back(const struct membership *c)
     struct swim_member m;
 
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
-        const struct ring_op *op = ring_entries_at(c->ops, i);
-        const struct ring_op *was = ring_entries_find(c->former, op->node);
+        const struct ring_entry *op = ring_entries_at(c->ops, i);
+        const struct ring_entry *was = ring_entries_find(c->former, op->node);
 
         if (fact_held(op) && op->node != c->self.id &&
             (!fact_held(was) || !swim_member_find(c->swim, op->node, &m) ||
@@ -205,8 +205,8 @@ static enum membership_restore
 former_look(struct membership *c, usec_t now)
 {
     struct cluster_addr who;
-    const struct ring_op *own = ring_entries_find(c->former, c->self.id);
-    const struct ring_op *is = ring_entries_find(c->ops, c->self.id);
+    const struct ring_entry *own = ring_entries_find(c->former, c->self.id);
+    const struct ring_entry *is = ring_entries_find(c->ops, c->self.id);
     bool same = true, back = is ? all_went_back(c) : all_are_back(c, &same);
 
     if (now >= c->restore_until) {
@@ -215,7 +215,7 @@ former_look(struct membership *c, usec_t now)
     if (somebody_went_on(c, &who)) {
         return membership_others_serve(c) ? MEMBERSHIP_RESTORE_NOT : restore_ask(c, &who, now);
     }
-    if (is && (!fact_held(own) || is->kind != RING_OP_MEMBER || is->state != own->state ||
+    if (is && (!fact_held(own) || is->kind != RING_ENTRY_MEMBER || is->state != own->state ||
                is->run != own->run)) {
         return MEMBERSHIP_RESTORE_NOT;
     }
@@ -243,7 +243,7 @@ former_tell(struct membership *c, usec_t now)
 static enum membership_restore
 outage_look(struct membership *c, usec_t now)
 {
-    const struct ring_op *own = membership_self_entry(c), *was = ring_entries_find(c->former, c->self.id);
+    const struct ring_entry *own = membership_self_entry(c), *was = ring_entries_find(c->former, c->self.id);
     struct cluster_addr who;
 
     if (membership_others_serve(c) && somebody_went_on(c, &who)) {

@@ -28,7 +28,7 @@ membership_ring_tell(struct membership *c, usec_t now)
 /* -- the ring's facts -------------------------------------------------------------------------- */
 
 static void
-ring_spread(struct membership *c, const struct ring_op *op)
+ring_spread(struct membership *c, const struct ring_entry *op)
 {
     struct gossip_message m = { .kind = GOSSIP_RING, .op = *op };
 
@@ -39,7 +39,7 @@ ring_spread(struct membership *c, const struct ring_op *op)
 
 /* Says so if keys are not placed, or copied, as the settings ask for. */
 static void
-placement_check(struct membership *c, const struct ring_op *op)
+placement_check(struct membership *c, const struct ring_entry *op)
 {
     if (op->placement != (uint8_t)c->settings->cluster.placement ||
         op->replicas != (uint8_t)c->settings->cluster.replicas) {
@@ -57,13 +57,13 @@ placement_check(struct membership *c, const struct ring_op *op)
  * started again does not: it is not the process that executed them.
  */
 static bool
-fact_deposes(const struct membership *c, const struct ring_op *was, const struct ring_op *op)
+fact_deposes(const struct membership *c, const struct ring_entry *was, const struct ring_entry *op)
 {
     struct swim_member m;
 
-    return op->node != c->self.id && was->kind == RING_OP_MEMBER &&
+    return op->node != c->self.id && was->kind == RING_ENTRY_MEMBER &&
            (was->state == RING_UP || was->state == RING_LEAVING) &&
-           (op->kind != RING_OP_MEMBER ||
+           (op->kind != RING_ENTRY_MEMBER ||
             (op->state != RING_UP && op->state != RING_LEAVING && op->run == was->run)) &&
            swim_member_find(c->swim, op->node, &m) &&
            (m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT);
@@ -71,44 +71,44 @@ fact_deposes(const struct membership *c, const struct ring_op *was, const struct
 
 /* True if a fact ends the place of a lost node: some keys may go from one that acts to another. */
 static bool
-fact_ends_lost(const struct ring_op *was, const struct ring_op *op)
+fact_ends_lost(const struct ring_entry *was, const struct ring_entry *op)
 {
-    return was->kind == RING_OP_MEMBER && was->state == RING_LOST && op->kind == RING_OP_REMOVED;
+    return was->kind == RING_ENTRY_MEMBER && was->state == RING_REPLACED && op->kind == RING_ENTRY_REMOVED;
 }
 
 /* Returns the weight that a fact gives its node in the current ring. */
 static unsigned
-fact_weight(const struct ring_op *op)
+fact_weight(const struct ring_entry *op)
 {
-    return op->kind == RING_OP_MEMBER && op->state != RING_JOINING ? op->weight : 0;
+    return op->kind == RING_ENTRY_MEMBER && op->state != RING_JOINING ? op->weight : 0;
 }
 
 /* True if a fact moves keys between other nodes: weighted ketama scales all points by the total. */
 static bool
-fact_rescales(const struct membership *c, const struct ring_op *was, const struct ring_op *op)
+fact_rescales(const struct membership *c, const struct ring_entry *was, const struct ring_entry *op)
 {
     return c->view->placement == RING_KETAMA_WEIGHTED && fact_weight(was) != fact_weight(op);
 }
 
 /* Takes a fact in; if it is news, others shall know it too. */
 static void
-ring_take(struct membership *c, const struct ring_op *op, usec_t now)
+ring_take(struct membership *c, const struct ring_entry *op, usec_t now)
 {
-    const struct ring_op *old = ring_entries_find(c->ops, op->node);
-    struct ring_op before = old ? *old : (struct ring_op){ .client_port = 0 };
+    const struct ring_entry *old = ring_entries_find(c->ops, op->node);
+    struct ring_entry before = old ? *old : (struct ring_entry){ .client_port = 0 };
     struct membership_event *n = NULL;
     bool settled = c->agreed && !c->view->waits && c->view_facts == c->digest;
 
     if (!ring_entries_merge(c->ops, op)) {
         return;
     }
-    if (op->kind != RING_OP_REMOVED || before.kind == RING_OP_MEMBER) {
+    if (op->kind != RING_ENTRY_REMOVED || before.kind == RING_ENTRY_MEMBER) {
         n = membership_note_add(c, MEMBERSHIP_RING);
     }
     if (n) {
         n->op = *op;
         n->from = op->proposer;
-        n->on = before.kind == RING_OP_MEMBER && before.run == op->run;
+        n->on = before.kind == RING_ENTRY_MEMBER && before.run == op->run;
         n->info.id = op->node;
         n->info.client_port = before.client_port;
         memcpy(n->info.host, before.host, sizeof before.host);
@@ -128,15 +128,15 @@ ring_take(struct membership *c, const struct ring_op *op, usec_t now)
     c->view_stale = true;
     c->members_moved = true;
     ring_spread(c, op);
-    if (op->kind == RING_OP_PLACEMENT) {
+    if (op->kind == RING_ENTRY_PLACEMENT) {
         placement_check(c, op);
     }
 }
 
 void
-membership_ring_propose(struct membership *c, struct ring_op op, usec_t now)
+membership_ring_propose(struct membership *c, struct ring_entry op, usec_t now)
 {
-    const struct ring_op *old = ring_entries_find(c->ops, op.node);
+    const struct ring_entry *old = ring_entries_find(c->ops, op.node);
 
     op.proposer = c->self.id;
     if (old && old->stamp >= op.stamp) {
@@ -147,14 +147,14 @@ membership_ring_propose(struct membership *c, struct ring_op op, usec_t now)
 
 /* Another's word. */
 void
-membership_ring_learn(struct membership *c, const struct ring_op *op, usec_t now)
+membership_ring_learn(struct membership *c, const struct ring_entry *op, usec_t now)
 {
     bool possible = op->stamp >= 0 && op->stamp <= RING_STAMP_MAX;
 
     if (possible) {
         ring_take(c, op, now);
     }
-    if (!possible || (op->kind != RING_OP_REMOVED && !ring_entries_find(c->ops, op->node))) {
+    if (!possible || (op->kind != RING_ENTRY_REMOVED && !ring_entries_find(c->ops, op->node))) {
         metric_add(c->metrics, M_CLUSTER_REFUSED, 1); /* or there are too many members */
     }
 }
@@ -164,7 +164,7 @@ membership_ring_learn(struct membership *c, const struct ring_op *op, usec_t now
 unsigned
 membership_replicas(const struct membership *c)
 {
-    const struct ring_op *op = ring_entries_find(c->ops, 0);
+    const struct ring_entry *op = ring_entries_find(c->ops, 0);
 
     return op ? op->replicas : (unsigned)c->settings->cluster.replicas;
 }
@@ -175,9 +175,9 @@ membership_replicas(const struct membership *c)
  * nothing above what was, so that whatever the node says itself in a majority counts more.
  */
 static void
-place_conclude(struct membership *c, const struct ring_op *was, enum ring_state state, usec_t now)
+place_conclude(struct membership *c, const struct ring_entry *was, enum ring_state state, usec_t now)
 {
-    struct ring_op op = *was;
+    struct ring_entry op = *was;
 
     op.state = (uint8_t)state;
     op.stamp += MEMBERSHIP_VERDICT_STEP;
@@ -186,12 +186,12 @@ place_conclude(struct membership *c, const struct ring_op *was, enum ring_state 
 }
 
 usec_t
-membership_ring_dead(struct membership *c, const struct ring_op *op, usec_t now)
+membership_ring_dead(struct membership *c, const struct ring_entry *op, usec_t now)
 {
     struct swim_member m;
     usec_t since;
 
-    if (op->kind != RING_OP_MEMBER || op->node == c->self.id) {
+    if (op->kind != RING_ENTRY_MEMBER || op->node == c->self.id) {
         return INT64_MAX;
     }
     since = membership_ring_gone(c, op->node, now);
@@ -207,10 +207,10 @@ static void
 restarted_step(struct membership *c, usec_t now)
 {
     for (uint16_t i = 0; c->view->ring_digest != c->view_facts && i < c->view->count; i++) {
-        const struct ring_op *op = ring_entries_find(c->ops, c->view->node[i].info.id);
+        const struct ring_entry *op = ring_entries_find(c->ops, c->view->node[i].info.id);
         struct swim_member m;
 
-        if (c->view->node[i].place == RING_DOUBTED && membership_entry_is_serving(op) &&
+        if (c->view->node[i].place == RING_SYNCING_DISPUTED && membership_entry_is_serving(op) &&
             swim_member_find(c->swim, op->node, &m) && m.info->nonce > op->run) {
             place_conclude(c, op, RING_SYNCING, now);
         }
@@ -230,7 +230,7 @@ depose_step(struct membership *c, usec_t now)
         return;
     }
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
-        const struct ring_op *op = ring_entries_at(c->ops, i);
+        const struct ring_entry *op = ring_entries_at(c->ops, i);
         usec_t since = membership_ring_dead(c, op, now), said = op->stamp - membership_clock_wall(c, 0);
 
         if (since == INT64_MAX || (membership_replicas(c) < 2 && op->state != RING_JOINING)) {
@@ -244,10 +244,10 @@ depose_step(struct membership *c, usec_t now)
             place_conclude(c, op, RING_SYNCING, now);
         } else if (op->state == RING_JOINING) {
             membership_ring_remove(c, op->node, op->stamp + MEMBERSHIP_VERDICT_STEP, now);
-        } else if (op->state == RING_LOST || after == 0) {
+        } else if (op->state == RING_REPLACED || after == 0) {
             continue;
         } else if (c->view->orphans || now - since >= after) {
-            place_conclude(c, op, RING_LOST, now);
+            place_conclude(c, op, RING_REPLACED, now);
         } else {
             membership_wake_by(c, since + after);
         }
@@ -320,7 +320,7 @@ self_is_first(const struct membership *c)
 void
 membership_ring_remove(struct membership *c, node_id id, usec_t stamp, usec_t now)
 {
-    struct ring_op op = { .kind = RING_OP_REMOVED, .node = id, .stamp = stamp };
+    struct ring_entry op = { .kind = RING_ENTRY_REMOVED, .node = id, .stamp = stamp };
 
     membership_ring_propose(c, op, now);
 }
@@ -328,13 +328,13 @@ membership_ring_remove(struct membership *c, node_id id, usec_t stamp, usec_t no
 void
 membership_ring_forget(struct membership *c, node_id id, usec_t now)
 {
-    const struct ring_op *op = ring_entries_find(c->ops, id);
+    const struct ring_entry *op = ring_entries_find(c->ops, id);
 
     if (membership_replicas(c) < 2) {
         membership_ring_remove(c, id, membership_clock_wall(c, now), now);
         metric_add(c->metrics, M_CLUSTER_FORGOTTEN, 1);
-    } else if (op->state != RING_LOST) {
-        place_conclude(c, op, RING_LOST, now);
+    } else if (op->state != RING_REPLACED) {
+        place_conclude(c, op, RING_REPLACED, now);
     }
 }
 
@@ -351,9 +351,9 @@ lost_step(struct membership *c, usec_t now)
         return;
     }
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
-        const struct ring_op *op = ring_entries_at(c->ops, i);
+        const struct ring_entry *op = ring_entries_at(c->ops, i);
 
-        if (op->kind == RING_OP_MEMBER && op->state == RING_LOST &&
+        if (op->kind == RING_ENTRY_MEMBER && op->state == RING_REPLACED &&
             membership_ring_gone(c, op->node, now) != INT64_MAX) {
             membership_ring_remove(c, op->node, 0, now);
             metric_add(c->metrics, M_CLUSTER_FORGOTTEN, 1);
@@ -380,8 +380,8 @@ forget_step(struct membership *c, usec_t now)
     membership_wake_by(c, c->forget_next);
     after += self_is_first(c) ? 0 : c->forget_spread;
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
-        const struct ring_op *op = ring_entries_at(c->ops, i);
-        usec_t since = op->kind == RING_OP_MEMBER && op->node != c->self.id
+        const struct ring_entry *op = ring_entries_at(c->ops, i);
+        usec_t since = op->kind == RING_ENTRY_MEMBER && op->node != c->self.id
                            ? membership_ring_gone(c, op->node, now)
                            : INT64_MAX;
         node_id *id = since < now - after ? membership_list_add(c, &gone, sizeof *id) : NULL;

@@ -18,12 +18,12 @@
 #define STAMP_UNASKED(now) ((now) < YEAR_2100 ? (YEAR_2100 - (now)) / 1024 : 0)
 #define YEAR_2100          (4102444800 * USEC_PER_SEC)
 
-const struct ring_op *
+const struct ring_entry *
 membership_self_entry(const struct membership *c)
 {
-    const struct ring_op *op = ring_entries_find(c->ops, c->self.id);
+    const struct ring_entry *op = ring_entries_find(c->ops, c->self.id);
 
-    return op && op->kind == RING_OP_MEMBER ? op : NULL;
+    return op && op->kind == RING_ENTRY_MEMBER ? op : NULL;
 }
 
 /* -- others ------------------------------------------------------------------------------------ */
@@ -32,7 +32,7 @@ bool
 membership_others_serve(const struct membership *c)
 {
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
-        const struct ring_op *op = ring_entries_at(c->ops, i);
+        const struct ring_entry *op = ring_entries_at(c->ops, i);
         struct swim_member m;
 
         if (membership_entry_is_serving(op) && op->node != c->self.id && op->weight > 0 &&
@@ -51,7 +51,7 @@ others_may_act(struct membership *c, usec_t now)
     usec_t until = c->ring_changed_at + membership_scale(c, MEMBERSHIP_NEWS_FRESH);
 
     for (size_t i = 0; now < until && i < ring_entries_count(c->ops); i++) {
-        const struct ring_op *op = ring_entries_at(c->ops, i);
+        const struct ring_entry *op = ring_entries_at(c->ops, i);
 
         if ((membership_entry_is_serving(op) || membership_entry_is_disputed(op)) && op->node != c->self.id &&
             op->weight > 0) {
@@ -66,9 +66,9 @@ others_may_act(struct membership *c, usec_t now)
 static bool
 node_has_place(const struct membership *c, node_id id)
 {
-    const struct ring_op *op = ring_entries_find(c->ops, id);
+    const struct ring_entry *op = ring_entries_find(c->ops, id);
 
-    return op && op->kind == RING_OP_MEMBER && op->state != RING_JOINING;
+    return op && op->kind == RING_ENTRY_MEMBER && op->state != RING_JOINING;
 }
 
 /*
@@ -101,10 +101,10 @@ membership_others_ready(const struct membership *c)
         return true;
     }
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        const struct ring_op *op = ring_entries_find(c->ops, m.info->id);
+        const struct ring_entry *op = ring_entries_find(c->ops, m.info->id);
 
         if ((m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT) && op &&
-            op->kind == RING_OP_MEMBER && op->state != RING_LEAVING && op->weight > 0 &&
+            op->kind == RING_ENTRY_MEMBER && op->state != RING_LEAVING && op->weight > 0 &&
             m.info->ready != c->view->next_places) {
             return false;
         }
@@ -129,11 +129,11 @@ place_stamp(const struct membership *c, enum ring_state state, usec_t now)
     return state == RING_UP && !membership_others_serve(c) ? STAMP_UNASKED(wall) : wall;
 }
 
-static struct ring_op
+static struct ring_entry
 place_op(const struct membership *c, enum ring_state state, usec_t now)
 {
-    struct ring_op op = {
-        .kind = RING_OP_MEMBER,
+    struct ring_entry op = {
+        .kind = RING_ENTRY_MEMBER,
         .node = c->self.id,
         .stamp = place_stamp(c, state, now),
         .client_port = c->self.client_port,
@@ -179,9 +179,9 @@ place_copy(struct membership *c, enum ring_state state, usec_t now)
 static enum ring_state
 place_when_copying(const struct membership *c)
 {
-    const struct ring_op *own = membership_self_entry(c);
-    bool anew = !own || own->state == RING_JOINING || own->state == RING_LOST ||
-                own->state == RING_MISSED;
+    const struct ring_entry *own = membership_self_entry(c);
+    bool anew = !own || own->state == RING_JOINING || own->state == RING_REPLACED ||
+                own->state == RING_REPLACED_DISPUTED;
 
     return anew ? RING_JOINING : RING_SYNCING;
 }
@@ -197,8 +197,8 @@ place_act(struct membership *c, usec_t now)
 static void
 placement_propose(struct membership *c, usec_t now)
 {
-    struct ring_op op = {
-        .kind = RING_OP_PLACEMENT,
+    struct ring_entry op = {
+        .kind = RING_ENTRY_PLACEMENT,
         .stamp = STAMP_UNASKED(membership_clock_wall(c, now)),
         .placement = (uint8_t)c->settings->cluster.placement,
         .replicas = (uint8_t)c->settings->cluster.replicas,
@@ -255,7 +255,7 @@ join_step(struct membership *c, usec_t now)
 static void
 sync_step(struct membership *c, usec_t now)
 {
-    const struct ring_op *own = membership_self_entry(c);
+    const struct ring_entry *own = membership_self_entry(c);
 
     if (now < c->taken_until) {
         return;
@@ -284,7 +284,7 @@ sync_step(struct membership *c, usec_t now)
 
 /* True if the fact about this node says what is the case, but for its state. */
 static bool
-fact_fits(const struct membership *c, const struct ring_op *own)
+fact_fits(const struct membership *c, const struct ring_entry *own)
 {
     return own->client_port == c->self.client_port && own->weight == c->self.weight &&
            strcmp(own->host, c->self.host) == 0 && strcmp(own->zone, c->self.zone) == 0;
@@ -292,7 +292,7 @@ fact_fits(const struct membership *c, const struct ring_op *own)
 
 /* True if a minority took this node for dead while it was running in the majority. */
 static bool
-place_is_disputed(const struct membership *c, const struct ring_op *own, usec_t now)
+place_is_disputed(const struct membership *c, const struct ring_entry *own, usec_t now)
 {
     return membership_entry_is_disputed(own) && own->run == c->self.nonce && now > c->slept_until &&
            now >= c->minority_until;
@@ -305,7 +305,7 @@ place_is_disputed(const struct membership *c, const struct ring_op *own, usec_t 
 static void
 keep_step(struct membership *c, usec_t now)
 {
-    const struct ring_op *own = membership_self_entry(c);
+    const struct ring_entry *own = membership_self_entry(c);
     bool acts = own && own->state == RING_UP && own->run == c->self.nonce;
 
     if (acts && fact_fits(c, own)) {

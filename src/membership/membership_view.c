@@ -26,10 +26,10 @@ membership_view_cares(const struct membership *c, const struct member_info *m)
 static bool
 member_shows(const struct membership *c, const struct swim_member *m)
 {
-    const struct ring_op *op = ring_entries_find(c->ops, m->info->id);
+    const struct ring_entry *op = ring_entries_find(c->ops, m->info->id);
 
     return m->state != MEMBER_LEFT || m->info->id == c->self.id ||
-           (op && op->kind == RING_OP_MEMBER);
+           (op && op->kind == RING_ENTRY_MEMBER);
 }
 
 /* NULL without memory. */

@@ -10,7 +10,7 @@
  * Only packets that were proved to be their sender's may be asked about: each sender takes memory.
  */
 #pragma once
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>

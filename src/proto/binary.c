@@ -1,6 +1,6 @@
 #include "proto/binary.h"
 #include "config.h" /* the memcached that VERSION names */
-#include "vocab/limits.h"
+#include "types/limits.h"
 #include <stddef.h>
 
 /* Offsets of the fields of a header. */

@@ -7,8 +7,8 @@
  */
 #pragma once
 #include "base/slice.h"
-#include "vocab/command.h"
-#include "vocab/reply.h"
+#include "types/command.h"
+#include "types/reply.h"
 
 #define BINARY_REQUEST  0x80 /* first byte of a request, which tells this protocol from text */
 #define BINARY_RESPONSE 0x81

@@ -29,7 +29,7 @@
  */
 #pragma once
 #include "base/slice.h"
-#include "vocab/record.h"
+#include "types/record.h"
 #include <stdbool.h>
 #include <stdint.h>
 

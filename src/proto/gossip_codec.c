@@ -1,6 +1,6 @@
 #include "proto/gossip_codec.h"
 #include "base/hash.h"
-#include "vocab/keyring.h"
+#include "crypto/keyring.h"
 
 #include <assert.h>
 
@@ -156,7 +156,7 @@ get_info(struct input *in, struct member_info *ret)
 }
 
 static char *
-put_op(char *p, const struct ring_op *op)
+put_op(char *p, const struct ring_entry *op)
 {
     p = put(p, op->kind, 1);
     p = put(p, op->node, 8);
@@ -173,7 +173,7 @@ put_op(char *p, const struct ring_op *op)
 }
 
 static void
-get_op(struct input *in, struct ring_op *ret)
+get_op(struct input *in, struct ring_entry *ret)
 {
     uint64_t kind = get(in, 1);
 
@@ -188,14 +188,14 @@ get_op(struct input *in, struct ring_op *ret)
     ret->run = get(in, 8);
     get_text(in, ret->host, CLUSTER_HOST_MAX);
     get_text(in, ret->zone, CLUSTER_ZONE_MAX);
-    if (kind < RING_OP_MEMBER || kind > RING_OP_PLACEMENT) {
+    if (kind < RING_ENTRY_MEMBER || kind > RING_ENTRY_PLACEMENT) {
         in->bad = true;
         return;
     }
-    ret->kind = (enum ring_op_kind)kind;
-    in->bad |= (ret->kind == RING_OP_PLACEMENT) != (ret->node == 0) || ret->stamp < 0 ||
+    ret->kind = (enum ring_entry_kind)kind;
+    in->bad |= (ret->kind == RING_ENTRY_PLACEMENT) != (ret->node == 0) || ret->stamp < 0 ||
                ret->placement > RING_KETAMA_OAT || ret->replicas > CLUSTER_OWNERS_MAX ||
-               (ret->kind == RING_OP_PLACEMENT && ret->replicas == 0) || ret->state > RING_MISSED;
+               (ret->kind == RING_ENTRY_PLACEMENT && ret->replicas == 0) || ret->state > RING_REPLACED_DISPUTED;
 }
 
 /* -- messages ---------------------------------------------------------------------------------- */

@@ -19,7 +19,7 @@
  */
 #pragma once
 #include "base/slice.h"
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 
 struct gossip_codec_header {
     uint16_t label;    /* gossip_codec_label() of the cluster's name */

@@ -6,8 +6,8 @@
  */
 #pragma once
 #include "base/slice.h"
-#include "vocab/command.h"
-#include "vocab/reply.h"
+#include "types/command.h"
+#include "types/reply.h"
 
 /*
  * Reads the tokens of one meta line (rest: everything behind the word and its blank, line end cut)

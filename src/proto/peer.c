@@ -1,5 +1,5 @@
 #include "proto/peer.h"
-#include "vocab/record.h"
+#include "types/record.h"
 #include "base/hash.h"
 
 #include <assert.h>

@@ -46,8 +46,8 @@
  */
 #pragma once
 #include "base/slice.h"
-#include "vocab/cluster.h"
-#include "vocab/command.h"
+#include "types/cluster.h"
+#include "types/command.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>

@@ -11,7 +11,7 @@
  */
 #pragma once
 #include "proto/peer.h"
-#include "vocab/record.h"
+#include "types/record.h"
 
 #define RECORD_CODEC_HEAD 16u /* bytes that all begin with */
 /* Bytes that record_codec_write() needs at most. */

@@ -13,8 +13,8 @@
  */
 #pragma once
 #include "base/slice.h"
-#include "vocab/command.h"
-#include "vocab/reply.h"
+#include "types/command.h"
+#include "types/reply.h"
 
 #define RESP_WORDS_MAX  48           /* words that are looked at, but for keys and their values */
 #define RESP_INLINE_MAX (64u << 10)  /* bytes of a line */
@@ -24,11 +24,11 @@
 
 enum redis_verb {
 #define REDIS(id, ...) REDIS_##id,
-#include "vocab/redis.def"
+#include "types/redis_commands.def"
     REDIS_VERBS
 };
 
-/* The row of redis.def. */
+/* The row of redis_commands.def. */
 struct resp_row {
     const char *name;
     int         arity, first, last, step;

@@ -10,7 +10,7 @@
 static const struct resp_row rows[] = {
 #define REDIS(id, name, arity, first, last, step, access, help) \
     { name, arity, first, last, step, RESP_##access, help },
-#include "vocab/redis.def"
+#include "types/redis_commands.def"
 };
 
 const struct resp_row *

@@ -276,7 +276,7 @@ text_op(struct slice word)
 {
     static const char *const words[OPS] = {
 #define COMMAND(id, word, ...) [OP_##id] = word,
-#include "vocab/commands.def"
+#include "types/commands.def"
     };
 
     for (unsigned i = 0; i < OPS; i++) {

@@ -8,8 +8,8 @@
  */
 #pragma once
 #include "base/slice.h"
-#include "vocab/command.h"
-#include "vocab/reply.h"
+#include "types/command.h"
+#include "types/reply.h"
 
 /*
  * What a parser remembers between calls: a retrieval whose keys are handed out

@@ -1,6 +1,6 @@
 #include "store/item_lock.h"
 #include "store/evict_rank.h"
-#include "vocab/probes.h"
+#include "types/tracepoints.h"
 
 bool
 item_lock_try(struct store *s, struct item *it, struct item_lock *g)

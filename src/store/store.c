@@ -1,7 +1,7 @@
 #include "store/restart.h"
 
 #include "store/evict_rank.h"
-#include "vocab/limits.h"
+#include "types/limits.h"
 
 #include <assert.h>
 #include <stdlib.h>

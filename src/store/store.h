@@ -22,8 +22,8 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/slice.h"
-#include "vocab/limits.h"
-#include "vocab/metrics.h"
+#include "types/limits.h"
+#include "types/metrics.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>

@@ -5,7 +5,7 @@
  * parser: src/proto/gossip_codec.c
  */
 #include "proto/gossip_codec.h"
-#include "vocab/keyring.h"
+#include "crypto/keyring.h"
 #include <assert.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -46,9 +46,9 @@ check_message(const struct gossip_message *m)
         assert(m->id != 0 && m->from != 0);
         break;
     case GOSSIP_RING:
-        assert(m->op.kind >= RING_OP_MEMBER && m->op.kind <= RING_OP_PLACEMENT);
-        assert((m->op.node == 0) == (m->op.kind == RING_OP_PLACEMENT));
-        assert(m->op.state <= RING_MISSED);
+        assert(m->op.kind >= RING_ENTRY_MEMBER && m->op.kind <= RING_ENTRY_PLACEMENT);
+        assert((m->op.node == 0) == (m->op.kind == RING_ENTRY_PLACEMENT));
+        assert(m->op.state <= RING_REPLACED_DISPUTED);
         check_name(m->op.host, sizeof m->op.host);
         check_name(m->op.zone, sizeof m->op.zone);
         break;

@@ -2,9 +2,9 @@
  * keyring.c - fuzzes a cluster's keys, as a file and as nodes tell each other: what is read is
  * written as something that reads the same, and changes keep a ring sound.
  *
- * parser: src/vocab/keyring.c
+ * parser: src/crypto/keyring.c
  */
-#include "vocab/keyring.h"
+#include "crypto/keyring.h"
 #include <assert.h>
 #include <string.h>
 

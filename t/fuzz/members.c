@@ -103,12 +103,12 @@ info_take(struct script *s)
     return info;
 }
 
-static struct ring_op
+static struct ring_entry
 op_take(struct script *s)
 {
     uint8_t bits = byte_take(s);
-    struct ring_op op = {
-        .kind = (enum ring_op_kind)(RING_OP_MEMBER + bits % 3),
+    struct ring_entry op = {
+        .kind = (enum ring_entry_kind)(RING_ENTRY_MEMBER + bits % 3),
         .node = id_take(s),
         .stamp = time_take(s),
         .proposer = id_take(s),
@@ -121,7 +121,7 @@ op_take(struct script *s)
     };
 
     op.run = op.run ? op.run : (uint64_t)START + op.node;
-    op.node = op.kind == RING_OP_PLACEMENT ? 0 : op.node;
+    op.node = op.kind == RING_ENTRY_PLACEMENT ? 0 : op.node;
     snprintf(op.host, sizeof op.host, "10.0.0.%u", (unsigned)op.node);
     return op;
 }

@@ -5,10 +5,10 @@
  * Whatever is accepted must come back as it was printed, and whatever is refused must say why and
  * change nothing.
  *
- * parser: src/vocab/settings.c src/vocab/settings_parse.c
- * parser: src/vocab/settings_ports.c src/vocab/settings_set.c src/vocab/settings_tls.c
+ * parser: src/settings/settings.c src/settings/settings_parse.c
+ * parser: src/settings/settings_ports.c src/settings/settings_set.c src/settings/settings_tls.c
  */
-#include "vocab/settings.h"
+#include "settings/settings.h"
 
 #include <stdlib.h>
 

@@ -6,7 +6,7 @@
  */
 #define _GNU_SOURCE /* memfd_create() */
 #include "bench/workload/trace.h"
-#include "vocab/limits.h"
+#include "types/limits.h"
 
 #include <assert.h>
 #include <stdio.h>

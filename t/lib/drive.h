@@ -11,7 +11,7 @@
 #include "node/core/node.h"
 #include "node/session/session.h"
 #include "node/core/worker.h"
-#include "vocab/settings.h"
+#include "settings/settings.h"
 #include <stdbool.h>
 #include <stddef.h>
 

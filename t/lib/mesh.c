@@ -44,10 +44,10 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
     struct ring_entries *ops = ring_entries_new();
     struct view *v;
 
-    ring_entries_merge(ops, &(struct ring_op){ .kind = RING_OP_PLACEMENT, .stamp = 1, .proposer = 1,
+    ring_entries_merge(ops, &(struct ring_entry){ .kind = RING_ENTRY_PLACEMENT, .stamp = 1, .proposer = 1,
                                            .replicas = (uint8_t)(m->replicas ? m->replicas : 1) });
     for (unsigned k = 0; k < m->count; k++) {
-        struct ring_op op = { .kind = in[k] ? RING_OP_MEMBER : RING_OP_REMOVED,
+        struct ring_entry op = { .kind = in[k] ? RING_ENTRY_MEMBER : RING_ENTRY_REMOVED,
                               .node = mesh_id(k),
                               .state = (uint8_t)m->place[k],
                               .stamp = 1 + in[k],

@@ -7,7 +7,7 @@
 #pragma once
 #include "disk.h"
 #include "disk/recovery_scan.h"
-#include "vocab/record.h"
+#include "types/record.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>

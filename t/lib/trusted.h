@@ -4,7 +4,7 @@
 #pragma once
 #include "authority.h"
 #include "daemon/peer/peer_auth.h"
-#include "vocab/settings.h"
+#include "settings/settings.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>

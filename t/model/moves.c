@@ -33,7 +33,7 @@ static bool
 do_ask(struct world *w, int i, int j)
 {
     const struct membership *c = &w->node[i]->control;
-    const struct ring_op *own = ring_entries_find(c->ops, c->self.id);
+    const struct ring_entry *own = ring_entries_find(c->ops, c->self.id);
     struct gossip_message m[2] = { { .kind = GOSSIP_AGREE, .seq = 1, .ring_digest = c->digest },
                                    { .kind = GOSSIP_RING } };
     const struct membership *theirs = &w->node[j]->control;

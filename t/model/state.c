@@ -125,7 +125,7 @@ static void
 put_control(struct paper *p, const struct membership *c, const struct swim *s)
 {
     for (size_t k = 0; k < ring_entries_count(c->ops); k++) {
-        const struct ring_op *op = ring_entries_at(c->ops, k);
+        const struct ring_entry *op = ring_entries_at(c->ops, k);
 
         put_rank(p, STAMPS + (unsigned)(op->node == 0 ? MODEL_NODES : op->node - MODEL_ID),
                  (uint64_t)op->stamp);
@@ -412,9 +412,9 @@ world_print(const struct world *w, FILE *out)
         fprintf(out, "      %d: %s%s,%s record %u of %u;", i, phase[n->control.self.phase],
                 n->control.agreed ? "" : " waits", n->hidden ? " hidden" : "", n->record, w->floor);
         for (size_t k = 0; k < ring_entries_count(n->control.ops); k++) {
-            const struct ring_op *op = ring_entries_at(n->control.ops, k);
+            const struct ring_entry *op = ring_entries_at(n->control.ops, k);
 
-            if (op->kind == RING_OP_MEMBER) {
+            if (op->kind == RING_ENTRY_MEMBER) {
                 fprintf(out, " %d=%s", (int)(op->node - MODEL_ID), state[op->state]);
             }
         }

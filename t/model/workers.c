@@ -61,7 +61,7 @@ static bool
 view_doubts(const struct view *v)
 {
     for (uint16_t p = 0; p < v->count; p++) {
-        if (v->node[p].place == RING_DOUBTED || v->node[p].place == RING_MISSED) {
+        if (v->node[p].place == RING_SYNCING_DISPUTED || v->node[p].place == RING_REPLACED_DISPUTED) {
             return true;
         }
     }

@@ -4,7 +4,7 @@
  */
 #include "world.h"
 #include "proto/gossip_codec.h"
-#include "vocab/settings.h"
+#include "settings/settings.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -186,7 +186,7 @@ message_break(const struct membership *c, struct gossip_message m)
 {
     if (model.without == RULE_COPY && m.kind == GOSSIP_RING && m.op.node == c->self.id &&
         m.op.state == RING_SYNCING && m.op.run == c->self.nonce) {
-        m.op.state = RING_DOUBTED;
+        m.op.state = RING_SYNCING_DISPUTED;
     }
     return m;
 }

@@ -6,7 +6,7 @@
 #include "base/clock.h"
 #include "sides.h"
 #include "value.h"
-#include "vocab/levels.h"
+#include "settings/write_level.h"
 
 struct gone;
 struct inventory;
@@ -89,7 +89,7 @@ struct history {
     uint32_t count, size;
     unsigned keys;
     unsigned copies;  /* of a key */
-    enum level level; /* of all writes */
+    enum write_level level; /* of all writes */
     /* verdict(): rows of the operations of each key, and of those on all. */
     uint32_t *key_first, *key_next, flush_first;
     /* When nodes disagreed on the ring, or it changed. */

@@ -630,7 +630,7 @@ host_fix_view(struct host *h)
     memset(node, 0, sizeof node);
     for (unsigned i = 0; i < h->fixed; i++) {
         struct member_info *m = &node[i].info;
-        struct ring_op op = { .kind = RING_OP_MEMBER,
+        struct ring_entry op = { .kind = RING_ENTRY_MEMBER,
                               .node = host_id(i),
                               .stamp = HOST_START,
                               .proposer = host_id(i),

@@ -17,7 +17,7 @@
 #include "paths.h"
 #include "proto/peer.h"
 #include "tcp.h"
-#include "vocab/settings.h"
+#include "settings/settings.h"
 
 #define HOST_WORKERS_MAX 2
 #define HOST_PORT_CLIENT 11211

@@ -243,7 +243,7 @@ read_lacks(const struct history *h, const struct deed *r)
 static uint32_t
 write_is_on_both_sides(const struct history *h, const struct deed *w)
 {
-    if (h->level != LEVEL_QUORUM || h->copies < 2 || !op_changed(w) || h->sides.count == 0 ||
+    if (h->level != WRITE_LEVEL_QUORUM || h->copies < 2 || !op_changed(w) || h->sides.count == 0 ||
         h->sides.phase[0].at == 0) { /* two clusters that have never met have a majority each */
         return 0;
     }

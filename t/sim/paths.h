@@ -6,7 +6,7 @@
  */
 #pragma once
 #include "base/rng.h"
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 #include "world.h"
 
 #define SITES_MAX 13 /* 12 nodes, and the clients */

@@ -81,9 +81,9 @@ run_options(struct run *r)
     static const char *const placement[] = { "placement=native", "placement=ketama-weighted",
                                              "placement=ketama-oat" };
     static const char *const replicas[] = { "replicas=1", "replicas=2", "replicas=3" };
-    static const char *const level[] = { [LEVEL_ONE] = "write_level=one",
-                                         [LEVEL_ALL] = "write_level=all",
-                                         [LEVEL_QUORUM] = "write_level=quorum" };
+    static const char *const level[] = { [WRITE_LEVEL_ONE] = "write_level=one",
+                                         [WRITE_LEVEL_ALL] = "write_level=all",
+                                         [WRITE_LEVEL_QUORUM] = "write_level=quorum" };
     const struct plan *p = &r->plan;
     unsigned n = 0;
 
@@ -184,7 +184,7 @@ run_talk(struct run *r)
         .rate = OPS_MAX / (double)r->plan.users / ((double)r->plan.until / 1e6),
         /* Behind a flush_all a node whose clock is ahead refuses a write or two. */
         .is_strict = plan_is_strict(&r->plan) &&
-                     (!r->plan.flushes || r->plan.level == LEVEL_ONE),
+                     (!r->plan.flushes || r->plan.level == WRITE_LEVEL_ONE),
         .hangs_up = r->plan.hanging_users,
         .flushes = r->plan.flushes,
         .deletes = !r->plan.keeps_all,
@@ -362,7 +362,7 @@ run_plan(const struct plan *p, uint64_t seed, const char *repeat, bool trace, en
     }
     verdict(&r->history, &(struct excuses){ .loses = plan_loses(p) || r->history.moved.count > 0,
                                             .evicts = p->small_memory,
-                                            .doubts = !strict && p->level == LEVEL_QUORUM,
+                                            .doubts = !strict && p->level == WRITE_LEVEL_QUORUM,
                                             .forgets = !strict && !p->loud });
     run_compare(r); /* clients come first */
     run_count(r, figures);

@@ -7,9 +7,9 @@ static const char *const words[TROUBLES] = {
     "stop", "stall",     "slow",    "crash", "power", "leave",     "join",
 };
 
-static const char *const level_word[] = { [LEVEL_ONE] = "one",
-                                         [LEVEL_ALL] = "all",
-                                         [LEVEL_QUORUM] = "quorum" };
+static const char *const level_word[] = { [WRITE_LEVEL_ONE] = "one",
+                                         [WRITE_LEVEL_ALL] = "all",
+                                         [WRITE_LEVEL_QUORUM] = "quorum" };
 
 const char *
 trouble_word(enum trouble_kind kind)
@@ -79,7 +79,7 @@ given(unsigned wanted, unsigned drawn)
 static void
 copies_draw(struct plan *p, uint64_t seed)
 {
-    static const enum level levels[] = { LEVEL_ONE, LEVEL_ALL, LEVEL_QUORUM, LEVEL_ONE };
+    static const enum write_level levels[] = { WRITE_LEVEL_ONE, WRITE_LEVEL_ALL, WRITE_LEVEL_QUORUM, WRITE_LEVEL_ONE };
     struct rng r;
     unsigned replicas;
 

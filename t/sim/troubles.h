@@ -6,7 +6,7 @@
  */
 #pragma once
 #include "base/clock.h"
-#include "vocab/levels.h"
+#include "settings/write_level.h"
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -63,7 +63,7 @@ struct plan {
     bool slow_users, hanging_users;
     unsigned placement; /* enum ring_placement */
     unsigned replicas;  /* copies of a key, at most */
-    enum level level;   /* of all writes */
+    enum write_level level;   /* of all writes */
     bool disks;         /* a node that is started again has its records */
     bool outage;        /* all nodes end at once, and are started again */
     bool halt;          /* all are told to end, at nearly the same time, and are started again */

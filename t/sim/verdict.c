@@ -117,7 +117,7 @@ check_level(const struct history *h, uint32_t number)
             lack &= ~(1u << h->loss[i].host);
         }
     }
-    if (o->done == DONE_OK && o->owed_to != 0 && h->level == LEVEL_QUORUM &&
+    if (o->done == DONE_OK && o->owed_to != 0 && h->level == WRITE_LEVEL_QUORUM &&
         2 * (unsigned)__builtin_popcount(o->had_by) <= h->copies) {
         verdict_print(h, o->key);
         world_fail(h->world, "operation %u is acknowledged, and too few nodes have it", number);

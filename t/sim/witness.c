@@ -63,7 +63,7 @@ owed_to(const struct run *r, const struct worker *w, const struct command *c)
     unsigned n = 0;
     uint32_t hosts = 0;
 
-    if (v && r->plan.level != LEVEL_ONE) {
+    if (v && r->plan.level != WRITE_LEVEL_ONE) {
         n = view_holders(v, c->key, store_hash(c->key), place);
     }
     for (unsigned i = 0; i < n; i++) {

@@ -2,7 +2,7 @@
 #include "base/log.h"
 #include "base/num.h"
 #include "bench/workload/trace.h"
-#include "vocab/limits.h"
+#include "types/limits.h"
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>

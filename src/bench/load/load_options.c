@@ -1,7 +1,7 @@
 #include "bench/load/load_options.h"
 #include "base/num.h"
 #include "bench/workload/trace.h"
-#include "vocab/limits.h"
+#include "types/limits.h"
 #include <assert.h>
 #include <getopt.h>
 #include <stddef.h>

@@ -2,7 +2,7 @@
 #include "base/num.h"
 #include "proto/binary.h"
 #include "proto/login_request.h"
-#include "vocab/limits.h"
+#include "types/limits.h"
 #include <assert.h>
 
 #define OP_GET_BIN    0x00

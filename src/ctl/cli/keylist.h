@@ -9,7 +9,7 @@
 #include "base/err.h"
 #include "base/slice.h"
 #include "net/client/text_client.h"
-#include "vocab/limits.h"
+#include "types/limits.h"
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>

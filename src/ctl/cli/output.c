@@ -2,7 +2,7 @@
 #include "base/base64.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
-#include "vocab/stat_json.h"
+#include "encoding/stat_json.h"
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
 #include "base/num.h"
 #include "base/tame.h"
 #include "ctl/cli/output.h"
-#include "vocab/limits.h"
+#include "types/limits.h"
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "ctl/cli/stat_query.h"
 #include "base/num.h"
-#include "vocab/stat_json.h"
+#include "encoding/stat_json.h"
 
 #define ANSWER_MAX     (256u << 20) /* bytes; a server that has more to say is none of ours */
 #define ANSWER_TIMEOUTS 10 /* how long all of it may take */

@@ -26,7 +26,7 @@ uint64_t stat_query_number(struct slice rows, const char *name);
 bool stat_query_member(struct slice *rest, struct slice *ret_id, struct slice *ret_client);
 
 /*
- * All rows as members of a JSON object, values as vocab/stat_json.h has them; "a:b" becomes
+ * All rows as members of a JSON object, values as encoding/stat_json.h has them; "a:b" becomes
  * {"a":{"b":...}}.
  */
 void stat_query_json(struct json *j, struct slice rows);

@@ -1,7 +1,7 @@
 #define _GNU_SOURCE /* strverscmp() */
 #include "ctl/cli/text_table.h"
 #include "ctl/cli/stat_query.h"
-#include "vocab/stat_json.h"
+#include "encoding/stat_json.h"
 #include <libsmartcols/libsmartcols.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -8,7 +8,7 @@
 #include "ctl/cli/output.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/cli/server_request.h"
-#include "vocab/limits.h"
+#include "types/limits.h"
 #include <stdio.h>
 
 err_t

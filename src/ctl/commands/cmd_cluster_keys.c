@@ -9,7 +9,7 @@
 #include "ctl/cli/output.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/cli/server_request.h"
-#include "vocab/keyring.h"
+#include "crypto/keyring.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>

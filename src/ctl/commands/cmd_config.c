@@ -7,7 +7,7 @@
 #include "ctl/cli/output.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/cli/server_request.h"
-#include "vocab/settings.h"
+#include "settings/settings.h"
 #include <errno.h>
 #include <stdio.h>
 
@@ -60,7 +60,7 @@ text_check(struct slice text, struct text_table *wrong, struct text_table *doubt
         text_table_add(wrong, SLICE(""));
         text_table_add(wrong, slice_of(why.text, strlen(why.text)));
     }
-    for (unsigned i = 0; wrong->cells == 0 && (doubt = settings_doubt(&s, i)) != NULL; i++) {
+    for (unsigned i = 0; wrong->cells == 0 && (doubt = settings_warning(&s, i)) != NULL; i++) {
         text_table_add(doubts, slice_of(doubt, strlen(doubt)));
     }
 }

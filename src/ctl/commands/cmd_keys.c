@@ -7,7 +7,7 @@
 #include "base/tame.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/server_request.h"
-#include "vocab/limits.h"
+#include "types/limits.h"
 #include <stdio.h>
 #include <unistd.h>
 

@@ -7,7 +7,7 @@
 #include "ctl/cli/output.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/cli/server_request.h"
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>

@@ -6,7 +6,7 @@
 #include "ctl/cli/keylist.h"
 #include "ctl/cli/copy_progress.h"
 #include "ctl/cli/server_request.h"
-#include "vocab/limits.h"
+#include "types/limits.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>

@@ -6,7 +6,7 @@
 #include "ctl/cli/screen.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/server_request.h"
-#include "vocab/stat_json.h"
+#include "encoding/stat_json.h"
 #include <stdio.h>
 
 #define STANDARD "sysevents" /* what is watched if nothing is named */

@@ -1,5 +1,5 @@
 #include "ctl/commands/config_convert.h"
-#include "vocab/settings.h"
+#include "settings/settings.h"
 #include <ctype.h>
 #include <stdlib.h>
 

@@ -4,7 +4,7 @@
 #include "daemon/os/startup_warnings.h"
 #include "net/tls/ktls.h"
 #include "node/core/node.h"
-#include "vocab/settings.h"
+#include "settings/settings.h"
 
 #include <assert.h>
 #include <pthread.h>

@@ -5,7 +5,7 @@
 #include "net/stream.h"
 #include "node/stats/watch.h"
 #include "node/core/worker.h"
-#include "vocab/probes.h"
+#include "types/tracepoints.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -21,7 +21,7 @@
 #include "node/core/worker.h"
 #include "node/session/worker_turn.h"
 #include "store/store.h"
-#include "vocab/probes.h"
+#include "types/tracepoints.h"
 
 #include <assert.h>
 #include <pthread.h>

@@ -6,7 +6,7 @@
  */
 #pragma once
 #include "base/err.h"
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 #include <stdbool.h>
 #include <stdint.h>
 

@@ -12,7 +12,7 @@
 #include "base/err.h"
 #include "base/slice.h"
 #include "proto/peer.h"
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 #include <stdbool.h>
 #include <stdio.h>
 

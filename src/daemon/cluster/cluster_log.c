@@ -119,11 +119,11 @@ place_text(enum ring_state state, bool same)
     case RING_SYNCING:
         return same ? "is out of sync; replicas serve its keys until it has resynced"
                     : "is back and resyncing; replicas serve its keys meanwhile";
-    case RING_DOUBTED:
+    case RING_SYNCING_DISPUTED:
         return "is declared dead by a minority; replicas serve its keys unless it refutes";
-    case RING_LOST:
+    case RING_REPLACED:
         return "is lost; other nodes re-replicate its data";
-    case RING_MISSED:
+    case RING_REPLACED_DISPUTED:
         return "is declared lost by a minority, which re-replicates its data unless it refutes";
     }
     return "is in the ring";
@@ -132,13 +132,13 @@ place_text(enum ring_state state, bool same)
 static void
 place_log(const struct membership_event *n)
 {
-    const struct ring_op *op = &n->op;
+    const struct ring_entry *op = &n->op;
     char client[CLUSTER_NAME_MAX], weight[24] = "";
 
     if (op->state == RING_UP) {
         snprintf(weight, sizeof weight, ", weight %u", op->weight);
     }
-    log_line(op->state == RING_LOST || op->state == RING_MISSED ? LOG_LEVEL_WARNING
+    log_line(op->state == RING_REPLACED || op->state == RING_REPLACED_DISPUTED ? LOG_LEVEL_WARNING
                                                                 : LOG_LEVEL_INFO,
              "ring: node %s (%016llx) %s%s",
              cluster_name_print(op->host, op->client_port, client), (unsigned long long)op->node,
@@ -153,20 +153,20 @@ ring_log(const struct membership *c, const struct membership_event *n)
         [RING_KETAMA_OAT] = "ketama-oat",
     };
     char name[NAME_MAX_BYTES], from[NAME_MAX_BYTES];
-    const struct ring_op *op = &n->op;
+    const struct ring_entry *op = &n->op;
     bool known = op->placement <= RING_KETAMA_OAT;
 
     switch (op->kind) {
-    case RING_OP_MEMBER:
+    case RING_ENTRY_MEMBER:
         place_log(n);
         return;
-    case RING_OP_REMOVED:
+    case RING_ENTRY_REMOVED:
         log_line(op->node == op->proposer ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING,
                  "ring: %s removed by %s; its keys moved to other nodes",
                  member_name(&n->info, name),
                  op->node == op->proposer ? "itself" : id_name(c, op->proposer, from));
         return;
-    case RING_OP_PLACEMENT:
+    case RING_ENTRY_PLACEMENT:
         log_line(n->kind == MEMBERSHIP_PLACEMENT ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO,
                  "ring: placement %s, %u replicas%s",
                  known ? placement[op->placement] : "unknown", op->replicas,
@@ -342,8 +342,8 @@ cluster_log_tell(const struct watch_from *f, const struct membership_event *n)
     if (n->kind == MEMBERSHIP_MEMBER) {
         watch_member(f, member_event(n->change), n->info.id,
                      cluster_name_print(n->info.host, n->info.client_port, client));
-    } else if (n->kind == MEMBERSHIP_RING && n->op.kind != RING_OP_PLACEMENT) {
-        watch_place(f, n->op.kind == RING_OP_MEMBER ? cluster_place_text(n->op.state) : "removed",
+    } else if (n->kind == MEMBERSHIP_RING && n->op.kind != RING_ENTRY_PLACEMENT) {
+        watch_place(f, n->op.kind == RING_ENTRY_MEMBER ? cluster_place_text(n->op.state) : "removed",
                     n->op.node);
     }
 }

@@ -4,7 +4,7 @@
 #include "daemon/peer/node_addr.h"
 #include "daemon/peer/cluster_sockets.h"
 #include "daemon/cluster/seeds.h"
-#include "vocab/settings.h"
+#include "settings/settings.h"
 
 #include <stdio.h>
 #include <string.h>

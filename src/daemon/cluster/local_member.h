@@ -5,7 +5,7 @@
  */
 #pragma once
 #include "base/err.h"
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 
 struct cluster_sockets;
 struct seeds;

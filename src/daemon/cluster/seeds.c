@@ -6,7 +6,7 @@
 #include "daemon/peer/node_addr.h"
 #include "daemon/os/thread.h"
 #include "net/listen_addr.h"
-#include "vocab/settings.h"
+#include "settings/settings.h"
 
 #include <arpa/nameser.h>
 #include <assert.h>

@@ -16,7 +16,7 @@
 #pragma once
 #include "base/clock.h"
 #include "base/err.h"
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 #include <stdbool.h>
 #include <stddef.h>
 

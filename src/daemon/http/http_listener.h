@@ -10,7 +10,7 @@
 #include "daemon/http/http_tls_proxy.h"
 #include "net/listen_addr.h"
 #include "net/listener.h"
-#include "vocab/settings.h"
+#include "settings/settings.h"
 #include <microhttpd.h>
 #include <stdbool.h>
 

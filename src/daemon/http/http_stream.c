@@ -1,7 +1,7 @@
 #define _GNU_SOURCE /* POLLRDHUP */
 #include "daemon/http/http_stream.h"
 #include "daemon/http/http_backend.h"
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 
 #include <poll.h>
 #include <stdio.h>

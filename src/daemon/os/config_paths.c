@@ -1,6 +1,6 @@
 #include "daemon/os/config_paths.h"
 #include "base/log.h"
-#include "vocab/settings.h"
+#include "settings/settings.h"
 
 #include <errno.h>
 #include <fcntl.h>

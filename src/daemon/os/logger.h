@@ -7,7 +7,7 @@
  */
 #pragma once
 #include "base/err.h"
-#include "vocab/settings.h"
+#include "settings/settings.h"
 #include <stdbool.h>
 #include <sys/types.h>
 

@@ -6,7 +6,7 @@
 #pragma once
 #include "base/err.h"
 #include "daemon/os/privileges.h"
-#include "vocab/settings.h"
+#include "settings/settings.h"
 
 struct startup {
     struct settings  *settings;

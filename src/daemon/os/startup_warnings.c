@@ -1,7 +1,7 @@
 #include "daemon/os/startup_warnings.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "vocab/settings.h"
+#include "settings/settings.h"
 
 #define HOUR      3600 /* seconds */
 #define DAY       (24 * HOUR)
@@ -12,7 +12,7 @@ startup_warnings_of_settings(const struct settings *s)
 {
     const char *text;
 
-    for (unsigned i = 0; (text = settings_doubt(s, i)) != NULL; i++) {
+    for (unsigned i = 0; (text = settings_warning(s, i)) != NULL; i++) {
         log_line(LOG_LEVEL_WARNING, "warning: %s", text);
     }
 }

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "net/tls/tls.h"
-#include "vocab/metrics.h"
+#include "types/metrics.h"
 
 struct settings;
 

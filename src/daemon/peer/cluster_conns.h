@@ -24,7 +24,7 @@
 #include "net/channel.h"
 #include "net/loop.h"
 #include "proto/peer.h"
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 #include <stdbool.h>
 #include <stddef.h>
 

@@ -2,7 +2,7 @@
 #include "daemon/peer/node_addr.h"
 #include "net/listen_addr.h"
 #include "net/datagram.h"
-#include "vocab/settings.h"
+#include "settings/settings.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -7,7 +7,7 @@
 #pragma once
 #include "base/err.h"
 #include "net/listener.h"
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 #include <stdbool.h>
 #include <stddef.h>
 

@@ -6,7 +6,7 @@
  */
 #pragma once
 #include "base/err.h"
-#include "vocab/keyring.h"
+#include "crypto/keyring.h"
 #include <stdbool.h>
 #include <stdint.h>
 

@@ -9,7 +9,7 @@
 #pragma once
 #include "base/clock.h"
 #include "net/loop.h"
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 #include <stdbool.h>
 #include <stdint.h>
 

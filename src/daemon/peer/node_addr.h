@@ -4,7 +4,7 @@
  * Any thread.
  */
 #pragma once
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 #include <stdbool.h>
 #include <sys/socket.h>
 

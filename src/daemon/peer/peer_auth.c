@@ -2,7 +2,7 @@
 #include "base/hmac.h"
 #include "base/log.h"
 #include "daemon/peer/keyring_file.h"
-#include "vocab/settings.h"
+#include "settings/settings.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -11,7 +11,7 @@
 #include "net/connect.h"
 #include "node/peer/link_stats.h"
 #include "proto/peer.h"
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 #include <stdbool.h>
 
 struct peer_auth;

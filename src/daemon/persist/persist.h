@@ -7,7 +7,7 @@
 #pragma once
 #include "base/err.h"
 #include "base/slice.h"
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 #include <stdbool.h>
 #include <sys/types.h>
 

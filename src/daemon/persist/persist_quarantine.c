@@ -1,6 +1,6 @@
 #include "daemon/persist/persist_quarantine.h"
 #include "base/log.h"
-#include "vocab/settings.h"
+#include "settings/settings.h"
 
 #include <sys/statvfs.h>
 

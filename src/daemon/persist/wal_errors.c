@@ -4,8 +4,8 @@
 #include "daemon/persist/wal_writer_impl.h"
 #include "base/log.h"
 #include "node/wal/wal_buffer.h"
-#include "vocab/metrics.h"
-#include "vocab/settings.h"
+#include "types/metrics.h"
+#include "settings/settings.h"
 
 #define RETRY_EVERY (250 * USEC_PER_MSEC)
 

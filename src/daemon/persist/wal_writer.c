@@ -6,9 +6,9 @@
 #include "node/wal/wal_buffer.h"
 #include "node/wal/record_convert.h"
 #include "store/store.h"
-#include "vocab/metrics.h"
-#include "vocab/probes.h"
-#include "vocab/settings.h"
+#include "types/metrics.h"
+#include "types/tracepoints.h"
+#include "settings/settings.h"
 
 #include <assert.h>
 #include <pthread.h>

@@ -5,7 +5,7 @@
 #include "base/buf.h"
 #include "daemon/persist/wal_writer.h"
 #include "disk/wal.h"
-#include "vocab/settings.h"
+#include "settings/settings.h"
 #include <pthread.h>
 
 #define BLOCK_SPANS    512        /* most pieces of memory in a block */

@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/slice.h"
-#include "vocab/client_addr.h"
+#include "types/client_addr.h"
 #include <stdint.h>
 
 #define AUTH_LOGINS_MAX   256

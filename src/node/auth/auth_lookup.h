@@ -11,7 +11,7 @@
 #include "base/hmac.h"
 #include "base/slice.h"
 #include "node/auth/sasl_exchange.h"
-#include "vocab/client_addr.h"
+#include "types/client_addr.h"
 #include <stdbool.h>
 #include <stdint.h>
 

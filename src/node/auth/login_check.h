@@ -6,7 +6,7 @@
 #pragma once
 #include "node/auth/auth.h"
 #include "node/core/client.h"
-#include "vocab/client_addr.h"
+#include "types/client_addr.h"
 
 #define LOGIN_NOTES 8 /* of a turn; others are only counted */
 

@@ -12,7 +12,7 @@
  */
 #pragma once
 #include "base/clock.h"
-#include "vocab/client_addr.h"
+#include "types/client_addr.h"
 #include <stdatomic.h>
 #include <stdint.h>
 

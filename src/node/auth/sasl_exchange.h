@@ -8,7 +8,7 @@
 #pragma once
 #include "base/slice.h"
 #include "base/spin.h"
-#include "vocab/client_addr.h"
+#include "types/client_addr.h"
 #include <stdatomic.h>
 
 #define SASL_EXCHANGE_MECHANISM_MAX 32u   /* bytes of a mechanism's name */

@@ -5,7 +5,7 @@
 #include "node/command/exec_impl.h"
 #include "node/replication/replica_heat.h"
 #include "proto/meta.h"
-#include "vocab/limits.h"
+#include "types/limits.h"
 
 /* What the flags of an mg may print of an item, as it was before the command. */
 static void

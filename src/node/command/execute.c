@@ -3,7 +3,7 @@
 #include "node/replication/replica_heat.h"
 #include "node/replication/request_dedup.h"
 #include "node/core/route.h"
-#include "vocab/probes.h"
+#include "types/tracepoints.h"
 
 #include <assert.h>
 
@@ -243,7 +243,7 @@ execute_repeated(struct exec_ctx *x, const struct command *c, struct reply *r)
     if (c->protocol == PROTO_RESP) {
         exec_redis_repeated(c, r);
     }
-    if (x->acks.level != LEVEL_ONE) {
+    if (x->acks.level != WRITE_LEVEL_ONE) {
         tell_again(x, c, version);
     }
     return true;
@@ -278,7 +278,7 @@ void
 execute_starved(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     x->trace = (struct exec_trace){ .looked = false };
-    x->acks.level = LEVEL_ONE; /* nobody waits to hear that nothing was stored */
+    x->acks.level = WRITE_LEVEL_ONE; /* nobody waits to hear that nothing was stored */
     x->worker->done[LATENCY_STORE]++;
     exec_store_starved(x, c, r);
     if (exec_is_observed(x->worker)) {

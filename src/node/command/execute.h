@@ -6,8 +6,8 @@
  */
 #pragma once
 #include "node/core/exec_ctx.h"
-#include "vocab/command.h"
-#include "vocab/reply.h"
+#include "types/command.h"
+#include "types/reply.h"
 
 /*
  * Executes c and fills *r, which starts zeroed.  A storing command comes with its value: in

@@ -11,7 +11,7 @@
 #include "node/core/replyq.h"
 #include "node/core/worker.h"
 #include "proto/text.h"
-#include "vocab/metrics.h"
+#include "types/metrics.h"
 
 struct metadump;
 struct bulkq;

@@ -1,7 +1,7 @@
 #include "node/core/clock_skew.h"
 #include "node/core/worker.h"
 #include "store/store.h"
-#include "vocab/record.h"
+#include "types/record.h"
 
 bool
 clock_skew_admits(struct worker *w, const struct record *r, int64_t sender_ms, bool asked)

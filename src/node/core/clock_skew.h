@@ -7,7 +7,7 @@
  * until membership_clock.c has it read again.
  */
 #pragma once
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 #include <stdatomic.h>
 
 struct record;

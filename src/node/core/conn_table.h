@@ -9,8 +9,8 @@
 #pragma once
 #include "base/buf.h"
 #include "base/clock.h"
-#include "vocab/client_addr.h"
-#include "vocab/metrics.h"
+#include "types/client_addr.h"
+#include "types/metrics.h"
 #include <stdbool.h>
 #include <stdint.h>
 

@@ -5,7 +5,7 @@
  */
 #pragma once
 #include "node/core/client.h"
-#include "vocab/levels.h"
+#include "settings/write_level.h"
 
 struct peer_frame;
 
@@ -25,7 +25,7 @@ struct exec_trace {
 
 /* The acknowledgements that the reply has to wait for: replica_wait.h. */
 struct exec_acks {
-    enum level      level;
+    enum write_level      level;
     bool            missed; /* a replica could not be sent the change */
     unsigned        count;
     struct request *frame[VIEW_HOLDERS_MAX];
@@ -46,7 +46,7 @@ exec_ctx_init(struct exec_ctx *x, struct client *d)
     x->worker = d->worker;
     x->client = d;
     x->request = 0;
-    x->acks.level = LEVEL_ONE;
+    x->acks.level = WRITE_LEVEL_ONE;
     x->acks.missed = false;
     x->acks.count = 0;
 }

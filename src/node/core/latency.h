@@ -11,7 +11,7 @@
 #pragma once
 #include "base/clock.h"
 #include "base/hist.h"
-#include "vocab/command.h"
+#include "types/command.h"
 #include <stdint.h>
 
 struct node;

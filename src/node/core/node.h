@@ -9,9 +9,9 @@
 #include "base/err.h"
 #include "base/spin.h"
 #include "node/core/clock_skew.h"
-#include "vocab/keyring.h"
-#include "vocab/metrics.h"
-#include "vocab/settings.h"
+#include "crypto/keyring.h"
+#include "types/metrics.h"
+#include "settings/settings.h"
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>

@@ -10,8 +10,8 @@
 #include "base/err.h"
 #include "node/core/replyq.h"
 #include "node/core/worker.h"
-#include "vocab/command.h"
-#include "vocab/reply.h"
+#include "types/command.h"
+#include "types/reply.h"
 
 /*
  * Bytes that must be free in the buffer before a command is executed: head and tail of any reply,

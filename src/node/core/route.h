@@ -7,7 +7,7 @@
 #pragma once
 #include "cluster/view.h"
 #include "node/core/worker.h"
-#include "vocab/command.h"
+#include "types/command.h"
 
 /* Besides the places of a view. */
 #define ROUTE_HERE   0xfffeu

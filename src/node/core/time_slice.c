@@ -1,6 +1,6 @@
 #include "node/core/time_slice.h"
-#include "vocab/limits.h"
-#include "vocab/settings.h"
+#include "types/limits.h"
+#include "settings/settings.h"
 
 #define GRACE_NSEC       (TIME_SLICE_NSEC / 4) /* for the rest of a batch */
 #define BYTES_PER_CREDIT 1024u
@@ -20,7 +20,7 @@
 
 const int32_t time_slice_costs[OPS] = {
 #define COMMAND(id, word, kind, help) [OP_##id] = IS_CHEAP(OP_##id) ? COST_READ : COST_##kind,
-#include "vocab/commands.def"
+#include "types/commands.def"
 };
 
 void

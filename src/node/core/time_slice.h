@@ -12,7 +12,7 @@
  */
 #pragma once
 #include "base/clock.h"
-#include "vocab/command.h"
+#include "types/command.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>

@@ -9,8 +9,8 @@
 #pragma once
 #include "node/core/worker.h"
 #include "store/store.h"
-#include "vocab/command.h"
-#include "vocab/limits.h"
+#include "types/command.h"
+#include "types/limits.h"
 
 struct upload {
     struct upload     *next;   /* among the worker's spare ones, or those of a serve */

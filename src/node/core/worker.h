@@ -16,9 +16,9 @@
 #include "proto/resp.h"
 #include "proto/text.h"
 #include "store/store.h"
-#include "vocab/command.h"
-#include "vocab/levels.h"
-#include "vocab/reply.h"
+#include "types/command.h"
+#include "settings/write_level.h"
+#include "types/reply.h"
 
 #define WORKER_RX_BYTES (64u << 10)  /* room for one read */
 #define WORKER_TX_BYTES (256u << 10) /* replies of one turn; a full one ends the turn's parsing */

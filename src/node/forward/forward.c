@@ -7,7 +7,7 @@
 #include "node/forward/forward_retry.h"
 #include "node/stats/slow_commands.h"
 #include "node/core/worker.h"
-#include "vocab/probes.h"
+#include "types/tracepoints.h"
 
 #include <assert.h>
 
@@ -159,7 +159,7 @@ forward_flush(struct client *d, const struct command *c)
         }
         if (n->state == MEMBER_DEAD) {
             /* It may be back with all that it has, unless it is to copy first: then it is told. */
-            d->flush_failed |= n->place != RING_SYNCING && n->place != RING_LOST;
+            d->flush_failed |= n->place != RING_SYNCING && n->place != RING_REPLACED;
             continue;
         }
         link_finish(l);

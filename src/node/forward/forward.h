@@ -14,8 +14,8 @@
 #pragma once
 #include "node/core/client.h"
 #include "node/peer/link.h"
-#include "vocab/command.h"
-#include "vocab/reply.h"
+#include "types/command.h"
+#include "types/reply.h"
 
 /* -- a session's side: node/core/client.c ----------------------------------------------------------- */
 

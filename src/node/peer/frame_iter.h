@@ -6,7 +6,7 @@
  */
 #pragma once
 #include "node/peer/link.h"
-#include "vocab/command.h"
+#include "types/command.h"
 
 struct frame_iter_walk {
     struct slice    rest;

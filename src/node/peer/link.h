@@ -26,7 +26,7 @@
 #include "node/peer/link_stats.h"
 #include "node/core/worker.h"
 #include "proto/peer.h"
-#include "vocab/limits.h"
+#include "types/limits.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>

@@ -8,7 +8,7 @@
  */
 #pragma once
 #include "base/clock.h"
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>

@@ -10,7 +10,7 @@
 #include "cluster/view.h"
 #include "node/replication/handoff.h"
 #include "node/core/worker.h"
-#include "vocab/command.h"
+#include "types/command.h"
 
 /* Where the upkeep thread is. */
 struct ownership_cursor {

@@ -10,7 +10,7 @@
  */
 #pragma once
 #include "node/core/worker.h"
-#include "vocab/command.h"
+#include "types/command.h"
 
 struct peers;
 

@@ -3,7 +3,7 @@
 #include "node/core/reply_writer.h"
 #include "node/core/client.h"
 #include "node/peer/peers.h"
-#include "vocab/levels.h"
+#include "settings/write_level.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -44,7 +44,7 @@ holders_reached(const struct worker *w, const struct command *c)
         /* The link to a machine without power stands for a while. */
         reached += place[i] == w->view->self ||
                    (l && l->state == LINK_UP && w->view->node[place[i]].state != MEMBER_DEAD &&
-                    w->view->node[place[i]].place != RING_DOUBTED);
+                    w->view->node[place[i]].place != RING_SYNCING_DISPUTED);
     }
     return reached;
 }
@@ -55,8 +55,8 @@ replica_wait_begin(struct exec_ctx *x, const struct command *c)
     struct worker *w = x->worker;
     const struct settings_cluster *s = &w->node->settings->cluster;
 
-    x->acks.level = levels_of(s->write_levels, c->key, (enum level)SETTINGS_LIVE(s->write_level));
-    return x->acks.level != LEVEL_QUORUM ||
+    x->acks.level = write_level_of(s->write_levels, c->key, (enum write_level)SETTINGS_LIVE(s->write_level));
+    return x->acks.level != WRITE_LEVEL_QUORUM ||
            (2 * holders_reached(w, c) > w->view->replicas &&
             (!w->view->minority || w->view->replicas == 1));
 }
@@ -178,7 +178,7 @@ static bool
 answer_waits(const struct exec_acks *t, const struct command *c, const struct reply *r)
 {
     /* A read that moved an expiry, or took a token, has its value at once. */
-    return t->level != LEVEL_ONE && (t->count > 0 || t->missed) &&
+    return t->level != WRITE_LEVEL_ONE && (t->count > 0 || t->missed) &&
            (r->code != RPL_HIT || op_kind(c->op) == KIND_STORE);
 }
 
@@ -224,7 +224,7 @@ commit_start(struct exec_ctx *x, struct commit *m)
     m->failed = t->missed;
     m->missing = t->count;
     m->have = 1;
-    m->need = t->level == LEVEL_QUORUM ? x->worker->view->replicas / 2 + 1 : 1;
+    m->need = t->level == WRITE_LEVEL_QUORUM ? x->worker->view->replicas / 2 + 1 : 1;
     m->next = m->dialog->commits;
     m->dialog->commits = m;
     for (unsigned i = 0; i < t->count; i++) {

@@ -9,8 +9,8 @@
  */
 #pragma once
 #include "node/core/exec_ctx.h"
-#include "vocab/command.h"
-#include "vocab/reply.h"
+#include "types/command.h"
+#include "types/reply.h"
 
 struct client;
 struct peer_frame;

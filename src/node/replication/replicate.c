@@ -127,7 +127,7 @@ told_add(struct exec_ctx *x, struct request *frame)
 static bool
 node_is_out(const struct view_node *n)
 {
-    return (n->state >= MEMBER_DEAD || n->place == RING_DOUBTED) && !n->acts;
+    return (n->state >= MEMBER_DEAD || n->place == RING_SYNCING_DISPUTED) && !n->acts;
 }
 
 /* Tells one node that holds the key, or is to. */
@@ -146,7 +146,7 @@ tell_node(struct exec_ctx *x, uint16_t place, struct record *r, struct item *pin
         x->acks.missed = x->acks.missed || n->acts;
         return;
     }
-    if (x->acks.level != LEVEL_ONE) {
+    if (x->acks.level != WRITE_LEVEL_ONE) {
         told_add(x, l->copying);
     }
     metric_add(&w->metrics, M_COPIES_SENT, 1);

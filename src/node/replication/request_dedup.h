@@ -6,7 +6,7 @@
  * tens of thousands of commands; who asks again does so within a second.  Any thread.
  */
 #pragma once
-#include "vocab/record.h"
+#include "types/record.h"
 #include <stdbool.h>
 #include <stdint.h>
 

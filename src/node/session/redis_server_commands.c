@@ -6,7 +6,7 @@
 #include "node/session/login.h"
 #include "node/session/redis_session.h"
 #include "store/store.h"
-#include "vocab/limits.h"
+#include "types/limits.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #include "cluster/view.h"
 #include "node/forward/link_handlers.h"
 #include "node/peer/peers.h"
-#include "vocab/probes.h"
+#include "types/tracepoints.h"
 
 /* Another for each thread of each run of each node. */
 static uint64_t

@@ -11,7 +11,7 @@
 #pragma once
 #include "node/core/route.h"
 #include "node/core/worker.h"
-#include "vocab/limits.h"
+#include "types/limits.h"
 
 #define HOTKEYS_SHOWN 20u
 

@@ -1,7 +1,7 @@
 #include "node/stats/metadump.h"
 #include "base/base64.h"
 #include "base/uri.h"
-#include "vocab/limits.h"
+#include "types/limits.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -9,7 +9,7 @@
  */
 #pragma once
 #include "node/core/worker.h"
-#include "vocab/cluster.h"
+#include "types/cluster.h"
 
 #define SLOW_COMMANDS_NOTES 16 /* of a turn; others are only counted */
 

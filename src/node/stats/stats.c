@@ -8,7 +8,7 @@
 #include "node/stats/stats_prefix.h"
 #include "node/stats/watch.h"
 #include "proto/binary.h"
-#include "vocab/limits.h"
+#include "types/limits.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -7,8 +7,8 @@
 #pragma once
 #include "node/core/exec_ctx.h"
 #include "node/core/worker.h"
-#include "vocab/command.h"
-#include "vocab/reply.h"
+#include "types/command.h"
+#include "types/reply.h"
 
 /* Answers a "stats" command with whatever stands behind the word. */
 void stats_run(struct exec_ctx *x, const struct command *c, struct reply *r);

@@ -1,7 +1,7 @@
 #include "node/stats/stats_prefix.h"
 #include "base/hash.h"
 #include "base/spin.h"
-#include "vocab/limits.h"
+#include "types/limits.h"
 
 #include <assert.h>
 #include <stdint.h>

@@ -3,8 +3,8 @@
 #include "base/uri.h"
 #include "node/core/worker.h"
 #include "store/store.h"
-#include "vocab/client_addr.h"
-#include "vocab/limits.h"
+#include "types/client_addr.h"
+#include "types/limits.h"
 
 #include <assert.h>
 #include <stdarg.h>

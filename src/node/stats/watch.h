@@ -16,8 +16,8 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/slice.h"
-#include "vocab/cluster.h"
-#include "vocab/metrics.h"
+#include "types/cluster.h"
+#include "types/metrics.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>

@@ -6,7 +6,7 @@
 #pragma once
 #include "proto/peer.h"
 #include "store/store.h"
-#include "vocab/record.h"
+#include "types/record.h"
 
 /* The value is lent as it was: ptr is NULL if it lies in record->pinned.  request is 0. */
 static inline struct record

@@ -12,7 +12,7 @@
  */
 #pragma once
 #include "node/core/client.h"
-#include "vocab/command.h"
+#include "types/command.h"
 #include <stdbool.h>
 
 struct wal_wait;

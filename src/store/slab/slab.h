@@ -15,7 +15,7 @@
 #include "store/slab/arena.h"
 #include "store/slab/slab_class.h"
 #include "store/slab/item.h"
-#include "vocab/metrics.h"
+#include "types/metrics.h"
 
 #define SLAB_NO_PAGE UINT32_MAX
 #define SLAB_GROUP   64u /* pages that share an entry of group_due */

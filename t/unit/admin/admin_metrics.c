@@ -1,5 +1,5 @@
 /* What a scraper gets, in both formats. */
-#include "vocab/metrics.h"
+#include "types/metrics.h"
 #include "admin/admin.h"
 #include "fakedoor.h"
 

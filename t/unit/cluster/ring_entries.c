@@ -7,36 +7,36 @@
 
 #define FACTS 60
 
-static struct ring_op
+static struct ring_entry
 member(node_id node, usec_t stamp, node_id proposer)
 {
-    return (struct ring_op){ .kind = RING_OP_MEMBER, .node = node, .stamp = stamp,
+    return (struct ring_entry){ .kind = RING_ENTRY_MEMBER, .node = node, .stamp = stamp,
                              .proposer = proposer, .client_port = 11211, .weight = 1,
                              .host = "10.0.0.1", .zone = "a" };
 }
 
 /* A fact about one of a few nodes, with few stamps and proposers: many conflicts, many ties. */
-static struct ring_op
+static struct ring_entry
 random_fact(struct rng *rng)
 {
-    struct ring_op op = member(rng_below(rng, 6), (usec_t)rng_below(rng, 4), rng_below(rng, 3));
+    struct ring_entry op = member(rng_below(rng, 6), (usec_t)rng_below(rng, 4), rng_below(rng, 3));
 
     if (op.node == 0) {
-        op.kind = RING_OP_PLACEMENT;
+        op.kind = RING_ENTRY_PLACEMENT;
         op.placement = (uint8_t)rng_below(rng, 3);
         op.replicas = (uint8_t)(1 + rng_below(rng, 2));
     } else if (rng_below(rng, 4) == 0) {
-        op.kind = RING_OP_REMOVED;
+        op.kind = RING_ENTRY_REMOVED;
     } else {
         op.weight = (uint16_t)rng_below(rng, 3);
-        op.state = (uint8_t)rng_below(rng, RING_MISSED + 1);
+        op.state = (uint8_t)rng_below(rng, RING_REPLACED_DISPUTED + 1);
         op.host[7] = (char)('1' + rng_below(rng, 2));
     }
     return op;
 }
 
 static bool
-same_fact(const struct ring_op *a, const struct ring_op *b)
+same_fact(const struct ring_entry *a, const struct ring_entry *b)
 {
     return a->kind == b->kind && a->node == b->node && a->stamp == b->stamp &&
            a->proposer == b->proposer && a->client_port == b->client_port &&
@@ -87,7 +87,7 @@ random_set(struct rng *rng)
     struct ring_entries *o = ring_entries_new();
 
     for (uint64_t n = rng_below(rng, 8); n > 0; n--) {
-        struct ring_op op = random_fact(rng);
+        struct ring_entry op = random_fact(rng);
 
         ring_entries_merge(o, &op);
     }
@@ -99,7 +99,7 @@ Test(ring_ops, order_and_repetition_do_not_matter)
 {
     for (uint64_t seed = 1; seed <= 300; seed++) {
         struct ring_entries *in_order = ring_entries_new(), *shuffled = ring_entries_new();
-        struct ring_op   fact[FACTS];
+        struct ring_entry   fact[FACTS];
         struct rng       rng;
 
         rng_init(&rng, seed);
@@ -109,7 +109,7 @@ Test(ring_ops, order_and_repetition_do_not_matter)
         }
         for (size_t i = FACTS; i-- > 0;) {
             size_t other = rng_below(&rng, i + 1);
-            struct ring_op kept = fact[i];
+            struct ring_entry kept = fact[i];
 
             fact[i] = fact[other];
             fact[other] = kept;
@@ -165,21 +165,21 @@ Test(ring_ops, sets_merge_as_sets_do)
 Test(ring_ops, last_writer_wins)
 {
     struct ring_entries *o = ring_entries_new();
-    struct ring_op   op = member(7, 100, 7);
+    struct ring_entry   op = member(7, 100, 7);
 
     cr_expect(zero(ptr, (void *)(uintptr_t)ring_entries_find(o, 7)));
     cr_expect(eq(u64, ring_entries_digest(o), 0));
     cr_expect(ring_entries_merge(o, &op));
-    op.kind = RING_OP_REMOVED;
+    op.kind = RING_ENTRY_REMOVED;
     op.stamp = 99;
     cr_expect(not(ring_entries_merge(o, &op)), "an older one");
-    cr_expect(eq(int, ring_entries_find(o, 7)->kind, RING_OP_MEMBER));
+    cr_expect(eq(int, ring_entries_find(o, 7)->kind, RING_ENTRY_MEMBER));
     op.stamp = 100;
     op.proposer = 6;
     cr_expect(not(ring_entries_merge(o, &op)), "a smaller proposer");
     op.proposer = 8;
     cr_expect(ring_entries_merge(o, &op), "a greater proposer");
-    cr_expect(eq(int, ring_entries_find(o, 7)->kind, RING_OP_REMOVED));
+    cr_expect(eq(int, ring_entries_find(o, 7)->kind, RING_ENTRY_REMOVED));
     cr_expect(zero(sz, strlen(ring_entries_find(o, 7)->host)), "a removed node has no name");
     op = member(7, 101, 1);
     cr_expect(ring_entries_merge(o, &op), "it comes back");
@@ -190,7 +190,7 @@ Test(ring_ops, last_writer_wins)
 /* The digest tells sets apart by every field that a fact has, and by none that it has not. */
 Test(ring_ops, digest_is_of_what_counts)
 {
-    struct ring_op   row[14];
+    struct ring_entry   row[14];
     struct ring_entries *o[14];
     size_t           n = 0;
 
@@ -204,10 +204,10 @@ Test(ring_ops, digest_is_of_what_counts)
     row[5].weight = 2;
     row[6].host[7] = '2';
     row[7].zone[0] = 'b';
-    row[8].kind = RING_OP_REMOVED;
+    row[8].kind = RING_ENTRY_REMOVED;
     row[9].host[8] = 'a'; /* of host and zone, one letter goes from the one to the other */
     row[9].zone[0] = '\0';
-    row[10] = (struct ring_op){ .kind = RING_OP_PLACEMENT, .stamp = 1, .replicas = 1 };
+    row[10] = (struct ring_entry){ .kind = RING_ENTRY_PLACEMENT, .stamp = 1, .replicas = 1 };
     row[11] = row[10];
     row[11].placement = RING_KETAMA_OAT;
     row[12] = row[13] = member(7, 100, 7);
@@ -223,11 +223,11 @@ Test(ring_ops, digest_is_of_what_counts)
     for (size_t i = 0; i < n; i++) {
         uint64_t digest = ring_entries_digest(o[i]);
 
-        row[i].replicas += row[i].kind != RING_OP_PLACEMENT;
-        row[i].placement += row[i].kind != RING_OP_PLACEMENT;
-        row[i].weight += row[i].kind != RING_OP_MEMBER;
-        row[i].state += row[i].kind != RING_OP_MEMBER;
-        row[i].run += row[i].kind != RING_OP_MEMBER;
+        row[i].replicas += row[i].kind != RING_ENTRY_PLACEMENT;
+        row[i].placement += row[i].kind != RING_ENTRY_PLACEMENT;
+        row[i].weight += row[i].kind != RING_ENTRY_MEMBER;
+        row[i].state += row[i].kind != RING_ENTRY_MEMBER;
+        row[i].run += row[i].kind != RING_ENTRY_MEMBER;
         row[i].host[20] = 'x'; /* behind the end of the text */
         cr_expect(not(ring_entries_merge(o[i], &row[i])), "fact %zu", i);
         cr_expect(eq(u64, ring_entries_digest(o[i]), digest), "fact %zu", i);
@@ -238,18 +238,18 @@ Test(ring_ops, digest_is_of_what_counts)
 /* What no node states is refused: it would hold a place for ever, or break whoever reads it. */
 Test(ring_ops, unsound_facts_are_refused)
 {
-    struct ring_op row[] = {
-        { .kind = (enum ring_op_kind)0, .node = 1, .stamp = 1 },
-        { .kind = (enum ring_op_kind)4, .node = 1, .stamp = 1 },
-        { .kind = RING_OP_MEMBER, .node = 0, .stamp = 1 },
-        { .kind = RING_OP_MEMBER, .node = 1, .stamp = 1, .state = RING_MISSED + 1 },
-        { .kind = RING_OP_REMOVED, .node = 0, .stamp = 1 },
-        { .kind = RING_OP_MEMBER, .node = 1, .stamp = -1 },
-        { .kind = RING_OP_MEMBER, .node = 1, .stamp = RING_STAMP_MAX + 1 },
-        { .kind = RING_OP_PLACEMENT, .node = 1, .stamp = 1, .replicas = 1 },
-        { .kind = RING_OP_PLACEMENT, .node = 0, .stamp = 1, .replicas = 0 },
-        { .kind = RING_OP_PLACEMENT, .node = 0, .stamp = 1, .replicas = CLUSTER_OWNERS_MAX + 1 },
-        { .kind = RING_OP_PLACEMENT, .node = 0, .stamp = 1, .replicas = 1, .placement = 3 },
+    struct ring_entry row[] = {
+        { .kind = (enum ring_entry_kind)0, .node = 1, .stamp = 1 },
+        { .kind = (enum ring_entry_kind)4, .node = 1, .stamp = 1 },
+        { .kind = RING_ENTRY_MEMBER, .node = 0, .stamp = 1 },
+        { .kind = RING_ENTRY_MEMBER, .node = 1, .stamp = 1, .state = RING_REPLACED_DISPUTED + 1 },
+        { .kind = RING_ENTRY_REMOVED, .node = 0, .stamp = 1 },
+        { .kind = RING_ENTRY_MEMBER, .node = 1, .stamp = -1 },
+        { .kind = RING_ENTRY_MEMBER, .node = 1, .stamp = RING_STAMP_MAX + 1 },
+        { .kind = RING_ENTRY_PLACEMENT, .node = 1, .stamp = 1, .replicas = 1 },
+        { .kind = RING_ENTRY_PLACEMENT, .node = 0, .stamp = 1, .replicas = 0 },
+        { .kind = RING_ENTRY_PLACEMENT, .node = 0, .stamp = 1, .replicas = CLUSTER_OWNERS_MAX + 1 },
+        { .kind = RING_ENTRY_PLACEMENT, .node = 0, .stamp = 1, .replicas = 1, .placement = 3 },
     };
     struct ring_entries *o = ring_entries_new();
 
@@ -265,11 +265,11 @@ Test(ring_ops, unsound_facts_are_refused)
 Test(ring_ops, order_and_bound)
 {
     struct ring_entries *o = ring_entries_new();
-    struct ring_op   op = { .kind = RING_OP_PLACEMENT, .stamp = 1, .replicas = 1 };
+    struct ring_entry   op = { .kind = RING_ENTRY_PLACEMENT, .stamp = 1, .replicas = 1 };
     uint64_t         digest;
 
     for (uint32_t i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
-        struct ring_op m = member((i * 0x9e3779b1u & (CLUSTER_MEMBERS_MAX - 1)) + 1, 1, 1);
+        struct ring_entry m = member((i * 0x9e3779b1u & (CLUSTER_MEMBERS_MAX - 1)) + 1, 1, 1);
 
         cr_assert(ring_entries_merge(o, &m), "member %u", i);
     }
@@ -298,14 +298,14 @@ Test(ring_ops, ends_make_room)
 
     cr_assert(o != NULL && reverse != NULL);
     for (uint32_t i = 0; i < count; i++) {
-        struct ring_op a = member(i + 1, 1000 + i, 1);
-        struct ring_op b = member(count - i, 1000 + count - i - 1, 1);
+        struct ring_entry a = member(i + 1, 1000 + i, 1);
+        struct ring_entry b = member(count - i, 1000 + count - i - 1, 1);
 
-        a.kind = b.kind = RING_OP_REMOVED;
+        a.kind = b.kind = RING_ENTRY_REMOVED;
         (void)ring_entries_merge(o, &a);
         (void)ring_entries_merge(reverse, &b);
     }
-    struct ring_op here = member(900000, 5, 1);
+    struct ring_entry here = member(900000, 5, 1);
 
     cr_expect(ring_entries_merge(o, &here), "though it says so since long ago");
     cr_expect(ring_entries_merge(reverse, &here));
@@ -314,9 +314,9 @@ Test(ring_ops, ends_make_room)
     cr_expect(eq(u64, ring_entries_digest(o), ring_entries_digest(reverse)));
     cr_expect(eq(ptr, (void *)(uintptr_t)ring_entries_find(o, 101), NULL));
     cr_expect(ne(ptr, (void *)(uintptr_t)ring_entries_find(o, 102), NULL));
-    struct ring_op old = member(101, 1100, 1);
+    struct ring_entry old = member(101, 1100, 1);
 
-    old.kind = RING_OP_REMOVED;
+    old.kind = RING_ENTRY_REMOVED;
     cr_expect(not(ring_entries_merge(o, &old)), "it is not told for ever");
     ring_entries_free(o);
     ring_entries_free(reverse);

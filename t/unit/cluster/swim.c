@@ -1466,7 +1466,7 @@ Test(swim, a_stranger_gets_little)
 Test(swim, facts_about_the_ring_spread)
 {
     struct gossip_message m = { .kind = GOSSIP_RING,
-                                .op = { .kind = RING_OP_MEMBER, .node = 5, .host = "a" } };
+                                .op = { .kind = RING_ENTRY_MEMBER, .node = 5, .host = "a" } };
     bool   heard[10] = { false };
     size_t told = 0;
 

@@ -21,7 +21,7 @@ facts(const node_id *id, size_t n)
     struct ring_entries *o = ring_entries_new();
 
     for (size_t i = 0; i < n; i++) {
-        struct ring_op op = { .kind = RING_OP_MEMBER, .node = id[i], .stamp = 7, .proposer = id[i],
+        struct ring_entry op = { .kind = RING_ENTRY_MEMBER, .node = id[i], .stamp = 7, .proposer = id[i],
                               .client_port = 11211, .weight = 1 };
 
         snprintf(op.host, sizeof op.host, "n%u", (unsigned)id[i]);
@@ -63,9 +63,9 @@ Test(view, who_acts)
         { RING_LEAVING, MEMBER_ALIVE, true, true, true },
         { RING_JOINING, MEMBER_ALIVE, false, false, false },
         { RING_SYNCING, MEMBER_ALIVE, true, false, false },
-        { RING_DOUBTED, MEMBER_ALIVE, true, false, false },
-        { RING_LOST, MEMBER_DEAD, true, false, false },
-        { RING_MISSED, MEMBER_DEAD, true, false, false },
+        { RING_SYNCING_DISPUTED, MEMBER_ALIVE, true, false, false },
+        { RING_REPLACED, MEMBER_DEAD, true, false, false },
+        { RING_REPLACED_DISPUTED, MEMBER_DEAD, true, false, false },
     };
     const node_id in = 2;
 
@@ -73,14 +73,14 @@ Test(view, who_acts)
         unsigned replicas = 1 + i % 2;
         struct view_node member = node(in, PHASE_UP, row[i / 2].state);
         struct ring_entries *o = facts(&in, 1);
-        struct ring_op   op = *ring_entries_at(o, 0);
+        struct ring_entry   op = *ring_entries_at(o, 0);
         bool             acts = replicas > 1 ? row[i / 2].acts : row[i / 2].acts_alone;
         struct view     *v;
 
         op.stamp++;
         op.state = (uint8_t)row[i / 2].place;
         cr_assert(ring_entries_merge(o, &op));
-        op = (struct ring_op){ .kind = RING_OP_PLACEMENT, .replicas = (uint8_t)replicas };
+        op = (struct ring_entry){ .kind = RING_ENTRY_PLACEMENT, .replicas = (uint8_t)replicas };
         cr_assert(ring_entries_merge(o, &op));
         v = view_of(&member, 1, o);
         cr_expect(eq(int, v->node[0].in_ring, row[i / 2].in_ring), "row %zu", i / 2);
@@ -139,7 +139,7 @@ Test(view, the_next_owner_acts)
     for (uint8_t replicas = 1; replicas <= 2; replicas++) {
         for (uint8_t placement = RING_NATIVE; placement <= RING_KETAMA_OAT; placement++) {
             struct ring_entries *o = facts(in, 3);
-            struct ring_op op = { .kind = RING_OP_PLACEMENT, .placement = placement,
+            struct ring_entry op = { .kind = RING_ENTRY_PLACEMENT, .placement = placement,
                                   .replicas = replicas };
             struct view *all, *fewer;
             size_t       moved = 0;
@@ -179,7 +179,7 @@ Test(view, removed_nodes_own_nothing)
     struct view_node member[] = { node(10, PHASE_UP, MEMBER_ALIVE),
                                   node(20, PHASE_UP, MEMBER_ALIVE) };
     struct ring_entries *o = facts(in, 2);
-    struct ring_op   op = { .kind = RING_OP_REMOVED, .node = 20, .stamp = 8 };
+    struct ring_entry   op = { .kind = RING_ENTRY_REMOVED, .node = 20, .stamp = 8 };
     struct view     *v;
 
     cr_assert(ring_entries_merge(o, &op));
@@ -204,7 +204,7 @@ Test(view, the_ring_is_kept_while_it_may)
                                   node(20, PHASE_UP, MEMBER_ALIVE),
                                   node(15, PHASE_UP, MEMBER_ALIVE) };
     struct ring_entries *o = facts(in, 2);
-    struct ring_op   op = { .kind = RING_OP_PLACEMENT, .stamp = 8, .replicas = 2 };
+    struct ring_entry   op = { .kind = RING_ENTRY_PLACEMENT, .stamp = 8, .replicas = 2 };
     struct view     *v[5];
 
     v[0] = view_next(NULL, 1, 10, member, 2, o);
@@ -237,13 +237,13 @@ Test(view, the_ring_is_kept_while_it_may)
 static struct ring_entries *
 facts_of_join(enum ring_placement placement, node_id count)
 {
-    struct ring_op placed = { .kind = RING_OP_PLACEMENT, .placement = (uint8_t)placement,
+    struct ring_entry placed = { .kind = RING_ENTRY_PLACEMENT, .placement = (uint8_t)placement,
                               .replicas = 1 };
     struct ring_entries *o = ring_entries_new();
 
     cr_assert(ring_entries_merge(o, &placed));
     for (node_id id = 1; id <= count; id++) {
-        struct ring_op op = { .kind = RING_OP_MEMBER, .node = id, .stamp = 7, .proposer = id,
+        struct ring_entry op = { .kind = RING_ENTRY_MEMBER, .node = id, .stamp = 7, .proposer = id,
                               .client_port = 11211, .weight = (uint16_t)(id % 7 + 1),
                               .state = id == count ? RING_JOINING : RING_UP };
 

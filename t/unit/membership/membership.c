@@ -443,7 +443,7 @@ Test(control, the_unknown_are_forgotten_too)
     char packet[GOSSIP_PACKET_MAX];
     size_t n;
 
-    m.op = (struct ring_op){ .kind = RING_OP_MEMBER, .node = 77, .stamp = world.now,
+    m.op = (struct ring_entry){ .kind = RING_ENTRY_MEMBER, .node = 77, .stamp = world.now,
                              .proposer = 77, .client_port = 1, .weight = 1, .host = "ghost" };
     n = gossip_codec_write_header(&h, packet, sizeof packet);
     n += gossip_codec_write(&m, packet + n, sizeof packet - n);
@@ -496,7 +496,7 @@ Test(control, an_operator_forgets_who_had_copies)
     agree(4, 3);
     k = view_find(world.node[2].view, id_of(3));
     cr_assert(ne(uint, k, VIEW_NOBODY));
-    cr_expect(eq(int, world.node[2].view->node[k].place, RING_LOST));
+    cr_expect(eq(int, world.node[2].view->node[k].place, RING_REPLACED));
     world.node[1].copies_late = false;
     pass(2 * SEC);
     agree(3, 3);
@@ -561,7 +561,7 @@ Test(control, another_digest_is_asked_about)
 
 /* Node 0 hears a fact about the ring from node 1. */
 static void
-hears_fact(const struct ring_op *op)
+hears_fact(const struct ring_entry *op)
 {
     struct gossip_message m = { .kind = GOSSIP_RING, .op = *op };
     struct gossip_codec_header h = { .label = gossip_codec_label("magpie"), .version = GOSSIP_CODEC_FORMAT,
@@ -582,7 +582,7 @@ Test(control, the_own_place_is_defended)
 {
     cluster(3);
     pass(10 * SEC);
-    hears_fact(&(struct ring_op){ .kind = RING_OP_REMOVED, .node = id_of(2), .proposer = id_of(1),
+    hears_fact(&(struct ring_entry){ .kind = RING_ENTRY_REMOVED, .node = id_of(2), .proposer = id_of(1),
                                   .stamp = world.now + 3600 * SEC });
     pass(10 * SEC);
     agree(3, 3);
@@ -592,7 +592,7 @@ Test(control, the_own_place_is_defended)
 Test(control, impossible_stamps_are_refused)
 {
     cluster(2);
-    hears_fact(&(struct ring_op){ .kind = RING_OP_PLACEMENT, .stamp = RING_STAMP_MAX + 1,
+    hears_fact(&(struct ring_entry){ .kind = RING_ENTRY_PLACEMENT, .stamp = RING_STAMP_MAX + 1,
                                   .proposer = 5, .placement = RING_KETAMA_OAT, .replicas = 1 });
     cr_expect(eq(int, world.node[0].view->placement, RING_NATIVE));
     cr_expect(eq(i64, metric_get(&world.node[0].metrics, M_CLUSTER_REFUSED), 1));
@@ -605,7 +605,7 @@ Test(control, node_that_acts_without_having_copied_makes_the_others_compare)
 {
     cluster(2);
     pass(10 * SEC);
-    hears_fact(&(struct ring_op){ .kind = RING_OP_MEMBER, .node = id_of(2), .proposer = id_of(2),
+    hears_fact(&(struct ring_entry){ .kind = RING_ENTRY_MEMBER, .node = id_of(2), .proposer = id_of(2),
                                   .stamp = world.now - 5 * SEC, .weight = 1, .state = RING_UP,
                                   .client_port = 11211, .host = "10.0.0.3" });
     pass(100 * MSEC);
@@ -656,7 +656,7 @@ whisper(int i, node_id about)
     char packet[GOSSIP_PACKET_MAX];
     size_t len = gossip_codec_write_header(&h, packet, sizeof packet);
 
-    m.op = (struct ring_op){ .kind = RING_OP_MEMBER, .node = about, .stamp = world.now,
+    m.op = (struct ring_entry){ .kind = RING_ENTRY_MEMBER, .node = about, .stamp = world.now,
                              .state = RING_SYNCING,
                              .proposer = 77, .client_port = 1, .weight = 1, .host = "ghost" };
     len += gossip_codec_write(&m, packet + len, sizeof packet - len);

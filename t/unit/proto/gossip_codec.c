@@ -1,6 +1,6 @@
 #include "proto/gossip_codec.h"
 #include "base/rng.h"
-#include "vocab/keyring.h"
+#include "crypto/keyring.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>
@@ -67,15 +67,15 @@ messages_make(struct gossip_message m[KINDS], struct member_info *plain,
                                       .incarnation = UINT64_MAX };
     m[n++] = (struct gossip_message){
         .kind = GOSSIP_RING,
-        .op = { .kind = RING_OP_MEMBER, .node = 4, .stamp = INT64_MAX, .proposer = 5,
-                .client_port = 6, .weight = 7, .state = RING_MISSED, .run = UINT64_MAX - 2,
+        .op = { .kind = RING_ENTRY_MEMBER, .node = 4, .stamp = INT64_MAX, .proposer = 5,
+                .client_port = 6, .weight = 7, .state = RING_REPLACED_DISPUTED, .run = UINT64_MAX - 2,
                 .host = "10.0.0.1", .zone = "z" },
     };
     m[n++] = (struct gossip_message){ .kind = GOSSIP_RING,
-                                      .op = { .kind = RING_OP_REMOVED, .node = 4 } };
+                                      .op = { .kind = RING_ENTRY_REMOVED, .node = 4 } };
     m[n++] = (struct gossip_message){
         .kind = GOSSIP_RING,
-        .op = { .kind = RING_OP_PLACEMENT, .placement = RING_KETAMA_OAT,
+        .op = { .kind = RING_ENTRY_PLACEMENT, .placement = RING_KETAMA_OAT,
                 .replicas = CLUSTER_OWNERS_MAX },
     };
     m[n++] = (struct gossip_message){ .kind = GOSSIP_DIGEST, .digest = UINT64_MAX - 1,
@@ -113,7 +113,7 @@ check_info(const struct member_info *a, const struct member_info *b)
 }
 
 static void
-check_op(const struct ring_op *a, const struct ring_op *b)
+check_op(const struct ring_entry *a, const struct ring_entry *b)
 {
     cr_expect(eq(int, a->kind, b->kind));
     cr_expect(eq(u64, a->node, b->node));
@@ -468,7 +468,7 @@ Test(gossip, nonsense_is_malformed)
             x.id = 0;
             break;
         case 8:
-            x.op.state = RING_MISSED + 1;
+            x.op.state = RING_REPLACED_DISPUTED + 1;
             break;
         }
         packet_begin(&p);

@@ -8,7 +8,7 @@
 
 static const char *const op_names[OPS] = {
 #define COMMAND(id, ...) [OP_##id] = #id,
-#include "vocab/commands.def"
+#include "types/commands.def"
 };
 
 /* What was parsed, in words: a connection that gets its bytes in pieces. */

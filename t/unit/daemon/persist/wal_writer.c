@@ -3,7 +3,7 @@
 #include "disk.h"
 #include "engine.h"
 #include "node/wal/wal_buffer.h"
-#include "vocab/settings.h"
+#include "settings/settings.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

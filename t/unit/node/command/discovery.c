@@ -38,9 +38,9 @@ member(node_id id, const char *host, enum member_state state, usec_t since)
 
 /* Only node 1, which is asked, owns keys. */
 static void
-fact(struct fixture *f, enum ring_op_kind kind, node_id id, usec_t stamp)
+fact(struct fixture *f, enum ring_entry_kind kind, node_id id, usec_t stamp)
 {
-    struct ring_op op = { .kind = kind, .node = id, .stamp = stamp, .proposer = id,
+    struct ring_entry op = { .kind = kind, .node = id, .stamp = stamp, .proposer = id,
                           .weight = id == 1,
                           .host = "cache", .client_port = 11211 };
 
@@ -77,9 +77,9 @@ fixture_cluster(struct fixture *f)
 
     fixture_init(f);
     for (node_id id = 1; id <= 4; id++) {
-        fact(f, RING_OP_MEMBER, id, EPOCH);
+        fact(f, RING_ENTRY_MEMBER, id, EPOCH);
     }
-    fact(f, RING_OP_MEMBER, 6, EPOCH + 5); /* nobody knows it */
+    fact(f, RING_ENTRY_MEMBER, 6, EPOCH + 5); /* nobody knows it */
     members[3].info.addr = (struct cluster_addr){ { 0x20, 0x01, 0x0d, 0xb8, [15] = 4 }, 7946 };
     fixture_view(f, members, 5);
 }
@@ -182,7 +182,7 @@ Test(discovery, name_for_an_unknown_address)
     struct fixture   f;
 
     fixture_init(&f);
-    fact(&f, RING_OP_MEMBER, 1, EPOCH);
+    fact(&f, RING_ENTRY_MEMBER, 1, EPOCH);
     memset(&m.info.addr, 0, sizeof m.info.addr);
     fixture_view(&f, &m, 1);
     cr_expect(eq(str, say(&f, "config get cluster\r\n"),
@@ -200,7 +200,7 @@ Test(discovery, odd_names_are_left_out)
     fixture_init(&f);
     for (size_t i = 0; i < 7; i++) {
         members[i] = member(i + 1, name[i], MEMBER_ALIVE, EPOCH);
-        fact(&f, RING_OP_MEMBER, i + 1, EPOCH);
+        fact(&f, RING_ENTRY_MEMBER, i + 1, EPOCH);
     }
     fixture_view(&f, members, 7);
     cr_expect(eq(str, say(&f, "config get cluster\r\n"),
@@ -216,12 +216,12 @@ Test(discovery, version_rises)
     struct view     *before;
 
     fixture_init(&f);
-    fact(&f, RING_OP_MEMBER, 1, EPOCH + 3 * USEC_PER_SEC);
+    fact(&f, RING_ENTRY_MEMBER, 1, EPOCH + 3 * USEC_PER_SEC);
     fixture_view(&f, &m, 1);
     cr_expect(eq(str, say(&f, "config get cluster\r\n"),
                  "CONFIG cluster 0 19\r\n7\na|10.0.0.1|11211\n\r\nEND\r\n"));
     before = f.view;
-    fact(&f, RING_OP_REMOVED, 1, EPOCH + 9 * USEC_PER_SEC);
+    fact(&f, RING_ENTRY_REMOVED, 1, EPOCH + 9 * USEC_PER_SEC);
     fixture_view(&f, &m, 1);
     cr_expect(eq(str, say(&f, "config get cluster\r\n"), "CONFIG cluster 0 3\r\n9\n\n\r\nEND\r\n"));
     view_free(before);
@@ -268,7 +268,7 @@ Test(discovery, thousands_of_nodes)
     fixture_init(&f);
     for (size_t i = 0; i < N; i++) {
         members[i] = member(i + 1, "a-name-of-some-length.cache.example.org", MEMBER_ALIVE, EPOCH);
-        fact(&f, RING_OP_MEMBER, i + 1, EPOCH);
+        fact(&f, RING_ENTRY_MEMBER, i + 1, EPOCH);
     }
     fixture_view(&f, members, N);
     got = say(&f, "config get cluster\r\n");

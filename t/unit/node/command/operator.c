@@ -37,7 +37,7 @@ fixture_init(struct fixture *f, const char *who_may)
     f->d = (struct drive){ .node = &f->n,
                            .session = session_new(f->n.worker, SESSION_AUTO, &f->row) };
     cr_assert(f->d.session != NULL);
-    cr_assert(ring_entries_merge(f->ops, &(struct ring_op){ .kind = RING_OP_PLACEMENT, .stamp = 1,
+    cr_assert(ring_entries_merge(f->ops, &(struct ring_entry){ .kind = RING_ENTRY_PLACEMENT, .stamp = 1,
                                                         .replicas = 2 }));
 }
 
@@ -46,7 +46,7 @@ static void
 fixture_add(struct fixture *f, enum member_state state, enum ring_state place)
 {
     struct view_node *m = &f->member[f->count++];
-    struct ring_op    op = { .kind = RING_OP_MEMBER, .node = f->count, .stamp = 1, .weight = 1,
+    struct ring_entry    op = { .kind = RING_ENTRY_MEMBER, .node = f->count, .stamp = 1, .weight = 1,
                              .proposer = f->count, .state = (uint8_t)place,
                              .client_port = (uint16_t)(11210 + f->count) };
 
@@ -305,9 +305,9 @@ Test(operator, sees_whether_all_are_in_sync)
         { MEMBER_ALIVE, RING_LEAVING, "in_sync no", "0000000000000003:place leaving" },
         { MEMBER_ALIVE, RING_JOINING, "in_sync no", "0000000000000003:place joining" },
         { MEMBER_ALIVE, RING_SYNCING, "in_sync no", "0000000000000003:place syncing" },
-        { MEMBER_ALIVE, RING_DOUBTED, "in_sync no", "0000000000000003:place doubted" },
-        { MEMBER_DEAD, RING_LOST, "in_sync no", "0000000000000003:place lost" },
-        { MEMBER_DEAD, RING_MISSED, "in_sync no", "0000000000000003:place missed" },
+        { MEMBER_ALIVE, RING_SYNCING_DISPUTED, "in_sync no", "0000000000000003:place doubted" },
+        { MEMBER_DEAD, RING_REPLACED, "in_sync no", "0000000000000003:place lost" },
+        { MEMBER_DEAD, RING_REPLACED_DISPUTED, "in_sync no", "0000000000000003:place missed" },
     };
 
     for (size_t i = 0; i < sizeof other / sizeof *other; i++) {

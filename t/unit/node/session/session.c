@@ -1,5 +1,5 @@
 #include "drive.h"
-#include "vocab/limits.h"
+#include "types/limits.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>

@@ -1,0 +1,251 @@
+#include "crypto/keyring.h"
+#include "base/base64.h"
+#include "base/hash.h"
+#include "base/hmac.h"
+#include "base/num.h"
+
+#include <assert.h>
+#include <string.h>
+
+#define ID_TEXT   "magpie key id" /* what a key is asked to sign for its id */
+#define STAMP_MAX (INT64_MAX / 2) /* of a file: the next change must have a greater one */
+
+uint64_t
+keyring_id(const uint8_t bytes[KEYRING_KEY])
+{
+    uint8_t digest[HMAC_BYTES];
+    uint64_t id = 0;
+
+    hmac_bytes(slice_of(bytes, KEYRING_KEY), SLICE(ID_TEXT), digest);
+    for (unsigned i = 0; i < sizeof id; i++) {
+        id = id << 8 | digest[i];
+    }
+    return id != 0 ? id : 1;
+}
+
+const struct keyring_key *
+keyring_find(const struct keyring *r, uint64_t id)
+{
+    assert(r->count <= KEYRING_MAX);
+    for (unsigned i = 0; i < r->count; i++) {
+        if (r->key[i].id == id) {
+            return &r->key[i];
+        }
+    }
+    return NULL;
+}
+
+uint32_t
+keyring_digest(const struct keyring *r)
+{
+    uint64_t id[KEYRING_MAX];
+    uint32_t digest;
+
+    assert(r->count <= KEYRING_MAX);
+    for (unsigned i = 0; i < r->count; i++) {
+        id[i] = r->key[i].id;
+    }
+    digest = (uint32_t)hash_bytes(id, r->count * sizeof id[0]);
+    return r->count == 0 ? 0 : digest != 0 ? digest : 1;
+}
+
+/* -- changes ----------------------------------------------------------------------------------- */
+
+static void
+ring_stamp(struct keyring *r, usec_t now)
+{
+    r->stamp = now > r->stamp ? now : r->stamp + 1;
+}
+
+/* Behind the others, as if it had always been there. */
+static err_t
+ring_add(struct keyring *r, const uint8_t bytes[KEYRING_KEY])
+{
+    uint64_t id = keyring_id(bytes);
+
+    if (keyring_find(r, id)) {
+        return ERR_INUSE;
+    }
+    if (r->count == KEYRING_MAX) {
+        return ERR_RANGE;
+    }
+    r->key[r->count].id = id;
+    memcpy(r->key[r->count].bytes, bytes, KEYRING_KEY);
+    r->count++;
+    return ERR_OK;
+}
+
+err_t
+keyring_install(struct keyring *r, const uint8_t bytes[KEYRING_KEY], usec_t now)
+{
+    err_t e = ring_add(r, bytes);
+
+    if (!e) {
+        ring_stamp(r, now);
+    }
+    return e;
+}
+
+err_t
+keyring_use(struct keyring *r, uint64_t id, usec_t now)
+{
+    const struct keyring_key *found = keyring_find(r, id);
+    struct keyring_key key;
+
+    if (!found) {
+        return ERR_UNKNOWN;
+    }
+    if (found == r->key) {
+        return ERR_OK;
+    }
+    key = *found;
+    memmove(&r->key[1], &r->key[0], (size_t)(found - r->key) * sizeof key);
+    r->key[0] = key;
+    ring_stamp(r, now);
+    return ERR_OK;
+}
+
+err_t
+keyring_remove(struct keyring *r, uint64_t id, usec_t now)
+{
+    const struct keyring_key *found = keyring_find(r, id);
+    size_t at;
+
+    if (!found) {
+        return ERR_UNKNOWN;
+    }
+    at = (size_t)(found - r->key);
+    if (at == 0) {
+        return ERR_DENIED;
+    }
+    r->count--;
+    memmove(&r->key[at], &r->key[at + 1], (r->count - at) * sizeof r->key[0]);
+    r->key[r->count] = (struct keyring_key){ 0 };
+    ring_stamp(r, now);
+    return ERR_OK;
+}
+
+/* -- text -------------------------------------------------------------------------------------- */
+
+static bool
+is_blank(char c)
+{
+    return c == ' ' || c == '\t' || c == '\r';
+}
+
+/* Takes a line off the text: what is there before a comment, without blanks around it. */
+static struct slice
+line_take(struct slice *text)
+{
+    const char *end = memchr(text->ptr, '\n', text->len);
+    struct slice line = slice_of(text->ptr, end ? (size_t)(end - text->ptr) : text->len);
+
+    *text = slice_from(*text, line.len + (end != NULL));
+    end = line.len > 0 ? memchr(line.ptr, '#', line.len) : NULL;
+    line.len = end ? (size_t)(end - line.ptr) : line.len;
+    while (line.len > 0 && is_blank(line.ptr[0])) {
+        line = slice_from(line, 1);
+    }
+    while (line.len > 0 && is_blank(line.ptr[line.len - 1])) {
+        line.len--;
+    }
+    return line;
+}
+
+/* Adds what a line says; NULL, or what is wrong with it. */
+static const char *
+line_read(struct slice line, struct keyring *r)
+{
+    const struct slice stamp = SLICE("stamp ");
+    uint8_t bytes[KEYRING_KEY];
+    int64_t number;
+    size_t len;
+
+    if (line.len > stamp.len && memcmp(line.ptr, stamp.ptr, stamp.len) == 0) {
+        if (!num_parse_i64(slice_from(line, stamp.len), &number) || number < 0 ||
+            number > STAMP_MAX) {
+            return "the stamp is no time";
+        }
+        r->stamp = number;
+        return NULL;
+    }
+    if (!base64_decode(line, bytes, sizeof bytes, &len) || len != sizeof bytes) {
+        return "this is no key, which has 32 bytes in base64";
+    }
+    switch (ring_add(r, bytes)) {
+    case ERR_OK:
+        return NULL;
+    case ERR_INUSE:
+        return "this key is there already";
+    default:
+        return "there are too many keys";
+    }
+}
+
+err_t
+keyring_parse(struct slice text, struct keyring *ret, struct err_detail *d)
+{
+    struct keyring r = { 0 };
+
+    for (unsigned number = 1; text.len > 0; number++) {
+        struct slice line = line_take(&text);
+        const char *wrong = line.len > 0 ? line_read(line, &r) : NULL;
+
+        if (wrong) {
+            return err_set(d, ERR_INVALID, "line %u: %s", number, wrong);
+        }
+    }
+    if (r.count == 0) {
+        return err_set(d, ERR_INVALID, "there is no key in it");
+    }
+    *ret = r;
+    return ERR_OK;
+}
+
+bool
+keyring_print(const struct keyring *r, struct buf *out)
+{
+    bool ok = buf_printf(out, "# The keys of a cluster of Magpie. The first seals, all open.\n");
+
+    ok = ok && (r->stamp == 0 || buf_printf(out, "stamp %lld\n", (long long)r->stamp));
+    for (unsigned i = 0; ok && i < r->count; i++) {
+        char text[BASE64_TEXT_LEN(KEYRING_KEY)];
+        size_t len = 0;
+
+        ok = base64_encode(slice_of(r->key[i].bytes, KEYRING_KEY), text, sizeof text, &len) &&
+             buf_printf(out, "%.*s # %016llx\n", (int)len, text, (unsigned long long)r->key[i].id);
+    }
+    return ok;
+}
+
+/* -- between nodes ----------------------------------------------------------------------------- */
+
+size_t
+keyring_pack(const struct keyring *r, char out[KEYRING_PACKED_MAX])
+{
+    assert(r->count <= KEYRING_MAX);
+    for (unsigned i = 0; i < r->count; i++) {
+        memcpy(out + (size_t)i * KEYRING_KEY, r->key[i].bytes, KEYRING_KEY);
+    }
+    return (size_t)r->count * KEYRING_KEY;
+}
+
+bool
+keyring_unpack(struct slice bytes, usec_t stamp, struct keyring *ret)
+{
+    struct keyring r = { .stamp = stamp };
+
+    if (bytes.len == 0 || bytes.len % KEYRING_KEY != 0) {
+        return false;
+    }
+    for (; bytes.len > 0; bytes = slice_from(bytes, KEYRING_KEY)) {
+        uint8_t key[KEYRING_KEY];
+
+        memcpy(key, bytes.ptr, sizeof key);
+        if (ring_add(&r, key)) {
+            return false;
+        }
+    }
+    *ret = r;
+    return true;
+}

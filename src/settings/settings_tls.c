@@ -1,0 +1,97 @@
+#include "settings/settings.h"
+
+/* True if an address that clients are listened to at has that prefix, "mtls:" for example.  A tag
+ * with such a name in it counts as well: it is as if more were protected. */
+static bool
+listen_has(const struct settings *s, const char *prefix)
+{
+    return strstr(s->net.listen, prefix) != NULL;
+}
+
+struct settings_http
+settings_http_of(const struct settings *s)
+{
+    struct settings_http http;
+    struct err_detail why;
+
+    if (settings_http(s, &http, &why)) {
+        http.is_on = false;
+    }
+    return http;
+}
+
+bool
+settings_has_tls(const struct settings *s)
+{
+    struct settings_http http = settings_http_of(s);
+
+    return s->tls.tls || listen_has(s, "btls:") || listen_has(s, "mtls:") ||
+           (http.is_on && http.tls != SETTINGS_TLS_OFF);
+}
+
+bool
+settings_has_mtls(const struct settings *s)
+{
+    struct settings_http http = settings_http_of(s);
+
+    return listen_has(s, "mtls:") || (http.is_on && http.tls == SETTINGS_TLS_MUTUAL);
+}
+
+bool
+settings_asks_certificates(const struct settings *s)
+{
+    return (s->tls.tls && s->tls.tls_verify > 0) || settings_has_mtls(s);
+}
+
+/* True if clients must show certificates somewhere. */
+static bool
+clients_show(const struct settings *s)
+{
+    return (s->tls.tls && s->tls.tls_verify >= 2) || listen_has(s, "mtls:");
+}
+
+bool
+settings_has_udp(const struct settings *s)
+{
+    return s->net.udp_port != 0 && s->net.unix_socket[0] == '\0' && !clients_show(s);
+}
+
+/* True if who sends requests must show a certificate, bear a token, or be a user. */
+static bool
+http_asks(const struct settings *s, const struct settings_http *http)
+{
+    return http->tls == SETTINGS_TLS_MUTUAL ||
+           (http->tls == SETTINGS_TLS_UNSAID && s->tls.tls_verify >= 2) ||
+           s->admin.http_token[0] != '\0' || s->auth.auth_file[0] != '\0' || s->auth.sasl;
+}
+
+/* Certificates of clients are worth nothing beside a door that needs none. */
+static err_t
+doors_check(const struct settings *s, struct err_detail *d)
+{
+    struct settings_http http = settings_http_of(s);
+
+    if (!clients_show(s)) {
+        return ERR_OK;
+    }
+    if (http.is_on && !http.is_local && !http_asks(s, &http)) {
+        return err_set(d, ERR_INVALID,
+                       "http: remote clients would bypass client certificates; use mtls: before "
+                       "the address, an http_token, or a loopback address");
+    }
+    return ERR_OK;
+}
+
+err_t
+settings_check_tls(const struct settings *s, struct err_detail *d)
+{
+    if (settings_has_tls(s) && s->tls.tls_cert[0] == '\0') {
+        return err_set(d, ERR_INVALID, "tls_cert (-o ssl_chain_cert): TLS needs a certificate");
+    }
+    if (settings_has_tls(s) && s->tls.tls_ca[0] == '\0' && s->tls.tls_verify >= 2) {
+        return err_set(d, ERR_INVALID,
+                       "tls_ca (-o ssl_ca_cert): required by tls_verify to verify client "
+                       "certificates");
+    }
+    return doors_check(s, d);
+}
