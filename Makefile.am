@@ -25,10 +25,10 @@ EXTRA_DIST =
 noinst_LIBRARIES += libbase.a
 libbase_a_CFLAGS = $(SRC_CFLAGS)
 libbase_a_SOURCES = \
-	src/base/aead.c \
-	src/base/aead.h \
-	src/base/base64.c \
-	src/base/base64.h \
+	src/crypto/aead.c \
+	src/crypto/aead.h \
+	src/encoding/base64.c \
+	src/encoding/base64.h \
 	src/base/buf.c \
 	src/base/buf.h \
 	src/base/clock.c \
@@ -40,14 +40,14 @@ libbase_a_SOURCES = \
 	src/base/hash.h \
 	src/base/hist.c \
 	src/base/hist.h \
-	src/base/hmac.c \
-	src/base/hmac.h \
+	src/crypto/hmac.c \
+	src/crypto/hmac.h \
 	src/base/json.c \
 	src/base/json.h \
 	src/base/log.c \
 	src/base/log.h \
-	src/base/md5.c \
-	src/base/md5.h \
+	src/crypto/md5.c \
+	src/crypto/md5.h \
 	src/base/num.c \
 	src/base/num.h \
 	src/base/panic.c \
@@ -56,19 +56,19 @@ libbase_a_SOURCES = \
 	src/base/rng.h \
 	src/base/row_table.c \
 	src/base/row_table.h \
-	src/base/seats.c \
-	src/base/seats.h \
-	src/base/secret.c \
-	src/base/secret.h \
+	src/net/conn_evict.c \
+	src/net/conn_evict.h \
+	src/crypto/secret.c \
+	src/crypto/secret.h \
 	src/base/slice.h \
 	src/base/spin.h \
-	src/base/stat_rows.c \
-	src/base/stat_rows.h \
-	src/base/tame.c \
-	src/base/tame.h \
-	src/base/tokenize.h \
-	src/base/uri.c \
-	src/base/uri.h \
+	src/encoding/stat_rows.c \
+	src/encoding/stat_rows.h \
+	src/encoding/sanitize.c \
+	src/encoding/sanitize.h \
+	src/encoding/tokenize.h \
+	src/encoding/uri.c \
+	src/encoding/uri.h \
 	src/base/vm.c \
 	src/base/vm.h
 
@@ -949,24 +949,24 @@ UNIT_TESTS = \
 	t/unit/admin/admin_events \
 	t/unit/admin/admin_keys \
 	t/unit/admin/admin_metrics \
-	t/unit/base/aead \
-	t/unit/base/base64 \
+	t/unit/crypto/aead \
+	t/unit/encoding/base64 \
 	t/unit/base/buf \
 	t/unit/base/clock \
 	t/unit/base/err \
 	t/unit/base/hash \
 	t/unit/base/hist \
-	t/unit/base/hmac \
+	t/unit/crypto/hmac \
 	t/unit/base/json \
 	t/unit/base/log \
-	t/unit/base/md5 \
+	t/unit/crypto/md5 \
 	t/unit/base/num \
 	t/unit/base/panic \
 	t/unit/base/rng \
-	t/unit/base/seats \
-	t/unit/base/secret \
-	t/unit/base/tame \
-	t/unit/base/uri \
+	t/unit/net/conn_evict \
+	t/unit/crypto/secret \
+	t/unit/encoding/sanitize \
+	t/unit/encoding/uri \
 	t/unit/base/vm \
 	t/unit/bench/load/cpu_affinity \
 	t/unit/bench/load/incr_check \
@@ -1113,24 +1113,24 @@ t_unit_admin_admin_cluster_LDADD = $(ADMIN_UNIT)
 t_unit_admin_admin_events_LDADD = $(ADMIN_UNIT)
 t_unit_admin_admin_keys_LDADD = $(ADMIN_UNIT)
 t_unit_admin_admin_metrics_LDADD = $(ADMIN_UNIT)
-t_unit_base_aead_LDADD = $(BASE_UNIT)
-t_unit_base_base64_LDADD = $(BASE_UNIT)
+t_unit_crypto_aead_LDADD = $(BASE_UNIT)
+t_unit_encoding_base64_LDADD = $(BASE_UNIT)
 t_unit_base_buf_LDADD = $(BASE_UNIT)
 t_unit_base_clock_LDADD = $(BASE_UNIT)
 t_unit_base_err_LDADD = $(BASE_UNIT)
 t_unit_base_hash_LDADD = $(BASE_UNIT)
 t_unit_base_hist_LDADD = $(BASE_UNIT)
-t_unit_base_hmac_LDADD = $(BASE_UNIT)
+t_unit_crypto_hmac_LDADD = $(BASE_UNIT)
 t_unit_base_json_LDADD = $(BASE_UNIT)
 t_unit_base_log_LDADD = $(BASE_UNIT)
-t_unit_base_md5_LDADD = $(BASE_UNIT)
+t_unit_crypto_md5_LDADD = $(BASE_UNIT)
 t_unit_base_num_LDADD = $(BASE_UNIT)
 t_unit_base_panic_LDADD = $(BASE_UNIT)
 t_unit_base_rng_LDADD = $(BASE_UNIT)
-t_unit_base_seats_LDADD = $(BASE_UNIT)
-t_unit_base_secret_LDADD = $(BASE_UNIT)
-t_unit_base_tame_LDADD = $(BASE_UNIT)
-t_unit_base_uri_LDADD = $(BASE_UNIT)
+t_unit_net_conn_evict_LDADD = $(BASE_UNIT)
+t_unit_crypto_secret_LDADD = $(BASE_UNIT)
+t_unit_encoding_sanitize_LDADD = $(BASE_UNIT)
+t_unit_encoding_uri_LDADD = $(BASE_UNIT)
 t_unit_base_vm_LDADD = $(BASE_UNIT)
 t_unit_bench_load_cpu_affinity_LDADD = $(BENCH_UNIT)
 t_unit_bench_load_incr_check_LDADD = $(BENCH_UNIT)

@@ -1,7 +1,7 @@
 #include "admin/admin_events.h"
 #include "admin/admin_handler.h"
 #include "base/num.h"
-#include "base/uri.h"
+#include "encoding/uri.h"
 
 #define SILENT_MAX 15 /* ticks: proxies close what says nothing for long */
 

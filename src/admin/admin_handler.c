@@ -2,8 +2,8 @@
  * admin_handler.c - asking a node, and what the lines of its answers become.
  */
 #include "admin/admin_handler.h"
-#include "base/base64.h"
-#include "base/uri.h"
+#include "encoding/base64.h"
+#include "encoding/uri.h"
 #include "types/reply.h"
 #include "encoding/stat_json.h"
 

@@ -4,7 +4,7 @@
 #pragma once
 #include "admin/admin.h"
 #include "base/json.h"
-#include "base/stat_rows.h"
+#include "encoding/stat_rows.h"
 #include "types/cluster.h"
 #include "types/limits.h"
 

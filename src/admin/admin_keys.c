@@ -3,8 +3,8 @@
  */
 #define _GNU_SOURCE /* memmem() */
 #include "admin/admin_keys.h"
-#include "base/base64.h"
-#include "base/uri.h"
+#include "encoding/base64.h"
+#include "encoding/uri.h"
 
 #include <stdio.h>
 #include <stdlib.h>

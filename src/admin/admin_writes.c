@@ -2,7 +2,7 @@
  * admin_writes.c - stores and removes keys, by the meta commands.
  */
 #include "admin/admin_keys.h"
-#include "base/base64.h"
+#include "encoding/base64.h"
 #include "base/num.h"
 #include "types/reply.h"
 

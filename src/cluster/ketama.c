@@ -1,6 +1,6 @@
 #include "cluster/ketama.h"
 
-#include "base/md5.h"
+#include "crypto/md5.h"
 #include "base/num.h"
 
 #include <assert.h>

@@ -1,7 +1,7 @@
 #include "crypto/keyring.h"
-#include "base/base64.h"
+#include "encoding/base64.h"
 #include "base/hash.h"
-#include "base/hmac.h"
+#include "crypto/hmac.h"
 #include "base/num.h"
 
 #include <assert.h>

@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 #include "base/panic.h"
-#include "base/secret.h"
+#include "crypto/secret.h"
 #include "daemon/server.h"
 #include "daemon/options.h"
 

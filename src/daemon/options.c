@@ -2,7 +2,7 @@
 
 #include "daemon/options.h"
 #include "base/log.h"
-#include "base/secret.h"
+#include "crypto/secret.h"
 #include "daemon/os/small_file.h"
 #include "net/loop.h"
 

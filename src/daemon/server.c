@@ -1,7 +1,7 @@
 #include "daemon/server.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/secret.h"
+#include "crypto/secret.h"
 #include "daemon/client/client_certs.h"
 #include "daemon/client/cyrus.h"
 #include "daemon/client/acceptor.h"

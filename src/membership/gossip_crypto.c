@@ -1,7 +1,7 @@
 #include "membership/gossip_crypto.h"
-#include "base/aead.h"
-#include "base/hmac.h"
-#include "base/secret.h"
+#include "crypto/aead.h"
+#include "crypto/hmac.h"
+#include "crypto/secret.h"
 #include "membership/replay_window.h"
 
 #include <assert.h>

@@ -1,7 +1,7 @@
 #include "proto/meta.h"
-#include "base/base64.h"
+#include "encoding/base64.h"
 #include "base/num.h"
-#include "base/tokenize.h"
+#include "encoding/tokenize.h"
 #include "proto/emit.h"
 #include <assert.h>
 

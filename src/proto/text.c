@@ -3,7 +3,7 @@
 #endif
 #include "proto/text.h"
 #include "base/num.h"
-#include "base/tokenize.h"
+#include "encoding/tokenize.h"
 #include "proto/emit.h"
 #include "proto/meta.h"
 #include <assert.h>

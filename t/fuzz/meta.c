@@ -6,7 +6,7 @@
  * parser: src/proto/meta.c
  */
 #include "proto/meta.h"
-#include "base/base64.h"
+#include "encoding/base64.h"
 #include <assert.h>
 #include <stddef.h>
 #include <stdint.h>

@@ -1,6 +1,6 @@
 #include "bench/workload/trace_table.h"
 #include "base/num.h"
-#include "base/tame.h"
+#include "encoding/sanitize.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -301,7 +301,7 @@ refuse(struct err_detail *why, const char *expected, const char *before, struct 
     int len = (int)(found.len < sizeof text - 1 ? found.len : sizeof text - 1);
 
     snprintf(text, sizeof text, "%.*s", len, found.len > 0 ? found.ptr : "");
-    tame_text(text, strlen(text));
+    sanitize_text(text, strlen(text));
     (void)err_set(why, ERR_CORRUPT, "%sexpected %s, found \"%s\"", before, expected, text);
     return false;
 }

@@ -1,6 +1,6 @@
 #include "ctl/cli/keylist.h"
-#include "base/base64.h"
-#include "base/uri.h"
+#include "encoding/base64.h"
+#include "encoding/uri.h"
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

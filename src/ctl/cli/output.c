@@ -1,5 +1,5 @@
 #include "ctl/cli/output.h"
-#include "base/base64.h"
+#include "encoding/base64.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
 #include "encoding/stat_json.h"

@@ -1,6 +1,6 @@
 #include "ctl/cli/server_request.h"
 #include "base/num.h"
-#include "base/tame.h"
+#include "encoding/sanitize.h"
 #include "ctl/cli/output.h"
 #include "types/limits.h"
 #include <errno.h>
@@ -60,7 +60,7 @@ server_request_refuse(const struct text_client *l, struct slice line, struct err
                   (int)(line.len < 150 ? line.len : 150), line.ptr,
                   slice_is(line, "CLIENT_ERROR unauthenticated") ? "; try --user" : "");
     if (d) {
-        tame_text(d->text, strlen(d->text));
+        sanitize_text(d->text, strlen(d->text));
     }
     return ERR_DENIED;
 }

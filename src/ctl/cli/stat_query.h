@@ -7,7 +7,7 @@
 #include "base/buf.h"
 #include "base/json.h"
 #include "base/slice.h"
-#include "base/stat_rows.h"
+#include "encoding/stat_rows.h"
 #include "net/client/text_client.h"
 #include <stdbool.h>
 

@@ -6,7 +6,7 @@
  * user that the node runs as.
  */
 #include "ctl/commands/commands.h"
-#include "base/base64.h"
+#include "encoding/base64.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/text_table.h"

@@ -2,7 +2,7 @@
  * cmd_cluster.c - verbs that show a cluster as one of its nodes sees it, and tell that node what to do.
  */
 #include "ctl/commands/commands.h"
-#include "base/base64.h"
+#include "encoding/base64.h"
 #include "base/num.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/output.h"

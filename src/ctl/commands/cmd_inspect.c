@@ -6,7 +6,7 @@
  */
 #include "ctl/commands/commands.h"
 #include "base/buf.h"
-#include "base/uri.h"
+#include "encoding/uri.h"
 #include "ctl/cli/output.h"
 #include "disk/datadir.h"
 #include "disk/file_list.h"

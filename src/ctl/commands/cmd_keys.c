@@ -2,9 +2,9 @@
  * cmd_keys.c - verbs for single keys, by meta commands: any bytes may be a key, in base64.
  */
 #include "ctl/commands/commands.h"
-#include "base/base64.h"
+#include "encoding/base64.h"
 #include "base/num.h"
-#include "base/tame.h"
+#include "encoding/sanitize.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/server_request.h"
 #include "types/limits.h"
@@ -134,7 +134,7 @@ value_print(struct slice value, bool ends_line, struct err_detail *d)
         if (!buf_add(&tamed, value.ptr, value.len)) {
             return err_set(d, ERR_NOMEM, "out of memory for the value");
         }
-        tame_text(tamed.ptr, tamed.len);
+        sanitize_text(tamed.ptr, tamed.len);
         value = slice_of(tamed.ptr, tamed.len);
         ends_line = true;
     }

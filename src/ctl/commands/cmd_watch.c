@@ -2,7 +2,7 @@
  * cmd_watch.c - what happens in a node, as it tells it: the lines of "watch".
  */
 #include "ctl/commands/commands.h"
-#include "base/tame.h"
+#include "encoding/sanitize.h"
 #include "ctl/cli/screen.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/server_request.h"
@@ -122,7 +122,7 @@ cmd_watch_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
             e = err_set(d, ERR_NOMEM, "out of memory for a line");
         }
         if (!e) {
-            tame_text(come.ptr + come.len - part.len, part.len);
+            sanitize_text(come.ptr + come.len - part.len, part.len);
         }
         e = e ? e : lines_print(c, &come, &left, d);
     }

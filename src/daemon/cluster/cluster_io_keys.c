@@ -3,7 +3,7 @@
  * for changes.
  */
 #include "base/log.h"
-#include "base/secret.h"
+#include "crypto/secret.h"
 #include "daemon/cluster/cluster_io_impl.h"
 #include "daemon/peer/keyring_file.h"
 #include "daemon/peer/node_addr.h"

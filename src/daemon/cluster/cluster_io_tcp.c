@@ -1,5 +1,5 @@
 #include "base/log.h"
-#include "base/secret.h"
+#include "crypto/secret.h"
 #include "daemon/client/sockaddr_conv.h"
 #include "daemon/client/client_conns.h"
 #include "daemon/cluster/cluster_io_impl.h"

@@ -1,5 +1,5 @@
 #include "daemon/http/http_auth.h"
-#include "base/base64.h"
+#include "encoding/base64.h"
 #include "daemon/client/internal_client.h"
 
 #include <stdio.h>

@@ -31,7 +31,7 @@ http_conns_enter(struct http_conns *c, const void *who, int fd, const struct con
     (void)pthread_mutex_lock(&c->lock);
     i = crowd_find(c, NULL);
     if (i == HTTP_CONNECTIONS_MAX) {
-        i = seats_choose(c->seat, HTTP_CONNECTIONS_MAX);
+        i = conn_evict_choose(c->seat, HTTP_CONNECTIONS_MAX);
         (void)shutdown(i < HTTP_CONNECTIONS_MAX ? c->guest[i].fd : fd, SHUT_RDWR);
         atomic_fetch_add_explicit(&c->sent_away, 1, memory_order_relaxed);
     }

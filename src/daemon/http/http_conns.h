@@ -3,12 +3,12 @@
  *
  * Anybody may connect and say nothing.  So that others are answered all the same, a newcomer whom
  * there is no room for takes the place of somebody who waits: of the address that holds the most
- * places, whoever has been silent longest (base/seats.h).  Who is being answered is left alone.
+ * places, whoever has been silent longest (net/conn_evict.h).  Who is being answered is left alone.
  *
  * Any thread.
  */
 #pragma once
-#include "base/seats.h"
+#include "net/conn_evict.h"
 #include "node/core/conn_table.h"
 #include <pthread.h>
 #include <stdatomic.h>
@@ -22,7 +22,7 @@ struct http_conns {
         const void *who; /* NULL: nobody */
         int         fd;
     } guest[HTTP_CONNECTIONS_MAX];
-    struct seat     seat[HTTP_CONNECTIONS_MAX]; /* since: he said something, or was answered */
+    struct conn_evict_slot     seat[HTTP_CONNECTIONS_MAX]; /* since: he said something, or was answered */
     _Atomic int64_t sent_away; /* connections, ever */
 };
 

@@ -1,5 +1,5 @@
 #include "daemon/peer/cluster_conn.h"
-#include "base/secret.h"
+#include "crypto/secret.h"
 #include "daemon/peer/peer_auth.h"
 
 #include <assert.h>

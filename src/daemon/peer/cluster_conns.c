@@ -1,5 +1,5 @@
 #include "daemon/peer/cluster_conns.h"
-#include "base/seats.h"
+#include "net/conn_evict.h"
 #include "daemon/peer/node_addr.h"
 #include "daemon/peer/tls_handshakes.h"
 #include "daemon/peer/cluster_conn.h"
@@ -296,7 +296,7 @@ static void
 cluster_conns_make_room(struct cluster_conns *t)
 {
     struct cluster_conn *who[CLUSTER_CONNS_MAX + 1] = { NULL }, *found;
-    struct seat seat[CLUSTER_CONNS_MAX];
+    struct conn_evict_slot seat[CLUSTER_CONNS_MAX];
     unsigned n = 0;
 
     for (struct cluster_conn *k = t->first; k != NULL; k = k->next) {
@@ -307,7 +307,7 @@ cluster_conns_make_room(struct cluster_conns *t)
             who[n++] = k;
         }
     }
-    found = who[seats_choose(seat, n)];
+    found = who[conn_evict_choose(seat, n)];
     if (found != NULL && found->step != CLUSTER_CONN_SHAKING) {
         cluster_conn_free(found);
     } else if (found != NULL && t->leaving < CLUSTER_CONNS_MAX) {

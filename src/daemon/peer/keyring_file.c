@@ -1,8 +1,8 @@
 #include "daemon/peer/keyring_file.h"
 #include "base/buf.h"
-#include "base/hmac.h"
+#include "crypto/hmac.h"
 #include "base/log.h"
-#include "base/secret.h"
+#include "crypto/secret.h"
 #include "daemon/os/small_file.h"
 
 #include <assert.h>

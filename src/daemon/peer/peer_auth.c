@@ -1,5 +1,5 @@
 #include "daemon/peer/peer_auth.h"
-#include "base/hmac.h"
+#include "crypto/hmac.h"
 #include "base/log.h"
 #include "daemon/peer/keyring_file.h"
 #include "settings/settings.h"

@@ -1,6 +1,6 @@
 #include "net/client/connector.h"
 #include "base/log.h"
-#include "base/secret.h"
+#include "crypto/secret.h"
 #include "net/listen_addr.h"
 #include "net/client/dial.h"
 #include <errno.h>

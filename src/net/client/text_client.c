@@ -1,5 +1,5 @@
 #include "net/client/text_client.h"
-#include "base/tame.h"
+#include "encoding/sanitize.h"
 #include <errno.h>
 #include <string.h>
 
@@ -131,7 +131,7 @@ text_client_text(struct text_client *a, struct slice *ret, struct err_detail *d)
     err_t e = text_client_line(a, ret, d);
 
     if (!e) {
-        tame_text(a->in.ptr + (ret->ptr - a->in.ptr), ret->len);
+        sanitize_text(a->in.ptr + (ret->ptr - a->in.ptr), ret->len);
     }
     return e;
 }

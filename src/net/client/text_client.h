@@ -39,7 +39,7 @@ MUST_CHECK err_t text_client_reopen(struct text_client *a, struct err_detail *d)
 MUST_CHECK err_t text_client_send(struct text_client *a, struct slice bytes, struct err_detail *d);
 /* The next line, without its end; lent until the next call.  It takes twice the timeout at most. */
 MUST_CHECK err_t text_client_line(struct text_client *a, struct slice *ret, struct err_detail *d);
-/* The same for people to read: see base/tame.h. */
+/* The same for people to read: see encoding/sanitize.h. */
 MUST_CHECK err_t text_client_text(struct text_client *a, struct slice *ret, struct err_detail *d);
 /* Takes back the line that was handed out last: it is the next one again. */
 void text_client_unread(struct text_client *a, struct slice line);

@@ -1,5 +1,5 @@
 #include "node/auth/auth.h"
-#include "base/hmac.h"
+#include "crypto/hmac.h"
 #include "base/spin.h"
 #include "node/auth/login_throttle.h"
 #include "node/auth/auth_lookup.h"

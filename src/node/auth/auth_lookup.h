@@ -8,7 +8,7 @@
  */
 #pragma once
 #include "base/clock.h"
-#include "base/hmac.h"
+#include "crypto/hmac.h"
 #include "base/slice.h"
 #include "node/auth/sasl_exchange.h"
 #include "types/client_addr.h"

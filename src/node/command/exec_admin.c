@@ -4,7 +4,7 @@
 #include "config.h"
 
 #include "node/command/exec_impl.h"
-#include "base/tokenize.h"
+#include "encoding/tokenize.h"
 #include "node/wal/wal_buffer.h"
 #include "node/auth/login_check.h"
 #include "node/stats/stats.h"

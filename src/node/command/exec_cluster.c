@@ -14,7 +14,7 @@
  */
 #include "node/command/exec_impl.h"
 
-#include "base/tokenize.h"
+#include "encoding/tokenize.h"
 #include "cluster/view.h"
 #include "node/core/conn_table.h"
 #include "proto/peer.h"

@@ -7,7 +7,7 @@
  * changes the ring is done by the main thread, which may still find that it cannot be.
  */
 #include "node/command/exec_impl.h"
-#include "base/tokenize.h"
+#include "encoding/tokenize.h"
 
 
 #include <ctype.h>

@@ -3,8 +3,8 @@
  */
 #include "node/command/exec_impl.h"
 
-#include "base/base64.h"
-#include "base/tokenize.h"
+#include "encoding/base64.h"
+#include "encoding/tokenize.h"
 #include "cluster/view.h"
 
 #include <assert.h>

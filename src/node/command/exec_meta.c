@@ -1,7 +1,7 @@
 /*
  * exec_meta.c - mg, md and me; ms is in exec_store.c, ma in exec_arith.c.
  */
-#include "base/base64.h"
+#include "encoding/base64.h"
 #include "node/command/exec_impl.h"
 #include "node/replication/replica_heat.h"
 #include "proto/meta.h"

@@ -2,7 +2,7 @@
  * exec_tune.c - what operators turn while the node runs: slabs, lru, lru_crawler, and watch.
  */
 #include "base/num.h"
-#include "base/tokenize.h"
+#include "encoding/tokenize.h"
 #include "node/stats/metadump.h"
 #include "node/command/exec_impl.h"
 #include "node/stats/watch.h"

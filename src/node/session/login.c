@@ -1,6 +1,6 @@
 #include "node/session/login.h"
 #include "base/num.h"
-#include "base/tokenize.h"
+#include "encoding/tokenize.h"
 #include "node/core/reply_writer.h"
 #include "node/auth/auth.h"
 #include "node/command/execute.h"

@@ -1,6 +1,6 @@
 #include "node/stats/metadump.h"
-#include "base/base64.h"
-#include "base/uri.h"
+#include "encoding/base64.h"
+#include "encoding/uri.h"
 #include "types/limits.h"
 
 #include <assert.h>

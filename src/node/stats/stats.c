@@ -1,7 +1,7 @@
 #include "node/stats/stats.h"
 #include "base/num.h"
 #include "base/spin.h"
-#include "base/tokenize.h"
+#include "encoding/tokenize.h"
 #include "node/core/conn_table.h"
 #include "node/stats/metadump.h"
 #include "node/core/latency.h"

@@ -1,4 +1,4 @@
-#include "base/uri.h"
+#include "encoding/uri.h"
 #include "node/stats/hotkeys.h"
 #include "node/stats/stats.h"
 

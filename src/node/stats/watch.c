@@ -1,6 +1,6 @@
 #include "node/stats/watch.h"
 #include "base/spin.h"
-#include "base/uri.h"
+#include "encoding/uri.h"
 #include "node/core/worker.h"
 #include "store/store.h"
 #include "types/client_addr.h"

@@ -4,7 +4,7 @@
  * ring.
  */
 #include "cluster/ketama.h"
-#include "base/md5.h"
+#include "crypto/md5.h"
 #include "cluster/ring.h"
 
 #include <criterion/criterion.h>

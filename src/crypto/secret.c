@@ -1,5 +1,5 @@
 #define _DEFAULT_SOURCE /* explicit_bzero(), MAP_ANONYMOUS, madvise() */
-#include "base/secret.h"
+#include "crypto/secret.h"
 
 #include <assert.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /*
  * Who makes room where all places are taken.
  */
-#include "base/seats.h"
+#include "net/conn_evict.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 
@@ -9,7 +9,7 @@
 Test(seats, who_makes_room)
 {
     static const struct {
-        struct seat seat[5];
+        struct conn_evict_slot seat[5];
         unsigned    want;
         const char *why;
     } row[] = {
@@ -25,7 +25,7 @@ Test(seats, who_makes_room)
     };
 
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
-        cr_expect(eq(uint, seats_choose(row[i].seat, 5), row[i].want), "%s", row[i].why);
+        cr_expect(eq(uint, conn_evict_choose(row[i].seat, 5), row[i].want), "%s", row[i].why);
     }
-    cr_expect(eq(uint, seats_choose(row[0].seat, 0), 0), "nobody is there");
+    cr_expect(eq(uint, conn_evict_choose(row[0].seat, 0), 0), "nobody is there");
 }

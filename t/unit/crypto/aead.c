@@ -1,4 +1,4 @@
-#include "base/aead.h"
+#include "crypto/aead.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>

@@ -1,4 +1,4 @@
-#include "base/hmac.h"
+#include "crypto/hmac.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>

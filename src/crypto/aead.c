@@ -1,4 +1,4 @@
-#include "base/aead.h"
+#include "crypto/aead.h"
 
 #include <assert.h>
 #include <limits.h>

@@ -1,4 +1,4 @@
-#include "base/uri.h"
+#include "encoding/uri.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>

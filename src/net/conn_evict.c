@@ -1,8 +1,8 @@
-#include "base/seats.h"
+#include "net/conn_evict.h"
 #include <string.h>
 
 unsigned
-seats_choose(const struct seat *s, unsigned count)
+conn_evict_choose(const struct conn_evict_slot *s, unsigned count)
 {
     unsigned found = count, most = 0;
 

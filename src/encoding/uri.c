@@ -1,4 +1,4 @@
-#include "base/uri.h"
+#include "encoding/uri.h"
 
 static bool
 byte_is_unreserved(char c)

@@ -3,7 +3,7 @@
  * checks a secret has no use for a third outcome.
  */
 #define OPENSSL_SUPPRESS_DEPRECATED
-#include "base/hmac.h"
+#include "crypto/hmac.h"
 
 #include <assert.h>
 #include <openssl/crypto.h>

@@ -1,7 +1,7 @@
-#include "base/tame.h"
+#include "encoding/sanitize.h"
 
 void
-tame_text(char *text, size_t len)
+sanitize_text(char *text, size_t len)
 {
     for (size_t i = 0; i < len; i++) {
         unsigned char c = (unsigned char)text[i];

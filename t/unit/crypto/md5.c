@@ -1,4 +1,4 @@
-#include "base/md5.h"
+#include "crypto/md5.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>

@@ -4,7 +4,7 @@
  * has no MD5, as in FIPS mode.  These cannot, and here nothing is kept safe by MD5.
  */
 #define OPENSSL_SUPPRESS_DEPRECATED
-#include "base/md5.h"
+#include "crypto/md5.h"
 
 #include <assert.h>
 #include <openssl/md5.h>

@@ -1,4 +1,4 @@
-#include "base/secret.h"
+#include "crypto/secret.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>

@@ -1,5 +1,5 @@
 /*
- * tame.h - text of strangers, made fit for a terminal.
+ * sanitize.h - text of strangers, made fit for a terminal.
  *
  * A terminal obeys control characters: they move the cursor, hide what was said before, and in some
  * terminals type.  Whoever prints what another program sent tames it first.
@@ -8,4 +8,4 @@
 #include <stddef.h>
 
 /* Has '?' for every control character, but for tabs and line feeds.  Text in UTF-8 stays text. */
-void tame_text(char *text, size_t len);
+void sanitize_text(char *text, size_t len);

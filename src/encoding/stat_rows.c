@@ -1,4 +1,4 @@
-#include "base/stat_rows.h"
+#include "encoding/stat_rows.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "base/tame.h"
+#include "encoding/sanitize.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -10,7 +10,7 @@ tame(const char *text)
     static char room[64];
 
     strcpy(room, text);
-    tame_text(room, strlen(room));
+    sanitize_text(room, strlen(room));
     return room;
 }
 
