@@ -1,6 +1,6 @@
 # Makefile.am - the one makefile.  `make help` lists the targets.
 #
-# Every folder of src/ is a convenience archive, and who may link whom follows
+# Each layer of src/ is a convenience archive, and who may link whom follows
 # src/LAYERS.  Lists have one file per line, sorted; t/lint/sources says which
 # file is missing.
 
@@ -25,10 +25,6 @@ EXTRA_DIST =
 noinst_LIBRARIES += libbase.a
 libbase_a_CFLAGS = $(SRC_CFLAGS)
 libbase_a_SOURCES = \
-	src/crypto/aead.c \
-	src/crypto/aead.h \
-	src/encoding/base64.c \
-	src/encoding/base64.h \
 	src/base/buf.c \
 	src/base/buf.h \
 	src/base/clock.c \
@@ -40,14 +36,10 @@ libbase_a_SOURCES = \
 	src/base/hash.h \
 	src/base/hist.c \
 	src/base/hist.h \
-	src/crypto/hmac.c \
-	src/crypto/hmac.h \
 	src/base/json.c \
 	src/base/json.h \
 	src/base/log.c \
 	src/base/log.h \
-	src/crypto/md5.c \
-	src/crypto/md5.h \
 	src/base/num.c \
 	src/base/num.h \
 	src/base/panic.c \
@@ -56,27 +48,53 @@ libbase_a_SOURCES = \
 	src/base/rng.h \
 	src/base/row_table.c \
 	src/base/row_table.h \
-	src/net/conn_evict.c \
-	src/net/conn_evict.h \
-	src/crypto/secret.c \
-	src/crypto/secret.h \
 	src/base/slice.h \
 	src/base/spin.h \
-	src/encoding/stat_rows.c \
-	src/encoding/stat_rows.h \
+	src/base/vm.c \
+	src/base/vm.h \
+	src/crypto/aead.c \
+	src/crypto/aead.h \
+	src/crypto/hmac.c \
+	src/crypto/hmac.h \
+	src/crypto/md5.c \
+	src/crypto/md5.h \
+	src/crypto/secret.c \
+	src/crypto/secret.h \
+	src/encoding/base64.c \
+	src/encoding/base64.h \
 	src/encoding/sanitize.c \
 	src/encoding/sanitize.h \
+	src/encoding/stat_rows.c \
+	src/encoding/stat_rows.h \
 	src/encoding/tokenize.h \
 	src/encoding/uri.c \
 	src/encoding/uri.h \
-	src/base/vm.c \
-	src/base/vm.h
+	src/net/conn_evict.c \
+	src/net/conn_evict.h
 
-# --- vocab ------------------------------------------------------------------
+# --- types ------------------------------------------------------------------
 
-noinst_LIBRARIES += libvocab.a
-libvocab_a_CFLAGS = $(SRC_CFLAGS)
-libvocab_a_SOURCES = \
+noinst_LIBRARIES += libtypes.a
+libtypes_a_CFLAGS = $(SRC_CFLAGS)
+libtypes_a_SOURCES = \
+	src/crypto/keyring.c \
+	src/crypto/keyring.h \
+	src/encoding/stat_json.c \
+	src/encoding/stat_json.h \
+	src/settings/memcached_errors.c \
+	src/settings/memcached_errors.def \
+	src/settings/memcached_errors.h \
+	src/settings/settings.c \
+	src/settings/settings.def \
+	src/settings/settings.h \
+	src/settings/settings_parse.c \
+	src/settings/settings_ports.c \
+	src/settings/settings_print.c \
+	src/settings/settings_set.c \
+	src/settings/settings_tls.c \
+	src/settings/settings_warnings.c \
+	src/settings/write_level.c \
+	src/settings/write_level.h \
 	src/types/client_addr.c \
 	src/types/client_addr.h \
 	src/types/cluster.c \
@@ -84,35 +102,17 @@ libvocab_a_SOURCES = \
 	src/types/command.c \
 	src/types/command.h \
 	src/types/commands.def \
-	src/settings/memcached_errors.c \
-	src/settings/memcached_errors.def \
-	src/settings/memcached_errors.h \
-	src/crypto/keyring.c \
-	src/crypto/keyring.h \
-	src/settings/write_level.c \
-	src/settings/write_level.h \
 	src/types/limits.h \
 	src/types/metrics.c \
 	src/types/metrics.def \
 	src/types/metrics.h \
-	src/types/tracepoints.def \
-	src/types/tracepoints.h \
 	src/types/record.h \
 	src/types/redis_commands.def \
 	src/types/replies.def \
 	src/types/reply.c \
 	src/types/reply.h \
-	src/settings/settings.c \
-	src/settings/settings.def \
-	src/settings/settings.h \
-	src/settings/settings_warnings.c \
-	src/settings/settings_parse.c \
-	src/settings/settings_ports.c \
-	src/settings/settings_print.c \
-	src/settings/settings_set.c \
-	src/settings/settings_tls.c \
-	src/encoding/stat_json.c \
-	src/encoding/stat_json.h
+	src/types/tracepoints.def \
+	src/types/tracepoints.h
 
 # --- proto ------------------------------------------------------------------
 
@@ -136,8 +136,8 @@ libproto_a_SOURCES = \
 	src/proto/record_codec.h \
 	src/proto/resp.c \
 	src/proto/resp.h \
-	src/proto/resp_reply.c \
 	src/proto/resp_command.c \
+	src/proto/resp_reply.c \
 	src/proto/text.c \
 	src/proto/text.h
 
@@ -146,76 +146,76 @@ libproto_a_SOURCES = \
 noinst_LIBRARIES += libstore.a
 libstore_a_CFLAGS = $(SRC_CFLAGS)
 libstore_a_SOURCES = \
-	src/store/restart_items.c \
-	src/store/item_age.c \
-	src/store/item_age.h \
 	src/store/alloc.c \
-	src/store/slab/arena.c \
-	src/store/slab/arena.h \
-	src/store/slab_automove.c \
-	src/store/slab/slab_class.c \
-	src/store/slab/slab_class.h \
-	src/store/hlc.c \
-	src/store/verify.c \
-	src/store/txn_record.c \
+	src/store/alloc_slow.c \
 	src/store/event.c \
 	src/store/evict.c \
-	src/store/expire.c \
-	src/store/store_stats.c \
-	src/store/get.c \
-	src/store/evicted_log.c \
-	src/store/item_lock.c \
-	src/store/item_lock.h \
-	src/store/store_impl.h \
-	src/store/slab/item.c \
-	src/store/slab/item.h \
-	src/store/restart.c \
-	src/store/restart.h \
-	src/store/merge.c \
-	src/store/slab_mover.c \
-	src/store/slab_mover.h \
-	src/store/tombstone_gc.c \
 	src/store/evict_rank.c \
 	src/store/evict_rank.h \
+	src/store/evicted_log.c \
+	src/store/expire.c \
+	src/store/get.c \
+	src/store/hlc.c \
+	src/store/item_age.c \
+	src/store/item_age.h \
+	src/store/item_lock.c \
+	src/store/item_lock.h \
+	src/store/merge.c \
 	src/store/reclaim.c \
+	src/store/restart.c \
+	src/store/restart.h \
+	src/store/restart_items.c \
 	src/store/reuse_distance.c \
 	src/store/reuse_distance.h \
-	src/store/alloc_slow.c \
 	src/store/scan.c \
-	src/store/slab/slab.c \
-	src/store/slab/slab.h \
-	src/store/store.c \
-	src/store/store.h \
+	src/store/slab/arena.c \
+	src/store/slab/arena.h \
 	src/store/slab/hashtable.c \
 	src/store/slab/hashtable.h \
 	src/store/slab/hashtable_shrink.c \
+	src/store/slab/item.c \
+	src/store/slab/item.h \
+	src/store/slab/slab.c \
+	src/store/slab/slab.h \
+	src/store/slab/slab_class.c \
+	src/store/slab/slab_class.h \
+	src/store/slab_automove.c \
+	src/store/slab_mover.c \
+	src/store/slab_mover.h \
+	src/store/store.c \
+	src/store/store.h \
+	src/store/store_impl.h \
+	src/store/store_stats.c \
+	src/store/tombstone_gc.c \
 	src/store/txn.c \
-	src/store/value_cursor.c
+	src/store/txn_record.c \
+	src/store/value_cursor.c \
+	src/store/verify.c
 
 # --- cluster ----------------------------------------------------------------
 
 noinst_LIBRARIES += libcluster.a
 libcluster_a_CFLAGS = $(SRC_CFLAGS)
 libcluster_a_SOURCES = \
+	src/cluster/broadcast_queue.c \
+	src/cluster/broadcast_queue.h \
 	src/cluster/ketama.c \
 	src/cluster/ketama.h \
+	src/cluster/member_table.c \
+	src/cluster/member_table.h \
 	src/cluster/ring.c \
 	src/cluster/ring.h \
 	src/cluster/ring_entries.c \
-	src/cluster/member_table.c \
-	src/cluster/member_table.h \
-	src/cluster/broadcast_queue.c \
-	src/cluster/broadcast_queue.h \
 	src/cluster/suspicion.c \
 	src/cluster/suspicion.h \
 	src/cluster/swim.c \
 	src/cluster/swim.h \
-	src/cluster/swim_update.c \
 	src/cluster/swim_impl.h \
-	src/cluster/swim_sync.c \
 	src/cluster/swim_output.c \
 	src/cluster/swim_probe.c \
 	src/cluster/swim_refused.c \
+	src/cluster/swim_sync.c \
+	src/cluster/swim_update.c \
 	src/cluster/view.c \
 	src/cluster/view.h
 
@@ -224,148 +224,150 @@ libcluster_a_SOURCES = \
 noinst_LIBRARIES += libnode.a
 libnode_a_CFLAGS = $(SRC_CFLAGS)
 libnode_a_SOURCES = \
-	src/node/core/reply_writer.c \
-	src/node/core/reply_writer.h \
-	src/membership/replay_window.c \
-	src/membership/replay_window.h \
-	src/node/auth/auth.c \
-	src/node/auth/auth.h \
-	src/node/peer/breaker.c \
-	src/node/peer/breaker.h \
-	src/node/replication/replica_wait.c \
-	src/node/replication/replica_wait.h \
-	src/node/core/conn_table.c \
-	src/node/core/conn_table.h \
+	src/membership/gossip_crypto.c \
+	src/membership/gossip_crypto.h \
 	src/membership/membership.c \
 	src/membership/membership.h \
+	src/membership/membership_anti_entropy.c \
 	src/membership/membership_barrier.c \
 	src/membership/membership_clock.c \
-	src/membership/membership_anti_entropy.c \
 	src/membership/membership_dead.c \
 	src/membership/membership_impl.h \
 	src/membership/membership_keys.c \
 	src/membership/membership_leave.c \
 	src/membership/membership_majority.c \
 	src/membership/membership_packet.c \
-	src/membership/membership_self.c \
+	src/membership/membership_progress.c \
+	src/membership/membership_progress.h \
 	src/membership/membership_restore.c \
 	src/membership/membership_ring.c \
+	src/membership/membership_self.c \
 	src/membership/membership_sync.c \
 	src/membership/membership_view.c \
-	src/node/replication/replicate.c \
-	src/node/replication/replicate.h \
-	src/node/core/client.c \
-	src/node/core/client.h \
-	src/node/session/dispatch.c \
-	src/node/session/dispatch.h \
+	src/membership/replay_window.c \
+	src/membership/replay_window.h \
+	src/node/auth/auth.c \
+	src/node/auth/auth.h \
+	src/node/auth/auth_lookup.c \
+	src/node/auth/auth_lookup.h \
+	src/node/auth/login_check.c \
+	src/node/auth/login_check.h \
+	src/node/auth/login_sasl.c \
+	src/node/auth/login_throttle.c \
+	src/node/auth/login_throttle.h \
 	src/node/auth/rate_limit.c \
 	src/node/auth/rate_limit.h \
-	src/node/stats/metadump.c \
-	src/node/stats/metadump.h \
-	src/membership/gossip_crypto.c \
-	src/membership/gossip_crypto.h \
 	src/node/auth/sasl_exchange.c \
 	src/node/auth/sasl_exchange.h \
-	src/node/command/exec_impl.h \
 	src/node/command/exec_admin.c \
 	src/node/command/exec_arith.c \
 	src/node/command/exec_cluster.c \
-	src/node/core/exec_ctx.h \
 	src/node/command/exec_cluster_keys.c \
+	src/node/command/exec_impl.h \
+	src/node/command/exec_locate.c \
 	src/node/command/exec_meta.c \
 	src/node/command/exec_owned.c \
 	src/node/command/exec_owned.h \
 	src/node/command/exec_redis.c \
 	src/node/command/exec_store.c \
 	src/node/command/exec_tune.c \
-	src/node/command/exec_locate.c \
+	src/node/command/exec_watch.c \
 	src/node/command/execute.c \
 	src/node/command/execute.h \
+	src/node/core/client.c \
+	src/node/core/client.h \
+	src/node/core/clock_skew.c \
+	src/node/core/clock_skew.h \
+	src/node/core/conn_table.c \
+	src/node/core/conn_table.h \
+	src/node/core/exec_ctx.h \
+	src/node/core/latency.c \
+	src/node/core/latency.h \
+	src/node/core/listener_protocol.h \
+	src/node/core/node.c \
+	src/node/core/node.h \
+	src/node/core/recvbuf.c \
+	src/node/core/recvbuf.h \
+	src/node/core/reply_writer.c \
+	src/node/core/reply_writer.h \
+	src/node/core/replyq.c \
+	src/node/core/replyq.h \
+	src/node/core/replyq_pool.c \
+	src/node/core/replyq_pool.h \
+	src/node/core/route.h \
+	src/node/core/time_slice.c \
+	src/node/core/time_slice.h \
+	src/node/core/upload.c \
+	src/node/core/upload.h \
+	src/node/core/worker.c \
+	src/node/core/worker.h \
 	src/node/forward/forward.c \
 	src/node/forward/forward.h \
 	src/node/forward/forward_coalesce.c \
 	src/node/forward/forward_coalesce.h \
-	src/node/peer/frame_iter.c \
-	src/node/peer/frame_iter.h \
-	src/node/wal/wal_wait.c \
-	src/node/wal/wal_wait.h \
-	src/node/auth/login_throttle.c \
-	src/node/auth/login_throttle.h \
-	src/node/replication/replica_heat.c \
-	src/node/replication/replica_heat.h \
-	src/node/stats/hotkeys.c \
-	src/node/stats/hotkeys.h \
-	src/node/core/recvbuf.c \
-	src/node/core/recvbuf.h \
-	src/node/auth/auth_lookup.c \
-	src/node/auth/auth_lookup.h \
-	src/node/replication/replica_apply.c \
-	src/node/replication/replica_apply.h \
-	src/node/wal/wal_buffer.c \
-	src/node/wal/wal_buffer.h \
-	src/node/peer/bulkq.c \
-	src/node/peer/bulkq.h \
-	src/node/core/latency.c \
-	src/node/core/latency.h \
-	src/node/peer/link.c \
-	src/node/peer/link.h \
+	src/node/forward/forward_retry.c \
+	src/node/forward/forward_retry.h \
 	src/node/forward/link_handlers.c \
 	src/node/forward/link_handlers.h \
-	src/node/core/listener_protocol.h \
-	src/node/session/login.c \
-	src/node/session/login.h \
-	src/node/auth/login_check.c \
-	src/node/auth/login_check.h \
-	src/node/auth/login_sasl.c \
-	src/membership/membership_progress.c \
-	src/membership/membership_progress.h \
-	src/node/core/node.c \
-	src/node/core/node.h \
+	src/node/forward/peer_server.c \
+	src/node/forward/peer_server.h \
+	src/node/forward/remote.c \
+	src/node/forward/remote.h \
 	src/node/node_setup.c \
 	src/node/node_setup.h \
-	src/node/command/exec_watch.c \
-	src/node/replication/handoff.c \
-	src/node/replication/handoff.h \
-	src/node/replication/handoff_server.c \
-	src/node/replication/handoff_server.h \
-	src/node/peer/sendq.c \
-	src/node/peer/sendq.h \
-	src/node/session/udp_session.c \
-	src/node/session/udp_session.h \
+	src/node/peer/breaker.c \
+	src/node/peer/breaker.h \
+	src/node/peer/bulkq.c \
+	src/node/peer/bulkq.h \
+	src/node/peer/frame_iter.c \
+	src/node/peer/frame_iter.h \
+	src/node/peer/link.c \
+	src/node/peer/link.h \
 	src/node/peer/link_stats.c \
 	src/node/peer/link_stats.h \
 	src/node/peer/peers.c \
 	src/node/peer/peers.h \
-	src/node/core/upload.c \
-	src/node/core/upload.h \
-	src/node/stats/stats_prefix.c \
-	src/node/stats/stats_prefix.h \
-	src/node/replication/resync.c \
-	src/node/replication/resync.h \
-	src/node/core/time_slice.c \
-	src/node/core/time_slice.h \
-	src/node/wal/record_convert.c \
-	src/node/wal/record_convert.h \
-	src/node/session/redis_session.c \
-	src/node/session/redis_session.h \
-	src/node/session/redis_server_commands.c \
-	src/node/forward/remote.c \
-	src/node/forward/remote.h \
-	src/node/core/replyq_pool.c \
-	src/node/core/replyq_pool.h \
-	src/node/session/request_limit.c \
-	src/node/session/request_limit.h \
+	src/node/peer/sendq.c \
+	src/node/peer/sendq.h \
+	src/node/replication/handoff.c \
+	src/node/replication/handoff.h \
+	src/node/replication/handoff_server.c \
+	src/node/replication/handoff_server.h \
+	src/node/replication/ownership.c \
+	src/node/replication/ownership.h \
+	src/node/replication/replica_apply.c \
+	src/node/replication/replica_apply.h \
+	src/node/replication/replica_heat.c \
+	src/node/replication/replica_heat.h \
+	src/node/replication/replica_wait.c \
+	src/node/replication/replica_wait.h \
+	src/node/replication/replicate.c \
+	src/node/replication/replicate.h \
 	src/node/replication/request_dedup.c \
 	src/node/replication/request_dedup.h \
-	src/node/forward/forward_retry.c \
-	src/node/forward/forward_retry.h \
-	src/node/core/route.h \
-	src/node/forward/peer_server.c \
-	src/node/forward/peer_server.h \
+	src/node/replication/resync.c \
+	src/node/replication/resync.h \
+	src/node/session/dispatch.c \
+	src/node/session/dispatch.h \
+	src/node/session/login.c \
+	src/node/session/login.h \
+	src/node/session/redis_server_commands.c \
+	src/node/session/redis_session.c \
+	src/node/session/redis_session.h \
+	src/node/session/request_limit.c \
+	src/node/session/request_limit.h \
 	src/node/session/session.c \
 	src/node/session/session.h \
-	src/node/core/clock_skew.c \
-	src/node/core/clock_skew.h \
+	src/node/session/udp_session.c \
+	src/node/session/udp_session.h \
+	src/node/session/upload_value.c \
+	src/node/session/upload_value.h \
+	src/node/session/worker_turn.c \
+	src/node/session/worker_turn.h \
+	src/node/stats/hotkeys.c \
+	src/node/stats/hotkeys.h \
+	src/node/stats/metadump.c \
+	src/node/stats/metadump.h \
 	src/node/stats/slow_commands.c \
 	src/node/stats/slow_commands.h \
 	src/node/stats/stats.c \
@@ -375,18 +377,16 @@ libnode_a_SOURCES = \
 	src/node/stats/stats_hotkeys.c \
 	src/node/stats/stats_latency.c \
 	src/node/stats/stats_persist.c \
-	src/node/replication/ownership.c \
-	src/node/replication/ownership.h \
-	src/node/core/replyq.c \
-	src/node/core/replyq.h \
-	src/node/session/upload_value.c \
-	src/node/session/upload_value.h \
+	src/node/stats/stats_prefix.c \
+	src/node/stats/stats_prefix.h \
 	src/node/stats/watch.c \
 	src/node/stats/watch.h \
-	src/node/core/worker.c \
-	src/node/core/worker.h \
-	src/node/session/worker_turn.c \
-	src/node/session/worker_turn.h
+	src/node/wal/record_convert.c \
+	src/node/wal/record_convert.h \
+	src/node/wal/wal_buffer.c \
+	src/node/wal/wal_buffer.h \
+	src/node/wal/wal_wait.c \
+	src/node/wal/wal_wait.h
 
 # --- admin ------------------------------------------------------------------
 
@@ -398,16 +398,16 @@ libadmin_a_SOURCES = \
 	src/admin/admin_cluster.c \
 	src/admin/admin_events.c \
 	src/admin/admin_events.h \
-	src/admin/admin_keys.h \
+	src/admin/admin_handler.c \
+	src/admin/admin_handler.h \
 	src/admin/admin_keys.c \
+	src/admin/admin_keys.h \
 	src/admin/admin_metrics.c \
 	src/admin/admin_openapi.c \
-	src/admin/page.h \
-	src/admin/admin_handler.h \
 	src/admin/admin_routes.c \
-	src/admin/admin_handler.c \
 	src/admin/admin_stats.c \
-	src/admin/admin_writes.c
+	src/admin/admin_writes.c \
+	src/admin/page.h
 nodist_libadmin_a_SOURCES = \
 	src/admin/page.c
 
@@ -448,52 +448,52 @@ src/admin/page.c: $(PAGE_FILES) src/admin/page/bundle.sh
 noinst_LIBRARIES += libdisk.a
 libdisk_a_CFLAGS = $(SRC_CFLAGS)
 libdisk_a_SOURCES = \
-	src/disk/quarantine.c \
-	src/disk/quarantine.h \
+	src/disk/block_reader.c \
+	src/disk/block_reader.h \
 	src/disk/block_writer.c \
 	src/disk/block_writer.h \
+	src/disk/damage.c \
+	src/disk/damage.h \
 	src/disk/datadir.c \
 	src/disk/datadir.h \
 	src/disk/file_list.c \
 	src/disk/file_list.h \
-	src/disk/tombstone_index.c \
-	src/disk/tombstone_index.h \
-	src/disk/wal.c \
-	src/disk/wal.h \
-	src/disk/damage.c \
-	src/disk/damage.h \
+	src/disk/quarantine.c \
+	src/disk/quarantine.h \
 	src/disk/recovery_scan.c \
 	src/disk/recovery_scan.h \
 	src/disk/recovery_scan_impl.h \
 	src/disk/recovery_scan_step.c \
 	src/disk/snapshot.c \
 	src/disk/snapshot.h \
+	src/disk/tombstone_index.c \
+	src/disk/tombstone_index.h \
 	src/disk/truncation.c \
 	src/disk/truncation.h \
 	src/disk/vfs.c \
 	src/disk/vfs.h \
-	src/disk/block_reader.c \
-	src/disk/block_reader.h
+	src/disk/wal.c \
+	src/disk/wal.h
 
 # --- net --------------------------------------------------------------------
 
 noinst_LIBRARIES += libnet.a
 libnet_a_CFLAGS = $(SRC_CFLAGS)
 libnet_a_SOURCES = \
-	src/net/listen_addr.c \
-	src/net/listen_addr.h \
-	src/net/client/text_client.c \
-	src/net/client/text_client.h \
 	src/net/channel.c \
 	src/net/channel.h \
+	src/net/client/connector.c \
+	src/net/client/connector.h \
+	src/net/client/dial.c \
+	src/net/client/dial.h \
+	src/net/client/text_client.c \
+	src/net/client/text_client.h \
 	src/net/connect.c \
 	src/net/connect.h \
 	src/net/datagram.c \
 	src/net/datagram.h \
-	src/net/client/dial.c \
-	src/net/client/dial.h \
-	src/net/tls/ktls.c \
-	src/net/tls/ktls.h \
+	src/net/listen_addr.c \
+	src/net/listen_addr.h \
 	src/net/listener.c \
 	src/net/listener.h \
 	src/net/loop.c \
@@ -506,20 +506,20 @@ libnet_a_SOURCES = \
 	src/net/socket.h \
 	src/net/stream.c \
 	src/net/stream.h \
+	src/net/tls/ktls.c \
+	src/net/tls/ktls.h \
 	src/net/tls/tls.c \
 	src/net/tls/tls.h \
 	src/net/tls/tls_context.c \
-	src/net/tls/tls_impl.h \
-	src/net/client/connector.c \
-	src/net/client/connector.h
+	src/net/tls/tls_impl.h
 
 # --- what links what --------------------------------------------------------
 
 BASE_LIBS = libbase.a $(MATH_LIBS) $(THREAD_LIBS)
-VOCAB_LIBS = libvocab.a $(BASE_LIBS)
-PROTO_LIBS = libproto.a $(VOCAB_LIBS)
-STORE_LIBS = libstore.a $(VOCAB_LIBS)
-CLUSTER_LIBS = libcluster.a $(VOCAB_LIBS) $(CRYPTO_LIBS)
+TYPES_LIBS = libtypes.a $(BASE_LIBS)
+PROTO_LIBS = libproto.a $(TYPES_LIBS)
+STORE_LIBS = libstore.a $(TYPES_LIBS)
+CLUSTER_LIBS = libcluster.a $(TYPES_LIBS) $(CRYPTO_LIBS)
 NODE_LIBS = libnode.a libproto.a libstore.a $(CLUSTER_LIBS)
 ADMIN_LIBS = libadmin.a $(JANSSON_LIBS)
 NET_LIBS = libnet.a $(EV_LIBS) $(SSL_LIBS) $(BASE_LIBS)
@@ -533,178 +533,178 @@ magpied_CFLAGS = $(SRC_CFLAGS) $(MICROHTTPD_CFLAGS) $(SASL_CFLAGS) $(SECCOMP_CFL
 magpied_LDADD = $(ADMIN_LIBS) $(MICROHTTPD_LIBS) libnet.a libdisk.a $(NODE_LIBS) $(EV_LIBS) $(SSL_LIBS) \
 	$(SASL_LIBS) $(RESOLV_LIBS) $(SECCOMP_LIBS)
 magpied_SOURCES = \
-	src/daemon/client/sockaddr_conv.c \
-	src/daemon/client/sockaddr_conv.h \
-	src/daemon/server.c \
-	src/daemon/server.h \
-	src/daemon/peer/peer_dial.c \
-	src/daemon/peer/peer_dial.h \
-	src/daemon/persist/snapshot_scan.c \
-	src/daemon/persist/snapshot_scan.h \
+	src/daemon/client/acceptor.c \
+	src/daemon/client/acceptor.h \
+	src/daemon/client/auth_file.c \
+	src/daemon/client/auth_file.h \
 	src/daemon/client/client_certs.c \
 	src/daemon/client/client_certs.h \
 	src/daemon/client/client_conns.c \
 	src/daemon/client/client_conns.h \
 	src/daemon/client/cyrus.c \
 	src/daemon/client/cyrus.h \
-	src/daemon/client/acceptor.c \
-	src/daemon/client/acceptor.h \
-	src/daemon/peer/peer_text.c \
-	src/daemon/peer/peer_text.h \
-	src/daemon/persist/ring_file.c \
-	src/daemon/persist/ring_file.h \
-	src/daemon/cluster/cluster_io.c \
-	src/daemon/cluster/cluster_io.h \
-	src/daemon/cluster/cluster_io_impl.h \
-	src/daemon/cluster/cluster_io_keys.c \
-	src/daemon/cluster/cluster_io_events.c \
-	src/daemon/cluster/cluster_io_tcp.c \
-	src/daemon/http/http.c \
-	src/daemon/http/http.h \
-	src/daemon/http/http_conns.c \
-	src/daemon/http/http_conns.h \
-	src/daemon/http/http_backend.c \
-	src/daemon/http/http_backend.h \
-	src/daemon/http/http_auth.c \
-	src/daemon/http/http_auth.h \
-	src/daemon/http/http_listener.c \
-	src/daemon/http/http_listener.h \
-	src/daemon/http/http_tls_proxy.c \
-	src/daemon/http/http_tls_proxy.h \
-	src/daemon/http/http_stream.c \
-	src/daemon/http/http_stream.h \
 	src/daemon/client/internal_client.c \
 	src/daemon/client/internal_client.h \
-	src/daemon/peer/keyring_file.c \
-	src/daemon/peer/keyring_file.h \
-	src/daemon/peer/link_io.c \
-	src/daemon/peer/link_io.h \
-	src/daemon/os/log_limit.h \
-	src/daemon/os/logger.c \
-	src/daemon/os/logger.h \
-	src/daemon/client/auth_file.c \
-	src/daemon/client/auth_file.h \
-	src/daemon/main.c \
-	src/daemon/memfile.c \
-	src/daemon/memfile.h \
+	src/daemon/client/slowlog.c \
+	src/daemon/client/slowlog.h \
+	src/daemon/client/sockaddr_conv.c \
+	src/daemon/client/sockaddr_conv.h \
+	src/daemon/client/udp.c \
+	src/daemon/client/udp.h \
+	src/daemon/client/verbose.c \
+	src/daemon/client/verbose.h \
+	src/daemon/client/wallclock.c \
+	src/daemon/client/wallclock.h \
+	src/daemon/client/worker_threads.c \
+	src/daemon/client/worker_threads.h \
+	src/daemon/cluster/cluster_io.c \
+	src/daemon/cluster/cluster_io.h \
+	src/daemon/cluster/cluster_io_events.c \
+	src/daemon/cluster/cluster_io_impl.h \
+	src/daemon/cluster/cluster_io_keys.c \
+	src/daemon/cluster/cluster_io_tcp.c \
 	src/daemon/cluster/cluster_log.c \
 	src/daemon/cluster/cluster_log.h \
+	src/daemon/cluster/local_member.c \
+	src/daemon/cluster/local_member.h \
+	src/daemon/cluster/seeds.c \
+	src/daemon/cluster/seeds.h \
+	src/daemon/cluster/view_reclaim.c \
+	src/daemon/cluster/view_reclaim.h \
+	src/daemon/http/http.c \
+	src/daemon/http/http.h \
+	src/daemon/http/http_auth.c \
+	src/daemon/http/http_auth.h \
+	src/daemon/http/http_backend.c \
+	src/daemon/http/http_backend.h \
+	src/daemon/http/http_conns.c \
+	src/daemon/http/http_conns.h \
+	src/daemon/http/http_listener.c \
+	src/daemon/http/http_listener.h \
+	src/daemon/http/http_stream.c \
+	src/daemon/http/http_stream.h \
+	src/daemon/http/http_tls_proxy.c \
+	src/daemon/http/http_tls_proxy.h \
+	src/daemon/main.c \
+	src/daemon/maintenance.c \
+	src/daemon/maintenance.h \
+	src/daemon/memfile.c \
+	src/daemon/memfile.h \
 	src/daemon/options.c \
 	src/daemon/options.h \
 	src/daemon/os/config_paths.c \
 	src/daemon/os/config_paths.h \
-	src/daemon/persist/persist.c \
-	src/daemon/persist/persist.h \
-	src/daemon/persist/persist_quarantine.c \
-	src/daemon/persist/persist_quarantine.h \
-	src/daemon/peer/node_addr.c \
-	src/daemon/peer/node_addr.h \
-	src/daemon/peer/cluster_sockets.c \
-	src/daemon/peer/cluster_sockets.h \
+	src/daemon/os/log_limit.h \
+	src/daemon/os/logger.c \
+	src/daemon/os/logger.h \
 	src/daemon/os/privileges.c \
 	src/daemon/os/privileges.h \
 	src/daemon/os/process.c \
 	src/daemon/os/process.h \
-	src/daemon/persist/recovery.c \
-	src/daemon/persist/recovery.h \
-	src/daemon/persist/recovery_apply.c \
-	src/daemon/persist/recovery_apply.h \
 	src/daemon/os/sandbox.c \
 	src/daemon/os/sandbox.h \
-	src/daemon/persist/wal_writer.c \
-	src/daemon/persist/wal_writer.h \
-	src/daemon/persist/wal_writer_impl.h \
-	src/daemon/cluster/seeds.c \
-	src/daemon/cluster/seeds.h \
-	src/daemon/cluster/local_member.c \
-	src/daemon/cluster/local_member.h \
-	src/daemon/server_events.c \
-	src/daemon/server_events.h \
-	src/daemon/peer/tls_handshakes.c \
-	src/daemon/peer/tls_handshakes.h \
-	src/daemon/client/slowlog.c \
-	src/daemon/client/slowlog.h \
-	src/daemon/persist/snapshot_thread.c \
-	src/daemon/persist/snapshot_thread.h \
+	src/daemon/os/small_file.c \
+	src/daemon/os/small_file.h \
 	src/daemon/os/startup.c \
 	src/daemon/os/startup.h \
+	src/daemon/os/startup_warnings.c \
+	src/daemon/os/startup_warnings.h \
 	src/daemon/os/systemd.c \
 	src/daemon/os/systemd.h \
+	src/daemon/os/thread.c \
+	src/daemon/os/thread.h \
 	src/daemon/peer/cluster_conn.c \
 	src/daemon/peer/cluster_conn.h \
 	src/daemon/peer/cluster_conns.c \
 	src/daemon/peer/cluster_conns.h \
-	src/daemon/os/small_file.c \
-	src/daemon/os/small_file.h \
-	src/daemon/os/thread.c \
-	src/daemon/os/thread.h \
+	src/daemon/peer/cluster_sockets.c \
+	src/daemon/peer/cluster_sockets.h \
+	src/daemon/peer/keyring_file.c \
+	src/daemon/peer/keyring_file.h \
+	src/daemon/peer/link_io.c \
+	src/daemon/peer/link_io.h \
+	src/daemon/peer/node_addr.c \
+	src/daemon/peer/node_addr.h \
 	src/daemon/peer/peer_auth.c \
 	src/daemon/peer/peer_auth.h \
-	src/daemon/client/udp.c \
-	src/daemon/client/udp.h \
-	src/daemon/maintenance.c \
-	src/daemon/maintenance.h \
-	src/daemon/client/verbose.c \
-	src/daemon/client/verbose.h \
-	src/daemon/cluster/view_reclaim.c \
-	src/daemon/cluster/view_reclaim.h \
+	src/daemon/peer/peer_dial.c \
+	src/daemon/peer/peer_dial.h \
+	src/daemon/peer/peer_text.c \
+	src/daemon/peer/peer_text.h \
+	src/daemon/peer/tls_handshakes.c \
+	src/daemon/peer/tls_handshakes.h \
+	src/daemon/persist/persist.c \
+	src/daemon/persist/persist.h \
+	src/daemon/persist/persist_quarantine.c \
+	src/daemon/persist/persist_quarantine.h \
+	src/daemon/persist/recovery.c \
+	src/daemon/persist/recovery.h \
+	src/daemon/persist/recovery_apply.c \
+	src/daemon/persist/recovery_apply.h \
+	src/daemon/persist/ring_file.c \
+	src/daemon/persist/ring_file.h \
+	src/daemon/persist/snapshot_scan.c \
+	src/daemon/persist/snapshot_scan.h \
+	src/daemon/persist/snapshot_thread.c \
+	src/daemon/persist/snapshot_thread.h \
 	src/daemon/persist/wal_errors.c \
-	src/daemon/client/wallclock.c \
-	src/daemon/client/wallclock.h \
-	src/daemon/os/startup_warnings.c \
-	src/daemon/os/startup_warnings.h \
-	src/daemon/watchdog.c \
-	src/daemon/watchdog.h \
-	src/daemon/client/worker_threads.c \
-	src/daemon/client/worker_threads.h \
 	src/daemon/persist/wal_thread.c \
-	src/daemon/persist/wal_thread.h
+	src/daemon/persist/wal_thread.h \
+	src/daemon/persist/wal_writer.c \
+	src/daemon/persist/wal_writer.h \
+	src/daemon/persist/wal_writer_impl.h \
+	src/daemon/server.c \
+	src/daemon/server.h \
+	src/daemon/server_events.c \
+	src/daemon/server_events.h \
+	src/daemon/watchdog.c \
+	src/daemon/watchdog.h
 
 noinst_LIBRARIES += libctl.a
 libctl_a_CFLAGS = $(SRC_CFLAGS) $(SMARTCOLS_CFLAGS) $(EDIT_CFLAGS)
 libctl_a_SOURCES = \
-	src/ctl/commands/cmd_aside.c \
-	src/ctl/commands/cmd_cluster.c \
-	src/ctl/commands/cmd_cluster_keys.c \
-	src/ctl/commands/command_table.c \
-	src/ctl/commands/commands.h \
-	src/ctl/commands/cmd_completion.c \
-	src/ctl/commands/cmd_config.c \
-	src/ctl/commands/config_convert.c \
-	src/ctl/commands/config_convert.h \
-	src/ctl/commands/cmd_demo.c \
-	src/ctl/commands/demo_ports.c \
-	src/ctl/commands/demo_ports.h \
-	src/ctl/commands/cmd_inspect.c \
+	src/ctl/cli/copy_progress.c \
+	src/ctl/cli/copy_progress.h \
 	src/ctl/cli/interrupt.c \
 	src/ctl/cli/interrupt.h \
 	src/ctl/cli/keylist.c \
 	src/ctl/cli/keylist.h \
-	src/ctl/commands/cmd_keys.c \
+	src/ctl/cli/output.c \
+	src/ctl/cli/output.h \
 	src/ctl/cli/screen.c \
 	src/ctl/cli/screen.h \
+	src/ctl/cli/server_request.c \
+	src/ctl/cli/server_request.h \
+	src/ctl/cli/spawn.c \
+	src/ctl/cli/spawn.h \
 	src/ctl/cli/stat_query.c \
 	src/ctl/cli/stat_query.h \
 	src/ctl/cli/stat_sample.c \
 	src/ctl/cli/stat_sample.h \
-	src/ctl/cli/output.c \
-	src/ctl/cli/output.h \
-	src/ctl/commands/cmd_shell.c \
-	src/ctl/cli/spawn.c \
-	src/ctl/cli/spawn.h \
-	src/ctl/commands/cmd_status.c \
-	src/ctl/commands/cmd_sync_status.c \
-	src/ctl/cli/text_table.c \
-	src/ctl/cli/text_table.h \
-	src/ctl/cli/server_request.c \
-	src/ctl/cli/server_request.h \
-	src/ctl/cli/copy_progress.c \
-	src/ctl/cli/copy_progress.h \
-	src/ctl/commands/cmd_top.c \
 	src/ctl/cli/subcommand.c \
 	src/ctl/cli/subcommand.h \
+	src/ctl/cli/text_table.c \
+	src/ctl/cli/text_table.h \
+	src/ctl/commands/cmd_aside.c \
+	src/ctl/commands/cmd_cluster.c \
+	src/ctl/commands/cmd_cluster_keys.c \
+	src/ctl/commands/cmd_completion.c \
+	src/ctl/commands/cmd_config.c \
+	src/ctl/commands/cmd_demo.c \
+	src/ctl/commands/cmd_inspect.c \
+	src/ctl/commands/cmd_keys.c \
+	src/ctl/commands/cmd_shell.c \
+	src/ctl/commands/cmd_status.c \
+	src/ctl/commands/cmd_sync_status.c \
+	src/ctl/commands/cmd_top.c \
 	src/ctl/commands/cmd_warm_from.c \
-	src/ctl/commands/cmd_watch.c
+	src/ctl/commands/cmd_watch.c \
+	src/ctl/commands/command_table.c \
+	src/ctl/commands/commands.h \
+	src/ctl/commands/config_convert.c \
+	src/ctl/commands/config_convert.h \
+	src/ctl/commands/demo_ports.c \
+	src/ctl/commands/demo_ports.h
 
 bin_PROGRAMS += magpiectl
 magpiectl_CFLAGS = $(SRC_CFLAGS)
@@ -727,48 +727,48 @@ libbench_a_CFLAGS = $(SRC_CFLAGS)
 libbench_a_SOURCES = \
 	src/bench/compare/compare.c \
 	src/bench/compare/compare.h \
-	src/bench/load/load_conn.c \
-	src/bench/load/load_conn.h \
+	src/bench/compare/compare_options.c \
+	src/bench/compare/compare_options.h \
+	src/bench/compare/compare_report.c \
+	src/bench/compare/compare_report.h \
+	src/bench/compare/compare_stats.c \
+	src/bench/compare/compare_stats.h \
+	src/bench/compare/item_count.c \
+	src/bench/compare/item_count.h \
 	src/bench/load/cpu_affinity.c \
 	src/bench/load/cpu_affinity.h \
 	src/bench/load/incr_check.c \
 	src/bench/load/incr_check.h \
-	src/bench/workload/client_proto.c \
-	src/bench/workload/client_proto.h \
-	src/bench/workload/distribution.c \
-	src/bench/workload/distribution.h \
-	src/bench/compare/compare_stats.c \
-	src/bench/compare/compare_stats.h \
-	src/bench/workload/keyspace.c \
-	src/bench/workload/keyspace.h \
-	src/bench/load/load_thread.c \
-	src/bench/load/load_thread.h \
 	src/bench/load/load.c \
 	src/bench/load/load.h \
+	src/bench/load/load_conn.c \
+	src/bench/load/load_conn.h \
+	src/bench/load/load_options.c \
+	src/bench/load/load_options.h \
+	src/bench/load/load_thread.c \
+	src/bench/load/load_thread.h \
 	src/bench/load/pace.c \
 	src/bench/load/pace.h \
 	src/bench/load/pipeline.c \
 	src/bench/load/pipeline.h \
-	src/bench/load/load_options.c \
-	src/bench/load/load_options.h \
-	src/bench/compare/item_count.c \
-	src/bench/compare/item_count.h \
-	src/bench/load/server_process.c \
-	src/bench/load/server_process.h \
 	src/bench/load/progress.c \
 	src/bench/load/progress.h \
 	src/bench/load/report.c \
 	src/bench/load/report.h \
 	src/bench/load/result.c \
 	src/bench/load/result.h \
-	src/bench/compare/compare_options.c \
-	src/bench/compare/compare_options.h \
+	src/bench/load/server_process.c \
+	src/bench/load/server_process.h \
+	src/bench/workload/client_proto.c \
+	src/bench/workload/client_proto.h \
+	src/bench/workload/distribution.c \
+	src/bench/workload/distribution.h \
+	src/bench/workload/keyspace.c \
+	src/bench/workload/keyspace.h \
 	src/bench/workload/trace.c \
 	src/bench/workload/trace.h \
 	src/bench/workload/trace_table.c \
 	src/bench/workload/trace_table.h \
-	src/bench/compare/compare_report.c \
-	src/bench/compare/compare_report.h \
 	src/bench/workload/zipf.c \
 	src/bench/workload/zipf.h
 
@@ -911,8 +911,8 @@ libtest_a_SOURCES = \
 	t/lib/drive.c \
 	t/lib/drive.h \
 	t/lib/engine.h \
-	t/lib/engine_load.h \
 	t/lib/engine_file.h \
+	t/lib/engine_load.h \
 	t/lib/fakedoor.h \
 	t/lib/found.h \
 	t/lib/frames.h \
@@ -930,11 +930,11 @@ TEST_LIBS = libtest.a $(NODE_LIBS)
 # --- unit tests: one program per module, its folder whole and those below ----
 
 BASE_UNIT = $(WHOLE) libbase.a $(NO_WHOLE) $(CRYPTO_LIBS) $(MATH_LIBS) $(THREAD_LIBS) $(CRITERION_LIBS)
-ADMIN_UNIT = $(ADMIN_LIBS) $(VOCAB_LIBS) $(CRITERION_LIBS)
-VOCAB_UNIT = $(WHOLE) libvocab.a $(NO_WHOLE) $(BASE_LIBS) $(CRYPTO_LIBS) $(CRITERION_LIBS)
-PROTO_UNIT = $(WHOLE) libproto.a $(NO_WHOLE) $(VOCAB_LIBS) $(CRITERION_LIBS)
-STORE_UNIT = $(WHOLE) libstore.a $(NO_WHOLE) $(VOCAB_LIBS) $(CRITERION_LIBS)
-CLUSTER_UNIT = $(WHOLE) libcluster.a $(NO_WHOLE) $(VOCAB_LIBS) $(CRYPTO_LIBS) $(CRITERION_LIBS)
+ADMIN_UNIT = $(ADMIN_LIBS) $(TYPES_LIBS) $(CRITERION_LIBS)
+TYPES_UNIT = $(WHOLE) libtypes.a $(NO_WHOLE) $(BASE_LIBS) $(CRYPTO_LIBS) $(CRITERION_LIBS)
+PROTO_UNIT = $(WHOLE) libproto.a $(NO_WHOLE) $(TYPES_LIBS) $(CRITERION_LIBS)
+STORE_UNIT = $(WHOLE) libstore.a $(NO_WHOLE) $(TYPES_LIBS) $(CRITERION_LIBS)
+CLUSTER_UNIT = $(WHOLE) libcluster.a $(NO_WHOLE) $(TYPES_LIBS) $(CRYPTO_LIBS) $(CRITERION_LIBS)
 NODE_UNIT = libtest.a $(WHOLE) libnode.a $(NO_WHOLE) libproto.a libstore.a $(CLUSTER_LIBS) $(CRITERION_LIBS)
 BENCH_UNIT = $(WHOLE) libbench.a $(NO_WHOLE) libnet.a $(PROTO_LIBS) $(EV_LIBS) $(SSL_LIBS) $(CRITERION_LIBS)
 CTL_UNIT = $(WHOLE) libctl.a $(NO_WHOLE) libnet.a libdisk.a $(PROTO_LIBS) $(EV_LIBS) $(SSL_LIBS) $(SMARTCOLS_LIBS) \
@@ -949,128 +949,129 @@ UNIT_TESTS = \
 	t/unit/admin/admin_events \
 	t/unit/admin/admin_keys \
 	t/unit/admin/admin_metrics \
-	t/unit/crypto/aead \
-	t/unit/encoding/base64 \
 	t/unit/base/buf \
 	t/unit/base/clock \
 	t/unit/base/err \
 	t/unit/base/hash \
 	t/unit/base/hist \
-	t/unit/crypto/hmac \
 	t/unit/base/json \
 	t/unit/base/log \
-	t/unit/crypto/md5 \
 	t/unit/base/num \
 	t/unit/base/panic \
 	t/unit/base/rng \
-	t/unit/net/conn_evict \
-	t/unit/crypto/secret \
-	t/unit/encoding/sanitize \
-	t/unit/encoding/uri \
 	t/unit/base/vm \
+	t/unit/bench/compare/compare_options \
+	t/unit/bench/compare/compare_stats \
 	t/unit/bench/load/cpu_affinity \
 	t/unit/bench/load/incr_check \
-	t/unit/bench/workload/client_proto \
-	t/unit/bench/workload/distribution \
-	t/unit/bench/compare/compare_stats \
-	t/unit/bench/workload/keyspace \
+	t/unit/bench/load/load_options \
 	t/unit/bench/load/pace \
 	t/unit/bench/load/pipeline \
-	t/unit/bench/load/load_options \
 	t/unit/bench/load/server_process \
-	t/unit/bench/compare/compare_options \
+	t/unit/bench/workload/client_proto \
+	t/unit/bench/workload/distribution \
+	t/unit/bench/workload/keyspace \
 	t/unit/bench/workload/trace \
 	t/unit/bench/workload/trace_table \
 	t/unit/bench/workload/zipf \
+	t/unit/cluster/broadcast_queue \
 	t/unit/cluster/ketama \
+	t/unit/cluster/member_table \
 	t/unit/cluster/ring \
 	t/unit/cluster/ring_entries \
-	t/unit/cluster/view \
-	t/unit/cluster/member_table \
-	t/unit/cluster/broadcast_queue \
 	t/unit/cluster/suspicion \
 	t/unit/cluster/swim \
+	t/unit/cluster/view \
+	t/unit/crypto/aead \
+	t/unit/crypto/hmac \
+	t/unit/crypto/keyring \
+	t/unit/crypto/md5 \
+	t/unit/crypto/secret \
 	t/unit/ctl/cli/stat_query \
 	t/unit/ctl/cli/stat_sample \
 	t/unit/ctl/cli/text_table \
-	t/unit/daemon/peer/peer_dial \
 	t/unit/daemon/client/client_certs \
+	t/unit/daemon/cluster/seeds \
 	t/unit/daemon/http/http_conns \
 	t/unit/daemon/http/http_tls_proxy \
+	t/unit/daemon/os/sandbox \
+	t/unit/daemon/peer/cluster_conns \
 	t/unit/daemon/peer/keyring_file \
 	t/unit/daemon/peer/link_io \
+	t/unit/daemon/peer/peer_dial \
 	t/unit/daemon/persist/recovery_apply \
-	t/unit/daemon/os/sandbox \
-	t/unit/daemon/persist/wal_writer \
-	t/unit/daemon/cluster/seeds \
-	t/unit/daemon/peer/cluster_conns \
 	t/unit/daemon/persist/wal_thread \
-	t/unit/disk/quarantine \
+	t/unit/daemon/persist/wal_writer \
 	t/unit/disk/datadir \
-	t/unit/disk/tombstone_index \
-	t/unit/disk/wal \
+	t/unit/disk/quarantine \
 	t/unit/disk/recovery_scan \
 	t/unit/disk/recovery_scan_damage \
 	t/unit/disk/recovery_scan_history \
 	t/unit/disk/snapshot \
+	t/unit/disk/tombstone_index \
 	t/unit/disk/vfs \
-	t/unit/net/listen_addr \
+	t/unit/disk/wal \
+	t/unit/encoding/base64 \
+	t/unit/encoding/sanitize \
+	t/unit/encoding/uri \
+	t/unit/membership/gossip_crypto \
+	t/unit/membership/membership \
+	t/unit/membership/membership_keys \
+	t/unit/membership/membership_majority \
+	t/unit/membership/replay_window \
+	t/unit/net/conn_evict \
 	t/unit/net/connect \
 	t/unit/net/datagram \
-	t/unit/net/tls/ktls \
+	t/unit/net/listen_addr \
 	t/unit/net/listener \
 	t/unit/net/napi \
 	t/unit/net/stream \
 	t/unit/net/stream_tls \
+	t/unit/net/tls/ktls \
 	t/unit/net/tls/tls \
 	t/unit/net/tls/tls_untrusted \
-	t/unit/membership/replay_window \
 	t/unit/node/auth/auth \
-	t/unit/node/session/binary \
-	t/unit/node/peer/breaker \
-	t/unit/node/session/buffers \
-	t/unit/node/core/conn_table \
-	t/unit/membership/membership \
-	t/unit/membership/membership_keys \
-	t/unit/membership/membership_majority \
-	t/unit/node/session/conversations \
-	t/unit/node/replication/replicate \
-	t/unit/node/stats/counters \
 	t/unit/node/command/discovery \
-	t/unit/membership/gossip_crypto \
-	t/unit/node/forward/forward \
-	t/unit/node/wal/wal_wait \
-	t/unit/node/replication/replica_heat \
-	t/unit/node/stats/hotkeys \
-	t/unit/node/replication/replica_apply \
-	t/unit/node/wal/wal_buffer \
-	t/unit/node/peer/bulkq \
+	t/unit/node/command/exec_tune \
+	t/unit/node/command/operator \
+	t/unit/node/core/conn_table \
 	t/unit/node/core/latency \
-	t/unit/node/session/login \
+	t/unit/node/core/node \
+	t/unit/node/core/replyq \
+	t/unit/node/core/time_slice \
+	t/unit/node/forward/forward \
+	t/unit/node/forward/forward_retry \
 	t/unit/node/forward/mesh \
 	t/unit/node/forward/mesh_faults \
-	t/unit/node/core/node \
-	t/unit/node/replication/handoff \
-	t/unit/node/command/operator \
-	t/unit/node/peer/sendq \
-	t/unit/node/session/udp_session \
-	t/unit/node/session/udp_session_remote \
+	t/unit/node/peer/breaker \
+	t/unit/node/peer/bulkq \
 	t/unit/node/peer/link_stats \
-	t/unit/node/stats/stats_prefix \
-	t/unit/node/replication/resync \
-	t/unit/node/core/time_slice \
-	t/unit/node/wal/record_convert \
-	t/unit/node/session/redis_session \
+	t/unit/node/peer/sendq \
 	t/unit/node/replay \
+	t/unit/node/replication/handoff \
+	t/unit/node/replication/replica_apply \
+	t/unit/node/replication/replica_heat \
+	t/unit/node/replication/replicate \
 	t/unit/node/replication/request_dedup \
-	t/unit/node/forward/forward_retry \
+	t/unit/node/replication/resync \
+	t/unit/node/session/binary \
+	t/unit/node/session/buffers \
+	t/unit/node/session/conversations \
+	t/unit/node/session/login \
+	t/unit/node/session/out_of_memory \
+	t/unit/node/session/redis_session \
 	t/unit/node/session/session \
 	t/unit/node/session/session_allocs \
-	t/unit/node/session/out_of_memory \
+	t/unit/node/session/udp_session \
+	t/unit/node/session/udp_session_remote \
+	t/unit/node/stats/counters \
+	t/unit/node/stats/hotkeys \
 	t/unit/node/stats/stats \
-	t/unit/node/command/exec_tune \
-	t/unit/node/core/replyq \
+	t/unit/node/stats/stats_prefix \
 	t/unit/node/stats/watch \
+	t/unit/node/wal/record_convert \
+	t/unit/node/wal/wal_buffer \
+	t/unit/node/wal/wal_wait \
 	t/unit/proto/binary \
 	t/unit/proto/block \
 	t/unit/proto/gossip_codec \
@@ -1080,32 +1081,31 @@ UNIT_TESTS = \
 	t/unit/proto/record_codec \
 	t/unit/proto/resp \
 	t/unit/proto/text \
-	t/unit/store/restart_items \
-	t/unit/store/slab_automove \
-	t/unit/store/slab/slab_class \
-	t/unit/store/hlc \
-	t/unit/store/corners \
-	t/unit/store/verify \
-	t/unit/store/txn_record \
-	t/unit/store/event \
-	t/unit/store/expire \
-	t/unit/store/extend \
-	t/unit/store/slab/item \
-	t/unit/store/restart \
-	t/unit/store/memory \
-	t/unit/store/merge \
-	t/unit/store/tombstone_gc \
-	t/unit/store/evict_rank \
-	t/unit/store/alloc_slow \
-	t/unit/store/store \
-	t/unit/store/slab/hashtable \
 	t/unit/settings/memcached_errors \
-	t/unit/crypto/keyring \
-	t/unit/settings/write_level \
 	t/unit/settings/settings \
 	t/unit/settings/settings_print \
 	t/unit/settings/settings_set \
 	t/unit/settings/settings_tls \
+	t/unit/settings/write_level \
+	t/unit/store/alloc_slow \
+	t/unit/store/corners \
+	t/unit/store/event \
+	t/unit/store/evict_rank \
+	t/unit/store/expire \
+	t/unit/store/extend \
+	t/unit/store/hlc \
+	t/unit/store/memory \
+	t/unit/store/merge \
+	t/unit/store/restart \
+	t/unit/store/restart_items \
+	t/unit/store/slab/hashtable \
+	t/unit/store/slab/item \
+	t/unit/store/slab/slab_class \
+	t/unit/store/slab_automove \
+	t/unit/store/store \
+	t/unit/store/tombstone_gc \
+	t/unit/store/txn_record \
+	t/unit/store/verify \
 	t/unit/types/tables
 
 t_unit_admin_admin_LDADD = $(ADMIN_UNIT)
@@ -1113,59 +1113,46 @@ t_unit_admin_admin_cluster_LDADD = $(ADMIN_UNIT)
 t_unit_admin_admin_events_LDADD = $(ADMIN_UNIT)
 t_unit_admin_admin_keys_LDADD = $(ADMIN_UNIT)
 t_unit_admin_admin_metrics_LDADD = $(ADMIN_UNIT)
-t_unit_crypto_aead_LDADD = $(BASE_UNIT)
-t_unit_encoding_base64_LDADD = $(BASE_UNIT)
 t_unit_base_buf_LDADD = $(BASE_UNIT)
 t_unit_base_clock_LDADD = $(BASE_UNIT)
 t_unit_base_err_LDADD = $(BASE_UNIT)
 t_unit_base_hash_LDADD = $(BASE_UNIT)
 t_unit_base_hist_LDADD = $(BASE_UNIT)
-t_unit_crypto_hmac_LDADD = $(BASE_UNIT)
 t_unit_base_json_LDADD = $(BASE_UNIT)
 t_unit_base_log_LDADD = $(BASE_UNIT)
-t_unit_crypto_md5_LDADD = $(BASE_UNIT)
 t_unit_base_num_LDADD = $(BASE_UNIT)
 t_unit_base_panic_LDADD = $(BASE_UNIT)
 t_unit_base_rng_LDADD = $(BASE_UNIT)
-t_unit_net_conn_evict_LDADD = $(BASE_UNIT)
-t_unit_crypto_secret_LDADD = $(BASE_UNIT)
-t_unit_encoding_sanitize_LDADD = $(BASE_UNIT)
-t_unit_encoding_uri_LDADD = $(BASE_UNIT)
 t_unit_base_vm_LDADD = $(BASE_UNIT)
+t_unit_bench_compare_compare_options_LDADD = $(BENCH_UNIT)
+t_unit_bench_compare_compare_stats_LDADD = $(BENCH_UNIT)
 t_unit_bench_load_cpu_affinity_LDADD = $(BENCH_UNIT)
 t_unit_bench_load_incr_check_LDADD = $(BENCH_UNIT)
-t_unit_bench_workload_client_proto_LDADD = $(BENCH_UNIT)
-t_unit_bench_workload_distribution_LDADD = $(BENCH_UNIT)
-t_unit_bench_compare_compare_stats_LDADD = $(BENCH_UNIT)
-t_unit_bench_workload_keyspace_LDADD = $(BENCH_UNIT)
+t_unit_bench_load_load_options_LDADD = $(BENCH_UNIT)
 t_unit_bench_load_pace_LDADD = $(BENCH_UNIT)
 t_unit_bench_load_pipeline_LDADD = $(BENCH_UNIT)
-t_unit_bench_load_load_options_LDADD = $(BENCH_UNIT)
 t_unit_bench_load_server_process_LDADD = $(BENCH_UNIT)
-t_unit_bench_compare_compare_options_LDADD = $(BENCH_UNIT)
+t_unit_bench_workload_client_proto_LDADD = $(BENCH_UNIT)
+t_unit_bench_workload_distribution_LDADD = $(BENCH_UNIT)
+t_unit_bench_workload_keyspace_LDADD = $(BENCH_UNIT)
 t_unit_bench_workload_trace_LDADD = $(BENCH_UNIT)
 t_unit_bench_workload_trace_table_LDADD = $(BENCH_UNIT)
 t_unit_bench_workload_zipf_LDADD = $(BENCH_UNIT)
+t_unit_cluster_broadcast_queue_LDADD = $(CLUSTER_UNIT)
 t_unit_cluster_ketama_LDADD = $(CLUSTER_UNIT)
+t_unit_cluster_member_table_LDADD = $(CLUSTER_UNIT)
 t_unit_cluster_ring_LDADD = $(CLUSTER_UNIT)
 t_unit_cluster_ring_entries_LDADD = $(CLUSTER_UNIT)
-t_unit_cluster_view_LDADD = $(CLUSTER_UNIT)
-t_unit_cluster_member_table_LDADD = $(CLUSTER_UNIT)
-t_unit_cluster_broadcast_queue_LDADD = $(CLUSTER_UNIT)
 t_unit_cluster_suspicion_LDADD = $(CLUSTER_UNIT)
 t_unit_cluster_swim_LDADD = $(CLUSTER_UNIT)
+t_unit_cluster_view_LDADD = $(CLUSTER_UNIT)
+t_unit_crypto_aead_LDADD = $(BASE_UNIT)
+t_unit_crypto_hmac_LDADD = $(BASE_UNIT)
+t_unit_crypto_md5_LDADD = $(BASE_UNIT)
+t_unit_crypto_secret_LDADD = $(BASE_UNIT)
 t_unit_ctl_cli_stat_query_LDADD = $(CTL_UNIT)
 t_unit_ctl_cli_stat_sample_LDADD = $(CTL_UNIT)
 t_unit_ctl_cli_text_table_LDADD = $(CTL_UNIT)
-t_unit_daemon_peer_peer_dial_LDADD = libtest.a $(DAEMON_UNIT)
-t_unit_daemon_peer_peer_dial_SOURCES = \
-	src/daemon/peer/peer_dial.c \
-	src/daemon/peer/keyring_file.c \
-	src/daemon/peer/node_addr.c \
-	src/daemon/os/small_file.c \
-	src/daemon/os/small_file.h \
-	src/daemon/peer/peer_auth.c \
-	t/unit/daemon/peer/peer_dial.c
 t_unit_daemon_client_client_certs_LDADD = libtest.a $(DAEMON_UNIT)
 t_unit_daemon_client_client_certs_SOURCES = \
 	src/daemon/client/client_certs.c \
@@ -1184,152 +1171,166 @@ t_unit_daemon_http_http_tls_proxy_SOURCES = \
 	src/daemon/os/thread.c \
 	src/daemon/os/thread.h \
 	t/unit/daemon/http/http_tls_proxy.c
-t_unit_daemon_peer_keyring_file_LDADD = $(VOCAB_LIBS) $(CRYPTO_LIBS) $(CRITERION_LIBS)
+t_unit_daemon_peer_keyring_file_LDADD = $(TYPES_LIBS) $(CRYPTO_LIBS) $(CRITERION_LIBS)
 t_unit_daemon_peer_keyring_file_SOURCES = \
-	src/daemon/peer/keyring_file.c \
 	src/daemon/os/small_file.c \
 	src/daemon/os/small_file.h \
+	src/daemon/peer/keyring_file.c \
 	t/unit/daemon/peer/keyring_file.c
+t_unit_daemon_peer_peer_dial_LDADD = libtest.a $(DAEMON_UNIT)
+t_unit_daemon_peer_peer_dial_SOURCES = \
+	src/daemon/os/small_file.c \
+	src/daemon/os/small_file.h \
+	src/daemon/peer/keyring_file.c \
+	src/daemon/peer/node_addr.c \
+	src/daemon/peer/peer_auth.c \
+	src/daemon/peer/peer_dial.c \
+	t/unit/daemon/peer/peer_dial.c
+t_unit_encoding_base64_LDADD = $(BASE_UNIT)
+t_unit_encoding_sanitize_LDADD = $(BASE_UNIT)
+t_unit_encoding_uri_LDADD = $(BASE_UNIT)
+t_unit_net_conn_evict_LDADD = $(BASE_UNIT)
 
+t_unit_crypto_keyring_LDADD = $(TYPES_UNIT)
+t_unit_daemon_cluster_seeds_LDADD = $(DAEMON_UNIT) $(RESOLV_LIBS)
+t_unit_daemon_cluster_seeds_SOURCES = \
+	src/daemon/cluster/seeds.c \
+	src/daemon/cluster/seeds.h \
+	src/daemon/os/thread.c \
+	src/daemon/os/thread.h \
+	src/daemon/peer/node_addr.c \
+	src/daemon/peer/node_addr.h \
+	t/unit/daemon/cluster/seeds.c
+t_unit_daemon_os_sandbox_LDADD = $(DAEMON_UNIT) $(SECCOMP_LIBS)
+t_unit_daemon_os_sandbox_SOURCES = \
+	src/daemon/os/sandbox.c \
+	src/daemon/os/sandbox.h \
+	t/unit/daemon/os/sandbox.c
+t_unit_daemon_peer_cluster_conns_LDADD = libtest.a $(DAEMON_UNIT)
+t_unit_daemon_peer_cluster_conns_SOURCES = \
+	src/daemon/os/small_file.c \
+	src/daemon/os/small_file.h \
+	src/daemon/os/thread.c \
+	src/daemon/peer/cluster_conn.c \
+	src/daemon/peer/cluster_conns.c \
+	src/daemon/peer/keyring_file.c \
+	src/daemon/peer/node_addr.c \
+	src/daemon/peer/node_addr.h \
+	src/daemon/peer/peer_auth.c \
+	src/daemon/peer/tls_handshakes.c \
+	t/unit/daemon/peer/cluster_conns.c
 t_unit_daemon_peer_link_io_LDADD = $(DAEMON_UNIT)
 t_unit_daemon_peer_link_io_SOURCES = \
-	src/daemon/peer/peer_dial.c \
-	src/daemon/peer/peer_dial.h \
-	src/daemon/peer/keyring_file.c \
-	src/daemon/peer/link_io.c \
-	src/daemon/peer/link_io.h \
 	src/daemon/os/logger.c \
 	src/daemon/os/logger.h \
 	src/daemon/os/small_file.c \
 	src/daemon/os/small_file.h \
 	src/daemon/os/thread.c \
 	src/daemon/os/thread.h \
+	src/daemon/peer/keyring_file.c \
+	src/daemon/peer/link_io.c \
+	src/daemon/peer/link_io.h \
 	src/daemon/peer/peer_auth.c \
+	src/daemon/peer/peer_dial.c \
+	src/daemon/peer/peer_dial.h \
 	src/node/peer/link_stats.c \
 	src/node/peer/link_stats.h \
 	t/unit/daemon/peer/link_io.c
 t_unit_daemon_persist_recovery_apply_LDADD = libtest.a libdisk.a $(NODE_LIBS) $(CRITERION_LIBS)
 t_unit_daemon_persist_recovery_apply_SOURCES = \
-	src/daemon/persist/snapshot_scan.c \
-	src/daemon/persist/snapshot_scan.h \
 	src/daemon/persist/recovery_apply.c \
 	src/daemon/persist/recovery_apply.h \
+	src/daemon/persist/snapshot_scan.c \
+	src/daemon/persist/snapshot_scan.h \
 	t/unit/daemon/persist/recovery_apply.c
-t_unit_daemon_os_sandbox_LDADD = $(DAEMON_UNIT) $(SECCOMP_LIBS)
-t_unit_daemon_os_sandbox_SOURCES = \
-	src/daemon/os/sandbox.c \
-	src/daemon/os/sandbox.h \
-	t/unit/daemon/os/sandbox.c
-t_unit_daemon_persist_wal_writer_LDADD = libtest.a libdisk.a $(NODE_LIBS) $(CRITERION_LIBS)
-t_unit_daemon_persist_wal_writer_SOURCES = \
-	src/daemon/persist/wal_errors.c \
-	src/daemon/persist/wal_writer_impl.h \
-	src/daemon/persist/wal_writer.c \
-	src/daemon/persist/wal_writer.h \
-	t/unit/daemon/persist/wal_writer.c
-t_unit_daemon_cluster_seeds_LDADD = $(DAEMON_UNIT) $(RESOLV_LIBS)
-t_unit_daemon_cluster_seeds_SOURCES = \
-	src/daemon/peer/node_addr.c \
-	src/daemon/peer/node_addr.h \
-	src/daemon/cluster/seeds.c \
-	src/daemon/cluster/seeds.h \
-	src/daemon/os/thread.c \
-	src/daemon/os/thread.h \
-	t/unit/daemon/cluster/seeds.c
-t_unit_daemon_peer_cluster_conns_LDADD = libtest.a $(DAEMON_UNIT)
-t_unit_daemon_peer_cluster_conns_SOURCES = \
-	src/daemon/peer/node_addr.c \
-	src/daemon/peer/node_addr.h \
-	src/daemon/peer/keyring_file.c \
-	src/daemon/peer/tls_handshakes.c \
-	src/daemon/peer/cluster_conn.c \
-	src/daemon/peer/cluster_conns.c \
-	src/daemon/os/small_file.c \
-	src/daemon/os/small_file.h \
-	src/daemon/os/thread.c \
-	src/daemon/peer/peer_auth.c \
-	t/unit/daemon/peer/cluster_conns.c
 t_unit_daemon_persist_wal_thread_LDADD = libtest.a libdisk.a $(NODE_LIBS) $(CRITERION_LIBS)
 t_unit_daemon_persist_wal_thread_SOURCES = \
+	src/daemon/os/thread.c \
+	src/daemon/os/thread.h \
 	src/daemon/persist/ring_file.c \
 	src/daemon/persist/ring_file.h \
 	src/daemon/persist/wal_errors.c \
-	src/daemon/persist/wal_writer_impl.h \
-	src/daemon/persist/wal_writer.c \
-	src/daemon/persist/wal_writer.h \
-	src/daemon/os/thread.c \
-	src/daemon/os/thread.h \
 	src/daemon/persist/wal_thread.c \
 	src/daemon/persist/wal_thread.h \
+	src/daemon/persist/wal_writer.c \
+	src/daemon/persist/wal_writer.h \
+	src/daemon/persist/wal_writer_impl.h \
 	t/unit/daemon/persist/wal_thread.c
-t_unit_disk_quarantine_LDADD = $(DISK_UNIT)
+t_unit_daemon_persist_wal_writer_LDADD = libtest.a libdisk.a $(NODE_LIBS) $(CRITERION_LIBS)
+t_unit_daemon_persist_wal_writer_SOURCES = \
+	src/daemon/persist/wal_errors.c \
+	src/daemon/persist/wal_writer.c \
+	src/daemon/persist/wal_writer.h \
+	src/daemon/persist/wal_writer_impl.h \
+	t/unit/daemon/persist/wal_writer.c
 t_unit_disk_datadir_LDADD = $(DISK_UNIT)
-t_unit_disk_tombstone_index_LDADD = $(DISK_UNIT)
-t_unit_disk_wal_LDADD = $(DISK_UNIT)
+t_unit_disk_quarantine_LDADD = $(DISK_UNIT)
 t_unit_disk_recovery_scan_LDADD = $(DISK_UNIT)
 t_unit_disk_recovery_scan_damage_LDADD = $(DISK_UNIT)
 t_unit_disk_recovery_scan_history_LDADD = $(DISK_UNIT)
 t_unit_disk_snapshot_LDADD = $(DISK_UNIT)
+t_unit_disk_tombstone_index_LDADD = $(DISK_UNIT)
 t_unit_disk_vfs_LDADD = $(DISK_UNIT)
-t_unit_net_listen_addr_LDADD = $(NET_UNIT)
+t_unit_disk_wal_LDADD = $(DISK_UNIT)
+t_unit_membership_gossip_crypto_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_keys_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_majority_LDADD = $(NODE_UNIT)
+t_unit_membership_replay_window_LDADD = $(NODE_UNIT)
 t_unit_net_connect_LDADD = $(NET_UNIT)
-t_unit_net_tls_tls_LDADD = libtest.a $(NET_UNIT)
-t_unit_net_tls_tls_untrusted_LDADD = libtest.a $(NET_UNIT)
 t_unit_net_datagram_LDADD = $(NET_UNIT)
+t_unit_net_listen_addr_LDADD = $(NET_UNIT)
 t_unit_net_listener_LDADD = $(NET_UNIT)
-t_unit_net_tls_ktls_LDADD = $(NET_UNIT)
 t_unit_net_napi_LDADD = $(NET_UNIT)
 t_unit_net_stream_LDADD = $(NET_UNIT)
 t_unit_net_stream_tls_LDADD = $(NET_UNIT)
-t_unit_membership_replay_window_LDADD = $(NODE_UNIT)
+t_unit_net_tls_ktls_LDADD = $(NET_UNIT)
+t_unit_net_tls_tls_LDADD = libtest.a $(NET_UNIT)
+t_unit_net_tls_tls_untrusted_LDADD = libtest.a $(NET_UNIT)
 t_unit_node_auth_auth_LDADD = $(NODE_UNIT)
-t_unit_node_session_binary_LDADD = $(NODE_UNIT)
-t_unit_membership_gossip_crypto_LDADD = $(NODE_UNIT)
-t_unit_node_forward_forward_LDADD = $(NODE_UNIT)
-t_unit_node_wal_wal_wait_LDADD = $(NODE_UNIT)
-t_unit_node_replication_replica_heat_LDADD = $(NODE_UNIT)
-t_unit_node_stats_hotkeys_LDADD = $(NODE_UNIT) -lm
-t_unit_node_replication_replica_apply_LDADD = $(NODE_UNIT)
-t_unit_node_peer_breaker_LDADD = $(NODE_UNIT)
-t_unit_node_session_buffers_LDADD = $(NODE_UNIT)
-t_unit_node_core_conn_table_LDADD = $(NODE_UNIT)
-t_unit_membership_membership_keys_LDADD = $(NODE_UNIT)
-t_unit_membership_membership_majority_LDADD = $(NODE_UNIT)
-t_unit_membership_membership_LDADD = $(NODE_UNIT)
-t_unit_node_session_conversations_LDADD = $(NODE_UNIT)
-t_unit_node_replication_replicate_LDADD = $(NODE_UNIT)
-t_unit_node_stats_counters_LDADD = $(NODE_UNIT)
 t_unit_node_command_discovery_LDADD = $(NODE_UNIT)
-t_unit_node_wal_wal_buffer_LDADD = $(NODE_UNIT)
-t_unit_node_peer_bulkq_LDADD = $(NODE_UNIT)
+t_unit_node_command_exec_tune_LDADD = $(NODE_UNIT)
+t_unit_node_command_operator_LDADD = $(NODE_UNIT)
+t_unit_node_core_conn_table_LDADD = $(NODE_UNIT)
 t_unit_node_core_latency_LDADD = $(NODE_UNIT)
-t_unit_node_session_login_LDADD = $(NODE_UNIT)
+t_unit_node_core_node_LDADD = $(NODE_UNIT)
+t_unit_node_core_replyq_LDADD = $(NODE_UNIT)
+t_unit_node_core_time_slice_LDADD = $(NODE_UNIT)
+t_unit_node_forward_forward_LDADD = $(NODE_UNIT)
+t_unit_node_forward_forward_retry_LDADD = $(NODE_UNIT)
 t_unit_node_forward_mesh_LDADD = $(NODE_UNIT)
 t_unit_node_forward_mesh_faults_LDADD = $(NODE_UNIT)
-t_unit_node_replication_handoff_LDADD = $(NODE_UNIT)
-t_unit_node_command_operator_LDADD = $(NODE_UNIT)
-t_unit_node_peer_sendq_LDADD = $(NODE_UNIT)
-t_unit_node_session_udp_session_LDADD = $(NODE_UNIT)
-t_unit_node_session_udp_session_remote_LDADD = $(NODE_UNIT)
-t_unit_node_core_node_LDADD = $(NODE_UNIT)
+t_unit_node_peer_breaker_LDADD = $(NODE_UNIT)
+t_unit_node_peer_bulkq_LDADD = $(NODE_UNIT)
 t_unit_node_peer_link_stats_LDADD = $(NODE_UNIT)
-t_unit_node_stats_stats_prefix_LDADD = $(NODE_UNIT)
-t_unit_node_replication_resync_LDADD = $(NODE_UNIT)
-t_unit_node_core_time_slice_LDADD = $(NODE_UNIT)
-t_unit_node_wal_record_convert_LDADD = $(NODE_UNIT)
-t_unit_node_session_redis_session_LDADD = $(NODE_UNIT)
+t_unit_node_peer_sendq_LDADD = $(NODE_UNIT)
 t_unit_node_replay_LDADD = $(NODE_UNIT)
+t_unit_node_replication_handoff_LDADD = $(NODE_UNIT)
+t_unit_node_replication_replica_apply_LDADD = $(NODE_UNIT)
+t_unit_node_replication_replica_heat_LDADD = $(NODE_UNIT)
+t_unit_node_replication_replicate_LDADD = $(NODE_UNIT)
 t_unit_node_replication_request_dedup_LDADD = $(NODE_UNIT)
-t_unit_node_forward_forward_retry_LDADD = $(NODE_UNIT)
+t_unit_node_replication_resync_LDADD = $(NODE_UNIT)
+t_unit_node_session_binary_LDADD = $(NODE_UNIT)
+t_unit_node_session_buffers_LDADD = $(NODE_UNIT)
+t_unit_node_session_conversations_LDADD = $(NODE_UNIT)
+t_unit_node_session_login_LDADD = $(NODE_UNIT)
+t_unit_node_session_out_of_memory_LDADD = $(NODE_UNIT)
+t_unit_node_session_redis_session_LDADD = $(NODE_UNIT)
 t_unit_node_session_session_LDADD = $(NODE_UNIT)
 t_unit_node_session_session_allocs_LDADD = $(NODE_UNIT)
 t_unit_node_session_session_allocs_LDFLAGS = $(AM_LDFLAGS) \
-	-Wl,--wrap=malloc -Wl,--wrap=calloc -Wl,--wrap=realloc
-t_unit_node_session_out_of_memory_LDADD = $(NODE_UNIT)
+	-Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc
+t_unit_node_session_udp_session_LDADD = $(NODE_UNIT)
+t_unit_node_session_udp_session_remote_LDADD = $(NODE_UNIT)
+t_unit_node_stats_counters_LDADD = $(NODE_UNIT)
+t_unit_node_stats_hotkeys_LDADD = $(NODE_UNIT) -lm
 t_unit_node_stats_stats_LDADD = $(NODE_UNIT)
-t_unit_node_command_exec_tune_LDADD = $(NODE_UNIT)
-t_unit_node_core_replyq_LDADD = $(NODE_UNIT)
+t_unit_node_stats_stats_prefix_LDADD = $(NODE_UNIT)
 t_unit_node_stats_watch_LDADD = $(NODE_UNIT)
+t_unit_node_wal_record_convert_LDADD = $(NODE_UNIT)
+t_unit_node_wal_wal_buffer_LDADD = $(NODE_UNIT)
+t_unit_node_wal_wal_wait_LDADD = $(NODE_UNIT)
 t_unit_proto_binary_LDADD = $(PROTO_UNIT)
 t_unit_proto_block_LDADD = $(PROTO_UNIT)
 t_unit_proto_gossip_codec_LDADD = $(PROTO_UNIT)
@@ -1339,33 +1340,32 @@ t_unit_proto_peer_LDADD = $(PROTO_UNIT)
 t_unit_proto_record_codec_LDADD = $(PROTO_UNIT)
 t_unit_proto_resp_LDADD = $(PROTO_UNIT)
 t_unit_proto_text_LDADD = $(PROTO_UNIT)
-t_unit_store_restart_items_LDADD = $(STORE_UNIT)
-t_unit_store_slab_automove_LDADD = $(STORE_UNIT)
-t_unit_store_slab_slab_class_LDADD = $(STORE_UNIT)
-t_unit_store_hlc_LDADD = $(STORE_UNIT)
+t_unit_settings_memcached_errors_LDADD = $(TYPES_UNIT)
+t_unit_settings_settings_LDADD = $(TYPES_UNIT)
+t_unit_settings_settings_print_LDADD = $(TYPES_UNIT)
+t_unit_settings_settings_set_LDADD = $(TYPES_UNIT)
+t_unit_settings_settings_tls_LDADD = $(TYPES_UNIT)
+t_unit_settings_write_level_LDADD = $(TYPES_UNIT)
+t_unit_store_alloc_slow_LDADD = $(STORE_UNIT)
 t_unit_store_corners_LDADD = $(STORE_UNIT)
-t_unit_store_verify_LDADD = $(STORE_UNIT)
-t_unit_store_txn_record_LDADD = $(STORE_UNIT)
 t_unit_store_event_LDADD = $(STORE_UNIT)
+t_unit_store_evict_rank_LDADD = $(STORE_UNIT)
 t_unit_store_expire_LDADD = $(STORE_UNIT)
 t_unit_store_extend_LDADD = $(STORE_UNIT)
-t_unit_store_slab_item_LDADD = $(STORE_UNIT)
-t_unit_store_restart_LDADD = $(STORE_UNIT)
+t_unit_store_hlc_LDADD = $(STORE_UNIT)
 t_unit_store_memory_LDADD = $(STORE_UNIT)
 t_unit_store_merge_LDADD = $(STORE_UNIT)
-t_unit_store_tombstone_gc_LDADD = $(STORE_UNIT)
-t_unit_store_evict_rank_LDADD = $(STORE_UNIT)
-t_unit_store_alloc_slow_LDADD = $(STORE_UNIT)
-t_unit_store_store_LDADD = $(STORE_UNIT)
+t_unit_store_restart_LDADD = $(STORE_UNIT)
+t_unit_store_restart_items_LDADD = $(STORE_UNIT)
+t_unit_store_slab_automove_LDADD = $(STORE_UNIT)
 t_unit_store_slab_hashtable_LDADD = $(STORE_UNIT)
-t_unit_settings_memcached_errors_LDADD = $(VOCAB_UNIT)
-t_unit_crypto_keyring_LDADD = $(VOCAB_UNIT)
-t_unit_settings_write_level_LDADD = $(VOCAB_UNIT)
-t_unit_settings_settings_LDADD = $(VOCAB_UNIT)
-t_unit_settings_settings_print_LDADD = $(VOCAB_UNIT)
-t_unit_settings_settings_set_LDADD = $(VOCAB_UNIT)
-t_unit_settings_settings_tls_LDADD = $(VOCAB_UNIT)
-t_unit_types_tables_LDADD = $(VOCAB_UNIT)
+t_unit_store_slab_item_LDADD = $(STORE_UNIT)
+t_unit_store_slab_slab_class_LDADD = $(STORE_UNIT)
+t_unit_store_store_LDADD = $(STORE_UNIT)
+t_unit_store_tombstone_gc_LDADD = $(STORE_UNIT)
+t_unit_store_txn_record_LDADD = $(STORE_UNIT)
+t_unit_store_verify_LDADD = $(STORE_UNIT)
+t_unit_types_tables_LDADD = $(TYPES_UNIT)
 
 # --- simulations, stress and fuzz: plain programs ----------------------------
 
@@ -1398,19 +1398,18 @@ t_sim_disk_LDFLAGS = \
 	-Wl,--wrap=clock_now,--wrap=log_line,--wrap=wal_buffer_read,--wrap=store_flush_state \
 	-Wl,--wrap=snapshot_begin,--wrap=snapshot_add,--wrap=datadir_set_behind \
 	-Wl,--wrap=datadir_clean,--wrap=wal_append,--wrap=wal_sync,--wrap=tombstone_index_add \
-	-Wl,--wrap=replicate_delete,--wrap=store_next_evicted \
-	-Wl,--wrap=execute,--wrap=execute_reserve \
-	-Wl,--wrap=execute_starved,--wrap=wal_wait_reject
+	-Wl,--wrap=replicate_delete,--wrap=store_next_evicted,--wrap=execute \
+	-Wl,--wrap=execute_reserve,--wrap=execute_starved,--wrap=wal_wait_reject
 t_sim_disk_LDADD = libtest.a libdisk.a $(NODE_LIBS)
 t_sim_disk_SOURCES = \
-	src/daemon/persist/snapshot_scan.c \
-	src/daemon/persist/snapshot_scan.h \
 	src/daemon/persist/recovery_apply.c \
 	src/daemon/persist/recovery_apply.h \
+	src/daemon/persist/snapshot_scan.c \
+	src/daemon/persist/snapshot_scan.h \
 	src/daemon/persist/wal_errors.c \
-	src/daemon/persist/wal_writer_impl.h \
 	src/daemon/persist/wal_writer.c \
 	src/daemon/persist/wal_writer.h \
+	src/daemon/persist/wal_writer_impl.h \
 	t/sim/disk.c \
 	t/sim/ledger.c \
 	t/sim/ledger.h \
@@ -1444,10 +1443,11 @@ t_sim_members_SOURCES = \
 
 # What a node does is seen by the simulation first, and some of it done wrongly on purpose.
 t_sim_nodes_LDFLAGS = \
-	-Wl,--wrap=execute,--wrap=request_dedup_add \
-	-Wl,--wrap=membership_self_step,--wrap=replica_wait_hold,--wrap=replica_wait_hold_peer,--wrap=replicate_change \
+	-Wl,--wrap=execute,--wrap=request_dedup_add,--wrap=membership_self_step \
+	-Wl,--wrap=replica_wait_hold,--wrap=replica_wait_hold_peer,--wrap=replicate_change \
 	-Wl,--wrap=replica_apply_records,--wrap=resync_on_page,--wrap=request_dedup_find \
-	-Wl,--wrap=store_verify,--wrap=store_mark_unverified,--wrap=store_merge,--wrap=peer_write_pull
+	-Wl,--wrap=store_verify,--wrap=store_mark_unverified,--wrap=store_merge \
+	-Wl,--wrap=peer_write_pull
 t_sim_nodes_LDADD = $(NODE_LIBS)
 t_sim_nodes_SOURCES = \
 	t/sim/conn.c \
@@ -1551,7 +1551,7 @@ FUZZ_TESTS = \
 BENCH_FUZZ = libbench.a libnet.a $(PROTO_LIBS) $(EV_LIBS) $(SSL_LIBS)
 
 t_fuzz_admin_SOURCES = t/fuzz/replay.c t/fuzz/admin.c
-t_fuzz_admin_LDADD = $(ADMIN_LIBS) $(VOCAB_LIBS)
+t_fuzz_admin_LDADD = $(ADMIN_LIBS) $(TYPES_LIBS)
 t_fuzz_answers_SOURCES = t/fuzz/replay.c t/fuzz/answers.c
 t_fuzz_answers_LDADD = $(BENCH_FUZZ)
 t_fuzz_datadir_SOURCES = t/fuzz/replay.c t/fuzz/datadir.c
@@ -1784,9 +1784,13 @@ PURE_FILES = \
 	$(libproto_a_SOURCES) \
 	$(libstore_a_SOURCES) \
 	$(libtest_a_SOURCES) \
-	$(libvocab_a_SOURCES)
+	$(libtypes_a_SOURCES)
 
-FUZZ_MORE_FILES = $(libdisk_a_SOURCES) src/bench/workload/client_proto.c src/bench/workload/trace.c src/bench/workload/trace_table.c
+FUZZ_MORE_FILES = \
+	$(libdisk_a_SOURCES) \
+	src/bench/workload/client_proto.c \
+	src/bench/workload/trace.c \
+	src/bench/workload/trace_table.c
 
 FUZZ_ENV = \
 	FUZZ_CC='$(FUZZ_CC)' \

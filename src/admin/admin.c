@@ -1,6 +1,6 @@
 #include "admin/admin.h"
-#include "admin/page.h"
 #include "admin/admin_handler.h"
+#include "admin/page.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -136,8 +136,8 @@ token_is_right(const char *token, struct slice authorization)
 
 /* Checks the token or the login.  False: ret holds the refusal. */
 static bool
-credentials_check(const struct admin *a, const struct admin_request *q, const struct admin_route *route,
-                  struct admin_response *ret)
+credentials_check(const struct admin *a, const struct admin_request *q,
+                  const struct admin_route *route, struct admin_response *ret)
 {
     bool has_token = a->token[0] != '\0';
 

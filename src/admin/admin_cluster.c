@@ -79,7 +79,8 @@ node_state(const struct admin *a, struct slice cluster, struct slice persist)
     if (!admin_row_equals(cluster, "cluster", "yes")) {
         return a->clustered ? "joining" : "ready";
     }
-    if (admin_row_equals(cluster, "phase", "draining") || admin_row_equals(cluster, "phase", "left")) {
+    if (admin_row_equals(cluster, "phase", "draining") ||
+        admin_row_equals(cluster, "phase", "left")) {
         return "draining";
     }
     if (admin_row_equals(cluster, "ready", "yes")) {

@@ -1,5 +1,6 @@
 /*
- * admin_events.h - server-sent events: the lines of "watch" become what a browser's EventSource takes.
+ * admin_events.h - server-sent events: the lines of "watch" become what a browser's EventSource
+ * takes.
  *
  * Who reads the watchers and writes the stream is the caller.  One thread at a time.
  */
@@ -13,12 +14,14 @@ struct admin_events {
     const struct admin *admin; /* kept */
     struct admin_prefix mutations, evictions;
     int64_t evicted; /* as it was last told; -1: unknown */
-    bool joined;     /* a node has come, so that admin_events_places() has more; the caller's to clear */
+    /* a node has come, so that admin_events_places() has more; the caller's to clear */
+    bool joined;
     unsigned silent; /* ticks since the last event */
 };
 
 /* Begins a stream of what the response, which has stream set, is about. */
-void admin_events_init(struct admin_events *e, const struct admin *a, const struct admin_response *r);
+void admin_events_init(struct admin_events *e, const struct admin *a,
+                       const struct admin_response *r);
 /* The command that a node is sent; self: this one, of which more is told.  Static. */
 const char *admin_events_command(const struct admin_events *e, bool self);
 /*

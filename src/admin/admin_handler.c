@@ -3,9 +3,9 @@
  */
 #include "admin/admin_handler.h"
 #include "encoding/base64.h"
+#include "encoding/stat_json.h"
 #include "encoding/uri.h"
 #include "types/reply.h"
-#include "encoding/stat_json.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,6 @@
 /*
- * admin_handler.h - what the files of this folder share: the table of routes, and what a handler gets.
+ * admin_handler.h - what the files of this folder share: the table of routes, and what a handler
+ * gets.
  */
 #pragma once
 #include "admin/admin.h"

@@ -5,9 +5,9 @@
  * otherwise.
  */
 #define _GNU_SOURCE /* memmem() */
-#include "types/metrics.h"
 #include "admin/admin_handler.h"
 #include "base/num.h"
+#include "types/metrics.h"
 
 #include <stdio.h>
 

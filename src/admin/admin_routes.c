@@ -1,8 +1,8 @@
 /*
  * admin_routes.c - the table of all routes, and the page.
  */
-#include "admin/page.h"
 #include "admin/admin_handler.h"
+#include "admin/page.h"
 
 #define JSON_TYPE "application/json"
 #define BY_KEY                                                                                     \

@@ -2,8 +2,8 @@
  * admin_writes.c - stores and removes keys, by the meta commands.
  */
 #include "admin/admin_keys.h"
-#include "encoding/base64.h"
 #include "base/num.h"
+#include "encoding/base64.h"
 #include "types/reply.h"
 
 #include <jansson.h>

@@ -3,8 +3,8 @@
  */
 #include "bench/compare/compare.h"
 #include "bench/load/load.h"
-#include "bench/load/server_process.h"
 #include "bench/load/report.h"
+#include "bench/load/server_process.h"
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -94,7 +94,8 @@ single_run(const struct load_options *plan, const struct keyspace *keys, struct 
     struct err_detail d = { .text = "" };
     usec_t cpu;
     bool fine = false;
-    err_t e = plan->pid ? server_process_cpu(plan->pid, &cpu, &d) : ERR_OK; /* not only at the end */
+    /* not only at the end */
+    err_t e = plan->pid ? server_process_cpu(plan->pid, &cpu, &d) : ERR_OK;
 
     if (!e && plan->prefill) {
         e = load_prefill(plan, keys, &d);

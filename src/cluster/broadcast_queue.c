@@ -20,7 +20,8 @@ broadcast_queue_init(struct broadcast_queue *q)
 void
 broadcast_queue_fini(struct broadcast_queue *q)
 {
-    for (uint16_t i = broadcast_queue_first(q); i != BROADCAST_QUEUE_NONE; i = broadcast_queue_next(q, i)) {
+    for (uint16_t i = broadcast_queue_first(q); i != BROADCAST_QUEUE_NONE;
+         i = broadcast_queue_next(q, i)) {
         free(q->slot[i].op);
     }
     free(q->slot);
@@ -64,7 +65,7 @@ slot_unlink(struct broadcast_queue *q, uint16_t slot)
 static bool
 rumours_grow(struct broadcast_queue *q)
 {
-    size_t         capacity = q->capacity == 0 ? CAPACITY_FIRST : q->capacity * 2;
+    size_t            capacity = q->capacity == 0 ? CAPACITY_FIRST : q->capacity * 2;
     struct broadcast *slot;
 
     capacity = capacity > CAPACITY_MAX ? CAPACITY_MAX : capacity;
@@ -99,8 +100,8 @@ slot_take(struct broadcast_queue *q)
 }
 
 uint16_t
-broadcast_queue_about(struct broadcast_queue *q, uint16_t slot, uint16_t member, enum gossip_kind kind,
-             node_id from)
+broadcast_queue_about(struct broadcast_queue *q, uint16_t slot, uint16_t member,
+                      enum gossip_kind kind, node_id from)
 {
     if (slot != BROADCAST_QUEUE_NONE) {
         assert(q->slot[slot].op == NULL && q->slot[slot].member == member);
@@ -120,13 +121,14 @@ bool
 broadcast_queue_of_ring(struct broadcast_queue *q, const struct ring_entry *op)
 {
     struct ring_entry *copy = malloc(sizeof *copy);
-    uint16_t        slot;
+    uint16_t           slot;
 
     if (copy == NULL) {
         return false;
     }
     *copy = *op;
-    for (slot = broadcast_queue_first(q); slot != BROADCAST_QUEUE_NONE; slot = broadcast_queue_next(q, slot)) {
+    for (slot = broadcast_queue_first(q); slot != BROADCAST_QUEUE_NONE;
+         slot = broadcast_queue_next(q, slot)) {
         if (q->slot[slot].op != NULL && q->slot[slot].op->node == op->node) {
             broadcast_queue_drop(q, slot);
             break;

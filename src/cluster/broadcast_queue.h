@@ -13,29 +13,30 @@
 #define BROADCAST_QUEUE_TOLD_MAX 48 /* times that one is told, at most */
 
 struct broadcast {
-    struct ring_entry *op;       /* what it is about, or NULL: about a member */
-    node_id         from;     /* SUSPECT, DEAD: who says so */
-    uint16_t        member;   /* index in the roster */
-    uint16_t        previous, next;
-    uint8_t         kind;     /* enum gossip_kind */
-    uint8_t         told;
+    struct ring_entry *op;     /* what it is about, or NULL: about a member */
+    node_id            from;   /* SUSPECT, DEAD: who says so */
+    uint16_t           member; /* index in the roster */
+    uint16_t           previous, next;
+    uint8_t            kind;   /* enum gossip_kind */
+    uint8_t            told;
 };
 
 struct broadcast_queue {
     struct broadcast *slot;
-    size_t         count, capacity;
-    uint16_t       free; /* linked by next */
-    uint16_t       first[BROADCAST_QUEUE_TOLD_MAX], last[BROADCAST_QUEUE_TOLD_MAX]; /* by how often they were told */
+    size_t            count, capacity;
+    uint16_t          free; /* linked by next */
+    /* by how often they were told */
+    uint16_t          first[BROADCAST_QUEUE_TOLD_MAX], last[BROADCAST_QUEUE_TOLD_MAX];
 };
 
 void broadcast_queue_init(struct broadcast_queue *q);
 void broadcast_queue_fini(struct broadcast_queue *q);
 /*
- * One about a member; slot is that of the one before, or BROADCAST_QUEUE_NONE.  Returns its slot, or
- * BROADCAST_QUEUE_NONE without memory.
+ * One about a member; slot is that of the one before, or BROADCAST_QUEUE_NONE.  Returns its slot,
+ * or BROADCAST_QUEUE_NONE without memory.
  */
-uint16_t broadcast_queue_about(struct broadcast_queue *q, uint16_t slot, uint16_t member, enum gossip_kind kind,
-                      node_id from);
+uint16_t broadcast_queue_about(struct broadcast_queue *q, uint16_t slot, uint16_t member,
+                               enum gossip_kind kind, node_id from);
 /* One about the ring.  Copies.  False: no memory, or as many as there can be nodes already. */
 bool broadcast_queue_of_ring(struct broadcast_queue *q, const struct ring_entry *op);
 void broadcast_queue_drop(struct broadcast_queue *q, uint16_t slot);

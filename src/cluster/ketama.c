@@ -1,7 +1,7 @@
 #include "cluster/ketama.h"
 
-#include "crypto/md5.h"
 #include "base/num.h"
+#include "crypto/md5.h"
 
 #include <assert.h>
 #include <math.h>

@@ -1,6 +1,6 @@
 /*
- * member_table.h - the members that a node knows, found by their id, and the order in which they are
- * probed.  Private to cluster/swim.
+ * member_table.h - the members that a node knows, found by their id, and the order in which they
+ * are probed.  Private to cluster/swim.
  *
  * A member has an index, which stays until another is removed.  The round is a list of those
  * that may be probed, shuffled each time it is through, so that each is probed once in a round and
@@ -37,26 +37,30 @@ struct member_table_share {
 };
 
 struct member_table {
-    struct member      *at;
-    size_t              count, capacity;
-    uint16_t           *table; /* of ids: indices of members, MEMBER_TABLE_NONE where there is none */
-    size_t              mask;
-    uint64_t            salt;  /* so that nobody can choose ids that collide */
-    uint16_t           *round;
-    size_t              round_count, round_capacity;
-    size_t              round_at;
+    struct member            *at;
+    size_t                    count, capacity;
+    /* of ids: indices of members, MEMBER_TABLE_NONE where there is none */
+    uint16_t                 *table;
+    size_t                    mask;
+    uint64_t                  salt;  /* so that nobody can choose ids that collide */
+    uint16_t                 *round;
+    size_t                    round_count, round_capacity;
+    size_t                    round_at;
     struct member_table_share store;
 };
 
 /* A copy of a description to keep, or NULL without memory; and giving it back. */
-const struct member_info *member_table_share(const struct member_table *r, const struct member_info *info);
+const struct member_info *member_table_share(const struct member_table *r,
+                                             const struct member_info *info);
 void member_table_release(const struct member_table *r, const struct member_info *info);
 
-void member_table_init(struct member_table *r, const struct member_table_share *store, uint64_t salt);
+void member_table_init(struct member_table *r, const struct member_table_share *store,
+                       uint64_t salt);
 void member_table_fini(struct member_table *r);
 /* The index of a member, or MEMBER_TABLE_NONE. */
 uint16_t member_table_find(const struct member_table *r, node_id id);
-/* Takes the description, which must be of nobody here.  MEMBER_TABLE_NONE: no memory, it was released. */
+/* Takes the description, which must be of nobody here.  MEMBER_TABLE_NONE: no memory, it was
+ * released. */
 uint16_t member_table_add(struct member_table *r, const struct member_info *info, usec_t now);
 /*
  * Removes a member; the last one gets its index.  The round follows; whatever else has an index

@@ -1,10 +1,10 @@
 /*
  * ring.h - who owns a key: the set of facts that nodes agree on, and the table made from it.
  *
- * struct ring_entries is the replicated set (grow-only, last writer wins for each node); struct ring is
- * an immutable table for look-ups.  Two nodes with equal digests give every key the same owners in
- * the same order, on all kinds of machines: what is reckoned is reckoned in integers, and in
- * ketama.h in floats that are rounded after every step.
+ * struct ring_entries is the replicated set (grow-only, last writer wins for each node); struct
+ * ring is an immutable table for look-ups.  Two nodes with equal digests give every key the same
+ * owners in the same order, on all kinds of machines: what is reckoned is reckoned in integers, and
+ * in ketama.h in floats that are rounded after every step.
  *
  * Placements:
  *   native            4,096 partitions (the hash's top 12 bits), weighted rendezvous with a cap of

@@ -11,11 +11,11 @@
 
 struct ring_entries {
     struct ring_entry *op; /* in the order of .node, no two of one node */
-    uint32_t        count;
-    uint32_t        cap;
-    uint64_t        digest; /* sum of fact_hash() of all */
-    uint32_t        oldest; /* place of the end that is longest ago; cap: there is none */
-    bool            oldest_is_known;
+    uint32_t           count;
+    uint32_t           cap;
+    uint64_t           digest; /* sum of fact_hash() of all */
+    uint32_t           oldest; /* place of the end that is longest ago; cap: there is none */
+    bool               oldest_is_known;
 };
 
 struct ring_entries *
@@ -238,7 +238,7 @@ ops_open(struct ring_entries *o, uint32_t place)
         return false;
     }
     if (o->count == o->cap) {
-        uint32_t        cap = o->cap == 0 ? 16 : o->cap * 2;
+        uint32_t           cap = o->cap == 0 ? 16 : o->cap * 2;
         struct ring_entry *op = realloc(o->op, cap * sizeof *op);
 
         if (!op) {
@@ -256,7 +256,7 @@ bool
 ring_entries_merge(struct ring_entries *o, const struct ring_entry *op)
 {
     struct ring_entry bare;
-    uint32_t       place;
+    uint32_t          place;
 
     if (!fact_is_sound(op)) {
         return false;

@@ -37,7 +37,7 @@ swim_new(const struct swim_config *config, usec_t now)
 {
     struct swim              *s = calloc(1, sizeof *s);
     const struct member_info *self;
-    struct member_table_share       store;
+    struct member_table_share store;
 
     assert(config_is_legal(config));
     if (s == NULL) {
@@ -91,7 +91,8 @@ somebody_listens(const struct swim *s)
     return swim_peers(s) + s->fallen_count > 0;
 }
 
-/* A member to gossip to: one of the round, or one that died lately.  MEMBER_TABLE_NONE: a bad draw. */
+/* A member to gossip to: one of the round, or one that died lately.  MEMBER_TABLE_NONE: a bad
+ * draw. */
 static uint16_t
 listener_draw(struct swim *s)
 {
@@ -496,7 +497,8 @@ swim_member_find(const struct swim *s, node_id id, struct swim_member *ret)
 {
     uint16_t index = member_table_find(&s->roster, id);
 
-    return index != MEMBER_TABLE_NONE && !s->roster.at[index].reported && swim_member_at(s, index, ret);
+    return index != MEMBER_TABLE_NONE && !s->roster.at[index].reported &&
+           swim_member_at(s, index, ret);
 }
 
 bool

@@ -71,22 +71,22 @@ void swim_config_defaults(struct swim_config *c);
 
 enum swim_event_kind {
     SWIM_TICK,
-    SWIM_PACKET,   /* from, addr, message[count]: a datagram came; what is not about members is
-                      ignored */
-    SWIM_STATE,    /* likewise: the whole state of another (push/pull) came.  Whoever is asked
-                      steps before it writes its answer: that then has what it refuted */
-    SWIM_TCP_ACK,  /* id: answered a probe by TCP */
-    SWIM_HEARD,    /* id: sent us something on a data link */
-    SWIM_PEER_SILENT,    /* id: does not answer on a data link: probe it at once */
+    SWIM_PACKET,      /* from, addr, message[count]: a datagram came; what is not about members is
+                         ignored */
+    SWIM_STATE,       /* likewise: the whole state of another (push/pull) came.  Whoever is asked
+                         steps before it writes its answer: that then has what it refuted */
+    SWIM_TCP_ACK,     /* id: answered a probe by TCP */
+    SWIM_HEARD,       /* id: sent us something on a data link */
+    SWIM_PEER_SILENT, /* id: does not answer on a data link: probe it at once */
     SWIM_CALL_REFUSED, /* id: refused a connection to its port, of a data link or of a probe by TCP:
                       no process listens there */
-    SWIM_SEED,     /* addr: a place where a member may be; those given before stay.  At most
-                      SWIM_SEEDS_MAX */
+    SWIM_SEED,        /* addr: a place where a member may be; those given before stay.  At most
+                         SWIM_SEEDS_MAX */
     SWIM_SEEDS_FORGET, /* those given before are forgotten: the list is read again */
-    SWIM_INFO,     /* info: this node has another phase, weight or ring; id, nonce and incarnation
-                      in it do not matter */
-    SWIM_FORGET,   /* id: if it is dead, all nodes count it as having left from now on */
-    SWIM_LEAVE,    /* this node leaves; goes on telling until the caller stops calling */
+    SWIM_INFO,       /* info: this node has another phase, weight or ring; id, nonce and incarnation
+                        in it do not matter */
+    SWIM_FORGET,      /* id: if it is dead, all nodes count it as having left from now on */
+    SWIM_LEAVE,       /* this node leaves; goes on telling until the caller stops calling */
 };
 
 struct swim_event {
@@ -109,19 +109,20 @@ struct swim_send {
 
 /* A change of what is held of a member. */
 enum swim_change_kind {
-    SWIM_JOINED,    /* first heard of */
-    SWIM_CHANGED,   /* says something else of itself: phase, weight, address */
+    SWIM_JOINED,       /* first heard of */
+    SWIM_CHANGED,      /* says something else of itself: phase, weight, address */
     SWIM_SUSPECTED,
-    SWIM_REFUTED,   /* a suspect is alive */
+    SWIM_REFUTED,      /* a suspect is alive */
     SWIM_DIED,
-    SWIM_RETURNED,  /* was dead or had left, is alive */
+    SWIM_RETURNED,     /* was dead or had left, is alive */
     SWIM_LEFT,
-    SWIM_FORGOTTEN, /* not called any more: gone for config.remember, or dead and then left */
-    SWIM_SELF_REFUTED,   /* this node was suspected, or held dead, and refuted it */
-    SWIM_CONFLICT,  /* two nodes have one id (it may be this one's); addr: of the one that is not
-                       believed, of the other one if it is this node's.  Told every 10 s at most */
-    SWIM_REFUSED,   /* there are CLUSTER_MEMBERS_MAX already */
-    SWIM_REPORTED,  /* died or left earlier, as the state of another node says */
+    SWIM_FORGOTTEN,    /* not called any more: gone for config.remember, or dead and then left */
+    SWIM_SELF_REFUTED, /* this node was suspected, or held dead, and refuted it */
+    SWIM_CONFLICT,     /* two nodes have one id (it may be this one's); addr: of the one that is not
+                          believed, of the other one if it is this node's.  Told every 10 s at
+                          most */
+    SWIM_REFUSED,      /* there are CLUSTER_MEMBERS_MAX already */
+    SWIM_REPORTED,     /* died or left earlier, as the state of another node says */
 };
 
 struct swim_change {

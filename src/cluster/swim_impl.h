@@ -8,8 +8,8 @@
  *   swim_refused.c  connections that are refused, since nobody listens any more
  */
 #pragma once
-#include "cluster/member_table.h"
 #include "cluster/broadcast_queue.h"
+#include "cluster/member_table.h"
 #include "cluster/suspicion.h"
 #include "cluster/swim.h"
 
@@ -76,19 +76,19 @@ struct seed {
 };
 
 struct swim {
-    struct swim_config config;
-    struct rng         rng;
-    usec_t             now;
-    usec_t             wake_at;
-    struct member_table      roster; /* [0] is this node */
-    struct suspicions  suspicions;
-    struct broadcast_queue     rumours;
-    size_t             state_count[MEMBER_LEFT + 1]; /* of the others */
-    uint64_t           digest;
-    unsigned           awareness;
-    bool               leaving;
-    bool               starved;   /* an allocation of this step failed */
-    bool               lonely;    /* this step began without anybody else */
+    struct swim_config     config;
+    struct rng             rng;
+    usec_t                 now;
+    usec_t                 wake_at;
+    struct member_table    roster; /* [0] is this node */
+    struct suspicions      suspicions;
+    struct broadcast_queue rumours;
+    size_t                 state_count[MEMBER_LEFT + 1]; /* of the others */
+    uint64_t               digest;
+    unsigned               awareness;
+    bool                   leaving;
+    bool                   starved; /* an allocation of this step failed */
+    bool                   lonely;  /* this step began without anybody else */
 
     struct probe       probe[PROBES_MAX];
     size_t             probes;    /* all from here on are free */
@@ -170,7 +170,7 @@ addr_equal(const struct cluster_addr *a, const struct cluster_addr *b)
     return a->port == b->port && memcmp(a->ip, b->ip, sizeof a->ip) == 0;
 }
 
-/* -- swim_update.c ------------------------------------------------------------------------------- */
+/* -- swim_update.c ----------------------------------------------------------------------------- */
 
 void swim_update_alive(struct swim *s, const struct member_info *info);
 void swim_update_suspect(struct swim *s, node_id id, uint64_t incarnation, node_id from);
@@ -212,7 +212,8 @@ void swim_ask_by_tcp(struct swim *s, const struct member *m);
 
 void swim_refused(struct swim *s, node_id id);
 /* Another says that it was refused. */
-void swim_refused_received(struct swim *s, const struct swim_event *ev, const struct gossip_message *m);
+void swim_refused_received(struct swim *s, const struct swim_event *ev,
+                           const struct gossip_message *m);
 /* True if that one is known to have been refused by a suspect. */
 bool swim_was_refused(const struct swim *s, const struct member *m, node_id from);
 /* A member says this of itself, which is news: what it refused before is void. */

@@ -59,7 +59,8 @@ swim_bare(const struct swim *s, struct draft *d, node_id id)
     uint16_t index = member_table_find(&s->roster, id);
 
     if (d != NULL) {
-        d->bare = index == MEMBER_TABLE_NONE || !addr_equal(&s->roster.at[index].info->addr, &d->to);
+        d->bare =
+            index == MEMBER_TABLE_NONE || !addr_equal(&s->roster.at[index].info->addr, &d->to);
     }
 }
 
@@ -134,9 +135,9 @@ rumours_add(struct swim *s, size_t room)
     for (uint16_t i = broadcast_queue_first(&s->rumours);
          i != BROADCAST_QUEUE_NONE && room >= ACCUSATION && looks > 0;
          i = broadcast_queue_next(&s->rumours, i), looks--) {
-        const struct broadcast   *r = &s->rumours.slot[i];
-        struct gossip_message *m = message_add(s, (enum gossip_kind)r->kind);
-        size_t                 size;
+        const struct broadcast *r = &s->rumours.slot[i];
+        struct gossip_message  *m = message_add(s, (enum gossip_kind)r->kind);
+        size_t                  size;
 
         if (m == NULL) {
             break;

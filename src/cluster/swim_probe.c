@@ -39,13 +39,14 @@ probe_begin(struct swim *s, struct probe *p, const struct member *m)
     }
 }
 
-/* A member that may help: alive beyond doubt, and not the one in question.  Or MEMBER_TABLE_NONE. */
+/* A member that may help: alive beyond doubt, and not the one in question.  Or
+ * MEMBER_TABLE_NONE. */
 static uint16_t
 helper_draw(struct swim *s, const struct probe *p)
 {
     const struct member_table *r = &s->roster;
-    uint16_t             index = r->round[rng_below(&s->rng, r->round_count)];
-    node_id              id = r->at[index].info->id;
+    uint16_t                   index = r->round[rng_below(&s->rng, r->round_count)];
+    node_id                    id = r->at[index].info->id;
 
     if (r->at[index].state != MEMBER_ALIVE || id == p->id) {
         return MEMBER_TABLE_NONE;
@@ -117,7 +118,7 @@ probe_fail(struct swim *s, struct probe *p)
     p->phase = PROBE_FREE;
     if (index != MEMBER_TABLE_NONE && !s->leaving) {
         swim_update_suspect(s, p->id, member_incarnation(&s->roster.at[index]),
-                          swim_self(s)->info->id);
+                            swim_self(s)->info->id);
     }
     swim_score(s, p->helpers > 0 ? p->helpers - p->nacks : 1);
 }
@@ -204,7 +205,8 @@ swim_ping_req(struct swim *s, const struct swim_event *ev, const struct gossip_m
     struct relay *r;
     struct draft *d;
 
-    if (member_table_find(&s->roster, ev->from) == MEMBER_TABLE_NONE || s->relay_count >= RELAYS_MAX ||
+    if (member_table_find(&s->roster, ev->from) == MEMBER_TABLE_NONE ||
+        s->relay_count >= RELAYS_MAX ||
         !swim_room(s, &s->relay, &s->relay_capacity, s->relay_count, sizeof *r)) {
         return;
     }

@@ -91,8 +91,8 @@ static void
 refusal_spread(struct swim *s, const struct member *m)
 {
     const struct member_table *r = &s->roster;
-    size_t               count = r->round_count < TOLD_MAX ? r->round_count : TOLD_MAX;
-    size_t               from = count == 0 ? 0 : (size_t)rng_below(&s->rng, r->round_count);
+    size_t                     count = r->round_count < TOLD_MAX ? r->round_count : TOLD_MAX;
+    size_t                     from = count == 0 ? 0 : (size_t)rng_below(&s->rng, r->round_count);
 
     refusal_tell(s, &m->info->addr, m);
     for (size_t i = 0; i < count; i++) {

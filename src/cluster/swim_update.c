@@ -463,7 +463,8 @@ member_report(struct swim *s, uint16_t index, const struct gossip_message *gone)
     bool                      known = index != MEMBER_TABLE_NONE;
     struct member            *m;
 
-    if (kept == NULL || (!known && (index = member_table_add(&s->roster, kept, s->now)) == MEMBER_TABLE_NONE)) {
+    if (kept == NULL ||
+        (!known && (index = member_table_add(&s->roster, kept, s->now)) == MEMBER_TABLE_NONE)) {
         s->starved = true;
         return;
     }

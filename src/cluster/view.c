@@ -84,7 +84,7 @@ nodes_judge(struct view *v, const struct ring_entries *ops)
 {
     v->fallback = v->replicas > 1;
     for (uint16_t i = 0; i < v->count; i++) {
-        struct view_node     *n = &v->node[i];
+        struct view_node        *n = &v->node[i];
         const struct ring_entry *op = ring_entries_find(ops, n->info.id);
 
         assert(i == 0 || v->node[i - 1].info.id < n->info.id);
@@ -95,7 +95,8 @@ nodes_judge(struct view *v, const struct ring_entries *ops)
         n->place = (enum ring_state)op->state;
         n->fact = op->stamp;
         n->in_ring = n->place != RING_JOINING;
-        n->in_next = n->place != RING_LEAVING && n->place != RING_REPLACED && n->place != RING_REPLACED_DISPUTED;
+        n->in_next = n->place != RING_LEAVING && n->place != RING_REPLACED &&
+                     n->place != RING_REPLACED_DISPUTED;
         /* Of itself a node knows better: the fact may be about an earlier run, which held copies.
          * Who is dead still acts by the facts until they say otherwise, or two might; but where
          * there is nobody else who could, commands need not wait for it. */

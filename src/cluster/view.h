@@ -87,7 +87,8 @@ struct view *view_new(uint64_t number, node_id self, const struct view_node *mem
  * order, by one thread.
  */
 struct view *view_next(const struct view *before, uint64_t number, node_id self,
-                       const struct view_node *members, size_t count, const struct ring_entries *ops);
+                       const struct view_node *members, size_t count,
+                       const struct ring_entries *ops);
 /* The same view with another number, to be changed before anybody sees it.  NULL without memory. */
 struct view *view_copy(const struct view *before, uint64_t number);
 /* It has no past: the node holds nothing that belongs to others. */
@@ -156,7 +157,8 @@ bool view_has_orphans(const struct view *v);
 enum view_under_replicated { VIEW_UNCOPIED_NONE, VIEW_UNCOPIED_REPLICA, VIEW_UNCOPIED_PRIMARY };
 /* Looks for such keys among those that v newly gives to this node.  copied: it had all its copies
  * by the view before. */
-enum view_under_replicated view_under_replicated(const struct view *v, const struct view *before, bool copied);
+enum view_under_replicated view_under_replicated(const struct view *v, const struct view *before,
+                                                 bool copied);
 
 /* True if the ring has changed and what this node holds has not been gone through since. */
 static inline bool

@@ -1,8 +1,8 @@
 #include "crypto/keyring.h"
-#include "encoding/base64.h"
 #include "base/hash.h"
-#include "crypto/hmac.h"
 #include "base/num.h"
+#include "crypto/hmac.h"
+#include "encoding/base64.h"
 
 #include <assert.h>
 #include <string.h>

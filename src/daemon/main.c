@@ -6,8 +6,8 @@
 #include "base/log.h"
 #include "base/panic.h"
 #include "crypto/secret.h"
-#include "daemon/server.h"
 #include "daemon/options.h"
+#include "daemon/server.h"
 
 #include <stdlib.h>
 #include <sysexits.h>

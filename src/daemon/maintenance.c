@@ -2,12 +2,12 @@
 #include "daemon/maintenance.h"
 #include "base/clock.h"
 #include "base/panic.h"
-#include "daemon/os/thread.h"
 #include "daemon/client/worker_threads.h"
-#include "node/wal/wal_buffer.h"
+#include "daemon/os/thread.h"
 #include "node/core/node.h"
 #include "node/replication/ownership.h"
 #include "node/stats/watch.h"
+#include "node/wal/wal_buffer.h"
 #include "store/store.h"
 
 #include <pthread.h>
@@ -18,11 +18,11 @@
 #define UPKEEP_SLEEP_MIN ((usec_t)100)       /* a busy store must not own a processor */
 
 struct maintenance {
-    struct node      *node;
-    struct worker_threads   *workers;
-    struct store_ctx *ctx;
+    struct node           *node;
+    struct worker_threads *workers;
+    struct store_ctx      *ctx;
     struct ownership_cursor strays;
-    uint64_t          swept; /* as workers were told last */
+    uint64_t               swept; /* as workers were told last */
     struct thread_worker thread;
 };
 
@@ -98,7 +98,8 @@ maintenance_main(void *arg)
 }
 
 err_t
-maintenance_start(struct node *n, struct worker_threads *workers, struct maintenance **ret, struct err_detail *d)
+maintenance_start(struct node *n, struct worker_threads *workers, struct maintenance **ret,
+                  struct err_detail *d)
 {
     struct maintenance *u = calloc(1, sizeof *u);
 

@@ -2,23 +2,23 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "crypto/secret.h"
+#include "daemon/client/acceptor.h"
+#include "daemon/client/auth_file.h"
 #include "daemon/client/client_certs.h"
 #include "daemon/client/cyrus.h"
-#include "daemon/client/acceptor.h"
+#include "daemon/client/udp.h"
+#include "daemon/client/worker_threads.h"
 #include "daemon/cluster/cluster_io.h"
 #include "daemon/http/http.h"
-#include "daemon/os/logger.h"
-#include "daemon/client/auth_file.h"
+#include "daemon/maintenance.h"
 #include "daemon/memfile.h"
-#include "daemon/persist/persist.h"
+#include "daemon/os/logger.h"
 #include "daemon/os/process.h"
-#include "daemon/server_events.h"
 #include "daemon/os/systemd.h"
 #include "daemon/peer/peer_auth.h"
-#include "daemon/client/udp.h"
-#include "daemon/maintenance.h"
+#include "daemon/persist/persist.h"
+#include "daemon/server_events.h"
 #include "daemon/watchdog.h"
-#include "daemon/client/worker_threads.h"
 #include "net/loop.h"
 #include "node/auth/auth.h"
 #include "node/core/node.h"
@@ -209,7 +209,8 @@ server_start(struct server *srv)
 
     server_events_bind_workers(srv, &config);
     server_events_bind_persist(srv, &persist);
-    if (persist_open(&persist, &srv->persist, &d) || worker_threads_start(&config, &srv->workers, &d) ||
+    if (persist_open(&persist, &srv->persist, &d) ||
+        worker_threads_start(&config, &srv->workers, &d) ||
         http_start(srv->http, srv->workers, &d)) {
         return startup_fail(&d, EX_OSERR);
     }

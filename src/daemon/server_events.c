@@ -2,15 +2,15 @@
 
 #include "daemon/server_events.h"
 #include "base/log.h"
+#include "daemon/client/auth_file.h"
 #include "daemon/client/client_certs.h"
 #include "daemon/client/cyrus.h"
+#include "daemon/client/wallclock.h"
+#include "daemon/maintenance.h"
 #include "daemon/os/logger.h"
-#include "daemon/client/auth_file.h"
+#include "daemon/os/startup_warnings.h"
 #include "daemon/os/systemd.h"
 #include "daemon/peer/peer_auth.h"
-#include "daemon/maintenance.h"
-#include "daemon/client/wallclock.h"
-#include "daemon/os/startup_warnings.h"
 #include "node/core/node.h"
 #include "node/stats/watch.h"
 #include "store/store.h"
@@ -65,7 +65,7 @@ void
 server_events_check_peer_cert(struct server *srv)
 {
     startup_warnings_of_certificate("peer_cert", peer_auth_life(srv->trust), &srv->node->shared,
-                            M_PEER_CERT_BEGIN, M_PEER_CERT_END);
+                                    M_PEER_CERT_BEGIN, M_PEER_CERT_END);
 }
 
 static void

@@ -5,13 +5,13 @@
  */
 #pragma once
 #include "daemon/client/acceptor.h"
+#include "daemon/client/udp.h"
+#include "daemon/client/worker_threads.h"
 #include "daemon/cluster/cluster_io.h"
 #include "daemon/memfile.h"
-#include "daemon/persist/persist.h"
 #include "daemon/os/startup.h"
-#include "daemon/client/udp.h"
+#include "daemon/persist/persist.h"
 #include "daemon/watchdog.h"
-#include "daemon/client/worker_threads.h"
 #include "net/loop.h"
 
 enum { SERVER_TERM, SERVER_INT, SERVER_USR1, SERVER_HUP, SERVER_SIGNALS };
@@ -25,29 +25,29 @@ enum server_state {
 };
 
 struct server {
-    struct settings  *settings;
-    struct startup    startup;
-    struct loop       loop;
-    struct memfile    memfile;
-    struct node      *node;
-    struct client_certs     *certs;  /* NULL: clients speak no TLS */
-    struct acceptor       door;
-    struct udp        udp;
-    struct peer_auth     *trust;  /* NULL: other nodes need no keys */
-    struct cluster_io    *gossip; /* NULL: the node is alone */
-    struct http      *http;   /* NULL: it is not served */
-    struct worker_threads   *workers;
-    struct cyrus     *cyrus;  /* NULL: it knows no users of ours */
+    struct settings       *settings;
+    struct startup         startup;
+    struct loop            loop;
+    struct memfile         memfile;
+    struct node           *node;
+    struct client_certs   *certs;  /* NULL: clients speak no TLS */
+    struct acceptor        door;
+    struct udp             udp;
+    struct peer_auth      *trust;  /* NULL: other nodes need no keys */
+    struct cluster_io     *gossip; /* NULL: the node is alone */
+    struct http           *http;   /* NULL: it is not served */
+    struct worker_threads *workers;
+    struct cyrus          *cyrus;  /* NULL: it knows no users of ours */
     struct maintenance    *upkeep;
-    struct persist   *persist; /* NULL: nothing is kept on a disk */
-    struct watchdog   watchdog;
-    struct ev_signal  signal[SERVER_SIGNALS];
-    enum server_state state;
-    bool              graceful;  /* pending replies are sent before it stops */
-    bool              signalled; /* a signal has requested the stop */
-    bool              runs;      /* the event loop has started */
-    bool              open;      /* the listeners accept clients; possible in any state */
-    int               code;      /* exit code */
+    struct persist        *persist; /* NULL: nothing is kept on a disk */
+    struct watchdog        watchdog;
+    struct ev_signal       signal[SERVER_SIGNALS];
+    enum server_state      state;
+    bool                   graceful;  /* pending replies are sent before it stops */
+    bool                   signalled; /* a signal has requested the stop */
+    bool                   runs;      /* the event loop has started */
+    bool                   open;      /* the listeners accept clients; possible in any state */
+    int                    code;      /* exit code */
 };
 
 void server_events_watch_signals(struct server *srv);

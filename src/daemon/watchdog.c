@@ -1,7 +1,7 @@
 #include "daemon/watchdog.h"
 #include "base/log.h"
-#include "daemon/os/systemd.h"
 #include "daemon/client/worker_threads.h"
+#include "daemon/os/systemd.h"
 
 static void
 watchdog_on_time(struct ev_loop *ev, struct ev_timer *timer, int events)

@@ -12,10 +12,10 @@ struct worker_threads;
 
 /* Zeroed: it does not run. */
 struct watchdog {
-    struct loop    *loop;
+    struct loop           *loop;
     struct worker_threads *workers;
-    struct ev_timer timer;
-    bool            complained; /* a worker was late, and the log says so */
+    struct ev_timer        timer;
+    bool                   complained; /* a worker was late, and the log says so */
 };
 
 /* Keeps both until watchdog_stop(). */

@@ -244,13 +244,15 @@ block_reader_next(struct block_reader *w)
 /* -- files ------------------------------------------------------------------------------------- */
 
 err_t
-block_reader_open_at(struct block_reader *w, struct vfs *v, const char *name, const struct file_head *head,
-             uint64_t from, uint64_t to, struct err_detail *d)
+block_reader_open_at(struct block_reader *w, struct vfs *v, const char *name,
+                     const struct file_head *head, uint64_t from, uint64_t to, struct err_detail *d)
 {
     int error;
 
     assert(from % BLOCK_ALIGN == 0);
-    *w = (struct block_reader){ .vfs = v, .head = *head, .next = from, .end = to, .window = to - from };
+    *w = (struct block_reader){
+        .vfs = v, .head = *head, .next = from, .end = to, .window = to - from
+    };
     error = v->ops->open(v, name, VFS_READ, &w->file);
     if (error != 0) {
         w->file = NULL;
@@ -285,8 +287,8 @@ walk_guess(struct block_reader *w, const struct file_head *expected, struct slic
 
 /* Judges the first bytes of the file. */
 static err_t
-walk_judge(struct block_reader *w, const char *name, const struct file_head *expected, bool *ret_damaged,
-           struct err_detail *d)
+walk_judge(struct block_reader *w, const char *name, const struct file_head *expected,
+           bool *ret_damaged, struct err_detail *d)
 {
     struct slice in = walk_see(w, 0, FILE_HEAD);
     enum block_result result = file_read_head(in, &w->head);
@@ -305,8 +307,9 @@ walk_judge(struct block_reader *w, const char *name, const struct file_head *exp
 }
 
 err_t
-block_reader_open(struct block_reader *w, struct vfs *v, const char *name, const struct file_head *expected,
-          uint64_t bytes, bool *ret_damaged, struct err_detail *d)
+block_reader_open(struct block_reader *w, struct vfs *v, const char *name,
+                  const struct file_head *expected, uint64_t bytes, bool *ret_damaged,
+                  struct err_detail *d)
 {
     err_t e = block_reader_open_at(w, v, name, expected, 0, bytes, d);
 

@@ -51,12 +51,12 @@ struct block_reader {
  * it is of a later format.  Gives, if ERR_OK.
  */
 MUST_CHECK err_t block_reader_open(struct block_reader *w, struct vfs *v, const char *name,
-                           const struct file_head *expected, uint64_t bytes, bool *ret_damaged,
-                           struct err_detail *d);
+                                   const struct file_head *expected, uint64_t bytes,
+                                   bool *ret_damaged, struct err_detail *d);
 /* Opens a piece of a file again that begins with a block; head: as it was found.  Gives. */
 MUST_CHECK err_t block_reader_open_at(struct block_reader *w, struct vfs *v, const char *name,
-                              const struct file_head *head, uint64_t from, uint64_t to,
-                              struct err_detail *d);
+                                      const struct file_head *head, uint64_t from, uint64_t to,
+                                      struct err_detail *d);
 /* Zeros behind the last block are the END. */
 enum block_reader_found block_reader_next(struct block_reader *w);
 /* A zeroed one is fine. */

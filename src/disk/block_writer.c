@@ -49,7 +49,7 @@ spans_add_zeros(struct block_writer *b, uint64_t n)
 
 int
 block_writer_create(struct block_writer *b, struct vfs *v, const char *name, enum vfs_mode mode,
-              const struct file_head *head)
+                    const struct file_head *head)
 {
     char bytes[FILE_HEAD];
     int error;
@@ -98,8 +98,8 @@ entries_check(const struct iovec *entries, int count, uint64_t *ret_sums, uint64
 }
 
 int
-block_writer_append(struct block_writer *b, const struct block *what, const struct iovec *entries, int count,
-              uint64_t zeros)
+block_writer_append(struct block_writer *b, const struct block *what, const struct iovec *entries,
+                    int count, uint64_t zeros)
 {
     struct block block = *what;
     char head[BLOCK_HEAD];

@@ -28,15 +28,15 @@ struct block_writer {
 };
 
 /* Makes the file, with its head.  An errno value; then there is no such file, if that can be. */
-MUST_CHECK int block_writer_create(struct block_writer *b, struct vfs *v, const char *name, enum vfs_mode mode,
-                             const struct file_head *head);
+MUST_CHECK int block_writer_create(struct block_writer *b, struct vfs *v, const char *name,
+                                   enum vfs_mode mode, const struct file_head *head);
 /*
  * Writes a block of these entries, together BLOCK_MAX bytes at most; what says the rest: its kind,
  * flushes and count.  If it ends behind the zeros that are there, so many bytes more of them follow
  * it.  An errno value.
  */
 MUST_CHECK int block_writer_append(struct block_writer *b, const struct block *what,
-                             const struct iovec *entries, int count, uint64_t zeros);
+                                   const struct iovec *entries, int count, uint64_t zeros);
 /* Not the file's name: see vfs.h.  An errno value. */
 MUST_CHECK int block_writer_sync(struct block_writer *b);
 /* Closes the file, without a sync; or does nothing. */

@@ -7,9 +7,9 @@ struct damage
 damage_found(const struct block_reader *w)
 {
     return (struct damage){ .offset = w->offset,
-                          .bytes = w->is_mended ? 1 : w->bytes,
-                          .error = w->error,
-                          .is_mended = w->is_mended };
+                            .bytes = w->is_mended ? 1 : w->bytes,
+                            .error = w->error,
+                            .is_mended = w->is_mended };
 }
 
 bool

@@ -88,9 +88,9 @@ MUST_CHECK err_t datadir_keep_facts(struct datadir *dir, struct slice facts, str
 /* Appends what it says; nothing if it is not there. */
 MUST_CHECK err_t datadir_read_facts(struct datadir *dir, struct buf *out, struct err_detail *d);
 /*
- * Sets all segments and snapshots aside, as quarantine_take() does, and takes the mark away: the data
- * starts over.  After ERR_FORMAT datadir_open() is to follow.  An interrupted one leaves the mark
- * that the directory is behind.
+ * Sets all segments and snapshots aside, as quarantine_take() does, and takes the mark away: the
+ * data starts over.  After ERR_FORMAT datadir_open() is to follow.  An interrupted one leaves the
+ * mark that the directory is behind.
  */
 MUST_CHECK err_t datadir_set_aside(struct datadir *dir, enum quarantine_why why, int64_t now,
                                    char folder[QUARANTINE_NAME_MAX], bool *ret_removed,

@@ -1,14 +1,14 @@
 #include "disk/file_list.h"
-#include "disk/datadir.h"
 #include "disk/block_reader.h"
+#include "disk/datadir.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 struct listing {
     struct file_list files;
-    size_t       cap;
-    bool         is_short; /* of memory */
+    size_t           cap;
+    bool             is_short; /* of memory */
 };
 
 static void

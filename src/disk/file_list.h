@@ -15,8 +15,8 @@ struct file_list_file {
 
 struct file_list {
     struct file_list_file *list;     /* segments, then snapshots, by number */
-    size_t             count;
-    size_t             segments; /* ... of these */
+    size_t                 count;
+    size_t                 segments; /* ... of these */
 };
 
 /* ERR_IO, ERR_NOMEM.  Gives, if ERR_OK. */

@@ -210,7 +210,7 @@ mover_run(struct mover *m, bool *ret_removed, struct err_detail *d)
 
 err_t
 quarantine_take(struct vfs *v, enum quarantine_why why, bool with_owner, int64_t now,
-           char folder[QUARANTINE_NAME_MAX], bool *ret_removed, struct err_detail *d)
+                char folder[QUARANTINE_NAME_MAX], bool *ret_removed, struct err_detail *d)
 {
     struct mover m = { .vfs = v, .all = why == QUARANTINE_LATER };
     struct quarantine_folders there = { 0 };

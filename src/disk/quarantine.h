@@ -1,6 +1,6 @@
 /*
- * quarantine.h - moves files that a node must not use, and does not delete, into a folder of their own
- * in the data directory, named by date and reason: "aside-20261224T031500Z-behind".
+ * quarantine.h - moves files that a node must not use, and does not delete, into a folder of their
+ * own in the data directory, named by date and reason: "aside-20261224T031500Z-behind".
  *
  * Such a folder is read like a data directory: `magpiectl restore` stores what it holds.
  */
@@ -20,22 +20,23 @@ enum quarantine_why {
 };
 
 struct quarantine {
-    char           name[QUARANTINE_NAME_MAX];
+    char                name[QUARANTINE_NAME_MAX];
     enum quarantine_why why;   /* QUARANTINE_WHYS: the name says none of them */
-    int64_t        time;  /* unix seconds, by the name; 0: it says none */
-    uint64_t       bytes; /* of all files in it */
+    int64_t             time;  /* unix seconds, by the name; 0: it says none */
+    uint64_t            bytes; /* of all files in it */
 };
 
 struct quarantine_folders {
     struct quarantine *list; /* the oldest first */
-    size_t        count;
-    size_t        cap;  /* private */
+    size_t             count;
+    size_t             cap;  /* private */
 };
 
 /* For log lines and lists: "a later version wrote it". */
 const char *quarantine_text(enum quarantine_why why);
 /* Lists the folders that have files.  ERR_IO, ERR_NOMEM.  Gives, if ERR_OK. */
-MUST_CHECK err_t quarantine_list(struct vfs *v, struct quarantine_folders *ret, struct err_detail *d);
+MUST_CHECK err_t quarantine_list(struct vfs *v, struct quarantine_folders *ret,
+                                 struct err_detail *d);
 void quarantine_free(struct quarantine_folders *a);
 
 /*
@@ -47,7 +48,8 @@ void quarantine_free(struct quarantine_folders *a);
  * *ret_removed: the disk had no room for a folder, and the oldest segment was removed for it; with
  * QUARANTINE_LATER that is an error instead, ERR_IO.
  */
-MUST_CHECK err_t quarantine_take(struct vfs *v, enum quarantine_why why, bool with_owner, int64_t now,
-                            char folder[QUARANTINE_NAME_MAX], bool *ret_removed, struct err_detail *d);
+MUST_CHECK err_t quarantine_take(struct vfs *v, enum quarantine_why why, bool with_owner,
+                                 int64_t now, char folder[QUARANTINE_NAME_MAX], bool *ret_removed,
+                                 struct err_detail *d);
 /* Removes a folder with all its files. */
 MUST_CHECK err_t quarantine_remove(struct vfs *v, const char *folder, struct err_detail *d);

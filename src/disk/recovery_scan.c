@@ -1,9 +1,9 @@
 /*
  * recovery_scan.c - the first reading: which files count, where their blocks are, and who is gone.
  */
-#include "disk/recovery_scan_impl.h"
 #include "base/hash.h"
 #include "disk/damage.h"
+#include "disk/recovery_scan_impl.h"
 #include "disk/truncation.h"
 
 #include <assert.h>
@@ -30,8 +30,9 @@ recovery_scan_report(const struct recovery_scan *r, const char *fmt, ...)
 }
 
 /* Something is missing or damaged: said, and with strict the end. */
-PRINTF(4, 5) static err_t
-recovery_scan_complain(struct recovery_scan *r, uint64_t bytes, struct err_detail *d, const char *fmt, ...)
+PRINTF(4, 5)
+static err_t recovery_scan_complain(struct recovery_scan *r, uint64_t bytes, struct err_detail *d,
+                                    const char *fmt, ...)
 {
     struct err_detail text;
     va_list args;
@@ -66,8 +67,8 @@ recovery_scan_go_on(struct recovery_scan *r, uint64_t bytes, struct err_detail *
 
 /* Opens a file to be read from its start. */
 static err_t
-file_open(struct recovery_scan *r, struct file_list_file *f, struct block_reader *w, bool *ret_damaged,
-          struct err_detail *d)
+file_open(struct recovery_scan *r, struct file_list_file *f, struct block_reader *w,
+          bool *ret_damaged, struct err_detail *d)
 {
     struct file_head expected = f->head;
     char name[DATADIR_NAME_MAX];
@@ -149,7 +150,7 @@ entry_bury(struct recovery_scan *r, const struct entry *e)
     }
     if (recovery_scan_is_over(r, record)) {
         return tombstone_index_add(&r->graves, hash_bytes(record->key.ptr, record->key.len),
-                          record->version, record->touches);
+                                   record->version, record->touches);
     }
     return true;
 }
@@ -166,9 +167,10 @@ entry_salvage(struct recovery_scan *r, const struct entry *e)
         return entry_bury(r, e);
     }
     hash = hash_bytes(record->key.ptr, record->key.len);
-    return record->touches > 0
-               ? tombstone_index_add(&r->graves, hash, record->version, (uint16_t)(record->touches - 1))
-               : tombstone_index_add(&r->graves, hash, record->version - 1, TOMBSTONE_INDEX_ALL_TOUCHES);
+    return record->touches > 0 ? tombstone_index_add(&r->graves, hash, record->version,
+                                                     (uint16_t)(record->touches - 1))
+                               : tombstone_index_add(&r->graves, hash, record->version - 1,
+                                                     TOMBSTONE_INDEX_ALL_TOUCHES);
 }
 
 static err_t
@@ -209,7 +211,7 @@ loss_salvage(struct recovery_scan *r, const struct file_list_file *f, const char
     struct block_reader w;
     uint64_t from = loss->offset > FILE_HEAD ? loss->offset : FILE_HEAD;
     err_t ret = block_reader_open_at(&w, r->config.dir->vfs, name, &f->head, from,
-                             loss->offset + loss->bytes, d);
+                                     loss->offset + loss->bytes, d);
 
     while (!ret && block_reader_next(&w) == BLOCK_READER_DAMAGE) {
         ret = payload_salvage(r, w.payload) ? ERR_OK : out_of_memory(d);
@@ -243,15 +245,15 @@ losses_judge(struct recovery_scan *r, const struct damage_list *l, const struct 
     if (torn > 0 && !e) {
         r->sum.torn_bytes += torn;
         recovery_scan_report(r, "%s, offset %llu: incomplete last write; %llu bytes truncated",
-                      name, (unsigned long long)first, (unsigned long long)torn);
+                             name, (unsigned long long)first, (unsigned long long)torn);
     }
     return e;
 }
 
 /* Reads a sound block. */
 static err_t
-segment_take(struct recovery_scan *r, const struct file_list_file *f, const struct block_reader *w, bool only_gone,
-             struct damage_list *losses, struct err_detail *d)
+segment_take(struct recovery_scan *r, const struct file_list_file *f, const struct block_reader *w,
+             bool only_gone, struct damage_list *losses, struct err_detail *d)
 {
     struct slice payload = w->payload;
     struct entry e;
@@ -263,7 +265,8 @@ segment_take(struct recovery_scan *r, const struct file_list_file *f, const stru
         version_see(r, e.is_note ? e.version : e.record.version);
         r->sum.records += !only_gone && !e.is_note && !recovery_scan_is_over(r, &e.record);
     }
-    if ((payload.len > 0 && !damage_add(losses, (struct damage){ w->offset, w->bytes, 0, false })) ||
+    if ((payload.len > 0 &&
+         !damage_add(losses, (struct damage){ w->offset, w->bytes, 0, false })) ||
         (!only_gone && !extent_add(r, f, w->offset, w->offset + w->bytes))) {
         return out_of_memory(d);
     }
@@ -275,21 +278,22 @@ segment_take(struct recovery_scan *r, const struct file_list_file *f, const stru
  * what was made after it does not.
  */
 static err_t
-missing_judge(struct recovery_scan *r, uint64_t from, uint64_t to, bool is_synced, struct err_detail *d)
+missing_judge(struct recovery_scan *r, uint64_t from, uint64_t to, bool is_synced,
+              struct err_detail *d)
 {
     if (is_synced) {
         return recovery_scan_complain(r, 0, d, "segments %llu to %llu of the log are missing",
-                               (unsigned long long)from, (unsigned long long)to);
+                                      (unsigned long long)from, (unsigned long long)to);
     }
     recovery_scan_report(r, "segments %llu to %llu of the log were never synced, and are missing",
-                  (unsigned long long)from, (unsigned long long)to);
+                         (unsigned long long)from, (unsigned long long)to);
     return ERR_OK;
 }
 
 /* Reads a segment's blocks; *end: offset behind the last thing found. */
 static err_t
-segment_read(struct recovery_scan *r, const struct file_list_file *f, struct block_reader *w, bool only_gone,
-             struct damage_list *losses, uint64_t *end, struct err_detail *d)
+segment_read(struct recovery_scan *r, const struct file_list_file *f, struct block_reader *w,
+             bool only_gone, struct damage_list *losses, uint64_t *end, struct err_detail *d)
 {
     enum block_reader_found found;
     err_t e = ERR_OK;
@@ -301,7 +305,8 @@ segment_read(struct recovery_scan *r, const struct file_list_file *f, struct blo
             flushes_hear(r, f, &w->block);
             e = segment_take(r, f, w, only_gone, losses, d);
         }
-        if (!e && (found == BLOCK_READER_DAMAGE || w->is_mended) && !damage_add(losses, damage_found(w))) {
+        if (!e && (found == BLOCK_READER_DAMAGE || w->is_mended) &&
+            !damage_add(losses, damage_found(w))) {
             e = out_of_memory(d);
         }
         e = e ? e : recovery_scan_go_on(r, w->bytes, d);
@@ -312,7 +317,8 @@ segment_read(struct recovery_scan *r, const struct file_list_file *f, struct blo
 /* i: of the file.  last: number of the segment in front.  only_gone: its records that live do not
  * count. */
 static err_t
-recovery_scan_segment(struct recovery_scan *r, size_t i, uint64_t last, bool only_gone, struct err_detail *d)
+recovery_scan_segment(struct recovery_scan *r, size_t i, uint64_t last, bool only_gone,
+                      struct err_detail *d)
 {
     struct file_list_file *f = &r->files.list[i];
     struct datadir *dir = r->config.dir;
@@ -373,7 +379,8 @@ recovery_scan_log(struct recovery_scan *r, struct err_detail *d)
 
 /* Finds a snapshot's blocks; what they hold is checked when it is needed. */
 static err_t
-recovery_scan_snapshot(struct recovery_scan *r, struct file_list_file *f, bool *ret_whole, struct err_detail *d)
+recovery_scan_snapshot(struct recovery_scan *r, struct file_list_file *f, bool *ret_whole,
+                       struct err_detail *d)
 {
     struct block_reader w = { 0 };
     char name[DATADIR_NAME_MAX];
@@ -484,7 +491,8 @@ flushes_settle(struct recovery_scan *r)
 }
 
 err_t
-recovery_scan_open(const struct recovery_scan_config *config, struct recovery_scan **ret, struct err_detail *d)
+recovery_scan_open(const struct recovery_scan_config *config, struct recovery_scan **ret,
+                   struct err_detail *d)
 {
     struct recovery_scan *r = calloc(1, sizeof *r);
     err_t e;

@@ -1,13 +1,14 @@
 /*
- * recovery_scan.h - what a data directory holds, read back: the newest whole snapshot, and the log from
- * its segment on.
+ * recovery_scan.h - what a data directory holds, read back: the newest whole snapshot, and the log
+ * from its segment on.
  *
  * Records may be merged in any order, by several threads.  Only what is gone must not come back: a
  * key's last record may be a tombstone, may have expired meanwhile, or may have been evicted, while
- * an older one lies further in front.  So the log is read twice.  The first time, recovery_scan_open(),
- * checks every block and remembers what is gone; the second time, recovery_scan_step(), gives the records
- * that may live.  The last segment in front of the snapshot is read only for what is gone: a record
- * of one thread may lie behind the deletion by another that was later.
+ * an older one lies further in front.  So the log is read twice.  The first time,
+ * recovery_scan_open(), checks every block and remembers what is gone; the second time,
+ * recovery_scan_step(), gives the records that may live.  The last segment in front of the snapshot
+ * is read only for what is gone: a record of one thread may lie behind the deletion by another that
+ * was later.
  *
  * Everything read is hostile.  What cannot be read or fails its check is reported with file and
  * offset.  A single wrong byte, wherever it is, costs nothing: block.h.  A block with more of them
@@ -41,14 +42,14 @@ struct recovery_scan_config {
     /* Called for each finding, in the thread that makes it; text is a sentence without a full stop
      * that names file and offset. */
     void (*report)(void *arg, const char *text);
-    /* Called by recovery_scan_open() about every MiB, with the bytes it has looked at so far, of all
-     * files; false: it is to end.  May be NULL. */
+    /* Called by recovery_scan_open() about every MiB, with the bytes it has looked at so far, of
+     * all files; false: it is to end.  May be NULL. */
     bool (*go_on)(void *arg, uint64_t bytes);
-    /* Called by recovery_scan_step() with the hashes (base/hash.h) of some keys whose records it may give
-     * next, so that their places can be brought into the cache.  May be NULL. */
+    /* Called by recovery_scan_step() with the hashes (base/hash.h) of some keys whose records it
+     * may give next, so that their places can be brought into the cache.  May be NULL. */
     void (*soon)(void *arg, const uint64_t *hashes, unsigned count);
-    /* Called by recovery_scan_step() with what snapshot_add_purged() has written, and for each record
-     * that was evicted or has expired.  May be NULL. */
+    /* Called by recovery_scan_step() with what snapshot_add_purged() has written, and for each
+     * record that was evicted or has expired.  May be NULL. */
     void (*purged)(void *arg, uint64_t hash, uint64_t version);
     void *arg;
 };
@@ -75,8 +76,8 @@ struct recovery_scan_sum {
  * snapshot of another node, which is better kept than ignored; ERR_FORMAT: one of a later format.
  * ERR_TIMEOUT: by go_on().  ERR_IO, ERR_NOMEM.  Sets config->dir->end.  Gives.
  */
-MUST_CHECK err_t recovery_scan_open(const struct recovery_scan_config *config, struct recovery_scan **ret,
-                             struct err_detail *d);
+MUST_CHECK err_t recovery_scan_open(const struct recovery_scan_config *config,
+                                    struct recovery_scan **ret, struct err_detail *d);
 void recovery_scan_free(struct recovery_scan *r);
 /* Any thread, at any time. */
 void recovery_scan_get_sum(struct recovery_scan *r, struct recovery_scan_sum *ret);
@@ -89,6 +90,7 @@ typedef void recovery_scan_fn(void *arg, const struct record *record);
  * over.  A key may come several times, in any order.  False: there is no more, or *ret says why
  * not: ERR_CORRUPT if something was damaged, with strict.  Any thread.
  */
-bool recovery_scan_step(struct recovery_scan *r, recovery_scan_fn *each, void *arg, err_t *ret, struct err_detail *d);
+bool recovery_scan_step(struct recovery_scan *r, recovery_scan_fn *each, void *arg, err_t *ret,
+                        struct err_detail *d);
 /* Bytes that have been taken by recovery_scan_step(), of recall_sum.bytes.  Any thread. */
 uint64_t recovery_scan_done(const struct recovery_scan *r);

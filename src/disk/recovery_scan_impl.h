@@ -2,10 +2,10 @@
  * recovery_scan_impl.h - what the two readings of a data directory share.
  */
 #pragma once
-#include "disk/file_list.h"
-#include "disk/tombstone_index.h"
-#include "disk/recovery_scan.h"
 #include "disk/block_reader.h"
+#include "disk/file_list.h"
+#include "disk/recovery_scan.h"
+#include "disk/tombstone_index.h"
 #include <stdatomic.h>
 
 /* Whole blocks that lie one behind the other: what a thread reads at a time. */
@@ -16,10 +16,10 @@ struct extent {
 
 struct recovery_scan {
     struct recovery_scan_config config;
-    struct file_list   files;
-    struct extent *extents;
-    size_t         extent_count, extent_cap;
-    struct tombstone_index  graves;
+    struct file_list       files;
+    struct extent         *extents;
+    size_t                 extent_count, extent_cap;
+    struct tombstone_index graves;
     /* What recovery_scan_open() found.  Its flushed is the floor: what is due by now is in it. */
     struct recovery_scan_sum sum;
     uint64_t looked, told_at; /* bytes that the first reading has seen, and when it last said so */

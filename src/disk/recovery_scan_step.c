@@ -1,9 +1,9 @@
 /*
  * recovery_scan_step.c - the second reading: the records that live, by any number of threads.
  */
-#include "disk/recovery_scan_impl.h"
 #include "base/hash.h"
 #include "disk/damage.h"
+#include "disk/recovery_scan_impl.h"
 
 #include <errno.h>
 
@@ -28,7 +28,8 @@ record_is_gone(const struct recovery_scan *r, const struct record *record, uint6
         touches++;
         version += touches == 0;
     }
-    return version <= RECORD_VERSION_MAX && tombstone_index_covers(&r->graves, hash, version, touches);
+    return version <= RECORD_VERSION_MAX &&
+           tombstone_index_covers(&r->graves, hash, version, touches);
 }
 
 static void
@@ -105,7 +106,8 @@ version_raise(struct recovery_scan *r, uint64_t to)
 /* What was whole in the first reading, or was not looked at then, is not; or only after it was
  * mended. */
 static err_t
-damage_find(struct recovery_scan *r, const char *name, const struct damage *loss, struct err_detail *d)
+damage_find(struct recovery_scan *r, const char *name, const struct damage *loss,
+            struct err_detail *d)
 {
     struct err_detail text;
 
@@ -152,7 +154,8 @@ extent_read(struct recovery_scan *r, const struct extent *x, recovery_scan_fn *e
 }
 
 bool
-recovery_scan_step(struct recovery_scan *r, recovery_scan_fn *each, void *arg, err_t *ret, struct err_detail *d)
+recovery_scan_step(struct recovery_scan *r, recovery_scan_fn *each, void *arg, err_t *ret,
+                   struct err_detail *d)
 {
     size_t i = atomic_fetch_add_explicit(&r->taken, 1, memory_order_relaxed);
 

@@ -114,7 +114,8 @@ tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version, 
 }
 
 bool
-tombstone_index_covers(const struct tombstone_index *g, uint64_t hash, uint64_t version, uint16_t touches)
+tombstone_index_covers(const struct tombstone_index *g, uint64_t hash, uint64_t version,
+                       uint16_t touches)
 {
     assert(version <= RECORD_VERSION_MAX);
     if (version > g->newest) {

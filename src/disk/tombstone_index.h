@@ -27,11 +27,13 @@ struct tombstone_index {
 
 /* Everything of this key up to that rank is gone.  A version above RECORD_VERSION_MAX counts as
  * that, 0 is none.  False: no memory, and nothing was changed. */
-MUST_CHECK bool tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version, uint16_t touches);
+MUST_CHECK bool tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version,
+                                    uint16_t touches);
 /* Is something of that rank gone?  Any thread. */
-bool tombstone_index_covers(const struct tombstone_index *g, uint64_t hash, uint64_t version, uint16_t touches);
-/* For who looks up many: both calls for all of them, and then tombstone_index_covers() where the second says
- * true, wait for memory less often.  Any thread. */
+bool tombstone_index_covers(const struct tombstone_index *g, uint64_t hash, uint64_t version,
+                            uint16_t touches);
+/* For who looks up many: both calls for all of them, and then tombstone_index_covers() where the
+ * second says true, wait for memory less often.  Any thread. */
 void tombstone_index_prefetch(const struct tombstone_index *g, uint64_t hash);
 bool tombstone_index_may_hold(const struct tombstone_index *g, uint64_t hash);
 void tombstone_index_free(struct tombstone_index *g);

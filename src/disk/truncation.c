@@ -43,7 +43,8 @@ next_was_synced(struct vfs *v, const struct file_list_file *next, const struct f
 }
 
 bool
-truncation_look(struct damage_list *l, uint64_t end, struct vfs *v, const struct file_list *files, size_t i)
+truncation_look(struct damage_list *l, uint64_t end, struct vfs *v, const struct file_list *files,
+                size_t i)
 {
     struct file_head next;
     bool is_open = false; /* whether it was synced makes a difference */

@@ -47,8 +47,8 @@ get_u64(const char *in)
 
 /* The key for all packets of one run of a sender. */
 static void
-key_make(const struct gossip_crypto *e, const struct keyring_key *from, node_id sender, uint64_t run,
-         uint8_t ret[AEAD_KEY])
+key_make(const struct gossip_crypto *e, const struct keyring_key *from, node_id sender,
+         uint64_t run, uint8_t ret[AEAD_KEY])
 {
     char text[TEXT_MAX], *p = text;
     size_t name = strlen(e->cluster);
@@ -132,8 +132,8 @@ gossip_crypto_set_run(struct gossip_crypto *e, node_id id, uint64_t run)
 }
 
 enum gossip_crypto_result
-gossip_crypto_open(struct gossip_crypto *e, const struct gossip_codec_header *h, struct slice packet, usec_t now,
-              struct slice *messages, uint64_t *ret_key)
+gossip_crypto_open(struct gossip_crypto *e, const struct gossip_codec_header *h,
+                   struct slice packet, usec_t now, struct slice *messages, uint64_t *ret_key)
 {
     size_t size = packet.len - GOSSIP_CODEC_HEADER - GOSSIP_CODEC_SEAL;
     const char *seal = packet.ptr + packet.len - GOSSIP_CODEC_SEAL;
@@ -159,7 +159,8 @@ gossip_crypto_open(struct gossip_crypto *e, const struct gossip_codec_header *h,
         return GOSSIP_CRYPTO_BAD_TAG;
     }
     /* Without memory for its sender it counts: gossip lives with a packet that comes twice. */
-    if (replay_window_check(&e->arrivals, h->from, h->nonce, h->sequence, now) == REPLAY_DUPLICATE) {
+    if (replay_window_check(&e->arrivals, h->from, h->nonce, h->sequence, now) ==
+        REPLAY_DUPLICATE) {
         return GOSSIP_CRYPTO_REPLAY;
     }
     *messages = slice_of(e->opened, size);

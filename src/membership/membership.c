@@ -128,7 +128,8 @@ static void
 doubt_step(struct membership *c)
 {
     bool doubts = swim_is_isolated(c->swim);
-    struct membership_event *n = doubts != c->doubts ? membership_note_add(c, MEMBERSHIP_ISOLATED) : NULL;
+    struct membership_event *n =
+        doubts != c->doubts ? membership_note_add(c, MEMBERSHIP_ISOLATED) : NULL;
 
     c->members_moved |= doubts != c->doubts;
     c->doubts = doubts;
@@ -218,7 +219,8 @@ membership_finish(struct membership *c, usec_t now, struct membership_out *out)
 /* -- what the driver calls --------------------------------------------------------------------- */
 
 static void
-control_event(struct membership *c, const struct swim_event *ev, usec_t now, struct membership_out *out)
+control_event(struct membership *c, const struct swim_event *ev, usec_t now,
+              struct membership_out *out)
 {
     membership_begin(c);
     membership_swim_step(c, ev, now);
@@ -233,7 +235,7 @@ membership_tick(struct membership *c, usec_t now, struct membership_out *out)
 
 void
 membership_datagram(struct membership *c, const struct cluster_addr *from, struct slice bytes,
-                 usec_t now, struct membership_out *out)
+                    usec_t now, struct membership_out *out)
 {
     assert(from);
     metric_add(c->metrics, M_GOSSIP_IN, 1);
@@ -246,7 +248,7 @@ membership_datagram(struct membership *c, const struct cluster_addr *from, struc
 
 void
 membership_on_state(struct membership *c, bool calls, bool secret, const struct cluster_addr *from,
-               struct slice bytes, usec_t now, struct membership_out *out)
+                    struct slice bytes, usec_t now, struct membership_out *out)
 {
     enum membership_way way = secret ? MEMBERSHIP_SECRET : MEMBERSHIP_STATE;
 
@@ -268,7 +270,7 @@ membership_tcp_ack(struct membership *c, node_id id, usec_t now, struct membersh
 
 void
 membership_report_progress(struct membership *c, const struct membership_progress *work, usec_t now,
-               struct membership_out *out)
+                           struct membership_out *out)
 {
     struct view *v = NULL;
 
@@ -285,7 +287,8 @@ membership_report_progress(struct membership *c, const struct membership_progres
         membership_ring_tell(c, now);
     }
     if (work->gap != 0) {
-        membership_anti_entropy_request(c, !c->agreed, now); /* it may be taking over the keys of the gap */
+        /* it may be taking over the keys of the gap */
+        membership_anti_entropy_request(c, !c->agreed, now);
     }
     c->unverified = work->unverified != 0;
     if (work->swept == c->view->held_number && view_has_past(c->view) && !c->ring_missed) {
@@ -348,7 +351,7 @@ membership_ring_differs(struct membership *c, node_id id, usec_t now, struct mem
 
 void
 membership_seeds(struct membership *c, const struct cluster_addr *addr, size_t count, usec_t now,
-              struct membership_out *out)
+                 struct membership_out *out)
 {
     struct swim_event ev = { .kind = SWIM_SEEDS_FORGET };
 
@@ -401,7 +404,7 @@ membership_remove_dead(struct membership *c, node_id id, usec_t now, struct memb
 
 err_t
 membership_key(struct membership *c, enum keyring_change what, uint64_t id,
-            const uint8_t fresh[KEYRING_KEY], usec_t now, struct membership_out *out)
+               const uint8_t fresh[KEYRING_KEY], usec_t now, struct membership_out *out)
 {
     err_t e;
 
@@ -412,7 +415,8 @@ membership_key(struct membership *c, enum keyring_change what, uint64_t id,
 }
 
 void
-membership_keys(struct membership *c, const struct keyring *ring, usec_t now, struct membership_out *out)
+membership_keys(struct membership *c, const struct keyring *ring, usec_t now,
+                struct membership_out *out)
 {
     membership_begin(c);
     membership_keys_written(c, ring, now);

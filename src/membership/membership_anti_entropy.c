@@ -45,14 +45,15 @@ stop_has_failed(const struct view_node *was, const struct view_node *is)
 }
 
 void
-membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *was, const struct ring_entry *is,
-                     usec_t now)
+membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *was,
+                                 const struct ring_entry *is, usec_t now)
 {
     /* A node that acts without having been seen to copy comes from another cluster or an outage. */
     bool uncopied = membership_entry_is_serving(is) && is->weight > 0 &&
                     (was->kind != RING_ENTRY_MEMBER || was->run != is->run ||
                      was->state > RING_SYNCING);
-    bool failed = membership_entry_is_serving(was) && !membership_entry_is_serving(is) && was->weight > 0 &&
+    bool failed = membership_entry_is_serving(was) && !membership_entry_is_serving(is) &&
+                  was->weight > 0 &&
                   ((is->kind == RING_ENTRY_MEMBER && is->run != was->run) ||
                    is->stamp - was->stamp <= 3 * MEMBERSHIP_VERDICT_STEP) &&
                   replicas_may_differ(c);
@@ -86,7 +87,8 @@ membership_anti_entropy_on_view(struct membership *c, const struct view *v, usec
         uncopied = view_under_replicated(v, before, copied);
     }
     if (skipped_is_back || uncopied != VIEW_UNCOPIED_NONE || (failed && replicas_may_differ(c))) {
-        membership_anti_entropy_request(c, skipped_is_back || uncopied == VIEW_UNCOPIED_PRIMARY, now);
+        membership_anti_entropy_request(c, skipped_is_back || uncopied == VIEW_UNCOPIED_PRIMARY,
+                                        now);
     }
     c->copy_round += primary_went; /* its keys may have moved to a node that was read already */
 }

@@ -1,6 +1,6 @@
 /*
- * membership_barrier.c - waits until the other nodes live by the same facts about the ring as this one,
- * before it executes commands that another node may still execute.
+ * membership_barrier.c - waits until the other nodes live by the same facts about the ring as this
+ * one, before it executes commands that another node may still execute.
  */
 #include "membership/membership_impl.h"
 
@@ -87,7 +87,7 @@ membership_agree_answer(struct membership *c)
         return;
     } else {
         membership_packet_send(c, &(struct swim_send){ .addr = c->questioner, .message = &answer,
-                                                    .count = 1 });
+                                                       .count = 1 });
     }
     c->questioner.port = 0;
 }
@@ -128,7 +128,8 @@ membership_barrier_step(struct membership *c, usec_t now)
         c->view_next = now;
         metric_add(c->metrics, M_CLUSTER_DISAGREED, !all);
         if (rival && c->self.phase == PHASE_UP) {
-            membership_anti_entropy_request(c, true, now); /* two nodes may serve a key for a while */
+            /* two nodes may serve a key for a while */
+            membership_anti_entropy_request(c, true, now);
         }
         return;
     }

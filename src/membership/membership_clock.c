@@ -5,8 +5,8 @@
  * never ahead.  So the node that is behind detects a skew, and the other accepts it only when told.
  * Both then exchange their times every second until the clocks agree or one of them is gone.
  *
- * Workers refuse copies from a node that is too far ahead (clock_skew.h).  When no clock is ahead any
- * more, this node reads its copies again, as after any other gap.
+ * Workers refuse copies from a node that is too far ahead (clock_skew.h).  When no clock is ahead
+ * any more, this node reads its copies again, as after any other gap.
  */
 #include "membership/membership_impl.h"
 #include "node/core/node.h"
@@ -64,7 +64,8 @@ clock_send(struct membership *c, const struct member_info *to, usec_t now)
 }
 
 static void
-clock_note(struct membership *c, enum membership_event_kind kind, const struct member_info *of, usec_t by)
+clock_note(struct membership *c, enum membership_event_kind kind, const struct member_info *of,
+           usec_t by)
 {
     struct membership_event *n = membership_note_add(c, kind);
 
@@ -82,7 +83,8 @@ member_find_here(const struct membership *c, node_id id, struct swim_member *ret
 }
 
 void
-membership_clock_received(struct membership *c, node_id from, const struct gossip_message *m, usec_t now)
+membership_clock_received(struct membership *c, node_id from, const struct gossip_message *m,
+                          usec_t now)
 {
     usec_t max = c->settings->cluster.max_clock_ahead, ahead;
     struct membership_skew *s = skew_find(c, from);

@@ -44,7 +44,8 @@ dead_record(struct membership *c, const struct view_node *n, usec_t now)
     struct gossip_message gone;
 
     (void)membership_dead_message(&m, now, &gone);
-    membership_swim_step(c, &(struct swim_event){ .kind = SWIM_STATE, .message = &gone, .count = 1 }, now);
+    membership_swim_step(
+        c, &(struct swim_event){ .kind = SWIM_STATE, .message = &gone, .count = 1 }, now);
 }
 
 void

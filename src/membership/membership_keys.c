@@ -26,8 +26,8 @@ membership_keys_init(struct membership *c, const struct membership_config *confi
     if (!config->keys) {
         return true;
     }
-    c->envelope = gossip_crypto_new(config->keys, c->settings->cluster.cluster_name, config->self.id,
-                               config->self.nonce);
+    c->envelope = gossip_crypto_new(config->keys, c->settings->cluster.cluster_name,
+                                    config->self.id, config->self.nonce);
     return c->envelope != NULL;
 }
 
@@ -137,12 +137,12 @@ stamp_tell(struct membership *c, const struct cluster_addr *to)
     struct gossip_message m = membership_keys_stamp(c);
 
     membership_packet_seal(c, &(struct swim_send){ .addr = *to, .message = &m, .count = 1 },
-                        c->opened_by);
+                           c->opened_by);
 }
 
 void
 membership_keys_heard(struct membership *c, enum membership_way way, const struct gossip_message *m,
-                   const struct cluster_addr *from, usec_t now)
+                      const struct cluster_addr *from, usec_t now)
 {
     struct cluster_addr *a;
     int order;
@@ -167,7 +167,7 @@ membership_keys_heard(struct membership *c, enum membership_way way, const struc
 
 err_t
 membership_keys_change(struct membership *c, enum keyring_change what, uint64_t id,
-                    const uint8_t fresh[KEYRING_KEY], usec_t now)
+                       const uint8_t fresh[KEYRING_KEY], usec_t now)
 {
     struct keyring ring;
     err_t e = ERR_OK;

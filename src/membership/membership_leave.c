@@ -123,7 +123,8 @@ place_give(struct membership *c, usec_t now)
     }
     c->leave_until = now + SETTINGS_LIVE(c->settings->cluster.drain_timeout);
     /* If it is to be back, as if it had died; but nobody waits. */
-    membership_self_propose(c, PHASE_DRAINING, c->leaves_for_good ? RING_LEAVING : RING_SYNCING, now);
+    membership_self_propose(c, PHASE_DRAINING, c->leaves_for_good ? RING_LEAVING : RING_SYNCING,
+                            now);
     return true;
 }
 

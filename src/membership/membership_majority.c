@@ -54,8 +54,9 @@ majority_is_here(const struct membership *c, bool proof)
         }
         here = swim_member_find(c->swim, op->node, &m) && m.state < MEMBER_DEAD;
         if (here && proof) {
-            here = voters > POLL_VOTERS ? m.state == MEMBER_ALIVE
-                                        : membership_list_has(&c->polled, c->polled.count, op->node);
+            here = voters > POLL_VOTERS
+                       ? m.state == MEMBER_ALIVE
+                       : membership_list_has(&c->polled, c->polled.count, op->node);
         }
         here |= op->node == c->self.id;
         votes += here;
@@ -83,7 +84,8 @@ membership_majority_received(struct membership *c, node_id from, usec_t now)
     struct swim_member m;
     node_id *id;
 
-    if (membership_majority_decides(c, now) || membership_list_has(&c->polled, c->polled.count, from) ||
+    if (membership_majority_decides(c, now) ||
+        membership_list_has(&c->polled, c->polled.count, from) ||
         !swim_member_find(c->swim, from, &m)) {
         return;
     }
@@ -124,7 +126,8 @@ majority_judge(const struct membership *c, usec_t now)
     if (c->majority == MEMBERSHIP_MAJORITY_YES || majority_is_here(c, true)) {
         return MEMBERSHIP_MAJORITY_YES;
     }
-    return now - c->poll_since < membership_scale(c, POLL_MAX) ? c->majority : MEMBERSHIP_MAJORITY_NO;
+    return now - c->poll_since < membership_scale(c, POLL_MAX) ? c->majority
+                                                               : MEMBERSHIP_MAJORITY_NO;
 }
 
 static void
@@ -134,7 +137,8 @@ majority_set(struct membership *c, enum membership_majority is)
     bool minority = is == MEMBERSHIP_MAJORITY_NO && c->self.phase != PHASE_JOINING;
 
     if (minority != c->minority_noted) {
-        struct membership_event *n = c->leaving ? NULL : membership_note_add(c, MEMBERSHIP_MINORITY);
+        struct membership_event *n =
+            c->leaving ? NULL : membership_note_add(c, MEMBERSHIP_MINORITY);
 
         if (n) {
             n->on = minority;
@@ -169,7 +173,8 @@ member_is_silent(const struct membership *c, node_id id, usec_t now)
 static bool
 fact_is_skipped(struct membership *c, const struct ring_entry *op, usec_t now)
 {
-    return now < c->minority_until && membership_entry_is_serving(op) && membership_replicas(c) > 1 &&
+    return now < c->minority_until && membership_entry_is_serving(op) &&
+           membership_replicas(c) > 1 &&
            (membership_ring_dead(c, op, now) != INT64_MAX || member_is_silent(c, op->node, now));
 }
 
@@ -207,7 +212,8 @@ membership_majority_step(struct membership *c, usec_t now)
     if (!membership_majority_decides(c, now)) {
         if (now >= c->poll_next) {
             c->poll_next =
-                now + membership_scale(c, c->majority == MEMBERSHIP_MAJORITY_NO ? POLL_MAX : POLL_EVERY);
+                now +
+                membership_scale(c, c->majority == MEMBERSHIP_MAJORITY_NO ? POLL_MAX : POLL_EVERY);
             if (voters_count(c) <= POLL_VOTERS) {
                 poll_send(c);
             }

@@ -73,7 +73,7 @@ membership_packet_seal(struct membership *c, const struct swim_send *s, uint64_t
         assert(head > 0 && head + (key != 0 ? GOSSIP_CODEC_SEAL : 0) <= GOSSIP_OVERHEAD);
         for (; i < s->count; i++) {
             size_t n = gossip_codec_write(&s->message[i], c->bytes.ptr + c->bytes.len + head + used,
-                                    room - used);
+                                          room - used);
 
             if (n == 0) {
                 break;
@@ -85,7 +85,8 @@ membership_packet_seal(struct membership *c, const struct swim_send *s, uint64_t
             (s->message[0].kind == GOSSIP_PING || s->message[0].kind == GOSSIP_ACK)) {
             struct gossip_message time = membership_clock_message(c, c->swim_now);
 
-            used += gossip_codec_write(&time, c->bytes.ptr + c->bytes.len + head + used, room - used);
+            used +=
+                gossip_codec_write(&time, c->bytes.ptr + c->bytes.len + head + used, room - used);
         }
         packet_end(c, &s->addr, head + used, key);
     } while (i < s->count);
@@ -118,7 +119,8 @@ seal_refuse(struct membership *c, enum gossip_crypto_result why, uint64_t key,
         [GOSSIP_CRYPTO_BAD_TAG] = M_GOSSIP_FORGED,
         [GOSSIP_CRYPTO_REPLAY] = M_GOSSIP_REPLAYED,
     };
-    struct membership_event *n = note_limited(c, MEMBERSHIP_UNREADABLE_PACKET, from, &c->sealed_next, now);
+    struct membership_event *n =
+        note_limited(c, MEMBERSHIP_UNREADABLE_PACKET, from, &c->sealed_next, now);
 
     metric_add(c->metrics, count[why], 1);
     if (n) {
@@ -297,8 +299,8 @@ packet_sort(struct membership *c, enum membership_way way, node_id from,
 }
 
 bool
-membership_packet_take(struct membership *c, enum membership_way way, const struct cluster_addr *from,
-                    struct slice bytes, usec_t now)
+membership_packet_take(struct membership *c, enum membership_way way,
+                       const struct cluster_addr *from, struct slice bytes, usec_t now)
 {
     bool state = way != MEMBERSHIP_DATAGRAM;
     struct gossip_codec_reader r;

@@ -77,7 +77,8 @@ membership_has_data(struct membership *c, usec_t until, struct slice facts, usec
     former_read(c, facts);
     if (ring_entries_find(c->former, c->self.id)) {
         c->restore_until = now + RESTORE_WAIT;
-        c->self.ring_digest = ring_entries_digest(c->former); /* for the others, as long as it joins */
+        /* for the others, as long as it joins */
+        c->self.ring_digest = ring_entries_digest(c->former);
         membership_swim_step(c, &(struct swim_event){ .kind = SWIM_INFO, .info = &c->self }, now);
     }
 }
@@ -219,7 +220,8 @@ former_look(struct membership *c, usec_t now)
                is->run != own->run)) {
         return MEMBERSHIP_RESTORE_NOT;
     }
-    if (is && !membership_others_serve(c) && (!back || c->digest != ring_entries_digest(c->former))) {
+    if (is && !membership_others_serve(c) &&
+        (!back || c->digest != ring_entries_digest(c->former))) {
         return MEMBERSHIP_RESTORE_NOT; /* another node has given up waiting */
     }
     if (back && same && fact_held(own)) {
@@ -243,7 +245,8 @@ former_tell(struct membership *c, usec_t now)
 static enum membership_restore
 outage_look(struct membership *c, usec_t now)
 {
-    const struct ring_entry *own = membership_self_entry(c), *was = ring_entries_find(c->former, c->self.id);
+    const struct ring_entry *own = membership_self_entry(c),
+                            *was = ring_entries_find(c->former, c->self.id);
     struct cluster_addr who;
 
     if (membership_others_serve(c) && somebody_went_on(c, &who)) {
@@ -260,7 +263,7 @@ outage_look(struct membership *c, usec_t now)
         return MEMBERSHIP_RESTORE_WAIT;
     }
     return membership_entry_is_serving(own) && own->run == was->run ? MEMBERSHIP_RESTORE_ALL
-                                                          : MEMBERSHIP_RESTORE_NOT;
+                                                                    : MEMBERSHIP_RESTORE_NOT;
 }
 
 enum membership_restore
@@ -269,7 +272,8 @@ membership_restore_look(struct membership *c, usec_t now)
     enum membership_restore result;
 
     if (c->shut_until != 0 && !c->joined) {
-        membership_restore_shut(c, now); /* who did it may be away just now, to be given other keys */
+        /* who did it may be away just now, to be given other keys */
+        membership_restore_shut(c, now);
     } else if (has_company(c)) {
         c->shut_until = 0;
     }

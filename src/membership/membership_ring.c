@@ -73,7 +73,8 @@ fact_deposes(const struct membership *c, const struct ring_entry *was, const str
 static bool
 fact_ends_lost(const struct ring_entry *was, const struct ring_entry *op)
 {
-    return was->kind == RING_ENTRY_MEMBER && was->state == RING_REPLACED && op->kind == RING_ENTRY_REMOVED;
+    return was->kind == RING_ENTRY_MEMBER && was->state == RING_REPLACED &&
+           op->kind == RING_ENTRY_REMOVED;
 }
 
 /* Returns the weight that a fact gives its node in the current ring. */
@@ -175,7 +176,8 @@ membership_replicas(const struct membership *c)
  * nothing above what was, so that whatever the node says itself in a majority counts more.
  */
 static void
-place_conclude(struct membership *c, const struct ring_entry *was, enum ring_state state, usec_t now)
+place_conclude(struct membership *c, const struct ring_entry *was, enum ring_state state,
+               usec_t now)
 {
     struct ring_entry op = *was;
 
@@ -231,7 +233,8 @@ depose_step(struct membership *c, usec_t now)
     }
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
         const struct ring_entry *op = ring_entries_at(c->ops, i);
-        usec_t since = membership_ring_dead(c, op, now), said = op->stamp - membership_clock_wall(c, 0);
+        usec_t since = membership_ring_dead(c, op, now),
+               said = op->stamp - membership_clock_wall(c, 0);
 
         if (since == INT64_MAX || (membership_replicas(c) < 2 && op->state != RING_JOINING)) {
             continue;
@@ -396,7 +399,8 @@ forget_step(struct membership *c, usec_t now)
          * counts more, and what several nodes say at once is nearly the same. */
         node_id id = ((node_id *)gone.items)[i];
 
-        membership_ring_remove(c, id, ring_entries_find(c->ops, id)->stamp + MEMBERSHIP_VERDICT_STEP, now);
+        membership_ring_remove(c, id,
+                               ring_entries_find(c->ops, id)->stamp + MEMBERSHIP_VERDICT_STEP, now);
         metric_add(c->metrics, M_CLUSTER_FORGOTTEN, 1);
     }
     free(gone.items);

@@ -53,8 +53,8 @@ others_may_act(struct membership *c, usec_t now)
     for (size_t i = 0; now < until && i < ring_entries_count(c->ops); i++) {
         const struct ring_entry *op = ring_entries_at(c->ops, i);
 
-        if ((membership_entry_is_serving(op) || membership_entry_is_disputed(op)) && op->node != c->self.id &&
-            op->weight > 0) {
+        if ((membership_entry_is_serving(op) || membership_entry_is_disputed(op)) &&
+            op->node != c->self.id && op->weight > 0) {
             membership_wake_by(c, until);
             return true;
         }
@@ -148,7 +148,8 @@ place_op(const struct membership *c, enum ring_state state, usec_t now)
 }
 
 void
-membership_self_propose(struct membership *c, enum member_phase phase, enum ring_state state, usec_t now)
+membership_self_propose(struct membership *c, enum member_phase phase, enum ring_state state,
+                        usec_t now)
 {
     c->self.phase = (uint8_t)phase;
     membership_ring_propose(c, place_op(c, state, now), now);

@@ -198,7 +198,7 @@ membership_write_ring(struct membership *c, struct buf *out)
 
 bool
 membership_write_state(struct membership *c, bool calls, bool secret, const struct cluster_addr *to,
-              struct buf *out)
+                       struct buf *out)
 {
     struct gossip_message digest = {
         .kind = GOSSIP_DIGEST,

@@ -42,7 +42,8 @@ view_make(struct membership *c, const struct ring_entries *ops)
     uint64_t number = c->view ? c->view->number + 1 : 1;
 
     for (size_t i = 0; swim_member_at(c->swim, i, &m); i++) {
-        struct view_node *n = member_shows(c, &m) ? membership_list_add(c, &nodes, sizeof *n) : NULL;
+        struct view_node *n =
+            member_shows(c, &m) ? membership_list_add(c, &nodes, sizeof *n) : NULL;
 
         if (n) {
             *n = (struct view_node){ .info = *m.info, .state = m.state, .since = m.since };

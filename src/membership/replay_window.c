@@ -11,7 +11,8 @@
 struct arrivals_run {
     uint64_t run; /* 0: none */
     uint64_t top; /* the highest number of it that has come */
-    uint64_t seen[WORDS]; /* a bit for each of the last REPLAY_WINDOW_WINDOW numbers up to that one */
+    /* a bit for each of the last REPLAY_WINDOW_WINDOW numbers up to that one */
+    uint64_t seen[WORDS];
 };
 
 struct replay_window_sender {
@@ -143,7 +144,8 @@ run_place(const struct replay_window_sender *s, uint64_t run)
 }
 
 enum replay_result
-replay_window_check(struct replay_window *r, node_id from, uint64_t run, uint64_t number, usec_t now)
+replay_window_check(struct replay_window *r, node_id from, uint64_t run, uint64_t number,
+                    usec_t now)
 {
     struct replay_window_sender *s = sender_get(r, from);
     unsigned i = 0;

@@ -1,6 +1,6 @@
 /*
- * conn_evict.h - who makes room where all places are taken: of the address that has the most of them,
- * whoever has waited longest.  So nobody keeps others out from a single address.
+ * conn_evict.h - who makes room where all places are taken: of the address that has the most of
+ * them, whoever has waited longest.  So nobody keeps others out from a single address.
  */
 #pragma once
 #include "base/clock.h"

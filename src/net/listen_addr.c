@@ -187,7 +187,8 @@ place_parse(struct text t, struct listen_addr_spec *ret, struct err_detail *d)
 }
 
 err_t
-listen_addr_parse(const char *list, struct listen_addr_spec *ret, const char **rest, struct err_detail *d)
+listen_addr_parse(const char *list, struct listen_addr_spec *ret, const char **rest,
+                  struct err_detail *d)
 {
     struct listen_addr_spec spec = { .port = LISTEN_ADDR_PORT_NONE };
     struct text t = { list, strcspn(list, ",;") };
@@ -215,8 +216,8 @@ listen_addr_parse(const char *list, struct listen_addr_spec *ret, const char **r
 }
 
 err_t
-listen_addr_resolve(const struct listen_addr_spec *spec, int port, int family, struct addrinfo **ret,
-             struct err_detail *d)
+listen_addr_resolve(const struct listen_addr_spec *spec, int port, int family,
+                    struct addrinfo **ret, struct err_detail *d)
 {
     struct addrinfo hints = {
         .ai_flags = AI_PASSIVE | AI_NUMERICSERV,
@@ -254,8 +255,8 @@ listen_addr_port(const struct sockaddr *sa)
 }
 
 err_t
-listen_addr_each(const struct listen_addr_spec *spec, int port, listen_addr_bind_fn *bind_one, void *arg,
-          struct err_detail *d)
+listen_addr_each(const struct listen_addr_spec *spec, int port, listen_addr_bind_fn *bind_one,
+                 void *arg, struct err_detail *d)
 {
     struct addrinfo *found = NULL;
     err_t result = ERR_IO, e = listen_addr_resolve(spec, port, AF_UNSPEC, &found, d);

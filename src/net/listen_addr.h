@@ -16,16 +16,27 @@
 #define LISTEN_ADDR_TAG_MAX   8   /* bytes */
 #define LISTEN_ADDR_PORT_NONE (-1)
 
-enum listen_addr_tls { LISTEN_ADDR_TLS_UNSAID, LISTEN_ADDR_TLS_OFF, LISTEN_ADDR_TLS_ON, LISTEN_ADDR_TLS_MUTUAL };
-enum listen_addr_proto { LISTEN_ADDR_PROTO_UNSAID, LISTEN_ADDR_PROTO_AUTO, LISTEN_ADDR_PROTO_TEXT, LISTEN_ADDR_PROTO_BINARY };
+enum listen_addr_tls {
+    LISTEN_ADDR_TLS_UNSAID,
+    LISTEN_ADDR_TLS_OFF,
+    LISTEN_ADDR_TLS_ON,
+    LISTEN_ADDR_TLS_MUTUAL
+};
+enum listen_addr_proto {
+    LISTEN_ADDR_PROTO_UNSAID,
+    LISTEN_ADDR_PROTO_AUTO,
+    LISTEN_ADDR_PROTO_TEXT,
+    LISTEN_ADDR_PROTO_BINARY
+};
 
 /* One entry of a list. */
 struct listen_addr_spec {
-    char            host[LISTEN_ADDR_HOST_MAX + 1]; /* without brackets; empty: every interface */
-    int             port;                    /* 0..65535, or LISTEN_ADDR_PORT_NONE */
+    /* without brackets; empty: every interface */
+    char                   host[LISTEN_ADDR_HOST_MAX + 1];
+    int                    port;                           /* 0..65535, or LISTEN_ADDR_PORT_NONE */
     enum listen_addr_tls   tls;
     enum listen_addr_proto proto;
-    char            tag[LISTEN_ADDR_TAG_MAX + 1];
+    char                   tag[LISTEN_ADDR_TAG_MAX + 1];
 };
 
 /*
@@ -37,15 +48,15 @@ struct listen_addr_spec {
  * The prefixes are notls, btls, mtls, proto[ascii|binary|negotiating], tag[name] and tag_name_.
  * An empty entry names every interface, as memcached has it for a lone "-l ''".
  */
-MUST_CHECK err_t listen_addr_parse(const char *list, struct listen_addr_spec *ret, const char **rest,
-                            struct err_detail *d);
+MUST_CHECK err_t listen_addr_parse(const char *list, struct listen_addr_spec *ret,
+                                   const char **rest, struct err_detail *d);
 
 /*
  * Finds the stream socket addresses of an entry; port is used if the entry has none, family is
  * AF_UNSPEC, AF_INET or AF_INET6.  Gives: freeaddrinfo().
  */
 MUST_CHECK err_t listen_addr_resolve(const struct listen_addr_spec *spec, int port, int family,
-                              struct addrinfo **ret, struct err_detail *d);
+                                     struct addrinfo **ret, struct err_detail *d);
 
 typedef err_t listen_addr_bind_fn(void *arg, const struct addrinfo *ai, struct err_detail *d);
 
@@ -54,8 +65,8 @@ typedef err_t listen_addr_bind_fn(void *arg, const struct addrinfo *ai, struct e
  * ERR_DENIED, ERR_NOMEM and ERR_RANGE are fatal.  Other errors skip the address, because the
  * machine may lack its family.
  */
-MUST_CHECK err_t listen_addr_each(const struct listen_addr_spec *spec, int port, listen_addr_bind_fn *bind_one,
-                           void *arg, struct err_detail *d);
+MUST_CHECK err_t listen_addr_each(const struct listen_addr_spec *spec, int port,
+                                  listen_addr_bind_fn *bind_one, void *arg, struct err_detail *d);
 
 /* The port of an IP socket address, or 0. */
 uint16_t listen_addr_port(const struct sockaddr *sa);

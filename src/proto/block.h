@@ -3,8 +3,8 @@
  *
  * Both are a file head and then blocks, each at an offset that is a multiple of BLOCK_ALIGN; behind
  * the last one there may be zeros, or what an earlier file left there.  A block is a head and a
- * payload of entries, one after the other: records as they travel between nodes (record_codec.h, value
- * included), and notes of what left the store without a successor.
+ * payload of entries, one after the other: records as they travel between nodes (record_codec.h,
+ * value included), and notes of what left the store without a successor.
  *
  *     file:   magic u64 . format u32 . kind u32 . node u64 . number u64 . created i64 .
  *             last_end u64 . last_synced u64 . check u64                             (64 bytes)

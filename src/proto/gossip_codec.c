@@ -195,7 +195,8 @@ get_op(struct input *in, struct ring_entry *ret)
     ret->kind = (enum ring_entry_kind)kind;
     in->bad |= (ret->kind == RING_ENTRY_PLACEMENT) != (ret->node == 0) || ret->stamp < 0 ||
                ret->placement > RING_KETAMA_OAT || ret->replicas > CLUSTER_OWNERS_MAX ||
-               (ret->kind == RING_ENTRY_PLACEMENT && ret->replicas == 0) || ret->state > RING_REPLACED_DISPUTED;
+               (ret->kind == RING_ENTRY_PLACEMENT && ret->replicas == 0) ||
+               ret->state > RING_REPLACED_DISPUTED;
 }
 
 /* -- messages ---------------------------------------------------------------------------------- */
@@ -382,7 +383,7 @@ packet_check(struct slice rest)
 enum gossip_codec_result
 gossip_codec_open(struct gossip_codec_reader *r, struct slice packet, uint16_t label)
 {
-    struct input          in = { .rest = packet };
+    struct input                in = { .rest = packet };
     struct gossip_codec_header *h = &r->header;
 
     *r = (struct gossip_codec_reader){ 0 };
@@ -490,7 +491,8 @@ gossip_codec_next(struct gossip_codec_reader *r, struct gossip_message *ret)
         uint64_t              len = get(&in, 2);
 
         if (in.bad || len > in.rest.len || (type & CRITICAL)) {
-            return GOSSIP_CODEC_MALFORMED; /* gossip_codec_open() refused it, and it was read all the same */
+            /* gossip_codec_open() refused it, and it was read all the same */
+            return GOSSIP_CODEC_MALFORMED;
         }
         r->rest = slice_from(in.rest, (size_t)len);
         if (type < GOSSIP_PING || type > GOSSIP_CLOCK) {

@@ -30,8 +30,8 @@ struct gossip_codec_header {
     uint64_t sequence; /* rises by one with every packet of a run */
 };
 
-#define GOSSIP_CODEC_HEADER    32u /* bytes */
-#define GOSSIP_CODEC_FORMAT    1   /* the version that is written */
+#define GOSSIP_CODEC_HEADER 32u    /* bytes */
+#define GOSSIP_CODEC_FORMAT 1      /* the version that is written */
 #define GOSSIP_CODEC_FLAG_SEALED 1 /* flags */
 #define GOSSIP_CODEC_SEAL        24u /* bytes behind what is sealed: id of the key, tag */
 
@@ -48,17 +48,20 @@ enum gossip_codec_result {
 
 /* Where a reader is in a packet, and room for what its messages point to. */
 struct gossip_codec_reader {
-    struct slice         rest;
+    struct slice               rest;
     struct gossip_codec_header header;
-    struct member_info   info; /* of the message read last */
+    struct member_info         info; /* of the message read last */
 };
 
 /* Reads the header.  With GOSSIP_CODEC_SEALED rest is what is sealed, and the seal behind it. */
-enum gossip_codec_result gossip_codec_open(struct gossip_codec_reader *r, struct slice packet, uint16_t label);
+enum gossip_codec_result gossip_codec_open(struct gossip_codec_reader *r, struct slice packet,
+                                           uint16_t label);
 /* Somebody has opened what was sealed, and these are the messages. */
-enum gossip_codec_result gossip_codec_unsealed(struct gossip_codec_reader *r, struct slice messages);
+enum gossip_codec_result gossip_codec_unsealed(struct gossip_codec_reader *r,
+                                               struct slice messages);
 /* Reads the next message; what it points to is lent until the next call. */
-enum gossip_codec_result gossip_codec_next(struct gossip_codec_reader *r, struct gossip_message *ret);
+enum gossip_codec_result gossip_codec_next(struct gossip_codec_reader *r,
+                                           struct gossip_message *ret);
 
 /* Write into out, which has size bytes; return how many, or 0 if it does not fit. */
 size_t gossip_codec_write_header(const struct gossip_codec_header *h, char *out, size_t size);

@@ -13,7 +13,8 @@ room_make(struct buf *out, struct slice user, struct slice password)
 }
 
 bool
-login_request_text(struct buf *out, struct slice user, struct slice password, struct slice *ret_welcome)
+login_request_text(struct buf *out, struct slice user, struct slice password,
+                   struct slice *ret_welcome)
 {
     *ret_welcome = SLICE("STORED\r\n");
     return room_make(out, user, password) &&
@@ -22,7 +23,8 @@ login_request_text(struct buf *out, struct slice user, struct slice password, st
 }
 
 bool
-login_request_binary(struct buf *out, struct slice user, struct slice password, struct slice *ret_welcome)
+login_request_binary(struct buf *out, struct slice user, struct slice password,
+                     struct slice *ret_welcome)
 {
     /* RFC 4616: whom to act for, which is nobody else, who it is, and the password. */
     size_t key = sizeof MECHANISM - 1, body = key + 2 + user.len + password.len;
@@ -37,7 +39,8 @@ login_request_binary(struct buf *out, struct slice user, struct slice password, 
 }
 
 bool
-login_request_resp(struct buf *out, struct slice user, struct slice password, struct slice *ret_welcome)
+login_request_resp(struct buf *out, struct slice user, struct slice password,
+                   struct slice *ret_welcome)
 {
     *ret_welcome = SLICE("+OK\r\n");
     return room_make(out, user, password) &&

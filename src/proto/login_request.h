@@ -10,10 +10,10 @@
 
 /* memcached's text protocol, as its -Y wants it. */
 MUST_CHECK bool login_request_text(struct buf *out, struct slice user, struct slice password,
-                           struct slice *ret_welcome);
+                                   struct slice *ret_welcome);
 /* Its binary protocol: SASL's PLAIN. */
 MUST_CHECK bool login_request_binary(struct buf *out, struct slice user, struct slice password,
-                             struct slice *ret_welcome);
+                                     struct slice *ret_welcome);
 /* Redis' AUTH. */
 MUST_CHECK bool login_request_resp(struct buf *out, struct slice user, struct slice password,
-                           struct slice *ret_welcome);
+                                   struct slice *ret_welcome);

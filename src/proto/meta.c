@@ -1,6 +1,6 @@
 #include "proto/meta.h"
-#include "encoding/base64.h"
 #include "base/num.h"
+#include "encoding/base64.h"
 #include "encoding/tokenize.h"
 #include "proto/emit.h"
 #include <assert.h>

@@ -1,6 +1,6 @@
 #include "proto/peer.h"
-#include "types/record.h"
 #include "base/hash.h"
+#include "types/record.h"
 
 #include <assert.h>
 #include <stddef.h>

@@ -22,7 +22,8 @@ struct head {
     uint32_t value_len;
     uint64_t version;
 };
-_Static_assert(sizeof(struct head) == RECORD_CODEC_HEAD && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__,
+_Static_assert(sizeof(struct head) == RECORD_CODEC_HEAD &&
+                   __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__,
                "a head in memory is one on the wire");
 
 enum {
@@ -121,7 +122,7 @@ record_codec_write(const struct record *r, char *out)
 
 void
 record_codec_write_plain(size_t key_len, size_t value_len, uint64_t version, unsigned heat,
-                   char out[RECORD_CODEC_HEAD])
+                         char out[RECORD_CODEC_HEAD])
 {
     const struct head head = {
         .flags = (uint16_t)(heat << HEAT_SHIFT),

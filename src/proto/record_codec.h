@@ -23,10 +23,10 @@
  * is a bug.
  */
 size_t record_codec_write(const struct record *r, char *out);
-/* The same for what has nothing but these, as most do: RECORD_CODEC_HEAD bytes, and both the key and the
- * value are still to follow. */
+/* The same for what has nothing but these, as most do: RECORD_CODEC_HEAD bytes, and both the key
+ * and the value are still to follow. */
 void record_codec_write_plain(size_t key_len, size_t value_len, uint64_t version, unsigned heat,
-                        char out[RECORD_CODEC_HEAD]);
+                              char out[RECORD_CODEC_HEAD]);
 /*
  * Reads the record at the front of *body and moves *body behind it, value included.  OK or
  * MALFORMED; then *body is as it was, and *ret holds anything.  Key and value are lent as the body

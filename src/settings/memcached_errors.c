@@ -48,7 +48,7 @@ text_fill(struct err_detail *d, const char *text, struct slice gap[2])
 
 void
 memcached_errors_value(struct err_detail *d, enum setting_id id, enum complaint_about about,
-                const char *value)
+                       const char *value)
 {
     struct slice gap[2] = { slice_of(value, strlen(value)), { 0 } };
 
@@ -60,7 +60,7 @@ memcached_errors_value(struct err_detail *d, enum setting_id id, enum complaint_
 
 err_t
 memcached_errors_set(struct err_detail *d, err_t e, enum complaint c, struct slice first,
-              struct slice second)
+                     struct slice second)
 {
     struct slice gap[2] = { first, second };
 

@@ -25,7 +25,7 @@ enum complaint {
 
 /* Sets *d to what memcached says about the value, and leaves it alone if that is nothing. */
 void memcached_errors_value(struct err_detail *d, enum setting_id id, enum complaint_about about,
-                     const char *value);
+                            const char *value);
 /* Sets *d to the complaint, with the texts in its gaps, which may be empty; returns e. */
 err_t memcached_errors_set(struct err_detail *d, err_t e, enum complaint c, struct slice first,
-                    struct slice second);
+                           struct slice second);

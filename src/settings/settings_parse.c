@@ -354,7 +354,7 @@ store_check(const struct settings *s, struct err_detail *d)
     }
     if (t->hashpower != 0 && t->hashpower < 12) {
         return memcached_errors_set(d, ERR_RANGE, COMPLAINT_HASHPOWER_LOW,
-                             number_print(t->hashpower, text), none);
+                                    number_print(t->hashpower, text), none);
     }
     if (t->tail_repair_time != 0 && t->tail_repair_time < 10 * USEC_PER_SEC) {
         return memcached_errors_set(d, ERR_RANGE, COMPLAINT_TAIL_REPAIR_LOW, none, none);
@@ -374,8 +374,9 @@ net_check(const struct settings *s, struct err_detail *d)
     char ids[NUM_PRINT_MAX], threads[NUM_PRINT_MAX];
 
     if (s->net.napi_ids > s->net.threads) {
-        return memcached_errors_set(d, ERR_RANGE, COMPLAINT_NAPI_IDS, number_print(s->net.napi_ids, ids),
-                             number_print(s->net.threads, threads));
+        return memcached_errors_set(d, ERR_RANGE, COMPLAINT_NAPI_IDS,
+                                    number_print(s->net.napi_ids, ids),
+                                    number_print(s->net.threads, threads));
     }
     if (s->tls.tls && s->net.port == 0 && s->net.resp_port == 0) {
         return memcached_errors_set(d, ERR_INVALID, COMPLAINT_TLS_NO_PORT, none, none);

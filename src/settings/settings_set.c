@@ -38,10 +38,10 @@ option_set(struct settings *s, const struct setting *row, const char *text, enum
     e = settings_set_row(s, row, text, unit, d);
     if (e == ERR_INVALID || e == ERR_RANGE) {
         memcached_errors_value(d, settings_id(row),
-                        settings_is_below(row, text, unit) ? COMPLAINT_LOW
-                        : e == ERR_RANGE                   ? COMPLAINT_HIGH
-                                                           : COMPLAINT_UNREADABLE,
-                        text);
+                               settings_is_below(row, text, unit) ? COMPLAINT_LOW
+                               : e == ERR_RANGE                   ? COMPLAINT_HIGH
+                                                                  : COMPLAINT_UNREADABLE,
+                               text);
     }
     return e;
 }
@@ -332,8 +332,8 @@ idle_word_set(struct slice word, const char *value, const char *element, struct 
             return idle_value_check(idle_words[i].word, idle_words[i].value, value, d);
         }
     }
-    return memcached_errors_set(d, ERR_UNKNOWN, COMPLAINT_SUBOPTION, slice_of(element, strlen(element)),
-                         (struct slice){ 0 });
+    return memcached_errors_set(d, ERR_UNKNOWN, COMPLAINT_SUBOPTION,
+                                slice_of(element, strlen(element)), (struct slice){ 0 });
 }
 
 /* One element of the list. */

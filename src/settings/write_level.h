@@ -1,6 +1,6 @@
 /*
- * write_level.h - how many nodes must have a write before it is answered: write_level, and write_levels
- * for keys with a prefix.
+ * write_level.h - how many nodes must have a write before it is answered: write_level, and
+ * write_levels for keys with a prefix.
  */
 #pragma once
 #include "base/err.h"

@@ -269,8 +269,9 @@ item_make_head(struct store_ctx *c, const struct store_spec *spec, uint32_t layo
     }
     uint32_t head = meta_key_at(meta) + (uint32_t)spec->key.len;
     bool whole = (size_t)head + spec->value_len <= s->table.item_max;
-    uint8_t id = s->table.classic ? place_classic(c->store, spec, head, &whole)
-                                  : slab_class_for(&s->table, whole ? head + spec->value_len : head);
+    uint8_t id = s->table.classic
+                     ? place_classic(c->store, spec, head, &whole)
+                     : slab_class_for(&s->table, whole ? head + spec->value_len : head);
     struct item *it = chunk_take(c, id);
     if (it == NULL) {
         return NULL;

@@ -12,8 +12,8 @@
  * So memory follows a change of sizes as fast as the writes come.  While that lasts, the upkeep
  * thread empties pages ahead of the writers (slab_automove.c).
  */
-#include "store/slab_mover.h"
 #include "store/evict_rank.h"
+#include "store/slab_mover.h"
 
 #define PRICE_RATIO   0.8f /* as memcached's slab_automove_ratio */
 #define ESTIMATE_RATIO 0.5f /* a further margin, for the noise in expected hits */

@@ -8,8 +8,8 @@
  *
  * A class of up to SURVEY_CHUNKS chunks is ranked completely, and evicts in exact order.
  */
-#include "store/item_lock.h"
 #include "store/evict_rank.h"
+#include "store/item_lock.h"
 
 #include <assert.h>
 
@@ -52,7 +52,8 @@ evict_dead(struct store_ctx *c, struct slab_class *k, struct item *it, enum remo
 static struct item *
 chunk_holder(const struct slab *s, struct item *chunk)
 {
-    struct item *owner = meta_kind(item_meta(chunk)) == ITEM_PIECE ? item_lock_owner(s, chunk) : NULL;
+    struct item *owner =
+        meta_kind(item_meta(chunk)) == ITEM_PIECE ? item_lock_owner(s, chunk) : NULL;
 
     return owner != NULL ? owner : chunk;
 }
@@ -125,7 +126,8 @@ survey_pick(struct class_survey *v, const struct lowest *l, unsigned max)
     v->count = v->next = v->left = 0;
     v->cutoff = EVICT_RANK_DEAD;
     while (v->count < max && v->count < l->count &&
-           evict_rank_worth(l->sample[v->count].rank) <= evict_rank_worth(l->sample[0].rank) * PICK_SPREAD) {
+           evict_rank_worth(l->sample[v->count].rank) <=
+               evict_rank_worth(l->sample[0].rank) * PICK_SPREAD) {
         v->cutoff = l->sample[v->count].rank;
         v->pick[v->count] = l->sample[v->count].index;
         v->count++;
@@ -152,7 +154,8 @@ evict_survey_locked(struct store_ctx *c, struct slab_class *k)
 
     unsigned middle = (picks < l.count ? picks : l.count) / 2;
     unsigned lost = in_page > free_count + middle ? in_page - free_count - 1 : middle;
-    float chunk_price = evict_rank_worth(v->count > 0 ? l.sample[v->count / 2].rank : EVICT_RANK_NONE);
+    float chunk_price =
+        evict_rank_worth(v->count > 0 ? l.sample[v->count / 2].rank : EVICT_RANK_NONE);
     float page_price = evict_rank_worth(lost < l.count ? l.sample[lost].rank : EVICT_RANK_NONE);
     atomic_store_explicit(&v->chunk_price, chunk_price, memory_order_relaxed);
     atomic_store_explicit(&v->page_price, page_price, memory_order_relaxed);

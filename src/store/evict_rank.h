@@ -38,8 +38,10 @@ evict_rank_note_access(struct store_ctx *c, uint64_t hash, uint32_t bytes, uint3
 {
     struct store *s = c->store;
 
-    if (reuse_distance_samples(atomic_load_explicit(&s->sample_rate, memory_order_relaxed), hash, bytes)) {
-        reuse_distance_access(s->reuse, hash, item_age_epoch(&s->age), reuse_distance_category(bytes, seen), read);
+    if (reuse_distance_samples(atomic_load_explicit(&s->sample_rate, memory_order_relaxed), hash,
+                               bytes)) {
+        reuse_distance_access(s->reuse, hash, item_age_epoch(&s->age),
+                              reuse_distance_category(bytes, seen), read);
     }
 }
 

@@ -133,8 +133,9 @@ seen_after_hit(const struct store_ctx *c, uint32_t seen)
 static inline void
 hit_count(struct store_ctx *c, uint8_t class_id, uint32_t meta, uint32_t seen)
 {
-    tally_add(&c->tallies[class_id].hits[meta & ITEM_TEMP ? REUSE_DISTANCE_KINDS : seen & SEEN_FREQ_MASK],
-              1);
+    tally_add(
+        &c->tallies[class_id].hits[meta & ITEM_TEMP ? REUSE_DISTANCE_KINDS : seen & SEEN_FREQ_MASK],
+        1);
 }
 
 /*

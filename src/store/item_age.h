@@ -32,7 +32,7 @@ struct item_age_clock {
     _Atomic uint32_t stamp; /* precise stamp of the epoch's first second, */
     _Atomic uint32_t since; /* and that store second */
     _Alignas(64) struct spin lock;
-    uint64_t bytes;                      /* written in this epoch */
+    uint64_t bytes;                           /* written in this epoch */
     _Atomic uint32_t began[ITEM_AGE_HISTORY]; /* store second, by epoch */
 };
 

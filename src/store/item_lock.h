@@ -1,5 +1,6 @@
 /*
- * item_lock.h - getting hold of an item by its address, from the memory's side rather than the key's.
+ * item_lock.h - getting hold of an item by its address, from the memory's side rather than the
+ * key's.
  *
  * Eviction, expiry, page moves and walks find items by looking at chunks.  What lies there may be
  * anything by the time they look again; only the table knows whether a handle is an item's.  A grip
@@ -34,4 +35,4 @@ bool item_lock_is_pinned(const struct item_lock *g);
 /* Counts (into the class, which is locked) and unlinks; the grip is dropped. Returns the item, to
  * be released when no class is locked. */
 struct item *item_lock_remove(struct store_ctx *c, struct slab_class *k, struct item_lock *g,
-                         enum removal why);
+                              enum removal why);

@@ -120,7 +120,8 @@ txn_judge_new(const struct store_txn *t, const struct store_record *r)
         return item_load_version(t->raw) > r->version ? STORE_OLDER : STORE_MERGED;
     }
     if (r->tombstone) {
-        return r->only_over || tombstone_gc_covers(c, t->hash, r->version) ? STORE_OLDER : STORE_MERGED;
+        return r->only_over || tombstone_gc_covers(c, t->hash, r->version) ? STORE_OLDER
+                                                                           : STORE_MERGED;
     }
     if (tombstone_gc_covers(c, t->hash, r->version > r->as_of ? r->version : r->as_of)) {
         metric_add(c->metrics, M_PURGED_RECORDS, 1);

@@ -1,6 +1,6 @@
 /*
- * restart.c - a store whose arena is a file: giving it back whole at the end, and finding out at the
- * start whether it is.
+ * restart.c - a store whose arena is a file: giving it back whole at the end, and finding out at
+ * the start whether it is.
  */
 #include "store/restart.h"
 
@@ -100,9 +100,10 @@ keep_makes_sense(const struct store *s, const struct restart_header *k)
             return false;
         }
     }
-    return k->pages >= s->slab.first && k->pages <= s->slab.page_max && k->granted <= SLAB_CLASS_MAX &&
-           k->version < VERSION_END && k->floor < VERSION_END && k->flush_version < VERSION_END &&
-           k->seconds < SECONDS_MAX && k->epoch < EPOCH_END && k->epoch > -EPOCH_END;
+    return k->pages >= s->slab.first && k->pages <= s->slab.page_max &&
+           k->granted <= SLAB_CLASS_MAX && k->version < VERSION_END && k->floor < VERSION_END &&
+           k->flush_version < VERSION_END && k->seconds < SECONDS_MAX && k->epoch < EPOCH_END &&
+           k->epoch > -EPOCH_END;
 }
 
 /* True if the file holds what a store left whole; else why says what is wrong with it. */
@@ -187,7 +188,7 @@ take_up(struct store *s, struct metrics *metrics, struct store_adopted *ret, str
 
 err_t
 store_restart(struct store *s, struct metrics *metrics, struct store_adopted *ret,
-            struct err_detail *d)
+              struct err_detail *d)
 {
     struct arena *a = &s->slab.arena;
     size_t front = front_bytes(s);

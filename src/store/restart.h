@@ -1,9 +1,9 @@
 /*
  * restart.h - what lies at the front of a store's file: how the rest of it is to be read.
  *
- * Private to store/.  The file is a struct restart_header, one byte for each page, and from the next page on
- * the arena's pages.  While a store uses it `sum` is 0, so that what a crash leaves is not taken
- * for whole.
+ * Private to store/.  The file is a struct restart_header, one byte for each page, and from the
+ * next page on the arena's pages.  While a store uses it `sum` is 0, so that what a crash leaves is
+ * not taken for whole.
  */
 #pragma once
 #include "store/store_impl.h"
@@ -40,7 +40,8 @@ struct restart_header {
     uint64_t purged[STORE_PARTS];
     uint8_t class_of[]; /* 0: in the pool */
 };
-static_assert(sizeof(struct restart_header) == offsetof(struct restart_header, class_of), "no byte is left to chance");
+static_assert(sizeof(struct restart_header) == offsetof(struct restart_header, class_of),
+              "no byte is left to chance");
 
 /* Bytes of the front of a file for so many pages. */
 static inline size_t
@@ -55,4 +56,4 @@ restart_bytes(size_t pages)
  * chunks.  Whatever cannot be as it is gets lost.  keep: what the file said.
  */
 MUST_CHECK err_t restart_items_load(struct store_ctx *c, const struct restart_header *keep,
-                             struct store_adopted *ret, struct err_detail *d);
+                                    struct store_adopted *ret, struct err_detail *d);

@@ -299,8 +299,8 @@ walk_pages(struct adoption *a, void (*each)(struct adoption *a, struct item *it)
 }
 
 err_t
-restart_items_load(struct store_ctx *c, const struct restart_header *keep, struct store_adopted *ret,
-            struct err_detail *d)
+restart_items_load(struct store_ctx *c, const struct restart_header *keep,
+                   struct store_adopted *ret, struct err_detail *d)
 {
     const struct slab *s = &c->store->slab;
     struct adoption a = { .ctx = c, .version = keep->version, .seconds = keep->seconds };

@@ -27,8 +27,8 @@ entry_cell(struct reuse_distance *r, uint64_t entry, uint32_t epoch)
 static inline void
 slot_replace(struct reuse_distance *r, uint64_t hash, uint32_t epoch, uint64_t entry, bool read)
 {
-    uint64_t old =
-        atomic_exchange_explicit(&r->slot[hash % REUSE_DISTANCE_SLOTS], entry, memory_order_relaxed);
+    uint64_t old = atomic_exchange_explicit(&r->slot[hash % REUSE_DISTANCE_SLOTS], entry,
+                                            memory_order_relaxed);
 
     if (entry == 0 ? read : !read && (old ^ hash) >> 32 != 0) {
         atomic_fetch_add_explicit(read ? &r->returned : &r->entered, 1, memory_order_relaxed);
@@ -41,11 +41,13 @@ slot_replace(struct reuse_distance *r, uint64_t hash, uint32_t epoch, uint64_t e
 }
 
 void
-reuse_distance_access(struct reuse_distance *r, uint64_t hash, uint32_t epoch, unsigned category, bool read)
+reuse_distance_access(struct reuse_distance *r, uint64_t hash, uint32_t epoch, unsigned category,
+                      bool read)
 {
     uint64_t entry = hash >> 32 << 32 | epoch << 8 | (category + 1);
 
-    if (read || atomic_load_explicit(&r->slot[hash % REUSE_DISTANCE_SLOTS], memory_order_relaxed) != entry) {
+    if (read || atomic_load_explicit(&r->slot[hash % REUSE_DISTANCE_SLOTS], memory_order_relaxed) !=
+                    entry) {
         slot_replace(r, hash, epoch, entry, read);
     }
 }
@@ -202,7 +204,8 @@ category_density(const float *chance, float *ret_density)
  * rival: the highest density of items with fewer reads.
  */
 static void
-category_presume(const struct reuse_distance_cell *cells, unsigned reads, float rival, float *density)
+category_presume(const struct reuse_distance_cell *cells, unsigned reads, float rival,
+                 float *density)
 {
     float watched = cells[reuse_distance_bin(ITEM_AGE_TURNOVER / 2)].lasting.at_risk;
     float hits = PRESUMED_HITS * (float)reads * larger(1 - watched / SMOOTH_KEYS, 0);
@@ -278,8 +281,9 @@ size_learn(struct reuse_distance *r, unsigned size, float epochs, bool misses)
     float chance[REUSE_DISTANCE_BINS], density[REUSE_DISTANCE_BINS], rival = 0, least = 0;
     const struct reuse_distance_pause *p = &r->pause[size];
     bool overdue = size_count(r, size, epochs), stopped = overdue && p->epochs > 2 * p->longest;
-    bool scan = overdue && misses && category_is_written(cells[0]) &&
-                category_reads(cells[REUSE_DISTANCE_KINDS - 1], reuse_distance_bin(2)) > TREND_READS;
+    bool scan =
+        overdue && misses && category_is_written(cells[0]) &&
+        category_reads(cells[REUSE_DISTANCE_KINDS - 1], reuse_distance_bin(2)) > TREND_READS;
 
     for (unsigned reads = 0; reads < REUSE_DISTANCE_KINDS; reads++) {
         bool frozen = scan && (reads > 0 || !stopped);

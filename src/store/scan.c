@@ -28,7 +28,8 @@ shown_take(struct store_ctx *c, struct item *it, struct shown *ret)
     ret->kind = meta_is_doubtful(meta) ? STORE_UNVERIFIED : STORE_VERIFIED;
     if (item_is_dead(c, it)) {
         ret->kind = 0;
-        tombstone_gc_note_item(c, store_hash(ret->record.key), it); /* a copy of the store lacks it */
+        /* a copy of the store lacks it */
+        tombstone_gc_note_item(c, store_hash(ret->record.key), it);
     }
     if (meta & ITEM_TOMBSTONE) {
         ret->record.tombstone = meta_is_deletion(meta);

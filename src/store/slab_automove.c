@@ -99,7 +99,8 @@ excess_begin(struct store_ctx *c)
     uint64_t spare = atomic_load_explicit(&s->slab.with_spare, memory_order_relaxed);
 
     for (; spare != 0; spare &= spare - 1) {
-        if (slab_mover_begin(c, &s->move, &s->slab.classes[__builtin_ctzll(spare)], 0, MOVE_SPARE)) {
+        if (slab_mover_begin(c, &s->move, &s->slab.classes[__builtin_ctzll(spare)], 0,
+                             MOVE_SPARE)) {
             return true;
         }
     }
@@ -180,7 +181,8 @@ spare_begin(struct store_ctx *c)
         }
         if (!has) {
             k->spare_since = c->sec;
-        } else if (c->sec >= k->spare_since + wait && slab_mover_begin(c, &s->move, k, 0, MOVE_SPARE)) {
+        } else if (c->sec >= k->spare_since + wait &&
+                   slab_mover_begin(c, &s->move, k, 0, MOVE_SPARE)) {
             return true;
         }
     }

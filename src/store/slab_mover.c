@@ -8,8 +8,8 @@
  * holds a value, a writer a chunk) goes back, and is not chosen again in that second.
  */
 #include "store/slab_mover.h"
-#include "store/item_lock.h"
 #include "store/evict_rank.h"
+#include "store/item_lock.h"
 
 #include <assert.h>
 
@@ -72,7 +72,8 @@ rescue_chunk(struct store_ctx *c, struct slab_class *k, const struct move *m, co
     struct item *to = chunk_take_free(c, k->id, false);
 
     /* Another thread may take the victim's chunk. */
-    for (int i = 0; i < 2 && to == NULL && evict_rank_of(c, it) > m->cutoff && evict_one(c, k); i++) {
+    for (int i = 0; i < 2 && to == NULL && evict_rank_of(c, it) > m->cutoff && evict_one(c, k);
+         i++) {
         to = chunk_take_free(c, k->id, false);
     }
     return to;
@@ -263,7 +264,7 @@ page_cheapest_locked(struct store_ctx *c, struct slab_class *k)
 
 bool
 slab_mover_begin(struct store_ctx *c, struct move *m, struct slab_class *from, uint8_t to,
-           enum move_kind kind)
+                 enum move_kind kind)
 {
     uint32_t page = SLAB_NO_PAGE;
 
@@ -350,7 +351,8 @@ slab_mover_look(struct store_ctx *c, struct move *m, unsigned rounds_max)
     }
     m->freed = free_count;
     m->next_chunk = 0;
-    if (r != SLAB_MOVER_GOES_ON && k->page_count < SURVEY_PICKS * 4) { /* one page changes its prices */
+    if (r != SLAB_MOVER_GOES_ON && k->page_count < SURVEY_PICKS * 4) {
+        /* one page changes its prices */
         evict_survey_expire(c->store, k);
     }
     spin_unlock(&k->lock);
@@ -361,7 +363,8 @@ slab_mover_look(struct store_ctx *c, struct move *m, unsigned rounds_max)
 }
 
 bool
-slab_mover_now(struct store_ctx *c, struct slab_class *from, struct slab_class *to, enum move_kind kind)
+slab_mover_now(struct store_ctx *c, struct slab_class *from, struct slab_class *to,
+               enum move_kind kind)
 {
     struct move m;
 

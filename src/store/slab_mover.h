@@ -11,7 +11,7 @@
  * false if the class has no such page.
  */
 bool slab_mover_begin(struct store_ctx *c, struct move *m, struct slab_class *from, uint8_t to,
-                enum move_kind kind);
+                      enum move_kind kind);
 /* Goes on with clearing the page; returns chunks looked at. */
 unsigned slab_mover_walk(struct store_ctx *c, struct move *m, unsigned budget);
 
@@ -24,4 +24,4 @@ enum slab_mover_result { SLAB_MOVER_GOES_ON, SLAB_MOVER_DONE, SLAB_MOVER_GAVE_UP
 enum slab_mover_result slab_mover_look(struct store_ctx *c, struct move *m, unsigned rounds_max);
 /* Does a whole move in one pass.  Returns false if `to` got no page. */
 bool slab_mover_now(struct store_ctx *c, struct slab_class *from, struct slab_class *to,
-              enum move_kind kind);
+                    enum move_kind kind);

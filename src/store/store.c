@@ -53,7 +53,7 @@ store_reserve(struct store *s, const struct slab_class_table *table, struct err_
         e = slab_init(&s->slab, table, &room, &s->table.bytes, d);
         if (!e) {
             e = hashtable_init(&s->table, bytes / BYTES_PER_BUCKET,
-                           hash_power_of(&s->config, room.limit), d);
+                               hash_power_of(&s->config, room.limit), d);
         }
         if (!e || reserve == s->config.memory_limit) {
             return e;
@@ -96,11 +96,11 @@ store_new(const struct store_config *config, struct err_detail *d)
     store_tune(s, &config->tuning);
     uint32_t page = config->page_size != 0 ? (uint32_t)config->page_size : DEFAULT_PAGE;
     const struct slab_class_shape shape = { .page_size = page,
-                                       .factor = config->factor,
-                                       .chunk_min = config->chunk_min,
-                                       .chunk_max = config->chunk_max,
-                                       .sizes = config->chunk_sizes,
-                                       .size_count = config->chunk_size_count };
+                                            .factor = config->factor,
+                                            .chunk_min = config->chunk_min,
+                                            .chunk_max = config->chunk_max,
+                                            .sizes = config->chunk_sizes,
+                                            .size_count = config->chunk_size_count };
     slab_class_table_init(&table, &shape);
     s->config.chunk_sizes = NULL; /* was lent */
     s->epoch = config->start / USEC_PER_SEC - STORE_CLOCK_START;

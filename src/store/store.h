@@ -119,10 +119,10 @@ struct store_adopted {
  * Error: there is no memory for the store, not even an empty one.
  */
 MUST_CHECK err_t store_restart(struct store *s, struct metrics *metrics, struct store_adopted *ret,
-                             struct err_detail *d);
+                               struct err_detail *d);
 /*
- * Makes the file of a store whole, so that store_restart() can take it up.  When all ctxs are freed;
- * only store_free() may follow.  Waits for the storage under the file.
+ * Makes the file of a store whole, so that store_restart() can take it up.  When all ctxs are
+ * freed; only store_free() may follow.  Waits for the storage under the file.
  */
 MUST_CHECK err_t store_save(struct store *s, struct err_detail *d);
 

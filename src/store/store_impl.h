@@ -1,6 +1,6 @@
 /*
- * store_impl.h - what the files of store/ share: the store, a thread's handle, and the functions between
- * them.
+ * store_impl.h - what the files of store/ share: the store, a thread's handle, and the functions
+ * between them.
  *
  * Private to store/.  Lock order: bucket, reclaim, class, pool.  A thread that holds a class's lock
  * only tries buckets.
@@ -9,11 +9,11 @@
 #include "base/hash.h"
 #include "base/rng.h"
 #include "base/spin.h"
-#include "store/slab/item.h"
 #include "store/reuse_distance.h"
+#include "store/slab/hashtable.h"
+#include "store/slab/item.h"
 #include "store/slab/slab.h"
 #include "store/store.h"
-#include "store/slab/hashtable.h"
 
 #define STOCK_MAX       8u   /* free chunks a thread keeps per class */
 #define STOCK_CHUNK_MAX 1024 /* bytes; larger chunks are not kept */
@@ -61,7 +61,8 @@ struct gone_list {
 
 /* One thread's share of a class's figures. */
 struct class_tally {
-    _Atomic int64_t hits[REUSE_DISTANCE_KINDS + 1]; /* by the item's reads before; last: temporary items */
+    /* by the item's reads before; last: temporary items */
+    _Atomic int64_t hits[REUSE_DISTANCE_KINDS + 1];
     _Atomic int64_t items, bytes, items_temp;
 };
 

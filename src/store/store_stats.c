@@ -1,5 +1,6 @@
 /*
- * store_stats.c - what the engine tells about itself: gathered when asked, without stopping anybody.
+ * store_stats.c - what the engine tells about itself: gathered when asked, without stopping
+ * anybody.
  */
 #include "store/item_lock.h"
 

@@ -154,8 +154,9 @@ txn_judge_offer(const struct store_txn *t, const struct store_record *r)
     if (item_judge(c->store, c->sec, r->version, r->expires, 0) != STORE_HIT) {
         return STORE_REFUSED;
     }
-    return floor_outdates(tombstone_gc_floor(c->store, t->hash), r->version, r->as_of) ? STORE_PURGED
-                                                                                : STORE_MISSING;
+    return floor_outdates(tombstone_gc_floor(c->store, t->hash), r->version, r->as_of)
+               ? STORE_PURGED
+               : STORE_MISSING;
 }
 
 enum store_merged

@@ -2,8 +2,8 @@
  * cluster.h - the words of a cluster: who a node is, what gossip says of it, what the ring is made
  * of.
  *
- * Values only.  cluster/ decides by them, proto/gossip_codec turns them into bytes, membership/membership joins
- * the two; they know each other by nothing else.
+ * Values only.  cluster/ decides by them, proto/gossip_codec turns them into bytes,
+ * membership/membership joins the two; they know each other by nothing else.
  */
 #pragma once
 #include "base/clock.h"
@@ -46,7 +46,8 @@ enum member_evidence {
 
 /* Bits of member_info.features. */
 #define CLUSTER_KEYS_UNSAVED 1u /* it cannot write its file of keys: new ones go when it ends */
-#define CLUSTER_OFFERS       2u /* it takes offers (node/replication/handoff.h), and acts as a fallback */
+/* it takes offers (node/replication/handoff.h), and acts as a fallback */
+#define CLUSTER_OFFERS       2u
 
 /* What a node says of itself; only the node changes it, and raises the incarnation when it does. */
 struct member_info {
@@ -97,29 +98,29 @@ enum ring_entry_kind {
  * is UP or LEAVING: nodes with the same facts agree not only about owners but also about who acts.
  */
 enum ring_state {
-    RING_UP,      /* has copies of all that is its own, and executes commands */
-    RING_LEAVING, /* the same still; others copy what it holds */
-    RING_JOINING, /* has no place yet: copies what is to be its own */
-    RING_SYNCING, /* keeps its place and does not act: copies what it missed */
-    RING_SYNCING_DISPUTED, /* the same in the views of a minority; a node that hears it objects */
-    RING_REPLACED,    /* dead for long: others make the copies that it had */
-    RING_REPLACED_DISPUTED,  /* the same, said by a minority without CLUSTER_OFFERS */
+    RING_UP,                /* has copies of all that is its own, and executes commands */
+    RING_LEAVING,           /* the same still; others copy what it holds */
+    RING_JOINING,           /* has no place yet: copies what is to be its own */
+    RING_SYNCING,           /* keeps its place and does not act: copies what it missed */
+    RING_SYNCING_DISPUTED,  /* the same in the views of a minority; a node that hears it objects */
+    RING_REPLACED,          /* dead for long: others make the copies that it had */
+    RING_REPLACED_DISPUTED, /* the same, said by a minority without CLUSTER_OFFERS */
 };
 const char *cluster_place_text(enum ring_state place);
 
 struct ring_entry {
     enum ring_entry_kind kind;
-    node_id           node;
-    usec_t            stamp;    /* time of day of who proposed it, raised above what it replaces */
-    node_id           proposer;
-    uint16_t          client_port;
-    uint16_t          weight;
-    uint8_t           placement; /* enum ring_placement */
-    uint8_t           replicas;  /* 1..CLUSTER_OWNERS_MAX */
-    uint8_t           state;     /* of MEMBER: enum ring_state */
-    uint64_t          run;       /* of MEMBER: nonce of the process whose copies are meant */
-    char              host[CLUSTER_HOST_MAX + 1];
-    char              zone[CLUSTER_ZONE_MAX + 1];
+    node_id              node;
+    usec_t               stamp; /* time of day of who proposed it, raised above what it replaces */
+    node_id              proposer;
+    uint16_t             client_port;
+    uint16_t             weight;
+    uint8_t              placement; /* enum ring_placement */
+    uint8_t              replicas;  /* 1..CLUSTER_OWNERS_MAX */
+    uint8_t              state;     /* of MEMBER: enum ring_state */
+    uint64_t             run;       /* of MEMBER: nonce of the process whose copies are meant */
+    char                 host[CLUSTER_HOST_MAX + 1];
+    char                 zone[CLUSTER_ZONE_MAX + 1];
 };
 
 /* -- gossip ------------------------------------------------------------------------------------ */
@@ -155,7 +156,7 @@ struct gossip_message {
     enum member_state         state; /* of ALIVE in a whole state: what the sender holds of it */
     bool                      refused; /* SUSPECT: `from` was refused a connection to its port */
     const struct member_info *info;  /* lent as the packet says */
-    struct ring_entry            op;
+    struct ring_entry         op;
     uint64_t                  digest;      /* of the members; of keys, with 32 bits */
     uint64_t                  ring_digest; /* of the facts about the ring */
     usec_t                    stamp;

@@ -20,7 +20,7 @@ struct packet {
 };
 
 static struct gossip_crypto *voice[MEMBERS];
-static struct packet    packet[MEMBERS];
+static struct packet         packet[MEMBERS];
 
 /* CPU time of this thread: the machine has other work. */
 static double
@@ -35,8 +35,11 @@ cpu_usec(void)
 static void
 write_packet(unsigned from, uint64_t number, size_t body)
 {
-    struct gossip_codec_header h = { .version = GOSSIP_CODEC_FORMAT, .flags = GOSSIP_CODEC_FLAG_SEALED,
-                               .from = 1 + from, .nonce = 1, .sequence = number };
+    struct gossip_codec_header h = { .version = GOSSIP_CODEC_FORMAT,
+                                     .flags = GOSSIP_CODEC_FLAG_SEALED,
+                                     .from = 1 + from,
+                                     .nonce = 1,
+                                     .sequence = number };
     struct packet *p = &packet[from];
 
     memset(p->bytes, 0, sizeof p->bytes);
@@ -58,7 +61,8 @@ measure(struct gossip_crypto *self, const char *what, size_t body)
         }
         began = cpu_usec();
         for (unsigned i = 0; i < MEMBERS; i++) {
-            packet[i].len = gossip_crypto_seal(voice[i], key, number, packet[i].bytes, packet[i].len);
+            packet[i].len =
+                gossip_crypto_seal(voice[i], key, number, packet[i].bytes, packet[i].len);
         }
         sealed += cpu_usec() - began;
         began = cpu_usec();
@@ -67,7 +71,8 @@ measure(struct gossip_crypto *self, const char *what, size_t body)
             struct gossip_codec_reader r;
 
             if (gossip_codec_open(&r, bytes, 0) != GOSSIP_CODEC_SEALED ||
-                gossip_crypto_open(self, &r.header, bytes, 1, &messages, &ret) != GOSSIP_CRYPTO_OK) {
+                gossip_crypto_open(self, &r.header, bytes, 1, &messages, &ret) !=
+                    GOSSIP_CRYPTO_OK) {
                 abort();
             }
         }

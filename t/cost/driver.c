@@ -16,8 +16,8 @@
 #include "base/buf.h"
 #include "base/rng.h"
 #include "drive.h"
-#include "node/wal/wal_buffer.h"
 #include "node/session/worker_turn.h"
+#include "node/wal/wal_buffer.h"
 #include <gnu/libc-version.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -6,8 +6,10 @@
  * the body, and behind "\n--\n" what nodes answer, one part for each question, separated the same
  * way.  Whatever is answered in JSON must be JSON, and events must keep their form.
  *
- * parser: src/admin/admin.c src/admin/admin_cluster.c src/admin/admin_events.c src/admin/admin_keys.c
- * parser: src/admin/admin_metrics.c src/admin/admin_openapi.c src/admin/admin_routes.c src/admin/admin_handler.c
+ * parser: src/admin/admin.c src/admin/admin_cluster.c src/admin/admin_events.c
+ * parser: src/admin/admin_keys.c
+ * parser: src/admin/admin_metrics.c src/admin/admin_openapi.c src/admin/admin_routes.c
+ * parser: src/admin/admin_handler.c
  * parser: src/admin/admin_stats.c src/admin/admin_writes.c
  */
 #include "admin/admin.h"
@@ -100,7 +102,8 @@ run_stream(const struct admin *a, const struct admin_response *r)
 
     admin_events_init(&e, a, r);
     (void)!admin_events_places(&e, &places);
-    require(strlen(admin_events_command(&e, false)) > 2 && strlen(admin_events_command(&e, true)) > 2);
+    require(strlen(admin_events_command(&e, false)) > 2 &&
+            strlen(admin_events_command(&e, true)) > 2);
     for (struct slice lines = answers; lines.len > 0;) {
         require(admin_events_line(&e, take(&lines, "\n"), &out));
     }

@@ -21,8 +21,8 @@ struct trace {
 
 struct asked {
     enum client_proto dialect;
-    enum subcommand    verb;
-    bool         many;
+    enum subcommand   verb;
+    bool              many;
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);

@@ -4,9 +4,11 @@
  *
  * The input is a script of steps, four bytes each, see step_run().  They write segments and
  * snapshots as a node does, change some of their bytes, cut them, and have the disk fail.  What
- * comes back may be old then (disk/recovery_scan.h says when), but key, version and value belong together.
+ * comes back may be old then (disk/recovery_scan.h says when), but key, version and value belong
+ * together.
  *
- * parser: src/proto/block.c src/disk/block_writer.c src/disk/tombstone_index.c src/disk/recovery_scan.c
+ * parser: src/proto/block.c src/disk/block_writer.c src/disk/tombstone_index.c
+ * parser: src/disk/recovery_scan.c
  * parser: src/disk/recovery_scan_step.c src/disk/truncation.c src/disk/block_reader.c
  */
 #include "datafile.h"
@@ -249,8 +251,12 @@ static void
 directory_read(struct script *s, bool strict)
 {
     struct datadir dir = { .vfs = &s->disk.vfs, .node = NODE };
-    struct recovery_scan_config config = { .dir = &dir, .now = NOW, .strict = strict, .go_on = go_on,
-                                    .report = ignore_report, .soon = ignore_soon };
+    struct recovery_scan_config config = { .dir = &dir,
+                                           .now = NOW,
+                                           .strict = strict,
+                                           .go_on = go_on,
+                                           .report = ignore_report,
+                                           .soon = ignore_soon };
     struct recovery_scan_sum sum;
     struct err_detail d = { "" };
     struct recovery_scan *r;

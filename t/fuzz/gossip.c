@@ -4,8 +4,8 @@
  *
  * parser: src/proto/gossip_codec.c
  */
-#include "proto/gossip_codec.h"
 #include "crypto/keyring.h"
+#include "proto/gossip_codec.h"
 #include <assert.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -67,12 +67,12 @@ check_message(const struct gossip_message *m)
 static void
 check_round(const struct gossip_message *m)
 {
-    struct gossip_codec_header  h = { .version = GOSSIP_CODEC_FORMAT, .from = 1 };
-    struct gossip_codec_reader  r;
-    struct gossip_message again;
-    char                  one[512], two[512];
-    size_t                head = gossip_codec_write_header(&h, one, sizeof one);
-    size_t                n = gossip_codec_write(m, one + head, sizeof one - head);
+    struct gossip_codec_header h = { .version = GOSSIP_CODEC_FORMAT, .from = 1 };
+    struct gossip_codec_reader r;
+    struct gossip_message      again;
+    char                       one[512], two[512];
+    size_t                     head = gossip_codec_write_header(&h, one, sizeof one);
+    size_t                     n = gossip_codec_write(m, one + head, sizeof one - head);
 
     assert(n == gossip_size(m) && gossip_codec_write(m, one + head, n - 1) == 0);
     assert(gossip_codec_open(&r, slice_of(one, head + n), 0) == GOSSIP_CODEC_OK);
@@ -84,11 +84,11 @@ check_round(const struct gossip_message *m)
 int
 LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    uint16_t              label = len < 6 ? 0 : (uint16_t)(bytes[4] | bytes[5] << 8);
-    struct gossip_codec_reader  r;
-    struct gossip_message m;
-    enum gossip_codec_result    result;
-    size_t                count = 0;
+    uint16_t                   label = len < 6 ? 0 : (uint16_t)(bytes[4] | bytes[5] << 8);
+    struct gossip_codec_reader r;
+    struct gossip_message      m;
+    enum gossip_codec_result   result;
+    size_t                     count = 0;
 
     /* Nothing of another cluster is read. */
     result = gossip_codec_open(&r, slice_of(bytes, len), label ^ 1);

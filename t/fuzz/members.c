@@ -6,8 +6,8 @@
  * lies, or of any bytes; time; and what else a node hears of others.  The first byte says whether
  * the node joins, and whether there are keys: then the liars have them, too.
  */
-#include "membership/membership.h"
 #include "membership/gossip_crypto.h"
+#include "membership/membership.h"
 #include "proto/gossip_codec.h"
 
 #include <assert.h>
@@ -177,7 +177,8 @@ packet_seal(struct script *s, node_id from, char *out, size_t len)
     struct gossip_crypto **e = &s->envelope[from - SELF];
 
     if (!*e) {
-        *e = gossip_crypto_new(&s->ring, s->settings.cluster.cluster_name, from, (uint64_t)START + from);
+        *e = gossip_crypto_new(&s->ring, s->settings.cluster.cluster_name, from,
+                               (uint64_t)START + from);
         assert(*e);
     }
     return gossip_crypto_seal(*e, s->ring.key[0].id, s->sequence, out, len);
@@ -190,10 +191,10 @@ packet_make(struct script *s, node_id from, bool sealed, char out[GOSSIP_PACKET_
     const size_t room = GOSSIP_PACKET_MAX - GOSSIP_CODEC_SEAL;
     uint8_t count = byte_take(s);
     struct gossip_codec_header h = { .version = GOSSIP_CODEC_FORMAT, .from = from,
-                               .sequence = ++s->sequence,
-                               .flags = sealed ? GOSSIP_CODEC_FLAG_SEALED : 0,
-                               .label = gossip_codec_label(s->settings.cluster.cluster_name),
-                               .nonce = (uint64_t)START + from };
+                                     .sequence = ++s->sequence,
+                                     .flags = sealed ? GOSSIP_CODEC_FLAG_SEALED : 0,
+                                     .label = gossip_codec_label(s->settings.cluster.cluster_name),
+                                     .nonce = (uint64_t)START + from };
     size_t len = gossip_codec_write_header(&h, out, GOSSIP_PACKET_MAX), n;
 
     if (count >= 0xe0) {

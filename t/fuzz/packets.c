@@ -2,8 +2,9 @@
  * packets.c - fuzzes datagrams: whatever they hold, answers are framed and nothing is left over.
  *
  * The input is a series of datagrams, each behind two bytes of length.  Two nodes at the same time
- * of day see the same ones: one through one struct udp_session, the other through a new one for each
- * datagram.  Statistics tell of counters that differ, so inputs that ask for them are only run.
+ * of day see the same ones: one through one struct udp_session, the other through a new one for
+ * each datagram.  Statistics tell of counters that differ, so inputs that ask for them are only
+ * run.
  */
 #define _GNU_SOURCE /* memmem() */
 #include "drive.h"

@@ -6,8 +6,8 @@
  * three times) seal packets with keys that the receiver has or not, and somebody on the way changes
  * them, cuts them, sends them again or makes some up.
  */
-#include "membership/replay_window.h"
 #include "membership/gossip_crypto.h"
+#include "membership/replay_window.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -88,7 +88,7 @@ deliver(struct script *s, const char *bytes, size_t len, struct slice *messages)
     memcpy(copy, bytes, len);
     if (gossip_codec_open(&r, slice_of(copy, len), LABEL) == GOSSIP_CODEC_SEALED) {
         result = gossip_crypto_open(s->receiver, &r.header, slice_of(copy, len), ++s->now, messages,
-                               &key);
+                                    &key);
         assert((result == GOSSIP_CRYPTO_UNKNOWN_KEY) == (key != s->key[0] && key != s->key[1]));
     }
     free(copy);
@@ -103,9 +103,9 @@ packet_seal(struct script *s, unsigned sender, unsigned key, unsigned ahead)
 {
     struct packet *p = &s->kept[s->sealed++ % KEPT];
     struct gossip_codec_header h = { .label = LABEL, .version = GOSSIP_CODEC_FORMAT,
-                               .flags = GOSSIP_CODEC_FLAG_SEALED, .from = 1 + sender % 2,
-                               .nonce = run_of(sender),
-                               .sequence = s->number[sender] += 1 + ahead };
+                                     .flags = GOSSIP_CODEC_FLAG_SEALED, .from = 1 + sender % 2,
+                                     .nonce = run_of(sender),
+                                     .sequence = s->number[sender] += 1 + ahead };
     struct gossip_message ping = { .kind = GOSSIP_PING, .seq = s->sealed, .id = 9 };
 
     *p = (struct packet){ .sender = sender, .key = key, .number = h.sequence };
@@ -136,7 +136,8 @@ packet_bring(struct script *s, struct packet *p)
     } else if (result == GOSSIP_CRYPTO_REPLAY) {
         assert(all == 7);
     } else {
-        assert(result == GOSSIP_CRYPTO_OK && messages.len == p->len - GOSSIP_CODEC_HEADER - GOSSIP_CODEC_SEAL);
+        assert(result == GOSSIP_CRYPTO_OK &&
+               messages.len == p->len - GOSSIP_CODEC_HEADER - GOSSIP_CODEC_SEAL);
         p->opened = true;
         *runs = all;
         *top = p->number > *top ? p->number : *top;

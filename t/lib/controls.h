@@ -4,9 +4,9 @@
  * Datagrams take 0.5 ms, whole states and probes 1 ms a way, unless a way is cut.
  */
 #pragma once
-#include "membership/membership.h"
 #include "base/hash.h"
 #include "base/rng.h"
+#include "membership/membership.h"
 #include "proto/gossip_codec.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -37,7 +37,7 @@ struct one {
     struct settings     settings;
     struct metrics      metrics;
     struct member_info  self;
-    struct membership     *control; /* NULL: it does not run */
+    struct membership  *control; /* NULL: it does not run */
     struct view        *view;    /* the newest it gave */
     usec_t              wake;
     bool                compared; /* it had to compare its copies */
@@ -100,7 +100,8 @@ has_facts(struct slice packet)
     struct gossip_codec_reader r;
     struct gossip_message m;
 
-    cr_assert(eq(int, gossip_codec_open(&r, packet, gossip_codec_label("magpie")), GOSSIP_CODEC_OK));
+    cr_assert(
+        eq(int, gossip_codec_open(&r, packet, gossip_codec_label("magpie")), GOSSIP_CODEC_OK));
     while (gossip_codec_next(&r, &m) == GOSSIP_CODEC_OK) {
         if (m.kind == GOSSIP_RING) {
             return true;
@@ -229,7 +230,8 @@ arrive(struct flight *f)
         break;
     case STATE_ASKED:
     case STATE_ANSWERED:
-        membership_on_state(n->control, f->kind == STATE_ANSWERED, false, &from, bytes, world.now, &out);
+        membership_on_state(n->control, f->kind == STATE_ANSWERED, false, &from, bytes, world.now,
+                            &out);
         break;
     case PROBE:
         fly(PROBE_ANSWERED, f->to, f->from, SLICE(""));
@@ -258,8 +260,8 @@ work(int i, struct membership_out *out)
     struct one *n = &world.node[i];
     const struct view *v = n->view;
     struct membership_progress done = { .adopted = v->number,
-                                 .swept = n->sweeps_late ? 0 : v->held_number,
-                                 .copied = n->copies_late ? 0 : v->copies };
+                                        .swept = n->sweeps_late ? 0 : v->held_number,
+                                        .copied = n->copies_late ? 0 : v->copies };
 
     if (n->works_at <= world.now) {
         membership_report_progress(n->control, &done, world.now, out);

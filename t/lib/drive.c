@@ -1,9 +1,9 @@
 #include "drive.h"
 #include "node/auth/auth.h"
 #include "node/auth/auth_lookup.h"
-#include "node/wal/wal_buffer.h"
 #include "node/node_setup.h"
 #include "node/session/worker_turn.h"
+#include "node/wal/wal_buffer.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

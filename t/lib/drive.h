@@ -9,8 +9,8 @@
 #pragma once
 #include "base/buf.h"
 #include "node/core/node.h"
-#include "node/session/session.h"
 #include "node/core/worker.h"
+#include "node/session/session.h"
 #include "settings/settings.h"
 #include <stdbool.h>
 #include <stddef.h>

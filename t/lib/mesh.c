@@ -1,9 +1,9 @@
 #include "mesh.h"
 #include "cluster/view.h"
-#include "node/wal/wal_buffer.h"
-#include "node/session/session.h"
 #include "node/replication/ownership.h"
+#include "node/session/session.h"
 #include "node/session/worker_turn.h"
+#include "node/wal/wal_buffer.h"
 #include "store/store.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -44,16 +44,19 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
     struct ring_entries *ops = ring_entries_new();
     struct view *v;
 
-    ring_entries_merge(ops, &(struct ring_entry){ .kind = RING_ENTRY_PLACEMENT, .stamp = 1, .proposer = 1,
-                                           .replicas = (uint8_t)(m->replicas ? m->replicas : 1) });
+    ring_entries_merge(
+        ops, &(struct ring_entry){ .kind = RING_ENTRY_PLACEMENT,
+                                   .stamp = 1,
+                                   .proposer = 1,
+                                   .replicas = (uint8_t)(m->replicas ? m->replicas : 1) });
     for (unsigned k = 0; k < m->count; k++) {
         struct ring_entry op = { .kind = in[k] ? RING_ENTRY_MEMBER : RING_ENTRY_REMOVED,
-                              .node = mesh_id(k),
-                              .state = (uint8_t)m->place[k],
-                              .stamp = 1 + in[k],
-                              .proposer = mesh_id(k),
-                              .client_port = (uint16_t)(11211 + k),
-                              .weight = 1 };
+                                 .node = mesh_id(k),
+                                 .state = (uint8_t)m->place[k],
+                                 .stamp = 1 + in[k],
+                                 .proposer = mesh_id(k),
+                                 .client_port = (uint16_t)(11211 + k),
+                                 .weight = 1 };
 
         snprintf(op.host, sizeof op.host, "10.0.0.%u", k + 1);
         ring_entries_merge(ops, &op);

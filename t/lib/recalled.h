@@ -26,15 +26,15 @@ struct deed {
 };
 
 struct recalled {
-    err_t             error;
-    struct err_detail detail;
+    err_t                    error;
+    struct err_detail        detail;
     struct recovery_scan_sum sum;
-    struct deed       keys[RECALLED_KEYS]; /* version 0: there is none, or a tombstone */
-    unsigned          records, tombstones; /* that were given, repeated ones too */
-    unsigned          reports;
-    char              report[256]; /* the last one */
-    uint64_t          soon[RECALLED_SOON]; /* hashes of the keys that may come next */
-    unsigned          soon_count;
+    struct deed              keys[RECALLED_KEYS]; /* version 0: there is none, or a tombstone */
+    unsigned                 records, tombstones; /* that were given, repeated ones too */
+    unsigned                 reports;
+    char                     report[256]; /* the last one */
+    uint64_t                 soon[RECALLED_SOON]; /* hashes of the keys that may come next */
+    unsigned                 soon_count;
 };
 
 /* The deed as a record.  Key and value are lent until the next call. */

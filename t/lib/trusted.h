@@ -17,8 +17,8 @@
 #define KEY_TWO "HxsaGRgXFhUUExIREA8ODQwLCgkIBwYFBAMCAQAAAAA=\n"
 
 struct trusted {
-    struct settings settings;
-    struct peer_auth   *trust;
+    struct settings   settings;
+    struct peer_auth *trust;
 };
 
 /* Nodes that are to be opened have a certificate, too: all of them the same. */

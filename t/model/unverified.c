@@ -37,7 +37,7 @@ worker_sweep(struct world *w, int i)
     return true;
 }
 
-/* -- handoff_server.c ---------------------------------------------------------------------------- */
+/* -- handoff_server.c -------------------------------------------------------------------------- */
 
 /* offer_is_welcome() */
 static bool
@@ -107,7 +107,7 @@ offer_judge(struct world *w, int i, int j)
     return true;
 }
 
-/* -- handoff.c ---------------------------------------------------------------------------------- */
+/* -- handoff.c --------------------------------------------------------------------------------- */
 
 /* walk_record().  Returns false if nothing changes. */
 static bool

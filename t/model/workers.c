@@ -61,7 +61,8 @@ static bool
 view_doubts(const struct view *v)
 {
     for (uint16_t p = 0; p < v->count; p++) {
-        if (v->node[p].place == RING_SYNCING_DISPUTED || v->node[p].place == RING_REPLACED_DISPUTED) {
+        if (v->node[p].place == RING_SYNCING_DISPUTED ||
+            v->node[p].place == RING_REPLACED_DISPUTED) {
             return true;
         }
     }
@@ -254,7 +255,8 @@ effect_is_late(const struct view *v, const struct effect *e)
            view_acting(v, model_key, model.hash) == v->self;
 }
 
-/* serve_records(), replica_apply_records(), replicate_acked(); the turn begins with the newest view. */
+/* serve_records(), replica_apply_records(), replicate_acked(); the turn begins with the newest
+ * view. */
 bool
 worker_hear(struct world *w, int i, int j, unsigned k)
 {
@@ -378,7 +380,7 @@ flights_look(struct world *w, int i, unsigned k, bool compare)
     }
 }
 
-/* -- resync.c ------------------------------------------------------------------------------------ */
+/* -- resync.c ---------------------------------------------------------------------------------- */
 
 static bool
 worker_reads(const struct view *v, unsigned k, uint16_t p)

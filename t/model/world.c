@@ -209,8 +209,11 @@ worker_owes(const struct node *n, unsigned k)
 static struct membership_progress
 node_works(struct node *n)
 {
-    struct membership_progress work = { .adopted = UINT64_MAX, .swept = n->swept, .copied = UINT64_MAX,
-                                 .gap = n->gap, .unverified = n->hidden };
+    struct membership_progress work = { .adopted = UINT64_MAX,
+                                        .swept = n->swept,
+                                        .copied = UINT64_MAX,
+                                        .gap = n->gap,
+                                        .unverified = n->hidden };
 
     for (unsigned k = 0; k < model.workers; k++) {
         uint64_t number = worker_owes(n, k) ? 0 : n->lives[k]->view->number;
@@ -260,7 +263,7 @@ node_hear(struct world *w, int i, int from, bool state, const struct gossip_mess
 {
     struct node *n = world_own(w, i);
     struct gossip_codec_header h = { .label = n->control.label, .version = GOSSIP_CODEC_FORMAT,
-                               .from = MODEL_ID + (unsigned)from, .nonce = 1 };
+                                     .from = MODEL_ID + (unsigned)from, .nonce = 1 };
     struct cluster_addr addr = addr_of(from);
     char bytes[4096];
     size_t len = gossip_codec_write_header(&h, bytes, sizeof bytes);
@@ -304,7 +307,7 @@ node_start(struct world *w, int i, bool alone)
     struct member_info self = { .id = MODEL_ID + (unsigned)i, .nonce = ++n->run, .addr = addr_of(i),
                                 .client_port = 1, .workers = (uint16_t)model.workers };
     struct membership_config config = { .settings = &settings[alone], .metrics = &metrics,
-                                     .self = self, .seed = 1 };
+                                        .self = self, .seed = 1 };
     struct membership *c;
 
     assert(!n->runs);
@@ -352,7 +355,7 @@ node_end(struct node *n)
     ring_entries_free(c->former);
     buf_free(&c->bytes);
     struct membership_list *lists[] = { &c->absent, &c->agreed_by, &c->send, &c->sync, &c->tcp,
-                                     &c->note, &c->message, &c->info, &c->polled };
+                                        &c->note, &c->message, &c->info, &c->polled };
 
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         free(lists[i]->items);
@@ -366,7 +369,8 @@ ids_copy(struct membership *c, const struct membership_list *was, size_t count)
     struct membership_list ret = { 0 };
 
     for (size_t i = 0; i < count; i++) {
-        *(node_id *)membership_list_add(c, &ret, sizeof(node_id)) = ((const node_id *)was->items)[i];
+        *(node_id *)membership_list_add(c, &ret, sizeof(node_id)) =
+            ((const node_id *)was->items)[i];
     }
     return ret;
 }

@@ -1,6 +1,7 @@
 /*
  * world.h - a small cluster in one value that can be copied, changed and compared: the C code of
- * src/membership/membership*.c and src/cluster/view.c, and one key that a model of the workers moves about.
+ * src/membership/membership*.c and src/cluster/view.c, and one key that a model of the workers
+ * moves about.
  *
  * Nodes are shared between worlds until one changes them.  What the model of the workers does names
  * the function whose rule it is.

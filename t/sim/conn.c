@@ -368,8 +368,8 @@ state_send(struct conn *c)
     struct cluster_addr to = site_addr(c->site);
     uint8_t n[4];
 
-    world_need(membership_write_state(c->host->control, c->kind == CONN_SYNC_CALL, c->host->keys.count > 0,
-                             &to, &state));
+    world_need(membership_write_state(c->host->control, c->kind == CONN_SYNC_CALL,
+                                      c->host->keys.count > 0, &to, &state));
     for (int i = 0; i < 4; i++) {
         n[i] = (uint8_t)(state.len >> (8 * i));
     }
@@ -398,7 +398,7 @@ state_read(struct conn *c)
         return false;
     }
     membership_on_state(c->host->control, c->kind == CONN_SYNC_CALL, c->host->keys.count > 0, &from,
-                   slice_of(c->in.ptr + 4, n), host_now(c->host), &out);
+                        slice_of(c->in.ptr + 4, n), host_now(c->host), &out);
     host_obey(c->host, &out);
     return true;
 }

@@ -88,7 +88,7 @@ struct history {
     struct deed *op; /* [0] is nobody */
     uint32_t count, size;
     unsigned keys;
-    unsigned copies;  /* of a key */
+    unsigned copies;        /* of a key */
     enum write_level level; /* of all writes */
     /* verdict(): rows of the operations of each key, and of those on all. */
     uint32_t *key_first, *key_next, flush_first;

@@ -3,12 +3,12 @@
 #include "cluster/swim.h"
 #include "cluster/view.h"
 #include "conn.h"
-#include "node/core/reply_writer.h"
-#include "membership/membership.h"
 #include "membership/gossip_crypto.h"
-#include "node/peer/link.h"
+#include "membership/membership.h"
 #include "membership/membership_progress.h"
+#include "node/core/reply_writer.h"
 #include "node/node_setup.h"
+#include "node/peer/link.h"
 #include "node/peer/peers.h"
 #include "node/session/session.h"
 #include "node/session/worker_turn.h"
@@ -631,11 +631,11 @@ host_fix_view(struct host *h)
     for (unsigned i = 0; i < h->fixed; i++) {
         struct member_info *m = &node[i].info;
         struct ring_entry op = { .kind = RING_ENTRY_MEMBER,
-                              .node = host_id(i),
-                              .stamp = HOST_START,
-                              .proposer = host_id(i),
-                              .client_port = HOST_PORT_CLIENT,
-                              .weight = 1 };
+                                 .node = host_id(i),
+                                 .stamp = HOST_START,
+                                 .proposer = host_id(i),
+                                 .client_port = HOST_PORT_CLIENT,
+                                 .weight = 1 };
 
         *m = (struct member_info){ .id = host_id(i),
                                    .incarnation = 1,
@@ -677,7 +677,7 @@ host_start_control(struct host *h)
     world_need(h->control);
     if (h->disk.until > 0) {
         membership_has_data(h->control, h->disk.until, slice_of(former->ptr, former->len),
-                      host_now(h));
+                            host_now(h));
     }
     membership_tick(h->control, host_now(h), &out);
     host_obey(h, &out);

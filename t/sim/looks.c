@@ -300,7 +300,7 @@ run_incomplete(struct run *r)
                        i, view_acts(v), v->waits, work.gap != 0, view_has_past(v), work.copied,
                        v->copies, store_unverified(r->host[i].node->store));
             return store_unverified(r->host[i].node->store) ? "a node has records in doubt"
-                                                          : "a node has not all copies";
+                                                            : "a node has not all copies";
         }
     }
     return "nodes have not settled";

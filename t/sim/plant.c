@@ -1,11 +1,11 @@
 #include "plant.h"
 #include "cluster/view.h"
-#include "node/replication/replica_wait.h"
 #include "membership/membership_impl.h"
-#include "node/replication/replicate.h"
 #include "node/replication/replica_apply.h"
-#include "node/replication/resync.h"
+#include "node/replication/replica_wait.h"
+#include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
+#include "node/replication/resync.h"
 #include "run_impl.h"
 #include "store/store.h"
 #include <stdio.h>
@@ -198,7 +198,7 @@ __typeof__(request_dedup_find) __real_request_dedup_find, __wrap_request_dedup_f
 
 bool
 __wrap_request_dedup_find(const struct request_dedup *r, uint64_t id, uint64_t *ret_version,
-                     uint64_t *ret_number)
+                          uint64_t *ret_number)
 {
     return !plant_strikes(PLANTED_NAMELESS, 1) &&
            __real_request_dedup_find(r, id, ret_version, ret_number);
@@ -234,7 +234,8 @@ __typeof__(store_mark_unverified) __real_store_mark_unverified, __wrap_store_mar
 bool
 __wrap_store_mark_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest)
 {
-    return !plant_strikes(PLANTED_TRUSTING, 1) && __real_store_mark_unverified(c, key, hash, newest);
+    return !plant_strikes(PLANTED_TRUSTING, 1) &&
+           __real_store_mark_unverified(c, key, hash, newest);
 }
 
 __typeof__(peer_write_pull) __real_peer_write_pull, __wrap_peer_write_pull;
@@ -253,7 +254,7 @@ __typeof__(replica_apply_records) __real_replica_apply_records, __wrap_replica_a
 
 enum replica_apply_end
 __wrap_replica_apply_records(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
-                      struct slice body, bool told, bool *ret_refused)
+                             struct slice body, bool told, bool *ret_refused)
 {
     struct peer_frame as_now = *f;
     enum replica_apply_end end;
@@ -271,7 +272,7 @@ __typeof__(replica_wait_hold) __real_replica_wait_hold, __wrap_replica_wait_hold
 
 bool
 __wrap_replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
-                   struct replyq_segment *hole)
+                        struct replyq_segment *hole)
 {
     return !plant_strikes(PLANTED_EARLY, 1) && __real_replica_wait_hold(x, c, r, hole);
 }
@@ -280,7 +281,7 @@ __typeof__(replica_wait_hold_peer) __real_replica_wait_hold_peer, __wrap_replica
 
 bool
 __wrap_replica_wait_hold_peer(struct exec_ctx *x, const struct command *c, struct reply *r,
-                        const struct peer_frame *asked, unsigned index)
+                             const struct peer_frame *asked, unsigned index)
 {
     return !plant_strikes(PLANTED_EARLY, 1) && __real_replica_wait_hold_peer(x, c, r, asked, index);
 }

@@ -258,7 +258,9 @@ static void
 packet_code(struct swarm *w, struct packet *p)
 {
     static char bytes[GOSSIP_STATE_MAX];
-    struct gossip_codec_header h = { .label = gossip_codec_label("sim"), .from = p->from_id, .version = 1 };
+    struct gossip_codec_header h = { .label = gossip_codec_label("sim"),
+                                     .from = p->from_id,
+                                     .version = 1 };
     struct gossip_codec_reader r;
     size_t n = gossip_codec_write_header(&h, bytes, sizeof bytes);
 

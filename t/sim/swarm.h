@@ -1,8 +1,8 @@
 /*
  * swarm.h - many struct swim in one process, on simulated links, in virtual time.
  *
- * Datagrams pass as values, counted as the bytes that proto/gossip_codec would write, or really as bytes
- * (config.codec).  A node that is stopped, or whose I/O is blocked, finds at the end what its
+ * Datagrams pass as values, counted as the bytes that proto/gossip_codec would write, or really as
+ * bytes (config.codec).  A node that is stopped, or whose I/O is blocked, finds at the end what its
  * sockets kept meanwhile.
  *
  * The same config and plan give the same run; its hash says so.
@@ -76,8 +76,8 @@ struct swarm_config {
     struct swim_config swim; /* of every node but for self and seed */
     bool   joining;          /* the first three are known at the start, and nobody else */
     bool   codec;
-    bool   digests;          /* push/pull is that of src/membership/membership_sync.c, of members alone;
-                                without, whole states are exchanged each time */
+    bool   digests;      /* push/pull is that of src/membership/membership_sync.c, of members alone;
+                            without, whole states are exchanged each time */
     bool   own_infos;        /* each node keeps descriptions of its own */
     bool   check;            /* safety after every step; for small swarms */
     bool   refuses;          /* the machine of a process that ended answers for it: connections are

@@ -79,7 +79,8 @@ given(unsigned wanted, unsigned drawn)
 static void
 copies_draw(struct plan *p, uint64_t seed)
 {
-    static const enum write_level levels[] = { WRITE_LEVEL_ONE, WRITE_LEVEL_ALL, WRITE_LEVEL_QUORUM, WRITE_LEVEL_ONE };
+    static const enum write_level levels[] = { WRITE_LEVEL_ONE, WRITE_LEVEL_ALL, WRITE_LEVEL_QUORUM,
+                                               WRITE_LEVEL_ONE };
     struct rng r;
     unsigned replicas;
 

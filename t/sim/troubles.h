@@ -61,21 +61,21 @@ struct plan {
     bool clocks;       /* each node has its own idea of the time, and of its pace */
     bool flushes;      /* users say flush_all now and then */
     bool slow_users, hanging_users;
-    unsigned placement; /* enum ring_placement */
-    unsigned replicas;  /* copies of a key, at most */
-    enum write_level level;   /* of all writes */
-    bool disks;         /* a node that is started again has its records */
-    bool outage;        /* all nodes end at once, and are started again */
-    bool halt;          /* all are told to end, at nearly the same time, and are started again */
-    bool weights;       /* not all nodes have the same */
-    bool forgets;       /* the dead leave the ring after a few seconds */
-    bool loud;          /* peer_error=error */
-    bool fixed;         /* no gossip: everybody knows everybody for ever */
-    usec_t until;       /* users stop asking */
+    unsigned placement;     /* enum ring_placement */
+    unsigned replicas;      /* copies of a key, at most */
+    enum write_level level; /* of all writes */
+    bool disks;             /* a node that is started again has its records */
+    bool outage;            /* all nodes end at once, and are started again */
+    bool halt;             /* all are told to end, at nearly the same time, and are started again */
+    bool weights;           /* not all nodes have the same */
+    bool forgets;           /* the dead leave the ring after a few seconds */
+    bool loud;              /* peer_error=error */
+    bool fixed;             /* no gossip: everybody knows everybody for ever */
+    usec_t until;           /* users stop asking */
     /* Of plan_draw_cuts(). */
-    bool cuts;          /* drawn by plan_draw_cuts() */
-    bool keeps_all;     /* users delete nothing */
-    bool begins_cut;    /* the partitions that begin at 0 are there when the nodes are started */
+    bool cuts;              /* drawn by plan_draw_cuts() */
+    bool keeps_all;         /* users delete nothing */
+    bool begins_cut;       /* the partitions that begin at 0 are there when the nodes are started */
     usec_t replace_after, auto_forget; /* settings; 0: their defaults */
     struct silence silence;
     struct trouble trouble[TROUBLES_MAX];

@@ -2,10 +2,11 @@
  * vault.h - a node with a data directory, in one process and in virtual time, whose disk fails and
  * whose machine stops.
  *
- * The node is real: its workers execute what clients send, daemon/persist/wal_writer writes the log,
- * daemon/persist/snapshot_scan takes snapshots, disk/recovery_scan and daemon/persist/recovery_apply read them back.  Only the threads
- * are not: each is a function that does one step, and they take turns as chance has it, also in the
- * middle of each other's calls (vault_weave).
+ * The node is real: its workers execute what clients send, daemon/persist/wal_writer writes the
+ * log, daemon/persist/snapshot_scan takes snapshots, disk/recovery_scan and
+ * daemon/persist/recovery_apply read them back.  Only the threads are not: each is a function that
+ * does one step, and they take turns as chance has it, also in the middle of each other's calls
+ * (vault_weave).
  *
  *   vault.c        a run: what is to happen, and the course of it
  *   vault_node.c   the node's threads, from its start to its end

@@ -1,9 +1,9 @@
 #include "base/hash.h"
 #include "daemon/persist/recovery_apply.h"
 #include "disk/recovery_scan.h"
-#include "node/wal/wal_buffer.h"
 #include "node/node_setup.h"
 #include "node/session/worker_turn.h"
+#include "node/wal/wal_buffer.h"
 #include "vault.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -62,8 +62,8 @@ node_make(struct vault *v)
 {
     static const struct node_facts facts = { .event_library = "none" };
     struct wal_buffer_config journal = { .lanes = v->workers + 1,
-                                      .lane_bytes = LANE_BYTES,
-                                      .always = v->fsync == SETTINGS_FSYNC_ALWAYS };
+                                         .lane_bytes = LANE_BYTES,
+                                         .always = v->fsync == SETTINGS_FSYNC_ALWAYS };
     struct err_detail d = { "" };
 
     v->node = node_new(&v->settings, &facts, v->now, &d);
@@ -200,7 +200,8 @@ dir_open(struct vault *v, struct promise *p)
 
         vault_trace(v, "the files are set aside");
         v->figures->emptied++;
-        e = datadir_set_aside(&v->dir, QUARANTINE_BEHIND, v->now / USEC_PER_SEC, folder, &removed, &d);
+        e = datadir_set_aside(&v->dir, QUARANTINE_BEHIND, v->now / USEC_PER_SEC, folder, &removed,
+                              &d);
         p->may_miss = true;
     }
     if (e && !v->disk.is_off) {
@@ -309,8 +310,8 @@ snapshot_begin_scan(struct vault *v)
     if (v->writer.segment != 0) {
         wal_writer_make_room(v->scribe, v->writer.segment - 1);
     }
-    if (v->writer.segment != 0 &&
-        !snapshot_scan_begin(&v->snapshot.capture, &v->dir, v->snapshot.ctx, v->snapshot.number, &d)) {
+    if (v->writer.segment != 0 && !snapshot_scan_begin(&v->snapshot.capture, &v->dir,
+                                                       v->snapshot.ctx, v->snapshot.number, &d)) {
         vault_trace(v, "snapshot %" PRIu64 " begins", v->snapshot.number);
         v->snapshot.state = SNAPSHOT_SCAN;
     }
@@ -392,8 +393,8 @@ vault_stop(struct vault *v)
         snapshot_give_up(v, "the node stops");
     }
     v->snapshot.state = SNAPSHOT_NONE;
-    if (!v->wants_stop &&
-        (wal_writer_bytes(v->scribe) - v->snapshot.log > NOTHING_NEW || !wal_writer_is_complete(v->scribe))) {
+    if (!v->wants_stop && (wal_writer_bytes(v->scribe) - v->snapshot.log > NOTHING_NEW ||
+                           !wal_writer_is_complete(v->scribe))) {
         do {
             vault_snapshot(v);
             if (v->writer.wanted != WANTED_NOTHING) {

@@ -115,9 +115,9 @@ files_remove(struct datadir *dir, uint64_t log, uint64_t snapshot)
 usec_t __wrap_clock_now(void);
 void __wrap_log_line(enum log_level level, const char *fmt, ...);
 int __real_wal_buffer_read(struct wal_buffer *j, unsigned lane, uint64_t from, size_t bytes,
-                        struct iovec *iov, int max, uint64_t *ret_end, size_t *ret_bytes);
+                           struct iovec *iov, int max, uint64_t *ret_end, size_t *ret_bytes);
 int __wrap_wal_buffer_read(struct wal_buffer *j, unsigned lane, uint64_t from, size_t bytes,
-                        struct iovec *iov, int max, uint64_t *ret_end, size_t *ret_bytes);
+                           struct iovec *iov, int max, uint64_t *ret_end, size_t *ret_bytes);
 void __real_store_flush_state(struct store *s, uint64_t *ret_floor, uint32_t *ret_at,
                               uint64_t *ret_version);
 void __wrap_store_flush_state(struct store *s, uint64_t *ret_floor, uint32_t *ret_at,
@@ -140,8 +140,10 @@ err_t __wrap_wal_append(struct wal *l, const struct iovec *entries, int count,
                         const struct block *flushes, struct err_detail *d);
 err_t __real_wal_sync(struct wal *l, struct err_detail *d);
 err_t __wrap_wal_sync(struct wal *l, struct err_detail *d);
-bool __real_tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version, uint16_t touches);
-bool __wrap_tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version, uint16_t touches);
+bool __real_tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version,
+                                uint16_t touches);
+bool __wrap_tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version,
+                                uint16_t touches);
 bool __real_store_next_evicted(struct store_ctx *c, struct store_evicted *ret);
 bool __wrap_store_next_evicted(struct store_ctx *c, struct store_evicted *ret);
 void __real_replicate_delete(struct exec_ctx *x, struct store_txn *t);
@@ -168,7 +170,7 @@ __wrap_log_line(enum log_level level, const char *fmt, ...)
 
 int
 __wrap_wal_buffer_read(struct wal_buffer *j, unsigned lane, uint64_t from, size_t bytes,
-                    struct iovec *iov, int max, uint64_t *ret_end, size_t *ret_bytes)
+                       struct iovec *iov, int max, uint64_t *ret_end, size_t *ret_bytes)
 {
     vault_weave(vault_at_work);
     return __real_wal_buffer_read(j, lane, from, bytes, iov, max, ret_end, ret_bytes);
@@ -258,7 +260,8 @@ __wrap_wal_sync(struct wal *l, struct err_detail *d)
 }
 
 bool
-__wrap_tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version, uint16_t touches)
+__wrap_tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version,
+                           uint16_t touches)
 {
     return planted(PLANT_UNBURIED) || __real_tombstone_index_add(g, hash, version, touches);
 }

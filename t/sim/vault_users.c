@@ -1,10 +1,10 @@
 #include "base/hash.h"
 #include "node/command/execute.h"
-#include "node/wal/wal_wait.h"
-#include "node/wal/wal_buffer.h"
 #include "node/session/session.h"
-#include "node/stats/watch.h"
 #include "node/session/worker_turn.h"
+#include "node/stats/watch.h"
+#include "node/wal/wal_buffer.h"
+#include "node/wal/wal_wait.h"
 #include "vault.h"
 #include <inttypes.h>
 #include <stdio.h>

@@ -21,9 +21,9 @@
 #define SPANS   32
 #define START   (INT64_C(1750000000) * USEC_PER_SEC)
 
-static struct store   *store;
+static struct store      *store;
 static struct wal_buffer *journal;
-static struct metrics  rows[THREADS + 1];
+static struct metrics     rows[THREADS + 1];
 static _Atomic unsigned left = THREADS;
 
 /* Newest version of each key: in this pass over the lanes, the one before, and all earlier ones. */

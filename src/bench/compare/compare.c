@@ -1,9 +1,9 @@
 #include "bench/compare/compare.h"
-#include "bench/load/cpu_affinity.h"
+#include "bench/compare/compare_report.h"
 #include "bench/compare/compare_stats.h"
 #include "bench/compare/item_count.h"
+#include "bench/load/cpu_affinity.h"
 #include "bench/load/report.h"
-#include "bench/compare/compare_report.h"
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,16 +18,16 @@
 
 struct server {
     struct server_process process;
-    uint64_t       empty_rss; /* bytes, when it had just started; 0: unknown */
+    uint64_t              empty_rss; /* bytes, when it had just started; 0: unknown */
 };
 
 struct compare {
     const struct compare_options *suite;
-    struct server       servers[SERVER_PROCESS_MAX];
+    struct server                 servers[SERVER_PROCESS_MAX];
     struct compare_report_cores cores;
-    struct load_result *result; /* of the measurement under way */
-    FILE               *progress;
-    bool                restless; /* servers do not become idle: no longer waited for */
+    struct load_result           *result; /* of the measurement under way */
+    FILE                         *progress;
+    bool                          restless; /* servers do not become idle: no longer waited for */
 };
 
 /* -- servers ---------------------------------------------------------------------------------- */
@@ -105,7 +105,7 @@ servers_start(struct compare *c)
 
     for (unsigned i = 0; i < c->suite->servers; i++) {
         if (server_process_start(&c->servers[i].process, c->suite->commands[i],
-                          c->cores.pinned ? &c->cores.servers : NULL, &d)) {
+                                 c->cores.pinned ? &c->cores.servers : NULL, &d)) {
             server_complain(c, i, d.text);
             return false;
         }
@@ -139,8 +139,8 @@ server_read_memory(struct server *s, const struct connector_options *way, double
 
 /* One round on one server. */
 static bool
-server_measure(struct compare *c, const struct load_options *base, const struct keyspace *k, unsigned i,
-               double *values)
+server_measure(struct compare *c, const struct load_options *base, const struct keyspace *k,
+               unsigned i, double *values)
 {
     struct server *s = &c->servers[i];
     struct load_options plan = *base;
@@ -188,13 +188,15 @@ round_report(const struct compare *c, const struct compare_stats *f, unsigned ro
 }
 
 static bool
-rounds_run(struct compare *c, const struct load_options *plan, const struct keyspace *k, struct compare_stats *f)
+rounds_run(struct compare *c, const struct load_options *plan, const struct keyspace *k,
+           struct compare_stats *f)
 {
     for (unsigned round = 0; round < f->rounds; round++) {
         for (unsigned turn = 0; turn < f->servers; turn++) {
             unsigned i = (round + turn) % f->servers;
 
-            if (!servers_settle(c) || !server_measure(c, plan, k, i, compare_stats_of(f, i, round))) {
+            if (!servers_settle(c) ||
+                !server_measure(c, plan, k, i, compare_stats_of(f, i, round))) {
                 return false;
             }
         }
@@ -285,9 +287,10 @@ compare_pin(struct compare *c)
         threads = of_load > threads ? of_load : threads;
     }
     cpu_affinity_allowed(&c->cores.all);
-    c->cores.pinned = c->suite->pin &&
-                      cpu_affinity_split(&c->cores.all, threads, &c->cores.load, &c->cores.servers) &&
-                      cpu_affinity_stay_on(&c->cores.load);
+    c->cores.pinned =
+        c->suite->pin &&
+        cpu_affinity_split(&c->cores.all, threads, &c->cores.load, &c->cores.servers) &&
+        cpu_affinity_stay_on(&c->cores.load);
 }
 
 bool

@@ -129,7 +129,8 @@ own_set(struct compare_options *s, const char *option, const char *value, struct
 
 /* Takes the option at argv[*at] if it is one of compare's own, and moves *at to its last word. */
 static err_t
-own_parse(int argc, char **argv, int *at, struct compare_options *s, bool *ret_own, struct err_detail *d)
+own_parse(int argc, char **argv, int *at, struct compare_options *s, bool *ret_own,
+          struct err_detail *d)
 {
     static const char *const with_value[] = { "--rounds", "--output", "--load" };
     const char *value;

@@ -128,8 +128,8 @@ markdown_print(const struct compare_options *s, const char *name, const struct c
     for (unsigned i = 0; i < s->servers; i++) {
         printf("| %s | %c |", name, server_name(i));
         for (unsigned what = 0; what < FIGURES; what++) {
-            spread_write(compare_stats_spread(f, i, (enum figure)what), compare_stats_rows[what].decimals,
-                         cell);
+            spread_write(compare_stats_spread(f, i, (enum figure)what),
+                         compare_stats_rows[what].decimals, cell);
             printf(" %s |", cell);
         }
         spread_write(compare_stats_ratio(f, i, last, FIGURE_RATE), 3, cell);

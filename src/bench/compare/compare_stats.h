@@ -52,7 +52,8 @@ struct spread {
 
 /* Sorts the values, of which there is at least one. */
 struct spread compare_stats_spread_of(double *values, unsigned count);
-struct spread compare_stats_spread(const struct compare_stats *f, unsigned server, enum figure what);
+struct spread compare_stats_spread(const struct compare_stats *f, unsigned server,
+                                   enum figure what);
 /* Of one server's figure by that of the other, both of the same round. */
 struct spread compare_stats_ratio(const struct compare_stats *f, unsigned server, unsigned by,
-                            enum figure what);
+                                  enum figure what);

@@ -20,7 +20,8 @@ item_count_items(const struct connector_options *way, const char *place, uint64_
     struct slice line;
     bool found = false;
 
-    if (!connector_open(way, login_request_text, &w, NULL) && !text_client_open(&a, &w, place, TIMEOUT, NULL) &&
+    if (!connector_open(way, login_request_text, &w, NULL) &&
+        !text_client_open(&a, &w, place, TIMEOUT, NULL) &&
         !text_client_send(&a, SLICE("stats\r\n"), NULL)) {
         while (!found && !text_client_line(&a, &line, NULL) && begins(line, SLICE("STAT "))) {
             found = begins(line, SLICE(ITEMS)) &&

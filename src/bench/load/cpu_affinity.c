@@ -45,7 +45,7 @@ cpu_affinity_count(const struct cpu_affinity *c)
 
 bool
 cpu_affinity_split(const struct cpu_affinity *all, unsigned threads, struct cpu_affinity *ret_load,
-            struct cpu_affinity *ret_servers)
+                   struct cpu_affinity *ret_servers)
 {
     unsigned left = cpu_affinity_count(all);
     unsigned want = threads < left ? threads : left - 1;

@@ -24,7 +24,7 @@ unsigned cpu_affinity_count(const struct cpu_affinity *c);
  * Divides cores: the lowest numbers for a load of so many threads, one for each as long as at
  * least one is left, and all others for the servers.  False if there are fewer than two.
  */
-bool cpu_affinity_split(const struct cpu_affinity *all, unsigned threads, struct cpu_affinity *ret_load,
-                 struct cpu_affinity *ret_servers);
+bool cpu_affinity_split(const struct cpu_affinity *all, unsigned threads,
+                        struct cpu_affinity *ret_load, struct cpu_affinity *ret_servers);
 /* "0-2,5"; cut if it does not fit. */
 void cpu_affinity_print(const struct cpu_affinity *c, char *out, size_t size);

@@ -29,5 +29,6 @@ void incr_check_fini(struct incr_check *c);
 
 /* An increment is about to be sent; what its answer must be at least. */
 uint64_t incr_check_send(struct incr_check *c, uint64_t id);
-/* Its answer is here, floor what incr_check_send() said: NULL if it is right, else what is wrong. */
+/* Its answer is here, floor what incr_check_send() said: NULL if it is right, else what is
+ * wrong. */
 const char *incr_check_answer(struct incr_check *c, uint64_t id, uint64_t floor, uint64_t answer);

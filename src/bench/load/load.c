@@ -1,8 +1,8 @@
 #include "bench/load/load.h"
 #include "bench/load/incr_check.h"
 #include "bench/load/load_thread.h"
-#include "bench/load/server_process.h"
 #include "bench/load/progress.h"
+#include "bench/load/server_process.h"
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
@@ -22,16 +22,17 @@
 #define LANE_DESCRIPTORS    3  /* epoll, a timer, a trace */
 
 struct load {
-    const struct load_options  *plan;
-    struct connector          way;
+    const struct load_options *plan;
+    struct connector           way;
     struct load_thread_team    team;
-    struct bulkq        *lanes;
-    unsigned            opened, started; /* of lanes */
-    struct incr_check     counters;
-    struct channel     *idle;
-    unsigned            idle_count;
-    struct progress     progress;
-    usec_t              client_cpu, server_cpu; /* when measuring began; then, how much it was */
+    struct bulkq              *lanes;
+    unsigned                   opened, started; /* of lanes */
+    struct incr_check          counters;
+    struct channel            *idle;
+    unsigned                   idle_count;
+    struct progress            progress;
+    /* when measuring began; then, how much it was */
+    usec_t                     client_cpu, server_cpu;
 };
 
 /* -- interruption ------------------------------------------------------------------------------ */
@@ -84,7 +85,8 @@ idle_open(struct load *l, struct err_detail *d)
         return err_set(d, ERR_NOMEM, "out of memory for idle connections");
     }
     while (l->idle_count < l->plan->idle && !e) {
-        e = connector_connect(&l->way, l->plan->place, PORT, DIAL_TIMEOUT, &l->idle[l->idle_count], d);
+        e = connector_connect(&l->way, l->plan->place, PORT, DIAL_TIMEOUT, &l->idle[l->idle_count],
+                              d);
         l->idle_count += !e;
     }
     return e;
@@ -275,7 +277,8 @@ load_make(struct load *l, struct err_detail *d)
 
     team->begin = clock_nsec();
     team->measure = team->begin + p->warmup * NSEC_PER_USEC;
-    team->end = p->duration > 0 ? team->measure + p->duration * NSEC_PER_USEC : LOAD_THREAD_FOR_EVER;
+    team->end =
+        p->duration > 0 ? team->measure + p->duration * NSEC_PER_USEC : LOAD_THREAD_FOR_EVER;
     e = lanes_start(l, d);
     e = e ? e : load_watch(l, d);
     for (unsigned i = 0; i < l->started; i++) {
@@ -318,8 +321,8 @@ load_sum(const struct load *l, struct load_result *ret)
 /* -- from outside ------------------------------------------------------------------------------ */
 
 static err_t
-load_perform(const struct load_options *p, const struct keyspace *k, bool fills, struct load_result *ret,
-             struct err_detail *d)
+load_perform(const struct load_options *p, const struct keyspace *k, bool fills,
+             struct load_result *ret, struct err_detail *d)
 {
     struct load *l = calloc(1, sizeof *l);
     err_t e;
@@ -331,7 +334,7 @@ load_perform(const struct load_options *p, const struct keyspace *k, bool fills,
     }
     l->plan = p;
     l->team = (struct load_thread_team){ .plan = p, .way = &l->way, .keys = k, .count = p->threads,
-                                  .fills = fills, .stop_fd = -1, .done_fd = -1 };
+                                         .fills = fills, .stop_fd = -1, .done_fd = -1 };
     e = load_open(l, d);
     if (!e) {
         e = load_make(l, d);
@@ -343,7 +346,8 @@ load_perform(const struct load_options *p, const struct keyspace *k, bool fills,
 }
 
 err_t
-load_run(const struct load_options *p, const struct keyspace *k, struct load_result *ret, struct err_detail *d)
+load_run(const struct load_options *p, const struct keyspace *k, struct load_result *ret,
+         struct err_detail *d)
 {
     return load_perform(p, k, false, ret, d);
 }

@@ -11,21 +11,22 @@
  */
 #pragma once
 #include "base/err.h"
-#include "bench/workload/keyspace.h"
 #include "bench/load/load_options.h"
 #include "bench/load/result.h"
+#include "bench/workload/keyspace.h"
 
 /*
  * Stores every key that the load asks for once, and every counter if it increments.  Keys that the
  * server refuses (no memory, too large) are told on stderr; it is an error only if that are all.
  */
-MUST_CHECK err_t load_prefill(const struct load_options *p, const struct keyspace *k, struct err_detail *d);
+MUST_CHECK err_t load_prefill(const struct load_options *p, const struct keyspace *k,
+                              struct err_detail *d);
 
 /*
  * Makes the load and measures it.  On failure *ret is what was measured until then.
  */
-MUST_CHECK err_t load_run(const struct load_options *p, const struct keyspace *k, struct load_result *ret,
-                          struct err_detail *d);
+MUST_CHECK err_t load_run(const struct load_options *p, const struct keyspace *k,
+                          struct load_result *ret, struct err_detail *d);
 
 /*
  * Ends the load under way, or the next one if there is none: load_run() gives back what was

@@ -17,7 +17,8 @@
 #define OUT_MAX      (1u << 20) /* bytes waiting to be sent; then no request is added */
 #define DIAL_TIMEOUT (5 * USEC_PER_SEC)
 
-static_assert(RX_BYTES > 2 * CLIENT_PROTO_LINE_MAX, "what is kept of an answer leaves room for more");
+static_assert(RX_BYTES > 2 * CLIENT_PROTO_LINE_MAX,
+              "what is kept of an answer leaves room for more");
 
 /* -- complaints ------------------------------------------------------------------------------- */
 
@@ -123,7 +124,8 @@ slot_value(const struct load_conn_pool *p, const struct slot *s, uint64_t id)
     if (s->item.name && !p->plan->verify && s->item.size <= NUM_PRINT_MAX) {
         return slice_of("11111111111111111111", s->item.size); /* a trace may increment it */
     }
-    return s->item.name ? keyspace_value_of(p->keys, id, s->item.size) : keyspace_value(p->keys, id);
+    return s->item.name ? keyspace_value_of(p->keys, id, s->item.size)
+                        : keyspace_value(p->keys, id);
 }
 
 /* As the protocols have it: long times are points in time. */
@@ -142,8 +144,9 @@ slot_write(struct load_conn_pool *p, struct load_conn *c, struct slot *s)
 
     switch (s->verb) {
     case VERB_SET:
-        return client_proto_write_set(d, &c->out, name, s->counter ? 0 : keyspace_flags(p->keys, id),
-                                 exptime_of(s->ttl), slot_value(p, s, id));
+        return client_proto_write_set(d, &c->out, name,
+                                      s->counter ? 0 : keyspace_flags(p->keys, id),
+                                      exptime_of(s->ttl), slot_value(p, s, id));
     case VERB_DELETE:
         return client_proto_write_delete(d, &c->out, name);
     case VERB_INCR:
@@ -325,8 +328,8 @@ slot_finish(struct load_conn_pool *p, struct load_conn *c)
 
 /* Finds the key of a value among those asked for, which are answered in order. */
 static bool
-slot_find(struct load_conn_pool *p, struct load_conn *c, const struct slot *s, const struct answer *a,
-          unsigned *ret)
+slot_find(struct load_conn_pool *p, struct load_conn *c, const struct slot *s,
+          const struct answer *a, unsigned *ret)
 {
     char room[KEYSPACE_NAME_MAX];
 
@@ -341,8 +344,8 @@ slot_find(struct load_conn_pool *p, struct load_conn *c, const struct slot *s, c
 
 /* What the bytes of a value must be, if it can be right. */
 static void
-conn_expect(struct load_conn_pool *p, struct load_conn *c, const struct slot *s, const struct answer *a,
-            uint64_t id)
+conn_expect(struct load_conn_pool *p, struct load_conn *c, const struct slot *s,
+            const struct answer *a, uint64_t id)
 {
     char room[KEYSPACE_NAME_MAX];
     struct slice name = slot_name(p, s, id, room), want;
@@ -488,7 +491,7 @@ conn_read(struct load_conn_pool *p, struct load_conn *c, struct slice *in)
         s = pipeline_oldest(&c->line);
         result = c->line.used == 0 ? CLIENT_PROTO_LOST
                               : client_proto_read(p->plan->dialect, s->verb, s->count > 1, *in, &a,
-                                             &used);
+                                                  &used);
         if (result == CLIENT_PROTO_MORE) {
             return ERR_OK;
         }

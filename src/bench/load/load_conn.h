@@ -10,8 +10,8 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "bench/load/incr_check.h"
-#include "bench/load/pipeline.h"
 #include "bench/load/load_options.h"
+#include "bench/load/pipeline.h"
 #include "bench/load/result.h"
 #include "net/client/connector.h"
 #include <stdbool.h>
@@ -19,36 +19,36 @@
 
 struct load_conn {
     struct channel link;
-    bool         heard;     /* there was an answer that is no error */
-    bool         waits_out; /* epoll watches for room */
-    bool         queued, dirty; /* for the owner */
+    bool              heard;     /* there was an answer that is no error */
+    bool              waits_out; /* epoll watches for room */
+    bool              queued, dirty; /* for the owner */
     struct load_conn *next;      /* for the owner */
-    struct buf   out;
-    size_t       sent;
-    struct buf   rest;      /* an answer that is not whole yet */
-    struct pipeline line;   /* requests under way; the number of a trace's key is its hash */
-    uint32_t     value_left, tail_left; /* bytes of the value being received */
-    uint64_t     id;        /* verify: of the value's key */
-    const char  *expected;  /* verify: what value_left bytes must be; NULL: not compared */
-    bool         value_wrong;
-    bool         in_value;
-    bool         ends;      /* the request is over when the value is */
+    struct buf        out;
+    size_t            sent;
+    struct buf        rest;      /* an answer that is not whole yet */
+    struct pipeline line;        /* requests under way; the number of a trace's key is its hash */
+    uint32_t          value_left, tail_left; /* bytes of the value being received */
+    uint64_t          id;        /* verify: of the value's key */
+    const char       *expected;  /* verify: what value_left bytes must be; NULL: not compared */
+    bool              value_wrong;
+    bool              in_value;
+    bool              ends;      /* the request is over when the value is */
 };
 
 /* What the connections of one thread share. */
 struct load_conn_pool {
-    const struct load_options  *plan;
-    const struct connector   *way;
-    const struct keyspace  *keys;
-    struct incr_check    *counters; /* NULL: not verified */
-    struct load_result *result;
-    struct err_detail  *detail;
-    int                 epoll;    /* knows a connection by its address */
-    nsec_t              now;      /* kept by the owner, and set to when answers were received */
-    nsec_t              answered; /* when the last answer was */
-    uint64_t            busy;     /* requests under way */
-    unsigned            count;
-    struct load_conn        *conns;
+    const struct load_options *plan;
+    const struct connector    *way;
+    const struct keyspace     *keys;
+    struct incr_check         *counters; /* NULL: not verified */
+    struct load_result        *result;
+    struct err_detail         *detail;
+    int                        epoll;    /* knows a connection by its address */
+    nsec_t                     now;   /* kept by the owner, and set to when answers were received */
+    nsec_t                     answered; /* when the last answer was */
+    uint64_t                   busy;     /* requests under way */
+    unsigned                   count;
+    struct load_conn          *conns;
     /* memory behind all that */
     struct slice *names;
     char         *name_room;

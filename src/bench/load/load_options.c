@@ -233,7 +233,8 @@ mix_parse(const struct row *o, const char *text, double share[VERBS], struct err
 }
 
 static err_t
-output_parse(const struct row *o, const char *text, enum load_options_output *ret, struct err_detail *d)
+output_parse(const struct row *o, const char *text, enum load_options_output *ret,
+             struct err_detail *d)
 {
     static const char *const formats[] = { "text", "json", "csv" };
 
@@ -292,8 +293,8 @@ option_set(const struct row *o, const char *text, struct load_options *p, struct
         break;
     }
     return client_proto_parse_name(text, at) ? ERR_OK
-                                        : option_bad(o, text,
-                                                     "expected text, meta, binary or resp", d);
+                                             : option_bad(o, text,
+                                                          "expected text, meta, binary or resp", d);
 }
 
 /* -- the whole --------------------------------------------------------------------------------- */
@@ -396,7 +397,8 @@ plan_finish(struct load_options *p, uint64_t given, struct err_detail *d)
         p->prefill = false;
         p->set_on_miss = true;
         p->depth = is_given(given, "depth") ? p->depth : TRACE_DEPTH;
-        p->keys.value_len = (struct distribution){ .form = DISTRIBUTION_EVEN, .max = TRACE_VALUE_MAX };
+        p->keys.value_len =
+            (struct distribution){ .form = DISTRIBUTION_EVEN, .max = TRACE_VALUE_MAX };
     }
     if (p->trace || p->requests > 0) {
         p->duration = is_given(given, "seconds") ? p->duration : 0;
@@ -437,7 +439,8 @@ options_read(int argc, char **argv, struct load_options *p, uint64_t *given, str
 }
 
 err_t
-load_options_parse(int argc, char **argv, struct load_options *ret, int *ret_rest, struct err_detail *d)
+load_options_parse(int argc, char **argv, struct load_options *ret, int *ret_rest,
+                   struct err_detail *d)
 {
     struct load_options p = {
         .dialect = CLIENT_PROTO_TEXT, .threads = 1, .connections = 50, .depth = 1, .multi = 1,

@@ -79,7 +79,8 @@ static err_t
 lane_ask(struct bulkq *l, struct load_conn *c, nsec_t start)
 {
     assert(!l->exhausted);
-    return load_conn_push(&l->pool, c, l->team->fills ? fill_choose(l, c) : mix_choose(l, c, start));
+    return load_conn_push(&l->pool, c,
+                          l->team->fills ? fill_choose(l, c) : mix_choose(l, c, start));
 }
 
 /* -- closed: as many as there is room for ------------------------------------------------------ */
@@ -506,8 +507,8 @@ load_thread_open(struct bulkq *l, struct load_thread_team *team, unsigned index)
 
     *l = (struct bulkq){ .team = team, .index = index, .timer_fd = -1 };
     l->pool = (struct load_conn_pool){ .plan = plan, .way = team->way, .keys = team->keys,
-                                  .counters = team->counters, .result = &l->result,
-                                  .detail = &l->detail };
+                                       .counters = team->counters, .result = &l->result,
+                                       .detail = &l->detail };
     rng_init(&l->rng, plan->seed + index * UINT64_C(0x9e3779b97f4a7c15));
     l->pool.epoll = epoll_create1(EPOLL_CLOEXEC);
     l->timer_fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);

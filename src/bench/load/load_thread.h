@@ -7,10 +7,10 @@
  * a connection with room if there is none, and their latency counts from when they were due.
  */
 #pragma once
-#include "bench/load/load_conn.h"
 #include "bench/load/incr_check.h"
-#include "bench/load/pace.h"
+#include "bench/load/load_conn.h"
 #include "bench/load/load_options.h"
+#include "bench/load/pace.h"
 #include "bench/load/result.h"
 #include "bench/workload/trace.h"
 #include <pthread.h>
@@ -22,45 +22,46 @@
 /* What the lanes of a load have in common; nothing changes while they run. */
 struct load_thread_team {
     const struct load_options *plan;
-    const struct connector  *way;
-    const struct keyspace *keys;
-    struct incr_check   *counters;  /* NULL: not verified */
-    unsigned           count;     /* of lanes */
-    nsec_t             begin;     /* about when the first request is sent; then warm-up */
-    nsec_t             measure;   /* what is answered from here on is counted */
-    nsec_t             end;       /* or LOAD_THREAD_FOR_EVER */
-    bool               fills;     /* stores every key once, and is over */
-    int                stop_fd;   /* readable: stop now */
-    int                done_fd;   /* eventfd: gets one from each lane that is over */
+    const struct connector    *way;
+    const struct keyspace     *keys;
+    struct incr_check         *counters; /* NULL: not verified */
+    unsigned                   count;    /* of lanes */
+    nsec_t                     begin;    /* about when the first request is sent; then warm-up */
+    nsec_t                     measure;  /* what is answered from here on is counted */
+    nsec_t                     end;      /* or LOAD_THREAD_FOR_EVER */
+    bool                       fills;    /* stores every key once, and is over */
+    int                        stop_fd;  /* readable: stop now */
+    int                        done_fd;  /* eventfd: gets one from each lane that is over */
 };
 
 /* A zeroed one may be closed. */
 struct bulkq {
-    struct load_thread_team  *team;
-    unsigned           index;     /* of team->count */
-    pthread_t          thread;    /* for the owner */
-    struct load_conn_pool   pool;
-    struct rng         rng;
-    struct pace        pace;
-    struct trace      *trace;
-    struct trace_record record;   /* of the trace, the next one */
-    uint64_t           record_hash;
-    bool               has_record, has_base;
-    nsec_t             base;      /* time of the trace's first record */
-    uint64_t           left;      /* requests still to be made */
-    uint64_t           fill_next, fill_end; /* keys or counters to be stored; see load_options.h */
-    bool               exhausted; /* there is nothing more to ask */
-    bool               stopped;   /* from outside */
-    int                timer_fd;
-    nsec_t             timer_at;  /* when it wakes us; 0: never */
-    struct load_conn       *ready_first, *ready_last; /* open loop: connections with room */
-    struct load_conn      **dirty;     /* have something to send */
-    unsigned           dirty_count;
-    struct load_result result;
-    struct err_detail  detail;
-    err_t              error;
-    nsec_t             began, ended; /* measured */
-    nsec_t             cpu;       /* of this thread meanwhile */
+    struct load_thread_team *team;
+    unsigned                 index;     /* of team->count */
+    pthread_t                thread;    /* for the owner */
+    struct load_conn_pool    pool;
+    struct rng               rng;
+    struct pace              pace;
+    struct trace            *trace;
+    struct trace_record record;         /* of the trace, the next one */
+    uint64_t                 record_hash;
+    bool                     has_record, has_base;
+    nsec_t                   base;      /* time of the trace's first record */
+    uint64_t                 left;      /* requests still to be made */
+    /* keys or counters to be stored; see load_options.h */
+    uint64_t                 fill_next, fill_end;
+    bool                     exhausted; /* there is nothing more to ask */
+    bool                     stopped;   /* from outside */
+    int                      timer_fd;
+    nsec_t                   timer_at;  /* when it wakes us; 0: never */
+    struct load_conn        *ready_first, *ready_last; /* open loop: connections with room */
+    struct load_conn       **dirty;     /* have something to send */
+    unsigned                 dirty_count;
+    struct load_result       result;
+    struct err_detail        detail;
+    err_t                    error;
+    nsec_t                   began, ended; /* measured */
+    nsec_t                   cpu;       /* of this thread meanwhile */
 };
 
 /* Connects.  index is below team->count; keeps team. */

@@ -21,7 +21,7 @@ struct slot_item {
 
 struct slot {
     nsec_t           start;   /* latency counts from here */
-    enum subcommand        verb;
+    enum subcommand  verb;
     bool             counter; /* a set of a counter, to 0 */
     bool             fills;   /* stores what is not found */
     bool             failed;  /* an error was answered */

@@ -219,7 +219,8 @@ add_plan(struct fields *f, const struct load_options *p)
     add_count(f, "multi", p->multi);
     add_text(f, "trace", p->trace);
     for (int v = 0; v < VERBS; v++) {
-        add_real(f, "share_", client_proto_verb((enum subcommand)v), unless(p->trace, p->share[v]), 6);
+        add_real(f, "share_", client_proto_verb((enum subcommand)v), unless(p->trace, p->share[v]),
+                 6);
     }
     add_real(f, "", "keys", unless(p->trace, (double)p->keys.count), 0);
     add_text(f, "key_size", p->trace ? NULL : p->key_size);

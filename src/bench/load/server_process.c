@@ -260,7 +260,8 @@ process_wait(struct server_process *p, int port, struct err_detail *d)
 
 /* The signals of server_process_guard() wait until the process is known to the handler. */
 static err_t
-process_fork(struct server_process *p, const char *line, const struct cpu_affinity *cores, struct err_detail *d)
+process_fork(struct server_process *p, const char *line, const struct cpu_affinity *cores,
+             struct err_detail *d)
 {
     pid_t parent = getpid();
     sigset_t all, before;
@@ -285,8 +286,8 @@ process_fork(struct server_process *p, const char *line, const struct cpu_affini
 }
 
 err_t
-server_process_start(struct server_process *p, const char *command, const struct cpu_affinity *cores,
-              struct err_detail *d)
+server_process_start(struct server_process *p, const char *command,
+                     const struct cpu_affinity *cores, struct err_detail *d)
 {
     struct buf line = { 0 };
     int port = port_find();

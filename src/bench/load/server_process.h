@@ -1,6 +1,6 @@
 /*
- * server_process.h - a server as a process: started, found by its port, its CPU time and memory read,
- * stopped.
+ * server_process.h - a server as a process: started, found by its port, its CPU time and memory
+ * read, stopped.
  *
  * What a server prints is kept, not shown: it is wanted when the server ends before it should.
  * One thread starts and stops.
@@ -35,8 +35,8 @@ struct server_process {
  * The line is one simple command ("env A=1 server", not "A=1 server"), since the process measured
  * is what it becomes.  It dies with this process.  On failure *p can be asked and stopped.
  */
-MUST_CHECK err_t server_process_start(struct server_process *p, const char *command, const struct cpu_affinity *cores,
-                               struct err_detail *d);
+MUST_CHECK err_t server_process_start(struct server_process *p, const char *command,
+                                      const struct cpu_affinity *cores, struct err_detail *d);
 /* Asks it to end, and insists after five seconds.  One that does not run is fine. */
 void server_process_stop(struct server_process *p);
 /*

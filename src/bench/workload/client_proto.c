@@ -43,7 +43,9 @@ client_proto_name(enum client_proto d)
 connector_hello *
 client_proto_hello(enum client_proto d)
 {
-    return d == CLIENT_PROTO_BINARY ? login_request_binary : d == CLIENT_PROTO_RESP ? login_request_resp : login_request_text;
+    return d == CLIENT_PROTO_BINARY ? login_request_binary
+           : d == CLIENT_PROTO_RESP ? login_request_resp
+                                    : login_request_text;
 }
 
 bool
@@ -176,7 +178,8 @@ resp_put_set(char *p, struct slice key, uint32_t exptime, struct slice value)
 }
 
 bool
-client_proto_write_get(enum client_proto d, struct buf *out, const struct slice *keys, unsigned count)
+client_proto_write_get(enum client_proto d, struct buf *out, const struct slice *keys,
+                       unsigned count)
 {
     size_t len = HEAD_MAX;
     char *p;
@@ -205,7 +208,7 @@ client_proto_write_get(enum client_proto d, struct buf *out, const struct slice 
 
 bool
 client_proto_write_set(enum client_proto d, struct buf *out, struct slice key, uint32_t flags,
-                  uint32_t exptime, struct slice value)
+                       uint32_t exptime, struct slice value)
 {
     char *p = request_begin(out, HEAD_MAX + key.len + value.len);
 
@@ -375,9 +378,9 @@ static enum answer_kind
 line_kind(enum client_proto d, enum subcommand verb, struct slice line, struct answer *ret)
 {
     static const struct {
-        enum client_proto     d;
-        struct slice     line;
-        enum answer_kind kind;
+        enum client_proto d;
+        struct slice      line;
+        enum answer_kind  kind;
     } known[] = {
         { CLIENT_PROTO_TEXT, { "END", 3 }, ANSWER_END },
         { CLIENT_PROTO_TEXT, { "STORED", 6 }, ANSWER_DONE },
@@ -569,11 +572,11 @@ packet_read(enum subcommand verb, struct slice in, struct answer *ret, size_t *u
 }
 
 enum client_proto_result
-client_proto_read(enum client_proto d, enum subcommand verb, bool many, struct slice in, struct answer *ret,
-             size_t *used)
+client_proto_read(enum client_proto d, enum subcommand verb, bool many, struct slice in,
+                  struct answer *ret, size_t *used)
 {
     *ret = (struct answer){ 0 };
     return d == CLIENT_PROTO_BINARY ? packet_read(verb, in, ret, used)
            : d == CLIENT_PROTO_RESP ? resp_read(verb, in, ret, used)
-                               : line_read(d, verb, many, in, ret, used);
+                                    : line_read(d, verb, many, in, ret, used);
 }

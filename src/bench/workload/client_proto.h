@@ -15,7 +15,13 @@
 
 #define CLIENT_PROTO_LINE_MAX 4096u /* bytes; a line or short packet that is longer is no answer */
 
-enum client_proto { CLIENT_PROTO_TEXT, CLIENT_PROTO_META, CLIENT_PROTO_BINARY, CLIENT_PROTO_RESP, DIALECTS };
+enum client_proto {
+    CLIENT_PROTO_TEXT,
+    CLIENT_PROTO_META,
+    CLIENT_PROTO_BINARY,
+    CLIENT_PROTO_RESP,
+    DIALECTS
+};
 
 /* What a request does. */
 enum subcommand { VERB_GET, VERB_SET, VERB_DELETE, VERB_INCR, VERBS };
@@ -58,15 +64,15 @@ bool client_proto_parse_verb(struct slice name, enum subcommand *ret);
 const char *client_proto_verb(enum subcommand v);
 
 /* Append a request; false: no memory.  Several keys are one request with one end; RESP: one key. */
-MUST_CHECK bool client_proto_write_get(enum client_proto d, struct buf *out, const struct slice *keys,
-                                  unsigned count);
+MUST_CHECK bool client_proto_write_get(enum client_proto d, struct buf *out,
+                                       const struct slice *keys, unsigned count);
 /* exptime as the protocols have it: 0 never, up to 30 days relative, else a time. */
 MUST_CHECK bool client_proto_write_set(enum client_proto d, struct buf *out, struct slice key,
-                                  uint32_t flags, uint32_t exptime, struct slice value);
+                                       uint32_t flags, uint32_t exptime, struct slice value);
 MUST_CHECK bool client_proto_write_delete(enum client_proto d, struct buf *out, struct slice key);
 /* By 1, of a counter that must be there. */
 MUST_CHECK bool client_proto_write_incr(enum client_proto d, struct buf *out, struct slice key);
 
 /* Reads one answer to such a request, to a get of several keys if many is true. */
-enum client_proto_result client_proto_read(enum client_proto d, enum subcommand verb, bool many, struct slice in,
-                                 struct answer *ret, size_t *used);
+enum client_proto_result client_proto_read(enum client_proto d, enum subcommand verb, bool many,
+                                           struct slice in, struct answer *ret, size_t *used);

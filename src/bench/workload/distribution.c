@@ -83,7 +83,8 @@ weights_parse(struct slice text, struct distribution *ret)
         struct slice entry = field_take(&text, ',');
         struct distribution_part *p = &ret->part[ret->parts];
 
-        if (ret->parts == DISTRIBUTION_PARTS || !range_parse(field_take(&entry, ':'), &p->min, &p->max) ||
+        if (ret->parts == DISTRIBUTION_PARTS ||
+            !range_parse(field_take(&entry, ':'), &p->min, &p->max) ||
             !real_parse(entry, WEIGHT_MAX, &p->weight) || p->min < min || p->max > max) {
             return false;
         }
@@ -117,7 +118,8 @@ form_parse(struct slice text, struct distribution *ret)
 }
 
 err_t
-distribution_parse(const char *text, uint32_t min, uint32_t max, struct distribution *ret, struct err_detail *d)
+distribution_parse(const char *text, uint32_t min, uint32_t max, struct distribution *ret,
+                   struct err_detail *d)
 {
     struct slice all = slice_of(text, strlen(text));
     struct distribution dist = { .form = DISTRIBUTION_EVEN, .min = min, .max = max };

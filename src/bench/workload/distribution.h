@@ -8,8 +8,8 @@
 #include "base/err.h"
 #include <stdint.h>
 
-#define DISTRIBUTION_PARTS 8      /* of a weighted list */
-#define DISTRIBUTION_STEPS 4096   /* quantiles; what is rarer than one in 8192 is not met */
+#define DISTRIBUTION_PARTS 8    /* of a weighted list */
+#define DISTRIBUTION_STEPS 4096 /* quantiles; what is rarer than one in 8192 is not met */
 #define DISTRIBUTION_CAP   1000000 /* largest number of a lognormal or geometric one, if not said */
 
 enum distribution_form {
@@ -26,16 +26,16 @@ struct distribution_part {
 
 struct distribution {
     enum distribution_form   form;
-    uint32_t         min, max; /* of any pick */
-    double           middle;   /* median or mean */
-    double           sigma;
+    uint32_t                 min, max; /* of any pick */
+    double                   middle;   /* median or mean */
+    double                   sigma;
     struct distribution_part part[DISTRIBUTION_PARTS];
-    unsigned         parts;
+    unsigned                 parts;
 };
 
 struct distribution_table {
     struct distribution dist;
-    uint32_t    quantile[DISTRIBUTION_STEPS]; /* not of DISTRIBUTION_EVEN, which is exact */
+    uint32_t            quantile[DISTRIBUTION_STEPS]; /* not of DISTRIBUTION_EVEN, which is exact */
 };
 
 /*
@@ -43,8 +43,8 @@ struct distribution_table {
  * N:WEIGHT and MIN-MAX:WEIGHT with commas between.  No number may be outside min..max; a
  * lognormal or geometric one is cut there.
  */
-MUST_CHECK err_t distribution_parse(const char *text, uint32_t min, uint32_t max, struct distribution *ret,
-                            struct err_detail *d);
+MUST_CHECK err_t distribution_parse(const char *text, uint32_t min, uint32_t max,
+                                    struct distribution *ret, struct err_detail *d);
 
 void distribution_table_init(struct distribution_table *t, const struct distribution *d);
 

@@ -17,26 +17,27 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define KEYSPACE_NAME_MAX 250               /* bytes of a key */
+#define KEYSPACE_NAME_MAX 250           /* bytes of a key */
 #define KEYSPACE_MAX      (UINT64_C(1) << 31) /* keys */
 
 /* What the keys of a load are like; part of its plan. */
 struct keyspace_config {
-    uint64_t    count;     /* 1..KEYSPACE_MAX */
-    uint64_t    counters;  /* 1..KEYSPACE_MAX; they are other keys, for increments */
-    struct distribution name_len;  /* bytes; at least keyspace_name_min(), at most KEYSPACE_NAME_MAX */
+    uint64_t            count;     /* 1..KEYSPACE_MAX */
+    uint64_t            counters;  /* 1..KEYSPACE_MAX; they are other keys, for increments */
+    /* bytes; at least keyspace_name_min(), at most KEYSPACE_NAME_MAX */
+    struct distribution name_len;
     struct distribution value_len; /* bytes */
     struct distribution ttl;       /* seconds, 0: for ever */
-    double      zipf;      /* exponent; 0: every key is as likely as the others */
-    uint64_t    seed;      /* of the values */
-    bool        flags;     /* client flags follow from the key; else they are 0 */
+    double              zipf;      /* exponent; 0: every key is as likely as the others */
+    uint64_t            seed;      /* of the values */
+    bool                flags;     /* client flags follow from the key; else they are 0 */
 };
 
 struct keyspace {
-    struct keyspace_config config;
-    struct zipf        zipf, zipf_counters;
-    struct distribution_table  name_len, value_len, ttl;
-    char              *pattern;
+    struct keyspace_config    config;
+    struct zipf               zipf, zipf_counters;
+    struct distribution_table name_len, value_len, ttl;
+    char                     *pattern;
 };
 
 /* The shortest names that hold so many keys, bytes. */

@@ -46,13 +46,13 @@ enum trace_column {
 
 /* The key is in the table, until its next row is read. */
 struct trace_record {
-    nsec_t       time;  /* 0 if there is no such column */
-    struct slice key;
-    uint32_t     size;  /* bytes */
-    enum subcommand    verb;
-    uint32_t     ttl;   /* seconds */
-    uint32_t     count; /* requests */
-    bool         late;  /* begins behind the given share of the file */
+    nsec_t          time;  /* 0 if there is no such column */
+    struct slice    key;
+    uint32_t        size;  /* bytes */
+    enum subcommand verb;
+    uint32_t        ttl;   /* seconds */
+    uint32_t        count; /* requests */
+    bool            late;  /* begins behind the given share of the file */
 };
 
 struct trace_table {

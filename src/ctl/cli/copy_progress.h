@@ -25,11 +25,13 @@ struct copy_progress_line {
 
 void copy_progress_line_begin(struct copy_progress_line *l);
 /* count keys are in the list; t is NULL while it grows. */
-void copy_progress_line_show(struct copy_progress_line *l, const struct copy_progress *t, uint64_t count);
+void copy_progress_line_show(struct copy_progress_line *l, const struct copy_progress *t,
+                             uint64_t count);
 /* Takes the line away, so that other text can be printed. */
 void copy_progress_line_clear(struct copy_progress_line *l);
 
 /* The summary, on standard output; only_counted: nothing was written. */
 void copy_progress_print(const struct copy_progress *t, nsec_t duration, bool only_counted);
 /* The same in JSON. */
-MUST_CHECK err_t copy_progress_say(const struct copy_progress *t, bool only_counted, struct err_detail *d);
+MUST_CHECK err_t copy_progress_say(const struct copy_progress *t, bool only_counted,
+                                   struct err_detail *d);

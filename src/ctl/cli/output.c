@@ -1,7 +1,7 @@
 #include "ctl/cli/output.h"
-#include "encoding/base64.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
+#include "encoding/base64.h"
 #include "encoding/stat_json.h"
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,6 @@
 /*
- * screen.h - text on the terminal that takes the place of what was there before, until a key ends it.
+ * screen.h - text on the terminal that takes the place of what was there before, until a key ends
+ * it.
  *
  * Where standard output is no terminal, text is printed one after the other and nothing is drawn.
  */

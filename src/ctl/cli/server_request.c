@@ -1,14 +1,15 @@
 #include "ctl/cli/server_request.h"
 #include "base/num.h"
-#include "encoding/sanitize.h"
 #include "ctl/cli/output.h"
+#include "encoding/sanitize.h"
 #include "types/limits.h"
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 
-PRINTF(4, 0) static err_t
-line_send(struct text_client *l, struct slice *ret, struct err_detail *d, const char *fmt, va_list args)
+PRINTF(4, 0)
+static err_t line_send(struct text_client *l, struct slice *ret, struct err_detail *d,
+                       const char *fmt, va_list args)
 {
     char line[2048];
     int len = vsnprintf(line, sizeof line - 2, fmt, args);
@@ -23,7 +24,8 @@ line_send(struct text_client *l, struct slice *ret, struct err_detail *d, const 
 }
 
 err_t
-server_request_line(struct text_client *l, struct slice *ret, struct err_detail *d, const char *fmt, ...)
+server_request_line(struct text_client *l, struct slice *ret, struct err_detail *d, const char *fmt,
+                    ...)
 {
     va_list args;
     err_t e;
@@ -100,8 +102,8 @@ server_request_check(const char *word, const char *what, struct err_detail *d)
 }
 
 err_t
-server_request_number(const char *text, const char *option, uint32_t min, uint32_t max, uint32_t standard,
-            uint32_t *ret, struct err_detail *d)
+server_request_number(const char *text, const char *option, uint32_t min, uint32_t max,
+                      uint32_t standard, uint32_t *ret, struct err_detail *d)
 {
     uint32_t n = standard;
 

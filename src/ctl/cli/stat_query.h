@@ -15,9 +15,11 @@
  * Adds the rows that a server answers to one line, which has no line end.  ERR_UNKNOWN: the server
  * does not know the command; ERR_DENIED: it complains.
  */
-MUST_CHECK err_t stat_query_ask(struct text_client *l, const char *line, struct buf *ret, struct err_detail *d);
+MUST_CHECK err_t stat_query_ask(struct text_client *l, const char *line, struct buf *ret,
+                                struct err_detail *d);
 /* Reads the answer to a line that was sent already. */
-MUST_CHECK err_t stat_query_read(struct text_client *l, const char *line, struct buf *ret, struct err_detail *d);
+MUST_CHECK err_t stat_query_read(struct text_client *l, const char *line, struct buf *ret,
+                                 struct err_detail *d);
 struct slice stat_query_of(const struct buf *b);
 
 /* The number in a row, or 0. */

@@ -76,7 +76,8 @@ stat_sample_read(struct stat_sample *s, usec_t now, struct slice stats, struct s
 }
 
 double
-stat_sample_rate(const struct stat_sample *before, const struct stat_sample *now, uint64_t from, uint64_t to)
+stat_sample_rate(const struct stat_sample *before, const struct stat_sample *now, uint64_t from,
+                 uint64_t to)
 {
     /* Counters go back when the node is started anew, and by "stats reset". */
     return now->when > before->when && to > from

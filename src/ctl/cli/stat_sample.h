@@ -24,8 +24,9 @@ struct stat_sample {
 /* Rows of "stats" and of "stats latency" (maybe empty), see stat_query.h. */
 void stat_sample_read(struct stat_sample *s, usec_t now, struct slice stats, struct slice latency);
 /* A second, between the two. */
-double stat_sample_rate(const struct stat_sample *before, const struct stat_sample *now, uint64_t from,
-                   uint64_t to);
+double stat_sample_rate(const struct stat_sample *before, const struct stat_sample *now,
+                        uint64_t from, uint64_t to);
 /* Within how many microseconds that share (0.99) of the commands between the two were answered; -1:
  * there were none. */
-double stat_sample_quantile(const struct stat_sample *before, const struct stat_sample *now, double share);
+double stat_sample_quantile(const struct stat_sample *before, const struct stat_sample *now,
+                            double share);

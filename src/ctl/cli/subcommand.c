@@ -107,7 +107,7 @@ options_read(int argc, char **argv, struct subcommand_call *call)
     for (int i = 0; subcommand_options[i].name; i++) {
         longs[i] = (struct option){ .name = subcommand_options[i].name,
                                     .has_arg = subcommand_options[i].value ? required_argument
-                                                                      : no_argument,
+                                                                           : no_argument,
                                     .val = LONG_BASE + i };
     }
     opterr = 0;
@@ -119,7 +119,8 @@ options_read(int argc, char **argv, struct subcommand_call *call)
             return usage_complain(argv[optind - 1],
                                   option == ':' ? "needs a value" : "no such option");
         }
-        while (option < LONG_BASE ? o->letter != option : option - LONG_BASE != o - subcommand_options) {
+        while (option < LONG_BASE ? o->letter != option
+                                  : option - LONG_BASE != o - subcommand_options) {
             o++;
         }
         call->given |= o->sets;
@@ -143,7 +144,8 @@ verb_start(const struct subcommand *verb, struct subcommand_call *call, const st
     if (e) {
         return e;
     }
-    call->link = (struct text_client){ .way = way, .place = place, .timeout = seconds * USEC_PER_SEC };
+    call->link =
+        (struct text_client){ .way = way, .place = place, .timeout = seconds * USEC_PER_SEC };
     if (!verb->is_local) {
         e = text_client_open(&call->link, way, place, call->link.timeout, d);
     }
@@ -163,8 +165,9 @@ verb_run(const struct subcommand *verb, struct subcommand_call *call, enum subco
         call->way.insecure = (call->given & SUBCOMMAND_INSECURE) != 0;
         e = connector_open(&call->way, login_request_text, &way, d);
     }
-    e = e ? e : verb_start(verb, call, (call->given & SUBCOMMAND_WAY) != 0 ? &way : call->session->way,
-                           ret, d);
+    e = e ? e
+          : verb_start(verb, call, (call->given & SUBCOMMAND_WAY) != 0 ? &way : call->session->way,
+                       ret, d);
     text_client_close(&call->link);
     connector_close(&way);
     return e;

@@ -45,29 +45,29 @@ enum subcommand_option {
     SUBCOMMAND_TLS = 1 << 22,
     SUBCOMMAND_INSECURE = 1 << 23,
 };
-#define SUBCOMMAND_ANYWHERE \
-    (SUBCOMMAND_JSON | SUBCOMMAND_SERVER | SUBCOMMAND_TIMEOUT | SUBCOMMAND_HELP | SUBCOMMAND_VERSION | SUBCOMMAND_WAY | \
-     SUBCOMMAND_TLS | SUBCOMMAND_INSECURE)
+#define SUBCOMMAND_ANYWHERE                                                                        \
+    (SUBCOMMAND_JSON | SUBCOMMAND_SERVER | SUBCOMMAND_TIMEOUT | SUBCOMMAND_HELP |                  \
+     SUBCOMMAND_VERSION | SUBCOMMAND_WAY | SUBCOMMAND_TLS | SUBCOMMAND_INSECURE)
 
 struct demo;
 
 /* What stays from one line of the shell to the next; a command line is a session of one line. */
 struct subcommand_session {
-    const char  *place;    /* the server that is asked if none is named */
-    const char  *timeout;  /* as it was given, or NULL */
+    const char  *place;          /* the server that is asked if none is named */
+    const char  *timeout;        /* as it was given, or NULL */
     const struct connector *way; /* how servers are reached if a line does not say it */
-    struct demo *demo;     /* its nodes, or NULL */
+    struct demo *demo;           /* its nodes, or NULL */
     bool         in_shell;
-    bool         json;     /* also where a line does not say so */
-    bool         is_over;  /* "exit" was said */
+    bool         json;           /* also where a line does not say so */
+    bool         is_over;        /* "exit" was said */
 };
 
 struct subcommand_call {
-    struct text_client            link;
+    struct text_client         link;
     struct subcommand_session *session;
-    int                   argc; /* words behind the verb */
-    char                **argv;
-    unsigned              given; /* enum subcommand_option */
+    int                        argc; /* words behind the verb */
+    char                     **argv;
+    unsigned                   given; /* enum subcommand_option */
     /* Values of options; NULL if not given. */
     const char *ttl, *rate, *prefix, *wait, *count, *nodes, *port, *keys, *every;
     const char *server, *timeout;
@@ -86,13 +86,13 @@ enum subcommand_words {
 };
 
 struct subcommand {
-    const char      *name;
-    int              min, max; /* words behind it */
-    unsigned         takes;    /* enum subcommand_option, without SUBCOMMAND_ANYWHERE */
-    bool             is_local; /* no server is asked */
+    const char           *name;
+    int                   min, max; /* words behind it */
+    unsigned              takes;    /* enum subcommand_option, without SUBCOMMAND_ANYWHERE */
+    bool                  is_local; /* no server is asked */
     enum subcommand_words words;
-    const char      *usage;
-    const char      *help;
+    const char           *usage;
+    const char           *help;
     /* Reports on stdout and stderr; d explains errors. */
     err_t (*run)(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 };
@@ -116,4 +116,5 @@ void subcommand_print_help(const struct subcommand *table);
  * Does what the words of a line say, argv[0] being the program's name; complains on standard error.
  * argv is reordered.  An exit code of the program.
  */
-int subcommand_run(const struct subcommand *table, struct subcommand_session *s, int argc, char **argv);
+int subcommand_run(const struct subcommand *table, struct subcommand_session *s, int argc,
+                   char **argv);

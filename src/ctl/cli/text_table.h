@@ -22,8 +22,8 @@ enum text_table_kind {
 };
 
 struct text_table_column {
-    const char     *title; /* NULL: only in JSON */
-    const char     *name;  /* in JSON; NULL: only on the screen */
+    const char          *title; /* NULL: only in JSON */
+    const char          *name;  /* in JSON; NULL: only on the screen */
     enum text_table_kind kind;
 };
 
@@ -35,7 +35,8 @@ struct text_table {
     bool       failed;
 };
 
-#define TABLE(rows) ((struct text_table){ .column = (rows), .columns = sizeof(rows) / sizeof *(rows) })
+#define TABLE(rows)                                                                                \
+    ((struct text_table){ .column = (rows), .columns = sizeof(rows) / sizeof *(rows) })
 
 /* The next cell, from left to right and down. */
 void text_table_add(struct text_table *t, struct slice cell);
@@ -47,7 +48,8 @@ void text_table_free(struct text_table *t);
 /* True if standard output is a terminal, and nobody set NO_COLOR. */
 bool text_table_has_colour(void);
 /* Adds the list as people read it; colours and width are those of standard output. */
-MUST_CHECK err_t text_table_print(const struct text_table *t, struct buf *ret, struct err_detail *d);
+MUST_CHECK err_t text_table_print(const struct text_table *t, struct buf *ret,
+                                  struct err_detail *d);
 /* An array of objects; cells that are empty or "-" are null. */
 void text_table_json(const struct text_table *t, struct json *j);
 /* Writes a duration as a column of TEXT_TABLE_SECONDS shows it: "3 h 05 m". */

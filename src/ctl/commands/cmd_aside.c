@@ -1,19 +1,19 @@
 /*
- * cmd_aside.c - `magpiectl aside` and `magpiectl restore`: what nodes have set aside, and how it comes
- * back.
+ * cmd_aside.c - `magpiectl aside` and `magpiectl restore`: what nodes have set aside, and how it
+ * comes back.
  *
  * Both read the files themselves, so they run on the machine where these are, as root or as the
  * user that the node runs as.
  */
-#include "ctl/commands/commands.h"
-#include "encoding/base64.h"
-#include "ctl/cli/stat_query.h"
-#include "ctl/cli/output.h"
-#include "ctl/cli/text_table.h"
-#include "ctl/cli/server_request.h"
 #include "ctl/cli/copy_progress.h"
+#include "ctl/cli/output.h"
+#include "ctl/cli/server_request.h"
+#include "ctl/cli/stat_query.h"
+#include "ctl/cli/text_table.h"
+#include "ctl/commands/commands.h"
 #include "disk/file_list.h"
 #include "disk/recovery_scan.h"
+#include "encoding/base64.h"
 #include "proto/meta.h"
 
 #include <stdio.h>
@@ -125,15 +125,15 @@ cmd_aside_list(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
 
 struct restoring {
     struct text_client       *to; /* NULL: it is only counted */
-    int64_t           now;   /* unix seconds */
-    uint64_t          count; /* of records that may be there */
-    struct buf        out;
-    unsigned          sent; /* records in it */
+    int64_t                   now;   /* unix seconds */
+    uint64_t                  count; /* of records that may be there */
+    struct buf                out;
+    unsigned                  sent; /* records in it */
     struct copy_progress      tally;
     struct copy_progress_line line;
-    err_t             error; /* the first that ends it */
-    struct err_detail detail;
-    struct err_detail complaint; /* the server's first */
+    err_t                     error; /* the first that ends it */
+    struct err_detail         detail;
+    struct err_detail         complaint; /* the server's first */
 };
 
 /* Sends the batch, and reads what the server says to it: of a record that is stored, nothing. */
@@ -234,7 +234,9 @@ static err_t
 dir_send(struct restoring *r, struct vfs *v, struct err_detail *d)
 {
     struct datadir dir = { .vfs = v };
-    struct recovery_scan_config config = { .dir = &dir, .now = r->now, .report = recall_tell, .arg = r };
+    struct recovery_scan_config config = {
+        .dir = &dir, .now = r->now, .report = recall_tell, .arg = r
+    };
     struct recovery_scan *recall = NULL;
     struct recovery_scan_sum sum;
     struct file_list files = { 0 };

@@ -1,13 +1,14 @@
 /*
- * cmd_cluster.c - verbs that show a cluster as one of its nodes sees it, and tell that node what to do.
+ * cmd_cluster.c - verbs that show a cluster as one of its nodes sees it, and tell that node what to
+ * do.
  */
+#include "base/num.h"
+#include "ctl/cli/output.h"
+#include "ctl/cli/server_request.h"
+#include "ctl/cli/stat_query.h"
+#include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
 #include "encoding/base64.h"
-#include "base/num.h"
-#include "ctl/cli/stat_query.h"
-#include "ctl/cli/output.h"
-#include "ctl/cli/text_table.h"
-#include "ctl/cli/server_request.h"
 #include "types/limits.h"
 #include <stdio.h>
 
@@ -17,7 +18,8 @@ cmd_cluster_rows(struct text_client *l, struct buf *ret, struct err_detail *d)
     err_t e = stat_query_ask(l, "stats cluster", ret, d);
 
     /* A memcached says nothing, or that it does not know the word. */
-    if (e == ERR_UNKNOWN || (!e && !slice_is(stat_rows_find(stat_query_of(ret), "cluster"), "yes"))) {
+    if (e == ERR_UNKNOWN ||
+        (!e && !slice_is(stat_rows_find(stat_query_of(ret), "cluster"), "yes"))) {
         ret->len = 0;
         return ERR_OK;
     }
@@ -90,7 +92,8 @@ node_add_alone(struct text_table *t, const char *place)
 }
 
 static err_t
-nodes_say(struct subcommand_call *c, struct slice rows, const struct text_table *t, struct err_detail *d)
+nodes_say(struct subcommand_call *c, struct slice rows, const struct text_table *t,
+          struct err_detail *d)
 {
     struct output s;
 
@@ -205,7 +208,8 @@ ring_fill(struct text_table *t, struct slice ring, struct slice ranges)
 }
 
 static err_t
-ring_say(struct slice ring, struct slice ranges, const struct text_table *nodes, struct err_detail *d)
+ring_say(struct slice ring, struct slice ranges, const struct text_table *nodes,
+         struct err_detail *d)
 {
     static const char *const plain[] = { "placement", "replicas", "changing", "points" };
     struct text_table t = TABLE(range_columns);
@@ -250,8 +254,9 @@ cmd_cluster_ring(struct subcommand_call *c, enum subcommand_exit *ret, struct er
     if (!e) {
         ring_fill(&t, stat_query_of(&ring), stat_query_of(&ranges));
         text_table_sort(&t);
-        e = (c->given & SUBCOMMAND_JSON) != 0 ? ring_say(stat_query_of(&ring), stat_query_of(&ranges), &t, d)
-                                         : output_list(&t, d);
+        e = (c->given & SUBCOMMAND_JSON) != 0
+                ? ring_say(stat_query_of(&ring), stat_query_of(&ranges), &t, d)
+                : output_list(&t, d);
     }
     text_table_free(&t);
     buf_free(&ring);

@@ -3,13 +3,13 @@
  *
  * No key is ever sent to a server or shown by one: nodes make new ones themselves.
  */
-#include "ctl/commands/commands.h"
-#include "ctl/cli/interrupt.h"
-#include "ctl/cli/stat_query.h"
-#include "ctl/cli/output.h"
-#include "ctl/cli/text_table.h"
-#include "ctl/cli/server_request.h"
 #include "crypto/keyring.h"
+#include "ctl/cli/interrupt.h"
+#include "ctl/cli/output.h"
+#include "ctl/cli/server_request.h"
+#include "ctl/cli/stat_query.h"
+#include "ctl/cli/text_table.h"
+#include "ctl/commands/commands.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -137,7 +137,8 @@ unsaved_next(struct slice *rest, struct slice *ret)
 }
 
 static err_t
-list_say(const struct text_table *t, const struct ring *ring, struct slice rows, struct err_detail *d)
+list_say(const struct text_table *t, const struct ring *ring, struct slice rows,
+         struct err_detail *d)
 {
     struct slice node;
     struct output s;
@@ -156,7 +157,8 @@ list_say(const struct text_table *t, const struct ring *ring, struct slice rows,
 }
 
 static err_t
-list_print(const struct text_table *t, const struct ring *ring, struct slice rows, struct err_detail *d)
+list_print(const struct text_table *t, const struct ring *ring, struct slice rows,
+           struct err_detail *d)
 {
     char text[BEHIND_MAX];
     struct slice node;
@@ -181,7 +183,7 @@ static err_t
 keys_list(struct subcommand_call *c, struct err_detail *d)
 {
     static const struct text_table_column columns[] = { { "KEY", "key", TEXT_TABLE_TEXT },
-                                                   { "USE", "use", TEXT_TABLE_TEXT } };
+                                                        { "USE", "use", TEXT_TABLE_TEXT } };
     struct text_table t = TABLE(columns);
     struct buf rows = { 0 };
     err_t e = stat_query_ask(&c->link, "cluster keys list", &rows, d);
@@ -193,7 +195,7 @@ keys_list(struct subcommand_call *c, struct err_detail *d)
     }
     if (!e) {
         e = (c->given & SUBCOMMAND_JSON) != 0 ? list_say(&t, &ring, stat_query_of(&rows), d)
-                                         : list_print(&t, &ring, stat_query_of(&rows), d);
+                                              : list_print(&t, &ring, stat_query_of(&rows), d);
     }
     text_table_free(&t);
     buf_free(&rows);
@@ -219,7 +221,8 @@ ring_fits(const struct ring *r, const struct want *want)
 
 /* Asks until it is so, and says for whom it waits. */
 static err_t
-ring_wait(struct subcommand_call *c, const struct want *want, struct ring *ret, struct err_detail *d)
+ring_wait(struct subcommand_call *c, const struct want *want, struct ring *ret,
+          struct err_detail *d)
 {
     const struct timespec pause = { .tv_nsec = ASK_EVERY * 1000 };
     usec_t began = clock_now();

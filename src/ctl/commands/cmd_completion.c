@@ -1,6 +1,6 @@
 /*
- * cmd_completion.c - what may come next on a line, for bash, zsh and our own shell, from the tables of
- * subcommand.h.
+ * cmd_completion.c - what may come next on a line, for bash, zsh and our own shell, from the tables
+ * of subcommand.h.
  */
 #include "ctl/commands/commands.h"
 #include <stdio.h>

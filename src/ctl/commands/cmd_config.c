@@ -1,12 +1,12 @@
 /*
  * cmd_config.c - `magpiectl config`: checks a configuration file, or converts one of memcached.
  */
+#include "ctl/cli/output.h"
+#include "ctl/cli/server_request.h"
+#include "ctl/cli/stat_query.h"
+#include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
 #include "ctl/commands/config_convert.h"
-#include "ctl/cli/stat_query.h"
-#include "ctl/cli/output.h"
-#include "ctl/cli/text_table.h"
-#include "ctl/cli/server_request.h"
 #include "settings/settings.h"
 #include <errno.h>
 #include <stdio.h>
@@ -18,7 +18,8 @@ static const struct text_table_column columns[] = {
     { "ERROR", "error", TEXT_TABLE_TEXT },
 };
 
-static const struct text_table_column doubt_columns[] = { { "WARNING", "warning", TEXT_TABLE_TEXT } };
+static const struct text_table_column doubt_columns[] = { { "WARNING", "warning",
+                                                            TEXT_TABLE_TEXT } };
 
 static err_t
 file_read(const char *path, struct buf *ret, struct err_detail *d)
@@ -98,7 +99,8 @@ file_convert(const struct subcommand_call *c, enum subcommand_exit *ret, struct 
     if (e) {
         goto out;
     }
-    *ret = config_convert_text(stat_query_of(&text), &out, &line, &why) ? SUBCOMMAND_NO : SUBCOMMAND_OK;
+    *ret = config_convert_text(stat_query_of(&text), &out, &line, &why) ? SUBCOMMAND_NO
+                                                                        : SUBCOMMAND_OK;
     if ((c->given & SUBCOMMAND_JSON) != 0) {
         output_begin(&s);
         output_text(&s, "file", slice_of(path, strlen(path)));

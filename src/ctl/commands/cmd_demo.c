@@ -3,16 +3,16 @@
  *
  * One adds, kills and restarts its nodes at the prompt, and sees the ring change and keys move.
  */
-#include "ctl/commands/commands.h"
 #include "base/num.h"
-#include "ctl/commands/demo_ports.h"
 #include "ctl/cli/interrupt.h"
-#include "ctl/cli/screen.h"
-#include "ctl/cli/stat_query.h"
 #include "ctl/cli/output.h"
-#include "ctl/cli/spawn.h"
-#include "ctl/cli/text_table.h"
+#include "ctl/cli/screen.h"
 #include "ctl/cli/server_request.h"
+#include "ctl/cli/spawn.h"
+#include "ctl/cli/stat_query.h"
+#include "ctl/cli/text_table.h"
+#include "ctl/commands/commands.h"
+#include "ctl/commands/demo_ports.h"
 #include <signal.h>
 #include <stdlib.h>
 #include <time.h>
@@ -115,7 +115,9 @@ node_try(const struct demo *d, const struct node *n, struct err_detail *detail)
     if (!e) {
         e = server_request_line(&l, &line, detail, "version");
         e = e == ERR_IO ? ERR_DENIED : e; /* it hangs up on who does not speak as it wants */
-        e = e || slice_is(server_request_word(line, 0), "VERSION") ? e : server_request_refuse(&l, line, detail);
+        e = e || slice_is(server_request_word(line, 0), "VERSION")
+                ? e
+                : server_request_refuse(&l, line, detail);
     }
     text_client_close(&l);
     return e;
@@ -219,7 +221,8 @@ node_count(const struct demo *d, const struct node *n, uint64_t *ret_keys, uint6
     struct text_client l = { 0 };
 
     if (!text_client_open(&l, d->session->way, n->client, USEC_PER_SEC, NULL) &&
-        !stat_query_ask(&l, "stats", &stats, NULL) && !stat_query_ask(&l, "stats cluster", &cluster, NULL)) {
+        !stat_query_ask(&l, "stats", &stats, NULL) &&
+        !stat_query_ask(&l, "stats cluster", &cluster, NULL)) {
         *ret_keys = stat_query_number(stat_query_of(&stats), "curr_items");
         *ret_copied = stat_query_number(stat_query_of(&cluster), "copied_records");
     }
@@ -286,7 +289,7 @@ static bool
 demo_is_in_sync(const struct demo *d, unsigned running)
 {
     struct text_client l = { .way = d->session->way, .place = d->session->place,
-                     .timeout = USEC_PER_SEC };
+                             .timeout = USEC_PER_SEC };
     bool in_sync = running == 0 || cmd_sync_status_check(&l, running);
 
     text_client_close(&l);
@@ -512,7 +515,7 @@ err_t
 cmd_demo_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
     struct subcommand_session session = { .timeout = c->timeout, .way = c->link.way,
-                                     .in_shell = true };
+                                          .in_shell = true };
     struct demo *demo;
     uint32_t nodes, keys, port;
     err_t e = c->session->in_shell ? err_set(d, ERR_INVALID, "already in a shell") : ERR_OK;

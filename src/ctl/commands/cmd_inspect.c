@@ -4,15 +4,15 @@
  * Only reads, and takes no lock: a node may be at work there.  What it is writing at that moment is
  * no damage.
  */
-#include "ctl/commands/commands.h"
 #include "base/buf.h"
-#include "encoding/uri.h"
 #include "ctl/cli/output.h"
+#include "ctl/commands/commands.h"
+#include "disk/block_reader.h"
+#include "disk/damage.h"
 #include "disk/datadir.h"
 #include "disk/file_list.h"
-#include "disk/damage.h"
 #include "disk/truncation.h"
-#include "disk/block_reader.h"
+#include "encoding/uri.h"
 #include <stdio.h>
 #include <time.h>
 

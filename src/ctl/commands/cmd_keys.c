@@ -1,12 +1,12 @@
 /*
  * cmd_keys.c - verbs for single keys, by meta commands: any bytes may be a key, in base64.
  */
-#include "ctl/commands/commands.h"
-#include "encoding/base64.h"
 #include "base/num.h"
-#include "encoding/sanitize.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/server_request.h"
+#include "ctl/commands/commands.h"
+#include "encoding/base64.h"
+#include "encoding/sanitize.h"
 #include "types/limits.h"
 #include <stdio.h>
 #include <unistd.h>
@@ -60,7 +60,8 @@ key_missing(const struct subcommand_call *c, enum subcommand_exit *ret)
 
 /* What a write has come to: done, no such key, or a complaint. */
 static err_t
-key_settle(struct subcommand_call *c, struct slice line, enum subcommand_exit *ret, struct err_detail *d)
+key_settle(struct subcommand_call *c, struct slice line, enum subcommand_exit *ret,
+           struct err_detail *d)
 {
     struct output s;
 
@@ -85,8 +86,8 @@ value_take(struct subcommand_call *c, struct slice line, struct slice *ret, stru
     uint32_t len;
     err_t e;
 
-    if (!slice_is(server_request_word(line, 0), "VA") || !num_parse_u32(server_request_word(line, 1), &len) ||
-        len > VALUE_MAX) {
+    if (!slice_is(server_request_word(line, 0), "VA") ||
+        !num_parse_u32(server_request_word(line, 1), &len) || len > VALUE_MAX) {
         return server_request_refuse(&c->link, line, d);
     }
     e = text_client_bytes(&c->link, (size_t)len + 2, ret, d);
@@ -242,7 +243,7 @@ cmd_keys_touch(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
 
     e = e ? e : ttl_parse(c->argv[1], "touch KEY", &ttl, d);
     e = e ? e : server_request_line(&c->link, &line, d, "mg %s T%lld%s", c->argv[0], (long long)ttl,
-                          key_flag(c));
+                                    key_flag(c));
     return e ? e : key_settle(c, line, ret, d);
 }
 
@@ -260,7 +261,7 @@ key_count(struct subcommand_call *c, char mode, enum subcommand_exit *ret, struc
     }
     e = e ? e
           : server_request_line(&c->link, &line, d, "ma %s v M%c D%llu%s", c->argv[0], mode,
-                      (unsigned long long)by, key_flag(c));
+                                (unsigned long long)by, key_flag(c));
     if (!e && slice_is(line, "NF")) {
         return key_missing(c, ret);
     }

@@ -1,9 +1,9 @@
 /*
  * cmd_shell.c - a prompt for the verbs, with history and completion; or a script from a pipe.
  */
-#include "ctl/commands/commands.h"
 #include "ctl/cli/interrupt.h"
 #include "ctl/cli/stat_query.h"
+#include "ctl/commands/commands.h"
 #include <histedit.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,12 +1,12 @@
 /*
  * cmd_status.c - verbs that show statistics: the few that tell how a server is, or all of them.
  */
-#include "ctl/commands/commands.h"
 #include "base/num.h"
-#include "ctl/cli/stat_query.h"
 #include "ctl/cli/output.h"
-#include "ctl/cli/text_table.h"
 #include "ctl/cli/server_request.h"
+#include "ctl/cli/stat_query.h"
+#include "ctl/cli/text_table.h"
+#include "ctl/commands/commands.h"
 #include "types/cluster.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,7 +26,8 @@ status_print(struct slice rows)
 {
     struct slice version = stat_rows_find(rows, "version");
     unsigned long long uptime = stat_query_number(rows, "uptime");
-    uint64_t bytes = stat_query_number(rows, "bytes"), limit = stat_query_number(rows, "limit_maxbytes");
+    uint64_t bytes = stat_query_number(rows, "bytes"),
+             limit = stat_query_number(rows, "limit_maxbytes");
     uint64_t gets = stat_query_number(rows, "cmd_get");
 
     printf("version      %.*s, pid %llu, up %llu d %02llu:%02llu:%02llu, %llu threads\n",
@@ -279,7 +280,8 @@ all_ask(struct subcommand_call *c, const char *line, struct all *a, struct err_d
     }
     if (!e && cluster.len == 0) {
         struct one *one = all_add(a, SLICE("0"), slice_of(c->link.place, strlen(c->link.place)));
-        e = one ? stat_query_ask(&c->link, line, &one->rows, d) : err_set(d, ERR_NOMEM, "out of memory");
+        e = one ? stat_query_ask(&c->link, line, &one->rows, d)
+                : err_set(d, ERR_NOMEM, "out of memory");
     }
     buf_free(&cluster);
     return e;
@@ -323,7 +325,8 @@ all_list(const struct all *a, struct err_detail *d)
     err_t e = column ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for the table");
 
     for (size_t i = 0; !e && i < a->count; i++) {
-        column[i + 1] = (struct text_table_column){ .title = a->one[i].client, .kind = TEXT_TABLE_NUMBER };
+        column[i + 1] =
+            (struct text_table_column){ .title = a->one[i].client, .kind = TEXT_TABLE_NUMBER };
         rest = rest.len > 0 ? rest : stat_query_of(&a->one[i].rows);
     }
     if (!e) {

@@ -1,12 +1,13 @@
 /*
- * cmd_sync_status.c - whether every node of a cluster has its copies: what a rolling restart waits for.
+ * cmd_sync_status.c - whether every node of a cluster has its copies: what a rolling restart waits
+ * for.
  */
-#include "ctl/commands/commands.h"
 #include "ctl/cli/interrupt.h"
-#include "ctl/cli/stat_query.h"
 #include "ctl/cli/output.h"
-#include "ctl/cli/text_table.h"
 #include "ctl/cli/server_request.h"
+#include "ctl/cli/stat_query.h"
+#include "ctl/cli/text_table.h"
+#include "ctl/commands/commands.h"
 #include "types/cluster.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,10 +35,10 @@ struct answer {
 };
 
 struct round {
-    struct text_client   *link;   /* to the server that the user named */
-    struct buf    report; /* a STAT row for each node that is not in sync */
-    struct answer first;  /* of that server */
-    size_t        replaced; /* dead members without a place */
+    struct text_client *link;   /* to the server that the user named */
+    struct buf          report; /* a STAT row for each node that is not in sync */
+    struct answer       first;  /* of that server */
+    size_t              replaced; /* dead members without a place */
 };
 
 /* -- what a node says -------------------------------------------------------------------------- */
@@ -257,7 +258,7 @@ static err_t
 round_say(const struct round *r, bool all, struct err_detail *d)
 {
     static const struct text_table_column columns[] = { { "NODE", "client", TEXT_TABLE_TEXT },
-                                                   { "PROBLEM", "problem", TEXT_TABLE_TEXT } };
+                                                        { "PROBLEM", "problem", TEXT_TABLE_TEXT } };
     struct text_table t = TABLE(columns);
     struct slice rest = stat_query_of(&r->report), client, problem;
     struct output s;

@@ -1,13 +1,13 @@
 /*
  * cmd_top.c - the load of each node of a cluster now, drawn anew every second.
  */
-#include "ctl/commands/commands.h"
+#include "ctl/cli/output.h"
 #include "ctl/cli/screen.h"
+#include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/stat_sample.h"
-#include "ctl/cli/output.h"
 #include "ctl/cli/text_table.h"
-#include "ctl/cli/server_request.h"
+#include "ctl/commands/commands.h"
 #include "types/cluster.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,17 +17,17 @@
 
 /* One of the nodes, found again by where its clients reach it. */
 struct place {
-    char          client[CLUSTER_NAME_MAX];
-    char          state[24];
+    char               client[CLUSTER_NAME_MAX];
+    char               state[24];
     struct stat_sample before, now;
-    bool          is_listed;
+    bool               is_listed;
 };
 
 struct top {
     struct subcommand_call *call;
-    struct place      *place;
-    size_t             places;
-    char               asked[CLUSTER_NAME_MAX]; /* for the others, since the user's has gone */
+    struct place           *place;
+    size_t                  places;
+    char                    asked[CLUSTER_NAME_MAX]; /* for the others, since the user's has gone */
 };
 
 static const struct text_table_column columns[] = {

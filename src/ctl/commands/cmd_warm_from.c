@@ -1,11 +1,12 @@
 /*
- * cmd_warm_from.c - fills a cache from another server that is in use, so that a migration starts warm.
+ * cmd_warm_from.c - fills a cache from another server that is in use, so that a migration starts
+ * warm.
  */
-#include "ctl/commands/commands.h"
 #include "base/num.h"
-#include "ctl/cli/keylist.h"
 #include "ctl/cli/copy_progress.h"
+#include "ctl/cli/keylist.h"
 #include "ctl/cli/server_request.h"
+#include "ctl/commands/commands.h"
 #include "types/limits.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,9 +27,9 @@
 
 /* Keys asked for together. */
 struct batch {
-    int64_t      place;  /* in the list, of the first */
-    unsigned     count;
-    unsigned     stored; /* sent to the target, which is silent about those it takes */
+    int64_t              place;  /* in the list, of the first */
+    unsigned             count;
+    unsigned             stored; /* sent to the target, which is silent about those it takes */
     struct copy_progress tally;
 };
 
@@ -36,15 +37,15 @@ struct warm {
     struct text_client  from;
     struct text_client *to;
     struct keylist list;
-    struct keylist_key *keys; /* of the batch that is read, BATCH_KEYS of them */
-    struct batch read;        /* asked of the source */
-    struct batch sent;        /* to the target, whose answers are not read yet */
-    struct buf   out;
-    bool         dry;
-    uint64_t     rate;        /* bytes a second; 0: as fast as it goes */
-    nsec_t       due;         /* when the next bytes may be sent */
-    size_t       value_mean;  /* bytes, in the last batch: the next is taken to be like it */
-    unsigned     tries;
+    struct keylist_key *keys;        /* of the batch that is read, BATCH_KEYS of them */
+    struct batch         read;       /* asked of the source */
+    struct batch         sent;       /* to the target, whose answers are not read yet */
+    struct buf           out;
+    bool                 dry;
+    uint64_t             rate;       /* bytes a second; 0: as fast as it goes */
+    nsec_t               due;        /* when the next bytes may be sent */
+    size_t               value_mean; /* bytes, in the last batch: the next is taken to be like it */
+    unsigned             tries;
     struct copy_progress tally;
     struct copy_progress_line line;
     struct err_detail complaint; /* the first one about a single item */
@@ -128,10 +129,11 @@ item_announce(struct warm *w, const struct keylist_key *key, const struct answer
 {
     bool is_base64 = key->form == KEYLIST_BASE64 || a->is_base64;
     struct slice name = a->is_base64 ? a->key : slice_of(key->text, key->len);
-    bool ok = buf_printf(&w->out, "ms %.*s %u ME q F%llu%s", (int)name.len, name.ptr, a->size,
-                         (unsigned long long)a->flags, is_base64 ? " b" : "") &&
-              (a->ttl < 0 || buf_printf(&w->out, " T%lld", (long long)server_request_ttl(a->ttl))) &&
-              buf_add(&w->out, "\r\n", 2);
+    bool ok =
+        buf_printf(&w->out, "ms %.*s %u ME q F%llu%s", (int)name.len, name.ptr, a->size,
+                   (unsigned long long)a->flags, is_base64 ? " b" : "") &&
+        (a->ttl < 0 || buf_printf(&w->out, " T%lld", (long long)server_request_ttl(a->ttl))) &&
+        buf_add(&w->out, "\r\n", 2);
 
     return ok ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for requests");
 }
@@ -467,7 +469,9 @@ rate_parse(const char *text, uint64_t *ret, struct err_detail *d)
 err_t
 cmd_warm_from_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
-    struct warm w = { .to = &c->link, .dry = c->given & SUBCOMMAND_DRY_RUN, .value_mean = VALUE_GUESS };
+    struct warm w = { .to = &c->link,
+                      .dry = c->given & SUBCOMMAND_DRY_RUN,
+                      .value_mean = VALUE_GUESS };
     const char *prefix = c->prefix ? c->prefix : "";
     err_t e = rate_parse(c->rate ? c->rate : RATE, &w.rate, d);
 

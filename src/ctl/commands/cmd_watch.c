@@ -1,11 +1,11 @@
 /*
  * cmd_watch.c - what happens in a node, as it tells it: the lines of "watch".
  */
+#include "ctl/cli/screen.h"
+#include "ctl/cli/server_request.h"
+#include "ctl/cli/stat_query.h"
 #include "ctl/commands/commands.h"
 #include "encoding/sanitize.h"
-#include "ctl/cli/screen.h"
-#include "ctl/cli/stat_query.h"
-#include "ctl/cli/server_request.h"
 #include "encoding/stat_json.h"
 #include <stdio.h>
 
@@ -66,7 +66,9 @@ lines_print(const struct subcommand_call *c, struct buf *come, uint32_t *left, s
     }
     buf_shift(come, come->len - rest.len);
     fflush(stdout);
-    return e ? e : come->len > TEXT_CLIENT_LINE_MAX ? err_set(d, ERR_CORRUPT, "unterminated line") : e;
+    return e                                  ? e
+           : come->len > TEXT_CLIENT_LINE_MAX ? err_set(d, ERR_CORRUPT, "unterminated line")
+                                              : e;
 }
 
 /* Sends "watch" with what is to be watched, and reads whether that goes. */

@@ -1,8 +1,8 @@
 /*
  * command_table.c - lists the subcommands with their arguments and help texts.
  */
-#include "ctl/commands/commands.h"
 #include "ctl/cli/server_request.h"
+#include "ctl/commands/commands.h"
 #include <limits.h>
 #include <stdio.h>
 
@@ -16,7 +16,8 @@ verb_flush(struct subcommand_call *c, enum subcommand_exit *ret, struct err_deta
 static err_t
 verb_help(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
-    const struct subcommand *verb = c->argc > 0 ? subcommand_find(command_table_rows, c->argv[0]) : NULL;
+    const struct subcommand *verb =
+        c->argc > 0 ? subcommand_find(command_table_rows, c->argv[0]) : NULL;
 
     (void)ret;
     if (c->argc == 0) {
@@ -39,13 +40,14 @@ verb_exit(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detai
 }
 
 const struct subcommand command_table_rows[] = {
-    { "status", 0, 0, 0, false, WORDS_ANY, "",
-      "show a summary of the server's health", cmd_status_run },
+    { "status", 0, 0, 0, false, WORDS_ANY, "", "show a summary of the server's health",
+      cmd_status_run },
     { "nodes", 0, 0, 0, false, WORDS_ANY, "", "list the cluster's members and their states",
       cmd_cluster_nodes },
-    { "ring", 0, 0, 0, false, WORDS_ANY, "", "show each node's share of the keys", cmd_cluster_ring },
-    { "where", 1, 1, SUBCOMMAND_BASE64, false, WORDS_ANY, " KEY", "show a key's primary and replicas",
-      cmd_cluster_where },
+    { "ring", 0, 0, 0, false, WORDS_ANY, "", "show each node's share of the keys",
+      cmd_cluster_ring },
+    { "where", 1, 1, SUBCOMMAND_BASE64, false, WORDS_ANY, " KEY",
+      "show a key's primary and replicas", cmd_cluster_where },
     { "stats", 0, 1, SUBCOMMAND_ALL, false, WORDS_STATS, " [NAME] [--all]",
       "show statistics; NAME: settings, items, slabs, ...", cmd_status_stats },
     { "top", 0, 0, SUBCOMMAND_EVERY | SUBCOMMAND_COUNT, false, WORDS_ANY, " [OPTION]...",
@@ -57,10 +59,12 @@ const struct subcommand command_table_rows[] = {
       "store a value; \"-\" reads standard input", cmd_keys_set },
     { "put", 2, 2, SUBCOMMAND_TTL | SUBCOMMAND_BASE64, false, WORDS_ANY, " KEY VALUE [--ttl S]",
       "alias of set", cmd_keys_set },
-    { "delete", 1, 1, SUBCOMMAND_BASE64, false, WORDS_ANY, " KEY", "remove a key", cmd_keys_delete },
+    { "delete", 1, 1, SUBCOMMAND_BASE64, false, WORDS_ANY, " KEY", "remove a key",
+      cmd_keys_delete },
     { "touch", 2, 2, SUBCOMMAND_BASE64, false, WORDS_ANY, " KEY SECONDS",
       "set a key's TTL; 0: no expiry", cmd_keys_touch },
-    { "incr", 1, 2, SUBCOMMAND_BASE64, false, WORDS_ANY, " KEY [N]", "add to a number", cmd_keys_incr },
+    { "incr", 1, 2, SUBCOMMAND_BASE64, false, WORDS_ANY, " KEY [N]", "add to a number",
+      cmd_keys_incr },
     { "decr", 1, 2, SUBCOMMAND_BASE64, false, WORDS_ANY, " KEY [N]", "subtract from a number",
       cmd_keys_decr },
     { "flush", 0, 0, 0, false, WORDS_ANY, "", "delete all keys", verb_flush },
@@ -73,11 +77,13 @@ const struct subcommand command_table_rows[] = {
       cmd_cluster_join },
     { "forget", 1, 1, 0, false, WORDS_NODE, " NODE",
       "remove a dead node from the ring; NODE: ID or HOST:PORT", cmd_cluster_forget },
-    { "keys", 1, 2, SUBCOMMAND_WAIT, true, WORDS_KEYS, " list|new|install|use|remove|rotate [ID|FILE]",
-      "manage the cluster's encryption keys", cmd_cluster_keys_run },
+    { "keys", 1, 2, SUBCOMMAND_WAIT, true, WORDS_KEYS,
+      " list|new|install|use|remove|rotate [ID|FILE]", "manage the cluster's encryption keys",
+      cmd_cluster_keys_run },
     { "version", 0, 0, 0, false, WORDS_ANY, "", "print the server's version", cmd_status_version },
-    { "warm-from", 1, 1, SUBCOMMAND_RATE | SUBCOMMAND_PREFIX | SUBCOMMAND_DRY_RUN, false, WORDS_NODE,
-      " ADDR [OPTION]...", "copy missing items from another server", cmd_warm_from_run },
+    { "warm-from", 1, 1, SUBCOMMAND_RATE | SUBCOMMAND_PREFIX | SUBCOMMAND_DRY_RUN, false,
+      WORDS_NODE, " ADDR [OPTION]...", "copy missing items from another server",
+      cmd_warm_from_run },
     { "inspect", 1, 1, SUBCOMMAND_VERIFY | SUBCOMMAND_DUMP | SUBCOMMAND_VALUES, true, WORDS_FILE,
       " DIR [OPTION]...", "list or verify the files of a data directory", cmd_inspect_run },
     { "aside", 0, 1, 0, true, WORDS_FILE, " [DIR]",
@@ -90,7 +96,8 @@ const struct subcommand command_table_rows[] = {
       cmd_completion_run },
     { "shell", 0, 0, 0, true, WORDS_ANY, "", "start an interactive shell", cmd_shell_run },
     { "demo", 0, INT_MAX, SUBCOMMAND_NODES | SUBCOMMAND_PORT | SUBCOMMAND_KEYS, true, WORDS_ANY,
-      " [OPTION]... [-- ARG...]", "run a temporary local cluster; ARG goes to magpied", cmd_demo_run },
+      " [OPTION]... [-- ARG...]", "run a temporary local cluster; ARG goes to magpied",
+      cmd_demo_run },
     { "show-nodes", 0, 0, 0, true, WORDS_ANY, "", "shell: list the nodes with their item counts",
       cmd_demo_show },
     { "add-node", 0, 0, 0, true, WORDS_ANY, "", "demo: start another node", cmd_demo_add },

@@ -1,10 +1,10 @@
 #include "daemon/client/acceptor.h"
 #include "base/log.h"
-#include "daemon/client/sockaddr_conv.h"
 #include "daemon/client/client_certs.h"
 #include "daemon/client/client_conns.h"
-#include "daemon/os/systemd.h"
+#include "daemon/client/sockaddr_conv.h"
 #include "daemon/client/worker_threads.h"
+#include "daemon/os/systemd.h"
 #include "net/listen_addr.h"
 #include "node/core/node.h"
 #include "node/stats/watch.h"
@@ -248,7 +248,8 @@ acceptor_close(struct acceptor *door)
 /* Takes the listener at door->count, which is open, into the list; tls is what stands before its
  * address. */
 static err_t
-acceptor_keep(struct acceptor *door, enum session_accepts accepts, enum listen_addr_tls tls, struct err_detail *d)
+acceptor_keep(struct acceptor *door, enum session_accepts accepts, enum listen_addr_tls tls,
+              struct err_detail *d)
 {
     struct listener *l = &door->listener[door->count];
     char text[160];
@@ -256,13 +257,14 @@ acceptor_keep(struct acceptor *door, enum session_accepts accepts, enum listen_a
     l->tag = (int)accepts;
     if (tls == LISTEN_ADDR_TLS_UNSAID &&
         (!door->node->settings->tls.tls || l->local.ss_family == AF_UNIX)) {
-        tls = LISTEN_ADDR_TLS_OFF; /* nobody else hears what is said to a Unix socket; so memcached */
+        /* nobody else hears what is said to a Unix socket; so memcached */
+        tls = LISTEN_ADDR_TLS_OFF;
     }
     door->tls[door->count] = tls;
     door->local[door->count] = addr_of(&l->local, l);
     door->row[door->count] = conn_table_open(door->node->conns, listener_fd(l),
-                                        &door->local[door->count], &door->local[door->count],
-                                        clock_now());
+                                             &door->local[door->count], &door->local[door->count],
+                                             clock_now());
     if (door->row[door->count] == NULL) {
         listener_close(l);
         return err_set(d, ERR_NOMEM, "out of memory for a listener");
@@ -299,9 +301,9 @@ accepts_of(const struct settings *s, enum listen_addr_proto proto)
 }
 
 struct binding {
-    struct acceptor         *door;
+    struct acceptor     *door;
     enum session_accepts accepts;
-    enum listen_addr_tls        tls;
+    enum listen_addr_tls tls;
 };
 
 static err_t
@@ -322,9 +324,10 @@ acceptor_bind(void *arg, const struct addrinfo *ai, struct err_detail *d)
 /* Listens on all addresses of one entry.  port is used if the entry has none. */
 static err_t
 acceptor_open_spec(struct acceptor *door, const struct listen_addr_spec *spec, int port,
-               enum session_accepts accepts, struct err_detail *d)
+                   enum session_accepts accepts, struct err_detail *d)
 {
-    return listen_addr_each(spec, port, acceptor_bind, &(struct binding){ door, accepts, spec->tls }, d);
+    return listen_addr_each(spec, port, acceptor_bind,
+                            &(struct binding){ door, accepts, spec->tls }, d);
 }
 
 static err_t
@@ -340,7 +343,7 @@ acceptor_open_tcp(struct acceptor *door, struct err_detail *d)
 
         if (!e) {
             e = acceptor_open_spec(door, &spec, s->net.port < 0 ? 0 : (int)s->net.port,
-                               accepts_of(s, spec.proto), &why);
+                                   accepts_of(s, spec.proto), &why);
         }
         if (e && s->net.listen[0] != '\0') {
             return err_set(d, e, "failed to listen on one of interface(s) %.100s: %.140s",
@@ -386,7 +389,7 @@ acceptor_open_resp(struct acceptor *door, struct err_detail *d)
         if (!e && !acceptor_has_resp(s->net.listen, entry, spec.host)) {
             spec.port = LISTEN_ADDR_PORT_NONE;
             e = acceptor_open_spec(door, &spec, s->net.resp_port < 0 ? 0 : (int)s->net.resp_port,
-                               SESSION_RESP, &why);
+                                   SESSION_RESP, &why);
         }
         if (e) {
             return err_set(d, e, "failed to listen on resp_port %lld: %.200s",
@@ -422,8 +425,8 @@ acceptor_adopt(struct acceptor *door, int first, int count, struct err_detail *d
         if (e) {
             return err_set(d, e, "cannot use a socket of the service manager: %.180s", why.text);
         }
-        e = acceptor_keep(door, accepts_of(door->node->settings, LISTEN_ADDR_PROTO_UNSAID), LISTEN_ADDR_TLS_UNSAID,
-                      d);
+        e = acceptor_keep(door, accepts_of(door->node->settings, LISTEN_ADDR_PROTO_UNSAID),
+                          LISTEN_ADDR_TLS_UNSAID, d);
         if (e) {
             return e;
         }
@@ -452,7 +455,7 @@ acceptor_warn(const struct acceptor *door)
 
 err_t
 acceptor_open(struct acceptor *door, struct node *n, struct client_certs *certs, struct loop *loop,
-          struct err_detail *d)
+              struct err_detail *d)
 {
     int first = -1, inherited = systemd_sockets(&first);
     err_t e;

@@ -27,24 +27,24 @@ struct node;
 struct worker_threads;
 
 struct acceptor {
-    struct node     *node;    /* kept */
-    struct loop     *loop;    /* main's; kept */
-    struct worker_threads  *workers; /* kept; from acceptor_start() on */
-    struct client_certs    *certs;   /* kept; NULL: nobody comes in under TLS */
-    struct listener  listener[ACCEPTOR_LISTENERS_MAX];
-    struct conn_addr local[ACCEPTOR_LISTENERS_MAX];
-    struct conn_row *row[ACCEPTOR_LISTENERS_MAX];
-    enum listen_addr_tls    tls[ACCEPTOR_LISTENERS_MAX]; /* LISTEN_ADDR_TLS_OFF: plain */
-    size_t           count;
-    struct ev_timer  retry;       /* after a shortage that is not our own doing */
-    struct napi      napi;        /* -N: who has which network queue */
-    bool             retry_due;
-    bool             starved;     /* said so in the log */
-    int64_t          left_before; /* value of left when accepting was paused */
-    usec_t           paused_at;
-    _Atomic int64_t  inside;      /* connections, those on their way to a worker included */
-    _Atomic int64_t  left;        /* connections that are gone, ever */
-    _Atomic bool     paused;
+    struct node           *node;    /* kept */
+    struct loop           *loop;    /* main's; kept */
+    struct worker_threads *workers; /* kept; from acceptor_start() on */
+    struct client_certs   *certs;   /* kept; NULL: nobody comes in under TLS */
+    struct listener        listener[ACCEPTOR_LISTENERS_MAX];
+    struct conn_addr       local[ACCEPTOR_LISTENERS_MAX];
+    struct conn_row       *row[ACCEPTOR_LISTENERS_MAX];
+    enum listen_addr_tls   tls[ACCEPTOR_LISTENERS_MAX]; /* LISTEN_ADDR_TLS_OFF: plain */
+    size_t                 count;
+    struct ev_timer        retry;       /* after a shortage that is not our own doing */
+    struct napi            napi;        /* -N: who has which network queue */
+    bool                   retry_due;
+    bool                   starved;     /* said so in the log */
+    int64_t                left_before; /* value of left when accepting was paused */
+    usec_t                 paused_at;
+    _Atomic int64_t        inside;      /* connections, those on their way to a worker included */
+    _Atomic int64_t        left;        /* connections that are gone, ever */
+    _Atomic bool           paused;
 };
 
 /*
@@ -52,7 +52,7 @@ struct acceptor {
  * holds for us instead.  On failure nothing is open.
  */
 MUST_CHECK err_t acceptor_open(struct acceptor *door, struct node *n, struct client_certs *certs,
-                           struct loop *loop, struct err_detail *d);
+                               struct loop *loop, struct err_detail *d);
 /* The first TCP port that is bound for memcached's protocols; 0: there is none. */
 unsigned acceptor_port(const struct acceptor *door);
 /* Writes "TCP INET: PORT" ("RESP INET: PORT") and the like, a line for each address. */

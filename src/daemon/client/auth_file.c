@@ -6,9 +6,9 @@
 #include "daemon/os/small_file.h"
 #include "node/auth/auth.h"
 #include "node/auth/auth_lookup.h"
-#include "node/session/login.h"
 #include "node/core/node.h"
 #include "node/core/worker.h"
+#include "node/session/login.h"
 
 #include <errno.h>
 #include <fcntl.h>

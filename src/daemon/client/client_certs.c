@@ -122,8 +122,9 @@ certs_read(struct client_certs *c, bool anyway, struct err_detail *d)
     if (anyway || memcmp(look, c->read, sizeof look) != 0) {
         e = contexts_make(c, &fresh, d);
         if (!e) {
-            startup_warnings_of_certificate("tls_cert", tls_context_life(fresh.by[LISTEN_ADDR_TLS_UNSAID]),
-                                    &c->node->shared, M_TLS_CERT_BEGIN, M_TLS_CERT_END);
+            startup_warnings_of_certificate("tls_cert",
+                                            tls_context_life(fresh.by[LISTEN_ADDR_TLS_UNSAID]),
+                                            &c->node->shared, M_TLS_CERT_BEGIN, M_TLS_CERT_END);
             memcpy(c->read, look, sizeof look);
             (void)pthread_mutex_lock(&c->lock);
             old = c->now;

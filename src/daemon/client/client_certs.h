@@ -1,6 +1,6 @@
 /*
- * client_certs.h - what clients are shown under TLS, and what they have to show: the certificates of the
- * settings, read at the start and whenever somebody asks for it.
+ * client_certs.h - what clients are shown under TLS, and what they have to show: the certificates
+ * of the settings, read at the start and whenever somebody asks for it.
  *
  * Connections keep what they began with.  NULL is a node where nobody is listened to under TLS.
  * Any thread, except where said.

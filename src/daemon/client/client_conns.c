@@ -3,8 +3,8 @@
 #include "daemon/peer/link_io.h"
 #include "daemon/peer/tls_handshakes.h"
 #include "net/stream.h"
-#include "node/stats/watch.h"
 #include "node/core/worker.h"
+#include "node/stats/watch.h"
 #include "types/tracepoints.h"
 
 #include <assert.h>
@@ -329,7 +329,8 @@ client_start(struct client_conns *all, struct client_conn *c)
         stream_start(&c->stream, all->loop, c->channel, &client_ops, c);
         return true;
     }
-    if (!tls_handshakes_begin(all->shakes, &c->channel, 0, c)) { /* the sweep applies login_timeout */
+    if (!tls_handshakes_begin(all->shakes, &c->channel, 0, c)) {
+        /* the sweep applies login_timeout */
         return false;
     }
     c->phase = CLIENT_HANDSHAKE;
@@ -429,8 +430,8 @@ clients_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events)
 }
 
 void
-client_conns_init(struct client_conns *all, struct worker *worker, struct loop *loop, void (*left)(void *arg),
-             void *arg)
+client_conns_init(struct client_conns *all, struct worker *worker, struct loop *loop,
+                  void (*left)(void *arg), void *arg)
 {
     *all = (struct client_conns){ .worker = worker, .loop = loop, .left = left, .arg = arg };
     ev_timer_init(&all->sweep, clients_on_sweep, CLIENTS_SWEEP_SECONDS, CLIENTS_SWEEP_SECONDS);

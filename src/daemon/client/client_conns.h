@@ -1,5 +1,6 @@
 /*
- * client_conns.h - the client connections of one worker: sockets on one side, sessions on the other.
+ * client_conns.h - the client connections of one worker: sockets on one side, sessions on the
+ * other.
  *
  * A client is made by the thread that accepts (client_new), travels to a worker
  * through its mailbox, and lives there.  struct client_conns and everything that
@@ -26,24 +27,24 @@ struct tls_handshakes;
 struct worker;
 
 struct client_conns {
-    struct worker *worker; /* kept */
-    struct loop   *loop;   /* kept */
+    struct worker         *worker; /* kept */
+    struct loop           *loop;   /* kept */
     /* Called when a client is gone, in this thread; may be NULL. */
     void (*left)(void *arg);
-    void          *arg;    /* kept */
-    struct client_conn *first;  /* a list, in no order */
-    size_t         count;  /* of all of them */
-    size_t         peers;  /* those among them that are other nodes */
+    void                  *arg;    /* kept */
+    struct client_conn    *first;  /* a list, in no order */
+    size_t                 count;  /* of all of them */
+    size_t                 peers;  /* those among them that are other nodes */
     struct tls_handshakes *shakes; /* the thread for TLS handshakes, or NULL */
-    unsigned       shaking; /* clients whose channel it has */
-    bool           ending; /* they are being closed because the node ends */
-    usec_t         fault_next;    /* when the log may hear of the next handshake that failed */
-    unsigned       faults_missed; /* ... and of how many it has not heard */
-    struct ev_timer sweep; /* runs while there is an idle_timeout and somebody to watch */
+    unsigned               shaking; /* clients whose channel it has */
+    bool                   ending; /* they are being closed because the node ends */
+    usec_t                 fault_next; /* when the log may hear of the next handshake that failed */
+    unsigned               faults_missed; /* ... and of how many it has not heard */
+    struct ev_timer sweep;         /* runs while there is an idle_timeout and somebody to watch */
 };
 
 void client_conns_init(struct client_conns *all, struct worker *worker, struct loop *loop,
-                  void (*left)(void *arg), void *arg);
+                       void (*left)(void *arg), void *arg);
 /* Starts a thread for TLS handshakes; client_conns_fini() stops it. */
 MUST_CHECK err_t client_conns_start_handshakes(struct client_conns *all);
 /* Sends watchers what came for them; at the end of a turn. */
@@ -67,8 +68,9 @@ void client_conns_fini(struct client_conns *all);
  * *channel is taken on success only (it is a closed one then).  Opens its row of "stats conns".
  * NULL without memory.  Any thread.
  */
-struct client_conn *client_new(struct node *n, struct channel *channel, enum session_accepts accepts,
-                          const struct conn_addr *peer, const struct conn_addr *local, usec_t now);
+struct client_conn *client_new(struct node *n, struct channel *channel,
+                               enum session_accepts accepts, const struct conn_addr *peer,
+                               const struct conn_addr *local, usec_t now);
 /* Makes it one that is not counted, and may be silent, like another node: it is the process itself
  * that asks.  Before it travels. */
 void client_hide(struct client_conn *c);

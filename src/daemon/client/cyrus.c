@@ -8,8 +8,8 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/panic.h"
-#include "daemon/os/thread.h"
 #include "daemon/client/worker_threads.h"
+#include "daemon/os/thread.h"
 #include "node/auth/auth.h"
 #include "node/auth/auth_lookup.h"
 #include "node/core/node.h"
@@ -31,14 +31,14 @@ struct context {
 
 struct cyrus {
     LIST_HEAD(, context) contexts; /* the SASL thread's alone */
-    struct node    *node;
+    struct node           *node;
     struct worker_threads *workers;
-    uint64_t        all; /* of them: a bit each */
-    pthread_t       id;
-    pthread_mutex_t lock; /* of the next two */
-    bool            stop;  /* from then on the thread touches neither node nor workers */
-    bool            woken; /* since it looked for questions */
-    pthread_cond_t  changed;
+    uint64_t               all; /* of them: a bit each */
+    pthread_t              id;
+    pthread_mutex_t        lock; /* of the next two */
+    bool                   stop;  /* from then on the thread touches neither node nor workers */
+    bool                   woken; /* since it looked for questions */
+    pthread_cond_t         changed;
 };
 
 /* What the library has to say; some levels have passwords in them. */
@@ -199,7 +199,8 @@ step_run(struct cyrus *c, struct sasl_exchange_step *step)
 static bool
 step_serve_locked(struct cyrus *c)
 {
-    struct sasl_exchange_queue *q = c->stop ? NULL : auth_lookup_exchanges(auth_get_lookup(c->node->auth));
+    struct sasl_exchange_queue *q =
+        c->stop ? NULL : auth_lookup_exchanges(auth_get_lookup(c->node->auth));
     struct sasl_exchange_step step;
 
     if (q == NULL || !sasl_exchange_next(q, &step)) {
@@ -256,7 +257,8 @@ cyrus_main(void *arg)
 }
 
 err_t
-cyrus_start(struct node *n, struct worker_threads *workers, struct cyrus **ret, struct err_detail *d)
+cyrus_start(struct node *n, struct worker_threads *workers, struct cyrus **ret,
+            struct err_detail *d)
 {
     struct cyrus *c = calloc(1, sizeof *c);
 
@@ -340,7 +342,8 @@ cyrus_list_mechanisms(struct sasl_exchange_queue *q)
 }
 
 err_t
-cyrus_start(struct node *n, struct worker_threads *workers, struct cyrus **ret, struct err_detail *d)
+cyrus_start(struct node *n, struct worker_threads *workers, struct cyrus **ret,
+            struct err_detail *d)
 {
     (void)n;
     (void)workers;

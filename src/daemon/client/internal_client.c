@@ -32,7 +32,8 @@ internal_client_on_wake(struct ev_loop *ev, struct ev_async *w, int events)
 }
 
 void
-internal_client_open(struct internal_client *i, struct node *n, struct loop *loop, struct worker_threads *workers)
+internal_client_open(struct internal_client *i, struct node *n, struct loop *loop,
+                     struct worker_threads *workers)
 {
     *i = (struct internal_client){ .node = n, .loop = loop, .workers = workers, .open = true };
     pthread_mutex_init(&i->lock, NULL);
@@ -73,7 +74,8 @@ internal_client_queue(struct internal_client *i, struct client_conn *c)
 }
 
 err_t
-internal_client_connect(struct internal_client *i, const struct conn_addr *guest, int *ret, struct err_detail *d)
+internal_client_connect(struct internal_client *i, const struct conn_addr *guest, int *ret,
+                        struct err_detail *d)
 {
     static const struct conn_addr here = { .kind = CONN_UNIX, .u.path = "(this process)" };
     struct channel channel;

@@ -20,8 +20,8 @@ struct node;
 struct worker_threads;
 
 struct internal_client {
-    struct node *node;       /* kept */
-    struct loop *loop;       /* main's; kept */
+    struct node *node;              /* kept */
+    struct loop *loop;              /* main's; kept */
     struct worker_threads *workers; /* kept */
     struct ev_async wake;
     pthread_mutex_t lock; /* of what follows; never held while anything waits */
@@ -31,7 +31,8 @@ struct internal_client {
 };
 
 /* Lets threads in; the workers run. */
-void internal_client_open(struct internal_client *i, struct node *n, struct loop *loop, struct worker_threads *workers);
+void internal_client_open(struct internal_client *i, struct node *n, struct loop *loop,
+                          struct worker_threads *workers);
 /* Lets nobody in any more; who waits for a worker finds the connection closed.  Before the workers
  * end.  A zeroed one is fine. */
 void internal_client_close(struct internal_client *i);
@@ -41,5 +42,5 @@ void internal_client_close(struct internal_client *i);
  * thread, until the inlet's memory is gone.  guest: for whom it is, who has to log in as if he came
  * himself; NULL: for nobody but this process.
  */
-MUST_CHECK err_t internal_client_connect(struct internal_client *i, const struct conn_addr *guest, int *ret,
-                               struct err_detail *d);
+MUST_CHECK err_t internal_client_connect(struct internal_client *i, const struct conn_addr *guest,
+                                         int *ret, struct err_detail *d);

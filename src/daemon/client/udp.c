@@ -2,11 +2,11 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "daemon/client/sockaddr_conv.h"
-#include "net/listen_addr.h"
 #include "net/datagram.h"
+#include "net/listen_addr.h"
 #include "node/auth/rate_limit.h"
-#include "node/session/udp_session.h"
 #include "node/core/worker.h"
+#include "node/session/udp_session.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -18,9 +18,9 @@
 _Static_assert(DATAGRAM_SPANS == UDP_SESSION_SPANS, "the two speak of the same spans");
 
 struct udp_seat {
-    struct datagram  datagram;
-    struct udp_session  *packets;
-    struct conn_row *row;
+    struct datagram     datagram;
+    struct udp_session *packets;
+    struct conn_row    *row;
 };
 
 /* -- the packets as the socket sees them --------------------------------------------------- */

@@ -29,11 +29,11 @@ struct udp_place {
 
 /* A zeroed one is closed. */
 struct udp {
-    struct node      *node; /* kept */
-    unsigned          workers;
-    struct rate_limit      *dues; /* UDP_SESSION_SHARES, of who is answered: see udp_rate */
-    struct udp_place *place;
-    size_t            count;
+    struct node       *node; /* kept */
+    unsigned           workers;
+    struct rate_limit *dues; /* UDP_SESSION_SHARES, of who is answered: see udp_rate */
+    struct udp_place  *place;
+    size_t             count;
 };
 
 /* Binds what the settings name, which may be nothing.  On failure nothing is open. */

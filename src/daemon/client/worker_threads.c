@@ -2,24 +2,24 @@
 #include "daemon/client/worker_threads.h"
 #include "base/log.h"
 #include "base/panic.h"
-#include "daemon/client/client_conns.h"
-#include "daemon/peer/link_io.h"
 #include "daemon/client/auth_file.h"
+#include "daemon/client/client_conns.h"
 #include "daemon/client/slowlog.h"
-#include "daemon/os/thread.h"
 #include "daemon/client/udp.h"
 #include "daemon/client/verbose.h"
 #include "daemon/client/wallclock.h"
+#include "daemon/os/thread.h"
+#include "daemon/peer/link_io.h"
 #include "net/mailbox.h"
 #include "node/auth/auth.h"
 #include "node/auth/auth_lookup.h"
-#include "node/wal/wal_buffer.h"
-#include "node/session/login.h"
-#include "node/node_setup.h"
-#include "node/session/session.h"
-#include "node/stats/watch.h"
 #include "node/core/worker.h"
+#include "node/node_setup.h"
+#include "node/session/login.h"
+#include "node/session/session.h"
 #include "node/session/worker_turn.h"
+#include "node/stats/watch.h"
+#include "node/wal/wal_buffer.h"
 #include "store/store.h"
 #include "types/tracepoints.h"
 
@@ -37,35 +37,36 @@ enum wish { WISH_SERVE, WISH_DRAIN };
 
 struct thread {
     struct worker_threads *all;
-    struct worker  *worker;
-    struct loop     loop;
-    struct mailbox  mailbox;
-    struct client_conns  clients;
-    struct link_io    links; /* to the other nodes */
-    struct udp_desk udp;
+    struct worker         *worker;
+    struct loop            loop;
+    struct mailbox         mailbox;
+    struct client_conns    clients;
+    struct link_io         links; /* to the other nodes */
+    struct udp_desk        udp;
     struct log_limit  slowlog;
     struct log_limit logins_log;
-    struct ev_timer deadline; /* of draining */
-    pthread_t       id;
-    bool            started;
-    usec_t          clock_next; /* when the time of day is checked again */
-    bool            draining; /* clients are answered what they have said */
-    bool            parting;  /* ... and other nodes, too */
-    int64_t         verbosity; /* what the log was told last */
-    uint64_t        told;      /* what of the cluster's work main was woken for last */
-    int64_t         refused;   /* writes that found no memory, as of the last turn */
-    usec_t          short_seen; /* all->short_at, as of the last turn */
-    struct verbose  verbose;   /* of the first thread */
-    _Atomic int     wish; /* enum wish */
-    struct ev_async beat; /* main asks whether we still run */
-    _Atomic bool    beats; /* we do */
+    struct ev_timer        deadline; /* of draining */
+    pthread_t              id;
+    bool                   started;
+    usec_t                 clock_next; /* when the time of day is checked again */
+    bool                   draining; /* clients are answered what they have said */
+    bool                   parting;  /* ... and other nodes, too */
+    int64_t                verbosity; /* what the log was told last */
+    uint64_t               told;      /* what of the cluster's work main was woken for last */
+    int64_t                refused;   /* writes that found no memory, as of the last turn */
+    usec_t                 short_seen; /* all->short_at, as of the last turn */
+    struct verbose         verbose;   /* of the first thread */
+    _Atomic int            wish; /* enum wish */
+    struct ev_async        beat; /* main asks whether we still run */
+    _Atomic bool           beats; /* we do */
 };
 
 struct worker_threads {
     struct worker_threads_config config;
-    unsigned              next; /* whose turn it is */
-    _Atomic usec_t        short_at; /* when a write found no memory; a second apart at least */
-    struct thread         thread[];
+    unsigned                     next; /* whose turn it is */
+    /* when a write found no memory; a second apart at least */
+    _Atomic usec_t               short_at;
+    struct thread                thread[];
 };
 
 /* -- in the thread ------------------------------------------------------------------------- */
@@ -368,13 +369,14 @@ thread_init(struct thread *t, struct worker_threads *all)
 }
 
 err_t
-worker_threads_start(const struct worker_threads_config *config, struct worker_threads **ret, struct err_detail *d)
+worker_threads_start(const struct worker_threads_config *config, struct worker_threads **ret,
+                     struct err_detail *d)
 {
     size_t size = sizeof(struct worker_threads) + config->count * sizeof(struct thread);
     /* The mailboxes keep the two sides on cache lines of their own. */
     struct worker_threads *w = aligned_alloc(_Alignof(struct thread),
-                                      (size + _Alignof(struct thread) - 1) /
-                                          _Alignof(struct thread) * _Alignof(struct thread));
+                                             (size + _Alignof(struct thread) - 1) /
+                                                 _Alignof(struct thread) * _Alignof(struct thread));
     err_t e = ERR_OK;
 
     assert(config->count >= 1 && config->count <= NODE_WORKERS_MAX);

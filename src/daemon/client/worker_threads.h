@@ -1,6 +1,6 @@
 /*
- * worker_threads.h - the threads that serve clients: one loop, one node worker, its clients and its links
- * to other nodes each.
+ * worker_threads.h - the threads that serve clients: one loop, one node worker, its clients and its
+ * links to other nodes each.
  *
  * Main thread, except where said.
  */
@@ -28,8 +28,8 @@ struct worker_threads_config {
     void (*requested)(void *arg);
     /* The journal waits for nobody else: write it.  Called in a worker's thread; may be NULL. */
     void (*journal)(void *arg);
-    /* Strangers are to be asked about (node/auth/auth_lookup.h).  Called in a worker's thread; may be
-     * NULL. */
+    /* Strangers are to be asked about (node/auth/auth_lookup.h).  Called in a worker's thread; may
+     * be NULL. */
     void (*inquired)(void *arg);
     /* All threads have ended: nothing may wake them any more.  Called in worker_threads_stop(). */
     void (*ended)(void *arg);
@@ -39,8 +39,8 @@ struct worker_threads_config {
 };
 
 /* Makes and starts them, named mp-worker-0 and so on; all signals are blocked there.  Gives. */
-MUST_CHECK err_t worker_threads_start(const struct worker_threads_config *config, struct worker_threads **ret,
-                               struct err_detail *d);
+MUST_CHECK err_t worker_threads_start(const struct worker_threads_config *config,
+                                      struct worker_threads **ret, struct err_detail *d);
 
 /*
  * Hands a client to the next worker in turn.  Takes *c on success.  False: that worker's mailbox is
@@ -48,7 +48,8 @@ MUST_CHECK err_t worker_threads_start(const struct worker_threads_config *config
  */
 MUST_CHECK bool worker_threads_assign(struct worker_threads *w, struct client_conn **c);
 /* The same to worker number index, whose turn it may not be. */
-MUST_CHECK bool worker_threads_assign_to(struct worker_threads *w, unsigned index, struct client_conn **c);
+MUST_CHECK bool worker_threads_assign_to(struct worker_threads *w, unsigned index,
+                                         struct client_conn **c);
 
 /* Makes the workers whose bit is set run a turn.  Any thread, while they run. */
 void worker_threads_wake(struct worker_threads *w, uint64_t set);
@@ -59,7 +60,8 @@ bool worker_threads_check(struct worker_threads *w);
 
 /*
  * Ends the threads and closes all connections.  Gracefully: what has arrived is
- * answered first, also by other nodes, for at most WORKER_THREADS_GRACE_SECONDS.  Frees.  NULL is fine.
+ * answered first, also by other nodes, for at most WORKER_THREADS_GRACE_SECONDS.  Frees.  NULL is
+ * fine.
  */
 #define WORKER_THREADS_GRACE_SECONDS 5
 void worker_threads_stop(struct worker_threads *w, bool graceful);

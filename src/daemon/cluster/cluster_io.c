@@ -1,15 +1,15 @@
 #include "daemon/cluster/cluster_io.h"
 #include "base/log.h"
 #include "cluster/view.h"
+#include "daemon/client/worker_threads.h"
 #include "daemon/cluster/cluster_io_impl.h"
 #include "daemon/cluster/cluster_log.h"
-#include "daemon/peer/node_addr.h"
 #include "daemon/cluster/local_member.h"
 #include "daemon/os/systemd.h"
-#include "daemon/client/worker_threads.h"
+#include "daemon/peer/node_addr.h"
 #include "node/core/node.h"
-#include "node/stats/watch.h"
 #include "node/core/worker.h"
+#include "node/stats/watch.h"
 #include "proto/gossip_codec.h"
 
 #include <assert.h>
@@ -81,8 +81,8 @@ facts_tell(struct cluster_io *g, const struct view *v)
     uint64_t digest = v->ring_digest + (uint64_t)v->degraded_at;
 
     /* A node that has no place yet keeps the facts of its last run. */
-    if (membership_phase(g->control) != PHASE_JOINING && v->ring_ops > 0 && digest != g->facts_told &&
-        membership_write_ring(g->control, &facts)) {
+    if (membership_phase(g->control) != PHASE_JOINING && v->ring_ops > 0 &&
+        digest != g->facts_told && membership_write_ring(g->control, &facts)) {
         g->facts_told = digest;
         g->config.facts(g->config.arg, slice_of(facts.ptr, facts.len));
     }
@@ -257,7 +257,8 @@ introduce(struct cluster_io *g, struct err_detail *d)
 static err_t
 watchers_init(struct cluster_io *g)
 {
-    err_t e = cluster_conns_open(&g->talks, g->config.loop, g->config.trust, &cluster_io_tcp_ops, g);
+    err_t e =
+        cluster_conns_open(&g->talks, g->config.loop, g->config.trust, &cluster_io_tcp_ops, g);
 
     g->talks.patience = cluster_io_scale(g, USEC_PER_SEC);
     ev_timer_init(&g->wake, gossip_on_wake, 0., 0.);
@@ -271,7 +272,8 @@ watchers_init(struct cluster_io *g)
 }
 
 err_t
-cluster_io_new(const struct cluster_io_config *config, struct cluster_io **ret, struct err_detail *d)
+cluster_io_new(const struct cluster_io_config *config, struct cluster_io **ret,
+               struct err_detail *d)
 {
     struct cluster_io *g = calloc(1, sizeof *g);
     struct membership_config control = { .metrics = &config->node->shared };

@@ -2,8 +2,9 @@
  * cluster_io.h - the node among others: its cluster port, and what drives its view of the cluster.
  *
  * One port, by UDP for gossip and by TCP for whole states, probes and the data links of other
- * nodes' workers, which are greeted here and handed to our own workers (daemon/peer/cluster_conns.h).  Seeds are
- * looked up in a thread of their own (daemon/cluster/seeds.h).  What is decided is decided by membership/membership.
+ * nodes' workers, which are greeted here and handed to our own workers
+ * (daemon/peer/cluster_conns.h).  Seeds are looked up in a thread of their own
+ * (daemon/cluster/seeds.h).  What is decided is decided by membership/membership.
  *
  * Main thread, except where said.
  */
@@ -27,10 +28,10 @@ struct worker_threads;
 bool cluster_io_wanted(const struct settings *s);
 
 struct cluster_io_config {
-    struct node    *node; /* kept */
-    struct loop    *loop; /* main's; kept */
-    struct peer_auth   *trust; /* kept; NULL: other nodes need no keys */
-    unsigned        client_port; /* TCP port where clients are served; 0: none */
+    struct node      *node; /* kept */
+    struct loop      *loop; /* main's; kept */
+    struct peer_auth *trust; /* kept; NULL: other nodes need no keys */
+    unsigned          client_port; /* TCP port where clients are served; 0: none */
     /* This node has looked for others and has its place: clients may come.  Called once. */
     void          (*up)(void *arg);
     /* Others live and shut it out: it waits for them, and who comes is told.  Called again and
@@ -42,7 +43,7 @@ struct cluster_io_config {
     void          (*facts)(void *arg, struct slice facts);
     /* It has left, and has told; called after cluster_io_leave(). */
     void          (*left)(void *arg);
-    void           *arg; /* kept */
+    void             *arg; /* kept */
 };
 
 /*

@@ -35,7 +35,8 @@ cluster_io_report(struct cluster_io *g, node_id id, enum member_evidence what)
 static void
 evidence_take(struct cluster_io *g)
 {
-    static void (*const control_tell[])(struct membership *, node_id, usec_t, struct membership_out *) = {
+    static void (*const control_tell[])(struct membership *, node_id, usec_t,
+                                        struct membership_out *) = {
         [EVIDENCE_HEARD] = membership_peer_alive,
         [EVIDENCE_SILENT] = membership_peer_silent,
         [EVIDENCE_REFUSED] = membership_peer_refused,

@@ -1,16 +1,16 @@
 /*
  * cluster_io_impl.h - what the files of gossip share.
  *
- * cluster_io.c drives control and has what others call; cluster_io_tcp.c is what conversations by TCP
- * lead to, cluster_io_events.c what other threads have to say, cluster_io_keys.c the key ring.
+ * cluster_io.c drives control and has what others call; cluster_io_tcp.c is what conversations by
+ * TCP lead to, cluster_io_events.c what other threads have to say, cluster_io_keys.c the key ring.
  */
 #pragma once
 #include "daemon/cluster/cluster_io.h"
 #include "daemon/cluster/cluster_log.h"
-#include "daemon/peer/cluster_sockets.h"
 #include "daemon/cluster/seeds.h"
-#include "daemon/peer/cluster_conns.h"
 #include "daemon/cluster/view_reclaim.h"
+#include "daemon/peer/cluster_conns.h"
+#include "daemon/peer/cluster_sockets.h"
 #include "membership/membership.h"
 #include <pthread.h>
 
@@ -25,27 +25,27 @@ struct cluster_io {
     struct cluster_io_config config;
     const struct settings *settings;
     struct worker_threads     *workers; /* NULL until cluster_io_start() */
-    struct membership     *control;
-    struct seeds       *seeds; /* NULL: there are none */
-    struct cluster_conns        talks;
-    struct member_info  self;
-    struct cluster_sockets       places;
-    struct ev_timer     wake;
-    struct ev_timer     leaving;
-    struct ev_async     news; /* of seeds, or evidence */
+    struct membership         *control;
+    struct seeds              *seeds; /* NULL: there are none */
+    struct cluster_conns       talks;
+    struct member_info         self;
+    struct cluster_sockets     places;
+    struct ev_timer            wake;
+    struct ev_timer            leaving;
+    struct ev_async            news; /* of seeds, or evidence */
     struct membership_progress work; /* of the other threads, as control was told last */
     struct view_reclaim        views;
-    struct cluster_log_dead   dead;
-    uint64_t            facts_told; /* digest of those that config.facts() was told */
-    bool                is_up, leaves, has_left;
-    bool                is_alone; /* said so, and nobody has come since */
-    usec_t              refresh_next; /* of seeds */
+    struct cluster_log_dead    dead;
+    uint64_t                   facts_told; /* digest of those that config.facts() was told */
+    bool                       is_up, leaves, has_left;
+    bool                       is_alone; /* said so, and nobody has come since */
+    usec_t                     refresh_next; /* of seeds */
     /* Lines of the log; who is not reached does not keep out who answers and is wrong. */
-    usec_t              odd_next, fail_next, wrong_next, double_next, shut_next;
+    usec_t                     odd_next, fail_next, wrong_next, double_next, shut_next;
     /* What workers know of the others. */
-    pthread_mutex_t     lock;
-    struct evidence     evidence[CLUSTER_IO_EVIDENCE_MAX];
-    size_t              evidence_count;
+    pthread_mutex_t            lock;
+    struct evidence            evidence[CLUSTER_IO_EVIDENCE_MAX];
+    size_t                     evidence_count;
 };
 
 /* Does what control asked for. */

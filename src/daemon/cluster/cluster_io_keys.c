@@ -1,6 +1,6 @@
 /*
- * cluster_io_keys.c - the key ring between control, who decides about it, its file, and clients who ask
- * for changes.
+ * cluster_io_keys.c - the key ring between control, who decides about it, its file, and clients who
+ * ask for changes.
  */
 #include "base/log.h"
 #include "crypto/secret.h"
@@ -110,7 +110,8 @@ cluster_io_keys_obey(struct cluster_io *g)
 void
 cluster_io_keys_reload(struct cluster_io *g)
 {
-    struct keyring_file *keys = g == NULL || g->workers == NULL ? NULL : peer_auth_keys(g->config.trust);
+    struct keyring_file *keys =
+        g == NULL || g->workers == NULL ? NULL : peer_auth_keys(g->config.trust);
     struct membership_out out;
     struct keyring ring;
 

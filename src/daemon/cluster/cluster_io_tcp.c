@@ -1,10 +1,10 @@
 #include "base/log.h"
 #include "crypto/secret.h"
-#include "daemon/client/sockaddr_conv.h"
 #include "daemon/client/client_conns.h"
+#include "daemon/client/sockaddr_conv.h"
+#include "daemon/client/worker_threads.h"
 #include "daemon/cluster/cluster_io_impl.h"
 #include "daemon/peer/node_addr.h"
-#include "daemon/client/worker_threads.h"
 #include "node/core/worker.h"
 
 #include <errno.h>
@@ -125,8 +125,9 @@ failure_text(const struct cluster_conns_result *r)
 static bool
 is_shut_out(const struct cluster_conns_result *r)
 {
-    return r->end == CLUSTER_CONNS_UNTRUSTED ? r->error == EPROTO
-                                     : r->end == CLUSTER_CONNS_REFUSED && r->hello.verdict == PEER_PLAIN;
+    return r->end == CLUSTER_CONNS_UNTRUSTED
+               ? r->error == EPROTO
+               : r->end == CLUSTER_CONNS_REFUSED && r->hello.verdict == PEER_PLAIN;
 }
 
 static void
@@ -134,7 +135,8 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
 {
     struct cluster_io *g = arg;
     /* One that ends may do so in the middle of TLS. */
-    bool failed = r->end == CLUSTER_CONNS_FAILED || (r->end == CLUSTER_CONNS_UNTRUSTED && r->error != EPROTO);
+    bool failed =
+        r->end == CLUSTER_CONNS_FAILED || (r->end == CLUSTER_CONNS_UNTRUSTED && r->error != EPROTO);
     char place[NODE_ADDR_TEXT_MAX];
     struct membership_out out;
 

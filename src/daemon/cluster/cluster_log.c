@@ -74,7 +74,7 @@ member_log(const struct membership *c, const struct membership_event *n)
                  "cluster: %s declared dead by %s; %s; %u members left", who,
                  id_name(c, n->from, from),
                  membership_view(c)->replicas > 1 ? "replicas serve its keys"
-                                               : "its keys miss until it is back",
+                                                  : "its keys miss until it is back",
                  members_alive(c));
         return;
     case SWIM_RETURNED:
@@ -139,7 +139,7 @@ place_log(const struct membership_event *n)
         snprintf(weight, sizeof weight, ", weight %u", op->weight);
     }
     log_line(op->state == RING_REPLACED || op->state == RING_REPLACED_DISPUTED ? LOG_LEVEL_WARNING
-                                                                : LOG_LEVEL_INFO,
+                                                                               : LOG_LEVEL_INFO,
              "ring: node %s (%016llx) %s%s",
              cluster_name_print(op->host, op->client_port, client), (unsigned long long)op->node,
              place_text((enum ring_state)op->state, n->on), weight);
@@ -343,7 +343,8 @@ cluster_log_tell(const struct watch_from *f, const struct membership_event *n)
         watch_member(f, member_event(n->change), n->info.id,
                      cluster_name_print(n->info.host, n->info.client_port, client));
     } else if (n->kind == MEMBERSHIP_RING && n->op.kind != RING_ENTRY_PLACEMENT) {
-        watch_place(f, n->op.kind == RING_ENTRY_MEMBER ? cluster_place_text(n->op.state) : "removed",
+        watch_place(f,
+                    n->op.kind == RING_ENTRY_MEMBER ? cluster_place_text(n->op.state) : "removed",
                     n->op.node);
     }
 }

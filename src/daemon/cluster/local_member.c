@@ -1,9 +1,9 @@
 #include "daemon/cluster/local_member.h"
 #include "base/clock.h"
 #include "base/hash.h"
-#include "daemon/peer/node_addr.h"
-#include "daemon/peer/cluster_sockets.h"
 #include "daemon/cluster/seeds.h"
+#include "daemon/peer/cluster_sockets.h"
+#include "daemon/peer/node_addr.h"
 #include "settings/settings.h"
 
 #include <stdio.h>
@@ -81,7 +81,8 @@ self_id(const struct settings *s, const struct member_info *self)
 }
 
 err_t
-local_member_make(const struct local_member_config *config, struct member_info *ret, struct err_detail *d)
+local_member_make(const struct local_member_config *config, struct member_info *ret,
+                  struct err_detail *d)
 {
     const struct settings *s = config->settings;
     err_t e = name_check("host", s->net.host, CLUSTER_HOST_MAX, d);

@@ -3,8 +3,8 @@
 #include "base/log.h"
 #include "base/panic.h"
 #include "base/rng.h"
-#include "daemon/peer/node_addr.h"
 #include "daemon/os/thread.h"
+#include "daemon/peer/node_addr.h"
 #include "net/listen_addr.h"
 #include "settings/settings.h"
 

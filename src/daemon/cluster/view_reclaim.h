@@ -1,5 +1,6 @@
 /*
- * view_reclaim.h - the views that threads may have: the newest, and older ones until all are past them.
+ * view_reclaim.h - the views that threads may have: the newest, and older ones until all are past
+ * them.
  *
  * Main thread.
  */

@@ -3,12 +3,12 @@
 #include "admin/admin.h"
 #include "base/log.h"
 #include "base/num.h"
+#include "daemon/client/internal_client.h"
 #include "daemon/client/sockaddr_conv.h"
-#include "daemon/http/http_backend.h"
 #include "daemon/http/http_auth.h"
+#include "daemon/http/http_backend.h"
 #include "daemon/http/http_listener.h"
 #include "daemon/http/http_stream.h"
-#include "daemon/client/internal_client.h"
 #include "node/auth/login_throttle.h"
 #include "node/core/node.h"
 #include "store/store.h"
@@ -258,7 +258,8 @@ http_begin(struct http *h, struct MHD_Connection *connection, const struct admin
                    q->header[ADMIN_AUTHORIZATION].len > 0) {
             struct conn_addr from = http_listener_from(connection);
 
-            login_throttle_fail(&h->guesses, &from, SETTINGS_LIVE(s->auth.failed_logins), clock_now());
+            login_throttle_fail(&h->guesses, &from, SETTINGS_LIVE(s->auth.failed_logins),
+                                clock_now());
         }
         return http_reply(connection, &r);
     }
@@ -287,7 +288,8 @@ http_is_barred(struct http *h, struct MHD_Connection *connection, const struct a
     struct conn_addr from = http_listener_from(connection);
 
     return h->admin.token[0] != '\0' && q->header[ADMIN_AUTHORIZATION].len > 0 &&
-           !login_throttle_allow(&h->guesses, &from, SETTINGS_LIVE(s->auth.failed_logins), clock_now());
+           !login_throttle_allow(&h->guesses, &from, SETTINGS_LIVE(s->auth.failed_logins),
+                                 clock_now());
 }
 
 /* Called for the head, for each piece of the body, and when all is there. */

@@ -2,8 +2,8 @@
  * http.h - HTTP for operators and programs: libmicrohttpd in threads of its own, admin/ behind it.
  *
  * A thread for each connection, of which there are so many (http_conns.h), all signals blocked.
- * They ask nodes as clients do (daemon/http/http_backend.h), so a worker spends on them what it would on a
- * client.
+ * They ask nodes as clients do (daemon/http/http_backend.h), so a worker spends on them what it
+ * would on a client.
  *
  * Main thread.
  */
@@ -25,13 +25,13 @@ struct node;
 struct worker_threads;
 
 struct http_config {
-    struct node *node;    /* kept */
-    struct client_certs *certs;  /* kept; NULL: there is no TLS */
-    struct loop *loop;    /* main's; kept */
-    const char *host;     /* that clients are told to use for this node; empty: unknown */
-    unsigned client_port; /* 0: there is none */
-    bool clustered;       /* the node is one of a cluster, or is about to be */
-    struct peer_text errand; /* to its other nodes, if it is */
+    struct node *node;          /* kept */
+    struct client_certs *certs; /* kept; NULL: there is no TLS */
+    struct loop *loop;          /* main's; kept */
+    const char *host;           /* that clients are told to use for this node; empty: unknown */
+    unsigned client_port;       /* 0: there is none */
+    bool clustered;             /* the node is one of a cluster, or is about to be */
+    struct peer_text errand;    /* to its other nodes, if it is */
 };
 
 /*

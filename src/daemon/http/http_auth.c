@@ -1,6 +1,6 @@
 #include "daemon/http/http_auth.h"
-#include "encoding/base64.h"
 #include "daemon/client/internal_client.h"
+#include "encoding/base64.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -54,7 +54,8 @@ token_try(int fd, const char *token, size_t len)
 }
 
 bool
-http_auth_enters(struct internal_client *i, const struct conn_addr *from, struct slice authorization)
+http_auth_enters(struct internal_client *i, const struct conn_addr *from,
+                 struct slice authorization)
 {
     char token[TOKEN_MAX], *colon;
     struct err_detail d;

@@ -13,4 +13,5 @@ struct internal_client;
 
 /* True if the header Authorization names a user and his password: Basic, or NAME:PASSWORD as a
  * bearer token.  Waits for the answer. */
-bool http_auth_enters(struct internal_client *i, const struct conn_addr *from, struct slice authorization);
+bool http_auth_enters(struct internal_client *i, const struct conn_addr *from,
+                      struct slice authorization);

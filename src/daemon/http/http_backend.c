@@ -1,7 +1,7 @@
 #include "daemon/http/http_backend.h"
 #include "base/num.h"
-#include "daemon/peer/peer_text.h"
 #include "daemon/client/internal_client.h"
+#include "daemon/peer/peer_text.h"
 
 /* This node may have to wait for another, which it does not for long. */
 #define HERE_TIMEOUT  (10 * USEC_PER_SEC)
@@ -9,7 +9,8 @@
 #define GATHER_MAX    16384u /* bytes: shorter parts leave together */
 
 void
-http_backend_init(struct http_backend *door, struct internal_client *inlet, const struct peer_text *errand)
+http_backend_init(struct http_backend *door, struct internal_client *inlet,
+                  const struct peer_text *errand)
 {
     *door = (struct http_backend){ .inlet = inlet, .errand = errand };
     pthread_mutex_init(&door->lock, NULL);
@@ -24,7 +25,8 @@ http_backend_fini(struct http_backend *door)
 }
 
 err_t
-http_backend_open(struct http_backend *door, const char *place, struct text_client *ret, struct err_detail *d)
+http_backend_open(struct http_backend *door, const char *place, struct text_client *ret,
+                  struct err_detail *d)
 {
     struct channel link = channel_of(-1);
     err_t e;
@@ -155,8 +157,8 @@ door_receive(struct text_client *a, struct buf *ret, struct err_detail *d)
 }
 
 err_t
-http_backend_ask(void *arg, const char *place, const struct slice *part, size_t parts, struct buf *ret,
-              struct err_detail *d)
+http_backend_ask(void *arg, const char *place, const struct slice *part, size_t parts,
+                 struct buf *ret, struct err_detail *d)
 {
     struct http_backend *door = arg;
     struct text_client a = { 0 };

@@ -17,13 +17,14 @@
 #define HTTP_CONNECTIONS_MAX 64
 
 struct http_conns {
-    pthread_mutex_t lock; /* of the seats; never held while anything waits */
+    pthread_mutex_t        lock; /* of the seats; never held while anything waits */
     struct http_guest {
-        const void *who; /* NULL: nobody */
-        int         fd;
+        const void        *who; /* NULL: nobody */
+        int                fd;
     } guest[HTTP_CONNECTIONS_MAX];
-    struct conn_evict_slot     seat[HTTP_CONNECTIONS_MAX]; /* since: he said something, or was answered */
-    _Atomic int64_t sent_away; /* connections, ever */
+    /* since: he said something, or was answered */
+    struct conn_evict_slot seat[HTTP_CONNECTIONS_MAX];
+    _Atomic int64_t        sent_away; /* connections, ever */
 };
 
 void http_conns_init(struct http_conns *c);

@@ -1,7 +1,7 @@
 #include "daemon/http/http_listener.h"
 #include "base/log.h"
-#include "daemon/client/sockaddr_conv.h"
 #include "daemon/client/client_certs.h"
+#include "daemon/client/sockaddr_conv.h"
 #include "node/core/node.h"
 
 #include <netinet/in.h>
@@ -61,7 +61,8 @@ port_on_accepted(void *arg, struct listener *l, int fd, const struct sockaddr_st
 {
     struct http_listener *p = arg;
     struct sockaddr_storage from = *peer;
-    struct tls_context *context = p->tls != LISTEN_ADDR_TLS_OFF ? client_certs_context(p->certs, p->tls) : NULL;
+    struct tls_context *context =
+        p->tls != LISTEN_ADDR_TLS_OFF ? client_certs_context(p->certs, p->tls) : NULL;
     int64_t sent_away = atomic_load_explicit(&p->crowd.sent_away, memory_order_relaxed);
     socklen_t len =
         peer->ss_family == AF_INET6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in);
@@ -103,7 +104,7 @@ port_on_retry(struct ev_loop *ev, struct ev_timer *w, int events)
 
 void
 http_listener_on_connection(void *arg, struct MHD_Connection *connection, void **context,
-                        enum MHD_ConnectionNotificationCode what)
+                            enum MHD_ConnectionNotificationCode what)
 {
     struct http_listener *p = arg;
     struct conn_addr from = http_listener_from(connection);
@@ -136,13 +137,15 @@ is_loopback(const struct sockaddr_storage *sa)
 
 err_t
 http_listener_open(struct http_listener *p, struct node *n, struct client_certs *certs,
-               const struct settings_http *place, struct err_detail *d)
+                   const struct settings_http *place, struct err_detail *d)
 {
     struct listen_addr_spec spec = { .port = (int)place->port };
     struct addrinfo *found = NULL;
     err_t e;
 
-    *p = (struct http_listener){ .node = n, .certs = certs, .tls = (enum listen_addr_tls)place->tls };
+    *p = (struct http_listener){ .node = n,
+                                 .certs = certs,
+                                 .tls = (enum listen_addr_tls)place->tls };
     http_conns_init(&p->crowd);
     http_tls_proxy_init(&p->relays);
     snprintf(spec.host, sizeof spec.host, "%s", place->host);
@@ -173,7 +176,8 @@ http_listener_open(struct http_listener *p, struct node *n, struct client_certs 
 unsigned
 http_listener_number(const struct http_listener *p, unsigned which)
 {
-    return which < p->count ? listen_addr_port((const struct sockaddr *)&p->listener[which].local) : 0;
+    return which < p->count ? listen_addr_port((const struct sockaddr *)&p->listener[which].local)
+                            : 0;
 }
 
 void

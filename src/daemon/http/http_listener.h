@@ -1,6 +1,6 @@
 /*
- * http_listener.h - where HTTP is served: the addresses, TLS if it is spoken there, and how connections
- * come to the library that serves them.
+ * http_listener.h - where HTTP is served: the addresses, TLS if it is spoken there, and how
+ * connections come to the library that serves them.
  *
  * Main thread.
  */
@@ -20,28 +20,29 @@ struct client_certs;
 struct node;
 
 struct http_listener {
-    struct node       *node;   /* kept */
-    struct client_certs      *certs;  /* kept; NULL: there is no TLS */
-    struct loop       *loop;   /* kept */
-    struct MHD_Daemon *server; /* kept; from http_listener_start() on */
-    enum listen_addr_tls      tls;    /* LISTEN_ADDR_TLS_OFF: plain */
-    char               host[LISTEN_ADDR_HOST_MAX + 1];
-    bool               is_loopback; /* nobody from elsewhere gets here */
-    unsigned           count;
-    struct listener    listener[HTTP_LISTENERS_MAX];
-    struct ev_timer    retry; /* after a shortage of descriptors */
-    struct http_conns  crowd;
-    struct http_relays relays;
+    struct node         *node;   /* kept */
+    struct client_certs *certs;  /* kept; NULL: there is no TLS */
+    struct loop         *loop;   /* kept */
+    struct MHD_Daemon   *server; /* kept; from http_listener_start() on */
+    enum listen_addr_tls tls;    /* LISTEN_ADDR_TLS_OFF: plain */
+    char                 host[LISTEN_ADDR_HOST_MAX + 1];
+    bool                 is_loopback; /* nobody from elsewhere gets here */
+    unsigned             count;
+    struct listener      listener[HTTP_LISTENERS_MAX];
+    struct ev_timer      retry; /* after a shortage of descriptors */
+    struct http_conns    crowd;
+    struct http_relays   relays;
 };
 
 /* Binds all addresses of the setting's host.  On failure nothing is open. */
-MUST_CHECK err_t http_listener_open(struct http_listener *p, struct node *n, struct client_certs *certs,
-                                const struct settings_http *place, struct err_detail *d);
+MUST_CHECK err_t http_listener_open(struct http_listener *p, struct node *n,
+                                    struct client_certs *certs, const struct settings_http *place,
+                                    struct err_detail *d);
 /* The port of its first, second, ... address; 0: it has not so many. */
 unsigned http_listener_number(const struct http_listener *p, unsigned which);
 /* Keeps the crowd: the library's MHD_OPTION_NOTIFY_CONNECTION, with the port. */
 void http_listener_on_connection(void *arg, struct MHD_Connection *connection, void **context,
-                             enum MHD_ConnectionNotificationCode what);
+                                 enum MHD_ConnectionNotificationCode what);
 /* Where a connection comes from.  Any thread. */
 struct conn_addr http_listener_from(struct MHD_Connection *connection);
 /* Begins to accept. */

@@ -1,6 +1,6 @@
 /*
- * http_tls_proxy.h - TLS in front of the HTTP library, which gets plain connections: so HTTP has the
- * certificates, and the rules, of the other ports.
+ * http_tls_proxy.h - TLS in front of the HTTP library, which gets plain connections: so HTTP has
+ * the certificates, and the rules, of the other ports.
  *
  * A thread for each connection passes on what both sides say, until one of them ends it.  When the
  * server does, the client may take its time over what is left: but as one of HTTP_PARTING_MAX, the

@@ -7,7 +7,8 @@
 
 #include "base/err.h"
 
-#define CONFIG_PATHS_USERS "MEMCACHED_SASL_PWDB" /* in the environment: memcached's name for such a file */
+/* in the environment: memcached's name for such a file */
+#define CONFIG_PATHS_USERS "MEMCACHED_SASL_PWDB"
 
 struct settings;
 

@@ -1,7 +1,7 @@
 #include "daemon/os/startup.h"
 #include "base/log.h"
-#include "daemon/os/logger.h"
 #include "daemon/os/config_paths.h"
+#include "daemon/os/logger.h"
 #include "daemon/os/process.h"
 #include "daemon/os/sandbox.h"
 #include "daemon/os/startup_warnings.h"

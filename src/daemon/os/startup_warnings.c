@@ -19,7 +19,7 @@ startup_warnings_of_settings(const struct settings *s)
 
 void
 startup_warnings_of_certificate(const char *setting, struct tls_life life, struct metrics *m,
-                        enum metric begin, enum metric end)
+                                enum metric begin, enum metric end)
 {
     int64_t left = life.ends - clock_wall() / USEC_PER_SEC;
     int64_t enough = (life.ends - life.begins) / 3;

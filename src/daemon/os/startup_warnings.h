@@ -15,4 +15,4 @@ void startup_warnings_of_settings(const struct settings *s);
 /* Logs it if the certificate of that setting is over, or will be soon; the gauges are of when it
  * begins and ends.  Zeroes: there is none. */
 void startup_warnings_of_certificate(const char *setting, struct tls_life life, struct metrics *m,
-                             enum metric begin, enum metric end);
+                                     enum metric begin, enum metric end);

@@ -100,7 +100,9 @@ cluster_conn_on_deadline(struct ev_loop *ev, struct ev_timer *w, int events)
 
     (void)ev;
     (void)events;
-    cluster_conn_end(k, k->step == CLUSTER_CONN_GREETING ? CLUSTER_CONNS_STRANGER : CLUSTER_CONNS_FAILED, ETIMEDOUT);
+    cluster_conn_end(
+        k, k->step == CLUSTER_CONN_GREETING ? CLUSTER_CONNS_STRANGER : CLUSTER_CONNS_FAILED,
+        ETIMEDOUT);
 }
 
 void

@@ -1,8 +1,9 @@
 /*
- * cluster_conn.h - one of the short conversations of the cluster port: what is said in it, and its end.
+ * cluster_conn.h - one of the short conversations of the cluster port: what is said in it, and its
+ * end.
  *
- * The bytes of it, TLS, and all of them together are the business of cluster_conns.c, whose inside this is.
- * Main thread.
+ * The bytes of it, TLS, and all of them together are the business of cluster_conns.c, whose inside
+ * this is.  Main thread.
  */
 #pragma once
 #include "daemon/peer/cluster_conns.h"
@@ -19,24 +20,25 @@ enum cluster_conn_step {
 };
 
 struct cluster_conn {
-    struct cluster_conns       *all;
-    struct cluster_conn        *next, *prev;
-    struct channel      channel;
-    int                 shakes_fd; /* CLUSTER_CONN_SHAKING: the channel's, open until that is over */
-    bool                leaves; /* it has made room: what is left of it counts as all->leaving */
-    uint32_t            events; /* that it waits for */
-    struct ev_timer     deadline;
-    struct cluster_addr addr;
-    enum peer_purpose   purpose;
-    enum cluster_conn_step      step;
-    node_id             id;
-    bool                calls; /* it is this side who called */
-    struct peer_hello   hello; /* theirs */
-    enum peer_verdict   verdict; /* ours, about who called */
-    struct buf          in;
-    struct buf          out;
-    size_t              held; /* of all->held */
-    size_t              sent;
+    struct cluster_conns  *all;
+    struct cluster_conn   *next, *prev;
+    struct channel         channel;
+    /* CLUSTER_CONN_SHAKING: the channel's, open until that is over */
+    int                    shakes_fd;
+    bool                   leaves; /* it has made room: what is left of it counts as all->leaving */
+    uint32_t               events; /* that it waits for */
+    struct ev_timer        deadline;
+    struct cluster_addr    addr;
+    enum peer_purpose      purpose;
+    enum cluster_conn_step step;
+    node_id                id;
+    bool                   calls; /* it is this side who called */
+    struct peer_hello      hello; /* theirs */
+    enum peer_verdict      verdict; /* ours, about who called */
+    struct buf             in;
+    struct buf             out;
+    size_t                 held; /* of all->held */
+    size_t                 sent;
 };
 
 /* Closes and frees. */

@@ -1,9 +1,9 @@
 #include "daemon/peer/cluster_conns.h"
-#include "net/conn_evict.h"
-#include "daemon/peer/node_addr.h"
-#include "daemon/peer/tls_handshakes.h"
 #include "daemon/peer/cluster_conn.h"
+#include "daemon/peer/node_addr.h"
 #include "daemon/peer/peer_auth.h"
+#include "daemon/peer/tls_handshakes.h"
+#include "net/conn_evict.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -91,7 +91,8 @@ talk_write(struct cluster_conn *k)
     return cluster_conn_sent(k);
 }
 
-/* Has TLS begin; the talk goes on in cluster_conns_on_shaken().  False, always: it is not here now. */
+/* Has TLS begin; the talk goes on in cluster_conns_on_shaken().  False, always: it is not here
+ * now. */
 static bool
 talk_shake(struct cluster_conn *k)
 {
@@ -268,8 +269,8 @@ talk_new(struct cluster_conns *t, int fd, const struct cluster_addr *addr, bool 
 }
 
 err_t
-cluster_conns_open(struct cluster_conns *t, struct loop *loop, struct peer_auth *trust, const struct cluster_conns_ops *ops,
-           void *arg)
+cluster_conns_open(struct cluster_conns *t, struct loop *loop, struct peer_auth *trust,
+                   const struct cluster_conns_ops *ops, void *arg)
 {
     *t = (struct cluster_conns){ .loop = loop, .trust = trust, .ops = ops, .arg = arg };
     t->epoll = epoll_create1(EPOLL_CLOEXEC);
@@ -279,7 +280,8 @@ cluster_conns_open(struct cluster_conns *t, struct loop *loop, struct peer_auth 
     ev_io_init(&t->ready, cluster_conns_on_ready, t->epoll, EV_READ);
     t->ready.data = t;
     ev_io_start(loop->ev, &t->ready);
-    return trust != NULL ? tls_handshakes_start(loop, 3 * CLUSTER_CONNS_MAX, cluster_conns_on_shaken, t, &t->shakes)
+    return trust != NULL ? tls_handshakes_start(loop, 3 * CLUSTER_CONNS_MAX,
+                                                cluster_conns_on_shaken, t, &t->shakes)
                          : ERR_OK;
 }
 
@@ -288,7 +290,8 @@ static bool
 is_nobody(const struct cluster_conn *k)
 {
     return !k->calls && !k->leaves &&
-           (k->step == CLUSTER_CONN_OPENING || k->step == CLUSTER_CONN_SHAKING || k->step == CLUSTER_CONN_GREETING);
+           (k->step == CLUSTER_CONN_OPENING || k->step == CLUSTER_CONN_SHAKING ||
+            k->step == CLUSTER_CONN_GREETING);
 }
 
 /* Has one go that is nobody yet. */
@@ -339,7 +342,8 @@ cluster_conns_accept(struct cluster_conns *t, int fd, const struct cluster_addr 
 
 /* True if there is a call like that already. */
 static bool
-cluster_conns_has(const struct cluster_conns *t, enum peer_purpose purpose, const struct cluster_addr *to)
+cluster_conns_has(const struct cluster_conns *t, enum peer_purpose purpose,
+                  const struct cluster_addr *to)
 {
     for (const struct cluster_conn *k = t->first; k != NULL; k = k->next) {
         if (k->calls && k->step != CLUSTER_CONN_PARTING && k->purpose == purpose &&
@@ -351,10 +355,13 @@ cluster_conns_has(const struct cluster_conns *t, enum peer_purpose purpose, cons
 }
 
 void
-cluster_conns_call(struct cluster_conns *t, enum peer_purpose purpose, const struct cluster_addr *to, node_id id)
+cluster_conns_call(struct cluster_conns *t, enum peer_purpose purpose,
+                   const struct cluster_addr *to, node_id id)
 {
     static const int on = 1;
-    struct cluster_conns_result r = { .end = CLUSTER_CONNS_FAILED, .purpose = purpose, .addr = *to, .id = id };
+    struct cluster_conns_result r = {
+        .end = CLUSTER_CONNS_FAILED, .purpose = purpose, .addr = *to, .id = id
+    };
     struct sockaddr_storage sa;
     socklen_t len = node_addr_sockaddr(to, &sa);
     struct cluster_conn *k;

@@ -1,7 +1,7 @@
 #include "daemon/peer/cluster_sockets.h"
 #include "daemon/peer/node_addr.h"
-#include "net/listen_addr.h"
 #include "net/datagram.h"
+#include "net/listen_addr.h"
 #include "settings/settings.h"
 
 #include <assert.h>
@@ -69,7 +69,8 @@ static const struct listener_ops place_ops = {
 };
 
 void
-cluster_sockets_start(struct cluster_sockets *p, struct loop *loop, const struct cluster_sockets_ops *ops, void *arg)
+cluster_sockets_start(struct cluster_sockets *p, struct loop *loop,
+                      const struct cluster_sockets_ops *ops, void *arg)
 {
     assert(p->loop == NULL);
     p->loop = loop;
@@ -115,7 +116,8 @@ place_for(struct cluster_sockets *all, const struct cluster_addr *to)
 }
 
 bool
-cluster_sockets_send(struct cluster_sockets *p, const struct cluster_addr *to, const void *bytes, size_t n)
+cluster_sockets_send(struct cluster_sockets *p, const struct cluster_addr *to, const void *bytes,
+                     size_t n)
 {
     const struct place *from = place_for(p, to);
     struct sockaddr_storage sa;
@@ -237,8 +239,8 @@ places_open_at(struct cluster_sockets *all, unsigned port, struct err_detail *d)
 }
 
 err_t
-cluster_sockets_open(struct cluster_sockets *all, const struct settings *settings, unsigned client_port,
-            struct err_detail *d)
+cluster_sockets_open(struct cluster_sockets *all, const struct settings *settings,
+                     unsigned client_port, struct err_detail *d)
 {
     int64_t wanted = settings->cluster.cluster_port;
     struct err_detail why = { "" };

@@ -1,6 +1,6 @@
 /*
- * cluster_sockets.h - the sockets of the cluster port: UDP and TCP, at each address that clients are served
- * at.
+ * cluster_sockets.h - the sockets of the cluster port: UDP and TCP, at each address that clients
+ * are served at.
  *
  * Main thread.
  */
@@ -11,8 +11,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define CLUSTER_SOCKETS_MAX     16
-#define PLACE_RX_BYTES 2048 /* a longer datagram is none of ours */
+#define CLUSTER_SOCKETS_MAX 16
+#define PLACE_RX_BYTES      2048 /* a longer datagram is none of ours */
 
 struct cluster_sockets;
 struct settings;
@@ -28,24 +28,25 @@ struct cluster_sockets_ops {
 
 /* One address. */
 struct place {
-    struct cluster_sockets      *all;
-    int                 udp_fd; /* -1: closed */
-    struct ev_io        udp;
-    struct listener     tcp;
-    struct cluster_addr local;
+    struct cluster_sockets *all;
+    int                     udp_fd; /* -1: closed */
+    struct ev_io            udp;
+    struct listener         tcp;
+    struct cluster_addr     local;
 };
 
 /* A zeroed one is closed. */
 struct cluster_sockets {
-    const struct settings   *settings; /* kept */
-    struct loop             *loop;     /* NULL until cluster_sockets_start() */
+    const struct settings            *settings; /* kept */
+    struct loop                      *loop;     /* NULL until cluster_sockets_start() */
     const struct cluster_sockets_ops *ops;
-    void                    *arg;
-    unsigned                 port;
-    struct place             place[CLUSTER_SOCKETS_MAX];
-    size_t                   count;
-    bool                     paused;   /* they do not accept until cluster_sockets_resume() */
-    char                     rx[PLACE_RX_BYTES];
+    void                             *arg;
+    unsigned                          port;
+    struct place                      place[CLUSTER_SOCKETS_MAX];
+    size_t                            count;
+    /* they do not accept until cluster_sockets_resume() */
+    bool                              paused;
+    char                              rx[PLACE_RX_BYTES];
 };
 
 /*
@@ -53,11 +54,13 @@ struct cluster_sockets {
  * none.  On failure nothing is open.  Keeps settings.
  */
 MUST_CHECK err_t cluster_sockets_open(struct cluster_sockets *p, const struct settings *settings,
-                             unsigned client_port, struct err_detail *d);
+                                      unsigned client_port, struct err_detail *d);
 /* Begins to receive and to accept.  Keeps ops and arg. */
-void cluster_sockets_start(struct cluster_sockets *p, struct loop *loop, const struct cluster_sockets_ops *ops, void *arg);
+void cluster_sockets_start(struct cluster_sockets *p, struct loop *loop,
+                           const struct cluster_sockets_ops *ops, void *arg);
 /* Sends a datagram; false: the system did not take it, or there is no place to send it from. */
-bool cluster_sockets_send(struct cluster_sockets *p, const struct cluster_addr *to, const void *bytes, size_t n);
+bool cluster_sockets_send(struct cluster_sockets *p, const struct cluster_addr *to,
+                          const void *bytes, size_t n);
 /* After starved(): accepts again. */
 void cluster_sockets_resume(struct cluster_sockets *p);
 /* Closes all; twice is fine. */

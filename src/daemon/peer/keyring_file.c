@@ -1,7 +1,7 @@
 #include "daemon/peer/keyring_file.h"
 #include "base/buf.h"
-#include "crypto/hmac.h"
 #include "base/log.h"
+#include "crypto/hmac.h"
 #include "crypto/secret.h"
 #include "daemon/os/small_file.h"
 
@@ -34,7 +34,8 @@ static err_t
 file_read(const char *path, char text[FILE_MAX], size_t *ret_len, struct stat *ret)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
-    err_t e = fd >= 0 && fstat(fd, ret) == 0 ? small_file_read(fd, text, FILE_MAX, ret_len) : ERR_IO;
+    err_t e =
+        fd >= 0 && fstat(fd, ret) == 0 ? small_file_read(fd, text, FILE_MAX, ret_len) : ERR_IO;
 
     if (fd >= 0) {
         int error = errno;
@@ -159,7 +160,8 @@ ring_write(const char *path, const struct keyring *ring)
 /* -- the ring ---------------------------------------------------------------------------------- */
 
 err_t
-keyring_file_open(const char *path, const char *cluster, struct keyring_file **ret, struct err_detail *d)
+keyring_file_open(const char *path, const char *cluster, struct keyring_file **ret,
+                  struct err_detail *d)
 {
     struct keyring ring;
     err_t e = ring_read(path, &ring, d);
@@ -169,7 +171,7 @@ keyring_file_open(const char *path, const char *cluster, struct keyring_file **r
         return e ? e : err_set(d, ERR_NOMEM, "cluster_keys: %s", err_text(ERR_NOMEM));
     }
     *k = (struct keyring_file){ .path = path, .cluster = cluster, .ring = ring,
-                        .file = keyring_digest(&ring), .saved = true };
+                                .file = keyring_digest(&ring), .saved = true };
     (void)pthread_mutex_init(&k->lock, NULL);
     *ret = k;
     return ERR_OK;
@@ -245,7 +247,8 @@ keyring_file_are_saved(const struct keyring_file *k)
 
 /* The key that a connection has for that one of the ring; NULL is none. */
 static bool
-key_make(const struct keyring_file *k, const struct keyring_key *from, unsigned char key[KEYRING_KEY])
+key_make(const struct keyring_file *k, const struct keyring_key *from,
+         unsigned char key[KEYRING_KEY])
 {
     char text[sizeof PEERS_TEXT + 256];
     int n = snprintf(text, sizeof text, PEERS_TEXT "%s", k->cluster);

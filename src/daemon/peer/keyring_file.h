@@ -1,5 +1,6 @@
 /*
- * keyring_file.h - the key ring of this process: its file, and keys for the connections between nodes.
+ * keyring_file.h - the key ring of this process: its file, and keys for the connections between
+ * nodes.
  *
  * The main thread changes it: when it is told to read the file again, and when gossip brings
  * another ring, which is then written to the file.  Any thread may ask for keys.
@@ -17,7 +18,7 @@ struct keyring_file;
  * holds none.  Keeps path, and cluster, its name.  Gives.
  */
 MUST_CHECK err_t keyring_file_open(const char *path, const char *cluster, struct keyring_file **ret,
-                           struct err_detail *d);
+                                   struct err_detail *d);
 /* With whoever asks for keys gone.  NULL is fine. */
 void keyring_file_close(struct keyring_file *k);
 
@@ -27,8 +28,8 @@ struct keyring keyring_file_ring(const struct keyring_file *k);
 void keyring_file_try(struct keyring_file *k);
 /*
  * Reads the file again.  True: somebody has written other keys into it, which *ret is; they count
- * from keyring_file_take() on.  If not, what the file could not take before is written now.  The log has
- * what fails.  Owner thread.
+ * from keyring_file_take() on.  If not, what the file could not take before is written now.  The
+ * log has what fails.  Owner thread.
  */
 bool keyring_file_reload(struct keyring_file *k, struct keyring *ret);
 /* From now on that is the ring.  It is written to the file, or the log says why not.  Owner
@@ -38,8 +39,9 @@ void keyring_file_take(struct keyring_file *k, const struct keyring *ring);
 bool keyring_file_are_saved(const struct keyring_file *k);
 
 /*
- * The functions of struct tls_keys (net/tls/tls.h) with arg = struct keyring_file *: keys for the connections
- * between nodes, each made from one of the ring, which itself never leaves it.  Any thread.
+ * The functions of struct tls_keys (net/tls/tls.h) with arg = struct keyring_file *: keys for the
+ * connections between nodes, each made from one of the ring, which itself never leaves it.  Any
+ * thread.
  */
 bool keyring_file_find(void *arg, uint64_t id, unsigned char key[KEYRING_KEY]);
 bool keyring_file_first(void *arg, uint64_t *ret_id, unsigned char key[KEYRING_KEY]);

@@ -2,9 +2,9 @@
 #include "base/log.h"
 #include "daemon/peer/peer_dial.h"
 #include "net/stream.h"
+#include "node/core/worker.h"
 #include "node/peer/peers.h"
 #include "node/session/session.h"
-#include "node/core/worker.h"
 #include "proto/gossip_codec.h"
 
 #include <assert.h>
@@ -309,8 +309,8 @@ links_call(struct link_io *all, struct link *link, usec_t now)
     }
     all->first = w;
     link_set_driver(link, w);
-    w->fault = peer_dial_start(&w->call, all->config.loop, &addr, &hello, w->node, LINK_IO_CALL_TIMEOUT,
-                          wire_on_answer, w);
+    w->fault = peer_dial_start(&w->call, all->config.loop, &addr, &hello, w->node,
+                               LINK_IO_CALL_TIMEOUT, wire_on_answer, w);
     if (w->fault != PEER_FAULT_NONE) {
         wire_end(w);
         return;

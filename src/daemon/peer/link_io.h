@@ -1,6 +1,6 @@
 /*
- * link_io.h - the connections of one worker to the other nodes: sockets on one side, node/peer/link.h on
- * the other.
+ * link_io.h - the connections of one worker to the other nodes: sockets on one side,
+ * node/peer/link.h on the other.
  *
  * Every worker calls every other node for itself, so that a command that belongs elsewhere crosses
  * no thread.  What came in a turn for a node leaves at its end in one write.  All calls: that
@@ -25,15 +25,15 @@ struct wire;
 struct worker;
 
 struct link_io_config {
-    struct worker *worker; /* kept */
-    struct loop   *loop;   /* kept */
-    struct peer_auth  *trust;  /* kept; NULL: other nodes need no keys */
+    struct worker    *worker; /* kept */
+    struct loop      *loop;   /* kept */
+    struct peer_auth *trust;  /* kept; NULL: other nodes need no keys */
     /* This session has something to send, or takes input again: run a turn of it, which ends with
      * session_park(). */
     void         (*push)(struct session *s);
     /* What is known of a node by its link.  May be NULL. */
     void         (*evidence)(void *arg, node_id id, enum member_evidence what);
-    void          *arg;    /* kept */
+    void             *arg;    /* kept */
 };
 
 struct link_io {

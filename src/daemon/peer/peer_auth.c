@@ -1,6 +1,6 @@
 #include "daemon/peer/peer_auth.h"
-#include "crypto/hmac.h"
 #include "base/log.h"
+#include "crypto/hmac.h"
 #include "daemon/peer/keyring_file.h"
 #include "settings/settings.h"
 
@@ -23,9 +23,9 @@ struct contexts {
 
 struct peer_auth {
     const struct settings_cluster *settings;
-    struct keyring_file    *keys;
-    pthread_mutex_t lock; /* of the contexts, which are exchanged whole */
-    struct contexts contexts;
+    struct keyring_file *keys;
+    pthread_mutex_t      lock; /* of the contexts, which are exchanged whole */
+    struct contexts      contexts;
 };
 
 /* -- contexts ---------------------------------------------------------------------------------- */
@@ -101,7 +101,9 @@ contexts_make(const struct peer_auth *t, struct contexts *ret, struct err_detail
         config.verify = TLS_VERIFY_REQUIRE;
         config.name = s->peer_name[0] != '\0' ? s->peer_name : s->cluster_name;
     } else {
-        config.keys = (struct tls_keys){ .find = keyring_file_find, .first = keyring_file_first, .arg = t->keys };
+        config.keys = (struct tls_keys){ .find = keyring_file_find,
+                                         .first = keyring_file_first,
+                                         .arg = t->keys };
     }
     e = tls_context_new(&config, &c.call, d);
     if (!e) {
@@ -305,7 +307,8 @@ peer_auth_check_proof(const struct peer_auth *t, struct tls *tls, const char hel
 }
 
 const char *
-peer_auth_error_text(const struct peer_auth *t, const struct tls *tls, int error, char out[PEER_AUTH_TEXT])
+peer_auth_error_text(const struct peer_auth *t, const struct tls *tls, int error,
+                     char out[PEER_AUTH_TEXT])
 {
     char why[TLS_ERROR_TEXT];
 

@@ -27,7 +27,7 @@ struct peer_auth;
  * *ret is NULL if there are no cluster_keys.  Keeps settings.  Gives.
  */
 MUST_CHECK err_t peer_auth_open(const struct settings *settings, struct peer_auth **ret,
-                            struct err_detail *d);
+                                struct err_detail *d);
 /* With whoever uses it gone.  NULL is fine. */
 void peer_auth_close(struct peer_auth *t);
 /* When this node's certificate counts, see tls_context_life().  Main thread; NULL is fine. */
@@ -54,9 +54,9 @@ struct tls *peer_auth_answer(struct peer_auth *t, int fd);
 void peer_auth_add_proof(const struct peer_auth *t, struct tls *tls, char hello[PEER_HELLO]);
 /* Whether the other side's greeting has it.  If ours comes later it is signed with the same key. */
 MUST_CHECK bool peer_auth_check_proof(const struct peer_auth *t, struct tls *tls,
-                               const char hello[PEER_HELLO]);
+                                      const char hello[PEER_HELLO]);
 
 /* Why the other side and this one did not come together, by the error of a channel, as what the
  * other one does ("shows a certificate that ..."); in out, or a text that stays. */
 const char *peer_auth_error_text(const struct peer_auth *t, const struct tls *tls, int error,
-                          char out[PEER_AUTH_TEXT]);
+                                 char out[PEER_AUTH_TEXT]);

@@ -211,8 +211,8 @@ call_on_timer(struct ev_loop *ev, struct ev_timer *w, int events)
 
 enum link_error
 peer_dial_start(struct peer_dial *c, struct loop *loop, const struct cluster_addr *addr,
-           const struct peer_hello *hello, node_id callee, usec_t timeout, call_done done,
-           void *arg)
+                const struct peer_hello *hello, node_id callee, usec_t timeout, call_done done,
+                void *arg)
 {
     int error;
 

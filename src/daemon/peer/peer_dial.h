@@ -1,6 +1,6 @@
 /*
- * peer_dial.h - calls another node: connects to its cluster port, under TLS if there is trust, greets
- * it, and reads what it says to that.
+ * peer_dial.h - calls another node: connects to its cluster port, under TLS if there is trust,
+ * greets it, and reads what it says to that.
  *
  * What the connection is for is said in the greeting (proto/peer.h) and is the caller's business
  * afterwards.  All calls: the thread of the loop.
@@ -26,7 +26,7 @@ typedef void (*call_done)(void *arg, const struct channel *channel,
 
 /* A zeroed one is idle. */
 struct peer_dial {
-    struct peer_auth     *trust; /* kept; the owner sets it.  NULL: nothing is encrypted */
+    struct peer_auth *trust; /* kept; the owner sets it.  NULL: nothing is encrypted */
     struct loop      *loop; /* kept; NULL while idle */
     struct connect    connect;
     struct ev_io      io;
@@ -47,9 +47,9 @@ struct peer_dial {
  * is called later, never from within; NONE: it will be; another fault: it will not, there is no way
  * to begin.
  */
-enum link_error peer_dial_start(struct peer_dial *c, struct loop *loop, const struct cluster_addr *addr,
-                           const struct peer_hello *hello, node_id callee, usec_t timeout,
-                           call_done done, void *arg);
+enum link_error peer_dial_start(struct peer_dial *c, struct loop *loop,
+                                const struct cluster_addr *addr, const struct peer_hello *hello,
+                                node_id callee, usec_t timeout, call_done done, void *arg);
 /* Gives up without a word to done(); an idle one is fine. */
 void peer_dial_cancel(struct peer_dial *c);
 

@@ -1,14 +1,14 @@
 #include "daemon/peer/peer_text.h"
 #include "daemon/peer/peer_auth.h"
-#include "net/client/dial.h"
 #include "net/client/connector.h"
+#include "net/client/dial.h"
 
 #include <errno.h>
 #include <string.h>
 
 static err_t
 peer_text_fail(const struct peer_text *e, const struct channel *c, const char *place,
-            struct err_detail *d)
+               struct err_detail *d)
 {
     char why[PEER_AUTH_TEXT];
 
@@ -16,7 +16,8 @@ peer_text_fail(const struct peer_text *e, const struct channel *c, const char *p
         return err_set(d, ERR_TIMEOUT, "%s: timed out", place);
     }
     return err_set(d, ERR_IO, "%s: %s%s", place, c->tls != NULL ? "it " : "",
-                   c->tls != NULL ? peer_auth_error_text(e->trust, c->tls, errno, why) : strerror(errno));
+                   c->tls != NULL ? peer_auth_error_text(e->trust, c->tls, errno, why)
+                                  : strerror(errno));
 }
 
 /* Receives all of it: false, and errno, if it does not come. */
@@ -40,7 +41,8 @@ channel_fill(struct channel *c, char *out, size_t len)
 
 /* Greets over a connected channel, and hears whether it is welcome. */
 static err_t
-peer_text_greet(const struct peer_text *e, struct channel *c, const char *place, struct err_detail *d)
+peer_text_greet(const struct peer_text *e, struct channel *c, const char *place,
+                struct err_detail *d)
 {
     struct peer_hello h = e->self;
     char hello[PEER_HELLO];
@@ -67,7 +69,7 @@ peer_text_greet(const struct peer_text *e, struct channel *c, const char *place,
 
 err_t
 peer_text_open(const struct peer_text *e, const char *place, usec_t timeout, struct channel *ret,
-             struct err_detail *d)
+               struct err_detail *d)
 {
     struct channel c = channel_of(-1);
     err_t error = dial_connect(place, 0, timeout, &c.fd, d);

@@ -15,13 +15,13 @@
 
 /* One handshake.  It travels to the thread and back. */
 struct shake {
-    struct tls_handshakes  *all;
-    struct shake   *next, *prev; /* those at work */
-    struct channel  channel;
-    struct ev_timer deadline;
-    usec_t          patience;
-    void           *who;
-    int             error;
+    struct tls_handshakes *all;
+    struct shake          *next, *prev; /* those at work */
+    struct channel         channel;
+    struct ev_timer        deadline;
+    usec_t                 patience;
+    void                  *who;
+    int                    error;
 };
 
 struct tls_handshakes {
@@ -173,7 +173,8 @@ tls_handshakes_on_over(void *arg, void *message)
 }
 
 err_t
-tls_handshakes_start(struct loop *loop, unsigned max, shakes_done done, void *arg, struct tls_handshakes **ret)
+tls_handshakes_start(struct loop *loop, unsigned max, shakes_done done, void *arg,
+                     struct tls_handshakes **ret)
 {
     struct tls_handshakes *s = aligned_alloc(_Alignof(struct tls_handshakes), sizeof *s);
     err_t e;

@@ -1,13 +1,13 @@
 #include "daemon/persist/persist.h"
 #include "base/log.h"
-#include "daemon/persist/ring_file.h"
 #include "daemon/persist/persist_quarantine.h"
 #include "daemon/persist/recovery.h"
-#include "daemon/persist/wal_writer.h"
+#include "daemon/persist/ring_file.h"
 #include "daemon/persist/snapshot_thread.h"
 #include "daemon/persist/wal_thread.h"
-#include "node/wal/wal_buffer.h"
+#include "daemon/persist/wal_writer.h"
 #include "node/core/node.h"
+#include "node/wal/wal_buffer.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -17,14 +17,14 @@
 
 struct persist {
     struct persist_config config;
-    struct vfs       *vfs;
-    struct datadir    dir;
-    struct recovery  *recovery;
+    struct vfs              *vfs;
+    struct datadir           dir;
+    struct recovery         *recovery;
     struct recovery_scan_sum sum; /* of what the last run left */
-    struct ring_file     *facts;
-    struct buf        last_facts; /* of the last run */
-    struct wal_thread    *writer;
-    struct snapshot_thread *snapshots;
+    struct ring_file        *facts;
+    struct buf               last_facts; /* of the last run */
+    struct wal_thread       *writer;
+    struct snapshot_thread  *snapshots;
 };
 
 static void

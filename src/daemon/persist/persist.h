@@ -39,13 +39,14 @@ MUST_CHECK err_t persist_recover(struct persist *p, struct err_detail *d);
 bool persist_is_ready(const struct persist *p);
 /* The data is there: what is changed from now on is written down.  An error: it cannot be read, and
  * must not be lost by starting without it. */
-MUST_CHECK err_t persist_serve(struct persist *p, struct worker_threads *workers, struct err_detail *d);
+MUST_CHECK err_t persist_serve(struct persist *p, struct worker_threads *workers,
+                               struct err_detail *d);
 /* The newest version that the last run left; 0: it left no data. */
 uint64_t persist_last_version(const struct persist *p);
 /* True if the node must end because of its disk (on_disk_error=stop). */
 bool persist_wants_stop(const struct persist *p);
-/* The facts about the ring that the last run kept its records by, see ring_file.h; and those of this
- * one.  p may be NULL in the latter. */
+/* The facts about the ring that the last run kept its records by, see ring_file.h; and those of
+ * this one.  p may be NULL in the latter. */
 struct slice persist_last_facts(const struct persist *p);
 void persist_learn_facts(struct persist *p, struct slice facts);
 /* A worker has changed something that does not wait.  Any thread; NULL is fine. */

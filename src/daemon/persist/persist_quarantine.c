@@ -46,7 +46,7 @@ asides_tell(struct vfs *v)
 
 err_t
 persist_quarantine_open(struct vfs *v, const struct settings *s, uint64_t node, const char *name,
-                   struct datadir *ret, struct err_detail *d)
+                        struct datadir *ret, struct err_detail *d)
 {
     err_t e = datadir_open(v, node, name, ret, d);
 

@@ -3,9 +3,9 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/panic.h"
-#include "daemon/persist/recovery_apply.h"
 #include "daemon/os/systemd.h"
 #include "daemon/os/thread.h"
+#include "daemon/persist/recovery_apply.h"
 #include "node/core/node.h"
 #include "store/store.h"
 
@@ -31,16 +31,16 @@ struct recovery {
     struct recovery_config config;
     struct recovery_scan    *recall;
     struct recovery_scan_sum sum;
-    pthread_mutex_t   lock; /* of the next two */
-    err_t             error;
-    struct err_detail detail;
-    usec_t            started;
-    _Atomic int64_t   told; /* when somebody was told how far it is */
-    _Atomic bool      stop;
-    _Atomic bool      done;
-    _Atomic uint64_t  swept;    /* recovery_apply_sweep()'s cursor */
-    struct recovery_apply   *restore;  /* of each reader */
-    struct reader     reader[];
+    pthread_mutex_t          lock; /* of the next two */
+    err_t                    error;
+    struct err_detail        detail;
+    usec_t                   started;
+    _Atomic int64_t          told; /* when somebody was told how far it is */
+    _Atomic bool             stop;
+    _Atomic bool             done;
+    _Atomic uint64_t         swept;   /* recovery_apply_sweep()'s cursor */
+    struct recovery_apply   *restore; /* of each reader */
+    struct reader            reader[];
 };
 
 /* -- reading ----------------------------------------------------------------------------------- */
@@ -387,7 +387,8 @@ recovery_is_done(const struct recovery *all)
 }
 
 err_t
-recovery_end(struct recovery **r, struct recovery_scan_sum *ret, struct buf *notes, struct err_detail *d)
+recovery_end(struct recovery **r, struct recovery_scan_sum *ret, struct buf *notes,
+             struct err_detail *d)
 {
     struct recovery *all = *r;
     err_t e;

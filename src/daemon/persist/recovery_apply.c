@@ -69,8 +69,8 @@ recovery_apply_was_short(const struct recovery_apply *all, unsigned count)
 
 struct sweep {
     const struct recovery_apply *all;
-    unsigned              count;
-    struct store_ctx     *ctx;
+    unsigned                     count;
+    struct store_ctx            *ctx;
 };
 
 static void
@@ -90,7 +90,7 @@ sweep_record(void *arg, const struct store_record *r, uint8_t class_id)
 
 bool
 recovery_apply_sweep(const struct recovery_apply *all, unsigned count, struct store_ctx *ctx,
-              _Atomic uint64_t *cursor)
+                     _Atomic uint64_t *cursor)
 {
     struct sweep s = { .all = all, .count = count, .ctx = ctx };
     uint64_t at = atomic_fetch_add_explicit(cursor, SWEEP_BUCKETS, memory_order_relaxed);

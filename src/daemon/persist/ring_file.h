@@ -1,6 +1,6 @@
 /*
- * ring_file.h - keeps the ring's facts in a file beside the records.  A cluster whose nodes all ended
- * starts from them; see membership/membership_restore.c.
+ * ring_file.h - keeps the ring's facts in a file beside the records.  A cluster whose nodes all
+ * ended starts from them; see membership/membership_restore.c.
  *
  * The file is written by the thread that writes the log.  Any thread, except where said.
  */

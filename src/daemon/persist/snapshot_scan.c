@@ -6,8 +6,8 @@
 #define SPANS_MORE 64
 
 err_t
-snapshot_scan_begin(struct snapshot_scan *c, struct datadir *dir, struct store_ctx *ctx, uint64_t number,
-              struct err_detail *d)
+snapshot_scan_begin(struct snapshot_scan *c, struct datadir *dir, struct store_ctx *ctx,
+                    uint64_t number, struct err_detail *d)
 {
     *c = (struct snapshot_scan){ .ctx = ctx };
     return snapshot_begin(dir, number, &c->out, d);
@@ -90,7 +90,8 @@ snapshot_scan_end(struct snapshot_scan *c, struct snapshot_sum *ret, struct err_
 {
     struct block flushes = { .kind = BLOCK_INDEX };
 
-    record_convert_flushes(store_of(c->ctx), &flushes.flushed, &flushes.flush_at, &flushes.flush_version);
+    record_convert_flushes(store_of(c->ctx), &flushes.flushed, &flushes.flush_at,
+                           &flushes.flush_version);
     free(c->span);
     c->span = NULL;
     return snapshot_end(&c->out, &flushes, ret, d);

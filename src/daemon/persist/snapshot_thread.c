@@ -3,12 +3,12 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/panic.h"
-#include "daemon/persist/snapshot_scan.h"
-#include "daemon/persist/persist_quarantine.h"
-#include "daemon/persist/wal_writer.h"
 #include "daemon/os/systemd.h"
 #include "daemon/os/thread.h"
+#include "daemon/persist/persist_quarantine.h"
+#include "daemon/persist/snapshot_scan.h"
 #include "daemon/persist/wal_thread.h"
+#include "daemon/persist/wal_writer.h"
 #include "node/core/node.h"
 #include "store/store.h"
 
@@ -33,8 +33,8 @@
 struct snapshot_thread {
     struct snapshot_thread_config config;
     struct store_ctx *ctx;
-    uint64_t          covered;    /* wal_writer_bytes() when the last snapshot began; what was there at
-                                     the start counts as written before: it may be "negative" */
+    uint64_t          covered; /* wal_writer_bytes() when the last snapshot began; what was there at
+                                  the start counts as written before: it may be "negative" */
     uint64_t          doubts; /* snapshots_doubts() when the last whole one began */
     uint64_t          begun;      /* ... and when the one that is being taken began */
     uint64_t          last_bytes; /* size of the last one */
@@ -60,7 +60,8 @@ snapshots_pace(struct snapshot_thread *all, const struct snapshot_scan *c, usec_
     usec_t now = clock_now();
 
     while (now < due && !atomic_load_explicit(&all->thread.stop, memory_order_relaxed) &&
-           wal_writer_bytes(scribe) - all->begun <= snapshot_bytes(c->out) && wal_writer_is_complete(scribe)) {
+           wal_writer_bytes(scribe) - all->begun <= snapshot_bytes(c->out) &&
+           wal_writer_is_complete(scribe)) {
         usec_t rest = due - now < PACE_MAX ? due - now : PACE_MAX;
 
         (void)nanosleep(&(struct timespec){ .tv_nsec = (long)rest * 1000 }, NULL);
@@ -73,7 +74,8 @@ snapshots_pace(struct snapshot_thread *all, const struct snapshot_scan *c, usec_
 
 /* Everything that the store holds.  ERR_TIMEOUT: the node ends, and there will be a last one. */
 static err_t
-snapshots_scan(struct snapshot_thread *all, struct snapshot_scan *c, bool last, struct err_detail *d)
+snapshots_scan(struct snapshot_thread *all, struct snapshot_scan *c, bool last,
+               struct err_detail *d)
 {
     usec_t started = clock_now(), told = started;
     bool end = false;
@@ -132,7 +134,8 @@ snapshots_take(struct snapshot_thread *all, uint64_t number, bool last, struct e
         snapshot_scan_drop(&c);
         return e;
     }
-    if (!wal_thread_sync(all->config.writer)) { /* it must not be ahead of the log: disk/snapshot.h */
+    if (!wal_thread_sync(all->config.writer)) {
+        /* it must not be ahead of the log: disk/snapshot.h */
         snapshot_scan_drop(&c);
         return err_set(d, ERR_IO, "cannot sync the write-ahead log");
     }
@@ -272,7 +275,7 @@ static void
 snapshots_bound(const struct snapshot_thread *all)
 {
     wal_thread_bound(all->config.writer,
-                 all->works ? all->covered + snapshots_after(all) + LOG_AHEAD : UINT64_MAX);
+                     all->works ? all->covered + snapshots_after(all) + LOG_AHEAD : UINT64_MAX);
 }
 
 static void *
@@ -309,7 +312,8 @@ snapshots_main(void *arg)
 /* -- from outside ------------------------------------------------------------------------------ */
 
 err_t
-snapshot_thread_start(const struct snapshot_thread_config *config, struct snapshot_thread **ret, struct err_detail *d)
+snapshot_thread_start(const struct snapshot_thread_config *config, struct snapshot_thread **ret,
+                      struct err_detail *d)
 {
     struct snapshot_thread *all = calloc(1, sizeof *all);
 

@@ -1,11 +1,11 @@
 /*
  * wal_errors.c - handles a full or failing disk under the write-ahead log.
  */
-#include "daemon/persist/wal_writer_impl.h"
 #include "base/log.h"
+#include "daemon/persist/wal_writer_impl.h"
 #include "node/wal/wal_buffer.h"
-#include "types/metrics.h"
 #include "settings/settings.h"
+#include "types/metrics.h"
 
 #define RETRY_EVERY (250 * USEC_PER_MSEC)
 

@@ -2,12 +2,12 @@
 #include "daemon/persist/wal_thread.h"
 #include "base/clock.h"
 #include "base/panic.h"
+#include "daemon/client/worker_threads.h"
+#include "daemon/os/thread.h"
 #include "daemon/persist/ring_file.h"
 #include "daemon/persist/wal_writer.h"
-#include "daemon/os/thread.h"
-#include "daemon/client/worker_threads.h"
-#include "node/wal/wal_buffer.h"
 #include "node/core/node.h"
+#include "node/wal/wal_buffer.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -19,16 +19,16 @@ enum wish { WISH_NOTHING, WISH_CUT, WISH_SYNC };
 
 struct wal_thread {
     struct wal_thread_config config;
-    struct wal_writer   *scribe;
-    pthread_mutex_t  wishing; /* held by who waits for a wish */
+    struct wal_writer     *scribe;
+    pthread_mutex_t        wishing; /* held by who waits for a wish */
     struct thread_worker thread; /* its lock protects the following */
-    pthread_cond_t   granted;
-    struct worker_threads  *workers;
-    enum wish        wish;
-    bool             worked; /* the round that was wished for */
-    uint64_t         segment, lacks; /* after it */
-    _Atomic bool     sleeps;
-    _Atomic uint64_t most;   /* see wal_thread_bound() */
+    pthread_cond_t         granted;
+    struct worker_threads *workers;
+    enum wish              wish;
+    bool                   worked; /* the round that was wished for */
+    uint64_t               segment, lacks; /* after it */
+    _Atomic bool           sleeps;
+    _Atomic uint64_t       most;   /* see wal_thread_bound() */
 };
 
 static bool
@@ -140,7 +140,8 @@ writer_main(void *arg)
 /* -- from outside ------------------------------------------------------------------------------ */
 
 err_t
-wal_thread_start(const struct wal_thread_config *config, struct wal_thread **ret, struct err_detail *d)
+wal_thread_start(const struct wal_thread_config *config, struct wal_thread **ret,
+                 struct err_detail *d)
 {
     struct wal_writer_config scribe = {
         .settings = config->node->settings,

@@ -15,18 +15,18 @@ struct worker_threads;
 struct wal_thread;
 
 struct wal_thread_config {
-    struct node    *node; /* kept; node->journal is there */
-    struct datadir *dir;  /* kept */
-    struct ring_file   *facts; /* kept */
-    struct slice    notes; /* see struct wal_writer_config */
+    struct node      *node; /* kept; node->journal is there */
+    struct datadir   *dir;  /* kept */
+    struct ring_file *facts; /* kept */
+    struct slice      notes; /* see struct wal_writer_config */
     /* wal_writer_wants_stop().  Called in the writer's thread. */
     void          (*stop)(void *arg);
-    void           *arg;
+    void             *arg;
 };
 
 /* Starts the thread, named mp-journal, which counts in node->disk.  Gives. */
 MUST_CHECK err_t wal_thread_start(const struct wal_thread_config *config, struct wal_thread **ret,
-                              struct err_detail *d);
+                                  struct err_detail *d);
 /* Whom to wake when the disk has what they wait for; NULL: nobody any more.  Any thread. */
 void wal_thread_serve(struct wal_thread *w, struct worker_threads *workers);
 /* Somebody waits for the disk, or for room in a lane.  Any thread. */
@@ -42,8 +42,8 @@ uint64_t wal_thread_rotate(struct wal_thread *w, uint64_t *ret_lacks);
 /* Everything that was changed before the call is on the disk; false: the disk does not work.  Any
  * other thread. */
 bool wal_thread_sync(struct wal_thread *w);
-/* Once wal_writer_bytes() is more than that the log grows no more than fsync asks for, and clients that
- * write wait.  UINT64_MAX, as at first: it may grow.  Any thread. */
+/* Once wal_writer_bytes() is more than that the log grows no more than fsync asks for, and clients
+ * that write wait.  UINT64_MAX, as at first: it may grow.  Any thread. */
 void wal_thread_bound(struct wal_thread *w, uint64_t bytes);
 /* Writes and syncs all that is there, ends the thread and frees it.  NULL is fine. */
 void wal_thread_stop(struct wal_thread *w);

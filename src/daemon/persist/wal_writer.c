@@ -3,12 +3,12 @@
 #include "base/log.h"
 #include "daemon/persist/wal_writer_impl.h"
 #include "disk/wal.h"
-#include "node/wal/wal_buffer.h"
 #include "node/wal/record_convert.h"
+#include "node/wal/wal_buffer.h"
+#include "settings/settings.h"
 #include "store/store.h"
 #include "types/metrics.h"
 #include "types/tracepoints.h"
-#include "settings/settings.h"
 
 #include <assert.h>
 #include <pthread.h>
@@ -96,7 +96,7 @@ lane_write(struct wal_writer *s, unsigned i)
         size_t bytes = 0;
 
         b->spans += wal_buffer_read(s->config.journal, i, l->read, BLOCK_BYTES - b->bytes,
-                                 b->span + b->spans, BLOCK_SPANS - b->spans, &l->read, &bytes);
+                                    b->span + b->spans, BLOCK_SPANS - b->spans, &l->read, &bytes);
         b->bytes += bytes;
         if (b->bytes >= BLOCK_BYTES || b->spans > BLOCK_SPANS - SPANS_MIN) {
             e = draft_write(s);
@@ -312,7 +312,7 @@ wal_writer_idle_time(const struct wal_writer *s, usec_t now)
 
 err_t
 wal_writer_new(const struct wal_writer_config *config, usec_t now, struct wal_writer **ret,
-           struct err_detail *d)
+               struct err_detail *d)
 {
     struct wal_config log = { .dir = config->dir };
     struct wal_writer *s = calloc(1, sizeof *s);

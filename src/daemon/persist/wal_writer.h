@@ -1,9 +1,10 @@
 /*
- * wal_writer.h - from the lanes of node/wal/wal_buffer.h into the log of disk/wal.h: when it is written and
- * synced, when a segment ends, and what is done about a disk that fails (on_disk_error).
+ * wal_writer.h - from the lanes of node/wal/wal_buffer.h into the log of disk/wal.h: when it is
+ * written and synced, when a segment ends, and what is done about a disk that fails
+ * (on_disk_error).
  *
- * It starts no thread and reads no clock but to time a sync: daemon/persist/wal_thread drives it, and so does
- * the simulator.  It knows nothing of records.  One owner thread, except where said.
+ * It starts no thread and reads no clock but to time a sync: daemon/persist/wal_thread drives it,
+ * and so does the simulator.  It knows nothing of records.  One owner thread, except where said.
  */
 #pragma once
 #include "base/clock.h"
@@ -21,17 +22,17 @@ struct store;
 
 struct wal_writer_config {
     const struct settings *settings; /* kept; the section "disk" */
-    struct store   *store;   /* kept */
+    struct store      *store;   /* kept */
     struct wal_buffer *journal; /* kept */
-    struct datadir *dir;     /* kept */
-    struct metrics *metrics; /* the owner thread's row; kept */
-    struct slice    notes;   /* notes that the log begins with: proto/block.h.  May be empty */
+    struct datadir    *dir;     /* kept */
+    struct metrics    *metrics; /* the owner thread's row; kept */
+    struct slice       notes;   /* notes that the log begins with: proto/block.h.  May be empty */
 };
 
 /* Begins a segment.  A disk that does not take it is no error here: the first rounds fail then, and
  * it is done what on_disk_error says.  Gives. */
-MUST_CHECK err_t wal_writer_new(const struct wal_writer_config *config, usec_t now, struct wal_writer **ret,
-                            struct err_detail *d);
+MUST_CHECK err_t wal_writer_new(const struct wal_writer_config *config, usec_t now,
+                                struct wal_writer **ret, struct err_detail *d);
 /* NULL is fine. */
 void wal_writer_free(struct wal_writer *s);
 

@@ -29,28 +29,29 @@ enum mark { MARK_CURRENT, MARK_BEHIND, MARK_UNSURE };
 
 struct wal_writer {
     struct wal_writer_config config;
-    struct store_ctx    *ctx; /* to end pins */
-    struct wal          *log;
-    enum settings_fsync  fsync;
-    usec_t               every;  /* between two syncs; 0: there are none, or each round has one */
-    unsigned             lanes;
-    struct wal_cursor   *lane;
-    struct draft         draft;
-    struct block         flushes; /* as told by the last block */
-    struct buf           notes;   /* of the start, until they are written */
-    usec_t               synced;  /* when the log was synced last */
-    bool                 dirty;   /* something was written since */
-    bool                 loose;   /* ... that is in no lane any more */
-    bool                 needed;  /* the segment has what is in no lane any more */
-    bool                 failing;
-    bool                 skipped; /* something, since it fails */
-    usec_t               retry;   /* then the disk is asked again, unless somebody wishes it */
-    _Atomic bool         wants_stop;
-    _Atomic uint64_t     bytes;
-    _Atomic uint64_t     lacks;
-    uint64_t             covered; /* of lacks; under marking */
-    _Atomic enum mark    mark;    /* likewise */
-    pthread_mutex_t      marking; /* the data directory as behind, or not */
+    struct store_ctx        *ctx; /* to end pins */
+    struct wal              *log;
+    enum settings_fsync      fsync;
+    /* between two syncs; 0: there are none, or each round has one */
+    usec_t                   every;
+    unsigned                 lanes;
+    struct wal_cursor       *lane;
+    struct draft             draft;
+    struct block             flushes; /* as told by the last block */
+    struct buf               notes;   /* of the start, until they are written */
+    usec_t                   synced;  /* when the log was synced last */
+    bool                     dirty;   /* something was written since */
+    bool                     loose;   /* ... that is in no lane any more */
+    bool                     needed;  /* the segment has what is in no lane any more */
+    bool                     failing;
+    bool                     skipped; /* something, since it fails */
+    usec_t                   retry;   /* then the disk is asked again, unless somebody wishes it */
+    _Atomic bool             wants_stop;
+    _Atomic uint64_t         bytes;
+    _Atomic uint64_t         lacks;
+    uint64_t                 covered; /* of lacks; under marking */
+    _Atomic enum mark        mark;    /* likewise */
+    pthread_mutex_t          marking; /* the data directory as behind, or not */
 };
 
 /* Releases the buffered entries that were read.  False if there were none. */

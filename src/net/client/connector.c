@@ -1,8 +1,8 @@
 #include "net/client/connector.h"
 #include "base/log.h"
 #include "crypto/secret.h"
-#include "net/listen_addr.h"
 #include "net/client/dial.h"
+#include "net/listen_addr.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -97,7 +97,8 @@ password_read(const struct connector_options *o, struct buf *ret, struct err_det
 
 /* What is said first on each connection. */
 static err_t
-way_learn(struct connector *w, const struct connector_options *o, connector_hello *hello, struct err_detail *d)
+way_learn(struct connector *w, const struct connector_options *o, connector_hello *hello,
+          struct err_detail *d)
 {
     struct buf password = { 0 };
     err_t e = password_read(o, &password, d);
@@ -111,7 +112,8 @@ way_learn(struct connector *w, const struct connector_options *o, connector_hell
 }
 
 err_t
-connector_open(const struct connector_options *o, connector_hello *hello, struct connector *ret, struct err_detail *d)
+connector_open(const struct connector_options *o, connector_hello *hello, struct connector *ret,
+               struct err_detail *d)
 {
     struct tls_config config = { .cert = o->cert, .key = o->key, .ca = o->ca,
                                  .verify = o->insecure ? TLS_VERIFY_NONE : TLS_VERIFY_REQUIRE };
@@ -208,8 +210,8 @@ connector_limit(const struct channel *c, usec_t timeout)
 }
 
 err_t
-connector_connect(const struct connector *w, const char *place, int port, usec_t timeout, struct channel *ret,
-            struct err_detail *d)
+connector_connect(const struct connector *w, const char *place, int port, usec_t timeout,
+                  struct channel *ret, struct err_detail *d)
 {
     struct channel c = channel_of(-1);
     struct listen_addr_spec spec = { .host = "" };

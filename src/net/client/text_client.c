@@ -9,16 +9,18 @@ void
 text_client_adopt(struct text_client *a, struct channel *link, const char *place, usec_t timeout)
 {
     *a = (struct text_client){ .link = *link, .place = place, .timeout = timeout,
-                       .heard = true };
+                               .heard = true };
     *link = channel_of(-1);
     connector_limit(&a->link, timeout);
 }
 
 err_t
-text_client_open(struct text_client *a, const struct connector *way, const char *place, usec_t timeout,
-         struct err_detail *d)
+text_client_open(struct text_client *a, const struct connector *way, const char *place,
+                 usec_t timeout, struct err_detail *d)
 {
-    *a = (struct text_client){ .link = channel_of(-1), .way = way, .place = place, .timeout = timeout };
+    *a = (struct text_client){
+        .link = channel_of(-1), .way = way, .place = place, .timeout = timeout
+    };
     return connector_connect(way, place, TEXT_CLIENT_PORT, timeout, &a->link, d);
 }
 

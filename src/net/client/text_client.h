@@ -21,16 +21,17 @@ struct text_client {
     size_t     used; /* bytes of in that were handed out */
     struct buf in;
     const struct connector *way; /* kept; NULL: plainly */
-    const char *place;     /* kept */
+    const char *place;           /* kept */
     usec_t timeout;
-    bool heard;            /* something has come; of a connection that was taken it is supposed */
+    bool heard;              /* something has come; of a connection that was taken it is supposed */
 };
 
 /* Connects, see connector.h and dial.h.  Nothing takes longer than timeout without a byte. */
-MUST_CHECK err_t text_client_open(struct text_client *a, const struct connector *way, const char *place, usec_t timeout,
-                          struct err_detail *d);
+MUST_CHECK err_t text_client_open(struct text_client *a, const struct connector *way,
+                                  const char *place, usec_t timeout, struct err_detail *d);
 /* The same over a connected socket, which is taken: it is then closed to the caller. */
-void text_client_adopt(struct text_client *a, struct channel *link, const char *place, usec_t timeout);
+void text_client_adopt(struct text_client *a, struct channel *link, const char *place,
+                       usec_t timeout);
 /* A closed one is fine. */
 void text_client_close(struct text_client *a);
 /* Connects anew to the same place; what was not read is lost. */
@@ -44,8 +45,10 @@ MUST_CHECK err_t text_client_text(struct text_client *a, struct slice *ret, stru
 /* Takes back the line that was handed out last: it is the next one again. */
 void text_client_unread(struct text_client *a, struct slice line);
 /* The next n bytes; lent until the next call. */
-MUST_CHECK err_t text_client_bytes(struct text_client *a, size_t n, struct slice *ret, struct err_detail *d);
+MUST_CHECK err_t text_client_bytes(struct text_client *a, size_t n, struct slice *ret,
+                                   struct err_detail *d);
 /* There are bytes that were not handed out and that poll() does not show. */
 bool text_client_has_more(const struct text_client *a);
 /* The next bytes that are there, 1 to max; lent until the next call. */
-MUST_CHECK err_t text_client_some(struct text_client *a, size_t max, struct slice *ret, struct err_detail *d);
+MUST_CHECK err_t text_client_some(struct text_client *a, size_t max, struct slice *ret,
+                                  struct err_detail *d);

@@ -31,7 +31,7 @@ bool ktls_is_there(void);
 /* Makes them of a traffic secret (RFC 8446 7.3).  False: the kernel is not to have this cipher, or
  * the secret is not one of it. */
 MUST_CHECK bool ktls_derive(uint16_t cipher, struct slice secret,
-                                  struct ktls_keys *ret);
+                            struct ktls_keys *ret);
 /* What is sent from now on becomes records, the first of which follows so many under these keys.
  * False: it does not, and the connection is as it was. */
 MUST_CHECK bool ktls_begin(int fd, const struct ktls_keys *keys, uint64_t records);

@@ -203,7 +203,7 @@ on_secret(const SSL *ssl, const char *line)
     t->handover = OPENSSL_malloc(sizeof *t->handover);
     if (t->handover != NULL &&
         !ktls_derive(SSL_CIPHER_get_protocol_id(SSL_get_current_cipher(ssl)),
-                           slice_of(secret, len), t->handover)) {
+                     slice_of(secret, len), t->handover)) {
         tls_handover_end(t);
     }
     OPENSSL_cleanse(secret, sizeof secret);

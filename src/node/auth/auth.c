@@ -1,8 +1,8 @@
 #include "node/auth/auth.h"
-#include "crypto/hmac.h"
 #include "base/spin.h"
-#include "node/auth/login_throttle.h"
+#include "crypto/hmac.h"
 #include "node/auth/auth_lookup.h"
+#include "node/auth/login_throttle.h"
 
 #include <stdlib.h>
 
@@ -18,11 +18,11 @@ struct logins {
 };
 
 struct auth {
-    uint8_t        secret[AUTH_SECRET_BYTES];
+    uint8_t               secret[AUTH_SECRET_BYTES];
     struct login_throttle guesses;
     struct auth_lookup *inquiry; /* NULL: the logins count */
-    struct spin    lock;   /* of the next */
-    struct logins *logins; /* NULL: there are none */
+    struct spin           lock;   /* of the next */
+    struct logins        *logins; /* NULL: there are none */
 };
 
 struct auth *
@@ -285,8 +285,8 @@ auth_answer(struct auth *a, const struct auth_lookup_question *q, bool yes, int6
 }
 
 void
-auth_limit_step(struct auth *a, struct sasl_exchange_step *step, struct slice name, int64_t per_minute,
-                usec_t now)
+auth_limit_step(struct auth *a, struct sasl_exchange_step *step, struct slice name,
+                int64_t per_minute, usec_t now)
 {
     struct guess guess = guess_of(a, &step->from, per_minute, name, NULL);
 

@@ -18,10 +18,10 @@
 
 enum auth_verdict {
     AUTH_OK,
-    AUTH_PENDING,    /* nobody knows yet: check again when auth_lookup_count() has changed */
-    AUTH_BAD_PASSWORD,    /* the name is known, the password is not its own */
-    AUTH_UNKNOWN_USER,   /* nor is the name, which may be a password in the wrong place */
-    AUTH_THROTTLED, /* refused, after too many failures from that address (login_throttle.h) */
+    AUTH_PENDING,      /* nobody knows yet: check again when auth_lookup_count() has changed */
+    AUTH_BAD_PASSWORD, /* the name is known, the password is not its own */
+    AUTH_UNKNOWN_USER, /* nor is the name, which may be a password in the wrong place */
+    AUTH_THROTTLED,    /* refused, after too many failures from that address (login_throttle.h) */
 };
 
 struct auth;
@@ -55,14 +55,14 @@ MUST_CHECK err_t auth_load_pwdb(struct auth *a, struct slice text, unsigned *ret
 enum auth_verdict auth_check(struct auth *a, const struct conn_addr *from, int64_t per_minute,
                              struct slice name, struct slice password, usec_t now);
 /*
- * Answers the question that auth_lookup_next() gave.  A wrong guess counts here, once and whether or
- * not the client still waits for the answer: nobody guesses for nothing by leaving early.
+ * Answers the question that auth_lookup_next() gave.  A wrong guess counts here, once and whether
+ * or not the client still waits for the answer: nobody guesses for nothing by leaving early.
  */
 void auth_answer(struct auth *a, const struct auth_lookup_question *q, bool yes, int64_t per_minute,
                  usec_t now);
 /*
- * Applies the same limit to the result of a SASL step (sasl_exchange.h), and counts a failure.  name is
- * empty until the mechanism knows the user.
+ * Applies the same limit to the result of a SASL step (sasl_exchange.h), and counts a failure.
+ * name is empty until the mechanism knows the user.
  */
 void auth_limit_step(struct auth *a, struct sasl_exchange_step *step, struct slice name,
                      int64_t per_minute, usec_t now);

@@ -15,13 +15,13 @@ struct answer {
 };
 
 struct auth_lookup {
-    struct spin             lock; /* of all but the atomics */
-    _Atomic uint64_t        answered;
-    _Atomic bool            is_new;
-    uint64_t                asked; /* less those that are answered: how many wait */
+    struct spin                 lock; /* of all but the atomics */
+    _Atomic uint64_t            answered;
+    _Atomic bool                is_new;
+    uint64_t                    asked; /* less those that are answered: how many wait */
     struct auth_lookup_question question[QUESTIONS]; /* by their number */
-    struct answer           answer[ANSWERS];     /* likewise */
-    struct sasl_exchange_queue   exchanges;           /* has its own lock */
+    struct answer               answer[ANSWERS];     /* likewise */
+    struct sasl_exchange_queue  exchanges;           /* has its own lock */
 };
 
 struct auth_lookup *
@@ -94,8 +94,8 @@ question_fits(const struct auth_lookup *i, const struct conn_addr *from,
 }
 
 void
-auth_lookup_ask(struct auth_lookup *i, const struct conn_addr *from, const uint8_t digest[HMAC_BYTES],
-            struct slice name, struct slice password)
+auth_lookup_ask(struct auth_lookup *i, const struct conn_addr *from,
+                const uint8_t digest[HMAC_BYTES], struct slice name, struct slice password)
 {
     assert(name.len + password.len <= AUTH_LOOKUP_TEXT_MAX);
     spin_lock(&i->lock);
@@ -152,7 +152,8 @@ auth_lookup_answer(struct auth_lookup *i, bool yes, usec_t now)
 
     spin_lock(&i->lock);
     assert(number < i->asked);
-    *a = (struct answer){ .yes = yes, .until = now + (yes ? AUTH_LOOKUP_KEEP : AUTH_LOOKUP_KEEP_NO) };
+    *a = (struct answer){ .yes = yes,
+                          .until = now + (yes ? AUTH_LOOKUP_KEEP : AUTH_LOOKUP_KEEP_NO) };
     memcpy(a->digest, q->digest, HMAC_BYTES);
     explicit_bzero(q, sizeof *q);
     atomic_store_explicit(&i->answered, number + 1, memory_order_release);

@@ -3,13 +3,13 @@
  *
  * It may take its time, so no worker waits for it: who logs in is put off until there is an answer
  * (login.h).  Answers are remembered for a while, under digests (auth.h): a pool of clients that
- * comes with one password is one question.  Of each network (login_throttle.h) one question waits, so who
- * has many does not hold up the others.  Any thread; one asks.
+ * comes with one password is one question.  Of each network (login_throttle.h) one question waits,
+ * so who has many does not hold up the others.  Any thread; one asks.
  */
 #pragma once
 #include "base/clock.h"
-#include "crypto/hmac.h"
 #include "base/slice.h"
+#include "crypto/hmac.h"
 #include "node/auth/sasl_exchange.h"
 #include "types/client_addr.h"
 #include <stdbool.h>
@@ -35,10 +35,11 @@ struct auth_lookup *auth_lookup_new(void);
 /* NULL is fine. */
 void auth_lookup_free(struct auth_lookup *i);
 
-enum auth_lookup_state auth_lookup_cached(struct auth_lookup *i, const uint8_t digest[HMAC_BYTES], usec_t now);
+enum auth_lookup_state auth_lookup_cached(struct auth_lookup *i, const uint8_t digest[HMAC_BYTES],
+                                          usec_t now);
 /* Asks, now or when it is said again: look, and ask, when auth_lookup_count() has changed. */
-void auth_lookup_ask(struct auth_lookup *i, const struct conn_addr *from, const uint8_t digest[HMAC_BYTES],
-                 struct slice name, struct slice password);
+void auth_lookup_ask(struct auth_lookup *i, const struct conn_addr *from,
+                     const uint8_t digest[HMAC_BYTES], struct slice name, struct slice password);
 /* Returns the queue for SASL mechanisms other than PLAIN.  The next two calls cover it as well. */
 struct sasl_exchange_queue *auth_lookup_exchanges(struct auth_lookup *i);
 /* How many answers came so far. */

@@ -42,14 +42,14 @@ account_allows(const struct login_throttle *g, const struct conn_addr *from, uin
     struct conn_addr net = network_of(from);
     usec_t one = per_minute > 0 ? MINUTE / per_minute : 0;
 
-    return one == 0 ||
-           (rate_limit_wait(&g->address, from, account, now) + one <= MINUTE &&
-            rate_limit_wait(&g->network, &net, account, now * NEIGHBOURS) + one <= MINUTE * NEIGHBOURS);
+    return one == 0 || (rate_limit_wait(&g->address, from, account, now) + one <= MINUTE &&
+                        rate_limit_wait(&g->network, &net, account, now * NEIGHBOURS) + one <=
+                            MINUTE * NEIGHBOURS);
 }
 
 static void
-account_add(struct login_throttle *g, const struct conn_addr *from, uint64_t account, int64_t per_minute,
-            usec_t now)
+account_add(struct login_throttle *g, const struct conn_addr *from, uint64_t account,
+            int64_t per_minute, usec_t now)
 {
     struct conn_addr net = network_of(from);
 
@@ -60,13 +60,15 @@ account_add(struct login_throttle *g, const struct conn_addr *from, uint64_t acc
 }
 
 bool
-login_throttle_allow(const struct login_throttle *g, const struct conn_addr *from, int64_t per_minute, usec_t now)
+login_throttle_allow(const struct login_throttle *g, const struct conn_addr *from,
+                     int64_t per_minute, usec_t now)
 {
     return account_allows(g, from, ACCOUNT_ADDRESS, per_minute, now);
 }
 
 void
-login_throttle_fail(struct login_throttle *g, const struct conn_addr *from, int64_t per_minute, usec_t now)
+login_throttle_fail(struct login_throttle *g, const struct conn_addr *from, int64_t per_minute,
+                    usec_t now)
 {
     account_add(g, from, ACCOUNT_ADDRESS, per_minute, now);
 }
@@ -82,8 +84,9 @@ login_throttle_allow_user(const struct login_throttle *g, const struct guess *gu
 static bool
 password_is_repeated(struct login_throttle *g, uint64_t password)
 {
-    return password != 0 && atomic_exchange_explicit(&g->wrong[password % LOGIN_THROTTLE_REMEMBERED],
-                                                     password, memory_order_relaxed) == password;
+    return password != 0 &&
+           atomic_exchange_explicit(&g->wrong[password % LOGIN_THROTTLE_REMEMBERED], password,
+                                    memory_order_relaxed) == password;
 }
 
 void

@@ -18,7 +18,8 @@ places_of(const struct rate_limit *d, const struct conn_addr *from, uint64_t acc
 }
 
 usec_t
-rate_limit_wait(const struct rate_limit *d, const struct conn_addr *from, uint64_t account, usec_t now)
+rate_limit_wait(const struct rate_limit *d, const struct conn_addr *from, uint64_t account,
+                usec_t now)
 {
     uint64_t places = places_of(d, from, account);
     int64_t least = INT64_MAX;
@@ -33,7 +34,8 @@ rate_limit_wait(const struct rate_limit *d, const struct conn_addr *from, uint64
 }
 
 void
-rate_limit_charge(struct rate_limit *d, const struct conn_addr *from, uint64_t account, usec_t cost, usec_t now)
+rate_limit_charge(struct rate_limit *d, const struct conn_addr *from, uint64_t account, usec_t cost,
+                  usec_t now)
 {
     uint64_t places = places_of(d, from, account);
 

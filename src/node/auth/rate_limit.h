@@ -16,7 +16,7 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-#define RATE_LIMIT_ROWS   2u
+#define RATE_LIMIT_ROWS  2u
 #define RATE_LIMIT_SLOTS 32768u /* in a row */
 
 /* Zeroed but for salt: nobody owes anything. */
@@ -26,6 +26,7 @@ struct rate_limit {
 };
 
 /* How long it takes until the address owes nothing.  Each account of an address counts apart. */
-usec_t rate_limit_wait(const struct rate_limit *d, const struct conn_addr *from, uint64_t account, usec_t now);
-void rate_limit_charge(struct rate_limit *d, const struct conn_addr *from, uint64_t account, usec_t cost,
-              usec_t now);
+usec_t rate_limit_wait(const struct rate_limit *d, const struct conn_addr *from, uint64_t account,
+                       usec_t now);
+void rate_limit_charge(struct rate_limit *d, const struct conn_addr *from, uint64_t account,
+                       usec_t cost, usec_t now);

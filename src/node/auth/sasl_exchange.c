@@ -7,7 +7,7 @@
 
 struct sasl_exchange {
     struct sasl_exchange     *next;
-    bool                 is_waiting; /* the worker's alone */
+    bool                      is_waiting; /* the worker's alone */
     struct sasl_exchange_step step;       /* queued while its result is SASL_EXCHANGE_WAITING */
 };
 
@@ -65,7 +65,7 @@ sasl_exchange_queue_fini(struct sasl_exchange_queue *q)
 
 enum sasl_exchange_result
 sasl_exchange_poll(struct sasl_exchange_queue *q, struct sasl_exchange *x, struct slice response,
-              struct slice *ret_challenge)
+                   struct slice *ret_challenge)
 {
     enum sasl_exchange_result result;
 

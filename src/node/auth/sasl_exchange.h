@@ -1,5 +1,6 @@
 /*
- * sasl_exchange.h - passes the steps of SASL exchanges (RFC 4422) between workers and the SASL thread.
+ * sasl_exchange.h - passes the steps of SASL exchanges (RFC 4422) between workers and the SASL
+ * thread.
  *
  * Mechanisms other than PLAIN need several round trips and state in Cyrus SASL, which may block.
  * A worker queues the client's response and polls for the result; the connection waits meanwhile
@@ -23,25 +24,26 @@ enum sasl_exchange_result {
 };
 
 struct sasl_exchange_step {
-    struct conn_addr     from;
-    char                 mechanism[SASL_EXCHANGE_MECHANISM_MAX + 1];
-    bool                 is_abandoned; /* the client is gone: only free state */
-    void                *state;        /* the SASL thread's; NULL at the start and the end */
+    struct conn_addr          from;
+    char                      mechanism[SASL_EXCHANGE_MECHANISM_MAX + 1];
+    bool                      is_abandoned; /* the client is gone: only free state */
+    void                     *state;        /* the SASL thread's; NULL at the start and the end */
     enum sasl_exchange_result result;
-    size_t               len;
-    char                 data[SASL_EXCHANGE_DATA_MAX + 1]; /* the response and a NUL, or the challenge */
+    size_t                    len;
+    /* the response and a NUL, or the challenge */
+    char                      data[SASL_EXCHANGE_DATA_MAX + 1];
 };
 
 struct sasl_exchange;
 
 /* A zeroed struct is an empty queue. */
 struct sasl_exchange_queue {
-    char             mechanisms[256]; /* separated by blanks; set before the workers start */
-    _Atomic uint64_t answered;        /* steps so far */
-    _Atomic bool     is_new;          /* set when a step is queued */
-    struct spin      lock;            /* of the rest, and of queued exchanges */
+    char                  mechanisms[256]; /* separated by blanks; set before the workers start */
+    _Atomic uint64_t      answered;        /* steps so far */
+    _Atomic bool          is_new;          /* set when a step is queued */
+    struct spin           lock;            /* of the rest, and of queued exchanges */
     struct sasl_exchange *first, *last;
-    unsigned         count;
+    unsigned              count;
 };
 
 /* Frees the queued exchanges, which have all been released. */
@@ -56,7 +58,7 @@ struct sasl_exchange *sasl_exchange_new(const struct conn_addr *from, struct sli
  * *ret_challenge is set for SASL_EXCHANGE_MORE and valid until the next call.
  */
 enum sasl_exchange_result sasl_exchange_poll(struct sasl_exchange_queue *q, struct sasl_exchange *x,
-                                   struct slice response, struct slice *ret_challenge);
+                                             struct slice response, struct slice *ret_challenge);
 /* True from when a response is queued until sasl_exchange_poll() has returned its result. */
 bool sasl_exchange_is_waiting(const struct sasl_exchange *x);
 /* Ends the exchange, in any state. */

@@ -3,11 +3,11 @@
  */
 #include "config.h"
 
-#include "node/command/exec_impl.h"
 #include "encoding/tokenize.h"
-#include "node/wal/wal_buffer.h"
 #include "node/auth/login_check.h"
+#include "node/command/exec_impl.h"
 #include "node/stats/stats.h"
+#include "node/wal/wal_buffer.h"
 
 #include <assert.h>
 

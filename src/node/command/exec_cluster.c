@@ -3,7 +3,8 @@
  *
  * "cluster drain" (or leave), "cluster forget" and "cluster join" are for operators.  The main
  * thread does them; the answer comes at once, and says what the view of this thread says.
- * "cluster where" and "cluster ring" only look: exec_locate.c.  "cluster keys": exec_cluster_keys.c.
+ * "cluster where" and "cluster ring" only look: exec_locate.c.  "cluster keys":
+ * exec_cluster_keys.c.
  *
  * Which nodes there are is ElastiCache's auto discovery:
  * "config get cluster" answers "CONFIG cluster 0 <bytes>", then as a value of so many bytes a
@@ -14,8 +15,8 @@
  */
 #include "node/command/exec_impl.h"
 
-#include "encoding/tokenize.h"
 #include "cluster/view.h"
+#include "encoding/tokenize.h"
 #include "node/core/conn_table.h"
 #include "proto/peer.h"
 

@@ -6,8 +6,8 @@
  * "install" has the node make a new key, so that none ever comes over a client's connection.  What
  * changes the ring is done by the main thread, which may still find that it cannot be.
  */
-#include "node/command/exec_impl.h"
 #include "encoding/tokenize.h"
+#include "node/command/exec_impl.h"
 
 
 #include <ctype.h>

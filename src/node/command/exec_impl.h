@@ -4,8 +4,8 @@
  * Private to execute.c, exec_watch.c and the exec_ files.  All calls: the worker's thread.
  */
 #pragma once
-#include "node/replication/replicate.h"
 #include "node/command/execute.h"
+#include "node/replication/replicate.h"
 #include "node/stats/watch.h"
 #include <stdbool.h>
 

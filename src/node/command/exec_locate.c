@@ -1,11 +1,12 @@
 /*
- * exec_locate.c - "cluster where KEY [b]" and "cluster ring": who serves a key, and who serves what.
+ * exec_locate.c - "cluster where KEY [b]" and "cluster ring": who serves a key, and who serves
+ * what.
  */
 #include "node/command/exec_impl.h"
 
+#include "cluster/view.h"
 #include "encoding/base64.h"
 #include "encoding/tokenize.h"
-#include "cluster/view.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 #include "node/command/exec_owned.h"
-#include "node/replication/replica_wait.h"
 #include "node/command/execute.h"
-#include "node/wal/wal_wait.h"
 #include "node/replication/ownership.h"
+#include "node/replication/replica_wait.h"
+#include "node/wal/wal_wait.h"
 
 /* Returns false, with the reply in *r, if the command must not be executed. */
 static bool

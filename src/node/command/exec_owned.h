@@ -15,7 +15,7 @@
 struct exec_origin {
     struct client           *client;
     uint64_t                 request;  /* id of a command that may be retried */
-    struct replyq_segment      *hole;     /* the place of the reply, if it has one already */
+    struct replyq_segment   *hole;     /* the place of the reply, if it has one already */
     const struct peer_frame *frame;    /* the frame of a peer's command, */
     unsigned                 index;    /* ... and its position there */
     enum peer_value          value;    /* PARTS: it arrives later; REFUSED: it was discarded */
@@ -24,7 +24,7 @@ struct exec_origin {
 };
 
 /*
- * Fills *r, which starts zeroed.  Returns false if the reply is deferred; replica_wait.h then sends it.
- * If from->item is set on return, there is no reply yet: fill the item and call again with it.
+ * Fills *r, which starts zeroed.  Returns false if the reply is deferred; replica_wait.h then sends
+ * it.  If from->item is set on return, there is no reply yet: fill the item and call again with it.
  */
 bool exec_owned(struct exec_origin *from, const struct command *c, struct reply *r);

@@ -3,8 +3,8 @@
  */
 #include "base/num.h"
 #include "encoding/tokenize.h"
-#include "node/stats/metadump.h"
 #include "node/command/exec_impl.h"
+#include "node/stats/metadump.h"
 #include "node/stats/watch.h"
 
 #include <assert.h>

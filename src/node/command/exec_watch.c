@@ -3,8 +3,8 @@
  *
  * Runs only while somebody observes.
  */
-#include "node/core/conn_table.h"
 #include "node/command/exec_impl.h"
+#include "node/core/conn_table.h"
 #include "node/stats/stats_prefix.h"
 
 static int
@@ -29,7 +29,8 @@ detail_count(const struct worker *w, const struct command *c, const struct reply
 
     if ((c->op >= OP_GET && c->op <= OP_GATS) || c->op == OP_META_GET ||
         (c->op == OP_TOUCH && c->protocol == PROTO_BINARY)) {
-        stats_prefix_count(w->node->prefixes, c->key, delimiter, hit ? STATS_PREFIX_HIT : STATS_PREFIX_GET);
+        stats_prefix_count(w->node->prefixes, c->key, delimiter,
+                           hit ? STATS_PREFIX_HIT : STATS_PREFIX_GET);
     } else if ((c->op >= OP_SET && c->op <= OP_CAS) || c->op == OP_META_SET) {
         stats_prefix_count(w->node->prefixes, c->key, delimiter, STATS_PREFIX_SET);
     } else if (c->op == OP_DELETE || c->op == OP_META_DELETE) {

@@ -1,8 +1,8 @@
 #include "node/command/execute.h"
 #include "node/command/exec_impl.h"
+#include "node/core/route.h"
 #include "node/replication/replica_heat.h"
 #include "node/replication/request_dedup.h"
-#include "node/core/route.h"
 #include "types/tracepoints.h"
 
 #include <assert.h>

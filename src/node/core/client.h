@@ -5,9 +5,9 @@
  */
 #pragma once
 #include "base/clock.h"
-#include "node/core/reply_writer.h"
-#include "node/core/recvbuf.h"
 #include "node/core/listener_protocol.h"
+#include "node/core/recvbuf.h"
+#include "node/core/reply_writer.h"
 #include "node/core/replyq.h"
 #include "node/core/worker.h"
 #include "proto/text.h"
@@ -16,8 +16,8 @@
 struct metadump;
 struct bulkq;
 struct upload;
-struct redis_session;   /* node/session/redis_session.h */
-struct request; /* node/peer/link.h */
+struct redis_session; /* node/session/redis_session.h */
+struct request;       /* node/peer/link.h */
 struct peer_server;   /* node/forward/peer_server.h */
 struct watcher;
 
@@ -49,43 +49,45 @@ enum __attribute__((packed)) client_resume_point { BEGUN_NOTHING, BEGUN_FLUSH, B
 
 /* Zeroed but for worker and accepts: a client that has not said anything. */
 struct client {
-    struct worker       *worker;
-    struct recvbuf         in;
-    struct replyq           out;
-    union parser         parser;
-    struct upload      *pending; /* the command whose value is being received, or NULL */
+    struct worker           *worker;
+    struct recvbuf           in;
+    struct replyq            out;
+    union parser             parser;
+    struct upload           *pending; /* the command whose value is being received, or NULL */
     struct metadump         *dump;    /* the list of keys that is being answered, or NULL */
-    struct watcher      *watcher; /* the client watches and is not listened to any more, or NULL */
-    uint64_t             swallow; /* bytes of input to throw away next */
-    usec_t               active;  /* time of the last command, or bytes of a value */
-    enum session_accepts accepts;
-    enum client_protocol speaks;
-    bool                 waiting; /* the input ends within a value */
-    bool                 work;    /* input was left although it could be executed */
-    bool                 closing; /* no more input is taken; over when out is empty */
-    bool                 broken;  /* ... because it could not be followed, or there was no memory */
-    bool                 aborted; /* client_abort() was called, and dispatch_reap() not yet */
-    bool                 is_datagram; /* the input is whole: no more of it is waited for */
-    bool                 lost;    /* an answer was, for lack of memory: it cannot go on */
-    bool                 answered; /* in the list of those that got answers */
-    bool                 line_failed;  /* keys of the line in work have no answer */
-    bool                 line_loud;    /* ... and that is an error, said at its end */
-    bool                 flush_failed; /* a node has not flushed, or does not say so */
-    bool                 is_summing;   /* one hole is its own: answers to parts are kept back */
-    bool                 part_first;   /* peer_server_tx() named a part in front of answers */
-    enum client_wait     wait;
-    enum client_resume_point    begun;
-    uint32_t             expect;   /* bytes of another node's answer, going by those before; 0: none
-                                      came yet */
-    struct request      *requests; /* list of frames whose answers it awaits */
-    struct commit       *commits;  /* answers that wait for copies: replicate.h */
-    uint64_t             ring;     /* number of the ring by which they were sent */
-    struct client       *answered_next;
-    struct client       *held_next;
-    struct peer_server        *serve;    /* of a connection of another node, else NULL */
-    struct bulkq         *lane;     /* long values for that node; serve owns it */
-    struct conn_row     *row;      /* its entry in "stats conns", or NULL */
-    struct redis_session        *redis;    /* of a client that speaks RESP, else NULL */
+    /* the client watches and is not listened to any more, or NULL */
+    struct watcher          *watcher;
+    uint64_t                 swallow; /* bytes of input to throw away next */
+    usec_t                   active;  /* time of the last command, or bytes of a value */
+    enum session_accepts     accepts;
+    enum client_protocol     speaks;
+    bool                     waiting; /* the input ends within a value */
+    bool                     work;    /* input was left although it could be executed */
+    bool                     closing; /* no more input is taken; over when out is empty */
+    /* ... because it could not be followed, or there was no memory */
+    bool                     broken;
+    bool                     aborted; /* client_abort() was called, and dispatch_reap() not yet */
+    bool                     is_datagram; /* the input is whole: no more of it is waited for */
+    bool                     lost;    /* an answer was, for lack of memory: it cannot go on */
+    bool                     answered; /* in the list of those that got answers */
+    bool                     line_failed;  /* keys of the line in work have no answer */
+    bool                     line_loud;    /* ... and that is an error, said at its end */
+    bool                     flush_failed; /* a node has not flushed, or does not say so */
+    bool                     is_summing;   /* one hole is its own: answers to parts are kept back */
+    bool                     part_first;   /* peer_server_tx() named a part in front of answers */
+    enum client_wait         wait;
+    enum client_resume_point begun;
+    /* bytes of another node's answer, going by those before; 0: none came yet */
+    uint32_t                 expect;
+    struct request          *requests; /* list of frames whose answers it awaits */
+    struct commit           *commits;  /* answers that wait for copies: replicate.h */
+    uint64_t                 ring;     /* number of the ring by which they were sent */
+    struct client           *answered_next;
+    struct client           *held_next;
+    struct peer_server      *serve;    /* of a connection of another node, else NULL */
+    struct bulkq            *lane;     /* long values for that node; serve owns it */
+    struct conn_row         *row;      /* its entry in "stats conns", or NULL */
+    struct redis_session    *redis;    /* of a client that speaks RESP, else NULL */
 };
 
 #define CLIENT_EXPECT      (32u << 10)  /* bytes: of an answer to who has got none yet */

@@ -30,8 +30,8 @@ conn_table_free(struct conn_table *c)
 }
 
 struct conn_row *
-conn_table_open(struct conn_table *c, int fd, const struct conn_addr *peer, const struct conn_addr *local,
-           usec_t now)
+conn_table_open(struct conn_table *c, int fd, const struct conn_addr *peer,
+                const struct conn_addr *local, usec_t now)
 {
     struct conn_row *row;
 
@@ -103,7 +103,8 @@ rows_copy(struct conn_table *c, uint64_t *at, struct conn_row copy[COPY_MAX])
 }
 
 void
-conn_table_each(struct conn_table *c, void (*each)(void *arg, const struct conn_row *row), void *arg)
+conn_table_each(struct conn_table *c, void (*each)(void *arg, const struct conn_row *row),
+                void *arg)
 {
     struct conn_row copy[COPY_MAX];
     uint64_t at = 0, end = conn_table_rows(c);

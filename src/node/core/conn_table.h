@@ -43,7 +43,7 @@ struct conn_table *conn_table_new(void);
 void conn_table_free(struct conn_table *c);
 /* NULL without memory.  Any thread. */
 struct conn_row *conn_table_open(struct conn_table *c, int fd, const struct conn_addr *peer,
-                            const struct conn_addr *local, usec_t now);
+                                 const struct conn_addr *local, usec_t now);
 void conn_table_close(struct conn_table *c, struct conn_row *row);
 /* Rows ever made: "connection_structures". */
 uint64_t conn_table_rows(struct conn_table *c);
@@ -51,7 +51,8 @@ uint64_t conn_table_rows(struct conn_table *c);
  * Calls each() with a copy of every open row, without the registry's lock, which is taken for a few
  * rows at a time: what opens or closes meanwhile may be seen or not.  Any thread.
  */
-void conn_table_each(struct conn_table *c, void (*each)(void *arg, const struct conn_row *row), void *arg);
+void conn_table_each(struct conn_table *c, void (*each)(void *arg, const struct conn_row *row),
+                     void *arg);
 /*
  * True if a connection begins on this machine: by a Unix socket, from a loopback address, or from
  * the very address that is listened at.  Of datagrams nobody knows.

@@ -25,10 +25,10 @@ struct exec_trace {
 
 /* The acknowledgements that the reply has to wait for: replica_wait.h. */
 struct exec_acks {
-    enum write_level      level;
-    bool            missed; /* a replica could not be sent the change */
-    unsigned        count;
-    struct request *frame[VIEW_HOLDERS_MAX];
+    enum write_level level;
+    bool             missed; /* a replica could not be sent the change */
+    unsigned         count;
+    struct request  *frame[VIEW_HOLDERS_MAX];
 };
 
 struct exec_ctx {

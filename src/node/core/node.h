@@ -8,10 +8,10 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/spin.h"
-#include "node/core/clock_skew.h"
 #include "crypto/keyring.h"
-#include "types/metrics.h"
+#include "node/core/clock_skew.h"
 #include "settings/settings.h"
+#include "types/metrics.h"
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -72,16 +72,17 @@ struct node_certs {
 struct node {
     struct settings      *settings;   /* LIVE values are read as they are now */
     struct store         *store;
-    struct conn_table         *conns;      /* node/core/conn_table.h */
-    struct link_stats     *peer_rows;  /* node/peer/link_stats.h: "stats peers" */
-    struct request_dedup      *requests;   /* node/replication/request_dedup.h */
-    struct wal_buffer       *journal;    /* node/wal/wal_buffer.h; NULL: nothing is logged.  The node's from
-                                         the moment it is set, which is before workers are made */
+    struct conn_table    *conns;      /* node/core/conn_table.h */
+    struct link_stats    *peer_rows;  /* node/peer/link_stats.h: "stats peers" */
+    struct request_dedup *requests;   /* node/replication/request_dedup.h */
+    /* node/wal/wal_buffer.h; NULL: nothing is logged.  The node's from the moment it is set, which
+     * is before workers are made */
+    struct wal_buffer    *journal;
     struct auth          *auth;       /* node/auth/auth.h: who may log in; NULL: nobody has to.  The
                                          node's from the moment it is set, which is before workers
                                          are made */
     struct node_certs     certs;      /* the node's from the moment they are set, as auth */
-    struct stats_prefix      *prefixes;   /* node/stats/stats_prefix.h: "stats detail" */
+    struct stats_prefix  *prefixes;   /* node/stats/stats_prefix.h: "stats detail" */
     struct watches       *watches;    /* node/stats/watch.h: "watch" */
     struct node_facts     facts;
     struct worker        *workers[NODE_WORKERS_MAX];
@@ -101,7 +102,7 @@ struct node {
     _Atomic uint64_t      swept;      /* held_number for which strays were looked for */
     _Atomic bool          gap;        /* another node could not tell us everything: what this one
                                          holds is to be copied anew */
-    struct clock_skew           skew;
+    struct clock_skew     skew;
     _Atomic int           request;    /* enum node_request */
     _Atomic uint64_t      forget;     /* node_id of a dead member whose place is to end; 0: none */
     _Atomic(char *)       join;       /* where else members may be found, as in the setting of that

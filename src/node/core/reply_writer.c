@@ -106,7 +106,8 @@ answer_value(struct worker *w, struct replyq *q, const struct command *c, const 
 }
 
 bool
-reply_writer_write(struct worker *w, struct replyq *q, const struct command *c, const struct reply *r)
+reply_writer_write(struct worker *w, struct replyq *q, const struct command *c,
+                   const struct reply *r)
 {
     assert(w->tx_used + PROTO_HEAD_MAX + PROTO_TAIL_MAX <= WORKER_TX_BYTES);
     w->tx_used += reply_writer_head(c, r, w->tx + w->tx_used);

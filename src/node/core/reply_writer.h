@@ -1,6 +1,6 @@
 /*
- * reply_writer.h - replies on their way out: written behind each other into the worker's send buffer,
- * then queued.
+ * reply_writer.h - replies on their way out: written behind each other into the worker's send
+ * buffer, then queued.
  *
  * The replies of one turn lie side by side in w->tx and become one segment of the session's queue;
  * large values are queued by reference between them.  The session whose replies lie there holds the
@@ -56,7 +56,7 @@ void reply_writer_update_limit(struct worker *w);
 /* Writes the answer to one command (for which there was room); r->pinned is taken.  False: no
  * memory, the connection cannot go on. */
 MUST_CHECK bool reply_writer_write(struct worker *w, struct replyq *q, const struct command *c,
-                             const struct reply *r);
+                                   const struct reply *r);
 /* Puts what was written into the queue.  False: no memory. */
 MUST_CHECK bool reply_writer_flush(struct worker *w, struct replyq *q);
 /* The buffer is empty again: everything in it was sent, kept elsewhere or thrown away. */

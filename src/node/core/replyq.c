@@ -12,20 +12,20 @@ enum txq_kind { TXQ_LENT, TXQ_BLOCK, TXQ_BLOB, TXQ_ITEM, TXQ_HOLE };
 
 struct replyq_segment {
     struct replyq_segment *next;
-    enum txq_kind       kind;
-    bool                is_marked;     /* what follows is another matter */
-    size_t              left;          /* bytes still to be sent */
+    enum txq_kind          kind;
+    bool                   is_marked;   /* what follows is another matter */
+    size_t                 left;        /* bytes still to be sent */
     union {
         struct {
-            const char       *ptr;
-            struct replyq_block *block;   /* TXQ_BLOCK */
-            char             *blob;    /* TXQ_BLOB: what free() wants */
-            size_t            blob_cap;
+            const char          *ptr;
+            struct replyq_block *block; /* TXQ_BLOCK */
+            char                *blob;  /* TXQ_BLOB: what free() wants */
+            size_t               blob_cap;
         } bytes;
         struct {
             struct value_cursor cursor;
-            uint32_t            bytes; /* of the whole value */
-        } item;                        /* TXQ_ITEM */
+            uint32_t            bytes;  /* of the whole value */
+        } item;                         /* TXQ_ITEM */
     } u;
 };
 
@@ -314,8 +314,8 @@ replyq_reserve_after(struct replyq *q, struct replyq_pool *p, struct replyq_segm
 }
 
 struct replyq_segment *
-replyq_fill_partial(struct replyq *q, struct replyq_pool *p, struct replyq_segment *hole, struct slice front,
-                struct slice back)
+replyq_fill_partial(struct replyq *q, struct replyq_pool *p, struct replyq_segment *hole,
+                    struct slice front, struct slice back)
 {
     struct replyq_segment *fresh = segment_insert(q, p, hole), *behind = NULL;
 
@@ -415,7 +415,8 @@ replyq_coalesce(struct replyq *q, struct replyq_pool *p, char *room, size_t size
 }
 
 size_t
-replyq_retract(struct replyq *q, struct replyq_pool *p, struct replyq_segment *hole, char *room, size_t size)
+replyq_retract(struct replyq *q, struct replyq_pool *p, struct replyq_segment *hole, char *room,
+               size_t size)
 {
     struct replyq_segment *before = hole, *s;
     size_t n = 0;

@@ -1,12 +1,12 @@
 #include "node/core/time_slice.h"
-#include "types/limits.h"
 #include "settings/settings.h"
+#include "types/limits.h"
 
 #define GRACE_NSEC       (TIME_SLICE_NSEC / 4) /* for the rest of a batch */
 #define BYTES_PER_CREDIT 1024u
 
 #define COST_READ    1
-#define COST_WRITE   8                    /* may evict */
+#define COST_WRITE   8                       /* may evict */
 #define COST_UNKNOWN (TIME_SLICE_CREDIT + 1) /* the clock is read before and after it */
 
 #define IS_CHEAP(op)                                                                               \

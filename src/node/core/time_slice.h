@@ -30,16 +30,16 @@ enum time_slice_state {
 };
 
 struct time_slice {
-    int32_t            credit;
+    int32_t               credit;
     enum time_slice_state state;
-    uint32_t           requests_max; /* per quantum */
-    bool               is_exact;     /* reqs_per_event was set: count requests as memcached does */
-    bool               ignores_clock; /* see request_limit.h */
-    nsec_t           (*clock)(void); /* monotonic; may be NULL */
-    nsec_t             began, last;  /* first and latest clock reading */
-    enum op            op;           /* the command that began at the latest reading */
-    enum op            longest_op;   /* of the longest interval between two readings, */
-    nsec_t             longest_nsec; /* ... since latency.c cleared this; 0: there was none */
+    uint32_t              requests_max; /* per quantum */
+    bool                  is_exact;   /* reqs_per_event was set: count requests as memcached does */
+    bool                  ignores_clock; /* see request_limit.h */
+    nsec_t           (*clock)(void);    /* monotonic; may be NULL */
+    nsec_t                began, last;  /* first and latest clock reading */
+    enum op               op;           /* the command that began at the latest reading */
+    enum op               longest_op;   /* of the longest interval between two readings, */
+    nsec_t                longest_nsec; /* ... since latency.c cleared this; 0: there was none */
 };
 
 /* The credit that each command spends. */

@@ -13,7 +13,7 @@
 #include "types/limits.h"
 
 struct upload {
-    struct upload     *next;   /* among the worker's spare ones, or those of a serve */
+    struct upload      *next;   /* among the worker's spare ones, or those of a serve */
     uint64_t            id;     /* of the frame it came in, in a serve */
     struct command      command;
     struct item        *item;   /* private until the command is executed; NULL: refused */

@@ -1,12 +1,12 @@
 #include "node/forward/forward.h"
 #include "node/core/reply_writer.h"
-#include "node/replication/replica_wait.h"
+#include "node/core/worker.h"
 #include "node/forward/forward_coalesce.h"
+#include "node/forward/forward_retry.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
-#include "node/forward/forward_retry.h"
+#include "node/replication/replica_wait.h"
 #include "node/stats/slow_commands.h"
-#include "node/core/worker.h"
 #include "types/tracepoints.h"
 
 #include <assert.h>
@@ -364,8 +364,8 @@ answer_take(struct request *r, unsigned i, const struct peer_entry *e, struct sl
     if (e->kind == PEER_ANSWER_PARTS) {
         if (d) {
             between = replyq_fill_partial(&d->out, &d->worker->txq, r->hole[i],
-                                      slice_of(bytes.ptr, bytes.len - e->tail),
-                                      slice_from(bytes, bytes.len - e->tail));
+                                          slice_of(bytes.ptr, bytes.len - e->tail),
+                                          slice_from(bytes, bytes.len - e->tail));
             d->lost = d->lost || !between;
             r->hole[i] = between ? between : r->hole[i];
             answer_learn(d, bytes.len, true);
@@ -582,6 +582,7 @@ forward_expire(struct link *l, usec_t now)
     }
     if (unsent) {
         bulkq_drop(&l->lane, l->peers->worker->ctx);
-        forward_retry_link(l, now); /* empties the queue: the next connection must not deliver them */
+        /* empties the queue: the next connection must not deliver them */
+        forward_retry_link(l, now);
     }
 }

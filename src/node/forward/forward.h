@@ -3,8 +3,8 @@
  * into the replies of the client that waits.
  *
  * The owner executes a command and writes its answer in the client's own protocol, so what comes
- * back is only put into its place: a hole in the reply queue (replyq.h).  A command crosses one link
- * at most: the owner never sends it on.
+ * back is only put into its place: a hole in the reply queue (replyq.h).  A command crosses one
+ * link at most: the owner never sends it on.
  *
  * What does not come back in time, or cannot be sent, is excused: a plain get is a miss (peer_error
  * = miss), everything else an error, and both are counted apart from misses.
@@ -17,7 +17,7 @@
 #include "types/command.h"
 #include "types/reply.h"
 
-/* -- a session's side: node/core/client.c ----------------------------------------------------------- */
+/* -- a session's side: node/core/client.c ------------------------------------------------------ */
 
 /*
  * Puts a command into the frame that is being made for the node at this place of the view, and a
@@ -38,13 +38,13 @@ void forward_batch_end(struct worker *w);
 unsigned forward_flush(struct client *d, const struct command *c);
 /* Fills *r with what the client is told of a command that its owner has not answered. */
 void forward_error_reply(struct worker *w, const struct command *c, enum reply_code why,
-                    struct reply *r);
+                         struct reply *r);
 /* True if a failure of the command's owner is an error rather than a miss. */
 bool forward_reports_error(const struct worker *w, const struct command *c);
 /* Nobody waits for the answers any more. */
 void forward_cancel(struct client *d);
 
-/* -- a link's side: node/peer/link.c, node/peer/peers.c -------------------------------------------------- */
+/* -- a link's side: node/peer/link.c, node/peer/peers.c ---------------------------------------- */
 
 /* The i-th of its commands has its answer, or an excuse: counts how long that took. */
 void forward_record_latency(const struct request *r, unsigned i);

@@ -1,12 +1,12 @@
 #include "node/forward/forward_retry.h"
-#include "node/core/reply_writer.h"
-#include "node/replication/replicate.h"
 #include "node/command/exec_owned.h"
+#include "node/core/reply_writer.h"
 #include "node/forward/forward.h"
 #include "node/peer/frame_iter.h"
-#include "node/wal/wal_wait.h"
 #include "node/peer/peers.h"
+#include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
+#include "node/wal/wal_wait.h"
 
 #include <assert.h>
 

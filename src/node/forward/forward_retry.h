@@ -1,11 +1,11 @@
 /*
- * forward_retry.h - commands that have lost their node: what was asked of a link that broke, of a node that
- * does not act any more, or that does not know yet that it does.
+ * forward_retry.h - commands that have lost their node: what was asked of a link that broke, of a
+ * node that does not act any more, or that does not know yet that it does.
  *
  * They go to whoever acts for their keys now, as soon as one does, with the id that they had: who
- * has executed one already, or has heard of its effect, does not do so again (request_dedup.h).  When
- * their time is over they are excused.  Order within a key is kept: they were sent on one link, and
- * leave in that order.
+ * has executed one already, or has heard of its effect, does not do so again (request_dedup.h).
+ * When their time is over they are excused.  Order within a key is kept: they were sent on one
+ * link, and leave in that order.
  *
  * All calls: the worker's thread.
  */

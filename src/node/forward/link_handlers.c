@@ -1,10 +1,10 @@
 #include "node/forward/link_handlers.h"
-#include "node/replication/replicate.h"
 #include "node/forward/forward.h"
-#include "node/replication/replica_heat.h"
-#include "node/replication/handoff.h"
-#include "node/replication/resync.h"
 #include "node/forward/forward_retry.h"
+#include "node/replication/handoff.h"
+#include "node/replication/replica_heat.h"
+#include "node/replication/replicate.h"
+#include "node/replication/resync.h"
 
 #include <stdlib.h>
 
@@ -23,7 +23,8 @@ on_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t n
         breaker_success(&l->breaker, now);
         return forward_on_replies(l, f, body);
     case PEER_PART:
-        return resync_awaits(l, f->id) ? resync_on_chunk(l, f, body, now) : forward_on_chunk(l, f, body);
+        return resync_awaits(l, f->id) ? resync_on_chunk(l, f, body, now)
+                                       : forward_on_chunk(l, f, body);
     case PEER_RECORDS:
     case PEER_LATER:
         return resync_on_page(l, f, body, now);

@@ -1,15 +1,15 @@
 #include "node/forward/peer_server.h"
 #include "cluster/view.h"
-#include "node/core/reply_writer.h"
 #include "node/command/exec_owned.h"
 #include "node/command/execute.h"
-#include "node/wal/wal_wait.h"
-#include "node/stats/hotkeys.h"
-#include "node/replication/replica_apply.h"
-#include "node/replication/handoff_server.h"
+#include "node/core/reply_writer.h"
 #include "node/core/upload.h"
-#include "node/replication/resync.h"
+#include "node/replication/handoff_server.h"
+#include "node/replication/replica_apply.h"
 #include "node/replication/request_dedup.h"
+#include "node/replication/resync.h"
+#include "node/stats/hotkeys.h"
+#include "node/wal/wal_wait.h"
 #include "proto/peer.h"
 
 #include <assert.h>
@@ -26,12 +26,12 @@ enum serve_end {
 };
 
 struct peer_server {
-    struct bulkq     lane;
-    struct replica_apply   intake;    /* records that the other node tells */
-    struct upload *receiving; /* commands whose values come in parts; by frame id */
-    unsigned        receiving_count;
-    unsigned        executed;  /* commands of the frame at the front of the input */
-    usec_t          heard;     /* when the input was read, the last of it: none has waited less */
+    struct bulkq         lane;
+    struct replica_apply intake;    /* records that the other node tells */
+    struct upload       *receiving; /* commands whose values come in parts; by frame id */
+    unsigned             receiving_count;
+    unsigned             executed;  /* commands of the frame at the front of the input */
+    usec_t               heard;  /* when the input was read, the last of it: none has waited less */
 };
 
 /* The frame of answers that is being written. */
@@ -242,7 +242,8 @@ serve_command(struct answers *a, unsigned i, struct command *c, enum peer_value 
         return;
     }
     /* A first attempt needs an id too: its retry may have overtaken it on a new connection. */
-    from.request = c->request != 0 ? c->request : request_dedup_id(a->asked->origin, a->asked->id, i);
+    from.request =
+        c->request != 0 ? c->request : request_dedup_id(a->asked->origin, a->asked->id, i);
     is_ready = exec_owned(&from, c, &r);
     if (from.admitted) {
         metric_add(&w->metrics, M_SERVED, 1);

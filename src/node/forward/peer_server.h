@@ -1,6 +1,6 @@
 /*
- * peer_server.h - the other end of a link: executes the commands that another node sends, and answers in
- * their clients' protocols.
+ * peer_server.h - the other end of a link: executes the commands that another node sends, and
+ * answers in their clients' protocols.
  *
  * It is the inside of a session that speaks frames (SESSION_PEER).  What is executed here is never
  * sent on.  All calls: the worker's thread; peer_server_run() while the session holds the worker's

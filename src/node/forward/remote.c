@@ -1,8 +1,8 @@
 #include "node/forward/remote.h"
 #include "node/command/execute.h"
-#include "node/forward/forward.h"
-#include "node/core/upload.h"
 #include "node/core/route.h"
+#include "node/core/upload.h"
+#include "node/forward/forward.h"
 #include "store/store.h"
 
 #include <assert.h>
@@ -134,7 +134,8 @@ remote_flush(struct client *d, const struct command *c)
 }
 
 bool
-remote_reports_error(const struct worker *w, const struct command *c, const struct worker_mark *mark)
+remote_reports_error(const struct worker *w, const struct command *c,
+                     const struct worker_mark *mark)
 {
     return w->view && c->protocol == PROTO_TEXT && c->op >= OP_GET && c->op <= OP_GATS &&
            (!c->last || mark->parser.text.in_keys) && forward_reports_error(w, c);

@@ -34,7 +34,8 @@ void remote_send(struct client *d, const struct command *c, uint16_t place, enum
                  struct item *item);
 /* The same for a value too long for a frame, in an item: nothing of this client may overtake it.
  * Nothing is awaited. */
-void remote_send_chunked(struct client *d, const struct command *c, uint16_t place, struct item *item);
+void remote_send_chunked(struct client *d, const struct command *c, uint16_t place,
+                         struct item *item);
 /*
  * Executes a whole command at another node.  False: not now, its turn comes when others' answers
  * are here.
@@ -45,7 +46,7 @@ bool remote_command(struct client *d, const struct command *c, uint16_t place);
 bool remote_flush(struct client *d, const struct command *c);
 /* A key of several in a text line, of which one without an answer makes the whole line fail. */
 bool remote_reports_error(const struct worker *w, const struct command *c,
-                    const struct worker_mark *mark);
+                          const struct worker_mark *mark);
 /*
  * The last key of such a line was executed: the line ends when the answers to all its keys are
  * here.  False: not yet.

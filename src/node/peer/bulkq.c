@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 struct bulkq_value {
-    struct bulkq_value  *next;
+    struct bulkq_value *next;
     uint64_t            id;
     uint16_t            first;
     bool                pinned;
@@ -38,7 +38,7 @@ lane_append(struct bulkq *l, struct bulkq_value *v)
 
 bool
 bulkq_add(struct bulkq *l, struct store_ctx *ctx, uint64_t id, uint16_t first, struct item *item,
-         bool pinned)
+          bool pinned)
 {
     struct bulkq_value *v = freelist_alloc(&l->spare, sizeof(struct bulkq_value));
 
@@ -117,7 +117,7 @@ spans_bytes(const struct iovec *iov, int count)
 
 int
 bulkq_append_iov(struct bulkq *l, const struct store *store, struct iovec *iov, int count, int max,
-            size_t unsent)
+                 size_t unsent)
 {
     if (spans_bytes(iov, count) < unsent) {
         return count;

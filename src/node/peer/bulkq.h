@@ -25,12 +25,12 @@ struct bulkq_value; /* bulkq.c */
 /* A zeroed struct is an empty lane. */
 struct bulkq {
     struct bulkq_value *first, *last;
-    struct freelist    spare;     /* those that were used */
-    size_t             bytes;     /* of values that are not sent yet */
-    size_t             part_left; /* bytes of the first value that belong to the part in work */
-    unsigned           head_left; /* bytes of its header */
-    bool               begun;     /* a byte of the part in work is gone: nothing may come between */
-    char               head[PEER_HEADER];
+    struct freelist     spare;     /* those that were used */
+    size_t              bytes;     /* of values that are not sent yet */
+    size_t              part_left; /* bytes of the first value that belong to the part in work */
+    unsigned            head_left; /* bytes of its header */
+    bool                begun;    /* a byte of the part in work is gone: nothing may come between */
+    char                head[PEER_HEADER];
 };
 
 /*
@@ -39,15 +39,15 @@ struct bulkq {
  * memory.
  */
 MUST_CHECK bool bulkq_add(struct bulkq *l, struct store_ctx *ctx, uint64_t id, uint16_t first,
-                         struct item *item, bool pinned);
+                          struct item *item, bool pinned);
 /* Up to max spans of one part; 0: nothing to send. Lent until the next call. */
 int bulkq_iov(struct bulkq *l, const struct store *store, struct iovec *iov, int max);
 /*
  * The same behind count spans of frames that are there already, if they are all of the unsent bytes
  * of such; returns how many there are then.
  */
-int bulkq_append_iov(struct bulkq *l, const struct store *store, struct iovec *iov, int count, int max,
-                size_t unsent);
+int bulkq_append_iov(struct bulkq *l, const struct store *store, struct iovec *iov, int count,
+                     int max, size_t unsent);
 /* True if these spans, which bulkq_iov() gave, are all that is left of the part. */
 bool bulkq_is_complete(const struct bulkq *l, const struct iovec *iov, int count);
 /* Up to n of those bytes are gone; returns how many of the n belonged to the part. */

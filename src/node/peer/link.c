@@ -1,7 +1,7 @@
 #include "node/peer/link.h"
 #include "node/core/client.h"
-#include "node/peer/peers.h"
 #include "node/core/worker.h"
+#include "node/peer/peers.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -56,7 +56,7 @@ link_show(struct link *l, usec_t now)
     };
     enum peer_row_state state = l->breaker.state == BREAKER_OPEN   ? PEER_ROW_OPEN
                                 : l->breaker.state == BREAKER_HALF_OPEN ? PEER_ROW_HALF
-                                                                   : of_state[l->state];
+                                                                        : of_state[l->state];
 
     link_stats_set_state(l->row, state, now);
     link_stats_set(l->row, PEER_ROW_QUEUED_BYTES, (int64_t)(l->out.unsent + l->lane.bytes));

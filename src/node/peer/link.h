@@ -19,12 +19,12 @@
 #pragma once
 #include "base/clock.h"
 #include "cluster/view.h"
-#include "node/peer/breaker.h"
 #include "node/core/recvbuf.h"
-#include "node/peer/bulkq.h"
-#include "node/peer/sendq.h"
-#include "node/peer/link_stats.h"
 #include "node/core/worker.h"
+#include "node/peer/breaker.h"
+#include "node/peer/bulkq.h"
+#include "node/peer/link_stats.h"
+#include "node/peer/sendq.h"
 #include "proto/peer.h"
 #include "types/limits.h"
 #include <stdbool.h>
@@ -52,21 +52,21 @@ enum request_kind {
 
 /* A frame that waits for its reply. */
 struct request {
-    struct request      *next, *prev;  /* among the link's, the oldest first */
-    struct request      *waiter_next;  /* among the waiter's */
-    struct link         *link;         /* NULL: it looks for another node, see forward_retry.h */
-    struct peers        *peers;
-    struct client       *waiter;       /* NULL: it is gone, nobody wants the answers */
-    struct sendq_block *block;        /* where the frame lies */
-    uint32_t             at, len;      /* ... in the block, header included */
-    uint32_t             index;        /* among the worker's requests */
-    uint64_t             id;           /* index, and above it how often it was used */
-    uint64_t             position;     /* of its first byte among all that the link sent */
-    usec_t               deadline;
-    uint16_t             count;        /* commands or records */
-    uint16_t             missing;      /* replies that have not arrived */
-    enum request_kind    kind;
-    bool                 in_parts;     /* a value of it is in the lane */
+    struct request     *next, *prev;   /* among the link's, the oldest first */
+    struct request     *waiter_next;   /* among the waiter's */
+    struct link        *link;          /* NULL: it looks for another node, see forward_retry.h */
+    struct peers       *peers;
+    struct client      *waiter;        /* NULL: it is gone, nobody wants the answers */
+    struct sendq_block *block;         /* where the frame lies */
+    uint32_t            at, len;       /* ... in the block, header included */
+    uint32_t            index;         /* among the worker's requests */
+    uint64_t            id;            /* index, and above it how often it was used */
+    uint64_t            position;      /* of its first byte among all that the link sent */
+    usec_t              deadline;
+    uint16_t            count;         /* commands or records */
+    uint16_t            missing;       /* replies that have not arrived */
+    enum request_kind   kind;
+    bool                in_parts;      /* a value of it is in the lane */
     union {
         struct { /* COMMANDS, FLUSH, COALESCED */
             usec_t          asked;       /* when its first command arrived */
@@ -80,13 +80,14 @@ struct request {
             bool            is_hearsay;  /* follows a redirect: the receiver checks ownership */
             uint16_t        join_index;  /* COALESCED: which reply it shares */
             struct request *join_next;   /* COALESCED: in the list of joiners */
-            struct replyq_segment *hole[BATCH_MAX]; /* where each reply belongs; NULL: it is there */
+            /* where each reply belongs; NULL: it is there */
+            struct replyq_segment *hole[BATCH_MAX];
         };
         struct { /* RECORDS, OFFER */
-            uint64_t            ring_number; /* of the view by which it was sent */
-            struct commit_wait *commits;     /* replies that wait for its acknowledgement */
-            bool                has_gap;     /* it reports that earlier records were dropped */
-            bool                has_relays;  /* some records come from an offer */
+            uint64_t               ring_number; /* of the view by which it was sent */
+            struct commit_wait    *commits;     /* replies that wait for its acknowledgement */
+            bool                   has_gap;     /* it reports that earlier records were dropped */
+            bool                   has_relays;  /* some records come from an offer */
         };
     };
 };
@@ -110,47 +111,48 @@ struct link_get {
 enum link_state { LINK_DOWN, LINK_DIALING, LINK_UP };
 
 struct link {
-    struct peers       *peers;
-    struct link        *next;       /* among the worker's */
-    struct link        *dirty_next;
-    node_id             node;
-    struct cluster_addr addr;
-    uint64_t            nonce;      /* of the run of its process that is connected; 0: not known */
-    void               *driver;
-    enum link_state     state;
-    bool                is_gone;    /* off the view */
-    bool                is_bad;     /* its connection is to be closed: no pong, another address,
-                                       a later run of the node, no memory for a long value */
-    bool                stood;      /* it had a connection once */
-    bool                is_dirty;   /* among those that peers_next_dirty() names */
-    bool                news_good, news_bad, news_refused; /* for peers_take_evidence() */
-    bool                news_differs;        /* it lives by other facts */
-    struct breaker      breaker;
-    unsigned            failures;   /* to connect, in a row */
-    usec_t              dial_at;
-    usec_t              lost;       /* when its last connection ended */
-    usec_t              heard;      /* when something came last */
-    usec_t              parts_at;   /* when a part of a long answer came last */
-    usec_t              pinged;     /* when a ping was sent that is not answered; 0: none */
-    usec_t              told;       /* when the news were taken last */
-    struct request     *first, *last; /* in flight */
-    unsigned            flight;
-    struct request     *making;     /* the frame that is being filled, or NULL */
-    struct request     *copying;    /* the frame of records that is being filled, or NULL */
-    struct request     *offering;   /* the offer that is being filled, or NULL */
-    unsigned            relays;     /* frames with has_relays that are not acknowledged */
-    bool                gap;        /* it was not told everything */
-    bool                is_making;  /* among those that peers_finish() goes through */
-    struct link        *making_next;
-    struct link_get     recent[LINK_RECENT]; /* by their hashes */
-    struct sendq       out;
-    uint64_t            position;   /* bytes put into the outbox, ever */
-    bool                part_first; /* link_tx() named a part in front of the frames */
-    struct bulkq         lane;
-    struct recvbuf        in;
-    struct resync        *pull;       /* resync state; resync.c owns it */
-    uint64_t           *hot;        /* hashes to be told it, by place, 0: none; or NULL: replica_heat.h */
-    struct link_stats_row    *row;        /* of "stats peers" */
+    struct peers          *peers;
+    struct link           *next;       /* among the worker's */
+    struct link           *dirty_next;
+    node_id                node;
+    struct cluster_addr    addr;
+    uint64_t               nonce;    /* of the run of its process that is connected; 0: not known */
+    void                  *driver;
+    enum link_state        state;
+    bool                   is_gone;    /* off the view */
+    bool                   is_bad;     /* its connection is to be closed: no pong, another address,
+                                          a later run of the node, no memory for a long value */
+    bool                   stood;      /* it had a connection once */
+    bool                   is_dirty;   /* among those that peers_next_dirty() names */
+    bool                   news_good, news_bad, news_refused; /* for peers_take_evidence() */
+    bool                   news_differs;        /* it lives by other facts */
+    struct breaker         breaker;
+    unsigned               failures;   /* to connect, in a row */
+    usec_t                 dial_at;
+    usec_t                 lost;       /* when its last connection ended */
+    usec_t                 heard;      /* when something came last */
+    usec_t                 parts_at;   /* when a part of a long answer came last */
+    usec_t                 pinged;     /* when a ping was sent that is not answered; 0: none */
+    usec_t                 told;       /* when the news were taken last */
+    struct request        *first, *last; /* in flight */
+    unsigned               flight;
+    struct request        *making;     /* the frame that is being filled, or NULL */
+    struct request        *copying;    /* the frame of records that is being filled, or NULL */
+    struct request        *offering;   /* the offer that is being filled, or NULL */
+    unsigned               relays;     /* frames with has_relays that are not acknowledged */
+    bool                   gap;        /* it was not told everything */
+    bool                   is_making;  /* among those that peers_finish() goes through */
+    struct link           *making_next;
+    struct link_get        recent[LINK_RECENT]; /* by their hashes */
+    struct sendq           out;
+    uint64_t               position;   /* bytes put into the outbox, ever */
+    bool                   part_first; /* link_tx() named a part in front of the frames */
+    struct bulkq           lane;
+    struct recvbuf         in;
+    struct resync         *pull;       /* resync state; resync.c owns it */
+    /* hashes to be told it, by place, 0: none; or NULL: replica_heat.h */
+    uint64_t              *hot;
+    struct link_stats_row *row;        /* of "stats peers" */
 };
 
 /* NULL without memory. */
@@ -158,7 +160,7 @@ struct link *link_new(struct peers *p, const struct view_node *n, usec_t now);
 /* Nothing may be in flight. */
 void link_free(struct link *l);
 
-/* -- for node/forward/forward.c and node/peer/peers.c ------------------------------------------------------- */
+/* -- for node/forward/forward.c and node/peer/peers.c ------------------------------------------ */
 
 /* True if a command may be sent there now; false: it cannot, or the peer is not worth asking. */
 bool link_allow(struct link *l, usec_t now);

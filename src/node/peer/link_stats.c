@@ -112,7 +112,8 @@ rows_copy(struct link_stats *r, uint64_t *at, uint64_t end, struct link_stats_ro
 }
 
 void
-link_stats_each(struct link_stats *r, void (*each)(void *arg, const struct link_stats_row *row), void *arg)
+link_stats_each(struct link_stats *r, void (*each)(void *arg, const struct link_stats_row *row),
+                void *arg)
 {
     struct link_stats_row copy[COPY_MAX];
     uint64_t at = 0, end;

@@ -69,7 +69,8 @@ struct link_stats *link_stats_new(void);
 /* NULL is fine. */
 void link_stats_free(struct link_stats *r);
 /* NULL without memory; the functions on a row take that.  Any thread. */
-struct link_stats_row *link_stats_open(struct link_stats *r, node_id node, unsigned worker, usec_t now);
+struct link_stats_row *link_stats_open(struct link_stats *r, node_id node, unsigned worker,
+                                       usec_t now);
 /* row may be NULL.  Any thread. */
 void link_stats_close(struct link_stats *r, struct link_stats_row *row);
 /*
@@ -81,8 +82,8 @@ bool link_stats_fault(struct link_stats *r, node_id node, unsigned worker, enum 
  * Calls each() with a copy of every open row, without the registry's lock, which is taken for a few
  * rows at a time: what opens or closes meanwhile may be seen or not.  Any thread.
  */
-void link_stats_each(struct link_stats *r, void (*each)(void *arg, const struct link_stats_row *row),
-                    void *arg);
+void link_stats_each(struct link_stats *r,
+                     void (*each)(void *arg, const struct link_stats_row *row), void *arg);
 
 static inline int64_t
 link_stats_get(const struct link_stats_row *row, enum peer_row_field field)

@@ -39,35 +39,36 @@ struct link_ops {
 };
 
 struct peers {
-    struct worker     *worker;
+    struct worker    *worker;
     const struct link_ops *ops;
-    struct rng         rng;
-    struct link       *first;    /* all links */
-    struct link      **at;       /* by their places in the view; NULL: this node, or none */
-    unsigned           at_count;
-    struct link       *making;   /* those that have a frame in the making */
-    struct link       *news_at;  /* where peers_next_evidence() goes on; NULL: at the first */
-    struct link       *dirty;    /* those that peers_next_dirty() will name */
-    struct client     *answered; /* those that session_next_answered() will name */
-    struct client     *answered_last;
-    struct request   **request;  /* all of them, by index */
-    uint32_t           request_count;
-    struct request    *request_spare;
-    struct request    *roaming;  /* those that look for another node, the first first: forward_retry.h */
-    struct request    *roaming_last;
-    usec_t             roam_at;  /* when they are looked at next */
-    uint32_t           origin;   /* of this worker's frames: no other's, nor an earlier run's */
-    struct client     *held;     /* those that wait for another view */
-    uint64_t           facts;         /* ring_number of the view */
-    unsigned           copies_flight; /* frames of records that are not acknowledged, */
-    unsigned           copies_old;    /* ... and those of them from before this view's facts */
-    uint64_t           compare_round; /* of the view */
-    struct handoff     *offers;        /* of the first worker */
-    usec_t             hints_at;      /* when hints are sent next: replica_heat.h */
-    unsigned           notes_left;    /* hits that may be noted until then */
+    struct rng        rng;
+    struct link      *first;    /* all links */
+    struct link     **at;       /* by their places in the view; NULL: this node, or none */
+    unsigned          at_count;
+    struct link      *making;   /* those that have a frame in the making */
+    struct link      *news_at;  /* where peers_next_evidence() goes on; NULL: at the first */
+    struct link      *dirty;    /* those that peers_next_dirty() will name */
+    struct client    *answered; /* those that session_next_answered() will name */
+    struct client    *answered_last;
+    struct request  **request;  /* all of them, by index */
+    uint32_t          request_count;
+    struct request   *request_spare;
+    /* those that look for another node, the first first: forward_retry.h */
+    struct request   *roaming;
+    struct request   *roaming_last;
+    usec_t            roam_at;  /* when they are looked at next */
+    uint32_t          origin;   /* of this worker's frames: no other's, nor an earlier run's */
+    struct client    *held;     /* those that wait for another view */
+    uint64_t          facts;         /* ring_number of the view */
+    unsigned          copies_flight; /* frames of records that are not acknowledged, */
+    unsigned          copies_old;    /* ... and those of them from before this view's facts */
+    uint64_t          compare_round; /* of the view */
+    struct handoff   *offers;        /* of the first worker */
+    usec_t            hints_at;      /* when hints are sent next: replica_heat.h */
+    unsigned          notes_left;    /* hits that may be noted until then */
     struct sendq_pool pool;
-    char              *rx;       /* WORKER_RX_BYTES: what links read, one at a time */
-    usec_t             due;      /* when peers_tick() is to be called */
+    char             *rx;       /* WORKER_RX_BYTES: what links read, one at a time */
+    usec_t            due;      /* when peers_tick() is to be called */
 };
 
 /* NULL without memory; the worker keeps it.  seed: of jitter. */
@@ -97,12 +98,13 @@ void peers_tick(struct peers *p, usec_t now);
 
 /*
  * What is new of a member since the last call; false: nothing.  For membership_peer_alive(),
- * membership_peer_silent() and membership_peer_refused(); good news at most twice a second for each member.
+ * membership_peer_silent() and membership_peer_refused(); good news at most twice a second for each
+ * member.
  */
 bool peers_next_evidence(struct peers *p, usec_t now, node_id *ret_id,
                          enum member_evidence *ret_what);
 
-/* -- for node/peer/link.c and node/forward/forward.c -------------------------------------------------------- */
+/* -- for node/peer/link.c and node/forward/forward.c ------------------------------------------- */
 
 /* The link to the node at this place of the view, or NULL. */
 static inline struct link *

@@ -17,9 +17,9 @@
 
 struct sendq_block {
     struct sendq_block *next; /* in its outbox, or among the spare ones */
-    unsigned             held; /* by the outbox it is in, and by each frame's owner */
-    uint32_t             used, sent;
-    char                 bytes[SENDQ_BLOCK];
+    unsigned            held; /* by the outbox it is in, and by each frame's owner */
+    uint32_t            used, sent;
+    char                bytes[SENDQ_BLOCK];
 };
 
 struct sendq_pool {
@@ -29,7 +29,7 @@ struct sendq_pool {
 /* A zeroed struct is an empty outbox. */
 struct sendq {
     struct sendq_block *first, *last;
-    size_t               unsent; /* bytes */
+    size_t              unsent; /* bytes */
 };
 
 void sendq_pool_fini(struct sendq_pool *p);

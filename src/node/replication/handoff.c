@@ -1,7 +1,7 @@
 #include "node/replication/handoff.h"
 #include "cluster/view.h"
-#include "node/replication/replicate.h"
 #include "node/peer/peers.h"
+#include "node/replication/replicate.h"
 #include "node/wal/record_convert.h"
 #include "proto/record_codec.h"
 
@@ -193,7 +193,8 @@ walk_record(void *arg, const struct store_record *r, uint8_t class_id)
                 v->node[v->self].info.phase != PHASE_DRAINING && view_holds(v, r->key, hash))) {
         return; /* no holder serves the key: this node will, or offers it to the one that does */
     } else if (v->node[primary].state == MEMBER_ALIVE && !node_takes_offers(&v->node[primary])) {
-        store_drop_unverified(w->ctx, r->key, hash, r->version); /* it may have been deleted there */
+        /* it may have been deleted there */
+        store_drop_unverified(w->ctx, r->key, hash, r->version);
     } else if (l && frame_add(l, r, false)) {
         metric_add(&w->metrics, M_OFFERS_SENT, 1);
     } else {
@@ -279,7 +280,7 @@ handoff_step(struct peers *p, usec_t now)
         bool complete = v->copies == 0 || (o->round == v->copies && o->complete);
 
         *o = (struct handoff){ .round = v->copies, .facts = v->ring_number, .flight = o->flight,
-                              .complete = complete };
+                               .complete = complete };
     }
     if (o->flight > 0 || v->waits || view_has_past(v) ||
         (o->complete && store_unverified(p->worker->node->store) == 0)) {

@@ -1,17 +1,17 @@
 #include "node/replication/handoff_server.h"
 #include "cluster/view.h"
 #include "node/core/reply_writer.h"
-#include "node/replication/replicate.h"
-#include "node/wal/wal_buffer.h"
-#include "node/replication/handoff.h"
 #include "node/peer/peers.h"
+#include "node/replication/handoff.h"
+#include "node/replication/replicate.h"
 #include "node/wal/record_convert.h"
+#include "node/wal/wal_buffer.h"
 #include "proto/record_codec.h"
 
 /* The offer that is being judged. */
 struct offer {
     struct worker           *w;
-    struct replica_apply           *in;
+    struct replica_apply    *in;
     const struct peer_frame *frame;
     struct peer_offer        head;
     uint16_t                 sender; /* its index in the view */
@@ -82,7 +82,8 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
     }
     metric_add(&w->metrics, M_OFFERS_TAKEN, 1);
     /* A record that finds no memory counts as evicted. */
-    return replica_apply_handoff(w, o->in, o->frame, number, &here) ? PEER_OFFER_KEEP : PEER_OFFER_DROP;
+    return replica_apply_handoff(w, o->in, o->frame, number, &here) ? PEER_OFFER_KEEP
+                                                                    : PEER_OFFER_DROP;
 }
 
 static bool
@@ -104,16 +105,19 @@ offer_judge(struct offer *o, struct slice body, char *verdict)
     o->shift = replica_apply_page(o->w, o->in, &o->head.page);
     store_observe_version(o->w->ctx, o->head.clock);
     for (uint16_t i = 0; i < o->frame->count; i++) {
-        if (record_codec_read(&body, &r) != PEER_OK || (r.value.ptr && r.value.len > PEER_INLINE_MAX)) {
+        if (record_codec_read(&body, &r) != PEER_OK ||
+            (r.value.ptr && r.value.len > PEER_INLINE_MAX)) {
             return false;
         }
-        verdict[i] = (char)(j && wal_buffer_is_read_only(j) ? PEER_OFFER_KEEP : verdict_on(o, i, &r));
+        verdict[i] =
+            (char)(j && wal_buffer_is_read_only(j) ? PEER_OFFER_KEEP : verdict_on(o, i, &r));
     }
     return body.len == 0;
 }
 
 bool
-handoff_server_run(struct client *d, struct replica_apply *in, const struct peer_frame *f, struct slice body)
+handoff_server_run(struct client *d, struct replica_apply *in, const struct peer_frame *f,
+                   struct slice body)
 {
     struct worker *w = d->worker;
     struct offer o = { .w = w, .in = in, .frame = f };

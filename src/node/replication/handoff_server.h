@@ -11,4 +11,4 @@
 /* Answers an OFFER with VERDICTS.  Long values follow by the connection's intake.  Returns false if
  * there is no room for the reply yet. */
 bool handoff_server_run(struct client *d, struct replica_apply *in, const struct peer_frame *f,
-                  struct slice body);
+                        struct slice body);

@@ -36,8 +36,8 @@ ring_is_adopted(const struct node *n, const struct view *v)
 }
 
 bool
-ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx, struct ownership_cursor *walk,
-            unsigned budget)
+ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
+                  struct ownership_cursor *walk, unsigned budget)
 {
     struct sweep s = { .node = n, .view = v, .ctx = ctx };
     bool more = store_keep_deletions(ctx, v->keeps_deletions, budget);

@@ -8,8 +8,8 @@
  */
 #pragma once
 #include "cluster/view.h"
-#include "node/replication/handoff.h"
 #include "node/core/worker.h"
+#include "node/replication/handoff.h"
 #include "types/command.h"
 
 /* Where the upkeep thread is. */
@@ -33,4 +33,4 @@ ownership_check(struct worker *w, const struct command *c)
  * The upkeep thread, with its ctx.
  */
 bool ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
-                 struct ownership_cursor *walk, unsigned budget);
+                       struct ownership_cursor *walk, unsigned budget);

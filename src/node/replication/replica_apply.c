@@ -1,10 +1,10 @@
 #include "node/replication/replica_apply.h"
 #include "cluster/view.h"
-#include "node/replication/replicate.h"
-#include "node/wal/wal_buffer.h"
 #include "node/core/upload.h"
-#include "node/wal/record_convert.h"
+#include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
+#include "node/wal/record_convert.h"
+#include "node/wal/wal_buffer.h"
 #include "proto/record_codec.h"
 #include "store/store.h"
 
@@ -19,12 +19,12 @@
 /* A record whose value is on its way. */
 struct replica_apply_value {
     struct replica_apply_value *next;
-    uint64_t             id;     /* of its frame */
-    uint16_t             number; /* in the frame */
-    bool                 offered;
-    struct store_record  record;
-    struct value_cursor  cursor;
-    char                 key[KEY_MAX];
+    uint64_t                    id;     /* of its frame */
+    uint16_t                    number; /* in the frame */
+    bool                        offered;
+    struct store_record         record;
+    struct value_cursor         cursor;
+    char                        key[KEY_MAX];
 };
 
 /* -- times ------------------------------------------------------------------------------------- */
@@ -94,7 +94,8 @@ static bool
 record_take(struct worker *w, struct replica_apply *in, struct store_record *r)
 {
     struct wal_buffer *j = w->node->journal;
-    enum store_merged merged = j ? wal_buffer_merge(j, w->index, w->ctx, r) : store_merge(w->ctx, r);
+    enum store_merged merged =
+        j ? wal_buffer_merge(j, w->index, w->ctx, r) : store_merge(w->ctx, r);
     uint64_t version = r->version, floor, later;
     uint32_t at;
 
@@ -139,7 +140,9 @@ value_begin(struct worker *w, struct replica_apply *in, const struct peer_frame 
         record_lose(w, r);
         return false;
     }
-    *v = (struct replica_apply_value){ .next = in->first, .id = f->id, .number = number, .record = *r };
+    *v = (struct replica_apply_value){
+        .next = in->first, .id = f->id, .number = number, .record = *r
+    };
     v->offered = f->type == PEER_OFFER;
     memcpy(v->key, r->key.ptr, r->key.len);
     v->record.key.ptr = v->key;
@@ -176,8 +179,8 @@ want(struct replica_apply *in, struct slice key)
 /* Takes the record of that number of a frame, whose value may be still to come (MORE); *ret_refused
  * is set if it is not kept. */
 static enum replica_apply_end
-record_enter(struct worker *w, struct replica_apply *in, const struct peer_frame *f, uint16_t number,
-             const struct record *r, struct store_record *here, bool *ret_refused)
+record_enter(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
+             uint16_t number, const struct record *r, struct store_record *here, bool *ret_refused)
 {
     if (r->request != 0) {
         request_dedup_add(w->node->requests, r);
@@ -211,8 +214,8 @@ stray_hide(struct worker *w, struct slice key)
 }
 
 bool
-replica_apply_handoff(struct worker *w, struct replica_apply *in, const struct peer_frame *f, uint16_t number,
-               struct store_record *r)
+replica_apply_handoff(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
+                      uint16_t number, struct store_record *r)
 {
     if (r->value.len > 0 && !r->value.ptr) {
         return value_begin(w, in, f, number, r);
@@ -222,8 +225,8 @@ replica_apply_handoff(struct worker *w, struct replica_apply *in, const struct p
 }
 
 enum replica_apply_end
-replica_apply_records(struct worker *w, struct replica_apply *in, const struct peer_frame *f, struct slice body,
-               bool told, bool *ret_refused)
+replica_apply_records(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
+                      struct slice body, bool told, bool *ret_refused)
 {
     enum replica_apply_end end = REPLICA_APPLY_DONE;
     struct peer_page page = { 0 };
@@ -310,8 +313,8 @@ frame_is_whole(const struct replica_apply *in, uint64_t id)
 }
 
 enum replica_apply_end
-replica_apply_part(struct worker *w, struct replica_apply *in, const struct peer_frame *f, struct slice body,
-            bool *ret_known)
+replica_apply_part(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
+                   struct slice body, bool *ret_known)
 {
     struct replica_apply_value **at = &in->first, *v;
     bool last = (f->flags & PEER_LAST) != 0;

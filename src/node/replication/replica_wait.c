@@ -1,7 +1,7 @@
 #include "node/replication/replica_wait.h"
 #include "cluster/view.h"
-#include "node/core/reply_writer.h"
 #include "node/core/client.h"
+#include "node/core/reply_writer.h"
 #include "node/peer/peers.h"
 #include "settings/write_level.h"
 
@@ -12,23 +12,24 @@
 
 /* An answer that waits for acknowledgements. */
 struct commit {
-    struct commit      *next;    /* among its dialog's, or the worker's spare ones */
-    struct client      *dialog;  /* NULL: it is gone */
+    struct commit         *next;    /* among its dialog's, or the worker's spare ones */
+    struct client         *dialog;  /* NULL: it is gone */
     struct replyq_segment *hole;    /* in a client's queue; NULL: another node asked */
-    uint64_t            id;      /* ... by this frame, */
-    uint16_t            index;   /* with this command */
-    unsigned            missing; /* frames that are not acknowledged */
-    unsigned            have;    /* nodes that have it, this one included */
-    unsigned            need;    /* so many of them, or it failed */
-    bool                failed;
+    uint64_t               id;      /* ... by this frame, */
+    uint16_t               index;   /* with this command */
+    unsigned               missing; /* frames that are not acknowledged */
+    unsigned               have;    /* nodes that have it, this one included */
+    unsigned               need;    /* so many of them, or it failed */
+    bool                   failed;
     struct commit_wait {
         struct commit      *of;
         struct commit_wait *next; /* among those that wait for one frame */
     } wait[VIEW_HOLDERS_MAX];
-    struct item        *value;   /* pinned, and answered if all goes well; NULL: none */
-    uint32_t            good_len, tail_len, bad_len, room;
-    char                text[]; /* what is answered if all goes well, of which tail_len bytes stand
-                                 * behind the value, and what if not */
+    struct item           *value;   /* pinned, and answered if all goes well; NULL: none */
+    uint32_t               good_len, tail_len, bad_len, room;
+    /* what is answered if all goes well, of which tail_len bytes stand behind the value, and what
+     * if not */
+    char                   text[];
 };
 
 /* How many that hold the key, this node included, can be told now. */
@@ -55,7 +56,8 @@ replica_wait_begin(struct exec_ctx *x, const struct command *c)
     struct worker *w = x->worker;
     const struct settings_cluster *s = &w->node->settings->cluster;
 
-    x->acks.level = write_level_of(s->write_levels, c->key, (enum write_level)SETTINGS_LIVE(s->write_level));
+    x->acks.level =
+        write_level_of(s->write_levels, c->key, (enum write_level)SETTINGS_LIVE(s->write_level));
     return x->acks.level != WRITE_LEVEL_QUORUM ||
            (2 * holders_reached(w, c) > w->view->replicas &&
             (!w->view->minority || w->view->replicas == 1));
@@ -189,7 +191,8 @@ commit_make(struct client *d, const struct command *c, const struct reply *r)
 {
     struct reply bad = { .code = RPL_NOT_COPIED };
     char head[PROTO_HEAD_MAX], tail[PROTO_TAIL_MAX], bad_text[PROTO_HEAD_MAX];
-    size_t head_len = reply_writer_head(c, r, head), not_good = reply_writer_head(c, &bad, bad_text);
+    size_t head_len = reply_writer_head(c, r, head),
+           not_good = reply_writer_head(c, &bad, bad_text);
     size_t tail_len = r->code == RPL_HIT ? reply_writer_tail(c, r, tail) : 0;
     size_t value_len = r->code == RPL_HIT && !r->pinned ? r->value.len : 0;
     struct commit *m = commit_new(d->worker, head_len + value_len + tail_len + not_good);
@@ -248,7 +251,8 @@ answer_unsure(struct worker *w, struct reply *r)
 }
 
 bool
-replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r, struct replyq_segment *hole)
+replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
+                  struct replyq_segment *hole)
 {
     struct client *d = x->client;
     struct worker *w = x->worker;
@@ -272,7 +276,7 @@ replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r, 
 
 bool
 replica_wait_hold_peer(struct exec_ctx *x, const struct command *c, struct reply *r,
-                 const struct peer_frame *asked, unsigned index)
+                      const struct peer_frame *asked, unsigned index)
 {
     const struct exec_acks *t = &x->acks;
     struct commit *m;

@@ -28,15 +28,15 @@ enum reply_code replica_wait_no_quorum(const struct command *c);
  * says so if others lack what was written.
  */
 bool replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
-                 struct replyq_segment *hole);
+                      struct replyq_segment *hole);
 /* The same for another node's command, the index-th of that frame: it gets a frame of its own. */
 bool replica_wait_hold_peer(struct exec_ctx *x, const struct command *c, struct reply *r,
-                      const struct peer_frame *asked, unsigned index);
+                           const struct peer_frame *asked, unsigned index);
 /* What became of a frame of records. */
 enum replica_wait_end {
     REPLICA_ACKED,
-    REPLICA_FAILED,   /* refused, or not acknowledged in time: nobody knows */
-    REPLICA_DEAD, /* its node is dead, and will copy everything if it is back */
+    REPLICA_FAILED, /* refused, or not acknowledged in time: nobody knows */
+    REPLICA_DEAD,   /* its node is dead, and will copy everything if it is back */
 };
 /* ... is known now: answers that waited for it go. */
 void replica_wait_acked(struct request *r, enum replica_wait_end end);

@@ -1,11 +1,11 @@
 #include "node/replication/replicate.h"
 #include "cluster/view.h"
-#include "node/replication/replica_wait.h"
-#include "node/wal/wal_buffer.h"
-#include "node/replication/handoff.h"
 #include "node/peer/peers.h"
-#include "node/wal/record_convert.h"
+#include "node/replication/handoff.h"
+#include "node/replication/replica_wait.h"
 #include "node/replication/request_dedup.h"
+#include "node/wal/record_convert.h"
+#include "node/wal/wal_buffer.h"
 #include "proto/record_codec.h"
 
 #include <assert.h>

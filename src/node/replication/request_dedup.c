@@ -79,7 +79,8 @@ request_dedup_add(struct request_dedup *r, const struct record *record)
 }
 
 bool
-request_dedup_find(const struct request_dedup *r, uint64_t id, uint64_t *ret_version, uint64_t *ret_number)
+request_dedup_find(const struct request_dedup *r, uint64_t id, uint64_t *ret_version,
+                   uint64_t *ret_number)
 {
     const struct set *s = &r->set[id % SETS];
 

@@ -1,6 +1,6 @@
 /*
- * request_dedup.h - which commands of other nodes had an effect here lately, or where their keys were
- * executed before: so that one that is sent again is not executed again.
+ * request_dedup.h - which commands of other nodes had an effect here lately, or where their keys
+ * were executed before: so that one that is sent again is not executed again.
  *
  * An entry says that the command with this id was done, and what a counter was then.  Kept for some
  * tens of thousands of commands; who asks again does so within a second.  Any thread.
@@ -23,4 +23,4 @@ void request_dedup_add(struct request_dedup *r, const struct record *record);
 /* True if the command with this id is done already; *ret_number: the counter's value after it, if
  * it was one. */
 bool request_dedup_find(const struct request_dedup *r, uint64_t id, uint64_t *ret_version,
-                   uint64_t *ret_number);
+                        uint64_t *ret_number);

@@ -1,11 +1,11 @@
 #include "node/replication/resync.h"
 #include "cluster/view.h"
 #include "node/core/reply_writer.h"
-#include "node/replication/replica_apply.h"
-#include "node/wal/wal_buffer.h"
-#include "node/replication/handoff.h"
 #include "node/peer/peers.h"
+#include "node/replication/handoff.h"
+#include "node/replication/replica_apply.h"
 #include "node/wal/record_convert.h"
+#include "node/wal/wal_buffer.h"
 #include "proto/record_codec.h"
 
 #include <assert.h>
@@ -111,7 +111,8 @@ resync_link(struct link *l, uint64_t round, usec_t now)
 {
     if (l->pull->round != round) {
         *l->pull = (struct resync){ .round = round, .intake = l->pull->intake };
-        replica_apply_cancel(l->peers->worker, &l->pull->intake); /* what is left of the round before */
+        /* what is left of the round before */
+        replica_apply_cancel(l->peers->worker, &l->pull->intake);
     }
     if (l->pull->done) {
         return true;
@@ -221,7 +222,8 @@ resync_on_chunk(struct link *l, const struct peer_frame *f, struct slice body, u
 {
     bool known;
 
-    if (replica_apply_part(l->peers->worker, &l->pull->intake, f, body, &known) == REPLICA_APPLY_BAD) {
+    if (replica_apply_part(l->peers->worker, &l->pull->intake, f, body, &known) ==
+        REPLICA_APPLY_BAD) {
         return false;
     }
     l->pull->bytes += f->body_len;
@@ -389,7 +391,7 @@ page_record(void *arg, const struct store_record *r, uint8_t class_id)
     if (r->pinned && !known) {
         store_pin(w->ctx, r->pinned);
         p->d->lost = !bulkq_add(p->d->lane, w->ctx, p->asked->id,
-                               (uint16_t)(p->first + p->count), r->pinned, true) || p->d->lost;
+                                (uint16_t)(p->first + p->count), r->pinned, true) || p->d->lost;
     }
     head = record_codec_write(&out, w->tx + w->tx_used);
     memcpy(w->tx + w->tx_used + head, inlined > 0 ? r->value.ptr : "", inlined);

@@ -1,15 +1,15 @@
 /*
- * resync.h - reading the copies that a node is to hold from the nodes that have them: when it joins,
- * comes back, or will own other keys by the next ring.
+ * resync.h - reading the copies that a node is to hold from the nodes that have them: when it
+ * joins, comes back, or will own other keys by the next ring.
  *
  * It asks each node that acts for the records which that one acts for and itself lacks, page by
  * page, those first that were hit most lately.  Who is asked keeps nothing between two pages: the
  * question says where to go on.  What is written meanwhile comes as it comes to everybody who holds
  * the key (replicate.h), so that records may be read in any order and twice.
  *
- * What it held before it was away is in doubt (store_mark_unverified), and most of it is still so: of records
- * that it should have, the answer says only which version is current.  Those that turn out not to
- * be here it asks for by name, before the next page.
+ * What it held before it was away is in doubt (store_mark_unverified), and most of it is still so:
+ * of records that it should have, the answer says only which version is current.  Those that turn
+ * out not to be here it asks for by name, before the next page.
  *
  * The reader paces: resync_rate, and a pause as long as the answer took.  Each worker asks its
  * share of the nodes.  All calls: the worker's thread.

@@ -9,8 +9,8 @@
  * All calls: the worker's thread.
  */
 #pragma once
-#include "node/core/client.h"
 #include "node/auth/login_check.h"
+#include "node/core/client.h"
 
 /* Listens until there is nothing more to hear, or the client is let in: then true, and what is left
  * of the input is for his protocol. */

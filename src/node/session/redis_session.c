@@ -1,9 +1,9 @@
 #include "node/session/redis_session.h"
 #include "node/core/reply_writer.h"
-#include "node/forward/forward.h"
-#include "node/session/login.h"
-#include "node/peer/peers.h"
 #include "node/core/route.h"
+#include "node/forward/forward.h"
+#include "node/peer/peers.h"
+#include "node/session/login.h"
 
 #include <assert.h>
 #include <stdlib.h>

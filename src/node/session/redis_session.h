@@ -18,12 +18,12 @@
 
 /* The state of such a connection. */
 struct redis_session {
-    uint64_t            id;   /* of the client: no other has it as long as the node runs */
+    uint64_t               id;   /* of the client: no other has it as long as the node runs */
     struct replyq_segment *hole; /* in front of the answers to parts; NULL: there are none */
-    struct resp_sum     sum;
-    struct buf          room; /* words that came in quotes */
-    uint8_t             name_len;
-    char                name[REDIS_SESSION_NAME_MAX];
+    struct resp_sum        sum;
+    struct buf             room; /* words that came in quotes */
+    uint8_t                name_len;
+    char                   name[REDIS_SESSION_NAME_MAX];
 };
 
 /* NULL without memory.  Gives. */
@@ -41,4 +41,5 @@ void redis_session_drop(struct client *d);
 unsigned redis_session_batch(struct client *d, unsigned most, bool *ret_more);
 
 /* Answers a command about the connection or the node: redis_server_commands.c. */
-void redis_server_command(struct client *d, const struct command *c, const struct resp_words *words);
+void redis_server_command(struct client *d, const struct command *c,
+                          const struct resp_words *words);

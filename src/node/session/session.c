@@ -1,14 +1,14 @@
 #include "node/session/session.h"
-#include "node/core/reply_writer.h"
 #include "node/core/conn_table.h"
-#include "node/session/dispatch.h"
-#include "node/wal/wal_wait.h"
-#include "node/peer/peers.h"
+#include "node/core/reply_writer.h"
 #include "node/core/upload.h"
-#include "node/session/redis_session.h"
 #include "node/forward/peer_server.h"
-#include "node/stats/watch.h"
+#include "node/peer/peers.h"
+#include "node/session/dispatch.h"
+#include "node/session/redis_session.h"
 #include "node/session/worker_turn.h"
+#include "node/stats/watch.h"
+#include "node/wal/wal_wait.h"
 #include <assert.h>
 #include <stddef.h>
 #include <stdlib.h>
@@ -577,7 +577,8 @@ session_pins_scarce_memory(const struct session *s)
     const struct worker *w = s->dialog.worker;
     const struct settings *set = w->node->settings;
     size_t share = SETTINGS_LIVE(set->store.memory_limit) / PINNED_PART / (size_t)set->net.threads;
-    const struct item *item = w->txq.pinned_bytes > share ? replyq_find_pinned(&s->dialog.out) : NULL;
+    const struct item *item =
+        w->txq.pinned_bytes > share ? replyq_find_pinned(&s->dialog.out) : NULL;
 
     /* Many readers of one value hold its memory only once. */
     return item && w->txq.pinned_bytes / value_pins(item) > share;

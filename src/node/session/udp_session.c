@@ -1,6 +1,6 @@
 #include "node/session/udp_session.h"
-#include "node/core/conn_table.h"
 #include "node/auth/rate_limit.h"
+#include "node/core/conn_table.h"
 #include "node/core/worker.h"
 #include "proto/binary.h"
 #include <assert.h>
@@ -8,20 +8,21 @@
 #include <string.h>
 
 struct udp_session {
-    struct worker  *worker;
-    struct session *session;
-    struct rate_limit    *dues;    /* one for each of the shares; NULL: answers are not limited */
-    struct conn_addr from;   /* of the request; CONN_NONE: nobody else can be meant */
-    unsigned        id;      /* of the request */
-    unsigned        owed;    /* datagrams that answer it, so far */
-    unsigned        total;   /* datagrams of the answer that is being sent; 0: none is */
-    unsigned        next;    /* the number of the next one */
-    size_t          sending; /* bytes of data in it */
-    bool            awaits;  /* the last command was sent to other nodes; they may have answered */
-    const char     *data;    /* where that of the request is read to */
-    unsigned char   in[UDP_SESSION_HEADER];
-    unsigned char   out[UDP_SESSION_HEADER];
-    char            flat[UDP_SESSION_DATA]; /* data that lies in more than a few pieces */
+    struct worker     *worker;
+    struct session    *session;
+    struct rate_limit *dues;    /* one for each of the shares; NULL: answers are not limited */
+    struct conn_addr from;      /* of the request; CONN_NONE: nobody else can be meant */
+    unsigned           id;      /* of the request */
+    unsigned           owed;    /* datagrams that answer it, so far */
+    unsigned           total;   /* datagrams of the answer that is being sent; 0: none is */
+    unsigned           next;    /* the number of the next one */
+    size_t             sending; /* bytes of data in it */
+    /* the last command was sent to other nodes; they may have answered */
+    bool               awaits;
+    const char        *data;    /* where that of the request is read to */
+    unsigned char      in[UDP_SESSION_HEADER];
+    unsigned char      out[UDP_SESSION_HEADER];
+    char               flat[UDP_SESSION_DATA]; /* data that lies in more than a few pieces */
 };
 
 struct udp_session *
@@ -145,7 +146,7 @@ answer_is_due(struct udp_session *p, size_t bytes)
     }
     for (unsigned i = 0; i < UDP_SESSION_SHARES; i++) {
         rate_limit_charge(&p->dues[i], &who[i], 0, (usec_t)bytes * USEC_PER_SEC / rate,
-                 w->now * share[i].times);
+                          w->now * share[i].times);
     }
     return true;
 }

@@ -1,5 +1,6 @@
 /*
- * udp_session.h - memcached's protocol in datagrams: a request in, its numbered answers out, no socket.
+ * udp_session.h - memcached's protocol in datagrams: a request in, its numbered answers out, no
+ * socket.
  *
  * A datagram begins with 8 bytes: request id, sequence number, datagrams in all, zero (16 bits
  * each, network order).  A request is one datagram; one that is shorter than a header and a byte,
@@ -13,25 +14,28 @@
  * the request, numbered from 0 and cut into UDP_SESSION_DATA bytes; a command that answers nothing
  * sends nothing.
  *
- * A datagram is never worth waiting for: what the socket does not take is lost (udp_session_tx_drop).
- * An answer of more than UDP_SESSION_MAX datagrams is not sent, and none is to an address that has had
- * more than its udp_rate, see udp_session_limit().  Once the answers to a request come to
- * UDP_SESSION_ENOUGH the commands behind are not executed: a short request, from a sender who may be
- * somebody else than he says, must not be worth any number of large values.
+ * A datagram is never worth waiting for: what the socket does not take is lost
+ * (udp_session_tx_drop).  An answer of more than UDP_SESSION_MAX datagrams is not sent, and none is
+ * to an address that has had more than its udp_rate, see udp_session_limit().  Once the answers to
+ * a request come to UDP_SESSION_ENOUGH the commands behind are not executed: a short request, from
+ * a sender who may be somebody else than he says, must not be worth any number of large values.
  *
- *     udp_session_rx_space -> recvmsg -> udp_session_rx -> (udp_session_tx -> sendmsg -> udp_session_tx_done)...
- *     while udp_session_has_work(): udp_session_resume(), and send again;  udp_session_park() ends a turn
+ *     udp_session_rx_space -> recvmsg -> udp_session_rx -> (udp_session_tx -> sendmsg ->
+ *         udp_session_tx_done)...
+ *     while udp_session_has_work(): udp_session_resume(), and send again;  udp_session_park() ends
+ *         a turn
  *
- * What belongs to another node is asked there, one command at a time: udp_session_is_waiting() until the
- * answer is here, then it is numbered as any other.  Meanwhile nothing else of the datagram is
- * executed and no other is taken, so that order is kept and nothing is allocated for who waits.
- * The price: each key of another node, in a multiget too, costs one trip there and back, and one
- * whose owner is silent up to peer_timeout (until its breaker opens), in which the others who send
- * to this socket wait as well.  A long answer is kept until all of it is here, because each of its
- * datagrams says how many they are; one that becomes too long is lost with the commands behind it,
- * and so is one that its owner does not end.
+ * What belongs to another node is asked there, one command at a time: udp_session_is_waiting()
+ * until the answer is here, then it is numbered as any other.  Meanwhile nothing else of the
+ * datagram is executed and no other is taken, so that order is kept and nothing is allocated for
+ * who waits.  The price: each key of another node, in a multiget too, costs one trip there and
+ * back, and one whose owner is silent up to peer_timeout (until its breaker opens), in which the
+ * others who send to this socket wait as well.  A long answer is kept until all of it is here,
+ * because each of its datagrams says how many they are; one that becomes too long is lost with the
+ * commands behind it, and so is one that its owner does not end.
  *
- *     udp_session_is_waiting(), session_next_answered() names it -> udp_session_has_work() if all of it
+ *     udp_session_is_waiting(), session_next_answered() names it -> udp_session_has_work() if all
+ *         of it
  *     is here: udp_session_resume(), and send;  udp_session_park()
  *
  * It works through the buffers of its worker as a session does, see session.h, and allocates
@@ -57,20 +61,20 @@ struct udp_session *udp_session_new(struct worker *w, struct conn_row *row);
 void udp_session_set_driver(struct udp_session *p, void *driver);
 /*
  * From now on an address is answered udp_rate bytes a second, its network (/24, /48) 8 times and
- * everybody together 32 times as many.  dues are UDP_SESSION_SHARES, kept, and shared by all who answer
- * for the node.
+ * everybody together 32 times as many.  dues are UDP_SESSION_SHARES, kept, and shared by all who
+ * answer for the node.
  */
 void udp_session_limit(struct udp_session *p, struct rate_limit *dues);
-/* Who sends the datagram that udp_session_rx() is given next; NULL: somebody on this machine, whom no
- * other can be taken for. */
+/* Who sends the datagram that udp_session_rx() is given next; NULL: somebody on this machine, whom
+ * no other can be taken for. */
 void udp_session_from(struct udp_session *p, const struct conn_addr *from);
 /* What other nodes still owe it is given up.  NULL is fine. */
 void udp_session_free(struct udp_session *p);
 
 /*
  * Where the next datagram belongs: header and data, two spans.  Only while nothing is owed to the
- * last one: neither udp_session_has_work() nor udp_session_is_waiting() nor anything to send.  Lent until
- * udp_session_rx().
+ * last one: neither udp_session_has_work() nor udp_session_is_waiting() nor anything to send.  Lent
+ * until udp_session_rx().
  */
 void udp_session_rx_space(struct udp_session *p, struct iovec iov[2]);
 /* A datagram of n bytes, header included, was read there: executes its first commands. */
@@ -78,8 +82,8 @@ void udp_session_rx(struct udp_session *p, size_t n, usec_t now);
 
 /* True while other nodes owe the answer: there is nothing to do until they have given it. */
 bool udp_session_is_waiting(const struct udp_session *p);
-/* True if there are commands left, or other nodes have answered: call udp_session_resume() when there
- * is nothing to send. */
+/* True if there are commands left, or other nodes have answered: call udp_session_resume() when
+ * there is nothing to send. */
 bool udp_session_has_work(const struct udp_session *p);
 void udp_session_resume(struct udp_session *p, usec_t now);
 

@@ -1,11 +1,11 @@
 #include "node/session/upload_value.h"
 #include "node/command/exec_owned.h"
 #include "node/command/execute.h"
-#include "node/wal/wal_wait.h"
-#include "node/peer/peers.h"
+#include "node/core/route.h"
 #include "node/core/upload.h"
 #include "node/forward/remote.h"
-#include "node/core/route.h"
+#include "node/peer/peers.h"
+#include "node/wal/wal_wait.h"
 
 #include <assert.h>
 
@@ -164,8 +164,9 @@ upload_value_continue(struct client *d)
     if (p->cursor.left > 0) {
         return false;
     }
-    if (remote_must_wait_for_ring(d) || (c->value_len > PEER_INLINE_MAX &&
-                                  route_command(w, c) != ROUTE_HERE && remote_must_wait(d))) {
+    if (remote_must_wait_for_ring(d) ||
+        (c->value_len > PEER_INLINE_MAX && route_command(w, c) != ROUTE_HERE &&
+         remote_must_wait(d))) {
         return false;
     }
     if (worker_waits_for(w, c) && route_command(w, c) == ROUTE_HERE) {

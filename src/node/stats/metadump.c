@@ -12,16 +12,16 @@
 
 struct metadump {
     enum metadump_kind kind;
-    uint64_t       classes;
-    uint64_t       cursor; /* of store_scan() or store_walk_class() */
-    uint8_t        class_id;   /* this and the rest: METADUMP_CLASS only */
-    uint32_t       items_left;
-    size_t         bytes;      /* written so far */
+    uint64_t           classes;
+    uint64_t           cursor; /* of store_scan() or store_walk_class() */
+    uint8_t            class_id; /* this and the rest: METADUMP_CLASS only */
+    uint32_t           items_left;
+    size_t             bytes;    /* written so far */
 };
 
 /* What one step hands through the scan. */
 struct dump_lines {
-    struct metadump       *dump;
+    struct metadump   *dump;
     struct buf        *out;
     int64_t            epoch; /* unix time of store second 0 */
     bool               no_cas;
@@ -146,7 +146,7 @@ dump_append(struct metadump *d, struct worker *w, bool *ret_done)
         return false;
     }
     if (done && !(d->kind != METADUMP_MG ? buf_add(&w->blob, "END\r\n", 5)
-                                     : buf_add(&w->blob, "EN\r\n", 4))) {
+                                         : buf_add(&w->blob, "EN\r\n", 4))) {
         return false;
     }
     *ret_done = done;

@@ -23,9 +23,9 @@ struct slow_commands_note {
 };
 
 struct slow_commands {
-    unsigned         count;
-    unsigned         missed; /* those there was no room for */
-    usec_t           named;  /* the turn of the next */
+    unsigned                  count;
+    unsigned                  missed; /* those there was no room for */
+    usec_t                    named;  /* the turn of the next */
     struct slow_commands_note last;
     struct slow_commands_note note[SLOW_COMMANDS_NOTES];
 };

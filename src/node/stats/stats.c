@@ -3,8 +3,8 @@
 #include "base/spin.h"
 #include "encoding/tokenize.h"
 #include "node/core/conn_table.h"
-#include "node/stats/metadump.h"
 #include "node/core/latency.h"
+#include "node/stats/metadump.h"
 #include "node/stats/stats_prefix.h"
 #include "node/stats/watch.h"
 #include "proto/binary.h"
@@ -358,7 +358,8 @@ detail_dump(struct worker *w, const struct command *c, struct reply *r)
     if (c->protocol == PROTO_BINARY) {
         struct buf lines = { 0 };
 
-        s.failed = !stats_prefix_print(w->node->prefixes, &lines) || !buf_add(&lines, "END\r\n", 5) ||
+        s.failed = !stats_prefix_print(w->node->prefixes, &lines) ||
+                   !buf_add(&lines, "END\r\n", 5) ||
                    !sink_packet(&s, SLICE("detailed"), slice_of(lines.ptr, lines.len));
         buf_free(&lines);
     } else {

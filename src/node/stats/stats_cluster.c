@@ -1,7 +1,7 @@
 #include "cluster/view.h"
-#include "node/core/conn_table.h"
 #include "membership/membership.h"
 #include "membership/membership_progress.h"
+#include "node/core/conn_table.h"
 #include "node/peer/link_stats.h"
 #include "node/stats/stats.h"
 

@@ -7,9 +7,9 @@
 #include "config.h"
 
 #include "node/core/conn_table.h"
+#include "node/core/worker.h"
 #include "node/stats/stats.h"
 #include "node/stats/watch.h"
-#include "node/core/worker.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
-#include "node/wal/wal_buffer.h"
 #include "node/stats/stats.h"
+#include "node/wal/wal_buffer.h"
 
 /* Rows of "stats persist" that are a metric each. */
 static const struct {

@@ -105,7 +105,8 @@ prefix_find(struct stats_prefix *p, struct slice name)
 }
 
 void
-stats_prefix_count(struct stats_prefix *p, struct slice key, char delimiter, enum stats_prefix_event what)
+stats_prefix_count(struct stats_prefix *p, struct slice key, char delimiter,
+                   enum stats_prefix_event what)
 {
     const char *end = key.len > 0 ? memchr(key.ptr, delimiter, key.len) : NULL;
     struct prefix *x;

@@ -12,7 +12,13 @@
 
 #define STATS_PREFIX_MAX 65536
 
-enum stats_prefix_event { STATS_PREFIX_GET, STATS_PREFIX_HIT, STATS_PREFIX_SET, STATS_PREFIX_DELETE, STATS_PREFIX_EVENTS };
+enum stats_prefix_event {
+    STATS_PREFIX_GET,
+    STATS_PREFIX_HIT,
+    STATS_PREFIX_SET,
+    STATS_PREFIX_DELETE,
+    STATS_PREFIX_EVENTS
+};
 
 struct stats_prefix;
 
@@ -25,7 +31,8 @@ void stats_prefix_free(struct stats_prefix *p);
  * Counts one event for the prefix of a key: what stands before the first delimiter.  A key
  * without one belongs to no prefix.  STATS_PREFIX_HIT counts a get as well.
  */
-void stats_prefix_count(struct stats_prefix *p, struct slice key, char delimiter, enum stats_prefix_event what);
+void stats_prefix_count(struct stats_prefix *p, struct slice key, char delimiter,
+                        enum stats_prefix_event what);
 /* Forgets everything. */
 void stats_prefix_clear(struct stats_prefix *p);
 /*

@@ -1,5 +1,6 @@
 /*
- * record_convert.h - records of the store as those that travel, and back: to other nodes, and to a disk.
+ * record_convert.h - records of the store as those that travel, and back: to other nodes, and to a
+ * disk.
  *
  * They differ in their times: store seconds here, unix seconds there.
  */
@@ -30,10 +31,12 @@ record_convert_to_wire(const struct store *s, const struct store_record *record)
 }
 
 /* shift: seconds by which a time of the sender's clock is later by ours. */
-struct store_record record_convert_to_store(const struct store *s, const struct record *record, int64_t shift);
+struct store_record record_convert_to_store(const struct store *s, const struct record *record,
+                                            int64_t shift);
 /* The store second of a unix time; 0 is never in both.  What was before the start is 1: over. */
 uint32_t record_convert_expiry(const struct store *s, int64_t expires, int64_t shift);
 /* The same as store_flush_state(), but the time is in unix seconds; 0: no flush is to come. */
-void record_convert_flushes(struct store *s, uint64_t *ret_floor, int64_t *ret_at, uint64_t *ret_version);
+void record_convert_flushes(struct store *s, uint64_t *ret_floor, int64_t *ret_at,
+                            uint64_t *ret_version);
 /* Returns the head of a page or an offer. */
 struct peer_page record_convert_page(struct store *s, usec_t now, uint64_t as_of);

@@ -1,6 +1,6 @@
 #include "node/wal/wal_buffer.h"
-#include "node/wal/record_convert.h"
 #include "node/core/worker.h"
+#include "node/wal/record_convert.h"
 #include "proto/block.h"
 #include "proto/peer.h"
 #include "proto/record_codec.h"
@@ -59,9 +59,9 @@ struct journal_lane {
 
 struct wal_buffer {
     struct wal_buffer_config config;
-    _Atomic bool          refuses;
-    uint64_t              unread; /* entries that the writer had no memory for */
-    struct journal_lane   lane[];
+    _Atomic bool             refuses;
+    uint64_t                 unread; /* entries that the writer had no memory for */
+    struct journal_lane      lane[];
 };
 
 #define LOAD(v)     atomic_load_explicit(&(v), memory_order_relaxed)
@@ -196,7 +196,7 @@ put_long(struct wal_buffer *j, struct journal_lane *l, struct store_ctx *ctx, st
 
 void
 wal_buffer_put(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx,
-            const struct store_record *record)
+               const struct store_record *record)
 {
     struct journal_lane *l = &j->lane[lane];
     struct record r = record_convert_to_wire(j->config.store, record);
@@ -268,7 +268,8 @@ wal_buffer_put_evicted(struct wal_buffer *j, unsigned lane, struct store_ctx *ct
 }
 
 enum store_merged
-wal_buffer_merge(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx, struct store_record *record)
+wal_buffer_merge(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx,
+                 struct store_record *record)
 {
     struct store_txn t;
     struct store_record now;
@@ -474,7 +475,7 @@ part_rest(const struct wal_buffer *j, struct journal_lane *l, uint64_t ring, siz
 
 int
 wal_buffer_read(struct wal_buffer *j, unsigned lane, uint64_t from, size_t bytes, struct iovec *iov,
-             int max, uint64_t *ret_end, size_t *ret_bytes)
+                int max, uint64_t *ret_end, size_t *ret_bytes)
 {
     struct journal_lane *l = &j->lane[lane];
     uint64_t end = ACQUIRE(l->put), longs = ACQUIRE(l->longs_put);

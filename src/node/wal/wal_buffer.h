@@ -45,9 +45,9 @@ bool wal_buffer_has_room(const struct wal_buffer *j, unsigned lane);
 /* What a transaction made of its key.  The key is locked; the value is lent, or pinned (a pin of
  * its own is taken). */
 void wal_buffer_put(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx,
-                 const struct store_record *record);
-/* The same for what the transaction made of its key, if that is plain: see store_txn_record_plain().
- * False: it is not, and nothing is done. */
+                    const struct store_record *record);
+/* The same for what the transaction made of its key, if that is plain: see
+ * store_txn_record_plain().  False: it is not, and nothing is done. */
 bool wal_buffer_put_plain(struct wal_buffer *j, unsigned lane, const struct store_txn *t);
 /* What is there of the key with this hash, up to this version, is gone. */
 void wal_buffer_put_note(struct wal_buffer *j, unsigned lane, uint64_t hash, uint64_t version);
@@ -59,7 +59,7 @@ void wal_buffer_put_note(struct wal_buffer *j, unsigned lane, uint64_t hash, uin
 void wal_buffer_put_evicted(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx);
 /* store_merge(), and what came of it. */
 enum store_merged wal_buffer_merge(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx,
-                                struct store_record *record);
+                                   struct store_record *record);
 /* Nothing was changed that a record tells, but the writer is to write a block all the same: after a
  * flush, which every block tells. */
 void wal_buffer_put_flush(struct wal_buffer *j, unsigned lane);
@@ -98,11 +98,12 @@ unsigned wal_buffer_lanes(const struct wal_buffer *j);
  * The writer goes from lane to lane, and reads each up to the wal_buffer_position() that it finds
  * there.  Then a record is never more than one such round behind another thread's that replaced it.
  */
-int wal_buffer_read(struct wal_buffer *j, unsigned lane, uint64_t from, size_t bytes, struct iovec *iov,
-                 int max, uint64_t *ret_end, size_t *ret_bytes);
+int wal_buffer_read(struct wal_buffer *j, unsigned lane, uint64_t from, size_t bytes,
+                    struct iovec *iov, int max, uint64_t *ret_end, size_t *ret_bytes);
 /* Entries in front of that position need not be read again: their room is free.  ctx: the writer's,
  * to end pins. */
-void wal_buffer_release(struct wal_buffer *j, unsigned lane, uint64_t position, struct store_ctx *ctx);
+void wal_buffer_release(struct wal_buffer *j, unsigned lane, uint64_t position,
+                        struct store_ctx *ctx);
 /* ... and are on the disk, or will never be (on_disk_error=continue): who waits may be answered. */
 void wal_buffer_synced(struct wal_buffer *j, unsigned lane, uint64_t position);
 /* Behind these two: true if somebody waited, so that the lane's thread is to be woken.  Each time

@@ -6,10 +6,11 @@
 #include <stdlib.h>
 
 struct wal_wait {
-    struct wal_wait        *next;
-    struct client      *dialog; /* NULL: it is gone, and the hole with it */
+    struct wal_wait       *next;
+    struct client         *dialog; /* NULL: it is gone, and the hole with it */
     struct replyq_segment *hole;
-    uint64_t            position; /* in the lane: when it was made; then behind the last change */
+    /* in the lane: when it was made; then behind the last change */
+    uint64_t               position;
 };
 
 bool
@@ -46,7 +47,7 @@ gate_new(struct client *d, struct replyq_segment *hole)
     }
     if (g) {
         *g = (struct wal_wait){ .dialog = d, .hole = hole,
-                            .position = wal_buffer_position(w->node->journal, w->index) };
+                                .position = wal_buffer_position(w->node->journal, w->index) };
     }
     return g;
 }

@@ -1,9 +1,9 @@
 /*
- * wal_wait.h - what waits for the journal: commands for room in their worker's lane, and with `always`
- * answers for the disk.
+ * wal_wait.h - what waits for the journal: commands for room in their worker's lane, and with
+ * `always` answers for the disk.
  *
- * A gate is a hole in the queue of answers (replyq.h), in front of all that is answered after it.  It
- * is made before the first command of a turn that may change something, and filled with nothing
+ * A gate is a hole in the queue of answers (replyq.h), in front of all that is answered after it.
+ * It is made before the first command of a turn that may change something, and filled with nothing
  * when what was changed in that turn is on the disk; at the end of the turn if nothing was.  So
  * clients may send more meanwhile, and every kind of connection waits in the same way: streams,
  * datagrams, and other nodes, to whom an answer says that a record is kept.
@@ -19,13 +19,13 @@ struct wal_wait;
 
 #define WAL_WAIT_BIT(op) (UINT64_C(1) << (op))
 /* Commands that may change a record. */
-#define WAL_WAIT_OPS                                                                                 \
-    (WAL_WAIT_BIT(OP_GAT) | WAL_WAIT_BIT(OP_GATS) | WAL_WAIT_BIT(OP_SET) | WAL_WAIT_BIT(OP_ADD) |             \
-     WAL_WAIT_BIT(OP_REPLACE) | WAL_WAIT_BIT(OP_APPEND) | WAL_WAIT_BIT(OP_PREPEND) | WAL_WAIT_BIT(OP_CAS) |   \
-     WAL_WAIT_BIT(OP_DELETE) | WAL_WAIT_BIT(OP_INCR) | WAL_WAIT_BIT(OP_DECR) | WAL_WAIT_BIT(OP_TOUCH) |       \
-     WAL_WAIT_BIT(OP_COUNT) | WAL_WAIT_BIT(OP_EXPIRE) |                                                 \
-     WAL_WAIT_BIT(OP_META_SET) | WAL_WAIT_BIT(OP_META_DELETE) | WAL_WAIT_BIT(OP_META_ARITH) |              \
-     WAL_WAIT_BIT(OP_FLUSH_ALL))
+#define WAL_WAIT_OPS                                                                               \
+    (WAL_WAIT_BIT(OP_GAT) | WAL_WAIT_BIT(OP_GATS) | WAL_WAIT_BIT(OP_SET) | WAL_WAIT_BIT(OP_ADD) |  \
+     WAL_WAIT_BIT(OP_REPLACE) | WAL_WAIT_BIT(OP_APPEND) | WAL_WAIT_BIT(OP_PREPEND) |               \
+     WAL_WAIT_BIT(OP_CAS) | WAL_WAIT_BIT(OP_DELETE) | WAL_WAIT_BIT(OP_INCR) |                      \
+     WAL_WAIT_BIT(OP_DECR) | WAL_WAIT_BIT(OP_TOUCH) | WAL_WAIT_BIT(OP_COUNT) |                     \
+     WAL_WAIT_BIT(OP_EXPIRE) | WAL_WAIT_BIT(OP_META_SET) | WAL_WAIT_BIT(OP_META_DELETE) |          \
+     WAL_WAIT_BIT(OP_META_ARITH) | WAL_WAIT_BIT(OP_FLUSH_ALL))
 _Static_assert(OPS <= 64, "an op is a bit");
 
 /* True if the command may change a record.  A plain "mg" does so only when it hands out a token,

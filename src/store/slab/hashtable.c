@@ -415,7 +415,8 @@ split_reserve(struct hashtable *t, struct split *sp)
 }
 
 bool
-hashtable_split(struct hashtable *t, uint64_t (*hash_of)(const void *arg, uint64_t handle), const void *arg)
+hashtable_split(struct hashtable *t, uint64_t (*hash_of)(const void *arg, uint64_t handle),
+                const void *arg)
 {
     bool done = false;
 

@@ -18,7 +18,7 @@
 #define HASHTABLE_START       1024u /* buckets: 64 KiB */
 #define HASHTABLE_BUCKETS_MAX (UINT64_C(1) << 30) /* never reached; a scan's cursor has 34 bits */
 
-#define HASHTABLE_SLOTS      7
+#define HASHTABLE_SLOTS  7
 #define SLOT_HANDLE_MASK ((UINT64_C(1) << 40) - 1)
 #define SLOT_TAG_SHIFT   48
 
@@ -29,7 +29,12 @@ struct bucket {
 };
 static_assert(sizeof(struct bucket) == 64, "a bucket is a cache line");
 
-enum hashtable_phase { HASHTABLE_STABLE, HASHTABLE_MERGING, HASHTABLE_RELOCATING, HASHTABLE_DISCARDING };
+enum hashtable_phase {
+    HASHTABLE_STABLE,
+    HASHTABLE_MERGING,
+    HASHTABLE_RELOCATING,
+    HASHTABLE_DISCARDING
+};
 
 struct hashtable {
     struct bucket *buckets;  /* reserved: max */
@@ -55,7 +60,7 @@ struct hashtable {
 
 /* At most max buckets, to begin with as many as 2^hash_power keys want (0: few). */
 MUST_CHECK err_t hashtable_init(struct hashtable *t, uint64_t max, unsigned hash_power,
-                            struct err_detail *d);
+                                struct err_detail *d);
 void hashtable_fini(struct hashtable *t);
 /* Makes a table that nobody has used yet as large as so many keys want, if there is memory: to grow
  * under them costs more. */
@@ -71,10 +76,10 @@ hashtable_index(uint64_t hash, uint64_t count)
 }
 
 /*
- * hashtable_index() with what it needs of the count at hand: mask is 2^(k+1) - 1 from 2^k + 1 buckets
- * on.  It is stored when there are 2^k, for which it and the one before come to the same, and so
- * is never behind the count that is read first.  Where it is ahead, the bucket is one of the first
- * mask / 2 + 1, as it was when there were so many; who acquires the mask sees what they hold.
+ * hashtable_index() with what it needs of the count at hand: mask is 2^(k+1) - 1 from 2^k + 1
+ * buckets on.  It is stored when there are 2^k, for which it and the one before come to the same,
+ * and so is never behind the count that is read first.  Where it is ahead, the bucket is one of the
+ * first mask / 2 + 1, as it was when there were so many; who acquires the mask sees what they hold.
  */
 static inline struct bucket *
 hashtable_bucket(const struct hashtable *t, uint64_t hash)
@@ -144,7 +149,8 @@ bucket_untouch(struct bucket *b, uint32_t seq)
 _Atomic uint64_t *hashtable_slot_of(const struct hashtable *t, struct bucket *b, uint64_t handle);
 /* Puts a handle into an empty slot, if need be of a new overflow bucket.  Returns NULL if out of
  * memory.  Bucket locked. */
-_Atomic uint64_t *hashtable_insert(struct hashtable *t, struct bucket *b, uint64_t hash, uint64_t handle);
+_Atomic uint64_t *hashtable_insert(struct hashtable *t, struct bucket *b, uint64_t hash,
+                                   uint64_t handle);
 /*
  * Empties a slot of this bucket's chain.  Another item of the chain may come into its place, from
  * further behind: forget what was found of its slots.  Bucket locked.
@@ -156,7 +162,7 @@ bool hashtable_is_small(const struct hashtable *t, uint64_t keys);
 bool hashtable_wants_growth(const struct hashtable *t);
 /* Splits one bucket; hash_of() gives the hash of the item with that handle. False: not now. */
 bool hashtable_split(struct hashtable *t, uint64_t (*hash_of)(const void *arg, uint64_t handle),
-                 const void *arg);
+                     const void *arg);
 
 /* Overflow buckets, by number.  Returns an empty one, or 0 if out of memory. */
 uint32_t hashtable_overflow_take(struct hashtable *t);

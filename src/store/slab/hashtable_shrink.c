@@ -29,7 +29,8 @@ hashtable_shrink_target(const struct hashtable *t, uint64_t keys_min)
     uint64_t needed = (keys > (int64_t)keys_min ? (uint64_t)keys : keys_min) / HASHTABLE_SLOTS;
 
     needed = needed > HASHTABLE_START ? needed : HASHTABLE_START;
-    return phase_of(t) != HASHTABLE_STABLE || needed * 100 <= atomic_load(&t->count) * SPARSE_PERCENT
+    return phase_of(t) != HASHTABLE_STABLE ||
+                   needed * 100 <= atomic_load(&t->count) * SPARSE_PERCENT
                ? needed * 100 / TARGET_PERCENT
                : 0;
 }

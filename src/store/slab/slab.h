@@ -13,8 +13,8 @@
 #include "base/err.h"
 #include "base/spin.h"
 #include "store/slab/arena.h"
-#include "store/slab/slab_class.h"
 #include "store/slab/item.h"
+#include "store/slab/slab_class.h"
 #include "types/metrics.h"
 
 #define SLAB_NO_PAGE UINT32_MAX

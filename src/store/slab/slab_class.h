@@ -14,12 +14,12 @@
 #define SLAB_CLASS_MAX 63
 
 struct slab_class_table {
-    uint32_t page_size;            /* bytes, a power of two */
-    unsigned count;                /* ids 1..count */
+    uint32_t page_size;                 /* bytes, a power of two */
+    unsigned count;                     /* ids 1..count */
     uint32_t chunk[SLAB_CLASS_MAX + 1]; /* bytes, by id; multiples of 8 */
     uint32_t item_max; /* bytes: larger items are cut into pieces; classic: by memcached's sum */
-    bool classic;                  /* memcached's table, and its sums */
-    uint8_t by_size[4096 / 8 + 1]; /* id for sizes up to 4096, by (size + 7) / 8 */
+    bool classic;                       /* memcached's table, and its sums */
+    uint8_t by_size[4096 / 8 + 1];      /* id for sizes up to 4096, by (size + 7) / 8 */
 };
 
 /* What a table is to be. */

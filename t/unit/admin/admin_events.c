@@ -54,7 +54,7 @@ Test(events, the_rest_only_for_who_asks)
     static const char evicted[] = "ts=1.2 gid=3 type=eviction key=b fetch=yes ttl=-1 la=3 clsid=1 "
                                   "size=9";
     struct admin_events none = begin("/events"), writes = begin("/events?mutations=a"),
-                  all = begin("/events?mutations=&evictions=");
+                        all = begin("/events?mutations=&evictions=");
 
     expect(&none, stored, "");
     expect(&none, deleted, "");

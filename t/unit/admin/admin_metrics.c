@@ -1,6 +1,6 @@
 /* What a scraper gets, in both formats. */
-#include "types/metrics.h"
 #include "admin/admin.h"
+#include "types/metrics.h"
 #include "fakedoor.h"
 
 #include <criterion/criterion.h>

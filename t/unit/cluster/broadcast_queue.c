@@ -54,7 +54,7 @@ Test(rumour, a_newer_one_about_the_same_begins_anew)
     cr_expect(eq(int, q.slot[slot].told, 0));
     for (uint64_t node = 1; node <= 40; node++) {
         struct ring_entry op = { .kind = RING_ENTRY_MEMBER, .node = 1 + node % 10,
-                              .stamp = (usec_t)node };
+                                 .stamp = (usec_t)node };
 
         cr_assert(broadcast_queue_of_ring(&q, &op));
     }
@@ -72,7 +72,8 @@ Test(rumour, the_queue_is_bounded)
 
     broadcast_queue_init(&q);
     for (uint32_t i = 0; i < 70000; i++) {
-        uint16_t slot = broadcast_queue_about(&q, BROADCAST_QUEUE_NONE, (uint16_t)i, GOSSIP_ALIVE, 0);
+        uint16_t slot =
+            broadcast_queue_about(&q, BROADCAST_QUEUE_NONE, (uint16_t)i, GOSSIP_ALIVE, 0);
 
         if (slot == BROADCAST_QUEUE_NONE) {
             break;
@@ -83,6 +84,7 @@ Test(rumour, the_queue_is_bounded)
     cr_expect(eq(sz, count, 2 * CLUSTER_MEMBERS_MAX + 2));
     cr_expect(eq(sz, q.count, count));
     broadcast_queue_drop(&q, last);
-    cr_expect(broadcast_queue_about(&q, BROADCAST_QUEUE_NONE, 1, GOSSIP_ALIVE, 0) != BROADCAST_QUEUE_NONE);
+    cr_expect(broadcast_queue_about(&q, BROADCAST_QUEUE_NONE, 1, GOSSIP_ALIVE, 0) !=
+              BROADCAST_QUEUE_NONE);
     broadcast_queue_fini(&q);
 }

@@ -4,8 +4,8 @@
  * ring.
  */
 #include "cluster/ketama.h"
-#include "crypto/md5.h"
 #include "cluster/ring.h"
+#include "crypto/md5.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>

@@ -72,7 +72,8 @@ Test(roster, members_are_found_by_their_id)
     cr_expect(eq(sz, r.round_count, count));
     cr_expect(eq(sz, shared, count));
     for (size_t i = 0; i < MANY; i++) {
-        cr_assert(eq(int, member_table_find(&r, i + 1) != MEMBER_TABLE_NONE, known[i]), "id %zu", i + 1);
+        cr_assert(eq(int, member_table_find(&r, i + 1) != MEMBER_TABLE_NONE, known[i]), "id %zu",
+                  i + 1);
     }
     member_table_fini(&r);
     cr_expect(zero(sz, shared));

@@ -11,8 +11,8 @@ static struct ring_entry
 member(node_id node, usec_t stamp, node_id proposer)
 {
     return (struct ring_entry){ .kind = RING_ENTRY_MEMBER, .node = node, .stamp = stamp,
-                             .proposer = proposer, .client_port = 11211, .weight = 1,
-                             .host = "10.0.0.1", .zone = "a" };
+                                .proposer = proposer, .client_port = 11211, .weight = 1,
+                                .host = "10.0.0.1", .zone = "a" };
 }
 
 /* A fact about one of a few nodes, with few stamps and proposers: many conflicts, many ties. */
@@ -99,8 +99,8 @@ Test(ring_ops, order_and_repetition_do_not_matter)
 {
     for (uint64_t seed = 1; seed <= 300; seed++) {
         struct ring_entries *in_order = ring_entries_new(), *shuffled = ring_entries_new();
-        struct ring_entry   fact[FACTS];
-        struct rng       rng;
+        struct ring_entry    fact[FACTS];
+        struct rng           rng;
 
         rng_init(&rng, seed);
         for (size_t i = 0; i < FACTS; i++) {
@@ -165,7 +165,7 @@ Test(ring_ops, sets_merge_as_sets_do)
 Test(ring_ops, last_writer_wins)
 {
     struct ring_entries *o = ring_entries_new();
-    struct ring_entry   op = member(7, 100, 7);
+    struct ring_entry    op = member(7, 100, 7);
 
     cr_expect(zero(ptr, (void *)(uintptr_t)ring_entries_find(o, 7)));
     cr_expect(eq(u64, ring_entries_digest(o), 0));
@@ -190,9 +190,9 @@ Test(ring_ops, last_writer_wins)
 /* The digest tells sets apart by every field that a fact has, and by none that it has not. */
 Test(ring_ops, digest_is_of_what_counts)
 {
-    struct ring_entry   row[14];
+    struct ring_entry    row[14];
     struct ring_entries *o[14];
-    size_t           n = 0;
+    size_t               n = 0;
 
     for (size_t i = 0; i < 10; i++) {
         row[i] = member(7, 100, 7);
@@ -217,7 +217,8 @@ Test(ring_ops, digest_is_of_what_counts)
         o[n] = ring_entries_new();
         cr_assert(ring_entries_merge(o[n], &row[n]));
         for (size_t i = 0; i < n; i++) {
-            cr_expect(ne(u64, ring_entries_digest(o[i]), ring_entries_digest(o[n])), "%zu and %zu", i, n);
+            cr_expect(ne(u64, ring_entries_digest(o[i]), ring_entries_digest(o[n])), "%zu and %zu",
+                      i, n);
         }
     }
     for (size_t i = 0; i < n; i++) {
@@ -265,8 +266,8 @@ Test(ring_ops, unsound_facts_are_refused)
 Test(ring_ops, order_and_bound)
 {
     struct ring_entries *o = ring_entries_new();
-    struct ring_entry   op = { .kind = RING_ENTRY_PLACEMENT, .stamp = 1, .replicas = 1 };
-    uint64_t         digest;
+    struct ring_entry    op = { .kind = RING_ENTRY_PLACEMENT, .stamp = 1, .replicas = 1 };
+    uint64_t             digest;
 
     for (uint32_t i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         struct ring_entry m = member((i * 0x9e3779b1u & (CLUSTER_MEMBERS_MAX - 1)) + 1, 1, 1);

@@ -21,8 +21,12 @@ facts(const node_id *id, size_t n)
     struct ring_entries *o = ring_entries_new();
 
     for (size_t i = 0; i < n; i++) {
-        struct ring_entry op = { .kind = RING_ENTRY_MEMBER, .node = id[i], .stamp = 7, .proposer = id[i],
-                              .client_port = 11211, .weight = 1 };
+        struct ring_entry op = { .kind = RING_ENTRY_MEMBER,
+                                 .node = id[i],
+                                 .stamp = 7,
+                                 .proposer = id[i],
+                                 .client_port = 11211,
+                                 .weight = 1 };
 
         snprintf(op.host, sizeof op.host, "n%u", (unsigned)id[i]);
         snprintf(op.zone, sizeof op.zone, "z");
@@ -71,11 +75,11 @@ Test(view, who_acts)
 
     for (size_t i = 0; i < 2 * sizeof row / sizeof *row; i++) {
         unsigned replicas = 1 + i % 2;
-        struct view_node member = node(in, PHASE_UP, row[i / 2].state);
+        struct view_node     member = node(in, PHASE_UP, row[i / 2].state);
         struct ring_entries *o = facts(&in, 1);
-        struct ring_entry   op = *ring_entries_at(o, 0);
-        bool             acts = replicas > 1 ? row[i / 2].acts : row[i / 2].acts_alone;
-        struct view     *v;
+        struct ring_entry    op = *ring_entries_at(o, 0);
+        bool                 acts = replicas > 1 ? row[i / 2].acts : row[i / 2].acts_alone;
+        struct view         *v;
 
         op.stamp++;
         op.state = (uint8_t)row[i / 2].place;
@@ -94,11 +98,11 @@ Test(view, who_acts)
 /* Members come in any order; those that only the ring knows are dead. */
 Test(view, members_and_ring_are_joined)
 {
-    const node_id    in[] = { 40, 10, 30 };
+    const node_id        in[] = { 40, 10, 30 };
     struct view_node member[] = { node(30, PHASE_UP, MEMBER_ALIVE), node(1, PHASE_UP, MEMBER_ALIVE),
                                   node(10, PHASE_UP, MEMBER_SUSPECT) };
     struct ring_entries *o = facts(in, 3);
-    struct view     *v = view_of(member, 3, o);
+    struct view         *v = view_of(member, 3, o);
     static const node_id want[] = { 1, 10, 30, 40 };
 
     member[0].info.id = 99; /* it is a copy */
@@ -140,7 +144,7 @@ Test(view, the_next_owner_acts)
         for (uint8_t placement = RING_NATIVE; placement <= RING_KETAMA_OAT; placement++) {
             struct ring_entries *o = facts(in, 3);
             struct ring_entry op = { .kind = RING_ENTRY_PLACEMENT, .placement = placement,
-                                  .replicas = replicas };
+                                     .replicas = replicas };
             struct view *all, *fewer;
             size_t       moved = 0;
 
@@ -175,12 +179,12 @@ Test(view, the_next_owner_acts)
 /* A node whose place was removed owns nothing, though it still answers. */
 Test(view, removed_nodes_own_nothing)
 {
-    const node_id    in[] = { 10, 20 };
-    struct view_node member[] = { node(10, PHASE_UP, MEMBER_ALIVE),
-                                  node(20, PHASE_UP, MEMBER_ALIVE) };
+    const node_id        in[] = { 10, 20 };
+    struct view_node     member[] = { node(10, PHASE_UP, MEMBER_ALIVE),
+                                      node(20, PHASE_UP, MEMBER_ALIVE) };
     struct ring_entries *o = facts(in, 2);
-    struct ring_entry   op = { .kind = RING_ENTRY_REMOVED, .node = 20, .stamp = 8 };
-    struct view     *v;
+    struct ring_entry    op = { .kind = RING_ENTRY_REMOVED, .node = 20, .stamp = 8 };
+    struct view         *v;
 
     cr_assert(ring_entries_merge(o, &op));
     op.node = 50; /* one that nobody knows */
@@ -199,13 +203,13 @@ Test(view, removed_nodes_own_nothing)
 /* News of a member leave the ring alone; another member, or another fact, make a new one. */
 Test(view, the_ring_is_kept_while_it_may)
 {
-    const node_id    in[] = { 10, 20 };
-    struct view_node member[] = { node(10, PHASE_UP, MEMBER_ALIVE),
-                                  node(20, PHASE_UP, MEMBER_ALIVE),
-                                  node(15, PHASE_UP, MEMBER_ALIVE) };
+    const node_id        in[] = { 10, 20 };
+    struct view_node     member[] = { node(10, PHASE_UP, MEMBER_ALIVE),
+                                      node(20, PHASE_UP, MEMBER_ALIVE),
+                                      node(15, PHASE_UP, MEMBER_ALIVE) };
     struct ring_entries *o = facts(in, 2);
-    struct ring_entry   op = { .kind = RING_ENTRY_PLACEMENT, .stamp = 8, .replicas = 2 };
-    struct view     *v[5];
+    struct ring_entry    op = { .kind = RING_ENTRY_PLACEMENT, .stamp = 8, .replicas = 2 };
+    struct view         *v[5];
 
     v[0] = view_next(NULL, 1, 10, member, 2, o);
     member[0].state = MEMBER_DEAD;
@@ -238,14 +242,14 @@ static struct ring_entries *
 facts_of_join(enum ring_placement placement, node_id count)
 {
     struct ring_entry placed = { .kind = RING_ENTRY_PLACEMENT, .placement = (uint8_t)placement,
-                              .replicas = 1 };
+                                 .replicas = 1 };
     struct ring_entries *o = ring_entries_new();
 
     cr_assert(ring_entries_merge(o, &placed));
     for (node_id id = 1; id <= count; id++) {
         struct ring_entry op = { .kind = RING_ENTRY_MEMBER, .node = id, .stamp = 7, .proposer = id,
-                              .client_port = 11211, .weight = (uint16_t)(id % 7 + 1),
-                              .state = id == count ? RING_JOINING : RING_UP };
+                                 .client_port = 11211, .weight = (uint16_t)(id % 7 + 1),
+                                 .state = id == count ? RING_JOINING : RING_UP };
 
         snprintf(op.host, sizeof op.host, "n%u", (unsigned)id);
         cr_assert(ring_entries_merge(o, &op));
@@ -260,8 +264,8 @@ Test(view, node_that_gains_any_key_knows_it)
 
     for (enum ring_placement p = RING_NATIVE; p <= RING_KETAMA_OAT; p++) {
         struct ring_entries *o = facts_of_join(p, NODES);
-        struct view     *v = view_of(NULL, 0, o);
-        bool             gains[NODES] = { false };
+        struct view         *v = view_of(NULL, 0, o);
+        bool                 gains[NODES] = { false };
 
         for (unsigned i = 0; i < KEYS; i++) {
             char         text[16];
@@ -285,7 +289,7 @@ Test(view, node_that_gains_any_key_knows_it)
 Test(view, empty)
 {
     struct ring_entries *o = ring_entries_new();
-    struct view     *v = view_of(NULL, 0, o);
+    struct view         *v = view_of(NULL, 0, o);
 
     cr_expect(zero(u16, v->count));
     cr_expect(eq(int, v->placement, RING_NATIVE));

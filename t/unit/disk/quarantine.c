@@ -111,7 +111,8 @@ Test(aside, a_disk_without_room_for_a_folder)
         file("log.000000000002", "x");
         disk.fail[DISK_RENAME].in = 1;
         disk.fail[DISK_RENAME].error = ENOSPC;
-        cr_expect(eq(int, take(later ? QUARANTINE_LATER : QUARANTINE_BEHIND, NOON), later ? ERR_IO : ERR_OK));
+        cr_expect(eq(int, take(later ? QUARANTINE_LATER : QUARANTINE_BEHIND, NOON),
+                     later ? ERR_IO : ERR_OK));
         cr_expect(eq(int, removed, !later));
         cr_expect(eq(i64, disk_size(&disk, "log.000000000001"), later ? 1 : -1));
         list(later ? 0 : 1);

@@ -487,7 +487,9 @@ Test(recall, the_first_reading_can_be_stopped)
     static char value[1000];
     struct datadir dir = { .vfs = &disk.vfs, .node = NODE };
     uint64_t until = 3 << 20;
-    struct recovery_scan_config config = { .dir = &dir, .now = NOW, .go_on = go_on_until, .arg = &until };
+    struct recovery_scan_config config = {
+        .dir = &dir, .now = NOW, .go_on = go_on_until, .arg = &until
+    };
     struct datafile f = datafile_begin(FILE_LOG, NODE, 1);
     struct err_detail d;
     struct recovery_scan *r;

@@ -5,8 +5,8 @@
  */
 #include "base/hash.h"
 #include "base/rng.h"
-#include "disk/wal.h"
 #include "disk/snapshot.h"
+#include "disk/wal.h"
 #include "proto/record_codec.h"
 #include "recalled.h"
 #include <criterion/criterion.h>

@@ -26,7 +26,8 @@ Test(graves, rank_is_version_then_touches)
     cr_expect(not(tombstone_index_covers(&g, 5, 100, 8)));
     cr_expect(not(tombstone_index_covers(&g, 5, 101, 0)));
     cr_expect(not(tombstone_index_covers(&g, 6, 1, 0)), "another key");
-    cr_assert(tombstone_index_add(&g, 5, 99, TOMBSTONE_INDEX_ALL_TOUCHES), "an older one changes nothing");
+    cr_assert(tombstone_index_add(&g, 5, 99, TOMBSTONE_INDEX_ALL_TOUCHES),
+              "an older one changes nothing");
     cr_expect(tombstone_index_covers(&g, 5, 100, 7));
     cr_assert(tombstone_index_add(&g, 5, 100, 0x8000), "where the touches are split");
     cr_expect(tombstone_index_covers(&g, 5, 100, 0x8000));

@@ -41,8 +41,8 @@ static struct packet
 packet_of(struct gossip_crypto *e, node_id self, uint64_t number)
 {
     struct gossip_codec_header h = { .label = LABEL, .version = GOSSIP_CODEC_FORMAT,
-                               .flags = GOSSIP_CODEC_FLAG_SEALED, .from = self, .nonce = RUN,
-                               .sequence = number };
+                                     .flags = GOSSIP_CODEC_FLAG_SEALED, .from = self, .nonce = RUN,
+                                     .sequence = number };
     struct gossip_message ping = { .kind = GOSSIP_PING, .seq = (uint32_t)number, .id = 9 };
     struct packet p;
 
@@ -53,7 +53,8 @@ packet_of(struct gossip_crypto *e, node_id self, uint64_t number)
     return p;
 }
 
-/* What comes of a packet; an answer other than GOSSIP_CRYPTO_OK to one that is none at all, as well. */
+/* What comes of a packet; an answer other than GOSSIP_CRYPTO_OK to one that is none at all, as
+ * well. */
 static enum gossip_crypto_result
 open_bytes(struct gossip_crypto *e, const char *bytes, size_t len, uint32_t *seq)
 {
@@ -68,7 +69,8 @@ open_bytes(struct gossip_crypto *e, const char *bytes, size_t len, uint32_t *seq
     }
     result = gossip_crypto_open(e, &r.header, slice_of(bytes, len), 1, &messages, &key);
     if (result == GOSSIP_CRYPTO_OK) {
-        cr_assert(gossip_codec_unsealed(&r, messages) == GOSSIP_CODEC_OK && gossip_codec_next(&r, &m) == GOSSIP_CODEC_OK);
+        cr_assert(gossip_codec_unsealed(&r, messages) == GOSSIP_CODEC_OK &&
+                  gossip_codec_next(&r, &m) == GOSSIP_CODEC_OK);
         *seq = m.seq;
     }
     return result;
@@ -101,12 +103,14 @@ Test(envelope, every_bit_counts)
 
         changed.bytes[i / 8] = (char)(changed.bytes[i / 8] ^ 1 << i % 8);
         result = open_bytes(b, changed.bytes, changed.len, &seq);
-        cr_expect(result == GOSSIP_CRYPTO_BAD_TAG || result == GOSSIP_CRYPTO_UNKNOWN_KEY, "bit %zu", i);
+        cr_expect(result == GOSSIP_CRYPTO_BAD_TAG || result == GOSSIP_CRYPTO_UNKNOWN_KEY, "bit %zu",
+                  i);
     }
     for (size_t len = 0; len < p.len; len++) {
         cr_expect(open_bytes(b, p.bytes, len, &seq) != GOSSIP_CRYPTO_OK, "%zu bytes", len);
     }
-    cr_expect(eq(int, open_bytes(b, p.bytes, p.len, &seq), GOSSIP_CRYPTO_OK), "none of them is noted");
+    cr_expect(eq(int, open_bytes(b, p.bytes, p.len, &seq), GOSSIP_CRYPTO_OK),
+              "none of them is noted");
     gossip_crypto_free(a);
     gossip_crypto_free(b);
 }
@@ -119,7 +123,8 @@ Test(envelope, of_too_many_bytes)
     uint32_t seq = 0;
 
     memcpy(large, p.bytes, GOSSIP_CODEC_HEADER);
-    memcpy(large + sizeof large - GOSSIP_CODEC_SEAL, p.bytes + p.len - GOSSIP_CODEC_SEAL, GOSSIP_CODEC_SEAL);
+    memcpy(large + sizeof large - GOSSIP_CODEC_SEAL, p.bytes + p.len - GOSSIP_CODEC_SEAL,
+           GOSSIP_CODEC_SEAL);
     cr_expect(eq(int, open_bytes(a, large, sizeof large, &seq), GOSSIP_CRYPTO_BAD_TAG));
     gossip_crypto_free(a);
 }
@@ -148,18 +153,21 @@ Test(envelope, a_key_is_exchanged)
 
     cr_assert(keyring_use(&ring, ring.key[1].id, 2) == ERR_OK);
     gossip_crypto_set_keyring(b, &ring);
-    cr_expect(eq(int, open_bytes(b, p.bytes, p.len, &seq), GOSSIP_CRYPTO_OK), "the old one still opens");
+    cr_expect(eq(int, open_bytes(b, p.bytes, p.len, &seq), GOSSIP_CRYPTO_OK),
+              "the old one still opens");
     gossip_crypto_set_keyring(a, &ring);
     p = packet_of(a, 5, 2);
     cr_expect(eq(int, open_bytes(b, p.bytes, p.len, &seq), GOSSIP_CRYPTO_OK));
     q = packet_of(a, 5, 3);
     cr_assert(keyring_remove(&ring, old, 3) == ERR_OK);
     gossip_crypto_set_keyring(b, &ring);
-    cr_expect(eq(int, open_bytes(b, q.bytes, q.len, &seq), GOSSIP_CRYPTO_OK), "sealed by the new one");
+    cr_expect(eq(int, open_bytes(b, q.bytes, q.len, &seq), GOSSIP_CRYPTO_OK),
+              "sealed by the new one");
     gossip_crypto_free(a);
     a = node_of(1, 1, "magpie", 5);
     p = packet_of(a, 5, 9);
-    cr_expect(eq(int, open_bytes(b, p.bytes, p.len, &seq), GOSSIP_CRYPTO_UNKNOWN_KEY), "the old one is gone");
+    cr_expect(eq(int, open_bytes(b, p.bytes, p.len, &seq), GOSSIP_CRYPTO_UNKNOWN_KEY),
+              "the old one is gone");
     gossip_crypto_free(a);
     gossip_crypto_free(b);
 }

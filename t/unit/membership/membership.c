@@ -1,6 +1,6 @@
 /*
- * membership.c - a few nodes that are one cluster, wired in memory: who has a place in the ring, who
- * loses it, and that all agree.
+ * membership.c - a few nodes that are one cluster, wired in memory: who has a place in the ring,
+ * who loses it, and that all agree.
  *
  * What swim alone decides is tested in t/unit/cluster/swim.c.
  */
@@ -349,7 +349,8 @@ Test(control, forgotten_member_stays_so_after_a_restart)
     struct membership_out out;
 
     one_is_replaced();
-    cr_expect(eq(int, membership_remove_dead(world.node[0].control, id_of(2), world.now, &out), ERR_OK));
+    cr_expect(
+        eq(int, membership_remove_dead(world.node[0].control, id_of(2), world.now, &out), ERR_OK));
     obey(0, &out);
     pass(SEC);
     expect_dead(2, 0);
@@ -437,14 +438,17 @@ Test(control, the_unknown_are_forgotten_too)
     cluster(3);
     struct membership_out out;
     struct gossip_message m = { .kind = GOSSIP_RING };
-    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"), .version = GOSSIP_CODEC_FORMAT,
-                               .from = id_of(5), .nonce = 1, .sequence = 1 };
+    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"),
+                                     .version = GOSSIP_CODEC_FORMAT,
+                                     .from = id_of(5),
+                                     .nonce = 1,
+                                     .sequence = 1 };
     struct cluster_addr from = addr_of(5);
     char packet[GOSSIP_PACKET_MAX];
     size_t n;
 
     m.op = (struct ring_entry){ .kind = RING_ENTRY_MEMBER, .node = 77, .stamp = world.now,
-                             .proposer = 77, .client_port = 1, .weight = 1, .host = "ghost" };
+                                .proposer = 77, .client_port = 1, .weight = 1, .host = "ghost" };
     n = gossip_codec_write_header(&h, packet, sizeof packet);
     n += gossip_codec_write(&m, packet + n, sizeof packet - n);
     membership_datagram(world.node[0].control, &from, slice_of(packet, n), world.now, &out);
@@ -490,7 +494,8 @@ Test(control, an_operator_forgets_who_had_copies)
     stop(3);
     pass(10 * SEC);
     agree(4, 3);
-    cr_expect(eq(int, membership_remove_dead(world.node[0].control, id_of(3), world.now, &out), ERR_OK));
+    cr_expect(
+        eq(int, membership_remove_dead(world.node[0].control, id_of(3), world.now, &out), ERR_OK));
     obey(0, &out);
     pass(3 * SEC);
     agree(4, 3);
@@ -511,7 +516,8 @@ Test(control, the_forgotten_may_come_back)
     world.node[1].copies_late = true;
     stop(3);
     pass(5 * SEC);
-    cr_expect(eq(int, membership_remove_dead(world.node[0].control, id_of(3), world.now, &out), ERR_OK));
+    cr_expect(
+        eq(int, membership_remove_dead(world.node[0].control, id_of(3), world.now, &out), ERR_OK));
     obey(0, &out);
     pass(SEC);
     start(3);
@@ -551,7 +557,8 @@ Test(control, another_digest_is_asked_about)
     struct membership_out out;
 
     world.no_facts = true;
-    cr_expect(eq(int, membership_remove_dead(world.node[0].control, id_of(3), world.now, &out), ERR_OK));
+    cr_expect(
+        eq(int, membership_remove_dead(world.node[0].control, id_of(3), world.now, &out), ERR_OK));
     obey(0, &out);
     cr_expect(eq(uint, places(0), 3));
     cr_expect(eq(uint, places(1), 4));
@@ -564,9 +571,11 @@ static void
 hears_fact(const struct ring_entry *op)
 {
     struct gossip_message m = { .kind = GOSSIP_RING, .op = *op };
-    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"), .version = GOSSIP_CODEC_FORMAT,
-                               .from = id_of(1), .nonce = world.node[1].self.nonce,
-                               .sequence = 1 << 30 };
+    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"),
+                                     .version = GOSSIP_CODEC_FORMAT,
+                                     .from = id_of(1),
+                                     .nonce = world.node[1].self.nonce,
+                                     .sequence = 1 << 30 };
     struct cluster_addr from = addr_of(1);
     struct membership_out out;
     char packet[GOSSIP_PACKET_MAX];
@@ -582,8 +591,10 @@ Test(control, the_own_place_is_defended)
 {
     cluster(3);
     pass(10 * SEC);
-    hears_fact(&(struct ring_entry){ .kind = RING_ENTRY_REMOVED, .node = id_of(2), .proposer = id_of(1),
-                                  .stamp = world.now + 3600 * SEC });
+    hears_fact(&(struct ring_entry){ .kind = RING_ENTRY_REMOVED,
+                                     .node = id_of(2),
+                                     .proposer = id_of(1),
+                                     .stamp = world.now + 3600 * SEC });
     pass(10 * SEC);
     agree(3, 3);
 }
@@ -593,7 +604,7 @@ Test(control, impossible_stamps_are_refused)
 {
     cluster(2);
     hears_fact(&(struct ring_entry){ .kind = RING_ENTRY_PLACEMENT, .stamp = RING_STAMP_MAX + 1,
-                                  .proposer = 5, .placement = RING_KETAMA_OAT, .replicas = 1 });
+                                     .proposer = 5, .placement = RING_KETAMA_OAT, .replicas = 1 });
     cr_expect(eq(int, world.node[0].view->placement, RING_NATIVE));
     cr_expect(eq(i64, metric_get(&world.node[0].metrics, M_CLUSTER_REFUSED), 1));
     pass(SEC);
@@ -605,9 +616,14 @@ Test(control, node_that_acts_without_having_copied_makes_the_others_compare)
 {
     cluster(2);
     pass(10 * SEC);
-    hears_fact(&(struct ring_entry){ .kind = RING_ENTRY_MEMBER, .node = id_of(2), .proposer = id_of(2),
-                                  .stamp = world.now - 5 * SEC, .weight = 1, .state = RING_UP,
-                                  .client_port = 11211, .host = "10.0.0.3" });
+    hears_fact(&(struct ring_entry){ .kind = RING_ENTRY_MEMBER,
+                                     .node = id_of(2),
+                                     .proposer = id_of(2),
+                                     .stamp = world.now - 5 * SEC,
+                                     .weight = 1,
+                                     .state = RING_UP,
+                                     .client_port = 11211,
+                                     .host = "10.0.0.3" });
     pass(100 * MSEC);
     cr_expect(world.node[0].compared && !world.node[0].rejoined);
 }
@@ -649,16 +665,19 @@ whisper(int i, node_id about)
 {
     struct one *n = &world.node[i];
     struct gossip_message m = { .kind = GOSSIP_RING };
-    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"), .version = GOSSIP_CODEC_FORMAT,
-                               .from = id_of(5), .nonce = 1, .sequence = 1 };
+    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"),
+                                     .version = GOSSIP_CODEC_FORMAT,
+                                     .from = id_of(5),
+                                     .nonce = 1,
+                                     .sequence = 1 };
     struct cluster_addr from = addr_of(5);
     struct membership_out out;
     char packet[GOSSIP_PACKET_MAX];
     size_t len = gossip_codec_write_header(&h, packet, sizeof packet);
 
     m.op = (struct ring_entry){ .kind = RING_ENTRY_MEMBER, .node = about, .stamp = world.now,
-                             .state = RING_SYNCING,
-                             .proposer = 77, .client_port = 1, .weight = 1, .host = "ghost" };
+                                .state = RING_SYNCING,
+                                .proposer = 77, .client_port = 1, .weight = 1, .host = "ghost" };
     len += gossip_codec_write(&m, packet + len, sizeof packet - len);
     membership_datagram(n->control, &from, slice_of(packet, len), world.now, &out);
     if (out.view) {
@@ -672,8 +691,11 @@ static struct slice
 claim(int from, uint64_t digest, char packet[DIGEST_LEN])
 {
     struct gossip_message m = { .kind = GOSSIP_DIGEST, .digest = digest, .ring_digest = 1 };
-    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"), .version = GOSSIP_CODEC_FORMAT,
-                               .from = id_of(from), .nonce = 1, .sequence = 1 };
+    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"),
+                                     .version = GOSSIP_CODEC_FORMAT,
+                                     .from = id_of(from),
+                                     .nonce = 1,
+                                     .sequence = 1 };
     size_t len = gossip_codec_write_header(&h, packet, DIGEST_LEN);
 
     len += gossip_codec_write(&m, packet + len, DIGEST_LEN - len);
@@ -802,13 +824,15 @@ Test(control, newcomers_and_the_lost_say_all)
     pass(10 * SEC);
     cr_expect(eq(int, state_at(0, 2), MEMBER_DEAD));
     cr_expect(gt(sz, said_by(0, true, 2, &b).len, 3 * DIGEST_LEN));
-    cr_assert(eq(int, gossip_codec_open(&r, slice_of(b.ptr, b.len), gossip_codec_label("magpie")), GOSSIP_CODEC_OK));
+    cr_assert(eq(int, gossip_codec_open(&r, slice_of(b.ptr, b.len), gossip_codec_label("magpie")),
+                 GOSSIP_CODEC_OK));
     cr_assert(eq(int, gossip_codec_next(&r, &m), GOSSIP_CODEC_OK));
     cr_expect(eq(int, m.kind, GOSSIP_DIGEST));
     start(4);
     cr_expect(eq(int, membership_phase(world.node[4].control), PHASE_JOINING));
     (void)said_by(4, true, 0, &b);
-    cr_assert(eq(int, gossip_codec_open(&r, slice_of(b.ptr, b.len), gossip_codec_label("magpie")), GOSSIP_CODEC_OK));
+    cr_assert(eq(int, gossip_codec_open(&r, slice_of(b.ptr, b.len), gossip_codec_label("magpie")),
+                 GOSSIP_CODEC_OK));
     cr_assert(eq(int, gossip_codec_next(&r, &m), GOSSIP_CODEC_OK));
     cr_expect(eq(int, m.kind, GOSSIP_ALIVE));
     buf_free(&b);
@@ -859,11 +883,11 @@ Test(control, noise_is_counted)
             b.len -= (size_t)rng_below(&rng, 3) * (size_t)rng_below(&rng, b.len / 2);
         }
         if (round % 2 == 0) {
-            membership_datagram(world.node[victim].control, &from, slice_of(b.ptr, b.len), world.now,
-                             &out);
+            membership_datagram(world.node[victim].control, &from, slice_of(b.ptr, b.len),
+                                world.now, &out);
         } else {
             membership_on_state(world.node[victim].control, round % 8 < 4, round % 3 == 0, &from,
-                           slice_of(b.ptr, b.len), world.now, &out);
+                                slice_of(b.ptr, b.len), world.now, &out);
         }
         obey(victim, &out);
         buf_free(&b);
@@ -881,8 +905,11 @@ Test(control, accusations_make_few_lines)
 
     cluster(2);
     for (int i = 0; i < 200; i++) {
-        struct gossip_codec_header h = { .label = gossip_codec_label("magpie"), .version = GOSSIP_CODEC_FORMAT,
-                                   .from = id_of(1), .nonce = 1, .sequence = (uint64_t)i };
+        struct gossip_codec_header h = { .label = gossip_codec_label("magpie"),
+                                         .version = GOSSIP_CODEC_FORMAT,
+                                         .from = id_of(1),
+                                         .nonce = 1,
+                                         .sequence = (uint64_t)i };
         size_t n = gossip_codec_write_header(&h, packet, sizeof packet);
         struct membership_out out;
 
@@ -905,7 +932,8 @@ Test(control, the_own_voice_is_known)
     struct buf b = { 0 };
 
     cluster(2);
-    membership_on_state(world.node[0].control, true, false, &from, state_of(0, &b), world.now, &out);
+    membership_on_state(world.node[0].control, true, false, &from, state_of(0, &b), world.now,
+                        &out);
     obey(0, &out);
     buf_free(&b);
     cr_expect(zero(uint, world.node[0].changed[SWIM_CONFLICT]));
@@ -922,9 +950,11 @@ Test(control, a_double_is_told)
     cluster(2);
     /* What node 1 would say if it were another run of node 0. */
     state_of(1, &b);
-    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"), .version = GOSSIP_CODEC_FORMAT,
-                               .from = id_of(0), .nonce = world.node[0].self.nonce - 1,
-                               .sequence = 1 };
+    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"),
+                                     .version = GOSSIP_CODEC_FORMAT,
+                                     .from = id_of(0),
+                                     .nonce = world.node[0].self.nonce - 1,
+                                     .sequence = 1 };
 
     cr_assert(eq(sz, gossip_codec_write_header(&h, b.ptr, b.len), GOSSIP_CODEC_HEADER));
     membership_datagram(world.node[0].control, &from, slice_of(b.ptr, b.len), world.now, &out);
@@ -947,7 +977,7 @@ Test(control, a_double_stays_out)
 {
     struct cluster_addr seed = addr_of(1);
     struct membership_config config = { .settings = &world.node[5].settings,
-                                     .metrics = &world.node[5].metrics, .seed = 5 };
+                                        .metrics = &world.node[5].metrics, .seed = 5 };
     struct membership_out out;
     uint64_t digest;
     struct one *n = &world.node[5];
@@ -1467,8 +1497,11 @@ hear_of(int i, int whom)
 {
     struct member_info info = shown(whom, whom)->info;
     struct gossip_message m = { .kind = GOSSIP_ALIVE, .info = &info };
-    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"), .version = GOSSIP_CODEC_FORMAT,
-                               .from = info.id, .nonce = info.nonce, .sequence = 1 << 30 };
+    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"),
+                                     .version = GOSSIP_CODEC_FORMAT,
+                                     .from = info.id,
+                                     .nonce = info.nonce,
+                                     .sequence = 1 << 30 };
     struct membership_out out;
     char packet[GOSSIP_PACKET_MAX];
     size_t n = gossip_codec_write_header(&h, packet, sizeof packet);
@@ -1533,7 +1566,8 @@ cluster_with_disks(int count, const char *replicas)
     pass(5 * SEC);
 }
 
-/* Their processes end as soon as they may, as daemon/cluster/cluster_io does; returns how long that took. */
+/* Their processes end as soon as they may, as daemon/cluster/cluster_io does; returns how long that
+ * took. */
 static usec_t
 end_all(int count)
 {

@@ -2,8 +2,8 @@
  * The key ring among a few nodes that are wired in memory: how a change comes to all, who is
  * refused, and how encryption is turned on while the cluster runs.
  */
-#include "membership/membership.h"
 #include "membership/gossip_crypto.h"
+#include "membership/membership.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -17,15 +17,15 @@
 #define DELAY   USEC_PER_MSEC
 
 struct one {
-    struct settings settings;
-    struct metrics  metrics;
+    struct settings    settings;
+    struct metrics     metrics;
     struct membership *control; /* NULL: it does not run */
-    struct view    *view;
-    struct keyring  kept;    /* as its file would have it; count 0: it has none */
-    usec_t          wake;
-    usec_t          behind;  /* its clock */
-    unsigned        refused[GOSSIP_CRYPTO_REPLAY + 1]; /* notes */
-    unsigned        changes;
+    struct view       *view;
+    struct keyring     kept;    /* as its file would have it; count 0: it has none */
+    usec_t             wake;
+    usec_t             behind;  /* its clock */
+    unsigned           refused[GOSSIP_CRYPTO_REPLAY + 1]; /* notes */
+    unsigned           changes;
 };
 
 struct flight {
@@ -89,11 +89,11 @@ sync_with(int from, int to)
     }
     cr_assert(membership_write_state(world.node[from].control, true, secret, &b, &asked));
     membership_on_state(world.node[to].control, false, secret, &a, slice_of(asked.ptr, asked.len),
-                   clock_of(to), &out);
+                        clock_of(to), &out);
     obey(to, &out);
     cr_assert(membership_write_state(world.node[to].control, false, secret, &a, &answer));
-    membership_on_state(world.node[from].control, true, secret, &b, slice_of(answer.ptr, answer.len),
-                   clock_of(from), &out);
+    membership_on_state(world.node[from].control, true, secret, &b,
+                        slice_of(answer.ptr, answer.len), clock_of(from), &out);
     obey(from, &out);
     buf_free(&asked);
     buf_free(&answer);
@@ -144,7 +144,7 @@ arrive(const struct flight *f)
     if (f->to >= 0 && f->to < NODES && world.node[f->to].control && !world.deaf[f->to] &&
         !world.deaf[f->from]) {
         membership_datagram(world.node[f->to].control, &from, slice_of(f->bytes, f->len),
-                         clock_of(f->to), &out);
+                            clock_of(f->to), &out);
         obey(f->to, &out);
     }
 }
@@ -174,8 +174,8 @@ pass(usec_t time)
 
             if (n->control && n->wake <= world.now) {
                 struct membership_progress done = { .adopted = n->view->number,
-                                             .swept = n->view->held_number,
-                                             .copied = n->view->copies };
+                                                    .swept = n->view->held_number,
+                                                    .copied = n->view->copies };
 
                 membership_report_progress(n->control, &done, clock_of(i), &out);
                 obey(i, &out);
@@ -479,8 +479,12 @@ hear(int to, struct slice bytes)
 static size_t
 lie(char packet[GOSSIP_PACKET_MAX], uint8_t flags, usec_t stamp)
 {
-    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"), .version = GOSSIP_CODEC_FORMAT,
-                               .flags = flags, .from = 102, .nonce = 1, .sequence = 1 };
+    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"),
+                                     .version = GOSSIP_CODEC_FORMAT,
+                                     .flags = flags,
+                                     .from = 102,
+                                     .nonce = 1,
+                                     .sequence = 1 };
     struct gossip_message dead = { .kind = GOSSIP_DEAD, .id = 101, .from = 102,
                                    .incarnation = UINT64_MAX / 2 };
     struct gossip_message keys = { .kind = GOSSIP_KEYS, .stamp = stamp };
@@ -508,7 +512,8 @@ Test(membership_keys, strangers_are_not_believed)
     (void)key_bytes(9, bytes);
     cr_assert(keyring_install(&other, bytes, 1) == ERR_OK);
     e = gossip_crypto_new(&other, "magpie", 102, 1);
-    n = gossip_crypto_seal(e, other.key[0].id, 1, packet, lie(packet, GOSSIP_CODEC_FLAG_SEALED, START * 2));
+    n = gossip_crypto_seal(e, other.key[0].id, 1, packet,
+                           lie(packet, GOSSIP_CODEC_FLAG_SEALED, START * 2));
     hear(0, slice_of(packet, n));
     cr_expect(eq(i64, count_of(0, M_GOSSIP_NO_KEY), 1));
     /* The id of the right key is no secret. */
@@ -572,7 +577,7 @@ Test(membership_keys, a_ring_that_nobody_could_change_is_not_taken)
 
     cluster(1, "require");
     membership_on_state(world.node[0].control, true, true, &from,
-                   slice_of(packet, lie(packet, 0, INT64_MAX)), world.now, &out);
+                        slice_of(packet, lie(packet, 0, INT64_MAX)), world.now, &out);
     obey(0, &out);
     check_rings(1, 1);
     cr_expect(eq(int, change(0, KEYRING_INSTALL, 2), ERR_OK));
@@ -604,7 +609,7 @@ Test(membership_keys, an_open_datagram_brings_no_ring)
     cluster(1, "prefer");
     cr_assert(membership_write_state(world.node[1].control, true, true, &from, &state));
     membership_on_state(world.node[0].control, true, true, &from, slice_of(state.ptr, state.len),
-                   world.now, &out);
+                        world.now, &out);
     obey(0, &out);
     buf_free(&state);
     hear(0, slice_of(packet, lie(packet, 0, world.now + 3600 * SEC)));
@@ -623,11 +628,12 @@ Test(membership_keys, a_ring_that_others_could_read_does_not_count)
 
     cluster(1, "require");
     n = lie(packet, 0, world.now);
-    membership_on_state(world.node[0].control, true, false, &from, slice_of(packet, n), world.now, &out);
+    membership_on_state(world.node[0].control, true, false, &from, slice_of(packet, n), world.now,
+                        &out);
     obey(0, &out);
     e = gossip_crypto_new(&world.node[0].kept, "magpie", 102, 1);
     n = gossip_crypto_seal(e, world.node[0].kept.key[0].id, 1, packet,
-                      lie(packet, GOSSIP_CODEC_FLAG_SEALED, world.now));
+                           lie(packet, GOSSIP_CODEC_FLAG_SEALED, world.now));
     hear(0, slice_of(packet, n));
     gossip_crypto_free(e);
     check_rings(1, 1);

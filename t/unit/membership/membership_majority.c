@@ -118,7 +118,8 @@ Test(control_majority, forgetting_dead_nodes_ends_a_minority)
     pass(30 * SEC);
     cr_expect(in_minority(2));
     for (int i = 0; i < 2; i++) {
-        cr_expect_eq(membership_remove_dead(world.node[2].control, id_of(i), world.now, &out), ERR_OK);
+        cr_expect_eq(membership_remove_dead(world.node[2].control, id_of(i), world.now, &out),
+                     ERR_OK);
         obey(2, &out);
     }
     pass(5 * SEC);

@@ -88,7 +88,8 @@ Test(arrivals, who_speaks_on_is_heard)
 {
     for (uint64_t i = 1; i < 100; i++) {
         cr_assert(replay_window_check(&arrivals, 1, 1000, i, (usec_t)(2 * i)) == REPLAY_NEW);
-        cr_assert(replay_window_check(&arrivals, 1, 2000 + i, 1, (usec_t)(2 * i + 1)) == REPLAY_NEW);
+        cr_assert(replay_window_check(&arrivals, 1, 2000 + i, 1, (usec_t)(2 * i + 1)) ==
+                  REPLAY_NEW);
     }
 }
 

@@ -10,8 +10,8 @@ Test(seats, who_makes_room)
 {
     static const struct {
         struct conn_evict_slot seat[5];
-        unsigned    want;
-        const char *why;
+        unsigned               want;
+        const char            *why;
     } row[] = {
         { { { { 1 }, 5 }, { { 1 }, 3 }, { { 1 }, 4 }, { { 1 }, 9 }, { { 1 }, 7 } }, 1,
           "the oldest" },

@@ -10,11 +10,11 @@
 Test(addr, every_form_is_understood)
 {
     static const struct {
-        const char     *in, *host;
-        int             port;
+        const char            *in, *host;
+        int                    port;
         enum listen_addr_tls   tls;
         enum listen_addr_proto proto;
-        const char     *tag;
+        const char            *tag;
     } row[] = {
         { "127.0.0.1", "127.0.0.1", -1, 0, 0, "" },
         { "127.0.0.1:11212", "127.0.0.1", 11212, 0, 0, "" },
@@ -33,7 +33,8 @@ Test(addr, every_form_is_understood)
         { "proto[ascii]:127.0.0.1", "127.0.0.1", -1, 0, LISTEN_ADDR_PROTO_TEXT, "" },
         { "proto[binary]:127.0.0.1:5", "127.0.0.1", 5, 0, LISTEN_ADDR_PROTO_BINARY, "" },
         { "proto[negotiating]:*", "", -1, 0, LISTEN_ADDR_PROTO_AUTO, "" },
-        { "tag[a]:proto[binary]:notls:h:9", "h", 9, LISTEN_ADDR_TLS_OFF, LISTEN_ADDR_PROTO_BINARY, "a" },
+        { "tag[a]:proto[binary]:notls:h:9", "h", 9, LISTEN_ADDR_TLS_OFF, LISTEN_ADDR_PROTO_BINARY,
+          "a" },
     };
 
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
@@ -41,8 +42,8 @@ Test(addr, every_form_is_understood)
         struct err_detail d = { "" };
         const char *rest = "?";
 
-        cr_assert(eq(int, listen_addr_parse(row[i].in, &got, &rest, &d), ERR_OK), "'%s': %s", row[i].in,
-                  d.text);
+        cr_assert(eq(int, listen_addr_parse(row[i].in, &got, &rest, &d), ERR_OK), "'%s': %s",
+                  row[i].in, d.text);
         cr_expect(zero(int, strcmp(got.host, row[i].host)), "'%s'", row[i].in);
         cr_expect(eq(int, got.port, row[i].port), "'%s'", row[i].in);
         cr_expect(eq(int, got.tls, row[i].tls), "'%s'", row[i].in);

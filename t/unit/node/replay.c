@@ -7,9 +7,9 @@
 #include "base/rng.h"
 #include "engine.h"
 #include "mesh.h"
-#include "node/wal/wal_buffer.h"
-#include "node/wal/record_convert.h"
 #include "node/session/worker_turn.h"
+#include "node/wal/record_convert.h"
+#include "node/wal/wal_buffer.h"
 #include "proto/block.h"
 #include <criterion/new/assert.h>
 

@@ -67,9 +67,16 @@ messages_make(struct gossip_message m[KINDS], struct member_info *plain,
                                       .incarnation = UINT64_MAX };
     m[n++] = (struct gossip_message){
         .kind = GOSSIP_RING,
-        .op = { .kind = RING_ENTRY_MEMBER, .node = 4, .stamp = INT64_MAX, .proposer = 5,
-                .client_port = 6, .weight = 7, .state = RING_REPLACED_DISPUTED, .run = UINT64_MAX - 2,
-                .host = "10.0.0.1", .zone = "z" },
+        .op = { .kind = RING_ENTRY_MEMBER,
+                .node = 4,
+                .stamp = INT64_MAX,
+                .proposer = 5,
+                .client_port = 6,
+                .weight = 7,
+                .state = RING_REPLACED_DISPUTED,
+                .run = UINT64_MAX - 2,
+                .host = "10.0.0.1",
+                .zone = "z" },
     };
     m[n++] = (struct gossip_message){ .kind = GOSSIP_RING,
                                       .op = { .kind = RING_ENTRY_REMOVED, .node = 4 } };
@@ -194,10 +201,10 @@ packet_tlv(struct packet *p, int type, const void *bytes, size_t len)
 static enum gossip_codec_result
 packet_read(const struct packet *p, size_t len, size_t *ret_count)
 {
-    struct gossip_codec_reader  r;
-    struct gossip_message m;
-    enum gossip_codec_result    result;
-    char                 *copy = malloc(len ? len : 1);
+    struct gossip_codec_reader r;
+    struct gossip_message      m;
+    enum gossip_codec_result   result;
+    char                      *copy = malloc(len ? len : 1);
 
     *ret_count = 0;
     memcpy(copy, p->bytes, len);
@@ -225,7 +232,8 @@ Test(gossip, every_message_comes_back_as_it_was)
         packet_add(&p, &m[i]);
         cr_expect(eq(sz, p.len - before, gossip_size(&m[i])), "message %zu", i);
     }
-    cr_assert(eq(int, gossip_codec_open(&r, slice_of(p.bytes, p.len), header.label), GOSSIP_CODEC_OK));
+    cr_assert(
+        eq(int, gossip_codec_open(&r, slice_of(p.bytes, p.len), header.label), GOSSIP_CODEC_OK));
     cr_expect(eq(u16, r.header.label, header.label));
     cr_expect(eq(int, r.header.version, header.version));
     cr_expect(eq(u64, r.header.from, header.from));
@@ -252,7 +260,8 @@ Test(gossip, messages_are_small)
     cr_expect(eq(sz, gossip_size(&ack), 7));
     cr_expect(eq(sz, gossip_size(&dead), 27));
     cr_expect(gossip_size(&alive) * 12 <= GOSSIP_PACKET_MAX - GOSSIP_OVERHEAD);
-    cr_expect(GOSSIP_CODEC_HEADER + gossip_size(&keys_stamp) + GOSSIP_CODEC_SEAL <= GOSSIP_OVERHEAD);
+    cr_expect(GOSSIP_CODEC_HEADER + gossip_size(&keys_stamp) + GOSSIP_CODEC_SEAL <=
+              GOSSIP_OVERHEAD);
 }
 
 /* Nothing is written that does not fit, and nothing behind the end. */
@@ -346,7 +355,8 @@ Test(gossip, what_is_not_known_is_skipped)
         packet_tlv(&p, (int)m[i].kind, body + 3, n - 3 + 5); /* five bytes more than we know */
         packet_tlv(&p, GOSSIP_CLOCK + 1, body, 40);
     }
-    cr_assert(eq(int, gossip_codec_open(&r, slice_of(p.bytes, p.len), header.label), GOSSIP_CODEC_OK));
+    cr_assert(
+        eq(int, gossip_codec_open(&r, slice_of(p.bytes, p.len), header.label), GOSSIP_CODEC_OK));
     for (size_t i = 0; i < KINDS; i++) {
         cr_assert(eq(int, gossip_codec_next(&r, &read), GOSSIP_CODEC_OK), "message %zu", i);
         check_message(&m[i], &read);
@@ -366,10 +376,15 @@ Test(gossip, sealed_packets)
     packet_begin(&p);
     p.bytes[2] = GOSSIP_CODEC_FLAG_SEALED;
     memset(p.bytes + GOSSIP_CODEC_HEADER, 0xff, GOSSIP_CODEC_SEAL);
-    cr_expect(eq(int, gossip_codec_open(&r, slice_of(p.bytes, GOSSIP_CODEC_HEADER + GOSSIP_CODEC_SEAL - 1),
-                                  header.label), GOSSIP_CODEC_MALFORMED));
-    cr_assert(eq(int, gossip_codec_open(&r, slice_of(p.bytes, GOSSIP_CODEC_HEADER + GOSSIP_CODEC_SEAL),
-                                  header.label), GOSSIP_CODEC_SEALED));
+    cr_expect(
+        eq(int,
+           gossip_codec_open(&r, slice_of(p.bytes, GOSSIP_CODEC_HEADER + GOSSIP_CODEC_SEAL - 1),
+                             header.label),
+           GOSSIP_CODEC_MALFORMED));
+    cr_assert(eq(int,
+                 gossip_codec_open(&r, slice_of(p.bytes, GOSSIP_CODEC_HEADER + GOSSIP_CODEC_SEAL),
+                                   header.label),
+                 GOSSIP_CODEC_SEALED));
     cr_expect(eq(u64, r.header.from, header.from));
     cr_expect(eq(sz, r.rest.len, GOSSIP_CODEC_SEAL));
     cr_assert(eq(int, gossip_codec_unsealed(&r, slice_of(plain, n)), GOSSIP_CODEC_OK));
@@ -405,7 +420,8 @@ Test(gossip, strangers_are_told_apart)
     cr_expect(eq(int, gossip_codec_open(&r, s, header.label), GOSSIP_CODEC_OK));
     cr_expect(eq(int, gossip_codec_open(&r, s, (uint16_t)(header.label + 1)), GOSSIP_CODEC_LABEL));
     p.bytes[2] = 2;
-    cr_expect(eq(int, gossip_codec_open(&r, s, header.label), GOSSIP_CODEC_VERSION), "a flag that is none");
+    cr_expect(eq(int, gossip_codec_open(&r, s, header.label), GOSSIP_CODEC_VERSION),
+              "a flag that is none");
     p.bytes[2] = 0;
     p.bytes[1]++;
     cr_expect(eq(int, gossip_codec_open(&r, s, header.label), GOSSIP_CODEC_VERSION));
@@ -414,7 +430,8 @@ Test(gossip, strangers_are_told_apart)
     cr_expect(eq(int, gossip_codec_open(&r, s, header.label), GOSSIP_CODEC_MALFORMED));
     p.bytes[0]--;
     memset(p.bytes + 8, 0, 8);
-    cr_expect(eq(int, gossip_codec_open(&r, s, header.label), GOSSIP_CODEC_MALFORMED), "from nobody");
+    cr_expect(eq(int, gossip_codec_open(&r, s, header.label), GOSSIP_CODEC_MALFORMED),
+              "from nobody");
     cr_expect(gossip_codec_label("magpie") == gossip_codec_label("magpie"));
     cr_expect(gossip_codec_label("magpie") != gossip_codec_label("raven"));
 }
@@ -434,7 +451,8 @@ Test(gossip, nonsense_is_malformed)
         packet_begin(&p);
         packet_add(&p, &m[5]);
         *(char *)memchr(p.bytes + GOSSIP_CODEC_HEADER + 60, '?', 20) = bad[i];
-        cr_expect(eq(int, packet_read(&p, p.len, &count), GOSSIP_CODEC_MALFORMED), "0x%02x", bad[i]);
+        cr_expect(eq(int, packet_read(&p, p.len, &count), GOSSIP_CODEC_MALFORMED), "0x%02x",
+                  bad[i]);
     }
     for (int i = 0; i < 9; i++) {
         struct gossip_message x = m[i < 3 ? 6 : i < 5 ? 12 : i == 5 ? 0 : i == 8 ? 10 : 7];

@@ -110,8 +110,8 @@ Test(record, any_record_is_read_as_it_was_written)
         for (size_t cut = 0; seed <= 100 && cut < n; cut++) {
             copy = exactly(out, cut);
             body = slice_of(copy, cut);
-            cr_expect(eq(int, record_codec_read(&body, &got), PEER_MALFORMED), "seed %zu, %zu of %zu",
-                      seed, cut, n);
+            cr_expect(eq(int, record_codec_read(&body, &got), PEER_MALFORMED),
+                      "seed %zu, %zu of %zu", seed, cut, n);
             cr_expect(body.ptr == copy && body.len == cut, "it is as it was");
             free(copy);
         }

@@ -19,7 +19,8 @@ Test(complaints, gaps_are_filled_in_order)
     cr_expect(eq(int, memcached_errors_set(&d, ERR_RANGE, COMPLAINT_NAPI_IDS, word("5"), word("4")),
                  ERR_RANGE));
     cr_expect_str_eq(d.text, "Number of napi_ids(5) cannot be greater than number of threads(4)");
-    cr_expect(eq(int, memcached_errors_set(NULL, ERR_INVALID, COMPLAINT_LRU_SUM, word(""), word("")),
+    cr_expect(eq(int,
+                 memcached_errors_set(NULL, ERR_INVALID, COMPLAINT_LRU_SUM, word(""), word("")),
                  ERR_INVALID));
 }
 

@@ -7,9 +7,9 @@
 Test(levels, the_longest_prefix_of_the_key_counts)
 {
     static const struct {
-        const char *rules, *key;
-        enum write_level  want;
-        const char *why;
+        const char      *rules, *key;
+        enum write_level want;
+        const char      *why;
     } row[] = {
         { "", "session:1", WRITE_LEVEL_ONE, "no rule: the setting" },
         { "session:=all", "session:1", WRITE_LEVEL_ALL, "its prefix" },
@@ -28,7 +28,8 @@ Test(levels, the_longest_prefix_of_the_key_counts)
     for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
         struct slice key = slice_of(row[i].key, strlen(row[i].key));
 
-        cr_expect(eq(int, write_level_of(row[i].rules, key, WRITE_LEVEL_ONE), row[i].want), "%s", row[i].why);
+        cr_expect(eq(int, write_level_of(row[i].rules, key, WRITE_LEVEL_ONE), row[i].want), "%s",
+                  row[i].why);
         cr_expect(eq(int, write_level_check(row[i].rules, NULL), ERR_OK), "%s", row[i].rules);
     }
     cr_expect(eq(int, write_level_of("a=one", SLICE("b"), WRITE_LEVEL_QUORUM), WRITE_LEVEL_QUORUM));
@@ -56,6 +57,7 @@ Test(levels, a_rule_that_is_none_is_refused)
         cr_expect(eq(int, write_level_check(row[i].rules, &d), ERR_INVALID), "%s", row[i].why);
         cr_expect(ne(ptr, (void *)strstr(d.text, row[i].names), NULL), "%s: %s", row[i].why,
                   d.text);
-        cr_expect(eq(int, write_level_of(row[i].rules, SLICE("session:"), WRITE_LEVEL_ONE), WRITE_LEVEL_ONE));
+        cr_expect(eq(int, write_level_of(row[i].rules, SLICE("session:"), WRITE_LEVEL_ONE),
+                     WRITE_LEVEL_ONE));
     }
 }

@@ -109,8 +109,8 @@ Test(suite, bad_lines)
         struct err_detail d = { "" };
 
         strcpy(line, row[i].line);
-        cr_expect(ne(int, (int)compare_options_parse(words_cut(line, words), words, &s, &d), 0), "%s",
-                  row[i].line);
+        cr_expect(ne(int, (int)compare_options_parse(words_cut(line, words), words, &s, &d), 0),
+                  "%s", row[i].line);
         cr_expect(strstr(d.text, row[i].want) != NULL, "%s: %s", row[i].line, d.text);
     }
 }

@@ -81,7 +81,8 @@ Test(process, ends_are_described)
         size_t len;
         FILE *f;
 
-        cr_expect(ne(int, (int)server_process_start(&p, row[i].command, NULL, &d), 0), "row %zu", i);
+        cr_expect(ne(int, (int)server_process_start(&p, row[i].command, NULL, &d), 0), "row %zu",
+                  i);
         cr_assert(server_process_ended(&p, 0), "row %zu", i);
         server_process_describe_end(&p, end, sizeof end);
         cr_expect(eq(str, end, (char *)(uintptr_t)row[i].end), "row %zu", i);

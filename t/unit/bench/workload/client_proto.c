@@ -89,14 +89,14 @@ Test(dialect, requests_of_redis)
 }
 
 struct row {
-    enum client_proto     d;
-    enum subcommand        verb;
-    bool             many;
-    const char      *in;
-    size_t           len;
-    enum answer_kind kind;
-    bool             ends;
-    size_t           used;
+    enum client_proto d;
+    enum subcommand   verb;
+    bool              many;
+    const char       *in;
+    size_t            len;
+    enum answer_kind  kind;
+    bool              ends;
+    size_t            used;
 };
 
 #define ROW(d, verb, many, in, kind, ends, used) \
@@ -152,14 +152,16 @@ Test(dialect, answers)
         struct answer a;
         size_t used = 0;
 
-        cr_assert(eq(int, client_proto_read(r->d, r->verb, r->many, slice_of(r->in, r->len), &a, &used),
+        cr_assert(eq(int,
+                     client_proto_read(r->d, r->verb, r->many, slice_of(r->in, r->len), &a, &used),
                      CLIENT_PROTO_ANSWER),
                   "row %zu", i);
         cr_expect(eq(int, a.kind, r->kind), "row %zu", i);
         cr_expect(eq(int, a.ends, r->ends), "row %zu", i);
         cr_expect(eq(sz, used, r->used), "row %zu", i);
         if (a.kind == ANSWER_VALUE) {
-            cr_expect(a.flags == (r->d == CLIENT_PROTO_RESP ? 0 : 7) && a.value_len == 3, "row %zu", i);
+            cr_expect(a.flags == (r->d == CLIENT_PROTO_RESP ? 0 : 7) && a.value_len == 3, "row %zu",
+                      i);
             cr_expect(eq(uint, a.tail, r->d == CLIENT_PROTO_BINARY ? 0 : 2), "row %zu", i);
             cr_expect(eq(int, a.has_key, a.key.len > 0), "row %zu", i);
             cr_expect(a.key.len == 0 || slice_is(a.key, "a"), "row %zu", i);
@@ -183,7 +185,8 @@ Test(dialect, every_prefix_asks_for_more)
 
             cr_assert(copy != NULL);
             memcpy(copy, r->in, cut);
-            cr_expect(eq(int, client_proto_read(r->d, r->verb, r->many, slice_of(copy, cut), &a, &used),
+            cr_expect(eq(int,
+                         client_proto_read(r->d, r->verb, r->many, slice_of(copy, cut), &a, &used),
                          CLIENT_PROTO_MORE),
                       "row %zu cut after %zu", i, cut);
             free(copy);
@@ -224,13 +227,14 @@ Test(dialect, garbage_is_no_answer)
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         const struct row *r = &bad[i];
 
-        cr_expect(eq(int, client_proto_read(r->d, r->verb, r->many, slice_of(r->in, r->len), &a, &used),
+        cr_expect(eq(int,
+                     client_proto_read(r->d, r->verb, r->many, slice_of(r->in, r->len), &a, &used),
                      CLIENT_PROTO_LOST),
                   "row %zu", i);
     }
     memset(endless, 'x', sizeof endless);
     cr_expect(eq(int, client_proto_read(CLIENT_PROTO_TEXT, VERB_GET, false,
-                                   slice_of(endless, sizeof endless), &a, &used),
+                                        slice_of(endless, sizeof endless), &a, &used),
                  CLIENT_PROTO_LOST));
 }
 
@@ -239,7 +243,8 @@ Test(dialect, names_are_read_back)
     for (int i = 0; i < DIALECTS; i++) {
         enum client_proto d;
 
-        cr_expect(client_proto_parse_name(client_proto_name((enum client_proto)i), &d) && (int)d == i);
+        cr_expect(client_proto_parse_name(client_proto_name((enum client_proto)i), &d) &&
+                  (int)d == i);
     }
     for (int i = 0; i < VERBS; i++) {
         const char *name = client_proto_verb((enum subcommand)i);

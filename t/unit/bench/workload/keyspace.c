@@ -10,10 +10,10 @@ static void
 begin(uint64_t count, const char *name, const char *value, double zipf)
 {
     struct keyspace_config c = { .count = count, .counters = 10, .zipf = zipf, .seed = 5,
-                             .ttl = { .form = DISTRIBUTION_EVEN } };
+                                 .ttl = { .form = DISTRIBUTION_EVEN } };
 
-    cr_assert(zero(int, distribution_parse(name, (uint32_t)keyspace_name_min(&c), KEYSPACE_NAME_MAX, &c.name_len,
-                                   NULL)));
+    cr_assert(zero(int, distribution_parse(name, (uint32_t)keyspace_name_min(&c), KEYSPACE_NAME_MAX,
+                                           &c.name_len, NULL)));
     cr_assert(zero(int, distribution_parse(value, 0, 1u << 20, &c.value_len, NULL)));
     cr_assert(zero(int, keyspace_init(&keys, &c)));
 }

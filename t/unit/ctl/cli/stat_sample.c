@@ -47,7 +47,8 @@ Test(sample, tells_how_long_most_commands_take)
         "40\r\n"
         "STAT forwarded:count 900\r\nSTAT forwarded:le_50 0\r\n");
 
-    cr_expect(eq(dbl, stat_sample_quantile(&a, &b, 0.5), 50), "half of them are within the first bound");
+    cr_expect(eq(dbl, stat_sample_quantile(&a, &b, 0.5), 50),
+              "half of them are within the first bound");
     cr_expect(eq(dbl, stat_sample_quantile(&a, &b, 0.75), 75), "evenly spread within the second");
     cr_expect(eq(dbl, stat_sample_quantile(&a, &b, 1), 100));
     cr_expect(lt(dbl, stat_sample_quantile(&b, &b, 0.99), 0), "there were none");

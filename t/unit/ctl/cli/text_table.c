@@ -58,7 +58,8 @@ Test(table, is_read_by_programs)
 
 Test(table, is_sorted_as_people_count)
 {
-    static const struct text_table_column two[] = { { "A", "a", TEXT_TABLE_TEXT }, { "B", "b", TEXT_TABLE_TEXT } };
+    static const struct text_table_column two[] = { { "A", "a", TEXT_TABLE_TEXT },
+                                                    { "B", "b", TEXT_TABLE_TEXT } };
     struct text_table t = TABLE(two);
 
     text_table_sort(&t); /* an empty one is fine */

@@ -27,19 +27,19 @@
 /* One of the two sides, and what it saw. */
 struct side {
     struct cluster_conns        talks;
-    struct cluster_addr addr;
-    struct listener     listener;
-    size_t              state_len;
-    char                letter; /* its state is made of */
-    struct channel      link;
-    struct peer_hello   data_hello;
-    unsigned            synced, odd, ended;
-    bool                synced_calls, state_calls;
-    unsigned            secrets; /* states that went or came by TLS */
-    unsigned            again; /* what came makes it call so often */
-    size_t              synced_len;
-    char                synced_letter;
-    enum peer_verdict   odd_verdict;
+    struct cluster_addr         addr;
+    struct listener             listener;
+    size_t                      state_len;
+    char                        letter; /* its state is made of */
+    struct channel              link;
+    struct peer_hello           data_hello;
+    unsigned                    synced, odd, ended;
+    bool                        synced_calls, state_calls;
+    unsigned                    secrets; /* states that went or came by TLS */
+    unsigned                    again; /* what came makes it call so often */
+    size_t                      synced_len;
+    char                        synced_letter;
+    enum peer_verdict           odd_verdict;
     struct cluster_conns_result result;
 };
 

@@ -4,10 +4,10 @@
  */
 #include "daemon/peer/link_io.h"
 #include "node/core/node.h"
+#include "node/core/worker.h"
 #include "node/peer/link_stats.h"
 #include "node/peer/peers.h"
 #include "node/session/session.h"
-#include "node/core/worker.h"
 #include "proto/gossip_codec.h"
 #include "proto/peer.h"
 
@@ -342,7 +342,7 @@ static void
 setup(void)
 {
     struct link_io_config config = { .loop = &loop, .push = push, .evidence = evidence,
-                                   .arg = &loop };
+                                     .arg = &loop };
 
     cr_assert(eq(int, loop_init(&loop), ERR_OK));
     strcpy(settings.cluster.cluster_name, "test");

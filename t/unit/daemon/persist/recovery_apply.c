@@ -98,7 +98,7 @@ static void
 snapshot_restore(struct engine *e, struct store_config *config, usec_t start)
 {
     struct recovery_scan_config from = { .dir = &dir, .now = start / USEC_PER_SEC,
-                                  .purged = snapshot_purged, .arg = e };
+                                         .purged = snapshot_purged, .arg = e };
     struct err_detail d = { "" };
     struct recovery_scan_sum sum;
     struct recovery_scan *recall;

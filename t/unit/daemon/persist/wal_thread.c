@@ -1,9 +1,9 @@
 /* The thread that writes the log, on a disk in memory.  The test is the workers. */
 #include "daemon/persist/wal_thread.h"
 #include "base/clock.h"
+#include "daemon/client/worker_threads.h"
 #include "daemon/persist/ring_file.h"
 #include "daemon/persist/wal_writer.h"
-#include "daemon/client/worker_threads.h"
 #include "disk.h"
 #include "drive.h"
 #include "node/wal/wal_buffer.h"

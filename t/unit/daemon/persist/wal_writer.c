@@ -14,12 +14,12 @@
 
 /* A store with one lane, and a log on a disk in memory. */
 struct world {
-    struct engine   engine;
+    struct engine      engine;
     struct wal_buffer *journal;
-    struct disk     disk;
-    struct datadir  dir;
-    struct settings settings;
-    struct wal_writer  *scribe;
+    struct disk        disk;
+    struct datadir     dir;
+    struct settings    settings;
+    struct wal_writer *scribe;
 };
 
 static void
@@ -50,7 +50,7 @@ world_init(struct world *w, const char *fsync)
 
     engine_init(&w->engine, &store);
     w->journal = wal_buffer_new(&(struct wal_buffer_config){ .store = w->engine.store, .lanes = 1,
-                                                       .lane_bytes = LANE_BYTES });
+                                                             .lane_bytes = LANE_BYTES });
     cr_assert_not_null(w->journal);
     disk_init(&w->disk, 1);
     cr_assert_eq(datadir_open(&w->disk.vfs, 0, "test", &w->dir, &d), ERR_OK, "%s", d.text);

@@ -2,8 +2,8 @@
  * Who may log in: files of users, right and wrong passwords, and how often an address may be wrong.
  */
 #include "node/auth/auth.h"
-#include "node/auth/login_throttle.h"
 #include "node/auth/auth_lookup.h"
+#include "node/auth/login_throttle.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -285,7 +285,8 @@ Test(guesses, are_forgotten_one_by_one)
     cr_expect(eq(int, auth_check(a, &other, 6, bob, right, NOW), AUTH_OK), "from elsewhere");
     cr_expect(eq(int, auth_check(a, &here, 0, bob, right, NOW), AUTH_OK), "without a limit");
     cr_expect(eq(int, auth_check(a, &here, 6, bob, right, NOW + 9 * USEC_PER_SEC), AUTH_THROTTLED));
-    cr_expect(eq(int, auth_check(a, &here, 6, bob, wrong, NOW + 10 * USEC_PER_SEC), AUTH_BAD_PASSWORD));
+    cr_expect(
+        eq(int, auth_check(a, &here, 6, bob, wrong, NOW + 10 * USEC_PER_SEC), AUTH_BAD_PASSWORD));
     cr_expect(eq(int, auth_check(a, &here, 6, bob, right, NOW + 10 * USEC_PER_SEC),
                  AUTH_THROTTLED));
     for (unsigned i = 0; i < 100; i++) { /* who is right may come as often as he likes */

@@ -17,10 +17,10 @@
 
 /* A lone node, or one of a cluster of four of which three are listed. */
 struct fixture {
-    struct drive_node n;
-    struct drive      d;
-    struct ring_entries  *ops;
-    struct view      *view;
+    struct drive_node    n;
+    struct drive         d;
+    struct ring_entries *ops;
+    struct view         *view;
 };
 
 static struct view_node
@@ -41,8 +41,8 @@ static void
 fact(struct fixture *f, enum ring_entry_kind kind, node_id id, usec_t stamp)
 {
     struct ring_entry op = { .kind = kind, .node = id, .stamp = stamp, .proposer = id,
-                          .weight = id == 1,
-                          .host = "cache", .client_port = 11211 };
+                             .weight = id == 1,
+                             .host = "cache", .client_port = 11211 };
 
     cr_assert(ring_entries_merge(f->ops, &op));
 }

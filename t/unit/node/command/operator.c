@@ -17,13 +17,13 @@
 
 /* Node 1 is asked, of those that are told about. */
 struct fixture {
-    struct drive_node n;
-    struct drive      d;
-    struct conn_row   row; /* where the client comes from */
-    struct ring_entries  *ops;
-    struct view      *view;
-    struct view_node  member[4];
-    size_t            count;
+    struct drive_node    n;
+    struct drive         d;
+    struct conn_row      row; /* where the client comes from */
+    struct ring_entries *ops;
+    struct view         *view;
+    struct view_node     member[4];
+    size_t               count;
 };
 
 static void
@@ -37,8 +37,8 @@ fixture_init(struct fixture *f, const char *who_may)
     f->d = (struct drive){ .node = &f->n,
                            .session = session_new(f->n.worker, SESSION_AUTO, &f->row) };
     cr_assert(f->d.session != NULL);
-    cr_assert(ring_entries_merge(f->ops, &(struct ring_entry){ .kind = RING_ENTRY_PLACEMENT, .stamp = 1,
-                                                        .replicas = 2 }));
+    cr_assert(ring_entries_merge(
+        f->ops, &(struct ring_entry){ .kind = RING_ENTRY_PLACEMENT, .stamp = 1, .replicas = 2 }));
 }
 
 /* One more node, with a place. */
@@ -46,7 +46,7 @@ static void
 fixture_add(struct fixture *f, enum member_state state, enum ring_state place)
 {
     struct view_node *m = &f->member[f->count++];
-    struct ring_entry    op = { .kind = RING_ENTRY_MEMBER, .node = f->count, .stamp = 1, .weight = 1,
+    struct ring_entry op = { .kind = RING_ENTRY_MEMBER, .node = f->count, .stamp = 1, .weight = 1,
                              .proposer = f->count, .state = (uint8_t)place,
                              .client_port = (uint16_t)(11210 + f->count) };
 

@@ -268,7 +268,7 @@ Test(txq, what_belongs_together_leaves_together)
     replyq_sent(&q, &n.worker->txq, 1);
     shows(&q, n.worker, "");
     hole = replyq_fill_partial(&q, &n.worker->txq, hole, slice_of(lot, sizeof lot),
-                           (struct slice){ 0 });
+                               (struct slice){ 0 });
     cr_assert(hole != NULL);
     cr_expect(eq(int, replyq_iov(&q, &n.worker->txq, iov, 4), 2));
     replyq_sent(&q, &n.worker->txq, 1 + sizeof lot);
@@ -380,15 +380,15 @@ Test(txq, a_hole_filled_from_both_ends)
 
 /* A queue beside a model of it: places with the bytes they will have, in order. */
 struct place {
-    struct buf          bytes;
-    struct replyq_segment *hole;  /* between front and back bytes, which are there; NULL: all are */
-    size_t              front, back;
+    struct buf             bytes;
+    struct replyq_segment *hole; /* between front and back bytes, which are there; NULL: all are */
+    size_t                 front, back;
 };
 #define PLACES 400
 
 struct model {
     struct drive_node n;
-    struct replyq        q;
+    struct replyq     q;
     struct rng        rng;
     struct place      place[PLACES];
     unsigned          first, count;
@@ -486,8 +486,8 @@ model_fill(struct model *m)
         front = rng_below(&m->rng, left + 1);
         back = rng_below(&m->rng, left - front + 1);
         p->hole = replyq_fill_partial(&m->q, &m->n.worker->txq, p->hole,
-                                  slice_of(lend(m, bytes, front), front),
-                                  slice_of(lend(m, bytes + left - back, back), back));
+                                      slice_of(lend(m, bytes, front), front),
+                                      slice_of(lend(m, bytes + left - back, back), back));
         cr_assert(p->hole != NULL);
         p->front += front;
         p->back += back;

@@ -1,6 +1,6 @@
 /*
- * forward_retry.c - commands whose node is gone before it has answered: another one does, and what was done
- * already is not done again.
+ * forward_retry.c - commands whose node is gone before it has answered: another one does, and what
+ * was done already is not done again.
  */
 #include "node/forward/forward_retry.h"
 #include "mesh.h"

@@ -93,7 +93,7 @@ Test(peer_rows, a_fault_finds_its_row)
 {
     struct link_stats *r = link_stats_new();
     struct link_stats_row *a = link_stats_open(r, 1, 0, 0), *b = link_stats_open(r, 1, 1, 0),
-                    *c = link_stats_open(r, 2, 1, 0);
+                          *c = link_stats_open(r, 2, 1, 0);
 
     cr_expect(link_stats_fault(r, 1, 1, PEER_FAULT_REFUSED));
     cr_expect(not(link_stats_fault(r, 1, 1, PEER_FAULT_REFUSED)), "it is the same");

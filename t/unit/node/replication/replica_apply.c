@@ -1,5 +1,6 @@
 /*
- * replica_apply.c - records that another node sends, into the store of one that is to hold them too.
+ * replica_apply.c - records that another node sends, into the store of one that is to hold them
+ * too.
  */
 #include "node/replication/replica_apply.h"
 #include "node/replication/request_dedup.h"
@@ -13,11 +14,11 @@
 
 #define LONG (PEER_INLINE_MAX + 5000u)
 
-static struct mesh   m;
+static struct mesh          m;
 static struct replica_apply in;
 static struct worker *w;
-static char          mine[64], its[64]; /* keys for which this node acts, and the other */
-static uint64_t      version;
+static char                 mine[64], its[64]; /* keys for which this node acts, and the other */
+static uint64_t             version;
 
 static void
 begin(void)
@@ -280,7 +281,8 @@ Test(intake, a_long_value_is_there_when_its_last_part_is)
     cr_expect(look("its-b", &h) && h.value_len == 1, "a short one does not wait");
     cr_expect(eq(int, part(1, 0, 5000, false, &known), REPLICA_APPLY_MORE));
     cr_expect(eq(int, part(1, 2, 1, false, &known), REPLICA_APPLY_MORE));
-    cr_expect(eq(int, part(1, 0, LONG - 5000, true, &known), REPLICA_APPLY_MORE), "another is missing");
+    cr_expect(eq(int, part(1, 0, LONG - 5000, true, &known), REPLICA_APPLY_MORE),
+              "another is missing");
     cr_expect(look("its-a", &h) && h.value_len == LONG);
     cr_expect(not(look("its-c", &h)));
     cr_expect(eq(int, part(2, 2, 1, false, &known), REPLICA_APPLY_MORE));

@@ -1,6 +1,6 @@
 /*
- * replicate.c - keys that are kept on several nodes: what one executes the others hold, whoever acts
- * next goes on with it, and who joins or comes back reads what it lacks.
+ * replicate.c - keys that are kept on several nodes: what one executes the others hold, whoever
+ * acts next goes on with it, and who joins or comes back reads what it lacks.
  */
 #include "mesh.h"
 #include "store/store.h"

@@ -23,7 +23,7 @@ static void
 learn(uint64_t id, uint64_t version, struct slice value)
 {
     request_dedup_add(r, &(struct record){ .key = SLICE("k"), .value = value, .version = version,
-                                        .request = id });
+                                           .request = id });
 }
 
 static bool
@@ -81,9 +81,9 @@ Test(requests, what_was_done_is_known_with_its_version_and_number)
 Test(requests, what_found_nothing_is_executed_again)
 {
     request_dedup_add(r, &(struct record){ .key = SLICE("k"), .version = 7, .request = 5,
-                                        .tombstone = true });
+                                           .tombstone = true });
     request_dedup_add(r, &(struct record){ .key = SLICE("k"), .version = 8, .request = 6,
-                                        .tombstone = true, .only_over = true });
+                                           .tombstone = true, .only_over = true });
     cr_expect(knows(5));
     cr_expect(not(knows(6)));
 }

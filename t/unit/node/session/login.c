@@ -279,7 +279,8 @@ Test(login, waits_again)
             (void)drive_turn(&d, NULL, 0, 0, DRIVE_ALL);
             cr_expect(time == 0 || slice_eq(slice_of(d.got.ptr, d.got.len), row[i].before), "%s",
                       row[i].name);
-            cr_assert(auth_lookup_next(auth_get_lookup(n.node->auth), &q), "%s %u", row[i].name, time);
+            cr_assert(auth_lookup_next(auth_get_lookup(n.node->auth), &q), "%s %u", row[i].name,
+                      time);
             auth_lookup_answer(auth_get_lookup(n.node->auth), true, n.now);
             d.got.len = 0;
             cr_assert(login_next_session(n.worker) == d.session, "%s %u", row[i].name, time);

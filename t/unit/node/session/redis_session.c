@@ -1,6 +1,6 @@
 #include "drive.h"
-#include "node/wal/wal_buffer.h"
 #include "node/session/session.h"
+#include "node/wal/wal_buffer.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

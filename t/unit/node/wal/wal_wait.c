@@ -1,12 +1,12 @@
 /*
- * wal_wait.c - a node with a journal: answers that wait for the disk, commands that wait for room, and
- * writes that are refused.  The test is the writer.
+ * wal_wait.c - a node with a journal: answers that wait for the disk, commands that wait for room,
+ * and writes that are refused.  The test is the writer.
  */
 #include "node/wal/wal_wait.h"
 #include "drive.h"
 #include "mail.h"
-#include "node/wal/wal_buffer.h"
 #include "node/session/session.h"
+#include "node/wal/wal_buffer.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>
