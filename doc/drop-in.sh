@@ -10,7 +10,7 @@ cd "$1"
         echo "test ${module%.py}"
         sed -n "s|^def \([a-z0-9_]*\)(.*|test ${module%.py}.\1|p" "$script"
     done
-    for program in t/unit/*/*.c; do
+    for program in t/unit/*/*.c t/unit/*/*/*.c; do
         module=${program#t/unit/}
         sed -n "s|^Test([a-z0-9_]*, \([a-z0-9_]*\)[,)].*|test ${module%.c}.\1|p" "$program"
     done

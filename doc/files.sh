@@ -7,7 +7,7 @@ cat <<'EOF'
 
 What every module is for: the first line of its header. Made by `make docs`; who may use whom stands in `src/LAYERS`.
 EOF
-for folder in base vocab proto store cluster node admin disk net daemon ctl bench; do
+for folder in $(awk '/^ / && $2 == "uses" && !seen[$1]++ { print $1 }' LAYERS); do
     set -- "$folder"/*.h
     [ -e "$1" ] || continue
     printf '\n## %s/\n\n| header | what it is for |\n|---|---|\n' "$folder"

@@ -1,5 +1,5 @@
 /*
- * tables.c - prints the pages of doc/ that are made from the tables of src/vocab.
+ * tables.c - prints the pages of doc/ that are made from the .def tables.
  *
  * "tables commands|statistics|probes|settings" prints a Markdown page, "tables man"
  * the options of magpied(1) for scdoc and "tables conf-man" the settings of magpie.conf(5),

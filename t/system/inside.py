@@ -236,8 +236,8 @@ def probes():
     if not found:
         tap.skip("probes", "they are not built in")
         return
-    source = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "src", "vocab",
-                          "probes.def")
+    source = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "src", "types",
+                          "tracepoints.def")
     with open(source) as table:
         names = set(re.findall(r"^TRACEPOINT\((\w+)", table.read(), re.M))
     tap.is_(found, names, "all of them")
