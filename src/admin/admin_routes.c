@@ -84,7 +84,7 @@ const struct admin_route admin_routes[] = {
       .help = "Returns the output of \"stats\".",
       .query = { { "of",
                    "cluster, conns, hotkeys, items, latency, metrics, peers, persist, ring, "
-                   "settings, sizes or slabs. Default: general statistics." },
+                   "settings, sizes or slabs; default: general statistics." },
                  { "node", "A node ID, or all." } } },
     { .method = "GET",
       .path = "/health",
