@@ -7,9 +7,9 @@
 #include <assert.h>
 #include <string.h>
 
-#define PURPOSE   "magpie gossip" /* what keys are made for: none serves two */
+#define PURPOSE   "magpie gossip" /* domain separation for derived keys */
 #define KEY_ID    8u              /* bytes */
-#define TEXT_MAX  (sizeof PURPOSE - 1 + 2 * 8 + CLUSTER_LABEL_MAX) /* bytes that say what for */
+#define TEXT_MAX  (sizeof PURPOSE - 1 + 2 * 8 + CLUSTER_LABEL_MAX) /* input of the key derivation */
 
 _Static_assert(GOSSIP_CODEC_SEAL == KEY_ID + AEAD_TAG, "a seal is what this file writes");
 _Static_assert(AEAD_KEY == KEYRING_KEY && AEAD_KEY == HMAC_BYTES, "keys are made of keys");
@@ -22,7 +22,7 @@ struct gossip_crypto {
     node_id        self;
     uint64_t       run;
     uint64_t       own_id; /* of the key below; 0: none */
-    uint8_t        own[AEAD_KEY]; /* with which this node sealed last */
+    uint8_t        own[AEAD_KEY]; /* cached key for sending */
     char           opened[GOSSIP_PACKET_MAX];
 };
 
@@ -45,7 +45,7 @@ get_u64(const char *in)
     return value;
 }
 
-/* The key for all packets of one run of a sender. */
+/* Derives the key for one run of a sender. */
 static void
 key_make(const struct gossip_crypto *e, const struct keyring_key *from, node_id sender,
          uint64_t run, uint8_t ret[AEAD_KEY])
@@ -148,7 +148,7 @@ gossip_crypto_open(struct gossip_crypto *e, const struct gossip_codec_header *h,
         return GOSSIP_CRYPTO_UNKNOWN_KEY;
     }
     if (size > sizeof e->opened) {
-        return GOSSIP_CRYPTO_BAD_TAG; /* nobody writes such a one */
+        return GOSSIP_CRYPTO_BAD_TAG; /* no node sends a packet this long */
     }
     key_make(e, from, h->from, h->nonce, key);
     opened = aead_open(e->aead, key, h->sequence, slice_of(packet.ptr, GOSSIP_CODEC_HEADER),
@@ -158,7 +158,7 @@ gossip_crypto_open(struct gossip_crypto *e, const struct gossip_codec_header *h,
     if (!opened) {
         return GOSSIP_CRYPTO_BAD_TAG;
     }
-    /* Without memory for its sender it counts: gossip lives with a packet that comes twice. */
+    /* REPLAY_NO_MEMORY is accepted: gossip tolerates duplicates. */
     if (replay_window_check(&e->arrivals, h->from, h->nonce, h->sequence, now) ==
         REPLAY_DUPLICATE) {
         return GOSSIP_CRYPTO_REPLAY;

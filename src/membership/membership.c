@@ -4,13 +4,11 @@
 #include <assert.h>
 #include <string.h>
 
-/*
- * A run begins above all that the one before it said: each change of what a node says of itself
- * takes one, and a node says a few things in its first second.
- */
+/* The first incarnation is the start time in this unit, so that it exceeds those of the previous
+ * run. Each announcement takes one, and a node makes a few in its first second. */
 #define INCARNATION_UNIT (USEC_PER_SEC / 16)
 
-/* -- what swim wants --------------------------------------------------------------------------- */
+/* -- output of swim ---------------------------------------------------------------------------- */
 
 static const enum metric change_metric[] = {
     [SWIM_JOINED] = M_CLUSTER_JOINED,       [SWIM_CHANGED] = METRICS,
@@ -21,7 +19,7 @@ static const enum metric change_metric[] = {
     [SWIM_REFUSED] = M_CLUSTER_REFUSED,     [SWIM_REPORTED] = METRICS,
 };
 
-/* True if it is to be noted; what strangers can make happen at will is only now and then. */
+/* True if the change becomes an event. Rate-limits kinds that any sender can trigger. */
 static bool
 change_is_noted(struct membership *c, const struct swim_change *ch, bool matters, usec_t now)
 {
@@ -68,7 +66,7 @@ change_take(struct membership *c, const struct swim_change *ch, usec_t now)
     c->members_moved = true;
     c->view_stale |= matters;
     if (ch->kind == SWIM_DIED && c->view_soon < c->view_next) {
-        c->view_next = c->view_soon; /* the view before says that it was suspected, just now */
+        c->view_next = c->view_soon; /* the suspicion may just have caused a view */
     }
     if (change_is_noted(c, ch, matters, now)) {
         n = membership_note_add(c, MEMBERSHIP_MEMBER);
@@ -84,7 +82,6 @@ change_take(struct membership *c, const struct swim_change *ch, usec_t now)
     }
 }
 
-/* One step of swim; what it wants is kept in our own lists, for there may be more steps. */
 void
 membership_swim_step(struct membership *c, const struct swim_event *ev, usec_t now)
 {
@@ -166,7 +163,7 @@ membership_begin(struct membership *c)
     c->wake_at = INT64_MAX;
 }
 
-/* What follows from whatever happened, and what the driver must do. */
+/* Runs all steps that are due and fills in the output. */
 static void
 membership_finish(struct membership *c, usec_t now, struct membership_out *out)
 {
@@ -189,7 +186,7 @@ membership_finish(struct membership *c, usec_t now, struct membership_out *out)
     membership_view_step(c, now);
     if (c->tell_ready) {
         c->tell_ready = false;
-        membership_ring_tell(c, now); /* who waits for it is to know at once */
+        membership_ring_tell(c, now); /* other nodes may be waiting for it */
     }
     membership_agree_answer(c);
     for (size_t i = 0; i < c->send.count; i++) {
@@ -216,7 +213,7 @@ membership_finish(struct membership *c, usec_t now, struct membership_out *out)
     c->due = out->wake_at;
 }
 
-/* -- what the driver calls --------------------------------------------------------------------- */
+/* -- entry points ------------------------------------------------------------------------------ */
 
 static void
 control_event(struct membership *c, const struct swim_event *ev, usec_t now,
@@ -287,7 +284,7 @@ membership_report_progress(struct membership *c, const struct membership_progres
         membership_ring_tell(c, now);
     }
     if (work->gap != 0) {
-        /* it may be taking over the keys of the gap */
+        /* it may be taking over the keys that missed updates */
         membership_anti_entropy_request(c, !c->agreed, now);
     }
     c->unverified = work->unverified != 0;
@@ -441,7 +438,7 @@ membership_alive(const struct membership *c)
     return swim_alive(c->swim);
 }
 
-/* -- making one -------------------------------------------------------------------------------- */
+/* -- construction ------------------------------------------------------------------------------ */
 
 static void
 self_init(struct membership *c, const struct member_info *given, usec_t now)

@@ -1,10 +1,10 @@
 /*
- * membership_anti_entropy.c - decides when this node compares its copies with their primaries'.
+ * membership_anti_entropy.c - decides when this node compares its replicas with their primaries.
  *
- * Normally a node copies its keys before it serves them, and receives every write afterwards.  It
- * compares whenever that did not hold: it hides its replicas (ownership.h), reads the primaries'
- * versions (resync.h) and offers what they lack (handoff.h).  It serves its own keys meanwhile.  If
- * these may be incomplete, it has all other nodes compare too.
+ * Normally a node copies its keys before it serves them, and receives every write afterwards.
+ * Otherwise it compares: it marks its replicas unverified (ownership.h), reads the primaries'
+ * versions (resync.h) and offers records that they lack (handoff.h). It serves its own keys
+ * meanwhile. If these may be incomplete, all other nodes compare too.
  */
 #include "membership/membership_impl.h"
 
@@ -48,7 +48,7 @@ void
 membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *was,
                                  const struct ring_entry *is, usec_t now)
 {
-    /* A node that acts without having been seen to copy comes from another cluster or an outage. */
+    /* A node that serves without a visible resync comes from another cluster or an outage. */
     bool uncopied = membership_entry_is_serving(is) && is->weight > 0 &&
                     (was->kind != RING_ENTRY_MEMBER || was->run != is->run ||
                      was->state > RING_SYNCING);
@@ -74,7 +74,7 @@ membership_anti_entropy_on_view(struct membership *c, const struct view *v, usec
         uint16_t at = view_find(v, before->node[i].info.id);
         bool acts = at != VIEW_NOBODY && v->node[at].acts;
 
-        /* With one copy of a key a dead node keeps the place UP. */
+        /* With replicas = 1, a dead node's ring entry stays UP. */
         skipped_is_back |= acts && !before->node[i].acts && before->node[i].in_ring &&
                            (before->node[i].place == RING_SYNCING_DISPUTED ||
                             before->node[i].state >= MEMBER_DEAD);
@@ -93,7 +93,7 @@ membership_anti_entropy_on_view(struct membership *c, const struct view *v, usec
     c->copy_round += primary_went; /* its keys may have moved to a node that was read already */
 }
 
-/* True if all members are there and act, and this node has compared everything. */
+/* True if all members are alive and serve, and this node has compared everything. */
 static bool
 cluster_is_whole(const struct membership *c)
 {
@@ -122,7 +122,7 @@ membership_anti_entropy_step(struct membership *c, usec_t now)
     if (degraded) {
         c->degraded_last = now;
     } else if (c->degraded && now - c->degraded_last < membership_scale(c, MEMBERSHIP_NEWS_FRESH)) {
-        degraded = true; /* it may be about to hear what it has missed */
+        degraded = true; /* a report of missed updates may be in flight */
     } else {
         c->whole_at = now;
     }

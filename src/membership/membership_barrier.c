@@ -1,12 +1,13 @@
 /*
- * membership_barrier.c - waits until the other nodes live by the same facts about the ring as this
- * one, before it executes commands that another node may still execute.
+ * membership_barrier.c - waits until the other nodes have applied the same ring as this one.
+ *
+ * This keeps a new primary from serving keys that the old one still serves.
  */
 #include "membership/membership_impl.h"
 
-/* For the profile "lan"; membership_scale() makes the others of it. */
-#define AGREE_EVERY (5 * USEC_PER_MSEC) /* between two questions */
-#define AGREE_MAX   USEC_PER_SEC        /* then a node that has not agreed is not waited for */
+/* For the profile "lan"; see membership_scale(). */
+#define AGREE_EVERY (5 * USEC_PER_MSEC) /* retry interval */
+#define AGREE_MAX   USEC_PER_SEC        /* timeout */
 
 void
 membership_agree_begin(struct membership *c, usec_t now)
@@ -17,7 +18,7 @@ membership_agree_begin(struct membership *c, usec_t now)
     c->agree_count = 0;
 }
 
-/* Asks a member whether it lives by the same facts, and tells it the one that may be news. */
+/* Sends a barrier request with this node's ring entry, which the member may lack. */
 static void
 agree_ask(struct membership *c, const struct swim_member *m)
 {
@@ -81,7 +82,7 @@ membership_agree_answer(struct membership *c)
     }
     if (c->question.ring_digest != c->digest) {
         if (c->sync.count == 0) {
-            membership_call(c, &c->questioner); /* one of us does not know all: it will ask again */
+            membership_call(c, &c->questioner); /* the rings differ; the sender will retry */
         }
     } else if (c->lived_by != c->digest) {
         return;
@@ -92,14 +93,13 @@ membership_agree_answer(struct membership *c)
     c->questioner.port = 0;
 }
 
-/* While others act for its keys a node has time: to go on without their word would cost more. */
+/* A syncing node can wait longer, since other nodes serve its keys. */
 static usec_t
 agree_max(const struct membership *c)
 {
     return c->self.phase == PHASE_SYNCING ? 10 * AGREE_MAX : AGREE_MAX;
 }
 
-/* Asks all that are there until they have said that they live by what this node said last. */
 void
 membership_barrier_step(struct membership *c, usec_t now)
 {

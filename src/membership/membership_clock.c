@@ -1,20 +1,20 @@
 /*
- * membership_clock.c - compares this node's clock with the others', and replaces refused copies.
+ * membership_clock.c - detects clock skew between nodes, and resyncs records refused because of it.
  *
- * Pings and acks carry the sender's time of day.  A delayed datagram makes its sender seem behind,
- * never ahead.  So the node that is behind detects a skew, and the other accepts it only when told.
- * Both then exchange their times every second until the clocks agree or one of them is gone.
+ * Pings and acks carry the sender's time of day. A delayed datagram makes its sender seem behind,
+ * never ahead. So the node that is behind detects a skew and reports it to the other. Both then
+ * exchange their times every second until the clocks agree or one node dies or leaves.
  *
- * Workers refuse copies from a node that is too far ahead (clock_skew.h).  When no clock is ahead
- * any more, this node reads its copies again, as after any other gap.
+ * Workers refuse records from a node that is too far ahead (clock_skew.h). When no clock is ahead
+ * any more, this node resyncs, as after any missed updates.
  */
 #include "membership/membership_impl.h"
 #include "node/core/node.h"
 #include "store/store.h"
 
 #define COMPARE_EVERY USEC_PER_SEC
-#define REPAIR_QUIET  USEC_PER_SEC        /* without a refusal, before copies are read again */
-#define REPAIR_EVERY  (10 * USEC_PER_SEC) /* nodes of older versions do not tell their time */
+#define REPAIR_QUIET  USEC_PER_SEC        /* without a refusal, before the resync */
+#define REPAIR_EVERY  (10 * USEC_PER_SEC) /* nodes of older versions do not send their time */
 #define WARN_EVERY    (60 * USEC_PER_SEC)
 
 usec_t
@@ -53,7 +53,7 @@ membership_clock_message(const struct membership *c, usec_t now)
     };
 }
 
-/* Tells a member the time, and whether this node has found a skew between the two. */
+/* Sends a member the time, and whether this node has found a skew between the two. */
 static void
 clock_send(struct membership *c, const struct member_info *to, usec_t now)
 {
@@ -137,7 +137,7 @@ skew_step(struct membership *c, struct membership_skew *s, usec_t now)
     membership_wake_by(c, s->send_next);
 }
 
-/* Warns of refused copies, and has them read again unless a member's clock is still ahead. */
+/* Warns of refused records, and starts a resync unless a member's clock is still ahead. */
 static void
 repair_step(struct membership *c, bool is_behind, usec_t now)
 {

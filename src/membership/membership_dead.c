@@ -1,11 +1,11 @@
 /*
- * membership_dead.c - keeps dead members in view on all nodes.
+ * membership_dead.c - keeps dead members visible on all nodes.
  *
  * A member counts as dead until it is back, an operator forgets it, or swim drops it after three
- * days.  Its place in the ring does not matter.  A forgotten member counts as one that has left.
+ * days. Its ring entry does not matter. A forgotten member counts as one that has left.
  *
- * Push/pull carries both kinds as GOSSIP_GONE, and its digest covers the dead.  So a node learns of
- * a death or its end even if it starts later or misses the rumour.
+ * Push/pull carries both kinds as GOSSIP_GONE, and its digest covers the dead. So a node learns of
+ * a death or its end even if it starts later or misses the broadcast.
  */
 #include "membership/membership_impl.h"
 

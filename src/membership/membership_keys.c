@@ -1,23 +1,18 @@
 /*
- * membership_keys.c - the key ring among nodes.
+ * membership_keys.c - distributes the key ring among the nodes.
  *
- * Each sealed datagram says how new its sender's ring is.  Who hears of an older one says so,
- * sealed with the key that the other has just used, for it may have no other; who hears of a newer
- * one calls there, and has it with the state.  So a change comes to everybody about as fast as
- * other news, and to who was away with its first packet.
+ * Each encrypted datagram carries the version of its sender's key ring. A receiver with a newer one
+ * replies with its version; a receiver with an older one fetches the key ring by push/pull. So a
+ * change spreads at gossip speed, and reaches a returning node after its first packet.
  *
- * The ring itself never travels in a datagram.  Those are sealed with keys that are made of the
- * ring's: who has recorded them all, and finds an old key one day, is not to read the next one
- * there.
+ * Datagrams never carry the keys, because they lack forward secrecy: a leaked old key would reveal
+ * the next one from recorded traffic.
  */
 #include "membership/membership_impl.h"
 #include <assert.h>
 #include <string.h>
 
-/*
- * A ring from further ahead is not believed: nobody could change it any more.  No clock is that
- * wrong, and what one that is has stamped must not stand against all later changes.
- */
+/* A key ring stamped further ahead is rejected, because it would override all later changes. */
 #define STAMP_AHEAD (365 * 24 * 3600 * USEC_PER_SEC * 100)
 
 bool
@@ -57,7 +52,7 @@ membership_keys_behind(const struct membership *c)
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) { /* the first is this node */
         const struct ring_entry *op = ring_entries_find(c->ops, m.info->id);
 
-        /* Who is dead and has a place will be back, or is forgotten. */
+        /* A dead node in the ring may return, so it counts until it is removed. */
         count += m.info->keys != c->self.keys &&
                  (m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT ||
                   (op && op->kind == RING_ENTRY_MEMBER));
@@ -65,7 +60,6 @@ membership_keys_behind(const struct membership *c)
     return count;
 }
 
-/* From now on that is the ring. */
 static void
 ring_use(struct membership *c, const struct keyring *ring, bool brought)
 {
@@ -80,11 +74,8 @@ ring_use(struct membership *c, const struct keyring *ring, bool brought)
     }
 }
 
-/*
- * Whether another's ring is newer than ours (1), older (-1) or neither.  Two sides of a split
- * network may have changed it at the same time, by the same clock: then one of the two counts,
- * whichever.  But files that were written by hand have no time, and are each node's own.
- */
+/* Returns 1 if the other key ring is newer, -1 if older, else 0. The digest breaks ties, as
+ * after concurrent changes in a partition. Hand-written files have stamp 0 and do not spread. */
 static int
 ring_compare(const struct membership *c, usec_t stamp, uint64_t digest)
 {
@@ -117,7 +108,7 @@ membership_keys_state(const struct membership *c, struct buf *out)
     return true;
 }
 
-/* A state has come, which nobody else could read. */
+/* Adopts the key ring from an encrypted push/pull if it is newer. */
 static void
 ring_hear(struct membership *c, const struct gossip_message *m, usec_t now)
 {
@@ -130,7 +121,7 @@ ring_hear(struct membership *c, const struct gossip_message *m, usec_t now)
     }
 }
 
-/* It has the key that opened what came, and may not have ours. */
+/* Replies with the key that the peer used, since it may lack this node's active key. */
 static void
 stamp_tell(struct membership *c, const struct cluster_addr *to)
 {
@@ -151,7 +142,7 @@ membership_keys_heard(struct membership *c, enum membership_way way, const struc
         ring_hear(c, m, now);
     }
     if (c->opened_by == 0) {
-        return; /* a state, or a datagram that anybody may have written */
+        return; /* a state, or an unauthenticated datagram */
     }
     order = ring_compare(c, m->stamp, m->digest);
     if (order < 0) {

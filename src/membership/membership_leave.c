@@ -1,27 +1,25 @@
 /*
- * membership_leave.c - a node that ends: it gives its place in the ring up for good, keeps it while
- * others act for its keys, or ends together with all others.
+ * membership_leave.c - shuts a node down: leaving the ring, temporary stop, or cluster shutdown.
  *
- * Where others act for its keys, what a node holds is old when it is started again.  If all nodes
- * are stopped at once nobody has to, and nobody must: each is to go on with what it has
- * (membership_restore.c), and may only if no fact about the ring says that others acted.  So a node
- * that has a data directory first says no more than that it ends, and acts on for a moment.  If all
- * others say so too, each ends with the facts as they are.  Who disappears having said so has ended
- * in that way, or was killed while it did: for who ends as well that is no reason to take over.
+ * After a failover, a node's saved records are outdated. If all nodes stop together, no failover
+ * must happen, so that each can resume with its records (membership_restore.c). A node with a data
+ * directory therefore first announces its stop and keeps serving briefly. If all others announce
+ * theirs too, each ends with the ring unchanged. A stopping node does not take over from a node
+ * that disappears after such an announcement.
  *
- * If nodes are mistaken about each other, their facts differ, and the next start takes longer.
+ * If nodes misjudge each other, their saved rings differ, and the next start takes longer.
  */
 #include "membership/membership_impl.h"
 
-/* For the profile "lan"; membership_scale() makes the others of it. */
-#define REST_WAIT (1000 * USEC_PER_MSEC) /* for the next one to say that it ends, too */
-#define REST_ASK  (150 * USEC_PER_MSEC)  /* ... so long after that begins and before it ends, */
-#define REST_ASKS 2u                     /* ... so twice, it is asked */
-#define REST_MISS 16u /* if more say nothing, most go on and need not be asked */
+/* For the profile "lan"; see membership_scale(). */
+#define REST_WAIT (1000 * USEC_PER_MSEC) /* for the next node to announce its stop */
+#define REST_ASK  (150 * USEC_PER_MSEC)  /* poll this long after its start and before its end */
+#define REST_ASKS 2u                     /* polls for each wait */
+#define REST_MISS 16u /* no poll if more nodes than this keep running */
 
-/* -- all end at once --------------------------------------------------------------------------- */
+/* -- cluster shutdown -------------------------------------------------------------------------- */
 
-/* True if the node says that it ends, and will be back. */
+/* True if the member has announced a temporary stop. */
 static bool
 member_rests(const struct membership *c, const struct swim_member *m)
 {
@@ -30,7 +28,7 @@ member_rests(const struct membership *c, const struct swim_member *m)
     return m->info->phase == PHASE_DRAINING && (!op || op->state != RING_LEAVING);
 }
 
-/* How many others rest of those that are there; *ret_all: of all that hold keys. */
+/* Counts the other live nodes that own keys (*ret_all), and returns how many of them stop. */
 static unsigned
 count_resting(const struct membership *c, unsigned *ret_all)
 {
@@ -57,20 +55,17 @@ membership_leave_is_shutdown(const struct membership *c, const struct swim_membe
                                   (c->self.weight == 0 && count_resting(c, &all) == all));
 }
 
-/* -- others go on ------------------------------------------------------------------------------ */
+/* -- handover ---------------------------------------------------------------------------------- */
 
-/* True if a node that is stopped, and not told more, leaves for good as long as others go on: with
- * one copy of a key nobody else has what it holds. */
+/* True if a plain stop means leaving the ring, because no other node has the data. */
 static bool
 stop_is_for_good(const struct membership *c)
 {
     return c->settings->cluster.leave_on_stop == SETTINGS_LEAVE_AUTO && c->view->replicas < 2;
 }
 
-/*
- * True if this node may have what no other has yet, but one will have soon: so many are copying to
- * their old places that of some keys it holds the last copy, or nobody else acts at all.
- */
+/* True if this node may have the last copy of keys that other nodes are still resyncing: too
+ * many replicas are in resync, or no other node serves. */
 static bool
 copies_are_due(const struct membership *c)
 {
@@ -90,7 +85,6 @@ copies_are_due(const struct membership *c)
     return copying > 0 && (!others_act || copying + 1 >= membership_replicas(c));
 }
 
-/* True if the ring says that it acts. */
 static bool
 place_is_kept(const struct membership *c)
 {
@@ -114,7 +108,7 @@ place_is_needed(const struct membership *c, usec_t now)
     return now < c->leave_until && (offers_are_due(c) || (place_is_kept(c) && copies_are_due(c)));
 }
 
-/* Others act for its keys from now on, or as soon as they have them.  False: nobody could. */
+/* Hands the keys over, now or once they are copied. Returns false if no node can take them. */
 static bool
 place_give(struct membership *c, usec_t now)
 {
@@ -122,7 +116,7 @@ place_give(struct membership *c, usec_t now)
         return false;
     }
     c->leave_until = now + SETTINGS_LIVE(c->settings->cluster.drain_timeout);
-    /* If it is to be back, as if it had died; but nobody waits. */
+    /* A temporary stop is a failover without the delay of failure detection. */
     membership_self_propose(c, PHASE_DRAINING, c->leaves_for_good ? RING_LEAVING : RING_SYNCING,
                             now);
     return true;
@@ -140,7 +134,7 @@ hand_over(struct membership *c, bool for_good, usec_t now)
     }
 }
 
-/* True while it offers its records of keys whose other owners are down, or stop too. */
+/* True while it offers its records of keys with all other owners down or stopping. */
 static bool
 orphans_are_due(struct membership *c, usec_t now)
 {
@@ -154,7 +148,7 @@ orphans_are_due(struct membership *c, usec_t now)
     return c->offers_orphans && c->misses_some;
 }
 
-/* Ends when nobody counts on it any more. */
+/* Finishes once no other node depends on this one. */
 static void
 hand_over_step(struct membership *c, usec_t now)
 {
@@ -182,13 +176,13 @@ hand_over_step(struct membership *c, usec_t now)
         membership_wake_by(c, c->leave_until);
         return;
     }
-    if (c->agreed && c->lived_by == c->digest) { /* nor does any of its own threads act */
+    if (c->agreed && c->lived_by == c->digest) { /* its own workers have stopped serving too */
         c->left = true;
         membership_swim_step(c, &(struct swim_event){ .kind = SWIM_LEAVE }, now);
     }
 }
 
-/* -- either ------------------------------------------------------------------------------------ */
+/* -- both cases -------------------------------------------------------------------------------- */
 
 void
 membership_leave_begin(struct membership *c, bool for_good, usec_t now)
@@ -205,11 +199,8 @@ membership_leave_begin(struct membership *c, bool for_good, usec_t now)
     }
 }
 
-/*
- * News are told a few times, to whom chance names: now and then one is not among them.  For a
- * moment that does no harm, but here it would leave the nodes with other facts.  A node that
- * has heard of all is gone soon.
- */
+/* Polls the nodes that have not announced a stop. Gossip can miss a node, which would leave the
+ * saved rings different. There is little time: a node exits once it has all announcements. */
 static void
 ask_others(struct membership *c)
 {
@@ -222,7 +213,7 @@ ask_others(struct membership *c)
     }
 }
 
-/* When the others are asked next. */
+/* Returns the time of the next poll. */
 static usec_t
 rest_ask_at(const struct membership *c)
 {
@@ -230,7 +221,7 @@ rest_ask_at(const struct membership *c)
            membership_scale(c, c->rest_asks == 0 ? REST_WAIT - REST_ASK : REST_ASK);
 }
 
-/* It acts, and has said that it ends. */
+/* Runs while this node has announced its stop and still serves. */
 static void
 rest_step(struct membership *c, usec_t now)
 {
@@ -238,7 +229,7 @@ rest_step(struct membership *c, usec_t now)
     unsigned all, resting = count_resting(c, &all);
 
     if (own && own->state == RING_UP && resting == all) {
-        c->left = true; /* swim is not told: until the process ends it serves */
+        c->left = true; /* no SWIM_LEAVE: it serves until the process ends */
         return;
     }
     if (resting > c->resting) { /* they are being stopped one by one: the next one may follow */

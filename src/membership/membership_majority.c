@@ -1,19 +1,19 @@
 /*
  * membership_majority.c - finds out whether this node reaches a majority of the ring.
  *
- * Only a majority changes places, so the two sides of a partition cannot depose each other.  The
- * voters are the nodes that own keys, dead ones included.  Of two equal halves the one with the
- * lowest id counts as the majority.  Of two nodes each does.
+ * Only a majority changes ring entries, so the two sides of a partition cannot depose each other.
+ * The voters are the nodes that own keys, dead ones included. Of two equal halves, the one with the
+ * lowest id counts as the majority. Of two nodes, each does.
  *
  * The nodes behind a partition are suspected one after the other, so "not suspected yet" proves
- * nothing.  After each suspicion this node pings the voters and counts only those that it hears.
+ * nothing. After each suspicion this node pings the voters and counts only those that answer.
  *
- * A minority skips dead nodes in its own views, so that replicas serve their keys.  It spreads no
- * fact about that.
+ * A minority skips dead nodes in its own views, so that replicas serve their keys. It gossips no
+ * ring entry about that.
  */
 #include "membership/membership_impl.h"
 
-/* For the profile "lan"; membership_scale() makes the others of it. */
+/* For the profile "lan"; see membership_scale(). */
 #define POLL_EVERY  (100 * USEC_PER_MSEC)
 #define POLL_MAX    (500 * USEC_PER_MSEC) /* then it is a minority, and pings at this interval */
 #define SILENT_MIN  (3 * USEC_PER_SEC)
@@ -206,7 +206,7 @@ membership_majority_step(struct membership *c, usec_t now)
     majority_set(c, majority_judge(c, now));
     if (c->majority == MEMBERSHIP_MAJORITY_NO ||
         (c->majority == MEMBERSHIP_MAJORITY_POLLING && c->skipped != 0)) {
-        /* When the first nodes are back, the others that it holds for dead may be about to be. */
+        /* When the first nodes are back, the others declared dead may be about to follow. */
         c->minority_until = now + membership_scale(c, MEMBERSHIP_NEWS_FRESH);
     }
     if (!membership_majority_decides(c, now)) {

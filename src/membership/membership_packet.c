@@ -1,5 +1,5 @@
 /*
- * membership_packet.c - what others are sent and what comes from them: datagrams, and whole states.
+ * membership_packet.c - builds gossip datagrams, and dispatches received datagrams and states.
  */
 #include "membership/membership_impl.h"
 #include "proto/gossip_codec.h"
@@ -8,7 +8,7 @@
 
 /* -- writing ----------------------------------------------------------------------------------- */
 
-/* Writes the header, and the stamp of the key ring if the packet is to be sealed. */
+/* Writes the header and, if stamped, the version of the key ring. */
 static size_t
 packet_begin(struct membership *c, size_t at, bool sealed, bool stamped)
 {
@@ -30,7 +30,7 @@ packet_begin(struct membership *c, size_t at, bool sealed, bool stamped)
     return len;
 }
 
-/* Seals it with the key of that id, or none, and has it sent. */
+/* Encrypts the packet unless key is 0, and queues it. */
 static void
 packet_end(struct membership *c, const struct cluster_addr *addr, size_t len, uint64_t key)
 {
@@ -41,7 +41,7 @@ packet_end(struct membership *c, const struct cluster_addr *addr, size_t len, ui
     }
     d = len > 0 ? membership_list_add(c, &c->send, sizeof *d) : NULL;
     if (d) {
-        /* The bytes may still move; membership_finish() says where they are. */
+        /* The buffer may still move; membership_finish() sets the pointer. */
         *d = (struct membership_datagram){ .addr = *addr, .bytes = { NULL, len } };
         c->bytes.len += len;
         metric_add(c->metrics, M_GOSSIP_OUT, 1);
@@ -94,7 +94,7 @@ membership_packet_seal(struct membership *c, const struct swim_send *s, uint64_t
 
 /* -- reading ----------------------------------------------------------------------------------- */
 
-/* A note of something that strangers can make happen as often as they like; NULL: not now. */
+/* Appends a rate-limited event. Returns NULL if it is suppressed. */
 static struct membership_event *
 note_limited(struct membership *c, enum membership_event_kind kind, const struct cluster_addr *addr,
              usec_t *next, usec_t now)
@@ -108,7 +108,7 @@ note_limited(struct membership *c, enum membership_event_kind kind, const struct
     return n;
 }
 
-/* A datagram does not count, for it is not sealed as it should be: why, and by which key. */
+/* Counts and reports a datagram that is rejected for missing or bad encryption. */
 static void
 seal_refuse(struct membership *c, enum gossip_crypto_result why, uint64_t key,
             const struct cluster_addr *from, usec_t now)
@@ -129,7 +129,7 @@ seal_refuse(struct membership *c, enum gossip_crypto_result why, uint64_t key,
     }
 }
 
-/* Opens a datagram that is sealed; false: it does not count. */
+/* Decrypts a datagram. Returns false if it is rejected. */
 static bool
 seal_open(struct membership *c, struct gossip_codec_reader *r, struct slice bytes,
           const struct cluster_addr *from, usec_t now, struct slice *ret)
@@ -138,7 +138,7 @@ seal_open(struct membership *c, struct gossip_codec_reader *r, struct slice byte
     uint64_t key = 0;
 
     if (r->header.from == c->self.id && r->header.nonce == c->self.nonce) {
-        return false; /* our own voice: a seed is this node itself */
+        return false; /* this node is one of its own seeds */
     }
     if (c->envelope) {
         result = gossip_crypto_open(c->envelope, &r->header, bytes, now, ret, &key);
@@ -151,10 +151,8 @@ seal_open(struct membership *c, struct gossip_codec_reader *r, struct slice byte
     return true;
 }
 
-/*
- * Opens what came; true if it is worth reading on.  What is not is counted, and noted now and
- * then.  A whole state is never sealed: the connection that brings it is encrypted, or is not.
- */
+/* Checks the header and decrypts. Returns false if the packet is rejected. A state has no
+ * encryption of its own; that is left to its connection. */
 static bool
 packet_open(struct membership *c, bool state, struct gossip_codec_reader *r, struct slice bytes,
             const struct cluster_addr *from, usec_t now)
@@ -192,7 +190,7 @@ packet_open(struct membership *c, bool state, struct gossip_codec_reader *r, str
     if (r->header.from != c->self.id && r->header.from != 0) {
         return true;
     }
-    /* What an earlier run has said may still be about.  Of two nodes the earlier one tells. */
+    /* Packets of an earlier run may be in flight, so only the older process reports a conflict. */
     if (r->header.nonce > c->self.nonce && now >= c->conflict_next) {
         struct membership_event *n = membership_note_add(c, MEMBERSHIP_MEMBER);
 
@@ -204,13 +202,10 @@ packet_open(struct membership *c, bool state, struct gossip_codec_reader *r, str
             n->addr = *from;
         }
     }
-    return false; /* our own voice: a seed is this node itself */
+    return false; /* this node may be one of its own seeds */
 }
 
-/*
- * Reads all messages of a packet into c->message before any of them counts.  False: the packet is
- * none.
- */
+/* Parses all messages into c->message before any is applied. Returns false if malformed. */
 static bool
 packet_read(struct membership *c, struct gossip_codec_reader *r, size_t max)
 {
@@ -238,7 +233,7 @@ packet_read(struct membership *c, struct gossip_codec_reader *r, size_t max)
     return result == GOSSIP_CODEC_END;
 }
 
-/* True if the state that was read has more than what is always said. */
+/* True if the parsed state has more than a digest and keys. */
 static bool
 state_is_whole(const struct membership *c)
 {
@@ -251,7 +246,7 @@ state_is_whole(const struct membership *c)
     return i < c->message.count;
 }
 
-/* True if it tells of an earlier run of another node with our id, which is there still. */
+/* True if the message describes a live, older process with this node's id at another address. */
 static bool
 self_is_taken(const struct membership *c, const struct gossip_message *m)
 {
@@ -260,7 +255,7 @@ self_is_taken(const struct membership *c, const struct gossip_message *m)
            (m->state == MEMBER_ALIVE || m->state == MEMBER_SUSPECT);
 }
 
-/* Merges the facts, and leaves in c->message what is for swim. */
+/* Dispatches the messages, and leaves those for swim in c->message. */
 static void
 packet_sort(struct membership *c, enum membership_way way, node_id from,
             const struct cluster_addr *addr, usec_t now)
@@ -291,7 +286,7 @@ packet_sort(struct membership *c, enum membership_way way, node_id from,
             }
             m[kept++] = m[i];
         } else if (!state || m[i].kind == GOSSIP_SUSPECT || m[i].kind == GOSSIP_DEAD) {
-            /* A state has accusations too, of incarnations that its sender cannot describe. */
+            /* A state has SUSPECT and DEAD too, for incarnations without member info. */
             m[kept++] = m[i];
         }
     }
@@ -315,7 +310,7 @@ membership_packet_take(struct membership *c, enum membership_way way,
         return false;
     }
     if (way == MEMBERSHIP_SECRET && c->envelope) {
-        /* Who has just made a connection lives.  All others hear of its run from whom it told. */
+        /* A connection proves that this run is current. Other nodes learn it by gossip. */
         gossip_crypto_set_run(c->envelope, r.header.from, r.header.nonce);
     }
     if (state && state_is_whole(c)) {

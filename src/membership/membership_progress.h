@@ -1,5 +1,7 @@
 /*
- * membership_progress.h - collects how far the node's threads are with views and resync.
+ * membership_progress.h - collects the progress of the node's threads with views and resync.
+ *
+ * Tested in the simulator (t/sim).
  */
 #pragma once
 #include "membership/membership.h"

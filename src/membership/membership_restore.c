@@ -1,32 +1,31 @@
 /*
  * membership_restore.c - decides how a node with the records of its last run rejoins the cluster.
  *
- * If another node acts, it copies from that one like a node that was away.  Otherwise it waits for
- * the nodes that acted in its last run.  If all are back with the same facts, none has served
- * another's keys since, and each takes its place again at once.
+ * If another node serves, this one resyncs from it. Otherwise it waits for the primaries of its
+ * last run. If all are back with the same ring, no failover has happened, and each resumes at once.
  *
- * After RESTORE_WAIT, or if their facts differ, the nodes that are back merge their facts.  Those
- * that act by the result have the latest records and serve them; the others copy and offer theirs.
+ * After RESTORE_WAIT, or if their rings differ, the nodes that are back merge their rings. The
+ * resulting primaries have the latest records and serve them; the others resync and offer theirs.
  *
- * A node whose cluster keys are refused knows that others live.  It waits until it meets one, and
- * with records for SHUT_WAIT more, since the node that refuses it may have later ones.
+ * A locked-out node knows that others are running. It waits until it reaches one. With records it
+ * waits SHUT_WAIT more, since the node that rejects it may have newer ones.
  */
 #include "membership/membership_impl.h"
 #include "proto/gossip_codec.h"
 #include <assert.h>
 
 #define RESTORE_WAIT (30 * USEC_PER_SEC) /* for the others: machines do not start all at once */
-#define SHUT_WAIT    (600 * USEC_PER_SEC) /* for an operator, who looks after that */
+#define SHUT_WAIT    (600 * USEC_PER_SEC) /* for an operator to fix the keys */
 
-/* For the profile "lan"; membership_scale() makes the others of it. */
-#define LAST_WAIT    (3 * USEC_PER_SEC)  /* when all are there: for one that may go on */
-#define MERGE_WAIT   USEC_PER_SEC        /* for the facts of the others that are back */
-#define ASK_EVERY    (USEC_PER_SEC / 2) /* who went on is asked by which facts, until it says so */
-#define SILENCE      (3 * USEC_PER_SEC)  /* in which nobody says anything: it is cut off */
-#define NOTICED      (30 * USEC_PER_SEC) /* so soon it learns that it was not told everything */
-#define SURE_BEFORE  (5 * USEC_PER_SEC)  /* so long before it was missed it was told all */
+/* For the profile "lan"; see membership_scale(). */
+#define LAST_WAIT    (3 * USEC_PER_SEC)  /* once all are back: for one to start serving */
+#define MERGE_WAIT   USEC_PER_SEC        /* for the rings of the others that are back */
+#define ASK_EVERY    (USEC_PER_SEC / 2) /* between requests for a running node's ring */
+#define SILENCE      (3 * USEC_PER_SEC)  /* without packets: this node is cut off */
+#define NOTICED      (30 * USEC_PER_SEC) /* missed updates are detected within this time */
+#define SURE_BEFORE  (5 * USEC_PER_SEC)  /* safety margin for sure_until */
 
-/* -- a node that lived ------------------------------------------------------------------------- */
+/* -- after lost contact ------------------------------------------------------------------------ */
 
 void
 membership_contact(struct membership *c, usec_t now)
@@ -47,9 +46,9 @@ membership_contact_lost(struct membership *c, usec_t now)
     c->sure_until = until > 0 ? until : 0;
 }
 
-/* -- a node that was started again ------------------------------------------------------------- */
+/* -- after a restart --------------------------------------------------------------------------- */
 
-/* What is no such thing is as if there were none. */
+/* Parses the saved ring. Ignores malformed data. */
 static void
 former_read(struct membership *c, struct slice facts)
 {
@@ -70,33 +69,30 @@ void
 membership_has_data(struct membership *c, usec_t until, struct slice facts, usec_t now)
 {
     assert(c->due == 0 && until > 0);
-    membership_self_init(c, now); /* to read them may have taken long */
+    membership_self_init(c, now); /* loading the records may have taken long */
     c->holds_records = true;
     c->whole_at = facts.len == 0 ? 1 : until < now ? until : now; /* the clock may be behind */
     c->sure_until = until;
     former_read(c, facts);
     if (ring_entries_find(c->former, c->self.id)) {
         c->restore_until = now + RESTORE_WAIT;
-        /* for the others, as long as it joins */
+        /* announced while it joins */
         c->self.ring_digest = ring_entries_digest(c->former);
         membership_swim_step(c, &(struct swim_event){ .kind = SWIM_INFO, .info = &c->self }, now);
     }
 }
 
-/* True if by this fact the node had keys that nobody else acted for. */
+/* True if the entry made its node the primary of some keys. */
 static bool
 fact_held(const struct ring_entry *op)
 {
     return (membership_entry_is_serving(op) || membership_entry_is_disputed(op)) && op->weight > 0;
 }
 
-/*
- * Finds a node that has gone on since this one's last run, or was not there then; or acts although
- * it had nothing to go on with, or by facts that do not know this one: it came before those who had
- * something, and did not wait any longer.  False: there is none.
- */
+/* Finds a node that makes the saved ring obsolete; returns false if there is none. Such a node
+ * has kept running, is new, serves although it was no primary, or uses a ring without this node. */
 static bool
-somebody_went_on(const struct membership *c, struct cluster_addr *ret)
+find_running_node(const struct membership *c, struct cluster_addr *ret)
 {
     bool is_known = ring_entries_find(c->ops, c->self.id) != NULL;
     struct swim_member m;
@@ -116,8 +112,7 @@ somebody_went_on(const struct membership *c, struct cluster_addr *ret)
     return false;
 }
 
-/* True if all that acted then are there, and wait as this one does; *ret_same: with the same
- * facts. */
+/* True if all former primaries are back and waiting. *ret_same: with the same saved ring. */
 static bool
 all_are_back(const struct membership *c, bool *ret_same)
 {
@@ -139,8 +134,7 @@ all_are_back(const struct membership *c, bool *ret_same)
     return true;
 }
 
-/* True if the facts of now, by which others act already, are those of nodes that waited like this
- * one: each is known, and was started again. */
+/* True if all primaries of the current ring are former primaries that have restarted. */
 static bool
 all_went_back(const struct membership *c)
 {
@@ -159,7 +153,7 @@ all_went_back(const struct membership *c)
     return true;
 }
 
-/* For a while more, unless the time is over before. */
+/* Waits for at most LAST_WAIT more. */
 static enum membership_restore
 restore_wait(struct membership *c, usec_t now)
 {
@@ -169,21 +163,19 @@ restore_wait(struct membership *c, usec_t now)
     return MEMBERSHIP_RESTORE_WAIT;
 }
 
-/*
- * Another node may be known before its facts are: to take a place then would be to take its keys,
- * with nothing.  It tells all that it knows if it is asked.
- */
+/* Requests a node's ring, which may arrive later than its member info. Entering the ring before
+ * that would take over its keys without their data. */
 static enum membership_restore
-restore_ask(struct membership *c, const struct cluster_addr *who, usec_t now)
+restore_ask(struct membership *c, const struct cluster_addr *peer, usec_t now)
 {
     if (now >= c->restore_ask) {
         c->restore_ask = now + membership_scale(c, ASK_EVERY);
-        membership_call(c, who);
+        membership_call(c, peer);
     }
     return restore_wait(c, now);
 }
 
-/* True if it may go on with whom it has met: it holds nothing that would be taken for old then. */
+/* True if this node has reached another, and has no saved ring that joining would outdate. */
 static bool
 has_company(const struct membership *c)
 {
@@ -198,14 +190,14 @@ membership_restore_shut(struct membership *c, usec_t now)
     }
     c->shut_until = now + SHUT_WAIT;
     if (c->restore_until != 0) {
-        c->restore_until = c->shut_until; /* the others of then may be among them */
+        c->restore_until = c->shut_until; /* the former primaries may be locking it out */
     }
 }
 
 static enum membership_restore
 former_look(struct membership *c, usec_t now)
 {
-    struct cluster_addr who;
+    struct cluster_addr peer;
     const struct ring_entry *own = ring_entries_find(c->former, c->self.id);
     const struct ring_entry *is = ring_entries_find(c->ops, c->self.id);
     bool same = true, back = is ? all_went_back(c) : all_are_back(c, &same);
@@ -213,8 +205,8 @@ former_look(struct membership *c, usec_t now)
     if (now >= c->restore_until) {
         return MEMBERSHIP_RESTORE_NOT;
     }
-    if (somebody_went_on(c, &who)) {
-        return membership_others_serve(c) ? MEMBERSHIP_RESTORE_NOT : restore_ask(c, &who, now);
+    if (find_running_node(c, &peer)) {
+        return membership_others_serve(c) ? MEMBERSHIP_RESTORE_NOT : restore_ask(c, &peer, now);
     }
     if (is && (!fact_held(own) || is->kind != RING_ENTRY_MEMBER || is->state != own->state ||
                is->run != own->run)) {
@@ -230,7 +222,7 @@ former_look(struct membership *c, usec_t now)
     return back ? restore_wait(c, now) : MEMBERSHIP_RESTORE_WAIT;
 }
 
-/* Adds the facts of the last run to the ring. */
+/* Merges the saved ring into the current one. */
 static void
 former_tell(struct membership *c, usec_t now)
 {
@@ -241,15 +233,15 @@ former_tell(struct membership *c, usec_t now)
     membership_majority_step(c, now);
 }
 
-/* No other node acts, and this one has waited long enough. */
+/* No other node serves, and this one has waited long enough. */
 static enum membership_restore
 outage_look(struct membership *c, usec_t now)
 {
     const struct ring_entry *own = membership_self_entry(c),
                             *was = ring_entries_find(c->former, c->self.id);
-    struct cluster_addr who;
+    struct cluster_addr peer;
 
-    if (membership_others_serve(c) && somebody_went_on(c, &who)) {
+    if (membership_others_serve(c) && find_running_node(c, &peer)) {
         return MEMBERSHIP_RESTORE_NOT;
     }
     if (!c->former_told) {
@@ -272,7 +264,7 @@ membership_restore_look(struct membership *c, usec_t now)
     enum membership_restore result;
 
     if (c->shut_until != 0 && !c->joined) {
-        /* who did it may be away just now, to be given other keys */
+        /* the rejecting node may be down just now, to get new keys */
         membership_restore_shut(c, now);
     } else if (has_company(c)) {
         c->shut_until = 0;

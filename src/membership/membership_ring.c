@@ -1,22 +1,21 @@
 #include "membership/membership_impl.h"
 #include <string.h>
 
-/* For the profile "lan"; membership_scale() makes the others of it. */
-#define FORGET_EVERY   USEC_PER_SEC       /* between two looks for members to forget */
-#define FORGET_SPREAD  (4 * USEC_PER_SEC) /* all but one node wait up to so long before they do */
-#define TELL_QUIET     (300 * USEC_PER_MSEC) /* the ring has not changed for so long: tell so */
+/* For the profile "lan"; see membership_scale(). */
+#define FORGET_EVERY   USEC_PER_SEC       /* between checks for dead members to remove */
+#define FORGET_SPREAD  (4 * USEC_PER_SEC) /* random extra delay on all nodes but one */
+#define TELL_QUIET     (300 * USEC_PER_MSEC) /* without changes, before the digest is announced */
 #define TELL_EVERY     (2 * USEC_PER_SEC)
-#define TAKEN_FOR      (5 * USEC_PER_SEC) /* longer than until the next look */
-#define RESYNC_EVERY   (3 * USEC_PER_SEC) /* between two looks for members with another ring */
+#define TAKEN_FOR      (5 * USEC_PER_SEC) /* must exceed RESYNC_EVERY */
+#define RESYNC_EVERY   (3 * USEC_PER_SEC) /* between checks for members with another ring */
 
-/* A node that has a place in the ring and that gossip knows nothing of. */
+/* A node of the ring that is unknown to gossip. */
 struct absent {
     node_id id;
     usec_t  since;
-    bool    seen; /* in this look */
+    bool    seen; /* since the last absent_sweep() */
 };
 
-/* Tells what this node says of itself now. */
 void
 membership_ring_tell(struct membership *c, usec_t now)
 {
@@ -25,7 +24,7 @@ membership_ring_tell(struct membership *c, usec_t now)
     membership_announce(c, now);
 }
 
-/* -- the ring's facts -------------------------------------------------------------------------- */
+/* -- ring entries ------------------------------------------------------------------------------ */
 
 static void
 ring_spread(struct membership *c, const struct ring_entry *op)
@@ -33,11 +32,11 @@ ring_spread(struct membership *c, const struct ring_entry *op)
     struct gossip_message m = { .kind = GOSSIP_RING, .op = *op };
 
     if (swim_spread(c->swim, &m)) {
-        metric_add(c->metrics, M_MALLOC_FAILS, 1); /* push/pull will bring it about */
+        metric_add(c->metrics, M_MALLOC_FAILS, 1); /* push/pull will deliver it */
     }
 }
 
-/* Says so if keys are not placed, or copied, as the settings ask for. */
+/* Reports a placement or replica count that differs from the settings. */
 static void
 placement_check(struct membership *c, const struct ring_entry *op)
 {
@@ -51,11 +50,8 @@ placement_check(struct membership *c, const struct ring_entry *op)
     }
 }
 
-/*
- * True if a fact says that another node does not execute commands any more, and that one is there:
- * it may go on for a moment, and who acts for its keys has to wait for its word.  One that was
- * started again does not: it is not the process that executed them.
- */
+/* True if the entry deposes another node that is alive. That node may serve a moment longer, so
+ * its successors need a barrier. Not so after a restart: the serving process has ended. */
 static bool
 fact_deposes(const struct membership *c, const struct ring_entry *was, const struct ring_entry *op)
 {
@@ -69,7 +65,7 @@ fact_deposes(const struct membership *c, const struct ring_entry *was, const str
            (m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT);
 }
 
-/* True if a fact ends the place of a lost node: some keys may go from one that acts to another. */
+/* True if the entry removes a replaced node, which can move keys between live primaries. */
 static bool
 fact_ends_lost(const struct ring_entry *was, const struct ring_entry *op)
 {
@@ -77,21 +73,21 @@ fact_ends_lost(const struct ring_entry *was, const struct ring_entry *op)
            op->kind == RING_ENTRY_REMOVED;
 }
 
-/* Returns the weight that a fact gives its node in the current ring. */
+/* Returns the weight that an entry gives its node in the current ring. */
 static unsigned
 fact_weight(const struct ring_entry *op)
 {
     return op->kind == RING_ENTRY_MEMBER && op->state != RING_JOINING ? op->weight : 0;
 }
 
-/* True if a fact moves keys between other nodes: weighted ketama scales all points by the total. */
+/* True if an entry moves keys between other nodes: weighted ketama scales by the total weight. */
 static bool
 fact_rescales(const struct membership *c, const struct ring_entry *was, const struct ring_entry *op)
 {
     return c->view->placement == RING_KETAMA_WEIGHTED && fact_weight(was) != fact_weight(op);
 }
 
-/* Takes a fact in; if it is news, others shall know it too. */
+/* Merges an entry, and gossips it if it is new. */
 static void
 ring_take(struct membership *c, const struct ring_entry *op, usec_t now)
 {
@@ -118,7 +114,7 @@ ring_take(struct membership *c, const struct ring_entry *op, usec_t now)
     c->ring_changed_at = now;
     c->takes_over = false;
     membership_anti_entropy_on_entry(c, &before, op, now);
-    /* With one copy it is who leaves that hands its keys over. */
+    /* With replicas = 1, only a leaving node hands its keys over. */
     if (c->self.phase == PHASE_UP &&
         (fact_ends_lost(&before, op) || fact_rescales(c, &before, op) ||
          (fact_deposes(c, &before, op) &&
@@ -146,7 +142,6 @@ membership_ring_propose(struct membership *c, struct ring_entry op, usec_t now)
     ring_take(c, &op, now);
 }
 
-/* Another's word. */
 void
 membership_ring_learn(struct membership *c, const struct ring_entry *op, usec_t now)
 {
@@ -160,7 +155,7 @@ membership_ring_learn(struct membership *c, const struct ring_entry *op, usec_t 
     }
 }
 
-/* -- who acts ---------------------------------------------------------------------------------- */
+/* -- failover ---------------------------------------------------------------------------------- */
 
 unsigned
 membership_replicas(const struct membership *c)
@@ -171,9 +166,9 @@ membership_replicas(const struct membership *c)
 }
 
 /*
- * A place goes on in another state although its node says nothing.  Whoever comes to this
- * conclusion says the same, to the byte, so that nobody has to wait for anybody's word; and next to
- * nothing above what was, so that whatever the node says itself in a majority counts more.
+ * Changes the ring state of an unresponsive node. Every node derives the identical entry, so no
+ * coordination is needed. The stamp rises only slightly, so that an entry that the node itself
+ * proposes in a majority wins.
  */
 static void
 place_conclude(struct membership *c, const struct ring_entry *was, enum ring_state state,
@@ -203,8 +198,8 @@ membership_ring_dead(struct membership *c, const struct ring_entry *op, usec_t n
     return since == INT64_MAX || membership_leave_is_shutdown(c, &m) ? INT64_MAX : since;
 }
 
-/* A skipped node that was restarted has to copy what it missed.  Saying so needs no majority,
- * since the process that the fact is about has ended. */
+/* A skipped node that was restarted has to resync. This needs no majority, since the process of
+ * the old entry has ended. */
 static void
 restarted_step(struct membership *c, usec_t now)
 {
@@ -219,10 +214,8 @@ restarted_step(struct membership *c, usec_t now)
     }
 }
 
-/*
- * Who is dead does not act: the next owner of each of its keys, who has copies, does from now on.
- * If it stays away, or if nobody else has copies of some keys, others make such.
- */
+/* Deposes dead nodes: the next replica of each key becomes its primary. Starts re-replication
+ * after rereplicate_after, or at once if some keys have no serving owner. */
 static void
 depose_step(struct membership *c, usec_t now)
 {
@@ -241,7 +234,7 @@ depose_step(struct membership *c, usec_t now)
         }
         if (since < said && llabs(now - said) < MEMBERSHIP_NEWS_FRESH) {
             membership_wake_by(c, said + MEMBERSHIP_NEWS_FRESH);
-            continue; /* its own word is newer than its death: it is about to be alive again */
+            continue; /* its entry is newer than its death: it is coming back */
         }
         if (membership_entry_is_serving(op) || membership_entry_is_disputed(op)) {
             place_conclude(c, op, RING_SYNCING, now);
@@ -257,9 +250,9 @@ depose_step(struct membership *c, usec_t now)
     }
 }
 
-/* -- forgetting -------------------------------------------------------------------------------- */
+/* -- removal of dead nodes --------------------------------------------------------------------- */
 
-/* Since when gossip has known nothing of a node. */
+/* Returns since when a node has been unknown to gossip. */
 static usec_t
 absent_since(struct membership *c, node_id id, usec_t now)
 {
@@ -294,7 +287,6 @@ absent_sweep(struct membership *c)
     c->absent.count = kept;
 }
 
-/* Since when a node with a place in the ring is gone, or INT64_MAX if it is not. */
 usec_t
 membership_ring_gone(struct membership *c, node_id id, usec_t now)
 {
@@ -306,7 +298,7 @@ membership_ring_gone(struct membership *c, node_id id, usec_t now)
     return m.state == MEMBER_DEAD || m.state == MEMBER_LEFT ? m.since : INT64_MAX;
 }
 
-/* True if of all nodes that are alive this one has the lowest id: it forgets first. */
+/* True if this node has the lowest id of all live nodes. It removes dead nodes first. */
 static bool
 self_is_first(const struct membership *c)
 {
@@ -341,11 +333,8 @@ membership_ring_forget(struct membership *c, node_id id, usec_t now)
     }
 }
 
-/*
- * Ends the places of those whose copies others have made.  As long as such a place is there others
- * act for its keys by the next ring alone: whoever joins could take them from the only one that has
- * them.
- */
+/* Removes replaced nodes once re-replication is complete. Until then only the next ring assigns
+ * their keys, and a joining node could take those from the only node that stores them. */
 static void
 lost_step(struct membership *c, usec_t now)
 {
@@ -395,8 +384,8 @@ forget_step(struct membership *c, usec_t now)
     }
     absent_sweep(c);
     for (size_t i = 0; i < gone.count; i++) {
-        /* Next to nothing above the fact that it ends: whatever its node says when it is back
-         * counts more, and what several nodes say at once is nearly the same. */
+        /* The stamp rises only slightly: the node's own entry wins if it returns, and concurrent
+         * removals are nearly identical. */
         node_id id = ((node_id *)gone.items)[i];
 
         membership_ring_remove(c, id,
@@ -406,19 +395,16 @@ forget_step(struct membership *c, usec_t now)
     free(gone.items);
 }
 
-/* -- agreeing on the ring ---------------------------------------------------------------------- */
+/* -- ring reconciliation ----------------------------------------------------------------------- */
 
-/* More members need more time to hear of anything. */
+/* Scales a duration with the cluster size, since gossip takes longer in a larger cluster. */
 static usec_t
 membership_patience(const struct membership *c, usec_t lan, size_t members)
 {
     return membership_scale(c, lan) * (usec_t)(1 + swim_alive(c->swim) / members);
 }
 
-/*
- * Says which ring this node has, once it has been the same for a moment: each time costs a rumour
- * from every node.
- */
+/* Announces the ring digest once it is stable, since that costs a broadcast from every node. */
 static void
 tell_step(struct membership *c, usec_t now)
 {
@@ -442,10 +428,8 @@ membership_ring_taken(struct membership *c, usec_t now)
     c->taken_until = now + membership_scale(c, TAKEN_FOR);
 }
 
-/*
- * Exchanges whole states with one of those who have had another ring for a while; with any if our
- * id is another's, to hear whether it still is.
- */
+/* Starts a push/pull with a random member that has had another ring for a while. During an id
+ * conflict any member will do, to see if the conflict persists. */
 static void
 resync_step(struct membership *c, usec_t now)
 {
@@ -475,7 +459,7 @@ resync_step(struct membership *c, usec_t now)
     }
 }
 
-/* -- all of it --------------------------------------------------------------------------------- */
+/* -- entry points ------------------------------------------------------------------------------ */
 
 void
 membership_ring_step(struct membership *c, usec_t now)

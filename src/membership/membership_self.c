@@ -1,19 +1,19 @@
 /*
- * membership_self.c - this node's own place in the ring: taking it, copying what belongs to it,
- * keeping it.
+ * membership_self.c - manages this node's own ring entry: join, resync, and defending the entry.
  */
 #include "membership/membership_impl.h"
 #include <string.h>
 
-/* For the profile "lan"; membership_scale() makes the others of it. */
-#define JOIN_WAIT    USEC_PER_SEC          /* for the seeds, before this node goes its own way */
-#define DEFEND_EVERY (5 * USEC_PER_SEC)    /* between two claims to the own place */
-#define SLEPT_TIME   (30 * USEC_PER_SEC)   /* what a node that slept is told is news for so long */
+/* For the profile "lan"; see membership_scale(). */
+#define JOIN_WAIT    USEC_PER_SEC          /* for the seeds, before it starts its own cluster */
+#define DEFEND_EVERY (5 * USEC_PER_SEC)    /* between two corrections of its entry */
+#define SLEPT_TIME   (30 * USEC_PER_SEC)   /* after a pause, it disputes no failover for this
+                                              long */
 
 /*
- * What a node proposes only because nobody said anything: counts less than the word of anybody, and
- * of two the older counts, so that a cluster keeps its placement when a node joins that was started
- * with another one and could not ask in time.
+ * The stamp of an entry proposed without input from other nodes. It is below every regular stamp,
+ * and the older of two wins. So a cluster keeps its placement when it meets a node that started
+ * alone with another.
  */
 #define STAMP_UNASKED(now) ((now) < YEAR_2100 ? (YEAR_2100 - (now)) / 1024 : 0)
 #define YEAR_2100          (4102444800 * USEC_PER_SEC)
@@ -44,7 +44,7 @@ membership_others_serve(const struct membership *c)
     return false;
 }
 
-/* True for a while after news of the ring, if it names others that act: gossip may lag behind. */
+/* True shortly after a ring change if the ring names other primaries: gossip may lag behind. */
 static bool
 others_may_act(struct membership *c, usec_t now)
 {
@@ -62,7 +62,7 @@ others_may_act(struct membership *c, usec_t now)
     return false;
 }
 
-/* True if a node has a place, and with it most likely something to lose. */
+/* True if a node is in the current ring, and so probably has data. */
 static bool
 node_has_place(const struct membership *c, node_id id)
 {
@@ -71,10 +71,8 @@ node_has_place(const struct membership *c, node_id id)
     return op && op->kind == RING_ENTRY_MEMBER && op->state != RING_JOINING;
 }
 
-/*
- * Where nobody acts, one goes on with what it has, and the others copy that: of those who are there
- * one who has a place, and of these the one with the lowest id.
- */
+/* True if this node starts serving when no node does; the others then resync from it. Live nodes
+ * in the ring come first, then the lowest id. */
 static bool
 self_is_first(const struct membership *c)
 {
@@ -112,12 +110,10 @@ membership_others_ready(const struct membership *c)
     return true;
 }
 
-/* -- saying so --------------------------------------------------------------------------------- */
+/* -- proposals --------------------------------------------------------------------------------- */
 
-/*
- * A node without a majority, or one that starts a cluster, stamps its fact as low as it can.  What
- * a majority has said of it meanwhile then counts, and it joins anew when they meet.
- */
+/* A node without a majority, or one that starts a cluster, uses the lowest possible stamp. The
+ * majority's entry for it then wins, and it rejoins when they meet. */
 static usec_t
 place_stamp(const struct membership *c, enum ring_state state, usec_t now)
 {
@@ -158,7 +154,7 @@ membership_self_propose(struct membership *c, enum member_phase phase, enum ring
     c->view_next = now;
 }
 
-/* All that this node holds may be old, or belong to others: it starts over. */
+/* Starts a full resync: every record may be outdated or belong to another node. */
 static void
 place_copy(struct membership *c, enum ring_state state, usec_t now)
 {
@@ -172,11 +168,8 @@ place_copy(struct membership *c, enum ring_state state, usec_t now)
     c->told_from = membership_self_entry(c) ? membership_self_entry(c)->stamp : now;
 }
 
-/*
- * The kind of place that it has until it has copied what it is to hold.  If others were to make its
- * copies it comes anew: with its old place it would take from them the keys of which all owners
- * were away, and nobody would act for those.
- */
+/* Returns the ring state for the resync. A replaced node joins as a new one. With its old entry
+ * it would reclaim keys that had lost all owners, and leave them without a primary. */
 static enum ring_state
 place_when_copying(const struct membership *c)
 {
@@ -193,7 +186,7 @@ place_act(struct membership *c, usec_t now)
     membership_self_propose(c, PHASE_UP, RING_UP, now);
 }
 
-/* -- becoming one of the cluster --------------------------------------------------------------- */
+/* -- joining ----------------------------------------------------------------------------------- */
 
 static void
 placement_propose(struct membership *c, usec_t now)
@@ -208,10 +201,8 @@ placement_propose(struct membership *c, usec_t now)
     membership_ring_propose(c, op, now);
 }
 
-/*
- * Takes a place in the ring as soon as another told us its facts, or when nobody answered in time.
- * Where others act already it copies what is to be its own first.
- */
+/* Enters the ring after the first full state, or after JOIN_WAIT. Resyncs first if other nodes
+ * already serve. */
 static void
 join_step(struct membership *c, usec_t now)
 {
@@ -222,7 +213,7 @@ join_step(struct membership *c, usec_t now)
         return;
     }
     if (now < c->taken_until) {
-        /* The name is another's: to take its place would make two of one. */
+        /* Another live node has this id. */
         membership_wake_by(c, c->taken_until);
         return;
     }
@@ -236,7 +227,7 @@ join_step(struct membership *c, usec_t now)
         break;
     }
     if (!alone && now < c->join_until && membership_self_entry(c) && !membership_others_serve(c)) {
-        /* Somebody has told what became of its last run, and is not known yet: he may act. */
+        /* The entry of its last run came from a node that is not known yet and may be serving. */
         membership_wake_by(c, c->join_until);
         return;
     }
@@ -251,7 +242,7 @@ join_step(struct membership *c, usec_t now)
     }
 }
 
-/* -- copying ----------------------------------------------------------------------------------- */
+/* -- resync ------------------------------------------------------------------------------------ */
 
 static void
 sync_step(struct membership *c, usec_t now)
@@ -263,7 +254,7 @@ sync_step(struct membership *c, usec_t now)
     }
     if (!own || own->run != c->self.nonce ||
         (own->state != RING_JOINING && own->state != RING_SYNCING)) {
-        place_copy(c, place_when_copying(c), now); /* others gave it up meanwhile */
+        place_copy(c, place_when_copying(c), now); /* other nodes changed its entry meanwhile */
     } else if (!membership_others_serve(c)) {
         if (self_is_first(c) && !others_may_act(c, now)) {
             place_act(c, now);
@@ -275,15 +266,15 @@ sync_step(struct membership *c, usec_t now)
     } else if (c->caught_up) {
         place_act(c, now);
     } else {
-        /* Says once more that it copies: who agrees has told it all that was done until then. */
+        /* One more barrier: a node that confirms it has replicated all earlier writes. */
         c->caught_up = true;
         membership_self_propose(c, PHASE_SYNCING, (enum ring_state)own->state, now);
     }
 }
 
-/* -- keeping it -------------------------------------------------------------------------------- */
+/* -- serving ----------------------------------------------------------------------------------- */
 
-/* True if the fact about this node says what is the case, but for its state. */
+/* True if the entry matches this node's host, port, weight and zone. */
 static bool
 fact_fits(const struct membership *c, const struct ring_entry *own)
 {
@@ -291,7 +282,7 @@ fact_fits(const struct membership *c, const struct ring_entry *own)
            strcmp(own->host, c->self.host) == 0 && strcmp(own->zone, c->self.zone) == 0;
 }
 
-/* True if a minority took this node for dead while it was running in the majority. */
+/* True if a minority declared this node dead while it was running in the majority. */
 static bool
 place_is_disputed(const struct membership *c, const struct ring_entry *own, usec_t now)
 {
@@ -299,10 +290,8 @@ place_is_disputed(const struct membership *c, const struct ring_entry *own, usec
            now >= c->minority_until;
 }
 
-/*
- * Sees to it that the ring says of this node what is the case.  What others say counts: if they
- * took its place away, or held it for dead, they have acted for it since.
- */
+/* Keeps this node's entry correct. Resyncs if other nodes have removed or deposed it, since they
+ * have served its keys meanwhile. */
 static void
 keep_step(struct membership *c, usec_t now)
 {
@@ -326,7 +315,7 @@ keep_step(struct membership *c, usec_t now)
     }
 }
 
-/* -- all of it --------------------------------------------------------------------------------- */
+/* -- entry points ------------------------------------------------------------------------------ */
 
 void
 membership_self_step(struct membership *c, usec_t now)
@@ -335,7 +324,7 @@ membership_self_step(struct membership *c, usec_t now)
     if (membership_is_late(c, now)) {
         c->slept_until = now + SLEPT_TIME;
         if (c->self.phase == PHASE_UP) {
-            membership_agree_begin(c, now); /* the others may have gone on without it */
+            membership_agree_begin(c, now); /* a failover may have happened meanwhile */
         }
     }
     switch ((enum member_phase)c->self.phase) {

@@ -3,10 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
-/*
- * The call with a digest alone is the usual one, and for those whom this node knows.  Whoever is
- * nobody yet, or looks for whom it has lost, has little to say and much to hear.
- */
+/* Push/pull with a live member starts with a digest. A node that is joining, or contacts a lost
+ * member, sends its full state at once. */
 
 static bool
 addr_is(const struct cluster_addr *a, const struct cluster_addr *b)
@@ -20,7 +18,7 @@ members_digest(const struct membership *c)
     return swim_digest(c->swim) + membership_dead_digest(c);
 }
 
-/* -- what came --------------------------------------------------------------------------------- */
+/* -- receiving --------------------------------------------------------------------------------- */
 
 void
 membership_sync_begin(struct membership *c)
@@ -37,7 +35,7 @@ membership_sync_digest(struct membership *c, const struct gossip_message *m)
     c->their_ring_digest = m->ring_digest;
 }
 
-/* True if they hold what this node holds.  Who did not say so wants to hear all. */
+/* True if the peer has the same state. A peer omits the digest to request the full state. */
 static bool
 is_same(const struct membership *c)
 {
@@ -45,7 +43,7 @@ is_same(const struct membership *c)
            c->their_ring_digest == c->digest;
 }
 
-/* True if the call that is answered, or made again, said a digest alone. */
+/* Removes addr from c->asked. Returns true if it had been sent only a digest. */
 static bool
 asked_take(struct membership *c, const struct cluster_addr *addr)
 {
@@ -63,7 +61,7 @@ membership_sync_answered(struct membership *c, const struct cluster_addr *from)
 {
     struct cluster_addr *again;
 
-    /* Once: the next call says all, and its answer is not looked at like this. */
+    /* At most once: the follow-up sends the full state and is not entered in c->asked. */
     if (asked_take(c, from) && !is_same(c)) {
         again = membership_list_add(c, &c->sync, sizeof *again);
         if (again) {
@@ -74,9 +72,9 @@ membership_sync_answered(struct membership *c, const struct cluster_addr *from)
     membership_sync_begin(c);
 }
 
-/* -- what is said ------------------------------------------------------------------------------ */
+/* -- sending ----------------------------------------------------------------------------------- */
 
-/* True if this node holds that somebody is alive there. */
+/* True if a live member has that address. */
 static bool
 is_alive_at(const struct membership *c, const struct cluster_addr *addr)
 {
@@ -90,7 +88,7 @@ is_alive_at(const struct membership *c, const struct cluster_addr *addr)
     return false;
 }
 
-/* True if the state that is sent there now has to be whole. */
+/* True if the full state has to be sent. */
 static bool
 is_whole(struct membership *c, bool calls, const struct cluster_addr *to)
 {
@@ -102,7 +100,7 @@ is_whole(struct membership *c, bool calls, const struct cluster_addr *to)
         return !same;
     }
     tell = addr_is(&c->tell, to);
-    (void)asked_take(c, to); /* that call came to nothing */
+    (void)asked_take(c, to); /* an earlier exchange failed */
     if (tell) {
         c->tell = (struct cluster_addr){ .port = 0 };
     }
@@ -113,7 +111,7 @@ is_whole(struct membership *c, bool calls, const struct cluster_addr *to)
     return false;
 }
 
-/* Appends one message; false: no memory. */
+/* This and the following functions return false if out of memory. */
 static bool
 state_add(const struct gossip_message *m, struct buf *out)
 {
@@ -128,7 +126,6 @@ state_add(const struct gossip_message *m, struct buf *out)
     return true;
 }
 
-/* Appends all facts; false: no memory. */
 static bool
 state_add_facts(const struct ring_entries *ops, struct buf *out)
 {
@@ -143,7 +140,6 @@ state_add_facts(const struct ring_entries *ops, struct buf *out)
     return true;
 }
 
-/* Appends all members and facts; false: no memory. */
 static bool
 state_add_all(struct membership *c, struct buf *out)
 {
@@ -163,7 +159,7 @@ state_add_all(struct membership *c, struct buf *out)
     return state_add_facts(c->ops, out);
 }
 
-/* Appends what every state begins with; false: no memory. */
+/* Appends the header. */
 static bool
 state_open(struct membership *c, struct buf *out)
 {
@@ -205,7 +201,7 @@ membership_write_state(struct membership *c, bool calls, bool secret, const stru
         .digest = members_digest(c),
         .ring_digest = c->digest,
     };
-    /* Who is not sure to be itself wants to hear of itself, whatever the digests are. */
+    /* A node that may have an id conflict needs the full state, even if the digests match. */
     bool unsure = calls && (c->taken || c->self.phase == PHASE_JOINING);
     bool whole = is_whole(c, calls, to);
 
@@ -214,6 +210,6 @@ membership_write_state(struct membership *c, bool calls, bool secret, const stru
         (whole && !state_add_all(c, out))) {
         return false;
     }
-    /* At last, for the buffer has its place by then: nothing of them stays behind in another. */
+    /* The keys come last, so that no reallocation leaves a copy in freed memory. */
     return !secret || membership_keys_state(c, out);
 }

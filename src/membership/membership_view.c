@@ -1,12 +1,12 @@
 /*
- * membership_view.c - the views that control makes for the workers.
+ * membership_view.c - builds the cluster views for the workers.
  */
 #include "cluster/view.h"
 #include "membership/membership_impl.h"
 #include <string.h>
 
 #define VIEW_EVERY    (5 * USEC_PER_MSEC)
-#define VIEW_PER_NODE ((usec_t)200) /* a view of many nodes is work */
+#define VIEW_PER_NODE ((usec_t)200) /* large views are expensive to build */
 
 bool
 membership_view_cares(const struct membership *c, const struct member_info *m)
@@ -22,7 +22,7 @@ membership_view_cares(const struct membership *c, const struct member_info *m)
            strcmp(old->host, m->host) != 0 || strcmp(old->zone, m->zone) != 0;
 }
 
-/* True if workers are to know of a member. */
+/* True if the member belongs in the view. */
 static bool
 member_shows(const struct membership *c, const struct swim_member *m)
 {
@@ -32,7 +32,7 @@ member_shows(const struct membership *c, const struct swim_member *m)
            (op && op->kind == RING_ENTRY_MEMBER);
 }
 
-/* NULL without memory. */
+/* Returns NULL if out of memory. */
 static struct view *
 view_make(struct membership *c, const struct ring_entries *ops)
 {
@@ -54,10 +54,8 @@ view_make(struct membership *c, const struct ring_entries *ops)
     return v;
 }
 
-/*
- * What this node is to do by the view: wait for the others' word before it acts; copy what it
- * lacks.  With nothing to copy it is ready for the next ring.
- */
+/* Sets the view's instructions: wait for the barrier, resync. A node with nothing to resync is
+ * ready for the next ring. */
 static void
 view_instruct(struct membership *c, struct view *v)
 {
@@ -83,7 +81,7 @@ view_instruct(struct membership *c, struct view *v)
     v->copies = v->lacks && c->agreed && !view_has_past(v) ? c->copy_round : 0;
     v->copies_all = c->misses_some;
     if (v->lacks) {
-        /* Should the ring turn back, what it had for that one has been told to others since. */
+        /* If the ring change is reverted, the data for the old ring has missed updates. */
         c->copied = false;
         c->self.ready = 0;
     }
@@ -100,7 +98,7 @@ membership_view_take(struct membership *c, struct view *v)
     }
     c->view = v;
     c->view_given = false;
-    /* While it joins it announces the digest of its last run, which telling would replace. */
+    /* While it joins, an announcement would replace the digest of its last run. */
     c->tell_ready |= ready != c->self.ready && c->self.phase != PHASE_JOINING &&
                      (ready == 0 || v->next_places != v->ring_places);
     metric_set(c->metrics, M_CLUSTER_VIEW, (int64_t)v->number);

@@ -10,7 +10,7 @@
 
 struct arrivals_run {
     uint64_t run; /* 0: none */
-    uint64_t top; /* the highest number of it that has come */
+    uint64_t top; /* highest sequence number received */
     /* a bit for each of the last REPLAY_WINDOW_WINDOW numbers up to that one */
     uint64_t seen[WORDS];
 };
@@ -18,8 +18,8 @@ struct arrivals_run {
 struct replay_window_sender {
     node_id            id;
     uint64_t           present;     /* run, see replay_window_set_run(); 0: not known */
-    usec_t             heard[RUNS]; /* when, last */
-    struct arrivals_run *run[RUNS];   /* the second one mostly NULL */
+    usec_t             heard[RUNS]; /* time of the last packet */
+    struct arrivals_run *run[RUNS];   /* the second is usually NULL */
 };
 
 /* -- numbers of one run ------------------------------------------------------------------------ */
@@ -50,7 +50,7 @@ run_take(struct arrivals_run *r, uint64_t number)
 
 /* -- senders ----------------------------------------------------------------------------------- */
 
-/* Where the sender is, or belongs. */
+/* Returns the sender's index or insertion point. */
 static size_t
 sender_place(const struct replay_window *r, node_id id)
 {
@@ -94,7 +94,7 @@ silent_forget(struct replay_window *r)
     sender_forget(r, oldest);
 }
 
-/* NULL without memory. */
+/* Finds or adds a sender. Returns NULL if out of memory. */
 static struct replay_window_sender *
 sender_get(struct replay_window *r, node_id id)
 {
@@ -123,10 +123,8 @@ sender_get(struct replay_window *r, node_id id)
     return &r->sender[at];
 }
 
-/*
- * The place of a run that was not heard before: a free one, or that of the one that has been silent
- * for longer, but for the present one, whose numbers would count again.  RUNS: it is an old one.
- */
+/* Returns the slot for a new run: a free one, or the longer silent one. Never evicts the current
+ * run, which would allow replays. Returns RUNS if the run is too old. */
 static unsigned
 run_place(const struct replay_window_sender *s, uint64_t run)
 {

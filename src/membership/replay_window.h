@@ -1,13 +1,12 @@
 /*
- * replay_window.h - which packets of others have come: none counts twice.
+ * replay_window.h - detects replayed gossip packets with a sliding window for each sender.
  *
- * A packet has the run of its sender (the nonce of the process) and a number that rises within it.
- * Of each run the last REPLAY_WINDOW_WINDOW numbers are remembered; older ones count as seen.  Of
- * each sender two runs are known, for two processes may claim to be one node and both are to be
- * heard; a run that is older than they is over, unless it is known otherwise that it is the present
- * one: a clock may have gone back.
+ * A packet has its sender's run (the nonce of the process) and a rising sequence number. Numbers
+ * below the window count as duplicates. Two runs are tracked for each sender, since two processes
+ * may claim one id. An older run is rejected unless replay_window_set_run() names it: the sender's
+ * clock may have gone back.
  *
- * Only packets that were proved to be their sender's may be asked about: each sender takes memory.
+ * Check only authenticated packets, because each sender takes memory.
  */
 #pragma once
 #include "types/cluster.h"
@@ -15,13 +14,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define REPLAY_WINDOW_WINDOW 1024u /* numbers */
+#define REPLAY_WINDOW_WINDOW 1024u /* sequence numbers */
 
 struct replay_window_sender;
 
-/* Zeroed it has heard of nobody. */
+/* A zeroed struct is empty. */
 struct replay_window {
-    struct replay_window_sender *sender; /* in the order of their ids */
+    struct replay_window_sender *sender; /* sorted by id */
     size_t                count, cap;
 };
 
@@ -31,10 +30,10 @@ enum replay_result {
     REPLAY_NO_MEMORY, /* no memory for another sender */
 };
 
-/* Notes that a packet has come.  Of more senders than there can be members the one that was silent
- * longest is forgotten. */
+/* Checks and records a packet. Beyond CLUSTER_MEMBERS_MAX senders, evicts the longest silent
+ * one. */
 enum replay_result replay_window_check(struct replay_window *r, node_id from, uint64_t run,
                                        uint64_t number, usec_t now);
-/* That is the sender's present run, as far as others can tell. */
+/* Sets the sender's current run, as known from a connection or from gossip. */
 void replay_window_set_run(struct replay_window *r, node_id from, uint64_t run);
 void replay_window_free(struct replay_window *r);
