@@ -25,7 +25,7 @@ handoff_revive(struct worker *w, struct slice key, uint64_t hash)
 {
     struct store_hit hit;
 
-    /* The first look takes no lock, so hits do not pay for one. */
+    /* The first lookup takes no lock, so hits do not pay for one. */
     if (store_unverified(w->node->store) > 0 &&
         store_get(w->ctx, key, hash, STORE_PEEK | STORE_NO_VALUE, &hit) != STORE_HIT &&
         store_revive(w->ctx, key, hash, w->view->was_away ? handoff_as_of(w) : UINT64_MAX)) {
@@ -156,7 +156,7 @@ handoff_on_reply(struct link *l, const struct peer_frame *f, struct slice body)
         return false;
     }
     link_take_off(l, r);
-    /* By other facts this node may have become a holder of what it was told to drop. */
+    /* After a ring change, this node may be a replica of the records that it should drop. */
     if (refused || r->ring_number != l->peers->worker->view->ring_number) {
         handoff_lost(r);
     } else {
@@ -191,7 +191,7 @@ walk_record(void *arg, const struct store_record *r, uint8_t class_id)
     } else if (primary == VIEW_NOBODY ||
                (!view_lacks(v, primary, r->key, hash, true) && v->node[v->self].in_ring &&
                 v->node[v->self].info.phase != PHASE_DRAINING && view_holds(v, r->key, hash))) {
-        return; /* no holder serves the key: this node will, or offers it to the one that does */
+        return; /* no owner serves the key: this node will, or offers it to the one that does */
     } else if (v->node[primary].state == MEMBER_ALIVE && !node_takes_offers(&v->node[primary])) {
         /* it may have been deleted there */
         store_drop_unverified(w->ctx, r->key, hash, r->version);
@@ -202,7 +202,8 @@ walk_record(void *arg, const struct store_record *r, uint8_t class_id)
     }
 }
 
-/* In a round of copying each node gets an offer, be it empty: it has the flushes and the clock. */
+/* In a resync round each primary gets an offer, even an empty one, for the flushes and the
+ * clock. */
 static void
 walk_begin(struct peers *p)
 {

@@ -34,9 +34,9 @@ struct handoff {
 
 /* Offers the next records.  Returns true once the primaries have seen all of them in this round. */
 bool handoff_step(struct peers *p, usec_t now);
-/* VERDICTS came.  Returns false if the frame is malformed. */
+/* Handles VERDICTS. Returns false if the frame is malformed. */
 bool handoff_on_reply(struct link *l, const struct peer_frame *f, struct slice body);
 /* Frees an offer that is off its link without a verdict. */
 void handoff_lost(struct request *r);
-/* Takes this node's own unverified record of a key that it serves, if there is one. */
+/* Accepts this node's unverified record, if any, of a key for which it is the primary. */
 void handoff_revive(struct worker *w, struct slice key, uint64_t hash);

@@ -22,7 +22,7 @@ sweep_record(void *arg, const struct store_record *r, uint8_t class_id)
     }
 }
 
-/* True if no worker goes by an older ring any more. */
+/* True if no worker uses an older ring. */
 static bool
 ring_is_adopted(const struct node *n, const struct view *v)
 {

@@ -1,10 +1,12 @@
 /*
- * ownership.h - finds the records that have to be compared with their primary's.
+ * ownership.h - marks records as unverified after a ring change or missed updates.
  *
- * A record may be outdated, or the only current one, if its key has moved or this node has missed
- * writes.  After such an event (struct view: past) the upkeep thread walks the store once and marks
- * these records as unverified.  It removes none: resync.h confirms or replaces them, and handoff.h
- * hands the rest to their primaries.  Records of keys that this node serves stay as they are.
+ * Such a record may be outdated, or the only current one. The maintenance thread walks the store
+ * once for each event (struct view: past) and removes nothing. resync.h verifies or replaces the
+ * records, and handoff.h hands the rest to their primaries. Records of keys that this node serves
+ * stay as they are.
+ *
+ * Tested in t/unit/node/forward/forward.c and in the simulator (t/sim).
  */
 #pragma once
 #include "cluster/view.h"
@@ -12,13 +14,13 @@
 #include "node/replication/handoff.h"
 #include "types/command.h"
 
-/* Where the upkeep thread is. */
+/* Position of the walk. */
 struct ownership_cursor {
-    uint64_t held_number; /* of the view it is about; 0: none yet */
+    uint64_t held_number; /* of the walk's view; 0: none yet */
     uint64_t cursor;
 };
 
-/* Before a command with a key is executed here, its hash filled.  The worker's thread. */
+/* Call before executing a command with a key; c->hash must be set. The worker's thread. */
 static inline void
 ownership_check(struct worker *w, const struct command *c)
 {
@@ -28,9 +30,9 @@ ownership_check(struct worker *w, const struct command *c)
 }
 
 /*
- * Walks about budget buckets of the store.  Returns true if there is more to do now.  At the end
- * n->swept names the view, and control makes one without a past.  v is the node's newest view.
- * The upkeep thread, with its ctx.
+ * Walks about budget buckets of the store. Returns true if there is more to do now. Sets n->swept
+ * at the end, upon which membership builds a view without a past. v is the node's newest view. The
+ * maintenance thread, with its ctx.
  */
 bool ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
                        struct ownership_cursor *walk, unsigned budget);

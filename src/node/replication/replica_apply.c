@@ -12,11 +12,11 @@
 #include <stdlib.h>
 
 #define VALUES_MAX 256u                    /* of one connection at a time */
-#define SAME_TIME  (500 * USEC_PER_MSEC)   /* clocks that lie no further apart are taken for one */
+#define SAME_TIME  (500 * USEC_PER_MSEC)   /* a smaller clock offset is ignored */
 #define SET_BACK_MS 10000                  /* a frame so much older than the last: a step */
-#define TIMING     USEC_PER_SEC            /* until a connection has shown how far they are apart */
+#define TIMING     USEC_PER_SEC            /* to measure the offset on a new connection */
 
-/* A record whose value is on its way. */
+/* A record with an incomplete value. */
 struct replica_apply_value {
     struct replica_apply_value *next;
     uint64_t                    id;     /* of its frame */
@@ -30,10 +30,9 @@ struct replica_apply_value {
 /* -- times ------------------------------------------------------------------------------------- */
 
 /*
- * How many seconds a time by the sender's clock is later by ours.  Clocks that are kept by NTP lie
- * closer together than a second has parts that matter: a time to live is not to change by being
- * passed on.  Nor by being held up, where a machine or a network stood still: what was longest on
- * its way says least about the clocks, and of what comes at first all may have waited.
+ * Returns the seconds to add to a time of the sender's clock. Small offsets count as 0, so that
+ * replication does not change a TTL. Delays must not change it either: the smallest offset seen
+ * counts, and the first frames of a connection may all have been delayed.
  */
 static int64_t
 clock_shift(const struct worker *w, struct replica_apply *in, int64_t sender_ms, bool told)
@@ -42,7 +41,7 @@ clock_shift(const struct worker *w, struct replica_apply *in, int64_t sender_ms,
     usec_t step = store_wall(w->node->store, 0);
 
     if (step != in->step || sender_ms < in->sender_ms - SET_BACK_MS || llabs(by) <= same) {
-        in->least_ms = by; /* one of the clocks was set, or they agree: older frames say nothing */
+        in->least_ms = by; /* a clock was set, or they agree: discard older samples */
     }
     in->step = step;
     in->sender_ms = sender_ms;
@@ -58,12 +57,11 @@ clock_shift(const struct worker *w, struct replica_apply *in, int64_t sender_ms,
     if (llabs(by) <= same) {
         return 0;
     }
-    return by >= 0 ? by / 1000 : -((999 - by) / 1000); /* rather earlier than later */
+    return by >= 0 ? by / 1000 : -((999 - by) / 1000); /* round down: rather expire early */
 }
 
 /* -- records ----------------------------------------------------------------------------------- */
 
-/* What was flushed while this node was away is to stay so. */
 int64_t
 replica_apply_page(struct worker *w, struct replica_apply *in, const struct peer_page *page)
 {
@@ -86,9 +84,8 @@ replica_apply_page(struct worker *w, struct replica_apply *in, const struct peer
 }
 
 /*
- * Takes a record; false: it is not kept.  After a flush_all that may be for as long as the clock of
- * who wrote it is behind this node's, unless that one hears of it.  One whose time is over leaves
- * nothing behind, as is right.
+ * Merges a record. Returns false if it is refused; an expired record counts as merged. A flush_all
+ * refuses records while the writer's clock is behind it, so in->floor reports it to the writer.
  */
 static bool
 record_take(struct worker *w, struct replica_apply *in, struct store_record *r)
@@ -107,7 +104,7 @@ record_take(struct worker *w, struct replica_apply *in, struct store_record *r)
     return false;
 }
 
-/* The record could not be kept: what is older may not be shown, nor come back. */
+/* Invalidates older versions of a record that could not be stored, also in the log. */
 static void
 record_lose(struct worker *w, const struct store_record *r)
 {
@@ -119,7 +116,8 @@ record_lose(struct worker *w, const struct store_record *r)
     }
 }
 
-/* Makes room for a value that comes in parts.  False: no memory, and the older value is gone. */
+/* Allocates a value that comes in parts. If out of memory, drops the old value and returns
+ * false. */
 static bool
 value_begin(struct worker *w, struct replica_apply *in, const struct peer_frame *f, uint16_t number,
             const struct store_record *r)
@@ -154,7 +152,7 @@ value_begin(struct worker *w, struct replica_apply *in, const struct peer_frame 
     return true;
 }
 
-/* True if this node acts for the key by facts that the sender does not have. */
+/* True if this node is the key's primary in a ring that the sender lacks. */
 static bool
 record_is_late(const struct worker *w, const struct peer_frame *f, const struct record *r)
 {
@@ -164,7 +162,7 @@ record_is_late(const struct worker *w, const struct peer_frame *f, const struct 
            view_acting(v, r->key, store_hash(r->key)) == v->self;
 }
 
-/* The value is not here after all: it is to be asked for.  Without memory that is a miss later. */
+/* Queues a missing value for the next request. If out of memory, the key misses later. */
 static void
 want(struct replica_apply *in, struct slice key)
 {
@@ -176,8 +174,8 @@ want(struct replica_apply *in, struct slice key)
     }
 }
 
-/* Takes the record of that number of a frame, whose value may be still to come (MORE); *ret_refused
- * is set if it is not kept. */
+/* Applies one record of a frame. Returns MORE if its value follows in parts. Sets *ret_refused
+ * if it is not stored. */
 static enum replica_apply_end
 record_enter(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
              uint16_t number, const struct record *r, struct store_record *here, bool *ret_refused)
@@ -202,7 +200,7 @@ record_enter(struct worker *w, struct replica_apply *in, const struct peer_frame
     return REPLICA_APPLY_DONE;
 }
 
-/* A record that was sent by other facts may be of a key that this node has ceased to hold. */
+/* A record sent under another ring may be of a key that this node no longer stores. */
 static void
 stray_hide(struct worker *w, struct slice key)
 {
@@ -238,7 +236,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
              : peer_read_page(&body, &page) != PEER_OK) {
         return REPLICA_APPLY_BAD;
     }
-    /* Sent before the sender knew that this node started over: its primary may know better. */
+    /* Sent before the sender knew of this node's resync: the primary may have newer records. */
     early = told && w->view && fact < w->view->told_from;
     shift = told ? clock_shift(w, in, page.now_ms, true) : replica_apply_page(w, in, &page);
     for (uint16_t i = 0; i < f->count; i++) {

@@ -1,9 +1,8 @@
 /*
- * replica_apply.h - records that another node sends, into the store: what became of keys that this
- * node holds too, and what it asked for.
+ * replica_apply.h - merges records from replication, resync and handoff into the store.
  *
- * Long values follow their frame in PARTs; a connection has an intake for those that are on their
- * way.  All calls: the worker's thread.
+ * Long values follow their frame in PARTs. Each connection has a struct replica_apply for the
+ * incomplete ones. All calls: the worker's thread.
  */
 #pragma once
 #include "base/err.h"
@@ -11,43 +10,43 @@
 #include "proto/peer.h"
 #include <stdbool.h>
 
-/* hashes; a page has about half as many confirmations at most */
+/* hashes; a resync page has at most about half as many version-only records */
 #define REPLICA_APPLY_WANTED_MAX 1024u
 
-struct replica_apply_value; /* replica_apply.c */
+struct replica_apply_value;
 
 /* A zeroed struct is an empty one. */
 struct replica_apply {
-    struct replica_apply_value *first; /* values of which some is missing */
+    struct replica_apply_value *first; /* incomplete values */
     unsigned                    count;
-    uint64_t                    floor;   /* of flush_all, which refused something; 0: nothing */
-    /* 1 + the last frame of which a value was not kept; 0: none */
+    uint64_t                    floor;   /* of a flush_all that refused a record; 0: none */
+    /* 1 + id of the last frame with a value that was not stored; 0: none */
     uint64_t                    spoiled;
     usec_t                      timed_since; /* when the first frame came; 0: none has */
-    int64_t                     least_ms;    /* by which our clock was ahead of a frame's */
+    int64_t                     least_ms;    /* smallest lead of this clock over a frame's time */
     int64_t                     sender_ms;   /* the sender's time of day in the last frame */
     usec_t                      step;        /* of this node's clock at that moment */
-    uint64_t                   *wanted; /* hashes of keys that were confirmed and are not held; NULL
-                                           until there was one */
+    uint64_t                   *wanted; /* hashes of version-only records that are missing here;
+                                           allocated on first use */
     unsigned                    wanted_count;
 };
 
 enum replica_apply_end {
-    REPLICA_APPLY_DONE, /* the frame is taken, all of its values included */
+    REPLICA_APPLY_DONE, /* the frame is complete, with all values */
     REPLICA_APPLY_MORE, /* PARTs of it are to come */
     REPLICA_APPLY_BAD,  /* malformed: close the connection */
 };
 
 /*
- * Merges the records of a frame.  told: they are news of a node that acts for their keys; those are
- * refused, and *ret_refused set, for whose key this node acts itself by facts that the sender does
- * not have.  Otherwise they are what this node asked for.
+ * Merges the records of a frame. told: true for replication from a primary, false for a resync
+ * page. Sets *ret_refused if a record is refused, for example because this node is the key's
+ * primary in a ring that the sender lacks.
  */
 MUST_CHECK enum replica_apply_end replica_apply_records(struct worker *w, struct replica_apply *in,
                                                         const struct peer_frame *f,
                                                         struct slice body, bool told,
                                                         bool *ret_refused);
-/* Takes the flushes in the head of a page or an offer.  Returns the shift for
+/* Applies the flushes in the head of a page or an offer. Returns the shift for
  * record_convert_to_store(). */
 int64_t replica_apply_page(struct worker *w, struct replica_apply *in,
                            const struct peer_page *page);
@@ -57,10 +56,10 @@ int64_t replica_apply_page(struct worker *w, struct replica_apply *in,
  */
 bool replica_apply_handoff(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
                            uint16_t number, struct store_record *r);
-/* Takes a PART.  DONE if it was the last of its frame; *ret_known is false if it belongs to
- * no value of this intake. */
+/* Applies a PART. Returns DONE if it completes its frame. *ret_known is false if it belongs to
+ * no value of `in`. */
 MUST_CHECK enum replica_apply_end replica_apply_part(struct worker *w, struct replica_apply *in,
                                                      const struct peer_frame *f, struct slice body,
                                                      bool *ret_known);
-/* Drops what is not whole, and forgets what is wanted. */
+/* Drops incomplete values and the wanted list. */
 void replica_apply_cancel(struct worker *w, struct replica_apply *in);

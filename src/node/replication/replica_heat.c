@@ -5,9 +5,9 @@
 #include <stdlib.h>
 
 #define SEND_EVERY USEC_PER_SEC
-#define HITS_MOST  31u   /* from one that is noted to the next; 16 on average.  Not always the same,
-                            or of keys that are read in turn it would always be the same ones */
-#define NOTES_MAX  4096u /* a second: with more hits than that needs, their price goes to nothing */
+#define HITS_MOST  31u   /* maximum hits between samples, 16 on average; random, so that cyclic
+                            access does not always sample the same keys */
+#define NOTES_MAX  4096u /* samples a second; bounds the cost at high hit rates */
 
 _Static_assert(REPLICA_HEAT_BYTES / NODE_WORKERS_MAX >= PEER_HEADER + PEER_HASH,
                "each worker has a share");
@@ -25,11 +25,8 @@ next_note(struct peers *p)
     return 1 + (uint32_t)rng_below(&p->rng, HITS_MOST);
 }
 
-/*
- * Each hash has one place in the table of a link, and the last to come has it: a key that is read
- * all the time takes no more room than another, and is the likeliest to be there in the end.  Two
- * that share a place do so for a second only.
- */
+/* Each link has a direct-mapped table in which the last hash wins. A hot key takes one slot and
+ * is the likeliest to remain. The mapping changes every second, so collisions do not last. */
 __attribute__((cold, noinline)) void
 replica_heat_note(struct worker *w, const struct command *c)
 {
@@ -38,7 +35,7 @@ replica_heat_note(struct worker *w, const struct command *c)
     unsigned n, at;
 
     if (!p || p->notes_left == 0) {
-        return; /* the count went all the way round */
+        return; /* the counter wrapped around */
     }
     w->hint_in = --p->notes_left > 0 ? next_note(p) : 0;
     if (c->op == OP_META_GET && (c->meta.has & META_BIT('u')) != 0) {
@@ -69,7 +66,7 @@ link_tell(struct link *l, unsigned count)
         }
     }
     f.body_len = f.count * PEER_HASH;
-    /* Whoever has trouble taking what it must know is not told what it need not. */
+    /* A congested link gets no hints. */
     if (f.count > 0 && l->state == LINK_UP && l->out.unsent < SENDQ_BLOCK &&
         link_send_frame(l, &f, body)) {
         metric_add(&l->peers->worker->metrics, M_HINTS_SENT, f.count);
@@ -92,7 +89,7 @@ replica_heat_flush(struct peers *p, usec_t now)
         if (l->hot) {
             link_tell(l, places(w));
         } else {
-            l->hot = calloc(places(w), sizeof l->hot[0]); /* without memory, perhaps next time */
+            l->hot = calloc(places(w), sizeof l->hot[0]); /* retried next time if out of memory */
         }
     }
 }

@@ -1,10 +1,9 @@
 /*
- * replica_heat.h - what is read often here is told to the other nodes that hold it.
+ * replica_heat.h - tells replicas which keys are read often, so that they do not evict them.
  *
- * Of those that hold a key only one executes its reads.  To the others all keys are equally cold:
- * short of memory they would evict what is asked for most, and miss it when it is their turn to
- * act.  So about one of 16 hits is noted for each of them, and once a second they are sent the
- * hashes, by which they count an access.  Nothing depends on a hint: what does not fit is dropped.
+ * Only the primary sees reads, so replicas would evict hot keys and miss them after a failover. The
+ * primary samples about one hit in 16 and sends the hashes once a second. Replicas count each as an
+ * access. Hints are best effort: those that do not fit are dropped.
  *
  * All calls: the worker's thread.
  */
@@ -16,10 +15,10 @@ struct peers;
 
 #define REPLICA_HEAT_BYTES 16384u /* a second to each node, from all workers together */
 
-/* Notes a hit for the others: see replica_heat_hit(). */
+/* The slow path of replica_heat_hit(). */
 void replica_heat_note(struct worker *w, const struct command *c);
 
-/* A get found its key.  All but a few pay a decrement; where there is nobody to be told, all. */
+/* Call on a hit. Costs one decrement unless the hit is sampled. */
 static inline void
 replica_heat_hit(struct worker *w, const struct command *c)
 {
@@ -28,5 +27,5 @@ replica_heat_hit(struct worker *w, const struct command *c)
     }
 }
 
-/* Sends what was noted, if that was not done for a second. */
+/* Sends the samples, at most once a second. */
 void replica_heat_flush(struct peers *p, usec_t now);

@@ -8,31 +8,30 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define TEXT_ROOM 160u /* bytes of both answers of most commands */
+#define TEXT_ROOM 160u /* bytes; fits both replies of most commands */
 
-/* An answer that waits for acknowledgements. */
+/* A reply that waits for acknowledgements. */
 struct commit {
-    struct commit         *next;    /* among its dialog's, or the worker's spare ones */
-    struct client         *dialog;  /* NULL: it is gone */
-    struct replyq_segment *hole;    /* in a client's queue; NULL: another node asked */
-    uint64_t               id;      /* ... by this frame, */
-    uint16_t               index;   /* with this command */
+    struct commit         *next;    /* in the client's list, or the worker's free list */
+    struct client         *dialog;  /* NULL: closed */
+    struct replyq_segment *hole;    /* reserved reply; NULL for a forwarded command */
+    uint64_t               id;      /* frame of the forwarded command */
+    uint16_t               index;   /* its index in the frame */
     unsigned               missing; /* frames that are not acknowledged */
     unsigned               have;    /* nodes that have it, this one included */
-    unsigned               need;    /* so many of them, or it failed */
+    unsigned               need;    /* minimum of have for success */
     bool                   failed;
     struct commit_wait {
         struct commit      *of;
         struct commit_wait *next; /* among those that wait for one frame */
     } wait[VIEW_HOLDERS_MAX];
-    struct item           *value;   /* pinned, and answered if all goes well; NULL: none */
+    struct item           *value;   /* pinned, sent on success; NULL: none */
     uint32_t               good_len, tail_len, bad_len, room;
-    /* what is answered if all goes well, of which tail_len bytes stand behind the value, and what
-     * if not */
+    /* the success reply, of which tail_len bytes follow the value, then the error reply */
     char                   text[];
 };
 
-/* How many that hold the key, this node included, can be told now. */
+/* Counts the key's reachable replicas, including this node. */
 static unsigned
 holders_reached(const struct worker *w, const struct command *c)
 {
@@ -42,7 +41,7 @@ holders_reached(const struct worker *w, const struct command *c)
     for (unsigned i = 0; i < n; i++) {
         const struct link *l = peers_at(w->peers, place[i]);
 
-        /* The link to a machine without power stands for a while. */
+        /* The link to a machine without power stays up for a while. */
         reached += place[i] == w->view->self ||
                    (l && l->state == LINK_UP && w->view->node[place[i]].state != MEMBER_DEAD &&
                     w->view->node[place[i]].place != RING_SYNCING_DISPUTED);
@@ -69,7 +68,7 @@ replica_wait_no_quorum(const struct command *c)
     return op_kind(c->op) == KIND_RETRIEVE ? RPL_MISS : RPL_NO_QUORUM;
 }
 
-/* One with room for so many bytes; NULL: no memory. */
+/* Returns a commit with room bytes of text; NULL if out of memory. */
 static struct commit *
 commit_new(struct worker *w, size_t room)
 {
@@ -111,7 +110,7 @@ commit_leave(struct commit *m)
     m->dialog = NULL;
 }
 
-/* The answer to another node's command, in a frame of its own; a value goes beside it. */
+/* Replies to a forwarded command in a separate frame. A pinned value uses the bulk queue. */
 static bool
 commit_answer_node(struct commit *m, struct slice text)
 {
@@ -132,7 +131,7 @@ commit_answer_node(struct commit *m, struct slice text)
            replyq_push_copy(&d->out, &d->worker->txq, text.ptr, text.len);
 }
 
-/* The answer to a client of this node. */
+/* Replies to a client of this node. */
 static bool
 commit_answer(struct commit *m, struct slice text)
 {
@@ -153,7 +152,7 @@ commit_answer(struct commit *m, struct slice text)
     return ok;
 }
 
-/* All that it waited for is known: the answer goes. */
+/* Sends the reply and frees the commit. */
 static void
 commit_end(struct worker *w, struct commit *m)
 {
@@ -175,17 +174,16 @@ commit_end(struct worker *w, struct commit *m)
     commit_free(w, m);
 }
 
-/* True if the answer to what was executed last has to wait for others. */
+/* True if the last command's reply has to wait for replicas. */
 static bool
 answer_waits(const struct exec_acks *t, const struct command *c, const struct reply *r)
 {
-    /* A read that moved an expiry, or took a token, has its value at once. */
+    /* A read that changed an expiry or took a token does not wait. */
     return t->level != WRITE_LEVEL_ONE && (t->count > 0 || t->missed) &&
            (r->code != RPL_HIT || op_kind(c->op) == KIND_STORE);
 }
 
-/* An answer that waits, with what it says if all goes well and if not; it takes r->pinned.  NULL:
- * no memory. */
+/* Builds the success and error replies, and takes over r->pinned. Returns NULL if out of memory. */
 static struct commit *
 commit_make(struct client *d, const struct command *c, const struct reply *r)
 {
@@ -218,7 +216,7 @@ commit_make(struct client *d, const struct command *c, const struct reply *r)
     return m;
 }
 
-/* It waits for all frames that hold what was told last. */
+/* Makes the commit wait for all frames with the last command's records. */
 static void
 commit_start(struct exec_ctx *x, struct commit *m)
 {
@@ -239,7 +237,7 @@ commit_start(struct exec_ctx *x, struct commit *m)
     }
 }
 
-/* Nobody could be told, or there is no memory to wait with: others may lack it. */
+/* Turns the reply into an error: no replica was reachable, or there is no memory to wait. */
 static bool
 answer_unsure(struct worker *w, struct reply *r)
 {
@@ -284,7 +282,7 @@ replica_wait_hold_peer(struct exec_ctx *x, const struct command *c, struct reply
     if (!answer_waits(t, c, r)) {
         return false;
     }
-    /* If nobody could be told: no frame of its own in the middle of another. */
+    /* With nothing to wait for, the reply's frame would start inside another frame. */
     m = t->count > 0 ? commit_make(x->client, c, r) : NULL;
     if (!m) {
         return answer_unsure(x->worker, r);

@@ -1,11 +1,10 @@
 /*
- * replica_wait.h - answers that wait until other nodes have what was written.
+ * replica_wait.h - delays replies until the replicas have acknowledged the write.
  *
- * How many have to is the level: one, all or quorum, by the settings and the key's prefix.  An
- * answer is made when the command was executed, and kept until the frames that tell of it
- * (replicate.h) are acknowledged.
+ * The write level (one, quorum or all) depends on the settings and the key's prefix. The reply is
+ * built at execution, and held until the replication frames (replicate.h) are acknowledged.
  *
- * All calls: the worker's thread.
+ * All calls: the worker's thread. Tested in t/unit/node/replication/replicate.c.
  */
 #pragma once
 #include "node/core/exec_ctx.h"
@@ -17,30 +16,29 @@ struct peer_frame;
 struct request;
 struct replyq_segment;
 
-/* Before a command: what it tells is noted from now on.  False: the others are too few for its
- * level, and it is not to be executed. */
+/* Sets the write level before a command. Returns false without a quorum: do not execute it. */
 bool replica_wait_begin(struct exec_ctx *x, const struct command *c);
-/* ... but answered so: what is read may be older than what others have. */
+/* Returns the reply for that case. Reads miss, since the local value may be stale. */
 enum reply_code replica_wait_no_quorum(const struct command *c);
 /*
- * The answer to the command that was executed last has to wait for others; takes it if so.  It will
- * fill the hole in the client's queue, or one of its own if that is NULL.  False: it may go, and
- * says so if others lack what was written.
+ * Returns true and takes over the last command's reply if it has to wait. It later fills the
+ * reserved reply `hole`, or a new one if that is NULL. On false the caller sends *r, which has
+ * become an error if replicas may lack the write.
  */
 bool replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
                       struct replyq_segment *hole);
-/* The same for another node's command, the index-th of that frame: it gets a frame of its own. */
+/* The same for the index-th forwarded command of a frame. The reply gets its own frame. */
 bool replica_wait_hold_peer(struct exec_ctx *x, const struct command *c, struct reply *r,
                            const struct peer_frame *asked, unsigned index);
-/* What became of a frame of records. */
+/* The outcome of a replication frame. */
 enum replica_wait_end {
     REPLICA_ACKED,
-    REPLICA_FAILED, /* refused, or not acknowledged in time: nobody knows */
-    REPLICA_DEAD,   /* its node is dead, and will copy everything if it is back */
+    REPLICA_FAILED, /* refused or timed out: the replica may lack the write */
+    REPLICA_DEAD,   /* the replica is dead, and will resync if it returns */
 };
-/* ... is known now: answers that waited for it go. */
+/* Reports the outcome, and sends the replies that waited only for this frame. */
 void replica_wait_acked(struct request *r, enum replica_wait_end end);
-/* Nobody waits for the answers any more. */
+/* Abandons a client's waiting replies. */
 void replica_wait_cancel(struct client *d);
-/* Frees spare ones. */
+/* Frees the worker's free list. */
 void replica_wait_fini(struct worker *w);

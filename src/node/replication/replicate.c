@@ -11,7 +11,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* -- telling ----------------------------------------------------------------------------------- */
+/* -- sending ----------------------------------------------------------------------------------- */
 
 struct request *
 replicate_frame_new(struct link *l)
@@ -56,7 +56,7 @@ replicate_frame_put(struct request *frame, struct record *r, struct item *pinned
         }
         frame->in_parts = true;
     } else if (pinned) {
-        r->value.ptr = ""; /* it is there, but nowhere in one piece */
+        r->value.ptr = ""; /* inline, but not contiguous: copied below */
     }
     frame->len += (uint32_t)record_codec_write(r, out);
     out = frame->block->bytes + frame->len;
@@ -71,7 +71,7 @@ replicate_frame_put(struct request *frame, struct record *r, struct item *pinned
     return true;
 }
 
-/* The frame for this link with room for n bytes more; NULL: no memory. */
+/* Returns the link's open frame with room for n more bytes; NULL if out of memory. */
 static struct request *
 frame_open(struct link *l, size_t n)
 {
@@ -96,16 +96,16 @@ frame_open(struct link *l, size_t n)
     return r;
 }
 
-/* Puts the record into the frame for a link; false: that node will lack it. */
+/* Adds the record to the link's frame. Returns false if the replica will miss it. */
 static bool
 frame_add(struct link *l, struct record *r, struct item *pinned)
 {
-    /* Long values stay in the store until they are sent, whatever it is short of. */
+    /* Long values count too: they stay pinned until sent, even under memory pressure. */
     return l->out.unsent + l->lane.bytes < LINK_QUEUE_MAX && l->flight < LINK_FLIGHT_MAX &&
            frame_open(l, replicate_record_bytes(r)) && replicate_frame_put(l->copying, r, pinned);
 }
 
-/* Notes whom the answer may have to wait for. */
+/* Records a frame that the reply may have to wait for. */
 static void
 told_add(struct exec_ctx *x, struct request *frame)
 {
@@ -117,20 +117,20 @@ told_add(struct exec_ctx *x, struct request *frame)
         }
     }
     if (t->count == VIEW_HOLDERS_MAX) {
-        t->missed = true; /* what was removed for lack of memory is no command's, and adds up */
+        t->missed = true; /* removals for lack of memory belong to no command, and add up */
         return;
     }
     t->frame[t->count++] = frame;
 }
 
-/* True if nobody needs to tell a node anything.  As long as it is to act it may well live. */
+/* True if a node needs no replication. One that is still a primary may well be alive. */
 static bool
 node_is_out(const struct view_node *n)
 {
     return (n->state >= MEMBER_DEAD || n->place == RING_SYNCING_DISPUTED) && !n->acts;
 }
 
-/* Tells one node that holds the key, or is to. */
+/* Sends the record to one current or future replica. */
 static void
 tell_node(struct exec_ctx *x, uint16_t place, struct record *r, struct item *pinned)
 {
@@ -142,7 +142,7 @@ tell_node(struct exec_ctx *x, uint16_t place, struct record *r, struct item *pin
         return;
     }
     if (node_is_out(n) || !frame_add(l, r, pinned)) {
-        l->gap = true; /* also of one who does not act: it may be copying, and not dead at all */
+        l->gap = true; /* even if it does not serve: it may be alive and in resync */
         x->acks.missed = x->acks.missed || n->acts;
         return;
     }
@@ -182,11 +182,11 @@ replicate_change(struct exec_ctx *x, struct store_txn *t)
         store_unlock(t);
         return;
     }
-    if (j) { /* in the order in which the key changes, whoever does it */
+    if (j) { /* under the lock, so that the log has a key's changes in order */
         wal_buffer_put(j, w->index, w->ctx, &r);
     }
     if (w->view && !r.pinned) {
-        tell_all(x, t, &r); /* the value is lent as long as the key is locked */
+        tell_all(x, t, &r); /* the value is valid only while the key is locked */
     }
     store_unlock(t);
     if (r.pinned) {
@@ -313,7 +313,7 @@ replicate_flush(struct link *l)
 
 /* -- acknowledgements -------------------------------------------------------------------------- */
 
-/* It is off its link, and nothing more is heard of it. */
+/* Completes and frees a frame that was removed from its link. */
 static void
 frame_end(struct request *r, enum replica_wait_end end)
 {
@@ -335,10 +335,10 @@ replicate_resend(struct link *l, struct request *r)
         handoff_lost(r);
         return;
     }
-    /* The times in it are told by the clock that is in front of them. */
+    /* The receiver converts expiry times by the time in the head, so refresh it. */
     peer_write_records_now(worker_wall_ms(l->peers->worker),
                            r->block->bytes + r->at + PEER_HEADER);
-    /* Long values went another way, and are gone. */
+    /* Long values cannot be resent: they were dropped with the bulk queue. */
     if (is_here && !r->in_parts && l->out.unsent < LINK_QUEUE_MAX && link_send_again(l, r)) {
         return;
     }
@@ -349,14 +349,14 @@ replicate_resend(struct link *l, struct request *r)
     frame_end(r, is_here ? REPLICA_FAILED : REPLICA_DEAD);
 }
 
-/* True if a flush_all refused the records that is in force here as well: they are gone anyway. */
+/* True if the flush_all that refused the records applies here too, so that nothing is lost. */
 static bool
 flush_is_ours(struct worker *w, uint64_t floor)
 {
     uint64_t own, later;
     uint32_t at;
 
-    store_observe_version(w->ctx, floor); /* what is written from now on lies above it */
+    store_observe_version(w->ctx, floor); /* later writes get higher versions */
     store_flush_state(w->node->store, &own, &at, &later);
     return floor != 0 && own >= floor;
 }
@@ -371,7 +371,7 @@ replicate_acked(struct link *l, const struct peer_frame *f)
         return;
     }
     if (refused) {
-        l->news_differs = true; /* it has facts that this node has not heard of */
+        l->news_differs = true; /* the replica has ring entries that this node lacks */
         l->gap = l->gap || r->has_gap;
     }
     link_take_off(l, r);

@@ -8,7 +8,7 @@
 #define SETS 16384u
 #define WAYS 4u
 
-/* Read without a lock: id is written last, and looked at again. */
+/* Read without a lock: the writer stores id last, and the reader checks it twice. */
 struct entry {
     _Atomic uint64_t id, version, number;
 };
@@ -25,7 +25,7 @@ struct request_dedup {
 struct request_dedup *
 request_dedup_new(void)
 {
-    return calloc(1, sizeof(struct request_dedup)); /* pages that nobody writes take no memory */
+    return calloc(1, sizeof(struct request_dedup)); /* untouched pages take no memory */
 }
 
 void
@@ -43,7 +43,7 @@ request_dedup_id(uint32_t origin, uint64_t id, unsigned index)
     return hash != 0 ? hash : 1;
 }
 
-/* The number that a short value is, or 0.  A negative one, of OP_COUNT, is a two's complement. */
+/* Parses a short value as a number, or returns 0. Negative ones (OP_COUNT) are two's complement. */
 static uint64_t
 value_number(struct slice value)
 {
@@ -68,7 +68,7 @@ request_dedup_add(struct request_dedup *r, const struct record *record)
     struct entry *e;
 
     if (record->only_over) {
-        return; /* it found nothing to change: its answer is found by executing it again */
+        return; /* it changed nothing, so a retry may execute it again */
     }
     e = &s->entry[atomic_fetch_add_explicit(&s->next, 1, memory_order_relaxed) % WAYS];
     atomic_store_explicit(&e->id, 0, memory_order_relaxed);

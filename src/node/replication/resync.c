@@ -11,34 +11,34 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define LATER_WAIT   (5 * USEC_PER_MSEC) /* until the same is asked again */
+#define LATER_WAIT   (5 * USEC_PER_MSEC) /* retry interval */
 #define PAGE_BYTES   (56u << 10)         /* of records; then it ends at the next bucket */
-#define PAGE_BUCKETS 2048u               /* that are looked at for one */
-#define PAGE_STEP    128u                /* ... between two readings of the clock */
+#define PAGE_BUCKETS 2048u               /* maximum scanned for one page */
+#define PAGE_STEP    128u                /* buckets between two readings of the clock */
 #define PAGE_ROOM    (160u << 10)        /* of the send buffer: a bucket may hold a lot */
 #define FLOORS_MAX   2048u               /* in one frame */
-#define KNOWN_MIN    16u                 /* bytes of a value: a shorter one is sent all the same */
-#define KNOWN_COST   64u                 /* bytes that a confirmation counts for beside its own */
+#define KNOWN_MIN    16u                 /* bytes; a shorter value is always sent */
+#define KNOWN_COST   64u                 /* extra bytes charged for a version-only record */
 
-/* Where a reader is: first the hot records, then others; at which store second it began; and how
- * far in the table. */
+/* A cursor holds the pass (hot records first), the start time in store seconds, and the position
+ * in the hash table. */
 #define CURSOR_PASS_SHIFT  62
 #define CURSOR_BEGUN_SHIFT 34
 #define BEGUN_MAX          ((1u << (CURSOR_PASS_SHIFT - CURSOR_BEGUN_SHIFT)) - 1) /* eight years */
 #define PASSES             3u
-#define CURSOR_FLOORS      UINT64_MAX /* behind the last pass */
+#define CURSOR_FLOORS      UINT64_MAX /* after the last pass */
 
 /* The state of the resync from one node. */
 struct resync {
     struct replica_apply intake;
-    uint64_t round;             /* view->copies: what this is about */
-    uint64_t cursor;            /* where to go on, */
-    uint64_t after;             /* ... and where when all of this page is here */
-    uint64_t id;                /* of the question that is not answered; 0: none */
-    usec_t   asked, next;       /* when that was, when the next may be */
-    size_t   bytes;             /* of the page that is coming */
-    bool     by_name;           /* the question is for what is wanted of the page before */
-    bool     is_page;           /* it is here, but for long values */
+    uint64_t round;             /* view->copies */
+    uint64_t cursor;            /* of the current page */
+    uint64_t after;             /* of the next page */
+    uint64_t id;                /* of the request in flight; 0: none */
+    usec_t   asked, next;       /* time of the last request; earliest time of the next */
+    size_t   bytes;             /* received of the current page */
+    bool     by_name;           /* the request is for values missing from the last page */
+    bool     is_page;           /* the page has arrived, except for long values */
     bool     has_floors;
     bool     is_last, done;
 };
@@ -71,7 +71,7 @@ resync_awaits(const struct link *l, uint64_t id)
     return l->pull->id != 0 && id == l->pull->id;
 }
 
-/* -- asking ------------------------------------------------------------------------------------ */
+/* -- requesting -------------------------------------------------------------------------------- */
 
 static void
 resync_ask(struct link *l, usec_t now)
@@ -105,13 +105,13 @@ resync_ask(struct link *l, usec_t now)
     }
 }
 
-/* True if all that this node has is read. */
+/* Requests the next page if due. Returns true if the resync from this node is complete. */
 static bool
 resync_link(struct link *l, uint64_t round, usec_t now)
 {
     if (l->pull->round != round) {
         *l->pull = (struct resync){ .round = round, .intake = l->pull->intake };
-        /* what is left of the round before */
+        /* left over from the previous round */
         replica_apply_cancel(l->peers->worker, &l->pull->intake);
     }
     if (l->pull->done) {
@@ -164,7 +164,7 @@ resync_run(struct peers *p, usec_t now)
     atomic_store_explicit(&w->copied, all ? v->copies : 0, memory_order_release);
 }
 
-/* Others that pages may come from: the rate is for all of them together. */
+/* Counts the other primaries, which share resync_rate. */
 static unsigned
 resync_sources(const struct view *v)
 {
@@ -176,7 +176,7 @@ resync_sources(const struct view *v)
     return count > 0 ? count : 1;
 }
 
-/* When the next page may be asked for, after one of so many bytes. */
+/* Returns the earliest time for the next request, after a page of that size. */
 static usec_t
 resync_pause(const struct link *l, size_t bytes, usec_t now)
 {
@@ -188,7 +188,7 @@ resync_pause(const struct link *l, size_t bytes, usec_t now)
     return by_rate > by_time ? by_rate : by_time;
 }
 
-/* So many of those that were asked for by name have been looked for. */
+/* Removes the first count hashes from the wanted list. */
 static void
 resync_strike(struct replica_apply *in, uint64_t count)
 {
@@ -198,7 +198,7 @@ resync_strike(struct replica_apply *in, uint64_t count)
     memmove(in->wanted, in->wanted + n, in->wanted_count * sizeof in->wanted[0]);
 }
 
-/* What came last may have been the end of a page. */
+/* Moves on to the next page if the current one is complete. */
 static void
 resync_went_on(struct link *l, usec_t now)
 {
@@ -299,17 +299,17 @@ resync_on_page(struct link *l, const struct peer_frame *f, struct slice body, us
     return true;
 }
 
-/* -- answering --------------------------------------------------------------------------------- */
+/* -- serving ----------------------------------------------------------------------------------- */
 
 /* The page that is being written into the worker's send buffer. */
 struct page {
     struct client           *d;
     const struct peer_frame *asked;
-    uint64_t                 since;  /* who asks has most values up to this version */
-    uint16_t                 place; /* of who asks */
+    uint64_t                 since;  /* the requester has most values up to this version */
+    uint16_t                 place; /* the requester's index in the view */
     unsigned                 pass;
-    uint32_t                 begun; /* the first page, in store seconds */
-    char                    *head;  /* of the frame in the making; NULL: there is none */
+    uint32_t                 begun; /* time of the first page, in store seconds */
+    char                    *head;  /* of the open frame; NULL: none */
     uint16_t                 first, count;
     size_t                   bytes; /* of all frames */
 };
@@ -350,8 +350,8 @@ page_wants(const struct page *p, const struct store_record *r)
     unsigned pass = pass_of[r->frequency & 3];
     uint64_t hash;
 
-    /* What was hit since it began may have been too cold for a pass, and too hot for the next one:
-     * the last one takes it.  What is asked for by name is of no pass. */
+    /* A record hit since the start may have moved to a finished pass, so the last pass includes
+     * it. Requests by hash ignore passes. */
     if (p->asked->count == 0 && pass != p->pass &&
         (p->pass + 1 < PASSES || r->accessed + 1 < p->begun)) {
         return false;
@@ -400,10 +400,8 @@ page_record(void *arg, const struct store_record *r, uint8_t class_id)
     p->count++;
 }
 
-/*
- * True if all workers of this node tell the one who asks what is written to its keys: only then
- * what is read here stays true.  While this node waits for others' word it may lack what they did.
- */
+/* True if all workers replicate to the requester, so that a page stays current. False during a
+ * ring barrier, when this node may still lack writes of others. */
 static bool
 resync_is_told(const struct worker *w, const struct peer_pull *pull, uint16_t place)
 {
@@ -422,7 +420,7 @@ resync_is_told(const struct worker *w, const struct peer_pull *pull, uint16_t pl
     return true;
 }
 
-/* Reads on from the cursor until the page is full; true: there is nothing behind it. */
+/* Fills the page from the cursor. Returns true at the end of the last pass. */
 static bool
 page_fill(struct page *p, uint64_t *cursor)
 {
@@ -449,7 +447,7 @@ page_fill(struct page *p, uint64_t *cursor)
     return end;
 }
 
-/* Reads what is asked for by name, until the page is full; returns how many names that were. */
+/* Fills the page with records requested by hash. Returns the number of hashes consumed. */
 static uint64_t
 page_fill_named(struct page *p, struct slice names)
 {
