@@ -5,16 +5,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define WINDOW     (4u << 20)  /* bytes that are read at once: some blocks */
-#define SEARCHED   (1u << 20)  /* ... that are looked through at once */
-#define PIECE      4096u       /* ... where the disk fails, so as to lose no more than it has */
-#define UNREADABLE 0xff        /* stands for what could not be read: zeros may be the end */
+#define WINDOW     (4u << 20)  /* bytes per read */
+#define SEARCHED   (1u << 20)  /* bytes per search step */
+#define PIECE      4096u       /* bytes per read after a disk error, to lose little */
+#define UNREADABLE 0xff        /* fills unreadable bytes; zeros would look like the end */
 #define NO_FILE    INT64_MAX   /* a time that no file has */
-#define SHOWN_MAX  (64u << 20) /* bytes that are shown of a place without a block, at most */
+#define SHOWN_MAX  (64u << 20) /* most bytes of a damaged range in `payload` */
 
 /* -- bytes ------------------------------------------------------------------------------------- */
 
-/* Less than was asked for and no error: the end of the file. */
+/* A short read without an error means end of file. */
 static int
 file_read(struct block_reader *w, char *room, size_t bytes, uint64_t offset, size_t *ret_read)
 {
@@ -29,7 +29,7 @@ file_read(struct block_reader *w, char *room, size_t bytes, uint64_t offset, siz
     return error;
 }
 
-/* The same, but what cannot be read is UNREADABLE. */
+/* The same, but fills unreadable parts with UNREADABLE. */
 static size_t
 file_read_about(struct block_reader *w, char *room, size_t bytes, uint64_t offset)
 {
@@ -52,7 +52,7 @@ file_read_about(struct block_reader *w, char *room, size_t bytes, uint64_t offse
     return bytes;
 }
 
-/* Has the room begin at that offset, with keep bytes that it holds already. */
+/* Moves the buffer to this offset, preserving `keep` bytes. */
 static bool
 room_shift(struct block_reader *w, uint64_t offset, size_t keep, size_t cap)
 {
@@ -77,10 +77,7 @@ room_shift(struct block_reader *w, uint64_t offset, size_t keep, size_t cap)
     return true;
 }
 
-/*
- * The file's bytes from an offset on: as many as are wanted, or up to the end, and perhaps more.
- * Without memory: none, with ptr NULL.
- */
+/* Returns at least `want` bytes, or the rest of the file. ptr is NULL if out of memory. */
 static struct slice
 walk_see(struct block_reader *w, uint64_t offset, uint64_t want)
 {
@@ -99,7 +96,7 @@ walk_see(struct block_reader *w, uint64_t offset, uint64_t want)
         }
         w->room_len += file_read_about(w, w->room + have, (size_t)(size - have), offset + have);
         if (w->room_len < size) {
-            w->end = offset + w->room_len; /* it is shorter than we were told */
+            w->end = offset + w->room_len; /* the file is shorter than listed */
         }
         have = w->room_len;
     }
@@ -108,13 +105,12 @@ walk_see(struct block_reader *w, uint64_t offset, uint64_t want)
 
 /* -- blocks ------------------------------------------------------------------------------------ */
 
-/* What a look for a block came by. */
 struct search {
     uint64_t next; /* offset of a block, or the end */
-    uint64_t used; /* offset behind the last byte that is not zero */
+    uint64_t used; /* offset after the last nonzero byte */
 };
 
-/* Looks for a block's head in these bytes, which lie at an offset. */
+/* Searches `in`, which starts at this file offset, for a block header. */
 static bool
 search_bytes(const struct block_reader *w, struct slice in, uint64_t offset, struct search *s)
 {
@@ -140,7 +136,7 @@ search_bytes(const struct block_reader *w, struct slice in, uint64_t offset, str
 }
 _Static_assert(BLOCK_ALIGN == sizeof(uint64_t), "a word is where a block may begin");
 
-/* Where the next block begins behind a place that has none. */
+/* Finds the next block after a damaged range. */
 static struct search
 walk_search(struct block_reader *w, uint64_t offset)
 {
@@ -158,7 +154,7 @@ walk_search(struct block_reader *w, uint64_t offset)
     return s;
 }
 
-/* There is no block: zeros up to the end, or damage. */
+/* Skips trailing zeros or damage. */
 static enum block_reader_found
 walk_skip(struct block_reader *w)
 {
@@ -181,7 +177,7 @@ walk_skip(struct block_reader *w)
     return BLOCK_READER_DAMAGE;
 }
 
-/* There is a block's head. */
+/* Reads the block after a valid header. */
 static enum block_reader_found
 walk_take(struct block_reader *w)
 {
@@ -211,7 +207,7 @@ walk_take(struct block_reader *w)
     return w->is_mended ? BLOCK_READER_BLOCK : BLOCK_READER_DAMAGE;
 }
 
-/* There is no head, but perhaps one with a wrong byte. */
+/* Tries to repair one wrong byte in the header. */
 static enum block_reader_found
 walk_guess_block(struct block_reader *w, struct slice in)
 {
@@ -263,9 +259,8 @@ block_reader_open_at(struct block_reader *w, struct vfs *v, const char *name,
 }
 
 /*
- * Without a head, who wrote the file is told by its blocks: the node, or it when it was alone.  But
- * zeros are what a crash leaves of a head that never came to the disk, and then the blocks, if any,
- * may be those of a removed file: none is taken.
+ * With a damaged file header, the blocks show if the node wrote them as a member or standalone. A
+ * zeroed header never reached the disk; its blocks may stem from a removed file and are ignored.
  */
 static void
 walk_guess(struct block_reader *w, const struct file_head *expected, struct slice in)
@@ -285,7 +280,7 @@ walk_guess(struct block_reader *w, const struct file_head *expected, struct slic
     }
 }
 
-/* Judges the first bytes of the file. */
+/* Checks the file header. */
 static err_t
 walk_judge(struct block_reader *w, const char *name, const struct file_head *expected,
            bool *ret_damaged, struct err_detail *d)
@@ -297,7 +292,7 @@ walk_judge(struct block_reader *w, const char *name, const struct file_head *exp
         return err_set(d, ERR_FORMAT, "%s is of format %u, which a later version wrote; this one "
                        "reads formats up to %u", name, (unsigned)file_format(in), FILE_FORMAT);
     }
-    /* A head of another number may be what a removed file has left there. */
+    /* A header with another number may be left over from a removed file. */
     *ret_damaged = result != BLOCK_OK || w->head.kind != expected->kind ||
                    w->head.number != expected->number;
     if (*ret_damaged) {

@@ -1,10 +1,9 @@
 /*
- * block_reader.h - the blocks of one file, one after the other, whatever else lies there.
+ * block_reader.h - reads and checks the blocks of a log segment or snapshot, skipping damage.
  *
- * Files are read into memory, never mapped: a disk that cannot read is an error here, and would be
- * a signal there.  A block with one wrong byte is mended.  What else is no block, or fails its
- * check, is found as damage, and the next block is looked for behind it.  No more memory is taken
- * than the file has bytes.
+ * Files are read, not mapped, so a disk failure is an error and not a signal. A block with one
+ * wrong byte is repaired. After other damage the reader searches for the next block. It never
+ * allocates more than the file's size. Tested in t/unit/disk/recovery_scan_damage.c.
  */
 #pragma once
 #include "base/err.h"
@@ -15,18 +14,17 @@
 
 enum block_reader_found {
     BLOCK_READER_END,
-    BLOCK_READER_BLOCK,  /* whole, its payload checked */
-    BLOCK_READER_DAMAGE, /* nothing, or a block whose payload fails its check */
+    BLOCK_READER_BLOCK,  /* complete, payload checked */
+    BLOCK_READER_DAMAGE, /* not a block, or a bad payload checksum */
 };
 
 struct block_reader {
-    /* What was found last. */
+    /* The last result. */
     uint64_t     offset, bytes; /* in the file */
-    struct block block;         /* with DAMAGE: its len is 0 if its head was not found either */
-    /* With DAMAGE: what lies where there should be one, as far as it is at hand.  Lent until the
-     * next call; empty with heads_only. */
+    struct block block;         /* with DAMAGE: len is 0 if the header is damaged too */
+    /* With DAMAGE: the readable part. Valid until the next call; empty with heads_only. */
     struct slice payload;
-    bool         is_mended; /* of a BLOCK: one byte was wrong, and is right here; not in the file */
+    bool         is_mended; /* BLOCK: one byte was repaired, in memory only */
     int          error; /* errno value of the last read of this file that failed, else 0 */
 
     /* May be set between open and the first call. */
@@ -45,19 +43,19 @@ struct block_reader {
 };
 
 /*
- * Opens a file of that name and reads its head; expected: kind, number and who should have written
- * it; bytes: its size.  *ret_damaged: the head is damaged or missing, and taken to be as expected;
- * that is no error.  ERR_UNKNOWN: there is no such file; ERR_IO: it cannot be opened; ERR_FORMAT:
- * it is of a later format.  Gives, if ERR_OK.
+ * Opens a file of size `bytes` and reads its header. expected: its kind, number and node.
+ * *ret_damaged: the header is damaged or missing and `expected` is used; this is not an error.
+ * Returns ERR_UNKNOWN if the file does not exist, ERR_IO, or ERR_FORMAT for a newer format. After
+ * ERR_OK call block_reader_close().
  */
 MUST_CHECK err_t block_reader_open(struct block_reader *w, struct vfs *v, const char *name,
                                    const struct file_head *expected, uint64_t bytes,
                                    bool *ret_damaged, struct err_detail *d);
-/* Opens a piece of a file again that begins with a block; head: as it was found.  Gives. */
+/* The same for a range that starts at a block; head: the file header found earlier. */
 MUST_CHECK err_t block_reader_open_at(struct block_reader *w, struct vfs *v, const char *name,
                                       const struct file_head *head, uint64_t from, uint64_t to,
                                       struct err_detail *d);
-/* Zeros behind the last block are the END. */
+/* Zeros after the last block count as END. */
 enum block_reader_found block_reader_next(struct block_reader *w);
-/* A zeroed one is fine. */
+/* A zeroed reader is allowed. */
 void block_reader_close(struct block_reader *w);

@@ -19,7 +19,7 @@ spans_write(struct block_writer *b)
     return error;
 }
 
-/* Lent until spans_write(). */
+/* bytes must stay valid until spans_write(). */
 static int
 spans_add(struct block_writer *b, const void *bytes, size_t n)
 {
@@ -74,7 +74,7 @@ block_writer_create(struct block_writer *b, struct vfs *v, const char *name, enu
     return error;
 }
 
-/* Of all entries, and their length. */
+/* Returns the checksum of all entries. */
 static uint64_t
 entries_check(const struct iovec *entries, int count, uint64_t *ret_sums, uint64_t *ret_len)
 {
@@ -124,7 +124,7 @@ block_writer_append(struct block_writer *b, const struct block *what, const stru
     }
     error = error != 0 ? error : spans_write(b);
     if ((error == ENOSPC || error == EDQUOT) && b->at >= end) {
-        error = 0; /* only zeros found no room */
+        error = 0; /* only the zero fill failed */
     }
     b->zeroed = b->at > b->zeroed ? b->at : b->zeroed;
     b->end = end;

@@ -1,9 +1,9 @@
 /*
- * damage.h - the places of a file where no block could be read, and what it means.
+ * damage.h - lists the unreadable ranges of a file and tells corruption from torn writes.
  *
- * What had been synced and cannot be read is damage.  What had not is a torn end: a crash, or a
- * process that is writing right now.  Which of it is known when the whole file has been read, since
- * later blocks tell what was synced.
+ * An unreadable range is damage if it had been synced. Otherwise it is a torn write of a crashed or
+ * running process. Later blocks record what was synced, so the whole file must be read first.
+ * Tested in t/unit/disk/recovery_scan_damage.c.
  */
 #pragma once
 #include "base/err.h"
@@ -14,11 +14,11 @@
 
 struct damage {
     uint64_t offset, bytes;
-    int      error;     /* errno value of why it could not be read, or 0 */
-    bool     is_mended; /* nothing is lost: one byte was wrong */
+    int      error;     /* errno value of the failed read, or 0 */
+    bool     is_mended; /* one byte was repaired; nothing is lost */
 };
 
-/* What a walk found last, which is damaged or mended. */
+/* Returns the damaged or repaired range that the reader found last. */
 struct damage damage_found(const struct block_reader *w);
 
 /* A zeroed one is empty. */
@@ -26,13 +26,13 @@ struct damage_list {
     struct damage *list;
     size_t      count;
     size_t      cap;    /* private */
-    uint64_t    synced; /* offset: everything in front of it was on the disk; raised by the owner */
+    uint64_t    synced; /* the file was durable up to this offset; raised by the caller */
 };
 
-/* One that begins where the last one ends makes that longer.  False: no memory. */
+/* Adjacent ranges are merged. Returns false if out of memory. */
 MUST_CHECK bool damage_add(struct damage_list *l, struct damage loss);
-/* True if it is no damage. */
+/* True for a torn write, false for damage. */
 bool damage_is_torn(const struct damage_list *l, const struct damage *loss);
-/* A sentence without a full stop for people: "NAME, offset 64: 100 bytes are damaged". */
+/* Formats "NAME, offset 64: 100 bytes are damaged", without a full stop. */
 void damage_describe(const struct damage *loss, const char *name, struct err_detail *ret);
 void damage_free(struct damage_list *l);

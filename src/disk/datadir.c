@@ -13,7 +13,7 @@
 #define OWNER_NAME   150 /* ... of the name in it */
 #define OWNER_FORMAT 1
 #define FACTS_STEP   4096u
-#define FACTS_MAX    (16u << 20) /* bytes: of many thousand nodes */
+#define FACTS_MAX    (16u << 20) /* bytes: enough for thousands of nodes */
 
 /* -- names ------------------------------------------------------------------------------------- */
 
@@ -48,7 +48,6 @@ datadir_number(enum file_kind kind, const char *name)
     return name_number(kind, name, false);
 }
 
-/* One that was never given its name. */
 static bool
 name_is_temporary(const char *name)
 {
@@ -56,16 +55,16 @@ name_is_temporary(const char *name)
            strcmp(name, "facts.new") == 0;
 }
 
-/* -- what is there ----------------------------------------------------------------------------- */
+/* -- listing ----------------------------------------------------------------------------------- */
 
 struct census {
     uint64_t log, snapshot; /* the highest numbers */
-    uint64_t below;         /* segments from this number on do not count for... */
-    uint64_t before;        /* ... this: the highest number in front of it */
+    uint64_t below;         /* input: a segment number */
+    uint64_t before;        /* the highest segment number under `below` */
     uint64_t bytes, aside;
     bool has_owner;
-    bool current, behind; /* the files of that name */
-    char stranger[DATADIR_NAME_MAX]; /* "": there is none */
+    bool current, behind; /* these files exist */
+    char stranger[DATADIR_NAME_MAX]; /* name of a foreign file, or "" */
 };
 
 static void
@@ -104,7 +103,7 @@ census_take(struct vfs *v, uint64_t below, struct census *ret, struct err_detail
                       : ERR_OK;
 }
 
-/* -- whose it is ------------------------------------------------------------------------------- */
+/* -- owner ------------------------------------------------------------------------------------- */
 
 struct owner {
     uint64_t node;
@@ -141,7 +140,7 @@ owner_read(struct vfs *v, struct owner *ret, struct err_detail *d)
     return ERR_OK;
 }
 
-/* A small file that says that, under its name only when it is whole. */
+/* Replaces a small file atomically. */
 static err_t
 file_replace(struct vfs *v, const char *name, struct slice bytes, struct err_detail *d)
 {
@@ -169,14 +168,14 @@ owner_write(struct vfs *v, uint64_t node, const char *name, struct err_detail *d
 {
     char line[OWNER_MAX];
 
-    /* A name that is too long is cut, and has an end of line all the same. */
+    /* A long name is truncated; the newline stays. */
     int len = snprintf(line, sizeof line, "magpie-data %d node=%016" PRIx64 " name=%.*s\n",
                        OWNER_FORMAT, node, OWNER_NAME, name);
 
     return file_replace(v, "owner", slice_of(line, (size_t)len), d);
 }
 
-/* A node that is alone has no id, and some have no name: then what the line says of it stays. */
+/* A node without an id (standalone) or a name leaves that field unchanged. */
 static err_t
 owner_check(struct vfs *v, bool is_there, uint64_t node, const char *name, struct err_detail *d)
 {
@@ -225,9 +224,9 @@ directory_lock(struct vfs *v, struct err_detail *d)
     }
 }
 
-/* -- whether it is true ------------------------------------------------------------------------ */
+/* -- the "behind" mark ------------------------------------------------------------------------- */
 
-/* A file for datadir_set_behind() to rename. */
+/* Creates the file that datadir_set_behind() renames. */
 static err_t
 mark_make(struct vfs *v, const struct census *c, struct err_detail *d)
 {
@@ -248,7 +247,7 @@ datadir_set_behind(struct datadir *dir, bool behind, struct err_detail *d)
     struct vfs_file *f = NULL;
     int error = v->ops->rename(v, from, to);
 
-    if (error == ENOENT) { /* it has that name, but perhaps not on the disk */
+    if (error == ENOENT) { /* already renamed, but possibly not synced */
         error = v->ops->open(v, to, VFS_READ, &f);
         v->ops->close(f);
     }
@@ -260,7 +259,7 @@ datadir_set_behind(struct datadir *dir, bool behind, struct err_detail *d)
 
 /* -- formats ----------------------------------------------------------------------------------- */
 
-/* The format that a file names; 0: it cannot be read, or is damaged, which recovery will say. */
+/* Returns the file's format; 0 if it is unreadable or damaged, which recovery reports. */
 static uint32_t
 format_of(struct vfs *v, const char *name)
 {
@@ -295,7 +294,7 @@ datadir_check_formats(struct vfs *v, struct err_detail *d)
     return e;
 }
 
-/* -- all of it --------------------------------------------------------------------------------- */
+/* -- opening and cleaning ---------------------------------------------------------------------- */
 
 err_t
 datadir_open(struct vfs *v, uint64_t node, const char *name, struct datadir *ret,
@@ -310,7 +309,7 @@ datadir_open(struct vfs *v, uint64_t node, const char *name, struct datadir *ret
                        "(%.40s); use an empty or new directory", v->path, c.stranger);
     }
     e = e != ERR_OK ? e : directory_lock(v, d);
-    /* Once more: until now it may have been another process's. */
+    /* List again: another process may have held the lock until now. */
     e = e != ERR_OK ? e : census_take(v, 0, &c, d);
     e = e != ERR_OK ? e : owner_check(v, c.has_owner, node, name, d);
     e = e != ERR_OK ? e : datadir_check_formats(v, d);
@@ -319,7 +318,7 @@ datadir_open(struct vfs *v, uint64_t node, const char *name, struct datadir *ret
         ret->next = c.log < c.snapshot ? c.snapshot : c.log + 1;
         ret->snapshot = c.snapshot;
         ret->behind = c.behind;
-        /* What cannot be removed is in nobody's way. */
+        /* Leftover files are harmless. */
         (void)datadir_clean(ret, 0, NULL);
     }
     return e == ERR_OK && node == 0 ? datadir_keep_facts(ret, (struct slice){ 0 }, d) : e;
@@ -327,7 +326,7 @@ datadir_open(struct vfs *v, uint64_t node, const char *name, struct datadir *ret
 
 struct broom {
     struct vfs *vfs;
-    uint64_t snapshot, log; /* files with lower numbers go */
+    uint64_t snapshot, log; /* files with lower numbers are removed */
     int  error;
     char name[DATADIR_NAME_MAX]; /* of the first that could not be removed */
 };
@@ -343,7 +342,7 @@ broom_sweep(void *arg, const char *name, uint64_t bytes)
         name_is_temporary(name)) {
         int error = b->vfs->ops->remove(b->vfs, name);
 
-        if (error != 0 && error != ENOENT && b->error == 0) { /* datadir_make_room() has others */
+        if (error != 0 && error != ENOENT && b->error == 0) { /* races with datadir_make_room() */
             b->error = error;
             snprintf(b->name, sizeof b->name, "%s", name);
         }
@@ -364,7 +363,7 @@ datadir_clean(struct datadir *dir, uint64_t snapshot, struct err_detail *d)
         dir->snapshot = snapshot;
         atomic_store_explicit(&dir->is_full, false, memory_order_relaxed);
     }
-    b.log = c.before; /* which stays, for what it says of keys that are gone */
+    b.log = c.before; /* kept for its deletions */
     int error = dir->vfs->ops->list(dir->vfs, broom_sweep, &b);
     if (b.error != 0 || error != 0) {
         return err_set(d, ERR_IO, "cannot remove old files from %.130s: %s%s%s", dir->vfs->path,
@@ -381,7 +380,7 @@ broom_make_room(void *arg, const char *name, uint64_t bytes)
 
     (void)bytes;
     if ((log > 0 && log < b->log) || datadir_number(FILE_SNAPSHOT, name) > 0) {
-        (void)b->vfs->ops->remove(b->vfs, name); /* what stays goes with the next snapshot */
+        (void)b->vfs->ops->remove(b->vfs, name); /* retried after the next snapshot */
     }
 }
 
@@ -435,7 +434,7 @@ datadir_sync(struct datadir *dir, struct err_detail *d)
                       : ERR_OK;
 }
 
-/* -- facts ------------------------------------------------------------------------------------- */
+/* -- ring file --------------------------------------------------------------------------------- */
 
 err_t
 datadir_keep_facts(struct datadir *dir, struct slice facts, struct err_detail *d)
@@ -477,7 +476,7 @@ datadir_read_facts(struct datadir *dir, struct buf *out, struct err_detail *d)
                       : ERR_OK;
 }
 
-/* -- from the beginning ------------------------------------------------------------------------ */
+/* -- quarantine -------------------------------------------------------------------------------- */
 
 err_t
 datadir_set_aside(struct datadir *dir, enum quarantine_why why, int64_t now,
@@ -488,7 +487,7 @@ datadir_set_aside(struct datadir *dir, enum quarantine_why why, int64_t now,
     bool with_owner = owner_read(dir->vfs, &owner, d) == ERR_FORMAT;
     err_t e = census_take(dir->vfs, 0, &c, d);
 
-    /* Half of the files would give old values. */
+    /* A partial set of files would yield stale values. */
     e = e != ERR_OK ? e : mark_make(dir->vfs, &c, d);
     e = e != ERR_OK || c.behind ? e : datadir_set_behind(dir, true, d);
     e = e != ERR_OK ? e : quarantine_take(dir->vfs, why, with_owner, now, folder, ret_removed, d);
@@ -496,7 +495,7 @@ datadir_set_aside(struct datadir *dir, enum quarantine_why why, int64_t now,
         return e;
     }
     e = datadir_set_behind(dir, false, d);
-    dir->next = 1; /* or those in front would be missed */
+    dir->next = 1; /* otherwise earlier segments would seem missing */
     dir->end = 0;
     dir->snapshot = 0;
     dir->behind = e != ERR_OK;

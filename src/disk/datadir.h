@@ -1,20 +1,18 @@
 /*
- * datadir.h - what lies in a data directory: whose it is, and which files.
+ * datadir.h - locks a data directory, checks its owner, and names and removes its files.
  *
  *     owner                    id and name of the node that wrote it, a line of text
- *     log.000000000017         segments, numbered from 1 on
+ *     log.000000000017         write-ahead log segments, numbered from 1
  *     snapshot.000000000015    everything from before segment 15
- *     current, or behind       empty; behind while the log lacks something that was changed:
- *                              then what the other files say may be old
- *     facts                    of a cluster's node: see daemon/persist/ring_file.h
- *     *.new                    not whole; removed at the next start
- *     aside-*                  folders with files that are not used: see quarantine.h
+ *     current, or behind       empty; "behind" while the log lacks changes, so data may be stale
+ *     facts                    a cluster member's ring entries: daemon/persist/ring_file.h
+ *     *.new                    incomplete; removed at the next start
+ *     aside-*                  folders of unusable files: quarantine.h
  *
- * The process that uses it locks the directory itself.  Other files are left alone.  But a
- * directory that has some and no owner was meant for something else, and is refused.
+ * Other files are ignored, but a directory with other files and no owner is rejected.
  *
- * A snapshot and the segments from its number on are all there is to know.  One segment more is
- * kept, for what it says of keys that are gone: see recovery_scan.h.
+ * A snapshot and the segments from its number on hold all data. One earlier segment is kept for
+ * its deletions: see recovery_scan.h.
  */
 #pragma once
 #include "base/buf.h"
@@ -28,76 +26,63 @@
 
 #define DATADIR_NAME_MAX 64 /* bytes of a file's name, with its NUL */
 
-/* Made by datadir_open(), owned by nobody else's code: it needs no end.  The log's thread has next,
- * whoever takes snapshots has snapshot. */
+/* Filled by datadir_open(); needs no cleanup. The log thread owns `next`, the snapshot thread
+ * owns `snapshot`. */
 struct datadir {
-    struct vfs *vfs;       /* kept */
-    uint64_t    node;      /* 0: a node that is alone */
-    uint64_t    next;      /* number of the next segment: above all that are there, and not
-                            below the snapshot's */
-    uint64_t    end;       /* offset up to which the segment in front of next is sound, for the log
-                            to write down; set by recovery_scan_open(), 0: not known */
+    struct vfs *vfs;       /* not owned */
+    uint64_t    node;      /* 0: standalone */
+    uint64_t    next;      /* next segment number: above all existing ones, at least `snapshot` */
+    uint64_t    end;       /* valid length of the segment before `next`, which the log records;
+                              set by recovery_scan_open(), 0: unknown */
     uint64_t    snapshot;  /* the newest one's number; 0: there is none */
     bool        behind;    /* when it was opened */
-    /* A write has failed for want of room, and none was made since.  Any thread. */
+    /* True after a write failed on a full disk, until space is freed. Any thread. */
     _Atomic bool is_full;
 };
 
 /*
- * Locks the directory, until its vfs is closed, removes what was never whole, and sees what is
- * there.  ERR_INUSE: another process has it; ERR_DENIED: it is another node's, by id or by name (a
- * node that was alone may become one of a cluster, and back), or no data directory; ERR_CORRUPT:
- * its owner's line cannot be read; ERR_FORMAT: a file is of a later format, and nothing was
- * changed: datadir_set_aside() may follow; ERR_IO.  *d names the directory and says what to do.
+ * Locks the directory until its vfs is closed, removes incomplete files and lists the rest. node: 0
+ * if standalone; the ring file is then removed, because it will not cover the node's changes. name:
+ * "" if the node has none. On failure *d names the directory and a remedy.
  *
- * node: 0 if it is alone; then the facts go, since they do not vouch for what it will change.
- * name: "" if it has none.
+ * - ERR_INUSE: another process holds the lock.
+ * - ERR_DENIED: not a data directory, or that of another node by id or name. A standalone node may
+ *   become a cluster member and back.
+ * - ERR_CORRUPT: the owner file is unreadable.
+ * - ERR_FORMAT: a file has a newer format. Nothing was changed; datadir_set_aside() may follow.
+ * - ERR_IO.
  */
 MUST_CHECK err_t datadir_open(struct vfs *v, uint64_t node, const char *name, struct datadir *ret,
                               struct err_detail *d);
-/* ERR_FORMAT: the directory, or any file of it, is of a later format; then the others alone would
- * give old values.  *d names both formats.  ERR_IO, ERR_NOMEM. */
+/* Returns ERR_FORMAT if the directory or any file has a newer format: the other files alone
+ * would yield stale values. *d names both formats. Also ERR_IO, ERR_NOMEM. */
 MUST_CHECK err_t datadir_check_formats(struct vfs *v, struct err_detail *d);
 /* "log.000000000017" or, with a temporary one, "snapshot.000000000015.new". */
 void datadir_name(enum file_kind kind, uint64_t number, bool temporary, char out[DATADIR_NAME_MAX]);
-/* The number in a file's name; 0: it is none of that kind, or temporary. */
+/* Returns the number in a file name; 0 for another kind or a temporary file. */
 uint64_t datadir_number(enum file_kind kind, const char *name);
-/*
- * A snapshot of that number is whole: removes older ones, segments that nobody needs any more, and
- * what was never whole.  0: only the latter.  What cannot be removed stays: ERR_IO, and *d says so.
- * While no snapshot is being written.
- */
+/* Removes incomplete files, and the snapshots and segments that this complete snapshot (0: none)
+ * makes obsolete. Returns ERR_IO if one stays. Not while a snapshot is being written. */
 err_t datadir_clean(struct datadir *dir, uint64_t snapshot, struct err_detail *d);
-/*
- * Has everything on the disk that is there.  What a process that was killed had written is in its
- * files, but a loss of power may still take it; who has read it and shows it is to have it for
- * good.
- */
+/* Syncs all files. A killed process may have left unsynced data, which must be durable before it
+ * is served. */
 MUST_CHECK err_t datadir_sync(struct datadir *dir, struct err_detail *d);
-/* Marks that the files are behind what was changed, or no longer.  Works on a full disk, for it
- * only renames a file. */
+/* Sets or clears the "behind" mark. Only renames a file, so it works on a full disk. */
 MUST_CHECK err_t datadir_set_behind(struct datadir *dir, bool behind, struct err_detail *d);
-/*
- * The directory is marked as behind, so that the next start would not read it: if the disk is full,
- * makes room for the next snapshot by removing all there are, and the segments in front of this
- * one.  Any thread.
- */
+/* If the disk is full, removes all snapshots and the segments before this one, to make room for
+ * the next snapshot. The directory must be marked as behind. Any thread. */
 void datadir_make_room(struct datadir *dir, uint64_t segment);
-/* Has the file "facts" say that; empty: removes it. */
+/* Replaces the ring file "facts"; an empty slice removes it. */
 MUST_CHECK err_t datadir_keep_facts(struct datadir *dir, struct slice facts, struct err_detail *d);
-/* Appends what it says; nothing if it is not there. */
+/* Appends the ring file's content, if the file exists. */
 MUST_CHECK err_t datadir_read_facts(struct datadir *dir, struct buf *out, struct err_detail *d);
-/*
- * Sets all segments and snapshots aside, as quarantine_take() does, and takes the mark away: the
- * data starts over.  After ERR_FORMAT datadir_open() is to follow.  An interrupted one leaves the
- * mark that the directory is behind.
- */
+/* Quarantines all segments and snapshots (quarantine_take()) and clears the "behind" mark; an
+ * interrupted call leaves it set. After ERR_FORMAT, call datadir_open() again. */
 MUST_CHECK err_t datadir_set_aside(struct datadir *dir, enum quarantine_why why, int64_t now,
                                    char folder[QUARANTINE_NAME_MAX], bool *ret_removed,
                                    struct err_detail *d);
-/* Bytes of all segments and snapshots, also of one that is being written, and *ret_aside of what
- * was set aside; -1: unknown. */
+/* Returns the bytes of all segments and snapshots, unfinished ones included; -1 if unknown.
+ * *ret_aside: quarantined bytes. */
 int64_t datadir_bytes(struct datadir *dir, int64_t *ret_aside);
-/* Remembers that a call of the vfs has failed for want of room, if it has; error: errno value.  Any
- * thread. */
+/* Sets is_full if this errno value means a full disk. Any thread. */
 void datadir_note_error(struct datadir *dir, int error);

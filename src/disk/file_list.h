@@ -1,5 +1,7 @@
 /*
- * file_list.h - which segments and snapshots lie in a data directory, in their order.
+ * file_list.h - lists the segments and snapshots of a data directory in order.
+ *
+ * Tested in t/unit/disk/recovery_scan.c.
  */
 #pragma once
 #include "base/err.h"
@@ -9,18 +11,18 @@
 #include <stdint.h>
 
 struct file_list_file {
-    struct file_head head;  /* kind and number as its name says; the rest is for who opens it */
+    struct file_head head;  /* only kind and number, taken from the name */
     uint64_t         bytes;
 };
 
 struct file_list {
     struct file_list_file *list;     /* segments, then snapshots, by number */
     size_t                 count;
-    size_t                 segments; /* ... of these */
+    size_t                 segments; /* how many of them are segments */
 };
 
-/* ERR_IO, ERR_NOMEM.  Gives, if ERR_OK. */
+/* May return ERR_IO or ERR_NOMEM. After ERR_OK call file_list_free(). */
 MUST_CHECK err_t file_list_read(struct vfs *v, struct file_list *ret, struct err_detail *d);
 void file_list_free(struct file_list *f);
-/* The node that wrote them, as the first one with a sound head says; 0: one that was alone. */
+/* Returns the node id in the first valid file header; 0: standalone. */
 uint64_t file_list_find_node(const struct file_list *files, struct vfs *v);

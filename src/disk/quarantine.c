@@ -9,7 +9,7 @@
 #include <string.h>
 #include <time.h>
 
-#define UNFINISHED     VFS_FOLDER "new" /* and the reason: a folder that is being filled */
+#define UNFINISHED     VFS_FOLDER "new" /* prefix of a folder that is being filled */
 #define PATH_MAX_BYTES 512              /* of a file's name in a folder */
 
 static const struct {
@@ -26,7 +26,7 @@ quarantine_text(enum quarantine_why why)
     return whys[why < QUARANTINE_WHYS ? why : QUARANTINE_WHYS].text;
 }
 
-/* -- what is there ----------------------------------------------------------------------------- */
+/* -- listing ----------------------------------------------------------------------------------- */
 
 static enum quarantine_why
 why_of(const char *folder)
@@ -126,10 +126,9 @@ quarantine_free(struct quarantine_folders *a)
     *a = (struct quarantine_folders){ 0 };
 }
 
-/* -- setting aside ----------------------------------------------------------------------------- */
+/* -- moving ------------------------------------------------------------------------------------ */
 
-/* Writes the name that the folder gets when all is in it: later than all others, also after the
- * clock was set back. */
+/* Writes the folder's final name, which sorts last even if the clock was set back. */
 static void
 folder_name(const struct quarantine_folders *there, enum quarantine_why why, int64_t now,
             char out[QUARANTINE_NAME_MAX])
@@ -149,9 +148,9 @@ folder_name(const struct quarantine_folders *there, enum quarantine_why why, int
 
 struct mover {
     struct vfs *vfs;
-    char folder[QUARANTINE_NAME_MAX]; /* until all is in it */
-    bool all;    /* files of any name go */
-    bool moved;  /* there is such a folder */
+    char folder[QUARANTINE_NAME_MAX]; /* temporary name */
+    bool all;    /* move files of any name */
+    bool moved;  /* the folder exists */
     int  error;  /* the first */
 };
 
@@ -182,8 +181,7 @@ mover_see(void *arg, const char *name, uint64_t bytes)
     }
 }
 
-/* Segments go first, in their order: the one that may have to make room for the folder is the one
- * that is worth least. */
+/* Moves the oldest segment first, because the first file may be deleted to make room. */
 static err_t
 mover_run(struct mover *m, bool *ret_removed, struct err_detail *d)
 {
@@ -233,7 +231,7 @@ quarantine_take(struct vfs *v, enum quarantine_why why, bool with_owner, int64_t
         mover_take(&m, "owner");
     }
     if (e == ERR_OK && m.error == 0 && m.moved) {
-        /* First all of them are there for good, then their folder has its name. */
+        /* The moves must be durable before the folder gets its final name. */
         folder_name(&there, why_of(m.folder), now, folder);
         m.error = v->ops->sync_names(v);
         m.error = m.error != 0 ? m.error : v->ops->rename(v, m.folder, folder);
@@ -246,7 +244,7 @@ quarantine_take(struct vfs *v, enum quarantine_why why, bool with_owner, int64_t
                : e;
 }
 
-/* -- the end ----------------------------------------------------------------------------------- */
+/* -- removal ----------------------------------------------------------------------------------- */
 
 struct removal {
     struct vfs *vfs;

@@ -1,8 +1,8 @@
 /*
- * quarantine.h - moves files that a node must not use, and does not delete, into a folder of their
- * own in the data directory, named by date and reason: "aside-20261224T031500Z-behind".
+ * quarantine.h - moves unusable data files into a subfolder instead of deleting them.
  *
- * Such a folder is read like a data directory: `magpiectl restore` stores what it holds.
+ * The folder is named by date and reason: "aside-20261224T031500Z-behind". `magpiectl restore`
+ * reads it like a data directory.
  */
 #pragma once
 #include "base/err.h"
@@ -14,15 +14,15 @@
 #define QUARANTINE_NAME_MAX 64 /* bytes of a folder's name, with its NUL */
 
 enum quarantine_why {
-    QUARANTINE_BEHIND, /* the disk did not take all that was changed: values may be old */
-    QUARANTINE_LATER,  /* a later version wrote it, in a format that this one does not know */
+    QUARANTINE_BEHIND, /* the log is incomplete: values may be stale */
+    QUARANTINE_LATER,  /* written by a newer release in an unknown format */
     QUARANTINE_WHYS
 };
 
 struct quarantine {
     char                name[QUARANTINE_NAME_MAX];
-    enum quarantine_why why;   /* QUARANTINE_WHYS: the name says none of them */
-    int64_t             time;  /* unix seconds, by the name; 0: it says none */
+    enum quarantine_why why;   /* QUARANTINE_WHYS: unknown */
+    int64_t             time;  /* unix seconds, from the name; 0: unknown */
     uint64_t            bytes; /* of all files in it */
 };
 
@@ -32,21 +32,20 @@ struct quarantine_folders {
     size_t             cap;  /* private */
 };
 
-/* For log lines and lists: "a later version wrote it". */
+/* Returns the reason as text for log lines and lists. */
 const char *quarantine_text(enum quarantine_why why);
-/* Lists the folders that have files.  ERR_IO, ERR_NOMEM.  Gives, if ERR_OK. */
+/* Lists non-empty folders. May return ERR_IO or ERR_NOMEM. Free with quarantine_free(). */
 MUST_CHECK err_t quarantine_list(struct vfs *v, struct quarantine_folders *ret,
                                  struct err_detail *d);
 void quarantine_free(struct quarantine_folders *a);
 
 /*
- * Moves all segments, snapshots and the facts into a new folder, whose name it writes; "": there
- * were none.  QUARANTINE_LATER: and all other files but hidden ones and the directory's mark;
- * with_owner: the owner's line too, last.  now: unix seconds.  If it is interrupted the next call
- * goes on.
+ * Moves all segments, snapshots and the ring file into a new folder and writes its name ("" if
+ * there were none). QUARANTINE_LATER also moves all other files except hidden ones and the mark.
+ * with_owner: moves the owner file too, last. now: unix seconds. Resumes an interrupted call.
  *
- * *ret_removed: the disk had no room for a folder, and the oldest segment was removed for it; with
- * QUARANTINE_LATER that is an error instead, ERR_IO.
+ * *ret_removed: the oldest segment was removed to make room for the folder. With QUARANTINE_LATER a
+ * full disk is ERR_IO instead.
  */
 MUST_CHECK err_t quarantine_take(struct vfs *v, enum quarantine_why why, bool with_owner,
                                  int64_t now, char folder[QUARANTINE_NAME_MAX], bool *ret_removed,

@@ -1,5 +1,5 @@
 /*
- * recovery_scan.c - the first reading: which files count, where their blocks are, and who is gone.
+ * recovery_scan.c - first pass: selects the files, locates their blocks and indexes removed keys.
  */
 #include "base/hash.h"
 #include "disk/damage.h"
@@ -29,7 +29,7 @@ recovery_scan_report(const struct recovery_scan *r, const char *fmt, ...)
     }
 }
 
-/* Something is missing or damaged: said, and with strict the end. */
+/* Reports missing or damaged data; with strict, returns an error. */
 PRINTF(4, 5)
 static err_t recovery_scan_complain(struct recovery_scan *r, uint64_t bytes, struct err_detail *d,
                                     const char *fmt, ...)
@@ -49,7 +49,7 @@ static err_t recovery_scan_complain(struct recovery_scan *r, uint64_t bytes, str
     return ERR_OK;
 }
 
-/* The first reading has come so many bytes further; does anybody want it to end? */
+/* Reports progress. Returns an error if the caller cancels. */
 static err_t
 recovery_scan_go_on(struct recovery_scan *r, uint64_t bytes, struct err_detail *d)
 {
@@ -65,7 +65,6 @@ recovery_scan_go_on(struct recovery_scan *r, uint64_t bytes, struct err_detail *
 
 /* -- files ------------------------------------------------------------------------------------- */
 
-/* Opens a file to be read from its start. */
 static err_t
 file_open(struct recovery_scan *r, struct file_list_file *f, struct block_reader *w,
           bool *ret_damaged, struct err_detail *d)
@@ -91,7 +90,7 @@ file_open(struct recovery_scan *r, struct file_list_file *f, struct block_reader
 
 /* -- blocks ------------------------------------------------------------------------------------ */
 
-/* A block that the second reading will want. */
+/* Adds a block for the second pass. */
 static bool
 extent_add(struct recovery_scan *r, const struct file_list_file *f, uint64_t from, uint64_t to)
 {
@@ -116,8 +115,7 @@ extent_add(struct recovery_scan *r, const struct file_list_file *f, uint64_t fro
     return true;
 }
 
-/* What a block's head says of the store's flushes.  The last one's word counts for what is to
- * come; a floor that was there once stays. */
+/* Applies a block's flush state. The last block sets the pending flush; the floor only rises. */
 static void
 flushes_hear(struct recovery_scan *r, const struct file_list_file *f, const struct block *b)
 {
@@ -139,7 +137,7 @@ version_see(struct recovery_scan *r, uint64_t version)
     }
 }
 
-/* Remembers what an entry says of older ones.  False: no memory. */
+/* Indexes the versions that an entry invalidates. Returns false if out of memory. */
 static bool
 entry_bury(struct recovery_scan *r, const struct entry *e)
 {
@@ -155,8 +153,7 @@ entry_bury(struct recovery_scan *r, const struct entry *e)
     return true;
 }
 
-/* The same of what may be an entry of a damaged block: it is lost, unless it lies elsewhere as
- * well, but what it replaced must not come back. */
+/* The same for an entry of a damaged block: it is not loaded, but invalidates older versions. */
 static bool
 entry_salvage(struct recovery_scan *r, const struct entry *e)
 {
@@ -181,11 +178,8 @@ out_of_memory(struct err_detail *d)
 
 /* -- the log ----------------------------------------------------------------------------------- */
 
-/*
- * Finds all entries of a damaged payload that are whole, wherever they begin.  What only looks like
- * one does no harm: it names a key that nobody has.  Most of that has a version beyond all reason,
- * and would only take memory.
- */
+/* Searches a damaged payload for intact entries at every offset. False matches name keys that do
+ * not exist. Most have implausible versions and are skipped to save memory. */
 static bool
 payload_salvage(struct recovery_scan *r, struct slice payload)
 {
@@ -203,7 +197,7 @@ payload_salvage(struct recovery_scan *r, struct slice payload)
     return true;
 }
 
-/* Reads a place that is damaged once more, for what can still be made out. */
+/* Rereads a damaged range to salvage entries. */
 static err_t
 loss_salvage(struct recovery_scan *r, const struct file_list_file *f, const char *name,
              const struct damage *loss, struct err_detail *d)
@@ -220,8 +214,8 @@ loss_salvage(struct recovery_scan *r, const struct file_list_file *f, const char
     return ret;
 }
 
-/* Says what is missing in a segment, now that it is known what of it had been synced.  *end: offset
- * of its end; lowered to where what was never synced begins to be missing. */
+/* Reports a segment's damage, once its synced length is known. Lowers *end, the segment's end
+ * offset, to the first torn write. */
 static err_t
 losses_judge(struct recovery_scan *r, const struct damage_list *l, const struct file_list_file *f,
              const char *name, uint64_t *end, struct err_detail *d)
@@ -250,7 +244,7 @@ losses_judge(struct recovery_scan *r, const struct damage_list *l, const struct 
     return e;
 }
 
-/* Reads a sound block. */
+/* Reads a valid block. */
 static err_t
 segment_take(struct recovery_scan *r, const struct file_list_file *f, const struct block_reader *w,
              bool only_gone, struct damage_list *losses, struct err_detail *d)
@@ -273,10 +267,7 @@ segment_take(struct recovery_scan *r, const struct file_list_file *f, const stru
     return ERR_OK;
 }
 
-/*
- * Segments are missing in front of one.  What was never synced may lose its name in a crash, while
- * what was made after it does not.
- */
+/* Reports missing segments. A crash may lose an unsynced segment while a later one survives. */
 static err_t
 missing_judge(struct recovery_scan *r, uint64_t from, uint64_t to, bool is_synced,
               struct err_detail *d)
@@ -290,7 +281,7 @@ missing_judge(struct recovery_scan *r, uint64_t from, uint64_t to, bool is_synce
     return ERR_OK;
 }
 
-/* Reads a segment's blocks; *end: offset behind the last thing found. */
+/* Reads a segment's blocks; *end: offset after the last block or damage. */
 static err_t
 segment_read(struct recovery_scan *r, const struct file_list_file *f, struct block_reader *w,
              bool only_gone, struct damage_list *losses, uint64_t *end, struct err_detail *d)
@@ -314,8 +305,7 @@ segment_read(struct recovery_scan *r, const struct file_list_file *f, struct blo
     return e;
 }
 
-/* i: of the file.  last: number of the segment in front.  only_gone: its records that live do not
- * count. */
+/* i: index of the file. last: number of the previous segment. only_gone: ignore live records. */
 static err_t
 recovery_scan_segment(struct recovery_scan *r, size_t i, uint64_t last, bool only_gone,
                       struct err_detail *d)
@@ -338,7 +328,7 @@ recovery_scan_segment(struct recovery_scan *r, size_t i, uint64_t last, bool onl
     }
     e = e ? e : segment_read(r, f, &w, only_gone, &losses, &end, d);
     block_reader_close(&w);
-    was_synced = losses.synced > 0; /* with its name, or it had no more blocks */
+    was_synced = losses.synced > 0; /* including its directory entry */
     if (!e && !truncation_look(&losses, end, dir->vfs, &r->files, i)) {
         e = out_of_memory(d);
     }
@@ -362,10 +352,10 @@ recovery_scan_log(struct recovery_scan *r, struct err_detail *d)
     err_t e = ERR_OK;
 
     if (from == 0 && files->segments > 0 && files->list[0].head.number > 1) {
-        from = files->list[0].head.number + 1; /* it has lost its start: this is the one in front */
+        from = files->list[0].head.number + 1; /* the start is lost: read this for removals only */
     }
     while (i + 1 < files->segments && files->list[i + 1].head.number < from) {
-        i++; /* the last one in front is enough */
+        i++; /* one earlier segment is enough */
     }
     for (; i < files->segments && !e; i++) {
         uint64_t number = files->list[i].head.number;
@@ -377,7 +367,7 @@ recovery_scan_log(struct recovery_scan *r, struct err_detail *d)
 
 /* -- snapshots --------------------------------------------------------------------------------- */
 
-/* Finds a snapshot's blocks; what they hold is checked when it is needed. */
+/* Locates a snapshot's blocks; the second pass checks their payloads. */
 static err_t
 recovery_scan_snapshot(struct recovery_scan *r, struct file_list_file *f, bool *ret_whole,
                        struct err_detail *d)
@@ -423,7 +413,7 @@ recovery_scan_snapshot(struct recovery_scan *r, struct file_list_file *f, bool *
     return e;
 }
 
-/* Are all segments there from one number on to the one in front of another? */
+/* True if all segments in [from, to) exist. */
 static bool
 segments_reach(const struct file_list *files, uint64_t from, uint64_t to)
 {
@@ -433,10 +423,8 @@ segments_reach(const struct file_list *files, uint64_t from, uint64_t to)
     return from >= to;
 }
 
-/*
- * Takes the newest snapshot that is whole.  If there is none, what is left of the newest is better
- * than nothing: it lacks records, but has none that the log does not know to be gone.
- */
+/* Selects the newest complete snapshot, else the remains of the newest. Those lack records, but
+ * the log invalidates all that are stale. */
 static err_t
 recovery_scan_choose(struct recovery_scan *r, struct err_detail *d)
 {
@@ -457,7 +445,7 @@ recovery_scan_choose(struct recovery_scan *r, struct err_detail *d)
     for (size_t i = files->count - 1; i-- > files->segments && !is_whole && !e;) {
         uint64_t number = files->list[i].head.number;
         if (!segments_reach(files, number, newest)) {
-            break; /* what has changed since is not known */
+            break; /* the changes since then are unknown */
         }
         e = recovery_scan_snapshot(r, &files->list[i], &is_whole, d);
         if (is_whole) { /* instead of the newest */
@@ -475,9 +463,9 @@ recovery_scan_choose(struct recovery_scan *r, struct err_detail *d)
     return e;
 }
 
-/* -- everything -------------------------------------------------------------------------------- */
+/* -- interface --------------------------------------------------------------------------------- */
 
-/* A flush that was to come may be due by now. */
+/* Applies a pending flush that is due by now. */
 static void
 flushes_settle(struct recovery_scan *r)
 {

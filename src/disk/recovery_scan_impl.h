@@ -1,5 +1,7 @@
 /*
- * recovery_scan_impl.h - what the two readings of a data directory share.
+ * recovery_scan_impl.h - declares the state that both recovery passes share.
+ *
+ * Tested in t/unit/disk/recovery_scan.c.
  */
 #pragma once
 #include "disk/block_reader.h"
@@ -8,7 +10,7 @@
 #include "disk/tombstone_index.h"
 #include <stdatomic.h>
 
-/* Whole blocks that lie one behind the other: what a thread reads at a time. */
+/* Consecutive blocks: the unit of work of a thread. */
 struct extent {
     uint64_t from, to; /* offsets */
     size_t   file;
@@ -20,10 +22,10 @@ struct recovery_scan {
     struct extent         *extents;
     size_t                 extent_count, extent_cap;
     struct tombstone_index graves;
-    /* What recovery_scan_open() found.  Its flushed is the floor: what is due by now is in it. */
+    /* Result of the first pass. `flushed` includes flushes that are due. */
     struct recovery_scan_sum sum;
-    uint64_t looked, told_at; /* bytes that the first reading has seen, and when it last said so */
-    uint64_t told; /* number of the file that told the flushes, doubled; a snapshot's minus one */
+    uint64_t looked, told_at; /* bytes read in the first pass: now, and at the last go_on() */
+    uint64_t told; /* 2 * number of the file with the flush state; 1 less for a snapshot */
 
     _Atomic size_t   taken; /* extents */
     _Atomic uint64_t done;  /* bytes of them */
@@ -31,7 +33,7 @@ struct recovery_scan {
 };
 
 PRINTF(2, 3) void recovery_scan_report(const struct recovery_scan *r, const char *fmt, ...);
-/* Is the record over by itself: deleted, or of old age? */
+/* True if the record is a tombstone or has expired. */
 static inline bool
 recovery_scan_is_over(const struct recovery_scan *r, const struct record *record)
 {

@@ -1,5 +1,7 @@
 /*
- * recovery_scan_step.c - the second reading: the records that live, by any number of threads.
+ * recovery_scan_step.c - second pass: delivers the live records, in any number of threads.
+ *
+ * Tested in t/unit/disk/recovery_scan.c.
  */
 #include "base/hash.h"
 #include "disk/damage.h"
@@ -9,15 +11,14 @@
 
 #define LOOKUPS 16u
 
-/* Records whose graves, and places in a store, are on their way into the cache. */
+/* A batch of records with index slots and store buckets being prefetched. */
 struct lookups {
     struct entry entries[LOOKUPS];
     uint64_t     hashes[LOOKUPS];
     unsigned     count;
 };
 
-/* Whether the key's records up to this one's rank are gone; of a tombstone: up to above it, since
- * it is itself among what says so. */
+/* True if the index covers the record. A tombstone covers itself, so it needs a higher rank. */
 static bool
 record_is_gone(const struct recovery_scan *r, const struct record *record, uint64_t hash)
 {
@@ -52,7 +53,7 @@ lookups_give(struct lookups *l, const struct recovery_scan *r, recovery_scan_fn 
     l->count = 0;
 }
 
-/* A record of that version is gone: a node that was away must not bring an older one back. */
+/* Reports a removed version, so that a returning node cannot resurrect an older one. */
 static void
 floor_give(const struct recovery_scan *r, uint64_t hash, uint64_t version)
 {
@@ -61,7 +62,7 @@ floor_give(const struct recovery_scan *r, uint64_t hash, uint64_t version)
     }
 }
 
-/* Calls each() for what may live in a payload; returns the newest version in it. */
+/* Calls each() for the possibly live records of a payload. Returns its highest version. */
 static uint64_t
 payload_give(const struct recovery_scan *r, struct slice payload, recovery_scan_fn *each, void *arg)
 {
@@ -103,8 +104,7 @@ version_raise(struct recovery_scan *r, uint64_t to)
     }
 }
 
-/* What was whole in the first reading, or was not looked at then, is not; or only after it was
- * mended. */
+/* Reports damage or a repair that the first pass did not see. */
 static err_t
 damage_find(struct recovery_scan *r, const char *name, const struct damage *loss,
             struct err_detail *d)
@@ -138,7 +138,7 @@ extent_read(struct recovery_scan *r, const struct extent *x, recovery_scan_fn *e
     }
     while (!e && (found = block_reader_next(&w)) != BLOCK_READER_END) {
         struct damage loss = damage_found(&w);
-        /* Of the log the first reading has told what was mended. */
+        /* The first pass has reported repairs in the log. */
         if (found == BLOCK_READER_DAMAGE || (w.is_mended && head->kind == FILE_SNAPSHOT)) {
             e = damage_find(r, name, &loss, d);
         }
@@ -146,7 +146,7 @@ extent_read(struct recovery_scan *r, const struct extent *x, recovery_scan_fn *e
             version_raise(r, payload_give(r, w.payload, each, arg));
         }
     }
-    if (!e && w.offset < x->to) { /* there were blocks up to there */
+    if (!e && w.offset < x->to) { /* shorter than in the first pass */
         e = damage_find(r, name, &(struct damage){ w.offset, x->to - w.offset, w.error, false }, d);
     }
     block_reader_close(&w);

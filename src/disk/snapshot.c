@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BLOCK_BYTES ((size_t)128 << 10) /* of entries in a block, unless one alone has more: what a
-                                          processor is busy with while clients may wait for it */
+#define BLOCK_BYTES ((size_t)128 << 10) /* entry bytes per block, except for one long record;
+                                           bounds the time that clients may wait for the CPU */
 
 struct snapshot {
     struct datadir *dir;
@@ -46,7 +46,7 @@ snapshot_begin(struct datadir *dir, uint64_t number, struct snapshot **ret, stru
     memset(s, 0, offsetof(struct snapshot, block));
     s->dir = dir;
     datadir_name(FILE_SNAPSHOT, number, true, name);
-    (void)dir->vfs->ops->remove(dir->vfs, name); /* of one that was given up, and could not be */
+    (void)dir->vfs->ops->remove(dir->vfs, name); /* left over from an aborted attempt */
     int error = block_writer_create(&s->file, dir->vfs, name, VFS_STREAM, &head);
     if (error != 0) {
         err_t e = snapshot_fail(s, error, "make", d);
@@ -79,7 +79,7 @@ block_put(struct snapshot *s, const struct iovec *entries, int count, struct err
     return error != 0 ? snapshot_fail(s, error, "write", d) : ERR_OK;
 }
 
-/* Writes what is there. */
+/* Writes the buffered entries. */
 static err_t
 block_end(struct snapshot *s, struct err_detail *d)
 {
@@ -89,7 +89,7 @@ block_end(struct snapshot *s, struct err_detail *d)
     return all.iov_len > 0 ? block_put(s, &all, 1, d) : ERR_OK;
 }
 
-/* A block of its own, whose value is not copied. */
+/* Writes a long record as its own block, without copying the value. */
 static err_t
 block_put_long(struct snapshot *s, const struct record *record, const struct iovec *value,
                int spans, struct err_detail *d)
@@ -180,7 +180,7 @@ index_write(struct snapshot *s, const struct block *flushes, struct err_detail *
     return error != 0 ? snapshot_fail(s, error, "write", d) : ERR_OK;
 }
 
-/* The file, which is whole, gets its name. */
+/* Renames the complete file to its final name. */
 static err_t
 name_give(struct snapshot *s, struct err_detail *d)
 {
@@ -227,7 +227,7 @@ snapshot_drop(struct snapshot *s)
     if (s != NULL) {
         block_writer_close(&s->file);
         datadir_name(FILE_SNAPSHOT, s->file.head.number, true, name);
-        (void)s->dir->vfs->ops->remove(s->dir->vfs, name); /* it has its own if all went well */
+        (void)s->dir->vfs->ops->remove(s->dir->vfs, name); /* already renamed after a success */
         free(s->offset);
         free(s->span);
         free(s);

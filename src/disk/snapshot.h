@@ -1,21 +1,21 @@
 /*
- * snapshot.h - everything that a store held at some time, in one file.
+ * snapshot.h - writes all records of a store to a snapshot file.
  *
- * Written beside the old one under a temporary name, and whole or not there.  Records that change
- * meanwhile are in the log, from the segment on that the snapshot is numbered by.  Who takes one
+ * The file has a temporary name until it is complete. Concurrent changes are in the log, starting
+ * at the segment with the snapshot's number. The caller:
  *
- *     1. has all written that waits in any thread's lane;
- *     2. has the log begin a segment, which the snapshot is numbered by;
- *     3. scans the store;
- *     4. has all written that has changed until now, and calls wal_sync();
- *     5. ends the snapshot and calls datadir_clean().
+ * 1. writes out the log buffers of all threads;
+ * 2. rotates the log; the new segment gives the snapshot its number;
+ * 3. scans the store;
+ * 4. writes out the log buffers again and calls wal_sync();
+ * 5. ends the snapshot and calls datadir_clean().
  *
- * All of 1 must lie in one segment, the last: a record may lie behind its deletion by another
- * thread by so much, and only that segment is kept for it.  Without 4 a crash may leave a
- * tombstone, or a record with an expiry, in the snapshot alone; when its time is over it is skipped
- * there, and what it replaced would come back from the log.
+ * Step 1 must go into a single segment: a record can be logged that much later than its deletion by
+ * another thread, and only one older segment is kept. Without step 4 a crash may leave a tombstone
+ * or expiring record in the snapshot only. After it expires, the value that it replaced would
+ * return from the log.
  *
- * One owner thread.  After an error only snapshot_drop() may follow.
+ * One owner thread. After an error only snapshot_drop() is allowed.
  */
 #pragma once
 #include "base/err.h"
@@ -32,28 +32,25 @@ struct snapshot_sum {
     uint64_t bytes; /* of the file */
 };
 
-/* number: of that segment, see wal_segment().  Gives. */
+/* number: see wal_segment(). Free *ret with snapshot_end() or snapshot_drop(). */
 MUST_CHECK err_t snapshot_begin(struct datadir *dir, uint64_t number, struct snapshot **ret,
                                 struct err_detail *d);
-/*
- * Adds a record.  Its value is record->value if value is NULL, else it lies in so many spans of
- * record->value.len bytes together.  Blocks of up to 128 KiB are written as they fill up; a record
- * that is longer has one of its own.
- */
+/* Adds a record. Its value is in `value` (record->value.len bytes in total) or, if that is NULL,
+ * in record->value. Blocks hold up to 128 KiB; a longer record gets its own. */
 MUST_CHECK err_t snapshot_add(struct snapshot *s, const struct record *record,
                               const struct iovec *value, int spans, struct err_detail *d);
-/* Adds a note: of the keys whose hash begins with the same 12 bits, and that have no record here,
- * all is gone up to that version. */
+/* Adds a version floor for the keys that share the top 12 bits of this hash and have no record
+ * in the snapshot. */
 MUST_CHECK err_t snapshot_add_purged(struct snapshot *s, uint64_t hash, uint64_t version,
                                      struct err_detail *d);
 /* Bytes so far. */
 uint64_t snapshot_bytes(const struct snapshot *s);
 /*
- * Writes the index, syncs, and gives the file its name.  flushes: as in wal_append(), told by the
- * index and no other block.  Takes *s, also on failure: then the old one is as it was, and
- * counts.  (If only the very last step failed, the new one may be there as well; it is whole.)
+ * Writes the index with the flush state (see wal_append()), syncs and renames the file. Always
+ * frees *s. After a failure the old snapshot stays valid; if only the last step failed, the
+ * complete new one may exist too.
  */
 MUST_CHECK err_t snapshot_end(struct snapshot **s, const struct block *flushes,
                               struct snapshot_sum *ret, struct err_detail *d);
-/* Gives up and removes the file.  NULL is fine. */
+/* Aborts and removes the file. NULL is allowed. */
 void snapshot_drop(struct snapshot *s);

@@ -12,7 +12,7 @@
 /* 63 bits of version, then 16 of touches, and as much of the hash as there is room for. */
 struct grave {
     uint64_t high; /* version, the first bit of touches; 0: free */
-    uint64_t low;  /* the others, the hash */
+    uint64_t low;  /* the rest of touches, and the hash */
 };
 _Static_assert(sizeof(struct grave) == 16 && RECORD_VERSION_MAX == INT64_MAX, "what fits");
 
@@ -23,7 +23,7 @@ grave_make(uint64_t hash, uint64_t version, uint16_t touches)
                            (uint64_t)touches << HASH_BITS | (hash & HASH_MASK) };
 }
 
-/* Of the same key: is a's rank at least b's?  Their hashes are equal and so do not count. */
+/* True if a's rank is at least b's. Their hashes must be equal. */
 static bool
 grave_covers(struct grave a, struct grave b)
 {
@@ -43,14 +43,14 @@ filter_word(uint64_t *filter, size_t cap, uint64_t hash)
     return &filter[slot_of(cap, hash) / IN_A_WORD];
 }
 
-/* By bits that do not say where it lies. */
+/* Uses other hash bits than slot_of(). */
 static uint64_t
 filter_bits(uint64_t hash)
 {
     return UINT64_C(1) << (hash & 63) | UINT64_C(1) << (hash >> 6 & 63);
 }
 
-/* The key's grave, or the free slot where it belongs. */
+/* Returns the key's slot, or the free slot for it. */
 static struct grave *
 slot_find(struct grave *slots, size_t cap, uint64_t hash)
 {
@@ -62,7 +62,7 @@ slot_find(struct grave *slots, size_t cap, uint64_t hash)
     return &slots[i];
 }
 
-/* Half as much again, so that little lies idle. */
+/* Grows by 50 %, to waste little memory. */
 static bool
 tombstone_index_grow(struct tombstone_index *g)
 {

@@ -1,7 +1,7 @@
 #include "disk/truncation.h"
 #include "disk/datadir.h"
 
-/* The head of the segment behind that one; false: there is none, or it cannot be read. */
+/* Reads the header of the segment after list[i]. Returns false if it is missing or unreadable. */
 static bool
 next_read(struct vfs *v, const struct file_list *files, size_t i, struct file_head *ret)
 {
@@ -22,7 +22,7 @@ next_read(struct vfs *v, const struct file_list *files, size_t i, struct file_he
            ret->kind == FILE_LOG && ret->number == files->list[i + 1].head.number;
 }
 
-/* Was any of that segment synced?  Then all of those in front were, before it. */
+/* True if any of this segment was synced, which implies that all earlier ones were. */
 static bool
 next_was_synced(struct vfs *v, const struct file_list_file *next, const struct file_head *head)
 {
@@ -47,7 +47,7 @@ truncation_look(struct damage_list *l, uint64_t end, struct vfs *v, const struct
                 size_t i)
 {
     struct file_head next;
-    bool is_open = false; /* whether it was synced makes a difference */
+    bool is_open = false; /* the result depends on whether it was synced */
 
     if (!next_read(v, files, i, &next)) {
         return true;

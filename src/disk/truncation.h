@@ -1,16 +1,14 @@
 /*
- * truncation.h - whether a segment still has its end, as the head of the next one tells.
+ * truncation.h - detects a truncated log segment from the header of the next one.
  *
- * A file that was cut where a block ends looks whole by itself: an incomplete copy of a directory,
- * say.  Of the last segment nobody knows.
+ * A file cut at a block boundary, as by an incomplete copy, looks complete by itself. The last
+ * segment cannot be checked. Tested in t/unit/disk/recovery_scan_damage.c and t/fuzz/datadir.c.
  */
 #pragma once
 #include "disk/damage.h"
 #include "disk/file_list.h"
 
-/*
- * For files->list[i], a segment that was read up to end, behind the last thing found: adds to its
- * losses what is missing there, and raises their synced.  False: no memory.
- */
+/* Adds the missing tail of segment files->list[i], which was read up to `end`, to l and raises
+ * l->synced. Returns false if out of memory. */
 MUST_CHECK bool truncation_look(struct damage_list *l, uint64_t end, struct vfs *v,
                                 const struct file_list *files, size_t i);

@@ -13,8 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define SEND_STEP ((uint64_t)1 << 20) /* bytes that the disk begins with at a time */
-#define DROP_STEP ((uint64_t)8 << 20) /* bytes of a stream that memory forgets at a time */
+#define SEND_STEP ((uint64_t)1 << 20) /* bytes per writeback request */
+#define DROP_STEP ((uint64_t)8 << 20) /* bytes dropped from the page cache at a time */
 #define PAGE      4096u
 
 struct system {
@@ -26,14 +26,14 @@ struct system {
 struct vfs_file {
     int  fd;
     enum vfs_mode mode;
-    uint64_t sent;    /* everything in front is on its way to the disk */
-    uint64_t dropped; /* ... is there, and not in memory any more */
+    uint64_t sent;    /* writeback was started up to this offset */
+    uint64_t dropped; /* written and dropped from the page cache up to here */
 };
 
 static struct system *
 system_of(struct vfs *v)
 {
-    return (struct system *)v; /* which it begins with */
+    return (struct system *)v; /* its first member */
 }
 
 /* -- files ------------------------------------------------------------------------------------- */
@@ -64,19 +64,18 @@ static void
 system_close(struct vfs_file *f)
 {
     if (f != NULL) {
-        (void)close(f->fd); /* it says nothing that a sync does not */
+        (void)close(f->fd); /* a sync reports the same errors */
         free(f);
     }
 }
 
-/* Waits until the disk has what was sent long ago, and lets go of it. */
+/* Waits for the oldest writeback and drops its range from the page cache. */
 static int
 stream_drop(struct vfs_file *f)
 {
     off_t from = (off_t)f->dropped;
 
-    /* An error that is told here is told by no later sync.  Others say that there is no such
-     * call. */
+    /* No later sync repeats these errors. Other errors mean that the call is unsupported. */
     if (sync_file_range(f->fd, from, DROP_STEP, SYNC_FILE_RANGE_WAIT_BEFORE) != 0 &&
         (errno == EIO || errno == ENOSPC || errno == EDQUOT)) {
         return errno;
@@ -86,8 +85,8 @@ stream_drop(struct vfs_file *f)
     return 0;
 }
 
-/* Has the disk begin with what was written, so that a sync has little left to do: at 100 MB/s and
- * one sync a second 30 ms instead of 150.  end: of what was written, one piece after the other. */
+/* Starts writeback up to `end` of a sequentially written file. At 100 MB/s and one sync per
+ * second, a sync then takes 30 ms instead of 150. */
 static int
 file_send(struct vfs_file *f, uint64_t end)
 {
@@ -95,7 +94,7 @@ file_send(struct vfs_file *f, uint64_t end)
     if (f->mode == VFS_CREATE || end < f->sent + SEND_STEP) {
         return 0;
     }
-    /* If it fails, the sync will say so. */
+    /* The next sync reports a failure. */
     (void)sync_file_range(f->fd, (off_t)f->sent, (off_t)(end - f->sent), SYNC_FILE_RANGE_WRITE);
     f->sent = end;
     return f->mode == VFS_STREAM && end >= f->dropped + 2 * DROP_STEP ? stream_drop(f) : 0;
@@ -228,7 +227,7 @@ folder_list(int above, const char *folder, vfs_list_fn *each, void *arg)
     for (errno = 0; (entry = readdir(dir)) != NULL; errno = 0) {
         bool is_ours = strncmp(entry->d_name, VFS_FOLDER, strlen(VFS_FOLDER)) == 0;
 
-        /* One that cannot be looked at was removed meanwhile. */
+        /* A failure means that the file was removed meanwhile. */
         if (fstatat(fd, entry->d_name, &st, 0) != 0) {
             continue;
         }
@@ -237,7 +236,7 @@ folder_list(int above, const char *folder, vfs_list_fn *each, void *arg)
                      folder != NULL ? "/" : "", entry->d_name);
             each(arg, name, (uint64_t)st.st_size);
         } else if (folder == NULL && is_ours) {
-            (void)folder_list(fd, entry->d_name, each, arg); /* it may be gone by now */
+            (void)folder_list(fd, entry->d_name, each, arg); /* may have been removed */
         }
     }
     int error = errno;
@@ -257,7 +256,7 @@ system_sync_names(struct vfs *v)
     return directory_sync(system_of(v)->fd);
 }
 
-/* The directory itself is locked: a file in it could be removed, and made again by the next. */
+/* Locks the directory itself, because a lock file could be removed and recreated. */
 static int
 system_lock(struct vfs *v)
 {
@@ -281,7 +280,7 @@ static const struct vfs_ops system_ops = {
     .lock = system_lock,
 };
 
-/* Makes the directory unless it is there; its own name is to last, too. */
+/* Creates the directory if it is missing, and syncs its parent. */
 static err_t
 directory_make(const char *path, struct err_detail *d)
 {
@@ -295,7 +294,7 @@ directory_make(const char *path, struct err_detail *d)
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int above = fd >= 0 ? openat(fd, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
     if (above >= 0) {
-        (void)directory_sync(above); /* if not, a crash may leave no data directory: it was empty */
+        (void)directory_sync(above); /* on failure a crash may lose the new, empty directory */
         close(above);
     }
     if (fd >= 0) {
@@ -343,7 +342,7 @@ vfs_close(struct vfs *v)
     }
 }
 
-/* -- of every vfs ------------------------------------------------------------------------------ */
+/* -- for all implementations ------------------------------------------------------------------- */
 
 int
 vfs_write_all(struct vfs *v, struct vfs_file *f, struct iovec *iov, int count, uint64_t offset,

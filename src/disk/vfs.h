@@ -1,13 +1,11 @@
 /*
- * vfs.h - a directory and its files, as far as a log needs them: ten calls.
+ * vfs.h - abstracts the file operations on a data directory, so that tests can inject faults.
  *
- * The system's own is vfs_open(); tests have others, which tear, lose and reorder what was not
- * synced, are full, broken or slow.  Names are those of files in the directory.  rename, remove and
- * list also know "FOLDER/NAME", for a folder in it whose name begins with VFS_FOLDER: it is made
- * when a file is renamed into it, can be renamed, and is removed with its last file.
+ * Names are relative to the directory. rename, remove and list also support "FOLDER/NAME" if FOLDER
+ * starts with VFS_FOLDER. Such a folder is created by renaming a file into it, can be renamed, and
+ * is removed with its last file.
  *
- * Calls return 0 or an errno value.  Any thread, but one file is one thread's at a time, unless it
- * is only read.
+ * Calls return 0 or an errno value. Any thread, but only one at a time for a file being written.
  */
 #pragma once
 #include "base/err.h"
@@ -23,49 +21,47 @@ struct vfs_file;
 
 enum vfs_mode {
     VFS_READ,
-    VFS_CREATE, /* for writing too; EEXIST if there is one */
-    VFS_EAGER,  /* ... and it goes to the disk as it grows: a sync has little left to do; but
-                 * a write may have to wait for the disk */
-    VFS_STREAM, /* ... and does not stay in memory: for much that is not read soon */
+    VFS_CREATE, /* read and write; EEXIST if the file exists */
+    VFS_EAGER,  /* also starts writeback early: syncs are shorter, but writes may block */
+    VFS_STREAM, /* also drops written data from the page cache */
 };
 
 typedef void vfs_list_fn(void *arg, const char *name, uint64_t bytes);
 
 struct vfs_ops {
     int (*open)(struct vfs *v, const char *name, enum vfs_mode mode, struct vfs_file **ret);
-    /* Says nothing of what was not synced.  NULL is fine. */
+    /* Does not report errors of unsynced data. NULL is allowed. */
     void (*close)(struct vfs_file *f);
-    /* May write less than was given, as the system may; 0 bytes and no error is ENOSPC. */
+    /* Short writes are possible; 0 bytes without an error means ENOSPC. */
     int (*write)(struct vfs_file *f, const struct iovec *iov, int count, uint64_t offset,
                  size_t *ret_written);
-    /* Less than was asked for: the end of the file. */
+    /* A short read means end of file. */
     int (*read)(struct vfs_file *f, void *room, size_t bytes, uint64_t offset, size_t *ret_read);
-    /* What was written is on the disk.  After an error nobody knows what is, and the same call may
-     * say that all is well: write it again, elsewhere. */
+    /* Makes written data durable. After an error a retry may falsely succeed: write the data
+     * again to another file. */
     int (*sync)(struct vfs_file *f);
     int (*rename)(struct vfs *v, const char *from, const char *to);
     int (*remove)(struct vfs *v, const char *name);
-    /* Other folders are left out.  each() may remove or rename what it is told. */
+    /* Skips other folders. each() may remove or rename its file. */
     int (*list)(struct vfs *v, vfs_list_fn *each, void *arg);
-    /* Files that were made, renamed and removed are so on the disk, too. */
+    /* Makes creations, renames and removals durable. */
     int (*sync_names)(struct vfs *v);
-    /* Keeps other processes out until the vfs is closed; EWOULDBLOCK: one is in.  EACCES, EROFS and
-     * the like: nothing can be written here. */
+    /* Locks out other processes until the vfs is closed. EWOULDBLOCK: already locked. EACCES,
+     * EROFS and similar: not writable. */
     int (*lock)(struct vfs *v);
 };
 
-/* What every vfs begins with. */
+/* First member of every implementation. */
 struct vfs {
     const struct vfs_ops *ops;
-    const char *path; /* for people */
+    const char *path; /* for messages */
 };
 
-/* The system's directory; it is made if make is set and it is missing.  Gives. */
+/* Opens a real directory; make: creates it if missing. Free with vfs_close(). */
 MUST_CHECK err_t vfs_open(const char *path, bool make, struct vfs **ret, struct err_detail *d);
-/* Of vfs_open().  NULL is fine. */
+/* Only for a result of vfs_open(). NULL is allowed. */
 void vfs_close(struct vfs *v);
 
-/* Writes all of it, in as many calls as it takes, and changes the spans meanwhile.  *ret_written:
- * how much of it was, also on failure. */
+/* Retries short writes; modifies iov. Sets *ret_written on failure too. */
 MUST_CHECK int vfs_write_all(struct vfs *v, struct vfs_file *f, struct iovec *iov, int count,
                              uint64_t offset, uint64_t *ret_written);

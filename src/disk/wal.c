@@ -13,17 +13,17 @@ struct wal {
     enum vfs_mode mode;
     uint64_t bytes;       /* of blocks, in all segments */
     int      error;       /* errno: nothing can be appended to this segment, or there is none */
-    int      old_error;   /* of an ended segment's sync, for the next wal_sync() to tell */
+    int      old_error;   /* from syncing an old segment; the next wal_sync() reports it */
     bool     has_new_name; /* a segment was made since the last sync */
     struct {
-        uint64_t number, end, synced; /* offsets; the end of what counts */
-    } last;             /* the segment in front of the next one, which tells of it */
+        uint64_t number, end, synced; /* offsets; end: of the valid data */
+    } last;             /* the previous segment, recorded in the next one's header */
     struct vfs_file *old[WAL_OPEN]; /* ended, not synced; the oldest first */
     unsigned old_count;
     struct block_writer now;
 };
 
-/* Remembers that the segment is of no use. */
+/* Marks the segment as failed. */
 static err_t
 log_fail(struct wal *l, int error, const char *what, struct err_detail *d)
 {
@@ -46,8 +46,7 @@ old_sync_first(struct wal *l)
     return error;
 }
 
-/* The segment in hand is ended.  It stays open, because only who had it open since it was written
- * is sure to hear of an error. */
+/* Ends the current segment. It stays open: a new descriptor might not report writeback errors. */
 static void
 old_add(struct wal *l)
 {
@@ -114,7 +113,7 @@ wal_remove_segment(struct wal *l)
     block_writer_close(&l->now);
     datadir_name(FILE_LOG, l->now.head.number, false, name);
     if (l->dir->vfs->ops->remove(l->dir->vfs, name) == 0) {
-        l->dir->next = l->now.head.number; /* or it would be missed */
+        l->dir->next = l->now.head.number; /* leave no gap in the numbers */
     }
 }
 
@@ -136,7 +135,7 @@ wal_rotate(struct wal *l, struct err_detail *d)
         head.last_end = l->last.end;
         head.last_synced = l->last.synced;
     }
-    if (l->error != 0) { /* what was not synced will be written again */
+    if (l->error != 0) { /* unsynced data will be written again */
         block_writer_close(&l->now);
         old_drop(l);
     } else {
@@ -144,8 +143,7 @@ wal_rotate(struct wal *l, struct err_detail *d)
     }
     datadir_name(FILE_LOG, head.number, false, name);
     int error = block_writer_create(&l->now, l->dir->vfs, name, l->mode, &head);
-    /* A number that came to nothing is used again, or a segment would be missed later; unless
-     * something is left under it. */
+    /* Reuse the number after a failure, to leave no gap, unless such a file exists. */
     l->dir->next += error == 0 || error == EEXIST;
     if (error != 0) {
         return log_fail(l, error, "create", d);
