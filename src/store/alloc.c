@@ -1,16 +1,18 @@
 /*
- * alloc.c - chunks and items: getting memory for them and giving it back.
+ * alloc.c - allocates and frees chunks and items.
+ *
+ * Tested in t/unit/store/memory.c and extend.c.
  */
 #include "store/store_impl.h"
 
 #include <assert.h>
 
-/* A store under heavy load may lose what it evicted to another thread a few times, not for ever. */
+/* Bounds the retries when other threads take the chunks that this one freed. */
 #define TAKE_ROUNDS 128
 /* Rounds that may go to dead items of other classes: enough for the smallest in a page of 1 MiB. */
 #define RECLAIM_ROUNDS 64
 
-/* One of the thread's own, or of some that it gets from the class. */
+/* Takes a chunk from the thread's stock, which it refills from the class. */
 static struct item *
 stock_take(struct store_ctx *c, uint8_t class_id, bool grow)
 {
@@ -37,7 +39,7 @@ chunk_take_free(struct store_ctx *c, uint8_t class_id, bool grow)
 {
     struct item *chunk = stock_take(c, class_id, grow);
 
-    /* Who still reads the chunk's last item must see the bucket that dropped it move. */
+    /* Readers of the chunk's previous item must see its bucket's sequence change. */
     atomic_thread_fence(memory_order_release);
     assert(chunk == NULL || meta_kind(item_meta(chunk)) == ITEM_FREE);
     return chunk;
@@ -105,8 +107,7 @@ item_release(struct store_ctx *c, struct item *it)
     chunk_give(c, it);
 }
 
-/* Chains a piece for the next of the bytes that have none behind the last one there is; NULL: no
- * memory. */
+/* Appends a piece after `last` for up to `left` bytes. Returns NULL if out of memory. */
 static struct item *
 piece_make(struct store_ctx *c, struct item *it, struct item *last, uint32_t left)
 {
@@ -185,8 +186,7 @@ store_classic_size(const struct store *s, const struct store_spec *spec)
     return header + spec->key.len + 1 + (spec->client_flags != 0 ? 4u : 0u) + spec->value_len + 2u;
 }
 
-/* True if memcached would chain chunks for it: with a small slab_chunk_max also what is no BIG item
- * by its length. */
+/* True if memcached would chunk the item; with a small slab_chunk_max even below ITEM_BIG. */
 static bool
 spec_is_chained(const struct store *s, const struct store_spec *spec)
 {
@@ -239,8 +239,8 @@ item_fill(struct item *it, uint32_t meta, const struct store_spec *spec)
     item_set_meta(it, meta);
 }
 
-/* The class that memcached would put the item into; our items, whose bytes before the value are
- * `head`, are smaller than its own.  *whole: with the value. */
+/* Returns the item's class in memcached, where items are larger. head: our bytes before the
+ * value. *whole: the chunk holds the value too. */
 static uint8_t
 place_classic(const struct store *s, const struct store_spec *spec, uint32_t head, bool *whole)
 {
@@ -367,8 +367,7 @@ item_count(struct store_ctx *c, const struct item *it, int sign)
     }
 }
 
-/* -- the public face ----------------------------------------------------------------------------
- */
+/* -- interface --------------------------------------------------------------------------------- */
 
 bool
 store_fits(const struct store *s, const struct store_spec *spec)
@@ -384,7 +383,7 @@ store_is_chunked(const struct store *s, const struct store_spec *spec)
     return store_classic_size(s, spec) > (t->classic ? t->item_max : CLASSIC_CHUNK_MAX);
 }
 
-/* True if one more item would be too many and none may go for it. */
+/* True if items_max is reached and eviction is off. */
 static bool
 is_crowded(const struct store *s)
 {

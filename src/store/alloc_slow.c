@@ -5,7 +5,7 @@
  *
  *   1. takes a page from a class that has a page's worth of free chunks,
  *   2. frees dead items, in any class (reclaim.c),
- *   3. takes a page from a class whose items are worth less than those it would have to evict,
+ *   3. takes a page from a class with items worth less than those it would have to evict,
  *   4. evicts an item of its own class (evict.c),
  *   5. takes a page from any class.
  *

@@ -1,9 +1,8 @@
 /*
- * event.c - what happens inside on its own, told to whoever watches.
+ * event.c - queues eviction, page move and crawler events for watchers.
  *
- * Each thread has a ring of bytes of its own, in which an event is a head, its figures and, of an
- * eviction, the key.  Only the ctx's owner writes and reads it, so it needs no lock.  Nothing is
- * allocated and nothing is written as long as nobody watches.
+ * Each ctx has a private ring buffer, so there is no lock. An event is a header, its numbers and,
+ * for an eviction, the key. Nothing is allocated or written without a watcher.
  */
 #include "store/item_lock.h"
 
@@ -67,7 +66,7 @@ ring_take(struct event_ring *r, void *bytes, uint32_t n)
     r->used -= n;
 }
 
-/* The whole event, or one more that was lost. */
+/* Queues the whole event, or counts it as lost. */
 static void
 event_put(struct store_ctx *c, const struct event_head *head, const void *figures, uint32_t size,
           const char *key)
@@ -140,8 +139,7 @@ event_fini(struct store_ctx *c)
     c->events.bytes = NULL;
 }
 
-/* -- the public face ----------------------------------------------------------------------------
- */
+/* -- interface --------------------------------------------------------------------------------- */
 
 void
 store_watch_events(struct store *s, unsigned kinds)

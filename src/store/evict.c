@@ -7,6 +7,7 @@
  * stored together, and then nearly every chunk is a victim.  At worst about one in twelve is.
  *
  * A class of up to SURVEY_CHUNKS chunks is ranked completely, and evicts in exact order.
+ * Tested in t/unit/store/memory.c and evict_rank.c.
  */
 #include "store/evict_rank.h"
 #include "store/item_lock.h"

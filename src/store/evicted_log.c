@@ -1,7 +1,7 @@
 /*
- * evicted_log.c - what left the store without a successor, for a log of what it holds.
+ * evicted_log.c - collects the evictions of each thread for the write-ahead log.
  *
- * Only the ctx's owner writes and reads its list.  Nothing is kept until somebody asks.
+ * Only the ctx's thread accesses its list. Tested in t/unit/node/replay.c.
  */
 #include "store/store_impl.h"
 
@@ -39,7 +39,7 @@ store_next_evicted(struct store_ctx *c, struct store_evicted *ret)
     struct gone_list *l = &c->gone;
 
     if (l->gone == NULL) {
-        (void)gone_reserve(l, STORE_GONE_MAX); /* or at the next call */
+        (void)gone_reserve(l, STORE_GONE_MAX); /* retried at the next call */
     }
     if (l->count == 0) {
         return false;

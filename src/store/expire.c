@@ -26,7 +26,7 @@ class_start_walk(const struct store_ctx *c, struct slab_class *k, enum walk_kind
 
 /* One hold of the class's lock. */
 struct step {
-    struct item *dead[64]; /* to be released when it no longer is */
+    struct item *dead[64]; /* released after unlocking */
     unsigned count, looked, items;
 };
 
@@ -52,7 +52,7 @@ step_look(struct store_ctx *c, struct slab_class *k, struct step *step)
     }
 }
 
-/* Is it over?  Class locked. */
+/* True if the walk has ended. Class locked. */
 static bool
 class_is_walked(const struct store *s, const struct slab_class *k)
 {
@@ -107,8 +107,7 @@ class_walk(struct store_ctx *c, struct slab_class *k, unsigned budget)
     return step.looked + 1;
 }
 
-/* A step over the classes that are walked, from the one on that had no time last time; true if
- * there is more. */
+/* Advances the walks, starting at the class that got no budget last time. True if work remains. */
 static bool
 walk_step(struct store_ctx *c, unsigned budget)
 {
@@ -130,10 +129,9 @@ walk_step(struct store_ctx *c, unsigned budget)
     return walking;
 }
 
-/* -- when ---------------------------------------------------------------------------------------
- */
+/* -- scheduling -------------------------------------------------------------------------------- */
 
-/* Follows the switch of the tuning. */
+/* Starts or stops the walks when tuning.crawler changes. */
 static void
 walks_due(struct store_ctx *c)
 {
@@ -143,7 +141,7 @@ walks_due(struct store_ctx *c)
     for (unsigned id = 1; id <= s->slab.table.count; id++) {
         struct slab_class *k = &s->slab.classes[id];
         if (!on && k->walk == WALK_DUE) {
-            k->walk = WALK_NONE; /* switched off on the way */
+            k->walk = WALK_NONE;
         } else if (on && !s->tick_crawler && k->walk == WALK_NONE) {
             class_start_walk(c, k, WALK_DUE);
         }
@@ -151,7 +149,7 @@ walks_due(struct store_ctx *c)
     s->tick_crawler = on;
 }
 
-/* Starts what was asked for. */
+/* Starts the walks that store_crawl() requested. */
 static void
 walks_asked(struct store_ctx *c)
 {
@@ -159,7 +157,7 @@ walks_asked(struct store_ctx *c)
     uint64_t asked = atomic_load_explicit(&s->asked_crawl, memory_order_acquire);
 
     if (s->tick_asked != 0 || asked == 0) {
-        return; /* they are at it */
+        return; /* already running, or no request */
     }
     for (unsigned id = 1; id <= s->slab.table.count; id++) {
         if (asked >> id & 1) {
@@ -178,7 +176,7 @@ expire_tick(struct store_ctx *c, unsigned budget)
 
     walks_due(c);
     walks_asked(c);
-    if (was && since > 0 && since < sleep) { /* called for something else meanwhile */
+    if (was && since > 0 && since < sleep) { /* woken early for other work */
         return sleep - since;
     }
     s->crawled = c->now;
@@ -187,8 +185,7 @@ expire_tick(struct store_ctx *c, unsigned budget)
     return walking ? sleep : USEC_PER_SEC;
 }
 
-/* -- asking -------------------------------------------------------------------------------------
- */
+/* -- requests ---------------------------------------------------------------------------------- */
 
 enum store_asked
 store_crawl(struct store *s, uint64_t classes)

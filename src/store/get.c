@@ -1,16 +1,16 @@
 /*
- * get.c - looking a key up without a lock.
+ * get.c - looks up a key without a lock (seqlock).
  *
- * The bucket's sequence is read before and after everything that is taken from the bucket and from
- * the item; if it moved, all of it is thrown away and read again.  What is read meanwhile may be
- * another item, or half of one: so lengths are clamped to the page, and nothing found is acted on
- * before the second look.
+ * A lookup reads the bucket's sequence before and after the bucket and the item, and retries if it
+ * changed. Data read in between may be torn or belong to another item. So lengths are clamped to
+ * the page, and nothing is used before the second check. Tested in t/unit/store/store.c and
+ * t/stress/store.c.
  */
 #include "store/evict_rank.h"
 
 #define OPTIMISTIC_ROUNDS 16
 
-/* What an attempt found. */
+/* Result of one attempt. */
 struct probe {
     struct bucket *bucket;
     uint32_t seq;
@@ -19,7 +19,7 @@ struct probe {
     uint32_t key_at; /* meta_key_at(meta) */
 };
 
-/* The item of a slot if it has this key, as far as one can tell without a lock. */
+/* True if the slot's item has this key; tentative until probe_ok(). */
 static bool
 slot_matches(const struct store *s, uint64_t slot, struct slice key, struct probe *p)
 {
@@ -52,7 +52,7 @@ probe_chain(const struct store *s, struct slice key, uint64_t hash, struct probe
                 return;
             }
         }
-        /* A chain that is being rebuilt may seem endless: look whether it still is the same one. */
+        /* A chain that is being rebuilt may seem endless: check the sequence. */
         if (++links % 64 == 0 && !bucket_read_ok(p->bucket, p->seq)) {
             return;
         }
@@ -66,7 +66,7 @@ probe_ok(const struct store *s, uint64_t hash, const struct probe *p)
     return p->bucket == hashtable_bucket(&s->table, hash) && bucket_read_ok(p->bucket, p->seq);
 }
 
-/* Forced into store_get(): as a function it makes each get find out again what is known there. */
+/* Inlined, so that store_get() does not recompute values that it has. */
 static inline __attribute__((always_inline)) void
 hit_fill_as(const struct store_ctx *c, const struct item *it, uint32_t meta, uint32_t key_at,
             struct store_hit *ret)
@@ -138,11 +138,8 @@ hit_count(struct store_ctx *c, uint8_t class_id, uint32_t meta, uint32_t seen)
         1);
 }
 
-/*
- * A hit moves nothing: it sets bits in the item, and only if they are not set already.  The bucket
- * is held for that instant, so that the word is surely still the item's; if the bucket has moved
- * on, the item does not learn of the hit.
- */
+/* Updates the item's `seen` word if it changes. Locks the bucket briefly, so that the chunk
+ * cannot be reused. The update is skipped if the bucket has changed. */
 static void
 probe_bump(struct store_ctx *c, const struct probe *p, uint64_t hash, const struct store_hit *hit)
 {
@@ -218,7 +215,7 @@ store_count_access(struct store_ctx *c, uint64_t hash)
     return lives;
 }
 
-/* The locked way, for readers that writers keep in the dark and for what is dead. */
+/* Slow path under the lock: after too many retries, and for dead items. */
 static enum store_found
 get_locked(struct store_ctx *c, struct slice key, uint64_t hash, int options, struct store_hit *ret)
 {
@@ -238,11 +235,8 @@ get_locked(struct store_ctx *c, struct slice key, uint64_t hash, int options, st
     return t.found;
 }
 
-/*
- * Pins a large value.  False: the bucket has moved on, or somebody holds it.  It is held for that
- * instant, because who unlinks the item, and gives up the reference that it has for being linked,
- * holds it too.
- */
+/* Pins a large value. Returns false if the bucket has changed or is locked. Locks it briefly,
+ * because a writer drops the table's reference under the same lock. */
 static bool
 probe_pin(const struct probe *p, struct store_hit *ret)
 {
@@ -255,7 +249,7 @@ probe_pin(const struct probe *p, struct store_hit *ret)
     return true;
 }
 
-/* Copies the value to the scratch.  False: too long to be true. */
+/* Copies the value to the scratch buffer. Returns false for an impossible length. */
 static bool
 probe_copy(struct store_ctx *c, const struct probe *p, struct store_hit *ret)
 {
@@ -296,7 +290,7 @@ store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options, str
         }
         enum store_found found = item_judge(s, c->sec, ret->version, ret->expires, p.meta);
         if (found == STORE_EXPIRED || found == STORE_FLUSHED) {
-            break; /* whoever finds it dead takes it out */
+            break; /* get_locked() removes it */
         }
         if (found == STORE_HIT && with_value && is_big && !probe_pin(&p, ret)) {
             continue;

@@ -1,9 +1,8 @@
 /*
- * hlc.c - what time it is: seconds for what expires, versions for what was written when, and the
- * floor that flush_all puts under the versions.
+ * hlc.c - keeps the hybrid logical clock for versions, the expiry clock and the flush_all floor.
  *
- * Seconds count steady time.  Versions follow the time of day, but never back: where they are ahead
- * of it by a step, they have a lead, and advance at half speed until the lead is used up.
+ * Seconds count steady time. Versions follow the time of day, but never go back. After a backward
+ * step they have a lead, and advance at half speed until it is used up.
  */
 #include "store/store_impl.h"
 
@@ -13,15 +12,14 @@
 #define VERSION_MS       (UINT64_C(1) << VERSION_MS_SHIFT)
 #define VERSION_LOW_MASK (VERSION_MS - 1) /* counter and tag */
 #define VERSION_TAG_MASK UINT64_C(0xff)
-#define VERSION_MAX      (UINT64_C(1) << 62) /* in 2163; without a limit, so that none runs over */
+#define VERSION_MAX      (UINT64_C(1) << 62) /* in 2163; prevents overflow without a limit */
 #define LEAD_MAX         (VERSION_MAX / 4 * 3) /* in 2128: a lead leaves room to advance */
-/* How far the clocks of two threads may lie apart: a long turn is 256 ms. */
+/* Greatest clock difference between threads: a long loop iteration takes 256 ms. */
 #define TURN_MAX         (256 * VERSION_MS)
-/* 16 ms that others' clocks may wander without being followed: if each little lead were, the nodes
- * would drive each other on for ever. */
+/* Smaller leads of other nodes are ignored, or the nodes would push each other ahead forever. */
 #define AHEAD_SLACK      (16 * VERSION_MS)
-/* So often a lead gets shorter by a ms, lest one wrong clock is followed for ever.  A node that is
- * still ahead makes up for it with its next record. */
+/* A lead shrinks by 1 ms per interval, so that a wrong clock is not followed forever. A node
+ * that is still ahead restores it with its next record. */
 #define CALM_SECONDS     60
 
 static uint64_t
@@ -37,7 +35,7 @@ version_of_ms(int64_t unix_ms)
                                        : (uint64_t)(unix_ms - VERSION_EPOCH_MS) << VERSION_MS_SHIFT;
 }
 
-/* The greatest version that is believed at a time of day, in ms. */
+/* Returns the greatest acceptable version at a time of day. */
 static uint64_t
 version_max(const struct store *s, int64_t unix_ms)
 {
@@ -59,7 +57,7 @@ lead_time(const struct store *s, usec_t time)
     return (time + atomic_load_explicit(&s->lead_end, memory_order_relaxed)) / 2;
 }
 
-/* The greatest version that is believed at a steady time, given a lead or an earlier run. */
+/* Returns the greatest acceptable version at a steady time, given a lead or an earlier run. */
 static uint64_t
 version_believed(const struct store *s, usec_t time)
 {
@@ -157,18 +155,15 @@ store_lead(const struct store *s, usec_t now)
     return lead > wall ? version_of_ms(lead / USEC_PER_MSEC) : 0;
 }
 
-/* The version that a turn begins with. */
+/* Returns the first version of a loop iteration. */
 static uint64_t
 version_now(const struct store *s, usec_t now)
 {
     return version_at(s, now) | s->config.node_tag;
 }
 
-/*
- * Makes versions run as far ahead of the time of day as those that came in do.  They are looked at
- * when the next turn of any thread begins: the time of the turn in which a record came is older
- * than the record may be, and would make every clock seem to be ahead.
- */
+/* Makes versions run as far ahead as received ones. Runs at the next store_turn() of any thread:
+ * the receiving iteration's time may predate the record, so every clock would seem ahead. */
 static void
 clock_follow(struct store_ctx *c, uint64_t seen)
 {
@@ -182,7 +177,7 @@ clock_follow(struct store_ctx *c, uint64_t seen)
     } else {
         return;
     }
-    store_raise(&s->removed, seen); /* for threads whose turn goes on */
+    store_raise(&s->removed, seen); /* for threads in the middle of an iteration */
     c->wall = version_now(s, c->now);
 }
 
@@ -244,7 +239,7 @@ store_next_version(struct store_ctx *c, uint64_t above)
     uint64_t gone = atomic_load_explicit(&c->store->removed, memory_order_relaxed);
 
     last = max_u64(max_u64(last, above), max_u64(floor, gone));
-    /* Behind the last one: the next counter, with our own tag. */
+    /* The next counter value, with this node's tag. */
     uint64_t v = max_u64(c->wall, (last | VERSION_TAG_MASK) + 1 + c->store->config.node_tag);
     assert(v > above && v >> 63 == 0);
     atomic_store_explicit(&c->clock, v, memory_order_relaxed);
@@ -273,7 +268,7 @@ store_resume(struct store_ctx *c, uint64_t version)
 
     version = version < VERSION_MAX ? version : VERSION_MAX;
     store_raise(&s->resumed, version + lead);
-    store_raise(&s->removed, version); /* and not ahead: that would outlast the wrong clock */
+    store_raise(&s->removed, version); /* not `ahead`, which would outlast the wrong clock */
 }
 
 void
@@ -286,7 +281,7 @@ store_calm_clock(struct store_ctx *c)
         return;
     }
     s->tick_calm = c->sec;
-    if (ahead > 0) { /* who raises it meanwhile wins */
+    if (ahead > 0) { /* a concurrent increase wins */
         (void)atomic_compare_exchange_strong_explicit(&s->ahead, &ahead, ahead - VERSION_MS,
                                                       memory_order_relaxed, memory_order_relaxed);
     }
@@ -304,11 +299,8 @@ store_is_future(const struct store_ctx *c, uint64_t version)
     return version > store_version_limit(c);
 }
 
-/*
- * A key that goes takes its version with it; if it was stamped just now, another thread, whose turn
- * began earlier, could give the key's next life the same or a lower stamp, and an old cas would
- * match it.
- */
+/* Remembers a recent version of a removed key. Otherwise a thread with an older time could
+ * recreate the key with the same or a lower version, and an old cas would match. */
 void
 store_note_removed(struct store_ctx *c, uint64_t version)
 {

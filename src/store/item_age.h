@@ -11,13 +11,14 @@
  *
  * A precise stamp is ambiguous after three days; reclaim.c makes it plain before that.
  * Private to store/.  Any thread.
+ * Tested in t/unit/store/evict_rank.c.
  */
 #pragma once
 #include "base/spin.h"
 #include "store/slab/item.h"
 
 #define ITEM_AGE_TURNOVER 128u  /* epochs in which the whole memory is written once */
-#define ITEM_AGE_HISTORY  4096u /* epochs whose start is known */
+#define ITEM_AGE_HISTORY  4096u /* epochs with a known start */
 #define ITEM_AGE_MAX      4000u /* greater ages count as this */
 
 #define STAMP_PRECISE     (1u << 31)

@@ -71,7 +71,7 @@ item_lock_is_pinned(const struct item_lock *g)
            atomic_load_explicit(&item_big(g->it)->refs, memory_order_acquire) > 1;
 }
 
-/* Moves the counters for an item that leaves. */
+/* Counts the removal of an item. */
 static void
 victim_count(struct store_ctx *c, struct slab_class *k, const struct item_lock *g, enum removal why)
 {
@@ -85,7 +85,7 @@ victim_count(struct store_ctx *c, struct slab_class *k, const struct item_lock *
         k->figures.evicted_unfetched += !fetched;
         k->figures.evicted_active += (seen & SEEN_FREQ_MASK) != 0;
         if (g->meta & ITEM_TOMBSTONE) {
-            return; /* memory was short, but nobody lost anything */
+            return; /* no visible item was lost */
         }
         metric_add(c->metrics, M_EVICTIONS, 1);
         PROBE(eviction, k->chunk, k->victim_age);
@@ -111,7 +111,7 @@ struct item *
 item_lock_remove(struct store_ctx *c, struct slab_class *k, struct item_lock *g, enum removal why)
 {
     victim_count(c, k, g, why);
-    tombstone_gc_note_item(c, slot_load(g->slot), g->it); /* a slot begins as its key's hash does */
+    tombstone_gc_note_item(c, slot_load(g->slot), g->it); /* a slot has the hash's top bits */
     if (why == REMOVE_EVICT) {
         evicted_log_note(c, g->it);
     } else {

@@ -1,10 +1,9 @@
 /*
- * item_lock.h - getting hold of an item by its address, from the memory's side rather than the
- * key's.
+ * item_lock.h - locks an item by its address instead of its key.
  *
- * Eviction, expiry, page moves and walks find items by looking at chunks.  What lies there may be
- * anything by the time they look again; only the table knows whether a handle is an item's.  A grip
- * is the proof: its bucket is locked and its slot is known.  Private to store/.
+ * Eviction, expiry and page moves find items by scanning chunks, which may be reused at any time.
+ * An item_lock proves that the item is linked: its bucket is locked and its slot is known. Private
+ * to store/. Tested in t/unit/store/memory.c and t/stress/store.c.
  */
 #pragma once
 #include "store/store_impl.h"
@@ -17,22 +16,21 @@ struct item_lock {
     uint32_t meta;
 };
 
-/* False: it is no linked item (any more), or its bucket is busy.  May be called with a class
- * locked. */
+/* Returns false if the item is not linked or its bucket is busy. A class may be locked. */
 bool item_lock_try(struct store *s, struct item *it, struct item_lock *g);
 void item_unlock(struct item_lock *g);
 /*
- * The item that a walk over a class meets in this chunk, each item once: the one that begins in it,
- * or, with a classic table, the one whose first piece it is, because there an item of pieces counts
- * as one of the largest class.  NULL: none.  By now it may be anything, but it can be read.
+ * Returns the item that a class scan visits at this chunk, or NULL. With a classic table a chunked
+ * item counts for the largest class, so it is visited at its first piece. The result is readable
+ * but may have been reused.
  */
 struct item *item_lock_item(const struct slab *s, struct item *chunk);
-/* The item that a chunk, a piece when it was looked at, belongs to; by now it may be anything, so
- * NULL if it names no place in a page, and what it names is to be gripped before it is believed. */
+/* Returns the item of a piece, or NULL if its handle is invalid. The chunk may have been reused:
+ * lock the result before trusting it. */
 struct item *item_lock_owner(const struct slab *s, const struct item *piece);
 /* True if readers hold its value, so that it cannot be freed or moved now. */
 bool item_lock_is_pinned(const struct item_lock *g);
-/* Counts (into the class, which is locked) and unlinks; the grip is dropped. Returns the item, to
- * be released when no class is locked. */
+/* Counts the removal in the locked class, unlinks the item and unlocks g. The caller releases
+ * the result once no class is locked. */
 struct item *item_lock_remove(struct store_ctx *c, struct slab_class *k, struct item_lock *g,
                               enum removal why);

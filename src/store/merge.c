@@ -1,5 +1,5 @@
 /*
- * merge.c - taking a record into the store: the rule that decides every conflict.
+ * merge.c - merges records into the store and resolves conflicts by version.
  */
 #include "store/store_impl.h"
 
@@ -45,7 +45,7 @@ merge_compare(const struct store_txn *t, const struct store_record *r)
     return marks > theirs ? 1 : marks < theirs ? -1 : 0;
 }
 
-/* Is what lies in the table at least as new? */
+/* True if the linked item is at least as new as the record. */
 static bool
 raw_wins(struct store_ctx *c, const struct store_txn *t, const struct store_record *r)
 {
@@ -91,7 +91,7 @@ record_finish(struct item *it, const struct store_record *r)
     }
 }
 
-/* Puts the record where the key's item is or was; false: it is dead, or there is no memory. */
+/* Stores the record. Returns false if it is dead, or out of memory. */
 static bool
 txn_take(struct store_txn *t, struct store_record *r)
 {
@@ -110,7 +110,7 @@ txn_take(struct store_txn *t, struct store_record *r)
     return store_link(t, &it);
 }
 
-/* The key is not held, or only in doubt: is there anything to be done about the record? */
+/* Decides on a record for an absent or unverified key. */
 static enum store_merged
 txn_judge_new(const struct store_txn *t, const struct store_record *r)
 {
@@ -151,7 +151,7 @@ txn_merge(struct store_txn *t, struct store_record *r)
     if (ret != STORE_MERGED || txn_take(t, r)) {
         return ret;
     }
-    /* What is older may not be shown after it, nor come back. */
+    /* Older versions must neither stay visible nor return. */
     if (t->raw != NULL) {
         store_forget(t);
     }
@@ -213,7 +213,7 @@ store_drop_outdated(struct store_ctx *c, struct slice key, uint64_t hash, uint64
 
     assert(version != 0);
     if (store_is_future(c, version)) {
-        return; /* it would not have been taken */
+        return; /* store_merge() would have rejected it */
     }
     store_lock(c, key, hash, &t);
     if (t.raw != NULL && item_load_version(t.raw) <= version - meta_is_doubtful(item_meta(t.raw))) {

@@ -8,6 +8,7 @@
  * A page that yields little rests for twice as long each time, up to REST_MAX.  Otherwise scattered
  * expiry times would have the whole memory swept every second.  Eviction still takes the dead items
  * of resting pages first, as far as its survey meets them.
+ * Tested in t/unit/store/memory.c and corners.c.
  */
 #include "store/item_lock.h"
 

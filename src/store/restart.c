@@ -1,6 +1,5 @@
 /*
- * restart.c - a store whose arena is a file: giving it back whole at the end, and finding out at
- * the start whether it is.
+ * restart.c - saves the memory file at shutdown and validates it for a warm restart.
  */
 #include "store/restart.h"
 
@@ -8,7 +7,7 @@
 
 #include <assert.h>
 
-/* So old a clock would soon run out of the 29 bits that an item has for its last access. */
+/* An older clock would soon overflow an item's access stamp. */
 #define SECONDS_MAX (INT64_C(1) << 28)
 #define VERSION_END (UINT64_C(1) << 62)
 #define EPOCH_END   (INT64_C(1) << 40)
@@ -57,10 +56,9 @@ keep_sum(const struct restart_header *k)
     return sum != 0 ? sum : 1;
 }
 
-/* -- the start ----------------------------------------------------------------------------------
- */
+/* -- startup ----------------------------------------------------------------------------------- */
 
-/* True if the settings are those of the last time; else why says which is not. */
+/* True if the settings match the file's; otherwise *why names the difference. */
 static bool
 shape_is_same(const struct store *s, const struct restart_shape *had, struct err_detail *why)
 {
@@ -91,7 +89,7 @@ shape_is_same(const struct store *s, const struct restart_shape *had, struct err
     return false;
 }
 
-/* What is behind the checksum, in case somebody made one that is right. */
+/* Checks the header's fields, because a valid checksum can be forged. */
 static bool
 keep_makes_sense(const struct store *s, const struct restart_header *k)
 {
@@ -106,7 +104,7 @@ keep_makes_sense(const struct store *s, const struct restart_header *k)
            k->epoch > -EPOCH_END;
 }
 
-/* True if the file holds what a store left whole; else why says what is wrong with it. */
+/* True if the file was saved completely; otherwise *why has the reason. */
 static bool
 keep_is_whole(const struct store *s, struct err_detail *why)
 {
@@ -133,12 +131,11 @@ keep_is_whole(const struct store *s, struct err_detail *why)
     return false;
 }
 
-/* The clocks go on where they stood. */
+/* Restores the clocks. */
 static void
 take_up_clocks(struct store *s, const struct restart_header *k)
 {
-    /* Time that passed meanwhile counts.  If the time of day went back the store's does not: what
-     * was over stays so. */
+    /* Downtime counts. The store's clock never goes back, so expired items stay expired. */
     int64_t latest = s->config.start / USEC_PER_SEC - k->seconds;
 
     s->epoch = k->epoch < latest ? k->epoch : latest;
@@ -153,7 +150,7 @@ take_up_clocks(struct store *s, const struct restart_header *k)
     }
 }
 
-/* Says in the file that it is in use: from here on a crash costs all that it holds. */
+/* Marks the file as in use: from now on a crash loses its content. */
 static err_t
 keep_begin(struct store *s, struct err_detail *d)
 {
@@ -215,8 +212,7 @@ store_restart(struct store *s, struct metrics *metrics, struct store_adopted *re
     return !e && s->config.preallocate ? slab_preallocate(&s->slab, d) : e;
 }
 
-/* -- the end ------------------------------------------------------------------------------------
- */
+/* -- shutdown ---------------------------------------------------------------------------------- */
 
 static void
 keep_fill(const struct store *s, struct restart_header *k)
@@ -252,7 +248,7 @@ store_save(struct store *s, struct err_detail *d)
     }
     assert(s->config.in_file && k->sum == 0);
     keep_fill(s, k);
-    /* All of it must be there before the file says so, in case the power fails. */
+    /* Sync the data before the checksum, in case the power fails. */
     if (vm_sync_file(k, bytes)) {
         k->sum = keep_sum(k);
         if (vm_sync_file(k, sizeof *k)) {

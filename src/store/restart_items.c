@@ -1,13 +1,9 @@
 /*
- * restart_items.c - finding the items in pages that another process has filled.
+ * restart_items.c - rebuilds the hash table from the pages of a memory file.
  *
- * The table is made anew: all chunks are gone through, and those that are linked items enter it.
- * Nothing that is read is believed.  An item must fit into its chunk, and the pieces of a large
- * value must be the item's, none of them twice, and as long as the value together; so whoever uses
- * the store later finds nothing but what a store writes.
- *
- * Two walks over the pages: the first links items and claims their pieces, the second frees all
- * that is neither.
+ * The file is untrusted. An item must fit its chunk. Its pieces must belong to it, occur once and
+ * add up to the value's length. The first pass links items and claims their pieces; the second
+ * frees all other chunks.
  */
 #include "store/restart.h"
 
@@ -15,7 +11,7 @@
 
 #include <assert.h>
 
-#define BATCH      16u /* items whose buckets are fetched at once */
+#define BATCH      16u /* items per batch of bucket prefetches */
 #define GRAIN      sizeof(struct item) /* bytes in which no two chunks begin */
 #define GRAIN_BITS 64u
 
@@ -50,7 +46,7 @@ piece_is_claimed(const struct adoption *a, const struct item *piece)
     return a->claimed[g / GRAIN_BITS] >> g % GRAIN_BITS & 1;
 }
 
-/* Claims the pieces of an item that is sound, or lets go of them. */
+/* Claims or releases the pieces of a valid item. */
 static void
 pieces_claim(struct adoption *a, const struct item *it, bool claim)
 {
@@ -81,10 +77,7 @@ chunk_find(const struct slab *s, uint64_t handle, uint32_t *ret_bytes)
     return at % k->chunk == 0 && at / k->chunk < k->per_page ? slab_item(s, handle) : NULL;
 }
 
-/*
- * Does the chain hold the value, no more and no less?  A piece belongs to one item; and a chain
- * that came back to one of its own would not end, but the value does.
- */
+/* True if the pieces belong to the item and hold exactly its value. The size bounds a cycle. */
 static bool
 pieces_are_sound(const struct slab *s, const struct item *it, uint32_t size)
 {
@@ -126,7 +119,7 @@ big_is_sound(const struct store *s, const struct item *it, uint32_t meta, uint32
                                            : size <= chunk - head;
 }
 
-/* Can this be an item that a store has linked into its table? */
+/* True if this is a well-formed linked item. */
 static bool
 item_is_sound(const struct adoption *a, const struct item *it, uint32_t chunk)
 {
@@ -142,7 +135,7 @@ item_is_sound(const struct adoption *a, const struct item *it, uint32_t chunk)
                               : meta_key_at(meta) + key_len + item_size(it, meta) <= chunk;
 }
 
-/* Forgets what only the last process knew: its readers and its epoch. */
+/* Resets the references and the epoch of the previous process. */
 static void
 item_refresh(const struct adoption *a, struct item *it)
 {
@@ -185,7 +178,7 @@ twin_find(const struct store *s, struct bucket *b, const struct item *it, uint64
     return NULL;
 }
 
-/* Takes an item out again. */
+/* Unlinks a duplicate. */
 static void
 twin_drop(struct adoption *a, struct bucket *b, _Atomic uint64_t *slot)
 {
@@ -199,8 +192,7 @@ twin_drop(struct adoption *a, struct bucket *b, _Atomic uint64_t *slot)
     slab_wipe(it);
 }
 
-/* Puts an item into the table; false: there is no room, or a newer one has its key.  No bucket is
- * locked, because nobody else is there yet. */
+/* Returns false if the table is full or has a newer item. No locks: no other thread runs yet. */
 static bool
 item_link(struct adoption *a, struct item *it, uint64_t hash)
 {
@@ -221,7 +213,7 @@ item_link(struct adoption *a, struct item *it, uint64_t hash)
     if (hashtable_insert(&s->table, b, hash, slab_handle(&s->slab, it)) == NULL) {
         return false;
     }
-    bucket_untouch(b, 2); /* 0 is the sequence of a bucket whose memory was given back */
+    bucket_untouch(b, 2); /* sequence 0 marks a discarded bucket */
     pieces_claim(a, it, true);
     item_count(c, it, 1);
     store_count_key(c, 1);

@@ -11,6 +11,7 @@
  *
  * A key is sampled with a probability proportional to its item's size.
  * Private to store/.  Any thread and without locks, except for reuse_distance_learn().
+ * Tested in t/unit/store/evict_rank.c.
  */
 #pragma once
 #include "store/item_age.h"

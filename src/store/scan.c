@@ -1,12 +1,13 @@
 /*
- * scan.c - going through everything: by bucket (records for replication, snapshots, dumps) and by
- * class.
+ * scan.c - iterates over all items by bucket (replication, snapshots, dumps) or by slab class.
+ *
+ * Tested in t/unit/store/store.c and corners.c.
  */
 #include "store/item_lock.h"
 
 #include <limits.h>
 
-/* One item, copied or pinned while its bucket was locked, to be shown when it no longer is. */
+/* An item copied or pinned under the bucket lock, for the callback after unlocking. */
 struct shown {
     struct store_record record;
     uint8_t class_id;
@@ -36,7 +37,7 @@ shown_take(struct store_ctx *c, struct item *it, struct shown *ret)
         ret->record.stale = ret->record.win_sent = false;
     }
     if (ret->record.tombstone) {
-        if (ret->record.expires <= c->sec + 1) { /* its receiver is to keep it too */
+        if (ret->record.expires <= c->sec + 1) { /* the receiver must keep it too */
             ret->record.expires = c->sec + s->config.tombstone_life;
         }
         return;
@@ -92,7 +93,7 @@ bucket_before(struct store_ctx *c, struct bucket *b, unsigned n, struct shown *r
     return number;
 }
 
-/* Shows what was taken, or drops it.  Bucket not locked. */
+/* Passes the item to each(), or drops it. Bucket not locked. */
 static void
 shown_end(struct store_ctx *c, struct shown *one, unsigned kinds, store_scan_fn *each, void *arg)
 {
@@ -112,10 +113,9 @@ shown_end(struct store_ctx *c, struct shown *one, unsigned kinds, store_scan_fn 
 }
 
 /*
- * All of one bucket, one item at a time, so that nothing is called with the lock held.  What
- * changes meanwhile is seen twice or in its new state, never missed: from the end to the front,
- * because an item moves only to the front of its chain, where it is met later, or, when the bucket
- * is split, to one with a higher index.
+ * Visits a bucket one item at a time, so that each() runs unlocked. A concurrent change may repeat
+ * an item but never hides one: the scan goes backward, and items move only toward the front of the
+ * chain or, in a split, to a higher bucket.
  */
 static void
 scan_bucket(struct store_ctx *c, uint64_t index, unsigned kinds, store_scan_fn *each, void *arg)
@@ -150,10 +150,7 @@ store_show(struct store_ctx *c, uint64_t hash, unsigned kinds, store_scan_fn *ea
     }
 }
 
-/*
- * Items lie anywhere in memory, and so does the rest of a chain: those of the next buckets are
- * asked for some time before they are read.  What changes meanwhile does no harm.
- */
+/* Prefetches the items and overflow buckets of the next buckets. Races are harmless. */
 static void
 scan_prefetch(const struct store *s, uint64_t index)
 {

@@ -10,7 +10,7 @@
  */
 #include "store/slab_mover.h"
 
-#define HOPE_SECONDS   64u /* between two looks whether a full file system has room again */
+#define HOPE_SECONDS   64u /* between retries on a full file system */
 #define STALLED_ROUNDS 8   /* passes without progress before a page is given back */
 #define FAILED_MAX     4u  /* pages given back before the rest waits for the next second */
 #define SPARE_WAIT     10u /* seconds that chunks must be free, unless there is a move_window */
@@ -27,8 +27,7 @@ class_pages(struct slab_class *k)
     return n;
 }
 
-/* -- what was asked for -------------------------------------------------------------------------
- */
+/* -- requests ---------------------------------------------------------------------------------- */
 
 #define ASKED       (UINT32_C(1) << 31) /* then source + 1 and destination */
 #define ASKED_SHIFT 8
@@ -189,7 +188,7 @@ spare_begin(struct store_ctx *c)
     return false;
 }
 
-/* A page of the pool is empty: there is nothing to wait for. */
+/* A page of the pool needs no draining. */
 static void
 pool_page_move(struct store_ctx *c, uint8_t to)
 {
@@ -201,7 +200,7 @@ pool_page_move(struct store_ctx *c, uint8_t to)
     event_moved(c, 0, to, moved);
 }
 
-/* Begins with what was asked for.  False: it is done already, or cannot be done any more. */
+/* Starts the requested move. Returns false if there is none, or it is done or impossible. */
 static bool
 asked_begin(struct store_ctx *c)
 {

@@ -1,11 +1,10 @@
 /*
- * slab_mover.c - taking a page out of a class.
+ * slab_mover.c - drains a slab page.
  *
- * A page is drained: it is taken out of its class, so that its free chunks are not handed out, and
- * what lies in the others is moved to other chunks of the class (rescue) or evicted.  When all its
- * chunks are free it goes to the pool or to the class that wants it.  The class loses its items of
- * lowest rank, not those that happen to lie in the page.  A page that does not empty (a reader
- * holds a value, a writer a chunk) goes back, and is not chosen again in that second.
+ * The page leaves its class's lists, and its items are moved to other chunks (rescue) or evicted.
+ * The class loses its items of lowest rank, not those that happen to be in the page. The empty page
+ * goes to the pool or another class. A page with a pinned value or a private chunk returns to its
+ * class, and is not chosen again in that second.
  */
 #include "store/slab_mover.h"
 #include "store/evict_rank.h"
@@ -52,7 +51,7 @@ pieces_set_owner(struct store *s, struct item *it)
     }
 }
 
-/* Removes what is gripped: dead, or sacrificed. */
+/* Removes a locked item. */
 static void
 gripped_evict(struct store_ctx *c, struct slab_class *k, struct item_lock *g, enum removal why)
 {
@@ -79,7 +78,7 @@ rescue_chunk(struct store_ctx *c, struct slab_class *k, const struct move *m, co
     return to;
 }
 
-/* Moves a gripped item to another chunk of its class.  False: there is none free. */
+/* Moves a locked item to another chunk of its class. Returns false if none is free. */
 static bool
 item_rescue(struct store_ctx *c, struct slab_class *k, struct item_lock *g, const struct move *m)
 {
@@ -100,7 +99,7 @@ item_rescue(struct store_ctx *c, struct slab_class *k, struct item_lock *g, cons
     return true;
 }
 
-/* Something stays where it is. */
+/* Records why a chunk cannot be freed. */
 static void
 move_is_busy(struct store_ctx *c, struct move *m, enum move_busy why)
 {
@@ -130,7 +129,7 @@ chunk_clear_item(struct store_ctx *c, struct slab_class *k, struct item *it, str
     if (item_rescue(c, k, &g, m)) {
         return;
     }
-    if (!c->store->config.evict) { /* -M: nothing may be lost for a page's sake */
+    if (!c->store->config.evict) { /* -M: a page move must not evict */
         item_unlock(&g);
         move_is_busy(c, m, BUSY_NOMEM);
         return;

@@ -1,7 +1,8 @@
 /*
- * slab_mover.h - takes a page out of a class, at once or step by step.
+ * slab_mover.h - drains a slab page and reassigns it to another class, at once or in steps.
  *
- * One move belongs to one thread; several may go on at a time.  Private to store/.
+ * A move belongs to one thread; several may run at a time. Private to store/. Tested in
+ * t/unit/store/slab_automove.c and alloc_slow.c.
  */
 #pragma once
 #include "store/store_impl.h"
@@ -12,7 +13,7 @@
  */
 bool slab_mover_begin(struct store_ctx *c, struct move *m, struct slab_class *from, uint8_t to,
                       enum move_kind kind);
-/* Goes on with clearing the page; returns chunks looked at. */
+/* Continues to drain the page. Returns the number of chunks visited. */
 unsigned slab_mover_walk(struct store_ctx *c, struct move *m, unsigned budget);
 
 enum slab_mover_result { SLAB_MOVER_GOES_ON, SLAB_MOVER_DONE, SLAB_MOVER_GAVE_UP };

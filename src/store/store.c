@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #define DEFAULT_PAGE     (64u << 10)
-#define RESERVE_MIN      (UINT64_C(16) << 30) /* so that cache_memlimit has somewhere to go */
+#define RESERVE_MIN      (UINT64_C(16) << 30) /* room for cache_memlimit to grow */
 #define BYTES_PER_KEY    UINT64_C(12)         /* of a table as full as it gets before it grows */
 #define BYTES_PER_BUCKET 128 /* of arena, at the least: 32-byte chunks, five or six to a bucket */
 #define BYTES_PER_ITEM   96  /* ... usually, with its key and value */
@@ -24,7 +24,7 @@ reserve_for(const struct store_config *config)
     return twice > RESERVE_MIN ? twice : RESERVE_MIN;
 }
 
-/* The hint for the table's size, as far as the table then takes an eighth of the memory at most. */
+/* Returns hash_power, capped so that the table takes at most an eighth of the memory. */
 static unsigned
 hash_power_of(const struct store_config *config, size_t limit)
 {
@@ -36,7 +36,7 @@ hash_power_of(const struct store_config *config, size_t limit)
     return power;
 }
 
-/* Reserves address space, less of it where the system is stingy. */
+/* Reserves address space; retries with less if the system refuses. */
 static err_t
 store_reserve(struct store *s, const struct slab_class_table *table, struct err_detail *d)
 {
@@ -102,7 +102,7 @@ store_new(const struct store_config *config, struct err_detail *d)
                                             .sizes = config->chunk_sizes,
                                             .size_count = config->chunk_size_count };
     slab_class_table_init(&table, &shape);
-    s->config.chunk_sizes = NULL; /* was lent */
+    s->config.chunk_sizes = NULL; /* owned by the caller */
     s->epoch = config->start / USEC_PER_SEC - STORE_CLOCK_START;
     s->move.page = SLAB_NO_PAGE;
     s->tick_crawler = config->tuning.crawler;
@@ -215,7 +215,7 @@ store_ctx_free(struct store_ctx *c)
     store_raise(&s->removed, atomic_load_explicit(&c->clock, memory_order_relaxed));
     spin_lock(&s->ctx_lock);
     s->ctxs[c->index] = NULL;
-    for (unsigned id = 1; id <= s->slab.table.count; id++) { /* its counts live on */
+    for (unsigned id = 1; id <= s->slab.table.count; id++) { /* keep its counts */
         for (int i = 0; i < STORE_COUNTS; i++) {
             s->gone[id].counts[i] += atomic_load_explicit(&c->counts[id][i], memory_order_relaxed);
         }
@@ -231,8 +231,7 @@ store_of(struct store_ctx *c)
     return c->store;
 }
 
-/* -- finding ------------------------------------------------------------------------------------
- */
+/* -- lookups ----------------------------------------------------------------------------------- */
 
 uint64_t
 store_hash(struct slice key)
@@ -269,7 +268,7 @@ store_prefetch_item(const struct store *s, uint64_t hash)
     uint64_t tag = hash >> SLOT_TAG_SHIFT;
     const struct bucket *b = hashtable_bucket(&s->table, hash);
 
-    /* Who is beyond the first overflow bucket is rare. */
+    /* Few items are beyond the first overflow bucket. */
     for (int links = 0; b != NULL && links < 2; b = bucket_next(&s->table, b), links++) {
 #pragma GCC unroll 8
         for (int i = 0; i < HASHTABLE_SLOTS; i++) {

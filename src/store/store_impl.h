@@ -1,9 +1,8 @@
 /*
- * store_impl.h - what the files of store/ share: the store, a thread's handle, and the functions
- * between them.
+ * store_impl.h - declares the structures and functions that are private to store/.
  *
- * Private to store/.  Lock order: bucket, reclaim, class, pool.  A thread that holds a class's lock
- * only tries buckets.
+ * Lock order: bucket, reclaim, class, pool. A thread that holds a class lock only tries bucket
+ * locks. Tested in t/unit/store/.
  */
 #pragma once
 #include "base/hash.h"
@@ -17,9 +16,9 @@
 
 #define STOCK_MAX       8u   /* free chunks a thread keeps per class */
 #define STOCK_CHUNK_MAX 1024 /* bytes; larger chunks are not kept */
-#define KEYS_STEP       16   /* keys a thread counts for itself before it tells the table */
+#define KEYS_STEP       16   /* batch size for updates of the table's key count */
 
-#define VERSION_MS_SHIFT 20 /* what is above in a version are ms */
+#define VERSION_MS_SHIFT 20 /* the bits above are milliseconds */
 
 /* A stack of one thread.  A page move in another thread may take any chunk, and leaves NULL. */
 struct stock {
@@ -52,14 +51,14 @@ struct event_ring {
     uint64_t lost;
 };
 
-/* What left the store by one thread: evicted_log.c. */
+/* Evictions by one thread: evicted_log.c. */
 struct gone_list {
-    struct store_evicted *gone; /* NULL: nobody wants to know */
+    struct store_evicted *gone; /* NULL: not recording */
     uint32_t count, cap;
     bool grows;
 };
 
-/* One thread's share of a class's figures. */
+/* One thread's share of a class's statistics. */
 struct class_tally {
     /* by the item's reads before; last: temporary items */
     _Atomic int64_t hits[REUSE_DISTANCE_KINDS + 1];
@@ -78,11 +77,11 @@ struct store_ctx {
     struct store *store;
     struct metrics *metrics;
     unsigned index;
-    uint32_t sec;           /* store seconds of this turn */
-    usec_t now;             /* time of day of this turn */
-    uint64_t wall;          /* version of this turn's millisecond: counter and tag zero */
+    uint32_t sec;           /* store seconds at the last store_turn() */
+    usec_t now;             /* time of day, likewise */
+    uint64_t wall;          /* `now` as a version, with counter and tag zero */
     _Atomic uint64_t clock; /* last version given or seen; others read it for flush_all */
-    int32_t keys_delta;     /* keys not yet told to the table */
+    int32_t keys_delta;     /* not yet added to table.keys */
     uint32_t written, inserts, misses; /* bytes, keys and reads since evict_rank_flush() */
     unsigned surveyed;      /* class: alloc_survey_next() */
     struct rng rng;         /* for samples of chunks and pages */
@@ -94,7 +93,7 @@ struct store_ctx {
     _Alignas(64) uint64_t scratch[ITEM_BIG / 8 + 2];
 };
 
-/* What the clearing of a page met that would not go: as last_busy of struct store_stats. */
+/* Obstacle of a page move: see last_busy in struct store_stats. */
 enum move_busy { BUSY_NOT, BUSY_WRITER, BUSY_READER, BUSY_NOMEM, BUSY_TAKEN };
 
 enum move_kind {
@@ -103,7 +102,7 @@ enum move_kind {
     MOVE_ASKED,    /* the same, for store_move_page() */
 };
 
-/* A page on its way out of a class. */
+/* A page move in progress. */
 struct move {
     uint32_t page; /* SLAB_NO_PAGE: none */
     uint8_t class_id;
@@ -124,12 +123,12 @@ struct reclaim {
     uint32_t began, reviewed; /* store seconds: this pass, and the last over all pages */
     bool all_pages;
     bool review;               /* all pages without a flush */
-    uint32_t page, chunk, end; /* where it goes on; its last page + 1 */
+    uint32_t page, chunk, end; /* next position; last page + 1 */
     uint8_t class_id;          /* of that page */
     uint32_t items, freed;     /* in that page so far */
 };
 
-/* struct store_tuning, each field for itself: nobody needs two that fit together. */
+/* struct store_tuning with independent atomic fields. */
 struct tuning {
     _Atomic bool moves, moves_eager, crawler, flat;
     _Atomic double move_ratio;
@@ -138,7 +137,6 @@ struct tuning {
     _Atomic uint32_t crawler_max, temporary_ttl;
 };
 
-/* A tuning's field as it is now. */
 #define TUNED(store, field) atomic_load_explicit(&(store)->tuning.field, memory_order_relaxed)
 
 struct store {
@@ -153,22 +151,21 @@ struct store {
     _Atomic unsigned watched; /* kinds of events that are kept */
     int64_t epoch;                  /* steady time of store second 0, in seconds */
     _Atomic uint64_t floor;         /* versions at or below are dead */
-    _Atomic uint64_t removed;       /* highest version of a key that went soon after it was
-                                       written, and of threads that ended */
+    _Atomic uint64_t removed;       /* highest version of keys removed soon after a write, and of
+                                       freed ctxs */
     _Atomic uint32_t flush_at;      /* store second of a pending flush, 0: none */
     _Atomic uint64_t flush_version; /* its floor */
     struct spin flush_lock;
-    _Atomic uint64_t ahead; /* by how much versions run ahead of the own time of day: whole ms */
+    _Atomic uint64_t ahead; /* lead of versions over the local time of day: whole ms */
     _Atomic usec_t step;    /* time of day minus steady time; changed under flush_lock */
     _Atomic int64_t step_seconds; /* the same, rounded */
     _Atomic usec_t step_least; /* the lowest step so far */
     _Atomic usec_t jumped_at;  /* steady time of the last jump of the versions; 0: none */
     _Atomic usec_t lead_end; /* see lead_time() in hlc.c; changed under flush_lock */
-    _Atomic uint64_t seen;  /* highest version from elsewhere that was ahead of them */
-    _Atomic uint64_t resumed; /* highest that is believed whatever the clock says: an earlier run of
-                                 this node was as far */
-    _Atomic uint32_t now;         /* latest store second anybody was told, for figures */
-    _Atomic bool crawling;        /* classes are being walked for what is dead */
+    _Atomic uint64_t seen;  /* highest remote version that was ahead of the local ones */
+    _Atomic uint64_t resumed; /* highest version of an earlier run; accepted despite the clock */
+    _Atomic uint32_t now;         /* latest store second of any ctx, for statistics */
+    _Atomic bool crawling;        /* the crawler is running */
     _Atomic bool moving;          /* a page is being drained */
     _Atomic int last_busy;        /* enum move_busy of the last page */
     _Atomic bool asked;           /* store_tick() has new work */
@@ -182,10 +179,10 @@ struct store {
     struct reclaim reclaim;
     _Atomic usec_t reuse_learned;  /* time of day of the last reuse_distance_learn() */
     _Atomic uint8_t growing_class; /* has lately taken a page from a cheaper class; 0: none */
-    /* store_tick()'s own */
+    /* Owned by the thread of store_tick(). */
     struct move move;
-    uint32_t tick_class;    /* where the crawler goes on */
-    bool tick_crawler;      /* the tuning had one at the last look */
+    uint32_t tick_class;    /* the crawler's next class */
+    bool tick_crawler;      /* the crawler was on at the last tick */
     uint64_t tick_asked;    /* classes of asked_crawl that are being walked */
     usec_t crawled;         /* time of day of the last step of a walk */
     uint32_t tick_calm;     /* second when the lead of versions was last shortened */
@@ -197,8 +194,8 @@ struct store {
     uint32_t reserve_credit; /* and pages that may be emptied for it */
     unsigned tick_failed;   /* pages that could not be emptied in this second */
     _Atomic int64_t tombstone_bytes;
-    _Atomic int64_t doubtful; /* items */
-    _Atomic uint64_t doubts;  /* ... and how many ever were */
+    _Atomic int64_t doubtful; /* unverified items */
+    _Atomic uint64_t doubts;  /* the same, cumulative */
     _Atomic uint64_t purged[STORE_PARTS]; /* floors: tombstone_gc.c */
     _Atomic uint64_t learned[STORE_PARTS]; /* floors that apply to unverified records only */
     _Atomic uint32_t kept_since; /* tombstones that expire after this store second stay; 0: none */
@@ -206,7 +203,7 @@ struct store {
     uint64_t tombstones_cursor;  /* of the walk that removes them */
 };
 
-/* Is this item dead, and how?  STORE_HIT if it lives (a tombstone does not). */
+/* Returns STORE_HIT for a live item, else the kind of miss. A tombstone is not live. */
 static inline enum store_found
 item_judge(const struct store *s, uint32_t sec, uint64_t version, uint32_t expires, uint32_t meta)
 {
@@ -223,7 +220,7 @@ item_judge(const struct store *s, uint32_t sec, uint64_t version, uint32_t expir
 
 /* As above, from the item itself. */
 enum store_found store_liveness(const struct store *s, uint32_t sec, const struct item *it);
-/* Expired or flushed, a tombstone as well. */
+/* True if the item or tombstone has expired or was flushed. */
 bool item_is_dead(const struct store_ctx *c, const struct item *it);
 
 /* Raises *v, if it is lower. */
@@ -240,10 +237,10 @@ store_raise(_Atomic uint64_t *v, uint64_t to)
 /* hlc.c */
 uint64_t store_next_version(struct store_ctx *c, uint64_t above);
 void store_note_removed(struct store_ctx *c, uint64_t version);
-/* True if it lies further ahead of the own time of day than config.clock_ahead_max. */
+/* True if the version is more than config.clock_ahead_max ahead of the local clock. */
 bool store_is_future(const struct store_ctx *c, uint64_t version);
 void store_due_flush(struct store_ctx *c);
-/* Makes the lead of versions a little shorter now and then.  store_tick()'s own. */
+/* Gradually reduces the lead of versions. For store_tick(). */
 void store_calm_clock(struct store_ctx *c);
 
 /* store.c */
@@ -254,43 +251,40 @@ void store_count_key(struct store_ctx *c, int delta);
 void store_add_tally(struct store_class_stats *to, const struct store_ctx *c, unsigned id);
 
 /* txn.c */
-/* Links a private item, as it is, in place of what is there; takes it.  False: no room in the
- * table. */
+/* Takes over a private item and links it in place of the old one. False: the table is full. */
 bool store_link(struct store_txn *t, struct item **item);
-/* Takes out what lies in the table, alive or tombstone, without leaving one. */
+/* Unlinks the key's item or tombstone; leaves no tombstone. */
 void store_forget(struct store_txn *t);
 
-/* Whatever is written from now on, by any thread, has a greater version. */
+/* Returns a version below all future writes of any thread. */
 uint64_t store_settled_version(const struct store_ctx *c);
 
 /* merge.c */
-/* The record's marks as an item has them; the greater number is the later state of one version. */
+/* Returns the record's marks as item bits; within a version, greater means later. */
 uint32_t merge_marks(const struct store_record *r);
-/* What lies in the table beside the record, values left out: below, at or above 0 if it is older,
- * the same or newer. */
+/* Returns <0, 0 or >0 if the linked item is older than r, equal or newer. Ignores values. */
 int merge_compare(const struct store_txn *t, const struct store_record *r);
-/* What store_merge() would answer to a record of this key, which is not held, if it has memory. */
+/* Returns the result of store_merge() for an absent key, assuming enough memory. */
 enum store_merged merge_decide(const struct store_txn *t, const struct store_record *r);
 
 /* tombstone_gc.c */
-/* Something of that version under the key with this hash is gone, and what is older may still be on
- * its way.  deletion: it was one.  The key's bucket is locked. */
+/* Notes a removed version, because older records may still arrive. Bucket locked. */
 void tombstone_gc_note(struct store_ctx *c, uint64_t hash, uint64_t version, bool deletion);
 /* The same for a linked item that is about to leave the table. */
 void tombstone_gc_note_item(struct store_ctx *c, uint64_t hash, const struct item *it);
-/* Is this version of a key that is not held one that may have been replaced?  Bucket locked. */
+/* True if this version of an absent key may have been replaced. Bucket locked. */
 bool tombstone_gc_covers(const struct store_ctx *c, uint64_t hash, uint64_t version);
 /* The highest version that this node, or one that it copied from, has lost of the key's part. */
 uint64_t tombstone_gc_floor(const struct store *s, uint64_t hash);
 /* The same of other nodes only. */
 uint64_t tombstone_gc_floor_learned(const struct store *s, uint64_t hash);
-/* May one more deletion be remembered by a tombstone? */
+/* True if there is room for another tombstone. */
 bool tombstone_gc_has_room(const struct store *s);
 /* A tombstone enters (1) or leaves (-1) the table. */
 void tombstone_gc_count(struct store_ctx *c, const struct item *it, int sign);
 
 /* txn_record.c */
-/* All of a record but key and value, from a linked item. */
+/* Fills a record from a linked item, except for key and value. */
 void store_describe(const struct store *s, const struct item *it, struct store_record *ret);
 
 /* alloc.c: chunks and items */
@@ -300,7 +294,7 @@ struct item *chunk_take_free(struct store_ctx *c, uint8_t class_id, bool grow);
 void chunk_give(struct store_ctx *c, struct item *chunk);
 /* Drops one reference (of a BIG item) or the item itself, once it is out of the table. */
 void item_release(struct store_ctx *c, struct item *it);
-/* Its bytes by memcached's sum: what -I means, and a classic table. */
+/* Returns the item's size in memcached, which -I and classic tables use. */
 size_t store_classic_size(const struct store *s, const struct store_spec *spec);
 /* A private item with the layout bits `layout` at least; fields zero but the key. */
 struct item *item_make(struct store_ctx *c, const struct store_spec *spec, uint32_t layout);
@@ -310,23 +304,23 @@ struct item *item_make_head(struct store_ctx *c, const struct store_spec *spec, 
  * over: old then has none). */
 struct item *item_reshape(struct store_ctx *c, struct item *old, uint32_t layout);
 uint32_t item_total_bytes(const struct item *it);
-/* Moves curr_items and bytes for an item that enters (1) or leaves (-1) the table; tombstones and
- * what is in doubt are counted for themselves. */
+/* Updates curr_items and bytes when an item is linked (1) or unlinked (-1). Tombstones and
+ * unverified items have their own counters. */
 void item_count(struct store_ctx *c, const struct item *it, int sign);
 
 /* get.c */
 void store_fill_hit(const struct store_ctx *c, const struct item *it, struct store_hit *ret);
 /* Counts as a read of t->old for eviction, but not as a fetch or a hit. */
 void store_use(struct store_txn *t);
-/* The item whose key has this hash, dead or alive; NULL: none.  Bucket locked. */
+/* Returns the item with this key hash, even if dead, or NULL. Bucket locked. */
 struct item *store_find_hash(const struct store *s, const struct bucket *b, uint64_t hash);
 
 /* store_stats.c */
-/* Is any chunk of the class in use? */
+/* True if any chunk of the class is in use. */
 bool store_class_in_use(struct store *s, uint8_t class_id);
 
 /* evict.c */
-/* True if something that expires then, and is stored now, is to wait for that. */
+/* True if an item stored now with this expiry is temporary (tuning.temporary_ttl). */
 static inline bool
 evict_is_temporary(const struct store_ctx *c, uint32_t expires)
 {
@@ -355,7 +349,7 @@ bool evict_price_last_page(struct store_ctx *c, struct slab_class *k);
 bool evict_next(struct store_ctx *c, struct slab_class *k);
 /* The same, with a new survey if necessary.  Returns false if nothing can be evicted. */
 bool evict_one(struct store_ctx *c, struct slab_class *k);
-/* Which counters move when an item is removed. */
+/* Selects the counters for a removal. */
 enum removal { REMOVE_EVICT, REMOVE_DEAD_WRITER, REMOVE_DEAD_CRAWLER };
 /* Unlinks an item if it is dead and not in use.  Class locked; the caller releases the item
  * (item_release) after unlocking. */
@@ -366,12 +360,12 @@ void evict_to_count(struct store_ctx *c, uint8_t class_id);
 void evict_unlink(struct store_ctx *c, struct item *it, struct bucket *b, _Atomic uint64_t *slot);
 
 /* event.c */
-/* True if somebody wants such events: a relaxed load. */
+/* A relaxed load. */
 bool event_is_watched(const struct store *s, enum store_event_kind kind);
 struct item_lock;
-/* The gripped item is about to be evicted. */
+/* Call before the locked item is evicted. */
 void event_evicted(struct store_ctx *c, const struct item_lock *g, uint8_t class_id);
-/* Makes the queue, once something is watched: later it would be made with a lock held. */
+/* Allocates the queue once events are watched, so that it is not done under a lock. */
 void event_turn(struct store_ctx *c);
 void event_moved(struct store_ctx *c, uint8_t from, uint8_t to, bool ok);
 void event_crawled(struct store_ctx *c, uint8_t class_id, uint64_t examined, uint64_t reclaimed,
@@ -381,7 +375,7 @@ void event_fini(struct store_ctx *c);
 /* evicted_log.c */
 void evicted_log_add(struct store_ctx *c, const struct item *it);
 void evicted_log_fini(struct store_ctx *c);
-/* A linked item leaves, and nothing comes in its place. */
+/* Records a linked item that is removed and not replaced. */
 static inline void
 evicted_log_note(struct store_ctx *c, const struct item *it)
 {
@@ -393,7 +387,7 @@ evicted_log_note(struct store_ctx *c, const struct item *it)
 /* alloc_slow.c */
 /* Frees some memory for the class; another call may be necessary.  Returns false if it cannot. */
 bool alloc_slow(struct store_ctx *c, struct slab_class *k, bool may_reclaim);
-/* Returns the class with the cheapest page whose bit is not in `excluded`; NULL: there is none. */
+/* Returns the class with the cheapest page that is not in `excluded`; NULL: there is none. */
 struct slab_class *alloc_cheapest_class(struct store *s, uint64_t excluded);
 /* Returns the class from which `to` should take a page instead of evicting, or NULL. */
 struct slab_class *alloc_donor_class(struct store_ctx *c, struct slab_class *to);
@@ -407,7 +401,7 @@ usec_t slab_automove_tick(struct store_ctx *c, unsigned budget);
 bool slab_automove_wants_reserve(const struct store *s);
 
 /* reclaim.c */
-/* Has the page of a linked item swept in that store second; 0: never. */
+/* Schedules a sweep of a linked item's page for that store second; 0: never. */
 void reclaim_note(struct store *s, const struct item *it, uint32_t expires);
 /* Returns true if there may be dead items that reclaim_step() would find. */
 static inline bool

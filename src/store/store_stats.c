@@ -1,12 +1,13 @@
 /*
- * store_stats.c - what the engine tells about itself: gathered when asked, without stopping
- * anybody.
+ * store_stats.c - collects the store's statistics on demand, without stopping other threads.
+ *
+ * Tested in t/unit/store/memory.c and corners.c.
  */
 #include "store/item_lock.h"
 
 #include <assert.h>
 
-#define CENSUS_CHUNKS 256u /* of one class that are looked at */
+#define CENSUS_CHUNKS 256u /* sample size per class */
 
 void
 store_get_stats(struct store *s, struct store_stats *ret)
@@ -190,7 +191,7 @@ class_census(struct store *s, uint8_t id, struct store_class_stats *ret)
 static void
 class_subtract(struct store_class_stats *r, const struct store_class_stats *base)
 {
-    /* The counters stand together, from evicted to the end. */
+    /* The counters are contiguous, from `evicted` to the end. */
     int64_t *n = &r->evicted;
     const int64_t *b = &base->evicted;
 

@@ -1,16 +1,15 @@
 /*
- * tombstone_gc.c - what cannot be remembered key by key: floors under the versions of many keys.
+ * tombstone_gc.c - bounds the memory of tombstones and keeps version floors for removed keys.
  *
- * A record may be on its way between nodes while its key is written again or deleted, and must not
- * come back to life when it arrives.  What is newer is met in the table, be it a tombstone, but an
- * item there may be evicted or expire, and deletes may take only so much memory.  Then it leaves
- * its version as the floor of its part of the keys: whatever is not above that, of a key that is
- * not held, may have been replaced and is refused.
+ * A record in transit must not resurrect a key that was overwritten or deleted meanwhile. Usually
+ * the newer item or tombstone rejects it. But items are evicted or expire, and tombstone memory is
+ * limited. Such a removal raises the version floor of the key's partition. A record of an absent
+ * key is rejected unless it is above the floor.
  *
- * Nothing is on its way for longer than a tombstone lives, so for replication a floor holds that
- * long.  For the unverified records of a node that was away (verify.c) it holds for ever.  While a
- * node is away, tombstones outlive their time, because a floor also costs keys that were never
- * deleted.  A lone node remembers no deletes and has no floors.
+ * No record is in transit longer than a tombstone lives, so a floor applies to replication for that
+ * long. To unverified records (verify.c) it applies forever. While a node is away, tombstones are
+ * kept past their expiry, because a floor also rejects keys that were never deleted. A standalone
+ * node has no tombstones and no floors.
  */
 #include "store/store_impl.h"
 
@@ -23,7 +22,7 @@
 static_assert(STORE_PARTS == 1 << (64 - PART_SHIFT), "a part is the upper bits of a hash");
 static_assert(PART_SHIFT >= SLOT_TAG_SHIFT, "a slot's tag tells the part");
 
-/* How far behind the present versions may be that matter: clocks may have been apart. */
+/* Returns how long a floor applies, in version units, allowing for clock skew. */
 static uint64_t
 purge_span(const struct store *s)
 {
@@ -138,7 +137,7 @@ tombstone_gc_has_room(const struct store *s)
     return tombstones_below(s, 8);
 }
 
-/* Removes one tombstone whose time is over; returns false if there is none.  Bucket locked. */
+/* Removes one expired tombstone; returns false if there is none. Bucket locked. */
 static bool
 bucket_purge_one(struct store_ctx *c, struct bucket *first)
 {
@@ -159,7 +158,7 @@ bucket_purge_one(struct store_ctx *c, struct bucket *first)
     return false;
 }
 
-/* The crawler comes when items expire, and has passed these by. */
+/* Removes released tombstones, which the crawler skipped when they expired. */
 static void
 tombstones_walk(struct store_ctx *c, unsigned budget)
 {
@@ -191,7 +190,7 @@ store_keep_deletions(struct store_ctx *c, bool keep, unsigned budget)
     uint32_t since = !keep ? 0 : was != 0 ? was : c->sec;
 
     if (keep && !s->tombstones_due && !tombstones_below(s, 7) && c->sec > since + RELEASE_MIN) {
-        since += (c->sec - since) / 4; /* the oldest go */
+        since += (c->sec - since) / 4; /* release the oldest */
     }
     atomic_store_explicit(&s->kept_since, since, memory_order_relaxed);
     if (was != 0 && since != was) {

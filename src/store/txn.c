@@ -1,5 +1,7 @@
 /*
- * txn.c - one key under its bucket's lock: looking, publishing, changing.
+ * txn.c - reads, publishes and changes one key under its bucket's lock.
+ *
+ * Tested in t/unit/store/store.c.
  */
 #include "store/evict_rank.h"
 
@@ -39,7 +41,7 @@ txn_set_old(struct store_txn *t, struct item *it)
     }
 }
 
-/* Takes what lies in the table out of it and frees it. */
+/* Unlinks and frees t->raw. */
 static void
 txn_unlink_raw(struct store_txn *t)
 {
@@ -72,7 +74,7 @@ store_lock(struct store_ctx *c, struct slice key, uint64_t hash, struct store_tx
     t->found = store_liveness(c->store, c->sec, t->raw);
     if (t->found == STORE_HIT) {
         txn_set_old(t, t->raw);
-    } else if (t->found != STORE_MISS) { /* a tombstone stays until its time is over */
+    } else if (t->found != STORE_MISS) { /* a tombstone stays until it expires */
         if (item_meta(t->raw) & ITEM_TOMBSTONE) {
             t->found = STORE_MISS;
         } else if (!(item_seen(t->raw) & SEEN_FETCHED) && t->found == STORE_EXPIRED) {
@@ -90,7 +92,7 @@ store_unlock(struct store_txn *t)
     bucket_unlock(t->bucket);
     t->bucket = NULL;
     struct hashtable *table = &t->ctx->store->table;
-    /* Grown by who fills it: a bucket or two for each handful of new keys. */
+    /* Writers grow the table, a few buckets per batch of new keys. */
     for (int i = 0; i < 2 * KEYS_STEP && hashtable_wants_growth(table); i++) {
         if (!hashtable_split(table, store_hash_of_handle, t->ctx->store)) {
             break;
@@ -225,7 +227,7 @@ txn_reshape(struct store_txn *t, uint32_t layout)
     return true;
 }
 
-/* True once the old item has these layout bits. */
+/* Gives the old item these layout bits. Returns false if out of memory. */
 static bool
 txn_require(struct store_txn *t, uint32_t layout)
 {
@@ -339,7 +341,7 @@ store_rewrite(struct store_txn *t, struct slice bytes, uint64_t cas)
     return true;
 }
 
-/* Leaves a tombstone in the key's place, or the version that it would have had. */
+/* Stores a tombstone or, without room for one, raises the version floor. */
 static void
 txn_bury(struct store_txn *t)
 {

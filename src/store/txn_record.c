@@ -1,5 +1,5 @@
 /*
- * txn_record.c - what became of a key, for the other nodes that hold it.
+ * txn_record.c - describes the result of a transaction as a record for replication.
  */
 #include "store/store_impl.h"
 
@@ -28,7 +28,7 @@ store_describe(const struct store *s, const struct item *it, struct store_record
     };
 }
 
-/* A version for an absence, which no item bears: what any thread writes next must be above it. */
+/* Returns a version for a delete without a tombstone; later writes of all threads exceed it. */
 static uint64_t
 absence_version(struct store_txn *t)
 {
@@ -66,7 +66,7 @@ store_txn_record(struct store_txn *t, struct store_record *ret)
     const struct store_hit *h = &t->hit;
     struct item *it = t->old;
     uint32_t meta = item_meta(it);
-    /* All fields: else all of it is zeroed first, at a third of the cost of the whole. */
+    /* Set every field, or the compiler zeroes the struct first, at a third of the total cost. */
     *ret = (struct store_record){
         .key = t->key,
         .value = slice_of((const char *)it + meta_key_at(meta) + meta_key_len(meta), h->value_len),

@@ -1,5 +1,7 @@
 /*
- * value_cursor.c - walking over an item's value, which may lie in pieces.
+ * value_cursor.c - reads and writes an item's value, which may be split into pieces.
+ *
+ * Tested in t/unit/store/extend.c and store.c.
  */
 #include "store/store_impl.h"
 
@@ -66,7 +68,7 @@ value_cursor_advance(struct value_cursor *v, const struct store *s, size_t n)
         assert(is_piece(v));
         if (next == 0) {
             assert(meta_grows(item_meta(v->item)));
-            return; /* where store_extend() goes on */
+            return; /* store_extend() continues here */
         }
         v->chunk = slab_item(&s->slab, next);
         v->at = 0;

@@ -38,7 +38,7 @@ store_mark_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint
     return ret;
 }
 
-/* True if the item in doubt is what the record says: its value, its time to live and its marks. */
+/* True if the unverified item matches the record in value, expiry and marks. */
 static bool
 raw_is(const struct store_txn *t, const struct store_record *r)
 {
@@ -117,7 +117,7 @@ store_revive(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t as_o
 
     store_lock(c, key, hash, &t);
     bool ret = txn_is_doubtful(&t);
-    /* The own floors do not count: a newer record would have replaced this one. */
+    /* Local floors do not count: a newer record would have replaced this one. */
     if (ret && meta_is_deletion(item_meta(t.raw))) {
         item_set_marks(c, t.raw, ITEM_TOMBSTONE);
     } else if (ret && floor_outdates(tombstone_gc_floor_learned(c->store, hash),

@@ -4,9 +4,8 @@
 
 #include <string.h>
 
-/* Memory is made writable in steps of a huge page, so that the kernel can use one; that of a file
- * in small ones, because a file system in memory takes 0.6 ms to set 2 MiB aside, and writers
- * wait. */
+/* Anonymous memory is committed by huge pages. A file uses small steps, because tmpfs takes 0.6
+ * ms to allocate 2 MiB while writers wait. */
 #define STEP      ((size_t)2 << 20)
 #define FILE_STEP ((size_t)64 << 10)
 

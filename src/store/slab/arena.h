@@ -1,10 +1,8 @@
 /*
- * arena.h - the memory that pages are cut from: one range of addresses, reserved once, that gets
- * memory from its start on as that is needed.
+ * arena.h - reserves the address range for slab pages and commits memory on demand.
  *
- * It is anonymous memory, or a file that the next process may take up (restart.c).
- *
- * arena_is_short() and arena_set_small() are for any thread; all others for one at a time.
+ * It is anonymous memory, or a file for warm restarts. arena_is_short() and arena_set_small(): any
+ * thread; all others: one at a time. Tested in t/unit/store/memory.c and restart.c.
  */
 #pragma once
 #include "base/err.h"
@@ -18,36 +16,33 @@ struct arena {
     size_t committed; /* bytes from the start that are writable */
     int file;         /* -1: anonymous memory */
     _Atomic bool is_short;
-    _Atomic bool small_pages; /* large ones are not asked for */
+    _Atomic bool small_pages; /* huge pages are off */
 };
 
-/* file: a descriptor, kept; -1: anonymous memory. */
+/* file: a descriptor that must outlive the arena; -1: anonymous memory. */
 MUST_CHECK err_t arena_init(struct arena *a, size_t reserve, int file, struct err_detail *d);
 void arena_fini(struct arena *a);
 
-/* Makes so many bytes from the start writable; what a file holds there stays.  False: no memory. */
+/* Makes the first `bytes` writable; keeps a file's content. Returns false if out of memory. */
 MUST_CHECK bool arena_commit(struct arena *a, size_t bytes);
-/* Throws away all that a file holds, and commits as arena_commit().  False: it cannot be, or there
- * is no memory. */
+/* Discards the file's content, then acts as arena_commit(). Returns false on failure. */
 MUST_CHECK bool arena_empty(struct arena *a, size_t bytes);
-/* The same as arena_commit(), and takes the memory now. */
+/* Like arena_commit(), but prefaults the memory. */
 MUST_CHECK bool arena_populate(struct arena *a, size_t bytes);
-/* Gives the memory of a part back to the system. */
+/* Returns a range's memory to the system. */
 void arena_discard(struct arena *a, size_t at, size_t bytes);
-/* Makes sure that there is memory for a part that was given back; false: there is none. */
+/* Backs a discarded range again. Returns false if out of memory. */
 MUST_CHECK bool arena_regain(struct arena *a, size_t at, size_t bytes);
 
-/*
- * True from the moment on at which the file system had no room, until arena_hope().  Meanwhile all
- * is refused that needs some: to ask again at every write would cost more than the write.
- */
+/* True after the file system was full, until arena_hope(). Meanwhile requests for space fail at
+ * once, because a retry would cost more than the write. */
 static inline bool
 arena_is_short(const struct arena *a)
 {
     return atomic_load_explicit(&a->is_short, memory_order_relaxed);
 }
 
-/* After a while: there may be room again. */
+/* Allows another attempt to get space. */
 static inline void
 arena_hope(struct arena *a)
 {
@@ -55,9 +50,8 @@ arena_hope(struct arena *a)
 }
 
 /*
- * Where large pages are asked for, the kernel makes one of what is left of a discarded range, and
- * the memory is back within a minute (29 MiB became 63 after -m 256 was lowered to 16).  So none
- * are asked for from the first page that leaves until the limit is as high again as memory ever
- * was.
+ * Turns huge pages off or on. With them the kernel refills a discarded range within a minute (29
+ * MiB became 63 after -m 256 was lowered to 16). So they are off from the first discard until the
+ * limit is back at the peak usage.
  */
 void arena_set_small(struct arena *a, bool small);

@@ -15,7 +15,7 @@ bytes_add(struct hashtable *t, size_t n)
     atomic_fetch_add_explicit(&t->bytes, n, memory_order_relaxed);
 }
 
-/* Buckets to begin with: a hint, so never more than half of what there may be. */
+/* Returns the initial bucket count, at most half of max. */
 static uint64_t
 start_count(uint64_t max, uint64_t keys)
 {
@@ -25,7 +25,7 @@ start_count(uint64_t max, uint64_t keys)
     return count < max / 2 ? count : max / 2;
 }
 
-/* So many buckets, all of them empty. */
+/* Sets the size of an empty table. */
 static void
 count_begin(struct hashtable *t, uint64_t count)
 {
@@ -278,11 +278,8 @@ bucket_some_item(struct bucket *b)
     return NULL;
 }
 
-/*
- * Keeps a chain as short as it can be, or in time every bucket would have as many overflow buckets
- * as its items ever needed: what a slot lost is replaced by an item of the last bucket, which goes
- * when it has none any more.
- */
+/* Fills the emptied slot from the chain's last bucket, and frees that bucket once it is empty.
+ * Otherwise every chain would stay at its peak length. */
 static void
 chain_shorten(struct hashtable *t, struct bucket *b, _Atomic uint64_t *hole)
 {
@@ -330,10 +327,10 @@ hashtable_wants_growth(const struct hashtable *t)
     return keys > 0 && hashtable_is_small(t, (uint64_t)keys);
 }
 
-/* What a split does with one chain: the slots that go, collected before anything is changed. */
+/* The plan of a split, made before anything changes. */
 struct split {
     uint64_t stay_count, go_count;
-    uint32_t spare; /* overflow buckets at hand, linked by next */
+    uint32_t spare; /* reserved overflow buckets, linked by next */
 };
 
 static void
@@ -368,7 +365,7 @@ chain_append(struct hashtable *t, struct bucket **at, int *slot, uint64_t v, str
     atomic_store_explicit(&(*at)->slot[(*slot)++], v, memory_order_relaxed);
 }
 
-/* Moves the slots; what stays is packed to the front of the chain. */
+/* Moves slots to dst and packs the others at the front of the chain. */
 static void
 split_move(struct hashtable *t, struct bucket *src, struct bucket *dst, uint64_t count,
            uint64_t (*hash_of)(const void *arg, uint64_t handle), const void *arg, struct split *sp)

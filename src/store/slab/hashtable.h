@@ -1,5 +1,5 @@
 /*
- * hashtable.h - from hash to item: a hash table of cache lines that resizes one bucket at a time.
+ * hashtable.h - maps key hashes to items in a hash table that resizes one bucket at a time.
  *
  * A bucket is 64 bytes: a sequence word, a link to an overflow bucket, and seven slots of 8 bytes
  * (16 bits of the hash as a tag, 8 spare bits, a 40-bit handle).  A miss costs one cache line, a
@@ -42,7 +42,7 @@ struct hashtable {
     uint64_t max, overflow_max;
     _Alignas(64) _Atomic uint64_t count; /* buckets in use */
     _Atomic uint64_t mask;               /* see hashtable_bucket() */
-    _Alignas(64) _Atomic int64_t keys;   /* about; threads report in steps */
+    _Alignas(64) _Atomic int64_t keys;   /* approximate: updated in batches */
     struct spin grow_lock;
     uint64_t committed; /* buckets that are writable */
     struct spin overflow_lock;
@@ -53,17 +53,16 @@ struct hashtable {
     _Atomic enum hashtable_phase phase;
     _Atomic uint32_t shrinks;
     uint64_t shrink_at;           /* merging: the count to reach; relocating: the next bucket */
-    uint64_t old_count;           /* buckets whose memory has not been given back */
+    uint64_t old_count;           /* buckets that still hold memory */
     uint32_t old_base, old_fresh; /* the same of the other half of `overflow` */
     _Atomic bool scanned;         /* set by every scan */
 };
 
-/* At most max buckets, to begin with as many as 2^hash_power keys want (0: few). */
+/* max: most buckets. The initial size is for 2^hash_power keys (0: minimal). */
 MUST_CHECK err_t hashtable_init(struct hashtable *t, uint64_t max, unsigned hash_power,
                                 struct err_detail *d);
 void hashtable_fini(struct hashtable *t);
-/* Makes a table that nobody has used yet as large as so many keys want, if there is memory: to grow
- * under them costs more. */
+/* Presizes an unused table if there is memory, which is cheaper than growing it later. */
 void hashtable_expect(struct hashtable *t, uint64_t keys);
 
 static inline uint64_t
@@ -76,10 +75,10 @@ hashtable_index(uint64_t hash, uint64_t count)
 }
 
 /*
- * hashtable_index() with what it needs of the count at hand: mask is 2^(k+1) - 1 from 2^k + 1
- * buckets on.  It is stored when there are 2^k, for which it and the one before come to the same,
- * and so is never behind the count that is read first.  Where it is ahead, the bucket is one of the
- * first mask / 2 + 1, as it was when there were so many; who acquires the mask sees what they hold.
+ * Like hashtable_index(), with a cached mask: 2^(k+1) - 1 from 2^k + 1 buckets on. The mask is
+ * stored at 2^k buckets, where old and new give the same index, so it never lags the count read
+ * before it. If it is ahead, the result is that for mask / 2 + 1 buckets, and the acquire load
+ * makes their content visible.
  */
 static inline struct bucket *
 hashtable_bucket(const struct hashtable *t, uint64_t hash)
@@ -105,7 +104,7 @@ bucket_next(const struct hashtable *t, const struct bucket *b)
     return n != 0 ? &t->overflow[n] : NULL;
 }
 
-/* Both begin a read, and wait out a writer. */
+/* Both begin a read; they spin while a writer holds the bucket. */
 uint32_t bucket_read_wait(const struct bucket *b);
 static inline uint32_t
 bucket_read_begin(const struct bucket *b)
@@ -124,7 +123,7 @@ bucket_read_ok(const struct bucket *b, uint32_t seq)
 
 /* Locks the bucket that the hash belongs to now. */
 struct bucket *hashtable_lock(struct hashtable *t, uint64_t hash);
-/* NULL if somebody else holds it. */
+/* Returns NULL if the bucket is locked. */
 struct bucket *hashtable_trylock(struct hashtable *t, uint64_t hash);
 /* For the holder of grow_lock: without that, the bucket may leave the table. */
 void bucket_lock(struct bucket *b);
@@ -151,13 +150,11 @@ _Atomic uint64_t *hashtable_slot_of(const struct hashtable *t, struct bucket *b,
  * memory.  Bucket locked. */
 _Atomic uint64_t *hashtable_insert(struct hashtable *t, struct bucket *b, uint64_t hash,
                                    uint64_t handle);
-/*
- * Empties a slot of this bucket's chain.  Another item of the chain may come into its place, from
- * further behind: forget what was found of its slots.  Bucket locked.
- */
+/* Empties a slot. A later entry of the chain may move into it, which invalidates slot pointers.
+ * Bucket locked. */
 void hashtable_remove(struct hashtable *t, struct bucket *b, _Atomic uint64_t *slot);
 
-/* True if so many keys are more than the buckets should hold; if those are that there are. */
+/* True if `keys`, or the current number of keys, exceeds the load limit. */
 bool hashtable_is_small(const struct hashtable *t, uint64_t keys);
 bool hashtable_wants_growth(const struct hashtable *t);
 /* Splits one bucket; hash_of() gives the hash of the item with that handle. False: not now. */

@@ -6,6 +6,7 @@
  *
  * A merge moves items to a bucket that a scan may have passed.  So a scan's cursor carries the
  * number of shrinks, and the scan starts again when that has changed.
+ * Tested in t/stress/growth.c.
  */
 #include "store/slab/hashtable.h"
 

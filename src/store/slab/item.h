@@ -1,5 +1,5 @@
 /*
- * item.h - how an item lies in memory.
+ * item.h - defines the memory layout of an item.
  *
  * A chunk of the arena is one of four kinds: free, an item in the table, a piece of a large value,
  * or private (being filled by the thread that allocated it).  All start with the same 16 bytes:
@@ -8,20 +8,19 @@
  *     seen      u32   access stamp (item_age.h) | fetched << 2 | reads so far, up to 3
  *     meta      u32   key length 8 | size 12 | bits 12 (item) | bytes in it 20 | kind (piece)
  *
- * behind which an item has, each only if its bit says so and in this order,
+ * An item continues with these optional parts, selected by its bits,
  *
  *     BIG       u32 value bytes, u32 references, u64 first piece     16 bytes
  *     EXT       u32 expires, u16 touches, u16 client flags            8 bytes
  *     FLAGS32   u32 client flags that need more than 16 bits          8 bytes
  *     CAS       u64 cas unique chosen by a client (meta E)            8 bytes
  *
- * then the key, which so starts at a multiple of 8, and right behind it the value.  An item of a
+ * then the key, which starts at a multiple of 8, and directly after it the value.  An item of a
  * short value without expiry or flags costs 16 bytes.  Values of ITEM_BIG bytes and more are BIG
- * (with EXT, FLAGS32 and, unless clients see none, CAS, which are then nothing beside the value):
+ * (with EXT, FLAGS32 and, unless clients see none, CAS, which are negligible at that size):
  * readers hold them by reference instead of copying them.
  *
- * All of it may lie in a file, where a later process finds it: a change is another RESTART_FORMAT
- * (restart.h).
+ * Items persist in the memory file: a layout change needs a new RESTART_FORMAT (restart.h).
  *
  * Readers look at items while writers reuse them; a bucket's sequence tells them afterwards.  So
  * every word that a reader may see is read and written by relaxed atomics, eight bytes at a time.
@@ -65,7 +64,7 @@ enum item_bits {
 #define ITEM_TEMP   (1u << 31) /* evicted last: tuning.temporary_ttl */
 #define ITEM_LAYOUT (ITEM_IS_BIG | ITEM_HAS_EXT | ITEM_HAS_FLAGS | ITEM_HAS_CAS)
 #define ITEM_MARKS  (ITEM_TOMBSTONE | ITEM_STALE | ITEM_WIN_SENT)
-#define ITEM_UNVERIFIED (ITEM_TOMBSTONE | ITEM_STALE) /* it has a value that may be old: verify.c */
+#define ITEM_UNVERIFIED (ITEM_TOMBSTONE | ITEM_STALE) /* its value may be outdated: verify.c */
 
 /* The BIG part, at offset 16. */
 struct item_big {
@@ -74,10 +73,8 @@ struct item_big {
     _Atomic uint64_t piece; /* handle of the first piece; 0: the value lies behind the key */
 };
 
-/*
- * Of a private BIG item, whose meta has no use for a size: pieces for the end of its value, maybe
- * for all of it, are still to be chained (store_extend).  Such an item is never linked.
- */
+/* Marks a private BIG item that still lacks pieces (store_extend()); never set on a linked item.
+ * Uses the size field, which BIG items do not need. */
 #define ITEM_GROWS (1u << ITEM_SIZE_SHIFT)
 
 /* A piece of a large value. version: handle of the next piece, 0 at the end. */
@@ -88,7 +85,7 @@ struct piece {
 #define PIECE_HEADER     ((uint32_t)sizeof(struct piece))
 #define PIECE_BYTES_MASK 0xfffffu /* of meta; a page is 1 MiB at most */
 
-/* True of a private item whose value has not got all of its memory. */
+/* True if a private item still lacks memory for its value. */
 static inline bool
 meta_grows(uint32_t meta)
 {
@@ -143,8 +140,7 @@ meta_key_len(uint32_t meta)
     return meta & 0xff;
 }
 
-/* For each of the 16 layouts, in four bits, how many words lie before the key: every look-up asks
- * for that more than once. */
+/* Words before the key for each of the 16 layouts, four bits each; a table, for fast lookups. */
 #define LAYOUT_WORDS_1(i)                                                                      \
     ((uint64_t)(2 + ((i) & 1) * 2 + ((i) >> 1 & 1) + ((i) >> 2 & 1) + ((i) >> 3 & 1)) << (i) * 4)
 #define LAYOUT_WORDS_4(i) \
@@ -294,7 +290,7 @@ item_own_cas(const struct item *it, uint32_t meta)
     return meta & ITEM_HAS_CAS ? item_load_word(it, meta_cas_at(meta)) : 0;
 }
 
-/* Bytes that the item takes in its own chunk: with pieces, the value is not among them. */
+/* Returns the bytes used in the item's own chunk, without pieces. */
 static inline uint32_t
 item_chunk_bytes(const struct item *it, uint32_t meta)
 {
@@ -315,7 +311,7 @@ void item_put_bytes(struct item *it, uint32_t at, const void *bytes, size_t n);
  */
 const char *item_get_bytes(const struct item *it, uint32_t at, uint32_t n, uint64_t *room);
 
-/* The bytes of a word in memory order, whatever the machine's. */
+/* Loads an unaligned word in native byte order. */
 static inline uint64_t
 word_load(const void *p)
 {
@@ -325,7 +321,7 @@ word_load(const void *p)
     return w;
 }
 
-/* True if the first n bytes of a word, 1 to 7, are those that another ends with. */
+/* True if the first n bytes (1 to 7) of `starts` equal the last n of `ends`. */
 static inline bool
 word_starts_as_ends(uint64_t starts, uint64_t ends, size_t n)
 {
@@ -338,7 +334,7 @@ word_starts_as_ends(uint64_t starts, uint64_t ends, size_t n)
 #endif
 }
 
-/* True if the item's key, which starts at key_at and whose length was found equal, is key. */
+/* True if the item's key at key_at equals key. The lengths must be equal. */
 static inline bool
 item_key_is(const struct item *it, uint32_t key_at, struct slice key)
 {

@@ -66,17 +66,14 @@ slab_fini(struct slab *s)
     arena_fini(&s->arena);
 }
 
-/* Bytes of so many pages. */
 static size_t
 pages_bytes(const struct slab *s, const _Atomic uint32_t *pages)
 {
     return (size_t)atomic_load_explicit(pages, memory_order_relaxed) << s->page_shift;
 }
 
-/*
- * What counts of a limit.  memcached's does not know of its hash table at all; ours is free of
- * charge up to a twentieth of the limit, and with a classic table of classes altogether.
- */
+/* Returns the bytes that count toward the limit. The hash table is exempt up to 5 % of the
+ * limit; with classic classes entirely, as in memcached. */
 static size_t
 slab_used(const struct slab *s, size_t limit)
 {
@@ -131,7 +128,7 @@ slab_set_limit(struct slab *s, size_t bytes)
     }
 }
 
-/* Pool locked: the only writers. */
+/* Pool locked. */
 static void
 count_add(_Atomic uint32_t *count, int n)
 {
@@ -159,7 +156,7 @@ list_give(struct slab *s, uint32_t *list, uint32_t page)
     *list = page;
 }
 
-/* A page that is not in the pool: one that the system has again, or one that was never used. */
+/* Returns a discarded or never used page. */
 static uint32_t
 page_fetch(struct slab *s)
 {
@@ -174,7 +171,7 @@ page_fetch(struct slab *s)
                : SLAB_NO_PAGE;
 }
 
-/* A page from the pool, or SLAB_NO_PAGE.  grant: one must be had, whatever the limit. */
+/* Returns a page from the pool, or SLAB_NO_PAGE. grant: may exceed the limit. */
 static uint32_t
 pool_take(struct slab *s, bool grant)
 {
@@ -202,7 +199,7 @@ pool_take(struct slab *s, bool grant)
     return page;
 }
 
-/* Takes a page of the pool whose memory is too much; SLAB_NO_PAGE: there is none, or it is not. */
+/* Takes a page from the pool if the limit is exceeded; otherwise returns SLAB_NO_PAGE. */
 static uint32_t
 pool_excess(struct slab *s)
 {
@@ -304,7 +301,7 @@ class_publish_locked(struct slab *s, const struct slab_class *c)
     mask_set(&s->with_spare, slab_class_bit(c), c->free_chunks >= c->per_page);
 }
 
-/* Makes a page the class's, without a free chunk. */
+/* Assigns a page to the class, with all chunks in use. */
 static void
 page_assign(struct slab *s, struct slab_class *c, uint32_t page)
 {
@@ -335,10 +332,8 @@ page_carve(struct slab *s, struct slab_class *c, uint32_t page)
     }
 }
 
-/*
- * Makes room for one more in pages[], by doubling; false without memory.  Keeps the places of
- * draining pages, so that giving one back cannot fail.  Class locked.
- */
+/* Grows pages[] for one more page; returns false if out of memory. Keeps room for draining
+ * pages, so that restoring one cannot fail. Class locked. */
 static bool
 class_reserve(struct slab_class *c)
 {

@@ -1,13 +1,13 @@
 /*
- * slab.h - the arena's pages, all of one size, each cut into equal chunks for one class.
+ * slab.h - allocates chunks from equal-sized pages, each of which belongs to one slab class.
  *
- * Address space is reserved once and never unmapped, so a reader may look at a chunk that was freed
- * under it.  A chunk is named by a handle: its offset in the arena in units of 8 bytes, never 0.
- * Pages go from the pool of spare pages to a class and back (slab_mover.h drains them first).
+ * Address space is never unmapped, so a reader may access a freed chunk. A handle is a chunk's
+ * offset in the arena in units of 8 bytes, never 0. Pages move from the pool to a class and, after
+ * draining (slab_mover.h), back.
  *
- * Locks: each class has one (its pages, free chunks, survey and counters), the pool has one.
- * Order: bucket, then class, then pool.  A thread that holds a class's lock may only try a
- * bucket's.
+ * Each class has a lock for its pages, free chunks, survey and counters; the pool has one too.
+ * Order: bucket, class, pool. A thread that holds a class lock may only try a bucket lock. Tested
+ * in t/unit/store/memory.c.
  */
 #pragma once
 #include "base/err.h"
@@ -28,7 +28,7 @@ struct page {
     _Atomic uint8_t class_id;
     _Atomic uint8_t state; /* enum page_state */
     bool listed;           /* in its class's list of pages with free chunks */
-    uint8_t rest;          /* reclaim.c: seconds after a sweep in which there is no other */
+    uint8_t rest;          /* reclaim.c: minimum seconds between sweeps */
     uint16_t free_head;    /* chunk number + 1, 0: none */
     uint16_t free_count;
     uint32_t slot;       /* where in its class's pages[] */
@@ -38,7 +38,7 @@ struct page {
     _Atomic uint32_t due; /* and of the first expiry; 0: none */
 };
 
-/* Counters of one class that belong to its lock. */
+/* Counters of one class, protected by its lock. */
 struct class_figures {
     int64_t evicted, evicted_nonzero, outofmemory, reclaimed, expired_unfetched, evicted_unfetched,
         evicted_active, crawler_reclaimed, crawler_checked, reflocked, to_cold, to_warm, within,
@@ -85,9 +85,9 @@ struct slab_class {
     struct class_figures figures;
     /* expire.c */
     enum walk_kind walk;
-    uint32_t crawl_page, crawl_chunk; /* where it goes on */
-    uint32_t crawl_end;               /* pages that there were when it began */
-    uint32_t crawl_since;             /* store second of that */
+    uint32_t crawl_page, crawl_chunk; /* next position */
+    uint32_t crawl_end;               /* page count at the start */
+    uint32_t crawl_since;             /* store second of the start */
     uint64_t crawl_seen, crawl_dead;  /* items */
 };
 
@@ -102,33 +102,30 @@ struct slab {
     uint32_t fresh;                /* pages from here on were never used */
     uint32_t page_max;
     uint32_t spare;                /* list of the pool's pages: empty, their memory kept */
-    uint32_t gone;                 /* ... of those whose memory the system has again */
+    uint32_t gone;                 /* list of pages returned to the system */
     _Atomic uint32_t spare_count;
     _Atomic uint32_t in_classes; /* pages */
     _Atomic uint32_t granted;    /* pages beyond the limit: first ones of their classes */
     _Atomic size_t limit;        /* bytes: see slab_used() */
-    _Atomic size_t *table_bytes; /* what the table takes of it; kept */
+    _Atomic size_t *table_bytes; /* the hash table's size; not owned */
     _Atomic size_t table_excess; /* the part of that which the table is about to give back */
     _Atomic uint64_t with_pages; /* bit i: class i has a page, */
     _Atomic uint64_t with_spare; /* and as many free chunks as a page holds */
     struct slab_class classes[SLAB_CLASS_MAX + 1];
 };
 
-/* What pages are made of. */
+/* Memory parameters. */
 struct slab_room {
-    size_t reserve, limit; /* bytes of address space; of memory to begin with */
+    size_t reserve, limit; /* bytes of address space; initial memory limit */
     int file;              /* as arena_init() takes it */
-    size_t head;           /* bytes in front that no class gets, if it is a file; from its start */
+    size_t head;           /* bytes reserved for the file's header */
 };
 
 MUST_CHECK err_t slab_init(struct slab *s, const struct slab_class_table *table,
                            const struct slab_room *room, _Atomic size_t *table_bytes,
                            struct err_detail *d);
-/*
- * Gives classes the pages that they had in the file when it was used last, before any are used now.
- * class_of has an id for each up to `pages`, 0 for those of the pool.  All chunks count as used:
- * slab_give() takes those that are not.  granted is as in struct slab.
- */
+/* Restores the pages' classes at a warm restart, before any allocation. class_of has `pages`
+ * ids, 0 for the pool. All chunks count as used until slab_give(). granted: as in struct slab. */
 MUST_CHECK err_t slab_take_up(struct slab *s, const uint8_t *class_of, uint32_t pages,
                               uint32_t granted, struct err_detail *d);
 /* Takes the memory of the whole limit from the system now. */
@@ -159,7 +156,7 @@ slab_class_of(const struct slab *s, const void *chunk)
     return atomic_load_explicit(&s->pages[slab_page_of(s, chunk)].class_id, memory_order_relaxed);
 }
 
-/* Is the chunk's page being cleared?  Then it is of no use to its class. */
+/* True if the chunk's page is being drained, so that its class cannot reuse the chunk. */
 static inline bool
 slab_is_draining(const struct slab *s, const void *chunk)
 {
@@ -168,8 +165,7 @@ slab_is_draining(const struct slab *s, const void *chunk)
     return atomic_load_explicit(&p->state, memory_order_relaxed) == PAGE_DRAINING;
 }
 
-/* The class that an item counts as: with a classic table, one of pieces belongs to the largest,
- * wherever its head lies. */
+/* Returns the class for statistics: with a classic table, the largest for a chunked item. */
 static inline uint8_t
 slab_shown_class(const struct slab *s, const struct item *it, uint32_t meta)
 {
@@ -214,8 +210,7 @@ slab_page_is_in_locked(const struct slab *s, const struct slab_class *c, uint32_
            atomic_load_explicit(&s->pages[page].class_id, memory_order_relaxed) == c->id;
 }
 
-/* Bytes that may be read from a chunk's start on, whatever was found there: to the end of its page.
- */
+/* Returns the bytes from the chunk to the end of its page, which are always readable. */
 static inline uint32_t
 slab_room(const struct slab *s, const void *chunk)
 {
@@ -224,28 +219,26 @@ slab_room(const struct slab *s, const void *chunk)
     return (uint32_t)(((size_t)1 << s->page_shift) - at);
 }
 
-/* Up to max free chunks of a class, which may get a page from the pool for them if grow is set;
- * returns how many. */
+/* Allocates up to max chunks and returns their number. grow: may add a page from the pool. */
 unsigned slab_take(struct slab *s, uint8_t class_id, struct item **ret, unsigned max, bool grow);
 /* Gives a chunk back. The caller cleared its kind (slab_wipe). */
 void slab_give(struct slab *s, struct item *chunk);
 void slab_give_locked(struct slab *s, struct slab_class *c, struct item *chunk);
-/* Marks a chunk free, for whoever walks over its page. */
+/* Marks a chunk as free for page scans. */
 void slab_wipe(struct item *chunk);
 
-/* Takes a page that is in a class out of its lists; its free chunks come back to it but are not
- * handed out. Class locked. */
+/* Takes a page out of its class's lists: its chunks can be freed, but not allocated. */
 void slab_page_drain_locked(struct slab *s, struct slab_class *c, uint32_t page);
 /* Undoes that. */
 void slab_page_restore_locked(struct slab *s, struct slab_class *c, uint32_t page);
-/* A drained page whose chunks are all free goes to the pool. */
+/* Moves a fully drained page to the pool. */
 void slab_page_put(struct slab *s, uint32_t page);
 /* Gives the pool's pages back to the system as long as the limit is exceeded. */
 void slab_trim(struct slab *s);
-/* One page of the pool goes to a class. False: there is none, or no memory for the class's list. */
+/* Moves a page from the pool to a class. Returns false if there is none, or out of memory. */
 bool slab_page_grant(struct slab *s, struct slab_class *to);
-/* ... or straight to another class, whatever the limit says: no more is in use than before.
- * False: no memory for the class's list; the page went to the pool. */
+/* Moves a drained page directly to a class, regardless of the limit. Returns false if out of
+ * memory; the page is then in the pool. */
 bool slab_page_pass(struct slab *s, uint32_t page, struct slab_class *to);
 /* Changes the limit; pages that were granted beyond it are within it again as far as they fit. */
 void slab_set_limit(struct slab *s, size_t bytes);

@@ -18,7 +18,7 @@ size_align(uint32_t size)
     return (size + 7) & ~7u;
 }
 
-/* The next chunk size above one: a page is cut into so many fewer parts, without a rest. */
+/* Returns the next larger chunk size, which divides a page into `factor` times fewer parts. */
 static uint32_t
 size_next(uint32_t page_size, uint32_t size, double factor)
 {
@@ -57,10 +57,8 @@ table_fill_fine(struct slab_class_table *t, double factor)
     return true;
 }
 
-/*
- * memcached's own arithmetic, whole bytes and doubled sizes included: with a small factor it has
- * many classes of one size, and the ids of the others depend on them.
- */
+/* Computes sizes exactly as memcached does. A small factor yields duplicate sizes, which must
+ * stay because they determine the later class ids. */
 static void
 table_fill_classic(struct slab_class_table *t, const struct slab_class_shape *shape)
 {
@@ -144,7 +142,7 @@ slab_class_for_piece(const struct slab_class_table *t, uint32_t left, uint32_t h
     if (id == 0) {
         return (uint8_t)t->count;
     }
-    /* An eighth lost is less than what another piece costs to follow and to move. */
+    /* Wasting an eighth is cheaper than another piece. */
     if (id == 1 || t->chunk[id] - (left + header) <= t->chunk[id] / 8) {
         return id;
     }
