@@ -10,7 +10,7 @@
  *
  * With K a key of the key ring, and || for concatenation:
  * - AES key = HMAC-SHA256(K, "magpie gossip" || sender id || run || cluster name)
- * - key id = the first 8 bytes of HMAC-SHA256(K, "magpie key id")
+ * - key id = the first 8 bytes of HMAC-SHA256(K, "magpie key id"), read as a big-endian integer
  * - nonce = sequence number || 4 zero bytes
  *
  * Sequence numbers are unique within a run, so no key and nonce are reused. A packet cannot pass
