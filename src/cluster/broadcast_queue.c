@@ -28,7 +28,7 @@ broadcast_queue_fini(struct broadcast_queue *q)
     broadcast_queue_init(q);
 }
 
-/* Puts it first of those told as often. */
+/* Inserts at the head of the list for its transmission count. */
 static void
 slot_link(struct broadcast_queue *q, uint16_t slot)
 {

@@ -54,11 +54,8 @@ ketama_oat(struct slice key)
 
 /* -- points ------------------------------------------------------------------------------------ */
 
-/*
- * The library's arithmetic is that of floats, so 25 equal servers have 156 points each and not 160.
- * What is volatile is rounded to a float after each step, by every compiler on every machine: no
- * fused multiply-add, no wider registers.
- */
+/* libmemcached computes in 32-bit floats, so 25 equal servers get 156 points each, not 160.
+ * volatile forces rounding after each step: no fused multiply-add, no wider registers. */
 uint32_t
 ketama_share(uint32_t weight, uint64_t total, uint32_t live)
 {
@@ -75,7 +72,7 @@ ketama_share(uint32_t weight, uint64_t total, uint32_t live)
     return (uint32_t)floorf(x) * MD5_POINTS;
 }
 
-/* What all labels of a server begin with, "host-" or "host:port-"; its length. */
+/* Writes the label prefix, "host-" or "host:port-". Returns its length. */
 static size_t
 label_start(const struct ketama_server *s, char out[LABEL_MAX])
 {
@@ -132,7 +129,7 @@ point_order(const void *a, const void *b)
 
 /* -- the ring ---------------------------------------------------------------------------------- */
 
-/* Tells each bucket its first point. */
+/* Builds the bucket index. */
 static bool
 ring_index(struct ketama *k)
 {
@@ -149,7 +146,7 @@ ring_index(struct ketama *k)
     }
     for (uint32_t i = 0; i >> bits == 0; i++) {
         while (k->point[at].value < i << k->shift) {
-            at++; /* the one behind the last stops it */
+            at++; /* the sentinel ends the loop */
         }
         k->bucket[i] = at;
     }

@@ -1,18 +1,17 @@
 /*
- * ketama.h - the rings of libmemcached, point for point.
+ * ketama.h - implements ketama consistent hashing, identical to libmemcached 1.1 on amd64.
  *
- * A ring is a sorted list of points, 32 bits each, with the server that each belongs to; a key
- * belongs to the first point that is not below its hash, or to the first of all.  Two kinds, as
- * libmemcached 1.1 makes them on amd64 (clients differ in nothing else):
- *   weighted   MEMCACHED_BEHAVIOR_KETAMA_WEIGHTED: about 160 points for a fair share of the weight,
- *              four of each md5; keys by md5
- *   oat        MEMCACHED_BEHAVIOR_KETAMA: 100 points for each server, whatever its weight; points
- *              and keys by one_at_a_time
- * A server is named by the text its clients were given, and by its port unless that is 11211; of
- * two equal points the one of the server that was named first counts.
+ * A ring is a sorted list of 32-bit points, each with its server. A key belongs to the first point
+ * at or above its hash, with wrap-around. There are two kinds:
+ * - weighted (MEMCACHED_BEHAVIOR_KETAMA_WEIGHTED): about 160 points for an average weight, four
+ *   from each md5; keys are hashed by md5
+ * - oat (MEMCACHED_BEHAVIOR_KETAMA): 100 points for each server, regardless of weight; points and
+ *   keys are hashed by one_at_a_time
  *
- * It is the same on every machine: integers, and in the number of points IEEE floats of 32 bits
- * that are rounded after every step.  Immutable once made; any thread may look up.
+ * A server's label is its host as configured in the clients, plus the port unless that is 11211. Of
+ * two equal points, the server listed first wins.
+ *
+ * Results are the same on every machine. A ring is immutable; any thread may look up.
  */
 #pragma once
 #include "base/slice.h"
@@ -29,34 +28,34 @@ struct ketama_server {
 
 struct ketama_point {
     uint32_t value;
-    uint32_t server; /* as which it was named, from 0 */
+    uint32_t server; /* index in the list of servers */
 };
 
-/* Open to ketama_find(). */
+/* Public only for ketama_find(). */
 struct ketama {
-    struct ketama_point *point;  /* count of them, and one with the greatest value and the server of
-                                    the first: where the ring closes */
-    uint32_t            *bucket; /* for the top bits of a hash: the first point that may be it */
+    struct ketama_point *point;  /* count points, then a sentinel with the maximum value and the
+                                    first point's server */
+    uint32_t            *bucket; /* first candidate point, indexed by the top bits of a hash */
     uint32_t             count;
-    unsigned             shift;  /* of a hash down to its top bits */
+    unsigned             shift;  /* hash >> shift is the bucket */
 };
 
-/* The ring of servers, at least one.  NULL without memory.  Gives. */
+/* count must be at least 1. Returns NULL if out of memory. Free with ketama_free(). */
 struct ketama *ketama_new(enum ketama_kind kind, const struct ketama_server *servers, size_t count);
-/* The ring of points in any order, at least one.  Takes *points, which malloc() gave.  NULL without
- * memory.  Gives. */
+/* The same from unsorted points. Takes ownership of *points, which must come from malloc(). */
 struct ketama *ketama_of(struct ketama_point **points, size_t count);
 void ketama_free(struct ketama *k);
 
-/* How keys are hashed. */
+/* The hash functions for keys. */
 uint32_t ketama_md5(struct slice key);
 uint32_t ketama_oat(struct slice key);
 
-/* The points that a weighted ring has for a server: of live ones with this total of weights. */
+/* Returns a server's number of points in a weighted ring of `live` servers with that total
+ * weight. */
 uint32_t ketama_share(uint32_t weight, uint64_t total, uint32_t live);
 
-/* The place in point[] of the point that a key of this hash belongs to, 0..count: count is place 0
- * once more.  O(1): the buckets are as many as the points, at least. */
+/* Returns the index in point[] for a hash, 0..count; count stands for 0. O(1), since there are
+ * at least as many buckets as points. */
 static inline uint32_t
 ketama_find(const struct ketama *k, uint32_t hash)
 {

@@ -74,7 +74,7 @@ table_put(struct member_table *r, node_id id, uint16_t index)
     r->table[i] = index;
 }
 
-/* Makes a table of so many places, a power of two, anew. */
+/* Rebuilds the hash table; places must be a power of two. */
 static bool
 table_make(struct member_table *r, size_t places)
 {
@@ -164,7 +164,7 @@ table_remove(struct member_table *r, node_id id)
     for (i = (gap + 1) & r->mask; r->table[i] != MEMBER_TABLE_NONE; i = (i + 1) & r->mask) {
         size_t start = table_start(r, r->at[r->table[i]].info->id);
 
-        /* It may move unless its search begins behind the gap. */
+        /* It may move unless its probe sequence starts after the gap. */
         if (((i - start) & r->mask) >= ((i - gap) & r->mask)) {
             r->table[gap] = r->table[i];
             gap = i;
@@ -227,7 +227,7 @@ member_table_round_add(struct member_table *r, uint16_t index, struct rng *rng)
     return true;
 }
 
-/* A new round: without those that are gone, in another order. */
+/* Starts a new round: drops dead and left members, and shuffles. */
 static void
 round_renew(struct member_table *r, struct rng *rng)
 {

@@ -1,12 +1,8 @@
 /*
- * member_table.h - the members that a node knows, found by their id, and the order in which they
- * are probed.  Private to cluster/swim.
+ * member_table.h - stores the known members by id, and chooses the probe order.
  *
- * A member has an index, which stays until another is removed.  The round is a list of those
- * that may be probed, shuffled each time it is through, so that each is probed once in a round and
- * nobody can say when.
- *
- * One owner thread.
+ * An index is valid until a member is removed. The round lists the members to probe and is shuffled
+ * after each pass (randomized round robin). Private to cluster/swim. One owner thread.
  */
 #pragma once
 #include "base/clock.h"
@@ -16,20 +12,19 @@
 #define MEMBER_TABLE_NONE 0xffffu
 
 struct member {
-    const struct member_info *info;      /* what it said of itself last */
+    const struct member_info *info;      /* its latest announcement */
     usec_t                    since;     /* of its state */
-    uint32_t                  ahead;     /* its incarnation, as others speak of it, is so much
-                                            greater than that of info */
-    uint32_t                  heard;     /* on a data link, in units of 1,024 us; it wraps */
+    uint32_t                  ahead;     /* latest known incarnation minus info->incarnation */
+    uint32_t                  heard;     /* last data link traffic, in units of 1,024 us; wraps */
     uint16_t                  suspicion; /* slot, if it is a suspect */
-    uint16_t                  rumour;    /* slot, if there is one about it */
+    uint16_t                  rumour;    /* slot in the broadcast queue, if any */
     uint8_t                   state;     /* enum member_state */
-    uint8_t                   skips;     /* times that it was not probed, having been heard */
-    uint8_t                   in_round;  /* bool: the round has it */
-    uint8_t                   reported;  /* bool: it was gone when this node first heard of it */
+    uint8_t                   skips;     /* probes skipped because of recent traffic */
+    uint8_t                   in_round;  /* bool */
+    uint8_t                   reported;  /* bool: already dead or left when first seen */
 };
 
-/* Where descriptions are kept; see struct swim_config. */
+/* Storage for member info; see struct swim_config. */
 struct member_table_share {
     const struct member_info *(*share)(void *arg, const struct member_info *info);
     void (*release)(void *arg, const struct member_info *info);
@@ -39,17 +34,17 @@ struct member_table_share {
 struct member_table {
     struct member            *at;
     size_t                    count, capacity;
-    /* of ids: indices of members, MEMBER_TABLE_NONE where there is none */
+    /* hash table from id to index; MEMBER_TABLE_NONE: empty slot */
     uint16_t                 *table;
     size_t                    mask;
-    uint64_t                  salt;  /* so that nobody can choose ids that collide */
+    uint64_t                  salt;  /* against hash flooding */
     uint16_t                 *round;
     size_t                    round_count, round_capacity;
     size_t                    round_at;
     struct member_table_share store;
 };
 
-/* A copy of a description to keep, or NULL without memory; and giving it back. */
+/* Returns a copy of *info, or NULL if out of memory. Free with member_table_release(). */
 const struct member_info *member_table_share(const struct member_table *r,
                                              const struct member_info *info);
 void member_table_release(const struct member_table *r, const struct member_info *info);
@@ -59,17 +54,15 @@ void member_table_init(struct member_table *r, const struct member_table_share *
 void member_table_fini(struct member_table *r);
 /* The index of a member, or MEMBER_TABLE_NONE. */
 uint16_t member_table_find(const struct member_table *r, node_id id);
-/* Takes the description, which must be of nobody here.  MEMBER_TABLE_NONE: no memory, it was
- * released. */
+/* Adds a member with a new id, and takes ownership of info. If out of memory, releases info and
+ * returns MEMBER_TABLE_NONE. */
 uint16_t member_table_add(struct member_table *r, const struct member_info *info, usec_t now);
-/*
- * Removes a member; the last one gets its index.  The round follows; whatever else has an index
- * must be told: *ret_moved is the index that the last one had.
- */
+/* Removes a member and moves the last one from *ret_moved to its index. Updates the round; the
+ * caller must update all other stored indices. */
 void member_table_remove(struct member_table *r, uint16_t index, uint16_t *ret_moved);
-/* Puts a member at a random place of the round, if it is not there.  False: no memory. */
+/* Inserts a member at a random position of the round, if absent. Returns false if out of memory. */
 bool member_table_round_add(struct member_table *r, uint16_t index, struct rng *rng);
-/* The next of the round: one that is alive or suspected.  MEMBER_TABLE_NONE: there is none. */
+/* Returns the next alive or suspected member of the round, or MEMBER_TABLE_NONE. */
 uint16_t member_table_round_next(struct member_table *r, struct rng *rng);
 
 static inline uint64_t

@@ -11,9 +11,9 @@
 _Static_assert(CLUSTER_PARTITIONS == 1 << (64 - RING_PARTITION_SHIFT),
                "the top bits are the partition");
 
-/* A node of the ring, in the order that ties depend on. */
+/* A node of the ring. Their order breaks ties. */
 struct place {
-    uint16_t index;  /* what look-ups answer */
+    uint16_t index;  /* returned by lookups */
     uint16_t weight;
     uint16_t zone;   /* number of its zone, from 0 */
     uint64_t share;  /* of the hash space, in units of 2^-32 */
@@ -21,10 +21,9 @@ struct place {
 
 struct ring {
     uint16_t       first[CLUSTER_PARTITIONS]; /* native: the first owner's index, or RING_NOBODY */
-    uint16_t      *others;  /* native: of each partition the owners behind the first, RING_NOBODY
-                               where there are no more; others_max for each */
+    uint16_t      *others;  /* native: the further owners, others_max for each partition */
     unsigned       others_max;
-    struct ketama *ketama;  /* NULL: native, or nobody owns anything */
+    struct ketama *ketama;  /* NULL: native, or empty */
     enum ring_placement placement;
     unsigned       owners_max; /* of a key: the replicas asked for, or fewer */
     unsigned       zones_max;  /* zones that have a point */
@@ -33,7 +32,7 @@ struct ring {
     unsigned       users;
 };
 
-/* -- the places -------------------------------------------------------------------------------- */
+/* -- nodes ------------------------------------------------------------------------------------- */
 
 static int
 order_by_id(const void *a, const void *b)
@@ -59,7 +58,7 @@ order_by_name(const void *a, const void *b)
     return order_by_id(a, b);
 }
 
-/* Of entries of a sorted list, to find their places again. */
+/* Compares pointers into the sorted list, which preserve the indices. */
 static int
 order_by_zone(const void *a, const void *b)
 {
@@ -68,7 +67,7 @@ order_by_zone(const void *a, const void *b)
     return strcmp((**p)->zone, (**q)->zone);
 }
 
-/* The nodes that own something, in an order; *ret_count: how many.  NULL without memory. */
+/* Returns the *ret_count nodes with a weight above 0, sorted; NULL if out of memory. */
 static const struct ring_node **
 nodes_sorted(const struct ring_node *nodes, size_t count,
              int (*order)(const void *, const void *), size_t *ret_count)
@@ -89,7 +88,7 @@ nodes_sorted(const struct ring_node *nodes, size_t count,
     return sorted;
 }
 
-/* Numbers the zones of the places.  False without memory. */
+/* Numbers the zones. Returns false if out of memory. */
 static bool
 places_zone(struct ring *r, const struct ring_node *const *sorted)
 {
@@ -116,10 +115,10 @@ places_zone(struct ring *r, const struct ring_node *const *sorted)
 /* -- native: the score ------------------------------------------------------------------------- */
 
 /*
- * The nodes' rank for a partition is that of -ln(u) / weight, the smallest first, where u is an
- * even random number in 0..1 made from the two: the chance to be first is the share of the weight.
- * All of it is integers, so every machine has the same: of the logarithm, base 2 with 32 binary
- * digits, 257 values that repeated squaring gives, and straight lines between them.
+ * Weighted rendezvous hashing: the lowest -log2(u) / weight wins, where u is a uniform hash in 0..1
+ * of node and partition. So the chance to win is proportional to the weight. The logarithm is
+ * fixed-point (32 fraction bits), to be the same on every machine: 257 values from repeated
+ * squaring, with linear interpolation.
  */
 struct logs {
     uint64_t at[(1 << LOG_BITS) + 1]; /* log2(1 + i / 2^LOG_BITS) */
@@ -129,7 +128,7 @@ static void
 logs_init(struct logs *l)
 {
     for (unsigned i = 0; i < 1 << LOG_BITS; i++) {
-        uint64_t x = (UINT64_C(1) << 31) + ((uint64_t)i << (31 - LOG_BITS)); /* 31 digits */
+        uint64_t x = (UINT64_C(1) << 31) + ((uint64_t)i << (31 - LOG_BITS)); /* 31 bits */
         uint64_t log = 0;
 
         for (unsigned bit = 0; bit < 32; bit++) {
@@ -154,7 +153,7 @@ minus_log(const struct logs *l, uint64_t h)
 
     h |= 1;
     zeros = (unsigned)__builtin_clzll(h);
-    digits = h << zeros << 1; /* behind the leading one */
+    digits = h << zeros << 1; /* after the leading one */
     step = digits >> (64 - LOG_BITS);
     rest = digits << LOG_BITS >> 40; /* 24 bits */
     return (zeros + 1) * ONE - l->at[step] - ((l->at[step + 1] - l->at[step]) * rest >> 24);
@@ -171,11 +170,11 @@ mix(uint64_t x)
 
 /* -- native: the table ------------------------------------------------------------------------- */
 
-/* What the table is made with. */
+/* Scratch data for building the table, by node. */
 struct draft {
     struct logs logs;
-    uint64_t   *seed;  /* of each place: its id, mixed */
-    uint64_t   *cost;  /* of each place for the partition in work: -log2(u) */
+    uint64_t   *seed;  /* the mixed id */
+    uint64_t   *cost;  /* -log2(u) for the current partition */
     uint32_t   *room;  /* partitions it may still be first owner of */
     uint32_t   *taken; /* number of the last partition that it owns, from 1 */
 };
@@ -216,7 +215,7 @@ draft_init(struct draft *d, const struct ring *r, const struct ring_node *const 
     return true;
 }
 
-/* True if place a goes before b; of equal ones the smaller id, which is the smaller place. */
+/* True if node a ranks before b. Callers scan by id, so the smaller id wins a tie. */
 static inline bool
 draft_before(const struct draft *d, const struct ring *r, uint32_t a, uint32_t b)
 {
@@ -238,7 +237,7 @@ draft_first(const struct draft *d, const struct ring *r)
     return best;
 }
 
-/* The owner behind n others: the best in a zone of none of them, or else the best of the rest. */
+/* Picks the owner after n others: the best in an unused zone, else the best remaining node. */
 static uint32_t
 draft_next(const struct draft *d, const struct ring *r, const uint32_t *owner, unsigned n,
            uint32_t mark)
@@ -288,7 +287,7 @@ draft_partition(struct draft *d, struct ring *r, uint32_t partition)
     r->place[owner[0]].share += ONE / CLUSTER_PARTITIONS;
 }
 
-/* False without memory. */
+/* Returns false if out of memory. */
 static bool
 native_make(struct ring *r, const struct ring_node *const *sorted)
 {
@@ -309,7 +308,7 @@ native_make(struct ring *r, const struct ring_node *const *sorted)
 
 /* -- ketama ------------------------------------------------------------------------------------ */
 
-/* Sums the arcs, and counts whom a walk around the ring can meet. */
+/* Sums each node's arcs, and counts the nodes and zones that have points. */
 static bool
 ketama_measure(struct ring *r)
 {
@@ -343,7 +342,7 @@ ketama_measure(struct ring *r)
     return true;
 }
 
-/* False without memory. */
+/* Returns false if out of memory. */
 static bool
 ketama_make(struct ring *r, const struct ring_node *const *sorted)
 {
@@ -363,7 +362,7 @@ ketama_make(struct ring *r, const struct ring_node *const *sorted)
     return r->ketama && ketama_measure(r);
 }
 
-/* True if the place goes behind these n owners; apart: only if its zone is none of theirs. */
+/* True if the node is none of these n owners; with apart, also in none of their zones. */
 static bool
 walk_takes(const struct ring *r, const uint32_t *owner, unsigned n, uint32_t place, bool apart)
 {

@@ -6,15 +6,15 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* Bytes of a fact as the digest sees it: the fixed fields, and two texts with their lengths. */
+/* Size of a serialized entry: the fixed fields, and two strings with their lengths. */
 #define FACT_BYTES_MAX (40 + 1 + CLUSTER_HOST_MAX + 1 + CLUSTER_ZONE_MAX)
 
 struct ring_entries {
-    struct ring_entry *op; /* in the order of .node, no two of one node */
+    struct ring_entry *op; /* sorted by .node, unique */
     uint32_t           count;
     uint32_t           cap;
     uint64_t           digest; /* sum of fact_hash() of all */
-    uint32_t           oldest; /* place of the end that is longest ago; cap: there is none */
+    uint32_t           oldest; /* index of the oldest REMOVED entry; cap: none */
     bool               oldest_is_known;
 };
 
@@ -34,7 +34,7 @@ ring_entries_free(struct ring_entries *o)
     free(o);
 }
 
-/* -- facts ------------------------------------------------------------------------------------- */
+/* -- entries ----------------------------------------------------------------------------------- */
 
 static char *
 fact_put(char *p, uint64_t value, unsigned bytes)
@@ -55,7 +55,7 @@ fact_put_text(char *p, const char *text, size_t max)
     return p + len;
 }
 
-/* A fact as bytes that are the same on every machine; returns how many. */
+/* Serializes an entry portably. Returns the length. */
 static size_t
 fact_bytes(const struct ring_entry *op, char out[FACT_BYTES_MAX])
 {
@@ -92,11 +92,8 @@ order_of(uint64_t a, uint64_t b)
     return (a > b) - (a < b);
 }
 
-/*
- * Which of two facts about one node counts: > 0 the first, 0 they are the same.  One who proposes
- * never gives two facts one stamp; should it happen all the same, the bytes decide, so that all
- * nodes still agree.
- */
+/* Compares two entries of one node: > 0 if a wins, 0 if equal. With the same stamp and proposer
+ * the bytes decide, so that all nodes still agree. */
 static int
 fact_order(const struct ring_entry *a, const struct ring_entry *b)
 {
@@ -118,7 +115,7 @@ fact_order(const struct ring_entry *a, const struct ring_entry *b)
     return order != 0 ? order : order_of(len_a, len_b);
 }
 
-/* False: no node would say such a thing. */
+/* True if the entry is valid. */
 static bool
 fact_is_sound(const struct ring_entry *op)
 {
@@ -137,7 +134,7 @@ fact_is_sound(const struct ring_entry *op)
     return false;
 }
 
-/* The fact without what its kind does not have, and with nothing behind the ends of its texts. */
+/* Returns the entry with unused fields and string padding zeroed. */
 static struct ring_entry
 fact_bare(const struct ring_entry *op)
 {
@@ -161,14 +158,14 @@ fact_bare(const struct ring_entry *op)
 
 /* -- the set ----------------------------------------------------------------------------------- */
 
-/* The place of a node's fact, or the one where it would be put in. */
+/* Returns the index of a node's entry, or its insertion point. */
 static uint32_t
 ops_place(const struct ring_entries *o, node_id node)
 {
     uint32_t low = 0, high = o->count;
 
     if (o->count > 0 && o->op[o->count - 1].node < node) {
-        return o->count; /* a whole state comes in this order */
+        return o->count; /* fast path: a full state arrives sorted */
     }
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
@@ -188,7 +185,7 @@ ops_has(const struct ring_entries *o, uint32_t place, node_id node)
     return place < o->count && o->op[place].node == node;
 }
 
-/* Which of two ends of places is longer ago: < 0 the first. */
+/* Compares two REMOVED entries: < 0 if a is older. */
 static int
 end_order(const struct ring_entry *a, const struct ring_entry *b)
 {
@@ -198,7 +195,7 @@ end_order(const struct ring_entry *a, const struct ring_entry *b)
     return order != 0 ? order : order_of(a->node, b->node);
 }
 
-/* Finds the end that is longest ago; false: there is none. */
+/* Sets o->oldest. Returns false if there is no REMOVED entry. */
 static bool
 ops_oldest(struct ring_entries *o)
 {
@@ -215,7 +212,7 @@ ops_oldest(struct ring_entries *o)
     return o->oldest < o->cap;
 }
 
-/* Gives up the oldest end in a full set for a fact that counts more; false: there is none. */
+/* Evicts the oldest REMOVED entry. Returns false if there is none, or news is an older removal. */
 static bool
 ops_expire(struct ring_entries *o, const struct ring_entry *news)
 {
@@ -230,7 +227,7 @@ ops_expire(struct ring_entries *o, const struct ring_entry *news)
     return true;
 }
 
-/* Makes room for one more at the place; false: there is none. */
+/* Opens a slot at that index. Returns false if the set is full or out of memory. */
 static bool
 ops_open(struct ring_entries *o, uint32_t place)
 {

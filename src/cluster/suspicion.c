@@ -31,7 +31,7 @@ heap_place(struct suspicions *s, size_t at, uint16_t slot)
     s->slot[slot].heap_at = (uint16_t)at;
 }
 
-/* Moves the slot at this place of the heap up or down to where it belongs. */
+/* Sifts the element at this heap index up or down. */
 static void
 heap_settle(struct suspicions *s, size_t at)
 {

@@ -1,10 +1,8 @@
 /*
- * suspicion.h - who is suspected, by whom, and until when.  Private to cluster/swim.
+ * suspicion.h - tracks the timeouts of suspected members (Lifeguard).
  *
- * Lifeguard's suspicion: it lasts long at first and shorter with each other member that says the
- * same.  A heap by deadline; a suspicion keeps its slot until it is removed.
- *
- * One owner thread.
+ * A timeout starts long and shrinks with each independent confirmation. Suspicions form a heap by
+ * deadline; each keeps its slot until removed. Private to cluster/swim. One owner thread.
  */
 #pragma once
 #include "types/cluster.h"
@@ -16,15 +14,15 @@ struct suspicion {
     usec_t   start;
     usec_t   min, max;
     usec_t   deadline;
-    uint16_t member;    /* index in the roster */
+    uint16_t member;    /* index in the member table */
     uint16_t heap_at;
     uint8_t  wanted;    /* confirmations at which it lasts min */
-    uint8_t  confirmed; /* by other than the first accuser */
-    bool     seconded;  /* for the caller: somebody else than this node says so */
+    uint8_t  confirmed; /* not counting the first accuser */
+    bool     seconded;  /* for the caller: another node suspects it too */
     node_id  accuser[1 + SUSPICION_WANTED_MAX];
-    /* For the caller: connections that were refused.  0: none was. */
-    usec_t   refused_at; /* this node */
-    usec_t   word_at;    /* when word_from said so of itself */
+    /* For the caller: times of refused connections; 0: none. */
+    usec_t   refused_at; /* seen by this node */
+    usec_t   word_at;    /* reported by word_from */
     node_id  word_from;
 };
 
@@ -39,15 +37,15 @@ struct suspicions {
 usec_t suspicion_lasts(usec_t min, usec_t max, unsigned wanted, unsigned confirmed);
 
 void suspicion_fini(struct suspicions *s);
-/* Begins one that lasts as said; returns its slot, or SUSPICION_NONE without memory. */
+/* Starts a suspicion. Returns its slot, or SUSPICION_NONE if out of memory. */
 uint16_t suspicion_add(struct suspicions *s, uint16_t member, node_id accuser, usec_t now,
                        usec_t min, usec_t max, unsigned wanted);
 void suspicion_remove(struct suspicions *s, uint16_t slot);
-/* One more says so.  True if it is one who had not, and was wanted. */
+/* Adds a confirmation. Returns true if it counts: the accuser is new, and more were wanted. */
 bool suspicion_confirm(struct suspicions *s, uint16_t slot, node_id accuser);
-/* The slot whose deadline comes first, or SUSPICION_NONE. */
+/* Returns the slot with the earliest deadline, or SUSPICION_NONE. */
 uint16_t suspicion_first(const struct suspicions *s);
-/* Waits with this one until then. */
+/* Postpones one deadline. */
 void suspicion_delay(struct suspicions *s, uint16_t slot, usec_t deadline);
-/* All of them last so much longer. */
+/* Postpones all deadlines. */
 void suspicion_shift(struct suspicions *s, usec_t by);

@@ -83,7 +83,7 @@ swim_free(struct swim *s)
     free(s);
 }
 
-/* -- telling rumours --------------------------------------------------------------------------- */
+/* -- gossip rounds ----------------------------------------------------------------------------- */
 
 static bool
 somebody_listens(const struct swim *s)
@@ -91,8 +91,7 @@ somebody_listens(const struct swim *s)
     return swim_peers(s) + s->fallen_count > 0;
 }
 
-/* A member to gossip to: one of the round, or one that died lately.  MEMBER_TABLE_NONE: a bad
- * draw. */
+/* Picks a gossip target, live or recently dead. Returns MEMBER_TABLE_NONE on a failed draw. */
 static uint16_t
 listener_draw(struct swim *s)
 {
@@ -154,10 +153,8 @@ fallen_expire(struct swim *s)
     }
 }
 
-/*
- * The next round of gossip, if there is need of one.  Rounds are an interval apart, but the first
- * after a silence is at once: news goes through the whole cluster before the second.
- */
+/* Schedules the next gossip round, if needed. The first round after an idle period runs at once,
+ * so that an update crosses the cluster before the second. */
 static void
 gossip_plan(struct swim *s)
 {
@@ -211,10 +208,8 @@ accusation_step(struct swim *s, const struct swim_event *ev, const struct gossip
     }
 }
 
-/*
- * What a datagram says.  Ours ask one thing each; of one that asks more only the first is answered,
- * or a stranger could have us send much more than he does, to whom he likes.
- */
+/* Handles a datagram. Answers only its first request, to prevent amplification attacks. Real
+ * nodes send one request per datagram. */
 static void
 packet_step(struct swim *s, const struct swim_event *ev)
 {
@@ -264,10 +259,8 @@ packet_step(struct swim *s, const struct swim_event *ev)
     }
 }
 
-/*
- * One member as another holds it.  Death is only suspected, since the other may be wrong; and a
- * suspicion that we have is not confirmed by it, since the other may have it from us.
- */
+/* Merges one member of a full state. DEAD counts only as a suspicion, since the peer may be
+ * wrong. It confirms no existing suspicion, since the peer may have it from this node. */
 static void
 state_hear(struct swim *s, const struct gossip_message *m, node_id from)
 {
@@ -289,7 +282,7 @@ state_hear(struct swim *s, const struct gossip_message *m, node_id from)
         break;
     case MEMBER_DEAD:
         if (index == 0) {
-            swim_update_dead(s, info->id, info->incarnation, from); /* of us: only to be refuted */
+            swim_update_dead(s, info->id, info->incarnation, from); /* refutes it */
         } else if (known && !suspected) {
             swim_update_suspect(s, info->id, info->incarnation, from);
         }
@@ -383,7 +376,7 @@ event_step(struct swim *s, const struct swim_event *ev)
 
 /* -- a step ------------------------------------------------------------------------------------ */
 
-/* Who was stopped saw nothing: what it was about to conclude waits for as long. */
+/* Extends timeouts after a pause of the process, during which it could receive nothing. */
 static void
 sleep_notice(struct swim *s)
 {
@@ -425,7 +418,7 @@ out_fill(const struct swim *s, struct swim_out *out)
     };
 }
 
-/* Gives back what an unusual step needed, so that thousands of nodes fit into a simulation. */
+/* Frees oversized output arrays, so that thousands of nodes fit into a simulation. */
 static void
 room_trim(struct swim *s)
 {
@@ -476,7 +469,7 @@ swim_spread(struct swim *s, const struct gossip_message *m)
     return broadcast_queue_of_ring(&s->rumours, &m->op) ? ERR_OK : ERR_NOMEM;
 }
 
-/* -- what is held ------------------------------------------------------------------------------ */
+/* -- queries ----------------------------------------------------------------------------------- */
 
 bool
 swim_member_at(const struct swim *s, size_t i, struct swim_member *ret)
@@ -518,7 +511,7 @@ swim_state_at(const struct swim *s, size_t i, struct gossip_message *ret)
         .state = (enum member_state)m->state,
         .info = m->info,
     };
-    if (m->ahead > 0) { /* the description is older than what is held against it */
+    if (m->ahead > 0) { /* the info is older than the latest known incarnation */
         ret->kind = m->state == MEMBER_LEFT ? GOSSIP_DEAD : GOSSIP_SUSPECT;
         ret->from = m->state == MEMBER_LEFT ? ret->id : ret->from;
     }

@@ -1,11 +1,14 @@
 /*
- * swim_impl.h - the inside of swim, for the files that make it up.
+ * swim_impl.h - declares the state and functions that the swim files share.
  *
- *   swim.c          events, time, what the caller must do
- *   swim_update.c     what others say of members, and what is held of them
- *   swim_probe.c    asking members whether they are there, for oneself and for others
- *   swim_sync.c     whole states: seeds, push/pull, finding the dead again
- *   swim_refused.c  connections that are refused, since nobody listens any more
+ * - swim.c: events, timers, gossip rounds
+ * - swim_output.c: datagrams and member changes
+ * - swim_update.c: state transitions of members
+ * - swim_probe.c: direct and indirect probes
+ * - swim_sync.c: seeds, push/pull, retrying dead members
+ * - swim_refused.c: failure detection by refused connections
+ *
+ * Tested in t/unit/cluster/swim.c.
  */
 #pragma once
 #include "cluster/broadcast_queue.h"
@@ -14,36 +17,35 @@
 #include "cluster/swim.h"
 
 #define NEVER          INT64_MAX
-#define PROBES_MAX     4   /* at once: the first goes round, the others answer doubts */
+#define PROBES_MAX     4   /* concurrent: one round robin, the rest for SWIM_PEER_SILENT */
 #define HELPERS_MAX    8
-#define RELAYS_MAX     64  /* pings for others at once */
+#define RELAYS_MAX     64  /* concurrent indirect pings for other nodes */
 #define DRAFTS_MAX     64  /* datagrams of one step */
-#define ROOM_KEPT      256 /* entries of an array of the output that are kept for the next step */
-#define SYNCS_MAX      4   /* whole states asked for in one step */
+#define ROOM_KEPT      256 /* capacity of an output array that is kept between steps */
+#define SYNCS_MAX      4   /* push/pulls requested in one step */
 #define EAGER_MAX      3   /* new seeds asked at once, without waiting for the next rejoin */
-#define SKIPS_MAX      3   /* rounds in which a member just heard is not probed */
-#define DEAD_TOLD      (30 * USEC_PER_SEC) /* the dead hear gossip for so long */
-#define CONFLICT_DEAD  (5 * USEC_PER_SEC)  /* who is dead for so long has lost its id */
+#define SKIPS_MAX      3   /* rounds in which a member with recent traffic is not probed */
+#define DEAD_TOLD      (30 * USEC_PER_SEC) /* dead members are sent gossip for this long */
+#define CONFLICT_DEAD  (5 * USEC_PER_SEC)  /* then another node may take a dead member's id */
 #define CONFLICT_TOLD  (10 * USEC_PER_SEC)
-#define DOUBT_SCORE    4   /* awareness at which a node does not trust itself */
-#define DOUBT_WAITS    5   /* times the longest suspicion, before it judges all the same */
-#define SPARED_MAX     16  /* members of whom refusals say nothing for a while */
-#define AHEAD_MAX      UINT32_MAX /* claims of an incarnation further ahead are not believed */
-/* Of this node's own it believes more: its clock may stand at 1970, and have been right before. */
+#define DOUBT_SCORE    4   /* awareness at which a node counts as isolated */
+#define DOUBT_WAITS    5   /* maximum suspicion timeouts until an isolated node declares a death */
+#define SPARED_MAX     16  /* members for which refused connections are ignored for a while */
+#define AHEAD_MAX      UINT32_MAX /* an incarnation further ahead is rejected */
+/* The limit for this node's own incarnation is higher: its clock may have been reset to 1970. */
 #define AHEAD_SELF_MAX (UINT64_C(1) << 36) /* 16ths of a second: 136 years */
 
-/* A datagram to be, until the step ends: then it gets the rumours that fit. */
+/* A pending datagram. Broadcasts are piggybacked at the end of the step. */
 struct draft {
     struct cluster_addr to;
-    enum gossip_kind    kind;   /* PING, PING_REQ, ACK, NACK, ALIVE (of this node), or 0: rumours
-                                   only */
+    enum gossip_kind    kind;   /* PING, PING_REQ, ACK, NACK, ALIVE (of this node), or 0: none */
     uint32_t            seq;
     node_id             id;
     struct cluster_addr about;  /* PING_REQ */
-    node_id             accuse; /* behind it: this one is suspected, or dead; or 0 */
+    node_id             accuse; /* append a SUSPECT or DEAD about this node; 0: none */
     bool                dead;
     bool                refused; /* suspected since it refused this node a connection */
-    bool                bare;   /* no rumours: whoever is there may be no member */
+    bool                bare;   /* no broadcasts: the receiver may not be a member */
     uint64_t            incarnation;
 };
 
@@ -60,18 +62,18 @@ struct probe {
     node_id          helper[HELPERS_MAX]; /* 0 once its nack came */
 };
 
-/* A ping for somebody else. */
+/* An indirect ping for another node. */
 struct relay {
     uint32_t            seq;  /* of our ping */
     uint32_t            seq_asked;
     node_id             asked_by;
-    struct cluster_addr addr; /* of who asked */
+    struct cluster_addr addr; /* of the requester */
     usec_t              nack_at, end_at;
 };
 
 struct seed {
     struct cluster_addr addr;
-    uint16_t            member; /* who was there last, or MEMBER_TABLE_NONE */
+    uint16_t            member; /* last seen at this address, or MEMBER_TABLE_NONE */
     bool                stale;  /* not in the list any more */
 };
 
@@ -88,19 +90,19 @@ struct swim {
     unsigned               awareness;
     bool                   leaving;
     bool                   starved; /* an allocation of this step failed */
-    bool                   lonely;  /* this step began without anybody else */
+    bool                   lonely;  /* no other member was known at the start of this step */
 
     struct probe       probe[PROBES_MAX];
     size_t             probes;    /* all from here on are free */
-    usec_t             probe_at;  /* the next round of the first */
+    usec_t             probe_at;  /* time of the next round-robin probe */
     uint32_t           seq;
     struct relay      *relay;
     size_t             relay_count, relay_capacity;
     usec_t             relay_at;  /* the first deadline among them */
 
     usec_t             gossip_phase; /* no_haste: rounds are at multiples of the interval from it */
-    usec_t             gossip_last;  /* round */
-    usec_t             gossip_at;    /* NEVER: nothing to tell, or nobody to tell it */
+    usec_t             gossip_last;  /* time of the last round */
+    usec_t             gossip_at;    /* NEVER: no broadcasts, or no receivers */
     usec_t             sync_at;
     usec_t             rejoin_at;
     usec_t             rejoin_wait;  /* while alone */
@@ -108,13 +110,13 @@ struct swim {
     unsigned           eager;        /* new seeds that may still be asked at once */
     struct seed       *seed;
     size_t             seed_count;
-    struct { node_id id; usec_t until; } *fallen; /* who hears gossip though it is dead, in order */
+    struct { node_id id; usec_t until; } *fallen; /* dead, still sent gossip; oldest first */
     size_t             fallen_count, fallen_capacity;
-    usec_t             again_at;     /* when the only other one, who refused us, is called again */
+    usec_t             again_at;     /* time to retry the only peer after a refused connection */
     struct { node_id id; usec_t until; } spared[SPARED_MAX];
-    node_id            conflict;     /* told last */
+    node_id            conflict;     /* reported last */
     usec_t             conflict_at;
-    bool               refused;      /* told in this step */
+    bool               refused;      /* SWIM_REFUSED was reported in this step */
 
     struct draft          *draft;
     size_t                 draft_count, draft_capacity;
@@ -130,16 +132,16 @@ struct swim {
     size_t                 tcp_count;
 };
 
-/* Room for one more of what *array holds; sets s->starved and returns false without memory. */
+/* Makes room for one more element in *array. Sets s->starved and returns false if out of memory. */
 bool swim_room(struct swim *s, void *array, size_t *capacity, size_t count, size_t size);
-/* A datagram with nothing in it yet, or NULL: no memory, or enough of them. */
+/* Adds an empty datagram. Returns NULL if out of memory or at DRAFTS_MAX. */
 struct draft *swim_draft(struct swim *s, const struct cluster_addr *to, enum gossip_kind kind);
 void swim_tell(struct swim *s, enum swim_change_kind kind, node_id id, node_id from,
                const struct cluster_addr *addr);
-/* Behind d: what is held of a member that will not like it. */
+/* Appends a SUSPECT or DEAD about m, if it is either, so that it can refute (buddy system). */
 void swim_accuse(struct swim *s, struct draft *d, const struct member *m);
-/* No rumours go with it unless it is sent to where that member is: an address is soon forged.  The
- * draft may be NULL. */
+/* Omits broadcasts unless d goes to that member's address: sources can be spoofed. d may be
+ * NULL. */
 void swim_bare(const struct swim *s, struct draft *d, node_id id);
 usec_t swim_vary(struct swim *s, usec_t around); /* +-50 % */
 /* Turns the drafts of this step into messages. */
@@ -181,17 +183,16 @@ void swim_update_gone(struct swim *s, const struct gossip_message *gone);
 void swim_dismiss(struct swim *s, node_id id);
 /* What a member adds to the digest while it is alive or suspected. */
 uint64_t swim_digest_part(const struct member *m);
-/* This node seems slower (or healthier) by so much. */
+/* Adjusts the local health score; positive is worse. */
 void swim_score(struct swim *s, int delta);
-/* Suspicions that are over. */
+/* Declares members dead when their suspicion has timed out. */
 void swim_judge(struct swim *s);
-/* Forgets the dead that are dead for too long. */
+/* Drops members that died or left more than config.remember ago. */
 void swim_forget(struct swim *s);
 void swim_member_forget(struct swim *s, uint16_t index);
-/* Has a rumour about a member, in place of one that there may be. */
+/* Queues a broadcast about a member, replacing any older one. */
 void swim_broadcast(struct swim *s, uint16_t index, enum gossip_kind kind, node_id from);
-/* This node says something new of itself: the description is *info, with an incarnation above
- * both ours and the one given. */
+/* Broadcasts *info as this node's, with an incarnation above both the current one and `above`. */
 void swim_announce(struct swim *s, const struct member_info *info, uint64_t above);
 
 /* -- swim_probe.c ------------------------------------------------------------------------------ */
@@ -205,18 +206,18 @@ void swim_ack(struct swim *s, uint32_t seq);
 void swim_nack(struct swim *s, uint32_t seq, node_id from);
 void swim_heard(struct swim *s, node_id id, bool on_link);
 void swim_doubt(struct swim *s, node_id id);
-/* Has the caller ask a member by TCP whether it is there. */
+/* Requests a TCP probe. */
 void swim_ask_by_tcp(struct swim *s, const struct member *m);
 
 /* -- swim_refused.c ---------------------------------------------------------------------------- */
 
 void swim_refused(struct swim *s, node_id id);
-/* Another says that it was refused. */
+/* Handles another node's report of a refused connection. */
 void swim_refused_received(struct swim *s, const struct swim_event *ev,
                            const struct gossip_message *m);
-/* True if that one is known to have been refused by a suspect. */
+/* True if the suspect m recently refused a connection of `from`. */
 bool swim_was_refused(const struct swim *s, const struct member *m, node_id from);
-/* A member says this of itself, which is news: what it refused before is void. */
+/* Call when a member announces a new incarnation: discounts its refused connections. */
 void swim_refusals_void(struct swim *s, const struct member *m, const struct member_info *news);
 void swim_refused_run(struct swim *s);
 

@@ -86,7 +86,7 @@ swim_vary(struct swim *s, usec_t around)
     return around / 2 + (usec_t)rng_below(&s->rng, (uint64_t)around + 1);
 }
 
-/* A message with nothing in it but its kind; an op in it is not cleared. */
+/* Appends an empty message of that kind. Does not clear op. */
 static struct gossip_message *
 message_add(struct swim *s, enum gossip_kind kind)
 {
@@ -124,7 +124,7 @@ message_of_rumour(const struct swim *s, const struct broadcast *r, struct gossip
     m->info = about->info;
 }
 
-/* Adds the rumours that fit into so many bytes, and counts that they were told. */
+/* Piggybacks the broadcasts that fit into room bytes, and counts their transmission. */
 static void
 rumours_add(struct swim *s, size_t room)
 {

@@ -39,8 +39,7 @@ probe_begin(struct swim *s, struct probe *p, const struct member *m)
     }
 }
 
-/* A member that may help: alive beyond doubt, and not the one in question.  Or
- * MEMBER_TABLE_NONE. */
+/* Picks a new helper: alive, and not the target. Returns MEMBER_TABLE_NONE on a failed draw. */
 static uint16_t
 helper_draw(struct swim *s, const struct probe *p)
 {
@@ -68,7 +67,7 @@ swim_ask_by_tcp(struct swim *s, const struct member *m)
     }
 }
 
-/* No answer yet: others are asked to ping it, and TCP is tried. */
+/* After the direct ping has timed out: starts indirect pings and a TCP probe. */
 static void
 probe_ask_others(struct swim *s, struct probe *p)
 {
@@ -106,10 +105,8 @@ probe_succeed(struct swim *s, struct probe *p)
     swim_score(s, -1);
 }
 
-/*
- * Nobody reached it.  Helpers that did not even send a nack say that it may be us; without helpers,
- * any failure says so.
- */
+/* Suspects the target. Each missing nack worsens the local health score; without helpers, the
+ * failure itself does. */
 static void
 probe_fail(struct swim *s, struct probe *p)
 {
@@ -123,7 +120,7 @@ probe_fail(struct swim *s, struct probe *p)
     swim_score(s, p->helpers > 0 ? p->helpers - p->nacks : 1);
 }
 
-/* Who is to be probed now; who was just heard is let off a few times. */
+/* Returns the next member to probe. Skips one with recent traffic up to SKIPS_MAX times. */
 static uint16_t
 round_take(struct swim *s)
 {
@@ -150,7 +147,7 @@ round_take(struct swim *s)
     return MEMBER_TABLE_NONE;
 }
 
-/* The next one of the round. */
+/* Starts the next round-robin probe. */
 static void
 round_step(struct swim *s)
 {
@@ -158,7 +155,7 @@ round_step(struct swim *s)
     usec_t   late = s->now - s->probe_at;
     uint16_t index;
 
-    if (late > interval) { /* there was nobody, or this node was stopped */
+    if (late > interval) { /* there were no peers, or the process was paused */
         s->probe_at = s->now + interval - late % interval;
         return;
     }
@@ -167,11 +164,11 @@ round_step(struct swim *s)
     if (index != MEMBER_TABLE_NONE) {
         probe_begin(s, &s->probe[0], &s->roster.at[index]);
     } else if (swim_peers(s) == 0) {
-        swim_score(s, -1); /* no evidence against us either */
+        swim_score(s, -1); /* no sign of a local problem */
     }
 }
 
-/* -- pings for others -------------------------------------------------------------------------- */
+/* -- indirect pings ---------------------------------------------------------------------------- */
 
 static void
 relays_run(struct swim *s)
@@ -228,7 +225,7 @@ swim_ping_req(struct swim *s, const struct swim_event *ev, const struct gossip_m
     }
 }
 
-/* -- what comes back --------------------------------------------------------------------------- */
+/* -- incoming messages ------------------------------------------------------------------------- */
 
 void
 swim_ping(struct swim *s, const struct swim_event *ev, const struct gossip_message *m)
@@ -248,7 +245,7 @@ swim_ping(struct swim *s, const struct swim_event *ev, const struct gossip_messa
     if (sender != MEMBER_TABLE_NONE) {
         swim_accuse(s, d, &s->roster.at[sender]);
     } else {
-        d->accuse = ev->from; /* of before all its incarnations: it will say who it is */
+        d->accuse = ev->from; /* suspected at incarnation 0: it replies with its info */
     }
 }
 

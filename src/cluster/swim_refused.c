@@ -2,11 +2,11 @@
 
 #include <assert.h>
 
-#define REFUSED_LASTS (USEC_PER_SEC)        /* two refusals within this are of one death */
-#define REFUSED_AGAIN (25 * USEC_PER_MSEC)  /* who is started again in place listens by then */
-#define NEW_RUN       (50 * USEC_PER_MSEC)  /* what the run before refused is known by then */
-#define WALL          (300 * USEC_PER_SEC)  /* a firewall is not asked about more often */
-#define TOLD_MAX      32                    /* members told at once; the others hear gossip */
+#define REFUSED_LASTS (USEC_PER_SEC)        /* two refusals within this confirm each other */
+#define REFUSED_AGAIN (25 * USEC_PER_MSEC)  /* a node restarted in place listens by then */
+#define NEW_RUN       (50 * USEC_PER_MSEC)  /* refusals by the previous run arrive within this */
+#define WALL          (300 * USEC_PER_SEC)  /* refusals by a firewall are ignored for this long */
+#define TOLD_MAX      32                    /* members notified directly; the rest by gossip */
 
 static bool
 is_fresh(const struct swim *s, usec_t at)
@@ -27,7 +27,7 @@ swim_was_refused(const struct swim *s, const struct member *m, node_id from)
                                           : from == one->word_from && is_fresh(s, one->word_at);
 }
 
-/* -- refusals that say nothing ----------------------------------------------------------------- */
+/* -- ignored refusals -------------------------------------------------------------------------- */
 
 static bool
 member_is_spared(const struct swim *s, node_id id)
@@ -54,10 +54,8 @@ member_spare(struct swim *s, node_id id, usec_t until)
     s->spared[at].until = until;
 }
 
-/*
- * A later run: a refusal of the one before may still be on its way here.  The same run: it lives,
- * and it is something between us that refuses; that will do so again and again.
- */
+/* After a restart, refusals by the old run may still be reported. If the same run is alive, a
+ * firewall caused the refusal and will cause more. */
 void
 swim_refusals_void(struct swim *s, const struct member *m, const struct member_info *news)
 {
@@ -68,9 +66,9 @@ swim_refusals_void(struct swim *s, const struct member *m, const struct member_i
     }
 }
 
-/* -- telling ----------------------------------------------------------------------------------- */
+/* -- reporting --------------------------------------------------------------------------------- */
 
-/* Tells one what is held of a member that refused us, in a datagram of its own. */
+/* Sends a SUSPECT or DEAD about m in a separate datagram. */
 static void
 refusal_tell(struct swim *s, const struct cluster_addr *to, const struct member *m)
 {
@@ -86,7 +84,7 @@ refusal_tell(struct swim *s, const struct cluster_addr *to, const struct member 
     }
 }
 
-/* Tells all, or some by chance; and first the one in question, who may live after all. */
+/* Notifies the suspect, which may refute, then up to TOLD_MAX random members. */
 static void
 refusal_spread(struct swim *s, const struct member *m)
 {
@@ -104,9 +102,9 @@ refusal_spread(struct swim *s, const struct member *m)
     }
 }
 
-/* -- judging ----------------------------------------------------------------------------------- */
+/* -- declaring death --------------------------------------------------------------------------- */
 
-/* Two agree.  Who said so first is told; all others were told by that one, and try as we did. */
+/* Two refusals agree. Notifies only the first reporter, which has made all others try too. */
 static void
 refused_die(struct swim *s, uint16_t index)
 {
@@ -117,7 +115,7 @@ refused_die(struct swim *s, uint16_t index)
     assert(index != 0 && m->state == MEMBER_SUSPECT);
     swim_update_dead(s, m->info->id, member_incarnation(m), swim_self(s)->info->id);
     assert(m->state == MEMBER_DEAD);
-    member_spare(s, m->info->id, s->now + WALL); /* should this very run come back */
+    member_spare(s, m->info->id, s->now + WALL); /* in case the same run returns */
     if (first != MEMBER_TABLE_NONE && first != 0) {
         refusal_tell(s, &s->roster.at[first].info->addr, m);
     }
@@ -161,7 +159,7 @@ swim_refused_received(struct swim *s, const struct swim_event *ev, const struct 
 
     if (about->state == MEMBER_DEAD && m->incarnation <= member_incarnation(about)) {
         if (m->from == ev->from && from != MEMBER_TABLE_NONE && s->draft_count == 0) {
-            refusal_tell(s, &ev->addr, about); /* one answer to a datagram, and to members */
+            refusal_tell(s, &ev->addr, about); /* once per datagram, and only to members */
         }
         return;
     }
@@ -182,7 +180,7 @@ swim_refused_received(struct swim *s, const struct swim_event *ev, const struct 
     }
 }
 
-/* Of two that are left nobody else can say whether the other refuses all. */
+/* Retries the connection if no third node can confirm the refusal. */
 void
 swim_refused_run(struct swim *s)
 {

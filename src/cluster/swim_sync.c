@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define HASTE 16 /* a node that is alone looks for others so much more often at first */
+#define HASTE 16 /* a node without peers retries this many times faster at first */
 
 static usec_t
 sync_interval(const struct swim *s)
@@ -41,7 +41,7 @@ sync_with(struct swim *s, const struct cluster_addr *addr)
 
 /* -- seeds ------------------------------------------------------------------------------------- */
 
-/* True if somebody who is alive, or suspected, or this node, is at that place. */
+/* True if this node, or an alive or suspected member, has the seed's address. */
 static bool
 seed_is_held(struct swim *s, struct seed *seed)
 {
@@ -127,7 +127,7 @@ swim_sync_moved(struct swim *s, uint16_t from, uint16_t to)
     }
 }
 
-/* -- finding others again ---------------------------------------------------------------------- */
+/* -- rejoining --------------------------------------------------------------------------------- */
 
 static size_t
 seeds_fresh(const struct swim *s)
@@ -149,12 +149,11 @@ member_nth(const struct swim *s, enum member_state state, size_t n)
             return &s->roster.at[i];
         }
     }
-    assert(false); /* there are so many members of this state */
+    assert(false); /* n is below state_count[state] */
     return NULL;
 }
 
-/* A place where a member may be that this node has lost, drawn from all of them; NULL: the draw was
- * of a seed where somebody is. */
+/* Picks the address of a random seed or dead member. Returns NULL for a seed with a live member. */
 static const struct cluster_addr *
 lost_draw(struct swim *s, size_t seeds, size_t dead)
 {
@@ -171,7 +170,8 @@ lost_draw(struct swim *s, size_t seeds, size_t dead)
     }
 }
 
-/* A node without anybody asks two of all those it ever knew; it does so more and more seldom. */
+/* Without live peers: contacts two seeds or dead members and a suspect, with exponential
+ * backoff. */
 static void
 rejoin_alone(struct swim *s, size_t seeds, size_t dead)
 {
@@ -193,7 +193,7 @@ rejoin_alone(struct swim *s, size_t seeds, size_t dead)
     s->rejoin_at = s->now + swim_vary(s, s->rejoin_wait);
 }
 
-/* All living members together ask about one lost member in each interval, however many they are. */
+/* Each lost member is retried about once per interval by the cluster as a whole, at any size. */
 static void
 rejoin_step(struct swim *s)
 {
@@ -233,7 +233,7 @@ sync_step(struct swim *s)
     usec_t late = s->now - s->sync_at;
 
     s->sync_at = s->now + interval;
-    if (late > interval) { /* there was nobody */
+    if (late > interval) { /* there were no peers */
         s->sync_at = s->now + (usec_t)rng_below(&s->rng, (uint64_t)interval);
         return;
     }

@@ -4,7 +4,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-/* -- what is held of a member ------------------------------------------------------------------ */
+/* -- member state ------------------------------------------------------------------------------ */
 
 uint64_t
 swim_digest_part(const struct member *m)
@@ -16,7 +16,7 @@ swim_digest_part(const struct member *m)
     return x ^ x >> 31;
 }
 
-/* Everything that changes what is held of another member goes between these two. */
+/* Wrap each change to another member in member_lift() and member_lay(), for counts and digest. */
 static void
 member_lift(struct swim *s, const struct member *m)
 {
@@ -104,7 +104,7 @@ swim_score(struct swim *s, int delta)
     s->awareness = score > SWIM_AWARENESS_MAX ? SWIM_AWARENESS_MAX : (unsigned)score;
 }
 
-/* This node is said to be suspect, dead, or to have left. */
+/* Refutes a report that this node is suspect, dead, or has left. */
 static void
 self_refute(struct swim *s, uint64_t incarnation, node_id from, bool is_dead)
 {
@@ -132,10 +132,8 @@ conflict_tell(struct swim *s, node_id id, const struct cluster_addr *addr)
     }
 }
 
-/*
- * Somebody says something in this node's name: an earlier run, whose words are still about, or
- * another node.  The one that began first keeps the name.
- */
+/* Handles an ALIVE with this node's id, from an earlier run or another node. In a conflict, the
+ * node that started first keeps the id. */
 static void
 self_hear_alive(struct swim *s, const struct member_info *info)
 {
@@ -157,7 +155,7 @@ self_hear_alive(struct swim *s, const struct member_info *info)
 
 /* -- alive ------------------------------------------------------------------------------------- */
 
-/* Makes room in a full roster: who is dead or has left for longest is forgotten. */
+/* Makes room in a full table: drops the member that died or left longest ago. */
 static bool
 oldest_forget(struct swim *s)
 {
@@ -204,12 +202,12 @@ member_join(struct swim *s, const struct member_info *info)
     member_lay(s, m, MEMBER_ALIVE);
     s->starved |= !member_table_round_add(&s->roster, index, &s->rng);
     swim_tell(s, SWIM_JOINED, info->id, 0, &info->addr);
-    if (!s->lonely) { /* or the others have told us, and there is nobody else to tell */
+    if (!s->lonely) { /* else this node is joining, and the others know the member */
         swim_broadcast(s, index, GOSSIP_ALIVE, 0);
     }
 }
 
-/* True if the two say the same, whatever their incarnation. */
+/* Ignores the incarnation. */
 static bool
 info_equal(const struct member_info *a, const struct member_info *b)
 {
@@ -222,14 +220,14 @@ info_equal(const struct member_info *a, const struct member_info *b)
            strcmp(a->host, b->host) == 0 && strcmp(a->zone, b->zone) == 0;
 }
 
-/* True if this is another node with the id of a member, and not to be believed. */
+/* True if info is of another node with the member's id, and must be rejected. */
 static bool
 member_usurped(struct swim *s, const struct member *m, const struct member_info *info)
 {
     if (info->nonce == m->info->nonce || addr_equal(&info->addr, &m->info->addr)) {
         return false;
     }
-    if (info->nonce < m->info->nonce) { /* it is the one we believe that came later */
+    if (info->nonce < m->info->nonce) { /* the stored run is the later one */
         conflict_tell(s, info->id, &m->info->addr);
         return false;
     }
@@ -241,7 +239,7 @@ member_usurped(struct swim *s, const struct member *m, const struct member_info 
     return true;
 }
 
-/* A member says something new: of a greater incarnation than what is held. */
+/* Applies an ALIVE with a newer incarnation. */
 static void
 member_renew(struct swim *s, uint16_t index, const struct member_info *kept)
 {
@@ -269,7 +267,7 @@ member_renew(struct swim *s, uint16_t index, const struct member_info *kept)
     swim_broadcast(s, index, GOSSIP_ALIVE, 0);
 }
 
-/* The description that belongs to an incarnation which others have spoken of already. */
+/* Stores the info for an incarnation that is already known from a SUSPECT or DEAD. */
 static void
 member_describe(struct swim *s, uint16_t index, const struct member_info *kept)
 {
@@ -332,7 +330,7 @@ member_suspect(struct swim *s, uint16_t index, node_id from)
 
     min = (usec_t)((scale > 1 ? scale : 1) * (double)(c->alpha * c->probe_interval));
     max = min * c->beta;
-    min = swim_earlier(max, min * ((usec_t)s->awareness + 1)); /* who seems slow had better wait */
+    min = swim_earlier(max, min * ((usec_t)s->awareness + 1)); /* a slow node waits longer */
     wanted = wanted > SUSPICION_WANTED_MAX ? SUSPICION_WANTED_MAX : wanted;
     if (c->no_confirmation || n < 2 || n - 2 < wanted) {
         wanted = 0;
@@ -349,7 +347,7 @@ member_suspect(struct swim *s, uint16_t index, node_id from)
     swim_tell(s, SWIM_SUSPECTED, m->info->id, from, NULL);
 }
 
-/* Takes the incarnation that others speak of.  False: it is older than what is known, or absurd. */
+/* Adopts a reported incarnation. Returns false if it is outdated or too far ahead. */
 static bool
 member_advance(struct swim *s, struct member *m, uint64_t incarnation)
 {
@@ -363,7 +361,7 @@ member_advance(struct swim *s, struct member *m, uint64_t incarnation)
         member_lift(s, m);
         m->ahead = (uint32_t)(incarnation - m->info->incarnation);
         member_lay(s, m, state);
-        if (m->suspicion != SUSPICION_NONE) { /* it has spoken since it refused anybody */
+        if (m->suspicion != SUSPICION_NONE) { /* it was alive after those refusals */
             s->suspicions.slot[m->suspicion].refused_at = 0;
             s->suspicions.slot[m->suspicion].word_at = 0;
         }
@@ -455,7 +453,7 @@ swim_dismiss(struct swim *s, node_id id)
     }
 }
 
-/* Adds a member as reported, or replaces what is held of the one at index, which is gone. */
+/* Adds a member as reported, or replaces the dead or left one at index. */
 static void
 member_report(struct swim *s, uint16_t index, const struct gossip_message *gone)
 {
@@ -501,10 +499,8 @@ swim_update_gone(struct swim *s, const struct gossip_message *gone)
     }
 }
 
-/*
- * True if a node that may itself be what is wrong is the only one to accuse a member.  Not for
- * ever: it may be the only one that is left.
- */
+/* True if this node seems isolated and is the only accuser. The wait is limited, since it may
+ * really be the last node. */
 static bool
 judgement_waits(const struct swim *s, const struct suspicion *one)
 {

@@ -34,7 +34,7 @@ node_find(const struct view *v, uint16_t count, node_id id)
     return low < count && v->node[low].info.id == id ? low : (uint16_t)VIEW_NOBODY;
 }
 
-/* A node that has a place in the ring, and of which nothing else is known. */
+/* Describes a node that is known only by its ring entry. */
 static struct view_node
 node_unknown(const struct ring_entry *op)
 {
@@ -78,7 +78,7 @@ latest_stamp(const struct ring_entries *ops)
     return latest;
 }
 
-/* Says of each node whether it is in the ring, or will be, and whether it acts. */
+/* Sets each node's ring state, and whether it serves. */
 static void
 nodes_judge(struct view *v, const struct ring_entries *ops)
 {
@@ -97,9 +97,11 @@ nodes_judge(struct view *v, const struct ring_entries *ops)
         n->in_ring = n->place != RING_JOINING;
         n->in_next = n->place != RING_LEAVING && n->place != RING_REPLACED &&
                      n->place != RING_REPLACED_DISPUTED;
-        /* Of itself a node knows better: the fact may be about an earlier run, which held copies.
-         * Who is dead still acts by the facts until they say otherwise, or two might; but where
-         * there is nobody else who could, commands need not wait for it. */
+        /*
+         * This node does not serve by an entry of its earlier run. A dead node stays primary until
+         * its entry changes, so that a key never has two. With replicas = 1 there is no successor,
+         * and commands need not wait for it.
+         */
         n->acts = (n->place == RING_UP || n->place == RING_LEAVING) &&
                   (i != v->self || op->run == n->info.nonce) &&
                   (v->replicas > 1 || n->state == MEMBER_ALIVE || n->state == MEMBER_SUSPECT);
@@ -115,7 +117,7 @@ ring_node_of(const struct ring_entry *op, uint16_t index)
                                .weight = op->weight, .zone = op->zone, .index = index };
 }
 
-/* What a ring over these nodes depends on, in a number that is the same on all machines. */
+/* Returns a digest of all inputs of a ring over these nodes, the same on all machines. */
 static uint64_t
 places_digest(const struct view *v, const struct ring_node *nodes, size_t count)
 {
@@ -159,7 +161,7 @@ ring_known(const struct view *before, const struct view *v, uint64_t places)
                                            : NULL;
 }
 
-/* Makes both rings, as the facts name their nodes.  False without memory. */
+/* Builds the current and the next ring. Returns false if out of memory. */
 static bool
 rings_make(struct view *v, const struct view *before, const struct ring_entries *ops)
 {
@@ -186,7 +188,7 @@ rings_make(struct view *v, const struct view *before, const struct ring_entries 
     return v->ring && v->next;
 }
 
-/* Takes over what was held by the view before, and that one's own rings if it is others by now. */
+/* Inherits the past of the previous view, and adds that view's rings if they have changed. */
 static void
 past_extend(struct view *v, const struct view *before)
 {
@@ -334,7 +336,7 @@ view_find(const struct view *v, node_id id)
 
 /* -- keys -------------------------------------------------------------------------------------- */
 
-/* The first of a position's owners that acts, or VIEW_NOBODY. */
+/* Returns a position's first serving owner, or VIEW_NOBODY. */
 static uint16_t
 ring_acting(const struct view *v, const struct ring *ring, uint32_t position)
 {
@@ -349,7 +351,7 @@ ring_acting(const struct view *v, const struct ring *ring, uint32_t position)
     return VIEW_NOBODY;
 }
 
-/* Picks one of the nodes that act, by rendezvous hashing. */
+/* Picks a serving node by rendezvous hashing. */
 static uint16_t
 fallback_at(const struct view *v, uint32_t position)
 {
@@ -498,7 +500,7 @@ view_has_orphans(const struct view *v)
     return false;
 }
 
-/* The i-th position of the rings of two views; returns false behind the last. */
+/* Gets the i-th position of the rings of two views. Returns false past the end. */
 static bool
 position_of_either(const struct view *a, const struct view *b, size_t i, uint32_t *ret)
 {
