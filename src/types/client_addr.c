@@ -27,7 +27,7 @@ zero_run(const uint16_t group[8], unsigned *len)
     return best;
 }
 
-/* An IPv6 address as RFC 5952 wants it; inet_ntop() is the socket library's. */
+/* Formats an IPv6 address by RFC 5952. inet_ntop() would need the socket library. */
 static void
 ip6_print(const uint8_t ip[16], char *out, size_t size)
 {

@@ -47,7 +47,7 @@ cluster_place_text(enum ring_state place)
 
 #define TLV 3 /* bytes: type, length */
 
-/* Bytes of an address: what kind of address follows, port, address. */
+/* Encoded size of an address: family, port, IP address. */
 static size_t
 addr_size(const struct cluster_addr *a)
 {
@@ -94,6 +94,6 @@ gossip_size(const struct gossip_message *m)
     case GOSSIP_KEYS:
         return TLV + 8 + 4 + 1 + m->keys.len;
     }
-    assert(false); /* it is a kind of message */
+    assert(false);
     return 0;
 }

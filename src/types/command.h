@@ -1,8 +1,8 @@
 /*
- * command.h - one command as a value, whatever protocol it came in.
+ * command.h - represents a parsed command, independent of its protocol.
  *
- * The parsers of proto/ fill it, node/ executes it, and the writers of proto/
- * look at it again to shape the reply.
+ * The parsers in proto/ fill it, node/ executes it, and the writers in proto/ use it to format the
+ * reply. Tested in t/unit/types/tables.c.
  */
 #pragma once
 #include "base/slice.h"
@@ -19,7 +19,7 @@ enum op {
 
 enum command_kind { KIND_RETRIEVE, KIND_STORE, KIND_MODIFY, KIND_META, KIND_ADMIN };
 
-/* The word of the text protocol, or NULL. */
+/* Returns the command's name in the text protocol, or NULL. */
 const char *op_word(enum op op);
 enum command_kind op_kind(enum op op);
 const char *op_help(enum op op);
@@ -29,14 +29,14 @@ enum protocol { PROTO_TEXT, PROTO_META, PROTO_BINARY, PROTO_RESP };
 /* A bit of meta.has for a flag letter, 'A'..'z'. */
 #define META_BIT(letter) (UINT64_C(1) << ((letter) - 'A'))
 
-/* What only meta commands carry. */
+/* Arguments of meta commands. */
 struct meta_args {
     uint64_t     has;                     /* META_BIT of every flag given, F, T, C, D, J included */
     char         returned[META_FLAGS_MAX]; /* flag letters in the order asked */
     uint8_t      returned_count;
     char         mode;                    /* first character of M, or 0 */
-    uint8_t      at_t, at_T, at_N, at_R;  /* place of this flag among all, from 1; 0: not given.
-                                             They take effect in their order */
+    uint8_t      at_t, at_T, at_N, at_R;  /* position among the flags, from 1; 0: absent. They
+                                             take effect in that order */
     int32_t      ttl;                     /* T: seconds as sent */
     int32_t      vivify_ttl;              /* N */
     int32_t      recache_ttl;             /* R */
@@ -45,11 +45,8 @@ struct meta_args {
     struct slice key_sent;                /* key as the client wrote it (base64 with b) */
 };
 
-/*
- * One command.  The slices are lent until the bytes given to the parser move;
- * a decoded base64 key lies in key_room.  Fields that a command does not have are zero, save that
- * meta and key_room hold anything unless protocol is PROTO_META.
- */
+/* The slices are valid until the parser's input moves; a decoded base64 key is in key_room.
+ * Unused fields are zero, but meta and key_room are undefined unless protocol is PROTO_META. */
 struct command {
     enum op         op;
     enum protocol   protocol;
@@ -65,18 +62,18 @@ struct command {
                                      options */
     uint32_t        client_flags;
     uint32_t        value_len;    /* bytes */
-    int64_t         exptime;      /* as sent: 0 never, < 0 gone, <= 30 days relative, else unix */
+    int64_t         exptime;      /* as sent: 0 never, < 0 expired, <= 30 days relative, else
+                                     unix */
     bool            has_exptime;  /* flush_all, gat, touch; binary incr: false = do not create */
     uint64_t        cas;          /* compare with this: OP_CAS, meta C; binary: any, 0 is none */
     uint64_t        delta;        /* incr, decr, ma; level of "verbosity", MB of "cache_memlimit";
                                      OP_COUNT: signed */
     uint64_t        initial;      /* binary incr/decr and ma J */
     uint64_t        hash;         /* of the key; filled by the session */
-    uint64_t        request;      /* of another node's command that is sent again: the id that it
-                                     had; 0: none */
+    uint64_t        request;      /* original id of a retried forwarded command; 0: none */
     struct slice    key;
     struct slice    value;        /* filled by the session when all of it is in the buffer */
-    struct slice    args;         /* ADMIN: the rest of the line behind the word, noreply too;
+    struct slice    args;         /* ADMIN: the line after the command name, including noreply;
                                      binary stat: the key; SASL: mechanism in key, data in value */
     struct meta_args meta;
     char            key_room[192]; /* a decoded base64 key: at most 187 bytes */

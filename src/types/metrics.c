@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stddef.h>
 
-/* The words of the table's column. */
+/* Values of the kind column in metrics.def. */
 #define KIND_COUNTER      METRIC_COUNTER, .is_usec = false
 #define KIND_GAUGE        METRIC_GAUGE, .is_usec = false
 #define KIND_COUNTER_USEC METRIC_COUNTER, .is_usec = true

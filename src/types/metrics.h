@@ -1,8 +1,8 @@
 /*
- * metrics.h - one row of counters per thread; the reader adds the rows up.
+ * metrics.h - keeps counters and gauges in one row per thread; readers sum the rows.
  *
- * Only the owner thread writes its row, so counting needs no lock prefix.  Any
- * thread may read.
+ * Only the owner thread writes its row, so counting needs no lock prefix. Any thread may read.
+ * Tested in t/unit/types/tables.c.
  */
 #pragma once
 #include <stdalign.h>
@@ -23,7 +23,7 @@ struct metrics {
     _Alignas(64) _Atomic int64_t value[METRICS];
 };
 
-/* A sum of rows, or a baseline: plain numbers of whoever holds it. */
+/* A sum of rows, or a baseline. Not atomic. */
 struct metrics_sum {
     int64_t value[METRICS];
 };
@@ -44,7 +44,7 @@ metric_get(const struct metrics *m, enum metric id)
     return atomic_load_explicit(&m->value[id], memory_order_relaxed);
 }
 
-/* Sets a gauge; the owner thread's, as metric_add(). */
+/* Sets a gauge. The owner thread only. */
 static inline void
 metric_set(struct metrics *m, enum metric id, int64_t value)
 {

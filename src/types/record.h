@@ -1,9 +1,8 @@
 /*
- * record.h - what is held under a key, as a value that travels: to the other nodes that keep a
- * copy, and later into a log.
+ * record.h - represents a key's versioned state, for replication and the write-ahead log.
  *
- * Of two records of one key the higher (version, touches) counts, whatever order they come in; so
- * they may be sent again, and overtake each other.  proto/record_codec turns them into bytes.
+ * Of two records of one key the higher (version, touches) wins, so duplicates and reordering are
+ * harmless. proto/record_codec encodes them. Tested in t/unit/proto/record_codec.c.
  */
 #pragma once
 #include "base/slice.h"
@@ -27,7 +26,7 @@ struct record {
     uint64_t     request;      /* id of the forwarded command that made it, 0: none */
     uint8_t      heat;         /* 0..RECORD_HEAT_MAX: how often it was hit lately; a hint */
     bool         tombstone;    /* the key was deleted; there is no value */
-    bool         only_over;    /* of a tombstone: it matters only to who holds something older */
+    bool         only_over;    /* of a tombstone: applies only over an older record */
     bool         stale;        /* marks of the meta commands, as the store keeps them */
     bool         win_sent;
     bool         key_binary;   /* a client sent the key as base64 */

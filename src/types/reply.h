@@ -1,5 +1,7 @@
 /*
- * reply.h - the outcome of one command as a value; proto/ turns it into bytes.
+ * reply.h - represents the result of a command; proto/ encodes it.
+ *
+ * Tested in t/unit/types/tables.c.
  */
 #pragma once
 #include "base/slice.h"
@@ -18,27 +20,21 @@ const char *reply_text(enum reply_code code);
 const char *reply_meta(enum reply_code code);
 /* The status of the binary protocol. */
 uint16_t reply_status(enum reply_code code);
-/*
- * True for everything from RPL_ERROR on: not an outcome but a complaint, shown even to quiet
- * commands of the meta protocol.
- */
+/* True for errors, which are sent even for quiet meta commands. */
 static inline bool
 reply_is_error(enum reply_code code)
 {
     return code >= RPL_ERROR;
 }
 
-/*
- * What a command did.  Fields have a meaning only where the code and the
- * command give them one.
- */
+/* The code and the command determine which fields are valid. */
 struct reply {
     enum reply_code code;
-    bool            has_item;     /* the item_ fields below are true */
+    bool            has_item;     /* the fields that describe the item are valid */
     bool            fetched;      /* meta h: hit before this command */
     bool            won;          /* meta W */
     bool            stale;        /* meta X */
-    bool            sent;         /* meta Z: somebody else holds the token */
+    bool            sent;         /* meta Z: another client holds the token */
     bool            key_binary;   /* the item's key was stored as base64: k answers base64 and b */
     uint32_t        client_flags;
     uint32_t        value_len;    /* bytes of the value that follows (HIT), or meta s */
@@ -48,5 +44,5 @@ struct reply {
     uint64_t        cas;
     uint64_t        number;       /* RPL_NUMBER */
     struct slice    value;        /* HIT: the bytes, if they are not pinned; BLOB: the bytes */
-    void           *pinned;       /* HIT: an item whose value is sent from the slab; else NULL */
+    void           *pinned;       /* HIT: the item, if sent directly from the slab; else NULL */
 };

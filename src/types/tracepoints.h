@@ -1,18 +1,18 @@
 /*
- * tracepoints.h - marks in the code for tracers such as bpftrace, perf and systemtap.
+ * tracepoints.h - provides USDT tracepoints for bpftrace, perf and systemtap.
  *
- * A mark is one instruction that does nothing until somebody looks.  Where <sys/sdt.h> was missing
- * when the node was built there are none.
+ * A tracepoint is one no-op instruction until a tracer attaches. A build without <sys/sdt.h> has
+ * none. Tested in t/system/inside.py.
  */
 #pragma once
 #ifdef MAGPIE_PROBES
 #include <sys/sdt.h>
-#ifdef __clang__ /* it takes what that header's macros do for ours */
+#ifdef __clang__ /* clang warns about that header's macros where they are used */
 #pragma clang diagnostic ignored "-Wgnu-zero-variadic-macro-arguments"
 #endif
 #endif
 
-/* How many arguments each has: PROBE() of a name that is not in the table does not compile. */
+/* Argument counts. PROBE() of a name that is not in the table does not compile. */
 enum probe_arguments {
 #define TRACEPOINT(name, count, ...) PROBE_ARGUMENTS_##name = (count),
 #include "types/tracepoints.def"
@@ -23,7 +23,7 @@ enum probe_arguments {
 #define PROBE_OF(count)                 PROBE_JOIN(count)
 #define PROBE_JOIN(count)               STAP_PROBE##count
 
-/* Integers and pointers only; they are looked at where they are. */
+/* Arguments must be integers or pointers; the tracer reads them in place. */
 #ifdef MAGPIE_PROBES
 #define PROBE(name, ...)                                                                           \
     do {                                                                                           \
