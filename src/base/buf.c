@@ -53,7 +53,7 @@ buf_printf(struct buf *b, const char *fmt, ...)
     va_list ap;
     int     n;
 
-    /* Most lines fit into what is there; the length is known only after trying. */
+    /* Try the free space first: most lines fit. */
     va_start(ap, fmt);
     n = vsnprintf(b->ptr == NULL ? NULL : b->ptr + b->len, b->cap - b->len, fmt, ap);
     va_end(ap);

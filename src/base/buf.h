@@ -1,8 +1,8 @@
 /*
- * buf.h - bytes that grow: a heap buffer with a length and a capacity.
+ * buf.h - stores bytes in a growable heap buffer.
  *
- * A zeroed struct is an empty buffer.  Growing at least doubles, so appending n bytes one by one
- * costs O(n).
+ * A zeroed struct is an empty buffer.  The capacity at least doubles, so appending n bytes one by
+ * one costs O(n).
  */
 #pragma once
 #include "base/err.h"
@@ -16,9 +16,9 @@ struct buf {
     size_t cap;
 };
 
-/* Makes room for n more bytes behind len.  False: no memory, nothing changed. */
+/* Reserves n more bytes after len.  False if out of memory; b is unchanged. */
 MUST_CHECK bool buf_reserve(struct buf *b, size_t n);
-/* Appends; false: no memory, nothing appended. */
+/* Append to b.  False if out of memory; nothing is appended. */
 MUST_CHECK bool buf_add(struct buf *b, const void *bytes, size_t n);
 MUST_CHECK PRINTF(2, 3) bool buf_printf(struct buf *b, const char *fmt, ...);
 /* Drops the first n bytes. */

@@ -7,11 +7,11 @@
 #include <sys/resource.h>
 #include <time.h>
 
-#define STEP_MIN (50 * USEC_PER_MSEC) /* smaller differences are not followed */
+#define STEP_MIN (50 * USEC_PER_MSEC) /* smaller clock steps are ignored */
 #define READ_MAX USEC_PER_MSEC        /* a slower reading was interrupted, and is ignored */
 
 static pthread_once_t clock_once = PTHREAD_ONCE_INIT;
-static usec_t         clock_offset; /* wall clock less monotonic clock; set once */
+static usec_t         clock_offset; /* wall clock minus monotonic clock; set once */
 static _Atomic usec_t clock_stepped;
 
 static nsec_t

@@ -1,5 +1,5 @@
 /*
- * clock.h - the unit of time, and the one place where a clock is read.
+ * clock.h - defines the units of time and reads the system clocks.
  *
  * Pure folders take "usec_t now" as an argument and never call clock_now().
  */
@@ -36,7 +36,7 @@ clock_round(usec_t time)
     return time / USEC_PER_SEC + time % USEC_PER_SEC / (USEC_PER_SEC / 2);
 }
 
-/* CLOCK_MONOTONIC, for what is shorter than a microsecond.  Any thread. */
+/* Returns CLOCK_MONOTONIC, for durations below a microsecond.  Any thread. */
 nsec_t clock_nsec(void);
 
 /* CPU time used by this process so far: user and system, microseconds. */

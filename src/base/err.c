@@ -24,7 +24,7 @@ err_set(struct err_detail *d, err_t e, const char *fmt, ...)
         struct err_detail made;
         va_list           ap;
 
-        /* Made aside, so that the old text may be an argument of the new one. */
+        /* Format into a copy: the old text may be an argument. */
         va_start(ap, fmt);
         vsnprintf(made.text, sizeof made.text, fmt, ap);
         va_end(ap);

@@ -1,9 +1,8 @@
 /*
- * err.h - errors: the world failed us, and the caller must do something about it.
+ * err.h - defines error codes and error messages.
  *
- * An err_t is checked at once, handled or forwarded unchanged; the text for
- * humans travels beside it in an err_detail.  Outcomes that a caller branches
- * on are enums of their module, bugs are assertions (panic.h).
+ * The caller checks an err_t at once, and handles it or returns it unchanged.  Expected outcomes
+ * are enums of their module; bugs are assertions (panic.h).
  */
 #pragma once
 #include <stddef.h>
@@ -17,7 +16,7 @@ typedef enum err {
 #define MUST_CHECK        __attribute__((warn_unused_result))
 #define PRINTF(fmt, args) __attribute__((format(printf, fmt, args)))
 
-/* What went wrong, in words for the user; cut if it is too long. */
+/* Error message for the user; truncated if too long. */
 struct err_detail {
     char text[256];
 };

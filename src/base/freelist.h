@@ -2,6 +2,7 @@
  * freelist.h - keeps unused objects of one size for reuse.
  *
  * The link overwrites an object's first member, which must be a pointer.  Not thread-safe.
+ * Tested through its users, as in t/unit/node/core/replyq.c.
  */
 #pragma once
 #include <stdlib.h>

@@ -1,15 +1,14 @@
 /*
- * hash.h - the hash of keys: XXH3, 64 bits, seed 0, as libxxhash 0.8 defines it.
+ * hash.h - hashes keys with XXH3 (64 bits, seed 0, as in libxxhash 0.8).
  *
- * The function may be written to disk and sent to other nodes, so it is part of those formats:
- * another function needs another format version.  It is not secret; do not rely on it against
- * clients that choose keys that collide.
+ * Hashes are part of the disk format and the cluster protocol: changing the function needs new
+ * format versions.  The hash is unkeyed and does not resist hash flooding.
  */
 #pragma once
 #include <stddef.h>
 #include <stdint.h>
 
-/* The library's inline code is not written to our warnings. */
+/* The library's inline code triggers these warnings. */
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wconversion"
 #pragma GCC diagnostic ignored "-Wsign-conversion"
@@ -26,7 +25,7 @@ hash_bytes(const void *bytes, size_t n)
     return XXH3_64bits(bytes, n);
 }
 
-/* The same hash of bytes that come in parts. */
+/* Computes the same hash incrementally. */
 struct hash_stream {
     XXH3_state_t state;
 };

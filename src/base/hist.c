@@ -81,7 +81,7 @@ cell_subtract(_Atomic uint64_t *cell, uint64_t n)
     cell_set(cell, value > n ? value - n : 0);
 }
 
-/* The largest value from HIST_EXACT on, as far as buckets and what is noted tell; 0: none. */
+/* Estimates the largest value >= HIST_EXACT from the buckets and h->max; 0: none. */
 static uint64_t
 long_max(const struct hist *h)
 {

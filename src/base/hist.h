@@ -1,11 +1,11 @@
 /*
- * hist.h - how values are spread, latencies above all: a histogram of fixed size.
+ * hist.h - records latencies and other values in a fixed-size histogram.
  *
- * Log-linear buckets: values below 64 are exact, larger ones share a bucket with values at most
- * 1/32 apart, so a percentile is never too low and at most 3.2 % too high.  Values above
- * HIST_VALUE_MAX count as that.  A zeroed struct is an empty histogram.
+ * Buckets are log-linear: values below 64 are exact, and larger ones share a bucket with values at
+ * most 1/32 apart.  A percentile is never too low and at most 3.2 % too high.  Values are clamped
+ * to HIST_VALUE_MAX.  A zeroed struct is an empty histogram.
  *
- * One thread records; another may merge it meanwhile and sees each count as it was at some moment.
+ * One thread records.  Another may merge concurrently; each count is read atomically.
  */
 #pragma once
 #include <stdatomic.h>
@@ -19,14 +19,14 @@
 
 struct hist {
     _Atomic uint64_t bucket[HIST_BUCKETS];
-    _Atomic uint64_t sum; /* of values from HIST_EXACT on; buckets tell that of the others */
+    _Atomic uint64_t sum; /* of values >= HIST_EXACT; the rest follows from the buckets */
     _Atomic uint64_t max; /* likewise */
 };
 
-/* hist_add() of what is not exact. */
+/* Slow path of hist_add(), for values >= HIST_EXACT. */
 void hist_add_long(struct hist *h, uint64_t value, uint64_t times);
 
-/* Records a value that came so many times.  Owner thread; small ones cost next to nothing. */
+/* Records a value the given number of times.  Owner thread. */
 static inline void
 hist_add(struct hist *h, uint64_t value, uint64_t times)
 {
@@ -49,23 +49,19 @@ hist_record(struct hist *h, uint64_t value)
 
 /* Adds from to h; h belongs to the calling thread. */
 void hist_merge(struct hist *h, const struct hist *from);
-/*
- * Takes away what was in earlier, a former state of h: what was recorded since is left.  No count
- * falls below 0; of the maximum only the bucket is known.  h belongs to the calling thread.
- */
+/* Subtracts an earlier copy of h.  No count falls below 0, and the maximum is only accurate to
+ * its bucket.  h belongs to the calling thread. */
 void hist_subtract(struct hist *h, const struct hist *earlier);
 /* Empties h; owner thread. */
 void hist_clear(struct hist *h);
 
 uint64_t hist_count(const struct hist *h);
-/* How many values were at most this.  A bucket that goes on beyond it does not count. */
+/* Counts the values <= value.  Excludes a bucket that extends beyond it. */
 uint64_t hist_count_to(const struct hist *h, uint64_t value);
 uint64_t hist_sum(const struct hist *h);
 /* Average, rounded down; 0 if empty. */
 uint64_t hist_mean(const struct hist *h);
 uint64_t hist_max(const struct hist *h);
-/*
- * A value that at least percent of all values do not exceed, percent in 0..100; the largest value
- * of its bucket, but never more than hist_max().  0 if empty.
- */
+/* Returns the upper bound of the percentile's bucket, at most hist_max(); 0 if empty.  percent
+ * is in 0..100. */
 uint64_t hist_percentile(const struct hist *h, double percent);

@@ -7,7 +7,6 @@ add(struct json *j, const char *bytes, size_t n)
     j->failed = j->failed || !buf_add(j->out, bytes, n);
 }
 
-/* What stands in front of a value or a name. */
 static void
 put_comma(struct json *j)
 {
@@ -32,7 +31,7 @@ json_close(struct json *j, char bracket)
     j->comma = true;
 }
 
-/* The form of a byte that may not stand for itself; its length. */
+/* Writes the escape sequence of a byte; returns its length. */
 static size_t
 escape(unsigned char byte, char out[6])
 {

@@ -1,9 +1,8 @@
 /*
- * json.h - writes JSON into a buffer, one value after the other.
+ * json.h - writes JSON into a buffer, value by value.
  *
- * The writer puts the commas; that brackets match, and that names stand only in objects, is the
- * caller's concern.  Without memory nothing is added any more, and failed says so at the end.
- * The names stay out of the way of jansson, which reads JSON.
+ * The writer inserts commas.  The caller matches brackets and uses names only in objects.  If out
+ * of memory, the writer stops and sets failed.  Function names avoid those of jansson.
  */
 #pragma once
 #include "base/buf.h"
@@ -12,8 +11,8 @@
 #include <stdint.h>
 
 struct json {
-    struct buf *out;   /* kept */
-    bool        comma; /* something stands in front of the next value */
+    struct buf *out;   /* not owned */
+    bool        comma; /* true if the next value needs a comma */
     bool        failed;
 };
 
@@ -23,23 +22,23 @@ json_to(struct buf *out)
     return (struct json){ .out = out };
 }
 
-/* '{' or '[', and its other half. */
+/* bracket: '{' or '[' to open, '}' or ']' to close. */
 void json_open(struct json *j, char bracket);
 void json_close(struct json *j, char bracket);
-/* The name of the next value; any text that json_put_string() takes. */
+/* Writes the name of the next value; it must be valid UTF-8. */
 void json_name(struct json *j, struct slice name);
 
-/* Text in UTF-8: json_valid_text() holds. */
+/* text must satisfy json_valid_text(). */
 void json_put_string(struct json *j, struct slice text);
 void json_put_int(struct json *j, int64_t value);
 void json_put_bool(struct json *j, bool value);
 void json_put_null(struct json *j);
-/* Bytes that are a JSON value already, such as a number that json_valid_number(). */
+/* Writes bytes that are already a JSON value. */
 void json_put_raw(struct json *j, struct slice value);
 
-/* Bytes of the UTF-8 character at the front; 0: there is none.  At least one byte is there. */
+/* Returns the length of the first UTF-8 character, or 0 if invalid.  bytes must not be empty. */
 size_t json_character_len(struct slice bytes);
-/* True if the bytes are valid UTF-8, without surrogates and longer forms than needed. */
+/* True if the bytes are valid UTF-8, without surrogates and overlong forms. */
 bool json_valid_text(struct slice bytes);
-/* True if the text is a number as JSON writes it, without an exponent. */
+/* True if the text is a JSON number without an exponent. */
 bool json_valid_number(struct slice text);

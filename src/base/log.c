@@ -13,7 +13,7 @@
 
 static _Atomic int           log_verbosity;
 static _Atomic(const char *) log_program;
-static _Atomic int           log_journal; /* 0: not looked yet, 1: no, 2: stderr is journald's */
+static _Atomic int           log_journal; /* 0: unknown, 1: no, 2: stderr is journald's */
 static _Atomic int           log_form;    /* enum log_form */
 static _Atomic(void (*)(const char *line, size_t n)) log_put;
 
@@ -38,10 +38,8 @@ log_wants(enum log_level level)
            (verbosity == 1 && (int)level <= (int)LOG_LEVEL_INFO);
 }
 
-/*
- * JOURNAL_STREAM is inherited by children whose standard error goes elsewhere, so it counts only if
- * it names the device and inode that standard error has now.
- */
+/* A child inherits JOURNAL_STREAM even if its standard error is redirected, so compare device
+ * and inode. */
 static bool
 stderr_is_journal(void)
 {
@@ -77,17 +75,17 @@ log_set_output(enum log_form form, void (*put)(const char *line, size_t n))
 void
 log_put_stderr(const char *line, size_t n)
 {
-    /* A reader that is gone must not hurt the node: what it does not take is lost. */
+    /* Errors are ignored: a closed log reader must not affect the server. */
     ssize_t written = write(STDERR_FILENO, line, n);
 
     (void)written;
 }
 
-/* -- a line in the making: what does not fit is left out --------------------------------------- */
+/* -- formatting, with truncation --------------------------------------------------------------- */
 
 struct line {
     char  *at;
-    char  *end; /* behind it is room for what closes the line */
+    char  *end; /* LINE_CLOSE bytes are reserved after it */
 };
 
 #define LINE_CLOSE 4u /* bytes: a quote, a brace, the line's end */
@@ -131,7 +129,7 @@ level_name(enum log_level level)
                                         : "debug";
 }
 
-/* A JSON string, cut where the room ends.  Bytes that are no UTF-8 are \u00NN each. */
+/* Appends a JSON string.  Invalid UTF-8 bytes become \u00NN. */
 static void
 line_string(struct line *l, struct slice text)
 {
@@ -155,7 +153,7 @@ line_string(struct line *l, struct slice text)
     *l->at++ = '"';
 }
 
-/* ,"name":"text" or ,"name":number; not at all where there is no room for a short one. */
+/* Appends ,"name":"text" or ,"name":number, or nothing if space is short. */
 static void
 line_member(struct line *l, const struct log_field *f)
 {
@@ -170,7 +168,7 @@ line_member(struct line *l, const struct log_field *f)
     }
 }
 
-/* The subject of a message is what stands before its first colon, if that is one word. */
+/* The subject is the text before the first colon, if that is one word. */
 static void
 line_json(struct line *l, enum log_level level, struct slice message, const struct log_field *field,
           size_t count)
@@ -219,7 +217,7 @@ line_text(struct line *l, enum log_level level, enum log_form form, struct slice
     }
 }
 
-/* -- the way in -------------------------------------------------------------------------------- */
+/* -- entry points ------------------------------------------------------------------------------ */
 
 static void
 log_write(enum log_level level, const struct log_field *field, size_t count, struct slice message)

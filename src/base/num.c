@@ -1,6 +1,6 @@
 #include "base/num.h"
 
-/* Without a plus sign that has something behind it. */
+/* Strips a leading "+", unless it is the whole text. */
 static inline struct slice
 plus_cut(struct slice text)
 {
@@ -75,7 +75,7 @@ signed_parse(struct slice text, int64_t limit, int64_t *ret)
     if (!digits_parse(slice_from(text, 1), (uint64_t)limit + 1, &value)) {
         return false;
     }
-    /* Not -(int64_t)value: the smallest number has no positive twin. */
+    /* -(int64_t)value would overflow for INT64_MIN. */
     *ret = value == 0 ? 0 : -(int64_t)(value - 1) - 1;
     return true;
 }
@@ -126,7 +126,7 @@ num_print_u64(char *out, uint64_t value)
                                 "75767778798081828384858687888990919293949596979899";
     size_t n = digits_count(value), at = n;
 
-    /* From the back, two digits a division. */
+    /* Right to left, two digits per division. */
     while (value >= 100) {
         size_t pair = (size_t)(value % 100) * 2;
 

@@ -1,9 +1,8 @@
 /*
- * num.h - decimal numbers to text and back, strictly and without printf.
+ * num.h - parses and prints decimal integers, strictly and without printf.
  *
- * Parsing takes the whole slice: digits only, behind one "+" at most, as memcached's clients may
- * send it (signed forms: or one "-"); no blanks, no empty text, no overflow.  On false *ret is
- * untouched.
+ * The whole slice must be digits after an optional "+" (or "-", if signed).  Spaces, empty text and
+ * overflow return false and leave *ret unchanged.
  */
 #pragma once
 #include "base/slice.h"

@@ -12,11 +12,11 @@
 #include <unistd.h>
 
 #define PANIC_FRAMES_MAX 64
-#define PANIC_STACK_SIZE (64u << 10) /* bytes; unwinding needs some */
+#define PANIC_STACK_SIZE (64u << 10) /* bytes; enough for unwinding */
 
 static const char         *panic_build = "unknown build";
 static _Thread_local void *panic_stack;
-static _Atomic pid_t       panic_thread; /* the first thread with a bug; 0: none yet */
+static _Atomic pid_t       panic_thread; /* the first thread that crashed; 0: none */
 static _Atomic int         panic_log = -1;
 
 static void
@@ -25,7 +25,7 @@ text_write(const char *text)
     const int fds[] = { STDERR_FILENO, atomic_load(&panic_log) };
 
     for (size_t i = 0; i < sizeof fds / sizeof *fds; i++) {
-        /* There is nobody left to tell if this fails. */
+        /* A failure here cannot be reported. */
         ssize_t n = fds[i] >= 0 ? write(fds[i], text, strlen(text)) : 0;
 
         (void)n;
@@ -46,7 +46,7 @@ number_write(uint64_t value, unsigned base)
     text_write(room + at);
 }
 
-/* What assert() calls: the C library's own tells standard error alone. */
+/* Overrides libc's assert() handler, which writes only to standard error. */
 void
 __assert_fail(const char *assertion, const char *file, unsigned line, const char *function)
 {
@@ -91,7 +91,7 @@ panic_report(int number, const siginfo_t *info)
     text_write(": ");
     text_write(signal_word(number));
     if (info->si_code <= 0 && info->si_pid != getpid()) {
-        /* No fault of ours: a service manager's watchdog, or somebody's kill(1). */
+        /* Not a crash: sent by a service manager's watchdog or by kill(1). */
         text_write(" sent by process ");
         number_write((uint64_t)info->si_pid, 10);
     } else if (number == SIGSEGV || number == SIGBUS) {
@@ -123,11 +123,11 @@ panic_handle(int number, siginfo_t *info, void *context)
     if (atomic_compare_exchange_strong(&panic_thread, &first, self)) {
         panic_report(number, info);
     } else if (first != self) {
-        /* Dying now would cut the report of the first; it ends us all when it is done. */
+        /* Let the first thread finish its report; it then ends the process. */
         sleep(10);
     }
-    /* A second fault of the same thread is one in the report: nothing more to say. */
-    /* Back to the default: returning runs into the same fault again, or raise() ends us. */
+    /* A second fault in the same thread comes from the report itself, and is not reported. */
+    /* Restore the default action: raise() or the repeated fault ends the process. */
     sigaction(number, &usual, NULL);
     raise(number);
 }

@@ -1,9 +1,8 @@
 /*
- * panic.h - the last words of a process with a bug.
+ * panic.h - prints a crash report on a failed assertion or a fatal signal.
  *
- * A failed assert or a fatal signal prints build, signal, time, thread and backtrace to standard
- * error, and to the log if that is a file, with nothing but async-signal-safe calls; then the
- * signal takes its normal course (core dump).
+ * The report has build, signal, time, thread and backtrace.  It goes to standard error and the log
+ * file, using only async-signal-safe calls.  The signal's default action follows (core dump).
  */
 #pragma once
 #include <assert.h>
@@ -15,17 +14,12 @@
 #define DEBUG_ASSERT(condition) ((void)sizeof(condition))
 #endif
 
-/*
- * Installs the handlers for SIGABRT, SIGSEGV, SIGBUS, SIGFPE and SIGILL.  build is printed first
- * and kept.  Call once at start, before threads; signals that somebody else handles already
- * (a sanitizer) are left alone.
- */
+/* Installs handlers for SIGABRT, SIGSEGV, SIGBUS, SIGFPE and SIGILL, except where one exists (a
+ * sanitizer's).  Stores the pointer build.  Call once, before starting threads. */
 void panic_install(const char *build);
-/* The log's file, which gets the report as well; -1: none. */
+/* Sets the log file that also receives the report; -1: none. */
 void panic_set_log(int fd);
-/*
- * Gives the calling thread a stack of its own for the handler, so that an overflown stack is
- * reported too.  Optional; once per thread.
- */
+/* Gives the calling thread an alternate signal stack, so that a stack overflow is reported too.
+ * Optional; once per thread. */
 void panic_thread_start(void);
 void panic_thread_stop(void);

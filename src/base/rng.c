@@ -50,7 +50,7 @@ rng_below(struct rng *r, uint64_t limit)
     uint64_t x;
 
     assert(limit != 0);
-    /* The first 2^64 mod limit numbers would make the small results likelier: draw again. */
+    /* Reject the first 2^64 mod limit numbers to avoid modulo bias. */
     uneven = (UINT64_C(0) - limit) % limit;
     do {
         x = rng_next(r);

@@ -1,7 +1,7 @@
 /*
- * rng.h - random numbers from a seed: the same seed always gives the same numbers.
+ * rng.h - generates reproducible pseudo-random numbers from a seed (xoshiro256**).
  *
- * xoshiro256**, a plain value.  Good for choices, samples and tests; never for secrets.
+ * Not cryptographically secure.
  */
 #pragma once
 #include <stdint.h>
@@ -11,9 +11,9 @@ struct rng {
 };
 
 void rng_init(struct rng *r, uint64_t seed);
-/* 64 even bits. */
+/* Returns 64 uniform bits. */
 uint64_t rng_next(struct rng *r);
-/* Even in 0..limit-1; limit is at least 1. */
+/* Uniform in 0..limit-1; limit is at least 1. */
 uint64_t rng_below(struct rng *r, uint64_t limit);
-/* Even in 0 <= x < 1. */
+/* Uniform in [0, 1). */
 double rng_unit(struct rng *r);

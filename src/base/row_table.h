@@ -1,8 +1,9 @@
 /*
- * row_table.h - allocates numbered, reusable rows whose addresses never change.
+ * row_table.h - allocates numbered, reusable rows with stable addresses.
  *
  * Blocks double in size, so a thread may write to its row while the table grows.  The first member
  * of a row is a pointer reserved for the table.  The caller serializes all calls.
+ * Tested in t/unit/node/core/conn_table.c.
  */
 #pragma once
 #include "base/freelist.h"

@@ -1,8 +1,8 @@
 /*
- * slice.h - a pointer and a length: bytes that belong to somebody else.
+ * slice.h - refers to borrowed bytes by pointer and length.
  *
- * A slice owns nothing and ends with no NUL.  Whoever hands one out says how
- * long it is lent.
+ * A slice is not NUL-terminated.  A function that returns one documents its lifetime.
+ * Tested through its users, as in t/unit/proto/text.c.
  */
 #pragma once
 #include <stdbool.h>
@@ -29,7 +29,7 @@ slice_eq(struct slice a, struct slice b)
     return a.len == b.len && (a.len == 0 || memcmp(a.ptr, b.ptr, a.len) == 0);
 }
 
-/* True if the slice spells exactly the NUL-terminated text. */
+/* True if the slice equals the NUL-terminated text. */
 static inline bool
 slice_is(struct slice a, const char *text)
 {

@@ -1,8 +1,8 @@
 /*
- * spin.h - a lock for a few instructions, never held across anything that waits.
+ * spin.h - provides a spinlock for short critical sections that never block.
  *
- * A zeroed struct is an open lock.  Not recursive, not fair.  After some rounds a waiter gives its
- * processor away, because the holder may be asleep on a machine with fewer cores than threads.
+ * A zeroed struct is unlocked.  Not recursive, not fair.  A waiter eventually yields the CPU,
+ * because the holder may have been preempted.  Tested in t/stress/spin.c.
  */
 #pragma once
 #include <sched.h>
@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define SPIN_ROUNDS 100 /* of pausing before the processor is given away */
+#define SPIN_ROUNDS 100 /* pauses before sched_yield() */
 
 struct spin {
     _Atomic uint32_t held;
@@ -34,7 +34,7 @@ spin_pause(unsigned round)
 static inline bool
 spin_try(struct spin *s)
 {
-    /* Looking first keeps waiters from pulling the cache line to and fro. */
+    /* Test before test-and-set, to avoid cache line bouncing. */
     return atomic_load_explicit(&s->held, memory_order_relaxed) == 0 &&
            atomic_exchange_explicit(&s->held, 1, memory_order_acquire) == 0;
 }

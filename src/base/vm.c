@@ -30,7 +30,7 @@ range_widen(void **ptr, size_t *bytes)
     *bytes = (*bytes + before + mask) & ~mask;
 }
 
-/* The whole pages that lie inside a range; the neighbours of the rest keep their bytes. */
+/* The whole pages inside a range. */
 static void
 range_narrow(void **ptr, size_t *bytes)
 {
@@ -76,7 +76,7 @@ vm_discard(void *ptr, size_t bytes)
 {
     range_narrow(&ptr, &bytes);
     if (bytes != 0 && madvise(ptr, bytes, MADV_DONTNEED) != 0) {
-        /* Locked memory (mlockall) cannot be given back; the promise of zeroes still holds. */
+        /* Locked memory (mlockall) cannot be discarded, but must still read as zero. */
         memset(ptr, 0, bytes);
     }
 }
@@ -99,7 +99,7 @@ vm_huge(void *ptr, size_t bytes)
 {
     range_narrow(&ptr, &bytes);
     if (bytes != 0) {
-        /* Kernels without transparent huge pages refuse; small pages serve as well. */
+        /* Fails harmlessly without transparent huge pages. */
         (void)madvise(ptr, bytes, MADV_HUGEPAGE);
     }
 }
@@ -125,7 +125,7 @@ vm_populate(void *ptr, size_t bytes)
         return false;
     }
 #endif
-    /* Kernels before 5.14: write every page what it holds. */
+    /* Kernels before 5.14: touch every page. */
     for (size_t at = 0; at < bytes; at += vm_page_size()) {
         volatile char *byte = (char *)ptr + at;
 
@@ -154,7 +154,7 @@ vm_take_file(int fd, size_t at, size_t bytes)
 void
 vm_discard_file(int fd, size_t at, size_t bytes)
 {
-    /* Where a file cannot have holes the room stays taken, and nobody is worse off. */
+    /* Fails harmlessly if the file system has no holes. */
     (void)fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)at, (off_t)bytes);
 }
 

@@ -1,48 +1,45 @@
 /*
- * vm.h - address space apart from memory: reserve much, use what is needed, give it back.
+ * vm.h - reserves, commits and releases virtual memory.
  *
- * Ranges are widened to whole pages, but vm_discard(), vm_huge() and vm_small() narrow
- * them.  Any thread.
+ * Ranges are rounded outward to whole pages; vm_discard(), vm_huge() and vm_small() round inward.
+ * Any thread.
  */
 #pragma once
 #include "base/err.h"
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Bytes of a page of the system. */
 size_t vm_page_size(void);
 
-/* Reserves address space that costs no memory and may not be touched; NULL if there is none. */
+/* Reserves inaccessible address space, which costs no memory.  Returns NULL on failure. */
 void *vm_reserve(size_t bytes);
-/* Makes a part readable and writable, zero when first touched; false: no memory. */
+/* Makes a range readable and writable, initially zero.  False if out of memory. */
 MUST_CHECK bool vm_commit(void *ptr, size_t bytes);
-/* Gives the memory of committed pages back; they stay usable and read as zero. */
+/* Returns committed pages to the kernel; they stay usable and read as zero. */
 void vm_discard(void *ptr, size_t bytes);
-/* Ends a whole reservation.  NULL is a no-op. */
+/* Unmaps a whole reservation.  NULL is allowed. */
 void vm_release(void *ptr, size_t bytes);
-/* Asks for large pages; without effect where the system has none. */
+/* Requests transparent huge pages, if the system has them. */
 void vm_huge(void *ptr, size_t bytes);
-/* Takes that back: what was discarded here stays with the system. */
+/* Undoes vm_huge(), so that discarded pages stay free. */
 void vm_small(void *ptr, size_t bytes);
-/* Takes the memory of committed pages now, not at the first write; false: refused. */
+/* Prefaults committed pages.  False on failure. */
 MUST_CHECK bool vm_populate(void *ptr, size_t bytes);
 
-/*
- * The same in a file that outlives the process.  Its bytes from 0 on lie at the reservation's
- * start, and what is written there is the file's.  at and bytes are multiples of the page size.
- */
+/* File-backed memory: a shared mapping of the file from offset 0, which outlives the process.
+ * at and bytes are multiples of the page size. */
 
-/* As vm_reserve(); vm_release() ends it.  The file, which may be shorter, must be writable. */
+/* As vm_reserve(); free with vm_release().  The file must be writable and may be shorter. */
 void *vm_reserve_file(int fd, size_t bytes);
 /*
- * Has the file system set aside the room of a part: without that a full one would end the process
- * at some write.  What the file holds there stays, and is zero where it held nothing.  To be done
- * before vm_commit(), and again after vm_discard_file(); false: there is no room.
+ * Allocates disk space for a range, so that a full file system cannot cause SIGBUS.  Existing data
+ * stays; holes read as zero.  Call before vm_commit(), and again after vm_discard_file().  False if
+ * out of space.
  */
 MUST_CHECK bool vm_take_file(int fd, size_t at, size_t bytes);
-/* Gives the room of a part back, as far as the file system can. */
+/* Punches a hole, if the file system supports it. */
 void vm_discard_file(int fd, size_t at, size_t bytes);
-/* Cuts everything off the file; none of it may be touched before it is taken again. */
+/* Truncates the file to 0 bytes.  Any further access needs vm_take_file() first. */
 MUST_CHECK bool vm_empty_file(int fd);
-/* Waits until the storage under the file has what was written to this part; false: it failed. */
+/* Waits until the range is written to storage.  False on failure. */
 MUST_CHECK bool vm_sync_file(void *ptr, size_t bytes);
