@@ -53,7 +53,7 @@ digit_value(char c)
     return c == '+' ? 62 : c == '/' ? 63 : -1;
 }
 
-/* Four characters of which the last pad are "="; false: others than digits, or spare bits set. */
+/* Decodes four characters, the last pad of them "=".  False if invalid or unused bits are set. */
 static bool
 group_decode(const char *in, size_t pad, uint32_t *ret)
 {

@@ -1,20 +1,20 @@
 /*
- * base64.h - bytes as text: the standard alphabet of RFC 4648 with padding.
+ * base64.h - encodes and decodes base64 (RFC 4648, standard alphabet, padded).
  *
- * Decoding is strict: length a multiple of four, "=" only at the end, unused bits zero, so that
- * every byte string has exactly one text.
+ * The decoder accepts only the canonical form: a multiple of four characters, "=" only at the end,
+ * unused bits zero.
  */
 #pragma once
 #include "base/slice.h"
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Bytes of the text of n bytes. */
+/* Encoded length of n bytes. */
 #define BASE64_TEXT_LEN(n) (((n) + 2) / 3 * 4)
-/* Most bytes that n characters of text can mean. */
+/* Maximum decoded length of n characters. */
 #define BASE64_BYTES_MAX(n) ((n) / 4 * 3)
 
-/* Writes the text of in without a NUL; false: it does not fit into size, nothing written. */
+/* Writes no NUL.  False if the result exceeds size; nothing is written. */
 bool base64_encode(struct slice in, char *out, size_t size, size_t *ret_len);
-/* False: not base64, or more than size bytes; *ret_len is untouched, out may be scribbled on. */
+/* False if invalid or longer than size; *ret_len is unchanged and out is undefined. */
 bool base64_decode(struct slice in, void *out, size_t size, size_t *ret_len);

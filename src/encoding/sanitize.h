@@ -1,11 +1,10 @@
 /*
- * sanitize.h - text of strangers, made fit for a terminal.
+ * sanitize.h - makes untrusted text safe to print on a terminal.
  *
- * A terminal obeys control characters: they move the cursor, hide what was said before, and in some
- * terminals type.  Whoever prints what another program sent tames it first.
+ * Escape sequences can move the cursor, hide output and, in some terminals, inject input.
  */
 #pragma once
 #include <stddef.h>
 
-/* Has '?' for every control character, but for tabs and line feeds.  Text in UTF-8 stays text. */
+/* Replaces control characters other than tab and line feed with '?'.  Valid UTF-8 stays valid. */
 void sanitize_text(char *text, size_t len);

@@ -1,6 +1,6 @@
 #include "encoding/stat_json.h"
 
-/* True if such a row names something, though it may look like a number, or like nothing. */
+/* True if the row's value is an identifier, even if it looks numeric or empty. */
 static bool
 row_is_name(struct slice name)
 {

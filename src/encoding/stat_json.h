@@ -1,13 +1,10 @@
 /*
- * stat_json.h - what the value of a "STAT" row is in JSON, for all who show statistics so.
+ * stat_json.h - converts the value of a "STAT" row to JSON.  Tested in t/system/ctl.py.
  */
 #pragma once
 #include "base/json.h"
 #include "base/slice.h"
 
-/*
- * Adds one value: decimal numbers as numbers, yes and no as true and false, "-" and nothing as
- * null, all else as text.  Rows that name something (ids, addresses, keys) are text whatever they
- * look like.
- */
+/* Writes decimals as numbers, yes and no as booleans, "-" and "" as null, and the rest as
+ * strings.  Identifiers (ids, addresses, keys) are always strings. */
 void stat_json_put(struct json *j, struct slice name, struct slice value);

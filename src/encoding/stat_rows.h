@@ -1,7 +1,7 @@
 /*
  * stat_rows.h - parses the "STAT name value" lines of a reply.
  *
- * Results point into the text of the reply.
+ * Results point into the text of the reply.  Tested in t/unit/ctl/cli/stat_query.c.
  */
 #pragma once
 #include "base/slice.h"

@@ -1,13 +1,13 @@
 /*
  * tokenize.h - splits a command line into words at runs of spaces.
  *
- * Only the space separates: tabs and all other bytes belong to words, as in memcached.
+ * Only the space separates, as in memcached; a tab does not.  Tested in t/unit/proto/text.c.
  */
 #pragma once
 #include "base/slice.h"
 #include <string.h>
 
-/* Drops blanks at the front. */
+/* Skips leading spaces. */
 static inline void
 token_skip(struct slice *rest)
 {
@@ -17,7 +17,7 @@ token_skip(struct slice *rest)
     }
 }
 
-/* Takes the next word off *rest, which then starts right behind it; an empty one: no more. */
+/* Returns the next word and advances *rest past it.  Returns an empty slice at the end. */
 static inline struct slice
 token_next(struct slice *rest)
 {
@@ -34,7 +34,7 @@ token_next(struct slice *rest)
     return slice_of(word, (size_t)(p - word));
 }
 
-/* The same for words that may be long: keys. */
+/* The same, faster for long words such as keys. */
 static inline struct slice
 token_key(struct slice *rest)
 {
@@ -52,10 +52,10 @@ token_key(struct slice *rest)
 
 struct words {
     struct slice word[WORDS_MAX]; /* from count on: empty */
-    unsigned     count;           /* words there are, also those beyond WORDS_MAX */
+    unsigned     count;           /* including words beyond WORDS_MAX */
 };
 
-/* Splits at runs of blanks; the words point into text. */
+/* The words point into text. */
 static inline void
 words_split(struct slice text, struct words *ret)
 {

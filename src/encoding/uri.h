@@ -1,19 +1,19 @@
 /*
- * uri.h - keys in lists and logs: percent-encoding as memcached writes it.
+ * uri.h - percent-encodes keys for lists and logs, as memcached does.
  *
- * A-Z a-z 0-9 - . _ ~ stand for themselves, every other byte is %XX in capitals.
+ * A-Z a-z 0-9 - . _ ~ stay unchanged; every other byte becomes %XX in upper case.
  */
 #pragma once
 #include "base/slice.h"
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Most bytes of text that n bytes need. */
+/* Maximum encoded length of n bytes. */
 #define URI_TEXT_MAX(n) ((n) * 3)
 
 /* Writes without a NUL and returns the length; out has room for URI_TEXT_MAX(in.len) bytes. */
 size_t uri_encode(struct slice in, char *out);
-/* The way back; false: a "%" without two hex digits, or more than size bytes. */
+/* False if a "%" lacks two hex digits, or the result exceeds size. */
 bool uri_decode(struct slice in, char *out, size_t size, size_t *ret_len);
-/* The same for a value of a query, as forms write it: "+" is a blank. */
+/* The same for a query value, where "+" is a space. */
 bool uri_decode_query(struct slice in, char *out, size_t size, size_t *ret_len);
