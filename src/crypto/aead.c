@@ -8,7 +8,7 @@
 #define NONCE 12 /* bytes */
 
 struct aead {
-    EVP_CIPHER_CTX *ctx; /* has its cipher for good: looking for one takes longer than a packet */
+    EVP_CIPHER_CTX *ctx; /* keeps its cipher: fetching one costs more than a packet */
 };
 
 struct aead *
@@ -25,7 +25,7 @@ aead_new(void)
     } else {
         a->ctx = ctx;
     }
-    EVP_CIPHER_free(cipher); /* the context has its own hold of it */
+    EVP_CIPHER_free(cipher); /* the context holds a reference */
     return a;
 }
 
@@ -38,7 +38,7 @@ aead_free(struct aead *a)
     }
 }
 
-/* Begins a text: key, number and what stays open. */
+/* Sets key, nonce and associated data. */
 static bool
 text_begin(struct aead *a, const uint8_t key[AEAD_KEY], uint64_t number, struct slice head,
            bool seals)
@@ -76,7 +76,7 @@ aead_open(struct aead *a, const uint8_t key[AEAD_KEY], uint64_t number, struct s
     int done = 0;
 
     assert(in.len <= INT_MAX);
-    memcpy(wanted, tag, sizeof wanted); /* libcrypto takes it as something to write to */
+    memcpy(wanted, tag, sizeof wanted); /* libcrypto needs a non-const pointer */
     return text_begin(a, key, number, head, false) &&
            EVP_CipherUpdate(a->ctx, p, &done, (const uint8_t *)in.ptr, (int)in.len) &&
            done == (int)in.len &&

@@ -1,6 +1,5 @@
 /*
- * By hand from SHA-256, whose old functions neither allocate nor fail; HMAC() does both, and who
- * checks a secret has no use for a third outcome.
+ * Uses the deprecated SHA-256 functions: unlike HMAC(), they neither allocate nor fail.
  */
 #define OPENSSL_SUPPRESS_DEPRECATED
 #include "crypto/hmac.h"
@@ -13,7 +12,7 @@
 
 _Static_assert(HMAC_BYTES == SHA256_DIGEST_LENGTH, "SHA-256 has 256 bits");
 
-/* The digest of a block, which is the key changed by a pattern, and of what follows it. */
+/* Computes SHA-256((key XOR pattern) || in). */
 static void
 keyed_digest(const uint8_t key[BLOCK], uint8_t pattern, struct slice in, uint8_t ret[HMAC_BYTES])
 {

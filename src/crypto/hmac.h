@@ -1,7 +1,7 @@
 /*
- * hmac.h - HMAC-SHA256 by libcrypto: proof that somebody knows a secret, and keys made of keys.
+ * hmac.h - computes HMAC-SHA256 (libcrypto), for authentication and key derivation.
  *
- * Keeps no state and cannot fail; any thread.
+ * Keeps no state and cannot fail.  Any thread.
  */
 #pragma once
 #include "base/slice.h"
@@ -11,5 +11,5 @@
 
 void hmac_bytes(struct slice key, struct slice in, uint8_t ret[HMAC_BYTES]);
 
-/* True if they are the same; takes as long whatever they hold. */
+/* True if equal.  Runs in constant time. */
 bool hmac_same(const uint8_t a[HMAC_BYTES], const uint8_t b[HMAC_BYTES]);

@@ -7,8 +7,8 @@
 #include <assert.h>
 #include <string.h>
 
-#define ID_TEXT   "magpie key id" /* what a key is asked to sign for its id */
-#define STAMP_MAX (INT64_MAX / 2) /* of a file: the next change must have a greater one */
+#define ID_TEXT   "magpie key id" /* a key's id comes from its HMAC of this text */
+#define STAMP_MAX (INT64_MAX / 2) /* in a file; leaves room for later stamps */
 
 uint64_t
 keyring_id(const uint8_t bytes[KEYRING_KEY])
@@ -57,7 +57,7 @@ ring_stamp(struct keyring *r, usec_t now)
     r->stamp = now > r->stamp ? now : r->stamp + 1;
 }
 
-/* Behind the others, as if it had always been there. */
+/* Appends a key without changing the stamp. */
 static err_t
 ring_add(struct keyring *r, const uint8_t bytes[KEYRING_KEY])
 {
@@ -133,7 +133,7 @@ is_blank(char c)
     return c == ' ' || c == '\t' || c == '\r';
 }
 
-/* Takes a line off the text: what is there before a comment, without blanks around it. */
+/* Consumes a line; returns it without comment and surrounding whitespace. */
 static struct slice
 line_take(struct slice *text)
 {
@@ -152,7 +152,7 @@ line_take(struct slice *text)
     return line;
 }
 
-/* Adds what a line says; NULL, or what is wrong with it. */
+/* Parses a line into r.  Returns an error message, or NULL. */
 static const char *
 line_read(struct slice line, struct keyring *r)
 {
@@ -218,7 +218,7 @@ keyring_print(const struct keyring *r, struct buf *out)
     return ok;
 }
 
-/* -- between nodes ----------------------------------------------------------------------------- */
+/* -- wire format ------------------------------------------------------------------------------- */
 
 size_t
 keyring_pack(const struct keyring *r, char out[KEYRING_PACKED_MAX])

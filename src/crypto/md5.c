@@ -1,7 +1,6 @@
 /*
- * MD5_Init() and its like are deprecated in favour of EVP, which takes half as long again for a
- * short key (its context comes from the heap, 169 ns beside 97) and can fail: where the provider
- * has no MD5, as in FIPS mode.  These cannot, and here nothing is kept safe by MD5.
+ * Uses the deprecated MD5 functions.  EVP allocates (169 ns instead of 97 ns for a short key) and
+ * fails if the provider lacks MD5, as in FIPS mode.  MD5 has no security role here.
  */
 #define OPENSSL_SUPPRESS_DEPRECATED
 #include "crypto/md5.h"

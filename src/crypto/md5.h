@@ -1,7 +1,7 @@
 /*
- * md5.h - MD5 by libcrypto, for rings that clients compute as well.  Not for anything secret.
+ * md5.h - computes MD5 (libcrypto) for ketama hashing.  Not for security.
  *
- * Keeps no state; any thread.
+ * Keeps no state.  Any thread.
  */
 #pragma once
 #include "base/slice.h"

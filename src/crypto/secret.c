@@ -17,7 +17,7 @@ secret_new(size_t size)
     if (secret == MAP_FAILED) {
         return NULL;
     }
-    /* Better a secret that might be swapped out than a node that does not start. */
+    /* Best effort: a failure must not prevent startup. */
     (void)mlock(secret, size);
     (void)madvise(secret, size, MADV_DONTDUMP);
     return secret;
@@ -35,12 +35,12 @@ secret_free(void *secret, size_t size)
 void
 secret_wipe(void *bytes, size_t size)
 {
-    if (size > 0) { /* an empty buffer is nowhere */
+    if (size > 0) { /* an empty buffer may be NULL */
         explicit_bzero(bytes, size);
     }
 }
 
-/* Not inline: its room must lie below the caller's, where others had theirs. */
+/* Not inlined: its frame must overlay the frames of earlier calls. */
 __attribute__((noinline)) void
 secret_wipe_stack(void)
 {

@@ -1,19 +1,18 @@
 /*
- * secret.h - memory for keys and passwords.
+ * secret.h - allocates protected memory for keys and passwords.
  *
- * It is left out of core dumps, is not swapped out where the limit of locked memory allows, and is
- * wiped before it is given back.  A page at least each: for a few, not for one a connection.
- * Any thread.
+ * The memory is excluded from core dumps, locked if RLIMIT_MEMLOCK allows, and zeroed when freed.
+ * An allocation takes at least a page, so do not make one per connection.  Any thread.
  */
 #pragma once
 #include <stddef.h>
 
-/* Zeroed; gives, for secret_free() with the same size, which is not 0.  NULL: no memory. */
+/* Returns size > 0 zeroed bytes, or NULL if out of memory.  Free with secret_free(). */
 void *secret_new(size_t size);
-/* Wipes it first.  NULL is a no-op. */
+/* Zeroes and frees; size is as allocated.  NULL is allowed. */
 void secret_free(void *secret, size_t size);
 
-/* Overwrites what need not be known any longer, wherever it lies; no compiler leaves that out. */
+/* Zeroes size bytes.  The compiler cannot optimize the call away. */
 void secret_wipe(void *bytes, size_t size);
-/* The same for copies that calls have left on the calling thread's stack: up to half a MiB. */
+/* Zeroes 512 KiB of stack below the caller, where earlier calls may have left secrets. */
 void secret_wipe_stack(void);
