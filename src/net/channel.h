@@ -1,8 +1,8 @@
 /*
- * channel.h - one connected socket, plain or under TLS: what recv() and send() are to its owner.
+ * channel.h - sends and receives on a connected socket, with or without TLS.
  *
- * A plain value that owns its two members: who hands it on forgets it.  It may move to another
- * thread between calls.  All calls: its owner's thread.
+ * A channel is a plain value that owns its members; passing it on transfers ownership.  All calls:
+ * the owner's thread, which may change between calls.  Tested in t/unit/net/stream_tls.c.
  */
 #pragma once
 #include "base/slice.h"
@@ -17,30 +17,28 @@ struct channel {
     struct tls *tls; /* NULL: plain */
 };
 
-/* A plain one. */
+/* Returns a channel without TLS. */
 static inline struct channel
 channel_of(int fd)
 {
     return (struct channel){ .fd = fd };
 }
 
-/*
- * As recv(): bytes, 0 at the end, or -1 and errno.  Under TLS the handshake goes on behind EAGAIN,
- * and EPROTO is an error of TLS, see tls_error().
- */
+/* As recv().  With TLS, EAGAIN may mean an unfinished handshake, and EPROTO is a TLS error; see
+ * tls_error(). */
 ssize_t channel_recv(struct channel *c, void *buf, size_t size);
-/* As sendmsg(), without SIGPIPE: how many bytes are taken, or -1 and errno. */
+/* As sendmsg(), without SIGPIPE. */
 ssize_t channel_send(struct channel *c, struct iovec *iov, int count);
-/* Sends what was taken and is still here: 1, there is nothing left; 0, the socket is full, go on
- * when it has room; -1 and errno.  Call it after each channel_recv() and channel_send(). */
+/* Sends buffered output.  Returns 1 if done, 0 if the socket is full (retry when writable), or
+ * -1 and errno.  Call after each channel_recv() and channel_send(). */
 int channel_flush(struct channel *c);
-/* Behind a 1 of it: the end may be said.  False: when the socket has room. */
+/* After channel_flush() returned 1: true if closing loses no data.  Else wait until writable. */
 bool channel_is_sent(const struct channel *c);
-/* Sends all of it over a socket that may wait: 0, or -1 and errno (EAGAIN: it took too long). */
+/* Sends all bytes on a blocking socket.  Returns 0, or -1 and errno (EAGAIN: timeout). */
 int channel_send_all(struct channel *c, struct slice bytes);
-/* There are bytes that the socket does not show any more: read on without waiting for it. */
+/* True if input is buffered that poll() does not report. */
 bool channel_has_more(const struct channel *c);
-/* What errno means behind a call that failed, in words; in out, or a text that stays.  */
+/* Describes errno after a failed call.  Returns out or a static string. */
 const char *channel_error(const struct channel *c, char out[TLS_ERROR_TEXT]);
-/* Says goodbye as far as that goes without waiting, and closes; a closed one is fine. */
+/* Shuts TLS down without blocking, and closes the socket.  No-op if closed. */
 void channel_close(struct channel *c);

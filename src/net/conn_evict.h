@@ -1,14 +1,14 @@
 /*
- * conn_evict.h - who makes room where all places are taken: of the address that has the most of
- * them, whoever has waited longest.  So nobody keeps others out from a single address.
+ * conn_evict.h - picks the connection to close when all slots are in use: the longest-idle one of
+ * the address with the most connections.  One address therefore cannot lock others out.
  */
 #pragma once
 #include "base/clock.h"
 
 struct conn_evict_slot {
-    uint8_t ip[16]; /* whose it is */
-    usec_t  since;  /* 0: he stays, and counts among the places of his address */
+    uint8_t ip[16]; /* peer address */
+    usec_t  since;  /* 0: never evicted, but counts for its address */
 };
 
-/* His place; count: all stay. */
+/* Returns the victim's index, or count if there is none. */
 unsigned conn_evict_choose(const struct conn_evict_slot *s, unsigned count);

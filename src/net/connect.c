@@ -26,7 +26,7 @@ connect_address(const uint8_t ip[16], uint16_t port, struct sockaddr_storage *re
     return sizeof v6;
 }
 
-/* Idle again; returns the descriptor, which is the caller's. */
+/* Makes c idle.  The caller owns the returned descriptor. */
 static int
 connect_end(struct connect *c)
 {
@@ -51,10 +51,8 @@ connect_decided(struct connect *c, int error)
     c->done(c->arg, fd, error);
 }
 
-/*
- * Two sockets that call each other at the same time are one connection, and so is one that calls
- * itself: it may happen to be given the very port that it calls, if nobody listens there.
- */
+/* Detects a TCP self-connection (simultaneous open): without a listener, the kernel may choose
+ * the destination port as the ephemeral port. */
 static bool
 socket_called_itself(int fd)
 {

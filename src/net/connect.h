@@ -1,7 +1,7 @@
 /*
- * connect.h - a TCP connection under way: for whom there is a loop to go on with meanwhile.
+ * connect.h - opens a TCP connection without blocking the event loop.
  *
- * Addresses are numbers: nothing here asks a resolver.  All calls: the thread of the loop.
+ * Addresses are numeric; there is no DNS lookup.  All calls: the thread of the loop.
  */
 #pragma once
 #include "base/clock.h"
@@ -10,33 +10,31 @@
 #include <stdint.h>
 #include <sys/socket.h>
 
-/* A zeroed one is idle; so is one that has said done(), or was cancelled. */
+/* Idle if zeroed, finished or cancelled. */
 struct connect {
-    struct loop    *loop; /* kept; NULL while idle */
+    struct loop    *loop; /* not owned; NULL while idle */
     struct ev_io    io;
     struct ev_timer timer;
     /*
-     * It is decided.  fd is connected, non-blocking, close-on-exec, with TCP_NODELAY, and now the
-     * owner's; or -1, and error is an errno (ETIMEDOUT: it took too long).  The connect is idle
-     * again and may be started, or freed.
+     * On success the callback owns fd: connected, non-blocking, close-on-exec, TCP_NODELAY.  On
+     * failure fd is -1 and error is an errno, such as ETIMEDOUT.  The callback may restart or free
+     * the struct.
      */
     void (*done)(void *arg, int fd, int error);
-    void           *arg; /* kept */
+    void           *arg; /* not owned */
 };
 
-/*
- * An address of IPv6, or of IPv4 as ::ffff:a.b.c.d, in network order, with a port, as the socket
- * library has it; IPv4 becomes AF_INET.  Returns the length.
- */
+/* Builds a socket address from an IPv6 address in network order; ::ffff:a.b.c.d becomes AF_INET.
+ * Returns the length. */
 socklen_t connect_address(const uint8_t ip[16], uint16_t port, struct sockaddr_storage *ret);
 
 /*
- * Begins to connect c, which is idle.  Returns 0, and done() is called later, never from within; or
- * an errno, and it is not: the address is wrong, there is no way there, nobody listens on this
- * machine, descriptors or ports are short.
+ * Starts connecting; c must be idle.  Returns 0 and calls done() later, never from this call.
+ * Returns an errno, without done(), on immediate failure: bad address, no route, refused locally,
+ * out of descriptors or ports.
  */
 int connect_start(struct connect *c, struct loop *loop, const uint8_t ip[16], uint16_t port,
                   usec_t timeout, void (*done)(void *arg, int fd, int error), void *arg);
-/* Gives up without a word to done(); an idle one is fine. */
+/* Cancels without calling done().  No-op if idle. */
 void connect_cancel(struct connect *c);
 bool connect_is_under_way(const struct connect *c);

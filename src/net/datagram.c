@@ -7,12 +7,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#define DATAGRAM_RX_MAX 32  /* requests of one turn */
-#define DATAGRAM_TX_MAX 256 /* datagrams sent in one turn */
+#define DATAGRAM_RX_MAX 32  /* requests per loop iteration */
+#define DATAGRAM_TX_MAX 256 /* datagrams sent per loop iteration */
 
 /* -- opening ------------------------------------------------------------------------------- */
 
-/* A socket bound to sa, that shares the place from the beginning or not. */
+/* shares: set SO_REUSEPORT before bind(). */
 static err_t
 datagram_bind(const struct sockaddr *sa, socklen_t len, bool shares, int *ret_fd,
               struct err_detail *d)
@@ -44,10 +44,8 @@ err_t
 datagram_open(const struct sockaddr *sa, socklen_t len, int *ret_fd, struct err_detail *d)
 {
     int fd = -1;
-    /*
-     * SO_REUSEPORT comes after bind(): before it, another server of the same user could be bound
-     * there, and the two would share its requests without a word.
-     */
+    /* Set SO_REUSEPORT after bind().  Otherwise this server could silently share the port with
+     * another server of the same user. */
     err_t e = datagram_bind(sa, len, false, &fd, d);
 
     if (!e) {
@@ -75,7 +73,7 @@ datagram_open_beside(int fd, int *ret_fd, struct err_detail *d)
 
 /* -- serving ------------------------------------------------------------------------------- */
 
-/* Sends what is answered, until it is gone or *budget is used up. */
+/* Sends pending replies until none is left or *budget is used up. */
 static void
 datagram_flush(struct datagram *g, int *budget)
 {
@@ -112,7 +110,7 @@ datagram_receive(struct datagram *g)
     msg.msg_iovlen = (size_t)g->ops->rx_space(g->arg, iov);
     n = recvmsg(g->io.fd, &msg, MSG_DONTWAIT);
     if (n < 0) {
-        /* Whatever a socket that is not connected has to report is about somebody's answer. */
+        /* Other errors on an unconnected socket concern an earlier reply. */
         return errno != EAGAIN && errno != EWOULDBLOCK;
     }
     g->peer_len = msg.msg_namelen;
@@ -122,7 +120,7 @@ datagram_receive(struct datagram *g)
     return true;
 }
 
-/* One turn: finishes what was put off, then takes requests. */
+/* Finishes deferred work, then receives requests. */
 static void
 datagram_turn(struct datagram *g)
 {
@@ -161,7 +159,7 @@ datagram_on_event(struct ev_loop *ev, struct ev_io *w, int events)
 
     (void)events;
     if (g->ops->awaits(g->arg)) {
-        /* Only now: most often nothing comes meanwhile, and the kernel need not be told twice. */
+        /* Stop the watcher lazily: usually no request arrives during the wait. */
         ev_io_stop(ev, w);
         return;
     }

@@ -139,7 +139,7 @@ port_parse(struct text t, int *ret, struct err_detail *d)
     return ERR_OK;
 }
 
-/* Splits what the prefixes left into host and port. */
+/* Splits the text after the prefixes into host and port. */
 static err_t
 place_parse(struct text t, struct listen_addr_spec *ret, struct err_detail *d)
 {
@@ -195,7 +195,7 @@ listen_addr_parse(const char *list, struct listen_addr_spec *ret, const char **r
     const char *after = list[t.len] == '\0' ? NULL : list + t.len + 1;
     err_t e;
 
-    /* Blanks around an entry are what a configuration file invites. */
+    /* Configuration files often have spaces around an entry. */
     while (t.len > 0 && t.ptr[0] == ' ') {
         t.ptr++;
         t.len--;

@@ -1,8 +1,7 @@
 /*
- * listen_addr.h - names of places to listen at: what -l is given, and the addresses behind it.
+ * listen_addr.h - parses and resolves listen addresses (-l).
  *
- * listen_addr_parse() only reads text; listen_addr_resolve() may ask the system's resolver and
- * so may block: at start only.
+ * Resolving may block on DNS: call it only at startup.
  */
 #pragma once
 #include "base/err.h"
@@ -40,21 +39,19 @@ struct listen_addr_spec {
 };
 
 /*
- * Reads the entry at the front of a list whose entries are separated by commas or
- * semicolons; *rest is set to what follows, or to NULL at the end.
+ * Parses the first entry of a list separated by commas or semicolons.
+ * Sets *rest to the next entry, or to NULL at the end.
  *
  *     [prefix:]... host | host:port | [v6] | [v6]:port | v6 | * | *:port
  *
  * The prefixes are notls, btls, mtls, proto[ascii|binary|negotiating], tag[name] and tag_name_.
- * An empty entry names every interface, as memcached has it for a lone "-l ''".
+ * An empty entry names every interface, as in memcached for a lone "-l ''".
  */
 MUST_CHECK err_t listen_addr_parse(const char *list, struct listen_addr_spec *ret,
                                    const char **rest, struct err_detail *d);
 
-/*
- * Finds the stream socket addresses of an entry; port is used if the entry has none, family is
- * AF_UNSPEC, AF_INET or AF_INET6.  Gives: freeaddrinfo().
- */
+/* Resolves an entry to stream socket addresses.  port is the default; family is AF_UNSPEC,
+ * AF_INET or AF_INET6.  The caller frees *ret with freeaddrinfo(). */
 MUST_CHECK err_t listen_addr_resolve(const struct listen_addr_spec *spec, int port, int family,
                                      struct addrinfo **ret, struct err_detail *d);
 

@@ -12,7 +12,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* Connections a turn: a storm does not keep the loop from the rest. */
+/* Per loop iteration, so that a connection storm cannot starve other work. */
 #define LISTENER_ACCEPTS_MAX 64
 
 static void
@@ -38,11 +38,11 @@ listener_on_event(struct ev_loop *ev, struct ev_io *w, int events)
         if (errno == EAGAIN || errno == EWOULDBLOCK) {
             return;
         }
-        /* The client went away while it waited (ECONNABORTED and the like): the next, please. */
+        /* The client closed while in the backlog (ECONNABORTED or similar); continue. */
     }
 }
 
-/* What must be said before bind(). */
+/* Sets the options that must precede bind(). */
 static err_t
 listener_set_options(int fd, int family, struct err_detail *d)
 {
@@ -138,7 +138,7 @@ listener_open_tcp(struct listener *l, const struct sockaddr *sa, socklen_t len, 
     return listener_adopt(l, fd, d);
 }
 
-/* Removes the file at sa if it is a socket where nobody listens any more. */
+/* Removes the file at sa if it is a socket without a listener. */
 static err_t
 listener_unlink_stale(const struct sockaddr_un *sa, struct err_detail *d)
 {
@@ -187,7 +187,7 @@ listener_open_unix(struct listener *l, const char *path, unsigned mode, int back
         (void)close(fd);
         return e;
     }
-    /* The file must never be open wider than asked, not even for a moment. */
+    /* Use the umask, so that the file never has wider permissions than mode. */
     umask_before = umask((mode_t)(~mode & 0777));
     rc = bind(fd, (struct sockaddr *)&sa, sizeof sa);
     umask(umask_before);

@@ -21,12 +21,10 @@ loop_on_check(struct ev_loop *ev, struct ev_check *w, int events)
     }
 }
 
-#define TOOK_TRUSTED 500u /* usec: a turn that seems longer is measured again */
+#define TOOK_TRUSTED 500u /* usec: a longer iteration is measured again */
 
-/*
- * libev reads its clock before it waits, so that how long a turn took is there for the asking.  It
- * does not if jobs are to be run, and its clock may be set; then ours says.
- */
+/* libev reads its clock before waiting, which gives the iteration's duration for free.  Fall
+ * back to clock_now() if jobs are queued (libev skips the read) or its clock may have jumped. */
 static void
 loop_on_rest(struct ev_loop *ev)
 {
@@ -39,7 +37,7 @@ loop_on_rest(struct ev_loop *ev)
     l->rest(l->arg, took);
 }
 
-/* The wake-up itself is the message; what it means is looked up in turn_end(). */
+/* Only wakes the loop; turn_end() checks for work. */
 static void
 loop_on_wake(struct ev_loop *ev, struct ev_async *w, int events)
 {
@@ -52,7 +50,7 @@ err_t
 loop_init(struct loop *l)
 {
     assert(l->ev == NULL);
-    /* The environment must not pick another backend: LIBEV_FLAGS is for nobody we know. */
+    /* LIBEV_FLAGS must not select another backend. */
     l->ev = ev_loop_new(EVBACKEND_EPOLL | EVFLAG_NOENV | EVFLAG_NOTIMERFD);
     if (l->ev == NULL) {
         return ERR_NOMEM;
@@ -90,10 +88,8 @@ loop_fini(struct loop *l)
     l->ev = NULL;
 }
 
-/*
- * Runs the jobs in front of mark, at least one.  They get as much time as the events took, or
- * LOOP_JOBS_USEC if that is more.  The rest keep their place for the next turn.
- */
+/* Runs the jobs before mark, at least one.  They get as much time as the events took, but at
+ * least LOOP_JOBS_USEC.  The rest stay queued. */
 static void
 loop_run_jobs(struct loop *l, const struct loop_job *mark)
 {

@@ -1,14 +1,12 @@
 /*
- * loop.h - one thread's event loop: libev, and the time of day read once a turn.
+ * loop.h - runs one thread's event loop (libev), with deferred jobs and a cached time.
  *
- * A turn is: wait for events, read the clock, serve what is ready, then run the
- * jobs that were put off in earlier turns, for a limited time.  While jobs wait, the
- * next turn does not sleep; so somebody with a lot to do yields without starving
- * the others and without an idle watcher.
+ * Each iteration waits for events, reads the clock, handles the events, and runs earlier deferred
+ * jobs for a limited time.  The loop does not sleep while jobs are queued, so a long task can yield
+ * without an idle watcher.
  *
- * Threads: loop_init() and loop_fini() while no other thread uses the loop;
- * everything else belongs to the thread that calls loop_run(), except where
- * "any thread" is written.
+ * Call loop_init() and loop_fini() while no other thread uses the loop.  Other calls: the thread of
+ * loop_run(), unless noted.  Tested in t/unit/net/stream.c and t/stress/mailbox.c.
  */
 #pragma once
 #include "base/clock.h"
@@ -19,7 +17,7 @@
 
 #define LOOP_JOBS_USEC 150 /* after this time no further job begins before the next poll */
 
-/* Something to be done after the ready events were served.  A zeroed one is idle. */
+/* Work that runs after the ready events.  Zeroed: idle. */
 struct loop_job {
     struct loop_job *next, *prev; /* prev is NULL while idle */
     void (*run)(struct loop_job *job);
@@ -27,24 +25,19 @@ struct loop_job {
 
 struct loop {
     struct ev_loop *ev;
-    usec_t          now; /* time of day of this turn */
-    /*
-     * Called after the wait and before the first event, with the time of day;
-     * returns the time that shall count in this turn.  May be NULL.
-     */
+    usec_t          now; /* cached time of this iteration */
+    /* Called before the first event, with clock_now().  Returns the time to cache.  May be NULL. */
     usec_t (*turn)(void *arg, usec_t now);
-    /* Called at the end of each turn.  May be NULL. */
+    /* Called at the end of each iteration.  May be NULL. */
     void (*turn_end)(void *arg);
-    /*
-     * Called when the thread is about to wait again, with how long the turn took, in usec: from its
-     * first event to here.  Set before loop_init(), or NULL.
-     */
+    /* Called before the next wait, with the time since the first event.  Set it before
+     * loop_init(); may be NULL. */
     void (*rest)(void *arg, usec_t took);
-    void            *arg;  /* of all three; kept */
-    usec_t          woke;  /* clock_now() at the beginning of the turn */
-    double          woke_ev; /* ... and what libev's clock said, in seconds */
-    struct loop_job  jobs; /* head of a ring */
-    struct loop_job  mark; /* in it, in front of the jobs that were put off in this turn */
+    void            *arg;  /* for all three callbacks; not owned */
+    usec_t          woke;  /* clock_now() at the start of the iteration */
+    double          woke_ev; /* libev's time at that moment, in seconds */
+    struct loop_job  jobs; /* head of a circular list */
+    struct loop_job  mark; /* precedes the jobs deferred in this iteration */
     struct ev_check  check;
     struct ev_async  wake;
     _Atomic bool     stop;
@@ -57,15 +50,15 @@ void loop_fini(struct loop *l);
 
 /* Serves events until loop_stop(). */
 void loop_run(struct loop *l);
-/* Ends loop_run() after its current turn.  Any thread. */
+/* Ends loop_run() after its current iteration.  Any thread. */
 void loop_stop(struct loop *l);
-/* Makes the loop run a turn, even if nothing is ready.  Any thread. */
+/* Forces an iteration, even if nothing is ready.  Any thread. */
 void loop_wake(struct loop *l);
 
-/* Runs the job once, after the events of a later turn.  A waiting job keeps its place. */
+/* Runs the job once, after the events of a later iteration.  No-op if already queued. */
 void loop_defer(struct loop *l, struct loop_job *job);
-/* Forgets a waiting job; an idle one is fine. */
+/* Dequeues a job.  No-op if idle. */
 void loop_cancel(struct loop_job *job);
 
-/* "libev-4.33", static. */
+/* Returns a static string such as "libev-4.33". */
 const char *loop_library(void);

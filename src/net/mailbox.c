@@ -64,7 +64,7 @@ mailbox_put(struct mailbox *m, void *message)
     }
     m->ring[tail & m->mask] = message;
     atomic_store_explicit(&m->tail, tail + 1, memory_order_release);
-    /* Costs a system call only if the receiver has not seen the last one yet. */
+    /* Makes no system call if a wake-up is already pending. */
     ev_async_send(m->loop->ev, &m->arrived);
     return true;
 }

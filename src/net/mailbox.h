@@ -1,8 +1,8 @@
 /*
- * mailbox.h - messages from one thread to another: a ring of pointers and a wake-up.
+ * mailbox.h - passes messages to another thread's event loop and wakes it up.
  *
- * Exactly one thread puts and exactly one thread, that of the loop, takes.  A
- * message is a pointer that changes owner; the mailbox never looks behind it.
+ * A single-producer, single-consumer ring buffer of opaque pointers.  Sending transfers ownership.
+ * Tested in t/stress/mailbox.c.
  */
 #pragma once
 #include "base/err.h"
@@ -12,28 +12,23 @@
 #include <stddef.h>
 
 struct mailbox {
-    struct loop *loop; /* of the receiver; kept */
+    struct loop *loop; /* the receiver's; not owned */
     void       **ring;
     size_t       mask;
     /* Called in the receiver's thread for each message, in order. */
     void (*receive)(void *arg, void *message);
-    void        *arg; /* kept */
+    void        *arg; /* not owned */
     struct ev_async arrived;
-    /* Each side writes its own line, so that they do not fight for it. */
+    /* Separate cache lines avoid false sharing. */
     _Alignas(64) _Atomic size_t head; /* next to take; written by the receiver */
     _Alignas(64) _Atomic size_t tail; /* next to put; written by the sender */
 };
 
-/*
- * Prepares a mailbox for at least capacity messages.  Before the two threads
- * start, or in the receiver's with the sender not started.
- */
+/* Allocates room for at least capacity messages.  Call before both threads start, or in the
+ * receiver's thread before the sender starts. */
 MUST_CHECK err_t mailbox_init(struct mailbox *m, struct loop *loop, size_t capacity,
                               void (*receive)(void *arg, void *message), void *arg);
-/*
- * Stops listening and frees the ring, with both threads done.  Messages left
- * are the owner's concern: mailbox_take() them first.
- */
+/* Call after both threads are done.  Drain remaining messages with mailbox_take() first. */
 void mailbox_fini(struct mailbox *m);
 
 /* Sends; message is not NULL.  False: the ring is full, nothing was sent.  Sender's thread. */

@@ -1,5 +1,6 @@
 /*
  * socket.h - sets socket options and turns failed socket calls into errors.
+ * Tested in t/unit/net/listener.c and t/unit/net/datagram.c.
  */
 #pragma once
 #include "base/err.h"

@@ -10,9 +10,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define STREAM_SPANS     64 /* of one send */
-#define STREAM_SENDS_MAX 16 /* of one turn: a fast reader of a huge value does not own the loop */
-/* Bytes of one turn: about 0.2 ms of copying, or of encryption. */
+#define STREAM_SPANS     64 /* iovecs per send */
+#define STREAM_SENDS_MAX 16 /* per loop iteration, so that a huge value cannot starve others */
+/* Bytes per loop iteration: about 0.2 ms of copying or encryption. */
 #define STREAM_BYTES_MAX     (576u << 10)
 #define STREAM_TLS_BYTES_MAX (192u << 10)
 
@@ -34,11 +34,11 @@ stream_close(struct stream *s, enum stream_end why)
     }
     (void)close(s->io.fd);
     s->io.fd = -1;
-    s->ops->closed(s->arg, why); /* it may ask why TLS failed */
+    s->ops->closed(s->arg, why); /* may call tls_error() */
     tls_free(tls);
 }
 
-/* Watches for these events; tells the kernel only of a change. */
+/* Sets the watched events, if they have changed. */
 static void
 stream_watch(struct stream *s, int events)
 {
@@ -54,7 +54,7 @@ stream_watch(struct stream *s, int events)
 
 enum stream_flushed { STREAM_EMPTY, STREAM_LEFT, STREAM_BROKEN };
 
-/* The socket did not take something. */
+/* Classifies errno after a failed send. */
 static enum stream_flushed
 stream_refused(struct stream *s)
 {
@@ -81,7 +81,7 @@ spans_trim(struct iovec *iov, int *count, size_t max)
     return total;
 }
 
-/* Sends what there is, until it is gone, the socket is full, or the turn has sent enough. */
+/* Sends until the output is empty, the socket is full, or the iteration's budget is used up. */
 static enum stream_flushed
 stream_send(struct stream *s)
 {
@@ -137,7 +137,7 @@ stream_flush(struct stream *s)
     return flushed;
 }
 
-/* True if input is to be read that the socket does not tell of. */
+/* True if the stream must read without waiting for EV_READ. */
 static bool
 stream_must_read(const struct stream *s)
 {
@@ -146,7 +146,7 @@ stream_must_read(const struct stream *s)
     return !s->eof && (s->draining || channel_has_more(&c));
 }
 
-/* Ends a turn whose replies were flushed: decides what to wait for. */
+/* After a flush: decides which events to wait for. */
 static void
 stream_settle(struct stream *s, enum stream_flushed flushed)
 {
@@ -173,7 +173,7 @@ stream_settle(struct stream *s, enum stream_flushed flushed)
         return;
     }
     if (s->ops->has_work(s->arg) || stream_must_read(s)) {
-        /* The socket stays as it is watched: this is over in a turn or two. */
+        /* Leave the watcher unchanged: this takes only an iteration or two. */
         loop_defer(s->loop, &s->job);
         return;
     }
@@ -186,7 +186,7 @@ stream_turn_end(struct stream *s)
     stream_settle(s, stream_flush(s));
 }
 
-/* Reads once.  False: the stream is gone or there was nothing, the turn ends here. */
+/* Reads once.  False if there was no input or the stream is closed; the caller must return. */
 static bool
 stream_read(struct stream *s)
 {
@@ -198,9 +198,9 @@ stream_read(struct stream *s)
         if (s->ops->is_over(s->arg)) {
             stream_close(s, STREAM_NOMEM);
         } else if ((s->io.events & EV_WRITE) != 0) {
-            stream_turn_end(s); /* it has enough now; what waits to be sent goes on */
+            stream_turn_end(s); /* input is paused; keep sending */
         } else {
-            /* stream_push() watches again when the owner says so. */
+            /* stream_push() restarts the watcher. */
             stream_watch(s, 0);
         }
         return false;
@@ -221,7 +221,7 @@ stream_read(struct stream *s)
             s->ops->rx_end(s->arg);
             return true;
         }
-        /* rx_space() lent the room for this turn: give it back. */
+        /* Release the buffer from rx_space(). */
         stream_turn_end(s);
         return false;
     }
@@ -236,10 +236,7 @@ stream_is_shaking(const struct stream *s)
     return s->tls != NULL && !tls_is_up(s->tls);
 }
 
-/*
- * Goes on with the handshake; before its end the owner is not asked for anything.  False: it is not
- * over, or the stream is gone, and the turn ends here.
- */
+/* Continues the handshake.  False if unfinished or the stream is closed; the caller must return. */
 static bool
 stream_shake(struct stream *s)
 {
@@ -264,7 +261,7 @@ stream_shake(struct stream *s)
     return false;
 }
 
-/* One turn of whatever is due. */
+/* Does the stream's work for one loop iteration. */
 static void
 stream_turn(struct stream *s, int events)
 {
@@ -274,7 +271,7 @@ stream_turn(struct stream *s, int events)
     if (s->ops->has_work(s->arg)) {
         loop_cancel(&s->job);
         if ((s->io.events & EV_WRITE) != 0) {
-            /* Replies go first; resume() would only find them in its way. */
+            /* Flush first: pending replies would block resume(). */
             enum stream_flushed flushed = stream_flush(s);
 
             if (flushed != STREAM_EMPTY) {
@@ -322,7 +319,7 @@ stream_start(struct stream *s, struct loop *loop, struct channel channel,
     s->io.data = s;
     ev_io_start(loop->ev, &s->io);
     if ((s->tls != NULL && tls_begins(s->tls)) || channel_has_more(&channel)) {
-        /* Nobody else begins, or who shook hands before has read more than that. */
+        /* This side starts the handshake, or an earlier handshake left buffered input. */
         loop_defer(loop, &s->job);
     }
 }
@@ -331,8 +328,7 @@ void
 stream_push(struct stream *s)
 {
     if ((s->io.events & EV_WRITE) != 0 && !stream_is_shaking(s) && !s->ops->is_over(s->arg)) {
-        /* The socket is full, and what is new waits behind the rest.  The turn ends all the same:
-         * bytes may have been lent for it. */
+        /* The socket is full, so new output waits.  park() must still release borrowed buffers. */
         stream_settle(s, STREAM_LEFT);
         return;
     }

@@ -1,19 +1,16 @@
 /*
- * stream.h - one connected socket, driven by somebody who sees bytes only.
+ * stream.h - drives non-blocking I/O on one connection, with or without TLS.
  *
- * The stream owns the channel, plain or under TLS, and decides when to read and when to write; what
- * the bytes mean is behind a table of functions.  In the common case a turn costs
- * one recv() and one send(): replies are written at once after the read, the socket
- * is watched for room only if a write came up short, and it is never read again just
- * to see EAGAIN.
+ * The stream owns the channel and schedules reads and writes; the owner's callbacks implement the
+ * protocol.  A loop iteration usually costs one recv() and one send(): replies are written right
+ * after the read, EV_WRITE is used only after a short write, and no read is made just for EAGAIN.
  *
- * Back-pressure: while bytes wait to be sent, input is taken only as long as the owner
- * wants more of it.  A client that writes a long pipeline before it reads so gets rid of
- * its requests, up to what the owner is willing to owe it.
+ * Backpressure: while output is pending, the stream reads only if wants_more().  A client can thus
+ * write a long pipeline before reading, up to the owner's limit.
  *
- * Answers may come from elsewhere, later: tx() names nothing, is_over() is false, rx_space() may
- * name nothing either, and has_work() must be false, for as long as the owner waits.  It says so
- * with stream_push() when it has more; half-closed and draining streams end only then.
+ * While the owner awaits an asynchronous reply, tx() returns 0, is_over() and has_work() must be
+ * false, and rx_space() may be empty.  The owner then calls stream_push(); half-closed and draining
+ * streams stay open until it does.
  *
  * All calls: the thread of the loop.
  */
@@ -27,15 +24,15 @@
 
 /* Why a stream ended. */
 enum stream_end {
-    STREAM_DONE,   /* both sides had their say */
+    STREAM_DONE,   /* orderly close */
     STREAM_RESET,  /* the socket failed */
-    STREAM_NOMEM,  /* park() had no memory */
+    STREAM_NOMEM,  /* park() ran out of memory */
     STREAM_KILLED, /* stream_kill() */
 };
 
-/* What a stream asks of its owner; arg is the one given to stream_start(). */
+/* The owner's callbacks; arg is from stream_start(). */
 struct stream_ops {
-    /* Where the next bytes belong; {NULL, 0}: none are taken now. */
+    /* Returns the receive buffer, or {NULL, 0} to pause reading. */
     struct iovec (*rx_space)(void *arg);
     /* True if more input is wanted although replies wait to be sent: rx_space() has room. */
     bool (*wants_more)(void *arg);
@@ -43,71 +40,60 @@ struct stream_ops {
     void (*rx)(void *arg, size_t n, usec_t now);
     /* The peer sends no more. */
     void (*rx_end)(void *arg);
-    /* Up to max spans to send; returns how many.  Lent until tx_done(). */
+    /* Provides up to max spans to send, valid until tx_done().  Returns their count. */
     int (*tx)(void *arg, struct iovec *iov, int max);
-    /* The first n of those bytes are gone. */
+    /* The first n of those bytes were sent. */
     void (*tx_done)(void *arg, size_t n);
-    /* There is input that was put off: call resume(). */
+    /* True if deferred input needs resume(). */
     bool (*has_work)(void *arg);
     void (*resume)(void *arg, usec_t now);
-    /* The turn is over.  False: no memory, the connection must close. */
+    /* Ends the work of this iteration.  False if out of memory, which closes the connection. */
     bool (*park)(void *arg);
-    /* Everything is said: close. */
+    /* True if the connection is finished and should close. */
     bool (*is_over)(void *arg);
-    /* The descriptor is closed, this is the last call: the owner may free the stream.  What went
-     * wrong with TLS is still known to tls_error(). */
+    /* Last callback, after close(); the owner may free the stream.  tls_error() still works. */
     void (*closed)(void *arg, enum stream_end why);
-    /* The handshake is over, if there is one; may be NULL. */
+    /* The TLS handshake has completed.  May be NULL. */
     void (*shaken)(void *arg);
     /* True if unsent bytes hold scarce memory: the kernel then takes them beyond
      * LISTENER_UNSENT_MAX, as far as its send buffer allows.  May be NULL. */
     bool (*must_spill)(void *arg);
 };
 
-/* Small, because there is one for each connection.  A zeroed one is not started. */
+/* One per connection, so keep it small.  Zeroed: not started. */
 struct stream {
     struct ev_io io;
     struct tls *tls; /* NULL: plain */
     struct loop *loop;
     const struct stream_ops *ops;
     void *arg;
-    struct loop_job job; /* waits while has_work() */
-    int error;           /* errno of what made it STREAM_RESET, else 0; EPROTO: of TLS */
-    bool eof;            /* rx_end() was told */
+    struct loop_job job; /* queued while has_work() */
+    int error;           /* errno for STREAM_RESET, else 0; EPROTO: TLS error */
+    bool eof;            /* rx_end() was called */
     bool draining;       /* ends as soon as nothing is left to read or send */
     bool spilling;       /* the kernel's limit is lifted, see must_spill() */
 };
 
-/*
- * Takes the channel, whose socket must be non-blocking, and begins to read.  Under TLS the
- * handshake comes first, if that is not over: until then the owner is asked for nothing but to
- * park(), and what it has to say waits.  Keeps ops and arg.
- */
+/* Takes ownership of the non-blocking channel and starts reading.  During a TLS handshake,
+ * output waits and only park() is called.  Stores the pointers ops and arg. */
 void stream_start(struct stream *s, struct loop *loop, struct channel channel,
                   const struct stream_ops *ops, void *arg);
-/*
- * Runs a turn now, because the owner has something to send or takes input again; ends with park().
- * May end the stream: it may be gone when this returns.  Not from within one of its ops.
- */
+/* Resumes I/O because the owner has output or accepts input again; ends with park().  May close
+ * and free the stream.  Do not call from one of its callbacks. */
 void stream_push(struct stream *s);
-/*
- * Reads and answers what has arrived already, then ends.  The stream may be
- * gone when this returns.
- */
+/* Serves the input that has already arrived, then closes.  May free the stream. */
 void stream_drain(struct stream *s);
-/* Closes as if the socket had failed with this errno.  The stream may be gone afterwards. */
+/* Closes as if the socket had failed with this errno.  May free the stream. */
 void stream_fail(struct stream *s, int error);
-/* Closes at once.  The stream may be gone when this returns. */
+/* Closes at once.  May free the stream. */
 void stream_kill(struct stream *s);
-/* The same, and what the kernel has not delivered yet never arrives. */
+/* The same, and discards data that the kernel has not delivered. */
 void stream_abort(struct stream *s);
 /* Returns the time since the kernel last sent data to the peer; INT64_MAX if it is not TCP. */
 usec_t stream_stalled_for(const struct stream *s);
-/* True before the end of the handshake. */
+/* True during the TLS handshake. */
 bool stream_is_shaking(const struct stream *s);
 
-/*
- * Has the kernel take no more than so many bytes that it has not sent yet (TCP): what the owner
- * decides to say next is not behind more than those.  Where that is unknown, nothing.
- */
+/* Limits unsent bytes in the kernel (TCP_NOTSENT_LOWAT), which bounds the delay of the next
+ * message.  No-op if unsupported. */
 void stream_limit_unsent(struct stream *s, int bytes);

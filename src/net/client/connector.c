@@ -11,9 +11,9 @@
 #include <unistd.h>
 
 #define PASSWORD_MAX 1024 /* bytes */
-#define ANSWER_MAX   128  /* bytes of an answer to a login */
+#define ANSWER_MAX   128  /* bytes of a login reply */
 
-/* -- what the user says ------------------------------------------------------------------------ */
+/* -- options ----------------------------------------------------------------------------------- */
 
 err_t
 connector_check(const struct connector_options *o, struct err_detail *d)
@@ -48,7 +48,7 @@ password_free(struct buf *b)
     buf_free(b);
 }
 
-/* The first bytes of a file, up to size: how many, or -1 and errno. */
+/* Reads up to size bytes.  Returns the count, or -1 and errno. */
 static ssize_t
 file_read(const char *path, char *room, size_t size)
 {
@@ -63,7 +63,6 @@ file_read(const char *path, char *room, size_t size)
     return n;
 }
 
-/* The password that belongs to the user. */
 static err_t
 password_read(const struct connector_options *o, struct buf *ret, struct err_detail *d)
 {
@@ -95,7 +94,7 @@ password_read(const struct connector_options *o, struct buf *ret, struct err_det
     return ERR_OK;
 }
 
-/* What is said first on each connection. */
+/* Builds the login request. */
 static err_t
 way_learn(struct connector *w, const struct connector_options *o, connector_hello *hello,
           struct err_detail *d)
@@ -155,7 +154,7 @@ way_fail(const struct channel *c, const char *place, const char *what, struct er
     return err_set(d, ERR_IO, "%s: %s: %s", place, what, channel_error(c, room));
 }
 
-/* host: whom the certificate must be for, if the user does not say it. */
+/* Runs the TLS handshake.  host is the default name that the certificate must match. */
 static err_t
 way_secure(const struct connector *w, const char *place, const char *host, struct channel *c,
            struct err_detail *d)
@@ -173,7 +172,7 @@ way_secure(const struct connector *w, const char *place, const char *host, struc
     return up == 1 ? ERR_OK : way_fail(c, place, "TLS", d);
 }
 
-/* Says the login, and hears whether it is welcome. */
+/* Sends the login request and checks the reply. */
 static err_t
 way_greet(const struct connector *w, const char *place, struct channel *c, struct err_detail *d)
 {

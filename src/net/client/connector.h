@@ -1,8 +1,8 @@
 /*
- * connector.h - how a client reaches servers, wherever they are: plainly or under TLS, and what it
- * says first.
+ * connector.h - opens client connections, with optional TLS and authentication.
  *
- * For threads that may wait.  Once open it does not change, and any thread may use it.
+ * Calls block.  An open connector is immutable, and any thread may use it.
+ * Tested in t/system/ways.py.
  */
 #pragma once
 #include "base/buf.h"
@@ -11,44 +11,43 @@
 #include "net/channel.h"
 #include <stdbool.h>
 
-/* What a user says about it.  NULL: nothing. */
+/* Command-line options.  NULL: not given. */
 struct connector_options {
     bool        tls;
-    bool        insecure;      /* believes every certificate */
+    bool        insecure;      /* skips certificate verification */
     const char *ca, *cert, *key, *name; /* as in struct tls_config; name NULL: the host's */
     const char *user;
     const char *password_file; /* its first line; NULL: the environment's CONNECTOR_PASSWORD */
 };
 
-#define CONNECTOR_PASSWORD "CACHE_PASSWORD" /* what begins with MAGPIE_ is a setting of magpied */
+#define CONNECTOR_PASSWORD "CACHE_PASSWORD" /* the prefix MAGPIE_ is reserved for settings */
 
-/* Zeroed: plainly, and without a word. */
+/* Zeroed: no TLS and no login. */
 struct connector {
     struct tls_context *tls;
-    const char  *name;    /* kept */
-    struct buf   hello;   /* a login: sent first on every connection */
-    struct slice welcome; /* the answer to it that lets us in; kept */
+    const char  *name;    /* not owned */
+    struct buf   hello;   /* login request, sent first on every connection */
+    struct slice welcome; /* reply to a successful login; not owned */
 };
 
-/* Appends a login in the form of a protocol, and says what answers it; proto/login_request.h has
- * some. */
+/* Appends a login request and returns the expected reply; see proto/login_request.h. */
 typedef bool connector_hello(struct buf *out, struct slice user, struct slice password,
                              struct slice *ret_welcome);
 
-/* ERR_INVALID: they do not go together, or lack something. */
+/* ERR_INVALID: the options conflict or are incomplete. */
 MUST_CHECK err_t connector_check(const struct connector_options *o, struct err_detail *d);
-/* Reads the files of TLS, and the password if there is a user.  Keeps the name of the options. */
+/* Reads the TLS files, and the password if there is a user.  Stores the pointer o->name. */
 MUST_CHECK err_t connector_open(const struct connector_options *o, connector_hello *hello,
                                 struct connector *ret, struct err_detail *d);
-/* Leaves nothing of the password in memory; a zeroed one is fine. */
+/* Wipes the password.  A zeroed connector is allowed. */
 void connector_close(struct connector *w);
 
 /*
- * Connects to place, see dial.h, and is let in; w NULL: plainly.  The path of a socket is reached
- * without TLS always, and so is "notls:HOST", where no password is told either.  No step takes
- * longer than timeout, see connector_limit().
+ * Connects to place (see dial.h) and logs in; w may be NULL.  Unix sockets never use TLS.
+ * "notls:HOST" uses no TLS and sends no password.  timeout applies to each step; see
+ * connector_limit().
  */
 MUST_CHECK err_t connector_connect(const struct connector *w, const char *place, int port,
                                    usec_t timeout, struct channel *ret, struct err_detail *d);
-/* A blocking channel_recv() or channel_send() ends with EAGAIN after timeout without a byte. */
+/* Makes a blocking channel_recv() or channel_send() fail with EAGAIN when idle for timeout. */
 void connector_limit(const struct channel *c, usec_t timeout);

@@ -9,7 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* Waits until a connect() under way is decided; 0 or an errno. */
+/* Waits for a pending connect().  Returns 0 or an errno. */
 static int
 connect_wait(int fd, usec_t timeout)
 {

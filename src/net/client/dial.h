@@ -1,14 +1,14 @@
 /*
- * dial.h - connects to a server that the user names; for clients, who may wait.
+ * dial.h - resolves a server address and connects to it, blocking.  Tested in t/system/ctl.py.
  */
 #pragma once
 #include "base/clock.h"
 #include "base/err.h"
 
 /*
- * Connects to place: HOST, HOST:PORT, [V6]:PORT, or the path of a Unix socket (it has a "/" in it).
- * port is used if place has none.  Tries every address of the host, each for at most
- * timeout.  *ret is a blocking socket with TCP_NODELAY, closed by the caller.
+ * Connects to place: HOST, HOST:PORT, [V6]:PORT, or a Unix socket path (contains "/").  port is the
+ * default port.  Tries every address of the host, each for at most timeout.  *ret is a blocking
+ * socket with TCP_NODELAY; the caller closes it.
  */
 MUST_CHECK err_t dial_connect(const char *place, int port, usec_t timeout, int *ret,
                               struct err_detail *d);

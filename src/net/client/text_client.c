@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
-#define CHUNK 65536 /* bytes asked for at once */
+#define CHUNK 65536 /* bytes per recv() */
 
 void
 text_client_adopt(struct text_client *a, struct channel *link, const char *place, usec_t timeout)
@@ -59,14 +59,14 @@ text_client_send(struct text_client *a, struct slice bytes, struct err_detail *d
     return channel_send_all(&a->link, bytes) < 0 ? ask_fail(a, "send()", d) : ERR_OK;
 }
 
-/* What was received and not handed out. */
+/* Returns the unread input. */
 static struct slice
 ask_rest(const struct text_client *a)
 {
     return a->in.ptr ? slice_of(a->in.ptr + a->used, a->in.len - a->used) : SLICE("");
 }
 
-/* Receives some bytes behind the rest.  Only here it moves, so that short lines cost no copies. */
+/* Receives more input.  The buffer is compacted only here, so short lines cost no copies. */
 static err_t
 ask_receive(struct text_client *a, struct err_detail *d)
 {
@@ -84,7 +84,7 @@ ask_receive(struct text_client *a, struct err_detail *d)
         return ask_fail(a, "recv()", d);
     }
     if (n == 0) {
-        /* Who speaks TLS hangs up on who does not. */
+        /* A TLS server closes plaintext connections. */
         return err_set(d, ERR_IO, "%s: the server closed the connection%s", a->place,
                        a->heard || a->link.tls != NULL ? "" : "; does it want --tls?");
     }
@@ -97,7 +97,7 @@ err_t
 text_client_line(struct text_client *a, struct slice *ret, struct err_detail *d)
 {
     size_t searched = 0;
-    usec_t until = 0; /* who sends it byte by byte does not keep us for ever */
+    usec_t until = 0; /* deadline, in case the server trickles bytes */
 
     for (;;) {
         struct slice rest = ask_rest(a);

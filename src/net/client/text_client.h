@@ -1,7 +1,7 @@
 /*
- * text_client.h - asks a server in lines, one request at a time, and waits for the answer.
+ * text_client.h - sends text protocol requests and reads the replies, one at a time.
  *
- * For threads that may wait: never one with a loop.
+ * Calls block: never use it in an event loop.  Tested in t/system/ctl.py.
  */
 #pragma once
 #include "base/buf.h"
@@ -12,43 +12,43 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define TEXT_CLIENT_PORT     11211 /* where a place names none */
-#define TEXT_CLIENT_LINE_MAX 65536 /* bytes; longer lines of an answer are an error */
+#define TEXT_CLIENT_PORT     11211 /* default port */
+#define TEXT_CLIENT_LINE_MAX 65536 /* bytes; a longer reply line is an error */
 
 /* Zeroed: closed. */
 struct text_client {
     struct channel link; /* its fd is -1 or 0: closed */
-    size_t     used; /* bytes of in that were handed out */
+    size_t     used; /* bytes of in already returned */
     struct buf in;
-    const struct connector *way; /* kept; NULL: plainly */
-    const char *place;           /* kept */
+    const struct connector *way; /* not owned; NULL: no TLS and no login */
+    const char *place;           /* not owned */
     usec_t timeout;
-    bool heard;              /* something has come; of a connection that was taken it is supposed */
+    bool heard;              /* true if data was received, or the connection was adopted */
 };
 
-/* Connects, see connector.h and dial.h.  Nothing takes longer than timeout without a byte. */
+/* Connects; see connector.h and dial.h.  timeout is the idle timeout of all calls. */
 MUST_CHECK err_t text_client_open(struct text_client *a, const struct connector *way,
                                   const char *place, usec_t timeout, struct err_detail *d);
-/* The same over a connected socket, which is taken: it is then closed to the caller. */
+/* The same for a connected channel.  Takes ownership and marks *link as closed. */
 void text_client_adopt(struct text_client *a, struct channel *link, const char *place,
                        usec_t timeout);
-/* A closed one is fine. */
+/* No-op if closed. */
 void text_client_close(struct text_client *a);
-/* Connects anew to the same place; what was not read is lost. */
+/* Reconnects to the same address and discards unread input. */
 MUST_CHECK err_t text_client_reopen(struct text_client *a, struct err_detail *d);
 
 MUST_CHECK err_t text_client_send(struct text_client *a, struct slice bytes, struct err_detail *d);
-/* The next line, without its end; lent until the next call.  It takes twice the timeout at most. */
+/* Reads a line, without its end, within twice the timeout.  Valid until the next call. */
 MUST_CHECK err_t text_client_line(struct text_client *a, struct slice *ret, struct err_detail *d);
-/* The same for people to read: see encoding/sanitize.h. */
+/* The same, sanitized for a terminal (encoding/sanitize.h). */
 MUST_CHECK err_t text_client_text(struct text_client *a, struct slice *ret, struct err_detail *d);
-/* Takes back the line that was handed out last: it is the next one again. */
+/* Pushes back the line that was read last. */
 void text_client_unread(struct text_client *a, struct slice line);
-/* The next n bytes; lent until the next call. */
+/* Reads n bytes.  Valid until the next call. */
 MUST_CHECK err_t text_client_bytes(struct text_client *a, size_t n, struct slice *ret,
                                    struct err_detail *d);
-/* There are bytes that were not handed out and that poll() does not show. */
+/* True if input is buffered that poll() does not report. */
 bool text_client_has_more(const struct text_client *a);
-/* The next bytes that are there, 1 to max; lent until the next call. */
+/* Reads 1 to max bytes.  Valid until the next call. */
 MUST_CHECK err_t text_client_some(struct text_client *a, size_t max, struct slice *ret,
                                   struct err_detail *d);

@@ -28,7 +28,7 @@ bool
 ktls_is_there(void)
 {
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    /* Of a socket that is not connected it cannot be had: that is said by whoever is there. */
+    /* The module rejects an unconnected socket, so ENOTCONN proves that it is loaded. */
     bool there = fd >= 0 && (setsockopt(fd, IPPROTO_TCP, TCP_ULP, module, sizeof module) == 0 ||
                              errno == ENOTCONN);
 
@@ -74,7 +74,7 @@ ktls_derive(uint16_t cipher, struct slice secret, struct ktls_keys *ret)
 
 /* Bytes of struct tls12_crypto_info_aes_gcm_*, which differ in the key's length alone. */
 #define INFO_MAX sizeof(struct tls12_crypto_info_aes_gcm_256)
-#define SALT     TLS_CIPHER_AES_GCM_256_SALT_SIZE /* the iv's first part, as TLS 1.2 makes it */
+#define SALT     TLS_CIPHER_AES_GCM_256_SALT_SIZE /* the IV's first part, as in TLS 1.2 */
 
 bool
 ktls_begin(int fd, const struct ktls_keys *keys, uint64_t records)

@@ -1,11 +1,9 @@
 /*
- * ktls.h - has the kernel seal what a TCP connection sends under TLS 1.3.
+ * ktls.h - offloads TLS 1.3 encryption of outgoing data to the kernel (kTLS).
  *
- * Whoever shook hands keeps what is received, and tells the kernel the traffic secret of the other
- * direction (RFC 8446 7.1).  The kernel needs its module "tls" for that (its documentation:
- * networking/tls); OpenSSL need not know of it, and Debian's does not.
- *
- * Any thread.
+ * OpenSSL still does the handshake and decrypts input.  The kernel's keys come from the sending
+ * traffic secret (RFC 8446 7.1).  Needs the kernel module "tls" (kernel documentation:
+ * networking/tls), but no kTLS support in OpenSSL, which Debian's build lacks.  Any thread.
  */
 #pragma once
 #include "base/err.h"
@@ -18,7 +16,7 @@
 #define KTLS_KEY_MAX 32
 #define KTLS_IV      12
 
-/* What one direction is sealed with. */
+/* Traffic keys of one direction. */
 struct ktls_keys {
     uint16_t cipher; /* its IANA number; only AES-GCM */
     size_t   key_len;
@@ -26,21 +24,19 @@ struct ktls_keys {
     uint8_t  iv[KTLS_IV];
 };
 
-/* True if this kernel does it.  Asking loads the module if the process has CAP_NET_ADMIN. */
+/* True if the kernel supports kTLS.  Loads the module if the process has CAP_NET_ADMIN. */
 bool ktls_is_there(void);
-/* Makes them of a traffic secret (RFC 8446 7.3).  False: the kernel is not to have this cipher, or
- * the secret is not one of it. */
+/* Derives the keys from a traffic secret (RFC 8446 7.3).  False if the cipher is unsupported or
+ * the secret does not match it. */
 MUST_CHECK bool ktls_derive(uint16_t cipher, struct slice secret,
                             struct ktls_keys *ret);
-/* What is sent from now on becomes records, the first of which follows so many under these keys.
- * False: it does not, and the connection is as it was. */
+/* Enables kTLS for sending.  records is the next record sequence number.  False on failure; the
+ * connection is unchanged. */
 MUST_CHECK bool ktls_begin(int fd, const struct ktls_keys *keys, uint64_t records);
-/* As sendmsg(): bytes of plain text. */
+/* As sendmsg(); counts plaintext bytes. */
 ssize_t ktls_send(int fd, struct iovec *iov, int count);
-/*
- * True if the socket may be closed: what was sent has left, or will.  The kernel takes a record
- * that TCP has no room for, and drops it with the socket; wait until there is room, then.
- */
+/* True if closing loses no data.  Else wait until writable: the kernel may hold a record that
+ * TCP had no room for, and close() would drop it. */
 bool ktls_is_sent(int fd);
-/* Says that nothing more comes (the alert close_notify), if there is room for it. */
+/* Sends close_notify if the socket has room. */
 void ktls_end(int fd);

@@ -14,18 +14,16 @@
 #define SEND_MAX   (4 * RECORD_MAX) /* bytes of plain text that one call takes */
 #define WIRE_MAX   (SEND_MAX + 4096)
 
-/*
- * Records that were made in the call at work; they leave together at its end.  OpenSSL never has to
- * wait for room, so that a call which took bytes need not be repeated with the same ones.
- */
+/* Collects the records of the current call, to send them together.  OpenSSL's writes never
+ * block, so a call never needs a retry with the same bytes. */
 static _Thread_local struct {
     size_t len;
     char   bytes[WIRE_MAX];
 } wire;
 
-/* -- the socket as OpenSSL sees it ------------------------------------------------------------- */
+/* -- socket BIO -------------------------------------------------------------------------------- */
 
-/* Sends bytes, as far as there is room: how many, or -1 and errno. */
+/* Returns the bytes sent, or -1 and errno. */
 static ssize_t
 socket_send(const struct tls *t, const char *bytes, size_t len)
 {
@@ -37,7 +35,7 @@ socket_send(const struct tls *t, const char *bytes, size_t len)
     return n;
 }
 
-/* Sends what the socket had no room for, and then what is new.  0, or -1 and errno. */
+/* Sends buffered records, then new ones.  Returns 0, or -1 and errno. */
 static int
 wire_flush(struct tls *t)
 {
@@ -73,7 +71,7 @@ wire_write(BIO *b, const char *bytes, int len)
 
     BIO_clear_retry_flags(b);
     if (t->by_kernel) {
-        return -1; /* an alert, say: it would be sealed with a number that the kernel has used */
+        return -1; /* a record such as an alert would reuse a kTLS sequence number */
     }
     if (wire.len + (size_t)len > sizeof wire.bytes && wire_flush(t) < 0) {
         return -1;
@@ -97,7 +95,7 @@ wire_read(BIO *b, char *room, int size)
         BIO_set_retry_read(b);
         return -1;
     }
-    /* The other side may be waiting for it, and a socket that blocks for the other side. */
+    /* Flush before reading, or a blocking socket could deadlock with the peer. */
     if (wire.len > 0 && wire_flush(t) < 0) {
         return -1;
     }
@@ -119,7 +117,7 @@ wire_ctrl(BIO *b, int what, long number, void *ptr)
 
         return t->ended;
     }
-    return what == BIO_CTRL_FLUSH; /* many others are asked for with each record */
+    return what == BIO_CTRL_FLUSH; /* OpenSSL probes many other controls for each record */
 }
 
 static pthread_once_t wire_once = PTHREAD_ONCE_INIT;
@@ -136,7 +134,7 @@ wire_init(void)
     }
 }
 
-/* NULL without memory. */
+/* Returns NULL if out of memory. */
 static BIO *
 wire_new(struct tls *t)
 {
@@ -153,7 +151,7 @@ wire_new(struct tls *t)
 
 /* -- connections ------------------------------------------------------------------------------- */
 
-/* Has the certificate checked for a name, or an address. */
+/* Sets the DNS name or address that the peer's certificate must match. */
 static bool
 name_expect(SSL *ssl, const char *name, bool serves)
 {
@@ -236,7 +234,7 @@ tls_free(struct tls *t)
     free(t);
 }
 
-/* What a call of OpenSSL that did not succeed means: 0 at the end, or -1 and errno. */
+/* Translates a failed OpenSSL call: 0 for EOF, or -1 and errno. */
 static int
 tls_judge(struct tls *t, int result, int error)
 {
@@ -260,7 +258,7 @@ tls_judge(struct tls *t, int result, int error)
     }
 }
 
-/* Ends a call: what OpenSSL has to say leaves, also if it is that the handshake failed. */
+/* Ends a call by flushing OpenSSL's output, including the alert of a failed handshake. */
 static int
 tls_settle(struct tls *t, int result)
 {
@@ -283,7 +281,7 @@ tls_recv(struct tls *t, void *buf, size_t size)
     int result;
 
     t->behind = false;
-    if (t->failed) { /* it was behind the last bytes */
+    if (t->failed) { /* an error deferred by the previous call */
         errno = EPROTO;
         return -1;
     }
@@ -293,12 +291,12 @@ tls_recv(struct tls *t, void *buf, size_t size)
     errno = 0;
     t->starved = false;
     result = SSL_read_ex(t->ssl, buf, size, &n);
-    /* All records that came with that one: who gets them together answers them together. */
+    /* Read all buffered records, so that the replies can be batched. */
     t->closed = true;
     while (result == 1 && (total += n) < size && SSL_has_pending(t->ssl) == 1) {
         n = 0;
         if (SSL_read_ex(t->ssl, (char *)buf + total, size - total, &n) != 1) {
-            t->behind = tls_judge(t, 0, 0) == 0 || t->failed; /* the next call says what it is */
+            t->behind = tls_judge(t, 0, 0) == 0 || t->failed; /* the next call reports it */
             break;
         }
     }
@@ -307,8 +305,7 @@ tls_recv(struct tls *t, void *buf, size_t size)
     return result == 1 ? (ssize_t)total : result;
 }
 
-/* The next bytes of the spans that go into one record: where they are, in room if they had to be
- * put together. */
+/* Returns the plaintext of the next record; copies it into room if it spans several iovecs. */
 static struct slice
 record_gather(const struct iovec *iov, int count, size_t skip, char room[RECORD_MAX])
 {
@@ -351,7 +348,7 @@ tls_is_sent(const struct tls *t)
     return !t->by_kernel || ktls_is_sent(t->fd);
 }
 
-/* The last record of the handshake has left: has the kernel make those to come, if it can. */
+/* Switches to kTLS if possible.  The last handshake record must have been sent. */
 static void
 hand_over(struct tls *t)
 {
@@ -408,7 +405,7 @@ tls_secret(const struct tls *t, bool ours, unsigned char ret[TLS_KEY])
 {
     static const char caller[] = "EXPORTER-magpie-caller", called[] = "EXPORTER-magpie-called";
 
-    /* One length for both. */
+    /* Both labels have the same length. */
     return SSL_export_keying_material(t->ssl, ret, TLS_KEY,
                                       t->context->serves == ours ? called : caller,
                                       sizeof called - 1, NULL, 0, 0) == 1;

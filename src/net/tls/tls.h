@@ -1,12 +1,11 @@
 /*
- * tls.h - TLS 1.2 and 1.3 over a connected socket, by OpenSSL.
+ * tls.h - runs TLS 1.2 and 1.3 over a connected socket (OpenSSL).
  *
- * A context says who this side is and whom it believes: by certificates, or by keys that both sides
- * know (TLS 1.3 alone, RFC 8446 4.2.11, with an exchange of fresh keys).  It never changes; whoever
- * reads certificates again makes another one, and connections keep theirs.
+ * A context holds this side's identity and trust: certificates, or pre-shared keys (PSK; TLS 1.3
+ * only, RFC 8446 4.2.11, with ephemeral key exchange).  It is immutable: reloading certificates
+ * creates a new context, and connections keep their old one.
  *
- * The handshake is no step of its own: the first tls_recv() and tls_send() go through it, as far as
- * the socket allows, and say EAGAIN.
+ * tls_recv() and tls_send() perform the handshake implicitly and fail with EAGAIN until it is done.
  *
  * Contexts: any thread.  A connection: its owner's thread, which may change between calls.
  */
@@ -18,42 +17,42 @@
 #include <sys/types.h>
 #include <sys/uio.h>
 
-#define TLS_KEY        32  /* bytes of a key that both sides know */
+#define TLS_KEY        32  /* bytes of a pre-shared key */
 #define TLS_ERROR_TEXT 160 /* bytes that tls_error() needs */
 
 enum tls_verify {
     TLS_VERIFY_NONE,
-    TLS_VERIFY_SHOWN,  /* who shows a certificate must show a good one */
+    TLS_VERIFY_SHOWN,  /* a certificate is optional, but verified if presented */
     TLS_VERIFY_REQUIRE
 };
 
-/* Keys that both sides know, by their ids.  Both are called by any thread. */
+/* Looks up pre-shared keys.  Any thread may call the functions. */
 struct tls_keys {
-    /* The key with that id; false: there is none. */
+    /* False if the id is unknown. */
     bool (*find)(void *arg, uint64_t id, unsigned char key[TLS_KEY]);
-    /* The one that this side calls with. */
+    /* Returns the key for outgoing connections. */
     bool (*first)(void *arg, uint64_t *ret_id, unsigned char key[TLS_KEY]);
-    void *arg; /* kept */
+    void *arg; /* not owned */
 };
 
 /* Files are PEM; NULL means none. */
 struct tls_config {
-    bool            serves;     /* accepts, rather than calls */
-    const char     *cert;       /* what this side shows, and the chain behind it */
+    bool            serves;     /* true for a server, false for a client */
+    const char     *cert;       /* this side's certificate and chain */
     const char     *key;        /* NULL: it is in cert */
     bool            key_is_der;
-    const char     *ca;         /* who signs the certificates of others; NULL: for who calls,
-                                   whom the system trusts; for who serves, nobody */
+    const char     *ca;         /* trusted CAs; NULL: a client uses the system's, a server has
+                                   none */
     enum tls_verify verify;
-    const char     *name;       /* the other's certificate must be for this DNS name or address */
+    const char     *name;       /* DNS name or address that the peer's certificate must match */
     const char     *ciphers;    /* of TLS 1.2 */
-    const char     *groups;     /* of fresh keys, the best first; NULL: as the system has it */
+    const char     *groups;     /* key exchange groups by preference; NULL: system default */
     bool            only_13;
-    bool            caches;     /* sessions of those who resume without tickets */
-    bool            by_kernel;  /* it seals what is sent, as soon and as far as it can */
-    bool            only_data;  /* no passwords and no keys come: what was read need not be wiped
-                                   from memory that is given back, which costs a microsecond */
-    struct tls_keys keys;       /* first NULL: none; otherwise certificates do not count */
+    bool            caches;     /* caches sessions for resumption without tickets */
+    bool            by_kernel;  /* uses kTLS for sending where possible */
+    bool            only_data;  /* input has no passwords or keys: skips wiping freed read
+                                   buffers, which costs a microsecond */
+    struct tls_keys keys;       /* replace certificates, unless keys.first is NULL */
 };
 
 /* In seconds since 1970. */
@@ -64,28 +63,26 @@ struct tls_life {
 struct tls_context;
 struct tls;
 
-/* ERR_IO: a file cannot be read; ERR_INVALID: it is not what it should be, or key and certificate
- * do not belong together.  Keeps nothing of config but the keys' functions.  Gives. */
+/* ERR_IO: a file is unreadable; ERR_INVALID: it is malformed, or key and certificate do not
+ * match.  Stores no pointer of config except keys.  Free with tls_context_free(). */
 MUST_CHECK err_t tls_context_new(const struct tls_config *config, struct tls_context **ret,
                                  struct err_detail *d);
-/* Another owner of it. */
+/* Adds a reference. */
 struct tls_context *tls_context_share(struct tls_context *c);
-/* From when to when the certificate counts that this side shows; zeroes: it shows none. */
+/* Returns the validity period of this side's certificate; zeroes if there is none. */
 struct tls_life tls_context_life(const struct tls_context *c);
-/* Connections that were made with it live on.  NULL is fine. */
+/* Drops a reference; connections hold their own.  NULL is allowed. */
 void tls_context_free(struct tls_context *c);
 
-/* TLS over fd, which stays the caller's; NULL without memory.  Gives. */
+/* The caller keeps ownership of fd.  Returns NULL if out of memory.  Free with tls_free(). */
 struct tls *tls_new(struct tls_context *c, int fd);
-/* Before the first byte: the other's certificate must be for this name, not the context's.  False:
- * no memory. */
+/* Overrides the expected peer name.  Call before the handshake.  False if out of memory. */
 MUST_CHECK bool tls_expect(struct tls *t, const char *name);
-/* Tells the other side that nothing more comes, if that needs no waiting.  After it come
- * tls_error() and tls_free() alone. */
+/* Sends close_notify without blocking.  Only tls_error() and tls_free() may follow. */
 void tls_close(struct tls *t);
-/* The same without a word: what it took and the socket did not is forgotten. */
+/* The same without close_notify; discards buffered output. */
 void tls_abort(struct tls *t);
-/* Closes it if nobody has.  NULL is fine. */
+/* Closes t if it is still open.  NULL is allowed. */
 void tls_free(struct tls *t);
 
 /* See channel.h. */
@@ -95,22 +92,20 @@ int tls_flush(struct tls *t);
 bool tls_is_sent(const struct tls *t);
 bool tls_has_more(const struct tls *t);
 
-/* The handshake is over: both sides are who they should be. */
+/* True if the handshake has succeeded. */
 bool tls_is_up(const struct tls *t);
-/* The other side waits for this one to begin the handshake. */
+/* True if this side must start the handshake. */
 bool tls_begins(const struct tls *t);
-/* The id of the key that both sides know and go by; 0: they go by certificates alone. */
+/* Returns the id of the pre-shared key in use; 0: certificates only. */
 uint64_t tls_key(const struct tls *t);
-/*
- * Of one that is up: bytes that only its two sides know, others for what each of them says (RFC
- * 8446 7.5).  A key that seals them proves itself here, and nowhere else.  False: no memory.
- */
+/* Exports keying material for one direction, after the handshake (RFC 8446 7.5).  It binds the
+ * proof of a key to this connection.  False if out of memory. */
 MUST_CHECK bool tls_secret(const struct tls *t, bool ours, unsigned char ret[TLS_KEY]);
-/* A key has proved itself so: tls_key() is its id from now on. */
+/* Records that the peer has proved a key; tls_key() then returns id. */
 void tls_add_key(struct tls *t, uint64_t id);
-/* Of one that is up: it goes on with what was agreed on an earlier connection. */
+/* True if the completed handshake resumed a session. */
 bool tls_is_resumed(const struct tls *t);
-/* Goes on with the handshake alone: 1, it is over; 0, the end came; -1 and errno as tls_recv(). */
+/* Continues the handshake.  Returns 1 if done, 0 at EOF, or -1 and errno as tls_recv(). */
 int tls_shake(struct tls *t);
-/* Why it failed, in words, into out.  Returns out. */
+/* Writes the reason for the failure into out.  Returns out. */
 const char *tls_error(const struct tls *t, char out[TLS_ERROR_TEXT]);

@@ -5,16 +5,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ASIDES_MAX   32   /* messages of one call that are about the connection itself */
-#define SESSIONS_MAX 4096 /* that are kept for who resumes without tickets: some MB at most */
+#define ASIDES_MAX   32   /* control messages per call */
+#define SESSIONS_MAX 4096 /* cached for resumption without tickets; a few MB */
 #define SECRET_MAX   48   /* bytes of a traffic secret */
-#define ID_TEXT      16   /* digits of a key's id, which is its identity on the wire */
+#define ID_TEXT      16   /* hex digits of a key's id, the PSK identity */
 
-static const unsigned char session_context[] = "magpie"; /* sessions are resumed here alone */
+static const unsigned char session_context[] = "magpie"; /* limits resumption to this program */
 
-/* -- keys that both sides know ----------------------------------------------------------------- */
+/* -- pre-shared keys --------------------------------------------------------------------------- */
 
-/* A session as if there had been one whose secret was this key; NULL without memory. */
+/* Returns a PSK session for the key, or NULL if out of memory. */
 static SSL_SESSION *
 session_of_key(SSL *ssl, const unsigned char key[TLS_KEY])
 {
@@ -62,7 +62,7 @@ keys_on_called(SSL *ssl, const unsigned char *id, size_t len, SSL_SESSION **ret)
 
     *ret = NULL;
     if (len != ID_TEXT) {
-        return 1; /* nobody's: the handshake goes on without, and fails for want of a certificate */
+        return 1; /* unknown identity: the handshake then fails for lack of a certificate */
     }
     memcpy(text, id, ID_TEXT);
     t->key = strspn(text, "0123456789abcdef") == ID_TEXT ? strtoull(text, NULL, 16) : 0;
@@ -78,7 +78,7 @@ keys_on_called(SSL *ssl, const unsigned char *id, size_t len, SSL_SESSION **ret)
 static err_t
 context_complain(struct err_detail *d, err_t e, const char *what, const char *file)
 {
-    unsigned long code = ERR_peek_error(); /* the first says what led to the others */
+    unsigned long code = ERR_peek_error(); /* the first error is the root cause */
     const char *reason = ERR_SYSTEM_ERROR(code) ? strerror(ERR_GET_REASON(code))
                                                 : ERR_reason_error_string(code);
 
@@ -111,7 +111,7 @@ context_show(SSL_CTX *ssl, const struct tls_config *config, struct err_detail *d
     return ERR_OK;
 }
 
-/* Each connection shows a certificate: who resumes one would still be let in when it is over. */
+/* Disables resumption, which would admit a peer after its certificate has expired. */
 static void
 context_forget(SSL_CTX *ssl)
 {
@@ -134,7 +134,7 @@ context_believe(SSL_CTX *ssl, const struct tls_config *config, struct err_detail
     SSL_CTX_set_verify(ssl, mode, NULL);
     context_forget(ssl);
     if (config->ca == NULL && config->serves) {
-        return ERR_OK; /* nobody is believed: whoever the world trusts is not a friend for that */
+        return ERR_OK; /* trust no CA: a public certificate must not authorize a client */
     }
     if (config->ca == NULL) {
         return SSL_CTX_set_default_verify_paths(ssl) == 1
@@ -150,17 +150,15 @@ context_believe(SSL_CTX *ssl, const struct tls_config *config, struct err_detail
     return ERR_OK;
 }
 
-/* True of a message that wants the other direction to have new keys, too (RFC 8446 4.6.3). */
+/* True for a KeyUpdate with update_requested (RFC 8446 4.6.3). */
 static bool
 wants_keys(const uint8_t *message, size_t len)
 {
     return len == 5 && message[0] == SSL3_MT_KEY_UPDATE && message[4] == SSL_KEY_UPDATE_REQUESTED;
 }
 
-/*
- * Who wants new keys, or another handshake, has more calculated than he sends, and OpenSSL goes on
- * with it until there is data.  Nobody needs many at once: who sends them is not heard any more.
- */
+/* Key updates and renegotiations are cheap to send but costly to process, and OpenSSL handles
+ * them until data arrives.  Stop reading from a peer that sends many. */
 static void
 on_message(int sent, int version, int type, const void *bytes, size_t len, SSL *ssl, void *arg)
 {
@@ -175,7 +173,7 @@ on_message(int sent, int version, int type, const void *bytes, size_t len, SSL *
 
         if (wants_keys(bytes, len)) {
             tls_handover_end(t);
-            ends |= t->by_kernel; /* whose keys cannot be changed */
+            ends |= t->by_kernel; /* kTLS keys cannot be updated */
         }
         if (ends) {
             SSL_set_shutdown(ssl, SSL_RECEIVED_SHUTDOWN);
@@ -183,10 +181,8 @@ on_message(int sent, int version, int type, const void *bytes, size_t len, SSL *
     }
 }
 
-/*
- * OpenSSL names the secrets of a connection for whoever listens in to find a fault: "LABEL", the
- * client's random bytes, and the secret.  It has no other way to tell them.
- */
+/* Key log callback, the only way to get traffic secrets from OpenSSL.  A line has a label, the
+ * client random and the secret. */
 static void
 on_secret(const SSL *ssl, const char *line)
 {
@@ -217,7 +213,7 @@ context_tune(SSL_CTX *ssl, const struct tls_config *config, struct err_detail *d
                        SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_IGNORE_UNEXPECTED_EOF;
 
     if (!config->only_data) {
-        options |= SSL_OP_CLEANSE_PLAINTEXT; /* of 16 KiB for each read, however little came */
+        options |= SSL_OP_CLEANSE_PLAINTEXT; /* wipes 16 KiB for each read, however short */
     }
 
     SSL_CTX_set_options(ssl, options);
@@ -228,7 +224,7 @@ context_tune(SSL_CTX *ssl, const struct tls_config *config, struct err_detail *d
     if (config->by_kernel) {
         SSL_CTX_set_keylog_callback(ssl, on_secret);
     }
-    /* One recv() instead of one for the head of a record and one for the rest. */
+    /* One recv() for a record's header and body together. */
     SSL_CTX_set_read_ahead(ssl, 1);
     SSL_CTX_set_session_id_context(ssl, session_context, sizeof session_context);
     SSL_CTX_set_session_cache_mode(ssl, config->serves && config->caches ? SSL_SESS_CACHE_SERVER
@@ -243,7 +239,7 @@ context_tune(SSL_CTX *ssl, const struct tls_config *config, struct err_detail *d
     return ERR_OK;
 }
 
-/* Certificates do not count: who has none of the keys gets nowhere. */
+/* Requires a pre-shared key; certificates are not accepted. */
 static void
 context_key(SSL_CTX *ssl)
 {

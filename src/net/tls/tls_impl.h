@@ -1,8 +1,6 @@
 /*
- * tls_impl.h - the inside of TLS, for the files that make it up.
- *
- *   tls_context.c  who this side is, whom it believes, and what OpenSSL tells on the way
- *   tls.c          connections, and the socket as OpenSSL sees it
+ * tls_impl.h - declares the state shared by tls.c (connections, socket BIO) and tls_context.c
+ * (certificates, keys, OpenSSL callbacks).  Tested in t/unit/net/tls/tls.c.
  */
 #pragma once
 #include "base/buf.h"
@@ -24,23 +22,23 @@ struct tls {
     struct tls_context *context;
     SSL          *ssl;
     int           fd;
-    bool          up;      /* the handshake is over */
-    bool          failed;  /* or closed: nothing more may be said */
-    bool          starved; /* what OpenSSL holds is not enough for it: the socket must bring more */
-    bool          behind;  /* the end, or an error, came behind the last bytes: it is to be said */
+    bool          up;      /* the handshake is complete */
+    bool          failed;  /* or closed: nothing more may be sent */
+    bool          starved; /* OpenSSL needs more input from the socket */
+    bool          behind;  /* EOF or an error followed the last data and is not yet reported */
     unsigned long error;
-    bool          closed;  /* the socket is not to be read now: what was read is enough */
-    bool          ended;   /* it has nothing more */
-    int           asides;  /* messages about the connection itself, since all was sent */
-    uint64_t      key;     /* id of the one that both sides know */
-    struct buf    unsent;  /* records that the socket had no room for, */
-    size_t        sent;    /* ... and how much of them is gone since */
-    struct ktls_keys *handover; /* for the kernel, when the handshake is over; or NULL */
-    uint64_t      records; /* that were made with them since */
-    bool          by_kernel; /* it seals what is sent: OpenSSL has nothing to say any more */
+    bool          closed;  /* socket reads are suspended; only buffered input is used */
+    bool          ended;   /* the socket is at EOF */
+    int           asides;  /* control messages since the output was last empty */
+    uint64_t      key;     /* id of the pre-shared key */
+    struct buf    unsent;  /* records that the socket had no room for */
+    size_t        sent;    /* bytes of unsent that were sent since */
+    struct ktls_keys *handover; /* kTLS keys to install after the handshake, or NULL */
+    uint64_t      records; /* records already encrypted with those keys */
+    bool          by_kernel; /* kTLS is active: OpenSSL must not write any more */
 };
 
-/* OpenSSL's macros cast const away from text that they only read, of which clang complains. */
+/* Drops const for OpenSSL macros that only read the text; avoids a clang warning. */
 static inline char *
 tls_lent(const char *text)
 {
@@ -52,7 +50,7 @@ tls_lent(const char *text)
     return u.out;
 }
 
-/* The kernel has them, or is not to have them. */
+/* Wipes and frees the kTLS keys. */
 static inline void
 tls_handover_end(struct tls *t)
 {
