@@ -1,5 +1,5 @@
 #include "proto/binary.h"
-#include "config.h" /* the memcached that VERSION names */
+#include "config.h" /* the memcached version that VERSION reports */
 #include "types/limits.h"
 #include <stddef.h>
 
@@ -12,12 +12,12 @@
 #define AT_OPAQUE    12
 #define AT_CAS       16
 
-#define BODY_MAX     (UINT32_C(1) << 30)  /* bytes; more is refused unseen */
+#define BODY_MAX     (UINT32_C(1) << 30)  /* bytes; a longer body is rejected unread */
 #define FLAGS_BYTES  4                    /* extras of a hit */
-#define NUMBER_BYTES 8                    /* the answer to incr */
+#define NUMBER_BYTES 8                    /* the reply to incr */
 #define NEVER_CREATE UINT32_C(0xffffffff) /* expiry of incr and decr: do not create */
 
-/* What the extras of a request are. */
+/* Layout of a request's extras. */
 enum extras {
     EXTRAS_NONE,
     EXTRAS_STORE, /* client flags, expiry */
@@ -31,7 +31,7 @@ enum key_rule { KEY_NEVER, KEY_ALWAYS, KEY_MAYBE };
 struct opcode {
     bool          known;
     bool          quiet;
-    bool          echoes; /* answers with the key */
+    bool          echoes; /* the reply includes the key */
     bool          has_value;
     enum op       op;
     enum extras   extras;
@@ -136,7 +136,7 @@ u64_write(char *p, uint64_t n)
 
 /* -- requests ---------------------------------------------------------------------------------- */
 
-/* Turns a packet into its refusal; the whole body is still in front. */
+/* Turns the request into OP_ERROR without consuming its body. */
 static enum binary_result
 packet_refuse(struct command *ret, size_t *used, enum reply_code code, uint32_t body_len)
 {
@@ -150,7 +150,7 @@ packet_refuse(struct command *ret, size_t *used, enum reply_code code, uint32_t 
     return BINARY_CMD;
 }
 
-/* True if a packet of these measures can be what its opcode says. */
+/* True if the lengths are valid for the opcode. */
 static inline bool
 packet_fits(const struct opcode *o, size_t key_len, size_t extra_len, size_t value_len)
 {
@@ -168,7 +168,7 @@ packet_fits(const struct opcode *o, size_t key_len, size_t extra_len, size_t val
     return o->has_value || value_len == 0;
 }
 
-/* Reads the extras, whose length is right. */
+/* The length is already validated. */
 static inline void
 extras_read(const struct opcode *o, const char *p, size_t len, struct command *ret)
 {
@@ -249,9 +249,9 @@ binary_parse(struct slice in, struct command *ret, size_t *used)
 
 /* -- replies ----------------------------------------------------------------------------------- */
 
-#define STATUS_BUSY 0x85 /* from here on memcached has no words of its own */
+#define STATUS_BUSY 0x85 /* memcached has no text for this and higher statuses */
 
-/* What a line of the text protocol says behind "SERVER_ERROR ". */
+/* Returns the text protocol's message without "SERVER_ERROR ". */
 static struct slice
 complaint_text(enum reply_code code)
 {

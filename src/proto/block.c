@@ -7,10 +7,10 @@
 
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "a head in memory is one on the disk");
 
-/* "\x89mgpie1\n": no text, and seen if a line end was changed. */
+/* "\x89mgpie1\n": not valid text, and detects newline conversion. */
 #define FILE_MAGIC  UINT64_C(0x0a31656970676d89)
 #define BLOCK_MAGIC 0x6b6c626du /* "mblk" */
-#define NOTE_FLAGS  0xffffu                      /* no record begins so */
+#define NOTE_FLAGS  0xffffu                      /* invalid as a record's flags */
 
 /* -- files ------------------------------------------------------------------------------------- */
 
@@ -20,7 +20,7 @@ struct file_bytes {
     uint64_t node, number;
     int64_t  created;
     uint64_t last_end, last_synced;
-    uint64_t check; /* of all before */
+    uint64_t check; /* checksum of the preceding fields */
 };
 _Static_assert(sizeof(struct file_bytes) == FILE_HEAD, "the head of a file");
 
@@ -97,21 +97,21 @@ file_read_head(struct slice in, struct file_head *ret)
 
 struct block_bytes {
     uint32_t magic, check;
-    uint32_t kind, len; /* kind: the file's tag, then 8 bits */
+    uint32_t kind, len; /* kind: the file's tag is in the upper 24 bits */
     uint64_t payload_check, synced, flushed, flush_version;
     int64_t  flush_at;
     uint64_t count; /* or sums */
 };
 _Static_assert(sizeof(struct block_bytes) == BLOCK_HEAD, "the head of a block");
 
-/* Tells a file from one of the same number that was there before, by its time. */
+/* Distinguishes a file from an earlier one with the same number. */
 static uint32_t
 file_tag(const struct file_head *file)
 {
     return (uint32_t)file->created << 8;
 }
 
-/* Of a head without its check, in its place. */
+/* Checksum of a block header, without its check field, seeded with its location. */
 static uint32_t
 head_check(const struct block_bytes *b, const struct file_head *file, uint64_t offset)
 {
@@ -181,24 +181,24 @@ block_read_head(struct slice in, const struct file_head *file, uint64_t offset, 
     return BLOCK_OK;
 }
 
-/* -- one wrong byte ---------------------------------------------------------------------------- */
+/* -- single-byte error correction -------------------------------------------------------------- */
 
 #define PLAIN_BITS 16 /* of the plain sum; the difference of two bytes needs 9 */
 #define PLAIN_MASK ((UINT64_C(1) << PLAIN_BITS) - 1)
-#define ROWS       16 /* that are added in lanes of 16 bits: one more would not fit */
+#define ROWS       16 /* the most that 16-bit lanes can sum without overflow */
 #define WORDS      2  /* of a row */
 #define ROW        (WORDS * sizeof(uint64_t))
 
 typedef uint64_t row __attribute__((vector_size(ROW))); /* added in one instruction */
 
-/* Of four lanes of 16 bits, each times one of four numbers, the last one first. */
+/* Dot product of four 16-bit lanes and four factors in reverse order. */
 static uint64_t
 lanes_times(uint64_t lanes, uint64_t times)
 {
     return lanes * times >> 48;
 }
 
-/* ... and their sum, which may be longer. */
+/* Sum of four 16-bit lanes; it may exceed 16 bits. */
 static uint64_t
 lanes_sum(uint64_t lanes)
 {
@@ -208,16 +208,14 @@ lanes_sum(uint64_t lanes)
     return (pairs & UINT32_MAX) + (pairs >> 32);
 }
 
-/*
- * Adds ROWS rows, column by column.  A sum of all sums so far counts each byte as often as there
- * are rows from it to the end; so there is nothing to multiply until then.
- */
+/* Adds ROWS rows by column.  Summing the running sums weights each byte by its distance from the
+ * last row, so the loop needs no multiplication. */
 static void
 sums_add_rows(struct block_sums *s, const unsigned char *p)
 {
     const uint64_t mask = UINT64_C(0x00ff00ff00ff00ff), ones = UINT64_C(0x0001000100010001);
     row even = { 0 }, odd = { 0 };   /* columns */
-    row evens = { 0 }, odds = { 0 }; /* the sums of their sums */
+    row evens = { 0 }, odds = { 0 }; /* sums of the running sums */
 
     for (int i = 0; i < ROWS; i++, p += ROW) {
         row bytes;
@@ -266,7 +264,7 @@ bool
 block_repair(const struct block *b, char *payload)
 {
     struct block_sums sums = { 0 };
-    int64_t by, moment, from_end; /* what it lacks, and where */
+    int64_t by, moment, from_end; /* size and position of the error */
     uint64_t is;
     char *wrong, was;
 
@@ -301,7 +299,7 @@ block_mend_head(struct slice in, const struct file_head *file, uint64_t offset, 
     memcpy(head, in.ptr, sizeof head);
     for (size_t i = 0; i < sizeof magic; i++) {
         if (head[i] != (magic >> 8 * i & 0xff)) {
-            from = i; /* then this is the byte */
+            from = i; /* the wrong byte is in the magic */
             to = i + 1;
             wrong++;
         }
@@ -348,7 +346,7 @@ entry_read(struct slice *payload, struct entry *ret)
     memcpy(&flags, payload->ptr, sizeof flags);
     if (flags != NOTE_FLAGS) {
         ret->is_note = false;
-        /* A value in PARTs is nowhere here. */
+        /* On disk, values must be inline. */
         return record_codec_read(payload, &ret->record) == PEER_OK &&
                        (ret->record.value.ptr != NULL || ret->record.value.len == 0)
                    ? BLOCK_OK

@@ -1,7 +1,8 @@
 /*
  * emit.h - writes replies piece by piece, without printf.  Private to proto/.
  *
- * Every function writes at p, which must have room, and returns where the next piece goes.
+ * Every function writes at p, which must have room, and returns the end of its output.
+ * Tested in t/unit/proto/text.c.
  */
 #pragma once
 #include "base/num.h"
@@ -9,7 +10,6 @@
 #include <stdint.h>
 #include <string.h>
 
-/* A string literal. */
 #define EMIT(p, literal) emit_bytes((p), (literal), sizeof(literal) - 1)
 
 static inline char *
@@ -41,7 +41,6 @@ emit_i64(char *p, int64_t value)
     return p + num_print_i64(p, value);
 }
 
-/* A whole line. */
 static inline char *
 emit_line(char *p, const char *text)
 {

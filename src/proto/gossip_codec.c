@@ -5,7 +5,7 @@
 #include <assert.h>
 
 #define MAGIC    0xb6 /* first byte of every packet */
-#define CRITICAL 0x80 /* of a type: who does not know it must not read the packet */
+#define CRITICAL 0x80 /* type bit: reject the packet if the type is unknown */
 #define TLV      3u   /* bytes: type, length */
 
 uint16_t
@@ -35,7 +35,7 @@ put_text(char *p, const char *text)
     return p + n;
 }
 
-static const uint8_t mapped[12] = { [10] = 0xff, [11] = 0xff }; /* before an address of IPv4 */
+static const uint8_t mapped[12] = { [10] = 0xff, [11] = 0xff }; /* IPv4-mapped prefix */
 
 static char *
 put_addr(char *p, const struct cluster_addr *a)
@@ -49,7 +49,7 @@ put_addr(char *p, const struct cluster_addr *a)
     return p + sizeof a->ip - skip;
 }
 
-/* What is read from.  Once something was not there, everything is zero and bad is set. */
+/* Read cursor.  After a short read, bad is set and all reads return zero. */
 struct input {
     struct slice rest;
     bool         bad;
@@ -72,7 +72,7 @@ get(struct input *in, unsigned bytes)
     return value;
 }
 
-/* Reads into out, which has room for max bytes and a NUL; what is behind the NUL is zero. */
+/* Reads into out, which has max + 1 bytes, and pads with NULs. */
 static void
 get_text(struct input *in, char *out, size_t max)
 {
@@ -108,7 +108,7 @@ get_addr(struct input *in, struct cluster_addr *ret)
     in->rest = slice_from(in->rest, sizeof ret->ip - skip);
 }
 
-/* -- descriptions ------------------------------------------------------------------------------ */
+/* -- member info ------------------------------------------------------------------------------- */
 
 static char *
 put_info(char *p, const struct member_info *i)
@@ -360,7 +360,7 @@ gossip_codec_write(const struct gossip_message *m, char *out, size_t size)
     return n;
 }
 
-/* Looks at all types and lengths, so that a packet is refused before anything in it is believed. */
+/* Validates all types and lengths before any message is used. */
 static enum gossip_codec_result
 packet_check(struct slice rest)
 {
@@ -424,7 +424,7 @@ gossip_codec_unsealed(struct gossip_codec_reader *r, struct slice messages)
     return packet_check(messages);
 }
 
-/* Reads the body of a message of a known type; what is behind its fields does not matter. */
+/* Reads the body of a known message type; ignores trailing bytes. */
 static void
 body_read(struct input *in, struct gossip_message *m, struct member_info *info)
 {
@@ -491,7 +491,7 @@ gossip_codec_next(struct gossip_codec_reader *r, struct gossip_message *ret)
         uint64_t              len = get(&in, 2);
 
         if (in.bad || len > in.rest.len || (type & CRITICAL)) {
-            /* gossip_codec_open() refused it, and it was read all the same */
+            /* The caller ignored an error from gossip_codec_open(). */
             return GOSSIP_CODEC_MALFORMED;
         }
         r->rest = slice_from(in.rest, (size_t)len);

@@ -26,7 +26,7 @@ bool
 login_request_binary(struct buf *out, struct slice user, struct slice password,
                      struct slice *ret_welcome)
 {
-    /* RFC 4616: whom to act for, which is nobody else, who it is, and the password. */
+    /* RFC 4616: empty authorization identity, user, password. */
     size_t key = sizeof MECHANISM - 1, body = key + 2 + user.len + password.len;
     char head[BINARY_HEADER] = { (char)BINARY_REQUEST, SASL_AUTH, 0, (char)key };
 

@@ -1,17 +1,17 @@
 /*
- * login_request.h - a client's login: what it says first in each protocol, and what answers it.
+ * login_request.h - builds a client's authentication request in each protocol.
  *
- * All append to out; *ret_welcome, which stays, is the whole answer of a server that lets the user
- * in.  False: no memory.  Room is made first, so that no copy of the password stays where the
- * buffer was.
+ * All functions append to out and set *ret_welcome to the complete, static success reply.  They
+ * return false if out of memory.  They reserve space first, so that realloc() leaves no copy of the
+ * password.
  */
 #pragma once
 #include "base/buf.h"
 
-/* memcached's text protocol, as its -Y wants it. */
+/* memcached's text protocol (-Y). */
 MUST_CHECK bool login_request_text(struct buf *out, struct slice user, struct slice password,
                                    struct slice *ret_welcome);
-/* Its binary protocol: SASL's PLAIN. */
+/* Binary protocol: SASL PLAIN. */
 MUST_CHECK bool login_request_binary(struct buf *out, struct slice user, struct slice password,
                                      struct slice *ret_welcome);
 /* Redis' AUTH. */

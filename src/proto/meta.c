@@ -7,7 +7,7 @@
 
 #define VALUE_LEN_MAX 2147483645 /* bytes that an ms line may announce: 2^31 - 3 */
 
-/* Flags that the answer repeats with what they ask for. */
+/* Flags that are returned in the reply. */
 #define RETURNED (META_BIT('O') | META_BIT('k') | META_BIT('s') | META_BIT('t') | META_BIT('c') | \
                   META_BIT('f') | META_BIT('l') | META_BIT('h'))
 
@@ -19,10 +19,7 @@ meta_has(const struct command *c, char letter)
 
 /* -- reading ----------------------------------------------------------------------------------- */
 
-/*
- * The number behind a flag's letter, or another good one: RPL_OK; else the complaint.  place: of
- * the flag among the others, from 1.
- */
+/* Parses a flag's argument; returns RPL_OK or an error.  place: the flag's position, from 1. */
 static enum reply_code
 meta_argument(char letter, struct slice text, uint8_t place, struct command *c)
 {
@@ -70,20 +67,20 @@ meta_argument(char letter, struct slice text, uint8_t place, struct command *c)
     case 'M':
         m->mode = text.len > 0 ? *text.ptr : '\0';
         break;
-    default: /* no argument, or one that means nothing */
+    default: /* no argument, or an ignored one */
         break;
     }
     return good ? RPL_OK : bad;
 }
 
-/* True for complaints that end the reading of flags; the others are told if none of these comes. */
+/* True for errors that stop flag parsing and override other errors. */
 static bool
 meta_is_final(enum reply_code code)
 {
     return code == RPL_META_INVALID || code == RPL_META_DUPLICATE;
 }
 
-/* One flag; RPL_OK or the complaint. */
+/* Parses one flag; returns RPL_OK or an error. */
 static enum reply_code
 meta_flag(struct slice token, uint8_t place, struct command *c)
 {
@@ -96,7 +93,7 @@ meta_flag(struct slice token, uint8_t place, struct command *c)
     char letter = *token.ptr;
 
     if ((unsigned char)letter >= 0x7f) {
-        return RPL_META_DUPLICATE; /* says memcached */
+        return RPL_META_DUPLICATE; /* as in memcached */
     }
     if (letter < 'A' || letter > 'z' || !(known & META_BIT(letter))) {
         return RPL_META_INVALID;
@@ -111,7 +108,7 @@ meta_flag(struct slice token, uint8_t place, struct command *c)
     return meta_argument(letter, slice_from(token, 1), place, c);
 }
 
-/* Replaces a base64 key by what it stands for. */
+/* Decodes a base64 key. */
 static enum reply_code
 meta_decode_key(struct command *c)
 {
@@ -125,10 +122,8 @@ meta_decode_key(struct command *c)
     return RPL_OK;
 }
 
-/*
- * What is wrong with the flags; RPL_OK if nothing is.  As in memcached the last complaint is told,
- * but that about F only if it is the only one.
- */
+/* Parses all flags.  As in memcached the last error wins, but an error in F is returned only if
+ * it is the only one. */
 static enum reply_code
 meta_flags(struct slice rest, struct command *c)
 {
@@ -155,7 +150,7 @@ meta_flags(struct slice rest, struct command *c)
     return found;
 }
 
-/* True if the op knows the mode that M gave.  V is not memcached's, and means nothing without E. */
+/* True if the M mode is valid for the op.  V is a Magpie extension and requires the E flag. */
 static bool
 meta_mode_ok(const struct command *c)
 {
@@ -164,13 +159,13 @@ meta_mode_ok(const struct command *c)
     return c->meta.mode != '\0' && strchr(modes, c->meta.mode) != NULL;
 }
 
-/* Flags, then what they say about key and mode. */
+/* Parses the flags, then checks the key and mode. */
 static enum reply_code
 meta_operands(struct slice rest, struct command *c)
 {
     enum reply_code code = meta_flags(rest, c);
 
-    /* memcached has one complaint for nearly all that can be wrong with "ma". */
+    /* memcached has one message for nearly all errors of "ma". */
     if (c->op == OP_META_ARITH && code != RPL_OK && code != RPL_META_MANY_FLAGS) {
         code = RPL_META_ARITH_FLAG;
     }
@@ -218,7 +213,7 @@ meta_read(struct slice rest, struct command *c)
     return meta_operands(rest, c);
 }
 
-/* In two pieces, as text.c has it and for the same reason. */
+/* In two pieces for speed; see text_reset(). */
 static inline void
 meta_reset(struct meta_args *m)
 {
@@ -261,9 +256,9 @@ meta_key_plain(struct slice key)
 }
 
 /*
- * An item that was stored under a base64 key says so whatever the request looked like; without an
- * item the request's own form is repeated.  A key of the binary protocol may hold line ends: who
- * asks for it in base64 gets it so.
+ * The key is returned in base64 if the item was stored that way.  Without an item, the request's
+ * form is echoed.  A binary protocol key may contain line ends; a base64 request gets such a key in
+ * base64.
  */
 static char *
 meta_emit_key(char *p, const struct command *c, const struct reply *r)
@@ -286,7 +281,7 @@ meta_emit_key(char *p, const struct command *c, const struct reply *r)
     return encode ? EMIT(p, " b") : p;
 }
 
-/* The letters that this command returns when an item was there. */
+/* The flags that this command returns on a hit. */
 static uint64_t
 meta_returns(const struct command *c)
 {
@@ -324,7 +319,7 @@ meta_emit_field(char *p, char letter, const struct reply *r)
     }
 }
 
-/* ms answers these two whatever came of it: the number of what it stored, and its size. */
+/* ms returns cas and size regardless of the outcome. */
 static char *
 meta_emit_set_field(char *p, char letter, const struct command *c, const struct reply *r)
 {
@@ -359,7 +354,7 @@ meta_emit_flags(char *p, const struct command *c, const struct reply *r)
     return p;
 }
 
-/* Stale, and who is to bring a new value. */
+/* Writes the stale and recache flags (Z, X, W). */
 static char *
 meta_emit_state(char *p, const struct reply *r)
 {
@@ -375,7 +370,7 @@ meta_emit_state(char *p, const struct reply *r)
     return p;
 }
 
-/* True if "q" keeps this outcome from the client. */
+/* True if "q" suppresses this reply. */
 static bool
 meta_hides(const struct command *c, enum reply_code code)
 {

@@ -1,8 +1,7 @@
 /*
- * meta.h - the flags of memcached's meta protocol (mg ms md ma me mn).
+ * meta.h - parses flags and writes replies of memcached's meta protocol (mg ms md ma me mn).
  *
- * text.c splits the lines; this file reads what stands behind the word and
- * writes the answers.  No sockets, no clock, no allocation.
+ * text.c splits the lines and identifies the command.  No sockets, no clock, no allocation.
  */
 #pragma once
 #include "base/slice.h"
@@ -10,14 +9,13 @@
 #include "types/reply.h"
 
 /*
- * Reads the tokens of one meta line (rest: everything behind the word and its blank, line end cut)
- * into *ret, whose op is set and whose other fields in front of meta are zero.  Turns it into
- * OP_ERROR with the right answer if they are wrong; for a bad ms line whose length could be read,
- * has_value and value_len tell what to swallow.
+ * Parses rest, the line after the command name and its space, without the line end.  ret->op must
+ * be set, and the other members before meta zero.  Invalid input yields OP_ERROR with its reply.
+ * For a bad ms line with a readable length, has_value and value_len give the data to discard.
  */
 void meta_parse(struct slice rest, struct command *ret);
 
-/* True if a line of text can carry the key as it is. */
+/* True if the key needs no base64 in a text line. */
 bool meta_key_plain(struct slice key);
 
 /* As text_write_head(), for commands with PROTO_META. */

@@ -8,7 +8,6 @@
 
 /* -- numbers, little-endian -------------------------------------------------------------------- */
 
-/* Every machine we build for is little-endian in memory, too; see the assertion. */
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the formats between nodes");
 
 static inline void
@@ -24,7 +23,7 @@ put_u8(char **out, unsigned value)
     *(*out)++ = (char)value;
 }
 
-/* Bytes that are read off the front; short is set, and zeros are read, when there are too few. */
+/* Read cursor.  A short read sets is_short and returns zeros. */
 struct take {
     struct slice rest;
     bool         is_short;
@@ -64,9 +63,9 @@ take_bytes(struct take *t, size_t n)
     return ret;
 }
 
-/* -- the greeting ------------------------------------------------------------------------------ */
+/* -- hello ------------------------------------------------------------------------------------- */
 
-static const char hello_magic[8] = "MAGPIE\0\1"; /* the last byte: format of the greeting */
+static const char hello_magic[8] = "MAGPIE\0\1"; /* the last byte is the format version */
 
 void
 peer_write_hello(const struct peer_hello *h, char out[PEER_HELLO])
@@ -174,7 +173,7 @@ peer_read_frame(struct slice in, struct peer_frame *ret)
 
 /* -- commands ---------------------------------------------------------------------------------- */
 
-/* The numbers of commands on the wire: they stay when commands.def changes. */
+/* Wire opcodes; they must stay stable when commands.def changes. */
 static const uint8_t wire_of_op[OPS] = {
     [OP_GET] = 1,       [OP_GETS] = 2,      [OP_GAT] = 3,          [OP_GATS] = 4,
     [OP_SET] = 5,       [OP_ADD] = 6,       [OP_REPLACE] = 7,      [OP_APPEND] = 8,
@@ -192,17 +191,17 @@ static const uint8_t op_of_wire[] = {
     [21] = OP_COUNT,    [22] = OP_EXPIRE,   [23] = OP_LOOK,
 };
 
-/* Of the first byte, beside the command's number: its request follows the fourth. */
+/* Byte 1, with the opcode: a request id follows byte 4. */
 #define BIT_REQUEST 128u
 
-/* Of the second byte. */
+/* Byte 2. */
 enum {
-    BIT_QUIET = 4, /* the two below are the protocol */
+    BIT_QUIET = 4, /* bits 0 and 1 are the protocol */
     BIT_LAST = 8,
     BIT_KEY_BINARY = 16,
-    BIT_HAS_EXPTIME = 32, /* the two above are enum peer_value */
+    BIT_HAS_EXPTIME = 32, /* bits 6 and 7 are enum peer_value */
 };
-/* Of the fourth: which fields follow. */
+/* Byte 4: the optional fields that follow. */
 enum {
     HAS_CLIENT_FLAGS = 1,
     HAS_EXPTIME = 2,
@@ -283,7 +282,7 @@ peer_write_command(const struct command *c, enum peer_value value, char *out)
     return (size_t)(p - out);
 }
 
-/* The flags that an answer repeats: known letters, none of them twice, so that it stays short. */
+/* True if the return flags are known and unique, which bounds the reply's size. */
 static bool
 letters_are_good(const struct meta_args *m)
 {
@@ -340,7 +339,7 @@ take_fields(struct take *t, unsigned mask, struct command *c)
     take(t, &c->value_len, mask & HAS_VALUE ? sizeof c->value_len : 0);
 }
 
-/* The protocol's fields and the command's must be of one kind, and so must value and command. */
+/* True if protocol, fields and value are consistent with the command. */
 static bool
 command_is_good(const struct command *c, unsigned mask, unsigned protocol, enum peer_value value)
 {
@@ -402,7 +401,7 @@ peer_read_command(struct slice *body, struct command *c, enum peer_value *value)
     return PEER_OK;
 }
 
-/* -- answers ----------------------------------------------------------------------------------- */
+/* -- replies ----------------------------------------------------------------------------------- */
 
 void
 peer_write_entry(const struct peer_entry *e, char out[PEER_ENTRY])
@@ -438,7 +437,7 @@ peer_read_entry(struct slice *body, struct peer_entry *ret, struct slice *bytes)
     return PEER_OK;
 }
 
-/* -- copies ------------------------------------------------------------------------------------ */
+/* -- replication ------------------------------------------------------------------------------- */
 
 size_t
 peer_write_records_head(int64_t now_ms, int64_t fact, char out[PEER_RECORDS_HEAD])

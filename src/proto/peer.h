@@ -1,48 +1,42 @@
 /*
- * peer.h - what nodes say to each other on TCP: greeting, commands for keys that the other owns,
- * their answers, copies of what is held under keys.
+ * peer.h - encodes and decodes the TCP cluster protocol: forwarded commands, replies, replication.
  *
- * A connection begins with a greeting of PEER_HELLO bytes from each side, the caller first.  Then
- * come frames, little-endian:
+ * Each side first sends a hello of PEER_HELLO bytes, initiator first.  Little-endian frames follow:
  *
  *     magic u8 . version u8 . type u8 . flags u8 . body_len u32 . id u64 . ring u64 .
  *     count u16 . first u16 . deadline_ms u32 . origin u32 . check u32         (PEER_HEADER bytes)
  *
- * check is the low half of XXH3 of the header before it: two sides that lost count of bytes find
- * out at once.  A body is at most PEER_BODY_MAX bytes, so a whole frame always fits a receive
- * buffer.
+ * check is the low half of XXH3 of the preceding fields; it detects lost framing.  A body is at
+ * most PEER_BODY_MAX bytes, so a whole frame always fits a receive buffer.
  *
- *   COMMANDS  count entries, each one command (peer_write_command); ring is the sender's digest:
- *             if it is the receiver's own, the receiver owns all of them.  0: it may not
- *   ANSWERS   to the frame with this id: count entries from its first-th command on; each is what
- *             the client is to be sent, in the client's own protocol, ready-made
- *   PART      more bytes of the value of command (or answer, or record) first of frame id; LAST: no
- *             more
+ *   COMMANDS  count commands (peer_write_command).  ring is the sender's ring digest: if it equals
+ *             the receiver's, the receiver owns all the keys; 0: ownership is uncertain
+ *   ANSWERS   count replies to frame id, from command number first, in the client's protocol
+ *   PART      more value bytes of command, reply or record number first in frame id; LAST ends it
  *   PING      answered by PONG with the same id
- *   RECORDS   count records (record_codec.h) behind the sender's time of day, by which the receiver
- *             shifts the times when they expire (peer_write_records_head); ring is the sender's
- *             digest.  Either commands made them, of keys that the receiver holds too, and id
- *             numbers the frame; or they answer the PULL with this id, and the PARTs of one such
- *             frame come before the next; LAST: there is no next
- *   MERGED    all RECORDS of this connection up to this id, PARTs included, are merged; REFUSED:
- *             of the one with this id something was not taken: its sender does not act by our
- *             facts, there is no memory, or a flush_all forbids it, whose version ring is then
- *   PULL      asks for records that the receiver has and the sender lacks (peer_write_pull): the
- *             next page of them, or those of count hashes behind that (peer_write_hash)
- *   LATER     to the PULL with this id: not yet, ask again
- *   HOT       count hashes of keys that were read often lately (peer_write_hash)
+ *   RECORDS   count records (record_codec.h) after the sender's time of day, by which the receiver
+ *             adjusts expiry times (peer_write_records_head).  ring is the sender's digest.
+ *             Either replicates writes, and id numbers the frame; or answers PULL id, and then a
+ *             frame's PARTs precede the next frame, and LAST marks the final one
+ *   MERGED    acknowledges all RECORDS of this connection up to id, with their PARTs.  REFUSED:
+ *             part of frame id was rejected, because its sender is not the primary in this node's
+ *             ring, memory ran out, or a flush_all covers it (ring is then the flush version)
+ *   PULL      requests records that the sender lacks (peer_write_pull): the next page, or those of
+ *             the count hashes that follow (peer_write_hash)
+ *   LATER     reply to PULL id: not ready, retry
+ *   HOT       count hashes of hot keys (peer_write_hash)
  *
  * Only between nodes with CLUSTER_OFFERS:
  *
- *   OFFER     count unverified records behind a head (peer_write_offer), with or without their
+ *   OFFER     count unverified records after a header (peer_write_offer), with or without their
  *             values; ring is the sender's digest
- *   VERDICTS  to the OFFER with this id: one byte of enum peer_offer_verdict for each record;
- *             REFUSED: none, the receiver has other facts or is busy
- *   FLOORS    in front of the last page of a PULL with WITH_FLOORS: count pairs of a part of the
- *             keys and its floor (peer_write_hash); ring is the sender's newest version
+ *   VERDICTS  reply to OFFER id: one byte of enum peer_offer_verdict for each record;
+ *             REFUSED: none, the receiver has a different ring or is busy
+ *   FLOORS    before the last page of a PULL with WITH_FLOORS: count pairs of a key partition
+ *             and its floor (peer_write_hash); ring is the sender's newest version
  *
- * The caller numbers COMMANDS, RECORDS and PULLs of a connection in one row.  The order of answers
- * is not that of the frames: ids tell.  No allocation; all parsers check lengths first.
+ * The initiator numbers COMMANDS, RECORDS and PULLs in one sequence.  Replies may arrive out of
+ * order and are matched by id.  No allocation; all parsers check lengths first.
  */
 #pragma once
 #include "base/slice.h"
@@ -52,41 +46,40 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* -- the greeting ------------------------------------------------------------------------------ */
+/* -- hello ------------------------------------------------------------------------------------- */
 
 #define PEER_HELLO 64 /* bytes */
-#define PEER_PROOF 24 /* the last of them: nothing, or proof of a key (daemon/peer/peer_auth.h) */
+#define PEER_PROOF 24 /* trailing bytes: unused, or proof of a key (daemon/peer/peer_auth.h) */
 
 enum peer_purpose {
-    PEER_DATA = 1, /* frames of commands follow, for as long as the connection lives */
-    PEER_SYNC,     /* push/pull: u32 length and a state from the caller, then from the other;
-                      then it is over */
-    PEER_PROBE,    /* nothing: the answer to the greeting is all */
-    PEER_TEXT,     /* memcached's text protocol, as between an operator and the node itself */
+    PEER_DATA = 1, /* frames follow until the connection closes */
+    PEER_SYNC,     /* one push/pull: each side sends a u32 length and a state, initiator first */
+    PEER_PROBE,    /* only the hello is exchanged */
+    PEER_TEXT,     /* memcached's text protocol, as for an operator of this node */
 };
 enum peer_verdict {
     PEER_WELCOME = 0,
     PEER_LABEL,   /* of another cluster */
     PEER_VERSION, /* no version in common */
     PEER_BUSY,
-    PEER_SELF,    /* it is itself who is called */
-    PEER_PLAIN,   /* the caller is to encrypt; who answers says nothing of itself then */
-    PEER_KEY,     /* the caller has proved no key of the cluster; likewise */
+    PEER_SELF,    /* the node connected to itself */
+    PEER_PLAIN,   /* encryption is required; the reply does not identify the node */
+    PEER_KEY,     /* the initiator proved no cluster key; likewise */
 };
 
 struct peer_hello {
     enum peer_purpose purpose;
-    enum peer_verdict verdict;   /* of the answering side; the caller writes WELCOME */
+    enum peer_verdict verdict;   /* set by the acceptor; the initiator sends WELCOME */
     uint8_t           version_min, version_max;
-    uint16_t          label;     /* gossip_label() of the cluster's name */
-    uint16_t          worker;    /* DATA: index of the calling thread, to spread links over ours */
+    uint16_t          label;     /* gossip_codec_label() of the cluster's name */
+    uint16_t          worker;    /* DATA: the initiator's thread, to spread links over workers */
     node_id           from;
-    uint64_t          nonce;     /* of its run */
+    uint64_t          nonce;     /* identifies the process run */
     uint64_t          features;
 };
 /* "MAGPIE" and a NUL, format, ...; always PEER_HELLO bytes. */
 void peer_write_hello(const struct peer_hello *h, char out[PEER_HELLO]);
-/* False: not a greeting. */
+/* False if in is not a hello. */
 bool peer_read_hello(const char in[PEER_HELLO], struct peer_hello *ret);
 
 /* -- frames ------------------------------------------------------------------------------------ */
@@ -94,8 +87,7 @@ bool peer_read_hello(const char in[PEER_HELLO], struct peer_hello *ret);
 #define PEER_MAGIC    0xb7 /* first byte of every frame; no other protocol begins with it */
 #define PEER_HEADER   40u  /* bytes */
 #define PEER_BODY_MAX (60u << 10) /* bytes */
-#define PEER_INLINE_MAX (48u << 10) /* bytes of a value that goes with its command or answer; longer
-                                       ones come in PARTs */
+#define PEER_INLINE_MAX (48u << 10) /* bytes of an inline value; longer ones are sent in PARTs */
 
 enum peer_type {
     PEER_COMMANDS = 1,
@@ -116,9 +108,9 @@ enum peer_type {
 enum {
     PEER_LAST = 1,    /* of a PART, and of RECORDS that answer a PULL */
     PEER_REFUSED = 2, /* of MERGED and VERDICTS */
-    PEER_GAP = 4,     /* of RECORDS: something before them was not told, the receiver lacks it */
-    PEER_ALL = 8,     /* of PULL: the sender lacks also what others know it to hold */
-    PEER_WITH_FLOORS = 16, /* of PULL: the sender takes FLOORS, and ring is its digest */
+    PEER_GAP = 4,     /* of RECORDS: the receiver has missed earlier updates */
+    PEER_ALL = 8,     /* of PULL: the sender also lacks data that others assume it has */
+    PEER_WITH_FLOORS = 16, /* of PULL: the sender accepts FLOORS, and ring is its digest */
 };
 
 struct peer_frame {
@@ -129,16 +121,15 @@ struct peer_frame {
     uint64_t       ring;
     uint16_t       count;
     uint16_t       first;
-    uint32_t       deadline_ms; /* COMMANDS: how long the sender will wait at most; what the
-                                   receiver cannot begin by then it drops (PEER_EXPIRED) */
-    uint32_t       origin;      /* COMMANDS: who asks: a number that differs between the threads of
-                                   all nodes, and between runs of a node; with id and the place in
-                                   the frame it names a command */
+    uint32_t       deadline_ms; /* COMMANDS: the sender's timeout; the receiver drops commands
+                                   that it cannot start in time (PEER_EXPIRED) */
+    uint32_t       origin;      /* COMMANDS: unique per node, thread and process run; with id and
+                                   the index in the frame it identifies a command */
 };
 
 enum peer_result {
     PEER_OK,
-    PEER_MORE,      /* not all of it is there yet */
+    PEER_MORE,      /* incomplete input */
     PEER_MALFORMED, /* close the connection */
 };
 
@@ -148,34 +139,31 @@ enum peer_result peer_read_frame(struct slice in, struct peer_frame *ret);
 
 /* -- commands ---------------------------------------------------------------------------------- */
 
-/* How a command's value comes. */
+/* How a command's value is sent. */
 enum peer_value {
-    PEER_VALUE_NONE,   /* it has none */
-    PEER_VALUE_HERE,   /* behind the key */
+    PEER_VALUE_NONE,
+    PEER_VALUE_HERE,   /* inline, after the key */
     PEER_VALUE_PARTS,  /* in PARTs; the command is the only one of its frame */
-    PEER_VALUE_REFUSED, /* not at all: it is too large for the sender; answer as if for us */
+    PEER_VALUE_REFUSED, /* omitted: too large for the sender; reply with that error */
 };
 
 /* Bytes that peer_write_command() needs at most, without the value. */
 #define PEER_COMMAND_MAX 1024u
 
-/* Writes the command without its value, which the caller puts behind it; returns the bytes. */
+/* Writes the command and returns its length.  The caller appends the value. */
 size_t peer_write_command(const struct command *c, enum peer_value value, char *out);
-/*
- * Reads the command at the front of *body and moves *body behind it, value included; fills c->value
- * if it is HERE.  c->hash is not filled.  What c points to is lent as the body is.
- */
+/* Reads one command with its inline value, if any, and advances *body.  Does not set c->hash.  c
+ * points into the body. */
 enum peer_result peer_read_command(struct slice *body, struct command *c, enum peer_value *value);
 
-/* -- answers ----------------------------------------------------------------------------------- */
+/* -- replies ----------------------------------------------------------------------------------- */
 
-#define PEER_ENTRY 8u /* bytes of an entry's head */
+#define PEER_ENTRY 8u /* bytes of an entry's header */
 enum peer_entry_kind {
     PEER_ANSWER,    /* len bytes for the client */
-    PEER_ANSWER_PARTS, /* the same, but the value comes in PARTs: it belongs in front of the last
-                          tail of these bytes */
-    PEER_NOT_OWNER, /* 8 bytes: the id of whom we take for the owner, or 0 */
-    PEER_EXPIRED,   /* nothing: it was not executed, for it had waited too long */
+    PEER_ANSWER_PARTS, /* the same; the value comes in PARTs and goes before the last tail bytes */
+    PEER_NOT_OWNER, /* 8 bytes: id of the presumed owner, or 0 */
+    PEER_EXPIRED,   /* empty: not executed, because the deadline passed */
 };
 struct peer_entry {
     enum peer_entry_kind kind;
@@ -183,31 +171,30 @@ struct peer_entry {
     uint32_t             len;
 };
 void peer_write_entry(const struct peer_entry *e, char out[PEER_ENTRY]);
-/* Reads the entry at the front of *body and moves it behind; *bytes is its content. */
+/* Reads one entry and advances *body; *bytes is its content. */
 enum peer_result peer_read_entry(struct slice *body, struct peer_entry *ret, struct slice *bytes);
 
-/* -- copies ------------------------------------------------------------------------------------ */
+/* -- replication ------------------------------------------------------------------------------- */
 
-#define PEER_RECORDS_HEAD 16u /* bytes in front of the records of a frame */
-/* The time of day in ms since 1970, and the stamp of the ring's fact about the receiver by which it
- * is told; neither is negative.  Returns the bytes. */
+#define PEER_RECORDS_HEAD 16u /* bytes before the records of a frame */
+/* now_ms: Unix time in ms.  fact: stamp of the receiver's ring entry, as the sender knows it.
+ * Neither is negative.  Returns the length. */
 size_t peer_write_records_head(int64_t now_ms, int64_t fact, char out[PEER_RECORDS_HEAD]);
-/* Another time in a head that is written: the records are sent once more. */
+/* Updates the time in a written header, for a retransmission. */
 void peer_write_records_now(int64_t now_ms, char out[PEER_RECORDS_HEAD]);
-/* Reads them at the front of *body and moves *body behind them. */
+/* This and the following readers advance *body past what they read. */
 enum peer_result peer_read_records_head(struct slice *body, int64_t *ret_ms, int64_t *ret_fact);
 
-/* What stands in front of the records that answer a PULL, instead of that. */
+/* Replaces that header in replies to a PULL. */
 #define PEER_PAGE_HEAD 40u /* bytes */
 struct peer_page {
     int64_t  now_ms;        /* as above */
-    uint64_t as_of;         /* version up to which the sender knows all that became of these keys */
+    uint64_t as_of;         /* the sender has all updates of these keys up to this version */
     uint64_t flushed;       /* everything up to this version is flushed */
-    uint64_t flush_version; /* ... and up to this one will be, */
-    int64_t  flush_at;      /* at this unix second; 0: no such flush is to come */
+    uint64_t flush_version; /* a delayed flush covers everything up to this version */
+    int64_t  flush_at;      /* Unix time of the delayed flush; 0: none */
 };
 void peer_write_page(const struct peer_page *g, char out[PEER_PAGE_HEAD]);
-/* Reads it at the front of *body and moves *body behind it. */
 enum peer_result peer_read_page(struct slice *body, struct peer_page *ret);
 
 #define PEER_OFFER_HEAD (PEER_PAGE_HEAD + 16u) /* bytes */
@@ -217,26 +204,23 @@ struct peer_offer {
     uint64_t         clock; /* the sender's newest version */
 };
 enum peer_offer_verdict {
-    PEER_OFFER_KEEP, /* not all holders have it yet: offer it again later */
+    PEER_OFFER_KEEP, /* not all replicas have it yet: offer it again later */
     PEER_OFFER_SEND, /* offer it again with its value */
-    PEER_OFFER_DROP, /* the holders have it or something newer, or it is outdated */
+    PEER_OFFER_DROP, /* the replicas have it or something newer, or it is outdated */
 };
 void peer_write_offer(const struct peer_offer *o, char out[PEER_OFFER_HEAD]);
-/* Reads it at the front of *body and moves *body behind it. */
 enum peer_result peer_read_offer(struct slice *body, struct peer_offer *ret);
 
 #define PEER_PULL_HEAD 32u /* bytes */
 struct peer_pull {
-    uint64_t goal;   /* digest of the next ring, by which the asker is to hold what it asks for */
-    node_id  from;   /* who asks */
-    uint64_t cursor; /* 0, or what the last page of the answer before ended with (its ring) */
-    uint64_t since;  /* of most records up to this version the asker has the value; 0: of none */
+    uint64_t goal;   /* digest of the next ring, which assigns the keys to the requester */
+    node_id  from;   /* the requester */
+    uint64_t cursor; /* 0, or the ring field of the previous reply's last page */
+    uint64_t since;  /* the requester has most values up to this version; 0: none */
 };
 void peer_write_pull(const struct peer_pull *p, char out[PEER_PULL_HEAD]);
-/* Reads it at the front of *body and moves *body behind it. */
 enum peer_result peer_read_pull(struct slice *body, struct peer_pull *ret);
 
 #define PEER_HASH 8u /* bytes of a key's hash */
 void peer_write_hash(uint64_t hash, char out[PEER_HASH]);
-/* Reads the hash at the front of *body and moves *body behind it. */
 enum peer_result peer_read_hash(struct slice *body, uint64_t *ret_hash);

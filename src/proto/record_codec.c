@@ -1,7 +1,7 @@
 #include "proto/record_codec.h"
 #include "base/panic.h"
 
-/* -- what a record can be ---------------------------------------------------------------------- */
+/* -- validation -------------------------------------------------------------------------------- */
 
 static inline bool
 record_is_sound(const struct record *r)
@@ -13,9 +13,8 @@ record_is_sound(const struct record *r)
            (!r->known || (r->value.len > 0 && !r->value.ptr));
 }
 
-/* -- as bytes ---------------------------------------------------------------------------------- */
+/* -- encoding ---------------------------------------------------------------------------------- */
 
-/* What every record begins with. */
 struct head {
     uint16_t flags;
     uint16_t key_len;
@@ -40,9 +39,9 @@ enum {
     IS_STALE = 1 << 7,
     IS_WIN_SENT = 1 << 8,
     IS_KEY_BINARY = 1 << 9,
-    IN_PARTS = 1 << 10, /* the value */
+    IN_PARTS = 1 << 10, /* the value is sent in PARTs */
     HEAT_SHIFT = 11,
-    IS_KNOWN = 1 << 13, /* the value, to the receiver */
+    IS_KNOWN = 1 << 13, /* the receiver already has the value */
     FLAGS_END = 1 << 14,
 
     IS_ELSEWHERE = IN_PARTS | IS_KNOWN,
@@ -66,7 +65,7 @@ record_flags(const struct record *r)
     if (r->value.ptr == NULL && r->value.len > 0) {
         marks |= r->known ? IS_KNOWN : IN_PARTS;
     }
-    /* Most have none of them: one look. */
+    /* Fast path: most records have no optional field. */
     if ((r->client_flags | (uint64_t)r->expires | r->touches | r->cas | r->request) != 0) {
         marks |= record_fields(r);
     }
@@ -135,7 +134,7 @@ record_codec_write_plain(size_t key_len, size_t value_len, uint64_t version, uns
     memcpy(out, &head, sizeof head);
 }
 
-/* Takes a field off the front; false: it is not there. */
+/* Consumes a field.  False if the input is too short. */
 static bool
 field_take(struct slice *rest, void *value, size_t n)
 {
@@ -163,7 +162,7 @@ record_codec_read(struct slice *body, struct record *ret)
 {
     struct slice rest = *body;
     struct head head;
-    size_t here; /* bytes of the value that lie behind the key */
+    size_t here; /* bytes of the inline value */
 
     if (!field_take(&rest, &head, sizeof head) || head.flags >= FLAGS_END) {
         return PEER_MALFORMED;

@@ -3,16 +3,16 @@
 #include <assert.h>
 #include <stddef.h>
 
-#define NUMBER_LINE_MAX 32 /* bytes of a line that tells a length */
+#define NUMBER_LINE_MAX 32 /* bytes of a length line */
 
-/* What became of looking for a word. */
+/* Result of reading an argument. */
 enum word_end {
     WORD_OK,
-    WORD_MORE, /* it is not all there */
-    WORD_LONG, /* nor will it be waited for */
-    WORD_NONE, /* the line is over */
-    WORD_ROOM, /* it has quotes, which need a room */
-    WORD_BAD,  /* the input cannot be followed: command.opaque says why */
+    WORD_MORE, /* incomplete */
+    WORD_LONG, /* too long to buffer */
+    WORD_NONE, /* end of line */
+    WORD_ROOM, /* quoted: needs the scratch buffer */
+    WORD_BAD,  /* protocol error; the reason is in command.opaque */
 };
 
 bool
@@ -27,7 +27,6 @@ resp_integer(struct slice text, int64_t *ret)
     return num_parse_i64(text, ret);
 }
 
-/* Zeroes all that every command has. */
 static void
 command_reset(struct command *c)
 {
@@ -35,7 +34,7 @@ command_reset(struct command *c)
     c->protocol = PROTO_RESP;
 }
 
-/* Nothing that follows can be understood. */
+/* Reports a fatal protocol error. */
 static enum resp_result
 input_refuse(struct command *c, enum resp_refusal why, struct slice about, struct slice in,
              size_t *used)
@@ -46,9 +45,9 @@ input_refuse(struct command *c, enum resp_refusal why, struct slice about, struc
     return RESP_CMD;
 }
 
-/* -- words with a length in front -------------------------------------------------------------- */
+/* -- bulk strings ------------------------------------------------------------------------------ */
 
-/* Reads the line behind the first character of *rest, which is a number, and goes behind it. */
+/* Consumes a line with a type byte and a number. */
 static enum word_end
 number_take(struct slice *rest, int64_t *ret)
 {
@@ -69,10 +68,8 @@ number_take(struct slice *rest, int64_t *ret)
     return WORD_OK;
 }
 
-/*
- * Reads "$LENGTH\r\n" and a word, and goes behind the word, not its line end.  LONG: *rest stays
- * where it is.  BAD: c is the refusal.
- */
+/* Consumes "$LENGTH\r\n" and the string, but not its CRLF.  WORD_LONG: *rest is unchanged.
+ * WORD_BAD: c holds the error. */
 static enum word_end
 bulk_take(struct slice *rest, size_t max, struct slice *ret, struct command *c)
 {
@@ -102,7 +99,7 @@ bulk_take(struct slice *rest, size_t max, struct slice *ret, struct command *c)
     return WORD_OK;
 }
 
-/* -- words of a line --------------------------------------------------------------------------- */
+/* -- inline commands --------------------------------------------------------------------------- */
 
 static bool
 is_space(char ch)
@@ -119,14 +116,14 @@ hex_digit(char ch)
                                     : -1;
 }
 
-/* The i-th character; a NUL behind the end, and where there is one, which ends a line too. */
+/* Returns NUL past the end.  An embedded NUL also ends the line. */
 static char
 char_at(struct slice line, size_t i)
 {
     return i < line.len ? line.ptr[i] : '\0';
 }
 
-/* What stands behind a backslash between double quotes; goes behind it. */
+/* Consumes the escape sequence after a backslash in double quotes. */
 static char
 escape_take(struct slice line, size_t *i)
 {
@@ -143,7 +140,7 @@ escape_take(struct slice line, size_t *i)
     return found ? meant[found - letter] : ch;
 }
 
-/* Reads a quoted part, whose first quote is at *i, to *out; false: it does not end as it should. */
+/* Unquotes the string at *i into *out.  False if it is not terminated correctly. */
 static bool
 quotes_take(struct slice line, size_t *i, char **out)
 {
@@ -170,10 +167,7 @@ quotes_take(struct slice line, size_t *i, char **out)
     return ch == '\0' || is_space(ch);
 }
 
-/*
- * Reads the next word of a line and goes behind it.  *room is where a word with quotes in it is put
- * together, and moves on; NULL: there is none.
- */
+/* Consumes the next word.  A quoted word is built at *room, which advances and may be NULL. */
 static enum word_end
 inline_take(struct slice *line, char **room, struct slice *ret)
 {
@@ -191,7 +185,7 @@ inline_take(struct slice *line, char **room, struct slice *ret)
     while (!quoted && (ch = char_at(*line, i)) != '\0' && ch != ' ' && ch != '\n' && ch != '\r' &&
            ch != '\t') {
         if (ch == '"' || ch == '\'') {
-            quoted = true; /* which ends the word */
+            quoted = true; /* the closing quote ends the word */
             if (!*room || !quotes_take(*line, &i, &out)) {
                 return *room ? WORD_BAD : WORD_ROOM;
             }
@@ -209,7 +203,7 @@ inline_take(struct slice *line, char **room, struct slice *ret)
     return WORD_OK;
 }
 
-/* The line at the front of in, without its end; *len counts that too.  False: there is none. */
+/* Finds the first line.  *line excludes the line end; *len includes it.  False if incomplete. */
 static bool
 line_find(struct slice in, struct slice *line, size_t *len)
 {
@@ -227,16 +221,16 @@ line_find(struct slice in, struct slice *line, size_t *len)
     return true;
 }
 
-/* The room for the words of a line; NULL: it is too small. */
+/* Returns the scratch buffer, or NULL if it is too small for the line. */
 static char *
 line_room(const struct resp_world *world, struct slice line)
 {
     return line.len <= world->room_size ? world->room : NULL;
 }
 
-/* -- commands of many keys --------------------------------------------------------------------- */
+/* -- multi-key commands ------------------------------------------------------------------------ */
 
-/* Keys, or pairs, that the command brings; 0: it is not one of many keys. */
+/* Returns the number of keys or pairs; 0 if it is not a multi-key command. */
 static uint32_t
 verb_keys(enum redis_verb verb, uint32_t words)
 {
@@ -254,7 +248,7 @@ verb_keys(enum redis_verb verb, uint32_t words)
     }
 }
 
-/* The words behind the first are handed out one by one, or two by two. */
+/* Starts yielding one command per key or pair. */
 static enum resp_result
 keys_begin(struct resp_parser *p, enum redis_verb verb, uint32_t keys, struct command *ret)
 {
@@ -272,7 +266,7 @@ keys_begin(struct resp_parser *p, enum redis_verb verb, uint32_t keys, struct co
     return RESP_CMD;
 }
 
-/* Everything is handed out: uses up the line end that was left for this. */
+/* Consumes the final line end after the last key. */
 static enum resp_result
 keys_end(struct resp_parser *p, struct slice in, size_t *used)
 {
@@ -287,14 +281,14 @@ keys_end(struct resp_parser *p, struct slice in, size_t *used)
     return p->verb == REDIS_MGET ? RESP_EMPTY : RESP_TOTAL;
 }
 
-/* How each of them is answered. */
+/* Returns the reply type for each key. */
 static uint8_t
 keys_opcode(const struct resp_parser *p)
 {
     return (p->verb == REDIS_MGET ? RESP_VALUE : RESP_PART) | (p->three ? RESP_THREE : 0);
 }
 
-/* One key, or a pair, of words that are here. */
+/* Builds the command for one key or pair. */
 static void
 key_build(const struct resp_parser *p, const struct resp_world *world, struct slice key,
           struct slice value, struct command *ret)
@@ -306,7 +300,7 @@ key_build(const struct resp_parser *p, const struct resp_world *world, struct sl
     ret->opcode = keys_opcode(p);
 }
 
-/* The next key of a line. */
+/* Yields the next key of an inline command. */
 static enum resp_result
 keys_next_inline(struct resp_parser *p, const struct resp_world *world, struct slice in,
                  struct command *ret, size_t *used)
@@ -322,7 +316,7 @@ keys_next_inline(struct resp_parser *p, const struct resp_world *world, struct s
         *used = p->line;
         return RESP_ROOM;
     }
-    assert(end == WORD_OK); /* they were counted */
+    assert(end == WORD_OK); /* the words were counted before */
     key_build(p, world, key, value, ret);
     p->left--;
     *used = p->line - line.len;
@@ -330,7 +324,7 @@ keys_next_inline(struct resp_parser *p, const struct resp_world *world, struct s
     return RESP_CMD;
 }
 
-/* The same of words with lengths. */
+/* The same for bulk strings. */
 static enum resp_result
 keys_next(struct resp_parser *p, const struct resp_world *world, struct slice in,
           struct command *ret, size_t *used)
@@ -375,7 +369,7 @@ keys_next(struct resp_parser *p, const struct resp_world *world, struct slice in
 
 /* -- commands ---------------------------------------------------------------------------------- */
 
-/* A word that nobody wants, perhaps because it is too long. */
+/* Skips an unneeded or oversized argument. */
 static enum resp_result
 word_skip(struct resp_parser *p, struct slice in, struct command *ret, size_t *used,
           uint64_t *skip)
@@ -393,7 +387,7 @@ word_skip(struct resp_parser *p, struct slice in, struct command *ret, size_t *u
     rest = in;
     (void)number_take(&rest, &len);
     p->skip--;
-    /* The last line end is for who ends the command. */
+    /* Leave the last line end for the function that finishes the command. */
     p->line_end = (p->in_keys || p->too_long) && p->skip == 0;
     *used = in.len - rest.len;
     *skip = (uint64_t)len + (p->line_end ? 0 : 2);
@@ -422,7 +416,7 @@ words_fit(enum redis_verb verb, uint32_t count)
            (verb != REDIS_MSET || count % 2 == 1);
 }
 
-/* All words are here, as far as anybody wants them. */
+/* Builds the command once all needed arguments are read. */
 static enum resp_result
 command_build(const struct resp_parser *p, const struct resp_world *world, enum redis_verb verb,
               const struct resp_words *words, struct command *ret)
@@ -440,10 +434,8 @@ command_build(const struct resp_parser *p, const struct resp_world *world, enum 
     return RESP_CMD;
 }
 
-/*
- * Web pages can make a browser send any bytes to any port, behind the head of an HTTP request.  As
- * with Redis, its first lines end the connection, or the body would be obeyed.
- */
+/* Guards against cross-protocol scripting: a web page can make a browser send commands in an
+ * HTTP body.  As in Redis, the start of an HTTP request closes the connection. */
 static bool
 word_is_http(struct slice word)
 {
@@ -501,7 +493,7 @@ inline_parse(struct resp_parser *p, const struct resp_world *world, struct slice
     return command_build(p, world, verb, words, ret);
 }
 
-/* The words of a command, whose count is known; rest starts with the first. */
+/* Parses the arguments after the array header; rest starts at the first. */
 static enum resp_result
 words_parse(struct resp_parser *p, const struct resp_world *world, struct slice in,
             struct slice rest, struct resp_words *words, struct command *ret, size_t *used)
@@ -557,7 +549,7 @@ resp_parse(struct resp_parser *p, const struct resp_world *world, struct slice i
         return skipped_refuse(p, in, ret, used);
     }
     if (p->in_keys) {
-        assert(!p->is_inline || in.len > p->line); /* it was there when it began */
+        assert(!p->is_inline || in.len > p->line); /* the line was complete at the start */
         return p->left == 0    ? keys_end(p, in, used)
                : p->is_inline ? keys_next_inline(p, world, in, ret, used)
                               : keys_next(p, world, in, ret, used);

@@ -1,26 +1,24 @@
 /*
- * resp.h - the protocol of Redis (RESP2, RESP3, and lines typed by hand): bytes to commands, and
- * answers to bytes.
+ * resp.h - parses commands and writes replies of the Redis protocol (RESP2, RESP3, inline).
  *
- * No sockets, no clock, no allocation: the caller owns every byte.  A parser is a plain value; a
- * zeroed one is ready to use.  Behaviour follows Redis 7.0 save for what doc/protocol.md
- * lists.
+ * No sockets, no clock, no allocation.  A zeroed parser is ready to use.  Behaviour follows Redis
+ * 7.0, except as listed in doc/protocol.md.
  *
- * A command must lie in the input whole, but for those of many keys: these are handed out one
- * command a key, as the retrievals of text.h are.  MGET begins with a command that writes the head
- * of the list.  DEL, EXISTS, UNLINK and MSET have one answer for all keys: it is for the caller to
- * make it of those to their parts, each of which is a single letter (resp_part, resp_write_sum).
+ * A command must be complete in the input.  Multi-key commands are the exception: they yield one
+ * command per key, as in text.h.  MGET starts with a command that writes the array header.  For
+ * DEL, EXISTS, UNLINK and MSET, each key (a part) gets a one-letter result, and the caller combines
+ * them with resp_sum_add() and resp_write_sum().
  */
 #pragma once
 #include "base/slice.h"
 #include "types/command.h"
 #include "types/reply.h"
 
-#define RESP_WORDS_MAX  48           /* words that are looked at, but for keys and their values */
+#define RESP_WORDS_MAX  48           /* arguments kept; multi-key commands may have more */
 #define RESP_INLINE_MAX (64u << 10)  /* bytes of a line */
-#define RESP_BULK_MAX   (512u << 20) /* bytes of a word: who announces more is not listened to */
+#define RESP_BULK_MAX   (512u << 20) /* bytes of a bulk string; more is a protocol error */
 #define RESP_COUNT_MAX  (1u << 20)   /* words of a command */
-#define RESP_PART_MAX   1            /* bytes of an answer to a part */
+#define RESP_PART_MAX   1            /* bytes of a part's result */
 
 enum redis_verb {
 #define REDIS(id, ...) REDIS_##id,
@@ -37,46 +35,45 @@ struct resp_row {
 };
 const struct resp_row *resp_row(enum redis_verb verb);
 
-/* What a parser remembers between calls. */
 struct resp_parser {
-    uint8_t  verb;      /* in_keys: whose they are */
-    bool     in_keys;   /* the rest of a command of many keys lies at the front of the input */
-    bool     is_inline; /* ... in a line */
-    bool     line_end;  /* the end of the word before, of a part, is still in front */
-    bool     three;     /* RESP3: set by who answers HELLO */
+    uint8_t  verb;      /* in_keys: the command */
+    bool     in_keys;   /* the input starts with the rest of a multi-key command */
+    bool     is_inline; /* that command is inline */
+    bool     line_end;  /* the previous argument's CRLF is not yet consumed */
+    bool     three;     /* RESP3; set by the HELLO handler */
     bool     too_long;  /* the command is being skipped, and is refused at its end */
-    uint32_t left;      /* keys, or pairs, that are to come */
+    uint32_t left;      /* remaining keys or pairs */
     uint32_t line;      /* bytes left of the line, without its end */
-    uint32_t skip;      /* words to throw away */
+    uint32_t skip;      /* arguments to discard */
 };
 
-/* command.opcode: how a command is answered.  These numbers travel between nodes. */
+/* command.opcode: the reply type.  The numbers are part of the cluster protocol. */
 enum resp_shape {
-    RESP_VALUE = 0,  /* a value, or none */
-    RESP_STATUS = 1, /* +OK, or none */
+    RESP_VALUE = 0,  /* a value, or null */
+    RESP_STATUS = 1, /* +OK, or null */
     RESP_FLAG = 2,   /* 1 or 0 */
     RESP_PART = 3,   /* one letter */
     RESP_NUMBER = 4, /* reply.number, signed */
     RESP_LENGTH = 5, /* reply.value_len, or 0 */
-    RESP_TTL = 6,    /* seconds, -1 for ever, -2 not there */
+    RESP_TTL = 6,    /* seconds; -1: no expiry; -2: not found */
     RESP_PTTL = 7,   /* the same in ms */
-    RESP_LIST = 8,   /* the head of a list of command.delta answers */
+    RESP_LIST = 8,   /* header of an array of command.delta replies */
     RESP_PONG = 9,
     RESP_SHAPES = 15, /* a mask */
-    RESP_THREE = 16, /* a bit: in the words of RESP3 */
+    RESP_THREE = 16, /* a bit: reply in RESP3 */
 };
 
 /* command.opaque: bits that change what a command does. */
 enum resp_option {
-    RESP_RETURN = 1,   /* set: answer with the value before */
+    RESP_RETURN = 1,   /* set: return the old value */
     RESP_KEEP_TTL = 2, /* set */
-    RESP_IF_NEVER = 4, /* expire: if the key lives for ever */
-    RESP_IF_TIMED = 8, /* ... if it does not */
+    RESP_IF_NEVER = 4, /* expire: only if the key has no expiry (NX) */
+    RESP_IF_TIMED = 8, /* only if it has one (XX) */
     RESP_IF_LATER = 16,
     RESP_IF_SOONER = 32,
 };
 
-/* command.opaque of OP_ERROR with RPL_REDIS_REFUSED: what is said; %s stands for command.args. */
+/* command.opaque of OP_ERROR with RPL_REDIS_REFUSED: the message; %s stands for command.args. */
 enum resp_refusal {
     RESP_ARITY,
     RESP_SYNTAX,
@@ -90,7 +87,7 @@ enum resp_refusal {
     RESP_BAD_KEY,
     RESP_TOO_LONG,
     RESP_STRANGER,
-    RESP_WRONG_COUNT, /* from here on the connection ends */
+    RESP_WRONG_COUNT, /* this and the following close the connection */
     RESP_WRONG_BULK,
     RESP_WRONG_SIGIL,
     RESP_WRONG_QUOTES,
@@ -102,69 +99,65 @@ enum resp_refusal {
 };
 
 enum resp_result {
-    RESP_CMD,   /* *ret holds a command; *used bytes are behind you */
-    RESP_OWN,   /* the same with OP_REDIS, which is about the connection or the node: its verb is in
-                   opcode (REDIS_VERBS: unknown), its words are in *words */
-    RESP_SUM,   /* parts of one command follow, whose answers are to be one */
-    RESP_TOTAL, /* that was the last of them */
-    RESP_SKIP,  /* throw *skip bytes away that come next */
-    RESP_EMPTY, /* nothing was said; *used bytes are behind you */
-    RESP_ROOM,  /* call again with a room of *used bytes */
-    RESP_MORE,  /* it is not all there; call again with these bytes and more */
+    RESP_CMD,   /* *ret holds a command; *used bytes were consumed */
+    RESP_OWN,   /* the same for OP_REDIS, a connection or server command: the verb is in opcode
+                   (REDIS_VERBS: unknown), the arguments in *words */
+    RESP_SUM,   /* parts of one command follow; combine their results */
+    RESP_TOTAL, /* the parts are complete */
+    RESP_SKIP,  /* discard the next *skip bytes */
+    RESP_EMPTY, /* empty command; *used bytes were consumed */
+    RESP_ROOM,  /* call again with *used bytes in world->room */
+    RESP_MORE,  /* incomplete; call again with these bytes and more */
 };
 
-/* What the parser has to know. */
+/* The parser's environment. */
 struct resp_world {
     int64_t now_ms;    /* time of day */
-    size_t  word_max;  /* bytes that a command may have: longer ones are refused, not waited for */
-    char   *room;      /* for words in quotes; NULL: there is none */
+    size_t  word_max;  /* bytes per command; longer ones are rejected, not buffered */
+    char   *room;      /* scratch buffer for quoted arguments, or NULL */
     size_t  room_size;
 };
 
 struct resp_words {
     struct slice word[RESP_WORDS_MAX];
-    uint32_t     count; /* all of them: may be more */
+    uint32_t     count; /* may exceed RESP_WORDS_MAX */
 };
 
 /*
- * Parses at most one command from the front of in, which is not empty, and has what the last call
- * left of it.
+ * Parses at most one command.  in is not empty and starts with the bytes not yet consumed.
  *
- * Of *ret everything in front of meta is set; a value is in ret->value, with has_value.  Words are
- * lent as in and the room are.  What is wrong is OP_ERROR with its answer.
+ * Sets all members of *ret before meta; a value is in ret->value, with has_value.  Slices point
+ * into in or world->room.  Invalid input yields OP_ERROR with its reply.
  */
 enum resp_result resp_parse(struct resp_parser *p, const struct resp_world *world, struct slice in,
                             struct resp_words *words, struct command *ret, size_t *used,
                             uint64_t *skip);
 
-/*
- * Makes a command of words, of which there are as many as the verb wants.  False: it is for the
- * caller (RESP_OWN).
- */
+/* Builds a command from arguments of valid arity.  False if the caller handles it (RESP_OWN). */
 bool resp_build(enum redis_verb verb, const struct resp_world *world,
                 const struct resp_words *words, struct command *ret);
-/* The verb of a word, whatever its case; REDIS_VERBS: there is none. */
+/* Looks up a command name, ignoring case.  Returns REDIS_VERBS if unknown. */
 enum redis_verb resp_verb(struct slice word);
-/* True if the word is the name, which is in small letters, whatever its case. */
+/* True if word equals name, ignoring case.  name is in lower case. */
 bool resp_is(struct slice word, const char *name);
-/* A number as Redis reads it: no blanks, no "+", no needless zeros.  On false *ret is untouched. */
+/* Parses as Redis does: no spaces, "+" or leading zeros.  On false *ret is unchanged. */
 bool resp_integer(struct slice text, int64_t *ret);
-/* Turns *c into a refusal. */
+/* Turns *c into an error reply. */
 void resp_refuse(struct command *c, enum resp_refusal why, struct slice about);
 
-/* -- answers ----------------------------------------------------------------------------------- */
+/* -- replies ----------------------------------------------------------------------------------- */
 
 /* As text_write_head(), for PROTO_RESP. */
 size_t resp_write_head(const struct command *c, const struct reply *r, char *out);
 /* As text_write_tail(). */
 size_t resp_write_tail(const struct command *c, const struct reply *r, char *out);
 
-/* What the answers to the parts of a command come to. */
+/* Combined result of a multi-key command. */
 struct resp_sum {
-    uint64_t count;  /* keys that were there, or are now */
+    uint64_t count;  /* keys found or stored */
     char     failed; /* the letter of the first failure; 0: there is none */
 };
-/* Adds answers to parts. */
+/* Adds the results of parts. */
 void resp_sum_add(struct resp_sum *s, struct slice answers);
-/* Writes the answer to all of it. */
+/* Writes the combined reply. */
 size_t resp_write_sum(const struct resp_sum *s, enum redis_verb verb, char *out);

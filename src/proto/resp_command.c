@@ -1,5 +1,5 @@
 /*
- * resp_command.c - what the words of a Redis command mean: options, numbers, times.
+ * resp_command.c - translates the arguments of Redis commands: options, numbers, times.
  */
 #include "proto/resp.h"
 #include <assert.h>
@@ -66,10 +66,7 @@ refuse_time(struct command *c, enum redis_verb verb)
     resp_refuse(c, RESP_BAD_EXPIRE, slice_of(name, strlen(name)));
 }
 
-/*
- * When a key ends, in ms from now, as a command says it in whole seconds: never too early.  What
- * is over is negative.
- */
+/* Converts ms from now to an exptime in seconds, rounded up.  Negative if already expired. */
 static int64_t
 exptime_of(const struct resp_world *world, int64_t ms)
 {
@@ -85,7 +82,7 @@ exptime_of(const struct resp_world *world, int64_t ms)
     return seconds <= EXPTIME_REL_MAX ? seconds : world->now_ms / 1000 + seconds;
 }
 
-/* Milliseconds from now, of a number with this unit that may be a time of day; false: too large. */
+/* Converts a relative or absolute (at) time to ms from now.  False on overflow. */
 static bool
 time_read(const struct resp_world *world, int64_t number, bool seconds, bool at, int64_t *ret)
 {
@@ -98,7 +95,7 @@ time_read(const struct resp_world *world, int64_t number, bool seconds, bool at,
     return *ret <= INT64_MAX - world->now_ms;
 }
 
-/* The lifetime of a value that is set: false if it is refused. */
+/* Parses the TTL of a set command.  False if invalid. */
 static bool
 lifetime_read(const struct resp_world *world, enum redis_verb verb, struct slice word,
               bool seconds, bool at, struct command *c)
@@ -117,7 +114,7 @@ lifetime_read(const struct resp_world *world, enum redis_verb verb, struct slice
     return true;
 }
 
-/* expire and its kin. */
+/* EXPIRE and its variants. */
 static void
 build_expire(enum redis_verb verb, const struct resp_world *world, const struct resp_words *w,
              struct command *c)
@@ -220,7 +217,7 @@ build_set(const struct resp_world *world, const struct resp_words *w, struct com
     c->opaque = (get ? RESP_RETURN : 0u) | (life == LIFE_KEEP ? RESP_KEEP_TTL : 0u);
 }
 
-/* -- the others -------------------------------------------------------------------------------- */
+/* -- other commands ---------------------------------------------------------------------------- */
 
 static void
 build_count(enum redis_verb verb, const struct resp_words *w, struct command *c)
@@ -250,7 +247,7 @@ build_plain(struct command *c, enum op op, enum resp_shape shape)
     c->opcode = (uint8_t)shape;
 }
 
-/* Commands without a key; false: they are for the caller. */
+/* False if the caller must handle the command. */
 static bool
 build_keyless(enum redis_verb verb, const struct resp_words *w, struct command *c)
 {
@@ -307,7 +304,7 @@ static const struct {
     [REDIS_PTTL] = { true, OP_LOOK, RESP_PTTL },
 };
 
-/* Commands with one key, which is set. */
+/* Commands with one key; c->key is already set. */
 static void
 build_keyed(enum redis_verb verb, const struct resp_world *world, const struct resp_words *w,
             struct command *c)
@@ -364,7 +361,7 @@ resp_build(enum redis_verb verb, const struct resp_world *world, const struct re
     }
     ret->key = words->word[1];
     build_keyed(verb, world, words, ret);
-    if (ret->op != OP_ERROR && ret->key.len - 1 >= KEY_MAX) { /* an empty one wraps */
+    if (ret->op != OP_ERROR && ret->key.len - 1 >= KEY_MAX) { /* length 0 wraps around */
         resp_refuse(ret, RESP_BAD_KEY, SLICE(""));
     }
     return true;

@@ -1,11 +1,11 @@
 /*
- * resp_reply.c - answers in the words of Redis.
+ * resp_reply.c - writes replies in the Redis protocol.
  */
 #include "proto/emit.h"
 #include "proto/resp.h"
 #include <assert.h>
 
-#define ABOUT_MAX 128 /* bytes of a client's own words in an error */
+#define ABOUT_MAX 128 /* bytes of client input quoted in an error */
 
 static const char *const refusals[RESP_REFUSALS] = {
     [RESP_ARITY] = "ERR wrong number of arguments for '%s' command",
@@ -32,7 +32,7 @@ static const char *const refusals[RESP_REFUSALS] = {
 
 /* -- errors ------------------------------------------------------------------------------------ */
 
-/* The client's own words, on one line. */
+/* Quotes client input on one line. */
 static char *
 emit_about(char *p, struct slice about)
 {
@@ -59,7 +59,7 @@ emit_refusal(char *p, uint32_t why, struct slice about)
     return emit_line(p, text);
 }
 
-/* Errors that the clients' libraries know by their first word. */
+/* Client libraries classify errors by their first word. */
 static char *
 emit_error(char *p, enum reply_code code)
 {
@@ -157,7 +157,7 @@ resp_write_sum(const struct resp_sum *s, enum redis_verb verb, char *out)
     return (size_t)(p - out);
 }
 
-/* -- answers ----------------------------------------------------------------------------------- */
+/* -- replies ----------------------------------------------------------------------------------- */
 
 static char *
 emit_none(char *p, const struct command *c)
@@ -173,7 +173,7 @@ emit_number(char *p, int64_t number)
     return EMIT(p, "\r\n");
 }
 
-/* Nothing was found, or what was there forbade it. */
+/* True for a miss or a failed condition. */
 static inline bool
 code_is_no(enum reply_code code)
 {
@@ -197,7 +197,7 @@ emit_answer(char *p, const struct command *c, const struct reply *r)
     case RESP_NUMBER:
         return emit_number(p, (int64_t)r->number);
     case RESP_LENGTH:
-        /* Only a value that grows too large is not appended to. */
+        /* APPEND fails only if the value would be too large. */
         return r->code == RPL_NOT_STORED ? emit_refusal(p, RESP_TOO_LONG, SLICE(""))
                                          : emit_number(p, no ? 0 : r->value_len);
     case RESP_TTL:

@@ -18,10 +18,8 @@
 #define STARTS(line, literal) \
     ((line).len >= sizeof(literal) - 1 && memcmp((line).ptr, (literal), sizeof(literal) - 1) == 0)
 
-/*
- * Zeroes all that every command has.  In three pieces, because each of them becomes a few stores;
- * of the whole, gcc makes a "rep stos" that takes longer than finding the line end.
- */
+/* Zeroes the common members in three pieces, which compile to a few stores each.  For a single
+ * memset() gcc emits "rep stos", which is slower than finding the line end. */
 static inline void
 text_reset(struct command *c)
 {
@@ -62,12 +60,12 @@ text_cut_noreply(struct slice *rest)
 static bool
 text_key_ok(struct slice key)
 {
-    return key.len - 1 < KEY_MAX; /* an empty one wraps */
+    return key.len - 1 < KEY_MAX; /* length 0 wraps around */
 }
 
 /* -- retrieval --------------------------------------------------------------------------------- */
 
-/* Hands out the next key of a line that was validated. */
+/* Yields the next key of a validated line. */
 static void
 text_next_key(struct text_parser *p, struct slice in, struct command *ret, size_t *used)
 {
@@ -92,7 +90,6 @@ text_next_key(struct text_parser *p, struct slice in, struct command *ret, size_
     p->in_keys = false;
 }
 
-/* True if all words of the line are keys. */
 static bool
 text_keys_ok(struct slice rest)
 {
@@ -105,7 +102,7 @@ text_keys_ok(struct slice rest)
     return true;
 }
 
-/* A get: rest is what stands behind its word. */
+/* rest is the line after the command name. */
 static void
 text_retrieve(struct text_parser *p, struct slice rest, struct command *c)
 {
@@ -158,10 +155,8 @@ text_exptime(struct slice text, int64_t *ret)
     return true;
 }
 
-/*
- * Once the length of the data is known, a bad line swallows it: taken for commands it would answer
- * with one error more than there were commands.
- */
+/* If the data length is readable, a bad line also discards the data.  Parsed as a command, the
+ * data would cause an extra error reply. */
 static void
 text_store(struct slice rest, struct command *c)
 {
@@ -179,7 +174,7 @@ text_store(struct slice rest, struct command *c)
     }
     if (!num_token_u32(bytes, &value_len) || value_len > VALUE_LEN_MAX) {
         text_fail(c, RPL_BAD_FORMAT);
-        c->quiet = false; /* memcached looks for "noreply" only in a line that it can follow */
+        c->quiet = false; /* memcached ignores "noreply" in a line that it cannot parse */
         return;
     }
     c->has_value = true;
@@ -194,7 +189,7 @@ text_store(struct slice rest, struct command *c)
 
 /* -- one key ----------------------------------------------------------------------------------- */
 
-/* Old clients send "delete key 0": a time to stay away, which no memcached has had for ages. */
+/* Old clients send "delete key 0", with an obsolete hold time. */
 static void
 text_delete(struct slice rest, struct command *c)
 {
@@ -235,7 +230,7 @@ text_modify(struct slice rest, struct command *c)
     }
 }
 
-/* -- the rest ---------------------------------------------------------------------------------- */
+/* -- other commands ---------------------------------------------------------------------------- */
 
 static void
 text_flush(struct slice rest, struct command *c)
@@ -249,7 +244,7 @@ text_flush(struct slice rest, struct command *c)
         return;
     }
     if (!num_token_i32(exptime, &seconds)) {
-        c->error = RPL_BAD_EXPTIME; /* the command counts, and -F refuses it first */
+        c->error = RPL_BAD_EXPTIME; /* still counted as a flush; the error for -F comes first */
         return;
     }
     c->exptime = seconds;
@@ -287,7 +282,7 @@ text_op(struct slice word)
     return OP_ERROR;
 }
 
-/* True for the first line of an HTTP request: nobody is to read our errors as an answer to it. */
+/* True for an HTTP request line.  Error replies must not be read as an HTTP response. */
 static bool
 text_is_http(struct slice line)
 {
@@ -302,7 +297,7 @@ text_is_http(struct slice line)
     return STARTS(line, "HTTP/");
 }
 
-/* Everything behind the word of a command that is set already. */
+/* Parses the arguments; c->op is already set. */
 static void
 text_operands(struct text_parser *p, struct slice rest, struct command *c)
 {
@@ -339,14 +334,14 @@ text_operands(struct text_parser *p, struct slice rest, struct command *c)
     } else if (c->op == OP_CACHE_MEMLIMIT) {
         text_tune(rest, c, RPL_ERROR);
     } else if (c->op == OP_LRU || (c->op == OP_SLABS && STARTS(rest, "automove "))) {
-        /* "slabs reassign" has no noreply: it is a word too many, and told so. */
+        /* "slabs reassign" rejects noreply as an extra argument. */
         c->quiet = text_cut_noreply(&c->args);
     } else if (c->op == OP_WATCH) {
-        c->quiet = text_cut_noreply(&rest); /* and the word is none of a stream: silence */
+        c->quiet = text_cut_noreply(&rest); /* "noreply" is no stream name: fails silently */
     }
 }
 
-/* The command that a line starts with, cut off it, if it is one that comes often; else OP_ERROR. */
+/* Fast path: consumes the name of a frequent command.  Returns OP_ERROR for all others. */
 static inline enum op
 text_op_of_many(struct slice *line)
 {
@@ -414,7 +409,7 @@ text_too_long(struct slice in, struct command *ret, size_t *used)
     return TEXT_CMD;
 }
 
-/* There is no line end in sight. */
+/* Handles input without a line end. */
 static enum text_result
 text_unfinished(struct text_parser *p, struct slice in, struct command *ret, size_t *used)
 {
@@ -508,7 +503,7 @@ text_write_head(const struct command *c, const struct reply *r, char *out)
             p = EMIT(p, "END\r\n");
         }
         break;
-    case RPL_STORED: /* the most frequent of those below */
+    case RPL_STORED: /* fast path */
         p = EMIT(p, "STORED\r\n");
         break;
     case RPL_NUMBER:
