@@ -16,7 +16,7 @@ static const char *const said_texts[COMPLAINTS] = {
 #include "settings/memcached_errors.def"
 };
 
-/* Puts bytes behind what is in d, as far as they fit. */
+/* Appends to d, with truncation. */
 static void
 text_add(struct err_detail *d, const char *bytes, size_t len)
 {
@@ -27,7 +27,7 @@ text_add(struct err_detail *d, const char *bytes, size_t len)
     d->text[used + len] = '\0';
 }
 
-/* The text with the values in its gaps. */
+/* Sets d to text, with its placeholders filled from gap. */
 static void
 text_fill(struct err_detail *d, const char *text, struct slice gap[2])
 {

@@ -1,8 +1,7 @@
 /*
- * memcached_errors.h - memcached's words for command lines that it refuses.
+ * memcached_errors.h - reproduces memcached's error messages for invalid options.
  *
- * Operators search for them.  What memcached accepts, and what is only ours, has our own words:
- * settings.c.  Any thread.
+ * Operators search for these texts.  Magpie's own messages are in settings.c.  Any thread.
  */
 #pragma once
 #include "base/err.h"
@@ -11,8 +10,8 @@
 
 /* What is wrong with the value of a setting. */
 enum complaint_about {
-    COMPLAINT_MISSING,    /* there is none */
-    COMPLAINT_UNREADABLE, /* it is not of the type */
+    COMPLAINT_MISSING,
+    COMPLAINT_UNREADABLE, /* wrong type */
     COMPLAINT_LOW,
     COMPLAINT_HIGH,
 };
@@ -23,9 +22,9 @@ enum complaint {
     COMPLAINTS
 };
 
-/* Sets *d to what memcached says about the value, and leaves it alone if that is nothing. */
+/* Sets *d to memcached's message for the value, if there is one. */
 void memcached_errors_value(struct err_detail *d, enum setting_id id, enum complaint_about about,
                             const char *value);
-/* Sets *d to the complaint, with the texts in its gaps, which may be empty; returns e. */
+/* Sets *d to message c.  first and second fill its placeholders and may be empty.  Returns e. */
 err_t memcached_errors_set(struct err_detail *d, err_t e, enum complaint c, struct slice first,
                            struct slice second);

@@ -67,14 +67,14 @@ const struct settings_long settings_long_options[] = {
     { NULL, 0, false },
 };
 
-/* A parsed value before it is stored; which member counts is the row's type. */
+/* A parsed value; the row's type selects the member. */
 struct value {
     int64_t     number;
     double      real;
     const char *text;
 };
 
-/* -- finding ------------------------------------------------------------------------------- */
+/* -- lookup ------------------------------------------------------------------------------------ */
 
 static bool
 name_matches(const char *name, const char *wanted)
@@ -177,7 +177,7 @@ static const struct suffix time_suffixes[] = {
     { "", 0 },
 };
 
-/* Digits and one of the suffixes; without one the number counts in bare. */
+/* Parses digits and an optional suffix.  bare is the factor without a suffix. */
 static err_t
 scaled_parse(const char *text, const struct suffix *suffix, int64_t bare, struct value *ret)
 {
@@ -247,7 +247,7 @@ octal_parse(const char *text, struct value *ret)
     if (digits == 0 || text[digits] != '\0') {
         return ERR_INVALID;
     }
-    /* Too many digits end as the largest number, which no setting allows. */
+    /* Overflow yields LONG_MAX, which no setting allows. */
     ret->number = strtol(text, NULL, 8);
     return ERR_OK;
 }

@@ -1,18 +1,16 @@
 /*
- * settings.h - what the node can be told: typed values, one way in, several ways out.
+ * settings.h - parses, validates and prints the server's configuration.
  *
- * settings.def declares every setting once; this module makes a struct per section from it, parses
- * and prints values, and knows memcached's names for them (letters, words of -o, long options, keys
- * of "stats settings").  It reads no file and no environment: whoever calls hands the text in, in
- * the order of precedence: defaults, file, environment, arguments, then live changes.
+ * settings.def declares each setting, with memcached's names for it; each section becomes a struct.
+ * The module reads no file and no environment.  The caller passes the text in rising precedence:
+ * defaults, file, environment, arguments, live changes.
  *
- * Text forms: BOOL yes/no/on/off/true/false/1/0; BYTES a number with k, m, g or t (1024 each),
+ * Syntax: BOOL yes/no/on/off/true/false/1/0; BYTES a number with k, m, g or t (powers of 1024),
  * bare: bytes; USEC a number with us, ms, s, m, h or d, bare: seconds; OCTAL digits 0..7; CHOICE
  * one of its words.
  *
- * A struct settings is a plain value without pointers: copy it as you like.  A module is given the
- * section that concerns it (const struct settings_store *), not the whole.  One thread changes
- * settings; other threads read those marked LIVE with SETTINGS_LIVE().
+ * struct settings has no pointers and may be copied.  A module receives only its own section.  One
+ * thread changes settings; other threads read LIVE ones with SETTINGS_LIVE().
  */
 #pragma once
 #include "base/buf.h"
@@ -36,7 +34,7 @@ typedef unsigned setting_OCTAL;
 typedef unsigned setting_CHOICE; /* index of the word, from 0 */
 typedef char     setting_TEXT[SETTINGS_TEXT_MAX];
 
-/* A TEXT, or NULL if there is nothing in it. */
+/* Returns text, or NULL if it is empty. */
 static inline const char *
 settings_said(const char *text)
 {
@@ -90,7 +88,7 @@ enum setting_id {
 struct settings {
 #define SECTION(name, title) struct settings_##name name;
 #include "settings/settings.def"
-    unsigned char given[SETTINGS]; /* enum settings_source: nonzero if somebody set it */
+    unsigned char given[SETTINGS]; /* enum settings_source: nonzero if set explicitly */
 };
 
 enum settings_source { SETTINGS_FROM_DEFAULT, SETTINGS_FROM_NAME, SETTINGS_FROM_LETTER };
@@ -144,18 +142,16 @@ const char *settings_alias(const struct setting *row);
 /* Returns the row with this name or alias, or NULL.  Dashes may replace underscores. */
 const struct setting *settings_find(const char *name);
 const struct setting *settings_find_letter(char letter);
-/* By word of -o, without "no_" and value. */
+/* Looks up a -o option; word excludes "no_" and the value. */
 const struct setting *settings_find_word(struct slice word);
-/* Its number in setting_table. */
+/* Returns the row's index in setting_table. */
 enum setting_id settings_id(const struct setting *row);
 
-/* Fills *s with the defaults; nothing is given. */
+/* Fills *s with the defaults and clears given. */
 void settings_defaults(struct settings *s);
 
-/*
- * Sets one value from its text form, whatever its "when".  On failure *s is unchanged and *d tells
- * the user why: ERR_UNKNOWN no such name, ERR_INVALID not of the type, ERR_RANGE outside min..max.
- */
+/* Sets a LIVE or BOOT setting from text.  On failure *s is unchanged.  ERR_UNKNOWN: no such
+ * name; ERR_INVALID: wrong type; ERR_RANGE: outside min..max. */
 MUST_CHECK err_t settings_set(struct settings *s, const char *name, const char *text,
                               struct err_detail *d);
 /* The same where a bare number is in unit instead of bytes or seconds. */
@@ -167,18 +163,17 @@ bool settings_is_below(const struct setting *row, const char *text, enum setting
 MUST_CHECK err_t settings_set_live(struct settings *s, const char *name, const char *text,
                                    struct err_detail *d);
 /*
- * memcached's option letter; arg is NULL if the letter takes none.  Bare numbers are in the row's
- * unit (-m 64 is 64 MiB), -v counts, -l adds to the list, -D turns detail_enabled on, -U sets the
- * TCP port as well unless -p gave it.  ERR_UNKNOWN: no setting has this letter.  Here and behind -o
- * *d is in memcached's words if it has some.
+ * Applies a memcached short option; arg is NULL if it takes none.  Bare numbers are in the row's
+ * unit (-m 64 is 64 MiB).  -v counts, -l appends, -D sets detail_enabled, and -U also sets the TCP
+ * port unless -p did.  ERR_UNKNOWN: no such letter.  Here and for -o, *d uses memcached's message
+ * if there is one.
  */
 MUST_CHECK err_t settings_set_letter(struct settings *s, char letter, const char *arg,
                                      struct err_detail *d);
 /*
- * One element "word", "word=value" or "no_word" of memcached's -o list, or a whole list of them
- * separated by commas.  Words that have nothing to do here are accepted (idle_words in
- * settings_set.c) if their value is one that memcached takes; ERR_UNKNOWN: memcached does not know
- * the word either; ERR_DENIED: what it asks for does not exist here.
+ * Applies a comma-separated -o list of "word", "word=value" and "no_word".  Options without effect
+ * (idle_words in settings_set.c) are accepted if memcached accepts their value.  ERR_UNKNOWN:
+ * unknown to memcached too; ERR_DENIED: unsupported feature.
  */
 MUST_CHECK err_t settings_set_words(struct settings *s, const char *list, struct err_detail *d);
 
@@ -188,99 +183,88 @@ struct settings_long {
     char        letter;
     bool        takes_value;
 };
-/* Ends with a row whose name is NULL; 'h', 'i', 'V', 'Z' and 'o' have no row in setting_table. */
+/* Ends with a NULL name.  'h', 'i', 'V', 'Z' and 'o' have no row in setting_table. */
 extern const struct settings_long settings_long_options[];
 
-/*
- * A whole file of lines "name = value"; "#" starts a comment, blank lines are skipped, a value may
- * stand in double quotes.  On failure *s is unchanged.  Messages start "FILE: line N: ".
- */
+/* Parses a file of "name = value" lines.  "#" starts a comment, blank lines are skipped, and
+ * values may be double-quoted.  On failure *s is unchanged.  Messages start "FILE: line N: ". */
 MUST_CHECK err_t settings_parse_text(struct settings *s, const char *filename, struct slice text,
                                      struct err_detail *d);
 /* One line of such a file, without its end; blank ones change nothing. */
 MUST_CHECK err_t settings_parse_line(struct settings *s, struct slice line, struct err_detail *d);
 
-/*
- * An environment as of environ(7): MAGPIE_MEMORY_LIMIT=1g sets memory_limit.  On failure *s is
- * unchanged.  Variables of that prefix that name no setting are ERR_UNKNOWN.
- */
+/* Applies an environ(7) array: MAGPIE_MEMORY_LIMIT=1g sets memory_limit.  On failure *s is
+ * unchanged.  ERR_UNKNOWN: a MAGPIE_ variable names no setting. */
 MUST_CHECK err_t settings_env(struct settings *s, char *const *environment, struct err_detail *d);
 
-/* Looks at what single values cannot show: limits that depend on each other.  Call at start. */
+/* Checks constraints between settings.  Call at startup. */
 MUST_CHECK err_t settings_check(const struct settings *s, struct err_detail *d);
-/* Refuses to run without a protection or a service that was asked for.  Call at start, too. */
+/* Fails if a requested protection or service is unavailable.  Call at startup. */
 MUST_CHECK err_t settings_refuse(const struct settings *s, struct err_detail *d);
-/* What a node may be started with, and hardly anybody means: the texts from which = 0 on, until
- * NULL. */
+/* Returns warning number which (from 0) about valid but dubious settings; NULL after the last. */
 const char *settings_warning(const struct settings *s, unsigned which);
 
-/* What the prefix of an address says of TLS: notls:, btls:, mtls: (clients show certificates). */
+/* TLS prefix of an address: notls:, btls:, mtls: (client certificates). */
 enum settings_tls_prefix {
-    SETTINGS_TLS_UNSAID, /* as tls and tls_verify say, if there is TLS */
+    SETTINGS_TLS_UNSAID, /* no prefix: tls and tls_verify apply */
     SETTINGS_TLS_OFF,
     SETTINGS_TLS_ON,
     SETTINGS_TLS_MUTUAL,
 };
 
-/* What the text of http says. */
+/* The parsed http setting. */
 struct settings_http {
     enum settings_tls_prefix tls;
     bool     is_on;
-    bool     is_local;  /* nobody else than this machine reaches it, as far as the text shows */
-    unsigned port;      /* 0: any that is free */
+    bool     is_local;  /* loopback only, judging by the text */
+    unsigned port;      /* 0: any free port */
     char     host[256]; /* without brackets; empty: all addresses */
 };
 MUST_CHECK err_t settings_http(const struct settings *s, struct settings_http *ret,
                                struct err_detail *d);
-/* The same; it is off if the text makes no sense, which settings_check() says. */
+/* The same, but invalid text yields "off"; settings_check() reports it. */
 struct settings_http settings_http_of(const struct settings *s);
-/* True if clients, or those of HTTP, speak TLS anywhere. */
+/* True if a client or HTTP listener uses TLS. */
 bool settings_has_tls(const struct settings *s);
-/* True if clients, or those of HTTP, are asked for certificates anywhere. */
+/* True if a client or HTTP listener requests client certificates. */
 bool settings_asks_certificates(const struct settings *s);
 /* True if a client or HTTP listener has the prefix mtls:. */
 bool settings_has_mtls(const struct settings *s);
 /* True if clients are served by UDP.  It stays off where it would bypass client certificates. */
 bool settings_has_udp(const struct settings *s);
-/* The part of settings_check() about TLS: what it needs is named, and where clients must show
- * certificates nobody comes in without. */
+/* Part of settings_check(): the TLS settings are complete, and no listener bypasses required
+ * client certificates. */
 MUST_CHECK err_t settings_check_tls(const struct settings *s, struct err_detail *d);
-#define SETTINGS_CLUSTER_OFFSET 10000 /* of the cluster's port from clients', if none is given */
-/* The part of settings_check() about ports: each is one, and no two are the same. */
+#define SETTINGS_CLUSTER_OFFSET 10000 /* default cluster port minus client port */
+/* Part of settings_check(): ports are valid and distinct. */
 MUST_CHECK err_t settings_check_ports(const struct settings *s, struct err_detail *d);
 
 #define SETTINGS_SLAB_SIZES_MAX 62 /* chunk sizes that may be given; slab_chunk_max is one more */
 
-/* The numbers in slab_sizes, rising, all below or at slab_chunk_max; *count is 0 if none are given.
- */
+/* Parses slab_sizes: ascending, at most slab_chunk_max.  *count is 0 if it is empty. */
 MUST_CHECK err_t settings_slab_sizes(const struct settings *s,
                                      uint32_t ret[SETTINGS_SLAB_SIZES_MAX], unsigned *count,
                                      struct err_detail *d);
 enum settings_fsync { SETTINGS_FSYNC_ALWAYS, SETTINGS_FSYNC_INTERVAL, SETTINGS_FSYNC_NO };
-/* What the text of fsync says; *interval is 0 but for INTERVAL. */
+/* Parses the fsync setting.  *interval is 0 except for INTERVAL. */
 MUST_CHECK err_t settings_fsync(const struct settings *s, enum settings_fsync *ret,
                                 usec_t *interval, struct err_detail *d);
-/* True if memcached's chunk sizes were asked for, by any setting that is about them. */
+/* True if any setting requests memcached's chunk sizes. */
 bool settings_has_geometry(const struct settings *s);
 
-/*
- * Writes the value in the form settings_set() takes into out, NUL-terminated and cut at size;
- * returns the length it has in full.
- */
+/* Prints the value in the syntax of settings_set().  Truncates and returns as snprintf(). */
 size_t settings_print(const struct settings *s, const struct setting *row, char *out, size_t size);
-/* Appends the options as --help shows them.  False: no memory. */
+/* Appends the options for --help.  False if out of memory. */
 MUST_CHECK bool settings_print_help(struct buf *out);
 
-/* True if its value opens a door, and is nobody's to read: its name ends in _token. */
+/* True if the value must be masked: the name ends in _token. */
 bool settings_is_secret(const struct setting *row);
 /* Calls emit for every setting, and again for its alias, with the value in file syntax.  Secrets
  * are masked.  Any thread. */
 void settings_each(const struct settings *s,
                    void (*emit)(void *arg, const char *key, const char *value), void *arg);
 
-/*
- * Calls emit for every key of "stats settings", in memcached's order and words.  "oldest" is not a
- * setting: emitted as "0".  Any thread, for LIVE values as they are now.
- */
+/* Calls emit for every key of "stats settings", in memcached's order and format, with current
+ * LIVE values.  "oldest" is not a setting and is always "0".  Any thread. */
 void settings_each_stat(const struct settings *s,
                         void (*emit)(void *arg, const char *key, const char *value), void *arg);

@@ -29,7 +29,7 @@ blanks_trim(struct slice text)
     return text;
 }
 
-/* The line up to a "#" that stands outside quotes. */
+/* Strips a comment: from the first "#" outside quotes. */
 static struct slice
 comment_cut(struct slice line)
 {
@@ -287,7 +287,7 @@ geometry_check(const struct settings *s, struct err_detail *d)
     uint32_t sizes[SETTINGS_SLAB_SIZES_MAX];
     unsigned count;
 
-    /* A small -I is fine by itself; memcached wants slab_chunk_max lowered with it. */
+    /* A small -I alone is allowed; memcached also requires a lower slab_chunk_max. */
     if (s->given[SETTING_slab_chunk_max] && t->slab_chunk_max > t->item_size_max) {
         return err_set(d, ERR_RANGE,
                        "slab_chunk_max (bytes: %zu) cannot be larger than -I (item_size_max %zu)",
@@ -417,7 +417,7 @@ disk_check(const struct settings *s, struct err_detail *d)
     return settings_fsync(s, &fsync, &interval, d);
 }
 
-/* What nodes show each other. */
+/* Checks the settings for node certificates. */
 static err_t
 peers_check(const struct settings_cluster *s, struct err_detail *d)
 {

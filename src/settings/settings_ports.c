@@ -25,7 +25,7 @@ place_split(const char *text, struct slice *ret_host, uint64_t *ret_port)
     return strcspn(text, " ,;/") == strlen(text);
 }
 
-/* Takes the prefix off the text; without one it is as for clients. */
+/* Consumes the TLS prefix.  Without one, the clients' TLS settings apply. */
 static enum settings_tls_prefix
 tls_prefix(const struct settings *s, const char **text)
 {
@@ -75,9 +75,9 @@ settings_http(const struct settings *s, struct settings_http *ret, struct err_de
     return ERR_OK;
 }
 
-/* -- ports that are in each other's way ------------------------------------------------------ */
+/* -- port conflicts ---------------------------------------------------------------------------- */
 
-/* The port for other nodes; 0: there is none, or any. */
+/* *ret is 0 if the cluster port is disabled or ephemeral. */
 static err_t
 cluster_port(const struct settings *s, int64_t client, int64_t *ret, struct err_detail *d)
 {
@@ -98,7 +98,7 @@ cluster_port(const struct settings *s, int64_t client, int64_t *ret, struct err_
     return ERR_OK;
 }
 
-/* True if HTTP listens where clients do, as far as the text shows. */
+/* True if HTTP and clients share an address, judging by the text. */
 static bool
 http_shares_address(const struct settings *s, const struct settings_http *http)
 {
@@ -111,7 +111,7 @@ settings_check_ports(const struct settings *s, struct err_detail *d)
 {
     struct {
         const char *name;
-        int64_t     port; /* 0 and below: none, or any */
+        int64_t     port; /* <= 0: disabled or ephemeral */
     } row[] = {
         { "port (-p)", s->net.unix_socket[0] == '\0' ? s->net.port : 0 },
         { "resp_port", s->net.resp_port },
@@ -127,7 +127,7 @@ settings_check_ports(const struct settings *s, struct err_detail *d)
     if (e) {
         return e;
     }
-    /* Where nobody asked for HTTP, a node goes on without. */
+    /* A conflict with the default HTTP port is not fatal: the node runs without HTTP. */
     if (http.is_on && s->given[SETTING_http] && http_shares_address(s, &http)) {
         row[3].port = http.port;
     }

@@ -8,7 +8,7 @@
 
 /* -- values -------------------------------------------------------------------------------- */
 
-/* The value of any type that is a whole number. */
+/* Returns the value of any integer type. */
 static int64_t
 number_get(const struct settings *s, const struct setting *row)
 {
@@ -58,7 +58,7 @@ choice_word(const struct setting *row, int64_t index)
     return slice_of(at, strcspn(at, "|"));
 }
 
-/* A number in the largest unit that loses nothing. */
+/* Prints a number in the largest unit that divides it. */
 static int
 scaled_print(int64_t value, enum setting_type type, char *out, size_t size)
 {
@@ -110,7 +110,7 @@ settings_print(const struct settings *s, const struct setting *row, char *out, s
         break;
     case SETTING_TYPE_REAL:
         n = snprintf(out, size, "%.12f", real_get(s, row));
-        /* Zeros that say nothing go, but the text stays one that settings_set() takes. */
+        /* Strip trailing zeros; settings_set() must still accept the text. */
         while (n > 0 && (size_t)n < size && out[n - 1] == '0') {
             out[--n] = '\0';
         }
@@ -187,7 +187,7 @@ option_print(const struct setting *row, char *out, size_t size)
     return (size_t)n;
 }
 
-/* Words in lines from HELP_COLUMN on; column is where the first line stands. */
+/* Wraps text, indented to HELP_COLUMN.  column is the current position. */
 static bool
 words_wrap(struct buf *out, size_t column, const char *text)
 {
@@ -222,7 +222,7 @@ words_wrap(struct buf *out, size_t column, const char *text)
     return buf_add(out, "\n", 1);
 }
 
-/* What a bare number means behind the letter or the word, where that differs from elsewhere. */
+/* Names the unit of a bare number for a short or -o option, if it is not the usual one. */
 static const char *
 unit_words(const struct setting *row)
 {
@@ -327,13 +327,13 @@ enum stat_form {
     AS_TYPE,
     AS_ON_OFF,
     AS_NULL,  /* empty text is "NULL" */
-    AS_NIL,   /* empty text is "(null)": what memcached's printf makes of a null pointer */
+    AS_NIL,   /* empty text is "(null)", as memcached prints a null pointer */
     AS_NO,    /* empty text is "no" */
     AS_PROTOCOL,
     AS_NUMBER, /* of a choice, from 1 */
     AS_THOUSANDTHS,
     AS_TLS_VERSION,
-    AS_FIXED, /* nothing that can be set here */
+    AS_FIXED, /* a constant */
 };
 
 /* In memcached's order. */
@@ -468,7 +468,7 @@ stat_value(const struct settings *s, const struct stat_row *stat, char *room, si
         snprintf(room, size, "%.3f", real_get(s, row));
         return room;
     case AS_TLS_VERSION:
-        return strcmp(room, "3") == 0 ? "tlsv1.3" : "tlsv1.2"; /* the oldest that is spoken */
+        return strcmp(room, "3") == 0 ? "tlsv1.3" : "tlsv1.2"; /* minimum version */
     case AS_TYPE:
     case AS_FIXED:
         break;

@@ -24,7 +24,7 @@ number_trim(const char *text, char *room, size_t size)
     return room;
 }
 
-/* As settings_set_row(), for memcached's own options: complains in its words. */
+/* As settings_set_row(), with memcached's error messages. */
 static err_t
 option_set(struct settings *s, const struct setting *row, const char *text, enum setting_unit unit,
            struct err_detail *d)
@@ -46,9 +46,9 @@ option_set(struct settings *s, const struct setting *row, const char *text, enum
     return e;
 }
 
-/* -- letters ------------------------------------------------------------------------------- */
+/* -- short options ----------------------------------------------------------------------------- */
 
-/* Puts the text behind the list that earlier letters made; files and environment are replaced. */
+/* Appends to the list from earlier short options; replaces one from a file or the environment. */
 static err_t
 list_extend(struct settings *s, const struct setting *row, const char *text, struct err_detail *d)
 {
@@ -77,7 +77,7 @@ verbosity_count(struct settings *s, const struct setting *row, struct err_detail
     return settings_set_row(s, row, text, SETTING_UNIT_ONE, d);
 }
 
-/* memcached takes the first character of whatever follows -D, and starts counting. */
+/* As in memcached, -D uses the first character and enables prefix statistics. */
 static err_t
 prefix_set(struct settings *s, const struct setting *row, const char *text, struct err_detail *d)
 {
@@ -99,7 +99,7 @@ udp_set(struct settings *s, const struct setting *row, const char *text, struct 
     return e;
 }
 
-/* By name 0 is "not asked for"; behind the letter it is a mistake. */
+/* napi_ids=0 means disabled, but -N 0 is an error. */
 static err_t
 napi_ids_set(struct settings *s, const struct setting *row, const char *text, struct err_detail *d)
 {
@@ -152,22 +152,22 @@ settings_set_letter(struct settings *s, char letter, const char *arg, struct err
     return e;
 }
 
-/* -- words of -o --------------------------------------------------------------------------- */
+/* -- o options --------------------------------------------------------------------------------- */
 
 enum word_verdict {
-    WORD_IGNORED, /* changes nothing here, or nothing without an option that is refused */
-    WORD_REFUSED, /* asks for something that does not exist here */
+    WORD_IGNORED, /* has no effect, or only with an unsupported option */
+    WORD_REFUSED, /* unsupported feature */
 };
 
-/* What memcached wants behind the word. */
+/* The value that memcached expects. */
 enum word_value {
-    WORD_ALONE, /* nothing: it does not look */
+    WORD_ALONE, /* none; a value is ignored */
     WORD_MAYBE, /* anything or nothing */
     WORD_NUMBER, /* 32 bits */
     WORD_REAL,
 };
 
-/* What memcached knows and settings.def has no row for. */
+/* memcached options without a row in settings.def. */
 static const struct {
     const char       *word;
     enum word_verdict verdict;
@@ -202,7 +202,7 @@ struct name_value {
     const char *value;
 };
 
-/* What one word sets beside or instead of the setting of its name; ends with NULL. */
+/* Settings that an option implies; NULL-terminated. */
 static const struct name_value no_modern_means[] = {
     { "no_modern", "yes" },      { "slab_reassign", "no" },  { "slab_automove", "0" },
     { "lru_segmented", "no" },   { "lru_crawler", "no" },    { "lru_maintainer", "no" },
@@ -237,7 +237,7 @@ static const struct {
     { "temporary_ttl", temporary_ttl_means },
 };
 
-/* Sets what the word means beside its row; false: nothing. */
+/* Applies the settings that an option implies.  False if there are none. */
 static bool
 word_spread(struct settings *s, struct slice word)
 {
@@ -262,7 +262,7 @@ row_is_switch(const struct setting *row)
     return row->type == SETTING_TYPE_BOOL || settings_id(row) == SETTING_slab_automove;
 }
 
-/* memcached's help names the formats of keys, but it takes OpenSSL's numbers for them. */
+/* memcached's help lists key formats by name, but it accepts OpenSSL's numbers. */
 static const char *
 key_format_named(const char *value)
 {
@@ -273,7 +273,7 @@ static err_t
 row_set(struct settings *s, const struct setting *row, const char *value, struct err_detail *d)
 {
     if (row->type == SETTING_TYPE_BOOL) {
-        /* memcached does not look at a value behind a switch, so neither do we. */
+        /* As in memcached, a switch ignores its value. */
         return settings_set_row(s, row, "yes", row->unit, d);
     }
     if (value == NULL && row_is_switch(row)) {
@@ -290,7 +290,7 @@ row_set(struct settings *s, const struct setting *row, const char *value, struct
     return option_set(s, row, value, row->unit, d);
 }
 
-/* Is this what memcached takes behind the word? */
+/* Checks that memcached would accept the value. */
 static err_t
 idle_value_check(const char *word, enum word_value wants, const char *value, struct err_detail *d)
 {

@@ -1,7 +1,6 @@
 #include "settings/settings.h"
 
-/* True if an address that clients are listened to at has that prefix, "mtls:" for example.  A tag
- * with such a name in it counts as well: it is as if more were protected. */
+/* True if a listen address has the prefix, such as "mtls:".  The text also matches in a tag. */
 static bool
 listen_has(const struct settings *s, const char *prefix)
 {
@@ -43,7 +42,7 @@ settings_asks_certificates(const struct settings *s)
     return (s->tls.tls && s->tls.tls_verify > 0) || settings_has_mtls(s);
 }
 
-/* True if clients must show certificates somewhere. */
+/* True if a client listener requires certificates. */
 static bool
 clients_show(const struct settings *s)
 {
@@ -56,7 +55,7 @@ settings_has_udp(const struct settings *s)
     return s->net.udp_port != 0 && s->net.unix_socket[0] == '\0' && !clients_show(s);
 }
 
-/* True if who sends requests must show a certificate, bear a token, or be a user. */
+/* True if HTTP requires a certificate, a token or a login. */
 static bool
 http_asks(const struct settings *s, const struct settings_http *http)
 {
@@ -65,7 +64,7 @@ http_asks(const struct settings *s, const struct settings_http *http)
            s->admin.http_token[0] != '\0' || s->auth.auth_file[0] != '\0' || s->auth.sasl;
 }
 
-/* Certificates of clients are worth nothing beside a door that needs none. */
+/* Rejects an unauthenticated listener that would bypass client certificates. */
 static err_t
 doors_check(const struct settings *s, struct err_detail *d)
 {

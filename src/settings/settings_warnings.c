@@ -1,9 +1,6 @@
 #include "settings/settings.h"
 
-/*
- * True if nobody but this machine is meant by a list of addresses, as far as the text shows.  What
- * a file names is not known here, and may be.
- */
+/* True if all addresses are loopback, judging by the text.  "file:" entries are assumed local. */
 static bool
 list_is_local(const char *list)
 {

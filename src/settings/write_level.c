@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-/* Takes the next rule off the front; false: what is there is none. */
+/* Consumes the next rule.  False if it is invalid. */
 static bool
 rule_take(const char **rules, struct slice *ret_prefix, enum write_level *ret_level)
 {
@@ -11,7 +11,7 @@ rule_take(const char **rules, struct slice *ret_prefix, enum write_level *ret_le
     struct slice rule = slice_of(*rules, len);
     const char *sign = rule.ptr + len;
 
-    while (sign > rule.ptr && *sign != '=') { /* the last one: a prefix may have some */
+    while (sign > rule.ptr && *sign != '=') { /* the last "=": a prefix may contain others */
         sign--;
     }
     *rules += len + ((*rules)[len] == ',');
