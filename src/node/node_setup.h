@@ -1,16 +1,15 @@
 /*
- * node_setup.h - creates and frees a node and its workers.
+ * node_setup.h - creates and frees a node and its workers. Tested in t/unit/node/core/node.c.
  */
 #pragma once
 #include "node/core/node.h"
 
-/* Makes a node: the store, the registries.  Takes nothing, keeps settings.  Gives. */
+/* Creates a node with its store and tables. Stores settings; they must outlive the node. */
 struct node *node_new(struct settings *settings, const struct node_facts *facts, usec_t now,
                       struct err_detail *d);
-/* Ends the workers: nobody uses the store any more.  Only node_free() may follow, which does it as
- * well. */
+/* Frees the workers, which leaves the store unused. Optional; only node_free() may follow. */
 void node_retire(struct node *n);
 void node_free(struct node *n);
 
-/* The next worker; NULL without memory.  Kept and freed by the node. */
+/* Adds a worker, which the node owns. Returns NULL if out of memory. */
 struct worker *node_add_worker(struct node *n);

@@ -1,9 +1,8 @@
 /*
- * auth.h - who may use the node: names and passwords, and whether a client knows one of them.
+ * auth.h - authenticates clients by user name and password.
  *
- * A node that has a struct auth lets nobody do anything who has not logged in (login.h).  It holds
- * no password: only digests, under a secret that ends with the process.  A check takes as long
- * whoever asks and however wrong he is.  Any thread.
+ * A node that has a struct auth requires a login (login.h). It stores no passwords, only digests
+ * keyed with a per-process secret. The time of a check does not depend on its result. Any thread.
  */
 #pragma once
 #include "base/clock.h"
@@ -18,9 +17,9 @@
 
 enum auth_verdict {
     AUTH_OK,
-    AUTH_PENDING,      /* nobody knows yet: check again when auth_lookup_count() has changed */
-    AUTH_BAD_PASSWORD, /* the name is known, the password is not its own */
-    AUTH_UNKNOWN_USER, /* nor is the name, which may be a password in the wrong place */
+    AUTH_PENDING,      /* check again when auth_lookup_count() has changed */
+    AUTH_BAD_PASSWORD, /* the user exists */
+    AUTH_UNKNOWN_USER, /* never log the name: it may be a misplaced password */
     AUTH_THROTTLED,    /* refused, after too many failures from that address (login_throttle.h) */
 };
 
@@ -29,35 +28,31 @@ struct sasl_exchange_step;
 struct auth_lookup; /* node/auth/auth_lookup.h */
 struct auth_lookup_question;
 
-/*
- * Lets nobody in yet.  The secret is random.  Takes elsewhere: who knows the users in the place of
- * a file; NULL: nobody.  NULL without memory.  Gives.
- */
+/* Creates an empty user list. secret must be random. elsewhere: an external user database, or
+ * NULL; owned by the result. Returns NULL if out of memory. Free with auth_free(). */
 struct auth *auth_new(const uint8_t secret[AUTH_SECRET_BYTES], struct auth_lookup **elsewhere);
-/* What it took, or NULL. */
+/* Returns the external user database, or NULL. */
 struct auth_lookup *auth_get_lookup(const struct auth *a);
-/* NULL is fine. */
+/* NULL is allowed. */
 void auth_free(struct auth *a);
 
 /*
- * Takes the logins of a file in the place of those that were: lines "name:password", the password
- * being all behind the first colon; empty lines are nothing.  Neither part is empty.  On failure
- * the old ones stay, and *d names the line, not what is in it.  *ret_count: how many there are.
+ * Replaces the users with the "name:password" lines of text; *ret_count is their number. The
+ * password is everything after the first colon. Neither part may be empty. Skips empty lines. On
+ * failure the old users stay, and *d has the line number but not the content.
  */
 MUST_CHECK err_t auth_load(struct auth *a, struct slice text, unsigned *ret_count,
                            struct err_detail *d);
-/* The same of a file as memcached's SASL reads it: what is in front of a further colon is one more
- * password, and counts. */
+/* The same for memcached's SASL password file: the text before each further colon counts as one
+ * more password. */
 MUST_CHECK err_t auth_load_pwdb(struct auth *a, struct slice text, unsigned *ret_count,
                                 struct err_detail *d);
 
 /* Returns the verdict.  An address may try per_minute wrong passwords for each user; 0: any. */
 enum auth_verdict auth_check(struct auth *a, const struct conn_addr *from, int64_t per_minute,
                              struct slice name, struct slice password, usec_t now);
-/*
- * Answers the question that auth_lookup_next() gave.  A wrong guess counts here, once and whether
- * or not the client still waits for the answer: nobody guesses for nothing by leaving early.
- */
+/* Answers the query from auth_lookup_next(). Counts a failure once, even if the client has
+ * disconnected, so that closing early does not evade the rate limit. */
 void auth_answer(struct auth *a, const struct auth_lookup_question *q, bool yes, int64_t per_minute,
                  usec_t now);
 /*

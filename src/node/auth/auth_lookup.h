@@ -1,10 +1,11 @@
 /*
- * auth_lookup.h - users whom another program knows: questions on their way there, and what it said.
+ * auth_lookup.h - queues password queries to an external user database and caches the results.
  *
- * It may take its time, so no worker waits for it: who logs in is put off until there is an answer
- * (login.h).  Answers are remembered for a while, under digests (auth.h): a pool of clients that
- * comes with one password is one question.  Of each network (login_throttle.h) one question waits,
- * so who has many does not hold up the others.  Any thread; one asks.
+ * The database may block, so the login is deferred until the result arrives (login.h). Results are
+ * cached by digest (auth.h): a connection pool with one password causes one query. Each network
+ * (login_throttle.h) has at most one query queued and cannot starve the others.
+ *
+ * Any thread; a single thread runs the queries. Tested in t/unit/node/auth/auth.c.
  */
 #pragma once
 #include "base/clock.h"
@@ -16,37 +17,37 @@
 #include <stdint.h>
 
 #define AUTH_LOOKUP_TEXT_MAX 512                 /* bytes of a name and a password */
-#define AUTH_LOOKUP_KEEP     (60 * USEC_PER_SEC) /* who was right need not be asked about again */
-#define AUTH_LOOKUP_KEEP_NO  USEC_PER_SEC        /* who was wrong; long enough for him to hear it */
+#define AUTH_LOOKUP_KEEP     (60 * USEC_PER_SEC) /* cache time of a success */
+#define AUTH_LOOKUP_KEEP_NO  USEC_PER_SEC        /* of a failure; long enough to send the reply */
 
 enum auth_lookup_state { AUTH_LOOKUP_UNKNOWN, AUTH_LOOKUP_YES, AUTH_LOOKUP_NO };
 
 struct auth_lookup_question {
-    struct conn_addr from; /* who asked first */
-    uint8_t  digest[HMAC_BYTES]; /* of both */
+    struct conn_addr from; /* the first client that asked */
+    uint8_t  digest[HMAC_BYTES]; /* of name and password */
     uint16_t name_len, password_len;
     char     text[AUTH_LOOKUP_TEXT_MAX]; /* the name, then the password */
 };
 
 struct auth_lookup;
 
-/* NULL without memory.  Gives. */
+/* Returns NULL if out of memory. */
 struct auth_lookup *auth_lookup_new(void);
-/* NULL is fine. */
+/* NULL is allowed. */
 void auth_lookup_free(struct auth_lookup *i);
 
 enum auth_lookup_state auth_lookup_cached(struct auth_lookup *i, const uint8_t digest[HMAC_BYTES],
                                           usec_t now);
-/* Asks, now or when it is said again: look, and ask, when auth_lookup_count() has changed. */
+/* Queues a query if possible. Check the cache and retry when auth_lookup_count() has changed. */
 void auth_lookup_ask(struct auth_lookup *i, const struct conn_addr *from,
                      const uint8_t digest[HMAC_BYTES], struct slice name, struct slice password);
 /* Returns the queue for SASL mechanisms other than PLAIN.  The next two calls cover it as well. */
 struct sasl_exchange_queue *auth_lookup_exchanges(struct auth_lookup *i);
-/* How many answers came so far. */
+/* Returns the number of results so far. */
 uint64_t auth_lookup_count(const struct auth_lookup *i);
 
-/* True if there are questions since it was last true: wake who asks. */
+/* True if queries were queued since it last returned true: wake the query thread. */
 bool auth_lookup_is_pending(struct auth_lookup *i);
-/* The next question, which is then to be answered; false: there is none. */
+/* Copies the next query, which the caller must answer. Returns false if there is none. */
 bool auth_lookup_next(struct auth_lookup *i, struct auth_lookup_question *ret);
 void auth_lookup_answer(struct auth_lookup *i, bool yes, usec_t now);

@@ -1,9 +1,10 @@
 /*
- * login_throttle.h - limits wrong guesses of secrets, by address or by address and user.
+ * login_throttle.h - rate-limits failed logins, by address or by address and user.
  *
- * Each wrong guess is forgotten after a minute's share; who has used up a minute's worth waits.
- * rate_limit.h says what an address is.  Of IPv6 somebody may have a whole network of 48 bits,
- * which is allowed 16 times as much together.  Lock-free; any thread.
+ * The allowance refills evenly, with a burst of one minute's worth. rate_limit.h defines an
+ * address. One attacker may own an IPv6 /48, so each /48 is limited to 16 times the rate.
+ *
+ * Lock-free; any thread. Tested in t/unit/node/auth/auth.c.
  */
 #pragma once
 #include "node/auth/rate_limit.h"
@@ -27,13 +28,13 @@ struct guess {
 
 /* The salt is random, see rate_limit.h. */
 void login_throttle_init(struct login_throttle *g, uint64_t salt);
-/* True if both are one address, of IPv6 one network of 48 bits. */
+/* True if both are the same address, or in the same IPv6 /48. */
 bool login_throttle_same_network(const struct conn_addr *a, const struct conn_addr *b);
 
-/* False: too many of the last minute were wrong, do not look at this one.  0 a minute: no limit. */
+/* Returns false if the attempt must be refused unchecked. per_minute 0: no limit. */
 bool login_throttle_allow(const struct login_throttle *g, const struct conn_addr *from,
                           int64_t per_minute, usec_t now);
-/* That one was wrong. */
+/* Counts a failed attempt. */
 void login_throttle_fail(struct login_throttle *g, const struct conn_addr *from, int64_t per_minute,
                          usec_t now);
 

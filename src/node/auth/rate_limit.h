@@ -1,14 +1,12 @@
 /*
- * rate_limit.h - what an address has had of something that each gets an even amount of by time.
+ * rate_limit.h - limits how much each client address may use per unit of time.
  *
- * What it takes becomes a debt in time, which passes by itself.  The table has a fixed size and
- * nothing in it is given up for something new, so nobody gets rid of his debt by making more of it
- * from elsewhere.  The price: an address has a place in each row, by chance that outsiders cannot
- * help along, and if others are in all of them owes what they do.  1,000 who are in debt do that to
- * one address of 1,100.
+ * GCRA in a fixed-size count-min sketch. Entries are never evicted, so an attacker cannot reset its
+ * limit by using more addresses. A salted hash picks one slot per row. An address that collides in
+ * all rows shares the debt of others: 1 address in 1,100 while 1,000 are in debt.
  *
- * An address of IPv6 stands for its network of 64 bits, because one machine has all of it.  Unix
- * sockets are one address.  Lock-free; any thread.
+ * An IPv6 address stands for its /64, which one machine may own. All Unix sockets are one address.
+ * Lock-free; any thread. Tested in t/unit/node/auth/auth.c and t/unit/node/session/udp_session.c.
  */
 #pragma once
 #include "base/clock.h"
@@ -19,13 +17,13 @@
 #define RATE_LIMIT_ROWS  2u
 #define RATE_LIMIT_SLOTS 32768u /* in a row */
 
-/* Zeroed but for salt: nobody owes anything. */
+/* Starts zeroed, except for salt. */
 struct rate_limit {
-    uint64_t        salt; /* random: decides who shares a place */
-    _Atomic int64_t clear[RATE_LIMIT_ROWS][RATE_LIMIT_SLOTS]; /* usec_t: when all is paid */
+    uint64_t        salt; /* random, so that collisions are unpredictable */
+    _Atomic int64_t clear[RATE_LIMIT_ROWS][RATE_LIMIT_SLOTS]; /* usec_t: when the debt ends */
 };
 
-/* How long it takes until the address owes nothing.  Each account of an address counts apart. */
+/* Returns the time until the address has no debt. Each account of an address counts separately. */
 usec_t rate_limit_wait(const struct rate_limit *d, const struct conn_addr *from, uint64_t account,
                        usec_t now);
 void rate_limit_charge(struct rate_limit *d, const struct conn_addr *from, uint64_t account,

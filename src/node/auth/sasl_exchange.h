@@ -1,10 +1,11 @@
 /*
- * sasl_exchange.h - passes the steps of SASL exchanges (RFC 4422) between workers and the SASL
- * thread.
+ * sasl_exchange.h - passes SASL steps (RFC 4422) between workers and the SASL thread.
  *
- * Mechanisms other than PLAIN need several round trips and state in Cyrus SASL, which may block.
- * A worker queues the client's response and polls for the result; the connection waits meanwhile
- * (login.h).  The SASL thread works on a copy of the step, so the connection may close at any time.
+ * Mechanisms other than PLAIN need several round trips and state in Cyrus SASL, which may block. A
+ * worker queues the client's response and polls for the result; the connection waits meanwhile
+ * (login.h). The SASL thread works on a copy of the step, so the connection may close at any time.
+ *
+ * Tested in t/unit/node/auth/auth.c and t/system/auth.py.
  */
 #pragma once
 #include "base/slice.h"
@@ -16,7 +17,7 @@
 #define SASL_EXCHANGE_DATA_MAX      2048u /* bytes of a challenge or response */
 
 enum sasl_exchange_result {
-    SASL_EXCHANGE_WAITING, /* poll again when exchange_queue.answered has changed */
+    SASL_EXCHANGE_WAITING, /* poll again when sasl_exchange_queue.answered has changed */
     SASL_EXCHANGE_MORE,    /* the client must answer a challenge */
     SASL_EXCHANGE_OK,
     SASL_EXCHANGE_FAILED,
@@ -26,7 +27,7 @@ enum sasl_exchange_result {
 struct sasl_exchange_step {
     struct conn_addr          from;
     char                      mechanism[SASL_EXCHANGE_MECHANISM_MAX + 1];
-    bool                      is_abandoned; /* the client is gone: only free state */
+    bool                      is_abandoned; /* the client has closed: only free state */
     void                     *state;        /* the SASL thread's; NULL at the start and the end */
     enum sasl_exchange_result result;
     size_t                    len;

@@ -1,7 +1,8 @@
 /*
- * exec_impl.h - what the files that execute commands share.
+ * exec_impl.h - declares the command handlers and their shared helpers.
  *
- * Private to execute.c, exec_watch.c and the exec_ files.  All calls: the worker's thread.
+ * Private to this folder. All calls: the worker's thread.
+ * Tested in t/unit/node/session/conversations.c.
  */
 #pragma once
 #include "node/command/execute.h"
@@ -9,10 +10,7 @@
 #include "node/stats/watch.h"
 #include <stdbool.h>
 
-/*
- * One command: fills *r.  item is the value of a storing command that was streamed (taken), else
- * NULL.
- */
+/* Executes a command and fills *r. Takes ownership of item: a streamed value, or NULL. */
 typedef void exec_fn(struct exec_ctx *x, const struct command *c, struct item *item,
                      struct reply *r);
 
@@ -24,11 +22,11 @@ void exec_store_starved(struct exec_ctx *x, const struct command *c, struct repl
 
 /* exec_arith.c */
 exec_fn exec_arith_run; /* incr, decr, ma */
-exec_fn exec_arith_count;     /* incrby and its kin of Redis */
+exec_fn exec_arith_count;     /* Redis INCRBY and related commands */
 
 /* exec_redis.c */
 exec_fn exec_expire, exec_look;
-/* A command of Redis is answered again: says so if the answer is not known any more. */
+/* For a duplicate Redis command: sets an error if the original reply cannot be rebuilt. */
 void exec_redis_repeated(const struct command *c, struct reply *r);
 
 /* exec_meta.c */
@@ -39,29 +37,28 @@ exec_fn exec_error, exec_meta_noop, exec_noop, exec_flush, exec_version, exec_ve
     exec_stats, exec_shutdown, exec_cache_memlimit, exec_sasl, exec_refresh_certs, exec_debugtime;
 
 /* exec_cluster.c */
-#define EXEC_CLUSTER_KEY "AmazonElastiCache:cluster" /* what auto discovery asks for, where nobody \
-                                                        stored anything under it */
+#define EXEC_CLUSTER_KEY "AmazonElastiCache:cluster" /* auto discovery, unless an item has it */
 exec_fn exec_config, exec_cluster;
-/* The value of that key: r becomes a hit, a miss if it is longer than PEER_INLINE_MAX, or says that
- * there is no memory.  There is a view. */
+/* Fills *r with the value of that key: a hit, a miss if it exceeds PEER_INLINE_MAX, or an
+ * out-of-memory error. Requires a view. */
 void exec_cluster_value(struct worker *w, struct reply *r);
 
-/* exec_locate.c: "cluster where" and "cluster ring", which anybody may ask.  False: it is neither.
- * There is a view. */
+/* exec_locate.c: "cluster where" and "cluster ring", open to all clients. Returns false for
+ * other subcommands. Requires a view. */
 struct words;
 bool exec_where(struct worker *w, const struct words *words, struct reply *r);
-/* exec_cluster_keys.c: "cluster keys", for who may say it. */
+/* exec_cluster_keys.c: "cluster keys". The caller checks the permission. */
 void exec_keys_run(struct worker *w, const struct words *words, struct reply *r);
 
 /* exec_tune.c */
 exec_fn exec_slabs, exec_lru, exec_lru_crawler, exec_watch;
 
-/* exec_watch.c: what "stats detail" and watchers are to know of a command that was executed. */
+/* exec_watch.c: reports an executed command to "stats detail" and to watchers. */
 void exec_watch_command(struct exec_ctx *x, const struct command *c, const struct reply *r);
-/* The store's own doings, as far as they are watched. */
+/* Reports store events to watchers. */
 void exec_watch_store(struct worker *w);
 
-/* True if somebody observes, detail (WORKER_DETAIL) or a watcher's streams. */
+/* True if "stats detail" (WORKER_DETAIL) or a watcher is active, or during recovery. */
 static inline bool
 exec_is_observed(const struct worker *w)
 {
@@ -82,10 +79,7 @@ exec_saw(struct exec_ctx *x, enum store_found found, const struct store_hit *h)
     }
 }
 
-/*
- * Store seconds at which an item with this exptime ends.  Items that come without one get the
- * node's default.
- */
+/* Converts exptime to store seconds. An exptime of 0 gets default_ttl. */
 static inline uint32_t
 exec_expiry(const struct worker *w, int64_t exptime)
 {
@@ -103,7 +97,7 @@ exec_has(const struct command *c, char letter)
     return (c->meta.has & META_BIT(letter)) != 0;
 }
 
-/* An item was there, but its time was over. */
+/* Counts a lookup that found an expired or flushed item. */
 static inline void
 exec_count_gone(struct worker *w, enum store_found found)
 {
@@ -154,7 +148,7 @@ exec_count_delete(struct worker *w, enum store_found found, uint8_t class_id)
     exec_count_gone(w, found);
 }
 
-/* Seconds an item has left: -1 for ever. */
+/* Returns the remaining TTL in seconds; -1: no expiry. */
 static inline int64_t
 exec_ttl(const struct worker *w, uint32_t expires)
 {
@@ -166,10 +160,8 @@ exec_ttl(const struct worker *w, uint32_t expires)
     return expires > now ? (int64_t)(expires - now) : 0;
 }
 
-/*
- * Store seconds at which an item ends that a meta command makes because N is there: flags take
- * effect in their order, so it is what T and N have done to it before the flag of this place.
- */
+/* Returns the expiry, in store seconds, of an item created by meta flag N. Flags apply in order,
+ * so only a T or N ahead of position `before` counts. */
 static inline uint32_t
 exec_new_expiry(const struct worker *w, const struct command *c, uint8_t before)
 {
@@ -182,7 +174,7 @@ exec_new_expiry(const struct worker *w, const struct command *c, uint8_t before)
     return by_N ? exec_expiry(w, m->vivify_ttl) : by_T ? exec_expiry(w, m->ttl) : 0;
 }
 
-/* The key is not there, and its client wants it to be so: others may still hold a copy. */
+/* Unlocks after the delete of a missing key. Still replicates it: a replica may have the key. */
 static inline void
 exec_unlock_absent(struct exec_ctx *x, struct store_txn *t)
 {

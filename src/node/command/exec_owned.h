@@ -2,10 +2,10 @@
  * exec_owned.h - executes a command on a key that this node owns, for clients, peers and retries.
  *
  * The steps, in order: detect a duplicate, check the disk, check the quorum, adopt an unverified
- * record, execute and replicate, defer the reply until the replicas acknowledge.  The caller has
+ * record, execute and replicate, defer the reply until the replicas acknowledge. The caller has
  * checked ownership and room in the write-ahead log, since each caller waits in its own way.
  *
- * The worker's thread.
+ * The worker's thread. Tested in t/unit/node/replication/replicate.c.
  */
 #pragma once
 #include "node/core/client.h"
@@ -15,7 +15,7 @@
 struct exec_origin {
     struct client           *client;
     uint64_t                 request;  /* id of a command that may be retried */
-    struct replyq_segment   *hole;     /* the place of the reply, if it has one already */
+    struct replyq_segment   *hole;     /* the reserved reply, if any */
     const struct peer_frame *frame;    /* the frame of a peer's command, */
     unsigned                 index;    /* ... and its position there */
     enum peer_value          value;    /* PARTS: it arrives later; REFUSED: it was discarded */

@@ -1,7 +1,8 @@
 /*
- * client.h - the state of one client connection: input, reply queue and what it waits for.
+ * client.h - holds the state of one client connection: input, reply queue and wait state.
  *
- * A session (session.h) owns it and dispatch.h runs its commands.  All calls: the worker's thread.
+ * A session (session.h) owns it and dispatch.h runs its commands. All calls: the worker's thread.
+ * Tested in t/unit/node/session/session.c.
  */
 #pragma once
 #include "base/clock.h"
@@ -23,77 +24,75 @@ struct watcher;
 
 enum __attribute__((packed)) client_protocol {
     CLIENT_UNKNOWN,
-    CLIENT_TEXT_LOGIN, /* from here on: of who has to say first who he is, see login.h */
+    CLIENT_TEXT_LOGIN, /* from here on: unauthenticated, see login.h */
     CLIENT_BINARY_LOGIN,
     CLIENT_RESP_LOGIN,
-    CLIENT_TEXT, /* from here on: of who is let in */
+    CLIENT_TEXT, /* from here on: authenticated, or no login required */
     CLIENT_BINARY,
     CLIENT_RESP,
     CLIENT_PEER,
 };
 
-/*
- * What a dialog waits for that has sent commands to other nodes; meanwhile it takes no input.
- * CLIENT_WAIT_REPLIES: every answer, because the next command may not overtake those before it.
- */
+/* Why a client takes no input. CLIENT_WAIT_REPLIES waits for all forwarded commands, because the
+ * next command must not overtake them. */
 enum __attribute__((packed)) client_wait {
     CLIENT_READY,
     CLIENT_WAIT_ROOM,
     CLIENT_WAIT_REPLIES,
-    CLIENT_WAIT_VIEW, /* this node acts, but not yet: peers_hold() */
-    CLIENT_WAIT_WAL,  /* for room in the journal: wal_wait.h */
-    CLIENT_WAIT_AUTH, /* for who knows the client: login.h */
+    CLIENT_WAIT_VIEW, /* this node is primary but may not serve yet: peers_hold() */
+    CLIENT_WAIT_WAL,  /* for room in the log buffer: wal_wait.h */
+    CLIENT_WAIT_AUTH, /* for the external user database: login.h */
 };
-/* The command at the front of the input has been begun, and its answers have come since. */
+/* Where the command at the front of the input resumes after its remote replies have arrived. */
 enum __attribute__((packed)) client_resume_point { BEGUN_NOTHING, BEGUN_FLUSH, BEGUN_LINE };
 
-/* Zeroed but for worker and accepts: a client that has not said anything. */
+/* Starts zeroed, except for worker and accepts. */
 struct client {
     struct worker           *worker;
     struct recvbuf           in;
     struct replyq            out;
     union parser             parser;
     struct upload           *pending; /* the command whose value is being received, or NULL */
-    struct metadump         *dump;    /* the list of keys that is being answered, or NULL */
-    /* the client watches and is not listened to any more, or NULL */
+    struct metadump         *dump;    /* the key dump in progress, or NULL */
+    /* set after "watch", when input is ignored; else NULL */
     struct watcher          *watcher;
-    uint64_t                 swallow; /* bytes of input to throw away next */
+    uint64_t                 swallow; /* bytes of input to discard next */
     usec_t                   active;  /* time of the last command, or bytes of a value */
     enum session_accepts     accepts;
     enum client_protocol     speaks;
     bool                     waiting; /* the input ends within a value */
-    bool                     work;    /* input was left although it could be executed */
-    bool                     closing; /* no more input is taken; over when out is empty */
-    /* ... because it could not be followed, or there was no memory */
+    bool                     work;    /* executable input remains */
+    bool                     closing; /* takes no input; closes when out is empty */
+    /* closing after a protocol error or out of memory */
     bool                     broken;
     bool                     aborted; /* client_abort() was called, and dispatch_reap() not yet */
-    bool                     is_datagram; /* the input is whole: no more of it is waited for */
-    bool                     lost;    /* an answer was, for lack of memory: it cannot go on */
-    bool                     answered; /* in the list of those that got answers */
-    bool                     line_failed;  /* keys of the line in work have no answer */
-    bool                     line_loud;    /* ... and that is an error, said at its end */
-    bool                     flush_failed; /* a node has not flushed, or does not say so */
-    bool                     is_summing;   /* one hole is its own: answers to parts are kept back */
-    bool                     part_first;   /* peer_server_tx() named a part in front of answers */
+    bool                     is_datagram; /* no more input will follow */
+    bool                     lost;    /* a reply was lost; the connection must close */
+    bool                     answered; /* on the list peers.answered */
+    bool                     line_failed;  /* a key of the current multiget has failed */
+    bool                     line_loud;    /* such a failure ends the multiget with an error */
+    bool                     flush_failed; /* a node has not confirmed flush_all */
+    bool                     is_summing;   /* one reserved reply holds back partial RESP results */
+    bool                     part_first;   /* peer_server_tx() put a chunk before the replies */
     enum client_wait         wait;
     enum client_resume_point begun;
-    /* bytes of another node's answer, going by those before; 0: none came yet */
+    /* estimated bytes of the next remote reply; 0: no sample yet */
     uint32_t                 expect;
-    struct request          *requests; /* list of frames whose answers it awaits */
-    struct commit           *commits;  /* answers that wait for copies: replicate.h */
-    uint64_t                 ring;     /* number of the ring by which they were sent */
+    struct request          *requests; /* list of frames that await replies */
+    struct commit           *commits;  /* replies that wait for replicas: replica_wait.h */
+    uint64_t                 ring;     /* ring number when the requests were sent */
     struct client           *answered_next;
     struct client           *held_next;
-    struct peer_server      *serve;    /* of a connection of another node, else NULL */
-    struct bulkq            *lane;     /* long values for that node; serve owns it */
+    struct peer_server      *serve;    /* set if the client is another node */
+    struct bulkq            *lane;     /* large values for that node; serve owns it */
     struct conn_row         *row;      /* its entry in "stats conns", or NULL */
     struct redis_session    *redis;    /* of a client that speaks RESP, else NULL */
 };
 
-#define CLIENT_EXPECT      (32u << 10)  /* bytes: of an answer to who has got none yet */
-#define CLIENT_EXPECT_LONG (256u << 10) /* the same to who has got one in parts */
+#define CLIENT_EXPECT      (32u << 10)  /* bytes; initial estimate of a remote reply */
+#define CLIENT_EXPECT_LONG (256u << 10) /* the estimate after a chunked reply */
 
-/* Bytes that one more answer of another node is expected to have. */
+/* Returns the estimated size of the next remote reply in bytes. */
 static inline size_t
 client_expected_reply(const struct client *d)
 {
@@ -102,17 +101,16 @@ client_expected_reply(const struct client *d)
 
 /* Stops executing commands until there is room for replies. */
 void client_pause(struct client *d);
-/* Answers of other nodes came: it may have room again, or what it waited for. */
+/* Call when remote replies have arrived. Ends the client's wait if possible. */
 void client_peer_replied(struct client *d);
 
-/* Takes no more input because there is no memory for it, and says so. */
+/* Stops reading and sends an out-of-memory error. */
 void client_out_of_memory(struct client *d);
 /* Drops the input and marks the connection as aborted; dispatch_reap() drops the replies. */
 void client_abort(struct client *d);
-/* The same for lack of memory, which is counted, while it runs. */
+/* Aborts the running client for lack of memory, and counts reason. */
 void client_fail(struct client *d, enum metric reason);
 
-/* Answers one command. */
 static inline void
 client_reply(struct client *d, const struct command *c, const struct reply *r)
 {
@@ -133,10 +131,8 @@ client_owes(const struct client *d)
     return d->out.bytes > 0 || d->out.holes > 0 || d->worker->tx_used > d->worker->tx_queued;
 }
 
-/*
- * True if one more command may be answered now.  What other nodes owe counts with what it may come
- * to: a client that asks for many long values and does not read them would have us keep them all.
- */
+/* True if there is room for one more reply. Outstanding remote replies count with their
+ * estimated size, which bounds the memory of a client that does not read. */
 static inline bool
 client_has_room(const struct client *d)
 {

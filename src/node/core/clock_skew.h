@@ -1,10 +1,10 @@
 /*
- * clock_skew.h - decides about records whose versions are too far ahead of this node's clock.
+ * clock_skew.h - accepts or refuses records with versions far ahead of this node's clock.
  *
- * Versions never go back, so they stay ahead for a while after a fast clock was corrected.  The
- * sender's clock therefore decides.  If it is at most max_clock_ahead ahead, this node's versions
- * follow and the record is taken.  Otherwise the record is refused and counts as a missing copy
- * until membership_clock.c has it read again.
+ * Versions never go back, so they stay ahead for a while after a fast clock was corrected. The
+ * sender's clock therefore decides. If it is at most max_clock_ahead ahead, this node's versions
+ * follow and the record is accepted. Otherwise the record counts as a missing replica until
+ * membership_clock.c has it read again. Tested in t/cluster/clocks.py.
  */
 #pragma once
 #include "types/cluster.h"
@@ -13,12 +13,12 @@
 struct record;
 struct worker;
 
-/* Shared by the workers and control.  Starts zeroed.  Any thread. */
+/* Shared by the workers and membership. Starts zeroed. Any thread. */
 struct clock_skew {
-    _Atomic usec_t  refused_at;    /* when a worker last refused a copy; 0: none is missing */
+    _Atomic usec_t  refused_at;    /* when a worker last refused a record; 0: none is missing */
     _Atomic usec_t  refused_ahead; /* by how much its sender's clock was ahead */
-    _Atomic node_id peer;          /* the member whose clock differs most; 0: all agree */
-    _Atomic bool    is_refused;    /* another node refuses this node's copies */
+    _Atomic node_id peer;          /* the member with the largest skew; 0: all agree */
+    _Atomic bool    is_refused;    /* another node refuses this node's records */
 };
 
 /*
@@ -28,5 +28,5 @@ struct clock_skew {
  */
 bool clock_skew_admits(struct worker *w, const struct record *r, int64_t sender_ms, bool asked);
 
-/* True if copies from or to this node are missing because of a clock. */
+/* True if replicas from or to this node are missing because of clock skew. */
 bool clock_skew_lacks_replicas(const struct clock_skew *k);

@@ -1,10 +1,8 @@
 /*
- * conn_table.h - who is connected: the rows of "stats conns".
+ * conn_table.h - tracks open connections and listeners for "stats conns".
  *
- * The driver opens a row for each connection and listener and closes it; the worker that owns the
- * connection keeps state and activity up to date by relaxed stores; any thread may print.  Rows
- * are never freed before the registry is, only reused.  Opening, closing and printing take the
- * registry's lock (printing for a few rows at a time), updating does not.
+ * The driver opens and closes rows. The connection's worker updates its row with relaxed stores,
+ * without the lock. Any thread may read. Rows are reused, and freed only with the table.
  */
 #pragma once
 #include "base/buf.h"
@@ -41,20 +39,16 @@ struct conn_row {
 struct conn_table;
 struct conn_table *conn_table_new(void);
 void conn_table_free(struct conn_table *c);
-/* NULL without memory.  Any thread. */
+/* Returns NULL if out of memory. Any thread. */
 struct conn_row *conn_table_open(struct conn_table *c, int fd, const struct conn_addr *peer,
                                  const struct conn_addr *local, usec_t now);
 void conn_table_close(struct conn_table *c, struct conn_row *row);
-/* Rows ever made: "connection_structures". */
+/* Returns the number of allocated rows: "connection_structures". */
 uint64_t conn_table_rows(struct conn_table *c);
-/*
- * Calls each() with a copy of every open row, without the registry's lock, which is taken for a few
- * rows at a time: what opens or closes meanwhile may be seen or not.  Any thread.
- */
+/* Calls each() with a copy of every open row, outside the lock. May miss rows that open or close
+ * meanwhile. Any thread. */
 void conn_table_each(struct conn_table *c, void (*each)(void *arg, const struct conn_row *row),
                      void *arg);
-/*
- * True if a connection begins on this machine: by a Unix socket, from a loopback address, or from
- * the very address that is listened at.  Of datagrams nobody knows.
- */
+/* True if the client is on this machine: it uses a Unix socket, a loopback address or the
+ * listening address. False for UDP, where the source can be spoofed. */
 bool conn_is_local(const struct conn_row *row);

@@ -1,7 +1,8 @@
 /*
- * exec_ctx.h - the context of one command: who sent it, and which replicas got its changes.
+ * exec_ctx.h - holds the context of one command: its client and the replicas that got its changes.
  *
  * It lives on the stack of the caller of execute() or exec_owned().
+ * Tested in t/unit/node/replication/replicate.c and t/unit/node/stats/watch.c.
  */
 #pragma once
 #include "node/core/client.h"
@@ -9,18 +10,18 @@
 
 struct peer_frame;
 
-/* Of a command that is observed: what it found, and what became of a value it brought. */
+/* The lookup and store results of a command, for watchers. */
 struct exec_trace {
-    bool             looked;     /* the next three say something */
+    bool             looked;     /* the next three fields are valid */
     enum store_found found;
     uint8_t          class_id;
     uint32_t         value_len;
-    bool             stored;     /* it was a storing command, and the next four say something */
+    bool             stored;     /* a storage command: the fields below are valid */
     enum reply_code  status;
-    const char      *command;    /* memcached's word for what it was */
+    const char      *command;    /* memcached's name of the command */
     uint8_t          new_class;
-    uint32_t         new_len;    /* bytes of the value, with what it was joined to */
-    uint32_t         ttl;        /* seconds, 0: for ever */
+    uint32_t         new_len;    /* bytes of the value, after append or prepend */
+    uint32_t         ttl;        /* seconds; 0: no expiry */
 };
 
 /* The acknowledgements that the reply has to wait for: replica_wait.h. */

@@ -1,8 +1,8 @@
 /*
- * node.h - the node as a value: what its workers share.
+ * node.h - holds the state that all workers of a node share.
  *
- * Made once by the daemon (or a test); workers and sessions keep a pointer to
- * it.  No socket, no clock, no thread of its own.
+ * The daemon or a test creates it once; workers and sessions store a pointer to it. It has no
+ * socket, clock or thread.
  */
 #pragma once
 #include "base/clock.h"
@@ -31,13 +31,12 @@ struct worker;
 
 #define NODE_WORKERS_MAX 64
 
-/* What a command asked of the process; the daemon looks at it after each turn and at least once a
- * second. */
+/* A request to the process. The daemon polls it after each loop iteration and every second. */
 enum node_request {
     NODE_REQUEST_NONE,
     NODE_REQUEST_STOP,
     NODE_REQUEST_STOP_GRACEFUL,
-    NODE_REQUEST_DRAIN, /* the same, but asked twice it is no more than asked once */
+    NODE_REQUEST_DRAIN, /* the same, but idempotent */
 };
 
 /* Facts about the process that "stats" shows and only the daemon knows. */
@@ -46,77 +45,70 @@ struct node_facts {
     usec_t      start;            /* time of day */
     const char *event_library;    /* e.g. "libev 4.33" */
     unsigned    reserved_fds;
-    bool        in_file;          /* items lie in a file: see store_restart() */
-    int         memory_file;      /* its descriptor; kept */
+    bool        in_file;          /* items are in a memory file: see store_restart() */
+    int         memory_file;      /* its descriptor; must stay open */
     /* CPU used so far; called by "stats".  May be NULL. */
     void (*cpu)(usec_t *ret_user, usec_t *ret_system);
 };
 
-/* What workers know of the key ring, which is main's, and ask it to change: "cluster keys". */
+/* The workers' view of the main thread's key ring, and their change request: "cluster keys". */
 struct node_keys {
-    _Atomic uint64_t id[KEYRING_MAX]; /* the first seals; 0: there are no more */
+    _Atomic uint64_t id[KEYRING_MAX]; /* the first encrypts; 0 ends the list */
     _Atomic int      asked;           /* enum keyring_change, or NODE_KEYS_ASKING */
-    _Atomic uint64_t asked_id;        /* ... of this key; written before that */
+    _Atomic uint64_t asked_id;        /* the key to change; written before asked */
 };
-#define NODE_KEYS_ASKING (-1) /* somebody is about to */
+#define NODE_KEYS_ASKING (-1) /* a worker is writing a request */
 
-/* The certificates that clients are shown, as far as commands have to do with them. */
+/* Access to the TLS certificates of the client listeners. */
 struct node_certs {
-    /* Reads them again if they have changed, and says what is wrong.  Any thread; NULL: there is no
-     * TLS. */
+    /* Reloads them if they have changed. Any thread. NULL without TLS. */
     err_t (*refresh)(void *arg, struct err_detail *d);
-    void *arg;                       /* kept */
-    _Atomic(usec_t) read_at;         /* when they were */
+    void *arg;                       /* not owned */
+    _Atomic(usec_t) read_at;         /* time of the last load */
 };
 
 struct node {
-    struct settings      *settings;   /* LIVE values are read as they are now */
+    struct settings      *settings;   /* LIVE values may change at any time */
     struct store         *store;
     struct conn_table    *conns;      /* node/core/conn_table.h */
     struct link_stats    *peer_rows;  /* node/peer/link_stats.h: "stats peers" */
     struct request_dedup *requests;   /* node/replication/request_dedup.h */
-    /* node/wal/wal_buffer.h; NULL: nothing is logged.  The node's from the moment it is set, which
-     * is before workers are made */
+    /* NULL without a write-ahead log. Owned by the node; set before workers are created. */
     struct wal_buffer    *journal;
-    struct auth          *auth;       /* node/auth/auth.h: who may log in; NULL: nobody has to.  The
-                                         node's from the moment it is set, which is before workers
-                                         are made */
-    struct node_certs     certs;      /* the node's from the moment they are set, as auth */
+    struct auth          *auth;       /* NULL: no login required. Owned and set like journal */
+    struct node_certs     certs;      /* set before workers are created */
     struct stats_prefix  *prefixes;   /* node/stats/stats_prefix.h: "stats detail" */
     struct watches       *watches;    /* node/stats/watch.h: "watch" */
     struct node_facts     facts;
     struct worker        *workers[NODE_WORKERS_MAX];
     unsigned              worker_count;
     struct metrics        shared;     /* the row of the main thread: accepts, refusals */
-    struct metrics        upkeep;     /* the row of the upkeep thread */
-    struct metrics        disk;       /* ... of the one that writes the log */
-    struct metrics        snapshots;  /* ... and of the one that takes snapshots */
-    struct metrics        recovery;   /* what the start found on the disk */
+    struct metrics        upkeep;     /* of the maintenance thread */
+    struct metrics        disk;       /* of the write-ahead log thread */
+    struct metrics        snapshots;  /* of the snapshot thread */
+    struct metrics        recovery;   /* of recovery at startup */
     struct metrics_sum    baseline;   /* of "stats reset"; under baseline_lock */
     _Atomic int           baseline_lock;
-    struct latency       *latency_base; /* the same for node/core/latency.h; NULL: none.  Under
-                                           latency_lock */
+    struct latency       *latency_base; /* the same for latency.h, or NULL; under latency_lock */
     struct spin           latency_lock;
-    _Atomic(struct view *) view;      /* NULL: the node is alone.  See worker_turn() */
-    _Atomic uint64_t      upkeep_seen; /* number of the view that the upkeep thread uses */
-    _Atomic uint64_t      swept;      /* held_number for which strays were looked for */
-    _Atomic bool          gap;        /* another node could not tell us everything: what this one
-                                         holds is to be copied anew */
+    _Atomic(struct view *) view;      /* NULL: standalone. See worker_turn() */
+    _Atomic uint64_t      upkeep_seen; /* number of the maintenance thread's view */
+    _Atomic uint64_t      swept;      /* held_number of the last sweep: ownership.h */
+    _Atomic bool          gap;        /* this node has missed updates and must resync */
     struct clock_skew     skew;
     _Atomic int           request;    /* enum node_request */
-    _Atomic uint64_t      forget;     /* node_id of a dead member whose place is to end; 0: none */
-    _Atomic(char *)       join;       /* where else members may be found, as in the setting of that
-                                         name; who takes it frees it.  NULL: nothing new */
+    _Atomic uint64_t      forget;     /* node_id of a dead member to remove; 0: none */
+    _Atomic(char *)       join;       /* a new seed, as in the join setting, or NULL. The
+                                         consumer frees it */
     struct node_keys      keys;
     _Atomic int           accepting;  /* 1 while listeners accept */
-    _Atomic bool          recovering; /* the data is being read, or others shut the node out: keys
-                                         are not there yet */
+    _Atomic bool          recovering; /* keys are unavailable: data is loading, or the cluster
+                                         rejects this node */
     _Atomic int64_t       clock_shift; /* usec; debugtime: see node_time() */
     _Atomic int64_t       clock_held;  /* usec_t; debugtime stopped the clock here; 0: it runs */
 };
 
-/* The steady time that the node believes in, when really it is now: see debugtime.  Any
- * thread. */
+/* Returns the steady time now, as adjusted by debugtime. Any thread. */
 static inline usec_t
 node_time(const struct node *n, usec_t now)
 {
@@ -125,7 +117,7 @@ node_time(const struct node *n, usec_t now)
     return held != 0 ? held : now + atomic_load_explicit(&n->clock_shift, memory_order_relaxed);
 }
 
-/* True if a command asked for something that main has not seen yet.  Any thread. */
+/* True if a request to the main thread is pending. Any thread. */
 static inline bool
 node_is_asked(const struct node *n)
 {
@@ -135,13 +127,12 @@ node_is_asked(const struct node *n)
            atomic_load_explicit(&n->keys.asked, memory_order_relaxed) > KEYRING_NOTHING;
 }
 
-/* The key ring has a key with that id.  Any thread. */
+/* True if the key ring has a key with that id. Any thread. */
 bool node_has_key(const struct node *n, uint64_t id);
 
 /* Returns the current values of the store's LIVE settings. */
 struct store_tuning node_tuning(const struct settings *s);
-/* Tells the store what the LIVE settings are now; to be called after one of its own has changed.
- * Any thread. */
+/* Applies the LIVE settings to the store. Call after one has changed. Any thread. */
 void node_tune(struct node *n);
 
 /* Sums all rows.  Any thread. */

@@ -1,11 +1,11 @@
 /*
- * recvbuf.h - the bytes of one connection that are not parsed yet.
+ * recvbuf.h - buffers the unparsed input of one connection.
  *
- * During a turn they lie in the worker's receive buffer, where the kernel put them; what is left at
- * the end of the turn moves to a heap buffer of the connection's own.  A short rest is copied in
- * front of the next read, so that a connection owns memory for as short a time as possible; a long
- * one (a line of many keys) grows where it is, so that n bytes cost O(n) however they arrive.  All
- * calls: the worker's thread.
+ * Input is read into the worker's receive buffer. Any remainder moves to a heap buffer when the
+ * connection yields. A short remainder is copied in front of the next read, which frees that buffer
+ * early. A long one (a large multiget) grows in place, so n bytes cost O(n) however they arrive.
+ *
+ * All calls: the worker's thread. Tested in t/unit/node/session/buffers.c.
  */
 #pragma once
 #include "base/buf.h"
@@ -15,23 +15,20 @@
 #include <stddef.h>
 #include <sys/uio.h>
 
-#define RECVBUF_GATHER_MAX 4096u /* bytes: a rest up to this is short */
+#define RECVBUF_GATHER_MAX 4096u /* bytes; the limit of a short remainder */
 
 /* A zeroed struct is an empty input. */
 struct recvbuf {
-    struct slice rest;   /* unparsed; take bytes off its front as you like */
+    struct slice rest;   /* unparsed; the caller consumes it from the front */
     struct buf   own;
-    bool         is_own; /* rest lies in own, else in the worker's buffer */
+    bool         is_own; /* rest is in own, else in the worker's buffer */
 };
 
-/*
- * Where the next bytes are to be read to: behind the rest, in own or in the worker's buffer rx of
- * size bytes. Without memory {NULL, 0}.  Lent until recvbuf_received().
- */
+/* Returns the space for the next read, in own or in the worker's buffer rx of size bytes.
+ * Returns {NULL, 0} if out of memory. Valid until recvbuf_received(). */
 struct iovec recvbuf_space(struct recvbuf *in, char *rx, size_t size);
-/* n bytes were read there. */
+/* Reports n bytes read into that space. */
 void recvbuf_received(struct recvbuf *in, char *rx, size_t n);
-/* The worker needs its buffer back: keeps the rest in memory of its own.  False: no memory, nothing
- * lost yet. */
+/* Moves the remainder out of the worker's buffer. Returns false, unchanged, if out of memory. */
 MUST_CHECK bool recvbuf_detach(struct recvbuf *in);
 void recvbuf_clear(struct recvbuf *in);

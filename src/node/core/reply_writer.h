@@ -1,10 +1,10 @@
 /*
- * reply_writer.h - replies on their way out: written behind each other into the worker's send
- * buffer, then queued.
+ * reply_writer.h - serializes replies into the worker's send buffer and queues them.
  *
- * The replies of one turn lie side by side in w->tx and become one segment of the session's queue;
- * large values are queued by reference between them.  The session whose replies lie there holds the
- * worker's buffers (w->holder).  All calls: the worker's thread.
+ * Consecutive replies in w->tx become one segment of the session's queue; large values are queued
+ * by reference between them. The session must hold the worker's buffers (w->holder).
+ *
+ * All calls: the worker's thread. Tested in t/unit/node/session/buffers.c.
  */
 #pragma once
 #include "base/err.h"
@@ -19,30 +19,24 @@
  */
 #define REPLY_WRITER_ROOM (PROTO_HEAD_MAX + PROTO_TAIL_MAX + 8192u)
 
-/*
- * Bytes: a session that owes its client this much takes no more input until some of it is sent.
- * Values that are sent from the slab count with their size.  The reply to one command may overshoot
- * it.
- */
+/* Backpressure limit: a session with this many unsent bytes takes no input. Values sent from the
+ * slab count too. One reply may overshoot the limit. */
 #define REPLY_WRITER_QUEUE_MAX (1u << 20)
-/* The same while the buffers of all who do not read fast enough come to REPLY_WRITER_MEMORY. */
+/* The limit once the buffers of all slow readers reach REPLY_WRITER_MEMORY. */
 #define REPLY_WRITER_QUEUE_MIN (16u << 10)
 #define REPLY_WRITER_MEMORY    (64u << 20) /* of all workers together; read_buf_mem_limit if less */
 
-/* What stands in front of an answer's value (all of it, without one), and behind it; bytes. */
+/* Write the text before the value (or the whole reply) and after it. Return the length. */
 size_t reply_writer_head(const struct command *c, const struct reply *r, char *out);
 size_t reply_writer_tail(const struct command *c, const struct reply *r, char *out);
 
-/* Appends a pinned value, which is sent from the slab otherwise, and unpins it.  False: no
- * memory. */
+/* Appends a pinned value to b and unpins it. Returns false if out of memory. */
 MUST_CHECK bool reply_writer_copy_value(struct worker *w, struct buf *b, struct item *item);
 
-/*
- * Answers that other nodes owe one client at a time: more of them, and it waits.
- */
+/* Limit on outstanding remote replies per client. */
 #define REPLY_WRITER_HOLES_MAX 256u
 
-/* True if one more command may be answered now. */
+/* True if there is room for one more reply. */
 static inline bool
 reply_writer_has_room(const struct worker *w, const struct replyq *q)
 {
@@ -50,14 +44,14 @@ reply_writer_has_room(const struct worker *w, const struct replyq *q)
            q->bytes + (w->tx_used - w->tx_queued) < w->owes_max;
 }
 
-/* Sets w->owes_max by what the worker's clients are owed now. */
+/* Sets w->owes_max from the memory that the worker's unsent replies use. */
 void reply_writer_update_limit(struct worker *w);
 
-/* Writes the answer to one command (for which there was room); r->pinned is taken.  False: no
- * memory, the connection cannot go on. */
+/* Writes one reply, for which there must be room. Takes ownership of r->pinned. Returns false if
+ * out of memory; the connection must then close. */
 MUST_CHECK bool reply_writer_write(struct worker *w, struct replyq *q, const struct command *c,
                                    const struct reply *r);
-/* Puts what was written into the queue.  False: no memory. */
+/* Queues the written bytes. Returns false if out of memory. */
 MUST_CHECK bool reply_writer_flush(struct worker *w, struct replyq *q);
-/* The buffer is empty again: everything in it was sent, kept elsewhere or thrown away. */
+/* Empties the buffer. Its content must have been sent, copied or dropped. */
 void reply_writer_reset(struct worker *w);

@@ -1,7 +1,7 @@
 /*
  * replyq_pool.h - recycles the segments and blocks of reply queues.
  *
- * All calls: the worker's thread.
+ * All calls: the worker's thread. Tested in t/unit/node/core/replyq.c.
  */
 #pragma once
 #include "base/freelist.h"

@@ -1,26 +1,26 @@
 /*
- * route.h - where a command is to be executed.
+ * route.h - picks the node that executes a command.
  *
- * Asked once for each command, before it is executed.  A lone node answers everything itself; in a
- * cluster a command with a key goes to the node that acts for the key, by the worker's view.
+ * In a cluster, a command with a key goes to the key's primary in the worker's view. A standalone
+ * node executes everything. Tested in t/unit/node/forward/forward.c.
  */
 #pragma once
 #include "cluster/view.h"
 #include "node/core/worker.h"
 #include "types/command.h"
 
-/* Besides the places of a view. */
+/* Routes other than a node's index in the view. */
 #define ROUTE_HERE   0xfffeu
-#define ROUTE_NOBODY VIEW_NOBODY /* nobody acts for the key */
+#define ROUTE_NOBODY VIEW_NOBODY /* the key has no primary */
 
-/* True for commands that are about one key, whose hash and route are asked for. */
+/* True for single-key commands, which need a hash and a route. */
 static inline bool
 route_has_key(const struct command *c)
 {
     return c->op >= OP_GET && c->op <= OP_META_DEBUG;
 }
 
-/* The place of a command with a key, whose hash is filled. */
+/* Returns the route of a command with a key. c->hash must be set. */
 static inline uint16_t
 route_command(const struct worker *w, const struct command *c)
 {

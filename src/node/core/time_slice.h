@@ -1,12 +1,12 @@
 /*
  * time_slice.h - limits how long one connection runs before the worker serves the others.
  *
- * A quantum ends after TIME_SLICE_NSEC, after reqs_per_event requests, or when the reply buffer is
- * full (reply_writer.h).  A command is never interrupted, and the first command always runs.
+ * A time slice ends after TIME_SLICE_NSEC, after reqs_per_event requests, or when the reply buffer
+ * is full (reply_writer.h). A command is never interrupted, and the first command always runs.
  *
- * The clock is read rarely.  Each command spends credit by its estimated cost, and the clock is
- * read when the credit is used up.  The first reading starts the measurement.  The driver supplies
- * the clock; without one only counts and bytes end a quantum, so simulations are deterministic.
+ * The clock is read rarely. Each command spends credit by its estimated cost, and the clock is read
+ * when the credit is used up. The first reading starts the measurement. The driver supplies the
+ * clock; without one only counts and bytes end a slice, so simulations are deterministic.
  *
  * All calls: the worker's thread.
  */
@@ -32,7 +32,7 @@ enum time_slice_state {
 struct time_slice {
     int32_t               credit;
     enum time_slice_state state;
-    uint32_t              requests_max; /* per quantum */
+    uint32_t              requests_max; /* per time slice */
     bool                  is_exact;   /* reqs_per_event was set: count requests as memcached does */
     bool                  ignores_clock; /* see request_limit.h */
     nsec_t           (*clock)(void);    /* monotonic; may be NULL */
@@ -56,7 +56,7 @@ time_slice_begin(struct time_slice *q)
     q->state = TIME_SLICE_UNTIMED;
 }
 
-/* Call before each command, or step of one.  Returns false if it must wait for the next quantum. */
+/* Call before each command, or step of one. Returns false if it must wait for the next slice. */
 static inline bool
 time_slice_admit(struct time_slice *q, enum op op)
 {

@@ -1,10 +1,10 @@
 /*
- * upload.h - a storing command whose value is still on its way.
+ * upload.h - holds a storage command while its value is being received.
  *
- * The command was parsed out of a buffer that is needed for other bytes meanwhile, so it is kept
- * here with copies of what it points to.  The value goes straight into the memory of the item that
- * will be stored.  Spare ones are kept by the worker: a steady stream of large values allocates
- * nothing but items.  All calls: the worker's thread.
+ * The command is deep-copied, because its input buffer is reused. The value is written straight
+ * into its item. The worker recycles uploads, so a stream of large values allocates only items.
+ *
+ * All calls: the worker's thread. Tested in t/unit/node/session/out_of_memory.c.
  */
 #pragma once
 #include "node/core/worker.h"
@@ -13,8 +13,8 @@
 #include "types/limits.h"
 
 struct upload {
-    struct upload      *next;   /* among the worker's spare ones, or those of a serve */
-    uint64_t            id;     /* of the frame it came in, in a serve */
+    struct upload      *next;   /* in the worker's free list, or a peer_server's list */
+    uint64_t            id;     /* frame id, in a peer_server */
     struct command      command;
     struct item        *item;   /* private until the command is executed; NULL: refused */
     enum reply_code     refusal; /* the reply if refused; RPL_NOTHING: the primary decides */
@@ -25,16 +25,13 @@ struct upload {
     char                opaque[OPAQUE_MAX + 1];
 };
 
-/* Copies the command and keeps the item until pending_drop() or until the caller takes it out. NULL
- * without memory: the item is still the caller's.  Gives. */
+/* Copies the command and takes ownership of item. Returns NULL if out of memory; the caller then
+ * still owns the item. Free with upload_free(). */
 struct upload *upload_new(struct worker *w, const struct command *c, struct item *item);
-/* Back to the worker, with what is left of it.  NULL is fine. */
+/* Drops the item, if any, and recycles p. NULL is allowed. */
 void upload_free(struct worker *w, struct upload *p);
-/*
- * Moves bytes of the value from the front of *in to the cursor of an item that execute_reserve() or
- * execute_hold() made, which gets the memory for them now; false: there is none for those that are
- * left.
- */
+/* Moves bytes from *in to an item from execute_reserve() or execute_hold(), and extends the item
+ * as needed. Returns false if out of memory. */
 bool upload_write(struct worker *w, struct value_cursor *v, struct slice *in);
-/* Frees the worker's spare ones. */
+/* Frees the worker's free list. */
 void upload_fini(struct worker *w);

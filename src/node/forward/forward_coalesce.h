@@ -1,8 +1,8 @@
 /*
  * forward_coalesce.h - lets identical gets of different clients share one forwarded request.
  *
- * A get only joins a request that is still unsent.  The reply to a sent one may be older than what
- * the client has seen since.  The worker's thread.
+ * A get only joins a request that is still unsent. The reply to a sent one may be older than what
+ * the client has seen since. The worker's thread. Tested in t/unit/node/forward/forward.c.
  */
 #pragma once
 #include "node/core/client.h"

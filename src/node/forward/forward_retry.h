@@ -1,11 +1,9 @@
 /*
- * forward_retry.h - commands that have lost their node: what was asked of a link that broke, of a
- * node that does not act any more, or that does not know yet that it does.
+ * forward_retry.h - retries forwarded commands after a broken link or a ring change.
  *
- * They go to whoever acts for their keys now, as soon as one does, with the id that they had: who
- * has executed one already, or has heard of its effect, does not do so again (request_dedup.h).
- * When their time is over they are excused.  Order within a key is kept: they were sent on one
- * link, and leave in that order.
+ * A command is retried at the key's current primary and fails at its deadline. It keeps its id, so
+ * it is not executed twice (request_dedup.h). Commands on one key were sent on one link and are
+ * retried in that order.
  *
  * All calls: the worker's thread.
  */
@@ -14,11 +12,11 @@
 
 struct peers;
 
-/* A request that is on no link any more looks for a node; not before the given time. */
+/* Schedules a retry, no earlier than at, of a request that is on no link. */
 void forward_retry_start(struct request *r, usec_t at);
-/* Everything that is in flight to a node that will not answer begins to. */
+/* Schedules retries of all requests in flight on the link. */
 void forward_retry_link(struct link *l, usec_t now);
-/* Sends what can be sent now, excuses what is too late. */
+/* Sends the retries that are possible now, and fails those past their deadline. */
 void forward_retry_step(struct peers *p, usec_t now);
-/* Nobody waits for any of them: forgets them. */
+/* Frees all pending retries. No client may be waiting for them. */
 void forward_retry_drop(struct peers *p);

@@ -1,5 +1,7 @@
 /*
  * link_handlers.h - routes the frames and events of links to forwarding and replication.
+ *
+ * Tested in t/unit/node/forward/forward.c and t/unit/node/replication/replicate.c.
  */
 #pragma once
 #include "node/peer/peers.h"

@@ -1,10 +1,9 @@
 /*
- * peer_server.h - the other end of a link: executes the commands that another node sends, and
- * answers in their clients' protocols.
+ * peer_server.h - executes commands forwarded by another node and replies in the client's protocol.
  *
- * It is the inside of a session that speaks frames (SESSION_PEER).  What is executed here is never
- * sent on.  All calls: the worker's thread; peer_server_run() while the session holds the worker's
- * buffers.
+ * It runs inside a SESSION_PEER session and never forwards a command again. All calls: the worker's
+ * thread; peer_server_run() while the session holds the worker's buffers.
+ * Tested in t/unit/node/forward/forward.c.
  */
 #pragma once
 #include "node/core/client.h"
@@ -15,20 +14,20 @@
 
 struct peer_server;
 
-/* The state of a connection of that kind; NULL without memory.  Gives. */
+/* Returns NULL if out of memory. */
 struct peer_server *peer_server_new(void);
-/* NULL is fine. */
+/* NULL is allowed. */
 void peer_server_free(struct worker *w, struct peer_server *s);
 
-/* Some more of the input was read: what is in it waits from now on, see PEER_EXPIRED. */
+/* Records the arrival time of input, for PEER_EXPIRED. */
 void peer_server_received(struct peer_server *s, usec_t now);
 /* Executes frames until the input, the room for replies or the time slice is used up. */
 void peer_server_run(struct client *d);
 
-/* As session_tx() and session_tx_done(): the answers, and long values in parts between them. */
+/* As session_tx() and session_tx_done(); interleaves replies with chunks of large values. */
 int peer_server_tx(struct client *d, struct iovec *iov, int max);
 void peer_server_tx_done(struct client *d, size_t n);
-/* Bytes of long values that are not sent. */
+/* Returns the unsent bytes of large values. */
 size_t peer_server_unsent(const struct peer_server *s);
-/* Long values on their way to who asks. */
+/* Returns the bulk queue for large replies. */
 struct bulkq *peer_server_lane(struct peer_server *s);

@@ -1,25 +1,24 @@
 /*
- * remote.h - a client's commands that are not executed here: sent, excused, or waited with.
+ * remote.h - forwards a client's commands while preserving their order.
  *
- * The part of a dialog (client.h) that knows of other nodes.  Commands of one client on one key go
- * over one link and so keep their order; what would break it (a long value, which goes in parts;
- * flush_all, which is for everybody; the end of a line whose failure is an error; another ring,
- * by which the key may have another owner) waits until all that was sent before is answered, and
- * stays at the front of the input meanwhile.
+ * Commands of one client on one key use one link and so stay in order. These cases stay at the
+ * front of the input until all earlier commands are answered:
+ * - a large value, which is sent in chunks
+ * - flush_all, which goes to all nodes
+ * - the end of a multiget that reports failures as an error
+ * - a command after a ring change, because the key may have a new primary
  *
- * All calls: the worker's thread, from within dispatch_run().
+ * All calls: the worker's thread, within dispatch_run(). Tested in t/unit/node/forward/forward.c.
  */
 #pragma once
 #include "cluster/view.h"
 #include "node/core/client.h"
 #include "proto/peer.h"
 
-/* True if it waits for other nodes' answers now, to all that it has sent. */
+/* Makes the client wait for its outstanding remote replies. Returns false if there are none. */
 bool remote_must_wait(struct client *d);
-/*
- * The same if the worker's ring is not the one by which those were sent: one of them that has to be
- * sent again, to another node, might be overtaken there.
- */
+/* The same, but only if the ring has changed since they were requested: a new command could
+ * overtake a retry at the new primary. */
 bool remote_wait_for_ring(struct client *d);
 static inline bool
 remote_must_wait_for_ring(struct client *d)
@@ -29,26 +28,19 @@ remote_must_wait_for_ring(struct client *d)
     return __builtin_expect(w->tells && w->view && w->view->ring_number != d->ring, 0) &&
            remote_wait_for_ring(d);
 }
-/* Sends a command to the node at place, or excuses it.  item: as forward_command() has it. */
+/* Forwards a command to the node at place, or fails it. item: see forward_command(). */
 void remote_send(struct client *d, const struct command *c, uint16_t place, enum peer_value value,
                  struct item *item);
-/* The same for a value too long for a frame, in an item: nothing of this client may overtake it.
- * Nothing is awaited. */
+/* The same for a value too large for a frame. Requires that no replies are outstanding. Later
+ * commands of the client wait for it. */
 void remote_send_chunked(struct client *d, const struct command *c, uint16_t place,
                          struct item *item);
-/*
- * Executes a whole command at another node.  False: not now, its turn comes when others' answers
- * are here.
- */
+/* Forwards a complete command. Returns false if it must wait for earlier replies. */
 bool remote_command(struct client *d, const struct command *c, uint16_t place);
-/* flush_all, for every node.  False: not now; it stays at the front of the input until the others
- * have answered. */
+/* Runs flush_all on all nodes. Returns false while it waits; it then stays in the input. */
 bool remote_flush(struct client *d, const struct command *c);
-/* A key of several in a text line, of which one without an answer makes the whole line fail. */
+/* True for a key of a text multiget that fails as a whole if one key fails. */
 bool remote_reports_error(const struct worker *w, const struct command *c,
                           const struct worker_mark *mark);
-/*
- * The last key of such a line was executed: the line ends when the answers to all its keys are
- * here.  False: not yet.
- */
+/* Ends such a multiget after its last key. Returns false while replies are outstanding. */
 bool remote_end_multiget(struct client *d, const struct command *c);

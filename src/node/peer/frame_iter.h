@@ -1,8 +1,8 @@
 /*
- * frame_iter.h - the commands of a frame that was made here, read again.
+ * frame_iter.h - iterates over the commands of a frame that this node has built.
  *
- *     frame_iter_walk(&k, r);
- *     for (unsigned i = 0; i < r->count; i++) { frame_iter_next(&k); ... k.c ... }
+ * Call frame_iter_walk(), then frame_iter_next() before each of the r->count commands.
+ * Tested in t/unit/node/forward/forward_retry.c.
  */
 #pragma once
 #include "node/peer/link.h"
@@ -17,5 +17,5 @@ struct frame_iter_walk {
 
 void frame_iter_walk(struct frame_iter_walk *k, const struct request *r);
 void frame_iter_next(struct frame_iter_walk *k);
-/* The i-th command. */
+/* Seeks to the i-th command. */
 void frame_iter_find(struct frame_iter_walk *k, const struct request *r, unsigned i);

@@ -1,20 +1,19 @@
 /*
- * link.h - one worker's data link to one node: frames of commands out, frames of answers in.
+ * link.h - sends one worker's request frames to one node and matches the replies.
  *
- * A frame stays in its block of the outbox until all of its commands are answered, so that they can
- * be tried again, or excused in the client's own protocol, without a copy of their own.  Answers
- * are found by their frame's id, in any order.
+ * A frame stays in its send queue block until all its commands are answered, so a retry or an error
+ * reply needs no copy. Replies are matched by frame id, in any order.
  *
- * The driver keeps the connection and moves bytes as with a session:
+ * The driver owns the connection and moves the bytes:
+ * - link_is_due -> connect, handshake -> link_up
+ * - link_rx_space -> read -> link_rx -> session_next_answered: flush those sessions
+ * - after each loop iteration: peers_next_dirty -> link_tx -> writev -> link_tx_done
  *
- *     link_is_due -> connect, greet -> link_up
- *     link_rx_space -> read -> link_rx -> session_next_answered(): push those sessions
- *     at the end of a turn, peers_next_dirty(): link_tx -> writev -> link_tx_done
+ * Sessions borrow their replies from the worker's link buffer. Flush them and call session_park()
+ * before the next link_rx_space().
  *
- * Answers are lent to the waiting sessions out of the worker's buffer for links: push those
- * sessions, which ends with session_park(), before the next link_rx_space().
- *
- * Struct link is open to node/ only.  All calls: the worker's thread.
+ * Struct link is open to node/ only. All calls: the worker's thread.
+ * Tested in t/unit/node/forward/forward.c and t/fuzz/link.c.
  */
 #pragma once
 #include "base/clock.h"
@@ -33,10 +32,10 @@
 #include <sys/uio.h>
 
 #define LINK_QUEUE_MAX  (8u << 20) /* bytes that wait to be sent; more are refused */
-#define LINK_FLIGHT_MAX 10000u     /* frames that wait for answers; more are refused */
-#define LINK_RENEWALS_MAX 8 /* a node that is slow, not silent, gets so many time-outs more */
+#define LINK_FLIGHT_MAX 10000u     /* frames that await replies; more are refused */
+#define LINK_RENEWALS_MAX 8 /* deadline extensions for a slow but responding node */
 
-struct commit_wait; /* node/replication/replicate.c */
+struct commit_wait;
 struct client;
 struct peers;
 struct resync;
@@ -52,21 +51,21 @@ enum request_kind {
 
 /* A frame that waits for its reply. */
 struct request {
-    struct request     *next, *prev;   /* among the link's, the oldest first */
-    struct request     *waiter_next;   /* among the waiter's */
-    struct link        *link;          /* NULL: it looks for another node, see forward_retry.h */
+    struct request     *next, *prev;   /* in the link's list, by deadline */
+    struct request     *waiter_next;   /* in the client's list */
+    struct link        *link;          /* NULL: awaits a retry, see forward_retry.h */
     struct peers       *peers;
-    struct client      *waiter;        /* NULL: it is gone, nobody wants the answers */
-    struct sendq_block *block;         /* where the frame lies */
+    struct client      *waiter;        /* NULL: the client has closed; discard the replies */
+    struct sendq_block *block;         /* holds the frame */
     uint32_t            at, len;       /* ... in the block, header included */
-    uint32_t            index;         /* among the worker's requests */
-    uint64_t            id;            /* index, and above it how often it was used */
-    uint64_t            position;      /* of its first byte among all that the link sent */
+    uint32_t            index;         /* in peers.request */
+    uint64_t            id;            /* index, with a generation count in the high bits */
+    uint64_t            position;      /* offset in the link's output stream */
     usec_t              deadline;
     uint16_t            count;         /* commands or records */
     uint16_t            missing;       /* replies that have not arrived */
     enum request_kind   kind;
-    bool                in_parts;      /* a value of it is in the lane */
+    bool                in_parts;      /* has a value in the bulk queue */
     union {
         struct { /* COMMANDS, FLUSH, COALESCED */
             usec_t          asked;       /* when its first command arrived */
@@ -80,7 +79,7 @@ struct request {
             bool            is_hearsay;  /* follows a redirect: the receiver checks ownership */
             uint16_t        join_index;  /* COALESCED: which reply it shares */
             struct request *join_next;   /* COALESCED: in the list of joiners */
-            /* where each reply belongs; NULL: it is there */
+            /* the reserved replies; NULL once filled */
             struct replyq_segment *hole[BATCH_MAX];
         };
         struct { /* RECORDS, OFFER */
@@ -98,9 +97,9 @@ request_has_records(const struct request *r)
     return r->kind == REQUEST_RECORDS || r->kind == REQUEST_OFFER;
 }
 
-#define LINK_RECENT 16u /* gets that others may join */
+#define LINK_RECENT 16u /* recent gets kept for coalescing */
 
-/* A plain get that is in the outbox. */
+/* A plain get in the send queue. */
 struct link_get {
     uint64_t hash;
     uint64_t id;    /* of its request */
@@ -112,94 +111,90 @@ enum link_state { LINK_DOWN, LINK_DIALING, LINK_UP };
 
 struct link {
     struct peers          *peers;
-    struct link           *next;       /* among the worker's */
+    struct link           *next;       /* in the worker's list */
     struct link           *dirty_next;
     node_id                node;
     struct cluster_addr    addr;
-    uint64_t               nonce;    /* of the run of its process that is connected; 0: not known */
+    uint64_t               nonce;    /* identifies the connected process; 0: unknown */
     void                  *driver;
     enum link_state        state;
-    bool                   is_gone;    /* off the view */
-    bool                   is_bad;     /* its connection is to be closed: no pong, another address,
-                                          a later run of the node, no memory for a long value */
-    bool                   stood;      /* it had a connection once */
-    bool                   is_dirty;   /* among those that peers_next_dirty() names */
-    bool                   news_good, news_bad, news_refused; /* for peers_take_evidence() */
-    bool                   news_differs;        /* it lives by other facts */
+    bool                   is_gone;    /* the node has left the view */
+    bool                   is_bad;     /* must close: ping timeout, new address, peer restart, or
+                                          no memory for a large value */
+    bool                   stood;      /* has been connected before */
+    bool                   is_dirty;   /* queued for peers_next_dirty() */
+    bool                   news_good, news_bad, news_refused; /* for peers_next_evidence() */
+    bool                   news_differs;        /* the peer has a different ring */
     struct breaker         breaker;
-    unsigned               failures;   /* to connect, in a row */
+    unsigned               failures;   /* consecutive failed connects */
     usec_t                 dial_at;
     usec_t                 lost;       /* when its last connection ended */
-    usec_t                 heard;      /* when something came last */
-    usec_t                 parts_at;   /* when a part of a long answer came last */
-    usec_t                 pinged;     /* when a ping was sent that is not answered; 0: none */
-    usec_t                 told;       /* when the news were taken last */
+    usec_t                 heard;      /* time of the last input */
+    usec_t                 parts_at;   /* time of the last reply chunk */
+    usec_t                 pinged;     /* time of the unanswered ping; 0: none */
+    usec_t                 told;       /* when evidence was last reported */
     struct request        *first, *last; /* in flight */
     unsigned               flight;
     struct request        *making;     /* the frame that is being filled, or NULL */
     struct request        *copying;    /* the frame of records that is being filled, or NULL */
     struct request        *offering;   /* the offer that is being filled, or NULL */
     unsigned               relays;     /* frames with has_relays that are not acknowledged */
-    bool                   gap;        /* it was not told everything */
-    bool                   is_making;  /* among those that peers_finish() goes through */
+    bool                   gap;        /* the peer has missed updates */
+    bool                   is_making;  /* queued for peers_finish() */
     struct link           *making_next;
-    struct link_get        recent[LINK_RECENT]; /* by their hashes */
+    struct link_get        recent[LINK_RECENT]; /* indexed by hash */
     struct sendq           out;
-    uint64_t               position;   /* bytes put into the outbox, ever */
-    bool                   part_first; /* link_tx() named a part in front of the frames */
+    uint64_t               position;   /* total bytes queued */
+    bool                   part_first; /* link_tx() put a chunk before the frames */
     struct bulkq           lane;
     struct recvbuf         in;
     struct resync         *pull;       /* resync state; resync.c owns it */
-    /* hashes to be told it, by place, 0: none; or NULL: replica_heat.h */
+    /* hashes of hot keys to send, 0 in free slots; may be NULL: replica_heat.h */
     uint64_t              *hot;
     struct link_stats_row *row;        /* of "stats peers" */
 };
 
-/* NULL without memory. */
+/* Returns NULL if out of memory. */
 struct link *link_new(struct peers *p, const struct view_node *n, usec_t now);
 /* Nothing may be in flight. */
 void link_free(struct link *l);
 
-/* -- for node/forward/forward.c and node/peer/peers.c ------------------------------------------ */
+/* -- for node/ --------------------------------------------------------------------------------- */
 
-/* True if a command may be sent there now; false: it cannot, or the peer is not worth asking. */
+/* True if the link and its circuit breaker admit a command now. */
 bool link_allow(struct link *l, usec_t now);
-/*
- * Room for n bytes more (PEER_COMMAND_MAX + PEER_INLINE_MAX at most) in the frame that is made
- * for this waiter; begins one if there is none, or that is full.  NULL: no memory.
- */
+/* Returns room for n <= PEER_COMMAND_MAX + PEER_INLINE_MAX bytes in the waiter's open frame.
+ * Starts a new frame if needed. Returns NULL if out of memory. */
 char *link_room(struct link *l, struct client *waiter, size_t n, usec_t now);
-/* n bytes were written there: a command whose answer belongs in hole.  Returns its frame. */
+/* Adds the n-byte command written there; its reply will fill hole. Returns the frame. */
 struct request *link_add(struct link *l, size_t n, struct replyq_segment *hole);
-/* The frame that is being made is whole: it will be sent. */
+/* Finishes the open frame and queues it. */
 void link_finish(struct link *l);
-/* A frame of r->len bytes lies at the front of its own block: writes its header and sends it. */
+/* Writes the header of the r->len-byte frame at the start of r->block, and queues it. */
 void link_send_block(struct link *l, struct request *r, const struct peer_frame *f);
-/* Sends such a frame once more, on another connection.  False: no memory. */
+/* Resends such a frame on a new connection. Returns false if out of memory. */
 bool link_send_again(struct link *l, struct request *r);
-/* Sends a frame that is not awaited, with its body.  False: no memory. */
+/* Sends a frame without tracking its reply. Returns false if out of memory. */
 bool link_send_frame(struct link *l, const struct peer_frame *f, const char *body);
-/* Takes a request off the link; it is not answered any more.  The caller frees it. */
+/* Removes a request from the link, so that its reply is ignored. The caller frees it. */
 void link_take_off(struct link *l, struct request *r);
-/* How long a request may wait in all, as long as the link is not silent. */
+/* Returns the longest total wait of a request on a link that still receives data. */
 usec_t link_patience(const struct worker *w);
-/* The request's waiter waits for it. */
+/* Adds the request to its client's list. */
 void link_await(struct request *r);
-/* It has another deadline. */
 void link_renew(struct link *l, struct request *r, usec_t deadline);
-/* True if a byte of its frame was sent already, so that it may have been executed. */
+/* True if part of the frame was sent, so that it may have been executed. */
 bool link_has_sent(const struct link *l, const struct request *r);
-/* Takes all that is in flight, and throws away what is not sent: a list by next. */
+/* Removes and returns the list of requests in flight. Discards unsent bytes. */
 struct request *link_take_all(struct link *l);
-/* Puts a list of requests, by next, into the order in which they were sent. */
+/* Sorts a list of requests into sending order. */
 struct request *link_sort(struct request *list);
-/* It failed: hard if there can be no connection.  Its breaker may open. */
+/* Reports a failure to the circuit breaker. hard: no connection is possible. */
 void link_failed(struct link *l, bool hard, usec_t now);
-/* Tells "stats peers" how it is. */
+/* Updates the link's row in "stats peers". */
 void link_show(struct link *l, usec_t now);
-/* Sends a ping; the pong says that the peer is there. */
 bool link_ping(struct link *l, usec_t now);
-/* Puts it among those that peers_next_dirty() names. */
+/* Queues the link for peers_next_dirty(). */
 void link_mark_dirty(struct link *l);
 
 /* -- for the driver ---------------------------------------------------------------------------- */
@@ -212,27 +207,25 @@ void *link_driver(const struct link *l);
 
 /* True if it has no connection and it is time to make one. */
 bool link_is_due(const struct link *l, usec_t now);
-/* The driver began to connect. */
+/* Reports that the driver has started to connect. */
 void link_dialing(struct link *l, usec_t now);
-/* The connection stands, its greeting was answered by the run of this nonce (0: not known). */
+/* Reports a completed handshake. nonce identifies the peer's process; 0: unknown. */
 void link_up(struct link *l, uint64_t nonce, usec_t now);
-/* The one that was being made was refused: nobody listens there.  Before link_down(). */
+/* Reports "connection refused". Call before link_down(). */
 void link_refused(struct link *l);
-/*
- * The connection ended, or could not be made: what is not answered is excused, or tried again.
- * Sessions may have got answers.  A link whose node is off the view is freed.
- */
+/* Reports a closed or failed connection. Retries or fails unanswered requests, so sessions may
+ * get replies. Frees the link if its node has left the view. */
 void link_down(struct link *l, usec_t now);
-/* The node is off the view, or does not answer pings: close the connection and call link_down(). */
+/* True if is_gone or is_bad: close the connection and call link_down(). */
 bool link_is_over(const struct link *l);
 
-/* Where the next bytes belong; {NULL, 0}: no memory.  Lent until link_rx(). */
+/* Returns the space for the next read, valid until link_rx(); {NULL, 0} if out of memory. */
 struct iovec link_rx_space(struct link *l);
-/* n bytes were read there.  False: what came is no answer; close the connection. */
+/* Handles n bytes read there. Returns false on a protocol error: close the connection. */
 MUST_CHECK bool link_rx(struct link *l, size_t n, usec_t now);
-/* The turn is over: what is left of the input moves out of the worker's buffer.  False: no memory;
- * close the connection. */
+/* Moves remaining input out of the worker's buffer. Returns false if out of memory: close the
+ * connection. */
 MUST_CHECK bool link_park(struct link *l);
-/* Up to max spans to send; lent until link_tx_done(). */
+/* Fills up to max spans to send. Valid until link_tx_done(). */
 int link_tx(struct link *l, struct iovec *iov, int max);
 void link_tx_done(struct link *l, size_t n);

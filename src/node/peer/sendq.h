@@ -1,9 +1,10 @@
 /*
- * sendq.h - the bytes that a link has to send, in blocks that outlive the sending.
+ * sendq.h - queues a link's outgoing frames in reference-counted blocks.
  *
- * Frames are written straight into a block and lie in it whole.  Whoever may need a frame again
- * after it was sent holds its block.  Blocks come from a pool of the worker: a steady stream of
- * frames allocates nothing.  All calls: the worker's thread.
+ * Each frame is written contiguously into one block. A request keeps a reference to the block for
+ * retries. Blocks come from the worker's pool, so steady traffic allocates nothing.
+ *
+ * All calls: the worker's thread.
  */
 #pragma once
 #include "base/freelist.h"
@@ -16,8 +17,8 @@
 #define SENDQ_BLOCK (PEER_HEADER + PEER_BODY_MAX) /* bytes: the longest frame */
 
 struct sendq_block {
-    struct sendq_block *next; /* in its outbox, or among the spare ones */
-    unsigned            held; /* by the outbox it is in, and by each frame's owner */
+    struct sendq_block *next; /* in its queue or the free list */
+    unsigned            held; /* references: the queue and each frame's owner */
     uint32_t            used, sent;
     char                bytes[SENDQ_BLOCK];
 };
@@ -26,7 +27,7 @@ struct sendq_pool {
     struct freelist spare;
 };
 
-/* A zeroed struct is an empty outbox. */
+/* A zeroed struct is an empty queue. */
 struct sendq {
     struct sendq_block *first, *last;
     size_t              unsent; /* bytes */
@@ -34,21 +35,20 @@ struct sendq {
 
 void sendq_pool_fini(struct sendq_pool *p);
 
-/* Room for n contiguous bytes (at most SENDQ_BLOCK), at o->last->bytes + o->last->used; false: no
- * memory. */
+/* Reserves n <= SENDQ_BLOCK contiguous bytes at o->last->bytes + o->last->used. Returns false if
+ * out of memory. */
 bool sendq_reserve(struct sendq *o, struct sendq_pool *p, size_t n);
-/* n bytes were written there. */
+/* Queues n bytes written there. */
 void sendq_add(struct sendq *o, size_t n);
-/* A block that is not in any outbox yet, held by the caller; NULL: no memory. */
+/* Returns an unqueued block with one reference, or NULL if out of memory. */
 struct sendq_block *sendq_block(struct sendq_pool *p);
-/* Puts such a block, with n bytes in it, behind what there is.  Nothing may be in the making in the
- * last block.  The outbox holds it too. */
+/* Queues such a block of n bytes and adds a reference. The last block must have no open frame. */
 void sendq_append(struct sendq *o, struct sendq_pool *p, struct sendq_block *b, size_t n);
-/* Up to max spans; lent until sendq_done(). */
+/* Fills up to max spans. Valid until sendq_done(). */
 int sendq_iov(const struct sendq *o, struct iovec *iov, int max);
-/* The first n bytes are sent. */
+/* Consumes n sent bytes. */
 void sendq_done(struct sendq *o, struct sendq_pool *p, size_t n);
-/* Nothing in it is sent any more. */
+/* Discards all unsent bytes. */
 void sendq_drop(struct sendq *o, struct sendq_pool *p);
 
 void sendq_hold(struct sendq_block *b);

@@ -1,10 +1,9 @@
 /*
- * login.h - what a client may say before he has said who he is: the dialog of a stranger.
+ * login.h - handles the commands of unauthenticated clients.
  *
- * Where the node has logins (auth.h) a client's dialog begins here, in whatever protocol, and goes
- * on as any other once he is let in; so commands are not asked who sends them.  Text: memcached's
- * "set", whose key means nothing and whose value is "name password".  Binary: SASL.  Redis:
- * AUTH, and HELLO with AUTH.
+ * If the node has users (auth.h), clients stay here until they log in, so command handlers need no
+ * access check. Text uses memcached's "set" with any key and the value "name password". Binary uses
+ * SASL. Redis uses AUTH, or HELLO with AUTH.
  *
  * All calls: the worker's thread.
  */
@@ -12,17 +11,14 @@
 #include "node/auth/login_check.h"
 #include "node/core/client.h"
 
-/* Listens until there is nothing more to hear, or the client is let in: then true, and what is left
- * of the input is for his protocol. */
+/* Processes input. Returns true once the client is authenticated; leaves the remaining input. */
 bool login_run(struct client *d);
 
-/* The next who was put off (auth_lookup.h) and may speak again: to be pushed; NULL: there is none.
- * Where nobody has to log in, too. */
+/* Takes the next deferred session (auth_lookup.h) that may continue, for the driver to run.
+ * Returns NULL if there is none, or if no login is required. */
 struct session *login_next_session(struct worker *w);
-/*
- * True if the dialog is put off by what it has just said, which is its input again: in, read by
- * parser.  It takes no more until login_next_session() names it.
- */
+/* True if the last command awaits the user database. Then rewinds the input to in and parser,
+ * and suspends the client until login_next_session() returns it. */
 bool login_defer(struct client *d, struct slice in, union parser parser);
-/* The dialog was put off, and goes. */
+/* Removes a deferred client that is closing. */
 void login_abandon(struct client *d);

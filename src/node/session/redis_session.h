@@ -1,11 +1,10 @@
 /*
- * redis_session.h - what clients of Redis say: the inside of a dialog that speaks RESP.
+ * redis_session.h - parses and batches the commands of a Redis (RESP) connection.
  *
- * Commands about keys go the way of all others (client.c).  DEL, EXISTS, UNLINK and MSET of several
- * keys are parts, each for the node that acts for its key, and one answer: the answers to the parts
- * are kept back in the client's queue, behind a hole, until all of a batch are there; then they are
- * taken out and counted.  What is about the connection or this node is answered here at once
- * (redis_server_commands.c).
+ * Key commands take the common path (dispatch.c). Multi-key DEL, EXISTS, UNLINK and MSET are split
+ * into one part per key, each sent to its primary. A reserved reply holds back the partial results
+ * until a batch is complete; they are then removed and summed into one reply. Connection and server
+ * commands are answered at once (redis_server_commands.c).
  *
  * All calls: the worker's thread; all but the first two while the session holds its buffers.
  */
@@ -14,30 +13,26 @@
 #include "node/core/client.h"
 #include "proto/resp.h"
 
-#define REDIS_SESSION_NAME_MAX 128 /* bytes that a client may call itself */
+#define REDIS_SESSION_NAME_MAX 128 /* bytes of a client name */
 
-/* The state of such a connection. */
 struct redis_session {
-    uint64_t               id;   /* of the client: no other has it as long as the node runs */
-    struct replyq_segment *hole; /* in front of the answers to parts; NULL: there are none */
+    uint64_t               id;   /* client id, unique until the node restarts */
+    struct replyq_segment *hole; /* precedes the partial results, or NULL */
     struct resp_sum        sum;
-    struct buf             room; /* words that came in quotes */
+    struct buf             room; /* decoded quoted arguments */
     uint8_t                name_len;
     char                   name[REDIS_SESSION_NAME_MAX];
 };
 
-/* NULL without memory.  Gives. */
+/* Returns NULL if out of memory. */
 struct redis_session *redis_session_new(struct worker *w);
-/* NULL is fine. */
+/* NULL is allowed. */
 void redis_session_free(struct redis_session *r);
-/* The dialog's queue was dropped, and the hole with it. */
+/* Forgets the reserved reply. Call when the reply queue is cleared. */
 void redis_session_drop(struct client *d);
 
-/*
- * The first pass of a batch: parses commands into the worker's, and answers what it can before the
- * first of them.  Returns how many there are, up to most.  *ret_more: the input ends within a
- * command.
- */
+/* Parses up to most commands into the worker's batch and returns their number. Answers server
+ * commands that precede the batch. *ret_more: the input ends within a command. */
 unsigned redis_session_batch(struct client *d, unsigned most, bool *ret_more);
 
 /* Answers a command about the connection or the node: redis_server_commands.c. */

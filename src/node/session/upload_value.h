@@ -1,12 +1,12 @@
 /*
  * upload_value.h - receives a client's value that arrives over several reads.
  *
- * An accepted value is written straight into its item.  A refused value is discarded, and the error
- * is sent only after its last byte.  A proxy treats an earlier reply as a protocol error and closes
+ * An accepted value is written straight into its item. A refused value is discarded, and the error
+ * is sent only after its last byte. A proxy treats an earlier reply as a protocol error and closes
  * the connection that all its clients share.
  *
- * The state is the dialog's: pending is the command, swallow the bytes still to discard.  All
- * calls: the worker's thread, within dispatch_run().
+ * The state is in struct client: pending and swallow. All calls: the worker's thread, within
+ * dispatch_run(). Tested in t/unit/node/session/out_of_memory.c.
  */
 #pragma once
 #include "node/core/client.h"

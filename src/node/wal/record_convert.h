@@ -1,15 +1,14 @@
 /*
- * record_convert.h - records of the store as those that travel, and back: to other nodes, and to a
- * disk.
+ * record_convert.h - converts records between the store's format and the wire and disk format.
  *
- * They differ in their times: store seconds here, unix seconds there.
+ * The store uses store seconds; wire and disk use Unix seconds.
  */
 #pragma once
 #include "proto/peer.h"
 #include "store/store.h"
 #include "types/record.h"
 
-/* The value is lent as it was: ptr is NULL if it lies in record->pinned.  request is 0. */
+/* Borrows the value; value.ptr is NULL if it is in record->pinned. request is 0. */
 static inline struct record
 record_convert_to_wire(const struct store *s, const struct store_record *record)
 {
@@ -30,10 +29,10 @@ record_convert_to_wire(const struct store *s, const struct store_record *record)
     };
 }
 
-/* shift: seconds by which a time of the sender's clock is later by ours. */
+/* shift: seconds to add to the sender's times to get local times. */
 struct store_record record_convert_to_store(const struct store *s, const struct record *record,
                                             int64_t shift);
-/* The store second of a unix time; 0 is never in both.  What was before the start is 1: over. */
+/* Converts Unix time to store seconds. 0 (never) stays 0; times before the start become 1. */
 uint32_t record_convert_expiry(const struct store *s, int64_t expires, int64_t shift);
 /* The same as store_flush_state(), but the time is in unix seconds; 0: no flush is to come. */
 void record_convert_flushes(struct store *s, uint64_t *ret_floor, int64_t *ret_at,

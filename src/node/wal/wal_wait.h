@@ -1,14 +1,12 @@
 /*
- * wal_wait.h - what waits for the journal: commands for room in their worker's lane, and with
- * `always` answers for the disk.
+ * wal_wait.h - delays writes while the log buffer is full, and replies until fsync (fsync=always).
  *
- * A gate is a hole in the queue of answers (replyq.h), in front of all that is answered after it.
- * It is made before the first command of a turn that may change something, and filled with nothing
- * when what was changed in that turn is on the disk; at the end of the turn if nothing was.  So
- * clients may send more meanwhile, and every kind of connection waits in the same way: streams,
- * datagrams, and other nodes, to whom an answer says that a record is kept.
+ * An fsync wait is a reserved reply (replyq.h) that blocks all later replies. It is created before
+ * the first write of a time slice. It is filled with zero bytes when the slice's changes are on
+ * disk, or at the end of the slice if there were none. Clients may keep sending meanwhile. The same
+ * mechanism serves TCP, UDP and the acknowledgements to other nodes.
  *
- * All calls: the worker's thread, and there is a journal, unless something else is said.
+ * All calls: the worker's thread. They require a write-ahead log unless noted.
  */
 #pragma once
 #include "node/core/client.h"
@@ -37,38 +35,33 @@ wal_wait_is_write(const struct command *c)
            (c->op == OP_META_GET && (c->meta.has & (META_BIT('N') | META_BIT('T'))) != 0);
 }
 
-/* True if wal_wait_admit() is to be asked. */
+/* True if the command needs wal_wait_admit(). */
 static inline bool
 wal_wait_applies(const struct command *c)
 {
     return wal_wait_is_write(c) || c->op == OP_META_GET;
 }
 
-/*
- * Before a command, or a frame of another node (c is NULL), is executed here.  False: not now; the
- * dialog takes no input until session_next_logged() names it, or it has failed.
- */
+/* Call before executing a command, or a peer's frame (c is NULL). Returns false if the client
+ * has failed, or is suspended until session_next_logged() returns it. */
 bool wal_wait_admit(struct client *d, const struct command *c);
-/* The dialog's turn ends. */
+/* Call at the end of the client's time slice. */
 void wal_wait_end_turn(struct client *d);
-/* False: what changes something has to wait.  Also without a journal. */
+/* Returns false if writes must wait. Works without a log. */
 bool wal_wait_has_room(const struct worker *w);
-/* Writes are refused, and this is one: *r says so.  Also without a journal. */
+/* True, with the error in *r, for a write in read-only mode. Works without a log. */
 bool wal_wait_reject(const struct worker *w, const struct command *c, struct reply *r);
 
-/*
- * The same for one command outside of its dialog's turn, whose answer will fill a hole.  *hole is
- * that in which it belongs from now on, behind the gate.  NULL: none is needed, or there is no
- * memory: then the dialog is lost.
- */
+/* Opens an fsync wait for one command outside its client's time slice, and moves *hole behind
+ * the wait. Returns NULL if none is needed, or if out of memory, which sets d->lost. */
 struct wal_wait *wal_wait_open(struct client *d, struct replyq_segment **hole);
-/* The command is executed.  NULL is fine. */
+/* Call after that command has executed. NULL is allowed. */
 void wal_wait_close(struct worker *w, struct wal_wait *g);
 
 /* Takes the next client whose wait for the disk or for room is over; NULL if there is none. */
 struct client *wal_wait_next_ready(struct worker *w);
 
-/* The dialog goes, or forgets all: nothing waits for it any more.  Also without a journal. */
+/* Cancels the waits of a client that closes or resets. Works without a log. */
 void wal_wait_cancel(struct client *d);
-/* Frees spare ones.  Also without a journal. */
+/* Frees the worker's free list. Works without a log. */
 void wal_wait_fini(struct worker *w);
