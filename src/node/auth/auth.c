@@ -20,8 +20,8 @@ struct logins {
 struct auth {
     uint8_t               secret[AUTH_SECRET_BYTES];
     struct login_throttle guesses;
-    struct auth_lookup *inquiry; /* NULL: the logins count */
-    struct spin           lock;   /* of the next */
+    struct auth_lookup *inquiry; /* NULL: use logins */
+    struct spin           lock;   /* protects logins */
     struct logins        *logins; /* NULL: there are none */
 };
 
@@ -91,7 +91,7 @@ line_read(const struct auth *a, struct slice line, unsigned number, struct login
     return ERR_OK;
 }
 
-/* The passwords of a line that others may stand behind. */
+/* Adds each password of a line that may have further fields. */
 static err_t
 line_read_pwdb(const struct auth *a, struct slice line, unsigned number, struct logins *to,
                struct err_detail *d)
@@ -163,7 +163,7 @@ auth_load_pwdb(struct auth *a, struct slice text, unsigned *ret_count, struct er
 
 /* -- clients ----------------------------------------------------------------------------------- */
 
-/* Looks at every login, whether it was found or not: time tells nothing. */
+/* Always compares all logins, to avoid a timing side channel. */
 static enum auth_verdict
 login_find(struct auth *a, const struct login *asked)
 {
@@ -178,14 +178,14 @@ login_find(struct auth *a, const struct login *asked)
     return line ? AUTH_OK : name ? AUTH_BAD_PASSWORD : AUTH_UNKNOWN_USER;
 }
 
-/* False: nobody can have such a name and password. */
+/* Returns false if the name or password is malformed. */
 static bool
 login_digest(const struct auth *a, struct slice name, struct slice password, struct login *ret)
 {
     char line[AUTH_LINE_MAX];
     size_t len = name.len + 1 + password.len;
 
-    /* With a colon in it, the name would be that of somebody else with half of his password. */
+    /* A name with a colon could match another user's name plus part of the password. */
     if (name.len == 0 || password.len == 0 || len > sizeof line ||
         memchr(name.ptr, ':', name.len)) {
         return false;
@@ -215,10 +215,8 @@ guess_of(const struct auth *a, const struct conn_addr *from, int64_t per_minute,
     return guess;
 }
 
-/*
- * Returns the verdict that a failed login is told.  It depends on all failures of the address, not
- * on those of the user, so that it does not reveal which users exist.
- */
+/* Returns the verdict to report for a failed login. It depends on all failures of the address,
+ * not on those of the user, so that it does not reveal which users exist. */
 static enum auth_verdict
 failure_report(struct auth *a, const struct guess *guess, enum auth_verdict verdict, usec_t now)
 {

@@ -5,21 +5,21 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define QUESTIONS 32u  /* that wait; others are asked when there is room */
-#define ANSWERS   256u /* that are remembered: the last ones */
+#define QUESTIONS 32u  /* queue length; further queries retry later */
+#define ANSWERS   256u /* cache size; the oldest result is replaced */
 
 struct answer {
     uint8_t digest[HMAC_BYTES];
     bool    yes;
-    usec_t  until; /* 0: there is none */
+    usec_t  until; /* 0: unused */
 };
 
 struct auth_lookup {
-    struct spin                 lock; /* of all but the atomics */
+    struct spin                 lock; /* protects all but the atomics */
     _Atomic uint64_t            answered;
     _Atomic bool                is_new;
-    uint64_t                    asked; /* less those that are answered: how many wait */
-    struct auth_lookup_question question[QUESTIONS]; /* by their number */
+    uint64_t                    asked; /* asked - answered queries are queued */
+    struct auth_lookup_question question[QUESTIONS]; /* indexed by sequence number */
     struct answer               answer[ANSWERS];     /* likewise */
     struct sasl_exchange_queue  exchanges;           /* has its own lock */
 };
@@ -76,7 +76,7 @@ auth_lookup_cached(struct auth_lookup *i, const uint8_t digest[HMAC_BYTES], usec
     return state;
 }
 
-/* True if there is room, and nobody waits who asks the same or is from the same network. */
+/* True if there is room and no queued query has the same digest or network. */
 static bool
 question_fits(const struct auth_lookup *i, const struct conn_addr *from,
               const uint8_t digest[HMAC_BYTES])

@@ -1,6 +1,6 @@
 /*
- * login_sasl.c - runs the SASL logins of the binary protocol.  PLAIN is decoded here; other
- * mechanisms go to Cyrus SASL (sasl_exchange.h).
+ * login_sasl.c - runs the SASL logins of the binary protocol. PLAIN is decoded here; other
+ * mechanisms go to Cyrus SASL (sasl_exchange.h). Tested in t/unit/node/session/login.c.
  */
 #include "node/auth/auth_lookup.h"
 #include "node/auth/login_check.h"

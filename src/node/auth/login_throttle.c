@@ -3,7 +3,7 @@
 #include <string.h>
 
 #define MINUTE     (60 * USEC_PER_SEC)
-#define NEIGHBOURS 16 /* so many times as much has a network, whose clock runs faster */
+#define NEIGHBOURS 16 /* rate multiplier for a network, applied by scaling its clock */
 #define USERS      16 /* an address may use up the limits of so many users */
 
 /* Accounts of an address, beside one for each user. */
@@ -15,7 +15,7 @@ login_throttle_init(struct login_throttle *g, uint64_t salt)
     g->address.salt = g->network.salt = salt;
 }
 
-/* The network of an IPv6 address that may be somebody's as a whole; else the address. */
+/* Returns the /48 of an IPv6 address; otherwise the address. */
 static struct conn_addr
 network_of(const struct conn_addr *a)
 {

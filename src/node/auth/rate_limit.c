@@ -3,18 +3,18 @@
 
 #include <string.h>
 
-/* Decides on a place in each row: 32 bits for each. */
+/* Returns 32 hash bits for each row. */
 static uint64_t
 places_of(const struct rate_limit *d, const struct conn_addr *from, uint64_t account)
 {
-    struct { uint64_t salt, kind, net; } who = { .salt = d->salt ^ account, .kind = from->kind };
+    struct { uint64_t salt, kind, net; } key = { .salt = d->salt ^ account, .kind = from->kind };
 
     if (from->kind == CONN_TCP || from->kind == CONN_UDP) {
-        memcpy(&who.net, from->u.ip, 4);
+        memcpy(&key.net, from->u.ip, 4);
     } else if (from->kind == CONN_TCP6 || from->kind == CONN_UDP6) {
-        memcpy(&who.net, from->u.ip, 8);
+        memcpy(&key.net, from->u.ip, 8);
     }
-    return hash_bytes(&who, sizeof who);
+    return hash_bytes(&key, sizeof key);
 }
 
 usec_t
