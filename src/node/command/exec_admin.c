@@ -1,5 +1,7 @@
 /*
- * exec_admin.c - commands about the server itself.
+ * exec_admin.c - executes server commands such as flush_all, version, stats and shutdown.
+ *
+ * Tested in t/unit/node/session/conversations.c.
  */
 #include "config.h"
 
@@ -15,7 +17,7 @@
 #include "base/num.h"
 #endif
 
-#define VERBOSITY_MAX   2    /* what clients may ask for */
+#define VERBOSITY_MAX   2    /* the highest level that clients may set */
 #define MEMLIMIT_MB_MIN 8    /* as memcached */
 #define MEMLIMIT_MB_MAX 1000000000
 
@@ -65,11 +67,11 @@ exec_flush(struct exec_ctx *x, const struct command *c, struct item *item, struc
         r->code = c->error;
         return;
     }
-    /* No time, or one that is over, means now. */
+    /* A missing or past time means now. */
     at = c->has_exptime && c->exptime > 0 ? store_expiry(w->ctx, c->exptime) : 0;
     version = store_flush_stamp(w->ctx, at);
     if (x->request != 0 && c->cas > version) {
-        version = c->cas; /* of the node that was asked: what is on its way among us is to go too */
+        version = c->cas; /* the originating node's version also covers records in flight */
     }
     store_flush_below(w->ctx, at, version);
     if (w->node->journal) {
@@ -103,7 +105,7 @@ exec_quit(struct exec_ctx *x, const struct command *c, struct item *item, struct
 {
     (void)x;
     (void)item;
-    /* The binary protocol says goodbye. */
+    /* The binary protocol replies to quit. */
     r->code = c->protocol == PROTO_BINARY && c->close_after ? RPL_OK : RPL_CLOSE;
 }
 
@@ -195,10 +197,8 @@ exec_refresh_certs(struct exec_ctx *x, const struct command *c, struct item *ite
     }
 }
 
-/*
- * For tests of a debug build: "debugtime N" puts the clock N seconds forward, "debugtime p" stops
- * it and "debugtime r" lets it go on.  A clock that was stopped jumps to where it would have been.
- */
+/* For tests, in debug builds: "debugtime N" advances the clock N seconds, "debugtime p" pauses
+ * it and "debugtime r" resumes it. A resumed clock jumps to where it would have been. */
 void
 exec_debugtime(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {

@@ -1,15 +1,16 @@
 /*
- * exec_arith.c - counters: incr, decr and ma on values that are decimal numbers, and those of
- * Redis, which may be negative.
+ * exec_arith.c - executes incr, decr, ma and the signed counter commands of Redis.
+ *
+ * Tested in t/unit/node/session/conversations.c and t/system/resp.py.
  */
 #include "base/num.h"
 #include "node/command/exec_impl.h"
 #include "proto/resp.h"
 #include "store/store.h"
 
-#define NUMBER_ROOM 4096 /* bytes; larger values are no numbers */
+#define NUMBER_ROOM 4096 /* bytes; larger values count as non-numeric */
 
-/* What an arithmetic command means, whatever it is called. */
+/* An arithmetic command, independent of the protocol. */
 struct sum {
     uint64_t delta;
     uint64_t initial;   /* of a counter that is created */
@@ -20,7 +21,7 @@ struct sum {
     bool     compare;   /* only if the cas is c->cas */
 };
 
-/* False: no such mode. */
+/* Returns false for an unknown mode. */
 static bool
 sum_read_meta(const struct command *c, struct sum *s)
 {
@@ -68,10 +69,8 @@ is_blank(char ch)
     return ch == ' ' || (ch >= '\t' && ch <= '\r');
 }
 
-/*
- * Reads the number that a value starts with, as memcached does: blanks, perhaps a sign, digits,
- * and then a blank or the end.  What stands behind the blank does not matter.
- */
+/* Parses a number as memcached does: blanks, an optional sign, digits, then a blank or the end.
+ * Ignores anything after that blank. */
 static bool
 number_read(const char *text, size_t len, uint64_t *ret)
 {
@@ -108,7 +107,7 @@ sum_count(struct worker *w, const struct sum *s, enum store_found found, uint8_t
     metric_add(&w->metrics, s->subtract ? M_DECR_MISSES : M_INCR_MISSES, 1);
 }
 
-/* Publishes a number as an item of its own in place of what is there. */
+/* Replaces the current item with a new one that holds the digits. */
 static enum reply_code
 sum_publish(struct worker *w, struct store_txn *t, struct store_spec *spec, struct slice digits)
 {
@@ -132,7 +131,7 @@ sum_publish(struct worker *w, struct store_txn *t, struct store_spec *spec, stru
     return RPL_NUMBER;
 }
 
-/* The counter is not there. */
+/* Handles a missing counter. */
 static enum reply_code
 sum_create(struct exec_ctx *x, const struct command *c, const struct sum *s, struct store_txn *t)
 {
@@ -158,7 +157,7 @@ sum_create(struct exec_ctx *x, const struct command *c, const struct sum *s, str
     return code == RPL_NO_MEMORY_INCR ? RPL_NO_MEMORY_ITEM : code;
 }
 
-/* The counter is there: the new number goes in its place, padded if it is shorter. */
+/* Updates an existing counter. Pads the number if it became shorter. */
 static enum reply_code
 sum_apply(struct worker *w, const struct command *c, const struct sum *s, struct store_txn *t,
           uint64_t *ret)
@@ -256,7 +255,7 @@ exec_arith_run(struct exec_ctx *x, const struct command *c, struct item *item, s
     struct store_txn t;
     struct sum s;
 
-    (void)item; /* these bring no value */
+    (void)item;
     if (!sum_read(c, &s)) {
         r->code = RPL_META_ARITH_MODE;
         return;
@@ -266,7 +265,7 @@ exec_arith_run(struct exec_ctx *x, const struct command *c, struct item *item, s
     exec_saw(x, t.found, &t.hit);
     r->code = sum_run(x, c, &s, &t, r);
     replicate_unlock(x, &t);
-    /* "ma" shows the number only to who asks for it. */
+    /* "ma" returns the number only with the v flag. */
     if (r->code == RPL_NUMBER && c->op == OP_META_ARITH && !exec_has(c, 'v')) {
         r->code = RPL_DONE;
     }
@@ -274,7 +273,7 @@ exec_arith_run(struct exec_ctx *x, const struct command *c, struct item *item, s
 
 /* -- signed ------------------------------------------------------------------------------------ */
 
-/* Reads the number that a value is.  memcached's counters that got shorter end in blanks. */
+/* Parses a signed value. Allows the trailing blanks of a padded memcached counter. */
 static bool
 signed_read(struct store_txn *t, int64_t *ret)
 {
@@ -290,7 +289,7 @@ signed_read(struct store_txn *t, int64_t *ret)
     return resp_integer(slice_of(room, len), ret);
 }
 
-/* Adds to the number, or makes it of nothing. */
+/* Adds to the counter; a missing one starts at 0. */
 static enum reply_code
 signed_run(struct worker *w, const struct command *c, struct store_txn *t, int64_t *number)
 {

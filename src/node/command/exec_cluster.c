@@ -1,17 +1,16 @@
 /*
- * exec_cluster.c - what clients ask and tell a node about its cluster.
+ * exec_cluster.c - executes the "cluster" commands and ElastiCache auto discovery.
  *
- * "cluster drain" (or leave), "cluster forget" and "cluster join" are for operators.  The main
- * thread does them; the answer comes at once, and says what the view of this thread says.
- * "cluster where" and "cluster ring" only look: exec_locate.c.  "cluster keys":
+ * The main thread carries out "cluster drain" (or leave), "cluster forget" and "cluster join". The
+ * reply is immediate and based on this worker's view. Other subcommands are in exec_locate.c and
  * exec_cluster_keys.c.
  *
- * Which nodes there are is ElastiCache's auto discovery:
- * "config get cluster" answers "CONFIG cluster 0 <bytes>", then as a value of so many bytes a
- * version and "\n", the nodes as "<host>|<ip>|<port>" with blanks between them and "\n", and then
- * "END".  The older "get AmazonElastiCache:cluster" answers the same value as that of any key, up
- * to some 700 nodes.  Clients take a list whose version is greater than that of theirs; some
- * (xmemcached) read it as a signed number of 32 bits.
+ * "config get cluster" returns "CONFIG cluster 0 <bytes>", a value and "END". The value has two
+ * lines, each ending in "\n": a version, and the nodes as blank-separated "<host>|<ip>|<port>". The
+ * older "get AmazonElastiCache:cluster" returns the same value, for up to about 700 nodes. Clients
+ * accept only a greater version; some (xmemcached) parse it as a signed 32-bit number.
+ *
+ * Tested in t/unit/node/command/operator.c and t/unit/node/command/discovery.c.
  */
 #include "node/command/exec_impl.h"
 
@@ -28,9 +27,9 @@
 /* Versions are seconds since 2024-01-01, UTC: they fit into 31 bits until 2092. */
 #define VERSION_EPOCH (INT64_C(1704067200) * USEC_PER_SEC)
 
-/* -- the list ---------------------------------------------------------------------------------- */
+/* -- auto discovery ---------------------------------------------------------------------------- */
 
-/* The address as text, or the name where none is known; false: no memory. */
+/* Appends the IP address, or the host name if it is unknown. Returns false if out of memory. */
 static bool
 list_add_ip(struct buf *b, const struct member_info *info)
 {
@@ -48,7 +47,7 @@ list_add_ip(struct buf *b, const struct member_info *info)
                       p[12] << 8 | p[13], p[14] << 8 | p[15]);
 }
 
-/* A name is what its node says of itself: it must not end a line, or look like two. */
+/* Names come from other nodes and must not inject separators. */
 static bool
 name_is_plain(const char *name)
 {
@@ -60,7 +59,7 @@ name_is_plain(const char *name)
     return *name != '\0';
 }
 
-/* True if clients are to go there: it has a place, and nobody holds it for dead. */
+/* True if clients should use the node: it is in the ring and not declared dead. */
 static bool
 list_has(const struct view_node *n)
 {
@@ -68,10 +67,8 @@ list_has(const struct view_node *n)
            name_is_plain(n->info.host);
 }
 
-/*
- * When the view last changed.  Every node says the same but for the seconds that news take, so a
- * client may ask another one next time.  Two changes within a second may go by as one.
- */
+/* Returns the time of the last view change. Nodes agree once gossip converges, so a client may
+ * ask any node. Two changes within a second may share a version. */
 static int64_t
 list_version(const struct view *v)
 {
@@ -83,7 +80,7 @@ list_version(const struct view *v)
     return last > VERSION_EPOCH ? (last - VERSION_EPOCH) / USEC_PER_SEC : 0;
 }
 
-/* Appends version and nodes; false: no memory. */
+/* Appends version and nodes. Returns false if out of memory. */
 static bool
 list_add(struct buf *b, const struct view *v)
 {
@@ -115,7 +112,7 @@ exec_config(struct exec_ctx *x, const struct command *c, struct item *item, stru
     words_split(c->args, &words);
     if (!w->view || words.count != 2 || !slice_is(words.word[0], "get") ||
         !slice_is(words.word[1], "cluster")) {
-        r->code = RPL_ERROR; /* as a memcached that has never heard of it */
+        r->code = RPL_ERROR; /* as memcached replies */
         return;
     }
     w->blob.len = 0;
@@ -139,7 +136,7 @@ exec_cluster_value(struct worker *w, struct reply *r)
         return;
     }
     if (w->blob.len > PEER_INLINE_MAX) {
-        r->code = RPL_MISS; /* the answer may be for another node's client, and fits no frame */
+        r->code = RPL_MISS; /* the command may be forwarded, and the reply exceeds a frame */
         return;
     }
     r->code = RPL_HIT;
@@ -149,7 +146,7 @@ exec_cluster_value(struct worker *w, struct reply *r)
 
 /* -- for operators ----------------------------------------------------------------------------- */
 
-/* Who is heard may take keys away from nodes. */
+/* Access check: these commands can take keys away from nodes. */
 static bool
 operator_may(const struct exec_ctx *x)
 {
@@ -170,7 +167,7 @@ member_is_here(const struct view_node *n)
     return n->state == MEMBER_ALIVE || n->state == MEMBER_SUSPECT;
 }
 
-/* This node hands over what it holds, gives up its place, and ends. */
+/* Makes this node hand off its data, leave the ring and exit. */
 static enum reply_code
 cluster_drain(struct worker *w)
 {
@@ -181,7 +178,7 @@ cluster_drain(struct worker *w)
         const struct view_node *n = &v->node[i];
 
         if (i != v->self && n->acts && n->info.weight > 0 && member_is_here(n)) {
-            /* Who is asked to stop already does not need to hear this. */
+            /* An earlier stop request takes precedence. */
             (void)atomic_compare_exchange_strong_explicit(&w->node->request, &none,
                                                           NODE_REQUEST_DRAIN, memory_order_relaxed,
                                                           memory_order_relaxed);
@@ -191,7 +188,7 @@ cluster_drain(struct worker *w)
     return RPL_CLUSTER_LAST;
 }
 
-/* True if that is how the node is called: its id, or where clients reach it. */
+/* True if name is the node's id or client address. */
 static bool
 member_is_named(const struct view_node *n, struct slice name)
 {
@@ -202,7 +199,7 @@ member_is_named(const struct view_node *n, struct slice name)
            slice_is(name, cluster_name_print(n->info.host, n->info.client_port, client));
 }
 
-/* Another node, which is dead, loses its place and no longer counts as dead. */
+/* Removes a dead node from the ring and from the count of dead members. */
 static enum reply_code
 cluster_forget(struct worker *w, struct slice name)
 {
@@ -230,7 +227,7 @@ cluster_forget(struct worker *w, struct slice name)
     return code;
 }
 
-/* Members are looked for there, too. */
+/* Adds a seed address. */
 static enum reply_code
 cluster_join(struct worker *w, struct slice place)
 {
@@ -256,7 +253,7 @@ exec_cluster(struct exec_ctx *x, const struct command *c, struct item *item, str
     (void)item;
     words_split(c->args, &words);
     if (!w->view) {
-        r->code = RPL_ERROR; /* as a memcached that has never heard of it */
+        r->code = RPL_ERROR; /* as memcached replies */
     } else if (exec_where(w, &words, r)) {
         return;
     } else if (!operator_may(x)) {

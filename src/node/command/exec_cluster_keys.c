@@ -1,10 +1,10 @@
 /*
- * exec_cluster_keys.c - "cluster keys": the key ring, for operators.
+ * exec_cluster_keys.c - executes "cluster keys", which lists and rotates the encryption keys.
  *
- * "list" says the ids of the keys, which are no secret, which members have another ring or cannot
- * save it, and whether the keys are needed yet (cluster_encrypt).
- * "install" has the node make a new key, so that none ever comes over a client's connection.  What
- * changes the ring is done by the main thread, which may still find that it cannot be.
+ * "list" shows the key ids, which are not secret, the members that have other keys or cannot save
+ * them, and whether keys are required (cluster_encrypt). "install" generates the key on the node,
+ * so that no key crosses a client connection. The main thread applies changes and may still reject
+ * them. Tested in t/cluster/keys.py.
  */
 #include "encoding/tokenize.h"
 #include "node/command/exec_impl.h"
@@ -13,7 +13,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-/* Ids have 16 digits; 0: that is none. */
+/* Parses a 16-digit id. Returns 0 if it is invalid. */
 static uint64_t
 id_parse(struct slice text)
 {
@@ -31,7 +31,7 @@ id_parse(struct slice text)
     return strtoull(digits, NULL, 16);
 }
 
-/* Where the key stands in the ring; KEYRING_MAX: nowhere. */
+/* Returns the key's index, or KEYRING_MAX if it is unknown. */
 static unsigned
 key_place(const struct node_keys *k, uint64_t id)
 {
@@ -43,8 +43,8 @@ key_place(const struct node_keys *k, uint64_t id)
     return i;
 }
 
-/* All who are to have the keys: who is alive, or has a place and may be back.  Who has others, or
- * will not know new ones after a restart, is named. */
+/* Counts the members that need the keys: alive, or still in the ring. Lists those that have
+ * other keys or would lose new ones on restart. */
 static bool
 members_list(const struct view *v, struct buf *b)
 {
@@ -95,7 +95,7 @@ keys_list(struct worker *w, struct reply *r)
     }
 }
 
-/* Why a change is out of the question by now; RPL_OK: it is not. */
+/* Returns the reason to reject a change, or RPL_OK. */
 static enum reply_code
 change_check(const struct node *n, enum keyring_change what, uint64_t id)
 {

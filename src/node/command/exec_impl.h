@@ -185,7 +185,7 @@ exec_unlock_absent(struct exec_ctx *x, struct store_txn *t)
     }
 }
 
-/* Removes a key whose new value cannot be stored: better no value than an old one. */
+/* Removes a key after a failed store, so that its old value is not served. */
 static inline void
 exec_forget(struct exec_ctx *x, const struct command *c)
 {

@@ -1,6 +1,7 @@
 /*
- * exec_locate.c - "cluster where KEY [b]" and "cluster ring": who serves a key, and who serves
- * what.
+ * exec_locate.c - executes "cluster where KEY [b]" and "cluster ring", which show key placement.
+ *
+ * Tested in t/unit/node/command/operator.c.
  */
 #include "node/command/exec_impl.h"
 
@@ -11,7 +12,7 @@
 #include <assert.h>
 #include <stdio.h>
 
-/* The answer that was written; false: there was no memory for all of it. */
+/* Finishes the reply in w->blob. is_whole is false if memory ran out. */
 static void
 answer_give(struct worker *w, bool is_whole, struct reply *r)
 {
@@ -23,7 +24,7 @@ answer_give(struct worker *w, bool is_whole, struct reply *r)
     }
 }
 
-/* "acting", or "holder" with its place. */
+/* Appends the line of a primary ("acting"), or of a replica ("holder") with its ring state. */
 static bool
 node_add(struct buf *b, const char *what, const struct view *v, uint16_t i, const char *place)
 {
@@ -61,7 +62,7 @@ where_answer(struct worker *w, struct slice key, struct reply *r)
     answer_give(w, ok, r);
 }
 
-/* Who acts for the keys of a partition: 0, nobody. */
+/* Returns the primary of a partition, or 0. */
 static node_id
 partition_node(const struct view *v, unsigned partition)
 {

@@ -1,5 +1,7 @@
 /*
- * exec_meta.c - mg, md and me; ms is in exec_store.c, ma in exec_arith.c.
+ * exec_meta.c - executes mg, md and me; ms is in exec_store.c, ma in exec_arith.c.
+ *
+ * Tested in t/unit/node/session/conversations.c.
  */
 #include "encoding/base64.h"
 #include "node/command/exec_impl.h"
@@ -7,7 +9,7 @@
 #include "proto/meta.h"
 #include "types/limits.h"
 
-/* What the flags of an mg may print of an item, as it was before the command. */
+/* Fills the metadata that mg flags can return, as it was before the command. */
 static void
 get_describe(const struct worker *w, const struct store_hit *h, struct reply *r)
 {
@@ -25,7 +27,7 @@ get_describe(const struct worker *w, const struct store_hit *h, struct reply *r)
     r->sent = h->win_sent;
 }
 
-/* True if this reader is to be the one who brings a new value. */
+/* True if this client wins the right to recache the item (flag W). */
 static bool
 get_wins(const struct worker *w, const struct command *c, const struct store_hit *h)
 {
@@ -35,7 +37,7 @@ get_wins(const struct worker *w, const struct command *c, const struct store_hit
     if (h->stale) {
         return true;
     }
-    /* R looks at the time that T has set, if T stands before it. */
+    /* R uses the TTL set by an earlier T. */
     uint32_t expires = h->expires;
     if (exec_has(c, 'T') && c->meta.at_T < c->meta.at_R) {
         expires = exec_expiry(w, c->meta.ttl);
@@ -43,14 +45,14 @@ get_wins(const struct worker *w, const struct command *c, const struct store_hit
     return exec_has(c, 'R') && expires != 0 && expires < store_expiry(w->ctx, c->meta.recache_ttl);
 }
 
-/* True if the value is asked for, and not one that the client has already. */
+/* True if the value is requested and the client does not have it already. */
 static bool
 get_shows_value(const struct command *c, const struct store_hit *h)
 {
     return exec_has(c, 'v') && !(exec_has(c, 'C') && c->cas == h->cas && h->cas != 0);
 }
 
-/* Puts the value that was fetched into the reply, or lets go of it. */
+/* Puts the fetched value into the reply, or releases it. */
 static void
 get_value(struct worker *w, const struct command *c, const struct store_hit *h, struct reply *r)
 {
@@ -66,7 +68,7 @@ get_value(struct worker *w, const struct command *c, const struct store_hit *h, 
     }
 }
 
-/* mg N on a miss: an empty item that only this client may fill.  False: no memory. */
+/* mg N on a miss: creates an empty item for this client to fill. Returns false if out of memory. */
 static bool
 get_vivify(struct worker *w, const struct command *c, struct store_txn *t)
 {
@@ -86,10 +88,7 @@ get_vivify(struct worker *w, const struct command *c, struct store_txn *t)
     return true;
 }
 
-/*
- * Key locked, item there.  before: the item as the first look found it, or NULL if this is the
- * first.
- */
+/* The key is locked and the item exists. before: the result of an earlier lookup, or NULL. */
 static void
 get_change(struct worker *w, const struct command *c, struct store_txn *t,
            const struct store_hit *before, struct reply *r)
@@ -121,7 +120,7 @@ get_change(struct worker *w, const struct command *c, struct store_txn *t,
     get_value(w, c, &t->hit, r);
 }
 
-/* The item is there now, and empty: its client has won. */
+/* Fills the reply for a newly created item, which this client has won. */
 static void
 get_created(struct worker *w, const struct command *c, struct store_txn *t, struct reply *r)
 {
@@ -179,17 +178,17 @@ exec_meta_get(struct exec_ctx *x, const struct command *c, struct item *item, st
     int options = (exec_has(c, 'v') ? 0 : STORE_NO_VALUE) | (exec_has(c, 'u') ? STORE_PEEK : 0);
     enum store_found found;
 
-    (void)item; /* it brings no value */
+    (void)item;
     r->key_binary = c->key_binary;
     if (exec_has(c, 'T')) {
         get_locked(x, c, NULL, r);
         return;
     }
-    /* Most readers change nothing but the access time: no lock for them. */
+    /* Most reads change only the access time and need no lock. */
     found = store_get(w->ctx, c->key, c->hash, options, &h);
     exec_saw(x, found, &h);
     if (found != STORE_HIT && exec_has(c, 'N')) {
-        exec_count_gone(w, found); /* and is gone: nobody will meet it again */
+        exec_count_gone(w, found); /* the second lookup will not find the expired item */
         get_locked(x, c, NULL, r);
     } else if (found == STORE_HIT && get_wins(w, c, &h)) {
         if (h.pinned) {
@@ -209,7 +208,7 @@ exec_meta_get(struct exec_ctx *x, const struct command *c, struct item *item, st
 
 /* -- md ---------------------------------------------------------------------------------------- */
 
-/* Keeps the key with an empty value and the client flags of F, or 0.  False: no memory. */
+/* Stores an empty value with the client flags of F, or 0. Returns false if out of memory. */
 static bool
 delete_empty(struct worker *w, const struct command *c, struct store_txn *t)
 {
@@ -231,7 +230,7 @@ delete_empty(struct worker *w, const struct command *c, struct store_txn *t)
     return true;
 }
 
-/* Marks the item, whose number changes so that who read it before cannot pass for up to date. */
+/* Marks the item as stale and changes its cas, which invalidates earlier reads. */
 static bool
 delete_mark(struct worker *w, const struct command *c, struct store_txn *t)
 {
@@ -273,7 +272,7 @@ delete_run(struct worker *w, const struct command *c, struct store_txn *t, struc
         return RPL_NO_MEMORY;
     }
     if (!exec_has(c, 'I')) {
-        exec_count_delete(w, STORE_HIT, t->hit.class_id); /* only a mark counts for nothing */
+        exec_count_delete(w, STORE_HIT, t->hit.class_id); /* an invalidation is not counted */
     }
     r->cas = t->hit.cas;
     return RPL_DONE;
@@ -284,7 +283,7 @@ exec_meta_delete(struct exec_ctx *x, const struct command *c, struct item *item,
 {
     struct store_txn t;
 
-    (void)item; /* it brings no value */
+    (void)item;
     r->key_binary = c->key_binary;
     store_lock(x->worker->ctx, c->key, c->hash, &t);
     exec_saw(x, t.found, &t.hit);
@@ -298,7 +297,7 @@ exec_meta_delete(struct exec_ctx *x, const struct command *c, struct item *item,
 
 /* -- me ---------------------------------------------------------------------------------------- */
 
-/* Prints a key as a client can send it again. */
+/* Prints a key in a form that a client can send back. */
 static size_t
 debug_key(const struct command *c, const struct store_hit *h, char *out, size_t size)
 {
@@ -322,7 +321,7 @@ exec_meta_debug(struct exec_ctx *x, const struct command *c, struct item *item, 
     size_t len;
     bool ok;
 
-    (void)item; /* it brings no value */
+    (void)item;
     metric_add(&w->metrics, M_CMD_META, 1);
     r->key_binary = c->key_binary;
     found = store_get(w->ctx, c->key, c->hash, STORE_PEEK | STORE_NO_VALUE, &h);

@@ -1,10 +1,10 @@
 /*
- * exec_redis.c - commands about a key that only clients of Redis have.
+ * exec_redis.c - executes the key commands that exist only in Redis. Tested in t/system/resp.py.
  */
 #include "node/command/exec_impl.h"
 #include "proto/resp.h"
 
-/* Milliseconds that an item has left: -1 for ever. */
+/* Returns the remaining TTL in milliseconds; -1: no expiry. */
 static int64_t
 ms_left(const struct worker *w, uint32_t expires)
 {
@@ -34,7 +34,7 @@ exec_look(struct exec_ctx *x, const struct command *c, struct item *item, struct
     r->ttl = ms_left(w, h.expires);
 }
 
-/* True if the options let an item that ends then, or never (0), end at that time. */
+/* True if the options allow changing the expiry from old (0: never) to fresh. */
 static bool
 expire_may(uint32_t options, uint32_t old, uint32_t fresh)
 {
@@ -60,7 +60,7 @@ exec_expire(struct exec_ctx *x, const struct command *c, struct item *item, stru
         if (expire_may(c->opaque, t.hit.expires, expires)) {
             r->code = RPL_TOUCHED;
             if (c->exptime < 0) {
-                store_remove(&t); /* its time is over already */
+                store_remove(&t); /* already expired */
             } else if (!store_set_expiry(&t, expires)) {
                 r->code = RPL_NO_MEMORY;
             }
@@ -73,7 +73,7 @@ exec_expire(struct exec_ctx *x, const struct command *c, struct item *item, stru
 void
 exec_redis_repeated(const struct command *c, struct reply *r)
 {
-    /* What it found, or how long it made a value. */
+    /* These replies depend on the old value. */
     if (op_kind(c->op) == KIND_STORE &&
         (c->op == OP_APPEND || (c->opaque & RESP_RETURN) != 0)) {
         r->code = RPL_ANSWER_LOST;

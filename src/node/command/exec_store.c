@@ -1,18 +1,20 @@
 /*
- * exec_store.c - the commands that bring a value: set and its kin, in all protocols.
+ * exec_store.c - executes set and the other storage commands of all protocols.
+ *
+ * Tested in t/unit/node/session/conversations.c.
  */
 #include "node/command/exec_impl.h"
 #include "proto/resp.h"
 
 #include <assert.h>
 
-/* What a storing command means, whatever it is called. */
+/* A storage command, independent of the protocol. */
 struct put {
     enum put_mode { PUT_SET, PUT_ADD, PUT_REPLACE, PUT_MERGE, PUT_APPEND, PUT_PREPEND } mode;
     bool compare;  /* only if the item's cas is c->cas */
-    bool stale_ok; /* ... or higher than that: then the new value is born stale (ms I) */
-    bool create;   /* append and prepend to what is not there (ms N, Redis) */
-    bool clears;   /* a refused value takes the old one with it */
+    bool stale_ok; /* ... or higher: the new value is then stored as stale (ms I) */
+    bool create;   /* append and prepend create a missing item (ms N, Redis) */
+    bool clears;   /* a refused value removes the old one */
 };
 
 static bool
@@ -33,7 +35,7 @@ put_read_classic(const struct command *c, struct put *p)
     p->mode = mode[c->op - OP_SET];
     p->clears = c->op == OP_SET;
     p->compare = c->op == OP_CAS || c->cas != 0;
-    /* In the binary protocol, add and replace that carry a cas are nothing but cas. */
+    /* In the binary protocol, add and replace with a cas behave as cas. */
     if (p->compare && !put_joins(p)) {
         p->mode = PUT_SET;
     }
@@ -43,7 +45,7 @@ put_read_classic(const struct command *c, struct put *p)
     }
 }
 
-/* False: no such mode. */
+/* Returns false for an unknown mode. */
 static bool
 put_read_meta(const struct command *c, struct put *p)
 {
@@ -117,7 +119,7 @@ put_spec(const struct worker *w, const struct command *c, const struct put *p,
     };
 }
 
-/* Notes for observers what became of the value. */
+/* Records the result for watchers. */
 static __attribute__((cold, noinline)) void
 put_saw(struct exec_ctx *x, const struct command *c, const struct put *p, const struct reply *r,
         uint8_t class_id)
@@ -134,7 +136,7 @@ put_saw(struct exec_ctx *x, const struct command *c, const struct put *p, const 
     x->trace.ttl = expires > now ? expires - now : 0;
 }
 
-/* There is no item for the value: the old one goes if it must. */
+/* Fails a command that got no item. Removes the old value if required. */
 static void
 put_refuse(struct exec_ctx *x, const struct command *c, const struct put *p, enum reply_code code,
            struct reply *r)
@@ -150,10 +152,8 @@ put_refuse(struct exec_ctx *x, const struct command *c, const struct put *p, enu
     }
 }
 
-/*
- * A private item for the command's value; NULL: *r says why, and the old value is gone if it
- * must.  streamed: the value comes later.
- */
+/* Allocates a private item for the value, or calls put_refuse() and returns NULL. streamed: the
+ * value arrives later. */
 static struct item *
 put_reserve(struct exec_ctx *x, const struct command *c, const struct put *p, bool streamed,
             struct reply *r)
@@ -209,17 +209,14 @@ exec_store_starved(struct exec_ctx *x, const struct command *c, struct reply *r)
 
     assert(known); /* exec_store_reserve() made an item for it */
     put_spec(w, c, &p, &spec);
-    /* memcached takes all memory before it reads, if it can be one chunk. */
+    /* memcached allocates an unchunked item before it reads the value. */
     put_refuse(x, c, &p,
                store_is_chunked(w->node->store, &spec) ? RPL_NO_MEMORY_READ : RPL_NO_MEMORY, r);
 }
 
-/* -- deciding ---------------------------------------------------------------------------------- */
+/* -- preconditions ----------------------------------------------------------------------------- */
 
-/*
- * Whether the command may store, given what is there: RPL_STORED if so.  *stale: only as a stale
- * value.
- */
+/* Returns RPL_STORED if the current item allows the store. *stale: only as a stale value. */
 static inline enum reply_code
 put_decide(const struct put *p, const struct command *c, const struct store_txn *t, bool *stale)
 {
@@ -242,7 +239,7 @@ put_decide(const struct put *p, const struct command *c, const struct store_txn 
     return RPL_STORED;
 }
 
-/* The binary protocol says why something was not stored. */
+/* The binary protocol has specific statuses for NOT_STORED. */
 static enum reply_code
 put_binary_code(const struct put *p, enum reply_code code)
 {
@@ -273,7 +270,7 @@ put_count(struct worker *w, const struct put *p, enum reply_code code, uint8_t c
 
 /* -- storing ----------------------------------------------------------------------------------- */
 
-/* Puts the value before or behind the old one. */
+/* Appends or prepends the value. */
 static inline enum reply_code
 put_join(struct worker *w, const struct command *c, const struct put *p, struct store_txn *t,
          struct item *item)
@@ -285,7 +282,7 @@ put_join(struct worker *w, const struct command *c, const struct put *p, struct 
         .client_flags = t->hit.client_flags,
     };
 
-    /* memcached does not tell this from a missing key, and clients know it so. */
+    /* memcached replies as for a missing key, and clients expect that. */
     if (!store_fits(w->node->store, &whole)) {
         return RPL_NOT_STORED;
     }
@@ -301,7 +298,7 @@ put_join(struct worker *w, const struct command *c, const struct put *p, struct 
     return RPL_STORED;
 }
 
-/* Puts the item in the old one's place.  keeps: and lets it live as long as that would have. */
+/* Replaces the old item. keeps: preserves its expiry. */
 static inline enum reply_code
 put_publish(struct worker *w, struct store_txn *t, struct item **item, bool stale, bool keeps)
 {
@@ -313,7 +310,7 @@ put_publish(struct worker *w, struct store_txn *t, struct item **item, bool stal
         return RPL_NO_MEMORY;
     }
     if (stale || keeps) {
-        /* Its writer was late: the time to live and the token are those of the newer value. */
+        /* A stale write inherits the TTL and win token of the newer value. */
         if (!store_set_expiry(t, expires)) {
             store_remove(t);
             return RPL_NO_MEMORY;
@@ -325,7 +322,7 @@ put_publish(struct worker *w, struct store_txn *t, struct item **item, bool stal
     return RPL_STORED;
 }
 
-/* Takes a look at the value that will be replaced; false: no memory. */
+/* Saves the value that will be replaced in *r. Returns false if out of memory. */
 static bool
 put_look(struct worker *w, struct store_txn *t, struct reply *r)
 {
@@ -338,7 +335,7 @@ put_look(struct worker *w, struct store_txn *t, struct reply *r)
     if (r->pinned) {
         return true;
     }
-    w->blob.len = 0; /* where it was read to, the new one will be */
+    w->blob.len = 0; /* copy it: the new value will reuse its buffer */
     if (!buf_add(&w->blob, t->hit.value.ptr, t->hit.value.len)) {
         return false;
     }
@@ -346,7 +343,7 @@ put_look(struct worker *w, struct store_txn *t, struct reply *r)
     return true;
 }
 
-/* The answer is the value before, if the command was not refused. */
+/* Replies with the old value, unless the command failed. */
 static void
 put_return(struct worker *w, const struct reply *old, struct reply *r)
 {
@@ -357,10 +354,8 @@ put_return(struct worker *w, const struct reply *old, struct reply *r)
     }
 }
 
-/*
- * With the value in *item, or in c->value if the command only joins it to another.  is_redis: it
- * may have options; known when this is compiled, because all others come by here too.
- */
+/* The value is in *item, or in c->value for append and prepend. is_redis is a compile-time
+ * constant, so that other protocols do not pay for the Redis options. */
 static inline __attribute__((always_inline)) void
 put_run(struct exec_ctx *x, const struct command *c, const struct put *p, struct item **item,
         struct reply *r, const bool is_redis)
@@ -412,10 +407,8 @@ put_run_redis(struct exec_ctx *x, const struct command *c, const struct put *p, 
     put_run(x, c, p, item, r, true);
 }
 
-/*
- * The value comes from a backup (magpiectl restore) with the version that it had, E: it is stored
- * unless something newer is here, or is known to have been.  I: its client had marked it as stale.
- */
+/* Restores a value from a backup (magpiectl restore) with its original version (flag E), unless
+ * a newer version is known. Flag I marks it as stale. */
 static __attribute__((cold, noinline)) void
 put_merge(struct exec_ctx *x, const struct command *c, const struct put *p, struct item **item,
           struct reply *r)

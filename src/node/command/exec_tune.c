@@ -1,5 +1,5 @@
 /*
- * exec_tune.c - what operators turn while the node runs: slabs, lru, lru_crawler, and watch.
+ * exec_tune.c - executes the operator commands slabs, lru, lru_crawler and watch.
  */
 #include "base/num.h"
 #include "encoding/tokenize.h"
@@ -11,27 +11,27 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define CLASS_IDS          64u /* ids that memcached lets one name: 1..63 */
-#define WORD_TEXT          48u /* bytes of a word that can be a value, its NUL included */
+#define CLASS_IDS          64u /* memcached accepts ids 1..63 */
+#define WORD_TEXT          48u /* bytes of a setting's value, including the NUL */
 #define HOT_WARM_PCT_MAX   80u
 
 /* -- settings ---------------------------------------------------------------------------------- */
 
-/* The word as text; one that is too long to be a value becomes one that is none. */
+/* Returns the word as a C string, or the invalid value "?" if it is too long. */
 static const char *
 word_text(struct slice word, char out[WORD_TEXT])
 {
     if (word.len >= WORD_TEXT) {
         return "?";
     }
-    if (word.len > 0) { /* an empty one lies nowhere */
+    if (word.len > 0) { /* ptr may be NULL otherwise */
         memcpy(out, word.ptr, word.len);
     }
     out[word.len] = '\0';
     return out;
 }
 
-/* Sets a live setting and lets it count; false: not a value for it. */
+/* Sets and applies a live setting. Returns false if the value is invalid. */
 static bool
 tune_set(struct worker *w, const char *name, const char *text)
 {
@@ -42,7 +42,7 @@ tune_set(struct worker *w, const char *name, const char *text)
     return true;
 }
 
-/* As tune_set(); a plus sign is none of a setting's and fine for memcached. */
+/* As tune_set(), but accepts a leading plus sign, as memcached does. */
 static bool
 tune_word(struct worker *w, const char *name, struct slice word)
 {
@@ -133,7 +133,7 @@ factor_parse(struct slice word, double *ret)
     return *end == '\0';
 }
 
-/* Written anew: a setting has no exponent, and what strtod() takes has. */
+/* Reformats the number: strtod() accepts exponents, but settings do not. */
 static bool
 tune_factor(struct worker *w, const char *name, double factor)
 {
@@ -161,7 +161,7 @@ lru_tune(struct worker *w, const struct words *words)
         return RPL_LRU_FACTORS;
     }
     if (hot == 0 || warm == 0) {
-        return RPL_ERROR; /* before anything is set: nothing is what the settings take */
+        return RPL_ERROR; /* the settings reject 0; fail before any is changed */
     }
     bool ok = tune_factor(w, "hot_max_factor", hot_factor) &&
               tune_factor(w, "warm_max_factor", warm_factor) &&
@@ -209,7 +209,7 @@ exec_lru(struct exec_ctx *x, const struct command *c, struct item *item, struct 
 
 /* -- lru_crawler ------------------------------------------------------------------------------- */
 
-/* "all" or ids between commas, any number of them, as a set of bits; false: one is no class. */
+/* Parses "all" or comma-separated class ids into a bit set. Returns false if an id is invalid. */
 static bool
 classes_parse(struct slice list, uint64_t *ret)
 {
@@ -243,7 +243,7 @@ crawler_crawl(struct worker *w, struct slice list)
         [STORE_ASKED_BADCLASS] = RPL_CRAWLER_CLASS,
         [STORE_ASKED_NOSPARE] = RPL_CRAWLER_ERROR,
         [STORE_ASKED_SAME] = RPL_CRAWLER_ERROR,
-        /* Nothing to do is done at once: memcached says OK to an empty cache too. */
+        /* memcached also replies OK for an empty cache. */
         [STORE_ASKED_NOTHING] = RPL_OK,
         [STORE_ASKED_OFF] = RPL_CRAWLER_OFF,
     };
@@ -251,7 +251,7 @@ crawler_crawl(struct worker *w, struct slice list)
     uint64_t classes;
 
     if (slice_is(list, "hash")) {
-        return RPL_CRAWLER_ERROR; /* only lists go by the hash table */
+        return RPL_CRAWLER_ERROR; /* "hash" is valid only for dumps */
     }
     if (!classes_parse(list, &classes)) {
         return RPL_CRAWLER_CLASS;
@@ -272,7 +272,7 @@ crawler_dump(struct exec_ctx *x, enum metadump_kind kind, struct slice list)
     uint64_t classes = 0;
 
     if (x->client->is_datagram) {
-        return RPL_ERROR; /* there is nobody to send the rest to */
+        return RPL_ERROR; /* a dump needs a stream connection */
     }
     if (!x->worker->node->settings->admin.dump_enabled) {
         return meta ? RPL_METADUMP_REFUSED : RPL_MGDUMP_REFUSED;
@@ -309,7 +309,7 @@ crawler_value(struct worker *w, const struct words *words)
     return tune_set(w, "lru_crawler_sleep", text) ? RPL_OK : RPL_CRAWLER_SLEEP;
 }
 
-/* Commands with something behind their word. */
+/* Runs the subcommands that take an argument. */
 static enum reply_code
 crawler_run(struct exec_ctx *x, const struct words *words)
 {

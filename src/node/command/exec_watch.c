@@ -1,7 +1,7 @@
 /*
- * exec_watch.c - what others are told of the commands of a worker: "stats detail" and watchers.
+ * exec_watch.c - reports executed commands to "stats detail" and to watchers.
  *
- * Runs only while somebody observes.
+ * Runs only while one of them is active. Tested in t/unit/node/stats/watch.c.
  */
 #include "node/command/exec_impl.h"
 #include "node/core/conn_table.h"
@@ -20,7 +20,7 @@ from_worker(struct worker *w)
         .all = w->node->watches, .metrics = &w->metrics, .now = w->now };
 }
 
-/* Counts a command for "stats detail"; a touch is a get there in the binary protocol alone. */
+/* Counts a command for "stats detail". Only a binary touch counts as a get. */
 static void
 detail_count(const struct worker *w, const struct command *c, const struct reply *r)
 {

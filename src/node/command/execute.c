@@ -44,7 +44,7 @@ exec_get(struct exec_ctx *x, const struct command *c, struct item *item, struct 
     exec_count_get(w, found, 0);
 }
 
-/* gat, gats and touch: they differ in what they answer. */
+/* gat, gats and touch differ only in their reply. */
 static void
 exec_touch(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
@@ -101,7 +101,7 @@ exec_delete(struct exec_ctx *x, const struct command *c, struct item *item, stru
     replicate_unlock(x, &t);
 }
 
-/* -- the way in -------------------------------------------------------------------------------- */
+/* -- entry points ------------------------------------------------------------------------------ */
 
 static exec_fn *const exec_table[OPS] = {
     [OP_ERROR] = exec_error,
@@ -146,11 +146,11 @@ static exec_fn *const exec_table[OPS] = {
     [OP_SASL_LIST] = exec_sasl,
     [OP_SASL_AUTH] = exec_sasl,
     [OP_SASL_STEP] = exec_sasl,
-    [OP_REDIS] = exec_noop, /* its connection answers it */
+    [OP_REDIS] = exec_noop, /* handled by redis_server_command() */
     [OP_DEBUGTIME] = exec_debugtime,
 };
 
-/* True if the command is about data that is not there yet: *r says so. */
+/* True, with the reply in *r, if the command needs data that is still being recovered. */
 static bool
 exec_comes_early(const struct worker *w, const struct command *c, struct reply *r)
 {
@@ -163,7 +163,7 @@ exec_comes_early(const struct worker *w, const struct command *c, struct reply *
     return true;
 }
 
-/* Apart, so that the others pass by quickly. */
+/* Out of line, to keep the hot path short. */
 static __attribute__((cold, noinline)) void
 execute_observed(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
@@ -189,7 +189,7 @@ execute(struct exec_ctx *x, const struct command *c, struct item *item, struct r
     }
 }
 
-/* Whoever waited for the others' word is gone: they are told what there is now. */
+/* Replicates the key's current state again: the first attempt's acknowledgements are lost. */
 static void
 tell_again(struct exec_ctx *x, const struct command *c, uint64_t version)
 {
@@ -198,7 +198,7 @@ tell_again(struct exec_ctx *x, const struct command *c, uint64_t version)
 
     store_lock(x->worker->ctx, c->key, c->hash, &t);
     t.changed = t.old != NULL;
-    /* Others learn that it was this command, unless there is more in it by now. */
+    /* Attach the request id only if the item has not changed since. */
     x->request = t.old && t.hit.version == version ? request : 0;
     if (t.changed) {
         replicate_change(x, &t);
@@ -278,7 +278,7 @@ void
 execute_starved(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     x->trace = (struct exec_trace){ .looked = false };
-    x->acks.level = WRITE_LEVEL_ONE; /* nobody waits to hear that nothing was stored */
+    x->acks.level = WRITE_LEVEL_ONE; /* an error reply does not wait for replicas */
     x->worker->done[LATENCY_STORE]++;
     exec_store_starved(x, c, r);
     if (exec_is_observed(x->worker)) {
