@@ -28,7 +28,7 @@ client_fail(struct client *d, enum metric reason)
     metric_add(m, reason, 1);
     metric_add(m, M_MALLOC_FAILS, 1);
     client_abort(d);
-    /* What was written for the queue but is not in it yet goes with it. */
+    /* Also drop the bytes that are written but not queued. */
     d->worker->tx_used = d->worker->tx_queued;
 }
 
@@ -53,7 +53,7 @@ client_out_of_memory(struct client *d)
 void
 client_peer_replied(struct client *d)
 {
-    /* Answers of nothing at its front leave the queue, which may have nothing to send. */
+    /* Remove empty replies from the front, since no send may follow. */
     replyq_sent(&d->out, &d->worker->txq, 0);
     if (d->lost) {
         client_fail(d, M_RESP_BUF_OOM);

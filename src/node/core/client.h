@@ -52,7 +52,7 @@ struct client {
     struct recvbuf           in;
     struct replyq            out;
     union parser             parser;
-    struct upload           *pending; /* the command whose value is being received, or NULL */
+    struct upload           *pending; /* the upload in progress, or NULL */
     struct metadump         *dump;    /* the key dump in progress, or NULL */
     /* set after "watch", when input is ignored; else NULL */
     struct watcher          *watcher;

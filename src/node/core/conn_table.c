@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define COPY_MAX 64u /* rows looked at in one hold of the lock */
+#define COPY_MAX 64u /* rows per lock acquisition */
 
 struct conn_table {
     struct spin      lock;
@@ -73,10 +73,8 @@ conn_table_rows(struct conn_table *c)
     return rows;
 }
 
-/*
- * Copies up to COPY_MAX open rows, from row number *at on, which becomes the number behind them;
- * how many.  Field by field: a worker may be writing to the atomic ones.
- */
+/* Copies up to COPY_MAX open rows from *at on, advances *at and returns the count. Copies field
+ * by field, because a worker may be writing the atomics. */
 static unsigned
 rows_copy(struct conn_table *c, uint64_t *at, struct conn_row copy[COPY_MAX])
 {
@@ -110,7 +108,7 @@ conn_table_each(struct conn_table *c, void (*each)(void *arg, const struct conn_
     uint64_t at = 0, end = conn_table_rows(c);
 
     assert(each);
-    /* Up to the rows of now: those that are opened meanwhile must not keep us here. */
+    /* The end is fixed, so that new rows cannot prolong the loop. */
     while (at < end) {
         unsigned count = rows_copy(c, &at, copy);
 

@@ -44,7 +44,7 @@ longest_raise(_Atomic uint64_t *longest, uint64_t took)
     }
 }
 
-/* Attributes a long turn to its longest timed command, else to its last batch. */
+/* Attributes a long loop iteration to its longest timed command, else to its last batch. */
 static __attribute__((noinline)) void
 latency_attribute(struct worker *w, usec_t took)
 {
@@ -75,7 +75,7 @@ latency_mixed(struct worker *w, usec_t took)
     }
 }
 
-/* Most turns are short and have only gets: they shall pay for nothing else. */
+/* Optimized for the common case: a short iteration with only gets. */
 void
 latency_turn(struct worker *w, usec_t took)
 {
@@ -92,9 +92,9 @@ latency_turn(struct worker *w, usec_t took)
     }
 }
 
-/* -- for those who look ------------------------------------------------------------------------ */
+/* -- reading ----------------------------------------------------------------------------------- */
 
-/* What all workers have seen since they were made. */
+/* Sums all workers since the start. */
 static struct latency *
 latency_collect(const struct node *n)
 {

@@ -1,9 +1,9 @@
 #include "node/core/recvbuf.h"
 #include <assert.h>
 
-#define OWN_ROOM (16u << 10) /* bytes: least room for a read into own */
+#define OWN_ROOM (16u << 10) /* bytes; minimum room for a read into own */
 
-/* Copies the rest to memory that fits it. */
+/* Copies the remainder to a buffer of its size. */
 static bool
 rest_copy(struct recvbuf *in)
 {
@@ -70,7 +70,7 @@ recvbuf_detach(struct recvbuf *in)
         recvbuf_clear(in);
         return true;
     }
-    /* What was consumed in front is only worth a copy if that gives a good deal of memory back. */
+    /* Compact only if that frees most of the buffer. */
     if (in->is_own && (in->own.cap <= RECVBUF_GATHER_MAX || in->rest.len > in->own.cap / 4)) {
         return true;
     }

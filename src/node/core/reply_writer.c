@@ -23,7 +23,7 @@ reply_writer_reset(struct worker *w)
     w->tx_queued = 0;
 }
 
-/* Bytes that are only lent for the moment. */
+/* Copies bytes that are valid only during the call. */
 static bool
 answer_bytes(struct worker *w, struct replyq *q, struct slice bytes)
 {
@@ -44,7 +44,7 @@ answer_bytes(struct worker *w, struct replyq *q, struct slice bytes)
     return replyq_push_copy(q, &w->txq, bytes.ptr, bytes.len);
 }
 
-/* Text first: a switch takes longer to find it. */
+/* Tests for text first, which is faster than a switch. */
 size_t
 reply_writer_head(const struct command *c, const struct reply *r, char *out)
 {
@@ -83,7 +83,7 @@ reply_writer_update_limit(struct worker *w)
     }
 }
 
-/* A value and what stands behind it. */
+/* Writes a value and its trailer. */
 static bool
 answer_value(struct worker *w, struct replyq *q, const struct command *c, const struct reply *r)
 {

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #define POOL_MAX  1024u          /* spare segments a worker keeps */
-#define HOLD_MAX  (16u << 10)    /* bytes; more of them do not wait for what belongs with them */
+#define HOLD_MAX  (16u << 10)    /* bytes; a longer run is sent without waiting for a boundary */
 #define PIECE_MAX 1024u          /* bytes; longer pieces are not worth a copy */
 #define BLOCK_MAX (64u << 10)    /* bytes; only a single larger piece makes a larger block */
 
@@ -13,13 +13,13 @@ enum txq_kind { TXQ_LENT, TXQ_BLOCK, TXQ_BLOB, TXQ_ITEM, TXQ_HOLE };
 struct replyq_segment {
     struct replyq_segment *next;
     enum txq_kind          kind;
-    bool                   is_marked;   /* what follows is another matter */
+    bool                   is_marked;   /* a boundary follows */
     size_t                 left;        /* bytes still to be sent */
     union {
         struct {
             const char          *ptr;
             struct replyq_block *block; /* TXQ_BLOCK */
-            char                *blob;  /* TXQ_BLOB: what free() wants */
+            char                *blob;  /* TXQ_BLOB: the allocation */
             size_t               blob_cap;
         } bytes;
         struct {
@@ -29,7 +29,7 @@ struct replyq_segment {
     } u;
 };
 
-/* An empty block of the queue's for n bytes; no segment refers to it yet.  NULL: no memory. */
+/* Returns an empty, unreferenced block for n bytes, or NULL if out of memory. */
 static struct replyq_block *
 block_new(struct replyq *q, struct replyq_pool *p, size_t n)
 {
@@ -58,7 +58,7 @@ segment_new(struct replyq_pool *p)
     return s;
 }
 
-/* Drops what the segment holds. */
+/* Releases the segment's content. */
 static void
 segment_drop(struct replyq *q, struct replyq_pool *p, struct replyq_segment *s)
 {
@@ -85,7 +85,7 @@ segment_drop(struct replyq *q, struct replyq_pool *p, struct replyq_segment *s)
     }
 }
 
-/* ... and frees it, not its place in the queue. */
+/* Also frees the segment, but does not unlink it. */
 static void
 segment_free(struct replyq *q, struct replyq_pool *p, struct replyq_segment *s)
 {
@@ -133,7 +133,7 @@ replyq_push_borrowed(struct replyq *q, struct replyq_pool *p, const char *bytes,
     return true;
 }
 
-/* A block with room for n bytes more: the last one's if it has it, else a new one (refs 0). */
+/* Returns the last block if it has room for n bytes, else a new one (refs 0). */
 static struct replyq_block *
 block_find(struct replyq *q, struct replyq_pool *p, size_t n)
 {
@@ -249,7 +249,7 @@ replyq_fill(struct replyq *q, struct replyq_segment *hole, const char *bytes, si
     assert(hole->kind == TXQ_HOLE && q->holes > 0);
     hole->kind = TXQ_LENT;
     hole->left = n;
-    hole->u.bytes.ptr = n > 0 ? bytes : ""; /* a place, if of nothing: others look behind it */
+    hole->u.bytes.ptr = n > 0 ? bytes : ""; /* never NULL: used in pointer arithmetic */
     q->holes--;
     q->bytes += n;
     q->lent_bytes += n;
@@ -281,7 +281,7 @@ replyq_fill_copy(struct replyq *q, struct replyq_segment *hole, const char *byte
     return true;
 }
 
-/* A segment of no kind yet, right behind another. */
+/* Inserts a segment after `before`. The caller sets its kind. */
 static struct replyq_segment *
 segment_insert(struct replyq *q, struct replyq_pool *p, struct replyq_segment *before)
 {
@@ -350,7 +350,7 @@ replyq_set_boundary(struct replyq *q)
     }
 }
 
-/* The first segment that may not be sent now; NULL: there is none. */
+/* Returns the first segment that may not be sent yet, or NULL. */
 static const struct replyq_segment *
 replyq_limit(const struct replyq *q)
 {
@@ -367,14 +367,14 @@ replyq_limit(const struct replyq *q)
     return n > HOLD_MAX ? s : limit;
 }
 
-/* True if it is worth a copy, into so much room. */
+/* True if the segment is worth copying and fits in room. */
 static bool
 segment_is_piece(const struct replyq_segment *s, size_t room)
 {
     return s->kind != TXQ_ITEM && s->left <= PIECE_MAX && s->left <= room;
 }
 
-/* Copies what the segment holds and lets go of it; returns the bytes. */
+/* Moves the segment's content to room and returns its length. */
 static size_t
 segment_empty(struct replyq *q, struct replyq_pool *p, struct replyq_segment *s, char *room)
 {
@@ -404,7 +404,7 @@ replyq_coalesce(struct replyq *q, struct replyq_pool *p, char *room, size_t size
         head->next = s->next;
         head->is_marked = s->is_marked;
         q->last = q->last == s ? head : q->last;
-        s->kind = TXQ_LENT; /* it holds nothing any more */
+        s->kind = TXQ_LENT; /* its content is already released */
         segment_free(q, p, s);
     }
     head->kind = TXQ_LENT;
@@ -451,7 +451,7 @@ replyq_iov(const struct replyq *q, const struct replyq_pool *p, struct iovec *io
     assert(max > 0);
     for (const struct replyq_segment *s = q->first; s != limit && count < max; s = s->next) {
         if (s->left == 0) {
-            continue; /* an answer of nothing */
+            continue; /* empty reply */
         }
         if (s->kind == TXQ_ITEM) {
             int spans = value_cursor_iov(&s->u.item.cursor, store_of(p->ctx), iov + count,
@@ -523,7 +523,7 @@ replyq_sent(struct replyq *q, struct replyq_pool *p, size_t n)
     assert(n == 0 && q->bytes == 0 && q->lent_bytes == 0 && q->heap_bytes == 0 && q->holes == 0);
 }
 
-/* True if something else stands between the pieces that are lent. */
+/* True if a borrowed segment is followed by one of another kind. */
 static bool
 replyq_is_mixed(const struct replyq *q)
 {
@@ -535,7 +535,7 @@ replyq_is_mixed(const struct replyq *q)
     return q->holes > 0;
 }
 
-/* The same then: one block for all, and every piece stays where it is. */
+/* Detaches a mixed queue: copies all borrowed bytes to one block and keeps the segments. */
 static bool
 replyq_keep_between(struct replyq *q, struct replyq_pool *p)
 {
@@ -579,7 +579,7 @@ replyq_detach(struct replyq *q, struct replyq_pool *p)
         }
         if (!replyq_push_copy(q, p, s->u.bytes.ptr, s->left)) {
             segment_append(q, s);
-            s->next = next; /* the rest hangs behind, so that replyq_clear() finds it */
+            s->next = next; /* keep the rest linked for replyq_clear() */
             return false;
         }
         segment_free(q, p, s);

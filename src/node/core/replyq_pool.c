@@ -17,7 +17,7 @@ replyq_pool_fini(struct replyq_pool *p)
     }
 }
 
-/* The least class whose blocks take n bytes; REPLYQ_POOL_CLASSES: none does. */
+/* Returns the smallest class that holds n bytes, or REPLYQ_POOL_CLASSES if none does. */
 static unsigned
 block_class(size_t n)
 {

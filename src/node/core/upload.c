@@ -2,7 +2,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define SPARE_MAX 64u /* a worker keeps so many: some 1.2 KiB each */
+#define SPARE_MAX 64u /* per worker, about 1.2 KiB each */
 
 /* Makes *s point to a copy of its bytes in room. */
 static void
