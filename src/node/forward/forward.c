@@ -12,13 +12,13 @@
 #include <assert.h>
 
 #define TURNED_AWAY_WAIT (5 * USEC_PER_MSEC)
-#define PARTS_RATE 4 /* bytes in a microsecond: a long value may take longer */
+#define PARTS_RATE 4 /* bytes per microsecond; extends the deadline of a large value */
 
 _Static_assert(BATCH_MAX <= 64, "request.begun has a bit for each command of a frame");
 
-/* -- excuses ----------------------------------------------------------------------------------- */
+/* -- error replies ----------------------------------------------------------------------------- */
 
-/* A retrieval that changes nothing and promises nothing: a miss is always a true answer to it. */
+/* True for a read without side effects, for which a miss is always a valid reply. */
 static bool
 command_is_plain_get(const struct command *c)
 {
@@ -44,7 +44,7 @@ forward_error_reply(struct worker *w, const struct command *c, enum reply_code w
     metric_add(&w->metrics, loud ? M_FORWARD_ERRORS : M_FORWARD_MISSES, 1);
 }
 
-/* Fills a hole with an excuse. */
+/* Fills a reserved reply with a miss or an error. */
 static void
 hole_excuse(struct client *d, struct replyq_segment *hole, const struct command *c,
             enum reply_code why)
@@ -56,7 +56,7 @@ hole_excuse(struct client *d, struct replyq_segment *hole, const struct command 
     forward_error_reply(d->worker, c, why, &r);
     n = reply_writer_head(c, &r, text);
     if (c->protocol == PROTO_TEXT && c->op <= OP_GATS && !c->last && r.code != RPL_MISS) {
-        d->line_failed = true; /* one of several keys: said once, at the end of their line */
+        d->line_failed = true; /* a multiget reports the error once, at its end */
         n = 0;
     }
     if (!replyq_fill_copy(&d->out, hole, text, n)) {
@@ -65,9 +65,9 @@ hole_excuse(struct client *d, struct replyq_segment *hole, const struct command 
     }
 }
 
-/* -- out --------------------------------------------------------------------------------------- */
+/* -- sending ----------------------------------------------------------------------------------- */
 
-/* Puts the command into a frame; false: no memory. */
+/* Adds the command to a frame. Returns false if out of memory. */
 static bool
 frame_command(struct client *d, struct link *l, const struct command *c, enum peer_value value,
               struct item *item, struct replyq_segment *hole)
@@ -112,7 +112,7 @@ forward_command(struct client *d, uint16_t place, const struct command *c, enum 
         return RPL_PEER_BUSY;
     }
     if (value == PEER_VALUE_PARTS) {
-        link_finish(l); /* it is alone in its frame */
+        link_finish(l); /* it needs its own frame */
     }
     if (!frame_command(d, l, c, value, item, hole)) {
         replyq_fill(&d->out, hole, NULL, 0);
@@ -122,7 +122,7 @@ forward_command(struct client *d, uint16_t place, const struct command *c, enum 
     if (value == PEER_VALUE_PARTS) {
         l->making->in_parts = true;
         l->making->deadline += (usec_t)c->value_len / PARTS_RATE;
-        /* Without memory for it the owner would wait for the value: the link starts over. */
+        /* If out of memory, reset the link: the primary would wait for the value forever. */
         l->is_bad = !bulkq_add(&l->lane, w->ctx, l->making->id, 0, item, false) || l->is_bad;
         link_finish(l);
     } else {
@@ -143,7 +143,7 @@ forward_flush(struct client *d, const struct command *c)
 {
     struct worker *w = d->worker;
     uint32_t at = c->has_exptime && c->exptime > 0 ? store_expiry(w->ctx, c->exptime) : 0;
-    /* However it was said, the answer is to be read by us. */
+    /* Always use the text protocol, because this node parses the reply. */
     struct command plain = { .op = OP_FLUSH_ALL, .protocol = PROTO_TEXT, .exptime = c->exptime,
                              .has_exptime = c->has_exptime,
                              .cas = store_flush_stamp(w->ctx, at) };
@@ -155,10 +155,10 @@ forward_flush(struct client *d, const struct command *c)
         struct link *l = peers_at(w->peers, i);
 
         if (!l || n->state == MEMBER_LEFT || (n->state == MEMBER_DEAD && !n->in_ring)) {
-            continue; /* what it holds is not asked for */
+            continue; /* its data is never read */
         }
         if (n->state == MEMBER_DEAD) {
-            /* It may be back with all that it has, unless it is to copy first: then it is told. */
+            /* It may return with its old data, unless it must resync, which delivers the flush. */
             d->flush_failed |= n->place != RING_SYNCING && n->place != RING_REPLACED;
             continue;
         }
@@ -175,7 +175,7 @@ forward_flush(struct client *d, const struct command *c)
     return told;
 }
 
-/* -- who waits --------------------------------------------------------------------------------- */
+/* -- waiting clients --------------------------------------------------------------------------- */
 
 static void
 waiter_leave(struct request *r)
@@ -231,7 +231,7 @@ forward_record_latency(const struct request *r, unsigned i)
     }
 }
 
-/* -- excusing what was asked ------------------------------------------------------------------- */
+/* -- failing requests -------------------------------------------------------------------------- */
 
 void
 forward_fail(struct request *r, enum reply_code why)
@@ -249,7 +249,7 @@ forward_fail(struct request *r, enum reply_code why)
     for (unsigned i = 0; i < r->count && d; i++) {
         frame_iter_next(&k);
         if ((r->begun >> i & 1) != 0 && r->hole[i]) {
-            /* The client has been told how long its value is: nothing but the rest is an answer. */
+            /* The value's header is already queued, so no error reply can follow. */
             replyq_fill(&d->out, r->hole[i], NULL, 0);
             d->lost = true;
         } else if (r->hole[i]) {
@@ -263,9 +263,9 @@ forward_fail(struct request *r, enum reply_code why)
     forward_end(r);
 }
 
-/* -- back -------------------------------------------------------------------------------------- */
+/* -- receiving replies ------------------------------------------------------------------------- */
 
-/* Whom we asked had no time for it. */
+/* Fails the i-th command, which the peer did not execute. */
 static void
 answer_excuse(struct request *r, unsigned i, enum reply_code why)
 {
@@ -279,7 +279,7 @@ answer_excuse(struct request *r, unsigned i, enum reply_code why)
     forward_record_latency(r, i);
 }
 
-/* Makes a request of the i-th command of another, with its place in the same client's answers. */
+/* Makes `one` a request for the i-th command of r, with the same reserved reply. */
 static void
 forward_copy(struct request *one, const struct request *r, unsigned i)
 {
@@ -299,11 +299,8 @@ forward_copy(struct request *one, const struct request *r, unsigned i)
     link_await(one);
 }
 
-/*
- * Whom we asked says that it does not act for the key, and perhaps who does: one of us does not
- * know all yet.  The command looks for another, first at once, then every few ms; where nobody has
- * copies there is nobody else to find.
- */
+/* Handles NOT_OWNER, which means that the views differ; named is the peer's primary, or 0.
+ * Retries at once, then with backoff. Without replicas, a repeated redirect fails the command. */
 static void
 answer_not_owner(struct request *r, unsigned i, node_id named, usec_t now)
 {
@@ -321,14 +318,14 @@ answer_not_owner(struct request *r, unsigned i, node_id named, usec_t now)
     forward_copy(one, r, i);
     one->turned_away = (uint8_t)(r->turned_away + (r->turned_away < UINT8_MAX));
     one->named = named != r->link->node ? named : 0;
-    /* Twice as long each time: 5, 10, 20 ms. */
+    /* Exponential backoff: 5, 10, 20 ms. */
     if (r->turned_away > 0) {
         now += TURNED_AWAY_WAIT << (r->turned_away < 6 ? r->turned_away - 1 : 5);
     }
     forward_retry_start(one, now);
 }
 
-/* A flush is answered by the word that it was done. */
+/* Any reply other than OK fails the flush. */
 static void
 answer_flush(struct request *r, const struct peer_entry *e, struct slice bytes)
 {
@@ -337,7 +334,7 @@ answer_flush(struct request *r, const struct peer_entry *e, struct slice bytes)
     }
 }
 
-/* An answer of n bytes came, or the beginning of a long one: learns what to expect of the next. */
+/* Updates the estimated reply size from a reply of n bytes, or the start of a chunked one. */
 static void
 answer_learn(struct client *d, size_t n, bool is_long)
 {
@@ -350,7 +347,7 @@ answer_learn(struct client *d, size_t n, bool is_long)
     }
 }
 
-/* One answer, to the i-th command.  True if that was all of it. */
+/* Delivers the reply to the i-th command. Returns true if it is complete. */
 static bool
 answer_take(struct request *r, unsigned i, const struct peer_entry *e, struct slice bytes)
 {
@@ -389,7 +386,7 @@ answer_take(struct request *r, unsigned i, const struct peer_entry *e, struct sl
     return true;
 }
 
-/* A joiner has got a part of its answer, which is only lent to it. */
+/* Wakes the client of a coalesced request, which has borrowed part of a reply. */
 static void
 joiner_answered(const struct request *j)
 {
@@ -398,7 +395,7 @@ joiner_answered(const struct request *j)
     }
 }
 
-/* The same for whoever joined it. */
+/* Delivers the reply to the coalesced requests. */
 static void
 joiners_take(struct request *r, unsigned i, const struct peer_entry *e, struct slice bytes)
 {
@@ -415,7 +412,7 @@ joiners_take(struct request *r, unsigned i, const struct peer_entry *e, struct s
     }
 }
 
-/* The request is answered but for these. */
+/* Accounts for `answered` completed replies. */
 static void
 request_answered(struct link *l, struct request *r, unsigned answered)
 {
@@ -429,7 +426,7 @@ request_answered(struct link *l, struct request *r, unsigned answered)
     }
 }
 
-/* The request in flight on this link that has this id; NULL: there is none, or not any more. */
+/* Returns the request with this id if it is in flight on this link, else NULL. */
 static struct request *
 request_find(const struct link *l, uint64_t id)
 {
@@ -449,7 +446,7 @@ forward_on_replies(struct link *l, const struct peer_frame *f, struct slice body
     bool good = true;
 
     if (!r) {
-        return true; /* it came too late */
+        return true; /* late reply */
     }
     if ((unsigned)f->first + f->count > r->count) {
         return false;
@@ -459,7 +456,7 @@ forward_on_replies(struct link *l, const struct peer_frame *f, struct slice body
         struct slice bytes;
 
         if (peer_read_entry(&body, &e, &bytes) != PEER_OK) {
-            good = false; /* but those before it were taken */
+            good = false; /* earlier entries stay delivered */
             break;
         }
         if (r->hole[i] || r->kind == REQUEST_FLUSH) {
@@ -471,7 +468,7 @@ forward_on_replies(struct link *l, const struct peer_frame *f, struct slice body
     return good && body.len == 0;
 }
 
-/* Some more of the answer to the i-th command. */
+/* Delivers a chunk of the reply to the i-th command. */
 static void
 part_take(struct request *r, unsigned i, struct slice body, bool last)
 {
@@ -491,7 +488,7 @@ part_take(struct request *r, unsigned i, struct slice body, bool last)
     }
 }
 
-/* The same for whoever joined it. */
+/* Delivers the chunk to the coalesced requests. */
 static void
 joiners_part(struct request *r, unsigned i, struct slice body, bool last)
 {
@@ -525,18 +522,18 @@ forward_on_chunk(struct link *l, const struct peer_frame *f, struct slice body)
     }
     joiners_part(r, f->first, body, last);
     part_take(r, f->first, body, last);
-    /* A long answer is not late as long as it comes. */
+    /* A large reply does not time out while chunks arrive. */
     l->parts_at = l->peers->worker->now;
     request_answered(l, r, last);
     return true;
 }
 
-/* -- failures ---------------------------------------------------------------------------------- */
+/* -- timeouts ---------------------------------------------------------------------------------- */
 
 /*
- * A node answers in order, more or less: as long as something comes, what was asked later is not
- * lost but in the queue.  While long answers come in it may wait for any time, else for some more
- * time-outs.  True if it has another deadline.
+ * Extends the deadline while the link receives data, and returns true if it did. Replies come
+ * roughly in order, so the request is probably queued, not lost. Extensions are unlimited while
+ * chunks arrive, otherwise at most LINK_RENEWALS_MAX.
  */
 static bool
 request_may_wait(struct request *r, usec_t now)
@@ -565,7 +562,7 @@ forward_expire(struct link *l, usec_t now)
         struct request *r = l->first;
 
         if (request_has_records(r)) {
-            replica_wait_acked(r, REPLICA_FAILED); /* it may be merged all the same */
+            replica_wait_acked(r, REPLICA_FAILED); /* the replica may still apply it */
             link_renew(l, r, now + 4 * SETTINGS_LIVE(
                                            l->peers->worker->node->settings->cluster.peer_timeout));
             continue;

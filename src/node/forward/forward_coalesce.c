@@ -18,7 +18,7 @@ recent_find(const struct client *d, const struct link *l, const struct link_get 
     return r;
 }
 
-/* Makes the hole wait for what request r is answered to its command at g.  False: no memory. */
+/* Makes hole share the reply to command g of request r. Returns false if out of memory. */
 static bool
 recent_join(struct client *d, struct link *l, const struct link_get *g, struct request *r,
             struct replyq_segment *hole)
@@ -56,7 +56,7 @@ forward_coalesce_try(struct client *d, struct link *l, const struct command *c, 
     struct request *r;
 
     if (c->op != OP_GET) {
-        g->n = 0; /* what is asked from now on comes behind this */
+        g->n = 0; /* later gets must see this command's effect */
         return false;
     }
     r = recent_find(d, l, g, c->hash, room, n);

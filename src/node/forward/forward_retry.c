@@ -12,7 +12,7 @@
 
 #define LOOK_EVERY (5 * USEC_PER_MSEC)
 
-/* True if its client can still be given any answer, and its value is here. */
+/* True if the request can be retried: no reply has started, and its value is still available. */
 static bool
 request_may_roam(const struct request *r, usec_t now)
 {
@@ -27,7 +27,7 @@ forward_retry_start(struct request *r, usec_t at)
     struct request *joiners = r->joiners, *next;
 
     r->joiners = NULL;
-    for (; joiners; joiners = next) { /* each has bytes of its own, and goes its own way */
+    for (; joiners; joiners = next) { /* coalesced requests are retried separately */
         next = joiners->join_next;
         joiners->kind = REQUEST_COMMANDS;
         forward_retry_start(joiners, at);
@@ -64,9 +64,9 @@ forward_retry_link(struct link *l, usec_t now)
     }
 }
 
-/* -- here -------------------------------------------------------------------------------------- */
+/* -- local retries ----------------------------------------------------------------------------- */
 
-/* Executes the command, and fills the hole with the answer. */
+/* Executes the command and fills its reserved reply. */
 static void
 command_run(struct client *d, struct replyq_segment *hole, const struct command *c)
 {
@@ -93,7 +93,7 @@ command_run(struct client *d, struct replyq_segment *hole, const struct command 
     buf_free(&text);
 }
 
-/* This node acts for the key now. */
+/* This node has become the key's primary. */
 static void
 command_here(struct client *d, struct replyq_segment *hole, const struct command *c)
 {
@@ -103,11 +103,11 @@ command_here(struct client *d, struct replyq_segment *hole, const struct command
     wal_wait_close(d->worker, g);
 }
 
-/* -- there ------------------------------------------------------------------------------------- */
+/* -- remote retries ---------------------------------------------------------------------------- */
 
 enum roam_end { ROAM_DONE, ROAM_WAIT, ROAM_NOWHERE };
 
-/* Sends one command of a request to who acts for it now.  NOWHERE: nobody else ever will. */
+/* Sends one command to its current primary. ROAM_NOWHERE: no other node will take over. */
 static enum roam_end
 command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
 {
@@ -152,7 +152,7 @@ command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
     return ROAM_DONE;
 }
 
-/* Sends what it can; WAIT: there is more. */
+/* Sends as many commands as possible. ROAM_WAIT: some remain. */
 static enum roam_end
 request_send(struct request *r)
 {

@@ -15,31 +15,31 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define LANE_MAX      (8u << 20)  /* bytes of long values owed; more, and no frame is executed */
-#define ANSWERS_BYTES (40u << 10) /* a frame of answers that has so many is sent */
-#define RECEIVING_MAX 256u        /* values that come in parts at one time */
+#define LANE_MAX      (8u << 20)  /* unsent bytes of large values at which execution pauses */
+#define ANSWERS_BYTES (40u << 10) /* a reply frame ends at this size */
+#define RECEIVING_MAX 256u        /* concurrent chunked uploads */
 
 enum serve_end {
     SERVE_GO,   /* call again */
-    SERVE_MORE, /* the frame is not all there */
-    SERVE_FULL, /* answers have to go first, or the quantum is over */
+    SERVE_MORE, /* the frame is incomplete */
+    SERVE_FULL, /* no room for replies, or the time slice is over */
 };
 
 struct peer_server {
     struct bulkq         lane;
-    struct replica_apply intake;    /* records that the other node tells */
-    struct upload       *receiving; /* commands whose values come in parts; by frame id */
+    struct replica_apply intake;    /* applies the peer's records */
+    struct upload       *receiving; /* chunked uploads, by frame id */
     unsigned             receiving_count;
     unsigned             executed;  /* commands of the frame at the front of the input */
-    usec_t               heard;  /* when the input was read, the last of it: none has waited less */
+    usec_t               heard;  /* time of the last read; all input is at least that old */
 };
 
-/* The frame of answers that is being written. */
+/* The open reply frame. */
 struct answers {
     struct client          *d;
     const struct peer_frame *asked;
-    char                   *head;  /* where its header belongs; NULL: none is begun */
-    uint64_t                start; /* answer_made() behind the header */
+    char                   *head;  /* room for its header; NULL: no frame is open */
+    uint64_t                start; /* answer_made() after the header */
     uint16_t                first, count;
 };
 
@@ -84,9 +84,9 @@ peer_server_lane(struct peer_server *s)
     return &s->lane;
 }
 
-/* -- answers ----------------------------------------------------------------------------------- */
+/* -- replies ----------------------------------------------------------------------------------- */
 
-/* Bytes that the session owes, those that are not in its queue yet included. */
+/* Returns the unsent bytes, including those not queued yet. */
 static size_t
 answer_made(const struct client *d)
 {
@@ -105,7 +105,7 @@ answers_begin(struct answers *a, unsigned first)
     a->count = 0;
 }
 
-/* Ends the frame, if one is begun. */
+/* Finishes the open frame, if any. */
 static void
 answers_end(struct answers *a)
 {
@@ -126,7 +126,7 @@ answers_end(struct answers *a)
     a->head = NULL;
 }
 
-/* Writes the answer to the i-th command. */
+/* Writes the reply to the i-th command. */
 static void
 answers_put(struct answers *a, unsigned i, const struct command *c, struct reply *r)
 {
@@ -162,7 +162,7 @@ answers_put(struct answers *a, unsigned i, const struct command *c, struct reply
     a->count++;
 }
 
-/* It is not executed: says why. */
+/* Reports why the i-th command is not executed. */
 static void
 answers_refuse(struct answers *a, unsigned i, enum peer_entry_kind why, node_id owner)
 {
@@ -183,7 +183,7 @@ answers_refuse(struct answers *a, unsigned i, enum peer_entry_kind why, node_id 
 
 /* -- commands ---------------------------------------------------------------------------------- */
 
-/* By our own view of the ring; *owner is who is it otherwise. */
+/* True if this node is the key's primary in its own view. Otherwise *owner may name the primary. */
 static bool
 serve_owns(const struct worker *w, const struct command *c, node_id *owner)
 {
@@ -195,7 +195,7 @@ serve_owns(const struct worker *w, const struct command *c, node_id *owner)
         return v != NULL;
     }
     if (worker_waits_for(w, c)) {
-        return false; /* soon, perhaps: who asks tries again.  Records behind it must not wait */
+        return false; /* the sender retries; waiting here would block later records */
     }
     acting = view_acting(v, c->key, c->hash);
     if (acting != VIEW_NOBODY) {
@@ -204,7 +204,7 @@ serve_owns(const struct worker *w, const struct command *c, node_id *owner)
     return acting == v->self;
 }
 
-/* A value that comes in parts: true if the command is answered already, for it cannot be stored. */
+/* Starts a chunked upload. Returns true, with the reply in *r, if the value cannot be stored. */
 static bool
 serve_expect(struct client *d, const struct command *c, uint64_t id, struct item *item,
              struct reply *r)
@@ -254,7 +254,7 @@ serve_command(struct answers *a, unsigned i, struct command *c, enum peer_value 
     }
 }
 
-/* Reads the commands into the batch and asks memory for their buckets; false: malformed. */
+/* Parses the commands into the batch and prefetches their buckets. Returns false if malformed. */
 static bool
 serve_parse(struct worker *w, const struct peer_frame *f, struct slice body,
             enum peer_value value[BATCH_MAX])
@@ -310,7 +310,7 @@ serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
     return SERVE_GO;
 }
 
-/* -- parts ------------------------------------------------------------------------------------- */
+/* -- chunks and records ------------------------------------------------------------------------ */
 
 static struct upload **
 serve_find(struct peer_server *s, uint64_t id)
@@ -323,7 +323,7 @@ serve_find(struct peer_server *s, uint64_t id)
     return at;
 }
 
-/* The value is whole, or there is no memory for more of it: answers. */
+/* Replies to an upload that is complete or has run out of memory. */
 static void
 serve_value_end(struct client *d, const struct peer_frame *f, struct upload **at, bool whole)
 {
@@ -338,7 +338,7 @@ serve_value_end(struct client *d, const struct peer_frame *f, struct upload **at
     *at = p->next;
     d->serve->receiving_count--;
     p->item = NULL;
-    if (!serve_owns(w, &p->command, &owner)) { /* not any more */
+    if (!serve_owns(w, &p->command, &owner)) { /* the ring has changed */
         store_drop(w->ctx, item);
         answers_refuse(&a, 0, PEER_NOT_OWNER, owner);
     } else if (!whole) {
@@ -355,7 +355,7 @@ serve_value_end(struct client *d, const struct peer_frame *f, struct upload **at
     upload_free(w, p);
 }
 
-/* All records of a frame are in the store. */
+/* Acknowledges a frame of records. */
 static void
 serve_merged(struct client *d, uint64_t id, bool refused)
 {
@@ -368,7 +368,7 @@ serve_merged(struct client *d, uint64_t id, bool refused)
     w->tx_used += PEER_HEADER;
 }
 
-/* What became of keys that this node holds too. */
+/* Applies a frame of replicated records. */
 static void
 serve_records(struct client *d, const struct peer_frame *f, struct slice body)
 {
@@ -383,7 +383,7 @@ serve_records(struct client *d, const struct peer_frame *f, struct slice body)
         serve_merged(d, f->id, refused);
         break;
     case REPLICA_APPLY_MORE:
-        if (refused) { /* whatever becomes of the rest */
+        if (refused) { /* report it without waiting for the remaining chunks */
             serve_merged(d, f->id, true);
         }
         break;
@@ -393,7 +393,7 @@ serve_records(struct client *d, const struct peer_frame *f, struct slice body)
     }
 }
 
-/* True if it belongs to a record. */
+/* Returns true if the chunk belongs to a record. */
 static bool
 serve_record_part(struct client *d, const struct peer_frame *f, struct slice body)
 {
@@ -412,7 +412,7 @@ serve_record_part(struct client *d, const struct peer_frame *f, struct slice bod
     return known;
 }
 
-/* Keys that are read often where they are executed are to stay here as well. */
+/* Protects the primary's hot keys from eviction on this replica. */
 static void
 serve_hot(struct client *d, const struct peer_frame *f, struct slice body)
 {
@@ -465,7 +465,7 @@ serve_ping(struct client *d, const struct peer_frame *f)
     w->tx_used += PEER_HEADER;
 }
 
-/* Executes the frame at the front of the input, or some more of it. */
+/* Executes or continues the frame at the front of the input. */
 static enum serve_end
 serve_frame(struct client *d)
 {
@@ -557,7 +557,7 @@ peer_server_run(struct client *d)
     d->active = d->worker->now;
 }
 
-/* -- bytes ------------------------------------------------------------------------------------- */
+/* -- output ------------------------------------------------------------------------------------ */
 
 int
 peer_server_tx(struct client *d, struct iovec *iov, int max)

@@ -61,7 +61,7 @@ remote_send_chunked(struct client *d, const struct command *c, uint16_t place, s
     (void)remote_must_wait(d);
 }
 
-/* A private item with the command's value, which is here; NULL: there is no room for it. */
+/* Copies c->value into a private item. Returns NULL if it cannot be allocated. */
 static struct item *
 remote_item(struct worker *w, const struct command *c)
 {
