@@ -15,7 +15,7 @@ breaker_close(struct breaker *b, usec_t now)
     *b = (struct breaker){ .state = BREAKER_CLOSED, .window = now, .since = now };
 }
 
-/* How long to wait after so many probes, jitter included. */
+/* Returns the backoff after `tries` probes, including jitter. */
 static usec_t
 probe_wait(unsigned tries, struct rng *rng)
 {
@@ -42,7 +42,7 @@ breaker_open(struct breaker *b, struct rng *rng, usec_t now)
     b->failed = 0;
 }
 
-/* Half open, with one request to be let in. */
+/* Half-opens the breaker for one trial request. */
 static void
 breaker_ramp(struct breaker *b, usec_t now)
 {
@@ -53,7 +53,7 @@ breaker_ramp(struct breaker *b, usec_t now)
     b->let_in = 0;
 }
 
-/* The window of what is counted, begun anew if it is over. */
+/* Starts a new counting window if the current one has ended. */
 static void
 window_turn(struct breaker *b, usec_t now)
 {
@@ -64,7 +64,7 @@ window_turn(struct breaker *b, usec_t now)
     }
 }
 
-/* Whether one more request may go to a half open one. */
+/* True if a half-open breaker admits one more request. */
 static bool
 half_lets(struct breaker *b, usec_t now)
 {
@@ -74,7 +74,7 @@ half_lets(struct breaker *b, usec_t now)
     if (now < b->probe_at && b->probe_at - now <= BREAKER_RAMP) {
         return false;
     }
-    /* The first; or the one before it was never heard of again, nor its failure. */
+    /* The first trial, or the previous one never reported a result. */
     b->probe_at = now + BREAKER_RAMP;
     return true;
 }
@@ -100,7 +100,7 @@ breaker_allow(struct breaker *b, usec_t now)
 void
 breaker_success(struct breaker *b, usec_t now)
 {
-    /* While it is open, an answer is to what was asked before: too late, and proof of nothing. */
+    /* While open, a reply belongs to an earlier request and proves nothing. */
     if (b->state == BREAKER_OPEN) {
         return;
     }
@@ -114,7 +114,7 @@ breaker_success(struct breaker *b, usec_t now)
     }
 }
 
-/* Counts a time-out; true if it is one too many. */
+/* Counts a timeout. Returns true if a threshold is reached. */
 static bool
 soft_is_enough(struct breaker *b, usec_t now)
 {
@@ -123,7 +123,7 @@ soft_is_enough(struct breaker *b, usec_t now)
     window_turn(b, now);
     b->soft++;
     b->failed++;
-    /* What failed in this second may have been asked in the one before. */
+    /* A failed request may have been sent in the previous window. */
     sample = b->asked > b->failed ? b->asked : b->failed;
     return b->soft >= BREAKER_SOFT || (sample >= BREAKER_SAMPLE && 2 * b->failed >= sample);
 }
@@ -135,7 +135,7 @@ breaker_failure(struct breaker *b, bool hard, bool may_open, struct rng *rng, us
     if (b->state == BREAKER_OPEN) {
         return false;
     }
-    /* Counted in any case, so that it opens with the next one if it may by then. */
+    /* Count even without may_open, so that the next failure can open the breaker. */
     if (!soft_is_enough(b, now) && !hard && b->state == BREAKER_CLOSED) {
         return false;
     }
@@ -153,7 +153,7 @@ bool
 breaker_probe(struct breaker *b, struct rng *rng, usec_t now)
 {
     assert(rng);
-    /* Never more than one wait away, unless the clock was set back. */
+    /* probe_at is at most one backoff away, unless the clock was set back. */
     if (b->state != BREAKER_OPEN ||
         (now < b->probe_at && b->probe_at - now <= 2 * BREAKER_PROBE_MAX)) {
         return false;

@@ -58,7 +58,7 @@ bulkq_add(struct bulkq *l, struct store_ctx *ctx, uint64_t id, uint16_t first, s
     return true;
 }
 
-/* Makes the header of the first value's next part. */
+/* Writes the header of the first value's next chunk. */
 static void
 part_begin(struct bulkq *l)
 {
@@ -131,7 +131,7 @@ bulkq_is_complete(const struct bulkq *l, const struct iovec *iov, int count)
     return spans_bytes(iov, count) == l->head_left + l->part_left;
 }
 
-/* The part is sent: the next value's turn comes, and this one's again unless it is done. */
+/* After a chunk, moves the value to the back of the queue, or frees it if it is complete. */
 static void
 part_end(struct bulkq *l, struct store_ctx *ctx)
 {

@@ -8,7 +8,7 @@ frame_iter_walk(struct frame_iter_walk *k, const struct request *r)
     k->rest = slice_of(r->block->bytes + r->at + PEER_HEADER, r->len - PEER_HEADER);
 }
 
-/* We wrote them ourselves. */
+/* This node encoded the frame, so parsing cannot fail. */
 void
 frame_iter_next(struct frame_iter_walk *k)
 {

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define REDIAL_FIRST (20 * USEC_PER_MSEC)  /* after a connection that stood */
-#define REDIAL_BASE  (100 * USEC_PER_MSEC) /* after one that could not be made; times 1.5 each */
+#define REDIAL_FIRST (20 * USEC_PER_MSEC)  /* after an established connection ends */
+#define REDIAL_BASE  (100 * USEC_PER_MSEC) /* after a failed connect; times 1.5 each time */
 #define REDIAL_MAX   (5 * USEC_PER_SEC)
 
 struct link *
@@ -46,7 +46,7 @@ link_free(struct link *l)
     free(l);
 }
 
-/* -- what it is doing, for "stats peers" ------------------------------------------------------- */
+/* -- "stats peers" ----------------------------------------------------------------------------- */
 
 void
 link_show(struct link *l, usec_t now)
@@ -65,10 +65,8 @@ link_show(struct link *l, usec_t now)
 
 /* -- sending ----------------------------------------------------------------------------------- */
 
-/*
- * For a moment it is not known whether a node is gone: where others have copies, what is asked
- * waits until they have said who acts for it, or the connection stands again.
- */
+/* True shortly after a disconnect, if keys have replicas. Requests then wait for a failover or a
+ * reconnect instead of failing. */
 static bool
 link_may_be_replaced(const struct link *l, usec_t now)
 {
@@ -100,7 +98,7 @@ link_mark_dirty(struct link *l)
     }
 }
 
-/* Puts a request among those in flight, which are in the order of their deadlines. */
+/* Inserts a request into the in-flight list, which is sorted by deadline. */
 static void
 flight_add(struct link *l, struct request *r)
 {
@@ -157,7 +155,7 @@ link_has_sent(const struct link *l, const struct request *r)
     return r->position < l->position - l->out.unsent;
 }
 
-/* Is there room for so many bytes more in the frame that is being made for this waiter? */
+/* True if the open frame belongs to this waiter and has room for n more bytes. */
 static bool
 making_fits(const struct link *l, const struct client *waiter, size_t n)
 {
@@ -222,7 +220,7 @@ link_patience(const struct worker *w)
     return (1 + LINK_RENEWALS_MAX) * SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
 }
 
-/* Writes the frame's header; the rest of it is there. */
+/* Writes the header of a complete frame. */
 static void
 frame_head(struct link *l, struct request *r)
 {
@@ -254,7 +252,7 @@ link_finish(struct link *l)
         return;
     }
     l->making = NULL;
-    if (r->count == 0) { /* no memory, or its only command joined another */
+    if (r->count == 0) { /* out of memory, or its only command was coalesced */
         r->waiter = NULL;
         peers_request_free(l->peers, r);
         return;
@@ -305,7 +303,7 @@ link_sort(struct request *list)
 void
 link_send_block(struct link *l, struct request *r, const struct peer_frame *f)
 {
-    link_finish(l); /* or it would go on in another block */
+    link_finish(l); /* an open frame must not span blocks */
     peer_write_header(f, r->block->bytes);
     r->position = l->position;
     l->position += r->len;
@@ -412,21 +410,21 @@ link_up(struct link *l, uint64_t nonce, usec_t now)
 {
     assert(l->state == LINK_DIALING);
     l->state = LINK_UP;
-    l->gap = l->gap && (l->nonce == nonce || !l->stood); /* a new run compares anyway */
+    l->gap = l->gap && (l->nonce == nonce || !l->stood); /* a restarted peer resyncs anyway */
     l->nonce = nonce;
     l->heard = now;
     l->pinged = 0;
     l->news_good = true;
     if (l->breaker.state == BREAKER_OPEN && l->failures > 0) {
-        l->breaker = (struct breaker){ .since = now }; /* it was not there, and now it is */
+        l->breaker = (struct breaker){ .since = now }; /* the peer was down, not slow */
     } else if (l->breaker.state == BREAKER_OPEN) {
         breaker_half_open(&l->breaker, now);
-        (void)link_ping(l, now); /* without memory a request will be the proof */
+        (void)link_ping(l, now); /* if out of memory, a request serves as the probe */
     }
     l->failures = 0;
     link_stats_add(l->row, PEER_ROW_RECONNECTS, l->stood);
     l->stood = true;
-    l->peers->due = now; /* a gap or a pull may have waited for it */
+    l->peers->due = now; /* a missed-updates report or a resync may be pending */
     link_show(l, now);
     if (l->out.unsent > 0) {
         link_mark_dirty(l);
@@ -439,7 +437,7 @@ link_refused(struct link *l)
     l->news_refused |= l->state == LINK_DIALING;
 }
 
-/* When to connect again, after one that stood or after one more that could not be made. */
+/* Returns the time of the next connect. stood: the last connection was established. */
 static usec_t
 redial_at(struct link *l, bool stood, usec_t now)
 {
@@ -474,7 +472,7 @@ link_down(struct link *l, usec_t now)
     l->state = LINK_DOWN;
     l->pinged = 0;
     l->is_bad = false;
-    peers_keep_answers(p); /* some may be here that came before what broke it */
+    peers_keep_answers(p); /* replies from before the failure may point into l->in */
     recvbuf_clear(&l->in);
     p->ops->disconnected(l);
     bulkq_drop(&l->lane, p->worker->ctx);
@@ -501,7 +499,7 @@ link_is_over(const struct link *l)
     return l->is_gone || l->is_bad;
 }
 
-/* -- bytes ------------------------------------------------------------------------------------- */
+/* -- input and output -------------------------------------------------------------------------- */
 
 struct iovec
 link_rx_space(struct link *l)
@@ -521,7 +519,7 @@ link_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t
         breaker_half_open(&l->breaker, now);
     }
     if (l->breaker.state == BREAKER_HALF_OPEN) {
-        breaker_success(&l->breaker, now); /* as good a proof as the answer to a request */
+        breaker_success(&l->breaker, now); /* a pong counts like a reply */
     }
     return true;
 }

@@ -5,7 +5,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define COPY_MAX 32u /* rows looked at in one hold of the lock */
+#define COPY_MAX 32u /* rows per lock acquisition */
 
 struct link_stats {
     struct spin      lock;
@@ -83,10 +83,8 @@ link_stats_fault(struct link_stats *r, node_id node, unsigned worker, enum link_
     return is_new;
 }
 
-/*
- * Copies up to COPY_MAX open rows, from row number *at on, which becomes the number behind them;
- * how many.  Field by field: a worker may be writing to the atomic ones.
- */
+/* Copies up to COPY_MAX open rows from *at on, advances *at and returns the count. Copies field
+ * by field, because a worker may be writing the atomics. */
 static unsigned
 rows_copy(struct link_stats *r, uint64_t *at, uint64_t end, struct link_stats_row copy[COPY_MAX])
 {
@@ -122,7 +120,7 @@ link_stats_each(struct link_stats *r, void (*each)(void *arg, const struct link_
     spin_lock(&r->lock);
     end = r->table.count;
     spin_unlock(&r->lock);
-    /* Up to the rows of now: those that are opened meanwhile must not keep us here. */
+    /* The end is fixed, so that new rows cannot prolong the loop. */
     while (at < end) {
         unsigned count = rows_copy(r, &at, end, copy);
 

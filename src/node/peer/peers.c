@@ -7,7 +7,8 @@
 
 #define TICK_IDLE   USEC_PER_SEC
 #define PING_AFTER  (5 * USEC_PER_SEC)         /* of silence */
-#define PING_LINKS  64u                        /* each so many more make it that much longer */
+#define PING_LINKS  64u                        /* every PING_LINKS links add PING_AFTER to the
+                                                  interval */
 #define PING_WAIT   USEC_PER_SEC               /* for the pong: then the connection is dead */
 #define HELD_LOOK   (20 * USEC_PER_MSEC)
 #define NEWS_EVERY  (500 * USEC_PER_MSEC)
@@ -58,7 +59,7 @@ peers_free(struct peers *p)
     free(p);
 }
 
-/* Others may count on this node's living by its view only when nothing older can still arrive. */
+/* Ring barrier: reports the view as applied once no records of an older ring are in flight. */
 static void
 lives_by_update(struct peers *p)
 {
@@ -69,7 +70,7 @@ lives_by_update(struct peers *p)
 
 /* -- links ------------------------------------------------------------------------------------- */
 
-/* The links of the view before, in the order of their nodes' ids, as those of every view are. */
+/* The links of the previous view, sorted by node id like every view. */
 struct before {
     struct link **at;
     unsigned      count, next;
@@ -84,18 +85,18 @@ before_find(struct before *b, node_id id)
     return b->next < b->count && b->at[b->next]->node == id ? b->at[b->next] : NULL;
 }
 
-/* The link to a node of the view, which may be new. */
+/* Finds or creates the link to a node of the view. */
 static struct link *
 peers_link(struct peers *p, const struct view_node *n, struct before *was, usec_t now)
 {
     struct link *l = before_find(was, n->info.id);
 
     if (l && memcmp(&l->addr, &n->info.addr, sizeof l->addr) != 0) {
-        l->addr = n->info.addr; /* it moved: the next connection goes there */
+        l->addr = n->info.addr; /* reconnect to the new address */
         l->is_bad = l->state != LINK_DOWN;
     }
     if (l && l->state == LINK_UP && l->nonce != 0 && l->nonce < n->info.nonce) {
-        l->is_bad = true; /* a later run of it: what is connected is to the one before */
+        l->is_bad = true; /* the peer has restarted; this connection is to the old process */
     }
     if (!l) {
         l = link_new(p, n, now);
@@ -273,13 +274,13 @@ peers_may_open(const struct peers *p)
         all += !l->is_gone;
         open += !l->is_gone && l->breaker.state == BREAKER_OPEN;
     }
-    /* Of one or two there is nothing to be learned about ourselves. */
+    /* One or two peers are too few to indicate a local fault. */
     return all <= 2 || 2 * open <= all;
 }
 
 /* -- requests ---------------------------------------------------------------------------------- */
 
-/* Twice as many as there were. */
+/* Doubles the request table. */
 static bool
 requests_grow(struct peers *p)
 {
@@ -316,7 +317,7 @@ peers_request_new(struct peers *p)
     }
     r = p->request_spare;
     p->request_spare = r->next;
-    /* The holes are set as commands are added. */
+    /* hole[] is set as commands are added. */
     memset(r, 0, offsetof(struct request, index));
     r->position = 0;
     r->count = r->missing = 0;
@@ -357,7 +358,7 @@ peers_request(const struct peers *p, uint64_t id)
     return p->request[index]->link ? p->request[index] : NULL;
 }
 
-/* -- who got answers --------------------------------------------------------------------------- */
+/* -- clients with new replies ------------------------------------------------------------------ */
 
 void
 peers_answered(struct peers *p, struct client *d)
@@ -411,7 +412,7 @@ peers_next_answered(struct peers *p)
     return d;
 }
 
-/* -- records on their way ---------------------------------------------------------------------- */
+/* -- records in flight ------------------------------------------------------------------------- */
 
 void
 peers_copies_sent(struct peers *p, struct request *r)
@@ -431,7 +432,7 @@ peers_copies_over(struct peers *p, const struct request *r)
     }
 }
 
-/* -- who waits for another view ---------------------------------------------------------------- */
+/* -- clients that wait for a new view ---------------------------------------------------------- */
 
 void
 peers_hold(struct peers *p, struct client *d)
@@ -458,7 +459,6 @@ peers_unhold(struct peers *p, struct client *d)
     d->wait = CLIENT_READY;
 }
 
-/* They go on. */
 static void
 held_release(struct peers *p)
 {
@@ -471,7 +471,7 @@ held_release(struct peers *p)
     }
 }
 
-/* -- time -------------------------------------------------------------------------------------- */
+/* -- timers ------------------------------------------------------------------------------------ */
 
 usec_t
 peers_due(const struct peers *p)
@@ -479,15 +479,14 @@ peers_due(const struct peers *p)
     return p ? p->due : INT64_MAX;
 }
 
-/* In a large cluster idle links would be most of its traffic. */
+/* Scales the interval, or pings would dominate the traffic of a large cluster. */
 static usec_t
 ping_after(const struct peers *p)
 {
     return PING_AFTER * (1 + (usec_t)p->at_count / PING_LINKS);
 }
 
-/* A connection that says nothing is asked whether it lives; one whose breaker is open, when that
- * says so. */
+/* Pings an idle link, or one with an open circuit breaker when a probe is due. */
 static void
 link_probe(struct link *l, usec_t now)
 {
@@ -499,11 +498,11 @@ link_probe(struct link *l, usec_t now)
         l->is_bad = true;
     } else if (l->pinged == 0 && (now - l->heard > ping_after(l->peers) ||
                                   breaker_probe(&l->breaker, &l->peers->rng, now))) {
-        (void)link_ping(l, now); /* without memory there will be another time */
+        (void)link_ping(l, now); /* if out of memory, a later tick retries */
     }
 }
 
-/* When there is something to do for a link next: each of these is in the future after a tick. */
+/* Returns the link's next timer. All timers are in the future after a tick. */
 static usec_t
 link_due(const struct link *l, usec_t now)
 {
@@ -553,11 +552,11 @@ peers_tick(struct peers *p, usec_t now)
         due = link_due(l, now);
         p->due = due < p->due ? due : p->due;
         if (!l->first && !l->making && l->out.unsent == 0) {
-            sendq_drop(&l->out, &p->pool); /* blocks are for who has something to say */
+            sendq_drop(&l->out, &p->pool); /* an idle link keeps no block */
         }
         link_show(l, now);
     }
-    peers_finish(p); /* gaps were told: no link may go with a frame in the making */
+    peers_finish(p); /* report_gap() opens frames, and a link must not be freed with one */
 }
 
 bool

@@ -41,7 +41,7 @@ sendq_block(struct sendq_pool *p)
     return b;
 }
 
-/* Takes blocks off the front that are sent, but for the last one, which may be filled further. */
+/* Removes sent blocks from the front. Keeps the last block, which may be filled further. */
 static void
 sendq_trim(struct sendq *o, struct sendq_pool *p)
 {
@@ -49,7 +49,7 @@ sendq_trim(struct sendq *o, struct sendq_pool *p)
         struct sendq_block *b = o->first;
 
         if (b == o->last) {
-            if (b->held == 1) { /* and nobody looks at what is in it: from the start again */
+            if (b->held == 1) { /* no request refers to it: reuse it from the start */
                 b->used = 0;
                 b->sent = 0;
             }
