@@ -21,10 +21,9 @@
 #include "proto/binary.h"
 #include <assert.h>
 
-/* Bytes: a value that is not here yet, this short, is waited for; a longer one is streamed into its
- * item. */
+/* Bytes: an incomplete value up to this size is buffered; a larger one streams into its item. */
 #define WAIT_MAX 2048u
-/* The same if the command belongs to another node: a longer one is sent alone, between waits. */
+/* The same for forwarded commands. A larger value is sent with no other request in flight. */
 #define WAIT_MAX_FORWARD 32768u
 
 /* Why parsing stopped. */
@@ -32,8 +31,8 @@ enum batch_end {
     BATCH_GO,     /* it did not */
     BATCH_MORE,   /* the input ends within a command */
     BATCH_STREAM, /* the value of the last command is to be streamed, or discarded */
-    BATCH_CLOSE,  /* the input cannot be followed any further */
-    BATCH_LOGIN,  /* somebody who is let in logs in again */
+    BATCH_CLOSE,  /* unrecoverable protocol error */
+    BATCH_LOGIN,  /* an authenticated client logs in again */
 };
 
 void
@@ -85,7 +84,7 @@ dispatch_reset(struct client *d)
     d->expect = 0;
 }
 
-/* Answers with some more of the keys. */
+/* Continues a key dump. */
 static void
 dispatch_dump(struct client *d)
 {
@@ -112,17 +111,15 @@ dispatch_dump(struct client *d)
 
 /* -- values ----------------------------------------------------------------------------------- */
 
-/* True for commands whose value becomes an item's. */
+/* True for storage commands. */
 static inline bool
 command_stores(const struct command *c)
 {
     return (c->op >= OP_SET && c->op <= OP_CAS) || c->op == OP_META_SET;
 }
 
-/*
- * Gives a command its value, if all of it is here.  A text value that does not end in "\r\n" leaves
- * c->value.ptr NULL.
- */
+/* Attaches the value to a command if it has fully arrived. A text value that does not end in
+ * "\r\n" leaves c->value.ptr NULL. */
 static enum batch_end
 value_take(struct client *d, struct command *c, const struct worker_mark *mark)
 {
@@ -190,10 +187,7 @@ dispatch_parse(struct client *d, struct command *c)
     return BATCH_GO;
 }
 
-/*
- * First pass: parses commands into the batch, and asks memory for their buckets as soon as their
- * keys are known.  Returns how many there are.
- */
+/* First pass: parses commands into the batch and prefetches their buckets. Returns the count. */
 static unsigned
 batch_parse(struct client *d, unsigned most, enum batch_end *ret_end)
 {
@@ -240,7 +234,7 @@ batch_parse_redis(struct client *d, unsigned most, enum batch_end *ret_end)
     return n;
 }
 
-/* For who wants to know what is asked. */
+/* Samples the batch for hot keys and the slow log. */
 static inline void
 batch_note(struct worker *w, unsigned n)
 {
@@ -250,7 +244,7 @@ batch_note(struct worker *w, unsigned n)
     }
 }
 
-/* Second pass: the buckets should be here by now, so ask for the items. */
+/* Second pass: prefetches the items, now that the buckets should be cached. */
 static void
 batch_prefetch(const struct worker *w, unsigned n)
 {
@@ -263,7 +257,7 @@ batch_prefetch(const struct worker *w, unsigned n)
     }
 }
 
-/* The commands of the batch from the i-th on are input again. */
+/* Returns the commands from the i-th on to the input. */
 static void
 batch_put_back(struct client *d, unsigned i)
 {
@@ -271,7 +265,7 @@ batch_put_back(struct client *d, unsigned i)
     d->parser = d->worker->marks[i].parser;
 }
 
-/* Executes one command of the batch, which is all there, here. */
+/* Executes one complete command locally. */
 static inline void
 batch_here(struct client *d, struct exec_ctx *x, const struct command *c)
 {
@@ -285,7 +279,7 @@ batch_here(struct client *d, struct exec_ctx *x, const struct command *c)
     client_reply(d, c, &r);
 }
 
-/* The same for a key that this node acts for, among others that hold it.  False: not now. */
+/* The same as the primary of a replicated key. Returns false if the command must wait. */
 static bool
 batch_own(struct client *d, const struct command *c)
 {
@@ -305,7 +299,7 @@ batch_own(struct client *d, const struct command *c)
     return true;
 }
 
-/* The same in a cluster, here or elsewhere.  False: not now, it is to be put back. */
+/* Executes or forwards a command in a cluster. Returns false if it must be put back. */
 static __attribute__((noinline)) bool
 batch_there(struct client *d, struct command *c, const struct worker_mark *mark)
 {
@@ -313,7 +307,7 @@ batch_there(struct client *d, struct command *c, const struct worker_mark *mark)
     bool loud = remote_reports_error(w, c, mark), last = c->last;
 
     if (__builtin_expect(d->begun == BEGUN_LINE, 0)) {
-        return remote_end_multiget(d, c); /* whatever peer_error says by now */
+        return remote_end_multiget(d, c); /* even if peer_error has changed meanwhile */
     }
     if (__builtin_expect(loud, 0)) {
         d->line_failed = d->line_failed && mark->parser.text.in_keys;
@@ -337,10 +331,9 @@ batch_there(struct client *d, struct command *c, const struct worker_mark *mark)
     return !loud || !last || remote_end_multiget(d, c);
 }
 
-/* What becomes of a command whose turn it is. */
 enum batch_turn { TURN_HERE, TURN_DONE, TURN_LATER };
 
-/* Asks the journal.  HERE: it is to be executed. */
+/* Checks admission by the write-ahead log. TURN_HERE: execute the command. */
 static __attribute__((noinline)) enum batch_turn
 batch_log(struct client *d, const struct command *c)
 {
@@ -357,7 +350,7 @@ batch_log(struct client *d, const struct command *c)
     return TURN_HERE;
 }
 
-/* Somebody is to be told what changes: other nodes, or the journal.  HERE: as on a lone node. */
+/* Handles a command in a cluster or with a write-ahead log. TURN_HERE: use the standalone path. */
 static __attribute__((noinline)) enum batch_turn
 batch_told(struct client *d, struct command *c, const struct worker_mark *mark)
 {
@@ -379,7 +372,7 @@ batch_told(struct client *d, struct command *c, const struct worker_mark *mark)
     return batch_there(d, c, mark) ? TURN_DONE : TURN_LATER;
 }
 
-/* Third pass: executes in order.  Returns how many were; the others are input again. */
+/* Third pass: executes in order and returns the count. The rest goes back to the input. */
 static unsigned
 batch_execute(struct client *d, unsigned n, enum batch_end end)
 {
@@ -426,7 +419,7 @@ batch_execute(struct client *d, unsigned n, enum batch_end end)
     return n;
 }
 
-/* The first byte of a connection says which protocol it will speak. */
+/* Detects the protocol from the first byte. */
 static void
 dispatch_negotiate(struct client *d)
 {
@@ -443,8 +436,7 @@ dispatch_negotiate(struct client *d)
     }
 }
 
-/* Each answer to a datagram is numbered by itself: true if there is one, or is to come from another
- * node. */
+/* True if a reply is written or reserved. UDP pauses then, to number each reply separately. */
 static bool
 dispatch_has_answered(struct client *d, enum batch_end end)
 {
@@ -461,7 +453,7 @@ dispatch_has_answered(struct client *d, enum batch_end end)
     return true;
 }
 
-/* Who logs in again is a stranger until he is let in, as with memcached. */
+/* A client that authenticates again loses its access until it succeeds, as in memcached. */
 static void
 dispatch_estrange(struct client *d)
 {
@@ -499,7 +491,7 @@ batch_run(struct client *d, unsigned *done)
         batch_prefetch(w, n);
     }
     executed = batch_execute(d, n, end);
-    if (executed > 0 && !d->broken) { /* a failed dialog has freed the input, with the keys */
+    if (executed > 0 && !d->broken) { /* a failed client has freed the input, with the keys */
         d->active = w->now;
         batch_note(w, executed);
         *done += w->limits_requests ? request_limit_count(w, executed) : executed;
@@ -548,7 +540,7 @@ dispatch_is_ready(const struct client *d)
            (d->in.rest.len > 0 || d->dump || (d->pending && d->pending->cursor.left == 0));
 }
 
-/* Ends what the turn has told others. */
+/* Finishes the open frames and the fsync wait of this time slice. */
 static void
 dispatch_told(struct client *d)
 {

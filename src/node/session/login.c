@@ -12,19 +12,17 @@
 
 #include <assert.h>
 
-/* What memcached and Redis let strangers say, in bytes: longer things are not waited for. */
+/* Limits for unauthenticated clients, as in memcached and Redis. Longer input is not buffered. */
 #define TOKEN_MAX 16384u
 #define BULK_MAX  16384u
 #define BULKS_MAX 10
 
-/*
- * A step hears one thing that is said and answers it; false: it is not all there.  Who is let in
- * speaks CLIENT_TEXT, CLIENT_BINARY or CLIENT_RESP behind it.
- */
+/* Each step function handles one command, and returns false if it is incomplete. A successful
+ * login sets d->speaks to CLIENT_TEXT, CLIENT_BINARY or CLIENT_RESP. */
 
 /* -- text -------------------------------------------------------------------------------------- */
 
-/* Answers without a command. */
+/* Sends a reply without a parsed command. */
 static void
 say(struct client *d, enum protocol protocol, enum reply_code code)
 {
@@ -34,7 +32,7 @@ say(struct client *d, enum protocol protocol, enum reply_code code)
     client_reply(d, &plain, &r);
 }
 
-/* What the value of a "set" is worth. */
+/* Checks the "name password" value of a "set". */
 static enum reply_code
 token_check(struct client *d, struct slice token)
 {
@@ -93,7 +91,7 @@ text_step(struct client *d)
 
 /* -- binary ------------------------------------------------------------------------------------ */
 
-/* True if a stranger may say that. */
+/* True if the command is allowed before login. */
 static bool
 binary_is_allowed(const struct command *c)
 {
@@ -149,7 +147,7 @@ binary_step(struct client *d)
 
 /* -- Redis ------------------------------------------------------------------------------------- */
 
-/* True if the input begins with more words than a stranger may say. */
+/* True if the next command has more arguments than are allowed before login. */
 static bool
 redis_is_long(struct slice in)
 {
@@ -160,7 +158,7 @@ redis_is_long(struct slice in)
            count > BULKS_MAX;
 }
 
-/* Answers a command of which all words are there, or what is wrong with it. */
+/* Replies to a complete command or a parse error. */
 static void
 redis_answer(struct client *d, struct command *c, const struct resp_words *words)
 {
@@ -174,7 +172,7 @@ redis_answer(struct client *d, struct command *c, const struct resp_words *words
     if (c->op == OP_ERROR && c->opaque == RESP_TOO_LONG) {
         resp_refuse(c, RESP_STRANGER_BULK, SLICE(""));
         c->close_after = true;
-    } else if (c->op != OP_ERROR && !c->close_after) { /* he may leave */
+    } else if (c->op != OP_ERROR && !c->close_after) { /* QUIT is allowed */
         resp_refuse(c, RESP_STRANGER, SLICE(""));
     }
     execute_keyless(d, c, &r);
@@ -219,7 +217,7 @@ redis_step(struct client *d)
         resp_refuse(c, RESP_TOO_LONG, SLICE(""));
         what = RESP_CMD;
     }
-    /* The keys that follow the beginning of a command are no commands of their own. */
+    /* The further keys of a multi-key command get no reply of their own. */
     if ((!in_keys || c->close_after) &&
         (what == RESP_CMD || what == RESP_OWN || what == RESP_SUM)) {
         redis_answer(d, c, &words);
@@ -227,9 +225,9 @@ redis_step(struct client *d)
     return true;
 }
 
-/* ---------------------------------------------------------------------------------------------- */
+/* all protocols */
 
-/* Throws away what was too long.  It is no sign of life: login_timeout counts from the start. */
+/* Discards an oversized value. This is not activity: login_timeout counts from the connect. */
 static void
 value_skip(struct client *d)
 {
@@ -249,7 +247,7 @@ login_defer(struct client *d, struct slice in, union parser parser)
     }
     s->put_off = false;
     d->in.rest = in;
-    if (d->speaks != CLIENT_BINARY_LOGIN) { /* a SASL exchange goes on */
+    if (d->speaks != CLIENT_BINARY_LOGIN) { /* a SASL exchange keeps its state */
         d->parser = parser;
     }
     d->wait = CLIENT_WAIT_AUTH;
@@ -258,7 +256,7 @@ login_defer(struct client *d, struct slice in, union parser parser)
     return true;
 }
 
-/* One step; who is put off has not said it yet. */
+/* Runs one step. A deferred command goes back to the input. */
 static bool
 stranger_hear(struct client *d)
 {

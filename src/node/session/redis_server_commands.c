@@ -1,7 +1,9 @@
 /*
- * redis_server_commands.c - what clients of Redis ask about their connection, or about this node.
+ * redis_server_commands.c - executes the Redis connection and server commands (HELLO, INFO, ...).
+ *
+ * Tested in t/system/resp.py.
  */
-#include "config.h" /* our own version */
+#include "config.h" /* for the version */
 
 #include "node/session/login.h"
 #include "node/session/redis_session.h"
@@ -11,18 +13,18 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define ARGS_MAX 128 /* bytes of a client's words that it is shown again */
+#define ARGS_MAX 128 /* bytes of arguments echoed in an error */
 
-/* What one answer is made of. */
+/* The state of one reply. */
 struct own {
     struct client           *d;
     const struct resp_words *words;
     struct buf              *out;  /* the worker's blob, empty at first */
     bool                     three; /* RESP3 */
-    bool                     good; /* there was memory so far */
+    bool                     good; /* no allocation has failed */
 };
 
-/* -- pieces ------------------------------------------------------------------------------------ */
+/* -- RESP output ------------------------------------------------------------------------------- */
 
 #define SAY(o, ...) (void)((o)->good = (o)->good && buf_printf((o)->out, __VA_ARGS__))
 
@@ -39,7 +41,7 @@ say_word(struct own *o, const char *word)
     say_text(o, slice_of(word, strlen(word)));
 }
 
-/* The head of so many pairs; RESP2 has only lists. */
+/* Writes a map header; RESP2 has only arrays. */
 static void
 say_map(struct own *o, unsigned pairs)
 {
@@ -64,7 +66,7 @@ word_at(const struct own *o, unsigned i)
     return i < o->words->count && i < RESP_WORDS_MAX ? o->words->word[i] : SLICE("");
 }
 
-/* A name or word that is said again, on one line and up to a NUL, as Redis does. */
+/* Echoes an argument on one line and up to a NUL, as Redis does. */
 static void
 say_again(struct own *o, struct slice word, size_t most)
 {
@@ -77,7 +79,7 @@ say_again(struct own *o, struct slice word, size_t most)
     }
 }
 
-/* The command has sub-commands, and this is none; or not with so many words. */
+/* Reports an unknown subcommand or a wrong argument count. */
 static void
 say_no_subcommand(struct own *o, const char *name)
 {
@@ -94,7 +96,7 @@ say_arity(struct own *o, const char *name)
 
 /* -- the connection ---------------------------------------------------------------------------- */
 
-/* Names the client; false: it cannot be called so, and has been told. */
+/* Sets the client name. Returns false, after an error reply, if it is invalid. */
 static bool
 client_name(struct own *o, struct slice name)
 {
@@ -141,12 +143,12 @@ own_client(struct own *o)
     } else if (what == GETNAME) {
         say_none(o);
     } else if (what == SETINFO || client_name(o, word_at(o, 2))) {
-        SAY(o, "+OK\r\n"); /* newer clients say what they are, and nobody asks */
+        SAY(o, "+OK\r\n"); /* SETINFO is accepted and ignored */
     }
 }
 
-/* Lets the client in, or tells him why not.  Where nobody has to log in there is one user, who
- * needs no password. */
+/* Authenticates the client or writes the error. Without configured users, only the default user
+ * exists and needs no password. */
 static bool
 user_enters(struct own *o, struct slice user, struct slice password)
 {
@@ -181,7 +183,7 @@ own_auth(struct own *o)
     }
 }
 
-/* The options behind the version; false: one is wrong, and the client has been told. */
+/* Applies the options of HELLO. Returns false, after an error reply, if one is invalid. */
 static bool
 hello_options(struct own *o)
 {
@@ -249,7 +251,7 @@ own_hello(struct own *o)
     SAY(o, "*0\r\n");
 }
 
-/* -- the commands ------------------------------------------------------------------------------ */
+/* -- COMMAND ----------------------------------------------------------------------------------- */
 
 static void
 say_row(struct own *o, const struct resp_row *row)
@@ -278,7 +280,7 @@ say_docs(struct own *o, const struct resp_row *row)
     say_word(o, row->first > 0 ? "string" : "connection");
 }
 
-/* Those that are named behind the sub-command, or all of them. */
+/* Describes the named commands, or all of them. */
 static void
 own_command(struct own *o)
 {
@@ -322,7 +324,7 @@ own_command(struct own *o)
 
 /* -- the node ---------------------------------------------------------------------------------- */
 
-/* True if the name is among those that were asked for. */
+/* True if CONFIG GET requests this name. */
 static bool
 config_is_asked(const struct own *o, const char *name)
 {
@@ -334,7 +336,7 @@ config_is_asked(const struct own *o, const char *name)
     return asked;
 }
 
-/* What benchmarks ask for before they begin, and tools that look around. */
+/* Returns the few parameters that benchmarks and tools query. */
 static void
 own_config(struct own *o)
 {
@@ -369,7 +371,7 @@ own_config(struct own *o)
     }
 }
 
-/* True if the section is to be shown. */
+/* True if INFO requests this section. */
 static bool
 info_wants(const struct own *o, const char *section)
 {
@@ -384,7 +386,7 @@ info_wants(const struct own *o, const char *section)
     return wanted;
 }
 
-/* Begins a section; false: it is not asked for. */
+/* Starts a section. Returns false if it is not requested. */
 static bool
 info_section(struct own *o, const char *title)
 {
@@ -429,7 +431,7 @@ own_info(struct own *o)
         SAY(o, "role:master\r\nconnected_slaves:0\r\n");
     }
     if (info_section(o, "Cluster")) {
-        SAY(o, "cluster_enabled:0\r\n"); /* of Redis: no client has to find the right node */
+        SAY(o, "cluster_enabled:0\r\n"); /* not Redis Cluster: any node serves any key */
     }
     if (info_section(o, "Keyspace") && m.value[M_CURR_ITEMS] > 0) {
         SAY(o, "db0:keys=%" PRId64 ",expires=0,avg_ttl=0\r\n", m.value[M_CURR_ITEMS]);

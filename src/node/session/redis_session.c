@@ -8,7 +8,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define WORDS_BYTES (64u << 10) /* that a command may have beside the largest value */
+#define WORDS_BYTES (64u << 10) /* allowed in a command in addition to the largest value */
 
 struct redis_session *
 redis_session_new(struct worker *w)
@@ -37,16 +37,16 @@ redis_session_drop(struct client *d)
     d->is_summing = false;
 }
 
-/* -- one answer for many keys ------------------------------------------------------------------ */
+/* -- multi-key commands ------------------------------------------------------------------------ */
 
-/* What is answered from now on is kept back. */
+/* Starts to hold back partial results. */
 static bool
 sum_open(struct client *d)
 {
     struct worker *w = d->worker;
 
     if (reply_writer_flush(w, &d->out)) {
-        replyq_set_boundary(&d->out); /* what was answered before need not wait */
+        replyq_set_boundary(&d->out); /* earlier replies need not wait */
         d->redis->hole = replyq_reserve(&d->out, &w->txq);
     }
     if (!d->redis->hole) {
@@ -57,7 +57,7 @@ sum_open(struct client *d)
     return true;
 }
 
-/* Counts what was kept back.  False: other nodes owe some of it. */
+/* Sums the partial results. Returns false if remote ones are outstanding. */
 static bool
 sum_close(struct client *d)
 {
@@ -97,7 +97,7 @@ sum_answer(struct client *d, enum redis_verb verb)
 
 /* -- batches ----------------------------------------------------------------------------------- */
 
-/* Finds out where the command belongs, and asks memory for its bucket. */
+/* Routes the command and prefetches its bucket. */
 static void
 command_place(struct worker *w, struct command *c, struct worker_mark *mark)
 {
@@ -116,10 +116,8 @@ command_is_part(const struct command *c)
     return (c->opcode & RESP_SHAPES) == RESP_PART && c->op != OP_REDIS;
 }
 
-/*
- * What is no command for the store, and first in its batch: used bytes of the input are its.
- * False: the dialog does not go on now.
- */
+/* Handles `used` bytes of input that are not a store command, at the start of a batch. Returns
+ * false if the client must stop. */
 static bool
 input_take(struct client *d, enum resp_result what, const struct command *c,
            const struct resp_words *words, size_t used, uint64_t skip)
@@ -145,10 +143,10 @@ input_take(struct client *d, enum resp_result what, const struct command *c,
 }
 
 enum step {
-    STEP_ADDED, /* there is one more in the batch */
-    STEP_TAKEN, /* something else was said */
+    STEP_ADDED, /* a command was added to the batch */
+    STEP_TAKEN, /* other input was handled */
     STEP_MORE,  /* the input ends within a command */
-    STEP_STOP,  /* the batch is to be executed first, or the dialog does not go on */
+    STEP_STOP,  /* the batch must run first, or the client must stop */
 };
 
 /* Reads one command, the n-th of the batch. */
@@ -168,8 +166,8 @@ batch_add(struct client *d, const struct resp_world *world, unsigned n)
     if (what == RESP_MORE) {
         return STEP_MORE;
     }
-    /* What is answered here comes after the batch; so does the complaint that ends a connection in
-     * the middle of parts. */
+    /* Run the batch first, to keep replies in order. This includes a fatal error within a
+     * multi-key command. */
     if (n > 0 && (what == RESP_CMD ? command_is_part(c) != command_is_part(&w->batch[0])
                                    : what != RESP_EMPTY)) {
         d->parser = w->marks[n].parser;
@@ -204,7 +202,7 @@ redis_session_batch(struct client *d, unsigned most, bool *ret_more)
         struct resp_world world = {
             .now_ms = worker_wall_ms(w),
             .word_max = w->node->settings->store.item_size_max + WORDS_BYTES,
-            .room = n == 0 ? r->room.ptr : NULL, /* its words last until the batch is executed */
+            .room = n == 0 ? r->room.ptr : NULL, /* its content must last until the batch has run */
             .room_size = n == 0 ? r->room.cap : 0,
         };
 
@@ -215,6 +213,6 @@ redis_session_batch(struct client *d, unsigned most, bool *ret_more)
         }
     }
     d->waiting = step == STEP_MORE;
-    *ret_more = step == STEP_MORE && !d->is_summing; /* else it is called again to count */
+    *ret_more = step == STEP_MORE && !d->is_summing; /* else the next call sums the parts */
     return n;
 }

@@ -13,11 +13,8 @@
 #include <stddef.h>
 #include <stdlib.h>
 
-/*
- * Bytes: only while more than this of a value is missing the kernel reads straight into the item,
- * and then leaves half of it over, so that the end of the value comes in one read with what follows
- * it.
- */
+/* Bytes: reads go straight into the item while more than this is missing. They stop half this
+ * amount short, so that the end of the value and the next command arrive in one read. */
 #define DIRECT_MIN 8192u
 
 /* Bytes of a value that count as progress: a trickle of single bytes must not hold memory. */
@@ -31,11 +28,11 @@ enum rx_target { RX_NOWHERE, RX_INPUT, RX_ITEM };
 struct session {
     struct client dialog;
     void *driver;
-    struct session *watching_next; /* in the worker's list of those that watch */
+    struct session *watching_next; /* in worker.watching */
     uint32_t rx_room;   /* bytes offered by session_rx_space() */
     uint32_t tx_since;  /* store second since which replies wait and no byte was taken */
-    size_t in_counted;  /* what READ_BUF_BYTES holds of us */
-    size_t out_counted; /* what RESP_BUF_BYTES holds of us */
+    size_t in_counted;  /* this session's share of READ_BUF_BYTES */
+    size_t out_counted; /* this session's share of RESP_BUF_BYTES */
     enum rx_target rx_target;
     bool ended; /* the peer sends no more */
     bool tx_waits; /* tx_since is valid */
@@ -103,7 +100,7 @@ session_is_begun(const struct session *s)
     return s->dialog.begun != BEGUN_NOTHING;
 }
 
-/* Adds the change of one buffer's size to the two gauges that tell of it. */
+/* Updates the count and byte gauges after a buffer's size has changed. */
 static void
 gauge_follow(struct metrics *m, enum metric count, enum metric bytes, size_t *counted, size_t is)
 {
@@ -239,7 +236,7 @@ session_reset(struct session *s)
     s->ended = false;
 }
 
-/* What "stats conns" calls the state between two turns. */
+/* Returns the state of a parked session for "stats conns". */
 static enum conn_state
 session_state(const struct session *s)
 {
@@ -292,10 +289,7 @@ session_park(struct session *s)
     return ok;
 }
 
-/*
- * True if there is memory for what is left of the input when the turn ends: read_buf_mem_limit is
- * that of all connections and shared out among the workers, as in memcached.
- */
+/* True if the remaining input fits the worker's share of read_buf_mem_limit, as in memcached. */
 static inline bool
 session_may_keep(const struct session *s)
 {
@@ -327,7 +321,7 @@ session_shed_input(struct session *s)
     }
 }
 
-/* One turn of work on the worker's buffers. */
+/* Runs one time slice with the worker's buffers. */
 static void
 session_run(struct session *s, usec_t now)
 {
@@ -352,10 +346,8 @@ session_run(struct session *s, usec_t now)
     }
 }
 
-/*
- * Room in the item whose value is being received: to the end of the piece that the next byte is in.
- * {NULL, 0}: there is no memory for that piece; bytes that come all the same find out for good.
- */
+/* Returns the space up to the end of the upload's current item chunk. Returns {NULL, 0} if out
+ * of memory; the buffered path then retries or fails the upload. */
 static __attribute__((noinline)) struct iovec
 session_item_space(struct session *s)
 {
@@ -468,7 +460,7 @@ session_tx(struct session *s, struct iovec *iov, int max)
 {
     struct client *d = &s->dialog;
 
-    /* What was answered before goes before the first line. */
+    /* Earlier replies precede the first watch line. */
     if (d->watcher && d->out.bytes == 0) {
         return watcher_iov(d->watcher, iov, max);
     }

@@ -10,19 +10,19 @@
 struct udp_session {
     struct worker     *worker;
     struct session    *session;
-    struct rate_limit *dues;    /* one for each of the shares; NULL: answers are not limited */
-    struct conn_addr from;      /* of the request; CONN_NONE: nobody else can be meant */
+    struct rate_limit *dues;    /* one per share; NULL: no rate limit */
+    struct conn_addr from;      /* of the request; CONN_NONE: local, cannot be spoofed */
     unsigned           id;      /* of the request */
-    unsigned           owed;    /* datagrams that answer it, so far */
-    unsigned           total;   /* datagrams of the answer that is being sent; 0: none is */
+    unsigned           owed;    /* reply datagrams for it so far */
+    unsigned           total;   /* datagrams of the current reply; 0: none */
     unsigned           next;    /* the number of the next one */
     size_t             sending; /* bytes of data in it */
-    /* the last command was sent to other nodes; they may have answered */
+    /* the last command was forwarded; its reply may have arrived */
     bool               awaits;
-    const char        *data;    /* where that of the request is read to */
+    const char        *data;    /* the request's payload */
     unsigned char      in[UDP_SESSION_HEADER];
     unsigned char      out[UDP_SESSION_HEADER];
-    char               flat[UDP_SESSION_DATA]; /* data that lies in more than a few pieces */
+    char               flat[UDP_SESSION_DATA]; /* a copy of a payload with too many spans */
 };
 
 struct udp_session *
@@ -83,7 +83,7 @@ number_write(unsigned char *at, unsigned n)
     at[1] = (unsigned char)n;
 }
 
-/* The request is done with. */
+/* Ends the request. */
 static void
 packets_end(struct udp_session *p)
 {
@@ -92,7 +92,7 @@ packets_end(struct udp_session *p)
     session_reset(p->session);
 }
 
-/* The answer is sent or lost: the request ends here if there are no more commands. */
+/* Ends a sent or dropped reply, and the request if no more commands will run. */
 static void
 answer_end(struct udp_session *p)
 {
@@ -102,11 +102,8 @@ answer_end(struct udp_session *p)
     }
 }
 
-/*
- * Who gets how much of the answers: an address udp_rate, and those that have so many bytes in
- * common so many times as much together, because who can forge one can forge the others: a network
- * (/24, /48), and everybody.
- */
+/* The rate limits as prefix bytes and multiples of udp_rate: per address, per network (/24, /48)
+ * and in total. An attacker that can spoof one address can spoof its neighbours too. */
 static const struct {
     uint8_t v4, v6, times;
 } share[UDP_SESSION_SHARES] = { { 4, 8, 1 }, { 3, 6, 8 }, { 0, 0, 32 } };
@@ -121,37 +118,34 @@ share_of(const struct conn_addr *from, unsigned i)
     return all;
 }
 
-/*
- * True if the address may be answered so many bytes: a second's worth may be ahead of its time, and
- * one long answer.
- */
+/* True if the rate limits allow the reply. The burst is one second's worth plus one reply. */
 static bool
 answer_is_due(struct udp_session *p, size_t bytes)
 {
     struct worker *w = p->worker;
     int64_t rate = (int64_t)SETTINGS_LIVE(w->node->settings->net.udp_rate);
-    struct conn_addr who[UDP_SESSION_SHARES];
+    struct conn_addr prefix[UDP_SESSION_SHARES];
 
     if (!p->dues || p->from.kind == CONN_NONE || rate == 0 || bytes == 0) {
         return true;
     }
-    /* Who gets so many times as much pays for the same with a clock that is so much faster. */
+    /* A multiple of the rate is applied by scaling the clock. */
     for (unsigned i = 0; i < UDP_SESSION_SHARES; i++) {
-        who[i] = share_of(&p->from, i);
-        if (rate_limit_wait(&p->dues[i], &who[i], 0, w->now * share[i].times) >
+        prefix[i] = share_of(&p->from, i);
+        if (rate_limit_wait(&p->dues[i], &prefix[i], 0, w->now * share[i].times) >
             USEC_PER_SEC * share[i].times) {
             metric_add(&w->metrics, M_UDP_REFUSED, 1);
             return false;
         }
     }
     for (unsigned i = 0; i < UDP_SESSION_SHARES; i++) {
-        rate_limit_charge(&p->dues[i], &who[i], 0, (usec_t)bytes * USEC_PER_SEC / rate,
+        rate_limit_charge(&p->dues[i], &prefix[i], 0, (usec_t)bytes * USEC_PER_SEC / rate,
                           w->now * share[i].times);
     }
     return true;
 }
 
-/* Numbers what was answered just now. */
+/* Starts the datagram sequence of a new reply. */
 static void
 answer_begin(struct udp_session *p)
 {
@@ -170,7 +164,7 @@ answer_begin(struct udp_session *p)
     }
 }
 
-/* Some commands were executed: the answer is here, or others owe it. */
+/* After execution, starts the reply or waits for a remote one. */
 static void
 packets_settle(struct udp_session *p)
 {
@@ -190,10 +184,10 @@ udp_session_rx_space(struct udp_session *p, struct iovec iov[2])
 }
 
 /*
- * True if what was read may be a request: its first byte is one that commands begin with, small
- * letters and BINARY_REQUEST, and no answer does.  If we answered what another server says, one
- * datagram whose sender is forged to be that server would have the two talk for ever, and it would
- * execute the values that we send.  It may believe ours, so we do not answer to a port like ours.
+ * True if the datagram starts like a command: with a lowercase letter or BINARY_REQUEST, as no
+ * reply does. Otherwise one spoofed datagram could start an endless loop with another server, which
+ * would also execute the values sent to it. That server may lack this check, so source port
+ * udp_port is refused too.
  */
 static bool
 packets_is_request(const struct udp_session *p)
@@ -217,7 +211,7 @@ udp_session_rx(struct udp_session *p, size_t n, usec_t now)
         metric_add(&p->worker->metrics, M_BYTES_READ, (int64_t)(n - UDP_SESSION_HEADER));
         return;
     }
-    /* Neither the sequence number nor the reserved bytes are looked at, as in memcached. */
+    /* The sequence number and the reserved bytes are ignored, as in memcached. */
     p->id = number_read(p->in);
     p->owed = 0;
     session_rx(p->session, n - UDP_SESSION_HEADER, now);
@@ -245,15 +239,14 @@ udp_session_resume(struct udp_session *p, usec_t now)
     if (!udp_session_has_work(p)) {
         return;
     }
-    /* What others have answered is numbered first, unless the command has more to say to it. */
+    /* Send the remote reply first, unless the command has more to add to it. */
     if (!p->awaits || session_is_begun(p->session)) {
         session_resume(p->session, now);
     }
     packets_settle(p);
 }
 
-/* The data of the next datagram in one piece, for it lies in more than can be sent at once; each
- * is a byte at least. */
+/* Copies the next payload into one span. Each source span has at least one byte. */
 static struct iovec
 packets_flatten(struct udp_session *p)
 {
@@ -292,7 +285,7 @@ udp_session_tx(struct udp_session *p, struct iovec iov[UDP_SESSION_SPANS])
         left -= span->iov_len;
     }
     if (left > 0 && count == UDP_SESSION_SPANS - 1) {
-        /* Rare: another node has sent the answer in crumbs. */
+        /* Rare: another node has sent the reply in tiny chunks. */
         iov[1] = packets_flatten(p);
         left = UDP_SESSION_DATA - iov[1].iov_len;
         used = 1;

@@ -95,7 +95,7 @@ upload_abort(struct client *d)
     p->refusal = r.code;
 }
 
-/* Answers a refused command whose data has been discarded. */
+/* Answers a refused command after its data has been discarded. */
 static void
 upload_end_refused(struct client *d)
 {
@@ -114,7 +114,7 @@ upload_end_refused(struct client *d)
     upload_free(w, p);
 }
 
-/* The value of a command is whole, in item; NULL: it did not end as it should.  Takes item. */
+/* Executes a completed upload. Takes ownership of item; NULL: the value had a bad terminator. */
 static void
 upload_execute(struct client *d, const struct command *c, struct item *item)
 {

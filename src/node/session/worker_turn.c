@@ -5,7 +5,7 @@
 #include "node/peer/peers.h"
 #include "types/tracepoints.h"
 
-/* Another for each thread of each run of each node. */
+/* Returns a seed that differs by node, process start and thread. */
 static uint64_t
 worker_seed(const struct worker *w, const struct view *v)
 {
@@ -15,10 +15,7 @@ worker_seed(const struct worker *w, const struct view *v)
     return hash_bytes(part, sizeof part);
 }
 
-/*
- * Takes the node's newest view.  Whoever made it frees an older one when all workers have said that
- * they are past it.
- */
+/* Adopts the newest view. An older view is freed once view_seen of all workers has passed it. */
 static inline void
 worker_adopt(struct worker *w)
 {
@@ -31,21 +28,22 @@ worker_adopt(struct worker *w)
         w->peers = peers_new(w, &link_handlers, worker_seed(w, v));
         if (!w->peers) {
             metric_add(&w->metrics, M_MALLOC_FAILS, 1);
-            return; /* the next turn tries again */
+            return; /* the next loop iteration retries */
         }
     }
     w->view = v;
     w->tells = true;
-    atomic_store_explicit(&w->copied, 0, memory_order_relaxed); /* until it is gone through anew */
+    atomic_store_explicit(&w->copied, 0, memory_order_relaxed); /* until resync has checked this
+                                                                   view */
     peers_view(w->peers, v, w->now);
     PROBE(view, w->index, v->number, v->count);
     atomic_store_explicit(&w->view_seen, v->number, memory_order_release);
 }
 
-/* The loop runs a turn every second at least: after more than this it was stopped.  A clock that
- * "debugtime" holds moves by its word alone, and would not go on to the end of the wait. */
+/* The loop runs at least once a second, so a longer gap is a stall. A clock paused by
+ * "debugtime" is exempt, because it would never reach the end of the wait. */
 #define SLEPT_MIN (1500 * USEC_PER_MSEC)
-/* As long as it may take to hear whether others went on without this node. */
+/* Time to learn whether this node was declared dead during the stall. */
 #define SLEPT_WAIT (500 * USEC_PER_MSEC)
 
 void
