@@ -9,48 +9,47 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Of a ring, at most.  While the disk does something else, as long as 130 ms, a worker goes on: a
- * million sets a second are 100 MB.  All of it is used only then. */
+/* Maximum ring size. It absorbs disk stalls, which can last 130 ms; a million sets per second
+ * are 100 MB/s. It fills only during such a stall. */
 #define LANE_BYTES (8u << 20)
-/* So many are written at a time.  The writer is called as soon as they are there: they are still in
- * a cache, and it may come late, since a worker on its processor is let finish a time slice. */
+/* Bytes per write. The writer is woken at this level, while the data is still in the CPU cache.
+ * It may start late if it shares a CPU with a worker. */
 #define PART_BYTES (256u << 10)
 /* The longest entry that is copied: a record as it comes from another node. */
 #define ENTRY_MAX  (RECORD_CODEC_HEAD_MAX + PEER_INLINE_MAX)
-/* Bytes for what was begun: a batch of short values that are as long as they can be, or frames of
- * several nodes. */
+/* Bytes reserved for admitted work: a batch of the largest copied values, or frames from several
+ * nodes. */
 #define RESERVE    (6 * PEER_BODY_MAX)
-#define LONGS      1024u               /* values that wait in their items, of one lane */
-#define LONGS_SPARE 256u               /* ... of these kept for what was begun */
-#define PINNED_MAX (8u << 20)          /* bytes of them: so much cannot be evicted */
+#define LONGS      1024u               /* pinned values per buffer */
+#define LONGS_SPARE 256u               /* of these, reserved for admitted work */
+#define PINNED_MAX (8u << 20)          /* bytes of pinned values, which cannot be evicted */
 
-/* An entry whose value was not copied. */
+/* An entry with a pinned value. */
 struct long_value {
     uint64_t     at;   /* position of the entry */
-    uint64_t     ring; /* where its head lies */
-    uint32_t     head; /* bytes of that */
-    uint32_t     len;  /* of the value, which lies in */
+    uint64_t     ring; /* ring offset of its header */
+    uint32_t     head; /* bytes of the header */
+    uint32_t     len;  /* bytes of the value */
     struct item *item;
-    char        *flat; /* the writer's: a copy in one piece, if it has too many; else NULL */
+    char        *flat; /* the writer's contiguous copy of a fragmented value, or NULL */
 };
 
-/*
- * Positions count bytes of entries.  What was copied lies in the ring, at its own count modulo the
- * ring's size; both move on together but for long values.
- */
+/* Positions count all bytes of entries. Ring offsets count only copied bytes, so they omit
+ * pinned values; they index the ring modulo its size. */
 struct journal_lane {
-    /* Written by the lane's thread. */
-    _Alignas(64) _Atomic uint64_t put;    /* position behind the last entry */
+    /* Written by the producer. */
+    _Alignas(64) _Atomic uint64_t put;    /* position after the last entry */
     _Atomic uint64_t              longs_put;
     _Atomic uint64_t              ring_put;
-    char                         *ring;   /* lane_bytes, and one entry more: it may pass the end */
+    char                         *ring;   /* lane_bytes, plus room for an entry to overrun the
+                                             end */
     struct long_value            *longs;  /* LONGS */
-    /* For each part of the ring, where in it the first entry begins. */
+    /* The start of the first entry in each PART_BYTES of the ring. */
     uint64_t                      cut[LANE_BYTES / PART_BYTES];
     _Atomic uint64_t              missed;
-    _Atomic bool                  awaited; /* taken back by the writer */
+    _Atomic bool                  awaited; /* cleared by the writer */
     /* Written by the writer. */
-    _Alignas(64) _Atomic uint64_t done;   /* position in front of which all room is free */
+    _Alignas(64) _Atomic uint64_t done;   /* entries before this position are released */
     _Atomic uint64_t              longs_done;
     _Atomic uint64_t              ring_done;
     _Atomic uint64_t              synced;
@@ -113,7 +112,7 @@ wal_buffer_free(struct wal_buffer *j, struct store_ctx *ctx)
     free(j);
 }
 
-/* -- a lane's own thread ----------------------------------------------------------------------- */
+/* -- the producer thread ----------------------------------------------------------------------- */
 
 static size_t
 lane_room(const struct wal_buffer *j, const struct journal_lane *l)
@@ -136,7 +135,7 @@ wal_buffer_has_room(const struct wal_buffer *j, unsigned lane)
            LOAD(l->put) - LOAD(l->done) < PINNED_MAX;
 }
 
-/* Room for an entry that needs so many bytes of the ring; NULL: there is none, which is counted. */
+/* Returns room for n bytes in the ring. If it is full, counts a missed entry and returns NULL. */
 static inline char *
 lane_begin(const struct wal_buffer *j, struct journal_lane *l, size_t n)
 {
@@ -148,14 +147,14 @@ lane_begin(const struct wal_buffer *j, struct journal_lane *l, size_t n)
     return l->ring + (LOAD(l->ring_put) & (j->config.lane_bytes - 1));
 }
 
-/* Of the part that has this place of the ring. */
+/* Returns the element of cut[] for this ring offset. */
 static uint64_t *
 lane_cut(const struct wal_buffer *j, struct journal_lane *l, uint64_t ring)
 {
     return &l->cut[(ring & (j->config.lane_bytes - 1)) / PART_BYTES];
 }
 
-/* The entry that was written there is whole: n bytes, and so many that lie elsewhere. */
+/* Commits an entry: n bytes in the ring and `beside` bytes in a pinned item. */
 static inline void
 lane_end(const struct wal_buffer *j, struct journal_lane *l, size_t n, size_t beside)
 {
@@ -184,7 +183,7 @@ put_long(struct wal_buffer *j, struct journal_lane *l, struct store_ctx *ctx, st
         STORE(l->missed, LOAD(l->missed) + (lane_longs_room(l) == 0));
         return;
     }
-    r->value.ptr = ""; /* it does follow */
+    r->value.ptr = ""; /* encode the header as if the value were inline */
     head = record_codec_write(r, out);
     store_pin(ctx, item);
     l->longs[i % LONGS] = (struct long_value){ .at = LOAD(l->put), .ring = LOAD(l->ring_put),
@@ -254,7 +253,7 @@ wal_buffer_put_note(struct wal_buffer *j, unsigned lane, uint64_t hash, uint64_t
 void
 wal_buffer_put_flush(struct wal_buffer *j, unsigned lane)
 {
-    wal_buffer_put_note(j, lane, 0, 0); /* no version is so low: it says nothing */
+    wal_buffer_put_note(j, lane, 0, 0); /* a no-op entry: no record has version 0 */
 }
 
 void
@@ -284,7 +283,7 @@ wal_buffer_merge(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx,
             store_unpin(ctx, now.pinned);
         }
     } else if (!t.old) {
-        /* Something older may lie in the log, of a record that was evicted. */
+        /* The log may still hold an older record that was evicted. */
         wal_buffer_put_note(j, lane, t.hash, record->version);
     }
     store_unlock(&t);
@@ -341,14 +340,14 @@ wal_buffer_is_always(const struct wal_buffer *j)
 
 /* -- the writer -------------------------------------------------------------------------------- */
 
-/* A place in a lane. */
+/* A cursor in a buffer. */
 struct place {
-    uint64_t at;   /* as a position, */
-    uint64_t ring; /* in the ring, */
-    uint64_t next; /* and the number of the next long value */
+    uint64_t at;   /* position */
+    uint64_t ring; /* ring offset */
+    uint64_t next; /* number of the next pinned value */
 };
 
-/* Walks from what is done, over some hundreds of values at most. */
+/* Seeks from the released position, over at most LONGS values. */
 static struct place
 place_find(const struct journal_lane *l, uint64_t at)
 {
@@ -374,7 +373,7 @@ wal_buffer_lanes(const struct wal_buffer *j)
     return j->config.lanes;
 }
 
-/* What is read so far. */
+/* The spans collected so far. */
 struct reading {
     const struct wal_buffer *j;
     struct iovec *iov;
@@ -382,7 +381,7 @@ struct reading {
     size_t        bytes;
 };
 
-/* Adds bytes of a ring; they may pass its end.  False: too many spans. */
+/* Adds ring bytes, which may wrap around. Returns false if the spans run out. */
 static bool
 read_ring(struct reading *r, const struct journal_lane *l, uint64_t from, size_t n)
 {
@@ -405,7 +404,7 @@ read_ring(struct reading *r, const struct journal_lane *l, uint64_t from, size_t
     return true;
 }
 
-/* Adds the value; false: it needs more spans than there are left. */
+/* Adds a pinned value. Returns false if the spans run out. */
 static bool
 read_value(struct reading *r, const struct long_value *v)
 {
@@ -435,7 +434,7 @@ read_value(struct reading *r, const struct long_value *v)
     return true;
 }
 
-/* An entry with its long value, or nothing of it. */
+/* Adds a whole entry with its pinned value, or nothing. */
 static bool
 read_long(struct reading *r, const struct journal_lane *l, const struct long_value *v)
 {
@@ -452,7 +451,7 @@ read_long(struct reading *r, const struct journal_lane *l, const struct long_val
     return false;
 }
 
-/* The first entry has more pieces than can be named: it is put into one.  False: no memory. */
+/* Flattens a first entry that needs too many spans. Returns false if out of memory. */
 static bool
 read_flat(struct reading *r, const struct journal_lane *l, struct long_value *v)
 {
@@ -464,7 +463,7 @@ read_flat(struct reading *r, const struct journal_lane *l, struct long_value *v)
     return read_long(r, l, v);
 }
 
-/* Of n bytes of short entries: as many as end where the next part begins. */
+/* Limits n bytes of short entries to the first entry boundary in the next part. */
 static size_t
 part_rest(const struct wal_buffer *j, struct journal_lane *l, uint64_t ring, size_t n)
 {

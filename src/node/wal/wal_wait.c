@@ -7,9 +7,9 @@
 
 struct wal_wait {
     struct wal_wait       *next;
-    struct client         *dialog; /* NULL: it is gone, and the hole with it */
+    struct client         *dialog; /* NULL: the client has closed, and hole is invalid */
     struct replyq_segment *hole;
-    /* in the lane: when it was made; then behind the last change */
+    /* log buffer position: at creation, later after the last change */
     uint64_t               position;
 };
 
@@ -28,11 +28,11 @@ wal_wait_has_room(const struct worker *w)
 {
     const struct wal_buffer *j = w->node->journal;
 
-    /* Nobody waits for a disk that has failed, only to hear that. */
+    /* In read-only mode, writes fail at once instead of waiting. */
     return !j || wal_buffer_has_room(j, w->index) || wal_buffer_is_read_only(j);
 }
 
-/* -- answers that wait for the disk ------------------------------------------------------------ */
+/* -- replies that wait for fsync --------------------------------------------------------------- */
 
 static struct wal_wait *
 gate_new(struct client *d, struct replyq_segment *hole)
@@ -109,11 +109,8 @@ wal_wait_close(struct worker *w, struct wal_wait *g)
     w->gates.last = g;
 }
 
-/*
- * The first of those that need not wait any more; NULL: there is none.  While writes are refused
- * nobody knows whether the disk has what is still under way: the client hears neither yes nor no,
- * its connection ends.
- */
+/* Returns the next client with a finished fsync wait, or NULL. In read-only mode the outcome of
+ * unsynced writes is unknown, so the connection closes without a reply. */
 static struct client *
 wal_wait_next_synced(struct worker *w)
 {
@@ -155,7 +152,7 @@ dialog_hold(struct client *d)
     w->gates.held = d;
 }
 
-/* Takes it off a list; false: it is not there. */
+/* Removes d from a list. Returns false if it is not there. */
 static bool
 held_leave(struct client **at, const struct client *d)
 {
@@ -179,10 +176,8 @@ dialog_unhold(struct client *d)
     d->wait = CLIENT_READY;
 }
 
-/*
- * The next one that may go on.  NULL: there is none, or all that waited have had their turn; who
- * waits again by then does so until the next call, or nobody else would ever have one.
- */
+/* Returns the next client that may continue, or NULL after one pass over the list. A client that
+ * blocks again waits for the next pass, so that it cannot starve other connections. */
 static struct client *
 wal_wait_next_held(struct worker *w)
 {
@@ -190,7 +185,7 @@ wal_wait_next_held(struct worker *w)
     struct client *d;
 
     if (!g->going && !g->went && wal_wait_has_room(w)) {
-        while ((d = g->held) != NULL) { /* who came first goes first */
+        while ((d = g->held) != NULL) { /* reverse into FIFO order */
             g->held = d->held_next;
             d->held_next = g->going;
             g->going = d;
@@ -205,7 +200,7 @@ wal_wait_next_held(struct worker *w)
     return d;
 }
 
-/* -- together ---------------------------------------------------------------------------------- */
+/* -- entry points ------------------------------------------------------------------------------ */
 
 bool
 wal_wait_admit(struct client *d, const struct command *c)
@@ -240,7 +235,7 @@ wal_wait_end_turn(struct client *d)
     w->gates.now = NULL;
     wal_wait_close(w, g);
     if (waited && d->out.holes == d->is_summing) {
-        client_peer_replied(d); /* for nothing but its own gate, which is open again */
+        client_peer_replied(d); /* it waited only for its own fsync wait, which has ended */
     }
 }
 

@@ -58,7 +58,7 @@ struct wal_wait *wal_wait_open(struct client *d, struct replyq_segment **hole);
 /* Call after that command has executed. NULL is allowed. */
 void wal_wait_close(struct worker *w, struct wal_wait *g);
 
-/* Takes the next client whose wait for the disk or for room is over; NULL if there is none. */
+/* Takes the next client that has finished waiting for fsync or room; NULL if there is none. */
 struct client *wal_wait_next_ready(struct worker *w);
 
 /* Cancels the waits of a client that closes or resets. Works without a log. */
