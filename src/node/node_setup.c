@@ -21,10 +21,10 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define TOMBSTONE_LIFE 60u /* seconds, in a cluster, where nothing else is said */
+#define TOMBSTONE_LIFE 60u /* seconds; the default in a cluster */
 
-/* The kernel copies into and out of these two at every turn: whole cache lines, and the slack
- * behind rx lets a scanner look at words. */
+/* The I/O buffers use whole cache lines, for fast kernel copies. The slack after rx lets parsers
+ * read whole words. */
 #define RX_SLACK 64u
 
 /* The sessions of the worker must have been freed. */
@@ -80,16 +80,14 @@ worker_new(struct node *n, unsigned index)
     time_slice_init(&w->quantum, n->settings);
     request_limit_init(w);
     w->tells = n->journal != NULL;
-    (void)wal_buffer_turn_end(w); /* the store notes from now on what it evicts */
+    (void)wal_buffer_turn_end(w); /* makes the store start recording evictions */
     metric_add(&w->metrics, M_READ_BUFS, 1);
     metric_add(&w->metrics, M_READ_BUF_BYTES, WORKER_RX_BYTES);
     return w;
 }
 
-/*
- * The small numbers by which nodes tell their versions apart.  Of a cluster's node without a name
- * it is as good as random; a node that is alone needs none.
- */
+/* Returns the tag that distinguishes this node's versions from those of other nodes. It is
+ * effectively random without node_id. A standalone node needs none. */
 static uint8_t
 node_tag(const struct settings *s, const struct node_facts *facts)
 {
@@ -105,7 +103,7 @@ node_tag(const struct settings *s, const struct node_facts *facts)
     return 0;
 }
 
-/* What is reserved is locked with the rest under -k, and counts against the user's limit. */
+/* With -k, reserved address space is locked too and counts against RLIMIT_MEMLOCK. */
 static size_t
 node_memory_max(const struct settings *s)
 {
@@ -121,10 +119,7 @@ node_is_alone(const struct settings *s)
     return !s->cluster.cluster && s->cluster.join[0] == '\0';
 }
 
-/*
- * Seconds.  Among others a delete is remembered for longer than a record may be on its way between
- * two nodes.
- */
+/* Seconds. In a cluster, a tombstone must outlive any record in flight. */
 static unsigned
 node_tombstone_life(const struct settings *s)
 {
@@ -136,7 +131,7 @@ node_tombstone_life(const struct settings *s)
 static struct store_config
 node_store_config(const struct settings *s, const struct node_facts *facts, usec_t now)
 {
-    /* memcached's sizes are only for those who ask for them: our own table wastes less. */
+    /* Use memcached's size classes only on request: the default table wastes less memory. */
     bool classic = settings_has_geometry(s);
 
     return (struct store_config){
@@ -158,8 +153,8 @@ node_store_config(const struct settings *s, const struct node_facts *facts, usec
         .items_max = (uint64_t)s->store.max_items,
         .tombstone_life = node_tombstone_life(s),
         .node_tag = node_tag(s, facts),
-        /* Who is alone has only its own records from before a restart, and the clock may have been
-         * set back since. */
+        /* A standalone node merges only its own records after a restart, and the clock may have
+         * been set back since. */
         .clock_ahead_max = node_is_alone(s) ? 0 : s->cluster.max_clock_ahead,
         .start = now,
         .in_file = facts->in_file,
