@@ -2,7 +2,7 @@
  * truncation.h - detects a truncated log segment from the header of the next one.
  *
  * A file cut at a block boundary, as by an incomplete copy, looks complete by itself. The last
- * segment cannot be checked. Tested in t/unit/disk/recovery_scan_damage.c and t/fuzz/datadir.c.
+ * segment cannot be checked. Tested in t/unit/disk/recovery_scan.c and t/fuzz/datadir.c.
  */
 #pragma once
 #include "disk/damage.h"

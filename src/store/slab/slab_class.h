@@ -31,7 +31,7 @@ struct slab_class_shape {
 };
 void slab_class_table_init(struct slab_class_table *t, const struct slab_class_shape *shape);
 
-/* The smallest class whose chunks hold size bytes; 0 if there is none. */
+/* The smallest class with chunks of at least size bytes; 0 if there is none. */
 uint8_t slab_class_for(const struct slab_class_table *t, uint32_t size);
 
 /*
