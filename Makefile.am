@@ -184,7 +184,9 @@ libstore_a_SOURCES = \
 	src/store/slab_mover.h \
 	src/store/store.c \
 	src/store/store.h \
+	src/store/store_admin.h \
 	src/store/store_impl.h \
+	src/store/store_replication.h \
 	src/store/store_stats.c \
 	src/store/tombstone_gc.c \
 	src/store/txn.c \

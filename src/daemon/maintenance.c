@@ -9,6 +9,7 @@
 #include "node/stats/watch.h"
 #include "node/wal/wal_buffer.h"
 #include "store/store.h"
+#include "store/store_admin.h"
 
 #include <pthread.h>
 #include <stdlib.h>

@@ -14,6 +14,8 @@
 #include "node/core/node.h"
 #include "node/stats/watch.h"
 #include "store/store.h"
+#include "store/store_admin.h"
+#include "store/store_replication.h"
 
 #include <signal.h>
 #include <string.h>

@@ -11,6 +11,7 @@
 #include "membership/membership_impl.h"
 #include "node/core/node.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 
 #define COMPARE_EVERY USEC_PER_SEC
 #define REPAIR_QUIET  USEC_PER_SEC        /* without a refusal, before the resync */

@@ -1,6 +1,7 @@
 #include "membership/membership_progress.h"
 #include "node/core/worker.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 
 void
 membership_progress_get(const struct node *n, struct membership_progress *ret)

@@ -13,6 +13,8 @@
 #include "store/slab/item.h"
 #include "store/slab/slab.h"
 #include "store/store.h"
+#include "store/store_admin.h"
+#include "store/store_replication.h"
 
 #define STOCK_MAX       8u   /* free chunks a thread keeps per class */
 #define STOCK_CHUNK_MAX 1024 /* bytes; larger chunks are not kept */

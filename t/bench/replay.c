@@ -13,6 +13,8 @@
  *   start   discards the hits and misses counted so far
  */
 #include "store/store.h"
+#include "store/store_admin.h"
+#include "store/store_replication.h"
 
 #include <arpa/inet.h>
 #include <netinet/tcp.h>

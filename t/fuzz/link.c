@@ -14,6 +14,7 @@
 #include "node/session/session.h"
 #include "node/session/worker_turn.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -13,6 +13,7 @@
 #include "mesh.h"
 #include "proto/record_codec.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);

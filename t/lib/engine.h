@@ -5,6 +5,7 @@
  */
 #pragma once
 #include "store/store.h"
+#include "store/store_admin.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

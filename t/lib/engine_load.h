@@ -4,6 +4,8 @@
 #pragma once
 #include "engine.h"
 
+#include "store/store_admin.h"
+
 #define LOAD_MB 1000000
 
 /* Keys that start with one letter and have values of one size. */

@@ -6,6 +6,7 @@
 #include "proto/record_codec.h"
 #include "run_impl.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>

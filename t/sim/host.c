@@ -13,6 +13,7 @@
 #include "node/session/session.h"
 #include "node/session/worker_turn.h"
 #include "store/store.h"
+#include "store/store_admin.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>

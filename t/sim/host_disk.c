@@ -1,6 +1,7 @@
 #include "host_disk.h"
 #include "proto/record_codec.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 #include "world.h"
 #include <assert.h>
 #include <string.h>

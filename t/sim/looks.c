@@ -8,6 +8,7 @@
 #include "node/core/node.h"
 #include "run_impl.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 #include "verdict.h"
 #include <inttypes.h>
 #include <stdio.h>

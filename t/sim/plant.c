@@ -8,6 +8,7 @@
 #include "node/replication/resync.h"
 #include "run_impl.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -8,6 +8,7 @@
 #pragma once
 #include "nodes.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 
 #define RUN_PROBES  8u   /* keys behind those of users */
 #define RUN_WARMERS 400u /* and more of them */

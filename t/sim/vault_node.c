@@ -4,6 +4,8 @@
 #include "node/node_setup.h"
 #include "node/session/worker_turn.h"
 #include "node/wal/wal_buffer.h"
+#include "store/store_admin.h"
+#include "store/store_replication.h"
 #include "vault.h"
 #include <inttypes.h>
 #include <stdio.h>

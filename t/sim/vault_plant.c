@@ -3,6 +3,7 @@
 #include "disk/wal.h"
 #include "node/replication/replicate.h"
 #include "node/wal/wal_buffer.h"
+#include "store/store_replication.h"
 #include "vault.h"
 #include <stdarg.h>
 #include <stdio.h>

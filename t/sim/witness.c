@@ -9,6 +9,7 @@
 #include "proto/record_codec.h"
 #include "run_impl.h"
 #include "store/slab/item.h"
+#include "store/store_replication.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

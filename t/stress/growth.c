@@ -9,7 +9,9 @@
  */
 #include "base/clock.h"
 #include "base/rng.h"
+#include "store/store_admin.h"
 #include "store/store_impl.h"
+#include "store/store_replication.h"
 
 #include <pthread.h>
 #include <stdio.h>

@@ -6,6 +6,7 @@
 #include "base/rng.h"
 #include "node/wal/wal_buffer.h"
 #include "proto/block.h"
+#include "store/store_replication.h"
 
 #include <assert.h>
 #include <pthread.h>

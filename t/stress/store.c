@@ -8,6 +8,8 @@
  */
 #include "store/store.h"
 #include "base/clock.h"
+#include "store/store_admin.h"
+#include "store/store_replication.h"
 
 #include <pthread.h>
 #include <stdio.h>

@@ -8,6 +8,7 @@
 #include "daemon/persist/recovery_apply.h"
 #include "node/core/node.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 
 #include <pthread.h>
 #include <stdio.h>

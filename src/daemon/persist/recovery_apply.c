@@ -1,6 +1,8 @@
 #include "daemon/persist/recovery_apply.h"
 #include "node/wal/record_convert.h"
 #include "proto/block.h"
+#include "store/store_admin.h"
+#include "store/store_replication.h"
 
 #define SWEEP_BUCKETS 4096u /* a part of the store */
 

@@ -1,5 +1,6 @@
 #include "daemon/persist/snapshot_scan.h"
 #include "node/wal/record_convert.h"
+#include "store/store_replication.h"
 
 #include <stdlib.h>
 

@@ -11,6 +11,7 @@
 #include "daemon/persist/wal_writer.h"
 #include "node/core/node.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 
 #include <pthread.h>
 #include <stdio.h>

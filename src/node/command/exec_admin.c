@@ -15,6 +15,8 @@
 
 #ifdef MAGPIE_DEBUG
 #include "base/num.h"
+#include "store/store_admin.h"
+#include "store/store_replication.h"
 #endif
 
 #define VERBOSITY_MAX   2    /* the highest level that clients may set */

@@ -7,6 +7,7 @@
 #include "node/command/exec_impl.h"
 #include "proto/resp.h"
 #include "store/store.h"
+#include "store/store_admin.h"
 
 #define NUMBER_ROOM 4096 /* bytes; larger values count as non-numeric */
 

@@ -8,6 +8,7 @@
 #include "node/command/execute.h"
 #include "node/replication/replicate.h"
 #include "node/stats/watch.h"
+#include "store/store_admin.h"
 #include <stdbool.h>
 
 /* Executes a command and fills *r. Takes ownership of item: a streamed value, or NULL. */

@@ -5,6 +5,8 @@
  */
 #include "node/command/exec_impl.h"
 #include "proto/resp.h"
+#include "store/store_admin.h"
+#include "store/store_replication.h"
 
 #include <assert.h>
 

@@ -6,6 +6,7 @@
 #include "node/command/exec_impl.h"
 #include "node/stats/metadump.h"
 #include "node/stats/watch.h"
+#include "store/store_admin.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -1,6 +1,7 @@
 #include "node/core/clock_skew.h"
 #include "node/core/worker.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 #include "types/record.h"
 
 bool

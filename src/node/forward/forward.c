@@ -7,6 +7,7 @@
 #include "node/peer/peers.h"
 #include "node/replication/replica_wait.h"
 #include "node/stats/slow_commands.h"
+#include "store/store_replication.h"
 #include "types/tracepoints.h"
 
 #include <assert.h>

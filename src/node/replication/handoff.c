@@ -4,6 +4,7 @@
 #include "node/replication/replicate.h"
 #include "node/wal/record_convert.h"
 #include "proto/record_codec.h"
+#include "store/store_replication.h"
 
 #define STEP_BUCKETS 512u
 #define STEP_BYTES   (256u << 10) /* of records, as if all values were wanted */

@@ -7,6 +7,7 @@
 #include "node/wal/record_convert.h"
 #include "node/wal/wal_buffer.h"
 #include "proto/record_codec.h"
+#include "store/store_replication.h"
 
 /* The offer that is being judged. */
 struct offer {

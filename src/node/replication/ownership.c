@@ -1,5 +1,6 @@
 #include "node/replication/ownership.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 
 struct sweep {
     struct node       *node;

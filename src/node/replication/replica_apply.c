@@ -7,6 +7,7 @@
 #include "node/wal/wal_buffer.h"
 #include "proto/record_codec.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -8,6 +8,7 @@
 #include "base/err.h"
 #include "node/core/worker.h"
 #include "proto/peer.h"
+#include "store/store_replication.h"
 #include <stdbool.h>
 
 /* hashes; a resync page has at most about half as many version-only records */

@@ -11,6 +11,7 @@
 #pragma once
 #include "node/core/exec_ctx.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 #include "types/command.h"
 #include "types/reply.h"
 

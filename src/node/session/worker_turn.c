@@ -3,6 +3,7 @@
 #include "cluster/view.h"
 #include "node/forward/link_handlers.h"
 #include "node/peer/peers.h"
+#include "store/store_replication.h"
 #include "types/tracepoints.h"
 
 /* Returns a seed that differs by node, process start and thread. */

@@ -1,6 +1,7 @@
 #include "node/stats/metadump.h"
 #include "encoding/base64.h"
 #include "encoding/uri.h"
+#include "store/store_replication.h"
 #include "types/limits.h"
 
 #include <assert.h>

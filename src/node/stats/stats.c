@@ -8,6 +8,7 @@
 #include "node/stats/stats_prefix.h"
 #include "node/stats/watch.h"
 #include "proto/binary.h"
+#include "store/store_admin.h"
 #include "types/limits.h"
 
 #include <assert.h>

@@ -10,6 +10,7 @@
 #include "node/core/worker.h"
 #include "node/stats/stats.h"
 #include "node/stats/watch.h"
+#include "store/store_admin.h"
 
 #include <assert.h>
 #include <stdio.h>

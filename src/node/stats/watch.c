@@ -3,6 +3,7 @@
 #include "encoding/uri.h"
 #include "node/core/worker.h"
 #include "store/store.h"
+#include "store/store_admin.h"
 #include "types/client_addr.h"
 #include "types/limits.h"
 

@@ -1,5 +1,7 @@
 #include "node/wal/record_convert.h"
 
+#include "store/store_replication.h"
+
 uint32_t
 record_convert_expiry(const struct store *s, int64_t expires, int64_t shift)
 {

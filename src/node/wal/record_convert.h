@@ -6,6 +6,7 @@
 #pragma once
 #include "proto/peer.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 #include "types/record.h"
 
 /* Borrows the value; value.ptr is NULL if it is in record->pinned. request is 0. */

@@ -4,6 +4,7 @@
 #include "proto/block.h"
 #include "proto/peer.h"
 #include "proto/record_codec.h"
+#include "store/store_replication.h"
 
 #include <assert.h>
 #include <stdlib.h>

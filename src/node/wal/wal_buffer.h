@@ -12,6 +12,7 @@
 #pragma once
 #include "base/err.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>

@@ -11,6 +11,7 @@
 #include "node/wal/record_convert.h"
 #include "node/wal/wal_buffer.h"
 #include "proto/block.h"
+#include "store/store_replication.h"
 #include <criterion/new/assert.h>
 
 #define KEYS  300

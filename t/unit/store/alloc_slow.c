@@ -2,6 +2,8 @@
  * alloc_slow.c - where the memory for a write comes from.
  */
 #include "base/rng.h"
+#include "store/store_admin.h"
+#include "store/store_replication.h"
 #include "engine_load.h"
 
 static void

@@ -4,6 +4,8 @@
  */
 #include "engine.h"
 #include "store/item_lock.h"
+#include "store/store_admin.h"
+#include "store/store_replication.h"
 
 #define SCANNED 20000
 

@@ -1,5 +1,7 @@
 #include "engine.h"
 
+#include "store/store_admin.h"
+
 /* Fills a store with keys of one size until something was evicted; returns how many went in. */
 static int
 fill(struct engine *e, const char *prefix, int64_t exptime)

@@ -1,5 +1,7 @@
 #include "engine.h"
 
+#include "store/store_admin.h"
+
 static uint64_t
 bits_of_all(struct engine *e)
 {

@@ -2,6 +2,7 @@
  * Values that are on their way: their memory comes with their bytes.
  */
 #include "engine.h"
+#include "store/store_admin.h"
 #include "store/store_impl.h"
 #include <signal.h>
 

@@ -1,6 +1,8 @@
 #include "engine.h"
 
 #include "base/rng.h"
+#include "store/store_admin.h"
+#include "store/store_replication.h"
 
 #define VERSION_MS(ms) ((uint64_t)(ms) << 20)
 

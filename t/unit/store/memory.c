@@ -1,5 +1,7 @@
 #include "engine.h"
 
+#include "store/store_admin.h"
+
 static uint64_t
 put_sized(struct engine *e, int n, uint32_t size)
 {

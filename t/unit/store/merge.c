@@ -1,5 +1,7 @@
 #include "engine.h"
 
+#include "store/store_replication.h"
+
 /* A small set of records of two keys, which every order must merge alike. */
 #define BASE (UINT64_C(1) << 50)
 static const struct store_record records[] = {

@@ -1,6 +1,9 @@
 #define _GNU_SOURCE /* memfd_create() */
 #include "engine_file.h"
 
+#include "store/store_admin.h"
+#include "store/store_replication.h"
+
 #include <signal.h>
 #include <sys/resource.h>
 

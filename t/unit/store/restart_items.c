@@ -1,6 +1,7 @@
 #define _GNU_SOURCE /* memfd_create() */
 #include "engine_file.h"
 #include "base/rng.h"
+#include "store/store_admin.h"
 
 static const uint32_t sizes[] = { 0, 1, 7, 8, 100, 4095, 4096, 16000, 20000, 65536, VALUE };
 #define SIZES (sizeof sizes / sizeof *sizes)

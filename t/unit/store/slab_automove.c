@@ -1,5 +1,6 @@
 #include "engine.h"
 #include "base/rng.h"
+#include "store/store_admin.h"
 
 #define CLASSIC_PAGE (1u << 20)
 

@@ -1,5 +1,8 @@
 #include "engine.h"
 
+#include "store/store_admin.h"
+#include "store/store_replication.h"
+
 Test(store, what_is_set_is_found_with_all_its_fields)
 {
     struct engine e;

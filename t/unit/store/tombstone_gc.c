@@ -1,6 +1,8 @@
 #include "engine.h"
 
 #include "base/rng.h"
+#include "store/store_admin.h"
+#include "store/store_replication.h"
 
 #define KEYS     8000u
 #define VERSIONS 40u

@@ -1,5 +1,7 @@
 #include "engine.h"
 
+#include "store/store_replication.h"
+
 /* What a client may do to a key, as far as other nodes are concerned. */
 enum deed { GET, BUMP, FETCH, SET, APPEND, REWRITE, TOUCH, TOUCH_SAME, MARK, STAMP, DELETE, FAIL };
 

@@ -4,6 +4,7 @@
 #include "engine.h"
 
 #include "base/rng.h"
+#include "store/store_replication.h"
 
 #define LONG 20000
 

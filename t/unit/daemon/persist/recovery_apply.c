@@ -4,6 +4,7 @@
 #include "disk.h"
 #include "engine.h"
 #include "node/wal/record_convert.h"
+#include "store/store_replication.h"
 
 #include <criterion/new/assert.h>
 

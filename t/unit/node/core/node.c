@@ -1,6 +1,8 @@
 /* The node as a value: what its settings mean to the parts that it is made of. */
 #include "drive.h"
 #include "store/store.h"
+#include "store/store_admin.h"
+#include "store/store_replication.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <string.h>

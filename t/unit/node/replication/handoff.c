@@ -8,6 +8,7 @@
 #include "node/replication/handoff.h"
 #include "node/replication/resync.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 #include <criterion/criterion.h>
 
 #define LONG 300000u

@@ -7,6 +7,7 @@
 #include "frames.h"
 #include "mesh.h"
 #include "proto/record_codec.h"
+#include "store/store_replication.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>

@@ -4,6 +4,7 @@
  */
 #include "mesh.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>

@@ -3,6 +3,7 @@
  */
 #include "drive.h"
 #include "store/store.h"
+#include "store/store_admin.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>

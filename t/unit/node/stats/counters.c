@@ -2,6 +2,8 @@
  * Which command moves which counter: what dashboards of memcached have shown for years.
  */
 #include "drive.h"
+
+#include "store/store_admin.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>

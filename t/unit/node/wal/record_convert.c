@@ -1,4 +1,5 @@
 #include "node/wal/record_convert.h"
+#include "store/store_replication.h"
 #include "engine.h"
 #include <criterion/new/assert.h>
 

@@ -3,6 +3,8 @@
 #include "base/rng.h"
 #include "engine.h"
 #include "proto/block.h"
+#include "store/store_admin.h"
+#include "store/store_replication.h"
 #include <criterion/new/assert.h>
 
 #define LANE (1u << 20)

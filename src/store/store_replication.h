@@ -1,0 +1,218 @@
+/*
+ * store_replication.h - exports, merges, verifies, flushes and scans the records of a store.
+ *
+ * See store.h for threads, time and versions. Tested in t/unit/store/merge.c, txn_record.c,
+ * verify.c, hlc.c and store.c.
+ */
+#pragma once
+
+#include "base/clock.h"
+#include "base/slice.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct item;
+struct store;
+struct store_ctx;
+struct store_txn;
+
+/* -- records for replication, the write-ahead log and handoff ---------------------------------- */
+
+struct store_record {
+    struct slice key;
+    struct slice value; /* empty for a tombstone; ptr is NULL with `pinned` */
+    struct item *item; /* input: or a private item with key and value; the store takes it over */
+    /* Output only: a large value, to be read with a value_cursor. */
+    struct item *pinned;
+    uint32_t client_flags;
+    uint32_t expires; /* store seconds, 0 never; tombstones expire too */
+    uint32_t touches;
+    uint64_t version;
+    uint64_t cas; /* chosen by a client, else 0 */
+    bool tombstone, stale, win_sent, key_binary;
+    /* The tombstone is stored only over an older record, so absent keys take no memory. */
+    bool only_over;
+    /* The record was current at this version; 0: unknown. Set by store_scan(). Prevents
+     * STORE_PURGED for records that are old but current. */
+    uint64_t as_of;
+    uint8_t frequency; /* reads so far, 0..3: only a hint for eviction */
+    /* Ignored by store_merge(). */
+    uint32_t accessed; /* store seconds of the last access */
+    uint32_t size;     /* bytes of header, key and value */
+    bool fetched;      /* hit before */
+};
+
+/*
+ * Describes the transaction's change for replicas; returns false if there is none. Call it last
+ * before store_unlock(). A removal yields a tombstone, even if none was stored. The key is the
+ * transaction's. A small value is valid until store_unlock(); a large one needs store_unpin().
+ */
+bool store_txn_record(struct store_txn *t, struct store_record *ret);
+/* Fast path for a small value without expiry, flags, marks or client cas. If it returns false,
+ * call store_txn_record(). */
+struct store_plain {
+    const char *bytes; /* key, then value; valid until store_unlock() */
+    uint32_t    key_len, value_len;
+    uint64_t    version;
+    uint8_t     frequency;
+};
+bool store_txn_record_plain(const struct store_txn *t, struct store_plain *ret);
+/* For an absent key that replicas may still have: yields a tombstone with a new version and
+ * only_over. Returns false if the key exists, or did before this transaction. */
+bool store_txn_absent_record(struct store_txn *t, struct store_record *ret);
+
+enum store_merged {
+    STORE_MERGED, /* applied */
+    STORE_OLDER,  /* no change was needed */
+    STORE_REFUSED, /* flushed, or out of memory */
+    STORE_FUTURE,  /* beyond config.clock_ahead_max: a clock is wrong */
+    STORE_PURGED,  /* below a version floor: possibly replaced or deleted */
+    STORE_MISSING  /* the value is needed: store_verify(), store_decide_handoff() */
+};
+
+/*
+ * Merges a record: the higher (version, touches) wins. Ties go to a tombstone, then win_sent, then
+ * stale, then the greater XXH3 of the value. Commutative, associative and idempotent. Advances the
+ * ctx's version clock past the record.
+ *
+ * An eviction, or a delete without room for a tombstone, leaves a version floor for 1/4096 of the
+ * keys during config.tombstone_life. A record of an absent key below the floor is STORE_PURGED, so
+ * older values never return.
+ */
+enum store_merged store_merge(struct store_ctx *c, struct store_record *record);
+/*
+ * The same, but leaves the key locked, so that the caller can replicate in order. Call
+ * store_unlock() unless the result is STORE_FUTURE. t->old is the live item, if any; after
+ * STORE_MERGED store_txn_record() describes it.
+ */
+enum store_merged store_merge_lock(struct store_ctx *c, struct store_record *record,
+                                   struct store_txn *t);
+
+/* Removes the item or tombstone of another node's key if its version is at most newest. Leaves
+ * no tombstone. Returns true if it removed one. */
+bool store_drop_foreign(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest);
+/* For a version that exists but could not be stored: removes the key's record unless it is
+ * newer, and makes store_merge() reject older ones. */
+void store_drop_outdated(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version);
+/*
+ * Marks the key's item or tombstone as unverified if its version is at most newest; returns true if
+ * so. After missed updates this saves transferring values that are still current. An unverified
+ * record counts as absent and is evicted first, but older records do not replace it.
+ */
+bool store_mark_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest);
+/* Like store_merge(), but reuses the value of the unverified item with this version and
+ * value.len. Returns STORE_MISSING if there is none; the full record is then needed. */
+enum store_merged store_verify(struct store_ctx *c, const struct store_record *record);
+/* Return the current and the cumulative number of unverified items. Any thread. */
+int64_t store_unverified(const struct store *s);
+uint64_t store_unverified_total(const struct store *s);
+/*
+ * Makes the key's unverified record visible; it was current at version as_of.  Removes it instead
+ * if another node may have lost a newer one since.  Returns true if a record became visible.
+ */
+bool store_revive(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t as_of);
+/* Removes the key's record if it is unverified and not newer than that version. */
+void store_drop_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version);
+/*
+ * Judges another node's unverified record, which was current at record->as_of, without its value.
+ * MISSING: it is to be merged.  OLDER: this store has it, or a newer one.  PURGED: a newer one may
+ * have been lost.  REFUSED: it has expired or was flushed.  FUTURE: as for store_merge().
+ */
+enum store_merged store_decide_handoff(struct store_ctx *c, const struct store_record *record);
+/*
+ * While keep is true, tombstones outlive their time; the oldest go when their memory runs out.
+ * Looks at up to budget buckets for released ones, and returns true if there are more to look at.
+ * The thread of store_tick().
+ */
+bool store_keep_deletions(struct store_ctx *c, bool keep, unsigned budget);
+/*
+ * Returns about the version of what was written at that steady time, or a lower one if versions
+ * have jumped since.  store_time_of() returns the time of day in a version.
+ */
+uint64_t store_version_at(const struct store *s, usec_t time);
+usec_t store_time_of(uint64_t version);
+/* Returns the greatest version that is not too far ahead (config.clock_ahead_max). */
+uint64_t store_version_limit(const struct store_ctx *c);
+/*
+ * Continues this store's versions from a trusted one, however far ahead it is.  They then advance
+ * at half speed until the time of day has caught up.  Any thread.
+ */
+void store_accept(struct store *s, uint64_t version, usec_t now);
+/* Returns the current version while the time of day is catching up, else 0.  Any thread. */
+uint64_t store_lead(const struct store *s, usec_t now);
+/* Returns an upper bound of all versions issued so far. */
+uint64_t store_last_version(struct store_ctx *c);
+/* Makes this ctx's future versions exceed this one. If it is ahead of the local clock, all
+ * threads follow after the next store_turn(). Ignored beyond config.clock_ahead_max. */
+void store_observe_version(struct store_ctx *c, uint64_t version);
+/* Resumes above the highest version of an earlier run. The clock never again counts as earlier
+ * than that version, so records are not rejected if it was set back. */
+void store_resume(struct store_ctx *c, uint64_t version);
+
+/* -- flushes and scans ------------------------------------------------------------------------- */
+
+/* Invalidates all earlier items at store second `at` (at <= now: at once). The last call wins.
+ * Combines store_flush_stamp() and store_flush_below(). */
+void store_flush(struct store_ctx *c, uint32_t at);
+/* Returns a version for store_flush_below() on any node: above all that this store will have
+ * issued or seen by store second `at`. */
+uint64_t store_flush_stamp(struct store_ctx *c, uint32_t at);
+/* Invalidates all items up to this version at store second `at`; later writes get greater ones.
+ * Ignores a version that is not above the flush floor, and caps it at config.clock_ahead_max. */
+void store_flush_below(struct store_ctx *c, uint32_t at, uint64_t version);
+/* Reports the flush floor and the pending flush (*ret_at is 0 if none) for a joining node. That
+ * node applies them in this order, converting *ret_at with store_epoch(). Any thread. */
+void store_flush_state(struct store *s, uint64_t *ret_floor, uint32_t *ret_at,
+                       uint64_t *ret_version);
+
+/*
+ * Calls each() for the live items and unexpired tombstones of about `budget` buckets. A record that
+ * exists throughout the scan is seen at least once (twice after a resize). *cursor starts at 0 and
+ * stays below 2^34. Returns true at the end. each() runs without a lock; the record and its pinned
+ * value are valid during the call.
+ */
+typedef void store_scan_fn(void *arg, const struct store_record *record, uint8_t class_id);
+bool store_scan(struct store_ctx *c, uint64_t *cursor, unsigned budget, store_scan_fn *each,
+                void *arg);
+/* The same for records of these kinds; store_scan() shows the verified ones. */
+enum store_scan_kind { STORE_VERIFIED = 1, STORE_UNVERIFIED = 2, STORE_ANY = 3 };
+bool store_scan_kinds(struct store_ctx *c, uint64_t *cursor, unsigned budget, unsigned kinds,
+                      store_scan_fn *each, void *arg);
+/* The same for the record with this key hash, if any. */
+void store_show(struct store_ctx *c, uint64_t hash, unsigned kinds, store_scan_fn *each, void *arg);
+
+/* Calls each() for the live items in the next few chunks of a class, and for no tombstone; as
+ * store_scan() otherwise.  *cursor starts at 0.  Returns true at the end. */
+bool store_walk_class(struct store_ctx *c, uint8_t class_id, uint64_t *cursor, store_scan_fn *each,
+                      void *arg);
+
+#define STORE_PARTS 4096 /* of the keys, by the upper bits of their hash; each has a floor */
+
+/* Iterates over the version floors of store_merge(), for a snapshot. *part starts at 0;
+ * *ret_hash is a hash in the floor's partition. Returns false at the end. */
+bool store_next_purged(const struct store_ctx *c, unsigned *part, uint64_t *ret_hash,
+                       uint64_t *ret_version);
+/* Restores a floor of an earlier run. Any thread. */
+void store_resume_purged(struct store *s, uint64_t hash, uint64_t version);
+/* Takes a floor of a node that this one copies from.  It applies to unverified records only. */
+void store_learn_purged(struct store_ctx *c, unsigned part, uint64_t version);
+
+/* -- evictions for the write-ahead log --------------------------------------------------------- */
+
+#define STORE_GONE_MAX 8192 /* queued per thread */
+
+/* A record that was evicted or dropped, and not replaced. */
+struct store_evicted {
+    uint64_t hash; /* of its key */
+    uint64_t version;
+};
+
+/*
+ * Takes an eviction by this ctx, in any order; returns false if there is none. The first call
+ * starts the recording. Expiry, flushes and deletes are not recorded. Evictions beyond
+ * STORE_GONE_MAX are only counted (M_GONE_MISSED).
+ */
+bool store_next_evicted(struct store_ctx *c, struct store_evicted *ret);
+/* Lets the queue grow beyond STORE_GONE_MAX. Not for threads that serve clients. */
+void store_keep_all_evicted(struct store_ctx *c);
