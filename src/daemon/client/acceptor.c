@@ -28,7 +28,7 @@ addr_of(const struct sockaddr_storage *sa, const struct listener *l)
     return sockaddr_conv_of(sa);
 }
 
-/* -- coming in ----------------------------------------------------------------------------- */
+/* -- accepting --------------------------------------------------------------------------------- */
 
 static void
 acceptor_pause(struct acceptor *door)
@@ -84,8 +84,7 @@ acceptor_refuse(struct acceptor *door, const struct listener *l, int fd)
     const char *answer = l->tag == SESSION_RESP ? "-ERR max number of clients reached\r\n"
                                                 : "ERROR Too many open connections\r\n";
 
-    /* A new connection has room for so little; if not, it is closed all the same.  Who is to speak
-     * TLS first would not understand it. */
+    /* Best effort: the message fits into a new socket's buffer.  A TLS client could not read it. */
     if (door->tls[l - door->listener] == LISTEN_ADDR_TLS_OFF) {
         (void)send(fd, answer, strlen(answer), MSG_NOSIGNAL | MSG_DONTWAIT);
     }
@@ -113,7 +112,7 @@ acceptor_deal(struct acceptor *door, unsigned queue, struct client_conn **c)
     return worker_threads_assign_to(door->workers, worker, c);
 }
 
-/* Puts a new connection under TLS if that is spoken there; the handshake is its worker's. */
+/* Wraps the connection in TLS if the listener uses it.  The worker arranges the handshake. */
 static bool
 acceptor_secure(const struct acceptor *door, const struct listener *l, struct channel *channel)
 {
@@ -177,7 +176,7 @@ acceptor_on_accepted(void *arg, struct listener *l, int fd, const struct sockadd
         metric_add(&n->shared, M_REJECTED_CONNS, 1);
         atomic_fetch_sub(&door->inside, 1);
     }
-    /* In this order, so that whoever leaves meanwhile is either seen here or wakes us. */
+    /* In this order, a concurrent close is either seen here or wakes the loop. */
     door->left_before = atomic_load(&door->left);
     if (!n->settings->net.maxconns_fast && acceptor_is_full(door)) {
         acceptor_pause(door);
@@ -245,8 +244,7 @@ acceptor_close(struct acceptor *door)
 
 /* -- opening ------------------------------------------------------------------------------- */
 
-/* Takes the listener at door->count, which is open, into the list; tls is what stands before its
- * address. */
+/* Adds the open listener at door->count to the list.  tls: the prefix of its address. */
 static err_t
 acceptor_keep(struct acceptor *door, enum session_accepts accepts, enum listen_addr_tls tls,
               struct err_detail *d)
@@ -257,7 +255,7 @@ acceptor_keep(struct acceptor *door, enum session_accepts accepts, enum listen_a
     l->tag = (int)accepts;
     if (tls == LISTEN_ADDR_TLS_UNSAID &&
         (!door->node->settings->tls.tls || l->local.ss_family == AF_UNIX)) {
-        /* nobody else hears what is said to a Unix socket; so memcached */
+        /* A Unix socket needs no encryption, as in memcached. */
         tls = LISTEN_ADDR_TLS_OFF;
     }
     door->tls[door->count] = tls;
@@ -357,8 +355,8 @@ acceptor_open_tcp(struct acceptor *door, struct err_detail *d)
     return ERR_OK;
 }
 
-/* True if clients of Redis are listened to at that host already: it may be there twice, with two
- * ports for others. */
+/* True if this host already has a RESP listener; the list may name it twice with different
+ * ports. */
 static bool
 acceptor_has_resp(const char *list, const char *before, const char *host)
 {
@@ -373,7 +371,7 @@ acceptor_has_resp(const char *list, const char *before, const char *host)
     return false;
 }
 
-/* For clients of Redis, at the same addresses. */
+/* Opens the RESP (Redis) listeners on the same addresses. */
 static err_t
 acceptor_open_resp(struct acceptor *door, struct err_detail *d)
 {
@@ -414,7 +412,7 @@ acceptor_open_unix(struct acceptor *door, struct err_detail *d)
     return acceptor_keep(door, accepts_of(s, LISTEN_ADDR_PROTO_UNSAID), LISTEN_ADDR_TLS_UNSAID, d);
 }
 
-/* Sockets from outside: the settings' addresses do not count then. */
+/* Adopts inherited sockets, which replace the configured addresses. */
 static err_t
 acceptor_adopt(struct acceptor *door, int first, int count, struct err_detail *d)
 {
@@ -434,7 +432,7 @@ acceptor_adopt(struct acceptor *door, int first, int count, struct err_detail *d
     return ERR_OK;
 }
 
-/* Who makes clients log in wants to know that others can listen. */
+/* Warns if passwords would cross the network unencrypted. */
 static void
 acceptor_warn(const struct acceptor *door)
 {

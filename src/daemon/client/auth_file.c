@@ -18,12 +18,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define FILE_MAX  ((AUTH_LINE_MAX + 2u) * AUTH_LOGINS_MAX) /* bytes: no useful one is longer */
-#define LINES_MAX 10u                                      /* a second */
+#define FILE_MAX  ((AUTH_LINE_MAX + 2u) * AUTH_LOGINS_MAX) /* bytes */
+#define LINES_MAX 10u                                      /* per second */
 
 /* -- the file ------------------------------------------------------------------------------ */
 
-/* Where the passwords are.  NULL: nowhere. */
+/* Returns the path of the password file, or NULL. */
 static const char *
 file_name(const struct settings *s)
 {
@@ -51,14 +51,14 @@ file_read(const char *name, int fd, char *out, size_t *ret_len, struct err_detai
     return e ? err_set(d, e, "auth_file: %s has more than %u bytes", name, FILE_MAX) : ERR_OK;
 }
 
-/* True if it begins or ends with a blank. */
 static bool
 has_blank_end(struct slice s)
 {
     return s.len > 0 && (strchr(" \t", s.ptr[0]) || strchr(" \t", s.ptr[s.len - 1]));
 }
 
-/* They are part of a name or a password, as with memcached, but they cannot be seen. */
+/* Warns about outer blanks: they are invisible but part of the name or password, as in
+ * memcached. */
 static void
 blanks_warn(const char *name, struct slice text)
 {
@@ -168,7 +168,7 @@ auth_file_reload(struct node *n)
 static void
 refusal_log(const struct login_note *n, uint64_t missed)
 {
-    static const char *const why[] = { /* of each verdict that is a refusal */
+    static const char *const why[] = {
         [AUTH_BAD_PASSWORD] = "wrong password",
         [AUTH_UNKNOWN_USER] = "invalid user name or password",
         [AUTH_THROTTLED] = "too many failures (failed_logins); password not checked",

@@ -1,8 +1,8 @@
 /*
- * auth_file.h - the file of users and passwords, and what the log says of those who are not let in.
+ * auth_file.h - loads the password file and logs failed logins.
  *
- * The file is read at the start, as whoever started the process, and again by SIGHUP, as the user
- * that it runs as.
+ * The file is read at startup, before privileges are dropped, and on SIGHUP as the unprivileged
+ * user.  Tested in t/system/auth.py.
  */
 #pragma once
 #include "base/clock.h"
@@ -13,11 +13,10 @@
 struct node;
 struct worker;
 
-/* Gives the node its logins, if the settings ask for any, before it has workers.  Main thread. */
+/* Sets up authentication, if configured.  Call before workers exist.  Main thread. */
 MUST_CHECK err_t auth_file_open(struct node *n, struct err_detail *d);
-/* Reads the file again and says so in the log; if it is wrong, what was true stays.  Main
- * thread. */
+/* Reloads the file and logs the result.  An invalid file changes nothing.  Main thread. */
 void auth_file_reload(struct node *n);
 
-/* Logs who was not let in during the turn, some a second.  The worker's thread. */
+/* Logs the failed logins of this loop iteration, rate limited.  The worker's thread. */
 void auth_file_turn(struct log_limit *l, struct worker *w);

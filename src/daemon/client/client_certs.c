@@ -12,15 +12,13 @@
 #include <string.h>
 #include <sys/stat.h>
 
-/*
- * By prefix.  They have nothing in common: a session that began where nobody was asked for a
- * certificate must not be resumed where everybody is.
- */
+/* One context per listener prefix.  They share nothing: a session established without a client
+ * certificate must not resume where one is required. */
 struct contexts {
     struct tls_context *by[LISTEN_ADDR_TLS_MUTUAL + 1];
 };
 
-/* Tells a file from another one, and from itself before somebody changed it. */
+/* Detects a replaced or modified file. */
 struct stamp {
     uint64_t dev, ino;
     int64_t  sec, nsec; /* of the last change */
@@ -30,11 +28,11 @@ struct stamp {
 
 struct client_certs {
     struct node    *node;
-    pthread_mutex_t reading; /* held while files are read, which are in force in that order */
-    struct stamp    read[FILES]; /* those in force; under reading */
-    pthread_mutex_t lock; /* of the contexts, which are exchanged whole */
+    pthread_mutex_t reading; /* serializes reloads */
+    struct stamp    read[FILES]; /* the loaded files; protected by reading */
+    pthread_mutex_t lock; /* protects the contexts, which are replaced together */
     struct contexts now;
-    bool            by_kernel; /* which seals what clients are sent */
+    bool            by_kernel; /* kernel TLS encrypts the output */
 };
 
 /* -- reading ----------------------------------------------------------------------------------- */
@@ -50,7 +48,7 @@ contexts_free(struct contexts *c)
 static enum tls_verify
 verify_of(const struct settings_tls *s)
 {
-    /* 3 asks once for connections that shake hands again; there are none. */
+    /* Mode 3 differs from 2 only on renegotiation, which is not supported. */
     return s->tls_verify == 0   ? TLS_VERIFY_NONE
            : s->tls_verify == 1 ? TLS_VERIFY_SHOWN
                                 : TLS_VERIFY_REQUIRE;
@@ -94,7 +92,7 @@ contexts_make(const struct client_certs *owner, struct contexts *ret, struct err
     return ERR_OK;
 }
 
-/* How the files look now; one that is not there looks like none that was read. */
+/* Gets the current stamps.  That of a missing file matches no loaded file. */
 static void
 files_look(const struct settings_tls *s, struct stamp ret[FILES])
 {
@@ -109,7 +107,7 @@ files_look(const struct settings_tls *s, struct stamp ret[FILES])
     }
 }
 
-/* Reads the files, if they look otherwise than those in force, or in any case. */
+/* Loads the files if they have changed or anyway is set. */
 static err_t
 certs_read(struct client_certs *c, bool anyway, struct err_detail *d)
 {
@@ -140,8 +138,8 @@ certs_read(struct client_certs *c, bool anyway, struct err_detail *d)
     return e;
 }
 
-/* Any client may ask for it, as often as he likes: reading takes some ms, and ends what sessions
- * could be resumed. */
+/* Skips unchanged files: any client may request this, and a reload takes milliseconds and
+ * invalidates resumable sessions. */
 static err_t
 certs_refresh(void *arg, struct err_detail *d)
 {

@@ -35,7 +35,7 @@ struct client_conn {
     bool hidden;
 };
 
-/* -- the session as the stream sees it ----------------------------------------------------- */
+/* -- stream callbacks -------------------------------------------------------------------------- */
 
 static bool
 client_wants_more(void *arg)
@@ -97,7 +97,7 @@ client_is_over(void *arg)
     return session_is_over(((struct client_conn *)arg)->session);
 }
 
-/* Behind "closed" in the log. */
+/* Follows "closed" in the log. */
 static const char *const end_words[] = {
     [STREAM_DONE] = "",
     [STREAM_RESET] = ", socket error",
@@ -105,7 +105,7 @@ static const char *const end_words[] = {
     [STREAM_KILLED] = " by the server",
 };
 
-/* The words of memcached's watchers for it; who is killed outside of an ending was idle. */
+/* Returns memcached's close reason for watchers.  Outside shutdown, a kill is an idle timeout. */
 static const char *
 end_reason(const struct client_conn *c, enum stream_end why)
 {
@@ -115,21 +115,19 @@ end_reason(const struct client_conn *c, enum stream_end why)
     return why == STREAM_DONE && !session_is_broken(c->session) ? "normal" : "error";
 }
 
-/* Another node is none of those who are counted, and limited, as clients. */
 static bool
 client_is_peer(const struct client_conn *c)
 {
     return c->accepts == SESSION_PEER;
 }
 
-/* ... nor is the process itself. */
+/* Other nodes and internal clients are not counted or limited as clients. */
 static bool
 client_counts(const struct client_conn *c)
 {
     return !client_is_peer(c) && !c->hidden;
 }
 
-/* Tells who counts clients. */
 static void
 client_gone(struct client_conns *all, const struct client_conn *c)
 {
@@ -142,7 +140,7 @@ client_gone(struct client_conns *all, const struct client_conn *c)
     }
 }
 
-/* Counts and logs what was wrong with TLS; strangers must not fill the log. */
+/* Counts a TLS failure and logs it, rate limited. */
 static void
 client_blame(struct client_conns *all, const struct client_conn *c)
 {
@@ -154,7 +152,7 @@ client_blame(struct client_conns *all, const struct client_conn *c)
     }
     metric_add(&all->worker->metrics, up ? M_TLS_BROKEN : M_TLS_REFUSED, 1);
     if (c->stream.error != EPROTO) {
-        return; /* who only looks whether the port is open is no news */
+        return; /* port checks are not logged */
     }
     if (all->loop->now < all->fault_next) {
         all->faults_missed++;
@@ -299,10 +297,10 @@ client_free(struct node *n, struct client_conn *c)
 /* -- TLS handshakes ------------------------------------------------------------------------ */
 
 static void
-client_on_handshake(void *arg, void *who, const struct channel *channel, int error)
+client_on_handshake(void *arg, void *conn, const struct channel *channel, int error)
 {
     struct client_conns *all = arg;
-    struct client_conn *c = who;
+    struct client_conn *c = conn;
     bool cancelled = c->phase == CLIENT_CANCELLED || (all->ending && error != 0);
 
     all->shaking--;
@@ -356,9 +354,9 @@ client_conns_start_handshakes(struct client_conns *all)
     return tls_handshakes_start(all->loop, HANDSHAKES_MAX, client_on_handshake, all, &all->shakes);
 }
 
-/* -- all of them --------------------------------------------------------------------------- */
+/* -- all clients ------------------------------------------------------------------------------- */
 
-/* True while nobody knows who it is: login_timeout is for him. */
+/* True until the handshake and authentication are done; login_timeout applies. */
 static bool
 client_is_stranger(const struct client_conn *c)
 {
@@ -366,10 +364,8 @@ client_is_stranger(const struct client_conn *c)
            session_is_unauthenticated(c->session);
 }
 
-/*
- * How long a client may be silent; 0: for ever.  In the middle of a value, or while waiting for
- * another node, nobody is silent; a stranger is, whatever he says.
- */
+/* Returns the client's timeout; 0: none.  A client is not idle during an upload or while it
+ * waits for another node.  The login timeout applies regardless of activity. */
 static usec_t
 client_patience(const struct client_conn *c)
 {
@@ -395,15 +391,15 @@ client_kick(struct client_conn *c, usec_t timeout)
     client_kill(c);
 }
 
-/* The key by which another node was let in; 0: there is none. */
+/* Returns the ID of the key that authenticated another node, or 0. */
 static uint64_t
 client_key(const struct client_conn *c)
 {
     return c->stream.tls != NULL ? tls_key(c->stream.tls) : 0;
 }
 
-/* Closes who has been silent for too long, and whose key counts no more: he may be a stranger now.
- * A node comes back with another one, and asks again what it was not answered. */
+/* Closes connections that have timed out or use a revoked key.  A node reconnects with another
+ * key and retries its unanswered requests. */
 static void
 clients_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events)
 {

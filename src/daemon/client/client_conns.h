@@ -1,14 +1,13 @@
 /*
- * client_conns.h - the client connections of one worker: sockets on one side, sessions on the
- * other.
+ * client_conns.h - connects the client sockets of one worker to their sessions.
  *
- * A client is made by the thread that accepts (client_new), travels to a worker
- * through its mailbox, and lives there.  struct client_conns and everything that
- * takes one: that worker's thread.
+ * The accepting thread creates a connection with client_new() and posts it to a worker's mailbox.
+ * All calls on struct client_conns: that worker's thread.
  *
- * Another node that has been greeted (SESSION_PEER) comes the same way, but it is not counted as a
- * client: neither in curr_connections nor by left(), so that it takes no place of theirs (-c); and
- * it may be silent for as long as it likes.
+ * Incoming links of other nodes (SESSION_PEER) take the same path.  They have no idle timeout and
+ * count neither in curr_connections nor, through left(), against the connection limit (-c).
+ *
+ * Tested in t/system/limits.py.
  */
 #pragma once
 #include "base/clock.h"
@@ -27,34 +26,34 @@ struct tls_handshakes;
 struct worker;
 
 struct client_conns {
-    struct worker         *worker; /* kept */
-    struct loop           *loop;   /* kept */
-    /* Called when a client is gone, in this thread; may be NULL. */
+    struct worker         *worker; /* not owned */
+    struct loop           *loop;   /* not owned */
+    /* Called in this thread when a client has closed; may be NULL. */
     void (*left)(void *arg);
-    void                  *arg;    /* kept */
-    struct client_conn    *first;  /* a list, in no order */
-    size_t                 count;  /* of all of them */
-    size_t                 peers;  /* those among them that are other nodes */
+    void                  *arg;    /* not owned */
+    struct client_conn    *first;  /* unordered list */
+    size_t                 count;  /* all connections */
+    size_t                 peers;  /* connections from other nodes */
     struct tls_handshakes *shakes; /* the thread for TLS handshakes, or NULL */
-    unsigned               shaking; /* clients whose channel it has */
-    bool                   ending; /* they are being closed because the node ends */
-    usec_t                 fault_next; /* when the log may hear of the next handshake that failed */
-    unsigned               faults_missed; /* ... and of how many it has not heard */
-    struct ev_timer sweep;         /* runs while there is an idle_timeout and somebody to watch */
+    unsigned               shaking; /* clients in that thread */
+    bool                   ending; /* the node is shutting down */
+    usec_t                 fault_next; /* earliest time to log the next TLS failure */
+    unsigned               faults_missed; /* TLS failures not logged */
+    struct ev_timer sweep;         /* runs while a connection may time out */
 };
 
 void client_conns_init(struct client_conns *all, struct worker *worker, struct loop *loop,
                        void (*left)(void *arg), void *arg);
 /* Starts a thread for TLS handshakes; client_conns_fini() stops it. */
 MUST_CHECK err_t client_conns_start_handshakes(struct client_conns *all);
-/* Sends watchers what came for them; at the end of a turn. */
+/* Sends pending lines to watchers.  Call at the end of a loop iteration. */
 void client_conns_push_watchers(struct client_conns *all);
-/* Runs a turn of a session that has got something to send, or may go on. */
+/* Runs a session that has output or can resume. */
 void client_conns_push(struct session *s);
 /*
- * Reads and answers what has arrived, then closes; who does not read his replies is left, and so is
- * who waits for another node, until it has answered.  Watchers and readers of lists of keys would
- * have no end: they are closed at once.  Either the clients, or (peers) the other nodes.
+ * Answers the requests already received, then closes.  Connections with unread replies or forwarded
+ * commands stay open until those complete.  Watchers and key dumps are closed at once.  Applies to
+ * other nodes if peers is set, else to clients.
  */
 void client_conns_drain(struct client_conns *all, bool peers);
 /* Nothing can be stored: closes clients that hold item memory and have made no progress for over
@@ -64,18 +63,17 @@ void client_conns_shed(struct client_conns *all);
 void client_conns_fini(struct client_conns *all);
 
 /*
- * A connected socket on its way to a worker, which arranges the handshake if it is under TLS;
- * *channel is taken on success only (it is a closed one then).  Opens its row of "stats conns".
- * NULL without memory.  Any thread.
+ * Wraps a connected socket for a worker, which arranges any TLS handshake, and adds it to "stats
+ * conns".  Takes ownership of *channel and resets it, on success only.  Returns NULL if out of
+ * memory.  Any thread.
  */
 struct client_conn *client_new(struct node *n, struct channel *channel,
                                enum session_accepts accepts, const struct conn_addr *peer,
                                const struct conn_addr *local, usec_t now);
-/* Makes it one that is not counted, and may be silent, like another node: it is the process itself
- * that asks.  Before it travels. */
+/* Marks an internal client: not counted, no idle timeout.  Call before a worker gets it. */
 void client_hide(struct client_conn *c);
 /* Closes and frees a client that never reached a worker.  Any thread. */
 void client_free(struct node *n, struct client_conn *c);
 
-/* Takes a client in and begins to serve it. */
+/* Takes ownership of c and starts serving it. */
 void client_conns_add(struct client_conns *all, struct client_conn *c);

@@ -21,7 +21,7 @@
 #include <sys/queue.h>
 #include <time.h>
 
-#define CLOSE_SECONDS 1 /* for an answer that nobody waits for any more */
+#define CLOSE_SECONDS 1 /* wait for a pending lookup at shutdown */
 
 /* The library's state of an unfinished exchange: exchange_step.state. */
 struct context {
@@ -33,15 +33,15 @@ struct cyrus {
     LIST_HEAD(, context) contexts; /* the SASL thread's alone */
     struct node           *node;
     struct worker_threads *workers;
-    uint64_t               all; /* of them: a bit each */
+    uint64_t               all; /* bit set of all workers */
     pthread_t              id;
-    pthread_mutex_t        lock; /* of the next two */
+    pthread_mutex_t        lock; /* protects the next two */
     bool                   stop;  /* from then on the thread touches neither node nor workers */
-    bool                   woken; /* since it looked for questions */
+    bool                   woken; /* since the thread last checked the queues */
     pthread_cond_t         changed;
 };
 
-/* What the library has to say; some levels have passwords in them. */
+/* Logs only the library's errors and warnings; other levels may contain passwords. */
 static int
 on_log(void *context, int level, const char *text)
 {
@@ -55,7 +55,7 @@ on_log(void *context, int level, const char *text)
 err_t
 cyrus_init(struct err_detail *d)
 {
-    /* The type of each function is named by its number. */
+    /* The ID determines the real type of each callback. */
     static const sasl_callback_t callbacks[] = {
         { SASL_CB_LOG, (int (*)(void))(void (*)(void))on_log, NULL },
         { SASL_CB_LIST_END, NULL, NULL },
@@ -318,7 +318,7 @@ cyrus_close(struct cyrus *c)
         log_line(LOG_LEVEL_WARNING,
                  "sasl: library did not respond for %d s; exiting without waiting for it",
                  CLOSE_SECONDS);
-        return; /* the thread has the rest */
+        return; /* the thread still uses c */
     }
     pthread_cond_destroy(&c->changed);
     pthread_mutex_destroy(&c->lock);

@@ -1,10 +1,10 @@
 /*
- * cyrus.h - a thread that asks Cyrus SASL about users: its database, or saslauthd behind which are
- * PAM, LDAP and the like.
+ * cyrus.h - authenticates users through Cyrus SASL (sasldb, saslauthd, PAM, LDAP) in a thread.
  *
- * As memcached's -S: the configuration is that of the application "memcached" (memcached.conf in
- * SASL_CONF_PATH or where the library looks).  Its mech_list decides the mechanisms, except that
- * ANONYMOUS is never offered.  Main thread, save where something else is said.
+ * As with memcached -S, the configuration is memcached.conf in SASL_CONF_PATH or the library's
+ * default path.  Its mech_list selects the mechanisms, but ANONYMOUS is never offered.
+ *
+ * Main thread, unless noted.  Tested in t/system/auth.py.
  */
 #pragma once
 #include "base/err.h"
@@ -14,18 +14,18 @@ struct sasl_exchange_queue;
 struct node;
 struct worker_threads;
 
-/* Loads the library's plugins, so before privileges are dropped.  DENIED: it is not built in. */
+/* Loads the plugins; call before dropping privileges.  ERR_DENIED: built without SASL. */
 MUST_CHECK err_t cyrus_init(struct err_detail *d);
 /* Sets q->mechanisms, after cyrus_init(). */
 void cyrus_list_mechanisms(struct sasl_exchange_queue *q);
-/* Answers what the node's logins ask, which are to be for that, and wakes the workers then.  Keeps
- * both until cyrus_stop().  Gives. */
+/* Starts the thread, which answers the node's auth_lookup requests and wakes the workers.
+ * Stores n and workers until cyrus_stop().  The caller owns the result. */
 MUST_CHECK err_t cyrus_start(struct node *n, struct worker_threads *workers, struct cyrus **ret,
                              struct err_detail *d);
-/* There are questions.  Any thread.  NULL is fine. */
+/* Signals that requests are queued.  Any thread.  NULL is allowed. */
 void cyrus_wake(struct cyrus *c);
-/* Answers no more: node and workers may go.  Does not wait.  NULL is fine. */
+/* Stops answering, so node and workers may be freed.  Does not block.  NULL is allowed. */
 void cyrus_stop(struct cyrus *c);
-/* After that: waits a second for the answer that is under way, which saslauthd may never give; then
- * the process is to end without it.  NULL is fine. */
+/* Call after cyrus_stop().  Waits a second for a pending lookup, then abandons the thread:
+ * saslauthd may never answer.  NULL is allowed. */
 void cyrus_close(struct cyrus *c);

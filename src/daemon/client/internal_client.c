@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* Workers' mailboxes have one sender, which is main. */
+/* Only the main thread may post to the workers' mailboxes. */
 static void
 internal_client_on_wake(struct ev_loop *ev, struct ev_async *w, int events)
 {
@@ -57,7 +57,7 @@ internal_client_close(struct internal_client *i)
     ev_async_stop(i->loop->ev, &i->wake);
 }
 
-/* Puts it into the queue; false: that is full, or closed. */
+/* Returns false if the queue is full or closed. */
 static bool
 internal_client_queue(struct internal_client *i, struct client_conn *c)
 {

@@ -1,10 +1,10 @@
 /*
- * internal_client.h - a way for other threads of this process to be clients of its workers.
+ * internal_client.h - lets other threads of this process connect to the workers as clients.
  *
- * Such a client is served as any other.  It takes no place of those that max_connections allows, is
- * not counted among them, and may be silent for as long as it likes.
+ * Such a connection is served like any other, but has no idle timeout and is not counted, nor
+ * limited by max_connections.
  *
- * Main thread, except internal_client_connect().
+ * Main thread, except internal_client_connect().  Tested in t/system/http_api.py.
  */
 #pragma once
 #include "base/err.h"
@@ -20,27 +20,27 @@ struct node;
 struct worker_threads;
 
 struct internal_client {
-    struct node *node;              /* kept */
-    struct loop *loop;              /* main's; kept */
-    struct worker_threads *workers; /* kept */
+    struct node *node;              /* not owned */
+    struct loop *loop;              /* main loop; not owned */
+    struct worker_threads *workers; /* not owned */
     struct ev_async wake;
-    pthread_mutex_t lock; /* of what follows; never held while anything waits */
+    pthread_mutex_t lock; /* protects the fields below; never held while blocking */
     bool open;
     unsigned count;
     struct client_conn *waiting[INTERNAL_CLIENT_WAITING_MAX];
 };
 
-/* Lets threads in; the workers run. */
+/* Starts taking connections.  The workers must be running. */
 void internal_client_open(struct internal_client *i, struct node *n, struct loop *loop,
                           struct worker_threads *workers);
-/* Lets nobody in any more; who waits for a worker finds the connection closed.  Before the workers
- * end.  A zeroed one is fine. */
+/* Refuses new connections and closes queued ones.  Call before the workers stop.  A zeroed
+ * struct is allowed. */
 void internal_client_close(struct internal_client *i);
 
 /*
- * A connected, blocking socket whose other end a worker serves, in the text protocols.  Any
- * thread, until the inlet's memory is gone.  guest: for whom it is, who has to log in as if he came
- * himself; NULL: for nobody but this process.
+ * Returns in *ret a blocking socket that a worker serves in the text protocols.  guest: the remote
+ * client it stands for, which must authenticate as usual; NULL for the process itself.  Any thread,
+ * as long as *i exists.
  */
 MUST_CHECK err_t internal_client_connect(struct internal_client *i, const struct conn_addr *guest,
                                          int *ret, struct err_detail *d);

@@ -6,10 +6,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LINES_MAX 10u /* a second: the log is not to make slow what was not */
+#define LINES_MAX 10u /* per second, so that logging adds no latency */
 #define FIELDS     7
 
-/* "host:port", or the id of a node that is off the view. */
+/* Returns "host:port", or the ID if the node is not in the view. */
 static const char *
 node_name(const struct worker *w, node_id id, char out[CLUSTER_NAME_MAX])
 {

@@ -1,7 +1,7 @@
 /*
- * slowlog.h - a line in the log for each command that took longer than slow_log, some a second.
+ * slowlog.h - logs commands that took longer than slow_log, with a rate limit.
  *
- * All calls: the worker's thread.
+ * All calls: the worker's thread.  Tested in t/system/inside.py.
  */
 #pragma once
 #include "base/clock.h"
@@ -10,5 +10,5 @@
 
 struct worker;
 
-/* The turn took so long: logs what was slow in it.  Before latency_turn(). */
+/* Logs the slow commands of a loop iteration.  Call before latency_turn(). */
 void slowlog_turn(struct log_limit *l, struct worker *w, usec_t took);

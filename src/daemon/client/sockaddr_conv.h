@@ -1,10 +1,12 @@
 /*
- * sockaddr_conv.h - addresses of sockets in the form that the node shows them in.
+ * sockaddr_conv.h - converts socket addresses to struct conn_addr.
+ *
+ * Tested in t/system/stats.py.
  */
 #pragma once
 #include "node/core/conn_table.h"
 #include <sys/socket.h>
 
-/* As TCP: who knows that it is UDP says so.  CONN_NONE for what is neither IPv4 nor IPv6.  Any
+/* Returns a TCP address, which UDP callers must adjust; CONN_NONE unless IPv4 or IPv6.  Any
  * thread. */
 struct conn_addr sockaddr_conv_of(const struct sockaddr_storage *sa);

@@ -23,7 +23,7 @@ struct udp_seat {
     struct conn_row    *row;
 };
 
-/* -- the packets as the socket sees them --------------------------------------------------- */
+/* -- socket callbacks -------------------------------------------------------------------------- */
 
 static int
 seat_rx_space(void *arg, struct iovec iov[DATAGRAM_SPANS])
@@ -38,7 +38,7 @@ seat_rx(void *arg, size_t n, usec_t now)
     struct udp_seat *seat = arg;
     struct conn_row row = { .peer = sockaddr_conv_of(&seat->datagram.peer) };
 
-    /* The kernel takes no datagram from elsewhere whose sender claims to be this machine. */
+    /* The kernel drops remote datagrams with a forged local source address. */
     udp_session_from(seat->packets, conn_is_local(&row) ? NULL : &row.peer);
     udp_session_rx(seat->packets, n, now);
 }
@@ -174,7 +174,7 @@ place_addr(int fd)
     return a;
 }
 
-/* A socket for each worker; the first one finds the port, if any will do. */
+/* Opens one socket per worker.  With port 0, the first socket picks the port. */
 static err_t
 udp_open_place(void *arg, const struct addrinfo *ai, struct err_detail *d)
 {
@@ -203,7 +203,7 @@ udp_open_place(void *arg, const struct addrinfo *ai, struct err_detail *d)
         log_line(LOG_LEVEL_INFO, "udp: <%d server listening at %s, %u workers", place->fd[0], text,
                  u->workers);
     }
-    return e == ERR_OK ? ERR_OK : ERR_NOMEM; /* half of the workers is worse than none */
+    return e == ERR_OK ? ERR_OK : ERR_NOMEM; /* fatal: every worker needs a socket */
 }
 
 /* All entries of -l. */

@@ -1,10 +1,11 @@
 /*
- * udp.h - the node's UDP sockets: at each address one for each worker.
+ * udp.h - serves clients over UDP, with one socket per address and worker.
  *
- * memcached has its threads receive from one socket; here each worker has its own (SO_REUSEPORT),
- * so that none wakes for another's request, and the requests of one sender are served in order.
+ * memcached's threads share one socket.  With SO_REUSEPORT, a request wakes only one worker, and
+ * the requests of one sender are served in order.
  *
- * struct udp: main thread.  struct udp_desk: its worker's thread once that runs.
+ * struct udp: main thread.  struct udp_desk: its worker's thread once that runs.  Tested in
+ * t/system/udp.py.
  */
 #pragma once
 #include "base/err.h"
@@ -21,7 +22,7 @@ struct session;
 struct udp_seat;
 struct worker;
 
-/* One address; its sockets wait for their workers. */
+/* The sockets of one address, until the workers take them. */
 struct udp_place {
     struct conn_addr local;
     int              fd[NODE_WORKERS_MAX]; /* -1: a worker has it */
@@ -29,21 +30,21 @@ struct udp_place {
 
 /* A zeroed one is closed. */
 struct udp {
-    struct node       *node; /* kept */
+    struct node       *node; /* not owned */
     unsigned           workers;
-    struct rate_limit *dues; /* UDP_SESSION_SHARES, of who is answered: see udp_rate */
+    struct rate_limit *dues; /* UDP_SESSION_SHARES limiters for replies; see udp_rate */
     struct udp_place  *place;
     size_t             count;
 };
 
-/* Binds what the settings name, which may be nothing.  On failure nothing is open. */
+/* Binds the configured addresses, if any.  On failure nothing is open. */
 MUST_CHECK err_t udp_open(struct udp *u, struct node *n, struct err_detail *d);
 /* Writes "UDP INET: PORT" and the like, a line for each address. */
 void udp_write_ports(const struct udp *u, FILE *out);
-/* Closes what no worker has; twice is fine. */
+/* Closes the sockets that no worker has taken.  Idempotent. */
 void udp_close(struct udp *u);
 
-/* Where one worker serves.  A zeroed one has nothing to do. */
+/* The sockets of one worker.  Zeroed: none. */
 struct udp_desk {
     struct worker   *worker;
     struct udp_seat *seat;
@@ -53,7 +54,7 @@ struct udp_desk {
 /* Takes the worker's sockets and begins to serve; before the worker's thread runs. */
 MUST_CHECK err_t udp_start(struct udp_desk *desk, struct udp *u, struct worker *w,
                            struct loop *loop);
-/* Runs a turn of the socket whose session got answers of other nodes. */
+/* Resumes a session that has received replies from other nodes. */
 void udp_push(struct session *s);
-/* Closes them, whatever they wait for; twice is fine. */
+/* Closes the sockets, even with requests pending.  Idempotent. */
 void udp_stop(struct udp_desk *desk);

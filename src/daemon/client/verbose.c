@@ -7,7 +7,7 @@
 
 #define VERBOSE_LEVEL 2    /* -vv */
 #define LINE_ROOM     4096 /* bytes; a watcher's lines are shorter */
-#define LINES_MAX     64   /* of one turn: clients of this worker wait meanwhile */
+#define LINES_MAX     64   /* per loop iteration, as this worker's clients wait meanwhile */
 
 void
 verbose_end(struct verbose *v)
@@ -16,7 +16,7 @@ verbose_end(struct verbose *v)
     v->watcher = NULL;
 }
 
-/* A line without its end: what stands behind "ts=... gid=... ". */
+/* Logs the text after "ts=... gid=... ".  line has no terminator. */
 static void
 line_log(const char *line, size_t n)
 {
@@ -38,7 +38,7 @@ line_log(const char *line, size_t n)
     }
 }
 
-/* Writes the first line; false: there is no whole one.  It may lie in two pieces. */
+/* Logs the first line, which may wrap around the buffer.  False if none is complete. */
 static bool
 line_take(struct watcher *w)
 {

@@ -1,9 +1,10 @@
 /*
- * verbose.h - what clients say, in the log: the verbosity of -vv.
+ * verbose.h - logs client commands at verbosity -vv.
  *
- * The log is a watcher like any other, of the raw commands; one worker reads it at the end of its
- * turns.  Lines that come faster than they can be written are left out and counted.  All calls:
- * that worker's thread.
+ * The log is an ordinary watcher of raw commands, which one worker reads after each loop iteration.
+ * Lines that arrive too fast are dropped and counted.
+ *
+ * All calls: that worker's thread.  Tested in t/system/process.py.
  */
 #pragma once
 #include "node/core/node.h"
@@ -12,15 +13,13 @@
 
 struct watcher;
 
-/* A zeroed one is silent. */
+/* Zeroed: off. */
 struct verbose {
     struct watcher *watcher;
 };
 
-/*
- * Starts or ends it as the verbosity wants, and writes some of what there is; true if there may be
- * more for the next turn.  worker: its index.
- */
+/* Starts or stops logging according to verbosity, and writes a batch of lines.  Returns true if
+ * more may be pending.  worker: its index. */
 bool verbose_turn(struct verbose *v, struct node *n, unsigned worker, int64_t verbosity);
-/* Ends it; twice is fine. */
+/* Stops logging.  Idempotent. */
 void verbose_end(struct verbose *v);

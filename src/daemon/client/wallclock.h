@@ -1,10 +1,12 @@
 /*
- * wallclock.h - makes a node follow the time of day when it is set.
+ * wallclock.h - makes the node follow steps of the wall clock.
+ *
+ * Tested in t/cluster/clocks.py.
  */
 #pragma once
 #include "node/core/node.h"
 
 #define WALLCLOCK_EVERY (100 * USEC_PER_MSEC) /* between two checks by a busy worker */
 
-/* Reads the clocks; tells the store and the log if the time of day was set.  Any thread. */
+/* Reports a step of the wall clock, if any, to the store and the log.  Any thread. */
 void wallclock_follow(struct node *n);

@@ -31,9 +31,9 @@
 #include <string.h>
 
 #define WORKERS_MAILBOX 8192 /* clients that may wait for a busy worker */
-#define SLOW_MIN        100  /* usec: no shorter turn is slow, whatever slow_log says */
+#define SLOW_MIN        100  /* usec: lower bound for slow_log */
 
-/* What main wants of a thread. */
+/* Request from the main thread. */
 enum wish { WISH_SERVE, WISH_DRAIN };
 
 struct thread {
@@ -50,22 +50,22 @@ struct thread {
     pthread_t              id;
     bool                   started;
     usec_t                 clock_next; /* when the time of day is checked again */
-    bool                   draining; /* clients are answered what they have said */
-    bool                   parting;  /* ... and other nodes, too */
-    int64_t                verbosity; /* what the log was told last */
-    uint64_t               told;      /* what of the cluster's work main was woken for last */
-    int64_t                refused;   /* writes that found no memory, as of the last turn */
-    usec_t                 short_seen; /* all->short_at, as of the last turn */
+    bool                   draining; /* answering the last requests of clients */
+    bool                   parting;  /* ... and of other nodes */
+    int64_t                verbosity; /* last value set in the log */
+    uint64_t               told;      /* cluster progress last signalled to the main thread */
+    int64_t                refused;   /* out-of-memory writes, as of the last iteration */
+    usec_t                 short_seen; /* all->short_at, as of the last iteration */
     struct verbose         verbose;   /* of the first thread */
     _Atomic int            wish; /* enum wish */
-    struct ev_async        beat; /* main asks whether we still run */
-    _Atomic bool           beats; /* we do */
+    struct ev_async        beat; /* heartbeat request from the main thread */
+    _Atomic bool           beats; /* heartbeat answered */
 };
 
 struct worker_threads {
     struct worker_threads_config config;
-    unsigned                     next; /* whose turn it is */
-    /* when a write found no memory; a second apart at least */
+    unsigned                     next; /* round-robin position */
+    /* Time of the last out-of-memory write; updated at most once a second. */
     _Atomic usec_t               short_at;
     struct thread                thread[];
 };
@@ -108,7 +108,7 @@ thread_drain(struct thread *t)
         client_conns_drain(&t->clients, false);
     }
     if (t->clients.count == t->clients.peers && !t->parting) {
-        /* Only now: other nodes that end as well may wait for us, as our clients did for them. */
+        /* Peers close last: other stopping nodes may need this one to answer their clients. */
         t->parting = true;
         client_conns_drain(&t->clients, true);
     }
@@ -117,7 +117,6 @@ thread_drain(struct thread *t)
     }
 }
 
-/* Does what main wishes, as far as it goes by now. */
 static void
 thread_obey(struct thread *t)
 {
@@ -126,7 +125,7 @@ thread_obey(struct thread *t)
     }
 }
 
-/* A session may go on: it has got answers of other nodes, or the disk has what it wrote. */
+/* Resumes a session after a reply from another node or a log write. */
 static void
 thread_push(struct session *s)
 {
@@ -137,7 +136,7 @@ thread_push(struct session *s)
     }
 }
 
-/* The first thread writes what clients say into the log. */
+/* Worker 0 logs client commands (-vv). */
 static void
 thread_verbose(struct thread *t)
 {
@@ -149,7 +148,7 @@ thread_verbose(struct thread *t)
     }
 }
 
-/* True if this thread, or the upkeep thread, has done something for the cluster since. */
+/* True if this thread or the maintenance thread has made cluster progress since the last call. */
 static bool
 thread_has_news(struct thread *t)
 {
@@ -167,7 +166,7 @@ thread_has_news(struct thread *t)
     return news;
 }
 
-/* Lets speak again who was put off, and has others asked. */
+/* Resumes delayed logins and triggers pending user lookups. */
 static void
 thread_push_strangers(struct thread *t)
 {
@@ -182,10 +181,8 @@ thread_push_strangers(struct thread *t)
     }
 }
 
-/*
- * A write has found no memory although old items may be evicted: clients keep it, of whatever
- * thread.
- */
+/* Sheds stalled clients in all workers when a write finds no memory despite eviction, because
+ * connections hold it. */
 static void
 thread_relieve(struct thread *t)
 {
@@ -206,7 +203,7 @@ thread_relieve(struct thread *t)
     }
 }
 
-/* Lets go on who waited for the disk. */
+/* Resumes sessions that waited for the disk. */
 static void
 thread_push_synced(struct thread *t)
 {
@@ -233,19 +230,19 @@ thread_turn_end(void *arg)
     if (t->worker->watching != NULL) {
         client_conns_push_watchers(&t->clients);
     }
-    thread_obey(t); /* in front of the links: clients that are drained may have asked by them */
+    thread_obey(t); /* before the links: drained clients may forward commands */
     link_io_turn_end(&t->links);
     thread_obey(t);
-    if (wal_buffer_turn_end(t->worker)) { /* behind all that may still have changed something */
+    if (wal_buffer_turn_end(t->worker)) { /* after all steps that may write */
         t->all->config.journal(t->all->config.arg);
     }
     worker_threads_wake(t->all, watches_take_ready(n->watches));
 
     if (verbosity != t->verbosity) {
-        /* A client said "verbosity"; the log is not the node's to touch. */
+        /* The "verbosity" command is applied here, because node code must not use the log. */
         t->verbosity = verbosity;
         log_set_verbosity((int)verbosity);
-        worker_threads_wake(t->all, 1); /* the first thread logs what clients say */
+        worker_threads_wake(t->all, 1); /* worker 0 logs client commands */
     }
     if (node_is_asked(n) || store_is_asked(n->store) ||
         (t->worker->view != NULL && thread_has_news(t))) {
@@ -253,7 +250,7 @@ thread_turn_end(void *arg)
     }
 }
 
-/* All answers of the turn have been given to the kernel. */
+/* Runs after all replies of a loop iteration are sent. */
 static void
 thread_rest(void *arg, usec_t took)
 {
@@ -292,12 +289,12 @@ thread_main(void *arg)
     snprintf(name, sizeof name, "mp-worker-%u", t->worker->index);
     (void)pthread_setname_np(pthread_self(), name);
     panic_thread_start();
-    thread_verbose(t); /* before the first turn: others wake us for what is to be logged */
+    thread_verbose(t); /* before the first iteration, so that new lines wake this thread */
     loop_run(&t->loop);
     ev_timer_stop(t->loop.ev, &t->deadline);
     client_conns_fini(&t->clients);
     udp_stop(&t->udp);
-    link_io_fini(&t->links); /* behind those who wait for them */
+    link_io_fini(&t->links); /* after the sessions that wait for links */
     verbose_end(&t->verbose);
     panic_thread_stop();
     return NULL;
@@ -350,7 +347,7 @@ thread_init(struct thread *t, struct worker_threads *all)
     if (e) {
         return e;
     }
-    thread_verbose(t); /* now: the first thread to run need not be the one that logs */
+    thread_verbose(t); /* early: another worker may start before worker 0 */
     client_conns_init(&t->clients, t->worker, &t->loop, all->config.left, all->config.arg);
     thread_init_links(t);
     ev_timer_init(&t->deadline, thread_on_deadline, WORKER_THREADS_GRACE_SECONDS, 0.);
@@ -374,7 +371,7 @@ worker_threads_start(const struct worker_threads_config *config, struct worker_t
                      struct err_detail *d)
 {
     size_t size = sizeof(struct worker_threads) + config->count * sizeof(struct thread);
-    /* The mailboxes keep the two sides on cache lines of their own. */
+    /* Mailboxes need cache line alignment. */
     struct worker_threads *w = aligned_alloc(_Alignof(struct thread),
                                              (size + _Alignof(struct thread) - 1) /
                                                  _Alignof(struct thread) * _Alignof(struct thread));
@@ -490,7 +487,7 @@ worker_threads_stop(struct worker_threads *w, bool graceful)
     if (w->config.ended != NULL) {
         w->config.ended(w->config.arg);
     }
-    /* Only now: until the last of them has ended they wake each other for their watchers. */
+    /* Only after all have stopped: workers wake each other for watchers. */
     for (unsigned i = 0; i < w->config.count; i++) {
         thread_fini(&w->thread[i]);
     }

@@ -1,8 +1,7 @@
 /*
- * worker_threads.h - the threads that serve clients: one loop, one node worker, its clients and its
- * links to other nodes each.
+ * worker_threads.h - runs the worker threads, each with an event loop, clients and links to nodes.
  *
- * Main thread, except where said.
+ * Main thread, unless noted.  Tested in t/system/process.py.
  */
 #pragma once
 #include "base/err.h"
@@ -18,50 +17,46 @@ struct worker_threads;
 
 struct worker_threads_config {
     struct node *node;
-    struct peer_auth *trust; /* kept; NULL: other nodes need no keys */
+    struct peer_auth *trust; /* not owned; NULL: other nodes need no keys */
     unsigned     count; /* 1..NODE_WORKERS_MAX */
     bool         tls;   /* clients may use TLS: each worker gets a handshake thread */
     struct udp  *udp;   /* its sockets are taken */
-    /* A client is gone.  Called in a worker's thread. */
+    /* A client has closed.  Called in a worker's thread. */
     void (*left)(void *arg);
-    /* node->request is set: look at it.  Called in a worker's thread, after its turn. */
+    /* node->request is set.  Called in a worker's thread, after its loop iteration. */
     void (*requested)(void *arg);
-    /* The journal waits for nobody else: write it.  Called in a worker's thread; may be NULL. */
+    /* The write-ahead log must be written now.  Called in a worker's thread; may be NULL. */
     void (*journal)(void *arg);
-    /* Strangers are to be asked about (node/auth/auth_lookup.h).  Called in a worker's thread; may
-     * be NULL. */
+    /* User lookups are queued (auth_lookup.h).  Called in a worker's thread; may be NULL. */
     void (*inquired)(void *arg);
     /* All threads have ended: nothing may wake them any more.  Called in worker_threads_stop(). */
     void (*ended)(void *arg);
-    /* What a data link knows of another node.  Called in a worker's thread; may be NULL. */
+    /* A data link reports on a node's liveness.  Called in a worker's thread; may be NULL. */
     void (*evidence)(void *arg, node_id id, enum member_evidence what);
-    void        *arg;   /* of all of them */
+    void        *arg;   /* passed to all callbacks */
 };
 
-/* Makes and starts them, named mp-worker-0 and so on; all signals are blocked there.  Gives. */
+/* Starts the threads, named mp-worker-N, with all signals blocked.  The caller owns the result. */
 MUST_CHECK err_t worker_threads_start(const struct worker_threads_config *config,
                                       struct worker_threads **ret, struct err_detail *d);
 
-/*
- * Hands a client to the next worker in turn.  Takes *c on success.  False: that worker's mailbox is
- * full.
- */
+/* Hands a client to a worker, round robin.  Takes ownership of *c on success.  Returns false if
+ * that worker's mailbox is full. */
 MUST_CHECK bool worker_threads_assign(struct worker_threads *w, struct client_conn **c);
-/* The same to worker number index, whose turn it may not be. */
+/* The same for a specific worker. */
 MUST_CHECK bool worker_threads_assign_to(struct worker_threads *w, unsigned index,
                                          struct client_conn **c);
 
-/* Makes the workers whose bit is set run a turn.  Any thread, while they run. */
+/* Wakes the workers in the bit set.  Any thread, while they run. */
 void worker_threads_wake(struct worker_threads *w, uint64_t set);
 
-/* True if every thread has come round since the last call, and asks them anew: one that has not
- * hangs, or is very busy. */
+/* True if every thread has answered the previous heartbeat; sends the next.  A thread that has
+ * not is hung or very busy. */
 bool worker_threads_check(struct worker_threads *w);
 
 /*
- * Ends the threads and closes all connections.  Gracefully: what has arrived is
- * answered first, also by other nodes, for at most WORKER_THREADS_GRACE_SECONDS.  Frees.  NULL is
- * fine.
+ * Stops the threads, closes all connections and frees w.  If graceful, received requests, forwarded
+ * ones included, are answered first, for at most WORKER_THREADS_GRACE_SECONDS.  NULL is allowed.
  */
 #define WORKER_THREADS_GRACE_SECONDS 5
 void worker_threads_stop(struct worker_threads *w, bool graceful);
