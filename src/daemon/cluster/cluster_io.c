@@ -41,7 +41,7 @@ cluster_io_may_log(const struct cluster_io *g, usec_t *next)
     return true;
 }
 
-/* Who should have found others may be half of a cluster: that must not be silent. */
+/* Warns if a node with seeds is alone: the cluster may be partitioned. */
 static void
 alone_log(struct cluster_io *g)
 {
@@ -59,7 +59,7 @@ alone_log(struct cluster_io *g)
     }
 }
 
-/* -- what control wants ------------------------------------------------------------------------ */
+/* -- membership actions ------------------------------------------------------------------------ */
 
 static void
 wake_at(struct cluster_io *g, usec_t at)
@@ -73,14 +73,14 @@ wake_at(struct cluster_io *g, usec_t at)
     ev_timer_start(ev, &g->wake);
 }
 
-/* A view has other facts than the last one: who keeps them is told. */
+/* Passes changed ring entries on to be persisted. */
 static void
 facts_tell(struct cluster_io *g, const struct view *v)
 {
     struct buf facts = { 0 };
     uint64_t digest = v->ring_digest + (uint64_t)v->degraded_at;
 
-    /* A node that has no place yet keeps the facts of its last run. */
+    /* A joining node keeps the ring entries of its last run. */
     if (membership_phase(g->control) != PHASE_JOINING && v->ring_ops > 0 &&
         digest != g->facts_told && membership_write_ring(g->control, &facts)) {
         g->facts_told = digest;
@@ -104,7 +104,7 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
     for (size_t i = 0; i < out->send_count; i++) {
         const struct membership_datagram *s = &out->send[i];
 
-        /* A lost packet is what the protocol is built for. */
+        /* The protocol tolerates packet loss. */
         if (!cluster_sockets_send(&g->places, &s->addr, s->bytes.ptr, s->bytes.len)) {
             metric_add(&g->config.node->shared, M_GOSSIP_UNSENT, 1);
         }
@@ -125,7 +125,7 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
     cluster_log_dead_members(&g->dead, membership_view(g->control), g->config.loop->now);
     wake_at(g, out->wake_at);
     if (g->leaves && !g->has_left && membership_has_left(g->control)) {
-        g->has_left = true; /* a few rounds of gossip more, for who has not heard of it */
+        g->has_left = true; /* gossip a few more rounds to spread the news */
         if (membership_phase(g->control) == PHASE_UP) {
             log_line(LOG_LEVEL_INFO, "cluster: all nodes are stopping, no failover; they resume "
                      "with their data when all are back");
@@ -143,7 +143,8 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
     }
 }
 
-/* Whoever waits for the service goes on waiting: started again, it might not find out. */
+/* Extends systemd's start timeout while locked out: after a restart the node might not detect
+ * it. */
 static void
 shut_out_tell(struct cluster_io *g)
 {
@@ -169,7 +170,7 @@ gossip_on_wake(struct ev_loop *ev, struct ev_timer *w, int events)
     shut_out_tell(g);
 }
 
-/* -- datagrams and newcomers ------------------------------------------------------------------- */
+/* -- socket callbacks -------------------------------------------------------------------------- */
 
 static void
 gossip_on_datagram(void *arg, const struct cluster_addr *from, size_t n)
@@ -191,7 +192,7 @@ gossip_on_accepted(void *arg, int fd, const struct cluster_addr *from)
     cluster_conns_accept(&((struct cluster_io *)arg)->talks, fd, from);
 }
 
-/* The next wake-up tries again: what is missing is missing for all, and clients come first. */
+/* Retried at the next wake-up.  The shortage is process-wide, and clients have priority. */
 static void
 gossip_on_starved(void *arg, int error)
 {
@@ -208,7 +209,7 @@ static const struct cluster_sockets_ops gossip_places = {
     .starved = gossip_on_starved,
 };
 
-/* -- from outside ------------------------------------------------------------------------------ */
+/* -- public interface -------------------------------------------------------------------------- */
 
 static void
 gossip_on_left(struct ev_loop *ev, struct ev_timer *w, int events)
@@ -232,7 +233,7 @@ cluster_io_hello(const struct cluster_io *g)
     return g == NULL ? (struct peer_hello){ 0 } : g->talks.self;
 }
 
-/* Who we are, and what we say of ourselves when we greet. */
+/* Builds the local member info and hello. */
 static err_t
 introduce(struct cluster_io *g, struct err_detail *d)
 {

@@ -1,3 +1,8 @@
+/*
+ * cluster_io_events.c - passes seeds, link evidence and client requests to membership.
+ *
+ * Tested in t/cluster/operators.py.
+ */
 #include "base/log.h"
 #include "daemon/cluster/cluster_io_impl.h"
 #include "membership/membership_progress.h"
@@ -6,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PORT_DEFAULT 21211 /* of seeds, when our own says nothing about theirs */
+#define PORT_DEFAULT 21211 /* for seeds, if the local port gives no hint */
 #define SEEDS_EVERY  (10 * USEC_PER_SEC)
 
 /* In the thread of the resolver. */
@@ -80,7 +85,7 @@ cluster_io_on_event(struct ev_loop *ev, struct ev_async *w, int events)
     (void)ev;
     (void)events;
     if (g->workers == NULL) {
-        return; /* the disk is being read; cluster_io_start() asks for what came meanwhile */
+        return; /* still recovering; cluster_io_start() picks up pending events */
     }
     evidence_take(g);
     if (g->seeds != NULL) {
@@ -103,7 +108,7 @@ cluster_io_add_seeds(struct cluster_io *g, const char *list, struct err_detail *
     return list[0] == '\0' ? ERR_OK : seeds_start(&config, &g->seeds, d);
 }
 
-/* A client told this node where else members may be. */
+/* Applies a client's request to add seeds. */
 static void
 join_take(struct cluster_io *g)
 {
@@ -122,7 +127,7 @@ join_take(struct cluster_io *g)
     free(list);
 }
 
-/* A client told this node that a dead one will not be back. */
+/* Applies a client's request to forget a dead node. */
 static void
 forget_take(struct cluster_io *g)
 {

@@ -1,8 +1,8 @@
 /*
- * cluster_io_impl.h - what the files of gossip share.
+ * cluster_io_impl.h - declares the state that the cluster_io files share.
  *
- * cluster_io.c drives control and has what others call; cluster_io_tcp.c is what conversations by
- * TCP lead to, cluster_io_events.c what other threads have to say, cluster_io_keys.c the key ring.
+ * cluster_io.c drives membership, cluster_io_tcp.c handles TCP exchanges, cluster_io_events.c
+ * events from other threads, and cluster_io_keys.c the key ring.
  */
 #pragma once
 #include "daemon/cluster/cluster_io.h"
@@ -32,33 +32,33 @@ struct cluster_io {
     struct cluster_sockets     places;
     struct ev_timer            wake;
     struct ev_timer            leaving;
-    struct ev_async            news; /* of seeds, or evidence */
-    struct membership_progress work; /* of the other threads, as control was told last */
+    struct ev_async            news; /* signals new seeds or evidence */
+    struct membership_progress work; /* of other threads, as last reported */
     struct view_reclaim        views;
     struct cluster_log_dead    dead;
-    uint64_t                   facts_told; /* digest of those that config.facts() was told */
+    uint64_t                   facts_told; /* digest of the ring last passed to config.facts() */
     bool                       is_up, leaves, has_left;
-    bool                       is_alone; /* said so, and nobody has come since */
+    bool                       is_alone; /* logged; no node has joined since */
     usec_t                     refresh_next; /* of seeds */
-    /* Lines of the log; who is not reached does not keep out who answers and is wrong. */
+    /* Separate log rate limits, so that unreachable nodes do not hide misconfigured ones. */
     usec_t                     odd_next, fail_next, wrong_next, double_next, shut_next;
-    /* What workers know of the others. */
+    /* Liveness evidence from the workers. */
     pthread_mutex_t            lock;
     struct evidence            evidence[CLUSTER_IO_EVIDENCE_MAX];
     size_t                     evidence_count;
 };
 
-/* Does what control asked for. */
+/* Executes the actions that membership has requested. */
 void cluster_io_apply(struct cluster_io *g, const struct membership_out *out);
-/* A time that depends on how fast gossip goes. */
+/* Scales a duration to the configured gossip speed. */
 usec_t cluster_io_scale(const struct cluster_io *g, usec_t lan);
-/* True, and sets the time of the next, if a line of that kind may be written now. */
+/* True if the rate limit allows a log line now; advances *next. */
 bool cluster_io_may_log(const struct cluster_io *g, usec_t *next);
 
-/* cluster_io_keys.c: the ring, in *room; NULL: there is none. */
+/* Copies the key ring to *room and returns it; NULL if there is none. */
 const struct keyring *cluster_io_keys_ring(const struct cluster_io *g, struct keyring *room);
-/* Warns if there is no ring, and there should be; keeps another one; does what a
- * client asked for. */
+/* begin warns if keys are needed but missing; take installs a key ring; obey applies a client's
+ * key request. */
 void cluster_io_keys_begin(struct cluster_io *g);
 void cluster_io_keys_take(struct cluster_io *g, const struct keyring *ring);
 void cluster_io_keys_obey(struct cluster_io *g);
@@ -66,7 +66,7 @@ void cluster_io_keys_obey(struct cluster_io *g);
 /* cluster_io_tcp.c */
 extern const struct cluster_conns_ops cluster_io_tcp_ops;
 
-/* cluster_io_events.c: what g->news is for. */
+/* cluster_io_events.c: the callback of g->news. */
 void cluster_io_on_event(struct ev_loop *ev, struct ev_async *w, int events);
-/* Looks for others at these places, see seeds.h; none is fine. */
+/* Adds seeds (seeds.h).  An empty list is allowed. */
 MUST_CHECK err_t cluster_io_add_seeds(struct cluster_io *g, const char *list, struct err_detail *d);

@@ -1,6 +1,7 @@
 /*
- * cluster_io_keys.c - the key ring between control, who decides about it, its file, and clients who
- * ask for changes.
+ * cluster_io_keys.c - connects membership's key ring to the key file and to client requests.
+ *
+ * Tested in t/cluster/keys.py.
  */
 #include "base/log.h"
 #include "crypto/secret.h"
@@ -25,7 +26,7 @@ cluster_io_keys_ring(const struct cluster_io *g, struct keyring *room)
     return room;
 }
 
-/* Workers see which keys there are. */
+/* Publishes the key IDs to the workers. */
 static void
 keys_show(struct node *n, const struct keyring *ring)
 {
@@ -44,7 +45,7 @@ cluster_io_keys_begin(struct cluster_io *g)
 
     if (ring != NULL) {
         keys_show(g->config.node, ring);
-        keyring_file_try(keys); /* as the user that it runs as by now */
+        keyring_file_try(keys); /* as the unprivileged user */
         membership_keys_saved(g->control, keyring_file_are_saved(keys));
     } else if (!cluster_sockets_are_local(&g->places)) {
         log_line(LOG_LEVEL_WARNING,
@@ -122,5 +123,5 @@ cluster_io_keys_reload(struct cluster_io *g)
     } else if (keys != NULL) {
         membership_keys_saved(g->control, keyring_file_are_saved(keys));
     }
-    secret_wipe_stack(); /* it has had the file */
+    secret_wipe_stack(); /* it held the key file */
 }

@@ -1,3 +1,8 @@
+/*
+ * cluster_io_tcp.c - handles data links, full states and probe results from the cluster port.
+ *
+ * Tested in t/cluster/basics.py.
+ */
 #include "base/log.h"
 #include "crypto/secret.h"
 #include "daemon/client/client_conns.h"
@@ -50,7 +55,7 @@ gossip_on_synced(void *arg, bool calls, bool secret, const struct cluster_addr *
     membership_on_state(g->control, calls, secret, from, bytes, g->config.loop->now, &out);
     cluster_io_apply(g, &out);
     if (secret) {
-        secret_wipe_stack(); /* there were keys in it */
+        secret_wipe_stack(); /* it held keys */
     }
 }
 
@@ -60,7 +65,7 @@ gossip_on_state(void *arg, bool calls, bool secret, const struct cluster_addr *t
     return membership_write_state(((struct cluster_io *)arg)->control, calls, secret, to, out);
 }
 
-/* Somebody else has our id. */
+/* Reports a duplicate of this node's ID. */
 static void
 double_log(struct cluster_io *g, const struct cluster_addr *from)
 {
@@ -95,7 +100,7 @@ gossip_on_odd(void *arg, const struct cluster_addr *from, const struct peer_hell
     }
 }
 
-/* Why a call came to nothing; behind "it", unless it just failed. */
+/* Describes a failed connection.  Except for plain I/O errors, the text follows "it". */
 static const char *
 failure_text(const struct cluster_conns_result *r)
 {
@@ -121,7 +126,7 @@ failure_text(const struct cluster_conns_result *r)
     return "";
 }
 
-/* True if a node answered, and this one has not the keys for it, or is not believed. */
+/* True if a node answered but rejected this node's keys or certificate. */
 static bool
 is_shut_out(const struct cluster_conns_result *r)
 {
@@ -134,7 +139,7 @@ static void
 gossip_on_ended(void *arg, const struct cluster_conns_result *r)
 {
     struct cluster_io *g = arg;
-    /* One that ends may do so in the middle of TLS. */
+    /* A stopping node may close during the TLS handshake. */
     bool failed =
         r->end == CLUSTER_CONNS_FAILED || (r->end == CLUSTER_CONNS_UNTRUSTED && r->error != EPROTO);
     char place[NODE_ADDR_TEXT_MAX];
@@ -155,7 +160,7 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
     }
     if (r->purpose != PEER_SYNC) {
         if (failed && r->error == ECONNREFUSED) {
-            /* Not now: it may be refused while we still do what control asked for. */
+            /* Deferred: this may run within cluster_io_apply(). */
             cluster_io_report(g, r->id, EVIDENCE_REFUSED);
         }
         return;

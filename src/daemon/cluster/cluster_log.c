@@ -24,7 +24,7 @@ member_name(const struct member_info *m, char out[NAME_MAX_BYTES])
     return out;
 }
 
-/* What the view says of a node's name, or its id. */
+/* Returns the node's name from the view, or its ID. */
 static const char *
 id_name(const struct membership *c, node_id id, char out[NAME_MAX_BYTES])
 {
@@ -37,7 +37,6 @@ id_name(const struct membership *c, node_id id, char out[NAME_MAX_BYTES])
     return member_name(&v->node[i].info, out);
 }
 
-/* For the end of a line. */
 static unsigned
 members_alive(const struct membership *c)
 {
@@ -48,45 +47,45 @@ static void
 member_log(const struct membership *c, const struct membership_event *n)
 {
     char name[NAME_MAX_BYTES], from[NAME_MAX_BYTES], place[NODE_ADDR_TEXT_MAX];
-    const char *who = member_name(&n->info, name);
+    const char *node = member_name(&n->info, name);
 
     switch ((enum swim_change_kind)n->change) {
     case SWIM_JOINED:
-        log_line(LOG_LEVEL_INFO, "cluster: %s joined from %s, %u members", who,
+        log_line(LOG_LEVEL_INFO, "cluster: %s joined from %s, %u members", node,
                  node_addr_print(&n->info.addr, place), members_alive(c));
         return;
     case SWIM_REPORTED: /* see cluster_log_dead_members() */
         return;
     case SWIM_CHANGED:
-        log_line(LOG_LEVEL_DEBUG, "cluster: %s is %s now, weight %u, at %s", who,
+        log_line(LOG_LEVEL_DEBUG, "cluster: %s is %s now, weight %u, at %s", node,
                  cluster_phase_text(n->info.phase), n->info.weight,
                  node_addr_print(&n->info.addr, place));
         return;
     case SWIM_SUSPECTED:
-        log_line(LOG_LEVEL_INFO, "cluster: %s suspected, reported by %s", who,
+        log_line(LOG_LEVEL_INFO, "cluster: %s suspected, reported by %s", node,
                  id_name(c, n->from, from));
         return;
     case SWIM_REFUTED:
-        log_line(LOG_LEVEL_INFO, "cluster: %s is alive, suspicion refuted", who);
+        log_line(LOG_LEVEL_INFO, "cluster: %s is alive, suspicion refuted", node);
         return;
     case SWIM_DIED:
         log_line(LOG_LEVEL_WARNING,
-                 "cluster: %s declared dead by %s; %s; %u members left", who,
+                 "cluster: %s declared dead by %s; %s; %u members left", node,
                  id_name(c, n->from, from),
                  membership_view(c)->replicas > 1 ? "replicas serve its keys"
                                                   : "its keys miss until it is back",
                  members_alive(c));
         return;
     case SWIM_RETURNED:
-        /* Of whom a warning said that it is dead, who read it is told that it is back. */
+        /* If its death was a warning, its return must be equally visible. */
         log_line(n->from == n->info.id ? LOG_LEVEL_INFO : LOG_LEVEL_NOTICE,
-                 "cluster: %s is back, %u members", who, members_alive(c));
+                 "cluster: %s is back, %u members", node, members_alive(c));
         return;
     case SWIM_LEFT:
-        log_line(LOG_LEVEL_INFO, "cluster: %s left, %u members", who, members_alive(c));
+        log_line(LOG_LEVEL_INFO, "cluster: %s left, %u members", node, members_alive(c));
         return;
     case SWIM_FORGOTTEN:
-        log_line(LOG_LEVEL_INFO, "cluster: %s removed from the member list", who);
+        log_line(LOG_LEVEL_INFO, "cluster: %s removed from the member list", node);
         return;
     case SWIM_SELF_REFUTED:
         log_line(LOG_LEVEL_WARNING,
@@ -96,16 +95,16 @@ member_log(const struct membership *c, const struct membership_event *n)
     case SWIM_CONFLICT:
         log_line(LOG_LEVEL_ERROR,
                  "cluster: duplicate ID of %s at %s; the later node is refused, give each its "
-                 "own node_id", who, node_addr_print(&n->addr, place));
+                 "own node_id", node, node_addr_print(&n->addr, place));
         return;
     case SWIM_REFUSED:
-        log_line(LOG_LEVEL_ERROR, "cluster: %s refused, limit of %u members reached", who,
+        log_line(LOG_LEVEL_ERROR, "cluster: %s refused, limit of %u members reached", node,
                  members_alive(c));
         return;
     }
 }
 
-/* What a node does with its place now; same: it is the process that had it before. */
+/* Describes a ring state.  same: the process has not restarted. */
 static const char *
 place_text(enum ring_state state, bool same)
 {
@@ -179,7 +178,7 @@ ring_log(const struct membership *c, const struct membership_event *n)
 
 #define SEAL_TEXT_MAX 120
 
-/* What is wrong with how a packet is sealed. */
+/* Describes a packet's encryption error. */
 static const char *
 seal_text(const struct membership_event *n, char out[SEAL_TEXT_MAX])
 {
@@ -318,7 +317,7 @@ cluster_log_dead_members(struct cluster_log_dead *last, const struct view *v, us
     *last = (struct cluster_log_dead){ v->number, v->ring_digest, n ? count : 0, now };
 }
 
-/* Words of "watch sysevents". */
+/* Returns the event name for "watch sysevents". */
 static const char *
 member_event(int change)
 {

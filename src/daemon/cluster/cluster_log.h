@@ -1,15 +1,15 @@
 /*
- * cluster_log.h - what happens in the cluster, as lines of the log, and for watchers.
+ * cluster_log.h - reports membership and ring events to the log and to watchers.
  *
- * Main thread.
+ * Main thread.  Tested in t/cluster/deaths.py.
  */
 #pragma once
 #include "membership/membership.h"
 #include "node/stats/watch.h"
 
-/* One line for a note of control, or none. */
+/* Logs at most one line for the event. */
 void cluster_log_event(const struct membership *c, const struct membership_event *n);
-/* The same for who watches "sysevents", if it is about a member or its place. */
+/* Sends member and ring events to watchers of "sysevents". */
 void cluster_log_tell(const struct watch_from *f, const struct membership_event *n);
 
 /* What cluster_log_dead_members() saw last.  Starts zeroed. */
@@ -18,5 +18,5 @@ struct cluster_log_dead {
     unsigned count;
     usec_t   at;
 };
-/* Warns of dead members without a place: after each change of the ring, and once an hour. */
+/* Warns of dead members without a ring entry: after each ring change, and once an hour. */
 void cluster_log_dead_members(struct cluster_log_dead *last, const struct view *v, usec_t now);

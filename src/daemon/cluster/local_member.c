@@ -9,9 +9,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define ADDRESS_WAIT USEC_PER_SEC /* for the names of seeds */
+#define ADDRESS_WAIT USEC_PER_SEC /* for seeds to resolve */
 
-/* Our address on the way to a seed, to one elsewhere if there is any. */
+/* Gets the source address of the route to a seed, preferably a remote one. */
 static bool
 address_by_seeds(const struct local_member_config *c, struct cluster_addr *ret)
 {
@@ -35,7 +35,7 @@ address_by_seeds(const struct local_member_config *c, struct cluster_addr *ret)
     return found;
 }
 
-/* How others reach us. */
+/* Returns the address to advertise. */
 static struct cluster_addr
 address_find(const struct local_member_config *c)
 {
@@ -49,7 +49,7 @@ address_find(const struct local_member_config *c)
     return a;
 }
 
-/* Names that travel between nodes and into lists are plain. */
+/* Names appear in gossip and in lists, so they must be printable ASCII without separators. */
 static err_t
 name_check(const char *what, const char *name, size_t max, struct err_detail *d)
 {
@@ -64,7 +64,7 @@ name_check(const char *what, const char *name, size_t max, struct err_detail *d)
     return ERR_OK;
 }
 
-/* The same for a node that is started again, and 0 for nobody. */
+/* Returns an ID that is stable across restarts and never 0. */
 static node_id
 self_id(const struct settings *s, const struct member_info *self)
 {

@@ -1,8 +1,7 @@
 /*
- * local_member.h - who this node is to the others: its id, names, and the address by which they
- * reach it.
+ * local_member.h - determines this node's ID, names and advertised address.
  *
- * Main thread.
+ * Main thread.  Tested in t/cluster/basics.py.
  */
 #pragma once
 #include "base/err.h"
@@ -19,9 +18,7 @@ struct local_member_config {
     unsigned                      client_port;
 };
 
-/*
- * Fills ret by the settings; host or zone may not be fit for it.  The address may depend on how a
- * seed's name is resolved, which is waited for, a second at most.
- */
+/* Fills ret from the settings.  Fails on an invalid host or zone.  May wait up to a second for a
+ * seed to resolve. */
 MUST_CHECK err_t local_member_make(const struct local_member_config *config,
                                    struct member_info *ret, struct err_detail *d);

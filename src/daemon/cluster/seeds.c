@@ -31,29 +31,28 @@
 struct gathering {
     struct cluster_addr addr[SEEDS_MAX];
     size_t              count;
-    const char         *folder;  /* of files without one; lent */
-    uint16_t            port;    /* of entries without one */
+    const char         *folder;  /* base of relative paths; not owned */
+    uint16_t            port;    /* default port */
     unsigned            failed;  /* entries */
-    struct err_detail   why;     /* of the last of them */
+    struct err_detail   why;     /* last failure */
 };
 
 struct seeds {
     char             list[SETTINGS_TEXT_MAX]; /* under lock */
-    char            *folder;   /* where the node was started: a daemon moves to / later.  May be
-                                  NULL */
+    char            *folder;   /* working directory at startup, or NULL */
     uint16_t         port;
     usec_t           interval;
-    bool             repeats;  /* there is something that may change */
+    bool             repeats;  /* the list has names or files */
     void           (*changed)(void *arg);
     void            *arg;
     pthread_t        id;
-    pthread_mutex_t  lock;     /* of what follows */
+    pthread_mutex_t  lock;     /* protects the fields below */
     pthread_cond_t   woken;    /* the thread sleeps here */
     pthread_cond_t   done;     /* seeds_wait() here */
     bool             stop;
     bool             refresh;
     bool             news;
-    unsigned         owners;   /* of this struct: main and the thread; the last one frees */
+    unsigned         owners;   /* reference count: main thread and resolver thread */
     unsigned         rounds;   /* done so far */
     struct cluster_addr addr[SEEDS_MAX];
     size_t           count;
@@ -108,7 +107,7 @@ gather_host(struct gathering *g, const char *entry, struct err_detail *d)
     return e ? e : gather_spec(g, &spec, d);
 }
 
-/* The targets of an answer. */
+/* Resolves the targets of an SRV response. */
 static err_t
 gather_targets(struct gathering *g, const char *name, const unsigned char *answer, int len,
                struct err_detail *d)
@@ -218,7 +217,7 @@ gather_file(struct gathering *g, const char *path)
     fclose(in);
 }
 
-/* Looks up everything on the list, which is cut into pieces. */
+/* Resolves all entries.  Modifies list. */
 static void
 gather_list(struct gathering *g, char *list)
 {
@@ -240,8 +239,7 @@ gather_list(struct gathering *g, char *list)
     }
 }
 
-/* Reads the list without looking anything up; *ret_repeats: whether it may mean other addresses
- * another time. */
+/* Validates the list without resolving it.  *ret_repeats is true if its addresses may change. */
 static err_t
 list_check(const char *list, bool *ret_repeats, struct err_detail *d)
 {
@@ -280,11 +278,11 @@ addr_order(const void *a, const void *b)
     return memcmp(a, b, sizeof(struct cluster_addr));
 }
 
-/* Publishes what was found.  Locked. */
+/* Publishes the addresses.  The caller holds the lock. */
 static void
 seeds_publish(struct seeds *s, struct gathering *g)
 {
-    /* Who could not be asked may still be where he was. */
+    /* After a failed lookup the previous addresses may still be valid. */
     for (size_t i = 0; g->failed > 0 && i < s->count; i++) {
         gather_addr(g, &s->addr[i]);
     }
@@ -301,7 +299,7 @@ seeds_publish(struct seeds *s, struct gathering *g)
     pthread_cond_broadcast(&s->done);
 }
 
-/* Sleeps with the lock held, until it is time or somebody wants something. */
+/* Sleeps until the timeout or a request.  The caller holds the lock. */
 static void
 seeds_sleep(struct seeds *s, usec_t time)
 {
@@ -319,7 +317,7 @@ seeds_sleep(struct seeds *s, usec_t time)
     }
 }
 
-/* Says what could not be looked up, when that begins or another reason comes, and when it ends. */
+/* Logs when lookups start to fail, fail for a new reason, or recover. */
 static void
 failures_log(const struct gathering *g, struct err_detail *told, usec_t again)
 {
@@ -342,7 +340,7 @@ seeds_free(struct seeds *s)
     free(s);
 }
 
-/* Gives up the lock, and the struct with it if nobody else has it. */
+/* Unlocks and drops a reference; the last one frees s. */
 static void
 seeds_release(struct seeds *s)
 {

@@ -1,17 +1,16 @@
 /*
- * seeds.h - where other members may be found: looks names up again and again, in its own thread.
+ * seeds.h - resolves seed addresses periodically in a thread, for node discovery.
  *
- * The list is that of the setting "join": entries separated by commas, each
+ * The list is the setting "join", with comma-separated entries:
+ * - HOST[:PORT] or [V6]:PORT: all addresses of the host.
+ * - srv:NAME: all addresses of all targets of the SRV record.
+ * - file:PATH: a file with one entry per line; "#" starts a comment.  A relative path refers to the
+ *   working directory at startup.
  *
- *     HOST[:PORT]    every address of it; [V6]:PORT
- *     srv:NAME       every address of every target of that SRV record
- *     file:PATH      a file of such entries, one a line; "#" begins a comment.  A relative path is
- *                    one from where the node was started
+ * Names and files are read every interval (20 % jitter), sooner after a failure.  A failure keeps
+ * the previous addresses.  A list of only literal addresses is read once.
  *
- * Names and files are read again every interval (give or take a fifth), sooner after a failure;
- * what failed keeps the addresses it had before.  A list of nothing but addresses is read once.
- *
- * Main thread, except where said.
+ * Main thread, unless noted.
  */
 #pragma once
 #include "base/clock.h"
@@ -26,30 +25,26 @@ struct seeds;
 
 struct seeds_config {
     const char *list;     /* borrowed */
-    uint16_t    port;     /* of entries without one */
+    uint16_t    port;     /* default port */
     usec_t      interval;
-    /* There are other addresses than before.  Called in the thread of the resolver. */
+    /* The addresses have changed.  Called in the resolver thread. */
     void      (*changed)(void *arg);
-    void       *arg;      /* kept until seeds_stop() */
+    void       *arg;      /* stored until seeds_stop() */
 };
 
-/* Fails with ERR_INVALID if an entry is none.  Starts the thread, mp-seeds.  Gives. */
+/* Starts the thread mp-seeds.  ERR_INVALID: malformed entry.  The caller owns the result. */
 MUST_CHECK err_t seeds_start(const struct seeds_config *config, struct seeds **ret,
                              struct err_detail *d);
 /* Waits until all entries were looked up once, for at most timeout. */
 void seeds_wait(struct seeds *s, usec_t timeout);
-/*
- * The addresses that are known, sorted; how many.  *ret_news: whether they are others than those of
- * the last call.
- */
+/* Copies the known addresses, sorted, and returns their count.  *ret_news is true if they have
+ * changed since the last call. */
 size_t seeds_get(struct seeds *s, struct cluster_addr ret[SEEDS_MAX], bool *ret_news);
-/* More of them, looked up now.  Fails with ERR_INVALID if an entry is none, ERR_RANGE if the list
- * would be too long; it stays as it was then. */
+/* Adds entries and resolves them now.  ERR_INVALID: malformed entry; ERR_RANGE: list too long.
+ * An error leaves the list unchanged. */
 MUST_CHECK err_t seeds_add(struct seeds *s, const char *list, struct err_detail *d);
-/* Looks names up soon: nobody answered at the addresses that are known. */
+/* Requests an early lookup, because no known address has answered. */
 void seeds_refresh(struct seeds *s);
-/*
- * Ends the thread; one that waits for an answer of the resolver ends by itself later.  Nothing is
- * called any more.  Frees.  NULL is fine.
- */
+/* Stops the thread and callbacks, and frees s.  A thread blocked in the resolver exits later.
+ * NULL is allowed. */
 void seeds_stop(struct seeds *s);

@@ -47,8 +47,7 @@ view_reclaim_publish(struct view_reclaim *all, struct view *v)
     struct old_view *o = malloc(sizeof *o);
 
     if (o == NULL) {
-        /* Control has no other one, so it must live on; without a place in the list it is never
-         * freed, which is better than workers without it. */
+        /* Membership already uses this view.  Leaking it is better than not publishing it. */
         metric_add(&all->node->shared, M_MALLOC_FAILS, 1);
     } else {
         *o = (struct old_view){ .view = v, .next = all->newest };

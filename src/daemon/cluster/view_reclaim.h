@@ -1,8 +1,7 @@
 /*
- * view_reclaim.h - the views that threads may have: the newest, and older ones until all are past
- * them.
+ * view_reclaim.h - publishes cluster views and frees old ones once no thread uses them.
  *
- * Main thread.
+ * Main thread.  Tested in t/cluster/joins.py.
  */
 #pragma once
 
@@ -10,15 +9,15 @@ struct node;
 struct old_view;
 struct view;
 
-/* A zeroed one, but for node, has none. */
+/* Starts zeroed, except for node. */
 struct view_reclaim {
-    struct node     *node;   /* kept */
-    struct old_view *newest; /* a list, to the oldest */
+    struct node     *node;   /* not owned */
+    struct old_view *newest; /* list, newest first */
 };
 
-/* Has the node use v, which is taken; its threads see it in their next turn. */
+/* Takes ownership of v.  Threads see it in their next loop iteration. */
 void view_reclaim_publish(struct view_reclaim *all, struct view *v);
-/* Frees those that every thread is past. */
+/* Frees the views that no thread uses any more. */
 void view_reclaim_sweep(struct view_reclaim *all);
-/* Frees all, with the threads gone. */
+/* Frees all views.  Call after the threads have stopped. */
 void view_reclaim_free(struct view_reclaim *all);
