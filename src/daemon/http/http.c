@@ -24,11 +24,11 @@
 #include <unistd.h>
 
 #define HTTP_HEAD_MAX       32768u /* bytes of a request without its body */
-/* Connections.  More than ever come, see http_conns.h: libmicrohttpd 0.9.75 locks itself up at its
+/* Connection limit that is never reached (http_conns.h): libmicrohttpd 0.9.75 deadlocks at its
  * limit. */
 #define HTTP_LIBRARY_MAX    1000000u
 #define HTTP_BLOCK          16384u /* bytes of events sent at once, at most */
-#define HTTP_STREAM_SILENCE 60     /* seconds that a stream may not take what it is sent */
+#define HTTP_STREAM_SILENCE 60     /* send timeout of a stream, in seconds */
 
 struct http {
     struct http_config config;
@@ -36,7 +36,7 @@ struct http {
     struct internal_client inlet;
     struct http_backend door;
     size_t body_max; /* bytes */
-    int stop;        /* readable when all is to end */
+    int stop;        /* readable at shutdown */
     _Atomic int streams;
     struct http_listener port;
     struct login_throttle guesses; /* of the token */
@@ -48,8 +48,8 @@ struct http {
 struct visit {
     struct buf body;
     bool begun;
-    bool known;  /* he has logged in */
-    bool barred; /* he has guessed too often: his token is not looked at */
+    bool known;  /* authenticated as a user */
+    bool barred; /* throttled: the token is not checked */
     char target[]; /* path and query, as they were sent */
 };
 
@@ -240,7 +240,7 @@ http_read_head(struct MHD_Connection *connection, const char *method, const stru
     }
 }
 
-/* The head is there: refuses at once what would be refused anyway; no body is sent in vain. */
+/* Rejects a request by its headers where possible, before the client sends the body. */
 static enum MHD_Result
 http_begin(struct http *h, struct MHD_Connection *connection, const struct admin_request *q,
            bool is_barred)
@@ -270,7 +270,7 @@ http_begin(struct http *h, struct MHD_Connection *connection, const struct admin
     return MHD_YES;
 }
 
-/* True if the request bears name and password of a user: asks the node as he would himself. */
+/* True if the request has valid user credentials. */
 static bool
 http_login(struct http *h, struct MHD_Connection *connection, const struct admin_request *q)
 {
@@ -280,7 +280,7 @@ http_login(struct http *h, struct MHD_Connection *connection, const struct admin
            http_auth_enters(&h->inlet, &from, q->header[ADMIN_AUTHORIZATION]);
 }
 
-/* True if the client has shown too many wrong tokens of late for this one to be looked at. */
+/* True if the client has recently sent too many wrong tokens. */
 static bool
 http_is_barred(struct http *h, struct MHD_Connection *connection, const struct admin_request *q)
 {
@@ -292,7 +292,7 @@ http_is_barred(struct http *h, struct MHD_Connection *connection, const struct a
                                  clock_now());
 }
 
-/* Called for the head, for each piece of the body, and when all is there. */
+/* Called for the headers, for each piece of the body, and at the end. */
 static enum MHD_Result
 http_on_request(void *arg, struct MHD_Connection *connection, const char *url, const char *method,
                 const char *version, const char *bytes, size_t *len, void **visit)
@@ -311,7 +311,7 @@ http_on_request(void *arg, struct MHD_Connection *connection, const char *url, c
         bool fits = *len <= h->body_max - v->body.len && buf_add(&v->body, bytes, *len);
 
         *len = 0;
-        return fits ? MHD_YES : MHD_NO; /* only who did not announce it comes to this */
+        return fits ? MHD_YES : MHD_NO; /* overflows only without Content-Length */
     }
     http_read_head(connection, method, v, &q);
     if (!v->begun) {
@@ -330,7 +330,7 @@ http_on_request(void *arg, struct MHD_Connection *connection, const char *url, c
     return http_reply(connection, &r);
 }
 
-/* The first word of a request: its target as it was sent, which the library does not keep. */
+/* Starts a request and saves its raw target, which the library does not keep. */
 static void *
 http_on_target(void *arg, const char *target, struct MHD_Connection *connection)
 {
@@ -367,7 +367,7 @@ http_on_end(void *arg, struct MHD_Connection *connection, void **visit,
     }
 }
 
-/* -- up and down ------------------------------------------------------------------------------- */
+/* -- start and stop ---------------------------------------------------------------------------- */
 
 static void
 http_free(struct http *h)
@@ -393,8 +393,8 @@ http_open(const struct http_config *config, struct http **ret, struct err_detail
     if (e) {
         return e;
     }
-    /* A Unix socket lets in whom its file does; a port beside it, that nobody asked for, would let
-     * in all. */
+    /* A default HTTP port would bypass the file permissions of a node that serves only a Unix
+     * socket. */
     if (!place.is_on || (config->client_port == 0 && !s->given[SETTING_http])) {
         return ERR_OK;
     }
@@ -433,7 +433,7 @@ http_write_ports(const struct http *h, FILE *out)
     }
 }
 
-/* What the node itself would say of a value's size. */
+/* True if the store accepts an item of this size. */
 static bool
 http_fits(void *arg, struct slice key, size_t value_len, uint32_t flags)
 {
@@ -444,7 +444,7 @@ http_fits(void *arg, struct slice key, size_t value_len, uint32_t flags)
     return value_len <= UINT32_MAX && store_fits(((const struct node *)arg)->store, &spec);
 }
 
-/* What admin is told of this node. */
+/* Describes this node to admin/. */
 static void
 http_describe(struct http *h)
 {
@@ -509,7 +509,7 @@ http_stop(struct http *h)
         return;
     }
     internal_client_close(&h->inlet);
-    (void)!write(h->stop, &one, sizeof one); /* an eventfd takes it */
+    (void)!write(h->stop, &one, sizeof one); /* cannot fail on an eventfd */
     http_listener_close(&h->port);
     if (h->server != NULL) {
         MHD_stop_daemon(h->server);

@@ -1,11 +1,10 @@
 /*
- * http.h - HTTP for operators and programs: libmicrohttpd in threads of its own, admin/ behind it.
+ * http.h - serves the HTTP API of admin/ with libmicrohttpd.
  *
- * A thread for each connection, of which there are so many (http_conns.h), all signals blocked.
- * They ask nodes as clients do (daemon/http/http_backend.h), so a worker spends on them what it
- * would on a client.
+ * Each connection has a thread with all signals blocked; http_conns.h limits their number.  The
+ * threads query nodes as clients do (http_backend.h), at the same cost to a worker.
  *
- * Main thread.
+ * Main thread.  Tested in t/system/http_api.py.
  */
 #pragma once
 #include "base/err.h"
@@ -13,10 +12,10 @@
 #include "net/loop.h"
 #include <stdio.h>
 
-#define HTTP_STREAMS_MAX     12 /* of events; each is a watcher of every node it is about */
+#define HTTP_STREAMS_MAX     12 /* event streams; each has a watcher on every node it covers */
 #define HTTP_SILENCE_MAX     10 /* seconds that a client may be silent within a request */
 #define HTTP_IDLE_MAX        75 /* ... and between two: scrapers come once a minute at least */
-/* Descriptors that all this may need, with some streams that watch many nodes. */
+/* Descriptors to reserve, allowing for some streams that watch many nodes. */
 #define HTTP_FDS             400u
 
 struct client_certs;
@@ -25,25 +24,26 @@ struct node;
 struct worker_threads;
 
 struct http_config {
-    struct node *node;          /* kept */
-    struct client_certs *certs; /* kept; NULL: there is no TLS */
-    struct loop *loop;          /* main's; kept */
-    const char *host;           /* that clients are told to use for this node; empty: unknown */
+    struct node *node;          /* not owned */
+    struct client_certs *certs; /* not owned; NULL: there is no TLS */
+    struct loop *loop;          /* main loop; not owned */
+    const char *host;           /* advertised to clients; empty: unknown */
     unsigned client_port;       /* 0: there is none */
-    bool clustered;             /* the node is one of a cluster, or is about to be */
-    struct peer_text errand;    /* to its other nodes, if it is */
+    bool clustered;             /* clustering is enabled */
+    struct peer_text errand;    /* for queries to other nodes, if clustered */
 };
 
 /*
- * Binds what the setting "http" says; *ret is NULL if that is "no".  Where nothing is said, also if
- * the default is taken, which the log is told, or if there is no TCP port for clients.  Gives.
+ * Binds the address in the setting "http".  *ret is NULL for "no".  Without an explicit setting it
+ * is also NULL if the default port is in use (logged) or clients have no TCP port.  The caller owns
+ * the result.
  */
 MUST_CHECK err_t http_open(const struct http_config *config, struct http **ret,
                            struct err_detail *d);
-/* Writes "HTTP: PORT" if a port was asked for; else the file is as memcached writes it.  NULL is
- * fine. */
+/* Writes "HTTP: PORT", only if set explicitly: the default file matches memcached's.  NULL is
+ * allowed. */
 void http_write_ports(const struct http *h, FILE *out);
-/* Begins to answer; the workers run, and are kept.  NULL is fine. */
+/* Starts serving.  Stores workers, which must be running.  NULL is allowed. */
 MUST_CHECK err_t http_start(struct http *h, struct worker_threads *workers, struct err_detail *d);
-/* Ends all connections and threads, and frees.  Before the workers end.  NULL is fine. */
+/* Ends all connections and threads, and frees.  Before the workers end.  NULL is allowed. */
 void http_stop(struct http *h);

@@ -10,9 +10,9 @@
 #include <unistd.h>
 
 #define TOKEN_MAX 512u /* bytes of a name and a password */
-#define PATIENCE  10   /* seconds: who knows the users may take his time */
+#define PATIENCE  10   /* seconds; an external user database may be slow */
 
-/* Reads "NAME:PASSWORD"; false: it is something else. */
+/* Extracts "NAME:PASSWORD".  Returns false if the header is malformed. */
 static bool
 token_read(struct slice authorization, char out[TOKEN_MAX], size_t *ret_len)
 {
@@ -32,7 +32,7 @@ token_read(struct slice authorization, char out[TOKEN_MAX], size_t *ret_len)
     return true;
 }
 
-/* Says it to a worker; true if he answers that it is right. */
+/* Sends the credentials to a worker.  True if it accepts them. */
 static bool
 token_try(int fd, const char *token, size_t len)
 {

@@ -1,8 +1,8 @@
 /*
- * http_auth.h - who comes by HTTP logs in as other clients do.
+ * http_auth.h - authenticates HTTP clients against the node's users.
  *
- * A worker is asked, with the words of the text protocol and as if he came himself: so there is one
- * place that knows who is right, and one that counts who guesses.  Any thread.
+ * It logs in to a worker over the text protocol with the client's address, so password checks and
+ * login throttling stay in one place.  Any thread.  Tested in t/system/auth.py.
  */
 #pragma once
 #include "base/slice.h"
@@ -11,7 +11,7 @@
 struct conn_addr;
 struct internal_client;
 
-/* True if the header Authorization names a user and his password: Basic, or NAME:PASSWORD as a
- * bearer token.  Waits for the answer. */
+/* True if the Authorization header has valid credentials: Basic, or NAME:PASSWORD as a bearer
+ * token.  Blocks. */
 bool http_auth_enters(struct internal_client *i, const struct conn_addr *from,
                       struct slice authorization);

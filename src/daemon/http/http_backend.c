@@ -3,10 +3,10 @@
 #include "daemon/client/internal_client.h"
 #include "daemon/peer/peer_text.h"
 
-/* This node may have to wait for another, which it does not for long. */
+/* The local timeout allows for commands forwarded to other nodes. */
 #define HERE_TIMEOUT  (10 * USEC_PER_SEC)
 #define THERE_TIMEOUT (2 * USEC_PER_SEC)
-#define GATHER_MAX    16384u /* bytes: shorter parts leave together */
+#define GATHER_MAX    16384u /* bytes: shorter parts are sent together */
 
 void
 http_backend_init(struct http_backend *door, struct internal_client *inlet,
@@ -45,7 +45,7 @@ http_backend_open(struct http_backend *door, const char *place, struct text_clie
     return e;
 }
 
-/* A connection to this node that somebody has used before; false: there is none. */
+/* Takes a local connection from the pool.  False if it is empty. */
 static bool
 door_take(struct http_backend *door, struct text_client *ret)
 {
@@ -60,11 +60,11 @@ door_take(struct http_backend *door, struct text_client *ret)
     return found;
 }
 
-/* Keeps a connection on which nothing is left to be read, or closes it. */
+/* Returns a fully read connection to the pool, or closes it. */
 static void
 door_give(struct http_backend *door, struct text_client *a)
 {
-    /* One large value is no reason to hold so much memory for ever. */
+    /* Release a buffer that a large value has grown. */
     if (a->in.cap > 16 * GATHER_MAX) {
         buf_free(&a->in);
         a->used = 0;
@@ -79,7 +79,7 @@ door_give(struct http_backend *door, struct text_client *a)
     text_client_close(a);
 }
 
-/* Sends all parts in as few pieces as there need be. */
+/* Sends all parts in as few writes as possible. */
 static err_t
 door_send(struct text_client *a, const struct slice *part, size_t parts, struct err_detail *d)
 {
@@ -104,7 +104,7 @@ door_send(struct text_client *a, const struct slice *part, size_t parts, struct 
     return e;
 }
 
-/* The bytes of a value that follow such a line, with their line end; 0: none do. */
+/* Returns the length of the value after this line, with its CRLF; 0 if none follows. */
 static uint64_t
 value_behind(struct slice line)
 {

@@ -1,7 +1,8 @@
 /*
- * http_backend.h - how the threads of HTTP ask nodes: this one by the inlet, others by errands.
+ * http_backend.h - sends the queries of HTTP threads to this node or to other nodes.
  *
- * http_backend_ask() is the door of admin/admin.h.  Any thread, until http_backend_fini().
+ * It uses internal_client.h and peer_text.h.  Any thread, until http_backend_fini().  Tested in
+ * t/system/http_api.py.
  */
 #pragma once
 #include "base/buf.h"
@@ -11,15 +12,15 @@
 #include <pthread.h>
 #include <stddef.h>
 
-#define HTTP_BACKEND_IDLE 8 /* connections to this node that are kept for the next question */
+#define HTTP_BACKEND_IDLE 8 /* pooled connections to this node */
 
 struct peer_text;
 struct internal_client;
 
 struct http_backend {
-    struct internal_client *inlet; /* kept */
-    const struct peer_text *errand; /* kept */
-    pthread_mutex_t lock;          /* of what follows; never held while anything waits */
+    struct internal_client *inlet; /* not owned */
+    const struct peer_text *errand; /* not owned */
+    pthread_mutex_t lock;          /* protects the fields below; never held while blocking */
     unsigned count;
     struct text_client idle[HTTP_BACKEND_IDLE];
 };
@@ -28,8 +29,8 @@ void http_backend_init(struct http_backend *door, struct internal_client *inlet,
                        const struct peer_text *errand);
 void http_backend_fini(struct http_backend *door);
 
-/* Connects to the cluster port at place, or to this node if it is NULL.  The caller closes *ret;
- * place is kept. */
+/* Connects to the cluster port at place, or to this node if that is NULL.  Stores place.  The
+ * caller closes *ret. */
 MUST_CHECK err_t http_backend_open(struct http_backend *door, const char *place,
                                    struct text_client *ret, struct err_detail *d);
 /* See struct admin_door; arg is the struct http_backend. */

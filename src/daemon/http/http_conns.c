@@ -10,20 +10,20 @@ http_conns_init(struct http_conns *c)
     (void)pthread_mutex_init(&c->lock, NULL);
 }
 
-/* The place of that one, or (NULL) a free one; HTTP_CONNECTIONS_MAX: there is none. */
+/* Returns the slot of conn, or a free slot for NULL; HTTP_CONNECTIONS_MAX if there is none. */
 static unsigned
-crowd_find(const struct http_conns *c, const void *who)
+crowd_find(const struct http_conns *c, const void *conn)
 {
     unsigned i = 0;
 
-    while (i < HTTP_CONNECTIONS_MAX && c->guest[i].who != who) {
+    while (i < HTTP_CONNECTIONS_MAX && c->guest[i].conn != conn) {
         i++;
     }
     return i;
 }
 
 void
-http_conns_enter(struct http_conns *c, const void *who, int fd, const struct conn_addr *from,
+http_conns_enter(struct http_conns *c, const void *conn, int fd, const struct conn_addr *from,
                  usec_t now)
 {
     unsigned i;
@@ -36,7 +36,7 @@ http_conns_enter(struct http_conns *c, const void *who, int fd, const struct con
         atomic_fetch_add_explicit(&c->sent_away, 1, memory_order_relaxed);
     }
     if (i < HTTP_CONNECTIONS_MAX) {
-        c->guest[i] = (struct http_guest){ .who = who, .fd = fd };
+        c->guest[i] = (struct http_guest){ .conn = conn, .fd = fd };
         c->seat[i].since = now;
         memcpy(c->seat[i].ip, from->u.ip, sizeof c->seat[i].ip);
     }
@@ -44,12 +44,12 @@ http_conns_enter(struct http_conns *c, const void *who, int fd, const struct con
 }
 
 void
-http_conns_note(struct http_conns *c, const void *who, usec_t now)
+http_conns_note(struct http_conns *c, const void *conn, usec_t now)
 {
     unsigned i;
 
     (void)pthread_mutex_lock(&c->lock);
-    i = crowd_find(c, who);
+    i = crowd_find(c, conn);
     if (i < HTTP_CONNECTIONS_MAX) {
         c->seat[i].since = now;
     }
@@ -57,14 +57,14 @@ http_conns_note(struct http_conns *c, const void *who, usec_t now)
 }
 
 void
-http_conns_leave(struct http_conns *c, const void *who)
+http_conns_leave(struct http_conns *c, const void *conn)
 {
     unsigned i;
 
     (void)pthread_mutex_lock(&c->lock);
-    i = crowd_find(c, who);
+    i = crowd_find(c, conn);
     if (i < HTTP_CONNECTIONS_MAX) {
-        c->guest[i].who = NULL;
+        c->guest[i].conn = NULL;
     }
     (void)pthread_mutex_unlock(&c->lock);
 }

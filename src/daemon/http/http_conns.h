@@ -1,9 +1,9 @@
 /*
- * http_conns.h - who is connected to HTTP, and who makes room when there are too many.
+ * http_conns.h - limits HTTP connections and evicts idle ones.
  *
- * Anybody may connect and say nothing.  So that others are answered all the same, a newcomer whom
- * there is no room for takes the place of somebody who waits: of the address that holds the most
- * places, whoever has been silent longest (net/conn_evict.h).  Who is being answered is left alone.
+ * Idle connections must not lock out other clients.  At the limit, a new connection replaces the
+ * longest-idle one of the address with the most connections (net/conn_evict.h).  A connection is
+ * never evicted while it is being answered.
  *
  * Any thread.
  */
@@ -17,24 +17,22 @@
 #define HTTP_CONNECTIONS_MAX 64
 
 struct http_conns {
-    pthread_mutex_t        lock; /* of the seats; never held while anything waits */
+    pthread_mutex_t        lock; /* protects the slots; never held while blocking */
     struct http_guest {
-        const void        *who; /* NULL: nobody */
+        const void        *conn; /* NULL: free slot */
         int                fd;
     } guest[HTTP_CONNECTIONS_MAX];
-    /* since: he said something, or was answered */
+    /* since: time of the last request or response */
     struct conn_evict_slot seat[HTTP_CONNECTIONS_MAX];
-    _Atomic int64_t        sent_away; /* connections, ever */
+    _Atomic int64_t        sent_away; /* total closed at the limit */
 };
 
 void http_conns_init(struct http_conns *c);
-/*
- * who has connected; fd stays open until http_conns_leave().  Shuts down the socket of somebody who
- * makes room for him, or if there is nobody, his own.
- */
-void http_conns_enter(struct http_conns *c, const void *who, int fd, const struct conn_addr *from,
+/* Registers a connection; fd must stay open until http_conns_leave().  At the limit, shuts down
+ * an idle connection, or the new one if none is idle. */
+void http_conns_enter(struct http_conns *c, const void *conn, int fd, const struct conn_addr *from,
                       usec_t now);
-/* He has said something, or has been answered; now is 0 while he is being answered. */
-void http_conns_note(struct http_conns *c, const void *who, usec_t now);
-/* His socket is about to be closed. */
-void http_conns_leave(struct http_conns *c, const void *who);
+/* Records activity.  Pass 0 for now while the connection is being answered. */
+void http_conns_note(struct http_conns *c, const void *conn, usec_t now);
+/* Call before the socket is closed. */
+void http_conns_leave(struct http_conns *c, const void *conn);

@@ -33,10 +33,8 @@ http_listener_from(struct MHD_Connection *connection)
     return sockaddr_conv_of(&from);
 }
 
-/*
- * Behind a relay nobody sees any more which address a client called.  Who called his own is at
- * home, so his address becomes loopback, from which he might as well have called.
- */
+/* The TLS proxy hides the destination address.  A client that connected to its own address is
+ * local, so its address is rewritten to loopback. */
 static void
 peer_settle(int fd, struct sockaddr_storage *peer)
 {
@@ -161,7 +159,7 @@ http_listener_open(struct http_listener *p, struct node *n, struct client_certs 
             p->is_loopback = p->is_loopback && is_loopback(&l->local);
             p->count++;
         } else if (e != ERR_INUSE && e != ERR_DENIED && (ai->ai_next != NULL || p->count > 0)) {
-            e = ERR_OK; /* a family that this machine does not have */
+            e = ERR_OK; /* unsupported address family */
         }
     }
     if (found != NULL) {

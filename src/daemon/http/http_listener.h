@@ -1,8 +1,7 @@
 /*
- * http_listener.h - where HTTP is served: the addresses, TLS if it is spoken there, and how
- * connections come to the library that serves them.
+ * http_listener.h - accepts HTTP and HTTPS connections and passes them to libmicrohttpd.
  *
- * Main thread.
+ * Main thread.  Tested in t/system/http_api.py.
  */
 #pragma once
 #include "base/err.h"
@@ -20,13 +19,13 @@ struct client_certs;
 struct node;
 
 struct http_listener {
-    struct node         *node;   /* kept */
-    struct client_certs *certs;  /* kept; NULL: there is no TLS */
-    struct loop         *loop;   /* kept */
-    struct MHD_Daemon   *server; /* kept; from http_listener_start() on */
+    struct node         *node;   /* not owned */
+    struct client_certs *certs;  /* not owned; NULL: there is no TLS */
+    struct loop         *loop;   /* not owned */
+    struct MHD_Daemon   *server; /* not owned; from http_listener_start() on */
     enum listen_addr_tls tls;    /* LISTEN_ADDR_TLS_OFF: plain */
     char                 host[LISTEN_ADDR_HOST_MAX + 1];
-    bool                 is_loopback; /* nobody from elsewhere gets here */
+    bool                 is_loopback; /* unreachable from other hosts */
     unsigned             count;
     struct listener      listener[HTTP_LISTENERS_MAX];
     struct ev_timer      retry; /* after a shortage of descriptors */
@@ -38,14 +37,14 @@ struct http_listener {
 MUST_CHECK err_t http_listener_open(struct http_listener *p, struct node *n,
                                     struct client_certs *certs, const struct settings_http *place,
                                     struct err_detail *d);
-/* The port of its first, second, ... address; 0: it has not so many. */
+/* Returns the port of the address with this index, or 0 if there is none. */
 unsigned http_listener_number(const struct http_listener *p, unsigned which);
-/* Keeps the crowd: the library's MHD_OPTION_NOTIFY_CONNECTION, with the port. */
+/* Callback for MHD_OPTION_NOTIFY_CONNECTION that updates http_conns.  arg is the listener. */
 void http_listener_on_connection(void *arg, struct MHD_Connection *connection, void **context,
                                  enum MHD_ConnectionNotificationCode what);
-/* Where a connection comes from.  Any thread. */
+/* Returns the client's address.  Any thread. */
 struct conn_addr http_listener_from(struct MHD_Connection *connection);
 /* Begins to accept. */
 void http_listener_start(struct http_listener *p, struct loop *loop, struct MHD_Daemon *server);
-/* Accepts nobody any more.  Twice is fine. */
+/* Stops accepting.  Idempotent. */
 void http_listener_close(struct http_listener *p);

@@ -10,21 +10,21 @@
 #define NODES_MAX    64      /* watched at once; events of more are not shown */
 #define LINE_BYTES   4096u   /* bytes; no watcher writes a longer line */
 #define FAILURES_MAX 7       /* attempts to reach a node, in two minutes */
-#define OUT_MAX      262144u /* bytes made before the client is sent some */
+#define OUT_MAX      262144u /* bytes buffered before sending */
 
 enum { POLL_STOP, POLL_CLIENT, POLL_NODES };
 
-/* A node, or one that is gone: its place may be taken by the next. */
+/* The watcher on one node.  The slot of a closed watcher can be reused. */
 struct watched {
     struct text_client ask;
-    struct buf rest;              /* a line whose end is not there yet */
-    char place[CLUSTER_NAME_MAX]; /* empty: this one */
-    unsigned failures;            /* attempts in a row to reach it */
-    usec_t again_at;              /* no other before */
+    struct buf rest;              /* incomplete line */
+    char place[CLUSTER_NAME_MAX]; /* empty: the local node */
+    unsigned failures;            /* consecutive failed connection attempts */
+    usec_t again_at;              /* earliest retry */
 };
 
 struct http_stream {
-    struct http_backend *door; /* kept */
+    struct http_backend *door; /* not owned */
     struct admin_events events;
     struct buf places; /* of the other nodes, see admin_events_places() */
     struct buf out;
@@ -38,7 +38,7 @@ struct http_stream {
 
 /* -- lines ------------------------------------------------------------------------------------- */
 
-/* Makes events of the whole lines that there are; false: the watcher is not to be read any more. */
+/* Converts complete lines to events.  Returns false if the watcher must be closed. */
 static bool
 take_lines(struct http_stream *s, struct watched *w)
 {
@@ -57,7 +57,6 @@ take_lines(struct http_stream *s, struct watched *w)
     return rest.len <= LINE_BYTES;
 }
 
-/* Something can be read. */
 static bool
 read_node(struct http_stream *s, struct watched *w)
 {
@@ -77,7 +76,7 @@ watch_end(struct watched *w)
     buf_free(&w->rest);
 }
 
-/* Connects to a node and has it show what happens; place is empty for this one. */
+/* Connects to a node and starts a watcher.  place is empty for the local node. */
 static err_t
 watch_begin(struct http_stream *s, struct watched *w, const char *place, struct err_detail *d)
 {
@@ -97,7 +96,7 @@ watch_begin(struct http_stream *s, struct watched *w, const char *place, struct 
         e = err_set(d, ERR_DENIED, "the node says: %.*s", (int)(line.len < 100 ? line.len : 100),
                     line.ptr);
     }
-    /* What came with that line would make no socket readable any more. */
+    /* Data buffered with that line would not wake poll(). */
     if (!e && text_client_has_more(&w->ask) && !read_node(s, w)) {
         e = err_set(d, ERR_IO, "the watcher ended at once");
     }
@@ -107,7 +106,7 @@ watch_begin(struct http_stream *s, struct watched *w, const char *place, struct 
     return e;
 }
 
-/* The place of the watcher of a node, which may have one already; NULL: there is no room. */
+/* Returns the node's slot or a free one; NULL if all are in use. */
 static struct watched *
 watch_slot(struct http_stream *s, const char *place)
 {
@@ -134,10 +133,8 @@ watch_slot(struct http_stream *s, const char *place)
     return free_one;
 }
 
-/*
- * Watches a node, if it is not watched.  While one is tried nothing is shown, so each attempt waits
- * twice as long as the one before, and after some there is none.
- */
+/* Starts a missing watcher.  An attempt blocks the stream, so retries back off exponentially and
+ * end at FAILURES_MAX. */
 static void
 watch_try(struct http_stream *s, const char *place)
 {
@@ -158,15 +155,13 @@ watch_try(struct http_stream *s, const char *place)
     s->missing = s->missing || w->failures < FAILURES_MAX;
 }
 
-/*
- * Watches the other nodes, as far as they are there: that one tells nothing is no reason to end.
- * False: no memory, or this node does not say who they are.
- */
+/* Watches the other nodes that are reachable.  Returns false if out of memory or if the member
+ * list is unavailable. */
 static bool
 watch_others(struct http_stream *s)
 {
     for (size_t i = 1; i < s->nodes && s->events.joined; i++) {
-        s->node[i].failures = 0; /* it may be the one that has come */
+        s->node[i].failures = 0; /* it may be the node that joined */
         s->node[i].again_at = 0;
     }
     s->events.joined = false;
@@ -224,7 +219,7 @@ http_stream_close(struct http_stream *s)
 
 /* -- reading ----------------------------------------------------------------------------------- */
 
-/* TLS has read what the socket does not show any more. */
+/* True if TLS has buffered input, which poll() does not report. */
 static bool
 has_more(const struct watched *w)
 {

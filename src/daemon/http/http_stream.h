@@ -1,7 +1,7 @@
 /*
- * http_stream.h - one client that is shown events: the watchers behind it, and the bytes for it.
+ * http_stream.h - streams events from watchers on the nodes to one HTTP client.
  *
- * The thread of its connection, which waits in http_stream_read().
+ * All calls: the connection's thread.  Tested in t/system/http_api.py.
  */
 #pragma once
 #include "admin/admin_events.h"
@@ -11,14 +11,12 @@
 struct http_backend;
 struct http_stream;
 
-/*
- * Begins to watch what response is about.  client is the socket of who is shown it, whose end ends
- * the stream; stop becomes readable when the process ends.  Gives.
- */
+/* Starts the watchers that response asks for.  The stream ends when the socket client closes or
+ * stop becomes readable, at shutdown.  The caller owns the result. */
 MUST_CHECK err_t http_stream_open(const struct admin *a, const struct admin_response *response,
                                   struct http_backend *door, int client, int stop,
                                   struct http_stream **ret, struct err_detail *d);
-/* Waits for something to tell and writes up to max bytes of it; 0: it is over. */
+/* Blocks until there is output and copies up to max bytes.  Returns 0 at the end of the stream. */
 size_t http_stream_read(struct http_stream *s, char *out, size_t max);
-/* NULL is fine. */
+/* NULL is allowed. */
 void http_stream_close(struct http_stream *s);

@@ -17,19 +17,19 @@ struct relay {
     struct channel client;
     int server;
     bool client_ended, server_ended;
-    usec_t parting; /* since when the server is gone; 0: it is there */
+    usec_t parting; /* when the server closed; 0: still open */
     size_t up, up_sent, down, down_sent; /* bytes */
     char to_server[PIECE], to_client[PIECE];
 };
 
-/* True unless a call failed for good. */
+/* True unless the call failed permanently. */
 static bool
 may_go_on(ssize_t n)
 {
     return n >= 0 || errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR;
 }
 
-/* What the client says; false: it is over. */
+/* Relays client to server.  Returns false if the connection has ended. */
 static bool
 relay_up(struct relay *r)
 {
@@ -50,7 +50,7 @@ relay_up(struct relay *r)
         r->up_sent += n > 0 ? (size_t)n : 0;
         r->up = r->up_sent == r->up ? 0 : r->up;
         if (n < 0 && errno == EPIPE) {
-            /* It has heard enough, of a body that is too long, say; its answer is still to come. */
+            /* The server stopped reading (an oversized body, say), but its response follows. */
             r->client_ended = true;
             r->up = 0;
             return true;
@@ -59,7 +59,7 @@ relay_up(struct relay *r)
     return may_go_on(n);
 }
 
-/* What the server says. */
+/* Relays server to client. */
 static bool
 relay_down(struct relay *r)
 {
@@ -81,8 +81,8 @@ relay_down(struct relay *r)
     return may_go_on(n);
 }
 
-/* The server is gone, which had room for so many at once: who takes long over its last words keeps
- * his thread until others want it. */
+/* Starts lingering.  The server's connection limit no longer applies, so a slow client keeps its
+ * thread only until the slot is needed. */
 static void
 relay_part(struct relay *r)
 {
@@ -108,7 +108,7 @@ relay_part(struct relay *r)
     (void)pthread_mutex_unlock(&all->lock);
 }
 
-/* Waits until there is something to do; false: the client does not take the server's last words. */
+/* Waits for I/O.  Returns false if the client does not read the remaining output. */
 static bool
 relay_wait(struct relay *r, bool unsent)
 {
@@ -132,13 +132,13 @@ relay_wait(struct relay *r, bool unsent)
         return false;
     }
     if ((at[0].events & POLLIN) == 0 && (at[0].revents & (POLLHUP | POLLERR)) != 0) {
-        return false; /* nobody is there to be answered */
+        return false; /* the client has disconnected */
     }
     if ((at[1].revents & (POLLHUP | POLLERR)) == 0) {
         return true;
     }
     relay_part(r);
-    /* Its last words are still to come: they are read when there is room for them. */
+    /* The server's remaining output is read once the buffer is free. */
     return r->down == 0 || poll(at, 1, patience) > 0;
 }
 
