@@ -16,7 +16,7 @@ static const enum setting_id file[] = {
 
 #define FILES (sizeof file / sizeof *file)
 
-/* The same file from the root on; links in it stay what they are. */
+/* Makes path absolute without resolving symbolic links. */
 static err_t
 path_complete(const char *what, const char *path, char ret[SETTINGS_TEXT_MAX], struct err_detail *d)
 {

@@ -1,20 +1,19 @@
 /*
- * config_paths.h - the files that settings name and a running node reads again.
+ * config_paths.h - resolves and checks the paths of files that a running node reloads.
  *
- * At start, before threads.
+ * Call before threads start.  Tested in t/system/privileges.py.
  */
 #pragma once
 
 #include "base/err.h"
 
-/* in the environment: memcached's name for such a file */
+/* memcached's environment variable for the password file. */
 #define CONFIG_PATHS_USERS "MEMCACHED_SASL_PWDB"
 
 struct settings;
 
-/* Names those from the root on that are named from here: a daemon moves to / when it is ready.
- * ERR_IO: nobody knows where we are; ERR_RANGE: such a name is too long. */
+/* Makes relative paths absolute, because a daemon changes to /. ERR_IO: unknown working
+ * directory; ERR_RANGE: path too long. */
 MUST_CHECK err_t config_paths_complete(struct settings *s, struct err_detail *d);
-/* Logs which of them this process could read at the start and cannot any more: call it when root is
- * given up. */
+/* Logs the files that have become unreadable.  Call after dropping privileges. */
 void config_paths_check(const struct settings *s);

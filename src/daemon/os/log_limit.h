@@ -1,5 +1,7 @@
 /*
  * log_limit.h - limits log lines per second and counts the suppressed ones.
+ *
+ * Exercised through the slow log in t/system/inside.py.
  */
 #pragma once
 #include "base/clock.h"

@@ -15,8 +15,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define WAITING_MAX  (256u << 10) /* bytes of lines that wait */
-#define STOP_SECONDS 2            /* for a disk that does not answer */
+#define WAITING_MAX  (256u << 10) /* bytes of buffered lines */
+#define STOP_SECONDS 2            /* flush timeout */
 #define PATH_ROOM    (SETTINGS_TEXT_MAX + 4096)
 
 struct lines {
@@ -24,31 +24,31 @@ struct lines {
     char   bytes[WAITING_MAX];
 };
 
-/* What the thread alone touches, once it runs. */
+/* Owned by the log thread once it runs. */
 struct file {
     int      fd;
     char     path[PATH_ROOM]; /* empty: standard error */
     uint64_t size;
     uint64_t size_max;        /* 0: no limit */
-    unsigned kept;            /* files that were put aside */
-    bool     failed;          /* the last write did */
+    unsigned kept;            /* rotated files to keep */
+    bool     failed;          /* the last write failed */
 };
 
 static struct logger {
-    pthread_mutex_t lock;     /* of all but opened, writing and, once it was started, file */
+    pthread_mutex_t lock;     /* protects all but opened, writing and, once started, file */
     pthread_cond_t  changed;
     pthread_t       id;
     bool            opened, started, stop, reopen;
     enum log_form   form;     /* of lines, once it runs */
-    uint64_t        lost;     /* lines there was no room for */
-    struct lines   *filling, *writing; /* they change places */
+    uint64_t        lost;     /* dropped lines */
+    struct lines   *filling, *writing; /* double buffer */
     struct lines    lines[2];
     struct file     file;
 } logger = { .lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER };
 
 /* -- the file ---------------------------------------------------------------------------------- */
 
-/* Opens it, at its end.  The one before stays if that fails. */
+/* Opens the file for appending.  On failure the previous file stays open. */
 static bool
 file_open(struct file *f)
 {
@@ -58,7 +58,7 @@ file_open(struct file *f)
     if (fd < 0) {
         return false;
     }
-    if (f->fd >= 0) { /* its number stays: a crash writes there without asking */
+    if (f->fd >= 0) { /* Keep the descriptor number: the crash handler writes to it. */
         (void)dup3(fd, f->fd, O_CLOEXEC);
         (void)close(fd);
     } else {
@@ -68,7 +68,7 @@ file_open(struct file *f)
     return true;
 }
 
-/* Says what became of the log where somebody may still see it. */
+/* Reports a log file error on standard error. */
 static void
 file_complain(const struct file *f, const char *what)
 {
@@ -80,7 +80,7 @@ file_complain(const struct file *f, const char *what)
     log_put_stderr(line, (size_t)n < sizeof line ? (size_t)n : sizeof line - 1);
 }
 
-/* FILE becomes FILE.1, that FILE.2, and so on; the last one is gone. */
+/* Rotates: FILE becomes FILE.1, FILE.1 becomes FILE.2, and so on.  The oldest is deleted. */
 static void
 file_put_aside(struct file *f)
 {
@@ -90,7 +90,7 @@ file_put_aside(struct file *f)
         snprintf(to, sizeof to, "%s.%u", f->path, i);
         snprintf(from, sizeof from, i > 1 ? "%s.%u" : "%s", f->path, i - 1);
         if (rename(from, to) < 0 && errno != ENOENT) {
-            f->size = 0; /* it goes on in the same file, and tries again after as much */
+            f->size = 0; /* keep this file and retry after another size_max bytes */
             file_complain(f, "rotate");
             return;
         }
@@ -101,7 +101,7 @@ file_put_aside(struct file *f)
     }
 }
 
-/* How many of the bytes, whole lines, fit into the file; 0: not one. */
+/* Returns how many bytes of whole lines fit into the file. */
 static size_t
 file_room(const struct file *f, const char *bytes, size_t n)
 {
@@ -115,10 +115,8 @@ file_room(const struct file *f, const char *bytes, size_t n)
     return end != NULL ? (size_t)(end + 1 - bytes) : 0;
 }
 
-/*
- * What was written of a line whose rest finds no room is taken back, so that those that come later
- * begin where lines do.  Returns how many lines of the rest are lost.
- */
+/* Truncates a partly written line, so that later lines stay intact.  Returns the number of lost
+ * lines. */
 static uint64_t
 file_give_up(struct file *f, const char *begin, const char *at, size_t n)
 {
@@ -136,7 +134,7 @@ file_give_up(struct file *f, const char *begin, const char *at, size_t n)
     return lost;
 }
 
-/* Whether it is worth another try: a pipe or a terminal that is full has its reader to wait for. */
+/* True if the write should be retried.  Blocks while a pipe or terminal is full. */
 static bool
 file_awaits(const struct file *f)
 {
@@ -145,7 +143,7 @@ file_awaits(const struct file *f)
     return errno == EINTR || (errno == EAGAIN && poll(&room, 1, -1) >= 0);
 }
 
-/* Writes whole lines; returns how many there was no room for. */
+/* Writes whole lines.  Returns the number of lost lines. */
 static uint64_t
 file_write(struct file *f, const char *bytes, size_t n)
 {
@@ -171,7 +169,7 @@ file_write(struct file *f, const char *bytes, size_t n)
                 file_complain(f, "write to");
             }
             f->failed = true;
-            return file_give_up(f, begin, bytes, n); /* what comes later may have more luck */
+            return file_give_up(f, begin, bytes, n); /* later writes may succeed */
         }
         f->failed = false;
         f->size += (uint64_t)done;
@@ -183,7 +181,7 @@ file_write(struct file *f, const char *bytes, size_t n)
 
 /* -- the thread -------------------------------------------------------------------------------- */
 
-/* Once there is room again: this is a line, too. */
+/* Logs the number of dropped lines once writing works again. */
 static void
 lost_log(struct logger *g, uint64_t *lost)
 {
@@ -229,7 +227,7 @@ logger_main(void *arg)
     return NULL;
 }
 
-/* The way in of all lines. */
+/* The output function of base/log.h. */
 static void
 logger_put(const char *line, size_t n)
 {
@@ -239,7 +237,7 @@ logger_put(const char *line, size_t n)
     pthread_mutex_lock(&g->lock);
     l = g->filling;
     if (!g->started) {
-        g->lost += file_write(&g->file, line, n); /* there is nobody yet who must not wait */
+        g->lost += file_write(&g->file, line, n); /* no event loop runs yet */
     } else if (n <= sizeof l->bytes - l->used) {
         memcpy(l->bytes + l->used, line, n);
         l->used += n;
@@ -268,10 +266,8 @@ path_set(char out[PATH_ROOM], const char *path, struct err_detail *d)
     return ERR_OK;
 }
 
-/*
- * With the rights of the user that the process will be (-1: it stays who it is): he may change the
- * file's folder, and a link there must not open what is root's.
- */
+/* Opens the file as the unprivileged user (-1: the current one).  That user may control the
+ * directory, and a symbolic link there must not open a file of root. */
 static bool
 file_open_as(struct file *f, uid_t owner, gid_t group)
 {
@@ -333,7 +329,7 @@ logger_open(const struct settings_log *s, uid_t owner, gid_t group, struct err_d
     g->form = s->log_format == SETTINGS_LOG_JSON ? LOG_FORM_JSON
               : to_file || !log_to_journal()     ? LOG_FORM_DATED
                                                  : LOG_FORM_PLAIN;
-    /* Whoever starts the node by hand reads why it does not, and knows the time. */
+    /* Startup errors on standard error need no timestamp. */
     log_set_output(g->form == LOG_FORM_DATED && !to_file ? LOG_FORM_PLAIN : g->form, logger_put);
     panic_set_log(to_file ? g->file.fd : -1);
     return ERR_OK;

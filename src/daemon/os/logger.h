@@ -1,9 +1,8 @@
 /*
- * logger.h - where the log goes: a thread writes it, so that no loop ever waits for a disk, a pipe
- * or a terminal.
+ * logger.h - writes and rotates the log in a thread, so that no event loop blocks on it.
  *
- * Lines wait in memory; what there is no room for, because a disk is slow or full, is lost and
- * counted, and the log says so when it goes on.  There is one log in a process.  All calls: main.
+ * Lines are buffered.  If the output is slow or full, they are dropped, and their count is logged
+ * later.  There is one logger per process.  Main thread.  Tested in t/system/inside.py.
  */
 #pragma once
 #include "base/err.h"
@@ -11,18 +10,16 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-/*
- * Lines go to standard error or s->log_file from now on, as s says, but whoever has one waits for
- * it.  The file is opened as owner, who has to do it again; (uid_t)-1: nobody else.
- */
+/* Directs the log to standard error or s->log_file.  Writes block until logger_start().  The
+ * file is opened as owner, the user that will reopen it; (uid_t)-1: the current user. */
 MUST_CHECK err_t logger_open(const struct settings_log *s, uid_t owner, gid_t group,
                              struct err_detail *d);
-/* Starts the thread: before others, and after root was given up. */
+/* Starts the thread.  Call after dropping privileges and before other threads start. */
 MUST_CHECK err_t logger_start(struct err_detail *d);
 /* True if lines go to a file. */
 bool logger_has_file(void);
-/* That was moved away: begins a new one, soon.  Does not wait. */
+/* Reopens the file after external rotation.  Does not block. */
 void logger_reopen(void);
-/* Writes what waits, unless that takes more than a second or two; then lines go to standard error
- * again.  Fine if it was not started, or opened. */
+/* Flushes for up to two seconds, then directs the log to standard error again.  Allowed if the
+ * logger was never opened or started. */
 void logger_stop(void);

@@ -30,10 +30,8 @@ privileges_find(const char *name, struct privileges *ret, struct err_detail *d)
     return ERR_OK;
 }
 
-/*
- * An ordinary user may have some from a service manager, to bind low ports.  If there are none we
- * do not ask: the manager may have forbidden the question.
- */
+/* A service manager may grant capabilities to bind low ports.  Without any, capset() is skipped,
+ * because the manager may forbid that call. */
 static bool
 capabilities_drop(void)
 {
@@ -48,7 +46,7 @@ capabilities_drop(void)
     return syscall(SYS_capset, &head, none) == 0;
 }
 
-/* Whether it is so, and stays so: a system that says yes and does nothing is none to rely on. */
+/* Verifies that the switch of user took effect and cannot be reversed. */
 static bool
 identity_is(const struct privileges *p)
 {
@@ -90,7 +88,7 @@ privileges_drop(const struct privileges *p, struct err_detail *d)
 err_t
 privileges_seal(bool core_dumps, struct err_detail *d)
 {
-    /* Who has changed the user counts as not to be dumped, unless he says so again. */
+    /* A switch of user clears the dumpable flag, so set it explicitly. */
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0 ||
         prctl(PR_SET_DUMPABLE, core_dumps ? 1 : 0, 0, 0, 0) < 0) {
         return err_set(d, ERR_DENIED, "failed to restrict the process: %s", strerror(errno));

@@ -1,8 +1,7 @@
 /*
- * privileges.h - what the process may do once it is built: root is for binding ports only, and
- * nobody looks into a process that holds keys.
+ * privileges.h - drops root privileges and protects process memory, which holds keys.
  *
- * At start, before threads.
+ * Call before threads start.  Tested in t/system/privileges.py.
  */
 #pragma once
 #include "base/err.h"
@@ -10,25 +9,19 @@
 #include <sys/types.h>
 
 struct privileges {
-    bool  change; /* started as root: become somebody else */
+    bool  change; /* started as root: must switch user */
     uid_t uid;
     gid_t gid;
 };
 
-/*
- * Decides who to be.  name is -u's; root must name somebody (ERR_INVALID) who exists (ERR_UNKNOWN);
- * for anybody else it means nothing, as with memcached.
- */
+/* Looks up the user of -u.  For root, name is required (ERR_INVALID) and must exist
+ * (ERR_UNKNOWN).  Otherwise it is ignored, as in memcached. */
 MUST_CHECK err_t privileges_find(const char *name, struct privileges *ret, struct err_detail *d);
 
-/*
- * Becomes that user for good: groups, gid, uid.  Who is not root afterwards has no capability left,
- * whoever gave it to us.  ERR_DENIED also if the way back is still open.
- */
+/* Switches groups, gid and uid permanently.  A non-root process also loses all capabilities.
+ * Fails with ERR_DENIED, also if the switch is reversible. */
 MUST_CHECK err_t privileges_drop(const struct privileges *p, struct err_detail *d);
 
-/*
- * No program that is started from here gets more rights than we have.  Without core_dumps no other
- * process of the same user may look into this one either, and it leaves no core behind.
- */
+/* Sets no_new_privs.  Without core_dumps, also forbids core files and inspection by other
+ * processes of the same user. */
 MUST_CHECK err_t privileges_seal(bool core_dumps, struct err_detail *d);

@@ -31,7 +31,7 @@ process_limit_files(size_t connections, size_t reserved, struct err_detail *d)
         struct rlimit higher = { .rlim_cur = want, .rlim_max = want };
 
         if (setrlimit(RLIMIT_NOFILE, &higher) == 0) {
-            return ERR_OK; /* root may */
+            return ERR_OK; /* root can raise the hard limit */
         }
         limit.rlim_cur = limit.rlim_max;
     }
@@ -65,10 +65,8 @@ err_t
 process_lock_memory(struct err_detail *d)
 {
     const struct rlimit all = { .rlim_cur = RLIM_INFINITY, .rlim_max = RLIM_INFINITY };
-    /*
-     * Once root is given up the limit holds for us, and with MCL_FUTURE every mapping above it
-     * fails.  The arena is there already, so without it little is left unlocked.
-     */
+    /* The limit applies after dropping root, and with MCL_FUTURE every mapping above it fails.
+     * The arena is already mapped, so little stays unlocked without that flag. */
     const int later = setrlimit(RLIMIT_MEMLOCK, &all) == 0 ? MCL_FUTURE : 0;
 
     if (mlockall(MCL_CURRENT | later) < 0) {
@@ -186,7 +184,7 @@ process_remove_pid(void)
     if (process_pid_path == NULL) {
         return;
     }
-    /* After dropping root the folder may not be ours any more: an empty file names nobody. */
+    /* After dropping root the directory may not be writable; empty the file instead. */
     if (unlink(process_pid_path) < 0 && truncate(process_pid_path, 0) < 0) {
         log_line(LOG_LEVEL_WARNING, "process: could not remove the pid file %s: %s",
                  process_pid_path, strerror(errno));

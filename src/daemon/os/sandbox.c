@@ -16,10 +16,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/*
- * Allowed whatever their arguments are: what we call, and what the C library, OpenSSL, GnuTLS and
- * the modules that look up names may call for us.  By name, since kinds of machines differ.
- */
+/* Allowed with any arguments: calls made by Magpie, the C library, OpenSSL, GnuTLS and name
+ * service modules.  Listed by name, because architectures differ. */
 static const char *const always[] = {
     /* files */
     "read", "write", "readv", "writev", "pread64", "pwrite64", "preadv", "pwritev", "preadv2",
@@ -32,7 +30,7 @@ static const char *const always[] = {
     "flock", "fcntl", "fcntl64", "dup", "dup2", "dup3", "pipe", "pipe2", "chmod", "fchmod",
     "fchmodat", "umask", "fadvise64", "fadvise64_64", "readahead", "copy_file_range", "sendfile",
     "sendfile64", "memfd_create",
-    /* sockets that are there */
+    /* existing sockets */
     "bind", "listen", "accept", "accept4", "connect", "getsockname", "getpeername", "getsockopt",
     "setsockopt", "send", "sendto", "sendmsg", "sendmmsg", "recv", "recvfrom", "recvmsg",
     "recvmmsg", "recvmmsg_time64", "shutdown",
@@ -44,7 +42,7 @@ static const char *const always[] = {
     /* time */
     "time", "gettimeofday", "clock_gettime", "clock_gettime64", "clock_getres",
     "clock_getres_time64", "nanosleep", "clock_nanosleep", "clock_nanosleep_time64", "times",
-    /* memory that is not to be executed */
+    /* non-executable memory */
     "brk", "munmap", "mremap", "madvise", "msync", "mincore", "mlock", "mlock2", "munlock",
     "mlockall", "munlockall", "membarrier",
     /* threads */
@@ -56,18 +54,15 @@ static const char *const always[] = {
     /* signals */
     "rt_sigaction", "rt_sigprocmask", "rt_sigreturn", "rt_sigpending", "rt_sigtimedwait",
     "rt_sigtimedwait_time64", "rt_sigsuspend", "sigaltstack", "sigreturn", "restart_syscall",
-    /* who and where we are */
+    /* process and system information */
     "getpid", "getppid", "getuid", "getuid32", "geteuid", "geteuid32", "getgid", "getgid32",
     "getegid", "getegid32", "getresuid", "getresuid32", "getresgid", "getresgid32", "getgroups",
     "getgroups32", "getpgrp", "getpgid", "getsid", "getrlimit", "ugetrlimit", "getrusage",
     "sysinfo", "uname", "getrandom",
 };
 
-/*
- * What a node never does is refused.  All that stands nowhere here, and calls below with other
- * arguments, do not exist (ENOSYS): so a C library newer than this list falls back to the calls it
- * used before.
- */
+/* These fail with EPERM.  Unlisted calls, and those below with other arguments, fail with
+ * ENOSYS, so that a newer C library falls back to older calls. */
 static const char *const never[] = {
     "execve", "execveat", "fork", "vfork", "ptrace", "process_vm_readv", "process_vm_writev",
     "kcmp", "pidfd_getfd", "mount", "umount2", "chroot", "pivot_root", "unshare", "setns", "bpf",
@@ -95,13 +90,13 @@ static const struct only only[] = {
     { "socketpair", 0, ALL, AF_UNIX },
     /* Threads.  clone3() has its flags in memory, where no filter sees them. */
     { "clone", 0, CLONE_THREAD, CLONE_THREAD },
-    /* Libraries may still be loaded, but nothing is executed that could be written. */
+    /* Libraries may still be loaded, but no mapping is both writable and executable. */
     { "mmap", 2, PROT_EXEC, 0 },
     { "mmap", 2, PROT_EXEC | PROT_WRITE, PROT_EXEC },
     { "mmap2", 2, PROT_EXEC, 0 },
     { "mmap2", 2, PROT_EXEC | PROT_WRITE, PROT_EXEC },
     { "mprotect", 2, PROT_EXEC, 0 },
-    { "prlimit64", 2, UINT64_MAX, 0 }, /* reads them */
+    { "prlimit64", 2, UINT64_MAX, 0 }, /* read only */
     { "prctl", 0, ALL, PR_SET_NAME },
     { "prctl", 0, ALL, PR_GET_NAME },
     { "prctl", 0, ALL, 0x53564d41 }, /* PR_SET_VMA: names of mappings */
@@ -112,7 +107,7 @@ static const struct only only[] = {
     { "ioctl", 1, ALL, SIOCGIFNAME },
 };
 
-/* Names that this machine or this libseccomp does not have are none. */
+/* Skips names unknown to this architecture or libseccomp. */
 static int
 rule_add(scmp_filter_ctx filter, uint32_t action, const char *name, unsigned count,
          const struct scmp_arg_cmp *arg)
@@ -157,7 +152,7 @@ sandbox_close(struct err_detail *d)
         rc = seccomp_attr_set(filter, SCMP_FLTATR_CTL_TSYNC, 1); /* all threads */
     }
     if (rc == 0) {
-        /* Or old kernels slow the whole process down for it, as if it ran code of strangers. */
+        /* Otherwise old kernels enable a slow speculative store bypass mitigation. */
         (void)seccomp_attr_set(filter, SCMP_FLTATR_CTL_SSB, 1);
         /* A tree and not a list: the calls of the data path are found in a few steps. */
         (void)seccomp_attr_set(filter, SCMP_FLTATR_CTL_OPTIMIZE, 2);

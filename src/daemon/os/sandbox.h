@@ -1,14 +1,12 @@
 /*
- * sandbox.h - the system calls that a node needs, and no others: who takes it over by a bug can
- * start no program, look into no process, and get no new kind of access to the machine.
+ * sandbox.h - restricts system calls with a seccomp filter.
  *
- * Needs libseccomp when it is built.  It holds for all threads and for good.
+ * A compromised node cannot run programs, inspect processes or gain new kinds of access.  The
+ * filter is permanent and covers all threads.  Requires libseccomp at build time.
  */
 #pragma once
 #include "base/err.h"
 
-/*
- * Closes it.  ERR_UNKNOWN: this build or this kernel has no such filters, or a sanitizer needs more
- * calls than the node.  After everything that a node does only once as root.  Any thread.
- */
+/* Installs the filter; call after all steps that need root.  ERR_UNKNOWN: the build or kernel
+ * lacks seccomp, or a sanitizer is active.  Any thread. */
 MUST_CHECK err_t sandbox_close(struct err_detail *d);

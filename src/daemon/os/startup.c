@@ -43,7 +43,7 @@ startup_prepare(struct startup *st, size_t reserved)
         return startup_fail(&d, EX_OSERR);
     }
     signal(SIGPIPE, SIG_IGN);
-    signal(SIGXFSZ, SIG_IGN); /* a file that may not grow is one that cannot be written */
+    signal(SIGXFSZ, SIG_IGN); /* treat the file size limit as a write error */
     if (logger_open(&s->log, st->privileges.change ? st->privileges.uid : (uid_t)-1,
                      st->privileges.gid, &d)) {
         return startup_fail(&d, EX_CANTCREAT);

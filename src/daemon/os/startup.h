@@ -1,7 +1,8 @@
 /*
  * startup.h - sets up the process: resource limits, daemon mode, log file, privileges.
  *
- * Functions that return int log their error and return an exit code, or 0.  Main thread.
+ * Functions that return int log their error and return an exit code, or 0.  Main thread.  Tested in
+ * t/system/process.py.
  */
 #pragma once
 #include "base/err.h"

@@ -5,7 +5,7 @@
 
 #define HOUR      3600 /* seconds */
 #define DAY       (24 * HOUR)
-#define DAYS_LEFT 30 /* that are enough for a new certificate, or a third of a short life */
+#define DAYS_LEFT 30 /* warning period; at most a third of the certificate's lifetime */
 
 void
 startup_warnings_of_settings(const struct settings *s)

@@ -1,7 +1,7 @@
 /*
- * startup_warnings.h - what an operator should hear of when the node starts, though it does.
+ * startup_warnings.h - warns about questionable settings and expiring certificates.
  *
- * Any thread, one at a time.
+ * Any thread, one at a time.  Tested in t/system/tls.py.
  */
 #pragma once
 
@@ -10,9 +10,9 @@
 
 struct settings;
 
-/* Logs what the settings say and hardly anybody means. */
+/* Logs settings that are valid but probably unintended. */
 void startup_warnings_of_settings(const struct settings *s);
-/* Logs it if the certificate of that setting is over, or will be soon; the gauges are of when it
- * begins and ends.  Zeroes: there is none. */
+/* Warns if the setting's certificate has expired or soon will, and sets the gauges begin and end
+ * to its validity period.  A zeroed life means no certificate. */
 void startup_warnings_of_certificate(const char *setting, struct tls_life life, struct metrics *m,
                                      enum metric begin, enum metric end);

@@ -1,22 +1,18 @@
 /*
- * systemd.h - the service manager that started us: sockets it holds, and what it is told.
+ * systemd.h - implements systemd socket activation and status notification.
  *
- * The protocol is some environment variables and datagrams; without them
- * nothing happens.  Main thread.
+ * Does nothing without systemd's environment variables.  Main thread.  Tested in
+ * t/system/handover.py.
  */
 #pragma once
 #include "base/clock.h"
 
-/*
- * The listening sockets that were handed over: *ret_first is the first
- * descriptor, the return value how many.  Once only: the variables are removed, so that
- * no child believes they are its own.
- */
+/* Returns the number of inherited listening sockets; *ret_first is the first descriptor.  Works
+ * once: it unsets the variables, so that no child inherits them. */
 int systemd_sockets(int *ret_first);
 
-/* Tells the manager: "READY=1", "STOPPING=1", one or several lines. */
+/* Sends one or more lines such as "READY=1" or "STOPPING=1". */
 void systemd_notify(const char *state);
 
-/* It ends a process from which it does not hear "WATCHDOG=1" for so long; 0: it does not wait.
- * Once only, likewise. */
+/* Returns the timeout for "WATCHDOG=1", or 0 if there is none.  Also works once. */
 usec_t systemd_watchdog(void);

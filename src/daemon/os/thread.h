@@ -1,24 +1,25 @@
 /*
- * thread.h - how the daemon's threads begin, and how they sleep.
+ * thread.h - starts, wakes and stops the daemon's threads.
+ *
+ * Tested through its users, as in t/unit/daemon/persist/wal_thread.c.
  */
 #pragma once
 #include "base/clock.h"
 #include <pthread.h>
 #include <stdbool.h>
 
-/* Starts a thread in which all signals are blocked: they are for the main thread.  False: it cannot
- * be. */
+/* Starts a thread with all signals blocked; the main thread handles them.  False on failure. */
 bool thread_start(pthread_t *id, void *(*run)(void *arg), void *arg);
 
-/* A condition to sleep at; it does not mind when the time of day is set. */
+/* Initializes a condition variable on the monotonic clock. */
 void thread_cond_init(pthread_cond_t *bed);
-/* Sleeps with the lock held, until it is woken or so long at most; less than 0 is 0. */
+/* Waits until signalled or for time; a negative time counts as 0.  The caller holds the lock. */
 void thread_cond_wait(pthread_cond_t *bed, pthread_mutex_t *lock, usec_t time);
 
 /* A background thread that sleeps until it is woken or stopped. */
 struct thread_worker {
     pthread_t       id;
-    pthread_mutex_t lock; /* of woken, and of changes to stop */
+    pthread_mutex_t lock; /* protects woken, and changes to stop */
     pthread_cond_t  changed;
     _Atomic bool    stop;
     bool            woken; /* the thread clears it before it looks for work */
