@@ -9,11 +9,11 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
-#define LENGTH_BYTES 4u          /* in front of a state */
+#define LENGTH_BYTES 4u          /* length prefix of a state */
 #define READ_BYTES   (64u << 10)
-#define SYNC_FACTOR  5           /* of patience */
+#define SYNC_FACTOR  5           /* timeout multiplier for a full state */
 
-/* -- the end ----------------------------------------------------------------------------------- */
+/* -- closing ----------------------------------------------------------------------------------- */
 
 struct channel
 cluster_conn_release(struct cluster_conn *k)
@@ -33,7 +33,7 @@ cluster_conn_free(struct cluster_conn *k)
     struct cluster_conns *t = k->all;
     struct channel c = cluster_conn_release(k);
 
-    if (c.tls != NULL && k->purpose == PEER_SYNC) { /* states by TLS have the key ring */
+    if (c.tls != NULL && k->purpose == PEER_SYNC) { /* states sent over TLS contain the key ring */
         secret_wipe(k->in.ptr, k->in.cap);
         secret_wipe(k->out.ptr, k->out.cap);
     }
@@ -116,7 +116,7 @@ cluster_conn_allow(struct cluster_conn *k, usec_t time)
     ev_timer_start(ev, &k->deadline);
 }
 
-/* -- what is said ------------------------------------------------------------------------------ */
+/* -- messages ---------------------------------------------------------------------------------- */
 
 bool
 cluster_conn_greet(struct cluster_conn *k, enum peer_verdict verdict)
@@ -139,7 +139,7 @@ cluster_conn_greet(struct cluster_conn *k, enum peer_verdict verdict)
     return true;
 }
 
-/* Our state behind its length. */
+/* Appends the local state with its length prefix. */
 static bool
 cluster_conn_add_state(struct cluster_conn *k)
 {
@@ -157,7 +157,7 @@ cluster_conn_add_state(struct cluster_conn *k)
     return true;
 }
 
-/* How long the state is that comes, by the bytes in front of it, which are there. */
+/* Decodes the length prefix, which must be complete. */
 static uint32_t
 state_length(const struct cluster_conn *k)
 {
@@ -169,7 +169,7 @@ state_length(const struct cluster_conn *k)
     return len;
 }
 
-/* The state in what came, or a slice without bytes: it is not whole yet.  False: it never will. */
+/* Gets the received state, or an empty slice if it is incomplete.  False if it is invalid. */
 static bool
 cluster_conn_state(const struct cluster_conn *k, struct slice *ret)
 {
@@ -202,7 +202,7 @@ hello_judge(const struct peer_hello *self, const struct peer_hello *h)
                                                                                     : PEER_WELCOME;
 }
 
-/* What we think of who called. */
+/* Returns the verdict on an incoming hello. */
 static enum peer_verdict
 cluster_conn_judge(const struct cluster_conn *k)
 {
@@ -224,9 +224,9 @@ static const char *const odd_words[] = {
     [PEER_KEY] = "has a certificate, but none of this node's keys (cluster_keys)",
 };
 
-/* -- one step after the other; false: the conversation is over, and freed --------------------- */
+/* -- steps; false means that k has been freed -------------------------------------------------- */
 
-/* Somebody called, and has said what for. */
+/* Handles the hello of an incoming connection. */
 static bool
 cluster_conn_answer(struct cluster_conn *k)
 {
@@ -256,7 +256,7 @@ cluster_conn_answer(struct cluster_conn *k)
     return true;
 }
 
-/* We called, and are answered. */
+/* Handles the reply to the local hello. */
 static bool
 cluster_conn_answered(struct cluster_conn *k)
 {
@@ -268,7 +268,7 @@ cluster_conn_answered(struct cluster_conn *k)
     }
     if (k->hello.verdict == PEER_WELCOME &&
         !peer_auth_check_proof(t->trust, k->channel.tls, k->in.ptr)) {
-        k->hello.verdict = PEER_KEY; /* of this side, and no other than theirs would be */
+        k->hello.verdict = PEER_KEY; /* a local rejection is reported like the peer's */
     }
     buf_shift(&k->in, PEER_HELLO);
     if (k->hello.verdict != PEER_WELCOME) {
@@ -288,7 +288,7 @@ cluster_conn_answered(struct cluster_conn *k)
     return false;
 }
 
-/* Something of a state came, maybe all of it. */
+/* Handles a partial or complete state. */
 static bool
 cluster_conn_receive(struct cluster_conn *k)
 {
@@ -303,14 +303,14 @@ cluster_conn_receive(struct cluster_conn *k)
     if (state.len == 0) {
         return true;
     }
-    /* What follows from it may be another call to the same place. */
+    /* The callback may start another connection to the same address. */
     k->step = k->calls ? CLUSTER_CONN_PARTING : k->step;
     t->ops->synced(t->arg, k->calls, k->channel.tls != NULL, &k->addr, state);
     if (k->calls) {
         cluster_conn_end(k, CLUSTER_CONNS_DONE, 0);
         return false;
     }
-    /* Only now, so that they hear of what theirs changed at ours. */
+    /* Reply after merging, so that the peer learns the resulting changes. */
     if (!cluster_conn_add_state(k)) {
         cluster_conn_end(k, CLUSTER_CONNS_FAILED, ENOMEM);
         return false;
@@ -319,7 +319,7 @@ cluster_conn_receive(struct cluster_conn *k)
     return true;
 }
 
-/* All that was to be sent is gone, and it was the last. */
+/* Finishes the exchange after the last output is sent. */
 static void
 cluster_conn_part(struct cluster_conn *k)
 {
@@ -334,7 +334,7 @@ cluster_conn_part(struct cluster_conn *k)
         t->ops->linked(t->arg, &c, &from, &h);
         return;
     }
-    /* The caller closes; what he did not read would be lost if we did so first. */
+    /* The initiator closes first, or it could lose unread data. */
     if (k->channel.tls == NULL) {
         (void)shutdown(k->channel.fd, SHUT_WR);
     }

@@ -1,9 +1,8 @@
 /*
- * cluster_conn.h - one of the short conversations of the cluster port: what is said in it, and its
- * end.
+ * cluster_conn.h - runs the protocol state machine of one short connection on the cluster port.
  *
- * The bytes of it, TLS, and all of them together are the business of cluster_conns.c, whose inside
- * this is.  Main thread.
+ * Internal to cluster_conns.c, which does the I/O and TLS.  Main thread.  Tested in
+ * t/unit/daemon/peer/cluster_conns.c.
  */
 #pragma once
 #include "daemon/peer/cluster_conns.h"
@@ -11,53 +10,52 @@
 
 enum cluster_conn_step {
     CLUSTER_CONN_CONNECTING,
-    CLUSTER_CONN_OPENING,   /* somebody called, and has said nothing yet */
-    CLUSTER_CONN_SHAKING,   /* the channel is with all->shakes */
-    CLUSTER_CONN_GREETING,  /* what is to be sent is our greeting, what is to come theirs */
-    CLUSTER_CONN_SENDING,   /* our state; a caller's comes first */
-    CLUSTER_CONN_RECEIVING, /* theirs */
-    CLUSTER_CONN_PARTING,   /* everything has come, what is left is to be sent */
+    CLUSTER_CONN_OPENING,   /* accepted, nothing received yet */
+    CLUSTER_CONN_SHAKING,   /* the TLS handshake thread has the channel */
+    CLUSTER_CONN_GREETING,  /* exchanging hellos */
+    CLUSTER_CONN_SENDING,   /* sending the local state; the initiator sends first */
+    CLUSTER_CONN_RECEIVING, /* receiving the peer's state */
+    CLUSTER_CONN_PARTING,   /* all received, flushing the output */
 };
 
 struct cluster_conn {
     struct cluster_conns  *all;
     struct cluster_conn   *next, *prev;
     struct channel         channel;
-    /* CLUSTER_CONN_SHAKING: the channel's, open until that is over */
+    /* The channel's descriptor; valid during CLUSTER_CONN_SHAKING. */
     int                    shakes_fd;
-    bool                   leaves; /* it has made room: what is left of it counts as all->leaving */
-    uint32_t               events; /* that it waits for */
+    bool                   leaves; /* evicted; counts in all->leaving until freed */
+    uint32_t               events; /* registered with epoll */
     struct ev_timer        deadline;
     struct cluster_addr    addr;
     enum peer_purpose      purpose;
     enum cluster_conn_step step;
     node_id                id;
-    bool                   calls; /* it is this side who called */
-    struct peer_hello      hello; /* theirs */
-    enum peer_verdict      verdict; /* ours, about who called */
+    bool                   calls; /* true if outgoing */
+    struct peer_hello      hello; /* the peer's */
+    enum peer_verdict      verdict; /* on an incoming hello */
     struct buf             in;
     struct buf             out;
-    size_t                 held; /* of all->held */
+    size_t                 held; /* share of all->held */
     size_t                 sent;
 };
 
 /* Closes and frees. */
 void cluster_conn_free(struct cluster_conn *k);
-/* Gives the channel away: nothing is awaited of it any more. */
+/* Stops watching the channel and passes it to the caller. */
 struct channel cluster_conn_release(struct cluster_conn *k);
-/* Ends it and says so, if it is a call. */
+/* Frees k; reports the result of an outgoing connection. */
 void cluster_conn_end(struct cluster_conn *k, enum cluster_conns_end end, int error);
-/* The channel failed, or ended (error 0).  Until the greeting is answered it may be TLS by which
- * the other side turns this one away. */
+/* Handles an error or EOF (error 0).  Before the hello is answered, this may be a TLS rejection. */
 void cluster_conn_break(struct cluster_conn *k, int error);
-/* From now on it may take so long. */
+/* Restarts the timeout. */
 void cluster_conn_allow(struct cluster_conn *k, usec_t time);
 
-/* Puts our greeting into out; false: no memory. */
+/* Appends the local hello to out.  Returns false if out of memory. */
 MUST_CHECK bool cluster_conn_greet(struct cluster_conn *k, enum peer_verdict verdict);
-/* How many bytes may be read now: never more than belong to this conversation. */
+/* Returns how many bytes may be read without passing the end of this exchange. */
 size_t cluster_conn_room(const struct cluster_conn *k);
-/* n bytes more are in its buffer.  False: the conversation is over, and freed. */
+/* Handles n new bytes of input.  Returns false if k has been freed. */
 MUST_CHECK bool cluster_conn_received(struct cluster_conn *k, size_t n);
-/* All that there was to be sent is gone.  False: as above. */
+/* Call when all output is sent.  Returns false if k has been freed. */
 MUST_CHECK bool cluster_conn_sent(struct cluster_conn *k);

@@ -14,11 +14,11 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-#define READS_MAX  8    /* in one turn */
-#define EVENTS_MAX 64   /* likewise, of all conversations */
+#define READS_MAX  8    /* per loop iteration */
+#define EVENTS_MAX 64   /* per loop iteration, for all connections */
 #define TLS_BEGINS 0x16 /* first byte of a handshake, RFC 8446 5.1 */
 
-/* -- bytes ------------------------------------------------------------------------------------- */
+/* -- I/O --------------------------------------------------------------------------------------- */
 
 /* Waits for these events; false: the kernel has no memory for it. */
 static bool
@@ -34,7 +34,7 @@ talk_watch(struct cluster_conn *k, uint32_t events)
     return true;
 }
 
-/* Reads some; *ret_more: it may be that there is more. */
+/* Reads once.  *ret_more is true if more may be available. */
 static bool
 talk_read(struct cluster_conn *k, bool *ret_more)
 {
@@ -61,7 +61,6 @@ talk_read(struct cluster_conn *k, bool *ret_more)
     return cluster_conn_received(k, (size_t)n);
 }
 
-/* Sends what there is. */
 static bool
 talk_write(struct cluster_conn *k)
 {
@@ -85,14 +84,14 @@ talk_write(struct cluster_conn *k)
         cluster_conn_break(k, errno);
     }
     if (gone <= 0) {
-        return gone == 0; /* out is kept: that is what there is to be sent */
+        return gone == 0; /* a non-empty out marks pending output */
     }
     k->out.len = k->sent = 0;
     return cluster_conn_sent(k);
 }
 
-/* Has TLS begin; the talk goes on in cluster_conns_on_shaken().  False, always: it is not here
- * now. */
+/* Hands the channel to the TLS thread; continues in cluster_conns_on_shaken().  Always returns
+ * false. */
 static bool
 talk_shake(struct cluster_conn *k)
 {
@@ -111,8 +110,8 @@ talk_shake(struct cluster_conn *k)
     return false;
 }
 
-/* An alert, RFC 8446 6: who calls must know that a node is here, and not that nobody is.  What it
- * said is read, or the system would take the answer back. */
+/* Sends a TLS alert (RFC 8446 6), so that the peer knows that a node is here.  Reads first:
+ * closing with unread input would reset the connection and discard the alert. */
 static void
 tls_turn_away(int fd)
 {
@@ -123,7 +122,7 @@ tls_turn_away(int fd)
     (void)!send(fd, handshake_failure, sizeof handshake_failure, MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
-/* The first byte came: it tells TLS from a greeting. */
+/* Distinguishes TLS from a plaintext hello by the first byte. */
 static bool
 talk_open(struct cluster_conn *k)
 {
@@ -190,7 +189,7 @@ talk_turn(struct cluster_conn *k)
     }
     events = k->out.len > 0 ? EPOLLOUT : EPOLLIN;
     if (channel_has_more(&k->channel)) {
-        events |= EPOLLOUT; /* the socket says nothing of what TLS has: but that it has room */
+        events |= EPOLLOUT; /* forces an event: epoll cannot see input buffered by TLS */
     }
     if (!talk_watch(k, events)) {
         cluster_conn_end(k, CLUSTER_CONNS_FAILED, errno);
@@ -198,10 +197,10 @@ talk_turn(struct cluster_conn *k)
 }
 
 static void
-cluster_conns_on_shaken(void *arg, void *who, const struct channel *channel, int error)
+cluster_conns_on_shaken(void *arg, void *conn, const struct channel *channel, int error)
 {
     struct cluster_conns *t = arg;
-    struct cluster_conn *k = who;
+    struct cluster_conn *k = conn;
 
     k->channel = *channel;
     k->step = CLUSTER_CONN_GREETING;
@@ -217,10 +216,10 @@ cluster_conns_on_shaken(void *arg, void *who, const struct channel *channel, int
         peer_auth_add_proof(t->trust, k->channel.tls, k->out.ptr);
     }
     cluster_conn_allow(k, t->patience);
-    talk_turn(k); /* what comes first may have been read already */
+    talk_turn(k); /* the handshake may have buffered input */
 }
 
-/* One after the other: what one of them leads to may be the end of another. */
+/* Fetches one event at a time, because handling it may free another connection. */
 static void
 cluster_conns_on_ready(struct ev_loop *ev, struct ev_io *w, int events)
 {
@@ -234,9 +233,9 @@ cluster_conns_on_ready(struct ev_loop *ev, struct ev_io *w, int events)
     }
 }
 
-/* -- beginning --------------------------------------------------------------------------------- */
+/* -- opening ----------------------------------------------------------------------------------- */
 
-/* NULL without memory; takes fd all the same. */
+/* Returns NULL if out of memory.  Always takes ownership of fd. */
 static struct cluster_conn *
 talk_new(struct cluster_conns *t, int fd, const struct cluster_addr *addr, bool calls)
 {
@@ -285,32 +284,32 @@ cluster_conns_open(struct cluster_conns *t, struct loop *loop, struct peer_auth 
                          : ERR_OK;
 }
 
-/* It called, and has not yet said who it is: another node says so at once. */
+/* True if an incoming connection has sent no hello yet.  A real node sends it at once. */
 static bool
-is_nobody(const struct cluster_conn *k)
+is_unidentified(const struct cluster_conn *k)
 {
     return !k->calls && !k->leaves &&
            (k->step == CLUSTER_CONN_OPENING || k->step == CLUSTER_CONN_SHAKING ||
             k->step == CLUSTER_CONN_GREETING);
 }
 
-/* Has one go that is nobody yet. */
+/* Evicts an unidentified connection. */
 static void
 cluster_conns_make_room(struct cluster_conns *t)
 {
-    struct cluster_conn *who[CLUSTER_CONNS_MAX + 1] = { NULL }, *found;
+    struct cluster_conn *conn[CLUSTER_CONNS_MAX + 1] = { NULL }, *found;
     struct conn_evict_slot seat[CLUSTER_CONNS_MAX];
     unsigned n = 0;
 
     for (struct cluster_conn *k = t->first; k != NULL; k = k->next) {
-        if (is_nobody(k)) {
+        if (is_unidentified(k)) {
             assert(n < CLUSTER_CONNS_MAX);
             seat[n].since = CLUSTER_CONNS_MAX - n; /* the newest is the first */
             memcpy(seat[n].ip, k->addr.ip, sizeof seat[n].ip);
-            who[n++] = k;
+            conn[n++] = k;
         }
     }
-    found = who[conn_evict_choose(seat, n)];
+    found = conn[conn_evict_choose(seat, n)];
     if (found != NULL && found->step != CLUSTER_CONN_SHAKING) {
         cluster_conn_free(found);
     } else if (found != NULL && t->leaving < CLUSTER_CONNS_MAX) {
@@ -340,7 +339,7 @@ cluster_conns_accept(struct cluster_conns *t, int fd, const struct cluster_addr 
     }
 }
 
-/* True if there is a call like that already. */
+/* True if such an outgoing connection is in progress. */
 static bool
 cluster_conns_has(const struct cluster_conns *t, enum peer_purpose purpose,
                   const struct cluster_addr *to)

@@ -1,19 +1,18 @@
 /*
- * cluster_conns.h - the short TCP conversations of the cluster port: greetings, states, probes.
+ * cluster_conns.h - manages short TCP exchanges on the cluster port: hellos, push/pull, probes.
  *
- * Whoever calls says first what for (proto/peer.h).  A probe is over with the answer, push/pull
- * when both sides have sent theirs, and a data link is handed to our workers behind the greeting.
- * Every conversation has a time-out, there are at most CLUSTER_CONNS_MAX of each direction, and
- * what strangers send takes no more memory than CLUSTER_CONNS_BYTES_MAX: the conversation that
- * brings more ends.  Who calls when there are too many takes the place of one that has not said who
- * it is: of the address that has the most places, the oldest.
+ * The initiator's hello states the purpose (proto/peer.h).  A probe ends with the reply, push/pull
+ * when both states are sent.  A data link goes to a worker after the hello.
  *
- * With daemon/peer/peer_auth.h a conversation begins with a handshake of TLS
- * (daemon/peer/tls_handshakes.h): who calls in plain is told so if this node does not hear that.
- * The first byte tells TLS from a greeting.
+ * Every connection has a timeout, and each direction is limited to CLUSTER_CONNS_MAX.  At the
+ * limit, a new connection evicts the oldest unidentified one of the address that has the most.  A
+ * connection is closed if its input takes the total above CLUSTER_CONNS_BYTES_MAX.
  *
- * The sockets are in an epoll of their own, which the loop watches: libev takes a descriptor out of
- * its one only when that has another event, and until then a data link would wake two threads.
+ * With peer_auth.h, a connection starts with a TLS handshake (tls_handshakes.h), recognized by the
+ * first byte.  If TLS is required, a plaintext hello gets a refusal that states this.
+ *
+ * The sockets have their own epoll set.  libev removes a descriptor only at its next event, so a
+ * data link would wake two threads until then.
  *
  * Main thread.
  */
@@ -30,80 +29,79 @@
 #include <stddef.h>
 
 #define CLUSTER_CONNS_MAX       64
-#define CLUSTER_CONNS_BYTES_MAX (32u << 20) /* of states of which a part has come, all together */
+#define CLUSTER_CONNS_BYTES_MAX (32u << 20) /* total of partly received states */
 
 struct tls_handshakes;
 struct cluster_conn;
 struct peer_auth;
 
-/* How a call that this side made ended. */
+/* Outcome of an outgoing connection. */
 enum cluster_conns_end {
-    CLUSTER_CONNS_DONE,     /* a probe was answered, by whom it was for; states were exchanged */
-    /* not reached, or not in time; error says why, 0: it took too long or broke */
+    CLUSTER_CONNS_DONE,     /* the expected node answered a probe, or states were exchanged */
+    /* unreachable; see error, which is 0 for a timeout or a broken connection */
     CLUSTER_CONNS_FAILED,
     CLUSTER_CONNS_REFUSED,  /* hello.verdict says why */
-    /* what is there is no node, says nothing, or is another one than asked for */
+    /* the peer is not a node, is silent, or is not the expected node */
     CLUSTER_CONNS_STRANGER,
-    CLUSTER_CONNS_UNTRUSTED, /* TLS came to nothing; why says how */
+    CLUSTER_CONNS_UNTRUSTED, /* TLS failed; see why */
 };
 struct cluster_conns_result {
     enum cluster_conns_end end;
     enum peer_purpose      purpose;
     struct cluster_addr    addr;
-    node_id                id;    /* who was asked for; 0: whoever is there */
+    node_id                id;    /* expected node; 0: any */
     int                    error; /* an errno, or 0 */
-    const char            *why;   /* UNTRUSTED; lent until ended() returns */
+    const char            *why;   /* UNTRUSTED; valid until ended() returns */
     struct peer_hello      hello; /* REFUSED */
 };
 
-/* What a conversation asks of its owner; arg is that of talks_init(). */
+/* Callbacks; arg is that of cluster_conns_open(). */
 struct cluster_conns_ops {
-    /* Another wants a data link, or text: takes the channel, non-blocking, behind its greeting. */
+    /* A node has opened a data or text link.  Takes ownership of the non-blocking channel, after
+     * the hello. */
     void (*linked)(void *arg, const struct channel *c, const struct cluster_addr *from,
                    const struct peer_hello *h);
-    /* Another's state came from there; calls: it answers one of ours; secret: by TLS. */
+    /* A full state has arrived.  calls: the connection is outgoing; secret: it uses TLS. */
     void (*synced)(void *arg, bool calls, bool secret, const struct cluster_addr *from,
                    struct slice bytes);
-    /* Appends our state; calls: we called there, else what was asked was the last that came. */
+    /* Appends the local state.  Unless calls is set, it answers the state last received. */
     bool (*state)(void *arg, bool calls, bool secret, const struct cluster_addr *to,
                   struct buf *out);
-    /* A greeting came of a stranger or of our double, or something else (h is NULL); why says in
-     * words what is wrong with the caller. */
+    /* Reports a foreign node, a duplicate of this node's ID, or invalid input (h is NULL).  why
+     * describes the problem. */
     void (*odd)(void *arg, const struct cluster_addr *from, const struct peer_hello *h,
                 enum peer_verdict verdict, const char *why);
-    /* A call is over.  May make others. */
+    /* An outgoing connection has ended.  May start others. */
     void (*ended)(void *arg, const struct cluster_conns_result *r);
 };
 
 /* A zeroed one is not open. */
 struct cluster_conns {
-    struct loop                    *loop; /* kept */
-    struct peer_auth               *trust;  /* kept; NULL: nothing is encrypted */
-    struct tls_handshakes          *shakes; /* NULL with that */
-    const struct cluster_conns_ops *ops;  /* kept */
-    void                           *arg;  /* kept */
-    struct peer_hello               self; /* what we say of ourselves */
-    /* for an answer; a state may take five times as long */
+    struct loop                    *loop; /* not owned */
+    struct peer_auth               *trust;  /* not owned; NULL: nothing is encrypted */
+    struct tls_handshakes          *shakes; /* NULL if trust is */
+    const struct cluster_conns_ops *ops;  /* not owned */
+    void                           *arg;  /* not owned */
+    struct peer_hello               self; /* the local hello */
+    /* Reply timeout; a full state may take five times as long. */
     usec_t                          patience;
     struct cluster_conn            *first;
-    unsigned                        in, out; /* how many */
-    unsigned                        leaving; /* beside those: in handshakes that are broken off */
-    size_t                          held;    /* bytes of states in part */
+    unsigned                        in, out; /* connection counts */
+    unsigned                        leaving; /* further ones, evicted during the handshake */
+    size_t                          held;    /* bytes of partly received states */
     int                             epoll;   /* -1: not open */
-    struct ev_io                    ready;   /* on it */
+    struct ev_io                    ready;   /* watches epoll */
 };
 
-/* Fails with ERR_NOMEM if the kernel gives no descriptor or thread.  Keeps what it is given. */
+/* Stores all pointers.  ERR_NOMEM: no descriptor or thread is available. */
 MUST_CHECK err_t cluster_conns_open(struct cluster_conns *t, struct loop *loop,
                                     struct peer_auth *trust, const struct cluster_conns_ops *ops,
                                     void *arg);
-/* Listens to somebody who called; takes fd. */
+/* Serves an incoming connection.  Takes ownership of fd. */
 void cluster_conns_accept(struct cluster_conns *t, int fd, const struct cluster_addr *from);
-/*
- * Calls a node: purpose is PEER_SYNC or PEER_PROBE, id who must answer, or 0.  Not if one of that
- * purpose to that place is under way already, or there are too many.
- */
+/* Connects to a node for PEER_SYNC or PEER_PROBE.  id: the expected node, or 0.  Does nothing at
+ * the limit, or if a connection with this purpose and address is in progress. */
 void cluster_conns_call(struct cluster_conns *t, enum peer_purpose purpose,
                         const struct cluster_addr *to, node_id id);
-/* Ends all conversations without a word; twice is fine. */
+/* Closes all connections without callbacks.  Idempotent. */
 void cluster_conns_close(struct cluster_conns *t);

@@ -9,11 +9,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define PLACES_PORT_TRIES  32 /* a free port must be so for both protocols everywhere */
-#define PLACES_PACKETS_MAX 64 /* received in a turn at one place */
-#define PLACES_RCVBUF      (1 << 20) /* bytes: a whole cluster may speak at once */
+#define PLACES_PORT_TRIES  32 /* to find a port free for UDP and TCP on all addresses */
+#define PLACES_PACKETS_MAX 64 /* per socket and loop iteration */
+#define PLACES_RCVBUF      (1 << 20) /* bytes: all nodes may send at once */
 
-/* -- what comes -------------------------------------------------------------------------------- */
+/* -- receiving --------------------------------------------------------------------------------- */
 
 static void
 place_on_datagram(struct ev_loop *ev, struct ev_io *w, int events)
@@ -91,10 +91,10 @@ cluster_sockets_resume(struct cluster_sockets *p)
     p->paused = false;
 }
 
-/* -- what goes --------------------------------------------------------------------------------- */
+/* -- sending ----------------------------------------------------------------------------------- */
 
-/* The place to send from: of the same family, and on the same side of the loopback if there is a
- * choice. */
+/* Picks the socket to send from: of the same family, and preferably loopback only for a loopback
+ * destination. */
 static struct place *
 place_for(struct cluster_sockets *all, const struct cluster_addr *to)
 {
@@ -146,7 +146,7 @@ cluster_sockets_close(struct cluster_sockets *all)
     all->loop = NULL;
 }
 
-/* Both sockets at one address; port 0 finds one, which is all->port then. */
+/* Opens both sockets of one address.  Port 0 picks a free port and sets all->port. */
 static err_t
 place_open(struct cluster_sockets *all, const struct sockaddr *sa, struct err_detail *d)
 {
@@ -183,7 +183,7 @@ place_open(struct cluster_sockets *all, const struct sockaddr *sa, struct err_de
         listener_close(&p->tcp);
         return e;
     }
-    /* As far as the system lets us. */
+    /* Best effort. */
     (void)setsockopt(p->udp_fd, SOL_SOCKET, SO_RCVBUF, &rcvbuf, sizeof rcvbuf);
     all->port = a.port;
     p->local = a;
@@ -193,7 +193,7 @@ place_open(struct cluster_sockets *all, const struct sockaddr *sa, struct err_de
     return ERR_OK;
 }
 
-/* All addresses of one entry of -l: at least one must do, and none may be somebody else's. */
+/* Binds all addresses of one entry of -l.  At least one must work, and none may be in use. */
 static err_t
 places_open_spec(struct cluster_sockets *all, struct listen_addr_spec *spec, struct err_detail *d)
 {
@@ -201,14 +201,14 @@ places_open_spec(struct cluster_sockets *all, struct listen_addr_spec *spec, str
     size_t before = all->count;
     err_t e;
 
-    spec->port = LISTEN_ADDR_PORT_NONE; /* that is for clients */
+    spec->port = LISTEN_ADDR_PORT_NONE; /* ignore the client port */
     e = listen_addr_resolve(spec, (int)all->port, AF_UNSPEC, &found, d);
     for (struct addrinfo *ai = found; ai != NULL; ai = ai->ai_next) {
         e = place_open(all, ai->ai_addr, d);
         if (e == ERR_INUSE || e == ERR_DENIED || e == ERR_NOMEM || e == ERR_RANGE) {
             break;
         }
-        /* A family that this machine does not have is no reason to fail. */
+        /* An unsupported address family is not an error. */
         e = all->count > 0 ? ERR_OK : e;
     }
     if (found != NULL) {

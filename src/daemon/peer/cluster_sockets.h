@@ -1,8 +1,7 @@
 /*
- * cluster_sockets.h - the sockets of the cluster port: UDP and TCP, at each address that clients
- * are served at.
+ * cluster_sockets.h - binds the cluster port, UDP and TCP, on each client address.
  *
- * Main thread.
+ * Main thread.  Tested in t/cluster/basics.py.
  */
 #pragma once
 #include "base/err.h"
@@ -12,16 +11,16 @@
 #include <stddef.h>
 
 #define CLUSTER_SOCKETS_MAX 16
-#define PLACE_RX_BYTES      2048 /* a longer datagram is none of ours */
+#define PLACE_RX_BYTES      2048 /* longer datagrams are invalid */
 
 struct cluster_sockets;
 struct settings;
 
-/* What the sockets tell their owner; arg is that of cluster_sockets_start(). */
+/* Callbacks; arg is that of cluster_sockets_start(). */
 struct cluster_sockets_ops {
-    /* n bytes came, in places->rx; more than PLACE_RX_BYTES: not all of them are there. */
+    /* A datagram of n bytes is in rx; it is truncated if n > PLACE_RX_BYTES. */
     void (*datagram)(void *arg, const struct cluster_addr *from, size_t n);
-    /* As listener_ops says. */
+    /* See listener_ops. */
     void (*accepted)(void *arg, int fd, const struct cluster_addr *from);
     void (*starved)(void *arg, int error);
 };
@@ -37,7 +36,7 @@ struct place {
 
 /* A zeroed one is closed. */
 struct cluster_sockets {
-    const struct settings            *settings; /* kept */
+    const struct settings            *settings; /* not owned */
     struct loop                      *loop;     /* NULL until cluster_sockets_start() */
     const struct cluster_sockets_ops *ops;
     void                             *arg;
@@ -49,24 +48,22 @@ struct cluster_sockets {
     char                              rx[PLACE_RX_BYTES];
 };
 
-/*
- * Binds the port that the settings name: SETTINGS_CLUSTER_OFFSET above the clients' if they name
- * none.  On failure nothing is open.  Keeps settings.
- */
+/* Binds the configured port, by default client_port + SETTINGS_CLUSTER_OFFSET.  On failure
+ * nothing is open.  Stores settings. */
 MUST_CHECK err_t cluster_sockets_open(struct cluster_sockets *p, const struct settings *settings,
                                       unsigned client_port, struct err_detail *d);
-/* Begins to receive and to accept.  Keeps ops and arg. */
+/* Starts receiving and accepting.  Stores ops and arg. */
 void cluster_sockets_start(struct cluster_sockets *p, struct loop *loop,
                            const struct cluster_sockets_ops *ops, void *arg);
-/* Sends a datagram; false: the system did not take it, or there is no place to send it from. */
+/* Sends a datagram.  Returns false if sending fails or no socket suits the address. */
 bool cluster_sockets_send(struct cluster_sockets *p, const struct cluster_addr *to,
                           const void *bytes, size_t n);
 /* After starved(): accepts again. */
 void cluster_sockets_resume(struct cluster_sockets *p);
-/* Closes all; twice is fine. */
+/* Idempotent. */
 void cluster_sockets_close(struct cluster_sockets *p);
 
 /* True if only this machine reaches them. */
 bool cluster_sockets_are_local(const struct cluster_sockets *p);
-/* The address that we are bound to, not a loopback one if there is a choice; false: any will do. */
+/* Gets a bound address, preferably not loopback.  Returns false for a wildcard address. */
 bool cluster_sockets_address(const struct cluster_sockets *p, struct cluster_addr *ret);

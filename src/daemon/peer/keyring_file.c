@@ -15,16 +15,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define FILE_MAX   8192            /* bytes: eight keys and what somebody has to say about them */
-#define PEERS_TEXT "magpie peers " /* and the cluster's name: what a key signs for connections */
+#define FILE_MAX   8192            /* bytes: eight keys and comments */
+#define PEERS_TEXT "magpie peers " /* key derivation label; the cluster name follows */
 
 struct keyring_file {
     const char     *path;
     const char     *cluster;
-    pthread_mutex_t lock; /* of the ring, which only the owner thread changes */
+    pthread_mutex_t lock; /* protects ring, which only the owner thread changes */
     struct keyring  ring;
     uint32_t        file; /* keyring_digest() of what the file holds */
-    bool            saved; /* the file could be written when it was tried last */
+    bool            saved; /* the last write attempt succeeded */
 };
 
 /* -- the file ---------------------------------------------------------------------------------- */
@@ -72,8 +72,7 @@ ring_read(const char *path, struct keyring *ret, struct err_detail *d)
     return ERR_OK;
 }
 
-/* 0, or errno.  What it writes is on the disk before it has its name: without the file the node
- * would not find back. */
+/* Returns 0 or errno.  Syncs before the caller renames: without the file the node cannot rejoin. */
 static int
 file_write(const char *path, struct slice text)
 {
@@ -93,7 +92,7 @@ file_write(const char *path, struct slice text)
     return error;
 }
 
-/* 0, or errno.  The names of files are on the disk when their folder is. */
+/* Makes a rename durable.  Returns 0 or errno. */
 static int
 folder_sync(const char *path)
 {
@@ -126,17 +125,17 @@ keyring_file_try(struct keyring_file *k)
     k->saved = error == 0;
 }
 
-/* False: it still has what it had. */
+/* Replaces the file atomically.  Returns false on failure. */
 static bool
 ring_write(const char *path, const struct keyring *ring)
 {
     struct buf name = { 0 }, text = { 0 };
     int error = ENOMEM;
 
-    /* All of the text fits from the first: a buffer that grows leaves a copy behind. */
+    /* Reserve the full size: a growing buffer would leave copies of keys in freed memory. */
     if (buf_printf(&name, "%s.new", path) && buf_add(&name, "", 1) &&
         buf_reserve(&text, FILE_MAX) && keyring_print(ring, &text)) {
-        (void)unlink(name.ptr); /* of a process that ended in the middle */
+        (void)unlink(name.ptr); /* left by an interrupted write */
         error = file_write(name.ptr, slice_of(text.ptr, text.len));
         error = error == 0 && rename(name.ptr, path) < 0 ? errno : error;
         if (error != 0) {
@@ -218,7 +217,7 @@ keyring_file_reload(struct keyring_file *k, struct keyring *ret)
         keyring_file_try(k);
         return false;
     }
-    if (found == k->file) { /* it could not be written, and is no operator's word */
+    if (found == k->file) { /* outdated after a failed save, not edited by an operator */
         ring_save(k);
         return false;
     }
@@ -245,7 +244,7 @@ keyring_file_are_saved(const struct keyring_file *k)
 
 /* -- connections between nodes ----------------------------------------------------------------- */
 
-/* The key that a connection has for that one of the ring; NULL is none. */
+/* Derives a connection key.  Returns false if from is NULL. */
 static bool
 key_make(const struct keyring_file *k, const struct keyring_key *from,
          unsigned char key[KEYRING_KEY])

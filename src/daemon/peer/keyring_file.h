@@ -1,9 +1,8 @@
 /*
- * keyring_file.h - the key ring of this process: its file, and keys for the connections between
- * nodes.
+ * keyring_file.h - loads and saves the cluster key ring, and derives connection keys from it.
  *
- * The main thread changes it: when it is told to read the file again, and when gossip brings
- * another ring, which is then written to the file.  Any thread may ask for keys.
+ * The main thread owns it and changes it on reload, or when gossip brings a new key ring, which is
+ * then saved.  Any thread may ask for keys.
  */
 #pragma once
 #include "base/err.h"
@@ -13,35 +12,26 @@
 
 struct keyring_file;
 
-/*
- * Reads the ring from the file, and warns if others than its owner can.  ERR_IO; ERR_INVALID: it
- * holds none.  Keeps path, and cluster, its name.  Gives.
- */
+/* Loads the key ring and warns if other users can read the file.  ERR_IO; ERR_INVALID: no valid
+ * key ring.  Stores path and the cluster name.  The caller owns the result. */
 MUST_CHECK err_t keyring_file_open(const char *path, const char *cluster, struct keyring_file **ret,
                                    struct err_detail *d);
-/* With whoever asks for keys gone.  NULL is fine. */
+/* Call when no thread needs keys any more.  NULL is allowed. */
 void keyring_file_close(struct keyring_file *k);
 
 /* A copy of the ring.  Owner thread. */
 struct keyring keyring_file_ring(const struct keyring_file *k);
-/* Tries whether the file could be written now, and warns if not.  Owner thread. */
+/* Warns if the file cannot be written.  Owner thread. */
 void keyring_file_try(struct keyring_file *k);
-/*
- * Reads the file again.  True: somebody has written other keys into it, which *ret is; they count
- * from keyring_file_take() on.  If not, what the file could not take before is written now.  The
- * log has what fails.  Owner thread.
- */
+/* Reloads the file.  Returns true and fills *ret if its keys were edited; keyring_file_take()
+ * applies them.  Otherwise retries a failed save.  Logs errors.  Owner thread. */
 bool keyring_file_reload(struct keyring_file *k, struct keyring *ret);
-/* From now on that is the ring.  It is written to the file, or the log says why not.  Owner
- * thread. */
+/* Installs and saves the key ring.  Logs errors.  Owner thread. */
 void keyring_file_take(struct keyring_file *k, const struct keyring *ring);
-/* False: the file could not be written when that was tried last.  Owner thread. */
+/* False if the last write attempt failed.  Owner thread. */
 bool keyring_file_are_saved(const struct keyring_file *k);
 
-/*
- * The functions of struct tls_keys (net/tls/tls.h) with arg = struct keyring_file *: keys for the
- * connections between nodes, each made from one of the ring, which itself never leaves it.  Any
- * thread.
- */
+/* Callbacks for struct tls_keys (net/tls/tls.h); arg is the struct keyring_file.  They return
+ * derived keys, never those of the ring.  Any thread. */
 bool keyring_file_find(void *arg, uint64_t id, unsigned char key[KEYRING_KEY]);
 bool keyring_file_first(void *arg, uint64_t *ret_id, unsigned char key[KEYRING_KEY]);

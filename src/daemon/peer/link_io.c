@@ -12,23 +12,23 @@
 
 #define WAIT_MIN       USEC_PER_MSEC
 #define EVIDENCE_EVERY (100 * USEC_PER_MSEC)
-#define ROUNDS_MAX     4 /* of sending and pushing in one turn; what is left has the next */
+#define ROUNDS_MAX     4 /* of links_exchange() per loop iteration */
 
-/* A link's connection, from the call to its end. */
+/* The connection of one link. */
 struct wire {
     struct link_io *owner;
     struct link *link;
     struct wire *next, *prev;
     struct peer_dial call;
-    struct stream stream; /* once the call was answered */
+    struct stream stream; /* valid after the hello is answered */
     node_id node;
     enum link_error fault; /* why it ends */
     bool over;
 };
 
-/* -- the end of one ------------------------------------------------------------------------ */
+/* -- closing ----------------------------------------------------------------------------------- */
 
-/* A fault that an operator can do something about, and that time does not heal. */
+/* True for a permanent error that an operator must fix. */
 static bool
 fault_is_ours(enum link_error fault)
 {
@@ -46,7 +46,7 @@ fault_is_ours(enum link_error fault)
     }
 }
 
-/* Notes why it ends; into the log only what is not known. */
+/* Records the error and logs it if it is new. */
 static void
 wire_note(const struct wire *w)
 {
@@ -61,7 +61,7 @@ wire_note(const struct wire *w)
     }
 }
 
-/* Its descriptor is closed: tells the link, which may be gone then, and frees. */
+/* Notifies the link, which may free itself, and frees w.  The descriptor is already closed. */
 static void
 wire_end(struct wire *w)
 {
@@ -86,10 +86,10 @@ wire_end(struct wire *w)
     free(w);
     link_set_driver(link, NULL);
     link_down(link, now);
-    all->evidence_at = now; /* it may have given the node up, and that must not wait */
+    all->evidence_at = now; /* report at once if the link has given up on the node */
 }
 
-/* Closes it, wherever it is. */
+/* Closes the connection in any state. */
 static void
 wire_kill(struct wire *w)
 {
@@ -107,10 +107,8 @@ wire_kill(struct wire *w)
     wire_end(w);
 }
 
-/*
- * The same for one that does not answer.  The network may be whole again in a minute: then no
- * command may arrive that its client was told has failed, and has sent another one after.
- */
+/* Resets an unresponsive connection.  Otherwise a command reported as failed could arrive when
+ * the network heals, after the client's next command. */
 static void
 wire_abort(struct wire *w)
 {
@@ -121,7 +119,7 @@ wire_abort(struct wire *w)
     }
 }
 
-/* -- the link as the stream sees it -------------------------------------------------------- */
+/* -- stream callbacks -------------------------------------------------------------------------- */
 
 static unsigned
 links_push_answered(struct link_io *all)
@@ -153,7 +151,7 @@ wire_rx_space(void *arg)
     return space;
 }
 
-/* Answers are taken however much we have to say: else two nodes could wait for each other. */
+/* Replies are read regardless of pending output, or two nodes could deadlock. */
 static bool
 wire_wants_more(void *arg)
 {
@@ -169,7 +167,7 @@ wire_rx(void *arg, size_t n, usec_t now)
         w->over = true;
         w->fault = PEER_FAULT_MALFORMED;
     }
-    /* Now: what they are answered lies where the next read goes. */
+    /* Push now: the next read overwrites the replies. */
     links_push_answered(w->owner);
 }
 
@@ -249,7 +247,7 @@ static const struct stream_ops wire_ops = {
     .closed = wire_closed,
 };
 
-/* -- the beginning of one ------------------------------------------------------------------ */
+/* -- connecting -------------------------------------------------------------------------------- */
 
 static void
 wire_on_answer(void *arg, const struct channel *channel, const struct peer_hello *answer,
@@ -273,7 +271,7 @@ wire_on_answer(void *arg, const struct channel *channel, const struct peer_hello
     }
 }
 
-/* Calls the node of a link that has no connection. */
+/* Connects a link that has no connection. */
 static void
 links_call(struct link_io *all, struct link *link, usec_t now)
 {
@@ -318,7 +316,7 @@ links_call(struct link_io *all, struct link *link, usec_t now)
     all->calls++;
 }
 
-/* -- all of them --------------------------------------------------------------------------- */
+/* -- all links --------------------------------------------------------------------------------- */
 
 static void
 links_on_timer(struct ev_loop *ev, struct ev_timer *w, int events)
@@ -337,7 +335,7 @@ link_io_init(struct link_io *all, const struct link_io_config *config)
     all->timer.data = all;
 }
 
-/* Ends what is over, and calls whom we miss. */
+/* Closes finished links and connects missing ones. */
 static void
 links_walk(struct link_io *all, struct peers *p, usec_t now)
 {
@@ -348,7 +346,7 @@ links_walk(struct link_io *all, struct peers *p, usec_t now)
     for (struct link *link = peers_next(p, NULL); link != NULL; link = next) {
         struct wire *w = link_driver(link);
 
-        next = peers_next(p, link); /* it may be gone after this */
+        next = peers_next(p, link); /* link may be freed below */
         if (link_is_over(link)) {
             if (w != NULL) {
                 w->fault = view_find(all->config.worker->view, w->node) == VIEW_NOBODY
@@ -368,7 +366,7 @@ links_walk(struct link_io *all, struct peers *p, usec_t now)
     }
 }
 
-/* Sends what came for each node in this turn; how many had something. */
+/* Sends pending output.  Returns the number of links that had some. */
 static unsigned
 links_flush(struct peers *p)
 {
@@ -386,10 +384,7 @@ links_flush(struct peers *p)
     return count;
 }
 
-/*
- * Sends, and has sessions go on that were answered; those may ask again, so that there is more to
- * send.
- */
+/* Alternates between resuming answered sessions and sending their new requests. */
 static void
 links_exchange(struct link_io *all, struct peers *p)
 {
@@ -397,7 +392,7 @@ links_exchange(struct link_io *all, struct peers *p)
         unsigned count = links_push_answered(all);
 
         if (round == ROUNDS_MAX) {
-            /* They go on and on: events are looked at between, without waiting for any. */
+            /* Still busy: poll other events without blocking, then continue. */
             loop_wake(all->config.loop);
             return;
         }
@@ -422,14 +417,14 @@ links_give_evidence(struct link_io *all, struct peers *p, usec_t now)
     }
 }
 
-/* Has the loop run a turn when something is due. */
+/* Arms the timer for the next deadline. */
 static void
 links_arm(struct link_io *all, struct peers *p, usec_t now)
 {
     usec_t at = peers_due(p);
 
     at = at < now + WAIT_MIN ? now + WAIT_MIN : at;
-    /* One that fires early costs a turn, less than arming it again whenever the time is later. */
+    /* An early wake-up is cheaper than rearming whenever the deadline moves later. */
     if (all->timer_at != 0 && all->timer_at <= at) {
         return;
     }

@@ -1,10 +1,10 @@
 /*
- * link_io.h - the connections of one worker to the other nodes: sockets on one side,
- * node/peer/link.h on the other.
+ * link_io.h - does the socket I/O for one worker's links to other nodes (node/peer/link.h).
  *
- * Every worker calls every other node for itself, so that a command that belongs elsewhere crosses
- * no thread.  What came in a turn for a node leaves at its end in one write.  All calls: that
- * worker's thread, except link_io_init().
+ * Every worker connects to every node, so a forwarded command stays in its thread.  The output of a
+ * loop iteration is sent in one write per node.
+ *
+ * All calls: that worker's thread, except link_io_init().
  */
 #pragma once
 #include "base/clock.h"
@@ -13,10 +13,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define LINK_IO_CALL_TIMEOUT USEC_PER_SEC /* until the greeting is answered */
-#define LINK_IO_CALLS_MAX    32           /* under way at once: who calls a thousand nodes queues */
-/* Bytes that the kernel may hold without having sent them, at both ends of a link: a frame that is
- * short waits for no more of the long values in front of it. */
+#define LINK_IO_CALL_TIMEOUT USEC_PER_SEC /* until the hello is answered */
+#define LINK_IO_CALLS_MAX    32           /* concurrent connection attempts; others queue */
+/* Limit of unsent bytes in the kernel, at both ends of a link.  It bounds how long a short frame
+ * waits behind large values. */
 #define LINK_IO_UNSENT_MAX   (128 << 10)
 
 struct session;
@@ -25,33 +25,30 @@ struct wire;
 struct worker;
 
 struct link_io_config {
-    struct worker    *worker; /* kept */
-    struct loop      *loop;   /* kept */
-    struct peer_auth *trust;  /* kept; NULL: other nodes need no keys */
-    /* This session has something to send, or takes input again: run a turn of it, which ends with
-     * session_park(). */
+    struct worker    *worker; /* not owned */
+    struct loop      *loop;   /* not owned */
+    struct peer_auth *trust;  /* not owned; NULL: other nodes need no keys */
+    /* Runs a session that has output or accepts input again; must end with session_park(). */
     void         (*push)(struct session *s);
-    /* What is known of a node by its link.  May be NULL. */
+    /* Reports on a node's liveness.  May be NULL. */
     void         (*evidence)(void *arg, node_id id, enum member_evidence what);
-    void             *arg;    /* kept */
+    void             *arg;    /* not owned */
 };
 
 struct link_io {
     struct link_io_config config;
-    struct wire     *first; /* a list, in no order */
-    unsigned         calls;  /* under way */
-    bool             queued; /* some could not be begun because of LINK_IO_CALLS_MAX */
-    struct ev_timer  timer;  /* makes the loop run a turn, no more */
+    struct wire     *first; /* unordered list */
+    unsigned         calls;  /* connection attempts in progress */
+    bool             queued; /* attempts are waiting for LINK_IO_CALLS_MAX */
+    struct ev_timer  timer;  /* only wakes the loop */
     usec_t           timer_at;    /* 0: it is not armed */
-    usec_t           evidence_at; /* next look for some */
-    uint64_t         view;   /* number of that which was looked at */
+    usec_t           evidence_at; /* next check for liveness evidence */
+    uint64_t         view;   /* number of the last view processed */
 };
 
 void link_io_init(struct link_io *all, const struct link_io_config *config);
-/*
- * The turn is over: calls nodes that are new, writes what is to be sent, pushes sessions that were
- * answered.  On a node that is alone: nothing.
- */
+/* Ends a loop iteration: connects to new nodes, sends output and resumes answered sessions.
+ * Does nothing on a standalone node. */
 void link_io_turn_end(struct link_io *all);
-/* Closes everything at once.  The sessions should be gone: what they wait for is given up. */
+/* Closes all links and abandons pending requests.  Close the sessions first. */
 void link_io_fini(struct link_io *all);

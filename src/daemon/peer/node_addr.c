@@ -136,7 +136,7 @@ node_addr_towards(const struct cluster_addr *there, struct cluster_addr *ret)
 bool
 node_addr_outward(struct cluster_addr *ret)
 {
-    /* Addresses for documents (RFC 5737, 3849): nobody has them, the default route goes there. */
+    /* Documentation addresses (RFC 5737, 3849) are unassigned, so they take the default route. */
     struct cluster_addr a;
 
     return (node_addr_parse_ip("203.0.113.1", &a) && (a.port = 9, node_addr_towards(&a, ret))) ||

@@ -13,7 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* Where the system would rather have P-384, each side of a handshake pays 3 ms instead of 0.2. */
+/* A system default of P-384 would cost each side 3 ms per handshake instead of 0.2 ms. */
 #define GROUPS "X25519:P-256:P-384"
 
 /* One for each side of a connection. */
@@ -24,7 +24,7 @@ struct contexts {
 struct peer_auth {
     const struct settings_cluster *settings;
     struct keyring_file *keys;
-    pthread_mutex_t      lock; /* of the contexts, which are exchanged whole */
+    pthread_mutex_t      lock; /* protects the contexts, which are replaced together */
     struct contexts      contexts;
 };
 
@@ -37,8 +37,7 @@ contexts_free(struct contexts *c)
     tls_context_free(c->answer);
 }
 
-/* Both sides of a handshake in turn, until it is over; the one that does not like the other, or
- * NULL. */
+/* Runs both sides of a handshake.  Returns the side that failed, or NULL. */
 static struct tls *
 shake_hands(struct tls *caller, struct tls *called)
 {
@@ -53,10 +52,8 @@ shake_hands(struct tls *caller, struct tls *called)
     return NULL;
 }
 
-/*
- * Has the two sides meet: nobody else would believe a node that does not believe itself.  Then that
- * is said by who can mend it, and not by all others, as "handshake failure".
- */
+/* Tests the contexts against each other.  A bad certificate is then reported on the node that
+ * has it, not as "handshake failure" on all others. */
 static err_t
 contexts_try(const struct contexts *c, struct err_detail *d)
 {
@@ -211,7 +208,7 @@ peer_auth_sends_plain(const struct peer_auth *t)
     return t == NULL || t->settings->cluster_encrypt == SETTINGS_ENCRYPT_ACCEPT;
 }
 
-/* TLS by one of the contexts; they may be exchanged meanwhile. */
+/* Starts TLS with one of the contexts, which a reload may replace concurrently. */
 static struct tls *
 peer_auth_begin(struct peer_auth *t, struct tls_context *const *which, int fd)
 {
@@ -245,7 +242,7 @@ is_proof_due(const struct peer_auth *t, const struct tls *tls)
     return t != NULL && tls != NULL && t->settings->peer_cert[0] != '\0';
 }
 
-/* What a side of this connection has to show for that key. */
+/* Computes one side's proof of the key id for this connection. */
 static bool
 proof_make(const struct peer_auth *t, const struct tls *tls, bool ours, uint64_t id,
            uint8_t ret[HMAC_BYTES])
@@ -297,7 +294,7 @@ peer_auth_check_proof(const struct peer_auth *t, struct tls *tls, const char hel
     if (!proof_make(t, tls, false, id, due)) {
         return false;
     }
-    memcpy(proof, due, sizeof proof); /* half of it travels */
+    memcpy(proof, due, sizeof proof); /* only half of the HMAC is transmitted */
     memcpy(proof, in + sizeof id, PEER_PROOF - sizeof id);
     if (!hmac_same(due, proof)) {
         return false;
@@ -315,7 +312,7 @@ peer_auth_error_text(const struct peer_auth *t, const struct tls *tls, int error
     if (error == ETIMEDOUT) {
         return "did not complete the TLS handshake";
     }
-    if (error != EPROTO) { /* who knows nothing of TLS may only close */
+    if (error != EPROTO) { /* a peer without TLS may just close */
         return "closed the connection during the TLS handshake (check its cluster_keys)";
     }
     if (t->settings->peer_cert[0] == '\0') {

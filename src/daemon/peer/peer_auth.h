@@ -1,13 +1,12 @@
 /*
- * peer_auth.h - whom this node believes on the cluster port, and what it shows there: the cluster's
- * keys, or certificates beside them.
+ * peer_auth.h - authenticates connections between nodes by cluster keys and optional certificates.
  *
- * With keys alone the connections between nodes are TLS by a key that both sides know; with
- * certificates each side wants the other's to be signed by peer_ca and for peer_name, and a key
- * proved in the greeting.  Gossip always goes by the keys.
+ * With keys alone, connections use TLS with a pre-shared key.  With certificates, each side
+ * requires one signed by peer_ca for peer_name, and proof of a key in the hello.  Gossip always
+ * uses the keys.
  *
- * NULL is a node without keys: it speaks and hears plain connections alone.  Any thread, except
- * where said.
+ * NULL stands for a node without keys, which uses only plaintext.  Any thread, unless noted.
+ * Tested in t/cluster/security.py.
  */
 #pragma once
 #include "base/err.h"
@@ -22,41 +21,39 @@ struct settings;
 struct peer_auth;
 
 /*
- * Reads what the settings name.  ERR_IO, ERR_INVALID: a file is not what it should be, or this node
- * would not believe itself: its certificate is over, for another name, or of another authority.
- * *ret is NULL if there are no cluster_keys.  Keeps settings.  Gives.
+ * Loads keys and certificates.  ERR_IO, ERR_INVALID: a file is unusable, or this node's certificate
+ * has expired or has the wrong name or CA.  *ret is NULL without cluster_keys.  Stores settings.
+ * The caller owns the result.
  */
 MUST_CHECK err_t peer_auth_open(const struct settings *settings, struct peer_auth **ret,
                                 struct err_detail *d);
-/* With whoever uses it gone.  NULL is fine. */
+/* Call when no thread uses t any more.  NULL is allowed. */
 void peer_auth_close(struct peer_auth *t);
-/* When this node's certificate counts, see tls_context_life().  Main thread; NULL is fine. */
+/* Returns the validity period of this node's certificate.  Main thread.  NULL is allowed. */
 struct tls_life peer_auth_life(const struct peer_auth *t);
 /* The key ring, which is the main thread's; NULL: there is none. */
 struct keyring_file *peer_auth_keys(const struct peer_auth *t);
-/* Reads the certificates again, for connections to come, and tells the log.  What cannot be used
- * changes nothing.  Main thread; NULL is fine. */
+/* Reloads the certificates for new connections and logs the result.  Invalid files change
+ * nothing.  Main thread.  NULL is allowed. */
 void peer_auth_reload(struct peer_auth *t);
 
-/* Whether others may call in plain, and whether this node does so: cluster_encrypt. */
+/* True if cluster_encrypt allows incoming, or selects outgoing, plaintext connections. */
 bool peer_auth_accepts_plain(const struct peer_auth *t);
 bool peer_auth_sends_plain(const struct peer_auth *t);
 
-/* TLS over a connected socket, for who called there and for who was called; t is not NULL.  NULL
- * without memory.  Gives. */
+/* Start TLS on a connected socket, as client or server.  t must not be NULL.  Return NULL if out
+ * of memory.  The caller owns the result. */
 struct tls *peer_auth_call(struct peer_auth *t, int fd);
 struct tls *peer_auth_answer(struct peer_auth *t, int fd);
 
-/*
- * Puts the proof of a key into a greeting, which certificates need beside them: who kept an old key
- * must be out when the keys are exchanged.  On other connections there is none, and none is missed.
- */
+/* Adds proof of a cluster key to the hello, so that key rotation also locks out a node with a
+ * valid certificate.  Connections without certificates need no proof. */
 void peer_auth_add_proof(const struct peer_auth *t, struct tls *tls, char hello[PEER_HELLO]);
-/* Whether the other side's greeting has it.  If ours comes later it is signed with the same key. */
+/* Verifies the proof in the peer's hello.  A local hello sent later uses the same key. */
 MUST_CHECK bool peer_auth_check_proof(const struct peer_auth *t, struct tls *tls,
                                       const char hello[PEER_HELLO]);
 
-/* Why the other side and this one did not come together, by the error of a channel, as what the
- * other one does ("shows a certificate that ..."); in out, or a text that stays. */
+/* Describes a failed handshake, with the peer as subject ("has none of this node's keys").
+ * Returns out or a static string. */
 const char *peer_auth_error_text(const struct peer_auth *t, const struct tls *tls, int error,
                                  char out[PEER_AUTH_TEXT]);

@@ -36,7 +36,7 @@ peer_dial_fault(int error)
     }
 }
 
-/* Idle again.  Returns the channel, which is the caller's; it may be a closed one. */
+/* Makes c idle.  Returns the channel, possibly closed; the caller owns it. */
 static struct channel
 call_end(struct peer_dial *c)
 {
@@ -63,8 +63,7 @@ call_fail(struct peer_dial *c, const struct peer_hello *answer, enum link_error 
     c->done(c->arg, &channel, answer, fault);
 }
 
-/* The channel failed, or ended (error 0).  Until something is answered it may be TLS by which the
- * other side turns this one away. */
+/* Handles an error or EOF (error 0).  Before the first reply byte, this may be a TLS rejection. */
 static void
 call_break(struct peer_dial *c, int error)
 {
@@ -78,7 +77,7 @@ call_break(struct peer_dial *c, int error)
     call_fail(c, NULL, error == 0 ? PEER_FAULT_ENDED : peer_dial_fault(error));
 }
 
-/* Whether what was answered is what we hoped for. */
+/* Validates the peer's hello. */
 static enum link_error
 answer_judge(const struct peer_dial *c, const struct peer_hello *answer)
 {
@@ -127,7 +126,7 @@ call_answered(struct peer_dial *c)
     c->done(c->arg, &channel, &answer, PEER_FAULT_NONE);
 }
 
-/* Greets, behind the handshake if there is one; false: not yet, or the call is over. */
+/* Sends the hello after any handshake.  Returns false if not done yet, or on failure. */
 static bool
 call_greet(struct peer_dial *c)
 {
@@ -142,7 +141,7 @@ call_greet(struct peer_dial *c)
         return false;
     }
     peer_auth_add_proof(c->trust, c->channel.tls, c->hello);
-    /* The first bytes of a connection: there is room for so few, or it is broken. */
+    /* The hello always fits into a new socket's buffer; a short write is an error. */
     n = channel_send(&c->channel, &hello, 1);
     if (n != PEER_HELLO) {
         call_fail(c, NULL, n < 0 ? peer_dial_fault(errno) : PEER_FAULT_RESET);
@@ -163,7 +162,7 @@ call_on_readable(struct ev_loop *ev, struct ev_io *w, int events)
     if (!c->greeted && !call_greet(c)) {
         return;
     }
-    /* Not a byte more: what comes behind is for the owner. */
+    /* Read only the hello: later bytes are for the owner. */
     n = channel_recv(&c->channel, c->hello + c->got, PEER_HELLO - c->got);
     if (n <= 0) {
         if (n == 0 || (errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR)) {
@@ -218,7 +217,7 @@ peer_dial_start(struct peer_dial *c, struct loop *loop, const struct cluster_add
 
     assert(c->loop == NULL && hello->from != 0 && hello->verdict == PEER_WELCOME);
     c->why = NULL;
-    if (addr->port == 0) { /* nobody has said yet where it is */
+    if (addr->port == 0) { /* address not known yet */
         return PEER_FAULT_UNREACHABLE;
     }
     error = connect_start(&c->connect, loop, addr->ip, addr->port, timeout, call_on_connected, c);

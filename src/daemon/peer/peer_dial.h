@@ -1,9 +1,9 @@
 /*
- * peer_dial.h - calls another node: connects to its cluster port, under TLS if there is trust,
- * greets it, and reads what it says to that.
+ * peer_dial.h - connects to another node's cluster port, with TLS if configured, and exchanges
+ * hellos.
  *
- * What the connection is for is said in the greeting (proto/peer.h) and is the caller's business
- * afterwards.  All calls: the thread of the loop.
+ * The hello states the purpose (proto/peer.h); the caller handles all later traffic.  All calls:
+ * the loop's thread.
  */
 #pragma once
 #include "base/clock.h"
@@ -17,41 +17,38 @@
 struct peer_auth;
 
 /*
- * The call is over.  fault NONE: the channel is connected, non-blocking, with TCP_NODELAY, nothing
- * behind the answer has been read, and it is now the owner's.  Otherwise it is a closed one; answer
- * is NULL if none came.  The call is idle again and may be freed.
+ * Completion callback.  With PEER_FAULT_NONE it takes ownership of the channel: connected,
+ * non-blocking, with TCP_NODELAY, and read only up to the end of the hello.  Otherwise the channel
+ * is closed, and answer is NULL if none arrived.  The peer_dial is idle again and may be freed.
  */
 typedef void (*call_done)(void *arg, const struct channel *channel,
                           const struct peer_hello *answer, enum link_error fault);
 
 /* A zeroed one is idle. */
 struct peer_dial {
-    struct peer_auth *trust; /* kept; the owner sets it.  NULL: nothing is encrypted */
-    struct loop      *loop; /* kept; NULL while idle */
+    struct peer_auth *trust; /* not owned; the owner sets it.  NULL: nothing is encrypted */
+    struct loop      *loop; /* not owned; NULL while idle */
     struct connect    connect;
     struct ev_io      io;
     struct ev_timer   timer;
-    struct peer_hello said; /* by us */
+    struct peer_hello said; /* the local hello */
     node_id           callee;
     call_done         done;
-    void             *arg;  /* kept */
+    void             *arg;  /* not owned */
     struct channel    channel;
-    const char       *why;  /* of UNTRUSTED, in words, else NULL; lent during done() */
+    const char       *why;  /* reason for UNTRUSTED, else NULL; valid during done() */
     bool              greeted;
     unsigned          got;  /* bytes of the answer */
     char              hello[PEER_HELLO]; /* ours until it is sent, then the answer */
 };
 
-/*
- * Begins to call.  callee: who is expected to answer; 0: anybody.  timeout: of all of it.  done()
- * is called later, never from within; NONE: it will be; another fault: it will not, there is no way
- * to begin.
- */
+/* Starts connecting.  callee: the expected node, or 0 for any.  timeout covers all steps.
+ * done() is called only if the result is PEER_FAULT_NONE, and never from within this call. */
 enum link_error peer_dial_start(struct peer_dial *c, struct loop *loop,
                                 const struct cluster_addr *addr, const struct peer_hello *hello,
                                 node_id callee, usec_t timeout, call_done done, void *arg);
-/* Gives up without a word to done(); an idle one is fine. */
+/* Cancels without calling done().  Allowed while idle. */
 void peer_dial_cancel(struct peer_dial *c);
 
-/* What an errno of a socket means for a link. */
+/* Maps a socket errno to a link error. */
 enum link_error peer_dial_fault(int error);

@@ -20,7 +20,7 @@ peer_text_fail(const struct peer_text *e, const struct channel *c, const char *p
                                   : strerror(errno));
 }
 
-/* Receives all of it: false, and errno, if it does not come. */
+/* Reads exactly len bytes.  Returns false and sets errno on failure. */
 static bool
 channel_fill(struct channel *c, char *out, size_t len)
 {
@@ -39,7 +39,7 @@ channel_fill(struct channel *c, char *out, size_t len)
     return true;
 }
 
-/* Greets over a connected channel, and hears whether it is welcome. */
+/* Exchanges hellos and checks the verdict. */
 static err_t
 peer_text_greet(const struct peer_text *e, struct channel *c, const char *place,
                 struct err_detail *d)
@@ -50,7 +50,7 @@ peer_text_greet(const struct peer_text *e, struct channel *c, const char *place,
 
     h.purpose = PEER_TEXT;
     h.verdict = PEER_WELCOME;
-    h.worker = (uint16_t)c->fd; /* any: so that they are not all one's */
+    h.worker = (uint16_t)c->fd; /* arbitrary; spreads connections over the workers */
     peer_write_hello(&h, hello);
     if (c->tls != NULL && tls_shake(c->tls) != 1) {
         return peer_text_fail(e, c, place, d);

@@ -1,8 +1,8 @@
 /*
- * peer_text.h - asks another node in memcached's text protocol: by its cluster port, where this one
- * is believed as a node, whatever clients have to show.
+ * peer_text.h - opens a text protocol connection to another node's cluster port.
  *
- * For threads that may wait.  Any thread.
+ * It authenticates as a node and needs no client credentials.  Any thread that may block.  Tested
+ * in t/system/http_api.py.
  */
 #pragma once
 #include "base/clock.h"
@@ -12,15 +12,13 @@
 
 struct peer_auth;
 
-/* As whom it goes.  A value. */
+/* This node's identity.  May be copied. */
 struct peer_text {
-    struct peer_auth *trust; /* kept; NULL: nothing is encrypted */
-    struct peer_hello self;  /* what this node says of itself */
+    struct peer_auth *trust; /* not owned; NULL: nothing is encrypted */
+    struct peer_hello self;  /* the local hello */
 };
 
-/*
- * Connects to the cluster port at place ("IP:PORT"); no step takes longer than timeout, nor does
- * one of the channel afterwards, which is the caller's.
- */
+/* Connects to the cluster port at place ("IP:PORT").  timeout applies to each step, and to later
+ * I/O on the channel.  The caller owns the result. */
 MUST_CHECK err_t peer_text_open(const struct peer_text *e, const char *place, usec_t timeout,
                                 struct channel *ret, struct err_detail *d);

@@ -11,16 +11,16 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-#define READY_MAX 16 /* sockets per turn */
+#define READY_MAX 16 /* sockets per loop iteration */
 
 /* One handshake.  It travels to the thread and back. */
 struct shake {
     struct tls_handshakes *all;
-    struct shake          *next, *prev; /* those at work */
+    struct shake          *next, *prev; /* handshakes in progress */
     struct channel         channel;
     struct ev_timer        deadline;
     usec_t                 patience;
-    void                  *who;
+    void                  *conn;
     int                    error;
 };
 
@@ -73,7 +73,7 @@ shake_end(struct shake *k, int error)
     shake_unlink(k);
     k->error = error;
     sent = mailbox_put(&k->all->over, k);
-    assert(sent); /* there is room for all that were let in */
+    assert(sent); /* the mailbox can hold all admitted handshakes */
 }
 
 /* Goes on as far as the socket allows. */
@@ -169,7 +169,7 @@ tls_handshakes_on_over(void *arg, void *message)
     struct shake k = *(struct shake *)message;
 
     free(message);
-    s->done(s->arg, k.who, &k.channel, k.error);
+    s->done(s->arg, k.conn, &k.channel, k.error);
 }
 
 err_t
@@ -203,7 +203,7 @@ tls_handshakes_start(struct loop *loop, unsigned max, shakes_done done, void *ar
 }
 
 bool
-tls_handshakes_begin(struct tls_handshakes *s, struct channel *channel, usec_t patience, void *who)
+tls_handshakes_begin(struct tls_handshakes *s, struct channel *channel, usec_t patience, void *conn)
 {
     struct shake *k = calloc(1, sizeof *k);
 
@@ -212,7 +212,7 @@ tls_handshakes_begin(struct tls_handshakes *s, struct channel *channel, usec_t p
         channel_close(channel);
         return false;
     }
-    *k = (struct shake){ .all = s, .channel = *channel, .patience = patience, .who = who };
+    *k = (struct shake){ .all = s, .channel = *channel, .patience = patience, .conn = conn };
     *channel = channel_of(-1);
     if (!mailbox_put(&s->begun, k)) {
         shake_free(k);
@@ -221,7 +221,7 @@ tls_handshakes_begin(struct tls_handshakes *s, struct channel *channel, usec_t p
     return true;
 }
 
-/* Those that nobody will take. */
+/* Frees undelivered handshakes and the mailbox. */
 static void
 mailbox_empty(struct mailbox *m)
 {

@@ -1,9 +1,8 @@
 /*
- * tls_handshakes.h - runs TLS handshakes in a thread of their own, so that no event loop waits for
- * them.
+ * tls_handshakes.h - runs TLS handshakes in their own thread, so that they delay no event loop.
  *
- * The main thread owns one instance for the cluster port, and each worker one for its clients.
- * All calls: the owner's thread.
+ * The main thread owns one instance for the cluster port, and each worker one for its clients.  All
+ * calls: the owner's thread.  Tested in t/system/tls.py.
  */
 #pragma once
 #include "base/clock.h"
@@ -14,18 +13,18 @@
 struct tls_handshakes;
 
 /*
- * A handshake is over.  error 0: both sides are who they should be, and something may have been
- * read behind it.  Otherwise an errno, ETIMEDOUT included; EPROTO: see tls_error().  The channel is
- * the owner's again in any case.
+ * Completion callback; always returns the channel to the owner.  error is 0 on success, and data
+ * may already be buffered.  Otherwise it is an errno such as ETIMEDOUT; for EPROTO see tls_error().
  */
-typedef void (*shakes_done)(void *arg, void *who, const struct channel *channel, int error);
+typedef void (*shakes_done)(void *arg, void *conn, const struct channel *channel, int error);
 
-/* For max handshakes at once.  Keeps loop, which is the owner's, and arg.  Gives. */
+/* Allows max concurrent handshakes.  Stores the owner's loop and arg.  The caller owns the
+ * result. */
 MUST_CHECK err_t tls_handshakes_start(struct loop *loop, unsigned max, shakes_done done, void *arg,
                                       struct tls_handshakes **ret);
 /* Takes a channel under TLS and begins its handshake; patience 0 means no timeout.  Returns false
  * if out of memory; the channel is closed then. */
 MUST_CHECK bool tls_handshakes_begin(struct tls_handshakes *s, struct channel *channel,
-                                     usec_t patience, void *who);
-/* Closes what is under way without a word to done(), and ends the thread.  NULL is fine. */
+                                     usec_t patience, void *conn);
+/* Closes pending handshakes without calling done(), and stops the thread.  NULL is allowed. */
 void tls_handshakes_stop(struct tls_handshakes *s);
