@@ -20,7 +20,7 @@ struct persist {
     struct vfs              *vfs;
     struct datadir           dir;
     struct recovery         *recovery;
-    struct recovery_scan_sum sum; /* of what the last run left */
+    struct recovery_scan_sum sum; /* summary of the recovered data */
     struct ring_file        *facts;
     struct buf               last_facts; /* of the last run */
     struct wal_thread       *writer;
@@ -107,7 +107,7 @@ persist_on_news(void *arg)
     p->config.changed(p->config.arg);
 }
 
-/* More threads than processors only wait for each other. */
+/* Uses at most one thread per CPU. */
 static unsigned
 recovery_threads(const struct settings *s)
 {
@@ -203,7 +203,7 @@ persist_unserve(struct persist *p)
 {
     if (p != NULL && p->writer != NULL) {
         wal_thread_serve(p->writer, NULL);
-        /* Before anything that takes its time: the last snapshot may be cut short. */
+        /* Sync first: the process may be killed during the final snapshot. */
         (void)wal_thread_sync(p->writer);
     }
 }
@@ -217,7 +217,7 @@ persist_close(struct persist *p)
     if (p == NULL) {
         return;
     }
-    (void)recovery_end(&p->recovery, &p->sum, &notes, &d); /* it is stopped before it was ready */
+    (void)recovery_end(&p->recovery, &p->sum, &notes, &d); /* if stopped during recovery */
     buf_free(&notes);
     snapshot_thread_stop(p->snapshots, !persist_wants_stop(p));
     wal_thread_stop(p->writer);

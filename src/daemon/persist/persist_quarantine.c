@@ -6,7 +6,7 @@
 
 #define MB(bytes) ((double)(bytes) / (1 << 20))
 
-/* -- the start --------------------------------------------------------------------------------- */
+/* -- startup ----------------------------------------------------------------------------------- */
 
 static err_t
 dir_start_over(struct datadir *dir, enum quarantine_why why, struct err_detail *d)
@@ -23,7 +23,7 @@ dir_start_over(struct datadir *dir, enum quarantine_why why, struct err_detail *
     return e;
 }
 
-/* At each start: the line that was logged when it happened may be long gone. */
+/* Lists the quarantine folders at every start: the original log line may have been rotated away. */
 static void
 asides_tell(struct vfs *v)
 {
@@ -67,7 +67,7 @@ persist_quarantine_open(struct vfs *v, const struct settings *s, uint64_t node, 
     return e;
 }
 
-/* -- room -------------------------------------------------------------------------------------- */
+/* -- disk space -------------------------------------------------------------------------------- */
 
 /* Quotas show only when a write fails. */
 static bool
@@ -90,7 +90,7 @@ oldest_remove(struct datadir *dir, const struct quarantine *a)
     if (quarantine_remove(dir->vfs, a->name, &d)) {
         log_line(LOG_LEVEL_WARNING, "disk: %s", d.text);
     }
-    atomic_store_explicit(&dir->is_full, false, memory_order_relaxed); /* a write will tell */
+    atomic_store_explicit(&dir->is_full, false, memory_order_relaxed); /* until a write fails */
 }
 
 void

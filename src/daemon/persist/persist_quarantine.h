@@ -1,12 +1,14 @@
 /*
- * persist_quarantine.h - opens the data directory, and sets aside the files that this node cannot
- * go on with, so that it starts empty and nothing is deleted: those of a later format, and those of
- * a disk that did not take all that was changed.
+ * persist_quarantine.h - opens the data directory and quarantines files that the node cannot use.
  *
- * Folders that were set aside stay until an operator removes them, or the disk is short of room:
- * less than PERSIST_QUARANTINE_FREE percent are free, or the node's own writes fail for want of
- * room.  Then the log says which folder will go, and PERSIST_QUARANTINE_NOTICE later the oldest one
- * goes, unless there is room by then.
+ * These are files of a newer format, or files left incomplete by a disk failure.  The node then
+ * starts empty without deleting them.
+ *
+ * Quarantine folders stay until an operator removes them or space is low: less than
+ * PERSIST_QUARANTINE_FREE percent is free, or writes fail for lack of space.  A warning then names
+ * the oldest folder.  It is removed PERSIST_QUARANTINE_NOTICE later if space is still low.
+ *
+ * Tested in t/system/aside.py.
  */
 #pragma once
 #include "base/clock.h"
@@ -18,13 +20,11 @@
 
 struct settings;
 
-/* Does what datadir_open() does, sets files aside where that is needed, and logs how all that lies
- * aside is brought back.  ERR_FORMAT: recovery=strict, and a file is of a later format. */
+/* Like datadir_open(), but quarantines files as needed and logs how to restore them.
+ * ERR_FORMAT: a file has a newer format and recovery=strict. */
 MUST_CHECK err_t persist_quarantine_open(struct vfs *v, const struct settings *s, uint64_t node,
                                          const char *name, struct datadir *ret,
                                          struct err_detail *d);
-/*
- * Removes the oldest folder if the disk is short of room and the notice is over.  *warned: when the
- * log has said so; 0 at first.  To be called now and then while there are folders; one thread.
- */
+/* Removes the oldest folder if space is low and the notice period has passed.  *warned: time of
+ * the warning, initially 0.  Call periodically from one thread while folders exist. */
 void persist_quarantine_step(struct datadir *dir, usec_t *warned, usec_t now);

@@ -15,13 +15,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TELL_EVERY  (2 * USEC_PER_SEC)  /* a line in the log, and the service manager */
-#define CLOCK_SLACK (10 * USEC_PER_SEC) /* versions may run so far ahead of a clock that is right */
+#define TELL_EVERY  (2 * USEC_PER_SEC)  /* between progress reports */
+#define CLOCK_SLACK (10 * USEC_PER_SEC) /* how far versions may lead a correct clock */
 
 struct reader {
     struct recovery  *all;
     struct store_ctx *ctx;
-    struct metrics    metrics; /* of its ctx: what it counts is nobody's doing */
+    struct metrics    metrics; /* private: recovery is not client activity */
     pthread_t         id;
     bool              started;
     void            (*work)(struct reader *r);
@@ -32,11 +32,11 @@ struct recovery {
     struct recovery_config config;
     struct recovery_scan    *recall;
     struct recovery_scan_sum sum;
-    pthread_mutex_t          lock; /* of the next two */
+    pthread_mutex_t          lock; /* protects the next two */
     err_t                    error;
     struct err_detail        detail;
     usec_t                   started;
-    _Atomic int64_t          told; /* when somebody was told how far it is */
+    _Atomic int64_t          told; /* time of the last progress report */
     _Atomic bool             stop;
     _Atomic bool             done;
     _Atomic uint64_t         swept;   /* recovery_apply_sweep()'s cursor */
@@ -83,7 +83,7 @@ reader_take(void *arg, const struct record *record)
     r->records += recovery_apply_record(&r->all->restore[r - r->all->reader], record);
 }
 
-/* Is it time to say how far it is?  Of all threads one is told so. */
+/* True, in only one thread, if a progress report is due. */
 static bool
 recovery_may_tell(struct recovery *all)
 {
@@ -95,7 +95,7 @@ recovery_may_tell(struct recovery *all)
                                                    memory_order_relaxed);
 }
 
-/* For whoever waits for the node: the log, and the service manager, who gives it more time. */
+/* Logs progress and extends the service manager's start timeout. */
 static void
 recovery_tell(const char *how_far)
 {
@@ -106,7 +106,7 @@ recovery_tell(const char *how_far)
     systemd_notify(text);
 }
 
-/* During the first reading, of which nobody knows how much it will be. */
+/* Reports progress of the first pass, where the total is unknown. */
 static bool
 recovery_go_on(void *arg, uint64_t bytes)
 {
@@ -120,7 +120,7 @@ recovery_go_on(void *arg, uint64_t bytes)
     return !atomic_load_explicit(&all->stop, memory_order_relaxed);
 }
 
-/* During the second one. */
+/* Reports progress of the second pass. */
 static void
 recovery_tell_share(struct recovery *all)
 {
@@ -152,7 +152,7 @@ reader_read(struct reader *r)
     err_t e = ERR_OK;
 
     store_keep_all_evicted(r->ctx);
-    /* Time stands still: recovery_apply.h. */
+    /* Time must not advance; see recovery_apply.h. */
     store_turn(r->ctx, node_time(all->config.node, all->started));
     do {
         recovery_tell_share(all);
@@ -187,7 +187,7 @@ reader_main(void *arg)
     return NULL;
 }
 
-/* Has all readers do that, and waits for them. */
+/* Runs work in all readers and waits for them. */
 static void
 readers_run(struct recovery *all, void (*work)(struct reader *r))
 {
@@ -195,7 +195,7 @@ readers_run(struct recovery *all, void (*work)(struct reader *r))
         struct reader *r = &all->reader[i];
 
         r->work = work;
-        r->started = thread_start(&r->id, reader_main, r); /* fewer do it, too */
+        r->started = thread_start(&r->id, reader_main, r); /* on failure the others do the work */
     }
     work(&all->reader[0]);
     for (unsigned i = 1; i < all->config.threads; i++) {
@@ -205,7 +205,7 @@ readers_run(struct recovery *all, void (*work)(struct reader *r))
     }
 }
 
-/* True if something left the store that nobody knows of: what is older may be there. */
+/* True if an eviction went untracked, so the store may hold stale versions. */
 static bool
 readers_lost(const struct recovery *all)
 {
@@ -217,9 +217,9 @@ readers_lost(const struct recovery *all)
     return false;
 }
 
-/* -- all of it --------------------------------------------------------------------------------- */
+/* -- coordination ------------------------------------------------------------------------------ */
 
-/* Says so if the last run was later than it is now. */
+/* Warns if the clock is behind the last write on disk. */
 static void
 recovery_check_clock(const struct recovery *all)
 {
@@ -281,7 +281,7 @@ recovery_tell_end(struct recovery *all)
 
     for (unsigned i = 0; i < all->config.threads; i++) {
         records += all->reader[i].records;
-        for (int id = 0; id < METRICS; id++) { /* what they put into the store stays there */
+        for (int id = 0; id < METRICS; id++) { /* keep the gauges: they describe the store */
             if (metric_kind((enum metric)id) == METRIC_GAUGE) {
                 metric_add(m, (enum metric)id,
                            metric_get(&all->reader[i].metrics, (enum metric)id));

@@ -1,7 +1,8 @@
 /*
- * recovery.h - the data of the last run, from the data directory into the store.
+ * recovery.h - loads the snapshot and write-ahead log into the store at startup.
  *
- * Clients are not served meanwhile, and the node has no place in its cluster yet.
+ * Meanwhile the node serves no clients and has not joined its cluster.  Tested in
+ * t/system/persist.py.
  */
 #pragma once
 #include "base/buf.h"
@@ -14,23 +15,23 @@ struct node;
 struct recovery;
 
 struct recovery_config {
-    struct node    *node;    /* kept */
-    struct datadir *dir;     /* kept */
+    struct node    *node;    /* not owned */
+    struct datadir *dir;     /* not owned */
     unsigned        threads; /* 1 at least */
     /* All is read, or it failed: call recovery_end().  Called in a thread of the recovery. */
     void          (*done)(void *arg);
     void           *arg;
 };
 
-/* Starts the threads, mp-recovery-0 and so on; they count in node->recovery.  Gives. */
+/* Starts the threads mp-recovery-N, with metrics in node->recovery.  The caller owns the result. */
 MUST_CHECK err_t recovery_start(const struct recovery_config *config, struct recovery **ret,
                                 struct err_detail *d);
 /* Any thread. */
 bool recovery_is_done(const struct recovery *r);
 /*
- * Ends the threads, whether they are done or not, and frees it.  *ret: what was read; *notes, which
- * is empty: entries for the log, of what found no room (gives).  ERR_CORRUPT:
- * recovery=strict, and something is damaged.  NULL is fine.
+ * Stops the threads, finished or not, and frees *r.  *ret gets the summary.  The empty *notes gets
+ * log entries for records that did not fit; the caller frees it.  ERR_CORRUPT: damaged data with
+ * recovery=strict.  NULL is allowed.
  */
 err_t recovery_end(struct recovery **r, struct recovery_scan_sum *ret, struct buf *notes,
                    struct err_detail *d);

@@ -4,14 +4,14 @@
 #include "store/store_admin.h"
 #include "store/store_replication.h"
 
-#define SWEEP_BUCKETS 4096u /* a part of the store */
+#define SWEEP_BUCKETS 4096u /* per sweep step */
 
 void
 recovery_apply_begin(struct store_ctx *ctx, const struct recovery_scan_sum *sum)
 {
     int64_t at = sum->flush_at - store_epoch(store_of(ctx));
 
-    /* Records of the log are mostly of keys that the snapshot has, too. */
+    /* Most log records repeat keys of the snapshot. */
     store_expect(ctx, (uint64_t)((double)sum->records * (double)(sum->bytes - sum->log_bytes) /
                                  (double)(sum->bytes > 0 ? sum->bytes : 1)));
     store_resume(ctx, sum->version);
@@ -40,7 +40,7 @@ recovery_apply_record(struct recovery_apply *r, const struct record *record)
     enum store_merged merged;
     struct store_evicted gone;
 
-    /* It was current when the last run ended: floors are for what other nodes send. */
+    /* The record was current at shutdown; version floors apply only to replicated records. */
     here.as_of = UINT64_MAX;
     merged = store_merge(r->ctx, &here);
     if (merged == STORE_FUTURE) { /* newer than all of the log: it is from a snapshot */
@@ -67,7 +67,7 @@ recovery_apply_was_short(const struct recovery_apply *all, unsigned count)
     return false;
 }
 
-/* -- the end ----------------------------------------------------------------------------------- */
+/* -- final sweep ------------------------------------------------------------------------------- */
 
 struct sweep {
     const struct recovery_apply *all;

@@ -7,11 +7,11 @@
 
 struct ring_file {
     struct datadir *dir;
-    pthread_mutex_t lock; /* of the next two */
+    pthread_mutex_t lock; /* protects the next two */
     struct buf      bytes;
     bool            changed; /* since they were written */
     /* The owner thread's. */
-    bool            failed;   /* the last step, and it was said */
+    bool            failed;   /* the last write failed and was logged */
 };
 
 struct ring_file *
@@ -53,7 +53,7 @@ ring_file_set_changed(struct ring_file *f)
     pthread_mutex_unlock(&f->lock);
 }
 
-/* A copy of the facts, if they are not written yet; it is the caller's to free. */
+/* Returns a copy of the entries if they are unsaved.  The caller frees it. */
 static struct buf
 ring_file_take(struct ring_file *f)
 {
@@ -85,7 +85,7 @@ ring_file_step(struct ring_file *f)
     err_t e = ring_file_write(f, &d);
 
     if (e) {
-        ring_file_set_changed(f); /* to be written when the disk works */
+        ring_file_set_changed(f); /* retry later */
     }
     if (e && !f->failed) {
         log_line(LOG_LEVEL_WARNING, "disk: %s", d.text);

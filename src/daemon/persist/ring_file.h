@@ -1,8 +1,7 @@
 /*
- * ring_file.h - keeps the ring's facts in a file beside the records.  A cluster whose nodes all
- * ended starts from them; see membership/membership_restore.c.
+ * ring_file.h - saves the ring entries in the data directory, for a restart of the whole cluster.
  *
- * The file is written by the thread that writes the log.  Any thread, except where said.
+ * See membership/membership_restore.c.  Any thread, unless noted.  Tested in t/cluster/restart.py.
  */
 #pragma once
 #include "base/slice.h"
@@ -11,11 +10,11 @@
 
 struct ring_file;
 
-/* Keeps dir.  NULL without memory.  Gives. */
+/* Stores dir.  Returns NULL if out of memory.  The caller owns the result. */
 struct ring_file *ring_file_new(struct datadir *dir);
-/* NULL is fine. */
+/* NULL is allowed. */
 void ring_file_free(struct ring_file *f);
-/* These are the facts from now on. */
+/* Replaces the entries to be saved. */
 void ring_file_set(struct ring_file *f, struct slice facts);
-/* Has the file say what is true.  Owner thread: the log's. */
+/* Writes the file if the entries have changed.  The log writer's thread. */
 void ring_file_step(struct ring_file *f);

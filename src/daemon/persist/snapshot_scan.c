@@ -14,7 +14,7 @@ snapshot_scan_begin(struct snapshot_scan *c, struct datadir *dir, struct store_c
     return snapshot_begin(dir, number, &c->out, d);
 }
 
-/* The pieces of a long value, all of them; -1: no memory. */
+/* Collects the spans of a large value.  Returns their count, or -1 if out of memory. */
 static int
 capture_spans(struct snapshot_scan *c, const struct store_record *r)
 {
@@ -42,7 +42,7 @@ capture_spans(struct snapshot_scan *c, const struct store_record *r)
     return n;
 }
 
-/* Deletions, too: a node that was away may still have, and send, what they removed. */
+/* Includes tombstones: a returning node may still send the deleted records. */
 static void
 capture_record(void *arg, const struct store_record *r, uint8_t class_id)
 {
@@ -56,14 +56,14 @@ capture_record(void *arg, const struct store_record *r, uint8_t class_id)
     }
     if (r->pinned != NULL) {
         spans = capture_spans(c, r);
-        out.value.ptr = ""; /* it is there, but not in one piece */
+        out.value.ptr = ""; /* the value is in the spans */
     }
     c->error = spans < 0 ? err_set(&c->detail, ERR_NOMEM, "out of memory for a large value")
                          : snapshot_add(c->out, &out, r->pinned != NULL ? c->span : NULL, spans,
                                         &c->detail);
 }
 
-/* What the store remembers of keys that it does not hold. */
+/* Adds the versions that the store keeps for purged keys. */
 static void
 capture_purged(struct snapshot_scan *c)
 {

@@ -1,8 +1,8 @@
 /*
- * snapshot_scan.h - a snapshot in the making: what the store holds, some buckets at a time.
+ * snapshot_scan.h - copies the store into a snapshot, a few buckets at a time.
  *
- * Clients go on meanwhile.  It starts no thread and reads no clock: daemon/persist/snapshot_thread
- * drives it, and so does the simulator.  One owner thread.
+ * Clients are served meanwhile.  Uses no thread or clock; snapshot_thread.c or the simulator drives
+ * it.  One owner thread.  Tested in t/unit/daemon/persist/recovery_apply.c.
  */
 #pragma once
 #include "base/err.h"
@@ -12,7 +12,7 @@
 #include <stdint.h>
 
 struct snapshot_scan {
-    struct store_ctx *ctx;  /* kept */
+    struct store_ctx *ctx;  /* not owned */
     struct snapshot  *out;
     uint64_t          cursor;
     struct iovec     *span; /* of a long value */
@@ -24,12 +24,12 @@ struct snapshot_scan {
 /* number: of the segment that began before; see disk/snapshot.h. */
 MUST_CHECK err_t snapshot_scan_begin(struct snapshot_scan *c, struct datadir *dir,
                                      struct store_ctx *ctx, uint64_t number, struct err_detail *d);
-/* Adds what about so many buckets hold; *ret_end: there is no more.  After an error:
+/* Adds about this many buckets and sets *ret_end after the last.  On error, call
  * snapshot_scan_drop(). */
 MUST_CHECK err_t snapshot_scan_step(struct snapshot_scan *c, unsigned buckets, bool *ret_end,
                                     struct err_detail *d);
-/* The snapshot is whole, or there is none. */
+/* Commits the snapshot.  On error none is created. */
 MUST_CHECK err_t snapshot_scan_end(struct snapshot_scan *c, struct snapshot_sum *ret,
                                    struct err_detail *d);
-/* Gives up. */
+/* Discards the unfinished snapshot. */
 void snapshot_scan_drop(struct snapshot_scan *c);

@@ -21,37 +21,35 @@
 #include <unistd.h>
 
 #define LOOK_EVERY   (100 * USEC_PER_MSEC) /* a fast disk's log grows by some 20 MB meanwhile */
-#define TELL_EVERY   USEC_PER_SEC          /* how large the files are */
-#define RETRY_EVERY  (10 * USEC_PER_SEC)  /* after one that failed */
-#define RETRY_FACTOR 4 /* if the files are behind: after so many times as long as the attempt */
-#define SCAN_BUCKETS 64u                  /* between two looks at the clock */
-#define NOTHING_NEW  256u                 /* bytes of log: it tells the flushes, and no more */
-#define LOG_AHEAD    (UINT64_C(32) << 20)  /* bytes: by so much the log may be ahead of us */
-#define NICE         10                   /* clients go first */
-#define PACE_MAX     (50 * USEC_PER_MSEC) /* between two looks whether the node ends */
-#define EXTEND_EVERY (5 * USEC_PER_SEC)   /* the service manager is told that we still work */
+#define TELL_EVERY   USEC_PER_SEC          /* between updates of the disk usage */
+#define RETRY_EVERY  (10 * USEC_PER_SEC)  /* after a failure */
+#define RETRY_FACTOR 4 /* with an incomplete log: retry delay, in durations of the failed attempt */
+#define SCAN_BUCKETS 64u                  /* between clock reads */
+#define NOTHING_NEW  256u                 /* bytes of a log with only the flush state */
+#define LOG_AHEAD    (UINT64_C(32) << 20)  /* bytes by which the log may lead the snapshot */
+#define NICE         10                   /* clients have priority */
+#define PACE_MAX     (50 * USEC_PER_MSEC) /* between checks for shutdown */
+#define EXTEND_EVERY (5 * USEC_PER_SEC)   /* between extensions of systemd's timeout */
 
 struct snapshot_thread {
     struct snapshot_thread_config config;
     struct store_ctx *ctx;
-    uint64_t          covered; /* wal_writer_bytes() when the last snapshot began; what was there at
-                                  the start counts as written before: it may be "negative" */
-    uint64_t          doubts; /* snapshots_doubts() when the last whole one began */
-    uint64_t          begun;      /* ... and when the one that is being taken began */
+    uint64_t          covered; /* wal_writer_bytes() when the last snapshot began; may be
+                                  "negative" to include the log found at startup */
+    uint64_t          doubts; /* snapshots_doubts() when the last complete one began */
+    uint64_t          begun;      /* wal_writer_bytes() when the current one began */
     uint64_t          last_bytes; /* size of the last one */
-    usec_t            retry;      /* no new one before */
-    usec_t            retry_urgent; /* ... or before this, while a restart would begin empty */
+    usec_t            retry;      /* earliest next attempt */
+    usec_t            retry_urgent; /* the same while the log is incomplete */
     usec_t            log_next;   /* no further failure is logged before */
-    bool              works;      /* the last one that was due is whole */
+    bool              works;      /* the last attempt succeeded */
     usec_t            aside_warned; /* of persist_quarantine_step() */
-    usec_t            step;       /* clock_step() of the dates of expiry in the last one */
+    usec_t            step;       /* wall clock offset of the last one's expiry times */
     struct thread_worker thread;
 };
 
-/*
- * Lets clients have the disk and the processor; unless the log grows faster than the snapshot,
- * which would then take more and more room until it is replaced, or a restart would begin empty.
- */
+/* Throttles to snapshot_rate, to leave disk and CPU to clients.  Does not throttle if the log is
+ * incomplete, or grows faster than the snapshot and would fill the disk. */
 static void
 snapshots_pace(struct snapshot_thread *all, const struct snapshot_scan *c, usec_t *started)
 {
@@ -69,11 +67,11 @@ snapshots_pace(struct snapshot_thread *all, const struct snapshot_scan *c, usec_
         now = clock_now();
     }
     if (now - due > PACE_MAX) {
-        *started += now - due; /* others had the processor: it does not make up for that at once */
+        *started += now - due; /* do not burst to catch up after a delay */
     }
 }
 
-/* Everything that the store holds.  ERR_TIMEOUT: the node ends, and there will be a last one. */
+/* Writes the whole store.  ERR_TIMEOUT: interrupted by shutdown; a final snapshot follows. */
 static err_t
 snapshots_scan(struct snapshot_thread *all, struct snapshot_scan *c, bool last,
                struct err_detail *d)
@@ -89,7 +87,7 @@ snapshots_scan(struct snapshot_thread *all, struct snapshot_scan *c, bool last,
             return ERR_IO;
         }
         if (!last) {
-            /* The log is to grow no faster than the snapshot, however fast clients write. */
+            /* Backpressure: the log must not grow faster than the snapshot. */
             wal_thread_bound(all->config.writer, all->begun + snapshot_bytes(c->out) + LOG_AHEAD);
             snapshots_pace(all, c, &started);
             if (atomic_load_explicit(&all->thread.stop, memory_order_relaxed)) {
@@ -118,7 +116,7 @@ snapshots_tell(struct snapshot_thread *all, const struct snapshot_sum *sum, usec
              (long long)(took / USEC_PER_SEC), (long long)(took / USEC_PER_MSEC % 1000));
 }
 
-/* ERR_TIMEOUT: nothing is wrong, but it cannot be now. */
+/* ERR_TIMEOUT means interrupted, not failed. */
 static err_t
 snapshots_take(struct snapshot_thread *all, uint64_t number, bool last, struct err_detail *d)
 {
@@ -174,14 +172,14 @@ snapshots_doubts(const struct snapshot_thread *all)
     return store_unverified(s) == 0 ? doubts : all->doubts;
 }
 
-/* True if the time of day was set since the last one: the files have wrong dates of expiry. */
+/* True if the wall clock has stepped since the last snapshot, so expiry times on disk are wrong. */
 static bool
 snapshots_have_old_dates(const struct snapshot_thread *all)
 {
     return llabs(store_wall(all->config.node->store, 0) - all->step) > 2 * USEC_PER_SEC;
 }
 
-/* A new one in place of the old one and the log before it. */
+/* Takes a snapshot that replaces the previous one and the log before it. */
 static void
 snapshots_renew(struct snapshot_thread *all, bool last)
 {
@@ -201,7 +199,7 @@ snapshots_renew(struct snapshot_thread *all, bool last)
     number = wal_thread_rotate(all->config.writer, &lacks);
     if (number == 0) {
         all->retry = clock_now() + USEC_PER_SEC;
-        return; /* the writer says why */
+        return; /* the writer logs the error */
     }
     all->begun = wal_writer_bytes(scribe);
     wal_writer_make_room(scribe, number - 1);
@@ -226,7 +224,7 @@ snapshots_renew(struct snapshot_thread *all, bool last)
     }
 }
 
-/* How much of the disk is used; and makes room if it must be. */
+/* Updates the disk usage metrics and frees space if needed. */
 static void
 snapshots_look_at_room(struct snapshot_thread *all, usec_t now)
 {
@@ -240,16 +238,16 @@ snapshots_look_at_room(struct snapshot_thread *all, usec_t now)
     }
 }
 
-/* -- when -------------------------------------------------------------------------------------- */
+/* -- scheduling -------------------------------------------------------------------------------- */
 
-/* What the log has grown by since the last one began. */
+/* Returns the bytes logged since the last snapshot began. */
 static uint64_t
 snapshots_log(const struct snapshot_thread *all)
 {
     return wal_writer_bytes(wal_thread_scribe(all->config.writer)) - all->covered;
 }
 
-/* By how much it grows before there is a new one. */
+/* Returns the log growth that triggers a snapshot. */
 static uint64_t
 snapshots_after(const struct snapshot_thread *all)
 {
@@ -271,7 +269,7 @@ snapshots_due(const struct snapshot_thread *all)
             snapshots_have_old_dates(all));
 }
 
-/* Clients do not outrun who is about to take one; but nobody waits for one that cannot be taken. */
+/* Limits log growth until the next snapshot starts, unless snapshots are failing. */
 static void
 snapshots_bound(const struct snapshot_thread *all)
 {
@@ -310,7 +308,7 @@ snapshots_main(void *arg)
     return NULL;
 }
 
-/* -- from outside ------------------------------------------------------------------------------ */
+/* -- public interface -------------------------------------------------------------------------- */
 
 err_t
 snapshot_thread_start(const struct snapshot_thread_config *config, struct snapshot_thread **ret,

@@ -1,6 +1,8 @@
 /*
- * snapshot_thread.h - the thread that takes snapshots: when the log has grown by as much as the
- * last one has, when the log lacks something, and once more when the node ends.
+ * snapshot_thread.h - schedules and takes snapshots in a thread.
+ *
+ * One is due when the write-ahead log has grown by the size of the last snapshot, when the log is
+ * incomplete, and at shutdown.  Tested in t/system/persist.py.
  */
 #pragma once
 #include "base/err.h"
@@ -11,18 +13,16 @@ struct snapshot_thread;
 struct wal_thread;
 
 struct snapshot_thread_config {
-    struct node       *node;   /* kept */
-    struct datadir    *dir;    /* kept */
-    struct wal_thread *writer; /* kept */
-    uint64_t           log_bytes; /* that lie in the log, not in the last snapshot */
+    struct node       *node;   /* not owned */
+    struct datadir    *dir;    /* not owned */
+    struct wal_thread *writer; /* not owned */
+    uint64_t           log_bytes; /* logged since the last snapshot */
     uint64_t           last_bytes; /* of the last snapshot; 0: there is none */
 };
 
-/* Starts the thread, named mp-snapshot, which counts in node->snapshots.  Gives. */
+/* Starts the thread mp-snapshot, with metrics in node->snapshots.  The caller owns the result. */
 MUST_CHECK err_t snapshot_thread_start(const struct snapshot_thread_config *config,
                                        struct snapshot_thread **ret, struct err_detail *d);
-/*
- * Ends the thread and frees it, before the writer ends.  last: nothing is changed any more, and the
- * next start is to find a snapshot alone, without a log to read.  NULL is fine.
- */
+/* Stops the thread and frees s; call before the writer stops.  last takes a final snapshot, so
+ * the next start replays no log; no change may follow.  NULL is allowed. */
 void snapshot_thread_stop(struct snapshot_thread *s, bool last);

@@ -1,5 +1,7 @@
 /*
  * wal_errors.c - handles a full or failing disk under the write-ahead log.
+ *
+ * Tested in t/unit/daemon/persist/wal_writer.c.
  */
 #include "base/log.h"
 #include "daemon/persist/wal_writer_impl.h"
@@ -9,7 +11,7 @@
 
 #define RETRY_EVERY (250 * USEC_PER_MSEC)
 
-/* Marks the directory as behind, unless it is.  first: that is said, or that it failed. */
+/* Marks the directory as incomplete.  Logs the outcome if first is set. */
 static void
 scribe_mark(struct wal_writer *s, bool first)
 {
@@ -49,7 +51,7 @@ wal_errors_rewind(struct wal_writer *s)
     s->flushes.flushed = FLUSHES_UNTOLD;
 }
 
-/* True if something was changed that is in no file, or perhaps in none. */
+/* True if some change may not be on disk. */
 static bool
 lanes_wait(const struct wal_writer *s)
 {
@@ -66,7 +68,7 @@ wal_errors_skip(struct wal_writer *s)
 {
     if (!lanes_wait(s)) {
         pthread_mutex_lock(&s->marking);
-        if (s->mark == MARK_UNSURE) { /* a disk that fails may not have taken that either */
+        if (s->mark == MARK_UNSURE) { /* writing the marker may have failed too */
             scribe_mark(s, false);
         }
         pthread_mutex_unlock(&s->marking);
@@ -101,7 +103,7 @@ wal_errors_begin(struct wal_writer *s, usec_t now)
     wal_errors_rewind(s);
     if (what == SETTINGS_DISK_ERROR_CONTINUE) {
         wal_errors_skip(s);
-        if (s->skipped) { /* what there is may have filled the disk, and no snapshot will save it */
+        if (s->skipped) { /* the old files are now useless and may be filling the disk */
             wal_writer_make_room(s, wal_writer_segment(s));
         }
     } else if (what == SETTINGS_DISK_ERROR_STOP) {

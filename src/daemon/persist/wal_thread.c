@@ -12,27 +12,27 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#define HOLD_STEP (10 * USEC_PER_MSEC) /* between two looks whether the log may grow */
+#define HOLD_STEP (10 * USEC_PER_MSEC) /* polling interval under backpressure */
 
-/* What another thread waits for. */
+/* Request from another thread. */
 enum wish { WISH_NOTHING, WISH_CUT, WISH_SYNC };
 
 struct wal_thread {
     struct wal_thread_config config;
     struct wal_writer     *scribe;
-    pthread_mutex_t        wishing; /* held by who waits for a wish */
+    pthread_mutex_t        wishing; /* serializes requests */
     struct thread_worker thread; /* its lock protects the following */
     pthread_cond_t         granted;
     struct worker_threads *workers;
     enum wish              wish;
-    bool                   worked; /* the round that was wished for */
+    bool                   worked; /* the requested round succeeded */
     uint64_t               segment, lacks; /* after it */
     _Atomic bool           sleeps;
     _Atomic uint64_t       most;   /* see wal_thread_bound() */
 };
 
 static bool
-anybody_is_in_a_hurry(const struct wal_thread *w)
+any_buffer_is_urgent(const struct wal_thread *w)
 {
     const struct wal_buffer *j = w->config.node->journal;
 
@@ -44,22 +44,23 @@ anybody_is_in_a_hurry(const struct wal_thread *w)
     return false;
 }
 
-/* Sleeps until somebody is in a hurry, or it is time.  Locked. */
+/* Sleeps until a buffer is urgent or a round is due.  The caller holds the lock. */
 static void
 writer_sleep(struct wal_thread *w)
 {
     usec_t pause = wal_writer_idle_time(w->scribe, clock_now());
 
     atomic_store_explicit(&w->sleeps, true, memory_order_relaxed);
-    /* Between that and the look at the lanes: who puts something looks the other way round. */
+    /* Orders the store to sleeps before the buffer check; pairs with wal_thread_wake(). */
     atomic_thread_fence(memory_order_seq_cst);
-    if (!w->thread.woken && pause > 0 && !anybody_is_in_a_hurry(w)) {
+    if (!w->thread.woken && pause > 0 && !any_buffer_is_urgent(w)) {
         thread_cond_wait(&w->thread.changed, &w->thread.lock, pause);
     }
     atomic_store_explicit(&w->sleeps, false, memory_order_relaxed);
 }
 
-/* Lets a disk that fails be, whoever is in a hurry: they all are, all the time.  Locked. */
+/* Backs off from a failing disk, ignoring urgent buffers: all are urgent then.  The caller holds
+ * the lock. */
 static void
 writer_rest(struct wal_thread *w)
 {
@@ -70,7 +71,8 @@ writer_rest(struct wal_thread *w)
     }
 }
 
-/* Waits until the log may grow; clients wait as soon as their lanes are full.  Locked. */
+/* Waits until the log may grow; clients wait once their buffers fill.  The caller holds the
+ * lock. */
 static void
 writer_hold(struct wal_thread *w)
 {
@@ -82,7 +84,7 @@ writer_hold(struct wal_thread *w)
     }
 }
 
-/* Wakes who waited for the last round, and tells who wished for it.  Locked. */
+/* Wakes the workers and the requester that wait for this round.  The caller holds the lock. */
 static void
 writer_tell(struct wal_thread *w, enum wish wish, bool worked)
 {
@@ -137,7 +139,7 @@ writer_main(void *arg)
     return NULL;
 }
 
-/* -- from outside ------------------------------------------------------------------------------ */
+/* -- public interface -------------------------------------------------------------------------- */
 
 err_t
 wal_thread_start(const struct wal_thread_config *config, struct wal_thread **ret,
@@ -185,9 +187,9 @@ wal_thread_serve(struct wal_thread *w, struct worker_threads *workers)
 void
 wal_thread_wake(struct wal_thread *w)
 {
-    atomic_thread_fence(memory_order_seq_cst); /* between what was put, and whether it sleeps */
+    atomic_thread_fence(memory_order_seq_cst); /* pairs with the fence in writer_sleep() */
     if (!atomic_load_explicit(&w->sleeps, memory_order_relaxed)) {
-        return; /* it looks at all lanes before it does */
+        return; /* it checks all buffers before it sleeps */
     }
     thread_worker_wake(&w->thread);
 }
@@ -198,7 +200,7 @@ wal_thread_scribe(struct wal_thread *w)
     return w->scribe;
 }
 
-/* A round that begins after this call is over when it returns, and whether it worked.  Locked. */
+/* Requests a new round and waits for it.  True if it succeeded.  The caller holds the lock. */
 static bool
 writer_wish(struct wal_thread *w, enum wish wish)
 {

@@ -1,5 +1,5 @@
 /*
- * wal_thread.h - the thread that drives daemon/persist/wal_writer: it writes the log.
+ * wal_thread.h - runs the writer of the write-ahead log (wal_writer.h) in a thread.
  */
 #pragma once
 #include "base/err.h"
@@ -15,35 +15,34 @@ struct worker_threads;
 struct wal_thread;
 
 struct wal_thread_config {
-    struct node      *node; /* kept; node->journal is there */
-    struct datadir   *dir;  /* kept */
-    struct ring_file *facts; /* kept */
+    struct node      *node; /* not owned; node->journal is there */
+    struct datadir   *dir;  /* not owned */
+    struct ring_file *facts; /* not owned */
     struct slice      notes; /* see struct wal_writer_config */
     /* wal_writer_wants_stop().  Called in the writer's thread. */
     void          (*stop)(void *arg);
     void             *arg;
 };
 
-/* Starts the thread, named mp-journal, which counts in node->disk.  Gives. */
+/* Starts the thread mp-journal, with metrics in node->disk.  The caller owns the result. */
 MUST_CHECK err_t wal_thread_start(const struct wal_thread_config *config, struct wal_thread **ret,
                                   struct err_detail *d);
-/* Whom to wake when the disk has what they wait for; NULL: nobody any more.  Any thread. */
+/* Sets the workers to wake when their changes are on disk; NULL: none.  Any thread. */
 void wal_thread_serve(struct wal_thread *w, struct worker_threads *workers);
-/* Somebody waits for the disk, or for room in a lane.  Any thread. */
+/* Signals that a client waits for fsync or for log buffer space.  Any thread. */
 void wal_thread_wake(struct wal_thread *w);
-/* For what may be asked of it in any thread. */
+/* Returns the writer, for its thread-safe calls. */
 struct wal_writer *wal_thread_scribe(struct wal_thread *w);
 /*
- * Begins a segment for a snapshot: everything that was changed before the return is in the store
- * for its scan, or in that segment or a later one.  Returns its number; 0: the disk does not work.
- * *ret_lacks: wal_writer_gaps() then.  Any other thread.
+ * Starts a segment for a snapshot.  Every change before the return is visible to the scan, or is in
+ * that or a later segment.  Returns the segment number, or 0 on disk failure.  *ret_lacks gets
+ * wal_writer_gaps() as of then.  Any other thread.
  */
 uint64_t wal_thread_rotate(struct wal_thread *w, uint64_t *ret_lacks);
-/* Everything that was changed before the call is on the disk; false: the disk does not work.  Any
- * other thread. */
+/* Waits until all earlier changes are on disk.  False on disk failure.  Any other thread. */
 bool wal_thread_sync(struct wal_thread *w);
-/* Once wal_writer_bytes() is more than that the log grows no more than fsync asks for, and clients
- * that write wait.  UINT64_MAX, as at first: it may grow.  Any thread. */
+/* Sets the backpressure limit.  Once wal_writer_bytes() exceeds it, the log grows only as the
+ * fsync policy requires, and writing clients wait.  Initially UINT64_MAX.  Any thread. */
 void wal_thread_bound(struct wal_thread *w, uint64_t bytes);
-/* Writes and syncs all that is there, ends the thread and frees it.  NULL is fine. */
+/* Writes and syncs all that is there, ends the thread and frees it.  NULL is allowed. */
 void wal_thread_stop(struct wal_thread *w);

@@ -14,15 +14,15 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#define BLOCK_BYTES    (256u << 10)          /* a block ends behind this */
-#define SPANS_MIN      16                    /* wal_buffer_read() has room for at least */
+#define BLOCK_BYTES    (256u << 10)          /* a block ends once it reaches this size */
+#define SPANS_MIN      16                    /* minimum free spans for wal_buffer_read() */
 #define SEGMENT_BYTES  (UINT64_C(64) << 20)
-#define ZEROS_AHEAD    (UINT64_C(1) << 20)   /* where every write is synced */
-#define LOOK_EVERY     (100 * USEC_PER_MSEC) /* at the lanes, if nobody is in a hurry */
+#define ZEROS_AHEAD    (UINT64_C(1) << 20)   /* preallocation with fsync=always */
+#define LOOK_EVERY     (100 * USEC_PER_MSEC) /* polling interval if no buffer is urgent */
 
 /* -- blocks ------------------------------------------------------------------------------------ */
 
-/* The store's flushes now; true if the segment has not been told. */
+/* Gets the store's flush state.  True if the segment does not have it yet. */
 static bool
 flushes_differ(const struct wal_writer *s, struct block *ret)
 {
@@ -32,7 +32,7 @@ flushes_differ(const struct wal_writer *s, struct block *ret)
            ret->flush_version != s->flushes.flush_version;
 }
 
-/* Says so once: a disk that fails does so all the time. */
+/* Counts an error; logs only the first of a series. */
 static void
 wal_writer_complain(struct wal_writer *s, const struct err_detail *d)
 {
@@ -42,7 +42,6 @@ wal_writer_complain(struct wal_writer *s, const struct err_detail *d)
     }
 }
 
-/* Writes the block that was put together. */
 static err_t
 draft_write(struct wal_writer *s)
 {
@@ -68,7 +67,7 @@ draft_write(struct wal_writer *s)
     return ERR_OK;
 }
 
-/* What the start has found no room for. */
+/* Logs the records that did not fit into the store during recovery. */
 static err_t
 notes_write(struct wal_writer *s)
 {
@@ -84,7 +83,7 @@ notes_write(struct wal_writer *s)
     return e;
 }
 
-/* Everything in a lane up to where it ended when the round began. */
+/* Writes one log buffer up to its end at the start of the round. */
 static err_t
 lane_write(struct wal_writer *s, unsigned i)
 {
@@ -105,10 +104,8 @@ lane_write(struct wal_writer *s, unsigned i)
     return e;
 }
 
-/*
- * All lanes, each as far as it went when the round began.  Segments have whole rounds, so that what
- * was changed first is at most one round behind what was changed later: see disk/recovery_scan.h.
- */
+/* Writes all log buffers.  Segments hold whole rounds, so changes are reordered by at most one
+ * round; see disk/recovery_scan.h. */
 static err_t
 lanes_write(struct wal_writer *s)
 {
@@ -182,11 +179,8 @@ segment_begin(struct wal_writer *s)
     return e;
 }
 
-/*
- * After an error nobody knows what of this segment is on the disk since the last sync.  What is
- * still in the lanes will be written again, to a new one; if that is not all, the log lacks
- * something.
- */
+/* After an error, all writes since the last sync may be lost.  Entries that are still buffered
+ * are written again to a new segment.  Any others leave a gap in the log. */
 static err_t
 segment_renew(struct wal_writer *s)
 {
@@ -235,7 +229,7 @@ round_retry(struct wal_writer *s, usec_t now, bool cut)
     return e ? e : round_try(s, now, cut, true);
 }
 
-/* The files have all that was read. */
+/* Completes a round after all its entries are written. */
 static void
 round_end(struct wal_writer *s)
 {
@@ -308,7 +302,7 @@ wal_writer_idle_time(const struct wal_writer *s, usec_t now)
     return rest < LOOK_EVERY ? rest : LOOK_EVERY;
 }
 
-/* -- from outside ------------------------------------------------------------------------------ */
+/* -- public interface -------------------------------------------------------------------------- */
 
 err_t
 wal_writer_new(const struct wal_writer_config *config, usec_t now, struct wal_writer **ret,
@@ -329,7 +323,7 @@ wal_writer_new(const struct wal_writer_config *config, usec_t now, struct wal_wr
     s->lane = calloc(s->lanes, sizeof *s->lane);
     s->ctx = store_ctx_new(config->store, config->metrics);
     e = settings_fsync(config->settings, &s->fsync, &s->every, d);
-    s->every /= 2; /* nothing is to be lost that is older, and a sync takes its time */
+    s->every /= 2; /* the interval bounds data loss, and fsync itself takes time */
     if (!e && (s->lane == NULL || s->ctx == NULL)) {
         e = err_set(d, ERR_NOMEM, "out of memory for the write-ahead log");
     }
@@ -345,8 +339,8 @@ wal_writer_new(const struct wal_writer_config *config, usec_t now, struct wal_wr
         wal_writer_free(s);
         return e;
     }
-    /* With a sync: its number may have been that of a segment whose name was lost, and what that
-     * one left on the disk is not to be taken for it. */
+    /* Sync at once: the segment may reuse the number of one that lost its directory entry, and
+     * stale blocks of that one must not be taken for its own. */
     (void)round_settle(s, now, round_retry(s, now, false));
     *ret = s;
     return ERR_OK;

@@ -1,10 +1,10 @@
 /*
- * wal_writer.h - from the lanes of node/wal/wal_buffer.h into the log of disk/wal.h: when it is
- * written and synced, when a segment ends, and what is done about a disk that fails
- * (on_disk_error).
+ * wal_writer.h - writes the log buffers (node/wal/wal_buffer.h) to the write-ahead log
+ * (disk/wal.h).
  *
- * It starts no thread and reads no clock but to time a sync: daemon/persist/wal_thread drives it,
- * and so does the simulator.  It knows nothing of records.  One owner thread, except where said.
+ * Decides when to write, fsync and rotate segments, and applies on_disk_error.  It does not parse
+ * records, starts no thread and reads the clock only to time an fsync.  wal_thread.c or the
+ * simulator drives it.  One owner thread, unless noted.
  */
 #pragma once
 #include "base/clock.h"
@@ -21,53 +21,49 @@ struct settings;
 struct store;
 
 struct wal_writer_config {
-    const struct settings *settings; /* kept; the section "disk" */
-    struct store      *store;   /* kept */
-    struct wal_buffer *journal; /* kept */
-    struct datadir    *dir;     /* kept */
-    struct metrics    *metrics; /* the owner thread's row; kept */
+    const struct settings *settings; /* not owned; the section "disk" */
+    struct store      *store;   /* not owned */
+    struct wal_buffer *journal; /* not owned */
+    struct datadir    *dir;     /* not owned */
+    struct metrics    *metrics; /* the owner thread's row; not owned */
     struct slice       notes;   /* notes that the log begins with: proto/block.h.  May be empty */
 };
 
-/* Begins a segment.  A disk that does not take it is no error here: the first rounds fail then, and
- * it is done what on_disk_error says.  Gives. */
+/* Starts a segment.  A disk failure is not an error here: the first rounds fail and
+ * on_disk_error applies.  The caller owns the result. */
 MUST_CHECK err_t wal_writer_new(const struct wal_writer_config *config, usec_t now,
                                 struct wal_writer **ret, struct err_detail *d);
-/* NULL is fine. */
+/* NULL is allowed. */
 void wal_writer_free(struct wal_writer *s);
 
 /*
- * Reads all lanes once, writes what is there, and syncs it if it is time, or if sync is set.  cut:
- * then begins a new segment, for a snapshot.  False: the disk does not take it; call again after
- * wal_writer_idle_time().
+ * Runs one round: writes all log buffers, and syncs if that is due or sync is set.  cut then starts
+ * a segment for a snapshot.  Returns false on disk failure; retry after wal_writer_idle_time().
  */
 bool wal_writer_run(struct wal_writer *s, usec_t now, bool cut, bool sync);
-/* The lanes, as bits, whose threads waited for the last round. */
+/* Returns the bit set of log buffers with a thread that waited for the last round. */
 uint64_t wal_writer_awaited(struct wal_writer *s);
-/* How long nothing has to be done, if nobody is in a hurry. */
+/* Returns the time until the next round, unless a buffer becomes urgent. */
 usec_t wal_writer_idle_time(const struct wal_writer *s, usec_t now);
-/* How long the next round may be put off, if need be, for no more to be lost than fsync says. */
+/* Returns the longest delay of the next round that the fsync policy allows. */
 usec_t wal_writer_max_delay(const struct wal_writer *s, usec_t now);
 /* Number of the segment that is written to. */
 uint64_t wal_writer_segment(const struct wal_writer *s);
-/* The disk fails, and nobody is to wait for it: a round lets go who does, also when it is too early
- * to ask the disk again. */
+/* True if the disk is failing and clients must not wait for it.  A round then releases waiters,
+ * even before a retry is due. */
 bool wal_writer_goes_on(const struct wal_writer *s);
-/* The disk fails, and the node is to end for it.  Any thread. */
+/* True if the node must stop because of a disk failure.  Any thread. */
 bool wal_writer_wants_stop(const struct wal_writer *s);
 
 /* Bytes written to the log so far.  Any thread. */
 uint64_t wal_writer_bytes(const struct wal_writer *s);
-/*
- * How often the log came to lack something that was changed: from then on the files may say what is
- * old, until a snapshot is whole that was begun later.  Any thread.
- */
+/* Returns how often the log has missed changes.  After such a gap the files may be stale until a
+ * snapshot started later completes.  Any thread. */
 uint64_t wal_writer_gaps(const struct wal_writer *s);
-/* A snapshot is whole, and when it was begun wal_writer_gaps() was so much.  Any thread. */
+/* Reports a completed snapshot.  lacks: wal_writer_gaps() at its start.  Any thread. */
 void wal_writer_gaps_closed(struct wal_writer *s, uint64_t lacks);
-/* True if nothing is lacking that a snapshot has not made up for, and the directory says so.  Any
- * thread. */
+/* True if snapshots cover all gaps and the directory is marked so.  Any thread. */
 bool wal_writer_is_complete(struct wal_writer *s);
-/* Before a snapshot: if the directory is marked as behind, nothing in it is of use but this segment
- * and later ones, and the rest is removed.  Whoever calls wal_writer_gaps_closed(). */
+/* Removes all files before segment if the directory is marked incomplete, as they are useless.
+ * Call before a snapshot, in the thread that calls wal_writer_gaps_closed(). */
 void wal_writer_make_room(struct wal_writer *s, uint64_t segment);

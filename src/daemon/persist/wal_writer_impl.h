@@ -8,13 +8,13 @@
 #include "settings/settings.h"
 #include <pthread.h>
 
-#define BLOCK_SPANS    512        /* most pieces of memory in a block */
+#define BLOCK_SPANS    512        /* maximum iovecs per block */
 #define FLUSHES_UNTOLD UINT64_MAX /* of a segment that has no block yet */
 
 struct wal_cursor {
-    uint64_t read;    /* entries in front of this are in blocks of the log */
-    uint64_t kept;    /* ... and in front of this, no longer in the lane */
-    uint64_t head;    /* where the lane ended when this round began */
+    uint64_t read;    /* entries before this position are written */
+    uint64_t kept;    /* entries before this position are released from the buffer */
+    uint64_t head;    /* end of the buffer at the start of this round */
 };
 
 /* The block that is being put together. */
@@ -24,34 +24,34 @@ struct draft {
     size_t       bytes;
 };
 
-/* What the data directory says of itself. */
+/* State of the data directory's "incomplete" marker. */
 enum mark { MARK_CURRENT, MARK_BEHIND, MARK_UNSURE };
 
 struct wal_writer {
     struct wal_writer_config config;
-    struct store_ctx        *ctx; /* to end pins */
+    struct store_ctx        *ctx; /* to unpin items */
     struct wal              *log;
     enum settings_fsync      fsync;
-    /* between two syncs; 0: there are none, or each round has one */
+    /* Sync interval; 0: never, or in every round. */
     usec_t                   every;
     unsigned                 lanes;
     struct wal_cursor       *lane;
     struct draft             draft;
-    struct block             flushes; /* as told by the last block */
-    struct buf               notes;   /* of the start, until they are written */
+    struct block             flushes; /* as recorded in the last block */
+    struct buf               notes;   /* from recovery, until written */
     usec_t                   synced;  /* when the log was synced last */
-    bool                     dirty;   /* something was written since */
-    bool                     loose;   /* ... that is in no lane any more */
-    bool                     needed;  /* the segment has what is in no lane any more */
+    bool                     dirty;   /* there are unsynced writes */
+    bool                     loose;   /* some of them are no longer buffered */
+    bool                     needed;  /* the segment has entries that are no longer buffered */
     bool                     failing;
-    bool                     skipped; /* something, since it fails */
-    usec_t                   retry;   /* then the disk is asked again, unless somebody wishes it */
+    bool                     skipped; /* entries were dropped during this failure */
+    usec_t                   retry;   /* time of the next attempt, unless one is requested */
     _Atomic bool             wants_stop;
     _Atomic uint64_t         bytes;
     _Atomic uint64_t         lacks;
-    uint64_t                 covered; /* of lacks; under marking */
-    _Atomic enum mark        mark;    /* likewise */
-    pthread_mutex_t          marking; /* the data directory as behind, or not */
+    uint64_t                 covered; /* gaps closed by a snapshot */
+    _Atomic enum mark        mark;    /* see marking */
+    pthread_mutex_t          marking; /* protects covered and mark */
 };
 
 /* Releases the buffered entries that were read.  False if there were none. */
