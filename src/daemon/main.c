@@ -1,5 +1,7 @@
 /*
- * main.c - magpied, the node.
+ * main.c - starts magpied, the cache server.
+ *
+ * Tested in t/system/process.py.
  */
 #include "config.h"
 

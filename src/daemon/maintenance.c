@@ -14,16 +14,16 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#define UPKEEP_BUDGET    1000u               /* items a tick looks at */
+#define UPKEEP_BUDGET    1000u               /* items per tick */
 #define UPKEEP_SLEEP_MAX USEC_PER_SEC
-#define UPKEEP_SLEEP_MIN ((usec_t)100)       /* a busy store must not own a processor */
+#define UPKEEP_SLEEP_MIN ((usec_t)100)       /* so that it never takes a whole CPU */
 
 struct maintenance {
     struct node           *node;
     struct worker_threads *workers;
     struct store_ctx      *ctx;
     struct ownership_cursor strays;
-    uint64_t               swept; /* as workers were told last */
+    uint64_t               swept; /* last value signalled to the workers */
     struct thread_worker thread;
 };
 
@@ -38,7 +38,7 @@ maintenance_strays(struct maintenance *u)
         return false;
     }
     if (atomic_exchange_explicit(&n->upkeep_seen, v->number, memory_order_release) != v->number) {
-        worker_threads_wake(u->workers, 1); /* which tells main */
+        worker_threads_wake(u->workers, 1); /* that worker notifies the main thread */
     }
     if (ownership_cleanup(n, v, u->ctx, &u->strays, UPKEEP_BUDGET)) {
         return true;
@@ -50,7 +50,7 @@ maintenance_strays(struct maintenance *u)
     return false;
 }
 
-/* One step of work, and what watchers are to know of it; how long to sleep. */
+/* Runs one step and emits its events to watchers.  Returns the time to sleep. */
 static usec_t
 maintenance_step(struct maintenance *u)
 {

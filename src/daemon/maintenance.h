@@ -1,8 +1,8 @@
 /*
- * maintenance.h - the thread that does the store's background work, and nothing else.
+ * maintenance.h - runs the store's background work in a thread.
  *
- * It asks store_tick() how long it may sleep; an idle store is looked at once a second, and at once
- * when something was asked of it.
+ * store_tick() decides how long the thread sleeps.  An idle store is checked once a second, and at
+ * once on request.  Tested in t/system/slabs.py.
  */
 #pragma once
 #include "base/err.h"
@@ -11,13 +11,11 @@ struct node;
 struct maintenance;
 struct worker_threads;
 
-/*
- * Starts the thread, named mp-upkeep; it counts in node->upkeep.  Keeps workers, which it wakes for
- * watchers of what it does.  Gives.
- */
+/* Starts the thread mp-upkeep, with metrics in node->upkeep.  Stores workers, to wake them for
+ * watchers.  The caller owns the result. */
 MUST_CHECK err_t maintenance_start(struct node *n, struct worker_threads *workers,
                                    struct maintenance **ret, struct err_detail *d);
-/* Has store_tick() called now: somebody asked for something.  Any thread; NULL is fine. */
+/* Triggers store_tick() now.  Any thread.  NULL is allowed. */
 void maintenance_wake(struct maintenance *u);
-/* Ends and frees it.  NULL is fine. */
+/* Ends and frees it.  NULL is allowed. */
 void maintenance_stop(struct maintenance *u);

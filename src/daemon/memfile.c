@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* The open file must be one, and ours alone. */
+/* Checks that the file is regular and locks it exclusively. */
 static err_t
 file_claim(const struct memfile *m, struct err_detail *d)
 {
@@ -95,7 +95,7 @@ memfile_open(struct memfile *m, const struct settings *s, bool in_cluster,
     return ERR_OK;
 }
 
-/* Tells the operator what the node starts with. */
+/* Logs whether items were restored. */
 static void
 adoption_log(const struct memfile *m, const struct store_adopted *got, usec_t begin)
 {
@@ -158,7 +158,7 @@ memfile_close(struct memfile *m)
     if (!m->is_open) {
         return;
     }
-    if (m->is_lost && ftruncate(m->fd, 0) < 0) { /* its memory is of no use to anybody */
+    if (m->is_lost && ftruncate(m->fd, 0) < 0) { /* release its memory */
         log_line(LOG_LEVEL_WARNING, "memory file %s: %s", m->path, strerror(errno));
     }
     (void)close(m->fd);

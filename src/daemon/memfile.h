@@ -1,10 +1,10 @@
 /*
- * memfile.h - the node's items in a file (-e), where the next process finds them.
+ * memfile.h - keeps items in a memory file (-e) for a warm restart.
  *
- * All that is to be known stands in that one file: there is no FILE.meta beside it, as memcached
- * has.  So nothing is created at the end, when the file system may be full or root given up.
+ * The file is self-contained, without memcached's FILE.meta.  So nothing is created at exit, when
+ * the file system may be full or privileges dropped.
  *
- * Main thread.  A zeroed struct is one that was never opened, for which all of this does nothing.
+ * Main thread.  Calls on a zeroed, unopened struct do nothing.  Tested in t/system/memory_file.py.
  */
 #pragma once
 #include "base/err.h"
@@ -15,20 +15,17 @@ struct memfile {
     const char *path;
     int         fd;
     bool        is_open;
-    bool        is_used; /* a store lies in it, for the next process to find */
-    bool        is_lost; /* ... or not, because the node is one of a cluster */
+    bool        is_used; /* holds a store for the next process */
+    bool        is_lost; /* discarded at exit, because the node is in a cluster */
 };
 
-/*
- * Opens or creates the file that the settings name, for this process alone, and tells the facts of
- * it.  Keeps the settings.  in_cluster: nothing is taken over from the last process or left to the
- * next, because the other nodes may change it in between.
- */
+/* Opens or creates the configured file, locks it and describes it in *facts.  s must outlive m.
+ * With in_cluster, items are neither restored nor saved: other nodes may change them meanwhile. */
 MUST_CHECK err_t memfile_open(struct memfile *m, const struct settings *s, bool in_cluster,
                               struct node_facts *facts, struct err_detail *d);
-/* Has the new node take up what the file holds, and logs what came of it. */
+/* Restores the file's items into the new node and logs the result. */
 MUST_CHECK err_t memfile_take_up(struct memfile *m, struct node *n, struct err_detail *d);
-/* Leaves the file whole when the node's threads have ended; only node_free() may follow. */
+/* Makes the file consistent after the node's threads have stopped.  Only node_free() may follow. */
 void memfile_save(struct memfile *m, struct node *n);
-/* Lets others have the file; when the node is gone. */
+/* Releases the file.  Call after node_free(). */
 void memfile_close(struct memfile *m);

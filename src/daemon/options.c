@@ -107,7 +107,7 @@ table_init(struct table *t)
     }
 }
 
-/* -- answers to questions ------------------------------------------------------------------ */
+/* -- help and version -------------------------------------------------------------------------- */
 
 static enum options_verdict
 options_help(void)
@@ -150,7 +150,7 @@ options_complain(const struct err_detail *d)
     return OPTIONS_BAD;
 }
 
-/* A token keeps out others on this machine: it is worth nothing if they can read it. */
+/* Warns if other local users can read the HTTP token. */
 static void
 options_look_at_file(const struct settings *s, const char *name, int fd)
 {
@@ -162,7 +162,7 @@ options_look_at_file(const struct settings *s, const char *name, int fd)
     }
 }
 
-/* A file that was asked for must be there; the one at the usual place need not. */
+/* An explicitly named file must exist; the default file is optional. */
 static err_t
 options_file(struct settings *s, const char *path, struct err_detail *d)
 {
@@ -178,7 +178,7 @@ options_file(struct settings *s, const char *path, struct err_detail *d)
         }
         return err_set(d, ERR_IO, "%s: %s", name, strerror(errno));
     }
-    text = secret_new(OPTIONS_FILE_MAX); /* there may be one among the settings */
+    text = secret_new(OPTIONS_FILE_MAX); /* settings may contain secrets */
     e = text == NULL ? ERR_NOMEM : small_file_read(fd, text, OPTIONS_FILE_MAX, &len);
     if (e == ERR_IO) {
         err_set(d, e, "%s: %s", name, strerror(errno));
@@ -193,7 +193,7 @@ options_file(struct settings *s, const char *path, struct err_detail *d)
     return e;
 }
 
-/* -- what must not stay where "ps" or a core file shows it ----------------------------------- */
+/* -- hiding secrets from "ps" and core files --------------------------------------------------- */
 
 static void
 option_forget(int c, char *arg)
@@ -241,7 +241,7 @@ option_set(struct settings *s, int c, const char *arg, struct err_detail *d)
     return settings_set_letter(s, (char)c, arg, d);
 }
 
-/* Says which option the complaint is about, where the message names only the setting. */
+/* Prints an error with the option's name, if the message names only the setting. */
 static enum options_verdict
 option_complain(int c, const struct table *t, const struct err_detail *d)
 {
@@ -256,7 +256,7 @@ option_complain(int c, const struct table *t, const struct err_detail *d)
     return OPTIONS_BAD;
 }
 
-/* All of argv, in order; the last time secrets in it are wiped. */
+/* Applies argv in order.  The last pass wipes secrets. */
 static enum options_verdict
 options_argv(struct settings *s, const struct table *t, int argc, char **argv, bool last)
 {
@@ -267,7 +267,7 @@ options_argv(struct settings *s, const struct table *t, int argc, char **argv, b
     while ((c = getopt_long(argc, argv, t->letters, t->row, NULL)) != -1) {
         switch (c) {
         case '?':
-            /* getopt_long() has named the option; the rest is memcached's, and is no help. */
+            /* getopt_long() has named the option; the first line is for memcached compatibility. */
             fprintf(stderr, "Illegal argument \"?\"\nTry magpied --help.\n");
             return OPTIONS_BAD;
         case 'h':
@@ -311,7 +311,7 @@ options_gather(struct settings *ret, const struct settings *trial, const struct 
         return verdict;
     }
     if (optind < argc) {
-        /* memcached takes no notice of them; they are a mistake all the same. */
+        /* memcached ignores extra arguments, so only warn. */
         fprintf(stderr, "magpied: warning: argument '%s' is not an option; ignored\n",
                 argv[optind]);
     }
@@ -325,12 +325,12 @@ enum options_verdict
 options_read(struct settings *ret, int argc, char **argv)
 {
     static struct table table;
-    static struct settings trial; /* too large for the stack of a careful program */
+    static struct settings trial; /* too large for the stack */
     enum options_verdict verdict;
 
     table_init(&table);
     settings_defaults(&trial);
-    /* The arguments are read twice: first alone, because they may name the file they win over. */
+    /* The arguments are parsed twice: they may name the configuration file, and override it. */
     verdict = options_argv(&trial, &table, argc, argv, false);
     if (verdict == OPTIONS_RUN) {
         verdict = options_gather(ret, &trial, &table, argc, argv);

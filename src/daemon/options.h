@@ -1,18 +1,19 @@
 /*
- * options.h - what the node is told at start: defaults, file, environment, arguments.
+ * options.h - reads the settings from defaults, configuration file, environment and arguments.
  *
- * Understands memcached's command line (letters, long options, -o lists), every
- * setting as --name=value, a file of settings (--config, MAGPIE_CONFIG, or
- * /etc/magpie/magpie.conf where that exists) and the environment (MAGPIE_NAME).  Later ones win.
- * Prints its own messages.  At start, before threads.
+ * Later sources win.  The file is --config, MAGPIE_CONFIG or, if present, /etc/magpie/magpie.conf.
+ * Variables are named MAGPIE_NAME.  Arguments are memcached's (letters, long options, -o lists) and
+ * --name=value for every setting.
+ *
+ * Prints its own messages.  Call before threads start.  Tested in t/system/options.py.
  */
 #pragma once
 #include "settings/settings.h"
 
 enum options_verdict {
     OPTIONS_RUN,  /* *ret is filled: start */
-    OPTIONS_DONE, /* the question is answered on standard output: exit 0 */
-    OPTIONS_BAD,  /* said why on standard error: exit 64 */
+    OPTIONS_DONE, /* help or similar was printed to standard output: exit 0 */
+    OPTIONS_BAD,  /* an error was printed to standard error: exit 64 */
 };
 
 /* Reads all four sources into *ret, and wipes secrets from the arguments and the environment. */

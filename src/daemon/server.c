@@ -31,12 +31,12 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-/* Descriptors for other nodes: what comes and goes on the cluster port, and links. */
+/* Descriptors for short connections on the cluster port and for data links. */
 #define SERVER_CLUSTER_FDS(threads) (256u + 1024u * (unsigned)(threads)) /* 500 members */
 
-/* -- up ------------------------------------------------------------------------------------ */
+/* -- startup ----------------------------------------------------------------------------------- */
 
-/* As memcached, which warns of so many threads and starts all the same. */
+/* Too many threads only cause a warning, as in memcached. */
 static void
 server_bound_threads(struct settings *s)
 {
@@ -63,10 +63,7 @@ server_reserved_fds(const struct settings *s)
     return reserved;
 }
 
-/*
- * Writes which ports were taken to a file, for tests that ask for any free one; the file appears
- * whole.
- */
+/* Writes the bound ports to a file atomically, for tests that ask for any free port. */
 static err_t
 server_write_ports(const struct server *srv, const char *path, struct err_detail *d)
 {
@@ -90,7 +87,7 @@ server_write_ports(const struct server *srv, const char *path, struct err_detail
     return ERR_OK;
 }
 
-/* The cluster port, and who we are there. */
+/* Opens the cluster port and determines this node's identity. */
 static err_t
 server_join(struct server *srv, struct err_detail *d)
 {
@@ -141,7 +138,7 @@ server_build(struct server *srv)
         err_set(&d, ERR_NOMEM, "cannot create an event loop");
         return startup_fail(&d, EX_OSERR);
     }
-    /* From here on a signal is not lost: it waits for the first turn. */
+    /* From here on, signals are queued for the first loop iteration. */
     server_events_watch_signals(srv);
     if (memfile_open(&srv->memfile, s, cluster_io_wanted(s), &facts, &d)) {
         return startup_fail(&d, EX_OSERR);
@@ -225,7 +222,7 @@ server_start(struct server *srv)
         server_events_loaded(srv);
         return 0;
     }
-    /* Nothing may leave the store before all is read (recovery_apply.h): no upkeep until then. */
+    /* Maintenance starts later: it must not remove items during recovery (recovery_apply.h). */
     if (persist_recover(srv->persist, &d)) {
         return startup_fail(&d, EX_OSERR);
     }
@@ -236,9 +233,9 @@ server_start(struct server *srv)
     return 0;
 }
 
-/* -- down ---------------------------------------------------------------------------------- */
+/* -- shutdown ---------------------------------------------------------------------------------- */
 
-/* Works on whatever was built. */
+/* Also handles a partly built server. */
 static void
 server_stop(struct server *srv)
 {
@@ -268,7 +265,7 @@ server_stop(struct server *srv)
     peer_auth_close(srv->trust);
     srv->trust = NULL;
     loop_fini(&srv->loop);
-    cyrus_close(srv->cyrus); /* when all that matters is done: it may have to be waited for */
+    cyrus_close(srv->cyrus); /* last, because it may block */
     srv->cyrus = NULL;
 }
 
@@ -300,7 +297,7 @@ server_run(struct settings *settings)
         if (srv.state == SERVER_SERVING) {
             server_events_report_ready(&srv);
         }
-        secret_wipe_stack(); /* it has had keys */
+        secret_wipe_stack(); /* it held keys */
         watchdog_start(&srv.watchdog, &srv.loop, srv.workers);
         loop_run(&srv.loop);
         watchdog_stop(&srv.watchdog);

@@ -1,13 +1,11 @@
 /*
- * server.h - from settings to a running node and back: everything is built here, once, in order.
+ * server.h - builds, runs and tears down all parts of a node, in order.
  *
- * Main thread.
+ * Main thread.  Tested in t/system/process.py.
  */
 #pragma once
 #include "settings/settings.h"
 
-/*
- * Builds the node, serves until a signal or a command ends it, and takes everything
- * down.  Keeps settings.  Returns the exit code of the process; prints its own messages.
- */
+/* Serves until a signal or command stops the node.  Stores settings.  Prints its own messages
+ * and returns the exit code. */
 int server_run(struct settings *settings);

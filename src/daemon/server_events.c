@@ -22,9 +22,8 @@
 #include <sysexits.h>
 
 /*
- * Stops, and before that has the node's keys taken over by others; the second time at once.  One of
- * a cluster always answers what it was asked: its clients go on with the other nodes, and nobody is
- * to notice.
+ * Stops after other nodes have taken over this node's keys; a second call stops at once.  A cluster
+ * node always answers pending requests first, so that its clients fail over without errors.
  */
 static void
 server_begin_stop(struct server *srv, bool graceful)
@@ -39,7 +38,7 @@ server_begin_stop(struct server *srv, bool graceful)
     cluster_io_leave(srv->gossip, graceful);
 }
 
-/* What a client asked for. */
+/* Executes a client's request in node->request. */
 static void
 server_obey(struct server *srv)
 {
@@ -88,9 +87,10 @@ server_on_signal(struct ev_loop *ev, struct ev_signal *w, int events)
         server_events_check_peer_cert(srv);
         return;
     }
-    server_obey(srv); /* it may have been said before */
+    server_obey(srv); /* a client's request may have come first */
     if (srv->state == SERVER_LEAVING && !srv->signalled) {
-        /* A client has drained it, and a service manager stops what ends by itself. */
+        /* A client has already started the drain; the service manager's signal must not abort
+         * it. */
         srv->signalled = true;
         log_line(LOG_LEVEL_INFO, "signal: %s, already stopping; another signal exits immediately",
                  strsignal(w->signum));
@@ -203,20 +203,20 @@ server_events_loaded(struct server *srv)
         uint64_t last = persist_last_version(srv->persist);
         struct slice facts = persist_last_facts(srv->persist);
 
-        /* Who held none of the keys counts as well: the others wait for all that were there. */
+        /* Also without records: the other nodes wait for all previous members. */
         if (last != 0 || facts.len > 0) {
             cluster_io_holds(srv->gossip, last != 0 ? store_time_of(last) : 1, facts);
         }
     }
     if (srv->gossip != NULL) {
         srv->state = SERVER_JOINING;
-        cluster_io_start(srv->gossip, srv->workers); /* opens the door when others were asked */
+        cluster_io_start(srv->gossip, srv->workers); /* accepts clients after joining */
     } else {
         server_serve(srv);
     }
 }
 
-/* What the disk has to say. */
+/* Handles the end of recovery and fatal disk errors. */
 static void
 server_look_at_disk(struct server *srv)
 {
@@ -240,14 +240,14 @@ server_look_at_disk(struct server *srv)
     }
 }
 
-/* The node has its place in the cluster. */
+/* The node has its ring entry. */
 static void
 server_on_up(void *arg)
 {
     server_serve(arg);
 }
 
-/* It has none until an operator has looked after it, who is to be answered. */
+/* The node cannot join until an operator intervenes; accept connections for that. */
 static void
 server_on_shut_out(void *arg)
 {

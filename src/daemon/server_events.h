@@ -1,7 +1,7 @@
 /*
  * server_events.h - handles signals and the callbacks that connect the parts of a server.
  *
- * All calls: the main thread.
+ * Main thread.  Tested in t/system/process.py.
  */
 #pragma once
 #include "daemon/client/acceptor.h"
@@ -34,12 +34,12 @@ struct server {
     struct acceptor        door;
     struct udp             udp;
     struct peer_auth      *trust;  /* NULL: other nodes need no keys */
-    struct cluster_io     *gossip; /* NULL: the node is alone */
-    struct http           *http;   /* NULL: it is not served */
+    struct cluster_io     *gossip; /* NULL: standalone node */
+    struct http           *http;   /* NULL: HTTP is off */
     struct worker_threads *workers;
-    struct cyrus          *cyrus;  /* NULL: it knows no users of ours */
+    struct cyrus          *cyrus;  /* NULL: Cyrus SASL is not used */
     struct maintenance    *upkeep;
-    struct persist        *persist; /* NULL: nothing is kept on a disk */
+    struct persist        *persist; /* NULL: no persistence */
     struct watchdog        watchdog;
     struct ev_signal       signal[SERVER_SIGNALS];
     enum server_state      state;

@@ -1,9 +1,8 @@
 /*
- * watchdog.h - tells the service manager that the node still works, as long as it does.
+ * watchdog.h - sends systemd watchdog keep-alives while the main thread and all workers respond.
  *
- * Four times in the time that systemd gives (WatchdogSec=): this thread runs, or nothing is said,
- * and so does every worker, or it is not said either.  Without a manager that waits nothing
- * happens.  Main thread.
+ * Checks four times per WatchdogSec=, and does nothing without it.  Main thread.  Tested in
+ * t/system/handover.py.
  */
 #pragma once
 #include "net/loop.h"
@@ -15,10 +14,10 @@ struct watchdog {
     struct loop           *loop;
     struct worker_threads *workers;
     struct ev_timer        timer;
-    bool                   complained; /* a worker was late, and the log says so */
+    bool                   complained; /* a stalled worker has been logged */
 };
 
-/* Keeps both until watchdog_stop(). */
+/* Stores both pointers until watchdog_stop(). */
 void watchdog_start(struct watchdog *w, struct loop *loop, struct worker_threads *workers);
-/* One that does not run is fine. */
+/* Allowed if it was not started. */
 void watchdog_stop(struct watchdog *w);
