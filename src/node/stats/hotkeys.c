@@ -5,33 +5,33 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define SETS      16u                 /* of a window; a key's hash says in which it may be */
-#define WAYS      8u                  /* keys of a set */
-#define KEYS      (SETS * WAYS)       /* who has more than some 1 % of all is surely among them */
-#define SEEN_MIN  3u                  /* looks at a key before it is one */
+#define SETS      16u                 /* per window; selected by the key's hash */
+#define WAYS      8u                  /* keys per set */
+#define KEYS      (SETS * WAYS)       /* retains keys with over about 1 % of all commands */
+#define SEEN_MIN  3u                  /* samples needed to report a key */
 #define WINDOW    (5 * USEC_PER_SEC)
-#define SPAN_MIN  USEC_PER_SEC        /* a shorter time tells of no rate */
-#define EVERY_MAX 256u                /* one of so many commands, with much to do */
-#define GAP_SHORT (USEC_PER_MSEC / 2) /* between two samples: fewer would do */
-#define GAP_LONG  (2 * USEC_PER_MSEC) /* ... more are welcome */
+#define SPAN_MIN  USEC_PER_SEC        /* shortest period for a rate */
+#define EVERY_MAX 256u                /* sampling interval under high load, in commands */
+#define GAP_SHORT (USEC_PER_MSEC / 2) /* samples closer than this: sample less */
+#define GAP_LONG  (2 * USEC_PER_MSEC) /* samples further apart: sample more */
 
 /* Counts are of commands, as estimated from the samples. */
 struct window {
     usec_t   began; /* 0: never */
     uint64_t hash[KEYS];
     uint64_t count[KEYS];
-    uint64_t taken_over[KEYS]; /* of count: what the key before in this place had */
-    uint32_t seen[KEYS];       /* commands that were looked at, each of which counts for many */
+    uint64_t taken_over[KEYS]; /* part of count inherited from the replaced key */
+    uint32_t seen[KEYS];       /* samples */
     uint8_t  len[KEYS];
     char     key[KEYS][KEY_MAX];
 };
 
 struct hotkeys {
-    struct spin   lock;   /* of all windows */
+    struct spin   lock;   /* protects both windows */
     struct rng    rng;
-    uint32_t      every;  /* one of so many commands is looked at, on average */
-    usec_t        last;   /* when that was */
-    unsigned      now;    /* the window in use; the other is that before */
+    uint32_t      every;  /* mean sampling interval, in commands */
+    usec_t        last;   /* time of the last sample */
+    unsigned      now;    /* index of the current window */
     struct window window[2];
 };
 
@@ -55,7 +55,7 @@ hotkeys_free(struct hotkeys *h)
 
 /* -- counting ---------------------------------------------------------------------------------- */
 
-/* The place of the key, or of the rarest in its set: a free one, if there is. */
+/* Returns the key's slot, else a free one, else that of the rarest key in its set. */
 static unsigned
 window_place(const struct window *v, uint64_t hash)
 {
@@ -87,7 +87,7 @@ window_count(struct window *v, struct slice key, uint64_t hash, uint32_t times)
     v->seen[i]++;
 }
 
-/* The window of now. */
+/* Returns the current window, rotating if it has ended. */
 static struct window *
 hotkeys_window(struct hotkeys *h, usec_t now)
 {
@@ -102,7 +102,7 @@ hotkeys_window(struct hotkeys *h, usec_t now)
     return v;
 }
 
-/* Looks at fewer commands while there are many, and at more while there are few. */
+/* Adapts the sampling interval to the load. */
 static void
 hotkeys_adapt(struct hotkeys *h, usec_t now)
 {
@@ -127,8 +127,7 @@ hotkeys_note(struct worker *w, const struct command *c)
         spin_unlock(&h->lock);
     }
     hotkeys_adapt(h, w->now);
-    /* Not always the same distance, or of keys that are read in turn it would always be the same
-     * ones. */
+    /* A random interval avoids aliasing with periodic access patterns. */
     w->hot_in = (uint32_t)rng_below(&h->rng, 2 * h->every - 1);
 }
 
@@ -136,7 +135,7 @@ __attribute__((cold, noinline)) void
 hotkeys_sample(struct worker *w, unsigned n)
 {
     static const struct command elsewhere = { .op = OP_ERROR };
-    unsigned at = w->hot_in + n; /* as it was before they were counted off */
+    unsigned at = w->hot_in + n; /* value before hotkeys_batch() subtracted n */
 
     while (at < n) {
         hotkeys_note(w, w->marks[at].place == ROUTE_HERE ? &w->batch[at] : &elsewhere);
@@ -147,7 +146,7 @@ hotkeys_sample(struct worker *w, unsigned n)
 
 /* -- reading ----------------------------------------------------------------------------------- */
 
-/* What is surely this window's own of each key, as a share of span.  Returns how many rows. */
+/* Computes each key's rate over span, without inherited counts.  Returns the number of rows. */
 static size_t
 window_rows(const struct window *v, usec_t span, struct hotkeys_row *row)
 {
@@ -167,7 +166,7 @@ window_rows(const struct window *v, usec_t span, struct hotkeys_row *row)
     return n;
 }
 
-/* Those of both windows, as far as they are of late. */
+/* Collects the rows of both windows, if they are recent. */
 static size_t
 hotkeys_rows(struct hotkeys *h, usec_t now, struct hotkeys_row *row)
 {
@@ -206,7 +205,7 @@ by_rate(const void *a, const void *b)
     return x->rate > y->rate ? -1 : x->rate < y->rate ? 1 : by_hash(a, b);
 }
 
-/* Rows of one key become one.  Returns how many are left. */
+/* Merges rows of the same key.  Returns the new count. */
 static size_t
 rows_join(struct hotkeys_row *row, size_t n)
 {
@@ -224,7 +223,7 @@ rows_join(struct hotkeys_row *row, size_t n)
     return kept;
 }
 
-/* One look counts for hundreds of commands, and any key may have been there by chance. */
+/* Drops keys with too few samples: one chance sample counts for hundreds of commands. */
 static size_t
 rows_prove(struct hotkeys_row *row, size_t n)
 {

@@ -1,12 +1,11 @@
 /*
- * hotkeys.h - which keys are read and written most: "stats hotkeys".
+ * hotkeys.h - estimates the most frequently used keys, for "stats hotkeys".
  *
- * A worker looks at one in some hundred of the commands that it executes, at more of them while
- * there is little to do, and counts their keys in a sketch of fixed size: a key that is not in it
- * takes the place of the rarest in its set, with that one's count, so that who is asked for often
- * stays.  Reading it takes a lock that a worker only tries: it drops a sample and does not wait.
+ * A worker samples one in a few hundred commands, more under low load, into a fixed-size sketch.  A
+ * new key replaces the rarest in its set and inherits its count (Space-Saving), so frequent keys
+ * stay.  If a reader holds the lock, the worker drops the sample instead of waiting.
  *
- * All calls: the worker's thread, except where "any thread" is written.
+ * All calls: the worker's thread, unless noted.
  */
 #pragma once
 #include "node/core/route.h"
@@ -15,16 +14,16 @@
 
 #define HOTKEYS_SHOWN 20u
 
-/* NULL without memory.  Gives. */
+/* Returns NULL if out of memory.  The caller owns the result. */
 struct hotkeys *hotkeys_new(uint64_t seed);
 void hotkeys_free(struct hotkeys *h);
 
-/* Counts the key of this command, if it has one, and chooses the next to be looked at. */
+/* Counts the command's key, if any, and schedules the next sample. */
 void hotkeys_note(struct worker *w, const struct command *c);
 /* The same for the one that is due among the first n of the batch. */
 void hotkeys_sample(struct worker *w, unsigned n);
 
-/* So many commands of the batch have been executed. */
+/* Counts n executed commands of the batch. */
 static inline void
 hotkeys_batch(struct worker *w, unsigned n)
 {
@@ -44,14 +43,12 @@ hotkeys_command(struct worker *w, const struct command *c)
 
 struct hotkeys_row {
     uint64_t hash;
-    double   rate; /* commands a second, about */
-    uint32_t seen; /* commands on it that were looked at */
+    double   rate; /* estimated commands per second */
+    uint32_t seen; /* samples */
     uint8_t  len;
     char     key[KEY_MAX];
 };
 
-/*
- * The hottest keys of the last 5 to 10 seconds, the hottest first; returns how many, or -1 without
- * memory.  Now is the time of day as workers see it.  Any thread.
- */
+/* Lists the hottest keys of the last 5 to 10 seconds, hottest first.  Returns their count, or -1
+ * if out of memory.  now: the workers' time.  Any thread. */
 int hotkeys_list(const struct node *n, usec_t now, struct hotkeys_row ret[HOTKEYS_SHOWN]);

@@ -20,7 +20,7 @@ struct metadump {
     size_t             bytes;    /* written so far */
 };
 
-/* What one step hands through the scan. */
+/* Context of the scan callback. */
 struct dump_lines {
     struct metadump   *dump;
     struct buf        *out;
@@ -53,7 +53,7 @@ line_meta(const struct dump_lines *l, const struct store_record *r, unsigned cla
     char key[URI_TEXT_MAX(KEY_MAX)];
     uint64_t cas = l->no_cas ? 0 : r->cas != 0 ? r->cas : r->version;
 
-    /* The blank before the line's end is memcached's. */
+    /* memcached also writes the trailing space. */
     return buf_printf(l->out,
                       "key=%.*s exp=%lld la=%lld cas=%llu fetch=%s cls=%u size=%u flags=%u \n",
                       (int)uri_encode(r->key, key), key,
@@ -62,7 +62,7 @@ line_meta(const struct dump_lines *l, const struct store_record *r, unsigned cla
                       r->fetched ? "yes" : "no", class_id, r->size, r->client_flags);
 }
 
-/* The binary protocol lets keys hold what would end a word or a line. */
+/* Binary protocol keys may contain spaces and control characters. */
 static bool
 key_is_word(struct slice key)
 {

@@ -1,10 +1,11 @@
 /*
  * metadump.h - lists keys in short steps: "lru_crawler metadump", "mgdump" and "stats cachedump".
  *
- * A dump is a place in the hash table and goes on when its reader has taken what there was, so it
- * holds no memory and nobody up.  Every key that is there from start to end is named at least once,
- * and just once if the table does not grow meanwhile.  There may be any number at the same time.
- * All calls: the worker's thread.
+ * A dump is a hash table cursor that advances as the client reads, so it pins no memory and blocks
+ * nothing.  A key present throughout is listed at least once; exactly once if the table does not
+ * grow.  Any number of dumps may run at once.
+ *
+ * All calls: the worker's thread.  Tested in t/system/crawler.py.
  */
 #pragma once
 #include "base/err.h"
@@ -21,7 +22,8 @@ enum metadump_kind {
 
 struct metadump;
 
-/* classes: items of which class to show, bit i for class i.  NULL without memory.  Gives. */
+/* classes: bit i selects slab class i.  Returns NULL if out of memory.  The caller owns the
+ * result. */
 struct metadump *metadump_new(enum metadump_kind kind, uint64_t classes);
 /*
  * Answers "stats cachedump" with at most limit items (0: no limit) and 2 MiB.  *r holds the first
@@ -30,10 +32,8 @@ struct metadump *metadump_new(enum metadump_kind kind, uint64_t classes);
 void metadump_class(struct exec_ctx *x, uint8_t class_id, uint32_t limit, struct reply *r);
 /* Returns the command that the dump answers. */
 enum op metadump_op(const struct metadump *d);
-/* NULL is fine. */
+/* NULL is allowed. */
 void metadump_free(struct metadump *d);
-/*
- * Puts some lines, or none, into w->blob in place of what was there, and the end of the list behind
- * the last of them: then *ret_done.  False: no memory.
- */
+/* Replaces w->blob with the next lines, possibly none.  The last step adds the terminator and
+ * sets *ret_done.  Returns false if out of memory. */
 MUST_CHECK bool metadump_step(struct metadump *d, struct worker *w, bool *ret_done);

@@ -87,7 +87,7 @@ sink_finish(struct stats_sink *s, struct reply *r)
     r->value = slice_of(b->ptr, b->len);
 }
 
-/* -- the zero point ---------------------------------------------------------------------------- */
+/* -- baseline ---------------------------------------------------------------------------------- */
 
 static void
 baseline_lock(struct node *n)
@@ -220,7 +220,7 @@ slabs_of_class(struct stats_sink *s, unsigned id, const struct store_class_stats
     emit_of_class(s, "", id, "total_chunks", k->pages * k->chunks_per_page);
     emit_of_class(s, "", id, "used_chunks", k->chunks_used);
     emit_of_class(s, "", id, "free_chunks", k->chunks_free);
-    /* Pages are cut up whole, as memcached's are since 1.4. */
+    /* Pages are split completely, as in memcached since 1.4. */
     emit_of_class(s, "", id, "free_chunks_end", 0);
     for (unsigned i = 0; i < STORE_COUNTS; i++) {
         emit_of_class(s, "", id, count_name[i], (uint64_t)k->counts[i]);
@@ -312,7 +312,7 @@ stats_conns(struct stats_sink *s)
     conn_table_each(s->worker->node->conns, conns_emit, s);
 }
 
-/* memcached's, or "all" of ours by their own names. */
+/* Lists memcached's settings, or with "all" every setting by its Magpie name. */
 static void
 stats_settings(struct stats_sink *s)
 {
@@ -326,7 +326,7 @@ stats_settings(struct stats_sink *s)
     }
 }
 
-/* Every metric by its Prometheus name, counted since the start whatever "stats reset" says. */
+/* Lists every metric by its Prometheus name, unaffected by "stats reset". */
 static void
 stats_metrics(struct stats_sink *s)
 {
@@ -379,7 +379,7 @@ stats_detail(struct worker *w, const struct command *c, const struct words *word
     } else if (slice_is(what, "on") || slice_is(what, "off")) {
         __atomic_store_n(&w->node->settings->admin.detail_enabled, slice_is(what, "on"),
                          __ATOMIC_RELAXED);
-        watch_refresh(w); /* other workers do in their next turn */
+        watch_refresh(w); /* other workers refresh in their next loop iteration */
         r->code = RPL_OK;
     } else if (slice_is(what, "dump")) {
         detail_dump(w, c, r);
@@ -416,7 +416,7 @@ stats_dump(struct exec_ctx *x, const struct words *words, struct reply *r)
     metadump_class(x, id <= all.classes ? (uint8_t)id : 0, limit, r);
 }
 
-/* -- which list -------------------------------------------------------------------------------- */
+/* -- dispatch ---------------------------------------------------------------------------------- */
 
 /* Lists that need no more than their name. */
 static const struct {

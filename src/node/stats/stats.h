@@ -1,7 +1,7 @@
 /*
- * stats.h - the answers to "stats", in memcached's words and order.
+ * stats.h - answers the "stats" commands, with memcached's names and order.
  *
- * Every list goes through one sink, which makes lines or packets of it.  All calls: the worker's
+ * All rows go through one sink, which writes text lines or binary packets.  All calls: the worker's
  * thread.
  */
 #pragma once
@@ -10,10 +10,10 @@
 #include "types/command.h"
 #include "types/reply.h"
 
-/* Answers a "stats" command with whatever stands behind the word. */
+/* Answers "stats" with any arguments. */
 void stats_run(struct exec_ctx *x, const struct command *c, struct reply *r);
 
-/* Where the rows of one answer go: w->blob.  Inside of the files of this module. */
+/* Collects the rows of one reply in w->blob.  Internal to this module. */
 struct stats_sink {
     struct worker        *worker;
     const struct command *command;
@@ -24,14 +24,14 @@ struct stats_sink {
 void stats_emit(void *arg, const char *key, const char *value);
 void stats_emit_number(struct stats_sink *s, const char *key, int64_t value);
 
-/* A copy of the zero point that "stats reset" made. */
+/* Copies the baseline set by "stats reset". */
 void stats_baseline(struct node *n, struct metrics_sum *ret);
 
-/* How long commands took, and which keys they were for most. */
+/* The rows of "stats latency" and "stats hotkeys". */
 void stats_latency_emit(struct stats_sink *s);
 void stats_hotkeys_emit(struct stats_sink *s);
 
-/* What is kept on a disk, and how; one row if nothing is. */
+/* The rows of "stats persist"; only one without persistence. */
 void stats_persist_emit(struct stats_sink *s);
 
 /* The rows of "stats cluster", "stats ring", "stats peers"; a node that is alone has only one. */

@@ -1,3 +1,8 @@
+/*
+ * stats_cluster.c - answers "stats cluster", "stats ring" and "stats peers".
+ *
+ * Tested in t/cluster/basics.py.
+ */
 #include "cluster/view.h"
 #include "membership/membership.h"
 #include "membership/membership_progress.h"
@@ -26,7 +31,7 @@ addr_format(const struct cluster_addr *a, char *out, size_t size)
     snprintf(out, size, v4 ? "%s:%u" : "[%s]:%u", ip, a->port);
 }
 
-/* What a node does with its place; "-": it has none. */
+/* Returns the node's ring state, or "-" if it has no ring entry. */
 static const char *
 place_text(const struct view_node *n)
 {
@@ -81,14 +86,14 @@ emit_client_of_node(struct stats_sink *s, const struct member_info *m)
     emit_of_node(s, m->id, "client", cluster_name_print(m->host, m->client_port, text));
 }
 
-/* -- copies ------------------------------------------------------------------------------------ */
+/* -- replication ------------------------------------------------------------------------------- */
 
-/* What this node does about the copies that it is to hold. */
+/* This node's replication status. */
 struct copying {
-    bool copies; /* reads some from others */
-    bool ready;  /* executes commands, and has all of them */
-    bool offers; /* may have records that their holders lack */
-    bool skewed; /* copies from or to it were refused because of a clock */
+    bool copies; /* fetching replicas from other nodes */
+    bool ready;  /* serving, and has all its replicas */
+    bool offers; /* may have records that their replicas lack */
+    bool skewed; /* replication from or to it was refused for clock skew */
 };
 
 static struct copying
@@ -96,7 +101,7 @@ copying_look(const struct worker *w)
 {
     const struct view *v = w->view;
     struct membership_progress work;
-    bool skewed = clock_skew_lacks_replicas(&w->node->skew); /* before the gap that it turns into */
+    bool skewed = clock_skew_lacks_replicas(&w->node->skew); /* read before it becomes a resync */
     bool all;
 
     membership_progress_get(w->node, &work);
@@ -111,10 +116,8 @@ copying_look(const struct worker *w)
     };
 }
 
-/*
- * True if no copy is missing anywhere, as far as this node knows: another one may be stopped now
- * without a loss.  Whoever is only suspected may be gone.
- */
+/* True if this node knows of no missing replica, so any node can stop without data loss.  A
+ * suspected node counts as missing. */
 static bool
 all_in_sync(const struct view *v, const struct copying *own)
 {
@@ -134,7 +137,7 @@ all_in_sync(const struct view *v, const struct copying *own)
 
 /* -- stats cluster ----------------------------------------------------------------------------- */
 
-/* Figures that are counted since the start, or the last "stats reset". */
+/* Counted since the start or the last "stats reset". */
 static const struct {
     const char *name;
     enum metric id;
@@ -216,7 +219,7 @@ cluster_emit_members(struct stats_sink *s, const struct view *v)
         acting += v->node[i].acts;
     }
     stats_emit_number(s, "members", v->count);
-    /* Who is suspected has not been buried: the others still count on it. */
+    /* A suspected member counts as alive until it is declared dead. */
     stats_emit_number(s, "alive", count[MEMBER_ALIVE] + count[MEMBER_SUSPECT]);
     stats_emit_number(s, "suspect", count[MEMBER_SUSPECT]);
     stats_emit_number(s, "dead", count[MEMBER_DEAD] + count[MEMBER_LEFT]);

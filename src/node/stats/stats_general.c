@@ -1,8 +1,8 @@
 /*
- * stats_general.c - plain "stats": memcached's list of figures, no more and no fewer.
+ * stats_general.c - answers plain "stats" with exactly memcached's rows.
  *
- * Programs count the rows and know their order.  Figures of ours that memcached does not have are
- * shown elsewhere.
+ * Programs rely on their number and order, so Magpie's own statistics are in other groups.  Tested
+ * in t/system/stats.py.
  */
 #include "config.h"
 
@@ -15,7 +15,7 @@
 #include <assert.h>
 #include <stdio.h>
 
-/* What the rows are taken from: one look at everything. */
+/* One snapshot of all sources of the rows. */
 struct figures {
     struct worker        *worker;
     const struct node    *node;
@@ -39,7 +39,7 @@ typedef void figure_text_fn(const struct figures *f, char *out, size_t size);
 struct stat_row {
     enum stat_kind  kind;
     enum stat_when  when;
-    const char     *key;    /* of METRIC_ROW: NULL, the metric knows */
+    const char     *key;    /* NULL for METRIC_ROW, which uses the metric's name */
     enum metric     metric;
     figure_fn      *figure;
     figure_text_fn *text;

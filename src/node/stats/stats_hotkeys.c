@@ -1,3 +1,8 @@
+/*
+ * stats_hotkeys.c - answers "stats hotkeys".
+ *
+ * Tested in t/system/inside.py.
+ */
 #include "encoding/uri.h"
 #include "node/stats/hotkeys.h"
 #include "node/stats/stats.h"

@@ -1,10 +1,15 @@
+/*
+ * stats_latency.c - answers "stats latency".
+ *
+ * Tested in t/system/inside.py.
+ */
 #include "node/core/latency.h"
 #include "node/stats/stats.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-/* usec: how many commands took no longer is told for each of them. */
+/* Upper bounds of the cumulative histogram buckets, in usec. */
 static const uint32_t bounds[] = {
     50,    100,   200,   500,    1000,   2000,   5000,
     10000, 20000, 50000, 100000, 200000, 500000, 1000000,
@@ -46,7 +51,7 @@ emit_histogram(struct stats_sink *s, const char *prefix, const struct hist *h)
     }
 }
 
-/* The longest turn of each command that has had a long one. */
+/* Emits the longest loop iteration of each command that has had a long one. */
 static void
 emit_longest(struct stats_sink *s, const struct latency *sum)
 {

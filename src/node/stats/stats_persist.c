@@ -1,3 +1,8 @@
+/*
+ * stats_persist.c - answers "stats persist".
+ *
+ * Tested in t/system/persist.py.
+ */
 #include "node/stats/stats.h"
 #include "node/wal/wal_buffer.h"
 

@@ -11,8 +11,8 @@
 #define COPY_MAX 16 /* prefixes copied in one hold of the lock */
 
 struct prefix {
-    struct prefix *next;  /* of the same head */
-    struct prefix *later; /* in the order they were met */
+    struct prefix *next;  /* hash chain */
+    struct prefix *later; /* insertion order */
     uint64_t       count[STATS_PREFIX_EVENTS];
     size_t         len;
     char           name[];
@@ -75,10 +75,8 @@ stats_prefix_clear(struct stats_prefix *p)
     }
 }
 
-/*
- * The prefix of that name, made if there is none.  NULL: the table is full, or no memory.
- * Locked.
- */
+/* Finds or creates a prefix.  Returns NULL if the table is full or out of memory.  The caller
+ * holds the lock. */
 static struct prefix *
 prefix_find(struct stats_prefix *p, struct slice name)
 {
@@ -126,8 +124,9 @@ stats_prefix_count(struct stats_prefix *p, struct slice key, char delimiter,
 }
 
 /*
- * Copies up to COPY_MAX prefixes behind *after (NULL: from the first on), which becomes the last
- * of them; how many.  None if the table was cleared since *clears was read: *after is gone then.
+ * Copies up to COPY_MAX prefixes that follow *after (NULL: from the start), advances *after and
+ * returns their count.  Returns 0 if the table was cleared since *clears was read, which has freed
+ * *after.
  */
 static unsigned
 prefixes_copy(struct stats_prefix *p, const struct prefix **after, uint64_t *clears,

@@ -1,8 +1,8 @@
 /*
- * stats_prefix.h - "stats detail": how often keys of one prefix are read and written.
+ * stats_prefix.h - counts reads and writes per key prefix, for "stats detail".
  *
- * A table that only grows, up to STATS_PREFIX_MAX prefixes; keys of further ones are not counted.
- * Nothing calls it while detail is off.  All calls: any thread; a spin lock guards the table.
+ * The table only grows; prefixes beyond STATS_PREFIX_MAX are not counted.  It is unused while
+ * detail is off.  Any thread; a spin lock protects the table.
  */
 #pragma once
 #include "base/buf.h"
@@ -22,18 +22,15 @@ enum stats_prefix_event {
 
 struct stats_prefix;
 
-/* NULL without memory.  Gives. */
+/* Returns NULL if out of memory.  The caller owns the result. */
 struct stats_prefix *stats_prefix_new(void);
-/* NULL is fine. */
+/* NULL is allowed. */
 void stats_prefix_free(struct stats_prefix *p);
 
-/*
- * Counts one event for the prefix of a key: what stands before the first delimiter.  A key
- * without one belongs to no prefix.  STATS_PREFIX_HIT counts a get as well.
- */
+/* Counts an event for the part of key before the first delimiter.  Ignores keys without one.
+ * STATS_PREFIX_HIT also counts a get. */
 void stats_prefix_count(struct stats_prefix *p, struct slice key, char delimiter,
                         enum stats_prefix_event what);
-/* Forgets everything. */
 void stats_prefix_clear(struct stats_prefix *p);
 /*
  * Appends "PREFIX name get n hit n set n del n\r\n" for each, the oldest first.  False: no

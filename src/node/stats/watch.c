@@ -24,19 +24,19 @@ struct watcher {
     unsigned        streams, worker;
     size_t          size;
     _Atomic uint64_t skipped;        /* dropped lines not reported yet; changed under the lock */
-    _Atomic bool    hungry;          /* its worker found nothing to send: tell it of more */
-    _Atomic bool    fed;             /* ... and there is more since then */
-    _Atomic uint64_t head, tail;     /* bytes ever sent, and written (by whoever holds the lock) */
+    _Atomic bool    hungry;          /* its worker found nothing to send and needs a wake-up */
+    _Atomic bool    fed;             /* lines have arrived since */
+    _Atomic uint64_t head, tail;     /* total bytes sent, and written (under the lock) */
     char            ring[];
 };
 
 struct watches {
-    struct spin      lock; /* of the list and of writing into rings */
+    struct spin      lock; /* protects the list and writes to the ring buffers */
     struct store    *store;
     size_t           buffer;
     unsigned         count, logs; /* logs: those of count that are not clients */
     struct watcher  *watcher[WATCH_MAX + 1];
-    _Atomic unsigned streams, shown_count; /* what others see of the list */
+    _Atomic unsigned streams, shown_count; /* readable without the lock */
     _Atomic uint64_t ready;                /* workers to be woken */
     _Atomic uint64_t gid;                  /* number of the last line */
 };
@@ -108,7 +108,7 @@ watches_take_ready(struct watches *all)
     return atomic_exchange_explicit(&all->ready, 0, memory_order_acquire);
 }
 
-/* Makes known what is watched now.  Locked. */
+/* Publishes the watched streams and the watcher count. */
 static void
 watches_publish_locked(struct watches *all)
 {
@@ -140,7 +140,7 @@ watcher_new(struct watches *all, unsigned streams, unsigned worker)
     return w;
 }
 
-/* Puts it on the list; false: there is no place. */
+/* Adds w to the list.  Returns false if it is full. */
 static bool
 watcher_enter(struct watcher *w)
 {
@@ -214,7 +214,7 @@ watcher_free(struct watcher *w)
 
 /* -- the ring ---------------------------------------------------------------------------------- */
 
-/* Locked; there is room. */
+/* The bytes must fit.  The caller holds the lock. */
 static void
 ring_put(struct watcher *w, const char *bytes, size_t n)
 {
@@ -224,7 +224,7 @@ ring_put(struct watcher *w, const char *bytes, size_t n)
 
     memcpy(w->ring + at, bytes, first);
     memcpy(w->ring, bytes + first, n - first);
-    /* With watcher_iov(): either it sees these bytes, or we see that it is hungry. */
+    /* Either watcher_iov() sees these bytes, or this thread sees hungry set. */
     atomic_store_explicit(&w->tail, tail + n, memory_order_seq_cst);
 }
 
@@ -249,7 +249,7 @@ skipped_report_locked(struct watcher *w)
     }
 }
 
-/* One line for one watcher; false: there was no room.  Locked. */
+/* Returns false if the line does not fit.  The caller holds the lock. */
 static bool
 watcher_put(struct watcher *w, const char *line, size_t n)
 {
@@ -278,7 +278,7 @@ watcher_iov(struct watcher *w, struct iovec *iov, int max)
     assert(max > 0 && used <= w->size);
     if (used == 0) {
         atomic_store_explicit(&w->hungry, true, memory_order_seq_cst);
-        /* Between the look and the word somebody may have written the last line for long. */
+        /* Check again: a line may have arrived before hungry was set. */
         used = atomic_load_explicit(&w->tail, memory_order_seq_cst) - head;
         if (used == 0) {
             return 0;
@@ -317,7 +317,7 @@ watcher_is_fed(struct watcher *w)
 
 /* -- lines ------------------------------------------------------------------------------------- */
 
-/* False: others had it for too long. */
+/* Returns false if the lock stays contended. */
 static bool
 lock_soon(struct spin *lock)
 {
@@ -325,12 +325,12 @@ lock_soon(struct spin *lock)
         if (spin_try(lock)) {
             return true;
         }
-        spin_pause(0); /* never gives the processor away */
+        spin_pause(0); /* never yields the CPU */
     }
     return false;
 }
 
-/* A whole line to all who watch the stream. */
+/* Sends a line to all watchers of the stream. */
 static void
 line_put(const struct watch_from *f, unsigned stream, const char *line, size_t n)
 {
@@ -355,7 +355,7 @@ line_put(const struct watch_from *f, unsigned stream, const char *line, size_t n
     metric_add(f->metrics, M_LOG_SKIPPED, skipped);
 }
 
-/* Puts the head before what fmt makes, and the line's end behind it. */
+/* Emits a formatted line with the "ts=... gid=..." prefix and a newline. */
 PRINTF(3, 4)
 static void
 line_printf(const struct watch_from *f, unsigned stream, const char *fmt, ...)
@@ -366,7 +366,7 @@ line_printf(const struct watch_from *f, unsigned stream, const char *fmt, ...)
     int n, m;
     va_list ap;
 
-    /* The microseconds have no leading zeroes, and readers of these lines know it so. */
+    /* The microseconds have no leading zeros; existing parsers expect that. */
     n = snprintf(line, sizeof line, "ts=%lld.%d gid=%llu ", (long long)(wall / USEC_PER_SEC),
                  (int)(wall % USEC_PER_SEC), (unsigned long long)gid);
     va_start(ap, fmt);
@@ -377,7 +377,7 @@ line_printf(const struct watch_from *f, unsigned stream, const char *fmt, ...)
     line_put(f, stream, line, (size_t)(n + m) + 1);
 }
 
-/* A key as it stands in a line; out has KEY_TEXT bytes. */
+/* URI-encodes a key; out has KEY_TEXT bytes. */
 #define KEY_TEXT (URI_TEXT_MAX(KEY_MAX) + 1)
 
 static const char *
@@ -397,7 +397,7 @@ watch_raw(const struct watch_from *f, int fd, struct slice line)
     if (line.len > 0 && line.ptr[line.len - 1] == '\r') {
         line.len--;
     }
-    /* Somebody reads this on a terminal, and it is not for clients to tell it what to do. */
+    /* Clients must not inject escape sequences into the watcher's terminal. */
     for (; n < line.len && n < RAW_MAX; n++) {
         unsigned char byte = (unsigned char)line.ptr[n];
         bool control = byte < ' ' || (byte >= 0x7f && byte < 0xa0);
@@ -502,7 +502,7 @@ watch_place(const struct watch_from *f, const char *place, node_id id)
                 (unsigned long long)id, place);
 }
 
-/* -- what the store did by itself -------------------------------------------------------------- */
+/* -- store events ------------------------------------------------------------------------------ */
 
 static void
 event_tell(const struct watch_from *f, const struct store_event *e)
@@ -521,7 +521,7 @@ event_tell(const struct watch_from *f, const struct store_event *e)
                     e->to_class, e->ok ? "ok" : "fail");
         break;
     case STORE_EVENT_CRAWLED:
-        /* There is one list to a class and no low mark: these stay at what they say of that. */
+        /* Magpie has one list per class and no low mark, so those fields are constant. */
         line_printf(f, WATCH_SYSEVENTS,
                     "type=lru_crawler crawler=%u lru=all low_mark=0 next_reclaims=0 since_run=0 "
                     "next_run=0 elapsed=%u examined=%llu reclaimed=%llu",

@@ -1,16 +1,15 @@
 /*
- * watch.h - the lines that "watch" shows: what happens in the node, as it happens.
+ * watch.h - streams live events to clients of the "watch" command.
  *
- * A watcher is a session that has given up asking.  It has a ring of watcher_logbuf_size bytes,
- * into which every thread that has something to tell writes whole lines, behind one spin lock that
- * is held for a copy.  Who finds no room, or the lock in other hands for too long, drops the line
- * and counts it: nobody waits for a watcher.  The session's own worker sends what lies in the ring.
+ * Each watcher has a ring buffer of watcher_logbuf_size bytes, which its worker sends.  Threads
+ * copy whole lines into it under one spin lock.  If the buffer is full or the lock contended, the
+ * line is dropped and counted: no thread waits for a watcher.
  *
- * Unlike memcached there is no thread between: lines are put together where things happen, so they
- * are there at once and in order.  While nobody watches, all of this costs the look at a word.
+ * Unlike memcached, there is no logger thread, so lines appear at once and in order.  Without
+ * watchers, the cost is one load.
  *
  * Formats are memcached's (doc/protocol.txt, "Watchers"): "ts=SECONDS.MICROS gid=N type=..." and a
- * bare "\n".  Calls: any thread, but where it is said.
+ * bare "\n".  Any thread, unless noted.
  */
 #pragma once
 #include "base/clock.h"
@@ -29,7 +28,7 @@ struct store_ctx;
 struct watcher;
 struct watches;
 
-/* What one may watch; a watcher names a set of them. */
+/* A watcher subscribes to a set of streams. */
 enum watch_stream {
     WATCH_RAWCMDS = 1,
     WATCH_EVICTIONS = 2,
@@ -38,34 +37,31 @@ enum watch_stream {
     WATCH_SYSEVENTS = 16,
     WATCH_CONNEVENTS = 32,
     WATCH_DELETIONS = 64,
-    WATCH_MEMBERS = 128, /* our own: what sysevents says of the cluster, and nothing else */
+    WATCH_MEMBERS = 128, /* extension: only the cluster events of sysevents */
 };
-/* Commands bring lines to none of these, so they go on as if nobody watched. */
+/* Streams that commands never write to; watching them does not affect command execution. */
 #define WATCH_ASIDE (WATCH_CONNEVENTS | WATCH_MEMBERS)
 
 #define WATCH_MAX 20 /* watchers at once, as in memcached */
 
-/* The set that a word of the command means, 0: none.  Streams of memcached's proxy are words too,
- * on which nothing ever comes. */
+/* Maps an argument of "watch" to a set of streams.  memcached's proxy streams are accepted but
+ * stay empty. */
 bool watch_word(struct slice word, unsigned *ret_streams);
 
-/* buffer: bytes of each watcher's ring.  store is kept, and told which of its events are wanted.
- * NULL without memory.  Gives. */
+/* buffer: bytes per watcher.  Stores the store pointer, to subscribe to its events.  Returns
+ * NULL if out of memory.  The caller owns the result. */
 struct watches *watches_new(struct store *store, size_t buffer);
-/* Every watcher is gone by then.  NULL is fine. */
+/* All watchers must have been freed.  NULL is allowed. */
 void watches_free(struct watches *all);
 /* The union of what is watched. */
 unsigned watches_streams(const struct watches *all);
-/* Watchers there are. */
 unsigned watches_count(const struct watches *all);
-/*
- * The workers (bit i: the one of index i) whose watchers got lines since the last call and do not
- * know of it yet.  Whoever takes the set wakes them.
- */
+/* Returns and clears the bit set of workers with new lines for a watcher.  The caller wakes
+ * them. */
 uint64_t watches_take_ready(struct watches *all);
 
 enum watch_added { WATCH_ADDED, WATCH_TOO_MANY, WATCH_FAILED };
-/* A watcher of the worker with this index.  Gives in *ret. */
+/* Adds a watcher for the worker with this index.  The caller owns the result. */
 enum watch_added watches_add(struct watches *all, unsigned streams, unsigned worker,
                              struct watcher **ret);
 /*
@@ -73,20 +69,19 @@ enum watch_added watches_add(struct watches *all, unsigned streams, unsigned wor
  * without memory, or if there is one already.
  */
 struct watcher *watches_add_log(struct watches *all, unsigned streams, unsigned worker);
-/* NULL is fine.  Owner thread. */
+/* NULL is allowed.  Owner thread. */
 void watcher_free(struct watcher *w);
-/* Up to max spans of bytes to send; 0: none, and the next line calls for the worker again.  Lent
- * until watcher_done().  Owner thread. */
+/* Fills up to max spans to send, valid until watcher_done().  If it returns 0, the next line
+ * wakes the worker.  Owner thread. */
 int watcher_iov(struct watcher *w, struct iovec *iov, int max);
 /* The first n of these bytes are sent.  Owner thread. */
 void watcher_done(struct watcher *w, size_t n);
 /* True once for each time that lines came after watcher_iov() had none.  Owner thread. */
 bool watcher_is_fed(struct watcher *w);
 
-/* -- telling ------------------------------------------------------------------------------------
- */
+/* -- emitting events --------------------------------------------------------------------------- */
 
-/* Who tells, when, and whose counters note it. */
+/* Context of the emitting thread. */
 struct watch_from {
     struct watches *all;
     struct metrics *metrics; /* of the calling thread */
@@ -109,15 +104,14 @@ void watch_connected(const struct watch_from *f, const struct conn_addr *peer, i
 /* reason: error, normal, idle_timeout or shutdown. */
 void watch_closed(const struct watch_from *f, const struct conn_addr *peer, const char *reason,
                   int fd);
-/* A connection whose socket failed, before watch_closed(). */
+/* Reports a socket error.  Call before watch_closed(). */
 void watch_failed(const struct watch_from *f, int fd, const char *message);
 /* The same if TLS failed, in the handshake or later. */
 void watch_tls_failed(const struct watch_from *f, int fd, const char *message);
-/* What happened to a member of the cluster, and to a node's place in the ring: one word. */
+/* Report a membership event, or a new ring state, as one word. */
 void watch_member(const struct watch_from *f, const char *event, node_id id, const char *client);
 void watch_place(const struct watch_from *f, const char *place, node_id id);
-/* Tells all that waits in a ctx of the store: evictions, page moves, walks of the crawler.  The
- * thread of the ctx. */
+/* Emits the events queued in ctx: evictions, page moves, crawler runs.  The thread of ctx. */
 void watch_store_events(const struct watch_from *f, struct store_ctx *ctx);
 
 struct worker;
