@@ -80,7 +80,7 @@ struct store_ctx {
     struct metrics *metrics;
     unsigned index;
     uint32_t sec;           /* store seconds at the last store_turn() */
-    usec_t now;             /* time of day, likewise */
+    usec_t now;             /* steady time, likewise */
     uint64_t wall;          /* `now` as a version, with counter and tag zero */
     _Atomic uint64_t clock; /* last version given or seen; others read it for flush_all */
     int32_t keys_delta;     /* not yet added to table.keys */
@@ -179,14 +179,14 @@ struct store {
     struct store_class_stats *gone;       /* counts of ctxs that were freed */
     struct item_age_clock age;
     struct reclaim reclaim;
-    _Atomic usec_t reuse_learned;  /* time of day of the last reuse_distance_learn() */
+    _Atomic usec_t reuse_learned;  /* steady time of the last reuse_distance_learn() */
     _Atomic uint8_t growing_class; /* has lately taken a page from a cheaper class; 0: none */
     /* Owned by the thread of store_tick(). */
     struct move move;
     uint32_t tick_class;    /* the crawler's next class */
     bool tick_crawler;      /* the crawler was on at the last tick */
     uint64_t tick_asked;    /* classes of asked_crawl that are being walked */
-    usec_t crawled;         /* time of day of the last step of a walk */
+    usec_t crawled;         /* steady time of the last step of a walk */
     uint32_t tick_calm;     /* second when the lead of versions was last shortened */
     uint32_t tick_shrink;   /* second of the last look at the table's size */
     unsigned shrink_waits;  /* such looks in a row that found it too large */
@@ -302,8 +302,7 @@ size_t store_classic_size(const struct store *s, const struct store_spec *spec);
 struct item *item_make(struct store_ctx *c, const struct store_spec *spec, uint32_t layout);
 /* The same, but pieces are left to store_extend(). */
 struct item *item_make_head(struct store_ctx *c, const struct store_spec *spec, uint32_t layout);
-/* A private item with all of old's fields and another layout, value copied (or its pieces taken
- * over: old then has none). */
+/* Returns a private copy of old, which must not be BIG, with another layout. */
 struct item *item_reshape(struct store_ctx *c, struct item *old, uint32_t layout);
 uint32_t item_total_bytes(const struct item *it);
 /* Updates curr_items and bytes when an item is linked (1) or unlinked (-1). Tombstones and
