@@ -41,16 +41,16 @@ admin_refuse(struct admin_response *r, unsigned status, const char *fmt, ...)
     r->body.len = 0;
     json_open(&j, '{');
     json_name(&j, SLICE("error"));
-    /* What was cut, or quotes a request, need not be text. */
+    /* A truncated message, or one that quotes a request, may be invalid UTF-8. */
     json_put_string(&j, json_valid_text(slice_of(text, strlen(text))) ? slice_of(text, strlen(text))
                                                                       : SLICE("not well-formed"));
     json_close(&j, '}');
     if (j.failed) {
-        r->body.len = 0; /* the status has to do */
+        r->body.len = 0; /* send only the status */
     }
 }
 
-/* -- who may ----------------------------------------------------------------------------------- */
+/* -- access control ---------------------------------------------------------------------------- */
 
 static char
 lower(char c)
@@ -58,7 +58,7 @@ lower(char c)
     return c >= 'A' && c <= 'Z' ? (char)(c + ('a' - 'A')) : c;
 }
 
-/* The same but for the case of ASCII. */
+/* True if equal, ignoring ASCII case. */
 static bool
 is_word(struct slice text, const char *word)
 {
@@ -70,10 +70,7 @@ is_word(struct slice text, const char *word)
     return i == text.len && word[i] == '\0';
 }
 
-/*
- * True if a browser that was sent to this machine by another name, which belongs to somebody else
- * (DNS rebinding), cannot have sent the header: it is an address, or a name of ours.
- */
+/* True if Host is an IP address or one of this node's names. Prevents DNS rebinding. */
 static bool
 host_is_ours(const struct admin *a, struct slice host)
 {
@@ -93,7 +90,7 @@ host_is_ours(const struct admin *a, struct slice host)
             is_word(slice_from(host, host.len - (sizeof under - 1)), under));
 }
 
-/* True unless a page of somebody else had a browser send this. */
+/* False for a cross-origin request from a browser (CSRF). */
 static bool
 origin_is_ours(const struct admin_request *q)
 {
@@ -104,7 +101,7 @@ origin_is_ours(const struct admin_request *q)
         return slice_is(site, "same-origin") || slice_is(site, "none");
     }
     if (origin.len == 0) {
-        return true; /* no browser */
+        return true; /* not a browser */
     }
     behind = memchr(origin.ptr, '/', origin.len);
     if (!behind || origin.ptr + origin.len - behind < 2 || behind[1] != '/') {
@@ -114,7 +111,7 @@ origin_is_ours(const struct admin_request *q)
     return slice_eq(origin, q->header[ADMIN_HOST]);
 }
 
-/* Takes as long whatever is wrong. */
+/* Compares in constant time. */
 static bool
 token_is_right(const char *token, struct slice authorization)
 {
@@ -146,7 +143,7 @@ credentials_check(const struct admin *a, const struct admin_request *q,
         return false;
     }
     if (!has_token && a->logins && !route->open && !q->known) {
-        /* A browser would ask for them by itself, in front of a page that asks for them, too. */
+        /* Keep the browser's login dialog from covering the dashboard's own. */
         ret->basic = q->header[ADMIN_REQUESTED_WITH].len == 0;
         admin_refuse(ret, 401, "name and password of a user are needed (auth_file), or "
                                "NAME:PASSWORD as a bearer token");
@@ -170,7 +167,7 @@ origin_check(const struct admin *a, const struct admin_request *q, const struct 
         admin_refuse(ret, 403, "cross-origin requests may not change anything");
         return false;
     }
-    /* A page whose own name was made to point here comes from this machine, too. */
+    /* A DNS rebinding attack also connects from this machine. */
     if (route->does == ADMIN_ROUTE_OPERATES && !is_closed &&
         !(q->local && host_is_ours(a, q->header[ADMIN_HOST])) &&
         a->commands != SETTINGS_COMMANDS_YES) {
@@ -190,7 +187,7 @@ client_may(const struct admin *a, const struct admin_request *q, const struct ad
     return credentials_check(a, q, route, ret) && origin_check(a, q, route, ret);
 }
 
-/* -- which route ------------------------------------------------------------------------------- */
+/* -- routing ----------------------------------------------------------------------------------- */
 
 static bool
 method_fits(struct slice method, const struct admin_route *r)
@@ -198,7 +195,7 @@ method_fits(struct slice method, const struct admin_route *r)
     return slice_is(method, r->method) || (slice_is(method, "HEAD") && !strcmp(r->method, "GET"));
 }
 
-/* True if the path is the route's; *ret_tail is set to what is left of it. */
+/* True if the path matches the route. Sets *ret_tail to the rest of the path. */
 static bool
 path_fits(struct slice path, const struct admin_route *r, struct slice *ret_tail)
 {
@@ -211,7 +208,7 @@ path_fits(struct slice path, const struct admin_route *r, struct slice *ret_tail
     return true;
 }
 
-/* The files of the page share the route of the page itself. */
+/* All dashboard files share the route "/". */
 static struct slice
 path_of_page(struct slice path)
 {
@@ -223,7 +220,7 @@ path_of_page(struct slice path)
     return path;
 }
 
-/* Finds the route and sets what a handler needs; false: the response says why not. */
+/* Sets c->route, c->tail and c->query. Returns false with an error response. */
 static bool
 call_route(struct call *c)
 {

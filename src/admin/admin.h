@@ -1,11 +1,10 @@
 /*
- * admin.h - HTTP without HTTP: a request goes in, a response comes out.
+ * admin.h - answers requests of the HTTP API, without doing any I/O.
  *
- * Everything that is shown or done comes from the commands of the memcached port, which admin asks
- * through a door that its caller has: there is no second way into the node.  So a key that is
- * another node's is forwarded as any client's, and an outsider can look up whatever he sees here.
+ * Handlers reach the node only through memcached commands, sent by the caller's callback. Keys of
+ * other nodes are therefore forwarded as usual, and any client can query the same data.
  *
- * Holds no state between two calls.  Any thread.
+ * Stateless. Any thread.
  */
 #pragma once
 #include "base/buf.h"
@@ -16,34 +15,33 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* How nodes are asked. */
+/* The transport for commands to nodes. */
 struct admin_door {
     /*
-     * Sends the parts, one command together, and adds the whole answer to *ret.  place is where
-     * other nodes reach the node; NULL: this one.  The answer ends with the first line that does
-     * not begin with "STAT ", and with the value behind it, if that line is "VA <bytes> ...".
+     * Sends the parts as one command and appends the reply to *ret. place: the node's cluster
+     * address; NULL for this node. The reply ends with the first line that does not start with
+     * "STAT ", plus the value if that line is "VA <bytes> ...".
      */
     err_t (*ask)(void *arg, const char *place, const struct slice *part, size_t parts,
                  struct buf *ret, struct err_detail *d);
     void *arg;
 };
 
-/* What is known of this node without asking it. */
+/* The local node's configuration. The strings must outlive the struct. */
 struct admin {
     struct admin_door door;
-    const char *client;              /* where clients reach this node; kept */
-    const char *host;                /* the name that HTTP is served at; kept */
-    const char *token;               /* that requests must bear; empty: none; kept */
-    bool logins;                     /* without a token: the node has users, be one of them */
-    bool loopback;                   /* HTTP is served on this machine only */
-    bool clustered;                  /* the node is one of a cluster, or is about to be */
-    enum settings_commands commands; /* who may tell it to leave */
-    /* False if the node refuses a value of so many bytes for its size; NULL: it takes any. */
+    const char *client;              /* client address */
+    const char *host;                /* host name of the HTTP listener */
+    const char *token;               /* required bearer token; empty: none */
+    bool logins;                     /* true if a user login is required when no token is set */
+    bool loopback;                   /* true if HTTP listens on loopback only */
+    bool clustered;                  /* true if the node is in a cluster or joining one */
+    enum settings_commands commands; /* which clients may send cluster commands */
+    /* Returns false if the value is too large for the node. NULL: no limit. */
     bool (*fits)(void *arg, struct slice key, size_t value_len, uint32_t flags);
     void *fits_arg;
 };
 
-/* The headers that mean something here. */
 enum admin_header {
     ADMIN_HOST,
     ADMIN_ORIGIN,
@@ -60,17 +58,17 @@ const char *admin_header_name(enum admin_header which);
 
 struct admin_request {
     struct slice method;                /* "GET" */
-    struct slice target;                /* path and query, as they were sent */
-    struct slice header[ADMIN_HEADERS]; /* empty: not there */
+    struct slice target;                /* path and query, not decoded */
+    struct slice header[ADMIN_HEADERS]; /* empty if absent */
     struct slice body;
-    bool local; /* the client is on this machine */
-    bool known; /* ... and has logged in as a user of the node */
-    usec_t now; /* time of day */
+    bool local; /* true if the client is on this machine */
+    bool known; /* true if the client has authenticated as a user */
+    usec_t now; /* wall clock */
 };
 
 #define ADMIN_PREFIX_MAX 250 /* bytes */
 
-/* Which keys a stream of events is about. */
+/* The key filter of an event stream. */
 struct admin_prefix {
     bool wanted;
     size_t len;
@@ -83,21 +81,19 @@ struct admin_response {
     const char *allow;  /* methods of the path, with 405; static */
     const char *policy; /* Content-Security-Policy, or NULL; static */
     char etag[32];      /* with its quotes, or empty */
-    bool varies;        /* another "Accept" may be answered otherwise */
-    bool basic;         /* with 401: a name and a password are taken, so ask for them */
-    struct buf body;    /* the caller's to free */
-    /* Not a body but a stream of events follows, see admin_events.h. */
+    bool varies;        /* true if the response depends on "Accept" */
+    bool basic;         /* with 401: true to request Basic authentication */
+    struct buf body;    /* the caller frees it */
+    /* True if an event stream replaces the body; see admin_events.h. */
     bool stream;
     struct admin_prefix mutations, evictions;
 };
 
-/*
- * Looks at all but the body: whether there is such a route, and whether this client may take it.
- * False: *ret, which is zeroed, holds the refusal.  So that nobody sends a body in vain.
- */
+/* Checks route, authorization and query, so that a request can be refused before its body is
+ * sent. *ret must be zeroed. Returns false with the refusal in *ret. */
 bool admin_admits(const struct admin *a, const struct admin_request *q, struct admin_response *ret);
-/* Answers a request; *ret is zeroed before.  Looks at admin_admits() itself. */
+/* Answers a request and overwrites *ret. Includes the checks of admin_admits(). */
 void admin_answer(const struct admin *a, const struct admin_request *q, struct admin_response *ret);
 
-/* Makes *r, whatever it holds, an error in JSON.  For what the caller finds wrong. */
+/* Replaces the content of *r with a JSON error. */
 PRINTF(3, 4) void admin_refuse(struct admin_response *r, unsigned status, const char *fmt, ...);

@@ -1,12 +1,12 @@
 /*
- * admin_cluster.c - who the nodes are, what each holds, how this one is; and the operator's words.
+ * admin_cluster.c - serves the routes for health checks, membership, ring and cluster commands.
  */
 #include "admin/admin_handler.h"
 
 #include <assert.h>
 #include <jansson.h>
 
-/* "<id>:<name>" becomes the two; false: the row is not of a node. */
+/* Splits "<id>:<name>". Returns false if there is no ID. */
 static bool
 split_row(struct slice row, struct slice *ret_id, struct slice *ret_name)
 {
@@ -20,7 +20,7 @@ split_row(struct slice row, struct slice *ret_id, struct slice *ret_name)
     return true;
 }
 
-/* The rows that are not of a node, but for one. */
+/* Writes the rows without a node ID, except the one named by but. */
 static void
 put_plain_rows(struct json *j, struct slice rows, const char *but)
 {
@@ -33,10 +33,7 @@ put_plain_rows(struct json *j, struct slice rows, const char *but)
     }
 }
 
-/*
- * An object for each node, whose rows stand together: its members are the rows, and those that
- * more() adds.
- */
+/* Writes one object per node, from its consecutive rows and the members that more() adds. */
 static void
 put_nodes(struct json *j, struct slice rows,
           void (*more)(struct json *j, struct slice id, struct slice rows), struct slice others)
@@ -69,7 +66,6 @@ put_nodes(struct json *j, struct slice rows,
 
 /* -- health ------------------------------------------------------------------------------------ */
 
-/* How this node is, in one word; "ready": it does its work. */
 static const char *
 node_state(const struct admin *a, struct slice cluster, struct slice persist)
 {
@@ -105,7 +101,7 @@ admin_health(struct call *c)
     if (admin_ask_rows(c, NULL, "stats cluster", &cluster) &&
         admin_ask_rows(c, NULL, "stats persist", &persist)) {
         state = node_state(c->admin, slice_of_buf(&cluster), slice_of_buf(&persist));
-        /* All nodes may copy at once, and serve meanwhile: a load balancer must keep them. */
+        /* All nodes may resync at once and serve meanwhile: a load balancer must keep them. */
         c->response->status =
             strcmp(state, "ready") == 0 || strcmp(state, "copying") == 0 ? 200 : 503;
         j = admin_json(c);
@@ -130,9 +126,8 @@ admin_live(struct call *c)
     admin_json_end(c, &j);
 }
 
-/* -- the members ------------------------------------------------------------------------------- */
+/* -- members ----------------------------------------------------------------------------------- */
 
-/* What "stats ring" adds to a member. */
 static void
 put_shares(struct json *j, struct slice id, struct slice ring)
 {
@@ -140,7 +135,7 @@ put_shares(struct json *j, struct slice id, struct slice ring)
     admin_json_row(j, SLICE("next_share"), stat_rows_find_of(ring, id, "next_share"));
 }
 
-/* A node that has never heard of others, in the words of one that has. */
+/* Describes a standalone node in the format of a cluster member. */
 static void
 put_alone(struct call *c, struct json *j, const char *state)
 {
@@ -194,7 +189,7 @@ admin_cluster(struct call *c)
 
 /* -- the ring ---------------------------------------------------------------------------------- */
 
-/* "0-11 <id>" of "cluster ring". */
+/* Converts the rows of "cluster ring", such as "0-11 <id>". */
 static void
 put_ranges(struct json *j, struct slice rows)
 {
@@ -244,9 +239,9 @@ admin_ring(struct call *c)
     buf_free(&ranges);
 }
 
-/* -- the operator's words ---------------------------------------------------------------------- */
+/* -- cluster commands -------------------------------------------------------------------------- */
 
-/* "cluster <word> [argument]", which is answered "OK". */
+/* Sends "cluster <word> [argument]" and expects "OK". */
 static void
 tell_node(struct call *c, const char *word, struct slice argument)
 {
@@ -257,7 +252,7 @@ tell_node(struct call *c, const char *word, struct slice argument)
 
     if (admin_ask(c, NULL, part, 5, &answer)) {
         if (slice_is(slice_of_buf(&answer), "OK\r\n")) {
-            c->response->status = 202; /* it begins now */
+            c->response->status = 202; /* completes asynchronously */
             j = admin_json(c);
             json_name(&j, SLICE("ok"));
             json_put_bool(&j, true);
@@ -278,7 +273,7 @@ admin_drain(struct call *c)
     tell_node(c, "drain", SLICE(""));
 }
 
-/* The one member of the body, which becomes a word of a command: nothing that could end a line. */
+/* Uses a member of the JSON body as the argument. Rejects bytes that allow command injection. */
 static void
 tell_member(struct call *c, const char *word, const char *member)
 {

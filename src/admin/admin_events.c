@@ -3,7 +3,7 @@
 #include "base/num.h"
 #include "encoding/uri.h"
 
-#define SILENT_MAX 15 /* ticks: proxies close what says nothing for long */
+#define SILENT_MAX 15 /* ticks between keep-alives: proxies close idle connections */
 
 void
 admin_events(struct call *c)
@@ -85,7 +85,7 @@ admin_events_places(const struct admin_events *e, struct buf *ret)
 
 /* -- lines ------------------------------------------------------------------------------------- */
 
-/* The next "name=value" of a line; false: it is over. */
+/* Takes the next "name=value" of a line. Returns false at the end. */
 static bool
 field_next(struct slice *rest, struct slice *ret_name, struct slice *ret_value)
 {
@@ -126,7 +126,7 @@ key_fits(struct slice key, const struct admin_prefix *prefix)
            (prefix->len == 0 || memcmp(key.ptr, prefix->bytes, prefix->len) == 0);
 }
 
-/* "<seconds>.<microseconds>", the latter without leading zeroes, as a number. */
+/* Writes "<seconds>.<microseconds>" as a number. The microseconds lack leading zeroes. */
 static void
 put_time(struct json *j, struct slice ts)
 {
@@ -144,7 +144,7 @@ put_time(struct json *j, struct slice ts)
     }
 }
 
-/* Adds the event with all fields of the line that say something outside of the node. */
+/* Appends the event, without the line's internal fields. */
 static bool
 put_event(const char *event, struct slice line, struct slice key, struct buf *out)
 {
@@ -219,7 +219,7 @@ admin_events_line(struct admin_events *e, struct slice line, struct buf *out)
 
 /* -- once a second ----------------------------------------------------------------------------- */
 
-/* How many items this node has evicted, as "stats" has it; -1: unknown. */
+/* Returns "evictions" of "stats", or -1 if unknown. */
 static int64_t
 evictions_now(const struct admin_events *e)
 {

@@ -1,38 +1,33 @@
 /*
- * admin_events.h - server-sent events: the lines of "watch" become what a browser's EventSource
- * takes.
+ * admin_events.h - converts the lines of "watch" to server-sent events (SSE).
  *
- * Who reads the watchers and writes the stream is the caller.  One thread at a time.
+ * The caller reads the watch connections and writes the stream. One thread at a time.
  */
 #pragma once
 #include "admin/admin.h"
 
-#define ADMIN_EVENTS_PACE USEC_PER_SEC /* how often admin_events_tick() is to be called */
+#define ADMIN_EVENTS_PACE USEC_PER_SEC /* interval of admin_events_tick() */
 
-/* What one client is shown. */
+/* One client's stream. */
 struct admin_events {
-    const struct admin *admin; /* kept */
+    const struct admin *admin; /* not owned */
     struct admin_prefix mutations, evictions;
-    int64_t evicted; /* as it was last told; -1: unknown */
-    /* a node has come, so that admin_events_places() has more; the caller's to clear */
+    int64_t evicted; /* count at the last tick; -1: unknown */
+    /* True if a node joined, which changes admin_events_places(). The caller clears it. */
     bool joined;
     unsigned silent; /* ticks since the last event */
 };
 
-/* Begins a stream of what the response, which has stream set, is about. */
+/* Starts a stream with the filters of r; r->stream must be true. */
 void admin_events_init(struct admin_events *e, const struct admin *a,
                        const struct admin_response *r);
-/* The command that a node is sent; self: this one, of which more is told.  Static. */
+/* Returns the static "watch" command for the local node (self) or for a peer. */
 const char *admin_events_command(const struct admin_events *e, bool self);
-/*
- * Where the other nodes are that are to be watched too, each address with a NUL behind it; empty if
- * none are.  False: no memory, or the node does not answer.
- */
+/* Sets *ret to the NUL-terminated addresses of the peers to watch, if any. Returns false if out
+ * of memory or if the node does not reply. */
 bool admin_events_places(const struct admin_events *e, struct buf *ret);
 
-/* Adds what a line of a watcher, without its end, is to this client; often nothing.  False: no
- * memory. */
+/* Appends the event, if any, for a "watch" line without CRLF. Returns false if out of memory. */
 MUST_CHECK bool admin_events_line(struct admin_events *e, struct slice line, struct buf *out);
-/* Adds what is told once a second, or a comment that keeps the connection open.  False: no
- * memory. */
+/* Appends the eviction count or a keep-alive, if due. Returns false if out of memory. */
 MUST_CHECK bool admin_events_tick(struct admin_events *e, struct buf *out);

@@ -1,5 +1,5 @@
 /*
- * admin_handler.c - asking a node, and what the lines of its answers become.
+ * admin_handler.c - parses queries, sends commands to nodes and converts replies to JSON.
  */
 #include "admin/admin_handler.h"
 #include "encoding/base64.h"
@@ -51,7 +51,7 @@ query_is_known(const struct call *c, struct slice name)
     return r->key && c->tail.len == 0 && slice_is(name, r->key);
 }
 
-/* True if the name stands in front of another "=" of the query, too. */
+/* True if the parameter occurs more than once. */
 static bool
 query_is_repeated(struct slice query, struct slice name)
 {
@@ -98,7 +98,7 @@ admin_query_fits(struct call *c)
     return true;
 }
 
-/* -- asking ------------------------------------------------------------------------------------ */
+/* -- commands ---------------------------------------------------------------------------------- */
 
 bool
 admin_ask(struct call *c, const char *place, const struct slice *part, size_t parts,
@@ -147,11 +147,11 @@ admin_complain(struct call *c, struct slice answer)
     static const char client[] = "CLIENT_ERROR ", server[] = "SERVER_ERROR ";
     const char *end = answer.len > 0 ? memchr(answer.ptr, '\r', answer.len) : NULL;
     unsigned status;
-    bool is_his;
+    bool by_client;
 
     answer.len = end ? (size_t)(end - answer.ptr) : answer.len;
-    is_his = answer.len > sizeof client && memcmp(answer.ptr, client, sizeof client - 1) == 0;
-    status = is_his ? 400 : 503;
+    by_client = answer.len > sizeof client && memcmp(answer.ptr, client, sizeof client - 1) == 0;
+    status = by_client ? 400 : 503;
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
         if (slice_is(answer, reply_text(known[i].code))) {
             status = known[i].status;
@@ -161,7 +161,7 @@ admin_complain(struct call *c, struct slice answer)
         admin_refuse(c->response, status, "not supported by this node");
         return;
     }
-    if (is_his ||
+    if (by_client ||
         (answer.len > sizeof server && memcmp(answer.ptr, server, sizeof server - 1) == 0)) {
         answer = slice_from(answer, sizeof server - 1);
     }
@@ -232,7 +232,7 @@ admin_row_name_ok(struct slice name)
     return name.len > 0 && !memchr(name.ptr, '\0', name.len) && json_valid_text(name);
 }
 
-#define NUMBER_MAX 18 /* characters: what is longer may not fit into 64 bits where it is read */
+#define NUMBER_MAX 18 /* characters; longer numbers may overflow a reader's 64 bits */
 
 void
 admin_json_row(struct json *j, struct slice name, struct slice value)

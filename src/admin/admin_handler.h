@@ -1,6 +1,7 @@
 /*
- * admin_handler.h - what the files of this folder share: the table of routes, and what a handler
- * gets.
+ * admin_handler.h - declares the HTTP route table, the handlers and their helpers.
+ *
+ * Tested in t/unit/admin/admin.c and t/system/http_api.py.
  */
 #pragma once
 #include "admin/admin.h"
@@ -17,31 +18,30 @@ struct admin_route_query {
     const char *help;
 };
 
-/* What a handler works with. */
+/* The context of one request. */
 struct call {
     const struct admin *admin;
     const struct admin_request *request;
     const struct admin_route *route;
-    struct slice tail;  /* of the path, behind the route's; as it was sent */
-    struct slice query; /* behind "?", as it was sent */
+    struct slice tail;  /* the path after the route's prefix; not decoded */
+    struct slice query; /* after "?"; not decoded */
     struct admin_response *response;
 };
 
 enum admin_route_kind {
     ADMIN_ROUTE_READS,    /* changes nothing */
-    ADMIN_ROUTE_WRITES,   /* keys */
-    ADMIN_ROUTE_OPERATES, /* the cluster: for those who may */
+    ADMIN_ROUTE_WRITES,   /* changes keys */
+    ADMIN_ROUTE_OPERATES, /* changes the cluster; needs authorization */
 };
 
 struct admin_route {
-    const char *method; /* HEAD comes with GET */
+    const char *method; /* GET includes HEAD */
     const char *path;
-    const char *key; /* the path goes on with this, such as "key"; NULL: it ends */
+    const char *key; /* name of the trailing path parameter, or NULL */
     enum admin_route_kind does;
     bool open; /* needs no token */
     void (*run)(struct call *c);
-    const char *body;   /* members of the JSON object that it takes, a blank behind each;
-                           NULL: none */
+    const char *body;   /* JSON members of the request, each followed by a blank; or NULL */
     const char *answer; /* media type of success */
     const char *help;
     struct admin_route_query query[ADMIN_ROUTE_QUERY_MAX];
@@ -50,50 +50,46 @@ struct admin_route {
 /* Ends with a row whose method is NULL. */
 extern const struct admin_route admin_routes[];
 
-/* -- what was sent ----------------------------------------------------------------------------- */
+/* -- query parameters -------------------------------------------------------------------------- */
 
 enum query_found {
     QUERY_ABSENT,
     QUERY_FOUND,
-    QUERY_BAD, /* not well-formed, or longer than size: the response says so */
+    QUERY_BAD, /* malformed or longer than size; the error response is set */
 };
-/* A parameter of the query, decoded; "+" is a blank there, and in a path it is not. */
+/* Decodes a query parameter. Unlike in a path, "+" is a blank. */
 enum query_found admin_query(struct call *c, const char *name, char *out, size_t size,
                              size_t *ret_len);
 
-/*
- * False if a route that changes something is told what it does not know, or the same twice: the
- * response says so.  Otherwise "&tll=60" would store a value for good.  Others ignore it.
- */
+/* Returns false with an error response if a parameter is unknown or repeated. Otherwise
+ * "&tll=60" would store a value without expiry. Read-only routes are not checked. */
 bool admin_query_fits(struct call *c);
 
-/* -- asking ------------------------------------------------------------------------------------ */
+/* -- commands ---------------------------------------------------------------------------------- */
 
-/* Asks a node (NULL: this one); false: it cannot be asked, and the response says why. */
+/* Sends a command to a node (NULL: this one). Returns false with an error response. */
 bool admin_ask(struct call *c, const char *place, const struct slice *part, size_t parts,
                struct buf *ret);
-/* The same for a list of "STAT name value" lines; false also if the answer is another. */
+/* Like admin_ask(), but also fails unless the reply is a list of "STAT name value" lines. */
 bool admin_ask_rows(struct call *c, const char *place, const char *command, struct buf *ret);
-/* Makes the answer to a command that failed an error, the status according to what it says. */
+/* Converts an error reply to an HTTP error with the matching status. */
 void admin_complain(struct call *c, struct slice answer);
 
-/* True if it can be the name of a JSON member, which all names are that a sane node sends. */
+/* True if name is valid for a JSON member. */
 bool admin_row_name_ok(struct slice name);
-/* True if the row is there and says so. */
 bool admin_row_equals(struct slice rows, const char *name, const char *value);
 
-/* -- answering --------------------------------------------------------------------------------- */
+/* -- responses --------------------------------------------------------------------------------- */
 
-/* Begins a JSON body, which is an object, and ends it. */
+/* Open and close the JSON object of the response body. */
 struct json admin_json(struct call *c);
 void admin_json_end(struct call *c, struct json *j);
 
-/* "name": text; an empty one is null.  What is not UTF-8 is base64, under "<name>_base64". */
+/* Writes "name": text, or null if empty. Invalid UTF-8 is written as "<name>_base64". */
 void admin_json_text(struct json *j, const char *name, struct slice text);
-/* A row as what its value looks like: a number, yes and no, "-" for nothing, or text.  What names
- * something is text whatever it looks like. */
+/* Writes a row as number, boolean, null ("-") or string. Identifiers are always strings. */
 void admin_json_row(struct json *j, struct slice name, struct slice value);
-/* The members "node" and "client" of one who has an id. */
+/* Writes the members "node" and "client". */
 void admin_json_node(struct json *j, struct slice id, struct slice client);
 
 /* -- the handlers ------------------------------------------------------------------------------ */
@@ -114,4 +110,4 @@ void admin_forget(struct call *c);
 void admin_metrics(struct call *c);
 void admin_events(struct call *c);
 void admin_openapi(struct call *c);
-void admin_show(struct call *c); /* the files of the page */
+void admin_show(struct call *c); /* serves the dashboard's files */

@@ -1,5 +1,5 @@
 /*
- * admin_keys.c - looks at keys, by the meta commands: their values, and which nodes hold them.
+ * admin_keys.c - serves /get and /where: the value and the replicas of a key.
  */
 #define _GNU_SOURCE /* memmem() */
 #include "admin/admin_keys.h"
@@ -13,7 +13,7 @@
 
 /* -- the key ----------------------------------------------------------------------------------- */
 
-/* True if it can stand in a line of text. */
+/* True if the key needs no base64 in a text command. */
 static bool
 key_is_plain(struct slice key)
 {
@@ -59,7 +59,7 @@ admin_key_read(struct call *c, struct key *k)
         case QUERY_BAD:
             return false;
         case QUERY_FOUND:
-        case QUERY_ABSENT: /* too short, as an empty one */
+        case QUERY_ABSENT: /* rejected below as an empty key */
             break;
         }
     } else if (!uri_decode(c->tail, k->room, sizeof k->room, &len)) {
@@ -70,7 +70,7 @@ admin_key_read(struct call *c, struct key *k)
     return admin_key_take(c, slice_of(k->room, len), k);
 }
 
-/* -- who has it -------------------------------------------------------------------------------- */
+/* -- the key's primary ------------------------------------------------------------------------- */
 
 #define WHERE_PARTS 4
 
@@ -83,7 +83,6 @@ where_command(const struct key *k, struct slice ret[WHERE_PARTS])
     ret[3] = SLICE("\r\n");
 }
 
-/* The next word of a row's value. */
 static struct slice
 word_next(struct slice *rest)
 {
@@ -106,7 +105,7 @@ admin_key_node(struct call *c, const struct key *k, char ret[ADMIN_ID_TEXT])
         return;
     }
     where_command(k, part);
-    /* What was asked for is there all the same: no error becomes the response. */
+    /* The main command has completed, so a failure here is ignored. */
     if (!c->admin->door.ask(c->admin->door.arg, NULL, part, WHERE_PARTS, &answer, NULL)) {
         acting = stat_rows_find(slice_of(answer.ptr, answer.len), "acting");
         id = word_next(&acting);
@@ -165,7 +164,7 @@ admin_set_etag(struct call *c, struct slice version, const char *suffix)
 
 /* -- get --------------------------------------------------------------------------------------- */
 
-/* True if the client has what is there: "*", or its tag among others. */
+/* True if If-None-Match is "*" or contains the current ETag. */
 static bool
 is_known(const struct call *c)
 {
@@ -208,7 +207,7 @@ put_value(struct call *c, const struct key *k, struct slice line, struct slice v
     admin_json_end(c, &j);
 }
 
-/* answer: "VA <bytes> f1 t-1 c2\r\n<value>\r\n", and taken over if it is the body. */
+/* answer is "VA <bytes> f1 t-1 c2\r\n<value>\r\n". A raw response takes over its buffer. */
 static void
 tell_value(struct call *c, const struct key *k, struct buf *answer)
 {
@@ -262,7 +261,7 @@ admin_get(struct call *c)
 
 /* -- where ------------------------------------------------------------------------------------- */
 
-/* {"node": ..., "client": ..., "place": ...} of "ID HOST:PORT PLACE"; null of "0 -", nobody. */
+/* Converts "ID HOST:PORT PLACE" to an object, and "0 -" (no node) to null. */
 static void
 put_holder(struct json *j, struct slice value)
 {
@@ -280,7 +279,7 @@ put_holder(struct json *j, struct slice value)
     json_close(j, '}');
 }
 
-/* A node that is alone has all keys, and no words for where they are. */
+/* A standalone node has no "cluster where", so its reply is built here. */
 static bool
 ask_where(struct call *c, const struct key *k, struct buf *ret)
 {

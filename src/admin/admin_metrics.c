@@ -1,8 +1,8 @@
 /*
- * admin_metrics.c - what Prometheus scrapes: the table of metrics.def, and some lists of "stats".
+ * admin_metrics.c - exports metrics.def and several "stats" groups to Prometheus.
  *
- * As OpenMetrics for who asks for it, else in the text format 0.0.4, which names counters
- * otherwise.
+ * Uses OpenMetrics if the client accepts it. Otherwise uses text format 0.0.4, which names counter
+ * families differently.
  */
 #define _GNU_SOURCE /* memmem() */
 #include "admin/admin_handler.h"
@@ -14,7 +14,7 @@
 struct prom {
     struct buf *out;
     bool open;   /* OpenMetrics */
-    bool failed; /* no memory */
+    bool failed; /* out of memory */
 };
 
 /* -- families and samples ---------------------------------------------------------------------- */
@@ -55,9 +55,9 @@ is_family(struct slice name)
 }
 
 /*
- * Begins a family; the name of a counter ends in "_total".  OpenMetrics names its family without
- * that.  Where a gauge has this name already, as "connections", the counter keeps its own and is of
- * no known type: its samples are called the same in any case.
+ * Starts a family. OpenMetrics drops "_total" from a counter's family name. If that collides with a
+ * gauge, such as "connections", the counter keeps the suffix and gets the type "unknown". Sample
+ * names are the same in all cases.
  */
 static void
 family(struct prom *p, const char *name, const char *type, const char *help)
@@ -116,7 +116,7 @@ put_table(struct prom *p, struct slice rows)
 
 /* -- plain "stats" ----------------------------------------------------------------------------- */
 
-/* What no thread counts: taken from memcached's list. */
+/* Exports values of "stats" that are not in metrics.def. */
 static void
 put_general(struct prom *p, struct slice rows)
 {
@@ -167,7 +167,7 @@ class_fits(struct slice name, const char *stat, struct slice *ret_class)
            slice_is(slice_from(name, len + 1), stat);
 }
 
-/* Both lists: "stats slabs" and "stats items". */
+/* Exports "stats slabs" and "stats items". */
 static void
 put_classes(struct prom *p, struct slice slabs, struct slice items)
 {
@@ -207,17 +207,16 @@ put_classes(struct prom *p, struct slice slabs, struct slice items)
 
 /* -- latencies --------------------------------------------------------------------------------- */
 
-/* A bound or a sum in seconds, of microseconds. */
 static void
 put_seconds(struct prom *p, struct slice usec)
 {
     uint64_t n = 0;
 
-    (void)num_parse_u64(usec, &n); /* what is no number is 0 */
+    (void)num_parse_u64(usec, &n); /* 0 if invalid */
     p->failed = p->failed || !buf_printf(p->out, "%.9g", (double)n / 1e6);
 }
 
-/* One kind of commands: its buckets, which have all below them, its sum and its count. */
+/* Writes the cumulative buckets, sum and count of one command type. */
 static void
 put_histogram(struct prom *p, struct slice rows, struct slice kind)
 {
@@ -276,7 +275,7 @@ next_with_prefix(struct slice *rows, struct slice prefix, struct slice *ret_rest
     return false;
 }
 
-/* The length of the workers' turns, and the commands of the longest. */
+/* Exports the duration of event loop iterations, and the longest ones by command. */
 static void
 put_turns(struct prom *p, struct slice rows)
 {
@@ -318,7 +317,7 @@ slice_of_buf(const struct buf *b)
     return slice_of(b->ptr, b->len);
 }
 
-/* A list that an older node, or another build, may not have: empty then. */
+/* Leaves *ret empty if the node's version or build lacks the command. */
 static void
 ask_optional(struct call *c, const char *command, struct buf *ret)
 {

@@ -1,5 +1,7 @@
 /*
- * admin_openapi.c - the description of all routes, made of their table.
+ * admin_openapi.c - generates the OpenAPI description from the route table.
+ *
+ * Tested in t/unit/admin/admin.c and t/system/http_contract.py.
  */
 #include "admin/admin_handler.h"
 
@@ -36,7 +38,6 @@ put_parameter(struct json *j, const char *name, const char *in, const char *help
     json_close(j, '}');
 }
 
-/* The JSON object that a route takes. */
 static void
 put_body(struct json *j, const struct admin_route *r)
 {

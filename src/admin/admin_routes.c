@@ -1,5 +1,5 @@
 /*
- * admin_routes.c - the table of all routes, and the page.
+ * admin_routes.c - lists the HTTP routes and serves the dashboard. Tested in t/unit/admin/admin.c.
  */
 #include "admin/admin_handler.h"
 #include "admin/page.h"
@@ -152,7 +152,7 @@ const struct admin_route admin_routes[] = {
     { .method = NULL },
 };
 
-/* -- the page ---------------------------------------------------------------------------------- */
+/* -- dashboard --------------------------------------------------------------------------------- */
 
 void
 admin_show(struct call *c)

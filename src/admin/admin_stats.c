@@ -1,12 +1,12 @@
 /*
- * admin_stats.c - the lists of "stats", of this node, another, or all.
+ * admin_stats.c - serves /stats for one node or all nodes. Tested in t/system/http_api.py.
  */
 #include "admin/admin_handler.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Lists that only look; "reset" and the like are not among them. */
+/* Read-only groups; excludes "reset" and similar commands. */
 static const char *const lists[] = {
     "cluster", "conns",   "hotkeys", "items",    "latency", "metrics",
     "peers",   "persist", "ring",    "settings", "sizes",   "slabs",
@@ -16,7 +16,7 @@ struct row {
     struct slice name, value;
 };
 
-/* -- names with colons nest -------------------------------------------------------------------- */
+/* -- nesting of names with colons -------------------------------------------------------------- */
 
 static int
 row_compare(const void *a, const void *b)
@@ -28,7 +28,7 @@ row_compare(const void *a, const void *b)
     return order != 0 ? order : (x->name.len > y->name.len) - (x->name.len < y->name.len);
 }
 
-/* Bytes up to the colon that ends the part at from; 0: it is the last. */
+/* Returns the length of the part at offset from, or 0 if no colon follows it. */
 static size_t
 part_len(struct slice name, size_t from)
 {
@@ -37,7 +37,7 @@ part_len(struct slice name, size_t from)
     return colon ? (size_t)(colon - name.ptr) - from : 0;
 }
 
-/* How many bytes of names two rows have in common, in whole parts with their colons. */
+/* Returns the length of the common prefix, counting only whole parts with their colons. */
 static size_t
 parts_shared(struct slice a, struct slice b)
 {
@@ -58,7 +58,7 @@ close_parts(struct json *j, struct slice name, size_t from)
     }
 }
 
-/* Rows of one group stand together. */
+/* Rows of one group must be consecutive. */
 static void
 put_rows(struct json *j, const struct row *row, size_t count)
 {
@@ -78,7 +78,7 @@ put_rows(struct json *j, const struct row *row, size_t count)
     close_parts(j, open, 0);
 }
 
-/* "stats": the rows as an object; names that cannot be in JSON are left out. */
+/* Writes the member "stats". Skips names that are invalid in JSON. */
 static void
 put_stats(struct json *j, struct slice rows)
 {
@@ -111,15 +111,15 @@ put_stats(struct json *j, struct slice rows)
     free(row);
 }
 
-/* -- of whom ----------------------------------------------------------------------------------- */
+/* -- node selection ---------------------------------------------------------------------------- */
 
 struct asked {
     struct slice id, client;
-    struct slice place; /* where nodes reach it */
+    struct slice place; /* cluster address */
     bool self;
 };
 
-/* This node; members: "stats cluster". */
+/* members: the reply to "stats cluster". */
 static struct asked
 asked_self(const struct call *c, struct slice members)
 {
@@ -134,7 +134,7 @@ asked_self(const struct call *c, struct slice members)
         struct asked){ .id = id, .client = stat_rows_find_of(members, id, "client"), .self = true };
 }
 
-/* The next of the members; false: there are no more. */
+/* Takes the next member. Returns false at the end. */
 static bool
 asked_next(struct slice members, struct slice *rest, struct slice self, struct asked *ret)
 {
@@ -155,21 +155,21 @@ asked_next(struct slice members, struct slice *rest, struct slice self, struct a
 }
 
 static bool
-ask_of(struct call *c, const struct asked *who, const char *command, struct buf *ret)
+ask_of(struct call *c, const struct asked *target, const char *command, struct buf *ret)
 {
     char place[CLUSTER_NAME_MAX];
 
-    if (who->place.len >= sizeof place) {
+    if (target->place.len >= sizeof place) {
         admin_refuse(c->response, 502, "the node's address is too long");
         return false;
     }
-    snprintf(place, sizeof place, "%.*s", (int)who->place.len, who->place.ptr);
-    return admin_ask_rows(c, who->self ? NULL : place, command, ret);
+    snprintf(place, sizeof place, "%.*s", (int)target->place.len, target->place.ptr);
+    return admin_ask_rows(c, target->self ? NULL : place, command, ret);
 }
 
-/* One object of a list: what goes wrong with a node is told there, and is no answer for all. */
+/* Writes one node's object. An error goes into that object and does not fail the request. */
 static void
-put_one(const struct call *c, struct json *j, const struct asked *who, const char *command)
+put_one(const struct call *c, struct json *j, const struct asked *target, const char *command)
 {
     struct admin_response failure = { 0 };
     struct call one = *c;
@@ -177,8 +177,8 @@ put_one(const struct call *c, struct json *j, const struct asked *who, const cha
 
     one.response = &failure;
     json_open(j, '{');
-    admin_json_node(j, who->id, who->client);
-    if (ask_of(&one, who, command, &answer)) {
+    admin_json_node(j, target->id, target->client);
+    if (ask_of(&one, target, command, &answer)) {
         put_stats(j, slice_of(answer.ptr, answer.len));
     } else if (failure.body.len > 2) {
         /* {"error":"..."} without its brackets */
@@ -192,7 +192,7 @@ put_one(const struct call *c, struct json *j, const struct asked *who, const cha
 static void
 tell_all(struct call *c, struct slice members, const char *command)
 {
-    struct asked self = asked_self(c, members), who;
+    struct asked self = asked_self(c, members), target;
     struct json j = admin_json(c);
     struct slice rest = members;
 
@@ -201,14 +201,14 @@ tell_all(struct call *c, struct slice members, const char *command)
     if (!admin_row_equals(members, "cluster", "yes")) {
         put_one(c, &j, &self, command);
     }
-    while (asked_next(members, &rest, self.id, &who)) {
-        struct slice state = stat_rows_find_of(members, who.id, "state");
+    while (asked_next(members, &rest, self.id, &target)) {
+        struct slice state = stat_rows_find_of(members, target.id, "state");
 
         if (slice_is(state, "alive") || slice_is(state, "suspect")) {
-            put_one(c, &j, &who, command);
+            put_one(c, &j, &target, command);
         } else {
             json_open(&j, '{');
-            admin_json_node(&j, who.id, who.client);
+            admin_json_node(&j, target.id, target.client);
             admin_json_text(&j, "error", SLICE("the node is dead"));
             json_close(&j, '}');
         }
@@ -217,31 +217,31 @@ tell_all(struct call *c, struct slice members, const char *command)
     admin_json_end(c, &j);
 }
 
-/* id: whose; empty: this node's. */
+/* An empty id selects this node. */
 static void
 tell_one(struct call *c, struct slice members, struct slice id, const char *command)
 {
-    struct asked self = asked_self(c, members), who = self;
+    struct asked self = asked_self(c, members), target = self;
     struct slice rest = members;
     struct buf answer = { 0 };
     struct json j;
 
-    while (id.len > 0 && !slice_eq(who.id, id)) {
-        if (!asked_next(members, &rest, self.id, &who)) {
+    while (id.len > 0 && !slice_eq(target.id, id)) {
+        if (!asked_next(members, &rest, self.id, &target)) {
             admin_refuse(c->response, 404, "there is no such node");
             return;
         }
     }
-    if (ask_of(c, &who, command, &answer)) {
+    if (ask_of(c, &target, command, &answer)) {
         j = admin_json(c);
-        admin_json_node(&j, who.id, who.client);
+        admin_json_node(&j, target.id, target.client);
         put_stats(&j, slice_of(answer.ptr, answer.len));
         admin_json_end(c, &j);
     }
     buf_free(&answer);
 }
 
-/* "stats LIST" of ?of=; false: the response says why not. */
+/* Builds "stats GROUP" from the parameter of=. Returns false with an error response. */
 static bool
 command_of(struct call *c, char *out, size_t size)
 {

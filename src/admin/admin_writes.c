@@ -1,5 +1,7 @@
 /*
- * admin_writes.c - stores and removes keys, by the meta commands.
+ * admin_writes.c - serves /put, /set and /delete with meta commands.
+ *
+ * Tested in t/unit/admin/admin_keys.c.
  */
 #include "admin/admin_keys.h"
 #include "base/num.h"
@@ -10,10 +12,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* What is to be stored. */
 struct entry {
     struct slice value;
-    int64_t ttl; /* seconds from now; 0: for good */
+    int64_t ttl; /* seconds from now; 0: no expiry */
     uint32_t flags;
 };
 
@@ -21,7 +22,7 @@ struct entry {
 
 enum condition { ANY, ONE_VERSION, EXISTS, ABSENT, BAD };
 
-/* One entity tag, weak or not, of whatever form of the value, is a version. */
+/* Parses the version from one ETag: weak or strong, of a JSON or raw response. */
 static bool
 tag_read(struct slice tag, uint64_t *ret)
 {
@@ -41,7 +42,7 @@ tag_read(struct slice tag, uint64_t *ret)
     return num_parse_u64(tag, ret);
 }
 
-/* What has to be true for a write.  BAD: the response says so. */
+/* Parses the precondition of a write. Returns BAD with an error response. */
 static enum condition
 condition_of(struct call *c, uint64_t *ret_version)
 {
@@ -68,7 +69,7 @@ condition_of(struct call *c, uint64_t *ret_version)
 
 /* -- writes ------------------------------------------------------------------------------------ */
 
-/* What came of a write or a delete. */
+/* Converts the reply to a write or delete into the response. */
 static void
 tell_written(struct call *c, const struct key *k, struct slice answer)
 {
@@ -103,7 +104,7 @@ tell_written(struct call *c, const struct key *k, struct slice answer)
     }
 }
 
-/* The time that memcached is told: small numbers are seconds, others are a point in time. */
+/* Formats a TTL as memcached's exptime: relative up to 30 days, Unix time above. */
 static bool
 ttl_print(struct call *c, int64_t ttl, char *out, size_t size)
 {
@@ -135,7 +136,7 @@ store(struct call *c, const struct key *k, const struct entry *e)
     if (condition == BAD || !ttl_print(c, e->ttl, ttl, sizeof ttl)) {
         return;
     }
-    /* As memcached does, a node that refuses a value removes the old one, so it is not asked. */
+    /* Check first: like memcached, a node that refuses a value deletes the old one. */
     if (a->fits && !a->fits(a->fits_arg, k->bytes, e->value.len, e->flags)) {
         admin_complain(c, slice_of(too_large, strlen(too_large)));
         return;
@@ -157,7 +158,7 @@ store(struct call *c, const struct key *k, const struct entry *e)
 
 /* -- put: a JSON object ------------------------------------------------------------------------ */
 
-/* A member that is text, or base64 under the other name; false: neither, or both. */
+/* Reads the string name or the base64 string coded_name. Exactly one must be present. */
 static bool
 member_bytes(json_t *body, const char *name, const char *coded_name, char *room, size_t size,
              struct slice *ret)
@@ -178,7 +179,7 @@ member_bytes(json_t *body, const char *name, const char *coded_name, char *room,
     return true;
 }
 
-/* A member that is a whole number, or not there. */
+/* Reads an optional integer member. */
 static bool
 member_number(json_t *body, const char *name, int64_t *ret)
 {
@@ -190,7 +191,7 @@ member_number(json_t *body, const char *name, int64_t *ret)
     return !member || json_is_integer(member);
 }
 
-/* A name that nobody reads is a mistake, as "tll" would let a value live for good.  NULL: none. */
+/* Returns the first unknown member, or NULL. An ignored typo like "tll" would disable expiry. */
 static const char *
 member_unknown(json_t *body)
 {
@@ -262,7 +263,7 @@ admin_put(struct call *c)
 
 /* -- set: a query, and bytes ------------------------------------------------------------------- */
 
-/* A whole number of the query; *ret stays if it is not there. */
+/* Reads an integer parameter. Leaves *ret unchanged if it is absent. */
 static bool
 query_number(struct call *c, const char *name, int64_t *ret)
 {

@@ -1,9 +1,8 @@
 /*
- * page.h - the dashboard: the files of src/admin/page/, bundled at build time.
+ * page.h - embeds the dashboard: the files of src/admin/page/, bundled at build time.
  *
- * They load each other by path ("/app.js") and nothing from elsewhere: the policy that they are
- * sent with allows scripts, styles, images and connections of their own origin only, and none
- * inline.
+ * The files load each other by path ("/app.js"). Their Content-Security-Policy forbids other
+ * origins and inline scripts and styles. Tested in t/system/dashboard.py.
  */
 #pragma once
 #include <stddef.h>
