@@ -1,5 +1,5 @@
 /*
- * main.c - magpiectl: the operator's tool.  What it can do stands in subcommand.c.
+ * main.c - starts magpiectl; command_table.c lists its subcommands. Tested in t/system/ctl.py.
  */
 #include "ctl/commands/commands.h"
 #include <locale.h>
@@ -11,7 +11,7 @@ main(int argc, char **argv)
 {
     struct subcommand_session session = { .place = PLACE };
 
-    /* For the width of characters in tables; numbers stay as they are everywhere. */
+    /* For character widths in tables. Number formats stay independent of the locale. */
     setlocale(LC_CTYPE, "");
     return subcommand_run(command_table_rows, &session, argc, argv);
 }

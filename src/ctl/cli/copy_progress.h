@@ -1,5 +1,5 @@
 /*
- * copy_progress.h - what became of the items of a copy, told while it runs and in the end.
+ * copy_progress.h - reports the progress and result of a bulk copy. Tested in t/system/warm.py.
  */
 #pragma once
 #include "base/clock.h"
@@ -10,28 +10,28 @@
 struct copy_progress {
     uint64_t copied;
     uint64_t present; /* the target had the key already */
-    uint64_t gone;    /* expired, about to, stale, or evicted since the list was made */
+    uint64_t gone;    /* expired, nearly expired, stale, or evicted since the keys were listed */
     uint64_t failed;
     uint64_t bytes;   /* of the values read, also of those that were present */
 };
 
 void copy_progress_add(struct copy_progress *t, const struct copy_progress *more);
 
-/* A line on standard error that takes the place of the one before, some times a second at most. */
+/* A progress line on standard error, redrawn at most five times per second. */
 struct copy_progress_line {
     nsec_t begin, shown;
     bool   is_on; /* standard error is a terminal */
 };
 
 void copy_progress_line_begin(struct copy_progress_line *l);
-/* count keys are in the list; t is NULL while it grows. */
+/* count: keys in the list. t is NULL while the list is being received. */
 void copy_progress_line_show(struct copy_progress_line *l, const struct copy_progress *t,
                              uint64_t count);
-/* Takes the line away, so that other text can be printed. */
+/* Erases the line, so that other text can be printed. */
 void copy_progress_line_clear(struct copy_progress_line *l);
 
-/* The summary, on standard output; only_counted: nothing was written. */
+/* Prints the summary to standard output. only_counted: true for a dry run. */
 void copy_progress_print(const struct copy_progress *t, nsec_t duration, bool only_counted);
-/* The same in JSON. */
+/* Prints the summary as JSON. */
 MUST_CHECK err_t copy_progress_say(const struct copy_progress *t, bool only_counted,
                                    struct err_detail *d);

@@ -1,14 +1,16 @@
 /*
- * interrupt.h - signals that would end the program, in a shell that has something to clean up.
+ * interrupt.h - catches SIGINT, SIGTERM and SIGHUP, so that the shell can clean up.
+ *
+ * Tested in t/system/shell.py.
  */
 #pragma once
 #include <stdbool.h>
 
-/* From now on the first of them is only noted; the second one ends the program as ever. */
+/* Records the first delivery of each signal; the second terminates the program. */
 void interrupt_catch(void);
-/* True if one has come.  Whatever waits for long looks here. */
+/* True if a signal was recorded. Long waits must poll this. */
 bool interrupt_came(void);
-/* At a prompt Ctrl-C drops a line, however often: none ends the program until interrupt_catch(). */
+/* Makes any number of SIGINTs harmless until interrupt_catch(). For use at the prompt. */
 void interrupt_expect(void);
-/* A Ctrl-C was for what ran, and not for the shell: forgets it.  Others stay. */
+/* Clears a recorded SIGINT, which was meant for a subcommand. Other signals stay recorded. */
 void interrupt_forget(void);

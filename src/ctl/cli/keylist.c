@@ -6,18 +6,18 @@
 #include <string.h>
 #include <unistd.h>
 
-#define FOLDER    "/var/tmp" /* /tmp is memory on many machines */
+#define FOLDER    "/var/tmp" /* /tmp is often a tmpfs */
 #define TAKE      5000       /* lines */
 #define HEAD_SIZE offsetof(struct keylist_key, text)
 
 /*
- * The ways to ask, best first.  By "hash" each key comes once; "all" leaves out a few that are
- * moved from one of memcached's lists to another meanwhile.  But one without mgdump locks items
- * while a list by "hash" waits for the network, and its clients wait too.
+ * Dump commands, best first. "hash" lists each key once; "all" misses keys that move between LRU
+ * lists meanwhile. But a memcached without mgdump holds item locks while a "hash" dump waits for
+ * the network, which blocks its clients.
  */
 static const struct keylist_dump {
     const char *ask, *begin, *end;
-    bool        meta; /* keys are percent-encoded, with words behind them */
+    bool        meta; /* true if keys are percent-encoded and followed by metadata */
 } dumps[] = {
     { "lru_crawler mgdump hash\r\n", "mg ", "EN", false }, /* since 1.6.19 */
     { "lru_crawler metadump all\r\n", "key=", "END", true },
@@ -66,7 +66,7 @@ slice_begins(struct slice s, struct slice with)
     return s.len >= with.len && slice_eq(slice_of(s.ptr, with.len), with);
 }
 
-/* Puts a key into a form in which it can be asked for; false: there is none. */
+/* Encodes a key for a meta command. Returns false if that is impossible. */
 static bool
 key_name(struct slice raw, bool is_plain, struct keylist_key *ret)
 {
@@ -90,7 +90,7 @@ key_name(struct slice raw, bool is_plain, struct keylist_key *ret)
     return true;
 }
 
-/* The key of a line, maybe decoded into room; *ret_plain: it is stored as it stands there. */
+/* Parses a line's key, decoding into room if needed. *ret_plain: true if it is stored verbatim. */
 static bool
 line_parse(const struct keylist_dump *dump, struct slice line, char room[KEY_MAX],
            struct slice *ret, bool *ret_plain)
@@ -150,7 +150,7 @@ line_is_end(const struct keylist *k, struct slice line)
     return slice_is(line, k->dump->end) || slice_begins(line, SLICE("NOTSTARTED"));
 }
 
-/* Asks in one way after the other until the server knows it; line is the first of the answer. */
+/* Tries each dump command until one is supported. Sets *line to the first line of the dump. */
 static err_t
 dump_begin(struct keylist *k, struct text_client *l, struct slice *line, struct err_detail *d)
 {
@@ -207,7 +207,7 @@ keylist_take(struct keylist *k, struct text_client *l, bool *ret_more, struct er
             *ret_more = false;
             return keylist_go(k, 0, d);
         }
-        /* Old ones do not say that it is the end; their author's advice is to wait and see. */
+        /* Old memcached versions send no end marker; upstream advises a timeout. */
         if (e == ERR_TIMEOUT && k->dump->meta && k->count > 0) {
             k->open_end = true;
             *ret_more = false;

@@ -1,9 +1,9 @@
 /*
- * keylist.h - the names of all keys of a server, kept in a file without a name.
+ * keylist.h - dumps all keys of a server into an unlinked temporary file.
  *
- * A list is taken whole and as fast as it comes: while one waits for its reader, a memcached sweeps
- * nothing, gives nobody else a list, and its hash table does not grow.  Memory does not grow with
- * the list; $TMPDIR or /var/tmp does, by two bytes more than each key has.
+ * The dump is read at full speed: while it stalls, memcached cannot crawl, serve another dump or
+ * grow its hash table. Memory use is constant. The file in $TMPDIR or /var/tmp has two bytes of
+ * overhead per key. Tested in t/system/warm.py.
  */
 #pragma once
 #include "base/err.h"
@@ -14,17 +14,14 @@
 #include <stdint.h>
 #include <stdio.h>
 
-/*
- * Servers remember whether a key was first given as base64, and answer in that form.  Lists do not
- * always tell.
- */
+/* Servers remember if a key was stored as base64 and reply in that form. Dumps may not show it. */
 enum keylist_form {
     KEYLIST_PLAIN,
-    KEYLIST_BASE64,  /* text is, and needs the flag "b" */
+    KEYLIST_BASE64,  /* text is base64 and needs the flag "b" */
     KEYLIST_UNKNOWN, /* text is plain, but the key may be stored as base64 */
 };
 
-/* As a meta command names it. */
+/* A key as written in a meta command. */
 struct keylist_key {
     uint8_t len;
     uint8_t form; /* enum keylist_form */
@@ -33,30 +30,28 @@ struct keylist_key {
 
 struct keylist {
     FILE        *file;
-    struct slice prefix; /* kept */
+    struct slice prefix; /* not owned */
     uint64_t     count;
-    uint64_t     odd;    /* lines that name no key, or one that no meta command can name */
-    bool         open_end; /* the server fell silent instead of saying that this is all */
-    const struct keylist_dump *dump; /* how the server was asked */
+    uint64_t     odd;    /* lines without a key that a meta command can address */
+    bool         open_end; /* true if the dump ended by timeout, without an end marker */
+    const struct keylist_dump *dump; /* the dump command in use */
 };
 
-/* An empty list, that only keys with this prefix come into. */
+/* Creates an empty list that accepts only keys with this prefix. */
 MUST_CHECK err_t keylist_open(struct keylist *k, struct slice prefix, struct err_detail *d);
-/* A zeroed or closed one is fine. */
+/* A zeroed or closed list is allowed. */
 void keylist_close(struct keylist *k);
 
-/*
- * Asks a server for its keys; they will replace what is in the list.  ERR_INUSE: it is busy with
- * another list or sweep, ask later; ERR_DENIED: it gives none.
- */
+/* Clears the list and starts a dump. ERR_INUSE: the server is busy with another dump or crawl;
+ * retry later. ERR_DENIED: it refuses dumps. */
 MUST_CHECK err_t keylist_ask(struct keylist *k, struct text_client *l, struct err_detail *d);
-/* Takes some thousand of them.  When there are no more the next key is the first. */
+/* Receives a few thousand keys. Rewinds the list at the end of the dump. */
 MUST_CHECK err_t keylist_take(struct keylist *k, struct text_client *l, bool *ret_more,
                               struct err_detail *d);
 
-/* The next key; *ret_some is false behind the last one. */
+/* Reads the next key. *ret_some is false at the end. */
 MUST_CHECK err_t keylist_next(struct keylist *k, struct keylist_key *ret, bool *ret_some,
                               struct err_detail *d);
-/* Where the next key is, to go back to. */
+/* Get and set the read position. */
 int64_t keylist_place(const struct keylist *k);
 MUST_CHECK err_t keylist_go(struct keylist *k, int64_t place, struct err_detail *d);

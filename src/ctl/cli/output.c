@@ -93,7 +93,7 @@ output_table(struct output *s, const char *name, const struct text_table *t)
 void
 output_plain(struct slice text)
 {
-    if (text.len > 0) { /* without any there may be no ptr, which fwrite() does not take */
+    if (text.len > 0) { /* ptr may be NULL, which fwrite() does not allow */
         fwrite(text.ptr, 1, text.len, stdout);
     }
 }

@@ -1,5 +1,5 @@
 /*
- * output.h - what a verb has found, on standard output: text for people, or one line of JSON.
+ * output.h - prints results to standard output as text or JSON. Tested in t/system/ctl.py.
  */
 #pragma once
 #include "base/buf.h"
@@ -14,22 +14,22 @@ struct output {
     struct json json; /* writes into text */
 };
 
-/* Begins an object; *s must stay where it is until output_end(). */
+/* Opens a JSON object. *s must not move until output_end(). */
 void output_begin(struct output *s);
-/* Ends it, prints the line and frees the memory. */
+/* Closes the object, prints it as one line and frees the memory. */
 MUST_CHECK err_t output_end(struct output *s, struct err_detail *d);
 
-/* Members of the object that was begun. */
+/* These add members to the open object. */
 void output_text(struct output *s, const char *name, struct slice text);
 /* Any bytes: as "name", or as "name_base64" if they are not UTF-8. */
 void output_bytes(struct output *s, const char *name, struct slice bytes);
 void output_number(struct output *s, const char *name, int64_t value);
 void output_flag(struct output *s, const char *name, bool value);
-/* A value as "stats" has it, see stat_query_json(). */
+/* Adds a value of "stats"; see stat_query_json(). */
 void output_stat(struct output *s, const char *name, struct slice value);
 void output_table(struct output *s, const char *name, const struct text_table *t);
 
-/* Prints it as it is. */
+/* Prints the text unchanged. */
 void output_plain(struct slice text);
-/* Prints a table for people. */
+/* Prints a table as text. */
 MUST_CHECK err_t output_list(const struct text_table *t, struct err_detail *d);

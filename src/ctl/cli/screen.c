@@ -17,7 +17,7 @@ screen_begin(struct screen *l)
     l->has_keys = l->draws && isatty(STDIN_FILENO) && tcgetattr(STDIN_FILENO, &l->before) == 0;
     if (l->has_keys) {
         raw = l->before;
-        /* Ctrl-C is a key too: it ends what is shown, and not the shell around it. */
+        /* Read Ctrl-C as a key, so that it ends the display but not the shell. */
         raw.c_lflag &= ~(tcflag_t)(ICANON | ECHO | ISIG);
         raw.c_cc[VMIN] = 1;
         raw.c_cc[VTIME] = 0;
@@ -52,7 +52,7 @@ screen_show(struct screen *l, struct slice text)
     if (l->lines > 0) {
         printf("\033[%uA\r", l->lines);
     }
-    fputs("\033[J\033[?7l", stdout); /* a line that is too long is cut, and stays one line */
+    fputs("\033[J\033[?7l", stdout); /* erase below; truncate long lines instead of wrapping */
     for (l->lines = 0; text.len > 0 && l->lines < room; l->lines++) {
         const char *end = memchr(text.ptr, '\n', text.len);
         size_t len = end ? (size_t)(end - text.ptr) : text.len;

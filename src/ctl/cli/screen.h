@@ -1,8 +1,7 @@
 /*
- * screen.h - text on the terminal that takes the place of what was there before, until a key ends
- * it.
+ * screen.h - redraws text in place on a terminal and waits for key presses.
  *
- * Where standard output is no terminal, text is printed one after the other and nothing is drawn.
+ * Appends the text instead if standard output is not a terminal. Tested in t/system/shell.py.
  */
 #pragma once
 #include "base/clock.h"
@@ -11,22 +10,22 @@
 #include <termios.h>
 
 struct screen {
-    bool           draws;    /* standard output is a terminal */
-    bool           has_keys; /* and standard input is one, too */
+    bool           draws;    /* true if standard output is a terminal */
+    bool           has_keys; /* true if standard input is also a terminal */
     struct termios before;
-    unsigned       lines;    /* that were drawn, and are above the cursor */
+    unsigned       lines;    /* drawn above the cursor */
 };
 
-/* Keys come one by one from now on, without being shown. */
+/* Disables line buffering and echo until screen_end(). */
 void screen_begin(struct screen *l);
 void screen_end(struct screen *l);
-/* Draws whole lines in place of the last ones; what does not fit onto the screen is left out. */
+/* Replaces the previous lines. Clips the text to the screen. */
 void screen_show(struct screen *l, struct slice text);
 
 enum screen_event {
-    SCREEN_TIME,  /* it is over */
+    SCREEN_TIME,  /* timeout */
     SCREEN_READY, /* fd can be read */
     SCREEN_QUIT,  /* q, Escape or Ctrl-C was pressed */
 };
-/* Waits for so long at most; fd -1: for nothing but keys. */
+/* Waits for an event. With fd -1, waits only for keys and the timeout. */
 enum screen_event screen_wait(struct screen *l, int fd, usec_t time);

@@ -1,6 +1,7 @@
 /*
- * server_request.h - what verbs share: one line to the server and one back, and complaints about
- * the answer.
+ * server_request.h - sends one-line commands and validates arguments for subcommands.
+ *
+ * Tested in t/system/ctl.py.
  */
 #pragma once
 #include "base/err.h"
@@ -8,24 +9,24 @@
 #include "ctl/cli/subcommand.h"
 #include <stdio.h>
 
-/* Sends a line, without its end, and reads the first one of the answer. */
+/* Sends a line, adding CRLF, and reads the first line of the reply. */
 MUST_CHECK PRINTF(4, 5) err_t server_request_line(struct text_client *l, struct slice *ret,
                                                   struct err_detail *d, const char *fmt, ...);
-/* The word of a line that stands behind count blanks; empty if there is none. */
+/* Returns the word after count blanks; empty if there is none. */
 struct slice server_request_word(struct slice line, unsigned count);
-/* What a server says that it should not, as an error. */
+/* Converts an unexpected reply to an error. */
 err_t server_request_refuse(const struct text_client *l, struct slice line, struct err_detail *d);
-/* Sends a line whose answer is OK if it is done, and says so in JSON if that is wanted. */
+/* Sends a line and expects "OK". With --json, prints {"ok":true}. */
 MUST_CHECK PRINTF(3, 4) err_t server_request_tell(struct subcommand_call *c, struct err_detail *d,
                                                   const char *fmt, ...);
-/* A word that stands in a line of its own making: not empty, no blanks, no control characters. */
+/* Checks a command argument: not empty, no blanks, no control characters. */
 MUST_CHECK err_t server_request_check(const char *word, const char *what, struct err_detail *d);
-/* The number that an option has, min..max; standard if it is not given. */
+/* Parses an option value in min..max. Uses standard if text is NULL. */
 MUST_CHECK err_t server_request_number(const char *text, const char *option, uint32_t min,
                                        uint32_t max, uint32_t standard, uint32_t *ret,
                                        struct err_detail *d);
-/* Seconds to live as they are sent: relative up to 30 days, a unix time above; 2038 at most. */
+/* Converts a TTL in seconds to exptime: relative up to 30 days, then Unix time up to 2038. */
 int64_t server_request_ttl(int64_t ttl);
-/* All of a file, at most max bytes; name is for complaints. */
+/* Reads a whole file of at most max bytes. name is for error messages. */
 MUST_CHECK err_t server_request_file(FILE *file, const char *name, size_t max, struct buf *ret,
                                      struct err_detail *d);

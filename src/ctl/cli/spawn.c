@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #define PROGRAM  "magpied"
-#define PATIENCE (5 * USEC_PER_SEC) /* for a node that was asked to stop */
+#define PATIENCE (5 * USEC_PER_SEC) /* shutdown timeout */
 
 extern char **environ;
 
@@ -62,7 +62,7 @@ spawn_port_is_free(uint16_t port)
         int fd = socket(AF_INET, types[i] | SOCK_CLOEXEC, 0);
 
         if (types[i] == SOCK_STREAM) {
-            /* Connections that have ended do not keep a node from listening either. */
+            /* Ignore connections in TIME_WAIT, as magpied does. */
             setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
         }
         is_free = fd >= 0 && bind(fd, (const struct sockaddr *)&a, sizeof a) == 0;
@@ -75,17 +75,14 @@ spawn_port_is_free(uint16_t port)
 
 /* -- processes --------------------------------------------------------------------------------- */
 
-/*
- * The child's part.  It gives root up itself, since a process that changes its user later is no
- * longer killed with its parent.
- */
+/* Runs in the child. Drops root here, because a later user change clears PR_SET_PDEATHSIG. */
 _Noreturn static void
 child_become(const char *program, int program_fd, char *const *words, const struct passwd *user,
              int log, pid_t parent)
 {
     int none = open("/dev/null", O_RDONLY);
 
-    setsid(); /* Ctrl-C is for the tool, which tells its nodes */
+    setsid(); /* Ctrl-C reaches only magpiectl, which stops the nodes */
     dup2(none, STDIN_FILENO);
     dup2(log, STDOUT_FILENO);
     dup2(log, STDERR_FILENO);
@@ -97,7 +94,7 @@ child_become(const char *program, int program_fd, char *const *words, const stru
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (getppid() == parent) {
         execv(program, words);
-        fexecve(program_fd, words, environ); /* the path may be root's alone */
+        fexecve(program_fd, words, environ); /* the path may be accessible only to root */
         dprintf(STDERR_FILENO, "%s: %s\n", program, strerror(errno));
     }
     _exit(1);

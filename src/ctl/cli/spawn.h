@@ -1,5 +1,7 @@
 /*
- * spawn.h - nodes as children of this program: none of them outlives it, however it ends.
+ * spawn.h - runs nodes as child processes that never outlive magpiectl.
+ *
+ * Tested in t/system/shell.py.
  */
 #pragma once
 #include "base/err.h"
@@ -9,24 +11,22 @@
 #include <stdio.h>
 #include <sys/types.h>
 
-/* Zeroed: none. */
+/* A zeroed struct has no process. */
 struct spawn {
-    pid_t pid; /* 0: it does not run */
-    FILE *log; /* what it prints; the file has no name */
+    pid_t pid; /* 0 if not running */
+    FILE *log; /* its output, in an unlinked file */
 };
 
 /* Finds magpied, beside this program or on the PATH. */
 MUST_CHECK err_t spawn_find(char ret[PATH_MAX], struct err_detail *d);
-/* True if nobody listens there, by TCP or UDP, on 127.0.0.1. */
+/* True if the port is free on 127.0.0.1 for both TCP and UDP. */
 bool spawn_port_is_free(uint16_t port);
 
-/*
- * Starts a program in a session of its own; words ends with NULL.  As root it becomes nobody first.
- * It is killed when this process ends.
- */
+/* Starts a program in a new session; words ends with NULL. Under root, the child switches to an
+ * unprivileged user first. */
 MUST_CHECK err_t spawn_start(struct spawn *s, const char *program, char *const *words,
                              struct err_detail *d);
-/* False: it has ended by itself, and its last words are in d. */
+/* Returns false if the process has exited, with an excerpt of its last output in d. */
 bool spawn_is_alive(struct spawn *s, struct err_detail *d);
-/* Sends the signal and waits for its end; a process that takes too long is killed. */
+/* Sends the signal and waits for the exit. Sends SIGKILL after five seconds. */
 void spawn_end(struct spawn *s, int signal);

@@ -2,11 +2,11 @@
 #include "base/num.h"
 #include "encoding/stat_json.h"
 
-#define ANSWER_MAX     (256u << 20) /* bytes; a server that has more to say is none of ours */
-#define ANSWER_TIMEOUTS 10 /* how long all of it may take */
-#define NAME_PARTS_MAX 4 /* objects in each other; a longer name keeps its colons */
+#define ANSWER_MAX     (256u << 20) /* bytes */
+#define ANSWER_TIMEOUTS 10 /* deadline of the whole reply, in client timeouts */
+#define NAME_PARTS_MAX 4 /* JSON nesting depth; deeper parts keep their colons */
 
-/* -- asking ------------------------------------------------------------------------------------ */
+/* -- requests ---------------------------------------------------------------------------------- */
 
 struct slice
 stat_query_of(const struct buf *b)
@@ -79,7 +79,7 @@ stat_query_member(struct slice *rest, struct slice *ret_id, struct slice *ret_cl
 
 /* -- JSON -------------------------------------------------------------------------------------- */
 
-/* The rows at the front whose names begin with head, which ends with a colon or is empty. */
+/* Writes the leading rows with the name prefix head, which ends with a colon or is empty. */
 static void
 group_json(struct json *j, struct slice *rest, struct slice head, unsigned depth)
 {

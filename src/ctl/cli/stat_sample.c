@@ -2,10 +2,10 @@
 #include "base/num.h"
 #include "ctl/cli/stat_query.h"
 
-/* What a client of this node waited for is counted under the command's own kind. */
+/* Skipped: the latency that a client sees is already counted under the command's own type. */
 #define FORWARDED "forwarded:"
 
-/* Adds to the count of a bound, which is put in its place. */
+/* Adds to a histogram bucket, inserting it in order if it is new. */
 static void
 bound_add(struct stat_sample *s, uint64_t us, uint64_t count)
 {
@@ -79,7 +79,7 @@ double
 stat_sample_rate(const struct stat_sample *before, const struct stat_sample *now, uint64_t from,
                  uint64_t to)
 {
-    /* Counters go back when the node is started anew, and by "stats reset". */
+    /* Counters decrease after a restart or "stats reset". */
     return now->when > before->when && to > from
                ? (double)(to - from) * (double)USEC_PER_SEC / (double)(now->when - before->when)
                : 0;
@@ -100,7 +100,7 @@ stat_sample_quantile(const struct stat_sample *before, const struct stat_sample 
         double us = (double)now->upto[i].us;
 
         if (count >= wanted) {
-            /* Between two bounds they are taken for evenly spread. */
+            /* Interpolate linearly within the bucket. */
             return count > below ? last + (us - last) * (wanted - below) / (count - below) : us;
         }
         below = count;

@@ -9,7 +9,7 @@
 #define TIMEOUT     5 /* seconds */
 #define TIMEOUT_MAX 3600
 #define OPTIONS_MAX 40
-#define LONG_BASE   0x100 /* of what getopt_long() returns: the index of the row is added */
+#define LONG_BASE   0x100 /* getopt_long() returns this plus the row index */
 
 #define AT(field) offsetof(struct subcommand_call, field)
 
@@ -97,7 +97,7 @@ usage_complain(const char *what, const char *why)
     return SUBCOMMAND_USAGE;
 }
 
-/* Reads the options, wherever they stand; 0, or an exit code. */
+/* Parses options at any position. Returns 0 or an exit code. */
 static int
 options_read(int argc, char **argv, struct subcommand_call *call)
 {
@@ -111,7 +111,7 @@ options_read(int argc, char **argv, struct subcommand_call *call)
                                     .val = LONG_BASE + i };
     }
     opterr = 0;
-    optind = 0; /* in a shell this is not the first line */
+    optind = 0; /* reset getopt for each line of the shell */
     while ((option = getopt_long(argc, argv, ":s:hV", longs, NULL)) != -1) {
         const struct subcommand_option_row *o = subcommand_options;
 
@@ -131,7 +131,7 @@ options_read(int argc, char **argv, struct subcommand_call *call)
     return 0;
 }
 
-/* Connects if the verb needs it, and runs it. */
+/* Connects if needed and runs the subcommand. */
 static err_t
 verb_start(const struct subcommand *verb, struct subcommand_call *call, const struct connector *way,
            enum subcommand_exit *ret, struct err_detail *d)
@@ -152,7 +152,7 @@ verb_start(const struct subcommand *verb, struct subcommand_call *call, const st
     return e && (call->given & SUBCOMMAND_WAIT) == 0 ? e : verb->run(call, ret, d);
 }
 
-/* Learns how servers are reached, and does what the verb does. */
+/* Sets up TLS and login options, then runs the subcommand. */
 static err_t
 verb_run(const struct subcommand *verb, struct subcommand_call *call, enum subcommand_exit *ret,
          struct err_detail *d)

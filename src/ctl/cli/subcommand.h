@@ -1,6 +1,8 @@
 /*
- * subcommand.h - what magpiectl can be told to do: one table of verbs and one of options, for the
- * command line, the prompt of the shell, --help and completion alike.
+ * subcommand.h - parses magpiectl's arguments and dispatches to a subcommand.
+ *
+ * The command line, shell, --help and completion share one table of subcommands and one of options.
+ * Tested in t/system/ctl.py.
  */
 #pragma once
 #include "base/clock.h"
@@ -18,13 +20,13 @@ enum subcommand_exit {
     SUBCOMMAND_FAILED = 3, /* no server, or it answered with an error */
 };
 
-/* Options; or-ed. */
+/* Bit flags. */
 enum subcommand_option {
     SUBCOMMAND_TTL = 1,
     SUBCOMMAND_RATE = 2,
     SUBCOMMAND_PREFIX = 4,
     SUBCOMMAND_DRY_RUN = 8,
-    SUBCOMMAND_WAIT = 16, /* run() is called although there is no connection, and makes its own */
+    SUBCOMMAND_WAIT = 16, /* run() is called even if connecting failed; it reconnects */
     SUBCOMMAND_VERIFY = 32,
     SUBCOMMAND_DUMP = 64,
     SUBCOMMAND_VALUES = 128,
@@ -35,13 +37,13 @@ enum subcommand_option {
     SUBCOMMAND_PORT = 4096,
     SUBCOMMAND_KEYS = 8192,
     SUBCOMMAND_EVERY = 16384,
-    /* These go with every verb. */
+    /* Allowed with every subcommand. */
     SUBCOMMAND_JSON = 1 << 16,
     SUBCOMMAND_SERVER = 1 << 17,
     SUBCOMMAND_TIMEOUT = 1 << 18,
     SUBCOMMAND_HELP = 1 << 19,
     SUBCOMMAND_VERSION = 1 << 20,
-    SUBCOMMAND_WAY = 1 << 21, /* anything on how servers are reached */
+    SUBCOMMAND_WAY = 1 << 21, /* any TLS or login option */
     SUBCOMMAND_TLS = 1 << 22,
     SUBCOMMAND_INSECURE = 1 << 23,
 };
@@ -51,21 +53,21 @@ enum subcommand_option {
 
 struct demo;
 
-/* What stays from one line of the shell to the next; a command line is a session of one line. */
+/* State shared by all lines of a shell. A command line is a session of one line. */
 struct subcommand_session {
-    const char  *place;          /* the server that is asked if none is named */
+    const char  *place;          /* default server */
     const char  *timeout;        /* as it was given, or NULL */
-    const struct connector *way; /* how servers are reached if a line does not say it */
-    struct demo *demo;           /* its nodes, or NULL */
+    const struct connector *way; /* default TLS and login options */
+    struct demo *demo;           /* NULL outside a demo */
     bool         in_shell;
-    bool         json;           /* also where a line does not say so */
-    bool         is_over;        /* "exit" was said */
+    bool         json;           /* true if --json is the default */
+    bool         is_over;        /* true after "exit" */
 };
 
 struct subcommand_call {
     struct text_client         link;
     struct subcommand_session *session;
-    int                        argc; /* words behind the verb */
+    int                        argc; /* arguments after the subcommand */
     char                     **argv;
     unsigned                   given; /* enum subcommand_option */
     /* Values of options; NULL if not given. */
@@ -74,7 +76,7 @@ struct subcommand_call {
     struct connector_options way;
 };
 
-/* What the words behind a verb are, for completion. */
+/* Argument types, for completion. */
 enum subcommand_words {
     WORDS_ANY,
     WORDS_NODE,
@@ -87,9 +89,9 @@ enum subcommand_words {
 
 struct subcommand {
     const char           *name;
-    int                   min, max; /* words behind it */
+    int                   min, max; /* number of arguments */
     unsigned              takes;    /* enum subcommand_option, without SUBCOMMAND_ANYWHERE */
-    bool                  is_local; /* no server is asked */
+    bool                  is_local; /* true if run() is called without connecting */
     enum subcommand_words words;
     const char           *usage;
     const char           *help;
@@ -100,21 +102,19 @@ struct subcommand {
 struct subcommand_option_row {
     const char *name;  /* without its dashes */
     char        letter; /* 0: none */
-    const char *value; /* what its value is, or NULL: it takes none */
-    unsigned    sets;  /* enum subcommand_option; the first bit is the option's own */
-    size_t      at;    /* of its value in struct subcommand_call */
+    const char *value; /* name of its value; NULL if it takes none */
+    unsigned    sets;  /* enum subcommand_option; the lowest bit identifies the option */
+    size_t      at;    /* offset of its value in struct subcommand_call */
     const char *help;
 };
 
 /* Ends with a row without a name. */
 extern const struct subcommand_option_row subcommand_options[];
 
-/* NULL: no such verb. */
+/* Returns NULL if not found. */
 const struct subcommand *subcommand_find(const struct subcommand *table, const char *name);
 void subcommand_print_help(const struct subcommand *table);
-/*
- * Does what the words of a line say, argv[0] being the program's name; complains on standard error.
- * argv is reordered.  An exit code of the program.
- */
+/* Runs a command line and returns the exit code. argv[0] is the program name. Reorders argv.
+ * Prints errors to standard error. */
 int subcommand_run(const struct subcommand *table, struct subcommand_session *s, int argc,
                    char **argv);

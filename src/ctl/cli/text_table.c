@@ -9,8 +9,8 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#define BAR_WIDTH 20 /* characters of a share of 1 */
-#define SHOWN_MAX 32 /* bytes of a number that is shown in another form */
+#define BAR_WIDTH 20 /* characters at 100 % */
+#define SHOWN_MAX 32 /* bytes of a formatted number */
 
 void
 text_table_add(struct text_table *t, struct slice cell)
@@ -78,7 +78,7 @@ text_table_free(struct text_table *t)
     t->cells = 0;
 }
 
-/* -- for people -------------------------------------------------------------------------------- */
+/* -- text -------------------------------------------------------------------------------------- */
 
 bool
 text_table_has_colour(void)
@@ -116,7 +116,7 @@ text_table_seconds(double n, char *out, size_t size)
     }
 }
 
-/* What a cell looks like; either itself, or out. */
+/* Formats a cell. The result may point to cell or out. */
 static const char *
 cell_show(enum text_table_kind kind, const char *cell, char out[SHOWN_MAX])
 {
@@ -152,7 +152,7 @@ cell_show(enum text_table_kind kind, const char *cell, char out[SHOWN_MAX])
     return out;
 }
 
-/* How good the news is that a word brings; NULL: neither good nor bad. */
+/* Returns the colour of a state, or NULL if it is neutral. */
 static const char *
 word_colour(const char *word)
 {
@@ -245,7 +245,7 @@ text_table_print(const struct text_table *t, struct buf *ret, struct err_detail 
     return ok ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for the table");
 }
 
-/* -- for programs ------------------------------------------------------------------------------ */
+/* -- JSON -------------------------------------------------------------------------------------- */
 
 void
 text_table_json(const struct text_table *t, struct json *j)

@@ -1,8 +1,8 @@
 /*
- * text_table.h - a list for people, with columns and colours, or for programs, in JSON.
+ * text_table.h - formats a table as aligned, coloured text or as JSON.
  *
- * Cells are text as the server says it ("0.3333", "yes", "-"); the kind of their column tells how
- * they are shown.  Without memory nothing is added any more, and printing says so.
+ * Cells hold the server's text ("0.3333", "yes", "-"); the column's kind selects the format. After
+ * an allocation failure, additions are ignored and printing fails.
  */
 #pragma once
 #include "base/buf.h"
@@ -13,11 +13,11 @@
 
 enum text_table_kind {
     TEXT_TABLE_TEXT,
-    TEXT_TABLE_STATE,   /* a word that is good or bad news: coloured */
+    TEXT_TABLE_STATE,   /* coloured by severity */
     TEXT_TABLE_NUMBER,
     TEXT_TABLE_BYTES,   /* 12.3 MiB; the number in JSON */
     TEXT_TABLE_SHARE,   /* 0.3333: 33.3 % */
-    TEXT_TABLE_BAR,     /* the same, as long as it is large */
+    TEXT_TABLE_BAR,     /* a share, drawn as a bar */
     TEXT_TABLE_SECONDS, /* 2 h 05 m */
 };
 
@@ -28,7 +28,7 @@ struct text_table_column {
 };
 
 struct text_table {
-    const struct text_table_column *column; /* kept */
+    const struct text_table_column *column; /* not owned */
     size_t     columns;
     size_t     cells;
     struct buf text; /* of the cells, each with its NUL */
@@ -38,16 +38,16 @@ struct text_table {
 #define TABLE(rows)                                                                                \
     ((struct text_table){ .column = (rows), .columns = sizeof(rows) / sizeof *(rows) })
 
-/* The next cell, from left to right and down. */
+/* Appends a cell, row by row. */
 void text_table_add(struct text_table *t, struct slice cell);
 PRINTF(2, 3) void text_table_addf(struct text_table *t, const char *fmt, ...);
-/* Puts the rows into the order of their first cells: numbers in them count as such. */
+/* Sorts the rows by their first cell, in natural order. */
 void text_table_sort(struct text_table *t);
 void text_table_free(struct text_table *t);
 
-/* True if standard output is a terminal, and nobody set NO_COLOR. */
+/* True if standard output is a terminal and NO_COLOR is unset or empty. */
 bool text_table_has_colour(void);
-/* Adds the list as people read it; colours and width are those of standard output. */
+/* Appends the table as text, with the colours and width of standard output. */
 MUST_CHECK err_t text_table_print(const struct text_table *t, struct buf *ret,
                                   struct err_detail *d);
 /* An array of objects; cells that are empty or "-" are null. */

@@ -1,9 +1,8 @@
 /*
- * cmd_aside.c - `magpiectl aside` and `magpiectl restore`: what nodes have set aside, and how it
- * comes back.
+ * cmd_aside.c - lists and restores quarantined data: `magpiectl aside` and `magpiectl restore`.
  *
- * Both read the files themselves, so they run on the machine where these are, as root or as the
- * user that the node runs as.
+ * Both read the files directly, so they must run on the node's machine, as root or as the node's
+ * user. Tested in t/system/aside.py.
  */
 #include "ctl/cli/copy_progress.h"
 #include "ctl/cli/output.h"
@@ -19,11 +18,11 @@
 #include <stdio.h>
 #include <time.h>
 
-#define BATCH_BYTES   (256u << 10) /* of what is sent before the answers are read */
-#define BATCH_RECORDS 1000u        /* ... whose answers fit into the buffers of the sockets */
-#define HOPELESS      10000u       /* failures, without any success */
+#define BATCH_BYTES   (256u << 10) /* sent before replies are read */
+#define BATCH_RECORDS 1000u        /* the replies must fit into the socket buffers */
+#define HOPELESS      10000u       /* give up after this many failures without a success */
 
-/* -- where ------------------------------------------------------------------------------------- */
+/* -- paths ------------------------------------------------------------------------------------- */
 
 /* Appends the path of the server's data directory. */
 static err_t
@@ -44,7 +43,7 @@ dir_ask(struct subcommand_call *c, struct buf *path, struct err_detail *d)
     return e;
 }
 
-/* Opens the directory that is named: a folder as the list has it lies in the server's. */
+/* Opens a directory. A bare quarantine folder name is relative to the server's data directory. */
 static err_t
 dir_open(struct subcommand_call *c, const char *name, struct buf *path, struct vfs **ret,
          struct err_detail *d)
@@ -121,22 +120,22 @@ cmd_aside_list(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
     return e;
 }
 
-/* -- bringing back ----------------------------------------------------------------------------- */
+/* -- restore ----------------------------------------------------------------------------------- */
 
 struct restoring {
-    struct text_client       *to; /* NULL: it is only counted */
+    struct text_client       *to; /* NULL in a dry run */
     int64_t                   now;   /* unix seconds */
-    uint64_t                  count; /* of records that may be there */
+    uint64_t                  count; /* upper bound of the record count */
     struct buf                out;
-    unsigned                  sent; /* records in it */
+    unsigned                  sent; /* records in out */
     struct copy_progress      tally;
     struct copy_progress_line line;
-    err_t                     error; /* the first that ends it */
+    err_t                     error; /* the first fatal error */
     struct err_detail         detail;
-    struct err_detail         complaint; /* the server's first */
+    struct err_detail         complaint; /* the first error reply */
 };
 
-/* Sends the batch, and reads what the server says to it: of a record that is stored, nothing. */
+/* Sends the batch and reads the replies. Successful writes are quiet. */
 static err_t
 batch_send(struct restoring *r, struct err_detail *d)
 {
@@ -171,7 +170,7 @@ batch_send(struct restoring *r, struct err_detail *d)
     return e;
 }
 
-/* "ms" with the mode V: unless something newer is known.  False: the key fits no such line. */
+/* Appends "ms" in mode V (keeps newer versions). Returns false if the encoded key is too long. */
 static bool
 record_write(struct restoring *r, const struct record *record, bool *ret_short)
 {

@@ -1,6 +1,7 @@
 /*
- * cmd_cluster.c - verbs that show a cluster as one of its nodes sees it, and tell that node what to
- * do.
+ * cmd_cluster.c - implements nodes, ring, where, drain, join and forget.
+ *
+ * Tested in t/system/ctl.py and t/cluster/operators.py.
  */
 #include "base/num.h"
 #include "ctl/cli/output.h"
@@ -17,7 +18,7 @@ cmd_cluster_rows(struct text_client *l, struct buf *ret, struct err_detail *d)
 {
     err_t e = stat_query_ask(l, "stats cluster", ret, d);
 
-    /* A memcached says nothing, or that it does not know the word. */
+    /* memcached replies with an empty list or ERROR. */
     if (e == ERR_UNKNOWN ||
         (!e && !slice_is(stat_rows_find(stat_query_of(ret), "cluster"), "yes"))) {
         ret->len = 0;
@@ -32,7 +33,7 @@ cluster_refuse(struct err_detail *d)
     return err_set(d, ERR_DENIED, "this node is not in a cluster (set join or cluster=yes)");
 }
 
-/* "cluster ..." is unknown to whoever is in none; say so rather than that a word is wrong. */
+/* A standalone node treats "cluster ..." as an unknown command. Reports the real cause. */
 static err_t
 cluster_explain(err_t e, struct err_detail *d)
 {
@@ -41,7 +42,7 @@ cluster_explain(err_t e, struct err_detail *d)
 
 /* -- nodes ------------------------------------------------------------------------------------- */
 
-/* As GET /cluster has them. */
+/* The JSON names match GET /cluster. */
 static const struct text_table_column node_columns[] = {
     { "NODE", "client", TEXT_TABLE_TEXT },     { "STATE", "state", TEXT_TABLE_STATE },
     { "SINCE", "since", TEXT_TABLE_SECONDS },  { "PHASE", "phase", TEXT_TABLE_STATE },
@@ -52,7 +53,7 @@ static const struct text_table_column node_columns[] = {
     { NULL, "acts", TEXT_TABLE_NUMBER },       { NULL, "workers", TEXT_TABLE_NUMBER },
 };
 
-/* rows: those behind the one that names the node. */
+/* rows starts after the node's "client" row. */
 static void
 node_add(struct text_table *t, struct slice rows, struct slice ring, struct slice id,
          struct slice client)
@@ -72,7 +73,7 @@ node_add(struct text_table *t, struct slice rows, struct slice ring, struct slic
     }
 }
 
-/* A server that is alone, in the same columns. */
+/* Adds the row of a standalone server. */
 static void
 node_add_alone(struct text_table *t, const char *place)
 {
@@ -155,7 +156,7 @@ static const struct text_table_column range_columns[] = {
     { "NODE", "node", TEXT_TABLE_TEXT },
 };
 
-/* One row "<first>-<last> <node>"; false: it is something else. */
+/* Splits the row name "<first>-<last>". Returns false for other names. */
 static bool
 range_read(struct slice name, struct slice *ret_first, struct slice *ret_last)
 {
@@ -170,7 +171,7 @@ range_read(struct slice name, struct slice *ret_first, struct slice *ret_last)
     return num_parse_u32(*ret_first, &n) && num_parse_u32(*ret_last, &n);
 }
 
-/* How many ranges are a node's first of all. */
+/* Counts the ranges that have this node as first owner. */
 static unsigned
 ranges_count(struct slice ranges, struct slice id)
 {
@@ -248,7 +249,7 @@ cmd_cluster_ring(struct subcommand_call *c, enum subcommand_exit *ret, struct er
     }
     if (!e) {
         e = stat_query_ask(&c->link, "cluster ring", &ranges, d);
-        /* Shares are known without it, and a ketama has no ranges. */
+        /* Ranges are optional, and ketama placement has none. */
         e = e == ERR_UNKNOWN || e == ERR_DENIED ? ERR_OK : e;
     }
     if (!e) {
@@ -341,7 +342,7 @@ cmd_cluster_where(struct subcommand_call *c, enum subcommand_exit *ret, struct e
     return e;
 }
 
-/* -- what the node is told --------------------------------------------------------------------- */
+/* -- membership changes ------------------------------------------------------------------------ */
 
 err_t
 cmd_cluster_drain(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)

@@ -1,7 +1,7 @@
 /*
- * cmd_cluster_keys.c - the verb "keys": the keys by which the nodes of a cluster know each other.
+ * cmd_cluster_keys.c - creates, lists and rotates cluster encryption keys: `magpiectl keys`.
  *
- * No key is ever sent to a server or shown by one: nodes make new ones themselves.
+ * Keys never cross the client connection; nodes generate them. Tested in t/cluster/keys.py.
  */
 #include "crypto/keyring.h"
 #include "ctl/cli/interrupt.h"
@@ -17,17 +17,17 @@
 #include <time.h>
 #include <unistd.h>
 
-#define WAIT      60   /* seconds that rotate has for each step */
+#define WAIT      60   /* seconds per rotation step */
 #define WAIT_MAX  3600
 #define ASK_EVERY (100 * USEC_PER_MSEC)
-#define SAY_AFTER (2 * USEC_PER_SEC) /* who is waited for */
+#define SAY_AFTER (2 * USEC_PER_SEC) /* delay before lagging members are reported */
 #define ID_MAX    17 /* bytes of an id, with its NUL */
-#define PLACE_MAX 300 /* of a host and a port */
+#define PLACE_MAX 300 /* bytes of HOST:PORT */
 #define BEHIND_MAX (PLACE_MAX + 60)
 
 /* -- a file for a new cluster ------------------------------------------------------------------ */
 
-/* Text into a new file that nobody else can read, or to standard output. */
+/* Writes to a new file with mode 0600, or to standard output if name is NULL. */
 static err_t
 file_make(const char *name, struct slice text, struct err_detail *d)
 {
@@ -53,7 +53,7 @@ keys_new(const char *name, struct err_detail *d)
         return err_set(d, ERR_IO, "getrandom(): %s", strerror(errno));
     }
     e = keyring_install(&ring, bytes, 0);
-    ring.stamp = 0; /* whatever a cluster has already counts more */
+    ring.stamp = 0; /* a cluster's existing keyring takes precedence */
     if (!e && !keyring_print(&ring, &text)) {
         e = err_set(d, ERR_NOMEM, "out of memory for a key");
     }
@@ -62,14 +62,14 @@ keys_new(const char *name, struct err_detail *d)
     return e;
 }
 
-/* -- the ring of a cluster --------------------------------------------------------------------- */
+/* -- the cluster's keyring --------------------------------------------------------------------- */
 
-/* What a node says of it. */
+/* The reply to "cluster keys list". */
 struct ring {
-    char     id[KEYRING_MAX][ID_MAX]; /* the first seals */
+    char     id[KEYRING_MAX][ID_MAX]; /* the first key encrypts */
     unsigned count;
-    uint64_t members; /* who are alive, or have a place */
-    uint64_t behind;  /* of these, who have another one */
+    uint64_t members; /* alive or with a ring entry */
+    uint64_t behind;  /* members with a different keyring */
     char     without[PLACE_MAX]; /* one of them */
     char     encrypt[ID_MAX]; /* cluster_encrypt */
 };
@@ -107,7 +107,6 @@ ring_ask(struct text_client *l, struct ring *ret, struct err_detail *d)
     return e;
 }
 
-/* Who has other keys, and how many more. */
 static const char *
 behind_text(const struct ring *r, char out[BEHIND_MAX])
 {
@@ -122,7 +121,7 @@ behind_text(const struct ring *r, char out[BEHIND_MAX])
     return out;
 }
 
-/* The next member that cannot write its file of keys. */
+/* Takes the next member that cannot write its key file. */
 static bool
 unsaved_next(struct slice *rest, struct slice *ret)
 {
@@ -204,8 +203,8 @@ keys_list(struct subcommand_call *c, struct err_detail *d)
 
 /* -- rotate ------------------------------------------------------------------------------------ */
 
-/* What is waited for: all members have a ring of so many keys (0: any), whose first is this one
- * (""), and nobody who was a member when all began is missing. */
+/* The state to wait for: all members have count keys (0: any), starting with first ("": any),
+ * and the number of members has not dropped. */
 struct want {
     unsigned    count;
     const char *first;
@@ -219,7 +218,7 @@ ring_fits(const struct ring *r, const struct want *want)
            (*want->first == '\0' || strcmp(r->id[0], want->first) == 0);
 }
 
-/* Asks until it is so, and says for whom it waits. */
+/* Polls until want is met, and reports lagging members. */
 static err_t
 ring_wait(struct subcommand_call *c, const struct want *want, struct ring *ret,
           struct err_detail *d)
@@ -258,7 +257,7 @@ ring_wait(struct subcommand_call *c, const struct want *want, struct ring *ret,
     return e;
 }
 
-/* Has the node do something, and waits until all members have done it. */
+/* Sends a keyring command and waits until all members have applied it. */
 static err_t
 ring_change(struct subcommand_call *c, const char *what, const char *id, const struct want *want,
             struct ring *ret, struct err_detail *d)
@@ -273,7 +272,7 @@ ring_change(struct subcommand_call *c, const char *what, const char *id, const s
     return e ? e : ring_wait(c, want, ret, d);
 }
 
-/* Fails if a member cannot write its file of keys: it is to find the others after a restart. */
+/* Fails if a member cannot write its key file, because it could not rejoin after a restart. */
 static err_t
 ring_is_saved(struct subcommand_call *c, struct err_detail *d)
 {
@@ -291,7 +290,7 @@ ring_is_saved(struct subcommand_call *c, struct err_detail *d)
     return e;
 }
 
-/* A new key takes the place of all that there are. */
+/* Replaces all keys with a new one. */
 static err_t
 keys_rotate(struct subcommand_call *c, struct err_detail *d)
 {

@@ -1,6 +1,7 @@
 /*
- * cmd_completion.c - what may come next on a line, for bash, zsh and our own shell, from the tables
- * of subcommand.h.
+ * cmd_completion.c - generates completions for bash, zsh and the built-in shell.
+ *
+ * Tested in t/system/ctl.py.
  */
 #include "ctl/commands/commands.h"
 #include <stdio.h>
@@ -27,14 +28,13 @@ cmd_completion_words(enum subcommand_words kind)
     return "";
 }
 
-/* True if the option goes with the verb; NULL: with all. */
+/* True if subcommand v accepts the option. If v is NULL, true for global options only. */
 static bool
 option_goes(const struct subcommand_option_row *o, const struct subcommand *v)
 {
     return (o->sets & SUBCOMMAND_ANYWHERE) != 0 || (v && (o->sets & ~v->takes) == 0);
 }
 
-/* The options of a verb, each with a blank in front. */
 static void
 options_print(const struct subcommand *v)
 {
@@ -105,7 +105,7 @@ bash_print(void)
 
 /* -- zsh --------------------------------------------------------------------------------------- */
 
-/* Text within single quotes; what zsh's functions take for a mark has a backslash in front. */
+/* Escapes text for single quotes, and the characters in marks with a backslash. */
 static void
 zsh_text(const char *text, const char *marks)
 {

@@ -1,5 +1,7 @@
 /*
- * cmd_config.c - `magpiectl config`: checks a configuration file, or converts one of memcached.
+ * cmd_config.c - checks a configuration file or converts memcached's: `magpiectl config`.
+ *
+ * Tested in t/system/ctl.py and t/system/convert.py.
  */
 #include "ctl/cli/output.h"
 #include "ctl/cli/server_request.h"
@@ -38,11 +40,11 @@ file_read(const char *path, struct buf *ret, struct err_detail *d)
     return e;
 }
 
-/* Each line that is wrong, or else what they say together. */
+/* Checks each line and, if all are valid, the combination of settings. */
 static void
 text_check(struct slice text, struct text_table *wrong, struct text_table *doubts)
 {
-    static struct settings s; /* too large for the stack of a careful program */
+    static struct settings s; /* too large for the stack */
     struct err_detail why;
     const char *doubt;
 
@@ -66,7 +68,7 @@ text_check(struct slice text, struct text_table *wrong, struct text_table *doubt
     }
 }
 
-/* As a compiler says it, so that editors find the place. */
+/* Uses the FILE:LINE: format of compilers, which editors can parse. */
 static void
 wrong_print(const char *path, const struct text_table *wrong, const struct text_table *doubts)
 {

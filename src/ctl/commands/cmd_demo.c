@@ -1,7 +1,7 @@
 /*
- * cmd_demo.c - `magpiectl demo`: a cluster to play with, on this machine, that ends with the tool.
+ * cmd_demo.c - runs a temporary local cluster: `magpiectl demo`.
  *
- * One adds, kills and restarts its nodes at the prompt, and sees the ring change and keys move.
+ * The user adds, kills and restarts nodes at a prompt. Tested in t/system/shell.py.
  */
 #include "base/num.h"
 #include "ctl/cli/interrupt.h"
@@ -23,7 +23,7 @@
 #define KEYS        10000
 #define KEYS_MAX    1000000
 #define PORT        12211 /* the first that is tried */
-#define PORT_PEERS  10000 /* above: where nodes talk to each other */
+#define PORT_PEERS  10000 /* cluster port minus client port */
 #define PORT_MAX    (65535 - PORT_PEERS)
 #define START_MAX   (20 * USEC_PER_SEC)
 #define SETTLE_MAX  (60 * USEC_PER_SEC)
@@ -35,15 +35,15 @@ struct node {
     struct spawn process;
     uint16_t     port;
     char         client[32];
-    uint64_t     copied; /* records it had from others when the last change began */
+    uint64_t     copied; /* copied_records when the last change began */
 };
 
 struct demo {
     struct subcommand_session *session;
     char        program[PATH_MAX];
-    char      **words; /* for each node, behind our own */
+    char      **words; /* the user's extra arguments for magpied */
     int         word_count;
-    uint32_t    port;  /* that the user wants for the first; 0: any */
+    uint32_t    port;  /* requested port of the first node; 0: any */
     struct demo_ports ports;
     struct node node[NODES_MAX];
     unsigned    nodes;
@@ -57,7 +57,7 @@ cmd_demo_nodes(const struct demo *d)
 
 /* -- one node ---------------------------------------------------------------------------------- */
 
-/* Where a new node finds those that run: ",127.0.0.1:22211,..."; empty: it is the first. */
+/* Writes the cluster addresses of the other running nodes, separated by commas. */
 static void
 seeds_print(const struct demo *d, const struct node *self, char *out, size_t size)
 {
@@ -72,7 +72,7 @@ seeds_print(const struct demo *d, const struct node *self, char *out, size_t siz
     }
 }
 
-/* Starts the process.  Dead nodes lose their place after seconds, so that one sees it. */
+/* Starts the process, with short timeouts so that the user sees dead nodes leave the ring. */
 static err_t
 node_start(struct demo *d, struct node *n, struct err_detail *detail)
 {
@@ -104,7 +104,7 @@ node_start(struct demo *d, struct node *n, struct err_detail *detail)
     return e;
 }
 
-/* Asks once whether it serves us.  ERR_DENIED: it never will. */
+/* Probes the node once. ERR_DENIED is permanent. */
 static err_t
 node_try(const struct demo *d, const struct node *n, struct err_detail *detail)
 {
@@ -114,7 +114,8 @@ node_try(const struct demo *d, const struct node *n, struct err_detail *detail)
 
     if (!e) {
         e = server_request_line(&l, &line, detail, "version");
-        e = e == ERR_IO ? ERR_DENIED : e; /* it hangs up on who does not speak as it wants */
+        e = e == ERR_IO ? ERR_DENIED : e; /* the node closes the connection on a protocol
+                                             mismatch */
         e = e || slice_is(server_request_word(line, 0), "VERSION")
                 ? e
                 : server_request_refuse(&l, line, detail);
@@ -123,7 +124,7 @@ node_try(const struct demo *d, const struct node *n, struct err_detail *detail)
     return e;
 }
 
-/* Waits until it answers.  ERR_INUSE: it has ended, since somebody else has its port. */
+/* Waits until the node replies. ERR_INUSE: it exited because its port is in use. */
 static err_t
 node_wait(const struct demo *d, struct node *n, struct err_detail *detail)
 {
@@ -144,7 +145,7 @@ node_wait(const struct demo *d, struct node *n, struct err_detail *detail)
     return spawn_port_is_free(n->port) ? ERR_IO : ERR_INUSE;
 }
 
-/* Starts one more, on ports that are free. */
+/* Starts another node on free ports. */
 static err_t
 node_add(struct demo *d, struct err_detail *detail)
 {
@@ -155,7 +156,7 @@ node_add(struct demo *d, struct err_detail *detail)
     if (d->nodes == NODES_MAX) {
         return err_set(detail, ERR_RANGE, "a demo has at most %d nodes", NODES_MAX);
     }
-    /* Somebody else may take a port between the look and the start: then the next one. */
+    /* Another process may take a port between the check and the start. Then try the next. */
     for (; e && port <= PORT_MAX; port++) {
         if (!spawn_port_is_free((uint16_t)port) ||
             !spawn_port_is_free((uint16_t)(port + PORT_PEERS))) {
@@ -189,7 +190,7 @@ cmd_demo_choose(struct demo *d)
     return running;
 }
 
-/* -- what one sees ----------------------------------------------------------------------------- */
+/* -- display ----------------------------------------------------------------------------------- */
 
 static const struct text_table_column columns[] = {
     { "#", "number", TEXT_TABLE_NUMBER },     { "NODE", "client", TEXT_TABLE_TEXT },
@@ -199,7 +200,7 @@ static const struct text_table_column columns[] = {
     { "COPIED", "copied", TEXT_TABLE_NUMBER },
 };
 
-/* The id that a node has for the others; empty: they do not know it. */
+/* Returns the node ID for a client address; empty if unknown. */
 static struct slice
 id_find(struct slice rows, const char *client)
 {
@@ -213,7 +214,6 @@ id_find(struct slice rows, const char *client)
     return SLICE("");
 }
 
-/* Asks a node for its keys, and for what it had from others since the last change. */
 static void
 node_count(const struct demo *d, const struct node *n, uint64_t *ret_keys, uint64_t *ret_copied)
 {
@@ -231,7 +231,7 @@ node_count(const struct demo *d, const struct node *n, uint64_t *ret_keys, uint6
     buf_free(&cluster);
 }
 
-/* Fills the table; how many keys have moved since the last change. */
+/* Fills the table. Returns the number of keys copied since the last change. */
 static uint64_t
 demo_look(struct demo *d, struct text_table *t)
 {
@@ -271,7 +271,7 @@ demo_look(struct demo *d, struct text_table *t)
     return moved;
 }
 
-/* A change begins: what was copied before does not count. */
+/* Records the baseline of the copy counters before a change. */
 static void
 demo_mark(struct demo *d)
 {
@@ -284,7 +284,6 @@ demo_mark(struct demo *d)
     }
 }
 
-/* True if all nodes that run have their copies. */
 static bool
 demo_is_in_sync(const struct demo *d, unsigned running)
 {
@@ -296,7 +295,7 @@ demo_is_in_sync(const struct demo *d, unsigned running)
     return in_sync;
 }
 
-/* Shows the nodes until all have their copies; on a terminal, as they get them. */
+/* Waits until the nodes are in sync. Shows live progress on a terminal. */
 static err_t
 demo_settle(struct demo *d, struct err_detail *detail)
 {
@@ -331,9 +330,9 @@ demo_settle(struct demo *d, struct err_detail *detail)
     return e;
 }
 
-/* -- the verbs at its prompt ------------------------------------------------------------------- */
+/* -- subcommands ------------------------------------------------------------------------------- */
 
-/* The demo, and the node that the first word means, if ret is not NULL. */
+/* Fails outside a demo. Unless ret is NULL, finds the node named by the first argument. */
 static err_t
 demo_find(struct subcommand_call *c, struct node **ret, struct err_detail *d)
 {
@@ -435,7 +434,7 @@ cmd_demo_heal(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
 
 /* -- the demo ---------------------------------------------------------------------------------- */
 
-/* Stores keys, so that there is something to see. */
+/* Stores the sample keys. */
 static err_t
 keys_fill(const struct demo *d, uint32_t count, struct err_detail *detail)
 {
@@ -459,7 +458,7 @@ keys_fill(const struct demo *d, uint32_t count, struct err_detail *detail)
     return e;
 }
 
-/* Asks all of them to end before it waits for the first, so that none hands over to another. */
+/* Signals all nodes before waiting for any, so that none moves its data to another. */
 static void
 demo_end(struct demo *d)
 {
@@ -493,7 +492,6 @@ demo_begin(struct demo *d, uint32_t nodes, uint32_t keys, struct err_detail *det
     return e || keys == 0 ? e : keys_fill(d, keys, detail);
 }
 
-/* What the first screen says. */
 static err_t
 demo_greet(struct demo *d, struct err_detail *detail)
 {

@@ -1,8 +1,8 @@
 /*
- * cmd_inspect.c - `magpiectl inspect`: what lies in a data directory.
+ * cmd_inspect.c - lists, verifies and dumps the files of a data directory: `magpiectl inspect`.
  *
- * Only reads, and takes no lock: a node may be at work there.  What it is writing at that moment is
- * no damage.
+ * Read-only and takes no lock, so the node may be running. A write in progress does not count as
+ * damage. Tested in t/system/persist.py.
  */
 #include "base/buf.h"
 #include "ctl/cli/output.h"
@@ -20,17 +20,17 @@
 
 struct inspect {
     struct vfs *vfs;
-    uint64_t    node;     /* that wrote the files */
-    bool        is_whole; /* all of it is read, not only what the table says */
+    uint64_t    node;     /* ID of the node that wrote the files */
+    bool        is_whole; /* true if snapshot payloads are read too */
     bool        dumps, with_values;
-    bool        has_json; /* what is found is printed as JSON, an object a line */
-    uint64_t    damaged;  /* places */
+    bool        has_json; /* true to print one JSON object per line */
+    uint64_t    damaged;  /* number of problems found */
 };
 
-/* What the table says of a file. */
+/* The summary of one file. */
 struct tally {
     uint64_t blocks, records, notes;
-    uint64_t end; /* offset behind the last thing found */
+    uint64_t end; /* offset after the last block or damaged range */
     bool     has_index;
 };
 
@@ -43,7 +43,7 @@ inspect_complain(struct inspect *i, const char *what)
 
 /* -- records ----------------------------------------------------------------------------------- */
 
-/* As keys stand in lists, in pieces: a value may be long. */
+/* Prints percent-encoded text, in chunks because values may be long. */
 static void
 text_print(struct slice s)
 {
@@ -80,7 +80,7 @@ entry_print(const struct entry *e, bool with_value)
     putchar('\n');
 }
 
-/* The same for programs. */
+/* Prints an entry as JSON. */
 static err_t
 entry_say(const struct entry *e, bool with_value)
 {
@@ -111,7 +111,7 @@ entry_say(const struct entry *e, bool with_value)
     return output_end(&s, NULL);
 }
 
-/* False: something in it is no entry. */
+/* Returns false if the payload contains an invalid entry. */
 static bool
 entries_take(struct inspect *i, struct slice payload, struct tally *t)
 {
@@ -136,7 +136,7 @@ entries_take(struct inspect *i, struct slice payload, struct tally *t)
 
 /* -- files ------------------------------------------------------------------------------------- */
 
-/* Reads all blocks.  A snapshot's index lists the offsets of all others, and so does *offsets. */
+/* Reads all blocks. Collects their offsets in *offsets to verify a snapshot's index. */
 static err_t
 blocks_take(struct inspect *i, struct block_reader *w, struct tally *t, struct damage_list *losses,
             struct buf *offsets)
@@ -259,8 +259,7 @@ file_take(struct inspect *i, const struct file_list *files, size_t n, struct err
     return e ? err_set(d, e, "out of memory for a list of damage") : ERR_OK;
 }
 
-/* A file that cannot be read is damage, and the others are read all the same; one that has gone
- * meanwhile is neither. */
+/* An unreadable file counts as damage, and the scan continues. Skips files deleted meanwhile. */
 static err_t
 files_take(struct inspect *i, const struct file_list *files, struct err_detail *d)
 {

@@ -1,5 +1,7 @@
 /*
- * cmd_keys.c - verbs for single keys, by meta commands: any bytes may be a key, in base64.
+ * cmd_keys.c - implements get, set, delete, touch, incr and decr with meta commands.
+ *
+ * Tested in t/system/ctl.py.
  */
 #include "base/num.h"
 #include "ctl/cli/output.h"
@@ -11,7 +13,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* What stands behind a key that is in base64, and behind any other. */
 static const char *
 key_flag(const struct subcommand_call *c)
 {
@@ -36,7 +37,7 @@ key_check(const struct subcommand_call *c, struct err_detail *d)
     return server_request_check(key, "a key without --base64", d);
 }
 
-/* Begins the JSON of a verb with its key. */
+/* Opens the JSON result and adds the key. */
 static void
 key_say(struct output *s, const struct subcommand_call *c)
 {
@@ -58,7 +59,7 @@ key_missing(const struct subcommand_call *c, enum subcommand_exit *ret)
     return ERR_OK;
 }
 
-/* What a write has come to: done, no such key, or a complaint. */
+/* Handles the reply to a write: success, miss or error. */
 static err_t
 key_settle(struct subcommand_call *c, struct slice line, enum subcommand_exit *ret,
            struct err_detail *d)
@@ -79,7 +80,7 @@ key_settle(struct subcommand_call *c, struct slice line, enum subcommand_exit *r
     return output_end(&s, d);
 }
 
-/* The value behind a line "VA <bytes> ..."; lent until the next one. */
+/* Reads the value after "VA <bytes> ...". Valid until the next read. */
 static err_t
 value_take(struct subcommand_call *c, struct slice line, struct slice *ret, struct err_detail *d)
 {
@@ -125,7 +126,7 @@ about_read(struct slice line)
     }
 }
 
-/* A value as it is; on a terminal, what the terminal would obey is left out. */
+/* Prints a value. Sanitizes control characters on a terminal. */
 static err_t
 value_print(struct slice value, bool ends_line, struct err_detail *d)
 {
@@ -177,7 +178,7 @@ cmd_keys_get(struct subcommand_call *c, enum subcommand_exit *ret, struct err_de
 
 /* -- writes ------------------------------------------------------------------------------------ */
 
-/* *ret: as it is sent. */
+/* Sets *ret to the protocol's exptime. */
 static err_t
 ttl_parse(const char *text, const char *what, int64_t *ret, struct err_detail *d)
 {
@@ -190,7 +191,6 @@ ttl_parse(const char *text, const char *what, int64_t *ret, struct err_detail *d
     return ERR_OK;
 }
 
-/* Sends a whole set: line, value, line end. */
 static err_t
 set_send(struct subcommand_call *c, int64_t ttl, struct slice value, struct err_detail *d)
 {

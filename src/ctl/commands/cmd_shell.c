@@ -1,5 +1,7 @@
 /*
- * cmd_shell.c - a prompt for the verbs, with history and completion; or a script from a pipe.
+ * cmd_shell.c - runs subcommands from a script, or from a prompt with history and completion.
+ *
+ * Tested in t/system/shell.py.
  */
 #include "ctl/cli/interrupt.h"
 #include "ctl/cli/stat_query.h"
@@ -11,7 +13,7 @@
 
 #define HISTORY_LINES 1000
 #define WORDS_MAX     64
-#define NODE_PATIENCE (500 * USEC_PER_MSEC) /* for the names of nodes */
+#define NODE_PATIENCE (500 * USEC_PER_MSEC) /* timeout for completing node names */
 
 /* -- lines ------------------------------------------------------------------------------------- */
 
@@ -61,12 +63,12 @@ script_run(struct subcommand_session *s, Tokenizer *words)
 
 /* -- completion -------------------------------------------------------------------------------- */
 
-/* Words that begin with what was typed. */
+/* Completion candidates. */
 struct match {
     struct slice begin;
-    struct buf   found; /* with a blank behind each */
+    struct buf   found; /* each followed by a blank */
     unsigned     count;
-    size_t       common; /* bytes that all of them begin with */
+    size_t       common; /* length of their common prefix */
 };
 
 static void
@@ -121,7 +123,7 @@ match_add_nodes(struct match *m, const struct subcommand_session *s)
     buf_free(&rows);
 }
 
-/* All that may stand at the end of a line whose last word has begun. */
+/* Collects the completions of the line's last word. */
 static void
 match_find(struct match *m, const struct subcommand_session *s, const char *line, size_t len)
 {
@@ -200,7 +202,7 @@ prompt_text(EditLine *el)
     return el_get(el, EL_CLIENTDATA, &s) == 0 && s->demo ? demo : plain;
 }
 
-/* Where the history is kept; false: nowhere. */
+/* Returns false if there is no usable path. */
 static bool
 history_path(char *out, size_t size)
 {
@@ -212,7 +214,7 @@ history_path(char *out, size_t size)
     return home && *home && snprintf(out, size, "%s/.magpiectl_history", home) < (int)size;
 }
 
-/* The next line, or NULL: there is none.  Ctrl-C drops what was typed, and a new prompt comes. */
+/* Returns the next line, or NULL at the end. Ctrl-C discards the input and prompts again. */
 static const char *
 line_read(EditLine *el)
 {
@@ -261,7 +263,7 @@ prompt_loop(struct subcommand_session *s, Tokenizer *words, EditLine *el, Histor
     }
 }
 
-/* Lines from a terminal, with those of former days at hand. */
+/* Runs the interactive shell with persistent history. */
 static void
 prompt_run(struct subcommand_session *s, Tokenizer *words)
 {

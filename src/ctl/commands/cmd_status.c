@@ -1,5 +1,5 @@
 /*
- * cmd_status.c - verbs that show statistics: the few that tell how a server is, or all of them.
+ * cmd_status.c - implements status, stats and version. Tested in t/system/ctl.py.
  */
 #include "base/num.h"
 #include "ctl/cli/output.h"
@@ -217,7 +217,7 @@ struct one {
     char       client[CLUSTER_NAME_MAX];
     char       id[17];
     struct buf rows;
-    struct err_detail why; /* it has not answered; or empty */
+    struct err_detail why; /* empty if the node replied */
 };
 
 struct all {
@@ -234,7 +234,7 @@ all_free(struct all *a)
     free(a->one);
 }
 
-/* The next one is NULL without memory. */
+/* Returns NULL if out of memory. */
 static struct one *
 all_add(struct all *a, struct slice id, struct slice client)
 {
@@ -315,7 +315,7 @@ all_say(const struct all *a, struct err_detail *d)
     return output_end(&s, d);
 }
 
-/* A row for each name that the first node with an answer has; a column for each node. */
+/* Prints one column per node. The first node that replied determines the rows. */
 static err_t
 all_list(const struct all *a, struct err_detail *d)
 {

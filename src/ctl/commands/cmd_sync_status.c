@@ -1,6 +1,7 @@
 /*
- * cmd_sync_status.c - whether every node of a cluster has its copies: what a rolling restart waits
- * for.
+ * cmd_sync_status.c - checks that all replicas are in sync, as a rolling restart requires.
+ *
+ * Tested in t/system/ctl.py and t/cluster/operators.py.
  */
 #include "ctl/cli/interrupt.h"
 #include "ctl/cli/output.h"
@@ -24,7 +25,7 @@ struct member {
     char client[CLUSTER_NAME_MAX];
 };
 
-/* What one node says. */
+/* One node's reply to "stats cluster". */
 struct answer {
     char     cluster[WORD_MAX], self[WORD_MAX], phase[WORD_MAX], digest[WORD_MAX];
     char     in_sync[WORD_MAX], ready[WORD_MAX], copying[WORD_MAX];
@@ -37,11 +38,11 @@ struct answer {
 struct round {
     struct text_client *link;   /* to the server that the user named */
     struct buf          report; /* a STAT row for each node that is not in sync */
-    struct answer       first;  /* of that server */
-    size_t              replaced; /* dead members without a place */
+    struct answer       first;  /* that server's reply */
+    size_t              replaced; /* dead members without a ring entry */
 };
 
-/* -- what a node says -------------------------------------------------------------------------- */
+/* -- parsing ----------------------------------------------------------------------------------- */
 
 static void
 word_copy(char *out, size_t size, struct slice word)
@@ -49,7 +50,7 @@ word_copy(char *out, size_t size, struct slice word)
     snprintf(out, size, "%.*s", (int)word.len, word.ptr);
 }
 
-/* A row "ID:name value".  False without memory. */
+/* Parses a row "ID:name value". Returns false if out of memory. */
 static bool
 member_take(struct answer *a, struct slice id, struct slice name, struct slice value)
 {
@@ -77,7 +78,7 @@ member_take(struct answer *a, struct slice id, struct slice name, struct slice v
     return true;
 }
 
-/* Any row, without "STAT ".  False without memory. */
+/* Parses a row without its "STAT ". Returns false if out of memory. */
 static bool
 row_take(struct answer *a, struct slice row)
 {
@@ -135,7 +136,7 @@ says(const char *word, const char *what)
     return strcmp(word, what) == 0;
 }
 
-/* -- all of them ------------------------------------------------------------------------------- */
+/* -- checking all nodes ------------------------------------------------------------------------ */
 
 /* Returns the client address of a member, or the id if it is unknown. */
 static const char *
@@ -149,7 +150,7 @@ member_name(const struct answer *a, const char *id)
     return id;
 }
 
-/* What is wrong with a node, by its own word; empty: nothing, or only with others. */
+/* Describes the problem that a node reports about itself; empty if there is none. */
 static void
 answer_judge(const struct answer *a, const struct answer *first, char *out, size_t size)
 {
@@ -172,7 +173,7 @@ answer_judge(const struct answer *a, const struct answer *first, char *out, size
     }
 }
 
-/* Asks a member, and reports it if it is not in sync.  False without memory. */
+/* Queries a member and reports it if it is not in sync. Returns false if out of memory. */
 static bool
 member_ask(struct round *r, const struct member *m, bool *all)
 {
@@ -202,7 +203,7 @@ member_ask(struct round *r, const struct member *m, bool *all)
     return ok;
 }
 
-/* Reports a dead member without a place.  Returns false if out of memory. */
+/* Reports a dead member without a ring entry. Returns false if out of memory. */
 static bool
 member_report_replaced(struct round *r, const struct member *m)
 {
@@ -215,7 +216,7 @@ member_report_replaced(struct round *r, const struct member *m)
                       m->client, since);
 }
 
-/* Asks everybody once.  *ret_all: no copy is missing, although members may be dead. */
+/* Queries each member once. *ret_all: true if no replica is missing, even with dead members. */
 static err_t
 round_run(struct round *r, bool *ret_all, struct err_detail *d)
 {
@@ -251,9 +252,9 @@ cmd_sync_status_check(struct text_client *l, size_t nodes)
     return all;
 }
 
-/* -- the verb ---------------------------------------------------------------------------------- */
+/* -- the subcommand ---------------------------------------------------------------------------- */
 
-/* "client what is wrong" in each line. */
+/* Prints the report as JSON. */
 static err_t
 round_say(const struct round *r, bool all, struct err_detail *d)
 {

@@ -1,5 +1,7 @@
 /*
- * cmd_top.c - the load of each node of a cluster now, drawn anew every second.
+ * cmd_top.c - shows the live load of each node: `magpiectl top`.
+ *
+ * Tested in t/system/ctl.py and t/system/shell.py.
  */
 #include "ctl/cli/output.h"
 #include "ctl/cli/screen.h"
@@ -12,10 +14,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PATIENCE  (2 * USEC_PER_SEC) /* for one node of many */
+#define PATIENCE  (2 * USEC_PER_SEC) /* timeout per node */
 #define EVERY_MAX 3600               /* seconds */
 
-/* One of the nodes, found again by where its clients reach it. */
+/* A node, identified by its client address. */
 struct place {
     char               client[CLUSTER_NAME_MAX];
     char               state[24];
@@ -27,7 +29,7 @@ struct top {
     struct subcommand_call *call;
     struct place           *place;
     size_t                  places;
-    char                    asked[CLUSTER_NAME_MAX]; /* for the others, since the user's has gone */
+    char                    asked[CLUSTER_NAME_MAX]; /* fallback source of the member list */
 };
 
 static const struct text_table_column columns[] = {
@@ -43,9 +45,9 @@ static const struct text_table_column columns[] = {
     { "CONNS", "curr_connections", TEXT_TABLE_NUMBER },
 };
 
-/* -- looking ----------------------------------------------------------------------------------- */
+/* -- sampling ---------------------------------------------------------------------------------- */
 
-/* NULL without memory. */
+/* Finds or adds a node. Returns NULL if out of memory. */
 static struct place *
 place_find(struct top *t, struct slice client)
 {
@@ -75,7 +77,7 @@ place_look(struct place *p, struct text_client *l)
 
     p->before = p->now;
     p->now = (struct stat_sample){ .when = 0 };
-    /* A server that does not take times says an error, and the rest is shown without. */
+    /* An error reply to "stats latency" only leaves the latency column empty. */
     if (e || (stat_query_ask(l, "stats latency", &latency, NULL) == ERR_IO)) {
         snprintf(p->state, sizeof p->state, "silent");
     } else {
@@ -85,7 +87,7 @@ place_look(struct place *p, struct text_client *l)
     buf_free(&latency);
 }
 
-/* Asks a node that is not the one that is asked for the others. */
+/* Samples a node over a temporary connection. */
 static void
 place_look_there(struct place *p, const struct connector *way, usec_t timeout)
 {
@@ -103,7 +105,7 @@ place_look_there(struct place *p, const struct connector *way, usec_t timeout)
     text_client_close(&l);
 }
 
-/* Asks for the members; if the node that was named goes away, another one. */
+/* Fetches the member list. Fails over to another node if the connection is lost. */
 static err_t
 top_ask(struct top *t, struct buf *ret, struct err_detail *d)
 {
@@ -165,7 +167,7 @@ top_look(struct top *t, struct err_detail *d)
     return e;
 }
 
-/* -- showing ----------------------------------------------------------------------------------- */
+/* -- display ----------------------------------------------------------------------------------- */
 
 static void
 place_add(struct text_table *t, const struct place *p)
@@ -203,7 +205,7 @@ place_add(struct text_table *t, const struct place *p)
     text_table_addf(t, "%llu", (unsigned long long)b->connections);
 }
 
-/* A line about all of them. */
+/* Appends the summary line. */
 static bool
 top_sum(const struct top *t, struct buf *out)
 {
@@ -216,7 +218,6 @@ top_sum(const struct top *t, struct buf *out)
         listed += t->place[i].is_listed;
         if (t->place[i].is_listed && b->when != 0) {
             count++;
-            /* Without a look before there is no rate yet. */
             commands += a->when != 0 ? stat_sample_rate(a, b, a->commands, b->commands) : 0;
             gets += a->when != 0 ? stat_sample_rate(a, b, a->gets, b->gets) : 0;
             hits += a->when != 0 ? stat_sample_rate(a, b, a->hits, b->hits) : 0;
@@ -275,7 +276,7 @@ cmd_top_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_det
     }
     screen_begin(&live);
     e = top_look(&t, d);
-    /* Rates need two looks: who sits before a terminal sees the rest at once. */
+    /* Rates need two samples. A terminal shows the other columns immediately. */
     e = e || !live.draws || (c->given & SUBCOMMAND_JSON) != 0 ? e : top_show(&t, &live, d);
     while (!e && !ferror(stdout) && shown < count &&
            screen_wait(&live, -1, every * USEC_PER_SEC) != SCREEN_QUIT) {

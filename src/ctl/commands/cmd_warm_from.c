@@ -1,6 +1,5 @@
 /*
- * cmd_warm_from.c - fills a cache from another server that is in use, so that a migration starts
- * warm.
+ * cmd_warm_from.c - warms a cache from a live server for a migration. Tested in t/system/warm.py.
  */
 #include "base/num.h"
 #include "ctl/cli/copy_progress.h"
@@ -13,23 +12,22 @@
 #include <time.h>
 
 #define RATE         "64m"
-#define RATE_MIN     1024               /* bytes a second */
-#define BATCH_KEYS   512                /* asked for at once, at most */
-#define BATCH_ASK    (32 * 1024)        /* bytes of such requests: fit into any socket's buffer */
-#define BATCH_VALUES (1024 * 1024)      /* bytes of the answers, which the source keeps for us */
-#define VALUE_GUESS  (16 * 1024)        /* bytes of a value, before the first is seen */
+#define RATE_MIN     1024               /* bytes per second */
+#define BATCH_KEYS   512                /* maximum keys per batch */
+#define BATCH_ASK    (32 * 1024)        /* request bytes per batch; fits any socket buffer */
+#define BATCH_VALUES (1024 * 1024)      /* reply bytes per batch, buffered by the source */
+#define VALUE_GUESS  (16 * 1024)        /* initial estimate of the value size, bytes */
 #define CHUNK        (64 * 1024)        /* bytes sent at once */
-#define TTL_MIN      3                  /* seconds; what has less is not worth the way */
-#define TRIES        6                  /* in a row without a step forward */
-#define TRY_WAIT     (NSEC_PER_SEC / 4) /* before the second; twice that before the next */
+#define TTL_MIN      3                  /* seconds; items with a shorter TTL are skipped */
+#define TRIES        6                  /* consecutive attempts without progress */
+#define TRY_WAIT     (NSEC_PER_SEC / 4) /* initial backoff; doubles with each retry */
 #define BUSY_TRIES   120                /* a second apart */
 #define HOPELESS     1000               /* failures, and nothing copied: give up */
 
-/* Keys asked for together. */
 struct batch {
-    int64_t              place;  /* in the list, of the first */
+    int64_t              place;  /* list position of the first key */
     unsigned             count;
-    unsigned             stored; /* sent to the target, which is silent about those it takes */
+    unsigned             stored; /* quiet writes sent to the target */
     struct copy_progress tally;
 };
 
@@ -37,33 +35,33 @@ struct warm {
     struct text_client  from;
     struct text_client *to;
     struct keylist list;
-    struct keylist_key *keys;        /* of the batch that is read, BATCH_KEYS of them */
-    struct batch         read;       /* asked of the source */
-    struct batch         sent;       /* to the target, whose answers are not read yet */
+    struct keylist_key *keys;        /* BATCH_KEYS entries, for the batch being read */
+    struct batch         read;       /* requested from the source */
+    struct batch         sent;       /* sent to the target; replies not yet read */
     struct buf           out;
     bool                 dry;
-    uint64_t             rate;       /* bytes a second; 0: as fast as it goes */
+    uint64_t             rate;       /* bytes per second; 0: no limit */
     nsec_t               due;        /* when the next bytes may be sent */
-    size_t               value_mean; /* bytes, in the last batch: the next is taken to be like it */
+    size_t               value_mean; /* bytes, in the last batch; sizes the next batch */
     unsigned             tries;
     struct copy_progress tally;
     struct copy_progress_line line;
-    struct err_detail complaint; /* the first one about a single item */
+    struct err_detail complaint; /* the first error reply for a single item */
 };
 
-/* What the source says of one key. */
+/* The source's reply for one key. */
 struct answer {
     enum { ANSWER_ITEM, ANSWER_MISS, ANSWER_COMPLAINT } kind;
     uint32_t     size;
     uint64_t     flags;     /* a memcached may be built for more than 32 bits */
-    int64_t      ttl;       /* seconds; -1: for ever */
-    bool         is_stale;  /* a client has called it that */
-    bool         is_locked; /* somebody is about to replace it */
-    bool         is_base64; /* its key is stored as */
-    struct slice key;       /* if asked for; lent like the line */
+    int64_t      ttl;       /* seconds; -1: no expiry */
+    bool         is_stale;  /* true if a client invalidated the item */
+    bool         is_locked; /* true if a client is recaching it */
+    bool         is_base64; /* true if its key was stored as base64 */
+    struct slice key;       /* if requested; points into the line */
 };
 
-/* -- waiting ------------------------------------------------------------------------------- */
+/* -- rate limit -------------------------------------------------------------------------------- */
 
 static void
 warm_sleep(nsec_t time)
@@ -74,7 +72,7 @@ warm_sleep(nsec_t time)
     nanosleep(&t, NULL);
 }
 
-/* Sleeps as the rate wants it when bytes were sent.  Time that was lost is not made up for. */
+/* Sleeps to enforce the rate limit after a send. Catches up by at most 100 ms. */
 static void
 warm_pace(struct warm *w, size_t bytes)
 {
@@ -122,7 +120,7 @@ out_add(struct warm *w, struct slice bytes, struct err_detail *d)
     return w->out.len >= out_chunk(w) ? out_send(w, d) : ERR_OK;
 }
 
-/* Announces an item; "add", so that what clients have written wins. */
+/* Appends the "ms" line in add mode, so that writes by clients win. */
 static err_t
 item_announce(struct warm *w, const struct keylist_key *key, const struct answer *a,
               struct err_detail *d)
@@ -147,7 +145,7 @@ item_complain(struct warm *w, const struct text_client *l, struct slice line)
     }
 }
 
-/* Reads what the target says to the last batch: who is silent is stored. */
+/* Reads the target's replies to the last batch. Successful writes are quiet. */
 static err_t
 batch_settle(struct warm *w, struct err_detail *d)
 {
@@ -183,7 +181,7 @@ batch_settle(struct warm *w, struct err_detail *d)
 
 /* -- the source ---------------------------------------------------------------------------- */
 
-/* Takes the next keys from the list and asks for them.  "u": it shall not look as if used. */
+/* Requests the next keys of the list. The flag "u" avoids an LRU bump. */
 static err_t
 batch_ask(struct warm *w, struct err_detail *d)
 {
@@ -227,7 +225,7 @@ word_take(struct slice *line)
     return word;
 }
 
-/* One flag of an answer; false: its number is none. */
+/* Returns false if the flag's number is invalid. */
 static bool
 flag_parse(struct slice word, struct answer *a)
 {
@@ -281,7 +279,7 @@ answer_read(struct warm *w, struct answer *ret, struct err_detail *d)
         ok = ok && ret->size <= VALUE_MAX && ret->key.len <= KEY_MAX;
     } else {
         item_complain(w, &w->from, line);
-        /* What it says to a key is about that key; anything else is about all of them. */
+        /* These errors affect one key. Any other reply is fatal. */
         ok = slice_is(word, "CLIENT_ERROR") || slice_is(word, "SERVER_ERROR");
     }
     return ok ? ERR_OK
@@ -289,7 +287,7 @@ answer_read(struct warm *w, struct answer *ret, struct err_detail *d)
                         (int)(line.len < 150 ? line.len : 150), line.ptr);
 }
 
-/* Receives a value, and sends it on as it comes if it is wanted. */
+/* Receives a value and, if wanted, streams it to the target. */
 static err_t
 value_pass(struct warm *w, size_t left, bool wanted, struct err_detail *d)
 {
@@ -309,9 +307,9 @@ value_pass(struct warm *w, size_t left, bool wanted, struct err_detail *d)
 }
 
 /*
- * Stale items are wrong by their clients' word, and an empty one that is locked is the placeholder
- * of one that somebody fetches: neither may look like an item elsewhere.  Who reads a stale one
- * first is told to renew it; that is us now, so clients of the source keep it until it expires.
+ * Stale items are invalid, and an empty locked item is a recache placeholder; neither may be
+ * copied. The first reader of a stale item wins the right to recache it. If that is this program,
+ * the source's clients see the stale item until it expires.
  */
 static bool
 answer_is_wanted(const struct answer *a)
@@ -345,13 +343,10 @@ item_copy(struct warm *w, const struct keylist_key *key, struct err_detail *d)
     return e ? e : value_pass(w, a.size, wanted, d);
 }
 
-/* -- all of it ----------------------------------------------------------------------------- */
+/* -- main loop --------------------------------------------------------------------------------- */
 
-/*
- * The source works on a batch while the target does on the one before, and neither waits for us to
- * read while we wait for it: requests of a batch, and the few answers to one, fit into the buffers
- * of their sockets.
- */
+/* The source serves one batch while the target stores the previous one. This cannot deadlock: a
+ * batch's requests and the target's few replies fit into the socket buffers. */
 static err_t
 warm_copy(struct warm *w, struct err_detail *d)
 {
@@ -394,7 +389,7 @@ warm_list(struct warm *w, struct err_detail *d)
     return e;
 }
 
-/* Asks for a sign that a server knows meta commands: one that does not takes values for more. */
+/* Reconnects and probes for meta commands. A server without them would run values as commands. */
 static err_t
 link_greet(struct text_client *l, struct err_detail *d)
 {
@@ -409,7 +404,7 @@ link_greet(struct text_client *l, struct err_detail *d)
                          (int)(line.len < 150 ? line.len : 150), line.ptr);
 }
 
-/* Makes both connections anew and goes back to the first key whose fate is not known. */
+/* Reconnects to both servers and rewinds to the first unacknowledged key. */
 static err_t
 warm_return(struct warm *w, struct err_detail *d)
 {
@@ -424,7 +419,7 @@ warm_return(struct warm *w, struct err_detail *d)
     return e;
 }
 
-/* Does a step until it is done, or there is no use in trying again. */
+/* Retries a step until it succeeds, fails permanently or runs out of attempts. */
 static err_t
 warm_persist(struct warm *w, err_t (*step)(struct warm *w, struct err_detail *d),
              struct err_detail *d)
@@ -446,7 +441,7 @@ warm_persist(struct warm *w, err_t (*step)(struct warm *w, struct err_detail *d)
     }
 }
 
-/* Digits, and k, m or g behind them. */
+/* Parses a number with an optional suffix k, m or g. */
 static err_t
 rate_parse(const char *text, uint64_t *ret, struct err_detail *d)
 {

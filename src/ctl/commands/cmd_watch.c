@@ -1,5 +1,5 @@
 /*
- * cmd_watch.c - what happens in a node, as it tells it: the lines of "watch".
+ * cmd_watch.c - streams a node's events: `magpiectl watch`. Tested in t/system/ctl.py.
  */
 #include "ctl/cli/screen.h"
 #include "ctl/cli/server_request.h"
@@ -9,7 +9,7 @@
 #include "encoding/stat_json.h"
 #include <stdio.h>
 
-#define STANDARD "sysevents" /* what is watched if nothing is named */
+#define STANDARD "sysevents" /* default log */
 
 void
 cmd_watch_json(struct json *j, struct slice line)
@@ -48,7 +48,7 @@ line_print(const struct subcommand_call *c, struct slice line, struct err_detail
     return j.failed ? err_set(d, ERR_NOMEM, "out of memory for a line") : ERR_OK;
 }
 
-/* Prints the whole lines at the front of what has come, at most *left of them. */
+/* Prints and consumes at most *left complete lines. */
 static err_t
 lines_print(const struct subcommand_call *c, struct buf *come, uint32_t *left, struct err_detail *d)
 {
@@ -71,7 +71,7 @@ lines_print(const struct subcommand_call *c, struct buf *come, uint32_t *left, s
                                               : e;
 }
 
-/* Sends "watch" with what is to be watched, and reads whether that goes. */
+/* Sends "watch" and expects "OK". */
 static err_t
 watch_begin(struct subcommand_call *c, struct err_detail *d)
 {
@@ -107,7 +107,7 @@ cmd_watch_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
         return e;
     }
     screen_begin(&live);
-    /* What came with the OK is in the connection's buffer, where poll() does not see it. */
+    /* Data received with the OK is already buffered, so poll() does not report it. */
     while (!e && left > 0 && !ferror(stdout)) {
         if (!text_client_has_more(&c->link)) {
             enum screen_event event = screen_wait(&live, c->link.link.fd, USEC_PER_SEC);

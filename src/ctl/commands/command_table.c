@@ -1,5 +1,7 @@
 /*
  * command_table.c - lists the subcommands with their arguments and help texts.
+ *
+ * Tested in t/system/ctl.py.
  */
 #include "ctl/cli/server_request.h"
 #include "ctl/commands/commands.h"

@@ -1,5 +1,5 @@
 /*
- * commands.h - declares the subcommands of magpiectl.
+ * commands.h - declares the subcommands of magpiectl. Tested in t/system/ctl.py.
  */
 #pragma once
 #include "base/json.h"
@@ -10,13 +10,10 @@ extern const struct subcommand command_table_rows[];
 
 /* -- cmd_aside.c ------------------------------------------------------------------------------- */
 
-/* Lists the folders in argv[0], or in the data directory of the server that is asked. */
+/* Lists the quarantine folders in argv[0] or in the server's data directory. */
 err_t cmd_aside_list(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
-/*
- * Sends the records of the data directory argv[0], or of a folder that the list has, to the server,
- * with their versions: nothing newer is replaced, and what is known to be deleted stays so.  To do
- * it twice does no harm.
- */
+/* Sends the records of the data directory or quarantine folder argv[0] to the server, with their
+ * versions. Newer records and tombstones win. Idempotent. */
 err_t cmd_aside_restore(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 
 /* -- cmd_cluster.c ----------------------------------------------------------------------------- */
@@ -29,9 +26,7 @@ err_t cmd_cluster_join(struct subcommand_call *c, enum subcommand_exit *ret, str
 err_t cmd_cluster_forget(struct subcommand_call *c, enum subcommand_exit *ret,
                          struct err_detail *d);
 
-/*
- * Adds the rows of "stats cluster"; nothing, if the server is no node of a cluster.
- */
+/* Reads the rows of "stats cluster". Leaves *ret empty if the server is not in a cluster. */
 MUST_CHECK err_t cmd_cluster_rows(struct text_client *l, struct buf *ret, struct err_detail *d);
 
 /* -- cmd_cluster_keys.c ------------------------------------------------------------------------ */
@@ -41,7 +36,7 @@ err_t cmd_cluster_keys_run(struct subcommand_call *c, enum subcommand_exit *ret,
 
 /* -- cmd_completion.c -------------------------------------------------------------------------- */
 
-/* The words that a verb is known to take, with a blank between them; maybe none. */
+/* Returns the fixed completions of an argument type, separated by blanks; may be empty. */
 const char *cmd_completion_words(enum subcommand_words kind);
 
 err_t cmd_completion_run(struct subcommand_call *c, enum subcommand_exit *ret,
@@ -59,10 +54,9 @@ err_t cmd_demo_add(struct subcommand_call *c, enum subcommand_exit *ret, struct 
 err_t cmd_demo_fail(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_demo_heal(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 
-/* Looks which nodes run, since anybody may end one, and has the shell ask the first that does.  How
- * many there are. */
+/* Makes the first running node the shell's server. Returns the number of running nodes. */
 unsigned cmd_demo_choose(struct demo *d);
-/* How many nodes it has, running or not: they are called 1, 2, ... */
+/* Returns the number of nodes, running or not. They are numbered from 1. */
 unsigned cmd_demo_nodes(const struct demo *d);
 
 /* -- cmd_inspect.c ----------------------------------------------------------------------------- */
@@ -82,10 +76,8 @@ err_t cmd_keys_decr(struct subcommand_call *c, enum subcommand_exit *ret, struct
 
 err_t cmd_shell_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 
-/*
- * Reads lines and runs them until "exit", the end of the input or a signal.  An exit code: at a
- * terminal SUBCOMMAND_OK, otherwise that of the last line that failed.
- */
+/* Runs lines until "exit", end of input or a signal. Returns SUBCOMMAND_OK on a terminal,
+ * otherwise the exit code of the last failed line. */
 enum subcommand_exit cmd_shell_loop(struct subcommand_session *s);
 
 /* -- cmd_status.c ------------------------------------------------------------------------------ */
@@ -97,15 +89,11 @@ err_t cmd_status_version(struct subcommand_call *c, enum subcommand_exit *ret,
 
 /* -- cmd_sync_status.c ------------------------------------------------------------------------- */
 
-/*
- * The verb "sync-status": asks the server of the call, and each node that it names, and says who is
- * not in sync.  With --wait it asks again until all are, or the time is over.
- */
+/* Reports the members that are not in sync. With --wait, polls until all are or time runs out. */
 err_t cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret,
                           struct err_detail *d);
 
-/* Asks once, over a new connection to the same place: true if there are so many nodes, and all of
- * them are in sync. */
+/* Reconnects and checks once. True if the cluster has exactly this many nodes, all in sync. */
 bool cmd_sync_status_check(struct text_client *l, size_t nodes);
 
 /* -- cmd_top.c --------------------------------------------------------------------------------- */
@@ -114,16 +102,13 @@ err_t cmd_top_run(struct subcommand_call *c, enum subcommand_exit *ret, struct e
 
 /* -- cmd_warm_from.c --------------------------------------------------------------------------- */
 
-/*
- * The verb "warm-from": copies the items of the server in argv[0] to that of the call.  What the
- * target has is newer and stays; so does what is written to it meanwhile.  A lost connection is
- * made anew, some times.
- */
+/* Copies the items of the server argv[0] to the call's server. Never overwrites a key on the
+ * target. Reconnects a limited number of times. */
 MUST_CHECK err_t cmd_warm_from_run(struct subcommand_call *c, enum subcommand_exit *ret,
                                    struct err_detail *d);
 
 /* -- cmd_watch.c ------------------------------------------------------------------------------- */
 
 err_t cmd_watch_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
-/* A line of words "name=value" as a JSON object; words of another form are left out. */
+/* Converts a line of "name=value" words to a JSON object. Skips other words. */
 void cmd_watch_json(struct json *j, struct slice line);

@@ -4,6 +4,7 @@
  * Reads Debian's /etc/memcached.conf (options and "logfile") and /etc/sysconfig/memcached of
  * Red Hat and SUSE (shell assignments).  Understands quotes and comments; expands nothing.
  * Options that the systemd unit replaces (-d, -P, -u, logfile) become comments.
+ * Tested in t/system/convert.py.
  */
 #pragma once
 #include "base/buf.h"

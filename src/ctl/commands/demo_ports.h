@@ -3,6 +3,7 @@
  *
  * --http and --resp-port among magpied's arguments apply to the first node; each further node uses
  * the next port.  Values without a port to count from ("no", 0, errors) reach magpied unchanged.
+ * Tested in t/system/shell.py.
  */
 #pragma once
 #include <stdbool.h>
