@@ -10,7 +10,7 @@ replaced:
 import os
 import re
 
-GOAL_COLUMN = re.compile(r"at (most|least)\b|no worse")
+GOAL_COLUMN = re.compile(r"at (most|least)\b|no worse|magpied at ")
 GOAL_REMARK = re.compile(r" \(goal: [^)]*\)")
 
 
@@ -46,7 +46,7 @@ def without_goals(lines):
         cells = line.split("|")[1:-1]
         if dropped is None:
             goals = {i for i, cell in enumerate(cells) if GOAL_COLUMN.match(cell.strip())}
-            verdicts = {i for i, cell in enumerate(cells) if i - 1 in goals and not cell.strip()}
+            verdicts = {i for i, cell in enumerate(cells) if i > 0 and not cell.strip()}
             dropped = goals | verdicts
         kept.append("|%s|" % "|".join(cell for i, cell in enumerate(cells) if i not in dropped))
     return kept

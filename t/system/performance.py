@@ -67,6 +67,8 @@ def page_gets_figures_without_goals():
     tap.is_(page.without_goals(lines),
             ["| | ratio | us |", "|---|---|---|", "| get | 0.9 | 5 |", "", "It adds 0.9."],
             "the page gets no goals")
+    tap.is_(page.without_goals(["| load | magpied at 7fc4999, % | |", "| zipf | 86.8 | met |"]),
+            ["| load |", "| zipf |"], "nor the figures of an earlier commit")
 
 
 def the_page():
