@@ -1689,6 +1689,7 @@ COST_TESTS = \
 LINT_TESTS = \
 	t/lint/layers \
 	t/lint/tidy \
+	t/lint/manual \
 	t/lint/sources \
 	t/lint/symbols \
 	t/lint/hardened \
