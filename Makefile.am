@@ -805,7 +805,7 @@ docs: doc/tables$(EXEEXT)
 	    mv doc/messages.tmp $(top_srcdir)/doc/messages.md
 
 EXTRA_DIST += \
-	doc/ARCHITECTURE.md \
+	doc/architecture.md \
 	doc/clients.md \
 	doc/cluster.md \
 	doc/commands.md \
@@ -819,7 +819,6 @@ EXTRA_DIST += \
 	doc/glossary.md \
 	doc/http.md \
 	doc/install.md \
-	doc/locks.md \
 	doc/messages.md \
 	doc/messages.py \
 	doc/messages.txt \
