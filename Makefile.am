@@ -797,10 +797,7 @@ docs: doc/tables$(EXEEXT)
 	done
 	$(AM_V_GEN)set -e; for table in $(DOC_TABLES); do \
 	    ./doc/tables $$table > $(top_srcdir)/doc/$$table.md; \
-	done; \
-	$(SHELL) $(top_srcdir)/doc/files.sh $(top_srcdir) > $(top_srcdir)/doc/files.md
-	$(AM_V_at)AWK='$(AWK)' $(SHELL) $(top_srcdir)/doc/drop-in.sh $(top_srcdir) > doc/drop-in.tmp && \
-	    mv doc/drop-in.tmp $(top_srcdir)/doc/drop-in.md
+	done
 	$(AM_V_at)$(PYTHON3) $(top_srcdir)/doc/messages.py $(top_srcdir) > doc/messages.tmp && \
 	    mv doc/messages.tmp $(top_srcdir)/doc/messages.md
 
@@ -811,11 +808,7 @@ EXTRA_DIST += \
 	doc/commands.md \
 	doc/compatibility.md \
 	doc/dashboard.png \
-	doc/drop-in.md \
-	doc/drop-in.sh \
 	doc/drop-in.tsv \
-	doc/files.md \
-	doc/files.sh \
 	doc/glossary.md \
 	doc/http.md \
 	doc/install.md \
@@ -1692,6 +1685,7 @@ LINT_TESTS = \
 	t/lint/sources \
 	t/lint/symbols \
 	t/lint/hardened \
+	t/lint/drop-in \
 	t/lint/messages \
 	t/lint/generated
 
