@@ -1686,6 +1686,7 @@ LINT_TESTS = \
 	t/lint/symbols \
 	t/lint/hardened \
 	t/lint/drop-in \
+	t/lint/language \
 	t/lint/messages \
 	t/lint/generated
 
