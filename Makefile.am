@@ -1374,14 +1374,14 @@ SIM_TESTS = \
 t_model_places_LDFLAGS = -Wl,--wrap=ring_new,--wrap=view_gains,--wrap=view_has_orphans
 t_model_places_LDADD = $(NODE_LIBS)
 t_model_places_SOURCES = \
-	t/model/members.c \
-	t/model/members.h \
-	t/model/moves.c \
-	t/model/places.c \
-	t/model/scene.h \
+	t/model/explore.c \
+	t/model/initial_state.h \
+	t/model/random_walk.c \
 	t/model/state.c \
+	t/model/swim_model.c \
+	t/model/swim_model.h \
+	t/model/transitions.c \
 	t/model/unverified.c \
-	t/model/walk.c \
 	t/model/workers.c \
 	t/model/workers.h \
 	t/model/world.c \
@@ -1405,35 +1405,35 @@ t_sim_disk_SOURCES = \
 	src/daemon/persist/wal_writer.h \
 	src/daemon/persist/wal_writer_impl.h \
 	t/sim/disk.c \
-	t/sim/ledger.c \
-	t/sim/ledger.h \
-	t/sim/vault.c \
-	t/sim/vault.h \
-	t/sim/vault_asks.c \
-	t/sim/vault_node.c \
-	t/sim/vault_plant.c \
-	t/sim/vault_users.c
+	t/sim/persist/durability_model.c \
+	t/sim/persist/durability_model.h \
+	t/sim/persist/persist_clients.c \
+	t/sim/persist/persist_mutants.c \
+	t/sim/persist/persist_node.c \
+	t/sim/persist/persist_requests.c \
+	t/sim/persist/persist_sim.c \
+	t/sim/persist/persist_sim.h
 
 t_sim_members_LDADD = libproto.a $(CLUSTER_LIBS) -lm
 t_sim_members_SOURCES = \
-	t/sim/events.c \
-	t/sim/events.h \
-	t/sim/fault.c \
-	t/sim/fault.h \
-	t/sim/gates.c \
-	t/sim/gates.h \
-	t/sim/infos.c \
+	t/sim/engine/event_queue.c \
+	t/sim/engine/event_queue.h \
+	t/sim/engine/process_pool.c \
+	t/sim/engine/process_pool.h \
 	t/sim/members.c \
-	t/sim/pool.c \
-	t/sim/pool.h \
-	t/sim/safety.c \
-	t/sim/safety.h \
-	t/sim/swarm.c \
-	t/sim/swarm.h \
-	t/sim/trial.c \
-	t/sim/trial.h \
-	t/sim/wire.c \
-	t/sim/wire.h
+	t/sim/swim/invariants.c \
+	t/sim/swim/invariants.h \
+	t/sim/swim/member_cache.c \
+	t/sim/swim/sim_latency.c \
+	t/sim/swim/sim_latency.h \
+	t/sim/swim/swim_cluster.c \
+	t/sim/swim/swim_cluster.h \
+	t/sim/swim/swim_faults.c \
+	t/sim/swim/swim_faults.h \
+	t/sim/swim/swim_metrics.c \
+	t/sim/swim/swim_metrics.h \
+	t/sim/swim/swim_trial.c \
+	t/sim/swim/swim_trial.h
 
 # What a node does is seen by the simulation first, and some of it done wrongly on purpose.
 t_sim_nodes_LDFLAGS = \
@@ -1444,61 +1444,61 @@ t_sim_nodes_LDFLAGS = \
 	-Wl,--wrap=peer_write_pull
 t_sim_nodes_LDADD = $(NODE_LIBS)
 t_sim_nodes_SOURCES = \
-	t/sim/conn.c \
-	t/sim/conn.h \
-	t/sim/cuts.c \
-	t/sim/history.c \
-	t/sim/history.h \
-	t/sim/holdings.c \
-	t/sim/host.c \
-	t/sim/host.h \
-	t/sim/host_disk.c \
-	t/sim/host_disk.h \
-	t/sim/hunt.c \
-	t/sim/hunt.h \
-	t/sim/kept.c \
-	t/sim/kept.h \
-	t/sim/keys.c \
-	t/sim/looks.c \
-	t/sim/nodes.c \
-	t/sim/nodes.h \
-	t/sim/order.c \
-	t/sim/order.h \
-	t/sim/paths.c \
-	t/sim/paths.h \
-	t/sim/plant.c \
-	t/sim/plant.h \
-	t/sim/run.c \
-	t/sim/run_impl.h \
-	t/sim/sides.c \
-	t/sim/sides.h \
-	t/sim/speech.c \
-	t/sim/speech.h \
-	t/sim/strikes.c \
-	t/sim/tcp.c \
-	t/sim/tcp.h \
-	t/sim/troubles.c \
-	t/sim/troubles.h \
-	t/sim/user.c \
-	t/sim/user.h \
-	t/sim/value.c \
-	t/sim/value.h \
-	t/sim/verdict.c \
-	t/sim/verdict.h \
-	t/sim/wish.c \
-	t/sim/wish.h \
-	t/sim/witness.c \
-	t/sim/world.c \
-	t/sim/world.h
+	t/sim/cluster/convergence.c \
+	t/sim/cluster/fault_inject.c \
+	t/sim/cluster/fault_plan.c \
+	t/sim/cluster/fault_plan.h \
+	t/sim/cluster/history.c \
+	t/sim/cluster/history.h \
+	t/sim/cluster/history_check.c \
+	t/sim/cluster/history_check.h \
+	t/sim/cluster/host_disk.c \
+	t/sim/cluster/host_disk.h \
+	t/sim/cluster/inventory.c \
+	t/sim/cluster/key_rotation.c \
+	t/sim/cluster/linearizability.c \
+	t/sim/cluster/linearizability.h \
+	t/sim/cluster/mutants.c \
+	t/sim/cluster/mutants.h \
+	t/sim/cluster/node_probes.c \
+	t/sim/cluster/partition_check.c \
+	t/sim/cluster/partition_check.h \
+	t/sim/cluster/partition_log.c \
+	t/sim/cluster/partition_log.h \
+	t/sim/cluster/partition_plan.c \
+	t/sim/cluster/run.c \
+	t/sim/cluster/run.h \
+	t/sim/cluster/run_impl.h \
+	t/sim/cluster/run_options.c \
+	t/sim/cluster/run_options.h \
+	t/sim/cluster/seed_search.c \
+	t/sim/cluster/seed_search.h \
+	t/sim/cluster/sim_client.c \
+	t/sim/cluster/sim_client.h \
+	t/sim/cluster/sim_conn.c \
+	t/sim/cluster/sim_conn.h \
+	t/sim/cluster/sim_host.c \
+	t/sim/cluster/sim_host.h \
+	t/sim/cluster/sim_protocol.c \
+	t/sim/cluster/sim_protocol.h \
+	t/sim/cluster/value.c \
+	t/sim/cluster/value.h \
+	t/sim/engine/sim_clock.c \
+	t/sim/engine/sim_clock.h \
+	t/sim/engine/sim_network.c \
+	t/sim/engine/sim_network.h \
+	t/sim/engine/sim_tcp.c \
+	t/sim/engine/sim_tcp.h \
+	t/sim/nodes.c
 EXTRA_DIST += \
 	t/sim/seeds
 
 t_sim_sessions_LDADD = $(TEST_LIBS)
 t_sim_sessions_SOURCES = \
-	t/sim/model.c \
-	t/sim/sessions.c \
-	t/sim/talk.c \
-	t/sim/talk.h
+	t/sim/session/session_model.c \
+	t/sim/session/session_script.c \
+	t/sim/session/session_script.h \
+	t/sim/sessions.c
 
 STRESS_TESTS = \
 	t/stress/growth \

@@ -1,12 +1,11 @@
 /*
- * state.c - when two worlds are the same, what may never be the case in one, and what must be in
- * the end.
+ * state.c - hashes states, and checks invariants and final conditions.
  *
- * Numbers that only rise (stamps, incarnations, views) matter by their order: each is written as
- * its place among those it is compared with, and a digest as the place where it was first seen.
+ * Only the order of stamps, incarnations and views matters, so each is hashed as its rank. A digest
+ * is hashed as the position of its first occurrence.
  */
-#include "world.h"
 #include "base/hash.h"
+#include "world.h"
 #include <assert.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -333,15 +332,15 @@ world_settle(struct world *w, FILE *log)
         moved = false;
         for (unsigned kind = 0; kind < MOVE_WRITE; kind++) {
             for (unsigned at = 0; at < MODEL_NODES * MODEL_NODES * WORKERS_MAX; at++) {
-                struct move m = { (uint8_t)kind, (uint8_t)(at / 2 / MODEL_NODES),
+                struct transition m = { (uint8_t)kind, (uint8_t)(at / 2 / MODEL_NODES),
                                   (uint8_t)(at / 2 % MODEL_NODES), at % 2 };
 
-                if (move_is_one(m, model.workers) && move_do(w, m)) {
+                if (move_is_one(m, model.workers) && transition_apply(w, m)) {
                     moved = true;
                     world_check(w);
                     if (log) {
                         fputs("    then ", log);
-                        move_print(m, log);
+                        transition_print(m, log);
                     }
                 }
             }
@@ -355,7 +354,7 @@ world_settle(struct world *w, FILE *log)
 /* -- for people -------------------------------------------------------------------------------- */
 
 void
-move_print(struct move m, FILE *out)
+transition_print(struct transition m, FILE *out)
 {
     static const char *const text[][2] = {
         [MOVE_TALK] = { " tells ", " all it knows" },

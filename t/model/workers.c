@@ -1,7 +1,7 @@
 /*
- * workers.c - a model of what the workers of a node do with one key.
+ * workers.c - implements the worker model for one key.
  *
- * Next to no time passes, so nodes keep deletions all along, also those of an absent key.
+ * Almost no time passes, so tombstones never expire, including those of an absent key.
  */
 #include "workers.h"
 #include "cluster/view.h"

@@ -1,8 +1,8 @@
 /*
- * workers.h - what a node's workers do with the key, in the place of src/node/{copies,intake,pull,
- * strays,offers,peers,worker}.c: each rule names the function that has it.
+ * workers.h - models how a node's workers handle one key, replacing src/node/replication.
  *
- * Worker k of node i, with node j.  All return whether it can be done and makes a difference.
+ * Each rule names the real function that it models. The arguments are worker k of node i, and peer
+ * j. All functions return true if the step is enabled and changes the state.
  */
 #pragma once
 #include "world.h"

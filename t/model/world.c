@@ -1,6 +1,7 @@
 /*
- * world.c - making, copying and freeing worlds; and the calls of control, which is always asked as
- * if all that it waits for were due, but never given a reason to be impatient.
+ * world.c - creates, copies and frees worlds, and calls the membership code.
+ *
+ * Each call behaves as if all regular timers were due, but no timeout had expired.
  */
 #include "world.h"
 #include "proto/gossip_codec.h"

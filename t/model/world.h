@@ -1,14 +1,12 @@
 /*
- * world.h - a small cluster in one value that can be copied, changed and compared: the C code of
- * src/membership/membership*.c and src/cluster/view.c, and one key that a model of the workers
- * moves about.
+ * world.h - represents a small cluster as one value that can be copied, changed and compared.
  *
- * Nodes are shared between worlds until one changes them.  What the model of the workers does names
- * the function whose rule it is.
+ * It combines the real src/membership and src/cluster/view.c with a model of the workers and one
+ * key. Worlds share nodes copy-on-write.
  */
 #pragma once
-#include "members.h"
 #include "membership/membership_impl.h"
+#include "swim_model.h"
 #include <stdio.h>
 
 #define WORKERS_MAX 2
@@ -115,7 +113,7 @@ enum move_kind {
     MOVES
 };
 
-struct move {
+struct transition {
     uint8_t kind, i, j, w;
 };
 
@@ -127,10 +125,10 @@ void world_free(struct world *w);
 /* The same for worlds that do the same from now on. */
 uint64_t world_hash(const struct world *w);
 /* Does it, if it can be done and makes a difference; false: not. */
-bool move_do(struct world *w, struct move m);
+bool transition_apply(struct world *w, struct transition m);
 /* False: another move does the same, or it makes no sense. */
-bool move_is_one(struct move m, unsigned workers);
-void move_print(struct move m, FILE *out);
+bool move_is_one(struct transition m, unsigned workers);
+void transition_print(struct transition m, FILE *out);
 /* Without any more faults, until nothing changes.  log: NULL, or where it is told. */
 void world_settle(struct world *w, FILE *log);
 /* Looks at what may never be. */

@@ -1,26 +1,25 @@
 /*
- * disk.c - a node with a data directory loses its disk, its process and its power, again and again,
- * and must never lose what it promised, nor show what is over.
+ * disk.c - tests that a node keeps its durability guarantees under disk faults and crashes.
  *
- * Each seed draws a run (vault.h): workers, users and what they ask; how often is synced, and what
- * a disk that fails means; what fails, and how each life of the node ends.  What must hold:
+ * Each seed generates a run (persist_sim.h): workers, clients, requests, fsync and error policy,
+ * faults, and how each process ends. Invariants:
  *
- *   - between two ends the node is exact: every answer is the one that its history gives
- *   - with fsync=always nothing that was answered is missing; with an interval nothing that is
- *     older than that; and if only the process was killed nothing that had been written
- *   - what comes back was true later than that: nothing that was replaced, deleted, flushed or over
- *     before, and nothing that nobody wrote (ledger.h)
- *   - a directory is given up (marked as behind, and then emptied) only if its disk failed
- *   - everybody gets an answer when the disk works again
+ * - Between crashes every reply matches the history exactly.
+ * - With fsync=always no acknowledged write is lost; with an interval, none older than the
+ *   interval. A killed process loses nothing that it had written.
+ * - Recovery returns no value that was durably replaced, deleted, flushed or expired, and none that
+ *   was never written (durability_model.h).
+ * - A directory is marked incomplete and emptied only after a disk failure.
+ * - Every client gets a reply once the disk works again.
  *
  * usage: disk [--seed N] [--seeds N] [--without WORD,WORD] [--acts N] [--lives N] [--keys N]
  *             [--plant WORD] [--trace | --shrink | --planted [--page FILE]]
  *
- * --shrink looks for a shorter run that fails; --planted looks for the first seed that finds each
- * planted bug (vault_plant.c).  Without arguments: the planted bugs, and some hundred seeds or
- * what there is time for; with SIM_SECONDS in the environment as many as there is time for in it.
+ * --shrink searches for a shorter failing run. --planted finds the first seed that detects each
+ * mutant (persist_mutants.c). The default runs the mutants and a few hundred seeds, as time allows.
+ * SIM_SECONDS in the environment runs seeds for that long.
  */
-#include "vault.h"
+#include "persist/persist_sim.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -46,7 +45,7 @@ seconds(void)
 }
 
 static void
-figures_print(const struct vault_figures *f, double took)
+figures_print(const struct persist_sim_figures *f, double took)
 {
     printf("disk: %" PRIu64 " seeds in %.1f s: %" PRIu64 " lives, of which %" PRIu64
            " ended without power, %" PRIu64 " killed, %" PRIu64 " in order\n"
@@ -61,10 +60,10 @@ figures_print(const struct vault_figures *f, double took)
 
 /* The first of these seeds that fails, and what it says; 0: none does.  In another process. */
 static uint64_t
-seeds_fail(const struct vault_wish *w, uint64_t first, uint64_t count, char why[WHY_MAX])
+seeds_fail(const struct persist_sim_options *w, uint64_t first, uint64_t count, char why[WHY_MAX])
 {
-    struct vault_figures figures = { 0 };
-    struct vault_wish wish = *w;
+    struct persist_sim_figures figures = { 0 };
+    struct persist_sim_options wish = *w;
     uint64_t seed = 0;
     size_t len = 0;
     ssize_t n;
@@ -83,7 +82,7 @@ seeds_fail(const struct vault_wish *w, uint64_t first, uint64_t count, char why[
             if (wish.seed == first) {
                 alarm(600);
             }
-            vault_run(&wish, &figures);
+            persist_sim_run(&wish, &figures);
         }
         _exit(0);
     }
@@ -104,14 +103,14 @@ seeds_fail(const struct vault_wish *w, uint64_t first, uint64_t count, char why[
 }
 
 static int
-run_wish(const struct vault_wish *w, uint64_t seeds)
+run_wish(const struct persist_sim_options *w, uint64_t seeds)
 {
-    struct vault_figures figures = { 0 };
-    struct vault_wish wish = *w;
+    struct persist_sim_figures figures = { 0 };
+    struct persist_sim_options wish = *w;
     double began = seconds();
 
     for (; wish.seed < w->seed + seeds; wish.seed++) {
-        vault_run(&wish, &figures);
+        persist_sim_run(&wish, &figures);
     }
     figures_print(&figures, seconds() - began);
     return 0;
@@ -121,7 +120,7 @@ run_wish(const struct vault_wish *w, uint64_t seeds)
 
 /* Another run has another course, so each is looked for among some seeds. */
 static bool
-shrink_try(struct vault_wish *w, const struct vault_wish *other)
+shrink_try(struct persist_sim_options *w, const struct persist_sim_options *other)
 {
     char why[WHY_MAX];
     uint64_t seed = seeds_fail(other, w->seed, SEEDS_SHRINK, why);
@@ -136,9 +135,9 @@ shrink_try(struct vault_wish *w, const struct vault_wish *other)
 }
 
 static void
-shrink_number(struct vault_wish *w, unsigned *number, unsigned from)
+shrink_number(struct persist_sim_options *w, unsigned *number, unsigned from)
 {
-    struct vault_wish before = *w, other;
+    struct persist_sim_options before = *w, other;
 
     for (unsigned n = from; n > 0; n /= 2) {
         *number = n;
@@ -152,9 +151,9 @@ shrink_number(struct vault_wish *w, unsigned *number, unsigned from)
 }
 
 static int
-shrink(struct vault_wish *w)
+shrink(struct persist_sim_options *w)
 {
-    struct vault_wish other;
+    struct persist_sim_options other;
 
     for (unsigned i = 0; i < TRAITS; i++) {
         other = *w;
@@ -170,7 +169,7 @@ shrink(struct vault_wish *w)
             printf("%s%s", n++ ? "," : " --without ", trait_word((enum trait)i));
         }
     }
-    printf("%s%s", w->plant ? " --plant " : "", w->plant ? plant_word(w->plant) : "");
+    printf("%s%s", w->plant ? " --plant " : "", w->plant ? mutant_word(w->plant) : "");
     printf(" --lives %u --acts %u --keys %u --trace\n", w->lives, w->acts, w->keys);
     return 0;
 }
@@ -196,9 +195,9 @@ plants_find(FILE *out)
     char why[WHY_MAX];
     unsigned missed = 0;
 
-    for (unsigned i = PLANT_NOTHING + 1; i < PLANTS; i++) {
-        struct vault_wish w = { .plant = (enum vault_plant)i };
-        bool is_rare = plant_is_rare(w.plant);
+    for (unsigned i = MUTANT_NOTHING + 1; i < MUTANTS; i++) {
+        struct persist_sim_options w = { .plant = (enum persist_mutant)i };
+        bool is_rare = mutant_is_rare(w.plant);
         uint64_t seed;
 
         if (is_rare && !out) {
@@ -214,11 +213,11 @@ plants_find(FILE *out)
         seed = seeds_fail(&w, 1, is_rare ? SEEDS_RARE : SEEDS_PLANTED, why);
 
         missed += seed == 0;
-        printf("disk: planted bug '%s' is found by seed %" PRIu64 ": ", plant_word(w.plant), seed);
+        printf("disk: planted bug '%s' is found by seed %" PRIu64 ": ", mutant_word(w.plant), seed);
         why_print(stdout, seed ? why : "not at all");
         putchar('\n');
         if (out) {
-            fprintf(out, "| `%s` | %s | %" PRIu64 " | ", plant_word(w.plant), plant_text(w.plant),
+            fprintf(out, "| `%s` | %s | %" PRIu64 " | ", mutant_word(w.plant), mutant_text(w.plant),
                     seed);
             why_print(out, seed ? why : "not found");
             fputs(" |\n", out);
@@ -310,8 +309,9 @@ static int
 run_check(void)
 {
     const char *limit = getenv("SIM_SECONDS");
-    struct vault_wish w = { .seed = getenv("SOAK_SECONDS") ? (uint64_t)getpid() << 16 : 1 };
-    struct vault_figures figures = { 0 };
+    struct persist_sim_options w = { .seed =
+                                         getenv("SOAK_SECONDS") ? (uint64_t)getpid() << 16 : 1 };
+    struct persist_sim_figures figures = { 0 };
     double most = limit ? atof(limit) : SECONDS_DEFAULT, began;
 
     if (plants_find(NULL) > 0) {
@@ -319,7 +319,7 @@ run_check(void)
     }
     began = seconds();
     for (; seconds() - began < most && (limit || figures.runs < SEEDS_DEFAULT); w.seed++) {
-        vault_run(&w, &figures);
+        persist_sim_run(&w, &figures);
     }
     figures_print(&figures, seconds() - began);
     return 0;
@@ -347,12 +347,12 @@ traits_read(char *list)
     return bits;
 }
 
-static enum vault_plant
+static enum persist_mutant
 plant_read(const char *word)
 {
-    for (unsigned i = 0; i < PLANTS; i++) {
-        if (strcmp(word, plant_word((enum vault_plant)i)) == 0) {
-            return (enum vault_plant)i;
+    for (unsigned i = 0; i < MUTANTS; i++) {
+        if (strcmp(word, mutant_word((enum persist_mutant)i)) == 0) {
+            return (enum persist_mutant)i;
         }
     }
     fprintf(stderr, "disk: no bug is called '%s'\n", word);
@@ -368,7 +368,7 @@ struct task {
 
 /* True if the option takes a value, and this is it. */
 static bool
-option_value(struct vault_wish *w, struct task *t, const char *name, char *value)
+option_value(struct persist_sim_options *w, struct task *t, const char *name, char *value)
 {
     uint64_t n = value ? strtoull(value, NULL, 10) : 0;
 
@@ -399,7 +399,7 @@ option_value(struct vault_wish *w, struct task *t, const char *name, char *value
 int
 main(int argc, char **argv)
 {
-    struct vault_wish w = { .seed = 1 };
+    struct persist_sim_options w = { .seed = 1 };
     struct task t = { .seeds = 1 };
 
     for (int i = 1; i < argc; i++) {

@@ -1,9 +1,8 @@
 /*
- * members.c - the simulator of membership: many nodes' SWIM in one process and in virtual time.
+ * members.c - simulates SWIM on many nodes in one process, in virtual time.
  *
- * First it looks at itself: planted bugs must be found and made small.  Then clusters under faults
- * drawn from seeds: safety after every step, agreement in the end, and the same run again where
- * the seed is the same.  Last the figures (gates.h).
+ * It first checks that mutants are detected and shrunk. It then runs clusters under random faults
+ * and checks invariants, convergence and determinism. Measurements come last (swim_metrics.h).
  *
  * usage: members [option...]
  *   --full             the long form: more seeds, all figures, 5,000 nodes
@@ -21,9 +20,9 @@
  *   --bug NAME         lies, forget
  *   --trace            what happens
  */
-#include "gates.h"
-#include "pool.h"
-#include "trial.h"
+#include "engine/process_pool.h"
+#include "swim/swim_metrics.h"
+#include "swim/swim_trial.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -42,7 +41,7 @@
 #define BATCH       500
 
 struct options {
-    struct gates gates;
+    struct swim_metrics gates;
     const char *page;
     uint64_t first;
     unsigned trials;
@@ -91,25 +90,25 @@ plant(struct plan *p, const char *bug)
 static void
 test_events(void)
 {
-    struct events e = { 0 };
+    struct event_queue e = { 0 };
     struct event ev, before = { .at = -1 };
     struct rng r;
     unsigned taken = 0;
 
     rng_init(&r, 1);
     for (unsigned i = 0; i < 5000; i++) {
-        events_add(&e, (struct event){ .at = (usec_t)rng_below(&r, 500), .node = i });
-        if (i % 3 == 0 && events_take(&e, &ev)) {
+        event_queue_add(&e, (struct event){ .at = (usec_t)rng_below(&r, 500), .node = i });
+        if (i % 3 == 0 && event_queue_take(&e, &ev)) {
             taken++;
         }
     }
-    while (events_take(&e, &ev)) {
+    while (event_queue_take(&e, &ev)) {
         assert(ev.at > before.at || (ev.at == before.at && ev.order > before.order));
         before = ev;
         taken++;
     }
     assert(taken == 5000);
-    events_fini(&e);
+    event_queue_fini(&e);
 }
 
 static void
@@ -121,23 +120,27 @@ test_wire(void)
                        .p = 0.25 };
     struct fault cut = { .kind = FAULT_PARTITION, .who = { .kind = NODES_FIRST, .number = 2 } };
     unsigned arrived = 0;
-    struct wire w;
+    struct sim_latency w;
     struct rng r;
     usec_t delay[2];
 
     rng_init(&r, 1);
-    wire_init(&w, 4);
-    wire_begin(&w, &f);
+    sim_latency_init(&w, 4);
+    sim_latency_begin(&w, &f);
     for (unsigned i = 0; i < 10000; i++) {
-        arrived += wire_datagram(&w, &r, 1, 2, delay);
-        assert(wire_datagram(&w, &r, 2, 1, delay) == 1 && delay[0] >= 200 && delay[0] <= 1000);
+        arrived += sim_latency_datagram(&w, &r, 1, 2, delay);
+        assert(sim_latency_datagram(&w, &r, 2, 1, delay) == 1 && delay[0] >= 200 &&
+               delay[0] <= 1000);
     }
     assert(arrived > 7300 && arrived < 7700);
-    wire_end(&w, &f);
-    wire_begin(&w, &cut);
-    assert(wire_datagram(&w, &r, 0, 1, delay) == 1 && wire_datagram(&w, &r, 2, 3, delay) == 1);
-    assert(wire_datagram(&w, &r, 1, 2, delay) == 0 && wire_datagram(&w, &r, 2, 1, delay) == 0);
-    assert(wire_connect(&w, &r, 0, 3) == WIRE_NEVER && wire_connect(&w, &r, 0, 1) != WIRE_NEVER);
+    sim_latency_end(&w, &f);
+    sim_latency_begin(&w, &cut);
+    assert(sim_latency_datagram(&w, &r, 0, 1, delay) == 1 &&
+           sim_latency_datagram(&w, &r, 2, 3, delay) == 1);
+    assert(sim_latency_datagram(&w, &r, 1, 2, delay) == 0 &&
+           sim_latency_datagram(&w, &r, 2, 1, delay) == 0);
+    assert(sim_latency_connect(&w, &r, 0, 3) == WIRE_NEVER &&
+           sim_latency_connect(&w, &r, 0, 1) != WIRE_NEVER);
 }
 
 /* A planted bug is found, and the smallest run that shows it is small. */
@@ -147,21 +150,21 @@ test_bug(const char *bug, unsigned seeds, unsigned faults)
     for (uint64_t seed = 1; seed <= seeds; seed++) {
         struct plan plan;
         uint64_t keep;
-        struct trial t;
+        struct swim_trial t;
 
         plan_draw(&plan, seed, 0);
         plant(&plan, bug);
         keep = ((uint64_t)1 << plan.count) - 1;
-        trial_run_apart(&t, &plan);
+        swim_trial_run_apart(&t, &plan);
         if (!t.failed) {
             continue;
         }
-        trial_shrink(&plan, &keep);
-        trial_run_apart(&t, &plan);
+        swim_trial_shrink(&plan, &keep);
+        swim_trial_run_apart(&t, &plan);
         printf("members: planted bug '%s' is found by seed %" PRIu64 " and shown by %u faults of "
                "%u nodes: %s\n", bug, seed, plan.count, plan.nodes, t.why);
         if (!t.failed || plan.count > faults) {
-            trial_report(&plan, keep, &t, stderr);
+            swim_trial_report(&plan, keep, &t, stderr);
             fail("the planted bug '%s' needs more than %u faults", bug, faults);
         }
         return;
@@ -187,13 +190,13 @@ static void
 batch_one(unsigned i, void *result, const void *arg)
 {
     const struct batch *b = arg;
-    struct trial *t = result, again;
+    struct swim_trial *t = result, again;
     struct plan plan;
 
     plan_draw(&plan, b->first + i, 0);
-    trial_run(t, &plan, NULL);
+    swim_trial_run(t, &plan, NULL);
     if (i % TWICE == 0 && !t->failed) {
-        trial_run(&again, &plan, NULL);
+        swim_trial_run(&again, &plan, NULL);
         if (again.hash != t->hash) {
             t->failed = true;
             snprintf(t->why, sizeof t->why, "the same seed gave another run");
@@ -206,17 +209,17 @@ show_failure(uint64_t seed)
 {
     struct plan plan;
     uint64_t keep;
-    struct trial t;
+    struct swim_trial t;
 
     plan_draw(&plan, seed, 0);
     keep = ((uint64_t)1 << plan.count) - 1;
-    trial_run_apart(&t, &plan);
+    swim_trial_run_apart(&t, &plan);
     if (t.failed) {
-        trial_report(&plan, keep, &t, stderr);
+        swim_trial_report(&plan, keep, &t, stderr);
         fprintf(stderr, "members: making it smaller\n");
-        trial_shrink(&plan, &keep);
-        trial_run_apart(&t, &plan);
-        trial_report(&plan, keep, &t, stderr);
+        swim_trial_shrink(&plan, &keep);
+        swim_trial_run_apart(&t, &plan);
+        swim_trial_report(&plan, keep, &t, stderr);
     }
     fail("seed %" PRIu64 " failed", seed);
 }
@@ -234,10 +237,10 @@ run_found(void)
 {
     for (size_t i = 0; i < sizeof found / sizeof found[0]; i++) {
         struct plan plan;
-        struct trial t;
+        struct swim_trial t;
 
         plan_draw(&plan, found[i], 0);
-        trial_run_apart(&t, &plan);
+        swim_trial_run_apart(&t, &plan);
         if (t.failed) {
             show_failure(found[i]);
         }
@@ -247,9 +250,9 @@ run_found(void)
 static void
 run_trials(const struct options *o, FILE *page)
 {
-    struct trial *t = calloc(o->trials, sizeof *t);
+    struct swim_trial *t = calloc(o->trials, sizeof *t);
     double *agreed = calloc(o->trials, sizeof *agreed);
-    struct swarm_figures sum = { 0 };
+    struct swim_cluster_figures sum = { 0 };
     uint64_t hash = 0;
 
     if (!t || !agreed) {
@@ -258,7 +261,7 @@ run_trials(const struct options *o, FILE *page)
     for (unsigned i = 0; i < o->trials; i += BATCH) {
         unsigned n = o->trials - i < BATCH ? o->trials - i : BATCH;
         struct batch b = { .first = o->first + i };
-        unsigned died = pool_run(o->gates.jobs, n, sizeof *t, t + i, batch_one, &b);
+        unsigned died = process_pool_run(o->gates.jobs, n, sizeof *t, t + i, batch_one, &b);
 
         for (unsigned k = i; k < i + n; k++) {
             if (t[k].failed || k == i + died) {
@@ -293,7 +296,7 @@ static int
 run_one(struct options *o)
 {
     struct plan plan, kept;
-    struct trial t;
+    struct swim_trial t;
 
     plan_draw(&plan, o->plan.seed, o->nodes);
     if (o->bug) {
@@ -310,9 +313,9 @@ run_one(struct options *o)
         kept.joining = kept.codec = false;
     }
     kept.until = o->until;
-    trial_run(&t, &kept, o->trace ? stdout : NULL);
+    swim_trial_run(&t, &kept, o->trace ? stdout : NULL);
     if (t.failed) {
-        trial_report(&kept, o->keep & (((uint64_t)1 << plan.count) - 1), &t, stderr);
+        swim_trial_report(&kept, o->keep & (((uint64_t)1 << plan.count) - 1), &t, stderr);
     }
     printf("members: seed %" PRIu64 ", %u nodes, %u faults: %s, agreed after %.2f s, hash %016"
            PRIx64 "\n", kept.seed, kept.nodes, kept.count, t.failed ? "FAILED" : "ok", t.agreed,
@@ -454,7 +457,7 @@ main(int argc, char **argv)
     size_t size = 0;
 
     (void)argc;
-    o.gates.jobs = pool_jobs();
+    o.gates.jobs = process_pool_jobs();
     if (getenv("SOAK_SECONDS")) {
         o.first = (uint64_t)getpid() << 16; /* a soak shall not repeat itself */
     }
@@ -478,7 +481,7 @@ main(int argc, char **argv)
         return 0; /* figures are the same each time */
     }
     if (FIGURES || o.gates.full || o.gates.only) {
-        gates_run(&o.gates);
+        swim_metrics_run(&o.gates);
     }
     if (o.gates.page) {
         page_close(o.gates.page, o.page, &text, &size);

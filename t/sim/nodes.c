@@ -1,33 +1,30 @@
 /*
- * nodes.c - whole nodes by the dozen in one process, on simulated wires and clocks, from a seed.
+ * nodes.c - simulates a cluster of complete nodes in one process, deterministically from a seed.
  *
- * Each seed draws a plan (troubles.h): how many nodes and users, how many copies of a key and at
- * which level writes are answered, what goes wrong and when.  What must hold all the same:
+ * Each seed generates a plan (fault_plan.h): nodes, clients, replicas, write level and faults.
+ * Invariants:
  *
- *   - a cache may miss, and never lies: what is read, deleted, overwritten, flushed and
- *     acknowledged, and what may be lost at which level (verdict.h)
- *   - a command has its effect once, whoever asks again and whoever answers; it leaves the node
- *     that the user asked, and no other
- *   - answers come in order, belong to their requests, and come in time
- *   - queues keep to their bounds
- *   - when nothing goes wrong any more all nodes agree on the ring, hold each other for alive, have
- *     their links in use, and what is written through any is read through any
- *   - one seed gives one run, to the byte
+ * - Replies and data loss stay within the guarantees of the write level (history_check.h).
+ * - A command takes effect once, even if retried. Only the client's node forwards it.
+ * - Replies match their requests and arrive in order and in time.
+ * - Queues stay within their limits.
+ * - After the last fault all nodes agree on the ring, see each other alive and use their links. A
+ *   write through any node is readable through any other.
+ * - The same seed gives the same run.
  *
- * Counted, and no failure: a flush_all says OK although a living node was taken for dead.
+ * A flush_all that replies OK while a live node is declared dead is counted, but is no failure.
  *
  * usage: nodes [--seed N] [--seeds N] [--nodes N] [--users N] [--keys N] [--until SECONDS]
  *              [--skip N,N] [--cut SECONDS] [--cuts] [--plant WORD] [--plan] [--trace]
  *              [--watch KEY] [--shrink | --hunt | --planted [--page FILE]]
  *
- * --cuts draws plans of network partitions (cuts.c) instead of mixed faults; a run without
- * arguments does both.  --shrink leaves out of a failing run what it does not need; --hunt runs
- * each seed in a process of its own and says which fail; --planted looks for the first seed that
- * finds each planted bug (plant.h).  Without arguments: the seeds of t/sim/seeds, the planted bugs
- * by the seeds that are known to find them, and 600 seeds or what there is time for; with
- * SIM_SECONDS in the environment as many as there is time for in it.
+ * --cuts generates network partitions (partition_plan.c) instead of mixed faults; the default does
+ * both. --shrink minimizes a failing run. --hunt runs each seed in its own process and lists the
+ * failures. --planted finds the first seed that detects each mutant (mutants.h). The default runs
+ * t/sim/seeds, the mutants with their known seeds, and 600 seeds as time allows. SIM_SECONDS in the
+ * environment runs seeds for that long.
  */
-#include "hunt.h"
+#include "cluster/seed_search.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,24 +37,24 @@
 
 /* Keeps a change of the wish if the run still fails. */
 static bool
-shrink_try(struct wish *w, const struct wish *other)
+shrink_try(struct run_options *w, const struct run_options *other)
 {
-    if (!wish_fails(other, other->seed, NULL)) {
+    if (!run_options_fails(other, other->seed, NULL)) {
         return false;
     }
     *w = *other;
-    printf("still fails: %s\n", wish_text(w, w->seed));
+    printf("still fails: %s\n", run_options_text(w, w->seed));
     return true;
 }
 
 static void
-shrink_numbers(struct wish *w)
+shrink_numbers(struct run_options *w)
 {
     struct plan p;
 
-    wish_plan(w, w->seed, &p);
+    run_options_plan(w, w->seed, &p);
     for (double cut = (double)p.until / 2e6; cut > 0.05; cut /= 2) {
-        struct wish other = *w;
+        struct run_options other = *w;
 
         other.cut = cut;
         if (!shrink_try(w, &other)) {
@@ -65,7 +62,7 @@ shrink_numbers(struct wish *w)
         }
     }
     for (unsigned n = p.users / 2; n > 0; n /= 2) {
-        struct wish other = *w;
+        struct run_options other = *w;
 
         other.users = n;
         if (!shrink_try(w, &other)) {
@@ -73,7 +70,7 @@ shrink_numbers(struct wish *w)
         }
     }
     for (unsigned n = p.depth / 2; n > 0; n /= 2) {
-        struct wish other = *w;
+        struct run_options other = *w;
 
         other.depth = n;
         if (!shrink_try(w, &other)) {
@@ -84,18 +81,18 @@ shrink_numbers(struct wish *w)
 
 /* Leaves out what is not needed for the failure. */
 static int
-shrink(struct wish *w)
+shrink(struct run_options *w)
 {
-    struct wish other;
+    struct run_options other;
     struct plan p;
 
     w->quiet = true;
     w->trace = w->plan = false;
-    if (!wish_fails(w, w->seed, NULL)) {
+    if (!run_options_fails(w, w->seed, NULL)) {
         printf("seed %" PRIu64 " does not fail\n", w->seed);
         return 1;
     }
-    wish_plan(w, w->seed, &p);
+    run_options_plan(w, w->seed, &p);
     for (unsigned i = p.troubles; i-- > 0;) {
         other = *w;
         other.skip |= 1u << i;
@@ -105,10 +102,10 @@ shrink(struct wish *w)
     other = *w;
     other.large = 0;
     (void)shrink_try(w, &other);
-    printf("repeat with: %s\n", wish_text(w, w->seed));
+    printf("repeat with: %s\n", run_options_text(w, w->seed));
     w->quiet = false;
     w->plan = true;
-    (void)wish_fails(w, w->seed, NULL);
+    (void)run_options_fails(w, w->seed, NULL);
     return 0;
 }
 
@@ -140,18 +137,18 @@ figures_print(const struct run_figures *f, uint64_t seeds, double took)
 
 /* The same seed twice gives the same run. */
 static void
-check_repeat(const struct wish *w, uint64_t seed, uint64_t hash)
+check_repeat(const struct run_options *w, uint64_t seed, uint64_t hash)
 {
     struct run_figures figures = { 0 };
 
-    if (wish_run(w, seed, &figures) != hash) {
+    if (run_options_run(w, seed, &figures) != hash) {
         fprintf(stderr, "nodes: seed %" PRIu64 " gives another run the second time\n", seed);
         exit(1);
     }
 }
 
 static uint64_t
-run_listed(const struct wish *w, const char *path, struct run_figures *figures)
+run_listed(const struct run_options *w, const char *path, struct run_figures *figures)
 {
     FILE *f = fopen(path, "r");
     char line[200];
@@ -159,10 +156,10 @@ run_listed(const struct wish *w, const char *path, struct run_figures *figures)
 
     while (f && fgets(line, sizeof line, f)) {
         if (line[0] >= '0' && line[0] <= '9') {
-            struct wish one = *w;
+            struct run_options one = *w;
 
             one.cuts = strstr(line, " --cuts") != NULL;
-            (void)wish_run(&one, strtoull(line, NULL, 10), figures);
+            (void)run_options_run(&one, strtoull(line, NULL, 10), figures);
             count++;
         }
     }
@@ -173,7 +170,7 @@ run_listed(const struct wish *w, const char *path, struct run_figures *figures)
 }
 
 static int
-run_check(const struct wish *w)
+run_check(const struct run_options *w)
 {
     const char *limit = getenv("SIM_SECONDS");
     const char *top = getenv("top_srcdir");
@@ -184,15 +181,15 @@ run_check(const struct wish *w)
 
     snprintf(path, sizeof path, "%s/t/sim/seeds", top ? top : ".");
     count = run_listed(w, path, &figures);
-    if (hunt_known() != 0) {
+    if (seed_search_known() != 0) {
         return 1;
     }
     for (; seconds() - began < most && (limit || count < SEEDS_DEFAULT); seed++, count++) {
-        struct wish one = *w;
+        struct run_options one = *w;
         uint64_t hash;
 
         one.cuts = seed % 3 == 0;
-        hash = wish_run(&one, seed, &figures);
+        hash = run_options_run(&one, seed, &figures);
         if (seed % 50 == 1) {
             check_repeat(&one, seed, hash);
         }
@@ -202,16 +199,16 @@ run_check(const struct wish *w)
 }
 
 static int
-run_wish(const struct wish *w)
+run_wish(const struct run_options *w)
 {
     double began = seconds();
     struct run_figures figures = { 0 };
 
     for (uint64_t seed = w->seed; seed < w->seed + w->seeds; seed++) {
-        uint64_t hash = wish_run(w, seed, &figures);
+        uint64_t hash = run_options_run(w, seed, &figures);
 
         if (w->seeds == 1) {
-            struct wish again = *w;
+            struct run_options again = *w;
 
             again.plan = again.trace = false;
             check_repeat(&again, seed, hash);
@@ -224,12 +221,12 @@ run_wish(const struct wish *w)
 
 /* -- the command line -------------------------------------------------------------------------- */
 
-static enum planted
+static enum mutant
 planted_find(const char *word)
 {
-    for (unsigned i = 0; i < PLANTS; i++) {
-        if (strcmp(word, planted_word((enum planted)i)) == 0) {
-            return (enum planted)i;
+    for (unsigned i = 0; i < MUTANTS; i++) {
+        if (strcmp(word, mutant_word((enum mutant)i)) == 0) {
+            return (enum mutant)i;
         }
     }
     fprintf(stderr, "nodes: no bug is called '%s'\n", word);
@@ -254,7 +251,7 @@ struct task {
 };
 
 static void
-wish_flag(struct wish *w, struct task *t, const char *name)
+wish_flag(struct run_options *w, struct task *t, const char *name)
 {
     static const char *const names[] = { "--plan",   "--trace", "--fixed", "--cuts",
                                          "--shrink", "--hunt",  "--planted" };
@@ -272,7 +269,7 @@ wish_flag(struct wish *w, struct task *t, const char *name)
 }
 
 static bool
-wish_value(struct wish *w, const char *name, char *value)
+wish_value(struct run_options *w, const char *name, char *value)
 {
     double n = value ? strtod(value, NULL) : 0;
 
@@ -307,7 +304,7 @@ wish_value(struct wish *w, const char *name, char *value)
 int
 main(int argc, char **argv)
 {
-    struct wish w = { .seed = 1, .seeds = 1, .watch = -1, .large = UINT32_MAX };
+    struct run_options w = { .seed = 1, .seeds = 1, .watch = -1, .large = UINT32_MAX };
     struct task t = { 0 };
 
     for (int i = 1; i < argc; i++) {
@@ -327,10 +324,10 @@ main(int argc, char **argv)
         return run_check(&w);
     }
     if (t.planted) {
-        return hunt_planted(t.page) != 0;
+        return seed_search_planted(t.page) != 0;
     }
     if (t.hunt) {
-        return hunt_seeds(&w) != 0;
+        return seed_search_seeds(&w) != 0;
     }
     return t.shrink ? shrink(&w) : run_wish(&w);
 }

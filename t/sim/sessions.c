@@ -1,21 +1,18 @@
 /*
- * sessions.c - many clients talk to one node in virtual time, and a model knows every answer.
+ * sessions.c - runs many clients against one node in virtual time and checks every reply.
  *
- * Each client sends random pipelines in one of the protocols, cut at random, and reads its answers
- * as slowly as chance has it; some hang up in the middle.  After each turn the bytes that the
- * session queued are compared with what the model says, and again when they arrive, since a value
- * that is sent from the slab must not change meanwhile.  There is memory enough, so nothing is
- * evicted and the model is exact.
+ * Clients send random pipelines, split at random, and read at random speeds. Some disconnect early.
+ * Replies are compared with a model when queued and again on arrival, because a value sent from a
+ * slab must not change in between. Nothing is evicted, so the model is exact.
  *
- * What can be executed without an answer (noreply, quiet) uses keys of the client's own and no
- * expiry: so it does not matter when the model hears of it.  For the same reason everybody is idle
- * when flush_all is sent.
+ * Commands without a reply (noreply, quiet) use private keys and no expiry, so their timing does
+ * not matter to the model. For the same reason all clients are idle during flush_all.
  *
  * usage: sessions [first seed [how many]]
  */
 #include "base/rng.h"
 #include "drive.h"
-#include "talk.h"
+#include "session/session_script.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -95,8 +92,8 @@ client_write(struct sim *s, struct client *c, unsigned how_many)
         struct ask *o = &c->asked[(c->first + c->count) % ASKED_MAX];
         size_t before = c->out.len;
 
-        talk_random(o, &s->rng, &s->model, (unsigned)(c - s->client), c->binary);
-        talk_write(&c->out, o);
+        session_script_random(o, &s->rng, &s->model, (unsigned)(c - s->client), c->binary);
+        session_script_write(&c->out, o);
         c->written += c->out.len - before;
         o->end = c->written;
         c->count++;
@@ -113,7 +110,7 @@ client_fresh(const struct client *c, struct buf *ret)
     int count = session_tx(c->drive.session, iov, SPANS);
 
     if (got > skip) {
-        talk_need(buf_add(ret, c->drive.got.ptr + skip, got - skip));
+        session_script_need(buf_add(ret, c->drive.got.ptr + skip, got - skip));
         skip = 0;
     } else {
         skip -= got;
@@ -121,7 +118,7 @@ client_fresh(const struct client *c, struct buf *ret)
     for (int i = 0; i < count; i++) {
         size_t n = skip < iov[i].iov_len ? skip : iov[i].iov_len;
 
-        talk_need(buf_add(ret, (char *)iov[i].iov_base + n, iov[i].iov_len - n));
+        session_script_need(buf_add(ret, (char *)iov[i].iov_base + n, iov[i].iov_len - n));
         skip -= n;
     }
 }
@@ -147,7 +144,7 @@ client_waits(struct sim *s, const struct client *c, const struct ask *o, size_t 
     if (fresh_len > 0) {
         return false;
     }
-    if (!talk_is_private(o->kind) || o->kind == K_MULTI || o->end > c->read) {
+    if (!session_script_is_private(o->kind) || o->kind == K_MULTI || o->end > c->read) {
         return true;
     }
     /* A quiet hit would be heard. */
@@ -369,7 +366,7 @@ main(int argc, char **argv)
     if (argc > 2) {
         count = strtoull(argv[2], NULL, 0);
     }
-    talk_init();
+    session_script_init();
     for (uint64_t seed = first; seed < first + count; seed++) {
         commands += sim_run(seed);
     }

@@ -1,0 +1,233 @@
+/*
+ * transitions.c - applies one state transition: gossip, a fault or a worker step.
+ */
+#include "workers.h"
+#include <assert.h>
+#include <stdlib.h>
+
+/* -- gossip ------------------------------------------------------------------------------------ */
+
+static bool
+do_talk(struct world *w, int i, int j)
+{
+    const struct node *from = w->node[i], *was = w->node[j];
+    struct gossip_message m[MODEL_NODES + 1];
+    struct swim swim = was->swim;
+    size_t count = ring_entries_count(from->control.ops);
+    bool news = swim_model_gossip(&from->swim, &swim);
+
+    if (!news && from->control.digest == was->control.digest && was->control.joined) {
+        return false;
+    }
+    for (size_t k = 0; k < count; k++) {
+        m[k] = (struct gossip_message){ .kind = GOSSIP_RING,
+                                        .op = *ring_entries_at(from->control.ops, k) };
+    }
+    world_own(w, j)->swim = swim;
+    node_hear(w, j, i, true, m, count);
+    return true;
+}
+
+/* agree_ask() */
+static bool
+do_ask(struct world *w, int i, int j)
+{
+    const struct membership *c = &w->node[i]->control;
+    const struct ring_entry *own = ring_entries_find(c->ops, c->self.id);
+    struct gossip_message m[2] = { { .kind = GOSSIP_AGREE, .seq = 1, .ring_digest = c->digest },
+                                   { .kind = GOSSIP_RING } };
+    const struct membership *theirs = &w->node[j]->control;
+
+    if (c->agreed || w->node[i]->swim.info[j].id == 0 ||
+        w->node[i]->swim.state[j] != MEMBER_ALIVE ||
+        w->agreed[j][i] == c->digest ||
+        (theirs->questioner.port == i + 1 && theirs->question.ring_digest == c->digest)) {
+        return false;
+    }
+    for (size_t k = 0; k < c->agree_count; k++) {
+        if (((const node_id *)c->agreed_by.items)[k] == MODEL_ID + (unsigned)j) {
+            return false;
+        }
+    }
+    if (own) {
+        m[1].op = *own;
+    }
+    node_hear(w, j, i, false, m, own ? 2 : 1);
+    return true;
+}
+
+static bool
+do_agreed(struct world *w, int i, int j)
+{
+    struct gossip_message m = { .kind = GOSSIP_AGREED, .seq = 1, .ring_digest = w->agreed[i][j] };
+
+    if (m.ring_digest == 0) {
+        return false;
+    }
+    w->agreed[i][j] = 0;
+    node_hear(w, j, i, false, &m, 1);
+    return true;
+}
+
+/* Node i answers the poll of node j: membership_majority_received() */
+static bool
+do_pong(struct world *w, int i, int j)
+{
+    const struct membership *c = &w->node[j]->control;
+
+    if (c->majority == MEMBERSHIP_MAJORITY_YES || c->swim->info[i].id == 0 ||
+        membership_list_has(&c->polled, c->polled.count, MODEL_ID + (unsigned)i)) {
+        return false;
+    }
+    node_hear(w, j, i, false, &(struct gossip_message){ .kind = GOSSIP_ACK }, 1);
+    return true;
+}
+
+/* -- faults ------------------------------------------------------------------------------------ */
+
+static bool
+do_end(struct world *w, int i)
+{
+    struct node *n = world_own(w, i);
+
+    node_end(n);
+    w->cut_off[i] = w->doubts[i] = false;
+    for (int k = 0; k < 2; k++) {
+        if (w->wait[k].version != 0 && w->wait[k].by == i) {
+            w->wait[k] = (struct commit_wait){ 0 };
+        }
+    }
+    world_forget(w, i);
+    return true;
+}
+
+static bool
+do_start(struct world *w, int i)
+{
+    w->left.starts--;
+    for (int j = 0; j < MODEL_NODES; j++) { /* link_down() */
+        for (unsigned k = 0; k < model.workers; k++) {
+            struct track *t = &world_own(w, j)->track[k][i];
+
+            t->paged = false;
+            t->page = 0;
+            t->gap = false; /* link_up() */
+        }
+    }
+    node_start(w, i, false);
+    return true;
+}
+
+static bool
+do_bury(struct world *w, int i, int j)
+{
+    const struct node *n = w->node[i];
+
+    if (n->swim.info[j].id == 0 || n->swim.state[j] != MEMBER_ALIVE ||
+        (w->node[j]->runs && w->left.burials == 0)) {
+        return false;
+    }
+    w->left.burials -= w->node[j]->runs;
+    swim_model_declare_dead(&world_own(w, i)->swim, j);
+    node_control(w, i);
+    if (w->node[j]->runs) {
+        w->cut_off[j] = true;
+        world_forget(w, j);
+    }
+    world_doubt(w, i);
+    return true;
+}
+
+/* The answers to its poll are late: majority_judge() */
+static bool
+do_timeout(struct world *w, int i)
+{
+    struct membership *c;
+
+    if (w->left.timeouts == 0 || w->node[i]->control.majority != MEMBERSHIP_MAJORITY_POLLING) {
+        return false;
+    }
+    w->left.timeouts--;
+    c = &world_own(w, i)->control;
+    c->majority = MEMBERSHIP_MAJORITY_NO;
+    c->view_stale = true;
+    node_control(w, i);
+    return true;
+}
+
+static bool
+do_rest(struct world *w, int i, bool for_good)
+{
+    struct membership_out out;
+    struct node *n = world_own(w, i);
+
+    w->left.rests--;
+    membership_leave(&n->control, for_good, world_time(w), &out);
+    if (out.view) {
+        struct sight *s = calloc(1, sizeof *s);
+
+        assert(s);
+        s->view = out.view;
+        sight_use(&n->made, s);
+    }
+    node_control(w, i);
+    return true;
+}
+
+bool
+transition_apply(struct world *w, struct transition m)
+{
+    const struct node *n = w->node[m.i];
+    bool both = n->runs && w->node[m.j]->runs;
+
+    switch ((enum move_kind)m.kind) {
+    case MOVE_TALK:
+        return both && do_talk(w, m.i, m.j);
+    case MOVE_ASK:
+        return both && do_ask(w, m.i, m.j);
+    case MOVE_AGREED:
+        return w->node[m.j]->runs && do_agreed(w, m.i, m.j);
+    case MOVE_ADOPT:
+        return n->runs && worker_look(w, m.i, m.w);
+    case MOVE_SWEEP:
+        return n->runs && worker_sweep(w, m.i);
+    case MOVE_EFFECT:
+        return worker_hear(w, m.i, m.j, m.w);
+    case MOVE_GIVE_UP:
+        return worker_give_up(w, m.i, m.j, m.w);
+    case MOVE_PULL:
+        return n->runs && worker_pull(w, m.i, m.j, m.w);
+    case MOVE_PAGE:
+        return n->runs && worker_page(w, m.i, m.j, m.w);
+    case MOVE_EXIT:
+        return n->runs && n->control.left && do_end(w, m.i);
+    case MOVE_MISS:
+        return both == false && n->runs && w->node[m.j]->run > 0 && do_bury(w, m.i, m.j);
+    case MOVE_GAP:
+        return both && worker_tell_gap(w, m.i, m.j, m.w);
+    case MOVE_OFFER:
+        return n->runs && worker_offer(w, m.i);
+    case MOVE_VERDICT:
+        return n->runs && worker_verdict(w, m.i);
+    case MOVE_PONG:
+        return both && do_pong(w, m.i, m.j);
+    case MOVE_TIMEOUT:
+        return n->runs && do_timeout(w, m.i);
+    case MOVE_WRITE:
+        return n->runs && worker_write(w, m.i, m.w, m.j);
+    case MOVE_KILL:
+        return n->runs && w->left.kills > 0 && (w->left.kills--, do_end(w, m.i));
+    case MOVE_START:
+        return !n->runs && w->left.starts > 0 && do_start(w, m.i);
+    case MOVE_BURY:
+        return both && do_bury(w, m.i, m.j);
+    case MOVE_REST:
+        return n->runs && w->left.rests > 0 && !n->control.leaving && do_rest(w, m.i, m.j);
+    case MOVE_DROP:
+        return both && w->left.drops > 0 && n->track[m.w][m.j].flights > 0 &&
+               (w->left.drops--, worker_drop(w, m.i, m.j, m.w), true);
+    case MOVES:
+        break;
+    }
+    return false;
+}

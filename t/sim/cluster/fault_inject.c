@@ -1,0 +1,308 @@
+/*
+ * fault_inject.c - starts and ends the faults of a plan.
+ */
+#include "run_impl.h"
+
+#define HEAL_TIME  (5 * USEC_PER_SEC) /* until links that were cut stand again */
+#define HALT_APART (150 * USEC_PER_MSEC) /* the longest time between two nodes that are stopped */
+#define HALT_TIME  (2 * USEC_PER_SEC)  /* until the last has ended, or is killed */
+
+static void
+paths_trouble(struct run *r, const struct fault *t, unsigned a, unsigned b)
+{
+    struct path *path = &r->paths.path[a][b];
+
+    switch (t->kind) {
+    case FAULT_LOSS:
+        path->loss = t->amount;
+        break;
+    case FAULT_DUPLICATE:
+        path->duplicate = t->amount;
+        break;
+    case FAULT_REORDER:
+        path->reorder = t->amount;
+        break;
+    case FAULT_DELAY:
+        path->delay += t->a == a && t->b == b ? (usec_t)t->amount : 0;
+        break;
+    case FAULT_BLOCK:
+        path->blocks += t->a == a && t->b == b;
+        break;
+    case FAULT_PARTITION:
+        path->blocks += ((t->mask >> a ^ t->mask >> b) & 1) != 0;
+        break;
+    default:
+        break;
+    }
+}
+
+/* Sets what depends on all troubles there are now. */
+static void
+run_set_troubles(struct run *r)
+{
+    r->paths.squeeze = 0;
+    for (unsigned a = 0; a < r->host_count; a++) {
+        r->host[a].slowness = 0;
+        for (unsigned b = 0; b < r->host_count; b++) {
+            r->paths.path[a][b] = (struct path){ .delay = 100, .jitter = 400 };
+        }
+    }
+    for (unsigned i = 0; i < r->plan.troubles; i++) {
+        const struct fault *t = &r->plan.trouble[i];
+
+        if (!r->trouble[i].active) {
+            continue;
+        }
+        for (unsigned a = 0; a < r->host_count; a++) {
+            for (unsigned b = 0; b < r->host_count; b++) {
+                paths_trouble(r, t, a, b);
+            }
+        }
+        if (t->kind == FAULT_SQUEEZE) {
+            r->paths.squeeze = (unsigned)t->amount;
+        } else if (t->kind == FAULT_SLOW) {
+            r->host[t->a].slowness = (usec_t)t->amount;
+        }
+    }
+}
+
+/* True if node a does not receive what b sends, or is stopped. */
+static bool
+host_misses(const struct run *r, unsigned a, unsigned b)
+{
+    return path_is_blocked(&r->paths, b, a) || r->host[a].stopped > 0 || r->host[a].stalled > 0;
+}
+
+/* Records which nodes are cut from which. */
+static void
+run_note_sides(struct run *r)
+{
+    uint32_t cut[SIDES_HOSTS] = { 0 };
+    size_t before = r->history.sides.count;
+
+    for (unsigned a = 0; a < r->host_count; a++) {
+        for (unsigned b = 0; b < r->host_count; b++) {
+            bool apart = a != b && (host_misses(r, a, b) || host_misses(r, b, a));
+
+            cut[a] |= apart ? 1u << b : 0;
+        }
+    }
+    partition_log_cut(&r->history.sides, r->world.now, cut);
+    r->cut_at = r->world.now;
+    if (r->history.sides.count > before) {
+        run_take_inventory(r,
+                           partition_log_are_cut(&r->history.sides) ? "a cut begins" : "it ends");
+    }
+}
+
+/* Notes for how long others cannot be reached. */
+static void
+trouble_note(struct run *r, const struct fault *t)
+{
+    usec_t now = r->world.now, until = now + t->span + HEAL_TIME;
+
+    switch (t->kind) {
+    case FAULT_BLOCK:
+    case FAULT_PARTITION:
+    case FAULT_STOP:
+    case FAULT_STALL:
+        times_add(&r->history.cut, now, until);
+        break;
+    default:
+        break;
+    }
+}
+
+static void
+trouble_begin(void *arg)
+{
+    struct run_trouble *rt = arg;
+    struct run *r = rt->run;
+    const struct fault *t = rt->trouble;
+    struct host *h = &r->host[t->a];
+
+    if (!rt->active) {
+        sim_trace(&r->world, "trouble: %s begins, %u %u %x", fault_word(t->kind), t->a, t->b,
+                  t->mask);
+        rt->times = (unsigned)t->amount;
+        trouble_note(r, t);
+    }
+    rt->active = true;
+    run_set_troubles(r);
+    switch (t->kind) {
+    case FAULT_RESET:
+        tcp_break_any(&r->paths, rng_next(&r->rng));
+        if (--rt->times > 0) {
+            timer_set(&r->world, &rt->begin, r->world.now + t->span / (usec_t)t->amount);
+        }
+        break;
+    case FAULT_STOP:
+        host_stop(h, true);
+        break;
+    case FAULT_STALL:
+        host_stall(h, true);
+        break;
+    case FAULT_CRASH:
+    case FAULT_POWER:
+        history_lose(&r->history, t->a);
+        host_crash(h, t->kind == FAULT_POWER);
+        break;
+    case FAULT_LEAVE:
+        host_leave(h, t->mask & 1);
+        break;
+    case FAULT_JOIN:
+        run_give_keys(r, h);
+        host_start(h);
+        break;
+    default:
+        break;
+    }
+    run_note_sides(r);
+}
+
+static void
+trouble_end(void *arg)
+{
+    struct run_trouble *rt = arg;
+    struct run *r = rt->run;
+    const struct fault *t = rt->trouble;
+    struct host *h = &r->host[t->a];
+
+    timer_stop(&r->world, &rt->begin);
+    timer_stop(&r->world, &rt->end);
+    if (!rt->active) {
+        return;
+    }
+    rt->active = false;
+    sim_trace(&r->world, "trouble: %s ends, %u %u %x", fault_word(t->kind), t->a, t->b, t->mask);
+    if (t->kind == FAULT_STOP) {
+        host_stop(h, false);
+    } else if (t->kind == FAULT_STALL) {
+        host_stall(h, false);
+    } else if (t->kind == FAULT_CRASH || t->kind == FAULT_POWER || t->kind == FAULT_LEAVE) {
+        history_lose(&r->history, t->a); /* once more if it ended before: no harm */
+        host_crash(h, false);
+        host_start(h);
+    }
+    run_set_troubles(r);
+    run_note_sides(r);
+    if (t->kind == FAULT_PARTITION) {
+        mutant_heal(r, t->mask);
+    }
+    run_look_at_ring(r, false);
+}
+
+static void
+outage_start_next(struct run *r)
+{
+    struct host *h = &r->host[r->outage_next++ - 1];
+
+    if (!h->running) {
+        host_start(h);
+    }
+}
+
+/* The next one is told to end; all have time to do so.  Who joined meanwhile goes on. */
+static void
+halt_next(struct run *r)
+{
+    usec_t next = (usec_t)rng_below(&r->rng, HALT_APART);
+
+    host_leave(&r->host[r->halted++], false);
+    timer_set(&r->world, &r->outage,
+              r->world.now + (r->halted < r->plan.nodes ? next : HALT_TIME));
+}
+
+/* True if nothing else goes wrong: then whoever ended in peace has lost nothing. */
+static bool
+halt_is_clean(const struct run *r)
+{
+    for (unsigned i = 0; i < r->plan.troubles; i++) {
+        if (!r->plan.trouble[i].skip) {
+            return false;
+        }
+    }
+    return r->plan.halt;
+}
+
+static void
+outage_go_on(void *arg)
+{
+    struct run *r = arg;
+
+    if (r->plan.halt && r->halted < r->plan.nodes) {
+        halt_next(r);
+        return;
+    }
+    if (r->outage_next == 0) {
+        for (unsigned i = 0; i < (r->plan.halt ? r->plan.nodes : r->host_count); i++) {
+            r->host[i].disk_is_whole = true;
+            if (r->host[i].running || !halt_is_clean(r)) {
+                history_lose(&r->history, i);
+            }
+            host_crash(&r->host[i], r->plan.outage);
+            r->host[i].disk_is_whole = false;
+        }
+        r->outage_next = 1;
+    } else {
+        outage_start_next(r);
+    }
+    if (r->outage_next <= r->plan.nodes) {
+        timer_set(&r->world, &r->outage,
+                  r->world.now + 1 + (usec_t)rng_below(&r->rng, USEC_PER_SEC / 2));
+    }
+}
+
+void
+run_begin_cut(struct run *r)
+{
+    for (unsigned i = 0; r->plan.begins_cut && i < r->plan.troubles; i++) {
+        const struct fault *t = &r->plan.trouble[i];
+
+        if (!t->skip && t->kind == FAULT_PARTITION && t->at == 0) {
+            r->trouble[i] = (struct run_trouble){ .run = r, .trouble = t, .active = true };
+        }
+    }
+    if (r->plan.begins_cut) {
+        run_set_troubles(r);
+        run_note_sides(r);
+    }
+}
+
+void
+run_start_faults(struct run *r)
+{
+    timer_init(&r->outage, outage_go_on, r);
+    if (r->plan.outage || r->plan.halt) {
+        timer_set(&r->world, &r->outage, r->world.now + r->plan.until / 2);
+    }
+    for (unsigned i = 0; i < r->plan.troubles; i++) {
+        const struct fault *t = &r->plan.trouble[i];
+        usec_t span =
+            t->kind == FAULT_LEAVE && t->span < 2 * USEC_PER_SEC ? 2 * USEC_PER_SEC : t->span;
+
+        r->trouble[i] = (struct run_trouble){ .run = r, .trouble = t };
+        timer_init(&r->trouble[i].begin, trouble_begin, &r->trouble[i]);
+        timer_init(&r->trouble[i].end, trouble_end, &r->trouble[i]);
+        if (!t->skip) {
+            timer_set(&r->world, &r->trouble[i].begin, r->world.now + t->at);
+            timer_set(&r->world, &r->trouble[i].end, r->world.now + t->at + span + 1);
+        }
+    }
+}
+
+void
+run_end_faults(struct run *r)
+{
+    if (r->halted > 0 && r->outage_next == 0) {
+        r->halted = r->plan.nodes; /* who was told to end must not do so later */
+        outage_go_on(r);
+    }
+    timer_stop(&r->world, &r->outage);
+    while (r->outage_next > 0 && r->outage_next <= r->plan.nodes) {
+        outage_start_next(r);
+    }
+    for (unsigned i = 0; i < r->plan.troubles; i++) {
+        trouble_end(&r->trouble[i]);
+    }
+}

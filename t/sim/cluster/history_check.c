@@ -1,0 +1,181 @@
+#include "history_check.h"
+#include "../engine/sim_clock.h"
+#include "partition_check.h"
+#include <inttypes.h>
+#include <stdio.h>
+
+static const char *const act_word[ACTS] = { "get",    "gets",    "gat",    "touch",   "set",
+                                            "add",    "replace", "append", "prepend", "cas",
+                                            "delete", "incr",    "flush" };
+static const char *const done_word[] = { "pending",   "unknown",    "ok",
+                                         "not found", "not stored", "exists" };
+
+void
+history_check_print(const struct history *h, unsigned key)
+{
+    for (uint32_t i = 1; i < h->count; i++) {
+        const struct deed *o = &h->op[i];
+
+        if (o->key == key) {
+            fprintf(stderr, "  %6u %-8s %-10s by user %2u at node %u, %.6f to %.6f", i,
+                    act_word[o->act], done_word[o->done], o->user, o->host, (double)o->began / 1e6,
+                    o->ended == HISTORY_NEVER ? -1. : (double)o->ended / 1e6);
+            if (o->executed) {
+                fprintf(stderr, ", executed by %u", o->executor);
+            }
+            for (unsigned k = 0; k < HISTORY_HOSTS; k++) {
+                if (o->held_by >> k & 1) {
+                    fprintf(stderr, " held by %u.%u", k, o->held_run[k]);
+                }
+            }
+            if (o->done == DONE_OK && o->got.exists) {
+                fprintf(stderr, ", got %" PRIu64 " (newest %u)", o->got.value, o->newest);
+            }
+            if (o->act == ACT_CAS) {
+                fprintf(stderr, ", expects %" PRIu64, o->expected.value);
+            }
+            fprintf(stderr, "\n");
+        }
+    }
+    partition_check_print(h, key);
+}
+
+/* -- flush_all --------------------------------------------------------------------------------- */
+
+bool
+history_check_may_be_flushed(const struct history *h, unsigned key)
+{
+    const struct deed *last = &h->op[0];
+
+    for (uint32_t i = 1; i < h->count; i++) {
+        last = h->op[i].key == key && h->op[i].act >= ACT_SET ? &h->op[i] : last;
+    }
+    for (uint32_t i = 1; i < h->count; i++) {
+        const struct deed *f = &h->op[i];
+
+        if (f->act == ACT_FLUSH && f->ended > last->began - VERDICT_FLUSH_BLUR &&
+            (f->done != DONE_OK || f->began - VERDICT_FLUSH_BLUR < last->ended)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The flush_all that a value which was read should not have survived, or 0. */
+static uint32_t
+read_is_flushed(const struct history *h, const struct deed *r)
+{
+    const struct deed *w = &h->op[r->newest];
+
+    if (r->done != DONE_OK || r->act > ACT_GAT || r->newest == 0 || w->ended == HISTORY_NEVER) {
+        return 0;
+    }
+    for (uint32_t i = h->flush_first; i; i = h->key_next[i]) {
+        const struct deed *f = &h->op[i];
+
+        if (f->done == DONE_OK && w->ended < f->began - VERDICT_FLUSH_BLUR && f->ended < r->began &&
+            !times_touch(&h->moved, w->began, r->ended)) {
+            return i;
+        }
+    }
+    return 0;
+}
+
+static void
+check_flush(struct history *h, uint32_t number)
+{
+    const struct deed *r = &h->op[number], *f;
+    uint32_t by = read_is_flushed(h, r);
+
+    if (by == 0) {
+        return;
+    }
+    f = &h->op[by];
+    if (times_touch(&h->apart, f->began, f->ended)) {
+        h->unflushed++;
+        return;
+    }
+    history_check_print(h, r->key);
+    sim_fail(h->world,
+             "key %u: operation %u reads what %u wrote, before flush_all %u (%.6f to %.6f)",
+             r->key, number, r->newest, by, (double)f->began / 1e6, (double)f->ended / 1e6);
+}
+
+/* -- all of it --------------------------------------------------------------------------------- */
+
+/* Who is answered knows that his write is where it is to be. */
+static void
+check_level(const struct history *h, uint32_t number)
+{
+    const struct deed *o = &h->op[number];
+    uint32_t lack = o->owed_to & ~o->had_by;
+
+    /* Who was given up meanwhile, or is cut off, starts over and copies it. */
+    lack = times_touch(&h->cut, o->began, o->ended) ? 0 : lack;
+    for (size_t i = 0; lack != 0 && i < h->losses; i++) {
+        if (h->loss[i].era == o->era && h->loss[i].at > o->began) {
+            lack &= ~(1u << h->loss[i].host);
+        }
+    }
+    if (o->done == DONE_OK && o->owed_to != 0 && h->level == WRITE_LEVEL_QUORUM &&
+        2 * (unsigned)__builtin_popcount(o->had_by) <= h->copies) {
+        history_check_print(h, o->key);
+        sim_fail(h->world, "operation %u is acknowledged, and too few nodes have it", number);
+    }
+    if (o->done == DONE_OK && lack != 0) {
+        history_check_print(h, o->key);
+        sim_fail(h->world, "operation %u is acknowledged, and node %d does not have it", number,
+                 __builtin_ctz(lack));
+    }
+}
+
+static void
+check_key(struct history *h, unsigned key, const struct excuses *x)
+{
+    for (uint32_t i = h->key_first[key]; i; i = h->key_next[i]) {
+        check_level(h, i);
+        check_flush(h, i);
+        partition_check_check(h, i, x->evicts);
+    }
+    /* Where the ring moves the map may forget, and an unknown deed may come late: nothing to learn
+     * from a search that the reads did not tell. */
+    if (h->moved.count == 0 && !linearizability_check(h, key, x)) {
+        history_check_print(h, key);
+        sim_fail(h->world, "key %u: no order of these operations explains the answers", key);
+    }
+}
+
+/* Rows of the operations of each key. */
+static void
+history_sort(struct history *h)
+{
+    h->key_first = sim_alloc(h->keys * sizeof *h->key_first);
+    h->key_next = sim_alloc(h->count * sizeof *h->key_next);
+    for (uint32_t i = h->count; i-- > 1;) {
+        unsigned key = h->op[i].key;
+
+        uint32_t *first = key == KEY_ALL ? &h->flush_first : &h->key_first[key];
+
+        if (key < h->keys || key == KEY_ALL) {
+            h->key_next[i] = *first;
+            *first = i;
+        }
+    }
+}
+
+void
+history_check(struct history *h, const struct excuses *x)
+{
+    history_sort(h);
+    for (uint32_t i = 1; i < h->count; i++) {
+        const struct deed *o = &h->op[i];
+
+        h->checked++;
+        h->hits += o->done == DONE_OK && o->got.exists;
+        h->misses += o->done == DONE_MISS;
+        h->unknown += o->done == DONE_UNKNOWN || o->done == DONE_PENDING;
+    }
+    for (unsigned key = 0; key < h->keys; key++) {
+        check_key(h, key, x);
+    }
+}

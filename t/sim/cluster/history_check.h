@@ -1,0 +1,27 @@
+/*
+ * history_check.h - checks the replies of a cluster against its history.
+ *
+ * For each key:
+ *
+ * - A read returns nothing older than the last acknowledged write. Deleted, overwritten and flushed
+ *   values do not reappear.
+ * - A write acknowledged at level `all` or `quorum` is on all replicas of the key.
+ * - The last acknowledged write is readable after all faults have ended.
+ * - Operations are linearizable while the ring is stable (linearizability.h).
+ *
+ * An acknowledged write may be lost only if no node stores it any more (partition_check.h).
+ *
+ * flush_all uses whole seconds of each node's clock. A write close to it may or may not survive.
+ */
+#pragma once
+#include "linearizability.h"
+
+#define VERDICT_FLUSH_BLUR (2 * USEC_PER_SEC) /* see above */
+
+/* Checks all keys and ends the process if one is wrong. */
+void history_check(struct history *h, const struct excuses *x);
+/* True if a flush_all came at about the time when the key was written last, or its user was not
+ * told that all nodes have flushed: some may have what others have not. */
+bool history_check_may_be_flushed(const struct history *h, unsigned key);
+/* Says on stderr what was done to a key. */
+void history_check_print(const struct history *h, unsigned key);

@@ -1,0 +1,23 @@
+/*
+ * host_disk.h - stores a snapshot of a node's records, which the node loads when it restarts.
+ */
+#pragma once
+#include "base/buf.h"
+#include "base/clock.h"
+
+struct store_ctx;
+
+/* A zeroed struct is an empty disk. */
+struct disk {
+    struct buf floors; /* pairs of a hash and a version: store_next_purged() */
+    struct buf records;
+    struct buf facts; /* of the ring: membership_write_ring() */
+    uint64_t flushed; /* versions up to this one are */
+    usec_t until; /* by the node's clock; 0: it has nothing */
+};
+
+/* Writes all that there is now, in place of what was written before. */
+void disk_write(struct disk *d, struct store_ctx *c, usec_t now);
+/* Merges it into a store that is new. */
+void disk_read(const struct disk *d, struct store_ctx *c);
+void disk_fini(struct disk *d);

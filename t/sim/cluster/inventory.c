@@ -1,0 +1,220 @@
+/*
+ * inventory.c - reads from the stores and disks of all nodes which version of each key they have:
+ * before and after a process ends, and for the report of a failure.
+ */
+#include "partition_check.h"
+#include "proto/record_codec.h"
+#include "run_impl.h"
+#include "store/store.h"
+#include "store/store_replication.h"
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* The newest version of each key. */
+struct holdings {
+    uint64_t *version;
+    unsigned keys;
+};
+
+static void
+holdings_add(const struct holdings *all, struct slice key, uint64_t version)
+{
+    char room[16] = "";
+    unsigned long number;
+
+    if (key.len < 2 || key.len >= sizeof room || key.ptr[0] != 'k') {
+        return;
+    }
+    memcpy(room, key.ptr, key.len);
+    number = strtoul(room + 1, NULL, 10);
+    if (number < all->keys && version > all->version[number]) {
+        all->version[number] = version;
+    }
+}
+
+static void
+add_record(void *arg, const struct store_record *record, uint8_t class_id)
+{
+    (void)class_id;
+    holdings_add(arg, record->key, record->version);
+}
+
+static void
+add_memory(const struct holdings *all, struct host *h)
+{
+    struct holdings to = *all;
+    uint64_t cursor = 0;
+
+    while (!store_scan_kinds(h->upkeep_ctx, &cursor, 1000, STORE_ANY, add_record, &to)) {
+    }
+}
+
+static void
+add_disk(const struct holdings *all, const struct host *h)
+{
+    struct slice rest = slice_of(h->disk.records.ptr, h->disk.records.len);
+    struct record r;
+
+    while (h->has_disk && rest.len > 0) {
+        enum peer_result read = record_codec_read(&rest, &r);
+
+        assert(read == PEER_OK);
+        holdings_add(all, r.key, r.version);
+    }
+}
+
+/* A floor is what a node has of a record that it has evicted. */
+static void
+add_floors(const struct holdings *all, struct host *h)
+{
+    for (unsigned key = 0; key < all->keys; key++) {
+        char text[16];
+        struct slice name = slice_of(text, (size_t)sprintf(text, "k%u", key));
+        unsigned part = (unsigned)(store_hash(name) / (UINT64_MAX / STORE_PARTS + 1)), next = part;
+        uint64_t hash, floor;
+
+        if (store_next_purged(h->upkeep_ctx, &next, &hash, &floor) && next == part + 1) {
+            holdings_add(all, name, floor);
+        }
+    }
+}
+
+static void
+take_version(void *arg, const struct store_record *record, uint8_t class_id)
+{
+    (void)class_id;
+    *(uint64_t *)arg = record->version;
+}
+
+/* The oldest version of a key among the other holders that act; 0 if there are none. */
+static uint64_t
+version_served(struct run *r, const struct host *but, unsigned key)
+{
+    char text[16];
+    struct slice name = slice_of(text, (size_t)sprintf(text, "k%u", key));
+    uint64_t oldest = UINT64_MAX;
+
+    for (struct host *h = r->host; h < r->host + r->host_count; h++) {
+        const struct view *v = h != but && h->running ? atomic_load(&h->node->view) : NULL;
+        uint64_t version = 0;
+
+        if (v && view_acts(v) && view_holds(v, name, store_hash(name))) {
+            store_show(h->upkeep_ctx, store_hash(name), STORE_ANY, take_version, &version);
+            oldest = version < oldest ? version : oldest;
+        }
+    }
+    return oldest == UINT64_MAX ? 0 : oldest;
+}
+
+static void
+gone_add(struct run *r, const struct holdings *left, const struct holdings *had, bool for_now)
+{
+    for (unsigned key = 0; key < had->keys; key++) {
+        if (had->version[key] > left->version[key]) {
+            partition_check_gone(&r->history, &(struct gone){ .key = key,
+                                                              .at = r->world.now,
+                                                              .until = HISTORY_NEVER,
+                                                              .for_now = for_now,
+                                                              .left = left->version[key],
+                                                              .had = had->version[key] });
+        }
+    }
+}
+
+/* True if single nodes end or join more than so often in this run.  An outage of all does not
+ * count: they wait for each other. */
+static bool
+plan_has_churn(const struct plan *p, unsigned more_than)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < p->troubles; i++) {
+        count += !p->trouble[i].skip && p->trouble[i].kind >= FAULT_CRASH;
+    }
+    return count > more_than;
+}
+
+void
+run_on_end(void *arg, struct host *h, bool in_peace)
+{
+    struct run *r = arg;
+    unsigned keys = r->plan.keys;
+    struct holdings left = { .keys = keys }, had = { .keys = keys };
+
+    /* A node that stops in an otherwise healthy cluster has handed its records over. */
+    if (run_current != r || (in_peace && !partition_log_are_apart(&r->history.sides) &&
+                             !plan_has_churn(&r->plan, !r->plan.halt && !r->plan.outage))) {
+        return;
+    }
+    left.version = sim_alloc(keys * sizeof *left.version);
+    had.version = sim_alloc(keys * sizeof *had.version);
+    add_memory(&had, h);
+    if (r->plan.small_memory) {
+        add_floors(&had, h);
+    }
+    for (unsigned key = 0; key < keys; key++) {
+        left.version[key] = version_served(r, h, key);
+    }
+    if (plan_has_churn(&r->plan, 0) || partition_log_are_apart(&r->history.sides)) {
+        gone_add(r, &left, &had, true);
+    }
+    for (unsigned i = 0; i < r->host_count; i++) {
+        if (&r->host[i] != h && r->host[i].running) {
+            add_memory(&left, &r->host[i]);
+        } else {
+            add_disk(&left, &r->host[i]);
+        }
+    }
+    gone_add(r, &left, &had, false);
+    free(left.version);
+    free(had.version);
+}
+
+void
+run_take_inventory(struct run *r, const char *when)
+{
+    unsigned keys = r->plan.keys;
+    uint64_t *version = sim_alloc(r->host_count * keys * sizeof *version);
+
+    for (unsigned i = 0; i < r->host_count; i++) {
+        struct holdings one = { version + i * keys, keys };
+
+        if (r->host[i].running) {
+            add_memory(&one, &r->host[i]);
+        } else {
+            add_disk(&one, &r->host[i]);
+        }
+    }
+    partition_check_inventory(&r->history, when, version);
+}
+
+static void
+print_record(void *arg, const struct store_record *record, uint8_t class_id)
+{
+    (void)class_id;
+    printf("%" PRIx64 "%s%s", record->version & UINT64_C(0xfffffffff), record->tombstone ? "x" : "",
+           (const char *)arg);
+}
+
+void
+run_trace_key(struct run *r)
+{
+    char key[16], verified[] = "", unverified[] = "?";
+    uint64_t hash = store_hash(slice_of(key, (size_t)sprintf(key, "k%d", r->plan.watch)));
+
+    printf("%11.6f key", (double)r->world.now / 1e6);
+    for (unsigned i = 0; i < r->host_count; i++) {
+        const struct view *v = r->host[i].running ? atomic_load(&r->host[i].node->view) : NULL;
+
+        if (v) {
+            printf(" %u%c", i, view_acting(v, slice_of(key, strlen(key)), hash) == v->self ? '='
+                                                                                           : ':');
+            store_show(r->host[i].upkeep_ctx, hash, STORE_VERIFIED, print_record, verified);
+            store_show(r->host[i].upkeep_ctx, hash, STORE_UNVERIFIED, print_record, unverified);
+        }
+    }
+    printf("\n");
+}

@@ -1,0 +1,375 @@
+#include "linearizability.h"
+#include "../engine/sim_clock.h"
+#include <stdlib.h>
+
+#define SEARCH_MAX 400000u /* states of one key */
+
+/* -- what a map would answer ------------------------------------------------------------------- */
+
+static uint64_t
+power(uint32_t n)
+{
+    uint64_t p = 1;
+
+    while (n-- > 0) {
+        p *= VALUE_BASE;
+    }
+    return p;
+}
+
+static bool
+content_eq(struct content a, struct content b)
+{
+    return a.exists == b.exists && (!a.exists || (a.value == b.value && a.len == b.len));
+}
+
+/* What the key holds once the operation had its way. */
+static struct content
+content_after(struct content s, const struct deed *o, uint32_t number)
+{
+    bool counter = key_class(o->key) == KEY_COUNTER;
+
+    switch (o->act) {
+    case ACT_SET:
+    case ACT_ADD:
+    case ACT_REPLACE:
+    case ACT_CAS:
+        return (struct content){ true, counter ? 0 : 1, counter ? o->delta : number };
+    case ACT_APPEND:
+        return (struct content){ true, s.len + 1, s.value * VALUE_BASE + number };
+    case ACT_PREPEND:
+        return (struct content){ true, s.len + 1, number * power(s.len) + s.value };
+    case ACT_INCR:
+        s.value += o->delta;
+        return s;
+    case ACT_DELETE:
+        return (struct content){ 0 };
+    default:
+        return s;
+    }
+}
+
+/* An operation of which nobody knows what became: has its way if it can.  False: that is no change.
+ */
+static bool
+step_unknown(struct content *s, const struct deed *o, uint32_t number, bool strict)
+{
+    struct content before = *s;
+
+    switch (o->act) {
+    case ACT_ADD:
+        if (s->exists && strict) {
+            return false;
+        }
+        break;
+    case ACT_REPLACE:
+    case ACT_APPEND:
+    case ACT_PREPEND:
+    case ACT_INCR:
+        if (!s->exists) {
+            return false;
+        }
+        break;
+    case ACT_CAS:
+        if (!content_eq(*s, o->expected)) {
+            return false;
+        }
+        break;
+    default:
+        break;
+    }
+    *s = content_after(*s, o, number);
+    return !content_eq(before, *s);
+}
+
+/* The same if it was done, and is known to have been. */
+static bool
+step_done(struct content *s, const struct deed *o, uint32_t number, bool strict)
+{
+    switch (o->act) {
+    case ACT_SET:
+        break;
+    case ACT_ADD:
+        if (s->exists && strict) {
+            return false;
+        }
+        break;
+    case ACT_CAS:
+        if (!content_eq(*s, o->expected)) {
+            return false;
+        }
+        break;
+    case ACT_GET:
+    case ACT_GETS:
+    case ACT_GAT:
+        return content_eq(*s, o->got);
+    case ACT_INCR:
+        if (!s->exists || s->value + o->delta != o->got.value) {
+            return false;
+        }
+        break;
+    default:
+        if (!s->exists) {
+            return false;
+        }
+        break;
+    }
+    *s = content_after(*s, o, number);
+    return true;
+}
+
+/* True if the map may answer so; changes it as it would. */
+static bool
+step(struct content *s, const struct deed *o, uint32_t number, bool strict)
+{
+    if (o->act == ACT_FLUSH) {
+        bool was = s->exists;
+
+        *s = (struct content){ 0 };
+        return was;
+    }
+    if (o->done == DONE_OK) {
+        return step_done(s, o, number, strict);
+    }
+    if (o->done == DONE_EXISTS) {
+        return s->exists && !content_eq(*s, o->expected);
+    }
+    if (o->done == DONE_NOT_STORED && o->act == ACT_ADD) {
+        return s->exists;
+    }
+    if (o->done != DONE_MISS && o->done != DONE_NOT_STORED) {
+        return step_unknown(s, o, number, strict);
+    }
+    if (s->exists && strict) {
+        return false;
+    }
+    *s = (struct content){ 0 };
+    return true;
+}
+
+/* -- the search -------------------------------------------------------------------------------- */
+
+struct entry {
+    struct entry *next, *prev;
+    struct entry *end; /* of a beginning; NULL: this is an end */
+    uint32_t number;
+    usec_t at;
+};
+
+/* States that were tried: hashes of (operations done, content). */
+struct tried {
+    uint64_t *slot;
+    size_t size, count;
+};
+
+struct search {
+    struct history *h;
+    const struct excuses *excuses;
+    struct entry *entry; /* [2 * count] in the order of time */
+    size_t count;
+    struct entry head;
+    struct tried tried;
+    struct undo {
+        struct entry *e;
+        struct content s;
+    } * undo;
+    size_t depth;
+};
+
+static uint64_t
+mix(uint64_t x)
+{
+    x = (x ^ x >> 31) * UINT64_C(0x7fb5d329728ea185);
+    x = (x ^ x >> 27) * UINT64_C(0x81dadef4bc2dd44d);
+    return x ^ x >> 33;
+}
+
+/* True if it is new. */
+static bool
+tried_add(struct tried *t, uint64_t hash)
+{
+    hash += hash == 0;
+    if (2 * t->count >= t->size) {
+        struct tried more = { .size = t->size ? 2 * t->size : 256 };
+
+        more.slot = sim_alloc(more.size * sizeof *more.slot);
+        for (size_t i = 0; i < t->size; i++) {
+            if (t->slot[i]) {
+                (void)tried_add(&more, t->slot[i]);
+            }
+        }
+        free(t->slot);
+        *t = more;
+    }
+    for (size_t i = hash & (t->size - 1);; i = (i + 1) & (t->size - 1)) {
+        if (t->slot[i] == hash) {
+            return false;
+        }
+        if (t->slot[i] == 0) {
+            t->slot[i] = hash;
+            t->count++;
+            return true;
+        }
+    }
+}
+
+static void
+entry_unlink(struct entry *e)
+{
+    e->prev->next = e->next;
+    if (e->next) {
+        e->next->prev = e->prev;
+    }
+}
+
+static void
+entry_relink(struct entry *e)
+{
+    e->prev->next = e;
+    if (e->next) {
+        e->next->prev = e;
+    }
+}
+
+/* True if an order exists, or if it takes too long to tell. */
+static bool
+search_run(struct search *s)
+{
+    struct content now = { 0 };
+    struct entry *e = s->head.next;
+    uint64_t done = 0;
+
+    while (e) {
+        const struct deed *o = &s->h->op[e->number];
+        struct content next = now;
+
+        if (e->end) {
+            uint64_t with = done ^ mix(e->number);
+
+            if (step(&next, o, e->number, !s->excuses->loses)) {
+                uint64_t state =
+                    mix(with + mix(next.exists + 2 * (uint64_t)next.len) + mix(next.value));
+                if (tried_add(&s->tried, state)) {
+                    s->undo[s->depth++] = (struct undo){ e, now };
+                    entry_unlink(e);
+                    entry_unlink(e->end);
+                    now = next;
+                    done = with;
+                    e = s->head.next;
+                    continue;
+                }
+            }
+            e = e->next;
+            continue;
+        }
+        if (e->at == HISTORY_NEVER) {
+            return true; /* all that must have happened did */
+        }
+        if (s->tried.count > SEARCH_MAX) {
+            s->h->undecided++;
+            return true;
+        }
+        if (s->depth == 0) {
+            return false;
+        }
+        s->depth--;
+        e = s->undo[s->depth].e;
+        now = s->undo[s->depth].s;
+        done ^= mix(e->number);
+        entry_relink(e->end);
+        entry_relink(e);
+        e = e->next;
+    }
+    return true;
+}
+
+static int
+entry_compare(const void *a, const void *b)
+{
+    const struct entry *x = a, *y = b;
+
+    if (x->at != y->at) {
+        return x->at < y->at ? -1 : 1;
+    }
+    /* Of one moment: beginnings first, that is the generous side. */
+    if (!x->end != !y->end) {
+        return x->end ? -1 : 1;
+    }
+    return x->number < y->number ? -1 : x->number > y->number;
+}
+
+/* True if the operation says something of its key, or may change it. */
+static bool
+op_matters(const struct deed *o, const struct excuses *x)
+{
+    bool reads = o->act <= ACT_TOUCH;
+
+    if (o->done == DONE_UNKNOWN || o->done == DONE_PENDING) {
+        return !reads;
+    }
+    if (!reads || o->done != DONE_MISS) {
+        return true;
+    }
+    return !x->loses && !x->doubts && !(x->forgets && o->is_plain);
+}
+
+static void
+search_add(struct search *s, uint32_t number, usec_t ended)
+{
+    struct entry *e = &s->entry[2 * s->count++];
+
+    e[0] = (struct entry){ .number = number, .at = s->h->op[number].began, .end = &e[1] };
+    e[1] = (struct entry){ .number = number, .at = ended };
+}
+
+/* Makes the entries of a key. */
+static void
+search_fill(struct search *s, unsigned key)
+{
+    struct history *h = s->h;
+    struct entry *last = &s->head, **end_of;
+
+    s->count = 0;
+    for (uint32_t i = h->key_first[key]; i; i = h->key_next[i]) {
+        if (op_matters(&h->op[i], s->excuses)) {
+            search_add(s, i, h->op[i].ended);
+        }
+    }
+    for (uint32_t i = h->flush_first; i; i = h->key_next[i]) {
+        search_add(s, i, HISTORY_NEVER);
+    }
+    qsort(s->entry, 2 * s->count, sizeof *s->entry, entry_compare);
+    end_of = sim_alloc(h->count * sizeof *end_of);
+    for (size_t i = 2 * s->count; i-- > 0;) {
+        struct entry *e = &s->entry[i];
+
+        if (e->end) {
+            e->end = end_of[e->number];
+        } else {
+            end_of[e->number] = e;
+        }
+    }
+    for (size_t i = 0; i < 2 * s->count; i++) {
+        last->next = &s->entry[i];
+        s->entry[i].prev = last;
+        last = &s->entry[i];
+    }
+    last->next = NULL;
+    free(end_of);
+}
+
+bool
+linearizability_check(struct history *h, unsigned key, const struct excuses *x)
+{
+    struct search s = { .h = h, .excuses = x };
+    bool fine;
+
+    s.entry = sim_alloc(2 * h->count * sizeof *s.entry);
+    s.undo = sim_alloc(h->count * sizeof *s.undo);
+    search_fill(&s, key);
+    fine = search_run(&s);
+    free(s.entry);
+    free(s.undo);
+    free(s.tried.slot);
+    return fine;
+}

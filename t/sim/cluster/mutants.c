@@ -1,0 +1,304 @@
+#include "mutants.h"
+#include "cluster/view.h"
+#include "membership/membership_impl.h"
+#include "node/replication/replica_apply.h"
+#include "node/replication/replica_wait.h"
+#include "node/replication/replicate.h"
+#include "node/replication/request_dedup.h"
+#include "node/replication/resync.h"
+#include "run_impl.h"
+#include "store/store.h"
+#include "store/store_replication.h"
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+static const struct {
+    const char *word, *text;
+} plants[MUTANTS] = {
+    [MUTANT_NOTHING] = { "nothing", "nothing" },
+    [MUTANT_SWAP] = { "swap", "two answers of one frame change places" },
+    [MUTANT_DROP] = { "drop", "a frame of commands is lost, and its connection lives on" },
+    [MUTANT_TWICE] = { "twice", "a frame of commands comes twice" },
+    [MUTANT_FORGET] = { "forget", "a write is acknowledged and not done" },
+    [MUTANT_UNDELETED] = { "undeleted", "a delete is acknowledged and not done" },
+    [MUTANT_UNFLUSHED] = { "unflushed", "a flush_all is acknowledged and not done" },
+    [MUTANT_STALE] = { "stale", "an answer comes again, in place of the next one" },
+    [MUTANT_SILENT] = { "silent", "answers are lost" },
+    [MUTANT_UNTOLD] = { "untold", "an effect is not told to the others that hold the key" },
+    [MUTANT_HASTY] = { "hasty", "a node acts before the others agree" },
+    [MUTANT_NAMELESS] = { "nameless", "a command that is sent again is not known again" },
+    [MUTANT_UNBURIED] = { "unburied", "tombstones are forgotten at once" },
+    [MUTANT_DEPOSED] = { "deposed", "who acts for a key takes the word of who did before" },
+    [MUTANT_EARLY] = { "early", "an answer does not wait for the copies that its level asks for" },
+    [MUTANT_HALF] = { "half", "copying ends before all pages were read" },
+    [MUTANT_TRUSTING] = { "trusting", "a node that was away takes what it holds for current" },
+    [MUTANT_CONTENT] = { "content", "a node does not ask for what it was taken to have" },
+    [MUTANT_DROPPED] = { "dropped", "one side drops its records when a partition ends" },
+};
+
+const char *
+mutant_word(enum mutant p)
+{
+    return plants[p].word;
+}
+
+const char *
+mutant_text(enum mutant p)
+{
+    return plants[p].text;
+}
+
+bool
+mutant_needs_cuts(enum mutant p)
+{
+    return p >= MUTANT_DROPPED;
+}
+
+/* -- commands and answers ---------------------------------------------------------------------- */
+
+bool
+mutant_forgets(struct run *run, const struct command *c, const struct item *item, struct reply *r)
+{
+    enum reply_code code = RPL_NOTHING;
+
+    if (!run->talking || run->calm) {
+        return false;
+    }
+    if (run->planted == MUTANT_FORGET && c->op == OP_SET && !item) {
+        code = RPL_STORED;
+    } else if (run->planted == MUTANT_UNDELETED && c->op == OP_DELETE) {
+        code = RPL_DELETED;
+    } else if (run->planted == MUTANT_UNFLUSHED && c->op == OP_FLUSH_ALL) {
+        r->code = RPL_OK;
+        return true;
+    }
+    if (code == RPL_NOTHING || rng_below(&run->rng, 20) > 0) {
+        return false;
+    }
+    r->code = code;
+    return true;
+}
+
+/* Two entries of one frame change places. */
+static bool
+frame_swap(char *bytes, size_t len, const struct peer_frame *f)
+{
+    struct slice body = slice_of(bytes + PEER_HEADER, f->body_len), first, rest, content;
+    struct peer_entry e;
+    char *copy;
+
+    rest = body;
+    if (f->count < 2 || peer_read_entry(&rest, &e, &content) != PEER_OK) {
+        return false;
+    }
+    first = slice_of(body.ptr, (size_t)(rest.ptr - body.ptr));
+    body = rest;
+    if (peer_read_entry(&rest, &e, &content) != PEER_OK) {
+        return false;
+    }
+    body = slice_of(body.ptr, (size_t)(rest.ptr - body.ptr));
+    if (slice_eq(first, body)) {
+        return false;
+    }
+    copy = sim_alloc(len);
+    memcpy(copy, body.ptr, body.len);
+    memcpy(copy + body.len, first.ptr, first.len);
+    memcpy(bytes + PEER_HEADER, copy, first.len + body.len);
+    free(copy);
+    return true;
+}
+
+unsigned
+mutant_frame(struct run *r, char *bytes, size_t len, const struct peer_frame *f)
+{
+    static char kept[256];
+    static size_t kept_len;
+
+    if (!r->talking || r->calm) {
+        return 1;
+    }
+    switch (r->planted) {
+    case MUTANT_SWAP:
+        (void)(f->type == PEER_ANSWERS && frame_swap(bytes, len, f));
+        break;
+    case MUTANT_DROP:
+        return f->type == PEER_COMMANDS && rng_below(&r->rng, 20) == 0 ? 0 : 1;
+    case MUTANT_SILENT:
+        return f->type == PEER_ANSWERS && rng_below(&r->rng, 20) == 0 ? 0 : 1;
+    case MUTANT_TWICE:
+        return f->type == PEER_COMMANDS && rng_below(&r->rng, 5) == 0 ? 2 : 1;
+    case MUTANT_STALE:
+        if (f->type == PEER_ANSWERS && f->count == 1 && f->body_len < sizeof kept) {
+            if (kept_len == f->body_len && rng_below(&r->rng, 4) == 0) {
+                memcpy(bytes + PEER_HEADER, kept, kept_len);
+            }
+            memcpy(kept, bytes + PEER_HEADER, f->body_len);
+            kept_len = f->body_len;
+        }
+        break;
+    default:
+        break;
+    }
+    return 1;
+}
+
+/* -- copies ------------------------------------------------------------------------------------ */
+
+/* True if the bug is there, and strikes this time: once in so many. */
+static bool
+plant_strikes(enum mutant p, unsigned once_in)
+{
+    return run_current && run_current->planted == p && run_current->talking &&
+           rng_below(&run_current->rng, once_in) == 0;
+}
+
+__typeof__(replicate_change) __real_replicate_change, __wrap_replicate_change;
+
+void
+__wrap_replicate_change(struct exec_ctx *x, struct store_txn *t)
+{
+    if (plant_strikes(MUTANT_UNTOLD, 10)) {
+        store_unlock(t);
+    } else {
+        __real_replicate_change(x, t);
+    }
+}
+
+__typeof__(membership_self_step) __real_membership_self_step, __wrap_membership_self_step;
+
+void
+__wrap_membership_self_step(struct membership *c, usec_t now)
+{
+    __real_membership_self_step(c, now);
+    c->agreed = c->agreed || plant_strikes(MUTANT_HASTY, 1);
+}
+
+void
+mutant_look(struct run *r)
+{
+    if (r->planted == MUTANT_NAMELESS && r->talking && !r->calm) {
+        tcp_break_any(&r->paths, rng_next(&r->rng)); /* what was asked there is asked again */
+    }
+}
+
+void
+mutant_heal(struct run *r, uint32_t mask)
+{
+    for (unsigned i = 0; r->planted == MUTANT_DROPPED && i < r->host_count; i++) {
+        for (unsigned key = 0; (mask >> i & 1) && r->host[i].running && key < r->plan.keys; key++) {
+            char text[16];
+            struct slice name = slice_of(text, (size_t)sprintf(text, "k%u", key));
+
+            (void)store_drop_foreign(r->host[i].upkeep_ctx, name, store_hash(name), UINT64_MAX);
+        }
+    }
+}
+
+__typeof__(request_dedup_find) __real_request_dedup_find, __wrap_request_dedup_find;
+
+bool
+__wrap_request_dedup_find(const struct request_dedup *r, uint64_t id, uint64_t *ret_version,
+                          uint64_t *ret_number)
+{
+    return !plant_strikes(MUTANT_NAMELESS, 1) &&
+           __real_request_dedup_find(r, id, ret_version, ret_number);
+}
+
+__typeof__(store_merge) __real_store_merge, __wrap_store_merge;
+
+enum store_merged
+__wrap_store_merge(struct store_ctx *c, struct store_record *record)
+{
+    enum store_merged end = __real_store_merge(c, record);
+
+    node_probe_merged(record, end);
+    if (record->tombstone && plant_strikes(MUTANT_UNBURIED, 1)) {
+        (void)store_drop_foreign(c, record->key, store_hash(record->key), record->version);
+    }
+    return end;
+}
+
+__typeof__(store_verify) __real_store_verify, __wrap_store_verify;
+
+enum store_merged
+__wrap_store_verify(struct store_ctx *c, const struct store_record *record)
+{
+    enum store_merged end = __real_store_verify(c, record);
+
+    node_probe_merged(record, end);
+    return end == STORE_MISSING && plant_strikes(MUTANT_CONTENT, 1) ? STORE_OLDER : end;
+}
+
+__typeof__(store_mark_unverified) __real_store_mark_unverified, __wrap_store_mark_unverified;
+
+bool
+__wrap_store_mark_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest)
+{
+    return !plant_strikes(MUTANT_TRUSTING, 1) &&
+           __real_store_mark_unverified(c, key, hash, newest);
+}
+
+__typeof__(peer_write_pull) __real_peer_write_pull, __wrap_peer_write_pull;
+
+/* Runs are short: a node says that it has all values, and has to ask for those that it lacks. */
+void
+__wrap_peer_write_pull(const struct peer_pull *p, char out[PEER_PULL_HEAD])
+{
+    struct peer_pull all = *p;
+
+    all.since = p->since != 0 ? INT64_MAX : 0;
+    __real_peer_write_pull(&all, out);
+}
+
+__typeof__(replica_apply_records) __real_replica_apply_records, __wrap_replica_apply_records;
+
+enum replica_apply_end
+__wrap_replica_apply_records(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
+                             struct slice body, bool told, bool *ret_refused)
+{
+    struct peer_frame as_now = *f;
+    enum replica_apply_end end;
+
+    if (told && w->view && plant_strikes(MUTANT_DEPOSED, 1)) {
+        as_now.ring = w->view->ring_digest;
+    }
+    node_probe_intake(w, told);
+    end = __real_replica_apply_records(w, in, &as_now, body, told, ret_refused);
+    node_probe_intake(NULL, false);
+    return end;
+}
+
+__typeof__(replica_wait_hold) __real_replica_wait_hold, __wrap_replica_wait_hold;
+
+bool
+__wrap_replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
+                        struct replyq_segment *hole)
+{
+    return !plant_strikes(MUTANT_EARLY, 1) && __real_replica_wait_hold(x, c, r, hole);
+}
+
+__typeof__(replica_wait_hold_peer) __real_replica_wait_hold_peer, __wrap_replica_wait_hold_peer;
+
+bool
+__wrap_replica_wait_hold_peer(struct exec_ctx *x, const struct command *c, struct reply *r,
+                             const struct peer_frame *asked, unsigned index)
+{
+    return !plant_strikes(MUTANT_EARLY, 1) && __real_replica_wait_hold_peer(x, c, r, asked, index);
+}
+
+__typeof__(resync_on_page) __real_resync_on_page, __wrap_resync_on_page;
+
+bool
+__wrap_resync_on_page(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+{
+    struct peer_frame last = *f;
+
+    /* A small store has two pages, and the second little that matters: none of them is read. */
+    if (f->type == PEER_RECORDS && f->ring != 0 && plant_strikes(MUTANT_HALF, 1)) {
+        last.flags |= PEER_LAST;
+        last.count = 0;
+        body.len = PEER_PAGE_HEAD;
+    }
+    return __real_resync_on_page(l, &last, body, now);
+}

@@ -1,0 +1,278 @@
+/*
+ * node_probes.c - observes the commands that nodes execute (by --wrap) and the frames they send.
+ */
+#include "cluster/view.h"
+#include "mutants.h"
+#include "node/command/execute.h"
+#include "node/replication/request_dedup.h"
+#include "proto/peer.h"
+#include "proto/record_codec.h"
+#include "run_impl.h"
+#include "store/slab/item.h"
+#include "store/store_replication.h"
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Of one operation: it looks for who acts every 5 ms, and that may take the second for which a node
+ * waits for others to agree. */
+#define FORWARDS_MAX 250u
+
+/* The operation that a command belongs to, or 0 if it does not say. */
+static uint32_t
+command_number(const struct run *r, const struct command *c, struct slice value)
+{
+    uint32_t n = 0;
+    char room[16] = "";
+
+    if (value.len > 0) {
+        n = value_number(value);
+    } else if (c->protocol == PROTO_BINARY) {
+        n = c->opaque;
+    } else if (c->protocol == PROTO_META && (c->meta.has & META_BIT('O')) != 0 &&
+               c->meta.opaque.len < sizeof room) {
+        memcpy(room, c->meta.opaque.ptr, c->meta.opaque.len);
+        n = (uint32_t)strtoul(room, NULL, 10);
+    }
+    return n < r->history.count ? n : 0;
+}
+
+/* True if the host has, or had in this run, the effect of the operation. */
+static bool
+host_holds(const struct run *r, unsigned host, const struct deed *o)
+{
+    return (o->held_by >> host & 1) != 0 && r->host[host].running &&
+           o->held_run[host] == (uint8_t)r->host[host].runs;
+}
+
+/* True if all that had copies are being stopped now, and it was one of them who did it: who has
+ * joined meanwhile goes on with nothing, as if they had ended already. */
+static bool
+is_left_behind(const struct run *r, unsigned executor, unsigned host)
+{
+    return r->halted == r->plan.nodes && r->outage_next == 0 && executor < r->plan.nodes &&
+           host >= r->plan.nodes;
+}
+
+/* Who holds the key, as the node sees it that did the command, and is to have the effect before it
+ * is acknowledged: those who act.  Others are told too, and copy what they miss. */
+static uint32_t
+owed_to(const struct run *r, const struct worker *w, const struct command *c)
+{
+    const struct view *v = w->view;
+    uint16_t place[VIEW_HOLDERS_MAX];
+    unsigned n = 0;
+    uint32_t hosts = 0;
+
+    if (v && r->plan.level != WRITE_LEVEL_ONE) {
+        n = view_holders(v, c->key, store_hash(c->key), place);
+    }
+    for (unsigned i = 0; i < n; i++) {
+        const struct view_node *other = &v->node[place[i]];
+        unsigned site = site_of(&other->info.addr);
+
+        hosts |= other->acts && site < r->host_count && r->host[site].running ? 1u << site : 0;
+    }
+    return hosts;
+}
+
+/* known: the node had its effect before.  What ended with the one who did it may be done again. */
+static void
+run_executed(struct run *r, const struct worker *w, const struct command *c, uint32_t number,
+             bool known)
+{
+    struct host *h = host_of(r->hosts, r->host_count, w);
+    struct deed *o = &r->history.op[number];
+
+    assert(h);
+    r->executed++;
+    if (number == 0 || o->act < ACT_SET) {
+        return;
+    }
+    /* Its own process may be another one since: then it is `known` that tells. */
+    if (o->executed++ > 0 &&
+        (known || (o->executor != h->index && host_holds(r, o->executor, o) &&
+                   !is_left_behind(r, o->executor, h->index) &&
+                   !partition_log_were_apart(&r->history.sides, o->began, r->world.now)))) {
+        sim_fail(&r->world, "operation %u is executed by node %u, and was by node %u", number,
+                 h->index, o->executor);
+    }
+    o->executor = h->index;
+    o->in_minority = w->view && w->view->minority;
+    o->owed_to = owed_to(r, w, c);
+}
+
+/* A worker that takes records, or NULL. */
+static struct {
+    const struct worker *worker;
+    bool told;
+} intake;
+
+void
+node_probe_intake(const struct worker *w, bool told)
+{
+    intake.worker = w;
+    intake.told = told;
+}
+
+/* What a node was told is deleted does not come back there by an older record.  Who did nothing for
+ * a while may be told so after the tombstone's time: it will start over.  And of a key that it does
+ * not hold any more it throws away the tombstone, too. */
+void
+node_probe_merged(const struct store_record *record, enum store_merged end)
+{
+    struct run *r = intake.worker ? run_current : NULL;
+    char key[16] = "";
+    unsigned host, number;
+    struct run_buried *buried;
+
+    if (!r || end != STORE_MERGED || r->plan.small_memory || record->key.len >= sizeof key ||
+        !view_holds(intake.worker->view, record->key, store_hash(record->key))) {
+        return;
+    }
+    memcpy(key, record->key.ptr, record->key.len);
+    number = (unsigned)strtoul(key + 1, NULL, 10);
+    host = host_of(r->hosts, r->host_count, intake.worker)->index;
+    if (number >= r->plan.keys) {
+        return;
+    }
+    buried = &r->buried[host * r->plan.keys + number];
+    if (record->tombstone && !record->only_over) {
+        *buried = (struct run_buried){ record->version, r->world.now };
+    } else if (!record->tombstone && record->version < buried->version &&
+               (r->host[host].able_at == r->host[host].started_at ||
+                r->world.now - r->host[host].able_at > USEC_PER_SEC)) {
+        sim_fail(&r->world, "node %u takes key %s back, which it had been told is deleted", host,
+                 key);
+    }
+}
+
+/* Who acts for a key has all that there is to know of it: nobody else may have changed it since. */
+static void
+check_told(struct run *r, const struct record *record)
+{
+    const struct worker *w = intake.told ? intake.worker : NULL;
+
+    if (w && w->view && !w->view->waits &&
+        view_acting(w->view, record->key, store_hash(record->key)) == w->view->self) {
+        sim_fail(&r->world, "node %u acts for key %.*s, and takes another's word of it",
+                 host_of(r->hosts, r->host_count, w)->index, (int)record->key.len,
+                 record->key.ptr);
+    }
+}
+
+void __real_request_dedup_add(struct request_dedup *q, const struct record *record);
+void __wrap_request_dedup_add(struct request_dedup *q, const struct record *record);
+
+/* A node has the effect of an operation: who executed it, and who was told. */
+void
+__wrap_request_dedup_add(struct request_dedup *q, const struct record *record)
+{
+    struct run *r = run_current;
+
+    __real_request_dedup_add(q, record);
+    if (r) {
+        check_told(r, record);
+    }
+    for (unsigned i = 0; r && i < r->host_count; i++) {
+        if (r->host[i].running && r->host[i].node->requests == q) {
+            history_held(&r->history, record->request, record->version, i,
+                         (uint8_t)r->host[i].runs);
+        }
+    }
+}
+
+void __real_execute(struct exec_ctx *x, const struct command *c, struct item *item,
+                    struct reply *r);
+void __wrap_execute(struct exec_ctx *x, const struct command *c, struct item *item,
+                    struct reply *r);
+
+/* True if the command changed something: one that did not may be executed again. */
+static bool
+reply_did(enum reply_code code)
+{
+    return code == RPL_STORED || code == RPL_DELETED || code == RPL_NUMBER || code == RPL_TOUCHED ||
+           code == RPL_DONE || code == RPL_OK;
+}
+
+/* Instead of execute(), by the linker: --wrap. */
+void
+__wrap_execute(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+{
+    struct worker *w = x->worker;
+    struct run *run = run_current;
+    uint32_t number = run ? command_number(run, c, c->value) : 0;
+    bool is_clients = x->request == 0, known;
+
+    if (!run) {
+        __real_execute(x, c, item, r);
+        return;
+    }
+    known = host_holds(run, host_of(run->hosts, run->host_count, w)->index,
+                       &run->history.op[number]);
+    x->request = is_clients ? UINT64_C(1) << 63 | number : x->request; /* known here alone */
+    run->history.op[number].request = x->request;
+    if (!mutant_forgets(run, c, item, r)) {
+        __real_execute(x, c, item, r);
+    }
+    if (number > 0) {
+        sim_trace(&run->world, "node %u: executes operation %u: %s",
+                  host_of(run->hosts, run->host_count, w)->index, number,
+                  r->code == RPL_HIT ? "hit" : r->code == RPL_MISS ? "miss" : "done");
+    }
+    if (reply_did(r->code)) {
+        run_executed(run, w, c, number, known);
+    }
+    x->request = is_clients ? 0 : x->request;
+}
+
+static void
+frame_commands(struct run *r, struct host *h, unsigned to, const struct peer_frame *f,
+               struct slice body)
+{
+    for (unsigned i = 0; i < f->count; i++) {
+        struct command c;
+        enum peer_value value;
+        uint32_t number;
+        struct deed *o;
+
+        memset(&c, 0, sizeof c);
+        if (peer_read_command(&body, &c, &value) != PEER_OK) {
+            sim_fail(&r->world, "node %u sends node %u what is no command", h->index, to);
+        }
+        r->forwarded++;
+        number = command_number(r, &c, c.value);
+        o = &r->history.op[number];
+        if (number == 0) {
+            continue;
+        }
+        sim_trace(&r->world, "node %u: asks node %u to do operation %u", h->index, to, number);
+        if (o->host != h->index) {
+            sim_fail(&r->world, "operation %u came to node %u and is forwarded by node %u, to %u",
+                     number, o->host, h->index, to);
+        }
+        if (++o->forwards > FORWARDS_MAX) {
+            sim_fail(&r->world, "operation %u is forwarded for the %u. time", number,
+                     o->forwards);
+        }
+    }
+}
+
+unsigned
+run_on_frame(void *arg, struct host *h, unsigned to, bool is_answer, char *bytes, size_t len)
+{
+    struct run *r = arg;
+    struct peer_frame f;
+
+    r->frames++;
+    if (peer_read_frame(slice_of(bytes, len), &f) != PEER_OK) {
+        sim_fail(&r->world, "node %u sends node %u what is no frame", h->index, to);
+    }
+    if (is_answer && f.type == PEER_COMMANDS) {
+        sim_fail(&r->world, "node %u is asked by node %u and asks back", h->index, to);
+    }
+    if (f.type == PEER_COMMANDS) {
+        frame_commands(r, h, to, &f, slice_of(bytes + PEER_HEADER, f.body_len));
+    }
+    return mutant_frame(r, bytes, len, &f);
+}

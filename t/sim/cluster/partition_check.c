@@ -1,0 +1,288 @@
+#include "partition_check.h"
+#include "../engine/sim_clock.h"
+#include "history_check.h"
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define TELL_TIME   (50 * USEC_PER_MSEC) /* until the replicas have a write, without a fault */
+#define NOTICE_TIME (10 * USEC_PER_SEC)  /* until both sides have detected a partition */
+#define LATE_MAX    (30 * USEC_PER_SEC)  /* an unanswered operation has no effect later */
+
+void
+partition_check_fini(struct history *h)
+{
+    for (size_t i = 0; i < h->inventories; i++) {
+        free(h->inventory[i].version);
+    }
+    free(h->inventory);
+    free(h->gone);
+    partition_log_fini(&h->sides);
+}
+
+void
+partition_check_gone(struct history *h, const struct gone *g)
+{
+    h->gone = realloc(h->gone, (h->gones + 1) * sizeof *h->gone);
+    sim_need(h->gone);
+    h->gone[h->gones++] = *g;
+}
+
+void
+partition_check_all_back(struct history *h)
+{
+    for (size_t i = 0; i < h->gones; i++) {
+        if (h->gone[i].for_now && h->gone[i].until == HISTORY_NEVER) {
+            h->gone[i].until = h->world->now;
+        }
+    }
+}
+
+void
+partition_check_inventory(struct history *h, const char *when, uint64_t *version)
+{
+    h->inventory = realloc(h->inventory, (h->inventories + 1) * sizeof *h->inventory);
+    sim_need(h->inventory);
+    h->inventory[h->inventories++] =
+        (struct inventory){ .at = h->world->now, .when = when, .version = version };
+}
+
+/* -- the report -------------------------------------------------------------------------------- */
+
+/* The operation that wrote that version, or 0. */
+static uint32_t
+version_writer(const struct history *h, unsigned key, uint64_t version)
+{
+    for (uint32_t i = h->count; i-- > 1;) {
+        if (h->op[i].key == key && h->op[i].version == version) {
+            return i;
+        }
+    }
+    return 0;
+}
+
+static void
+inventory_print(const struct history *h, const struct inventory *v, unsigned key)
+{
+    fprintf(stderr, "  %11.6f %-20s", (double)v->at / 1e6, v->when);
+    for (unsigned i = 0; i < h->sides.hosts; i++) {
+        uint64_t version = v->version[i * h->keys + key];
+        uint32_t writer = version ? version_writer(h, key, version) : 0;
+
+        if (version == 0) {
+            fprintf(stderr, " %u:-", i);
+        } else if (writer) {
+            fprintf(stderr, " %u:op%u", i, writer);
+        } else {
+            fprintf(stderr, " %u:%" PRIx64, i, version);
+        }
+    }
+    fprintf(stderr, "\n");
+}
+
+static void
+phase_print(const struct partition_log *s, const struct phase *p)
+{
+    bool torn = false;
+
+    fprintf(stderr, "  %11.6f ", (double)p->at / 1e6);
+    for (unsigned a = 0; a < s->hosts; a++) {
+        for (unsigned b = a + 1; b < s->hosts; b++) {
+            if (p->apart[a] >> b & 1) {
+                fprintf(stderr, "%s%u%s%u", torn ? ", " : "", a, p->cut[a] >> b & 1 ? "/" : "~", b);
+                torn = true;
+            }
+        }
+    }
+    fprintf(stderr, "%s\n", torn ? "" : "all have settled");
+}
+
+void
+partition_check_print(const struct history *h, unsigned key)
+{
+    fprintf(stderr, "cut off from each other (/), or not settled since (~):\n");
+    for (size_t i = 0; i < h->sides.count; i++) {
+        phase_print(&h->sides, &h->sides.phase[i]);
+    }
+    fprintf(stderr, "what each node had of key %u:\n", key);
+    for (size_t i = 0; i < h->inventories; i++) {
+        inventory_print(h, &h->inventory[i], key);
+    }
+    for (size_t i = 0; i < h->gones; i++) {
+        if (h->gone[i].key == key && !h->gone[i].for_now) {
+            fprintf(stderr, "  %11.6f the last copies above %" PRIx64 " up to %" PRIx64 " end\n",
+                    (double)h->gone[i].at / 1e6, h->gone[i].left, h->gone[i].had);
+        }
+    }
+}
+
+/* -- what may be lost -------------------------------------------------------------------------- */
+
+static bool
+op_changed(const struct deed *o)
+{
+    return o->done == DONE_OK && o->act >= ACT_SET;
+}
+
+/* True if the last node that had the effect of o lost it before operation r. */
+static bool
+op_is_gone(const struct history *h, const struct deed *o, const struct deed *r)
+{
+    for (size_t i = 0; i < h->gones; i++) {
+        const struct gone *g = &h->gone[i];
+
+        if (g->key == o->key && g->at >= o->began && g->at <= r->ended && g->until >= r->began &&
+            !(g->for_now && r->is_last) &&
+            (o->version == 0 || (o->version > g->left && o->version <= g->had))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* True if the node of the later operation need not have known the earlier one: they ran on
+ * different sides, and the cluster had not settled in between; or no running node had it. */
+static bool
+ops_are_apart(const struct history *h, const struct deed *earlier, const struct deed *later)
+{
+    usec_t from = earlier->ended + TELL_TIME;
+
+    from = from < later->began ? from : later->began;
+    return op_is_gone(h, earlier, later) ||
+           partition_log_kept_apart(&h->sides, earlier->host, later->host, from, later->began) ||
+           (earlier->executed && later->executed &&
+            partition_log_kept_apart(&h->sides, earlier->executor, later->executor, from,
+                                     later->began));
+}
+
+/* True if o ran on the side that rejoins after a partition.  If that side evicts the record, no
+ * node has it any more, and the other side's older value stays. */
+static bool
+op_was_cut_off(const struct history *h, const struct deed *o)
+{
+    bool rejoined = o->in_minority || o->executed == 0; /* of some the executor is not known */
+
+    for (size_t i = 0; i < h->losses; i++) {
+        rejoined |= h->loss[i].host == o->executor && h->loss[i].at > o->began;
+    }
+    return rejoined && partition_log_were_apart(&h->sides, o->began, o->ended + TELL_TIME);
+}
+
+/* -- rules ------------------------------------------------------------------------------ */
+
+/* The operation that had replaced the value that r read, on every side, or 0. */
+static uint32_t
+read_is_stale(const struct history *h, const struct deed *r, bool evicts)
+{
+    const struct deed *w = &h->op[r->newest];
+
+    if (r->done != DONE_OK || r->act > ACT_GAT || r->newest == 0 || w->ended == HISTORY_NEVER ||
+        partition_log_were_apart(&h->sides, r->began, r->ended)) {
+        return 0;
+    }
+    for (uint32_t i = h->key_first[r->key]; i; i = h->key_next[i]) {
+        const struct deed *o = &h->op[i];
+
+        if (op_changed(o) && o->began > w->ended && o->ended < r->began &&
+            !ops_are_apart(h, w, o) && !op_is_gone(h, o, r) && !(evicts && op_was_cut_off(h, o))) {
+            return i;
+        }
+    }
+    return 0;
+}
+
+/* True if o removed the value of w, or may have done so. */
+static bool
+op_may_remove(const struct history *h, const struct deed *o, const struct deed *w)
+{
+    usec_t ended = o->ended == HISTORY_NEVER ? o->began + LATE_MAX : o->ended;
+
+    if (o->act == ACT_FLUSH) {
+        return ended > w->began - VERDICT_FLUSH_BLUR;
+    }
+    return o->act == ACT_DELETE && (ended > w->began || ops_are_apart(h, o, w));
+}
+
+/* True if the key may be absent in the end although w wrote it. */
+static bool
+op_may_be_removed(const struct history *h, const struct deed *w)
+{
+    for (uint32_t i = h->key_first[w->key]; i; i = h->key_next[i]) {
+        if (op_may_remove(h, &h->op[i], w)) {
+            return true;
+        }
+    }
+    for (uint32_t i = h->flush_first; i; i = h->key_next[i]) {
+        if (op_may_remove(h, &h->op[i], w)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The write whose value the final read r should have found, or 0. */
+static uint32_t
+read_lacks(const struct history *h, const struct deed *r)
+{
+    uint32_t found = 0;
+
+    if (!r->is_last || r->done != DONE_MISS) {
+        return 0;
+    }
+    for (uint32_t i = h->key_first[r->key]; i; i = h->key_next[i]) {
+        const struct deed *o = &h->op[i];
+
+        if (op_changed(o) && o->act != ACT_DELETE && !op_may_be_removed(h, o) &&
+            !op_is_gone(h, o, r)) {
+            found = i;
+        }
+    }
+    return found;
+}
+
+/* The write of the same key that another side acknowledged at level quorum, or 0. */
+static uint32_t
+write_is_on_both_sides(const struct history *h, const struct deed *w)
+{
+    if (h->level != WRITE_LEVEL_QUORUM || h->copies < 2 || !op_changed(w) || h->sides.count == 0 ||
+        h->sides.phase[0].at == 0) { /* two clusters that have never met have a majority each */
+        return 0;
+    }
+    for (uint32_t i = h->key_first[w->key]; i; i = h->key_next[i]) {
+        const struct deed *o = &h->op[i];
+        usec_t from = (o->began < w->began ? o->began : w->began) - NOTICE_TIME;
+        usec_t until = o->ended > w->ended ? o->ended : w->ended;
+
+        if (op_changed(o) && partition_log_kept_cut(&h->sides, o->host, w->host, from, until)) {
+            return i;
+        }
+    }
+    return 0;
+}
+
+void
+partition_check_check(struct history *h, uint32_t number, bool evicts)
+{
+    const struct deed *r = &h->op[number];
+    uint32_t by = read_is_stale(h, r, evicts);
+
+    if (by) {
+        history_check_print(h, r->key);
+        sim_fail(h->world, "key %u: operation %u reads what %u wrote, which %u had replaced",
+                 r->key, number, r->newest, by);
+    }
+    by = evicts ? 0 : read_lacks(h, r);
+    if (by) {
+        history_check_print(h, r->key);
+        sim_fail(h->world,
+                 "key %u: operation %u finds nothing, although a node had what %u wrote", r->key,
+                 number, by);
+    }
+    by = write_is_on_both_sides(h, r);
+    if (by) {
+        history_check_print(h, r->key);
+        sim_fail(h->world,
+                 "key %u: two sides of a partition acknowledge writes at quorum: %u and %u",
+                 r->key, number, by);
+    }
+}

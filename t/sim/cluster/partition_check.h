@@ -1,0 +1,50 @@
+/*
+ * partition_check.h - checks that a cluster keeps its data through network partitions.
+ *
+ * For each key:
+ *
+ *   - A write that was acknowledged on any side of a partition can be read after the heal, unless
+ *     its value was replaced, deleted or flushed, or the last node that had it lost its memory.
+ *   - Of two writes on different sides either may win.  A write that was replaced later on its own
+ *     side, or after the cluster had settled, may not.
+ *   - A deleted key stays deleted, unless another side wrote it.
+ *   - At level `quorum` only one side acknowledges writes, once the nodes had time to notice the
+ *     partition.
+ *   - Until the cluster has settled (partition_log.h) a read may return an old value, or a miss.
+ *     The same holds while the newer value is only on the disk of a node that is down, or had not
+ *     reached all replicas when its primary ended.
+ *
+ * Which node had which version when a process ended is read from the stores and disks of all nodes
+ * (inventory.c); it is not inferred from the operations.
+ */
+#pragma once
+#include "history.h"
+
+/* A process ended, and versions above `left` up to `had` of a key with it: no other node and no
+ * disk has them. */
+struct gone {
+    unsigned key;
+    usec_t at, until;
+    bool for_now; /* a disk or some replica may: they are out of reach until
+                     partition_check_all_back() */
+    uint64_t left, had;
+};
+
+/* The version of each key on each node at some moment, for the report of a failure. */
+struct inventory {
+    usec_t at;
+    const char *when;
+    uint64_t *version; /* [host * keys + key] */
+};
+
+void partition_check_fini(struct history *h);
+void partition_check_gone(struct history *h, const struct gone *g);
+/* All nodes run, and the cluster has settled. */
+void partition_check_all_back(struct history *h);
+/* Takes ownership of `version`. */
+void partition_check_inventory(struct history *h, const char *when, uint64_t *version);
+
+/* Checks one operation; ends the process if its answer shows that data was lost. */
+void partition_check_check(struct history *h, uint32_t number, bool evicts);
+/* Prints the partitions, and the versions of a key on each node, to stderr. */
+void partition_check_print(const struct history *h, unsigned key);

@@ -1,0 +1,374 @@
+#include "history_check.h"
+#include "node/core/node.h"
+#include "run_impl.h"
+#include <stdlib.h>
+#include <string.h>
+
+#define BOOT_MAX   (60 * USEC_PER_SEC)
+#define SETTLE_MAX (90 * USEC_PER_SEC)
+#define QUIET_TIME (8 * USEC_PER_SEC)
+#define OPS_MAX    3000. /* in a run, or it takes too long to check */
+
+struct run *run_current;
+
+/* -- the end: everybody reads what anybody wrote ----------------------------------------------- */
+
+static void
+run_wait_for(struct run *r, uint32_t number)
+{
+    usec_t until = r->world.now + 5 * USEC_PER_SEC;
+
+    while (r->history.op[number].done == DONE_PENDING) {
+        if (!sim_clock_step(&r->world, until)) {
+            sim_fail(&r->world, "no answer to operation %u although all is well", number);
+        }
+    }
+}
+
+/* What users wrote, through any node. */
+static void
+run_read_all(struct run *r)
+{
+    for (unsigned key = 0, a = 0; key < r->plan.keys; key++) {
+        uint32_t get;
+
+        do {
+            a = (a + 1) % r->host_count;
+        } while (!r->host[a].running);
+        get = user_ask_now(&r->prober, a, ACT_GET, key);
+        r->history.op[get].is_last = true;
+        run_wait_for(r, get);
+    }
+}
+
+static void
+run_probe(struct run *r)
+{
+    unsigned key = (r->plan.keys + 3) / 4 * 4; /* its own, a register */
+
+    for (unsigned a = 0; a < r->host_count; a++) {
+        for (unsigned b = 0; b < r->host_count; b++) {
+            uint32_t set, get;
+
+            if (!r->host[a].running || !r->host[b].running) {
+                continue;
+            }
+            set = user_ask_now(&r->prober, a, ACT_SET, key);
+            run_wait_for(r, set);
+            get = user_ask_now(&r->prober, b, ACT_GET, key);
+            run_wait_for(r, get);
+            if (r->plan.small_memory && r->history.op[set].done != DONE_OK) {
+                continue; /* no memory for it */
+            }
+            if (r->history.op[set].done != DONE_OK || r->history.op[get].done != DONE_OK ||
+                r->history.op[get].newest != set) {
+                sim_fail(&r->world,
+                         "what is written through node %u (outcome %d) is not read through node "
+                         "%u (outcome %d), although all is well",
+                         a, (int)r->history.op[set].done, b, (int)r->history.op[get].done);
+            }
+            key ^= 1; /* another register */
+        }
+    }
+}
+
+/* -- a run ------------------------------------------------------------------------------------- */
+
+/* The settings of all nodes. */
+static void
+run_options(struct run *r)
+{
+    static const char *const placement[] = { "placement=native", "placement=ketama-weighted",
+                                             "placement=ketama-oat" };
+    static const char *const replicas[] = { "replicas=1", "replicas=2", "replicas=3" };
+    static const char *const level[] = { [WRITE_LEVEL_ONE] = "write_level=one",
+                                         [WRITE_LEVEL_ALL] = "write_level=all",
+                                         [WRITE_LEVEL_QUORUM] = "write_level=quorum" };
+    const struct plan *p = &r->plan;
+    unsigned n = 0;
+
+    if (p->nodes > 1) {
+        r->options[n++] = "join=whom.the.driver.says"; /* seeds are given as addresses */
+    }
+    r->options[n++] = p->small_memory ? "memory_limit=1m" : "memory_limit=64m";
+    r->options[n++] = placement[p->placement];
+    r->options[n++] = p->loud ? "peer_error=error" : "peer_error=miss";
+    r->options[n++] = replicas[p->replicas - 1];
+    r->options[n++] = level[p->level];
+    if (p->forgets) {
+        r->options[n++] = "auto_forget=3s";
+    }
+    if (p->disks) {
+        r->options[n++] = "data_dir=disk"; /* which is ours, host_disk.h */
+    }
+    for (unsigned i = 0; i < 2; i++) {
+        static const char *const name[] = { "replace_after", "auto_forget" };
+        usec_t time = i ? p->auto_forget : p->replace_after;
+
+        if (time > 0) {
+            snprintf(r->times[i], sizeof r->times[i], "%s=%lldms", name[i],
+                     (long long)time / USEC_PER_MSEC);
+            r->options[n++] = r->times[i];
+        }
+    }
+}
+
+static void
+run_init(struct run *r, const struct plan *p, uint64_t seed)
+{
+    r->plan = *p;
+    r->host_count = p->nodes + p->extra;
+    r->disputed_at = -1;
+    sim_clock_init(&r->world, seed);
+    rng_init(&r->rng, seed ^ UINT64_C(0x72756e));
+    sim_network_init(&r->paths, &r->world, r->host_count + 1);
+    history_init(&r->history, &r->world, p->keys);
+    r->buried = sim_alloc(r->host_count * p->keys * sizeof *r->buried);
+    r->history.copies = p->replicas;
+    r->history.level = p->level;
+    r->history.sides.hosts = r->host_count;
+    run_options(r);
+    r->ops = (struct host_ops){
+        .arg = r, .ring = run_on_ring, .frame = run_on_frame, .end = run_on_end
+    };
+    for (unsigned i = 0; i < r->host_count; i++) {
+        struct host *h = &r->host[i];
+
+        host_init(h, &r->world, &r->paths, i, &r->ops);
+        r->hosts[i] = h;
+        h->worker_count = p->workers;
+        h->options = r->options;
+        h->seeds = p->nodes;
+        h->fixed = p->fixed ? p->nodes : 0;
+        h->has_disk = p->disks;
+        h->weight = p->weights ? 1 + i % 3 : 1;
+        if (p->clocks) {
+            h->offset_max = i % 2 ? 300000 : 5 * USEC_PER_SEC;
+            h->drift = (rng_unit(&h->rng) - 0.5) * 1e-3;
+        }
+    }
+    timer_init(&r->look, run_on_look, r);
+    user_init(&r->prober, &r->world, &r->paths, &r->history, p->users,
+              &(struct user_config){ .host = r->hosts,
+                                      .hosts = r->host_count,
+                                      .keys = p->keys + RUN_PROBES + RUN_WARMERS });
+    r->prober.speaks = USER_TEXT;
+}
+
+static void
+run_boot(struct run *r)
+{
+    run_begin_cut(r);
+    for (unsigned i = 0; i < r->plan.nodes; i++) {
+        usec_t until = r->world.now + (usec_t)rng_below(&r->rng, 100000);
+
+        host_start(&r->host[i]);
+        while (sim_clock_step(&r->world, until)) {
+        }
+    }
+    if (r->plan.nodes > 1) {
+        run_settle(r, BOOT_MAX, "after the start");
+    }
+}
+
+static void
+run_talk(struct run *r)
+{
+    struct user_config config = {
+        .host = r->hosts,
+        .hosts = r->host_count,
+        .keys = r->plan.keys,
+        .depth = r->plan.depth,
+        .think = r->plan.think,
+        .large = r->plan.large,
+        .rate = OPS_MAX / (double)r->plan.users / ((double)r->plan.until / 1e6),
+        /* Behind a flush_all a node whose clock is ahead refuses a write or two. */
+        .is_strict = plan_is_strict(&r->plan) &&
+                     (!r->plan.flushes || r->plan.level == WRITE_LEVEL_ONE),
+        .hangs_up = r->plan.hanging_users,
+        .flushes = r->plan.flushes,
+        .deletes = !r->plan.keeps_all,
+        .silence = r->plan.silence,
+    };
+    r->talk_at = r->world.now;
+    r->talking = true;
+    for (unsigned i = 0; i < r->plan.users; i++) {
+        config.is_slow = r->plan.slow_users && i % 3 == 0;
+        user_init(&r->user[i], &r->world, &r->paths, &r->history, i, &config);
+        user_start(&r->user[i]);
+    }
+    run_start_faults(r);
+    timer_set(&r->world, &r->look, r->world.now);
+    while (sim_clock_step(&r->world, r->talk_at + r->plan.until)) {
+    }
+}
+
+/* The machines that did not come back from an outage do so now that the others have gone on. */
+static void
+run_start_missing(struct run *r)
+{
+    for (unsigned i = 0; i < r->host_count; i++) {
+        if (r->host[i].runs > 0 && !r->host[i].running) {
+            run_give_keys(r, &r->host[i]);
+            host_start(&r->host[i]);
+        }
+    }
+    run_settle(r, SETTLE_MAX, "after all machines are back");
+}
+
+/* The troubles end, users hear what they are owed, all becomes as it should be. */
+static void
+run_calm(struct run *r)
+{
+    usec_t began = r->world.now, until;
+    unsigned open = 1;
+
+    run_end_faults(r);
+    for (unsigned i = 0; i < r->plan.users; i++) {
+        user_stop(&r->user[i]);
+    }
+    r->calm = true;
+    if (r->plan.nodes > 1) {
+        /* What was lost last is on its way once more, and a link whose other end went without a
+         * word is pinged after five seconds of silence. */
+        for (usec_t quiet = began + QUIET_TIME; sim_clock_step(&r->world, quiet);) {
+        }
+        if (r->plan.replicas > 1) { /* else the keys of a missing node have no other */
+            run_settle(r, SETTLE_MAX, "after the last trouble");
+        }
+        run_start_missing(r);
+        r->settled = r->world.now - began;
+    }
+    until = r->world.now + 30 * USEC_PER_SEC;
+    while (open > 0 && sim_clock_step(&r->world, until)) {
+        open = 0;
+        for (unsigned i = 0; i < r->plan.users; i++) {
+            open += r->user[i].tcp && !r->user[i].config.is_slow ? r->user[i].count : 0;
+        }
+    }
+    if (open > 0) {
+        sim_fail(&r->world, "%u requests are not answered, although all is well", open);
+    }
+    run_read_all(r);
+    run_probe(r);
+}
+
+/* True if a machine lost power: whom it called has not heard of it, and waits for it to go on. */
+static bool
+run_had_power_cut(const struct run *r)
+{
+    for (unsigned i = 0; i < r->plan.troubles; i++) {
+        if (!r->plan.trouble[i].skip && r->plan.trouble[i].kind == FAULT_POWER) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* All users go: nothing is kept for them. */
+static void
+run_close(struct run *r)
+{
+    for (unsigned i = 0; i < r->plan.users; i++) {
+        user_leave(&r->user[i]);
+    }
+    user_leave(&r->prober);
+    for (usec_t until = r->world.now + 2 * USEC_PER_SEC; sim_clock_step(&r->world, until);) {
+    }
+    for (unsigned i = 0; i < r->host_count && !run_had_power_cut(r); i++) {
+        const char *left = r->host[i].running ? host_leftovers(&r->host[i]) : NULL;
+
+        /* Half of a ping may have arrived at this very moment: the rest does soon. */
+        for (unsigned more = 0; left && more < 20; more++) {
+            for (usec_t until = r->world.now + 50 * USEC_PER_MSEC;
+                 sim_clock_step(&r->world, until);) {
+            }
+            left = host_leftovers(&r->host[i]);
+        }
+        if (left) {
+            sim_fail(&r->world, "node %u keeps %s", i, left);
+        }
+    }
+}
+
+static void
+run_count(struct run *r, struct run_figures *f)
+{
+    f->events += r->world.events;
+    f->operations += r->history.checked;
+    f->hits += r->history.hits;
+    f->misses += r->history.misses;
+    f->unknown += r->history.unknown;
+    f->undecided += r->history.undecided;
+    f->executed += r->executed;
+    f->forwarded += r->forwarded;
+    f->frames += r->frames;
+    f->key_changes += r->key_changes;
+    for (unsigned i = 0; i < r->plan.users; i++) {
+        f->errors += r->user[i].errors;
+    }
+    for (unsigned i = 0; i < r->host_count; i++) {
+        f->evictions += r->host[i].running ? (uint64_t)host_metric(&r->host[i], M_EVICTIONS) : 0;
+    }
+    f->talked += r->plan.until;
+    for (size_t i = 0; i < r->history.moved.count; i++) {
+        f->disputed += r->history.moved.span[i].until - r->history.moved.span[i].from;
+    }
+    f->unflushed += r->history.unflushed;
+    f->settled_max = r->settled > f->settled_max ? r->settled : f->settled_max;
+}
+
+static void
+run_fini(struct run *r)
+{
+    run_current = NULL;
+    for (unsigned i = 0; i < r->plan.users; i++) {
+        user_fini(&r->user[i]);
+    }
+    user_fini(&r->prober);
+    for (unsigned i = 0; i < r->host_count; i++) {
+        host_fini(&r->host[i]);
+    }
+    sim_network_fini(&r->paths);
+    free(r->buried);
+    history_fini(&r->history);
+    sim_clock_fini(&r->world);
+}
+
+uint64_t
+run_plan(const struct plan *p, uint64_t seed, const char *repeat, bool trace, enum mutant planted,
+         struct run_figures *figures)
+{
+    static struct run run;
+    struct run *r = &run;
+    bool strict = plan_is_strict(p);
+    uint64_t hash;
+
+    memset(r, 0, sizeof *r);
+    run_init(r, p, seed);
+    r->world.repeat = repeat;
+    r->world.trace = trace;
+    r->planted = planted;
+    run_current = r;
+    run_begin_keys(r);
+    run_boot(r);
+    run_talk(r);
+    run_calm(r);
+    run_close(r);
+    if (r->disputed_at >= 0) {
+        times_add(&r->history.moved, r->disputed_at, r->world.now);
+    }
+    if (strict && r->history.moved.count > 0) {
+        sim_fail(&r->world, "the ring changed, and nobody asked for it");
+    }
+    history_check(&r->history,
+                  &(struct excuses){ .loses = plan_loses(p) || r->history.moved.count > 0,
+                                     .evicts = p->small_memory,
+                                     .doubts = !strict && p->level == WRITE_LEVEL_QUORUM,
+                                     .forgets = !strict && !p->loud });
+    run_compare(r); /* clients come first */
+    run_count(r, figures);
+    hash = r->world.hash;
+    run_fini(r);
+    return hash;
+}

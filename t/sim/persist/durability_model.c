@@ -1,0 +1,304 @@
+#include "durability_model.h"
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+static void *
+ledger_need(void *p)
+{
+    if (!p) {
+        fprintf(stderr, "ledger: no memory\n");
+        abort();
+    }
+    return p;
+}
+
+void
+durability_init(struct durability_model *l, unsigned keys)
+{
+    *l =
+        (struct durability_model){ .keys = keys, .key = ledger_need(calloc(keys, sizeof *l->key)) };
+    for (unsigned i = 0; i < keys; i++) {
+        durability_put(l, i, 0, &(struct holding){ .there = false }, SLICE(""));
+    }
+    durability_flush(l, 0, 0);
+}
+
+void
+durability_fini(struct durability_model *l)
+{
+    for (unsigned i = 0; i < l->keys; i++) {
+        free(l->key[i].moment);
+        buf_free(&l->key[i].bytes);
+    }
+    free(l->key);
+    free(l->flush);
+}
+
+/* -- what happens ------------------------------------------------------------------------------ */
+
+const struct holding *
+durability_now(const struct durability_model *l, unsigned key)
+{
+    const struct ledger_key *k = &l->key[key];
+
+    return &k->moment[k->count - 1].is;
+}
+
+static void
+moment_add(struct ledger_key *k, const struct moment *m)
+{
+    if (k->count == k->cap) {
+        k->cap = k->cap ? 2 * k->cap : 16;
+        k->moment = ledger_need(realloc(k->moment, k->cap * sizeof *k->moment));
+    }
+    k->moment[k->count++] = *m;
+}
+
+static void
+value_set(struct ledger_key *k, struct slice value)
+{
+    k->bytes.len = 0;
+    if (!buf_add(&k->bytes, value.ptr, value.len)) {
+        ledger_need(NULL);
+    }
+}
+
+void
+durability_put(struct durability_model *l, unsigned key, usec_t now, const struct holding *is,
+               struct slice value)
+{
+    moment_add(&l->key[key], &(struct moment){ .act = l->act, .at = now, .is = *is });
+    if (value.ptr) {
+        value_set(&l->key[key], value);
+    }
+}
+
+void
+durability_evict(struct durability_model *l, unsigned key, usec_t now)
+{
+    moment_add(&l->key[key], &(struct moment){ .act = l->act, .at = now, .loose = true });
+}
+
+static void
+flush_add(struct durability_model *l, const struct flush_moment *f)
+{
+    if (l->flushes == l->flushes_cap) {
+        l->flushes_cap = l->flushes_cap ? 2 * l->flushes_cap : 16;
+        l->flush = ledger_need(realloc(l->flush, l->flushes_cap * sizeof *l->flush));
+    }
+    l->flush[l->flushes++] = *f;
+}
+
+/* Everything is gone, by what was said then. */
+static void
+flush_do(struct durability_model *l, const struct flush_moment *f)
+{
+    for (unsigned i = 0; i < l->keys; i++) {
+        if (durability_now(l, i)->there) {
+            moment_add(&l->key[i],
+                       &(struct moment){ .act = f->act, .at = f->at, .answered = f->answered });
+        }
+    }
+}
+
+void
+durability_flush(struct durability_model *l, usec_t now, int64_t due)
+{
+    struct flush_moment f = { .act = l->act, .at = now, .due = due };
+
+    flush_add(l, &f);
+    if (due == 0) {
+        flush_do(l, &f);
+    }
+}
+
+void
+durability_pass(struct durability_model *l, usec_t now)
+{
+    struct flush_moment f = l->flush[l->flushes - 1];
+
+    if (f.due != 0 && f.due <= now / USEC_PER_SEC) {
+        flush_do(l, &f);
+        f.due = 0;
+        flush_add(l, &f);
+    }
+}
+
+static void
+key_answer(struct ledger_key *k, uint64_t act)
+{
+    for (size_t i = 0; i < k->count; i++) {
+        k->moment[i].answered = k->moment[i].answered || k->moment[i].act == act;
+    }
+}
+
+void
+durability_answer(struct durability_model *l, unsigned key, uint64_t act)
+{
+    if (key != LEDGER_ALL) {
+        key_answer(&l->key[key], act);
+        return;
+    }
+    for (unsigned i = 0; i < l->keys; i++) {
+        key_answer(&l->key[i], act);
+    }
+    for (size_t i = 0; i < l->flushes; i++) {
+        l->flush[i].answered = l->flush[i].answered || l->flush[i].act == act;
+    }
+}
+
+/* -- what comes back --------------------------------------------------------------------------- */
+
+static bool
+promise_holds(const struct promise *p, uint64_t act, usec_t at, bool answered)
+{
+    return act <= p->act || at <= p->at || (p->answered && answered);
+}
+
+/* The first moment that may be true again. */
+static size_t
+key_first(const struct ledger_key *k, const struct promise *p)
+{
+    size_t i = k->count - 1;
+
+    while (i > k->first &&
+           !promise_holds(p, k->moment[i].act, k->moment[i].at, k->moment[i].answered)) {
+        i--;
+    }
+    while (i > k->first && k->moment[i].loose) {
+        i--;
+    }
+    return i;
+}
+
+static size_t
+flush_first(const struct durability_model *l, const struct promise *p)
+{
+    size_t i = l->flushes - 1;
+
+    while (i > 0 && !promise_holds(p, l->flush[i].act, l->flush[i].at, l->flush[i].answered)) {
+        i--;
+    }
+    return i;
+}
+
+/* Does a flush that became due meanwhile have an end made of it? */
+static bool
+flush_kills(const struct flush_moment *f, const struct moment *m, usec_t now)
+{
+    return f->due != 0 && f->due <= now / USEC_PER_SEC && m->at / USEC_PER_SEC < f->due;
+}
+
+/* May it be gone by now, and may it be there still? */
+static void
+moment_fate(const struct durability_model *l, const struct promise *p, const struct moment *m,
+            usec_t now, bool *ret_gone, bool *ret_there)
+{
+    bool over = !m->is.there || (m->is.expires != 0 && m->is.expires <= now / USEC_PER_SEC);
+
+    *ret_gone = over;
+    *ret_there = false;
+    for (size_t i = flush_first(l, p); i < l->flushes; i++) {
+        bool kills = flush_kills(&l->flush[i], m, now);
+
+        *ret_gone = *ret_gone || kills;
+        *ret_there = *ret_there || (!over && !kills);
+    }
+}
+
+static bool
+holding_eq(const struct holding *a, const struct holding *b)
+{
+    return a->there == b->there && a->version == b->version && a->hash == b->hash &&
+           a->len == b->len && a->flags == b->flags && a->expires == b->expires;
+}
+
+/* Why it may not hold this. */
+static void
+found_explain(const struct ledger_key *k, size_t first, const struct holding *found, usec_t now,
+              char why[200])
+{
+    const struct moment *last = &k->moment[k->count - 1], *m = NULL;
+
+    for (size_t i = 0; i < k->count; i++) {
+        m = holding_eq(&k->moment[i].is, found) ? &k->moment[i] : m;
+    }
+    if (!m) {
+        snprintf(why, 200, "%u bytes of version %" PRIx64 " that nobody wrote", found->len,
+                 found->version);
+    } else if (m < k->moment + first) {
+        snprintf(why, 200,
+                 "what act %" PRIu64 " wrote is back, and was over by act %" PRIu64
+                 ", %.3f s before the restart (the last was %" PRIu64 ")",
+                 m->act, m[1].act, (double)(now - m[1].at) / 1e6, last->act);
+    } else {
+        snprintf(why, 200, "what act %" PRIu64 " wrote is there, though its time is over", m->act);
+    }
+}
+
+/* What was found is what is true, and is promised to last. */
+static void
+key_restart(struct durability_model *l, struct ledger_key *k, usec_t now,
+            const struct holding *found, struct slice value)
+{
+    k->first = k->count;
+    moment_add(k, &(struct moment){ .act = l->act, .at = now, .answered = true, .is = *found });
+    value_set(k, value);
+}
+
+bool
+durability_recover(struct durability_model *l, unsigned key, const struct promise *p, usec_t now,
+                   const struct holding *found, struct slice value, char why[200])
+{
+    struct ledger_key *k = &l->key[key];
+    size_t first = key_first(k, p);
+    bool gone, there;
+
+    for (size_t i = k->count; i-- > first;) {
+        moment_fate(l, p, &k->moment[i], now, &gone, &there);
+        if (found->there ? there && holding_eq(&k->moment[i].is, found) : gone) {
+            /* When it was written counts for a flush that is to come. */
+            key_restart(l, k, k->moment[i].at, found, value);
+            return true;
+        }
+    }
+    if (found->there) {
+        found_explain(k, first, found, now, why);
+        return false;
+    }
+    if (p->may_miss) {
+        key_restart(l, k, now, found, value);
+        return true;
+    }
+    if (p->evicts) { /* in the files it is still what it was */
+        for (size_t i = first + 1; i < k->count; i++) {
+            k->moment[i].loose = true;
+        }
+        durability_evict(l, key, now);
+        return true;
+    }
+    snprintf(why, 200, "what act %" PRIu64 " wrote %.3f s before the restart is missing",
+             k->moment[k->count - 1].act, (double)(now - k->moment[k->count - 1].at) / 1e6);
+    return false;
+}
+
+bool
+durability_recover_flush(struct durability_model *l, const struct promise *p, usec_t now,
+                         int64_t due, char why[200])
+{
+    for (size_t i = flush_first(l, p); i < l->flushes; i++) {
+        int64_t was = l->flush[i].due;
+
+        if (due == (was <= now / USEC_PER_SEC ? 0 : was) || (p->may_miss && due == 0)) {
+            l->flush[0] =
+                (struct flush_moment){ .act = l->act, .at = now, .answered = true, .due = due };
+            l->flushes = 1;
+            return true;
+        }
+    }
+    snprintf(why, 200, "a flush is to come at %" PRId64 ", and %" PRId64 " was said last", due,
+             l->flush[l->flushes - 1].due);
+    return false;
+}

@@ -1,0 +1,20 @@
+/*
+ * swim_metrics.h - measures simulated SWIM clusters and checks the results against limits.
+ *
+ * `make check` uses few runs and small clusters. `make sim` uses the full set and writes
+ * doc/simulation.md.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdio.h>
+
+struct swim_metrics {
+    bool     full;
+    unsigned jobs;   /* processes at a time */
+    FILE    *page;   /* NULL: none */
+    const char *only; /* NULL: all; or a part of the name of one */
+    unsigned passed, failed;
+};
+
+/* Runs them, prints each, counts. */
+void swim_metrics_run(struct swim_metrics *g);
