@@ -47,7 +47,7 @@ struct admin_route {
     struct admin_route_query query[ADMIN_ROUTE_QUERY_MAX];
 };
 
-/* Ends with a row whose method is NULL. */
+/* Ends with a row with a NULL method. */
 extern const struct admin_route admin_routes[];
 
 /* -- query parameters -------------------------------------------------------------------------- */

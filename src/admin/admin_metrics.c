@@ -261,7 +261,7 @@ put_latencies(struct prom *p, struct slice rows)
     }
 }
 
-/* Finds the next row whose name begins with prefix; *ret_rest is the rest of its name. */
+/* Finds the next row with this name prefix; *ret_rest is the rest of its name. */
 static bool
 next_with_prefix(struct slice *rows, struct slice prefix, struct slice *ret_rest,
                  struct slice *ret_value)

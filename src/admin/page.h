@@ -14,5 +14,5 @@ struct admin_file {
     size_t len;
 };
 
-/* Ends with a row whose path is NULL. */
+/* Ends with a row with a NULL path. */
 extern const struct admin_file admin_page[];
