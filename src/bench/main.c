@@ -1,5 +1,7 @@
 /*
- * main.c - magpie-bench: makes load on a memcached, and compares several.
+ * main.c - starts magpie-bench, the load generator and server comparison tool.
+ *
+ * Tested in t/system/bench.py and t/system/compare.py.
  */
 #include "bench/compare/compare.h"
 #include "bench/load/load.h"
@@ -14,7 +16,7 @@
 #define EXIT_USAGE 2
 #define PLACE      "127.0.0.1:11211"
 
-/* True if all that was printed has arrived, now or before; else says so. */
+/* Flushes standard output. Prints an error and returns false if any write failed. */
 static bool
 output_finish(void)
 {
@@ -69,7 +71,7 @@ signals_install(void)
     sigaction(SIGTERM, &sa, NULL);
 }
 
-/* In the form that is wanted; false: something went wrong. */
+/* Returns false if the run had errors or wrong values. */
 static bool
 result_print(const struct load_options *plan, const struct load_result *r)
 {
@@ -87,14 +89,14 @@ result_print(const struct load_options *plan, const struct load_result *r)
     return r->errors + r->wrong == 0;
 }
 
-/* Stores, makes the load, prints; false: something went wrong, and was told. */
+/* Prefills, runs the load and prints the result. Returns false after reporting a failure. */
 static bool
 single_run(const struct load_options *plan, const struct keyspace *keys, struct load_result *result)
 {
     struct err_detail d = { .text = "" };
     usec_t cpu;
     bool fine = false;
-    /* not only at the end */
+    /* Fail early if --pid is wrong. */
     err_t e = plan->pid ? server_process_cpu(plan->pid, &cpu, &d) : ERR_OK;
 
     if (!e && plan->prefill) {

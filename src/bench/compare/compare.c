@@ -10,29 +10,29 @@
 #include <string.h>
 #include <time.h>
 
-/* All servers together use less than a twentieth of a core over a window: they are idle. */
+/* The servers are idle if together they use less than 5 % of a core during one window. */
 #define IDLE_WINDOW  (50 * USEC_PER_MSEC)
 #define IDLE_CPU     (IDLE_WINDOW / 20)
 #define IDLE_TIMEOUT (10 * USEC_PER_SEC)
-#define END_TIMEOUT  USEC_PER_SEC /* for a server that dropped a connection to be gone */
+#define END_TIMEOUT  USEC_PER_SEC /* wait for a server's exit after a lost connection */
 
 struct server {
     struct server_process process;
-    uint64_t              empty_rss; /* bytes, when it had just started; 0: unknown */
+    uint64_t              empty_rss; /* bytes, right after startup; 0: unknown */
 };
 
 struct compare {
     const struct compare_options *suite;
     struct server                 servers[SERVER_PROCESS_MAX];
     struct compare_report_cores cores;
-    struct load_result           *result; /* of the measurement under way */
+    struct load_result           *result; /* of the current measurement */
     FILE                         *progress;
-    bool                          restless; /* servers do not become idle: no longer waited for */
+    bool                          restless; /* true once waiting for idle servers timed out */
 };
 
 /* -- servers ---------------------------------------------------------------------------------- */
 
-/* Prints what went wrong with a server, with its own words if that ended it. */
+/* Prints an error, the server's exit status if it ended, and its last output. */
 static void
 server_complain(struct compare *c, unsigned i, const char *what)
 {
@@ -67,10 +67,8 @@ servers_cpu(struct compare *c, usec_t *ret)
     return true;
 }
 
-/*
- * Waits until no server does anything: tables that grow and lists that are put in order after a
- * load would be paid for by the next one.  False: a server is gone.
- */
+/* Waits until all servers are idle, so that rehashing or LRU maintenance does not affect the
+ * next measurement. Returns false if a server has exited. */
 static bool
 servers_settle(struct compare *c)
 {
@@ -213,7 +211,7 @@ text_same(const char *a, const char *b)
     return strcmp(a, b) == 0;
 }
 
-/* The servers still hold what b wants stored, since they were filled for a and a was run. */
+/* True if load b can reuse the prefill of load a after a has run. */
 static bool
 plan_fills_alike(const struct load_options *a, const struct load_options *b)
 {
@@ -275,7 +273,7 @@ load_compare(struct compare *c, unsigned number)
     return ok;
 }
 
-/* One core for each thread of the load that has most. */
+/* Reserves one core per thread of the load with the most threads. */
 static void
 compare_pin(struct compare *c)
 {

@@ -1,15 +1,13 @@
 /*
- * compare.h - servers under the same loads in turn, and the ratios between them.
+ * compare.h - benchmarks several servers under the same loads and computes their ratios.
  *
- * A machine is never as fast now as it was a minute ago.  So all servers run all the time, one at a
- * time is asked while the others do nothing, who goes first changes from round to round, and what
- * counts is the median of the ratios of the rounds, with their spread.
+ * A machine's speed drifts. All servers therefore stay up and are measured one at a time, in an
+ * order that rotates each round. The result is the median and range of the per-round ratios. Tested
+ * in t/system/compare.py.
  */
 #pragma once
 #include "bench/compare/compare_options.h"
 
-/*
- * Starts the servers, makes every load of the suite on each of them, prints the verdict, and leaves
- * no server behind, whatever happens.  False: it did not work out, and why is printed.
- */
+/* Starts the servers, runs every load on each and prints the report. Always stops the servers.
+ * Returns false after printing an error. */
 bool compare_run(const struct compare_options *suite);

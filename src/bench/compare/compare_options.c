@@ -7,9 +7,9 @@
 
 #define ROUNDS_MAX 1000
 
-/* Words of the command line on their way to load_options_parse(). */
+/* Arguments collected for load_options_parse(). */
 struct words {
-    char **at; /* room for all of argv; the first is no option */
+    char **at; /* room for all of argv; at[0] is the program name */
     int    count;
 };
 
@@ -44,7 +44,7 @@ compare_options_free(struct compare_options *s)
 
 /* -- servers ---------------------------------------------------------------------------------- */
 
-/* Joins words by blanks.  Gives: free(); NULL: no memory. */
+/* Joins words with blanks. Returns NULL if out of memory. The caller frees the result. */
 static char *
 words_join(char **words, int count)
 {
@@ -60,7 +60,7 @@ words_join(char **words, int count)
     return line.ptr;
 }
 
-/* argv begins with a "--" and every server has one in front. */
+/* Each server command in argv, including the first, follows a "--". */
 static err_t
 servers_parse(int argc, char **argv, struct compare_options *s, struct err_detail *d)
 {
@@ -89,7 +89,7 @@ servers_parse(int argc, char **argv, struct compare_options *s, struct err_detai
 
 /* -- compare's own options -------------------------------------------------------------------- */
 
-/* True if word is the option; *ret_value is then what stands behind "=" in it, or NULL. */
+/* True if word is the option. Sets *ret_value to the text after "=", or NULL. */
 static bool
 word_is(const char *word, const char *option, const char **ret_value)
 {
@@ -173,7 +173,7 @@ load_parse(struct compare_options_load *load, struct words *w, struct err_detail
     return e;
 }
 
-/* Words in front of the first "--". */
+/* Parses the arguments before the first "--". */
 static err_t
 loads_parse(int argc, char **argv, struct compare_options *s, struct words *w, struct err_detail *d)
 {

@@ -1,10 +1,10 @@
 /*
- * compare_options.h - what compare is to do: which servers, under which loads, how often.
+ * compare_options.h - parses the servers, loads and rounds of `magpie-bench compare`.
  *
- *   compare [OPTION]... [--load NAME [OPTION]...]... -- 'SERVER A' -- 'SERVER B'...
+ * compare [OPTION]... [--load NAME [OPTION]...]... -- 'SERVER A' -- 'SERVER B'...
  *
- * Options in front of the first --load hold for all loads, those behind one for that load alone;
- * without any --load there is one.  compare's own options may stand anywhere.
+ * Options before the first --load apply to all loads, later ones to the preceding --load. Without
+ * --load there is one load. compare's own options may appear anywhere among them.
  */
 #pragma once
 #include "bench/load/load_options.h"
@@ -19,7 +19,7 @@ enum compare_options_output {
 
 struct compare_options_load {
     const char         *name;
-    char               *options; /* as they were given, those for all loads too */
+    char               *options; /* as given, including the common ones */
     struct load_options plan;
 };
 
@@ -33,7 +33,7 @@ struct compare_options {
     enum compare_options_output  output;
 };
 
-/* argv begins behind "compare" and must outlive the suite.  On failure nothing is to be freed. */
+/* argv starts after "compare" and must outlive *ret. On failure there is nothing to free. */
 MUST_CHECK err_t compare_options_parse(int argc, char **argv, struct compare_options *ret,
                                        struct err_detail *d);
 void compare_options_free(struct compare_options *s);

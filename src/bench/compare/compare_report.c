@@ -7,7 +7,7 @@
 #define CELL    64
 #define COLUMNS (2 * SERVER_PROCESS_MAX)
 
-/* In a table with a row for each server, all others are compared with this one. */
+/* The last server is the baseline in tables with one row per server. */
 static unsigned
 suite_last(const struct compare_options *s)
 {
@@ -53,7 +53,7 @@ text_begin(const struct compare_options *s, const struct compare_report_cores *w
     fflush(stdout);
 }
 
-/* Columns as wide as their widest cell, to the left; the first row is the head. */
+/* Prints left-aligned columns. The first row is the header. */
 static void
 text_print_cells(char cell[FIGURES + 1][COLUMNS][CELL], unsigned columns)
 {
@@ -76,7 +76,7 @@ text_print_cells(char cell[FIGURES + 1][COLUMNS][CELL], unsigned columns)
     fflush(stdout);
 }
 
-/* The servers and the first one's ratios to the others; below, those of each of the others. */
+/* Prints all servers and the first one's ratios, then a table of ratios per further server. */
 static void
 text_print(const struct compare_options *s, const struct compare_stats *f)
 {
@@ -276,7 +276,7 @@ csv_begin(void)
     printf("\n");
 }
 
-/* Every round, since a spreadsheet makes its own medians. */
+/* Prints every round; a spreadsheet can compute the medians. */
 static void
 csv_print(const struct compare_options *s, const char *name, const struct compare_stats *f)
 {

@@ -1,8 +1,8 @@
 /*
- * compare_report.h - what a comparison found, on standard output.
+ * compare_report.h - prints a comparison to standard output as text, Markdown, JSON or CSV.
  *
- * Each server's figures, and the ratios of each pair; medians of the rounds with
- * their spread.  One load at a time, so that a long suite can be followed.
+ * Shows the median and range of each server's results and of the pairwise ratios. Each load is
+ * printed as it finishes. Tested in t/system/compare.py.
  */
 #pragma once
 #include "bench/compare/compare_options.h"
@@ -15,11 +15,11 @@ struct compare_report_cores {
     struct cpu_affinity all, servers, load; /* the last two only if pinned */
 };
 
-/* In front of the first load. */
+/* Call before the first load. */
 void compare_report_begin(const struct compare_options *s,
                           const struct compare_report_cores *where);
-/* The load of this number, first 0. */
+/* Prints one load; load counts from 0. */
 void compare_report_print(const struct compare_options *s, unsigned load,
                           const struct compare_stats *f);
-/* Behind the last load. */
+/* Call after the last load. */
 void compare_report_end(const struct compare_options *s);

@@ -55,7 +55,7 @@ compare_stats_spread_of(double *values, unsigned count)
     unsigned half = count / 2;
 
     for (unsigned i = 0; i < count; i++) {
-        if (isnan(values[i])) { /* it has no place in an order */
+        if (isnan(values[i])) { /* NAN cannot be sorted */
             return (struct spread){ NAN, NAN, NAN };
         }
     }
@@ -67,7 +67,7 @@ compare_stats_spread_of(double *values, unsigned count)
     };
 }
 
-/* by == f->servers: by nothing. */
+/* Divides by the values of server by, unless by == f->servers. */
 static struct spread
 rounds_spread(const struct compare_stats *f, unsigned server, unsigned by, enum figure what)
 {

@@ -1,23 +1,23 @@
 /*
- * compare_stats.h - what one load did on each server in each round, and how the rounds are spread.
+ * compare_stats.h - stores one load's results by server and round; computes medians and ranges.
  *
- * A ratio is taken round by round, of measurements some seconds apart, and only then the median:
- * what the machine does for minutes falls out of it.
+ * Ratios are computed per round, from measurements seconds apart, before the median is taken. This
+ * cancels slow drift in the machine's speed.
  */
 #pragma once
 #include "base/err.h"
 #include <stddef.h>
 
 enum figure {
-    FIGURE_RATE,      /* operations a second */
-    FIGURE_COST,      /* us of the server's CPU for an operation */
-    FIGURE_P50,       /* of a request's latency, us; so the next two */
+    FIGURE_RATE,      /* operations per second */
+    FIGURE_COST,      /* server CPU time per operation, us */
+    FIGURE_P50,       /* request latency percentiles, us */
     FIGURE_P99,
     FIGURE_P999,
-    FIGURE_HITS,      /* of the keys asked for, % */
-    FIGURE_ITEM,      /* growth of resident memory since the server was empty, bytes for an item */
-    FIGURE_RESIDENT,  /* all of the server's resident memory, MiB */
-    FIGURE_CLIENT,    /* cores that the load itself kept busy */
+    FIGURE_HITS,      /* hit ratio, % */
+    FIGURE_ITEM,      /* RSS growth since startup, bytes per item */
+    FIGURE_RESIDENT,  /* server RSS, MiB */
+    FIGURE_CLIENT,    /* cores used by the load generator */
     FIGURES
 };
 
@@ -29,13 +29,13 @@ struct compare_stats_row {
 };
 extern const struct compare_stats_row compare_stats_rows[FIGURES];
 
-/* A value that is unknown is NAN, and so is what follows from it. */
+/* Unknown values are NAN, as are results derived from them. */
 struct compare_stats {
     unsigned servers, rounds;
     double (*values)[FIGURES];
 };
 
-/* All unknown.  Both counts are at least 1. */
+/* Sets all values to NAN. Both counts must be at least 1. */
 MUST_CHECK err_t compare_stats_init(struct compare_stats *f, unsigned servers, unsigned rounds);
 void compare_stats_fini(struct compare_stats *f);
 
@@ -50,10 +50,10 @@ struct spread {
     double min, median, max;
 };
 
-/* Sorts the values, of which there is at least one. */
+/* Sorts the values in place. count must be at least 1. */
 struct spread compare_stats_spread_of(double *values, unsigned count);
 struct spread compare_stats_spread(const struct compare_stats *f, unsigned server,
                                    enum figure what);
-/* Of one server's figure by that of the other, both of the same round. */
+/* Returns the spread of the per-round ratios server / by. */
 struct spread compare_stats_ratio(const struct compare_stats *f, unsigned server, unsigned by,
                                   enum figure what);

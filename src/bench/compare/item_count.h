@@ -1,13 +1,11 @@
 /*
- * item_count.h - asks a server how many items it holds.
+ * item_count.h - queries a server's item count. Tested in t/system/compare.py.
  */
 #pragma once
 #include "net/client/connector.h"
 #include <stdbool.h>
 #include <stdint.h>
 
-/*
- * curr_items of the text command "stats", on a connection of its own.  False: the server does not
- * answer within a second, or not so; it may speak another protocol.
- */
+/* Reads curr_items of "stats" over a new connection. Returns false without a valid reply within
+ * one second, for example from a server with another protocol. */
 bool item_count_items(const struct connector_options *way, const char *place, uint64_t *ret);

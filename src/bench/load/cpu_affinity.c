@@ -3,7 +3,6 @@
 #include <sched.h>
 #include <stdio.h>
 
-/* No name must lie beyond what the kernel's set can hold. */
 _Static_assert(CPU_AFFINITY_MAX <= CPU_SETSIZE, "a core has no place in cpu_set_t");
 
 void

@@ -5,9 +5,9 @@
 
 struct counter {
     uint64_t sent, answered; /* increments */
-    uint64_t highest;        /* answer */
-    uint64_t least, most;    /* what it held at first, as the first answer tells */
-    bool     known;          /* there was an answer */
+    uint64_t highest;        /* largest reply so far */
+    uint64_t least, most;    /* bounds of the initial value, from the first reply */
+    bool     known;          /* true once the bounds are set */
 };
 
 err_t

@@ -1,16 +1,15 @@
 /*
- * incr_check.h - verifies what increments answer, with a few numbers for each counter.
+ * incr_check.h - detects lost and duplicated increments, with constant memory per counter.
  *
- * Every increment is by one, and nobody else touches these keys.  What a counter held before is
- * not known, and many increments are under way at a time, so what is checked are bounds that no
- * honest server leaves:
+ * Every increment is by one, and no other client may change the counters. Initial values are
+ * unknown and requests overlap, so a reply is checked against bounds. It must be:
  *
- *     more than any answer that was there before the request was sent;
- *     at least what the increments answered before the request was sent add up to;
- *     at most what all increments sent so far add up to.
+ * - greater than every reply received before the request was sent;
+ * - at least the sum of the increments acknowledged before the request was sent;
+ * - at most the sum of all increments sent so far.
  *
- * A lost increment so shows after at most as many others as were under way at the counter's first
- * answer, and one made twice as soon as no other is under way.  Any thread.
+ * A lost increment shows after at most as many others as were in flight at the counter's first
+ * reply. A duplicate shows as soon as no other increment is in flight. Any thread.
  */
 #pragma once
 #include "base/err.h"
@@ -27,8 +26,7 @@ struct incr_check {
 MUST_CHECK err_t incr_check_init(struct incr_check *c, uint64_t count);
 void incr_check_fini(struct incr_check *c);
 
-/* An increment is about to be sent; what its answer must be at least. */
+/* Call before sending an increment. Returns the lower bound of its reply. */
 uint64_t incr_check_send(struct incr_check *c, uint64_t id);
-/* Its answer is here, floor what incr_check_send() said: NULL if it is right, else what is
- * wrong. */
+/* Checks a reply; floor is from incr_check_send(). Returns an error text, or NULL if correct. */
 const char *incr_check_answer(struct incr_check *c, uint64_t id, uint64_t floor, uint64_t answer);

@@ -14,10 +14,10 @@
 
 #define PORT                11211
 #define DIAL_TIMEOUT        (5 * USEC_PER_SEC)
-#define PREFILL_CONNECTIONS 8 /* few: they may not be gone yet when those of the load come */
+#define PREFILL_CONNECTIONS 8 /* few: the server may still count them when the load connects */
 #define PREFILL_DEPTH       64
 #define PREFILL_HEAD        300  /* bytes of a request besides its value, at most */
-#define RECORD_MAX          16384 /* bytes; of TLS */
+#define RECORD_MAX          16384 /* bytes of a TLS record */
 #define DESCRIPTORS         32 /* besides connections and those of threads */
 #define LANE_DESCRIPTORS    3  /* epoll, a timer, a trace */
 
@@ -26,19 +26,19 @@ struct load {
     struct connector           way;
     struct load_thread_team    team;
     struct bulkq              *lanes;
-    unsigned                   opened, started; /* of lanes */
+    unsigned                   opened, started; /* thread counts */
     struct incr_check          counters;
     struct channel            *idle;
     unsigned                   idle_count;
     struct progress            progress;
-    /* when measuring began; then, how much it was */
+    /* CPU time at the start of the measurement; afterwards, the time used. */
     usec_t                     client_cpu, server_cpu;
 };
 
 /* -- interruption ------------------------------------------------------------------------------ */
 
 static volatile sig_atomic_t interrupt_wanted;
-static volatile sig_atomic_t interrupt_fd = -1; /* stop_fd of the load under way */
+static volatile sig_atomic_t interrupt_fd = -1; /* stop_fd of the running load */
 
 void
 load_interrupt(void)
@@ -51,9 +51,9 @@ load_interrupt(void)
     }
 }
 
-/* -- the parts of a load ----------------------------------------------------------------------- */
+/* -- setup ------------------------------------------------------------------------------------- */
 
-/* As many descriptors as we may have: thousands of connections are a usual thing here. */
+/* Raises RLIMIT_NOFILE to the hard limit, because thousands of connections are common. */
 static err_t
 descriptors_allow(const struct load_options *p, struct err_detail *d)
 {
@@ -61,7 +61,7 @@ descriptors_allow(const struct load_options *p, struct err_detail *d)
     struct rlimit r;
 
     if (getrlimit(RLIMIT_NOFILE, &r) != 0) {
-        return ERR_OK; /* connecting says what is missing */
+        return ERR_OK; /* a low limit shows when connecting */
     }
     if (r.rlim_cur < r.rlim_max) {
         r.rlim_cur = r.rlim_max;
@@ -92,7 +92,7 @@ idle_open(struct load *l, struct err_detail *d)
     return e;
 }
 
-/* Everything is there and connected, and nothing is asked yet. */
+/* Allocates and connects everything, but does not start the load. */
 static err_t
 load_open(struct load *l, struct err_detail *d)
 {
@@ -164,7 +164,7 @@ lanes_start(struct load *l, struct err_detail *d)
     sigset_t all, before;
     err_t e = ERR_OK;
 
-    sigfillset(&all); /* signals are for the thread that waits */
+    sigfillset(&all); /* only the calling thread handles signals */
     pthread_sigmask(SIG_SETMASK, &all, &before);
     for (unsigned i = 0; i < l->team.count && !e; i++) {
         int error = pthread_create(&l->lanes[i].thread, NULL, load_thread_run, &l->lanes[i]);
@@ -182,7 +182,7 @@ lanes_start(struct load *l, struct err_detail *d)
     return e;
 }
 
-/* Waits until then; true if all threads are over before. */
+/* Returns true if all threads finish before the deadline. */
 static bool
 lanes_wait(const struct load *l, nsec_t until, unsigned *over)
 {
@@ -202,7 +202,7 @@ lanes_wait(const struct load *l, nsec_t until, unsigned *over)
     return true;
 }
 
-/* Reads the clocks of both sides; what they show more than at the last time. */
+/* Reads client and server CPU time. The second call stores the difference from the first. */
 static err_t
 load_meter(struct load *l, struct err_detail *d)
 {
@@ -229,7 +229,7 @@ progress_make(struct load *l, const char *phase)
     free(sum);
 }
 
-/* Waits for the end of a phase; prints how it goes on. */
+/* Waits for the end of a phase and prints progress. */
 static bool
 phase_wait(struct load *l, const char *phase, nsec_t until, unsigned *over)
 {
@@ -249,7 +249,7 @@ phase_wait(struct load *l, const char *phase, nsec_t until, unsigned *over)
     }
 }
 
-/* From the first request to the last answer. */
+/* Waits through warm-up and measurement, and measures CPU time. */
 static err_t
 load_watch(struct load *l, struct err_detail *d)
 {
@@ -267,7 +267,7 @@ load_watch(struct load *l, struct err_detail *d)
     return e ? e : load_meter(l, d);
 }
 
-/* Runs the threads; their results are then complete. */
+/* Starts and joins the threads. */
 static err_t
 load_make(struct load *l, struct err_detail *d)
 {
@@ -291,7 +291,7 @@ load_make(struct load *l, struct err_detail *d)
     return e;
 }
 
-/* Adds up what the threads found. */
+/* Merges the threads' results. */
 static void
 load_sum(const struct load *l, struct load_result *ret)
 {
@@ -318,7 +318,7 @@ load_sum(const struct load *l, struct load_result *ret)
     ret->server_cpu = l->plan->pid ? l->server_cpu : -1;
 }
 
-/* -- from outside ------------------------------------------------------------------------------ */
+/* -- public functions -------------------------------------------------------------------------- */
 
 static err_t
 load_perform(const struct load_options *p, const struct keyspace *k, bool fills,
@@ -352,10 +352,8 @@ load_run(const struct load_options *p, const struct keyspace *k, struct load_res
     return load_perform(p, k, false, ret, d);
 }
 
-/*
- * Under TLS what is under way on a connection fits into one record: of a longer run of sets
- * memcached (1.6.18) forgets some bytes inside OpenSSL, and never answers.
- */
+/* With TLS, the requests in flight on a connection must fit into one record. Otherwise memcached
+ * 1.6.18 leaves bytes unread in OpenSSL and never replies. */
 static unsigned
 prefill_depth(const struct load_options *p)
 {

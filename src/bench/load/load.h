@@ -1,13 +1,12 @@
 /*
- * load.h - a load: what its threads do together, from the first connection to the result.
+ * load.h - runs a benchmark load on several threads and merges their results.
  *
- * Closed loop, which is the default: a connection sends its next request when it has fewer than
- * depth under way, so a slow server is asked less.  Latencies are therefore those of a server at
- * its limit, and a pause counts once per connection, not once per request that would have come.
- * With a rate (or a trace that keeps its times) the loop is open: see load_thread.h.
+ * The default is a closed loop: each connection keeps depth requests in flight, so a slow server
+ * gets fewer. Latencies are those of a saturated server, and a stall counts once per connection
+ * (coordinated omission). A rate or a timed trace makes the loop open; see load_thread.h.
  *
- * Where the load itself uses its threads' cores up, it measures itself; the result says how much it
- * used.  One load at a time.
+ * The result includes client CPU time, which shows if the load generator was the bottleneck. One
+ * load at a time. Tested in t/system/bench.py.
  */
 #pragma once
 #include "base/err.h"
@@ -15,21 +14,15 @@
 #include "bench/load/result.h"
 #include "bench/workload/keyspace.h"
 
-/*
- * Stores every key that the load asks for once, and every counter if it increments.  Keys that the
- * server refuses (no memory, too large) are told on stderr; it is an error only if that are all.
- */
+/* Stores each key of the load once, and each counter if it increments. Refused keys (out of
+ * memory, too large) are reported on stderr; they are an error only if all keys are refused. */
 MUST_CHECK err_t load_prefill(const struct load_options *p, const struct keyspace *k,
                               struct err_detail *d);
 
-/*
- * Makes the load and measures it.  On failure *ret is what was measured until then.
- */
+/* Runs and measures the load. On failure *ret holds the partial result. */
 MUST_CHECK err_t load_run(const struct load_options *p, const struct keyspace *k,
                           struct load_result *ret, struct err_detail *d);
 
-/*
- * Ends the load under way, or the next one if there is none: load_run() gives back what was
- * measured until then, load_prefill() fails.  Any thread, and signal handlers.
- */
+/* Stops the running load, or else the next one: load_run() returns a partial result, and
+ * load_prefill() fails. Any thread; async-signal-safe. */
 void load_interrupt(void);

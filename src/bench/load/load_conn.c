@@ -14,13 +14,13 @@
 
 #define PORT         11211
 #define RX_BYTES     (256u << 10)
-#define OUT_MAX      (1u << 20) /* bytes waiting to be sent; then no request is added */
+#define OUT_MAX      (1u << 20) /* unsent bytes at which no request is added */
 #define DIAL_TIMEOUT (5 * USEC_PER_SEC)
 
 static_assert(RX_BYTES > 2 * CLIENT_PROTO_LINE_MAX,
               "what is kept of an answer leaves room for more");
 
-/* -- complaints ------------------------------------------------------------------------------- */
+/* -- errors ------------------------------------------------------------------------------------ */
 
 static void
 pool_complain(struct load_conn_pool *p, const char *what, struct slice about)
@@ -104,7 +104,7 @@ load_conn_has_room(const struct load_conn_pool *p, const struct load_conn *c)
     return c->line.used < p->plan->depth && c->out.len - c->sent < OUT_MAX;
 }
 
-/* Lent until out or the slot changes. */
+/* The result is valid until out or the slot changes. */
 static struct slice
 slot_name(const struct load_conn_pool *p, const struct slot *s, uint64_t id, char *out)
 {
@@ -128,7 +128,7 @@ slot_value(const struct load_conn_pool *p, const struct slot *s, uint64_t id)
                         : keyspace_value(p->keys, id);
 }
 
-/* As the protocols have it: long times are points in time. */
+/* TTLs above 30 days are sent as Unix time. */
 static uint32_t
 exptime_of(uint32_t ttl)
 {
@@ -175,7 +175,7 @@ load_conn_push(struct load_conn_pool *p, struct load_conn *c, struct slot *s)
     return ERR_OK;
 }
 
-/* The other side gave up: with what it said last, if it did not answer what it was asked. */
+/* Reports a closed connection. Quotes the server's error if no request has succeeded. */
 static err_t
 conn_lost(struct load_conn_pool *p, struct load_conn *c, const char *how)
 {
@@ -244,7 +244,7 @@ load_conn_send(struct load_conn_pool *p, struct load_conn *c)
     return left < 0 ? conn_fail(p, c, "send()") : conn_watch(p, c, left == 0);
 }
 
-/* -- answers ---------------------------------------------------------------------------------- */
+/* -- replies ----------------------------------------------------------------------------------- */
 
 /* Stores the key that a request did not find. */
 static err_t
@@ -262,7 +262,7 @@ slot_fill(struct load_conn_pool *p, struct load_conn *c, const struct slot *s, u
     return load_conn_push(p, c, set);
 }
 
-/* The keys before end that were not answered yet are not there. */
+/* Treats the unanswered keys before end as misses. */
 static err_t
 slot_miss(struct load_conn_pool *p, struct load_conn *c, struct slot *s, unsigned end)
 {
@@ -283,7 +283,7 @@ conn_drop(struct load_conn_pool *p, struct load_conn *c)
     p->busy--;
 }
 
-/* Asks once more: in the trace, the key was stored before. */
+/* Retries a miss: in trace order, the key would already have been stored. */
 static err_t
 slot_repeat(struct load_conn_pool *p, struct load_conn *c, const struct slot *s)
 {
@@ -300,7 +300,7 @@ slot_repeat(struct load_conn_pool *p, struct load_conn *c, const struct slot *s)
     return load_conn_push(p, c, again);
 }
 
-/* The oldest request is answered. */
+/* Completes the oldest request. */
 static err_t
 slot_finish(struct load_conn_pool *p, struct load_conn *c)
 {
@@ -326,7 +326,7 @@ slot_finish(struct load_conn_pool *p, struct load_conn *c)
     return e;
 }
 
-/* Finds the key of a value among those asked for, which are answered in order. */
+/* Finds a value's key in the request. Keys are answered in order. */
 static bool
 slot_find(struct load_conn_pool *p, struct load_conn *c, const struct slot *s,
           const struct answer *a, unsigned *ret)
@@ -342,7 +342,7 @@ slot_find(struct load_conn_pool *p, struct load_conn *c, const struct slot *s,
     return false;
 }
 
-/* What the bytes of a value must be, if it can be right. */
+/* Verifies a value's length and flags, and sets the expected bytes. */
 static void
 conn_expect(struct load_conn_pool *p, struct load_conn *c, const struct slot *s,
             const struct answer *a, uint64_t id)
@@ -363,7 +363,7 @@ conn_expect(struct load_conn_pool *p, struct load_conn *c, const struct slot *s,
     }
 }
 
-/* A value begins. */
+/* Handles the header of a value. */
 static err_t
 conn_value(struct load_conn_pool *p, struct load_conn *c, struct slot *s, const struct answer *a)
 {
@@ -392,7 +392,7 @@ conn_value(struct load_conn_pool *p, struct load_conn *c, struct slot *s, const 
     return e;
 }
 
-/* Goes on with a value; *ret_whole: it is whole, and what is left of in is behind it. */
+/* Consumes value bytes from *in. *ret_whole: true if the value is complete. */
 static err_t
 conn_value_more(struct load_conn_pool *p, struct load_conn *c, struct slice *in, bool *ret_whole)
 {
@@ -424,7 +424,7 @@ conn_value_more(struct load_conn_pool *p, struct load_conn *c, struct slice *in,
     return c->ends ? slot_finish(p, c) : ERR_OK;
 }
 
-/* True if the request can be answered like this. */
+/* True if this kind of reply is valid for the request. */
 static bool
 slot_allows(const struct slot *s, enum answer_kind kind)
 {
@@ -445,7 +445,7 @@ slot_allows(const struct slot *s, enum answer_kind kind)
     return true;
 }
 
-/* One answer that fits the oldest request; a value may follow. */
+/* Handles one reply to the oldest request. A value may follow. */
 static err_t
 conn_answer(struct load_conn_pool *p, struct load_conn *c, const struct answer *a)
 {
@@ -472,7 +472,7 @@ conn_answer(struct load_conn_pool *p, struct load_conn *c, const struct answer *
     return a->ends ? slot_finish(p, c) : ERR_OK;
 }
 
-/* Works through the bytes received; *in keeps what is no whole answer. */
+/* Parses received bytes. Leaves an incomplete reply in *in. */
 static err_t
 conn_read(struct load_conn_pool *p, struct load_conn *c, struct slice *in)
 {
@@ -508,7 +508,6 @@ conn_read(struct load_conn_pool *p, struct load_conn *c, struct slice *in)
     }
 }
 
-/* One recv() and what is in it. */
 static err_t
 conn_receive_once(struct load_conn_pool *p, struct load_conn *c)
 {

@@ -1,9 +1,8 @@
 /*
- * load_conn.h - one connection of a load: requests under way, answers read, counted and checked.
+ * load_conn.h - sends one benchmark connection's requests; parses, counts and verifies replies.
  *
- * Who owns the connection decides what is asked and when: it puts a request into the pipeline and
- * pushes it.  The connection writes, sends, reads, tells answers from garbage, and asks by itself
- * only to store what a get did not find.  All calls: the thread of the load.
+ * The owner chooses and schedules requests. The connection adds its own only to handle misses. All
+ * calls: the load thread. Tested in t/system/bench.py.
  */
 #pragma once
 #include "base/buf.h"
@@ -19,23 +18,23 @@
 
 struct load_conn {
     struct channel link;
-    bool              heard;     /* there was an answer that is no error */
-    bool              waits_out; /* epoll watches for room */
+    bool              heard;     /* true after the first reply that is not an error */
+    bool              waits_out; /* true if EPOLLOUT is armed */
     bool              queued, dirty; /* for the owner */
     struct load_conn *next;      /* for the owner */
     struct buf        out;
     size_t            sent;
-    struct buf        rest;      /* an answer that is not whole yet */
-    struct pipeline line;        /* requests under way; the number of a trace's key is its hash */
+    struct buf        rest;      /* an incomplete reply */
+    struct pipeline line;        /* requests in flight; a trace key's ID is its hash */
     uint32_t          value_left, tail_left; /* bytes of the value being received */
     uint64_t          id;        /* verify: of the value's key */
-    const char       *expected;  /* verify: what value_left bytes must be; NULL: not compared */
+    const char       *expected;  /* verify: the remaining bytes; NULL: not compared */
     bool              value_wrong;
     bool              in_value;
-    bool              ends;      /* the request is over when the value is */
+    bool              ends;      /* true if the value completes the request */
 };
 
-/* What the connections of one thread share. */
+/* State shared by the connections of one thread. */
 struct load_conn_pool {
     const struct load_options *plan;
     const struct connector    *way;
@@ -43,19 +42,19 @@ struct load_conn_pool {
     struct incr_check         *counters; /* NULL: not verified */
     struct load_result        *result;
     struct err_detail         *detail;
-    int                        epoll;    /* knows a connection by its address */
-    nsec_t                     now;   /* kept by the owner, and set to when answers were received */
-    nsec_t                     answered; /* when the last answer was */
-    uint64_t                   busy;     /* requests under way */
+    int                        epoll;    /* data.ptr is the connection */
+    nsec_t                     now;   /* updated by the owner and on each receive */
+    nsec_t                     answered; /* time of the last reply */
+    uint64_t                   busy;     /* requests in flight */
     unsigned                   count;
     struct load_conn          *conns;
-    /* memory behind all that */
+    /* scratch buffers */
     struct slice *names;
     char         *name_room;
     char         *rx;
 };
 
-/* Memory for count connections; none is open.  Keeps what the pool points to. */
+/* Allocates count unopened connections. The objects that p points to must outlive it. */
 MUST_CHECK err_t load_conn_pool_init(struct load_conn_pool *p, unsigned count);
 void load_conn_pool_fini(struct load_conn_pool *p);
 
@@ -64,10 +63,10 @@ MUST_CHECK err_t load_conn_open(struct load_conn_pool *p, struct load_conn *c);
 
 /* True if another request may be added. */
 bool load_conn_has_room(const struct load_conn_pool *p, const struct load_conn *c);
-/* Adds the connection's new request, which is in its pipeline but not pushed. */
+/* Serializes and pushes s, the pipeline's new request. */
 MUST_CHECK err_t load_conn_push(struct load_conn_pool *p, struct load_conn *c, struct slot *s);
 
-/* Sends what there is, as far as it goes; epoll tells when it goes on. */
+/* Sends without blocking. Arms EPOLLOUT if bytes remain. */
 MUST_CHECK err_t load_conn_send(struct load_conn_pool *p, struct load_conn *c);
-/* Reads what the socket has, once. */
+/* Reads from the socket once and handles the replies. */
 MUST_CHECK err_t load_conn_receive(struct load_conn_pool *p, struct load_conn *c);

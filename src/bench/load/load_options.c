@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define OPTION_BASE 256 /* of the numbers getopt_long() gives back */
+#define OPTION_BASE 256 /* getopt_long() returns this plus the row index */
 #define DAY         86400.0
-#define TRACE_DEPTH 32 /* the hits of a trace do not depend on it, its speed does */
+#define TRACE_DEPTH 32 /* affects a replay's speed, but not its hits */
 
 enum type {
     TYPE_COUNT,   /* unsigned, min..max */
@@ -18,7 +18,7 @@ enum type {
     TYPE_REAL,    /* double, min..max */
     TYPE_SECONDS, /* usec_t, min..max seconds */
     TYPE_TEXT,    /* const char * */
-    TYPE_YES,     /* bool, true by its name alone */
+    TYPE_YES,     /* bool; the option sets it to true */
     TYPE_NO,
     TYPE_PID,
     TYPE_DIALECT,
@@ -35,10 +35,10 @@ static const char *const titles[GROUPS] = {
     "Report",
 };
 
-/* An option; what it stands for lies in struct load_options. */
+/* An option. offset locates its value in struct load_options. */
 struct row {
     enum group  group;
-    const char *name, *arg; /* arg NULL: it has none */
+    const char *name, *arg; /* arg is NULL for a flag */
     enum type   type;
     size_t      offset;
     double      min, max;
@@ -200,7 +200,7 @@ real_parse(const struct row *o, const char *text, double *ret, struct err_detail
     return ERR_OK;
 }
 
-/* "get=90,set=10", in any order; the shares may add up to anything. */
+/* Parses "get=90,set=10", in any order, and normalizes the shares. */
 static err_t
 mix_parse(const struct row *o, const char *text, double share[VERBS], struct err_detail *d)
 {
@@ -221,7 +221,7 @@ mix_parse(const struct row *o, const char *text, double share[VERBS], struct err
             break;
         }
         sum += of[verb];
-        at = *end && end[1] ? end + 1 : end; /* a comma at the end is left over */
+        at = *end && end[1] ? end + 1 : end; /* a trailing comma stays and is rejected */
     }
     if (*at || !(sum > 0)) {
         return option_bad(o, text, "expected shares like get=90,set=8,delete=1,incr=1", d);
@@ -247,7 +247,7 @@ output_parse(const struct row *o, const char *text, enum load_options_output *re
     return option_bad(o, text, "expected text, json or csv", d);
 }
 
-/* Sets what the option stands for; text is NULL if it has no argument. */
+/* text is NULL if the option has no argument. */
 static err_t
 option_set(const struct row *o, const char *text, struct load_options *p, struct err_detail *d)
 {
@@ -297,9 +297,8 @@ option_set(const struct row *o, const char *text, struct load_options *p, struct
                                                           "expected text, meta, binary or resp", d);
 }
 
-/* -- the whole --------------------------------------------------------------------------------- */
+/* -- validation -------------------------------------------------------------------------------- */
 
-/* True if the option of that name is among those given. */
 static bool
 is_given(uint64_t given, const char *name)
 {
@@ -312,7 +311,7 @@ is_given(uint64_t given, const char *name)
     return given >> i & 1;
 }
 
-/* Options that mean nothing together. */
+/* Rejects invalid combinations of options. */
 static err_t
 plan_check_given(uint64_t given, struct err_detail *d)
 {
@@ -356,7 +355,7 @@ size_parse(const char *name, const char *text, uint32_t min, uint32_t max, struc
     return e ? err_set(d, e, "--%s %s: %s", name, text, why.text) : ERR_OK;
 }
 
-/* So many keys must have so many names. */
+/* Also checks that keys are long enough to be unique. */
 static err_t
 key_size_parse(const struct load_options *p, struct distribution *ret, struct err_detail *d)
 {
@@ -372,7 +371,7 @@ key_size_parse(const struct load_options *p, struct distribution *ret, struct er
                : ERR_OK;
 }
 
-/* What follows from several options. */
+/* Checks and derives values that depend on several options. */
 static err_t
 plan_finish(struct load_options *p, uint64_t given, struct err_detail *d)
 {
@@ -388,7 +387,7 @@ plan_finish(struct load_options *p, uint64_t given, struct err_detail *d)
     }
     p->keys.seed = p->seed;
     if (p->share[VERB_INCR] <= 0) {
-        p->keys.counters = 1; /* whose names need no room */
+        p->keys.counters = 1; /* unused counters must not raise the minimum key size */
     }
     e = e ? e : key_size_parse(p, &p->keys.name_len, d);
     e = e ? e : size_parse("value-size", p->value_size, 0, VALUE_MAX, &p->keys.value_len, d);
@@ -467,9 +466,9 @@ load_options_fill_range(const struct load_options *p, uint64_t *from, uint64_t *
     *end = p->keys.count + (p->share[VERB_INCR] > 0 ? p->keys.counters : 0);
 }
 
-/* -- prose ------------------------------------------------------------------------------------- */
+/* -- description ------------------------------------------------------------------------------- */
 
-/* "90 % get, 10 % set" and what they are about. */
+/* Prints "90 % get, 10 % set" and the key and value parameters. */
 static void
 mix_print(const struct load_options *p)
 {

@@ -1,5 +1,5 @@
 /*
- * load_options.h - what load to make: the options of the command line as a value.
+ * load_options.h - parses the command line options that define a benchmark load.
  */
 #pragma once
 #include "base/clock.h"
@@ -19,42 +19,37 @@ enum load_options_output {
 
 struct load_options {
     const char       *place;       /* HOST:PORT or a path; NULL: not given */
-    struct connector_options way;  /* how it is reached */
+    struct connector_options way;  /* TLS and login */
     enum client_proto dialect;
     unsigned          threads;     /* 1..connections */
     unsigned          connections;
-    unsigned          idle;        /* connections that say nothing */
-    unsigned          depth;       /* requests under way on each connection */
+    unsigned          idle;        /* additional idle connections */
+    unsigned          depth;       /* requests in flight per connection */
     unsigned          multi;       /* keys of one get */
     double            share[VERBS]; /* of the requests; they add up to 1 */
-    bool              set_on_miss; /* store what a get did not find */
-    double            rate;        /* requests a second; 0: as many as are answered */
-    bool              poisson;     /* ... at random moments */
+    bool              set_on_miss;
+    double            rate;        /* requests per second; 0: closed loop */
+    bool              poisson;     /* true for Poisson arrivals */
     struct keyspace_config keys;
     const char       *key_size, *value_size, *ttl; /* as given, see distribution.h */
-    uint64_t          seed;        /* of choices */
+    uint64_t          seed;
     uint64_t          requests;    /* 0: not limited */
     usec_t            warmup, duration; /* duration 0: not limited */
     bool              prefill;     /* store every key first */
-    bool              verify;      /* compare every value with what was stored */
-    pid_t             pid;         /* of the server, whose CPU time is counted; 0: unknown */
-    const char       *trace;       /* path of a trace that is the load; NULL: none */
-    double            trace_speed; /* 0: as fast as it goes */
+    bool              verify;      /* compare every value with the stored one */
+    pid_t             pid;         /* server process, for CPU time; 0: unknown */
+    const char       *trace;       /* path of a trace to replay, or NULL */
+    double            trace_speed; /* 0: as fast as possible */
     double            trace_warmup; /* share of the trace that does not count for the hit ratio */
     enum load_options_output output;
     bool              progress;    /* a line on stderr each second */
 };
 
-/*
- * Reads the options in argv; *ret_rest is the index of the first word that is none.  Borrows argv
- * for as long as the plan lives.
- */
+/* Parses argv, which must outlive *ret. Sets *ret_rest to the index of the first non-option. */
 MUST_CHECK err_t load_options_parse(int argc, char **argv, struct load_options *ret, int *ret_rest,
                                     struct err_detail *d);
-/*
- * What the load wants stored first: *from..*end - 1, numbers of keys up to keys.count, behind that
- * counters.  Keys that are only incremented are no others.
- */
+/* Gets the IDs to prefill, *from..*end - 1: keys below keys.count, then counters. A load that
+ * only increments needs only the counters. */
 void load_options_fill_range(const struct load_options *p, uint64_t *from, uint64_t *end);
 /* The options and their defaults, for --help. */
 void load_options_print_help(void);

@@ -12,7 +12,7 @@
 
 #define EVENTS        256
 #define NSEC_PER_MSEC (NSEC_PER_SEC / 1000)
-#define FAR           (INT64_MAX / 8) /* nanoseconds: longer than anybody waits */
+#define FAR           (INT64_MAX / 8) /* nanoseconds; effectively infinite */
 #define SILENCE_MAX   (30 * NSEC_PER_SEC) /* without an answer the server counts as hung */
 
 static err_t
@@ -21,9 +21,9 @@ lane_fail(struct bulkq *l, const char *what)
     return err_set(&l->detail, ERR_IO, "%s: %s", what, strerror(errno));
 }
 
-/* -- what is asked ----------------------------------------------------------------------------- */
+/* -- request generation ------------------------------------------------------------------------ */
 
-/* The next key or counter to be stored first. */
+/* Creates the next prefill request. */
 static struct slot *
 fill_choose(struct bulkq *l, struct load_conn *c)
 {
@@ -47,7 +47,7 @@ verb_pick(const struct load_options *plan, struct rng *r)
     while (v + 1 < VERBS && at >= plan->share[v]) {
         at -= plan->share[v++];
     }
-    while (plan->share[v] <= 0) { /* what rounding left over belongs to the last that there is */
+    while (plan->share[v] <= 0) { /* rounding remainder: use the last operation with a share */
         v--;
     }
     return (enum subcommand)v;
@@ -83,7 +83,7 @@ lane_ask(struct bulkq *l, struct load_conn *c, nsec_t start)
                           l->team->fills ? fill_choose(l, c) : mix_choose(l, c, start));
 }
 
-/* -- closed: as many as there is room for ------------------------------------------------------ */
+/* -- closed loop ------------------------------------------------------------------------------- */
 
 static err_t
 closed_fill(struct bulkq *l, struct load_conn *c)
@@ -96,7 +96,7 @@ closed_fill(struct bulkq *l, struct load_conn *c)
     return e;
 }
 
-/* -- open: what is due ------------------------------------------------------------------------- */
+/* -- open loop --------------------------------------------------------------------------------- */
 
 static void
 ready_add(struct bulkq *l, struct load_conn *c)
@@ -127,7 +127,7 @@ ready_take(struct bulkq *l)
     return c;
 }
 
-/* It has something to send. */
+/* Marks a connection as having data to send. */
 static void
 dirty_add(struct bulkq *l, struct load_conn *c)
 {
@@ -152,7 +152,7 @@ dirty_send(struct bulkq *l)
     return e;
 }
 
-/* Asks what is due by now; *ret_next is when more will be, if no answer comes before. */
+/* Issues due requests while connections have room. Sets *ret_next if the next is not due yet. */
 static err_t
 pace_ask(struct bulkq *l, nsec_t *ret_next)
 {
@@ -180,7 +180,7 @@ pace_ask(struct bulkq *l, nsec_t *ret_next)
     return ERR_OK;
 }
 
-/* Reads on to the next record that is this lane's. */
+/* Skips to the next record that belongs to this thread. */
 static err_t
 trace_read(struct bulkq *l)
 {
@@ -217,7 +217,7 @@ trace_read(struct bulkq *l)
     }
 }
 
-/* When the record at hand is to be sent. */
+/* Returns the send time of the current record. */
 static nsec_t
 trace_due(const struct bulkq *l)
 {
@@ -227,7 +227,7 @@ trace_due(const struct bulkq *l)
     return speed > 0 ? l->began + (wait < (double)FAR ? (nsec_t)wait : FAR) : l->pool.now;
 }
 
-/* A speed shortens times to live too; rounded up, so that none becomes immortal. */
+/* Scales the TTL by the replay speed. Rounds up, because 0 means no expiry. */
 static uint32_t
 trace_ttl(const struct bulkq *l)
 {
@@ -237,7 +237,6 @@ trace_ttl(const struct bulkq *l)
     return ttl < TRACE_TTL_MAX ? (uint32_t)ttl : TRACE_TTL_MAX;
 }
 
-/* The record at hand becomes a request. */
 static err_t
 trace_push(struct bulkq *l, struct load_conn *c, nsec_t due)
 {
@@ -253,7 +252,7 @@ trace_push(struct bulkq *l, struct load_conn *c, nsec_t due)
     return load_conn_push(&l->pool, c, s);
 }
 
-/* As pace_ask(): records in order, as long as each one's connection takes it. */
+/* Like pace_ask(), for trace records. Stops at the first one that its connection cannot take. */
 static err_t
 trace_ask(struct bulkq *l, nsec_t *ret_next)
 {
@@ -273,7 +272,7 @@ trace_ask(struct bulkq *l, nsec_t *ret_next)
             return ERR_OK;
         }
         c = &l->pool.conns[l->record_hash % team->plan->connections / team->count];
-        /* A get that misses in front of another one does no harm: see slot_finish(). */
+        /* A get need not wait for an earlier get of the same key: see slot_finish(). */
         if (!load_conn_has_room(&l->pool, c) ||
             (l->record.verb != VERB_GET && pipeline_awaits(&c->line, l->record_hash))) {
             return ERR_OK;
@@ -286,7 +285,6 @@ trace_ask(struct bulkq *l, nsec_t *ret_next)
     }
 }
 
-/* Sets the timer to the next moment that something is due. */
 static err_t
 timer_arm(struct bulkq *l, nsec_t at)
 {
@@ -308,7 +306,7 @@ lane_is_open(const struct bulkq *l)
     return !l->team->fills && (l->team->plan->trace || l->team->plan->rate > 0);
 }
 
-/* Whatever can be asked now. */
+/* Sends all requests that are due. */
 static err_t
 open_ask(struct bulkq *l)
 {
@@ -321,7 +319,6 @@ open_ask(struct bulkq *l)
 
 /* -- serving ----------------------------------------------------------------------------------- */
 
-/* Whatever the socket is ready for. */
 static err_t
 conn_serve(struct bulkq *l, struct load_conn *c, uint32_t events)
 {
@@ -353,14 +350,14 @@ events_serve(struct bulkq *l, const struct epoll_event *ready, int count)
     for (int i = 0; i < count && !e; i++) {
         if (ready[i].data.ptr == l->team) {
             l->stopped = true;
-        } else if (ready[i].data.ptr != l) { /* that is the timer, which only wakes us */
+        } else if (ready[i].data.ptr != l) { /* l marks the timer, which needs no handling */
             e = conn_serve(l, ready[i].data.ptr, ready[i].events);
         }
     }
     return e;
 }
 
-/* Serves connections until then, until it is told to stop, or until all is asked and answered. */
+/* Runs the event loop until the deadline, a stop request or the last reply. */
 static err_t
 lane_serve(struct bulkq *l, nsec_t until)
 {
@@ -393,7 +390,7 @@ lane_serve(struct bulkq *l, nsec_t until)
 
 /* -- a run ------------------------------------------------------------------------------------- */
 
-/* The first requests on every connection. */
+/* Sends the first requests. */
 static err_t
 lane_start(struct bulkq *l, uint64_t requests)
 {
@@ -435,7 +432,7 @@ thread_cpu(void)
     return t.tv_sec * NSEC_PER_SEC + t.tv_nsec;
 }
 
-/* Requests that were due before the end and have no answer. */
+/* Counts requests that were due before the end and have no reply. */
 static uint64_t
 lane_unanswered(const struct bulkq *l)
 {
@@ -445,7 +442,7 @@ lane_unanswered(const struct bulkq *l)
     return l->pool.busy + (more ? 1 + (uint64_t)((double)late / l->pace.interval) : 0);
 }
 
-/* Warm-up and what is measured behind it. */
+/* Runs the warm-up and the measurement. */
 static err_t
 lane_measure(struct bulkq *l)
 {
@@ -459,7 +456,7 @@ lane_measure(struct bulkq *l)
         e = lane_start(l, UINT64_MAX);
         e = e ? e : lane_serve(l, team->measure);
     }
-    if (warm && limited) { /* exactly so many are measured: what is under way ends first */
+    if (warm && limited) { /* drain first, so that the request count is exact */
         l->exhausted = true;
         e = e ? e : lane_serve(l, LOAD_THREAD_FOR_EVER);
     }

@@ -1,10 +1,10 @@
 /*
- * load_thread.h - one thread's share of a load: its connections, what it asks on them, and when.
+ * load_thread.h - generates and schedules the requests of one benchmark thread.
  *
- * What is asked comes from one of three sources: the mix of the plan, every key once (prefill), or
- * a trace.  When: closed, a connection sends its next request as soon as it has fewer than depth
- * under way; or open, requests are due at moments that do not depend on the server, wait for
- * a connection with room if there is none, and their latency counts from when they were due.
+ * Requests come from the operation mix, the prefill or a trace. In a closed loop, a connection
+ * sends whenever it has fewer than depth requests in flight. In an open loop, requests are due at
+ * times independent of the server and wait for a free connection. Their latency counts from the due
+ * time. Tested in t/system/bench.py.
  */
 #pragma once
 #include "bench/load/incr_check.h"
@@ -19,22 +19,22 @@
 
 #define LOAD_THREAD_FOR_EVER INT64_MAX
 
-/* What the lanes of a load have in common; nothing changes while they run. */
+/* Shared by the threads of a load. Read-only while they run. */
 struct load_thread_team {
     const struct load_options *plan;
     const struct connector    *way;
     const struct keyspace     *keys;
     struct incr_check         *counters; /* NULL: not verified */
-    unsigned                   count;    /* of lanes */
-    nsec_t                     begin;    /* about when the first request is sent; then warm-up */
-    nsec_t                     measure;  /* what is answered from here on is counted */
+    unsigned                   count;    /* of threads */
+    nsec_t                     begin;    /* approximate start of the warm-up */
+    nsec_t                     measure;  /* replies count from this time on */
     nsec_t                     end;      /* or LOAD_THREAD_FOR_EVER */
-    bool                       fills;    /* stores every key once, and is over */
+    bool                       fills;    /* true for a prefill */
     int                        stop_fd;  /* readable: stop now */
-    int                        done_fd;  /* eventfd: gets one from each lane that is over */
+    int                        done_fd;  /* eventfd; each finished thread adds 1 */
 };
 
-/* A zeroed one may be closed. */
+/* One thread's state. Closing a zeroed struct is allowed. */
 struct bulkq {
     struct load_thread_team *team;
     unsigned                 index;     /* of team->count */
@@ -43,29 +43,29 @@ struct bulkq {
     struct rng               rng;
     struct pace              pace;
     struct trace            *trace;
-    struct trace_record record;         /* of the trace, the next one */
+    struct trace_record record;         /* the next trace record */
     uint64_t                 record_hash;
     bool                     has_record, has_base;
     nsec_t                   base;      /* time of the trace's first record */
     uint64_t                 left;      /* requests still to be made */
     /* keys or counters to be stored; see load_options.h */
     uint64_t                 fill_next, fill_end;
-    bool                     exhausted; /* there is nothing more to ask */
-    bool                     stopped;   /* from outside */
+    bool                     exhausted; /* true if no requests are left */
+    bool                     stopped;   /* true once stop_fd was readable */
     int                      timer_fd;
-    nsec_t                   timer_at;  /* when it wakes us; 0: never */
+    nsec_t                   timer_at;  /* 0: disarmed */
     struct load_conn        *ready_first, *ready_last; /* open loop: connections with room */
-    struct load_conn       **dirty;     /* have something to send */
+    struct load_conn       **dirty;     /* connections with data to send */
     unsigned                 dirty_count;
     struct load_result       result;
     struct err_detail        detail;
     err_t                    error;
-    nsec_t                   began, ended; /* measured */
-    nsec_t                   cpu;       /* of this thread meanwhile */
+    nsec_t                   began, ended; /* the measured interval */
+    nsec_t                   cpu;       /* this thread's CPU time in that interval */
 };
 
-/* Connects.  index is below team->count; keeps team. */
+/* Connects. index is below team->count. Stores team; it must outlive l. */
 MUST_CHECK err_t load_thread_open(struct bulkq *l, struct load_thread_team *team, unsigned index);
 void load_thread_close(struct bulkq *l);
-/* Makes the load: error, result and times are set when it returns.  Takes and gives a lane. */
+/* Thread function. Runs the load, sets error, result and times, and returns its argument. */
 void *load_thread_run(void *lane);

@@ -1,5 +1,5 @@
 /*
- * pace.h - when requests are due that come at a rate, whatever the server does.
+ * pace.h - schedules open-loop requests at a fixed rate or as a Poisson process.
  */
 #pragma once
 #include "base/clock.h"
@@ -14,18 +14,15 @@ struct pace {
     bool   poisson;
 };
 
-/*
- * rate is requests a second.  They come evenly, the first a share of the interval (0..1) after
- * begin; or (poisson) as those of many independent clients do, at random with that rate.
- */
+/* rate: requests per second. The first request is due share (0..1) of an interval after begin. */
 void pace_init(struct pace *p, double rate, bool poisson, nsec_t begin, double share);
 
-/* When the next request is due. */
+/* Returns the due time of the next request. */
 static inline nsec_t
 pace_due(const struct pace *p)
 {
     return p->begin + (nsec_t)p->at;
 }
 
-/* That one is sent: on to the next.  r is used if poisson. */
+/* Advances to the next request. Uses r only for Poisson arrivals. */
 void pace_step(struct pace *p, struct rng *r);

@@ -1,8 +1,8 @@
 /*
- * pipeline.h - the requests under way on one connection, in the order in which they are answered.
+ * pipeline.h - queues the in-flight requests of one connection in reply order.
  *
- * A ring of slots, and a ring of the numbers of their keys.  A request is a new slot, gets its
- * keys, and is pushed; the oldest one is dropped when it is answered.  No bytes, no sockets.
+ * Uses one ring buffer of slots and one of key IDs. The caller creates a slot, adds its keys and
+ * pushes it, and drops the oldest slot after its reply. No I/O.
  */
 #pragma once
 #include "base/clock.h"
@@ -12,9 +12,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* What is stored under a key that a trace names. */
+/* The key and value size of a trace request. */
 struct slot_item {
-    char    *name;     /* room of KEYSPACE_NAME_MAX bytes; NULL: the key's number says all */
+    char    *name;     /* KEYSPACE_NAME_MAX bytes; NULL: derived from the key ID */
     size_t   name_len;
     uint32_t size;     /* bytes */
 };
@@ -22,11 +22,11 @@ struct slot_item {
 struct slot {
     nsec_t           start;   /* latency counts from here */
     enum subcommand  verb;
-    bool             counter; /* a set of a counter, to 0 */
-    bool             fills;   /* stores what is not found */
-    bool             failed;  /* an error was answered */
-    bool             late;    /* behind the trace's warm-up */
-    unsigned         id;      /* place of the first key's number */
+    bool             counter; /* true if it sets a counter to 0 */
+    bool             fills;   /* true if missed keys are stored */
+    bool             failed;  /* true after an error reply */
+    bool             late;    /* true after the trace's warm-up */
+    unsigned         id;      /* position of the first key in ids */
     unsigned         count;   /* of keys */
     unsigned         next;    /* first key that may still be answered */
     unsigned         hits;
@@ -44,20 +44,18 @@ struct pipeline {
     unsigned     id_end;
 };
 
-/*
- * Room for depth requests of up to multi keys each; if they fill, also for a set of each key of
- * them; if they are named, for names.  Fails with ERR_NOMEM.
- */
+/* Allocates depth requests of up to multi keys each. fills adds room for one set per key, and
+ * named for key names. Fails with ERR_NOMEM. */
 MUST_CHECK err_t pipeline_init(struct pipeline *p, unsigned depth, unsigned multi, bool fills,
                                bool named);
-/* A zeroed one is fine. */
+/* A zeroed pipeline is allowed. */
 void pipeline_fini(struct pipeline *p);
 
-/* A new request, which is nothing until it is pushed: one at a time. */
+/* Starts a request; pipeline_push() queues it. One at a time. */
 struct slot *pipeline_new(struct pipeline *p, enum subcommand verb, nsec_t start);
-/* Another key of the new request. */
+/* Adds a key to the new request. */
 void pipeline_add(struct pipeline *p, struct slot *s, uint64_t id);
-/* What a trace says of its key; the name is copied. */
+/* Sets the key and value size from a trace. Copies the name. */
 void pipeline_describe(struct slot *s, struct slice name, uint32_t size);
 void pipeline_push(struct pipeline *p);
 
@@ -68,17 +66,17 @@ pipeline_oldest(const struct pipeline *p)
     return &p->slots[p->first & p->slot_mask];
 }
 
-/* The number of its key i. */
+/* Returns the ID of the request's key i. */
 static inline uint64_t
 pipeline_id(const struct pipeline *p, const struct slot *s, unsigned i)
 {
     return p->ids[(s->id + i) & p->id_mask];
 }
 
-/* The oldest is answered. */
+/* Removes the oldest request. */
 void pipeline_drop(struct pipeline *p);
 
-/* True if a request of this lone key is under way whose miss will store it. */
+/* True if a single-key request in flight will store this key on a miss. */
 bool pipeline_awaits(const struct pipeline *p, uint64_t id);
-/* True if a set of this lone key is under way behind the oldest request. */
+/* True if a set of this key is in flight after the oldest request. */
 bool pipeline_stores(const struct pipeline *p, uint64_t id);

@@ -1,7 +1,7 @@
 #include "bench/load/progress.h"
 #include <stdio.h>
 
-/* The threads may have begun to count anew: then all is new. */
+/* Returns the increase since the last call, allowing for a counter reset. */
 static uint64_t
 since(uint64_t *last, uint64_t now)
 {

@@ -46,7 +46,7 @@ report_figures(const struct load_result *r)
     };
 }
 
-/* -- for a person ------------------------------------------------------------------------------ */
+/* -- text -------------------------------------------------------------------------------------- */
 
 static void
 latency_print(const char *what, const struct hist *h)
@@ -57,7 +57,7 @@ latency_print(const char *what, const struct hist *h)
            (double)hist_max(h) / 1e3);
 }
 
-/* All requests, and each kind of them if there are several. */
+/* Prints the overall latency, and that of each operation if there are several. */
 static void
 latencies_print(const struct load_options *p, const struct load_result *r)
 {
@@ -146,7 +146,7 @@ report_print_trouble(const struct load_result *r)
     return true;
 }
 
-/* -- for a program ----------------------------------------------------------------------------- */
+/* -- JSON and CSV ------------------------------------------------------------------------------ */
 
 /* A named value: a text, or a number that is NAN if it is not known. */
 struct field {
@@ -199,7 +199,7 @@ known(double number)
     return number >= 0 ? number : (double)NAN;
 }
 
-/* What a trace says nothing about is not known. */
+/* Workload parameters are unknown (NAN) when a trace is replayed. */
 static double
 unless(const char *trace, double number)
 {

@@ -1,5 +1,5 @@
 /*
- * report.h - what was measured, in words for a person or for a program.
+ * report.h - prints benchmark results as text, JSON or CSV. Tested in t/system/bench.py.
  */
 #pragma once
 #include "bench/load/load.h"
@@ -7,24 +7,22 @@
 #include "bench/load/result.h"
 #include <stdbool.h>
 
-/* What compare keeps of a run. */
+/* The summary of a run. */
 struct report_figures {
     double rate;        /* operations per second */
     double server_cost; /* microseconds of the server's CPU per operation; negative: unknown */
-    double client_load; /* cores that the load itself kept busy */
-    double client_busiest; /* 0..1, of its threads; near 1 the rate is the load's own limit */
-    double hit_ratio;   /* keys found of keys fetched, 0..1; negative: none was fetched; of a
-                         * trace: behind its warm-up */
+    double client_load; /* cores used by the load generator */
+    double client_busiest; /* busiest thread, 0..1; near 1 the client is the bottleneck */
+    double hit_ratio;   /* 0..1, excluding a trace's warm-up; negative: no gets */
     double mean, p50, p90, p99, p999, p9999, max; /* latency of all requests, microseconds */
 };
 
-/* Takes a while (some 10,000 buckets): for the end of a run. */
+/* Scans about 10,000 buckets; call it after a run. */
 struct report_figures report_figures(const struct load_result *r);
 
-/* Several lines. */
 void report_print(const struct load_options *p, const struct load_result *r);
-/* One object, or a line with the names and one with the values; the names are the same. */
+/* Print one JSON object, or a CSV header and row, with the same field names. */
 void report_print_json(const struct load_options *p, const struct load_result *r);
 void report_print_csv(const struct load_options *p, const struct load_result *r);
-/* Prints what went wrong, if anything; false if something did. */
+/* Reports errors and wrong values. Returns false if there were any. */
 bool report_print_trouble(const struct load_result *r);

@@ -20,11 +20,11 @@
 #define START_TIMEOUT (60 * USEC_PER_SEC)
 #define STOP_TIMEOUT  (5 * USEC_PER_SEC)
 #define PAUSE         (10 * USEC_PER_MSEC)
-#define SAID_MAX      2000 /* bytes shown of what it printed */
+#define SAID_MAX      2000 /* bytes of server output shown */
 #define SAID_LINES    5
 #define PORT_MARK     "{port}"
 
-/* The processes under way, for the signal handler. */
+/* The running processes, for the signal handler. */
 static volatile sig_atomic_t running[SERVER_PROCESS_MAX];
 
 static const int guarded[] = { SIGINT, SIGTERM, SIGHUP };
@@ -37,9 +37,9 @@ pause_usec(usec_t usec)
     poll(NULL, 0, (int)(usec / USEC_PER_MSEC));
 }
 
-/* -- ends: those with "pid" in front may be called by a signal handler ------------------------- */
+/* -- stopping; the pid_ functions are async-signal-safe ---------------------------------------- */
 
-/* True if it is gone; reaps it. */
+/* True if the process has exited. Reaps it. */
 static bool
 pid_gone(pid_t pid, int *status)
 {
@@ -60,7 +60,7 @@ pid_gone_within(pid_t pid, int *status, usec_t timeout)
     return true;
 }
 
-/* It has a group of its own, so that its children go with it. */
+/* Signals the server's process group, so that its children end too. */
 static void
 pid_end(pid_t pid, int *status)
 {
@@ -93,7 +93,7 @@ guard_handle(int sig)
         }
     }
     signal(sig, SIG_DFL);
-    raise(sig); /* when the handler has returned */
+    raise(sig); /* delivered when the handler returns */
 }
 
 void
@@ -176,7 +176,7 @@ server_process_print_said(const struct server_process *p, const char *prefix, FI
 
 /* -- start ------------------------------------------------------------------------------------ */
 
-/* A port that nobody listens at just now, or -1. */
+/* Returns a currently free port, or -1. */
 static int
 port_find(void)
 {
@@ -197,7 +197,7 @@ port_find(void)
     return port;
 }
 
-/* The line for the shell, with the port in it, NUL behind it. */
+/* Writes the NUL-terminated shell command, with the port inserted. */
 static bool
 command_write(struct buf *line, const char *command, int port)
 {
@@ -215,13 +215,13 @@ command_write(struct buf *line, const char *command, int port)
     return ok && buf_printf(line, "%s", command) && buf_add(line, "", 1);
 }
 
-/* In the child: becomes the server. */
+/* Runs in the child and executes the server. */
 static void
 child_run(const char *line, const struct cpu_affinity *cores, int said, pid_t parent)
 {
     sigset_t none;
 
-    setpgid(0, 0); /* Ctrl-C is for the parent, who asks nicely */
+    setpgid(0, 0); /* Ctrl-C reaches only the parent, which sends SIGTERM */
     for (size_t i = 0; i < GUARDED; i++) {
         signal(guarded[i], SIG_DFL);
     }
@@ -229,7 +229,7 @@ child_run(const char *line, const struct cpu_affinity *cores, int said, pid_t pa
     sigprocmask(SIG_SETMASK, &none, NULL);
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (getppid() != parent) {
-        _exit(127); /* the parent died before it could be watched */
+        _exit(127); /* the parent died before prctl() */
     }
     if (cores) {
         cpu_affinity_stay_on(cores);
@@ -258,7 +258,7 @@ process_wait(struct server_process *p, int port, struct err_detail *d)
     return err_set(d, ERR_TIMEOUT, "does not listen at %s", p->place);
 }
 
-/* The signals of server_process_guard() wait until the process is known to the handler. */
+/* Blocks signals until the handler of server_process_guard() knows the new process. */
 static err_t
 process_fork(struct server_process *p, const char *line, const struct cpu_affinity *cores,
              struct err_detail *d)
@@ -274,7 +274,7 @@ process_fork(struct server_process *p, const char *line, const struct cpu_affini
         child_run(line, cores, p->said, parent);
     }
     if (p->pid > 0) {
-        setpgid(p->pid, p->pid); /* whoever is first */
+        setpgid(p->pid, p->pid); /* also done in the child, to avoid a race */
         pid_replace(0, p->pid);
     }
     sigprocmask(SIG_SETMASK, &before, NULL);
@@ -308,7 +308,7 @@ server_process_start(struct server_process *p, const char *command,
     return e;
 }
 
-/* -- figures ---------------------------------------------------------------------------------- */
+/* -- resource usage ---------------------------------------------------------------------------- */
 
 err_t
 server_process_cpu(pid_t pid, usec_t *ret, struct err_detail *d)

@@ -66,7 +66,7 @@ client_proto_verb(enum subcommand v)
     return verbs[v];
 }
 
-/* -- requests: the room is reserved first, so that the pieces can be put without looking ------- */
+/* -- requests: space is reserved first, so the writers need no bounds checks ------------------- */
 
 static inline char *
 put(char *p, const void *bytes, size_t n)
@@ -92,7 +92,7 @@ put_u32(char *p, uint32_t n)
     return p;
 }
 
-/* A packet's header. */
+/* Writes a binary protocol header. */
 static char *
 put_packet(char *p, unsigned opcode, size_t key_len, size_t extra_len, size_t value_len)
 {
@@ -103,7 +103,7 @@ put_packet(char *p, unsigned opcode, size_t key_len, size_t extra_len, size_t va
     return put(p, head, sizeof head);
 }
 
-/* Where the next request goes; NULL: no memory. */
+/* Reserves len bytes. Returns NULL if out of memory. */
 static char *
 request_begin(struct buf *out, size_t len)
 {
@@ -148,7 +148,7 @@ packet_put_get(char *p, const struct slice *keys, unsigned count)
     return count > 1 ? put_packet(p, OP_NOOP, 0, 0, 0) : p;
 }
 
-/* An argument of a command, or its name: "$3\r\nGET\r\n". */
+/* Writes a bulk string: "$3\r\nGET\r\n". */
 static char *
 resp_put(char *p, struct slice arg)
 {
@@ -276,9 +276,9 @@ client_proto_write_incr(enum client_proto d, struct buf *out, struct slice key)
     switch (d) {
     case CLIENT_PROTO_BINARY:
         p = put_packet(p, OP_INCR_BIN, key.len, 20, 0);
-        p = put_u32(put_u32(p, 0), 1);            /* how much */
-        p = put_u32(put_u32(p, 0), 0);            /* the value of a new one */
-        p = put_u32(p, UINT32_MAX);               /* ... which is not wanted */
+        p = put_u32(put_u32(p, 0), 1);            /* delta */
+        p = put_u32(put_u32(p, 0), 0);            /* initial value */
+        p = put_u32(p, UINT32_MAX);               /* exptime: do not create the counter */
         return request_end(out, put_slice(p, key));
     case CLIENT_PROTO_TEXT:
         p = put_slice(PUT_TEXT(p, "incr "), key);
@@ -293,9 +293,8 @@ client_proto_write_incr(enum client_proto d, struct buf *out, struct slice key)
     return request_end(out, PUT_TEXT(p, " v\r\n"));
 }
 
-/* -- answers ----------------------------------------------------------------------------------- */
+/* -- replies ----------------------------------------------------------------------------------- */
 
-/* The next word of a line. */
 static struct slice
 word_take(struct slice *line)
 {
@@ -373,7 +372,7 @@ meta_read_number(struct slice line, struct slice in, struct answer *ret, size_t 
                : CLIENT_PROTO_LOST;
 }
 
-/* What a line without a value says. */
+/* Classifies a reply line without a value. */
 static enum answer_kind
 line_kind(enum client_proto d, enum subcommand verb, struct slice line, struct answer *ret)
 {
@@ -402,7 +401,7 @@ line_kind(enum client_proto d, enum subcommand verb, struct slice line, struct a
                : ANSWER_ERROR;
 }
 
-/* The line that in begins with, without its end; *used: with it. */
+/* Takes the first line. *ret excludes the line end; *used includes it. */
 static enum client_proto_result
 line_take(struct slice in, struct slice *ret, size_t *used)
 {
@@ -438,12 +437,12 @@ line_read(enum client_proto d, enum subcommand verb, bool many, struct slice in,
     }
     ret->text = line;
     ret->kind = line_kind(d, verb, line, ret);
-    /* After an error among many, the noop of the meta protocol is still to come. */
+    /* After an error in a meta multi-get, "MN" still follows. */
     ret->ends = ret->kind != ANSWER_ERROR || d == CLIENT_PROTO_TEXT || !many;
     return CLIENT_PROTO_ANSWER;
 }
 
-/* ":17": what a counter has become, or how many keys were deleted. */
+/* Parses ":17": a counter's new value or the number of deleted keys. */
 static bool
 resp_read_number(enum subcommand verb, struct slice digits, struct answer *ret)
 {
@@ -510,7 +509,7 @@ u32_take(const char *p)
     return n;
 }
 
-/* A hit, of which flags and key are needed before the value. */
+/* Parses the flags and key that precede the value of a hit. */
 static enum client_proto_result
 packet_read_value(struct slice in, uint32_t body, struct answer *ret, size_t *used)
 {

@@ -11,7 +11,7 @@ static_assert(DISTRIBUTION_STEPS == 1 << 12, "dist_pick() takes twelve bits");
 
 /* -- text -------------------------------------------------------------------------------------- */
 
-/* What lies before the next mark, which is taken too; all of it if there is none. */
+/* Takes the text up to the next mark or the end, and skips the mark. */
 static struct slice
 field_take(struct slice *text, char mark)
 {
@@ -55,7 +55,7 @@ range_parse(struct slice text, uint32_t *min, uint32_t *max)
     return !two || (num_parse_u32(text, max) && *min <= *max);
 }
 
-/* The list behind "lognormal:" and "geometric:". */
+/* Parses the parameters after "lognormal:" or "geometric:". */
 static bool
 curve_parse(struct slice text, bool has_sigma, struct distribution *ret)
 {
@@ -95,7 +95,7 @@ weights_parse(struct slice text, struct distribution *ret)
     return ret->parts > 0 && text.ptr[-1] != ',';
 }
 
-/* The words up to the first ":" name a curve. */
+/* Selects the form by the text before the first ":". */
 static bool
 form_parse(struct slice text, struct distribution *ret)
 {
@@ -140,7 +140,7 @@ distribution_parse(const char *text, uint32_t min, uint32_t max, struct distribu
 
 /* -- quantiles --------------------------------------------------------------------------------- */
 
-/* The x below which a standard normal number is with probability p, 0 < p < 1. */
+/* Inverse CDF of the standard normal distribution, 0 < p < 1. */
 static double
 normal_quantile(double p)
 {
@@ -158,7 +158,7 @@ normal_quantile(double p)
     return (low + high) / 2;
 }
 
-/* The number at this place of the list; within a part all are as likely. */
+/* Returns quantile p of a weighted list. Each part is uniform. */
 static uint32_t
 weights_quantile(const struct distribution *d, double p)
 {

@@ -1,19 +1,19 @@
 /*
- * distribution.h - how sizes and times to live are spread: what "--value-size 32:50,1024:40" means.
+ * distribution.h - parses and samples distributions of sizes and TTLs, such as "32:50,1024:40".
  *
- * A distribution is turned into a table of quantiles once; after that a pick is a look into it,
- * and 64 even bits always give the same number: so a key's size can follow from the key.
+ * Sampling is a lookup in a precomputed quantile table. The same 64 random bits always give the
+ * same number, so a size can be derived from a key.
  */
 #pragma once
 #include "base/err.h"
 #include <stdint.h>
 
 #define DISTRIBUTION_PARTS 8    /* of a weighted list */
-#define DISTRIBUTION_STEPS 4096 /* quantiles; what is rarer than one in 8192 is not met */
-#define DISTRIBUTION_CAP   1000000 /* largest number of a lognormal or geometric one, if not said */
+#define DISTRIBUTION_STEPS 4096 /* quantiles; tails rarer than 1 in 8192 are cut */
+#define DISTRIBUTION_CAP   1000000 /* default maximum of lognormal and geometric */
 
 enum distribution_form {
-    DISTRIBUTION_EVEN,      /* min..max, each as likely; one number if they are the same */
+    DISTRIBUTION_EVEN,      /* uniform in min..max */
     DISTRIBUTION_LOGNORMAL, /* median and sigma of the logarithm, cut at max */
     DISTRIBUTION_GEOMETRIC, /* 1, 2, 3...: mean, cut at max */
     DISTRIBUTION_WEIGHTS,   /* parts */
@@ -26,7 +26,7 @@ struct distribution_part {
 
 struct distribution {
     enum distribution_form   form;
-    uint32_t                 min, max; /* of any pick */
+    uint32_t                 min, max; /* bounds of every sample */
     double                   middle;   /* median or mean */
     double                   sigma;
     struct distribution_part part[DISTRIBUTION_PARTS];
@@ -35,20 +35,20 @@ struct distribution {
 
 struct distribution_table {
     struct distribution dist;
-    uint32_t            quantile[DISTRIBUTION_STEPS]; /* not of DISTRIBUTION_EVEN, which is exact */
+    uint32_t            quantile[DISTRIBUTION_STEPS]; /* unused for DISTRIBUTION_EVEN */
 };
 
 /*
- * Reads N, MIN-MAX, lognormal:MEDIAN:SIGMA[:MAX], geometric:MEAN[:MAX] or a list of
- * N:WEIGHT and MIN-MAX:WEIGHT with commas between.  No number may be outside min..max; a
- * lognormal or geometric one is cut there.
+ * Parses N, MIN-MAX, lognormal:MEDIAN:SIGMA[:MAX], geometric:MEAN[:MAX], or a comma-separated list
+ * of N:WEIGHT and MIN-MAX:WEIGHT. Numbers must be in min..max. Lognormal and geometric samples are
+ * clamped to that range.
  */
 MUST_CHECK err_t distribution_parse(const char *text, uint32_t min, uint32_t max,
                                     struct distribution *ret, struct err_detail *d);
 
 void distribution_table_init(struct distribution_table *t, const struct distribution *d);
 
-/* The number that belongs to these bits. */
+/* Maps 64 uniform random bits to a sample. */
 static inline uint32_t
 distribution_pick(const struct distribution_table *t, uint64_t bits)
 {

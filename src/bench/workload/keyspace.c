@@ -4,12 +4,12 @@
 #include <string.h>
 
 #define PREFIX_LEN 2u
-#define OFFSETS    UINT64_C(65521) /* places in the pattern where values begin */
-/* A prime above any count: neighbours in rank are not neighbours in number. */
+#define OFFSETS    UINT64_C(65521) /* possible start offsets of values in the pattern */
+/* A prime above any key count. Scatters adjacent ranks over the IDs. */
 #define SCATTER    UINT64_C(2654435761)
 #define GOLDEN     UINT64_C(0x9e3779b97f4a7c15)
 
-/* An even mix of the bits of a number. */
+/* The SplitMix64 mixing function. */
 static uint64_t
 id_mix(uint64_t id)
 {
@@ -91,7 +91,7 @@ keyspace_pick_ttl(const struct keyspace *k, struct rng *r)
     return k->config.ttl.max == 0 ? 0 : distribution_pick(&k->ttl, rng_next(r));
 }
 
-/* The prefix and the number, as long as the number wants it. */
+/* Writes the prefix and the zero-padded ID. The length is derived from the ID. */
 static struct slice
 name_write(const struct keyspace *k, const char *prefix, uint64_t id, char *out)
 {

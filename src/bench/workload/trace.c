@@ -12,15 +12,15 @@
 struct trace {
     const char         *path;
     int                 fd;
-    bool                ended;      /* nothing more can be read */
+    bool                ended;      /* true at end of file */
     char                newline;    /* the last byte of a line */
-    uint64_t            line;       /* number of the last one */
+    uint64_t            line;       /* number of the last line read */
     uint64_t            offset;     /* of the byte at begin */
-    uint64_t            late_from;  /* offset */
+    uint64_t            late_from;  /* offset at which the warm-up ends */
     struct trace_table  table;
     struct trace_record record;     /* the last one */
-    uint32_t            left;       /* how often it is still to be given */
-    size_t              begin, end; /* what is read and not used */
+    uint32_t            left;       /* remaining repetitions of record */
+    size_t              begin, end; /* the unparsed bytes in room */
     char                room[ROOM];
 };
 
@@ -30,7 +30,7 @@ trace_fail(const struct trace *t, const char *why, struct err_detail *d)
     return err_set(d, ERR_CORRUPT, "%s: line %llu: %s", t->path, (unsigned long long)t->line, why);
 }
 
-/* Reads more behind what is there. */
+/* Refills the buffer. */
 static err_t
 trace_fill(struct trace *t, struct err_detail *d)
 {
@@ -50,14 +50,14 @@ trace_fill(struct trace *t, struct err_detail *d)
     return ERR_OK;
 }
 
-/* Learns from the first bytes what kind of file it is. */
+/* Detects the file type, byte order mark and line ending. */
 static err_t
 trace_begin(struct trace *t, struct err_detail *d)
 {
     static const struct {
-        const char *mark, *why; /* why it is no table; NULL: it may be one */
+        const char *mark, *why; /* why: the reason for rejection; NULL if accepted */
     } kinds[] = {
-        { "\xef\xbb\xbf", NULL }, /* Windows says that it is UTF-8 */
+        { "\xef\xbb\xbf", NULL }, /* UTF-8 byte order mark */
         { "\xff\xfe", "is UTF-16; save it as UTF-8" },
         { "\xfe\xff", "is UTF-16; save it as UTF-8" },
         { "\x28\xb5\x2f\xfd", "is compressed; unpack it with unzstd" },
@@ -74,7 +74,7 @@ trace_begin(struct trace *t, struct err_detail *d)
             t->begin = t->offset = len;
         }
     }
-    /* Old Macs ended lines with it alone. */
+    /* Classic Mac OS ends lines with CR alone. */
     t->newline = !memchr(t->room, '\n', t->end) && memchr(t->room, '\r', t->end) ? '\r' : '\n';
     return e;
 }
@@ -82,7 +82,7 @@ trace_begin(struct trace *t, struct err_detail *d)
 err_t
 trace_open(const char *path, double warmup, struct trace **ret, struct err_detail *d)
 {
-    struct trace *t = malloc(sizeof *t); /* the room needs no zeros */
+    struct trace *t = malloc(sizeof *t); /* the buffer needs no zeroing */
     struct stat st;
     err_t e = ERR_OK;
 
@@ -91,7 +91,7 @@ trace_open(const char *path, double warmup, struct trace **ret, struct err_detai
     }
     memset(t, 0, offsetof(struct trace, room));
     t->path = path;
-    t->fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK); /* a FIFO is not waited for */
+    t->fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK); /* do not block on a FIFO */
     if (t->fd < 0 || fstat(t->fd, &st) != 0) {
         e = err_set(d, ERR_IO, "%s: %s", path, strerror(errno));
     } else if (!S_ISREG(st.st_mode)) {
@@ -184,7 +184,7 @@ columns_find(struct trace *t, struct slice *line, bool *ret_names, struct err_de
     return err_set(d, ERR_CORRUPT, "%s", first.text);
 }
 
-/* Reads on to the next request that is made at all. */
+/* Skips to the next record with a nonzero count. */
 static err_t
 record_read(struct trace *t, bool *ret_end, struct err_detail *d)
 {

@@ -5,12 +5,12 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define FIELDS_MAX 64 /* of a row; what is behind them is ignored */
+#define FIELDS_MAX 64 /* per row; further fields are ignored */
 
 #define SEPARATORS 4
 static const char separators[SEPARATORS] = { ',', ';', '\t', '|' };
 
-/* The columns of traces without names; the keys of the second may have commas in them. */
+/* Layouts of traces without a header. Keys in the second layout may contain commas. */
 #define LAYOUTS       3
 #define LAYOUT_JOINED 1
 static const char *const layouts[LAYOUTS] = {
@@ -35,7 +35,7 @@ static const struct {
 
 struct row {
     unsigned     count;
-    struct slice field[FIELDS_MAX]; /* without blanks around it, with its quotes */
+    struct slice field[FIELDS_MAX]; /* trimmed, but with quotes */
 };
 
 static bool
@@ -62,14 +62,14 @@ is_quoted(struct slice field)
     return field.len >= 2 && field.ptr[0] == '"' && field.ptr[field.len - 1] == '"';
 }
 
-/* What a field says, without its quotes. */
+/* Removes a field's quotes. */
 static struct slice
 text_of(struct slice field)
 {
     return is_quoted(field) ? trim(slice_of(field.ptr + 1, field.len - 2)) : field;
 }
 
-/* How long the first field of the line is.  In a field that begins with a quote, quotes count. */
+/* Returns the length of the first field. Quotes matter only if the field starts with one. */
 static size_t
 field_len(struct slice line, char separator)
 {
@@ -104,7 +104,7 @@ row_split(struct slice line, char separator, struct row *ret)
     }
 }
 
-/* Makes the fields those of the table: empty ones at the end may be too many. */
+/* Drops surplus empty fields at the end, and rejoins a key that contains separators. */
 static void
 row_fit(struct row *r, const struct trace_table *t)
 {
@@ -135,7 +135,7 @@ trace_table_is_blank(struct slice line)
 
 /* -- cells ------------------------------------------------------------------------------------- */
 
-/* "1.5e+3", as programs write what they hold as floating point. */
+/* Parses scientific notation: "1.5e+3". */
 static bool
 exponent_parse(struct slice text, uint32_t max, double *ret)
 {
@@ -170,7 +170,7 @@ number_parse(struct slice text, uint32_t max, uint32_t *ret)
     return *ret == real;
 }
 
-/* "12" or "12.000345", or with a comma; digits behind the ninth decimal are dropped. */
+/* Parses "12", "12.000345" or "12,5". Drops digits after the ninth decimal. */
 static bool
 decimal_parse(struct slice text, nsec_t *ret)
 {
@@ -209,7 +209,7 @@ time_parse(struct slice text, nsec_t *ret)
     return true;
 }
 
-/* Commands are counted as what they cost a cache: a lookup, a value that is stored, and so on. */
+/* Maps a command to the basic operation with a similar cost. */
 static bool
 verb_parse(struct slice text, enum subcommand *ret)
 {
@@ -233,7 +233,7 @@ verb_parse(struct slice text, enum subcommand *ret)
     return false;
 }
 
-/* Copies a key without its quotes; two of them inside are one. */
+/* Copies a key without its enclosing quotes, and unescapes doubled quotes. */
 static bool
 key_parse(struct trace_table *t, struct slice field, struct slice *ret)
 {
@@ -251,7 +251,7 @@ key_parse(struct trace_table *t, struct slice field, struct slice *ret)
     return len > 0;
 }
 
-/* Another byte than anonymized keys have: "1" and "10" must not become the same. */
+/* Pads with a byte that anonymized keys lack, so that "1" and "10" stay distinct. */
 static void
 key_fill(struct trace_table *t, struct trace_record *r, uint32_t size)
 {
@@ -331,7 +331,7 @@ trace_table_read(struct trace_table *t, struct slice line, struct trace_record *
 
 /* -- the columns ------------------------------------------------------------------------------- */
 
-/* True if a text is the name, but for case, blanks, "_" and "-", which the name has not. */
+/* True if text equals name, ignoring case, blanks, "_" and "-" in text. */
 static bool
 is_named(struct slice text, const char *name)
 {
@@ -396,7 +396,7 @@ column_of(struct slice text)
     return TRACE_COLUMNS;
 }
 
-/* Finds the columns that the row names; how many names it knows.  ret_count: of each column. */
+/* Maps a header row to columns. Returns the number of known names; ret_count has it per column. */
 static unsigned
 names_read(struct trace_table *t, const struct row *r, unsigned ret_count[TRACE_COLUMNS])
 {
@@ -418,7 +418,7 @@ names_read(struct trace_table *t, const struct row *r, unsigned ret_count[TRACE_
     return known;
 }
 
-/* What is needed is there, and nothing is there twice. */
+/* True if all required columns are present and no column is repeated. */
 static bool
 names_suffice(const unsigned count[TRACE_COLUMNS], struct slice line, struct err_detail *why)
 {
@@ -433,10 +433,8 @@ names_suffice(const unsigned count[TRACE_COLUMNS], struct slice line, struct err
     return true;
 }
 
-/*
- * Takes a layout if the line, a request, has its op where the layout has it.  Or any other text, so
- * that it is named as what is wrong: then all columns have to be there, and a number first.
- */
+/* Selects a layout if the line has a valid op in the layout's op column. any_op accepts any op,
+ * so that an error can name it; the line must then have all columns and start with a digit. */
 static bool
 layout_fits(struct trace_table *t, unsigned layout, bool any_op, struct slice line)
 {
@@ -470,7 +468,7 @@ trace_table_begin(struct trace_table *t, struct slice line, bool *ret_names, str
     for (unsigned i = 0; i < SEPARATORS; i++) {
         t->separator = separators[i];
         row_split(line, t->separator, &r);
-        if (names_read(t, &r, count) > 1) { /* one may be a key */
+        if (names_read(t, &r, count) > 1) { /* a single match could be a key */
             *ret_names = true;
             return names_suffice(count, line, why);
         }

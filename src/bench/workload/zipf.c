@@ -2,10 +2,8 @@
 #include <assert.h>
 #include <math.h>
 
-/*
- * By rejection-inversion: the integral of x^-s is inverted at an even random place, which gives
- * the rank but for a rare correction.  No table, and the same cost for any number of keys.
- */
+/* Rejection-inversion sampling: inverts the integral of x^-s at a uniform random point, and
+ * rarely rejects the result. Needs no table, and the cost is independent of the key count. */
 static double
 integral(double s, double x)
 {

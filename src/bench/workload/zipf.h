@@ -1,11 +1,11 @@
 /*
- * zipf.h - numbers of which few are common: rank r comes with a probability of r^-exponent.
+ * zipf.h - samples a Zipf distribution: the probability of rank r is proportional to r^-exponent.
  */
 #pragma once
 #include "base/rng.h"
 #include <stdint.h>
 
-/* A value; nothing in it changes when numbers are drawn. */
+/* Read-only after zipf_init(). */
 struct zipf {
     uint64_t count;
     double   exponent, top, bottom, shortcut;
@@ -13,5 +13,5 @@ struct zipf {
 
 /* count is at least 1, exponent above 0. */
 void zipf_init(struct zipf *z, double exponent, uint64_t count);
-/* 1..count, 1 most often. */
+/* Draws a rank in 1..count; 1 is the most frequent. */
 uint64_t zipf_rank(const struct zipf *z, struct rng *r);
