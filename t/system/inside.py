@@ -143,6 +143,21 @@ def grows():
         tap.is_(asked, list(range(500 - len(asked), 500)), "and none is missing")
 
 
+def reopened():
+    """After SIGHUP the bytes that the file already has count towards log_rotate."""
+    with tempfile.TemporaryDirectory() as place:
+        path = os.path.join(place, "log")
+        with Server("-vv", "--log-rotate=10k", "--log-file=" + path) as s, s.conn() as c:
+            wait_until(lambda: b" serves" in read(path))
+            with open(path + ".new", "wb") as file:
+                file.write(b"-\n" * 4600)
+            os.replace(path + ".new", path)
+            os.kill(s.pid, signal.SIGHUP)
+            wait_until(lambda: c.ask(b"get key\r\n") and read(path + ".1").startswith(b"-"))
+        tap.between(max(len(read(os.path.join(place, name))) for name in os.listdir(place)),
+                    9200, 10 << 10, "a reopened log is rotated at its limit")
+
+
 def full():
     """The file may not grow any more: no line of it is cut, and what is missing is counted."""
     with tempfile.TemporaryDirectory() as place:
@@ -245,5 +260,5 @@ def probes():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([latency, hotkeys, hot_by_any_door, belongs_to_its_user, begins_anew, grows, full,
+    tap.run([latency, hotkeys, hot_by_any_door, belongs_to_its_user, begins_anew, grows, reopened, full,
              dated, crashes, slow, stuck, probes])

@@ -64,7 +64,7 @@ file_open(struct file *f)
     } else {
         f->fd = fd;
     }
-    f->size = fstat(fd, &st) == 0 && st.st_size > 0 ? (uint64_t)st.st_size : 0;
+    f->size = fstat(f->fd, &st) == 0 && st.st_size > 0 ? (uint64_t)st.st_size : 0;
     return true;
 }
 
