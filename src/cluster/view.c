@@ -167,7 +167,7 @@ rings_make(struct view *v, const struct view *before, const struct ring_entries 
 {
     struct ring_node *nodes = malloc((v->count + (size_t)1) * sizeof *nodes);
 
-    for (int next = 0; nodes && next <= 1; next++) {
+    for (int next = 0; nodes && next <= 1 && (next == 0 || v->ring); next++) {
         uint64_t     *places = next ? &v->next_places : &v->ring_places;
         struct ring **ring = next ? &v->next : &v->ring;
         size_t        count = 0;
