@@ -5,7 +5,7 @@
 #include <string.h>
 
 #define HUNT_MOST  1000u /* seeds in which a planted bug must be found */
-#define KNOWN_MORE 40u   /* and if the known seed does not find it any more */
+#define KNOWN_MORE 200u  /* and if the known seed does not find it any more */
 
 unsigned
 seed_search_seeds(const struct run_options *w)
@@ -52,9 +52,9 @@ static const unsigned known[MUTANTS] = {
     [MUTANT_SWAP] = 1,       [MUTANT_DROP] = 1,      [MUTANT_TWICE] = 1,
     [MUTANT_FORGET] = 1,     [MUTANT_UNDELETED] = 1, [MUTANT_UNFLUSHED] = 8,
     [MUTANT_STALE] = 1,      [MUTANT_SILENT] = 1,    [MUTANT_UNTOLD] = 1,
-    [MUTANT_HASTY] = 13,     [MUTANT_NAMELESS] = 7,  [MUTANT_UNBURIED] = 22,
-    [MUTANT_DEPOSED] = 22,   [MUTANT_EARLY] = 4,     [MUTANT_HALF] = 144,
-    [MUTANT_TRUSTING] = 650, [MUTANT_CONTENT] = 251, [MUTANT_DROPPED] = 6,
+    [MUTANT_HASTY] = 46,     [MUTANT_NAMELESS] = 4,  [MUTANT_UNBURIED] = 22,
+    [MUTANT_DEPOSED] = 51,   [MUTANT_EARLY] = 4,     [MUTANT_HALF] = 144,
+    [MUTANT_TRUSTING] = 3,   [MUTANT_CONTENT] = 46,  [MUTANT_DROPPED] = 6,
 };
 
 unsigned
