@@ -1010,8 +1010,14 @@ UNIT_TESTS = \
 	t/unit/encoding/uri \
 	t/unit/membership/gossip_crypto \
 	t/unit/membership/membership \
+	t/unit/membership/membership_dead \
 	t/unit/membership/membership_keys \
+	t/unit/membership/membership_leave \
 	t/unit/membership/membership_majority \
+	t/unit/membership/membership_restore \
+	t/unit/membership/membership_ring \
+	t/unit/membership/membership_self \
+	t/unit/membership/membership_sync \
 	t/unit/membership/replay_window \
 	t/unit/net/conn_evict \
 	t/unit/net/connect \
@@ -1268,8 +1274,14 @@ t_unit_disk_vfs_LDADD = $(DISK_UNIT)
 t_unit_disk_wal_LDADD = $(DISK_UNIT)
 t_unit_membership_gossip_crypto_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_dead_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_keys_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_leave_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_majority_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_restore_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_ring_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_self_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_sync_LDADD = $(NODE_UNIT)
 t_unit_membership_replay_window_LDADD = $(NODE_UNIT)
 t_unit_net_connect_LDADD = $(NET_UNIT)
 t_unit_net_datagram_LDADD = $(NET_UNIT)

@@ -1,7 +1,7 @@
 /*
  * membership_impl.h - declares the state and functions that the membership_*.c files share.
  *
- * Tested in t/unit/membership/membership.c and in the simulator (t/sim).
+ * Tested in t/unit/membership and in the simulator (t/sim).
  */
 #pragma once
 #include "base/rng.h"

@@ -484,3 +484,17 @@ acts(int i)
     return membership_phase(world.node[i].control) == PHASE_UP && view_acts(world.node[i].view) &&
            !world.node[i].view->waits;
 }
+
+static inline const struct view_node *
+shown(int i, int whom)
+{
+    return &world.node[i].view->node[view_find(world.node[i].view, id_of(whom))];
+}
+
+static inline void
+start_again(int i)
+{
+    world.node[i].rejoined = false;
+    start(i);
+    seeds(i, 0, 3);
+}

@@ -1,0 +1,257 @@
+/*
+ * membership_dead.c - tests the removal of dead members from the ring.
+ */
+#include "controls.h"
+
+TestSuite(control, .init = setup, .fini = teardown);
+
+Test(control, the_long_dead_lose_their_place)
+{
+    for (int i = 0; i < 3; i++) {
+        set(i, "auto_forget", "60s");
+    }
+    cluster(3);
+    stop(2);
+    pass(55 * SEC);
+    agree(3, 2);
+    pass(20 * SEC);
+    agree(2, 2);
+    int64_t forgot = metric_get(&world.node[0].metrics, M_CLUSTER_FORGOTTEN) +
+                     metric_get(&world.node[1].metrics, M_CLUSTER_FORGOTTEN);
+
+    cr_expect(eq(i64, forgot, 1), "one says so, the others are told");
+    /* It comes back, and has its place again. */
+    start(2);
+    seeds(2, 0, 2);
+    pass(5 * SEC);
+    agree(3, 3);
+}
+
+static void
+expect_dead(int count, int dead)
+{
+    for (int i = 0; i < count; i++) {
+        cr_expect(eq(i64, metric_get(&world.node[i].metrics, M_CLUSTER_DEAD), dead), "node %d", i);
+    }
+}
+
+/* Node 2 of three has been dead for longer than auto_forget. */
+static void
+one_is_replaced(void)
+{
+    for (int i = 0; i < 3; i++) {
+        set(i, "auto_forget", "20s");
+    }
+    cluster(3);
+    stop(2);
+    pass(60 * SEC);
+    agree(2, 2);
+    expect_dead(2, 1);
+}
+
+Test(control, death_outlasts_a_rolling_restart_and_ends_by_a_call)
+{
+    const struct view *v;
+    usec_t since;
+
+    one_is_replaced();
+    v = world.node[1].view;
+    since = v->node[view_find(v, id_of(2))].since;
+    for (int i = 0; i < 2; i++) {
+        stop(i);
+        start(i);
+        seeds(i, 0, 2);
+        pass(10 * SEC);
+    }
+    expect_dead(2, 1);
+    v = world.node[1].view;
+    cr_expect(lt(i64, llabs(v->node[view_find(v, id_of(2))].since - since), SEC));
+    start(2); /* without seeds: the others have to call it */
+    pass(120 * SEC);
+    agree(3, 3);
+    expect_dead(3, 0);
+}
+
+Test(control, forgotten_member_stays_so_after_a_restart)
+{
+    struct membership_out out;
+
+    one_is_replaced();
+    cr_expect(
+        eq(int, membership_remove_dead(world.node[0].control, id_of(2), world.now, &out), ERR_OK));
+    obey(0, &out);
+    pass(SEC);
+    expect_dead(2, 0);
+    stop(0);
+    start(0);
+    seeds(0, 0, 2);
+    pass(40 * SEC);
+    expect_dead(2, 0);
+}
+
+/* Whoever was cut off for long finds that it was forgotten, and takes its place again. */
+Test(control, forgotten_alive)
+{
+    for (int i = 0; i < 3; i++) {
+        set(i, "auto_forget", "20s");
+    }
+    cluster(3);
+    for (int i = 0; i < 2; i++) {
+        world.cut[i][2] = world.cut[2][i] = true;
+    }
+    pass(60 * SEC);
+    cr_expect(eq(uint, places(0), 2));
+    memset(world.cut, 0, sizeof world.cut);
+    cr_expect(not(world.node[2].compared));
+    pass(60 * SEC);
+    agree(3, 3);
+    /* The majority has served its keys meanwhile. */
+    cr_expect(world.node[2].compared && world.node[2].rejoined);
+    cr_expect(not(world.node[0].rejoined || world.node[1].rejoined));
+}
+
+/* A node came and went while another was cut off: that one's keys may have been somebody else's. */
+Test(control, rings_that_came_and_went)
+{
+    struct membership_out out;
+
+    cluster(3);
+    pass(10 * SEC);
+    world.cut[0][2] = world.cut[2][0] = world.cut[1][2] = world.cut[2][1] = true;
+    pass(30 * SEC);
+    start(3);
+    seeds(3, 0, 2);
+    pass(10 * SEC);
+    membership_leave(world.node[3].control, true, world.now, &out);
+    obey(3, &out);
+    pass(SEC);
+    stop(3);
+    cr_expect(not(world.node[2].compared));
+    memset(world.cut, 0, sizeof world.cut);
+    pass(30 * SEC);
+    agree(3, 3);
+    cr_expect(world.node[2].compared);
+    cr_expect(not(world.node[0].rejoined));
+}
+
+/* Comparing costs a walk of the whole store. */
+Test(control, join_makes_no_other_node_compare)
+{
+    cluster(2);
+    pass(60 * SEC);
+    start(2);
+    seeds(2, 0, 1);
+    pass(5 * SEC);
+    agree(3, 3);
+    cr_expect(not(world.node[0].compared || world.node[1].compared));
+}
+
+Test(control, zero_never_forgets)
+{
+    for (int i = 0; i < 3; i++) {
+        set(i, "auto_forget", "0");
+    }
+    cluster(3);
+    stop(2);
+    pass(3600 * SEC);
+    agree(3, 2);
+}
+
+/* A node that is in the ring and that gossip has never heard of. */
+Test(control, the_unknown_are_forgotten_too)
+{
+    for (int i = 0; i < 3; i++) {
+        set(i, "auto_forget", "60s");
+    }
+    cluster(3);
+    struct membership_out out;
+    struct gossip_message m = { .kind = GOSSIP_RING };
+    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"),
+                                     .version = GOSSIP_CODEC_FORMAT,
+                                     .from = id_of(5),
+                                     .nonce = 1,
+                                     .sequence = 1 };
+    struct cluster_addr from = addr_of(5);
+    char packet[GOSSIP_PACKET_MAX];
+    size_t n;
+
+    m.op = (struct ring_entry){ .kind = RING_ENTRY_MEMBER, .node = 77, .stamp = world.now,
+                                .proposer = 77, .client_port = 1, .weight = 1, .host = "ghost" };
+    n = gossip_codec_write_header(&h, packet, sizeof packet);
+    n += gossip_codec_write(&m, packet + n, sizeof packet - n);
+    membership_datagram(world.node[0].control, &from, slice_of(packet, n), world.now, &out);
+    obey(0, &out);
+    pass(10 * SEC);
+    agree(4, 3);
+    pass(70 * SEC);
+    agree(3, 3);
+}
+
+Test(control, an_operator_forgets)
+{
+    struct membership_out out;
+    struct membership *c;
+
+    cluster(3);
+    c = world.node[0].control;
+    cr_expect(eq(int, membership_remove_dead(c, 12345, world.now, &out), ERR_UNKNOWN));
+    obey(0, &out);
+    cr_expect(eq(int, membership_remove_dead(c, 0, world.now, &out), ERR_UNKNOWN));
+    obey(0, &out);
+    cr_expect(eq(int, membership_remove_dead(c, id_of(0), world.now, &out), ERR_DENIED));
+    obey(0, &out);
+    cr_expect(eq(int, membership_remove_dead(c, id_of(2), world.now, &out), ERR_DENIED));
+    obey(0, &out);
+    stop(2);
+    pass(10 * SEC);
+    cr_expect(eq(int, membership_remove_dead(c, id_of(2), world.now, &out), ERR_OK));
+    obey(0, &out);
+    pass(3 * SEC);
+    agree(2, 2);
+}
+
+/* Where keys have copies the others make those that it had before its place ends: a ring without it
+ * would name nodes that hold nothing. */
+Test(control, an_operator_forgets_who_had_copies)
+{
+    struct membership_out out;
+    uint16_t k;
+
+    cluster_with_copies(4);
+    world.node[1].copies_late = true;
+    stop(3);
+    pass(10 * SEC);
+    agree(4, 3);
+    cr_expect(
+        eq(int, membership_remove_dead(world.node[0].control, id_of(3), world.now, &out), ERR_OK));
+    obey(0, &out);
+    pass(3 * SEC);
+    agree(4, 3);
+    k = view_find(world.node[2].view, id_of(3));
+    cr_assert(ne(uint, k, VIEW_NOBODY));
+    cr_expect(eq(int, world.node[2].view->node[k].place, RING_REPLACED));
+    world.node[1].copies_late = false;
+    pass(2 * SEC);
+    agree(3, 3);
+}
+
+/* It was only away: nothing comes of it. */
+Test(control, the_forgotten_may_come_back)
+{
+    struct membership_out out;
+
+    cluster_with_copies(4);
+    world.node[1].copies_late = true;
+    stop(3);
+    pass(5 * SEC);
+    cr_expect(
+        eq(int, membership_remove_dead(world.node[0].control, id_of(3), world.now, &out), ERR_OK));
+    obey(0, &out);
+    pass(SEC);
+    start(3);
+    seeds(3, 0, 3);
+    pass(SEC);
+    world.node[1].copies_late = false;
+    pass(5 * SEC);
+    agree(4, 4);
+}

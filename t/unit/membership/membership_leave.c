@@ -1,0 +1,411 @@
+/*
+ * membership_leave.c - tests nodes that leave, crash or stop, alone or all together.
+ */
+#include "controls.h"
+
+TestSuite(control, .init = setup, .fini = teardown);
+
+/* -- leaving and restarting -------------------------------------------------------------------- */
+
+Test(control, who_leaves_gives_up_its_place)
+{
+    struct membership_out out;
+
+    cluster(3);
+    membership_leave(world.node[2].control, true, world.now, &out);
+    obey(2, &out);
+    pass(500 * MSEC);
+    agree(2, 2);
+    stop(2);
+    pass(20 * SEC);
+    for (int i = 0; i < 2; i++) {
+        cr_expect(eq(uint, world.node[i].changed[SWIM_LEFT], 1));
+        cr_expect(zero(uint, world.node[i].changed[SWIM_DIED]));
+        cr_expect(eq(uint, view_find(world.node[i].view, id_of(2)), VIEW_NOBODY));
+    }
+    agree(2, 2);
+}
+
+/* A dead node keeps its place: its keys come back with it, and the others' do not move. */
+Test(control, the_dead_keep_their_place)
+{
+    uint64_t digest;
+
+    cluster(3);
+    digest = world.node[0].view->ring_digest;
+    stop(2);
+    pass(10 * SEC);
+    agree(3, 2);
+    cr_expect(eq(int, state_at(0, 2), MEMBER_DEAD));
+    cr_expect(eq(u64, world.node[0].view->ring_digest, digest));
+    cr_expect(eq(uint, world.node[0].changed[SWIM_DIED], 1));
+    cr_expect(eq(i64, metric_get(&world.node[0].metrics, M_CLUSTER_DEAD), 1));
+}
+
+/* The smaller side of a partition compares its copies afterwards; the larger one need not. */
+Test(control, of_two_halves_the_larger_one_goes_on)
+{
+    for (unsigned run = 0; run < 40; run++) {
+        const int small = run % 2 ? 0 : 3; /* the two of them begin here */
+
+        teardown();
+        setup();
+        rng_init(&world.rng, run);
+        for (int i = 0; i < 5; i++) {
+            set(i, "replicas", "2");
+        }
+        cluster(5);
+        agree(5, 5);
+        for (int i = 0; i < 5; i++) {
+            for (int k = 0; k < 5; k++) {
+                world.cut[i][k] = (i >= small && i < small + 2) != (k >= small && k < small + 2);
+            }
+            world.node[i].compared = false;
+        }
+        pass((5 + run) * SEC + rng_below(&world.rng, SEC));
+        memset(world.cut, 0, sizeof world.cut);
+        pass(90 * SEC);
+        agree(5, 5);
+        for (int i = 0; i < 5; i++) {
+            cr_expect(eq(int, world.node[i].compared, i >= small && i < small + 2),
+                      "run %u, node %d", run, i);
+        }
+    }
+}
+
+/* A restart is not a change of the ring. */
+Test(control, restarted_at_the_same_place)
+{
+    uint64_t digest;
+
+    cluster(3);
+    digest = world.node[0].view->ring_places;
+    stop(2);
+    pass(10 * SEC);
+    start(2);
+    seeds(2, 0, 2);
+    pass(5 * SEC);
+    agree(3, 3);
+    cr_expect(eq(u64, world.node[0].view->ring_places, digest));
+    cr_expect(eq(uint, world.node[0].changed[SWIM_RETURNED], 1));
+}
+
+/* ... nor is one that nobody had time to notice. */
+Test(control, restarted_in_no_time)
+{
+    uint64_t digest;
+
+    cluster(3);
+    digest = world.node[0].view->ring_places;
+    stop(2);
+    start(2);
+    seeds(2, 0, 2);
+    pass(20 * SEC);
+    agree(3, 3);
+    cr_expect(eq(u64, world.node[0].view->ring_places, digest));
+    cr_expect(eq(uint, world.node[0].view->node[view_find(world.node[0].view, id_of(2))].state,
+                 MEMBER_ALIVE));
+}
+
+/* With another weight it is. */
+Test(control, restarted_with_another_weight)
+{
+    cluster(3);
+    stop(2);
+    pass(10 * SEC);
+    set(2, "weight", "3");
+    start(2);
+    seeds(2, 0, 2);
+    pass(5 * SEC);
+    agree(3, 3);
+    uint16_t k = view_find(world.node[0].view, id_of(2));
+
+    cr_expect(gt(dbl, ring_share(world.node[0].view->ring, k), 0.5));
+}
+
+/* -- all nodes are stopped --------------------------------------------------------------------- */
+
+static void
+leave(int i)
+{
+    struct membership_out out;
+
+    membership_leave(world.node[i].control, false, world.now, &out);
+    obey(i, &out);
+}
+
+static bool
+has_left(int i)
+{
+    return membership_has_left(world.node[i].control);
+}
+
+/* Nodes with data directories, and refused connections to those that have ended. */
+static void
+cluster_with_disks(int count, const char *replicas)
+{
+    for (int i = 0; i < NODES; i++) {
+        set(i, "replicas", replicas);
+        set(i, "data_dir", "somewhere");
+        world.node[i].has_disk = true;
+    }
+    world.refuses = true;
+    cluster(count);
+    pass(5 * SEC);
+}
+
+/* Their processes end as soon as they may, as daemon/cluster/cluster_io does; returns how long that
+ * took. */
+static usec_t
+end_all(int count)
+{
+    const usec_t began = world.now;
+    usec_t left[NODES] = { 0 };
+    int running;
+
+    do {
+        running = 0;
+        pass(MSEC);
+        cr_assert(lt(i64, world.now - began, 60 * SEC));
+        for (int i = 0; i < count; i++) {
+            if (world.node[i].control && has_left(i) && left[i] == 0) {
+                left[i] = world.now;
+            } else if (world.node[i].control && has_left(i) && world.now - left[i] > 300 * MSEC) {
+                stop(i);
+            }
+            running += world.node[i].control != NULL;
+        }
+    } while (running > 0);
+    return world.now - began;
+}
+
+static void
+all_go_on(int count)
+{
+    for (int i = 0; i < count; i++) {
+        start_again(i);
+    }
+    pass(3 * SEC);
+    for (int i = 0; i < count; i++) {
+        cr_expect(acts(i) && !world.node[i].rejoined, "node %d", i);
+    }
+}
+
+Test(control, all_that_are_stopped_go_on_with_what_they_had)
+{
+    static const usec_t apart[] = { 0, MSEC / 4, MSEC, 100 * MSEC, 900 * MSEC };
+
+    for (size_t k = 0; k < sizeof apart / sizeof apart[0]; k++) {
+        cluster_with_disks(3, "2");
+        for (int i = 0; i < 3; i++) {
+            leave(i);
+            pass(i < 2 ? apart[k] : 0);
+        }
+        cr_expect(le(i64, end_all(3), 410 * MSEC));
+        all_go_on(3);
+        teardown();
+        setup();
+    }
+}
+
+/* News go by chance, and this one costs all records if it does not come. */
+Test(control, who_has_not_heard_that_another_ends_asks_it)
+{
+    cluster_with_disks(3, "2");
+    world.deaf[0] = true;
+    for (int i = 0; i < 3; i++) {
+        leave(i);
+    }
+    (void)end_all(3);
+    world.deaf[0] = false;
+    all_go_on(3);
+}
+
+Test(control, two_that_are_stopped_go_on_with_what_they_had)
+{
+    cluster_with_disks(2, "2");
+    leave(0);
+    leave(1);
+    (void)end_all(2);
+    all_go_on(2);
+}
+
+/* With one copy of each key who is stopped alone hands his over; not so if all are stopped. */
+Test(control, single_copies_stay_where_they_are)
+{
+    cluster_with_disks(3, "1");
+    for (int i = 0; i < 3; i++) {
+        leave(i);
+    }
+    pass(50 * MSEC);
+    agree(3, 3);
+    (void)end_all(3);
+    all_go_on(3);
+    leave(0);
+    pass(2 * SEC);
+    cr_expect(has_left(0));
+    cr_expect(eq(uint, places(1), 2));
+}
+
+/* A node without keys has nothing to take over, and says nothing of who has. */
+Test(control, a_proxy_may_go_on)
+{
+    set(3, "weight", "0");
+    cluster_with_disks(4, "2");
+    for (int i = 0; i < 3; i++) {
+        leave(i);
+    }
+    (void)end_all(3);
+    pass(20 * SEC);
+    all_go_on(3);
+}
+
+/* The first to end has gone before the last has heard of all: nobody takes over from it. */
+Test(control, who_is_killed_while_all_end_loses_nothing)
+{
+    struct membership_out out;
+
+    cluster_with_disks(3, "2");
+    leave(0);
+    leave(1);
+    pass(MSEC);
+    stop(0);
+    membership_peer_refused(world.node[1].control, id_of(0), world.now, &out);
+    obey(1, &out);
+    pass(MSEC);
+    leave(2);
+    (void)end_all(3);
+    all_go_on(3);
+}
+
+/* Who says that it ends serves until others do, and that is soon. */
+Test(control, who_is_stopped_alone_is_replaced_soon)
+{
+    cluster_with_disks(3, "2");
+    leave(0);
+    pass(990 * MSEC);
+    cr_expect(acts(0) && shown(1, 0)->acts && !has_left(0));
+    pass(30 * MSEC);
+    cr_expect(has_left(0));
+    cr_expect(not(shown(1, 0)->acts));
+    cr_expect(acts(1) && acts(2));
+}
+
+/* One goes on: it acts for the keys of the others, and they do not go on with what they had. */
+Test(control, one_that_is_not_stopped_takes_over)
+{
+    cluster_with_disks(3, "2");
+    leave(0);
+    pass(100 * MSEC);
+    leave(1);
+    pass(1050 * MSEC);
+    cr_expect(has_left(0) && has_left(1));
+    cr_expect(acts(2) && acting(2) == 1);
+    stop(0);
+    stop(1);
+    pass(SEC);
+    leave(2);
+    cr_expect(has_left(2), "nobody is there to wait for");
+    pass(300 * MSEC);
+    stop(2);
+    for (int i = 0; i < 3; i++) {
+        start_again(i);
+    }
+    pass(10 * SEC);
+    cr_expect(acts(0) && acts(1) && acts(2));
+    cr_expect(world.node[0].rejoined && world.node[1].rejoined && !world.node[2].rejoined);
+}
+
+/* The one that ended last comes last: the others have gone on without it meanwhile. */
+Test(control, who_comes_late_does_not_go_on)
+{
+    cluster_with_disks(2, "2");
+    leave(0);
+    pass(SEC);
+    stop(0);
+    pass(SEC);
+    stop(1);
+    start_again(0);
+    pass(40 * SEC);
+    cr_expect(acts(0) && world.node[0].noted[MEMBERSHIP_OUTAGE] == 1);
+    start_again(1);
+    pass(10 * SEC);
+    cr_expect(acts(0) && acts(1));
+    cr_expect(world.node[1].rejoined, "it would show what the other one has changed");
+}
+
+/* Without a data directory there is nothing to go on with, and no reason to wait. */
+Test(control, who_keeps_nothing_ends_at_once)
+{
+    cluster_with_copies(3);
+    leave(0);
+    pass(10 * MSEC);
+    cr_expect(has_left(0));
+}
+
+/* All of so many are restarted one by one, and nobody waited until the first one had its copies
+ * again. */
+static void
+restart_in_haste(int count)
+{
+    cluster_with_copies(count);
+    leave(1);
+    pass(400 * MSEC);
+    stop(1);
+    world.node[1].copies_late = true;
+    start_again(1);
+    pass(SEC);
+    leave(0);
+    pass(10 * SEC);
+    cr_expect(view_acts(world.node[0].view) && !has_left(0), "it has what nobody else has");
+    world.node[1].copies_late = false;
+    pass(SEC);
+    cr_expect(has_left(0));
+    cr_expect(acts(1));
+}
+
+Test(control, who_has_what_others_still_copy_waits_for_them)
+{
+    restart_in_haste(2);
+}
+
+Test(control, so_it_does_where_others_act)
+{
+    restart_in_haste(3);
+}
+
+/* ... but not for ever. */
+Test(control, who_copies_without_end_holds_up_nobody)
+{
+    for (int i = 0; i < 2; i++) {
+        set(i, "replicas", "2");
+        set(i, "drain_timeout", "3s");
+    }
+    cluster(2);
+    leave(1);
+    pass(400 * MSEC);
+    stop(1);
+    world.node[1].copies_late = true;
+    start_again(1);
+    pass(SEC);
+    leave(0);
+    pass(2900 * MSEC);
+    cr_expect(not(has_left(0)));
+    pass(200 * MSEC);
+    cr_expect(has_left(0));
+}
+
+/* An operator who wants it off the ring for good gets that, also if it was just stopped. */
+Test(control, for_good_goes_before)
+{
+    struct membership_out out;
+
+    cluster_with_disks(3, "2");
+    leave(0);
+    pass(10 * MSEC);
+    membership_leave(world.node[0].control, true, world.now, &out);
+    obey(0, &out);
+    pass(SEC);
+    cr_expect(has_left(0));
+    cr_expect(eq(uint, places(1), 2));
+}

@@ -1,0 +1,232 @@
+/*
+ * membership_restore.c - tests the restart of a cluster from the data on its nodes.
+ */
+#include "controls.h"
+
+TestSuite(control, .init = setup, .fini = teardown);
+
+static void
+outage(int count, usec_t apart)
+{
+    for (int i = 0; i < NODES; i++) {
+        set(i, "replicas", "2");
+    }
+    cluster(3);
+    for (int i = 0; i < NODES; i++) {
+        world.node[i].has_disk = true;
+    }
+    for (int i = 0; i < count; i++) {
+        stop(i);
+        pass(apart);
+    }
+    pass(SEC);
+}
+
+/* A power failure: whoever has what others lack shows it again, and nobody has to copy all. */
+Test(control, all_that_are_back_go_on_with_what_they_had)
+{
+    outage(3, 0);
+    for (int i = 0; i < 3; i++) {
+        start_again(i);
+        pass(SEC);
+        cr_expect(eq(int, acts(i), i == 2), "node %d waits for the last one", i);
+    }
+    pass(SEC);
+    for (int i = 0; i < 3; i++) {
+        cr_expect(acts(i) && !world.node[i].rejoined, "node %d", i);
+    }
+}
+
+/* They wait first, since the missing node may have later writes. */
+Test(control, nodes_serve_their_copies_after_an_outage_with_a_missing_node)
+{
+    outage(3, 0);
+    start_again(0);
+    start_again(1);
+    pass(25 * SEC);
+    cr_expect(eq(int, acts(0) + acts(1), 0));
+    pass(15 * SEC);
+    cr_expect(acts(0) && acts(1));
+    cr_expect(gt(uint, world.node[0].noted[MEMBERSHIP_OUTAGE], 0));
+    cr_expect(world.node[0].compared && world.node[1].compared);
+    cr_expect(not(world.node[0].rejoined || world.node[1].rejoined));
+    agree(3, 2);
+    start_again(2);
+    pass(10 * SEC);
+    agree(3, 3);
+    cr_expect(world.node[2].rejoined);
+}
+
+static void
+start_with_keys(int i, int keys)
+{
+    world.keys[i] = keys;
+    start_again(i);
+}
+
+/* Each was given a new key of its own.  With a common one they go on with what they had, however
+ * long it took to see that, and one after the other. */
+Test(control, who_is_shut_out_keeps_what_it_has)
+{
+    outage(3, 0);
+    set(0, "join", "somewhere");
+    for (int i = 0; i < 3; i++) {
+        start_with_keys(i, i + 1);
+        pass(20 * SEC);
+    }
+    pass(600 * SEC);
+    for (int i = 0; i < 3; i++) {
+        cr_expect(membership_is_locked_out(world.node[i].control), "node %d", i);
+    }
+    for (int i = 0; i < 3; i++) {
+        stop(i);
+        pass(i < 2 ? 100 * SEC : 5 * SEC);
+        cr_expect(i == 2 || !acts(2), "it does not forget that there were others");
+        start_with_keys(i, 9);
+        pass(i == 0 ? 100 * SEC : 20 * SEC);
+    }
+    for (int i = 0; i < 3; i++) {
+        cr_expect(acts(i) && !world.node[i].rejoined, "node %d", i);
+        cr_expect(eq(int, membership_is_locked_out(world.node[i].control), false));
+    }
+}
+
+/* One of three was started with an old key. */
+Test(control, who_is_shut_out_does_not_go_its_own_way)
+{
+    for (int disk = 0; disk < 2; disk++) {
+        teardown();
+        setup();
+        outage(1, 0);
+        set(0, "join", "somewhere");
+        world.node[0].has_disk = disk != 0;
+        start_with_keys(0, 1);
+        pass(300 * SEC);
+        cr_expect(eq(int, membership_phase(world.node[0].control), PHASE_JOINING));
+        cr_expect(acts(1) && acts(2));
+        stop(0);
+        start_with_keys(0, 0);
+        pass(10 * SEC);
+        cr_expect(acts(0) && acts(1) && acts(2));
+    }
+}
+
+/* Two of three are given the right keys, and the third a while later. */
+Test(control, who_has_records_waits_for_who_shuts_it_out)
+{
+    outage(3, 0);
+    set(0, "join", "somewhere");
+    for (int i = 0; i < 3; i++) {
+        start_with_keys(i, i + 1);
+    }
+    pass(60 * SEC);
+    for (int i = 0; i < 3; i++) {
+        stop(i);
+        pass(2 * SEC);
+        start_with_keys(i, 9);
+        pass(i == 1 ? 300 * SEC : 20 * SEC);
+    }
+    for (int i = 0; i < 3; i++) {
+        cr_expect(acts(i) && !world.node[i].rejoined, "node %d", i);
+    }
+}
+
+/* ... but not for ever, if nobody looks after that one. */
+Test(control, who_has_records_goes_on_without_who_shuts_it_out)
+{
+    outage(3, 0);
+    set(0, "join", "somewhere");
+    for (int i = 0; i < 3; i++) {
+        start_with_keys(i, i < 2 ? 1 : 2);
+    }
+    pass(500 * SEC);
+    cr_expect(eq(int, acts(0) + acts(1) + acts(2), 0));
+    pass(200 * SEC);
+    cr_expect(acts(0) && acts(1) && !acts(2));
+}
+
+/* One of three has a wrong key, and nobody has anything to lose. */
+Test(control, who_has_a_wrong_key_holds_nobody_up)
+{
+    start_with_keys(2, 2);
+    start_with_keys(0, 1);
+    pass(5 * SEC);
+    cr_expect(membership_is_locked_out(world.node[0].control));
+    start_with_keys(1, 1);
+    pass(20 * SEC);
+    cr_expect(acts(0) && acts(1));
+    cr_expect(eq(int, membership_is_locked_out(world.node[0].control), false));
+    stop(2);
+    start_with_keys(2, 1);
+    pass(10 * SEC);
+    cr_expect(acts(0) && acts(1) && acts(2));
+}
+
+/* The last one to end acted for the keys of the others. */
+Test(control, who_ended_earlier_does_not_go_on)
+{
+    outage(3, 10 * SEC);
+    for (int i = 0; i < 3; i++) {
+        start_again(i);
+    }
+    pass(60 * SEC);
+    for (int i = 0; i < 3; i++) {
+        cr_expect(acts(i), "node %d", i);
+    }
+    cr_expect(world.node[0].rejoined && world.node[1].rejoined);
+}
+
+Test(control, who_was_started_again_alone_has_its_records_confirmed)
+{
+    outage(1, 0);
+    start_again(0);
+    pass(100 * MSEC);
+    cr_expect(world.node[0].rejoined);
+    pass(10 * SEC);
+    cr_expect(acts(0) && acts(1) && acts(2));
+    cr_expect(eq(int, world.node[1].rejoined + world.node[2].rejoined, 0));
+}
+
+/* A node hears that another one is there, and nothing of the ring. */
+static void
+hear_of(int i, int whom)
+{
+    struct member_info info = shown(whom, whom)->info;
+    struct gossip_message m = { .kind = GOSSIP_ALIVE, .info = &info };
+    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"),
+                                     .version = GOSSIP_CODEC_FORMAT,
+                                     .from = info.id,
+                                     .nonce = info.nonce,
+                                     .sequence = 1 << 30 };
+    struct membership_out out;
+    char packet[GOSSIP_PACKET_MAX];
+    size_t n = gossip_codec_write_header(&h, packet, sizeof packet);
+
+    n += gossip_codec_write(&m, packet + n, sizeof packet - n);
+    membership_datagram(world.node[i].control, &info.addr, slice_of(packet, n), world.now, &out);
+    obey(i, &out);
+}
+
+/* That somebody lives on is known before his facts are: whoever took his place then would act for
+ * keys that the other one has, with nothing. */
+Test(control, who_is_back_waits_for_the_facts_of_one_that_lives)
+{
+    outage(2, 0);
+    pass(10 * SEC);
+    cr_assert(acts(2));
+    world.cut[0][2] = world.cut[2][0] = world.cut[1][2] = world.cut[2][1] = true;
+    start_again(0);
+    start_again(1);
+    pass(100 * MSEC);
+    hear_of(0, 2);
+    pass(100 * MSEC);
+    cr_expect(eq(int, membership_phase(world.node[0].control), PHASE_JOINING));
+    world.cut[0][2] = world.cut[2][0] = world.cut[1][2] = world.cut[2][1] = false;
+    world.deaf[0] = world.deaf[1] = true;
+    pass(SEC);
+    cr_expect(shown(0, 2)->acts, "it asks for them");
+    world.deaf[0] = world.deaf[1] = false;
+    pass(20 * SEC);
+    cr_expect(acts(0) && acts(1) && acts(2));
+    cr_expect(not(world.node[2].rejoined));
+}

@@ -1,0 +1,123 @@
+/*
+ * membership_self.c - tests the ring entry of a node that missed updates.
+ */
+#include "controls.h"
+
+TestSuite(control, .init = setup, .fini = teardown);
+
+/* If it stepped down, the only copies of what it could not tell others would go. */
+Test(control, who_misses_something_goes_on_acting)
+{
+    struct membership_out out;
+    struct membership_progress gap;
+    uint64_t round;
+
+    cluster_with_copies(3);
+    pass(5 * SEC);
+    round = world.node[0].view->copies;
+    gap = (struct membership_progress){ .adopted = world.node[0].view->number, .gap = 1 };
+    world.node[0].copies_late = true;
+    membership_report_progress(world.node[0].control, &gap, world.now, &out);
+    obey(0, &out);
+    pass(MSEC / 20);
+    cr_expect(world.node[0].view->past_lost, "it hides its replicas");
+    pass(SEC);
+    cr_expect(ne(u64, world.node[0].view->copies, round), "it copies that anew,");
+    cr_expect(world.node[0].view->copies_all, "all of it,");
+    cr_expect(shown(0, 0)->acts && shown(1, 0)->acts, "and acts all the while");
+}
+
+/* Its copies of the dead node's keys are the only ones. */
+Test(control, node_that_missed_writes_takes_over_and_has_all_compare)
+{
+    struct membership_out out;
+    struct membership_progress gap;
+
+    cluster_with_copies(3);
+    pass(5 * SEC);
+    gap = (struct membership_progress){ .adopted = world.node[0].view->number, .gap = 1 };
+    world.node[0].sweeps_late = true;
+    membership_report_progress(world.node[0].control, &gap, world.now, &out);
+    obey(0, &out);
+    stop(1);
+    pass(10 * SEC);
+    cr_expect(shown(2, 2)->acts && shown(2, 0)->acts);
+    cr_expect(gt(u64, world.node[0].view->compare_round, 0));
+}
+
+/* The only primary restarts empty, so the node that was joining has the only copies. */
+Test(control, primary_that_restarts_empty_has_a_joining_node_compare)
+{
+    for (int i = 0; i < 2; i++) {
+        set(i, "replicas", "2");
+    }
+    cluster(1);
+    pass(5 * SEC);
+    world.node[1].copies_late = true;
+    start(1);
+    seeds(1, 0, 1);
+    pass(SEC);
+    cr_assert(eq(int, membership_phase(world.node[1].control), PHASE_SYNCING));
+    stop(0);
+    start(0);
+    seeds(0, 1, 2);
+    pass(MSEC * 100);
+    cr_expect(shown(1, 0)->acts && world.node[0].view->compare_round > 0);
+    world.node[1].copies_late = false;
+    pass(5 * SEC);
+    cr_expect(shown(0, 0)->acts && shown(0, 1)->acts);
+}
+
+/* Of some keys: for how many nobody acts. */
+static unsigned
+keys_alone(const struct view *v)
+{
+    unsigned alone = 0;
+    char text[16];
+
+    for (int k = 0; k < 200; k++) {
+        struct slice key = slice_of(text, (size_t)snprintf(text, sizeof text, "key%d", k));
+
+        alone += view_acting(v, key, hash_bytes(key.ptr, key.len)) == VIEW_NOBODY;
+    }
+    return alone;
+}
+
+/* Two of so many end, and come back together. */
+static void
+owners_come_back(int count)
+{
+    unsigned alone = 0;
+
+    cluster_with_copies(count);
+    stop(1);
+    stop(2);
+    pass(20 * SEC);
+    cr_assert(zero(uint, keys_alone(world.node[0].view)));
+    world.node[1].copies_late = world.node[2].copies_late = true;
+    start(1);
+    start(2);
+    seeds(1, 0, 1);
+    seeds(2, 0, 1);
+    for (int i = 0; i < 1000; i++) {
+        pass(MSEC);
+        alone += keys_alone(world.node[0].view);
+    }
+    cr_expect(zero(uint, alone));
+    world.node[1].copies_late = world.node[2].copies_late = false;
+    pass(5 * SEC);
+    cr_expect(shown(0, 1)->acts && shown(0, 2)->acts);
+}
+
+/* Others act for the keys whose owners are all away, and go on until these have copied them: if
+ * nobody did, what was written meanwhile would be nobody's. */
+Test(control, owners_that_come_back_together_leave_no_key_alone)
+{
+    owners_come_back(4);
+}
+
+/* Who is left is in the minority, and only suspects that the others are lost. */
+Test(control, nor_do_they_where_one_is_left)
+{
+    owners_come_back(3);
+}
