@@ -27,10 +27,10 @@ enum probe_arguments {
 #ifdef MAGPIE_PROBES
 #define PROBE(name, ...)                                                                           \
     do {                                                                                           \
-        _Static_assert((int)PROBE_ARGUMENTS_##name == PROBE_COUNT(__VA_ARGS__), "see probes.def"); \
+        _Static_assert((int)PROBE_ARGUMENTS_##name == PROBE_COUNT(__VA_ARGS__), "see the table");  \
         PROBE_OF(PROBE_COUNT(__VA_ARGS__))(magpied, name, __VA_ARGS__);                            \
     } while (0)
 #else
 #define PROBE(name, ...)                                                                           \
-    _Static_assert((int)PROBE_ARGUMENTS_##name == PROBE_COUNT(__VA_ARGS__), "see probes.def")
+    _Static_assert((int)PROBE_ARGUMENTS_##name == PROBE_COUNT(__VA_ARGS__), "see the table")
 #endif

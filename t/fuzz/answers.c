@@ -21,7 +21,7 @@ struct trace {
 
 struct asked {
     enum client_proto dialect;
-    enum subcommand   verb;
+    enum load_op   verb;
     bool              many;
 };
 
@@ -107,7 +107,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         return 0;
     }
     q = (struct asked){ .dialect = (enum client_proto)(bytes[0] % 4),
-                        .verb = (enum subcommand)(bytes[0] / 4 % 4),
+                        .verb = (enum load_op)(bytes[0] / 4 % 4),
                         .many = bytes[0] / 16 % 2 };
     q.many = q.many && q.verb == VERB_GET;
     stream_read(&q, bytes + 2, len - 2, len, &whole);

@@ -25,7 +25,7 @@ struct load {
     const struct load_options *plan;
     struct connector           way;
     struct load_thread_team    team;
-    struct bulkq              *lanes;
+    struct load_thread              *lanes;
     unsigned                   opened, started; /* thread counts */
     struct incr_check          counters;
     struct channel            *idle;
@@ -124,7 +124,7 @@ load_open(struct load *l, struct err_detail *d)
         e = err_set(d, ERR_NOMEM, "out of memory for threads");
     }
     while (!e && l->opened < team->count) {
-        struct bulkq *lane = &l->lanes[l->opened];
+        struct load_thread *lane = &l->lanes[l->opened];
 
         e = load_thread_open(lane, team, l->opened++);
         if (e) {
@@ -298,7 +298,7 @@ load_sum(const struct load *l, struct load_result *ret)
     nsec_t began = LOAD_THREAD_FOR_EVER, ended = 0;
 
     for (unsigned i = 0; i < l->started; i++) {
-        const struct bulkq *lane = &l->lanes[i];
+        const struct load_thread *lane = &l->lanes[i];
         double busy = lane->ended > lane->began
                           ? (double)lane->cpu / (double)(lane->ended - lane->began)
                           : 0;

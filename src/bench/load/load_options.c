@@ -210,7 +210,7 @@ mix_parse(const struct row *o, const char *text, double share[VERBS], struct err
     while (*at) {
         const char *equals = strchr(at, '=');
         char *end;
-        enum subcommand verb;
+        enum load_op verb;
 
         if (!equals || !client_proto_parse_verb(slice_of(at, (size_t)(equals - at)), &verb) ||
             of[verb] > 0) {
@@ -474,7 +474,7 @@ mix_print(const struct load_options *p)
 {
     for (int v = 0; v < VERBS; v++) {
         if (p->share[v] > 0) {
-            printf(", %.4g %% %s", p->share[v] * 100, client_proto_verb((enum subcommand)v));
+            printf(", %.4g %% %s", p->share[v] * 100, client_proto_verb((enum load_op)v));
         }
     }
     if (p->multi > 1) {

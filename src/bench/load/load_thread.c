@@ -16,7 +16,7 @@
 #define SILENCE_MAX   (30 * NSEC_PER_SEC) /* without an answer the server counts as hung */
 
 static err_t
-lane_fail(struct bulkq *l, const char *what)
+lane_fail(struct load_thread *l, const char *what)
 {
     return err_set(&l->detail, ERR_IO, "%s: %s", what, strerror(errno));
 }
@@ -25,7 +25,7 @@ lane_fail(struct bulkq *l, const char *what)
 
 /* Creates the next prefill request. */
 static struct slot *
-fill_choose(struct bulkq *l, struct load_conn *c)
+fill_choose(struct load_thread *l, struct load_conn *c)
 {
     uint64_t keys = l->team->plan->keys.count, id = l->fill_next;
     struct slot *s = pipeline_new(&c->line, VERB_SET, l->pool.now);
@@ -38,7 +38,7 @@ fill_choose(struct bulkq *l, struct load_conn *c)
     return s;
 }
 
-static enum subcommand
+static enum load_op
 verb_pick(const struct load_options *plan, struct rng *r)
 {
     double at = rng_unit(r);
@@ -50,16 +50,16 @@ verb_pick(const struct load_options *plan, struct rng *r)
     while (plan->share[v] <= 0) { /* rounding remainder: use the last operation with a share */
         v--;
     }
-    return (enum subcommand)v;
+    return (enum load_op)v;
 }
 
 /* A request of the mix, due at start. */
 static struct slot *
-mix_choose(struct bulkq *l, struct load_conn *c, nsec_t start)
+mix_choose(struct load_thread *l, struct load_conn *c, nsec_t start)
 {
     const struct load_options *plan = l->team->plan;
     const struct keyspace *keys = l->team->keys;
-    enum subcommand verb = verb_pick(plan, &l->rng);
+    enum load_op verb = verb_pick(plan, &l->rng);
     struct slot *s = pipeline_new(&c->line, verb, start);
     unsigned count = verb == VERB_GET ? plan->multi : 1;
 
@@ -76,7 +76,7 @@ mix_choose(struct bulkq *l, struct load_conn *c, nsec_t start)
 
 /* Adds one request, due at start, to a connection that has room. */
 static err_t
-lane_ask(struct bulkq *l, struct load_conn *c, nsec_t start)
+lane_ask(struct load_thread *l, struct load_conn *c, nsec_t start)
 {
     assert(!l->exhausted);
     return load_conn_push(&l->pool, c,
@@ -86,7 +86,7 @@ lane_ask(struct bulkq *l, struct load_conn *c, nsec_t start)
 /* -- closed loop ------------------------------------------------------------------------------- */
 
 static err_t
-closed_fill(struct bulkq *l, struct load_conn *c)
+closed_fill(struct load_thread *l, struct load_conn *c)
 {
     err_t e = ERR_OK;
 
@@ -99,7 +99,7 @@ closed_fill(struct bulkq *l, struct load_conn *c)
 /* -- open loop --------------------------------------------------------------------------------- */
 
 static void
-ready_add(struct bulkq *l, struct load_conn *c)
+ready_add(struct load_thread *l, struct load_conn *c)
 {
     if (c->queued || !load_conn_has_room(&l->pool, c)) {
         return;
@@ -116,7 +116,7 @@ ready_add(struct bulkq *l, struct load_conn *c)
 
 /* The connection that has had room for longest, or NULL. */
 static struct load_conn *
-ready_take(struct bulkq *l)
+ready_take(struct load_thread *l)
 {
     struct load_conn *c = l->ready_first;
 
@@ -129,7 +129,7 @@ ready_take(struct bulkq *l)
 
 /* Marks a connection as having data to send. */
 static void
-dirty_add(struct bulkq *l, struct load_conn *c)
+dirty_add(struct load_thread *l, struct load_conn *c)
 {
     if (!c->dirty) {
         c->dirty = true;
@@ -138,7 +138,7 @@ dirty_add(struct bulkq *l, struct load_conn *c)
 }
 
 static err_t
-dirty_send(struct bulkq *l)
+dirty_send(struct load_thread *l)
 {
     err_t e = ERR_OK;
 
@@ -154,7 +154,7 @@ dirty_send(struct bulkq *l)
 
 /* Issues due requests while connections have room. Sets *ret_next if the next is not due yet. */
 static err_t
-pace_ask(struct bulkq *l, nsec_t *ret_next)
+pace_ask(struct load_thread *l, nsec_t *ret_next)
 {
     while (!l->exhausted) {
         nsec_t due = pace_due(&l->pace);
@@ -182,7 +182,7 @@ pace_ask(struct bulkq *l, nsec_t *ret_next)
 
 /* Skips to the next record that belongs to this thread. */
 static err_t
-trace_read(struct bulkq *l)
+trace_read(struct load_thread *l)
 {
     const struct load_thread_team *team = l->team;
     struct trace_record *r = &l->record;
@@ -219,7 +219,7 @@ trace_read(struct bulkq *l)
 
 /* Returns the send time of the current record. */
 static nsec_t
-trace_due(const struct bulkq *l)
+trace_due(const struct load_thread *l)
 {
     double speed = l->team->plan->trace_speed;
     double wait = speed > 0 ? (double)(l->record.time - l->base) / speed : 0;
@@ -229,7 +229,7 @@ trace_due(const struct bulkq *l)
 
 /* Scales the TTL by the replay speed. Rounds up, because 0 means no expiry. */
 static uint32_t
-trace_ttl(const struct bulkq *l)
+trace_ttl(const struct load_thread *l)
 {
     double speed = l->team->plan->trace_speed;
     double ttl = speed > 0 ? ceil(l->record.ttl / speed) : l->record.ttl;
@@ -238,7 +238,7 @@ trace_ttl(const struct bulkq *l)
 }
 
 static err_t
-trace_push(struct bulkq *l, struct load_conn *c, nsec_t due)
+trace_push(struct load_thread *l, struct load_conn *c, nsec_t due)
 {
     const struct trace_record *r = &l->record;
     struct slot *s = pipeline_new(&c->line, r->verb, due);
@@ -254,7 +254,7 @@ trace_push(struct bulkq *l, struct load_conn *c, nsec_t due)
 
 /* Like pace_ask(), for trace records. Stops at the first one that its connection cannot take. */
 static err_t
-trace_ask(struct bulkq *l, nsec_t *ret_next)
+trace_ask(struct load_thread *l, nsec_t *ret_next)
 {
     const struct load_thread_team *team = l->team;
 
@@ -286,7 +286,7 @@ trace_ask(struct bulkq *l, nsec_t *ret_next)
 }
 
 static err_t
-timer_arm(struct bulkq *l, nsec_t at)
+timer_arm(struct load_thread *l, nsec_t at)
 {
     nsec_t when = at == LOAD_THREAD_FOR_EVER ? 0 : at;
     struct itimerspec t = { .it_value = { .tv_sec = when / NSEC_PER_SEC,
@@ -301,14 +301,14 @@ timer_arm(struct bulkq *l, nsec_t at)
 }
 
 static bool
-lane_is_open(const struct bulkq *l)
+lane_is_open(const struct load_thread *l)
 {
     return !l->team->fills && (l->team->plan->trace || l->team->plan->rate > 0);
 }
 
 /* Sends all requests that are due. */
 static err_t
-open_ask(struct bulkq *l)
+open_ask(struct load_thread *l)
 {
     nsec_t next = LOAD_THREAD_FOR_EVER;
     err_t e = l->trace ? trace_ask(l, &next) : pace_ask(l, &next);
@@ -320,7 +320,7 @@ open_ask(struct bulkq *l)
 /* -- serving ----------------------------------------------------------------------------------- */
 
 static err_t
-conn_serve(struct bulkq *l, struct load_conn *c, uint32_t events)
+conn_serve(struct load_thread *l, struct load_conn *c, uint32_t events)
 {
     err_t e = ERR_OK;
 
@@ -343,7 +343,7 @@ conn_serve(struct bulkq *l, struct load_conn *c, uint32_t events)
 }
 
 static err_t
-events_serve(struct bulkq *l, const struct epoll_event *ready, int count)
+events_serve(struct load_thread *l, const struct epoll_event *ready, int count)
 {
     err_t e = ERR_OK;
 
@@ -359,7 +359,7 @@ events_serve(struct bulkq *l, const struct epoll_event *ready, int count)
 
 /* Runs the event loop until the deadline, a stop request or the last reply. */
 static err_t
-lane_serve(struct bulkq *l, nsec_t until)
+lane_serve(struct load_thread *l, nsec_t until)
 {
     struct load_conn_pool *p = &l->pool;
     struct epoll_event ready[EVENTS];
@@ -392,7 +392,7 @@ lane_serve(struct bulkq *l, nsec_t until)
 
 /* Sends the first requests. */
 static err_t
-lane_start(struct bulkq *l, uint64_t requests)
+lane_start(struct load_thread *l, uint64_t requests)
 {
     const struct load_options *plan = l->team->plan;
     struct load_conn_pool *p = &l->pool;
@@ -434,7 +434,7 @@ thread_cpu(void)
 
 /* Counts requests that were due before the end and have no reply. */
 static uint64_t
-lane_unanswered(const struct bulkq *l)
+lane_unanswered(const struct load_thread *l)
 {
     nsec_t late = l->pool.now - pace_due(&l->pace);
     bool more = !l->exhausted && late >= 0;
@@ -444,7 +444,7 @@ lane_unanswered(const struct bulkq *l)
 
 /* Runs the warm-up and the measurement. */
 static err_t
-lane_measure(struct bulkq *l)
+lane_measure(struct load_thread *l)
 {
     const struct load_thread_team *team = l->team;
     uint64_t all = team->plan->requests;
@@ -477,7 +477,7 @@ lane_measure(struct bulkq *l)
 void *
 load_thread_run(void *lane)
 {
-    struct bulkq *l = lane;
+    struct load_thread *l = lane;
 
     l->error = lane_measure(l);
     if (l->error) {
@@ -488,7 +488,7 @@ load_thread_run(void *lane)
 }
 
 static err_t
-descriptor_watch(struct bulkq *l, int fd, void *mark)
+descriptor_watch(struct load_thread *l, int fd, void *mark)
 {
     struct epoll_event ev = { .events = EPOLLIN, .data.ptr = mark };
 
@@ -496,13 +496,13 @@ descriptor_watch(struct bulkq *l, int fd, void *mark)
 }
 
 err_t
-load_thread_open(struct bulkq *l, struct load_thread_team *team, unsigned index)
+load_thread_open(struct load_thread *l, struct load_thread_team *team, unsigned index)
 {
     const struct load_options *plan = team->plan;
     unsigned count = plan->connections / team->count + (index < plan->connections % team->count);
     err_t e;
 
-    *l = (struct bulkq){ .team = team, .index = index, .timer_fd = -1 };
+    *l = (struct load_thread){ .team = team, .index = index, .timer_fd = -1 };
     l->pool = (struct load_conn_pool){ .plan = plan, .way = team->way, .keys = team->keys,
                                        .counters = team->counters, .result = &l->result,
                                        .detail = &l->detail };
@@ -529,7 +529,7 @@ load_thread_open(struct bulkq *l, struct load_thread_team *team, unsigned index)
 }
 
 void
-load_thread_close(struct bulkq *l)
+load_thread_close(struct load_thread *l)
 {
     if (!l->team) {
         return;

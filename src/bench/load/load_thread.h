@@ -35,7 +35,7 @@ struct load_thread_team {
 };
 
 /* One thread's state. Closing a zeroed struct is allowed. */
-struct bulkq {
+struct load_thread {
     struct load_thread_team *team;
     unsigned                 index;     /* of team->count */
     pthread_t                thread;    /* for the owner */
@@ -65,7 +65,8 @@ struct bulkq {
 };
 
 /* Connects. index is below team->count. Stores team; it must outlive l. */
-MUST_CHECK err_t load_thread_open(struct bulkq *l, struct load_thread_team *team, unsigned index);
-void load_thread_close(struct bulkq *l);
+MUST_CHECK err_t load_thread_open(struct load_thread *l, struct load_thread_team *team,
+                                  unsigned index);
+void load_thread_close(struct load_thread *l);
 /* Thread function. Runs the load, sets error, result and times, and returns its argument. */
 void *load_thread_run(void *lane);

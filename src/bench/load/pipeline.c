@@ -44,7 +44,7 @@ pipeline_fini(struct pipeline *p)
 }
 
 struct slot *
-pipeline_new(struct pipeline *p, enum subcommand verb, nsec_t start)
+pipeline_new(struct pipeline *p, enum load_op verb, nsec_t start)
 {
     struct slot *s = &p->slots[(p->first + p->used) & p->slot_mask];
 

@@ -21,7 +21,7 @@ struct slot_item {
 
 struct slot {
     nsec_t           start;   /* latency counts from here */
-    enum subcommand  verb;
+    enum load_op  verb;
     bool             counter; /* true if it sets a counter to 0 */
     bool             fills;   /* true if missed keys are stored */
     bool             failed;  /* true after an error reply */
@@ -52,7 +52,7 @@ MUST_CHECK err_t pipeline_init(struct pipeline *p, unsigned depth, unsigned mult
 void pipeline_fini(struct pipeline *p);
 
 /* Starts a request; pipeline_push() queues it. One at a time. */
-struct slot *pipeline_new(struct pipeline *p, enum subcommand verb, nsec_t start);
+struct slot *pipeline_new(struct pipeline *p, enum load_op verb, nsec_t start);
 /* Adds a key to the new request. */
 void pipeline_add(struct pipeline *p, struct slot *s, uint64_t id);
 /* Sets the key and value size from a trace. Copies the name. */

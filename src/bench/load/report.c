@@ -76,7 +76,7 @@ latencies_print(const struct load_options *p, const struct load_result *r)
         if (r->keys[v] > 0) {
             char what[32];
 
-            snprintf(what, sizeof what, "  %s", client_proto_verb((enum subcommand)v));
+            snprintf(what, sizeof what, "  %s", client_proto_verb((enum load_op)v));
             latency_print(what, &r->latency[v]);
         }
     }
@@ -219,7 +219,7 @@ add_plan(struct fields *f, const struct load_options *p)
     add_count(f, "multi", p->multi);
     add_text(f, "trace", p->trace);
     for (int v = 0; v < VERBS; v++) {
-        add_real(f, "share_", client_proto_verb((enum subcommand)v), unless(p->trace, p->share[v]),
+        add_real(f, "share_", client_proto_verb((enum load_op)v), unless(p->trace, p->share[v]),
                  6);
     }
     add_real(f, "", "keys", unless(p->trace, (double)p->keys.count), 0);
@@ -241,7 +241,7 @@ add_counts(struct fields *f, const struct load_result *r)
     add_count(f, "requests", r->requests);
     add_count(f, "operations", result_operations(r));
     for (int v = 0; v < VERBS; v++) {
-        add_real(f, client_proto_verb((enum subcommand)v), "s", (double)r->keys[v], 0);
+        add_real(f, client_proto_verb((enum load_op)v), "s", (double)r->keys[v], 0);
         if (there[v]) {
             add_count(f, there[v], r->found[v]);
         }
@@ -292,7 +292,7 @@ fields_make(struct fields *f, const struct load_options *p, const struct load_re
     result_latency(r, &all);
     add_latency(f, "latency_", &all);
     for (int v = 0; v < VERBS; v++) {
-        snprintf(prefix, sizeof prefix, "%s_", client_proto_verb((enum subcommand)v));
+        snprintf(prefix, sizeof prefix, "%s_", client_proto_verb((enum load_op)v));
         add_latency(f, prefix, &r->latency[v]);
     }
     add_real(f, "", "server_cpu_us_per_operation", known(figures.server_cost), 4);

@@ -49,11 +49,11 @@ client_proto_hello(enum client_proto d)
 }
 
 bool
-client_proto_parse_verb(struct slice name, enum subcommand *ret)
+client_proto_parse_verb(struct slice name, enum load_op *ret)
 {
     for (unsigned i = 0; i < VERBS; i++) {
         if (slice_is(name, verbs[i])) {
-            *ret = (enum subcommand)i;
+            *ret = (enum load_op)i;
             return true;
         }
     }
@@ -61,7 +61,7 @@ client_proto_parse_verb(struct slice name, enum subcommand *ret)
 }
 
 const char *
-client_proto_verb(enum subcommand v)
+client_proto_verb(enum load_op v)
 {
     return verbs[v];
 }
@@ -374,7 +374,7 @@ meta_read_number(struct slice line, struct slice in, struct answer *ret, size_t 
 
 /* Classifies a reply line without a value. */
 static enum answer_kind
-line_kind(enum client_proto d, enum subcommand verb, struct slice line, struct answer *ret)
+line_kind(enum client_proto d, enum load_op verb, struct slice line, struct answer *ret)
 {
     static const struct {
         enum client_proto d;
@@ -417,7 +417,7 @@ line_take(struct slice in, struct slice *ret, size_t *used)
 }
 
 static enum client_proto_result
-line_read(enum client_proto d, enum subcommand verb, bool many, struct slice in, struct answer *ret,
+line_read(enum client_proto d, enum load_op verb, bool many, struct slice in, struct answer *ret,
           size_t *used)
 {
     struct slice line, rest, word;
@@ -444,7 +444,7 @@ line_read(enum client_proto d, enum subcommand verb, bool many, struct slice in,
 
 /* Parses ":17": a counter's new value or the number of deleted keys. */
 static bool
-resp_read_number(enum subcommand verb, struct slice digits, struct answer *ret)
+resp_read_number(enum load_op verb, struct slice digits, struct answer *ret)
 {
     uint64_t n;
 
@@ -461,7 +461,7 @@ resp_read_number(enum subcommand verb, struct slice digits, struct answer *ret)
 }
 
 static enum client_proto_result
-resp_read(enum subcommand verb, struct slice in, struct answer *ret, size_t *used)
+resp_read(enum load_op verb, struct slice in, struct answer *ret, size_t *used)
 {
     struct slice line, rest;
     enum client_proto_result result = line_take(in, &line, used);
@@ -533,7 +533,7 @@ packet_read_value(struct slice in, uint32_t body, struct answer *ret, size_t *us
 }
 
 static enum client_proto_result
-packet_read(enum subcommand verb, struct slice in, struct answer *ret, size_t *used)
+packet_read(enum load_op verb, struct slice in, struct answer *ret, size_t *used)
 {
     uint32_t body, status;
     uint8_t opcode;
@@ -571,7 +571,7 @@ packet_read(enum subcommand verb, struct slice in, struct answer *ret, size_t *u
 }
 
 enum client_proto_result
-client_proto_read(enum client_proto d, enum subcommand verb, bool many, struct slice in,
+client_proto_read(enum client_proto d, enum load_op verb, bool many, struct slice in,
                   struct answer *ret, size_t *used)
 {
     *ret = (struct answer){ 0 };

@@ -21,7 +21,7 @@ enum client_proto {
     DIALECTS
 };
 
-enum subcommand { VERB_GET, VERB_SET, VERB_DELETE, VERB_INCR, VERBS };
+enum load_op { VERB_GET, VERB_SET, VERB_DELETE, VERB_INCR, VERBS };
 
 enum client_proto_result {
     CLIENT_PROTO_ANSWER, /* *ret holds a reply; *used bytes were consumed */
@@ -57,8 +57,8 @@ const char *client_proto_name(enum client_proto d);
 /* Returns the protocol's login function. */
 connector_hello *client_proto_hello(enum client_proto d);
 /* Parses "get", "set", "delete" or "incr". */
-bool client_proto_parse_verb(struct slice name, enum subcommand *ret);
-const char *client_proto_verb(enum subcommand v);
+bool client_proto_parse_verb(struct slice name, enum load_op *ret);
+const char *client_proto_verb(enum load_op v);
 
 /* These append one request and return false if out of memory. With RESP, count must be 1. */
 MUST_CHECK bool client_proto_write_get(enum client_proto d, struct buf *out,
@@ -71,5 +71,5 @@ MUST_CHECK bool client_proto_write_delete(enum client_proto d, struct buf *out, 
 MUST_CHECK bool client_proto_write_incr(enum client_proto d, struct buf *out, struct slice key);
 
 /* Parses one reply to a request of type verb. many: true for a multi-get. */
-enum client_proto_result client_proto_read(enum client_proto d, enum subcommand verb, bool many,
+enum client_proto_result client_proto_read(enum client_proto d, enum load_op verb, bool many,
                                            struct slice in, struct answer *ret, size_t *used);

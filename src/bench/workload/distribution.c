@@ -7,7 +7,7 @@
 #define SIGMA_MAX  10.0
 #define WEIGHT_MAX 1e9
 
-static_assert(DISTRIBUTION_STEPS == 1 << 12, "dist_pick() takes twelve bits");
+static_assert(DISTRIBUTION_STEPS == 1 << 12, "distribution_pick() takes twelve bits");
 
 /* -- text -------------------------------------------------------------------------------------- */
 

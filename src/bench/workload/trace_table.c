@@ -211,11 +211,11 @@ time_parse(struct slice text, nsec_t *ret)
 
 /* Maps a command to the basic operation with a similar cost. */
 static bool
-verb_parse(struct slice text, enum subcommand *ret)
+verb_parse(struct slice text, enum load_op *ret)
 {
     static const struct {
         const char *name;
-        enum subcommand verb;
+        enum load_op verb;
     } ops[] = {
         { "get", VERB_GET },       { "gets", VERB_GET },      { "get_lease", VERB_GET },
         { "set", VERB_SET },       { "add", VERB_SET },       { "replace", VERB_SET },
@@ -439,7 +439,7 @@ static bool
 layout_fits(struct trace_table *t, unsigned layout, bool any_op, struct slice line)
 {
     unsigned count[TRACE_COLUMNS], fields;
-    enum subcommand verb;
+    enum load_op verb;
     struct row r;
 
     row_split(slice_of(layouts[layout], strlen(layouts[layout])), ',', &r);

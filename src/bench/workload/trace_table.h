@@ -49,7 +49,7 @@ struct trace_record {
     nsec_t          time;  /* 0 if there is no such column */
     struct slice    key;
     uint32_t        size;  /* bytes */
-    enum subcommand verb;
+    enum load_op verb;
     uint32_t        ttl;   /* seconds */
     uint32_t        count; /* requests */
     bool            late;  /* true after the warm-up part of the file */

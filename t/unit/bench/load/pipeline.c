@@ -6,7 +6,7 @@
 static struct pipeline p;
 
 static struct slot *
-push(enum subcommand verb, uint64_t id)
+push(enum load_op verb, uint64_t id)
 {
     struct slot *s = pipeline_new(&p, verb, 0);
 

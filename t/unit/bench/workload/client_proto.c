@@ -90,7 +90,7 @@ Test(dialect, requests_of_redis)
 
 struct row {
     enum client_proto d;
-    enum subcommand   verb;
+    enum load_op   verb;
     bool              many;
     const char       *in;
     size_t            len;
@@ -247,8 +247,8 @@ Test(dialect, names_are_read_back)
                   (int)d == i);
     }
     for (int i = 0; i < VERBS; i++) {
-        const char *name = client_proto_verb((enum subcommand)i);
-        enum subcommand v;
+        const char *name = client_proto_verb((enum load_op)i);
+        enum load_op v;
 
         cr_expect(client_proto_parse_verb(slice_of(name, strlen(name)), &v) && (int)v == i);
     }
