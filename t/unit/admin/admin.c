@@ -51,7 +51,7 @@ try(const char *method, const char *target)
     return status_of(&fake_admin, &q);
 }
 
-Test(admin, a_path_says_what_it_takes)
+Test(admin, unknown_path_is_404_and_wrong_method_is_405)
 {
     struct admin_request q = request("POST", "/health/live?x");
     struct admin_response r;
@@ -105,7 +105,7 @@ Test(admin, a_token_is_needed_where_one_is_set)
     cr_expect(eq(uint, status_of(&a, &q), 200));
 }
 
-Test(admin, a_user_is_needed_where_there_are_some)
+Test(admin, login_is_required_if_users_exist)
 {
     struct admin a = fake_admin;
     struct admin_request q = request("GET", "/openapi.json");
@@ -176,7 +176,7 @@ Test(admin, pages_of_other_origins_change_nothing)
     cr_expect(eq(uint, status_of(&fake_admin, &look), 200), "a link may lead here");
 }
 
-Test(admin, operators_are_here_or_have_a_token)
+Test(admin, operator_routes_need_loopback_or_a_token)
 {
     static const struct fake_answer answers[] = { { "cluster drain", "OK\r\n" }, { 0 } };
     struct admin a = fake_admin;
@@ -226,7 +226,7 @@ Test(admin, the_description_names_every_route)
     buf_free(&r.body);
 }
 
-Test(admin, what_the_node_refuses_has_the_right_status)
+Test(admin, node_errors_map_to_http_statuses)
 {
     static const struct {
         const char *answer;

@@ -37,7 +37,7 @@ expect(const struct admin *a, const char *target, unsigned status, const char *j
     buf_free(&r.body);
 }
 
-Test(cluster, health_is_one_word_and_a_status)
+Test(admin_cluster, health_is_one_word_and_a_status)
 {
     static const struct {
         const char *cluster, *phase, *ready, *persist, *state;
@@ -77,7 +77,7 @@ Test(cluster, health_is_one_word_and_a_status)
     expect(&fake_admin, "/health/live", 200, "{\"live\":true}");
 }
 
-Test(cluster, members_and_their_shares)
+Test(admin_cluster, members_and_their_shares)
 {
     char cluster[1024];
     struct fake_answer answers[] = {
@@ -107,7 +107,7 @@ Test(cluster, members_and_their_shares)
            "{\"node\":\"b2\",\"share\":0.2500}]}");
 }
 
-Test(cluster, a_lone_node_is_a_cluster_of_itself)
+Test(admin_cluster, a_lone_node_is_a_cluster_of_itself)
 {
     static const struct fake_answer answers[] = {
         { "stats persist", "STAT persist no\r\nEND\r\n" },
@@ -123,7 +123,7 @@ Test(cluster, a_lone_node_is_a_cluster_of_itself)
     expect(&fake_admin, "/ring", 200, "{\"cluster\":false}");
 }
 
-Test(cluster, operators_words_are_passed_on)
+Test(admin_cluster, operator_commands_are_forwarded)
 {
     static const struct fake_answer answers[] = {
         { "cluster forget gone", "CLIENT_ERROR no such node has a place\r\n" },
@@ -161,7 +161,7 @@ Test(cluster, operators_words_are_passed_on)
     }
 }
 
-Test(cluster, statistics_nest_and_are_had_of_all)
+Test(admin_cluster, stats_are_nested_and_collected_from_all_nodes)
 {
     char cluster[1024];
     struct fake_answer answers[] = {

@@ -29,7 +29,7 @@ expect(struct admin_events *e, const char *line, const char *want)
     buf_free(&out);
 }
 
-Test(events, members_and_the_ring)
+Test(admin_events, members_and_the_ring)
 {
     struct admin_events e = begin("/events");
 
@@ -46,7 +46,7 @@ Test(events, members_and_the_ring)
            "event: ring\ndata: {\"time\":1.000002,\"node\":\"a1\",\"place\":\"up\"}\n\n");
 }
 
-Test(events, the_rest_only_for_who_asks)
+Test(admin_events, other_events_need_a_subscription)
 {
     static const char stored[] = "ts=1.2 gid=3 type=item_store key=a%0Ab status=stored cmd=set "
                                  "ttl=5 clsid=2 cfd=7 size=1";
@@ -74,7 +74,7 @@ Test(events, the_rest_only_for_who_asks)
     expect(&all, "", "");
 }
 
-Test(events, evictions_are_counted_once_a_second)
+Test(admin_events, evictions_are_counted_once_a_second)
 {
     struct fake_answer answers[] = { { "stats\r\n", "STAT evictions 5\r\nEND\r\n" }, { 0 } };
     struct admin_events e = begin("/events");
@@ -97,7 +97,7 @@ Test(events, evictions_are_counted_once_a_second)
     buf_free(&out);
 }
 
-Test(events, mutations_are_had_of_all_who_live)
+Test(admin_events, mutations_are_collected_from_all_live_nodes)
 {
     static const struct fake_answer answers[] = {
         { "stats cluster",

@@ -54,7 +54,7 @@ check(const struct row *row, size_t count)
 
 #define CHECK(rows) check(rows, sizeof rows / sizeof *rows)
 
-Test(keys, get)
+Test(admin_keys, get)
 {
     static const struct row rows[] = {
         { .method = "GET",
@@ -105,7 +105,7 @@ Test(keys, get)
     CHECK(rows);
 }
 
-Test(keys, a_key_is_as_long_as_memcached_has_it)
+Test(admin_keys, key_length_limit_matches_memcached)
 {
     char target[1024];
     struct row rows[] = { { .method = "GET", .target = target, .status = 400 } };
@@ -116,7 +116,7 @@ Test(keys, a_key_is_as_long_as_memcached_has_it)
     CHECK(rows);
 }
 
-Test(keys, put)
+Test(admin_keys, put)
 {
     static const struct row rows[] = {
         { .method = "PUT",
@@ -219,7 +219,7 @@ Test(keys, put)
     CHECK(rows);
 }
 
-Test(keys, set)
+Test(admin_keys, set)
 {
     static const struct row rows[] = {
         { .method = "POST",
@@ -252,7 +252,7 @@ Test(keys, set)
     CHECK(rows);
 }
 
-Test(keys, delete)
+Test(admin_keys, delete)
 {
     static const struct row rows[] = {
         { .method = "DELETE",
@@ -281,7 +281,7 @@ Test(keys, delete)
     CHECK(rows);
 }
 
-Test(keys, bytes_alone_for_who_accepts_them)
+Test(admin_keys, raw_value_is_sent_if_the_client_accepts_it)
 {
     static const struct fake_answer answers[] = { { "mg ", "VA 4 f7 t-1 c5\r\n\r\nhi\r\n" },
                                                   { 0 } };
@@ -296,7 +296,7 @@ Test(keys, bytes_alone_for_who_accepts_them)
     buf_free(&r.body);
 }
 
-Test(keys, a_cluster_says_who_acts)
+Test(admin_keys, reply_names_the_primary_in_a_cluster)
 {
     static const struct fake_answer answers[] = {
         { "mg ", "EN\r\n" },

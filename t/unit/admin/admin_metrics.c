@@ -68,7 +68,7 @@ expect_lines(const char *text, const char *const *line, size_t count)
     }
 }
 
-Test(metrics, the_text_format)
+Test(admin_metrics, the_text_format)
 {
     static const char *const lines[] = {
         "# TYPE magpie_commands_total counter",
@@ -94,7 +94,7 @@ Test(metrics, the_text_format)
     free(text);
 }
 
-Test(metrics, openmetrics_names_counters_without_their_end)
+Test(admin_metrics, openmetrics_omits_the_counter_suffix)
 {
     static const char *const lines[] = {
         "# TYPE magpie_commands counter",
@@ -110,7 +110,7 @@ Test(metrics, openmetrics_names_counters_without_their_end)
 }
 
 /* Every line is a comment or a sample; a family's lines stand together, behind its type. */
-Test(metrics, families_stand_together)
+Test(admin_metrics, families_stand_together)
 {
     char *text = scrape("", "text/plain"), *line, *rest = text;
     char seen[512][64], last[64] = "";
@@ -133,7 +133,7 @@ Test(metrics, families_stand_together)
     free(text);
 }
 
-Test(metrics, turns_have_a_histogram_and_their_longest_commands)
+Test(admin_metrics, turns_have_a_histogram_and_their_longest_commands)
 {
     char *text = scrape("", "text/plain");
 
@@ -145,7 +145,7 @@ Test(metrics, turns_have_a_histogram_and_their_longest_commands)
     free(text);
 }
 
-Test(metrics, a_node_without_latencies_has_the_rest)
+Test(admin_metrics, node_without_latencies_exports_other_metrics)
 {
     struct fake_answer latency = answers[1];
     char *text;

@@ -48,7 +48,7 @@ Test(buf, a_size_beyond_all_memory_changes_nothing)
     buf_free(&b);
 }
 
-Test(buf, nothing_is_a_thing_to_add)
+Test(buf, empty_append_succeeds)
 {
     struct buf b = { 0 };
 

@@ -19,7 +19,7 @@ Test(err, every_error_has_a_text)
     cr_expect_str_eq(err_text((err_t)12345), "unknown error");
 }
 
-Test(err, a_detail_may_quote_its_own_past)
+Test(err, detail_may_include_the_previous_detail)
 {
     struct err_detail d;
 

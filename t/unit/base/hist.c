@@ -9,7 +9,7 @@
 static struct hist hist_a;
 static struct hist hist_b;
 
-Test(hist, an_empty_one_answers_zero)
+Test(hist, empty_histogram_returns_zero)
 {
     cr_expect(zero(u64, hist_count(&hist_a)));
     cr_expect(zero(u64, hist_mean(&hist_a)));
@@ -30,7 +30,7 @@ Test(hist, small_values_are_exact)
 }
 
 /* What a line of progress shows: the values since the last one. */
-Test(hist, what_was_there_before_can_be_taken_away)
+Test(hist, earlier_snapshot_can_be_subtracted)
 {
     for (uint64_t v = 0; v < 1000; v++) {
         hist_record(&hist_a, 5);
@@ -69,7 +69,7 @@ Test(hist, many_values_at_once)
 }
 
 /* A maximum from before is not one of what came since. */
-Test(hist, the_maximum_of_what_is_left)
+Test(hist, subtraction_drops_the_earlier_maximum)
 {
     hist_record(&hist_a, 5000);
     hist_b = hist_a;

@@ -36,7 +36,7 @@ Test(json, commas_stand_between_values_only)
     cr_expect(is_written(&out, "{\"a\":[-1,true,null,{}],\"b\":1.50}"));
 }
 
-Test(json, what_would_end_a_string_is_escaped)
+Test(json, special_characters_are_escaped)
 {
     struct buf out = { 0 };
     struct json j = json_to(&out);

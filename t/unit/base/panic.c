@@ -143,7 +143,7 @@ Test(panic, last_words)
 }
 
 /* Who reads the log's file must not have to know that there was a standard error. */
-Test(panic, is_in_the_log_too)
+Test(panic, panic_is_also_logged)
 {
     static char told[65536];
     static char logged[65536];

@@ -42,7 +42,7 @@ Test(rng, seed_zero_works)
 }
 
 /* Every residue about as often as the others: 10000 draws each, five standard deviations. */
-Test(rng, below_is_even)
+Test(rng, below_is_uniform)
 {
     struct rng r;
     int        count[7] = { 0 };

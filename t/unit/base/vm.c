@@ -90,7 +90,7 @@ Test(vm, reserved_pages_cannot_be_touched)
     cr_expect(eq(int, WTERMSIG(status), SIGSEGV));
 }
 
-Test(vm, sizes_that_cannot_be)
+Test(vm, impossible_sizes_are_refused)
 {
     cr_expect(eq(ptr, vm_reserve(0), NULL));
     cr_expect(eq(ptr, vm_reserve((size_t)-1), NULL));

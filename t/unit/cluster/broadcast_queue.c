@@ -3,7 +3,7 @@
 #include <criterion/new/assert.h>
 
 /* memberlist's numbers. */
-Test(rumour, is_told_more_often_in_larger_clusters)
+Test(broadcast_queue, larger_cluster_retransmits_more_often)
 {
     static const struct { size_t members; unsigned limit; } row[] = {
         { 1, 4 }, { 9, 4 }, { 10, 8 }, { 99, 8 }, { 100, 12 }, { 999, 12 }, { 1000, 16 },
@@ -16,7 +16,7 @@ Test(rumour, is_told_more_often_in_larger_clusters)
     }
 }
 
-Test(rumour, those_told_least_go_first_and_of_them_the_newest)
+Test(broadcast_queue, least_sent_then_newest_goes_first)
 {
     struct broadcast_queue q;
     uint16_t a, b, c;
@@ -40,7 +40,7 @@ Test(rumour, those_told_least_go_first_and_of_them_the_newest)
     broadcast_queue_fini(&q);
 }
 
-Test(rumour, a_newer_one_about_the_same_begins_anew)
+Test(broadcast_queue, newer_broadcast_resets_the_transmit_count)
 {
     struct broadcast_queue q;
     uint16_t slot;
@@ -64,7 +64,7 @@ Test(rumour, a_newer_one_about_the_same_begins_anew)
 }
 
 /* There is a bound, and behind it everything still works. */
-Test(rumour, the_queue_is_bounded)
+Test(broadcast_queue, the_queue_is_bounded)
 {
     struct broadcast_queue q;
     uint16_t last = BROADCAST_QUEUE_NONE;

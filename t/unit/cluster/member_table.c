@@ -39,7 +39,7 @@ add(struct member_table *r, node_id id)
 }
 
 /* A table of ids and the roster agree, whatever comes and goes. */
-Test(roster, members_are_found_by_their_id)
+Test(member_table, members_are_found_by_their_id)
 {
     struct member_table_share store = { share, release, NULL };
     bool known[MANY] = { false };
@@ -80,7 +80,7 @@ Test(roster, members_are_found_by_their_id)
 }
 
 /* In each round each has its turn once, and no two rounds are alike. */
-Test(roster, everybody_has_a_turn_in_each_round)
+Test(member_table, each_round_visits_every_member)
 {
     struct member_table_share store = { NULL, NULL, NULL };
     uint16_t order[2][100];

@@ -214,7 +214,7 @@ Test(ring, order_of_nodes_does_not_matter)
 }
 
 /* Every node of every machine must come to this table: another number is another cluster. */
-Test(ring, native_is_the_same_for_ever)
+Test(ring, native_placement_never_changes)
 {
     struct fleet f;
     struct ring *r;

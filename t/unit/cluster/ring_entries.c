@@ -95,7 +95,7 @@ random_set(struct rng *rng)
 }
 
 /* Gossip brings facts in any order, again and again: all nodes end with the same set and digest. */
-Test(ring_ops, order_and_repetition_do_not_matter)
+Test(ring_entries, order_and_repetition_do_not_matter)
 {
     for (uint64_t seed = 1; seed <= 300; seed++) {
         struct ring_entries *in_order = ring_entries_new(), *shuffled = ring_entries_new();
@@ -128,7 +128,7 @@ Test(ring_ops, order_and_repetition_do_not_matter)
 }
 
 /* Push/pull: a+b is b+a, (a+b)+c is a+(b+c), a+a is a. */
-Test(ring_ops, sets_merge_as_sets_do)
+Test(ring_entries, sets_merge_as_sets_do)
 {
     for (uint64_t seed = 1; seed <= 300; seed++) {
         struct rng rng;
@@ -162,7 +162,7 @@ Test(ring_ops, sets_merge_as_sets_do)
 }
 
 /* The later stamp counts, then the greater proposer. */
-Test(ring_ops, last_writer_wins)
+Test(ring_entries, last_writer_wins)
 {
     struct ring_entries *o = ring_entries_new();
     struct ring_entry    op = member(7, 100, 7);
@@ -188,7 +188,7 @@ Test(ring_ops, last_writer_wins)
 }
 
 /* The digest tells sets apart by every field that a fact has, and by none that it has not. */
-Test(ring_ops, digest_is_of_what_counts)
+Test(ring_entries, digest_covers_only_used_fields)
 {
     struct ring_entry    row[14];
     struct ring_entries *o[14];
@@ -237,7 +237,7 @@ Test(ring_ops, digest_is_of_what_counts)
 }
 
 /* What no node states is refused: it would hold a place for ever, or break whoever reads it. */
-Test(ring_ops, unsound_facts_are_refused)
+Test(ring_entries, invalid_entries_are_refused)
 {
     struct ring_entry row[] = {
         { .kind = (enum ring_entry_kind)0, .node = 1, .stamp = 1 },
@@ -263,7 +263,7 @@ Test(ring_ops, unsound_facts_are_refused)
 }
 
 /* In the order of nodes, the placement first; full is full, but what is known may still change. */
-Test(ring_ops, order_and_bound)
+Test(ring_entries, order_and_bound)
 {
     struct ring_entries *o = ring_entries_new();
     struct ring_entry    op = { .kind = RING_ENTRY_PLACEMENT, .stamp = 1, .replicas = 1 };
@@ -292,7 +292,7 @@ Test(ring_ops, order_and_bound)
 }
 
 /* Nodes that came and went fill the set, and still one more has its place: the oldest end goes. */
-Test(ring_ops, ends_make_room)
+Test(ring_entries, full_set_drops_the_oldest_removal)
 {
     struct ring_entries *o = ring_entries_new(), *reverse = ring_entries_new();
     const uint32_t count = RING_OPS_MAX + 100;

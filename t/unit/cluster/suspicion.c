@@ -8,7 +8,7 @@
 #define MANY 500
 
 /* The table of memberlist's own test: each confirmation takes less than the one before. */
-Test(suspicion, lasts_shorter_with_every_confirmation)
+Test(suspicion, each_confirmation_shortens_the_timeout)
 {
     static const struct { unsigned confirmed; usec_t lasts; } row[] = {
         { 0, 30 * SEC }, { 1, 16 * SEC }, { 2, 7810000 }, { 3, 2 * SEC }, { 4, 2 * SEC },
@@ -24,7 +24,7 @@ Test(suspicion, lasts_shorter_with_every_confirmation)
     cr_expect(eq(i64, suspicion_lasts(2 * SEC, 2 * SEC, 3, 0), 2 * SEC));
 }
 
-Test(suspicion, one_who_says_it_twice_confirms_nothing)
+Test(suspicion, duplicate_confirmation_is_ignored)
 {
     struct suspicions s = { 0 };
     uint16_t slot = suspicion_add(&s, 7, 1, 100 * SEC, 2 * SEC, 30 * SEC, 3);
@@ -58,7 +58,7 @@ check_first(const struct suspicions *s, const uint16_t *slots, size_t count)
 }
 
 /* Whatever comes and goes, the first is the one whose time is up first. */
-Test(suspicion, the_first_is_the_first)
+Test(suspicion, earliest_deadline_comes_first)
 {
     struct suspicions s = { 0 };
     uint16_t slots[MANY];

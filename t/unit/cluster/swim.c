@@ -478,7 +478,7 @@ Test(swim, a_suspect_refutes_with_a_greater_incarnation)
 }
 
 /* UDP that is blocked both ways to one node is not its death while TCP works. */
-Test(swim, tcp_answers_for_udp)
+Test(swim, tcp_probe_replaces_failed_udp_probe)
 {
     cluster_begin(5, 5);
     for (int i = 0; i < 5; i++) {
@@ -490,7 +490,7 @@ Test(swim, tcp_answers_for_udp)
 }
 
 /* A way that is cut between two only: the others vouch for them. */
-Test(swim, others_ping_for_one)
+Test(swim, failed_probe_is_retried_indirectly)
 {
     world_begin(6);
     world.config.no_tcp = true;
@@ -586,7 +586,7 @@ run_to(enum gossip_kind kind, int *to)
  * A helper's nack is sent after 0.8 of the time-out, so that it is there before the asker gives up:
  * 1 - 0.4 of an interval are left for the two.
  */
-Test(swim, a_helper_says_in_time_that_it_has_no_answer_either)
+Test(swim, helper_sends_nack_in_time)
 {
     struct gossip_message ask = { .kind = GOSSIP_PING_REQ, .seq = 77, .id = id_of(2),
                                   .addr = addr_of(2) };
@@ -696,7 +696,7 @@ Test(swim, absurd_incarnations_are_not_believed)
 /* -- awareness --------------------------------------------------------------------------------- */
 
 /* Probes that fail without any nack from helpers make a node slower, and answers quicker again. */
-Test(swim, a_node_whose_helpers_are_silent_blames_itself)
+Test(swim, silent_helpers_lower_local_health)
 {
     usec_t before;
     int    to;
@@ -746,7 +746,7 @@ Test(swim, missing_nacks_are_counted)
 }
 
 /* A node that was stopped takes up its suspicions where it left them. */
-Test(swim, a_suspicion_does_not_end_in_sleep)
+Test(swim, suspicion_does_not_expire_while_suspended)
 {
     const struct swim_event tick = { .kind = SWIM_TICK };
 
@@ -766,7 +766,7 @@ Test(swim, a_suspicion_does_not_end_in_sleep)
 }
 
 /* A stranger learns at once that it is one, and makes itself known. */
-Test(swim, a_stranger_is_asked_who_it_is)
+Test(swim, unknown_sender_is_asked_for_its_identity)
 {
     const struct gossip_message *m;
 
@@ -806,7 +806,7 @@ check_held(node_id id, uint64_t described, uint64_t incarnation, enum member_sta
 }
 
 /* An accusation may be heard before the description it is about. */
-Test(swim, news_may_overtake_each_other)
+Test(swim, updates_may_arrive_out_of_order)
 {
     alone_begin(3, 43);
     feed(2, (struct gossip_message){ .kind = GOSSIP_SUSPECT, .id = id_of(1), .incarnation = 1010,
@@ -827,7 +827,7 @@ Test(swim, news_may_overtake_each_other)
 }
 
 /* The first news after a silence goes out at once; what comes then waits for the next round. */
-Test(swim, news_does_not_wait)
+Test(swim, updates_are_sent_at_once)
 {
     usec_t first;
     size_t sent;
@@ -852,7 +852,7 @@ Test(swim, news_does_not_wait)
 }
 
 /* The larger the cluster, the larger its state and the more seldom it is exchanged. */
-Test(swim, whole_states_are_exchanged_more_seldom_in_large_clusters)
+Test(swim, push_pull_is_rarer_in_large_clusters)
 {
     static const struct { size_t members; usec_t times; } row[] = {
         { 2, 1 }, { 32, 1 }, { 33, 2 }, { 64, 2 }, { 65, 3 }, { 128, 3 }, { 1000, 6 },
@@ -879,7 +879,7 @@ Test(swim, whole_states_are_exchanged_more_seldom_in_large_clusters)
 }
 
 /* Of two, nobody can confirm: the one buries the other. */
-Test(swim, of_two_one_may_judge_alone)
+Test(swim, one_of_two_nodes_needs_no_confirmation)
 {
     cluster_begin(2, 13);
     node_kill(1);
@@ -898,7 +898,7 @@ Test(swim, of_two_one_may_judge_alone)
 }
 
 /* A node that was stopped knows nothing about the time between, and condemns nobody for it. */
-Test(swim, who_slept_does_not_blame_the_others)
+Test(swim, suspended_node_suspects_no_peer)
 {
     cluster_begin(6, 15);
     for (int turn = 0; turn < 20; turn++) {
@@ -919,7 +919,7 @@ Test(swim, who_slept_does_not_blame_the_others)
 /* -- data links -------------------------------------------------------------------------------- */
 
 /* Who talks to us anyway is asked only every fourth time. */
-Test(swim, who_is_heard_is_probed_less)
+Test(swim, active_peer_is_probed_less)
 {
     size_t pings;
 
@@ -934,7 +934,7 @@ Test(swim, who_is_heard_is_probed_less)
     world_end();
 }
 
-Test(swim, a_doubt_is_looked_into_at_once)
+Test(swim, silent_peer_is_probed_at_once)
 {
     usec_t begin;
 
@@ -963,7 +963,7 @@ refuse(int by, int of)
  * Clients wait for a killed node until the others know: it is enough that one of them is refused,
  * however slow it thinks itself.
  */
-Test(swim, who_refuses_is_dead_at_once)
+Test(swim, peer_that_refuses_connections_is_dead_at_once)
 {
     static const int sizes[] = { 3, 10, NODES };
 
@@ -992,7 +992,7 @@ Test(swim, who_refuses_is_dead_at_once)
 }
 
 /* Words are lost: who was refused and is not heard is answered by those who know. */
-Test(swim, who_asks_late_is_told)
+Test(swim, late_refusal_report_is_answered_with_the_death)
 {
     cluster_begin(4, 63);
     world.refuses = true;
@@ -1013,7 +1013,7 @@ Test(swim, who_asks_late_is_told)
  * One node's firewall rejects connections, to one other or to all: nobody dies of it, and it is not
  * talked about all day.
  */
-Test(swim, a_firewall_buries_nobody)
+Test(swim, firewall_refusal_declares_no_node_dead)
 {
     for (int all = 0; all < 2; all++) {
         usec_t begin;
@@ -1038,7 +1038,7 @@ Test(swim, a_firewall_buries_nobody)
 }
 
 /* Of two that are left nobody else can be asked: the one is called again after a moment. */
-Test(swim, of_two_who_refuses_twice_is_dead)
+Test(swim, one_of_two_nodes_is_dead_after_two_refusals)
 {
     usec_t killed;
 
@@ -1064,7 +1064,7 @@ Test(swim, of_two_who_refuses_twice_is_dead)
 }
 
 /* A process that is started again in its place is not buried for the one before. */
-Test(swim, refusals_are_of_one_run)
+Test(swim, refusals_apply_to_one_process_run)
 {
     for (int n = 2; n <= 4; n++) {
         struct swim_member m;
@@ -1167,7 +1167,7 @@ Test(swim, a_new_run_without_a_clock_replaces_the_old)
     world_end();
 }
 
-Test(swim, who_leaves_has_left_and_is_not_looked_for)
+Test(swim, departed_member_is_not_reconnected)
 {
     size_t synced;
 
@@ -1245,7 +1245,7 @@ Test(swim, a_seed_may_come_late)
 }
 
 /* In the end the dead are forgotten. */
-Test(swim, nobody_is_looked_for_for_ever)
+Test(swim, reconnect_attempts_end_eventually)
 {
     struct swim_member m;
 
@@ -1284,7 +1284,7 @@ twin_of_1(void)
     return info;
 }
 
-Test(swim, the_later_of_two_with_one_id_is_not_believed)
+Test(swim, later_node_with_duplicate_id_is_rejected)
 {
     struct member_info twin = twin_of_1();
     struct gossip_message m = { .kind = GOSSIP_ALIVE, .info = &twin };
@@ -1364,7 +1364,7 @@ Test(swim, the_earlier_of_two_defends_its_name)
 
 /* -- bounds ------------------------------------------------------------------------------------ */
 
-Test(swim, a_full_roster_refuses)
+Test(swim, full_member_table_refuses_new_members)
 {
     struct member_info *info = calloc(CLUSTER_MEMBERS_MAX, sizeof *info);
     struct gossip_message *m = calloc(CLUSTER_MEMBERS_MAX, sizeof *m);
@@ -1427,7 +1427,7 @@ flights_of(enum gossip_kind kind, size_t *ret_messages)
 
 /* Whoever forges an address, or asks much at once, does not have this node send more than he does:
  * one answer for a datagram, and what it knows only to where members are. */
-Test(swim, a_stranger_gets_little)
+Test(swim, replies_to_unknown_senders_are_limited)
 {
     struct gossip_message m[40];
     size_t messages;
@@ -1463,7 +1463,7 @@ Test(swim, a_stranger_gets_little)
 }
 
 /* What is not about members travels with the rumours, to everybody. */
-Test(swim, facts_about_the_ring_spread)
+Test(swim, ring_entries_spread)
 {
     struct gossip_message m = { .kind = GOSSIP_RING,
                                 .op = { .kind = RING_ENTRY_MEMBER, .node = 5, .host = "a" } };
@@ -1493,7 +1493,7 @@ Test(swim, facts_about_the_ring_spread)
 }
 
 /* Even with a fifth of all datagrams lost, nobody is buried. */
-Test(swim, loss_kills_nobody)
+Test(swim, packet_loss_declares_no_node_dead)
 {
     cluster_begin(10, 30);
     world.lost_percent = 20;
@@ -1674,7 +1674,7 @@ nonsense_run(uint64_t seed, bool starve)
 }
 
 /* Any messages in any order leave it whole, and no incarnation ever falls. */
-Test(swim, nonsense_does_not_break_it)
+Test(swim, invalid_messages_do_no_harm)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         nonsense_run(seed, false);
@@ -1682,7 +1682,7 @@ Test(swim, nonsense_does_not_break_it)
 }
 
 /* Nor does the want of memory. */
-Test(swim, a_starving_node_stays_whole)
+Test(swim, node_stays_consistent_without_memory)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         nonsense_run(seed, true);

@@ -133,7 +133,7 @@ Test(view, members_and_ring_are_joined)
 }
 
 /* With one owner a dead node's keys have nobody; with two the next acts, the others' stay. */
-Test(view, the_next_owner_acts)
+Test(view, next_owner_becomes_primary)
 {
     const node_id    in[] = { 10, 20, 30 };
     struct view_node member[] = { node(10, PHASE_UP, MEMBER_ALIVE),

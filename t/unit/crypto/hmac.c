@@ -40,7 +40,7 @@ Test(hmac, rfc_4231)
     }
 }
 
-Test(hmac, one_bit_makes_another)
+Test(hmac, one_changed_bit_changes_the_mac)
 {
     uint8_t a[HMAC_BYTES] = { 0 }, b[HMAC_BYTES] = { 0 };
 

@@ -36,7 +36,7 @@ ring_same(const struct keyring *a, const struct keyring *b)
     return same;
 }
 
-Test(keyring, a_key_is_exchanged)
+Test(keyring, key_can_be_rotated)
 {
     struct keyring r = ring_of(1);
     uint8_t new[KEYRING_KEY] = { 9 };
@@ -78,7 +78,7 @@ Test(keyring, each_becomes_the_first_and_the_others_keep_their_order)
     }
 }
 
-Test(keyring, there_is_an_end)
+Test(keyring, key_count_is_limited)
 {
     struct keyring r = ring_of(KEYRING_MAX), empty = { 0 };
     uint8_t one[KEYRING_KEY] = { 7 }, again[KEYRING_KEY];
@@ -90,7 +90,7 @@ Test(keyring, there_is_an_end)
     cr_expect(ne(u32, keyring_digest(&r), 0));
 }
 
-Test(keyring, text_and_back)
+Test(keyring, text_round_trip)
 {
     for (unsigned count = 1; count <= KEYRING_MAX; count++) {
         struct keyring r = ring_of(count), back = { 0 };
@@ -108,7 +108,7 @@ Test(keyring, text_and_back)
 #define A "AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE="
 #define B "AgICAgICAgICAgICAgICAgICAgICAgICAgICAgICAgI="
 
-Test(keyring, written_by_hand)
+Test(keyring, handwritten_text_is_parsed)
 {
     struct keyring both = ring_of(2), r = { 0 };
 
@@ -117,7 +117,7 @@ Test(keyring, written_by_hand)
     cr_expect(ring_same(&r, &both));
 }
 
-Test(keyring, what_is_none)
+Test(keyring, invalid_text_is_refused)
 {
     static const struct {
         const char *text, *says;
@@ -158,7 +158,7 @@ Test(keyring, a_ninth_key_is_too_much)
     buf_free(&b);
 }
 
-Test(keyring, packed_and_back)
+Test(keyring, binary_round_trip)
 {
     char packed[KEYRING_PACKED_MAX + KEYRING_KEY] = { 0 };
     struct keyring back = { .stamp = 77 };

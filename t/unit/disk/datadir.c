@@ -79,7 +79,7 @@ Test(datadir, names_and_numbers)
     cr_expect(eq(str, name, "snapshot.000000000015.new"));
 }
 
-Test(datadir, an_empty_one_becomes_the_nodes)
+Test(datadir, empty_directory_is_claimed)
 {
     cr_expect(eq(int, open_as(0xabc), ERR_OK), "%s", detail.text);
     cr_expect(eq(u64, dir.next, 1));
@@ -92,7 +92,7 @@ Test(datadir, an_empty_one_becomes_the_nodes)
 }
 
 /* Its values would be served as this one's, and be older. */
-Test(datadir, another_nodes_is_refused)
+Test(datadir, directory_of_another_node_is_refused)
 {
     cr_expect(eq(int, open_as(0xabc), ERR_OK));
     cr_expect(eq(int, open_as(0xdef), ERR_DENIED));
@@ -131,7 +131,7 @@ Test(datadir, another_name_is_refused)
 }
 
 /* What a node changes alone, nobody of its cluster knows. */
-Test(datadir, facts_end_when_the_node_is_alone)
+Test(datadir, standalone_node_drops_saved_ring_entries)
 {
     cr_assert(eq(int, open_as(7), ERR_OK));
     cr_assert(eq(int, datadir_keep_facts(&dir, SLICE("facts"), &detail), ERR_OK));
@@ -143,7 +143,7 @@ Test(datadir, facts_end_when_the_node_is_alone)
 }
 
 /* A snapshot in the making when the process was killed may be as large as the data. */
-Test(datadir, what_was_never_whole_goes_at_the_start)
+Test(datadir, incomplete_files_are_removed_at_start)
 {
     cr_assert(eq(int, open_as(1), ERR_OK));
     file("snapshot.000000000005.new", "12345");
@@ -211,7 +211,7 @@ Test(datadir, a_directory_of_other_files)
 }
 
 /* Segments without their owner are taken: who reads them sees in each whose it is. */
-Test(datadir, a_lost_owner)
+Test(datadir, segments_without_owner_file_are_accepted)
 {
     file("log.000000000004", "x");
     cr_expect(eq(int, open_as(1), ERR_OK), "%s", detail.text);
@@ -254,7 +254,7 @@ list_count(void *arg, const char *name, uint64_t bytes)
     ++*(int *)arg;
 }
 
-Test(datadir, what_nobody_needs_goes)
+Test(datadir, obsolete_files_are_removed)
 {
     static const char *const stay[] = {
         "log.000000000004", /* the last in front */
@@ -291,7 +291,7 @@ Test(datadir, what_nobody_needs_goes)
 }
 
 /* It must work when nothing else can be written, and last. */
-Test(datadir, what_is_behind_says_so)
+Test(datadir, incomplete_directory_is_marked)
 {
     cr_assert(eq(int, open_as(1), ERR_OK));
     cr_expect(dir.behind == false);
@@ -449,7 +449,7 @@ Test(datadir, a_snapshot_without_its_segment)
 }
 
 /* What a killed process has written is read by the next one, which may show it: it stays. */
-Test(datadir, what_was_read_is_not_lost_with_the_power)
+Test(datadir, recovered_data_survives_power_loss)
 {
     for (uint64_t seed = 0; seed < 20; seed++) {
         struct iovec iov = { "something", 9 };

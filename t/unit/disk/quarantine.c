@@ -28,7 +28,7 @@ teardown(void)
     disk_fini(&disk);
 }
 
-TestSuite(aside, .init = setup, .fini = teardown);
+TestSuite(quarantine, .init = setup, .fini = teardown);
 
 static void
 file(const char *name, const char *text)
@@ -51,7 +51,7 @@ list(size_t count)
 }
 
 /* An operator reads the date, and the oldest must go first also after the clock was set back. */
-Test(aside, folders_are_listed_by_date)
+Test(quarantine, folders_are_listed_by_date)
 {
     static const struct {
         int64_t     now;
@@ -81,7 +81,7 @@ Test(aside, folders_are_listed_by_date)
     cr_expect(eq(str, there.list[1].name, (char *)(uintptr_t)row[2].name));
 }
 
-Test(aside, nothing_to_set_aside_makes_no_folder)
+Test(quarantine, nothing_to_set_aside_makes_no_folder)
 {
     file("owner", "x");
     file("current", "");
@@ -93,7 +93,7 @@ Test(aside, nothing_to_set_aside_makes_no_folder)
 }
 
 /* Folders that an operator has made or renamed. */
-Test(aside, other_names_have_no_date)
+Test(quarantine, other_names_have_no_date)
 {
     file("aside-of-last-week/log.000000000001", "x");
     list(1);
@@ -102,7 +102,7 @@ Test(aside, other_names_have_no_date)
 }
 
 /* A folder takes room, too.  The node starts all the same; but a later version's file stays. */
-Test(aside, a_disk_without_room_for_a_folder)
+Test(quarantine, a_disk_without_room_for_a_folder)
 {
     for (int later = 0; later < 2; later++) {
         disk_fini(&disk);

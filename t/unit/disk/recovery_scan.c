@@ -22,7 +22,7 @@ teardown(void)
     disk_fini(&disk);
 }
 
-TestSuite(recall, .init = setup, .fini = teardown);
+TestSuite(recovery_scan, .init = setup, .fini = teardown);
 
 static void
 write_deed(struct datafile *f, const struct deed *d)
@@ -144,7 +144,7 @@ check_orders(struct deed *deeds, size_t fixed, size_t count, uint64_t version, u
     }
 }
 
-Test(recall, what_is_gone_stays_gone_in_every_order)
+Test(recovery_scan, deleted_keys_stay_deleted_in_any_order)
 {
     static const struct {
         const char *what;
@@ -196,7 +196,7 @@ Test(recall, what_is_gone_stays_gone_in_every_order)
     }
 }
 
-Test(recall, a_tombstone_in_force_is_given)
+Test(recovery_scan, live_tombstone_is_recovered)
 {
     const struct deed deeds[] = {
         { .key = 0, .version = 1, .is_tombstone = true, .expires = NOW + 1 },
@@ -225,7 +225,7 @@ put_flushed(uint64_t flushed, uint64_t version, int64_t at)
     put(&f);
 }
 
-Test(recall, a_flush_lies_behind_what_it_kills)
+Test(recovery_scan, flush_removes_earlier_records)
 {
     struct recalled got;
 
@@ -237,7 +237,7 @@ Test(recall, a_flush_lies_behind_what_it_kills)
     cr_expect(eq(u64, got.sum.flushed, 12));
 }
 
-Test(recall, a_flush_to_come)
+Test(recovery_scan, pending_flush_applies_when_due)
 {
     struct recalled got;
 
@@ -256,7 +256,7 @@ Test(recall, a_flush_to_come)
 
 /* -- snapshots --------------------------------------------------------------------------------- */
 
-Test(recall, a_snapshot_and_the_log_from_its_segment_on)
+Test(recovery_scan, a_snapshot_and_the_log_from_its_segment_on)
 {
     struct recalled got;
 
@@ -279,7 +279,7 @@ Test(recall, a_snapshot_and_the_log_from_its_segment_on)
     cr_expect(lt(u64, got.sum.log_bytes, got.sum.bytes));
 }
 
-Test(recall, a_snapshot_that_is_not_whole)
+Test(recovery_scan, a_snapshot_that_is_not_whole)
 {
     struct recalled got;
     char name[DATADIR_NAME_MAX];
@@ -306,7 +306,7 @@ Test(recall, a_snapshot_that_is_not_whole)
 
 /* -- what is missing, or not ours -------------------------------------------------------------- */
 
-Test(recall, an_empty_directory)
+Test(recovery_scan, an_empty_directory)
 {
     struct recalled got = read_it(true);
 
@@ -329,7 +329,7 @@ put_synced(uint64_t number, bool synced, const struct deed *deeds, size_t count)
     put(&f);
 }
 
-Test(recall, a_hole_in_the_log)
+Test(recovery_scan, missing_segments_are_reported)
 {
     struct recalled got;
 
@@ -347,7 +347,7 @@ Test(recall, a_hole_in_the_log)
     cr_expect(eq(uint, got.reports, 1));
 }
 
-Test(recall, a_log_without_its_start)
+Test(recovery_scan, a_log_without_its_start)
 {
     struct recalled got;
 
@@ -360,7 +360,7 @@ Test(recall, a_log_without_its_start)
     cr_expect(eq(int, (int)got.error, ERR_CORRUPT));
 }
 
-Test(recall, files_of_others)
+Test(recovery_scan, foreign_and_renamed_segments_are_ignored)
 {
     struct recalled got;
     char head[FILE_HEAD];
@@ -425,7 +425,7 @@ read_cut(bool strict, uint64_t last_synced, bool next_is_synced, bool by_zeros)
     return ret;
 }
 
-Test(recall, a_segment_without_its_end)
+Test(recovery_scan, a_segment_without_its_end)
 {
     static const struct {
         const char *what;
@@ -453,7 +453,7 @@ Test(recall, a_segment_without_its_end)
 /* -- damage that only the second reading sees -------------------------------------------------- */
 
 /* Whoever goes on until there is no more must not go on after that. */
-Test(recall, strict_ends_at_a_damaged_snapshot)
+Test(recovery_scan, strict_ends_at_a_damaged_snapshot)
 {
     struct recalled got;
 
@@ -482,7 +482,7 @@ go_on_until(void *arg, uint64_t bytes)
     return true;
 }
 
-Test(recall, the_first_reading_can_be_stopped)
+Test(recovery_scan, the_first_reading_can_be_stopped)
 {
     static char value[1000];
     struct datadir dir = { .vfs = &disk.vfs, .node = NODE };
@@ -512,7 +512,7 @@ Test(recall, the_first_reading_can_be_stopped)
 
 /* -- a disk that does not read ----------------------------------------------------------------- */
 
-Test(recall, reads_that_fail)
+Test(recovery_scan, reads_that_fail)
 {
     struct recalled got;
 

@@ -289,19 +289,19 @@ check_all_hurt(size_t bytes, uint64_t seeds)
 }
 
 /* Nothing is lost, and nothing comes back. */
-Test(recall_damage, every_byte)
+Test(recovery_scan_damage, every_byte)
 {
     check_all_hurt(1, 3);
 }
 
 /* More cannot be mended. */
-Test(recall_damage, every_two_bytes)
+Test(recovery_scan_damage, two_damaged_bytes_are_not_repaired)
 {
     check_all_hurt(2, 2);
 }
 
 /* As a crash leaves it: that is no damage. */
-Test(recall_damage, every_prefix_of_the_last_segment)
+Test(recovery_scan_damage, every_prefix_of_the_last_segment)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         write_directory(seed);
@@ -325,7 +325,7 @@ Test(recall_damage, every_prefix_of_the_last_segment)
 
 /* -- what was synced --------------------------------------------------------------------------- */
 
-Test(recall_damage, what_was_synced_is_damaged_and_what_was_not_is_torn)
+Test(recovery_scan_damage, corruption_is_damage_if_synced_and_torn_if_not)
 {
     const char *name = "log.000000000001";
     struct recalled got;
@@ -386,7 +386,7 @@ list_it(struct vfs *v, vfs_list_fn *each, void *arg)
     return disk.vfs.ops->list(&disk.vfs, each, arg);
 }
 
-Test(recall_damage, a_piece_that_cannot_be_read)
+Test(recovery_scan_damage, a_piece_that_cannot_be_read)
 {
     const char *name = "log.000000000001";
     struct datafile f = datafile_begin(FILE_LOG, NODE, 1);

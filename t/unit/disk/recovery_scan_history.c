@@ -402,7 +402,7 @@ history(uint64_t seed)
     disk_fini(&disk);
 }
 
-Test(recall_history, nothing_old_comes_back)
+Test(recovery_scan_history, outdated_records_never_reappear)
 {
     const char *only = getenv("HISTORY_SEED");
 

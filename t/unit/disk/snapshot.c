@@ -127,7 +127,7 @@ Test(snapshot, all_records_are_there_and_the_index_says_where)
     disk_fini(&disk);
 }
 
-Test(snapshot, an_empty_store_has_one_too)
+Test(snapshot, empty_store_gets_a_snapshot)
 {
     struct snapshot_sum sum;
     struct snapshot *s = NULL;

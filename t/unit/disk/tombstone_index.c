@@ -4,7 +4,7 @@
 #include <criterion/new/assert.h>
 #include <stdlib.h>
 
-Test(graves, an_empty_one_holds_nothing)
+Test(tombstone_index, empty_index_covers_nothing)
 {
     struct tombstone_index g = { 0 };
 
@@ -16,7 +16,7 @@ Test(graves, an_empty_one_holds_nothing)
     tombstone_index_free(&g);
 }
 
-Test(graves, rank_is_version_then_touches)
+Test(tombstone_index, rank_is_version_then_touches)
 {
     struct tombstone_index g = { 0 };
 
@@ -36,7 +36,7 @@ Test(graves, rank_is_version_then_touches)
     tombstone_index_free(&g);
 }
 
-Test(graves, the_greatest_version_is_held)
+Test(tombstone_index, the_greatest_version_is_held)
 {
     struct tombstone_index g = { 0 };
 
@@ -46,7 +46,7 @@ Test(graves, the_greatest_version_is_held)
 }
 
 /* Beside a plain table, while it grows. */
-Test(graves, many_keys)
+Test(tombstone_index, many_keys)
 {
     enum { KEYS = 20000, ROUNDS = 100000 };
     struct tombstone_index g = { 0 };

@@ -202,14 +202,14 @@ check_mode(enum vfs_mode mode, const char *name)
     v->ops->close(f);
 }
 
-Test(vfs, however_it_goes_to_the_disk_it_is_all_there)
+Test(vfs, every_write_mode_stores_all_bytes)
 {
     check_mode(VFS_CREATE, "create");
     check_mode(VFS_EAGER, "eager");
     check_mode(VFS_STREAM, "stream");
 }
 
-Test(vfs, one_process_at_a_time)
+Test(vfs, lock_admits_one_process)
 {
     struct vfs *second;
     char path[64];
@@ -224,7 +224,7 @@ Test(vfs, one_process_at_a_time)
     both[0] = second;
 }
 
-Test(vfs, what_is_no_directory)
+Test(vfs, non_directory_is_refused)
 {
     struct vfs *v = NULL;
     struct err_detail d = { "" };
@@ -304,7 +304,7 @@ Test(vfs, a_crash_keeps_what_was_synced_and_any_of_the_rest)
 }
 
 /* As Linux does it: who asks again hears that all is well. */
-Test(vfs, after_a_failed_sync_nobody_knows)
+Test(vfs, content_is_undefined_after_failed_sync)
 {
     int lost = 0;
 

@@ -60,7 +60,7 @@ found_in(uint64_t segment)
 }
 
 /* Entries may lie in any number of spans, more than a call takes, and in none. */
-Test(log, a_block_is_its_spans_in_order)
+Test(wal, a_block_is_its_spans_in_order)
 {
     static const int counts[] = { 0, 1, 2, 7, 1022, 1023, 1024, 5000 };
     static char bytes[3 * 5000];
@@ -98,7 +98,7 @@ Test(log, a_block_is_its_spans_in_order)
 }
 
 /* Few calls is what makes it fast. */
-Test(log, a_block_is_one_call)
+Test(wal, block_is_written_in_one_call)
 {
     start(1);
     struct wal *l = opened(0, 1 << 20);
@@ -115,7 +115,7 @@ Test(log, a_block_is_one_call)
     disk_fini(&disk);
 }
 
-Test(log, segments_follow_each_other)
+Test(wal, segments_follow_each_other)
 {
     start(1);
     struct wal *l = opened(0, 0);
@@ -137,7 +137,7 @@ Test(log, segments_follow_each_other)
 }
 
 /* Recovery tells damage from a crash by this. */
-Test(log, a_block_says_what_was_synced_before_it)
+Test(wal, block_records_the_synced_position)
 {
     start(1);
     struct wal *l = opened(0, 0);
@@ -158,7 +158,7 @@ Test(log, a_block_says_what_was_synced_before_it)
 }
 
 /* ... and what a file that was cut has lost. */
-Test(log, a_segment_says_where_the_one_in_front_ended)
+Test(wal, segment_records_the_end_of_its_predecessor)
 {
     start(1);
     dir.next = 5;
@@ -217,7 +217,7 @@ see(bool seen[256], uint64_t seed, uint64_t power)
 }
 
 /* The power goes off after any call; what wal_sync() had confirmed is there. */
-Test(log, nothing_that_was_synced_is_lost)
+Test(wal, nothing_that_was_synced_is_lost)
 {
     int lost = 0;
 
@@ -267,7 +267,7 @@ fill_sectors(struct wal *l, unsigned number)
 }
 
 /* A crash may take a segment's name and leave its blocks, where the next of that number grows. */
-Test(log, old_blocks_are_not_taken_for_new_ones)
+Test(wal, old_blocks_are_not_taken_for_new_ones)
 {
     int crashes = 0;
 
@@ -302,7 +302,7 @@ Test(log, old_blocks_are_not_taken_for_new_ones)
 /* -- errors ------------------------------------------------------------------------------------ */
 
 /* A sync that failed is not asked again, and what was not confirmed is written again elsewhere. */
-Test(log, after_an_error_only_a_new_segment_helps)
+Test(wal, after_an_error_only_a_new_segment_helps)
 {
     static const enum disk_call calls[] = { DISK_WRITE, DISK_SYNC, DISK_SYNC_NAMES };
 
@@ -335,7 +335,7 @@ Test(log, after_an_error_only_a_new_segment_helps)
 }
 
 /* Who tries again and again leaves nothing behind, nor a gap that recovery would miss. */
-Test(log, a_segment_of_no_use_is_removed)
+Test(wal, a_segment_of_no_use_is_removed)
 {
     start(1);
     struct wal *l = opened(0, 1 << 20);
@@ -363,7 +363,7 @@ Test(log, a_segment_of_no_use_is_removed)
     disk_fini(&disk);
 }
 
-Test(log, a_full_disk_is_tried_again)
+Test(wal, a_full_disk_is_tried_again)
 {
     start(1);
     struct wal *l = opened(0, 1 << 20);
@@ -387,7 +387,7 @@ Test(log, a_full_disk_is_tried_again)
 }
 
 /* Who never syncs must not run out of files; if he does so after all, he hears what happened. */
-Test(log, segments_that_nobody_syncs)
+Test(wal, unsynced_segments_are_limited_and_keep_errors)
 {
     start(1);
     struct wal *l = opened(SMALL, 0);

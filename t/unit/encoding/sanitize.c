@@ -14,13 +14,13 @@ tame(const char *text)
     return room;
 }
 
-Test(tame, text_stays_as_it_is)
+Test(sanitize, text_stays_as_it_is)
 {
     cr_expect(eq(str, tame("two\tcells\nand a line"), "two\tcells\nand a line"));
     cr_expect(eq(str, tame("\xc3\xa4 \xc2\xa0 \xe2\x82\xac"), "\xc3\xa4 \xc2\xa0 \xe2\x82\xac"));
 }
 
-Test(tame, nothing_is_left_that_a_terminal_obeys)
+Test(sanitize, terminal_control_codes_are_removed)
 {
     cr_expect(eq(str, tame("a\033[2Jb"), "a?[2Jb"));
     cr_expect(eq(str, tame("ok\rno\b\x7f"), "ok?no??"));

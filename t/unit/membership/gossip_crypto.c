@@ -76,7 +76,7 @@ open_bytes(struct gossip_crypto *e, const char *bytes, size_t len, uint32_t *seq
     return result;
 }
 
-Test(envelope, what_one_seals_the_others_open)
+Test(gossip_crypto, peers_decrypt_an_encrypted_packet)
 {
     struct gossip_crypto *a = node_of(1, 1, "magpie", 5), *b = node_of(1, 1, "magpie", 6);
     struct packet p = packet_of(a, 5, 3), q = packet_of(a, 5, 4);
@@ -91,7 +91,7 @@ Test(envelope, what_one_seals_the_others_open)
     gossip_crypto_free(b);
 }
 
-Test(envelope, every_bit_counts)
+Test(gossip_crypto, any_flipped_bit_is_rejected)
 {
     struct gossip_crypto *a = node_of(1, 1, "magpie", 5), *b = node_of(1, 1, "magpie", 6);
     struct packet p = packet_of(a, 5, 3);
@@ -115,7 +115,7 @@ Test(envelope, every_bit_counts)
     gossip_crypto_free(b);
 }
 
-Test(envelope, of_too_many_bytes)
+Test(gossip_crypto, oversized_packet_is_rejected)
 {
     struct gossip_crypto *a = node_of(1, 1, "magpie", 5);
     struct packet p = packet_of(a, 5, 3);
@@ -129,7 +129,7 @@ Test(envelope, of_too_many_bytes)
     gossip_crypto_free(a);
 }
 
-Test(envelope, other_keys_and_clusters)
+Test(gossip_crypto, other_keys_and_clusters)
 {
     struct gossip_crypto *a = node_of(1, 1, "magpie", 5), *other = node_of(7, 2, "magpie", 6);
     struct gossip_crypto *named = node_of(1, 1, "raven", 6);
@@ -143,7 +143,7 @@ Test(envelope, other_keys_and_clusters)
     gossip_crypto_free(named);
 }
 
-Test(envelope, a_key_is_exchanged)
+Test(gossip_crypto, key_can_be_rotated)
 {
     struct gossip_crypto *a = node_of(1, 1, "magpie", 5), *b = node_of(1, 2, "magpie", 6);
     struct keyring ring = *gossip_crypto_keyring(b);

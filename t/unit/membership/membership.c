@@ -5,12 +5,12 @@
  */
 #include "controls.h"
 
-TestSuite(control, .init = setup, .fini = teardown);
+TestSuite(membership, .init = setup, .fini = teardown);
 
 /* -- joining ----------------------------------------------------------------------------------- */
 
 /* A cluster begins with one, who waits for nobody. */
-Test(control, the_first_is_up_at_once)
+Test(membership, first_node_is_up_at_once)
 {
     set(0, "join", "");
     start(0);
@@ -19,7 +19,7 @@ Test(control, the_first_is_up_at_once)
 }
 
 /* Who has seeds asks them first, so that it learns the placement before it proposes one. */
-Test(control, others_wait_for_their_seeds)
+Test(membership, others_wait_for_their_seeds)
 {
     start(1);
     pass(900 * MSEC);
@@ -31,7 +31,7 @@ Test(control, others_wait_for_their_seeds)
 }
 
 /* ... and does not wait longer than it must. */
-Test(control, who_is_told_joins_at_once)
+Test(membership, node_with_a_live_seed_joins_at_once)
 {
     set(0, "join", "");
     start(0);
@@ -43,7 +43,7 @@ Test(control, who_is_told_joins_at_once)
     agree(2, 2);
 }
 
-Test(control, five_find_each_other)
+Test(membership, five_nodes_form_a_cluster)
 {
     cluster(5);
     agree(5, 5);
@@ -57,7 +57,7 @@ Test(control, five_find_each_other)
 }
 
 /* A whole cluster is switched on: nobody is there before the others. */
-Test(control, all_at_once)
+Test(membership, nodes_started_together_form_a_cluster)
 {
     for (int i = 0; i < 5; i++) {
         start(i);
@@ -68,7 +68,7 @@ Test(control, all_at_once)
 }
 
 /* Two that were alone become one when the way between them opens. */
-Test(control, two_singles_merge)
+Test(membership, two_single_nodes_merge)
 {
     world.cut[0][1] = world.cut[1][0] = true;
     for (int i = 0; i < 2; i++) {
@@ -84,7 +84,7 @@ Test(control, two_singles_merge)
 }
 
 /* A node of weight 0 owns nothing, but clients may use it. */
-Test(control, weight_and_zone_are_told)
+Test(membership, weight_and_zone_are_propagated)
 {
     set(1, "weight", "0");
     set(1, "zone", "east");
@@ -101,7 +101,7 @@ Test(control, weight_and_zone_are_told)
 /* -- placement --------------------------------------------------------------------------------- */
 
 /* The cluster's word counts, and the operator hears of it. */
-Test(control, placement_is_the_clusters)
+Test(membership, joining_node_adopts_the_placement)
 {
     set(0, "placement", "ketama-weighted");
     cluster(3);
@@ -113,7 +113,7 @@ Test(control, placement_is_the_clusters)
 }
 
 /* A late-comer that could not ask in time must not move every key of a running cluster. */
-Test(control, the_older_placement_wins)
+Test(membership, the_older_placement_wins)
 {
     cluster(3);
     set(3, "placement", "ketama-oat");
@@ -134,7 +134,7 @@ Test(control, the_older_placement_wins)
 }
 
 /* Who joins learns of places that ended long ago, and does not tell of them as news. */
-Test(control, old_ends_are_no_news)
+Test(membership, old_removals_cause_no_event_on_join)
 {
     struct membership_out out;
 
@@ -159,7 +159,7 @@ Test(control, old_ends_are_no_news)
 /* -- traffic, failure reports and takeover ----------------------------------------------------- */
 
 /* Workers are left alone while nothing happens, and so is the wire. */
-Test(control, quiet_when_idle)
+Test(membership, quiet_when_idle)
 {
     unsigned views, packets;
     int64_t bytes;
@@ -176,7 +176,7 @@ Test(control, quiet_when_idle)
 }
 
 /* What a node says of its ring is not worth a view, however many say it. */
-Test(control, few_views_for_one_newcomer)
+Test(membership, few_views_for_one_newcomer)
 {
     unsigned views;
 
@@ -191,7 +191,7 @@ Test(control, few_views_for_one_newcomer)
 }
 
 /* The profiles are what they say: a death is known sooner or later. */
-Test(control, profiles)
+Test(membership, profiles)
 {
     static const struct { const char *profile; usec_t alive, dead; } row[] = {
         { "lan", SEC, 8 * SEC },
@@ -216,7 +216,7 @@ Test(control, profiles)
 }
 
 /* A data link that is alive speaks for its node; one that is not makes swim ask at once. */
-Test(control, evidence_of_links)
+Test(membership, silent_link_triggers_a_probe)
 {
     struct membership_out out;
 
@@ -234,7 +234,7 @@ Test(control, evidence_of_links)
 }
 
 /* The machine of a process that was killed refuses connections: soon all workers know. */
-Test(control, refused_links)
+Test(membership, refused_links)
 {
     struct membership_out out;
 
@@ -255,7 +255,7 @@ Test(control, refused_links)
     agree(4, 4);
 }
 
-Test(control, whoever_takes_over_from_a_node_that_rests_waits_for_its_word)
+Test(membership, takeover_waits_for_ack_of_a_stopping_primary)
 {
     struct membership_out out;
     uint16_t place;
@@ -272,7 +272,7 @@ Test(control, whoever_takes_over_from_a_node_that_rests_waits_for_its_word)
 }
 
 /* Nodes 1 and 2 cannot talk, but only node 0 can have served the keys that move. */
-Test(control, takeover_waits_only_for_the_former_primary)
+Test(membership, takeover_waits_only_for_the_former_primary)
 {
     struct membership_out out;
 
@@ -289,7 +289,7 @@ Test(control, takeover_waits_only_for_the_former_primary)
 
 /* Whose copies others have made has no place any more: with one, whoever joined could take its keys
  * from the only one that has them. */
-Test(control, who_is_replaced_has_no_place)
+Test(membership, replaced_node_owns_no_keys)
 {
     for (int i = 0; i < 4; i++) {
         set(i, "replicas", "2");
@@ -308,7 +308,7 @@ Test(control, who_is_replaced_has_no_place)
 }
 
 /* The process that acted is gone, and cannot go on for a moment. */
-Test(control, nobody_waits_for_the_word_of_who_was_started_again)
+Test(membership, barrier_does_not_wait_for_a_restarted_node)
 {
     uint16_t place;
 

@@ -3,9 +3,9 @@
  */
 #include "controls.h"
 
-TestSuite(control, .init = setup, .fini = teardown);
+TestSuite(membership_dead, .init = setup, .fini = teardown);
 
-Test(control, the_long_dead_lose_their_place)
+Test(membership_dead, long_dead_node_is_removed_from_the_ring)
 {
     for (int i = 0; i < 3; i++) {
         set(i, "auto_forget", "60s");
@@ -49,7 +49,7 @@ one_is_replaced(void)
     expect_dead(2, 1);
 }
 
-Test(control, death_outlasts_a_rolling_restart_and_ends_by_a_call)
+Test(membership_dead, death_outlasts_a_rolling_restart_and_ends_by_a_call)
 {
     const struct view *v;
     usec_t since;
@@ -72,7 +72,7 @@ Test(control, death_outlasts_a_rolling_restart_and_ends_by_a_call)
     expect_dead(3, 0);
 }
 
-Test(control, forgotten_member_stays_so_after_a_restart)
+Test(membership_dead, removed_member_stays_removed_after_restart)
 {
     struct membership_out out;
 
@@ -90,7 +90,7 @@ Test(control, forgotten_member_stays_so_after_a_restart)
 }
 
 /* Whoever was cut off for long finds that it was forgotten, and takes its place again. */
-Test(control, forgotten_alive)
+Test(membership_dead, forgotten_alive)
 {
     for (int i = 0; i < 3; i++) {
         set(i, "auto_forget", "20s");
@@ -111,7 +111,7 @@ Test(control, forgotten_alive)
 }
 
 /* A node came and went while another was cut off: that one's keys may have been somebody else's. */
-Test(control, rings_that_came_and_went)
+Test(membership_dead, ring_change_during_isolation_triggers_comparison)
 {
     struct membership_out out;
 
@@ -135,7 +135,7 @@ Test(control, rings_that_came_and_went)
 }
 
 /* Comparing costs a walk of the whole store. */
-Test(control, join_makes_no_other_node_compare)
+Test(membership_dead, join_makes_no_other_node_compare)
 {
     cluster(2);
     pass(60 * SEC);
@@ -146,7 +146,7 @@ Test(control, join_makes_no_other_node_compare)
     cr_expect(not(world.node[0].compared || world.node[1].compared));
 }
 
-Test(control, zero_never_forgets)
+Test(membership_dead, zero_timeout_never_removes)
 {
     for (int i = 0; i < 3; i++) {
         set(i, "auto_forget", "0");
@@ -158,7 +158,7 @@ Test(control, zero_never_forgets)
 }
 
 /* A node that is in the ring and that gossip has never heard of. */
-Test(control, the_unknown_are_forgotten_too)
+Test(membership_dead, entry_of_unknown_member_is_removed_too)
 {
     for (int i = 0; i < 3; i++) {
         set(i, "auto_forget", "60s");
@@ -187,7 +187,7 @@ Test(control, the_unknown_are_forgotten_too)
     agree(3, 3);
 }
 
-Test(control, an_operator_forgets)
+Test(membership_dead, operator_removes_a_dead_node)
 {
     struct membership_out out;
     struct membership *c;
@@ -212,7 +212,7 @@ Test(control, an_operator_forgets)
 
 /* Where keys have copies the others make those that it had before its place ends: a ring without it
  * would name nodes that hold nothing. */
-Test(control, an_operator_forgets_who_had_copies)
+Test(membership_dead, operator_removes_a_node_that_had_replicas)
 {
     struct membership_out out;
     uint16_t k;
@@ -236,7 +236,7 @@ Test(control, an_operator_forgets_who_had_copies)
 }
 
 /* It was only away: nothing comes of it. */
-Test(control, the_forgotten_may_come_back)
+Test(membership_dead, removed_node_may_rejoin)
 {
     struct membership_out out;
 

@@ -314,7 +314,7 @@ check_rings(unsigned count, int first)
     }
 }
 
-Test(membership_keys, a_key_is_exchanged_while_the_cluster_runs)
+Test(membership_keys, key_is_rotated_in_a_running_cluster)
 {
     cluster(1, "require");
     check_members(NODES);
@@ -338,7 +338,7 @@ Test(membership_keys, a_key_is_exchanged_while_the_cluster_runs)
 }
 
 /* An operator is to know of it before that node ends. */
-Test(membership_keys, all_hear_who_cannot_save_its_keys)
+Test(membership_keys, failure_to_save_keys_reaches_all_nodes)
 {
     cluster(1, "require");
     for (int saved = 0; saved < 2; saved++) {
@@ -359,7 +359,7 @@ Test(membership_keys, all_hear_who_cannot_save_its_keys)
 }
 
 /* It hears of the keys and of who has them at once: nothing comes later that it could count by. */
-Test(membership_keys, who_has_a_ring_last_is_not_behind)
+Test(membership_keys, last_node_to_get_the_keyring_is_not_counted_as_behind)
 {
     cluster(1, "require");
     world.deaf[3] = true;
@@ -381,7 +381,7 @@ file_is_old(int i)
     r->key[0].id = key_bytes(1, r->key[0].bytes);
 }
 
-Test(membership_keys, who_was_away_is_told_as_long_as_it_has_one_key)
+Test(membership_keys, returning_node_with_one_valid_key_gets_the_keyring)
 {
     cluster(1, "require");
     stop(3);
@@ -443,7 +443,7 @@ Test(membership_keys, encryption_is_turned_on_by_restarts)
 }
 
 /* Both sides of a split network change the ring, at the same time by a clock that is behind. */
-Test(membership_keys, of_two_changes_one_counts)
+Test(membership_keys, one_of_two_concurrent_changes_wins)
 {
     cluster(1, "require");
     for (int i = 0; i < NODES; i++) {
@@ -496,7 +496,7 @@ lie(char packet[GOSSIP_PACKET_MAX], uint8_t flags, usec_t stamp)
     return n + gossip_codec_write(&keys, packet + n, GOSSIP_PACKET_MAX - n);
 }
 
-Test(membership_keys, strangers_are_not_believed)
+Test(membership_keys, unauthenticated_nodes_are_rejected)
 {
     struct keyring other = { 0 };
     struct gossip_crypto *e;
@@ -528,7 +528,7 @@ Test(membership_keys, strangers_are_not_believed)
 }
 
 /* What was recorded is sent again, to all, in another order. */
-Test(membership_keys, what_came_before_does_not_count)
+Test(membership_keys, replayed_packets_are_rejected)
 {
     static struct flight recorded[FLIGHTS];
     int64_t in, replayed = 0;
@@ -569,7 +569,7 @@ Test(membership_keys, a_run_that_seems_older_is_heard)
 }
 
 /* A member has the keys, and may yet say what is not so. */
-Test(membership_keys, a_ring_that_nobody_could_change_is_not_taken)
+Test(membership_keys, unchangeable_keyring_is_refused)
 {
     const struct cluster_addr from = addr_of(77);
     char packet[GOSSIP_PACKET_MAX];
@@ -584,7 +584,7 @@ Test(membership_keys, a_ring_that_nobody_could_change_is_not_taken)
 }
 
 /* The keys were changed at a node whose clock was wrong, as clocks without a battery are. */
-Test(membership_keys, a_ring_from_the_future_can_be_changed)
+Test(membership_keys, keyring_from_the_future_can_be_changed)
 {
     cluster(1, "require");
     stop(3);
@@ -599,7 +599,7 @@ Test(membership_keys, a_ring_from_the_future_can_be_changed)
 }
 
 /* Encryption is being turned on: nodes hear each other both ways, and anybody can send either. */
-Test(membership_keys, an_open_datagram_brings_no_ring)
+Test(membership_keys, keyring_in_plaintext_datagram_is_ignored)
 {
     const struct cluster_addr from = addr_of(1);
     struct buf state = { 0 };
@@ -617,7 +617,7 @@ Test(membership_keys, an_open_datagram_brings_no_ring)
 }
 
 /* Keys are told, and believed, only where nobody else hears them. */
-Test(membership_keys, a_ring_that_others_could_read_does_not_count)
+Test(membership_keys, exposed_keyring_is_ignored)
 {
     const struct cluster_addr from = addr_of(1);
     struct buf plain = { 0 }, secret = { 0 };

@@ -3,11 +3,11 @@
  */
 #include "controls.h"
 
-TestSuite(control, .init = setup, .fini = teardown);
+TestSuite(membership_leave, .init = setup, .fini = teardown);
 
 /* -- leaving and restarting -------------------------------------------------------------------- */
 
-Test(control, who_leaves_gives_up_its_place)
+Test(membership_leave, leaving_node_is_removed_from_the_ring)
 {
     struct membership_out out;
 
@@ -27,7 +27,7 @@ Test(control, who_leaves_gives_up_its_place)
 }
 
 /* A dead node keeps its place: its keys come back with it, and the others' do not move. */
-Test(control, the_dead_keep_their_place)
+Test(membership_leave, dead_node_stays_in_the_ring)
 {
     uint64_t digest;
 
@@ -43,7 +43,7 @@ Test(control, the_dead_keep_their_place)
 }
 
 /* The smaller side of a partition compares its copies afterwards; the larger one need not. */
-Test(control, of_two_halves_the_larger_one_goes_on)
+Test(membership_leave, larger_side_of_a_partition_continues)
 {
     for (unsigned run = 0; run < 40; run++) {
         const int small = run % 2 ? 0 : 3; /* the two of them begin here */
@@ -74,7 +74,7 @@ Test(control, of_two_halves_the_larger_one_goes_on)
 }
 
 /* A restart is not a change of the ring. */
-Test(control, restarted_at_the_same_place)
+Test(membership_leave, restarted_node_keeps_its_ring_entry)
 {
     uint64_t digest;
 
@@ -91,7 +91,7 @@ Test(control, restarted_at_the_same_place)
 }
 
 /* ... nor is one that nobody had time to notice. */
-Test(control, restarted_in_no_time)
+Test(membership_leave, unnoticed_restart_keeps_the_ring)
 {
     uint64_t digest;
 
@@ -108,7 +108,7 @@ Test(control, restarted_in_no_time)
 }
 
 /* With another weight it is. */
-Test(control, restarted_with_another_weight)
+Test(membership_leave, restarted_with_another_weight)
 {
     cluster(3);
     stop(2);
@@ -191,7 +191,7 @@ all_go_on(int count)
     }
 }
 
-Test(control, all_that_are_stopped_go_on_with_what_they_had)
+Test(membership_leave, nodes_stopped_together_keep_their_data)
 {
     static const usec_t apart[] = { 0, MSEC / 4, MSEC, 100 * MSEC, 900 * MSEC };
 
@@ -209,7 +209,7 @@ Test(control, all_that_are_stopped_go_on_with_what_they_had)
 }
 
 /* News go by chance, and this one costs all records if it does not come. */
-Test(control, who_has_not_heard_that_another_ends_asks_it)
+Test(membership_leave, stopping_node_asks_whether_its_peer_stops_too)
 {
     cluster_with_disks(3, "2");
     world.deaf[0] = true;
@@ -221,7 +221,7 @@ Test(control, who_has_not_heard_that_another_ends_asks_it)
     all_go_on(3);
 }
 
-Test(control, two_that_are_stopped_go_on_with_what_they_had)
+Test(membership_leave, two_nodes_stopped_together_keep_their_data)
 {
     cluster_with_disks(2, "2");
     leave(0);
@@ -231,7 +231,7 @@ Test(control, two_that_are_stopped_go_on_with_what_they_had)
 }
 
 /* With one copy of each key who is stopped alone hands his over; not so if all are stopped. */
-Test(control, single_copies_stay_where_they_are)
+Test(membership_leave, single_copies_stay_where_they_are)
 {
     cluster_with_disks(3, "1");
     for (int i = 0; i < 3; i++) {
@@ -248,7 +248,7 @@ Test(control, single_copies_stay_where_they_are)
 }
 
 /* A node without keys has nothing to take over, and says nothing of who has. */
-Test(control, a_proxy_may_go_on)
+Test(membership_leave, proxy_may_run_through_a_full_shutdown)
 {
     set(3, "weight", "0");
     cluster_with_disks(4, "2");
@@ -261,7 +261,7 @@ Test(control, a_proxy_may_go_on)
 }
 
 /* The first to end has gone before the last has heard of all: nobody takes over from it. */
-Test(control, who_is_killed_while_all_end_loses_nothing)
+Test(membership_leave, node_killed_during_full_shutdown_loses_nothing)
 {
     struct membership_out out;
 
@@ -279,7 +279,7 @@ Test(control, who_is_killed_while_all_end_loses_nothing)
 }
 
 /* Who says that it ends serves until others do, and that is soon. */
-Test(control, who_is_stopped_alone_is_replaced_soon)
+Test(membership_leave, node_stopped_alone_is_replaced_soon)
 {
     cluster_with_disks(3, "2");
     leave(0);
@@ -292,7 +292,7 @@ Test(control, who_is_stopped_alone_is_replaced_soon)
 }
 
 /* One goes on: it acts for the keys of the others, and they do not go on with what they had. */
-Test(control, one_that_is_not_stopped_takes_over)
+Test(membership_leave, remaining_node_takes_over)
 {
     cluster_with_disks(3, "2");
     leave(0);
@@ -317,7 +317,7 @@ Test(control, one_that_is_not_stopped_takes_over)
 }
 
 /* The one that ended last comes last: the others have gone on without it meanwhile. */
-Test(control, who_comes_late_does_not_go_on)
+Test(membership_leave, node_restarted_late_must_rejoin)
 {
     cluster_with_disks(2, "2");
     leave(0);
@@ -335,7 +335,7 @@ Test(control, who_comes_late_does_not_go_on)
 }
 
 /* Without a data directory there is nothing to go on with, and no reason to wait. */
-Test(control, who_keeps_nothing_ends_at_once)
+Test(membership_leave, node_without_persistence_exits_at_once)
 {
     cluster_with_copies(3);
     leave(0);
@@ -364,18 +364,18 @@ restart_in_haste(int count)
     cr_expect(acts(1));
 }
 
-Test(control, who_has_what_others_still_copy_waits_for_them)
+Test(membership_leave, stopping_node_waits_for_resyncing_peers)
 {
     restart_in_haste(2);
 }
 
-Test(control, so_it_does_where_others_act)
+Test(membership_leave, stopping_node_waits_for_resync_with_other_primaries)
 {
     restart_in_haste(3);
 }
 
 /* ... but not for ever. */
-Test(control, who_copies_without_end_holds_up_nobody)
+Test(membership_leave, endless_resync_does_not_block_shutdown)
 {
     for (int i = 0; i < 2; i++) {
         set(i, "replicas", "2");
@@ -396,7 +396,7 @@ Test(control, who_copies_without_end_holds_up_nobody)
 }
 
 /* An operator who wants it off the ring for good gets that, also if it was just stopped. */
-Test(control, for_good_goes_before)
+Test(membership_leave, permanent_leave_takes_precedence)
 {
     struct membership_out out;
 

@@ -3,7 +3,7 @@
  */
 #include "controls.h"
 
-TestSuite(control_majority, .init = setup, .fini = teardown);
+TestSuite(membership_majority, .init = setup, .fini = teardown);
 
 /* Nodes with different letters cannot talk. */
 static void
@@ -68,33 +68,33 @@ partition_check(const char *side)
     }
 }
 
-Test(control_majority, three_of_five_change_places)
+Test(membership_majority, three_of_five_may_change_the_ring)
 {
     partition_check("aaBBB");
 }
 
-Test(control_majority, half_with_the_lowest_id_changes_places)
+Test(membership_majority, half_with_the_lowest_id_may_change_the_ring)
 {
     partition_check("AbbA");
 }
 
-Test(control_majority, no_side_of_three_minorities_changes_places)
+Test(membership_majority, none_of_three_minorities_changes_the_ring)
 {
     partition_check("aabbc");
 }
 
-Test(control_majority, single_node_changes_no_place)
+Test(membership_majority, isolated_node_does_not_change_the_ring)
 {
     partition_check("aBB");
 }
 
-Test(control_majority, each_of_two_nodes_goes_on_alone)
+Test(membership_majority, each_of_two_nodes_goes_on_alone)
 {
     partition_check("AB");
 }
 
 /* New nodes would turn a minority into a second majority. */
-Test(control_majority, node_gets_no_place_in_a_minority)
+Test(membership_majority, minority_admits_no_node_to_the_ring)
 {
     cluster_with_copies(5);
     partition("AAAbbb");
@@ -108,7 +108,7 @@ Test(control_majority, node_gets_no_place_in_a_minority)
     agree(6, 6);
 }
 
-Test(control_majority, forgetting_dead_nodes_ends_a_minority)
+Test(membership_majority, forgetting_dead_nodes_ends_a_minority)
 {
     struct membership_out out;
 
@@ -128,7 +128,7 @@ Test(control_majority, forgetting_dead_nodes_ends_a_minority)
     agree(1, 1);
 }
 
-Test(control_majority, deletions_are_kept_while_a_member_is_away)
+Test(membership_majority, deletions_are_kept_while_a_member_is_away)
 {
     cluster_with_copies(3);
     pass(70 * SEC);

@@ -3,7 +3,7 @@
  */
 #include "controls.h"
 
-TestSuite(control, .init = setup, .fini = teardown);
+TestSuite(membership_restore, .init = setup, .fini = teardown);
 
 static void
 outage(int count, usec_t apart)
@@ -23,7 +23,7 @@ outage(int count, usec_t apart)
 }
 
 /* A power failure: whoever has what others lack shows it again, and nobody has to copy all. */
-Test(control, all_that_are_back_go_on_with_what_they_had)
+Test(membership_restore, full_restart_keeps_all_data)
 {
     outage(3, 0);
     for (int i = 0; i < 3; i++) {
@@ -38,7 +38,7 @@ Test(control, all_that_are_back_go_on_with_what_they_had)
 }
 
 /* They wait first, since the missing node may have later writes. */
-Test(control, nodes_serve_their_copies_after_an_outage_with_a_missing_node)
+Test(membership_restore, nodes_serve_their_copies_after_an_outage_with_a_missing_node)
 {
     outage(3, 0);
     start_again(0);
@@ -66,7 +66,7 @@ start_with_keys(int i, int keys)
 
 /* Each was given a new key of its own.  With a common one they go on with what they had, however
  * long it took to see that, and one after the other. */
-Test(control, who_is_shut_out_keeps_what_it_has)
+Test(membership_restore, locked_out_node_keeps_its_data)
 {
     outage(3, 0);
     set(0, "join", "somewhere");
@@ -92,7 +92,7 @@ Test(control, who_is_shut_out_keeps_what_it_has)
 }
 
 /* One of three was started with an old key. */
-Test(control, who_is_shut_out_does_not_go_its_own_way)
+Test(membership_restore, locked_out_node_forms_no_cluster_of_its_own)
 {
     for (int disk = 0; disk < 2; disk++) {
         teardown();
@@ -112,7 +112,7 @@ Test(control, who_is_shut_out_does_not_go_its_own_way)
 }
 
 /* Two of three are given the right keys, and the third a while later. */
-Test(control, who_has_records_waits_for_who_shuts_it_out)
+Test(membership_restore, locked_out_node_with_records_waits)
 {
     outage(3, 0);
     set(0, "join", "somewhere");
@@ -132,7 +132,7 @@ Test(control, who_has_records_waits_for_who_shuts_it_out)
 }
 
 /* ... but not for ever, if nobody looks after that one. */
-Test(control, who_has_records_goes_on_without_who_shuts_it_out)
+Test(membership_restore, locked_out_node_with_records_continues_eventually)
 {
     outage(3, 0);
     set(0, "join", "somewhere");
@@ -146,7 +146,7 @@ Test(control, who_has_records_goes_on_without_who_shuts_it_out)
 }
 
 /* One of three has a wrong key, and nobody has anything to lose. */
-Test(control, who_has_a_wrong_key_holds_nobody_up)
+Test(membership_restore, node_with_wrong_key_blocks_no_peer)
 {
     start_with_keys(2, 2);
     start_with_keys(0, 1);
@@ -163,7 +163,7 @@ Test(control, who_has_a_wrong_key_holds_nobody_up)
 }
 
 /* The last one to end acted for the keys of the others. */
-Test(control, who_ended_earlier_does_not_go_on)
+Test(membership_restore, node_that_crashed_earlier_does_not_resume)
 {
     outage(3, 10 * SEC);
     for (int i = 0; i < 3; i++) {
@@ -176,7 +176,7 @@ Test(control, who_ended_earlier_does_not_go_on)
     cr_expect(world.node[0].rejoined && world.node[1].rejoined);
 }
 
-Test(control, who_was_started_again_alone_has_its_records_confirmed)
+Test(membership_restore, node_restarted_alone_verifies_its_records)
 {
     outage(1, 0);
     start_again(0);
@@ -209,7 +209,7 @@ hear_of(int i, int whom)
 
 /* That somebody lives on is known before his facts are: whoever took his place then would act for
  * keys that the other one has, with nothing. */
-Test(control, who_is_back_waits_for_the_facts_of_one_that_lives)
+Test(membership_restore, restarted_node_waits_for_the_ring_of_a_live_peer)
 {
     outage(2, 0);
     pass(10 * SEC);

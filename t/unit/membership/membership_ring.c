@@ -3,10 +3,10 @@
  */
 #include "controls.h"
 
-TestSuite(control, .init = setup, .fini = teardown);
+TestSuite(membership_ring, .init = setup, .fini = teardown);
 
 /* Rumours are told for a while only; who missed one is asked when it says that its ring differs. */
-Test(control, missed_news_are_caught_up)
+Test(membership_ring, missed_entries_are_recovered)
 {
     cluster(4);
     world.cut[0][3] = world.cut[3][0] = world.cut[1][3] = world.cut[3][1] = true;
@@ -23,7 +23,7 @@ Test(control, missed_news_are_caught_up)
 }
 
 /* ... well before whole states are exchanged anyway. */
-Test(control, another_digest_is_asked_about)
+Test(membership_ring, different_digest_triggers_a_sync)
 {
     cluster(4);
     pass(20 * SEC);
@@ -62,7 +62,7 @@ hears_fact(const struct ring_entry *op)
 }
 
 /* Its own place is nobody else's to give away. */
-Test(control, the_own_place_is_defended)
+Test(membership_ring, node_defends_its_own_ring_entry)
 {
     cluster(3);
     pass(10 * SEC);
@@ -75,7 +75,7 @@ Test(control, the_own_place_is_defended)
 }
 
 /* A stamp that nobody could ever replace is refused. */
-Test(control, impossible_stamps_are_refused)
+Test(membership_ring, impossible_stamps_are_refused)
 {
     cluster(2);
     hears_fact(&(struct ring_entry){ .kind = RING_ENTRY_PLACEMENT, .stamp = RING_STAMP_MAX + 1,
@@ -87,7 +87,7 @@ Test(control, impossible_stamps_are_refused)
 }
 
 /* It comes from another cluster or an outage, and lacks the keys that it takes. */
-Test(control, node_that_acts_without_having_copied_makes_the_others_compare)
+Test(membership_ring, node_that_acts_without_having_copied_makes_the_others_compare)
 {
     cluster(2);
     pass(10 * SEC);
@@ -104,7 +104,7 @@ Test(control, node_that_acts_without_having_copied_makes_the_others_compare)
 }
 
 /* A clock that is wrong is no reason to fall. */
-Test(control, a_clock_of_another_century)
+Test(membership_ring, far_future_clock_still_forms_a_cluster)
 {
     world.now = 5000000000 * SEC;
     cluster(2);

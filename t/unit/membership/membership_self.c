@@ -3,10 +3,10 @@
  */
 #include "controls.h"
 
-TestSuite(control, .init = setup, .fini = teardown);
+TestSuite(membership_self, .init = setup, .fini = teardown);
 
 /* If it stepped down, the only copies of what it could not tell others would go. */
-Test(control, who_misses_something_goes_on_acting)
+Test(membership_self, primary_with_missed_updates_stays_primary)
 {
     struct membership_out out;
     struct membership_progress gap;
@@ -28,7 +28,7 @@ Test(control, who_misses_something_goes_on_acting)
 }
 
 /* Its copies of the dead node's keys are the only ones. */
-Test(control, node_that_missed_writes_takes_over_and_has_all_compare)
+Test(membership_self, node_that_missed_writes_takes_over_and_has_all_compare)
 {
     struct membership_out out;
     struct membership_progress gap;
@@ -46,7 +46,7 @@ Test(control, node_that_missed_writes_takes_over_and_has_all_compare)
 }
 
 /* The only primary restarts empty, so the node that was joining has the only copies. */
-Test(control, primary_that_restarts_empty_has_a_joining_node_compare)
+Test(membership_self, primary_that_restarts_empty_has_a_joining_node_compare)
 {
     for (int i = 0; i < 2; i++) {
         set(i, "replicas", "2");
@@ -111,13 +111,13 @@ owners_come_back(int count)
 
 /* Others act for the keys whose owners are all away, and go on until these have copied them: if
  * nobody did, what was written meanwhile would be nobody's. */
-Test(control, owners_that_come_back_together_leave_no_key_alone)
+Test(membership_self, owners_returning_together_leave_no_key_unserved)
 {
     owners_come_back(4);
 }
 
 /* Who is left is in the minority, and only suspects that the others are lost. */
-Test(control, nor_do_they_where_one_is_left)
+Test(membership_self, owners_returning_to_one_survivor_leave_no_key_unserved)
 {
     owners_come_back(3);
 }

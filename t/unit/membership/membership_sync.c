@@ -3,7 +3,7 @@
  */
 #include "controls.h"
 
-TestSuite(control, .init = setup, .fini = teardown);
+TestSuite(membership_sync, .init = setup, .fini = teardown);
 
 /* -- push/pull --------------------------------------------------------------------------------- */
 
@@ -71,7 +71,7 @@ claim(int from, uint64_t digest, char packet[DIGEST_LEN])
     return slice_of(packet, len);
 }
 
-Test(control, who_holds_the_same_says_little)
+Test(membership_sync, equal_states_exchange_only_digests)
 {
     struct buf b = { 0 };
     int64_t syncs;
@@ -90,7 +90,7 @@ Test(control, who_holds_the_same_says_little)
 }
 
 /* So it is for hours: once all have told all, no whole state is sent any more. */
-Test(control, no_whole_states_when_idle)
+Test(membership_sync, idle_cluster_sends_no_full_state)
 {
     unsigned states, whole;
 
@@ -105,7 +105,7 @@ Test(control, no_whole_states_when_idle)
 }
 
 /* Who is called holds more: what it answers is all that is needed. */
-Test(control, who_lacks_something_hears_it)
+Test(membership_sync, outdated_node_receives_missing_state)
 {
     struct buf b = { 0 };
 
@@ -122,7 +122,7 @@ Test(control, who_lacks_something_hears_it)
 }
 
 /* Who calls holds more, or both hold what the other lacks: it calls again and says all. */
-Test(control, who_holds_more_calls_again)
+Test(membership_sync, node_with_newer_state_syncs_again)
 {
     for (int both = 0; both < 2; both++) {
         struct buf b = { 0 };
@@ -151,7 +151,7 @@ Test(control, who_holds_more_calls_again)
 }
 
 /* Another that never holds the same, or says so, is called twice and not for ever. */
-Test(control, no_loop_of_calls)
+Test(membership_sync, syncs_do_not_loop)
 {
     char packet[DIGEST_LEN];
     struct buf b = { 0 };
@@ -179,7 +179,7 @@ Test(control, no_loop_of_calls)
 
 /* Whoever it does not hold for alive is told all at once, and so is anybody by a newcomer, who
  * wants to hear all as well. */
-Test(control, newcomers_and_the_lost_say_all)
+Test(membership_sync, new_and_isolated_nodes_send_full_state)
 {
     struct gossip_codec_reader r;
     struct gossip_message m;
@@ -209,7 +209,7 @@ Test(control, newcomers_and_the_lost_say_all)
 /* -- foreign packets and duplicate names ------------------------------------------------------- */
 
 /* A node of another cluster at a seed's address stays out; a flood makes one line of the log. */
-Test(control, another_cluster_is_no_member)
+Test(membership_sync, another_cluster_is_no_member)
 {
     set(1, "cluster_name", "other");
     set(0, "join", "");
@@ -224,7 +224,7 @@ Test(control, another_cluster_is_no_member)
 }
 
 /* Whatever comes from a socket is an outcome. */
-Test(control, noise_is_counted)
+Test(membership_sync, malformed_packets_are_counted)
 {
     struct cluster_addr from = addr_of(4);
     struct membership_out out;
@@ -265,7 +265,7 @@ Test(control, noise_is_counted)
 }
 
 /* Who accuses a node again and again makes it object, and count, but not fill the log. */
-Test(control, accusations_make_few_lines)
+Test(membership_sync, refutation_log_lines_are_limited)
 {
     struct cluster_addr from = addr_of(4);
     struct gossip_message m = { .kind = GOSSIP_SUSPECT, .id = id_of(0), .from = id_of(1) };
@@ -293,7 +293,7 @@ Test(control, accusations_make_few_lines)
 }
 
 /* A seed that is this node itself, by whatever address, is no other one. */
-Test(control, the_own_voice_is_known)
+Test(membership_sync, node_recognizes_its_own_messages)
 {
     struct cluster_addr from = addr_of(5);
     struct membership_out out;
@@ -309,7 +309,7 @@ Test(control, the_own_voice_is_known)
 }
 
 /* Two machines with one name are told about, loudly, and the cluster goes on. */
-Test(control, a_double_is_told)
+Test(membership_sync, duplicate_name_is_reported)
 {
     struct cluster_addr from = addr_of(5);
     struct membership_out out;
@@ -341,7 +341,7 @@ Test(control, a_double_is_told)
 }
 
 /* The one that came later does not take the place of the other; it gets it when that is gone. */
-Test(control, a_double_stays_out)
+Test(membership_sync, duplicate_node_does_not_join)
 {
     struct cluster_addr seed = addr_of(1);
     struct membership_config config = { .settings = &world.node[5].settings,

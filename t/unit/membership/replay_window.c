@@ -12,7 +12,7 @@ end(void)
     replay_window_free(&arrivals);
 }
 
-TestSuite(arrivals, .fini = end);
+TestSuite(replay_window, .fini = end);
 
 static enum replay_result
 take(node_id from, uint64_t run, uint64_t number)
@@ -20,7 +20,7 @@ take(node_id from, uint64_t run, uint64_t number)
     return replay_window_check(&arrivals, from, run, number, 1);
 }
 
-Test(arrivals, each_counts_once)
+Test(replay_window, packet_is_accepted_once)
 {
     cr_expect(eq(int, take(1, 10, 5), REPLAY_NEW));
     cr_expect(eq(int, take(1, 10, 5), REPLAY_DUPLICATE));
@@ -38,7 +38,7 @@ Test(arrivals, each_counts_once)
 }
 
 /* Beside a list of all that ever came. */
-Test(arrivals, as_a_long_memory)
+Test(replay_window, matches_a_model_with_full_history)
 {
     enum { NUMBERS = 20000 };
     static bool came[NUMBERS];
@@ -60,7 +60,7 @@ Test(arrivals, as_a_long_memory)
     }
 }
 
-Test(arrivals, runs_that_are_over_are_not_heard)
+Test(replay_window, packets_of_earlier_runs_are_rejected)
 {
     cr_assert(take(1, 10, 1) == REPLAY_NEW && take(1, 20, 1) == REPLAY_NEW);
     cr_expect(eq(int, take(1, 10, 1), REPLAY_DUPLICATE));
@@ -70,7 +70,7 @@ Test(arrivals, runs_that_are_over_are_not_heard)
 }
 
 /* A clock went back: the present run is an older one by its number. */
-Test(arrivals, the_present_run_counts)
+Test(replay_window, current_run_is_accepted)
 {
     cr_assert(take(1, 10, 1) == REPLAY_NEW && take(1, 20, 1) == REPLAY_NEW);
     cr_expect(eq(int, take(1, 5, 1), REPLAY_DUPLICATE));
@@ -84,7 +84,7 @@ Test(arrivals, the_present_run_counts)
 }
 
 /* Two processes have one id, and one of them is started again and again: the other is heard. */
-Test(arrivals, who_speaks_on_is_heard)
+Test(replay_window, active_run_survives_restarts_of_a_duplicate)
 {
     for (uint64_t i = 1; i < 100; i++) {
         cr_assert(replay_window_check(&arrivals, 1, 1000, i, (usec_t)(2 * i)) == REPLAY_NEW);
@@ -93,7 +93,7 @@ Test(arrivals, who_speaks_on_is_heard)
     }
 }
 
-Test(arrivals, who_was_silent_longest_is_forgotten)
+Test(replay_window, longest_silent_sender_is_evicted)
 {
     struct rng rng;
 

@@ -6,7 +6,7 @@
 #include <criterion/new/assert.h>
 
 /* Nobody keeps others out by many connections, nor by old ones that he uses. */
-Test(seats, who_makes_room)
+Test(conn_evict, longest_idle_of_the_busiest_address_is_chosen)
 {
     static const struct {
         struct conn_evict_slot seat[5];

@@ -105,7 +105,7 @@ Test(connect, a_listener_is_reached)
 }
 
 /* Nobody listens: the kernel says so at once, and so do we. */
-Test(connect, a_refusal_is_told)
+Test(connect, refusal_is_reported)
 {
     int error = start(TIMEOUT);
 
@@ -153,7 +153,7 @@ Test(connect, silence_times_out)
 }
 
 /* The view drops a node while we dial it: nothing is heard of it, and no descriptor stays. */
-Test(connect, a_cancelled_one_says_nothing)
+Test(connect, cancelled_connect_has_no_callback)
 {
     int before = dup(listening), after;
 
@@ -175,7 +175,7 @@ Test(connect, a_cancelled_one_says_nothing)
 }
 
 /* An address that no packet can go to, and no descriptors: told at once, not by done(). */
-Test(connect, what_cannot_begin_is_told_at_once)
+Test(connect, immediate_failure_is_reported_at_once)
 {
     static const uint8_t nowhere[16] = { [10] = 0xff, 0xff, 255, 255, 255, 255 };
     struct rlimit none = { 0 }, old;
@@ -195,7 +195,7 @@ Test(connect, what_cannot_begin_is_told_at_once)
  * A node that is down on this machine, whose port the kernel happens to give to us: without a look
  * we would talk to ourselves, and keep the node from coming back to its port.
  */
-Test(connect, one_that_reaches_itself_is_refused)
+Test(connect, self_connect_is_refused)
 {
     /* The kernel binds to odd ports first and calls from even ones; one that nobody has. */
     struct sockaddr_in sa = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };

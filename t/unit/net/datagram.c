@@ -204,7 +204,7 @@ Test(datagram, both_families_may_have_the_same_port)
 }
 
 /* Workers share a port; another server, which would take half of the requests, may not. */
-Test(datagram, a_place_is_shared_with_nobody_else)
+Test(datagram, bound_address_is_exclusive)
 {
     struct sockaddr_in place = v4;
     socklen_t len = sizeof place;
@@ -221,7 +221,7 @@ Test(datagram, a_place_is_shared_with_nobody_else)
 }
 
 /* Each worker gets some of the senders, and a sender always the same one. */
-Test(datagram, senders_are_dealt_out)
+Test(datagram, senders_are_distributed)
 {
     struct sockaddr_storage place;
     socklen_t len = sizeof place;
@@ -292,7 +292,7 @@ Test(datagram, a_turn_receives_a_bounded_number)
 }
 
 /* A request may take several turns of its own. */
-Test(datagram, what_was_put_off_is_resumed)
+Test(datagram, deferred_work_is_resumed)
 {
     int client = open_all(1, (const struct sockaddr *)&v4, sizeof v4);
     char in[8];
@@ -394,7 +394,7 @@ Test(datagram, a_part_of_an_answer_changes_nothing)
 }
 
 /* A request that did not fit is no request. */
-Test(datagram, what_is_cut_is_dropped)
+Test(datagram, truncated_datagram_is_dropped)
 {
     int client = open_all(1, (const struct sockaddr *)&v4, sizeof v4);
     static char large[4000];

@@ -7,7 +7,7 @@
 #include <string.h>
 
 /* Forms that unit files and scripts contain. */
-Test(addr, every_form_is_understood)
+Test(listen_addr, every_form_is_understood)
 {
     static const struct {
         const char            *in, *host;
@@ -54,7 +54,7 @@ Test(addr, every_form_is_understood)
 }
 
 /* Nobody should find out by a silent default that his address was misread. */
-Test(addr, nonsense_is_refused)
+Test(listen_addr, invalid_address_is_refused)
 {
     static const struct {
         const char *in, *why;
@@ -90,7 +90,7 @@ Test(addr, nonsense_is_refused)
 }
 
 /* Commas and semicolons both part a list. */
-Test(addr, a_list_is_walked_entry_by_entry)
+Test(listen_addr, a_list_is_walked_entry_by_entry)
 {
     static const char *const host[] = { "a", "b", "c", "::1" };
     const char *rest = "a,b:7;c,[::1]:8";
@@ -107,7 +107,7 @@ Test(addr, a_list_is_walked_entry_by_entry)
 }
 
 /* Numeric addresses need no resolver, and the entry's port wins over the common one. */
-Test(addr, numbers_resolve_to_themselves)
+Test(listen_addr, numbers_resolve_to_themselves)
 {
     struct listen_addr_spec spec = { .host = "127.0.0.1", .port = LISTEN_ADDR_PORT_NONE };
     struct addrinfo *found = NULL;

@@ -137,7 +137,7 @@ Test(listener, a_pause_keeps_connections_waiting)
 }
 
 /* Out of descriptors: the owner is told once, and nothing spins or is lost. */
-Test(listener, no_descriptors_is_told)
+Test(listener, descriptor_exhaustion_is_reported)
 {
     struct rlimit limit, tight;
     int client, probe;
@@ -175,7 +175,7 @@ Test(listener, a_port_in_use_is_refused)
 }
 
 /* -a: exactly these permissions; a left-over socket goes, a live one and plain files stay. */
-Test(listener, unix_sockets_replace_only_what_is_dead)
+Test(listener, only_stale_unix_sockets_are_replaced)
 {
     char dir[] = "/tmp/magpie-listener-XXXXXX";
     char path[64], file[64];

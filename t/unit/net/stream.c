@@ -331,7 +331,7 @@ Test(stream, a_half_closed_peer_that_reads_late_gets_everything)
 }
 
 /* reqs_per_event: what one turn leaves over is done in the next, without new input. */
-Test(stream, work_that_is_put_off_is_resumed)
+Test(stream, deferred_work_is_resumed)
 {
     char got[64];
 
@@ -345,7 +345,7 @@ Test(stream, work_that_is_put_off_is_resumed)
 }
 
 /* "quit": the last answer leaves before the connection ends, what follows is not read. */
-Test(stream, it_closes_when_all_is_said)
+Test(stream, closes_after_all_output_is_sent)
 {
     char got[64];
 
@@ -357,7 +357,7 @@ Test(stream, it_closes_when_all_is_said)
 }
 
 /* A client that vanishes between request and reply raises no SIGPIPE and frees the connection. */
-Test(stream, a_peer_that_is_gone_ends_it)
+Test(stream, closes_when_the_peer_disconnects)
 {
     echo.repeat = 1000000;
     cr_assert(eq(int, (int)send(peer, "abc", 3, 0), 3));
@@ -371,7 +371,7 @@ Test(stream, a_peer_that_is_gone_ends_it)
 }
 
 /* Without memory for what is left over the connection ends, the process does not. */
-Test(stream, no_memory_to_park_ends_it)
+Test(stream, closes_without_memory_for_buffering)
 {
     echo.no_memory = true;
     cr_assert(eq(int, (int)send(peer, "abc", 3, 0), 3));
@@ -404,7 +404,7 @@ Test(stream, killing_closes_the_socket)
 }
 
 /* One connection with endless work must not keep the others waiting: they are served in between. */
-Test(stream, endless_work_lets_others_in)
+Test(stream, endless_work_yields)
 {
     static struct echo other;
     int fd[2];

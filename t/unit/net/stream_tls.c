@@ -192,7 +192,7 @@ meet(char *letter, char *other)
     talker_start(&called, fd[1], "who is it?", true, other);
 }
 
-Test(stream_tls, both_may_speak_first)
+Test(stream_tls, either_side_may_send_first)
 {
     char key = 'k';
 
@@ -210,7 +210,7 @@ Test(stream_tls, both_may_speak_first)
 
 /* Who waits for the other's part of a handshake has something to say and cannot: it must not try
  * without an end. */
-Test(stream_tls, nobody_spins_before_the_handshake_is_over)
+Test(stream_tls, pending_handshake_does_not_busy_loop)
 {
     char key = 'k';
     int fd[2];
@@ -228,7 +228,7 @@ Test(stream_tls, nobody_spins_before_the_handshake_is_over)
     (void)close(fd[1]);
 }
 
-Test(stream_tls, the_owner_hears_why_it_failed)
+Test(stream_tls, failure_reason_is_reported)
 {
     char key = 'k', wrong = 'x';
 

@@ -262,7 +262,7 @@ add_command(struct buf *out)
 /* -- tests ------------------------------------------------------------------------------------- */
 
 /* One node with too little memory, so that records are evicted as well. */
-Test(replay, of_one_node)
+Test(replay, log_restores_a_single_node)
 {
     static const char *const options[] = { "memory_limit=3m", "item_size_max=100k", NULL };
     struct drive_node n;
@@ -296,7 +296,7 @@ Test(replay, of_one_node)
 
 /* Whoever was told that a key is gone does not find an old value again, also if that had been
  * evicted and nobody noted it. */
-Test(replay, of_what_was_evicted_before)
+Test(replay, evicted_then_deleted_key_stays_deleted)
 {
     static const char *const row[] = {
         "delete k1\r\n", "md k1\r\n", "set k1 0 0 2000000\r\n", "ms k1 2000000\r\n",
@@ -327,7 +327,7 @@ Test(replay, of_what_was_evicted_before)
 }
 
 /* Three nodes that tell each other what they do: each finds its own copies again. */
-Test(replay, of_nodes_with_copies)
+Test(replay, log_restores_nodes_with_replicas)
 {
     static const char *const options[] = { "memory_limit=8m", "item_size_max=200k",
                                            "tombstone_life=1m", NULL };

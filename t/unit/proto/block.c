@@ -59,7 +59,7 @@ Test(block, a_changed_file_head_is_seen)
     }
 }
 
-Test(block, a_later_format_is_told_from_damage)
+Test(block, newer_format_is_distinguished_from_damage)
 {
     char out[FILE_HEAD];
     struct file_head back;
@@ -172,7 +172,7 @@ Test(block, one_wrong_byte_of_a_head_is_mended_and_two_are_not)
 }
 
 /* What lay there before, belongs to another file or was changed is no block. */
-Test(block, only_a_block_of_this_place_is_one)
+Test(block, block_at_another_position_is_rejected)
 {
     char out[BLOCK_HEAD];
     struct file_head other[3] = { file, file, file };

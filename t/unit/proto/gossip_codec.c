@@ -217,7 +217,7 @@ packet_read(const struct packet *p, size_t len, size_t *ret_count)
     return result;
 }
 
-Test(gossip, every_message_comes_back_as_it_was)
+Test(gossip_codec, every_message_comes_back_as_it_was)
 {
     struct member_info plain, long_one;
     struct gossip_message m[KINDS], read;
@@ -248,7 +248,7 @@ Test(gossip, every_message_comes_back_as_it_was)
 }
 
 /* The smallest datagrams are most of the traffic. */
-Test(gossip, messages_are_small)
+Test(gossip_codec, messages_are_small)
 {
     struct member_info info = info_plain();
     struct gossip_message ping = { .kind = GOSSIP_PING }, ack = { .kind = GOSSIP_ACK };
@@ -265,7 +265,7 @@ Test(gossip, messages_are_small)
 }
 
 /* Nothing is written that does not fit, and nothing behind the end. */
-Test(gossip, what_does_not_fit_is_not_written)
+Test(gossip_codec, oversized_message_is_not_written)
 {
     struct member_info plain, long_one;
     struct gossip_message m[KINDS];
@@ -285,7 +285,7 @@ Test(gossip, what_does_not_fit_is_not_written)
 }
 
 /* A packet that is cut is malformed, or a shorter packet if the cut is between two messages. */
-Test(gossip, a_cut_anywhere_is_seen)
+Test(gossip_codec, a_cut_anywhere_is_seen)
 {
     struct member_info plain, long_one;
     struct gossip_message m[KINDS];
@@ -314,7 +314,7 @@ Test(gossip, a_cut_anywhere_is_seen)
 }
 
 /* A body that is too short for its fields is malformed, however long the packet is. */
-Test(gossip, a_short_body_is_malformed)
+Test(gossip_codec, a_short_body_is_malformed)
 {
     struct member_info plain, long_one;
     struct gossip_message m[KINDS];
@@ -337,7 +337,7 @@ Test(gossip, a_short_body_is_malformed)
 }
 
 /* A later version adds messages and fields. */
-Test(gossip, what_is_not_known_is_skipped)
+Test(gossip_codec, unknown_messages_are_skipped)
 {
     struct member_info plain, long_one;
     struct gossip_message m[KINDS], read;
@@ -365,7 +365,7 @@ Test(gossip, what_is_not_known_is_skipped)
 }
 
 /* Of a sealed packet only the header is read before somebody has opened it. */
-Test(gossip, sealed_packets)
+Test(gossip_codec, sealed_packets)
 {
     struct gossip_message ack = { .kind = GOSSIP_ACK, .seq = 5 }, read;
     struct gossip_codec_reader r;
@@ -394,7 +394,7 @@ Test(gossip, sealed_packets)
 }
 
 /* What must be understood and is not makes us read nothing of the packet. */
-Test(gossip, critical_messages_refuse_the_packet)
+Test(gossip_codec, critical_messages_refuse_the_packet)
 {
     struct gossip_message ack = { .kind = GOSSIP_ACK, .seq = 1 };
     struct packet p;
@@ -409,7 +409,7 @@ Test(gossip, critical_messages_refuse_the_packet)
     }
 }
 
-Test(gossip, strangers_are_told_apart)
+Test(gossip_codec, foreign_packets_are_recognized)
 {
     struct gossip_codec_reader r;
     struct packet p;
@@ -437,7 +437,7 @@ Test(gossip, strangers_are_told_apart)
 }
 
 /* What is said must make sense: names are printed as they are, numbers index tables. */
-Test(gossip, nonsense_is_malformed)
+Test(gossip_codec, invalid_fields_are_malformed)
 {
     static const char bad[] = { ' ', '\n', '\0', '\x7f', '\x80', '|' };
     struct member_info plain, long_one;

@@ -13,7 +13,7 @@ out_is(struct slice want)
     buf_free(&out);
 }
 
-Test(hello, lines)
+Test(login_request, lines)
 {
     cr_assert(login_request_text(&out, SLICE("me"), SLICE("my word"), &welcome));
     cr_expect(slice_is(welcome, "STORED\r\n"));
@@ -23,7 +23,7 @@ Test(hello, lines)
     out_is(SLICE("*3\r\n$4\r\nAUTH\r\n$2\r\nme\r\n$7\r\nmy word\r\n"));
 }
 
-Test(hello, packets)
+Test(login_request, packets)
 {
     cr_assert(login_request_binary(&out, SLICE("me"), SLICE("my word"), &welcome));
     cr_expect(eq(sz, welcome.len, 24 + 13));

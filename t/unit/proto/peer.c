@@ -62,7 +62,7 @@ Test(peer, a_greeting_is_read_as_it_was_written)
     cr_expect(eq(u64, h.features, hello.features));
 }
 
-Test(peer, what_is_no_greeting)
+Test(peer, invalid_greeting_is_refused)
 {
     static const struct {
         size_t at;
@@ -149,7 +149,7 @@ Test(peer, a_header_with_any_wrong_bit_is_refused)
     }
 }
 
-Test(peer, frames_of_no_known_type_or_too_long)
+Test(peer, unknown_or_oversized_frames_are_refused)
 {
     struct peer_frame f = frame, got;
     char out[PEER_HEADER];
@@ -286,7 +286,7 @@ cross_twice(struct command *c, const char *what)
     "kkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkk"
 
 /* What clients say in lines. */
-Test(peer, lines_of_every_kind_cross)
+Test(peer, text_commands_round_trip)
 {
     static const char *const line[] = {
         "get k\r\n",
@@ -348,7 +348,7 @@ Test(peer, lines_of_every_kind_cross)
 }
 
 /* And in packets: every opcode of a command with a key, and flush. */
-Test(peer, packets_of_every_kind_cross)
+Test(peer, binary_commands_round_trip)
 {
     static const struct {
         uint8_t from, to, extras;
@@ -388,7 +388,7 @@ Test(peer, packets_of_every_kind_cross)
 }
 
 /* And those of Redis' clients, which nobody else may give. */
-Test(peer, words_of_redis_cross)
+Test(peer, redis_commands_round_trip)
 {
     static const char *const line[] = {
         "GET k\n",          "SET k v EX 5 GET\n", "SET k v KEEPTTL NX\n", "APPEND k v\n",
@@ -419,7 +419,7 @@ Test(peer, words_of_redis_cross)
 }
 
 /* Commands lie behind each other. */
-Test(peer, a_body_of_several)
+Test(peer, body_holds_several_commands)
 {
     struct command c = { .op = OP_SET, .key = SLICE("one"), .has_value = true, .value_len = 4 };
     struct command d = { .op = OP_GET, .key = SLICE("two"), .last = true }, got;
@@ -456,7 +456,7 @@ read_bytes(const char *bytes, size_t n)
 }
 #define READ(literal) read_bytes((literal), sizeof(literal) - 1)
 
-Test(peer, commands_that_nobody_sends)
+Test(peer, invalid_commands_are_refused)
 {
     cr_expect(eq(int, READ("\1\0\1\0k"), PEER_OK), "get");
     cr_expect(eq(int, READ("\0\0\1\0k"), PEER_MALFORMED), "no number of a command");
@@ -485,7 +485,7 @@ Test(peer, commands_that_nobody_sends)
 }
 
 /* Keys are 250 bytes at most, although a byte can say 255. */
-Test(peer, keys_that_are_too_long)
+Test(peer, overlong_keys_are_refused)
 {
     char bytes[4 + 255] = { 1 };
 
@@ -522,7 +522,7 @@ meta_bytes(char *out, const char *letters, size_t opaque, size_t key_sent)
     return (size_t)(p - out);
 }
 
-Test(peer, meta_arguments_that_nobody_sends)
+Test(peer, invalid_meta_arguments_are_refused)
 {
     char out[1024];
 
@@ -576,7 +576,7 @@ Test(peer, an_entry_is_read_as_it_was_written)
     }
 }
 
-Test(peer, entries_that_nobody_sends)
+Test(peer, invalid_entries_are_refused)
 {
     static const struct peer_entry row[] = {
         { (enum peer_entry_kind)4, 0, 8 }, { (enum peer_entry_kind)255, 0, 8 },
@@ -599,7 +599,7 @@ Test(peer, entries_that_nobody_sends)
 /* -- copies ---------------------------------------------------------------------------------------
  */
 
-Test(peer, the_times_before_records)
+Test(peer, records_header_times_are_validated)
 {
     static const int64_t row[] = { 0, 1, INT64_C(1795000000123), INT64_MAX };
     char out[PEER_RECORDS_HEAD + 1] = { 0 };

@@ -84,7 +84,7 @@ record_lay(const struct record *r, char *out)
     return n;
 }
 
-Test(record, any_record_is_read_as_it_was_written)
+Test(record_codec, any_record_is_read_as_it_was_written)
 {
     for (size_t seed = 1; seed <= 3000; seed++) {
         char out[RECORD_CODEC_HEAD_MAX + VALUE_BYTES], *copy;
@@ -119,7 +119,7 @@ Test(record, any_record_is_read_as_it_was_written)
 }
 
 /* Every write costs these bytes once more for each copy. */
-Test(record, the_bytes_of_the_format)
+Test(record_codec, the_bytes_of_the_format)
 {
     static const char plain[] = "\0\0\3\0" "\5\0\0\0" "\x88\x77\x66\x55\x44\x33\x22\x11" "key";
     static const char full[] = "\xbf\x1b\1\0" "\0\0\0\0" "\1\0\0\0\0\0\0\0" "\2\0\0\0"
@@ -146,7 +146,7 @@ Test(record, the_bytes_of_the_format)
 }
 
 /* Records lie behind each other, the values of some in PARTs. */
-Test(record, a_body_of_several)
+Test(record_codec, body_holds_several_records)
 {
     struct record one = { .key = SLICE("one"), .value = SLICE("1"), .version = 1 };
     struct record two = { .key = SLICE("two"), .value = { NULL, VALUE_MAX }, .version = 2 };
@@ -183,7 +183,7 @@ read_bytes(const char *bytes, size_t n)
 #define READ(literal) read_bytes((literal), sizeof(literal) - 1)
 
 /* Each bound, from both of its sides. */
-Test(record, records_that_nobody_sends)
+Test(record_codec, invalid_records_are_refused)
 {
     cr_expect(eq(int, READ("\0\0\1\0\1\0\0\0" V1 "kv"), PEER_OK));
     cr_expect(eq(int, READ("\0\0\0\0\1\0\0\0" V1 "v"), PEER_MALFORMED), "no key");
@@ -217,7 +217,7 @@ Test(record, records_that_nobody_sends)
 }
 
 /* Keys are 250 bytes at most, although their length has room for more. */
-Test(record, keys_that_are_too_long)
+Test(record_codec, overlong_keys_are_refused)
 {
     char bytes[16 + 300] = { [8] = 1 };
 

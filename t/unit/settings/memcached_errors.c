@@ -12,7 +12,7 @@ word(const char *text)
 }
 
 /* Values are shown where memcached shows them. */
-Test(complaints, gaps_are_filled_in_order)
+Test(memcached_errors, placeholders_are_filled_in_order)
 {
     struct err_detail d = { "" };
 
@@ -25,7 +25,7 @@ Test(complaints, gaps_are_filled_in_order)
 }
 
 /* Our own words stay where memcached has none. */
-Test(complaints, silence_changes_nothing)
+Test(memcached_errors, message_stays_if_memcached_has_none)
 {
     struct err_detail d = { "ours" };
 
@@ -39,7 +39,7 @@ Test(complaints, silence_changes_nothing)
 }
 
 /* A value may be of any length, and hold anything. */
-Test(complaints, long_values_are_cut)
+Test(memcached_errors, long_values_are_cut)
 {
     struct err_detail d = { "" };
     static char huge[5000];

@@ -91,7 +91,7 @@ Test(settings, names_are_unique)
 }
 
 /* "-D" turns counting on as a side effect, so a letter that stands alone must say what it means. */
-Test(settings, letters_that_stand_alone_are_switches, .init = start)
+Test(settings, short_options_without_argument_are_switches, .init = start)
 {
     for (size_t i = 0; i < setting_count; i++) {
         const struct setting *row = &setting_table[i];
@@ -107,7 +107,7 @@ Test(settings, letters_that_stand_alone_are_switches, .init = start)
 }
 
 /* memcached's long names and letters take values in the same places. */
-Test(settings, long_options_agree_with_the_letters)
+Test(settings, long_options_match_short_options)
 {
     for (const struct settings_long *l = settings_long_options; l->name != NULL; l++) {
         const struct setting *row = settings_find_letter(l->letter);
@@ -156,7 +156,7 @@ Test(settings, good_values, .init = start)
 }
 
 /* A wrong value changes nothing and says what is wrong in the user's words. */
-Test(settings, bad_values_and_what_they_say, .init = start)
+Test(settings, bad_values_give_specific_errors, .init = start)
 {
     static const struct {
         const char *name;
@@ -269,7 +269,7 @@ Test(settings, later_sources_win, .init = start)
     cr_expect(not(settings.given[SETTING_port]));
 }
 
-Test(settings, files_as_people_write_them, .init = start)
+Test(settings, handwritten_files_are_parsed, .init = start)
 {
     static const char text[] = "# a node\r\n\r\n"
                                "  memory-limit=1g   # plenty\r\n"
@@ -365,7 +365,7 @@ Test(settings, environment, .init = start)
 
 /* -- settings that depend on each other ---------------------------------------------------- */
 
-Test(settings, the_defaults_go_together, .init = start)
+Test(settings, defaults_are_consistent, .init = start)
 {
     struct err_detail d = { "" };
 

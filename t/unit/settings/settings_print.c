@@ -121,7 +121,7 @@ count_all(void *arg, const char *key, const char *value)
     ++*count;
 }
 
-Test(settings_print, all_by_their_own_names_but_for_what_is_secret, .init = start)
+Test(settings_print, prints_all_settings_except_secrets, .init = start)
 {
     unsigned count = 0;
 
@@ -130,7 +130,7 @@ Test(settings_print, all_by_their_own_names_but_for_what_is_secret, .init = star
     cr_expect(eq(sz, count, setting_count));
 }
 
-Test(settings_print, values_are_cut_at_the_room, .init = start)
+Test(settings_print, values_are_truncated_to_the_buffer, .init = start)
 {
     char room[8] = "1234567";
 

@@ -28,7 +28,7 @@ words(const char *list)
 }
 
 /* Bare numbers mean what they mean to memcached; a suffix says it plainly. */
-Test(settings_set, letters_count_in_memcacheds_units, .init = start)
+Test(settings_set, short_options_use_memcached_units, .init = start)
 {
     cr_expect(eq(int, letter('m', "100"), ERR_OK));
     cr_expect(eq(sz, settings.store.memory_limit, (size_t)100 << 20));
@@ -84,7 +84,7 @@ Test(settings_set, l_adds_to_the_list_but_replaces_the_files, .init = start)
     cr_expect_str_eq(settings.net.listen, "127.0.0.1,[::1]:11212,notls:10.0.0.1");
 }
 
-Test(settings_set, a_list_of_addresses_has_an_end, .init = start)
+Test(settings_set, address_list_is_limited, .init = start)
 {
     err_t  e = ERR_OK;
     size_t n = 0;
@@ -143,7 +143,7 @@ Test(settings_set, bad_letters, .init = start)
 }
 
 /* Operators search for memcached's words; a name, which memcached does not know, has ours. */
-Test(settings_set, bad_letters_say_what_memcached_says, .init = start)
+Test(settings_set, bad_short_options_give_memcached_errors, .init = start)
 {
     static const struct {
         char letter;
@@ -179,7 +179,7 @@ Test(settings_set, bad_letters_say_what_memcached_says, .init = start)
 }
 
 /* Unit files in the wild pass long lists: every word memcached knows is taken. */
-Test(settings_set, every_word_of_memcached_is_taken, .init = start)
+Test(settings_set, every_extended_option_of_memcached_is_accepted, .init = start)
 {
     static const char list[] =
         "maxconns_fast,no_maxconns_fast,hashpower=18,no_hashexpand,hash_algorithm=murmur3,"
@@ -242,7 +242,7 @@ Test(settings_set, formats_of_keys_have_names_and_numbers, .init = start)
     cr_expect(eq(int, settings.tls.tls_key_format, SETTINGS_TLS_KEY_FORMAT_DER));
 }
 
-Test(settings_set, bad_words_and_what_they_say, .init = start)
+Test(settings_set, bad_extended_options_give_specific_errors, .init = start)
 {
     static const struct {
         const char *list;

@@ -4,7 +4,7 @@
 #include <string.h>
 
 /* Sessions may have to be on all nodes while thumbnails need not: the key says which. */
-Test(levels, the_longest_prefix_of_the_key_counts)
+Test(write_level, the_longest_prefix_of_the_key_counts)
 {
     static const struct {
         const char      *rules, *key;
@@ -36,7 +36,7 @@ Test(levels, the_longest_prefix_of_the_key_counts)
 }
 
 /* A rule with a slip in it would leave writes less safe than was asked for: it is named. */
-Test(levels, a_rule_that_is_none_is_refused)
+Test(write_level, invalid_rule_is_refused)
 {
     static const struct {
         const char *rules, *names, *why;

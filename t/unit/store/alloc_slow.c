@@ -31,7 +31,7 @@ delete_key(struct engine *e, struct load_keys k, int n)
 }
 
 /* Every page keeps some live items, except after the flush. */
-Test(room, dead_items_of_any_size_make_room_before_a_live_one_goes)
+Test(alloc_slow, dead_items_of_any_size_make_room_before_a_live_one_goes)
 {
     enum { EXPIRED, DELETED, FLUSHED, WAYS };
     static const uint32_t sizes[] = { 500, 4000, 60000 };
@@ -63,7 +63,7 @@ Test(room, dead_items_of_any_size_make_room_before_a_live_one_goes)
 }
 
 /* A thread keeps the first chunks that it frees; here one of every page. */
-Test(room, spare_chunks_of_an_idle_thread_do_not_hold_pages_back)
+Test(alloc_slow, spare_chunks_of_an_idle_thread_do_not_hold_pages_back)
 {
     struct load_keys old = load_keys_of('o', 500, 6);
     struct engine e;
@@ -95,7 +95,7 @@ use(struct engine *e, struct load_keys k)
     return 100.0 * hits / (3 * k.count);
 }
 
-Test(room, after_a_change_of_sizes_the_hit_ratio_is_that_of_a_new_cache)
+Test(alloc_slow, after_a_change_of_sizes_the_hit_ratio_is_that_of_a_new_cache)
 {
     static const struct {
         uint32_t before, after;
@@ -121,7 +121,7 @@ Test(room, after_a_change_of_sizes_the_hit_ratio_is_that_of_a_new_cache)
 }
 
 /* A first page is granted beyond the limit, but not again after the class has lost it. */
-Test(room, classic_classes_that_take_turns_stay_within_the_limit)
+Test(alloc_slow, classic_classes_that_take_turns_stay_within_the_limit)
 {
     struct store_stats st;
     struct engine e;
@@ -146,7 +146,7 @@ mark_seen(void *arg, const struct store_record *r, uint8_t class_id)
 }
 
 /* The table of the large cache is larger than the new limit.  A dump is under way. */
-Test(room, a_lowered_limit_holds_as_many_items_as_a_new_cache)
+Test(alloc_slow, a_lowered_limit_holds_as_many_items_as_a_new_cache)
 {
     enum { COUNT = 200000 };
     const struct load_keys keys = { .letter = 'k', .size = 60, .count = COUNT };
@@ -184,7 +184,7 @@ Test(room, a_lowered_limit_holds_as_many_items_as_a_new_cache)
 }
 
 /* Scripts watch "reclaimed" and the numbers of "stats items", also of a large class. */
-Test(room, a_write_over_a_dead_item_counts_as_reclaimed)
+Test(alloc_slow, a_write_over_a_dead_item_counts_as_reclaimed)
 {
     struct load_keys keys = load_keys_of('k', 500, 6);
     struct store_class_stats k;

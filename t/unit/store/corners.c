@@ -143,7 +143,7 @@ Test(corners, to_refuse_is_cheap)
 }
 
 /* -M with a limit below what lives: there is nothing to be done, so nothing is done often. */
-Test(corners, what_cannot_shrink_lets_the_background_sleep)
+Test(corners, unshrinkable_store_lets_maintenance_sleep)
 {
     struct store_config config = engine_config(16 << 20);
     struct engine e;
@@ -189,7 +189,7 @@ Test(corners, the_crawler_does_not_walk_in_vain)
 }
 
 /* Newer bytes that find no room: the older ones may not be shown in their place. */
-Test(corners, a_record_without_memory_takes_the_old_value_along)
+Test(corners, merge_without_memory_removes_the_old_value)
 {
     struct store_config config = engine_config(4 << 20);
     static char large[100000];
@@ -309,7 +309,7 @@ Test(corners, a_growing_table_stays_within_the_limit)
 }
 
 /* The hand may write a frequency into what it takes for an item, when it long is a piece. */
-Test(corners, a_piece_does_not_depend_on_what_the_hand_writes)
+Test(corners, chunks_survive_access_marks_of_the_eviction_hand)
 {
     const struct store_config config = engine_config(16 << 20);
     static char data[200000];
@@ -338,7 +338,7 @@ Test(corners, a_piece_does_not_depend_on_what_the_hand_writes)
 }
 
 /* A chunk that no longer is a piece names anything as its owner: bytes of a key, perhaps. */
-Test(corners, an_owner_that_is_no_place_is_not_looked_at)
+Test(corners, invalid_owner_reference_is_not_followed)
 {
     const struct store_config config = engine_config(16 << 20);
     static _Alignas(64) uint64_t words[8];

@@ -21,7 +21,7 @@ fill(struct engine *e, const char *prefix, int64_t exptime)
 
 /* A watcher is told whose time came too soon: the line names the key, so it must be the right one.
  */
-Test(event, an_eviction_tells_what_went)
+Test(event, eviction_reports_the_item)
 {
     struct engine e;
     struct store_config config = engine_config(2 << 20);
@@ -93,7 +93,7 @@ Test(event, an_eviction_tells_whether_it_was_hit)
 }
 
 /* A watcher that does not come must not cost more than its queue, and must learn what it missed. */
-Test(event, what_does_not_fit_is_counted)
+Test(event, dropped_events_are_counted)
 {
     struct engine e;
     struct store_config config = engine_config(2 << 20);
@@ -128,7 +128,7 @@ Test(event, what_does_not_fit_is_counted)
 }
 
 /* Deleting, expiring and replacing are what clients do; only what happens by itself is news. */
-Test(event, what_clients_do_is_no_event)
+Test(event, client_operations_emit_no_event)
 {
     struct engine e;
     struct store_config config = engine_config(2 << 20);
@@ -153,7 +153,7 @@ Test(event, what_clients_do_is_no_event)
 }
 
 /* Who stops watching is told no more. */
-Test(event, only_what_is_watched_is_kept)
+Test(event, only_watched_events_are_kept)
 {
     struct engine e;
     struct store_config config = engine_config(2 << 20);

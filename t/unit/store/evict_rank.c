@@ -20,10 +20,10 @@ teardown(void)
     engine_fini(&e);
 }
 
-TestSuite(rank, .init = setup, .fini = teardown);
+TestSuite(evict_rank, .init = setup, .fini = teardown);
 
 /* A warm-up must replace what filled the cache first, whatever the sizes are. */
-Test(rank, without_reads_the_oldest_items_go)
+Test(evict_rank, without_reads_the_oldest_items_go)
 {
     static const uint32_t sizes[] = { 500, 500, 30000, 200, 300000, 3000 };
 
@@ -39,7 +39,7 @@ Test(rank, without_reads_the_oldest_items_go)
 }
 
 /* LRU would fail here too: it keeps the items that have had their one read. */
-Test(rank, items_that_are_read_once_much_later_stay_beside_hot_ones)
+Test(evict_rank, items_that_are_read_once_much_later_stay_beside_hot_ones)
 {
     struct load_keys hot = load_keys_of('h', 1000, 2), late = load_keys_of('l', 1000, 4.5);
     struct rng rng;
@@ -55,7 +55,7 @@ Test(rank, items_that_are_read_once_much_later_stay_beside_hot_ones)
     cr_expect_geq(load_all(&e, hot, load_read), 99);
 }
 
-Test(rank, a_scan_does_not_flush_the_working_set)
+Test(evict_rank, a_scan_does_not_flush_the_working_set)
 {
     struct load_keys hot = load_keys_of('h', 1000, 5);
     struct rng rng;
@@ -69,7 +69,7 @@ Test(rank, a_scan_does_not_flush_the_working_set)
 }
 
 /* LRU has no hit at all; the optimum is 78 %. */
-Test(rank, a_loop_larger_than_the_memory_is_mostly_hit)
+Test(evict_rank, a_loop_larger_than_the_memory_is_mostly_hit)
 {
     struct load_keys keys = load_keys_of('k', 1000, 10);
 
@@ -81,7 +81,7 @@ Test(rank, a_loop_larger_than_the_memory_is_mostly_hit)
 }
 
 /* The stamp of an access in a busy second has room for three days only. */
-Test(rank, the_time_of_the_last_access_stays_exact_for_weeks)
+Test(evict_rank, the_time_of_the_last_access_stays_exact_for_weeks)
 {
     struct slice key = SLICE("old");
     struct store_hit hit;

@@ -67,7 +67,7 @@ Test(expire, a_walk_that_was_asked_for_reclaims_at_once)
     engine_fini(&e);
 }
 
-Test(expire, walks_that_make_no_sense_are_refused)
+Test(expire, invalid_crawls_are_refused)
 {
     struct engine e;
     struct store_config config = engine_config(16 << 20);

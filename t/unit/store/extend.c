@@ -199,7 +199,7 @@ Test(extend, without_memory_an_item_stays_as_it_is)
 }
 
 /* The hand and the mover of pages meet pieces of values that nobody can see yet. */
-Test(extend, what_grows_is_neither_evicted_nor_moved)
+Test(extend, growing_item_is_neither_evicted_nor_moved)
 {
     const struct store_config config = engine_config(8 << 20);
     struct engine e;

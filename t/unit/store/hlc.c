@@ -23,7 +23,7 @@ copy_of(struct engine *e, const char *key)
 /* A client wrote through a node whose clock was ahead; that node died, and its last write with it.
  * Who writes the key next, on any thread of the node that took over, must win over that write
  * should it turn up after all. */
-Test(clock, who_takes_a_key_over_writes_above_what_was_lost)
+Test(hlc, new_primary_writes_above_lost_versions)
 {
     struct store_config config = engine_config(8 << 20), fast = config;
     struct metrics *row = aligned_alloc(64, sizeof *row);
@@ -66,7 +66,7 @@ Test(clock, who_takes_a_key_over_writes_above_what_was_lost)
 /* Two nodes with the same time write to each other for an hour, in turns that take a while and with
  * clocks that wander a little.  If each took the other's versions for a lead of its clock, both
  * would soon be refused by everybody else. */
-Test(clock, nodes_do_not_drive_each_other_on)
+Test(hlc, nodes_do_not_inflate_each_others_clocks)
 {
     const struct store_config config = engine_config(8 << 20);
     struct engine e[2];
@@ -94,7 +94,7 @@ Test(clock, nodes_do_not_drive_each_other_on)
 }
 
 /* One node with a wrong date must not take the others along. */
-Test(clock, a_record_from_the_far_future_is_refused_and_moves_no_clock)
+Test(hlc, a_record_from_the_far_future_is_refused_and_moves_no_clock)
 {
     static const struct {
         usec_t max;
@@ -130,7 +130,7 @@ Test(clock, a_record_from_the_far_future_is_refused_and_moves_no_clock)
 }
 
 /* flush_all on one node is flush_all on every node: one floor, whatever their clocks say. */
-Test(clock, a_flush_has_one_floor_on_all_nodes)
+Test(hlc, a_flush_has_one_floor_on_all_nodes)
 {
     struct store_config config = engine_config(8 << 20), fast = config;
     struct store_hit hit;
@@ -174,7 +174,7 @@ tell_flushes(struct engine *from, struct engine *to)
 }
 
 /* Who joins is told, by everybody, and maybe by somebody who is behind. */
-Test(clock, a_node_that_joins_flushes_when_the_others_do)
+Test(hlc, a_node_that_joins_flushes_when_the_others_do)
 {
     struct store_config config = engine_config(8 << 20), late = config;
     struct engine old, behind, new;
@@ -207,7 +207,7 @@ Test(clock, a_node_that_joins_flushes_when_the_others_do)
 }
 
 /* A flush by a node with a wrong date empties the others; they can go on writing to each other. */
-Test(clock, a_flush_from_the_far_future_moves_no_clock_further_than_is_allowed)
+Test(hlc, a_flush_from_the_far_future_moves_no_clock_further_than_is_allowed)
 {
     struct store_config config = engine_config(8 << 20);
     struct store_hit hit;
@@ -229,7 +229,7 @@ Test(clock, a_flush_from_the_far_future_moves_no_clock_further_than_is_allowed)
 
 /* A node of a cluster starts again with its clock an hour back.  What it had is not refused, and
  * what it writes is newer; when the clock is right again, nothing is left of it. */
-Test(clock, a_node_that_was_here_before_believes_itself)
+Test(hlc, restarted_node_trusts_its_own_versions)
 {
     struct store_config config = engine_config(8 << 20);
     struct engine e;
@@ -257,7 +257,7 @@ Test(clock, a_node_that_was_here_before_believes_itself)
     engine_fini(&e);
 }
 
-Test(clock, versions_rise_after_a_step_back_and_return_to_the_time_of_day)
+Test(hlc, versions_rise_after_a_step_back_and_return_to_the_time_of_day)
 {
     struct store_config config = engine_config(8 << 20);
     struct engine e;
@@ -275,7 +275,7 @@ Test(clock, versions_rise_after_a_step_back_and_return_to_the_time_of_day)
     engine_fini(&e);
 }
 
-Test(clock, delayed_flush_covers_writes_after_versions_jumped)
+Test(hlc, delayed_flush_covers_writes_after_versions_jumped)
 {
     for (int by_step = 0; by_step <= 1; by_step++) {
         struct store_config config = engine_config(8 << 20);

@@ -249,7 +249,7 @@ Test(memory, writes_go_on_while_the_limit_falls)
     engine_fini(&e);
 }
 
-Test(memory, most_items_is_a_limit_too)
+Test(memory, item_count_limit_is_enforced)
 {
     struct engine e;
     struct store_config config = engine_config(32 << 20);
@@ -318,7 +318,7 @@ hit_ratio(struct engine *e, int accesses, int keys, double skew, int scan_every)
  * holds) reaches 0.792 and 0.540 on the same two traces; the engine had 0.807 and 0.560 when this
  * was written.  A slip in the model, the ranks or the survey shows.
  */
-Test(memory, the_policy_keeps_what_is_wanted)
+Test(memory, eviction_keeps_popular_items)
 {
     struct store_config config = engine_config(4 << 20);
     struct engine e;
@@ -366,7 +366,7 @@ class_of(struct engine *e, const char *key)
 }
 
 /* temporary_ttl: who stores for a minute wants it for that minute. */
-Test(memory, items_of_a_short_life_outlast_the_others)
+Test(memory, short_lived_items_outlast_others)
 {
     struct engine e;
     struct store_config config = engine_config(4 << 20);
@@ -401,7 +401,7 @@ Test(memory, items_of_a_short_life_outlast_the_others)
 }
 
 /* They yield when there is nothing else, or a client that sets a ttl could stop all writes. */
-Test(memory, items_of_a_short_life_make_room_for_their_like)
+Test(memory, short_lived_items_evict_each_other)
 {
     struct engine e;
     struct store_config config = engine_config(4 << 20);

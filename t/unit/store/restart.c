@@ -11,7 +11,7 @@
 
 /* -- time ---------------------------------------------------------------------------------- */
 
-Test(keep, the_time_in_between_counts)
+Test(restart, downtime_counts_towards_expiry)
 {
     struct engine e;
     struct store_config config = file_config(file_new());
@@ -32,7 +32,7 @@ Test(keep, the_time_in_between_counts)
 }
 
 /* Somebody corrects the time of day while the node is down. */
-Test(keep, a_clock_that_goes_back_revives_nothing)
+Test(restart, a_clock_that_goes_back_revives_nothing)
 {
     struct engine e;
     struct store_config config = file_config(file_new());
@@ -51,7 +51,7 @@ Test(keep, a_clock_that_goes_back_revives_nothing)
     file_close(&e, true);
 }
 
-Test(keep, a_flush_holds_and_one_to_come_still_comes)
+Test(restart, past_and_pending_flushes_survive)
 {
     struct engine e;
     struct store_config config = file_config(file_new());
@@ -73,7 +73,7 @@ Test(keep, a_flush_holds_and_one_to_come_still_comes)
     file_close(&e, true);
 }
 
-Test(keep, deletions_are_remembered)
+Test(restart, deletions_are_remembered)
 {
     struct engine e;
     struct store_config config = file_config(file_new());
@@ -116,7 +116,7 @@ Test(keep, deletions_are_remembered)
         close(config.file);                                                                   \
     } while (0)
 
-Test(keep, other_settings_begin_empty)
+Test(restart, other_settings_begin_empty)
 {
     EXPECT_COLD(config.memory_limit *= 2, "was 8 MiB and is 16 MiB");
     EXPECT_COLD(config.item_size_max *= 2, "-I");
@@ -126,7 +126,7 @@ Test(keep, other_settings_begin_empty)
     EXPECT_COLD(config.memory_max = (size_t)64 << 40, "address space");
 }
 
-Test(keep, what_is_not_whole_begins_empty)
+Test(restart, incomplete_file_starts_empty)
 {
     EXPECT_COLD(file_write(config.file, 0, "something else", 14), "not written by");
     EXPECT_COLD(file_write(config.file, 2000, "damage", 6), "damaged");
@@ -134,7 +134,7 @@ Test(keep, what_is_not_whole_begins_empty)
     EXPECT_COLD(config.start += 9 * YEAR, "years old");
 }
 
-Test(keep, a_crash_begins_empty)
+Test(restart, a_crash_begins_empty)
 {
     struct engine e;
     struct store_config config = file_config(file_new());
@@ -152,7 +152,7 @@ Test(keep, a_crash_begins_empty)
 /* -- memory -------------------------------------------------------------------------------- */
 
 /* A write to memory that its file system has no room for would end the process. */
-Test(keep, a_full_file_system_is_a_full_store)
+Test(restart, a_full_file_system_is_a_full_store)
 {
     struct engine e;
     struct store_config config = file_config(file_new());
@@ -189,7 +189,7 @@ Test(keep, a_full_file_system_is_a_full_store)
     file_close(&e, true);
 }
 
-Test(keep, memory_taken_in_advance)
+Test(restart, memory_taken_in_advance)
 {
     struct engine e;
     struct store_config config = file_config(file_new());

@@ -6,7 +6,7 @@
 static const uint32_t sizes[] = { 0, 1, 7, 8, 100, 4095, 4096, 16000, 20000, 65536, VALUE };
 #define SIZES (sizeof sizes / sizeof *sizes)
 
-Test(adopt, items_of_all_sizes_come_back_with_all_their_fields)
+Test(restart_items, items_of_all_sizes_come_back_with_all_their_fields)
 {
     struct engine e;
     struct store_config config = file_config(file_new());
@@ -42,7 +42,7 @@ Test(adopt, items_of_all_sizes_come_back_with_all_their_fields)
     file_close(&e, true);
 }
 
-Test(adopt, a_cas_of_the_clients_own_and_marks_come_back)
+Test(restart_items, a_cas_of_the_clients_own_and_marks_come_back)
 {
     struct engine e;
     struct store_config config = file_config(file_new());
@@ -145,12 +145,12 @@ live(struct store_config config, uint64_t seed)
     file_close(&e, false);
 }
 
-Test(adopt, many_lives_of_evictions_and_moved_pages)
+Test(restart_items, survives_many_restarts_with_evictions_and_page_moves)
 {
     live(file_config(file_new()), 1);
 }
 
-Test(adopt, many_lives_with_memcacheds_classes)
+Test(restart_items, survives_many_restarts_with_memcached_classes)
 {
     struct store_config config = file_config(file_new());
 
@@ -245,7 +245,7 @@ check_held(struct engine *e, unsigned damaged)
 }
 
 /* No damage may end the process, then or when the store is used, evicts and moves pages. */
-Test(adopt, a_damaged_file_does_no_harm, .timeout = 300)
+Test(restart_items, a_damaged_file_does_no_harm, .timeout = 300)
 {
     static uint32_t size[KEYS];
     const struct store_config whole = held_file();
@@ -287,7 +287,7 @@ file_find(int fd, const char *key, char **map, size_t *ret_size)
 }
 
 /* The chunk of an old item that damage made look linked: the newer one counts, wherever it lies. */
-Test(adopt, of_two_items_with_one_key_the_newer_stays)
+Test(restart_items, of_two_items_with_one_key_the_newer_stays)
 {
     for (int newer_first = 0; newer_first < 2; newer_first++) {
         struct store_config config = file_config(file_new());

@@ -54,7 +54,7 @@ is_moving(struct engine *e)
 }
 
 /* "slabs reassign": what lives in the page moves on, and the page is where it was wanted. */
-Test(balance, a_page_goes_from_class_to_class_and_its_items_stay)
+Test(slab_automove, a_page_goes_from_class_to_class_and_its_items_stay)
 {
     struct engine e;
     const struct store_config config = classic(64 << 20);
@@ -91,7 +91,7 @@ Test(balance, a_page_goes_from_class_to_class_and_its_items_stay)
 }
 
 /* Class 0 is the pool: pages wait there for the first class that grows. */
-Test(balance, a_page_goes_to_the_pool_and_back)
+Test(slab_automove, a_page_goes_to_the_pool_and_back)
 {
     struct engine e;
     const struct store_config config = classic(64 << 20);
@@ -123,7 +123,7 @@ Test(balance, a_page_goes_to_the_pool_and_back)
     engine_fini(&e);
 }
 
-Test(balance, requests_that_make_no_sense_are_refused)
+Test(slab_automove, invalid_requests_are_refused)
 {
     struct engine e;
     struct store_config config = classic(64 << 20);
@@ -146,7 +146,7 @@ Test(balance, requests_that_make_no_sense_are_refused)
 }
 
 /* A value that is being sent stays where it is; the operator sees why nothing moved. */
-Test(balance, a_page_that_does_not_empty_is_given_up)
+Test(slab_automove, a_page_that_does_not_empty_is_given_up)
 {
     struct engine e;
     struct store_config config = classic(64 << 20);
@@ -180,7 +180,7 @@ Test(balance, a_page_that_does_not_empty_is_given_up)
 }
 
 /* Who watches sees a page begin to move and arrive. */
-Test(balance, a_move_is_two_events)
+Test(slab_automove, a_move_is_two_events)
 {
     struct engine e;
     const struct store_config config = classic(64 << 20);
@@ -217,7 +217,7 @@ shift(struct engine *e, int seconds, int *n)
 }
 
 /* "slabs automove" at run time: off is off at once, on again goes on, a window makes it wait. */
-Test(balance, the_rebalancer_obeys_while_it_runs)
+Test(slab_automove, the_rebalancer_obeys_while_it_runs)
 {
     struct engine e;
     struct store_config config = engine_config(16 << 20);
@@ -245,7 +245,7 @@ Test(balance, the_rebalancer_obeys_while_it_runs)
 }
 
 /* automove=2: also between classes whose ages are alike. */
-Test(balance, the_eager_rebalancer_asks_for_no_gap)
+Test(slab_automove, the_eager_rebalancer_asks_for_no_gap)
 {
     struct engine e;
     struct store_config config = engine_config(16 << 20);
@@ -275,7 +275,7 @@ Test(balance, the_eager_rebalancer_asks_for_no_gap)
 }
 
 /* Pages are not worth moving for chance: each costs items. */
-Test(balance, sizes_that_stay_leave_pages_where_they_are)
+Test(slab_automove, sizes_that_stay_leave_pages_where_they_are)
 {
     struct engine e;
     const struct store_config config = engine_config(16 << 20);
@@ -306,7 +306,7 @@ Test(balance, sizes_that_stay_leave_pages_where_they_are)
 }
 
 /* Whoever loses a page loses what it wants least, and not what happens to lie there. */
-Test(balance, what_was_hit_outlives_its_page)
+Test(slab_automove, accessed_items_survive_a_page_move)
 {
     struct engine e;
     struct store_config config = engine_config(4 << 20);
@@ -339,7 +339,7 @@ Test(balance, what_was_hit_outlives_its_page)
 
 /* What lies in a page that is being cleared is no use to who needs a chunk, even if all that the
  * survey has to offer for a while lies there. */
-Test(balance, writes_find_room_beside_a_page_that_is_cleared)
+Test(slab_automove, writes_find_room_beside_a_page_that_is_cleared)
 {
     struct engine e;
     struct store_config config = engine_config(8 << 20);
@@ -361,7 +361,7 @@ Test(balance, writes_find_room_beside_a_page_that_is_cleared)
 }
 
 /* memcached's classes have a page each, whatever -m says; what goes above it is given back. */
-Test(balance, a_classic_class_always_gets_its_first_page)
+Test(slab_automove, a_classic_class_always_gets_its_first_page)
 {
     struct engine e;
     struct store_config config = classic(4 << 20);

@@ -3,7 +3,7 @@
 #include "store/store_admin.h"
 #include "store/store_replication.h"
 
-Test(store, what_is_set_is_found_with_all_its_fields)
+Test(store, stored_item_is_found_with_all_fields)
 {
     struct engine e;
     struct store_hit hit;

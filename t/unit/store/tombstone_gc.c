@@ -33,7 +33,7 @@ history(const char *key, unsigned n, uint64_t base)
 
 /* Writes and deletes of many keys arrive in any order and more than once, where memory is short for
  * all of them: a client may miss a value, but never see one that was replaced or deleted. */
-Test(purge, what_was_replaced_or_deleted_never_comes_back)
+Test(tombstone_gc, replaced_or_deleted_values_never_reappear)
 {
     const struct store_config config = replica_config();
     static unsigned newest[KEYS];
@@ -89,7 +89,7 @@ delete_many(struct engine *e)
 }
 
 /* An application that deletes all the time does not fill the cache with what is not there. */
-Test(purge, deletes_take_their_share_of_memory_and_no_more)
+Test(tombstone_gc, deletes_take_their_share_of_memory_and_no_more)
 {
     struct store_config config = replica_config();
     struct engine e;
@@ -113,7 +113,7 @@ Test(purge, deletes_take_their_share_of_memory_and_no_more)
 
 /* A node that joins gets old records while others are being deleted: only what may really be out of
  * date is refused. */
-Test(purge, what_is_known_to_be_current_is_taken)
+Test(tombstone_gc, record_known_to_be_current_is_accepted)
 {
     static const struct {
         unsigned life;
@@ -144,7 +144,7 @@ Test(purge, what_is_known_to_be_current_is_taken)
 }
 
 /* A value was on its way and broke off: nothing older may be seen, until it is sent again. */
-Test(purge, what_could_not_be_had_outdates_what_was_before)
+Test(tombstone_gc, broken_transfer_drops_only_older_versions)
 {
     const struct store_config config = replica_config();
     struct slice key = SLICE("k");
@@ -179,7 +179,7 @@ note_as_of(void *arg, const struct store_record *r, uint8_t class_id)
 }
 
 /* What a scan says of a record holds: whoever writes the key later gets a higher version. */
-Test(purge, a_scan_says_up_to_when_it_would_have_seen_newer_records)
+Test(tombstone_gc, a_scan_says_up_to_when_it_would_have_seen_newer_records)
 {
     const struct store_config config = replica_config();
     uint64_t as_of = 0, cursor = 0;
@@ -218,7 +218,7 @@ upkeep(struct engine *e, bool keep, double seconds)
     (void)store_tick(e->ctx, 100);
 }
 
-Test(purge, kept_deletion_outlives_its_time_and_leaves_a_floor)
+Test(tombstone_gc, kept_deletion_outlives_its_time_and_leaves_a_floor)
 {
     const struct store_config config = replica_config();
     struct engine e;
@@ -235,7 +235,7 @@ Test(purge, kept_deletion_outlives_its_time_and_leaves_a_floor)
     engine_fini(&e);
 }
 
-Test(purge, oldest_kept_deletions_go_beyond_two_percent_of_memory)
+Test(tombstone_gc, oldest_kept_deletions_go_beyond_two_percent_of_memory)
 {
     enum { COUNT = 2000 };
     const struct store_config config = replica_config();

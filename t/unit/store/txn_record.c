@@ -53,7 +53,7 @@ do_to(struct engine *e, struct store_txn *t, enum deed deed)
 }
 
 /* A replica that is told of each change, and of nothing else, shows what the first node shows. */
-Test(effect, what_changes_a_key_is_told_and_makes_a_copy_equal)
+Test(txn_record, each_change_yields_a_record_that_syncs_a_replica)
 {
     static const struct {
         enum deed deed;
@@ -112,7 +112,7 @@ Test(effect, what_changes_a_key_is_told_and_makes_a_copy_equal)
 }
 
 /* What is called plain is told in full by the few fields of that; a new short value is. */
-Test(effect, what_is_plain_has_nothing_else_to_tell)
+Test(txn_record, plain_record_is_complete)
 {
     const struct store_config config = engine_config(8 << 20);
     static const char *const names[] = { "plain", "flags", "expires", "long" };
@@ -150,7 +150,7 @@ Test(effect, what_is_plain_has_nothing_else_to_tell)
 }
 
 /* A large value is not copied while its bucket is locked; who sends it may take its time. */
-Test(effect, a_large_value_is_pinned_until_it_is_given_back)
+Test(txn_record, a_large_value_is_pinned_until_it_is_given_back)
 {
     const struct store_config config = engine_config(8 << 20);
     static char large[50000];
@@ -181,7 +181,7 @@ Test(effect, a_large_value_is_pinned_until_it_is_given_back)
 }
 
 /* Nothing may stay of a key elsewhere because there was no room here to remember its end. */
-Test(effect, a_removal_has_a_version_even_if_nothing_remembers_it)
+Test(txn_record, a_removal_has_a_version_even_if_nothing_remembers_it)
 {
     struct store_record r, again;
     struct store_txn t;
@@ -206,7 +206,7 @@ Test(effect, a_removal_has_a_version_even_if_nothing_remembers_it)
 
 /* A delete of what this node has lost still reaches the copies, and costs those nothing that have
  * none. */
-Test(effect, an_absence_removes_older_copies_and_leaves_nothing_elsewhere)
+Test(txn_record, an_absence_removes_older_copies_and_leaves_nothing_elsewhere)
 {
     struct store_config config = engine_config(8 << 20);
     struct store_record absent, r;

@@ -74,7 +74,7 @@ drop_all(struct engine *e)
     }
 }
 
-Test(doubt, nobody_sees_it_until_it_is_confirmed)
+Test(verify, unverified_record_is_hidden)
 {
     const struct store_config config = replica_config();
     static char text[LONG];
@@ -116,7 +116,7 @@ Test(doubt, nobody_sees_it_until_it_is_confirmed)
     engine_fini(&e);
 }
 
-Test(doubt, drop_removes_only_unverified_records)
+Test(verify, drop_removes_only_unverified_records)
 {
     const struct store_config config = replica_config();
     struct engine e;
@@ -139,7 +139,7 @@ Test(doubt, drop_removes_only_unverified_records)
     engine_fini(&e);
 }
 
-Test(doubt, a_client_writes_and_deletes_as_if_it_were_not_there)
+Test(verify, writes_and_deletes_ignore_unverified_records)
 {
     const struct store_config config = replica_config();
     struct store_record r;
@@ -162,7 +162,7 @@ Test(doubt, a_client_writes_and_deletes_as_if_it_were_not_there)
 }
 
 /* What was changed since under the same version is another state of it. */
-Test(doubt, it_is_the_whole_state_that_is_confirmed)
+Test(verify, verification_compares_the_full_state)
 {
     const struct store_config config = replica_config();
     struct store_hit hit;
@@ -188,7 +188,7 @@ Test(doubt, it_is_the_whole_state_that_is_confirmed)
 
 /* It was on its way when the node began to doubt, and is older than what that had: another record
  * or a deletion. */
-Test(doubt, what_is_older_still_does_not_take_its_place)
+Test(verify, older_record_does_not_replace_an_unverified_one)
 {
     const struct store_config config = replica_config();
     struct store_hit hit;
@@ -218,7 +218,7 @@ Test(doubt, what_is_older_still_does_not_take_its_place)
     engine_fini(&e);
 }
 
-Test(doubt, record_is_revived_unless_another_node_may_have_lost_a_newer_one)
+Test(verify, record_is_revived_unless_another_node_may_have_lost_a_newer_one)
 {
     static const struct {
         int floor, as_of; /* versions, relative to the record's */
@@ -252,7 +252,7 @@ Test(doubt, record_is_revived_unless_another_node_may_have_lost_a_newer_one)
     }
 }
 
-Test(doubt, revived_deletion_stays_a_deletion)
+Test(verify, revived_deletion_stays_a_deletion)
 {
     const struct store_config config = replica_config();
     struct store_record old = { .key = SLICE("k") };
@@ -274,7 +274,7 @@ Test(doubt, revived_deletion_stays_a_deletion)
 }
 
 /* Memory that is short is taken from what may be old. */
-Test(doubt, it_is_evicted_before_others)
+Test(verify, unverified_record_is_evicted_first)
 {
     struct store_config config = replica_config();
     static char text[1000];
@@ -344,7 +344,7 @@ same_answer(struct engine *one, struct engine *two, const char *key, unsigned st
     cr_assert(a.expires == b.expires && a.stale == b.stale, "step %u", step);
 }
 
-Test(doubt, unverified_record_counts_as_absent_except_for_older_versions)
+Test(verify, unverified_record_counts_as_absent_except_for_older_versions)
 {
     const struct store_config config = replica_config();
     struct engine one, two;

@@ -31,7 +31,7 @@ line_parse(char *line, struct compare_options *s, struct err_detail *d)
 }
 
 /* Without --load there is one, of all options; a server may be one word or several. */
-Test(suite, one_load)
+Test(compare_options, one_load)
 {
     char line[] = "--depth 8 --rounds=7 --multi 3 --no-pin -- a_-t_1 -- b -t 2";
     struct compare_options s;
@@ -50,7 +50,7 @@ Test(suite, one_load)
 }
 
 /* What stands in front of the first --load holds for all; a load may say otherwise for itself. */
-Test(suite, options_of_all_and_of_one)
+Test(compare_options, options_of_all_and_of_one)
 {
     char line[] = "--depth 8 --load first_load --multi 3 --output csv --load second --depth 2 "
                   "--load third -- a -- b -- c";
@@ -73,7 +73,7 @@ Test(suite, options_of_all_and_of_one)
 }
 
 /* The complaint names what is wrong. */
-Test(suite, bad_lines)
+Test(compare_options, bad_lines)
 {
     static const struct {
         const char *line, *want;

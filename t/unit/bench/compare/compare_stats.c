@@ -6,7 +6,7 @@
 #include <math.h>
 
 /* The middle of an odd count, the mean of the two middle ones of an even count, in any order. */
-Test(figures, spread_is_found_in_any_order)
+Test(compare_stats, spread_is_found_in_any_order)
 {
     static const struct {
         double   values[5];
@@ -33,7 +33,7 @@ Test(figures, spread_is_found_in_any_order)
 }
 
 /* One round without a figure says that it is unknown, wherever it stands among the others. */
-Test(figures, unknown_spreads)
+Test(compare_stats, unknown_spreads)
 {
     for (unsigned i = 0; i < 3; i++) {
         double values[] = { 1, 2, 3 };
@@ -49,7 +49,7 @@ Test(figures, unknown_spreads)
  * Ratios are of the same round: a machine that was slow for one round of both servers
  * changes nothing, though it changes either server's own spread.
  */
-Test(figures, ratio_is_taken_round_by_round)
+Test(compare_stats, ratio_is_taken_round_by_round)
 {
     static const double rate[3][2] = { { 200, 100 }, { 20, 10 }, { 210, 100 } };
     struct compare_stats f;
@@ -72,7 +72,7 @@ Test(figures, ratio_is_taken_round_by_round)
 }
 
 /* Nothing is compared with what is unknown or zero. */
-Test(figures, no_ratio_without_both)
+Test(compare_stats, no_ratio_without_both)
 {
     struct compare_stats f;
 

@@ -18,7 +18,7 @@ cores_make(const char *digits)
 }
 
 /* Load threads first, but never all; numbers that are missing are not given out. */
-Test(cores, load_and_servers_share_none)
+Test(cpu_affinity, load_and_servers_share_none)
 {
     static const struct {
         const char *all;
@@ -47,7 +47,7 @@ Test(cores, load_and_servers_share_none)
 }
 
 /* One core cannot be divided. */
-Test(cores, one_core_is_shared)
+Test(cpu_affinity, one_core_is_shared)
 {
     struct cpu_affinity all = cores_make("3"), load, servers;
 
@@ -55,7 +55,7 @@ Test(cores, one_core_is_shared)
 }
 
 /* A machine with holes everywhere has more to say than fits: it is cut, not written past. */
-Test(cores, print_stays_within_its_room)
+Test(cpu_affinity, print_stays_within_its_room)
 {
     struct cpu_affinity c = { { false } };
     char text[12];
@@ -72,7 +72,7 @@ Test(cores, print_stays_within_its_room)
 }
 
 /* What is asked of the kernel is what it does. */
-Test(cores, staying_is_believed_by_the_kernel)
+Test(cpu_affinity, kernel_applies_the_affinity)
 {
     struct cpu_affinity all, one = { { false } }, now;
     unsigned first = 0;

@@ -19,7 +19,7 @@ begin(void)
     cr_assert(zero(int, incr_check_init(&c, 2)));
 }
 
-Test(counters, honest_answers_are_right)
+Test(incr_check, correct_replies_pass)
 {
     begin();
     for (uint64_t n = 1; n < 100; n++) {
@@ -30,7 +30,7 @@ Test(counters, honest_answers_are_right)
 }
 
 /* Answers to requests under way at a time may come in any order. */
-Test(counters, overtaking_is_right)
+Test(incr_check, reordered_replies_pass)
 {
     uint64_t floor[8];
 
@@ -46,7 +46,7 @@ Test(counters, overtaking_is_right)
     incr_check_fini(&c);
 }
 
-Test(counters, a_lost_increment_shows)
+Test(incr_check, a_lost_increment_shows)
 {
     begin();
     cr_expect(not(ask(0, 10)));
@@ -58,7 +58,7 @@ Test(counters, a_lost_increment_shows)
 }
 
 /* Two requests at a time that always overwrite each other: no answer is below one that was seen. */
-Test(counters, lost_increments_show_in_the_sum)
+Test(incr_check, lost_increments_show_in_the_sum)
 {
     int wrong = 0;
 
@@ -73,7 +73,7 @@ Test(counters, lost_increments_show_in_the_sum)
     incr_check_fini(&c);
 }
 
-Test(counters, an_increment_made_twice_shows)
+Test(incr_check, an_increment_made_twice_shows)
 {
     begin();
     cr_expect(not(ask(0, 10)));

@@ -27,7 +27,7 @@ parsed(const char *words)
     return !load_options_parse(argc, argv, &plan, &rest, &why) && rest == argc;
 }
 
-Test(plan, the_defaults_are_those_of_the_help)
+Test(load_options, the_defaults_are_those_of_the_help)
 {
     cr_assert(parsed(""));
     cr_expect(plan.connections == 50 && plan.threads == 1 && plan.depth == 1 && plan.multi == 1);
@@ -38,7 +38,7 @@ Test(plan, the_defaults_are_those_of_the_help)
     cr_expect(plan.prefill && !plan.verify && plan.requests == 0 && plan.rate == 0);
 }
 
-Test(plan, options_are_read)
+Test(load_options, options_are_read)
 {
     cr_assert(parsed("-s place --protocol meta --connections 7 --threads 2 --idle 9 --depth 3"),
               "%s", why.text);
@@ -56,7 +56,7 @@ Test(plan, options_are_read)
     cr_expect(plan.output == LOAD_OPTIONS_OUTPUT_JSON && plan.pid == 17);
 }
 
-Test(plan, shares_add_up_to_one)
+Test(load_options, shares_add_up_to_one)
 {
     cr_assert(parsed("--gets 70"));
     cr_expect(plan.share[VERB_GET] == 0.7);
@@ -66,7 +66,7 @@ Test(plan, shares_add_up_to_one)
     cr_expect(plan.share[VERB_INCR] == 0.25 && plan.share[VERB_DELETE] == 0);
 }
 
-Test(plan, requests_and_traces_last_as_long_as_they_do)
+Test(load_options, requests_and_traces_last_as_long_as_they_do)
 {
     cr_assert(parsed("--requests 10"));
     cr_expect(plan.requests == 10 && plan.duration == 0 && plan.warmup == 0);
@@ -79,7 +79,7 @@ Test(plan, requests_and_traces_last_as_long_as_they_do)
     cr_expect(plan.depth == 1 && plan.duration == 3 * USEC_PER_SEC);
 }
 
-Test(plan, what_makes_no_sense_is_refused_with_a_reason)
+Test(load_options, invalid_options_are_refused_with_a_reason)
 {
     static const char *const rows[] = {
         "--frob", "--seed", "--protocol x", "--connections 0", "--connections 20001",

@@ -5,7 +5,7 @@
 #include <math.h>
 
 /* A million steps on, an even pace is still where it must be. */
-Test(pace, an_even_one_does_not_drift)
+Test(pace, constant_pace_does_not_drift)
 {
     struct pace p;
     struct rng r;
@@ -20,7 +20,7 @@ Test(pace, an_even_one_does_not_drift)
 }
 
 /* Gaps of a Poisson process: mean and standard deviation are the interval. */
-Test(pace, a_random_one_has_the_rate)
+Test(pace, random_pace_has_the_given_rate)
 {
     enum { STEPS = 200000 };
     double sum = 0, squares = 0;

@@ -78,7 +78,7 @@ Test(pipeline, there_is_room_for_the_set_of_every_key)
     pipeline_fini(&p);
 }
 
-Test(pipeline, what_is_under_way_for_a_key_is_found)
+Test(pipeline, pending_request_is_found_by_key)
 {
     cr_assert(zero(int, pipeline_init(&p, 8, 1, true, true)));
     push(VERB_GET, 1)->fills = true;

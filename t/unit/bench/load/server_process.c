@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 /* It agrees with getrusage(), and counts what is less than /proc's 10 ms. */
-Test(process, cpu_time_is_exact)
+Test(server_process, cpu_time_is_exact)
 {
     struct err_detail d = { "" };
     usec_t user, system, before, after;
@@ -24,7 +24,7 @@ Test(process, cpu_time_is_exact)
 }
 
 /* Memory is resident when it is touched. */
-Test(process, memory_grows_as_it_is_used)
+Test(server_process, memory_grows_as_it_is_used)
 {
     static const size_t size = 64 << 20;
     struct err_detail d = { "" };
@@ -41,7 +41,7 @@ Test(process, memory_grows_as_it_is_used)
 }
 
 /* A process that is gone has neither, and the complaint says which process that was. */
-Test(process, nothing_is_known_of_the_dead)
+Test(server_process, exited_process_has_no_statistics)
 {
     struct err_detail d = { "" };
     pid_t pid = fork();
@@ -61,7 +61,7 @@ Test(process, nothing_is_known_of_the_dead)
 }
 
 /* How it ended, and its last words: the last five lines, whole or not. */
-Test(process, ends_are_described)
+Test(server_process, exit_statuses_are_described)
 {
     static const struct {
         const char *command, *end, *said;

@@ -18,7 +18,7 @@ out_is(const char *want, size_t len)
 
 static const struct slice two[] = { { "a", 1 }, { "bc", 2 } };
 
-Test(dialect, requests_of_the_text_protocol)
+Test(client_proto, requests_of_the_text_protocol)
 {
     cr_assert(client_proto_write_get(CLIENT_PROTO_TEXT, &out, two, 1));
     OUT_IS("get a\r\n");
@@ -33,7 +33,7 @@ Test(dialect, requests_of_the_text_protocol)
     buf_free(&out);
 }
 
-Test(dialect, requests_of_the_meta_protocol)
+Test(client_proto, requests_of_the_meta_protocol)
 {
     cr_assert(client_proto_write_get(CLIENT_PROTO_META, &out, two, 1));
     OUT_IS("mg a f v\r\n");
@@ -53,7 +53,7 @@ Test(dialect, requests_of_the_meta_protocol)
 #define ZERO4  "\0\0\0\0"
 #define OPAQUE_CAS ZERO4 ZERO4 ZERO4
 
-Test(dialect, requests_of_the_binary_protocol)
+Test(client_proto, requests_of_the_binary_protocol)
 {
     cr_assert(client_proto_write_get(CLIENT_PROTO_BINARY, &out, two, 1));
     OUT_IS("\x80\x00\0\1\0\0\0\0\0\0\0\1" OPAQUE_CAS "a");
@@ -71,7 +71,7 @@ Test(dialect, requests_of_the_binary_protocol)
     buf_free(&out);
 }
 
-Test(dialect, requests_of_redis)
+Test(client_proto, requests_of_redis)
 {
     cr_assert(client_proto_write_get(CLIENT_PROTO_RESP, &out, two, 1));
     OUT_IS("*2\r\n$3\r\nGET\r\n$1\r\na\r\n");
@@ -145,7 +145,7 @@ static const struct row rows[] = {
     ROW(RESP, INCR, false, ":17\r\n", NUMBER, true, 5),
 };
 
-Test(dialect, answers)
+Test(client_proto, answers)
 {
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         const struct row *r = &rows[i];
@@ -173,7 +173,7 @@ Test(dialect, answers)
 }
 
 /* TCP may cut anywhere: a prefix is never taken for an answer, nor for garbage. */
-Test(dialect, every_prefix_asks_for_more)
+Test(client_proto, every_prefix_asks_for_more)
 {
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         const struct row *r = &rows[i];
@@ -194,7 +194,7 @@ Test(dialect, every_prefix_asks_for_more)
     }
 }
 
-Test(dialect, garbage_is_no_answer)
+Test(client_proto, garbage_is_no_answer)
 {
     static char endless[CLIENT_PROTO_LINE_MAX + 1];
     static const struct row bad[] = {
@@ -238,7 +238,7 @@ Test(dialect, garbage_is_no_answer)
                  CLIENT_PROTO_LOST));
 }
 
-Test(dialect, names_are_read_back)
+Test(client_proto, names_are_read_back)
 {
     for (int i = 0; i < DIALECTS; i++) {
         enum client_proto d;

@@ -55,13 +55,13 @@ share_below(uint32_t n)
     return (double)below / DRAWS;
 }
 
-Test(dist, one_number_is_always_that)
+Test(distribution, constant_always_returns_its_value)
 {
     cr_assert(parsed("100"));
     cr_expect(eq(dbl, mean_of(100, 100), 100.0));
 }
 
-Test(dist, a_range_is_even_and_reaches_both_ends)
+Test(distribution, a_range_is_even_and_reaches_both_ends)
 {
     cr_assert(parsed("10-13"));
     cr_expect(lt(dbl, fabs(mean_of(10, 13) - 11.5), 0.02));
@@ -73,7 +73,7 @@ Test(dist, a_range_is_even_and_reaches_both_ends)
 }
 
 /* Half of a lognormal is below its median, 84.13 % below the median times e^sigma. */
-Test(dist, a_lognormal_has_its_quantiles)
+Test(distribution, a_lognormal_has_its_quantiles)
 {
     cr_assert(parsed("lognormal:200:1.2"));
     (void)mean_of(1, DISTRIBUTION_CAP);
@@ -85,7 +85,7 @@ Test(dist, a_lognormal_has_its_quantiles)
     cr_expect(gt(dbl, share_below(301), 0.999));
 }
 
-Test(dist, a_geometric_has_its_mean)
+Test(distribution, a_geometric_has_its_mean)
 {
     cr_assert(parsed("geometric:20"));
     cr_expect(lt(dbl, fabs(mean_of(1, DISTRIBUTION_CAP) - 20), 0.2));
@@ -94,7 +94,7 @@ Test(dist, a_geometric_has_its_mean)
     cr_expect(eq(dbl, mean_of(1, 1), 1.0));
 }
 
-Test(dist, a_list_has_its_weights)
+Test(distribution, a_list_has_its_weights)
 {
     cr_assert(parsed("32:50,1024:40,4096-4099:10"));
     (void)mean_of(32, 4099);
@@ -103,7 +103,7 @@ Test(dist, a_list_has_its_weights)
     cr_expect(lt(dbl, fabs(share_below(4098) - 0.95), 0.01));
 }
 
-Test(dist, what_is_no_distribution_is_refused)
+Test(distribution, invalid_distribution_is_refused)
 {
     static const char *const rows[] = {
         "",           "-",           "x",           "0",          "1048577",    "5-",

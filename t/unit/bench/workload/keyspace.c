@@ -25,7 +25,7 @@ text_compare(const void *a, const void *b)
 }
 
 /* Names of all lengths are of all keys different, and those of counters are others. */
-Test(keys, names_are_unique)
+Test(keyspace, names_are_unique)
 {
     enum { COUNT = 20000 };
     char (*names)[KEYSPACE_NAME_MAX + 1] = calloc(COUNT + 10, sizeof *names);
@@ -53,7 +53,7 @@ Test(keys, names_are_unique)
     free(names);
 }
 
-Test(keys, the_shortest_names_hold_all_numbers)
+Test(keyspace, the_shortest_names_hold_all_numbers)
 {
     static const struct {
         uint64_t count;
@@ -69,7 +69,7 @@ Test(keys, the_shortest_names_hold_all_numbers)
 }
 
 /* What verification rests on: another key, another length, another seed: other bytes. */
-Test(keys, values_follow_from_key_and_length)
+Test(keyspace, values_follow_from_key_and_length)
 {
     struct slice a, b;
     char before[100];
@@ -94,7 +94,7 @@ Test(keys, values_follow_from_key_and_length)
 }
 
 /* All of a value lies within the pattern, whatever its length: the sanitizer sees it. */
-Test(keys, the_longest_values_are_inside)
+Test(keyspace, the_longest_values_are_inside)
 {
     unsigned sum = 0;
 
@@ -110,7 +110,7 @@ Test(keys, the_longest_values_are_inside)
     keyspace_fini(&keys);
 }
 
-Test(keys, choices_are_even_or_zipf)
+Test(keyspace, choices_are_even_or_zipf)
 {
     static int seen[1000];
     struct rng r;
@@ -142,7 +142,7 @@ Test(keys, choices_are_even_or_zipf)
     keyspace_fini(&keys);
 }
 
-Test(keys, flags_are_there_if_wanted)
+Test(keyspace, flags_are_there_if_wanted)
 {
     begin(1000, "24", "10", 0);
     cr_expect(zero(u32, keyspace_flags(&keys, 7)));

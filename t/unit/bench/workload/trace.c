@@ -145,7 +145,7 @@ Test(trace, a_table_is_read_as_people_save_it)
     }
 }
 
-Test(trace, a_request_that_is_made_several_times_is_given_as_often)
+Test(trace, repeat_count_repeats_the_request)
 {
     struct err_detail d;
     struct trace_record r;
@@ -163,7 +163,7 @@ Test(trace, a_request_that_is_made_several_times_is_given_as_often)
     trace_close(t);
 }
 
-Test(trace, what_is_no_text_is_named)
+Test(trace, binary_input_is_reported)
 {
     static const char *const rows[][2] = {
         { "\xff\xfek", "UTF-16" }, { "\x28\xb5\x2f\xfd...", "unzstd" },
@@ -193,7 +193,7 @@ Test(trace, a_line_without_end_is_not_read_for_ever)
     free(text);
 }
 
-Test(trace, what_is_no_file_is_refused)
+Test(trace, non_file_is_refused)
 {
     struct err_detail d;
     struct trace *t;

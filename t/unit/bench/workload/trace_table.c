@@ -107,7 +107,7 @@ Test(trace_table, numbers_are_read_as_programs_write_them)
     CHECK_ALL(rows);
 }
 
-Test(trace_table, what_is_wrong_is_named_by_its_column)
+Test(trace_table, error_names_its_column)
 {
     static const struct table_row rows[] = {
         { "a time", NAMES, "x,k,1,get,0", "column 1 (time): expected seconds" },

@@ -36,7 +36,7 @@ check_shares(double exponent, uint64_t count)
     }
 }
 
-Test(zipf, ranks_come_as_often_as_their_power_says)
+Test(zipf, rank_frequencies_follow_the_power_law)
 {
     static const double rows[] = { 0.2, 0.99, 1, 1.01, 1.5, 3 };
 
@@ -46,7 +46,7 @@ Test(zipf, ranks_come_as_often_as_their_power_says)
     }
 }
 
-Test(zipf, one_of_one_is_always_the_first)
+Test(zipf, single_rank_is_always_drawn)
 {
     struct zipf z;
     struct rng r;

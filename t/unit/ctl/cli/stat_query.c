@@ -25,7 +25,7 @@ expect_json(const char *rows, const char *want)
     buf_free(&out);
 }
 
-Test(rows, find_what_a_node_says)
+Test(stat_query, finds_the_stats_of_a_node)
 {
     struct slice rows = SLICE(cluster);
 
@@ -37,7 +37,7 @@ Test(rows, find_what_a_node_says)
     cr_expect(eq(sz, stat_rows_find_of(rows, SLICE("0123"), "state").len, 0), "part of an id");
 }
 
-Test(rows, list_the_members)
+Test(stat_query, list_the_members)
 {
     struct slice rest = SLICE(cluster), id, client;
 
@@ -49,7 +49,7 @@ Test(rows, list_the_members)
 }
 
 /* Programs read what HTTP says, and what we say, alike. */
-Test(rows, become_json)
+Test(stat_query, become_json)
 {
     expect_json("", "{}");
     expect_json("STAT a 1\r\nSTAT b 0.25\r\nSTAT c yes\r\nSTAT d no\r\nSTAT e -\r\nSTAT f\r\nSTAT "
@@ -64,7 +64,7 @@ Test(rows, become_json)
 }
 
 /* A server may say anything. */
-Test(rows, of_a_strange_server_are_json_too)
+Test(stat_query, stats_of_a_foreign_server_become_json)
 {
     expect_json("STAT a:b:c:d:e:f:g 1\r\n", "{\"a\":{\"b\":{\"c\":{\"d:e:f:g\":1}}}}");
     expect_json("STAT :: 1\r\n", "{\"\":{\"\":{\"\":1}}}");

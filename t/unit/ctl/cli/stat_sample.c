@@ -12,7 +12,7 @@ sample_of(usec_t when, const char *stats, const char *latency)
     return s;
 }
 
-Test(sample, counts_all_commands_for_keys)
+Test(stat_sample, counts_all_commands_for_keys)
 {
     struct stat_sample s =
         sample_of(1,
@@ -25,7 +25,7 @@ Test(sample, counts_all_commands_for_keys)
     cr_expect(eq(u64, s.items, 3));
 }
 
-Test(sample, tells_a_rate)
+Test(stat_sample, computes_a_rate)
 {
     struct stat_sample a = { .when = 1000000 }, b = { .when = 3000000 };
 
@@ -35,7 +35,7 @@ Test(sample, tells_a_rate)
 }
 
 /* Kinds are added up, and only what came since the last look counts. */
-Test(sample, tells_how_long_most_commands_take)
+Test(stat_sample, computes_a_latency_percentile)
 {
     struct stat_sample a = sample_of(
         1, "",
@@ -55,7 +55,7 @@ Test(sample, tells_how_long_most_commands_take)
     cr_expect(lt(dbl, stat_sample_quantile(&b, &a, 0.99), 0), "the node began anew");
 }
 
-Test(sample, says_the_last_bound_of_what_took_longer)
+Test(stat_sample, overflow_reports_the_last_bucket_bound)
 {
     struct stat_sample a = { .when = 1 };
     struct stat_sample b =
@@ -65,7 +65,7 @@ Test(sample, says_the_last_bound_of_what_took_longer)
 }
 
 /* More bounds than there is room for are left out; order does not matter. */
-Test(sample, takes_any_bounds)
+Test(stat_sample, takes_any_bounds)
 {
     char text[4096] = "";
     struct stat_sample a = { .when = 1 }, b;

@@ -24,7 +24,7 @@ table_make(void)
     return t;
 }
 
-Test(table, is_read_by_people)
+Test(text_table, prints_human_readable_output)
 {
     struct text_table t = table_make();
     struct buf out = { 0 };
@@ -39,7 +39,7 @@ Test(table, is_read_by_people)
     text_table_free(&t);
 }
 
-Test(table, is_read_by_programs)
+Test(text_table, prints_machine_readable_output)
 {
     struct text_table t = table_make();
     struct buf out = { 0 };
@@ -56,7 +56,7 @@ Test(table, is_read_by_programs)
     text_table_free(&t);
 }
 
-Test(table, is_sorted_as_people_count)
+Test(text_table, sorts_in_natural_order)
 {
     static const struct text_table_column two[] = { { "A", "a", TEXT_TABLE_TEXT },
                                                     { "B", "b", TEXT_TABLE_TEXT } };
@@ -75,7 +75,7 @@ Test(table, is_sorted_as_people_count)
 }
 
 /* Without rows there is nothing to say; programs still get a list. */
-Test(table, may_be_empty)
+Test(text_table, may_be_empty)
 {
     struct text_table t = TABLE(columns);
     struct buf out = { 0 };
@@ -90,7 +90,7 @@ Test(table, may_be_empty)
 }
 
 /* Bytes of a server must not steer the terminal. */
-Test(table, shows_no_control_characters)
+Test(text_table, shows_no_control_characters)
 {
     struct text_table t = TABLE(columns);
     struct buf out = { 0 };

@@ -53,7 +53,7 @@ teardown(void)
     authority_free(authority);
 }
 
-TestSuite(certs, .init = setup, .fini = teardown, .timeout = 30);
+TestSuite(client_certs, .init = setup, .fini = teardown, .timeout = 30);
 
 /* How many days the certificate is good for, as monitoring sees it. */
 static int64_t
@@ -64,7 +64,7 @@ days_left(void)
     return (ends - clock_now() / USEC_PER_SEC + 43200) / 86400;
 }
 
-Test(certs, their_end_is_a_figure)
+Test(client_certs, expiry_is_a_metric)
 {
     struct authority_wish wish = { .name = "long", .days = 700 };
     struct err_detail d = { "" };
@@ -86,7 +86,7 @@ shown(void)
 }
 
 /* A client that asks again and again costs nothing, and ends nobody's session. */
-Test(certs, the_same_files_are_not_read_again)
+Test(client_certs, the_same_files_are_not_read_again)
 {
     const struct tls_context *first = shown();
     struct err_detail d = { "" };
@@ -101,7 +101,7 @@ Test(certs, the_same_files_are_not_read_again)
 }
 
 /* ... but the operator's word is enough: he may want new keys for sessions. */
-Test(certs, a_reload_reads_them)
+Test(client_certs, a_reload_reads_them)
 {
     const struct tls_context *first = shown();
 
@@ -110,7 +110,7 @@ Test(certs, a_reload_reads_them)
 }
 
 /* Each time it is said what is wrong, until that is mended; what was in force stays so. */
-Test(certs, files_of_no_use)
+Test(client_certs, unusable_files_are_refused)
 {
     const struct tls_context *first = shown();
     struct err_detail d = { "" };

@@ -168,7 +168,7 @@ Test(seeds, a_file_is_read_again)
 }
 
 /* A name that cannot be resolved for a moment is no reason to forget its nodes. */
-Test(seeds, failures_forget_nobody)
+Test(seeds, failed_lookup_keeps_known_seeds)
 {
     char list[128], path[96];
     struct seeds *s;
@@ -281,7 +281,7 @@ Test(place, text_and_back)
 }
 
 /* What we are called by who is reached over the loopback. */
-Test(place, towards_the_loopback)
+Test(place, local_address_towards_loopback_is_loopback)
 {
     struct cluster_addr there, a;
     char text[NODE_ADDR_TEXT_MAX];

@@ -34,7 +34,7 @@ teardown(void)
     }
 }
 
-TestSuite(http_crowd, .init = setup, .fini = teardown);
+TestSuite(http_conns, .init = setup, .fini = teardown);
 
 /* Visitor i comes from that host at the time i + 1. */
 static void
@@ -64,7 +64,7 @@ gone(void)
     return n;
 }
 
-Test(http_crowd, the_oldest_makes_room)
+Test(http_conns, oldest_connection_is_evicted)
 {
     for (int i = 0; i < HTTP_CONNECTIONS_MAX; i++) {
         enter(i, 1);
@@ -84,7 +84,7 @@ Test(http_crowd, the_oldest_makes_room)
     cr_expect(eq(i64, crowd.sent_away, 2));
 }
 
-Test(http_crowd, whose_address_has_most_goes_first)
+Test(http_conns, busiest_address_is_evicted_first)
 {
     for (int i = 0; i < 4; i++) {
         enter(i, 1);
@@ -97,7 +97,7 @@ Test(http_crowd, whose_address_has_most_goes_first)
     }
 }
 
-Test(http_crowd, who_is_answered_stays)
+Test(http_conns, connection_being_served_is_not_evicted)
 {
     for (int i = 0; i < HTTP_CONNECTIONS_MAX; i++) {
         enter(i, 1);

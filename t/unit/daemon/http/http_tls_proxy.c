@@ -57,7 +57,7 @@ teardown(void)
     tls_context_free(contexts[1]);
 }
 
-TestSuite(http_relay, .init = setup, .fini = teardown, .timeout = 60);
+TestSuite(http_tls_proxy, .init = setup, .fini = teardown, .timeout = 60);
 
 static void
 wait_for(int fd, short events)
@@ -126,7 +126,7 @@ expect_count(unsigned most)
     cr_expect(le(uint, count(), most));
 }
 
-Test(http_relay, both_are_heard)
+Test(http_tls_proxy, data_flows_in_both_directions)
 {
     char got[8] = "";
     struct iovec question = { "ping", 4 };
@@ -144,7 +144,7 @@ Test(http_relay, both_are_heard)
 }
 
 /* What comes for a server that is gone lies in the relay's TLS: nobody reads it any more. */
-Test(http_relay, a_client_that_talks_and_does_not_listen)
+Test(http_tls_proxy, client_that_never_reads_times_out)
 {
     struct channel c;
     int server;
@@ -158,7 +158,7 @@ Test(http_relay, a_client_that_talks_and_does_not_listen)
 }
 
 /* A client that is gone is not looked at again and again while the server does not read. */
-Test(http_relay, a_client_that_is_gone)
+Test(http_tls_proxy, disconnected_client_is_released)
 {
     int server;
     struct channel c = begin(&server);
@@ -173,7 +173,7 @@ Test(http_relay, a_client_that_is_gone)
 }
 
 /* Who takes his time over the last words does so until too many others do. */
-Test(http_relay, many_who_take_their_time)
+Test(http_tls_proxy, slow_closing_clients_are_limited)
 {
     enum { MANY = HTTP_PARTING_MAX + 4 };
     struct channel c[MANY];
@@ -203,7 +203,7 @@ take_slowly(void *arg)
 }
 
 /* ... or until the node ends. */
-Test(http_relay, one_who_takes_his_time)
+Test(http_tls_proxy, slow_client_does_not_delay_shutdown)
 {
     usec_t begun = clock_now();
     pthread_t id;

@@ -223,7 +223,7 @@ teardown_keys(void)
     peer_auth_close(trusted[1].trust);
 }
 
-TestSuite(talks, .init = setup, .fini = teardown, .timeout = 60);
+TestSuite(cluster_conns, .init = setup, .fini = teardown, .timeout = 60);
 
 /* Turns the loop until *what is count, and both sides have come to rest. */
 static void
@@ -240,7 +240,7 @@ until(const unsigned *what, unsigned count)
 
 /* -- between nodes ----------------------------------------------------------------------------- */
 
-Test(talks, a_probe_is_answered)
+Test(cluster_conns, a_probe_is_answered)
 {
     cluster_conns_call(&a.talks, PEER_PROBE, &b.addr, 2);
     until(&a.ended, 1);
@@ -251,14 +251,14 @@ Test(talks, a_probe_is_answered)
 }
 
 /* Another node at that address is not the one that was asked for: that one may well be dead. */
-Test(talks, a_probe_is_for_one)
+Test(cluster_conns, probe_rejects_another_node_at_the_address)
 {
     cluster_conns_call(&a.talks, PEER_PROBE, &b.addr, 3);
     until(&a.ended, 1);
     cr_expect(eq(int, a.result.end, CLUSTER_CONNS_STRANGER));
 }
 
-Test(talks, states_are_exchanged)
+Test(cluster_conns, states_are_exchanged)
 {
     static const size_t size[] = { 1, 100, 65536, STATE };
 
@@ -280,7 +280,7 @@ Test(talks, states_are_exchanged)
 }
 
 /* An answer may lead to a call to the same place at once. */
-Test(talks, again_at_once)
+Test(cluster_conns, reply_may_trigger_another_call)
 {
     a.again = 2;
     cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
@@ -291,7 +291,7 @@ Test(talks, again_at_once)
 }
 
 /* One of a kind to one place: who is slow is not asked ever more. */
-Test(talks, not_twice_at_once)
+Test(cluster_conns, duplicate_calls_are_merged)
 {
     for (int i = 0; i < 10; i++) {
         cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
@@ -301,7 +301,7 @@ Test(talks, not_twice_at_once)
     cr_expect(eq(uint, b.synced, 1));
 }
 
-Test(talks, refusals)
+Test(cluster_conns, refusals)
 {
     static const struct { uint16_t label; uint8_t version; node_id id; enum peer_verdict want; }
     row[] = {
@@ -324,7 +324,7 @@ Test(talks, refusals)
     cr_expect(zero(uint, b.synced));
 }
 
-Test(talks, nobody_there)
+Test(cluster_conns, nobody_there)
 {
     listener_close(&b.listener);
     cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
@@ -334,7 +334,7 @@ Test(talks, nobody_there)
 }
 
 /* Whoever takes the connection and says nothing must not hold it for ever. */
-Test(talks, silence_ends)
+Test(cluster_conns, silence_ends)
 {
     listener_pause(&b.listener); /* the kernel accepts all the same */
     a.talks.patience = 50 * USEC_PER_MSEC;
@@ -390,7 +390,7 @@ hello_of(node_id from, enum peer_purpose purpose, char out[PEER_HELLO])
 }
 
 /* What stands behind the greeting of a data link belongs to the worker that gets it. */
-Test(talks, a_data_link_is_handed_on)
+Test(cluster_conns, a_data_link_is_handed_on)
 {
     char hello[PEER_HELLO], got[PEER_HELLO + 1];
     int fd = visit(&a);
@@ -422,7 +422,7 @@ Test(talks, a_data_link_is_handed_on)
 }
 
 /* A client's command, a length that nobody has memory for, half a greeting: closed, counted. */
-Test(talks, strangers)
+Test(cluster_conns, strangers)
 {
     char hello[PEER_HELLO + 4];
     int fd;
@@ -456,7 +456,7 @@ Test(talks, strangers)
 }
 
 /* Who only connects takes one of a few places, only for a while, and keeps nobody out. */
-Test(talks, a_crowd_waits_in_vain)
+Test(cluster_conns, idle_connections_time_out_and_block_no_peer)
 {
     int fd[CLUSTER_CONNS_MAX + 20];
 
@@ -491,7 +491,7 @@ Test(talks, a_crowd_waits_in_vain)
 }
 
 /* A crowd of strangers, each with most of a large state, does not take the memory. */
-Test(talks, a_crowd_brings_much)
+Test(cluster_conns, partial_states_use_limited_memory)
 {
     enum { CROWD = 12 };
     static char part[6u << 20];
@@ -537,14 +537,14 @@ Test(talks, a_crowd_brings_much)
 
 /* -- with keys --------------------------------------------------------------------------------- */
 
-TestSuite(trusted, .fini = teardown_keys, .timeout = 60);
+TestSuite(cluster_conns_tls, .fini = teardown_keys, .timeout = 60);
 
 #define REQUIRE SETTINGS_ENCRYPT_REQUIRE
 #define PREFER  SETTINGS_ENCRYPT_PREFER
 #define ACCEPT  SETTINGS_ENCRYPT_ACCEPT
 
 /* The first key of each side is in the other's ring: so keys are exchanged while a cluster runs. */
-Test(trusted, keys_in_common)
+Test(cluster_conns_tls, keys_in_common)
 {
     setup_keys(KEY_ONE KEY_TWO, REQUIRE, KEY_TWO KEY_ONE, REQUIRE);
     a.state_len = STATE;
@@ -565,7 +565,7 @@ Test(trusted, keys_in_common)
 }
 
 /* Who is turned away, on which side that is said, and that no state was told. */
-Test(trusted, no_key_in_common)
+Test(cluster_conns_tls, no_key_in_common)
 {
     setup_keys(KEY_ONE, REQUIRE, KEY_TWO, PREFER);
     cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
@@ -575,7 +575,7 @@ Test(trusted, no_key_in_common)
     cr_expect(zero(uint, a.synced + b.synced));
 }
 
-Test(trusted, one_without_keys_is_told_so)
+Test(cluster_conns_tls, one_without_keys_is_told_so)
 {
     setup_keys(NULL, REQUIRE, KEY_ONE, REQUIRE);
     cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
@@ -604,14 +604,14 @@ both_sync(void)
 }
 
 /* The steps of turning encryption on: none of them parts the old nodes from the new ones. */
-Test(trusted, accept_speaks_plain)
+Test(cluster_conns_tls, accept_speaks_plain)
 {
     setup_keys(NULL, REQUIRE, KEY_ONE, ACCEPT);
     both_sync();
     cr_expect(zero(uint, a.secrets + b.secrets));
 }
 
-Test(trusted, accept_hears_prefer)
+Test(cluster_conns_tls, accept_hears_prefer)
 {
     setup_keys(KEY_ONE, PREFER, KEY_ONE, ACCEPT);
     both_sync();
@@ -619,7 +619,7 @@ Test(trusted, accept_hears_prefer)
 }
 
 /* Whoever begins with TLS and does not go on holds one of a few places, and only for a while. */
-Test(trusted, half_a_handshake)
+Test(cluster_conns_tls, stalled_handshake_times_out)
 {
     int fd[CLUSTER_CONNS_MAX + 20];
 
@@ -647,7 +647,7 @@ Test(trusted, half_a_handshake)
 }
 
 /* ... and whoever comes then takes the place of one of them, but not of one from elsewhere. */
-Test(trusted, a_crowd_of_half_handshakes)
+Test(cluster_conns_tls, stalled_handshake_is_evicted_for_a_new_peer)
 {
     int fd[CLUSTER_CONNS_MAX];
     char byte;
@@ -681,7 +681,7 @@ setup_certificates(const char *one, const char *two)
     trusted_forget(trusted);
 }
 
-Test(trusted, certificates)
+Test(cluster_conns_tls, certificates)
 {
     setup_certificates(KEY_ONE KEY_TWO, KEY_TWO KEY_ONE);
     cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 2);
@@ -692,7 +692,7 @@ Test(trusted, certificates)
 }
 
 /* Who kept an old key when the others exchanged it is out, whatever certificate he has. */
-Test(trusted, certificates_without_a_key)
+Test(cluster_conns_tls, certificates_without_a_key)
 {
     setup_certificates(KEY_ONE, KEY_TWO);
     cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);

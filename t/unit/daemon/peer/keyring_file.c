@@ -43,7 +43,7 @@ end(void)
     (void)rmdir(directory);
 }
 
-TestSuite(keys, .init = begin, .fini = end);
+TestSuite(keyring_file, .init = begin, .fini = end);
 
 static void
 file_is(const char *name, const char *text)
@@ -65,7 +65,7 @@ keys_of(const char *text, const char *cluster)
     return k;
 }
 
-Test(keys, a_file_that_is_none)
+Test(keyring_file, invalid_file_is_refused)
 {
     struct keyring_file *k = NULL;
     struct err_detail d;
@@ -83,7 +83,7 @@ Test(keys, a_file_that_is_none)
     cr_expect(k == NULL);
 }
 
-Test(keys, connections_have_keys_of_their_own)
+Test(keyring_file, connections_use_separate_keys)
 {
     struct keyring_file *k = keys_of(ONE "\n" TWO "\n", "a"), *other;
     struct keyring ring = keyring_file_ring(k);
@@ -105,7 +105,7 @@ Test(keys, connections_have_keys_of_their_own)
     keyring_file_close(other);
 }
 
-Test(keys, another_ring_is_written_to_the_file)
+Test(keyring_file, another_ring_is_written_to_the_file)
 {
     struct keyring_file *k = keys_of(ONE " # ours\n", "a");
     uint8_t bytes[KEYRING_KEY] = { 5 };
@@ -146,7 +146,7 @@ write_fails(bool fails)
 }
 
 /* The keys have changed, and the file could not: a HUP for the log must not bring the old ones. */
-Test(keys, a_file_that_cannot_be_written_is_not_believed_later)
+Test(keyring_file, stale_unwritable_file_is_not_reloaded)
 {
     struct keyring_file *k = keys_of(ONE "\n", "a");
     struct keyring ring = keyring_file_ring(k), again;
@@ -170,7 +170,7 @@ Test(keys, a_file_that_cannot_be_written_is_not_believed_later)
 }
 
 /* The disk was full, say; who has made room sends a HUP. */
-Test(keys, what_could_not_be_written_is_written_later)
+Test(keyring_file, failed_write_is_retried)
 {
     struct keyring_file *k = keys_of(ONE "\n", "a");
     struct keyring ring = keyring_file_ring(k), again;
@@ -191,7 +191,7 @@ Test(keys, what_could_not_be_written_is_written_later)
 }
 
 /* ... or puts the right file there himself. */
-Test(keys, what_an_operator_writes_counts_as_written)
+Test(keyring_file, file_written_by_operator_counts_as_saved)
 {
     struct keyring_file *k = keys_of(TWO "\n", "a");
     struct keyring ring = keyring_file_ring(k), again;
@@ -209,7 +209,7 @@ Test(keys, what_an_operator_writes_counts_as_written)
 }
 
 /* The file has no folder in its name. */
-Test(keys, the_directory_where_we_are)
+Test(keyring_file, file_in_the_working_directory_is_saved)
 {
     struct keyring_file *k = NULL;
     struct keyring ring;
@@ -227,7 +227,7 @@ Test(keys, the_directory_where_we_are)
     keyring_file_close(k);
 }
 
-Test(keys, the_file_is_read_again)
+Test(keyring_file, the_file_is_read_again)
 {
     struct keyring_file *k = keys_of(ONE "\n", "a");
     struct keyring ring;

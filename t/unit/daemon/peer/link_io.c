@@ -380,7 +380,7 @@ teardown(void)
     loop_fini(&loop);
 }
 
-TestSuite(links, .init = setup, .fini = teardown, .timeout = 30);
+TestSuite(link_io, .init = setup, .fini = teardown, .timeout = 30);
 
 /* Runs a turn; with EVRUN_ONCE it waits for an event or the links' timer, if that is armed. */
 static void
@@ -481,7 +481,7 @@ expect_fault(enum link_error want)
 /* -- tests ----------------------------------------------------------------------------------- */
 
 /* A node that is alone pays a load and a compare for all this, and no timer wakes it. */
-Test(links, a_node_alone_has_nothing_to_do)
+Test(link_io, a_node_alone_has_nothing_to_do)
 {
     worker->peers = NULL;
     worker->view = NULL;
@@ -491,7 +491,7 @@ Test(links, a_node_alone_has_nothing_to_do)
 }
 
 /* A node that joins is called in the same turn, by each worker under its own number. */
-Test(links, a_new_node_is_called_at_once)
+Test(link_io, new_node_is_dialed_at_once)
 {
     struct peer_hello h;
     int flag = 0;
@@ -523,7 +523,7 @@ Test(links, a_new_node_is_called_at_once)
 }
 
 /* Whoever answers must be whom we mean, of our cluster, and speak our language. */
-Test(links, other_answers_are_refused)
+Test(link_io, other_answers_are_refused)
 {
     static const struct {
         node_id from;
@@ -559,7 +559,7 @@ Test(links, other_answers_are_refused)
 }
 
 /* Something else listens there, or it dies while it greets. */
-Test(links, no_greeting_is_no_link)
+Test(link_io, link_needs_a_valid_greeting)
 {
     struct peer_hello h;
     char noise[PEER_HELLO];
@@ -595,7 +595,7 @@ Test(links, no_greeting_is_no_link)
 }
 
 /* A paused process accepts (its kernel does), and never greets. */
-Test(links, a_greeting_that_is_not_answered_times_out)
+Test(link_io, a_greeting_that_is_not_answered_times_out)
 {
     struct peer_hello h;
     usec_t before = clock_now();
@@ -609,7 +609,7 @@ Test(links, a_greeting_that_is_not_answered_times_out)
 }
 
 /* An answer that lies in the buffer for reading reaches its client before that is used again. */
-Test(links, answers_are_pushed_before_anything_is_read)
+Test(link_io, answers_are_pushed_before_anything_is_read)
 {
     up();
     rx_answers = "VALUE";
@@ -624,7 +624,7 @@ Test(links, answers_are_pushed_before_anything_is_read)
 }
 
 /* What came for a node in a turn, from however many clients, leaves in one write at its end. */
-Test(links, what_is_to_be_sent_leaves_at_the_end_of_the_turn)
+Test(link_io, output_is_sent_at_the_end_of_the_iteration)
 {
     char got[64] = "";
 
@@ -649,7 +649,7 @@ push_asks_again(void)
 }
 
 /* A client whose request timed out sends the next one in the same turn; but not for ever. */
-Test(links, sessions_that_go_on_are_served_in_the_same_turn)
+Test(link_io, sessions_that_go_on_are_served_in_the_same_turn)
 {
     up();
     on_push = push_asks_again;
@@ -667,7 +667,7 @@ Test(links, sessions_that_go_on_are_served_in_the_same_turn)
 }
 
 /* A request that was made in this turn times out before all that the timer was armed for. */
-Test(links, a_tick_comes_when_it_is_due)
+Test(link_io, a_tick_comes_when_it_is_due)
 {
     usec_t before;
     int was;
@@ -686,7 +686,7 @@ Test(links, a_tick_comes_when_it_is_due)
 }
 
 /* The view drops a node, or it answers no pings: its connection ends with it. */
-Test(links, a_link_that_is_over_is_closed)
+Test(link_io, a_link_that_is_over_is_closed)
 {
     char byte;
 
@@ -707,7 +707,7 @@ Test(links, a_link_that_is_over_is_closed)
 }
 
 /* ... also while it is being called: a descriptor must not stay behind. */
-Test(links, a_call_to_a_node_that_is_gone_is_given_up)
+Test(link_io, dial_to_a_removed_node_is_cancelled)
 {
     struct peer_hello h;
     char byte;
@@ -724,7 +724,7 @@ Test(links, a_call_to_a_node_that_is_gone_is_given_up)
 }
 
 /* The process at the other end ends: the link hears of it at once, and calls when it wants to. */
-Test(links, an_ended_connection_is_told_and_made_again)
+Test(link_io, closed_connection_is_reported_and_redialed)
 {
     struct peer_hello h;
 
@@ -740,7 +740,7 @@ Test(links, an_ended_connection_is_told_and_made_again)
 }
 
 /* Bytes that are no answer, and memory that is not there, end the connection, not the process. */
-Test(links, what_cannot_be_read_ends_the_connection)
+Test(link_io, malformed_input_closes_the_connection)
 {
     struct peer_hello h;
     char byte;
@@ -772,7 +772,7 @@ Test(links, what_cannot_be_read_ends_the_connection)
 }
 
 /* Two nodes that have a lot to tell each other must not both wait for the other to read. */
-Test(links, answers_are_read_while_requests_wait_for_room)
+Test(link_io, answers_are_read_while_requests_wait_for_room)
 {
     static char large[16 << 20], got[1 << 16];
     size_t total = 0;
@@ -796,7 +796,7 @@ Test(links, answers_are_read_while_requests_wait_for_room)
 }
 
 /* Who joins a thousand nodes does not call all of them in one moment. */
-Test(links, calls_are_bounded)
+Test(link_io, dials_are_limited)
 {
     unsigned dialing = 0;
     int fd[MANY];
@@ -822,7 +822,7 @@ Test(links, calls_are_bounded)
 }
 
 /* What the links learn of members goes to who drives gossip. */
-Test(links, evidence_is_handed_on)
+Test(link_io, evidence_is_handed_on)
 {
     news = 3;
     turn(EVRUN_NOWAIT);
@@ -831,7 +831,7 @@ Test(links, evidence_is_handed_on)
 }
 
 /* The end of the worker: descriptors are closed, whatever state the links are in. */
-Test(links, the_end_closes_everything)
+Test(link_io, shutdown_closes_all_links)
 {
     int before, after;
     char byte;
@@ -855,7 +855,7 @@ Test(links, the_end_closes_everything)
 }
 
 /* A node that does not answer pings is a fault of its link, one that left is none. */
-Test(links, a_link_that_is_silent_has_a_fault)
+Test(link_io, silent_link_reports_an_error)
 {
     link_make(1);
     UNTIL(fake[1].dials > 0);

@@ -95,7 +95,7 @@ teardown(void)
     loop_fini(&loop);
 }
 
-TestSuite(call, .init = setup, .fini = teardown, .timeout = 30);
+TestSuite(peer_dial, .init = setup, .fini = teardown, .timeout = 30);
 
 #define UNTIL(what)                                                                                \
     do {                                                                                           \
@@ -172,7 +172,7 @@ say_hello(node_id from, enum peer_verdict verdict)
 }
 
 /* The greeting goes through TLS, and so does what follows, both ways. */
-Test(call, a_node_with_the_key)
+Test(peer_dial, peer_with_the_key_connects_over_tls)
 {
     char got[PEER_HELLO];
     struct peer_hello h;
@@ -198,7 +198,7 @@ Test(call, a_node_with_the_key)
 }
 
 /* Not a byte of ours is told to one with other keys. */
-Test(call, a_node_with_another_key)
+Test(peer_dial, peer_with_another_key_is_untrusted)
 {
     char got[PEER_HELLO];
     size_t len;
@@ -215,7 +215,7 @@ Test(call, a_node_with_another_key)
 }
 
 /* A certificate is not enough, on neither side: a key has to be proved beside it. */
-Test(call, a_node_with_a_certificate)
+Test(peer_dial, certificate_also_needs_a_key_proof)
 {
     char got[PEER_HELLO];
     size_t len;
@@ -242,7 +242,7 @@ Test(call, a_node_with_a_certificate)
 }
 
 /* One that takes TLS for nonsense closes, or says something that is none. */
-Test(call, a_node_that_does_not_encrypt)
+Test(peer_dial, plaintext_peer_is_untrusted)
 {
     trusted_open(&here, KEY_ONE, SETTINGS_ENCRYPT_REQUIRE);
     for (int i = 0; i < 2; i++) {
@@ -258,7 +258,7 @@ Test(call, a_node_that_does_not_encrypt)
 }
 
 /* We do not encrypt, and are told that we should. */
-Test(call, a_node_that_wants_encryption)
+Test(peer_dial, required_encryption_is_reported)
 {
     begin(DEADLINE);
     say_hello(0, PEER_PLAIN);
@@ -266,7 +266,7 @@ Test(call, a_node_that_wants_encryption)
     cr_expect(eq(int, fault, PEER_FAULT_PLAIN));
 }
 
-Test(call, a_handshake_that_does_not_go_on)
+Test(peer_dial, stalled_handshake_times_out)
 {
     trusted_open(&here, KEY_ONE, SETTINGS_ENCRYPT_REQUIRE);
     begin(50 * USEC_PER_MSEC);

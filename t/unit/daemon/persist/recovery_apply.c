@@ -23,7 +23,7 @@ put_back(const char *key, const char *value, uint64_t version)
 
 /* The clock was set back by an hour: the last hour of records is the node's own, and what is older
  * must not take its place. */
-Test(restore, a_clock_that_was_set_back)
+Test(recovery_apply, newest_record_wins_after_the_clock_was_set_back)
 {
     struct store_config config = engine_config(8 << 20);
 
@@ -46,7 +46,7 @@ Test(restore, a_clock_that_was_set_back)
 }
 
 /* No clock can say that; but it was the last that was known of the key. */
-Test(restore, a_version_that_cannot_be)
+Test(recovery_apply, impossible_version_is_refused)
 {
     struct store_config config = engine_config(8 << 20);
 
@@ -130,7 +130,7 @@ delete(struct engine *e, const char *key)
 }
 
 /* Another node, that was away, still has the value and sends it. */
-Test(restore, deleted_key_stays_deleted_after_restart)
+Test(recovery_apply, deleted_key_stays_deleted_after_restart)
 {
     struct store_config config = engine_config(8 << 20);
     struct store_record late = { .key = engine_text("k"), .value = engine_text("v") };
@@ -152,7 +152,7 @@ Test(restore, deleted_key_stays_deleted_after_restart)
 }
 
 /* Deletions that find no room leave floors, below which nothing comes from other nodes. */
-Test(restore, deletions_without_room)
+Test(recovery_apply, deletions_without_memory_leave_floors)
 {
     enum { DELETED = 20000, KEPT = 2000 };
     struct store_config config = engine_config(8 << 20);

@@ -78,7 +78,7 @@ pass(usec_t time)
 }
 
 /* Who waits for the disk asks for another round as soon as one has failed. */
-Test(writer, a_disk_that_fails_is_left_alone, .timeout = 60)
+Test(wal_thread, a_disk_that_fails_is_left_alone, .timeout = 60)
 {
     usec_t start, took;
     uint64_t syncs;
@@ -103,7 +103,7 @@ Test(writer, a_disk_that_fails_is_left_alone, .timeout = 60)
 }
 
 /* Clients write no faster than a snapshot is taken. */
-Test(writer, the_log_has_a_bound, .timeout = 60)
+Test(wal_thread, the_log_has_a_bound, .timeout = 60)
 {
     uint64_t bytes;
 
@@ -138,7 +138,7 @@ wish(void *arg)
 }
 
 /* The node ends while a snapshot is taken: both want the log on the disk. */
-Test(writer, two_threads_have_their_wishes, .timeout = 60)
+Test(wal_thread, concurrent_sync_and_rotation_succeed, .timeout = 60)
 {
     uint64_t lacks, last = 0;
     pthread_t other;

@@ -85,7 +85,7 @@ fill_at_write(void *arg, enum disk_call call, const char *name, size_t bytes)
 }
 
 /* It was awake when the round began, and there is room when the next one does. */
-Test(scribe, who_found_no_room_is_woken_by_the_round_that_makes_it)
+Test(wal_writer, blocked_worker_wakes_when_buffer_space_is_freed)
 {
     struct world w;
 
@@ -104,7 +104,7 @@ Test(scribe, who_found_no_room_is_woken_by_the_round_that_makes_it)
 }
 
 /* What is changed just after a look at the lanes is to be on the disk within the interval, too. */
-Test(scribe, a_short_interval_is_kept_by_who_was_idle)
+Test(wal_writer, idle_writer_honors_a_short_interval)
 {
     struct world w;
 
@@ -116,7 +116,7 @@ Test(scribe, a_short_interval_is_kept_by_who_was_idle)
 }
 
 /* Else its number could be used again, and what is left of it be taken for the other one. */
-Test(scribe, the_first_segment_keeps_its_name)
+Test(wal_writer, the_first_segment_keeps_its_name)
 {
     struct world w;
 
@@ -130,7 +130,7 @@ Test(scribe, the_first_segment_keeps_its_name)
 }
 
 /* A disk that fails may not take the mark either, and is asked again. */
-Test(scribe, the_directory_is_marked_as_soon_as_it_can_be)
+Test(wal_writer, the_directory_is_marked_as_soon_as_it_can_be)
 {
     struct world w;
 
@@ -176,7 +176,7 @@ fail_syncs(void *arg, enum disk_call call, const char *name, size_t bytes)
 }
 
 /* It would be full after some minutes. */
-Test(scribe, a_disk_that_fails_is_not_filled_with_attempts)
+Test(wal_writer, a_disk_that_fails_is_not_filled_with_attempts)
 {
     static const char *const row[][2] = {
         { "always", "readonly" }, { "always", "continue" },
@@ -203,7 +203,7 @@ Test(scribe, a_disk_that_fails_is_not_filled_with_attempts)
 }
 
 /* With on_disk_error=continue, between two attempts as well. */
-Test(scribe, nobody_waits_for_a_disk_that_fails)
+Test(wal_writer, failed_disk_blocks_no_worker)
 {
     struct world w;
     uint64_t calls;
@@ -225,7 +225,7 @@ Test(scribe, nobody_waits_for_a_disk_that_fails)
 }
 
 /* A node is not kept from its data by a disk that has no room for more. */
-Test(scribe, a_start_on_a_full_disk)
+Test(wal_writer, a_start_on_a_full_disk)
 {
     static const char notes[] = "a note of something that is gone";
     struct world w;
@@ -250,7 +250,7 @@ Test(scribe, a_start_on_a_full_disk)
 }
 
 /* Its own log has filled it, which is of no use once it lacks something. */
-Test(scribe, a_full_disk_heals_by_itself)
+Test(wal_writer, a_full_disk_heals_by_itself)
 {
     struct world w;
     bool worked = true;
@@ -275,7 +275,7 @@ Test(scribe, a_full_disk_heals_by_itself)
 }
 
 /* Each record that the log lacks counts. */
-Test(scribe, what_found_no_room_is_counted)
+Test(wal_writer, dropped_changes_are_counted)
 {
     struct world w;
     unsigned count = 0;

@@ -18,7 +18,7 @@ static const uint8_t iv[12] = {
     0xcf, 0x78, 0x2b, 0x88, 0xdd, 0x83, 0x54, 0x9a, 0xad, 0xf1, 0xe9, 0x84,
 };
 
-Test(kernel_tls, derives_the_keys_of_rfc_8448)
+Test(ktls, derives_the_keys_of_rfc_8448)
 {
     struct ktls_keys keys;
 
@@ -28,7 +28,7 @@ Test(kernel_tls, derives_the_keys_of_rfc_8448)
     cr_expect(eq(int, memcmp(keys.iv, iv, sizeof iv), 0));
 }
 
-Test(kernel_tls, leaves_other_ciphers_and_secrets_alone)
+Test(ktls, leaves_other_ciphers_and_secrets_alone)
 {
     static const uint8_t longer[48];
     struct ktls_keys keys;

@@ -133,7 +133,7 @@ keys_open(struct channel c[2], struct secrets *calls, struct secrets *called)
     pair_open(c, &caller, &answerer);
 }
 
-Test(tls, who_knows_the_key_is_heard)
+Test(tls, peer_with_the_key_is_accepted)
 {
     struct secrets both = { 7, 'k' };
     struct channel c[2];
@@ -149,7 +149,7 @@ Test(tls, who_knows_the_key_is_heard)
 }
 
 /* A command that was given up must not arrive because the network is whole again just then. */
-Test(tls, what_is_aborted_says_nothing_more)
+Test(tls, aborted_connection_sends_nothing_more)
 {
     struct secrets both = { 7, 'k' };
     static char much[1 << 16];
@@ -177,7 +177,7 @@ Test(tls, what_is_aborted_says_nothing_more)
 }
 
 /* A socket that is broken is always ready: who heard EAGAIN would try for ever. */
-Test(tls, who_vanishes_while_much_is_unsent_is_an_error)
+Test(tls, disconnect_with_unsent_data_is_an_error)
 {
     struct secrets both = { 7, 'k' };
     static char much[1 << 16];
@@ -219,7 +219,7 @@ Test(tls, records_that_came_together_are_read_together)
     pair_close(c);
 }
 
-Test(tls, who_does_not_know_it_is_a_stranger)
+Test(tls, peer_without_the_key_is_rejected)
 {
     struct secrets ours = { 7, 'k' }, same_id = { 7, 'x' }, other_id = { 8, 'k' };
     struct channel c[2];
@@ -302,7 +302,7 @@ outcome(int shown, const char *name, int caller_shows, enum tls_verify wanted)
     return why;
 }
 
-Test(tls_certs, who_called_is_told_apart_from_who_was_meant)
+Test(tls_certs, server_certificate_and_name_are_verified)
 {
     static const struct {
         int shown;
@@ -326,7 +326,7 @@ Test(tls_certs, who_called_is_told_apart_from_who_was_meant)
     }
 }
 
-Test(tls_certs, callers_show_what_is_wanted)
+Test(tls_certs, client_certificate_follows_the_verify_mode)
 {
     static const struct {
         int shown; /* -1: nothing */
@@ -351,7 +351,7 @@ Test(tls_certs, callers_show_what_is_wanted)
 }
 
 /* A server without authorities does not fall back to those whom the system trusts. */
-Test(tls_certs, without_an_authority_no_caller_is_good)
+Test(tls_certs, client_certificates_fail_without_a_ca)
 {
     struct tls_config calls = { .cert = file[CALLER] };
     struct tls_config called = { .serves = true, .cert = file[GOOD], .verify = TLS_VERIFY_REQUIRE };
@@ -362,7 +362,7 @@ Test(tls_certs, without_an_authority_no_caller_is_good)
     pair_close(c);
 }
 
-Test(tls_certs, files_that_are_of_no_use_are_named)
+Test(tls_certs, unusable_files_are_reported)
 {
     static const struct {
         int cert, key, ca; /* -1: none; FILES: one that is not there */
@@ -541,7 +541,7 @@ stranger_shakes(struct tls_context *server, int version, SSL_SESSION **session)
 }
 
 /* Who speaks an older version at most is not let in, whatever he says. */
-Test(tls_certs, nobody_is_talked_down)
+Test(tls_certs, downgrade_is_refused)
 {
     static const struct {
         bool only_13;
@@ -566,7 +566,7 @@ Test(tls_certs, nobody_is_talked_down)
 }
 
 /* A second connection costs less, but not at another listener: there others may be asked for. */
-Test(tls_certs, sessions_go_on_where_they_began)
+Test(tls_certs, sessions_resume_on_the_issuing_server)
 {
     static const int version[] = { TLS1_2_VERSION, TLS1_3_VERSION };
     struct tls_config config = { .serves = true, .cert = file[GOOD] };
@@ -585,7 +585,7 @@ Test(tls_certs, sessions_go_on_where_they_began)
 }
 
 /* Otherwise a certificate would be good for ever. */
-Test(tls_certs, who_must_show_a_certificate_shows_it_each_time)
+Test(tls_certs, required_client_certificate_is_checked_each_time)
 {
     static const int version[] = { TLS1_2_VERSION, TLS1_3_VERSION };
     struct tls_config config = { .serves = true, .cert = file[GOOD], .ca = file[CA],

@@ -83,7 +83,7 @@ server_close(void)
     tls_context_free(server);
 }
 
-TestSuite(tls_strangers, .init = server_open, .fini = server_close, .timeout = 60);
+TestSuite(tls_untrusted, .init = server_open, .fini = server_close, .timeout = 60);
 
 /* New keys, which cost both sides some calculation. */
 static void
@@ -95,7 +95,7 @@ stranger_renews(int count, int kind)
     }
 }
 
-Test(tls_strangers, new_keys_are_made_now_and_then)
+Test(tls_untrusted, occasional_key_update_is_allowed)
 {
     char got[16];
 
@@ -120,7 +120,7 @@ is_unheard(void)
     return n == 0 || (n < 0 && errno != EAGAIN);
 }
 
-Test(tls_strangers, who_wants_new_keys_for_ever_is_not_heard)
+Test(tls_untrusted, key_update_flood_is_refused)
 {
     static const int kind[] = { SSL_KEY_UPDATE_NOT_REQUESTED, SSL_KEY_UPDATE_REQUESTED };
 
@@ -134,7 +134,7 @@ Test(tls_strangers, who_wants_new_keys_for_ever_is_not_heard)
 }
 
 /* Who does not read what he is answered does not fill the memory with it. */
-Test(tls_strangers, answers_to_new_keys_do_not_pile_up)
+Test(tls_untrusted, key_update_replies_do_not_accumulate)
 {
     static char much[1 << 16];
     struct iovec iov = { much, sizeof much };
@@ -154,7 +154,7 @@ Test(tls_strangers, answers_to_new_keys_do_not_pile_up)
 /* -- the end ----------------------------------------------------------------------------------- */
 
 /* The socket does not tell of an end that was read together with the last bytes. */
-Test(tls_strangers, a_goodbye_behind_the_last_words_is_heard)
+Test(tls_untrusted, close_notify_after_data_is_detected)
 {
     char got[16];
 
@@ -170,7 +170,7 @@ Test(tls_strangers, a_goodbye_behind_the_last_words_is_heard)
 }
 
 /* Who has asked all and closes his side without a goodbye is answered, as without TLS. */
-Test(tls_strangers, who_only_stops_sending_is_answered)
+Test(tls_untrusted, half_closed_peer_gets_its_replies)
 {
     char got[16];
 
@@ -182,7 +182,7 @@ Test(tls_strangers, who_only_stops_sending_is_answered)
     stranger_goes();
 }
 
-Test(tls_strangers, nonsense_behind_the_last_words_is_heard)
+Test(tls_untrusted, garbage_after_data_is_detected)
 {
     static const char record[5 + 20] = "\x17\x03\x03\0\x14 nobody's";
     char got[16];

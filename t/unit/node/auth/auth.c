@@ -63,7 +63,7 @@ Test(auth, knows_its_users)
     auth_free(a);
 }
 
-Test(auth, says_what_is_wrong_with_a_file_and_keeps_the_old)
+Test(auth, invalid_file_is_reported_and_old_users_stay)
 {
     static const char *const row[][2] = {
         { "", "the file contains no users" },
@@ -148,7 +148,7 @@ far(unsigned n)
                                                             (uint8_t)(n >> 8), [7] = (uint8_t)n } };
 }
 
-Test(inquiry, remembers_answers_for_a_while)
+Test(auth_lookup, remembers_answers_for_a_while)
 {
     struct auth_lookup *i = auth_lookup_new();
     uint8_t digest[HMAC_BYTES] = { 1 }, other[HMAC_BYTES] = { 2 };
@@ -177,7 +177,7 @@ Test(inquiry, remembers_answers_for_a_while)
 }
 
 /* Who asks much, or leaves and comes again, is one of those who wait. */
-Test(inquiry, has_room_for_one_of_each_network)
+Test(auth_lookup, has_room_for_one_of_each_network)
 {
     struct auth_lookup *i = auth_lookup_new();
     uint8_t digest[HMAC_BYTES] = { 0 };
@@ -209,7 +209,7 @@ Test(inquiry, has_room_for_one_of_each_network)
 }
 
 /* The answer counts, so it is no use to be gone when it comes. */
-Test(inquiry, counts_wrong_guesses_of_who_has_left)
+Test(auth_lookup, failed_logins_count_after_disconnect)
 {
     struct auth_lookup *elsewhere = auth_lookup_new();
     struct auth *a = auth_new(secret, &elsewhere);
@@ -269,7 +269,7 @@ Test(exchange, state_of_a_closed_connection_returns_to_the_sasl_thread)
 
 /* -- guesses ----------------------------------------------------------------------------------- */
 
-Test(guesses, are_forgotten_one_by_one)
+Test(login_throttle, failures_expire_one_by_one)
 {
     struct auth *a = auth_of("bob:secret");
     struct slice bob = SLICE("bob"), wrong = SLICE("x"), right = SLICE("secret");
@@ -312,7 +312,7 @@ fail(struct auth *a, const char *name, const char *password, unsigned count)
     return last;
 }
 
-Test(guesses, lock_out_only_the_user_whose_password_is_guessed)
+Test(login_throttle, lock_out_only_the_user_whose_password_is_guessed)
 {
     static const struct {
         const char       *why, *name, *password;
@@ -335,7 +335,7 @@ Test(guesses, lock_out_only_the_user_whose_password_is_guessed)
     }
 }
 
-Test(guesses, for_many_users_have_a_common_limit)
+Test(login_throttle, failures_for_many_users_share_a_limit)
 {
     struct login_throttle *g = calloc(1, sizeof *g);
     unsigned allowed = 0;
@@ -352,7 +352,7 @@ Test(guesses, for_many_users_have_a_common_limit)
     free(g);
 }
 
-Test(guesses, a_network_of_ipv6_is_one_address)
+Test(login_throttle, a_network_of_ipv6_is_one_address)
 {
     struct login_throttle *g = calloc(1, sizeof *g);
     struct conn_addr a = { .kind = CONN_TCP6, .u.ip = { 0x20, 1, [15] = 1 } }, b = a, c = a;
@@ -380,7 +380,7 @@ barred_count(const struct login_throttle *g)
     return count;
 }
 
-Test(guesses, of_many_addresses_bar_no_others)
+Test(login_throttle, failures_of_many_addresses_block_no_others)
 {
     struct login_throttle *g = calloc(1, sizeof *g);
     struct conn_addr away = far(0xff0000);

@@ -48,7 +48,7 @@ rows_check(const struct row *row, size_t count, const char *const *options)
 #define BAD "CLIENT_ERROR bad command line format\r\n"
 
 /* As memcached answers, word by word. */
-Test(tune, slabs)
+Test(exec_tune, slabs)
 {
     static const struct row row[] = {
         { "slabs\r\n", "ERROR\r\n" },
@@ -88,7 +88,7 @@ Test(tune, slabs)
     ROWS(off, options);
 }
 
-Test(tune, lru)
+Test(exec_tune, lru)
 {
     static const struct row row[] = {
         { "lru\r\n", "ERROR\r\n" },
@@ -122,7 +122,7 @@ Test(tune, lru)
     ROWS(unkept, options);
 }
 
-Test(tune, lru_crawler)
+Test(exec_tune, lru_crawler)
 {
     static const struct row row[] = {
         { "lru_crawler\r\n", "ERROR\r\n" },
@@ -170,7 +170,7 @@ Test(tune, lru_crawler)
 }
 
 /* What a command changed is what "stats settings" shows. */
-Test(tune, settings_show_what_was_tuned)
+Test(exec_tune, settings_show_what_was_tuned)
 {
     static const char *const rows[] = {
         "STAT slab_automove 0\r\n",         "STAT slab_automove_ratio 0.50\r\n",
@@ -198,7 +198,7 @@ Test(tune, settings_show_what_was_tuned)
 }
 
 /* All that is known of an item stands in its line, and what is over is left out. */
-Test(tune, metadump_tells_everything)
+Test(exec_tune, metadump_tells_everything)
 {
     static const char *const options[] = { "cas=yes", NULL };
     struct drive_node n;
@@ -224,7 +224,7 @@ Test(tune, metadump_tells_everything)
 }
 
 /* Every key is named once, however slowly its list is read, and the connection goes on. */
-Test(tune, a_dump_names_every_key_once)
+Test(exec_tune, a_dump_names_every_key_once)
 {
     enum { KEYS = 20000 };
     static unsigned char seen[KEYS];
@@ -263,7 +263,7 @@ Test(tune, a_dump_names_every_key_once)
 }
 
 /* A key of the binary protocol that would tear a line apart is shown in a form that does not. */
-Test(tune, keys_that_are_no_words_are_dumped_as_base64)
+Test(exec_tune, keys_that_are_no_words_are_dumped_as_base64)
 {
     static const char set[] = "\x80\x01\0\x03\x08\0\0\0\0\0\0\x0c\0\0\0\0\0\0\0\0\0\0\0\0"
                               "\0\0\0\0\0\0\0\0"
@@ -285,7 +285,7 @@ Test(tune, keys_that_are_no_words_are_dumped_as_base64)
 }
 
 /* A client that goes away in the middle of a list takes nothing with it. */
-Test(tune, a_reader_of_a_dump_may_vanish)
+Test(exec_tune, a_reader_of_a_dump_may_vanish)
 {
     struct drive_node n;
     struct drive d;

@@ -100,7 +100,7 @@ shows(struct fixture *f, const char *row)
 
 /* -- cluster ----------------------------------------------------------------------------------- */
 
-Test(operator, is_told_what_is_wrong)
+Test(operator, invalid_command_gets_a_reason)
 {
     struct fixture f;
 
@@ -146,7 +146,7 @@ Test(operator, drains_a_node)
 }
 
 /* All that it holds would be lost. */
-Test(operator, does_not_drain_the_last)
+Test(operator, last_node_is_not_drained)
 {
     static const struct {
         enum member_state state;
@@ -168,7 +168,7 @@ Test(operator, does_not_drain_the_last)
     }
 }
 
-Test(operator, forgets_the_dead)
+Test(operator, removes_a_dead_node)
 {
     struct fixture f;
 
@@ -188,7 +188,7 @@ Test(operator, forgets_the_dead)
     fixture_fini(&f);
 }
 
-Test(operator, hears_of_more_members)
+Test(operator, join_passes_on_one_address_at_a_time)
 {
     struct fixture f;
     char *heard;
@@ -208,7 +208,7 @@ Test(operator, hears_of_more_members)
 }
 
 /* What "cluster ring" says of all partitions is what "cluster where" says of keys. */
-Test(operator, is_told_who_serves_a_key)
+Test(operator, reports_the_nodes_that_serve_a_key)
 {
     struct fixture f;
     unsigned first, last, next = 0, runs = 0, node[CLUSTER_PARTITIONS];
@@ -250,7 +250,7 @@ Test(operator, is_told_who_serves_a_key)
 }
 
 /* Whoever reaches the port of clients could take a cluster apart. */
-Test(operator, is_on_the_same_machine)
+Test(operator, must_connect_from_the_same_machine)
 {
     static const struct {
         const char      *who_may;

@@ -11,7 +11,7 @@ row_count(void *arg, const struct conn_row *row)
 }
 
 /* A worker keeps its row while the registry grows. */
-Test(conns, rows_stay_where_they_are_and_are_reused)
+Test(conn_table, rows_stay_where_they_are_and_are_reused)
 {
     enum { COUNT = 1000 };
     static const struct conn_addr none = { .kind = CONN_NONE };
@@ -46,7 +46,7 @@ Test(conns, rows_stay_where_they_are_and_are_reused)
     conn_table_free(c);
 }
 
-Test(conns, addresses_are_printed_as_by_memcached)
+Test(conn_table, addresses_are_printed_as_by_memcached)
 {
     static const struct {
         struct conn_addr addr;

@@ -93,7 +93,7 @@ Test(latency, the_list_and_its_reset)
 }
 
 /* Who asks for another waits for the link too; so it is counted at both. */
-Test(latency, what_another_node_executes)
+Test(latency, forwarded_command_is_timed_on_both_nodes)
 {
     static struct mesh m;
     struct drive client;

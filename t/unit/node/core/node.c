@@ -73,7 +73,7 @@ Test(node, live_settings_reach_the_store)
 }
 
 /* Any of the options that are about memcached's sizes gives them all. */
-Test(node, whoever_asks_for_sizes_gets_memcacheds_classes)
+Test(node, explicit_sizes_select_memcached_classes)
 {
     static const struct {
         const char *option[2]; /* and NULL */
@@ -103,7 +103,7 @@ Test(node, whoever_asks_for_sizes_gets_memcacheds_classes)
 
 /* All records that it can meet are its own, from before a restart; and since then the clock may
  * have been set back.  Among others one that is wrong must not be followed. */
-Test(node, who_is_alone_takes_records_from_the_future)
+Test(node, standalone_node_accepts_future_records)
 {
     static const char *const cluster[] = { "cluster=yes", NULL };
     const uint64_t hour = UINT64_C(3600000) << 20; /* of a version: see store.h */

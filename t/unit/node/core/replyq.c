@@ -80,7 +80,7 @@ drain(struct replyq *q, struct worker *w, size_t step, int spans, struct buf *go
 }
 
 /* The kernel takes as many bytes as it likes; what is sent is the same. */
-Test(txq, every_kind_is_sent_in_order_in_steps_of_any_size)
+Test(replyq, every_kind_is_sent_in_order_in_steps_of_any_size)
 {
     static const size_t steps[] = { 1, 2, 3, 7, 13, 40, 1000, 99999, 100000, 100001, (size_t)-1 };
     struct drive_node n;
@@ -109,7 +109,7 @@ Test(txq, every_kind_is_sent_in_order_in_steps_of_any_size)
 }
 
 /* The worker's buffer is needed again: what was lent must not depend on it any more. */
-Test(txq, keep_copies_what_is_lent)
+Test(replyq, detach_copies_borrowed_bytes)
 {
     struct drive_node n;
     struct replyq q = { 0 };
@@ -130,7 +130,7 @@ Test(txq, keep_copies_what_is_lent)
 }
 
 /* Many short replies that nobody reads must not cost a block each. */
-Test(txq, a_trickle_shares_blocks)
+Test(replyq, small_replies_share_blocks)
 {
     enum { SHORT_ONES = 10000 };
     struct drive_node n;
@@ -150,7 +150,7 @@ Test(txq, a_trickle_shares_blocks)
 }
 
 /* Dropped in the middle of a value: its memory must come back. */
-Test(txq, drop_ends_pins)
+Test(replyq, clear_releases_pins)
 {
     static const char *const options[] = { "memory_limit=2m", "evict=no", NULL };
     struct drive_node n;
@@ -188,7 +188,7 @@ shows(const struct replyq *q, struct worker *w, const char *want)
     buf_free(&got);
 }
 
-Test(txq, nothing_passes_a_hole)
+Test(replyq, reserved_reply_blocks_later_replies)
 {
     struct drive_node n;
     struct replyq q = { 0 };
@@ -221,7 +221,7 @@ Test(txq, nothing_passes_a_hole)
 }
 
 /* What stands behind a hole can be had back; other holes stay, for what comes into them later. */
-Test(txq, what_is_behind_a_hole_is_taken_back)
+Test(replyq, replies_after_a_reservation_can_be_retracted)
 {
     struct drive_node n;
     struct replyq q = { 0 };
@@ -250,7 +250,7 @@ Test(txq, what_is_behind_a_hole_is_taken_back)
 }
 
 /* What belongs with a hole waits for it, unless it is a lot; what is marked off does not. */
-Test(txq, what_belongs_together_leaves_together)
+Test(replyq, replies_within_a_boundary_are_sent_together)
 {
     static char lot[20000];
     struct drive_node n;
@@ -279,7 +279,7 @@ Test(txq, what_belongs_together_leaves_together)
 }
 
 /* Many short pieces become one; what may not leave, and what is long, stays as it is. */
-Test(txq, pieces_are_gathered)
+Test(replyq, pieces_are_gathered)
 {
     static char lot[3000], room[4096];
     struct drive_node n;
@@ -311,7 +311,7 @@ Test(txq, pieces_are_gathered)
 }
 
 /* An answer may be of no bytes: it takes its hole away, and leaves with what is sent before it. */
-Test(txq, a_hole_filled_with_nothing)
+Test(replyq, reserved_reply_may_be_empty)
 {
     struct drive_node n;
     struct replyq q = { 0 };
@@ -344,7 +344,7 @@ Test(txq, a_hole_filled_with_nothing)
 }
 
 /* A long answer: its head and tail come first, its value in parts between them. */
-Test(txq, a_hole_filled_from_both_ends)
+Test(replyq, reserved_reply_is_filled_from_both_ends)
 {
     struct drive_node n;
     struct replyq q = { 0 };
@@ -568,7 +568,7 @@ model_check(const struct model *m)
 }
 
 /* Whatever is put, filled, kept and sent in whatever order, the bytes are those of the model. */
-Test(txq, any_sequence_sends_what_a_model_sends)
+Test(replyq, any_sequence_sends_what_a_model_sends)
 {
     static struct model m;
 

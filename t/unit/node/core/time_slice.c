@@ -78,7 +78,7 @@ fill(void)
     (void)run();
 }
 
-Test(quantum, expensive_work_yields_when_time_is_up)
+Test(time_slice, expensive_work_yields_when_time_is_up)
 {
     static const struct {
         const char *request, *reply, *why;
@@ -104,7 +104,7 @@ Test(quantum, expensive_work_yields_when_time_is_up)
     stop();
 }
 
-Test(quantum, redis_commands_yield_and_keep_their_sums)
+Test(time_slice, redis_commands_yield_and_keep_their_sums)
 {
     start(NULL);
     fill();
@@ -122,7 +122,7 @@ Test(quantum, redis_commands_yield_and_keep_their_sums)
     stop();
 }
 
-Test(quantum, short_pipeline_reads_no_clock)
+Test(time_slice, short_pipeline_reads_no_clock)
 {
     start(NULL);
     node.worker->quantum.clock = slow_clock;
@@ -132,7 +132,7 @@ Test(quantum, short_pipeline_reads_no_clock)
     stop();
 }
 
-Test(quantum, long_turn_names_its_longest_command_until_reset)
+Test(time_slice, long_turn_names_its_longest_command_until_reset)
 {
     start(NULL);
     fill();
@@ -152,7 +152,7 @@ Test(quantum, long_turn_names_its_longest_command_until_reset)
     stop();
 }
 
-Test(quantum, reqs_per_event_counts_a_multiget_as_one_request)
+Test(time_slice, reqs_per_event_counts_a_multiget_as_one_request)
 {
     start((const char *const[]){ "reqs_per_event=2", NULL });
     add("get a b c d e\r\n", 6);
@@ -161,7 +161,7 @@ Test(quantum, reqs_per_event_counts_a_multiget_as_one_request)
     stop();
 }
 
-Test(quantum, multiget_beyond_the_buffer_limit_is_refused_alone)
+Test(time_slice, multiget_beyond_the_buffer_limit_is_refused_alone)
 {
     start((const char *const[]){ "read_buf_mem_limit=1m", "threads=32", NULL });
     for (unsigned keys = 256; keys <= 257; keys++) {
@@ -176,7 +176,7 @@ Test(quantum, multiget_beyond_the_buffer_limit_is_refused_alone)
     stop();
 }
 
-Test(quantum, pipeline_beyond_the_buffer_limit_fails_only_if_it_may_not_yield)
+Test(time_slice, pipeline_beyond_the_buffer_limit_fails_only_if_it_may_not_yield)
 {
     static const struct {
         const char *option;

@@ -117,7 +117,7 @@ Test(forward, answers_keep_their_order)
 }
 
 /* One that answers late holds up what was asked with it or later, and nothing else. */
-Test(forward, a_late_node)
+Test(forward, slow_peer_delays_only_later_replies)
 {
     begin(NULL);
     says(keyed("set %f 0 0 1\r\nf\r\nset %n 0 0 1\r\nn\r\n"), "STORED\r\nSTORED\r\n");
@@ -258,7 +258,7 @@ Test(forward, flush_all_reaches_every_node)
 }
 
 /* Clients that want the same at the same time ask once; not behind a write. */
-Test(forward, gets_that_join)
+Test(forward, concurrent_gets_are_coalesced)
 {
     struct drive other;
     const char *get, *hit;
@@ -295,7 +295,7 @@ Test(forward, gets_that_join)
 }
 
 /* The head of a long answer that two wait for may come long before the rest of it. */
-Test(forward, gets_that_join_a_long_one)
+Test(forward, coalesced_gets_share_a_large_value)
 {
     enum { LONG = 100000 };
     static char in[LONG + 200], want[LONG + 200];
@@ -328,7 +328,7 @@ Test(forward, gets_that_join_a_long_one)
 }
 
 /* The id of who joined is nobody else's business: an answer to it is one to nothing. */
-Test(forward, an_answer_to_who_joined)
+Test(forward, reply_to_a_coalesced_id_is_ignored)
 {
     static char frame[PEER_HEADER + PEER_ENTRY + 3];
     struct peer_entry e = { .kind = PEER_ANSWER, .len = 3 };
@@ -376,7 +376,7 @@ lose_near(void)
     mesh_wait(&m, 100 * USEC_PER_MSEC);
 }
 
-Test(forward, nobody_there_is_a_miss_or_an_error)
+Test(forward, unreachable_primary_gives_a_miss_or_an_error)
 {
     static const char down[] = "SERVER_ERROR the owner of the key is not reachable\r\n";
     char want[256];
@@ -417,7 +417,7 @@ Test(forward, nobody_there_is_a_miss_or_an_error)
 }
 
 /* A line that was begun ends as it began, whatever the setting is by then. */
-Test(forward, what_failures_are_changes_under_way)
+Test(forward, peer_error_change_spares_pending_commands)
 {
     begin(NULL);
     says(keyed("set %n 0 0 1\r\nn\r\nset %o 0 0 1\r\no\r\n"), "STORED\r\nSTORED\r\n");
@@ -430,7 +430,7 @@ Test(forward, what_failures_are_changes_under_way)
     end();
 }
 
-Test(forward, silence_ends_in_time)
+Test(forward, silent_peer_times_out)
 {
     begin(NULL);
     says(keyed("set %n 0 0 1\r\nn\r\n"), "STORED\r\n");
@@ -472,7 +472,7 @@ Test(forward, the_breaker_opens)
 }
 
 /* Who is down is not looked at all the time: only when there is something to do. */
-Test(forward, nothing_is_due_for_who_is_down)
+Test(forward, down_peer_leaves_no_timer_due)
 {
     struct peers *p;
 
@@ -489,7 +489,7 @@ Test(forward, nothing_is_due_for_who_is_down)
 }
 
 /* Nor is one that has been asked whether it lives. */
-Test(forward, nothing_is_due_for_who_is_silent)
+Test(forward, silent_peer_leaves_no_timer_due)
 {
     struct peers *p;
 
@@ -552,7 +552,7 @@ Test(forward, a_broken_connection_keeps_the_order)
     end();
 }
 
-Test(forward, a_client_that_goes)
+Test(forward, reply_to_a_closed_client_is_dropped)
 {
     struct drive other;
 
@@ -568,7 +568,7 @@ Test(forward, a_client_that_goes)
 }
 
 /* Whoever is asked and is not the owner says so, and does not send it on. */
-Test(forward, views_that_differ)
+Test(forward, non_owner_redirects_instead_of_forwarding)
 {
     static const bool two[MESH_MAX] = { true, true, false };
     char key[64];
@@ -598,7 +598,7 @@ Test(forward, views_that_differ)
 }
 
 /* Who is named as the owner looks whether it is, although it lives by the asker's ring. */
-Test(forward, a_name_that_is_wrong)
+Test(forward, wrong_redirect_gives_an_error)
 {
     static const bool others[MESH_MAX] = { true, false, true };
     char key[64];
@@ -619,7 +619,7 @@ Test(forward, a_name_that_is_wrong)
 }
 
 /* Who asks for many long values and reads none of them is owed some, not all of them. */
-Test(forward, a_client_that_does_not_read)
+Test(forward, unread_replies_are_limited)
 {
     enum { LONG = 200000, GETS = 200 };
     static char in[LONG + 200];
@@ -694,7 +694,7 @@ everyone_sees(const bool in[MESH_MAX])
 }
 
 /* What was sent by the ring before and has to be sent again is not overtaken by what follows. */
-Test(forward, a_ring_that_changes_under_way)
+Test(forward, ring_change_keeps_command_order)
 {
     static const bool two[MESH_MAX] = { true, true, false };
     char key[64], line[128];
@@ -763,7 +763,7 @@ Test(forward, a_key_that_comes_back_after_the_sweep)
 }
 
 /* Rings that follow each other too fast for a worker to live by each of them. */
-Test(forward, a_ring_that_nobody_lived_by)
+Test(forward, skipped_ring_loses_no_new_write)
 {
     static const bool others[MESH_MAX] = { false, true, true };
 
@@ -827,7 +827,7 @@ Test(forward, late_sweep_loses_no_record)
 }
 
 /* Nothing is sent to a client that only says "noreply", so nothing of it may be left over. */
-Test(forward, answers_of_nothing_take_no_memory)
+Test(forward, empty_replies_take_no_memory)
 {
     struct drive quiet;
 
@@ -845,7 +845,7 @@ Test(forward, answers_of_nothing_take_no_memory)
 }
 
 /* The answers in front of what cannot be understood count, and outlive the connection. */
-Test(forward, an_answer_that_breaks_off)
+Test(forward, replies_before_a_broken_one_are_delivered)
 {
     enum { LONG = 5000, ALL = PEER_HEADER + 2 * PEER_ENTRY + LONG };
     static char frame[ALL];
@@ -885,7 +885,7 @@ Test(forward, an_answer_that_breaks_off)
 }
 
 /* A command that is sent again lies elsewhere than before: nobody may take another for it. */
-Test(forward, a_get_beside_one_that_is_asked_again)
+Test(forward, get_beside_a_retried_get_is_answered_correctly)
 {
     struct drive other;
     char want[256], key[64], line[128];
@@ -953,7 +953,7 @@ count_answers(struct session *s, unsigned kinds[4])
 }
 
 /* What cannot be begun in time, because answers before it do not leave, is not executed at all. */
-Test(forward, what_has_waited_too_long_is_dropped)
+Test(forward, expired_request_is_dropped)
 {
     static char frame[SENDQ_BLOCK];
     struct peer_frame f = { .type = PEER_COMMANDS, .id = 1, .deadline_ms = 100 };

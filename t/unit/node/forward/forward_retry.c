@@ -30,7 +30,7 @@ end(void)
     mesh_fini(&m);
 }
 
-TestSuite(roam, .init = begin, .fini = end);
+TestSuite(forward_retry, .init = begin, .fini = end);
 
 /* Says "before key after" and returns what has come since. */
 static const char *
@@ -82,7 +82,7 @@ depose_it(void)
 }
 
 /* The user whose session was on the machine that burns sees nothing but a pause. */
-Test(roam, a_command_whose_node_dies_is_answered_by_the_next)
+Test(forward_retry, a_command_whose_node_dies_is_answered_by_the_next)
 {
     static const struct {
         const char *before, *after, *want;
@@ -109,7 +109,7 @@ Test(roam, a_command_whose_node_dies_is_answered_by_the_next)
 }
 
 /* The node died after it did what was asked, and before it said so: a counter counts once. */
-Test(roam, what_was_done_is_not_done_again)
+Test(forward_retry, retry_does_not_execute_twice)
 {
     static const struct {
         const char *value, *before, *after, *answer, *then;
@@ -151,7 +151,7 @@ Test(roam, what_was_done_is_not_done_again)
 }
 
 /* Who waits for a node that nobody replaces is told so in time. */
-Test(roam, nobody_waits_for_ever)
+Test(forward_retry, retries_end_at_the_deadline)
 {
     m.held[0][1] = true;
     EXPECT_TEXT(say("incr", " 5\r\n"), "", "it waits");
@@ -165,7 +165,7 @@ Test(roam, nobody_waits_for_ever)
 }
 
 /* A client that goes meanwhile is not written to, and its command is not kept. */
-Test(roam, a_client_that_went_takes_its_commands_along)
+Test(forward_retry, disconnect_cancels_retries)
 {
     m.held[0][1] = true;
     EXPECT_TEXT(say("incr", " 5\r\n"), "", "it waits");
@@ -177,7 +177,7 @@ Test(roam, a_client_that_went_takes_its_commands_along)
 }
 
 /* Its client has been told of the failure, and may have written the key again by another node. */
-Test(roam, write_that_timed_out_before_a_connection_stood_is_never_sent)
+Test(forward_retry, write_that_timed_out_before_a_connection_stood_is_never_sent)
 {
     struct link *l;
 

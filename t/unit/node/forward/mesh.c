@@ -553,7 +553,7 @@ number(const char *name, uint64_t otherwise)
     return text ? strtoull(text, NULL, 10) : otherwise;
 }
 
-Test(mesh, any_node_answers_as_one_alone)
+Test(mesh, any_node_replies_like_a_standalone_node)
 {
     static struct twins t;
     uint64_t first = number("MESH_SEED", 1), count = number("MESH_SEEDS", 20);

@@ -486,7 +486,7 @@ number(const char *name, uint64_t otherwise)
     return text ? strtoull(text, NULL, 10) : otherwise;
 }
 
-Test(mesh_faults, everyone_is_answered_in_order_and_in_time)
+Test(mesh_faults, all_clients_get_replies_in_order_and_in_time)
 {
     static struct trial t;
     uint64_t first = number("MESH_SEED", 1), count = number("MESH_SEEDS", 10);

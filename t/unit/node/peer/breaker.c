@@ -46,7 +46,7 @@ let_in(unsigned requests, usec_t now)
 }
 
 /* A healthy peer must never notice that there is one. */
-Test(breaker, a_zeroed_one_lets_everything_in)
+Test(breaker, zeroed_breaker_allows_all_requests)
 {
     cr_expect(eq(u32, let_in(1000, START), 1000));
     for (int i = 0; i < 1000; i++) {
@@ -82,7 +82,7 @@ Test(breaker, timeouts_open_when_there_are_three_in_a_row)
 }
 
 /* A peer that drops every second request never fails three times in a row, and is no use. */
-Test(breaker, half_of_twenty_opens)
+Test(breaker, ten_failures_in_twenty_open_it)
 {
     unsigned pairs = 0;
 
@@ -288,7 +288,7 @@ Test(breaker, a_half_open_one_that_may_not_open_begins_again)
 }
 
 /* Late answers of a slow peer, and news about one that works, change nothing. */
-Test(breaker, what_comes_in_another_state_is_ignored)
+Test(breaker, events_for_another_state_are_ignored)
 {
     breaker_half_open(&b, START);
     cr_expect(eq(int, b.state, BREAKER_CLOSED));

@@ -126,7 +126,7 @@ end(void)
     drive_node_fini(&n);
 }
 
-Test(lane, nothing_is_in_a_new_one)
+Test(bulkq, new_queue_is_empty)
 {
     struct iovec iov[4];
 
@@ -137,7 +137,7 @@ Test(lane, nothing_is_in_a_new_one)
 }
 
 /* Values of lengths around that of a part, in steps and spans of any size. */
-Test(lane, a_value_comes_in_parts)
+Test(bulkq, a_value_comes_in_parts)
 {
     static const size_t lens[] = { 1, 4095, 32767, 32768, 32769, 65536, 65537, 300000 };
     static const size_t steps[] = { 1, 39, 40, 41, 1000, 32808, (size_t)-1 };
@@ -162,7 +162,7 @@ Test(lane, a_value_comes_in_parts)
 }
 
 /* None waits for more than a part of each other. */
-Test(lane, values_take_turns)
+Test(bulkq, values_are_interleaved)
 {
     static const unsigned want[] = { 1, 2, 3, 1, 2, 1, 1 };
     struct buf out = { 0 };
@@ -183,7 +183,7 @@ Test(lane, values_take_turns)
 }
 
 /* A frame may go between two parts, not into one. */
-Test(lane, says_where_a_part_ends)
+Test(bulkq, says_where_a_part_ends)
 {
     struct iovec iov[64];
     struct buf out = { 0 };
@@ -211,7 +211,7 @@ Test(lane, says_where_a_part_ends)
 }
 
 /* Dropped anywhere: pins and private items come back. */
-Test(lane, drop_gives_memory_back)
+Test(bulkq, clearing_frees_memory)
 {
     struct rng rng;
 

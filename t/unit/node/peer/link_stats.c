@@ -24,7 +24,7 @@ look(void *arg, const struct link_stats_row *row)
 }
 
 /* What a link tells is what is printed, and a row that is used again knows nothing of before. */
-Test(peer_rows, a_row_shows_what_was_told)
+Test(link_stats, row_shows_recorded_values)
 {
     struct link_stats *r = link_stats_new();
     struct link_stats_row *row = link_stats_open(r, 42, 3, 100);
@@ -57,7 +57,7 @@ Test(peer_rows, a_row_shows_what_was_told)
 }
 
 /* A row stays where it is while others come and go: its worker writes without a lock. */
-Test(peer_rows, many_come_and_go)
+Test(link_stats, rows_are_stable_and_reused)
 {
     static struct link_stats_row *row[MANY];
     struct link_stats *r = link_stats_new();
@@ -89,7 +89,7 @@ Test(peer_rows, many_come_and_go)
 }
 
 /* The driver knows why there is no connection, the link has the row. */
-Test(peer_rows, a_fault_finds_its_row)
+Test(link_stats, error_is_recorded_in_its_row)
 {
     struct link_stats *r = link_stats_new();
     struct link_stats_row *a = link_stats_open(r, 1, 0, 0), *b = link_stats_open(r, 1, 1, 0),
@@ -108,7 +108,7 @@ Test(peer_rows, a_fault_finds_its_row)
 }
 
 /* Without memory for a row the link works all the same, unseen. */
-Test(peer_rows, no_row_is_fine)
+Test(link_stats, null_row_is_allowed)
 {
     struct link_stats *r = link_stats_new();
 
@@ -121,7 +121,7 @@ Test(peer_rows, no_row_is_fine)
 }
 
 /* Every state and fault has a word of its own. */
-Test(peer_rows, words)
+Test(link_stats, words)
 {
     for (int i = 0; i < PEER_FAULTS; i++) {
         cr_assert(link_stats_error_text(i) != NULL, "fault %d", i);

@@ -40,7 +40,7 @@ take(struct sendq *o, size_t n, int spans, unsigned *next)
     return sent;
 }
 
-Test(outbox, nothing_is_in_a_new_one)
+Test(sendq, new_queue_is_empty)
 {
     struct sendq o = { 0 };
     struct iovec iov[1];
@@ -52,7 +52,7 @@ Test(outbox, nothing_is_in_a_new_one)
 }
 
 /* A frame lies in one block, whatever is left of the one before. */
-Test(outbox, a_frame_lies_whole_in_a_block)
+Test(sendq, a_frame_lies_whole_in_a_block)
 {
     struct sendq o = { 0 };
     unsigned next = 0, sent = 0;
@@ -71,7 +71,7 @@ Test(outbox, a_frame_lies_whole_in_a_block)
 }
 
 /* What is held stays as it is, sent or not, and whatever becomes of the outbox. */
-Test(outbox, a_block_that_is_held_is_not_written_again)
+Test(sendq, a_block_that_is_held_is_not_written_again)
 {
     struct sendq o = { 0 };
     unsigned next = 0, sent = 0;
@@ -99,7 +99,7 @@ Test(outbox, a_block_that_is_held_is_not_written_again)
     cr_expect(eq(u32, pool.spare.count, 0));
 }
 
-Test(outbox, a_steady_stream_needs_one_block)
+Test(sendq, a_steady_stream_needs_one_block)
 {
     struct sendq o = { 0 };
     unsigned next = 0, sent = 0;
@@ -117,7 +117,7 @@ Test(outbox, a_steady_stream_needs_one_block)
 }
 
 /* However bytes are put, held and sent, they come out in order and blocks come back. */
-Test(outbox, any_sequence)
+Test(sendq, any_sequence)
 {
     struct rng rng;
 

@@ -57,7 +57,7 @@ end(void)
     mesh_fini(&m);
 }
 
-TestSuite(offers, .init = begin, .fini = end);
+TestSuite(handoff, .init = begin, .fini = end);
 
 static void
 pass(usec_t time)
@@ -140,7 +140,7 @@ client_reads(unsigned i)
 
 /* -- verdicts ---------------------------------------------------------------------------------- */
 
-Test(offers, higher_version_wins_unless_a_floor_outdates_it)
+Test(handoff, higher_version_wins_unless_a_floor_outdates_it)
 {
     static const struct {
         unsigned held, held_len, floor, offered, len, wins, taken;
@@ -178,7 +178,7 @@ Test(offers, higher_version_wins_unless_a_floor_outdates_it)
     }
 }
 
-Test(offers, sender_keeps_its_record_until_the_replica_has_it)
+Test(handoff, sender_keeps_its_record_until_the_replica_has_it)
 {
     m.held[PRIMARY][REPLICA] = true;
     put_unverified(OTHER, 150, 9);
@@ -190,7 +190,7 @@ Test(offers, sender_keeps_its_record_until_the_replica_has_it)
     cr_expect(settled_on(150));
 }
 
-Test(offers, primary_with_other_facts_refuses_the_offer)
+Test(handoff, primary_with_another_ring_refuses_the_offer)
 {
     m.place[REPLICA] = RING_SYNCING;
     put_unverified(OTHER, 150, 9);
@@ -204,7 +204,7 @@ Test(offers, primary_with_other_facts_refuses_the_offer)
 }
 
 /* The primary may be gone by the new facts, and with it what the verdict was about. */
-Test(offers, verdict_from_before_a_change_of_the_ring_is_ignored)
+Test(handoff, verdict_from_before_a_change_of_the_ring_is_ignored)
 {
     put(PRIMARY, 150, 9);
     m.mute[OTHER][PRIMARY] = true;
@@ -218,7 +218,7 @@ Test(offers, verdict_from_before_a_change_of_the_ring_is_ignored)
     cr_expect_eq(unverified(OTHER), 1);
 }
 
-Test(offers, flush_of_either_node_applies)
+Test(handoff, flush_of_either_node_applies)
 {
     put_unverified(OTHER, 150, 9);
     store_flush_below(m.node[PRIMARY].worker->ctx, 0, version(160));
@@ -234,7 +234,7 @@ Test(offers, flush_of_either_node_applies)
 }
 
 /* Otherwise the node would walk its store and keep deletions for ever. */
-Test(offers, walk_removes_an_expired_record)
+Test(handoff, walk_removes_an_expired_record)
 {
     put_unverified(OTHER, 150, LONG);
     mesh_wait(&m, 2000 * SEC);
@@ -243,7 +243,7 @@ Test(offers, walk_removes_an_expired_record)
 }
 
 /* Such a primary would close the connection, and does not know what it has deleted. */
-Test(offers, primary_without_the_feature_gets_no_offer)
+Test(handoff, primary_without_the_feature_gets_no_offer)
 {
     m.no_offers[PRIMARY] = true;
     put_unverified(OTHER, 150, 9);
@@ -252,7 +252,7 @@ Test(offers, primary_without_the_feature_gets_no_offer)
     cr_expect(settled_on(0));
 }
 
-Test(offers, primary_revives_and_replicates_its_own_record)
+Test(handoff, primary_revives_and_replicates_its_own_record)
 {
     put_unverified(PRIMARY, 150, 9);
     pass(SEC);
@@ -264,7 +264,7 @@ Test(offers, primary_revives_and_replicates_its_own_record)
 
 /* -- faults ------------------------------------------------------------------------------------ */
 
-Test(offers, offer_is_repeated_after_a_lost_connection)
+Test(handoff, offer_is_repeated_after_a_lost_connection)
 {
     m.mute[OTHER][PRIMARY] = m.cut[OTHER][PRIMARY] = true;
     put_unverified(OTHER, 150, LONG);
@@ -279,7 +279,7 @@ Test(offers, offer_is_repeated_after_a_lost_connection)
 }
 
 /* The new primary compares only its replicas, so it would serve the old value for good. */
-Test(offers, primary_compares_if_its_successor_has_not_heard_of_a_gap)
+Test(handoff, primary_compares_if_its_successor_has_not_heard_of_a_gap)
 {
     m.held[PRIMARY][REPLICA] = true;
     m.wire[PRIMARY][REPLICA].link->gap = true;
@@ -310,7 +310,7 @@ offer_say(struct drive *d, uint16_t count, int extra)
 }
 
 /* A slow value is offered twice, by two walks or two nodes.  The first transfer ends in DROP. */
-Test(offers, broken_transfer_leaves_the_record_of_the_primary)
+Test(handoff, broken_transfer_leaves_the_record_of_the_primary)
 {
     struct drive d;
 
@@ -323,7 +323,7 @@ Test(offers, broken_transfer_leaves_the_record_of_the_primary)
     cr_expect(settled_on(150));
 }
 
-Test(offers, malformed_offer_closes_the_connection)
+Test(handoff, malformed_offer_closes_the_connection)
 {
     static const struct { uint16_t count; int extra; bool closes; const char *why; } row[] = {
         { 1, 0, false, "well-formed" },
@@ -343,7 +343,7 @@ Test(offers, malformed_offer_closes_the_connection)
     }
 }
 
-Test(offers, malformed_verdicts_remove_nothing)
+Test(handoff, malformed_verdicts_remove_nothing)
 {
     static const char drop[] = { PEER_OFFER_DROP, PEER_OFFER_DROP };
     struct link *l = m.wire[OTHER][PRIMARY].link;
@@ -364,7 +364,7 @@ Test(offers, malformed_verdicts_remove_nothing)
 /* -- floors ------------------------------------------------------------------------------------ */
 
 /* The replica has never seen the record that the primary lost, and takes over from it. */
-Test(offers, floors_come_with_the_copies_and_outdate_later_offers)
+Test(handoff, floors_come_with_the_copies_and_outdate_later_offers)
 {
     uint64_t first, floor;
     unsigned floors = 0;
@@ -391,7 +391,7 @@ Test(offers, floors_come_with_the_copies_and_outdate_later_offers)
     cr_expect_eq(drive_metric(&m.node[REPLICA], M_OFFERS_OUTDATED), 1);
 }
 
-Test(offers, malformed_floors_are_refused)
+Test(handoff, malformed_floors_are_refused)
 {
     static const struct { uint64_t part; size_t len; bool good; const char *why; } row[] = {
         { STORE_PARTS - 1, 16, true, "the last part" },

@@ -43,7 +43,7 @@ end(void)
     mesh_fini(&m);
 }
 
-TestSuite(intake, .init = begin, .fini = end);
+TestSuite(replica_apply, .init = begin, .fini = end);
 
 static struct slice
 text(const char *s)
@@ -110,7 +110,7 @@ meet(int64_t ahead_ms)
 }
 
 /* A session that lives a minute lives a minute on each node, whatever their clocks say. */
-Test(intake, a_time_to_live_is_that_of_the_sender_by_our_clock)
+Test(replica_apply, ttl_is_converted_to_the_local_clock)
 {
     static const struct {
         int64_t     ahead_ms; /* of the sender's clock */
@@ -149,7 +149,7 @@ Test(intake, a_time_to_live_is_that_of_the_sender_by_our_clock)
 }
 
 /* A node or a network that stood still for some seconds does not make sessions live longer. */
-Test(intake, what_was_held_up_ends_when_it_should)
+Test(replica_apply, delayed_record_expires_on_time)
 {
     for (int known = 0; known < 2; known++) {
         usec_t there = w->now - 5 * USEC_PER_SEC;
@@ -172,7 +172,7 @@ Test(intake, what_was_held_up_ends_when_it_should)
 }
 
 /* By any clock. */
-Test(intake, for_ever_is_for_ever)
+Test(replica_apply, record_without_ttl_never_expires)
 {
     struct buf body = told_at(m.node[0].now + 100 * USEC_PER_SEC);
     struct record r = record(its, "v");
@@ -186,7 +186,7 @@ Test(intake, for_ever_is_for_ever)
 }
 
 /* What ended on the way is not shown, and does not leave what was there before it either. */
-Test(intake, what_is_over_by_now_takes_the_place_of_what_was)
+Test(replica_apply, expired_record_replaces_the_old_value)
 {
     struct buf body = told_at(m.node[0].now);
     struct record old = record(its, "old"), r = record(its, "new");
@@ -203,7 +203,7 @@ Test(intake, what_is_over_by_now_takes_the_place_of_what_was)
 }
 
 /* Two nodes that both act for a key would each lose what the other was told. */
-Test(intake, news_of_who_does_not_act_any_more_are_refused)
+Test(replica_apply, updates_from_a_former_primary_are_refused)
 {
     struct record r[] = { record(mine, "theirs"), record(its, "new") };
     struct buf body = told_at(m.node[0].now);
@@ -224,7 +224,7 @@ Test(intake, news_of_who_does_not_act_any_more_are_refused)
 }
 
 /* They may be outdated.  A refusal would fail writes at level "all" while a replica restarts. */
-Test(intake, news_by_an_older_fact_about_this_node_are_kept_unverified)
+Test(replica_apply, updates_under_an_older_ring_entry_stay_unverified)
 {
     struct record r = record(its, "v");
     struct buf body = told_at(m.node[0].now); /* by the fact of stamp 7 */
@@ -273,7 +273,7 @@ take_long(void)
 }
 
 /* Long values of one frame come in turns; none is shown before it is whole. */
-Test(intake, a_long_value_is_there_when_its_last_part_is)
+Test(replica_apply, chunked_value_appears_with_its_last_chunk)
 {
     struct store_hit h;
     bool known;
@@ -297,7 +297,7 @@ Test(intake, a_long_value_is_there_when_its_last_part_is)
 }
 
 /* The connection broke: what was there before would be older than what another node answered. */
-Test(intake, half_a_value_leaves_nothing_behind)
+Test(replica_apply, half_a_value_leaves_nothing_behind)
 {
     struct buf body = told_at(m.node[0].now);
     struct record old = record("its-a", "old");
@@ -317,7 +317,7 @@ Test(intake, half_a_value_leaves_nothing_behind)
 }
 
 /* The unverified record may be the only copy of a later write. */
-Test(intake, older_record_does_not_replace_an_unverified_one)
+Test(replica_apply, older_record_does_not_replace_an_unverified_one)
 {
     struct record old = record("its-a", "old"), newer = record("its-a", "newer");
     struct slice key = text("its-a");
@@ -342,7 +342,7 @@ Test(intake, older_record_does_not_replace_an_unverified_one)
 }
 
 /* Parts that do not add up would leave a value with bytes of another. */
-Test(intake, parts_that_do_not_add_up_are_malformed)
+Test(replica_apply, parts_that_do_not_add_up_are_malformed)
 {
     static const struct {
         size_t      first, second;
@@ -366,7 +366,7 @@ Test(intake, parts_that_do_not_add_up_are_malformed)
 }
 
 /* A node with a fault, or somebody who is none: the connection ends, and nothing else does. */
-Test(intake, a_body_that_is_cut_anywhere_is_malformed)
+Test(replica_apply, a_body_that_is_cut_anywhere_is_malformed)
 {
     struct record r[] = { record(its, "value"), record("its-2", "another") };
     struct buf body = told_at(m.node[0].now);
@@ -388,7 +388,7 @@ Test(intake, a_body_that_is_cut_anywhere_is_malformed)
 }
 
 /* A command that is sent again to another node is not executed there a second time. */
-Test(intake, the_commands_that_made_the_records_are_learned)
+Test(replica_apply, the_commands_that_made_the_records_are_learned)
 {
     struct buf body = told_at(m.node[0].now);
     struct record r = record(its, "12");

@@ -71,7 +71,7 @@ looks_read(unsigned node, const char *key)
 }
 
 /* Each sees what is read of its own keys, and of others' only what it is told. */
-Test(hints, who_holds_a_key_learns_that_it_is_read_and_nobody_else_does)
+Test(replica_heat, only_replicas_receive_read_hints)
 {
     static const struct {
         const char *before, *after;
@@ -102,7 +102,7 @@ Test(hints, who_holds_a_key_learns_that_it_is_read_and_nobody_else_does)
 }
 
 /* However much is read, other nodes and the network have little to do with it. */
-Test(hints, a_second_has_an_end_to_what_is_told)
+Test(replica_heat, hints_per_second_are_limited)
 {
     static char text[4000 * 16];
     char key[64];
@@ -128,7 +128,7 @@ Test(hints, a_second_has_an_end_to_what_is_told)
 }
 
 /* With one copy of each key there is nobody to be told. */
-Test(hints, a_key_on_one_node_is_nobody_elses_business)
+Test(replica_heat, unreplicated_key_sends_no_hints)
 {
     char key[64];
 
@@ -147,7 +147,7 @@ Test(hints, a_key_on_one_node_is_nobody_elses_business)
  * The next to act still has what is asked for most, though more was written since than fits its
  * memory: otherwise the database behind the cache would get all of that at once, when a node dies.
  */
-Test(hints, what_is_hot_stays_on_nodes_that_do_not_act_for_it)
+Test(replica_heat, hot_keys_stay_on_replicas)
 {
     static char key[HOT][64];
     char cold[32];

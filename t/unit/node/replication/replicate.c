@@ -80,7 +80,7 @@ holders(const char *key, const char *value)
 }
 
 /* A user whose session was written through any node finds it when one of them is gone. */
-Test(copies, whatever_is_written_is_on_as_many_nodes_as_asked_for)
+Test(replicate, write_reaches_the_configured_number_of_replicas)
 {
     char key[32];
 
@@ -96,7 +96,7 @@ Test(copies, whatever_is_written_is_on_as_many_nodes_as_asked_for)
 }
 
 /* Each kind of change travels as its result: two nodes that hold a key never differ. */
-Test(copies, every_command_that_changes_a_key_changes_all_copies)
+Test(replicate, every_command_that_changes_a_key_changes_all_copies)
 {
     static const struct {
         const char *say, *answer, *then;
@@ -131,7 +131,7 @@ Test(copies, every_command_that_changes_a_key_changes_all_copies)
 }
 
 /* The cas that a client read stays good when another node acts for the key. */
-Test(copies, who_acts_next_goes_on_with_value_cas_and_flags)
+Test(replicate, next_primary_keeps_value_cas_and_flags)
 {
     char key[64], before[512];
     unsigned owner = 1, next;
@@ -151,7 +151,7 @@ Test(copies, who_acts_next_goes_on_with_value_cas_and_flags)
 }
 
 /* A long value does not fit into a frame and goes another way. */
-Test(copies, long_values_too)
+Test(replicate, large_values_are_replicated)
 {
     size_t len = 300000;
     char *say = malloc(len + 64), head[32];
@@ -179,7 +179,7 @@ Test(copies, long_values_too)
 }
 
 /* A node that joins has its share before it acts: nobody notices but for its memory. */
-Test(copies, who_joins_reads_what_it_is_to_hold)
+Test(replicate, joining_node_fetches_its_keys)
 {
     char key[32], value[64], want[96];
     unsigned lacks = 0;
@@ -263,7 +263,7 @@ copy_all(void)
 }
 
 /* Who was away for a moment is sent next to nothing: what changed, and what it does not have. */
-Test(copies, who_comes_back_reads_only_what_it_missed)
+Test(replicate, returning_node_fetches_only_missed_updates)
 {
     char key[32];
     unsigned wrong = 0;
@@ -300,7 +300,7 @@ Test(copies, who_comes_back_reads_only_what_it_missed)
 }
 
 /* The sweep cannot tell old records from those that came since; copying confirms both. */
-Test(copies, node_that_starts_over_hides_all_replicas_until_it_has_copied)
+Test(replicate, node_that_starts_over_hides_all_replicas_until_it_has_copied)
 {
     struct view *v, *old;
     struct node *n;
@@ -331,7 +331,7 @@ Test(copies, node_that_starts_over_hides_all_replicas_until_it_has_copied)
 #define TOO_FEW    "SERVER_ERROR too few nodes that hold the key can be reached\r\n"
 
 /* The majority may have given the key to other nodes. */
-Test(copies, minority_refuses_quorum_writes_although_it_reaches_all_holders)
+Test(replicate, minority_refuses_quorum_writes_although_it_reaches_all_holders)
 {
     begin(3, 3, (const char *const[]){ "write_level=quorum", NULL });
     EXPECT_TEXT(ask(0, "set k 0 0 1\r\nx\r\n"), "STORED\r\n", "in a majority");
@@ -372,7 +372,7 @@ expect_answer_waits(unsigned through, unsigned owner, const char *key)
     drive_fini(&d);
 }
 
-Test(copies, at_level_all_an_answer_waits_for_the_copies)
+Test(replicate, at_level_all_an_answer_waits_for_the_copies)
 {
     char key[64];
 
@@ -418,7 +418,7 @@ expect_value_waits(unsigned through, unsigned owner, const char *key, size_t len
     drive_fini(&d);
 }
 
-Test(copies, at_level_all_an_answer_with_a_value_waits_too)
+Test(replicate, at_level_all_an_answer_with_a_value_waits_too)
 {
     char key[64];
 
@@ -432,7 +432,7 @@ Test(copies, at_level_all_an_answer_with_a_value_waits_too)
     mesh_fini(&m);
 }
 
-Test(copies, a_quorum_is_more_than_half)
+Test(replicate, a_quorum_is_more_than_half)
 {
     char key[64], line[128];
     struct drive d;

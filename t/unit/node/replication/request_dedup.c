@@ -17,7 +17,7 @@ end(void)
     request_dedup_free(r);
 }
 
-TestSuite(requests, .init = begin, .fini = end);
+TestSuite(request_dedup, .init = begin, .fini = end);
 
 static void
 learn(uint64_t id, uint64_t version, struct slice value)
@@ -35,7 +35,7 @@ knows(uint64_t id)
 }
 
 /* Two commands with one id would be taken for one: the second would not be executed. */
-Test(requests, every_part_of_a_name_makes_another_id)
+Test(request_dedup, every_part_of_a_name_makes_another_id)
 {
     uint64_t id = request_dedup_id(7, 100, 3);
 
@@ -50,7 +50,7 @@ Test(requests, every_part_of_a_name_makes_another_id)
 }
 
 /* The client that asked again is told what it would have been told. */
-Test(requests, what_was_done_is_known_with_its_version_and_number)
+Test(request_dedup, executed_request_keeps_its_version_and_number)
 {
     static const struct {
         struct slice value;
@@ -78,7 +78,7 @@ Test(requests, what_was_done_is_known_with_its_version_and_number)
 }
 
 /* A delete that said NOT_FOUND to a node that died would say DELETED the second time. */
-Test(requests, what_found_nothing_is_executed_again)
+Test(request_dedup, request_that_missed_is_executed_again)
 {
     request_dedup_add(r, &(struct record){ .key = SLICE("k"), .version = 7, .request = 5,
                                            .tombstone = true });
@@ -89,7 +89,7 @@ Test(requests, what_found_nothing_is_executed_again)
 }
 
 /* Memory is bounded: the oldest of those that share a place goes, and only it. */
-Test(requests, the_oldest_is_forgotten_first)
+Test(request_dedup, the_oldest_is_forgotten_first)
 {
     const uint64_t apart = UINT64_C(1) << 40; /* ids with these low bits lie in one set */
     unsigned kept = 0;
@@ -110,7 +110,7 @@ Test(requests, the_oldest_is_forgotten_first)
 }
 
 /* Who asks again does so within a second: at 50,000 commands a second it must still be known. */
-Test(requests, tens_of_thousands_are_kept)
+Test(request_dedup, tens_of_thousands_are_kept)
 {
     unsigned lost = 0;
 

@@ -34,7 +34,7 @@ end(void)
     mesh_fini(&m);
 }
 
-TestSuite(pull, .init = begin, .fini = end);
+TestSuite(resync, .init = begin, .fini = end);
 
 static void
 store(const char *key, size_t len)
@@ -130,7 +130,7 @@ goal(void)
 }
 
 /* A node that joins a cache of any size gets each key once, in bites that leave clients alone. */
-Test(pull, pages_go_on_from_the_cursor_until_all_is_read)
+Test(resync, pages_go_on_from_the_cursor_until_all_is_read)
 {
     static unsigned seen[KEYS];
     unsigned pages = 0, lacks = 0, twice = 0;
@@ -157,7 +157,7 @@ Test(pull, pages_go_on_from_the_cursor_until_all_is_read)
 }
 
 /* Who is read most is missed most. */
-Test(pull, what_was_hit_lately_comes_first)
+Test(resync, recently_read_records_come_first)
 {
     static unsigned seen[KEYS];
     struct page p = { 0 };
@@ -186,7 +186,7 @@ Test(pull, what_was_hit_lately_comes_first)
 }
 
 /* Long values take their own way, and a page has not ended before they have. */
-Test(pull, long_values_come_in_parts)
+Test(resync, long_values_come_in_parts)
 {
     unsigned promised = 0, parts = 0;
     struct page p = { 0 };
@@ -210,7 +210,7 @@ Test(pull, long_values_come_in_parts)
  * What is read would be out of date at once if a worker did not tell the one who asks what it
  * writes from now on.
  */
-Test(pull, nothing_is_read_before_all_workers_live_by_the_view)
+Test(resync, waits_until_all_workers_applied_the_view)
 {
     struct worker *w = m.node[0].worker;
     uint64_t seen = w->view_seen;
@@ -226,7 +226,7 @@ Test(pull, nothing_is_read_before_all_workers_live_by_the_view)
 }
 
 /* Whatever a cursor says: it only means that some is not read. */
-Test(pull, a_cursor_from_nowhere_ends)
+Test(resync, invalid_cursor_ends_the_scan)
 {
     static const uint64_t cursor[] = { 1, UINT64_MAX, UINT64_C(1) << 59, UINT64_C(15) << 60,
                                        UINT64_C(3) << 60, UINT64_C(2) << 60 | 12345 };

@@ -198,7 +198,7 @@ Test(login, redis)
     rows_check(SESSION_RESP, row, sizeof row / sizeof *row);
 }
 
-Test(login, is_not_asked_of_who_is_trusted)
+Test(login, trusted_client_needs_no_login)
 {
     struct drive_node n;
     struct drive d;
@@ -213,7 +213,7 @@ Test(login, is_not_asked_of_who_is_trusted)
 }
 
 /* Who is put off says it again, and hears as much as others. */
-Test(login, waits_for_who_knows_the_user)
+Test(login, waits_for_the_external_user_lookup)
 {
     const struct row row[] = {
         { "text", SLICE("mn\r\n" LOGIN "mn\r\n"), SLICE(STRANGER "STORED\r\nMN\r\n"), false },

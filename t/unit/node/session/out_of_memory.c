@@ -70,7 +70,7 @@ pages_of(struct drive_node *n)
 }
 
 /* Announcing is cheap: whoever only announces may not cost others what they have. */
-Test(starved, stalled_announcements_take_little)
+Test(out_of_memory, stalled_announcements_take_little)
 {
     struct drive_node n;
     struct drive d, other[100];
@@ -141,7 +141,7 @@ static const struct {
 };
 
 /* As memcached does: told, swallowed, and no old value where a new one was meant to be. */
-Test(starved, out_of_memory_during_read_answers_and_swallows)
+Test(out_of_memory, out_of_memory_during_read_answers_and_swallows)
 {
     static const size_t cuts[] = { 700, 5000, 70000, DRIVE_ALL };
 
@@ -182,7 +182,7 @@ Test(starved, out_of_memory_during_read_answers_and_swallows)
 }
 
 /* What memcached would have in one chunk it refuses before it reads; clients know that text. */
-Test(starved, a_value_of_one_chunk_of_memcacheds_is_refused_in_its_words)
+Test(out_of_memory, single_chunk_value_gets_the_memcached_error)
 {
     struct drive_node n;
     struct drive d;
@@ -196,7 +196,7 @@ Test(starved, a_value_of_one_chunk_of_memcacheds_is_refused_in_its_words)
 }
 
 /* In binary it is status 0x82, of quiet commands as well. */
-Test(starved, binary_hears_of_it_too)
+Test(out_of_memory, binary_client_gets_the_error)
 {
     static const unsigned char opcode[] = { 0x01, 0x11, 0x02, 0x0e }; /* set setq add append */
 
@@ -235,7 +235,7 @@ Test(starved, binary_hears_of_it_too)
 }
 
 /* Who watches is told of the value that did not fit. */
-Test(starved, watchers_see_it)
+Test(out_of_memory, watchers_see_the_error)
 {
     struct drive_node n;
     struct drive d, watcher;
@@ -257,7 +257,7 @@ Test(starved, watchers_see_it)
 }
 
 /* A client may leave in the middle of what is swallowed, or of the announcement. */
-Test(starved, a_connection_may_end_anywhere)
+Test(out_of_memory, a_connection_may_end_anywhere)
 {
     for (size_t sent = 0; sent < 400000; sent += 37000) {
         struct drive_node n;

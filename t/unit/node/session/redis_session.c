@@ -38,7 +38,7 @@ talk_expect(struct talk *t, const char *in, size_t cut, const char *want)
 }
 
 /* A sitting, in reads of any size. */
-Test(redis, a_conversation)
+Test(redis_session, a_conversation)
 {
     for (size_t cut = 1; cut < 40; cut += 3) {
         struct talk t;
@@ -59,7 +59,7 @@ Test(redis, a_conversation)
 
 /* A command of more keys than there is room for answers to parts, behind answers that nobody reads
  * yet. */
-Test(redis, any_number_of_keys_has_one_answer)
+Test(redis_session, any_number_of_keys_has_one_answer)
 {
     const unsigned keys = 200000;
     struct buf in = { 0 };
@@ -89,7 +89,7 @@ Test(redis, any_number_of_keys_has_one_answer)
 }
 
 /* Nobody waits for the rest of a command from a client that says no more. */
-Test(redis, who_stops_within_many_keys_leaves)
+Test(redis_session, eof_within_a_multi_key_command_ends_the_session)
 {
     static const char in[] = "*5\r\n$4\r\nMSET\r\n$1\r\na\r\n$1\r\n1\r\n$1\r\nb\r\n$1\r\n2\r\n";
 
@@ -105,7 +105,7 @@ Test(redis, who_stops_within_many_keys_leaves)
 }
 
 /* One store for all clients, whatever they speak. */
-Test(redis, shares_what_memcached_has)
+Test(redis_session, shares_data_with_memcached_clients)
 {
     struct talk t;
     struct drive other;
@@ -123,7 +123,7 @@ Test(redis, shares_what_memcached_has)
 
 /* With a journal that is awaited, one answer stands for all keys: it comes when the last of them is
  * on the disk, and what changed nothing waits for nothing. */
-Test(redis, one_answer_waits_for_the_disk)
+Test(redis_session, one_answer_waits_for_the_disk)
 {
     struct talk t;
     uint64_t position;

@@ -321,7 +321,7 @@ push(struct drive *d, const char *in, size_t len)
 }
 
 /* Without this a client could make the server hold any amount of answers. */
-Test(session, a_client_that_does_not_read_is_not_listened_to)
+Test(session, input_pauses_if_the_client_does_not_read)
 {
     enum { COMMANDS = 200000, LEN = 100 };
     struct drive_node n;

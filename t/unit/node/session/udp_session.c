@@ -29,7 +29,7 @@ teardown(void)
     drive_node_fini(&n);
 }
 
-TestSuite(packets, .init = setup, .fini = teardown);
+TestSuite(udp_session, .init = setup, .fini = teardown);
 
 static void
 store(const char *key, size_t len)
@@ -50,7 +50,7 @@ store(const char *key, size_t len)
 }
 
 /* A client finds its answer by the id, and puts it together by number and total. */
-Test(packets, an_answer_has_the_id_of_its_request)
+Test(udp_session, an_answer_has_the_id_of_its_request)
 {
     ask("version\r\n", 9);
     cr_assert(eq(u32, sent_count, 1));
@@ -62,7 +62,7 @@ Test(packets, an_answer_has_the_id_of_its_request)
 }
 
 /* What is not a request is no reason to answer anything. */
-Test(packets, what_is_not_one_whole_request_is_dropped)
+Test(udp_session, incomplete_request_is_dropped)
 {
     static const struct {
         const char *why, *datagram;
@@ -86,7 +86,7 @@ Test(packets, what_is_not_one_whole_request_is_dropped)
 }
 
 /* The count of datagrams is that of 1392 bytes each, not of 1400: a client waits for the last. */
-Test(packets, answers_are_cut_at_1392_bytes)
+Test(udp_session, answers_are_cut_at_1392_bytes)
 {
     static const size_t frame = sizeof "VALUE k 0 1000\r\n" - 1 + sizeof "\r\nEND\r\n" - 1;
     static const struct {
@@ -115,7 +115,7 @@ Test(packets, answers_are_cut_at_1392_bytes)
 }
 
 /* Each datagram starts anew: its first byte chooses the protocol. */
-Test(packets, every_datagram_chooses_its_protocol)
+Test(udp_session, every_datagram_chooses_its_protocol)
 {
     static const char noop[24] = { '\x80', '\x0a' };
 
@@ -134,7 +134,7 @@ Test(packets, every_datagram_chooses_its_protocol)
 }
 
 /* memcached answers each command, and each value of a multiget, by itself. */
-Test(packets, all_commands_of_a_datagram_are_answered_each_by_itself)
+Test(udp_session, all_commands_of_a_datagram_are_answered_each_by_itself)
 {
     store("a", 1);
     store("b", 3000);
@@ -152,7 +152,7 @@ Test(packets, all_commands_of_a_datagram_are_answered_each_by_itself)
 }
 
 /* A command without an answer sends nothing, not even an empty datagram. */
-Test(packets, what_answers_nothing_sends_nothing)
+Test(udp_session, empty_reply_sends_no_datagram)
 {
     static const struct {
         const char *why, *text;
@@ -175,7 +175,7 @@ Test(packets, what_answers_nothing_sends_nothing)
 }
 
 /* What is not whole is gone: the next datagram is somebody else's. */
-Test(packets, a_command_that_is_not_whole_is_dropped_and_leaves_nothing)
+Test(udp_session, a_command_that_is_not_whole_is_dropped_and_leaves_nothing)
 {
     static char large[65000];
     static const struct {
@@ -214,7 +214,7 @@ Test(packets, a_command_that_is_not_whole_is_dropped_and_leaves_nothing)
 }
 
 /* A client that quits is heard again. */
-Test(packets, quit_ends_the_datagram_only)
+Test(udp_session, quit_ends_the_datagram_only)
 {
     ask("mn\r\nquit\r\nmn\r\n", 14);
     cr_expect(eq(u32, sent_count, 1));
@@ -223,7 +223,7 @@ Test(packets, quit_ends_the_datagram_only)
 }
 
 /* 65,535 is the highest number there is; the commands behind go on. */
-Test(packets, an_answer_of_too_many_datagrams_is_not_sent)
+Test(udp_session, an_answer_of_too_many_datagrams_is_not_sent)
 {
     static const size_t most = (size_t)UDP_SESSION_MAX * UDP_SESSION_DATA;
     static const char *const options[] = { "item_size_max=128m", "memory_limit=512m", NULL };
@@ -254,7 +254,7 @@ Test(packets, an_answer_of_too_many_datagrams_is_not_sent)
 }
 
 /* Senders can be forged: a datagram of many gets must not send a large value for each. */
-Test(packets, a_request_is_not_worth_any_number_of_values)
+Test(udp_session, values_per_request_are_limited)
 {
     struct iovec iov[UDP_SESSION_SPANS];
     unsigned count = 0;
@@ -278,7 +278,7 @@ Test(packets, a_request_is_not_worth_any_number_of_values)
 }
 
 /* Two servers that answer each other would never stop, and execute each other's values. */
-Test(packets, what_a_server_says_is_not_answered)
+Test(udp_session, server_replies_are_not_answered)
 {
     static const char *const request[] = {
         "what?\r\n", "get x x\r\n", "get none\r\n", "set a 0 0 1\r\n1\r\n", "incr a 1\r\n",
@@ -306,7 +306,7 @@ Test(packets, what_a_server_says_is_not_answered)
 }
 
 /* Another server may be less careful: it is sent nothing that it could take for commands. */
-Test(packets, another_server_is_not_answered)
+Test(udp_session, another_server_is_not_answered)
 {
     struct conn_addr from = { .kind = CONN_TCP, .port = 11211, .u.ip = { 192, 0, 2, 1 } };
 
@@ -321,7 +321,7 @@ Test(packets, another_server_is_not_answered)
 }
 
 /* Whoever asks may be somebody else: nobody gets more than udp_rate, but for one long answer. */
-Test(packets, an_address_is_answered_so_much_and_no_more)
+Test(udp_session, replies_per_address_are_rate_limited)
 {
     static const struct conn_addr victim = { CONN_TCP, 9, .u.ip = { 192, 0, 2, 1 } };
     static const struct conn_addr other = { CONN_TCP, 9, .u.ip = { 192, 0, 2, 2 } };
@@ -355,7 +355,7 @@ Test(packets, an_address_is_answered_so_much_and_no_more)
 }
 
 /* Who can forge one address can forge its neighbours, and all others. */
-Test(packets, a_network_and_the_node_have_their_limits_too)
+Test(udp_session, a_network_and_the_node_have_their_limits_too)
 {
     static const struct {
         const char *why;
@@ -389,7 +389,7 @@ Test(packets, a_network_and_the_node_have_their_limits_too)
 }
 
 /* A full socket loses answers; the commands are executed all the same. */
-Test(packets, lost_answers_do_not_stop_the_commands)
+Test(udp_session, lost_answers_do_not_stop_the_commands)
 {
     store("b", 100000);
     lossy = true;
@@ -401,7 +401,7 @@ Test(packets, lost_answers_do_not_stop_the_commands)
 }
 
 /* The worker may serve others between two datagrams of an answer. */
-Test(packets, an_answer_survives_the_end_of_a_turn)
+Test(udp_session, an_answer_survives_the_end_of_a_turn)
 {
     struct iovec iov[UDP_SESSION_SPANS];
     unsigned count = 0;
@@ -434,7 +434,7 @@ Test(packets, an_answer_survives_the_end_of_a_turn)
 }
 
 /* Both count whole datagrams, as memcached does. */
-Test(packets, bytes_are_counted_with_their_headers)
+Test(udp_session, bytes_are_counted_with_their_headers)
 {
     int64_t in = drive_metric(&n, M_BYTES_READ), out = drive_metric(&n, M_BYTES_WRITTEN);
 

@@ -54,7 +54,7 @@ mesh_again(const char *const *options)
     mesh_begin(options);
 }
 
-TestSuite(packets_remote, .init = mesh_setup, .fini = mesh_teardown);
+TestSuite(udp_session_remote, .init = mesh_setup, .fini = mesh_teardown);
 
 /* The text with %o, %n and %f replaced by the three keys. */
 static char *
@@ -152,7 +152,7 @@ sent_is_long(unsigned first, const char *head, size_t len, const char *tail)
 }
 
 /* Whoever owns the key, and whatever the protocol. */
-Test(packets_remote, keys_of_other_nodes_are_answered_as_ones_own)
+Test(udp_session_remote, remote_keys_are_answered_like_local_keys)
 {
     static const char *const key[] = { "%o", "%n", "%f" };
     char text[200];
@@ -178,7 +178,7 @@ Test(packets_remote, keys_of_other_nodes_are_answered_as_ones_own)
 }
 
 /* A binary client is answered in its own protocol, and with its opaque. */
-Test(packets_remote, the_binary_protocol)
+Test(udp_session_remote, the_binary_protocol)
 {
     char get[128] = "\x80\x00\0\0\0\0\0\0\0\0\0\0\1\2\3\4";
 
@@ -203,7 +203,7 @@ Test(packets_remote, the_binary_protocol)
 }
 
 /* Nothing is executed or received while an answer is awaited: order is kept. */
-Test(packets_remote, it_awaits_the_answer)
+Test(udp_session_remote, it_awaits_the_answer)
 {
     const char *text = keyed("set %f 0 0 1\r\n1\r\nset %o 0 0 1\r\n2\r\n");
 
@@ -224,7 +224,7 @@ Test(packets_remote, it_awaits_the_answer)
 }
 
 /* A client that parses each series by itself sees no difference. */
-Test(packets_remote, each_key_of_a_multiget_is_a_series)
+Test(udp_session_remote, each_key_of_a_multiget_is_a_series)
 {
     ask_mesh(keyed("set %o 0 0 1\r\no\r\nset %n 0 0 1\r\nn\r\nset %f 0 0 1\r\nf\r\n"));
     SENT("STORED\r\n", "STORED\r\n", "STORED\r\n");
@@ -235,7 +235,7 @@ Test(packets_remote, each_key_of_a_multiget_is_a_series)
     SENT("VALUE %f 0 1\r\nf\r\n", "VALUE %n 0 1\r\nn\r\n", "END\r\n", "END\r\n");
 }
 
-Test(packets_remote, what_answers_nothing_sends_nothing)
+Test(udp_session_remote, empty_reply_sends_no_datagram)
 {
     ask_mesh(keyed("set %f 0 0 1 noreply\r\n1\r\nset %n 0 0 1 noreply\r\n2\r\nmg nonea v q\r\n"
                    "mg noneb v q\r\nmg nonec v q\r\n"));
@@ -250,7 +250,7 @@ Test(packets_remote, what_answers_nothing_sends_nothing)
 }
 
 /* They come in parts, and say only with the last one how many datagrams they are. */
-Test(packets_remote, long_values)
+Test(udp_session_remote, long_values)
 {
     static const size_t len[] = { 1392, 48 << 10, (48 << 10) + 1, 100000, 150000 };
     static const size_t piece[] = { 0, 1000, 7 };
@@ -270,7 +270,7 @@ Test(packets_remote, long_values)
 }
 
 /* A datagram may hold one that goes to its owner in parts. */
-Test(packets_remote, a_value_that_is_sent_in_parts)
+Test(udp_session_remote, a_value_that_is_sent_in_parts)
 {
     static char in[70000], head[128];
     size_t at = (size_t)sprintf(in, "set %s 0 0 60000\r\n", far);
@@ -289,7 +289,7 @@ Test(packets_remote, a_value_that_is_sent_in_parts)
 }
 
 /* flush_all is for everybody: it is answered when all have done it. */
-Test(packets_remote, flush_all_reaches_every_node)
+Test(udp_session_remote, flush_all_reaches_every_node)
 {
     ask_mesh(keyed("set %f 0 0 1\r\n1\r\nset %o 0 0 1\r\n2\r\n"));
     m.held[0][1] = true;
@@ -313,7 +313,7 @@ Test(packets_remote, flush_all_reaches_every_node)
 }
 
 /* With peer_error=error the end of a line waits for all its keys; it stays with the last value. */
-Test(packets_remote, a_line_that_may_fail)
+Test(udp_session_remote, multiget_end_waits_for_all_keys_in_error_mode)
 {
     static const char *const options[] = { "peer_error=error", "item_size_max=8m",
                                            "memory_limit=64m", NULL };
@@ -342,7 +342,7 @@ Test(packets_remote, a_line_that_may_fail)
 }
 
 /* The longest of them leave no room for the end of the line, which comes by itself then. */
-Test(packets_remote, an_end_that_has_no_room)
+Test(udp_session_remote, end_of_the_largest_reply_is_sent_separately)
 {
     static const char *const options[] = { "peer_error=error", "item_size_max=8m",
                                            "memory_limit=64m", NULL };
@@ -363,7 +363,7 @@ Test(packets_remote, an_end_that_has_no_room)
 }
 
 /* Who does not answer costs peer_timeout and no more. */
-Test(packets_remote, silence_ends_in_time)
+Test(udp_session_remote, silent_peer_times_out)
 {
     ask_mesh(keyed("set %f 0 0 1\r\nf\r\n"));
     m.held[0][2] = true;
@@ -385,7 +385,7 @@ Test(packets_remote, silence_ends_in_time)
 }
 
 /* A request is worth so many datagrams, whoever holds the values. */
-Test(packets_remote, a_request_is_not_worth_any_number_of_values)
+Test(udp_session_remote, values_per_request_are_limited)
 {
     static const char *const options[] = { "peer_error=error", "item_size_max=8m",
                                            "memory_limit=64m", NULL };
@@ -414,7 +414,7 @@ Test(packets_remote, a_request_is_not_worth_any_number_of_values)
 }
 
 /* The node ends while a request waits. */
-Test(packets_remote, it_may_go_while_it_awaits)
+Test(udp_session_remote, session_may_be_freed_while_waiting)
 {
     m.held[0][2] = true;
     ask(keyed("get %f\r\nmn\r\n"), strlen(keyed("get %f\r\nmn\r\n")));
@@ -501,7 +501,7 @@ answer_begins(struct peer_frame *part, const char *head)
 }
 
 /* A datagram is sent in few pieces, however many there are behind one that is not worth a copy. */
-Test(packets_remote, an_answer_in_crumbs)
+Test(udp_session_remote, tiny_chunks_are_coalesced)
 {
     struct peer_frame part;
     struct link *l = answer_begins(&part, "VALUE k 0 5000\r\n");
@@ -526,7 +526,7 @@ Test(packets_remote, an_answer_in_crumbs)
 }
 
 /* What can never be sent is not collected for ever. */
-Test(packets_remote, an_answer_without_end)
+Test(udp_session_remote, endless_reply_is_dropped)
 {
     static char body[60000];
     struct peer_frame part;
@@ -547,7 +547,7 @@ Test(packets_remote, an_answer_without_end)
 }
 
 /* Some of it is here, and the rest does not come: there is nothing that may be said. */
-Test(packets_remote, an_answer_that_breaks_off)
+Test(udp_session_remote, truncated_reply_sends_nothing)
 {
     struct peer_frame part;
     struct link *l = answer_begins(&part, "VALUE k 0 5000\r\n");

@@ -167,7 +167,7 @@ Test(counters, changing)
 }
 
 /* Operators compare classes by these; they go by the class of the item that was met. */
-Test(counters, of_the_class)
+Test(counters, commands_are_counted_per_slab_class)
 {
     static const char said[] =
         A "get a a\r\nincr a 1\r\ndecr a 1\r\ntouch a 0\r\ncas a 0 0 1 1\r\n1\r\nms a 1 E5\r\n1\r\n"

@@ -118,7 +118,7 @@ Test(hotkeys, few_commands_are_all_counted)
 }
 
 /* What was hot is so no more after ten seconds, with other commands or without. */
-Test(hotkeys, the_past_is_forgotten)
+Test(hotkeys, old_accesses_decay)
 {
     begin();
     say_often("get old\r\n", 3);

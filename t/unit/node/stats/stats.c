@@ -130,7 +130,7 @@ Test(stats, rows_of_features_that_are_off_are_not_shown)
     }
 }
 
-Test(stats, general_tells_the_truth)
+Test(stats, general_values_are_correct)
 {
     struct talk t;
     const char *got;
@@ -249,7 +249,7 @@ Test(stats, settings_are_memcached_s)
     talk_fini(&t);
 }
 
-Test(stats, conns_show_who_is_there)
+Test(stats, conns_lists_open_connections)
 {
     struct conn_addr local = { .kind = CONN_TCP, .port = 11211, .u.ip = { 127, 0, 0, 1 } };
     struct conn_addr peer = { .kind = CONN_TCP, .port = 4000, .u.ip = { 10, 0, 0, 9 } };

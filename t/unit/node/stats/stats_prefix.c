@@ -12,7 +12,7 @@ printed(struct stats_prefix *p, struct buf *b)
     return b->ptr;
 }
 
-Test(prefixes, are_what_stands_before_the_delimiter)
+Test(stats_prefix, prefix_ends_at_the_delimiter)
 {
     struct stats_prefix *p = stats_prefix_new();
     struct buf b = { 0 };
@@ -35,7 +35,7 @@ Test(prefixes, are_what_stands_before_the_delimiter)
 }
 
 /* Clients choose the keys: they must not be able to fill the memory. */
-Test(prefixes, are_at_most_65536)
+Test(stats_prefix, at_most_65536_prefixes_are_tracked)
 {
     struct stats_prefix *p = stats_prefix_new();
     struct buf b = { 0 };

@@ -49,7 +49,7 @@ watched(struct drive *d, char *out, size_t size)
 }
 
 /* Each stream shows what it is there for, in memcached's words, and nothing else. */
-Test(watch, streams_show_their_own)
+Test(watch, each_stream_shows_only_its_events)
 {
     static const struct {
         const char *streams, *before, *in, *lines;
@@ -213,7 +213,7 @@ Test(watch, a_slow_watcher_misses_lines_and_is_told)
 }
 
 /* A watcher's place is free again when it is gone, and only so many fit. */
-Test(watch, there_is_room_for_twenty)
+Test(watch, twenty_watchers_are_allowed)
 {
     struct drive watcher[WATCH_MAX], late;
     struct drive_node n;
@@ -243,7 +243,7 @@ Test(watch, there_is_room_for_twenty)
 }
 
 /* The log of -vv takes nobody's place and is not counted among the watchers. */
-Test(watch, the_log_has_a_place_of_its_own)
+Test(watch, log_has_a_reserved_slot)
 {
     struct watcher *log, *client;
     struct drive_node n;
@@ -263,7 +263,7 @@ Test(watch, the_log_has_a_place_of_its_own)
 }
 
 /* What a watcher says is not listened to, and it is not idle. */
-Test(watch, a_watcher_is_not_listened_to)
+Test(watch, watcher_input_is_ignored)
 {
     struct drive watcher;
     struct drive_node n;
@@ -344,7 +344,7 @@ Test(watch, connections)
 }
 
 /* Who is shown the cluster alone costs the commands nothing: they are not observed. */
-Test(watch, members_without_the_rest)
+Test(watch, cluster_watcher_observes_no_commands)
 {
     struct drive watcher;
     struct drive_node n;
@@ -371,7 +371,7 @@ Test(watch, members_without_the_rest)
 }
 
 /* The worker of a watcher is called once for each time that it had nothing to send. */
-Test(watch, a_worker_is_called_when_its_watcher_is_hungry)
+Test(watch, worker_is_woken_for_a_waiting_watcher)
 {
     struct drive watcher, client;
     struct drive_node n;

@@ -20,7 +20,7 @@ end(void)
 }
 
 /* What goes out and comes back on the same clock is the same, to each field. */
-Test(records, a_record_comes_back_as_it_went, .init = begin, .fini = end)
+Test(record_convert, a_record_comes_back_as_it_went, .init = begin, .fini = end)
 {
     const struct store_record row[] = {
         { .key = engine_text("k"), .value = engine_text("value"), .version = 7 },
@@ -53,7 +53,7 @@ Test(records, a_record_comes_back_as_it_went, .init = begin, .fini = end)
 }
 
 /* A time that is over for its sender is never "for ever" here, whatever the clocks say. */
-Test(records, times_keep_their_meaning, .init = begin, .fini = end)
+Test(record_convert, times_keep_their_meaning, .init = begin, .fini = end)
 {
     int64_t now = ENGINE_START / USEC_PER_SEC;
 

@@ -119,7 +119,7 @@ expect_records(unsigned first, const size_t *lens)
 
 /* The writer sees what was put, byte by byte, while the ring goes round many times, short and long
  * values mixed, however it cuts its reading. */
-Test(journal, what_goes_in_comes_out, .init = begin, .fini = end)
+Test(wal_buffer, entries_round_trip, .init = begin, .fini = end)
 {
     enum { RECORDS = 4000 };
     static size_t lens[RECORDS];
@@ -147,7 +147,7 @@ Test(journal, what_goes_in_comes_out, .init = begin, .fini = end)
 }
 
 /* Who reads, fails to write and reads again gets the same. */
-Test(journal, reading_takes_nothing, .init = begin, .fini = end)
+Test(wal_buffer, reading_does_not_release_entries, .init = begin, .fini = end)
 {
     static const size_t lens[] = { 10, 5000, 0, 100000, 20 };
     uint64_t half, all;
@@ -170,7 +170,7 @@ Test(journal, reading_takes_nothing, .init = begin, .fini = end)
 
 /* A value of hundreds of pieces needs no more spans than any other, and what was copied for it goes
  * with it. */
-Test(journal, a_value_of_many_pieces_is_one_entry, .init = begin, .fini = end)
+Test(wal_buffer, a_value_of_many_pieces_is_one_entry, .init = begin, .fini = end)
 {
     static const size_t lens[] = { 10, 8 << 20, 10 };
     uint64_t at;
@@ -186,7 +186,7 @@ Test(journal, a_value_of_many_pieces_is_one_entry, .init = begin, .fini = end)
 }
 
 /* A replaced value stays where it is until it is written, and no longer. */
-Test(journal, a_long_value_is_pinned_until_it_is_written, .init = begin, .fini = end)
+Test(wal_buffer, a_long_value_is_pinned_until_it_is_written, .init = begin, .fini = end)
 {
     static const size_t lens[] = { 300000 };
     uint64_t at;
@@ -209,7 +209,7 @@ Test(journal, a_long_value_is_pinned_until_it_is_written, .init = begin, .fini =
 
 /* A full lane says so while there is still room for what has begun; what comes all the same is
  * counted, and the lane goes on when there is room. */
-Test(journal, a_full_lane_is_back_pressure, .init = begin, .fini = end)
+Test(wal_buffer, full_buffer_applies_back_pressure, .init = begin, .fini = end)
 {
     static size_t lens[2000];
     unsigned n = 0, more = 0;
@@ -234,7 +234,7 @@ Test(journal, a_full_lane_is_back_pressure, .init = begin, .fini = end)
 }
 
 /* Long values take memory from everybody while they wait: there is a bound to that, too. */
-Test(journal, long_values_fill_a_lane_as_well, .init = begin, .fini = end)
+Test(wal_buffer, large_values_count_towards_the_limit, .init = begin, .fini = end)
 {
     unsigned n = 0;
 
@@ -251,7 +251,7 @@ Test(journal, long_values_fill_a_lane_as_well, .init = begin, .fini = end)
 }
 
 /* A flush changes no record, but somebody may wait for it to be on the disk. */
-Test(journal, a_flush_is_a_place_to_wait_for, .init = begin, .fini = end)
+Test(wal_buffer, flush_has_a_position_to_wait_for, .init = begin, .fini = end)
 {
     struct slice rest;
     struct entry entry;
@@ -271,7 +271,7 @@ Test(journal, a_flush_is_a_place_to_wait_for, .init = begin, .fini = end)
 }
 
 /* Who waits has the writer come at once, and not only when there is a lot; and is woken once. */
-Test(journal, who_waits_is_urgent, .init = begin, .fini = end)
+Test(wal_buffer, waiting_client_makes_the_write_urgent, .init = begin, .fini = end)
 {
     put(0, 0, 1);
     cr_expect(eq(int, wal_buffer_is_urgent(j, 0), 0));

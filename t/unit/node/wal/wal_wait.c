@@ -77,7 +77,7 @@ say(struct drive *d, const char *text)
     } while (0)
 
 /* Who was told that a value is stored finds it after a power failure. */
-Test(gates, an_answer_waits_for_the_disk)
+Test(wal_wait, an_answer_waits_for_the_disk)
 {
     static char too_large[9000100];
     static const char *const row[][2] = {
@@ -120,7 +120,7 @@ Test(gates, an_answer_waits_for_the_disk)
 }
 
 /* Reads wait for nothing, unless they stand behind a write of the same client. */
-Test(gates, order_is_kept)
+Test(wal_wait, order_is_kept)
 {
     struct drive writer, reader;
     uint64_t first;
@@ -147,7 +147,7 @@ Test(gates, order_is_kept)
 }
 
 /* A command without an answer is waited for by the next one that has one. */
-Test(gates, quiet_commands)
+Test(wal_wait, quiet_commands)
 {
     struct drive d;
 
@@ -167,7 +167,7 @@ Test(gates, quiet_commands)
 }
 
 /* Long answers do not slip through because there is a lot of them. */
-Test(gates, much_waits_as_well_as_little)
+Test(wal_wait, large_replies_also_wait_for_fsync)
 {
     struct drive d;
     char line[64], value[3001];
@@ -196,7 +196,7 @@ Test(gates, much_waits_as_well_as_little)
 }
 
 /* A client that says goodbye, or just goes, while it waits. */
-Test(gates, clients_go)
+Test(wal_wait, clients_go)
 {
     struct drive d, gone;
 
@@ -215,7 +215,7 @@ Test(gates, clients_go)
 }
 
 /* More pipelined turns than a client may be owed answers: it waits, and loses nothing. */
-Test(gates, a_client_that_sends_on)
+Test(wal_wait, long_pipeline_waits_and_loses_nothing)
 {
     static const char line[] = "set a 0 0 1\r\n1\r\n";
     struct drive d;
@@ -244,7 +244,7 @@ Test(gates, a_client_that_sends_on)
 }
 
 /* Nobody knows whether the disk has it: the client hears neither yes nor no, but does not wait. */
-Test(gates, what_was_under_way_when_the_disk_failed)
+Test(wal_wait, disk_failure_closes_waiting_connections)
 {
     struct drive d, other, reader;
 
@@ -276,7 +276,7 @@ Test(gates, what_was_under_way_when_the_disk_failed)
 }
 
 /* Datagrams are answered when the disk has what they changed, one after the other. */
-Test(gates, datagrams)
+Test(wal_wait, datagrams)
 {
     static const char request[] = "mg a\r\nset a 0 0 1\r\n1\r\nget a\r\n";
 
@@ -297,7 +297,7 @@ Test(gates, datagrams)
 }
 
 /* Nobody writes more than the disk takes; who only reads does not notice. */
-Test(gates, a_full_lane_stops_who_writes)
+Test(wal_wait, full_buffer_blocks_writers)
 {
     char set[2100];
     struct drive writer, reader, large, refused;
@@ -346,7 +346,7 @@ Test(gates, a_full_lane_stops_who_writes)
 
 /* A node whose disk has failed says so in every protocol, changes nothing, and goes on answering
  * what is read. */
-Test(gates, refused_writes_change_nothing)
+Test(wal_wait, refused_writes_change_nothing)
 {
     static const char error[] = "SERVER_ERROR the disk failed, writes are refused\r\n";
     static const char *const row[] = {

@@ -18,7 +18,7 @@ no_hash(const void *arg, uint64_t handle)
 }
 
 /* The mask that is kept beside the count says the same as the count alone, at every count. */
-Test(table, the_mask_follows_the_count)
+Test(hashtable, the_mask_follows_the_count)
 {
     static struct hashtable t; /* zeroed; alignment of a cache line */
     struct err_detail d = { "" };

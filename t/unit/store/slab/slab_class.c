@@ -10,7 +10,7 @@ fine(struct slab_class_table *t, uint32_t page_size)
 
 /* Memory is money: no item between 32 bytes and a quarter page may lose more than a twelfth to
  * rounding. */
-Test(class, default_table_wastes_little)
+Test(slab_class, default_table_wastes_little)
 {
     struct slab_class_table t;
     fine(&t, 64 << 10);
@@ -28,7 +28,7 @@ Test(class, default_table_wastes_little)
 }
 
 /* Operators who pass -f know memcached's table by heart. */
-Test(class, explicit_factor_is_memcacheds_table)
+Test(slab_class, explicit_factor_is_memcacheds_table)
 {
     static const uint32_t want[] = { 96,     120,    152,    192,    240,    304,    384,   480,
                                      600,    752,    944,    1184,   1480,   1856,   2320,  2904,
@@ -47,7 +47,7 @@ Test(class, explicit_factor_is_memcacheds_table)
 }
 
 /* What "memcached -vv" prints for these options: ids and sizes, also where it repeats itself. */
-Test(class, other_shapes_are_memcacheds_too)
+Test(slab_class, other_shapes_are_memcacheds_too)
 {
     static const uint32_t sizes[] = { 100, 200, 5000, 100000 };
     static const struct {
@@ -77,7 +77,7 @@ Test(class, other_shapes_are_memcacheds_too)
 }
 
 /* Pieces must end: each takes at least something, and little is lost in the last. */
-Test(class, pieces_cover_any_size)
+Test(slab_class, pieces_cover_any_size)
 {
     struct slab_class_table t;
     fine(&t, 64 << 10);
@@ -96,7 +96,7 @@ Test(class, pieces_cover_any_size)
 }
 
 /* The store's header allows pages up to 1 MiB: their table has as many classes as there may be. */
-Test(class, larger_pages_have_a_table_too)
+Test(slab_class, larger_pages_have_a_table_too)
 {
     for (uint32_t page = 64u << 10; page <= 1u << 20; page *= 2) {
         struct slab_class_table t;
