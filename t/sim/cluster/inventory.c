@@ -110,6 +110,21 @@ version_served(struct run *r, const struct host *but, unsigned key)
     return oldest == UINT64_MAX ? 0 : oldest;
 }
 
+/* A flush_all is what a node has of the records that it has removed. */
+static void
+add_flush(const struct holdings *all, const struct host *h, bool from_disk)
+{
+    uint64_t floor = h->disk.flushed, later;
+    uint32_t at;
+
+    if (!from_disk) {
+        store_flush_state(h->node->store, &floor, &at, &later);
+    }
+    for (unsigned key = 0; key < all->keys; key++) {
+        all->version[key] = floor > all->version[key] ? floor : all->version[key];
+    }
+}
+
 static void
 gone_add(struct run *r, const struct holdings *left, const struct holdings *had, bool for_now)
 {
@@ -153,6 +168,7 @@ run_on_end(void *arg, struct host *h, bool in_peace)
     left.version = sim_alloc(keys * sizeof *left.version);
     had.version = sim_alloc(keys * sizeof *had.version);
     add_memory(&had, h);
+    add_flush(&had, h, false);
     if (r->plan.small_memory) {
         add_floors(&had, h);
     }
@@ -163,6 +179,7 @@ run_on_end(void *arg, struct host *h, bool in_peace)
         gone_add(r, &left, &had, true);
     }
     for (unsigned i = 0; i < r->host_count; i++) {
+        add_flush(&left, &r->host[i], &r->host[i] == h || !r->host[i].running);
         if (&r->host[i] != h && r->host[i].running) {
             add_memory(&left, &r->host[i]);
         } else {
