@@ -425,7 +425,7 @@ names_suffice(const unsigned count[TRACE_COLUMNS], struct slice line, struct err
     char text[48];
 
     for (int c = 0; c < TRACE_COLUMNS; c++) {
-        if (count[c] > 1 || (count[c] == 0 && c <= TRACE_SIZE)) {
+        if (count[c] > 1 || (c <= TRACE_SIZE && count[c] == 0)) {
             snprintf(text, sizeof text, "one column \"%s\"", columns[c].name);
             return refuse(why, text, "", line);
         }

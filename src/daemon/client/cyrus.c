@@ -30,7 +30,7 @@ struct context {
 };
 
 struct cyrus {
-    LIST_HEAD(, context) contexts; /* the SASL thread's alone */
+    LIST_HEAD(context_list, context) contexts; /* the SASL thread's alone */
     struct node           *node;
     struct worker_threads *workers;
     uint64_t               all; /* bit set of all workers */
