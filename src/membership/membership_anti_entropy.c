@@ -58,6 +58,10 @@ membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *
                    is->stamp - was->stamp <= 3 * MEMBERSHIP_VERDICT_STEP) &&
                   replicas_may_differ(c);
 
+    if (was->kind == 0 && is->kind == RING_ENTRY_MEMBER && is->node != c->self.id &&
+        c->self.phase >= PHASE_UP) {
+        c->grown_at = now;
+    }
     if (is->node != c->self.id && (uncopied || failed)) {
         membership_anti_entropy_request(c, false, now);
     }

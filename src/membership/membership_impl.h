@@ -84,6 +84,7 @@ struct membership {
     /* Whether records may be missing or old. */
     usec_t whole_at;                 /* when all members were last there, and this node in sync */
     usec_t degraded_last;            /* when that was last not so */
+    usec_t grown_at; /* struct view */
     bool   degraded, keeps_deletions, was_away; /* struct view */
     bool   unverified;               /* the store has such records */
     uint64_t compare_round;

@@ -69,6 +69,7 @@ view_instruct(struct membership *c, struct view *v)
     v->told_from = c->told_from;
     v->minority = c->majority == MEMBERSHIP_MAJORITY_NO || c->skipped != 0;
     v->degraded_at = c->degraded ? c->whole_at : 0;
+    v->grown_at = c->grown_at;
     v->was_away = c->was_away;
     v->keeps_deletions = c->keeps_deletions;
     v->compare_round = c->compare_round;

@@ -111,6 +111,7 @@ enum {
     PEER_GAP = 4,     /* of RECORDS: the receiver has missed earlier updates */
     PEER_ALL = 8,     /* of PULL: the sender also lacks data that others assume it has */
     PEER_WITH_FLOORS = 16, /* of PULL: the sender accepts FLOORS, and ring is its digest */
+    PEER_PRESENT = 32,     /* of OFFER: the sender has not been away */
 };
 
 struct peer_frame {

@@ -278,7 +278,8 @@ void tombstone_gc_note_item(struct store_ctx *c, uint64_t hash, const struct ite
 bool tombstone_gc_covers(const struct store_ctx *c, uint64_t hash, uint64_t version);
 /* The highest version that this node, or one that it copied from, has lost of the key's part. */
 uint64_t tombstone_gc_floor(const struct store *s, uint64_t hash);
-/* The same of other nodes only. */
+/* The same of this node only, and of other nodes only. */
+uint64_t tombstone_gc_floor_own(const struct store *s, uint64_t hash);
 uint64_t tombstone_gc_floor_learned(const struct store *s, uint64_t hash);
 /* True if there is room for another tombstone. */
 bool tombstone_gc_has_room(const struct store *s);

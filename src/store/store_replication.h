@@ -36,6 +36,7 @@ struct store_record {
     /* The record was current at this version; 0: unknown. Set by store_scan(). Prevents
      * STORE_PURGED for records that are old but current. */
     uint64_t as_of;
+    bool own_floor; /* store_decide_handoff() ignores learned floors: they may be the sender's */
     uint8_t frequency; /* reads so far, 0..3: only a hint for eviction */
     /* Ignored by store_merge(). */
     uint32_t accessed; /* store seconds of the last access */

@@ -67,6 +67,12 @@ tombstone_gc_note_item(struct store_ctx *c, uint64_t hash, const struct item *it
 }
 
 uint64_t
+tombstone_gc_floor_own(const struct store *s, uint64_t hash)
+{
+    return atomic_load_explicit(&s->purged[hash >> PART_SHIFT], memory_order_relaxed);
+}
+
+uint64_t
 tombstone_gc_floor_learned(const struct store *s, uint64_t hash)
 {
     return atomic_load_explicit(&s->learned[hash >> PART_SHIFT], memory_order_relaxed);
@@ -75,7 +81,7 @@ tombstone_gc_floor_learned(const struct store *s, uint64_t hash)
 uint64_t
 tombstone_gc_floor(const struct store *s, uint64_t hash)
 {
-    uint64_t own = atomic_load_explicit(&s->purged[hash >> PART_SHIFT], memory_order_relaxed);
+    uint64_t own = tombstone_gc_floor_own(s, hash);
     uint64_t learned = tombstone_gc_floor_learned(s, hash);
 
     return own > learned ? own : learned;
@@ -85,7 +91,7 @@ bool
 tombstone_gc_covers(const struct store_ctx *c, uint64_t hash, uint64_t version)
 {
     const struct store *s = c->store;
-    uint64_t floor = atomic_load_explicit(&s->purged[hash >> PART_SHIFT], memory_order_relaxed);
+    uint64_t floor = tombstone_gc_floor_own(s, hash);
 
     return version <= floor && floor + purge_span(s) >= c->wall;
 }

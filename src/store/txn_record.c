@@ -83,6 +83,7 @@ store_txn_record(struct store_txn *t, struct store_record *ret)
         .key_binary = h->key_binary,
         .only_over = false,
         .as_of = 0,
+        .own_floor = false,
         .frequency = item_seen(it) & SEEN_FREQ_MASK,
         .accessed = 0,
         .size = 0,

@@ -154,9 +154,9 @@ txn_judge_offer(const struct store_txn *t, const struct store_record *r)
     if (item_judge(c->store, c->sec, r->version, r->expires, 0) != STORE_HIT) {
         return STORE_REFUSED;
     }
-    return floor_outdates(tombstone_gc_floor(c->store, t->hash), r->version, r->as_of)
-               ? STORE_PURGED
-               : STORE_MISSING;
+    uint64_t floor = r->own_floor ? tombstone_gc_floor_own(c->store, t->hash)
+                                  : tombstone_gc_floor(c->store, t->hash);
+    return floor_outdates(floor, r->version, r->as_of) ? STORE_PURGED : STORE_MISSING;
 }
 
 enum store_merged

@@ -16,7 +16,7 @@ import tap  # noqa: E402
 from machines import Load, Machines, read, records, run, store, write  # noqa: E402
 
 QUICK = ["halves", "lone_node", "two_clusters", "quorum", "late_network", "peaceful_stop",
-         "stopped_together"]
+         "stopped_together", "newcomers"]
 FORGET = 2  # seconds
 SHORT = {"replace_after": "1s", "auto_forget": "%ds" % FORGET, "write_level": "all",
          "peer_timeout": "2s"}
@@ -118,6 +118,31 @@ def two_clusters():
         healed(c, values)
 
 
+def newcomer_joins(c, flushed):
+    """Adds a node that has been a cluster of its own."""
+    new = c.add(join=None)
+    c.synced([new])
+    if flushed:
+        with c.conn(new) as conn:
+            tap.is_(conn.ask(b"flush_all\r\n"), b"OK\r\n", "it is flushed")
+    tap.is_(c.node(new).ctl("join", "127.0.0.1:%d" % c.cluster_ports[0])[0], 0, "it joins")
+    c.synced()
+
+
+def newcomers():
+    """Neither recent expiries nor a new node's earlier flush_all make the cluster drop its keys."""
+    with Machines(2, write_level="all") as c:
+        values = store(c.node(0), records(b"key", 1000))
+        with c.conn(0) as conn:
+            conn.send(b"".join(b"set brief%d 0 -1 1 noreply\r\nx\r\n" % i for i in range(5000)))
+            conn.get(b"brief4999")
+        newcomer_joins(c, False)
+        c.expect(values, "expired items cost no other keys")
+        newcomer_joins(c, True)
+        left = sum(value is not None for value in read(c.node(0), values).values())
+        tap.between(left, 600, 1000, "the flush costs the new node's share at most")
+
+
 def quorum():
     """In a cut of 3:2 the larger side takes over all keys, and the smaller one refuses."""
     with Machines(5, **dict(SHORT, replicas=3, write_level="quorum")) as c:
@@ -184,4 +209,5 @@ def stopped_together():
 
 if __name__ == "__main__":
     run([halves, lone_node, one_of_four, moving_cuts, two_clusters, quorum, late_network, power_cut,
-         peaceful_stop, stopped_together], [] if sys.argv[1:] == ["all"] else sys.argv[1:] or QUICK)
+         peaceful_stop, stopped_together, newcomers],
+        [] if sys.argv[1:] == ["all"] else sys.argv[1:] or QUICK)

@@ -47,6 +47,7 @@ frame_send(struct link *l)
         return;
     }
     l->offering = NULL;
+    f.flags = w->view->was_away ? 0 : PEER_PRESENT;
     f.body_len = r->len - PEER_HEADER;
     f.id = r->id;
     f.count = r->count;

@@ -64,6 +64,7 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
         store_accept(w->node->store, r->version, w->now); /* it may be the only copy */
     }
     here.as_of = r->tombstone ? 0 : o->head.page.as_of;
+    here.own_floor = (o->frame->flags & PEER_PRESENT) != 0;
     switch (store_decide_handoff(w->ctx, &here)) {
     case STORE_MERGED:
     case STORE_OLDER:

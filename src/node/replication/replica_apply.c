@@ -63,6 +63,14 @@ clock_shift(const struct worker *w, struct replica_apply *in, int64_t sender_ms,
 
 /* -- records ----------------------------------------------------------------------------------- */
 
+/* True if a flush_all may be one that a new node executed before it joined this cluster. */
+static bool
+flush_is_foreign(const struct worker *w, uint64_t version)
+{
+    return w->view && w->view->grown_at != 0 && !w->view->was_away &&
+           version <= store_version_at(w->node->store, w->view->grown_at);
+}
+
 int64_t
 replica_apply_page(struct worker *w, struct replica_apply *in, const struct peer_page *page)
 {
@@ -71,7 +79,7 @@ replica_apply_page(struct worker *w, struct replica_apply *in, const struct peer
     uint32_t at;
 
     store_flush_state(w->node->store, &floor, &at, &version);
-    if (page->flushed > floor) {
+    if (page->flushed > floor && !flush_is_foreign(w, page->flushed)) {
         if (page->flushed > store_version_limit(w->ctx)) {
             store_accept(w->node->store, page->flushed, w->now);
         }
