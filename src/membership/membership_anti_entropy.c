@@ -82,6 +82,9 @@ membership_anti_entropy_on_view(struct membership *c, const struct view *v, usec
         skipped_is_back |= acts && !before->node[i].acts && before->node[i].in_ring &&
                            (before->node[i].place == RING_SYNCING_DISPUTED ||
                             before->node[i].state >= MEMBER_DEAD);
+        /* Its entry can arrive before the news that it runs again; it had no link until then. */
+        skipped_is_back |= acts && before->node[i].state == MEMBER_LEFT &&
+                           v->node[at].state < MEMBER_DEAD;
         primary_went |= !acts && before->node[i].acts;
         failed |= at != VIEW_NOBODY && stop_has_failed(&before->node[i], &v->node[at]);
     }

@@ -51,7 +51,9 @@ agree_needs(const struct membership *c, const struct swim_member *m)
         (i == VIEW_NOBODY || !c->view->node[i].hands_over)) {
         return false;
     }
-    return m->state < MEMBER_DEAD && m->info->phase != PHASE_JOINING &&
+    /* After an outage, a node that still seems to be starting may have begun to serve as well. */
+    return m->state < MEMBER_DEAD &&
+           (m->info->phase != PHASE_JOINING || (c->former_told && c->was_away)) &&
            m->info->phase != PHASE_LEFT;
 }
 
