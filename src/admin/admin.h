@@ -16,7 +16,7 @@
 #include <stddef.h>
 
 /* The transport for commands to nodes. */
-struct admin_door {
+struct admin_backend {
     /*
      * Sends the parts as one command and appends the reply to *ret. place: the node's cluster
      * address; NULL for this node. The reply ends with the first line that does not start with
@@ -29,7 +29,7 @@ struct admin_door {
 
 /* The local node's configuration. The strings must outlive the struct. */
 struct admin {
-    struct admin_door door;
+    struct admin_backend backend;
     const char *client;              /* client address */
     const char *host;                /* host name of the HTTP listener */
     const char *token;               /* required bearer token; empty: none */

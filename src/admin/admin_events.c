@@ -52,7 +52,7 @@ admin_events_command(const struct admin_events *e, bool self)
 bool
 admin_events_places(const struct admin_events *e, struct buf *ret)
 {
-    const struct admin_door *door = &e->admin->door;
+    const struct admin_backend *backend = &e->admin->backend;
     struct slice command = SLICE("stats cluster\r\n"), all, rest, name, value, self;
     struct buf rows = { 0 };
     bool ok = true;
@@ -61,7 +61,7 @@ admin_events_places(const struct admin_events *e, struct buf *ret)
     if (!e->mutations.wanted) {
         return true;
     }
-    if (door->ask(door->arg, NULL, &command, 1, &rows, NULL)) {
+    if (backend->ask(backend->arg, NULL, &command, 1, &rows, NULL)) {
         buf_free(&rows);
         return false;
     }
@@ -223,12 +223,12 @@ admin_events_line(struct admin_events *e, struct slice line, struct buf *out)
 static int64_t
 evictions_now(const struct admin_events *e)
 {
-    const struct admin_door *door = &e->admin->door;
+    const struct admin_backend *backend = &e->admin->backend;
     struct slice command = SLICE("stats\r\n");
     struct buf rows = { 0 };
     int64_t count = -1;
 
-    if (!door->ask(door->arg, NULL, &command, 1, &rows, NULL) &&
+    if (!backend->ask(backend->arg, NULL, &command, 1, &rows, NULL) &&
         !num_parse_i64(stat_rows_find(slice_of(rows.ptr, rows.len), "evictions"), &count)) {
         count = -1;
     }

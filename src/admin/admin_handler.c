@@ -104,9 +104,9 @@ bool
 admin_ask(struct call *c, const char *place, const struct slice *part, size_t parts,
           struct buf *ret)
 {
-    const struct admin_door *door = &c->admin->door;
+    const struct admin_backend *backend = &c->admin->backend;
     struct err_detail d = { "" };
-    err_t e = door->ask(door->arg, place, part, parts, ret, &d);
+    err_t e = backend->ask(backend->arg, place, part, parts, ret, &d);
 
     if (e) {
         admin_refuse(c->response,

@@ -106,7 +106,7 @@ admin_key_node(struct call *c, const struct key *k, char ret[ADMIN_ID_TEXT])
     }
     where_command(k, part);
     /* The main command has completed, so a failure here is ignored. */
-    if (!c->admin->door.ask(c->admin->door.arg, NULL, part, WHERE_PARTS, &answer, NULL)) {
+    if (!c->admin->backend.ask(c->admin->backend.arg, NULL, part, WHERE_PARTS, &answer, NULL)) {
         acting = stat_rows_find(slice_of(answer.ptr, answer.len), "acting");
         id = word_next(&acting);
         if (!slice_is(id, "0")) {

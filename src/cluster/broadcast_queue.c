@@ -63,7 +63,7 @@ slot_unlink(struct broadcast_queue *q, uint16_t slot)
 }
 
 static bool
-rumours_grow(struct broadcast_queue *q)
+broadcasts_grow(struct broadcast_queue *q)
 {
     size_t            capacity = q->capacity == 0 ? CAPACITY_FIRST : q->capacity * 2;
     struct broadcast *slot;
@@ -90,7 +90,7 @@ slot_take(struct broadcast_queue *q)
 {
     uint16_t slot;
 
-    if (q->free == BROADCAST_QUEUE_NONE && !rumours_grow(q)) {
+    if (q->free == BROADCAST_QUEUE_NONE && !broadcasts_grow(q)) {
         return BROADCAST_QUEUE_NONE;
     }
     slot = q->free;

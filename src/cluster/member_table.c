@@ -144,7 +144,7 @@ member_table_add(struct member_table *r, const struct member_info *info, usec_t 
         .since = now,
         .heard = (uint32_t)(now >> 10) - UINT32_MAX / 2,
         .suspicion = MEMBER_TABLE_NONE,
-        .rumour = MEMBER_TABLE_NONE,
+        .broadcast = MEMBER_TABLE_NONE,
         .state = MEMBER_ALIVE,
     };
     table_put(r, info->id, (uint16_t)r->count);

@@ -17,7 +17,7 @@ struct member {
     uint32_t                  ahead;     /* latest known incarnation minus info->incarnation */
     uint32_t                  heard;     /* last data link traffic, in units of 1,024 us; wraps */
     uint16_t                  suspicion; /* slot, if it is a suspect */
-    uint16_t                  rumour;    /* slot in the broadcast queue, if any */
+    uint16_t                  broadcast; /* slot in the broadcast queue, if any */
     uint8_t                   state;     /* enum member_state */
     uint8_t                   skips;     /* probes skipped because of recent traffic */
     uint8_t                   in_round;  /* bool */

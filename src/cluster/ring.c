@@ -20,7 +20,7 @@ struct place {
 };
 
 struct ring {
-    uint16_t       first[CLUSTER_PARTITIONS]; /* native: the first owner's index, or RING_NOBODY */
+    uint16_t       first[CLUSTER_PARTITIONS]; /* native: the first owner's index, or RING_NO_NODE */
     uint16_t      *others;  /* native: the further owners, others_max for each partition */
     unsigned       others_max;
     struct ketama *ketama;  /* NULL: native, or empty */
@@ -416,7 +416,7 @@ ring_make(struct ring *r, const struct ring_node *nodes, size_t count)
         r->place = calloc(n, sizeof *r->place);
         r->count = r->place ? (uint32_t)n : 0;
         for (uint32_t i = 0; i < r->count; i++) {
-            assert(sorted[i]->host && sorted[i]->zone && sorted[i]->index != RING_NOBODY);
+            assert(sorted[i]->host && sorted[i]->zone && sorted[i]->index != RING_NO_NODE);
             r->place[i].index = sorted[i]->index;
             r->place[i].weight = sorted[i]->weight;
         }
@@ -434,7 +434,7 @@ ring_new(enum ring_placement placement, unsigned replicas, const struct ring_nod
 {
     struct ring *r = calloc(1, sizeof *r);
 
-    assert(replicas >= 1 && replicas <= CLUSTER_OWNERS_MAX && count < RING_NOBODY);
+    assert(replicas >= 1 && replicas <= CLUSTER_OWNERS_MAX && count < RING_NO_NODE);
     if (!r) {
         return NULL;
     }
@@ -442,7 +442,7 @@ ring_new(enum ring_placement placement, unsigned replicas, const struct ring_nod
     r->placement = placement;
     r->owners_max = replicas;
     for (uint32_t i = 0; i < CLUSTER_PARTITIONS; i++) {
-        r->first[i] = RING_NOBODY;
+        r->first[i] = RING_NO_NODE;
     }
     if (!ring_make(r, nodes, count)) {
         ring_free(r);

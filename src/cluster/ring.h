@@ -42,7 +42,7 @@ const struct ring_entry *ring_entries_find(const struct ring_entries *o, node_id
 
 /* -- the table --------------------------------------------------------------------------------- */
 
-#define RING_NOBODY          0xffffu
+#define RING_NO_NODE         0xffffu
 #define RING_PARTITION_SHIFT 52  /* native: hash >> this is the partition */
 #define RING_CAP_PERCENT     110 /* native: cap on a node's partitions, of its fair share */
 
@@ -65,7 +65,7 @@ struct ring *ring_new(enum ring_placement placement, unsigned replicas,
 struct ring *ring_hold(struct ring *r);
 void ring_free(struct ring *r);
 
-/* The first owner's index, or RING_NOBODY.  hash: XXH3 of the key. */
+/* The first owner's index, or RING_NO_NODE.  hash: XXH3 of the key. */
 uint16_t ring_owner(const struct ring *r, struct slice key, uint64_t hash);
 /* Writes the owners in order. Returns their number: replicas, or less if there are fewer nodes. */
 unsigned ring_owners(const struct ring *r, struct slice key, uint64_t hash,

@@ -7,13 +7,13 @@
 #include <stdlib.h>
 
 /* Size of a serialized entry: the fixed fields, and two strings with their lengths. */
-#define FACT_BYTES_MAX (40 + 1 + CLUSTER_HOST_MAX + 1 + CLUSTER_ZONE_MAX)
+#define RING_ENTRY_BYTES_MAX (40 + 1 + CLUSTER_HOST_MAX + 1 + CLUSTER_ZONE_MAX)
 
 struct ring_entries {
     struct ring_entry *op; /* sorted by .node, unique */
     uint32_t           count;
     uint32_t           cap;
-    uint64_t           digest; /* sum of fact_hash() of all */
+    uint64_t           digest; /* sum of ring_entry_hash() of all */
     uint32_t           oldest; /* index of the oldest REMOVED entry; cap: none */
     bool               oldest_is_known;
 };
@@ -37,7 +37,7 @@ ring_entries_free(struct ring_entries *o)
 /* -- entries ----------------------------------------------------------------------------------- */
 
 static char *
-fact_put(char *p, uint64_t value, unsigned bytes)
+ring_entry_put(char *p, uint64_t value, unsigned bytes)
 {
     for (unsigned i = 0; i < bytes; i++) {
         *p++ = (char)(value >> 8 * i & 0xff);
@@ -46,7 +46,7 @@ fact_put(char *p, uint64_t value, unsigned bytes)
 }
 
 static char *
-fact_put_text(char *p, const char *text, size_t max)
+ring_entry_put_text(char *p, const char *text, size_t max)
 {
     size_t len = strnlen(text, max);
 
@@ -57,31 +57,31 @@ fact_put_text(char *p, const char *text, size_t max)
 
 /* Serializes an entry portably. Returns the length. */
 static size_t
-fact_bytes(const struct ring_entry *op, char out[FACT_BYTES_MAX])
+ring_entry_bytes(const struct ring_entry *op, char out[RING_ENTRY_BYTES_MAX])
 {
     char *p = out;
 
-    p = fact_put(p, op->kind, 1);
-    p = fact_put(p, op->node, 8);
-    p = fact_put(p, (uint64_t)op->stamp, 8);
-    p = fact_put(p, op->proposer, 8);
-    p = fact_put(p, op->client_port, 2);
-    p = fact_put(p, op->weight, 2);
-    p = fact_put(p, op->placement, 1);
-    p = fact_put(p, op->replicas, 1);
-    p = fact_put(p, op->state, 1);
-    p = fact_put(p, op->run, 8);
-    p = fact_put_text(p, op->host, CLUSTER_HOST_MAX);
-    p = fact_put_text(p, op->zone, CLUSTER_ZONE_MAX);
-    assert((size_t)(p - out) <= FACT_BYTES_MAX);
+    p = ring_entry_put(p, op->kind, 1);
+    p = ring_entry_put(p, op->node, 8);
+    p = ring_entry_put(p, (uint64_t)op->stamp, 8);
+    p = ring_entry_put(p, op->proposer, 8);
+    p = ring_entry_put(p, op->client_port, 2);
+    p = ring_entry_put(p, op->weight, 2);
+    p = ring_entry_put(p, op->placement, 1);
+    p = ring_entry_put(p, op->replicas, 1);
+    p = ring_entry_put(p, op->state, 1);
+    p = ring_entry_put(p, op->run, 8);
+    p = ring_entry_put_text(p, op->host, CLUSTER_HOST_MAX);
+    p = ring_entry_put_text(p, op->zone, CLUSTER_ZONE_MAX);
+    assert((size_t)(p - out) <= RING_ENTRY_BYTES_MAX);
     return (size_t)(p - out);
 }
 
 static uint64_t
-fact_hash(const struct ring_entry *op)
+ring_entry_hash(const struct ring_entry *op)
 {
-    char   bytes[FACT_BYTES_MAX];
-    size_t len = fact_bytes(op, bytes);
+    char   bytes[RING_ENTRY_BYTES_MAX];
+    size_t len = ring_entry_bytes(op, bytes);
 
     return hash_bytes(bytes, len);
 }
@@ -95,9 +95,9 @@ order_of(uint64_t a, uint64_t b)
 /* Compares two entries of one node: > 0 if a wins, 0 if equal. With the same stamp and proposer
  * the bytes decide, so that all nodes still agree. */
 static int
-fact_order(const struct ring_entry *a, const struct ring_entry *b)
+ring_entry_order(const struct ring_entry *a, const struct ring_entry *b)
 {
-    char   bytes_a[FACT_BYTES_MAX], bytes_b[FACT_BYTES_MAX];
+    char   bytes_a[RING_ENTRY_BYTES_MAX], bytes_b[RING_ENTRY_BYTES_MAX];
     size_t len_a, len_b;
     int    order;
 
@@ -109,15 +109,15 @@ fact_order(const struct ring_entry *a, const struct ring_entry *b)
     if (order != 0) {
         return order;
     }
-    len_a = fact_bytes(a, bytes_a);
-    len_b = fact_bytes(b, bytes_b);
+    len_a = ring_entry_bytes(a, bytes_a);
+    len_b = ring_entry_bytes(b, bytes_b);
     order = memcmp(bytes_a, bytes_b, len_a < len_b ? len_a : len_b);
     return order != 0 ? order : order_of(len_a, len_b);
 }
 
 /* True if the entry is valid. */
 static bool
-fact_is_sound(const struct ring_entry *op)
+ring_entry_is_sound(const struct ring_entry *op)
 {
     if (op->stamp < 0 || op->stamp > RING_STAMP_MAX || op->weight > CLUSTER_WEIGHT_MAX) {
         return false;
@@ -136,7 +136,7 @@ fact_is_sound(const struct ring_entry *op)
 
 /* Returns the entry with unused fields and string padding zeroed. */
 static struct ring_entry
-fact_bare(const struct ring_entry *op)
+ring_entry_bare(const struct ring_entry *op)
 {
     struct ring_entry bare = {
         .kind = op->kind, .node = op->node, .stamp = op->stamp, .proposer = op->proposer
@@ -220,7 +220,7 @@ ops_expire(struct ring_entries *o, const struct ring_entry *news)
         (news->kind == RING_ENTRY_REMOVED && end_order(news, &o->op[o->oldest]) < 0)) {
         return false;
     }
-    o->digest -= fact_hash(&o->op[o->oldest]);
+    o->digest -= ring_entry_hash(&o->op[o->oldest]);
     o->count--;
     memmove(o->op + o->oldest, o->op + o->oldest + 1, (o->count - o->oldest) * sizeof *o->op);
     o->oldest_is_known = false;
@@ -255,10 +255,10 @@ ring_entries_merge(struct ring_entries *o, const struct ring_entry *op)
     struct ring_entry bare;
     uint32_t          place;
 
-    if (!fact_is_sound(op)) {
+    if (!ring_entry_is_sound(op)) {
         return false;
     }
-    bare = fact_bare(op);
+    bare = ring_entry_bare(op);
     place = ops_place(o, bare.node);
     if (!ops_has(o, place, bare.node) && o->count >= RING_OPS_MAX) {
         if (!ops_expire(o, &bare)) {
@@ -267,16 +267,16 @@ ring_entries_merge(struct ring_entries *o, const struct ring_entry *op)
         place = ops_place(o, bare.node);
     }
     if (ops_has(o, place, bare.node)) {
-        if (fact_order(&bare, &o->op[place]) <= 0) {
+        if (ring_entry_order(&bare, &o->op[place]) <= 0) {
             return false;
         }
-        o->digest -= fact_hash(&o->op[place]);
+        o->digest -= ring_entry_hash(&o->op[place]);
     } else if (!ops_open(o, place)) {
         return false;
     }
     o->op[place] = bare;
     o->oldest_is_known = false;
-    o->digest += fact_hash(&bare);
+    o->digest += ring_entry_hash(&bare);
     DEBUG_ASSERT(place == 0 || o->op[place - 1].node < bare.node);
     return true;
 }

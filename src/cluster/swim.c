@@ -47,10 +47,10 @@ swim_new(const struct swim_config *config, usec_t now)
     s->now = s->wake_at = now;
     store = (struct member_table_share){ config->share, config->release, config->share_arg };
     rng_init(&s->rng, config->seed ^ config->self.id);
-    member_table_init(&s->roster, &store, rng_next(&s->rng));
-    broadcast_queue_init(&s->rumours);
-    self = member_table_share(&s->roster, &config->self);
-    if (self == NULL || member_table_add(&s->roster, self, now) == MEMBER_TABLE_NONE) {
+    member_table_init(&s->table, &store, rng_next(&s->rng));
+    broadcast_queue_init(&s->broadcasts);
+    self = member_table_share(&s->table, &config->self);
+    if (self == NULL || member_table_add(&s->table, self, now) == MEMBER_TABLE_NONE) {
         swim_free(s);
         return NULL;
     }
@@ -70,9 +70,9 @@ swim_free(struct swim *s)
     if (s == NULL) {
         return;
     }
-    member_table_fini(&s->roster);
+    member_table_fini(&s->table);
     suspicion_fini(&s->suspicions);
-    broadcast_queue_fini(&s->rumours);
+    broadcast_queue_fini(&s->broadcasts);
     free(s->relay);
     free(s->seed);
     free(s->fallen);
@@ -86,7 +86,7 @@ swim_free(struct swim *s)
 /* -- gossip rounds ----------------------------------------------------------------------------- */
 
 static bool
-somebody_listens(const struct swim *s)
+has_gossip_target(const struct swim *s)
 {
     return swim_peers(s) + s->fallen_count > 0;
 }
@@ -95,19 +95,19 @@ somebody_listens(const struct swim *s)
 static uint16_t
 listener_draw(struct swim *s)
 {
-    size_t   total = s->roster.round_count + s->fallen_count;
+    size_t   total = s->table.round_count + s->fallen_count;
     size_t   i = total == 0 ? 0 : (size_t)rng_below(&s->rng, total);
     uint16_t index;
 
     if (total == 0) {
         return MEMBER_TABLE_NONE;
     }
-    if (i < s->roster.round_count) {
-        index = s->roster.round[i];
-        return member_is_here(&s->roster.at[index]) ? index : (uint16_t)MEMBER_TABLE_NONE;
+    if (i < s->table.round_count) {
+        index = s->table.round[i];
+        return member_is_here(&s->table.at[index]) ? index : (uint16_t)MEMBER_TABLE_NONE;
     }
-    index = member_table_find(&s->roster, s->fallen[i - s->roster.round_count].id);
-    if (index == MEMBER_TABLE_NONE || s->roster.at[index].state != MEMBER_DEAD) {
+    index = member_table_find(&s->table, s->fallen[i - s->table.round_count].id);
+    if (index == MEMBER_TABLE_NONE || s->table.at[index].state != MEMBER_DEAD) {
         return MEMBER_TABLE_NONE;
     }
     return index;
@@ -132,9 +132,9 @@ gossip_round(struct swim *s)
             continue;
         }
         chosen[count++] = index;
-        d = swim_draft(s, &s->roster.at[index].info->addr, (enum gossip_kind)0);
-        if (d != NULL && s->roster.at[index].state == MEMBER_DEAD) {
-            swim_accuse(s, d, &s->roster.at[index]);
+        d = swim_draft(s, &s->table.at[index].info->addr, (enum gossip_kind)0);
+        if (d != NULL && s->table.at[index].state == MEMBER_DEAD) {
+            swim_accuse(s, d, &s->table.at[index]);
         }
     }
 }
@@ -160,7 +160,7 @@ gossip_plan(struct swim *s)
 {
     usec_t interval = s->config.gossip_interval;
 
-    if (s->rumours.count == 0 || !somebody_listens(s)) {
+    if (s->broadcasts.count == 0 || !has_gossip_target(s)) {
         s->gossip_at = NEVER;
     } else if (s->gossip_at != NEVER) {
         return;
@@ -265,10 +265,10 @@ static void
 state_hear(struct swim *s, const struct gossip_message *m, node_id from)
 {
     const struct member_info *info = m->info;
-    uint16_t                  index = member_table_find(&s->roster, info->id);
+    uint16_t                  index = member_table_find(&s->table, info->id);
     bool                      known = index != MEMBER_TABLE_NONE;
-    bool suspected = known && s->roster.at[index].state == MEMBER_SUSPECT &&
-                     info->incarnation <= member_incarnation(&s->roster.at[index]);
+    bool suspected = known && s->table.at[index].state == MEMBER_SUSPECT &&
+                     info->incarnation <= member_incarnation(&s->table.at[index]);
 
     switch (m->state) {
     case MEMBER_ALIVE:
@@ -349,7 +349,7 @@ event_step(struct swim *s, const struct swim_event *ev)
         swim_heard(s, ev->id, true);
         break;
     case SWIM_PEER_SILENT:
-        swim_doubt(s, ev->id);
+        swim_peer_silent(s, ev->id);
         break;
     case SWIM_CALL_REFUSED:
         swim_refused(s, ev->id);
@@ -440,7 +440,7 @@ swim_step(struct swim *s, const struct swim_event *ev, usec_t now, struct swim_o
 {
     s->now = now > s->now ? now : s->now;
     s->starved = s->refused = false;
-    s->lonely = s->roster.count == 1;
+    s->lonely = s->table.count == 1;
     room_trim(s);
     sleep_notice(s);
     event_step(s, ev);
@@ -457,7 +457,7 @@ swim_step(struct swim *s, const struct swim_event *ev, usec_t now, struct swim_o
     }
     gossip_plan(s);
     s->wake_at = wake_reckon(s);
-    assert(swim_alive(s) <= s->roster.count);
+    assert(swim_alive(s) <= s->table.count);
     out_fill(s, out);
     return s->starved ? ERR_NOMEM : ERR_OK;
 }
@@ -466,7 +466,7 @@ err_t
 swim_spread(struct swim *s, const struct gossip_message *m)
 {
     assert(m->kind == GOSSIP_RING);
-    return broadcast_queue_of_ring(&s->rumours, &m->op) ? ERR_OK : ERR_NOMEM;
+    return broadcast_queue_of_ring(&s->broadcasts, &m->op) ? ERR_OK : ERR_NOMEM;
 }
 
 /* -- queries ----------------------------------------------------------------------------------- */
@@ -476,10 +476,10 @@ swim_member_at(const struct swim *s, size_t i, struct swim_member *ret)
 {
     const struct member *m;
 
-    if (i >= s->roster.count) {
+    if (i >= s->table.count) {
         return false;
     }
-    m = &s->roster.at[i];
+    m = &s->table.at[i];
     *ret = (struct swim_member){ m->info, (enum member_state)m->state, m->since,
                                  member_incarnation(m) };
     return true;
@@ -488,9 +488,9 @@ swim_member_at(const struct swim *s, size_t i, struct swim_member *ret)
 bool
 swim_member_find(const struct swim *s, node_id id, struct swim_member *ret)
 {
-    uint16_t index = member_table_find(&s->roster, id);
+    uint16_t index = member_table_find(&s->table, id);
 
-    return index != MEMBER_TABLE_NONE && !s->roster.at[index].reported &&
+    return index != MEMBER_TABLE_NONE && !s->table.at[index].reported &&
            swim_member_at(s, index, ret);
 }
 
@@ -499,10 +499,10 @@ swim_state_at(const struct swim *s, size_t i, struct gossip_message *ret)
 {
     const struct member *m;
 
-    if (i >= s->roster.count) {
+    if (i >= s->table.count) {
         return false;
     }
-    m = &s->roster.at[i];
+    m = &s->table.at[i];
     *ret = (struct gossip_message){
         .kind = GOSSIP_ALIVE,
         .id = m->info->id,
@@ -535,7 +535,7 @@ swim_is_isolated(const struct swim *s)
 {
     size_t peers = swim_peers(s);
 
-    return s->awareness >= DOUBT_SCORE ||
+    return s->awareness >= ISOLATION_SCORE ||
            (peers >= 3 && 2 * s->state_count[MEMBER_SUSPECT] > peers);
 }
 

@@ -47,7 +47,7 @@ struct swim_config {
     bool     no_awareness;         /* probes do not slow down when this node seems slow */
     bool     no_confirmation;      /* always the minimum suspicion timeout (plain SWIM) */
     bool     no_buddy;             /* a ping does not notify a suspect of the suspicion */
-    bool     no_doubt;             /* declares deaths even if swim_is_isolated() */
+    bool     no_isolation;         /* declares deaths even if swim_is_isolated() */
     bool     no_tcp;               /* probes do not fall back to TCP */
     bool     no_haste;             /* a broadcast always waits for the next regular gossip round,
                                       as in memberlist */

@@ -16,24 +16,24 @@
 #include "cluster/suspicion.h"
 #include "cluster/swim.h"
 
-#define NEVER          INT64_MAX
-#define PROBES_MAX     4   /* concurrent: one round robin, the rest for SWIM_PEER_SILENT */
-#define HELPERS_MAX    8
-#define RELAYS_MAX     64  /* concurrent indirect pings for other nodes */
-#define DRAFTS_MAX     64  /* datagrams of one step */
-#define ROOM_KEPT      256 /* capacity of an output array that is kept between steps */
-#define SYNCS_MAX      4   /* push/pulls requested in one step */
-#define EAGER_MAX      3   /* new seeds asked at once, without waiting for the next rejoin */
-#define SKIPS_MAX      3   /* rounds in which a member with recent traffic is not probed */
-#define DEAD_TOLD      (30 * USEC_PER_SEC) /* dead members are sent gossip for this long */
-#define CONFLICT_DEAD  (5 * USEC_PER_SEC)  /* then another node may take a dead member's id */
-#define CONFLICT_TOLD  (10 * USEC_PER_SEC)
-#define DOUBT_SCORE    4   /* awareness at which a node counts as isolated */
-#define DOUBT_WAITS    5   /* maximum suspicion timeouts until an isolated node declares a death */
-#define SPARED_MAX     16  /* members for which refused connections are ignored for a while */
-#define AHEAD_MAX      UINT32_MAX /* an incarnation further ahead is rejected */
+#define NEVER           INT64_MAX
+#define PROBES_MAX      4   /* concurrent: one round robin, the rest for SWIM_PEER_SILENT */
+#define HELPERS_MAX     8
+#define RELAYS_MAX      64  /* concurrent indirect pings for other nodes */
+#define DRAFTS_MAX      64  /* datagrams of one step */
+#define ROOM_KEPT       256 /* capacity of an output array that is kept between steps */
+#define SYNCS_MAX       4   /* push/pulls requested in one step */
+#define EAGER_MAX       3   /* new seeds asked at once, without waiting for the next rejoin */
+#define SKIPS_MAX       3   /* rounds in which a member with recent traffic is not probed */
+#define DEAD_TOLD       (30 * USEC_PER_SEC) /* dead members are sent gossip for this long */
+#define CONFLICT_DEAD   (5 * USEC_PER_SEC)  /* then another node may take a dead member's id */
+#define CONFLICT_TOLD   (10 * USEC_PER_SEC)
+#define ISOLATION_SCORE 4   /* awareness at which a node counts as isolated */
+#define ISOLATION_WAITS 5   /* maximum suspicion timeouts until an isolated node declares a death */
+#define SPARED_MAX      16  /* members for which refused connections are ignored for a while */
+#define AHEAD_MAX       UINT32_MAX /* an incarnation further ahead is rejected */
 /* The limit for this node's own incarnation is higher: its clock may have been reset to 1970. */
-#define AHEAD_SELF_MAX (UINT64_C(1) << 36) /* 16ths of a second: 136 years */
+#define AHEAD_SELF_MAX  (UINT64_C(1) << 36) /* 16ths of a second: 136 years */
 
 /* A pending datagram. Broadcasts are piggybacked at the end of the step. */
 struct draft {
@@ -82,9 +82,9 @@ struct swim {
     struct rng             rng;
     usec_t                 now;
     usec_t                 wake_at;
-    struct member_table    roster; /* [0] is this node */
+    struct member_table    table; /* [0] is this node */
     struct suspicions      suspicions;
-    struct broadcast_queue rumours;
+    struct broadcast_queue broadcasts;
     size_t                 state_count[MEMBER_LEFT + 1]; /* of the others */
     uint64_t               digest;
     unsigned               awareness;
@@ -150,7 +150,7 @@ void swim_output_write(struct swim *s);
 static inline struct member *
 swim_self(const struct swim *s)
 {
-    return &s->roster.at[0];
+    return &s->table.at[0];
 }
 
 /* Members that are alive or suspected, without this node. */
@@ -205,7 +205,7 @@ void swim_ping_req(struct swim *s, const struct swim_event *ev, const struct gos
 void swim_ack(struct swim *s, uint32_t seq);
 void swim_nack(struct swim *s, uint32_t seq, node_id from);
 void swim_heard(struct swim *s, node_id id, bool on_link);
-void swim_doubt(struct swim *s, node_id id);
+void swim_peer_silent(struct swim *s, node_id id);
 /* Requests a TCP probe. */
 void swim_ask_by_tcp(struct swim *s, const struct member *m);
 

@@ -56,11 +56,11 @@ swim_accuse(struct swim *s, struct draft *d, const struct member *m)
 void
 swim_bare(const struct swim *s, struct draft *d, node_id id)
 {
-    uint16_t index = member_table_find(&s->roster, id);
+    uint16_t index = member_table_find(&s->table, id);
 
     if (d != NULL) {
         d->bare =
-            index == MEMBER_TABLE_NONE || !addr_equal(&s->roster.at[index].info->addr, &d->to);
+            index == MEMBER_TABLE_NONE || !addr_equal(&s->table.at[index].info->addr, &d->to);
     }
 }
 
@@ -108,7 +108,7 @@ message_add(struct swim *s, enum gossip_kind kind)
 }
 
 static void
-message_of_rumour(const struct swim *s, const struct broadcast *r, struct gossip_message *m)
+message_of_broadcast(const struct swim *s, const struct broadcast *r, struct gossip_message *m)
 {
     const struct member *about;
 
@@ -116,7 +116,7 @@ message_of_rumour(const struct swim *s, const struct broadcast *r, struct gossip
         m->op = *r->op;
         return;
     }
-    about = &s->roster.at[r->member];
+    about = &s->table.at[r->member];
     m->id = about->info->id;
     m->incarnation = member_incarnation(about);
     m->from = r->from;
@@ -126,23 +126,23 @@ message_of_rumour(const struct swim *s, const struct broadcast *r, struct gossip
 
 /* Piggybacks the broadcasts that fit into room bytes, and counts their transmission. */
 static void
-rumours_add(struct swim *s, size_t room)
+broadcasts_add(struct swim *s, size_t room)
 {
     unsigned limit = broadcast_queue_limit(s->config.retransmit, swim_alive(s));
     uint16_t taken[GOSSIP_PACKET_MAX / ACCUSATION + 1];
     size_t   count = 0, looks = 2 * sizeof taken / sizeof *taken;
 
-    for (uint16_t i = broadcast_queue_first(&s->rumours);
+    for (uint16_t i = broadcast_queue_first(&s->broadcasts);
          i != BROADCAST_QUEUE_NONE && room >= ACCUSATION && looks > 0;
-         i = broadcast_queue_next(&s->rumours, i), looks--) {
-        const struct broadcast *r = &s->rumours.slot[i];
+         i = broadcast_queue_next(&s->broadcasts, i), looks--) {
+        const struct broadcast *r = &s->broadcasts.slot[i];
         struct gossip_message  *m = message_add(s, (enum gossip_kind)r->kind);
         size_t                  size;
 
         if (m == NULL) {
             break;
         }
-        message_of_rumour(s, r, m);
+        message_of_broadcast(s, r, m);
         size = gossip_size(m);
         if (size > room) { /* a smaller one may fit */
             s->message_count--;
@@ -152,11 +152,11 @@ rumours_add(struct swim *s, size_t room)
         taken[count++] = i;
     }
     for (size_t i = 0; i < count; i++) {
-        uint16_t member = s->rumours.slot[taken[i]].member;
-        bool     of_ring = s->rumours.slot[taken[i]].op != NULL;
+        uint16_t member = s->broadcasts.slot[taken[i]].member;
+        bool     of_ring = s->broadcasts.slot[taken[i]].op != NULL;
 
-        if (broadcast_queue_told(&s->rumours, taken[i], limit) && !of_ring) {
-            s->roster.at[member].rumour = BROADCAST_QUEUE_NONE;
+        if (broadcast_queue_told(&s->broadcasts, taken[i], limit) && !of_ring) {
+            s->table.at[member].broadcast = BROADCAST_QUEUE_NONE;
         }
     }
 }
@@ -185,8 +185,8 @@ draft_write(struct swim *s, const struct draft *d)
     for (size_t i = first; i < s->message_count; i++) {
         room -= gossip_size(&s->message[i]);
     }
-    if (s->rumours.count > 0 && !d->bare) {
-        rumours_add(s, room);
+    if (s->broadcasts.count > 0 && !d->bare) {
+        broadcasts_add(s, room);
     }
 }
 

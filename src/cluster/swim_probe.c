@@ -43,7 +43,7 @@ probe_begin(struct swim *s, struct probe *p, const struct member *m)
 static uint16_t
 helper_draw(struct swim *s, const struct probe *p)
 {
-    const struct member_table *r = &s->roster;
+    const struct member_table *r = &s->table;
     uint16_t                   index = r->round[rng_below(&s->rng, r->round_count)];
     node_id                    id = r->at[index].info->id;
 
@@ -72,7 +72,7 @@ static void
 probe_ask_others(struct swim *s, struct probe *p)
 {
     unsigned wanted = s->config.indirect < HELPERS_MAX ? s->config.indirect : HELPERS_MAX;
-    uint16_t index = member_table_find(&s->roster, p->id);
+    uint16_t index = member_table_find(&s->table, p->id);
     usec_t   late = s->now - p->ask_at;
 
     p->phase = PROBE_INDIRECT;
@@ -87,15 +87,15 @@ probe_ask_others(struct swim *s, struct probe *p)
         if (helper == MEMBER_TABLE_NONE) {
             continue;
         }
-        p->helper[p->helpers++] = s->roster.at[helper].info->id;
-        d = swim_draft(s, &s->roster.at[helper].info->addr, GOSSIP_PING_REQ);
+        p->helper[p->helpers++] = s->table.at[helper].info->id;
+        d = swim_draft(s, &s->table.at[helper].info->addr, GOSSIP_PING_REQ);
         if (d != NULL) {
             d->seq = p->seq;
             d->id = p->id;
-            d->about = s->roster.at[index].info->addr;
+            d->about = s->table.at[index].info->addr;
         }
     }
-    swim_ask_by_tcp(s, &s->roster.at[index]);
+    swim_ask_by_tcp(s, &s->table.at[index]);
 }
 
 static void
@@ -110,11 +110,11 @@ probe_succeed(struct swim *s, struct probe *p)
 static void
 probe_fail(struct swim *s, struct probe *p)
 {
-    uint16_t index = member_table_find(&s->roster, p->id);
+    uint16_t index = member_table_find(&s->table, p->id);
 
     p->phase = PROBE_FREE;
     if (index != MEMBER_TABLE_NONE && !s->leaving) {
-        swim_update_suspect(s, p->id, member_incarnation(&s->roster.at[index]),
+        swim_update_suspect(s, p->id, member_incarnation(&s->table.at[index]),
                             swim_self(s)->info->id);
     }
     swim_score(s, p->helpers > 0 ? p->helpers - p->nacks : 1);
@@ -128,8 +128,8 @@ round_take(struct swim *s)
     uint32_t now = (uint32_t)(s->now >> 10), recent = (uint32_t)(s->config.probe_interval >> 10);
 
     for (; tries > 0; tries--) {
-        uint16_t       index = member_table_round_next(&s->roster, &s->rng);
-        struct member *m = &s->roster.at[index == MEMBER_TABLE_NONE ? 0 : index];
+        uint16_t       index = member_table_round_next(&s->table, &s->rng);
+        struct member *m = &s->table.at[index == MEMBER_TABLE_NONE ? 0 : index];
 
         if (index == MEMBER_TABLE_NONE) {
             return MEMBER_TABLE_NONE;
@@ -162,7 +162,7 @@ round_step(struct swim *s)
     s->probe_at = s->now + interval * ((usec_t)s->awareness + 1);
     index = s->leaving ? (uint16_t)MEMBER_TABLE_NONE : round_take(s);
     if (index != MEMBER_TABLE_NONE) {
-        probe_begin(s, &s->probe[0], &s->roster.at[index]);
+        probe_begin(s, &s->probe[0], &s->table.at[index]);
     } else if (swim_peers(s) == 0) {
         swim_score(s, -1); /* no sign of a local problem */
     }
@@ -202,7 +202,7 @@ swim_ping_req(struct swim *s, const struct swim_event *ev, const struct gossip_m
     struct relay *r;
     struct draft *d;
 
-    if (member_table_find(&s->roster, ev->from) == MEMBER_TABLE_NONE ||
+    if (member_table_find(&s->table, ev->from) == MEMBER_TABLE_NONE ||
         s->relay_count >= RELAYS_MAX ||
         !swim_room(s, &s->relay, &s->relay_capacity, s->relay_count, sizeof *r)) {
         return;
@@ -230,7 +230,7 @@ swim_ping_req(struct swim *s, const struct swim_event *ev, const struct gossip_m
 void
 swim_ping(struct swim *s, const struct swim_event *ev, const struct gossip_message *m)
 {
-    uint16_t      sender = member_table_find(&s->roster, ev->from);
+    uint16_t      sender = member_table_find(&s->table, ev->from);
     struct draft *d;
 
     if (m->id != swim_self(s)->info->id) {
@@ -243,7 +243,7 @@ swim_ping(struct swim *s, const struct swim_event *ev, const struct gossip_messa
     d->seq = m->seq;
     swim_bare(s, d, ev->from);
     if (sender != MEMBER_TABLE_NONE) {
-        swim_accuse(s, d, &s->roster.at[sender]);
+        swim_accuse(s, d, &s->table.at[sender]);
     } else {
         d->accuse = ev->from; /* suspected at incarnation 0: it replies with its info */
     }
@@ -291,11 +291,11 @@ swim_nack(struct swim *s, uint32_t seq, node_id from)
 void
 swim_heard(struct swim *s, node_id id, bool on_link)
 {
-    uint16_t      index = member_table_find(&s->roster, id);
+    uint16_t      index = member_table_find(&s->table, id);
     struct probe *p = probe_of(s, id);
 
     if (index != MEMBER_TABLE_NONE && on_link) {
-        s->roster.at[index].heard = (uint32_t)(s->now >> 10);
+        s->table.at[index].heard = (uint32_t)(s->now >> 10);
     }
     if (p != NULL) {
         probe_succeed(s, p);
@@ -303,17 +303,17 @@ swim_heard(struct swim *s, node_id id, bool on_link)
 }
 
 void
-swim_doubt(struct swim *s, node_id id)
+swim_peer_silent(struct swim *s, node_id id)
 {
-    uint16_t index = member_table_find(&s->roster, id);
+    uint16_t index = member_table_find(&s->table, id);
 
     if (index == MEMBER_TABLE_NONE || index == 0 || s->leaving || probe_of(s, id) != NULL ||
-        !member_is_here(&s->roster.at[index])) {
+        !member_is_here(&s->table.at[index])) {
         return;
     }
     for (size_t i = 1; i < PROBES_MAX; i++) {
         if (s->probe[i].phase == PROBE_FREE) {
-            probe_begin(s, &s->probe[i], &s->roster.at[index]);
+            probe_begin(s, &s->probe[i], &s->table.at[index]);
             return;
         }
     }

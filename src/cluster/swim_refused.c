@@ -88,7 +88,7 @@ refusal_tell(struct swim *s, const struct cluster_addr *to, const struct member 
 static void
 refusal_spread(struct swim *s, const struct member *m)
 {
-    const struct member_table *r = &s->roster;
+    const struct member_table *r = &s->table;
     size_t                     count = r->round_count < TOLD_MAX ? r->round_count : TOLD_MAX;
     size_t                     from = count == 0 ? 0 : (size_t)rng_below(&s->rng, r->round_count);
 
@@ -108,24 +108,24 @@ refusal_spread(struct swim *s, const struct member *m)
 static void
 refused_die(struct swim *s, uint16_t index)
 {
-    const struct member *m = &s->roster.at[index];
+    const struct member *m = &s->table.at[index];
     node_id              from = s->suspicions.slot[m->suspicion].word_from;
-    uint16_t             first = member_table_find(&s->roster, from);
+    uint16_t             first = member_table_find(&s->table, from);
 
     assert(index != 0 && m->state == MEMBER_SUSPECT);
     swim_update_dead(s, m->info->id, member_incarnation(m), swim_self(s)->info->id);
     assert(m->state == MEMBER_DEAD);
     member_spare(s, m->info->id, s->now + WALL); /* in case the same run returns */
     if (first != MEMBER_TABLE_NONE && first != 0) {
-        refusal_tell(s, &s->roster.at[first].info->addr, m);
+        refusal_tell(s, &s->table.at[first].info->addr, m);
     }
 }
 
 void
 swim_refused(struct swim *s, node_id id)
 {
-    uint16_t          index = member_table_find(&s->roster, id);
-    struct member    *m = &s->roster.at[index == MEMBER_TABLE_NONE ? 0 : index];
+    uint16_t          index = member_table_find(&s->table, id);
+    struct member    *m = &s->table.at[index == MEMBER_TABLE_NONE ? 0 : index];
     node_id           self = swim_self(s)->info->id;
     struct suspicion *one;
 
@@ -151,9 +151,9 @@ swim_refused(struct swim *s, node_id id)
 void
 swim_refused_received(struct swim *s, const struct swim_event *ev, const struct gossip_message *m)
 {
-    uint16_t          index = member_table_find(&s->roster, m->id);
-    uint16_t          from = member_table_find(&s->roster, m->from);
-    struct member    *about = &s->roster.at[index == MEMBER_TABLE_NONE ? 0 : index];
+    uint16_t          index = member_table_find(&s->table, m->id);
+    uint16_t          from = member_table_find(&s->table, m->from);
+    struct member    *about = &s->table.at[index == MEMBER_TABLE_NONE ? 0 : index];
     struct suspicion *one;
     bool              is_news;
 
@@ -166,7 +166,7 @@ swim_refused_received(struct swim *s, const struct swim_event *ev, const struct 
     swim_update_suspect(s, m->id, m->incarnation, m->from);
     if (about->suspicion == SUSPICION_NONE || m->incarnation != member_incarnation(about) ||
         from == MEMBER_TABLE_NONE || from == 0 || from == index ||
-        !member_is_here(&s->roster.at[from])) {
+        !member_is_here(&s->table.at[from])) {
         return;
     }
     one = &s->suspicions.slot[about->suspicion];
@@ -192,6 +192,6 @@ swim_refused_run(struct swim *s)
     s->again_at = NEVER;
     if (slot != SUSPICION_NONE && swim_peers(s) == 1 &&
         is_fresh(s, s->suspicions.slot[slot].refused_at)) {
-        swim_ask_by_tcp(s, &s->roster.at[s->suspicions.slot[slot].member]);
+        swim_ask_by_tcp(s, &s->table.at[s->suspicions.slot[slot].member]);
     }
 }

@@ -45,7 +45,7 @@ sync_with(struct swim *s, const struct cluster_addr *addr)
 static bool
 seed_is_held(struct swim *s, struct seed *seed)
 {
-    const struct member_table *r = &s->roster;
+    const struct member_table *r = &s->table;
 
     if (seed->member != MEMBER_TABLE_NONE && member_is_here(&r->at[seed->member]) &&
         addr_equal(&r->at[seed->member].info->addr, &seed->addr)) {
@@ -144,9 +144,9 @@ seeds_fresh(const struct swim *s)
 static const struct member *
 member_nth(const struct swim *s, enum member_state state, size_t n)
 {
-    for (size_t i = 1; i < s->roster.count; i++) {
-        if (s->roster.at[i].state == state && n-- == 0) {
-            return &s->roster.at[i];
+    for (size_t i = 1; i < s->table.count; i++) {
+        if (s->table.at[i].state == state && n-- == 0) {
+            return &s->table.at[i];
         }
     }
     assert(false); /* n is below state_count[state] */
@@ -237,9 +237,9 @@ sync_step(struct swim *s)
         s->sync_at = s->now + (usec_t)rng_below(&s->rng, (uint64_t)interval);
         return;
     }
-    for (int tries = 0; tries < 30 && s->roster.round_count > 0; tries++) {
-        size_t               n = (size_t)rng_below(&s->rng, s->roster.round_count);
-        const struct member *m = &s->roster.at[s->roster.round[n]];
+    for (int tries = 0; tries < 30 && s->table.round_count > 0; tries++) {
+        size_t               n = (size_t)rng_below(&s->rng, s->table.round_count);
+        const struct member *m = &s->table.at[s->table.round[n]];
 
         if (m->state == MEMBER_ALIVE) {
             sync_with(s, &m->info->addr);

@@ -43,19 +43,19 @@ member_lay(struct swim *s, struct member *m, enum member_state state)
 void
 swim_broadcast(struct swim *s, uint16_t index, enum gossip_kind kind, node_id from)
 {
-    struct member *m = &s->roster.at[index];
-    uint16_t       slot = broadcast_queue_about(&s->rumours, m->rumour, index, kind, from);
+    struct member *m = &s->table.at[index];
+    uint16_t       slot = broadcast_queue_about(&s->broadcasts, m->broadcast, index, kind, from);
 
     s->starved |= slot == BROADCAST_QUEUE_NONE;
-    m->rumour = slot;
+    m->broadcast = slot;
 }
 
 static void
-rumour_cancel(struct swim *s, struct member *m)
+broadcast_cancel(struct swim *s, struct member *m)
 {
-    if (m->rumour != BROADCAST_QUEUE_NONE) {
-        broadcast_queue_drop(&s->rumours, m->rumour);
-        m->rumour = BROADCAST_QUEUE_NONE;
+    if (m->broadcast != BROADCAST_QUEUE_NONE) {
+        broadcast_queue_drop(&s->broadcasts, m->broadcast);
+        m->broadcast = BROADCAST_QUEUE_NONE;
     }
 }
 
@@ -80,13 +80,13 @@ swim_announce(struct swim *s, const struct member_info *info, uint64_t above)
     next.id = self->info->id;
     next.nonce = self->info->nonce;
     next.incarnation = (above > self->info->incarnation ? above : self->info->incarnation) + 1;
-    kept = member_table_share(&s->roster, &next);
+    kept = member_table_share(&s->table, &next);
     if (kept == NULL) {
         s->starved = true;
         return;
     }
     s->digest -= swim_digest_part(self);
-    member_table_release(&s->roster, self->info);
+    member_table_release(&s->table, self->info);
     self->info = kept;
     s->digest += swim_digest_part(self);
     swim_broadcast(s, 0, GOSSIP_ALIVE, 0);
@@ -165,8 +165,8 @@ oldest_forget(struct swim *s)
     if (s->state_count[MEMBER_DEAD] + s->state_count[MEMBER_LEFT] == 0) {
         return false;
     }
-    for (size_t i = 1; i < s->roster.count; i++) {
-        const struct member *m = &s->roster.at[i];
+    for (size_t i = 1; i < s->table.count; i++) {
+        const struct member *m = &s->table.at[i];
 
         if (!member_is_here(m) && m->since < since) {
             since = m->since;
@@ -185,22 +185,22 @@ member_join(struct swim *s, const struct member_info *info)
     struct member            *m;
     uint16_t                  index;
 
-    if (s->roster.count >= CLUSTER_MEMBERS_MAX && !oldest_forget(s)) {
+    if (s->table.count >= CLUSTER_MEMBERS_MAX && !oldest_forget(s)) {
         if (!s->refused) {
             swim_tell(s, SWIM_REFUSED, info->id, 0, &info->addr);
             s->refused = true;
         }
         return;
     }
-    kept = member_table_share(&s->roster, info);
-    index = kept == NULL ? (uint16_t)MEMBER_TABLE_NONE : member_table_add(&s->roster, kept, s->now);
+    kept = member_table_share(&s->table, info);
+    index = kept == NULL ? (uint16_t)MEMBER_TABLE_NONE : member_table_add(&s->table, kept, s->now);
     if (index == MEMBER_TABLE_NONE) {
         s->starved = true;
         return;
     }
-    m = &s->roster.at[index];
+    m = &s->table.at[index];
     member_lay(s, m, MEMBER_ALIVE);
-    s->starved |= !member_table_round_add(&s->roster, index, &s->rng);
+    s->starved |= !member_table_round_add(&s->table, index, &s->rng);
     swim_tell(s, SWIM_JOINED, info->id, 0, &info->addr);
     if (!s->lonely) { /* else this node is joining, and the others know the member */
         swim_broadcast(s, index, GOSSIP_ALIVE, 0);
@@ -243,13 +243,13 @@ member_usurped(struct swim *s, const struct member *m, const struct member_info 
 static void
 member_renew(struct swim *s, uint16_t index, const struct member_info *kept)
 {
-    struct member    *m = &s->roster.at[index];
+    struct member    *m = &s->table.at[index];
     enum member_state was = (enum member_state)m->state;
     bool              same = info_equal(m->info, kept);
 
     swim_refusals_void(s, m, kept);
     member_lift(s, m);
-    member_table_release(&s->roster, m->info);
+    member_table_release(&s->table, m->info);
     m->info = kept;
     m->ahead = 0;
     m->reported = false;
@@ -259,7 +259,7 @@ member_renew(struct swim *s, uint16_t index, const struct member_info *kept)
         swim_tell(s, SWIM_REFUTED, kept->id, 0, &kept->addr);
     } else if (was != MEMBER_ALIVE) {
         swim_tell(s, SWIM_RETURNED, kept->id, was == MEMBER_LEFT ? kept->id : 0, &kept->addr);
-        s->starved |= !member_table_round_add(&s->roster, index, &s->rng);
+        s->starved |= !member_table_round_add(&s->table, index, &s->rng);
     }
     if (!same && (was == MEMBER_ALIVE || was == MEMBER_SUSPECT)) {
         swim_tell(s, SWIM_CHANGED, kept->id, 0, &kept->addr);
@@ -271,11 +271,11 @@ member_renew(struct swim *s, uint16_t index, const struct member_info *kept)
 static void
 member_describe(struct swim *s, uint16_t index, const struct member_info *kept)
 {
-    struct member *m = &s->roster.at[index];
+    struct member *m = &s->table.at[index];
     uint64_t       held = member_incarnation(m);
     bool           same = info_equal(m->info, kept);
 
-    member_table_release(&s->roster, m->info);
+    member_table_release(&s->table, m->info);
     m->info = kept;
     m->ahead = (uint32_t)(held - kept->incarnation);
     if (!same) {
@@ -286,7 +286,7 @@ member_describe(struct swim *s, uint16_t index, const struct member_info *kept)
 void
 swim_update_alive(struct swim *s, const struct member_info *info)
 {
-    uint16_t                  index = member_table_find(&s->roster, info->id);
+    uint16_t                  index = member_table_find(&s->table, info->id);
     const struct member_info *kept;
     const struct member      *m;
     bool                      disproves;
@@ -299,13 +299,13 @@ swim_update_alive(struct swim *s, const struct member_info *info)
         member_join(s, info);
         return;
     }
-    m = &s->roster.at[index];
+    m = &s->table.at[index];
     disproves = m->reported && m->state == MEMBER_DEAD &&
                 info->incarnation >= member_incarnation(m);
     if (!disproves && (info->incarnation <= m->info->incarnation || member_usurped(s, m, info))) {
         return;
     }
-    kept = member_table_share(&s->roster, info);
+    kept = member_table_share(&s->table, info);
     if (kept == NULL) {
         s->starved = true;
     } else if (disproves || info->incarnation > member_incarnation(m)) {
@@ -322,7 +322,7 @@ static void
 member_suspect(struct swim *s, uint16_t index, node_id from)
 {
     const struct swim_config *c = &s->config;
-    struct member            *m = &s->roster.at[index];
+    struct member            *m = &s->table.at[index];
     size_t                    n = swim_alive(s);
     unsigned                  wanted = c->alpha > 2 ? c->alpha - 2 : 0;
     double                    scale = log10((double)n);
@@ -372,8 +372,8 @@ member_advance(struct swim *s, struct member *m, uint64_t incarnation)
 void
 swim_update_suspect(struct swim *s, node_id id, uint64_t incarnation, node_id from)
 {
-    uint16_t       index = member_table_find(&s->roster, id);
-    struct member *m = &s->roster.at[index == MEMBER_TABLE_NONE ? 0 : index];
+    uint16_t       index = member_table_find(&s->table, id);
+    struct member *m = &s->table.at[index == MEMBER_TABLE_NONE ? 0 : index];
 
     if (index == 0) {
         self_refute(s, incarnation, from, false);
@@ -407,7 +407,7 @@ fallen_add(struct swim *s, node_id id)
 static void
 member_die(struct swim *s, uint16_t index, node_id from)
 {
-    struct member *m = &s->roster.at[index];
+    struct member *m = &s->table.at[index];
     bool           left = from == m->info->id;
     enum swim_change_kind change = m->state == MEMBER_DEAD ? SWIM_FORGOTTEN
                                    : left                  ? SWIM_LEFT
@@ -429,8 +429,8 @@ member_die(struct swim *s, uint16_t index, node_id from)
 void
 swim_update_dead(struct swim *s, node_id id, uint64_t incarnation, node_id from)
 {
-    uint16_t       index = member_table_find(&s->roster, id);
-    struct member *m = &s->roster.at[index == MEMBER_TABLE_NONE ? 0 : index];
+    uint16_t       index = member_table_find(&s->table, id);
+    struct member *m = &s->table.at[index == MEMBER_TABLE_NONE ? 0 : index];
 
     if (index == 0) {
         self_refute(s, incarnation, from, true);
@@ -446,9 +446,9 @@ swim_update_dead(struct swim *s, node_id id, uint64_t incarnation, node_id from)
 void
 swim_dismiss(struct swim *s, node_id id)
 {
-    uint16_t index = member_table_find(&s->roster, id);
+    uint16_t index = member_table_find(&s->table, id);
 
-    if (index != MEMBER_TABLE_NONE && s->roster.at[index].state == MEMBER_DEAD) {
+    if (index != MEMBER_TABLE_NONE && s->table.at[index].state == MEMBER_DEAD) {
         member_die(s, index, id);
     }
 }
@@ -457,20 +457,20 @@ swim_dismiss(struct swim *s, node_id id)
 static void
 member_report(struct swim *s, uint16_t index, const struct gossip_message *gone)
 {
-    const struct member_info *kept = member_table_share(&s->roster, gone->info);
+    const struct member_info *kept = member_table_share(&s->table, gone->info);
     bool                      known = index != MEMBER_TABLE_NONE;
     struct member            *m;
 
     if (kept == NULL ||
-        (!known && (index = member_table_add(&s->roster, kept, s->now)) == MEMBER_TABLE_NONE)) {
+        (!known && (index = member_table_add(&s->table, kept, s->now)) == MEMBER_TABLE_NONE)) {
         s->starved = true;
         return;
     }
-    m = &s->roster.at[index];
+    m = &s->table.at[index];
     if (known) {
-        rumour_cancel(s, m);
+        broadcast_cancel(s, m);
         member_lift(s, m);
-        member_table_release(&s->roster, m->info);
+        member_table_release(&s->table, m->info);
     }
     m->info = kept;
     m->reported = m->reported || !known;
@@ -484,8 +484,8 @@ member_report(struct swim *s, uint16_t index, const struct gossip_message *gone)
 void
 swim_update_gone(struct swim *s, const struct gossip_message *gone)
 {
-    uint16_t             index = member_table_find(&s->roster, gone->info->id);
-    const struct member *m = index == MEMBER_TABLE_NONE ? NULL : &s->roster.at[index];
+    uint16_t             index = member_table_find(&s->table, gone->info->id);
+    const struct member *m = index == MEMBER_TABLE_NONE ? NULL : &s->table.at[index];
 
     /* The margin keeps nodes from handing back a member that one of them has just dropped. */
     if (index == 0 || gone->stamp >= s->config.remember - s->config.sync_interval ||
@@ -493,7 +493,7 @@ swim_update_gone(struct swim *s, const struct gossip_message *gone)
         gone->incarnation - gone->info->incarnation > AHEAD_MAX) {
         return;
     }
-    if (m == NULL ? s->roster.count < CLUSTER_MEMBERS_MAX
+    if (m == NULL ? s->table.count < CLUSTER_MEMBERS_MAX
                   : !member_is_here(m) && gone->incarnation > member_incarnation(m)) {
         member_report(s, index, gone);
     }
@@ -506,8 +506,8 @@ judgement_waits(const struct swim *s, const struct suspicion *one)
 {
     size_t peers = swim_peers(s);
 
-    return !s->config.no_doubt && !one->seconded && swim_is_isolated(s) &&
-           s->now - one->start < DOUBT_WAITS * one->max &&
+    return !s->config.no_isolation && !one->seconded && swim_is_isolated(s) &&
+           s->now - one->start < ISOLATION_WAITS * one->max &&
            (peers >= 3 || s->state_count[MEMBER_ALIVE] > 0);
 }
 
@@ -535,24 +535,24 @@ swim_judge(struct swim *s)
 void
 swim_member_forget(struct swim *s, uint16_t index)
 {
-    struct member *m = &s->roster.at[index];
+    struct member *m = &s->table.at[index];
     uint16_t       moved;
 
     assert(index != 0 && !member_is_here(m) && m->suspicion == SUSPICION_NONE);
     swim_tell(s, SWIM_FORGOTTEN, m->info->id, 0, &m->info->addr);
-    rumour_cancel(s, m);
+    broadcast_cancel(s, m);
     member_lift(s, m);
-    member_table_remove(&s->roster, index, &moved);
+    member_table_remove(&s->table, index, &moved);
     swim_sync_moved(s, index, MEMBER_TABLE_NONE);
     if (moved == index) {
         return;
     }
-    m = &s->roster.at[index];
+    m = &s->table.at[index];
     if (m->suspicion != SUSPICION_NONE) {
         s->suspicions.slot[m->suspicion].member = index;
     }
-    if (m->rumour != BROADCAST_QUEUE_NONE) {
-        s->rumours.slot[m->rumour].member = index;
+    if (m->broadcast != BROADCAST_QUEUE_NONE) {
+        s->broadcasts.slot[m->broadcast].member = index;
     }
     swim_sync_moved(s, moved, index);
 }
@@ -562,8 +562,8 @@ swim_forget(struct swim *s)
 {
     usec_t next = NEVER;
 
-    for (size_t i = s->roster.count; i > 1; i--) {
-        const struct member *m = &s->roster.at[i - 1];
+    for (size_t i = s->table.count; i > 1; i--) {
+        const struct member *m = &s->table.at[i - 1];
         usec_t               at = m->since + s->config.remember;
 
         if (member_is_here(m)) {

@@ -16,7 +16,7 @@ order_by_id(const void *a, const void *b)
     return (p->info.id > q->info.id) - (p->info.id < q->info.id);
 }
 
-/* The index of a node among the first count, which are sorted, or VIEW_NOBODY. */
+/* The index of a node among the first count, which are sorted, or VIEW_NO_NODE. */
 static uint16_t
 node_find(const struct view *v, uint16_t count, node_id id)
 {
@@ -31,7 +31,7 @@ node_find(const struct view *v, uint16_t count, node_id id)
             high = middle;
         }
     }
-    return low < count && v->node[low].info.id == id ? low : (uint16_t)VIEW_NOBODY;
+    return low < count && v->node[low].info.id == id ? low : (uint16_t)VIEW_NO_NODE;
 }
 
 /* Describes a node that is known only by its ring entry. */
@@ -58,8 +58,8 @@ nodes_add_unknown(struct view *v, const struct ring_entries *ops)
     for (uint32_t i = 0; i < ring_entries_count(ops); i++) {
         const struct ring_entry *op = ring_entries_at(ops, i);
 
-        if (op->kind == RING_ENTRY_MEMBER && node_find(v, known, op->node) == VIEW_NOBODY) {
-            assert(v->count < VIEW_NOBODY);
+        if (op->kind == RING_ENTRY_MEMBER && node_find(v, known, op->node) == VIEW_NO_NODE) {
+            assert(v->count < VIEW_NO_NODE);
             v->node[v->count++] = node_unknown(op);
         }
     }
@@ -93,7 +93,7 @@ nodes_judge(struct view *v, const struct ring_entries *ops)
             continue;
         }
         n->place = (enum ring_state)op->state;
-        n->fact = op->stamp;
+        n->entry_stamp = op->stamp;
         n->in_ring = n->place != RING_JOINING;
         n->in_next = n->place != RING_LEAVING && n->place != RING_REPLACED &&
                      n->place != RING_REPLACED_DISPUTED;
@@ -102,9 +102,9 @@ nodes_judge(struct view *v, const struct ring_entries *ops)
          * its entry changes, so that a key never has two. With replicas = 1 there is no successor,
          * and commands need not wait for it.
          */
-        n->acts = (n->place == RING_UP || n->place == RING_LEAVING) &&
-                  (i != v->self || op->run == n->info.nonce) &&
-                  (v->replicas > 1 || n->state == MEMBER_ALIVE || n->state == MEMBER_SUSPECT);
+        n->serving = (n->place == RING_UP || n->place == RING_LEAVING) &&
+                     (i != v->self || op->run == n->info.nonce) &&
+                     (v->replicas > 1 || n->state == MEMBER_ALIVE || n->state == MEMBER_SUSPECT);
     }
 }
 
@@ -226,7 +226,7 @@ view_next(const struct view *before, uint64_t number, node_id self,
     size_t room = count + ring_entries_count(ops);
     struct view *v;
 
-    assert(count <= CLUSTER_MEMBERS_MAX && room < VIEW_NOBODY);
+    assert(count <= CLUSTER_MEMBERS_MAX && room < VIEW_NO_NODE);
     v = calloc(1, sizeof *v + room * sizeof *v->node);
     if (!v) {
         return NULL;
@@ -336,7 +336,7 @@ view_find(const struct view *v, node_id id)
 
 /* -- keys -------------------------------------------------------------------------------------- */
 
-/* Returns a position's first serving owner, or VIEW_NOBODY. */
+/* Returns a position's first serving owner, or VIEW_NO_NODE. */
 static uint16_t
 ring_acting(const struct view *v, const struct ring *ring, uint32_t position)
 {
@@ -344,24 +344,24 @@ ring_acting(const struct view *v, const struct ring *ring, uint32_t position)
     unsigned n = ring_owners_at(ring, position, owner);
 
     for (unsigned i = 0; i < n; i++) {
-        if (v->node[owner[i]].acts) {
+        if (v->node[owner[i]].serving) {
             return owner[i];
         }
     }
-    return VIEW_NOBODY;
+    return VIEW_NO_NODE;
 }
 
 /* Picks a serving node by rendezvous hashing. */
 static uint16_t
 fallback_at(const struct view *v, uint32_t position)
 {
-    uint16_t best = VIEW_NOBODY;
+    uint16_t best = VIEW_NO_NODE;
     uint64_t best_score = 0;
 
     for (uint16_t i = 0; i < v->count; i++) {
         uint64_t part[2] = { v->node[i].info.id, position }, score = hash_bytes(part, sizeof part);
 
-        if (v->node[i].acts && v->node[i].info.weight > 0 && score >= best_score) {
+        if (v->node[i].serving && v->node[i].info.weight > 0 && score >= best_score) {
             best = i;
             best_score = score;
         }
@@ -374,8 +374,8 @@ acting_at(const struct view *v, uint32_t position)
 {
     uint16_t i = ring_acting(v, v->ring, position);
 
-    i = i == VIEW_NOBODY && v->next != v->ring ? ring_acting(v, v->next, position) : i;
-    return i == VIEW_NOBODY && v->fallback ? fallback_at(v, position) : i;
+    i = i == VIEW_NO_NODE && v->next != v->ring ? ring_acting(v, v->next, position) : i;
+    return i == VIEW_NO_NODE && v->fallback ? fallback_at(v, position) : i;
 }
 
 uint16_t
@@ -411,7 +411,7 @@ static bool
 ring_names_at(const struct ring *ring, uint16_t index, uint32_t position)
 {
     uint16_t owner[CLUSTER_OWNERS_MAX];
-    unsigned n = index == VIEW_NOBODY ? 0 : ring_owners_at(ring, position, owner);
+    unsigned n = index == VIEW_NO_NODE ? 0 : ring_owners_at(ring, position, owner);
 
     for (unsigned i = 0; i < n; i++) {
         if (owner[i] == index) {
@@ -468,7 +468,7 @@ view_gains(const struct view *v)
 {
     const struct ring *of[] = { v->ring, v->next };
 
-    if (v->next == v->ring || v->self == VIEW_NOBODY) {
+    if (v->next == v->ring || v->self == VIEW_NO_NODE) {
         return false;
     }
     for (unsigned k = 0; k < 2; k++) {
@@ -490,10 +490,10 @@ view_has_orphans(const struct view *v)
     bool all_act = true;
 
     for (uint16_t i = 0; i < v->count; i++) {
-        all_act = all_act && (!v->node[i].in_ring || v->node[i].acts);
+        all_act = all_act && (!v->node[i].in_ring || v->node[i].serving);
     }
     for (size_t i = 0; !all_act && i < ring_points(v->ring); i++) {
-        if (ring_acting(v, v->ring, ring_position_at(v->ring, i)) == VIEW_NOBODY) {
+        if (ring_acting(v, v->ring, ring_position_at(v->ring, i)) == VIEW_NO_NODE) {
             return true;
         }
     }
@@ -518,7 +518,7 @@ enum view_under_replicated
 view_under_replicated(const struct view *v, const struct view *before, bool copied)
 {
     enum view_under_replicated worst = VIEW_UNCOPIED_NONE;
-    bool acted = view_acts(before);
+    bool acted = view_is_serving(before);
     uint32_t at;
 
     if (v->placement != before->placement) {
@@ -556,8 +556,8 @@ view_take_over(struct view *v, const struct view *before)
     for (size_t i = 0; position_of_either(v, before, i, &at); i++) {
         uint16_t was = acting_at(v, at) == v->self ? acting_at(before, at) : before->self;
 
-        if (was != VIEW_NOBODY && was != before->self &&
-            (was = view_find(v, before->node[was].info.id)) != VIEW_NOBODY) {
+        if (was != VIEW_NO_NODE && was != before->self &&
+            (was = view_find(v, before->node[was].info.id)) != VIEW_NO_NODE) {
             v->node[was].hands_over = true;
         }
     }

@@ -9,18 +9,18 @@
 #include "cluster/ring.h"
 #include "types/cluster.h"
 
-#define VIEW_NOBODY 0xffffu /* node index: none */
+#define VIEW_NO_NODE 0xffffu /* node index: none */
 
 struct view_node {
     struct member_info info;
     enum member_state  state;
-    bool               in_ring; /* is in the current ring */
-    enum ring_state    place;   /* state of its ring entry */
-    bool               in_next; /* is in the next ring, which applies once all resyncs finish */
-    bool               acts;    /* serves as a primary: its entry is UP or LEAVING */
+    bool               in_ring;     /* is in the current ring */
+    enum ring_state    place;       /* state of its ring entry */
+    bool               in_next;     /* is in the next ring, which applies once all resyncs finish */
+    bool               serving;     /* serves as a primary: its entry is UP or LEAVING */
     bool               hands_over; /* was the primary, by view->before, of keys of this node */
-    usec_t             since;   /* time of day at which the state began */
-    usec_t             fact;    /* stamp of its ring entry; 0: none */
+    usec_t             since;       /* time of day at which the state began */
+    usec_t             entry_stamp; /* stamp of its ring entry; 0: none */
 };
 
 #define VIEW_PAST_MAX 8u
@@ -40,7 +40,7 @@ struct view {
     uint32_t          ring_ops;
     uint64_t          ring_digest; /* views with equal digests agree on every key's primary */
     usec_t            ring_stamp;  /* highest stamp of the ring entries */
-    uint16_t          self;        /* index of this node; VIEW_NOBODY if it is no member */
+    uint16_t          self;        /* index of this node; VIEW_NO_NODE if it is no member */
     uint16_t          count;
     enum ring_placement placement;
     unsigned          replicas;    /* copies of a key, at most */
@@ -104,18 +104,18 @@ view_node_is_replaced(const struct view_node *n)
     return n->state == MEMBER_DEAD && !n->in_ring && !n->in_next;
 }
 
-/* The index of a node, or VIEW_NOBODY. */
+/* The index of a node, or VIEW_NO_NODE. */
 uint16_t view_find(const struct view *v, node_id id);
 
 /* Returns the key's primary: its first serving owner in ring, else in next, else the fallback
- * node, else VIEW_NOBODY. hash is store_hash(key), which is XXH3. */
+ * node, else VIEW_NO_NODE. hash is store_hash(key), which is XXH3. */
 uint16_t view_acting_other(const struct view *v, struct slice key, uint64_t hash);
 static inline uint16_t
 view_acting(const struct view *v, struct slice key, uint64_t hash)
 {
     uint16_t owner = ring_owner(v->ring, key, hash);
 
-    if (__builtin_expect(owner != VIEW_NOBODY && v->node[owner].acts, 1)) {
+    if (__builtin_expect(owner != VIEW_NO_NODE && v->node[owner].serving, 1)) {
         return owner;
     }
     return view_acting_other(v, key, hash);
@@ -134,9 +134,9 @@ bool view_lacks(const struct view *v, uint16_t place, struct slice key, uint64_t
 
 /* True if this node executes commands. */
 static inline bool
-view_acts(const struct view *v)
+view_is_serving(const struct view *v)
 {
-    return v->self != VIEW_NOBODY && v->node[v->self].acts;
+    return v->self != VIEW_NO_NODE && v->node[v->self].serving;
 }
 
 /* True if the next ring gives keys to this node that this one does not. */

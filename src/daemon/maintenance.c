@@ -22,14 +22,14 @@ struct maintenance {
     struct node           *node;
     struct worker_threads *workers;
     struct store_ctx      *ctx;
-    struct ownership_cursor strays;
+    struct ownership_cursor ownership;
     uint64_t               swept; /* last value signalled to the workers */
     struct thread_worker thread;
 };
 
 /* Looks for records that belong to other nodes since the ring changed; true if there is more. */
 static bool
-maintenance_strays(struct maintenance *u)
+maintenance_ownership(struct maintenance *u)
 {
     struct node *n = u->node;
     const struct view *v = atomic_load_explicit(&n->view, memory_order_acquire);
@@ -40,7 +40,7 @@ maintenance_strays(struct maintenance *u)
     if (atomic_exchange_explicit(&n->upkeep_seen, v->number, memory_order_release) != v->number) {
         worker_threads_wake(u->workers, 1); /* that worker notifies the main thread */
     }
-    if (ownership_cleanup(n, v, u->ctx, &u->strays, UPKEEP_BUDGET)) {
+    if (ownership_cleanup(n, v, u->ctx, &u->ownership, UPKEEP_BUDGET)) {
         return true;
     }
     if (atomic_load_explicit(&n->swept, memory_order_relaxed) != u->swept) {
@@ -60,7 +60,7 @@ maintenance_step(struct maintenance *u)
 
     store_turn(u->ctx, from.now);
     sleep = store_tick(u->ctx, UPKEEP_BUDGET);
-    if (maintenance_strays(u)) {
+    if (maintenance_ownership(u)) {
         sleep = 0;
     }
     if (n->journal != NULL) {

@@ -77,7 +77,7 @@ server_write_ports(const struct server *srv, const char *path, struct err_detail
     if (out == NULL) {
         return err_set(d, ERR_IO, "failed to open \"%.200s\": %s", temporary, strerror(errno));
     }
-    acceptor_write_ports(&srv->door, out);
+    acceptor_write_ports(&srv->acceptor, out);
     udp_write_ports(&srv->udp, out);
     cluster_io_write_ports(srv->gossip, out);
     http_write_ports(srv->http, out);
@@ -95,7 +95,7 @@ server_join(struct server *srv, struct err_detail *d)
         .node = srv->node,
         .loop = &srv->loop,
         .trust = srv->trust,
-        .client_port = acceptor_port(&srv->door),
+        .client_port = acceptor_port(&srv->acceptor),
     };
 
     server_events_bind_cluster(srv, &config);
@@ -110,9 +110,9 @@ server_open_http(struct server *srv, struct err_detail *d)
         .certs = srv->certs,
         .loop = &srv->loop,
         .host = srv->settings->net.host,
-        .client_port = acceptor_port(&srv->door),
+        .client_port = acceptor_port(&srv->acceptor),
         .clustered = srv->gossip != NULL,
-        .errand = { .trust = srv->trust, .self = cluster_io_hello(srv->gossip) },
+        .peer_text = { .trust = srv->trust, .self = cluster_io_hello(srv->gossip) },
     };
 
     return http_open(&config, &srv->http, d);
@@ -153,7 +153,7 @@ server_build(struct server *srv)
     if (client_certs_open(srv->node, &srv->certs, &d)) {
         return startup_fail(&d, EX_USAGE);
     }
-    if (acceptor_open(&srv->door, srv->node, srv->certs, &srv->loop, &d)) {
+    if (acceptor_open(&srv->acceptor, srv->node, srv->certs, &srv->loop, &d)) {
         return startup_fail(&d, EX_OSERR);
     }
     if (udp_open(&srv->udp, srv->node, &d)) {
@@ -241,8 +241,8 @@ server_stop(struct server *srv)
 {
     http_stop(srv->http); /* its threads ask workers, and may wait for them */
     srv->http = NULL;
-    if (srv->node != NULL && srv->door.node != NULL) {
-        acceptor_close(&srv->door);
+    if (srv->node != NULL && srv->acceptor.node != NULL) {
+        acceptor_close(&srv->acceptor);
     }
     cluster_io_stop(srv->gossip);
     maintenance_stop(srv->upkeep); /* it wakes workers */

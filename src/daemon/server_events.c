@@ -147,7 +147,7 @@ server_events_poll(void *arg)
     if (srv->persist != NULL) {
         server_look_at_disk(srv);
     }
-    acceptor_resume(&srv->door);
+    acceptor_resume(&srv->acceptor);
     cluster_io_poll(srv->gossip);
     if (srv->workers != NULL) {
         worker_threads_wake(srv->workers, watches_take_ready(srv->node->watches));
@@ -157,7 +157,7 @@ server_events_poll(void *arg)
 static void
 server_on_left(void *arg)
 {
-    acceptor_client_closed(&((struct server *)arg)->door);
+    acceptor_client_closed(&((struct server *)arg)->acceptor);
 }
 
 static void
@@ -179,7 +179,7 @@ server_events_accept(struct server *srv)
 {
     if (!srv->open) {
         srv->open = true;
-        acceptor_start(&srv->door, srv->workers);
+        acceptor_start(&srv->acceptor, srv->workers);
     }
 }
 
@@ -201,7 +201,7 @@ server_events_loaded(struct server *srv)
 {
     if (srv->gossip != NULL && srv->persist != NULL) {
         uint64_t last = persist_last_version(srv->persist);
-        struct slice facts = persist_last_facts(srv->persist);
+        struct slice facts = persist_last_ring(srv->persist);
 
         /* Also without records: the other nodes wait for all previous members. */
         if (last != 0 || facts.len > 0) {
@@ -285,9 +285,9 @@ server_on_ended(void *arg)
 }
 
 static void
-server_on_facts(void *arg, struct slice facts)
+server_on_ring(void *arg, struct slice facts)
 {
-    persist_learn_facts(((struct server *)arg)->persist, facts);
+    persist_set_ring(((struct server *)arg)->persist, facts);
 }
 
 static void
@@ -308,7 +308,7 @@ server_events_bind_cluster(struct server *srv, struct cluster_io_config *c)
     c->up = server_on_up;
     c->shut_out = server_on_shut_out;
     c->changed = server_on_view;
-    c->facts = server_on_facts;
+    c->facts = server_on_ring;
     c->left = server_on_gone;
     c->arg = srv;
 }

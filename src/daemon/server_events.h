@@ -31,7 +31,7 @@ struct server {
     struct memfile         memfile;
     struct node           *node;
     struct client_certs   *certs;  /* NULL: clients speak no TLS */
-    struct acceptor        door;
+    struct acceptor        acceptor;
     struct udp             udp;
     struct peer_auth      *trust;  /* NULL: other nodes need no keys */
     struct cluster_io     *gossip; /* NULL: standalone node */

@@ -9,11 +9,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define OWNER_MAX    256 /* bytes of the owner's line */
-#define OWNER_NAME   150 /* ... of the name in it */
-#define OWNER_FORMAT 1
-#define FACTS_STEP   4096u
-#define FACTS_MAX    (16u << 20) /* bytes: enough for thousands of nodes */
+#define OWNER_MAX      256 /* bytes of the owner's line */
+#define OWNER_NAME     150 /* ... of the name in it */
+#define OWNER_FORMAT   1
+#define RING_FILE_STEP 4096u
+#define RING_FILE_MAX  (16u << 20) /* bytes: enough for thousands of nodes */
 
 /* -- names ------------------------------------------------------------------------------------- */
 
@@ -64,7 +64,7 @@ struct census {
     uint64_t bytes, aside;
     bool has_owner;
     bool current, behind; /* these files exist */
-    char stranger[DATADIR_NAME_MAX]; /* name of a foreign file, or "" */
+    char foreign[DATADIR_NAME_MAX]; /* name of a foreign file, or "" */
 };
 
 static void
@@ -89,7 +89,7 @@ census_count(void *arg, const char *name, uint64_t bytes)
         c->behind = true;
     } else if (log == 0 && snapshot == 0 && !name_is_temporary(name) &&
                strncmp(name, "facts", strlen("facts")) != 0 && name[0] != '.') {
-        snprintf(c->stranger, sizeof c->stranger, "%s", name);
+        snprintf(c->foreign, sizeof c->foreign, "%s", name);
     }
 }
 
@@ -304,9 +304,9 @@ datadir_open(struct vfs *v, uint64_t node, const char *name, struct datadir *ret
     err_t e = census_take(v, 0, &c, d);
 
     *ret = (struct datadir){ .vfs = v, .node = node };
-    if (e == ERR_OK && !c.has_owner && c.stranger[0] != '\0') {
+    if (e == ERR_OK && !c.has_owner && c.foreign[0] != '\0') {
         return err_set(d, ERR_DENIED, "%.120s is not a data directory and contains other files "
-                       "(%.40s); use an empty or new directory", v->path, c.stranger);
+                       "(%.40s); use an empty or new directory", v->path, c.foreign);
     }
     e = e != ERR_OK ? e : directory_lock(v, d);
     /* List again: another process may have held the lock until now. */
@@ -321,10 +321,10 @@ datadir_open(struct vfs *v, uint64_t node, const char *name, struct datadir *ret
         /* Leftover files are harmless. */
         (void)datadir_clean(ret, 0, NULL);
     }
-    return e == ERR_OK && node == 0 ? datadir_keep_facts(ret, (struct slice){ 0 }, d) : e;
+    return e == ERR_OK && node == 0 ? datadir_write_ring(ret, (struct slice){ 0 }, d) : e;
 }
 
-struct broom {
+struct cleanup {
     struct vfs *vfs;
     uint64_t snapshot, log; /* files with lower numbers are removed */
     int  error;
@@ -332,10 +332,10 @@ struct broom {
 };
 
 static void
-broom_sweep(void *arg, const char *name, uint64_t bytes)
+cleanup_sweep(void *arg, const char *name, uint64_t bytes)
 {
     uint64_t log = datadir_number(FILE_LOG, name), snapshot = datadir_number(FILE_SNAPSHOT, name);
-    struct broom *b = arg;
+    struct cleanup *b = arg;
 
     (void)bytes;
     if ((log > 0 && log < b->log) || (snapshot > 0 && snapshot < b->snapshot) ||
@@ -352,7 +352,7 @@ broom_sweep(void *arg, const char *name, uint64_t bytes)
 err_t
 datadir_clean(struct datadir *dir, uint64_t snapshot, struct err_detail *d)
 {
-    struct broom b = { .vfs = dir->vfs, .snapshot = snapshot };
+    struct cleanup b = { .vfs = dir->vfs, .snapshot = snapshot };
     struct census c;
     err_t e = census_take(dir->vfs, snapshot, &c, d);
 
@@ -364,7 +364,7 @@ datadir_clean(struct datadir *dir, uint64_t snapshot, struct err_detail *d)
         atomic_store_explicit(&dir->is_full, false, memory_order_relaxed);
     }
     b.log = c.before; /* kept for its deletions */
-    int error = dir->vfs->ops->list(dir->vfs, broom_sweep, &b);
+    int error = dir->vfs->ops->list(dir->vfs, cleanup_sweep, &b);
     if (b.error != 0 || error != 0) {
         return err_set(d, ERR_IO, "cannot remove old files from %.130s: %s%s%s", dir->vfs->path,
                        b.name, b.error != 0 ? ": " : "", strerror(b.error != 0 ? b.error : error));
@@ -373,10 +373,10 @@ datadir_clean(struct datadir *dir, uint64_t snapshot, struct err_detail *d)
 }
 
 static void
-broom_make_room(void *arg, const char *name, uint64_t bytes)
+cleanup_make_room(void *arg, const char *name, uint64_t bytes)
 {
     uint64_t log = datadir_number(FILE_LOG, name);
-    struct broom *b = arg;
+    struct cleanup *b = arg;
 
     (void)bytes;
     if ((log > 0 && log < b->log) || datadir_number(FILE_SNAPSHOT, name) > 0) {
@@ -387,10 +387,10 @@ broom_make_room(void *arg, const char *name, uint64_t bytes)
 void
 datadir_make_room(struct datadir *dir, uint64_t segment)
 {
-    struct broom b = { .vfs = dir->vfs, .log = segment };
+    struct cleanup b = { .vfs = dir->vfs, .log = segment };
 
     if (atomic_load_explicit(&dir->is_full, memory_order_relaxed)) {
-        (void)dir->vfs->ops->list(dir->vfs, broom_make_room, &b);
+        (void)dir->vfs->ops->list(dir->vfs, cleanup_make_room, &b);
     }
 }
 
@@ -437,7 +437,7 @@ datadir_sync(struct datadir *dir, struct err_detail *d)
 /* -- ring file --------------------------------------------------------------------------------- */
 
 err_t
-datadir_keep_facts(struct datadir *dir, struct slice facts, struct err_detail *d)
+datadir_write_ring(struct datadir *dir, struct slice facts, struct err_detail *d)
 {
     struct vfs *v = dir->vfs;
 
@@ -452,7 +452,7 @@ datadir_keep_facts(struct datadir *dir, struct slice facts, struct err_detail *d
 }
 
 err_t
-datadir_read_facts(struct datadir *dir, struct buf *out, struct err_detail *d)
+datadir_read_ring(struct datadir *dir, struct buf *out, struct err_detail *d)
 {
     struct vfs *v = dir->vfs;
     struct vfs_file *f = NULL;
@@ -463,13 +463,13 @@ datadir_read_facts(struct datadir *dir, struct buf *out, struct err_detail *d)
         return ERR_OK;
     }
     do {
-        if (error == 0 && !buf_reserve(out, FACTS_STEP)) {
+        if (error == 0 && !buf_reserve(out, RING_FILE_STEP)) {
             error = ENOMEM;
         }
         error = error != 0 ? error
-                           : v->ops->read(f, out->ptr + out->len, FACTS_STEP, out->len, &got);
+                           : v->ops->read(f, out->ptr + out->len, RING_FILE_STEP, out->len, &got);
         out->len += error == 0 ? got : 0;
-    } while (error == 0 && got == FACTS_STEP && out->len < FACTS_MAX);
+    } while (error == 0 && got == RING_FILE_STEP && out->len < RING_FILE_MAX);
     v->ops->close(f);
     return error != 0 ? err_set(d, ERR_IO, "cannot read %.150s/facts: %s", v->path,
                                 strerror(error))

@@ -73,9 +73,9 @@ MUST_CHECK err_t datadir_set_behind(struct datadir *dir, bool behind, struct err
  * the next snapshot. The directory must be marked as behind. Any thread. */
 void datadir_make_room(struct datadir *dir, uint64_t segment);
 /* Replaces the ring file "facts"; an empty slice removes it. */
-MUST_CHECK err_t datadir_keep_facts(struct datadir *dir, struct slice facts, struct err_detail *d);
+MUST_CHECK err_t datadir_write_ring(struct datadir *dir, struct slice facts, struct err_detail *d);
 /* Appends the ring file's content, if the file exists. */
-MUST_CHECK err_t datadir_read_facts(struct datadir *dir, struct buf *out, struct err_detail *d);
+MUST_CHECK err_t datadir_read_ring(struct datadir *dir, struct buf *out, struct err_detail *d);
 /* Quarantines all segments and snapshots (quarantine_take()) and clears the "behind" mark; an
  * interrupted call leaves it set. After ERR_FORMAT, call datadir_open() again. */
 MUST_CHECK err_t datadir_set_aside(struct datadir *dir, enum quarantine_why why, int64_t now,

@@ -144,10 +144,11 @@ entry_bury(struct recovery_scan *r, const struct entry *e)
     const struct record *record = &e->record;
 
     if (e->is_note) {
-        return tombstone_index_add(&r->graves, e->hash, e->version, TOMBSTONE_INDEX_ALL_TOUCHES);
+        return tombstone_index_add(&r->tombstones, e->hash, e->version,
+                                   TOMBSTONE_INDEX_ALL_TOUCHES);
     }
     if (recovery_scan_is_over(r, record)) {
-        return tombstone_index_add(&r->graves, hash_bytes(record->key.ptr, record->key.len),
+        return tombstone_index_add(&r->tombstones, hash_bytes(record->key.ptr, record->key.len),
                                    record->version, record->touches);
     }
     return true;
@@ -164,9 +165,9 @@ entry_salvage(struct recovery_scan *r, const struct entry *e)
         return entry_bury(r, e);
     }
     hash = hash_bytes(record->key.ptr, record->key.len);
-    return record->touches > 0 ? tombstone_index_add(&r->graves, hash, record->version,
+    return record->touches > 0 ? tombstone_index_add(&r->tombstones, hash, record->version,
                                                      (uint16_t)(record->touches - 1))
-                               : tombstone_index_add(&r->graves, hash, record->version - 1,
+                               : tombstone_index_add(&r->tombstones, hash, record->version - 1,
                                                      TOMBSTONE_INDEX_ALL_TOUCHES);
 }
 
@@ -500,7 +501,7 @@ recovery_scan_open(const struct recovery_scan_config *config, struct recovery_sc
         return e;
     }
     flushes_settle(r);
-    r->sum.gone = r->graves.count;
+    r->sum.gone = r->tombstones.count;
     *ret = r;
     return ERR_OK;
 }
@@ -509,7 +510,7 @@ void
 recovery_scan_free(struct recovery_scan *r)
 {
     if (r) {
-        tombstone_index_free(&r->graves);
+        tombstone_index_free(&r->tombstones);
         free(r->extents);
         file_list_free(&r->files);
         free(r);

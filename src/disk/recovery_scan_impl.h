@@ -21,7 +21,7 @@ struct recovery_scan {
     struct file_list       files;
     struct extent         *extents;
     size_t                 extent_count, extent_cap;
-    struct tombstone_index graves;
+    struct tombstone_index tombstones;
     /* Result of the first pass. `flushed` includes flushes that are due. */
     struct recovery_scan_sum sum;
     uint64_t looked, told_at; /* bytes read in the first pass: now, and at the last go_on() */

@@ -30,7 +30,7 @@ record_is_gone(const struct recovery_scan *r, const struct record *record, uint6
         version += touches == 0;
     }
     return version <= RECORD_VERSION_MAX &&
-           tombstone_index_covers(&r->graves, hash, version, touches);
+           tombstone_index_covers(&r->tombstones, hash, version, touches);
 }
 
 static void
@@ -39,8 +39,8 @@ lookups_give(struct lookups *l, const struct recovery_scan *r, recovery_scan_fn 
     bool may[LOOKUPS];
 
     for (unsigned i = 0; i < l->count; i++) {
-        may[i] = l->entries[i].record.version <= r->graves.newest &&
-                 tombstone_index_may_hold(&r->graves, l->hashes[i]);
+        may[i] = l->entries[i].record.version <= r->tombstones.newest &&
+                 tombstone_index_may_hold(&r->tombstones, l->hashes[i]);
     }
     if (r->config.soon != NULL) {
         r->config.soon(r->config.arg, l->hashes, l->count);
@@ -85,7 +85,7 @@ payload_give(const struct recovery_scan *r, struct slice payload, recovery_scan_
             floor_give(r, l.hashes[l.count], record->version);
             continue;
         }
-        tombstone_index_prefetch(&r->graves, l.hashes[l.count++]);
+        tombstone_index_prefetch(&r->tombstones, l.hashes[l.count++]);
         if (l.count == LOOKUPS) {
             lookups_give(&l, r, each, arg);
         }

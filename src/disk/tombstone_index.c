@@ -10,22 +10,22 @@
 #define HASH_MASK ((UINT64_C(1) << HASH_BITS) - 1)
 
 /* 63 bits of version, then 16 of touches, and as much of the hash as there is room for. */
-struct grave {
+struct tombstone {
     uint64_t high; /* version, the first bit of touches; 0: free */
     uint64_t low;  /* the rest of touches, and the hash */
 };
-_Static_assert(sizeof(struct grave) == 16 && RECORD_VERSION_MAX == INT64_MAX, "what fits");
+_Static_assert(sizeof(struct tombstone) == 16 && RECORD_VERSION_MAX == INT64_MAX, "what fits");
 
-static struct grave
-grave_make(uint64_t hash, uint64_t version, uint16_t touches)
+static struct tombstone
+tombstone_make(uint64_t hash, uint64_t version, uint16_t touches)
 {
-    return (struct grave){ version << 1 | touches >> 15,
-                           (uint64_t)touches << HASH_BITS | (hash & HASH_MASK) };
+    return (struct tombstone){ version << 1 | touches >> 15,
+                               (uint64_t)touches << HASH_BITS | (hash & HASH_MASK) };
 }
 
 /* True if a's rank is at least b's. Their hashes must be equal. */
 static bool
-grave_covers(struct grave a, struct grave b)
+tombstone_covers(struct tombstone a, struct tombstone b)
 {
     return a.high != b.high ? a.high > b.high : a.low >= b.low;
 }
@@ -51,8 +51,8 @@ filter_bits(uint64_t hash)
 }
 
 /* Returns the key's slot, or the free slot for it. */
-static struct grave *
-slot_find(struct grave *slots, size_t cap, uint64_t hash)
+static struct tombstone *
+slot_find(struct tombstone *slots, size_t cap, uint64_t hash)
 {
     size_t i = slot_of(cap, hash);
 
@@ -67,7 +67,7 @@ static bool
 tombstone_index_grow(struct tombstone_index *g)
 {
     size_t cap = g->cap < CAP_MIN ? CAP_MIN : g->cap + g->cap / 2;
-    struct grave *slots = cap <= CAP_MAX ? calloc(cap, sizeof *slots) : NULL;
+    struct tombstone *slots = cap <= CAP_MAX ? calloc(cap, sizeof *slots) : NULL;
     uint64_t *filter = calloc(cap / IN_A_WORD + 1, sizeof *filter);
 
     if (!slots || !filter) {
@@ -76,7 +76,7 @@ tombstone_index_grow(struct tombstone_index *g)
         return false;
     }
     for (size_t i = 0; i < g->cap; i++) {
-        const struct grave *old = &g->slots[i];
+        const struct tombstone *old = &g->slots[i];
         if (old->high != 0) {
             *slot_find(slots, cap, old->low) = *old;
             *filter_word(filter, cap, old->low) |= filter_bits(old->low);
@@ -93,7 +93,7 @@ tombstone_index_grow(struct tombstone_index *g)
 bool
 tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version, uint16_t touches)
 {
-    struct grave grave, *slot;
+    struct tombstone tombstone, *slot;
 
     if (version == 0) {
         return true;
@@ -102,12 +102,12 @@ tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version, 
     if (g->count >= g->cap / 8 * 7 && !tombstone_index_grow(g)) {
         return false;
     }
-    grave = grave_make(hash, version, touches);
+    tombstone = tombstone_make(hash, version, touches);
     slot = slot_find(g->slots, g->cap, hash);
     g->count += slot->high == 0;
     *filter_word(g->filter, g->cap, hash) |= filter_bits(hash);
-    if (!grave_covers(*slot, grave)) {
-        *slot = grave;
+    if (!tombstone_covers(*slot, tombstone)) {
+        *slot = tombstone;
     }
     g->newest = version > g->newest ? version : g->newest;
     return true;
@@ -121,7 +121,8 @@ tombstone_index_covers(const struct tombstone_index *g, uint64_t hash, uint64_t 
     if (version > g->newest) {
         return false;
     }
-    return grave_covers(*slot_find(g->slots, g->cap, hash), grave_make(hash, version, touches));
+    return tombstone_covers(*slot_find(g->slots, g->cap, hash),
+                            tombstone_make(hash, version, touches));
 }
 
 void

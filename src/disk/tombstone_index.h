@@ -17,11 +17,11 @@
 
 /* A zeroed one is empty. */
 struct tombstone_index {
-    struct grave *slots;  /* private */
-    uint64_t     *filter; /* private: rules out most absent keys */
-    size_t        cap;    /* private: slots */
-    size_t        count;  /* keys */
-    uint64_t      newest; /* highest version; 0 if empty */
+    struct tombstone *slots;  /* private */
+    uint64_t         *filter; /* private: rules out most absent keys */
+    size_t            cap;    /* private: slots */
+    size_t            count;  /* keys */
+    uint64_t          newest; /* highest version; 0 if empty */
 };
 
 /* Marks the key as removed up to this rank. Caps version at RECORD_VERSION_MAX and ignores 0.

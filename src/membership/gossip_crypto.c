@@ -17,7 +17,7 @@ _Static_assert(AEAD_KEY == KEYRING_KEY && AEAD_KEY == HMAC_BYTES, "keys are made
 struct gossip_crypto {
     struct aead   *aead;
     struct keyring ring;
-    struct replay_window arrivals;
+    struct replay_window replay;
     char           cluster[CLUSTER_LABEL_MAX + 1];
     node_id        self;
     uint64_t       run;
@@ -87,7 +87,7 @@ void
 gossip_crypto_free(struct gossip_crypto *e)
 {
     if (e) {
-        replay_window_free(&e->arrivals);
+        replay_window_free(&e->replay);
         aead_free(e->aead);
         secret_free(e, sizeof *e);
     }
@@ -128,7 +128,7 @@ gossip_crypto_seal(struct gossip_crypto *e, uint64_t key, uint64_t number, char 
 void
 gossip_crypto_set_run(struct gossip_crypto *e, node_id id, uint64_t run)
 {
-    replay_window_set_run(&e->arrivals, id, run);
+    replay_window_set_run(&e->replay, id, run);
 }
 
 enum gossip_crypto_result
@@ -159,7 +159,7 @@ gossip_crypto_open(struct gossip_crypto *e, const struct gossip_codec_header *h,
         return GOSSIP_CRYPTO_BAD_TAG;
     }
     /* REPLAY_NO_MEMORY is accepted: gossip tolerates duplicates. */
-    if (replay_window_check(&e->arrivals, h->from, h->nonce, h->sequence, now) ==
+    if (replay_window_check(&e->replay, h->from, h->nonce, h->sequence, now) ==
         REPLAY_DUPLICATE) {
         return GOSSIP_CRYPTO_REPLAY;
     }

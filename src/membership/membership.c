@@ -60,8 +60,8 @@ change_take(struct membership *c, const struct swim_change *ch, usec_t now)
     if (ch->kind == SWIM_SUSPECTED || ch->kind == SWIM_DIED) {
         membership_majority_poll(c, now);
     }
-    if (known && c->envelope) {
-        gossip_crypto_set_run(c->envelope, ch->id, m.info->nonce);
+    if (known && c->crypto) {
+        gossip_crypto_set_run(c->crypto, ch->id, m.info->nonce);
     }
     c->members_moved = true;
     c->view_stale |= matters;
@@ -122,16 +122,16 @@ membership_announce(struct membership *c, usec_t now)
 /* -- the end of each call ---------------------------------------------------------------------- */
 
 static void
-doubt_step(struct membership *c)
+isolation_step(struct membership *c)
 {
-    bool doubts = swim_is_isolated(c->swim);
+    bool isolated = swim_is_isolated(c->swim);
     struct membership_event *n =
-        doubts != c->doubts ? membership_note_add(c, MEMBERSHIP_ISOLATED) : NULL;
+        isolated != c->isolated ? membership_note_add(c, MEMBERSHIP_ISOLATED) : NULL;
 
-    c->members_moved |= doubts != c->doubts;
-    c->doubts = doubts;
+    c->members_moved |= isolated != c->isolated;
+    c->isolated = isolated;
     if (n) {
-        n->on = doubts;
+        n->on = isolated;
         n->info = c->self;
     }
 }
@@ -172,7 +172,7 @@ membership_finish(struct membership *c, usec_t now, struct membership_out *out)
     membership_majority_step(c, now);
     membership_ring_step(c, now);
     membership_self_step(c, now);
-    doubt_step(c);
+    isolation_step(c);
     membership_clock_step(c, now);
     if (c->members_moved) {
         count_members(c);
@@ -205,7 +205,7 @@ membership_finish(struct membership *c, usec_t now, struct membership_out *out)
         .note = c->note.items,
         .note_count = c->note.count,
         .view = c->view_given ? NULL : c->view,
-        .keys = c->keys_new ? gossip_crypto_keyring(c->envelope) : NULL,
+        .keys = c->keys_new ? gossip_crypto_keyring(c->crypto) : NULL,
         .wake_at = c->wake_at < c->swim_wake ? c->wake_at : c->swim_wake,
     };
     c->view_given = true;
@@ -273,7 +273,7 @@ membership_report_progress(struct membership *c, const struct membership_progres
 
     membership_begin(c);
     if (work->adopted >= c->view->number) {
-        c->lived_by = c->view_facts;
+        c->applied_digest = c->view_ring_digest;
     }
     if (work->copied == c->view->copies && c->view->copies == c->copy_round &&
         c->view->copies != 0 && !c->copied) {
@@ -452,7 +452,7 @@ self_init(struct membership *c, const struct member_info *given, usec_t now)
     c->self.features |= CLUSTER_OFFERS;
     c->self.version_min = CLUSTER_VERSION_MIN;
     c->self.version_max = CLUSTER_VERSION;
-    c->self.keys = c->envelope ? keyring_digest(gossip_crypto_keyring(c->envelope)) : 0;
+    c->self.keys = c->crypto ? keyring_digest(gossip_crypto_keyring(c->crypto)) : 0;
     c->digest = ring_entries_digest(c->ops);
     c->self.ring_ops = ring_entries_count(c->ops);
     c->self.ring_digest = c->digest;
@@ -514,7 +514,7 @@ membership_free(struct membership *c)
     if (!c->view_given) {
         view_free(c->view);
     }
-    gossip_crypto_free(c->envelope);
+    gossip_crypto_free(c->crypto);
     swim_free(c->swim);
     ring_entries_free(c->ops);
     ring_entries_free(c->former);

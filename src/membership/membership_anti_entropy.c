@@ -76,20 +76,21 @@ membership_anti_entropy_on_view(struct membership *c, const struct view *v, usec
 
     for (uint16_t i = 0; i < before->count; i++) {
         uint16_t at = view_find(v, before->node[i].info.id);
-        bool acts = at != VIEW_NOBODY && v->node[at].acts;
+        bool serving = at != VIEW_NO_NODE && v->node[at].serving;
 
         /* With replicas = 1, a dead node's ring entry stays UP. */
-        skipped_is_back |= acts && !before->node[i].acts && before->node[i].in_ring &&
+        skipped_is_back |= serving && !before->node[i].serving && before->node[i].in_ring &&
                            (before->node[i].place == RING_SYNCING_DISPUTED ||
                             before->node[i].state >= MEMBER_DEAD);
         /* Its entry can arrive before the news that it runs again; it had no link until then. */
-        skipped_is_back |= acts && before->node[i].state == MEMBER_LEFT &&
+        skipped_is_back |= serving && before->node[i].state == MEMBER_LEFT &&
                            v->node[at].state < MEMBER_DEAD;
-        primary_went |= !acts && before->node[i].acts;
-        failed |= at != VIEW_NOBODY && stop_has_failed(&before->node[i], &v->node[at]);
+        primary_went |= !serving && before->node[i].serving;
+        failed |= at != VIEW_NO_NODE && stop_has_failed(&before->node[i], &v->node[at]);
     }
-    if (view_acts(v) && v->count > 1 && v->ring_digest != before->ring_digest) {
-        bool copied = c->self.ready == before->next_places && (c->copied || view_acts(before));
+    if (view_is_serving(v) && v->count > 1 && v->ring_digest != before->ring_digest) {
+        bool copied =
+            c->self.ready == before->next_places && (c->copied || view_is_serving(before));
 
         uncopied = view_under_replicated(v, before, copied);
     }
@@ -107,7 +108,7 @@ cluster_is_whole(const struct membership *c)
     const struct view *v = c->view;
 
     for (uint16_t i = 0; i < v->count; i++) {
-        if (v->node[i].state != MEMBER_ALIVE || !v->node[i].acts) {
+        if (v->node[i].state != MEMBER_ALIVE || !v->node[i].serving) {
             return false;
         }
     }
@@ -122,7 +123,8 @@ membership_anti_entropy_step(struct membership *c, usec_t now)
 
     if (c->self.phase < PHASE_UP) {
         c->was_away = true;
-    } else if (c->was_away && view_acts(c->view) && !view_has_past(c->view) && !c->unverified) {
+    } else if (c->was_away && view_is_serving(c->view) && !view_has_past(c->view) &&
+               !c->unverified) {
         c->was_away = false;
         c->view_stale = true;
     }

@@ -47,8 +47,8 @@ agree_needs(const struct membership *c, const struct swim_member *m)
 {
     uint16_t i = view_find(c->view, m->info->id);
 
-    if (c->takes_over && c->view_facts == c->digest && c->view->waits &&
-        (i == VIEW_NOBODY || !c->view->node[i].hands_over)) {
+    if (c->takes_over && c->view_ring_digest == c->digest && c->view->waits &&
+        (i == VIEW_NO_NODE || !c->view->node[i].hands_over)) {
         return false;
     }
     /* After an outage, a node that still seems to be starting may have begun to serve as well. */
@@ -86,7 +86,7 @@ membership_agree_answer(struct membership *c)
         if (c->sync.count == 0) {
             membership_call(c, &c->questioner); /* the rings differ; the sender will retry */
         }
-    } else if (c->lived_by != c->digest) {
+    } else if (c->applied_digest != c->digest) {
         return;
     } else {
         membership_packet_send(c, &(struct swim_send){ .addr = c->questioner, .message = &answer,

@@ -67,7 +67,7 @@ membership_dead_forget(struct membership *c, node_id id, usec_t now)
 {
     uint16_t i = view_find(c->view, id);
 
-    if (i == VIEW_NOBODY || c->view->node[i].state != MEMBER_DEAD) {
+    if (i == VIEW_NO_NODE || c->view->node[i].state != MEMBER_DEAD) {
         return false;
     }
     dead_record(c, &c->view->node[i], now);

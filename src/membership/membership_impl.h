@@ -62,7 +62,7 @@ struct membership {
     uint64_t                sequence;   /* of the packet sent last */
     bool                    joined;     /* another node's full state was received */
     bool                    leaving;
-    bool                    doubts;
+    bool                    isolated;
     usec_t                  join_until;
     usec_t                  taken_until; /* until then, another live node is assumed to have this
                                             id */
@@ -90,7 +90,7 @@ struct membership {
     uint64_t compare_round;
     /* This node's ring entry. */
     bool   leaves_for_good, left;
-    bool   offers_orphans; /* it has begun to offer the keys that no other owner serves */
+    bool   offers_orphans;   /* it has begun to offer the keys that no other owner serves */
     bool   rests;         /* it has announced a temporary stop, and still serves */
     unsigned resting;     /* other nodes that had announced one at the last check */
     unsigned rest_asks;   /* times the others were polled since */
@@ -102,7 +102,7 @@ struct membership {
     usec_t silence;       /* start of the last long period without packets */
     usec_t silence_end;
     usec_t sure_until;    /* it has received all writes up to this time */
-    struct ring_entries  *former; /* the ring of its last run, if it has that run's records */
+    struct ring_entries  *former;  /* the ring of its last run, if it has that run's records */
     usec_t restore_until; /* end of the wait for the nodes of that ring; 0: not waiting */
     bool   former_told;   /* former has been merged into the ring */
     usec_t shut_until;    /* locked out: it starts no cluster until then; 0: not locked out */
@@ -113,31 +113,31 @@ struct membership {
     bool   misses_some;   /* it serves, but its replicas have missed updates */
     /* The ring barrier. */
     bool     agreed;
-    bool     takes_over;   /* only the former primaries of its new keys have to agree */
+    bool     takes_over;     /* only the former primaries of its new keys have to agree */
     uint32_t agree_seq;
     usec_t   agree_since, agree_next;
-    uint64_t agree_digest; /* the ring digest to confirm */
+    uint64_t agree_digest;   /* the ring digest to confirm */
     struct membership_list agreed_by; /* node_id, the first agree_count of them */
     size_t   agree_count;
-    uint64_t lived_by;     /* digest of the ring that all threads of this node have applied */
+    uint64_t applied_digest; /* digest of the ring that all threads of this node have applied */
     struct gossip_message    question;   /* another node's pending barrier request */
     struct cluster_addr      questioner; /* port 0: there is none */
     /* Keys. */
-    struct gossip_crypto *envelope;  /* NULL: nothing is encrypted */
+    struct gossip_crypto *crypto;    /* NULL: nothing is encrypted */
     /* id of the key that decrypted the current packet; 0: plaintext */
     uint64_t              opened_by;
     bool                  keys_new;  /* the driver has not seen the key ring yet */
     bool                  keys_told; /* the others know whether this node has saved it */
-    bool     tell_ready;   /* self.ready has to be announced */
+    bool     tell_ready;     /* self.ready has to be announced */
     /* Views. */
-    struct view *view;            /* the latest; owned by the driver once view_given */
-    uint64_t     view_facts;      /* digest of the shared ring entries that it was built from */
-    bool         view_given;      /* to the driver */
+    struct view *view;             /* the latest; owned by the driver once view_given */
+    uint64_t     view_ring_digest; /* digest of the shared ring entries that it was built from */
+    bool         view_given;       /* to the driver */
     bool         view_stale;
-    usec_t       view_next;       /* earliest time for the next view */
-    usec_t       view_soon;       /* the same after a member has died */
+    usec_t       view_next;        /* earliest time for the next view */
+    usec_t       view_soon;        /* the same after a member has died */
     /* Rate limits of events. */
-    usec_t sealed_next, stranger_next, bad_next, conflict_next, accused_next, refused_next;
+    usec_t sealed_next, foreign_next, bad_next, conflict_next, accused_next, refused_next;
     usec_t differs_next;  /* see MEMBERSHIP_DIFFERS_EVERY */
     bool   members_moved; /* the gauges need an update */
     /* Output of the current call. */
@@ -146,9 +146,9 @@ struct membership {
     struct membership_list sync;     /* struct cluster_addr */
     struct membership_list tcp;      /* struct swim_tcp */
     struct membership_list note;     /* struct membership_event */
-    usec_t      wake_at;   /* of all timers except swim's */
+    usec_t      wake_at;     /* of all timers except swim's */
     usec_t      swim_wake;
-    usec_t      swim_now;  /* of its last step */
+    usec_t      swim_now;    /* of its last step */
     /* Push/pull. */
     /* peers that were sent only a digest; port 0: none */
     struct cluster_addr    asked[MEMBERSHIP_ASKED_MAX];

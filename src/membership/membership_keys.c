@@ -21,25 +21,25 @@ membership_keys_init(struct membership *c, const struct membership_config *confi
     if (!config->keys) {
         return true;
     }
-    c->envelope = gossip_crypto_new(config->keys, c->settings->cluster.cluster_name,
-                                    config->self.id, config->self.nonce);
-    return c->envelope != NULL;
+    c->crypto = gossip_crypto_new(config->keys, c->settings->cluster.cluster_name,
+                                  config->self.id, config->self.nonce);
+    return c->crypto != NULL;
 }
 
 uint64_t
 membership_keys_first(const struct membership *c)
 {
-    if (!c->envelope || c->settings->cluster.cluster_encrypt == SETTINGS_ENCRYPT_ACCEPT) {
+    if (!c->crypto || c->settings->cluster.cluster_encrypt == SETTINGS_ENCRYPT_ACCEPT) {
         return 0;
     }
-    return gossip_crypto_keyring(c->envelope)->key[0].id;
+    return gossip_crypto_keyring(c->crypto)->key[0].id;
 }
 
 struct gossip_message
 membership_keys_stamp(const struct membership *c)
 {
     return (struct gossip_message){ .kind = GOSSIP_KEYS,
-                                    .stamp = gossip_crypto_keyring(c->envelope)->stamp,
+                                    .stamp = gossip_crypto_keyring(c->crypto)->stamp,
                                     .digest = c->self.keys };
 }
 
@@ -65,7 +65,7 @@ ring_use(struct membership *c, const struct keyring *ring, bool brought)
 {
     struct membership_event *n = membership_note_add(c, MEMBERSHIP_KEYS);
 
-    gossip_crypto_set_keyring(c->envelope, ring);
+    gossip_crypto_set_keyring(c->crypto, ring);
     c->self.keys = keyring_digest(ring);
     c->keys_new = c->members_moved = c->view_stale = true;
     if (n) {
@@ -79,7 +79,7 @@ ring_use(struct membership *c, const struct keyring *ring, bool brought)
 static int
 ring_compare(const struct membership *c, usec_t stamp, uint64_t digest)
 {
-    usec_t own = gossip_crypto_keyring(c->envelope)->stamp;
+    usec_t own = gossip_crypto_keyring(c->crypto)->stamp;
 
     if (stamp != own) {
         return stamp > own ? 1 : -1;
@@ -94,11 +94,11 @@ membership_keys_state(const struct membership *c, struct buf *out)
     struct gossip_message m;
     size_t size;
 
-    if (!c->envelope) {
+    if (!c->crypto) {
         return true;
     }
     m = membership_keys_stamp(c);
-    m.keys = slice_of(packed, keyring_pack(gossip_crypto_keyring(c->envelope), packed));
+    m.keys = slice_of(packed, keyring_pack(gossip_crypto_keyring(c->crypto), packed));
     size = gossip_size(&m);
     if (!buf_reserve(out, size)) {
         return false;
@@ -138,7 +138,7 @@ membership_keys_heard(struct membership *c, enum membership_way way, const struc
     struct cluster_addr *a;
     int order;
 
-    if (c->envelope && way == MEMBERSHIP_SECRET) {
+    if (c->crypto && way == MEMBERSHIP_SECRET) {
         ring_hear(c, m, now);
     }
     if (c->opened_by == 0) {
@@ -164,10 +164,10 @@ membership_keys_change(struct membership *c, enum keyring_change what, uint64_t 
     err_t e = ERR_OK;
     usec_t wall = membership_clock_wall(c, now);
 
-    if (!c->envelope) {
+    if (!c->crypto) {
         return ERR_UNKNOWN;
     }
-    ring = *gossip_crypto_keyring(c->envelope);
+    ring = *gossip_crypto_keyring(c->crypto);
     switch (what) {
     case KEYRING_NOTHING:
         return ERR_OK;
@@ -181,7 +181,7 @@ membership_keys_change(struct membership *c, enum keyring_change what, uint64_t 
         e = membership_keys_behind(c) > 0 ? ERR_DENIED : keyring_remove(&ring, id, wall);
         break;
     }
-    if (!e && ring.stamp != gossip_crypto_keyring(c->envelope)->stamp) {
+    if (!e && ring.stamp != gossip_crypto_keyring(c->crypto)->stamp) {
         ring_use(c, &ring, false);
     }
     return e;
@@ -190,7 +190,7 @@ membership_keys_change(struct membership *c, enum keyring_change what, uint64_t 
 void
 membership_keys_written(struct membership *c, const struct keyring *ring, usec_t now)
 {
-    usec_t stamp = gossip_crypto_keyring(c->envelope)->stamp;
+    usec_t stamp = gossip_crypto_keyring(c->crypto)->stamp;
     struct keyring r = *ring;
     usec_t wall = membership_clock_wall(c, now);
 

@@ -176,7 +176,8 @@ hand_over_step(struct membership *c, usec_t now)
         membership_wake_by(c, c->leave_until);
         return;
     }
-    if (c->agreed && c->lived_by == c->digest) { /* its own workers have stopped serving too */
+    if (c->agreed && c->applied_digest == c->digest) {
+        /* its own workers have stopped serving too */
         c->left = true;
         membership_swim_step(c, &(struct swim_event){ .kind = SWIM_LEAVE }, now);
     }

@@ -20,7 +20,7 @@
 #define POLL_VOTERS 64u /* a larger ring goes by gossip alone: all nodes would ping all */
 
 static bool
-fact_votes(const struct ring_entry *op)
+ring_entry_votes(const struct ring_entry *op)
 {
     return op && op->kind == RING_ENTRY_MEMBER && op->weight > 0 && op->state != RING_JOINING &&
            op->state != RING_REPLACED;
@@ -32,7 +32,7 @@ voters_count(const struct membership *c)
     size_t voters = 0;
 
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
-        voters += fact_votes(ring_entries_at(c->ops, i));
+        voters += ring_entry_votes(ring_entries_at(c->ops, i));
     }
     return voters;
 }
@@ -49,7 +49,7 @@ majority_is_here(const struct membership *c, bool proof)
         struct swim_member m;
         bool here;
 
-        if (!fact_votes(op)) {
+        if (!ring_entry_votes(op)) {
             continue;
         }
         here = swim_member_find(c->swim, op->node, &m) && m.state < MEMBER_DEAD;
@@ -108,7 +108,7 @@ poll_send(struct membership *c)
         struct gossip_message ping = { .kind = GOSSIP_PING, .id = m.info->id };
 
         if (m.state != MEMBER_LEFT && m.info->addr.port != 0 &&
-            fact_votes(ring_entries_find(c->ops, m.info->id)) &&
+            ring_entry_votes(ring_entries_find(c->ops, m.info->id)) &&
             (m.state == MEMBER_DEAD ||
              !membership_list_has(&c->polled, c->polled.count, m.info->id))) {
             membership_packet_send(
@@ -171,7 +171,7 @@ member_is_silent(const struct membership *c, node_id id, usec_t now)
 }
 
 static bool
-fact_is_skipped(struct membership *c, const struct ring_entry *op, usec_t now)
+ring_entry_is_skipped(struct membership *c, const struct ring_entry *op, usec_t now)
 {
     return now < c->minority_until && membership_entry_is_serving(op) &&
            membership_replicas(c) > 1 &&
@@ -186,7 +186,7 @@ membership_majority_entries(struct membership *c, usec_t now)
     for (size_t i = 0; ops && i < ring_entries_count(c->ops); i++) {
         struct ring_entry op = *ring_entries_at(c->ops, i);
 
-        if (fact_is_skipped(c, &op, now)) {
+        if (ring_entry_is_skipped(c, &op, now)) {
             op.state = RING_SYNCING_DISPUTED;
         }
         if (!ring_entries_merge(ops, &op)) {
@@ -223,7 +223,7 @@ membership_majority_step(struct membership *c, usec_t now)
     for (size_t i = 0; now < c->minority_until && i < ring_entries_count(c->ops); i++) {
         const struct ring_entry *op = ring_entries_at(c->ops, i);
 
-        skipped += fact_is_skipped(c, op, now) ? op->node : 0;
+        skipped += ring_entry_is_skipped(c, op, now) ? op->node : 0;
     }
     c->view_stale |= skipped != c->skipped;
     c->skipped = skipped;

@@ -37,7 +37,7 @@ packet_end(struct membership *c, const struct cluster_addr *addr, size_t len, ui
     struct membership_datagram *d;
 
     if (key != 0) {
-        len = gossip_crypto_seal(c->envelope, key, c->sequence, c->bytes.ptr + c->bytes.len, len);
+        len = gossip_crypto_seal(c->crypto, key, c->sequence, c->bytes.ptr + c->bytes.len, len);
     }
     d = len > 0 ? membership_list_add(c, &c->send, sizeof *d) : NULL;
     if (d) {
@@ -140,8 +140,8 @@ seal_open(struct membership *c, struct gossip_codec_reader *r, struct slice byte
     if (r->header.from == c->self.id && r->header.nonce == c->self.nonce) {
         return false; /* this node is one of its own seeds */
     }
-    if (c->envelope) {
-        result = gossip_crypto_open(c->envelope, &r->header, bytes, now, ret, &key);
+    if (c->crypto) {
+        result = gossip_crypto_open(c->crypto, &r->header, bytes, now, ret, &key);
     }
     if (result != GOSSIP_CRYPTO_OK) {
         seal_refuse(c, result, key, from, now);
@@ -167,7 +167,7 @@ packet_open(struct membership *c, bool state, struct gossip_codec_reader *r, str
             return false;
         }
         result = gossip_codec_unsealed(r, messages);
-    } else if (result == GOSSIP_CODEC_OK && !state && c->envelope &&
+    } else if (result == GOSSIP_CODEC_OK && !state && c->crypto &&
                c->settings->cluster.cluster_encrypt == SETTINGS_ENCRYPT_REQUIRE) {
         seal_refuse(c, GOSSIP_CRYPTO_OK, 0, from, now);
         return false;
@@ -178,7 +178,7 @@ packet_open(struct membership *c, bool state, struct gossip_codec_reader *r, str
     case GOSSIP_CODEC_LABEL:
     case GOSSIP_CODEC_VERSION:
         metric_add(c->metrics, M_GOSSIP_STRANGERS, 1);
-        note_limited(c, MEMBERSHIP_FOREIGN_PACKET, from, &c->stranger_next, now);
+        note_limited(c, MEMBERSHIP_FOREIGN_PACKET, from, &c->foreign_next, now);
         return false;
     case GOSSIP_CODEC_END:
     case GOSSIP_CODEC_SEALED:
@@ -309,9 +309,9 @@ membership_packet_take(struct membership *c, enum membership_way way,
         note_limited(c, MEMBERSHIP_MALFORMED_PACKET, from, &c->bad_next, now);
         return false;
     }
-    if (way == MEMBERSHIP_SECRET && c->envelope) {
+    if (way == MEMBERSHIP_SECRET && c->crypto) {
         /* A connection proves that this run is current. Other nodes learn it by gossip. */
-        gossip_crypto_set_run(c->envelope, r.header.from, r.header.nonce);
+        gossip_crypto_set_run(c->crypto, r.header.from, r.header.nonce);
     }
     if (state && state_is_whole(c)) {
         metric_add(c->metrics, M_CLUSTER_SYNCS, 1);

@@ -14,7 +14,7 @@ membership_progress_get(const struct node *n, struct membership_progress *ret)
         .unverified = store_unverified(n->store) > 0,
     };
     for (unsigned i = 0; i < n->worker_count; i++) {
-        uint64_t adopted = atomic_load_explicit(&n->workers[i]->lives_by, memory_order_acquire);
+        uint64_t adopted = atomic_load_explicit(&n->workers[i]->applied_view, memory_order_acquire);
         uint64_t copied = atomic_load_explicit(&n->workers[i]->copied, memory_order_acquire);
 
         ret->adopted = adopted < ret->adopted || i == 0 ? adopted : ret->adopted;

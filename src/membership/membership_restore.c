@@ -84,7 +84,7 @@ membership_has_data(struct membership *c, usec_t until, struct slice facts, usec
 
 /* True if the entry made its node the primary of some keys. */
 static bool
-fact_held(const struct ring_entry *op)
+ring_entry_held(const struct ring_entry *op)
 {
     return (membership_entry_is_serving(op) || membership_entry_is_disputed(op)) && op->weight > 0;
 }
@@ -103,7 +103,7 @@ find_running_node(const struct membership *c, struct cluster_addr *ret)
         if ((m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT) &&
             m.info->phase != PHASE_JOINING && m.info->weight > 0 &&
             (!was || was->run == m.info->nonce ||
-             (!fact_held(was) && m.info->phase != PHASE_SYNCING) ||
+             (!ring_entry_held(was) && m.info->phase != PHASE_SYNCING) ||
              (!is_known && m.info->ring_digest == c->digest))) {
             *ret = m.info->addr;
             return true;
@@ -122,7 +122,7 @@ all_are_back(const struct membership *c, bool *ret_same)
     for (size_t i = 0; i < ring_entries_count(c->former); i++) {
         const struct ring_entry *op = ring_entries_at(c->former, i);
 
-        if (!fact_held(op) || op->node == c->self.id) {
+        if (!ring_entry_held(op) || op->node == c->self.id) {
             continue;
         }
         if (!swim_member_find(c->swim, op->node, &m) || m.state != MEMBER_ALIVE ||
@@ -144,8 +144,8 @@ all_went_back(const struct membership *c)
         const struct ring_entry *op = ring_entries_at(c->ops, i);
         const struct ring_entry *was = ring_entries_find(c->former, op->node);
 
-        if (fact_held(op) && op->node != c->self.id &&
-            (!fact_held(was) || !swim_member_find(c->swim, op->node, &m) ||
+        if (ring_entry_held(op) && op->node != c->self.id &&
+            (!ring_entry_held(was) || !swim_member_find(c->swim, op->node, &m) ||
              m.info->nonce == was->run)) {
             return false;
         }
@@ -208,7 +208,7 @@ former_look(struct membership *c, usec_t now)
     if (find_running_node(c, &peer)) {
         return membership_others_serve(c) ? MEMBERSHIP_RESTORE_NOT : restore_ask(c, &peer, now);
     }
-    if (is && (!fact_held(own) || is->kind != RING_ENTRY_MEMBER || is->state != own->state ||
+    if (is && (!ring_entry_held(own) || is->kind != RING_ENTRY_MEMBER || is->state != own->state ||
                is->run != own->run)) {
         return MEMBERSHIP_RESTORE_NOT;
     }
@@ -216,7 +216,7 @@ former_look(struct membership *c, usec_t now)
         (!back || c->digest != ring_entries_digest(c->former))) {
         return MEMBERSHIP_RESTORE_NOT; /* another node has given up waiting */
     }
-    if (back && same && fact_held(own)) {
+    if (back && same && ring_entry_held(own)) {
         return MEMBERSHIP_RESTORE_ALL;
     }
     return back ? restore_wait(c, now) : MEMBERSHIP_RESTORE_WAIT;

@@ -53,7 +53,8 @@ placement_check(struct membership *c, const struct ring_entry *op)
 /* True if the entry deposes another node that is alive. That node may serve a moment longer, so
  * its successors need a barrier. Not so after a restart: the serving process has ended. */
 static bool
-fact_deposes(const struct membership *c, const struct ring_entry *was, const struct ring_entry *op)
+ring_entry_deposes(const struct membership *c, const struct ring_entry *was,
+                   const struct ring_entry *op)
 {
     struct swim_member m;
 
@@ -67,7 +68,7 @@ fact_deposes(const struct membership *c, const struct ring_entry *was, const str
 
 /* True if the entry removes a replaced node, which can move keys between live primaries. */
 static bool
-fact_ends_lost(const struct ring_entry *was, const struct ring_entry *op)
+ring_entry_ends_lost(const struct ring_entry *was, const struct ring_entry *op)
 {
     return was->kind == RING_ENTRY_MEMBER && was->state == RING_REPLACED &&
            op->kind == RING_ENTRY_REMOVED;
@@ -75,16 +76,18 @@ fact_ends_lost(const struct ring_entry *was, const struct ring_entry *op)
 
 /* Returns the weight that an entry gives its node in the current ring. */
 static unsigned
-fact_weight(const struct ring_entry *op)
+ring_entry_weight(const struct ring_entry *op)
 {
     return op->kind == RING_ENTRY_MEMBER && op->state != RING_JOINING ? op->weight : 0;
 }
 
 /* True if an entry moves keys between other nodes: weighted ketama scales by the total weight. */
 static bool
-fact_rescales(const struct membership *c, const struct ring_entry *was, const struct ring_entry *op)
+ring_entry_rescales(const struct membership *c, const struct ring_entry *was,
+                    const struct ring_entry *op)
 {
-    return c->view->placement == RING_KETAMA_WEIGHTED && fact_weight(was) != fact_weight(op);
+    return c->view->placement == RING_KETAMA_WEIGHTED &&
+           ring_entry_weight(was) != ring_entry_weight(op);
 }
 
 /* Merges an entry, and gossips it if it is new. */
@@ -94,7 +97,7 @@ ring_take(struct membership *c, const struct ring_entry *op, usec_t now)
     const struct ring_entry *old = ring_entries_find(c->ops, op->node);
     struct ring_entry before = old ? *old : (struct ring_entry){ .client_port = 0 };
     struct membership_event *n = NULL;
-    bool settled = c->agreed && !c->view->waits && c->view_facts == c->digest;
+    bool settled = c->agreed && !c->view->waits && c->view_ring_digest == c->digest;
 
     if (!ring_entries_merge(c->ops, op)) {
         return;
@@ -116,8 +119,8 @@ ring_take(struct membership *c, const struct ring_entry *op, usec_t now)
     membership_anti_entropy_on_entry(c, &before, op, now);
     /* With replicas = 1, only a leaving node hands its keys over. */
     if (c->self.phase == PHASE_UP &&
-        (fact_ends_lost(&before, op) || fact_rescales(c, &before, op) ||
-         (fact_deposes(c, &before, op) &&
+        (ring_entry_ends_lost(&before, op) || ring_entry_rescales(c, &before, op) ||
+         (ring_entry_deposes(c, &before, op) &&
           (membership_replicas(c) > 1 || before.state == RING_LEAVING)))) {
         membership_agree_begin(c, now);
         c->takes_over = settled;
@@ -203,7 +206,7 @@ membership_ring_dead(struct membership *c, const struct ring_entry *op, usec_t n
 static void
 restarted_step(struct membership *c, usec_t now)
 {
-    for (uint16_t i = 0; c->view->ring_digest != c->view_facts && i < c->view->count; i++) {
+    for (uint16_t i = 0; c->view->ring_digest != c->view_ring_digest && i < c->view->count; i++) {
         const struct ring_entry *op = ring_entries_find(c->ops, c->view->node[i].info.id);
         struct swim_member m;
 

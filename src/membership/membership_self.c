@@ -259,7 +259,7 @@ sync_step(struct membership *c, usec_t now)
         if (self_is_first(c) && !others_may_act(c, now)) {
             place_act(c, now);
         }
-    } else if (!c->copied || !c->agreed || c->lived_by != c->digest ||
+    } else if (!c->copied || !c->agreed || c->applied_digest != c->digest ||
                !membership_others_ready(c) || c->view_stale ||
                (own->state == RING_JOINING && c->majority != MEMBERSHIP_MAJORITY_YES)) {
         return;
@@ -276,7 +276,7 @@ sync_step(struct membership *c, usec_t now)
 
 /* True if the entry matches this node's host, port, weight and zone. */
 static bool
-fact_fits(const struct membership *c, const struct ring_entry *own)
+ring_entry_fits(const struct membership *c, const struct ring_entry *own)
 {
     return own->client_port == c->self.client_port && own->weight == c->self.weight &&
            strcmp(own->host, c->self.host) == 0 && strcmp(own->zone, c->self.zone) == 0;
@@ -296,15 +296,15 @@ static void
 keep_step(struct membership *c, usec_t now)
 {
     const struct ring_entry *own = membership_self_entry(c);
-    bool acts = own && own->state == RING_UP && own->run == c->self.nonce;
+    bool serving = own && own->state == RING_UP && own->run == c->self.nonce;
 
-    if (acts && fact_fits(c, own)) {
+    if (serving && ring_entry_fits(c, own)) {
         return;
     }
     if (now < c->taken_until) {
         return;
     }
-    if (c->self.weight > 0 && !acts && !place_is_disputed(c, own, now) &&
+    if (c->self.weight > 0 && !serving && !place_is_disputed(c, own, now) &&
         (!own || own->run <= c->self.nonce)) {
         place_copy(c, place_when_copying(c), now);
     } else if (now < c->defend_next) {

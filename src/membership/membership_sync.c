@@ -127,7 +127,7 @@ state_add(const struct gossip_message *m, struct buf *out)
 }
 
 static bool
-state_add_facts(const struct ring_entries *ops, struct buf *out)
+state_add_ring(const struct ring_entries *ops, struct buf *out)
 {
     struct gossip_message m;
 
@@ -156,7 +156,7 @@ state_add_all(struct membership *c, struct buf *out)
             return false;
         }
     }
-    return state_add_facts(c->ops, out);
+    return state_add_ring(c->ops, out);
 }
 
 /* Appends the header. */
@@ -185,7 +185,7 @@ membership_write_ring(struct membership *c, struct buf *out)
     struct gossip_message degraded = { .kind = GOSSIP_DIGEST,
                                        .digest = (uint64_t)membership_clock_past(c, c->whole_at) };
     struct ring_entries *ops = membership_majority_entries(c, c->swim_now);
-    bool ok = ops && state_open(c, out) && state_add_facts(ops, out) &&
+    bool ok = ops && state_open(c, out) && state_add_ring(ops, out) &&
               (!c->degraded || state_add(&degraded, out));
 
     ring_entries_free(ops);

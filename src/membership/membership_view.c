@@ -12,7 +12,7 @@ bool
 membership_view_cares(const struct membership *c, const struct member_info *m)
 {
     uint16_t i = view_find(c->view, m->id);
-    const struct member_info *old = i == VIEW_NOBODY ? NULL : &c->view->node[i].info;
+    const struct member_info *old = i == VIEW_NO_NODE ? NULL : &c->view->node[i].info;
 
     return !old || memcmp(&old->addr, &m->addr, sizeof m->addr) != 0 ||
            old->nonce != m->nonce || old->client_port != m->client_port ||
@@ -59,10 +59,10 @@ view_make(struct membership *c, const struct ring_entries *ops)
 static void
 view_instruct(struct membership *c, struct view *v)
 {
-    bool acts = v->self != VIEW_NOBODY && v->node[v->self].acts;
-    bool lacks = c->self.phase == PHASE_SYNCING || c->misses_some || (acts && view_gains(v));
+    bool serving = v->self != VIEW_NO_NODE && v->node[v->self].serving;
+    bool lacks = c->self.phase == PHASE_SYNCING || c->misses_some || (serving && view_gains(v));
 
-    v->waits = acts && (!c->agreed || c->self.phase == PHASE_JOINING);
+    v->waits = serving && (!c->agreed || c->self.phase == PHASE_JOINING);
     if (v->waits && c->takes_over) {
         view_take_over(v, c->view->before ? c->view->before : c->view);
     }
@@ -145,7 +145,7 @@ membership_view_step(struct membership *c, usec_t now)
         view_lose_past(v);
     }
     c->ring_missed = false;
-    c->view_facts = c->digest;
+    c->view_ring_digest = c->digest;
     membership_view_take(c, v);
     c->view_stale = false;
     c->view_soon = now + VIEW_PER_NODE * v->count;

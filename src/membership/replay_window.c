@@ -5,13 +5,13 @@
 #include <string.h>
 
 #define SENDERS_MAX CLUSTER_MEMBERS_MAX
-#define WORDS       (REPLAY_WINDOW_WINDOW / 64)
+#define WORDS       (REPLAY_WINDOW_SIZE / 64)
 #define RUNS        2
 
-struct arrivals_run {
+struct window_run {
     uint64_t run; /* 0: none */
     uint64_t top; /* highest sequence number received */
-    /* a bit for each of the last REPLAY_WINDOW_WINDOW numbers up to that one */
+    /* a bit for each of the last REPLAY_WINDOW_SIZE numbers up to that one */
     uint64_t seen[WORDS];
 };
 
@@ -19,18 +19,18 @@ struct replay_window_sender {
     node_id            id;
     uint64_t           present;     /* run, see replay_window_set_run(); 0: not known */
     usec_t             heard[RUNS]; /* time of the last packet */
-    struct arrivals_run *run[RUNS];   /* the second is usually NULL */
+    struct window_run *run[RUNS];     /* the second is usually NULL */
 };
 
 /* -- numbers of one run ------------------------------------------------------------------------ */
 
 static bool
-run_take(struct arrivals_run *r, uint64_t number)
+run_take(struct window_run *r, uint64_t number)
 {
     uint64_t *word = &r->seen[number / 64 % WORDS], bit = UINT64_C(1) << number % 64;
 
     if (number > r->top) {
-        if (number - r->top >= REPLAY_WINDOW_WINDOW) {
+        if (number - r->top >= REPLAY_WINDOW_SIZE) {
             memset(r->seen, 0, sizeof r->seen);
         } else {
             for (uint64_t i = r->top + 1; i < number; i++) {
@@ -41,7 +41,7 @@ run_take(struct arrivals_run *r, uint64_t number)
         *word |= bit;
         return true;
     }
-    if (r->top - number >= REPLAY_WINDOW_WINDOW || (*word & bit)) {
+    if (r->top - number >= REPLAY_WINDOW_SIZE || (*word & bit)) {
         return false;
     }
     *word |= bit;
@@ -165,7 +165,7 @@ replay_window_check(struct replay_window *r, node_id from, uint64_t run, uint64_
         if (!s->run[i]) {
             return REPLAY_NO_MEMORY;
         }
-        *s->run[i] = (struct arrivals_run){ .run = run };
+        *s->run[i] = (struct window_run){ .run = run };
     }
     if (!run_take(s->run[i], number)) {
         return REPLAY_DUPLICATE;

@@ -14,7 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define REPLAY_WINDOW_WINDOW 1024u /* sequence numbers */
+#define REPLAY_WINDOW_SIZE 1024u /* sequence numbers */
 
 struct replay_window_sender;
 

@@ -238,9 +238,9 @@ stream_is_shaking(const struct stream *s)
 
 /* Continues the handshake.  False if unfinished or the stream is closed; the caller must return. */
 static bool
-stream_shake(struct stream *s)
+stream_handshake(struct stream *s)
 {
-    int result = tls_shake(s->tls);
+    int result = tls_handshake(s->tls);
 
     if (result == 1) {
         if (s->ops->shaken != NULL) {
@@ -265,7 +265,7 @@ stream_shake(struct stream *s)
 static void
 stream_turn(struct stream *s, int events)
 {
-    if (stream_is_shaking(s) && !stream_shake(s)) {
+    if (stream_is_shaking(s) && !stream_handshake(s)) {
         return;
     }
     if (s->ops->has_work(s->arg)) {

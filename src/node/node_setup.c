@@ -36,12 +36,12 @@ worker_free(struct worker *w)
     upload_fini(w);
     replica_wait_fini(w);
     wal_wait_fini(w);
-    replyq_pool_fini(&w->txq);
+    replyq_pool_fini(&w->replyq);
     buf_free(&w->blob);
     if (w->ctx) {
         store_ctx_free(w->ctx);
     }
-    free(w->strangers);
+    free(w->login_state);
     free(w->slow);
     hotkeys_free(w->hotkeys);
     free(w->latency);
@@ -68,18 +68,18 @@ worker_new(struct node *n, unsigned index)
     w->latency = calloc(1, sizeof *w->latency);
     w->hotkeys = hotkeys_new(index);
     w->slow = calloc(1, sizeof *w->slow);
-    w->strangers = n->auth ? calloc(1, sizeof *w->strangers) : NULL;
+    w->login_state = n->auth ? calloc(1, sizeof *w->login_state) : NULL;
     if (!w->rx || !w->tx || !w->ctx || !w->latency || !w->hotkeys || !w->slow ||
-        (n->auth && !w->strangers)) {
+        (n->auth && !w->login_state)) {
         worker_free(w);
         return NULL;
     }
     memset(w->rx + WORKER_RX_BYTES, 0, RX_SLACK);
-    replyq_pool_init(&w->txq, w->ctx);
+    replyq_pool_init(&w->replyq, w->ctx);
     reply_writer_update_limit(w);
     time_slice_init(&w->quantum, n->settings);
     request_limit_init(w);
-    w->tells = n->journal != NULL;
+    w->replicates = n->journal != NULL;
     (void)wal_buffer_turn_end(w); /* makes the store start recording evictions */
     metric_add(&w->metrics, M_READ_BUFS, 1);
     metric_add(&w->metrics, M_READ_BUF_BYTES, WORKER_RX_BYTES);

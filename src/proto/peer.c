@@ -440,11 +440,11 @@ peer_read_entry(struct slice *body, struct peer_entry *ret, struct slice *bytes)
 /* -- replication ------------------------------------------------------------------------------- */
 
 size_t
-peer_write_records_head(int64_t now_ms, int64_t fact, char out[PEER_RECORDS_HEAD])
+peer_write_records_head(int64_t now_ms, int64_t entry_stamp, char out[PEER_RECORDS_HEAD])
 {
-    assert(now_ms >= 0 && fact >= 0);
+    assert(now_ms >= 0 && entry_stamp >= 0);
     memcpy(out, &now_ms, sizeof now_ms);
-    memcpy(out + sizeof now_ms, &fact, sizeof fact);
+    memcpy(out + sizeof now_ms, &entry_stamp, sizeof entry_stamp);
     return PEER_RECORDS_HEAD;
 }
 
@@ -456,18 +456,18 @@ peer_write_records_now(int64_t now_ms, char out[PEER_RECORDS_HEAD])
 }
 
 enum peer_result
-peer_read_records_head(struct slice *body, int64_t *ret_ms, int64_t *ret_fact)
+peer_read_records_head(struct slice *body, int64_t *ret_ms, int64_t *ret_entry_stamp)
 {
     struct take t = { .rest = *body };
-    int64_t ms, fact;
+    int64_t ms, entry_stamp;
 
     take(&t, &ms, sizeof ms);
-    take(&t, &fact, sizeof fact);
-    if (t.is_short || ms < 0 || fact < 0) {
+    take(&t, &entry_stamp, sizeof entry_stamp);
+    if (t.is_short || ms < 0 || entry_stamp < 0) {
         return PEER_MALFORMED;
     }
     *ret_ms = ms;
-    *ret_fact = fact;
+    *ret_entry_stamp = entry_stamp;
     *body = t.rest;
     return PEER_OK;
 }

@@ -178,13 +178,14 @@ enum peer_result peer_read_entry(struct slice *body, struct peer_entry *ret, str
 /* -- replication ------------------------------------------------------------------------------- */
 
 #define PEER_RECORDS_HEAD 16u /* bytes before the records of a frame */
-/* now_ms: Unix time in ms.  fact: stamp of the receiver's ring entry, as the sender knows it.
+/* now_ms: Unix time in ms.  entry_stamp: of the receiver's ring entry, as the sender knows it.
  * Neither is negative.  Returns the length. */
-size_t peer_write_records_head(int64_t now_ms, int64_t fact, char out[PEER_RECORDS_HEAD]);
+size_t peer_write_records_head(int64_t now_ms, int64_t entry_stamp, char out[PEER_RECORDS_HEAD]);
 /* Updates the time in a written header, for a retransmission. */
 void peer_write_records_now(int64_t now_ms, char out[PEER_RECORDS_HEAD]);
 /* This and the following readers advance *body past what they read. */
-enum peer_result peer_read_records_head(struct slice *body, int64_t *ret_ms, int64_t *ret_fact);
+enum peer_result peer_read_records_head(struct slice *body, int64_t *ret_ms,
+                                        int64_t *ret_entry_stamp);
 
 /* Replaces that header in replies to a PULL. */
 #define PEER_PAGE_HEAD 40u /* bytes */

@@ -86,15 +86,15 @@ enum resp_refusal {
     RESP_OPTIONS_GT,
     RESP_BAD_KEY,
     RESP_TOO_LONG,
-    RESP_STRANGER,
+    RESP_UNAUTH,
     RESP_WRONG_COUNT, /* this and the following close the connection */
     RESP_WRONG_BULK,
     RESP_WRONG_SIGIL,
     RESP_WRONG_QUOTES,
     RESP_WRONG_INLINE,
     RESP_WEB_PAGE,
-    RESP_STRANGER_COUNT,
-    RESP_STRANGER_BULK,
+    RESP_UNAUTH_COUNT,
+    RESP_UNAUTH_BULK,
     RESP_REFUSALS
 };
 

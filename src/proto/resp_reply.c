@@ -19,15 +19,15 @@ static const char *const refusals[RESP_REFUSALS] = {
     [RESP_OPTIONS_GT] = "ERR GT and LT options at the same time are not compatible",
     [RESP_BAD_KEY] = "ERR a key must have 1 to 250 bytes",
     [RESP_TOO_LONG] = "ERR the value is larger than item_size_max",
-    [RESP_STRANGER] = "NOAUTH Authentication required.",
+    [RESP_UNAUTH] = "NOAUTH Authentication required.",
     [RESP_WRONG_COUNT] = "ERR Protocol error: invalid multibulk length",
     [RESP_WRONG_BULK] = "ERR Protocol error: invalid bulk length",
     [RESP_WRONG_SIGIL] = "ERR Protocol error: expected '$', got '%s'",
     [RESP_WRONG_QUOTES] = "ERR Protocol error: unbalanced quotes in request",
     [RESP_WRONG_INLINE] = "ERR Protocol error: too big inline request",
     [RESP_WEB_PAGE] = "ERR Protocol error: this is no port for HTTP",
-    [RESP_STRANGER_COUNT] = "ERR Protocol error: unauthenticated multibulk length",
-    [RESP_STRANGER_BULK] = "ERR Protocol error: unauthenticated bulk length",
+    [RESP_UNAUTH_COUNT] = "ERR Protocol error: unauthenticated multibulk length",
+    [RESP_UNAUTH_BULK] = "ERR Protocol error: unauthenticated bulk length",
 };
 
 /* -- errors ------------------------------------------------------------------------------------ */

@@ -5,14 +5,14 @@
 
 #define SHOWN_MAX 64u /* bytes of a value */
 
-static const char *const value_texts[SETTINGS][COMPLAINT_HIGH + 1] = {
+static const char *const value_texts[SETTINGS][MC_ERROR_HIGH + 1] = {
 #define WRONG(setting, missing, unreadable, low, high) \
     [SETTING_##setting] = { missing, unreadable, low, high },
 #include "settings/memcached_errors.def"
 };
 
 static const char *const said_texts[COMPLAINTS] = {
-#define SAID(id, text) [COMPLAINT_##id] = (text),
+#define SAID(id, text) [MC_ERROR_##id] = (text),
 #include "settings/memcached_errors.def"
 };
 
@@ -47,7 +47,7 @@ text_fill(struct err_detail *d, const char *text, struct slice gap[2])
 }
 
 void
-memcached_errors_value(struct err_detail *d, enum setting_id id, enum complaint_about about,
+memcached_errors_value(struct err_detail *d, enum setting_id id, enum mc_error_kind about,
                        const char *value)
 {
     struct slice gap[2] = { slice_of(value, strlen(value)), { 0 } };
@@ -59,7 +59,7 @@ memcached_errors_value(struct err_detail *d, enum setting_id id, enum complaint_
 }
 
 err_t
-memcached_errors_set(struct err_detail *d, err_t e, enum complaint c, struct slice first,
+memcached_errors_set(struct err_detail *d, err_t e, enum mc_error c, struct slice first,
                      struct slice second)
 {
     struct slice gap[2] = { first, second };

@@ -9,22 +9,22 @@
 #include "settings/settings.h"
 
 /* What is wrong with the value of a setting. */
-enum complaint_about {
-    COMPLAINT_MISSING,
-    COMPLAINT_UNREADABLE, /* wrong type */
-    COMPLAINT_LOW,
-    COMPLAINT_HIGH,
+enum mc_error_kind {
+    MC_ERROR_MISSING,
+    MC_ERROR_UNREADABLE, /* wrong type */
+    MC_ERROR_LOW,
+    MC_ERROR_HIGH,
 };
 
-enum complaint {
-#define SAID(id, text) COMPLAINT_##id,
+enum mc_error {
+#define SAID(id, text) MC_ERROR_##id,
 #include "settings/memcached_errors.def"
     COMPLAINTS
 };
 
 /* Sets *d to memcached's message for the value, if there is one. */
-void memcached_errors_value(struct err_detail *d, enum setting_id id, enum complaint_about about,
+void memcached_errors_value(struct err_detail *d, enum setting_id id, enum mc_error_kind about,
                             const char *value);
 /* Sets *d to message c.  first and second fill its placeholders and may be empty.  Returns e. */
-err_t memcached_errors_set(struct err_detail *d, err_t e, enum complaint c, struct slice first,
+err_t memcached_errors_set(struct err_detail *d, err_t e, enum mc_error c, struct slice first,
                            struct slice second);

@@ -347,23 +347,23 @@ store_check(const struct settings *s, struct err_detail *d)
     char text[NUM_PRINT_MAX];
 
     if (t->item_size_max > t->memory_limit / 2) {
-        return memcached_errors_set(d, ERR_RANGE, COMPLAINT_ITEM_OVER_HALF, none, none);
+        return memcached_errors_set(d, ERR_RANGE, MC_ERROR_ITEM_OVER_HALF, none, none);
     }
     if (t->memory_max != 0 && t->memory_max < t->memory_limit) {
         return err_set(d, ERR_RANGE, "memory_max: less than memory_limit (-m)");
     }
     if (t->hashpower != 0 && t->hashpower < 12) {
-        return memcached_errors_set(d, ERR_RANGE, COMPLAINT_HASHPOWER_LOW,
+        return memcached_errors_set(d, ERR_RANGE, MC_ERROR_HASHPOWER_LOW,
                                     number_print(t->hashpower, text), none);
     }
     if (t->tail_repair_time != 0 && t->tail_repair_time < 10 * USEC_PER_SEC) {
-        return memcached_errors_set(d, ERR_RANGE, COMPLAINT_TAIL_REPAIR_LOW, none, none);
+        return memcached_errors_set(d, ERR_RANGE, MC_ERROR_TAIL_REPAIR_LOW, none, none);
     }
     if (t->hot_lru_pct + t->warm_lru_pct > 80) {
-        return memcached_errors_set(d, ERR_RANGE, COMPLAINT_LRU_SUM, none, none);
+        return memcached_errors_set(d, ERR_RANGE, MC_ERROR_LRU_SUM, none, none);
     }
     if (t->temp_lru && !t->lru_maintainer) {
-        return memcached_errors_set(d, ERR_INVALID, COMPLAINT_TEMPORARY_TTL, none, none);
+        return memcached_errors_set(d, ERR_INVALID, MC_ERROR_TEMPORARY_TTL, none, none);
     }
     return geometry_check(s, d);
 }
@@ -374,12 +374,12 @@ net_check(const struct settings *s, struct err_detail *d)
     char ids[NUM_PRINT_MAX], threads[NUM_PRINT_MAX];
 
     if (s->net.napi_ids > s->net.threads) {
-        return memcached_errors_set(d, ERR_RANGE, COMPLAINT_NAPI_IDS,
+        return memcached_errors_set(d, ERR_RANGE, MC_ERROR_NAPI_IDS,
                                     number_print(s->net.napi_ids, ids),
                                     number_print(s->net.threads, threads));
     }
     if (s->tls.tls && s->net.port == 0 && s->net.resp_port == 0) {
-        return memcached_errors_set(d, ERR_INVALID, COMPLAINT_TLS_NO_PORT, none, none);
+        return memcached_errors_set(d, ERR_INVALID, MC_ERROR_TLS_NO_PORT, none, none);
     }
     return ERR_OK;
 }
@@ -390,17 +390,17 @@ login_options_check(const struct settings *s, struct err_detail *d)
     bool has_udp = s->net.udp_port != 0 && s->net.unix_socket[0] == '\0';
 
     if (s->auth.sasl && s->net.protocol != SETTINGS_PROTOCOL_BINARY && s->given[SETTING_protocol]) {
-        return memcached_errors_set(d, ERR_INVALID, COMPLAINT_SASL_TEXT, none, none);
+        return memcached_errors_set(d, ERR_INVALID, MC_ERROR_SASL_TEXT, none, none);
     }
     if (s->auth.auth_file[0] != '\0' && !s->auth.sasl &&
         s->net.protocol == SETTINGS_PROTOCOL_BINARY) {
-        return memcached_errors_set(d, ERR_INVALID, COMPLAINT_TOKENS_BINARY, none, none);
+        return memcached_errors_set(d, ERR_INVALID, MC_ERROR_TOKENS_BINARY, none, none);
     }
     if (has_udp && s->auth.sasl) {
-        return memcached_errors_set(d, ERR_INVALID, COMPLAINT_SASL_UDP, none, none);
+        return memcached_errors_set(d, ERR_INVALID, MC_ERROR_SASL_UDP, none, none);
     }
     if (has_udp && s->auth.auth_file[0] != '\0') {
-        return memcached_errors_set(d, ERR_INVALID, COMPLAINT_TOKENS_UDP, none, none);
+        return memcached_errors_set(d, ERR_INVALID, MC_ERROR_TOKENS_UDP, none, none);
     }
     return ERR_OK;
 }

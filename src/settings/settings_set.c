@@ -38,9 +38,9 @@ option_set(struct settings *s, const struct setting *row, const char *text, enum
     e = settings_set_row(s, row, text, unit, d);
     if (e == ERR_INVALID || e == ERR_RANGE) {
         memcached_errors_value(d, settings_id(row),
-                               settings_is_below(row, text, unit) ? COMPLAINT_LOW
-                               : e == ERR_RANGE                   ? COMPLAINT_HIGH
-                                                                  : COMPLAINT_UNREADABLE,
+                               settings_is_below(row, text, unit) ? MC_ERROR_LOW
+                               : e == ERR_RANGE                   ? MC_ERROR_HIGH
+                                                                  : MC_ERROR_UNREADABLE,
                                text);
     }
     return e;
@@ -108,7 +108,7 @@ napi_ids_set(struct settings *s, const struct setting *row, const char *text, st
 
     if (e == ERR_OK && s->net.napi_ids == 0) {
         s->net.napi_ids = before;
-        memcached_errors_value(d, SETTING_napi_ids, COMPLAINT_LOW, text);
+        memcached_errors_value(d, SETTING_napi_ids, MC_ERROR_LOW, text);
         return ERR_RANGE;
     }
     return e;
@@ -281,7 +281,7 @@ row_set(struct settings *s, const struct setting *row, const char *value, struct
     }
     if (value == NULL) {
         err_set(d, ERR_INVALID, "option -o %s needs a value", row->word);
-        memcached_errors_value(d, settings_id(row), COMPLAINT_MISSING, "");
+        memcached_errors_value(d, settings_id(row), MC_ERROR_MISSING, "");
         return ERR_INVALID;
     }
     if (settings_id(row) == SETTING_tls_key_format) {
@@ -303,7 +303,7 @@ idle_value_check(const char *word, enum word_value wants, const char *value, str
         return ERR_OK;
     }
     if (value == NULL) {
-        return memcached_errors_set(d, ERR_INVALID, COMPLAINT_WORD_MISSING, name, none);
+        return memcached_errors_set(d, ERR_INVALID, MC_ERROR_WORD_MISSING, name, none);
     }
     value = number_trim(value, room, sizeof room);
     digits = strspn(value, "0123456789");
@@ -311,11 +311,11 @@ idle_value_check(const char *word, enum word_value wants, const char *value, str
         rest = value[digits] == '.' ? 1 + strspn(value + digits + 1, "0123456789") : 0;
         return digits + rest > (rest > 0) && value[digits + rest] == '\0'
                    ? ERR_OK
-                   : memcached_errors_set(d, ERR_INVALID, COMPLAINT_WORD_UNREADABLE, name, none);
+                   : memcached_errors_set(d, ERR_INVALID, MC_ERROR_WORD_UNREADABLE, name, none);
     }
     if (digits == 0 || value[digits] != '\0' || !num_parse_u64(slice_of(value, digits), &n) ||
         n > UINT32_MAX) {
-        return memcached_errors_set(d, ERR_INVALID, COMPLAINT_WORD_UNREADABLE, name, none);
+        return memcached_errors_set(d, ERR_INVALID, MC_ERROR_WORD_UNREADABLE, name, none);
     }
     return ERR_OK;
 }
@@ -332,7 +332,7 @@ idle_word_set(struct slice word, const char *value, const char *element, struct 
             return idle_value_check(idle_words[i].word, idle_words[i].value, value, d);
         }
     }
-    return memcached_errors_set(d, ERR_UNKNOWN, COMPLAINT_SUBOPTION,
+    return memcached_errors_set(d, ERR_UNKNOWN, MC_ERROR_SUBOPTION,
                                 slice_of(element, strlen(element)), (struct slice){ 0 });
 }
 

@@ -341,8 +341,8 @@ item_count(struct store_ctx *c, const struct item *it, int sign)
     uint32_t meta = item_meta(it);
 
     if (meta & ITEM_TOMBSTONE) {
-        if (meta_is_doubtful(meta)) {
-            atomic_fetch_add_explicit(&s->doubtful, sign, memory_order_relaxed);
+        if (meta_is_unverified(meta)) {
+            atomic_fetch_add_explicit(&s->unverified, sign, memory_order_relaxed);
             metric_add(c->metrics, M_DOUBTFUL_ITEMS, sign);
         } else {
             tombstone_gc_count(c, it, sign);

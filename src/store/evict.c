@@ -149,7 +149,7 @@ evict_survey_locked(struct store_ctx *c, struct slab_class *k)
     l.max = picks > in_page ? picks : in_page;
     unsigned free_count = count > 0 ? survey_sample(c, k, count, &l) : 0;
     survey_pick(v, &l, picks);
-    v->doubts = store_unverified_total(c->store);
+    v->unverified_total = store_unverified_total(c->store);
     for (v->block = 1; v->block < BLOCK_MAX && v->block * count < chunks; v->block *= 2) {
     }
 
@@ -259,7 +259,8 @@ hand_sweep(struct store_ctx *c, struct slab_class *k)
     const struct slab *s = &c->store->slab;
 
     if (k->survey.cutoff != EVICT_RANK_DEAD &&
-        atomic_load_explicit(&c->store->doubts, memory_order_relaxed) - k->survey.doubts >
+        atomic_load_explicit(&c->store->unverified_total, memory_order_relaxed) -
+                k->survey.unverified_total >
             SURVEY_CHUNKS) {
         return NULL; /* there are better victims now */
     }

@@ -142,7 +142,7 @@ merge_decide(const struct store_txn *t, const struct store_record *r)
 static enum store_merged
 txn_merge(struct store_txn *t, struct store_record *r)
 {
-    bool held = t->raw != NULL && !meta_is_doubtful(item_meta(t->raw));
+    bool held = t->raw != NULL && !meta_is_unverified(item_meta(t->raw));
 
     if (held && raw_wins(t->ctx, t, r)) {
         return STORE_OLDER;
@@ -216,7 +216,8 @@ store_drop_outdated(struct store_ctx *c, struct slice key, uint64_t hash, uint64
         return; /* store_merge() would have rejected it */
     }
     store_lock(c, key, hash, &t);
-    if (t.raw != NULL && item_load_version(t.raw) <= version - meta_is_doubtful(item_meta(t.raw))) {
+    if (t.raw != NULL &&
+        item_load_version(t.raw) <= version - meta_is_unverified(item_meta(t.raw))) {
         store_forget(&t);
     }
     if (version > 1) {

@@ -26,7 +26,7 @@ shown_take(struct store_ctx *c, struct item *it, struct shown *ret)
     ret->class_id = slab_shown_class(&s->slab, it, meta);
     store_describe(s, it, &ret->record);
     ret->record.key = slice_of(item_get_bytes(it, at, n, ret->key), n);
-    ret->kind = meta_is_doubtful(meta) ? STORE_UNVERIFIED : STORE_VERIFIED;
+    ret->kind = meta_is_unverified(meta) ? STORE_UNVERIFIED : STORE_VERIFIED;
     if (item_is_dead(c, it)) {
         ret->kind = 0;
         /* a copy of the store lacks it */

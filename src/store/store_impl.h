@@ -150,7 +150,7 @@ struct store {
     _Atomic uint64_t sample_rate; /* for reuse_distance_samples() */
     _Atomic uint32_t flush_bytes; /* that a thread writes before evict_rank_flush() */
     _Atomic uint32_t *sizes;      /* STORE_SIZES counts of items; NULL without track_sizes */
-    _Atomic unsigned watched; /* kinds of events that are kept */
+    _Atomic unsigned watched;          /* kinds of events that are kept */
     int64_t epoch;                  /* steady time of store second 0, in seconds */
     _Atomic uint64_t floor;         /* versions at or below are dead */
     _Atomic uint64_t removed;       /* highest version of keys removed soon after a write, and of
@@ -165,7 +165,7 @@ struct store {
     _Atomic usec_t jumped_at;  /* steady time of the last jump of the versions; 0: none */
     _Atomic usec_t lead_end; /* see lead_time() in hlc.c; changed under flush_lock */
     _Atomic uint64_t seen;  /* highest remote version that was ahead of the local ones */
-    _Atomic uint64_t resumed; /* highest version of an earlier run; accepted despite the clock */
+    _Atomic uint64_t resumed;    /* highest version of an earlier run; accepted despite the clock */
     _Atomic uint32_t now;         /* latest store second of any ctx, for statistics */
     _Atomic bool crawling;        /* the crawler is running */
     _Atomic bool moving;          /* a page is being drained */
@@ -196,8 +196,8 @@ struct store {
     uint32_t reserve_credit; /* and pages that may be emptied for it */
     unsigned tick_failed;   /* pages that could not be emptied in this second */
     _Atomic int64_t tombstone_bytes;
-    _Atomic int64_t doubtful; /* unverified items */
-    _Atomic uint64_t doubts;  /* the same, cumulative */
+    _Atomic int64_t unverified;        /* unverified items */
+    _Atomic uint64_t unverified_total; /* the same, cumulative */
     _Atomic uint64_t purged[STORE_PARTS]; /* floors: tombstone_gc.c */
     _Atomic uint64_t learned[STORE_PARTS]; /* floors that apply to unverified records only */
     _Atomic uint32_t kept_since; /* tombstones that expire after this store second stay; 0: none */

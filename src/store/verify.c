@@ -28,10 +28,10 @@ store_mark_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint
     struct store_txn t;
 
     store_lock(c, key, hash, &t);
-    bool ret = t.raw != NULL && !meta_is_doubtful(item_meta(t.raw)) &&
+    bool ret = t.raw != NULL && !meta_is_unverified(item_meta(t.raw)) &&
                item_load_version(t.raw) <= newest;
     if (ret) {
-        atomic_fetch_add_explicit(&c->store->doubts, 1, memory_order_release);
+        atomic_fetch_add_explicit(&c->store->unverified_total, 1, memory_order_release);
         item_set_marks(c, t.raw, item_meta(t.raw) & ITEM_MARKS ? ITEM_MARKS : ITEM_UNVERIFIED);
     }
     store_unlock(&t);
@@ -52,7 +52,7 @@ raw_is(const struct store_txn *t, const struct store_record *r)
 static enum store_merged
 txn_confirm(struct store_txn *t, const struct store_record *r)
 {
-    if (t->raw != NULL && !meta_is_doubtful(item_meta(t->raw))) {
+    if (t->raw != NULL && !meta_is_unverified(item_meta(t->raw))) {
         return merge_compare(t, r) >= 0 ? STORE_OLDER : STORE_MISSING;
     }
     enum store_merged ret = merge_decide(t, r);
@@ -86,21 +86,21 @@ store_verify(struct store_ctx *c, const struct store_record *record)
 uint64_t
 store_unverified_total(const struct store *s)
 {
-    return atomic_load_explicit(&s->doubts, memory_order_acquire);
+    return atomic_load_explicit(&s->unverified_total, memory_order_acquire);
 }
 
 int64_t
 store_unverified(const struct store *s)
 {
-    return atomic_load_explicit(&s->doubtful, memory_order_relaxed);
+    return atomic_load_explicit(&s->unverified, memory_order_relaxed);
 }
 
 /* -- offers ------------------------------------------------------------------------------------ */
 
 static bool
-txn_is_doubtful(const struct store_txn *t)
+txn_is_unverified(const struct store_txn *t)
 {
-    return t->raw != NULL && meta_is_doubtful(item_meta(t->raw));
+    return t->raw != NULL && meta_is_unverified(item_meta(t->raw));
 }
 
 /* True if a floor may stand for a newer record than that version, which was current at as_of. */
@@ -116,7 +116,7 @@ store_revive(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t as_o
     struct store_txn t;
 
     store_lock(c, key, hash, &t);
-    bool ret = txn_is_doubtful(&t);
+    bool ret = txn_is_unverified(&t);
     /* Local floors do not count: a newer record would have replaced this one. */
     if (ret && meta_is_deletion(item_meta(t.raw))) {
         item_set_marks(c, t.raw, ITEM_TOMBSTONE);
@@ -137,7 +137,7 @@ store_drop_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint
     struct store_txn t;
 
     store_lock(c, key, hash, &t);
-    if (txn_is_doubtful(&t) && item_load_version(t.raw) <= version) {
+    if (txn_is_unverified(&t) && item_load_version(t.raw) <= version) {
         store_forget(&t);
     }
     store_unlock(&t);

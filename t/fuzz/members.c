@@ -32,7 +32,7 @@ struct script {
     usec_t now, wake;
     unsigned spins;
     struct keyring ring;                  /* empty: nothing is sealed */
-    struct gossip_crypto *envelope[OTHERS + 1]; /* of each other node, made when it speaks */
+    struct gossip_crypto *crypto[OTHERS + 1]; /* of each other node, made when it speaks */
     uint64_t sequence;
 };
 
@@ -174,7 +174,7 @@ message_put(struct script *s, char *out, size_t size)
 static size_t
 packet_seal(struct script *s, node_id from, char *out, size_t len)
 {
-    struct gossip_crypto **e = &s->envelope[from - SELF];
+    struct gossip_crypto **e = &s->crypto[from - SELF];
 
     if (!*e) {
         *e = gossip_crypto_new(&s->ring, s->settings.cluster.cluster_name, from,
@@ -217,8 +217,8 @@ ring_spread(struct script *s, const struct keyring *ring)
 {
     s->ring = *ring;
     for (unsigned i = 0; i <= OTHERS; i++) {
-        gossip_crypto_free(s->envelope[i]);
-        s->envelope[i] = NULL;
+        gossip_crypto_free(s->crypto[i]);
+        s->crypto[i] = NULL;
     }
 }
 

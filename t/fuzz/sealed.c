@@ -131,7 +131,7 @@ packet_bring(struct script *s, struct packet *p)
         assert(result == GOSSIP_CRYPTO_BAD_TAG);
     } else if (p->key == KEYS - 1) {
         assert(result == GOSSIP_CRYPTO_UNKNOWN_KEY);
-    } else if (p->opened || p->number + REPLAY_WINDOW_WINDOW <= *top) {
+    } else if (p->opened || p->number + REPLAY_WINDOW_SIZE <= *top) {
         assert(result == GOSSIP_CRYPTO_REPLAY);
     } else if (result == GOSSIP_CRYPTO_REPLAY) {
         assert(all == 7);

@@ -444,7 +444,7 @@ acting(int i)
     unsigned count = 0;
 
     for (unsigned k = 0; k < world.node[i].view->count; k++) {
-        count += world.node[i].view->node[k].acts;
+        count += world.node[i].view->node[k].serving;
     }
     return count;
 }
@@ -454,7 +454,7 @@ state_at(int i, int of)
 {
     uint16_t k = view_find(world.node[i].view, id_of(of));
 
-    return k == VIEW_NOBODY ? MEMBER_LEFT : world.node[i].view->node[k].state;
+    return k == VIEW_NO_NODE ? MEMBER_LEFT : world.node[i].view->node[k].state;
 }
 
 /* All that run have one ring, with so many places, and such a number of nodes acts. */
@@ -474,15 +474,15 @@ agree(unsigned in_ring, unsigned act)
         cr_expect(eq(u32, v->ring_ops, first->ring_ops), "node %d", i);
         cr_expect(eq(uint, places(i), in_ring), "node %d", i);
         cr_expect(eq(uint, acting(i), act), "node %d", i);
-        cr_expect(v->self != VIEW_NOBODY && v->node[v->self].info.id == id_of(i));
+        cr_expect(v->self != VIEW_NO_NODE && v->node[v->self].info.id == id_of(i));
     }
 }
 
 static inline bool
-acts(int i)
+serving(int i)
 {
-    return membership_phase(world.node[i].control) == PHASE_UP && view_acts(world.node[i].view) &&
-           !world.node[i].view->waits;
+    return membership_phase(world.node[i].control) == PHASE_UP &&
+           view_is_serving(world.node[i].view) && !world.node[i].view->waits;
 }
 
 static inline const struct view_node *

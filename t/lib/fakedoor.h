@@ -56,7 +56,7 @@ fake_count(const char *question)
 
 /* A lone node that serves HTTP on its own machine, without a token. */
 static struct admin fake_admin = {
-    .door = { .ask = fake_ask },
+    .backend = { .ask = fake_ask },
     .client = "127.0.0.1:11211",
     .host = "127.0.0.1",
     .token = "",

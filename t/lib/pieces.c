@@ -68,7 +68,7 @@ pieces_check(const struct pieces *p, const uint8_t *bytes, size_t len)
     len -= 2;
     node_run(p, in, len, DRIVE_ALL, DRIVE_ALL, &whole);
     node_run(p, in, len, cut, sent, &parts);
-    if (!p->tells(in, len)) {
+    if (!p->replicates(in, len)) {
         assert(whole.closed == parts.closed);
         assert(whole.got.len == parts.got.len);
         assert(whole.got.len == 0 || memcmp(whole.got.ptr, parts.got.ptr, whole.got.len) == 0);

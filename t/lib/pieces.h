@@ -14,7 +14,7 @@ struct pieces {
     enum session_accepts accepts;
 
     /* True if the answers to in may tell how it came, as statistics do: then it is only run. */
-    bool (*tells)(const char *in, size_t len);
+    bool (*replicates)(const char *in, size_t len);
 
     const char *users; /* who have to log in, as drive_node_init_auth() has them; NULL: nobody */
 };

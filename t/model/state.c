@@ -115,8 +115,8 @@ put_view(struct paper *p, int i, const struct view *v)
     for (uint16_t k = 0; k < v->count; k++) {
         const struct view_node *n = &v->node[k];
 
-        put_rank(p, STAMPS + (unsigned)(n->info.id - MODEL_ID), (uint64_t)n->fact);
-        put(p, n->info.id << 8 | (uint64_t)n->acts << 7 | (uint64_t)n->place << 4 | n->state);
+        put_rank(p, STAMPS + (unsigned)(n->info.id - MODEL_ID), (uint64_t)n->entry_stamp);
+        put(p, n->info.id << 8 | (uint64_t)n->serving << 7 | (uint64_t)n->place << 4 | n->state);
     }
 }
 
@@ -140,7 +140,7 @@ put_control(struct paper *p, const struct membership *c, const struct swim *s)
     put_rank(p, STAMPS + (unsigned)(c->self.id - MODEL_ID), (uint64_t)c->told_from);
     put_digest(p, c->self.ready);
     put_digest(p, c->digest);
-    put_digest(p, c->lived_by);
+    put_digest(p, c->applied_digest);
     put_digest(p, c->agreed ? 0 : c->agree_digest);
     for (size_t k = 0; !c->agreed && k < c->agree_count; k++) {
         put(p, ((const node_id *)c->agreed_by.items)[k]);
@@ -172,7 +172,7 @@ put_node(struct paper *p, int i, const struct node *n)
             for (unsigned f = 0; f < t->flights; f++) {
                 put_digest(p, t->flight[f].ring);
                 put_rank(p, VIEWS + (unsigned)i, t->flight[f].facts);
-                put_rank(p, STAMPS + (unsigned)j, (uint64_t)t->flight[f].fact);
+                put_rank(p, STAMPS + (unsigned)j, (uint64_t)t->flight[f].entry_stamp);
                 put(p, (uint64_t)t->flight[f].gap << 9 | (uint64_t)t->flight[f].relay << 8 |
                            t->flight[f].version);
             }
@@ -313,7 +313,7 @@ world_check_end(const struct world *w)
             view_holds(n->made->view, model_key, model.hash)) {
             wrong("(%d) node %d keeps an old value, to show it one day", model.all ? 1 : 2, i);
         }
-        if (!view_acts(n->made->view) || n->made->view->lacks) {
+        if (!view_is_serving(n->made->view) || n->made->view->lacks) {
             wrong("(5) node %d copies for good", i);
         }
         check_record(w, i);

@@ -45,8 +45,8 @@ offer_is_welcome(const struct node *to, const struct view *from)
 {
     const struct view *v = to->runs ? to->lives[0]->view : NULL;
 
-    return v && v->ring_digest == from->ring_digest && view_acts(v) && !v->waits &&
-           view_find(v, from->node[from->self].info.id) != VIEW_NOBODY;
+    return v && v->ring_digest == from->ring_digest && view_is_serving(v) && !v->waits &&
+           view_find(v, from->node[from->self].info.id) != VIEW_NO_NODE;
 }
 
 static bool
@@ -73,7 +73,7 @@ replicas_have(const struct node *n)
         const struct track *t = &n->track[0][node_of(v, place[h])];
 
         if (place[h] != v->self && replica->state == MEMBER_ALIVE &&
-            ((replica->in_ring && !replica->acts) || t->gap || track_has_relays(t))) {
+            ((replica->in_ring && !replica->serving) || t->gap || track_has_relays(t))) {
             return false;
         }
     }
@@ -124,7 +124,7 @@ record_offer(struct world *w, int i)
         node_control(w, i);
         return true;
     }
-    if (primary == VIEW_NOBODY ||
+    if (primary == VIEW_NO_NODE ||
         (!view_lacks(v, primary, model_key, model.hash, true) && v->node[v->self].in_ring &&
          view_holds(v, model_key, model.hash))) {
         return false;
@@ -160,7 +160,7 @@ walk_completes(const struct world *w, const struct node *n)
     const struct view *v = n->lives[0]->view;
 
     for (uint16_t p = 0; p < v->count; p++) {
-        if (p != v->self && v->node[p].acts && !offer_is_welcome(w->node[node_of(v, p)], v)) {
+        if (p != v->self && v->node[p].serving && !offer_is_welcome(w->node[node_of(v, p)], v)) {
             return false;
         }
     }

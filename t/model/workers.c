@@ -35,7 +35,7 @@ cut_look(struct world *w, int i)
         return;
     }
     for (unsigned k = 0; n->runs && k < model.workers; k++) {
-        if (view_acts(n->lives[k]->view)) {
+        if (view_is_serving(n->lives[k]->view)) {
             return;
         }
     }
@@ -69,7 +69,7 @@ view_doubts(const struct view *v)
     return false;
 }
 
-/* fact_is_skipped(): the nodes that it skips may serve on without its writes. */
+/* ring_entry_is_skipped(): the nodes that it skips may serve on without its writes. */
 void
 world_doubt(struct world *w, int who)
 {
@@ -142,7 +142,7 @@ frame_send(struct node *n, unsigned k, int j, struct effect e)
 
     e.ring = v->ring_digest;
     e.facts = v->ring_number;
-    e.fact = place == VIEW_NOBODY ? 0 : v->node[place].fact;
+    e.entry_stamp = place == VIEW_NO_NODE ? 0 : v->node[place].entry_stamp;
     e.gap = t->gap;
     t->gap = false;
     t->flight[t->flights++] = e;
@@ -158,9 +158,9 @@ tell(struct node *n, unsigned k, uint16_t place, struct effect e, uint8_t *waits
     if (to->state == MEMBER_LEFT) {
         return true;
     }
-    if ((to->state == MEMBER_DEAD && !to->acts) || n->track[k][j].flights == FLIGHT_MAX) {
+    if ((to->state == MEMBER_DEAD && !to->serving) || n->track[k][j].flights == FLIGHT_MAX) {
         n->track[k][j].gap = true;
-        return !to->acts;
+        return !to->serving;
     }
     frame_send(n, k, j, e);
     ++*waits;
@@ -190,7 +190,7 @@ worker_serves(const struct node *n, unsigned k)
 {
     const struct view *v = n->lives[k]->view;
 
-    return v->self != VIEW_NOBODY && view_acting(v, model_key, model.hash) == v->self &&
+    return v->self != VIEW_NO_NODE && view_acting(v, model_key, model.hash) == v->self &&
            (!v->waits ||
             (v->before && view_acting(v->before, model_key, model.hash) == v->before->self));
 }
@@ -206,7 +206,7 @@ write_is_vain(const struct world *w, int i, unsigned k)
         uint16_t place = view_find(v, MODEL_ID + (node_id)j);
 
         run += w->node[j]->runs;
-        out += w->node[j]->runs && (place == VIEW_NOBODY || !v->node[place].acts);
+        out += w->node[j]->runs && (place == VIEW_NO_NODE || !v->node[place].serving);
     }
     return w->cut_off[i] || w->doubts[i] || view_doubts(v) || 2 * out > run;
 }
@@ -281,8 +281,9 @@ worker_hear(struct world *w, int i, int j, unsigned k)
     refused = e.version != 0 && effect_is_late(v, &e);
     if (!refused && e.version != 0) {
         record_merge(to, e.version);
-        to->hidden |= to->record != 0 && !view_holds(v, model_key, model.hash); /* stray_hide() */
-        to->hidden |= to->record == e.version && e.fact < v->told_from;
+        /* foreign_record_hide() */
+        to->hidden |= to->record != 0 && !view_holds(v, model_key, model.hash);
+        to->hidden |= to->record == e.version && e.entry_stamp < v->told_from;
     }
     wait_heard(w, e.version, !refused);
     t->gap = t->gap || (refused && e.gap);
@@ -307,7 +308,7 @@ gap_hand_over(struct node *n, unsigned k, int j)
     for (unsigned f = 0; f < t->flights; f++) {
         gap |= t->flight[f].gap;
     }
-    n->gap |= gap && place != VIEW_NOBODY && v->node[place].acts;
+    n->gap |= gap && place != VIEW_NO_NODE && v->node[place].serving;
 }
 
 /* replicate_resend(), when the other node is gone. */
@@ -335,7 +336,7 @@ link_is_lost(const struct world *w, int i, int j, unsigned k)
     uint16_t p = view_find(v, MODEL_ID + (unsigned)j);
 
     return !w->node[j]->runs &&
-           (p == VIEW_NOBODY || (!v->node[p].acts && v->node[p].state != MEMBER_ALIVE));
+           (p == VIEW_NO_NODE || (!v->node[p].serving && v->node[p].state != MEMBER_ALIVE));
 }
 
 bool
@@ -385,7 +386,8 @@ flights_look(struct world *w, int i, unsigned k, bool compare)
 static bool
 worker_reads(const struct view *v, unsigned k, uint16_t p)
 {
-    return v->copies && v->node[p].acts && p != v->self && v->node[p].info.id % model.workers == k;
+    return v->copies && v->node[p].serving && p != v->self &&
+           v->node[p].info.id % model.workers == k;
 }
 
 bool
@@ -425,7 +427,7 @@ is_told(const struct node *n, unsigned k, uint64_t digest, uint16_t place)
 {
     const struct view *v = n->lives[k]->view;
 
-    if (place == VIEW_NOBODY || v->ring_digest != digest || v->waits ||
+    if (place == VIEW_NO_NODE || v->ring_digest != digest || v->waits ||
         v->node[place].state != MEMBER_ALIVE) {
         return false;
     }
@@ -447,7 +449,7 @@ worker_pull(struct world *w, int i, int j, unsigned k)
     uint16_t at = view_find(v, MODEL_ID + (unsigned)j), place;
     struct track *mine;
 
-    if (!v->copies || !from->runs || at == VIEW_NOBODY || !v->node[at].acts || t->done ||
+    if (!v->copies || !from->runs || at == VIEW_NO_NODE || !v->node[at].serving || t->done ||
         t->paged || t->round != v->copies || v->node[at].info.id % model.workers != k) {
         return false;
     }
@@ -479,7 +481,7 @@ worker_page(struct world *w, int i, int j, unsigned k)
     t = &n->track[k][j];
     record_merge(n, t->page);
     n->hidden |= t->page != 0 && n->record != 0 &&
-                 !view_holds(n->lives[k]->view, model_key, model.hash); /* stray_hide() */
+                 !view_holds(n->lives[k]->view, model_key, model.hash); /* foreign_record_hide() */
     if (t->page != 0 && n->record == t->page && t->page < n->told) {
         snprintf(model.wrong, sizeof model.wrong, "(4) node %d reads version %u back, and was told "
                  "%u", i, t->page, n->told);

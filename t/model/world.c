@@ -67,7 +67,7 @@ __wrap_ring_new(enum ring_placement placement, unsigned replicas, const struct r
 
 struct looked {
     const struct ring *ring, *next;
-    unsigned           acts;
+    unsigned           serving;
     bool               answer;
 };
 
@@ -75,13 +75,13 @@ static bool
 look_up(struct looked known[512], unsigned *n, const struct view *v,
         bool (*look)(const struct view *))
 {
-    struct looked l = { .ring = v->ring, .next = v->next, .acts = v->self };
+    struct looked l = { .ring = v->ring, .next = v->next, .serving = v->self };
 
     for (uint16_t i = 0; i < v->count; i++) {
-        l.acts = l.acts << 2 | (unsigned)v->node[i].acts << 1 | v->node[i].in_ring;
+        l.serving = l.serving << 2 | (unsigned)v->node[i].serving << 1 | v->node[i].in_ring;
     }
     for (unsigned i = 0; i < *n; i++) {
-        if (known[i].ring == l.ring && known[i].next == l.next && known[i].acts == l.acts) {
+        if (known[i].ring == l.ring && known[i].next == l.next && known[i].serving == l.serving) {
             return known[i].answer;
         }
     }
@@ -192,7 +192,7 @@ message_break(const struct membership *c, struct gossip_message m)
     return m;
 }
 
-/* lives_by_update(): true if what was told by older facts may still arrive. */
+/* applied_view_update(): true if what was told by older facts may still arrive. */
 static bool
 worker_owes(const struct node *n, unsigned k)
 {

@@ -20,11 +20,11 @@ struct sight {
 
 /* A frame with one record (replicate.c). */
 struct effect {
-    uint64_t ring;    /* digest of the facts by which it was sent, */
-    uint64_t facts;   /* ring_number of the view that had them, */
-    usec_t   fact;    /* and stamp of the one about the receiver */
-    uint8_t  version; /* of the record: even for a deletion */
-    bool     relay;   /* it comes from an offer */
+    uint64_t ring;        /* digest of the facts by which it was sent, */
+    uint64_t facts;       /* ring_number of the view that had them, */
+    usec_t   entry_stamp; /* and stamp of the one about the receiver */
+    uint8_t  version;     /* of the record: even for a deletion */
+    bool     relay;       /* it comes from an offer */
     bool     gap;
 };
 

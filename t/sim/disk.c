@@ -161,7 +161,7 @@ shrink(struct persist_sim_options *w)
         (void)shrink_try(w, &other);
     }
     shrink_number(w, &w->lives, 4);
-    shrink_number(w, &w->acts, 400);
+    shrink_number(w, &w->serving, 400);
     shrink_number(w, &w->keys, 16);
     printf("repeat with: --seed %" PRIu64, w->seed);
     for (unsigned i = 0, n = 0; i < TRAITS; i++) {
@@ -170,7 +170,7 @@ shrink(struct persist_sim_options *w)
         }
     }
     printf("%s%s", w->plant ? " --plant " : "", w->plant ? mutant_word(w->plant) : "");
-    printf(" --lives %u --acts %u --keys %u --trace\n", w->lives, w->acts, w->keys);
+    printf(" --lives %u --acts %u --keys %u --trace\n", w->lives, w->serving, w->keys);
     return 0;
 }
 
@@ -205,7 +205,7 @@ plants_find(FILE *out)
         }
         if (is_rare) {
             w.keys = 100;
-            w.acts = 80;
+            w.serving = 80;
             w.lives = 3;
             w.without =
                 ~(1u << TRAIT_SNAPSHOT | 1u << TRAIT_WEAVE | 1u << TRAIT_POWER | 1u << TRAIT_KILL);
@@ -379,7 +379,7 @@ option_value(struct persist_sim_options *w, struct task *t, const char *name, ch
     } else if (strcmp(name, "--seeds") == 0) {
         t->seeds = n;
     } else if (strcmp(name, "--acts") == 0) {
-        w->acts = (unsigned)n;
+        w->serving = (unsigned)n;
     } else if (strcmp(name, "--lives") == 0) {
         w->lives = (unsigned)n;
     } else if (strcmp(name, "--keys") == 0) {

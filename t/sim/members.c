@@ -41,7 +41,7 @@
 #define BATCH       500
 
 struct options {
-    struct swim_metrics gates;
+    struct swim_metrics wal_waits;
     const char *page;
     uint64_t first;
     unsigned trials;
@@ -261,7 +261,7 @@ run_trials(const struct options *o, FILE *page)
     for (unsigned i = 0; i < o->trials; i += BATCH) {
         unsigned n = o->trials - i < BATCH ? o->trials - i : BATCH;
         struct batch b = { .first = o->first + i };
-        unsigned died = process_pool_run(o->gates.jobs, n, sizeof *t, t + i, batch_one, &b);
+        unsigned died = process_pool_run(o->wal_waits.jobs, n, sizeof *t, t + i, batch_one, &b);
 
         for (unsigned k = i; k < i + n; k++) {
             if (t[k].failed || k == i + died) {
@@ -346,7 +346,7 @@ parse_options(struct options *o, char **argv)
         const char *name = *a, *value = a[1] ? a[1] : "";
 
         if (strcmp(name, "--full") == 0) {
-            o->gates.full = true;
+            o->wal_waits.full = true;
             continue;
         } else if (strcmp(name, "--plain") == 0) {
             o->plain = true;
@@ -357,13 +357,13 @@ parse_options(struct options *o, char **argv)
         } else if (strcmp(name, "--page") == 0) {
             o->page = value;
         } else if (strcmp(name, "--only") == 0) {
-            o->gates.only = value;
+            o->wal_waits.only = value;
         } else if (strcmp(name, "--first") == 0) {
             o->first = strtoull(value, NULL, 0);
         } else if (strcmp(name, "--trials") == 0) {
             o->trials = (unsigned)strtoul(value, NULL, 0);
         } else if (strcmp(name, "--jobs") == 0) {
-            o->gates.jobs = (unsigned)strtoul(value, NULL, 0);
+            o->wal_waits.jobs = (unsigned)strtoul(value, NULL, 0);
         } else if (strcmp(name, "--seed") == 0) {
             o->plan.seed = strtoull(value, NULL, 0);
             o->one = true;
@@ -461,7 +461,7 @@ main(int argc, char **argv)
     size_t size = 0;
 
     (void)argc;
-    o.gates.jobs = process_pool_jobs();
+    o.wal_waits.jobs = process_pool_jobs();
     if (getenv("SOAK_SECONDS")) {
         o.first = (uint64_t)getpid() << 16; /* a soak shall not repeat itself */
     }
@@ -469,27 +469,28 @@ main(int argc, char **argv)
     if (o.one) {
         return run_one(&o);
     }
-    o.trials = o.trials ? o.trials : o.gates.full ? TRIALS_FULL : TRIALS;
-    o.gates.page = page_open(o.page, &text, &size);
-    if (!o.gates.only) {
+    o.trials = o.trials ? o.trials : o.wal_waits.full ? TRIALS_FULL : TRIALS;
+    o.wal_waits.page = page_open(o.page, &text, &size);
+    if (!o.wal_waits.only) {
         test_events();
         test_wire();
         test_bug("lies", 20, 1);
         test_bug("forget", 200, 3);
     }
-    if (!o.gates.only || strcmp(o.gates.only, "trials") == 0) {
+    if (!o.wal_waits.only || strcmp(o.wal_waits.only, "trials") == 0) {
         run_found();
-        run_trials(&o, o.gates.page);
+        run_trials(&o, o.wal_waits.page);
     }
     if (getenv("SOAK_SECONDS")) {
         return 0; /* figures are the same each time */
     }
-    if (FIGURES || o.gates.full || o.gates.only) {
-        swim_metrics_run(&o.gates);
+    if (FIGURES || o.wal_waits.full || o.wal_waits.only) {
+        swim_metrics_run(&o.wal_waits);
     }
-    if (o.gates.page) {
-        page_close(o.gates.page, o.page, &text, &size);
+    if (o.wal_waits.page) {
+        page_close(o.wal_waits.page, o.page, &text, &size);
     }
-    printf("members: %u figures as they should be, %u not\n", o.gates.passed, o.gates.failed);
-    return o.gates.failed > 0;
+    printf("members: %u figures as they should be, %u not\n", o.wal_waits.passed,
+           o.wal_waits.failed);
+    return o.wal_waits.failed > 0;
 }

@@ -20,8 +20,8 @@ static const struct text_table_column columns[] = {
     { "ERROR", "error", TEXT_TABLE_TEXT },
 };
 
-static const struct text_table_column doubt_columns[] = { { "WARNING", "warning",
-                                                            TEXT_TABLE_TEXT } };
+static const struct text_table_column warning_columns[] = { { "WARNING", "warning",
+                                                              TEXT_TABLE_TEXT } };
 
 static err_t
 file_read(const char *path, struct buf *ret, struct err_detail *d)
@@ -42,11 +42,11 @@ file_read(const char *path, struct buf *ret, struct err_detail *d)
 
 /* Checks each line and, if all are valid, the combination of settings. */
 static void
-text_check(struct slice text, struct text_table *wrong, struct text_table *doubts)
+text_check(struct slice text, struct text_table *wrong, struct text_table *warnings)
 {
     static struct settings s; /* too large for the stack */
     struct err_detail why;
-    const char *doubt;
+    const char *warning;
 
     settings_defaults(&s);
     for (unsigned line = 1; text.len > 0; line++) {
@@ -63,14 +63,14 @@ text_check(struct slice text, struct text_table *wrong, struct text_table *doubt
         text_table_add(wrong, SLICE(""));
         text_table_add(wrong, slice_of(why.text, strlen(why.text)));
     }
-    for (unsigned i = 0; wrong->cells == 0 && (doubt = settings_warning(&s, i)) != NULL; i++) {
-        text_table_add(doubts, slice_of(doubt, strlen(doubt)));
+    for (unsigned i = 0; wrong->cells == 0 && (warning = settings_warning(&s, i)) != NULL; i++) {
+        text_table_add(warnings, slice_of(warning, strlen(warning)));
     }
 }
 
 /* Uses the FILE:LINE: format of compilers, which editors can parse. */
 static void
-wrong_print(const char *path, const struct text_table *wrong, const struct text_table *doubts)
+wrong_print(const char *path, const struct text_table *wrong, const struct text_table *warnings)
 {
     const char *cell = wrong->text.ptr;
 
@@ -80,8 +80,8 @@ wrong_print(const char *path, const struct text_table *wrong, const struct text_
         fprintf(stderr, "%s:%s%s %s\n", path, cell, *cell != '\0' ? ":" : "", what);
         cell = what + strlen(what) + 1;
     }
-    cell = doubts->text.ptr;
-    for (size_t i = 0; i < doubts->cells; i++) {
+    cell = warnings->text.ptr;
+    for (size_t i = 0; i < warnings->cells; i++) {
         fprintf(stderr, "%s: warning: %s\n", path, cell);
         cell += strlen(cell) + 1;
     }
@@ -130,7 +130,7 @@ out:
 err_t
 cmd_config_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
-    struct text_table wrong = TABLE(columns), doubts = TABLE(doubt_columns);
+    struct text_table wrong = TABLE(columns), warnings = TABLE(warning_columns);
     struct buf text = { 0 };
     struct output s;
     err_t e;
@@ -143,24 +143,24 @@ cmd_config_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
     }
     e = file_read(c->argv[1], &text, d);
     if (!e) {
-        text_check(stat_query_of(&text), &wrong, &doubts);
+        text_check(stat_query_of(&text), &wrong, &warnings);
         *ret = wrong.cells > 0 ? SUBCOMMAND_NO : SUBCOMMAND_OK;
         if ((c->given & SUBCOMMAND_JSON) != 0) {
             output_begin(&s);
             output_text(&s, "file", slice_of(c->argv[1], strlen(c->argv[1])));
             output_flag(&s, "ok", wrong.cells == 0);
             output_table(&s, "errors", &wrong);
-            output_table(&s, "warnings", &doubts);
+            output_table(&s, "warnings", &warnings);
             e = output_end(&s, d);
         } else {
-            wrong_print(c->argv[1], &wrong, &doubts);
+            wrong_print(c->argv[1], &wrong, &warnings);
         }
     }
-    if (!e && (wrong.failed || doubts.failed)) {
+    if (!e && (wrong.failed || warnings.failed)) {
         e = err_set(d, ERR_NOMEM, "out of memory for the errors");
     }
     text_table_free(&wrong);
-    text_table_free(&doubts);
+    text_table_free(&warnings);
     buf_free(&text);
     return e;
 }

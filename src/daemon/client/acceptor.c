@@ -16,7 +16,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define DOOR_RETRY_SECONDS 1.
+#define ACCEPT_RETRY_SECONDS 1.
 
 static struct conn_addr
 addr_of(const struct sockaddr_storage *sa, const struct listener *l)
@@ -31,98 +31,98 @@ addr_of(const struct sockaddr_storage *sa, const struct listener *l)
 /* -- accepting --------------------------------------------------------------------------------- */
 
 static void
-acceptor_pause(struct acceptor *door)
+acceptor_pause(struct acceptor *acceptor)
 {
-    for (size_t i = 0; i < door->count; i++) {
-        listener_pause(&door->listener[i]);
+    for (size_t i = 0; i < acceptor->count; i++) {
+        listener_pause(&acceptor->listener[i]);
     }
-    if (!atomic_load(&door->paused)) {
-        door->paused_at = clock_now();
+    if (!atomic_load(&acceptor->paused)) {
+        acceptor->paused_at = clock_now();
     }
-    atomic_store(&door->paused, true);
-    atomic_store_explicit(&door->node->accepting, 0, memory_order_relaxed);
-    metric_add(&door->node->shared, M_LISTEN_DISABLED, 1);
+    atomic_store(&acceptor->paused, true);
+    atomic_store_explicit(&acceptor->node->accepting, 0, memory_order_relaxed);
+    metric_add(&acceptor->node->shared, M_LISTEN_DISABLED, 1);
 }
 
 static bool
-acceptor_is_full(const struct acceptor *door)
+acceptor_is_full(const struct acceptor *acceptor)
 {
-    return atomic_load(&door->inside) >= door->node->settings->net.max_connections;
+    return atomic_load(&acceptor->inside) >= acceptor->node->settings->net.max_connections;
 }
 
 void
-acceptor_resume(struct acceptor *door)
+acceptor_resume(struct acceptor *acceptor)
 {
-    bool moved = atomic_load(&door->left) != door->left_before || door->retry_due;
+    bool moved = atomic_load(&acceptor->left) != acceptor->left_before || acceptor->retry_due;
 
-    if (!atomic_load(&door->paused) || !moved || acceptor_is_full(door)) {
+    if (!atomic_load(&acceptor->paused) || !moved || acceptor_is_full(acceptor)) {
         return;
     }
-    door->retry_due = false;
-    ev_timer_stop(door->loop->ev, &door->retry);
-    atomic_store(&door->paused, false);
-    metric_add(&door->node->shared, M_LISTEN_DISABLED_USEC, clock_now() - door->paused_at);
-    atomic_store_explicit(&door->node->accepting, 1, memory_order_relaxed);
-    for (size_t i = 0; i < door->count; i++) {
-        listener_resume(&door->listener[i]);
+    acceptor->retry_due = false;
+    ev_timer_stop(acceptor->loop->ev, &acceptor->retry);
+    atomic_store(&acceptor->paused, false);
+    metric_add(&acceptor->node->shared, M_LISTEN_DISABLED_USEC, clock_now() - acceptor->paused_at);
+    atomic_store_explicit(&acceptor->node->accepting, 1, memory_order_relaxed);
+    for (size_t i = 0; i < acceptor->count; i++) {
+        listener_resume(&acceptor->listener[i]);
     }
 }
 
 void
-acceptor_client_closed(struct acceptor *door)
+acceptor_client_closed(struct acceptor *acceptor)
 {
-    atomic_fetch_sub(&door->inside, 1);
-    atomic_fetch_add(&door->left, 1);
-    if (atomic_load(&door->paused)) {
-        loop_wake(door->loop);
+    atomic_fetch_sub(&acceptor->inside, 1);
+    atomic_fetch_add(&acceptor->left, 1);
+    if (atomic_load(&acceptor->paused)) {
+        loop_wake(acceptor->loop);
     }
 }
 
 static void
-acceptor_refuse(struct acceptor *door, const struct listener *l, int fd)
+acceptor_refuse(struct acceptor *acceptor, const struct listener *l, int fd)
 {
     const char *answer = l->tag == SESSION_RESP ? "-ERR max number of clients reached\r\n"
                                                 : "ERROR Too many open connections\r\n";
 
     /* Best effort: the message fits into a new socket's buffer.  A TLS client could not read it. */
-    if (door->tls[l - door->listener] == LISTEN_ADDR_TLS_OFF) {
+    if (acceptor->tls[l - acceptor->listener] == LISTEN_ADDR_TLS_OFF) {
         (void)send(fd, answer, strlen(answer), MSG_NOSIGNAL | MSG_DONTWAIT);
     }
     (void)close(fd);
-    metric_add(&door->node->shared, M_REJECTED_CONNS, 1);
+    metric_add(&acceptor->node->shared, M_REJECTED_CONNS, 1);
 }
 
 /* Hands a client, which comes from that network queue, to a worker; false: its mailbox is full. */
 static bool
-acceptor_deal(struct acceptor *door, unsigned queue, struct client_conn **c)
+acceptor_deal(struct acceptor *acceptor, unsigned queue, struct client_conn **c)
 {
-    struct node *n = door->node;
+    struct node *n = acceptor->node;
     bool unexpected;
     unsigned worker;
 
     if (n->settings->net.napi_ids == 0) {
-        return worker_threads_assign(door->workers, c);
+        return worker_threads_assign(acceptor->workers, c);
     }
     if (queue == 0) {
         metric_add(&n->shared, M_ROUND_ROBIN_FALLBACK, 1);
-        return worker_threads_assign(door->workers, c);
+        return worker_threads_assign(acceptor->workers, c);
     }
-    worker = napi_thread(&door->napi, (unsigned)n->settings->net.threads, queue, &unexpected);
+    worker = napi_thread(&acceptor->napi, (unsigned)n->settings->net.threads, queue, &unexpected);
     metric_add(&n->shared, M_UNEXPECTED_NAPI_IDS, unexpected);
-    return worker_threads_assign_to(door->workers, worker, c);
+    return worker_threads_assign_to(acceptor->workers, worker, c);
 }
 
 /* Wraps the connection in TLS if the listener uses it.  The worker arranges the handshake. */
 static bool
-acceptor_secure(const struct acceptor *door, const struct listener *l, struct channel *channel)
+acceptor_secure(const struct acceptor *acceptor, const struct listener *l, struct channel *channel)
 {
-    enum listen_addr_tls tls = door->tls[l - door->listener];
+    enum listen_addr_tls tls = acceptor->tls[l - acceptor->listener];
     struct tls_context *context;
 
     if (tls == LISTEN_ADDR_TLS_OFF) {
         return true;
     }
-    context = client_certs_context(door->certs, tls);
+    context = client_certs_context(acceptor->certs, tls);
     channel->tls = tls_new(context, channel->fd);
     tls_context_free(context);
     return channel->tls != NULL;
@@ -131,18 +131,18 @@ acceptor_secure(const struct acceptor *door, const struct listener *l, struct ch
 static void
 acceptor_on_accepted(void *arg, struct listener *l, int fd, const struct sockaddr_storage *peer)
 {
-    struct acceptor *door = arg;
-    struct node *n = door->node;
-    const struct conn_addr *local = &door->local[l - door->listener];
+    struct acceptor *acceptor = arg;
+    struct node *n = acceptor->node;
+    const struct conn_addr *local = &acceptor->local[l - acceptor->listener];
     struct conn_addr from = addr_of(peer, l);
     usec_t now = clock_now();
     struct channel channel = channel_of(fd);
     struct client_conn *c;
     unsigned queue;
 
-    door->starved = false;
-    if (n->settings->net.maxconns_fast && acceptor_is_full(door)) {
-        acceptor_refuse(door, l, fd);
+    acceptor->starved = false;
+    if (n->settings->net.maxconns_fast && acceptor_is_full(acceptor)) {
+        acceptor_refuse(acceptor, l, fd);
         return;
     }
     if (log_wants(LOG_LEVEL_DEBUG)) {
@@ -157,7 +157,7 @@ acceptor_on_accepted(void *arg, struct listener *l, int fd, const struct sockadd
         watch_connected(&here, &from, fd);
     }
     queue = n->settings->net.napi_ids > 0 ? napi_of(fd) : 0;
-    c = acceptor_secure(door, l, &channel)
+    c = acceptor_secure(acceptor, l, &channel)
             ? client_new(n, &channel, (enum session_accepts)l->tag, &from, local, now)
             : NULL;
     if (c == NULL) {
@@ -167,21 +167,21 @@ acceptor_on_accepted(void *arg, struct listener *l, int fd, const struct sockadd
     }
     metric_add(&n->shared, M_TOTAL_CONNS, 1);
     metric_add(&n->shared, M_CURR_CONNS, 1);
-    atomic_fetch_add(&door->inside, 1);
-    if (!acceptor_deal(door, queue, &c)) {
+    atomic_fetch_add(&acceptor->inside, 1);
+    if (!acceptor_deal(acceptor, queue, &c)) {
         log_line(LOG_LEVEL_WARNING,
                  "listener: connection queue of a worker thread is full; new connection closed");
         client_free(n, c);
         metric_add(&n->shared, M_CURR_CONNS, -1);
         metric_add(&n->shared, M_REJECTED_CONNS, 1);
-        atomic_fetch_sub(&door->inside, 1);
+        atomic_fetch_sub(&acceptor->inside, 1);
     }
     /* In this order, a concurrent close is either seen here or wakes the loop. */
-    door->left_before = atomic_load(&door->left);
-    if (!n->settings->net.maxconns_fast && acceptor_is_full(door)) {
-        acceptor_pause(door);
-        if (!acceptor_is_full(door)) {
-            loop_wake(door->loop);
+    acceptor->left_before = atomic_load(&acceptor->left);
+    if (!n->settings->net.maxconns_fast && acceptor_is_full(acceptor)) {
+        acceptor_pause(acceptor);
+        if (!acceptor_is_full(acceptor)) {
+            loop_wake(acceptor->loop);
         }
     }
 }
@@ -189,90 +189,91 @@ acceptor_on_accepted(void *arg, struct listener *l, int fd, const struct sockadd
 static void
 acceptor_on_starved(void *arg, struct listener *l, int error)
 {
-    struct acceptor *door = arg;
+    struct acceptor *acceptor = arg;
 
     (void)l;
-    if (!door->starved) {
+    if (!acceptor->starved) {
         log_line(LOG_LEVEL_WARNING,
                  "listener: cannot accept: %s; waiting until a connection closes, %lld are open",
-                 strerror(error), (long long)atomic_load(&door->inside));
+                 strerror(error), (long long)atomic_load(&acceptor->inside));
     }
-    door->starved = true;
-    door->left_before = atomic_load(&door->left);
-    acceptor_pause(door);
-    ev_timer_again(door->loop->ev, &door->retry);
+    acceptor->starved = true;
+    acceptor->left_before = atomic_load(&acceptor->left);
+    acceptor_pause(acceptor);
+    ev_timer_again(acceptor->loop->ev, &acceptor->retry);
 }
 
 static void
 acceptor_on_retry(struct ev_loop *ev, struct ev_timer *w, int events)
 {
-    struct acceptor *door = w->data;
+    struct acceptor *acceptor = w->data;
 
     (void)ev;
     (void)events;
-    door->retry_due = true;
-    acceptor_resume(door);
+    acceptor->retry_due = true;
+    acceptor_resume(acceptor);
 }
 
-static const struct listener_ops door_ops = {
+static const struct listener_ops acceptor_ops = {
     .accepted = acceptor_on_accepted,
     .starved = acceptor_on_starved,
 };
 
 void
-acceptor_start(struct acceptor *door, struct worker_threads *workers)
+acceptor_start(struct acceptor *acceptor, struct worker_threads *workers)
 {
-    door->workers = workers;
-    for (size_t i = 0; i < door->count; i++) {
-        listener_start(&door->listener[i], door->loop, &door_ops, door);
+    acceptor->workers = workers;
+    for (size_t i = 0; i < acceptor->count; i++) {
+        listener_start(&acceptor->listener[i], acceptor->loop, &acceptor_ops, acceptor);
     }
 }
 
 void
-acceptor_close(struct acceptor *door)
+acceptor_close(struct acceptor *acceptor)
 {
-    ev_timer_stop(door->loop->ev, &door->retry);
-    for (size_t i = 0; i < door->count; i++) {
-        listener_close(&door->listener[i]);
-        if (door->row[i] != NULL) {
-            conn_table_close(door->node->conns, door->row[i]);
-            door->row[i] = NULL;
+    ev_timer_stop(acceptor->loop->ev, &acceptor->retry);
+    for (size_t i = 0; i < acceptor->count; i++) {
+        listener_close(&acceptor->listener[i]);
+        if (acceptor->row[i] != NULL) {
+            conn_table_close(acceptor->node->conns, acceptor->row[i]);
+            acceptor->row[i] = NULL;
         }
     }
-    atomic_store_explicit(&door->node->accepting, 0, memory_order_relaxed);
+    atomic_store_explicit(&acceptor->node->accepting, 0, memory_order_relaxed);
 }
 
 /* -- opening ------------------------------------------------------------------------------- */
 
-/* Adds the open listener at door->count to the list.  tls: the prefix of its address. */
+/* Adds the open listener at acceptor->count to the list.  tls: the prefix of its address. */
 static err_t
-acceptor_keep(struct acceptor *door, enum session_accepts accepts, enum listen_addr_tls tls,
+acceptor_keep(struct acceptor *acceptor, enum session_accepts accepts, enum listen_addr_tls tls,
               struct err_detail *d)
 {
-    struct listener *l = &door->listener[door->count];
+    struct listener *l = &acceptor->listener[acceptor->count];
     char text[160];
 
     l->tag = (int)accepts;
     if (tls == LISTEN_ADDR_TLS_UNSAID &&
-        (!door->node->settings->tls.tls || l->local.ss_family == AF_UNIX)) {
+        (!acceptor->node->settings->tls.tls || l->local.ss_family == AF_UNIX)) {
         /* A Unix socket needs no encryption, as in memcached. */
         tls = LISTEN_ADDR_TLS_OFF;
     }
-    door->tls[door->count] = tls;
-    door->local[door->count] = addr_of(&l->local, l);
-    door->row[door->count] = conn_table_open(door->node->conns, listener_fd(l),
-                                             &door->local[door->count], &door->local[door->count],
-                                             clock_now());
-    if (door->row[door->count] == NULL) {
+    acceptor->tls[acceptor->count] = tls;
+    acceptor->local[acceptor->count] = addr_of(&l->local, l);
+    acceptor->row[acceptor->count] =
+        conn_table_open(acceptor->node->conns, listener_fd(l), &acceptor->local[acceptor->count],
+                        &acceptor->local[acceptor->count], clock_now());
+    if (acceptor->row[acceptor->count] == NULL) {
         listener_close(l);
         return err_set(d, ERR_NOMEM, "out of memory for a listener");
     }
-    atomic_store_explicit(&door->row[door->count]->state, CONN_LISTENING, memory_order_relaxed);
+    atomic_store_explicit(&acceptor->row[acceptor->count]->state, CONN_LISTENING,
+                          memory_order_relaxed);
     if (log_wants(LOG_LEVEL_INFO)) {
-        conn_addr_print(&door->local[door->count], text, sizeof text);
+        conn_addr_print(&acceptor->local[acceptor->count], text, sizeof text);
         log_line(LOG_LEVEL_INFO, "listener: <%d server listening at %s", listener_fd(l), text);
     }
-    door->count++;
+    acceptor->count++;
     return ERR_OK;
 }
 
@@ -299,7 +300,7 @@ accepts_of(const struct settings *s, enum listen_addr_proto proto)
 }
 
 struct binding {
-    struct acceptor     *door;
+    struct acceptor     *acceptor;
     enum session_accepts accepts;
     enum listen_addr_tls tls;
 };
@@ -308,30 +309,30 @@ static err_t
 acceptor_bind(void *arg, const struct addrinfo *ai, struct err_detail *d)
 {
     const struct binding *b = arg;
-    struct acceptor *door = b->door;
+    struct acceptor *acceptor = b->acceptor;
     err_t e;
 
-    if (door->count == ACCEPTOR_LISTENERS_MAX) {
+    if (acceptor->count == ACCEPTOR_LISTENERS_MAX) {
         return err_set(d, ERR_RANGE, "more than %d addresses", ACCEPTOR_LISTENERS_MAX);
     }
-    e = listener_open_tcp(&door->listener[door->count], ai->ai_addr, ai->ai_addrlen,
-                          (int)door->node->settings->net.backlog, d);
-    return e ? e : acceptor_keep(door, b->accepts, b->tls, d);
+    e = listener_open_tcp(&acceptor->listener[acceptor->count], ai->ai_addr, ai->ai_addrlen,
+                          (int)acceptor->node->settings->net.backlog, d);
+    return e ? e : acceptor_keep(acceptor, b->accepts, b->tls, d);
 }
 
 /* Listens on all addresses of one entry.  port is used if the entry has none. */
 static err_t
-acceptor_open_spec(struct acceptor *door, const struct listen_addr_spec *spec, int port,
+acceptor_open_spec(struct acceptor *acceptor, const struct listen_addr_spec *spec, int port,
                    enum session_accepts accepts, struct err_detail *d)
 {
     return listen_addr_each(spec, port, acceptor_bind,
-                            &(struct binding){ door, accepts, spec->tls }, d);
+                            &(struct binding){ acceptor, accepts, spec->tls }, d);
 }
 
 static err_t
-acceptor_open_tcp(struct acceptor *door, struct err_detail *d)
+acceptor_open_tcp(struct acceptor *acceptor, struct err_detail *d)
 {
-    const struct settings *s = door->node->settings;
+    const struct settings *s = acceptor->node->settings;
     const char *rest = s->net.listen;
 
     while (rest != NULL) {
@@ -340,7 +341,7 @@ acceptor_open_tcp(struct acceptor *door, struct err_detail *d)
         err_t e = listen_addr_parse(rest, &spec, &rest, &why);
 
         if (!e) {
-            e = acceptor_open_spec(door, &spec, s->net.port < 0 ? 0 : (int)s->net.port,
+            e = acceptor_open_spec(acceptor, &spec, s->net.port < 0 ? 0 : (int)s->net.port,
                                    accepts_of(s, spec.proto), &why);
         }
         if (e && s->net.listen[0] != '\0') {
@@ -373,9 +374,9 @@ acceptor_has_resp(const char *list, const char *before, const char *host)
 
 /* Opens the RESP (Redis) listeners on the same addresses. */
 static err_t
-acceptor_open_resp(struct acceptor *door, struct err_detail *d)
+acceptor_open_resp(struct acceptor *acceptor, struct err_detail *d)
 {
-    const struct settings *s = door->node->settings;
+    const struct settings *s = acceptor->node->settings;
     const char *rest = s->net.listen;
 
     while (rest != NULL) {
@@ -386,8 +387,9 @@ acceptor_open_resp(struct acceptor *door, struct err_detail *d)
 
         if (!e && !acceptor_has_resp(s->net.listen, entry, spec.host)) {
             spec.port = LISTEN_ADDR_PORT_NONE;
-            e = acceptor_open_spec(door, &spec, s->net.resp_port < 0 ? 0 : (int)s->net.resp_port,
-                                   SESSION_RESP, &why);
+            e = acceptor_open_spec(acceptor, &spec,
+                                   s->net.resp_port < 0 ? 0 : (int)s->net.resp_port, SESSION_RESP,
+                                   &why);
         }
         if (e) {
             return err_set(d, e, "failed to listen on resp_port %lld: %.200s",
@@ -398,32 +400,33 @@ acceptor_open_resp(struct acceptor *door, struct err_detail *d)
 }
 
 static err_t
-acceptor_open_unix(struct acceptor *door, struct err_detail *d)
+acceptor_open_unix(struct acceptor *acceptor, struct err_detail *d)
 {
-    const struct settings *s = door->node->settings;
+    const struct settings *s = acceptor->node->settings;
     struct err_detail why = { "" };
-    err_t e = listener_open_unix(&door->listener[0], s->net.unix_socket, s->net.unix_mode,
+    err_t e = listener_open_unix(&acceptor->listener[0], s->net.unix_socket, s->net.unix_mode,
                                  (int)s->net.backlog, &why);
 
     if (e) {
         return err_set(d, e, "failed to listen on UNIX socket %.100s: %.140s",
                        s->net.unix_socket, why.text);
     }
-    return acceptor_keep(door, accepts_of(s, LISTEN_ADDR_PROTO_UNSAID), LISTEN_ADDR_TLS_UNSAID, d);
+    return acceptor_keep(acceptor, accepts_of(s, LISTEN_ADDR_PROTO_UNSAID), LISTEN_ADDR_TLS_UNSAID,
+                         d);
 }
 
 /* Adopts inherited sockets, which replace the configured addresses. */
 static err_t
-acceptor_adopt(struct acceptor *door, int first, int count, struct err_detail *d)
+acceptor_adopt(struct acceptor *acceptor, int first, int count, struct err_detail *d)
 {
     for (int i = 0; i < count; i++) {
         struct err_detail why = { "" };
-        err_t e = listener_adopt(&door->listener[door->count], first + i, &why);
+        err_t e = listener_adopt(&acceptor->listener[acceptor->count], first + i, &why);
 
         if (e) {
             return err_set(d, e, "cannot use a socket of the service manager: %.180s", why.text);
         }
-        e = acceptor_keep(door, accepts_of(door->node->settings, LISTEN_ADDR_PROTO_UNSAID),
+        e = acceptor_keep(acceptor, accepts_of(acceptor->node->settings, LISTEN_ADDR_PROTO_UNSAID),
                           LISTEN_ADDR_TLS_UNSAID, d);
         if (e) {
             return e;
@@ -434,15 +437,15 @@ acceptor_adopt(struct acceptor *door, int first, int count, struct err_detail *d
 
 /* Warns if passwords would cross the network unencrypted. */
 static void
-acceptor_warn(const struct acceptor *door)
+acceptor_warn(const struct acceptor *acceptor)
 {
     char text[160];
 
-    for (size_t i = 0; i < door->count && door->node->auth != NULL; i++) {
-        const struct conn_row alone = { .peer = door->local[i] };
+    for (size_t i = 0; i < acceptor->count && acceptor->node->auth != NULL; i++) {
+        const struct conn_row alone = { .peer = acceptor->local[i] };
 
-        if (door->tls[i] == LISTEN_ADDR_TLS_OFF && !conn_is_local(&alone)) {
-            conn_addr_print(&door->local[i], text, sizeof text);
+        if (acceptor->tls[i] == LISTEN_ADDR_TLS_OFF && !conn_is_local(&alone)) {
+            conn_addr_print(&acceptor->local[i], text, sizeof text);
             log_line(LOG_LEVEL_WARNING,
                      "warning: listener %s has no TLS; client passwords are sent unencrypted",
                      text);
@@ -452,60 +455,60 @@ acceptor_warn(const struct acceptor *door)
 }
 
 err_t
-acceptor_open(struct acceptor *door, struct node *n, struct client_certs *certs, struct loop *loop,
-              struct err_detail *d)
+acceptor_open(struct acceptor *acceptor, struct node *n, struct client_certs *certs,
+              struct loop *loop, struct err_detail *d)
 {
     int first = -1, inherited = systemd_sockets(&first);
     err_t e;
 
-    memset(door, 0, sizeof *door);
-    door->node = n;
-    door->certs = certs;
-    door->loop = loop;
-    ev_timer_init(&door->retry, acceptor_on_retry, DOOR_RETRY_SECONDS, DOOR_RETRY_SECONDS);
-    door->retry.data = door;
+    memset(acceptor, 0, sizeof *acceptor);
+    acceptor->node = n;
+    acceptor->certs = certs;
+    acceptor->loop = loop;
+    ev_timer_init(&acceptor->retry, acceptor_on_retry, ACCEPT_RETRY_SECONDS, ACCEPT_RETRY_SECONDS);
+    acceptor->retry.data = acceptor;
     if (inherited > 0) {
-        e = acceptor_adopt(door, first, inherited, d);
+        e = acceptor_adopt(acceptor, first, inherited, d);
     } else if (n->settings->net.unix_socket[0] != '\0') {
-        e = acceptor_open_unix(door, d);
+        e = acceptor_open_unix(acceptor, d);
     } else if (n->settings->net.port != 0) {
-        e = acceptor_open_tcp(door, d);
+        e = acceptor_open_tcp(acceptor, d);
     } else {
         e = ERR_OK;
     }
     if (!e && n->settings->net.resp_port != 0) {
-        e = acceptor_open_resp(door, d);
+        e = acceptor_open_resp(acceptor, d);
     }
     if (e) {
-        acceptor_close(door);
+        acceptor_close(acceptor);
     } else {
-        acceptor_warn(door);
+        acceptor_warn(acceptor);
     }
     return e;
 }
 
 unsigned
-acceptor_port(const struct acceptor *door)
+acceptor_port(const struct acceptor *acceptor)
 {
-    for (size_t i = 0; i < door->count; i++) {
-        if ((door->local[i].kind == CONN_TCP || door->local[i].kind == CONN_TCP6) &&
-            door->listener[i].tag != SESSION_RESP) {
-            return door->local[i].port;
+    for (size_t i = 0; i < acceptor->count; i++) {
+        if ((acceptor->local[i].kind == CONN_TCP || acceptor->local[i].kind == CONN_TCP6) &&
+            acceptor->listener[i].tag != SESSION_RESP) {
+            return acceptor->local[i].port;
         }
     }
     return 0;
 }
 
 void
-acceptor_write_ports(const struct acceptor *door, FILE *out)
+acceptor_write_ports(const struct acceptor *acceptor, FILE *out)
 {
-    for (size_t i = 0; i < door->count; i++) {
-        const char *kind = door->listener[i].tag == SESSION_RESP ? "RESP" : "TCP";
+    for (size_t i = 0; i < acceptor->count; i++) {
+        const char *kind = acceptor->listener[i].tag == SESSION_RESP ? "RESP" : "TCP";
 
-        if (door->local[i].kind == CONN_TCP) {
-            fprintf(out, "%s INET: %u\n", kind, door->local[i].port);
-        } else if (door->local[i].kind == CONN_TCP6) {
-            fprintf(out, "%s INET6: %u\n", kind, door->local[i].port);
+        if (acceptor->local[i].kind == CONN_TCP) {
+            fprintf(out, "%s INET: %u\n", kind, acceptor->local[i].port);
+        } else if (acceptor->local[i].kind == CONN_TCP6) {
+            fprintf(out, "%s INET6: %u\n", kind, acceptor->local[i].port);
         }
     }
 }

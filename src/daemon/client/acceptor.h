@@ -48,18 +48,18 @@ struct acceptor {
 
 /* Binds the configured addresses, or adopts the service manager's sockets instead.  On failure
  * nothing is open. */
-MUST_CHECK err_t acceptor_open(struct acceptor *door, struct node *n, struct client_certs *certs,
-                               struct loop *loop, struct err_detail *d);
+MUST_CHECK err_t acceptor_open(struct acceptor *acceptor, struct node *n,
+                               struct client_certs *certs, struct loop *loop, struct err_detail *d);
 /* Returns the first TCP port bound for memcached's protocols, or 0. */
-unsigned acceptor_port(const struct acceptor *door);
+unsigned acceptor_port(const struct acceptor *acceptor);
 /* Writes "TCP INET: PORT" ("RESP INET: PORT") and the like, a line for each address. */
-void acceptor_write_ports(const struct acceptor *door, FILE *out);
+void acceptor_write_ports(const struct acceptor *acceptor, FILE *out);
 
 /* Starts accepting. */
-void acceptor_start(struct acceptor *door, struct worker_threads *workers);
+void acceptor_start(struct acceptor *acceptor, struct worker_threads *workers);
 /* Resumes accepting if it was paused.  Call after acceptor_client_closed(). */
-void acceptor_resume(struct acceptor *door);
+void acceptor_resume(struct acceptor *acceptor);
 /* Counts a closed connection.  Any thread. */
-void acceptor_client_closed(struct acceptor *door);
+void acceptor_client_closed(struct acceptor *acceptor);
 /* Stops listening.  Idempotent. */
-void acceptor_close(struct acceptor *door);
+void acceptor_close(struct acceptor *acceptor);

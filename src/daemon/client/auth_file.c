@@ -193,7 +193,7 @@ refusal_log(const struct login_note *n, uint64_t missed)
 void
 auth_file_turn(struct log_limit *l, struct worker *w)
 {
-    struct login_state *refused = w->strangers;
+    struct login_state *refused = w->login_state;
 
     for (unsigned i = 0; i < refused->count; i++) {
         uint64_t missed;

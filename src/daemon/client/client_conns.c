@@ -322,12 +322,12 @@ client_on_handshake(void *arg, void *conn, const struct channel *channel, int er
 static bool
 client_start(struct client_conns *all, struct client_conn *c)
 {
-    if (c->channel.tls == NULL || tls_is_up(c->channel.tls) || all->shakes == NULL ||
+    if (c->channel.tls == NULL || tls_is_up(c->channel.tls) || all->handshakes == NULL ||
         all->shaking == HANDSHAKES_MAX) {
         stream_start(&c->stream, all->loop, c->channel, &client_ops, c);
         return true;
     }
-    if (!tls_handshakes_begin(all->shakes, &c->channel, 0, c)) {
+    if (!tls_handshakes_begin(all->handshakes, &c->channel, 0, c)) {
         /* the sweep applies login_timeout */
         return false;
     }
@@ -351,14 +351,15 @@ client_kill(struct client_conn *c)
 err_t
 client_conns_start_handshakes(struct client_conns *all)
 {
-    return tls_handshakes_start(all->loop, HANDSHAKES_MAX, client_on_handshake, all, &all->shakes);
+    return tls_handshakes_start(all->loop, HANDSHAKES_MAX, client_on_handshake, all,
+                                &all->handshakes);
 }
 
 /* -- all clients ------------------------------------------------------------------------------- */
 
 /* True until the handshake and authentication are done; login_timeout applies. */
 static bool
-client_is_stranger(const struct client_conn *c)
+client_is_unauthenticated(const struct client_conn *c)
 {
     return c->phase != CLIENT_STREAM || stream_is_shaking(&c->stream) ||
            session_is_unauthenticated(c->session);
@@ -371,7 +372,7 @@ client_patience(const struct client_conn *c)
 {
     const struct settings *s = c->owner->worker->node->settings;
 
-    if (client_is_stranger(c)) {
+    if (client_is_unauthenticated(c)) {
         return c->phase == CLIENT_CANCELLED ? 0 : SETTINGS_LIVE(s->auth.login_timeout);
     }
     return client_counts(c) && !session_is_busy(c->session) ? SETTINGS_LIVE(s->net.idle_timeout)
@@ -381,12 +382,12 @@ client_patience(const struct client_conn *c)
 static void
 client_kick(struct client_conn *c, usec_t timeout)
 {
-    bool stranger = client_is_stranger(c);
+    bool pre_auth = client_is_unauthenticated(c);
 
-    metric_add(&c->owner->worker->metrics, stranger ? M_LOGIN_KICKS : M_IDLE_KICKS, 1);
+    metric_add(&c->owner->worker->metrics, pre_auth ? M_LOGIN_KICKS : M_IDLE_KICKS, 1);
     if (log_wants(LOG_LEVEL_DEBUG)) {
         log_line(LOG_LEVEL_DEBUG, "clients: <%d %s for over %llds, closed", c->row->fd,
-                 stranger ? "not logged in" : "idle", (long long)(timeout / USEC_PER_SEC));
+                 pre_auth ? "not logged in" : "idle", (long long)(timeout / USEC_PER_SEC));
     }
     client_kill(c);
 }
@@ -548,8 +549,8 @@ client_conns_fini(struct client_conns *all)
     struct client_conn *next;
 
     all->ending = true;
-    tls_handshakes_stop(all->shakes); /* closes the channels that it has */
-    all->shakes = NULL;
+    tls_handshakes_stop(all->handshakes); /* closes the channels that it has */
+    all->handshakes = NULL;
     for (struct client_conn *c = all->first; c != NULL; c = next) {
         next = c->next;
         if (c->phase == CLIENT_STREAM) {

@@ -26,20 +26,20 @@ struct tls_handshakes;
 struct worker;
 
 struct client_conns {
-    struct worker         *worker; /* not owned */
-    struct loop           *loop;   /* not owned */
+    struct worker         *worker;     /* not owned */
+    struct loop           *loop;       /* not owned */
     /* Called in this thread when a client has closed; may be NULL. */
     void (*left)(void *arg);
-    void                  *arg;    /* not owned */
-    struct client_conn    *first;  /* unordered list */
-    size_t                 count;  /* all connections */
-    size_t                 peers;  /* connections from other nodes */
-    struct tls_handshakes *shakes; /* the thread for TLS handshakes, or NULL */
+    void                  *arg;        /* not owned */
+    struct client_conn    *first;      /* unordered list */
+    size_t                 count;      /* all connections */
+    size_t                 peers;      /* connections from other nodes */
+    struct tls_handshakes *handshakes; /* the thread for TLS handshakes, or NULL */
     unsigned               shaking; /* clients in that thread */
-    bool                   ending; /* the node is shutting down */
+    bool                   ending;     /* the node is shutting down */
     usec_t                 fault_next; /* earliest time to log the next TLS failure */
     unsigned               faults_missed; /* TLS failures not logged */
-    struct ev_timer sweep;         /* runs while a connection may time out */
+    struct ev_timer sweep;             /* runs while a connection may time out */
 };
 
 void client_conns_init(struct client_conns *all, struct worker *worker, struct loop *loop,

@@ -13,9 +13,9 @@
 static const char *
 node_name(const struct worker *w, node_id id, char out[CLUSTER_NAME_MAX])
 {
-    uint16_t i = w->view != NULL ? view_find(w->view, id) : VIEW_NOBODY;
+    uint16_t i = w->view != NULL ? view_find(w->view, id) : VIEW_NO_NODE;
 
-    if (i != VIEW_NOBODY && w->view->node[i].info.host[0] != '\0') {
+    if (i != VIEW_NO_NODE && w->view->node[i].info.host[0] != '\0') {
         const struct member_info *m = &w->view->node[i].info;
 
         return cluster_name_print(m->host, m->client_port, out);

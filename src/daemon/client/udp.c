@@ -17,7 +17,7 @@
 
 _Static_assert(DATAGRAM_SPANS == UDP_SESSION_SPANS, "the two speak of the same spans");
 
-struct udp_seat {
+struct udp_slot {
     struct datagram     datagram;
     struct udp_session *packets;
     struct conn_row    *row;
@@ -26,33 +26,33 @@ struct udp_seat {
 /* -- socket callbacks -------------------------------------------------------------------------- */
 
 static int
-seat_rx_space(void *arg, struct iovec iov[DATAGRAM_SPANS])
+slot_rx_space(void *arg, struct iovec iov[DATAGRAM_SPANS])
 {
-    udp_session_rx_space(((struct udp_seat *)arg)->packets, iov);
+    udp_session_rx_space(((struct udp_slot *)arg)->packets, iov);
     return 2;
 }
 
 static void
-seat_rx(void *arg, size_t n, usec_t now)
+slot_rx(void *arg, size_t n, usec_t now)
 {
-    struct udp_seat *seat = arg;
-    struct conn_row row = { .peer = sockaddr_conv_of(&seat->datagram.peer) };
+    struct udp_slot *slot = arg;
+    struct conn_row row = { .peer = sockaddr_conv_of(&slot->datagram.peer) };
 
     /* The kernel drops remote datagrams with a forged local source address. */
-    udp_session_from(seat->packets, conn_is_local(&row) ? NULL : &row.peer);
-    udp_session_rx(seat->packets, n, now);
+    udp_session_from(slot->packets, conn_is_local(&row) ? NULL : &row.peer);
+    udp_session_rx(slot->packets, n, now);
 }
 
 static int
-seat_tx(void *arg, struct iovec iov[DATAGRAM_SPANS])
+slot_tx(void *arg, struct iovec iov[DATAGRAM_SPANS])
 {
-    return udp_session_tx(((struct udp_seat *)arg)->packets, iov);
+    return udp_session_tx(((struct udp_slot *)arg)->packets, iov);
 }
 
 static void
-seat_tx_done(void *arg, bool sent)
+slot_tx_done(void *arg, bool sent)
 {
-    struct udp_session *p = ((struct udp_seat *)arg)->packets;
+    struct udp_session *p = ((struct udp_slot *)arg)->packets;
 
     if (sent) {
         udp_session_tx_done(p);
@@ -62,38 +62,38 @@ seat_tx_done(void *arg, bool sent)
 }
 
 static bool
-seat_has_work(void *arg)
+slot_has_work(void *arg)
 {
-    return udp_session_has_work(((struct udp_seat *)arg)->packets);
+    return udp_session_has_work(((struct udp_slot *)arg)->packets);
 }
 
 static void
-seat_resume(void *arg, usec_t now)
+slot_resume(void *arg, usec_t now)
 {
-    udp_session_resume(((struct udp_seat *)arg)->packets, now);
+    udp_session_resume(((struct udp_slot *)arg)->packets, now);
 }
 
 static bool
-seat_awaits(void *arg)
+slot_awaits(void *arg)
 {
-    return udp_session_is_waiting(((struct udp_seat *)arg)->packets);
+    return udp_session_is_waiting(((struct udp_slot *)arg)->packets);
 }
 
 static void
-seat_park(void *arg)
+slot_park(void *arg)
 {
-    udp_session_park(((struct udp_seat *)arg)->packets);
+    udp_session_park(((struct udp_slot *)arg)->packets);
 }
 
-static const struct datagram_ops seat_ops = {
-    .rx_space = seat_rx_space,
-    .rx = seat_rx,
-    .tx = seat_tx,
-    .tx_done = seat_tx_done,
-    .has_work = seat_has_work,
-    .resume = seat_resume,
-    .awaits = seat_awaits,
-    .park = seat_park,
+static const struct datagram_ops slot_ops = {
+    .rx_space = slot_rx_space,
+    .rx = slot_rx,
+    .tx = slot_tx,
+    .tx_done = slot_tx_done,
+    .has_work = slot_has_work,
+    .resume = slot_resume,
+    .awaits = slot_awaits,
+    .park = slot_park,
 };
 
 /* -- in the worker ------------------------------------------------------------------------- */
@@ -104,32 +104,32 @@ udp_start(struct udp_desk *desk, struct udp *u, struct worker *w, struct loop *l
     struct node *n = u->node;
 
     desk->worker = w;
-    desk->seat = u->count > 0 ? calloc(u->count, sizeof *desk->seat) : NULL;
-    if (u->count > 0 && desk->seat == NULL) {
+    desk->slot = u->count > 0 ? calloc(u->count, sizeof *desk->slot) : NULL;
+    if (u->count > 0 && desk->slot == NULL) {
         return ERR_NOMEM;
     }
     for (size_t i = 0; i < u->count; i++) {
         struct udp_place *place = &u->place[i];
-        struct udp_seat *seat = &desk->seat[i];
+        struct udp_slot *slot = &desk->slot[i];
         int fd = place->fd[w->index];
 
         assert(fd >= 0);
-        seat->row = conn_table_open(n->conns, fd, &place->local, &place->local, clock_now());
-        if (seat->row == NULL) {
+        slot->row = conn_table_open(n->conns, fd, &place->local, &place->local, clock_now());
+        if (slot->row == NULL) {
             return ERR_NOMEM;
         }
         desk->count++;
-        atomic_store_explicit(&seat->row->state, CONN_READ, memory_order_relaxed);
+        atomic_store_explicit(&slot->row->state, CONN_READ, memory_order_relaxed);
         metric_add(&n->shared, M_CURR_CONNS, 1);
         metric_add(&n->shared, M_TOTAL_CONNS, 1);
-        seat->packets = udp_session_new(w, seat->row);
-        if (seat->packets == NULL) {
+        slot->packets = udp_session_new(w, slot->row);
+        if (slot->packets == NULL) {
             return ERR_NOMEM;
         }
-        udp_session_set_driver(seat->packets, seat);
-        udp_session_limit(seat->packets, u->dues);
+        udp_session_set_driver(slot->packets, slot);
+        udp_session_limit(slot->packets, u->limiters);
         place->fd[w->index] = -1;
-        datagram_start(&seat->datagram, loop, fd, &seat_ops, seat);
+        datagram_start(&slot->datagram, loop, fd, &slot_ops, slot);
     }
     return ERR_OK;
 }
@@ -137,26 +137,26 @@ udp_start(struct udp_desk *desk, struct udp *u, struct worker *w, struct loop *l
 void
 udp_push(struct session *s)
 {
-    struct udp_seat *seat = session_driver(s);
+    struct udp_slot *slot = session_driver(s);
 
-    assert(seat != NULL);
-    datagram_push(&seat->datagram);
+    assert(slot != NULL);
+    datagram_push(&slot->datagram);
 }
 
 void
 udp_stop(struct udp_desk *desk)
 {
     for (size_t i = 0; i < desk->count; i++) {
-        struct udp_seat *seat = &desk->seat[i];
+        struct udp_slot *slot = &desk->slot[i];
 
-        datagram_stop(&seat->datagram);
-        udp_session_free(seat->packets);
-        conn_table_close(desk->worker->node->conns, seat->row);
+        datagram_stop(&slot->datagram);
+        udp_session_free(slot->packets);
+        conn_table_close(desk->worker->node->conns, slot->row);
         metric_add(&desk->worker->metrics, M_CURR_CONNS, -1);
     }
     desk->count = 0;
-    free(desk->seat);
-    desk->seat = NULL;
+    free(desk->slot);
+    desk->slot = NULL;
 }
 
 /* -- opening ------------------------------------------------------------------------------- */
@@ -246,8 +246,8 @@ udp_open(struct udp *u, struct node *n, struct err_detail *d)
         return ERR_OK;
     }
     u->place = calloc(UDP_PLACES_MAX, sizeof *u->place);
-    u->dues = calloc(UDP_SESSION_SHARES, sizeof *u->dues);
-    if (u->place == NULL || u->dues == NULL) {
+    u->limiters = calloc(UDP_SESSION_SHARES, sizeof *u->limiters);
+    if (u->place == NULL || u->limiters == NULL) {
         udp_close(u);
         return err_set(d, ERR_NOMEM, "out of memory for the UDP sockets");
     }
@@ -255,7 +255,7 @@ udp_open(struct udp *u, struct node *n, struct err_detail *d)
             ? ERR_OK
             : err_set(d, ERR_IO, "getrandom(): %s", strerror(errno));
     for (unsigned i = 0; i < UDP_SESSION_SHARES; i++) {
-        u->dues[i].salt = salt;
+        u->limiters[i].salt = salt;
     }
     if (!e) {
         e = udp_open_list(u, d);
@@ -285,8 +285,8 @@ udp_close(struct udp *u)
             }
         }
     }
-    free(u->dues);
-    u->dues = NULL;
+    free(u->limiters);
+    u->limiters = NULL;
     free(u->place);
     u->place = NULL;
     u->count = 0;

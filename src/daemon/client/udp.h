@@ -19,7 +19,7 @@
 struct rate_limit;
 struct loop;
 struct session;
-struct udp_seat;
+struct udp_slot;
 struct worker;
 
 /* The sockets of one address, until the workers take them. */
@@ -32,7 +32,7 @@ struct udp_place {
 struct udp {
     struct node       *node; /* not owned */
     unsigned           workers;
-    struct rate_limit *dues; /* UDP_SESSION_SHARES limiters for replies; see udp_rate */
+    struct rate_limit *limiters; /* UDP_SESSION_SHARES limiters for replies; see udp_rate */
     struct udp_place  *place;
     size_t             count;
 };
@@ -47,7 +47,7 @@ void udp_close(struct udp *u);
 /* The sockets of one worker.  Zeroed: none. */
 struct udp_desk {
     struct worker   *worker;
-    struct udp_seat *seat;
+    struct udp_slot *slot;
     size_t           count;
 };
 

@@ -34,7 +34,7 @@
 #define SLOW_MIN        100  /* usec: lower bound for slow_log */
 
 /* Request from the main thread. */
-enum wish { WISH_SERVE, WISH_DRAIN };
+enum thread_req { THREAD_REQ_SERVE, THREAD_REQ_DRAIN };
 
 struct thread {
     struct worker_threads *all;
@@ -57,7 +57,7 @@ struct thread {
     int64_t                refused;   /* out-of-memory writes, as of the last iteration */
     usec_t                 short_seen; /* all->short_at, as of the last iteration */
     struct verbose         verbose;   /* of the first thread */
-    _Atomic int            wish; /* enum wish */
+    _Atomic int            thread_req; /* enum thread_req */
     struct ev_async        beat; /* heartbeat request from the main thread */
     _Atomic bool           beats; /* heartbeat answered */
 };
@@ -120,7 +120,7 @@ thread_drain(struct thread *t)
 static void
 thread_obey(struct thread *t)
 {
-    if (atomic_load_explicit(&t->wish, memory_order_acquire) == WISH_DRAIN) {
+    if (atomic_load_explicit(&t->thread_req, memory_order_acquire) == THREAD_REQ_DRAIN) {
         thread_drain(t);
     }
 }
@@ -154,7 +154,7 @@ thread_has_news(struct thread *t)
 {
     const struct worker *w = t->worker;
     uint64_t done = atomic_load_explicit(&w->view_seen, memory_order_relaxed) +
-                    atomic_load_explicit(&w->lives_by, memory_order_relaxed) +
+                    atomic_load_explicit(&w->applied_view, memory_order_relaxed) +
                     (atomic_load_explicit(&w->copied, memory_order_relaxed) << 32) +
                     ((uint64_t)w->unverified << 63) +
                     atomic_load_explicit(&w->node->swept, memory_order_relaxed) +
@@ -168,7 +168,7 @@ thread_has_news(struct thread *t)
 
 /* Resumes delayed logins and triggers pending user lookups. */
 static void
-thread_push_strangers(struct thread *t)
+thread_push_logins(struct thread *t)
 {
     struct auth_lookup *i = auth_get_lookup(t->worker->node->auth);
     struct session *s;
@@ -224,8 +224,8 @@ thread_turn_end(void *arg)
     thread_verbose(t);
     thread_relieve(t);
     thread_push_synced(t);
-    if (t->worker->strangers != NULL) {
-        thread_push_strangers(t);
+    if (t->worker->login_state != NULL) {
+        thread_push_logins(t);
     }
     if (t->worker->watching != NULL) {
         client_conns_push_watchers(&t->clients);
@@ -259,7 +259,7 @@ thread_rest(void *arg, usec_t took)
     if (took >= SLOW_MIN || t->worker->peers != NULL) {
         slowlog_turn(&t->slowlog, t->worker, took);
     }
-    if (t->worker->strangers != NULL) {
+    if (t->worker->login_state != NULL) {
         auth_file_turn(&t->logins_log, t->worker);
     }
     latency_turn(t->worker, took);
@@ -473,7 +473,7 @@ worker_threads_stop(struct worker_threads *w, bool graceful)
         struct thread *t = &w->thread[i];
 
         if (t->started && graceful) {
-            atomic_store_explicit(&t->wish, WISH_DRAIN, memory_order_release);
+            atomic_store_explicit(&t->thread_req, THREAD_REQ_DRAIN, memory_order_release);
             loop_wake(&t->loop);
         } else if (t->started) {
             loop_stop(&t->loop);

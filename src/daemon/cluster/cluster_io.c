@@ -75,15 +75,15 @@ wake_at(struct cluster_io *g, usec_t at)
 
 /* Passes changed ring entries on to be persisted. */
 static void
-facts_tell(struct cluster_io *g, const struct view *v)
+ring_report(struct cluster_io *g, const struct view *v)
 {
     struct buf facts = { 0 };
     uint64_t digest = v->ring_digest + (uint64_t)v->degraded_at;
 
     /* A joining node keeps the ring entries of its last run. */
     if (membership_phase(g->control) != PHASE_JOINING && v->ring_ops > 0 &&
-        digest != g->facts_told && membership_write_ring(g->control, &facts)) {
-        g->facts_told = digest;
+        digest != g->ring_reported && membership_write_ring(g->control, &facts)) {
+        g->ring_reported = digest;
         g->config.facts(g->config.arg, slice_of(facts.ptr, facts.len));
     }
     buf_free(&facts);
@@ -96,7 +96,7 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
         cluster_io_keys_take(g, out->keys);
     }
     if (out->view != NULL) {
-        facts_tell(g, out->view);
+        ring_report(g, out->view);
         view_reclaim_publish(&g->views, out->view);
         worker_threads_wake(g->workers, UINT64_MAX >> (64 - g->config.node->worker_count));
         g->config.changed(g->config.arg);
@@ -110,10 +110,10 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
         }
     }
     for (size_t i = 0; i < out->sync_count; i++) {
-        cluster_conns_call(&g->talks, PEER_SYNC, &out->sync[i], 0);
+        cluster_conns_call(&g->conns, PEER_SYNC, &out->sync[i], 0);
     }
     for (size_t i = 0; i < out->tcp_count; i++) {
-        cluster_conns_call(&g->talks, PEER_PROBE, &out->tcp[i].addr, out->tcp[i].id);
+        cluster_conns_call(&g->conns, PEER_PROBE, &out->tcp[i].addr, out->tcp[i].id);
     }
     for (size_t i = 0; i < out->note_count; i++) {
         struct node *n = g->config.node;
@@ -189,7 +189,7 @@ gossip_on_datagram(void *arg, const struct cluster_addr *from, size_t n)
 static void
 gossip_on_accepted(void *arg, int fd, const struct cluster_addr *from)
 {
-    cluster_conns_accept(&((struct cluster_io *)arg)->talks, fd, from);
+    cluster_conns_accept(&((struct cluster_io *)arg)->conns, fd, from);
 }
 
 /* Retried at the next wake-up.  The shortage is process-wide, and clients have priority. */
@@ -230,7 +230,7 @@ cluster_io_id(const struct cluster_io *g)
 struct peer_hello
 cluster_io_hello(const struct cluster_io *g)
 {
-    return g == NULL ? (struct peer_hello){ 0 } : g->talks.self;
+    return g == NULL ? (struct peer_hello){ 0 } : g->conns.self;
 }
 
 /* Builds the local member info and hello. */
@@ -245,7 +245,7 @@ introduce(struct cluster_io *g, struct err_detail *d)
     };
     err_t e = local_member_make(&config, &g->self, d);
 
-    g->talks.self = (struct peer_hello){
+    g->conns.self = (struct peer_hello){
         .version_min = CLUSTER_VERSION_MIN,
         .version_max = CLUSTER_VERSION,
         .label = gossip_codec_label(g->settings->cluster.cluster_name),
@@ -259,9 +259,9 @@ static err_t
 watchers_init(struct cluster_io *g)
 {
     err_t e =
-        cluster_conns_open(&g->talks, g->config.loop, g->config.trust, &cluster_io_tcp_ops, g);
+        cluster_conns_open(&g->conns, g->config.loop, g->config.trust, &cluster_io_tcp_ops, g);
 
-    g->talks.patience = cluster_io_scale(g, USEC_PER_SEC);
+    g->conns.patience = cluster_io_scale(g, USEC_PER_SEC);
     ev_timer_init(&g->wake, gossip_on_wake, 0., 0.);
     g->wake.data = g;
     ev_timer_init(&g->leaving, gossip_on_left, 0., 0.);
@@ -386,7 +386,7 @@ cluster_io_stop(struct cluster_io *g)
     ev = g->config.loop->ev;
     seeds_stop(g->seeds);
     g->seeds = NULL;
-    cluster_conns_close(&g->talks);
+    cluster_conns_close(&g->conns);
     cluster_sockets_close(&g->places);
     ev_timer_stop(ev, &g->wake);
     ev_timer_stop(ev, &g->leaving);

@@ -27,7 +27,7 @@ struct cluster_io {
     struct worker_threads     *workers; /* NULL until cluster_io_start() */
     struct membership         *control;
     struct seeds              *seeds; /* NULL: there are none */
-    struct cluster_conns       talks;
+    struct cluster_conns       conns;
     struct member_info         self;
     struct cluster_sockets     places;
     struct ev_timer            wake;
@@ -36,7 +36,7 @@ struct cluster_io {
     struct membership_progress work; /* of other threads, as last reported */
     struct view_reclaim        views;
     struct cluster_log_dead    dead;
-    uint64_t                   facts_told; /* digest of the ring last passed to config.facts() */
+    uint64_t                   ring_reported; /* digest of the ring last passed to config.facts() */
     bool                       is_up, leaves, has_left;
     bool                       is_alone; /* logged; no node has joined since */
     usec_t                     refresh_next; /* of seeds */

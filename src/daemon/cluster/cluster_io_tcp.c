@@ -116,7 +116,7 @@ failure_text(const struct cluster_conns_result *r)
         break;
     case CLUSTER_CONNS_FAILED:
         return r->error != 0 ? strerror(r->error) : "connection lost";
-    case CLUSTER_CONNS_STRANGER:
+    case CLUSTER_CONNS_FOREIGN:
         return "is not a cluster port (by default the client port plus 10000)";
     case CLUSTER_CONNS_REFUSED:
         return refusal[r->hello.verdict] != NULL ? refusal[r->hello.verdict] : "refuses";

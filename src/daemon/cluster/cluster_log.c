@@ -31,7 +31,7 @@ id_name(const struct membership *c, node_id id, char out[NAME_MAX_BYTES])
     const struct view *v = membership_view(c);
     uint16_t i = view_find(v, id);
 
-    if (i == VIEW_NOBODY) {
+    if (i == VIEW_NO_NODE) {
         return member_name(&(struct member_info){ .id = id }, out);
     }
     return member_name(&v->node[i].info, out);

@@ -33,13 +33,13 @@
 struct http {
     struct http_config config;
     struct admin admin;
-    struct internal_client inlet;
-    struct http_backend door;
+    struct internal_client internal;
+    struct http_backend backend;
     size_t body_max; /* bytes */
     int stop;        /* readable at shutdown */
     _Atomic int streams;
     struct http_listener port;
-    struct login_throttle guesses; /* of the token */
+    struct login_throttle throttle; /* of the token */
     struct MHD_Daemon *server;
     char client[LISTEN_ADDR_HOST_MAX + 16];
 };
@@ -162,7 +162,7 @@ http_open_stream(struct http *h, struct MHD_Connection *connection, struct admin
         return false;
     }
     show->http = h;
-    e = http_stream_open(&h->admin, r, &h->door, info->connect_fd, h->stop, &show->stream, &d);
+    e = http_stream_open(&h->admin, r, &h->backend, info->connect_fd, h->stop, &show->stream, &d);
     if (e) {
         http_on_read_end(show);
         admin_refuse(r, 503, "%s", d.text);
@@ -258,7 +258,7 @@ http_begin(struct http *h, struct MHD_Connection *connection, const struct admin
                    q->header[ADMIN_AUTHORIZATION].len > 0) {
             struct conn_addr from = http_listener_from(connection);
 
-            login_throttle_fail(&h->guesses, &from, SETTINGS_LIVE(s->auth.failed_logins),
+            login_throttle_fail(&h->throttle, &from, SETTINGS_LIVE(s->auth.failed_logins),
                                 clock_now());
         }
         return http_reply(connection, &r);
@@ -277,7 +277,7 @@ http_login(struct http *h, struct MHD_Connection *connection, const struct admin
     struct conn_addr from = http_listener_from(connection);
 
     return q->header[ADMIN_AUTHORIZATION].len > 0 &&
-           http_auth_enters(&h->inlet, &from, q->header[ADMIN_AUTHORIZATION]);
+           http_auth_enters(&h->internal, &from, q->header[ADMIN_AUTHORIZATION]);
 }
 
 /* True if the client has recently sent too many wrong tokens. */
@@ -288,7 +288,7 @@ http_is_barred(struct http *h, struct MHD_Connection *connection, const struct a
     struct conn_addr from = http_listener_from(connection);
 
     return h->admin.token[0] != '\0' && q->header[ADMIN_AUTHORIZATION].len > 0 &&
-           !login_throttle_allow(&h->guesses, &from, SETTINGS_LIVE(s->auth.failed_logins),
+           !login_throttle_allow(&h->throttle, &from, SETTINGS_LIVE(s->auth.failed_logins),
                                  clock_now());
 }
 
@@ -321,12 +321,12 @@ http_on_request(void *arg, struct MHD_Connection *connection, const char *url, c
         http_read_head(connection, method, v, &q);
         return http_begin(h, connection, &q, v->barred);
     }
-    http_conns_note(&h->port.crowd, connection, 0);
+    http_conns_note(&h->port.conns, connection, 0);
     admin_answer(&h->admin, &q, &r);
     if (r.stream && strcmp(method, "HEAD") != 0) {
         return http_show(h, connection, &r);
     }
-    http_conns_note(&h->port.crowd, connection, clock_now());
+    http_conns_note(&h->port.conns, connection, clock_now());
     return http_reply(connection, &r);
 }
 
@@ -338,7 +338,7 @@ http_on_target(void *arg, const char *target, struct MHD_Connection *connection)
     size_t len = strlen(target) + 1;
     struct visit *v = calloc(1, sizeof *v + len);
 
-    http_conns_note(&((struct http *)arg)->port.crowd, connection, clock_now());
+    http_conns_note(&((struct http *)arg)->port.conns, connection, clock_now());
     http_allow_silence(connection, HTTP_SILENCE_MAX);
     if (!is_named) {
         is_named = true;
@@ -356,7 +356,7 @@ http_on_end(void *arg, struct MHD_Connection *connection, void **visit,
 {
     struct visit *v = *visit;
 
-    http_conns_note(&((struct http *)arg)->port.crowd, connection, clock_now());
+    http_conns_note(&((struct http *)arg)->port.conns, connection, clock_now());
     if (why == MHD_REQUEST_TERMINATED_COMPLETED_OK) {
         http_allow_silence(connection, HTTP_IDLE_MAX);
     }
@@ -407,7 +407,7 @@ http_open(const struct http_config *config, struct http **ret, struct err_detail
     e = h->stop < 0 || getrandom(&salt, sizeof salt, 0) < 0
             ? err_set(&why, ERR_IO, "eventfd(), getrandom(): %s", strerror(errno))
             : http_listener_open(&h->port, config->node, config->certs, &place, &why);
-    login_throttle_init(&h->guesses, salt);
+    login_throttle_init(&h->throttle, salt);
     if (!e) {
         *ret = h;
         return ERR_OK;
@@ -455,7 +455,7 @@ http_describe(struct http *h)
         snprintf(h->client, sizeof h->client, strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host,
                  h->config.client_port);
     }
-    h->admin.door = (struct admin_door){ .ask = http_backend_ask, .arg = &h->door };
+    h->admin.backend = (struct admin_backend){ .ask = http_backend_ask, .arg = &h->backend };
     h->admin.client = h->client;
     h->admin.host = h->port.host;
     h->admin.loopback = h->port.is_loopback;
@@ -477,8 +477,8 @@ http_start(struct http *h, struct worker_threads *workers, struct err_detail *d)
         return ERR_OK;
     }
     http_describe(h);
-    internal_client_open(&h->inlet, h->config.node, h->config.loop, workers);
-    http_backend_init(&h->door, &h->inlet, &h->config.errand);
+    internal_client_open(&h->internal, h->config.node, h->config.loop, workers);
+    http_backend_init(&h->backend, &h->internal, &h->config.peer_text);
     /* Its threads inherit the mask. */
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
@@ -508,13 +508,13 @@ http_stop(struct http *h)
     if (h == NULL) {
         return;
     }
-    internal_client_close(&h->inlet);
+    internal_client_close(&h->internal);
     (void)!write(h->stop, &one, sizeof one); /* cannot fail on an eventfd */
     http_listener_close(&h->port);
     if (h->server != NULL) {
         MHD_stop_daemon(h->server);
     }
     http_tls_proxy_wait(&h->port.relays);
-    http_backend_fini(&h->door);
+    http_backend_fini(&h->backend);
     http_free(h);
 }

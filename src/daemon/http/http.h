@@ -30,7 +30,7 @@ struct http_config {
     const char *host;           /* advertised to clients; empty: unknown */
     unsigned client_port;       /* 0: there is none */
     bool clustered;             /* clustering is enabled */
-    struct peer_text errand;    /* for queries to other nodes, if clustered */
+    struct peer_text peer_text; /* for queries to other nodes, if clustered */
 };
 
 /*

@@ -9,36 +9,36 @@
 #define GATHER_MAX    16384u /* bytes: shorter parts are sent together */
 
 void
-http_backend_init(struct http_backend *door, struct internal_client *inlet,
-                  const struct peer_text *errand)
+http_backend_init(struct http_backend *backend, struct internal_client *internal,
+                  const struct peer_text *peer_text)
 {
-    *door = (struct http_backend){ .inlet = inlet, .errand = errand };
-    pthread_mutex_init(&door->lock, NULL);
+    *backend = (struct http_backend){ .internal = internal, .peer_text = peer_text };
+    pthread_mutex_init(&backend->lock, NULL);
 }
 
 void
-http_backend_fini(struct http_backend *door)
+http_backend_fini(struct http_backend *backend)
 {
-    while (door->count > 0) {
-        text_client_close(&door->idle[--door->count]);
+    while (backend->count > 0) {
+        text_client_close(&backend->idle[--backend->count]);
     }
 }
 
 err_t
-http_backend_open(struct http_backend *door, const char *place, struct text_client *ret,
+http_backend_open(struct http_backend *backend, const char *place, struct text_client *ret,
                   struct err_detail *d)
 {
     struct channel link = channel_of(-1);
     err_t e;
 
     if (place != NULL) {
-        e = peer_text_open(door->errand, place, THERE_TIMEOUT, &link, d);
+        e = peer_text_open(backend->peer_text, place, THERE_TIMEOUT, &link, d);
         if (!e) {
             text_client_adopt(ret, &link, place, THERE_TIMEOUT);
         }
         return e;
     }
-    e = internal_client_connect(door->inlet, NULL, &link.fd, d);
+    e = internal_client_connect(backend->internal, NULL, &link.fd, d);
     if (!e) {
         text_client_adopt(ret, &link, "this node", HERE_TIMEOUT);
     }
@@ -47,41 +47,41 @@ http_backend_open(struct http_backend *door, const char *place, struct text_clie
 
 /* Takes a local connection from the pool.  False if it is empty. */
 static bool
-door_take(struct http_backend *door, struct text_client *ret)
+backend_take(struct http_backend *backend, struct text_client *ret)
 {
     bool found;
 
-    pthread_mutex_lock(&door->lock);
-    found = door->count > 0;
+    pthread_mutex_lock(&backend->lock);
+    found = backend->count > 0;
     if (found) {
-        *ret = door->idle[--door->count];
+        *ret = backend->idle[--backend->count];
     }
-    pthread_mutex_unlock(&door->lock);
+    pthread_mutex_unlock(&backend->lock);
     return found;
 }
 
 /* Returns a fully read connection to the pool, or closes it. */
 static void
-door_give(struct http_backend *door, struct text_client *a)
+backend_give(struct http_backend *backend, struct text_client *a)
 {
     /* Release a buffer that a large value has grown. */
     if (a->in.cap > 16 * GATHER_MAX) {
         buf_free(&a->in);
         a->used = 0;
     }
-    pthread_mutex_lock(&door->lock);
-    if (door->count < HTTP_BACKEND_IDLE) {
-        door->idle[door->count++] = *a;
+    pthread_mutex_lock(&backend->lock);
+    if (backend->count < HTTP_BACKEND_IDLE) {
+        backend->idle[backend->count++] = *a;
         a->link = channel_of(-1);
         a->in = (struct buf){ 0 };
     }
-    pthread_mutex_unlock(&door->lock);
+    pthread_mutex_unlock(&backend->lock);
     text_client_close(a);
 }
 
 /* Sends all parts in as few writes as possible. */
 static err_t
-door_send(struct text_client *a, const struct slice *part, size_t parts, struct err_detail *d)
+backend_send(struct text_client *a, const struct slice *part, size_t parts, struct err_detail *d)
 {
     struct buf line = { 0 };
     err_t e = ERR_OK;
@@ -121,13 +121,13 @@ value_behind(struct slice line)
 }
 
 static err_t
-door_add(struct buf *ret, struct slice bytes, struct err_detail *d)
+backend_add(struct buf *ret, struct slice bytes, struct err_detail *d)
 {
     return buf_add(ret, bytes.ptr, bytes.len) ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory");
 }
 
 static err_t
-door_receive(struct text_client *a, struct buf *ret, struct err_detail *d)
+backend_receive(struct text_client *a, struct buf *ret, struct err_detail *d)
 {
     struct slice line;
     uint64_t left;
@@ -141,16 +141,16 @@ door_receive(struct text_client *a, struct buf *ret, struct err_detail *d)
         }
         is_row = line.len > 5 && memcmp(line.ptr, "STAT ", 5) == 0;
         left = value_behind(line);
-        e = door_add(ret, line, d);
+        e = backend_add(ret, line, d);
         if (!e) {
-            e = door_add(ret, SLICE("\r\n"), d);
+            e = backend_add(ret, SLICE("\r\n"), d);
         }
     } while (is_row && !e);
     while (left > 0 && !e) {
         e = text_client_some(a, left, &line, d);
         if (!e) {
             left -= line.len;
-            e = door_add(ret, line, d);
+            e = backend_add(ret, line, d);
         }
     }
     return e;
@@ -160,21 +160,21 @@ err_t
 http_backend_ask(void *arg, const char *place, const struct slice *part, size_t parts,
                  struct buf *ret, struct err_detail *d)
 {
-    struct http_backend *door = arg;
+    struct http_backend *backend = arg;
     struct text_client a = { 0 };
     err_t e = ERR_OK;
 
-    if (place != NULL || !door_take(door, &a)) {
-        e = http_backend_open(door, place, &a, d);
+    if (place != NULL || !backend_take(backend, &a)) {
+        e = http_backend_open(backend, place, &a, d);
     }
     if (!e) {
-        e = door_send(&a, part, parts, d);
+        e = backend_send(&a, part, parts, d);
     }
     if (!e) {
-        e = door_receive(&a, ret, d);
+        e = backend_receive(&a, ret, d);
     }
     if (!e && place == NULL) {
-        door_give(door, &a);
+        backend_give(backend, &a);
     } else {
         text_client_close(&a);
     }

@@ -18,21 +18,21 @@ struct peer_text;
 struct internal_client;
 
 struct http_backend {
-    struct internal_client *inlet; /* not owned */
-    const struct peer_text *errand; /* not owned */
-    pthread_mutex_t lock;          /* protects the fields below; never held while blocking */
+    struct internal_client *internal; /* not owned */
+    const struct peer_text *peer_text; /* not owned */
+    pthread_mutex_t lock;             /* protects the fields below; never held while blocking */
     unsigned count;
     struct text_client idle[HTTP_BACKEND_IDLE];
 };
 
-void http_backend_init(struct http_backend *door, struct internal_client *inlet,
-                       const struct peer_text *errand);
-void http_backend_fini(struct http_backend *door);
+void http_backend_init(struct http_backend *backend, struct internal_client *internal,
+                       const struct peer_text *peer_text);
+void http_backend_fini(struct http_backend *backend);
 
 /* Connects to the cluster port at place, or to this node if that is NULL.  Stores place.  The
  * caller closes *ret. */
-MUST_CHECK err_t http_backend_open(struct http_backend *door, const char *place,
+MUST_CHECK err_t http_backend_open(struct http_backend *backend, const char *place,
                                    struct text_client *ret, struct err_detail *d);
-/* See struct admin_door; arg is the struct http_backend. */
+/* See struct admin_backend; arg is the struct http_backend. */
 err_t http_backend_ask(void *arg, const char *place, const struct slice *part, size_t parts,
                        struct buf *ret, struct err_detail *d);

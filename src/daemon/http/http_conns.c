@@ -12,7 +12,7 @@ http_conns_init(struct http_conns *c)
 
 /* Returns the slot of conn, or a free slot for NULL; HTTP_CONNECTIONS_MAX if there is none. */
 static unsigned
-crowd_find(const struct http_conns *c, const void *conn)
+conns_find(const struct http_conns *c, const void *conn)
 {
     unsigned i = 0;
 
@@ -29,16 +29,16 @@ http_conns_enter(struct http_conns *c, const void *conn, int fd, const struct co
     unsigned i;
 
     (void)pthread_mutex_lock(&c->lock);
-    i = crowd_find(c, NULL);
+    i = conns_find(c, NULL);
     if (i == HTTP_CONNECTIONS_MAX) {
-        i = conn_evict_choose(c->seat, HTTP_CONNECTIONS_MAX);
+        i = conn_evict_choose(c->slots, HTTP_CONNECTIONS_MAX);
         (void)shutdown(i < HTTP_CONNECTIONS_MAX ? c->guest[i].fd : fd, SHUT_RDWR);
         atomic_fetch_add_explicit(&c->sent_away, 1, memory_order_relaxed);
     }
     if (i < HTTP_CONNECTIONS_MAX) {
         c->guest[i] = (struct http_guest){ .conn = conn, .fd = fd };
-        c->seat[i].since = now;
-        memcpy(c->seat[i].ip, from->u.ip, sizeof c->seat[i].ip);
+        c->slots[i].since = now;
+        memcpy(c->slots[i].ip, from->u.ip, sizeof c->slots[i].ip);
     }
     (void)pthread_mutex_unlock(&c->lock);
 }
@@ -49,9 +49,9 @@ http_conns_note(struct http_conns *c, const void *conn, usec_t now)
     unsigned i;
 
     (void)pthread_mutex_lock(&c->lock);
-    i = crowd_find(c, conn);
+    i = conns_find(c, conn);
     if (i < HTTP_CONNECTIONS_MAX) {
-        c->seat[i].since = now;
+        c->slots[i].since = now;
     }
     (void)pthread_mutex_unlock(&c->lock);
 }
@@ -62,7 +62,7 @@ http_conns_leave(struct http_conns *c, const void *conn)
     unsigned i;
 
     (void)pthread_mutex_lock(&c->lock);
-    i = crowd_find(c, conn);
+    i = conns_find(c, conn);
     if (i < HTTP_CONNECTIONS_MAX) {
         c->guest[i].conn = NULL;
     }

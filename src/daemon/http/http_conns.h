@@ -23,7 +23,7 @@ struct http_conns {
         int                fd;
     } guest[HTTP_CONNECTIONS_MAX];
     /* since: time of the last request or response */
-    struct conn_evict_slot seat[HTTP_CONNECTIONS_MAX];
+    struct conn_evict_slot slots[HTTP_CONNECTIONS_MAX];
     _Atomic int64_t        sent_away; /* total closed at the limit */
 };
 

@@ -61,7 +61,7 @@ port_on_accepted(void *arg, struct listener *l, int fd, const struct sockaddr_st
     struct sockaddr_storage from = *peer;
     struct tls_context *context =
         p->tls != LISTEN_ADDR_TLS_OFF ? client_certs_context(p->certs, p->tls) : NULL;
-    int64_t sent_away = atomic_load_explicit(&p->crowd.sent_away, memory_order_relaxed);
+    int64_t sent_away = atomic_load_explicit(&p->conns.sent_away, memory_order_relaxed);
     socklen_t len =
         peer->ss_family == AF_INET6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in);
 
@@ -110,11 +110,11 @@ http_listener_on_connection(void *arg, struct MHD_Connection *connection, void *
     (void)context;
     if (what == MHD_CONNECTION_NOTIFY_STARTED) {
         http_conns_enter(
-            &p->crowd, connection,
+            &p->conns, connection,
             MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd,
             &from, clock_now());
     } else {
-        http_conns_leave(&p->crowd, connection);
+        http_conns_leave(&p->conns, connection);
     }
 }
 
@@ -144,7 +144,7 @@ http_listener_open(struct http_listener *p, struct node *n, struct client_certs 
     *p = (struct http_listener){ .node = n,
                                  .certs = certs,
                                  .tls = (enum listen_addr_tls)place->tls };
-    http_conns_init(&p->crowd);
+    http_conns_init(&p->conns);
     http_tls_proxy_init(&p->relays);
     snprintf(spec.host, sizeof spec.host, "%s", place->host);
     e = listen_addr_resolve(&spec, spec.port, AF_UNSPEC, &found, d);

@@ -29,7 +29,7 @@ struct http_listener {
     unsigned             count;
     struct listener      listener[HTTP_LISTENERS_MAX];
     struct ev_timer      retry; /* after a shortage of descriptors */
-    struct http_conns    crowd;
+    struct http_conns    conns;
     struct http_relays   relays;
 };
 

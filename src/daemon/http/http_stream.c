@@ -24,7 +24,7 @@ struct watched {
 };
 
 struct http_stream {
-    struct http_backend *door; /* not owned */
+    struct http_backend *backend; /* not owned */
     struct admin_events events;
     struct buf places; /* of the other nodes, see admin_events_places() */
     struct buf out;
@@ -85,7 +85,7 @@ watch_begin(struct http_stream *s, struct watched *w, const char *place, struct 
     err_t e;
 
     snprintf(w->place, sizeof w->place, "%s", place);
-    e = http_backend_open(s->door, place[0] == '\0' ? NULL : w->place, &w->ask, d);
+    e = http_backend_open(s->backend, place[0] == '\0' ? NULL : w->place, &w->ask, d);
     if (!e) {
         e = text_client_send(&w->ask, slice_of(command, strlen(command)), d);
     }
@@ -177,7 +177,7 @@ watch_others(struct http_stream *s)
 
 err_t
 http_stream_open(const struct admin *a, const struct admin_response *response,
-                 struct http_backend *door, int client, int stop, struct http_stream **ret,
+                 struct http_backend *backend, int client, int stop, struct http_stream **ret,
                  struct err_detail *d)
 {
     struct http_stream *s = calloc(1, sizeof *s);
@@ -186,7 +186,7 @@ http_stream_open(const struct admin *a, const struct admin_response *response,
     if (s == NULL) {
         return err_set(d, ERR_NOMEM, "out of memory");
     }
-    s->door = door;
+    s->backend = backend;
     s->client = client;
     s->stop = stop;
     admin_events_init(&s->events, a, response);

@@ -14,7 +14,7 @@ struct http_stream;
 /* Starts the watchers that response asks for.  The stream ends when the socket client closes or
  * stop becomes readable, at shutdown.  The caller owns the result. */
 MUST_CHECK err_t http_stream_open(const struct admin *a, const struct admin_response *response,
-                                  struct http_backend *door, int client, int stop,
+                                  struct http_backend *backend, int client, int stop,
                                   struct http_stream **ret, struct err_detail *d);
 /* Blocks until there is output and copies up to max bytes.  Returns 0 at the end of the stream. */
 size_t http_stream_read(struct http_stream *s, char *out, size_t max);

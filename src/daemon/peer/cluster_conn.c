@@ -101,7 +101,7 @@ cluster_conn_on_deadline(struct ev_loop *ev, struct ev_timer *w, int events)
     (void)ev;
     (void)events;
     cluster_conn_end(
-        k, k->step == CLUSTER_CONN_GREETING ? CLUSTER_CONNS_STRANGER : CLUSTER_CONNS_FAILED,
+        k, k->step == CLUSTER_CONN_GREETING ? CLUSTER_CONNS_FOREIGN : CLUSTER_CONNS_FAILED,
         ETIMEDOUT);
 }
 
@@ -234,7 +234,7 @@ cluster_conn_answer(struct cluster_conn *k)
 
     if (!peer_read_hello(k->in.ptr, &k->hello)) {
         t->ops->odd(t->arg, &k->addr, NULL, PEER_WELCOME, odd_words[PEER_WELCOME]);
-        cluster_conn_end(k, CLUSTER_CONNS_STRANGER, 0);
+        cluster_conn_end(k, CLUSTER_CONNS_FOREIGN, 0);
         return false;
     }
     k->purpose = k->hello.purpose;
@@ -263,7 +263,7 @@ cluster_conn_answered(struct cluster_conn *k)
     struct cluster_conns *t = k->all;
 
     if (!peer_read_hello(k->in.ptr, &k->hello)) {
-        cluster_conn_end(k, CLUSTER_CONNS_STRANGER, 0);
+        cluster_conn_end(k, CLUSTER_CONNS_FOREIGN, 0);
         return false;
     }
     if (k->hello.verdict == PEER_WELCOME &&
@@ -275,7 +275,7 @@ cluster_conn_answered(struct cluster_conn *k)
         cluster_conn_end(k, CLUSTER_CONNS_REFUSED, 0);
     } else if (hello_judge(&t->self, &k->hello) != PEER_WELCOME ||
                (k->id != 0 && k->hello.from != k->id)) {
-        cluster_conn_end(k, CLUSTER_CONNS_STRANGER, 0);
+        cluster_conn_end(k, CLUSTER_CONNS_FOREIGN, 0);
     } else if (k->purpose == PEER_PROBE) {
         cluster_conn_end(k, CLUSTER_CONNS_DONE, 0);
     } else if (!cluster_conn_add_state(k)) {
@@ -297,7 +297,7 @@ cluster_conn_receive(struct cluster_conn *k)
 
     if (!cluster_conn_state(k, &state)) {
         t->ops->odd(t->arg, &k->addr, NULL, PEER_WELCOME, odd_words[PEER_WELCOME]);
-        cluster_conn_end(k, CLUSTER_CONNS_STRANGER, 0);
+        cluster_conn_end(k, CLUSTER_CONNS_FOREIGN, 0);
         return false;
     }
     if (state.len == 0) {

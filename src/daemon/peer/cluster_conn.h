@@ -23,7 +23,7 @@ struct cluster_conn {
     struct cluster_conn   *next, *prev;
     struct channel         channel;
     /* The channel's descriptor; valid during CLUSTER_CONN_SHAKING. */
-    int                    shakes_fd;
+    int                    handshakes_fd;
     bool                   leaves; /* evicted; counts in all->leaving until freed */
     uint32_t               events; /* registered with epoll */
     struct ev_timer        deadline;

@@ -22,7 +22,7 @@
 
 /* Waits for these events; false: the kernel has no memory for it. */
 static bool
-talk_watch(struct cluster_conn *k, uint32_t events)
+tcp_watch(struct cluster_conn *k, uint32_t events)
 {
     struct epoll_event e = { .events = events, .data.ptr = k };
     int op = k->events == 0 ? EPOLL_CTL_ADD : EPOLL_CTL_MOD;
@@ -36,7 +36,7 @@ talk_watch(struct cluster_conn *k, uint32_t events)
 
 /* Reads once.  *ret_more is true if more may be available. */
 static bool
-talk_read(struct cluster_conn *k, bool *ret_more)
+tcp_read(struct cluster_conn *k, bool *ret_more)
 {
     size_t room = cluster_conn_room(k);
     ssize_t n;
@@ -62,7 +62,7 @@ talk_read(struct cluster_conn *k, bool *ret_more)
 }
 
 static bool
-talk_write(struct cluster_conn *k)
+tcp_write(struct cluster_conn *k)
 {
     int gone;
 
@@ -93,18 +93,18 @@ talk_write(struct cluster_conn *k)
 /* Hands the channel to the TLS thread; continues in cluster_conns_on_shaken().  Always returns
  * false. */
 static bool
-talk_shake(struct cluster_conn *k)
+tcp_handshake(struct cluster_conn *k)
 {
     struct cluster_conns *t = k->all;
     struct channel c = cluster_conn_release(k);
 
     c.tls = k->calls ? peer_auth_call(t->trust, c.fd) : peer_auth_answer(t->trust, c.fd);
     k->step = CLUSTER_CONN_SHAKING;
-    k->shakes_fd = c.fd;
+    k->handshakes_fd = c.fd;
     if (c.tls == NULL) {
         channel_close(&c);
         cluster_conn_end(k, CLUSTER_CONNS_FAILED, ENOMEM);
-    } else if (!tls_handshakes_begin(t->shakes, &c, t->patience, k)) {
+    } else if (!tls_handshakes_begin(t->handshakes, &c, t->patience, k)) {
         cluster_conn_end(k, CLUSTER_CONNS_FAILED, ENOMEM);
     }
     return false;
@@ -124,7 +124,7 @@ tls_turn_away(int fd)
 
 /* Distinguishes TLS from a plaintext hello by the first byte. */
 static bool
-talk_open(struct cluster_conn *k)
+tcp_open(struct cluster_conn *k)
 {
     struct cluster_conns *t = k->all;
     unsigned char first;
@@ -142,17 +142,17 @@ talk_open(struct cluster_conn *k)
         return true;
     }
     if (t->trust != NULL) {
-        return talk_shake(k);
+        return tcp_handshake(k);
     }
     t->ops->odd(t->arg, &k->addr, NULL, PEER_WELCOME,
                 "requires encryption, but this node has no cluster_keys");
     tls_turn_away(k->channel.fd);
-    cluster_conn_end(k, CLUSTER_CONNS_STRANGER, 0);
+    cluster_conn_end(k, CLUSTER_CONNS_FOREIGN, 0);
     return false;
 }
 
 static bool
-talk_connected(struct cluster_conn *k)
+tcp_connected(struct cluster_conn *k)
 {
     int error = 0;
     socklen_t len = sizeof error;
@@ -165,25 +165,25 @@ talk_connected(struct cluster_conn *k)
         return false;
     }
     if (!peer_auth_sends_plain(k->all->trust)) {
-        return talk_shake(k);
+        return tcp_handshake(k);
     }
     k->step = CLUSTER_CONN_GREETING;
     return true;
 }
 
 static void
-talk_turn(struct cluster_conn *k)
+tcp_turn(struct cluster_conn *k)
 {
     bool more = true;
     uint32_t events;
 
-    if ((k->step == CLUSTER_CONN_CONNECTING && !talk_connected(k)) ||
-        (k->step == CLUSTER_CONN_OPENING && !talk_open(k))) {
+    if ((k->step == CLUSTER_CONN_CONNECTING && !tcp_connected(k)) ||
+        (k->step == CLUSTER_CONN_OPENING && !tcp_open(k))) {
         return;
     }
     for (int i = 0; i < READS_MAX && more; i++) {
         more = false;
-        if (!talk_write(k) || (k->out.len == 0 && !talk_read(k, &more))) {
+        if (!tcp_write(k) || (k->out.len == 0 && !tcp_read(k, &more))) {
             return;
         }
     }
@@ -191,7 +191,7 @@ talk_turn(struct cluster_conn *k)
     if (channel_has_more(&k->channel)) {
         events |= EPOLLOUT; /* forces an event: epoll cannot see input buffered by TLS */
     }
-    if (!talk_watch(k, events)) {
+    if (!tcp_watch(k, events)) {
         cluster_conn_end(k, CLUSTER_CONNS_FAILED, errno);
     }
 }
@@ -216,7 +216,7 @@ cluster_conns_on_shaken(void *arg, void *conn, const struct channel *channel, in
         peer_auth_add_proof(t->trust, k->channel.tls, k->out.ptr);
     }
     cluster_conn_allow(k, t->patience);
-    talk_turn(k); /* the handshake may have buffered input */
+    tcp_turn(k); /* the handshake may have buffered input */
 }
 
 /* Fetches one event at a time, because handling it may free another connection. */
@@ -229,7 +229,7 @@ cluster_conns_on_ready(struct ev_loop *ev, struct ev_io *w, int events)
     (void)ev;
     (void)events;
     for (int i = 0; i < EVENTS_MAX && t->epoll >= 0 && epoll_wait(t->epoll, &e, 1, 0) == 1; i++) {
-        talk_turn(e.data.ptr);
+        tcp_turn(e.data.ptr);
     }
 }
 
@@ -237,7 +237,7 @@ cluster_conns_on_ready(struct ev_loop *ev, struct ev_io *w, int events)
 
 /* Returns NULL if out of memory.  Always takes ownership of fd. */
 static struct cluster_conn *
-talk_new(struct cluster_conns *t, int fd, const struct cluster_addr *addr, bool calls)
+tcp_new(struct cluster_conns *t, int fd, const struct cluster_addr *addr, bool calls)
 {
     struct cluster_conn *k = calloc(1, sizeof *k);
 
@@ -259,7 +259,7 @@ talk_new(struct cluster_conns *t, int fd, const struct cluster_addr *addr, bool 
         t->in++;
     }
     k->channel = channel_of(fd);
-    if (!talk_watch(k, calls ? EPOLLOUT : EPOLLIN)) {
+    if (!tcp_watch(k, calls ? EPOLLOUT : EPOLLIN)) {
         cluster_conn_free(k);
         return NULL;
     }
@@ -280,7 +280,7 @@ cluster_conns_open(struct cluster_conns *t, struct loop *loop, struct peer_auth 
     t->ready.data = t;
     ev_io_start(loop->ev, &t->ready);
     return trust != NULL ? tls_handshakes_start(loop, 3 * CLUSTER_CONNS_MAX,
-                                                cluster_conns_on_shaken, t, &t->shakes)
+                                                cluster_conns_on_shaken, t, &t->handshakes)
                          : ERR_OK;
 }
 
@@ -298,22 +298,22 @@ static void
 cluster_conns_make_room(struct cluster_conns *t)
 {
     struct cluster_conn *conn[CLUSTER_CONNS_MAX + 1] = { NULL }, *found;
-    struct conn_evict_slot seat[CLUSTER_CONNS_MAX];
+    struct conn_evict_slot slots[CLUSTER_CONNS_MAX];
     unsigned n = 0;
 
     for (struct cluster_conn *k = t->first; k != NULL; k = k->next) {
         if (is_unidentified(k)) {
             assert(n < CLUSTER_CONNS_MAX);
-            seat[n].since = CLUSTER_CONNS_MAX - n; /* the newest is the first */
-            memcpy(seat[n].ip, k->addr.ip, sizeof seat[n].ip);
+            slots[n].since = CLUSTER_CONNS_MAX - n; /* the newest is the first */
+            memcpy(slots[n].ip, k->addr.ip, sizeof slots[n].ip);
             conn[n++] = k;
         }
     }
-    found = conn[conn_evict_choose(seat, n)];
+    found = conn[conn_evict_choose(slots, n)];
     if (found != NULL && found->step != CLUSTER_CONN_SHAKING) {
         cluster_conn_free(found);
     } else if (found != NULL && t->leaving < CLUSTER_CONNS_MAX) {
-        (void)shutdown(found->shakes_fd, SHUT_RDWR);
+        (void)shutdown(found->handshakes_fd, SHUT_RDWR);
         found->leaves = true;
         t->leaving++;
         t->in--;
@@ -333,7 +333,7 @@ cluster_conns_accept(struct cluster_conns *t, int fd, const struct cluster_addr 
         (void)close(fd);
         return;
     }
-    k = talk_new(t, fd, from, false);
+    k = tcp_new(t, fd, from, false);
     if (k != NULL) {
         k->step = CLUSTER_CONN_OPENING;
     }
@@ -380,7 +380,7 @@ cluster_conns_call(struct cluster_conns *t, enum peer_purpose purpose,
         return;
     }
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    k = talk_new(t, fd, to, true);
+    k = tcp_new(t, fd, to, true);
     if (k != NULL) {
         k->purpose = purpose;
         k->id = id;
@@ -394,8 +394,8 @@ cluster_conns_call(struct cluster_conns *t, enum peer_purpose purpose,
 void
 cluster_conns_close(struct cluster_conns *t)
 {
-    tls_handshakes_stop(t->shakes);
-    t->shakes = NULL;
+    tls_handshakes_stop(t->handshakes);
+    t->handshakes = NULL;
     while (t->first != NULL) {
         cluster_conn_free(t->first);
     }

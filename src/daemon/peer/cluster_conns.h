@@ -42,7 +42,7 @@ enum cluster_conns_end {
     CLUSTER_CONNS_FAILED,
     CLUSTER_CONNS_REFUSED,  /* hello.verdict says why */
     /* the peer is not a node, is silent, or is not the expected node */
-    CLUSTER_CONNS_STRANGER,
+    CLUSTER_CONNS_FOREIGN,
     CLUSTER_CONNS_UNTRUSTED, /* TLS failed; see why */
 };
 struct cluster_conns_result {
@@ -78,8 +78,8 @@ struct cluster_conns_ops {
 /* A zeroed one is not open. */
 struct cluster_conns {
     struct loop                    *loop; /* not owned */
-    struct peer_auth               *trust;  /* not owned; NULL: nothing is encrypted */
-    struct tls_handshakes          *shakes; /* NULL if trust is */
+    struct peer_auth               *trust;      /* not owned; NULL: nothing is encrypted */
+    struct tls_handshakes          *handshakes; /* NULL if trust is */
     const struct cluster_conns_ops *ops;  /* not owned */
     void                           *arg;  /* not owned */
     struct peer_hello               self; /* the local hello */

@@ -36,7 +36,7 @@ fault_is_ours(enum link_error fault)
     case PEER_FAULT_LABEL:
     case PEER_FAULT_VERSION:
     case PEER_FAULT_SELF:
-    case PEER_FAULT_STRANGER:
+    case PEER_FAULT_WRONG_NODE:
     case PEER_FAULT_MALFORMED:
     case PEER_FAULT_UNTRUSTED:
     case PEER_FAULT_PLAIN:
@@ -349,7 +349,7 @@ links_walk(struct link_io *all, struct peers *p, usec_t now)
         next = peers_next(p, link); /* link may be freed below */
         if (link_is_over(link)) {
             if (w != NULL) {
-                w->fault = view_find(all->config.worker->view, w->node) == VIEW_NOBODY
+                w->fault = view_find(all->config.worker->view, w->node) == VIEW_NO_NODE
                                ? PEER_FAULT_NONE
                                : PEER_FAULT_TIMEOUT;
                 wire_abort(w);

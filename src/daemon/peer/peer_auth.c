@@ -39,13 +39,13 @@ contexts_free(struct contexts *c)
 
 /* Runs both sides of a handshake.  Returns the side that failed, or NULL. */
 static struct tls *
-shake_hands(struct tls *caller, struct tls *called)
+run_handshake(struct tls *caller, struct tls *called)
 {
     while (!tls_is_up(caller) || !tls_is_up(called)) {
-        if (tls_shake(called) != 1 && errno != EAGAIN) {
+        if (tls_handshake(called) != 1 && errno != EAGAIN) {
             return called;
         }
-        if (tls_shake(caller) != 1 && errno != EAGAIN) {
+        if (tls_handshake(caller) != 1 && errno != EAGAIN) {
             return caller;
         }
     }
@@ -70,7 +70,7 @@ contexts_try(const struct contexts *c, struct err_detail *d)
     if (caller == NULL || called == NULL) {
         e = err_set(d, ERR_NOMEM, "out of memory for TLS");
     } else {
-        angry = shake_hands(caller, called);
+        angry = run_handshake(caller, called);
         if (angry != NULL) {
             e = err_set(d, ERR_INVALID, "peer_cert: other nodes would refuse it: %s",
                         tls_error(angry, why));

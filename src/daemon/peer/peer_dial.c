@@ -103,7 +103,7 @@ answer_judge(const struct peer_dial *c, const struct peer_hello *answer)
     if (answer->from == c->said.from) {
         return PEER_FAULT_SELF;
     }
-    return c->callee != 0 && answer->from != c->callee ? PEER_FAULT_STRANGER : PEER_FAULT_NONE;
+    return c->callee != 0 && answer->from != c->callee ? PEER_FAULT_WRONG_NODE : PEER_FAULT_NONE;
 }
 
 static void
@@ -131,7 +131,7 @@ static bool
 call_greet(struct peer_dial *c)
 {
     struct iovec hello = { c->hello, PEER_HELLO };
-    int up = c->channel.tls == NULL ? 1 : tls_shake(c->channel.tls);
+    int up = c->channel.tls == NULL ? 1 : tls_handshake(c->channel.tls);
     ssize_t n;
 
     if (up != 1) {

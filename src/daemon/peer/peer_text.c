@@ -52,7 +52,7 @@ peer_text_greet(const struct peer_text *e, struct channel *c, const char *place,
     h.verdict = PEER_WELCOME;
     h.worker = (uint16_t)c->fd; /* arbitrary; spreads connections over the workers */
     peer_write_hello(&h, hello);
-    if (c->tls != NULL && tls_shake(c->tls) != 1) {
+    if (c->tls != NULL && tls_handshake(c->tls) != 1) {
         return peer_text_fail(e, c, place, d);
     }
     peer_auth_add_proof(e->trust, c->tls, hello);

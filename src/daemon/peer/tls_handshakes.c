@@ -14,9 +14,9 @@
 #define READY_MAX 16 /* sockets per loop iteration */
 
 /* One handshake.  It travels to the thread and back. */
-struct shake {
+struct handshake {
     struct tls_handshakes *all;
-    struct shake          *next, *prev; /* handshakes in progress */
+    struct handshake      *next, *prev; /* handshakes in progress */
     struct channel         channel;
     struct ev_timer        deadline;
     usec_t                 patience;
@@ -25,23 +25,23 @@ struct shake {
 };
 
 struct tls_handshakes {
-    struct loop    loop; /* the thread's */
-    struct mailbox begun, over;
+    struct loop       loop; /* the thread's */
+    struct mailbox    begun, over;
     /* The sockets have an epoll set of their own.  libev removes a socket from its set lazily, when
      * the owner may have closed it already. */
-    int            epoll;
-    struct ev_io   ready;
-    struct shake  *first;
-    shakes_done    done;
-    void          *arg;
-    pthread_t      id;
-    bool           started;
+    int               epoll;
+    struct ev_io      ready;
+    struct handshake *first;
+    handshakes_done   done;
+    void             *arg;
+    pthread_t         id;
+    bool              started;
 };
 
 /* -- in the thread ----------------------------------------------------------------------------- */
 
 static bool
-shake_watch(struct shake *k, int operation, uint32_t events)
+handshake_watch(struct handshake *k, int operation, uint32_t events)
 {
     struct epoll_event event = { .events = events, .data.ptr = k };
 
@@ -49,11 +49,11 @@ shake_watch(struct shake *k, int operation, uint32_t events)
 }
 
 static void
-shake_unlink(struct shake *k)
+handshake_unlink(struct handshake *k)
 {
     struct tls_handshakes *s = k->all;
 
-    (void)shake_watch(k, EPOLL_CTL_DEL, 0);
+    (void)handshake_watch(k, EPOLL_CTL_DEL, 0);
     ev_timer_stop(s->loop.ev, &k->deadline);
     if (k->next != NULL) {
         k->next->prev = k->prev;
@@ -66,11 +66,11 @@ shake_unlink(struct shake *k)
 }
 
 static void
-shake_end(struct shake *k, int error)
+handshake_end(struct handshake *k, int error)
 {
     bool sent;
 
-    shake_unlink(k);
+    handshake_unlink(k);
     k->error = error;
     sent = mailbox_put(&k->all->over, k);
     assert(sent); /* the mailbox can hold all admitted handshakes */
@@ -78,19 +78,19 @@ shake_end(struct shake *k, int error)
 
 /* Goes on as far as the socket allows. */
 static void
-shake_step(struct shake *k)
+handshake_step(struct handshake *k)
 {
-    int result = tls_shake(k->channel.tls), error = errno;
+    int result = tls_handshake(k->channel.tls), error = errno;
     int flushed = result == 0 ? 1 : channel_flush(&k->channel);
 
     if (result == 0 || (result < 0 && error != EAGAIN)) {
-        shake_end(k, result == 0 ? ECONNRESET : error);
+        handshake_end(k, result == 0 ? ECONNRESET : error);
     } else if (flushed < 0) {
-        shake_end(k, errno);
+        handshake_end(k, errno);
     } else if (result == 1 && flushed == 1) {
-        shake_end(k, 0);
-    } else if (!shake_watch(k, EPOLL_CTL_MOD, flushed == 1 ? EPOLLIN : EPOLLOUT)) {
-        shake_end(k, errno);
+        handshake_end(k, 0);
+    } else if (!handshake_watch(k, EPOLL_CTL_MOD, flushed == 1 ? EPOLLIN : EPOLLOUT)) {
+        handshake_end(k, errno);
     }
 }
 
@@ -103,38 +103,39 @@ tls_handshakes_on_ready(struct ev_loop *ev, struct ev_io *w, int events)
     (void)ev;
     (void)events;
     for (int i = 0; i < count; i++) {
-        shake_step(ready[i].data.ptr);
+        handshake_step(ready[i].data.ptr);
     }
 }
 
 static void
-shake_on_deadline(struct ev_loop *ev, struct ev_timer *w, int events)
+handshake_on_deadline(struct ev_loop *ev, struct ev_timer *w, int events)
 {
     (void)ev;
     (void)events;
-    shake_end(w->data, ETIMEDOUT);
+    handshake_end(w->data, ETIMEDOUT);
 }
 
 static void
 tls_handshakes_on_begun(void *arg, void *message)
 {
     struct tls_handshakes *s = arg;
-    struct shake *k = message;
+    struct handshake *k = message;
 
     k->next = s->first;
     if (k->next != NULL) {
         k->next->prev = k;
     }
     s->first = k;
-    ev_timer_init(&k->deadline, shake_on_deadline, (double)k->patience / (double)USEC_PER_SEC, 0.);
+    ev_timer_init(&k->deadline, handshake_on_deadline, (double)k->patience / (double)USEC_PER_SEC,
+                  0.);
     k->deadline.data = k;
     if (k->patience > 0) {
         ev_timer_start(s->loop.ev, &k->deadline);
     }
-    if (shake_watch(k, EPOLL_CTL_ADD, EPOLLIN)) {
-        shake_step(k);
+    if (handshake_watch(k, EPOLL_CTL_ADD, EPOLLIN)) {
+        handshake_step(k);
     } else {
-        shake_end(k, errno);
+        handshake_end(k, errno);
     }
 }
 
@@ -156,7 +157,7 @@ tls_handshakes_main(void *arg)
 /* -- in the owner ------------------------------------------------------------------------------ */
 
 static void
-shake_free(struct shake *k)
+handshake_free(struct handshake *k)
 {
     channel_close(&k->channel);
     free(k);
@@ -166,14 +167,14 @@ static void
 tls_handshakes_on_over(void *arg, void *message)
 {
     struct tls_handshakes *s = arg;
-    struct shake k = *(struct shake *)message;
+    struct handshake k = *(struct handshake *)message;
 
     free(message);
     s->done(s->arg, k.conn, &k.channel, k.error);
 }
 
 err_t
-tls_handshakes_start(struct loop *loop, unsigned max, shakes_done done, void *arg,
+tls_handshakes_start(struct loop *loop, unsigned max, handshakes_done done, void *arg,
                      struct tls_handshakes **ret)
 {
     struct tls_handshakes *s = aligned_alloc(_Alignof(struct tls_handshakes), sizeof *s);
@@ -205,17 +206,17 @@ tls_handshakes_start(struct loop *loop, unsigned max, shakes_done done, void *ar
 bool
 tls_handshakes_begin(struct tls_handshakes *s, struct channel *channel, usec_t patience, void *conn)
 {
-    struct shake *k = calloc(1, sizeof *k);
+    struct handshake *k = calloc(1, sizeof *k);
 
     assert(channel->tls != NULL);
     if (k == NULL) {
         channel_close(channel);
         return false;
     }
-    *k = (struct shake){ .all = s, .channel = *channel, .patience = patience, .conn = conn };
+    *k = (struct handshake){ .all = s, .channel = *channel, .patience = patience, .conn = conn };
     *channel = channel_of(-1);
     if (!mailbox_put(&s->begun, k)) {
-        shake_free(k);
+        handshake_free(k);
         return false;
     }
     return true;
@@ -225,10 +226,10 @@ tls_handshakes_begin(struct tls_handshakes *s, struct channel *channel, usec_t p
 static void
 mailbox_empty(struct mailbox *m)
 {
-    struct shake *k;
+    struct handshake *k;
 
     while (m->ring != NULL && (k = mailbox_take(m)) != NULL) {
-        shake_free(k);
+        handshake_free(k);
     }
     mailbox_fini(m);
 }
@@ -244,10 +245,10 @@ tls_handshakes_stop(struct tls_handshakes *s)
         (void)pthread_join(s->id, NULL);
     }
     while (s->first != NULL) {
-        struct shake *k = s->first;
+        struct handshake *k = s->first;
 
-        shake_unlink(k);
-        shake_free(k);
+        handshake_unlink(k);
+        handshake_free(k);
     }
     mailbox_empty(&s->begun);
     mailbox_empty(&s->over);

@@ -16,12 +16,12 @@ struct tls_handshakes;
  * Completion callback; always returns the channel to the owner.  error is 0 on success, and data
  * may already be buffered.  Otherwise it is an errno such as ETIMEDOUT; for EPROTO see tls_error().
  */
-typedef void (*shakes_done)(void *arg, void *conn, const struct channel *channel, int error);
+typedef void (*handshakes_done)(void *arg, void *conn, const struct channel *channel, int error);
 
 /* Allows max concurrent handshakes.  Stores the owner's loop and arg.  The caller owns the
  * result. */
-MUST_CHECK err_t tls_handshakes_start(struct loop *loop, unsigned max, shakes_done done, void *arg,
-                                      struct tls_handshakes **ret);
+MUST_CHECK err_t tls_handshakes_start(struct loop *loop, unsigned max, handshakes_done done,
+                                      void *arg, struct tls_handshakes **ret);
 /* Takes a channel under TLS and begins its handshake; patience 0 means no timeout.  Returns false
  * if out of memory; the channel is closed then. */
 MUST_CHECK bool tls_handshakes_begin(struct tls_handshakes *s, struct channel *channel,

@@ -22,7 +22,7 @@ struct persist {
     struct recovery         *recovery;
     struct recovery_scan_sum sum; /* summary of the recovered data */
     struct ring_file        *facts;
-    struct buf               last_facts; /* of the last run */
+    struct buf               last_ring; /* of the last run */
     struct wal_thread       *writer;
     struct snapshot_thread  *snapshots;
 };
@@ -31,7 +31,7 @@ static void
 persist_free(struct persist *p)
 {
     ring_file_free(p->facts);
-    buf_free(&p->last_facts);
+    buf_free(&p->last_ring);
     vfs_close(p->vfs);
     free(p);
 }
@@ -75,7 +75,7 @@ persist_open(const struct persist_config *config, struct persist **ret, struct e
         e = persist_quarantine_open(p->vfs, s, config->id, config->name, &p->dir, d);
     }
     if (!e) {
-        e = datadir_read_facts(&p->dir, &p->last_facts, d);
+        e = datadir_read_ring(&p->dir, &p->last_ring, d);
         p->facts = ring_file_new(&p->dir);
     }
     if (!e && p->facts == NULL) {
@@ -172,17 +172,17 @@ persist_last_version(const struct persist *p)
 bool
 persist_wants_stop(const struct persist *p)
 {
-    return p->writer != NULL && wal_writer_wants_stop(wal_thread_scribe(p->writer));
+    return p->writer != NULL && wal_writer_wants_stop(wal_thread_writer(p->writer));
 }
 
 struct slice
-persist_last_facts(const struct persist *p)
+persist_last_ring(const struct persist *p)
 {
-    return slice_of(p->last_facts.ptr, p->last_facts.len);
+    return slice_of(p->last_ring.ptr, p->last_ring.len);
 }
 
 void
-persist_learn_facts(struct persist *p, struct slice facts)
+persist_set_ring(struct persist *p, struct slice facts)
 {
     if (p != NULL) {
         ring_file_set(p->facts, facts);

@@ -45,8 +45,8 @@ uint64_t persist_last_version(const struct persist *p);
 bool persist_wants_stop(const struct persist *p);
 /* Get the ring entries of the last run, and set the current ones (ring_file.h).  The setter
  * allows NULL for p. */
-struct slice persist_last_facts(const struct persist *p);
-void persist_learn_facts(struct persist *p, struct slice facts);
+struct slice persist_last_ring(const struct persist *p);
+void persist_set_ring(struct persist *p, struct slice facts);
 /* Wakes the log writer for an urgent change.  Any thread.  NULL is allowed. */
 void persist_wake(struct persist *p);
 /* Call when the workers have stopped.  Stops waking them and syncs their changes, if the disk

@@ -36,7 +36,8 @@ struct snapshot_thread {
     struct store_ctx *ctx;
     uint64_t          covered; /* wal_writer_bytes() when the last snapshot began; may be
                                   "negative" to include the log found at startup */
-    uint64_t          doubts; /* snapshots_doubts() when the last complete one began */
+    /* snapshots_unverified() when the last complete one began */
+    uint64_t          unverified_total;
     uint64_t          begun;      /* wal_writer_bytes() when the current one began */
     uint64_t          last_bytes; /* size of the last one */
     usec_t            retry;      /* earliest next attempt */
@@ -53,14 +54,14 @@ struct snapshot_thread {
 static void
 snapshots_pace(struct snapshot_thread *all, const struct snapshot_scan *c, usec_t *started)
 {
-    struct wal_writer *scribe = wal_thread_scribe(all->config.writer);
+    struct wal_writer *wal_writer = wal_thread_writer(all->config.writer);
     double rate = (double)SETTINGS_LIVE(all->config.node->settings->disk.snapshot_rate);
     usec_t due = *started + (usec_t)((double)snapshot_bytes(c->out) / rate * USEC_PER_SEC);
     usec_t now = clock_now();
 
     while (now < due && !atomic_load_explicit(&all->thread.stop, memory_order_relaxed) &&
-           wal_writer_bytes(scribe) - all->begun <= snapshot_bytes(c->out) &&
-           wal_writer_is_complete(scribe)) {
+           wal_writer_bytes(wal_writer) - all->begun <= snapshot_bytes(c->out) &&
+           wal_writer_is_complete(wal_writer)) {
         usec_t rest = due - now < PACE_MAX ? due - now : PACE_MAX;
 
         (void)nanosleep(&(struct timespec){ .tv_nsec = (long)rest * 1000 }, NULL);
@@ -164,12 +165,12 @@ snapshots_failed(struct snapshot_thread *all, usec_t started, const struct err_d
 
 /* Changes when the last unverified record is gone: the disk may still have dropped ones. */
 static uint64_t
-snapshots_doubts(const struct snapshot_thread *all)
+snapshots_unverified(const struct snapshot_thread *all)
 {
     const struct store *s = all->config.node->store;
-    uint64_t doubts = store_unverified_total(s);
+    uint64_t unverified_total = store_unverified_total(s);
 
-    return store_unverified(s) == 0 ? doubts : all->doubts;
+    return store_unverified(s) == 0 ? unverified_total : all->unverified_total;
 }
 
 /* True if the wall clock has stepped since the last snapshot, so expiry times on disk are wrong. */
@@ -184,8 +185,8 @@ static void
 snapshots_renew(struct snapshot_thread *all, bool last)
 {
     struct metrics *m = &all->config.node->snapshots;
-    struct wal_writer *scribe = wal_thread_scribe(all->config.writer);
-    uint64_t lacks, number, doubts = snapshots_doubts(all);
+    struct wal_writer *wal_writer = wal_thread_writer(all->config.writer);
+    uint64_t lacks, number, unverified_total = snapshots_unverified(all);
     usec_t started = clock_now();
     usec_t step = store_wall(all->config.node->store, 0);
     struct err_detail d = { "" };
@@ -201,8 +202,8 @@ snapshots_renew(struct snapshot_thread *all, bool last)
         all->retry = clock_now() + USEC_PER_SEC;
         return; /* the writer logs the error */
     }
-    all->begun = wal_writer_bytes(scribe);
-    wal_writer_make_room(scribe, number - 1);
+    all->begun = wal_writer_bytes(wal_writer);
+    wal_writer_make_room(wal_writer, number - 1);
     metric_set(m, M_SNAPSHOT_RUNNING, 1);
     e = snapshots_take(all, number, last, &d);
     metric_set(m, M_SNAPSHOT_RUNNING, 0);
@@ -217,8 +218,8 @@ snapshots_renew(struct snapshot_thread *all, bool last)
     all->retry = 0;
     all->covered = all->begun;
     all->step = step;
-    wal_writer_gaps_closed(scribe, lacks);
-    all->doubts = doubts;
+    wal_writer_gaps_closed(wal_writer, lacks);
+    all->unverified_total = unverified_total;
     if (datadir_clean(all->config.dir, number, &d)) {
         log_line(LOG_LEVEL_WARNING, "disk: %s", d.text);
     }
@@ -244,7 +245,7 @@ snapshots_look_at_room(struct snapshot_thread *all, usec_t now)
 static uint64_t
 snapshots_log(const struct snapshot_thread *all)
 {
-    return wal_writer_bytes(wal_thread_scribe(all->config.writer)) - all->covered;
+    return wal_writer_bytes(wal_thread_writer(all->config.writer)) - all->covered;
 }
 
 /* Returns the log growth that triggers a snapshot. */
@@ -261,12 +262,12 @@ snapshots_due(const struct snapshot_thread *all)
 {
     usec_t now = clock_now();
 
-    if (!wal_writer_is_complete(wal_thread_scribe(all->config.writer))) {
+    if (!wal_writer_is_complete(wal_thread_writer(all->config.writer))) {
         return now >= all->retry || now >= all->retry_urgent;
     }
     return now >= all->retry &&
-           (snapshots_doubts(all) != all->doubts || snapshots_log(all) > snapshots_after(all) ||
-            snapshots_have_old_dates(all));
+           (snapshots_unverified(all) != all->unverified_total ||
+            snapshots_log(all) > snapshots_after(all) || snapshots_have_old_dates(all));
 }
 
 /* Limits log growth until the next snapshot starts, unless snapshots are failing. */
@@ -337,18 +338,18 @@ snapshot_thread_start(const struct snapshot_thread_config *config, struct snapsh
 void
 snapshot_thread_stop(struct snapshot_thread *all, bool last)
 {
-    struct wal_writer *scribe;
+    struct wal_writer *wal_writer;
 
     if (all == NULL) {
         return;
     }
-    scribe = wal_thread_scribe(all->config.writer);
+    wal_writer = wal_thread_writer(all->config.writer);
     thread_worker_stop(&all->thread);
-    if (last && (snapshots_log(all) > NOTHING_NEW || !wal_writer_is_complete(scribe) ||
-                 snapshots_doubts(all) != all->doubts)) {
+    if (last && (snapshots_log(all) > NOTHING_NEW || !wal_writer_is_complete(wal_writer) ||
+                 snapshots_unverified(all) != all->unverified_total)) {
         snapshots_renew(all, true);
     }
-    if (last && !wal_writer_is_complete(scribe)) {
+    if (last && !wal_writer_is_complete(wal_writer)) {
         log_line(LOG_LEVEL_ERROR, "disk: no complete snapshot and write-ahead log incomplete; "
                  "the cache will be empty after a restart");
     }

@@ -13,7 +13,7 @@
 
 /* Marks the directory as incomplete.  Logs the outcome if first is set. */
 static void
-scribe_mark(struct wal_writer *s, bool first)
+writer_mark(struct wal_writer *s, bool first)
 {
     struct err_detail d = { "" };
 
@@ -34,7 +34,7 @@ void
 wal_errors_mark_gap(struct wal_writer *s)
 {
     pthread_mutex_lock(&s->marking);
-    scribe_mark(s, s->covered == atomic_load_explicit(&s->lacks, memory_order_relaxed));
+    writer_mark(s, s->covered == atomic_load_explicit(&s->lacks, memory_order_relaxed));
     atomic_fetch_add_explicit(&s->lacks, 1, memory_order_release);
     pthread_mutex_unlock(&s->marking);
     s->loose = false;
@@ -69,7 +69,7 @@ wal_errors_skip(struct wal_writer *s)
     if (!lanes_wait(s)) {
         pthread_mutex_lock(&s->marking);
         if (s->mark == MARK_UNSURE) { /* writing the marker may have failed too */
-            scribe_mark(s, false);
+            writer_mark(s, false);
         }
         pthread_mutex_unlock(&s->marking);
         return;

@@ -15,16 +15,16 @@
 #define HOLD_STEP (10 * USEC_PER_MSEC) /* polling interval under backpressure */
 
 /* Request from another thread. */
-enum wish { WISH_NOTHING, WISH_CUT, WISH_SYNC };
+enum thread_req { THREAD_REQ_NONE, THREAD_REQ_ROTATE, THREAD_REQ_SYNC };
 
 struct wal_thread {
     struct wal_thread_config config;
-    struct wal_writer     *scribe;
+    struct wal_writer     *wal_writer;
     pthread_mutex_t        wishing; /* serializes requests */
     struct thread_worker thread; /* its lock protects the following */
     pthread_cond_t         granted;
     struct worker_threads *workers;
-    enum wish              wish;
+    enum thread_req        thread_req;
     bool                   worked; /* the requested round succeeded */
     uint64_t               segment, lacks; /* after it */
     _Atomic bool           sleeps;
@@ -48,7 +48,7 @@ any_buffer_is_urgent(const struct wal_thread *w)
 static void
 writer_sleep(struct wal_thread *w)
 {
-    usec_t pause = wal_writer_idle_time(w->scribe, clock_now());
+    usec_t pause = wal_writer_idle_time(w->wal_writer, clock_now());
 
     atomic_store_explicit(&w->sleeps, true, memory_order_relaxed);
     /* Orders the store to sleeps before the buffer check; pairs with wal_thread_wake(). */
@@ -64,7 +64,7 @@ writer_sleep(struct wal_thread *w)
 static void
 writer_rest(struct wal_thread *w)
 {
-    usec_t now = clock_now(), end = now + wal_writer_idle_time(w->scribe, now);
+    usec_t now = clock_now(), end = now + wal_writer_idle_time(w->wal_writer, now);
 
     for (; !w->thread.stop && now < end; now = clock_now()) {
         thread_cond_wait(&w->thread.changed, &w->thread.lock, end - now);
@@ -76,28 +76,28 @@ writer_rest(struct wal_thread *w)
 static void
 writer_hold(struct wal_thread *w)
 {
-    usec_t now = clock_now(), end = now + wal_writer_max_delay(w->scribe, now);
+    usec_t now = clock_now(), end = now + wal_writer_max_delay(w->wal_writer, now);
 
-    while (!w->thread.stop && w->wish == WISH_NOTHING && clock_now() < end &&
-           wal_writer_bytes(w->scribe) > atomic_load_explicit(&w->most, memory_order_relaxed)) {
+    while (!w->thread.stop && w->thread_req == THREAD_REQ_NONE && clock_now() < end &&
+           wal_writer_bytes(w->wal_writer) > atomic_load_explicit(&w->most, memory_order_relaxed)) {
         thread_cond_wait(&w->thread.changed, &w->thread.lock, HOLD_STEP);
     }
 }
 
 /* Wakes the workers and the requester that wait for this round.  The caller holds the lock. */
 static void
-writer_tell(struct wal_thread *w, enum wish wish, bool worked)
+writer_tell(struct wal_thread *w, enum thread_req thread_req, bool worked)
 {
-    uint64_t awaited = wal_writer_awaited(w->scribe);
+    uint64_t awaited = wal_writer_awaited(w->wal_writer);
 
     if (awaited != 0 && w->workers != NULL) {
         worker_threads_wake(w->workers, awaited);
     }
-    if (wish != WISH_NOTHING) {
+    if (thread_req != THREAD_REQ_NONE) {
         w->worked = worked;
-        w->segment = wal_writer_segment(w->scribe);
-        w->lacks = wal_writer_gaps(w->scribe);
-        w->wish = WISH_NOTHING;
+        w->segment = wal_writer_segment(w->wal_writer);
+        w->lacks = wal_writer_gaps(w->wal_writer);
+        w->thread_req = THREAD_REQ_NONE;
         pthread_cond_signal(&w->granted);
     }
 }
@@ -111,19 +111,20 @@ writer_main(void *arg)
     panic_thread_start();
     pthread_mutex_lock(&w->thread.lock);
     while (!w->thread.stop) {
-        enum wish wish = w->wish;
+        enum thread_req thread_req = w->thread_req;
         bool worked;
 
         w->thread.woken = false;
         pthread_mutex_unlock(&w->thread.lock);
-        worked = wal_writer_run(w->scribe, clock_now(), wish == WISH_CUT, wish == WISH_SYNC);
-        if (!worked && wal_writer_wants_stop(w->scribe)) {
+        worked = wal_writer_run(w->wal_writer, clock_now(), thread_req == THREAD_REQ_ROTATE,
+                                thread_req == THREAD_REQ_SYNC);
+        if (!worked && wal_writer_wants_stop(w->wal_writer)) {
             w->config.stop(w->config.arg);
         }
         ring_file_step(w->config.facts);
         pthread_mutex_lock(&w->thread.lock);
-        writer_tell(w, wish, worked);
-        if (!worked && !wal_writer_goes_on(w->scribe)) {
+        writer_tell(w, thread_req, worked);
+        if (!worked && !wal_writer_goes_on(w->wal_writer)) {
             writer_rest(w);
         } else if (!w->thread.stop) {
             writer_sleep(w);
@@ -133,7 +134,7 @@ writer_main(void *arg)
         }
     }
     pthread_mutex_unlock(&w->thread.lock);
-    (void)wal_writer_run(w->scribe, clock_now(), false, true);
+    (void)wal_writer_run(w->wal_writer, clock_now(), false, true);
     ring_file_step(w->config.facts);
     panic_thread_stop();
     return NULL;
@@ -145,7 +146,7 @@ err_t
 wal_thread_start(const struct wal_thread_config *config, struct wal_thread **ret,
                  struct err_detail *d)
 {
-    struct wal_writer_config scribe = {
+    struct wal_writer_config wal_writer = {
         .settings = config->node->settings,
         .store = config->node->store,
         .journal = config->node->journal,
@@ -163,12 +164,12 @@ wal_thread_start(const struct wal_thread_config *config, struct wal_thread **ret
     w->most = UINT64_MAX;
     pthread_mutex_init(&w->wishing, NULL);
     thread_cond_init(&w->granted);
-    e = wal_writer_new(&scribe, clock_now(), &w->scribe, d);
+    e = wal_writer_new(&wal_writer, clock_now(), &w->wal_writer, d);
     if (!e && !thread_worker_start(&w->thread, writer_main, w)) {
         e = err_set(d, ERR_NOMEM, "cannot start the write-ahead log thread");
     }
     if (e) {
-        wal_writer_free(w->scribe);
+        wal_writer_free(w->wal_writer);
         free(w);
         return e;
     }
@@ -195,19 +196,19 @@ wal_thread_wake(struct wal_thread *w)
 }
 
 struct wal_writer *
-wal_thread_scribe(struct wal_thread *w)
+wal_thread_writer(struct wal_thread *w)
 {
-    return w->scribe;
+    return w->wal_writer;
 }
 
 /* Requests a new round and waits for it.  True if it succeeded.  The caller holds the lock. */
 static bool
-writer_wish(struct wal_thread *w, enum wish wish)
+writer_request(struct wal_thread *w, enum thread_req thread_req)
 {
-    w->wish = wish;
+    w->thread_req = thread_req;
     w->thread.woken = true;
     pthread_cond_signal(&w->thread.changed);
-    while (w->wish != WISH_NOTHING) {
+    while (w->thread_req != THREAD_REQ_NONE) {
         pthread_cond_wait(&w->granted, &w->thread.lock);
     }
     return w->worked;
@@ -220,7 +221,7 @@ wal_thread_rotate(struct wal_thread *w, uint64_t *ret_lacks)
 
     pthread_mutex_lock(&w->wishing);
     pthread_mutex_lock(&w->thread.lock);
-    segment = writer_wish(w, WISH_CUT) ? w->segment : 0;
+    segment = writer_request(w, THREAD_REQ_ROTATE) ? w->segment : 0;
     *ret_lacks = w->lacks;
     pthread_mutex_unlock(&w->thread.lock);
     pthread_mutex_unlock(&w->wishing);
@@ -234,7 +235,7 @@ wal_thread_sync(struct wal_thread *w)
 
     pthread_mutex_lock(&w->wishing);
     pthread_mutex_lock(&w->thread.lock);
-    worked = writer_wish(w, WISH_SYNC);
+    worked = writer_request(w, THREAD_REQ_SYNC);
     pthread_mutex_unlock(&w->thread.lock);
     pthread_mutex_unlock(&w->wishing);
     return worked;
@@ -258,6 +259,6 @@ wal_thread_stop(struct wal_thread *w)
     thread_worker_stop(&w->thread);
     pthread_cond_destroy(&w->granted);
     pthread_mutex_destroy(&w->wishing);
-    wal_writer_free(w->scribe);
+    wal_writer_free(w->wal_writer);
     free(w);
 }

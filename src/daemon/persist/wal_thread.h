@@ -32,7 +32,7 @@ void wal_thread_serve(struct wal_thread *w, struct worker_threads *workers);
 /* Signals that a client waits for fsync or for log buffer space.  Any thread. */
 void wal_thread_wake(struct wal_thread *w);
 /* Returns the writer, for its thread-safe calls. */
-struct wal_writer *wal_thread_scribe(struct wal_thread *w);
+struct wal_writer *wal_thread_writer(struct wal_thread *w);
 /*
  * Starts a segment for a snapshot.  Every change before the return is visible to the scan, or is in
  * that or a later segment.  Returns the segment number, or 0 on disk failure.  *ret_lacks gets

@@ -165,7 +165,7 @@ way_secure(const struct connector *w, const char *place, const char *host, struc
     if (!c->tls || !tls_expect(c->tls, w->name ? w->name : host)) {
         return err_set(d, ERR_NOMEM, "out of memory for TLS");
     }
-    up = tls_shake(c->tls);
+    up = tls_handshake(c->tls);
     if (up == 0) {
         return err_set(d, ERR_IO, "%s: TLS: the server closed the connection", place);
     }

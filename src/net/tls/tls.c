@@ -436,7 +436,7 @@ tls_is_resumed(const struct tls *t)
 }
 
 int
-tls_shake(struct tls *t)
+tls_handshake(struct tls *t)
 {
     errno = 0;
     t->starved = false;

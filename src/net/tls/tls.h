@@ -106,6 +106,6 @@ void tls_add_key(struct tls *t, uint64_t id);
 /* True if the completed handshake resumed a session. */
 bool tls_is_resumed(const struct tls *t);
 /* Continues the handshake.  Returns 1 if done, 0 at EOF, or -1 and errno as tls_recv(). */
-int tls_shake(struct tls *t);
+int tls_handshake(struct tls *t);
 /* Writes the reason for the failure into out.  Returns out. */
 const char *tls_error(const struct tls *t, char out[TLS_ERROR_TEXT]);

@@ -19,8 +19,8 @@ struct logins {
 
 struct auth {
     uint8_t               secret[AUTH_SECRET_BYTES];
-    struct login_throttle guesses;
-    struct auth_lookup *inquiry; /* NULL: use logins */
+    struct login_throttle throttle;
+    struct auth_lookup *lookup; /* NULL: use logins */
     struct spin           lock;   /* protects logins */
     struct logins        *logins; /* NULL: there are none */
 };
@@ -34,10 +34,10 @@ auth_new(const uint8_t secret[AUTH_SECRET_BYTES], struct auth_lookup **elsewhere
     if (!a) {
         auth_lookup_free(*elsewhere);
     } else {
-        a->inquiry = *elsewhere;
+        a->lookup = *elsewhere;
         memcpy(a->secret, secret, sizeof a->secret);
         memcpy(&salt, secret, sizeof salt);
-        login_throttle_init(&a->guesses, salt);
+        login_throttle_init(&a->throttle, salt);
     }
     *elsewhere = NULL;
     return a;
@@ -46,14 +46,14 @@ auth_new(const uint8_t secret[AUTH_SECRET_BYTES], struct auth_lookup **elsewhere
 struct auth_lookup *
 auth_get_lookup(const struct auth *a)
 {
-    return a->inquiry;
+    return a->lookup;
 }
 
 void
 auth_free(struct auth *a)
 {
     if (a) {
-        auth_lookup_free(a->inquiry);
+        auth_lookup_free(a->lookup);
         free(a->logins);
         free(a);
     }
@@ -220,10 +220,10 @@ guess_of(const struct auth *a, const struct conn_addr *from, int64_t per_minute,
 static enum auth_verdict
 failure_report(struct auth *a, const struct guess *guess, enum auth_verdict verdict, usec_t now)
 {
-    if (!login_throttle_allow(&a->guesses, guess->from, guess->per_minute, now)) {
+    if (!login_throttle_allow(&a->throttle, guess->from, guess->per_minute, now)) {
         return AUTH_THROTTLED;
     }
-    login_throttle_fail(&a->guesses, guess->from, guess->per_minute, now);
+    login_throttle_fail(&a->throttle, guess->from, guess->per_minute, now);
     return verdict;
 }
 
@@ -232,10 +232,10 @@ file_check(struct auth *a, const struct guess *guess, const struct login *asked,
 {
     enum auth_verdict verdict = login_find(a, asked);
 
-    if (!login_throttle_allow_user(&a->guesses, guess, now)) {
+    if (!login_throttle_allow_user(&a->throttle, guess, now)) {
         verdict = verdict == AUTH_OK ? AUTH_BAD_PASSWORD : verdict;
     } else if (verdict == AUTH_BAD_PASSWORD) {
-        login_throttle_fail_user(&a->guesses, guess, now);
+        login_throttle_fail_user(&a->throttle, guess, now);
     }
     return verdict == AUTH_OK ? verdict : failure_report(a, guess, verdict, now);
 }
@@ -252,20 +252,20 @@ auth_check(struct auth *a, const struct conn_addr *from, int64_t per_minute, str
         return failure_report(a, &guess, AUTH_UNKNOWN_USER, now);
     }
     guess = guess_of(a, from, per_minute, name, asked.line);
-    if (!a->inquiry) {
+    if (!a->lookup) {
         return file_check(a, &guess, &asked, now);
     }
-    known = auth_lookup_cached(a->inquiry, asked.line, now);
+    known = auth_lookup_cached(a->lookup, asked.line, now);
     if (known == AUTH_LOOKUP_NO) {
         return AUTH_UNKNOWN_USER; /* auth_answer() has counted it */
     }
-    if (!login_throttle_allow_user(&a->guesses, &guess, now)) {
+    if (!login_throttle_allow_user(&a->throttle, &guess, now)) {
         return AUTH_THROTTLED;
     }
     if (known == AUTH_LOOKUP_YES) {
         return AUTH_OK;
     }
-    auth_lookup_ask(a->inquiry, from, asked.line, name, password);
+    auth_lookup_ask(a->lookup, from, asked.line, name, password);
     return AUTH_PENDING;
 }
 
@@ -277,9 +277,9 @@ auth_answer(struct auth *a, const struct auth_lookup_question *q, bool yes, int6
         struct slice name = slice_of(q->text, q->name_len);
         struct guess guess = guess_of(a, &q->from, per_minute, name, q->digest);
 
-        login_throttle_fail_user(&a->guesses, &guess, now);
+        login_throttle_fail_user(&a->throttle, &guess, now);
     }
-    auth_lookup_answer(a->inquiry, yes, now);
+    auth_lookup_answer(a->lookup, yes, now);
 }
 
 void
@@ -291,9 +291,9 @@ auth_limit_step(struct auth *a, struct sasl_exchange_step *step, struct slice na
     if (name.len == 0 && step->result == SASL_EXCHANGE_MORE) {
         return; /* no password has been checked yet */
     }
-    if (!login_throttle_allow_user(&a->guesses, &guess, now)) {
+    if (!login_throttle_allow_user(&a->throttle, &guess, now)) {
         step->result = SASL_EXCHANGE_LIMITED;
     } else if (step->result == SASL_EXCHANGE_FAILED) {
-        login_throttle_fail_user(&a->guesses, &guess, now);
+        login_throttle_fail_user(&a->throttle, &guess, now);
     }
 }

@@ -5,7 +5,7 @@ static void
 refusal_note(struct worker *w, const struct conn_addr *from, enum auth_verdict verdict,
              struct slice name)
 {
-    struct login_state *notes = w->strangers;
+    struct login_state *notes = w->login_state;
     struct login_note *n;
 
     if (notes->count == LOGIN_NOTES) {
@@ -45,7 +45,7 @@ login_conclude(struct client *d, enum auth_verdict verdict, struct slice name)
     struct worker *w = d->worker;
 
     if (verdict == AUTH_PENDING) {
-        w->strangers->put_off = true;
+        w->login_state->put_off = true;
         return RPL_NOTHING;
     }
     metric_add(&w->metrics, M_AUTH_CMDS, 1);

@@ -177,7 +177,7 @@ cluster_drain(struct worker *w)
     for (uint16_t i = 0; i < v->count; i++) {
         const struct view_node *n = &v->node[i];
 
-        if (i != v->self && n->acts && n->info.weight > 0 && member_is_here(n)) {
+        if (i != v->self && n->serving && n->info.weight > 0 && member_is_here(n)) {
             /* An earlier stop request takes precedence. */
             (void)atomic_compare_exchange_strong_explicit(&w->node->request, &none,
                                                           NODE_REQUEST_DRAIN, memory_order_relaxed,

@@ -85,7 +85,7 @@ keys_list(struct worker *w, struct reply *r)
         ok = id == 0 || buf_printf(b, "STAT key %016llx %s\r\n", (unsigned long long)id,
                                    i == 0 ? "seals" : "opens");
     }
-    ok = ok && (!w->view || w->view->self == VIEW_NOBODY || members_list(w->view, b));
+    ok = ok && (!w->view || w->view->self == VIEW_NO_NODE || members_list(w->view, b));
     if (ok && buf_printf(b, "STAT behind %lld\r\nSTAT encrypt %s\r\nEND\r\n",
                          (long long)metric_get(&n->shared, M_CLUSTER_KEYS_BEHIND), encrypt)) {
         r->code = RPL_BLOB;

@@ -179,7 +179,7 @@ exec_new_expiry(const struct worker *w, const struct command *c, uint8_t before)
 static inline void
 exec_unlock_absent(struct exec_ctx *x, struct store_txn *t)
 {
-    if (__builtin_expect(x->worker->tells, 0)) {
+    if (__builtin_expect(x->worker->replicates, 0)) {
         replicate_delete(x, t);
     } else {
         store_unlock(t);

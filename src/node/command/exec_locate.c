@@ -30,7 +30,7 @@ node_add(struct buf *b, const char *what, const struct view *v, uint16_t i, cons
 {
     char client[CLUSTER_NAME_MAX];
 
-    if (i == VIEW_NOBODY) {
+    if (i == VIEW_NO_NODE) {
         return buf_printf(b, "STAT %s 0 -\r\n", what);
     }
     return buf_printf(b, "STAT %s %016llx %s%s\r\n", what, (unsigned long long)v->node[i].info.id,
@@ -68,7 +68,7 @@ partition_node(const struct view *v, unsigned partition)
 {
     uint16_t i = view_acting(v, SLICE(""), (uint64_t)partition << RING_PARTITION_SHIFT);
 
-    return i == VIEW_NOBODY ? 0 : v->node[i].info.id;
+    return i == VIEW_NO_NODE ? 0 : v->node[i].info.id;
 }
 
 static void

@@ -54,7 +54,7 @@ void
 client_peer_replied(struct client *d)
 {
     /* Remove empty replies from the front, since no send may follow. */
-    replyq_sent(&d->out, &d->worker->txq, 0);
+    replyq_sent(&d->out, &d->worker->replyq, 0);
     if (d->lost) {
         client_fail(d, M_RESP_BUF_OOM);
     } else if (d->wait == CLIENT_WAIT_ROOM || (d->wait == CLIENT_WAIT_REPLIES && !d->requests)) {

@@ -9,7 +9,7 @@ bool
 reply_writer_flush(struct worker *w, struct replyq *q)
 {
     assert(w->tx_queued <= w->tx_used && w->tx_used <= WORKER_TX_BYTES);
-    if (!replyq_push_borrowed(q, &w->txq, w->tx + w->tx_queued, w->tx_used - w->tx_queued)) {
+    if (!replyq_push_borrowed(q, &w->replyq, w->tx + w->tx_queued, w->tx_used - w->tx_queued)) {
         return false;
     }
     w->tx_queued = w->tx_used;
@@ -39,9 +39,9 @@ answer_bytes(struct worker *w, struct replyq *q, struct slice bytes)
         return false;
     }
     if (bytes.ptr == w->blob.ptr && bytes.len == w->blob.len) {
-        return replyq_push_buf(q, &w->txq, &w->blob);
+        return replyq_push_buf(q, &w->replyq, &w->blob);
     }
-    return replyq_push_copy(q, &w->txq, bytes.ptr, bytes.len);
+    return replyq_push_copy(q, &w->replyq, bytes.ptr, bytes.len);
 }
 
 /* Tests for text first, which is faster than a switch. */
@@ -96,7 +96,7 @@ answer_value(struct worker *w, struct replyq *q, const struct command *c, const 
             store_unpin(w->ctx, r->pinned);
             return false;
         }
-        if (!replyq_push_item(q, &w->txq, r->pinned)) {
+        if (!replyq_push_item(q, &w->replyq, r->pinned)) {
             return false;
         }
     }

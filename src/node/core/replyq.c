@@ -8,24 +8,24 @@
 #define PIECE_MAX 1024u          /* bytes; longer pieces are not worth a copy */
 #define BLOCK_MAX (64u << 10)    /* bytes; only a single larger piece makes a larger block */
 
-enum txq_kind { TXQ_LENT, TXQ_BLOCK, TXQ_BLOB, TXQ_ITEM, TXQ_HOLE };
+enum segment_kind { SEG_BORROWED, SEG_BLOCK, SEG_BLOB, SEG_ITEM, SEG_RESERVED };
 
 struct replyq_segment {
     struct replyq_segment *next;
-    enum txq_kind          kind;
+    enum segment_kind      kind;
     bool                   is_marked;   /* a boundary follows */
     size_t                 left;        /* bytes still to be sent */
     union {
         struct {
             const char          *ptr;
-            struct replyq_block *block; /* TXQ_BLOCK */
-            char                *blob;  /* TXQ_BLOB: the allocation */
+            struct replyq_block *block; /* SEG_BLOCK */
+            char                *blob;  /* SEG_BLOB: the allocation */
             size_t               blob_cap;
         } bytes;
         struct {
             struct value_cursor cursor;
             uint32_t            bytes;  /* of the whole value */
-        } item;                         /* TXQ_ITEM */
+        } item;                         /* SEG_ITEM */
     } u;
 };
 
@@ -63,22 +63,22 @@ static void
 segment_drop(struct replyq *q, struct replyq_pool *p, struct replyq_segment *s)
 {
     switch (s->kind) {
-    case TXQ_LENT:
+    case SEG_BORROWED:
         break;
-    case TXQ_HOLE:
+    case SEG_RESERVED:
         q->holes--;
         break;
-    case TXQ_BLOCK:
+    case SEG_BLOCK:
         assert(s->u.bytes.block->refs > 0);
         if (--s->u.bytes.block->refs == 0) {
             block_free(q, p, s->u.bytes.block);
         }
         break;
-    case TXQ_BLOB:
+    case SEG_BLOB:
         q->heap_bytes -= s->u.bytes.blob_cap;
         free(s->u.bytes.blob);
         break;
-    case TXQ_ITEM:
+    case SEG_ITEM:
         p->pinned_bytes -= s->u.item.bytes;
         store_unpin(p->ctx, s->u.item.cursor.item);
         break;
@@ -115,7 +115,7 @@ replyq_push_borrowed(struct replyq *q, struct replyq_pool *p, const char *bytes,
     if (n == 0) {
         return true;
     }
-    if (s && s->kind == TXQ_LENT && s->u.bytes.ptr + s->left == bytes) {
+    if (s && s->kind == SEG_BORROWED && s->u.bytes.ptr + s->left == bytes) {
         s->left += n;
         q->bytes += n;
         q->lent_bytes += n;
@@ -125,7 +125,7 @@ replyq_push_borrowed(struct replyq *q, struct replyq_pool *p, const char *bytes,
     if (!s) {
         return false;
     }
-    s->kind = TXQ_LENT;
+    s->kind = SEG_BORROWED;
     s->left = n;
     s->u.bytes.ptr = bytes;
     segment_append(q, s);
@@ -140,7 +140,7 @@ block_find(struct replyq *q, struct replyq_pool *p, size_t n)
     struct replyq_block *b;
     size_t cap;
 
-    if (q->last && q->last->kind == TXQ_BLOCK) {
+    if (q->last && q->last->kind == SEG_BLOCK) {
         b = q->last->u.bytes.block;
         if (b->cap - b->used >= n) {
             return b;
@@ -173,7 +173,7 @@ replyq_push_copy(struct replyq *q, struct replyq_pool *p, const char *bytes, siz
             }
             return false;
         }
-        s->kind = TXQ_BLOCK;
+        s->kind = SEG_BLOCK;
         s->left = 0;
         s->u.bytes.ptr = b->bytes + b->used;
         s->u.bytes.block = b;
@@ -200,7 +200,7 @@ replyq_push_buf(struct replyq *q, struct replyq_pool *p, struct buf *b)
     if (!s) {
         return false;
     }
-    s->kind = TXQ_BLOB;
+    s->kind = SEG_BLOB;
     s->left = b->len;
     s->u.bytes.ptr = b->ptr;
     s->u.bytes.blob = b->ptr;
@@ -220,7 +220,7 @@ replyq_push_item(struct replyq *q, struct replyq_pool *p, struct item *item)
         store_unpin(p->ctx, item);
         return false;
     }
-    s->kind = TXQ_ITEM;
+    s->kind = SEG_ITEM;
     value_cursor_init(&s->u.item.cursor, store_of(p->ctx), item);
     s->left = s->u.item.cursor.left;
     s->u.item.bytes = s->u.item.cursor.left;
@@ -235,7 +235,7 @@ replyq_reserve(struct replyq *q, struct replyq_pool *p)
     struct replyq_segment *s = segment_new(p);
 
     if (s) {
-        s->kind = TXQ_HOLE;
+        s->kind = SEG_RESERVED;
         s->left = 0;
         segment_append(q, s);
         q->holes++;
@@ -246,8 +246,8 @@ replyq_reserve(struct replyq *q, struct replyq_pool *p)
 void
 replyq_fill(struct replyq *q, struct replyq_segment *hole, const char *bytes, size_t n)
 {
-    assert(hole->kind == TXQ_HOLE && q->holes > 0);
-    hole->kind = TXQ_LENT;
+    assert(hole->kind == SEG_RESERVED && q->holes > 0);
+    hole->kind = SEG_BORROWED;
     hole->left = n;
     hole->u.bytes.ptr = n > 0 ? bytes : ""; /* never NULL: used in pointer arithmetic */
     q->holes--;
@@ -268,9 +268,9 @@ replyq_fill_copy(struct replyq *q, struct replyq_segment *hole, const char *byte
     if (!copy) {
         return false;
     }
-    assert(hole->kind == TXQ_HOLE && q->holes > 0);
+    assert(hole->kind == SEG_RESERVED && q->holes > 0);
     memcpy(copy, bytes, n);
-    hole->kind = TXQ_BLOB;
+    hole->kind = SEG_BLOB;
     hole->left = n;
     hole->u.bytes.ptr = copy;
     hole->u.bytes.blob = copy;
@@ -303,9 +303,9 @@ replyq_reserve_after(struct replyq *q, struct replyq_pool *p, struct replyq_segm
 {
     struct replyq_segment *behind = segment_insert(q, p, hole);
 
-    assert(hole->kind == TXQ_HOLE);
+    assert(hole->kind == SEG_RESERVED);
     if (behind) {
-        behind->kind = TXQ_HOLE;
+        behind->kind = SEG_RESERVED;
         behind->is_marked = hole->is_marked;
         hole->is_marked = false;
         q->holes++;
@@ -322,7 +322,7 @@ replyq_fill_partial(struct replyq *q, struct replyq_pool *p, struct replyq_segme
     if (!fresh) {
         return NULL;
     }
-    fresh->kind = TXQ_HOLE;
+    fresh->kind = SEG_RESERVED;
     q->holes++;
     if (back.len > 0) {
         behind = segment_insert(q, p, fresh);
@@ -332,7 +332,7 @@ replyq_fill_partial(struct replyq *q, struct replyq_pool *p, struct replyq_segme
             segment_free(q, p, fresh);
             return NULL;
         }
-        behind->kind = TXQ_HOLE;
+        behind->kind = SEG_RESERVED;
         q->holes++;
         replyq_fill(q, behind, back.ptr, back.len);
     }
@@ -360,7 +360,7 @@ replyq_limit(const struct replyq *q)
     if (q->holes == 0) {
         return NULL;
     }
-    for (s = q->first; s->kind != TXQ_HOLE; s = s->next) {
+    for (s = q->first; s->kind != SEG_RESERVED; s = s->next) {
         n += s->left;
         limit = s->is_marked ? s->next : limit;
     }
@@ -371,7 +371,7 @@ replyq_limit(const struct replyq *q)
 static bool
 segment_is_piece(const struct replyq_segment *s, size_t room)
 {
-    return s->kind != TXQ_ITEM && s->left <= PIECE_MAX && s->left <= room;
+    return s->kind != SEG_ITEM && s->left <= PIECE_MAX && s->left <= room;
 }
 
 /* Moves the segment's content to room and returns its length. */
@@ -383,7 +383,7 @@ segment_empty(struct replyq *q, struct replyq_pool *p, struct replyq_segment *s,
     if (n > 0) {
         memcpy(room, s->u.bytes.ptr, n);
     }
-    q->lent_bytes -= s->kind == TXQ_LENT ? n : 0;
+    q->lent_bytes -= s->kind == SEG_BORROWED ? n : 0;
     segment_drop(q, p, s);
     return n;
 }
@@ -404,10 +404,10 @@ replyq_coalesce(struct replyq *q, struct replyq_pool *p, char *room, size_t size
         head->next = s->next;
         head->is_marked = s->is_marked;
         q->last = q->last == s ? head : q->last;
-        s->kind = TXQ_LENT; /* its content is already released */
+        s->kind = SEG_BORROWED; /* its content is already released */
         segment_free(q, p, s);
     }
-    head->kind = TXQ_LENT;
+    head->kind = SEG_BORROWED;
     head->left = n;
     head->u.bytes.ptr = room;
     q->lent_bytes += n;
@@ -421,19 +421,19 @@ replyq_retract(struct replyq *q, struct replyq_pool *p, struct replyq_segment *h
     struct replyq_segment *before = hole, *s;
     size_t n = 0;
 
-    assert(hole->kind == TXQ_HOLE);
+    assert(hole->kind == SEG_RESERVED);
     while ((s = before->next) != NULL) {
-        if (s->kind == TXQ_HOLE) {
+        if (s->kind == SEG_RESERVED) {
             before = s;
             continue;
         }
-        assert(s->kind != TXQ_ITEM);
+        assert(s->kind != SEG_ITEM);
         if (s->left > 0 && n < size) {
             memcpy(room + n, s->u.bytes.ptr, s->left < size - n ? s->left : size - n);
         }
         n += s->left;
         q->bytes -= s->left;
-        q->lent_bytes -= s->kind == TXQ_LENT ? s->left : 0;
+        q->lent_bytes -= s->kind == SEG_BORROWED ? s->left : 0;
         before->next = s->next;
         before->is_marked = before->is_marked || s->is_marked;
         q->last = q->last == s ? before : q->last;
@@ -453,7 +453,7 @@ replyq_iov(const struct replyq *q, const struct replyq_pool *p, struct iovec *io
         if (s->left == 0) {
             continue; /* empty reply */
         }
-        if (s->kind == TXQ_ITEM) {
+        if (s->kind == SEG_ITEM) {
             int spans = value_cursor_iov(&s->u.item.cursor, store_of(p->ctx), iov + count,
                                          max - count);
             size_t seen = 0;
@@ -482,9 +482,9 @@ segment_advance(struct replyq *q, struct replyq_pool *p, struct replyq_segment *
 
     assert(n <= s->left);
     s->left -= n;
-    if (s->kind != TXQ_ITEM) {
+    if (s->kind != SEG_ITEM) {
         s->u.bytes.ptr += n;
-        q->lent_bytes -= s->kind == TXQ_LENT ? n : 0;
+        q->lent_bytes -= s->kind == SEG_BORROWED ? n : 0;
         return;
     }
     while (n > 0) {
@@ -506,7 +506,7 @@ replyq_sent(struct replyq *q, struct replyq_pool *p, size_t n)
     while (q->first) {
         struct replyq_segment *s = q->first;
 
-        if (s->kind == TXQ_HOLE) {
+        if (s->kind == SEG_RESERVED) {
             assert(n == 0);
             return;
         }
@@ -515,7 +515,7 @@ replyq_sent(struct replyq *q, struct replyq_pool *p, size_t n)
             return;
         }
         n -= s->left;
-        q->lent_bytes -= s->kind == TXQ_LENT ? s->left : 0;
+        q->lent_bytes -= s->kind == SEG_BORROWED ? s->left : 0;
         q->first = s->next;
         segment_free(q, p, s);
     }
@@ -528,7 +528,7 @@ static bool
 replyq_is_mixed(const struct replyq *q)
 {
     for (const struct replyq_segment *s = q->first; s; s = s->next) {
-        if (s->kind == TXQ_LENT && s->next && s->next->kind != TXQ_LENT) {
+        if (s->kind == SEG_BORROWED && s->next && s->next->kind != SEG_BORROWED) {
             return true;
         }
     }
@@ -545,9 +545,9 @@ replyq_keep_between(struct replyq *q, struct replyq_pool *p)
         return false;
     }
     for (struct replyq_segment *s = q->first; s; s = s->next) {
-        if (s->kind == TXQ_LENT && s->left > 0) {
+        if (s->kind == SEG_BORROWED && s->left > 0) {
             memcpy(b->bytes + b->used, s->u.bytes.ptr, s->left);
-            s->kind = TXQ_BLOCK;
+            s->kind = SEG_BLOCK;
             s->u.bytes.ptr = b->bytes + b->used;
             s->u.bytes.block = b;
             b->used += s->left;
@@ -573,7 +573,7 @@ replyq_detach(struct replyq *q, struct replyq_pool *p)
     *q = (struct replyq){ .heap_bytes = old.heap_bytes, .holes = old.holes };
     for (struct replyq_segment *s = old.first, *next; s; s = next) {
         next = s->next;
-        if (s->kind != TXQ_LENT) {
+        if (s->kind != SEG_BORROWED) {
             segment_append(q, s);
             continue;
         }
@@ -592,7 +592,7 @@ replyq_find_pinned(const struct replyq *q)
 {
     const struct replyq_segment *s = q->first;
 
-    while (s && s->kind != TXQ_ITEM) {
+    while (s && s->kind != SEG_ITEM) {
         s = s->next;
     }
     return s ? s->u.item.cursor.item : NULL;

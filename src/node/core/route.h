@@ -10,8 +10,8 @@
 #include "types/command.h"
 
 /* Routes other than a node's index in the view. */
-#define ROUTE_HERE   0xfffeu
-#define ROUTE_NOBODY VIEW_NOBODY /* the key has no primary */
+#define ROUTE_HERE    0xfffeu
+#define ROUTE_NO_NODE VIEW_NO_NODE /* the key has no primary */
 
 /* True for single-key commands, which need a hash and a route. */
 static inline bool

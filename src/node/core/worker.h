@@ -51,7 +51,7 @@ struct worker_mark {
 };
 
 /* Waits for the write-ahead log, see wal_wait.h. */
-struct worker_gates {
+struct worker_wal_waits {
     bool             passed;    /* the rest of the current batch is admitted */
     struct wal_wait *now;       /* precedes the replies being written, or NULL */
     struct wal_wait *first, *last; /* fsync waits, in order */
@@ -70,49 +70,49 @@ struct worker {
     unsigned              index;
     struct store_ctx     *ctx;
     struct metrics        metrics;
-    usec_t                now;      /* of this loop iteration */
-    const struct view *view;        /* as of this loop iteration; NULL: standalone */
-    bool                  tells;    /* changes are propagated: there is a view or a log */
+    usec_t                now;        /* of this loop iteration */
+    const struct view *view;          /* as of this loop iteration; NULL: standalone */
+    bool                  replicates; /* changes are propagated: there is a view or a log */
     bool                  unverified; /* the store may have unverified records: ownership.h */
-    struct peers         *peers;    /* links to the other nodes; NULL until there is a view */
+    struct peers         *peers;      /* links to the other nodes; NULL until there is a view */
     /* hits until the next sample for replica_heat.h; 0: off */
     uint32_t              hint_in;
-    uint32_t              hot_in;   /* commands until the next sample: hotkeys.h */
+    uint32_t              hot_in;     /* commands until the next sample: hotkeys.h */
     uint32_t              done[LATENCY_TURN_KINDS]; /* commands of this loop iteration, by kind */
     struct latency       *latency;
     struct hotkeys       *hotkeys;
-    struct slow_commands *slow;     /* the daemon drains it after each loop iteration */
-    struct login_state   *strangers; /* NULL: no login required */
-    bool                  names;    /* slow_log is set: a command of each batch is remembered */
+    struct slow_commands *slow;       /* the daemon drains it after each loop iteration */
+    struct login_state   *login_state; /* NULL: no login required */
+    bool                  names;      /* slow_log is set: a command of each batch is remembered */
     _Atomic uint64_t      view_seen; /* number of the view in use: older ones may be freed */
     /* number of the view in use, once all records sent under older rings have arrived */
-    _Atomic uint64_t      lives_by;
+    _Atomic uint64_t      applied_view;
     /* view->copies, once this worker has finished its resync: resync.h */
     _Atomic uint64_t      copied;
-    char                 *rx;       /* WORKER_RX_BYTES, and 8 bytes of slack behind */
-    char                 *tx;       /* WORKER_TX_BYTES */
-    size_t                tx_used;  /* bytes of tx that hold replies of the holder */
+    char                 *rx;         /* WORKER_RX_BYTES, and 8 bytes of slack behind */
+    char                 *tx;         /* WORKER_TX_BYTES */
+    size_t                tx_used;    /* bytes of tx that hold replies of the holder */
     size_t                tx_queued; /* of these, already in its queue */
     /* limit on a client's unsent bytes: reply_writer_update_limit() */
     size_t                owes_max;
-    struct time_slice     quantum;  /* of the holder */
+    struct time_slice     quantum;    /* of the holder */
     bool                  limits_requests; /* request_limit.h applies */
     size_t                replies_max; /* ... with this bound on stacked replies */
     size_t                read_max; /* ... and on the bytes of one read, so that they can be kept */
     _Atomic(struct session *) holder; /* see worker_holder() */
     struct command        batch[BATCH_MAX];
     struct worker_mark marks[BATCH_MAX]; /* of the batch */
-    struct buf            blob;     /* RPL_BLOB replies are built here; the sender takes it */
-    struct replyq_pool    txq;      /* spare segments of reply queues */
+    struct buf            blob;       /* RPL_BLOB replies are built here; the sender takes it */
+    struct replyq_pool    replyq;     /* spare segments of reply queues */
     struct upload        *pending_spare;
     unsigned              pending_spare_count;
     uint64_t              slept_view; /* view number at a stall. The node may have been declared
                                          dead, so it waits for a newer view */
     usec_t                slept_until; /* ... or until then */
     struct commit        *commit_spare;
-    struct worker_gates gates;
-    unsigned              observed; /* flags as of the last watch_refresh(); 0: none */
-    struct session       *watching; /* list of sessions that watch */
+    struct worker_wal_waits wal_waits;
+    unsigned              observed;   /* flags as of the last watch_refresh(); 0: none */
+    struct session       *watching;   /* list of sessions that watch */
     uint64_t              redis_clients; /* RESP connections so far */
 };
 

@@ -47,8 +47,8 @@ forward_error_reply(struct worker *w, const struct command *c, enum reply_code w
 
 /* Fills a reserved reply with a miss or an error. */
 static void
-hole_excuse(struct client *d, struct replyq_segment *hole, const struct command *c,
-            enum reply_code why)
+reserved_reply_fail(struct client *d, struct replyq_segment *hole, const struct command *c,
+                    enum reply_code why)
 {
     char text[PROTO_HEAD_MAX];
     struct reply r;
@@ -106,7 +106,7 @@ forward_command(struct client *d, uint16_t place, const struct command *c, enum 
         store_drop(w->ctx, item);
         return l && l->state == LINK_UP ? RPL_PEER_BUSY : RPL_PEER_DOWN;
     }
-    hole = reply_writer_flush(w, &d->out) ? replyq_reserve(&d->out, &w->txq) : NULL;
+    hole = reply_writer_flush(w, &d->out) ? replyq_reserve(&d->out, &w->replyq) : NULL;
     if (!hole) {
         d->lost = true;
         store_drop(w->ctx, item);
@@ -254,7 +254,7 @@ forward_fail(struct request *r, enum reply_code why)
             replyq_fill(&d->out, r->hole[i], NULL, 0);
             d->lost = true;
         } else if (r->hole[i]) {
-            hole_excuse(d, r->hole[i], &k.c, why);
+            reserved_reply_fail(d, r->hole[i], &k.c, why);
             forward_record_latency(r, i);
         }
     }
@@ -268,7 +268,7 @@ forward_fail(struct request *r, enum reply_code why)
 
 /* Fails the i-th command, which the peer did not execute. */
 static void
-answer_excuse(struct request *r, unsigned i, enum reply_code why)
+answer_failure(struct request *r, unsigned i, enum reply_code why)
 {
     struct frame_iter_walk k;
 
@@ -276,7 +276,7 @@ answer_excuse(struct request *r, unsigned i, enum reply_code why)
     for (unsigned n = 0; n <= i; n++) {
         frame_iter_next(&k);
     }
-    hole_excuse(r->waiter, r->hole[i], &k.c, why);
+    reserved_reply_fail(r->waiter, r->hole[i], &k.c, why);
     forward_record_latency(r, i);
 }
 
@@ -313,7 +313,7 @@ answer_not_owner(struct request *r, unsigned i, node_id named, usec_t now)
         if (one) {
             peers_request_free(r->peers, one);
         }
-        answer_excuse(r, i, RPL_PEER_DOWN);
+        answer_failure(r, i, RPL_PEER_DOWN);
         return;
     }
     forward_copy(one, r, i);
@@ -361,7 +361,7 @@ answer_take(struct request *r, unsigned i, const struct peer_entry *e, struct sl
     }
     if (e->kind == PEER_ANSWER_PARTS) {
         if (d) {
-            between = replyq_fill_partial(&d->out, &d->worker->txq, r->hole[i],
+            between = replyq_fill_partial(&d->out, &d->worker->replyq, r->hole[i],
                                           slice_of(bytes.ptr, bytes.len - e->tail),
                                           slice_from(bytes, bytes.len - e->tail));
             d->lost = d->lost || !between;
@@ -377,7 +377,7 @@ answer_take(struct request *r, unsigned i, const struct peer_entry *e, struct sl
         memcpy(&named, bytes.ptr, sizeof named);
         answer_not_owner(r, i, named, d->worker->now);
     } else if (d && e->kind == PEER_EXPIRED) {
-        answer_excuse(r, i, RPL_PEER_BUSY);
+        answer_failure(r, i, RPL_PEER_BUSY);
     } else if (d) {
         replyq_fill(&d->out, r->hole[i], bytes.ptr, bytes.len);
         answer_learn(d, bytes.len, false);
@@ -480,7 +480,8 @@ part_take(struct request *r, unsigned i, struct slice body, bool last)
         replyq_fill(&d->out, r->hole[i], body.ptr, body.len);
         forward_record_latency(r, i);
     } else if (d) {
-        rest = replyq_fill_partial(&d->out, &d->worker->txq, r->hole[i], body, (struct slice){ 0 });
+        rest =
+            replyq_fill_partial(&d->out, &d->worker->replyq, r->hole[i], body, (struct slice){ 0 });
         d->lost = d->lost || !rest;
         r->hole[i] = rest ? rest : r->hole[i];
     }

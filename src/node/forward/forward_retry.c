@@ -14,7 +14,7 @@
 
 /* True if the request can be retried: no reply has started, and its value is still available. */
 static bool
-request_may_roam(const struct request *r, usec_t now)
+request_may_retry(const struct request *r, usec_t now)
 {
     return r->waiter && r->kind != REQUEST_FLUSH && !r->in_parts && r->begun == 0 &&
            r->deadline > now;
@@ -32,20 +32,20 @@ forward_retry_start(struct request *r, usec_t at)
         joiners->kind = REQUEST_COMMANDS;
         forward_retry_start(joiners, at);
     }
-    if (!request_may_roam(r, p->worker->now)) {
+    if (!request_may_retry(r, p->worker->now)) {
         forward_fail(r, RPL_PEER_DOWN);
         return;
     }
     r->origin = r->origin != 0 ? r->origin : p->origin;
     r->link = NULL;
     r->next = NULL;
-    if (p->roaming_last) {
-        p->roaming_last->next = r;
+    if (p->retrying_last) {
+        p->retrying_last->next = r;
     } else {
-        p->roaming = r;
+        p->retrying = r;
     }
-    p->roaming_last = r;
-    p->roam_at = at < p->roam_at || p->roaming == r ? at : p->roam_at;
+    p->retrying_last = r;
+    p->retrying_at = at < p->retrying_at || p->retrying == r ? at : p->retrying_at;
     p->due = at < p->due ? at : p->due;
 }
 
@@ -105,10 +105,10 @@ command_here(struct client *d, struct replyq_segment *hole, const struct command
 
 /* -- remote retries ---------------------------------------------------------------------------- */
 
-enum roam_end { ROAM_DONE, ROAM_WAIT, ROAM_NOWHERE };
+enum retry_result { RETRY_DONE, RETRY_WAIT, RETRY_NO_NODE };
 
-/* Sends one command to its current primary. ROAM_NOWHERE: no other node will take over. */
-static enum roam_end
+/* Sends one command to its current primary. RETRY_NO_NODE: no other node will take over. */
+static enum retry_result
 command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
 {
     struct client *d = r->waiter;
@@ -123,20 +123,20 @@ command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
     if (k->c.request == 0) {
         k->c.request = request_dedup_id(r->origin, r->id, i);
     }
-    if (!named && place == w->view->self && place != VIEW_NOBODY) {
+    if (!named && place == w->view->self && place != VIEW_NO_NODE) {
         if (worker_waits_for(w, &k->c) || !wal_wait_has_room(w)) {
-            return ROAM_WAIT;
+            return RETRY_WAIT;
         }
         command_here(d, r->hole[i], &k->c);
         forward_record_latency(r, i);
-        return ROAM_DONE;
+        return RETRY_DONE;
     }
     if (!l || !link_allow(l, w->now)) {
-        return w->view->replicas > 1 ? ROAM_WAIT : ROAM_NOWHERE;
+        return w->view->replicas > 1 ? RETRY_WAIT : RETRY_NO_NODE;
     }
     room = link_room(l, d, PEER_COMMAND_MAX + k->c.value.len, w->now);
     if (!room) {
-        return ROAM_WAIT;
+        return RETRY_WAIT;
     }
     size_t n = peer_write_command(&k->c, k->value, room);
     if (k->value == PEER_VALUE_HERE) {
@@ -149,15 +149,15 @@ command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
     l->making->is_hearsay = l->making->is_hearsay || named;
     link_stats_add(l->row, PEER_ROW_RETRIES, 1);
     peers_making(w->peers, l);
-    return ROAM_DONE;
+    return RETRY_DONE;
 }
 
-/* Sends as many commands as possible. ROAM_WAIT: some remain. */
-static enum roam_end
+/* Sends as many commands as possible. RETRY_WAIT: some remain. */
+static enum retry_result
 request_send(struct request *r)
 {
     struct frame_iter_walk k;
-    enum roam_end end = ROAM_DONE, one;
+    enum retry_result end = RETRY_DONE, one;
 
     frame_iter_walk(&k, r);
     for (unsigned i = 0; i < r->count; i++) {
@@ -166,7 +166,7 @@ request_send(struct request *r)
             continue;
         }
         one = command_send(r, i, &k);
-        if (one == ROAM_DONE) {
+        if (one == RETRY_DONE) {
             r->hole[i] = NULL;
             r->missing--;
         }
@@ -178,28 +178,28 @@ request_send(struct request *r)
 void
 forward_retry_step(struct peers *p, usec_t now)
 {
-    struct request *r = p->roaming, *next;
+    struct request *r = p->retrying, *next;
 
-    if (!r || now < p->roam_at) {
+    if (!r || now < p->retrying_at) {
         return;
     }
-    p->roaming = p->roaming_last = NULL;
-    p->roam_at = now + LOOK_EVERY;
+    p->retrying = p->retrying_last = NULL;
+    p->retrying_at = now + LOOK_EVERY;
     for (; r; r = next) {
         next = r->next;
-        if (!request_may_roam(r, now)) {
+        if (!request_may_retry(r, now)) {
             forward_fail(r, RPL_PEER_DOWN);
             continue;
         }
         switch (request_send(r)) {
-        case ROAM_DONE:
+        case RETRY_DONE:
             metric_add(&p->worker->metrics, M_FORWARD_RETRIES, 1);
             forward_end(r);
             break;
-        case ROAM_WAIT:
-            forward_retry_start(r, p->roam_at);
+        case RETRY_WAIT:
+            forward_retry_start(r, p->retrying_at);
             break;
-        case ROAM_NOWHERE:
+        case RETRY_NO_NODE:
             forward_fail(r, RPL_PEER_DOWN);
             break;
         }
@@ -210,12 +210,12 @@ forward_retry_step(struct peers *p, usec_t now)
 void
 forward_retry_drop(struct peers *p)
 {
-    while (p->roaming) {
-        struct request *r = p->roaming;
+    while (p->retrying) {
+        struct request *r = p->retrying;
 
-        p->roaming = r->next;
+        p->retrying = r->next;
         assert(!r->waiter);
         peers_request_free(p, r);
     }
-    p->roaming_last = NULL;
+    p->retrying_last = NULL;
 }

@@ -27,7 +27,7 @@ enum serve_end {
 
 struct peer_server {
     struct bulkq         lane;
-    struct replica_apply intake;    /* applies the peer's records */
+    struct replica_apply applier;   /* applies the peer's records */
     struct upload       *receiving; /* chunked uploads, by frame id */
     unsigned             receiving_count;
     unsigned             executed;  /* commands of the frame at the front of the input */
@@ -62,7 +62,7 @@ peer_server_free(struct worker *w, struct peer_server *s)
         upload_free(w, p);
     }
     bulkq_drop(&s->lane, w->ctx);
-    replica_apply_cancel(w, &s->intake);
+    replica_apply_cancel(w, &s->applier);
     free(s);
 }
 
@@ -198,7 +198,7 @@ serve_owns(const struct worker *w, const struct command *c, node_id *owner)
         return false; /* the sender retries; waiting here would block later records */
     }
     acting = view_acting(v, c->key, c->hash);
-    if (acting != VIEW_NOBODY) {
+    if (acting != VIEW_NO_NODE) {
         *owner = v->node[acting].info.id;
     }
     return acting == v->self;
@@ -283,7 +283,7 @@ serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
     struct peer_server *s = d->serve;
     struct answers a = { .d = d, .asked = f };
     enum peer_value value[BATCH_MAX];
-    bool check = !w->view || f->ring != w->view->ring_digest || !view_acts(w->view) ||
+    bool check = !w->view || f->ring != w->view->ring_digest || !view_is_serving(w->view) ||
                  worker_is_blocked(w);
 
     if (!serve_parse(w, f, body, value)) {
@@ -361,9 +361,9 @@ serve_merged(struct client *d, uint64_t id, bool refused)
 {
     struct worker *w = d->worker;
     struct peer_frame merged = { .type = PEER_MERGED, .flags = refused ? PEER_REFUSED : 0,
-                                 .id = id, .ring = d->serve->intake.floor };
+                                 .id = id, .ring = d->serve->applier.floor };
 
-    d->serve->intake.floor = 0;
+    d->serve->applier.floor = 0;
     peer_write_header(&merged, w->tx + w->tx_used);
     w->tx_used += PEER_HEADER;
 }
@@ -378,7 +378,7 @@ serve_records(struct client *d, const struct peer_frame *f, struct slice body)
     if (f->flags & PEER_GAP) {
         atomic_store_explicit(&w->node->gap, true, memory_order_release);
     }
-    switch (replica_apply_records(w, &d->serve->intake, f, body, true, &refused)) {
+    switch (replica_apply_records(w, &d->serve->applier, f, body, true, &refused)) {
     case REPLICA_APPLY_DONE:
         serve_merged(d, f->id, refused);
         break;
@@ -399,9 +399,9 @@ serve_record_part(struct client *d, const struct peer_frame *f, struct slice bod
 {
     bool known;
 
-    switch (replica_apply_part(d->worker, &d->serve->intake, f, body, &known)) {
+    switch (replica_apply_part(d->worker, &d->serve->applier, f, body, &known)) {
     case REPLICA_APPLY_DONE:
-        serve_merged(d, f->id, d->serve->intake.spoiled == f->id + 1);
+        serve_merged(d, f->id, d->serve->applier.spoiled == f->id + 1);
         break;
     case REPLICA_APPLY_MORE:
         break;
@@ -500,7 +500,7 @@ serve_frame(struct client *d)
         end = resync_serve(d, &f, body) ? SERVE_GO : SERVE_FULL;
         break;
     case PEER_OFFER:
-        end = handoff_server_run(d, &d->serve->intake, &f, body) ? SERVE_GO : SERVE_FULL;
+        end = handoff_server_run(d, &d->serve->applier, &f, body) ? SERVE_GO : SERVE_FULL;
         break;
     case PEER_HOT:
         serve_hot(d, &f, body);
@@ -572,9 +572,9 @@ peer_server_tx(struct client *d, struct iovec *iov, int max)
         if (!bulkq_is_complete(l, iov, count) || count == max) {
             return count;
         }
-        return count + replyq_iov(&d->out, &w->txq, iov + count, max - count);
+        return count + replyq_iov(&d->out, &w->replyq, iov + count, max - count);
     }
-    count = replyq_iov(&d->out, &w->txq, iov, max);
+    count = replyq_iov(&d->out, &w->replyq, iov, max);
     return bulkq_append_iov(l, w->node->store, iov, count, max, d->out.bytes);
 }
 
@@ -586,11 +586,11 @@ peer_server_tx_done(struct client *d, size_t n)
 
     if (d->part_first) {
         n -= bulkq_done(&d->serve->lane, w->ctx, n);
-        replyq_sent(&d->out, &w->txq, n);
+        replyq_sent(&d->out, &w->replyq, n);
         return;
     }
     answers = n < d->out.bytes ? n : d->out.bytes;
-    replyq_sent(&d->out, &w->txq, answers);
+    replyq_sent(&d->out, &w->replyq, answers);
     if (n > answers) {
         answers += bulkq_done(&d->serve->lane, w->ctx, n - answers);
     }

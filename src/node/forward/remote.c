@@ -37,7 +37,7 @@ remote_send(struct client *d, const struct command *c, uint16_t place, enum peer
     enum reply_code why = RPL_PEER_DOWN;
     struct reply r;
 
-    if (place != ROUTE_NOBODY) {
+    if (place != ROUTE_NO_NODE) {
         why = forward_command(d, place, c, value, item);
     } else {
         store_drop(d->worker->ctx, item);

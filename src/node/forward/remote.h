@@ -25,7 +25,7 @@ remote_must_wait_for_ring(struct client *d)
 {
     const struct worker *w = d->worker;
 
-    return __builtin_expect(w->tells && w->view && w->view->ring_number != d->ring, 0) &&
+    return __builtin_expect(w->replicates && w->view && w->view->ring_number != d->ring, 0) &&
            remote_wait_for_ring(d);
 }
 /* Forwards a command to the node at place, or fails it. item: see forward_command(). */

@@ -167,7 +167,7 @@ link_stats_error_text(int64_t fault)
         [PEER_FAULT_VERSION] = "version",
         [PEER_FAULT_BUSY] = "busy",
         [PEER_FAULT_SELF] = "self",
-        [PEER_FAULT_STRANGER] = "stranger",
+        [PEER_FAULT_WRONG_NODE] = "stranger",
         [PEER_FAULT_MALFORMED] = "malformed",
         [PEER_FAULT_RESOURCES] = "resources",
         [PEER_FAULT_UNTRUSTED] = "untrusted",

@@ -31,7 +31,7 @@ enum link_error {
     PEER_FAULT_VERSION,     /* no version in common */
     PEER_FAULT_BUSY,        /* the peer has too many handshakes in progress */
     PEER_FAULT_SELF,        /* connected to this node itself */
-    PEER_FAULT_STRANGER,    /* an unexpected node answered */
+    PEER_FAULT_WRONG_NODE,  /* an unexpected node answered */
     PEER_FAULT_MALFORMED,   /* invalid handshake or reply */
     PEER_FAULT_RESOURCES,   /* out of local descriptors, memory or ports */
     PEER_FAULT_UNTRUSTED,   /* one side rejects the other's key or certificate */

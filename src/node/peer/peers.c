@@ -61,10 +61,11 @@ peers_free(struct peers *p)
 
 /* Ring barrier: reports the view as applied once no records of an older ring are in flight. */
 static void
-lives_by_update(struct peers *p)
+applied_view_update(struct peers *p)
 {
     if (p->copies_old == 0 && p->worker->view) {
-        atomic_store_explicit(&p->worker->lives_by, p->worker->view->number, memory_order_release);
+        atomic_store_explicit(&p->worker->applied_view, p->worker->view->number,
+                              memory_order_release);
     }
 }
 
@@ -154,7 +155,7 @@ links_close_gone(struct peers *p, const struct view *v, usec_t now)
 
     for (struct link *l = p->first; l; l = next) {
         next = l->next;
-        if (view_find(v, l->node) == VIEW_NOBODY ||
+        if (view_find(v, l->node) == VIEW_NO_NODE ||
             !node_needs_link(&v->node[view_find(v, l->node)])) {
             l->is_gone = true;
         }
@@ -171,10 +172,10 @@ links_reroute(struct peers *p, const struct view *v, usec_t now)
     for (unsigned i = 0; i < p->at_count; i++) {
         struct link *l = p->at[i];
 
-        if (l && l->state != LINK_UP && l->first && !v->node[i].acts) {
+        if (l && l->state != LINK_UP && l->first && !v->node[i].serving) {
             p->ops->reroute(l, now);
         }
-        if (l && p->facts != v->ring_number && v->node[i].acts) {
+        if (l && p->facts != v->ring_number && v->node[i].serving) {
             p->ops->hand_over(l);
         }
     }
@@ -204,8 +205,8 @@ peers_view(struct peers *p, const struct view *v, usec_t now)
         p->facts = v->ring_number;
         p->copies_old = p->copies_flight;
     }
-    lives_by_update(p);
-    p->roam_at = now;
+    applied_view_update(p);
+    p->retrying_at = now;
     p->due = now;
 }
 
@@ -380,7 +381,7 @@ void
 peers_keep_answers(struct peers *p)
 {
     for (struct client *d = p->answered; d; d = d->answered_next) {
-        d->lost = !replyq_detach(&d->out, &p->worker->txq) || d->lost;
+        d->lost = !replyq_detach(&d->out, &p->worker->replyq) || d->lost;
     }
 }
 
@@ -428,7 +429,7 @@ peers_copies_over(struct peers *p, const struct request *r)
     p->copies_flight--;
     if (p->copies_old > 0 && r->ring_number < p->facts) {
         p->copies_old--;
-        lives_by_update(p);
+        applied_view_update(p);
     }
 }
 
@@ -537,8 +538,8 @@ peers_tick(struct peers *p, usec_t now)
     if (p->held && now + HELD_LOOK < p->due) {
         p->due = now + HELD_LOOK;
     }
-    if (p->roaming && p->roam_at < p->due) {
-        p->due = p->roam_at;
+    if (p->retrying && p->retrying_at < p->due) {
+        p->due = p->retrying_at;
     }
     for (struct link *l = p->first; l; l = next) {
         next = l->next;

@@ -43,23 +43,23 @@ struct peers {
     struct worker    *worker;
     const struct link_ops *ops;
     struct rng        rng;
-    struct link      *first;    /* all links */
-    struct link     **at;       /* by view index; NULL: this node, or no link */
+    struct link      *first;       /* all links */
+    struct link     **at;          /* by view index; NULL: this node, or no link */
     unsigned          at_count;
-    struct link      *making;   /* links with an open frame */
-    struct link      *news_at;  /* cursor of peers_next_evidence(); NULL: at the start */
-    struct link      *dirty;    /* queue of peers_next_dirty() */
-    struct client    *answered; /* queue of session_next_answered() */
+    struct link      *making;      /* links with an open frame */
+    struct link      *news_at;     /* cursor of peers_next_evidence(); NULL: at the start */
+    struct link      *dirty;       /* queue of peers_next_dirty() */
+    struct client    *answered;    /* queue of session_next_answered() */
     struct client    *answered_last;
-    struct request  **request;  /* all of them, by index */
+    struct request  **request;     /* all of them, by index */
     uint32_t          request_count;
     struct request   *request_spare;
     /* requests to retry, oldest first: forward_retry.h */
-    struct request   *roaming;
-    struct request   *roaming_last;
-    usec_t            roam_at;  /* time of the next retry */
-    uint32_t          origin;   /* tags frames; unique per worker and process start */
-    struct client    *held;     /* clients that wait for a new view */
+    struct request   *retrying;
+    struct request   *retrying_last;
+    usec_t            retrying_at; /* time of the next retry */
+    uint32_t          origin;      /* tags frames; unique per worker and process start */
+    struct client    *held;        /* clients that wait for a new view */
     uint64_t          facts;         /* ring_number of the view */
     unsigned          copies_flight; /* frames of records that are not acknowledged, */
     unsigned          copies_old;    /* ... and those sent under an older ring */
@@ -68,8 +68,8 @@ struct peers {
     usec_t            hints_at;      /* when hot keys are sent next: replica_heat.h */
     unsigned          notes_left;    /* hits that may be sampled until then */
     struct sendq_pool pool;
-    char             *rx;       /* WORKER_RX_BYTES: receive buffer shared by the links */
-    usec_t            due;      /* when peers_tick() is to be called */
+    char             *rx;          /* WORKER_RX_BYTES: receive buffer shared by the links */
+    usec_t            due;         /* when peers_tick() is to be called */
 };
 
 /* The worker owns the result. seed is for jitter. Returns NULL if out of memory. */

@@ -190,7 +190,7 @@ walk_record(void *arg, const struct store_record *r, uint8_t class_id)
     p->offers->bytes += RECORD_CODEC_HEAD_MAX + r->value.len;
     if (primary == v->self) {
         handoff_revive(w, r->key, hash);
-    } else if (primary == VIEW_NOBODY ||
+    } else if (primary == VIEW_NO_NODE ||
                (!view_lacks(v, primary, r->key, hash, true) && v->node[v->self].in_ring &&
                 v->node[v->self].info.phase != PHASE_DRAINING && view_holds(v, r->key, hash))) {
         return; /* no owner serves the key: this node will, or offers it to the one that does */
@@ -216,7 +216,7 @@ walk_begin(struct peers *p)
     o->cursor = 0;
     o->failed = false;
     for (unsigned i = 0; !o->complete && i < p->at_count; i++) {
-        if (p->at[i] && v->node[i].acts && node_takes_offers(&v->node[i])) {
+        if (p->at[i] && v->node[i].serving && node_takes_offers(&v->node[i])) {
             o->failed |= !frame_open(p->at[i], 0);
         }
     }

@@ -31,7 +31,7 @@ replicas_have(const struct worker *w, struct slice key, uint64_t hash)
         const struct link *l = peers_at(w->peers, place[i]);
 
         if (l && replica->state != MEMBER_DEAD &&
-            ((replica->in_ring && !replica->acts) || l->gap || l->relays > 0)) {
+            ((replica->in_ring && !replica->serving) || l->gap || l->relays > 0)) {
             return false;
         }
     }
@@ -93,8 +93,8 @@ offer_is_welcome(const struct offer *o)
 {
     const struct worker *w = o->w;
 
-    return o->sender != VIEW_NOBODY && o->frame->ring == w->view->ring_digest &&
-           view_acts(w->view) && !worker_is_blocked(w) && !replicate_has_backlog(w);
+    return o->sender != VIEW_NO_NODE && o->frame->ring == w->view->ring_digest &&
+           view_is_serving(w->view) && !worker_is_blocked(w) && !replicate_has_backlog(w);
 }
 
 /* Writes a verdict for each record.  Returns false if the body is malformed. */

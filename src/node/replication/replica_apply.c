@@ -211,7 +211,7 @@ record_enter(struct worker *w, struct replica_apply *in, const struct peer_frame
 
 /* A record sent under another ring may be of a key that this node no longer stores. */
 static void
-stray_hide(struct worker *w, struct slice key)
+foreign_record_hide(struct worker *w, struct slice key)
 {
     uint64_t hash = store_hash(key);
 
@@ -237,16 +237,16 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
 {
     enum replica_apply_end end = REPLICA_APPLY_DONE;
     struct peer_page page = { 0 };
-    int64_t shift, fact = 0;
+    int64_t shift, entry_stamp = 0;
     bool early;
     uint64_t limit = store_version_limit(w->ctx);
 
-    if (told ? peer_read_records_head(&body, &page.now_ms, &fact) != PEER_OK
+    if (told ? peer_read_records_head(&body, &page.now_ms, &entry_stamp) != PEER_OK
              : peer_read_page(&body, &page) != PEER_OK) {
         return REPLICA_APPLY_BAD;
     }
     /* Sent before the sender knew of this node's resync: the primary may have newer records. */
-    early = told && w->view && fact < w->view->told_from;
+    early = told && w->view && entry_stamp < w->view->told_from;
     shift = told ? clock_shift(w, in, page.now_ms, true) : replica_apply_page(w, in, &page);
     for (uint16_t i = 0; i < f->count; i++) {
         struct store_record here;
@@ -275,7 +275,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         } else if (early) {
             (void)store_mark_unverified(w->ctx, r.key, store_hash(r.key), r.version);
         } else if (w->view && f->ring != w->view->ring_digest) {
-            stray_hide(w, r.key);
+            foreign_record_hide(w, r.key);
         }
     }
     metric_add(&w->metrics, told ? M_COPIES_TAKEN : M_PULLED, f->count);
@@ -303,7 +303,7 @@ value_end(struct worker *w, struct replica_apply *in, struct replica_apply_value
         if (v->offered) {
             replicate_relay_stored(w, store_hash(v->record.key));
         }
-        stray_hide(w, v->record.key);
+        foreign_record_hide(w, v->record.key);
     }
     free(v);
 }

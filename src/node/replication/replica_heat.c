@@ -77,15 +77,15 @@ void
 replica_heat_flush(struct peers *p, usec_t now)
 {
     struct worker *w = p->worker;
-    bool tells = w->view->replicas > 1 && view_acts(w->view);
+    bool replicates = w->view->replicas > 1 && view_is_serving(w->view);
 
     if (now < p->hints_at) {
         return;
     }
     p->hints_at = now + SEND_EVERY;
-    p->notes_left = tells ? NOTES_MAX : 0;
-    w->hint_in = tells ? next_note(p) : 0;
-    for (struct link *l = p->first; l && tells; l = l->next) {
+    p->notes_left = replicates ? NOTES_MAX : 0;
+    w->hint_in = replicates ? next_note(p) : 0;
+    for (struct link *l = p->first; l && replicates; l = l->next) {
         if (l->hot) {
             link_tell(l, places(w));
         } else {

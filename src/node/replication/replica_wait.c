@@ -12,20 +12,20 @@
 
 /* A reply that waits for acknowledgements. */
 struct commit {
-    struct commit         *next;    /* in the client's list, or the worker's free list */
-    struct client         *dialog;  /* NULL: closed */
-    struct replyq_segment *hole;    /* reserved reply; NULL for a forwarded command */
-    uint64_t               id;      /* frame of the forwarded command */
-    uint16_t               index;   /* its index in the frame */
-    unsigned               missing; /* frames that are not acknowledged */
-    unsigned               have;    /* nodes that have it, this one included */
-    unsigned               need;    /* minimum of have for success */
+    struct commit         *next;         /* in the client's list, or the worker's free list */
+    struct client         *client_state; /* NULL: closed */
+    struct replyq_segment *hole;         /* reserved reply; NULL for a forwarded command */
+    uint64_t               id;           /* frame of the forwarded command */
+    uint16_t               index;        /* its index in the frame */
+    unsigned               missing;      /* frames that are not acknowledged */
+    unsigned               have;         /* nodes that have it, this one included */
+    unsigned               need;         /* minimum of have for success */
     bool                   failed;
     struct commit_wait {
         struct commit      *of;
         struct commit_wait *next; /* among those that wait for one frame */
     } wait[VIEW_HOLDERS_MAX];
-    struct item           *value;   /* pinned, sent on success; NULL: none */
+    struct item           *value;        /* pinned, sent on success; NULL: none */
     uint32_t               good_len, tail_len, bad_len, room;
     /* the success reply, of which tail_len bytes follow the value, then the error reply */
     char                   text[];
@@ -100,21 +100,21 @@ commit_free(struct worker *w, struct commit *m)
 static void
 commit_leave(struct commit *m)
 {
-    struct commit **at = &m->dialog->commits;
+    struct commit **at = &m->client_state->commits;
 
     while (*at != m) {
         assert(*at);
         at = &(*at)->next;
     }
     *at = m->next;
-    m->dialog = NULL;
+    m->client_state = NULL;
 }
 
 /* Replies to a forwarded command in a separate frame. A pinned value uses the bulk queue. */
 static bool
 commit_answer_node(struct commit *m, struct slice text)
 {
-    struct client *d = m->dialog;
+    struct client *d = m->client_state;
     struct peer_frame f = { .type = PEER_ANSWERS, .id = m->id, .first = m->index, .count = 1,
                             .ring = d->worker->view->ring_digest,
                             .body_len = (uint32_t)(PEER_ENTRY + text.len) };
@@ -127,15 +127,15 @@ commit_answer_node(struct commit *m, struct slice text)
     peer_write_header(&f, head);
     peer_write_entry(&e, head + PEER_HEADER);
     return (!value || bulkq_add(d->lane, d->worker->ctx, m->id, m->index, value, true)) &&
-           replyq_push_copy(&d->out, &d->worker->txq, head, sizeof head) &&
-           replyq_push_copy(&d->out, &d->worker->txq, text.ptr, text.len);
+           replyq_push_copy(&d->out, &d->worker->replyq, head, sizeof head) &&
+           replyq_push_copy(&d->out, &d->worker->replyq, text.ptr, text.len);
 }
 
 /* Replies to a client of this node. */
 static bool
 commit_answer(struct commit *m, struct slice text)
 {
-    struct client *d = m->dialog;
+    struct client *d = m->client_state;
     struct buf all = { 0 };
     struct item *value = m->value;
     bool ok;
@@ -156,7 +156,7 @@ commit_answer(struct commit *m, struct slice text)
 static void
 commit_end(struct worker *w, struct commit *m)
 {
-    struct client *d = m->dialog;
+    struct client *d = m->client_state;
     struct slice text = m->failed ? slice_of(m->text + m->good_len, m->bad_len)
                                   : slice_of(m->text, m->good_len);
 
@@ -209,7 +209,7 @@ commit_make(struct client *d, const struct command *c, const struct reply *r)
         m->tail_len = (uint32_t)tail_len;
         m->bad_len = (uint32_t)not_good;
         m->value = r->code == RPL_HIT ? r->pinned : NULL;
-        m->dialog = d;
+        m->client_state = d;
         m->hole = NULL;
         m->id = m->index = 0;
     }
@@ -226,8 +226,8 @@ commit_start(struct exec_ctx *x, struct commit *m)
     m->missing = t->count;
     m->have = 1;
     m->need = t->level == WRITE_LEVEL_QUORUM ? x->worker->view->replicas / 2 + 1 : 1;
-    m->next = m->dialog->commits;
-    m->dialog->commits = m;
+    m->next = m->client_state->commits;
+    m->client_state->commits = m;
     for (unsigned i = 0; i < t->count; i++) {
         m->wait[i] = (struct commit_wait){ .of = m, .next = t->frame[i]->commits };
         t->frame[i]->commits = &m->wait[i];
@@ -263,7 +263,7 @@ replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
     if (!m) {
         return answer_unsure(w, r);
     }
-    m->hole = hole ? hole : replyq_reserve(&d->out, &w->txq);
+    m->hole = hole ? hole : replyq_reserve(&d->out, &w->replyq);
     if (!m->hole) {
         commit_free(w, m);
         return answer_unsure(w, r);

@@ -91,7 +91,8 @@ frame_open(struct link *l, size_t n)
     place = view_find(p->worker->view, l->node);
     r->len += (uint32_t)peer_write_records_head(
         worker_wall_ms(p->worker),
-        place == VIEW_NOBODY ? 0 : p->worker->view->node[place].fact, r->block->bytes + r->len);
+        place == VIEW_NO_NODE ? 0 : p->worker->view->node[place].entry_stamp,
+        r->block->bytes + r->len);
     l->copying = r;
     peers_making(p, l);
     return r;
@@ -128,7 +129,7 @@ told_add(struct exec_ctx *x, struct request *frame)
 static bool
 node_is_out(const struct view_node *n)
 {
-    return (n->state >= MEMBER_DEAD || n->place == RING_SYNCING_DISPUTED) && !n->acts;
+    return (n->state >= MEMBER_DEAD || n->place == RING_SYNCING_DISPUTED) && !n->serving;
 }
 
 /* Sends the record to one current or future replica. */
@@ -144,7 +145,7 @@ tell_node(struct exec_ctx *x, uint16_t place, struct record *r, struct item *pin
     }
     if (node_is_out(n) || !frame_add(l, r, pinned)) {
         l->gap = true; /* even if it does not serve: it may be alive and in resync */
-        x->acks.missed = x->acks.missed || n->acts;
+        x->acks.missed = x->acks.missed || n->serving;
         return;
     }
     if (x->acks.level != WRITE_LEVEL_ONE) {
@@ -328,8 +329,8 @@ void
 replicate_resend(struct link *l, struct request *r)
 {
     const struct view *v = l->peers->worker->view;
-    uint16_t place = v ? view_find(v, l->node) : VIEW_NOBODY;
-    const struct view_node *n = place == VIEW_NOBODY ? NULL : &v->node[place];
+    uint16_t place = v ? view_find(v, l->node) : VIEW_NO_NODE;
+    const struct view_node *n = place == VIEW_NO_NODE ? NULL : &v->node[place];
     bool is_here = !l->is_gone && n && !node_is_out(n);
 
     if (r->kind == REQUEST_OFFER) {
@@ -344,7 +345,7 @@ replicate_resend(struct link *l, struct request *r)
         return;
     }
     l->gap = true;
-    if (is_here && n->acts && r->ring_number != v->ring_number) {
+    if (is_here && n->serving && r->ring_number != v->ring_number) {
         replicate_hand_over(l);
     }
     frame_end(r, is_here ? REPLICA_FAILED : REPLICA_DEAD);

@@ -31,7 +31,7 @@ void replicate_delete(struct exec_ctx *x, struct store_txn *t);
 static inline void
 replicate_unlock(struct exec_ctx *x, struct store_txn *t)
 {
-    if (__builtin_expect(x->worker->tells, 0) && t->changed) {
+    if (__builtin_expect(x->worker->replicates, 0) && t->changed) {
         replicate_change(x, t);
     } else {
         store_unlock(t);

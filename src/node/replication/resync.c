@@ -31,7 +31,7 @@
 
 /* The state of the resync from one node. */
 struct resync {
-    struct replica_apply intake;
+    struct replica_apply applier;
     uint64_t round;             /* view->copies */
     uint64_t cursor;            /* of the current page */
     uint64_t after;             /* of the next page */
@@ -53,14 +53,14 @@ resync_new(void)
 void
 resync_free(struct link *l)
 {
-    replica_apply_cancel(l->peers->worker, &l->pull->intake);
+    replica_apply_cancel(l->peers->worker, &l->pull->applier);
     free(l->pull);
 }
 
 void
 resync_disconnected(struct link *l)
 {
-    replica_apply_cancel(l->peers->worker, &l->pull->intake);
+    replica_apply_cancel(l->peers->worker, &l->pull->applier);
     l->pull->id = 0;
     l->pull->is_page = l->pull->is_last = false;
     l->pull->bytes = 0;
@@ -79,7 +79,7 @@ resync_ask(struct link *l, usec_t now)
 {
     const struct view *v = l->peers->worker->view;
     const struct store *s = l->peers->worker->node->store;
-    unsigned names = l->pull->intake.wanted_count;
+    unsigned names = l->pull->applier.wanted_count;
     struct peer_pull pull = {
         .goal = v->next_places,
         .from = v->node[v->self].info.id,
@@ -95,7 +95,7 @@ resync_ask(struct link *l, usec_t now)
 
     peer_write_pull(&pull, body);
     for (unsigned i = 0; i < names; i++) {
-        peer_write_hash(l->pull->intake.wanted[i], body + PEER_PULL_HEAD + (size_t)i * PEER_HASH);
+        peer_write_hash(l->pull->applier.wanted[i], body + PEER_PULL_HEAD + (size_t)i * PEER_HASH);
     }
     l->pull->by_name = names > 0;
     if ((!j || wal_buffer_has_room(j, l->peers->worker->index)) && link_send_frame(l, &f, body)) {
@@ -111,9 +111,9 @@ static bool
 resync_link(struct link *l, uint64_t round, usec_t now)
 {
     if (l->pull->round != round) {
-        *l->pull = (struct resync){ .round = round, .intake = l->pull->intake };
+        *l->pull = (struct resync){ .round = round, .applier = l->pull->applier };
         /* left over from the previous round */
-        replica_apply_cancel(l->peers->worker, &l->pull->intake);
+        replica_apply_cancel(l->peers->worker, &l->pull->applier);
     }
     if (l->pull->done) {
         return true;
@@ -155,7 +155,7 @@ resync_run(struct peers *p, usec_t now)
     for (unsigned i = 0; v->copies && i < p->at_count; i++) {
         struct link *l = p->at[i];
 
-        if (v->node[i].acts && l && l->node % w->node->worker_count == w->index) {
+        if (v->node[i].serving && l && l->node % w->node->worker_count == w->index) {
             all = resync_link(l, v->copies, now) && all;
         }
     }
@@ -172,7 +172,7 @@ resync_sources(const struct view *v)
     unsigned count = 0;
 
     for (uint16_t i = 0; i < v->count; i++) {
-        count += i != v->self && v->node[i].acts;
+        count += i != v->self && v->node[i].serving;
     }
     return count > 0 ? count : 1;
 }
@@ -203,12 +203,12 @@ resync_strike(struct replica_apply *in, uint64_t count)
 static void
 resync_went_on(struct link *l, usec_t now)
 {
-    if (!l->pull->is_page || l->pull->intake.count > 0) {
+    if (!l->pull->is_page || l->pull->applier.count > 0) {
         return; /* long values are still coming */
     }
     metric_add(&l->peers->worker->metrics, M_PULLED_BYTES, (int64_t)l->pull->bytes);
     l->pull->next = resync_pause(l, l->pull->bytes, now);
-    if (l->pull->intake.wanted_count == 0) {
+    if (l->pull->applier.wanted_count == 0) {
         l->pull->cursor = l->pull->after;
         l->pull->done = l->pull->is_last;
     }
@@ -223,7 +223,7 @@ resync_on_chunk(struct link *l, const struct peer_frame *f, struct slice body, u
 {
     bool known;
 
-    if (replica_apply_part(l->peers->worker, &l->pull->intake, f, body, &known) ==
+    if (replica_apply_part(l->peers->worker, &l->pull->applier, f, body, &known) ==
         REPLICA_APPLY_BAD) {
         return false;
     }
@@ -279,7 +279,8 @@ resync_on_page(struct link *l, const struct peer_frame *f, struct slice body, us
         resync_run(l->peers, now);
         return true;
     }
-    if (replica_apply_records(w, &l->pull->intake, f, body, false, &refused) == REPLICA_APPLY_BAD) {
+    if (replica_apply_records(w, &l->pull->applier, f, body, false, &refused) ==
+        REPLICA_APPLY_BAD) {
         return false;
     }
     l->pull->bytes += f->body_len;
@@ -287,7 +288,7 @@ resync_on_page(struct link *l, const struct peer_frame *f, struct slice body, us
         return true; /* the page goes on */
     }
     if (l->pull->by_name) {
-        resync_strike(&l->pull->intake, f->ring);
+        resync_strike(&l->pull->applier, f->ring);
     } else {
         l->pull->after = f->ring;
         l->pull->is_last = (f->flags & PEER_LAST) != 0;
@@ -408,7 +409,7 @@ resync_is_told(const struct worker *w, const struct peer_pull *pull, uint16_t pl
 {
     const struct view *v = w->view;
 
-    if (place == VIEW_NOBODY || v->next_places != pull->goal || v->waits ||
+    if (place == VIEW_NO_NODE || v->next_places != pull->goal || v->waits ||
         (v->node[place].state != MEMBER_ALIVE && v->node[place].state != MEMBER_SUSPECT)) {
         return false;
     }

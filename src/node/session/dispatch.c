@@ -56,7 +56,7 @@ dispatch_release(struct client *d)
     d->pending = NULL;
     metadump_free(d->dump);
     d->dump = NULL;
-    replyq_clear(&d->out, &w->txq);
+    replyq_clear(&d->out, &w->replyq);
     if (d->redis) {
         redis_session_drop(d);
     }
@@ -172,7 +172,7 @@ dispatch_parse(struct client *d, struct command *c)
     } else {
         switch (binary_parse(d->in.rest, c, &used)) {
         case BINARY_CMD:
-            if (__builtin_expect(login_is_sasl(c), 0) && d->worker->strangers) {
+            if (__builtin_expect(login_is_sasl(c), 0) && d->worker->login_state) {
                 return BATCH_LOGIN;
             }
             break;
@@ -346,7 +346,7 @@ batch_log(struct client *d, const struct command *c)
         client_reply(d, c, &r);
         return TURN_DONE;
     }
-    d->worker->gates.passed = wal_wait_is_write(c);
+    d->worker->wal_waits.passed = wal_wait_is_write(c);
     return TURN_HERE;
 }
 
@@ -357,9 +357,10 @@ batch_told(struct client *d, struct command *c, const struct worker_mark *mark)
     struct worker *w = d->worker;
 
     if (mark == w->marks) {
-        w->gates.passed = false; /* a new batch */
+        w->wal_waits.passed = false; /* a new batch */
     }
-    if (!w->gates.passed && w->node->journal && mark->place == ROUTE_HERE && wal_wait_applies(c)) {
+    if (!w->wal_waits.passed && w->node->journal && mark->place == ROUTE_HERE &&
+        wal_wait_applies(c)) {
         enum batch_turn turn = batch_log(d, c);
 
         if (turn != TURN_HERE) {
@@ -401,7 +402,7 @@ batch_execute(struct client *d, unsigned n, enum batch_end end)
             upload_value_begin(d, c, w->marks[i].place);
             break;
         }
-        turn = __builtin_expect(w->tells, 0) ? batch_told(d, c, &w->marks[i]) : TURN_HERE;
+        turn = __builtin_expect(w->replicates, 0) ? batch_told(d, c, &w->marks[i]) : TURN_HERE;
         if (turn == TURN_HERE) {
             batch_here(d, &x, c);
         } else if (turn == TURN_LATER) {
@@ -557,7 +558,7 @@ dispatch_run(struct client *d)
 {
     assert(worker_holder(d->worker));
     d->work = false;
-    if (d->worker->tells) {
+    if (d->worker->replicates) {
         replyq_set_boundary(&d->out);
     }
     if (d->speaks == CLIENT_UNKNOWN && d->in.rest.len > 0) {
@@ -573,7 +574,7 @@ dispatch_run(struct client *d)
         }
     }
     time_slice_end(&d->worker->quantum);
-    if (d->worker->tells) {
+    if (d->worker->replicates) {
         dispatch_told(d);
     }
     if (d->lost) {

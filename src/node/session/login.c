@@ -170,10 +170,10 @@ redis_answer(struct client *d, struct command *c, const struct resp_words *words
         return;
     }
     if (c->op == OP_ERROR && c->opaque == RESP_TOO_LONG) {
-        resp_refuse(c, RESP_STRANGER_BULK, SLICE(""));
+        resp_refuse(c, RESP_UNAUTH_BULK, SLICE(""));
         c->close_after = true;
     } else if (c->op != OP_ERROR && !c->close_after) { /* QUIT is allowed */
-        resp_refuse(c, RESP_STRANGER, SLICE(""));
+        resp_refuse(c, RESP_UNAUTH, SLICE(""));
     }
     execute_keyless(d, c, &r);
     client_reply(d, c, &r);
@@ -195,7 +195,7 @@ redis_step(struct client *d)
 
     if (!in_keys && redis_is_long(d->in.rest)) {
         *c = (struct command){ .protocol = PROTO_RESP, .close_after = true };
-        resp_refuse(c, RESP_STRANGER_COUNT, SLICE(""));
+        resp_refuse(c, RESP_UNAUTH_COUNT, SLICE(""));
         redis_answer(d, c, NULL);
         return true;
     }
@@ -212,7 +212,7 @@ redis_step(struct client *d)
     d->in.rest = slice_from(d->in.rest, used);
     d->swallow = skip;
     if (what == RESP_SUM) {
-        resp_refuse(c, RESP_STRANGER, SLICE(""));
+        resp_refuse(c, RESP_UNAUTH, SLICE(""));
     } else if (d->parser.resp.too_long) { /* Redis closes at once, too */
         resp_refuse(c, RESP_TOO_LONG, SLICE(""));
         what = RESP_CMD;
@@ -240,7 +240,7 @@ value_skip(struct client *d)
 bool
 login_defer(struct client *d, struct slice in, union parser parser)
 {
-    struct login_state *s = d->worker->strangers;
+    struct login_state *s = d->worker->login_state;
 
     if (!s || !s->put_off) {
         return false;
@@ -258,7 +258,7 @@ login_defer(struct client *d, struct slice in, union parser parser)
 
 /* Runs one step. A deferred command goes back to the input. */
 static bool
-stranger_hear(struct client *d)
+pre_auth_receive(struct client *d)
 {
     struct slice in = d->in.rest;
     union parser parser = d->parser;
@@ -285,7 +285,7 @@ list_leave(struct client **at, const struct client *d)
 void
 login_abandon(struct client *d)
 {
-    struct login_state *s = d->worker->strangers;
+    struct login_state *s = d->worker->login_state;
     bool left = list_leave(&s->waiting, d) || list_leave(&s->going, d);
 
     assert(left);
@@ -295,7 +295,7 @@ login_abandon(struct client *d)
 struct session *
 login_next_session(struct worker *w)
 {
-    struct login_state *s = w->strangers;
+    struct login_state *s = w->login_state;
     struct client *d;
 
     if (!s || (!s->waiting && !s->going)) {
@@ -334,7 +334,7 @@ login_run(struct client *d)
             d->work = true;
             break;
         }
-        heard = d->pending ? upload_value_continue(d) : stranger_hear(d);
+        heard = d->pending ? upload_value_continue(d) : pre_auth_receive(d);
     }
     if (d->speaks < CLIENT_TEXT) {
         return false;

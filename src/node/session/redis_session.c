@@ -47,7 +47,7 @@ sum_open(struct client *d)
 
     if (reply_writer_flush(w, &d->out)) {
         replyq_set_boundary(&d->out); /* earlier replies need not wait */
-        d->redis->hole = replyq_reserve(&d->out, &w->txq);
+        d->redis->hole = replyq_reserve(&d->out, &w->replyq);
     }
     if (!d->redis->hole) {
         client_fail(d, M_RESP_BUF_OOM);
@@ -76,7 +76,7 @@ sum_close(struct client *d)
         client_fail(d, M_RESP_BUF_OOM);
         return false;
     }
-    n = replyq_retract(&d->out, &w->txq, d->redis->hole, part, sizeof part);
+    n = replyq_retract(&d->out, &w->replyq, d->redis->hole, part, sizeof part);
     resp_sum_add(&d->redis->sum, n <= sizeof part ? slice_of(part, n) : SLICE("?"));
     replyq_fill(&d->out, d->redis->hole, NULL, 0);
     redis_session_drop(d);

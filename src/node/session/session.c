@@ -26,7 +26,7 @@
 enum rx_target { RX_NOWHERE, RX_INPUT, RX_ITEM };
 
 struct session {
-    struct client dialog;
+    struct client client_state;
     void *driver;
     struct session *watching_next; /* in worker.watching */
     uint32_t rx_room;   /* bytes offered by session_rx_space() */
@@ -46,27 +46,27 @@ session_new(struct worker *w, enum session_accepts accepts, struct conn_row *row
 
     assert(w);
     if (s) {
-        s->dialog.worker = w;
-        s->dialog.accepts = accepts;
+        s->client_state.worker = w;
+        s->client_state.accepts = accepts;
         if (accepts == SESSION_PEER) {
-            s->dialog.speaks = CLIENT_PEER;
-            s->dialog.serve = peer_server_new();
-            if (!s->dialog.serve) {
+            s->client_state.speaks = CLIENT_PEER;
+            s->client_state.serve = peer_server_new();
+            if (!s->client_state.serve) {
                 free(s);
                 return NULL;
             }
-            s->dialog.lane = peer_server_lane(s->dialog.serve);
+            s->client_state.lane = peer_server_lane(s->client_state.serve);
         }
         if (accepts == SESSION_RESP) {
-            s->dialog.speaks = w->node->auth ? CLIENT_RESP_LOGIN : CLIENT_RESP;
-            s->dialog.redis = redis_session_new(w);
-            if (!s->dialog.redis) {
+            s->client_state.speaks = w->node->auth ? CLIENT_RESP_LOGIN : CLIENT_RESP;
+            s->client_state.redis = redis_session_new(w);
+            if (!s->client_state.redis) {
                 free(s);
                 return NULL;
             }
         }
-        s->dialog.active = w->now;
-        s->dialog.row = row;
+        s->client_state.active = w->now;
+        s->client_state.row = row;
     }
     return s;
 }
@@ -77,7 +77,7 @@ session_new_datagram(struct worker *w, struct conn_row *row)
     struct session *s = session_new(w, SESSION_AUTO, row);
 
     if (s) {
-        s->dialog.is_datagram = true;
+        s->client_state.is_datagram = true;
     }
     return s;
 }
@@ -85,19 +85,19 @@ session_new_datagram(struct worker *w, struct conn_row *row)
 bool
 session_is_datagram(const struct session *s)
 {
-    return s->dialog.is_datagram;
+    return s->client_state.is_datagram;
 }
 
 bool
 session_awaits(const struct session *s)
 {
-    return s->dialog.wait != CLIENT_READY;
+    return s->client_state.wait != CLIENT_READY;
 }
 
 bool
 session_is_begun(const struct session *s)
 {
-    return s->dialog.begun != BEGUN_NOTHING;
+    return s->client_state.begun != BEGUN_NOTHING;
 }
 
 /* Updates the count and byte gauges after a buffer's size has changed. */
@@ -115,7 +115,7 @@ gauge_follow(struct metrics *m, enum metric count, enum metric bytes, size_t *co
 static void
 session_account(struct session *s)
 {
-    struct client *d = &s->dialog;
+    struct client *d = &s->client_state;
     struct metrics *m = &d->worker->metrics;
 
     gauge_follow(m, M_READ_BUFS, M_READ_BUF_BYTES, &s->in_counted, d->in.own.cap);
@@ -129,7 +129,7 @@ session_account(struct session *s)
 static void
 session_release(struct session *s)
 {
-    struct worker *w = s->dialog.worker;
+    struct worker *w = s->client_state.worker;
 
     if (worker_holder(w) == s) {
         worker_set_holder(w, NULL);
@@ -140,20 +140,21 @@ session_release(struct session *s)
 struct session *
 session_of(struct client *d)
 {
-    return (struct session *)((char *)d - offsetof(struct session, dialog));
+    return (struct session *)((char *)d - offsetof(struct session, client_state));
 }
 
 void
 session_answered(struct session *s)
 {
-    struct worker *w = s->dialog.worker;
+    struct worker *w = s->client_state.worker;
     size_t n = 0;
 
-    client_peer_replied(&s->dialog);
-    dispatch_reap(&s->dialog);
+    client_peer_replied(&s->client_state);
+    dispatch_reap(&s->client_state);
     if (!worker_holder(w)) {
         /* One piece costs the kernel less than many. */
-        n = replyq_coalesce(&s->dialog.out, &w->txq, w->tx, WORKER_TX_BYTES - REPLY_WRITER_ROOM);
+        n = replyq_coalesce(&s->client_state.out, &w->replyq, w->tx,
+                            WORKER_TX_BYTES - REPLY_WRITER_ROOM);
     }
     if (n > 0) {
         worker_set_holder(w, s);
@@ -199,15 +200,15 @@ session_driver(const struct session *s)
 static void
 session_unwatch(struct session *s)
 {
-    struct session **at = &s->dialog.worker->watching;
+    struct session **at = &s->client_state.worker->watching;
 
     while (*at != s) {
         assert(*at);
         at = &(*at)->watching_next;
     }
     *at = s->watching_next;
-    watcher_free(s->dialog.watcher);
-    s->dialog.watcher = NULL;
+    watcher_free(s->client_state.watcher);
+    s->client_state.watcher = NULL;
 }
 
 void
@@ -216,12 +217,12 @@ session_free(struct session *s)
     if (!s) {
         return;
     }
-    if (s->dialog.watcher) {
+    if (s->client_state.watcher) {
         session_unwatch(s);
     }
-    dispatch_release(&s->dialog);
-    peer_server_free(s->dialog.worker, s->dialog.serve);
-    redis_session_free(s->dialog.redis);
+    dispatch_release(&s->client_state);
+    peer_server_free(s->client_state.worker, s->client_state.serve);
+    redis_session_free(s->client_state.redis);
     session_account(s);
     session_release(s);
     free(s);
@@ -230,7 +231,7 @@ session_free(struct session *s)
 void
 session_reset(struct session *s)
 {
-    dispatch_reset(&s->dialog);
+    dispatch_reset(&s->client_state);
     session_account(s);
     session_release(s);
     s->ended = false;
@@ -240,7 +241,7 @@ session_reset(struct session *s)
 static enum conn_state
 session_state(const struct session *s)
 {
-    const struct client *d = &s->dialog;
+    const struct client *d = &s->client_state;
 
     if (d->closing) {
         return CONN_CLOSING;
@@ -263,7 +264,7 @@ session_state(const struct session *s)
 bool
 session_park(struct session *s)
 {
-    struct client *d = &s->dialog;
+    struct client *d = &s->client_state;
     bool ok = true;
 
     assert(!worker_holder(d->worker) || worker_holder(d->worker) == s);
@@ -272,7 +273,7 @@ session_park(struct session *s)
         dispatch_reap(d);
         ok = false;
     }
-    if (!replyq_detach(&d->out, &d->worker->txq)) {
+    if (!replyq_detach(&d->out, &d->worker->replyq)) {
         client_fail(d, M_RESP_BUF_OOM);
         dispatch_reap(d);
         ok = false;
@@ -283,8 +284,8 @@ session_park(struct session *s)
     }
     session_release(s);
     session_account(s);
-    if (s->dialog.row) {
-        atomic_store_explicit(&s->dialog.row->state, session_state(s), memory_order_relaxed);
+    if (s->client_state.row) {
+        atomic_store_explicit(&s->client_state.row->state, session_state(s), memory_order_relaxed);
     }
     return ok;
 }
@@ -293,21 +294,21 @@ session_park(struct session *s)
 static inline bool
 session_may_keep(const struct session *s)
 {
-    const struct worker *w = s->dialog.worker;
+    const struct worker *w = s->client_state.worker;
     size_t others;
 
-    if (s->dialog.in.rest.len == 0) {
+    if (s->client_state.in.rest.len == 0) {
         return true;
     }
     others = (size_t)metric_get(&w->metrics, M_READ_BUF_BYTES) - WORKER_RX_BYTES - s->in_counted;
-    return others + s->dialog.in.rest.len <= worker_buffer_share(w);
+    return others + s->client_state.in.rest.len <= worker_buffer_share(w);
 }
 
 /* Handles input that may not be kept.  A pipeline that has only yielded runs on instead. */
 static __attribute__((cold, noinline)) void
 session_shed_input(struct session *s)
 {
-    struct client *d = &s->dialog;
+    struct client *d = &s->client_state;
     size_t before = SIZE_MAX;
 
     while (!session_may_keep(s)) {
@@ -325,22 +326,22 @@ session_shed_input(struct session *s)
 static void
 session_run(struct session *s, usec_t now)
 {
-    struct worker *w = s->dialog.worker;
-    bool watched = s->dialog.watcher != NULL;
+    struct worker *w = s->client_state.worker;
+    bool watched = s->client_state.watcher != NULL;
 
     if (now != w->now) {
         worker_turn(w, now);
     }
-    if (s->dialog.row) {
-        atomic_store_explicit(&s->dialog.row->state, CONN_PARSE_CMD, memory_order_relaxed);
-        atomic_store_explicit(&s->dialog.row->last_cmd, now, memory_order_relaxed);
+    if (s->client_state.row) {
+        atomic_store_explicit(&s->client_state.row->state, CONN_PARSE_CMD, memory_order_relaxed);
+        atomic_store_explicit(&s->client_state.row->last_cmd, now, memory_order_relaxed);
     }
     watch_refresh(w);
-    dispatch_run(&s->dialog);
+    dispatch_run(&s->client_state);
     if (!session_may_keep(s)) {
         session_shed_input(s);
     }
-    if (s->dialog.watcher && !watched) {
+    if (s->client_state.watcher && !watched) {
         s->watching_next = w->watching;
         w->watching = s;
     }
@@ -351,8 +352,8 @@ session_run(struct session *s, usec_t now)
 static __attribute__((noinline)) struct iovec
 session_item_space(struct session *s)
 {
-    struct worker *w = s->dialog.worker;
-    struct value_cursor *v = &s->dialog.pending->cursor;
+    struct worker *w = s->client_state.worker;
+    struct value_cursor *v = &s->client_state.pending->cursor;
     size_t n, most = v->left - DIRECT_MIN / 2;
     void *room;
 
@@ -366,7 +367,7 @@ session_item_space(struct session *s)
 bool
 session_wants_more(const struct session *s)
 {
-    const struct client *d = &s->dialog;
+    const struct client *d = &s->client_state;
 
     return !d->closing && !s->ended && !d->work && d->wait == CLIENT_READY &&
            d->out.bytes < d->worker->owes_max;
@@ -375,7 +376,7 @@ session_wants_more(const struct session *s)
 struct iovec
 session_rx_space(struct session *s)
 {
-    struct client *d = &s->dialog;
+    struct client *d = &s->client_state;
     struct worker *w = d->worker;
     struct iovec room = { 0 };
 
@@ -404,7 +405,7 @@ session_rx_space(struct session *s)
 void
 session_rx(struct session *s, size_t n, usec_t now)
 {
-    struct client *d = &s->dialog;
+    struct client *d = &s->client_state;
     struct worker *w = d->worker;
 
     assert(n <= s->rx_room);
@@ -440,15 +441,15 @@ session_rx_end(struct session *s)
 bool
 session_has_work(const struct session *s)
 {
-    return s->dialog.work;
+    return s->client_state.work;
 }
 
 void
 session_resume(struct session *s, usec_t now)
 {
-    struct worker *w = s->dialog.worker;
+    struct worker *w = s->client_state.worker;
 
-    if (s->dialog.work) {
+    if (s->client_state.work) {
         assert(!worker_holder(w) || worker_holder(w) == s);
         worker_set_holder(w, s);
         session_run(s, now);
@@ -458,7 +459,7 @@ session_resume(struct session *s, usec_t now)
 int
 session_tx(struct session *s, struct iovec *iov, int max)
 {
-    struct client *d = &s->dialog;
+    struct client *d = &s->client_state;
 
     /* Earlier replies precede the first watch line. */
     if (d->watcher && d->out.bytes == 0) {
@@ -467,21 +468,21 @@ session_tx(struct session *s, struct iovec *iov, int max)
     if (d->serve) {
         return peer_server_tx(d, iov, max);
     }
-    return d->out.first ? replyq_iov(&d->out, &d->worker->txq, iov, max) : 0;
+    return d->out.first ? replyq_iov(&d->out, &d->worker->replyq, iov, max) : 0;
 }
 
 void
 session_tx_done(struct session *s, size_t n)
 {
-    struct replyq *out = &s->dialog.out;
-    struct worker *w = s->dialog.worker;
+    struct replyq *out = &s->client_state.out;
+    struct worker *w = s->client_state.worker;
 
-    if (s->dialog.watcher && out->bytes == 0) {
-        watcher_done(s->dialog.watcher, n);
-    } else if (s->dialog.serve) {
-        peer_server_tx_done(&s->dialog, n);
+    if (s->client_state.watcher && out->bytes == 0) {
+        watcher_done(s->client_state.watcher, n);
+    } else if (s->client_state.serve) {
+        peer_server_tx_done(&s->client_state, n);
     } else {
-        replyq_sent(out, &w->txq, n);
+        replyq_sent(out, &w->replyq, n);
     }
     s->tx_waits = false;
     metric_add(&w->metrics, M_BYTES_WRITTEN, (int64_t)n);
@@ -493,15 +494,15 @@ session_tx_done(struct session *s, size_t n)
 size_t
 session_tx_bytes(const struct session *s)
 {
-    return s->dialog.out.bytes;
+    return s->client_state.out.bytes;
 }
 
 void
 session_tx_drop(struct session *s)
 {
-    struct worker *w = s->dialog.worker;
+    struct worker *w = s->client_state.worker;
 
-    replyq_clear(&s->dialog.out, &w->txq);
+    replyq_clear(&s->client_state.out, &w->replyq);
     if (worker_holder(w) == s) {
         reply_writer_reset(w);
     }
@@ -510,7 +511,7 @@ session_tx_drop(struct session *s)
 bool
 session_is_over(const struct session *s)
 {
-    const struct client *d = &s->dialog;
+    const struct client *d = &s->client_state;
 
     if (d->out.bytes > 0 || d->out.holes > 0 || (d->serve && peer_server_unsent(d->serve) > 0)) {
         return false;
@@ -521,19 +522,19 @@ session_is_over(const struct session *s)
 bool
 session_is_broken(const struct session *s)
 {
-    return s->dialog.broken;
+    return s->client_state.broken;
 }
 
 usec_t
 session_last_active(const struct session *s)
 {
-    return s->dialog.active;
+    return s->client_state.active;
 }
 
 bool
 session_is_busy(const struct session *s)
 {
-    const struct client *d = &s->dialog;
+    const struct client *d = &s->client_state;
 
     return d->pending || d->waiting || d->swallow > 0 || d->out.bytes > 0 || d->watcher ||
            d->requests || d->serve;
@@ -542,7 +543,7 @@ session_is_busy(const struct session *s)
 bool
 session_is_unauthenticated(const struct session *s)
 {
-    const struct client *d = &s->dialog;
+    const struct client *d = &s->client_state;
 
     return d->speaks < CLIENT_TEXT && d->worker->node->auth && d->accepts != SESSION_TRUSTED;
 }
@@ -550,15 +551,15 @@ session_is_unauthenticated(const struct session *s)
 uint32_t
 session_rx_stalled_for(const struct session *s)
 {
-    const struct upload *p = s->dialog.pending;
+    const struct upload *p = s->client_state.pending;
 
-    return p && p->item ? store_seconds(s->dialog.worker->ctx) - p->since : 0;
+    return p && p->item ? store_seconds(s->client_state.worker->ctx) - p->since : 0;
 }
 
 uint32_t
 session_tx_stalled_for(const struct session *s)
 {
-    const struct client *d = &s->dialog;
+    const struct client *d = &s->client_state;
 
     return replyq_find_pinned(&d->out) ? store_seconds(d->worker->ctx) - s->tx_since : 0;
 }
@@ -566,20 +567,20 @@ session_tx_stalled_for(const struct session *s)
 bool
 session_pins_scarce_memory(const struct session *s)
 {
-    const struct worker *w = s->dialog.worker;
+    const struct worker *w = s->client_state.worker;
     const struct settings *set = w->node->settings;
     size_t share = SETTINGS_LIVE(set->store.memory_limit) / PINNED_PART / (size_t)set->net.threads;
     const struct item *item =
-        w->txq.pinned_bytes > share ? replyq_find_pinned(&s->dialog.out) : NULL;
+        w->replyq.pinned_bytes > share ? replyq_find_pinned(&s->client_state.out) : NULL;
 
     /* Many readers of one value hold its memory only once. */
-    return item && w->txq.pinned_bytes / value_pins(item) > share;
+    return item && w->replyq.pinned_bytes / value_pins(item) > share;
 }
 
 bool
 session_is_streaming(const struct session *s)
 {
-    return s->dialog.watcher || s->dialog.dump;
+    return s->client_state.watcher || s->client_state.dump;
 }
 
 struct session *
@@ -587,7 +588,7 @@ session_next_watcher(struct worker *w, struct session *after)
 {
     struct session *s = after ? after->watching_next : w->watching;
 
-    while (s && !watcher_is_fed(s->dialog.watcher)) {
+    while (s && !watcher_is_fed(s->client_state.watcher)) {
         s = s->watching_next;
     }
     return s;

@@ -10,16 +10,16 @@
 struct udp_session {
     struct worker     *worker;
     struct session    *session;
-    struct rate_limit *dues;    /* one per share; NULL: no rate limit */
-    struct conn_addr from;      /* of the request; CONN_NONE: local, cannot be spoofed */
-    unsigned           id;      /* of the request */
-    unsigned           owed;    /* reply datagrams for it so far */
-    unsigned           total;   /* datagrams of the current reply; 0: none */
-    unsigned           next;    /* the number of the next one */
-    size_t             sending; /* bytes of data in it */
+    struct rate_limit *limiters; /* one per share; NULL: no rate limit */
+    struct conn_addr from;       /* of the request; CONN_NONE: local, cannot be spoofed */
+    unsigned           id;       /* of the request */
+    unsigned           owed;     /* reply datagrams for it so far */
+    unsigned           total;    /* datagrams of the current reply; 0: none */
+    unsigned           next;     /* the number of the next one */
+    size_t             sending;  /* bytes of data in it */
     /* the last command was forwarded; its reply may have arrived */
     bool               awaits;
-    const char        *data;    /* the request's payload */
+    const char        *data;     /* the request's payload */
     unsigned char      in[UDP_SESSION_HEADER];
     unsigned char      out[UDP_SESSION_HEADER];
     char               flat[UDP_SESSION_DATA]; /* a copy of a payload with too many spans */
@@ -49,9 +49,9 @@ udp_session_set_driver(struct udp_session *p, void *driver)
 }
 
 void
-udp_session_limit(struct udp_session *p, struct rate_limit *dues)
+udp_session_limit(struct udp_session *p, struct rate_limit *limiters)
 {
-    p->dues = dues;
+    p->limiters = limiters;
 }
 
 void
@@ -126,20 +126,20 @@ answer_is_due(struct udp_session *p, size_t bytes)
     int64_t rate = (int64_t)SETTINGS_LIVE(w->node->settings->net.udp_rate);
     struct conn_addr prefix[UDP_SESSION_SHARES];
 
-    if (!p->dues || p->from.kind == CONN_NONE || rate == 0 || bytes == 0) {
+    if (!p->limiters || p->from.kind == CONN_NONE || rate == 0 || bytes == 0) {
         return true;
     }
     /* A multiple of the rate is applied by scaling the clock. */
     for (unsigned i = 0; i < UDP_SESSION_SHARES; i++) {
         prefix[i] = share_of(&p->from, i);
-        if (rate_limit_wait(&p->dues[i], &prefix[i], 0, w->now * share[i].times) >
+        if (rate_limit_wait(&p->limiters[i], &prefix[i], 0, w->now * share[i].times) >
             USEC_PER_SEC * share[i].times) {
             metric_add(&w->metrics, M_UDP_REFUSED, 1);
             return false;
         }
     }
     for (unsigned i = 0; i < UDP_SESSION_SHARES; i++) {
-        rate_limit_charge(&p->dues[i], &prefix[i], 0, (usec_t)bytes * USEC_PER_SEC / rate,
+        rate_limit_charge(&p->limiters[i], &prefix[i], 0, (usec_t)bytes * USEC_PER_SEC / rate,
                           w->now * share[i].times);
     }
     return true;

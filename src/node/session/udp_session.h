@@ -48,8 +48,8 @@ struct udp_session *udp_session_new(struct worker *w, struct conn_row *row);
 /* Sets session_driver() of the inner session, which receives remote replies. */
 void udp_session_set_driver(struct udp_session *p, void *driver);
 /* Limits replies to udp_rate bytes per second per address, 8 times that per network (/24, /48)
- * and 32 times in total. Stores dues: UDP_SESSION_SHARES tables shared by the whole node. */
-void udp_session_limit(struct udp_session *p, struct rate_limit *dues);
+ * and 32 times in total. Stores limiters: UDP_SESSION_SHARES tables shared by the whole node. */
+void udp_session_limit(struct udp_session *p, struct rate_limit *limiters);
 /* Sets the source of the next datagram. NULL: a local source, which cannot be spoofed. */
 void udp_session_from(struct udp_session *p, const struct conn_addr *from);
 /* Cancels forwarded requests. NULL is allowed. */

@@ -10,7 +10,7 @@
 static uint64_t
 worker_seed(const struct worker *w, const struct view *v)
 {
-    const struct member_info *self = v->self != VIEW_NOBODY ? &v->node[v->self].info : NULL;
+    const struct member_info *self = v->self != VIEW_NO_NODE ? &v->node[v->self].info : NULL;
     uint64_t part[3] = { self ? self->id : 0, self ? self->nonce : 0, w->index };
 
     return hash_bytes(part, sizeof part);
@@ -33,7 +33,7 @@ worker_adopt(struct worker *w)
         }
     }
     w->view = v;
-    w->tells = true;
+    w->replicates = true;
     atomic_store_explicit(&w->copied, 0, memory_order_relaxed); /* until resync has checked this
                                                                    view */
     peers_view(w->peers, v, w->now);

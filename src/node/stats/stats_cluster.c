@@ -110,7 +110,7 @@ copying_look(const struct worker *w)
         .copies = v->copies != 0 && !all,
         .skewed = skewed,
         .offers = work.unverified != 0 || view_has_past(v),
-        .ready = view_acts(v) && !v->waits && work.gap == 0 && !v->past_lost &&
+        .ready = view_is_serving(v) && !v->waits && work.gap == 0 && !v->past_lost &&
                  (v->copies == 0 || all) &&
                  (all || v->node[v->self].info.ready == v->next_places || !view_gains(v)),
     };
@@ -126,7 +126,7 @@ all_in_sync(const struct view *v, const struct copying *own)
         bool has_place = n->in_ring || n->in_next;
 
         if (n->state != MEMBER_ALIVE ? has_place || n->state == MEMBER_SUSPECT
-                                     : n->info.phase != PHASE_UP || !n->acts ||
+                                     : n->info.phase != PHASE_UP || !n->serving ||
                                            n->place != RING_UP) {
             return false;
         }
@@ -202,7 +202,7 @@ cluster_emit_member(struct stats_sink *s, const struct view_node *m)
                         now > m->since ? (int64_t)((now - m->since) / USEC_PER_SEC) : 0);
     emit_of_node(s, id, "place", place_text(m));
     emit_of_node(s, id, "in_ring", m->in_ring ? "yes" : "no");
-    emit_of_node(s, id, "acts", m->acts ? "yes" : "no");
+    emit_of_node(s, id, "acts", m->serving ? "yes" : "no");
     emit_number_of_node(s, id, "weight", m->info.weight);
     emit_of_node(s, id, "zone", m->info.zone[0] != '\0' ? m->info.zone : "-");
     emit_number_of_node(s, id, "workers", m->info.workers);
@@ -216,7 +216,7 @@ cluster_emit_members(struct stats_sink *s, const struct view *v)
 
     for (uint16_t i = 0; i < v->count; i++) {
         count[v->node[i].state]++;
-        acting += v->node[i].acts;
+        acting += v->node[i].serving;
     }
     stats_emit_number(s, "members", v->count);
     /* A suspected member counts as alive until it is declared dead. */
@@ -239,7 +239,7 @@ stats_cluster_emit(struct stats_sink *s)
     own = copying_look(s->worker);
     stats_emit(s, "cluster", "yes");
     stats_emit(s, "name", s->worker->node->settings->cluster.cluster_name);
-    if (v->self != VIEW_NOBODY) {
+    if (v->self != VIEW_NO_NODE) {
         emit_hex(s, "self", v->node[v->self].info.id);
         stats_emit(s, "phase", cluster_phase_text(v->node[v->self].info.phase));
     }
@@ -297,7 +297,7 @@ stats_ring_emit(struct stats_sink *s)
             emit_of_node(s, n->info.id, "share", text);
             snprintf(text, sizeof text, "%.4f", ring_share(v->next, i));
             emit_of_node(s, n->info.id, "next_share", text);
-            emit_of_node(s, n->info.id, "acts", n->acts ? "yes" : "no");
+            emit_of_node(s, n->info.id, "acts", n->serving ? "yes" : "no");
         }
     }
 }

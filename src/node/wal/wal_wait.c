@@ -7,7 +7,7 @@
 
 struct wal_wait {
     struct wal_wait       *next;
-    struct client         *dialog; /* NULL: the client has closed, and hole is invalid */
+    struct client         *client_state; /* NULL: the client has closed, and hole is invalid */
     struct replyq_segment *hole;
     /* log buffer position: at creation, later after the last change */
     uint64_t               position;
@@ -35,28 +35,28 @@ wal_wait_has_room(const struct worker *w)
 /* -- replies that wait for fsync --------------------------------------------------------------- */
 
 static struct wal_wait *
-gate_new(struct client *d, struct replyq_segment *hole)
+wait_new(struct client *d, struct replyq_segment *hole)
 {
     struct worker *w = d->worker;
-    struct wal_wait *g = w->gates.spare;
+    struct wal_wait *g = w->wal_waits.spare;
 
     if (g) {
-        w->gates.spare = g->next;
+        w->wal_waits.spare = g->next;
     } else {
         g = malloc(sizeof *g);
     }
     if (g) {
-        *g = (struct wal_wait){ .dialog = d, .hole = hole,
+        *g = (struct wal_wait){ .client_state = d, .hole = hole,
                                 .position = wal_buffer_position(w->node->journal, w->index) };
     }
     return g;
 }
 
 static void
-gate_free(struct worker *w, struct wal_wait *g)
+wait_free(struct worker *w, struct wal_wait *g)
 {
-    g->next = w->gates.spare;
-    w->gates.spare = g;
+    g->next = w->wal_waits.spare;
+    w->wal_waits.spare = g;
 }
 
 struct wal_wait *
@@ -69,11 +69,11 @@ wal_wait_open(struct client *d, struct replyq_segment **hole)
     if (!w->node->journal || !wal_buffer_is_always(w->node->journal)) {
         return NULL;
     }
-    g = gate_new(d, *hole);
-    behind = g ? replyq_reserve_after(&d->out, &w->txq, *hole) : NULL;
+    g = wait_new(d, *hole);
+    behind = g ? replyq_reserve_after(&d->out, &w->replyq, *hole) : NULL;
     if (!behind) {
         if (g) {
-            gate_free(w, g);
+            wait_free(w, g);
         }
         d->lost = true;
         return NULL;
@@ -91,22 +91,22 @@ wal_wait_close(struct worker *w, struct wal_wait *g)
         return;
     }
     position = wal_buffer_position(w->node->journal, w->index);
-    if (g->dialog && position == g->position) {
-        replyq_fill(&g->dialog->out, g->hole, NULL, 0);
-        g->dialog = NULL;
+    if (g->client_state && position == g->position) {
+        replyq_fill(&g->client_state->out, g->hole, NULL, 0);
+        g->client_state = NULL;
     }
-    if (!g->dialog) {
-        gate_free(w, g);
+    if (!g->client_state) {
+        wait_free(w, g);
         return;
     }
     g->position = position;
     g->next = NULL;
-    if (w->gates.last) {
-        w->gates.last->next = g;
+    if (w->wal_waits.last) {
+        w->wal_waits.last->next = g;
     } else {
-        w->gates.first = g;
+        w->wal_waits.first = g;
     }
-    w->gates.last = g;
+    w->wal_waits.last = g;
 }
 
 /* Returns the next client with a finished fsync wait, or NULL. In read-only mode the outcome of
@@ -119,18 +119,18 @@ wal_wait_next_synced(struct worker *w)
     struct client *d = NULL;
     bool synced = true;
 
-    while (!d && (g = w->gates.first) != NULL) {
-        synced = !g->dialog || wal_buffer_is_synced(j, w->index, g->position);
+    while (!d && (g = w->wal_waits.first) != NULL) {
+        synced = !g->client_state || wal_buffer_is_synced(j, w->index, g->position);
         if (!synced && !wal_buffer_is_read_only(j)) {
             return NULL;
         }
-        d = g->dialog;
-        w->gates.first = g->next;
-        w->gates.last = g->next ? w->gates.last : NULL;
+        d = g->client_state;
+        w->wal_waits.first = g->next;
+        w->wal_waits.last = g->next ? w->wal_waits.last : NULL;
         if (d && synced) {
             replyq_fill(&d->out, g->hole, NULL, 0);
         }
-        gate_free(w, g);
+        wait_free(w, g);
     }
     if (d && !synced) {
         client_abort(d);
@@ -141,15 +141,15 @@ wal_wait_next_synced(struct worker *w)
 /* -- commands that wait for room --------------------------------------------------------------- */
 
 static void
-dialog_hold(struct client *d)
+client_hold(struct client *d)
 {
     struct worker *w = d->worker;
 
     assert(d->wait == CLIENT_READY);
     metric_add(&w->metrics, M_JOURNAL_WAITS, 1);
     d->wait = CLIENT_WAIT_WAL;
-    d->held_next = w->gates.held;
-    w->gates.held = d;
+    d->held_next = w->wal_waits.held;
+    w->wal_waits.held = d;
 }
 
 /* Removes d from a list. Returns false if it is not there. */
@@ -167,9 +167,9 @@ held_leave(struct client **at, const struct client *d)
 }
 
 static void
-dialog_unhold(struct client *d)
+client_unhold(struct client *d)
 {
-    struct worker_gates *g = &d->worker->gates;
+    struct worker_wal_waits *g = &d->worker->wal_waits;
     bool held = held_leave(&g->going, d) || held_leave(&g->held, d);
 
     assert(held);
@@ -181,7 +181,7 @@ dialog_unhold(struct client *d)
 static struct client *
 wal_wait_next_held(struct worker *w)
 {
-    struct worker_gates *g = &w->gates;
+    struct worker_wal_waits *g = &w->wal_waits;
     struct client *d;
 
     if (!g->going && !g->went && wal_wait_has_room(w)) {
@@ -194,7 +194,7 @@ wal_wait_next_held(struct worker *w)
     d = g->going;
     g->went = d != NULL;
     if (d) {
-        dialog_unhold(d);
+        client_unhold(d);
         d->work = true;
     }
     return d;
@@ -210,15 +210,15 @@ wal_wait_admit(struct client *d, const struct command *c)
     struct replyq_segment *hole;
 
     if (changes && !wal_wait_has_room(w)) {
-        dialog_hold(d);
+        client_hold(d);
         return false;
     }
-    if (!wal_buffer_is_always(w->node->journal) || w->gates.now) {
+    if (!wal_buffer_is_always(w->node->journal) || w->wal_waits.now) {
         return true;
     }
-    hole = reply_writer_flush(w, &d->out) ? replyq_reserve(&d->out, &w->txq) : NULL;
-    w->gates.now = hole ? gate_new(d, hole) : NULL;
-    if (!w->gates.now) {
+    hole = reply_writer_flush(w, &d->out) ? replyq_reserve(&d->out, &w->replyq) : NULL;
+    w->wal_waits.now = hole ? wait_new(d, hole) : NULL;
+    if (!w->wal_waits.now) {
         client_fail(d, M_RESP_BUF_OOM);
         return false;
     }
@@ -229,10 +229,10 @@ void
 wal_wait_end_turn(struct client *d)
 {
     struct worker *w = d->worker;
-    struct wal_wait *g = w->gates.now;
+    struct wal_wait *g = w->wal_waits.now;
     bool waited = d->wait == CLIENT_WAIT_ROOM || d->wait == CLIENT_WAIT_REPLIES;
 
-    w->gates.now = NULL;
+    w->wal_waits.now = NULL;
     wal_wait_close(w, g);
     if (waited && d->out.holes == d->is_summing) {
         client_peer_replied(d); /* it waited only for its own fsync wait, which has ended */
@@ -245,31 +245,31 @@ wal_wait_cancel(struct client *d)
     struct worker *w = d->worker;
 
     if (d->wait == CLIENT_WAIT_WAL) {
-        dialog_unhold(d);
+        client_unhold(d);
     }
-    if (w->gates.now && w->gates.now->dialog == d) {
-        w->gates.now->dialog = NULL;
+    if (w->wal_waits.now && w->wal_waits.now->client_state == d) {
+        w->wal_waits.now->client_state = NULL;
     }
-    for (struct wal_wait *g = d->out.holes > 0 ? w->gates.first : NULL; g; g = g->next) {
-        g->dialog = g->dialog == d ? NULL : g->dialog;
+    for (struct wal_wait *g = d->out.holes > 0 ? w->wal_waits.first : NULL; g; g = g->next) {
+        g->client_state = g->client_state == d ? NULL : g->client_state;
     }
 }
 
 void
 wal_wait_fini(struct worker *w)
 {
-    assert(!w->gates.now && !w->gates.held && !w->gates.going);
-    while (w->gates.first) {
-        struct wal_wait *g = w->gates.first;
+    assert(!w->wal_waits.now && !w->wal_waits.held && !w->wal_waits.going);
+    while (w->wal_waits.first) {
+        struct wal_wait *g = w->wal_waits.first;
 
-        assert(!g->dialog);
-        w->gates.first = g->next;
-        gate_free(w, g);
+        assert(!g->client_state);
+        w->wal_waits.first = g->next;
+        wait_free(w, g);
     }
-    while (w->gates.spare) {
-        struct wal_wait *g = w->gates.spare;
+    while (w->wal_waits.spare) {
+        struct wal_wait *g = w->wal_waits.spare;
 
-        w->gates.spare = g->next;
+        w->wal_waits.spare = g->next;
         free(g);
     }
 }

@@ -122,7 +122,7 @@ meta_with_kind(uint32_t meta, enum item_kind kind)
 }
 
 static inline bool
-meta_is_doubtful(uint32_t meta)
+meta_is_unverified(uint32_t meta)
 {
     return (meta & ITEM_UNVERIFIED) == ITEM_UNVERIFIED;
 }

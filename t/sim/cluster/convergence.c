@@ -88,7 +88,7 @@ look_at_place(struct run *r, const struct host *h)
     }
     p->held_number = v->held_number;
     p->told_from = v->told_from;
-    p->acted = p->acted || view_acts(v);
+    p->acted = p->acted || view_is_serving(v);
 }
 
 /* NULL: it does not run. */
@@ -103,7 +103,7 @@ host_is_there(const struct view *v, unsigned host)
 {
     unsigned at = view_find(v, host_id(host));
 
-    return at != VIEW_NOBODY && v->node[at].state < MEMBER_DEAD;
+    return at != VIEW_NO_NODE && v->node[at].state < MEMBER_DEAD;
 }
 
 /* Notes nodes that act without knowing of each other: a node that starts while all others are down
@@ -114,13 +114,14 @@ look_for_two_clusters(struct run *r)
     for (unsigned i = 0; r->talking && i < r->host_count; i++) {
         const struct view *v = run_view(r, i);
 
-        if (v && view_acts(v) && v->orphans && v->replicas > 1) {
+        if (v && view_is_serving(v) && v->orphans && v->replicas > 1) {
             partition_log_unsettle(&r->history.sides, r->world.now);
         }
-        for (unsigned j = 0; v && view_acts(v) && j < r->host_count; j++) {
+        for (unsigned j = 0; v && view_is_serving(v) && j < r->host_count; j++) {
             const struct view *other = run_view(r, j);
 
-            if (other && view_acts(other) && !host_is_there(v, j) && !host_is_there(other, i)) {
+            if (other && view_is_serving(other) && !host_is_there(v, j) &&
+                !host_is_there(other, i)) {
                 partition_log_part(&r->history.sides, r->world.now, i, j);
             }
         }
@@ -175,7 +176,7 @@ run_is_whole(struct run *r)
         const struct view *v = r->host[i].running ? atomic_load(&r->host[i].node->view) : NULL;
 
         if (r->host[i].runs > 0 &&
-            (!v || !view_acts(v) || v->copies || v->next_places != v->ring_places)) {
+            (!v || !view_is_serving(v) || v->copies || v->next_places != v->ring_places)) {
             return false;
         }
     }
@@ -189,7 +190,7 @@ host_is_whole(const struct host *h, const struct view *v)
     struct membership_progress work;
 
     membership_progress_get(h->node, &work);
-    return view_acts(v) && !v->waits && !work.gap && !view_has_past(v) &&
+    return view_is_serving(v) && !v->waits && !work.gap && !view_has_past(v) &&
            (v->copies == 0 || work.copied == v->copies) && v->next_places == v->ring_places &&
            store_unverified(h->node->store) == 0;
 }
@@ -298,7 +299,7 @@ run_incomplete(struct run *r)
             sim_trace(&r->world,
                       "node %u: acts %d, waits %d, gap %d, past %d, copies %" PRIu64 " of %" PRIu64
                       ", in doubt %" PRId64,
-                      i, view_acts(v), v->waits, work.gap != 0, view_has_past(v), work.copied,
+                      i, view_is_serving(v), v->waits, work.gap != 0, view_has_past(v), work.copied,
                       v->copies, store_unverified(r->host[i].node->store));
             return store_unverified(r->host[i].node->store) ? "a node has records in doubt"
                                                             : "a node has not all copies";
@@ -328,8 +329,8 @@ run_unsettled(struct run *r)
             unsigned at = view_find(v, host_id(j));
 
             if (r->host[j].running && !run_is_cut(r, i, j) &&
-                (at == VIEW_NOBODY || !v->node[at].acts || v->node[at].state != MEMBER_ALIVE)) {
-                const struct view_node *n = at == VIEW_NOBODY ? NULL : &v->node[at];
+                (at == VIEW_NO_NODE || !v->node[at].serving || v->node[at].state != MEMBER_ALIVE)) {
+                const struct view_node *n = at == VIEW_NO_NODE ? NULL : &v->node[at];
 
                 sim_trace(
                     &r->world,

@@ -101,7 +101,7 @@ version_served(struct run *r, const struct host *but, unsigned key)
         const struct view *v = h != but && h->running ? atomic_load(&h->node->view) : NULL;
         uint64_t version = 0;
 
-        if (v && view_acts(v) && view_holds(v, name, store_hash(name)) &&
+        if (v && view_is_serving(v) && view_holds(v, name, store_hash(name)) &&
             !view_lacks(v, v->self, name, store_hash(name), false)) {
             store_show(h->upkeep_ctx, store_hash(name), STORE_ANY, take_version, &version);
             oldest = version < oldest ? version : oldest;

@@ -71,7 +71,7 @@ owed_to(const struct run *r, const struct worker *w, const struct command *c)
         const struct view_node *other = &v->node[place[i]];
         unsigned site = site_of(&other->info.addr);
 
-        hosts |= other->acts && site < r->host_count && r->host[site].running ? 1u << site : 0;
+        hosts |= other->serving && site < r->host_count && r->host[site].running ? 1u << site : 0;
     }
     return hosts;
 }
@@ -106,13 +106,13 @@ run_executed(struct run *r, const struct worker *w, const struct command *c, uin
 static struct {
     const struct worker *worker;
     bool told;
-} intake;
+} applier;
 
 void
 node_probe_intake(const struct worker *w, bool told)
 {
-    intake.worker = w;
-    intake.told = told;
+    applier.worker = w;
+    applier.told = told;
 }
 
 /* What a node was told is deleted does not come back there by an older record.  Who did nothing for
@@ -121,18 +121,18 @@ node_probe_intake(const struct worker *w, bool told)
 void
 node_probe_merged(const struct store_record *record, enum store_merged end)
 {
-    struct run *r = intake.worker ? run_current : NULL;
+    struct run *r = applier.worker ? run_current : NULL;
     char key[16] = "";
     unsigned host, number;
     struct run_buried *buried;
 
     if (!r || end != STORE_MERGED || r->plan.small_memory || record->key.len >= sizeof key ||
-        !view_holds(intake.worker->view, record->key, store_hash(record->key))) {
+        !view_holds(applier.worker->view, record->key, store_hash(record->key))) {
         return;
     }
     memcpy(key, record->key.ptr, record->key.len);
     number = (unsigned)strtoul(key + 1, NULL, 10);
-    host = host_of(r->hosts, r->host_count, intake.worker)->index;
+    host = host_of(r->hosts, r->host_count, applier.worker)->index;
     if (number >= r->plan.keys) {
         return;
     }
@@ -151,7 +151,7 @@ node_probe_merged(const struct store_record *record, enum store_merged end)
 static void
 check_told(struct run *r, const struct record *record)
 {
-    const struct worker *w = intake.told ? intake.worker : NULL;
+    const struct worker *w = applier.told ? applier.worker : NULL;
 
     if (w && w->view && !w->view->waits &&
         view_acting(w->view, record->key, store_hash(record->key)) == w->view->self) {

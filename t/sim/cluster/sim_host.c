@@ -379,7 +379,7 @@ host_adopt(struct host *h, struct view *v)
     }
     timer_hasten(h->world, &h->upkeep, h->world->now + 100);
     sim_trace(h->world, "node %u: view %" PRIu64 ", %u nodes, ring %016" PRIx64 "%s%s%s%s",
-              h->index, v->number, v->count, v->ring_digest, view_acts(v) ? ", acts" : "",
+              h->index, v->number, v->count, v->ring_digest, view_is_serving(v) ? ", acts" : "",
               v->waits ? ", waits" : "", v->past_lost ? ", compares" : "",
               v->copies ? ", copies" : "");
     if (other_ring) {
@@ -912,7 +912,7 @@ host_bad_links(struct host *h)
         for (struct link *k = p ? peers_next(p, NULL) : NULL; k; k = peers_next(p, k)) {
             unsigned at = view_find(v, link_node(k));
 
-            if (at != VIEW_NOBODY && v->node[at].state == MEMBER_ALIVE &&
+            if (at != VIEW_NO_NODE && v->node[at].state == MEMBER_ALIVE &&
                 (k->state != LINK_UP || k->breaker.state != BREAKER_CLOSED)) {
                 sim_trace(h->world, "node %u: worker %u: link to %u: state %d, breaker %d",
                           h->index, i, site_of(&k->addr), (int)k->state, (int)k->breaker.state);

@@ -89,15 +89,15 @@ mutant_disk(struct persist_sim *v)
     v->disk.vfs.ops = &ops;
 }
 
-struct broom {
+struct cleanup {
     struct vfs *vfs;
     uint64_t log, snapshot;
 };
 
 static void
-broom_sweep(void *arg, const char *name, uint64_t bytes)
+cleanup_sweep(void *arg, const char *name, uint64_t bytes)
 {
-    const struct broom *b = arg;
+    const struct cleanup *b = arg;
     uint64_t log = datadir_number(FILE_LOG, name), snapshot = datadir_number(FILE_SNAPSHOT, name);
 
     (void)bytes;
@@ -110,9 +110,9 @@ broom_sweep(void *arg, const char *name, uint64_t bytes)
 static void
 files_remove(struct datadir *dir, uint64_t log, uint64_t snapshot)
 {
-    struct broom b = { dir->vfs, log, snapshot };
+    struct cleanup b = { dir->vfs, log, snapshot };
 
-    (void)dir->vfs->ops->list(dir->vfs, broom_sweep, &b);
+    (void)dir->vfs->ops->list(dir->vfs, cleanup_sweep, &b);
 }
 
 /* -- between the modules ----------------------------------------------------------------------- */

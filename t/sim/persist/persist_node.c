@@ -234,7 +234,7 @@ persist_sim_start(struct persist_sim *v, struct promise *p)
     config.metrics = &v->node->disk;
     memset(&v->writer, 0, sizeof v->writer);
     config.notes = slice_of(notes.ptr, notes.len);
-    e = wal_writer_new(&config, v->now, &v->scribe, &d);
+    e = wal_writer_new(&config, v->now, &v->wal_writer, &d);
     buf_free(&notes);
     if (e) {
         if (!v->disk.is_off) {
@@ -258,29 +258,29 @@ persist_sim_start(struct persist_sim *v, struct promise *p)
 void
 persist_sim_write(struct persist_sim *v)
 {
-    uint64_t acts = v->ledger.act;
+    uint64_t serving = v->ledger.act;
     bool worked;
     int wanted = (int)v->writer.wanted;
 
     v->writer.is_at_work = true;
-    worked = wal_writer_run(v->scribe, v->now, wanted == WANTED_CUT, wanted == WANTED_SYNC);
+    worked = wal_writer_run(v->wal_writer, v->now, wanted == WANTED_CUT, wanted == WANTED_SYNC);
     v->writer.is_at_work = false;
     if (worked) {
-        v->writer.written = acts;
+        v->writer.written = serving;
     } else if (!v->writer.fails) {
         v->writer.fails_since = v->now;
     }
     v->writer.fails = !worked;
-    v->wants_stop = v->wants_stop || (!worked && wal_writer_wants_stop(v->scribe));
-    v->woken |= wal_writer_awaited(v->scribe);
+    v->wants_stop = v->wants_stop || (!worked && wal_writer_wants_stop(v->wal_writer));
+    v->woken |= wal_writer_awaited(v->wal_writer);
     if (wanted != WANTED_NOTHING) {
-        v->writer.segment = worked ? wal_writer_segment(v->scribe) : 0;
-        v->writer.lacks = wal_writer_gaps(v->scribe);
+        v->writer.segment = worked ? wal_writer_segment(v->wal_writer) : 0;
+        v->writer.lacks = wal_writer_gaps(v->wal_writer);
         v->writer.wanted = WANTED_NOTHING;
     }
-    v->writer.next = v->now + wal_writer_idle_time(v->scribe, v->now);
+    v->writer.next = v->now + wal_writer_idle_time(v->wal_writer, v->now);
     persist_sim_trace(v, "%s up to act %" PRIu64 " is written, next in %.6f s",
-                      worked ? "all" : "nothing", acts, (double)(v->writer.next - v->now) / 1e6);
+                      worked ? "all" : "nothing", serving, (double)(v->writer.next - v->now) / 1e6);
     for (unsigned i = 0; i < wal_buffer_lanes(v->node->journal) && worked; i++) {
         if (wal_buffer_is_urgent(v->node->journal, i)) {
             v->writer.next = v->now;
@@ -313,7 +313,7 @@ snapshot_begin_scan(struct persist_sim *v)
     v->snapshot.begun = v->ledger.act;
     v->snapshot.state = SNAPSHOT_NONE;
     if (v->writer.segment != 0) {
-        wal_writer_make_room(v->scribe, v->writer.segment - 1);
+        wal_writer_make_room(v->wal_writer, v->writer.segment - 1);
     }
     if (v->writer.segment != 0 && !snapshot_scan_begin(&v->snapshot.capture, &v->dir,
                                                        v->snapshot.ctx, v->snapshot.number, &d)) {
@@ -337,8 +337,8 @@ snapshot_finish(struct persist_sim *v)
                       sum.records);
     v->figures->snapshots++;
     v->snapshot.kept = v->snapshot.begun;
-    v->snapshot.log = wal_writer_bytes(v->scribe);
-    wal_writer_gaps_closed(v->scribe, v->snapshot.lacks);
+    v->snapshot.log = wal_writer_bytes(v->wal_writer);
+    wal_writer_gaps_closed(v->wal_writer, v->snapshot.lacks);
     if (datadir_clean(&v->dir, v->snapshot.number, &d)) {
         persist_sim_trace(v, "%s", d.text);
     }
@@ -399,8 +399,8 @@ persist_sim_stop(struct persist_sim *v)
         snapshot_give_up(v, "the node stops");
     }
     v->snapshot.state = SNAPSHOT_NONE;
-    if (!v->wants_stop && (wal_writer_bytes(v->scribe) - v->snapshot.log > NOTHING_NEW ||
-                           !wal_writer_is_complete(v->scribe))) {
+    if (!v->wants_stop && (wal_writer_bytes(v->wal_writer) - v->snapshot.log > NOTHING_NEW ||
+                           !wal_writer_is_complete(v->wal_writer))) {
         do {
             persist_sim_snapshot(v);
             if (v->writer.wanted != WANTED_NOTHING) {
@@ -409,7 +409,7 @@ persist_sim_stop(struct persist_sim *v)
         } while (v->snapshot.state != SNAPSHOT_NONE);
     }
     v->writer.fails_since = v->writer.fails ? v->writer.fails_since : v->now;
-    v->writer.fails = !wal_writer_run(v->scribe, v->now, false, true);
+    v->writer.fails = !wal_writer_run(v->wal_writer, v->now, false, true);
 }
 
 void
@@ -420,8 +420,8 @@ persist_sim_drop(struct persist_sim *v)
         snapshot_give_up(v, "the node is gone");
     }
     v->snapshot.state = SNAPSHOT_NONE;
-    wal_writer_free(v->scribe);
-    v->scribe = NULL;
+    wal_writer_free(v->wal_writer);
+    v->wal_writer = NULL;
     store_ctx_free(v->snapshot.ctx);
     store_ctx_free(v->upkeep);
     store_ctx_free(v->eye);

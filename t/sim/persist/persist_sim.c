@@ -135,7 +135,7 @@ plan_draw(struct persist_sim *v)
         setting(v, "memory_limit", "1m");
     }
     v->lives = v->wish.lives ? v->wish.lives : v->lives;
-    v->steps = v->wish.acts ? v->wish.acts : v->steps;
+    v->steps = v->wish.serving ? v->wish.serving : v->steps;
     v->keys = v->wish.keys ? v->wish.keys : v->keys;
     v->disk.cuts = persist_sim_has(v, TRAIT_CUT);
     /* Who never syncs needs a file system that never shows what others have left behind. */
@@ -288,7 +288,7 @@ life_step(struct persist_sim *v)
         persist_sim_upkeep(v);
     } else if (v->snapshot.state != SNAPSHOT_NONE ||
                (persist_sim_has(v, TRAIT_SNAPSHOT) &&
-                (!wal_writer_is_complete(v->scribe) || persist_sim_pick(v, 20) == 0))) {
+                (!wal_writer_is_complete(v->wal_writer) || persist_sim_pick(v, 20) == 0))) {
         persist_sim_snapshot(v);
     }
 }

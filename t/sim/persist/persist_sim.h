@@ -64,7 +64,7 @@ enum persist_mutant {
 struct persist_sim_options {
     uint64_t seed;
     uint32_t without;     /* a bit for each trait */
-    unsigned acts;        /* steps of each life of the node; 0: the seed decides */
+    unsigned serving;     /* steps of each life of the node; 0: the seed decides */
     unsigned lives, keys; /* likewise */
     enum persist_mutant plant;
     bool trace;
@@ -121,7 +121,7 @@ struct persist_sim {
     struct drive_node worker[VAULT_WORKERS];
     struct user user[VAULT_USERS];
     struct datadir dir;
-    struct wal_writer *scribe;
+    struct wal_writer *wal_writer;
     struct metrics eye_row, upkeep_row;
     struct store_ctx *eye; /* looks at what is there */
     struct store_ctx *upkeep;

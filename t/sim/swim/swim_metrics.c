@@ -785,7 +785,7 @@ struct slow_case {
     const char *name;
     enum plan_profile profile;
     unsigned alpha;
-    bool no_awareness, no_confirmation, no_buddy, no_doubt;
+    bool no_awareness, no_confirmation, no_buddy, no_isolation;
     double fewer; /* times fewer false deaths than the first, at least; 0: none asked for */
     bool full;    /* only in the long form */
     bool apart;   /* each is blocked at its own moments, not all at once */
@@ -830,7 +830,7 @@ slow_one(unsigned i, void *result, const void *arg)
     c.swim.no_awareness = k->no_awareness;
     c.swim.no_confirmation = k->no_confirmation;
     c.swim.no_buddy = k->no_buddy;
-    c.swim.no_doubt = k->no_doubt;
+    c.swim.no_isolation = k->no_isolation;
     plan.fault[0] = (struct fault){ .kind = FAULT_IO,
                                     .who = { .kind = NODES_FIRST, .number = x.slow },
                                     .at = 20 * USEC_PER_SEC,

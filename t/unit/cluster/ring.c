@@ -318,7 +318,7 @@ Test(ring, of_nobody)
             struct ring *r = ring_of((enum ring_placement)placement, 2, f.node, n);
             uint16_t     owner[CLUSTER_OWNERS_MAX];
 
-            cr_expect(eq(u16, ring_owner(r, SLICE("key"), 1), RING_NOBODY));
+            cr_expect(eq(u16, ring_owner(r, SLICE("key"), 1), RING_NO_NODE));
             cr_expect(zero(uint, ring_owners(r, SLICE("key"), 1, owner)));
             cr_expect(eq(dbl, ring_share(r, 0), 0));
             cr_expect(zero(sz, ring_points(r)));

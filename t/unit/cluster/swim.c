@@ -1531,13 +1531,14 @@ check_whole(const struct swim *s, const struct swim_out *out, uint64_t *incarnat
     size_t   count[MEMBER_LEFT + 1] = { 0 };
     uint64_t digest = 0;
 
-    for (size_t i = 0; i < s->roster.count; i++) {
-        const struct member *m = &s->roster.at[i];
+    for (size_t i = 0; i < s->table.count; i++) {
+        const struct member *m = &s->table.at[i];
         size_t               id = (size_t)m->info->id;
 
-        cr_assert(member_table_find(&s->roster, id) == i);
+        cr_assert(member_table_find(&s->table, id) == i);
         cr_assert(eq(int, m->suspicion != SUSPICION_NONE, m->state == MEMBER_SUSPECT));
-        cr_assert(m->rumour == BROADCAST_QUEUE_NONE || s->rumours.slot[m->rumour].member == i);
+        cr_assert(m->broadcast == BROADCAST_QUEUE_NONE ||
+                  s->broadcasts.slot[m->broadcast].member == i);
         cr_assert(member_is_here(m) ? i == 0 || m->in_round : true);
         cr_assert(id < ids);
         cr_assert(member_incarnation(m) >= incarnation[id], "the incarnation of %zu fell", id);

@@ -59,7 +59,7 @@ Test(view, who_acts)
     static const struct {
         enum ring_state   place;
         enum member_state state;
-        bool              in_ring, acts, acts_alone; /* with two copies, with one */
+        bool              in_ring, serving, acts_alone; /* with two copies, with one */
     } row[] = {
         { RING_UP, MEMBER_ALIVE, true, true, true },
         { RING_UP, MEMBER_SUSPECT, true, true, true },
@@ -78,7 +78,7 @@ Test(view, who_acts)
         struct view_node     member = node(in, PHASE_UP, row[i / 2].state);
         struct ring_entries *o = facts(&in, 1);
         struct ring_entry    op = *ring_entries_at(o, 0);
-        bool                 acts = replicas > 1 ? row[i / 2].acts : row[i / 2].acts_alone;
+        bool                 serving = replicas > 1 ? row[i / 2].serving : row[i / 2].acts_alone;
         struct view         *v;
 
         op.stamp++;
@@ -88,8 +88,8 @@ Test(view, who_acts)
         cr_assert(ring_entries_merge(o, &op));
         v = view_of(&member, 1, o);
         cr_expect(eq(int, v->node[0].in_ring, row[i / 2].in_ring), "row %zu", i / 2);
-        cr_expect(eq(int, v->node[0].acts, acts), "row %zu", i / 2);
-        cr_expect(eq(u16, acting(v, 1), acts ? 0 : VIEW_NOBODY), "row %zu", i / 2);
+        cr_expect(eq(int, v->node[0].serving, serving), "row %zu", i / 2);
+        cr_expect(eq(u16, acting(v, 1), serving ? 0 : VIEW_NO_NODE), "row %zu", i / 2);
         view_free(v);
         ring_entries_free(o);
     }
@@ -117,14 +117,14 @@ Test(view, members_and_ring_are_joined)
         cr_expect(eq(u16, view_find(v, want[i]), i));
         cr_expect(eq(int, v->node[i].in_ring, i > 0));
     }
-    cr_expect(eq(u16, view_find(v, 2), VIEW_NOBODY));
-    cr_expect(eq(u16, view_find(v, 99), VIEW_NOBODY));
+    cr_expect(eq(u16, view_find(v, 2), VIEW_NO_NODE));
+    cr_expect(eq(u16, view_find(v, 99), VIEW_NO_NODE));
     cr_expect(eq(int, v->node[3].state, MEMBER_DEAD));
     cr_expect(eq(str, v->node[3].info.host, "n40"));
     cr_expect(eq(u16, v->node[3].info.client_port, 11211));
     cr_expect(eq(i64, v->node[3].since, 7));
     cr_expect(eq(i64, v->node[2].since, 5));
-    cr_expect(not(v->node[3].acts));
+    cr_expect(not(v->node[3].serving));
     cr_expect(eq(dbl, ring_share(v->ring, 0), 0), "not in the ring");
     cr_expect(ring_share(v->ring, 3) > 0.2, "a dead node keeps its place");
     view_free(v);
@@ -165,7 +165,7 @@ Test(view, next_owner_becomes_primary)
                     cr_expect(eq(u16, after, before));
                 } else {
                     moved++;
-                    cr_expect(replicas == 1 ? after == VIEW_NOBODY : after == 0 || after == 2);
+                    cr_expect(replicas == 1 ? after == VIEW_NO_NODE : after == 0 || after == 2);
                 }
             }
             cr_expect(moved > 200 && moved < 500, "%zu of 1000", moved);
@@ -191,7 +191,7 @@ Test(view, removed_nodes_own_nothing)
     cr_assert(ring_entries_merge(o, &op));
     v = view_of(member, 2, o);
     cr_expect(eq(u16, v->count, 2));
-    cr_expect(eq(u16, v->self, VIEW_NOBODY));
+    cr_expect(eq(u16, v->self, VIEW_NO_NODE));
     cr_expect(not(v->node[1].in_ring));
     for (unsigned i = 0; i < 100; i++) {
         cr_expect(eq(u16, acting(v, i), 0));
@@ -224,11 +224,11 @@ Test(view, the_ring_is_kept_while_it_may)
         cr_expect(eq(int, i > 0 && v[i]->ring == v[i - 1]->ring, i == 1 || i == 4), "view %zu", i);
     }
     view_free(v[0]);
-    cr_expect(not(v[1]->node[0].acts), "the states are its own");
+    cr_expect(not(v[1]->node[0].serving), "the states are its own");
     for (unsigned i = 0; i < 100; i++) {
         uint16_t first = acting(v[1], i), second = acting(v[4], i);
 
-        cr_expect(first == VIEW_NOBODY || first == 1);
+        cr_expect(first == VIEW_NO_NODE || first == 1);
         cr_expect(second == 0 || second == 2, "with two copies the facts say who acts");
     }
     for (size_t i = 1; i < 5; i++) {
@@ -293,7 +293,7 @@ Test(view, empty)
 
     cr_expect(zero(u16, v->count));
     cr_expect(eq(int, v->placement, RING_NATIVE));
-    cr_expect(eq(u16, acting(v, 1), VIEW_NOBODY));
+    cr_expect(eq(u16, acting(v, 1), VIEW_NO_NODE));
     view_free(v);
     ring_entries_free(o);
 }

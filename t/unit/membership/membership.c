@@ -91,7 +91,7 @@ Test(membership, weight_and_zone_are_propagated)
     cluster(2);
     uint16_t k = view_find(world.node[0].view, id_of(1));
 
-    cr_assert(k != VIEW_NOBODY);
+    cr_assert(k != VIEW_NO_NODE);
     cr_expect(zero(uint, world.node[0].view->node[k].info.weight));
     cr_expect(eq(str, world.node[0].view->node[k].info.zone, (char *)"east"));
     cr_expect(ieee_ulp_eq(dbl, ring_share(world.node[0].view->ring, k), 0.0, 1));
@@ -265,7 +265,7 @@ Test(membership, takeover_waits_for_ack_of_a_stopping_primary)
     obey(0, &out);
     pass(MSEC * 6 / 10); /* the fact has come; the threads of who rests do not live by it yet */
     place = view_find(world.node[1].view, id_of(0));
-    cr_assert(eq(int, world.node[1].view->node[place].acts, false));
+    cr_assert(eq(int, world.node[1].view->node[place].serving, false));
     cr_assert(world.node[1].view->waits);
     pass(50 * MSEC);
     cr_assert(eq(int, world.node[1].view->waits, false));
@@ -283,7 +283,7 @@ Test(membership, takeover_waits_only_for_the_former_primary)
     pass(MSEC * 6 / 10);
     cr_expect(world.node[1].view->waits && world.node[1].view->before, "it serves its old keys");
     pass(50 * MSEC);
-    cr_expect(acts(1) && acts(2) && acting(1) == 2);
+    cr_expect(serving(1) && serving(2) && acting(1) == 2);
     cr_expect(zero(i64, metric_get(&world.node[1].metrics, M_CLUSTER_DISAGREED)));
 }
 
@@ -322,5 +322,5 @@ Test(membership, barrier_does_not_wait_for_a_restarted_node)
         cr_assert(eq(int, world.node[2].view->waits, false));
     }
     place = view_find(world.node[2].view, id_of(1));
-    cr_expect(eq(int, world.node[2].view->node[place].acts, false));
+    cr_expect(eq(int, world.node[2].view->node[place].serving, false));
 }

@@ -228,7 +228,7 @@ Test(membership_dead, operator_removes_a_node_that_had_replicas)
     pass(3 * SEC);
     agree(4, 3);
     k = view_find(world.node[2].view, id_of(3));
-    cr_assert(ne(uint, k, VIEW_NOBODY));
+    cr_assert(ne(uint, k, VIEW_NO_NODE));
     cr_expect(eq(int, world.node[2].view->node[k].place, RING_REPLACED));
     world.node[1].copies_late = false;
     pass(2 * SEC);

@@ -21,7 +21,7 @@ Test(membership_leave, leaving_node_is_removed_from_the_ring)
     for (int i = 0; i < 2; i++) {
         cr_expect(eq(uint, world.node[i].changed[SWIM_LEFT], 1));
         cr_expect(zero(uint, world.node[i].changed[SWIM_DIED]));
-        cr_expect(eq(uint, view_find(world.node[i].view, id_of(2)), VIEW_NOBODY));
+        cr_expect(eq(uint, view_find(world.node[i].view, id_of(2)), VIEW_NO_NODE));
     }
     agree(2, 2);
 }
@@ -187,7 +187,7 @@ all_go_on(int count)
     }
     pass(3 * SEC);
     for (int i = 0; i < count; i++) {
-        cr_expect(acts(i) && !world.node[i].rejoined, "node %d", i);
+        cr_expect(serving(i) && !world.node[i].rejoined, "node %d", i);
     }
 }
 
@@ -284,11 +284,11 @@ Test(membership_leave, node_stopped_alone_is_replaced_soon)
     cluster_with_disks(3, "2");
     leave(0);
     pass(990 * MSEC);
-    cr_expect(acts(0) && shown(1, 0)->acts && !has_left(0));
+    cr_expect(serving(0) && shown(1, 0)->serving && !has_left(0));
     pass(30 * MSEC);
     cr_expect(has_left(0));
-    cr_expect(not(shown(1, 0)->acts));
-    cr_expect(acts(1) && acts(2));
+    cr_expect(not(shown(1, 0)->serving));
+    cr_expect(serving(1) && serving(2));
 }
 
 /* One goes on: it acts for the keys of the others, and they do not go on with what they had. */
@@ -300,7 +300,7 @@ Test(membership_leave, remaining_node_takes_over)
     leave(1);
     pass(1050 * MSEC);
     cr_expect(has_left(0) && has_left(1));
-    cr_expect(acts(2) && acting(2) == 1);
+    cr_expect(serving(2) && acting(2) == 1);
     stop(0);
     stop(1);
     pass(SEC);
@@ -312,7 +312,7 @@ Test(membership_leave, remaining_node_takes_over)
         start_again(i);
     }
     pass(10 * SEC);
-    cr_expect(acts(0) && acts(1) && acts(2));
+    cr_expect(serving(0) && serving(1) && serving(2));
     cr_expect(world.node[0].rejoined && world.node[1].rejoined && !world.node[2].rejoined);
 }
 
@@ -327,10 +327,10 @@ Test(membership_leave, node_restarted_late_must_rejoin)
     stop(1);
     start_again(0);
     pass(40 * SEC);
-    cr_expect(acts(0) && world.node[0].noted[MEMBERSHIP_OUTAGE] == 1);
+    cr_expect(serving(0) && world.node[0].noted[MEMBERSHIP_OUTAGE] == 1);
     start_again(1);
     pass(10 * SEC);
-    cr_expect(acts(0) && acts(1));
+    cr_expect(serving(0) && serving(1));
     cr_expect(world.node[1].rejoined, "it would show what the other one has changed");
 }
 
@@ -357,11 +357,11 @@ restart_in_haste(int count)
     pass(SEC);
     leave(0);
     pass(10 * SEC);
-    cr_expect(view_acts(world.node[0].view) && !has_left(0), "it has what nobody else has");
+    cr_expect(view_is_serving(world.node[0].view) && !has_left(0), "it has what nobody else has");
     world.node[1].copies_late = false;
     pass(SEC);
     cr_expect(has_left(0));
-    cr_expect(acts(1));
+    cr_expect(serving(1));
 }
 
 Test(membership_leave, stopping_node_waits_for_resyncing_peers)

@@ -58,7 +58,7 @@ partition_check(const char *side)
         cr_expect_eq(in_minority(i), minority, "node %d", i);
         cr_expect_eq(world.node[i].noted[MEMBERSHIP_RING] == 0, minority, "node %d", i);
         cr_expect_eq(places(i), minority ? (unsigned)count : near, "node %d", i);
-        cr_expect(acts(i) && acting(i) == near, "node %d serves on", i);
+        cr_expect(serving(i) && acting(i) == near, "node %d serves on", i);
     }
     heal();
     agree((unsigned)count, (unsigned)count);
@@ -102,7 +102,7 @@ Test(membership_majority, minority_admits_no_node_to_the_ring)
     start(5);
     seeds(5, 3, 5);
     pass(30 * SEC);
-    cr_expect_not(acts(5));
+    cr_expect_not(serving(5));
     cr_expect(in_minority(3) && places(3) == 5);
     heal();
     agree(6, 6);

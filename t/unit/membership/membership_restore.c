@@ -29,11 +29,11 @@ Test(membership_restore, full_restart_keeps_all_data)
     for (int i = 0; i < 3; i++) {
         start_again(i);
         pass(SEC);
-        cr_expect(eq(int, acts(i), i == 2), "node %d waits for the last one", i);
+        cr_expect(eq(int, serving(i), i == 2), "node %d waits for the last one", i);
     }
     pass(SEC);
     for (int i = 0; i < 3; i++) {
-        cr_expect(acts(i) && !world.node[i].rejoined, "node %d", i);
+        cr_expect(serving(i) && !world.node[i].rejoined, "node %d", i);
     }
 }
 
@@ -44,9 +44,9 @@ Test(membership_restore, nodes_serve_their_copies_after_an_outage_with_a_missing
     start_again(0);
     start_again(1);
     pass(25 * SEC);
-    cr_expect(eq(int, acts(0) + acts(1), 0));
+    cr_expect(eq(int, serving(0) + serving(1), 0));
     pass(15 * SEC);
-    cr_expect(acts(0) && acts(1));
+    cr_expect(serving(0) && serving(1));
     cr_expect(gt(uint, world.node[0].noted[MEMBERSHIP_OUTAGE], 0));
     cr_expect(world.node[0].compared && world.node[1].compared);
     cr_expect(not(world.node[0].rejoined || world.node[1].rejoined));
@@ -81,12 +81,12 @@ Test(membership_restore, locked_out_node_keeps_its_data)
     for (int i = 0; i < 3; i++) {
         stop(i);
         pass(i < 2 ? 100 * SEC : 5 * SEC);
-        cr_expect(i == 2 || !acts(2), "it does not forget that there were others");
+        cr_expect(i == 2 || !serving(2), "it does not forget that there were others");
         start_with_keys(i, 9);
         pass(i == 0 ? 100 * SEC : 20 * SEC);
     }
     for (int i = 0; i < 3; i++) {
-        cr_expect(acts(i) && !world.node[i].rejoined, "node %d", i);
+        cr_expect(serving(i) && !world.node[i].rejoined, "node %d", i);
         cr_expect(eq(int, membership_is_locked_out(world.node[i].control), false));
     }
 }
@@ -103,11 +103,11 @@ Test(membership_restore, locked_out_node_forms_no_cluster_of_its_own)
         start_with_keys(0, 1);
         pass(300 * SEC);
         cr_expect(eq(int, membership_phase(world.node[0].control), PHASE_JOINING));
-        cr_expect(acts(1) && acts(2));
+        cr_expect(serving(1) && serving(2));
         stop(0);
         start_with_keys(0, 0);
         pass(10 * SEC);
-        cr_expect(acts(0) && acts(1) && acts(2));
+        cr_expect(serving(0) && serving(1) && serving(2));
     }
 }
 
@@ -127,7 +127,7 @@ Test(membership_restore, locked_out_node_with_records_waits)
         pass(i == 1 ? 300 * SEC : 20 * SEC);
     }
     for (int i = 0; i < 3; i++) {
-        cr_expect(acts(i) && !world.node[i].rejoined, "node %d", i);
+        cr_expect(serving(i) && !world.node[i].rejoined, "node %d", i);
     }
 }
 
@@ -140,9 +140,9 @@ Test(membership_restore, locked_out_node_with_records_continues_eventually)
         start_with_keys(i, i < 2 ? 1 : 2);
     }
     pass(500 * SEC);
-    cr_expect(eq(int, acts(0) + acts(1) + acts(2), 0));
+    cr_expect(eq(int, serving(0) + serving(1) + serving(2), 0));
     pass(200 * SEC);
-    cr_expect(acts(0) && acts(1) && !acts(2));
+    cr_expect(serving(0) && serving(1) && !serving(2));
 }
 
 /* One of three has a wrong key, and nobody has anything to lose. */
@@ -154,12 +154,12 @@ Test(membership_restore, node_with_wrong_key_blocks_no_peer)
     cr_expect(membership_is_locked_out(world.node[0].control));
     start_with_keys(1, 1);
     pass(20 * SEC);
-    cr_expect(acts(0) && acts(1));
+    cr_expect(serving(0) && serving(1));
     cr_expect(eq(int, membership_is_locked_out(world.node[0].control), false));
     stop(2);
     start_with_keys(2, 1);
     pass(10 * SEC);
-    cr_expect(acts(0) && acts(1) && acts(2));
+    cr_expect(serving(0) && serving(1) && serving(2));
 }
 
 /* The last one to end acted for the keys of the others. */
@@ -171,7 +171,7 @@ Test(membership_restore, node_that_crashed_earlier_does_not_resume)
     }
     pass(60 * SEC);
     for (int i = 0; i < 3; i++) {
-        cr_expect(acts(i), "node %d", i);
+        cr_expect(serving(i), "node %d", i);
     }
     cr_expect(world.node[0].rejoined && world.node[1].rejoined);
 }
@@ -183,7 +183,7 @@ Test(membership_restore, node_restarted_alone_verifies_its_records)
     pass(100 * MSEC);
     cr_expect(world.node[0].rejoined);
     pass(10 * SEC);
-    cr_expect(acts(0) && acts(1) && acts(2));
+    cr_expect(serving(0) && serving(1) && serving(2));
     cr_expect(eq(int, world.node[1].rejoined + world.node[2].rejoined, 0));
 }
 
@@ -213,7 +213,7 @@ Test(membership_restore, restarted_node_waits_for_the_ring_of_a_live_peer)
 {
     outage(2, 0);
     pass(10 * SEC);
-    cr_assert(acts(2));
+    cr_assert(serving(2));
     world.cut[0][2] = world.cut[2][0] = world.cut[1][2] = world.cut[2][1] = true;
     start_again(0);
     start_again(1);
@@ -224,9 +224,9 @@ Test(membership_restore, restarted_node_waits_for_the_ring_of_a_live_peer)
     world.cut[0][2] = world.cut[2][0] = world.cut[1][2] = world.cut[2][1] = false;
     world.deaf[0] = world.deaf[1] = true;
     pass(SEC);
-    cr_expect(shown(0, 2)->acts, "it asks for them");
+    cr_expect(shown(0, 2)->serving, "it asks for them");
     world.deaf[0] = world.deaf[1] = false;
     pass(20 * SEC);
-    cr_expect(acts(0) && acts(1) && acts(2));
+    cr_expect(serving(0) && serving(1) && serving(2));
     cr_expect(not(world.node[2].rejoined));
 }

@@ -24,7 +24,7 @@ Test(membership_self, primary_with_missed_updates_stays_primary)
     pass(SEC);
     cr_expect(ne(u64, world.node[0].view->copies, round), "it copies that anew,");
     cr_expect(world.node[0].view->copies_all, "all of it,");
-    cr_expect(shown(0, 0)->acts && shown(1, 0)->acts, "and acts all the while");
+    cr_expect(shown(0, 0)->serving && shown(1, 0)->serving, "and acts all the while");
 }
 
 /* Its copies of the dead node's keys are the only ones. */
@@ -41,7 +41,7 @@ Test(membership_self, node_that_missed_writes_takes_over_and_has_all_compare)
     obey(0, &out);
     stop(1);
     pass(10 * SEC);
-    cr_expect(shown(2, 2)->acts && shown(2, 0)->acts);
+    cr_expect(shown(2, 2)->serving && shown(2, 0)->serving);
     cr_expect(gt(u64, world.node[0].view->compare_round, 0));
 }
 
@@ -62,10 +62,10 @@ Test(membership_self, primary_that_restarts_empty_has_a_joining_node_compare)
     start(0);
     seeds(0, 1, 2);
     pass(MSEC * 100);
-    cr_expect(shown(1, 0)->acts && world.node[0].view->compare_round > 0);
+    cr_expect(shown(1, 0)->serving && world.node[0].view->compare_round > 0);
     world.node[1].copies_late = false;
     pass(5 * SEC);
-    cr_expect(shown(0, 0)->acts && shown(0, 1)->acts);
+    cr_expect(shown(0, 0)->serving && shown(0, 1)->serving);
 }
 
 /* Of some keys: for how many nobody acts. */
@@ -78,7 +78,7 @@ keys_alone(const struct view *v)
     for (int k = 0; k < 200; k++) {
         struct slice key = slice_of(text, (size_t)snprintf(text, sizeof text, "key%d", k));
 
-        alone += view_acting(v, key, hash_bytes(key.ptr, key.len)) == VIEW_NOBODY;
+        alone += view_acting(v, key, hash_bytes(key.ptr, key.len)) == VIEW_NO_NODE;
     }
     return alone;
 }
@@ -106,7 +106,7 @@ owners_come_back(int count)
     cr_expect(zero(uint, alone));
     world.node[1].copies_late = world.node[2].copies_late = false;
     pass(5 * SEC);
-    cr_expect(shown(0, 1)->acts && shown(0, 2)->acts);
+    cr_expect(shown(0, 1)->serving && shown(0, 2)->serving);
 }
 
 /* Others act for the keys whose owners are all away, and go on until these have copied them: if

@@ -368,7 +368,7 @@ Test(membership_sync, duplicate_node_does_not_join)
     cr_expect(eq(int, membership_phase(n->control), PHASE_UP));
     uint16_t k = view_find(world.node[0].view, id_of(2));
 
-    cr_assert(k != VIEW_NOBODY);
+    cr_assert(k != VIEW_NO_NODE);
     cr_expect(eq(int, world.node[0].view->node[k].state, MEMBER_ALIVE));
     cr_expect(eq(str, world.node[0].view->node[k].info.host, (char *)"10.0.0.6"));
 }

@@ -27,14 +27,14 @@ Test(replay_window, packet_is_accepted_once)
     cr_expect(eq(int, take(1, 10, 3), REPLAY_NEW), "it was overtaken");
     cr_expect(eq(int, take(1, 10, 3), REPLAY_DUPLICATE));
     cr_expect(eq(int, take(2, 10, 5), REPLAY_NEW), "another sender");
-    cr_expect(eq(int, take(1, 10, 5 + REPLAY_WINDOW_WINDOW), REPLAY_NEW));
+    cr_expect(eq(int, take(1, 10, 5 + REPLAY_WINDOW_SIZE), REPLAY_NEW));
     cr_expect(eq(int, take(1, 10, 5), REPLAY_DUPLICATE), "too old to tell");
     cr_expect(eq(int, take(1, 10, 4), REPLAY_DUPLICATE), "too old, though it never came");
     cr_expect(eq(int, take(1, 10, 6), REPLAY_NEW), "the last one in the window");
     cr_expect(eq(int, take(1, 10, UINT64_MAX), REPLAY_NEW));
     cr_expect(eq(int, take(1, 10, UINT64_MAX), REPLAY_DUPLICATE));
-    cr_expect(eq(int, take(1, 10, UINT64_MAX - REPLAY_WINDOW_WINDOW + 1), REPLAY_NEW));
-    cr_expect(eq(int, take(1, 10, UINT64_MAX - REPLAY_WINDOW_WINDOW), REPLAY_DUPLICATE));
+    cr_expect(eq(int, take(1, 10, UINT64_MAX - REPLAY_WINDOW_SIZE + 1), REPLAY_NEW));
+    cr_expect(eq(int, take(1, 10, UINT64_MAX - REPLAY_WINDOW_SIZE), REPLAY_DUPLICATE));
 }
 
 /* Beside a list of all that ever came. */
@@ -48,10 +48,10 @@ Test(replay_window, matches_a_model_with_full_history)
     rng_init(&rng, 1);
     for (int i = 0; i < 200000; i++) {
         uint64_t base = (uint64_t)i / 12, n = base + rng_below(&rng, rng_below(&rng, 3000) + 1);
-        bool old = top >= REPLAY_WINDOW_WINDOW + n, wanted;
+        bool old = top >= REPLAY_WINDOW_SIZE + n, wanted;
 
         n = n < NUMBERS ? n : NUMBERS - 1;
-        old = top >= n + REPLAY_WINDOW_WINDOW;
+        old = top >= n + REPLAY_WINDOW_SIZE;
         wanted = !old && !came[n];
         cr_assert(eq(int, take(7, 1, n), wanted ? REPLAY_NEW : REPLAY_DUPLICATE), "step %d, %lu", i,
                   (unsigned long)n);

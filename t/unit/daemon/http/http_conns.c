@@ -9,13 +9,13 @@
 
 enum { VISITORS = HTTP_CONNECTIONS_MAX + 8 };
 
-static struct http_conns crowd;
+static struct http_conns conns;
 static int here[VISITORS], there[VISITORS];
 
 static void
 setup(void)
 {
-    http_conns_init(&crowd);
+    http_conns_init(&conns);
     for (int i = 0; i < VISITORS; i++) {
         int end[2];
 
@@ -42,7 +42,7 @@ enter(int i, uint8_t host)
 {
     struct conn_addr from = { .kind = CONN_TCP, .u.ip = { 192, 0, 2, host } };
 
-    http_conns_enter(&crowd, &here[i], here[i], &from, i + 1);
+    http_conns_enter(&conns, &here[i], here[i], &from, i + 1);
 }
 
 static bool
@@ -70,18 +70,18 @@ Test(http_conns, oldest_connection_is_evicted)
         enter(i, 1);
     }
     cr_expect(zero(int, gone()));
-    http_conns_note(&crowd, &here[0], 1000); /* it has just said something */
+    http_conns_note(&conns, &here[0], 1000); /* it has just said something */
     enter(HTTP_CONNECTIONS_MAX, 1);
     cr_expect(is_gone(1));
     cr_expect(eq(int, gone(), 1));
     /* Who left of himself leaves room; who was sent away leaves none a second time. */
-    http_conns_leave(&crowd, &here[1]);
-    http_conns_leave(&crowd, &here[2]);
+    http_conns_leave(&conns, &here[1]);
+    http_conns_leave(&conns, &here[2]);
     enter(HTTP_CONNECTIONS_MAX + 1, 1);
     cr_expect(eq(int, gone(), 1));
     enter(HTTP_CONNECTIONS_MAX + 2, 1);
     cr_expect(is_gone(3));
-    cr_expect(eq(i64, crowd.sent_away, 2));
+    cr_expect(eq(i64, conns.sent_away, 2));
 }
 
 Test(http_conns, busiest_address_is_evicted_first)
@@ -101,11 +101,11 @@ Test(http_conns, connection_being_served_is_not_evicted)
 {
     for (int i = 0; i < HTTP_CONNECTIONS_MAX; i++) {
         enter(i, 1);
-        http_conns_note(&crowd, &here[i], i == 9 ? 5 : 0);
+        http_conns_note(&conns, &here[i], i == 9 ? 5 : 0);
     }
     enter(HTTP_CONNECTIONS_MAX, 2);
     cr_expect(is_gone(9));
-    http_conns_note(&crowd, &here[HTTP_CONNECTIONS_MAX], 0);
+    http_conns_note(&conns, &here[HTTP_CONNECTIONS_MAX], 0);
     enter(HTTP_CONNECTIONS_MAX + 1, 2);
     cr_expect(is_gone(HTTP_CONNECTIONS_MAX + 1), "there is no room for him");
     cr_expect(eq(int, gone(), 2));

@@ -80,7 +80,7 @@ begin(int *ret_server)
     c = (struct channel){ .fd = end[0], .tls = tls_new(contexts[0], end[0]) };
     *ret_server = http_tls_proxy_begin(&relays, contexts[1], end[1]);
     cr_assert(c.tls != NULL && *ret_server >= 0);
-    while (tls_shake(c.tls) != 1) {
+    while (tls_handshake(c.tls) != 1) {
         cr_assert(eq(int, errno, EAGAIN));
         wait_for(c.fd, POLLIN);
     }

@@ -26,7 +26,7 @@
 
 /* One of the two sides, and what it saw. */
 struct side {
-    struct cluster_conns        talks;
+    struct cluster_conns        conns;
     struct cluster_addr         addr;
     struct listener             listener;
     size_t                      state_len;
@@ -76,7 +76,7 @@ on_synced(void *arg, bool calls, bool secret, const struct cluster_addr *from, s
     }
     if (s->again > 0) {
         s->again--;
-        cluster_conns_call(&s->talks, PEER_SYNC, from, 0);
+        cluster_conns_call(&s->conns, PEER_SYNC, from, 0);
     }
 }
 
@@ -129,7 +129,7 @@ on_accepted(void *arg, struct listener *l, int fd, const struct sockaddr_storage
 
     (void)l;
     cr_assert(node_addr_from_sockaddr((const struct sockaddr *)peer, &from));
-    cluster_conns_accept(&s->talks, fd, &from);
+    cluster_conns_accept(&s->conns, fd, &from);
 }
 
 static void
@@ -165,10 +165,10 @@ side_open(struct side *s, node_id id, char letter, struct peer_auth *trust)
     cr_assert(eq(int, listener_open_tcp(&s->listener, (struct sockaddr *)&sa, len, 64, &d),
                  ERR_OK));
     cr_assert(node_addr_from_sockaddr((struct sockaddr *)&s->listener.local, &s->addr));
-    cr_assert(eq(int, cluster_conns_open(&s->talks, &loop, trust, &ops, s), ERR_OK));
-    s->talks.self = (struct peer_hello){ .version_min = 1, .version_max = 1, .label = LABEL,
+    cr_assert(eq(int, cluster_conns_open(&s->conns, &loop, trust, &ops, s), ERR_OK));
+    s->conns.self = (struct peer_hello){ .version_min = 1, .version_max = 1, .label = LABEL,
                                          .from = id, .nonce = 1000 + id };
-    s->talks.patience = 5 * USEC_PER_SEC;
+    s->conns.patience = 5 * USEC_PER_SEC;
     listener_start(&s->listener, &loop, &listener_ops, s);
 }
 
@@ -199,11 +199,11 @@ setup_keys(const char *one, enum settings_encrypt one_wants, const char *two,
 static void
 side_close(struct side *s)
 {
-    cluster_conns_close(&s->talks);
+    cluster_conns_close(&s->conns);
     listener_close(&s->listener);
     channel_close(&s->link);
-    cr_expect(zero(uint, s->talks.in));
-    cr_expect(zero(uint, s->talks.out));
+    cr_expect(zero(uint, s->conns.in));
+    cr_expect(zero(uint, s->conns.out));
 }
 
 static void
@@ -231,7 +231,7 @@ until(const unsigned *what, unsigned count)
 {
     usec_t end = clock_now() + DEADLINE;
 
-    while ((*what < count || a.talks.in + a.talks.out + b.talks.in + b.talks.out > 0) &&
+    while ((*what < count || a.conns.in + a.conns.out + b.conns.in + b.conns.out > 0) &&
            clock_now() < end) {
         ev_run(loop.ev, EVRUN_ONCE);
     }
@@ -242,7 +242,7 @@ until(const unsigned *what, unsigned count)
 
 Test(cluster_conns, a_probe_is_answered)
 {
-    cluster_conns_call(&a.talks, PEER_PROBE, &b.addr, 2);
+    cluster_conns_call(&a.conns, PEER_PROBE, &b.addr, 2);
     until(&a.ended, 1);
     cr_expect(eq(int, a.result.end, CLUSTER_CONNS_DONE));
     cr_expect(eq(int, a.result.purpose, PEER_PROBE));
@@ -253,9 +253,9 @@ Test(cluster_conns, a_probe_is_answered)
 /* Another node at that address is not the one that was asked for: that one may well be dead. */
 Test(cluster_conns, probe_rejects_another_node_at_the_address)
 {
-    cluster_conns_call(&a.talks, PEER_PROBE, &b.addr, 3);
+    cluster_conns_call(&a.conns, PEER_PROBE, &b.addr, 3);
     until(&a.ended, 1);
-    cr_expect(eq(int, a.result.end, CLUSTER_CONNS_STRANGER));
+    cr_expect(eq(int, a.result.end, CLUSTER_CONNS_FOREIGN));
 }
 
 Test(cluster_conns, states_are_exchanged)
@@ -265,7 +265,7 @@ Test(cluster_conns, states_are_exchanged)
     for (size_t i = 0; i < sizeof size / sizeof size[0]; i++) {
         a.state_len = size[i];
         b.state_len = size[3 - i];
-        cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
+        cluster_conns_call(&a.conns, PEER_SYNC, &b.addr, 0);
         until(&a.ended, (unsigned)i + 1);
         cr_expect(eq(int, a.result.end, CLUSTER_CONNS_DONE));
         cr_expect(eq(uint, a.synced, (unsigned)i + 1));
@@ -283,7 +283,7 @@ Test(cluster_conns, states_are_exchanged)
 Test(cluster_conns, reply_may_trigger_another_call)
 {
     a.again = 2;
-    cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
+    cluster_conns_call(&a.conns, PEER_SYNC, &b.addr, 0);
     until(&a.ended, 3);
     cr_expect(eq(int, a.result.end, CLUSTER_CONNS_DONE));
     cr_expect(eq(uint, a.synced, 3));
@@ -294,9 +294,9 @@ Test(cluster_conns, reply_may_trigger_another_call)
 Test(cluster_conns, duplicate_calls_are_merged)
 {
     for (int i = 0; i < 10; i++) {
-        cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
+        cluster_conns_call(&a.conns, PEER_SYNC, &b.addr, 0);
     }
-    cr_expect(eq(uint, a.talks.out, 1));
+    cr_expect(eq(uint, a.conns.out, 1));
     until(&a.ended, 1);
     cr_expect(eq(uint, b.synced, 1));
 }
@@ -311,10 +311,10 @@ Test(cluster_conns, refusals)
     };
 
     for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
-        b.talks.self.label = row[i].label;
-        b.talks.self.version_min = b.talks.self.version_max = row[i].version;
-        b.talks.self.from = row[i].id;
-        cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
+        b.conns.self.label = row[i].label;
+        b.conns.self.version_min = b.conns.self.version_max = row[i].version;
+        b.conns.self.from = row[i].id;
+        cluster_conns_call(&a.conns, PEER_SYNC, &b.addr, 0);
         until(&a.ended, (unsigned)i + 1);
         cr_expect(eq(int, a.result.end, CLUSTER_CONNS_REFUSED), "row %zu", i);
         cr_expect(eq(int, a.result.hello.verdict, row[i].want), "row %zu", i);
@@ -327,7 +327,7 @@ Test(cluster_conns, refusals)
 Test(cluster_conns, nobody_there)
 {
     listener_close(&b.listener);
-    cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
+    cluster_conns_call(&a.conns, PEER_SYNC, &b.addr, 0);
     until(&a.ended, 1);
     cr_expect(eq(int, a.result.end, CLUSTER_CONNS_FAILED));
     cr_expect(eq(int, a.result.error, ECONNREFUSED));
@@ -337,10 +337,10 @@ Test(cluster_conns, nobody_there)
 Test(cluster_conns, silence_ends)
 {
     listener_pause(&b.listener); /* the kernel accepts all the same */
-    a.talks.patience = 50 * USEC_PER_MSEC;
-    cluster_conns_call(&a.talks, PEER_PROBE, &b.addr, 2);
+    a.conns.patience = 50 * USEC_PER_MSEC;
+    cluster_conns_call(&a.conns, PEER_PROBE, &b.addr, 2);
     until(&a.ended, 1);
-    cr_expect(eq(int, a.result.end, CLUSTER_CONNS_STRANGER));
+    cr_expect(eq(int, a.result.end, CLUSTER_CONNS_FOREIGN));
 }
 
 /* -- what others say --------------------------------------------------------------------------- */
@@ -450,7 +450,7 @@ Test(cluster_conns, strangers)
     say(fd, hello, 10);
     close(fd);
     turns(20);
-    cr_expect(zero(uint, a.talks.in));
+    cr_expect(zero(uint, a.conns.in));
     cr_expect(zero(uint, a.synced));
     cr_expect(eq(int, a.link.fd, -1));
 }
@@ -460,7 +460,7 @@ Test(cluster_conns, idle_connections_time_out_and_block_no_peer)
 {
     int fd[CLUSTER_CONNS_MAX + 20];
 
-    a.talks.patience = 2 * USEC_PER_SEC;
+    a.conns.patience = 2 * USEC_PER_SEC;
     for (size_t i = 0; i < sizeof fd / sizeof fd[0]; i++) {
         fd[i] = visit(&a);
         if (i % 32 == 31) {
@@ -468,24 +468,24 @@ Test(cluster_conns, idle_connections_time_out_and_block_no_peer)
         }
     }
     turns(5);
-    cr_expect(eq(uint, a.talks.in, CLUSTER_CONNS_MAX));
+    cr_expect(eq(uint, a.conns.in, CLUSTER_CONNS_MAX));
     usec_t end = clock_now() + DEADLINE;
 
-    cluster_conns_call(&b.talks, PEER_PROBE, &a.addr, 1);
+    cluster_conns_call(&b.conns, PEER_PROBE, &a.addr, 1);
     while (b.ended == 0 && clock_now() < end) {
         ev_run(loop.ev, EVRUN_ONCE);
     }
     cr_expect(eq(int, b.result.end, CLUSTER_CONNS_DONE));
-    cr_expect(ge(uint, a.talks.in, CLUSTER_CONNS_MAX - 1), "they are still there");
+    cr_expect(ge(uint, a.conns.in, CLUSTER_CONNS_MAX - 1), "they are still there");
 
-    while (a.talks.in > 0 && clock_now() < end) {
+    while (a.conns.in > 0 && clock_now() < end) {
         turns(1);
     }
-    cr_expect(zero(uint, a.talks.in));
+    cr_expect(zero(uint, a.conns.in));
     for (size_t i = 0; i < sizeof fd / sizeof fd[0]; i++) {
         close(fd[i]);
     }
-    cluster_conns_call(&b.talks, PEER_PROBE, &a.addr, 1);
+    cluster_conns_call(&b.conns, PEER_PROBE, &a.addr, 1);
     until(&b.ended, 2);
     cr_expect(eq(int, b.result.end, CLUSTER_CONNS_DONE));
 }
@@ -516,23 +516,23 @@ Test(cluster_conns, partial_states_use_limited_memory)
             more |= sent[i] < sizeof part;
         }
         turns(1);
-        most = a.talks.held > most ? a.talks.held : most;
+        most = a.conns.held > most ? a.conns.held : most;
     }
     cr_expect(gt(sz, most, 16u << 20));
     cr_expect(le(sz, most, CLUSTER_CONNS_BYTES_MAX));
-    cr_expect(gt(uint, a.talks.in, 0));
-    cr_expect(lt(uint, a.talks.in, CROWD));
+    cr_expect(gt(uint, a.conns.in, 0));
+    cr_expect(lt(uint, a.conns.in, CROWD));
     for (int i = 0; i < CROWD; i++) {
         close(fd[i]);
     }
-    while (a.talks.in > 0 && clock_now() < end) {
+    while (a.conns.in > 0 && clock_now() < end) {
         turns(1);
     }
-    cr_expect(zero(sz, a.talks.held));
-    cluster_conns_call(&b.talks, PEER_SYNC, &a.addr, 1);
+    cr_expect(zero(sz, a.conns.held));
+    cluster_conns_call(&b.conns, PEER_SYNC, &a.addr, 1);
     until(&b.ended, 1);
     cr_expect(eq(int, b.result.end, CLUSTER_CONNS_DONE));
-    cr_expect(zero(sz, b.talks.held));
+    cr_expect(zero(sz, b.conns.held));
 }
 
 /* -- with keys --------------------------------------------------------------------------------- */
@@ -548,17 +548,17 @@ Test(cluster_conns_tls, keys_in_common)
 {
     setup_keys(KEY_ONE KEY_TWO, REQUIRE, KEY_TWO KEY_ONE, REQUIRE);
     a.state_len = STATE;
-    cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 2);
+    cluster_conns_call(&a.conns, PEER_SYNC, &b.addr, 2);
     until(&a.ended, 1);
     cr_expect(eq(int, a.result.end, CLUSTER_CONNS_DONE));
     cr_expect(eq(sz, b.synced_len, STATE));
     cr_expect(a.secrets == 2 && b.secrets == 2, "both states");
     b.state_len = STATE;
-    cluster_conns_call(&b.talks, PEER_SYNC, &a.addr, 1);
+    cluster_conns_call(&b.conns, PEER_SYNC, &a.addr, 1);
     until(&b.ended, 1);
     cr_expect(eq(int, b.result.end, CLUSTER_CONNS_DONE));
     cr_expect(eq(uint, a.synced, 2));
-    cluster_conns_call(&a.talks, PEER_PROBE, &b.addr, 2);
+    cluster_conns_call(&a.conns, PEER_PROBE, &b.addr, 2);
     until(&a.ended, 2);
     cr_expect(eq(int, a.result.end, CLUSTER_CONNS_DONE));
     cr_expect(zero(uint, a.odd + b.odd));
@@ -568,7 +568,7 @@ Test(cluster_conns_tls, keys_in_common)
 Test(cluster_conns_tls, no_key_in_common)
 {
     setup_keys(KEY_ONE, REQUIRE, KEY_TWO, PREFER);
-    cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
+    cluster_conns_call(&a.conns, PEER_SYNC, &b.addr, 0);
     until(&a.ended, 1);
     cr_expect(eq(int, a.result.end, CLUSTER_CONNS_UNTRUSTED));
     cr_expect(eq(uint, b.odd, 1));
@@ -578,13 +578,13 @@ Test(cluster_conns_tls, no_key_in_common)
 Test(cluster_conns_tls, one_without_keys_is_told_so)
 {
     setup_keys(NULL, REQUIRE, KEY_ONE, REQUIRE);
-    cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
+    cluster_conns_call(&a.conns, PEER_SYNC, &b.addr, 0);
     until(&a.ended, 1);
     cr_expect(eq(int, a.result.end, CLUSTER_CONNS_REFUSED));
     cr_expect(eq(int, a.result.hello.verdict, PEER_PLAIN));
     cr_expect(zero(u64, a.result.hello.from), "it says nothing of itself");
     cr_expect(eq(uint, b.odd, 1));
-    cluster_conns_call(&b.talks, PEER_SYNC, &a.addr, 0);
+    cluster_conns_call(&b.conns, PEER_SYNC, &a.addr, 0);
     until(&b.ended, 1);
     cr_expect(eq(int, b.result.end, CLUSTER_CONNS_UNTRUSTED));
     cr_expect(eq(uint, a.odd, 1));
@@ -595,9 +595,9 @@ Test(cluster_conns_tls, one_without_keys_is_told_so)
 static void
 both_sync(void)
 {
-    cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
+    cluster_conns_call(&a.conns, PEER_SYNC, &b.addr, 0);
     until(&a.ended, 1);
-    cluster_conns_call(&b.talks, PEER_SYNC, &a.addr, 0);
+    cluster_conns_call(&b.conns, PEER_SYNC, &a.addr, 0);
     until(&b.ended, 1);
     cr_expect(eq(uint, a.synced, 2));
     cr_expect(eq(uint, b.synced, 2));
@@ -624,7 +624,7 @@ Test(cluster_conns_tls, stalled_handshake_times_out)
     int fd[CLUSTER_CONNS_MAX + 20];
 
     setup_keys(KEY_ONE, REQUIRE, KEY_ONE, REQUIRE);
-    a.talks.patience = 300 * USEC_PER_MSEC;
+    a.conns.patience = 300 * USEC_PER_MSEC;
     for (size_t i = 0; i < sizeof fd / sizeof fd[0]; i++) {
         fd[i] = visit(&a);
         say(fd[i], "\x16\x03\x01\x02\x00\x01", 6);
@@ -634,14 +634,14 @@ Test(cluster_conns_tls, stalled_handshake_times_out)
     }
     usec_t end = clock_now() + DEADLINE;
 
-    while (a.talks.in > 0 && clock_now() < end) {
+    while (a.conns.in > 0 && clock_now() < end) {
         turns(1);
     }
-    cr_expect(zero(uint, a.talks.in));
+    cr_expect(zero(uint, a.conns.in));
     for (size_t i = 0; i < sizeof fd / sizeof fd[0]; i++) {
         close(fd[i]);
     }
-    cluster_conns_call(&b.talks, PEER_PROBE, &a.addr, 1);
+    cluster_conns_call(&b.conns, PEER_PROBE, &a.addr, 1);
     until(&b.ended, 1);
     cr_expect(eq(int, b.result.end, CLUSTER_CONNS_DONE));
 }
@@ -656,12 +656,12 @@ Test(cluster_conns_tls, stalled_handshake_is_evicted_for_a_new_peer)
     for (unsigned i = 0; i < CLUSTER_CONNS_MAX; i++) {
         fd[i] = visit_from(&a, i == 0 ? "127.0.0.2" : "127.0.0.1");
         say(fd[i], "\x16\x03\x01\x02\x00\x01", 6);
-        while (a.talks.in <= i) {
+        while (a.conns.in <= i) {
             turns(1);
         }
     }
     turns(5);
-    cluster_conns_call(&b.talks, PEER_PROBE, &a.addr, 1);
+    cluster_conns_call(&b.conns, PEER_PROBE, &a.addr, 1);
     while (b.ended == 0) {
         turns(1);
     }
@@ -684,7 +684,7 @@ setup_certificates(const char *one, const char *two)
 Test(cluster_conns_tls, certificates)
 {
     setup_certificates(KEY_ONE KEY_TWO, KEY_TWO KEY_ONE);
-    cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 2);
+    cluster_conns_call(&a.conns, PEER_SYNC, &b.addr, 2);
     until(&a.ended, 1);
     cr_expect(eq(int, a.result.end, CLUSTER_CONNS_DONE));
     cr_expect(a.secrets == 2 && b.secrets == 2, "both states");
@@ -695,7 +695,7 @@ Test(cluster_conns_tls, certificates)
 Test(cluster_conns_tls, certificates_without_a_key)
 {
     setup_certificates(KEY_ONE, KEY_TWO);
-    cluster_conns_call(&a.talks, PEER_SYNC, &b.addr, 0);
+    cluster_conns_call(&a.conns, PEER_SYNC, &b.addr, 0);
     until(&a.ended, 1);
     cr_expect(eq(int, a.result.end, CLUSTER_CONNS_REFUSED));
     cr_expect(eq(int, a.result.hello.verdict, PEER_KEY));

@@ -267,7 +267,7 @@ uint16_t
 view_find(const struct view *v, node_id id)
 {
     (void)v;
-    return id == 2 ? 2 : VIEW_NOBODY; /* the second only does not answer pings */
+    return id == 2 ? 2 : VIEW_NO_NODE; /* the second only does not answer pings */
 }
 
 uint16_t
@@ -537,7 +537,7 @@ Test(link_io, other_answers_are_refused)
         { 1, PEER_SELF, CLUSTER_VERSION, LABEL, PEER_FAULT_SELF },
         { 1, PEER_WELCOME, CLUSTER_VERSION, LABEL + 1, PEER_FAULT_LABEL },
         { 1, PEER_WELCOME, CLUSTER_VERSION + 1, LABEL, PEER_FAULT_VERSION },
-        { 9, PEER_WELCOME, CLUSTER_VERSION, LABEL, PEER_FAULT_STRANGER },
+        { 9, PEER_WELCOME, CLUSTER_VERSION, LABEL, PEER_FAULT_WRONG_NODE },
         { SELF, PEER_WELCOME, CLUSTER_VERSION, LABEL, PEER_FAULT_SELF },
     };
     struct peer_hello h;

@@ -110,25 +110,25 @@ Test(wal_thread, the_log_has_a_bound, .timeout = 60)
     begin("fsync=interval=60000");
     wal_thread_bound(writer, 0);
     cr_assert(wal_thread_sync(writer));
-    bytes = wal_writer_bytes(wal_thread_scribe(writer));
+    bytes = wal_writer_bytes(wal_thread_writer(writer));
     wal_buffer_put_note(n.node->journal, 0, 1, 1);
     wal_buffer_await(n.node->journal, 0, true);
     wal_thread_wake(writer);
     pass(300 * USEC_PER_MSEC);
-    cr_expect_eq(wal_writer_bytes(wal_thread_scribe(writer)), bytes);
+    cr_expect_eq(wal_writer_bytes(wal_thread_writer(writer)), bytes);
     cr_expect(wal_thread_sync(writer), "who takes the snapshot needs that");
-    cr_expect_gt(wal_writer_bytes(wal_thread_scribe(writer)), bytes);
-    bytes = wal_writer_bytes(wal_thread_scribe(writer));
+    cr_expect_gt(wal_writer_bytes(wal_thread_writer(writer)), bytes);
+    bytes = wal_writer_bytes(wal_thread_writer(writer));
     wal_buffer_put_note(n.node->journal, 0, 1, 2);
     wal_thread_bound(writer, UINT64_MAX);
-    while (wal_writer_bytes(wal_thread_scribe(writer)) == bytes) {
+    while (wal_writer_bytes(wal_thread_writer(writer)) == bytes) {
         pass(1000);
     }
     end();
 }
 
 static void *
-wish(void *arg)
+thread_req(void *arg)
 {
     (void)arg;
     for (unsigned i = 0; i < 2000; i++) {
@@ -144,7 +144,7 @@ Test(wal_thread, concurrent_sync_and_rotation_succeed, .timeout = 60)
     pthread_t other;
 
     begin("fsync=interval=1000");
-    cr_assert_eq(pthread_create(&other, NULL, wish, NULL), 0);
+    cr_assert_eq(pthread_create(&other, NULL, thread_req, NULL), 0);
     for (unsigned i = 0; i < 2000; i++) {
         uint64_t segment = wal_thread_rotate(writer, &lacks);
 

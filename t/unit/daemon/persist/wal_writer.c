@@ -19,7 +19,7 @@ struct world {
     struct disk        disk;
     struct datadir     dir;
     struct settings    settings;
-    struct wal_writer *scribe;
+    struct wal_writer *wal_writer;
 };
 
 static void
@@ -31,7 +31,7 @@ scribe_begin(struct world *w, const char *notes)
     };
     struct err_detail d = { "" };
 
-    cr_assert_eq(wal_writer_new(&config, w->engine.now, &w->scribe, &d), ERR_OK, "%s", d.text);
+    cr_assert_eq(wal_writer_new(&config, w->engine.now, &w->wal_writer, &d), ERR_OK, "%s", d.text);
 }
 
 static void
@@ -62,7 +62,7 @@ world_init(struct world *w, const char *fsync)
 static void
 world_fini(struct world *w)
 {
-    wal_writer_free(w->scribe);
+    wal_writer_free(w->wal_writer);
     wal_buffer_free(w->journal, w->engine.ctx);
     disk_fini(&w->disk);
     engine_fini(&w->engine);
@@ -95,10 +95,10 @@ Test(wal_writer, blocked_worker_wakes_when_buffer_space_is_freed)
     }
     w.disk.hook = fill_at_write;
     w.disk.hook_arg = &w;
-    cr_assert(wal_writer_run(w.scribe, w.engine.now, false, false));
+    cr_assert(wal_writer_run(w.wal_writer, w.engine.now, false, false));
     w.disk.hook = NULL;
     cr_assert(wal_buffer_has_room(w.journal, 0));
-    cr_expect_eq(wal_writer_awaited(w.scribe), 1);
+    cr_expect_eq(wal_writer_awaited(w.wal_writer), 1);
     cr_expect_not(wal_buffer_is_urgent(w.journal, 0), "nobody would ask for another round");
     world_fini(&w);
 }
@@ -109,9 +109,9 @@ Test(wal_writer, idle_writer_honors_a_short_interval)
     struct world w;
 
     world_init(&w, "interval=20");
-    cr_assert(wal_writer_run(w.scribe, w.engine.now, false, false));
+    cr_assert(wal_writer_run(w.wal_writer, w.engine.now, false, false));
     wal_buffer_put_note(w.journal, 0, 1, 1);
-    cr_expect_leq(wal_writer_idle_time(w.scribe, w.engine.now), 10 * USEC_PER_MSEC);
+    cr_expect_leq(wal_writer_idle_time(w.wal_writer, w.engine.now), 10 * USEC_PER_MSEC);
     world_fini(&w);
 }
 
@@ -139,11 +139,11 @@ Test(wal_writer, the_directory_is_marked_as_soon_as_it_can_be)
     w.disk.fail[DISK_RENAME].in = 1;
     w.disk.fail[DISK_RENAME].error = EIO;
     wal_buffer_put_note(w.journal, 0, 1, 1);
-    cr_expect_not(wal_writer_run(w.scribe, w.engine.now, false, false));
+    cr_expect_not(wal_writer_run(w.wal_writer, w.engine.now, false, false));
     cr_expect_geq(disk_size(&w.disk, "current"), 0);
-    cr_expect_not(wal_writer_run(w.scribe, w.engine.now, false, false));
+    cr_expect_not(wal_writer_run(w.wal_writer, w.engine.now, false, false));
     cr_expect_geq(disk_size(&w.disk, "behind"), 0);
-    wal_writer_gaps_closed(w.scribe, wal_writer_gaps(w.scribe));
+    wal_writer_gaps_closed(w.wal_writer, wal_writer_gaps(w.wal_writer));
     cr_expect_geq(disk_size(&w.disk, "current"), 0);
     world_fini(&w);
 }
@@ -188,16 +188,16 @@ Test(wal_writer, a_disk_that_fails_is_not_filled_with_attempts)
         world_init(&w, row[i][0]);
         set(&w, "on_disk_error", row[i][1]);
         wal_buffer_put_note(w.journal, 0, 1, 1);
-        cr_assert(wal_writer_run(w.scribe, w.engine.now, false, false));
+        cr_assert(wal_writer_run(w.wal_writer, w.engine.now, false, false));
         w.disk.hook = fail_syncs;
         w.disk.hook_arg = &w;
         for (unsigned n = 0; n < 50; n++) {
             wal_buffer_put_note(w.journal, 0, 1, 2 + n);
-            cr_assert_not(wal_writer_run(w.scribe, w.engine.now, false, true));
+            cr_assert_not(wal_writer_run(w.wal_writer, w.engine.now, false, true));
         }
         cr_expect_leq(segments(&w), 2, "%s, %s: %u files", row[i][0], row[i][1], segments(&w));
         w.disk.hook = NULL;
-        cr_expect(wal_writer_run(w.scribe, w.engine.now, false, true));
+        cr_expect(wal_writer_run(w.wal_writer, w.engine.now, false, true));
         world_fini(&w);
     }
 }
@@ -212,15 +212,15 @@ Test(wal_writer, failed_disk_blocks_no_worker)
     w.disk.hook = fail_syncs;
     w.disk.hook_arg = &w;
     wal_buffer_put_note(w.journal, 0, 1, 1);
-    cr_expect_not(wal_writer_run(w.scribe, w.engine.now, false, false));
+    cr_expect_not(wal_writer_run(w.wal_writer, w.engine.now, false, false));
     calls = w.disk.calls[DISK_SYNC];
     wal_buffer_put_note(w.journal, 0, 1, 2);
-    cr_expect_not(wal_writer_run(w.scribe, w.engine.now, false, false));
+    cr_expect_not(wal_writer_run(w.wal_writer, w.engine.now, false, false));
     cr_expect(wal_buffer_is_synced(w.journal, 0, wal_buffer_position(w.journal, 0)));
     cr_expect_eq(w.disk.calls[DISK_SYNC], calls, "it was asked just now");
     w.disk.hook = NULL;
     engine_pass(&w.engine, 0.3);
-    cr_expect(wal_writer_run(w.scribe, w.engine.now, false, false), "it works again");
+    cr_expect(wal_writer_run(w.wal_writer, w.engine.now, false, false), "it works again");
     world_fini(&w);
 }
 
@@ -231,18 +231,18 @@ Test(wal_writer, a_start_on_a_full_disk)
     struct world w;
 
     world_init(&w, "interval=1000");
-    wal_writer_free(w.scribe);
+    wal_writer_free(w.wal_writer);
     set(&w, "on_disk_error", "readonly");
     w.disk.room = 1;
     scribe_begin(&w, notes);
     cr_expect(wal_buffer_is_read_only(w.journal));
-    cr_expect_not(wal_writer_run(w.scribe, w.engine.now, false, false));
+    cr_expect_not(wal_writer_run(w.wal_writer, w.engine.now, false, false));
     cr_expect_geq(disk_size(&w.disk, "log.000000000001"), 0, "the data is still there");
     cr_expect_geq(disk_size(&w.disk, "current"), 0, "and is true");
     w.disk.room = 0;
-    cr_expect(wal_writer_run(w.scribe, w.engine.now, false, false));
+    cr_expect(wal_writer_run(w.wal_writer, w.engine.now, false, false));
     cr_expect_not(wal_buffer_is_read_only(w.journal));
-    cr_expect(wal_writer_is_complete(w.scribe));
+    cr_expect(wal_writer_is_complete(w.wal_writer));
     cr_expect_not_null(memmem(disk_bytes(&w.disk, "log.000000000002"),
                               (size_t)disk_size(&w.disk, "log.000000000002"), notes,
                               strlen(notes)), "what the start had to tell is not lost");
@@ -259,17 +259,17 @@ Test(wal_writer, a_full_disk_heals_by_itself)
     w.disk.room = 100000;
     for (unsigned i = 0; i < 10000 && worked; i++) {
         wal_buffer_put_note(w.journal, 0, 1, 1 + i);
-        worked = wal_writer_run(w.scribe, w.engine.now, i % 100 == 99, false);
+        worked = wal_writer_run(w.wal_writer, w.engine.now, i % 100 == 99, false);
     }
     cr_expect_not(worked);
     cr_expect_geq(disk_size(&w.disk, "behind"), 0);
     cr_expect_eq(metric_get(w.engine.row, M_DISK_BEHIND), 1);
     engine_pass(&w.engine, 0.3);
-    cr_expect(wal_writer_run(w.scribe, w.engine.now, false, false));
+    cr_expect(wal_writer_run(w.wal_writer, w.engine.now, false, false));
     cr_expect_eq(metric_get(w.engine.row, M_DISK_FAILED), 0);
     cr_expect_eq(metric_get(w.engine.row, M_DISK_BEHIND), 1, "until there is a snapshot");
-    wal_writer_gaps_closed(w.scribe, wal_writer_gaps(w.scribe));
-    cr_expect(wal_writer_run(w.scribe, w.engine.now, false, false));
+    wal_writer_gaps_closed(w.wal_writer, wal_writer_gaps(w.wal_writer));
+    cr_expect(wal_writer_run(w.wal_writer, w.engine.now, false, false));
     cr_expect_eq(metric_get(w.engine.row, M_DISK_BEHIND), 0);
     world_fini(&w);
 }
@@ -287,8 +287,8 @@ Test(wal_writer, dropped_changes_are_counted)
     for (; count < 5; count++) {
         wal_buffer_put_note(w.journal, 0, 1, 1);
     }
-    cr_expect(wal_writer_run(w.scribe, w.engine.now, false, false));
+    cr_expect(wal_writer_run(w.wal_writer, w.engine.now, false, false));
     cr_expect_eq(metric_get(w.engine.row, M_JOURNAL_MISSED), count);
-    cr_expect_not(wal_writer_is_complete(w.scribe));
+    cr_expect_not(wal_writer_is_complete(w.wal_writer));
     world_fini(&w);
 }

@@ -67,7 +67,7 @@ pair_shake(struct channel c[2])
         int k = i % 2;
 
         errno = 0;
-        done[k] = done[k] == 1 ? 1 : tls_shake(c[k].tls);
+        done[k] = done[k] == 1 ? 1 : tls_handshake(c[k].tls);
         failed = done[k] != 1 && errno != EAGAIN ? errno : 0;
     }
     if (failed == 0 && done[0] == 1 && channel_recv(&c[0], &byte, 1) < 0 && errno != EAGAIN) {
@@ -461,16 +461,16 @@ Test(tls_certs, a_handshake_may_be_cut_at_every_byte)
         cr_assert(lt(sz, cut, 4000), "it never ends");
         wire_open(&w, caller, server);
         for (int i = 0; i < 8 && !up; i++) {
-            (void)tls_shake(w.c[0].tls);
+            (void)tls_handshake(w.c[0].tls);
             passed += relay(w.tap[0], w.tap[1], cut - passed);
-            result = tls_shake(w.c[1].tls);
+            result = tls_handshake(w.c[1].tls);
             up = result == 1;
             (void)relay(w.tap[1], w.tap[0], 4096);
         }
         if (!up) {
             cr_expect(eq(int, errno, EAGAIN), "cut at %zu", cut);
             (void)shutdown(w.tap[1], SHUT_WR);
-            cr_expect(ne(int, tls_shake(w.c[1].tls), 1), "cut at %zu", cut);
+            cr_expect(ne(int, tls_handshake(w.c[1].tls), 1), "cut at %zu", cut);
             cr_expect(ne(int, errno, EAGAIN), "cut at %zu", cut);
         }
         wire_close(&w);
@@ -492,9 +492,9 @@ Test(tls_certs, a_handshake_may_come_byte_by_byte)
     wire_open(&w, caller, server);
     while (!tls_is_up(w.c[0].tls) || !tls_is_up(w.c[1].tls)) {
         cr_assert(lt(int, turns++, 2000000));
-        cr_assert(tls_shake(w.c[0].tls) == 1 || errno == EAGAIN);
+        cr_assert(tls_handshake(w.c[0].tls) == 1 || errno == EAGAIN);
         (void)relay(w.tap[0], w.tap[1], 1);
-        cr_assert(tls_shake(w.c[1].tls) == 1 || errno == EAGAIN);
+        cr_assert(tls_handshake(w.c[1].tls) == 1 || errno == EAGAIN);
         (void)relay(w.tap[1], w.tap[0], 64);
     }
     wire_close(&w);
@@ -524,7 +524,7 @@ stranger_shakes(struct tls_context *server, int version, SSL_SESSION **session)
     }
     for (int i = 0; i < 10; i++) {
         (void)SSL_connect(ssl);
-        result = tls_shake(c.tls);
+        result = tls_handshake(c.tls);
     }
     if (result == 1) {
         (void)SSL_read(ssl, &byte, 1); /* tickets come behind the handshake */

@@ -50,7 +50,7 @@ stranger_comes(int version)
     SSL_set_fd(stranger, stranger_fd);
     for (int i = 0; i < 10 && up != 1; i++) {
         (void)SSL_connect(stranger);
-        up = tls_shake(called.tls);
+        up = tls_handshake(called.tls);
     }
     cr_assert(eq(int, up, 1));
     said = BIO_new(BIO_s_mem());

@@ -46,13 +46,13 @@ queue_all(struct replyq *q, struct worker *w, struct buf *expected)
     char *value = malloc(LARGE);
     static const char lent[] = LENT MORE;
 
-    cr_assert(replyq_push_borrowed(q, &w->txq, lent, strlen(LENT)));
-    cr_assert(replyq_push_borrowed(q, &w->txq, lent + strlen(LENT), strlen(MORE)));
-    cr_assert(replyq_push_item(q, &w->txq, item_pinned(w, value)));
-    cr_assert(replyq_push_copy(q, &w->txq, COPY, strlen(COPY)));
-    cr_assert(buf_add(&blob, BLOB, strlen(BLOB)) && replyq_push_buf(q, &w->txq, &blob));
+    cr_assert(replyq_push_borrowed(q, &w->replyq, lent, strlen(LENT)));
+    cr_assert(replyq_push_borrowed(q, &w->replyq, lent + strlen(LENT), strlen(MORE)));
+    cr_assert(replyq_push_item(q, &w->replyq, item_pinned(w, value)));
+    cr_assert(replyq_push_copy(q, &w->replyq, COPY, strlen(COPY)));
+    cr_assert(buf_add(&blob, BLOB, strlen(BLOB)) && replyq_push_buf(q, &w->replyq, &blob));
     cr_expect(blob.ptr == NULL);
-    cr_assert(replyq_push_borrowed(q, &w->txq, REST, strlen(REST)));
+    cr_assert(replyq_push_borrowed(q, &w->replyq, REST, strlen(REST)));
     cr_assert(buf_add(expected, lent, strlen(lent)) && buf_add(expected, value, LARGE) &&
               buf_add(expected, COPY BLOB REST, strlen(COPY BLOB REST)));
     free(value);
@@ -64,7 +64,7 @@ drain(struct replyq *q, struct worker *w, size_t step, int spans, struct buf *go
 {
     while (q->bytes > 0) {
         struct iovec iov[8];
-        int n = replyq_iov(q, &w->txq, iov, spans);
+        int n = replyq_iov(q, &w->replyq, iov, spans);
         size_t sent = 0;
 
         cr_assert(gt(int, n, 0));
@@ -75,7 +75,7 @@ drain(struct replyq *q, struct worker *w, size_t step, int spans, struct buf *go
             cr_assert(buf_add(got, iov[i].iov_base, part));
             sent += part;
         }
-        replyq_sent(q, &w->txq, sent);
+        replyq_sent(q, &w->replyq, sent);
     }
 }
 
@@ -94,7 +94,7 @@ Test(replyq, every_kind_is_sent_in_order_in_steps_of_any_size)
             queue_all(&q, n.worker, &expected);
             cr_expect(eq(sz, q.bytes, expected.len));
             if (keep) {
-                cr_assert(replyq_detach(&q, &n.worker->txq));
+                cr_assert(replyq_detach(&q, &n.worker->replyq));
                 cr_expect(eq(sz, q.lent_bytes, 0));
             }
             drain(&q, n.worker, steps[i], 1 + (int)i % 8, &got);
@@ -117,11 +117,11 @@ Test(replyq, detach_copies_borrowed_bytes)
     char lent[] = "0123456789";
 
     drive_node_init(&n, NULL);
-    cr_assert(replyq_push_borrowed(&q, &n.worker->txq, lent, 10));
-    replyq_sent(&q, &n.worker->txq, 3);
-    cr_assert(replyq_detach(&q, &n.worker->txq));
+    cr_assert(replyq_push_borrowed(&q, &n.worker->replyq, lent, 10));
+    replyq_sent(&q, &n.worker->replyq, 3);
+    cr_assert(replyq_detach(&q, &n.worker->replyq));
     memset(lent, 'x', 10);
-    cr_assert(replyq_push_borrowed(&q, &n.worker->txq, lent, 5));
+    cr_assert(replyq_push_borrowed(&q, &n.worker->replyq, lent, 5));
     drain(&q, n.worker, 4, 2, &got);
     cr_expect(eq(sz, got.len, 12));
     cr_expect(memcmp(got.ptr, "3456789xxxxx", 12) == 0);
@@ -138,14 +138,14 @@ Test(replyq, small_replies_share_blocks)
 
     drive_node_init(&n, NULL);
     for (int i = 0; i < SHORT_ONES; i++) {
-        cr_assert(replyq_push_borrowed(&q, &n.worker->txq, "STORED\r\n", 8));
-        cr_assert(replyq_detach(&q, &n.worker->txq));
+        cr_assert(replyq_push_borrowed(&q, &n.worker->replyq, "STORED\r\n", 8));
+        cr_assert(replyq_detach(&q, &n.worker->replyq));
     }
     cr_expect(eq(sz, q.bytes, 8 * SHORT_ONES));
     cr_expect(lt(sz, q.heap_bytes, 3 * 8 * SHORT_ONES));
-    replyq_clear(&q, &n.worker->txq);
+    replyq_clear(&q, &n.worker->replyq);
     cr_expect(eq(sz, q.heap_bytes, 0));
-    cr_expect(lt(sz, n.worker->txq.spare.count, 100), "segments are shared, too");
+    cr_expect(lt(sz, n.worker->replyq.spare.count, 100), "segments are shared, too");
     drive_node_fini(&n);
 }
 
@@ -161,8 +161,8 @@ Test(replyq, clear_releases_pins)
         struct replyq q = { 0 };
 
         queue_all(&q, n.worker, &expected);
-        replyq_sent(&q, &n.worker->txq, (size_t)i * 1000);
-        replyq_clear(&q, &n.worker->txq);
+        replyq_sent(&q, &n.worker->replyq, (size_t)i * 1000);
+        replyq_clear(&q, &n.worker->replyq);
         cr_expect(eq(sz, q.bytes, 0));
         buf_free(&expected);
     }
@@ -176,7 +176,7 @@ static void
 shows(const struct replyq *q, struct worker *w, const char *want)
 {
     struct iovec iov[16];
-    int count = replyq_iov(q, &w->txq, iov, 16);
+    int count = replyq_iov(q, &w->replyq, iov, 16);
     struct buf got = { 0 };
 
     for (int i = 0; i < count; i++) {
@@ -195,28 +195,28 @@ Test(replyq, reserved_reply_blocks_later_replies)
     struct replyq_segment *one, *two;
 
     drive_node_init(&n, NULL);
-    cr_assert(replyq_push_borrowed(&q, &n.worker->txq, "a", 1));
+    cr_assert(replyq_push_borrowed(&q, &n.worker->replyq, "a", 1));
     shows(&q, n.worker, "a");
     replyq_set_boundary(&q);
-    one = replyq_reserve(&q, &n.worker->txq);
-    cr_assert(replyq_push_copy(&q, &n.worker->txq, "c", 1));
-    two = replyq_reserve(&q, &n.worker->txq);
-    cr_assert(one && two && replyq_push_borrowed(&q, &n.worker->txq, "e", 1));
+    one = replyq_reserve(&q, &n.worker->replyq);
+    cr_assert(replyq_push_copy(&q, &n.worker->replyq, "c", 1));
+    two = replyq_reserve(&q, &n.worker->replyq);
+    cr_assert(one && two && replyq_push_borrowed(&q, &n.worker->replyq, "e", 1));
     cr_expect(eq(sz, q.holes, 2));
     cr_expect(eq(sz, q.bytes, 3));
     shows(&q, n.worker, "a");
-    replyq_sent(&q, &n.worker->txq, 1);
+    replyq_sent(&q, &n.worker->replyq, 1);
     shows(&q, n.worker, "");
     replyq_fill(&q, two, "dd", 2);
     shows(&q, n.worker, "");
-    cr_assert(replyq_detach(&q, &n.worker->txq));
+    cr_assert(replyq_detach(&q, &n.worker->replyq));
     shows(&q, n.worker, "");
     cr_assert(replyq_fill_copy(&q, one, "bbb", 3));
     cr_expect(eq(sz, q.holes, 0));
     shows(&q, n.worker, "bbbcdde");
-    replyq_sent(&q, &n.worker->txq, 2);
+    replyq_sent(&q, &n.worker->replyq, 2);
     shows(&q, n.worker, "bcdde");
-    replyq_sent(&q, &n.worker->txq, 5);
+    replyq_sent(&q, &n.worker->replyq, 5);
     drive_node_fini(&n);
 }
 
@@ -229,23 +229,23 @@ Test(replyq, replies_after_a_reservation_can_be_retracted)
     char room[4];
 
     drive_node_init(&n, NULL);
-    cr_assert(replyq_push_borrowed(&q, &n.worker->txq, "a", 1));
+    cr_assert(replyq_push_borrowed(&q, &n.worker->replyq, "a", 1));
     replyq_set_boundary(&q);
-    one = replyq_reserve(&q, &n.worker->txq);
-    cr_assert(one && replyq_retract(&q, &n.worker->txq, one, room, sizeof room) == 0);
-    cr_assert(replyq_push_copy(&q, &n.worker->txq, "bc", 2));
-    two = replyq_reserve(&q, &n.worker->txq);
-    cr_assert(two && replyq_push_borrowed(&q, &n.worker->txq, "def", 3));
-    cr_expect(eq(sz, replyq_retract(&q, &n.worker->txq, one, room, sizeof room), 5));
+    one = replyq_reserve(&q, &n.worker->replyq);
+    cr_assert(one && replyq_retract(&q, &n.worker->replyq, one, room, sizeof room) == 0);
+    cr_assert(replyq_push_copy(&q, &n.worker->replyq, "bc", 2));
+    two = replyq_reserve(&q, &n.worker->replyq);
+    cr_assert(two && replyq_push_borrowed(&q, &n.worker->replyq, "def", 3));
+    cr_expect(eq(sz, replyq_retract(&q, &n.worker->replyq, one, room, sizeof room), 5));
     cr_expect(memcmp(room, "bcde", 4) == 0);
     cr_expect(eq(sz, q.bytes, 1));
     cr_expect(eq(sz, q.holes, 2));
-    cr_assert(replyq_push_copy(&q, &n.worker->txq, "g", 1));
+    cr_assert(replyq_push_copy(&q, &n.worker->replyq, "g", 1));
     replyq_fill(&q, one, NULL, 0);
     shows(&q, n.worker, "a");
     replyq_fill(&q, two, "f", 1);
     shows(&q, n.worker, "afg");
-    replyq_sent(&q, &n.worker->txq, 3);
+    replyq_sent(&q, &n.worker->replyq, 3);
     drive_node_fini(&n);
 }
 
@@ -259,22 +259,22 @@ Test(replyq, replies_within_a_boundary_are_sent_together)
     struct iovec iov[4];
 
     drive_node_init(&n, NULL);
-    cr_assert(replyq_push_copy(&q, &n.worker->txq, "a", 1));
+    cr_assert(replyq_push_copy(&q, &n.worker->replyq, "a", 1));
     replyq_set_boundary(&q);
-    cr_assert(replyq_push_borrowed(&q, &n.worker->txq, "b", 1));
-    hole = replyq_reserve(&q, &n.worker->txq);
-    cr_assert(hole && replyq_push_borrowed(&q, &n.worker->txq, "d", 1));
+    cr_assert(replyq_push_borrowed(&q, &n.worker->replyq, "b", 1));
+    hole = replyq_reserve(&q, &n.worker->replyq);
+    cr_assert(hole && replyq_push_borrowed(&q, &n.worker->replyq, "d", 1));
     shows(&q, n.worker, "a");
-    replyq_sent(&q, &n.worker->txq, 1);
+    replyq_sent(&q, &n.worker->replyq, 1);
     shows(&q, n.worker, "");
-    hole = replyq_fill_partial(&q, &n.worker->txq, hole, slice_of(lot, sizeof lot),
+    hole = replyq_fill_partial(&q, &n.worker->replyq, hole, slice_of(lot, sizeof lot),
                                (struct slice){ 0 });
     cr_assert(hole != NULL);
-    cr_expect(eq(int, replyq_iov(&q, &n.worker->txq, iov, 4), 2));
-    replyq_sent(&q, &n.worker->txq, 1 + sizeof lot);
+    cr_expect(eq(int, replyq_iov(&q, &n.worker->replyq, iov, 4), 2));
+    replyq_sent(&q, &n.worker->replyq, 1 + sizeof lot);
     replyq_fill(&q, hole, "c", 1);
     shows(&q, n.worker, "cd");
-    replyq_clear(&q, &n.worker->txq);
+    replyq_clear(&q, &n.worker->replyq);
     drive_node_fini(&n);
 }
 
@@ -288,24 +288,24 @@ Test(replyq, pieces_are_gathered)
 
     drive_node_init(&n, NULL);
     memset(lot, 'x', sizeof lot);
-    cr_expect(eq(sz, replyq_coalesce(&q, &n.worker->txq, room, sizeof room), 0));
-    one = replyq_reserve(&q, &n.worker->txq);
-    cr_assert(one && replyq_push_copy(&q, &n.worker->txq, "b", 1));
-    two = replyq_reserve(&q, &n.worker->txq);
-    cr_assert(two && replyq_push_borrowed(&q, &n.worker->txq, "d", 1));
-    cr_expect(eq(sz, replyq_coalesce(&q, &n.worker->txq, room, sizeof room), 0));
+    cr_expect(eq(sz, replyq_coalesce(&q, &n.worker->replyq, room, sizeof room), 0));
+    one = replyq_reserve(&q, &n.worker->replyq);
+    cr_assert(one && replyq_push_copy(&q, &n.worker->replyq, "b", 1));
+    two = replyq_reserve(&q, &n.worker->replyq);
+    cr_assert(two && replyq_push_borrowed(&q, &n.worker->replyq, "d", 1));
+    cr_expect(eq(sz, replyq_coalesce(&q, &n.worker->replyq, room, sizeof room), 0));
     cr_assert(replyq_fill_copy(&q, one, "aa", 2));
     replyq_fill(&q, two, NULL, 0);
-    cr_assert(replyq_push_copy(&q, &n.worker->txq, lot, sizeof lot));
-    cr_expect(eq(sz, replyq_coalesce(&q, &n.worker->txq, room, sizeof room), 4));
+    cr_assert(replyq_push_copy(&q, &n.worker->replyq, lot, sizeof lot));
+    cr_expect(eq(sz, replyq_coalesce(&q, &n.worker->replyq, room, sizeof room), 4));
     cr_expect(eq(int, memcmp(room, "aabd", 4), 0));
     cr_expect(eq(sz, q.bytes, 4 + sizeof lot));
     cr_expect(eq(sz, q.lent_bytes, 4));
-    replyq_sent(&q, &n.worker->txq, 3);
-    cr_assert(replyq_detach(&q, &n.worker->txq));
+    replyq_sent(&q, &n.worker->replyq, 3);
+    cr_assert(replyq_detach(&q, &n.worker->replyq));
     memset(room, 0xa5, sizeof room);
     cr_expect(eq(sz, q.bytes, 1 + sizeof lot));
-    replyq_sent(&q, &n.worker->txq, 1 + sizeof lot);
+    replyq_sent(&q, &n.worker->replyq, 1 + sizeof lot);
     cr_expect(q.first == NULL);
     drive_node_fini(&n);
 }
@@ -319,26 +319,26 @@ Test(replyq, reserved_reply_may_be_empty)
 
     drive_node_init(&n, NULL);
     for (int i = 0; i < 5; i++) {
-        hole[i] = replyq_reserve(&q, &n.worker->txq);
+        hole[i] = replyq_reserve(&q, &n.worker->replyq);
     }
-    cr_assert(replyq_push_borrowed(&q, &n.worker->txq, "z", 1));
+    cr_assert(replyq_push_borrowed(&q, &n.worker->replyq, "z", 1));
     replyq_fill(&q, hole[0], NULL, 0);
     replyq_fill(&q, hole[1], "", 0);
     cr_assert(replyq_fill_copy(&q, hole[2], NULL, 0));
-    replyq_sent(&q, &n.worker->txq, 0);
-    cr_expect(eq(u64, n.worker->txq.spare.count, 3), "they are gone");
+    replyq_sent(&q, &n.worker->replyq, 0);
+    cr_expect(eq(u64, n.worker->replyq.spare.count, 3), "they are gone");
     replyq_fill(&q, hole[4], "y", 1);
     shows(&q, n.worker, "");
     replyq_fill(&q, hole[3], "", 0);
-    cr_assert(replyq_detach(&q, &n.worker->txq));
+    cr_assert(replyq_detach(&q, &n.worker->replyq));
     shows(&q, n.worker, "yz");
-    replyq_sent(&q, &n.worker->txq, 2);
+    replyq_sent(&q, &n.worker->replyq, 2);
     /* And if that is all there is. */
-    hole[0] = replyq_reserve(&q, &n.worker->txq);
+    hole[0] = replyq_reserve(&q, &n.worker->replyq);
     replyq_fill(&q, hole[0], NULL, 0);
     cr_expect(eq(sz, q.bytes, 0));
-    cr_assert(replyq_detach(&q, &n.worker->txq));
-    replyq_sent(&q, &n.worker->txq, 0);
+    cr_assert(replyq_detach(&q, &n.worker->replyq));
+    replyq_sent(&q, &n.worker->replyq, 0);
     cr_expect(q.first == NULL && q.last == NULL);
     drive_node_fini(&n);
 }
@@ -352,28 +352,28 @@ Test(replyq, reserved_reply_is_filled_from_both_ends)
     struct slice none = { 0 };
 
     drive_node_init(&n, NULL);
-    hole = replyq_reserve(&q, &n.worker->txq);
-    rest = replyq_fill_partial(&q, &n.worker->txq, hole, SLICE("head "), SLICE(" tail"));
+    hole = replyq_reserve(&q, &n.worker->replyq);
+    rest = replyq_fill_partial(&q, &n.worker->replyq, hole, SLICE("head "), SLICE(" tail"));
     cr_assert(rest != NULL);
     cr_expect(eq(sz, q.holes, 1));
     shows(&q, n.worker, "");
-    cr_assert(replyq_push_borrowed(&q, &n.worker->txq, ", next", 6), "behind the tail");
-    rest = replyq_fill_partial(&q, &n.worker->txq, rest, SLICE("one "), none);
+    cr_assert(replyq_push_borrowed(&q, &n.worker->replyq, ", next", 6), "behind the tail");
+    rest = replyq_fill_partial(&q, &n.worker->replyq, rest, SLICE("one "), none);
     cr_assert(rest != NULL);
-    cr_assert(replyq_detach(&q, &n.worker->txq));
-    rest = replyq_fill_partial(&q, &n.worker->txq, rest, none, none);
+    cr_assert(replyq_detach(&q, &n.worker->replyq));
+    rest = replyq_fill_partial(&q, &n.worker->replyq, rest, none, none);
     cr_assert(rest != NULL);
     shows(&q, n.worker, "");
     replyq_fill(&q, rest, "two", 3);
     shows(&q, n.worker, "head one two tail, next");
-    replyq_sent(&q, &n.worker->txq, 23);
+    replyq_sent(&q, &n.worker->replyq, 23);
     /* At the end of the queue, what is put behind it comes behind it. */
-    hole = replyq_reserve(&q, &n.worker->txq);
-    rest = replyq_fill_partial(&q, &n.worker->txq, hole, SLICE("a"), none);
-    cr_assert(rest && replyq_push_copy(&q, &n.worker->txq, "c", 1));
+    hole = replyq_reserve(&q, &n.worker->replyq);
+    rest = replyq_fill_partial(&q, &n.worker->replyq, hole, SLICE("a"), none);
+    cr_assert(rest && replyq_push_copy(&q, &n.worker->replyq, "c", 1));
     replyq_fill(&q, rest, "b", 1);
     shows(&q, n.worker, "abc");
-    replyq_clear(&q, &n.worker->txq);
+    replyq_clear(&q, &n.worker->replyq);
     cr_expect(eq(sz, q.holes, 0));
     drive_node_fini(&n);
 }
@@ -429,7 +429,7 @@ lend(struct model *m, const char *bytes, size_t n)
 static void
 model_keep(struct model *m)
 {
-    cr_assert(replyq_detach(&m->q, &m->n.worker->txq));
+    cr_assert(replyq_detach(&m->q, &m->n.worker->replyq));
     cr_expect(eq(sz, m->q.lent_bytes, 0));
     memset(m->lent, 0xa5, m->lent_used);
     m->lent_used = 0;
@@ -438,7 +438,7 @@ model_keep(struct model *m)
 static void
 model_put(struct model *m)
 {
-    struct replyq_pool *pool = &m->n.worker->txq;
+    struct replyq_pool *pool = &m->n.worker->replyq;
     size_t n = rng_below(&m->rng, rng_below(&m->rng, 3) ? 20 : 3000);
     struct place *p = &m->place[m->first + m->count++];
     struct buf blob = { 0 };
@@ -485,7 +485,7 @@ model_fill(struct model *m)
     default:
         front = rng_below(&m->rng, left + 1);
         back = rng_below(&m->rng, left - front + 1);
-        p->hole = replyq_fill_partial(&m->q, &m->n.worker->txq, p->hole,
+        p->hole = replyq_fill_partial(&m->q, &m->n.worker->replyq, p->hole,
                                       slice_of(lend(m, bytes, front), front),
                                       slice_of(lend(m, bytes + left - back, back), back));
         cr_assert(p->hole != NULL);
@@ -535,7 +535,7 @@ model_send(struct model *m, size_t most)
 {
     struct iovec iov[8];
     int spans = 1 + (int)rng_below(&m->rng, 8);
-    int count = replyq_iov(&m->q, &m->n.worker->txq, iov, spans);
+    int count = replyq_iov(&m->q, &m->n.worker->replyq, iov, spans);
     size_t sent = 0;
 
     for (int i = 0; i < count; i++) {
@@ -549,7 +549,7 @@ model_send(struct model *m, size_t most)
     if (sent < most && count < spans) {
         cr_assert(not(model_owes(m)), "bytes are missing");
     }
-    replyq_sent(&m->q, &m->n.worker->txq, sent);
+    replyq_sent(&m->q, &m->n.worker->replyq, sent);
 }
 
 static void
@@ -602,7 +602,7 @@ Test(replyq, any_sequence_sends_what_a_model_sends)
                 model_keep(&m);
             }
         }
-        replyq_clear(&m.q, &m.n.worker->txq);
+        replyq_clear(&m.q, &m.n.worker->replyq);
         m.lent_used = 0;
         for (unsigned i = m.first; i < m.first + m.count; i++) {
             buf_free(&m.place[i].bytes);

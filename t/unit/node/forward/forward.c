@@ -839,7 +839,7 @@ Test(forward, empty_replies_take_no_memory)
         mesh_say(&m, &quiet, line, strlen(line), DRIVE_ALL);
     }
     drive_fini(&quiet);
-    cr_expect(lt(u64, m.node[0].worker->txq.spare.count, 300));
+    cr_expect(lt(u64, m.node[0].worker->replyq.spare.count, 300));
     says(keyed("get %n\r\n"), keyed("VALUE %n 0 1\r\nx\r\nEND\r\n"));
     end();
 }

@@ -157,7 +157,7 @@ Test(buffers, pinned_memory_is_scarce_only_if_the_values_differ)
         for (int i = 0; i < 20; i++) {
             drive_fini(&d[i]);
         }
-        cr_expect(zero(sz, n.worker->txq.pinned_bytes));
+        cr_expect(zero(sz, n.worker->replyq.pinned_bytes));
         drive_node_fini(&n);
     }
 }

@@ -289,7 +289,7 @@ Test(login, waits_again)
         }
         cr_expect(slice_eq(slice_of(d.got.ptr, d.got.len), row[i].after), "%s: %.*s", row[i].name,
                   (int)d.got.len, d.got.ptr);
-        cr_expect(eq(uint, n.worker->strangers->count, 0), "nobody was refused");
+        cr_expect(eq(uint, n.worker->login_state->count, 0), "nobody was refused");
         drive_fini(&d);
         drive_node_fini(&n);
     }
@@ -312,10 +312,10 @@ Test(login, is_counted_and_noted_without_the_password)
     cr_expect(eq(i64, drive_metric(&n, M_AUTH_CMDS), 3));
     cr_expect(eq(i64, drive_metric(&n, M_AUTH_ERRORS), 3));
     cr_expect(eq(i64, drive_metric(&n, M_AUTH_UNSEEN), 1));
-    cr_expect(eq(uint, n.worker->strangers->count, 3));
-    cr_expect(slice_is(slice_of(n.worker->strangers->note[0].name,
-                                n.worker->strangers->note[0].name_len), "bob"));
-    cr_expect(eq(uint, n.worker->strangers->note[1].name_len, 0), "it may be a password");
+    cr_expect(eq(uint, n.worker->login_state->count, 3));
+    cr_expect(slice_is(slice_of(n.worker->login_state->note[0].name,
+                                n.worker->login_state->note[0].name_len), "bob"));
+    cr_expect(eq(uint, n.worker->login_state->note[1].name_len, 0), "it may be a password");
     n.now += 60 * USEC_PER_SEC;
     drive_say(&d, LOGIN, sizeof LOGIN - 1, DRIVE_ALL);
     cr_expect(not(session_is_unauthenticated(d.session)));

@@ -325,12 +325,12 @@ Test(udp_session, replies_per_address_are_rate_limited)
 {
     static const struct conn_addr victim = { CONN_TCP, 9, .u.ip = { 192, 0, 2, 1 } };
     static const struct conn_addr other = { CONN_TCP, 9, .u.ip = { 192, 0, 2, 2 } };
-    struct rate_limit *dues = calloc(UDP_SESSION_SHARES, sizeof *dues);
+    struct rate_limit *limiters = calloc(UDP_SESSION_SHARES, sizeof *limiters);
     unsigned answered = 0;
 
-    cr_assert(ne(ptr, dues, NULL));
+    cr_assert(ne(ptr, limiters, NULL));
     n.settings.net.udp_rate = 100000;
-    udp_session_limit(mail, dues);
+    udp_session_limit(mail, limiters);
     store("b", 50000);
     for (unsigned i = 0; i < 100; i++) { /* in a tenth of a second */
         udp_session_from(mail, &victim);
@@ -351,7 +351,7 @@ Test(udp_session, replies_per_address_are_rate_limited)
     ask("get b\r\n", 7);
     cr_expect(ne(u32, sent_count, 0), "a second later there is more for him");
     udp_session_limit(mail, NULL);
-    free(dues);
+    free(limiters);
 }
 
 /* Who can forge one address can forge its neighbours, and all others. */
@@ -370,12 +370,12 @@ Test(udp_session, a_network_and_the_node_have_their_limits_too)
     n.settings.net.udp_rate = 100000;
     store("b", 50000 - sizeof "VALUE b 0 49972\r\n\r\nEND\r");
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
-        struct rate_limit *dues = calloc(UDP_SESSION_SHARES, sizeof *dues);
+        struct rate_limit *limiters = calloc(UDP_SESSION_SHARES, sizeof *limiters);
         struct conn_addr from = row[i].from;
         unsigned answered = 0;
 
-        cr_assert(ne(ptr, dues, NULL));
-        udp_session_limit(mail, dues);
+        cr_assert(ne(ptr, limiters, NULL));
+        udp_session_limit(mail, limiters);
         for (unsigned j = 0; j < 256; j++) {
             from.u.ip[row[i].at] = (uint8_t)j;
             udp_session_from(mail, &from);
@@ -384,7 +384,7 @@ Test(udp_session, a_network_and_the_node_have_their_limits_too)
         }
         cr_expect(eq(u32, answered, row[i].values), "%s", row[i].why);
         udp_session_limit(mail, NULL);
-        free(dues);
+        free(limiters);
     }
 }
 
