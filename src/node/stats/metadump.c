@@ -99,6 +99,14 @@ dump_record(void *arg, const struct store_record *r, uint8_t class_id)
     l->failed = l->dump->kind == METADUMP_META ? !line_meta(l, r, class_id) : !line_mg(l, r);
 }
 
+/* Ends the previous line of a cachedump. A step must not stop at a line end: npm's memcached
+ * client then discards the lines that it has read so far. */
+static bool
+class_line_end(const struct metadump *d, struct buf *out)
+{
+    return d->bytes == 0 || buf_add(out, "\r\n", 2);
+}
+
 static void
 dump_class_record(void *arg, const struct store_record *r, uint8_t class_id)
 {
@@ -118,8 +126,9 @@ dump_class_record(void *arg, const struct store_record *r, uint8_t class_id)
         }
         key.ptr = text;
     }
-    l->failed = !buf_add(l->out, "ITEM ", 5) || !buf_add(l->out, key.ptr, key.len) ||
-                !buf_printf(l->out, " [%zu b; %lld s]\r\n", r->value.len,
+    l->failed = !class_line_end(d, l->out) || !buf_add(l->out, "ITEM ", 5) ||
+                !buf_add(l->out, key.ptr, key.len) ||
+                !buf_printf(l->out, " [%zu b; %lld s]", r->value.len,
                             r->expires != 0 ? (long long)(l->epoch + r->expires) : 0LL);
     d->bytes += l->out->len - before;
     d->items_left = d->bytes + CLASS_LINE_MAX > CLASS_BYTES_MAX ? 0 : d->items_left - 1;
@@ -143,7 +152,7 @@ dump_append(struct metadump *d, struct worker *w, bool *ret_done)
     } else {
         done = store_scan(w->ctx, &d->cursor, STEP_BUCKETS, dump_record, &lines);
     }
-    if (lines.failed) {
+    if (lines.failed || (done && !class_line_end(d, &w->blob))) {
         return false;
     }
     if (done && !(d->kind != METADUMP_MG ? buf_add(&w->blob, "END\r\n", 5)

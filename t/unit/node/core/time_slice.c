@@ -104,6 +104,25 @@ Test(time_slice, expensive_work_yields_when_time_is_up)
     stop();
 }
 
+/* npm's memcached client discards the lines that it has read if the input ends with one. */
+Test(time_slice, cachedump_never_pauses_at_a_line_end)
+{
+    static const char request[] = "stats cachedump 1 0\r\n";
+    unsigned pauses = 0;
+
+    start((const char *const[]){ "growth_factor=1.25", NULL });
+    fill();
+    node.worker->quantum.clock = slow_clock;
+    client.got.len = 0;
+    (void)drive_turn(&client, request, strlen(request), DRIVE_ALL, DRIVE_ALL);
+    for (; session_has_work(client.session); pauses++) {
+        cr_assert(client.got.len == 0 || client.got.ptr[client.got.len - 1] != '\n');
+        (void)drive_turn(&client, "", 0, DRIVE_ALL, DRIVE_ALL);
+    }
+    cr_expect(ge(u32, pauses, 10));
+    stop();
+}
+
 Test(time_slice, redis_commands_yield_and_keep_their_sums)
 {
     start(NULL);
