@@ -32,6 +32,7 @@ struct mesh {
     bool              dead[MESH_MAX];           /* in views from now on, like the next four */
     bool              no_offers[MESH_MAX];      /* it does not announce CLUSTER_OFFERS */
     usec_t            degraded_at;
+    bool              was_away[MESH_MAX];       /* its unverified records predate its return */
     bool              keeps_deletions, minority;
     uint64_t          view;                     /* number of the last view */
     uint64_t          frames;                   /* moves of bytes from callers so far */

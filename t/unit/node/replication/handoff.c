@@ -363,8 +363,9 @@ Test(handoff, malformed_verdicts_remove_nothing)
 
 /* -- floors ------------------------------------------------------------------------------------ */
 
-/* The replica has never seen the record that the primary lost, and takes over from it. */
-Test(handoff, floors_come_with_the_copies_and_outdate_later_offers)
+/* The replica copies from a primary that lost records of second 160, and takes over from it. */
+static void
+replica_learns_floors(void)
 {
     uint64_t first, floor;
     unsigned floors = 0;
@@ -385,10 +386,26 @@ Test(handoff, floors_come_with_the_copies_and_outdate_later_offers)
     m.place[REPLICA] = RING_UP;
     m.place[PRIMARY] = RING_SYNCING;
     settle();
+}
+
+Test(handoff, learned_floors_outdate_offers_of_a_node_that_was_away)
+{
+    replica_learns_floors();
+    m.was_away[OTHER] = true;
     put_unverified(OTHER, 150, 9);
     pass(SEC);
     cr_expect(settled_on(0));
     cr_expect_eq(drive_metric(&m.node[REPLICA], M_OFFERS_OUTDATED), 1);
+}
+
+/* The floors may be the sender's own: it would have lost the record, had they been about it. */
+Test(handoff, learned_floors_spare_offers_of_a_node_that_stayed)
+{
+    replica_learns_floors();
+    put_unverified(OTHER, 150, 9);
+    pass(SEC);
+    cr_expect_eq(visible(REPLICA), version(150));
+    cr_expect_eq(drive_metric(&m.node[REPLICA], M_OFFERS_OUTDATED), 0);
 }
 
 Test(handoff, malformed_floors_are_refused)
