@@ -883,7 +883,8 @@ systemdsystemunit_DATA = $(SYSTEMD_SERVICES) systemd/magpied.socket
 CLEANFILES += $(SYSTEMD_SERVICES)
 # One of a name has its own settings and folders, and is the same otherwise.  Not folders within those
 # of magpied.service: systemd removes them with all that is in them when that one stops.
-MAKE_SERVICE = $(MKDIR_P) systemd && $(SED) -e 's|@bindir[@]|$(bindir)|g'
+MAKE_SERVICE = $(MKDIR_P) systemd && $(SED) -e 's|@bindir[@]|$(bindir)|g' \
+	-e 's|^@$(SYSTEMD_LINES)[@]||' -e '/^@NEW[@]/d' -e '/^@OLD[@]/d'
 systemd/magpied.service: $(top_srcdir)/systemd/magpied.service.in Makefile
 	$(AM_V_GEN)$(MAKE_SERVICE) -e 's|@OF@||g' -e '/^@NAMED@/d' \
 	    $(top_srcdir)/systemd/magpied.service.in > $@
@@ -1650,6 +1651,7 @@ SYSTEM_TESTS = \
 
 # What stands around a node: load, pages, rules for alarms.
 AROUND_TESTS = \
+	t/package/installed \
 	t/system/bench.py \
 	t/system/compare.py \
 	t/system/dashboard.py \
@@ -1777,6 +1779,10 @@ check-tsan:
 check-package:
 	$(top_srcdir)/contrib/install-packages package
 	$(top_srcdir)/t/package/debian
+
+# The sources are those of the last commit.
+check-clone:
+	$(top_srcdir)/t/package/clone
 
 # The same packages where there are systemd and a kernel.
 check-machine:
@@ -1976,6 +1982,7 @@ help:
 	@echo 'make lint            layers, symbols, forbidden calls, generated documents'
 	@echo 'make analyze         gcc, clang-tidy and cppcheck read the source; ANALYZERS=cppcheck: that alone'
 	@echo 'make check-tsan      the stress programs under ThreadSanitizer'
+	@echo 'make check-clone     builds, installs and runs a clone of the last commit'
 	@echo 'make check-package   builds the packages for Debian, installs them in a bare one, and removes them'
 	@echo 'make check-machine   and then tries the service in a virtual machine, with crashes and a reboot'
 	@echo 'make check-upgrade   clusters and data directories shared with the last release; OLD_MAGPIED=PROGRAM'
@@ -2084,4 +2091,4 @@ clean-local:
 distclean-local:
 	rm -rf fuzz packages plain tsan $(RELEASE_DIR)
 
-.PHONY: analyze bench bench-cluster bench-copies bench-keys bench-log bench-persist bench-stalls bench-tls check-machine check-package check-tsan check-upgrade cost cost-peers cost-update docs fuzz fuzz-coverage gossip-speed help lint model ring-speed sim sim-disk sim-nodes soak soak-clients soak-cluster soak-persist twin twin-cluster
+.PHONY: analyze bench bench-cluster bench-copies bench-keys bench-log bench-persist bench-stalls bench-tls check-clone check-machine check-package check-tsan check-upgrade cost cost-peers cost-update docs fuzz fuzz-coverage gossip-speed help lint model ring-speed sim sim-disk sim-nodes soak soak-clients soak-cluster soak-persist twin twin-cluster

@@ -86,6 +86,8 @@ MAGPIE_LDFLAG([HARDEN_LDFLAGS], [-pie])
 MAGPIE_LDFLAG([HARDEN_LDFLAGS], [-Wl,-z,relro])
 MAGPIE_LDFLAG([HARDEN_LDFLAGS], [-Wl,-z,now])
 MAGPIE_LDFLAG([HARDEN_LDFLAGS], [-Wl,-z,noexecstack])
+# musl takes the size of a thread's stack from here; its default of 128 KiB is too small.
+MAGPIE_LDFLAG([HARDEN_LDFLAGS], [-Wl,-z,stack-size=8388608])
 MAGPIE_FORTIFY([HARDEN_CPPFLAGS])
 
 # Layering by linker: a unit test gets the whole archive of its own folder and
@@ -103,6 +105,8 @@ AC_SUBST([HARDEN_CFLAGS])
 AC_SUBST([HARDEN_LDFLAGS])
 
 # --- what it stands on ------------------------------------------------------
+
+have_probes=no have_sasl=no have_seccomp=no
 
 AC_SEARCH_LIBS([pthread_create], [pthread], [],
     [AC_MSG_ERROR([no POSIX threads])])
@@ -123,6 +127,10 @@ AC_SUBST([EV_LIBS])
 # The parts of the resolver that are not in libc: SRV records of seeds.
 AC_CHECK_LIB([resolv], [ns_initparse], [RESOLV_LIBS=-lresolv], [RESOLV_LIBS=])
 AC_SUBST([RESOLV_LIBS])
+
+# musl has neither.  res_ninit is a macro in older versions of glibc.
+AC_CHECK_DECLS([res_ninit], [], [], [[#include <resolv.h>]])
+AC_CHECK_FUNCS([backtrace])
 
 # libcrypto: MD5 for ketama's rings, encryption of gossip; libssl: TLS.
 PKG_CHECK_MODULES([CRYPTO], [libcrypto >= 3.0], [],
@@ -152,7 +160,7 @@ AC_ARG_WITH([sasl],
     [], [with_sasl=auto])
 AS_IF([test "$with_sasl" != no],
     [PKG_CHECK_MODULES([SASL], [libsasl2 >= 2.1.27],
-        [AC_DEFINE([MAGPIE_SASL], [1], [There is Cyrus SASL.])],
+        [AC_DEFINE([MAGPIE_SASL], [1], [There is Cyrus SASL.]) have_sasl=yes],
         [AS_IF([test "$with_sasl" = yes],
             [AC_MSG_ERROR([libsasl2 is missing (Debian: apt-get install libsasl2-dev)])])])])
 
@@ -160,11 +168,10 @@ AS_IF([test "$with_sasl" != no],
 AC_ARG_ENABLE([probes],
     [AS_HELP_STRING([--disable-probes], [no marks for tracers (USDT), which need sys/sdt.h])],
     [], [enable_probes=auto])
-AS_IF([test $enable_probes != no], [AC_CHECK_HEADER([sys/sdt.h], [enable_probes=yes],
+AS_IF([test $enable_probes != no], [AC_CHECK_HEADER([sys/sdt.h], [have_probes=yes],
     [AS_IF([test $enable_probes = yes],
-        [AC_MSG_ERROR([sys/sdt.h is missing (Debian: apt-get install systemtap-sdt-dev)])])
-     enable_probes=no])])
-AS_IF([test $enable_probes = yes], [MODE_CPPFLAGS="$MODE_CPPFLAGS -DMAGPIE_PROBES=1"])
+        [AC_MSG_ERROR([sys/sdt.h is missing (Debian: apt-get install systemtap-sdt-dev)])])])])
+AS_IF([test "$have_probes" = yes], [MODE_CPPFLAGS="$MODE_CPPFLAGS -DMAGPIE_PROBES=1"])
 
 # Only the system calls that a node needs.  Sanitizers need others.
 AC_ARG_WITH([seccomp],
@@ -172,7 +179,7 @@ AC_ARG_WITH([seccomp],
     [], [with_seccomp=auto])
 AS_IF([test "$with_seccomp" != no && test $enable_sanitizers$enable_tsan = nono],
     [PKG_CHECK_MODULES([SECCOMP], [libseccomp >= 2.5],
-        [AC_DEFINE([MAGPIE_SECCOMP], [1], [There is libseccomp, and no sanitizer.])],
+        [AC_DEFINE([MAGPIE_SECCOMP], [1], [There is libseccomp, and no sanitizer.]) have_seccomp=yes],
         [AS_IF([test "$with_seccomp" = yes],
             [AC_MSG_ERROR([libseccomp is missing (Debian: apt-get install libseccomp-dev)])])])])
 
@@ -192,14 +199,27 @@ AC_ARG_WITH([systemdsystemunitdir],
 AM_CONDITIONAL([SYSTEMD_UNIT],
     [test "$with_systemdsystemunitdir" != no && test "$with_systemdsystemunitdir" != yes])
 AC_SUBST([systemdsystemunitdir], [$with_systemdsystemunitdir])
+# Lines of the unit that begin with @NEW@ need systemd 254; those with @OLD@ work with any.
+AC_ARG_WITH([systemd-version],
+    [AS_HELP_STRING([--with-systemd-version=N], [write the units for it; default: the installed one])],
+    [], [with_systemd_version=$(systemctl --version 2>/dev/null | $AWK 'NR == 1 { print $2 + 0 }')])
+AS_IF([test "${with_systemd_version:-0}" -ge 254 2>/dev/null], [SYSTEMD_LINES=NEW], [SYSTEMD_LINES=OLD])
+AC_SUBST([SYSTEMD_LINES])
 
 AC_CONFIG_FILES([Makefile])
 AC_OUTPUT
 
 AC_MSG_NOTICE([magpie $PACKAGE_VERSION: CC=$CC CFLAGS="$CFLAGS$MODE_CFLAGS"])
-AS_IF([test $have_criterion = no],
-    [AC_MSG_NOTICE([no Criterion: "make check" leaves the unit tests out (Debian: apt-get install libcriterion-dev)])])
-AS_IF([test $PYTHON3 = no],
-    [AC_MSG_NOTICE([no python3: "make check" leaves the system tests out (Debian: apt-get install python3)])])
-AS_IF([test $SCDOC = no],
-    [AC_MSG_NOTICE([no scdoc: the manual page is not made (Debian: apt-get install scdoc)])])
+AS_IF([test $enable_sanitizers$enable_tsan = nono], [seccomp_needs=libseccomp-dev],
+    [seccomp_needs="a build without sanitizers"])
+MAGPIE_LEFT_OUT([test "$have_seccomp" != yes], [the seccomp filter of system calls],
+    [$seccomp_needs], [$with_seccomp], [--without-seccomp])
+MAGPIE_LEFT_OUT([test "$have_sasl" != yes], [Cyrus SASL users for -S],
+    [libsasl2-dev], [$with_sasl], [--without-sasl])
+MAGPIE_LEFT_OUT([test "$have_probes" != yes], [USDT probes],
+    [systemtap-sdt-dev], [$enable_probes], [--disable-probes])
+MAGPIE_LEFT_OUT([test $SCDOC = no], [man pages], [scdoc])
+MAGPIE_LEFT_OUT([test -z "$SYSTEMD_UNIT_FALSE"], [systemd units], [--with-systemdsystemunitdir=DIR])
+MAGPIE_LEFT_OUT([test $ac_cv_func_backtrace = no], [backtraces in crash reports], [glibc])
+MAGPIE_LEFT_OUT([test $have_criterion = no], [unit tests], [libcriterion-dev])
+MAGPIE_LEFT_OUT([test $PYTHON3 = no], [system tests], [python3])

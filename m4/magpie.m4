@@ -48,3 +48,9 @@ AS_IF([test $enable_debug$enable_sanitizers$enable_tsan$enable_coverage != nonon
 AS_IF([test $magpie_fortify = yes], [$1="-D_FORTIFY_SOURCE=2"])
 AC_MSG_RESULT([$magpie_fortify])
 AC_SUBST([$1])])
+
+# MAGPIE_LEFT_OUT(TEST, WHAT, NEEDS, [CHOICE, OPTION]): if TEST holds, reports that WHAT is not
+# built, and why: OPTION if CHOICE is "no", else that NEEDS is missing.  Also with --quiet.
+AC_DEFUN([MAGPIE_LEFT_OUT],
+[AS_IF([$1], [AS_IF([test "$4" = no], [magpie_why="$5"], [magpie_why="needs $3"])
+    AS_ECHO(["$as_me: left out: $2 ($magpie_why)"])])])

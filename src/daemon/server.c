@@ -118,6 +118,23 @@ server_open_http(struct server *srv, struct err_detail *d)
     return http_open(&config, &srv->http, d);
 }
 
+static err_t
+server_open_ports(struct server *srv, struct err_detail *d)
+{
+    err_t e = acceptor_open(&srv->acceptor, srv->node, srv->certs, &srv->loop, d);
+
+    e = e ? e : udp_open(&srv->udp, srv->node, d);
+    if (!e && cluster_io_wanted(srv->settings)) {
+        /* A key file that cannot be read is a wrong setting. */
+        e = peer_auth_open(srv->settings, &srv->trust, d) ? ERR_INVALID : server_join(srv, d);
+    }
+    if (e) {
+        return e;
+    }
+    server_events_check_peer_cert(srv);
+    return server_open_http(srv, d);
+}
+
 static int
 server_build(struct server *srv)
 {
@@ -131,6 +148,7 @@ server_build(struct server *srv)
         .cpu = clock_cpu,
     };
     const char *ports = getenv("MEMCACHED_PORT_FILENAME");
+    err_t e;
 
     srv->loop.turn_end = server_events_poll;
     srv->loop.arg = srv;
@@ -153,18 +171,9 @@ server_build(struct server *srv)
     if (client_certs_open(srv->node, &srv->certs, &d)) {
         return startup_fail(&d, EX_USAGE);
     }
-    if (acceptor_open(&srv->acceptor, srv->node, srv->certs, &srv->loop, &d)) {
-        return startup_fail(&d, EX_OSERR);
-    }
-    if (udp_open(&srv->udp, srv->node, &d)) {
-        return startup_fail(&d, EX_OSERR);
-    }
-    if (cluster_io_wanted(s) && (peer_auth_open(s, &srv->trust, &d) || server_join(srv, &d))) {
-        return startup_fail(&d, EX_OSERR);
-    }
-    server_events_check_peer_cert(srv);
-    if (server_open_http(srv, &d)) {
-        return startup_fail(&d, EX_OSERR);
+    e = server_open_ports(srv, &d);
+    if (e) {
+        return startup_fail_to_open(e, &d);
     }
     if (ports != NULL && server_write_ports(srv, ports, &d)) {
         return startup_fail(&d, EX_OSERR);
@@ -203,11 +212,15 @@ server_start(struct server *srv)
         .name = srv->settings->process.node_id,
     };
     struct err_detail d = { "" };
+    err_t e;
 
     server_events_bind_workers(srv, &config);
     server_events_bind_persist(srv, &persist);
-    if (persist_open(&persist, &srv->persist, &d) ||
-        worker_threads_start(&config, &srv->workers, &d) ||
+    e = persist_open(&persist, &srv->persist, &d);
+    if (e) {
+        return startup_fail_to_open(e, &d);
+    }
+    if (worker_threads_start(&config, &srv->workers, &d) ||
         http_start(srv->http, srv->workers, &d)) {
         return startup_fail(&d, EX_OSERR);
     }

@@ -79,12 +79,18 @@ server_on_signal(struct ev_loop *ev, struct ev_signal *w, int events)
     if (w->signum == SIGHUP) {
         log_line(LOG_LEVEL_INFO, "signal: HUP, %s",
                  logger_has_file() ? "reopening the log" : "reloading files");
+        if (srv->state == SERVER_SERVING) {
+            systemd_notify_reloading();
+        }
         logger_reopen();
         auth_file_reload(srv->node);
         cluster_io_keys_reload(srv->gossip);
         client_certs_reload(srv->certs);
         peer_auth_reload(srv->trust);
         server_events_check_peer_cert(srv);
+        if (srv->state == SERVER_SERVING) {
+            systemd_notify_reloaded();
+        }
         return;
     }
     server_obey(srv); /* a client's request may have come first */

@@ -3,11 +3,13 @@
 
 import ctypes
 import os
+import re
 import shutil
 import signal
 import socket
 import sys
 import tempfile
+import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -18,7 +20,7 @@ from server import DEADLINE, OURS, PROGRAM, REFERENCE, program_exists  # noqa: E
 PTRACE_ATTACH, PTRACE_DETACH = 16, 17
 
 
-def start(sockets, environment, pid_is_right=True):
+def start(sockets, environment, pid_is_right=True, options=()):
     """Starts the server with these sockets from descriptor 3 on; returns its pid."""
     pid = os.fork()
     if pid:
@@ -33,7 +35,7 @@ def start(sockets, environment, pid_is_right=True):
         null = os.open(os.devnull, os.O_RDWR)
         os.dup2(null, 2, inheritable=True)
         user = ["-u", "root"] if os.geteuid() == 0 else []
-        os.execve(PROGRAM, [PROGRAM, "-l", "127.0.0.1", "-p", "-1"] + user, env)
+        os.execve(PROGRAM, [PROGRAM, "-l", "127.0.0.1", "-p", "-1"] + user + list(options), env)
     finally:
         os._exit(127)
 
@@ -71,6 +73,12 @@ def sockets_are_used():
         early.close()
         tap.is_(ask(socket.AF_INET, tcp.getsockname()), b"MN\r\n", "TCP")
         tap.is_(ask(socket.AF_UNIX, path), b"MN\r\n", "Unix")
+        before = time.monotonic_ns() // 1000
+        os.kill(pid, signal.SIGHUP)
+        began = re.fullmatch(rb"RELOADING=1\nMONOTONIC_USEC=(\d+)", manager.recv(1000))
+        tap.ok(began and before <= int(began[1]) <= time.monotonic_ns() // 1000,
+               "a reload is reported with its time")
+        tap.is_(manager.recv(1000), b"READY=1", "and its end")
         tap.is_(end(pid), 0, "it ends with 0")
         tap.is_(manager.recv(1000), b"STOPPING=1", "STOPPING=1 is told")
     shutil.rmtree(folder, ignore_errors=True)
@@ -143,12 +151,38 @@ def wrong_sockets():
     shutil.rmtree(folder, ignore_errors=True)
 
 
+def restart_is_refused_only_if_it_cannot_help():
+    """The exit code is the same; the status that the unit looks for differs."""
+    with open(os.path.join(os.path.dirname(__file__), "../../systemd/magpied.service.in"), "rb") as unit:
+        words = re.search(rb'"([a-z ]+:)"\*\)', unit.read())[1]
+    with tempfile.TemporaryDirectory(prefix="magpie-t-") as folder, \
+            socket.create_server(("127.0.0.1", 0)) as tcp, \
+            socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind(folder + "/notify")
+        taken = tcp.getsockname()[1]
+        for why, is_refused, options in (
+                ("the client port is taken", True, ["-p%d" % taken]),
+                ("the HTTP port is taken", True, ["--http=%d" % taken]),
+                ("the cluster port is taken", True, ["--cluster", "--cluster-port=%d" % taken]),
+                ("the key file is missing", True,
+                 ["--cluster", "--cluster-port=-1", "--cluster-keys=%s/none" % folder]),
+                ("a disk may appear later", False, ["--data-dir=%s/late/data" % folder])):
+            pid = start([], {"NOTIFY_SOCKET": folder + "/notify"}, options=["--http=no"] + options)
+            code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+            try:
+                status = manager.recv(1000, socket.MSG_DONTWAIT)
+            except BlockingIOError:
+                status = b""
+            tap.is_((code, status.startswith(b"STATUS=" + words)), (71, is_refused), why)
+
+
 def main():
     """Every function of this file."""
     program_exists()
     if REFERENCE:
         tap.skip_all(OURS)
-    for function in (sockets_are_used, watchdog_is_fed, wrong_sockets):
+    for function in (sockets_are_used, watchdog_is_fed, wrong_sockets,
+                     restart_is_refused_only_if_it_cannot_help):
         tap.guarded(function)
     tap.done()
 

@@ -5,6 +5,7 @@
 #include "daemon/os/process.h"
 #include "daemon/os/sandbox.h"
 #include "daemon/os/startup_warnings.h"
+#include "daemon/os/systemd.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -19,6 +20,16 @@ startup_fail(const struct err_detail *d, int code)
         fprintf(stderr, "magpied: %s\n", d->text);
     }
     return code;
+}
+
+int
+startup_fail_to_open(err_t e, const struct err_detail *d)
+{
+    /* Other errors may pass: an address, a name or a disk can appear later. */
+    if (e == ERR_INUSE || e == ERR_DENIED || e == ERR_INVALID || e == ERR_RANGE) {
+        systemd_notify_no_restart(d->text);
+    }
+    return startup_fail(d, EX_OSERR);
 }
 
 int

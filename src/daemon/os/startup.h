@@ -17,6 +17,8 @@ struct startup {
 
 /* Logs why the start failed, also to standard error.  Returns code. */
 int startup_fail(const struct err_detail *d, int code);
+/* The same for a port or directory; returns EX_OSERR.  Tells systemd if a restart cannot help. */
+int startup_fail_to_open(err_t e, const struct err_detail *d);
 /* The first step.  reserved: descriptors needed besides those of clients. */
 int startup_prepare(struct startup *st, size_t reserved);
 /* Does the last things that need root: locks memory, writes the pid file, hands over the socket. */

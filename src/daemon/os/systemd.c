@@ -4,10 +4,12 @@
 #include <errno.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <time.h>
 #include <unistd.h>
 
 #define SYSTEMD_FIRST_FD 3
@@ -82,4 +84,34 @@ systemd_notify(const char *state)
         log_line(LOG_LEVEL_WARNING, "systemd: cannot notify %s: %s", path, strerror(errno));
     }
     (void)close(fd);
+}
+
+void
+systemd_notify_reloading(void)
+{
+    struct timespec now;
+    char state[64];
+
+    /* systemd compares this time with that of its signal. */
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    (void)snprintf(state, sizeof state, "RELOADING=1\nMONOTONIC_USEC=%lld",
+                   (long long)now.tv_sec * 1000000 + now.tv_nsec / 1000);
+    systemd_notify(state);
+}
+
+void
+systemd_notify_reloaded(void)
+{
+    systemd_notify("READY=1");
+}
+
+void
+systemd_notify_no_restart(const char *reason)
+{
+    char state[320];
+
+    /* The unit's ExecStopPost looks for the first words.  A newline would begin another field. */
+    (void)snprintf(state, sizeof state, "STATUS=not restarted: %.*s", (int)strcspn(reason, "\n"),
+                   reason);
+    systemd_notify(state);
 }
