@@ -1,6 +1,10 @@
+#include "config.h"
+
 #include "base/panic.h"
 
+#ifdef HAVE_BACKTRACE
 #include <execinfo.h>
+#endif
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdint.h>
@@ -46,13 +50,19 @@ number_write(uint64_t value, unsigned base)
     text_write(room + at);
 }
 
+#ifdef __GLIBC__
+typedef unsigned assert_line_t;
+#else
+typedef int assert_line_t; /* musl */
+#endif
+
 /* Overrides libc's assert() handler, which writes only to standard error. */
 void
-__assert_fail(const char *assertion, const char *file, unsigned line, const char *function)
+__assert_fail(const char *assertion, const char *file, assert_line_t line, const char *function)
 {
     text_write(file);
     text_write(":");
-    number_write(line, 10);
+    number_write((uint64_t)line, 10);
     text_write(": ");
     text_write(function);
     text_write(": assertion failed: ");
@@ -80,12 +90,47 @@ signal_word(int number)
     }
 }
 
+#ifdef HAVE_BACKTRACE
+
+/* The first backtrace loads a library, which a signal handler must not do. */
+static void
+backtrace_prepare(void)
+{
+    void *frame[1];
+
+    backtrace(frame, 1);
+}
+
+static void
+backtrace_write(void)
+{
+    void *frames[PANIC_FRAMES_MAX];
+    int   count = backtrace(frames, PANIC_FRAMES_MAX);
+
+    backtrace_symbols_fd(frames, count, STDERR_FILENO);
+    if (atomic_load(&panic_log) >= 0) {
+        backtrace_symbols_fd(frames, count, atomic_load(&panic_log));
+    }
+}
+
+#else
+
+static void
+backtrace_prepare(void)
+{
+}
+
+static void
+backtrace_write(void)
+{
+    text_write("not available with this C library\n");
+}
+
+#endif
+
 static void
 panic_report(int number, const siginfo_t *info)
 {
-    void *frames[PANIC_FRAMES_MAX];
-    int   count;
-
     text_write("\npanic: ");
     text_write(panic_build);
     text_write(": ");
@@ -105,11 +150,7 @@ panic_report(int number, const siginfo_t *info)
     text_write(", thread ");
     number_write((uint64_t)syscall(SYS_gettid), 10);
     text_write("\nbacktrace:\n");
-    count = backtrace(frames, PANIC_FRAMES_MAX);
-    backtrace_symbols_fd(frames, count, STDERR_FILENO);
-    if (atomic_load(&panic_log) >= 0) {
-        backtrace_symbols_fd(frames, count, atomic_load(&panic_log));
-    }
+    backtrace_write();
 }
 
 static void
@@ -136,11 +177,9 @@ void
 panic_install(const char *build)
 {
     static const int numbers[] = { SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL };
-    void            *frame[1];
 
     panic_build = build;
-    /* The first backtrace loads a library, which a signal handler must not do. */
-    backtrace(frame, 1);
+    backtrace_prepare();
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
         struct sigaction now = { .sa_flags = 0 };
         struct sigaction ours = { .sa_sigaction = panic_handle,

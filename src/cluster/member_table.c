@@ -6,7 +6,7 @@
 
 #define CAPACITY_FIRST 8
 
-static_assert(sizeof(struct member) == 32, "there may be thousands at each of thousands of nodes");
+static_assert(sizeof(struct member) <= 32, "there may be thousands at each of thousands of nodes");
 static_assert(CLUSTER_MEMBERS_MAX < MEMBER_TABLE_NONE, "an index has 16 bits");
 
 const struct member_info *

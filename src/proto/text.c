@@ -23,13 +23,13 @@
 static inline void
 text_reset(struct command *c)
 {
+    enum { PIECE = 8 * sizeof(void *), REST = offsetof(struct command, meta) - PIECE - PIECE };
     char *p = (char *)c;
 
-    _Static_assert(offsetof(struct command, meta) > 128 && offsetof(struct command, meta) <= 192,
-                   "the pieces fit");
-    memset(p, 0, 64);
-    memset(p + 64, 0, 64);
-    memset(p + 128, 0, offsetof(struct command, meta) - 128);
+    _Static_assert(REST > 0 && REST <= 64, "the pieces fit");
+    memset(p, 0, PIECE);
+    memset(p + PIECE, 0, PIECE);
+    memset(p + PIECE + PIECE, 0, REST);
 }
 
 static void

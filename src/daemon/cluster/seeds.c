@@ -1,4 +1,6 @@
 #define _GNU_SOURCE /* pthread_setname_np() */
+#include "config.h"
+
 #include "daemon/cluster/seeds.h"
 #include "base/log.h"
 #include "base/panic.h"
@@ -141,24 +143,43 @@ gather_targets(struct gathering *g, const char *name, const unsigned char *answe
     return e;
 }
 
+/* Returns the length of the response, or -1 with an h_errno in *ret_error. */
+static int
+srv_query(const char *name, unsigned char answer[SEEDS_ANSWER_MAX], int *ret_error)
+{
+    int len;
+#if HAVE_DECL_RES_NINIT
+    struct __res_state state;
+
+    memset(&state, 0, sizeof state);
+    if (res_ninit(&state) < 0) {
+        *ret_error = NO_RECOVERY;
+        return -1;
+    }
+    len = res_nsearch(&state, name, ns_c_in, ns_t_srv, answer, SEEDS_ANSWER_MAX);
+    *ret_error = state.res_h_errno;
+    res_nclose(&state);
+#else
+    /* musl's resolver keeps no state.  It ignores search domains here. */
+    len = res_search(name, ns_c_in, ns_t_srv, answer, SEEDS_ANSWER_MAX);
+    *ret_error = h_errno;
+#endif
+    return len < SEEDS_ANSWER_MAX ? len : SEEDS_ANSWER_MAX;
+}
+
 static err_t
 gather_srv(struct gathering *g, const char *name, struct err_detail *d)
 {
-    struct __res_state state;
     unsigned char *answer = malloc(SEEDS_ANSWER_MAX);
     err_t e;
-    int len;
+    int len, error;
 
-    memset(&state, 0, sizeof state);
-    if (answer == NULL || res_ninit(&state) < 0) {
-        free(answer);
+    if (answer == NULL) {
         return err_set(d, ERR_NOMEM, "srv:%.100s: out of memory", name);
     }
-    len = res_nsearch(&state, name, ns_c_in, ns_t_srv, answer, SEEDS_ANSWER_MAX);
-    e = len < 0 ? err_set(d, ERR_UNKNOWN, "srv:%.100s: %s", name, hstrerror(state.res_h_errno))
-                : gather_targets(g, name, answer, len < SEEDS_ANSWER_MAX ? len : SEEDS_ANSWER_MAX,
-                                 d);
-    res_nclose(&state);
+    len = srv_query(name, answer, &error);
+    e = len < 0 ? err_set(d, ERR_UNKNOWN, "srv:%.100s: %s", name, hstrerror(error))
+                : gather_targets(g, name, answer, len, d);
     free(answer);
     return e;
 }
