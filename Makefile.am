@@ -87,6 +87,7 @@ libtypes_a_SOURCES = \
 	src/settings/settings.c \
 	src/settings/settings.def \
 	src/settings/settings.h \
+	src/settings/settings_memory.c \
 	src/settings/settings_parse.c \
 	src/settings/settings_ports.c \
 	src/settings/settings_print.c \
@@ -599,6 +600,8 @@ magpied_SOURCES = \
 	src/daemon/os/log_limit.h \
 	src/daemon/os/logger.c \
 	src/daemon/os/logger.h \
+	src/daemon/os/machine_memory.c \
+	src/daemon/os/machine_memory.h \
 	src/daemon/os/privileges.c \
 	src/daemon/os/privileges.h \
 	src/daemon/os/process.c \
@@ -989,6 +992,7 @@ UNIT_TESTS = \
 	t/unit/daemon/cluster/seeds \
 	t/unit/daemon/http/http_conns \
 	t/unit/daemon/http/http_tls_proxy \
+	t/unit/daemon/os/machine_memory \
 	t/unit/daemon/os/sandbox \
 	t/unit/daemon/peer/cluster_conns \
 	t/unit/daemon/peer/keyring_file \
@@ -1084,6 +1088,7 @@ UNIT_TESTS = \
 	t/unit/proto/text \
 	t/unit/settings/memcached_errors \
 	t/unit/settings/settings \
+	t/unit/settings/settings_memory \
 	t/unit/settings/settings_print \
 	t/unit/settings/settings_set \
 	t/unit/settings/settings_tls \
@@ -1202,6 +1207,13 @@ t_unit_daemon_cluster_seeds_SOURCES = \
 	src/daemon/peer/node_addr.c \
 	src/daemon/peer/node_addr.h \
 	t/unit/daemon/cluster/seeds.c
+t_unit_daemon_os_machine_memory_LDADD = $(DAEMON_UNIT)
+t_unit_daemon_os_machine_memory_SOURCES = \
+	src/daemon/os/machine_memory.c \
+	src/daemon/os/machine_memory.h \
+	src/daemon/os/small_file.c \
+	src/daemon/os/small_file.h \
+	t/unit/daemon/os/machine_memory.c
 t_unit_daemon_os_sandbox_LDADD = $(DAEMON_UNIT) $(SECCOMP_LIBS)
 t_unit_daemon_os_sandbox_SOURCES = \
 	src/daemon/os/sandbox.c \
@@ -1349,6 +1361,7 @@ t_unit_proto_resp_LDADD = $(PROTO_UNIT)
 t_unit_proto_text_LDADD = $(PROTO_UNIT)
 t_unit_settings_memcached_errors_LDADD = $(TYPES_UNIT)
 t_unit_settings_settings_LDADD = $(TYPES_UNIT)
+t_unit_settings_settings_memory_LDADD = $(TYPES_UNIT)
 t_unit_settings_settings_print_LDADD = $(TYPES_UNIT)
 t_unit_settings_settings_set_LDADD = $(TYPES_UNIT)
 t_unit_settings_settings_tls_LDADD = $(TYPES_UNIT)
@@ -1625,6 +1638,7 @@ SYSTEM_TESTS = \
 	t/system/inside.py \
 	t/system/limits.py \
 	t/system/memory_file.py \
+	t/system/memory_guard.py \
 	t/system/meta.py \
 	t/system/options.py \
 	t/system/persist.py \

@@ -3,6 +3,7 @@
 #include "daemon/options.h"
 #include "base/log.h"
 #include "crypto/secret.h"
+#include "daemon/os/machine_memory.h"
 #include "daemon/os/small_file.h"
 #include "net/loop.h"
 
@@ -303,6 +304,7 @@ options_gather(struct settings *ret, const struct settings *trial, const struct 
         path = NULL;
     }
     settings_defaults(ret);
+    ret->machine = machine_memory_read("");
     if (options_file(ret, path, &d) || settings_env(ret, environ, &d)) {
         return options_complain(&d);
     }

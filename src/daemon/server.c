@@ -25,6 +25,7 @@
 #include "node/node_setup.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -135,18 +136,53 @@ server_open_ports(struct server *srv, struct err_detail *d)
     return server_open_http(srv, d);
 }
 
-static int
-server_build(struct server *srv)
+static bool
+server_is_stopping(void)
+{
+    sigset_t pending;
+
+    return sigpending(&pending) == 0 &&
+           (sigismember(&pending, SIGTERM) == 1 || sigismember(&pending, SIGINT) == 1 ||
+            sigismember(&pending, SIGUSR1) == 1);
+}
+
+/* Creates the node with its memory.  Signals are blocked meanwhile, so that preallocation sees
+ * them pending and ends early.  Afterwards they are queued for the first loop iteration. */
+static err_t
+server_new_node(struct server *srv, struct err_detail *d)
 {
     const struct settings *s = srv->settings;
-    struct err_detail d = { "" };
     struct node_facts facts = {
         .pid = getpid(),
         .start = clock_now(),
         .event_library = loop_library(),
         .reserved_fds = PROCESS_RESERVED_FDS(s->net.threads),
         .cpu = clock_cpu,
+        .is_stopping = server_is_stopping,
     };
+    sigset_t ours;
+    err_t e;
+
+    sigemptyset(&ours);
+    sigaddset(&ours, SIGTERM);
+    sigaddset(&ours, SIGINT);
+    sigaddset(&ours, SIGUSR1);
+    sigaddset(&ours, SIGHUP);
+    pthread_sigmask(SIG_BLOCK, &ours, NULL);
+    e = memfile_open(&srv->memfile, s, cluster_io_wanted(s), &facts, d);
+    if (!e) {
+        srv->node = node_new(srv->settings, &facts, facts.start, d);
+        e = srv->node != NULL ? memfile_take_up(&srv->memfile, srv->node, d) : ERR_NOMEM;
+    }
+    server_events_watch_signals(srv);
+    pthread_sigmask(SIG_UNBLOCK, &ours, NULL);
+    return e;
+}
+
+static int
+server_build(struct server *srv)
+{
+    struct err_detail d = { "" };
     const char *ports = getenv("MEMCACHED_PORT_FILENAME");
     err_t e;
 
@@ -156,13 +192,7 @@ server_build(struct server *srv)
         err_set(&d, ERR_NOMEM, "cannot create an event loop");
         return startup_fail(&d, EX_OSERR);
     }
-    /* From here on, signals are queued for the first loop iteration. */
-    server_events_watch_signals(srv);
-    if (memfile_open(&srv->memfile, s, cluster_io_wanted(s), &facts, &d)) {
-        return startup_fail(&d, EX_OSERR);
-    }
-    srv->node = node_new(srv->settings, &facts, facts.start, &d);
-    if (srv->node == NULL || memfile_take_up(&srv->memfile, srv->node, &d)) {
+    if (server_new_node(srv, &d)) {
         return startup_fail(&d, EX_OSERR);
     }
     if (auth_file_open(srv->node, &d)) {

@@ -144,6 +144,7 @@ node_store_config(const struct settings *s, const struct node_facts *facts, usec
         .chunk_max = classic ? (uint32_t)s->store.slab_chunk_max : 0,
         .hash_power = (unsigned)s->store.hashpower,
         .preallocate = s->store.preallocate,
+        .is_stopping = facts->is_stopping,
         .track_sizes = s->store.track_sizes,
         .pages_stay = !s->store.slab_reassign,
         .tuning = node_tuning(s),

@@ -4,6 +4,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <strings.h>
 
 const struct setting setting_table[] = {
 #define SETTING(section_, name_, type_, def_, min_, max_, when_, letter_, alone_, word_, unit_, \
@@ -163,8 +164,7 @@ struct suffix {
 
 static const struct suffix byte_suffixes[] = {
     { "k", INT64_C(1) << 10 }, { "m", INT64_C(1) << 20 }, { "g", INT64_C(1) << 30 },
-    { "t", INT64_C(1) << 40 }, { "K", INT64_C(1) << 10 }, { "M", INT64_C(1) << 20 },
-    { "G", INT64_C(1) << 30 }, { "T", INT64_C(1) << 40 }, { "", 0 },
+    { "t", INT64_C(1) << 40 }, { "", 0 },
 };
 
 static const struct suffix time_suffixes[] = {
@@ -176,6 +176,18 @@ static const struct suffix time_suffixes[] = {
     { "d", 86400 * USEC_PER_SEC },
     { "", 0 },
 };
+
+/* Sizes ignore case, and may be spelled as in Redis (mb) or Kubernetes (Mi). */
+static bool
+suffix_matches(const char *suffix, const char *text, bool is_size)
+{
+    if (!is_size) {
+        return strcmp(suffix, text) == 0;
+    }
+    return strncasecmp(suffix, text, 1) == 0 &&
+           (text[1] == '\0' || strcasecmp(text + 1, "b") == 0 || strcasecmp(text + 1, "i") == 0 ||
+            strcasecmp(text + 1, "ib") == 0);
+}
 
 /* Parses digits and an optional suffix.  bare is the factor without a suffix. */
 static err_t
@@ -189,7 +201,9 @@ scaled_parse(const char *text, const struct suffix *suffix, int64_t bare, struct
         return ERR_INVALID;
     }
     if (text[digits] != '\0') {
-        while (suffix->factor != 0 && strcmp(suffix->text, text + digits) != 0) {
+        bool is_size = suffix == byte_suffixes;
+
+        while (suffix->factor != 0 && !suffix_matches(suffix->text, text + digits, is_size)) {
             suffix++;
         }
         if (suffix->factor == 0) {
@@ -349,6 +363,23 @@ value_in_range(const struct setting *row, const struct value *v)
     return true;
 }
 
+/* A bare number is megabytes behind -m and bytes elsewhere, unless only the other unit makes it
+ * valid.  Both are valid from 1048576 to 16777216. */
+static err_t
+memory_parse(const struct settings *s, const char *text, enum setting_unit unit, struct value *ret)
+{
+    const struct setting *row = &setting_table[SETTING_memory_limit];
+    enum setting_unit other = unit == SETTING_UNIT_ONE ? SETTING_UNIT_MEGA : SETTING_UNIT_ONE;
+    err_t e;
+
+    if (strcmp(text, "auto") == 0) {
+        ret->number = (int64_t)settings_memory_auto(s->machine.total);
+        return ERR_OK;
+    }
+    e = value_parse(row, text, unit, ret);
+    return !e && value_in_range(row, ret) ? ERR_OK : value_parse(row, text, other, ret);
+}
+
 /* -- storing ------------------------------------------------------------------------------- */
 
 /* Numbers are stored atomically: other threads may be reading LIVE ones. */
@@ -426,7 +457,8 @@ settings_set_row(struct settings *s, const struct setting *row, const char *text
                  enum setting_unit unit, struct err_detail *d)
 {
     struct value v = { 0 };
-    err_t        e = value_parse(row, text, unit, &v);
+    err_t e = settings_id(row) == SETTING_memory_limit ? memory_parse(s, text, unit, &v)
+                                                       : value_parse(row, text, unit, &v);
 
     if (e == ERR_INVALID) {
         return invalid_explain(row, text, d);

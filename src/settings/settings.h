@@ -5,9 +5,9 @@
  * The module reads no file and no environment.  The caller passes the text in rising precedence:
  * defaults, file, environment, arguments, live changes.
  *
- * Syntax: BOOL yes/no/on/off/true/false/1/0; BYTES a number with k, m, g or t (powers of 1024),
- * bare: bytes; USEC a number with us, ms, s, m, h or d, bare: seconds; OCTAL digits 0..7; CHOICE
- * one of its words.
+ * Syntax: BOOL yes/no/on/off/true/false/1/0; BYTES a number with k, m, g or t (powers of 1024; also
+ * as MB, Mi or MiB), bare: bytes; USEC a number with us, ms, s, m, h or d, bare: seconds; OCTAL
+ * digits 0..7; CHOICE one of its words.  memory_limit also takes megabytes and "auto".
  *
  * struct settings has no pointers and may be copied.  A module receives only its own section.  One
  * thread changes settings; other threads read LIVE ones with SETTINGS_LIVE().
@@ -85,10 +85,18 @@ enum setting_id {
     SETTINGS
 };
 
+/* The memory of the machine or container, in bytes.  Zeroed: unknown. */
+struct settings_machine {
+    size_t total;
+    size_t available; /* what other processes do not use */
+    bool   is_cgroup; /* total is a cgroup's limit */
+};
+
 struct settings {
 #define SECTION(name, title) struct settings_##name name;
 #include "settings/settings.def"
     unsigned char given[SETTINGS]; /* enum settings_source: nonzero if set explicitly */
+    struct settings_machine machine; /* the caller sets it right after the defaults */
 };
 
 enum settings_source { SETTINGS_FROM_DEFAULT, SETTINGS_FROM_NAME, SETTINGS_FROM_LETTER };
@@ -203,6 +211,14 @@ MUST_CHECK err_t settings_check(const struct settings *s, struct err_detail *d);
 MUST_CHECK err_t settings_refuse(const struct settings *s, struct err_detail *d);
 /* Returns warning number which (from 0) about valid but dubious settings; NULL after the last. */
 const char *settings_warning(const struct settings *s, unsigned which);
+
+/* Returns the bytes of memory_limit=auto, for a machine or container of total bytes. */
+size_t settings_memory_auto(size_t total);
+/* Part of settings_check(): memory_limit fits s->machine. */
+MUST_CHECK err_t settings_memory_check(const struct settings *s, struct err_detail *d);
+/* Fails if less than limit bytes are available on m. */
+MUST_CHECK err_t settings_memory_check_free(size_t limit, const struct settings_machine *m,
+                                            struct err_detail *d);
 
 /* TLS prefix of an address: notls:, btls:, mtls: (client certificates). */
 enum settings_tls_prefix {

@@ -442,6 +442,9 @@ settings_check(const struct settings *s, struct err_detail *d)
     err_t e = store_check(s, d);
 
     if (!e) {
+        e = settings_memory_check(s, d);
+    }
+    if (!e) {
         e = net_check(s, d);
     }
     if (!e) {

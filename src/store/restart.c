@@ -209,7 +209,7 @@ store_restart(struct store *s, struct metrics *metrics, struct store_adopted *re
     if (!e && ret->warm) {
         e = take_up(s, metrics, ret, d);
     }
-    return !e && s->config.preallocate ? slab_preallocate(&s->slab, d) : e;
+    return !e && s->config.preallocate ? slab_preallocate(&s->slab, s->config.is_stopping, d) : e;
 }
 
 /* -- shutdown ---------------------------------------------------------------------------------- */

@@ -113,7 +113,8 @@ store_new(const struct store_config *config, struct err_detail *d)
     evict_rank_set_limit(s, config->memory_limit);
     if (s->reset_base == NULL || s->gone == NULL || s->reuse == NULL ||
         (config->track_sizes && s->sizes == NULL) || store_reserve(s, &table, d) ||
-        (config->preallocate && !config->in_file && slab_preallocate(&s->slab, d))) {
+        (config->preallocate && !config->in_file &&
+         slab_preallocate(&s->slab, config->is_stopping, d))) {
         store_free(s);
         return NULL;
     }

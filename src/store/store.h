@@ -67,6 +67,7 @@ struct store_config {
     bool evict;           /* false: a full store refuses (-M) */
     bool no_cas;          /* clients see cas 0 (-C) */
     bool preallocate;     /* all memory is taken now, and the limit stays as it is */
+    bool (*is_stopping)(void); /* ends preallocation early by returning true; may be NULL */
     bool track_sizes;     /* for store_next_size() */
     bool pages_stay;      /* store_move_page() is refused */
     struct store_tuning tuning; /* initial values */

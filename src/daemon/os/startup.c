@@ -22,6 +22,25 @@ startup_fail(const struct err_detail *d, int code)
     return code;
 }
 
+/* Memory that is not free is a risk later, but with preallocate at once.  The items of a memory
+ * file may be what fills the memory, or be on a device. */
+static err_t
+startup_check_memory(const struct settings *s, struct err_detail *d)
+{
+    bool in_file = s->ext.memory_file[0] != '\0';
+    struct err_detail why = { "" };
+
+    if (!settings_memory_check_free(s->store.memory_limit, &s->machine, &why) ||
+        (in_file && s->store.memory_limit <= s->machine.total)) {
+        return ERR_OK;
+    }
+    if (s->store.preallocate && !in_file) {
+        return err_set(d, ERR_NOMEM, "%.200s; preallocate (-L) needs all at once", why.text);
+    }
+    startup_warnings_of_memory(&why);
+    return ERR_OK;
+}
+
 int
 startup_fail_to_open(err_t e, const struct err_detail *d)
 {
@@ -60,7 +79,7 @@ startup_prepare(struct startup *st, size_t reserved)
         return startup_fail(&d, EX_CANTCREAT);
     }
     startup_warnings_of_settings(s);
-    return 0;
+    return startup_check_memory(s, &d) ? startup_fail(&d, EX_OSERR) : 0;
 }
 
 int

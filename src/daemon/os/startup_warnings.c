@@ -18,6 +18,13 @@ startup_warnings_of_settings(const struct settings *s)
 }
 
 void
+startup_warnings_of_memory(const struct err_detail *why)
+{
+    log_line(LOG_LEVEL_WARNING, "warning: %s; the kernel may kill a process when the cache fills",
+             why->text);
+}
+
+void
 startup_warnings_of_certificate(const char *setting, struct tls_life life, struct metrics *m,
                                 enum metric begin, enum metric end)
 {

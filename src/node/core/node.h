@@ -49,6 +49,8 @@ struct node_facts {
     int         memory_file;      /* its descriptor; must stay open */
     /* CPU used so far; called by "stats".  May be NULL. */
     void (*cpu)(usec_t *ret_user, usec_t *ret_system);
+    /* True if the process is told to stop; called while memory is preallocated.  May be NULL. */
+    bool (*is_stopping)(void);
 };
 
 /* The workers' view of the main thread's key ring, and their change request: "cluster keys". */

@@ -74,11 +74,21 @@ arena_empty(struct arena *a, size_t bytes)
 }
 
 bool
-arena_populate(struct arena *a, size_t bytes)
+arena_populate(struct arena *a, size_t bytes, bool (*is_stopping)(void))
 {
-    /* Parts may have been given back since they were committed. */
-    return arena_commit(a, bytes) && arena_regain(a, 0, whole_steps(a, bytes)) &&
-           vm_populate(a->base, whole_steps(a, bytes));
+    const size_t step = 32u << 20; /* some 10 ms */
+
+    bytes = whole_steps(a, bytes);
+    for (size_t at = 0; at < bytes && !(is_stopping && is_stopping()); at += step) {
+        size_t more = bytes - at < step ? bytes - at : step;
+
+        /* Parts may have been given back since they were committed. */
+        if (!arena_commit(a, at + more) || !arena_regain(a, at, more) ||
+            !vm_populate(a->base + at, more)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 void

@@ -27,8 +27,9 @@ void arena_fini(struct arena *a);
 MUST_CHECK bool arena_commit(struct arena *a, size_t bytes);
 /* Discards the file's content, then acts as arena_commit(). Returns false on failure. */
 MUST_CHECK bool arena_empty(struct arena *a, size_t bytes);
-/* Like arena_commit(), but prefaults the memory. */
-MUST_CHECK bool arena_populate(struct arena *a, size_t bytes);
+/* Like arena_commit(), but prefaults the memory.  Succeeds early if is_stopping, which may be NULL,
+ * returns true. */
+MUST_CHECK bool arena_populate(struct arena *a, size_t bytes, bool (*is_stopping)(void));
 /* Returns a range's memory to the system. */
 void arena_discard(struct arena *a, size_t at, size_t bytes);
 /* Backs a discarded range again. Returns false if out of memory. */

@@ -42,11 +42,11 @@ slab_init(struct slab *s, const struct slab_class_table *table, const struct sla
 }
 
 err_t
-slab_preallocate(struct slab *s, struct err_detail *d)
+slab_preallocate(struct slab *s, bool (*is_stopping)(void), struct err_detail *d)
 {
     size_t limit = atomic_load_explicit(&s->limit, memory_order_relaxed);
 
-    return arena_populate(&s->arena, limit)
+    return arena_populate(&s->arena, limit, is_stopping)
                ? ERR_OK
                : err_set(d, ERR_NOMEM, "cannot take %zu MiB of memory now", limit >> 20);
 }

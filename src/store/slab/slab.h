@@ -128,8 +128,8 @@ MUST_CHECK err_t slab_init(struct slab *s, const struct slab_class_table *table,
  * ids, 0 for the pool. All chunks count as used until slab_give(). granted: as in struct slab. */
 MUST_CHECK err_t slab_take_up(struct slab *s, const uint8_t *class_of, uint32_t pages,
                               uint32_t granted, struct err_detail *d);
-/* Takes the memory of the whole limit from the system now. */
-MUST_CHECK err_t slab_preallocate(struct slab *s, struct err_detail *d);
+/* Takes the memory of the whole limit from the system now; see arena_populate(). */
+MUST_CHECK err_t slab_preallocate(struct slab *s, bool (*is_stopping)(void), struct err_detail *d);
 void slab_fini(struct slab *s);
 
 static inline struct item *

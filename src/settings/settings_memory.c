@@ -1,0 +1,64 @@
+/*
+ * settings_memory.c - relates memory_limit to the memory of the machine or container.
+ *
+ * Tested in t/unit/settings/settings_memory.c.
+ */
+#include "settings/settings.h"
+
+#define MIB ((size_t)1 << 20)
+
+#define OVERHEAD_BYTES (100 * MIB) /* threads, buffers and code */
+/* For "magpiectl config check", which does not know the machine: room for any item_size_max. */
+#define AUTO_UNKNOWN (2048 * MIB)
+
+size_t
+settings_memory_auto(size_t total)
+{
+    size_t most = total / 4 * 3, least = total / 4;
+    /* The hash table and fragmentation add up to a tenth. */
+    size_t fits = total > OVERHEAD_BYTES ? (total - OVERHEAD_BYTES) / 11 * 10 : 0;
+
+    if (total == 0) {
+        return AUTO_UNKNOWN;
+    }
+    return (fits > most ? most : fits < least ? least : fits) / MIB * MIB;
+}
+
+static const char *
+machine_name(const struct settings_machine *m)
+{
+    return m->is_cgroup ? "this container's limit (cgroup)" : "this machine's memory";
+}
+
+static size_t
+mib_up(size_t bytes)
+{
+    return (bytes + MIB - 1) / MIB;
+}
+
+err_t
+settings_memory_check(const struct settings *s, struct err_detail *d)
+{
+    const struct settings_machine *m = &s->machine;
+
+    /* A memory file may be on a device that is larger than the memory. */
+    if (m->total == 0 || s->store.memory_limit <= m->total || s->ext.memory_file[0] != '\0' ||
+        (!s->given[SETTING_memory_limit] && !s->store.preallocate)) {
+        return ERR_OK;
+    }
+    return err_set(d, ERR_RANGE,
+                   "memory_limit (-m): %zu MiB exceed %s of %zu MiB; lower it, or use auto "
+                   "(%zu MiB)", mib_up(s->store.memory_limit), machine_name(m), m->total / MIB,
+                   settings_memory_auto(m->total) / MIB);
+}
+
+err_t
+settings_memory_check_free(size_t limit, const struct settings_machine *m, struct err_detail *d)
+{
+    if (m->total == 0 || limit <= m->available) {
+        return ERR_OK;
+    }
+    return err_set(d, ERR_NOMEM, "memory_limit (-m): %zu MiB exceed the %zu MiB that are free, of "
+                   "%s of %zu MiB", mib_up(limit), m->available / MIB, machine_name(m),
+                   m->total / MIB);
+}
