@@ -40,6 +40,8 @@ libbase_a_SOURCES = \
 	src/base/json.h \
 	src/base/log.c \
 	src/base/log.h \
+	src/base/nearest.c \
+	src/base/nearest.h \
 	src/base/num.c \
 	src/base/num.h \
 	src/base/panic.c \
@@ -954,6 +956,7 @@ UNIT_TESTS = \
 	t/unit/base/hist \
 	t/unit/base/json \
 	t/unit/base/log \
+	t/unit/base/nearest \
 	t/unit/base/num \
 	t/unit/base/panic \
 	t/unit/base/rng \
@@ -1126,6 +1129,7 @@ t_unit_base_hash_LDADD = $(BASE_UNIT)
 t_unit_base_hist_LDADD = $(BASE_UNIT)
 t_unit_base_json_LDADD = $(BASE_UNIT)
 t_unit_base_log_LDADD = $(BASE_UNIT)
+t_unit_base_nearest_LDADD = $(BASE_UNIT)
 t_unit_base_num_LDADD = $(BASE_UNIT)
 t_unit_base_panic_LDADD = $(BASE_UNIT)
 t_unit_base_rng_LDADD = $(BASE_UNIT)

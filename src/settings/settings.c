@@ -1,5 +1,6 @@
 #include "settings/settings.h"
 
+#include "base/nearest.h"
 #include "base/num.h"
 
 #include <assert.h>
@@ -487,51 +488,20 @@ settings_is_below(const struct setting *row, const char *text, enum setting_unit
     return row->type == SETTING_TYPE_REAL ? v.real < min.real : v.number < min.number;
 }
 
-#define COMPARED_MAX 64 /* bytes of an unknown name that are compared and shown */
-
-/* Returns the edit distance (Levenshtein) between two names. */
-static size_t
-name_distance(const char *typed, const char *known)
-{
-    size_t len = strnlen(typed, COMPARED_MAX), cost[COMPARED_MAX + 1] = { 0 };
-
-    for (size_t i = 0; i <= len; i++) {
-        cost[i] = i;
-    }
-    for (; *known != '\0'; known++) {
-        size_t diagonal = cost[0]++;
-
-        for (size_t i = 1; i <= len; i++) {
-            size_t replace = diagonal + (typed[i - 1] != *known);
-            size_t gap = 1 + (cost[i] < cost[i - 1] ? cost[i] : cost[i - 1]);
-
-            diagonal = cost[i];
-            cost[i] = replace < gap ? replace : gap;
-        }
-    }
-    return cost[len];
-}
-
-/* Describes an unknown name, with the nearest setting if at least half of that matches. */
+/* Describes an unknown name, with the nearest setting if there is one. */
 static err_t
 name_refuse(const char *name, struct err_detail *d)
 {
-    const char *nearest = NULL;
-    size_t least = SIZE_MAX;
+    struct nearest nearest = { .typed = name };
 
     for (size_t i = 0; i < setting_count; i++) {
-        size_t distance = name_distance(name, setting_table[i].name);
-
-        if (distance < least && 2 * distance <= strlen(setting_table[i].name)) {
-            least = distance;
-            nearest = setting_table[i].name;
-        }
+        nearest_offer(&nearest, setting_table[i].name);
     }
-    if (nearest == NULL) {
-        return err_set(d, ERR_UNKNOWN, "no setting is called '%.*s'", COMPARED_MAX, name);
+    if (nearest.name == NULL) {
+        return err_set(d, ERR_UNKNOWN, "no setting is called '%.*s'", NEAREST_COMPARED_MAX, name);
     }
-    return err_set(d, ERR_UNKNOWN, "no setting is called '%.*s'; did you mean '%s'?", COMPARED_MAX,
-                   name, nearest);
+    return err_set(d, ERR_UNKNOWN, "no setting is called '%.*s'; did you mean '%s'?",
+                   NEAREST_COMPARED_MAX, name, nearest.name);
 }
 
 err_t
