@@ -5,6 +5,7 @@
 #include "net/listen_addr.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -141,6 +142,20 @@ connector_close(struct connector *w)
     *w = (struct connector){ 0 };
 }
 
+struct connector
+connector_for_members(const struct connector *w, const char *place)
+{
+    struct connector members = w ? *w : (struct connector){ 0 };
+    struct listen_addr_spec spec = { .host = "" };
+    const char *rest;
+
+    if (members.tls && !members.name && !strchr(place, '/') &&
+        !listen_addr_parse(place, &spec, &rest, NULL)) {
+        snprintf(members.alias, sizeof members.alias, "%s", spec.host);
+    }
+    return members;
+}
+
 /* -- connecting -------------------------------------------------------------------------------- */
 
 static err_t
@@ -164,6 +179,9 @@ way_secure(const struct connector *w, const char *place, const char *host, struc
     c->tls = tls_new(w->tls, c->fd);
     if (!c->tls || !tls_expect(c->tls, w->name ? w->name : host)) {
         return err_set(d, ERR_NOMEM, "out of memory for TLS");
+    }
+    if (w->alias[0] != '\0') {
+        tls_expect_also(c->tls, w->alias);
     }
     up = tls_handshake(c->tls);
     if (up == 0) {

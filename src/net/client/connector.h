@@ -22,10 +22,13 @@ struct connector_options {
 
 #define CONNECTOR_PASSWORD "CACHE_PASSWORD" /* the prefix MAGPIE_ is reserved for settings */
 
+#define CONNECTOR_HOST_MAX 256 /* bytes, with the NUL */
+
 /* Zeroed: no TLS and no login. */
 struct connector {
     struct tls_context *tls;
     const char  *name;    /* not owned */
+    char         alias[CONNECTOR_HOST_MAX]; /* certificates may have this name instead; or empty */
     struct buf   hello;   /* login request, sent first on every connection */
     struct slice welcome; /* reply to a successful login; not owned */
 };
@@ -41,6 +44,10 @@ MUST_CHECK err_t connector_open(const struct connector_options *o, connector_hel
                                 struct connector *ret, struct err_detail *d);
 /* Wipes the password.  A zeroed connector is allowed. */
 void connector_close(struct connector *w);
+/* Returns a connector for the other nodes of the cluster at place.  It also accepts a certificate
+ * for the host of place, because nodes often share one that lacks their addresses.  The result
+ * borrows from w, which may be NULL; do not close it. */
+struct connector connector_for_members(const struct connector *w, const char *place);
 
 /*
  * Connects to place (see dial.h) and logs in; w may be NULL.  Unix sockets never use TLS.

@@ -200,6 +200,35 @@ tls_expect(struct tls *t, const char *name)
     return name_expect(t->ssl, name, t->context->serves);
 }
 
+/* Forgives only a wrong name, and only if the alias fits.  All other checks apply. */
+static int
+alias_verify(int ok, X509_STORE_CTX *chain)
+{
+    const SSL *ssl = X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx());
+    const struct tls *t = SSL_get_app_data(ssl);
+    X509 *cert = X509_STORE_CTX_get0_cert(chain);
+    int error = X509_STORE_CTX_get_error(chain), fits;
+
+    if (ok || (error != X509_V_ERR_HOSTNAME_MISMATCH && error != X509_V_ERR_IP_ADDRESS_MISMATCH)) {
+        return ok;
+    }
+    fits = X509_check_ip_asc(cert, t->alias, 0);
+    if (fits == -2) { /* not an address */
+        fits = X509_check_host(cert, t->alias, 0, 0, NULL);
+    }
+    if (fits == 1) {
+        X509_STORE_CTX_set_error(chain, X509_V_OK);
+    }
+    return fits == 1;
+}
+
+void
+tls_expect_also(struct tls *t, const char *alias)
+{
+    t->alias = alias;
+    SSL_set_verify(t->ssl, SSL_get_verify_mode(t->ssl), alias_verify);
+}
+
 void
 tls_close(struct tls *t)
 {

@@ -78,6 +78,9 @@ void tls_context_free(struct tls_context *c);
 struct tls *tls_new(struct tls_context *c, int fd);
 /* Overrides the expected peer name.  Call before the handshake.  False if out of memory. */
 MUST_CHECK bool tls_expect(struct tls *t, const char *name);
+/* Also accepts a certificate for this DNS name or address.  Call before the handshake.  Stores the
+ * pointer; it must outlive the handshake. */
+void tls_expect_also(struct tls *t, const char *alias);
 /* Sends close_notify without blocking.  Only tls_error() and tls_free() may follow. */
 void tls_close(struct tls *t);
 /* The same without close_notify; discards buffered output. */

@@ -31,6 +31,7 @@ struct tls {
     bool          ended;   /* the socket is at EOF */
     int           asides;  /* control messages since the output was last empty */
     uint64_t      key;     /* id of the pre-shared key */
+    const char   *alias;   /* see tls_expect_also() */
     struct buf    unsent;  /* records that the socket had no room for */
     size_t        sent;    /* bytes of unsent that were sent since */
     struct ktls_keys *handover; /* kTLS keys to install after the handshake, or NULL */
