@@ -1693,6 +1693,7 @@ CLUSTER_TESTS = \
 	t/cluster/hot.py \
 	t/cluster/joins.py \
 	t/cluster/keys.py \
+	t/cluster/names.py \
 	t/cluster/network.py \
 	t/cluster/manual.py \
 	t/cluster/operators.py \

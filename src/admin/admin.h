@@ -31,6 +31,7 @@ struct admin_backend {
 struct admin {
     struct admin_backend backend;
     const char *client;              /* client address */
+    const char *name;                /* node_id, else the client address */
     const char *host;                /* host name of the HTTP listener */
     const char *token;               /* required bearer token; empty: none */
     bool logins;                     /* true if a user login is required when no token is set */

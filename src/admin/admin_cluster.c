@@ -1,6 +1,8 @@
 /*
  * admin_cluster.c - serves the routes for health checks, membership, ring and cluster commands.
  */
+#include "config.h"
+
 #include "admin/admin_handler.h"
 
 #include <assert.h>
@@ -140,7 +142,7 @@ static void
 put_alone(struct call *c, struct json *j, const char *state)
 {
     bool ready = strcmp(state, "ready") == 0;
-    const char *client = c->admin->client;
+    const char *client = c->admin->client, *name = c->admin->name;
 
     admin_json_text(j, "self", SLICE("0"));
     json_name(j, SLICE("cluster"));
@@ -150,7 +152,8 @@ put_alone(struct call *c, struct json *j, const char *state)
     json_name(j, SLICE("members"));
     json_open(j, '[');
     json_open(j, '{');
-    admin_json_node(j, SLICE("0"), slice_of(client, strlen(client)));
+    admin_json_node(j, SLICE("0"), slice_of(client, strlen(client)), slice_of(name, strlen(name)));
+    admin_json_text(j, "magpie_version", SLICE(MAGPIE_VERSION));
     admin_json_text(j, "state", SLICE("alive"));
     admin_json_text(j, "phase", ready ? SLICE("up") : slice_of(state, strlen(state)));
     json_name(j, SLICE("acts"));

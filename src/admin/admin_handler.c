@@ -249,8 +249,9 @@ admin_json_row(struct json *j, struct slice name, struct slice value)
 }
 
 void
-admin_json_node(struct json *j, struct slice id, struct slice client)
+admin_json_node(struct json *j, struct slice id, struct slice client, struct slice name)
 {
     admin_json_text(j, "node", id);
     admin_json_text(j, "client", client);
+    admin_json_text(j, "name", name);
 }

@@ -89,8 +89,8 @@ void admin_json_end(struct call *c, struct json *j);
 void admin_json_text(struct json *j, const char *name, struct slice text);
 /* Writes a row as number, boolean, null ("-") or string. Identifiers are always strings. */
 void admin_json_row(struct json *j, struct slice name, struct slice value);
-/* Writes the members "node" and "client". */
-void admin_json_node(struct json *j, struct slice id, struct slice client);
+/* Writes the members "node", "client" and "name". */
+void admin_json_node(struct json *j, struct slice id, struct slice client, struct slice name);
 
 /* -- the handlers ------------------------------------------------------------------------------ */
 

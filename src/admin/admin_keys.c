@@ -94,14 +94,14 @@ word_next(struct slice *rest)
 }
 
 void
-admin_key_node(struct call *c, const struct key *k, char ret[ADMIN_ID_TEXT])
+admin_key_node(struct call *c, const struct key *k, struct admin_primary *ret)
 {
-    struct slice part[WHERE_PARTS], acting, id;
+    struct slice part[WHERE_PARTS], acting, id, name;
     struct buf answer = { 0 };
 
-    ret[0] = '\0';
+    *ret = (struct admin_primary){ .id = "" };
     if (!c->admin->clustered) {
-        strcpy(ret, "0");
+        strcpy(ret->id, "0");
         return;
     }
     where_command(k, part);
@@ -110,30 +110,35 @@ admin_key_node(struct call *c, const struct key *k, char ret[ADMIN_ID_TEXT])
         acting = stat_rows_find(slice_of(answer.ptr, answer.len), "acting");
         id = word_next(&acting);
         if (!slice_is(id, "0")) {
-            snprintf(ret, ADMIN_ID_TEXT, "%.*s", (int)id.len, id.ptr);
+            name = stat_rows_find_of(slice_of(answer.ptr, answer.len), id, "name");
+            snprintf(ret->id, sizeof ret->id, "%.*s", (int)id.len, id.ptr);
+            snprintf(ret->name, sizeof ret->name, "%.*s", (int)name.len, name.ptr);
         }
     }
     buf_free(&answer);
 }
 
 void
-admin_put_node(struct json *j, const char *id)
+admin_put_node(struct json *j, const struct admin_primary *node)
 {
-    admin_json_text(j, "node", slice_of(id, strlen(id)));
+    admin_json_text(j, "node", slice_of(node->id, strlen(node->id)));
+    if (node->name[0] != '\0') {
+        admin_json_text(j, "node_name", slice_of(node->name, strlen(node->name)));
+    }
 }
 
 void
 admin_key_outcome(struct call *c, const struct key *k, unsigned status, const char *text)
 {
-    char node[ADMIN_ID_TEXT];
+    struct admin_primary node;
     struct json j;
 
-    admin_key_node(c, k, node);
+    admin_key_node(c, k, &node);
     j = admin_json(c);
     json_name(&j, SLICE("error"));
     json_put_string(&j, slice_of(text, strlen(text)));
     admin_json_text(&j, "key", k->bytes);
-    admin_put_node(&j, node);
+    admin_put_node(&j, &node);
     c->response->status = status;
     admin_json_end(c, &j);
 }
@@ -188,10 +193,10 @@ wants_bytes(const struct call *c)
 static void
 put_value(struct call *c, const struct key *k, struct slice line, struct slice value)
 {
-    char node[ADMIN_ID_TEXT];
+    struct admin_primary node;
     struct json j;
 
-    admin_key_node(c, k, node);
+    admin_key_node(c, k, &node);
     j = admin_json(c);
     admin_json_text(&j, "key", k->bytes);
     if (value.len == 0) {
@@ -200,7 +205,7 @@ put_value(struct call *c, const struct key *k, struct slice line, struct slice v
     } else {
         admin_json_text(&j, "value", value);
     }
-    admin_put_node(&j, node);
+    admin_put_node(&j, &node);
     admin_json_row(&j, SLICE("flags"), admin_flag(line, 'f'));
     admin_json_row(&j, SLICE("ttl"), admin_flag(line, 't'));
     admin_json_text(&j, "version", admin_flag(line, 'c'));
@@ -261,9 +266,9 @@ admin_get(struct call *c)
 
 /* -- where ------------------------------------------------------------------------------------- */
 
-/* Converts "ID HOST:PORT PLACE" to an object, and "0 -" (no node) to null. */
+/* Converts "ID HOST:PORT PLACE" to an object, and "0 -" (no node) to null. rows have the names. */
 static void
-put_holder(struct json *j, struct slice value)
+put_holder(struct json *j, struct slice value, struct slice rows)
 {
     struct slice id = word_next(&value), client = word_next(&value);
 
@@ -272,7 +277,7 @@ put_holder(struct json *j, struct slice value)
         return;
     }
     json_open(j, '{');
-    admin_json_node(j, id, client);
+    admin_json_node(j, id, client, stat_rows_find_of(rows, id, "name"));
     if (value.len > 0) {
         admin_json_row(j, SLICE("place"), value);
     }
@@ -288,7 +293,8 @@ ask_where(struct call *c, const struct key *k, struct buf *ret)
     if (!c->admin->clustered) {
         const char *client = c->admin->client;
 
-        if (buf_printf(ret, "STAT acting 0 %s\r\nSTAT holder 0 %s\r\nEND\r\n", client, client)) {
+        if (buf_printf(ret, "STAT acting 0 %s\r\nSTAT holder 0 %s\r\nSTAT 0:name %s\r\nEND\r\n",
+                       client, client, c->admin->name)) {
             return true;
         }
         admin_refuse(c->response, 500, "out of memory");
@@ -323,7 +329,7 @@ admin_where(struct call *c)
     while (stat_rows_next(&rest, &name, &value) && !slice_is(name, "holder")) {
         if (slice_is(name, "acting")) {
             json_name(&j, name);
-            put_holder(&j, value);
+            put_holder(&j, value, rest);
         } else {
             admin_json_row(&j, name, value);
         }
@@ -332,7 +338,7 @@ admin_where(struct call *c)
     json_open(&j, '[');
     for (rest = slice_of(answer.ptr, answer.len); stat_rows_next(&rest, &name, &value);) {
         if (slice_is(name, "holder")) {
-            put_holder(&j, value);
+            put_holder(&j, value, rest);
         }
     }
     json_close(&j, ']');

@@ -20,10 +20,14 @@ bool admin_key_take(struct call *c, struct slice bytes, struct key *k);
 /* Like admin_key_take(), with the key from the path or from the parameter key=. */
 bool admin_key_read(struct call *c, struct key *k);
 
-/* The member "node" is the ID of the key's primary, or 0 on a standalone node. */
-#define ADMIN_ID_TEXT 17 /* bytes of a node's id with its NUL */
-void admin_key_node(struct call *c, const struct key *k, char ret[ADMIN_ID_TEXT]);
-void admin_put_node(struct json *j, const char *id);
+/* The primary of a key. */
+struct admin_primary {
+    char id[17];                 /* "0" on a standalone node; empty: unknown */
+    char name[CLUSTER_NAME_MAX]; /* empty on a standalone node */
+};
+void admin_key_node(struct call *c, const struct key *k, struct admin_primary *ret);
+/* Writes the members "node" and, in a cluster, "node_name". */
+void admin_put_node(struct json *j, const struct admin_primary *node);
 /* Answers without a value: {"error": ..., "key": ..., "node": ...}. */
 void admin_key_outcome(struct call *c, const struct key *k, unsigned status, const char *text);
 

@@ -147,6 +147,31 @@ put_general(struct prom *p, struct slice rows)
     }
 }
 
+/* -- the node ---------------------------------------------------------------------------------- */
+
+static void
+add_label_value(struct prom *p, struct slice value)
+{
+    for (size_t i = 0; i < value.len; i++) {
+        add_text(p, value.ptr[i] == '\\' || value.ptr[i] == '"' ? "\\" : "");
+        add(p, slice_of(value.ptr + i, 1));
+    }
+}
+
+/* Exports "stats node". alone: the name of a standalone node. */
+static void
+put_build(struct prom *p, struct slice rows, const char *alone)
+{
+    struct slice name = stat_rows_find(rows, "name");
+
+    family(p, "build_info", "gauge", "Always 1; the labels are the node's name and version.");
+    add_text(p, "magpie_build_info{node_id=\"");
+    add_label_value(p, slice_is(name, "-") ? slice_of(alone, strlen(alone)) : name);
+    add_text(p, "\",version=\"");
+    add_label_value(p, stat_rows_find(rows, "magpie_version"));
+    add_text(p, "\"} 1\n");
+}
+
 /* -- classes ----------------------------------------------------------------------------------- */
 
 /* True if the row is "[items:]<class>:<stat>". */
@@ -338,6 +363,7 @@ admin_metrics(struct call *c)
     struct slice accept = c->request->header[ADMIN_ACCEPT];
     struct prom p = { .out = &c->response->body };
     struct buf table = { 0 }, general = { 0 }, slabs = { 0 }, items = { 0 }, latency = { 0 };
+    struct buf node = { 0 };
 
     c->response->varies = true;
     p.open = accept.len >= sizeof word - 1 &&
@@ -347,6 +373,10 @@ admin_metrics(struct call *c)
         admin_ask_rows(c, NULL, "stats slabs", &slabs) &&
         admin_ask_rows(c, NULL, "stats items", &items)) {
         ask_optional(c, "stats latency", &latency);
+        ask_optional(c, "stats node", &node);
+        if (node.len > 0) {
+            put_build(&p, slice_of_buf(&node), c->admin->name);
+        }
         put_table(&p, slice_of_buf(&table));
         put_general(&p, slice_of_buf(&general));
         put_classes(&p, slice_of_buf(&slabs), slice_of_buf(&items));
@@ -368,4 +398,5 @@ admin_metrics(struct call *c)
     buf_free(&slabs);
     buf_free(&items);
     buf_free(&latency);
+    buf_free(&node);
 }

@@ -85,7 +85,7 @@ const struct admin_route admin_routes[] = {
       .query = { { "of",
                    "cluster, conns, hotkeys, items, latency, metrics, peers, persist, ring, "
                    "settings, sizes or slabs; default: general statistics." },
-                 { "node", "A node ID, or all." } } },
+                 { "node", "A node's name or ID, or all." } } },
     { .method = "GET",
       .path = "/health",
       .open = true,

@@ -10,6 +10,7 @@
 static const char *const lists[] = {
     "cluster", "conns",   "hotkeys", "items",    "latency", "metrics",
     "peers",   "persist", "ring",    "settings", "sizes",   "slabs",
+    "node",
 };
 
 struct row {
@@ -114,7 +115,7 @@ put_stats(struct json *j, struct slice rows)
 /* -- node selection ---------------------------------------------------------------------------- */
 
 struct asked {
-    struct slice id, client;
+    struct slice id, client, name;
     struct slice place; /* cluster address */
     bool self;
 };
@@ -128,10 +129,13 @@ asked_self(const struct call *c, struct slice members)
     if (id.len == 0) {
         return (struct asked){ .id = SLICE("0"),
                                .client = slice_of(c->admin->client, strlen(c->admin->client)),
+                               .name = slice_of(c->admin->name, strlen(c->admin->name)),
                                .self = true };
     }
-    return (
-        struct asked){ .id = id, .client = stat_rows_find_of(members, id, "client"), .self = true };
+    return (struct asked){ .id = id,
+                           .client = stat_rows_find_of(members, id, "client"),
+                           .name = stat_rows_find_of(members, id, "name"),
+                           .self = true };
 }
 
 /* Takes the next member. Returns false at the end. */
@@ -146,6 +150,7 @@ asked_next(struct slice members, struct slice *rest, struct slice self, struct a
         if (len > 0 && slice_is(slice_from(name, len + 1), "client")) {
             ret->id = slice_of(name.ptr, len);
             ret->client = value;
+            ret->name = stat_rows_find_of(*rest, ret->id, "name");
             ret->place = stat_rows_find_of(members, ret->id, "cluster");
             ret->self = slice_eq(ret->id, self);
             return true;
@@ -177,7 +182,7 @@ put_one(const struct call *c, struct json *j, const struct asked *target, const 
 
     one.response = &failure;
     json_open(j, '{');
-    admin_json_node(j, target->id, target->client);
+    admin_json_node(j, target->id, target->client, target->name);
     if (ask_of(&one, target, command, &answer)) {
         put_stats(j, slice_of(answer.ptr, answer.len));
     } else if (failure.body.len > 2) {
@@ -208,7 +213,7 @@ tell_all(struct call *c, struct slice members, const char *command)
             put_one(c, &j, &target, command);
         } else {
             json_open(&j, '{');
-            admin_json_node(&j, target.id, target.client);
+            admin_json_node(&j, target.id, target.client, target.name);
             admin_json_text(&j, "error", SLICE("the node is dead"));
             json_close(&j, '}');
         }
@@ -217,7 +222,7 @@ tell_all(struct call *c, struct slice members, const char *command)
     admin_json_end(c, &j);
 }
 
-/* An empty id selects this node. */
+/* id: a node's name, ID or client address; empty: this node. */
 static void
 tell_one(struct call *c, struct slice members, struct slice id, const char *command)
 {
@@ -226,7 +231,8 @@ tell_one(struct call *c, struct slice members, struct slice id, const char *comm
     struct buf answer = { 0 };
     struct json j;
 
-    while (id.len > 0 && !slice_eq(target.id, id)) {
+    while (id.len > 0 && !slice_eq(target.id, id) && !slice_eq(target.name, id) &&
+           !slice_eq(target.client, id)) {
         if (!asked_next(members, &rest, self.id, &target)) {
             admin_refuse(c->response, 404, "there is no such node");
             return;
@@ -234,7 +240,7 @@ tell_one(struct call *c, struct slice members, struct slice id, const char *comm
     }
     if (ask_of(c, &target, command, &answer)) {
         j = admin_json(c);
-        admin_json_node(&j, target.id, target.client);
+        admin_json_node(&j, target.id, target.client, target.name);
         put_stats(&j, slice_of(answer.ptr, answer.len));
         admin_json_end(c, &j);
     }
@@ -271,7 +277,7 @@ void
 admin_stats(struct call *c)
 {
     struct buf cluster = { 0 };
-    char command[32], id[32];
+    char command[32], id[CLUSTER_NAME_MAX];
     size_t len = 0;
 
     if (command_of(c, command, sizeof command) &&

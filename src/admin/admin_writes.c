@@ -75,7 +75,7 @@ tell_written(struct call *c, const struct key *k, struct slice answer)
 {
     const char *end = answer.len > 0 ? memchr(answer.ptr, '\r', answer.len) : NULL;
     struct slice line = slice_of(answer.ptr, end ? (size_t)(end - answer.ptr) : 0);
-    char node[ADMIN_ID_TEXT];
+    struct admin_primary node;
     struct json j;
 
     if (line.len < 2 || (line.len > 2 && line.ptr[2] != ' ')) {
@@ -83,10 +83,10 @@ tell_written(struct call *c, const struct key *k, struct slice answer)
     } else if (memcmp(line.ptr, "HD", 2) == 0) {
         struct slice version = admin_flag(line, 'c');
 
-        admin_key_node(c, k, node);
+        admin_key_node(c, k, &node);
         j = admin_json(c);
         admin_json_text(&j, "key", k->bytes);
-        admin_put_node(&j, node);
+        admin_put_node(&j, &node);
         if (version.len > 0) {
             admin_json_text(&j, "version", version);
             admin_set_etag(c, version, "");

@@ -24,6 +24,23 @@ member_table_share(const struct member_table *r, const struct member_info *info)
     return copy;
 }
 
+const struct member_info *
+member_table_share_update(const struct member_table *r, const struct member_info *old,
+                          const struct member_info *info)
+{
+    struct member_info whole;
+
+    if (!cluster_member_is_stripped(info)) {
+        return member_table_share(r, info);
+    }
+    whole = *info;
+    memcpy(whole.name, old->name, sizeof whole.name); /* for every run: the id is its hash */
+    if (old->nonce == info->nonce) {
+        memcpy(whole.release, old->release, sizeof whole.release);
+    }
+    return member_table_share(r, &whole);
+}
+
 void
 member_table_release(const struct member_table *r, const struct member_info *info)
 {

@@ -47,6 +47,10 @@ struct member_table {
 /* Returns a copy of *info, or NULL if out of memory. Free with member_table_release(). */
 const struct member_info *member_table_share(const struct member_table *r,
                                              const struct member_info *info);
+/* The same for an update of old. Restores what an older node has dropped from it. */
+const struct member_info *member_table_share_update(const struct member_table *r,
+                                                    const struct member_info *old,
+                                                    const struct member_info *info);
 void member_table_release(const struct member_table *r, const struct member_info *info);
 
 void member_table_init(struct member_table *r, const struct member_table_share *store,

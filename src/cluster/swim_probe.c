@@ -35,6 +35,9 @@ probe_begin(struct swim *s, struct probe *p, const struct member *m)
     if (d != NULL) {
         d->seq = p->seq;
         d->id = p->id;
+        if (cluster_member_is_stripped(m->info)) {
+            d->accuse = p->id; /* suspected at incarnation 0: it replies with its info */
+        }
         swim_accuse(s, d, m);
     }
 }

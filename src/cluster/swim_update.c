@@ -217,7 +217,16 @@ info_equal(const struct member_info *a, const struct member_info *b)
            a->version_min == b->version_min && a->version_max == b->version_max &&
            a->features == b->features && a->ring_ops == b->ring_ops &&
            a->ring_digest == b->ring_digest && a->ready == b->ready && a->keys == b->keys &&
-           strcmp(a->host, b->host) == 0 && strcmp(a->zone, b->zone) == 0;
+           strcmp(a->host, b->host) == 0 && strcmp(a->zone, b->zone) == 0 &&
+           strcmp(a->name, b->name) == 0 && strcmp(a->release, b->release) == 0;
+}
+
+/* True if info is the stored announcement, with the fields that an older node has dropped. */
+static bool
+info_completes(const struct member_info *old, const struct member_info *info)
+{
+    return cluster_member_is_stripped(old) && !cluster_member_is_stripped(info) &&
+           info->nonce == old->nonce && info->incarnation == old->incarnation;
 }
 
 /* True if info is of another node with the member's id, and must be rejected. */
@@ -302,10 +311,11 @@ swim_update_alive(struct swim *s, const struct member_info *info)
     m = &s->table.at[index];
     disproves = m->reported && m->state == MEMBER_DEAD &&
                 info->incarnation >= member_incarnation(m);
-    if (!disproves && (info->incarnation <= m->info->incarnation || member_usurped(s, m, info))) {
+    if (!disproves && !info_completes(m->info, info) &&
+        (info->incarnation <= m->info->incarnation || member_usurped(s, m, info))) {
         return;
     }
-    kept = member_table_share(&s->table, info);
+    kept = member_table_share_update(&s->table, m->info, info);
     if (kept == NULL) {
         s->starved = true;
     } else if (disproves || info->incarnation > member_incarnation(m)) {

@@ -378,6 +378,15 @@ acting_at(const struct view *v, uint32_t position)
     return i == VIEW_NO_NODE && v->fallback ? fallback_at(v, position) : i;
 }
 
+const char *
+view_name(const struct view *v, node_id id, char out[CLUSTER_NAME_MAX])
+{
+    uint16_t i = v ? view_find(v, id) : VIEW_NO_NODE;
+
+    return cluster_member_name(
+        i != VIEW_NO_NODE ? &v->node[i].info : &(struct member_info){ .id = id }, out);
+}
+
 uint16_t
 view_acting_other(const struct view *v, struct slice key, uint64_t hash)
 {

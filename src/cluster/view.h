@@ -106,6 +106,8 @@ view_node_is_replaced(const struct view_node *n)
 
 /* The index of a node, or VIEW_NO_NODE. */
 uint16_t view_find(const struct view *v, node_id id);
+/* Formats the name of a node as cluster_member_name() does, or its ID if v is NULL or lacks it. */
+const char *view_name(const struct view *v, node_id id, char out[CLUSTER_NAME_MAX]);
 
 /* Returns the key's primary: its first serving owner in ring, else in next, else the fallback
  * node, else VIEW_NO_NODE. hash is store_hash(key), which is XXH3. */

@@ -438,6 +438,18 @@ membership_alive(const struct membership *c)
     return swim_alive(c->swim);
 }
 
+const struct member_info *
+membership_find(const struct membership *c, node_id id)
+{
+    uint16_t i = view_find(c->view, id);
+    struct swim_member m;
+
+    if (swim_member_find(c->swim, id, &m)) {
+        return m.info;
+    }
+    return i != VIEW_NO_NODE ? &c->view->node[i].info : NULL;
+}
+
 /* -- construction ------------------------------------------------------------------------------ */
 
 static void

@@ -188,3 +188,6 @@ const struct view *membership_view(const struct membership *c);
 enum member_phase membership_phase(const struct membership *c);
 /* Returns the number of alive or suspected members, including this node. */
 size_t membership_alive(const struct membership *c);
+/* Returns the announcement of a member, even of one that has left; NULL if it is unknown. Valid
+ * until the next call that changes c. */
+const struct member_info *membership_find(const struct membership *c, node_id id);

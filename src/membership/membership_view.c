@@ -19,7 +19,8 @@ membership_view_cares(const struct membership *c, const struct member_info *m)
            old->weight != m->weight || old->workers != m->workers || old->phase != m->phase ||
            old->version_max != m->version_max || old->features != m->features ||
            old->keys != m->keys ||
-           strcmp(old->host, m->host) != 0 || strcmp(old->zone, m->zone) != 0;
+           strcmp(old->host, m->host) != 0 || strcmp(old->zone, m->zone) != 0 ||
+           strcmp(old->name, m->name) != 0 || strcmp(old->release, m->release) != 0;
 }
 
 /* True if the member belongs in the view. */

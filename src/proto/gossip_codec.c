@@ -129,7 +129,12 @@ put_info(char *p, const struct member_info *i)
     p = put(p, i->ready, 8);
     p = put_text(p, i->host);
     p = put_text(p, i->zone);
-    return put(p, i->keys, 4);
+    p = put(p, i->keys, 4);
+    if (i->name[0] != '\0' || i->release[0] != '\0') {
+        p = put_text(p, i->name);
+        p = put_text(p, i->release);
+    }
+    return p;
 }
 
 static void
@@ -152,6 +157,10 @@ get_info(struct input *in, struct member_info *ret)
     get_text(in, ret->host, CLUSTER_HOST_MAX);
     get_text(in, ret->zone, CLUSTER_ZONE_MAX);
     ret->keys = (uint32_t)get(in, 4);
+    if ((ret->features & CLUSTER_NAMED) != 0 && in->rest.len > 0) {
+        get_text(in, ret->name, CLUSTER_NODE_MAX);
+        get_text(in, ret->release, CLUSTER_RELEASE_MAX);
+    }
     in->bad |= ret->id == 0 || ret->phase > PHASE_LEFT || ret->version_min > ret->version_max;
 }
 

@@ -12,7 +12,8 @@
  * A state has the same header and starts with a digest of the sender's full state.  Either that
  * state follows, or nothing.
  *
- * Names (host, zone) must be printable ASCII without spaces and "|", so they are safe to print.
+ * Texts (host, zone, name, release) must be printable ASCII without spaces and "|", so they are
+ * safe to print.  Name and release end a member's info, and are optional; see CLUSTER_NAMED.
  *
  * No allocation: the caller owns all buffers.
  */

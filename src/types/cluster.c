@@ -12,6 +12,42 @@ cluster_name_print(const char *host, uint16_t client_port, char out[CLUSTER_NAME
 }
 
 const char *
+cluster_name_of_id(const char *given, char out[CLUSTER_NODE_MAX + 1])
+{
+    (void)snprintf(out, CLUSTER_NODE_MAX + 1, "%.*s", CLUSTER_NODE_MAX, given);
+    for (char *p = out; *p != '\0'; p++) {
+        if (*p <= ' ' || *p > '~' || *p == '|') {
+            *p = '_';
+        }
+    }
+    return out;
+}
+
+const char *
+cluster_member_name(const struct member_info *m, char out[CLUSTER_NAME_MAX])
+{
+    if (m->name[0] != '\0') {
+        (void)snprintf(out, CLUSTER_NAME_MAX, "%s", m->name);
+    } else if (m->host[0] != '\0') {
+        (void)cluster_name_print(m->host, m->client_port, out);
+    } else {
+        (void)snprintf(out, CLUSTER_NAME_MAX, "%016llx", (unsigned long long)m->id);
+    }
+    return out;
+}
+
+const char *
+cluster_member_release(const struct member_info *m)
+{
+    if (m->release[0] != '\0') {
+        return m->release;
+    }
+    /* Only one release does not announce its version. A node that is known only from its ring
+     * entry has no protocol version. */
+    return (m->features & CLUSTER_NAMED) == 0 && m->version_max != 0 ? "0.1.0" : "-";
+}
+
+const char *
 cluster_state_text(enum member_state state)
 {
     static const char *const text[] = {
@@ -59,8 +95,10 @@ addr_size(const struct cluster_addr *a)
 static size_t
 info_size(const struct member_info *i)
 {
+    size_t names = strlen(i->name) + strlen(i->release);
+
     return 8 + 8 + 8 + addr_size(&i->addr) + 2 + 2 + 2 + 1 + 1 + 1 + 8 + 4 + 8 + 8 + 1 +
-           strlen(i->host) + 1 + strlen(i->zone) + 4;
+           strlen(i->host) + 1 + strlen(i->zone) + 4 + (names > 0 ? 1 + 1 + names : 0);
 }
 
 size_t

@@ -13,6 +13,8 @@
 
 #define CLUSTER_HOST_MAX    63    /* bytes of a node's host name for clients */
 #define CLUSTER_ZONE_MAX    15    /* bytes */
+#define CLUSTER_NODE_MAX    63    /* bytes of a node's name */
+#define CLUSTER_RELEASE_MAX 15    /* bytes of Magpie's version */
 #define CLUSTER_LABEL_MAX   63    /* bytes of the cluster's name */
 #define CLUSTER_MEMBERS_MAX 16384 /* further members are refused and counted */
 #define CLUSTER_OWNERS_MAX  8     /* copies of a key, at most */
@@ -47,6 +49,8 @@ enum member_evidence {
 #define CLUSTER_KEYS_UNSAVED 1u /* it cannot write its key file: new keys are lost on exit */
 /* it takes offers (node/replication/handoff.h), and serves as a fallback */
 #define CLUSTER_OFFERS       2u
+/* it announces name and release; nodes of 0.1.0 relay this bit but drop those fields */
+#define CLUSTER_NAMED        4u
 
 /* A node's announcement. Only that node changes it, raising the incarnation each time. */
 struct member_info {
@@ -68,11 +72,27 @@ struct member_info {
     char                host[CLUSTER_HOST_MAX + 1]; /* by which clients know it, NUL-terminated */
     char                zone[CLUSTER_ZONE_MAX + 1];
     uint32_t            keys;        /* digest of its key ring; 0: it has none */
+    char                name[CLUSTER_NODE_MAX + 1];       /* its node_id; empty: none or unknown */
+    char                release[CLUSTER_RELEASE_MAX + 1]; /* Magpie's version; empty: unknown */
 };
 
 #define CLUSTER_NAME_MAX (CLUSTER_HOST_MAX + 9) /* bytes of "[host]:65535" and its NUL */
 /* Formats a node's client address as "host:port" or "[v6]:port". Returns out. */
 const char *cluster_name_print(const char *host, uint16_t client_port, char out[CLUSTER_NAME_MAX]);
+/* Converts the setting node_id to a name that is safe in gossip and in lists: "_" replaces blanks,
+ * "|" and bytes outside printable ASCII, and the end of a long one is cut off. Returns out. */
+const char *cluster_name_of_id(const char *given, char out[CLUSTER_NODE_MAX + 1]);
+/* Formats what operators call a member: its node_id, else its client address, else its ID. Returns
+ * out. */
+const char *cluster_member_name(const struct member_info *m, char out[CLUSTER_NAME_MAX]);
+/* Returns the member's version of Magpie, or "-" if it is unknown. */
+const char *cluster_member_release(const struct member_info *m);
+/* True if an older node has relayed the info without name and release. */
+static inline bool
+cluster_member_is_stripped(const struct member_info *m)
+{
+    return (m->features & CLUSTER_NAMED) != 0 && m->release[0] == '\0';
+}
 
 /* Names for operators. An invalid phase is "unknown". */
 const char *cluster_state_text(enum member_state state);

@@ -5,6 +5,7 @@ OLD_MAGPIED names the released program; make check-upgrade builds it.  Arguments
 to run; without any, all run.
 """
 
+import json
 import os
 import sys
 
@@ -12,8 +13,9 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
+from cluster import AGREE  # noqa: E402
 from machines import Load, Machines, read, records, run, store, write  # noqa: E402
-from server import PROGRAM  # noqa: E402
+from server import PROGRAM, wait_until  # noqa: E402
 
 OLD = os.path.abspath(os.environ.get("OLD_MAGPIED", ""))
 
@@ -110,7 +112,29 @@ def whole_restart():
             c.expect(values, "all keys are there after " + end.__name__)
 
 
+def mixed_names():
+    """New nodes that meet through an old one learn each other's name and version."""
+    def members(index):
+        rows = json.loads(c.node(index).ctl("--json", "nodes")[1])["members"]
+        return [(row["name"], row["magpie_version"] == "0.1.0") for row in rows
+                if row["magpie_version"]]
+
+    with Machines(1, program=OLD, node_id="cache-%d") as c:
+        c.program = PROGRAM
+        for _ in range(4):
+            c.add(join="127.0.0.1:%d" % c.cluster_ports[0])
+        c.synced()
+        wanted = [("127.0.0.1:%d" % c.client_ports[0], True)]
+        wanted += [("cache-%d" % index, False) for index in range(1, 5)]
+        for index in range(1, 5):
+            tap.ok(wait_until(lambda index=index: members(index) == wanted, AGREE),
+                   "node %d knows all names" % index, members(index))
+        for verb in "status", "nodes", "ring", "sync-status":
+            tap.is_(c.node(0).ctl(verb)[0], 0, verb + " works with the old node")
+
+
 if __name__ == "__main__":
     if not os.path.isfile(OLD):
         sys.exit("OLD_MAGPIED must name the released magpied; see make check-upgrade")
-    run([rolling, rolling_with_disks, mixed_kill, mixed_cut, whole_restart], sys.argv[1:])
+    run([rolling, rolling_with_disks, mixed_kill, mixed_cut, mixed_names, whole_restart],
+        sys.argv[1:])

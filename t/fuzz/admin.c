@@ -145,7 +145,8 @@ world_set(struct admin *a, struct admin_request *q, struct slice letters)
 int
 LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct admin a = { .backend = { .ask = answer }, .client = "h:1", .host = "h", .token = "" };
+    struct admin a = { .backend = { .ask = answer }, .client = "h:1", .name = "n", .host = "h",
+                       .token = "" };
     struct slice rest = slice_of(bytes, len), head, line;
     struct admin_request q = { .local = true, .now = 1800000000 * USEC_PER_SEC };
     struct admin_response r, early = { .status = 200 };

@@ -40,6 +40,8 @@ check_message(const struct gossip_message *m)
         assert(m->state <= MEMBER_LEFT && m->info->phase <= PHASE_LEFT);
         check_name(m->info->host, sizeof m->info->host);
         check_name(m->info->zone, sizeof m->info->zone);
+        check_name(m->info->name, sizeof m->info->name);
+        check_name(m->info->release, sizeof m->info->release);
         break;
     case GOSSIP_SUSPECT:
     case GOSSIP_DEAD:

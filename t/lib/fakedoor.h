@@ -58,6 +58,7 @@ fake_count(const char *question)
 static struct admin fake_admin = {
     .backend = { .ask = fake_ask },
     .client = "127.0.0.1:11211",
+    .name = "cache-1",
     .host = "127.0.0.1",
     .token = "",
     .loopback = true,

@@ -181,8 +181,9 @@ def members(c):
     top.communicate()
     c.agree()
     report = parsed(ctl("sync-status", "--json"), "sync-status of who lacks one", NO)
-    tap.is_(report.get("problems"), [{"client": "127.0.0.1:%d" % c.client_ports[1],
-                                      "problem": "is dead"}], "who it is")
+    dead = "127.0.0.1:%d" % c.client_ports[1]
+    tap.is_(report.get("problems"), [{"name": dead, "client": dead, "problem": "is dead"}],
+            "who it is")
     code, out, err = ctl("stats", "--all", "--json")
     dead = [n for n in json.loads(out)["nodes"] if "error" in n]
     tap.ok(code == FAILED and len(dead) == 1 and err, "stats --all says who does not answer", out)

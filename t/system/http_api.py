@@ -188,7 +188,7 @@ def metrics(s):
         text = data.decode()
         lines = text.splitlines()
         samples = [line for line in lines if not line.startswith("#")]
-        good = re.compile(r'magpie_[a-z_]+(\{[a-z]+="[^"]*"(,[a-z]+="[^"]*")*\})? -?[0-9.e-]+')
+        good = re.compile(r'magpie_[a-z_]+(\{[a-z_]+="[^"]*"(,[a-z]+="[^"]*")*\})? -?[0-9.e-]+')
         tap.is_([line for line in samples if not good.fullmatch(line)], [], "all are samples")
         tap.is_(len({line.split(" ")[0] for line in samples}), len(samples), "each is there once")
         tap.ok(text.endswith(end) and ("EOF" in text) == bool(end), "the end",

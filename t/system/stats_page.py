@@ -16,9 +16,10 @@ from cluster import Cluster  # noqa: E402
 from server import Server, program_exists, wait_until  # noqa: E402
 
 PLACEHOLDERS = {"ID": "[0-9a-f]{16}", "N": r"\d+", "COMMAND": r"\w+", "BOUND": '[^"]+',
+                "NAME": '[^"]+', "VERSION": r"[\d.]+",
                 "KIND": "(get|store|delete|arith|touch|other|forwarded)"}
 GROUPS = ("", "cluster", "ring", "peers", "persist", "latency", "hotkeys", "items", "slabs",
-          "sizes", "conns", "settings")
+          "sizes", "conns", "settings", "node")
 NEED_TLS = {"ssl_new_sessions", "ssl_handshake_errors", "ssl_proto_errors",
             "time_since_server_cert_refresh"}
 
@@ -75,7 +76,7 @@ def page_matches_running_nodes():
         title = ("stats " + group).strip()
         compare(title, shown[group], re.findall(r"^\| `([^`]+)` \|", sections[title], re.M))
     compare("/metrics", set(re.findall(r"^magpie_\S+", metrics, re.M)),
-            re.findall(r"`(magpie_[^`]+)` \|", text))
+            re.findall(r"\| `(magpie_[^`]+)` \|$", text, re.M))
 
 
 program_exists()

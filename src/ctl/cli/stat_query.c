@@ -77,6 +77,14 @@ stat_query_member(struct slice *rest, struct slice *ret_id, struct slice *ret_cl
     return false;
 }
 
+struct slice
+stat_query_name(struct slice rows, struct slice id, struct slice client)
+{
+    struct slice name = stat_rows_find_of(rows, id, "name");
+
+    return name.len > 0 ? name : client;
+}
+
 /* -- JSON -------------------------------------------------------------------------------------- */
 
 /* Writes the leading rows with the name prefix head, which ends with a colon or is empty. */

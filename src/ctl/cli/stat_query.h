@@ -24,6 +24,8 @@ struct slice stat_query_of(const struct buf *b);
 uint64_t stat_query_number(struct slice rows, const char *name);
 /* Takes the ID and client address of the next member in "stats cluster". */
 bool stat_query_member(struct slice *rest, struct slice *ret_id, struct slice *ret_client);
+/* Returns the name of a member; its client address if the server is too old to tell. */
+struct slice stat_query_name(struct slice rows, struct slice id, struct slice client);
 
 /* Writes all rows as JSON members, typed by encoding/stat_json.h. "a:b" nests: {"a":{"b":...}}. */
 void stat_query_json(struct json *j, struct slice rows);

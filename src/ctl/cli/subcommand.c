@@ -146,6 +146,7 @@ verb_start(const struct subcommand *verb, struct subcommand_call *call, const st
     }
     call->link =
         (struct text_client){ .way = way, .place = place, .timeout = seconds * USEC_PER_SEC };
+    call->members = connector_for_members(way, place);
     if (!verb->is_local) {
         e = text_client_open(&call->link, way, place, call->link.timeout, d);
     }

@@ -66,6 +66,7 @@ struct subcommand_session {
 
 struct subcommand_call {
     struct text_client         link;
+    struct connector           members; /* connects to the other nodes of the link's cluster */
     struct subcommand_session *session;
     int                        argc; /* arguments after the subcommand */
     char                     **argv;

@@ -174,25 +174,90 @@ word_colour(const char *word)
     return NULL;
 }
 
+size_t
+text_table_room(void)
+{
+    struct winsize size = { .ws_col = 0 };
+
+    return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_col : SIZE_MAX;
+}
+
+/* Returns the cell of the column with this name. row: the first cell of a row. */
+static const char *
+row_find(const struct text_table *t, const char *row, const char *name)
+{
+    for (size_t i = 0; i < t->columns; i++, row += strlen(row) + 1) {
+        if (t->column[i].name && strcmp(t->column[i].name, name) == 0) {
+            return row;
+        }
+    }
+    return "";
+}
+
+/* Returns the width of a column with the blank after it, or 0 if it tells nothing. */
+static size_t
+column_width(const struct text_table *t, size_t column)
+{
+    const struct text_table_column *c = &t->column[column];
+    const char *cell = t->text.ptr, *row = cell;
+    size_t width = c->title ? strlen(c->title) : 0;
+    bool tells = !c->usual && !c->repeats;
+
+    for (size_t i = 0; i < t->cells; i++, cell += strlen(cell) + 1) {
+        char shown[SHOWN_MAX];
+
+        row = i % t->columns == 0 ? cell : row;
+        if (i % t->columns == column) {
+            size_t len = strlen(cell_show(c->kind, cell, shown));
+            const char *dull = c->repeats ? row_find(t, row, c->repeats) : c->usual;
+
+            width = len > width ? len : width;
+            tells = tells || (dull && *cell != '\0' && strcmp(cell, dull) != 0);
+        }
+    }
+    return c->title && tells ? width + 1 : 0;
+}
+
+/* Fills width[] for each column; 0: omitted. */
+static void
+columns_choose(const struct text_table *t, size_t *width)
+{
+    size_t room = text_table_room(), total = 0;
+
+    for (size_t i = 0; i < t->columns; i++) {
+        width[i] = column_width(t, i);
+        total += width[i];
+    }
+    while (total > 0 && total - 1 > room) {
+        size_t first = 0;
+
+        for (size_t i = 1; i < t->columns; i++) {
+            first = width[i] > 0 && t->column[i].spare > t->column[first].spare ? i : first;
+        }
+        if (first == 0) {
+            return;
+        }
+        total -= width[first];
+        width[first] = 0;
+    }
+}
+
 static struct libscols_table *
-scols_begin(const struct text_table *t)
+scols_begin(const struct text_table *t, const size_t *width)
 {
     struct libscols_table *s = scols_new_table();
-    struct winsize size = { .ws_col = 0 };
 
     if (!s) {
         return NULL;
     }
     scols_table_enable_colors(s, text_table_has_colour());
-    if (isatty(STDOUT_FILENO) && ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0) {
-        scols_table_set_termforce(s, SCOLS_TERMFORCE_ALWAYS);
-        scols_table_set_termwidth(s, size.ws_col);
-    }
+    scols_table_set_termforce(s, SCOLS_TERMFORCE_NEVER); /* the columns are chosen already */
     for (size_t i = 0; i < t->columns; i++) {
         const struct text_table_column *c = &t->column[i];
         bool is_right = c->kind >= TEXT_TABLE_NUMBER && c->kind != TEXT_TABLE_BAR;
 
-        if (c->title && !scols_table_new_column(s, c->title, 0, is_right ? SCOLS_FL_RIGHT : 0)) {
+        if (width[i] > 0 &&
+            !scols_table_new_column(s, c->title, 0, is_right ? SCOLS_FL_RIGHT : 0)) {
             scols_unref_table(s);
             return NULL;
         }
@@ -201,7 +266,7 @@ scols_begin(const struct text_table *t)
 }
 
 static bool
-scols_fill(const struct text_table *t, struct libscols_table *s)
+scols_fill(const struct text_table *t, const size_t *width, struct libscols_table *s)
 {
     const char *cell = t->text.ptr;
     struct libscols_line *line = NULL;
@@ -218,7 +283,7 @@ scols_fill(const struct text_table *t, struct libscols_table *s)
         if (!line) {
             return false;
         }
-        if (!c->title) {
+        if (width[i % t->columns] == 0) {
             continue;
         }
         if (scols_line_set_data(line, column, cell_show(c->kind, cell, shown)) ||
@@ -234,13 +299,20 @@ scols_fill(const struct text_table *t, struct libscols_table *s)
 err_t
 text_table_print(const struct text_table *t, struct buf *ret, struct err_detail *d)
 {
-    struct libscols_table *s = t->failed ? NULL : scols_begin(t);
+    size_t *width = t->failed ? NULL : calloc(t->columns, sizeof *width);
+    struct libscols_table *s = NULL;
     char *text = NULL;
-    bool ok = s && scols_fill(t, s) &&
-              (t->cells == 0 || scols_print_table_to_string(s, &text) == 0);
+    bool ok;
 
+    if (width) {
+        columns_choose(t, width);
+        s = scols_begin(t, width);
+    }
+    ok = s && scols_fill(t, width, s) &&
+         (t->cells == 0 || scols_print_table_to_string(s, &text) == 0);
     ok = ok && (!text || (buf_add(ret, text, strlen(text)) && buf_add(ret, "\n", 1)));
     free(text);
+    free(width);
     scols_unref_table(s);
     return ok ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for the table");
 }

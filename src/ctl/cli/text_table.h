@@ -25,6 +25,10 @@ struct text_table_column {
     const char          *title; /* NULL: only in JSON */
     const char          *name;  /* in JSON; NULL: only on the screen */
     enum text_table_kind kind;
+    /* The text omits a column that tells nothing, or that has no room on the terminal. */
+    unsigned             spare;   /* the highest is omitted first; 0: always has room */
+    const char          *usual;   /* tells nothing if each cell is this or empty */
+    const char          *repeats; /* tells nothing if each cell equals that of this column (name) */
 };
 
 struct text_table {
@@ -47,6 +51,8 @@ void text_table_free(struct text_table *t);
 
 /* True if standard output is a terminal and NO_COLOR is unset or empty. */
 bool text_table_has_colour(void);
+/* Returns the width of the terminal at standard output; SIZE_MAX if there is none. */
+size_t text_table_room(void);
 /* Appends the table as text, with the colours and width of standard output. */
 MUST_CHECK err_t text_table_print(const struct text_table *t, struct buf *ret,
                                   struct err_detail *d);

@@ -62,10 +62,10 @@ dir_open(struct subcommand_call *c, const char *name, struct buf *path, struct v
 /* -- the list ---------------------------------------------------------------------------------- */
 
 static const struct text_table_column columns[] = {
-    { "FOLDER", "folder", TEXT_TABLE_TEXT },
-    { "SIZE", "bytes", TEXT_TABLE_BYTES },
-    { "SET ASIDE", "time", TEXT_TABLE_TEXT },
-    { "REASON", "because", TEXT_TABLE_TEXT },
+    { "FOLDER", "folder", .kind = TEXT_TABLE_TEXT },
+    { "SIZE", "bytes", .kind = TEXT_TABLE_BYTES },
+    { "SET ASIDE", "time", .kind = TEXT_TABLE_TEXT },
+    { "REASON", "because", .kind = TEXT_TABLE_TEXT },
 };
 
 static void

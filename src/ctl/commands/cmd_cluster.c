@@ -27,6 +27,14 @@ cmd_cluster_rows(struct text_client *l, struct buf *ret, struct err_detail *d)
     return e;
 }
 
+err_t
+cmd_cluster_self(struct text_client *l, struct buf *ret, struct err_detail *d)
+{
+    err_t e = stat_query_ask(l, "stats node", ret, d);
+
+    return e == ERR_UNKNOWN || e == ERR_DENIED ? ERR_OK : e;
+}
+
 static err_t
 cluster_refuse(struct err_detail *d)
 {
@@ -44,13 +52,22 @@ cluster_explain(err_t e, struct err_detail *d)
 
 /* The JSON names match GET /cluster. */
 static const struct text_table_column node_columns[] = {
-    { "NODE", "client", TEXT_TABLE_TEXT },     { "STATE", "state", TEXT_TABLE_STATE },
-    { "SINCE", "since", TEXT_TABLE_SECONDS },  { "PHASE", "phase", TEXT_TABLE_STATE },
-    { "PLACE", "place", TEXT_TABLE_STATE },    { "WEIGHT", "weight", TEXT_TABLE_NUMBER },
-    { "ZONE", "zone", TEXT_TABLE_TEXT },       { "SHARE", "share", TEXT_TABLE_SHARE },
-    { "NEXT", "next_share", TEXT_TABLE_SHARE }, { "ID", "node", TEXT_TABLE_TEXT },
-    { NULL, "cluster", TEXT_TABLE_TEXT },      { NULL, "in_ring", TEXT_TABLE_NUMBER },
-    { NULL, "acts", TEXT_TABLE_NUMBER },       { NULL, "workers", TEXT_TABLE_NUMBER },
+    { "NODE", "name", .kind = TEXT_TABLE_TEXT },
+    { "STATE", "state", .kind = TEXT_TABLE_STATE },
+    { "SINCE", "since", TEXT_TABLE_SECONDS, .spare = 3 },
+    { "PHASE", "phase", TEXT_TABLE_STATE, .spare = 1 },
+    { "PLACE", "place", .kind = TEXT_TABLE_STATE },
+    { "WEIGHT", "weight", TEXT_TABLE_NUMBER, .spare = 6, .usual = "1" },
+    { "ZONE", "zone", TEXT_TABLE_TEXT, .spare = 5, .usual = "-" },
+    { "SHARE", "share", .kind = TEXT_TABLE_SHARE },
+    { "NEXT", "next_share", TEXT_TABLE_SHARE, .spare = 2, .repeats = "share" },
+    { "VERSION", "magpie_version", TEXT_TABLE_TEXT, .usual = "" },
+    { "ADDRESS", "client", TEXT_TABLE_TEXT, .spare = 4, .repeats = "name" },
+    { NULL, "node", .kind = TEXT_TABLE_TEXT },
+    { NULL, "cluster", .kind = TEXT_TABLE_TEXT },
+    { NULL, "in_ring", .kind = TEXT_TABLE_NUMBER },
+    { NULL, "acts", .kind = TEXT_TABLE_NUMBER },
+    { NULL, "workers", .kind = TEXT_TABLE_NUMBER },
 };
 
 /* rows starts after the node's "client" row. */
@@ -66,6 +83,8 @@ node_add(struct text_table *t, struct slice rows, struct slice ring, struct slic
             cell = id;
         } else if (strcmp(name, "client") == 0) {
             cell = client;
+        } else if (strcmp(name, "name") == 0) {
+            cell = stat_query_name(rows, id, client);
         } else if (strstr(name, "share")) {
             cell = stat_rows_find_of(ring, id, name);
         }
@@ -73,22 +92,28 @@ node_add(struct text_table *t, struct slice rows, struct slice ring, struct slic
     }
 }
 
-/* Adds the row of a standalone server. */
+/* Adds the row of a standalone server. self: the rows of "stats node". */
 static void
-node_add_alone(struct text_table *t, const char *place)
+node_add_alone(struct text_table *t, const char *place, struct slice self)
 {
-    static const char *const known[][2] = {
-        { "node", "0" }, { "state", "alive" }, { "phase", "up" }, { "share", "1" },
-        { "next_share", "1" },
+    struct slice client = slice_of(place, strlen(place)), name = stat_rows_find(self, "name");
+    const struct {
+        const char  *column;
+        struct slice cell;
+    } known[] = {
+        { "node", SLICE("0") },  { "state", SLICE("alive") },  { "phase", SLICE("up") },
+        { "share", SLICE("1") }, { "next_share", SLICE("1") }, { "client", client },
+        { "name", name.len == 0 || slice_is(name, "-") ? client : name },
+        { "magpie_version", stat_rows_find(self, "magpie_version") },
     };
 
     for (size_t i = 0; i < t->columns; i++) {
-        const char *cell = strcmp(t->column[i].name, "client") == 0 ? place : "";
+        struct slice cell = SLICE("");
 
         for (size_t k = 0; k < sizeof known / sizeof *known; k++) {
-            cell = strcmp(t->column[i].name, known[k][0]) == 0 ? known[k][1] : cell;
+            cell = strcmp(t->column[i].name, known[k].column) == 0 ? known[k].cell : cell;
         }
-        text_table_add(t, slice_of(cell, strlen(cell)));
+        text_table_add(t, cell);
     }
 }
 
@@ -116,7 +141,7 @@ nodes_say(struct subcommand_call *c, struct slice rows, const struct text_table 
 err_t
 cmd_cluster_nodes(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
-    struct buf cluster = { 0 }, ring = { 0 };
+    struct buf cluster = { 0 }, ring = { 0 }, self = { 0 };
     struct text_table t = TABLE(node_columns);
     struct slice rest, id, client;
     err_t e = cmd_cluster_rows(&c->link, &cluster, d);
@@ -129,31 +154,38 @@ cmd_cluster_nodes(struct subcommand_call *c, enum subcommand_exit *ret, struct e
     while (!e && stat_query_member(&rest, &id, &client)) {
         node_add(&t, rest, stat_query_of(&ring), id, client);
     }
-    if (cluster.len == 0) {
-        node_add_alone(&t, c->link.place);
+    if (!e && cluster.len == 0) {
+        e = cmd_cluster_self(&c->link, &self, d);
+        node_add_alone(&t, c->link.place, stat_query_of(&self));
     }
     text_table_sort(&t);
     e = e ? e : nodes_say(c, stat_query_of(&cluster), &t, d);
     text_table_free(&t);
     buf_free(&cluster);
     buf_free(&ring);
+    buf_free(&self);
     return e;
 }
 
 /* -- ring -------------------------------------------------------------------------------------- */
 
 static const struct text_table_column ring_columns[] = {
-    { "NODE", "client", TEXT_TABLE_TEXT },      { "PLACE", "place", TEXT_TABLE_STATE },
-    { "WEIGHT", "weight", TEXT_TABLE_NUMBER },  { "RANGES", "ranges", TEXT_TABLE_NUMBER },
-    { "SHARE", "share", TEXT_TABLE_SHARE },     { "", NULL, TEXT_TABLE_BAR },
-    { "NEXT", "next_share", TEXT_TABLE_SHARE }, { "ID", "node", TEXT_TABLE_TEXT },
-    { NULL, "acts", TEXT_TABLE_NUMBER },
+    { "NODE", "name", .kind = TEXT_TABLE_TEXT },
+    { "PLACE", "place", .kind = TEXT_TABLE_STATE },
+    { "WEIGHT", "weight", TEXT_TABLE_NUMBER, .spare = 1 },
+    { "RANGES", "ranges", TEXT_TABLE_NUMBER, .spare = 2 },
+    { "SHARE", "share", .kind = TEXT_TABLE_SHARE },
+    { "", NULL, TEXT_TABLE_BAR, .spare = 3 },
+    { "NEXT", "next_share", .kind = TEXT_TABLE_SHARE },
+    { NULL, "client", .kind = TEXT_TABLE_TEXT },
+    { NULL, "node", .kind = TEXT_TABLE_TEXT },
+    { NULL, "acts", .kind = TEXT_TABLE_NUMBER },
 };
 
 static const struct text_table_column range_columns[] = {
-    { "FIRST", "first", TEXT_TABLE_NUMBER },
-    { "LAST", "last", TEXT_TABLE_NUMBER },
-    { "NODE", "node", TEXT_TABLE_TEXT },
+    { "FIRST", "first", .kind = TEXT_TABLE_NUMBER },
+    { "LAST", "last", .kind = TEXT_TABLE_NUMBER },
+    { "NODE", "node", .kind = TEXT_TABLE_TEXT },
 };
 
 /* Splits the row name "<first>-<last>". Returns false for other names. */
@@ -197,6 +229,8 @@ ring_fill(struct text_table *t, struct slice ring, struct slice ranges)
                 text_table_add(t, id);
             } else if (strcmp(name, "client") == 0) {
                 text_table_add(t, client);
+            } else if (strcmp(name, "name") == 0) {
+                text_table_add(t, stat_query_name(rest, id, client));
             } else if (strcmp(name, "ranges") != 0) {
                 text_table_add(t, stat_rows_find_of(ring, id, name));
             } else if (ranges.len > 0) {
@@ -268,17 +302,26 @@ cmd_cluster_ring(struct subcommand_call *c, enum subcommand_exit *ret, struct er
 /* -- where ------------------------------------------------------------------------------------- */
 
 static const struct text_table_column holder_columns[] = {
-    { "REPLICA", "client", TEXT_TABLE_TEXT },
-    { "PLACE", "place", TEXT_TABLE_STATE },
-    { "ID", "node", TEXT_TABLE_TEXT },
+    { "REPLICA", "name", .kind = TEXT_TABLE_TEXT },
+    { "PLACE", "place", .kind = TEXT_TABLE_STATE },
+    { "ADDRESS", "client", TEXT_TABLE_TEXT, .spare = 1, .repeats = "name" },
+    { NULL, "node", .kind = TEXT_TABLE_TEXT },
 };
+
+/* Returns the name for "<node> <client> ...". */
+static struct slice
+holder_name(struct slice rows, struct slice value)
+{
+    return stat_query_name(rows, server_request_word(value, 0), server_request_word(value, 1));
+}
 
 /* "<node> <client> <place>" as a row of the table. */
 static void
-holder_add(struct text_table *t, struct slice value)
+holder_add(struct text_table *t, struct slice rows, struct slice value)
 {
-    text_table_add(t, server_request_word(value, 1));
+    text_table_add(t, holder_name(rows, value));
     text_table_add(t, server_request_word(value, 2));
+    text_table_add(t, server_request_word(value, 1));
     text_table_add(t, server_request_word(value, 0));
 }
 
@@ -288,12 +331,13 @@ where_say(struct subcommand_call *c, struct slice rows, const struct text_table 
 {
     struct slice acting = stat_rows_find(rows, "acting"), hash = stat_rows_find(rows, "hash");
     struct slice partition = stat_rows_find(rows, "partition"), key;
+    struct slice primary = holder_name(rows, acting);
     struct output s;
     char bytes[KEY_MAX];
 
     if ((c->given & SUBCOMMAND_JSON) == 0) {
-        printf("%.*s is the primary; hash %.*s", (int)server_request_word(acting, 1).len,
-               server_request_word(acting, 1).ptr, (int)hash.len, hash.ptr);
+        printf("%.*s is the primary; hash %.*s", (int)primary.len, primary.ptr, (int)hash.len,
+               hash.ptr);
         printf(partition.len > 0 ? ", partition %.*s\n" : "\n", (int)partition.len, partition.ptr);
         return output_list(holders, d);
     }
@@ -309,6 +353,7 @@ where_say(struct subcommand_call *c, struct slice rows, const struct text_table 
     json_open(&s.json, '{');
     output_text(&s, "node", server_request_word(acting, 0));
     output_text(&s, "client", server_request_word(acting, 1));
+    output_text(&s, "name", primary);
     json_close(&s.json, '}');
     output_table(&s, "holders", holders);
     return output_end(&s, d);
@@ -333,7 +378,7 @@ cmd_cluster_where(struct subcommand_call *c, enum subcommand_exit *ret, struct e
     rest = stat_query_of(&rows);
     while (!e && stat_rows_next(&rest, &name, &value)) {
         if (slice_is(name, "holder")) {
-            holder_add(&t, value);
+            holder_add(&t, rest, value);
         }
     }
     e = e ? e : where_say(c, stat_query_of(&rows), &t, d);
@@ -364,7 +409,7 @@ cmd_cluster_join(struct subcommand_call *c, enum subcommand_exit *ret, struct er
 err_t
 cmd_cluster_forget(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
-    err_t e = server_request_check(c->argv[0], "a node ID or HOST:PORT", d);
+    err_t e = server_request_check(c->argv[0], "a node's name", d);
 
     (void)ret;
     e = e ? e : server_request_tell(c, d, "cluster forget %s", c->argv[0]);

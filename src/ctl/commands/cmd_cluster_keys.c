@@ -181,8 +181,8 @@ list_print(const struct text_table *t, const struct ring *ring, struct slice row
 static err_t
 keys_list(struct subcommand_call *c, struct err_detail *d)
 {
-    static const struct text_table_column columns[] = { { "KEY", "key", TEXT_TABLE_TEXT },
-                                                        { "USE", "use", TEXT_TABLE_TEXT } };
+    static const struct text_table_column columns[] = { { "KEY", "key", .kind = TEXT_TABLE_TEXT },
+                                                        { "USE", "use", .kind = TEXT_TABLE_TEXT } };
     struct text_table t = TABLE(columns);
     struct buf rows = { 0 };
     err_t e = stat_query_ask(&c->link, "cluster keys list", &rows, d);

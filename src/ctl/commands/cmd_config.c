@@ -16,12 +16,12 @@
 #define FILE_BYTES_MAX (1u << 20)
 
 static const struct text_table_column columns[] = {
-    { "LINE", "line", TEXT_TABLE_NUMBER },
-    { "ERROR", "error", TEXT_TABLE_TEXT },
+    { "LINE", "line", .kind = TEXT_TABLE_NUMBER },
+    { "ERROR", "error", .kind = TEXT_TABLE_TEXT },
 };
 
 static const struct text_table_column warning_columns[] = { { "WARNING", "warning",
-                                                              TEXT_TABLE_TEXT } };
+                                                              .kind = TEXT_TABLE_TEXT } };
 
 static err_t
 file_read(const char *path, struct buf *ret, struct err_detail *d)

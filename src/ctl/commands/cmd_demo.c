@@ -193,11 +193,15 @@ cmd_demo_choose(struct demo *d)
 /* -- display ----------------------------------------------------------------------------------- */
 
 static const struct text_table_column columns[] = {
-    { "#", "number", TEXT_TABLE_NUMBER },     { "NODE", "client", TEXT_TABLE_TEXT },
-    { "PID", "pid", TEXT_TABLE_NUMBER },      { "STATE", "state", TEXT_TABLE_STATE },
-    { "PLACE", "place", TEXT_TABLE_STATE },   { "SHARE", "share", TEXT_TABLE_SHARE },
-    { "", NULL, TEXT_TABLE_BAR },             { "KEYS", "curr_items", TEXT_TABLE_NUMBER },
-    { "COPIED", "copied", TEXT_TABLE_NUMBER },
+    { "#", "number", .kind = TEXT_TABLE_NUMBER },
+    { "NODE", "client", .kind = TEXT_TABLE_TEXT },
+    { "PID", "pid", .kind = TEXT_TABLE_NUMBER },
+    { "STATE", "state", .kind = TEXT_TABLE_STATE },
+    { "PLACE", "place", .kind = TEXT_TABLE_STATE },
+    { "SHARE", "share", .kind = TEXT_TABLE_SHARE },
+    { "", NULL, .kind = TEXT_TABLE_BAR },
+    { "KEYS", "curr_items", .kind = TEXT_TABLE_NUMBER },
+    { "COPIED", "copied", .kind = TEXT_TABLE_NUMBER },
 };
 
 /* Returns the node ID for a client address; empty if unknown. */

@@ -116,7 +116,7 @@ match_add_nodes(struct match *m, const struct subcommand_session *s)
         !cmd_cluster_rows(&l, &rows, NULL)) {
         rest = stat_query_of(&rows);
         while (stat_query_member(&rest, &id, &client)) {
-            match_add(m, client);
+            match_add(m, stat_query_name(rest, id, client));
         }
     }
     text_client_close(&l);

@@ -7,11 +7,14 @@
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
+#include "encoding/stat_json.h"
 #include "types/cluster.h"
 #include <stdio.h>
 #include <stdlib.h>
 
-#define MIB (1024.0 * 1024.0)
+#define MIB          (1024.0 * 1024.0)
+#define RELEASES_MAX 8  /* lines of versions */
+#define NAMES_WIDTH  64 /* columns; leaves room for " and 999 more" */
 
 /* -- status ------------------------------------------------------------------------------------ */
 
@@ -21,17 +24,34 @@ percent(uint64_t part, uint64_t whole)
     return whole > 0 ? 100.0 * (double)part / (double)whole : 0;
 }
 
+/* self: the rows of "stats node". */
+static void
+status_print_server(const char *place, struct slice rows, struct slice self)
+{
+    struct slice name = stat_rows_find(self, "name"), version = stat_rows_find(rows, "version");
+    struct slice release = stat_rows_find(self, "magpie_version");
+
+    printf("server       %s", place);
+    if (name.len > 0 && !slice_is(name, "-") && !slice_is(name, place)) {
+        printf(", node %.*s", (int)name.len, name.ptr);
+    }
+    fputs("\nversion      ", stdout);
+    if (release.len > 0) {
+        printf("Magpie %.*s, compatible with memcached ", (int)release.len, release.ptr);
+    }
+    printf("%.*s\n", (int)version.len, version.ptr);
+}
+
 static void
 status_print(struct slice rows)
 {
-    struct slice version = stat_rows_find(rows, "version");
     unsigned long long uptime = stat_query_number(rows, "uptime");
     uint64_t bytes = stat_query_number(rows, "bytes"),
              limit = stat_query_number(rows, "limit_maxbytes");
     uint64_t gets = stat_query_number(rows, "cmd_get");
 
-    printf("version      %.*s, pid %llu, up %llu d %02llu:%02llu:%02llu, %llu threads\n",
-           (int)version.len, version.ptr, (unsigned long long)stat_query_number(rows, "pid"),
+    printf("process      pid %llu, up %llu d %02llu:%02llu:%02llu, %llu threads\n",
+           (unsigned long long)stat_query_number(rows, "pid"),
            uptime / 86400, uptime / 3600 % 24, uptime / 60 % 60, uptime % 60,
            (unsigned long long)stat_query_number(rows, "threads"));
     printf("items        %llu, %.1f of %.0f MiB (%.1f %%), %llu evicted\n",
@@ -47,15 +67,21 @@ status_print(struct slice rows)
            (unsigned long long)stat_query_number(rows, "rejected_connections"));
 }
 
-/* As stat_query_member(), for dead members only; *ret_since: for how many seconds. */
+struct dead {
+    struct slice client, name;
+    uint64_t     since; /* seconds */
+};
+
+/* As stat_query_member(), for dead members only. */
 static bool
-dead_next(struct slice *rest, struct slice *ret_client, uint64_t *ret_since)
+dead_next(struct slice *rest, struct dead *ret)
 {
     struct slice id;
 
-    while (stat_query_member(rest, &id, ret_client)) {
+    while (stat_query_member(rest, &id, &ret->client)) {
         if (slice_is(stat_rows_find_of(*rest, id, "state"), "dead") &&
-            num_parse_u64(stat_rows_find_of(*rest, id, "since"), ret_since)) {
+            num_parse_u64(stat_rows_find_of(*rest, id, "since"), &ret->since)) {
+            ret->name = stat_query_name(*rest, id, ret->client);
             return true;
         }
     }
@@ -65,34 +91,110 @@ dead_next(struct slice *rest, struct slice *ret_client, uint64_t *ret_since)
 static void
 status_print_dead(struct slice rows)
 {
-    struct slice client;
-    uint64_t since;
+    struct dead dead;
     char text[32];
 
-    while (dead_next(&rows, &client, &since)) {
-        text_table_seconds((double)since, text, sizeof text);
-        printf("dead         %.*s for %s; start it or forget it\n", (int)client.len, client.ptr,
-               text);
+    while (dead_next(&rows, &dead)) {
+        text_table_seconds((double)dead.since, text, sizeof text);
+        printf("dead         %.*s for %s; start it or forget it\n", (int)dead.name.len,
+               dead.name.ptr, text);
     }
 }
 
 static void
 status_say_dead(struct output *s, struct slice rows)
 {
-    struct slice client;
-    uint64_t since;
+    struct dead dead;
     int64_t count = 0;
 
     json_name(&s->json, SLICE("dead_members"));
     json_open(&s->json, '[');
-    for (; dead_next(&rows, &client, &since); count++) {
+    for (; dead_next(&rows, &dead); count++) {
         json_open(&s->json, '{');
-        output_text(s, "client", client);
-        output_number(s, "since", (int64_t)since);
+        output_text(s, "name", dead.name);
+        output_text(s, "client", dead.client);
+        output_number(s, "since", (int64_t)dead.since);
         json_close(&s->json, '}');
     }
     json_close(&s->json, ']');
     output_number(s, "dead", count);
+}
+
+/* Takes the name and version of the next member whose version is known. */
+static bool
+release_next(struct slice *rest, struct slice *ret_name, struct slice *ret_release)
+{
+    struct slice id, client;
+
+    while (stat_query_member(rest, &id, &client)) {
+        *ret_release = stat_rows_find_of(*rest, id, "magpie_version");
+        if (ret_release->len > 0 && !slice_is(*ret_release, "-")) {
+            *ret_name = stat_query_name(*rest, id, client);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Prints one line with as many of the members that run this version as fit. */
+static void
+release_print(struct slice rows, struct slice wanted)
+{
+    struct slice name, release;
+    size_t width = 13 + wanted.len, shown = 0, more = 0;
+
+    printf("nodes        %.*s", (int)wanted.len, wanted.ptr);
+    while (release_next(&rows, &name, &release)) {
+        if (!slice_eq(release, wanted)) {
+            continue;
+        }
+        width += name.len + 2;
+        if (shown > 0 && width > NAMES_WIDTH) {
+            more++;
+        } else {
+            printf("%s%.*s", shown++ > 0 ? ", " : " on ", (int)name.len, name.ptr);
+        }
+    }
+    if (more > 0) {
+        printf(" and %zu more", more);
+    }
+    putchar('\n');
+}
+
+/* Prints a line for each version in the cluster. */
+static void
+status_print_releases(struct slice rows)
+{
+    struct slice rest = rows, name, release, seen[RELEASES_MAX];
+    size_t count = 0;
+
+    while (count < RELEASES_MAX && release_next(&rest, &name, &release)) {
+        size_t i = 0;
+
+        while (i < count && !slice_eq(seen[i], release)) {
+            i++;
+        }
+        if (i == count) {
+            seen[count++] = release;
+            release_print(rows, release);
+        }
+    }
+}
+
+static void
+status_say_releases(struct output *s, struct slice rows)
+{
+    struct slice name, release;
+
+    json_name(&s->json, SLICE("versions"));
+    json_open(&s->json, '[');
+    while (release_next(&rows, &name, &release)) {
+        json_open(&s->json, '{');
+        output_text(s, "name", name);
+        output_text(s, "magpie_version", release);
+        json_close(&s->json, '}');
+    }
+    json_close(&s->json, ']');
 }
 
 static void
@@ -106,12 +208,13 @@ status_print_cluster(struct slice rows)
            (unsigned long long)stat_query_number(rows, "replicas"),
            slice_is(stat_rows_find(rows, "in_sync"), "all") ? "in sync" : "not in sync",
            (int)phase.len, phase.ptr);
+    status_print_releases(rows);
     status_print_dead(rows);
 }
 
 static err_t
-status_say(const struct subcommand_call *c, struct slice rows, struct slice cluster,
-           struct err_detail *d)
+status_say(const struct subcommand_call *c, struct slice rows, struct slice self,
+           struct slice cluster, struct err_detail *d)
 {
     static const char *const plain[] = {
         "version", "pid", "uptime", "threads", "curr_items", "bytes", "limit_maxbytes",
@@ -127,11 +230,15 @@ status_say(const struct subcommand_call *c, struct slice rows, struct slice clus
     for (size_t i = 0; i < sizeof plain / sizeof *plain; i++) {
         output_stat(&s, plain[i], stat_rows_find(rows, plain[i]));
     }
+    output_stat(&s, "magpie_version", stat_rows_find(self, "magpie_version"));
+    json_name(&s.json, SLICE("node_name"));
+    stat_json_put(&s.json, SLICE("name"), stat_rows_find(self, "name"));
     output_flag(&s, "cluster", cluster.len > 0);
     for (size_t i = 0; cluster.len > 0 && i < sizeof of_cluster / sizeof *of_cluster; i++) {
         output_stat(&s, of_cluster[i], stat_rows_find(cluster, of_cluster[i]));
     }
     if (cluster.len > 0) {
+        status_say_releases(&s, cluster);
         status_say_dead(&s, cluster);
     }
     return output_end(&s, d);
@@ -140,21 +247,23 @@ status_say(const struct subcommand_call *c, struct slice rows, struct slice clus
 err_t
 cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
-    struct buf rows = { 0 }, cluster = { 0 };
+    struct buf rows = { 0 }, self = { 0 }, cluster = { 0 };
     err_t e = stat_query_ask(&c->link, "stats", &rows, d);
 
     (void)ret;
     e = e ? e : cmd_cluster_rows(&c->link, &cluster, d);
+    e = e ? e : cmd_cluster_self(&c->link, &self, d);
     if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
-        e = status_say(c, stat_query_of(&rows), stat_query_of(&cluster), d);
+        e = status_say(c, stat_query_of(&rows), stat_query_of(&self), stat_query_of(&cluster), d);
     } else if (!e) {
-        printf("server       %s\n", c->link.place);
+        status_print_server(c->link.place, stat_query_of(&rows), stat_query_of(&self));
         status_print(stat_query_of(&rows));
         if (cluster.len > 0) {
             status_print_cluster(stat_query_of(&cluster));
         }
     }
     buf_free(&rows);
+    buf_free(&self);
     buf_free(&cluster);
     return e;
 }
@@ -214,7 +323,7 @@ stats_of_one(struct subcommand_call *c, const char *line, struct err_detail *d)
 /* -- stats of all nodes, side by side ---------------------------------------------------------- */
 
 struct one {
-    char       client[CLUSTER_NAME_MAX];
+    char       client[CLUSTER_NAME_MAX], name[CLUSTER_NAME_MAX];
     char       id[17];
     struct buf rows;
     struct err_detail why; /* empty if the node replied */
@@ -236,7 +345,7 @@ all_free(struct all *a)
 
 /* Returns NULL if out of memory. */
 static struct one *
-all_add(struct all *a, struct slice id, struct slice client)
+all_add(struct all *a, struct slice id, struct slice client, struct slice name)
 {
     struct one *grown = realloc(a->one, (a->count + 1) * sizeof *grown);
 
@@ -247,6 +356,7 @@ all_add(struct all *a, struct slice id, struct slice client)
     grown = &a->one[a->count++];
     *grown = (struct one){ .client = "" };
     snprintf(grown->client, sizeof grown->client, "%.*s", (int)client.len, client.ptr);
+    snprintf(grown->name, sizeof grown->name, "%.*s", (int)name.len, name.ptr);
     snprintf(grown->id, sizeof grown->id, "%.*s", (int)id.len, id.ptr);
     return grown;
 }
@@ -267,10 +377,10 @@ all_ask(struct subcommand_call *c, const char *line, struct all *a, struct err_d
             slice_is(stat_rows_find_of(rest, id, "place"), "-")) {
             continue;
         }
-        one = all_add(a, id, client);
+        one = all_add(a, id, client, stat_query_name(rest, id, client));
         if (!one) {
             e = err_set(d, ERR_NOMEM, "out of memory for the answers");
-        } else if (text_client_open(&l, c->link.way, one->client, c->link.timeout, &one->why) ||
+        } else if (text_client_open(&l, &c->members, one->client, c->link.timeout, &one->why) ||
                    stat_query_ask(&l, line, &one->rows, &one->why)) {
             one->rows.len = 0;
         } else {
@@ -279,7 +389,9 @@ all_ask(struct subcommand_call *c, const char *line, struct all *a, struct err_d
         text_client_close(&l);
     }
     if (!e && cluster.len == 0) {
-        struct one *one = all_add(a, SLICE("0"), slice_of(c->link.place, strlen(c->link.place)));
+        struct slice place = slice_of(c->link.place, strlen(c->link.place));
+        struct one *one = all_add(a, SLICE("0"), place, place);
+
         e = one ? stat_query_ask(&c->link, line, &one->rows, d)
                 : err_set(d, ERR_NOMEM, "out of memory");
     }
@@ -301,6 +413,7 @@ all_say(const struct all *a, struct err_detail *d)
         json_open(&s.json, '{');
         output_text(&s, "node", slice_of(one->id, strlen(one->id)));
         output_text(&s, "client", slice_of(one->client, strlen(one->client)));
+        output_text(&s, "name", slice_of(one->name, strlen(one->name)));
         if (one->why.text[0] != '\0') {
             output_text(&s, "error", slice_of(one->why.text, strlen(one->why.text)));
         } else {
@@ -326,7 +439,7 @@ all_list(const struct all *a, struct err_detail *d)
 
     for (size_t i = 0; !e && i < a->count; i++) {
         column[i + 1] =
-            (struct text_table_column){ .title = a->one[i].client, .kind = TEXT_TABLE_NUMBER };
+            (struct text_table_column){ .title = a->one[i].name, .kind = TEXT_TABLE_NUMBER };
         rest = rest.len > 0 ? rest : stat_query_of(&a->one[i].rows);
     }
     if (!e) {

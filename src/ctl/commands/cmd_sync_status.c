@@ -22,7 +22,7 @@
 /* A node as another one sees it. */
 struct member {
     char id[WORD_MAX], state[WORD_MAX], place[WORD_MAX], since[WORD_MAX];
-    char client[CLUSTER_NAME_MAX];
+    char client[CLUSTER_NAME_MAX], name[CLUSTER_NAME_MAX];
 };
 
 /* One node's reply to "stats cluster". */
@@ -31,13 +31,14 @@ struct answer {
     char     in_sync[WORD_MAX], ready[WORD_MAX], copying[WORD_MAX];
     char     replicas[WORD_MAX], records[WORD_MAX], bytes[WORD_MAX];
     char     skew[WORD_MAX], skew_peer[WORD_MAX], refusals[WORD_MAX];
-    struct member *member; /* in the order of their ids */
+    struct member *member;
     size_t   members;
 };
 
 struct round {
     struct text_client *link;   /* to the server that the user named */
-    struct buf          report; /* a STAT row for each node that is not in sync */
+    const struct connector *members; /* connects to the other nodes */
+    struct buf          report; /* "STAT name client problem" for each node that is not in sync */
     struct answer       first;  /* that server's reply */
     size_t              replaced; /* dead members without a ring entry */
 };
@@ -68,6 +69,9 @@ member_take(struct answer *a, struct slice id, struct slice name, struct slice v
     }
     if (slice_is(name, "client")) {
         word_copy(m->client, sizeof m->client, value);
+        word_copy(m->name, sizeof m->name, value); /* older nodes send no name */
+    } else if (slice_is(name, "name")) {
+        word_copy(m->name, sizeof m->name, value);
     } else if (slice_is(name, "state")) {
         word_copy(m->state, sizeof m->state, value);
     } else if (slice_is(name, "place")) {
@@ -138,13 +142,13 @@ says(const char *word, const char *what)
 
 /* -- checking all nodes ------------------------------------------------------------------------ */
 
-/* Returns the client address of a member, or the id if it is unknown. */
+/* Returns the name of a member, or the id if it is unknown. */
 static const char *
 member_name(const struct answer *a, const char *id)
 {
     for (size_t i = 0; i < a->members; i++) {
         if (says(a->member[i].id, id)) {
-            return a->member[i].client;
+            return a->member[i].name;
         }
     }
     return id;
@@ -169,7 +173,7 @@ answer_judge(const struct answer *a, const struct answer *first, char *out, size
     } else if (!says(a->ready, "yes")) {
         snprintf(out, size, "is not ready (%s)", a->phase);
     } else if (!says(a->digest, first->digest)) {
-        snprintf(out, size, "has a different ring than %.16s", first->self);
+        snprintf(out, size, "has a different ring than %s", member_name(first, first->self));
     }
 }
 
@@ -188,7 +192,7 @@ member_ask(struct round *r, const struct member *m, bool *all)
         a = &r->first;
     } else if (says(m->state, "dead") || says(m->state, "left")) {
         snprintf(why, sizeof why, "is %s", says(m->state, "dead") ? "dead" : "stopped");
-    } else if (text_client_open(&l, r->link->way, m->client, r->link->timeout, &d) ||
+    } else if (text_client_open(&l, r->members, m->client, r->link->timeout, &d) ||
                answer_read(&l, &own, &d)) {
         snprintf(why, sizeof why, "cannot be queried: %s", d.text);
     }
@@ -197,7 +201,7 @@ member_ask(struct round *r, const struct member *m, bool *all)
         *all = *all && says(a->in_sync, "all");
     }
     *all = *all && why[0] == '\0';
-    ok = why[0] == '\0' || buf_printf(&r->report, "STAT %s %s\r\n", m->client, why);
+    ok = why[0] == '\0' || buf_printf(&r->report, "STAT %s %s %s\r\n", m->name, m->client, why);
     text_client_close(&l);
     free(own.member);
     return ok;
@@ -212,8 +216,8 @@ member_report_replaced(struct round *r, const struct member *m)
     r->replaced++;
     text_table_seconds(strtod(m->since, NULL), since, sizeof since);
     return buf_printf(&r->report,
-                      "STAT %s is dead for %s and not in the ring; start it or forget it\r\n",
-                      m->client, since);
+                      "STAT %s %s is dead for %s and not in the ring; start it or forget it\r\n",
+                      m->name, m->client, since);
 }
 
 /* Queries each member once. *ret_all: true if no replica is missing, even with dead members. */
@@ -242,7 +246,7 @@ round_run(struct round *r, bool *ret_all, struct err_detail *d)
 bool
 cmd_sync_status_check(struct text_client *l, size_t nodes)
 {
-    struct round r = { .link = l };
+    struct round r = { .link = l, .members = l->way };
     bool all = false;
     err_t e = round_run(&r, &all, NULL);
 
@@ -254,18 +258,33 @@ cmd_sync_status_check(struct text_client *l, size_t nodes)
 
 /* -- the subcommand ---------------------------------------------------------------------------- */
 
+/* Takes the next row of the report. */
+static bool
+report_next(struct slice *rest, struct slice *ret_name, struct slice *ret_client,
+            struct slice *ret_problem)
+{
+    if (!stat_rows_next(rest, ret_name, ret_problem)) {
+        return false;
+    }
+    *ret_client = server_request_word(*ret_problem, 0);
+    *ret_problem = slice_from(*ret_problem, ret_client->len + 1);
+    return true;
+}
+
 /* Prints the report as JSON. */
 static err_t
 round_say(const struct round *r, bool all, struct err_detail *d)
 {
-    static const struct text_table_column columns[] = { { "NODE", "client", TEXT_TABLE_TEXT },
-                                                        { "PROBLEM", "problem", TEXT_TABLE_TEXT } };
+    static const struct text_table_column columns[] = {
+        { .name = "name" }, { .name = "client" }, { .name = "problem" },
+    };
     struct text_table t = TABLE(columns);
-    struct slice rest = stat_query_of(&r->report), client, problem;
+    struct slice rest = stat_query_of(&r->report), name, client, problem;
     struct output s;
     err_t e;
 
-    while (stat_rows_next(&rest, &client, &problem)) {
+    while (report_next(&rest, &name, &client, &problem)) {
+        text_table_add(&t, name);
         text_table_add(&t, client);
         text_table_add(&t, problem);
     }
@@ -283,7 +302,7 @@ err_t
 cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
     const struct timespec pause = { .tv_nsec = ASK_EVERY * 1000 };
-    struct round r = { .link = &c->link };
+    struct round r = { .link = &c->link, .members = &c->members };
     uint32_t wait;
     usec_t until;
     bool all = false;
@@ -307,10 +326,10 @@ cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
     } else if (!e && all) {
         printf("in sync: %zu nodes, each key on %s\n", r.first.members, r.first.replicas);
     } else if (!e) {
-        struct slice rest = stat_query_of(&r.report), client, problem;
+        struct slice rest = stat_query_of(&r.report), name, client, problem;
 
-        while (stat_rows_next(&rest, &client, &problem)) {
-            printf("%.*s %.*s\n", (int)client.len, client.ptr, (int)problem.len, problem.ptr);
+        while (report_next(&rest, &name, &client, &problem)) {
+            printf("%.*s %.*s\n", (int)name.len, name.ptr, (int)problem.len, problem.ptr);
         }
         puts("not in sync");
     }

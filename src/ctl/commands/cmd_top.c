@@ -19,7 +19,7 @@
 
 /* A node, identified by its client address. */
 struct place {
-    char               client[CLUSTER_NAME_MAX];
+    char               client[CLUSTER_NAME_MAX], name[CLUSTER_NAME_MAX];
     char               state[24];
     struct stat_sample before, now;
     bool               is_listed;
@@ -33,16 +33,17 @@ struct top {
 };
 
 static const struct text_table_column columns[] = {
-    { "NODE", "client", TEXT_TABLE_TEXT },
-    { "STATE", "state", TEXT_TABLE_STATE },
-    { "OPS/S", "ops_per_second", TEXT_TABLE_NUMBER },
-    { "HITS", "hit_ratio", TEXT_TABLE_SHARE },
-    { "P99 US", "p99_us", TEXT_TABLE_NUMBER },
-    { "ITEMS", "curr_items", TEXT_TABLE_NUMBER },
-    { "MEMORY", "bytes", TEXT_TABLE_BYTES },
-    { "USED", "used", TEXT_TABLE_SHARE },
-    { "EVICTED/S", "evictions_per_second", TEXT_TABLE_NUMBER },
-    { "CONNS", "curr_connections", TEXT_TABLE_NUMBER },
+    { "NODE", "name", .kind = TEXT_TABLE_TEXT },
+    { NULL, "client", .kind = TEXT_TABLE_TEXT },
+    { "STATE", "state", .kind = TEXT_TABLE_STATE },
+    { "OPS/S", "ops_per_second", .kind = TEXT_TABLE_NUMBER },
+    { "HITS", "hit_ratio", .kind = TEXT_TABLE_SHARE },
+    { "P99 US", "p99_us", TEXT_TABLE_NUMBER, .spare = 2 },
+    { "ITEMS", "curr_items", TEXT_TABLE_NUMBER, .spare = 3 },
+    { "MEMORY", "bytes", TEXT_TABLE_BYTES, .spare = 5 },
+    { "USED", "used", .kind = TEXT_TABLE_SHARE },
+    { "EVICTED/S", "evictions_per_second", TEXT_TABLE_NUMBER, .spare = 1 },
+    { "CONNS", "curr_connections", TEXT_TABLE_NUMBER, .spare = 4 },
 };
 
 /* -- sampling ---------------------------------------------------------------------------------- */
@@ -66,6 +67,7 @@ place_find(struct top *t, struct slice client)
     p = &t->place[t->places++];
     *p = (struct place){ .is_listed = false };
     snprintf(p->client, sizeof p->client, "%.*s", (int)client.len, client.ptr);
+    memcpy(p->name, p->client, sizeof p->name);
     return p;
 }
 
@@ -117,7 +119,7 @@ top_ask(struct top *t, struct buf *ret, struct err_detail *d)
         ret->len = 0;
         text_client_close(l);
         memcpy(t->asked, t->place[i].client, sizeof t->asked);
-        if (!text_client_open(l, l->way, t->asked, timeout, NULL)) {
+        if (!text_client_open(l, &t->call->members, t->asked, timeout, NULL)) {
             e = cmd_cluster_rows(l, ret, d);
         }
     }
@@ -141,6 +143,7 @@ top_look(struct top *t, struct err_detail *d)
     self = stat_rows_find(rest, "self");
     while (!e && stat_query_member(&rest, &id, &client)) {
         struct slice state = stat_rows_find_of(rest, id, "state");
+        struct slice name = stat_query_name(rest, id, client);
 
         p = place_find(t, client);
         if (!p) {
@@ -148,11 +151,12 @@ top_look(struct top *t, struct err_detail *d)
             break;
         }
         p->is_listed = true;
+        snprintf(p->name, sizeof p->name, "%.*s", (int)name.len, name.ptr);
         snprintf(p->state, sizeof p->state, "%.*s", (int)state.len, state.ptr);
         if (slice_eq(id, self)) {
             place_look(p, &c->link);
         } else {
-            place_look_there(p, c->link.way, patience);
+            place_look_there(p, &c->members, patience);
         }
     }
     if (!e && cluster.len == 0) {
@@ -175,10 +179,11 @@ place_add(struct text_table *t, const struct place *p)
     const struct stat_sample *a = &p->before, *b = &p->now;
     double gets = stat_sample_rate(a, b, a->gets, b->gets), p99 = stat_sample_quantile(a, b, 0.99);
 
+    text_table_add(t, slice_of(p->name, strlen(p->name)));
     text_table_add(t, slice_of(p->client, strlen(p->client)));
     text_table_add(t, slice_of(p->state, strlen(p->state)));
     if (b->when == 0) {
-        for (size_t i = 2; i < t->columns; i++) {
+        for (size_t i = 3; i < t->columns; i++) {
             text_table_add(t, SLICE(""));
         }
         return;

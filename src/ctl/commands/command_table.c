@@ -78,7 +78,7 @@ const struct subcommand command_table_rows[] = {
     { "join", 1, 1, 0, false, WORDS_NODE, " ADDR", "add a seed: HOST:CLUSTER_PORT",
       cmd_cluster_join },
     { "forget", 1, 1, 0, false, WORDS_NODE, " NODE",
-      "remove a dead node from the ring; NODE: ID or HOST:PORT", cmd_cluster_forget },
+      "remove a dead node from the ring; NODE: its name", cmd_cluster_forget },
     { "keys", 1, 2, SUBCOMMAND_WAIT, true, WORDS_KEYS,
       " list|new|install|use|remove|rotate [ID|FILE]", "manage the cluster's encryption keys",
       cmd_cluster_keys_run },

@@ -28,6 +28,8 @@ err_t cmd_cluster_forget(struct subcommand_call *c, enum subcommand_exit *ret,
 
 /* Reads the rows of "stats cluster". Leaves *ret empty if the server is not in a cluster. */
 MUST_CHECK err_t cmd_cluster_rows(struct text_client *l, struct buf *ret, struct err_detail *d);
+/* Reads the rows of "stats node". Leaves *ret empty if the server has none. */
+MUST_CHECK err_t cmd_cluster_self(struct text_client *l, struct buf *ret, struct err_detail *d);
 
 /* -- cmd_cluster_keys.c ------------------------------------------------------------------------ */
 

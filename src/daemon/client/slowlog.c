@@ -9,21 +9,6 @@
 #define LINES_MAX 10u /* per second, so that logging adds no latency */
 #define FIELDS     7
 
-/* Returns "host:port", or the ID if the node is not in the view. */
-static const char *
-node_name(const struct worker *w, node_id id, char out[CLUSTER_NAME_MAX])
-{
-    uint16_t i = w->view != NULL ? view_find(w->view, id) : VIEW_NO_NODE;
-
-    if (i != VIEW_NO_NODE && w->view->node[i].info.host[0] != '\0') {
-        const struct member_info *m = &w->view->node[i].info;
-
-        return cluster_name_print(m->host, m->client_port, out);
-    }
-    snprintf(out, CLUSTER_NAME_MAX, "%016llx", (unsigned long long)id);
-    return out;
-}
-
 static void
 note_log(const struct worker *w, const struct slow_commands_note *n, uint64_t missed)
 {
@@ -40,7 +25,7 @@ note_log(const struct worker *w, const struct slow_commands_note *n, uint64_t mi
         field[count++] = (struct log_field){ "key", slice_of(n->key, n->key_len), 0 };
     }
     if (n->node != 0) {
-        node_name(w, n->node, node);
+        view_name(w->view, n->node, node);
         field[count++] = (struct log_field){ "node", slice_of(node, strlen(node)), 0 };
     }
     if (n->commands > 1) {

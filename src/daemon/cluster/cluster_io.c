@@ -120,7 +120,7 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
         struct watch_from here = { n->watches, &n->shared, node_time(n, g->config.loop->now) };
 
         cluster_log_event(g->control, &out->note[i]);
-        cluster_log_tell(&here, &out->note[i]);
+        cluster_log_tell(g->control, &here, &out->note[i]);
     }
     cluster_log_dead_members(&g->dead, membership_view(g->control), g->config.loop->now);
     wake_at(g, out->wake_at);
@@ -334,7 +334,7 @@ cluster_io_holds(struct cluster_io *g, usec_t until, struct slice facts)
 void
 cluster_io_start(struct cluster_io *g, struct worker_threads *workers)
 {
-    char place[NODE_ADDR_TEXT_MAX];
+    char place[NODE_ADDR_TEXT_MAX], name[CLUSTER_NAME_MAX];
     struct membership_out out;
     struct cluster_addr addr[SEEDS_MAX];
     bool news;
@@ -342,8 +342,8 @@ cluster_io_start(struct cluster_io *g, struct worker_threads *workers)
     assert(g->workers == NULL);
     g->workers = workers;
     g->config.loop->now = clock_now();
-    log_line(LOG_LEVEL_INFO, "cluster: this is node %016llx of \"%s\", advertised at %s",
-             (unsigned long long)g->self.id, g->settings->cluster.cluster_name,
+    log_line(LOG_LEVEL_INFO, "cluster: this is node %s of \"%s\", advertised at %s",
+             cluster_member_name(&g->self, name), g->settings->cluster.cluster_name,
              node_addr_print(&g->self.addr, place));
     cluster_io_keys_begin(g);
     cluster_sockets_start(&g->places, g->config.loop, &gossip_places, g);

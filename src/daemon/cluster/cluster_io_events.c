@@ -132,15 +132,18 @@ static void
 forget_take(struct cluster_io *g)
 {
     node_id id = atomic_exchange_explicit(&g->config.node->forget, 0, memory_order_relaxed);
+    const struct member_info *m = id != 0 ? membership_find(g->control, id) : NULL;
+    char name[CLUSTER_NAME_MAX];
     struct membership_out out;
     err_t e;
 
     if (id == 0) {
         return;
     }
+    (void)cluster_member_name(m ? m : &(struct member_info){ .id = id }, name);
     e = membership_remove_dead(g->control, id, g->config.loop->now, &out);
     log_line(e ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO,
-             "cluster: client request to forget node %016llx%s", (unsigned long long)id,
+             "cluster: client request to forget node %s%s", name,
              e == ERR_DENIED ? "; refused, the node is alive"
              : e ? "; ignored, the node is not in the ring" : "");
     cluster_io_apply(g, &out);

@@ -69,14 +69,14 @@ gossip_on_state(void *arg, bool calls, bool secret, const struct cluster_addr *t
 static void
 double_log(struct cluster_io *g, const struct cluster_addr *from)
 {
-    char place[NODE_ADDR_TEXT_MAX];
+    char place[NODE_ADDR_TEXT_MAX], name[CLUSTER_NAME_MAX];
 
     metric_add(&g->config.node->shared, M_CLUSTER_CONFLICTS, 1);
     if (cluster_io_may_log(g, &g->double_next)) {
         log_line(LOG_LEVEL_ERROR,
-                 "cluster: another process at %s uses this node's ID (%016llx); give each its "
+                 "cluster: another process at %s uses this node's ID (%s); give each its "
                  "own node_id or host",
-                 node_addr_print(from, place), (unsigned long long)g->self.id);
+                 node_addr_print(from, place), cluster_member_name(&g->self, name));
     }
 }
 

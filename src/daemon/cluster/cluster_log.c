@@ -9,32 +9,50 @@
 #define NAME_MAX_BYTES 160
 #define DEAD_EVERY     (3600 * USEC_PER_SEC) /* between two reminders of dead members */
 
-/* "host:port (id)", or only the id if nothing else is known. */
+/* Tells more than the name does: the client address, or the ID if the address is the name. */
+static const char *
+member_detail(const struct member_info *m, char out[CLUSTER_NAME_MAX])
+{
+    return m->name[0] != '\0' ? cluster_name_print(m->host, m->client_port, out)
+                              : view_name(NULL, m->id, out);
+}
+
+/* "node NAME (DETAIL)", or only the ID if nothing else is known. */
 static const char *
 member_name(const struct member_info *m, char out[NAME_MAX_BYTES])
 {
-    char client[CLUSTER_NAME_MAX];
+    char name[CLUSTER_NAME_MAX], detail[CLUSTER_NAME_MAX];
 
     if (m->host[0] == '\0') {
-        snprintf(out, NAME_MAX_BYTES, "node %016llx", (unsigned long long)m->id);
+        snprintf(out, NAME_MAX_BYTES, "node %s", cluster_member_name(m, name));
     } else {
-        snprintf(out, NAME_MAX_BYTES, "node %s (%016llx)",
-                 cluster_name_print(m->host, m->client_port, client), (unsigned long long)m->id);
+        snprintf(out, NAME_MAX_BYTES, "node %s (%s)", cluster_member_name(m, name),
+                 member_detail(m, detail));
     }
     return out;
 }
 
-/* Returns the node's name from the view, or its ID. */
+/* As member_name(), for any ID. */
 static const char *
 id_name(const struct membership *c, node_id id, char out[NAME_MAX_BYTES])
 {
-    const struct view *v = membership_view(c);
-    uint16_t i = view_find(v, id);
+    const struct member_info *m = membership_find(c, id);
 
-    if (i == VIEW_NO_NODE) {
-        return member_name(&(struct member_info){ .id = id }, out);
+    return member_name(m ? m : &(struct member_info){ .id = id }, out);
+}
+
+/* Describes the node of a ring event. The entry may arrive before the member's announcement. */
+static struct member_info
+entry_member(const struct membership *c, const struct membership_event *n)
+{
+    const struct member_info *known = membership_find(c, n->op.node);
+    struct member_info m = known ? *known : n->info;
+
+    if (n->op.kind == RING_ENTRY_MEMBER) {
+        memcpy(m.host, n->op.host, sizeof m.host);
+        m.client_port = n->op.client_port;
     }
-    return member_name(&v->node[i].info, out);
+    return m;
 }
 
 static unsigned
@@ -129,19 +147,18 @@ place_text(enum ring_state state, bool same)
 }
 
 static void
-place_log(const struct membership_event *n)
+place_log(const struct membership_event *n, const struct member_info *node)
 {
     const struct ring_entry *op = &n->op;
-    char client[CLUSTER_NAME_MAX], weight[24] = "";
+    char name[CLUSTER_NAME_MAX], detail[CLUSTER_NAME_MAX], weight[24] = "";
 
     if (op->state == RING_UP) {
         snprintf(weight, sizeof weight, ", weight %u", op->weight);
     }
     log_line(op->state == RING_REPLACED || op->state == RING_REPLACED_DISPUTED ? LOG_LEVEL_WARNING
                                                                                : LOG_LEVEL_INFO,
-             "ring: node %s (%016llx) %s%s",
-             cluster_name_print(op->host, op->client_port, client), (unsigned long long)op->node,
-             place_text((enum ring_state)op->state, n->on), weight);
+             "ring: node %s (%s) %s%s", cluster_member_name(node, name),
+             member_detail(node, detail), place_text((enum ring_state)op->state, n->on), weight);
 }
 
 static void
@@ -153,16 +170,17 @@ ring_log(const struct membership *c, const struct membership_event *n)
     };
     char name[NAME_MAX_BYTES], from[NAME_MAX_BYTES];
     const struct ring_entry *op = &n->op;
+    struct member_info node = entry_member(c, n);
     bool known = op->placement <= RING_KETAMA_OAT;
 
     switch (op->kind) {
     case RING_ENTRY_MEMBER:
-        place_log(n);
+        place_log(n, &node);
         return;
     case RING_ENTRY_REMOVED:
         log_line(op->node == op->proposer ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING,
                  "ring: %s removed by %s; its keys moved to other nodes",
-                 member_name(&n->info, name),
+                 member_name(&node, name),
                  op->node == op->proposer ? "itself" : id_name(c, op->proposer, from));
         return;
     case RING_ENTRY_PLACEMENT:
@@ -334,16 +352,16 @@ member_event(int change)
 }
 
 void
-cluster_log_tell(const struct watch_from *f, const struct membership_event *n)
+cluster_log_tell(const struct membership *c, const struct watch_from *f,
+                 const struct membership_event *n)
 {
-    char client[CLUSTER_NAME_MAX];
-
     if (n->kind == MEMBERSHIP_MEMBER) {
-        watch_member(f, member_event(n->change), n->info.id,
-                     cluster_name_print(n->info.host, n->info.client_port, client));
+        watch_member(f, member_event(n->change), &n->info);
     } else if (n->kind == MEMBERSHIP_RING && n->op.kind != RING_ENTRY_PLACEMENT) {
+        struct member_info node = entry_member(c, n);
+
         watch_place(f,
                     n->op.kind == RING_ENTRY_MEMBER ? cluster_place_text(n->op.state) : "removed",
-                    n->op.node);
+                    &node);
     }
 }

@@ -10,7 +10,8 @@
 /* Logs at most one line for the event. */
 void cluster_log_event(const struct membership *c, const struct membership_event *n);
 /* Sends member and ring events to watchers of "sysevents". */
-void cluster_log_tell(const struct watch_from *f, const struct membership_event *n);
+void cluster_log_tell(const struct membership *c, const struct watch_from *f,
+                      const struct membership_event *n);
 
 /* What cluster_log_dead_members() saw last.  Starts zeroed. */
 struct cluster_log_dead {

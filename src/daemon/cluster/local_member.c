@@ -1,3 +1,4 @@
+#include "config.h"
 #include "daemon/cluster/local_member.h"
 #include "base/clock.h"
 #include "base/hash.h"
@@ -101,5 +102,8 @@ local_member_make(const struct local_member_config *config, struct member_info *
     ret->workers = (uint16_t)s->net.threads;
     ret->nonce = (uint64_t)clock_now();
     ret->id = self_id(s, ret);
+    ret->features |= CLUSTER_NAMED;
+    (void)cluster_name_of_id(s->process.node_id, ret->name);
+    snprintf(ret->release, sizeof ret->release, "%.*s", CLUSTER_RELEASE_MAX, MAGPIE_VERSION);
     return ERR_OK;
 }

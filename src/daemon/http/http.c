@@ -12,6 +12,7 @@
 #include "node/auth/login_throttle.h"
 #include "node/core/node.h"
 #include "store/store.h"
+#include "types/cluster.h"
 
 #include <errno.h>
 #include <microhttpd.h>
@@ -42,6 +43,7 @@ struct http {
     struct login_throttle throttle; /* of the token */
     struct MHD_Daemon *server;
     char client[LISTEN_ADDR_HOST_MAX + 16];
+    char name[CLUSTER_NODE_MAX + 1];
 };
 
 /* One request while it is being read. */
@@ -457,6 +459,7 @@ http_describe(struct http *h)
     }
     h->admin.backend = (struct admin_backend){ .ask = http_backend_ask, .arg = &h->backend };
     h->admin.client = h->client;
+    h->admin.name = *cluster_name_of_id(s->process.node_id, h->name) != '\0' ? h->name : h->client;
     h->admin.host = h->port.host;
     h->admin.loopback = h->port.is_loopback;
     h->admin.token = s->admin.http_token;

@@ -52,11 +52,12 @@ wire_note(const struct wire *w)
 {
     const struct worker *worker = w->owner->config.worker;
     enum log_level level = fault_is_ours(w->fault) ? LOG_LEVEL_INFO : LOG_LEVEL_DEBUG;
+    char name[CLUSTER_NAME_MAX];
 
     if (link_stats_fault(worker->node->peer_rows, w->node, worker->index, w->fault) &&
         log_wants(level)) {
-        log_line(level, "links: worker %u has no link to node %016llx: %s%s%s", worker->index,
-                 (unsigned long long)w->node, link_stats_error_text(w->fault),
+        log_line(level, "links: worker %u has no link to node %s: %s%s%s", worker->index,
+                 view_name(worker->view, w->node, name), link_stats_error_text(w->fault),
                  w->call.why != NULL ? ", it " : "", w->call.why != NULL ? w->call.why : "");
     }
 }
@@ -266,8 +267,11 @@ wire_on_answer(void *arg, const struct channel *channel, const struct peer_hello
     stream_limit_unsent(&w->stream, LINK_IO_UNSENT_MAX);
     link_up(w->link, answer->nonce, all->config.loop->now);
     if (log_wants(LOG_LEVEL_DEBUG)) {
-        log_line(LOG_LEVEL_DEBUG, "links: worker %u has a link to node %016llx: <%d",
-                 all->config.worker->index, (unsigned long long)w->node, channel->fd);
+        const struct worker *worker = all->config.worker;
+        char name[CLUSTER_NAME_MAX];
+
+        log_line(LOG_LEVEL_DEBUG, "links: worker %u has a link to node %s: <%d", worker->index,
+                 view_name(worker->view, w->node, name), channel->fd);
     }
 }
 

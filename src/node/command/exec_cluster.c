@@ -188,14 +188,14 @@ cluster_drain(struct worker *w)
     return RPL_CLUSTER_LAST;
 }
 
-/* True if name is the node's id or client address. */
+/* True if name is the node's name, id or client address. */
 static bool
 member_is_named(const struct view_node *n, struct slice name)
 {
     char id[17], client[CLUSTER_NAME_MAX];
 
     snprintf(id, sizeof id, "%016llx", (unsigned long long)n->info.id);
-    return slice_is(name, id) ||
+    return slice_is(name, id) || (n->info.name[0] != '\0' && slice_is(name, n->info.name)) ||
            slice_is(name, cluster_name_print(n->info.host, n->info.client_port, client));
 }
 

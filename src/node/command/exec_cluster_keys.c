@@ -58,7 +58,7 @@ members_list(const struct view *v, struct buf *b)
             continue;
         }
         count++;
-        (void)cluster_name_print(m->host, m->client_port, name);
+        (void)cluster_member_name(m, name);
         if ((m->keys != v->node[v->self].info.keys &&
              !buf_printf(b, "STAT without %s\r\n", name)) ||
             ((m->features & CLUSTER_KEYS_UNSAVED) != 0 &&

@@ -38,12 +38,22 @@ node_add(struct buf *b, const char *what, const struct view *v, uint16_t i, cons
                       place);
 }
 
+/* Appends the line "<id>:name" of a node. */
+static bool
+name_add(struct buf *b, const struct member_info *m)
+{
+    char name[CLUSTER_NAME_MAX];
+
+    return buf_printf(b, "STAT %016llx:name %s\r\n", (unsigned long long)m->id,
+                      cluster_member_name(m, name));
+}
+
 static void
 where_answer(struct worker *w, struct slice key, struct reply *r)
 {
     const struct view *v = w->view;
     uint64_t hash = store_hash(key);
-    uint16_t holder[VIEW_HOLDERS_MAX];
+    uint16_t holder[VIEW_HOLDERS_MAX], acting = view_acting(v, key, hash);
     unsigned count = view_holders(v, key, hash, holder);
     struct buf *b = &w->blob;
     bool ok;
@@ -52,13 +62,17 @@ where_answer(struct worker *w, struct slice key, struct reply *r)
     ok = buf_printf(b, "STAT hash %016llx\r\n", (unsigned long long)hash) &&
          (v->placement != RING_NATIVE ||
           buf_printf(b, "STAT partition %u\r\n", (unsigned)(hash >> RING_PARTITION_SHIFT))) &&
-         node_add(b, "acting", v, view_acting(v, key, hash), "");
+         node_add(b, "acting", v, acting, "");
     for (unsigned i = 0; ok && i < count; i++) {
         char place[16];
 
         snprintf(place, sizeof place, " %s", cluster_place_text(v->node[holder[i]].place));
         ok = node_add(b, "holder", v, holder[i], place);
     }
+    for (unsigned i = 0; ok && i < count; i++) {
+        ok = holder[i] == acting || name_add(b, &v->node[holder[i]].info);
+    }
+    ok = ok && (acting == VIEW_NO_NODE || name_add(b, &v->node[acting].info));
     answer_give(w, ok, r);
 }
 

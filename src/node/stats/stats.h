@@ -36,6 +36,7 @@ void stats_persist_emit(struct stats_sink *s);
 
 /* The rows of "stats cluster", "stats ring", "stats peers"; a node that is alone has only one. */
 void stats_cluster_emit(struct stats_sink *s);
+void stats_node_emit(struct stats_sink *s);
 void stats_ring_emit(struct stats_sink *s);
 void stats_peers_emit(struct stats_sink *s);
 

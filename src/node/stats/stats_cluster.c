@@ -1,8 +1,11 @@
 /*
- * stats_cluster.c - answers "stats cluster", "stats ring" and "stats peers".
+ * stats_cluster.c - answers "stats node", "stats cluster", "stats ring" and "stats peers".
  *
  * Tested in t/cluster/basics.py.
  */
+#define _GNU_SOURCE /* strverscmp() */
+#include "config.h"
+
 #include "cluster/view.h"
 #include "membership/membership.h"
 #include "membership/membership_progress.h"
@@ -11,6 +14,7 @@
 #include "node/stats/stats.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 /* "1.2.3.4:5" */
 static void
@@ -77,13 +81,65 @@ emit_number_of_node(struct stats_sink *s, node_id id, const char *name, int64_t 
     emit_of_node(s, id, name, text);
 }
 
-/* Names the node, as clients know it. */
+/* Starts the rows of a node: its address for clients, and its name. */
 static void
 emit_client_of_node(struct stats_sink *s, const struct member_info *m)
 {
     char text[CLUSTER_NAME_MAX];
 
     emit_of_node(s, m->id, "client", cluster_name_print(m->host, m->client_port, text));
+    emit_of_node(s, m->id, "name", cluster_member_name(m, text));
+}
+
+struct named {
+    char     name[CLUSTER_NAME_MAX];
+    uint16_t index;
+};
+
+static int
+named_compare(const void *a, const void *b)
+{
+    const struct named *x = a, *y = b;
+    int order = strverscmp(x->name, y->name);
+
+    return order != 0 ? order : x->index - y->index;
+}
+
+/* Calls emit for each node by name, "node-2" before "node-10"; by ID if out of memory. */
+static void
+emit_by_name(struct stats_sink *s, const struct view *v,
+             void (*emit)(struct stats_sink *s, const struct view *v, uint16_t i))
+{
+    struct named *order = calloc(v->count + 1u, sizeof *order);
+
+    for (uint16_t i = 0; order && i < v->count; i++) {
+        (void)cluster_member_name(&v->node[i].info, order[i].name);
+        order[i].index = i;
+    }
+    if (order) {
+        qsort(order, v->count, sizeof *order, named_compare);
+    }
+    for (uint16_t i = 0; i < v->count; i++) {
+        emit(s, v, order ? order[i].index : i);
+    }
+    free(order);
+}
+
+/* -- stats node -------------------------------------------------------------------------------- */
+
+void
+stats_node_emit(struct stats_sink *s)
+{
+    const struct view *v = s->worker->view;
+    char name[CLUSTER_NAME_MAX];
+
+    if (v && v->self != VIEW_NO_NODE) {
+        (void)cluster_member_name(&v->node[v->self].info, name);
+    } else {
+        (void)cluster_name_of_id(s->worker->node->settings->process.node_id, name);
+    }
+    stats_emit(s, "name", name[0] != '\0' ? name : "-");
+    stats_emit(s, "magpie_version", MAGPIE_VERSION);
 }
 
 /* -- replication ------------------------------------------------------------------------------- */
@@ -187,8 +243,9 @@ cluster_emit_figures(struct stats_sink *s)
 }
 
 static void
-cluster_emit_member(struct stats_sink *s, const struct view_node *m)
+cluster_emit_member(struct stats_sink *s, const struct view *v, uint16_t i)
 {
+    const struct view_node *m = &v->node[i];
     usec_t now = s->worker->now;
     node_id id = m->info.id;
     char text[64];
@@ -207,6 +264,7 @@ cluster_emit_member(struct stats_sink *s, const struct view_node *m)
     emit_of_node(s, id, "zone", m->info.zone[0] != '\0' ? m->info.zone : "-");
     emit_number_of_node(s, id, "workers", m->info.workers);
     emit_number_of_node(s, id, "version", m->info.version_max);
+    emit_of_node(s, id, "magpie_version", cluster_member_release(&m->info));
 }
 
 static void
@@ -258,19 +316,35 @@ stats_cluster_emit(struct stats_sink *s)
     emit_hex(s, "ring_digest", v->ring_digest);
     stats_emit(s, "placement", placement_text(v->placement));
     cluster_emit_figures(s);
-    for (uint16_t i = 0; i < v->count; i++) {
-        cluster_emit_member(s, &v->node[i]);
-    }
+    emit_by_name(s, v, cluster_emit_member);
 }
 
 /* -- stats ring -------------------------------------------------------------------------------- */
+
+static void
+ring_emit_node(struct stats_sink *s, const struct view *v, uint16_t i)
+{
+    const struct view_node *n = &v->node[i];
+    char text[24];
+
+    if (!n->in_ring && !n->in_next) {
+        return;
+    }
+    emit_client_of_node(s, &n->info);
+    emit_of_node(s, n->info.id, "place", place_text(n));
+    emit_number_of_node(s, n->info.id, "weight", n->info.weight);
+    snprintf(text, sizeof text, "%.4f", ring_share(v->ring, i));
+    emit_of_node(s, n->info.id, "share", text);
+    snprintf(text, sizeof text, "%.4f", ring_share(v->next, i));
+    emit_of_node(s, n->info.id, "next_share", text);
+    emit_of_node(s, n->info.id, "acts", n->serving ? "yes" : "no");
+}
 
 void
 stats_ring_emit(struct stats_sink *s)
 {
     const struct view *v = s->worker->view;
     int64_t nodes = 0;
-    char text[24];
 
     if (!v) {
         stats_emit(s, "cluster", "no");
@@ -286,20 +360,7 @@ stats_ring_emit(struct stats_sink *s)
     stats_emit_number(s, "points", (int64_t)ring_points(v->ring));
     stats_emit_number(s, "ring_ops", v->ring_ops);
     emit_hex(s, "ring_digest", v->ring_digest);
-    for (uint16_t i = 0; i < v->count; i++) {
-        const struct view_node *n = &v->node[i];
-
-        if (n->in_ring || n->in_next) {
-            emit_client_of_node(s, &n->info);
-            emit_of_node(s, n->info.id, "place", place_text(n));
-            emit_number_of_node(s, n->info.id, "weight", n->info.weight);
-            snprintf(text, sizeof text, "%.4f", ring_share(v->ring, i));
-            emit_of_node(s, n->info.id, "share", text);
-            snprintf(text, sizeof text, "%.4f", ring_share(v->next, i));
-            emit_of_node(s, n->info.id, "next_share", text);
-            emit_of_node(s, n->info.id, "acts", n->serving ? "yes" : "no");
-        }
-    }
+    emit_by_name(s, v, ring_emit_node);
 }
 
 /* -- stats peers ------------------------------------------------------------------------------- */
@@ -334,6 +395,14 @@ peer_emit(void *arg, const struct link_stats_row *row)
 #undef PEER_NAME
 }
 
+static void
+peer_emit_node(struct stats_sink *s, const struct view *v, uint16_t i)
+{
+    if (i != v->self && !view_node_is_replaced(&v->node[i])) {
+        emit_client_of_node(s, &v->node[i].info);
+    }
+}
+
 void
 stats_peers_emit(struct stats_sink *s)
 {
@@ -343,10 +412,6 @@ stats_peers_emit(struct stats_sink *s)
         stats_emit(s, "cluster", "no");
         return;
     }
-    for (uint16_t i = 0; i < v->count; i++) {
-        if (i != v->self && !view_node_is_replaced(&v->node[i])) {
-            emit_client_of_node(s, &v->node[i].info);
-        }
-    }
+    emit_by_name(s, v, peer_emit_node);
     link_stats_each(s->worker->node->peer_rows, peer_emit, s);
 }

@@ -486,20 +486,26 @@ watch_tls_failed(const struct watch_from *f, int fd, const char *message)
 }
 
 void
-watch_member(const struct watch_from *f, const char *event, node_id id, const char *client)
+watch_member(const struct watch_from *f, const char *event, const struct member_info *m)
 {
-    char text[KEY_TEXT];
+    char client[CLUSTER_NAME_MAX], name[CLUSTER_NAME_MAX], client_text[KEY_TEXT], text[KEY_TEXT];
 
-    line_printf(f, WATCH_SYSEVENTS | WATCH_MEMBERS, "type=member event=%s node=%016llx client=%s",
-                event, (unsigned long long)id,
-                key_text(slice_of(client, strlen(client)), text));
+    (void)cluster_name_print(m->host, m->client_port, client);
+    (void)cluster_member_name(m, name);
+    line_printf(f, WATCH_SYSEVENTS | WATCH_MEMBERS,
+                "type=member event=%s node=%016llx client=%s name=%s", event,
+                (unsigned long long)m->id, key_text(slice_of(client, strlen(client)), client_text),
+                key_text(slice_of(name, strlen(name)), text));
 }
 
 void
-watch_place(const struct watch_from *f, const char *place, node_id id)
+watch_place(const struct watch_from *f, const char *place, const struct member_info *m)
 {
-    line_printf(f, WATCH_SYSEVENTS | WATCH_MEMBERS, "type=ring node=%016llx place=%s",
-                (unsigned long long)id, place);
+    char name[CLUSTER_NAME_MAX], text[KEY_TEXT];
+
+    (void)cluster_member_name(m, name);
+    line_printf(f, WATCH_SYSEVENTS | WATCH_MEMBERS, "type=ring node=%016llx place=%s name=%s",
+                (unsigned long long)m->id, place, key_text(slice_of(name, strlen(name)), text));
 }
 
 /* -- store events ------------------------------------------------------------------------------ */

@@ -1,4 +1,5 @@
 /* How a node is, who the others are, and what operators tell it. */
+#include "config.h"
 #include "admin/admin.h"
 #include "fakedoor.h"
 
@@ -8,7 +9,8 @@
 #define STATS                                                                                      \
     "STAT cluster yes\r\nSTAT name 42\r\nSTAT self a1\r\nSTAT phase %s\r\n"                        \
     "STAT in_sync all\r\nSTAT ready %s\r\nSTAT members 2\r\nSTAT replicas 2\r\n"                   \
-    "STAT a1:client h:1\r\nSTAT a1:state alive\r\nSTAT a1:zone -\r\nSTAT b2:client h:2\r\n"        \
+    "STAT a1:client h:1\r\nSTAT a1:name one\r\nSTAT a1:state alive\r\nSTAT a1:zone -\r\n"          \
+    "STAT b2:client h:2\r\nSTAT b2:name two\r\n"                                                   \
     "STAT b2:cluster n:2\r\nSTAT b2:state %s\r\nSTAT b2:acts no\r\nEND\r\n"
 
 static struct admin_response
@@ -96,9 +98,9 @@ Test(admin_cluster, members_and_their_shares)
            "{\"cluster\":true,\"name\":\"42\",\"self\":\"a1\",\"phase\":\"up\","
            "\"in_sync\":\"all\",\"ready\":true,\"replicas\":2,\"members\":["
            "{\"node\":\"a1\",\"share\":0.7500,\"next_share\":1.0000,\"client\":\"h:1\","
-           "\"state\":\"alive\",\"zone\":null},"
+           "\"name\":\"one\",\"state\":\"alive\",\"zone\":null},"
            "{\"node\":\"b2\",\"share\":0.2500,\"next_share\":null,\"client\":\"h:2\","
-           "\"cluster\":\"n:2\",\"state\":\"dead\",\"acts\":false}]}");
+           "\"name\":\"two\",\"cluster\":\"n:2\",\"state\":\"dead\",\"acts\":false}]}");
     expect(&fake_admin, "/ring", 200,
            "{\"cluster\":true,\"placement\":\"native\",\"changing\":false,\"partitions\":4096,"
            "\"ranges\":[{\"first\":0,\"last\":11,\"node\":\"a1\"},"
@@ -118,8 +120,8 @@ Test(admin_cluster, a_lone_node_is_a_cluster_of_itself)
     fake_answers = answers;
     expect(&fake_admin, "/cluster", 200,
            "{\"self\":\"0\",\"cluster\":false,\"ready\":true,\"members\":[{\"node\":\"0\","
-           "\"client\":\"127.0.0.1:11211\",\"state\":\"alive\",\"phase\":\"up\",\"acts\":true,"
-           "\"share\":1}]}");
+           "\"client\":\"127.0.0.1:11211\",\"name\":\"cache-1\",\"magpie_version\":\""
+           MAGPIE_VERSION "\",\"state\":\"alive\",\"phase\":\"up\",\"acts\":true,\"share\":1}]}");
     expect(&fake_admin, "/ring", 200, "{\"cluster\":false}");
 }
 
@@ -174,23 +176,24 @@ Test(admin_cluster, stats_are_nested_and_collected_from_all_nodes)
         { 0 },
     };
 
+#define ONE "{\"node\":\"a1\",\"client\":\"h:1\",\"name\":\"one\","
+#define TWO "{\"node\":\"b2\",\"client\":\"h:2\",\"name\":\"two\","
     snprintf(cluster, sizeof cluster, STATS, "up", "yes", "alive");
     fake_answers = answers;
-    expect(&fake_admin, "/stats", 200,
-           "{\"node\":\"a1\",\"client\":\"h:1\",\"stats\":{\"z\":1,\"a\":\"1.6.45\"}}");
+    expect(&fake_admin, "/stats", 200, ONE "\"stats\":{\"z\":1,\"a\":\"1.6.45\"}}");
     expect(&fake_admin, "/stats?of=latency", 200,
-           "{\"node\":\"a1\",\"client\":\"h:1\",\"stats\":{\"get\":{\"count\":3,\"p50_us\":7},"
-           "\"set\":{\"count\":1}}}");
+           ONE "\"stats\":{\"get\":{\"count\":3,\"p50_us\":7},\"set\":{\"count\":1}}}");
     expect(&fake_admin, "/stats?of=hotkeys", 200,
-           "{\"node\":\"a1\",\"client\":\"h:1\",\"stats\":{\"0\":{\"key\":\"42\",\"rate\":7}}}");
+           ONE "\"stats\":{\"0\":{\"key\":\"42\",\"rate\":7}}}");
     expect(&fake_admin, "/stats?of=reset", 404, "{\"error\":\"unknown statistics group\"}");
     expect(&fake_admin, "/stats?node=c3", 404, "{\"error\":\"there is no such node\"}");
     expect(&fake_admin, "/stats?of=persist&node=b2", 504, "{\"error\":\"no answer in time\"}");
+    expect(&fake_admin, "/stats?of=persist&node=two", 504, "{\"error\":\"no answer in time\"}");
     expect(&fake_admin, "/stats?of=persist&node=all", 200,
-           "{\"nodes\":[{\"node\":\"a1\",\"client\":\"h:1\",\"stats\":{\"persist\":false}},"
-           "{\"node\":\"b2\",\"client\":\"h:2\",\"error\":\"no answer in time\"}]}");
+           "{\"nodes\":[" ONE "\"stats\":{\"persist\":false}},"
+           TWO "\"error\":\"no answer in time\"}]}");
     snprintf(cluster, sizeof cluster, STATS, "up", "yes", "dead");
     expect(&fake_admin, "/stats?of=persist&node=all", 200,
-           "{\"nodes\":[{\"node\":\"a1\",\"client\":\"h:1\",\"stats\":{\"persist\":false}},"
-           "{\"node\":\"b2\",\"client\":\"h:2\",\"error\":\"the node is dead\"}]}");
+           "{\"nodes\":[" ONE "\"stats\":{\"persist\":false}},"
+           TWO "\"error\":\"the node is dead\"}]}");
 }

@@ -302,18 +302,23 @@ Test(admin_keys, reply_names_the_primary_in_a_cluster)
         { "mg ", "EN\r\n" },
         { "cluster where k\r\n",
           "STAT hash 0123456789012345\r\nSTAT partition 18\r\nSTAT acting 1234567890123456 h:1\r\n"
-          "STAT holder 1234567890123456 h:1 up\r\nSTAT holder ab h:2 syncing\r\nEND\r\n" },
+          "STAT holder 1234567890123456 h:1 up\r\nSTAT holder ab h:2 syncing\r\n"
+          "STAT ab:name two\r\nSTAT 1234567890123456:name one\r\nEND\r\n" },
         { "cluster where", "STAT hash 1\r\nSTAT acting 0 -\r\nEND\r\n" },
         { 0 },
     };
     static const struct {
         const char *target, *json;
     } rows[] = {
-        { "/get/k", "{\"error\":\"no such key\",\"key\":\"k\",\"node\":\"1234567890123456\"}" },
+        { "/get/k", "{\"error\":\"no such key\",\"key\":\"k\",\"node\":\"1234567890123456\","
+                    "\"node_name\":\"one\"}" },
         { "/where/k", "{\"key\":\"k\",\"hash\":\"0123456789012345\",\"partition\":18,"
-                      "\"acting\":{\"node\":\"1234567890123456\",\"client\":\"h:1\"},\"holders\":["
-                      "{\"node\":\"1234567890123456\",\"client\":\"h:1\",\"place\":\"up\"},"
-                      "{\"node\":\"ab\",\"client\":\"h:2\",\"place\":\"syncing\"}]}" },
+                      "\"acting\":{\"node\":\"1234567890123456\",\"client\":\"h:1\","
+                      "\"name\":\"one\"},\"holders\":["
+                      "{\"node\":\"1234567890123456\",\"client\":\"h:1\",\"name\":\"one\","
+                      "\"place\":\"up\"},"
+                      "{\"node\":\"ab\",\"client\":\"h:2\",\"name\":\"two\","
+                      "\"place\":\"syncing\"}]}" },
         { "/get/x", "{\"error\":\"no such key\",\"key\":\"x\",\"node\":null}" },
         { "/where?key=x", "{\"key\":\"x\",\"hash\":\"1\",\"acting\":null,\"holders\":[]}" },
     };

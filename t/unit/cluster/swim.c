@@ -826,6 +826,49 @@ Test(swim, updates_may_arrive_out_of_order)
     world_end();
 }
 
+static void
+feed_named(uint64_t incarnation, uint64_t nonce, const char *name, const char *release)
+{
+    struct member_info info = info_of(1, incarnation);
+
+    info.nonce = nonce;
+    info.features = CLUSTER_NAMED;
+    snprintf(info.name, sizeof info.name, "%s", name);
+    snprintf(info.release, sizeof info.release, "%s", release);
+    feed(1, (struct gossip_message){ .kind = GOSSIP_ALIVE, .info = &info });
+}
+
+static void
+check_named(const char *name, const char *release, const char *why)
+{
+    struct swim_member is;
+
+    cr_assert(swim_member_find(world.node[0], id_of(1), &is));
+    cr_expect_str_eq(is.info->name, name, "%s", why);
+    cr_expect_str_eq(is.info->release, release, "%s", why);
+}
+
+Test(swim, name_that_an_older_node_dropped_is_requested_and_kept)
+{
+    const struct gossip_message *request;
+    int to;
+
+    alone_begin(0, 44);
+    feed_named(1000, 1, "", "");
+    (void)run_to(GOSSIP_PING, &to);
+    request = flying(GOSSIP_SUSPECT, 1);
+    cr_assert(request != NULL, "the ping asks for the info");
+    cr_expect(eq(u64, request->incarnation, 0));
+    feed_named(1000, 1, "cache-1", "9.0");
+    check_named("cache-1", "9.0", "the same incarnation completes it");
+    feed_named(1001, 1, "", "");
+    check_named("cache-1", "9.0", "a relayed update drops nothing");
+    check_held(id_of(1), 1001, 1001, MEMBER_ALIVE);
+    feed_named(1002, 2, "", "");
+    check_named("cache-1", "", "a new run may have another version");
+    world_end();
+}
+
 /* The first news after a silence goes out at once; what comes then waits for the next round. */
 Test(swim, updates_are_sent_at_once)
 {

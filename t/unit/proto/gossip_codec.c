@@ -117,6 +117,8 @@ check_info(const struct member_info *a, const struct member_info *b)
     cr_expect(eq(u32, a->keys, b->keys));
     cr_expect(memcmp(a->host, b->host, sizeof a->host) == 0);
     cr_expect(memcmp(a->zone, b->zone, sizeof a->zone) == 0);
+    cr_expect(memcmp(a->name, b->name, sizeof a->name) == 0);
+    cr_expect(memcmp(a->release, b->release, sizeof a->release) == 0);
 }
 
 static void
@@ -334,6 +336,33 @@ Test(gossip_codec, a_short_body_is_malformed)
                       "message %zu, %zu bytes of %zu", i, cut, n);
         }
     }
+}
+
+/* An older node relays the info without them.  Any other cut is an error. */
+Test(gossip_codec, name_and_release_are_optional)
+{
+    struct member_info info = info_plain();
+    struct gossip_message m = { .kind = GOSSIP_ALIVE, .info = &info, .id = info.id }, read;
+    size_t bare = gossip_size(&m) - 3, n, count;
+    struct gossip_codec_reader r;
+    struct packet p;
+    char body[512];
+
+    info.features = CLUSTER_NAMED;
+    memset(info.name, 'n', CLUSTER_NODE_MAX);
+    memset(info.release, '1', CLUSTER_RELEASE_MAX);
+    n = gossip_codec_write(&m, body, sizeof body) - 3;
+    for (size_t cut = bare; cut <= n; cut++) {
+        packet_begin(&p);
+        packet_tlv(&p, GOSSIP_ALIVE, body + 3, cut);
+        cr_expect(eq(int, packet_read(&p, p.len, &count),
+                     cut == bare || cut == n ? GOSSIP_CODEC_END : GOSSIP_CODEC_MALFORMED),
+                  "%zu bytes of %zu", cut, n);
+    }
+    cr_assert(
+        eq(int, gossip_codec_open(&r, slice_of(p.bytes, p.len), header.label), GOSSIP_CODEC_OK));
+    cr_assert(eq(int, gossip_codec_next(&r, &read), GOSSIP_CODEC_OK));
+    check_message(&m, &read);
 }
 
 /* A later version adds messages and fields. */

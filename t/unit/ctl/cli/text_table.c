@@ -3,10 +3,13 @@
 #include <criterion/new/assert.h>
 
 static const struct text_table_column columns[] = {
-    { "NODE", "node", TEXT_TABLE_TEXT },   { "STATE", "state", TEXT_TABLE_STATE },
-    { "SHARE", "share", TEXT_TABLE_SHARE }, { "", NULL, TEXT_TABLE_BAR },
-    { "MEMORY", "bytes", TEXT_TABLE_BYTES }, { "SINCE", "since", TEXT_TABLE_SECONDS },
-    { NULL, "acts", TEXT_TABLE_NUMBER },
+    { "NODE", "node", .kind = TEXT_TABLE_TEXT },
+    { "STATE", "state", .kind = TEXT_TABLE_STATE },
+    { "SHARE", "share", .kind = TEXT_TABLE_SHARE },
+    { "", NULL, .kind = TEXT_TABLE_BAR },
+    { "MEMORY", "bytes", .kind = TEXT_TABLE_BYTES },
+    { "SINCE", "since", .kind = TEXT_TABLE_SECONDS },
+    { NULL, "acts", .kind = TEXT_TABLE_NUMBER },
 };
 
 static struct text_table
@@ -58,8 +61,8 @@ Test(text_table, prints_machine_readable_output)
 
 Test(text_table, sorts_in_natural_order)
 {
-    static const struct text_table_column two[] = { { "A", "a", TEXT_TABLE_TEXT },
-                                                    { "B", "b", TEXT_TABLE_TEXT } };
+    static const struct text_table_column two[] = { { "A", "a", .kind = TEXT_TABLE_TEXT },
+                                                    { "B", "b", .kind = TEXT_TABLE_TEXT } };
     struct text_table t = TABLE(two);
 
     text_table_sort(&t); /* an empty one is fine */

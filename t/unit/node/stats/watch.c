@@ -357,15 +357,16 @@ Test(watch, cluster_watcher_observes_no_commands)
     cr_expect(eq(uint, n.worker->observed, 0));
     {
         struct watch_from from = { n.node->watches, &n.node->shared, n.now };
+        struct member_info m = { .id = 0xa1, .host = "h", .client_port = 1, .name = "cache-1" };
 
-        watch_member(&from, "died", 0xa1, "h:1");
-        watch_place(&from, "lost", 0xa1);
+        watch_member(&from, "died", &m);
+        watch_place(&from, "lost", &m);
         watch_failed(&from, 9, "Connection reset by peer");
     }
     watched(&watcher, lines, sizeof lines);
     cr_expect(eq(str, lines,
-                 "type=member event=died node=00000000000000a1 client=h%3A1|"
-                 "type=ring node=00000000000000a1 place=lost|"));
+                 "type=member event=died node=00000000000000a1 client=h%3A1 name=cache-1|"
+                 "type=ring node=00000000000000a1 place=lost name=cache-1|"));
     drive_fini(&watcher);
     drive_node_fini(&n);
 }
