@@ -16,16 +16,16 @@ struct step {
 };
 
 struct search {
-    struct world **front, **next; /* those that are looked at, and what comes of them */
+    struct world **front, **next; /* the current level of the search, and the next */
     uint32_t     *front_at, *next_at;
     size_t        fronts, nexts, cap;
     struct step  *step;
     uint32_t      steps, steps_max;
-    uint64_t     *seen;           /* hashes of worlds; a power of two of them */
+    uint64_t     *seen;           /* hash set of visited states; the size is a power of two */
     uint64_t      mask;
     unsigned      depth;
     bool          full;
-    bool          end;            /* what is wrong is so only when all has settled */
+    bool          end;            /* the violation appears only after settling */
 };
 
 static bool
@@ -66,7 +66,7 @@ found(struct search *s, struct world *w, uint32_t from, struct transition by)
     s->next_at[s->nexts++] = s->steps++;
 }
 
-/* In the end all has to be well, whatever happened: looked at for some of all worlds. */
+/* Checks convergence from one in `every` states. */
 static void
 check_end(struct search *s, const struct world *w, uint32_t at, unsigned every)
 {
@@ -225,9 +225,9 @@ look(const struct initial_state *c, uint32_t states, bool show, unsigned every)
     clock_gettime(CLOCK_MONOTONIC, &b);
     initial_state_print(c, stdout);
     printf("%" PRIu32 " states, %u steps deep%s, %.1f s: %s\n", s.steps, s.depth - 1,
-           s.full ? " (not all)" : "",
+           s.full ? " (incomplete)" : "",
            (double)(b.tv_sec - a.tv_sec) + (double)(b.tv_nsec - a.tv_nsec) / 1e9,
-           bad == UINT32_MAX ? "well" : model.wrong);
+           bad == UINT32_MAX ? "ok" : model.wrong);
     if (bad != UINT32_MAX && show) {
         trace(c, &s, bad, s.end);
     }
@@ -242,50 +242,50 @@ look(const struct initial_state *c, uint32_t states, bool show, unsigned every)
     return bad == UINT32_MAX;
 }
 
-/* -- what is looked at ------------------------------------------------------------------------- */
+/* -- scenarios --------------------------------------------------------------------------------- */
 
 static const struct initial_state scenes[] = {
     /* 0 */
-    { "a node dies and comes back", 2, 0, 1, 0, 1, true, { .writes = 2, .kills = 1, .starts = 1 } },
-    { "a node dies and comes back", 2, 0, 1, 0, 1, false,
+    { "a node crashes and returns", 2, 0, 1, 0, 1, true, { .writes = 2, .kills = 1, .starts = 1 } },
+    { "a node crashes and returns", 2, 0, 1, 0, 1, false,
       { .writes = 2, .kills = 1, .starts = 1 } },
-    { "a node is held for dead", 2, 0, 1, 0, 1, true, { .writes = 2, .burials = 1 } },
-    { "a node is held for dead", 2, 0, 1, 0, 1, false, { .writes = 2, .burials = 1 } },
+    { "a node is declared dead", 2, 0, 1, 0, 1, true, { .writes = 2, .burials = 1 } },
+    { "a node is declared dead", 2, 0, 1, 0, 1, false, { .writes = 2, .burials = 1 } },
     { "a node joins", 2, 0, 1, 2, 1, true, { .writes = 2, .starts = 1 } },
     /* 5 */
     { "a node joins", 2, 0, 1, 2, 1, false, { .writes = 2, .starts = 1 } },
     { "a node joins", 2, 0, 1, 2, 2, true, { .writes = 1, .starts = 1 } },
-    { "a node rests or leaves", 2, 0, 1, 0, 1, true, { .writes = 2, .rests = 1 } },
-    { "a node rests or leaves", 2, 0, 1, 0, 1, false, { .writes = 2, .rests = 1 } },
-    { "a node is held for dead", 2, 0, 1, 0, 2, true, { .writes = 1, .burials = 1 } },
+    { "a node stops or leaves", 2, 0, 1, 0, 1, true, { .writes = 2, .rests = 1 } },
+    { "a node stops or leaves", 2, 0, 1, 0, 1, false, { .writes = 2, .rests = 1 } },
+    { "a node is declared dead", 2, 0, 1, 0, 2, true, { .writes = 1, .burials = 1 } },
     /* 10 */
     { "too many records", 2, 0, 1, 0, 1, false, { .writes = 2, .drops = 1 } },
-    { "one of three dies and comes back", 3, 0, 1, 0, 1, true,
+    { "one of three crashes and returns", 3, 0, 1, 0, 1, true,
       { .writes = 2, .kills = 1, .starts = 1 } },
-    { "one of three is held for dead", 3, 0, 1, 0, 1, true, { .writes = 2, .burials = 1 } },
-    { "two of three are held for dead", 3, 0, 1, 0, 1, true, { .writes = 1, .burials = 2 } },
-    { "one of three rests or leaves", 3, 0, 1, 0, 1, true, { .writes = 2, .rests = 1 } },
+    { "one of three is declared dead", 3, 0, 1, 0, 1, true, { .writes = 2, .burials = 1 } },
+    { "two of three are declared dead", 3, 0, 1, 0, 1, true, { .writes = 1, .burials = 2 } },
+    { "one of three stops or leaves", 3, 0, 1, 0, 1, true, { .writes = 2, .rests = 1 } },
     /* 15 */
-    { "one of three is held for dead", 3, 1, 0, 1, 2, false, { .writes = 3, .burials = 1 } },
-    { "one of three dies, and a poll times out", 3, 0, 1, 0, 1, true,
+    { "one of three is declared dead", 3, 1, 0, 1, 2, false, { .writes = 3, .burials = 1 } },
+    { "one of three crashes, and a poll times out", 3, 0, 1, 0, 1, true,
       { .writes = 2, .kills = 1, .starts = 1, .timeouts = 1 } },
-    { "one of three is held for dead by a minority", 3, 0, 1, 0, 1, true,
+    { "one of three is declared dead by a minority", 3, 0, 1, 0, 1, true,
       { .writes = 2, .burials = 1, .timeouts = 1 } },
-    { "a node joins while one is held for dead", 2, 0, 1, 2, 1, true,
+    { "a node joins while one is declared dead", 2, 0, 1, 2, 1, true,
       { .writes = 2, .starts = 1, .burials = 1 } },
-    { "a node joins while one dies", 2, 0, 1, 2, 1, true,
+    { "a node joins while one crashes", 2, 0, 1, 2, 1, true,
       { .writes = 2, .starts = 2, .kills = 1 } },
     /* 20 */
-    { "two nodes hold each other for dead", 2, 0, 1, 0, 1, false, { .writes = 2, .burials = 2 } },
+    { "two nodes declare each other dead", 2, 0, 1, 0, 1, false, { .writes = 2, .burials = 2 } },
     { "a node joins while one leaves", 2, 0, 1, 2, 1, true,
       { .writes = 2, .starts = 1, .rests = 1 } },
-    { "both holders restart", 3, 0, 1, 0, 1, true, { .writes = 2, .starts = 2, .kills = 2 } },
+    { "both replicas restart", 3, 0, 1, 0, 1, true, { .writes = 2, .starts = 2, .kills = 2 } },
     { "a node joins while records are dropped", 2, 0, 1, 2, 1, false,
       { .writes = 2, .starts = 1, .drops = 1 } },
 };
 #define SCENES (sizeof scenes / sizeof scenes[0])
 
-/* Each rule that is left out has to make something wrong, or the search is blind. */
+/* Runs the mutants. Each omits one rule, and the search must find a violation. */
 static bool
 look_without(void)
 {
@@ -293,21 +293,21 @@ look_without(void)
         const char *text;
         unsigned    scene;
     } rule[RULES] = {
-        [RULE_AGREE] = { "nobody is asked before a node acts", 2 },
-        [RULE_COPY] = { "who was held for dead goes on", 2 },
-        [RULE_REFUSE] = { "records of who does not act any more are taken", 2 },
-        [RULE_TOLD] = { "a page is read before all workers tell who asks", 6 },
+        [RULE_AGREE] = { "no ring barrier", 2 },
+        [RULE_COPY] = { "a node declared dead continues without a resync", 2 },
+        [RULE_REFUSE] = { "records from a former primary are accepted", 2 },
+        [RULE_TOLD] = { "a resync page is read before all workers replicate to the requester", 6 },
         [RULE_TOMBSTONES] = { "deletions leave no tombstone", 3 },
         [RULE_OFFERS] = { "unverified records are dropped without offers", 3 },
     };
     bool good = true;
 
     for (unsigned r = 1; r < RULES; r++) {
-        printf("without a rule (%s), has to fail: ", rule[r].text);
+        printf("mutant (%s), must fail: ", rule[r].text);
         model.without = (enum rule)r;
         if (random_walk(&scenes[rule[r].scene], 20000, 1, false)) {
             good = false;
-            printf("NOT FOUND\n");
+            printf("NOT DETECTED\n");
         }
     }
     model.without = RULE_NONE;
@@ -326,8 +326,8 @@ option(int argc, char **argv, const char *name, unsigned long otherwise)
 }
 
 /*
- * --states N, --ways N: how far each scene is looked at, and how many ways chance draws; --scene N:
- * one alone; --rules 0: no rule is left out; --seed N.
+ * --states N: state limit per scenario; --ways N: random walks per scenario; --scene N: only this
+ * scenario; --rules 0: skip the mutants; --seed N.
  */
 int
 main(int argc, char **argv)

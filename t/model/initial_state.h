@@ -11,8 +11,8 @@ struct initial_state {
     struct budget left;
 };
 
-/* Its first world; nothing is wrong yet. */
+/* Builds the initial world and clears model.wrong. */
 struct world *initial_state_build(const struct initial_state *c);
 void initial_state_print(const struct initial_state *c, FILE *out);
-/* Looks at so many ways that chance draws; false: something is wrong with one. */
+/* Takes `ways` random walks. Returns false if one violates an invariant. */
 bool random_walk(const struct initial_state *c, unsigned ways, uint64_t seed, bool show);

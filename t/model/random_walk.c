@@ -15,7 +15,7 @@ struct way {
     unsigned    count;
 };
 
-/* Goes as far as something is wrong; what cannot be done is passed over. */
+/* Replays a path up to the first violation. Skips transitions that are not enabled. */
 static bool
 way_fails(const struct initial_state *c, const struct way *way, FILE *log)
 {
@@ -55,7 +55,7 @@ way_draw(const struct initial_state *c, struct rng *rng, struct way *way)
                                 (uint8_t)rng_below(rng, MODEL_NODES),
                                 (uint8_t)rng_below(rng, c->workers) };
 
-        /* What is rare is to come at any time, not at once. */
+        /* Pick budgeted transitions less often, so they spread over the path. */
         if (!move_is_one(m, c->workers) || (m.kind >= MOVE_WRITE && rng_below(rng, 4) != 0) ||
             !transition_apply(w, m)) {
             idle++;
@@ -104,14 +104,14 @@ random_walk(const struct initial_state *c, unsigned ways, uint64_t seed, bool sh
         way_shrink(c, &way);
         (void)way_fails(c, &way, NULL);
         initial_state_print(c, stdout);
-        printf("way %u: %s\n", n, model.wrong);
+        printf("walk %u: %s\n", n, model.wrong);
         if (show) {
             (void)way_fails(c, &way, stdout);
         }
         return false;
     }
     initial_state_print(c, stdout);
-    printf("%u ways by chance: well\n", ways);
+    printf("%u random walks: ok\n", ways);
     fflush(stdout);
     return true;
 }

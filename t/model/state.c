@@ -33,7 +33,7 @@ put(struct paper *p, uint64_t value)
     p->word[p->words++] = (uint16_t)value;
 }
 
-/* A number of which only the order matters. */
+/* Adds a number that is compared only by order. */
 static void
 put_rank(struct paper *p, unsigned group, uint64_t value)
 {
@@ -42,7 +42,7 @@ put_rank(struct paper *p, unsigned group, uint64_t value)
     put(p, 0);
 }
 
-/* One of which only matters whether two are the same. */
+/* Adds a number that is compared only for equality. */
 static void
 put_digest(struct paper *p, uint64_t value)
 {
@@ -67,7 +67,7 @@ rank_order(const void *a, const void *b)
                                 : (p->value > q->value) - (p->value < q->value);
 }
 
-/* A fact is stamped 1 or MEMBERSHIP_VERDICT_STEP above the one before: so small distances count. */
+/* A ring entry's stamp grows by 1 or MEMBERSHIP_VERDICT_STEP, so small distances matter. */
 static uint16_t
 rank_distance(unsigned group, uint64_t by)
 {
@@ -225,7 +225,7 @@ world_hash(const struct world *w)
     return hash_bytes(p.word, p.words * sizeof p.word[0]);
 }
 
-/* -- what has to be ---------------------------------------------------------------------------- */
+/* -- invariants -------------------------------------------------------------------------------- */
 
 __attribute__((format(printf, 1, 2))) static void
 wrong(const char *what, ...)
@@ -255,21 +255,21 @@ world_check(const struct world *w)
             }
             by[i] = n->lives[k]->view->ring_digest;
             if ((seen & 1) && seen < w->floor && !w->cut_off[i] && !model.gaps) {
-                wrong("(%d) node %d shows an old value", model.all ? 1 : 2, i);
+                wrong("(%d) node %d serves a stale value", model.all ? 1 : 2, i);
             }
             if (w->forgets >> (seen >> 1) & 1 && !w->cut_off[i] && !model.gaps) {
-                wrong("(1) node %d shows what was made of an old value", i);
+                wrong("(1) node %d serves a value derived from a stale one", i);
             }
             for (int j = 0; j < i; j++) {
                 if (by[j] == by[i]) {
-                    wrong("(3) nodes %d and %d both act by the same facts", j, i);
+                    wrong("(3) nodes %d and %d are both primary under the same ring entries", j, i);
                 }
             }
         }
     }
 }
 
-/* The holders have the newest version that any running node has had, and the others have none. */
+/* Checks that the replicas have the newest version of any running node, and other nodes none. */
 static void
 check_record(const struct world *w, int i)
 {
@@ -280,7 +280,7 @@ check_record(const struct world *w, int i)
         newest = w->node[j]->told > newest ? w->node[j]->told : newest;
     }
     if (n->hidden) {
-        wrong("(5) node %d keeps an unverified record for good", i);
+        wrong("(5) node %d keeps an unverified record forever", i);
     }
     if (n->record != newest && ((n->record | newest) & 1)) { /* deletions are all alike */
         wrong("(6) in the end node %d has version %u instead of %u", i, n->record, newest);
@@ -302,7 +302,7 @@ world_check_end(const struct world *w)
         }
         run++;
         if (digest != 0 && n->control.digest != digest) {
-            wrong("(5) node %d has other facts for good", i);
+            wrong("(5) node %d never agrees on the ring entries", i);
         }
         digest = n->control.digest;
         for (unsigned k = 0; k < model.workers; k++) {
@@ -311,15 +311,15 @@ world_check_end(const struct world *w)
         serve += serves;
         if ((n->record & 1) && n->record < w->floor &&
             view_holds(n->made->view, model_key, model.hash)) {
-            wrong("(%d) node %d keeps an old value, to show it one day", model.all ? 1 : 2, i);
+            wrong("(%d) node %d keeps a stale value that it may serve later", model.all ? 1 : 2, i);
         }
         if (!view_is_serving(n->made->view) || n->made->view->lacks) {
-            wrong("(5) node %d copies for good", i);
+            wrong("(5) node %d never finishes its resync", i);
         }
         check_record(w, i);
     }
     if (run > 0 && serve != 1) {
-        wrong("(5) in the end %d nodes act for the key, of %d", serve, run);
+        wrong("(5) in the end the key has %d primaries among %d nodes", serve, run);
     }
 }
 
@@ -347,42 +347,42 @@ world_settle(struct world *w, FILE *log)
         }
     }
     if (moved) {
-        wrong("(5) it never comes to rest");
+        wrong("(5) the cluster never settles");
     }
 }
 
-/* -- for people -------------------------------------------------------------------------------- */
+/* -- printing ---------------------------------------------------------------------------------- */
 
 void
 transition_print(struct transition m, FILE *out)
 {
     static const char *const text[][2] = {
-        [MOVE_TALK] = { " tells ", " all it knows" },
-        [MOVE_ASK] = { " asks ", " whether it lives by the same facts" },
-        [MOVE_AGREED] = { "'s word that it does comes to ", "" },
-        [MOVE_ADOPT] = { ": worker lives by the newest view" },
-        [MOVE_SWEEP] = { " hides strays" },
-        [MOVE_EFFECT] = { "'s record comes to ", "" },
+        [MOVE_TALK] = { " gossips with ", ", sending its full state" },
+        [MOVE_ASK] = { " asks ", " whether it has applied the same ring" },
+        [MOVE_AGREED] = { "'s ring confirmation reaches ", "" },
+        [MOVE_ADOPT] = { ": worker adopts the newest view" },
+        [MOVE_SWEEP] = { " marks foreign records unverified" },
+        [MOVE_EFFECT] = { "'s record reaches ", "" },
         [MOVE_GIVE_UP] = { "'s records for ", " are lost" },
-        [MOVE_PULL] = { " asks ", " for copies, which reads them" },
-        [MOVE_PAGE] = { " gets the copies from ", "" },
-        [MOVE_EXIT] = { " ends, having left" },
-        [MOVE_MISS] = { " finds that ", " is dead" },
-        [MOVE_GAP] = { " says that ", " was not told everything" },
+        [MOVE_PULL] = { " asks ", " for a resync page" },
+        [MOVE_PAGE] = { " receives the resync page from ", "" },
+        [MOVE_EXIT] = { " exits after leaving" },
+        [MOVE_MISS] = { " detects that ", " is dead" },
+        [MOVE_GAP] = { " reports that ", " missed updates" },
         [MOVE_OFFER] = { " offers or revives its unverified records" },
         [MOVE_VERDICT] = { " gets the verdict DROP" },
         [MOVE_PONG] = { " answers the poll of ", "" },
         [MOVE_TIMEOUT] = { "'s poll times out" },
-        [MOVE_KILL] = { " dies" },
-        [MOVE_START] = { " starts again" },
-        [MOVE_BURY] = { " holds ", " for dead, wrongly" },
-        [MOVE_DROP] = { "'s records for ", " are too many, and dropped" },
+        [MOVE_KILL] = { " crashes" },
+        [MOVE_START] = { " restarts" },
+        [MOVE_BURY] = { " wrongly declares ", " dead" },
+        [MOVE_DROP] = { "'s records for ", " overflow the queue and are dropped" },
     };
 
     if (m.kind == MOVE_WRITE) {
         fprintf(out, "%d executes a %s", m.i, m.j ? "set" : "delete");
     } else if (m.kind == MOVE_REST) {
-        fprintf(out, "%d is told to end%s", m.i, m.j ? " for good" : "");
+        fprintf(out, "%d is told to stop%s", m.i, m.j ? " permanently" : "");
     } else {
         fprintf(out, "%d%s", m.i, text[m.kind][0]);
         if (text[m.kind][1]) {

@@ -119,7 +119,7 @@ swim_member_find(const struct swim *s, node_id id, struct swim_member *ret)
     if (i >= MODEL_NODES || s->info[i].id == 0) {
         return false;
     }
-    /* Who is dead has died after all that it ever said. */
+    /* A member is declared dead after all of its announcements. */
     *ret = (struct swim_member){ .info = &s->info[i], .state = s->state[i],
                                   .since = MODEL_START +
                                            (s->state[i] == MEMBER_DEAD ? USEC_PER_SEC : 0) };
@@ -165,7 +165,7 @@ swim_is_isolated(const struct swim *s)
     return false;
 }
 
-/* Whole states are told by swim_model_gossip(). */
+/* Unused: swim_model_gossip() transfers full states. */
 bool
 swim_state_at(const struct swim *s, size_t i, struct gossip_message *ret)
 {

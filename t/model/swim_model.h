@@ -12,13 +12,13 @@
 
 struct swim {
     int                self;
-    struct member_info info[MODEL_NODES]; /* id 0: it is not known */
+    struct member_info info[MODEL_NODES]; /* id 0: unknown member */
     enum member_state  state[MODEL_NODES];
-    struct swim_change change[2 * MODEL_NODES]; /* to be told by the next step */
+    struct swim_change change[2 * MODEL_NODES]; /* reported by the next step */
     unsigned           changes;
 };
 
-/* One node tells another all that it holds; true if some of it was news. */
+/* Sends one node's full membership to another. True if that changed anything. */
 bool swim_model_gossip(const struct swim *from, struct swim *to);
-/* It comes to the conclusion that another is dead. */
+/* Makes a node declare member i dead. */
 void swim_model_declare_dead(struct swim *s, int i);

@@ -138,7 +138,7 @@ do_bury(struct world *w, int i, int j)
     return true;
 }
 
-/* The answers to its poll are late: majority_judge() */
+/* The replies to its poll are late: majority_judge() */
 static bool
 do_timeout(struct world *w, int i)
 {

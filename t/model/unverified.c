@@ -96,7 +96,7 @@ offer_judge(struct world *w, int i, int j)
         record_relay(to, 0);
     } else if (view_lacks(v, sender, model_key, model.hash, true)) {
         if (to->track[0][i].flights > 0 || to->track[0][i].gap) {
-            return false; /* it is relayed once at a time, so that the search ends */
+            return false; /* one relay at a time keeps the state space finite */
         }
         record_relay(to, 0);
     } else if (replicas_have(to)) {
@@ -153,7 +153,7 @@ walk_may_begin(const struct node *n)
            !view_has_past(v);
 }
 
-/* walk_begin(): true if a round of copying ends, since all nodes that act answer an offer. */
+/* walk_begin(): true if a resync round ends, because all serving nodes answer an offer. */
 static bool
 walk_completes(const struct world *w, const struct node *n)
 {

@@ -9,11 +9,11 @@
 #include <string.h>
 
 #define IS_SET(version)   ((version) & 1)
-#define WHEN(version)     ((version) >> 1) /* a set and a deletion are not at one time */
+#define WHEN(version)     ((version) >> 1) /* a set and a delete never share a time */
 
-/* -- who is cut off ---------------------------------------------------------------------------- */
+/* -- isolated nodes ---------------------------------------------------------------------------- */
 
-/* forward_expire(): nobody is held for dead for as short a time as a client waits. */
+/* forward_expire(): a false death always lasts longer than a client's timeout. */
 static void
 waits_fail(struct world *w, int by)
 {
@@ -23,8 +23,8 @@ waits_fail(struct world *w, int by)
 }
 
 /*
- * Others hold that a node does not act any more, and not all of its workers have heard of it: what
- * is read there meanwhile may be old.  Only time could prevent that.
+ * Other nodes have declared this node dead, and not all of its workers know yet. Reads there may be
+ * stale meanwhile; only leases could prevent that.
  */
 static void
 cut_look(struct world *w, int i)
@@ -43,7 +43,7 @@ cut_look(struct world *w, int i)
     waits_fail(w, i);
 }
 
-/* What only this node had need not be shown by others. */
+/* Lowers the floor: other nodes need not serve a version that only this node had. */
 void
 world_forget(struct world *w, int but)
 {
@@ -56,7 +56,7 @@ world_forget(struct world *w, int but)
     w->floor = newest < w->floor ? newest : w->floor;
 }
 
-/* True if by the view a minority skips a node. */
+/* True if a minority skips a node in this view. */
 static bool
 view_doubts(const struct view *v)
 {
@@ -69,7 +69,7 @@ view_doubts(const struct view *v)
     return false;
 }
 
-/* ring_entry_is_skipped(): the nodes that it skips may serve on without its writes. */
+/* ring_entry_is_skipped(): the skipped nodes may keep serving without this node's writes. */
 void
 world_doubt(struct world *w, int who)
 {
@@ -80,7 +80,7 @@ world_doubt(struct world *w, int who)
     }
 }
 
-/* It skips no node any more, and all of its workers know. */
+/* Clears the flag once the node skips no other, and all its workers have that view. */
 static void
 doubt_look(struct world *w, int i)
 {
@@ -148,7 +148,7 @@ frame_send(struct node *n, unsigned k, int j, struct effect e)
     t->flight[t->flights++] = e;
 }
 
-/* tell_node(); false: one who acts could not be told. */
+/* tell_node(). Returns false if a serving replica could not be reached. */
 static bool
 tell(struct node *n, unsigned k, uint16_t place, struct effect e, uint8_t *waits)
 {
@@ -195,7 +195,7 @@ worker_serves(const struct node *n, unsigned k)
             (v->before && view_acting(v->before, model_key, model.hash) == v->before->self));
 }
 
-/* A write by a view in which most others do not act reaches them only by offers. */
+/* True if most other nodes do not serve in the writer's view. Only offers then spread the write. */
 static bool
 write_is_vain(const struct world *w, int i, unsigned k)
 {
@@ -228,8 +228,8 @@ worker_write(struct world *w, int i, unsigned k, bool set)
     n = world_own(w, i);
     w->left.writes--;
     w->version = e.version;
-    /* As if it were an incr.  After a false death the later write wins, whatever it has seen; but
-     * no replica may acknowledge it. */
+    /* Treats the write as an incr. After a false death the later write wins, even if based on a
+     * stale value; but no replica may acknowledge it. */
     wait.forgets = n->record != 0 && n->record < w->floor;
     w->forgets |= (wait.forgets && !w->cut_off[i]) << WHEN(e.version);
     record_merge(n, e.version);
@@ -255,8 +255,8 @@ effect_is_late(const struct view *v, const struct effect *e)
            view_acting(v, model_key, model.hash) == v->self;
 }
 
-/* serve_records(), replica_apply_records(), replicate_acked(); the turn begins with the newest
- * view. */
+/* serve_records(), replica_apply_records(), replicate_acked(). The loop iteration begins with the
+ * newest view. */
 bool
 worker_hear(struct world *w, int i, int j, unsigned k)
 {
@@ -311,7 +311,7 @@ gap_hand_over(struct node *n, unsigned k, int j)
     n->gap |= gap && place != VIEW_NO_NODE && v->node[place].serving;
 }
 
-/* replicate_resend(), when the other node is gone. */
+/* replicate_resend(), when the other node has terminated. */
 void
 worker_drop(struct world *w, int i, int j, unsigned k)
 {
@@ -328,7 +328,7 @@ worker_drop(struct world *w, int i, int j, unsigned k)
     }
 }
 
-/* node_is_out(), and its connection is gone. */
+/* node_is_out(), and its connection is closed. */
 static bool
 link_is_lost(const struct world *w, int i, int j, unsigned k)
 {
@@ -363,7 +363,7 @@ worker_tell_gap(struct world *w, int i, int j, unsigned k)
     return true;
 }
 
-/* peers_view(): connections that are gone do not wait for nodes that are. */
+/* peers_view(): closed connections do not wait for terminated nodes. */
 static void
 flights_look(struct world *w, int i, unsigned k, bool compare)
 {
@@ -403,7 +403,7 @@ worker_has_pulled(const struct node *n, unsigned k)
     return true;
 }
 
-/* resync_run(), but for the question and the offers. */
+/* resync_run(), without the request and the offers. */
 static void
 pull_look(struct node *n, unsigned k)
 {
@@ -483,8 +483,8 @@ worker_page(struct world *w, int i, int j, unsigned k)
     n->hidden |= t->page != 0 && n->record != 0 &&
                  !view_holds(n->lives[k]->view, model_key, model.hash); /* foreign_record_hide() */
     if (t->page != 0 && n->record == t->page && t->page < n->told) {
-        snprintf(model.wrong, sizeof model.wrong, "(4) node %d reads version %u back, and was told "
-                 "%u", i, t->page, n->told);
+        snprintf(model.wrong, sizeof model.wrong, "(4) node %d resyncs version %u after it had %u",
+                 i, t->page, n->told);
     }
     t->paged = false;
     t->page = 0;

@@ -7,31 +7,31 @@
 #pragma once
 #include "world.h"
 
-/* Lives by the newest view. */
+/* Adopts the newest view. */
 bool worker_look(struct world *w, int i, unsigned k);
 bool worker_write(struct world *w, int i, unsigned k, bool set);
-/* Its first record on the way to j arrives. */
+/* Delivers its oldest record in flight to j. */
 bool worker_hear(struct world *w, int i, int j, unsigned k);
-/* One of the two nodes is dead, and what it sent does not arrive any more. */
+/* Drops the records in flight because one of the two nodes is dead. */
 bool worker_give_up(struct world *w, int i, int j, unsigned k);
 bool worker_tell_gap(struct world *w, int i, int j, unsigned k);
-/* Asks j for a page, which is read at once; gets it. */
+/* Request a page from j, which reads it at once; then receive it. */
 bool worker_pull(struct world *w, int i, int j, unsigned k);
 bool worker_page(struct world *w, int i, int j, unsigned k);
 /* The upkeep thread's sweep. */
 bool worker_sweep(struct world *w, int i);
-/* The first worker offers or revives an unverified record; gets the verdict DROP. */
+/* The first worker offers or revives an unverified record; then receives the verdict DROP. */
 bool worker_offer(struct world *w, int i);
 bool worker_verdict(struct world *w, int i);
 
-/* True if the worker has read all pages of its round of copying. */
+/* True if the worker has read all pages of its resync round. */
 bool worker_has_pulled(const struct node *n, unsigned k);
 void record_merge(struct node *n, uint8_t version);
-/* Worker k sends the node's record to the other holders. */
+/* Worker k sends the node's record to the other replicas. */
 void record_relay(struct node *n, unsigned k);
-/* Its records for j are dropped. */
+/* Drops its records in flight to j. */
 void worker_drop(struct world *w, int i, int j, unsigned k);
-/* What only this node had need not be shown by others. */
+/* Lowers the floor: other nodes need not serve a version that only this node had. */
 void world_forget(struct world *w, int but);
-/* It holds one more for dead: if that makes most, it is probably the one that is cut off. */
+/* Called when a node declares another dead. If most are dead, it is probably isolated itself. */
 void world_doubt(struct world *w, int who);

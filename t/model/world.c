@@ -15,7 +15,7 @@
 struct model model = { .workers = 1 };
 const struct slice model_key = { "key", 3 };
 
-static struct settings settings[2]; /* of who joins others, and of who begins */
+static struct settings settings[2]; /* of joining nodes, and of the first node */
 static struct metrics metrics;
 
 /* -- views ------------------------------------------------------------------------------------- */
@@ -36,8 +36,8 @@ sight_use(struct sight **at, struct sight *s)
 }
 
 /*
- * Of a few nodes there are few rings, and it takes long to make one, or to look through all keys:
- * the linker puts these in the place of the functions of src/cluster.
+ * Few nodes have few rings, but building one or scanning all keys is slow. The linker replaces
+ * these functions of src/cluster with memoizing wrappers.
  */
 struct ring *__real_ring_new(enum ring_placement placement, unsigned replicas,
                              const struct ring_node *nodes, size_t count);
@@ -113,9 +113,9 @@ __wrap_view_has_orphans(const struct view *v)
     return look_up(known, &n, v, __real_view_has_orphans);
 }
 
-/* -- control ----------------------------------------------------------------------------------- */
+/* -- membership -------------------------------------------------------------------------------- */
 
-/* Later than all that was said, so that who speaks last is believed. */
+/* Returns a time after all stamps, so the last writer wins. */
 usec_t
 world_time(const struct world *w)
 {
@@ -133,7 +133,7 @@ world_time(const struct world *w)
     return latest + 1000;
 }
 
-/* All that waits for its time has waited long enough. */
+/* Makes all regular timers due, and postpones the timeouts. */
 static void
 control_due(struct membership *c, usec_t now)
 {
@@ -144,7 +144,7 @@ control_due(struct membership *c, usec_t now)
     c->agree_since = c->poll_since = now;
 }
 
-/* What came of a call. */
+/* Applies the output of a membership call. */
 static void
 control_obey(struct world *w, int i, const struct membership_out *out)
 {
@@ -170,7 +170,7 @@ control_obey(struct world *w, int i, const struct membership_out *out)
     assert(n->control.view == n->made->view);
 }
 
-/* RULE_AGREE, RULE_TOLD: it does not ask anybody. */
+/* Mutants RULE_AGREE and RULE_TOLD: skip the ring barrier. */
 static void
 control_break(struct membership *c)
 {
@@ -181,7 +181,7 @@ control_break(struct membership *c)
     }
 }
 
-/* RULE_COPY: that others hold it for dead is only a doubt. */
+/* Mutant RULE_COPY: treats being declared dead as merely disputed. */
 static struct gossip_message
 message_break(const struct membership *c, struct gossip_message m)
 {
@@ -192,7 +192,7 @@ message_break(const struct membership *c, struct gossip_message m)
     return m;
 }
 
-/* applied_view_update(): true if what was told by older facts may still arrive. */
+/* applied_view_update(): true if records sent under an older ring are still in flight. */
 static bool
 worker_owes(const struct node *n, unsigned k)
 {
@@ -206,7 +206,7 @@ worker_owes(const struct node *n, unsigned k)
     return false;
 }
 
-/* node_work() */
+/* membership_progress_get() */
 static struct membership_progress
 node_works(struct node *n)
 {
@@ -337,7 +337,7 @@ node_start(struct world *w, int i, bool alone)
     node_control(w, i);
 }
 
-/* Its process is gone; what it sent may still come. */
+/* Ends the process. Its records in flight may still arrive. */
 void
 node_end(struct node *n)
 {
@@ -395,7 +395,7 @@ node_copy(const struct node *was)
         (struct membership_list){ 0 };
     c->agreed_by = ids_copy(c, &was->control.agreed_by, c->agree_count);
     c->polled = ids_copy(c, &was->control.polled, c->polled.count);
-    c->former = ring_entries_new(); /* nobody here has records of an earlier run */
+    c->former = ring_entries_new(); /* no modelled node restarts with records */
     c->ops = ring_entries_new();
     for (size_t i = 0; i < ring_entries_count(was->control.ops); i++) {
         (void)ring_entries_merge(c->ops, ring_entries_at(was->control.ops, i));
@@ -458,7 +458,7 @@ world_free(struct world *w)
     free(w);
 }
 
-/* A key whose owners are these. */
+/* Finds a key hash with these owners. */
 static uint64_t
 key_find(const struct view *v, unsigned first, unsigned second, unsigned third)
 {

@@ -12,7 +12,7 @@
 #define WORKERS_MAX 2
 #define FLIGHT_MAX  2 /* records on one link at a time */
 
-/* A view, and how many use it. */
+/* A reference-counted view. */
 struct sight {
     struct view *view;
     unsigned     users;
@@ -20,76 +20,77 @@ struct sight {
 
 /* A frame with one record (replicate.c). */
 struct effect {
-    uint64_t ring;        /* digest of the facts by which it was sent, */
-    uint64_t facts;       /* ring_number of the view that had them, */
-    usec_t   entry_stamp; /* and stamp of the one about the receiver */
+    uint64_t ring;        /* digest of the sender's ring entries */
+    uint64_t facts;       /* ring_number of the sender's view */
+    usec_t   entry_stamp; /* stamp of the receiver's ring entry */
     uint8_t  version;     /* of the record: even for a deletion */
     bool     relay;       /* it comes from an offer */
     bool     gap;
 };
 
-/* From one worker to another node (link.h). */
+/* The link from one worker to another node (link.h). */
 struct track {
     struct effect flight[FLIGHT_MAX];
     uint8_t       flights;
     bool          gap;
-    uint64_t      round;  /* of reading copies there */
+    uint64_t      round;  /* resync round on this link */
     bool          done;
-    bool          paged;  /* a page is on its way here, */
-    uint8_t       page;   /* with this version of the record; 0: without any */
+    bool          paged;  /* a page is in flight to this node, */
+    uint8_t       page;   /* with this version of the record; 0: none */
 };
 
 struct node {
     unsigned      users;
     bool          runs;
     uint8_t       run;
-    struct membership control; /* its lists are its own */
+    struct membership control; /* owns its lists */
     struct swim   swim;
     struct sight *made;              /* the newest view */
-    struct sight *lives[WORKERS_MAX]; /* those that the workers live by */
+    struct sight *lives[WORKERS_MAX]; /* each worker's current view */
     struct track  track[WORKERS_MAX][MODEL_NODES];
     uint64_t      copied[WORKERS_MAX], swept;
     bool          gap;
-    uint64_t      offered; /* the last round of copying whose offers were answered */
+    uint64_t      offered; /* the last resync round with all offers answered */
     uint8_t       record;  /* the version that is in the store; 0: none */
     bool          hidden;  /* it is unverified */
-    uint8_t       drop;    /* a verdict DROP for this version is on its way here; 0: none */
+    uint8_t       drop;    /* a verdict DROP for this version is in flight; 0: none */
     uint8_t       told;    /* the newest version that the store has had in this run */
 };
 
-/* A write at level all that is not acknowledged. */
+/* A write at level all that awaits acknowledgement. */
 struct commit_wait {
     uint8_t version, missing, by;
     bool    failed;
-    bool    vain;    /* its node is cut off: others may show older values until it is offered */
-    bool    forgets; /* it was made upon an old value */
+    bool    vain;    /* its node is isolated: others may serve older values until it is offered */
+    bool    forgets; /* it is based on a stale value */
 };
 
-/* How often what does not happen by itself still may. */
+/* How many writes and faults of each kind remain. */
 struct budget {
     uint8_t writes, kills, starts, burials, rests, drops, timeouts;
 };
 
 struct world {
     struct node       *node[MODEL_NODES];
-    uint64_t           agreed[MODEL_NODES][MODEL_NODES]; /* the digest of an AGREED on its way */
+    uint64_t           agreed[MODEL_NODES][MODEL_NODES]; /* digest of an AGREED in flight */
     struct budget      left;
-    uint8_t            version;  /* the last one */
-    uint8_t            floor;    /* what is older may not be shown */
+    uint8_t            version;  /* the latest version written */
+    uint8_t            floor;    /* older versions must not be served */
     struct commit_wait wait[2];
-    uint16_t           forgets;  /* a bit for each write that was made upon an old value */
-    bool               cut_off[MODEL_NODES]; /* held for dead, and still acts */
-    bool               doubts[MODEL_NODES]; /* held most for dead, and lives by that or by less */
+    uint16_t           forgets;  /* a bit for each write based on a stale value */
+    bool               cut_off[MODEL_NODES]; /* declared dead, but still serving */
+    /* declared most nodes dead, and still uses such a view */
+    bool               doubts[MODEL_NODES];
 };
 
-/* Rules that are left out, to see that their lack is found. */
+/* Rules that a mutant omits; the search must detect each omission. */
 enum rule {
     RULE_NONE,
-    RULE_AGREE,      /* who newly acts waits for the others' word */
-    RULE_COPY,       /* who was buried copies before it acts */
-    RULE_REFUSE,     /* effects of who was deposed are refused */
-    RULE_TOLD,       /* a page is read when all workers tell who asks, and nobody copies earlier */
-    RULE_TOMBSTONES, /* deletions leave one */
+    RULE_AGREE,      /* a new primary waits for the ring barrier */
+    RULE_COPY,       /* a node declared dead resyncs before it serves */
+    RULE_REFUSE,     /* replication from a former primary is refused */
+    RULE_TOLD,       /* a page is read only once all workers replicate to the requester */
+    RULE_TOMBSTONES, /* deletions leave a tombstone */
     RULE_OFFERS,     /* an unverified record is offered before it is removed */
     RULES
 };
@@ -97,18 +98,18 @@ enum rule {
 struct model {
     unsigned    workers;
     bool        all;     /* write_level all; else one */
-    bool        gaps;    /* a primary may have missed writes: only the end has to be right */
+    bool        gaps;    /* a primary may have missed writes: only the final state is checked */
     enum rule   without;
     uint64_t    hash;    /* of the key */
-    char        wrong[200]; /* the first property that failed; "": none */
+    char        wrong[200]; /* the first violated invariant; "": none */
 };
 extern struct model model;
 
 enum move_kind {
-    /* What goes on by itself. */
+    /* Spontaneous transitions. */
     MOVE_TALK, MOVE_ASK, MOVE_AGREED, MOVE_ADOPT, MOVE_SWEEP, MOVE_EFFECT, MOVE_GIVE_UP, MOVE_PULL,
     MOVE_PAGE, MOVE_EXIT, MOVE_MISS, MOVE_GAP, MOVE_OFFER, MOVE_VERDICT, MOVE_PONG,
-    /* What is counted by the budget. */
+    /* Transitions limited by the budget. */
     MOVE_WRITE, MOVE_KILL, MOVE_START, MOVE_BURY, MOVE_REST, MOVE_DROP, MOVE_TIMEOUT,
     MOVES
 };
@@ -117,36 +118,36 @@ struct transition {
     uint8_t kind, i, j, w;
 };
 
-/* A world of so many nodes, all of which act; the key's owners are first and then second, and third
- * is the first of them when all nodes are there. */
+/* Builds a world in which all nodes serve. The key's owners are first, then second. third is its
+ * first owner once all MODEL_NODES nodes have joined. */
 struct world *world_new(unsigned nodes, unsigned first, unsigned second, unsigned third);
 struct world *world_copy(const struct world *w);
 void world_free(struct world *w);
-/* The same for worlds that do the same from now on. */
+/* Returns the same hash for worlds that behave the same from now on. */
 uint64_t world_hash(const struct world *w);
-/* Does it, if it can be done and makes a difference; false: not. */
+/* Applies a transition. Returns false if it is not enabled or changes nothing. */
 bool transition_apply(struct world *w, struct transition m);
-/* False: another move does the same, or it makes no sense. */
+/* False if the transition duplicates another or is meaningless. */
 bool move_is_one(struct transition m, unsigned workers);
 void transition_print(struct transition m, FILE *out);
-/* Without any more faults, until nothing changes.  log: NULL, or where it is told. */
+/* Applies spontaneous transitions until nothing changes. Prints them to log (NULL is allowed). */
 void world_settle(struct world *w, FILE *log);
-/* Looks at what may never be. */
+/* Checks the safety invariants. */
 void world_check(const struct world *w);
-/* Looks at what has to be the case when all has settled. */
+/* Checks the conditions that must hold after settling. */
 void world_check_end(const struct world *w);
 void world_print(const struct world *w, FILE *out);
 
-/* -- between the files of the model ------------------------------------------------------------ */
+/* -- internal to the model --------------------------------------------------------------------- */
 
-/* The node, for this world alone. */
+/* Returns the node for writing; copies it first if it is shared. */
 struct node *world_own(struct world *w, int i);
-/* A new run. */
+/* Starts a new process. */
 void node_start(struct world *w, int i, bool alone);
 void node_end(struct node *n);
-/* Control does what is due, and hears of the workers. */
+/* Runs membership's timers and reports the workers' progress to it. */
 void node_control(struct world *w, int i);
-/* A datagram, or a whole state. */
+/* Delivers a datagram, or a full state. */
 void node_hear(struct world *w, int i, int from, bool state, const struct gossip_message *m,
                size_t count);
 void sight_use(struct sight **at, struct sight *s);

@@ -30,9 +30,9 @@
 
 #define SECONDS_DEFAULT 12.
 #define SEEDS_DEFAULT   200u
-#define SEEDS_PLANTED   1000u /* to find a planted bug */
+#define SEEDS_PLANTED   1000u /* a mutant must be detected within this many seeds */
 #define SEEDS_RARE      30000u
-#define SEEDS_SHRINK    200u /* to find a shorter run that fails */
+#define SEEDS_SHRINK    200u /* seeds to try for each shorter run */
 #define WHY_MAX         800
 
 static double
@@ -47,18 +47,18 @@ seconds(void)
 static void
 figures_print(const struct persist_sim_figures *f, double took)
 {
-    printf("disk: %" PRIu64 " seeds in %.1f s: %" PRIu64 " lives, of which %" PRIu64
-           " ended without power, %" PRIu64 " killed, %" PRIu64 " in order\n"
-           "disk: %" PRIu64 " commands, %" PRIu64 " snapshots, %" PRIu64
-           " troubles of the disk, %" PRIu64 " directories given up, %" PRIu64
-           " evictions, %" PRIu64 " keys recovered, %" PRIu64 " calls interrupted\n",
+    printf("disk: %" PRIu64 " seeds in %.1f s: %" PRIu64 " starts, %" PRIu64
+           " power losses, %" PRIu64 " kills, %" PRIu64 " clean stops\n"
+           "disk: %" PRIu64 " commands, %" PRIu64 " snapshots, %" PRIu64 " disk faults, %" PRIu64
+           " directories set aside, %" PRIu64 " evictions, %" PRIu64 " keys recovered, %" PRIu64
+           " calls interrupted\n",
            f->runs, took, f->lives, f->powers, f->kills, f->stops, f->commands, f->snapshots,
            f->faults, f->emptied, f->evictions, f->recovered, f->weaves);
 }
 
 /* -- many seeds -------------------------------------------------------------------------------- */
 
-/* The first of these seeds that fails, and what it says; 0: none does.  In another process. */
+/* Runs the seeds in a child process. Returns the first that fails, with its message; or 0. */
 static uint64_t
 seeds_fail(const struct persist_sim_options *w, uint64_t first, uint64_t count, char why[WHY_MAX])
 {
@@ -116,9 +116,9 @@ run_wish(const struct persist_sim_options *w, uint64_t seeds)
     return 0;
 }
 
-/* -- a shorter run ----------------------------------------------------------------------------- */
+/* -- shrinking --------------------------------------------------------------------------------- */
 
-/* Another run has another course, so each is looked for among some seeds. */
+/* Changed options change the whole run, so each attempt tries several seeds. */
 static bool
 shrink_try(struct persist_sim_options *w, const struct persist_sim_options *other)
 {
@@ -174,9 +174,9 @@ shrink(struct persist_sim_options *w)
     return 0;
 }
 
-/* -- planted bugs ------------------------------------------------------------------------------ */
+/* -- mutants ----------------------------------------------------------------------------------- */
 
-/* What a failure says, without the seed. */
+/* Prints a failure message without the seed. */
 static int
 why_print(FILE *out, const char *why)
 {
@@ -187,8 +187,8 @@ why_print(FILE *out, const char *why)
     return fprintf(out, "%.*s", end ? (int)(end - text) : (int)strlen(text), text);
 }
 
-/* Looks for each; returns how many are not found.  out: rows of a table; NULL: none, and only those
- * that are found soon. */
+/* Runs each mutant and returns the number of survivors. Writes table rows to out. If out is NULL,
+ * skips the mutants that need many seeds. */
 static unsigned
 plants_find(FILE *out)
 {
@@ -213,13 +213,13 @@ plants_find(FILE *out)
         seed = seeds_fail(&w, 1, is_rare ? SEEDS_RARE : SEEDS_PLANTED, why);
 
         missed += seed == 0;
-        printf("disk: planted bug '%s' is found by seed %" PRIu64 ": ", mutant_word(w.plant), seed);
-        why_print(stdout, seed ? why : "not at all");
+        printf("disk: mutant '%s' detected with seed %" PRIu64 ": ", mutant_word(w.plant), seed);
+        why_print(stdout, seed ? why : "not detected");
         putchar('\n');
         if (out) {
             fprintf(out, "| `%s` | %s | %" PRIu64 " | ", mutant_word(w.plant), mutant_text(w.plant),
                     seed);
-            why_print(out, seed ? why : "not found");
+            why_print(out, seed ? why : "not detected");
             fputs(" |\n", out);
         }
     }
@@ -265,7 +265,7 @@ static const char page_text[] = PAGE_HEADING
     "| mutant | bug | first seed that detects it | failure |\n"
     "|---|---|---|---|\n";
 
-/* Puts the section at the page's end, in place of the one that is there. */
+/* Writes the section at the page's end, replacing the old one. */
 static bool
 page_write(const char *path, const char *rows)
 {
@@ -339,7 +339,7 @@ traits_read(char *list)
             i++;
         }
         if (i == TRAITS) {
-            fprintf(stderr, "disk: nothing is called '%s'\n", at);
+            fprintf(stderr, "disk: unknown feature '%s'\n", at);
             exit(2);
         }
         bits |= 1u << i;
@@ -355,18 +355,18 @@ plant_read(const char *word)
             return (enum persist_mutant)i;
         }
     }
-    fprintf(stderr, "disk: no bug is called '%s'\n", word);
+    fprintf(stderr, "disk: unknown mutant '%s'\n", word);
     exit(2);
 }
 
-/* What is to be done with the wish; none of them: it is run. */
+/* The selected mode. If none is set, the seeds are simply run. */
 struct task {
     bool shrink, planted;
     uint64_t seeds;
     const char *page;
 };
 
-/* True if the option takes a value, and this is it. */
+/* Parses an option with a value. Returns false for other options. */
 static bool
 option_value(struct persist_sim_options *w, struct task *t, const char *name, char *value)
 {

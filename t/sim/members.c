@@ -5,20 +5,20 @@
  * and checks invariants, convergence and determinism. Measurements come last (swim_metrics.h).
  *
  * usage: members [option...]
- *   --full             the long form: more seeds, all figures, 5,000 nodes
+ *   --full             more seeds, all measurements, 5,000 nodes
  *   --page FILE        with --full: writes the figures there
- *   --only WORD        only the figures of this name; "trials": only the clusters under faults
+ *   --only WORD        only the measurement of this name; "trials": only the clusters under faults
  *   --first N          the first seed
  *   --trials N         how many seeds
  *   --jobs N           processes at a time
  * one run, as a failure prints it:
- *   --seed N           this one
- *   --nodes N          so many
- *   --until SECONDS    give up then, if they do not agree
- *   --keep N,N...      only these of the faults that the seed draws; or "none"
- *   --plain            all know each other at the start, and messages are not turned into bytes
- *   --bug NAME         lies, forget
- *   --trace            what happens
+ *   --seed N           the seed
+ *   --nodes N          the number of nodes
+ *   --until SECONDS    fail if the nodes do not agree by then
+ *   --keep N,N...      keep only these faults of the plan; or "none"
+ *   --plain            nodes know each other from the start; messages are not encoded
+ *   --bug NAME         a mutant: lies, forget
+ *   --trace            print all events
  */
 #include "engine/process_pool.h"
 #include "swim/swim_metrics.h"
@@ -29,7 +29,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Builds with checks are slow: the figures are those of the others. */
+/* Debug builds are slow, so they skip the measurements. */
 #ifdef MAGPIE_DEBUG
 #define TRIALS  100
 #define FIGURES false
@@ -67,7 +67,7 @@ fail(const char *fmt, ...)
     exit(1);
 }
 
-/* -- planted bugs ------------------------------------------------------------------------------ */
+/* -- mutants ----------------------------------------------------------------------------------- */
 
 static void
 plant(struct plan *p, const char *bug)
@@ -79,13 +79,13 @@ plant(struct plan *p, const char *bug)
                                                .until = p->quiet };
     } else if (strcmp(bug, "forget") == 0) {
         p->forget = true;
-        p->joining = false; /* or some never meet */
+        p->joining = false; /* otherwise some nodes never meet */
     } else {
-        fail("no bug is called '%s'", bug);
+        fail("unknown mutant '%s'", bug);
     }
 }
 
-/* -- looks at itself --------------------------------------------------------------------------- */
+/* -- self-tests -------------------------------------------------------------------------------- */
 
 static void
 test_events(void)
@@ -143,7 +143,7 @@ test_wire(void)
            sim_latency_connect(&w, &r, 0, 1) != WIRE_NEVER);
 }
 
-/* A planted bug is found, and the smallest run that shows it is small. */
+/* Checks that a mutant is detected, and that its run shrinks to a few faults. */
 static void
 test_bug(const char *bug, unsigned seeds, unsigned faults)
 {
@@ -161,25 +161,26 @@ test_bug(const char *bug, unsigned seeds, unsigned faults)
         }
         swim_trial_shrink(&plan, &keep);
         swim_trial_run_apart(&t, &plan);
-        printf("members: planted bug '%s' is found by seed %" PRIu64 " and shown by %u faults of "
-               "%u nodes: %s\n", bug, seed, plan.count, plan.nodes, t.why);
+        printf("members: mutant '%s' detected with seed %" PRIu64
+               ", shrunk to %u faults and %u nodes: %s\n",
+               bug, seed, plan.count, plan.nodes, t.why);
         if (!t.failed || plan.count > faults) {
             swim_trial_report(&plan, keep, &t, stderr);
-            fail("the planted bug '%s' needs more than %u faults", bug, faults);
+            fail("mutant '%s' needs more than %u faults", bug, faults);
         }
         return;
     }
-    fail("the planted bug '%s' is not found by %u seeds", bug, seeds);
+    fail("mutant '%s' survives %u seeds", bug, seeds);
 }
 
-/* -- faults drawn from seeds ------------------------------------------------------------------- */
+/* -- random faults ----------------------------------------------------------------------------- */
 
-/* Seeds that have shown something wrong. */
+/* Regression seeds. */
 static const uint64_t found[] = {
-    2317, /* who was left alone by the death of three others suspected them for ever */
+    2317, /* a node that survived three others suspected them forever */
 };
 
-/* Some of the runs twice: the hash of all that happened must be the same. */
+/* One in this many runs is repeated: the trace hash must be the same. */
 #define TWICE 8
 
 struct batch {
@@ -199,7 +200,7 @@ batch_one(unsigned i, void *result, const void *arg)
         swim_trial_run(&again, &plan, NULL);
         if (again.hash != t->hash) {
             t->failed = true;
-            snprintf(t->why, sizeof t->why, "the same seed gave another run");
+            snprintf(t->why, sizeof t->why, "not deterministic: the second run differs");
         }
     }
 }
@@ -216,7 +217,7 @@ show_failure(uint64_t seed)
     swim_trial_run_apart(&t, &plan);
     if (t.failed) {
         swim_trial_report(&plan, keep, &t, stderr);
-        fprintf(stderr, "members: making it smaller\n");
+        fprintf(stderr, "members: shrinking\n");
         swim_trial_shrink(&plan, &keep);
         swim_trial_run_apart(&t, &plan);
         swim_trial_report(&plan, keep, &t, stderr);
@@ -376,7 +377,7 @@ parse_options(struct options *o, char **argv)
         } else if (strcmp(name, "--bug") == 0) {
             o->bug = value;
         } else {
-            fail("what is %s?", name);
+            fail("unknown option %s", name);
         }
         if (!*value) {
             fail("%s needs a value", name);
@@ -385,7 +386,7 @@ parse_options(struct options *o, char **argv)
     }
 }
 
-/* What is not a figure, at the page's end. */
+/* The page's section on the model checker. */
 static const char page_model[] =
     "\n"
     "## Model checking of ring changes\n"
@@ -418,7 +419,7 @@ static const char page_model[] =
     "until it learns of that. Its writes, and those of a minority, need only become visible "
     "eventually.\n";
 
-/* The page is written when all is done: who interrupts a run keeps the page of the last one. */
+/* Buffers the page until the end, so an interrupted run keeps the old one. */
 static FILE *
 page_open(const char *name, char **text, size_t *size)
 {
@@ -427,15 +428,14 @@ page_open(const char *name, char **text, size_t *size)
     if (page) {
         fprintf(page,
                 "# Membership, simulated\n\n"
-                "Written by `make sim` (t/sim/members.c): many nodes' src/cluster/swim.c in one "
-                "process, on simulated links of 0.2 to 1 ms one way, in virtual time. Runs are "
-                "drawn from fixed seeds: the same code gives the same figures, but for those of "
-                "memory.\n\n"
+                "Generated by `make sim` (t/sim/members.c). Many instances of src/cluster/swim.c "
+                "run in one process, in virtual time. Simulated links take 0.2 to 1 ms one way. "
+                "Seeds are fixed, so the same code gives the same figures, except for memory.\n\n"
                 "## Faults\n\n"
-                "Clusters of 3 to 32 nodes under loss, delay, duplicates, one-way blocks, "
-                "partitions, blocked I/O, stopped processes, crashes, restarts with a wrong clock "
-                "and leaving, for 10 to 60 s; safety is looked at after every step, and in the end "
-                "all must hold the same and fall silent.\n\n");
+                "Clusters of 3 to 32 nodes run for 10 to 60 s under loss, delay, duplicates, "
+                "one-way blocks, partitions, blocked I/O, stopped processes, crashes, restarts "
+                "with a wrong clock, and leaves. Invariants are checked after every step. In the "
+                "end all nodes must agree and gossip must stop.\n\n");
     }
     return page;
 }
@@ -463,7 +463,7 @@ main(int argc, char **argv)
     (void)argc;
     o.wal_waits.jobs = process_pool_jobs();
     if (getenv("SOAK_SECONDS")) {
-        o.first = (uint64_t)getpid() << 16; /* a soak shall not repeat itself */
+        o.first = (uint64_t)getpid() << 16; /* each soak uses new seeds */
     }
     parse_options(&o, argv);
     if (o.one) {
@@ -482,7 +482,7 @@ main(int argc, char **argv)
         run_trials(&o, o.wal_waits.page);
     }
     if (getenv("SOAK_SECONDS")) {
-        return 0; /* figures are the same each time */
+        return 0; /* the measurements use fixed seeds */
     }
     if (FIGURES || o.wal_waits.full || o.wal_waits.only) {
         swim_metrics_run(&o.wal_waits);
@@ -490,7 +490,7 @@ main(int argc, char **argv)
     if (o.wal_waits.page) {
         page_close(o.wal_waits.page, o.page, &text, &size);
     }
-    printf("members: %u figures as they should be, %u not\n", o.wal_waits.passed,
+    printf("members: %u measurements within their limits, %u not\n", o.wal_waits.passed,
            o.wal_waits.failed);
     return o.wal_waits.failed > 0;
 }

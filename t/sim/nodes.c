@@ -35,7 +35,7 @@
 #define SECONDS_DEFAULT 25.
 #define SEEDS_DEFAULT   600u
 
-/* Keeps a change of the wish if the run still fails. */
+/* Keeps the changed options if the run still fails. */
 static bool
 shrink_try(struct run_options *w, const struct run_options *other)
 {
@@ -79,7 +79,7 @@ shrink_numbers(struct run_options *w)
     }
 }
 
-/* Leaves out what is not needed for the failure. */
+/* Minimizes a failing run: omits all that the failure does not need. */
 static int
 shrink(struct run_options *w)
 {
@@ -128,21 +128,22 @@ figures_print(const struct run_figures *f, uint64_t seeds, double took)
         " hits, %" PRIu64 " misses, %" PRIu64 " unknown, %" PRIu64 " errors\n"
         "nodes: %" PRIu64 " commands executed, %" PRIu64 " forwarded in %" PRIu64
         " frames, %" PRIu64 " evictions; settled within %.1f s\n"
-        "nodes: %" PRIu64 " reads of what a flush_all did not reach, %" PRIu64
+        "nodes: %" PRIu64 " reads of values that missed a flush_all, %" PRIu64
         " keys undecided; nodes disagreed on the ring for %.0f s of %.0f\n",
         seeds, took, f->events, f->operations, f->hits, f->misses, f->unknown, f->errors,
         f->executed, f->forwarded, f->frames, f->evictions, (double)f->settled_max / 1e6,
         f->unflushed, f->undecided, (double)f->disputed / 1e6, (double)f->talked / 1e6);
 }
 
-/* The same seed twice gives the same run. */
+/* Checks determinism: the same seed must give the same trace hash. */
 static void
 check_repeat(const struct run_options *w, uint64_t seed, uint64_t hash)
 {
     struct run_figures figures = { 0 };
 
     if (run_options_run(w, seed, &figures) != hash) {
-        fprintf(stderr, "nodes: seed %" PRIu64 " gives another run the second time\n", seed);
+        fprintf(stderr, "nodes: seed %" PRIu64 " is not deterministic: the second run differs\n",
+                seed);
         exit(1);
     }
 }
@@ -229,7 +230,7 @@ planted_find(const char *word)
             return (enum mutant)i;
         }
     }
-    fprintf(stderr, "nodes: no bug is called '%s'\n", word);
+    fprintf(stderr, "nodes: unknown mutant '%s'\n", word);
     exit(2);
 }
 
@@ -244,7 +245,7 @@ skip_read(char *list)
     return bits;
 }
 
-/* What is to be done with the wish; none of them: it is run. */
+/* The selected mode. If none is set, the seeds are simply run. */
 struct task {
     bool shrink, hunt, planted;
     const char *page;
@@ -317,7 +318,7 @@ main(int argc, char **argv)
         }
     }
     if (w.nodes + 2 >= SITES_MAX || w.users > USERS_MAX) {
-        fprintf(stderr, "nodes: at most %d nodes and %d users\n", SITES_MAX - 3, USERS_MAX);
+        fprintf(stderr, "nodes: at most %d nodes and %d clients\n", SITES_MAX - 3, USERS_MAX);
         return 2;
     }
     if (argc == 1) {

@@ -22,17 +22,17 @@
 
 #define TURNS     1500
 #define ASKED_MAX 256       /* unanswered commands of one client */
-#define SPANS     (1 << 16) /* of a queue that is looked at */
+#define SPANS     (1 << 16) /* most iovecs of a reply queue that are inspected */
 
 struct client {
     struct drive drive;
     bool binary;
     struct buf out;   /* to be sent */
-    uint64_t written; /* bytes made for the session */
-    uint64_t read;    /* bytes it took */
+    uint64_t written; /* bytes generated */
+    uint64_t read;    /* bytes consumed by the session */
     struct ask asked[ASKED_MAX];
     unsigned first, count;
-    struct buf expect; /* answered by the session, not received yet */
+    struct buf expect; /* queued by the session, not yet received */
     unsigned slowness;
 };
 
@@ -101,7 +101,7 @@ client_write(struct sim *s, struct client *c, unsigned how_many)
     }
 }
 
-/* What the session queued in this turn: what expect does not know yet. */
+/* Collects the bytes that the session queued in this iteration and that expect lacks. */
 static void
 client_fresh(const struct client *c, struct buf *ret)
 {
@@ -123,7 +123,7 @@ client_fresh(const struct client *c, struct buf *ret)
     }
 }
 
-/* Compares what arrived with what was promised. */
+/* Compares the received bytes with the queued ones. */
 static void
 client_receive(struct sim *s, struct client *c)
 {
@@ -137,7 +137,7 @@ client_receive(struct sim *s, struct client *c)
     got->len = 0;
 }
 
-/* True if the session has not come to this command. */
+/* True if the session has not reached this command. */
 static bool
 client_waits(struct sim *s, const struct client *c, const struct ask *o, size_t fresh_len)
 {
@@ -147,12 +147,12 @@ client_waits(struct sim *s, const struct client *c, const struct ask *o, size_t 
     if (!session_script_is_private(o->kind) || o->kind == K_MULTI || o->end > c->read) {
         return true;
     }
-    /* A quiet hit would be heard. */
+    /* A quiet get that hits would have a reply. */
     return (o->kind == K_QUIET_MG || o->kind == B_QUIET_GET) && model_find(&s->model, o->key);
 }
 
-/* Compares the answer to one command with fresh bytes; returns how many they are.  False: only a
- * part of it is there yet. */
+/* Compares the reply to one command with the new bytes, and stores its length. Returns false if the
+ * reply is still incomplete. */
 static bool
 client_compare(struct sim *s, struct client *c, struct ask *o, struct slice fresh, size_t *ret_len)
 {
@@ -166,8 +166,7 @@ client_compare(struct sim *s, struct client *c, struct ask *o, struct slice fres
         memmove(e->ptr + before, e->ptr + before + o->done, n);
     }
     if (o->kind == K_MULTI && n > fresh.len && session_has_work(c->drive.session)) {
-        /* The turn ended between two keys; they are the client's own, so nothing happens to them.
-         */
+        /* The iteration ended between two keys. They are private, so they cannot change. */
         whole = false;
         n = fresh.len;
         o->done += n;
@@ -183,7 +182,7 @@ client_compare(struct sim *s, struct client *c, struct ask *o, struct slice fres
     return whole;
 }
 
-/* Compares what the session answered in this turn with the model. */
+/* Compares the session's replies of this iteration with the model. */
 static void
 client_check(struct sim *s, struct client *c)
 {
@@ -205,11 +204,11 @@ client_check(struct sim *s, struct client *c)
         c->count--;
     }
     if (left.len > 0) {
-        sim_fail(s, "client %td: %zu bytes that nobody asked for: %.*s", c - s->client, left.len,
+        sim_fail(s, "client %td: %zu unsolicited bytes: %.*s", c - s->client, left.len,
                  (int)(left.len < 300 ? left.len : 300), left.ptr);
     }
     if (c->count > 0 && c->asked[c->first].end <= c->read && !session_has_work(c->drive.session)) {
-        sim_fail(s, "client %td, kind %d: no answer", c - s->client, (int)c->asked[c->first].kind);
+        sim_fail(s, "client %td, kind %d: no reply", c - s->client, (int)c->asked[c->first].kind);
     }
     buf_free(&fresh);
     client_receive(s, c);
@@ -228,7 +227,7 @@ client_turn(struct sim *s, struct client *c, bool hurry)
     used = drive_turn(&c->drive, c->out.ptr, c->out.len, read_max,
                       hurry ? DRIVE_ALL : speed[c->slowness]);
     if (!c->drive.session) {
-        sim_fail(s, "client %td was hung up on", c - s->client);
+        sim_fail(s, "client %td disconnected unexpectedly", c - s->client);
     }
     c->read += used;
     buf_shift(&c->out, used);
@@ -244,7 +243,7 @@ client_drain(struct sim *s, struct client *c)
          turns++) {
         client_turn(s, c, true);
         if (turns > 100000) {
-            sim_fail(s, "client %td does not get on", c - s->client);
+            sim_fail(s, "client %td makes no progress", c - s->client);
         }
     }
 }
@@ -259,7 +258,7 @@ sim_flush(struct sim *s)
     for (unsigned i = 0; i < TALK_CLIENTS; i++) {
         client_drain(s, &s->client[i]);
     }
-    /* Items stored in the second of a flush may survive it, or not: let it pass. */
+    /* Items stored in the second of a flush may or may not survive it, so wait. */
     s->node.now += 2 * USEC_PER_SEC;
     drive_init(&d, &s->node, SESSION_AUTO);
     drive_say(&d, "flush_all\r\n", 11, DRIVE_ALL);
@@ -291,28 +290,28 @@ sim_turn(struct sim *s)
         if (c->count > 0 && o->kind == K_LARGE && c->read >= o->end - o->len - 2) {
             s->model.entry[o->key].there = false; /* its line was read */
         }
-        client_stop(c); /* any other command that was not read whole is never executed */
+        client_stop(c); /* any other incomplete command is never executed */
         client_start(s, c);
     } else if (pick(s, 500) == 0) {
         sim_flush(s);
     }
 }
 
-/* Everything that a session held is given back. */
+/* Checks that the sessions have released all their buffers. */
 static void
 sim_check_figures(struct sim *s)
 {
     if (drive_metric(&s->node, M_READ_BUFS) != 1 ||
         drive_metric(&s->node, M_READ_BUF_BYTES) != WORKER_RX_BYTES ||
         drive_metric(&s->node, M_RESP_BUFS) != 0 || drive_metric(&s->node, M_RESP_BUF_BYTES) != 0) {
-        sim_fail(s, "buffers of nobody");
+        sim_fail(s, "leaked buffers");
     }
     if (drive_metric(&s->node, M_EVICTIONS) != 0) {
-        sim_fail(s, "evictions, of which the model knows nothing");
+        sim_fail(s, "evictions, which the model does not cover");
     }
 }
 
-/* Ends every quantum at its second reading, also in the middle of a batch. */
+/* A clock that ends every time slice at its second reading, also within a batch. */
 static nsec_t
 sim_slow_clock(void)
 {
@@ -321,7 +320,7 @@ sim_slow_clock(void)
     return now += 2 * TIME_SLICE_NSEC;
 }
 
-/* Returns how many commands there were. */
+/* Returns the number of commands. */
 static uint64_t
 sim_run(uint64_t seed)
 {
@@ -361,7 +360,7 @@ main(int argc, char **argv)
     if (argc > 1) {
         first = strtoull(argv[1], NULL, 0);
     } else if (getenv("SOAK_SECONDS")) {
-        first = (uint64_t)getpid() << 16; /* a soak shall not repeat itself */
+        first = (uint64_t)getpid() << 16; /* each soak uses new seeds */
     }
     if (argc > 2) {
         count = strtoull(argv[2], NULL, 0);

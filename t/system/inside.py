@@ -241,7 +241,7 @@ def stuck():
 
 
 def probes():
-    """Each row of probes.def is in the program."""
+    """Each row of tracepoints.def is in the program."""
     if not shutil.which("readelf"):
         tap.skip("probes", "there is no readelf")
         return

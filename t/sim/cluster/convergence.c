@@ -16,7 +16,7 @@
 
 #define LOOK_EVERY (50 * USEC_PER_MSEC)
 #define SETTLE_MIN (2 * USEC_PER_SEC) /* after a partition, until the nodes have noticed */
-#define ANSWER_MAX (2 * USEC_PER_SEC) /* to answer anything, on a machine that can */
+#define ANSWER_MAX (2 * USEC_PER_SEC) /* longest reply time of a healthy host */
 
 /* -- the ring ---------------------------------------------------------------------------------- */
 
@@ -39,7 +39,7 @@ run_agrees(struct run *r)
     return true;
 }
 
-/* A dispute about the ring begins or ends, or it changed. */
+/* Records when nodes start or stop disagreeing on the ring, or it changes. */
 void
 run_look_at_ring(struct run *r, bool changed)
 {
@@ -58,14 +58,14 @@ run_look_at_ring(struct run *r, bool changed)
     }
 }
 
-/* What the node had is gone, and the memory of what was deleted. */
+/* Forgets the tombstones that a node had applied, because it has lost them. */
 static void
 forget_buried(struct run *r, unsigned host)
 {
     memset(r->buried + host * r->plan.keys, 0, r->plan.keys * sizeof *r->buried);
 }
 
-/* A node that starts over throws away what it has: if it acted, that was something. */
+/* A node that rejoins from scratch drops its records. That is a loss if it was serving. */
 static void
 look_at_place(struct run *r, const struct host *h)
 {
@@ -84,14 +84,14 @@ look_at_place(struct run *r, const struct host *h)
         p->acted = false;
     }
     if (v->held_number != p->held_number) {
-        forget_buried(r, h->index); /* with what it did not hold for a while, tombstones went too */
+        forget_buried(r, h->index); /* it dropped the tombstones of keys that it did not own */
     }
     p->held_number = v->held_number;
     p->told_from = v->told_from;
     p->acted = p->acted || view_is_serving(v);
 }
 
-/* NULL: it does not run. */
+/* Returns NULL if the host is not running. */
 static const struct view *
 run_view(const struct run *r, unsigned host)
 {
@@ -106,8 +106,8 @@ host_is_there(const struct view *v, unsigned host)
     return at != VIEW_NO_NODE && v->node[at].state < MEMBER_DEAD;
 }
 
-/* Notes nodes that act without knowing of each other: a node that starts while all others are down
- * begins a cluster of its own.  Nor has a cluster settled while all owners of a key are down. */
+/* Records serving nodes that do not know each other: a node that starts while all others are down
+ * forms its own cluster. A cluster also counts as unsettled while all owners of a key are down. */
 static void
 look_for_two_clusters(struct run *r)
 {
@@ -138,9 +138,9 @@ run_on_ring(void *arg, struct host *h)
     look_for_two_clusters(r);
 }
 
-/* -- from time to time ------------------------------------------------------------------------- */
+/* -- periodic checks --------------------------------------------------------------------------- */
 
-/* How late an answer may be now. */
+/* Returns the current limit for reply times. */
 static usec_t
 run_patience(const struct run *r)
 {
@@ -152,7 +152,7 @@ run_patience(const struct run *r)
     return most + 40 * slow;
 }
 
-/* True if one that runs is held for dead, or is not known. */
+/* True if some node considers a running node dead or does not know it. */
 static bool
 run_is_apart(const struct run *r)
 {
@@ -168,7 +168,7 @@ run_is_apart(const struct run *r)
     return false;
 }
 
-/* True if every node that there ever was has all copies that it is to hold. */
+/* True if every node that ever ran has all its replicas. */
 static bool
 run_is_whole(struct run *r)
 {
@@ -183,7 +183,7 @@ run_is_whole(struct run *r)
     return run_agrees(r);
 }
 
-/* True if this node acts, and has all copies that it is to hold. */
+/* True if this node serves and has all its replicas. */
 static bool
 host_is_whole(const struct host *h, const struct view *v)
 {
@@ -195,7 +195,7 @@ host_is_whole(const struct host *h, const struct view *v)
            store_unverified(h->node->store) == 0;
 }
 
-/* True if all nodes that run act, have their copies, and have the same ring. */
+/* True if all running nodes serve, have their replicas and agree on the ring. */
 static bool
 run_has_settled(struct run *r)
 {
@@ -217,7 +217,7 @@ look_at_sides(struct run *r)
     if (partition_log_are_apart(s) && !partition_log_are_cut(s) &&
         r->world.now - r->cut_at >= SETTLE_MIN && run_has_settled(r)) {
         partition_log_settle(s, r->world.now);
-        run_take_inventory(r, "all have settled");
+        run_take_inventory(r, "settled");
     }
 }
 
@@ -259,7 +259,7 @@ run_on_look(void *arg)
         if (since > 0 && now - since > patience && now > r->lenient_until) {
             const struct user *u = &r->user[i];
 
-            sim_fail(&r->world, "user %u waits for node %u to answer operation %u for %.3f s", i,
+            sim_fail(&r->world, "client %u: node %u has not replied to operation %u for %.3f s", i,
                      u->at, u->ask[u->first].first, (double)(now - since) / 1e6);
         }
     }
@@ -271,7 +271,7 @@ run_is_cut(const struct run *r, unsigned a, unsigned b)
     return path_is_blocked(&r->paths, a, b) || path_is_blocked(&r->paths, b, a);
 }
 
-/* True if those that can reach each other agree on the ring. */
+/* True if nodes that reach each other agree on the ring. */
 static bool
 run_sides_agree(const struct run *r)
 {
@@ -286,7 +286,7 @@ run_sides_agree(const struct run *r)
     return true;
 }
 
-/* What a node lacks after a partition. */
+/* Describes why the cluster has not settled after a partition. */
 static const char *
 run_incomplete(struct run *r)
 {
@@ -297,18 +297,18 @@ run_incomplete(struct run *r)
         if (v && !host_is_whole(&r->host[i], v)) {
             membership_progress_get(r->host[i].node, &work);
             sim_trace(&r->world,
-                      "node %u: acts %d, waits %d, gap %d, past %d, copies %" PRIu64 " of %" PRIu64
-                      ", in doubt %" PRId64,
+                      "node %u: serving %d, waits %d, missed updates %d, past %d, resync %" PRIu64
+                      " of %" PRIu64 ", unverified %" PRId64,
                       i, view_is_serving(v), v->waits, work.gap != 0, view_has_past(v), work.copied,
                       v->copies, store_unverified(r->host[i].node->store));
-            return store_unverified(r->host[i].node->store) ? "a node has records in doubt"
-                                                            : "a node has not all copies";
+            return store_unverified(r->host[i].node->store) ? "a node has unverified records"
+                                                            : "a node lacks replicas";
         }
     }
     return "nodes have not settled";
 }
 
-/* What is not yet as it should be when nothing goes wrong any more, or NULL. */
+/* Describes what has not yet converged after the last fault, or returns NULL. */
 static const char *
 run_unsettled(struct run *r)
 {
@@ -316,7 +316,7 @@ run_unsettled(struct run *r)
         return "nodes disagree on the ring";
     }
     if (run_keys_differ(r)) {
-        return "nodes have other keys than others";
+        return "nodes have different keyrings";
     }
     for (unsigned i = 0; i < r->host_count; i++) {
         struct host *h = &r->host[i];
@@ -332,18 +332,17 @@ run_unsettled(struct run *r)
                 (at == VIEW_NO_NODE || !v->node[at].serving || v->node[at].state != MEMBER_ALIVE)) {
                 const struct view_node *n = at == VIEW_NO_NODE ? NULL : &v->node[at];
 
-                sim_trace(
-                    &r->world,
-                    "node %u holds node %u: state %d, phase %d, in ring %d, incarnation %lld "
-                    "(it began at %lld)",
-                    i, j, n ? (int)n->state : -1, n ? n->info.phase : -1, n ? n->in_ring : -1,
-                    n ? (long long)n->info.incarnation : -1,
-                    (long long)(HOST_START + r->host[j].started_at) / USEC_PER_SEC);
-                return "a node does not hold another for alive and acting";
+                sim_trace(&r->world,
+                          "node %u sees node %u: state %d, phase %d, in ring %d, incarnation %lld "
+                          "(started at %lld)",
+                          i, j, n ? (int)n->state : -1, n ? n->info.phase : -1, n ? n->in_ring : -1,
+                          n ? (long long)n->info.incarnation : -1,
+                          (long long)(HOST_START + r->host[j].started_at) / USEC_PER_SEC);
+                return "a node does not see another as alive and serving";
             }
         }
         if (host_bad_links(h) > 0) {
-            return "a link to a node that is alive is not in use";
+            return "a link to a live node is not in use";
         }
     }
     return r->calm && (partition_log_are_apart(&r->history.sides) || !run_has_settled(r))
@@ -351,7 +350,7 @@ run_unsettled(struct run *r)
                : NULL;
 }
 
-/* A get through each node: breakers that are half open close by traffic alone. */
+/* Sends a get through each node, because only traffic closes a half-open circuit breaker. */
 static void
 run_warm(struct run *r)
 {
@@ -383,9 +382,9 @@ run_settle(struct run *r, usec_t most, const char *when)
     }
 }
 
-/* -- copies ------------------------------------------------------------------------------------ */
+/* -- replicas ---------------------------------------------------------------------------------- */
 
-/* The version of what a node holds under a key; 0: nothing, 1: it is not to hold it. */
+/* Returns a node's version of a key; 0: absent, 1: the node is no replica of it. */
 static uint64_t
 copy_version(struct host *h, struct slice key)
 {
@@ -401,7 +400,7 @@ copy_version(struct host *h, struct slice key)
                : 0;
 }
 
-/* The version that one of the nodes holds and none has a newer one; 0: all hold nothing. */
+/* Returns the newest version on any replica, or 0 if none has the key. */
 static uint64_t
 copy_newest(struct run *r, struct slice name)
 {
@@ -415,8 +414,8 @@ copy_newest(struct run *r, struct slice name)
     return newest;
 }
 
-/* True if the node refuses that version of the key by a flush_all, as others need not: each goes by
- * the fastest clock that it knows, or was not reached, of which the user was told. */
+/* True if a flush_all makes this node reject that version of the key. Other nodes may accept it:
+ * each uses the fastest clock it knows, or missed a flush_all that returned an error. */
 static bool
 copy_is_flushed(const struct run *r, unsigned host, unsigned key, uint64_t version)
 {
@@ -444,8 +443,8 @@ run_compare(struct run *r)
                 (version != 0 || !copy_is_flushed(r, i, key, newest))) {
                 history_check_print(&r->history, key);
                 sim_fail(&r->world,
-                         "key %u: node %u holds version %" PRIx64 ", another %" PRIx64
-                         ", although all is well",
+                         "key %u: replicas differ after convergence: node %u has version %" PRIx64
+                         ", another %" PRIx64,
                          key, i, version, newest);
             }
         }

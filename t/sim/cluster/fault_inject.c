@@ -3,9 +3,9 @@
  */
 #include "run_impl.h"
 
-#define HEAL_TIME  (5 * USEC_PER_SEC) /* until links that were cut stand again */
-#define HALT_APART (150 * USEC_PER_MSEC) /* the longest time between two nodes that are stopped */
-#define HALT_TIME  (2 * USEC_PER_SEC)  /* until the last has ended, or is killed */
+#define HEAL_TIME  (5 * USEC_PER_SEC) /* until blocked links are connected again */
+#define HALT_APART (150 * USEC_PER_MSEC) /* longest interval between the stops of two nodes */
+#define HALT_TIME  (2 * USEC_PER_SEC)  /* until the last node has exited or is killed */
 
 static void
 paths_trouble(struct run *r, const struct fault *t, unsigned a, unsigned b)
@@ -36,7 +36,7 @@ paths_trouble(struct run *r, const struct fault *t, unsigned a, unsigned b)
     }
 }
 
-/* Sets what depends on all troubles there are now. */
+/* Recomputes paths and hosts from all active faults. */
 static void
 run_set_troubles(struct run *r)
 {
@@ -90,12 +90,12 @@ run_note_sides(struct run *r)
     partition_log_cut(&r->history.sides, r->world.now, cut);
     r->cut_at = r->world.now;
     if (r->history.sides.count > before) {
-        run_take_inventory(r,
-                           partition_log_are_cut(&r->history.sides) ? "a cut begins" : "it ends");
+        run_take_inventory(r, partition_log_are_cut(&r->history.sides) ? "partition begins"
+                                                                       : "partition ends");
     }
 }
 
-/* Notes for how long others cannot be reached. */
+/* Records for how long nodes are unreachable. */
 static void
 trouble_note(struct run *r, const struct fault *t)
 {
@@ -122,7 +122,7 @@ trouble_begin(void *arg)
     struct host *h = &r->host[t->a];
 
     if (!rt->active) {
-        sim_trace(&r->world, "trouble: %s begins, %u %u %x", fault_word(t->kind), t->a, t->b,
+        sim_trace(&r->world, "fault: %s begins, %u %u %x", fault_word(t->kind), t->a, t->b,
                   t->mask);
         rt->times = (unsigned)t->amount;
         trouble_note(r, t);
@@ -174,13 +174,13 @@ trouble_end(void *arg)
         return;
     }
     rt->active = false;
-    sim_trace(&r->world, "trouble: %s ends, %u %u %x", fault_word(t->kind), t->a, t->b, t->mask);
+    sim_trace(&r->world, "fault: %s ends, %u %u %x", fault_word(t->kind), t->a, t->b, t->mask);
     if (t->kind == FAULT_STOP) {
         host_stop(h, false);
     } else if (t->kind == FAULT_STALL) {
         host_stall(h, false);
     } else if (t->kind == FAULT_CRASH || t->kind == FAULT_POWER || t->kind == FAULT_LEAVE) {
-        history_lose(&r->history, t->a); /* once more if it ended before: no harm */
+        history_lose(&r->history, t->a); /* harmless if already recorded */
         host_crash(h, false);
         host_start(h);
     }
@@ -202,7 +202,7 @@ outage_start_next(struct run *r)
     }
 }
 
-/* The next one is told to end; all have time to do so.  Who joined meanwhile goes on. */
+/* Stops the next node; all get time to exit. Nodes that joined meanwhile keep running. */
 static void
 halt_next(struct run *r)
 {
@@ -213,7 +213,7 @@ halt_next(struct run *r)
               r->world.now + (r->halted < r->plan.nodes ? next : HALT_TIME));
 }
 
-/* True if nothing else goes wrong: then whoever ended in peace has lost nothing. */
+/* True if there is no other fault, so a graceful stop loses nothing. */
 static bool
 halt_is_clean(const struct run *r)
 {
@@ -295,7 +295,7 @@ void
 run_end_faults(struct run *r)
 {
     if (r->halted > 0 && r->outage_next == 0) {
-        r->halted = r->plan.nodes; /* who was told to end must not do so later */
+        r->halted = r->plan.nodes; /* a node that was told to stop must not exit later */
         outage_go_on(r);
     }
     timer_stop(&r->world, &r->outage);

@@ -62,7 +62,7 @@ trouble_draw(struct plan *p, struct rng *r, uint32_t kinds)
     if (t->kind == FAULT_JOIN) {
         t->a = p->nodes + p->extra;
         if (p->extra == 2) {
-            return; /* enough */
+            return; /* at most two nodes join */
         }
         p->extra++;
     }
@@ -75,7 +75,7 @@ given(unsigned wanted, unsigned drawn)
     return wanted ? wanted : drawn;
 }
 
-/* From numbers of their own: seeds go on meaning what they meant before there were copies. */
+/* Uses a separate random stream, so these choices do not change the rest of a seed's plan. */
 static void
 copies_draw(struct plan *p, uint64_t seed)
 {
@@ -101,7 +101,7 @@ plan_draw(struct plan *p, uint64_t seed)
     unsigned style, count, until, few, many;
 
     rng_init(&r, seed ^ UINT64_C(0x706c616e));
-    /* Every number is drawn, also if it is not wanted: what comes behind stays the same. */
+    /* Draws every number, even if overridden, so the later ones stay the same. */
     many = given(0, 6 + pick(&r, 5));
     few = given(0, 3 + pick(&r, 3));
     p->nodes = given(p->nodes, pick(&r, 20) ? few : many);
@@ -122,7 +122,7 @@ plan_draw(struct plan *p, uint64_t seed)
     p->flushes = pick(&r, 5) == 0;
     style = pick(&r, 5);
     if (style == 0 || p->nodes < 2) {
-        return; /* nothing goes wrong */
+        return; /* a run without faults */
     }
     p->small_memory = pick(&r, 5) == 0;
     if (p->small_memory) {
@@ -131,7 +131,7 @@ plan_draw(struct plan *p, uint64_t seed)
     }
     p->slow_users = pick(&r, 4) == 0;
     p->hanging_users = pick(&r, 3) == 0;
-    /* Few kinds often, many kinds sometimes; the ring stays in some. */
+    /* Usually few fault kinds, sometimes many. One style never changes the ring. */
     while (kinds == 0) {
         kinds = (uint32_t)rng_next(&r) & (style > 3 ? ~0u : (uint32_t)rng_next(&r));
         kinds &= (1u << FAULTS) - 1;
@@ -173,27 +173,28 @@ plan_loses(const struct plan *p)
 void
 plan_print(const struct plan *p, FILE *out)
 {
-    fprintf(out,
-            "%u nodes of %u workers, %u users of depth %u thinking %lld us, %u keys, placement %u, "
-            "%u copies, level %s"
-            "%s%s%s%s%s%s%s%s%s%s%s, "
-            "values to %u bytes, %.1f s\n",
-            p->nodes, p->workers, p->users, p->depth, (long long)p->think, p->keys, p->placement,
-            p->replicas, level_word[p->level],
-            p->disks ? ", disks" : "", p->outage ? ", an outage" : "",
-            p->halt ? ", all are stopped" : "",
-            p->weights ? ", weights" : "", p->loud ? ", loud" : "",
-            p->forgets ? ", the dead are forgotten" : "", p->flushes ? ", flush_all" : "",
-            p->small_memory ? ", small memory" : "", p->clocks ? ", clocks" : "",
-            p->slow_users ? ", slow users" : "", p->hanging_users ? ", users hang up" : "",
-            p->large, (double)p->until / 1e6);
+    fprintf(
+        out,
+        "%u nodes of %u workers, %u clients of depth %u thinking %lld us, %u keys, placement %u, "
+        "%u replicas, level %s"
+        "%s%s%s%s%s%s%s%s%s%s%s, "
+        "values to %u bytes, %.1f s\n",
+        p->nodes, p->workers, p->users, p->depth, (long long)p->think, p->keys, p->placement,
+        p->replicas, level_word[p->level], p->disks ? ", disks" : "",
+        p->outage ? ", an outage" : "", p->halt ? ", full restart" : "",
+        p->weights ? ", weights" : "", p->loud ? ", loud" : "",
+        p->forgets ? ", dead nodes are removed" : "", p->flushes ? ", flush_all" : "",
+        p->small_memory ? ", small memory" : "", p->clocks ? ", clocks" : "",
+        p->slow_users ? ", slow clients" : "", p->hanging_users ? ", clients disconnect" : "",
+        p->large, (double)p->until / 1e6);
     if (p->cuts) {
         fprintf(out,
                 "  replace_after %.1f s, auto_forget %.1f s (0: default)%s%s; no requests to "
                 "nodes %x from %.3f to %.3f s\n",
                 (double)p->replace_after / 1e6, (double)p->auto_forget / 1e6,
-                p->begins_cut ? ", cut from the start" : "", p->keeps_all ? ", no deletes" : "",
-                p->silence.hosts, (double)p->silence.from / 1e6, (double)p->silence.until / 1e6);
+                p->begins_cut ? ", partitioned from the start" : "",
+                p->keeps_all ? ", no deletes" : "", p->silence.hosts, (double)p->silence.from / 1e6,
+                (double)p->silence.until / 1e6);
     }
     for (unsigned i = 0; i < p->troubles; i++) {
         const struct fault *t = &p->trouble[i];

@@ -12,21 +12,21 @@
 #include <stdio.h>
 
 enum fault_kind {
-    FAULT_LOSS,      /* between all nodes: share of packets, for a while */
-    FAULT_DUPLICATE, /* likewise, datagrams */
-    FAULT_REORDER,   /* likewise */
-    FAULT_DELAY,     /* from a to b: slow */
-    FAULT_BLOCK,     /* from a to b: nothing gets through */
-    FAULT_PARTITION, /* nodes in mask on one side, the others on the other */
-    FAULT_RESET,     /* a stream of anybody is reset, amount times in the while */
-    FAULT_SQUEEZE,   /* streams have small windows: queues fill up */
-    FAULT_STOP,      /* a does nothing, not even timers */
+    FAULT_LOSS,      /* between all nodes: a fraction of the packets is lost */
+    FAULT_DUPLICATE, /* likewise: datagrams are duplicated */
+    FAULT_REORDER,   /* likewise: datagrams are reordered */
+    FAULT_DELAY,     /* from a to b: extra latency */
+    FAULT_BLOCK,     /* from a to b: all packets are dropped */
+    FAULT_PARTITION, /* separates the nodes in mask from the others */
+    FAULT_RESET,     /* resets `amount` random streams during the span */
+    FAULT_SQUEEZE,   /* shrinks TCP windows, so queues fill up */
+    FAULT_STOP,      /* a is suspended, including its timers */
     FAULT_STALL,     /* a neither reads nor writes; timers run */
-    FAULT_SLOW,      /* turns of a begin late */
-    FAULT_CRASH,     /* a ends, and starts again empty */
-    FAULT_POWER,     /* likewise, without a word */
-    FAULT_LEAVE,     /* a leaves in peace, and comes again */
-    FAULT_JOIN,      /* a node more comes, and stays */
+    FAULT_SLOW,      /* loop iterations of a start late */
+    FAULT_CRASH,     /* a crashes and restarts */
+    FAULT_POWER,     /* likewise, but its connections are not reset */
+    FAULT_LEAVE,     /* a stops gracefully and restarts */
+    FAULT_JOIN,      /* an additional node joins and stays */
     FAULTS
 };
 
@@ -36,59 +36,59 @@ struct fault {
     unsigned a, b;
     uint32_t mask;
     double amount;
-    bool skip; /* the shrinker left it out */
+    bool skip; /* omitted by the shrinker */
 };
 
 #define FAULTS_MAX 24
 
-/* Users send no requests to these nodes. */
+/* Clients send no requests to these nodes during this time. */
 struct silence {
     usec_t from, until;
     uint32_t hosts;
 };
 
 struct plan {
-    int watch; /* the key whose copies a trace shows; -1: none */
+    int watch; /* the key to trace on all replicas; -1: none */
     unsigned nodes; /* at the start */
-    unsigned extra; /* more that may join */
+    unsigned extra; /* additional nodes that may join */
     unsigned users;
     unsigned keys;
     unsigned workers;
     unsigned depth;    /* of pipelines */
-    usec_t think;      /* of users */
+    usec_t think;      /* mean pause of a client between bursts */
     uint32_t large;    /* bytes of large values; 0: none */
     bool small_memory; /* values are evicted */
-    bool clocks;       /* each node has its own idea of the time, and of its pace */
-    bool flushes;      /* users say flush_all now and then */
+    bool clocks;       /* each node has its own clock offset and drift */
+    bool flushes;      /* clients send flush_all occasionally */
     bool slow_users, hanging_users;
     unsigned placement;     /* enum ring_placement */
-    unsigned replicas;      /* copies of a key, at most */
+    unsigned replicas;      /* replicas per key, at most */
     enum write_level level; /* of all writes */
-    bool disks;             /* a node that is started again has its records */
-    bool outage;            /* all nodes end at once, and are started again */
-    bool halt;             /* all are told to end, at nearly the same time, and are started again */
-    bool weights;           /* not all nodes have the same */
-    bool forgets;           /* the dead leave the ring after a few seconds */
+    bool disks;             /* a restarted node keeps its records */
+    bool outage;            /* all nodes crash at once and restart */
+    bool halt;             /* all nodes stop gracefully at nearly the same time and restart */
+    bool weights;           /* nodes have different weights */
+    bool forgets;           /* dead nodes are removed from the ring after a few seconds */
     bool loud;              /* peer_error=error */
-    bool fixed;             /* no gossip: everybody knows everybody for ever */
-    usec_t until;           /* users stop asking */
-    /* Of plan_draw_cuts(). */
-    bool cuts;              /* drawn by plan_draw_cuts() */
-    bool keeps_all;         /* users delete nothing */
-    bool begins_cut;       /* the partitions that begin at 0 are there when the nodes are started */
+    bool fixed;             /* no gossip: static membership */
+    usec_t until;           /* clients stop sending at this time */
+    /* Set by plan_draw_cuts(). */
+    bool cuts;              /* the plan has network partitions */
+    bool keeps_all;         /* clients delete nothing */
+    bool begins_cut;       /* partitions that begin at 0 exist before the nodes start */
     usec_t replace_after, auto_forget; /* settings; 0: their defaults */
     struct silence silence;
     struct fault trouble[FAULTS_MAX];
     unsigned troubles;
 };
 
-/* Draws a plan; what is given already (not 0) stays. */
+/* Generates a plan. Keeps the fields that are already set (not 0). */
 void plan_draw(struct plan *p, uint64_t seed);
-/* Draws one with network partitions. */
+/* Generates a plan with network partitions. */
 void plan_draw_cuts(struct plan *p, uint64_t seed);
-/* No trouble and no loss: no miss goes unexplained. */
+/* True if the plan has no faults and no evictions, so every miss needs an explanation. */
 bool plan_is_strict(const struct plan *p);
-/* What is stored may be lost: nodes end, values are evicted. */
+/* True if data may be lost, because nodes terminate or evict. */
 bool plan_loses(const struct plan *p);
 void plan_print(const struct plan *p, FILE *out);
 const char *fault_word(enum fault_kind kind);

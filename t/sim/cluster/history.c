@@ -52,7 +52,7 @@ history_end(struct history *h, uint32_t number, enum done done)
 void
 history_held(struct history *h, uint64_t request, uint64_t version, unsigned host, uint8_t run)
 {
-    /* Mostly it is one of the last; what has no number of its own is known as that of nobody. */
+    /* Searches from the end, where it usually is. op[0] has the id of unnumbered commands. */
     for (uint32_t i = h->op[0].request == request ? 0 : h->count; i-- > 1;) {
         if (h->op[i].request == request) {
             h->op[i].held_by |= 1u << host;

@@ -32,44 +32,44 @@ enum act {
 
 enum done {
     DONE_PENDING,
-    DONE_UNKNOWN, /* an error, or no answer: it may have happened, or may yet */
+    DONE_UNKNOWN, /* an error or no reply: it may have taken effect, or may do so later */
     DONE_OK,
     DONE_MISS,       /* not found */
     DONE_NOT_STORED, /* add, replace, append, prepend */
-    DONE_EXISTS,     /* cas: another value is there */
+    DONE_EXISTS,     /* cas: the value has changed */
 };
 
-#define HISTORY_NEVER INT64_MAX /* when an operation ended whose outcome is not known */
-#define HISTORY_HOSTS SIDES_HOSTS /* as bits of a mask */
+#define HISTORY_NEVER INT64_MAX /* end time of an operation with an unknown outcome */
+#define HISTORY_HOSTS SIDES_HOSTS /* bits in a host mask */
 
 struct deed {
     enum act act;
     enum done done;
     unsigned key, user;
-    unsigned host; /* which the client talks to */
+    unsigned host; /* the node that the client is connected to */
     usec_t began, ended;
     uint32_t length;         /* bytes of its value */
     uint64_t delta;          /* incr; set of a counter: the number */
-    struct content expected; /* cas: what was there when the token was read */
+    struct content expected; /* cas: the content when the token was read */
     struct content got;      /* get; incr: the number */
     uint64_t token;          /* gets, gat: cas unique; cas: the one sent */
-    uint32_t newest;         /* of those in got: the number of the operation that ended last */
+    uint32_t newest;         /* the operation in `got` that ended last */
     unsigned executed;       /* times, by any node */
     unsigned executor;
-    unsigned forwards; /* frames in which it left a node */
+    unsigned forwards; /* number of frames that forwarded it */
     bool in_minority;  /* its executor reached no majority */
-    bool is_plain;     /* a get whose miss may mean that a peer was not reached */
-    bool is_last;      /* a get when all was well again and nobody wrote any more */
-    uint64_t request;  /* by which nodes know it */
-    uint64_t version;  /* of the record that came of it; 0: not known */
-    uint32_t held_by;  /* nodes that had its effect, by their bits, */
-    uint8_t held_run[HISTORY_HOSTS]; /* ... in this run of theirs */
-    uint32_t had_by;  /* held_by when it was answered */
-    unsigned era;     /* ... and the era, see struct loss */
-    uint32_t owed_to; /* nodes that are to have it by then, as who executed it saw the cluster */
+    bool is_plain;     /* a get that also misses if the primary is unreachable */
+    bool is_last;      /* a final read, after all faults and writes */
+    uint64_t request;  /* request id used by the nodes */
+    uint64_t version;  /* of the resulting record; 0: unknown */
+    uint32_t held_by;  /* mask of the nodes that applied it */
+    uint8_t held_run[HISTORY_HOSTS]; /* ... and each node's process run at that time */
+    uint32_t had_by;  /* held_by at the time of the reply */
+    unsigned era;     /* era at the time of the reply; see struct loss */
+    uint32_t owed_to; /* nodes that must apply it before the reply, in the executor's view */
 };
 
-/* Spans of time. */
+/* A list of time spans. */
 struct times {
     struct span {
         usec_t from, until;
@@ -77,57 +77,57 @@ struct times {
     size_t count, size;
 };
 
-/* What a node held is gone: its process ended, or it was away and copies everything anew. */
+/* A node lost its data: its process ended, or it was away and resyncs everything. */
 struct loss {
     usec_t at;
     unsigned host;
-    unsigned era; /* another one begins when all nodes have all copies again */
+    unsigned era; /* a new era begins when all replicas are restored */
 };
 
 struct history {
     struct sim_clock *world;
-    struct deed *op; /* [0] is nobody */
+    struct deed *op; /* [0] is unused */
     uint32_t count, size;
     unsigned keys;
-    unsigned copies;        /* of a key */
+    unsigned copies;        /* replicas per key */
     enum write_level level; /* of all writes */
-    /* history_check(): rows of the operations of each key, and of those on all. */
+    /* For history_check(): linked lists of each key's operations, and of the flushes. */
     uint32_t *key_first, *key_next, flush_first;
     /* When nodes disagreed on the ring, or it changed. */
     struct times moved;
-    /* When one that runs was held for dead by another: it is not told of a flush_all. */
+    /* When a running node was declared dead by another, and could miss a flush_all. */
     struct times apart;
-    /* When some could not reach others at all, or did nothing. */
+    /* When some nodes were unreachable or suspended. */
     struct times cut;
-    struct loss *loss; /* in the order of time */
+    struct loss *loss; /* sorted by time */
     size_t losses, losses_size;
     unsigned era;
     struct partition_log sides;
     struct gone *gone;
     struct inventory *inventory;
     size_t gones, inventories;
-    /* Figures of history_check(). */
+    /* Counted by history_check(). */
     uint64_t checked, hits, misses, unknown;
-    uint64_t unflushed; /* older than a flush_all, which a node was not told of */
-    uint64_t undecided; /* keys for which the search took too long */
+    uint64_t unflushed; /* reads of a value on a node that missed a flush_all */
+    uint64_t undecided; /* keys for which the linearizability search hit its limit */
 };
 
 void history_init(struct history *h, struct sim_clock *w, unsigned keys);
 void history_fini(struct history *h);
 
-/* The number of a new operation, which begins now. */
+/* Records an operation that begins now. Returns its number. */
 uint32_t history_begin(struct history *h, const struct deed *op);
-/* The operation that nodes know by this id had its effect, which is this version, at this node. */
+/* Records that a node applied the operation with this request id, at this version. */
 void history_held(struct history *h, uint64_t request, uint64_t version, unsigned host,
                   uint8_t run);
 void history_end(struct history *h, uint32_t number, enum done done);
 
-/* What this node held is gone. */
+/* Records that a node lost its data. */
 void history_lose(struct history *h, unsigned host);
-/* All nodes have all copies that they are to hold. */
+/* Records that all replicas are restored. */
 void history_whole(struct history *h);
 
-/* Adds a span, which ends no earlier than the last one; those that touch become one. */
+/* Adds a span, which must not end before the last one. Merges overlapping spans. */
 void times_add(struct times *t, usec_t from, usec_t until);
-/* True if one of the spans touches this one. */
+/* True if any span overlaps this one. */
 bool times_touch(const struct times *t, usec_t from, usec_t until);

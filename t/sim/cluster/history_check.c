@@ -17,7 +17,7 @@ history_check_print(const struct history *h, unsigned key)
         const struct deed *o = &h->op[i];
 
         if (o->key == key) {
-            fprintf(stderr, "  %6u %-8s %-10s by user %2u at node %u, %.6f to %.6f", i,
+            fprintf(stderr, "  %6u %-8s %-10s by client %2u at node %u, %.6f to %.6f", i,
                     act_word[o->act], done_word[o->done], o->user, o->host, (double)o->began / 1e6,
                     o->ended == HISTORY_NEVER ? -1. : (double)o->ended / 1e6);
             if (o->executed) {
@@ -25,7 +25,7 @@ history_check_print(const struct history *h, unsigned key)
             }
             for (unsigned k = 0; k < HISTORY_HOSTS; k++) {
                 if (o->held_by >> k & 1) {
-                    fprintf(stderr, " held by %u.%u", k, o->held_run[k]);
+                    fprintf(stderr, " applied by %u.%u", k, o->held_run[k]);
                 }
             }
             if (o->done == DONE_OK && o->got.exists) {
@@ -61,7 +61,7 @@ history_check_may_be_flushed(const struct history *h, unsigned key)
     return false;
 }
 
-/* The flush_all that a value which was read should not have survived, or 0. */
+/* Returns the flush_all that should have removed the value read, or 0. */
 static uint32_t
 read_is_flushed(const struct history *h, const struct deed *r)
 {
@@ -96,21 +96,22 @@ check_flush(struct history *h, uint32_t number)
         return;
     }
     history_check_print(h, r->key);
-    sim_fail(h->world,
-             "key %u: operation %u reads what %u wrote, before flush_all %u (%.6f to %.6f)",
-             r->key, number, r->newest, by, (double)f->began / 1e6, (double)f->ended / 1e6);
+    sim_fail(
+        h->world,
+        "key %u: operation %u reads the value of %u, written before flush_all %u (%.6f to %.6f)",
+        r->key, number, r->newest, by, (double)f->began / 1e6, (double)f->ended / 1e6);
 }
 
-/* -- all of it --------------------------------------------------------------------------------- */
+/* -- all invariants ---------------------------------------------------------------------------- */
 
-/* Who is answered knows that his write is where it is to be. */
+/* An acknowledged write must be on the replicas that its level requires. */
 static void
 check_level(const struct history *h, uint32_t number)
 {
     const struct deed *o = &h->op[number];
     uint32_t lack = o->owed_to & ~o->had_by;
 
-    /* Who was given up meanwhile, or is cut off, starts over and copies it. */
+    /* Exempts nodes that were dropped or cut off meanwhile: they resync the write. */
     lack = times_touch(&h->cut, o->began, o->ended) ? 0 : lack;
     for (size_t i = 0; lack != 0 && i < h->losses; i++) {
         if (h->loss[i].era == o->era && h->loss[i].at > o->began) {
@@ -120,11 +121,11 @@ check_level(const struct history *h, uint32_t number)
     if (o->done == DONE_OK && o->owed_to != 0 && h->level == WRITE_LEVEL_QUORUM &&
         2 * (unsigned)__builtin_popcount(o->had_by) <= h->copies) {
         history_check_print(h, o->key);
-        sim_fail(h->world, "operation %u is acknowledged, and too few nodes have it", number);
+        sim_fail(h->world, "operation %u acknowledged without a quorum", number);
     }
     if (o->done == DONE_OK && lack != 0) {
         history_check_print(h, o->key);
-        sim_fail(h->world, "operation %u is acknowledged, and node %d does not have it", number,
+        sim_fail(h->world, "operation %u acknowledged, but missing on node %d", number,
                  __builtin_ctz(lack));
     }
 }
@@ -137,15 +138,15 @@ check_key(struct history *h, unsigned key, const struct excuses *x)
         check_flush(h, i);
         partition_check_check(h, i, x->evicts);
     }
-    /* Where the ring moves the map may forget, and an unknown deed may come late: nothing to learn
-     * from a search that the reads did not tell. */
+    /* Skips the search if the ring changed. Keys may then be lost and unknown operations may take
+     * effect late, so it would find nothing that the checks above missed. */
     if (h->moved.count == 0 && !linearizability_check(h, key, x)) {
         history_check_print(h, key);
-        sim_fail(h->world, "key %u: no order of these operations explains the answers", key);
+        sim_fail(h->world, "key %u: history is not linearizable", key);
     }
 }
 
-/* Rows of the operations of each key. */
+/* Builds the list of operations for each key. */
 static void
 history_sort(struct history *h)
 {

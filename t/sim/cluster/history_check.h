@@ -18,10 +18,10 @@
 
 #define VERDICT_FLUSH_BLUR (2 * USEC_PER_SEC) /* see above */
 
-/* Checks all keys and ends the process if one is wrong. */
+/* Checks all keys. Exits if an invariant is violated. */
 void history_check(struct history *h, const struct excuses *x);
-/* True if a flush_all came at about the time when the key was written last, or its user was not
- * told that all nodes have flushed: some may have what others have not. */
+/* True if a flush_all was close in time to the key's last write, or was not acknowledged. The key's
+ * replicas may then differ. */
 bool history_check_may_be_flushed(const struct history *h, unsigned key);
-/* Says on stderr what was done to a key. */
+/* Prints the history of a key to stderr. */
 void history_check_print(const struct history *h, unsigned key);

@@ -11,13 +11,13 @@ struct store_ctx;
 struct disk {
     struct buf floors; /* pairs of a hash and a version: store_next_purged() */
     struct buf records;
-    struct buf facts; /* of the ring: membership_write_ring() */
-    uint64_t flushed; /* versions up to this one are */
-    usec_t until; /* by the node's clock; 0: it has nothing */
+    struct buf facts; /* ring entries: membership_write_ring() */
+    uint64_t flushed; /* versions up to this one are flushed */
+    usec_t until; /* time of the snapshot, by the node's clock; 0: empty */
 };
 
-/* Writes all that there is now, in place of what was written before. */
+/* Replaces the snapshot with the current contents of the store. */
 void disk_write(struct disk *d, struct store_ctx *c, usec_t now);
-/* Merges it into a store that is new. */
+/* Loads the snapshot into a new store. */
 void disk_read(const struct disk *d, struct store_ctx *c);
 void disk_fini(struct disk *d);

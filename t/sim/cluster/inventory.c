@@ -66,7 +66,7 @@ add_disk(const struct holdings *all, const struct host *h)
     }
 }
 
-/* A floor is what a node has of a record that it has evicted. */
+/* A version floor counts as the node's copy of an evicted record. */
 static void
 add_floors(const struct holdings *all, struct host *h)
 {
@@ -110,7 +110,7 @@ version_served(struct run *r, const struct host *but, unsigned key)
     return oldest == UINT64_MAX ? 0 : oldest;
 }
 
-/* A flush_all is what a node has of the records that it has removed. */
+/* A flush_all counts as the node's copy of the records that it removed. */
 static void
 add_flush(const struct holdings *all, const struct host *h, bool from_disk)
 {
@@ -140,8 +140,8 @@ gone_add(struct run *r, const struct holdings *left, const struct holdings *had,
     }
 }
 
-/* True if single nodes end or join more than so often in this run.  An outage of all does not
- * count: they wait for each other. */
+/* True if the plan has more than this many crashes, leaves and joins of single nodes. A full outage
+ * does not count, because the nodes wait for each other. */
 static bool
 plan_has_churn(const struct plan *p, unsigned more_than)
 {

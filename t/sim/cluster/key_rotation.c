@@ -19,7 +19,7 @@ key_draw(struct run *r, uint8_t bytes[KEYRING_KEY])
     }
 }
 
-/* True if each machine that ever had a ring has this key. */
+/* True if every host that ever ran has this key. */
 static bool
 all_have(const struct run *r, uint64_t id)
 {

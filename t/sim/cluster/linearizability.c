@@ -2,9 +2,9 @@
 #include "../engine/sim_clock.h"
 #include <stdlib.h>
 
-#define SEARCH_MAX 400000u /* states of one key */
+#define SEARCH_MAX 400000u /* state limit per key */
 
-/* -- what a map would answer ------------------------------------------------------------------- */
+/* -- the sequential specification: a map ------------------------------------------------------- */
 
 static uint64_t
 power(uint32_t n)
@@ -23,7 +23,7 @@ content_eq(struct content a, struct content b)
     return a.exists == b.exists && (!a.exists || (a.value == b.value && a.len == b.len));
 }
 
-/* What the key holds once the operation had its way. */
+/* Returns the key's content after the operation takes effect. */
 static struct content
 content_after(struct content s, const struct deed *o, uint32_t number)
 {
@@ -49,8 +49,7 @@ content_after(struct content s, const struct deed *o, uint32_t number)
     }
 }
 
-/* An operation of which nobody knows what became: has its way if it can.  False: that is no change.
- */
+/* Applies an operation with an unknown outcome, if possible. Returns false if nothing changes. */
 static bool
 step_unknown(struct content *s, const struct deed *o, uint32_t number, bool strict)
 {
@@ -82,7 +81,7 @@ step_unknown(struct content *s, const struct deed *o, uint32_t number, bool stri
     return !content_eq(before, *s);
 }
 
-/* The same if it was done, and is known to have been. */
+/* Applies an operation that succeeded. Returns false if the map would not allow that. */
 static bool
 step_done(struct content *s, const struct deed *o, uint32_t number, bool strict)
 {
@@ -118,7 +117,7 @@ step_done(struct content *s, const struct deed *o, uint32_t number, bool strict)
     return true;
 }
 
-/* True if the map may answer so; changes it as it would. */
+/* True if the reply is legal for the map. Applies the operation to *s. */
 static bool
 step(struct content *s, const struct deed *o, uint32_t number, bool strict)
 {
@@ -151,12 +150,12 @@ step(struct content *s, const struct deed *o, uint32_t number, bool strict)
 
 struct entry {
     struct entry *next, *prev;
-    struct entry *end; /* of a beginning; NULL: this is an end */
+    struct entry *end; /* the matching response; NULL: this entry is a response */
     uint32_t number;
     usec_t at;
 };
 
-/* States that were tried: hashes of (operations done, content). */
+/* Visited states: hashes of (linearized operations, content). */
 struct tried {
     uint64_t *slot;
     size_t size, count;
@@ -165,7 +164,7 @@ struct tried {
 struct search {
     struct history *h;
     const struct excuses *excuses;
-    struct entry *entry; /* [2 * count] in the order of time */
+    struct entry *entry; /* [2 * count] invocations and responses, sorted by time */
     size_t count;
     struct entry head;
     struct tried tried;
@@ -184,7 +183,7 @@ mix(uint64_t x)
     return x ^ x >> 33;
 }
 
-/* True if it is new. */
+/* Returns true if the state is new. */
 static bool
 tried_add(struct tried *t, uint64_t hash)
 {
@@ -231,7 +230,7 @@ entry_relink(struct entry *e)
     }
 }
 
-/* True if an order exists, or if it takes too long to tell. */
+/* True if a linearization exists, or if the search hits its limit. */
 static bool
 search_run(struct search *s)
 {
@@ -263,7 +262,7 @@ search_run(struct search *s)
             continue;
         }
         if (e->at == HISTORY_NEVER) {
-            return true; /* all that must have happened did */
+            return true; /* all completed operations are linearized */
         }
         if (s->tried.count > SEARCH_MAX) {
             s->h->undecided++;
@@ -291,14 +290,14 @@ entry_compare(const void *a, const void *b)
     if (x->at != y->at) {
         return x->at < y->at ? -1 : 1;
     }
-    /* Of one moment: beginnings first, that is the generous side. */
+    /* At equal times invocations come first, which allows more orders. */
     if (!x->end != !y->end) {
         return x->end ? -1 : 1;
     }
     return x->number < y->number ? -1 : x->number > y->number;
 }
 
-/* True if the operation says something of its key, or may change it. */
+/* True if the operation constrains its key or may change it. */
 static bool
 op_matters(const struct deed *o, const struct excuses *x)
 {
@@ -322,7 +321,7 @@ search_add(struct search *s, uint32_t number, usec_t ended)
     e[1] = (struct entry){ .number = number, .at = ended };
 }
 
-/* Makes the entries of a key. */
+/* Builds the entry list of a key. */
 static void
 search_fill(struct search *s, unsigned key)
 {

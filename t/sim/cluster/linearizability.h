@@ -9,13 +9,13 @@
 #pragma once
 #include "history.h"
 
-/* What may explain an answer that a map would not give. */
+/* Conditions that allow replies which a plain map would not give. */
 struct excuses {
-    bool loses;   /* the map may forget: nodes came or went, or had no memory */
-    bool evicts;  /* ... also what is there in as many copies as there are to be */
-    bool doubts;  /* what reads may be a miss: for a quorum too few nodes could be reached */
-    bool forgets; /* a plain get may be a miss although there is a value */
+    bool loses;   /* keys may be lost: nodes joined, left or ran out of memory */
+    bool evicts;  /* ... even fully replicated keys */
+    bool doubts;  /* any read may miss: too few nodes were reachable for a quorum */
+    bool forgets; /* a plain get may miss although the value exists */
 };
 
-/* False: there is none.  If it takes too long to tell, that is counted, and fine. */
+/* Returns false if no such order exists. A search that hits its limit is counted, and passes. */
 bool linearizability_check(struct history *h, unsigned key, const struct excuses *x);

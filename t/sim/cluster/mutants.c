@@ -17,23 +17,23 @@ static const struct {
     const char *word, *text;
 } plants[MUTANTS] = {
     [MUTANT_NOTHING] = { "nothing", "nothing" },
-    [MUTANT_SWAP] = { "swap", "two answers of one frame change places" },
-    [MUTANT_DROP] = { "drop", "a frame of commands is lost, and its connection lives on" },
-    [MUTANT_TWICE] = { "twice", "a frame of commands comes twice" },
-    [MUTANT_FORGET] = { "forget", "a write is acknowledged and not done" },
-    [MUTANT_UNDELETED] = { "undeleted", "a delete is acknowledged and not done" },
-    [MUTANT_UNFLUSHED] = { "unflushed", "a flush_all is acknowledged and not done" },
-    [MUTANT_STALE] = { "stale", "an answer comes again, in place of the next one" },
-    [MUTANT_SILENT] = { "silent", "answers are lost" },
-    [MUTANT_UNTOLD] = { "untold", "an effect is not told to the others that hold the key" },
-    [MUTANT_HASTY] = { "hasty", "a node acts before the others agree" },
-    [MUTANT_NAMELESS] = { "nameless", "a command that is sent again is not known again" },
-    [MUTANT_UNBURIED] = { "unburied", "tombstones are forgotten at once" },
-    [MUTANT_DEPOSED] = { "deposed", "who acts for a key takes the word of who did before" },
-    [MUTANT_EARLY] = { "early", "an answer does not wait for the copies that its level asks for" },
-    [MUTANT_HALF] = { "half", "copying ends before all pages were read" },
-    [MUTANT_TRUSTING] = { "trusting", "a node that was away takes what it holds for current" },
-    [MUTANT_CONTENT] = { "content", "a node does not ask for what it was taken to have" },
+    [MUTANT_SWAP] = { "swap", "two replies in one frame are swapped" },
+    [MUTANT_DROP] = { "drop", "a command frame is lost, but its connection stays open" },
+    [MUTANT_TWICE] = { "twice", "a command frame is duplicated" },
+    [MUTANT_FORGET] = { "forget", "a write is acknowledged but not executed" },
+    [MUTANT_UNDELETED] = { "undeleted", "a delete is acknowledged but not executed" },
+    [MUTANT_UNFLUSHED] = { "unflushed", "a flush_all is acknowledged but not executed" },
+    [MUTANT_STALE] = { "stale", "a reply is repeated in place of the next one" },
+    [MUTANT_SILENT] = { "silent", "replies are lost" },
+    [MUTANT_UNTOLD] = { "untold", "a write is not replicated" },
+    [MUTANT_HASTY] = { "hasty", "a node becomes primary before the ring barrier" },
+    [MUTANT_NAMELESS] = { "nameless", "a retried command is not deduplicated" },
+    [MUTANT_UNBURIED] = { "unburied", "tombstones are dropped immediately" },
+    [MUTANT_DEPOSED] = { "deposed", "a primary accepts replication from the former primary" },
+    [MUTANT_EARLY] = { "early", "a reply does not wait for the required replicas" },
+    [MUTANT_HALF] = { "half", "a resync ends before all pages are read" },
+    [MUTANT_TRUSTING] = { "trusting", "a returning node does not mark its records unverified" },
+    [MUTANT_CONTENT] = { "content", "a resync does not fetch values that the node lacks" },
     [MUTANT_DROPPED] = { "dropped", "one side drops its records when a partition ends" },
 };
 
@@ -55,7 +55,7 @@ mutant_needs_cuts(enum mutant p)
     return p >= MUTANT_DROPPED;
 }
 
-/* -- commands and answers ---------------------------------------------------------------------- */
+/* -- commands and replies ---------------------------------------------------------------------- */
 
 bool
 mutant_forgets(struct run *run, const struct command *c, const struct item *item, struct reply *r)
@@ -80,7 +80,7 @@ mutant_forgets(struct run *run, const struct command *c, const struct item *item
     return true;
 }
 
-/* Two entries of one frame change places. */
+/* Swaps the first two entries of a frame. */
 static bool
 frame_swap(char *bytes, size_t len, const struct peer_frame *f)
 {
@@ -143,9 +143,9 @@ mutant_frame(struct run *r, char *bytes, size_t len, const struct peer_frame *f)
     return 1;
 }
 
-/* -- copies ------------------------------------------------------------------------------------ */
+/* -- replication ------------------------------------------------------------------------------- */
 
-/* True if the bug is there, and strikes this time: once in so many. */
+/* True if the mutant is active and triggers now, with probability 1 / once_in. */
 static bool
 plant_strikes(enum mutant p, unsigned once_in)
 {
@@ -178,7 +178,7 @@ void
 mutant_look(struct run *r)
 {
     if (r->planted == MUTANT_NAMELESS && r->talking && !r->calm) {
-        tcp_break_any(&r->paths, rng_next(&r->rng)); /* what was asked there is asked again */
+        tcp_break_any(&r->paths, rng_next(&r->rng)); /* forces retries */
     }
 }
 
@@ -241,7 +241,7 @@ __wrap_store_mark_unverified(struct store_ctx *c, struct slice key, uint64_t has
 
 __typeof__(peer_write_pull) __real_peer_write_pull, __wrap_peer_write_pull;
 
-/* Runs are short: a node says that it has all values, and has to ask for those that it lacks. */
+/* Runs are short, so a node claims to have all values. It must then fetch the missing ones. */
 void
 __wrap_peer_write_pull(const struct peer_pull *p, char out[PEER_PULL_HEAD])
 {
@@ -294,7 +294,7 @@ __wrap_resync_on_page(struct link *l, const struct peer_frame *f, struct slice b
 {
     struct peer_frame last = *f;
 
-    /* A small store has two pages, and the second little that matters: none of them is read. */
+    /* A small store has two pages, and the second matters little: skip both. */
     if (f->type == PEER_RECORDS && f->ring != 0 && plant_strikes(MUTANT_HALF, 1)) {
         last.flags |= PEER_LAST;
         last.count = 0;

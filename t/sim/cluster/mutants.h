@@ -16,42 +16,42 @@ struct run;
 
 enum mutant {
     MUTANT_NOTHING,
-    /* Commands and answers. */
-    MUTANT_SWAP,      /* two answers of one frame change places */
-    MUTANT_DROP,      /* a frame of commands is lost, its connection lives on */
-    MUTANT_TWICE,     /* a frame of commands comes twice */
-    MUTANT_FORGET,    /* a write is acknowledged and not done */
+    /* Commands and replies. */
+    MUTANT_SWAP,      /* two replies in one frame are swapped */
+    MUTANT_DROP,      /* a command frame is lost, but its connection stays open */
+    MUTANT_TWICE,     /* a command frame is duplicated */
+    MUTANT_FORGET,    /* a write is acknowledged but not executed */
     MUTANT_UNDELETED, /* likewise a delete */
     MUTANT_UNFLUSHED, /* likewise a flush_all, by each node */
-    MUTANT_STALE,     /* the answer to a get comes again, in place of the next one's */
-    MUTANT_SILENT,    /* answers are lost */
-    /* Copies. */
-    MUTANT_UNTOLD,     /* the effect of a command is not told to the others that hold the key */
-    MUTANT_HASTY,      /* a node acts before the others have said that they live by that */
-    MUTANT_NAMELESS,   /* a command that is sent again is not known again */
-    MUTANT_UNBURIED,   /* that something was deleted is forgotten at once where it was told */
-    MUTANT_DEPOSED,    /* a node acts for a key, and takes the word of who did before */
-    MUTANT_EARLY,      /* answers do not wait for the copies that their level asks for */
-    MUTANT_HALF,       /* copying ends before all pages were read */
-    MUTANT_TRUSTING,   /* a node that was away takes what it holds for current */
-    MUTANT_CONTENT,    /* ... or does not ask for what it was told to have, and has not */
+    MUTANT_STALE,     /* the reply to a get is repeated in place of the next one */
+    MUTANT_SILENT,    /* replies are lost */
+    /* Replication. */
+    MUTANT_UNTOLD,     /* a write is not replicated */
+    MUTANT_HASTY,      /* a node becomes primary before the ring barrier */
+    MUTANT_NAMELESS,   /* a retried command is not deduplicated */
+    MUTANT_UNBURIED,   /* a replica drops tombstones immediately */
+    MUTANT_DEPOSED,    /* a primary accepts replication from the former primary */
+    MUTANT_EARLY,      /* replies do not wait for the replicas that the write level requires */
+    MUTANT_HALF,       /* a resync ends before all pages are read */
+    MUTANT_TRUSTING,   /* a returning node does not mark its records unverified */
+    MUTANT_CONTENT,    /* a resync does not fetch values that the node lacks */
     /* Partitions: plans of plan_draw_cuts(). */
     MUTANT_DROPPED,    /* one side drops its records when a partition ends */
     MUTANTS
 };
 
-/* How it is called on the command line, and what it is. */
+/* Return the mutant's command-line name and its description. */
 const char *mutant_word(enum mutant p);
 const char *mutant_text(enum mutant p);
 
-/* True if the command is answered, and not done. */
+/* True if the mutant replies to the command without executing it. */
 bool mutant_forgets(struct run *run, const struct command *c, const struct item *item,
                     struct reply *r);
-/* From time to time: harmless trouble without which a bug would hardly ever matter. */
+/* Called periodically. Injects harmless faults that a mutant needs to take effect. */
 void mutant_look(struct run *r);
-/* A partition between the nodes of the mask and the others has ended. */
+/* Called when a partition between the nodes in mask and the others heals. */
 void mutant_heal(struct run *r, uint32_t mask);
-/* True if only plans with partitions find the bug. */
+/* True if only plans with partitions detect the mutant. */
 bool mutant_needs_cuts(enum mutant p);
-/* A whole frame is about to leave, and may be changed.  Returns how many times it is sent. */
+/* May change a complete frame before it is sent. Returns how many times to send it. */
 unsigned mutant_frame(struct run *r, char *bytes, size_t len, const struct peer_frame *f);

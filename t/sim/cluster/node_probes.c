@@ -14,11 +14,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Of one operation: it looks for who acts every 5 ms, and that may take the second for which a node
- * waits for others to agree. */
+/* Per operation. A node retries every 5 ms to find the primary, and the ring barrier can last a
+ * second. */
 #define FORWARDS_MAX 250u
 
-/* The operation that a command belongs to, or 0 if it does not say. */
+/* Returns the operation that a command belongs to, or 0 if unknown. */
 static uint32_t
 command_number(const struct run *r, const struct command *c, struct slice value)
 {
@@ -37,7 +37,7 @@ command_number(const struct run *r, const struct command *c, struct slice value)
     return n < r->history.count ? n : 0;
 }
 
-/* True if the host has, or had in this run, the effect of the operation. */
+/* True if the host's current process has applied the operation. */
 static bool
 host_holds(const struct run *r, unsigned host, const struct deed *o)
 {
@@ -45,8 +45,8 @@ host_holds(const struct run *r, unsigned host, const struct deed *o)
            o->held_run[host] == (uint8_t)r->host[host].runs;
 }
 
-/* True if all that had copies are being stopped now, and it was one of them who did it: who has
- * joined meanwhile goes on with nothing, as if they had ended already. */
+/* True if all original nodes are stopping, one of them was the executor, and `host` joined later.
+ * That host continues empty, as if they had already exited. */
 static bool
 is_left_behind(const struct run *r, unsigned executor, unsigned host)
 {
@@ -54,8 +54,8 @@ is_left_behind(const struct run *r, unsigned executor, unsigned host)
            host >= r->plan.nodes;
 }
 
-/* Who holds the key, as the node sees it that did the command, and is to have the effect before it
- * is acknowledged: those who act.  Others are told too, and copy what they miss. */
+/* Returns the nodes that must apply a write before it is acknowledged: the serving replicas in the
+ * executor's view. The other replicas receive it too, and resync what they miss. */
 static uint32_t
 owed_to(const struct run *r, const struct worker *w, const struct command *c)
 {
@@ -76,7 +76,8 @@ owed_to(const struct run *r, const struct worker *w, const struct command *c)
     return hosts;
 }
 
-/* known: the node had its effect before.  What ended with the one who did it may be done again. */
+/* Checks at-most-once execution. known: this node had already applied the operation. An operation
+ * that was lost with its executor may run again. */
 static void
 run_executed(struct run *r, const struct worker *w, const struct command *c, uint32_t number,
              bool known)
@@ -89,12 +90,12 @@ run_executed(struct run *r, const struct worker *w, const struct command *c, uin
     if (number == 0 || o->act < ACT_SET) {
         return;
     }
-    /* Its own process may be another one since: then it is `known` that tells. */
+    /* The executor itself may have restarted since; `known` covers that case. */
     if (o->executed++ > 0 &&
         (known || (o->executor != h->index && host_holds(r, o->executor, o) &&
                    !is_left_behind(r, o->executor, h->index) &&
                    !partition_log_were_apart(&r->history.sides, o->began, r->world.now)))) {
-        sim_fail(&r->world, "operation %u is executed by node %u, and was by node %u", number,
+        sim_fail(&r->world, "operation %u executed twice: by node %u, earlier by node %u", number,
                  h->index, o->executor);
     }
     o->executor = h->index;
@@ -102,7 +103,7 @@ run_executed(struct run *r, const struct worker *w, const struct command *c, uin
     o->owed_to = owed_to(r, w, c);
 }
 
-/* A worker that takes records, or NULL. */
+/* The worker that is applying records, or NULL. */
 static struct {
     const struct worker *worker;
     bool told;
@@ -115,9 +116,9 @@ node_probe_intake(const struct worker *w, bool told)
     applier.told = told;
 }
 
-/* What a node was told is deleted does not come back there by an older record.  Who did nothing for
- * a while may be told so after the tombstone's time: it will start over.  And of a key that it does
- * not hold any more it throws away the tombstone, too. */
+/* Checks that an older record does not revive a key after a node applied its tombstone. A node that
+ * was suspended is exempt: the tombstone may have expired, and the node will resync. A node also
+ * drops the tombstones of keys that it no longer owns. */
 void
 node_probe_merged(const struct store_record *record, enum store_merged end)
 {
@@ -142,12 +143,12 @@ node_probe_merged(const struct store_record *record, enum store_merged end)
     } else if (!record->tombstone && record->version < buried->version &&
                (r->host[host].able_at == r->host[host].started_at ||
                 r->world.now - r->host[host].able_at > USEC_PER_SEC)) {
-        sim_fail(&r->world, "node %u takes key %s back, which it had been told is deleted", host,
+        sim_fail(&r->world, "node %u revives key %s after applying its tombstone", host,
                  key);
     }
 }
 
-/* Who acts for a key has all that there is to know of it: nobody else may have changed it since. */
+/* Checks that a primary accepts no replication of its key: no other node may have changed it. */
 static void
 check_told(struct run *r, const struct record *record)
 {
@@ -155,7 +156,7 @@ check_told(struct run *r, const struct record *record)
 
     if (w && w->view && !w->view->waits &&
         view_acting(w->view, record->key, store_hash(record->key)) == w->view->self) {
-        sim_fail(&r->world, "node %u acts for key %.*s, and takes another's word of it",
+        sim_fail(&r->world, "node %u is primary of key %.*s, but accepts replication of it",
                  host_of(r->hosts, r->host_count, w)->index, (int)record->key.len,
                  record->key.ptr);
     }
@@ -164,7 +165,7 @@ check_told(struct run *r, const struct record *record)
 void __real_request_dedup_add(struct request_dedup *q, const struct record *record);
 void __wrap_request_dedup_add(struct request_dedup *q, const struct record *record);
 
-/* A node has the effect of an operation: who executed it, and who was told. */
+/* Records that a node applied an operation, as its executor or as a replica. */
 void
 __wrap_request_dedup_add(struct request_dedup *q, const struct record *record)
 {
@@ -187,7 +188,7 @@ void __real_execute(struct exec_ctx *x, const struct command *c, struct item *it
 void __wrap_execute(struct exec_ctx *x, const struct command *c, struct item *item,
                     struct reply *r);
 
-/* True if the command changed something: one that did not may be executed again. */
+/* True if the command changed something. Other commands may be executed again. */
 static bool
 reply_did(enum reply_code code)
 {
@@ -195,7 +196,7 @@ reply_did(enum reply_code code)
            code == RPL_DONE || code == RPL_OK;
 }
 
-/* Instead of execute(), by the linker: --wrap. */
+/* Replaces execute() through the linker's --wrap. */
 void
 __wrap_execute(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
@@ -210,7 +211,7 @@ __wrap_execute(struct exec_ctx *x, const struct command *c, struct item *item, s
     }
     known = host_holds(run, host_of(run->hosts, run->host_count, w)->index,
                        &run->history.op[number]);
-    x->request = is_clients ? UINT64_C(1) << 63 | number : x->request; /* known here alone */
+    x->request = is_clients ? UINT64_C(1) << 63 | number : x->request; /* a local id */
     run->history.op[number].request = x->request;
     if (!mutant_forgets(run, c, item, r)) {
         __real_execute(x, c, item, r);
@@ -238,7 +239,7 @@ frame_commands(struct run *r, struct host *h, unsigned to, const struct peer_fra
 
         memset(&c, 0, sizeof c);
         if (peer_read_command(&body, &c, &value) != PEER_OK) {
-            sim_fail(&r->world, "node %u sends node %u what is no command", h->index, to);
+            sim_fail(&r->world, "node %u sends node %u a malformed command", h->index, to);
         }
         r->forwarded++;
         number = command_number(r, &c, c.value);
@@ -246,13 +247,13 @@ frame_commands(struct run *r, struct host *h, unsigned to, const struct peer_fra
         if (number == 0) {
             continue;
         }
-        sim_trace(&r->world, "node %u: asks node %u to do operation %u", h->index, to, number);
+        sim_trace(&r->world, "node %u: forwards to node %u operation %u", h->index, to, number);
         if (o->host != h->index) {
-            sim_fail(&r->world, "operation %u came to node %u and is forwarded by node %u, to %u",
+            sim_fail(&r->world, "operation %u arrived at node %u, but node %u forwards it to %u",
                      number, o->host, h->index, to);
         }
         if (++o->forwards > FORWARDS_MAX) {
-            sim_fail(&r->world, "operation %u is forwarded for the %u. time", number,
+            sim_fail(&r->world, "operation %u forwarded %u times", number,
                      o->forwards);
         }
     }
@@ -266,10 +267,10 @@ run_on_frame(void *arg, struct host *h, unsigned to, bool is_answer, char *bytes
 
     r->frames++;
     if (peer_read_frame(slice_of(bytes, len), &f) != PEER_OK) {
-        sim_fail(&r->world, "node %u sends node %u what is no frame", h->index, to);
+        sim_fail(&r->world, "node %u sends node %u a malformed frame", h->index, to);
     }
     if (is_answer && f.type == PEER_COMMANDS) {
-        sim_fail(&r->world, "node %u is asked by node %u and asks back", h->index, to);
+        sim_fail(&r->world, "node %u sends commands on a link opened by node %u", h->index, to);
     }
     if (f.type == PEER_COMMANDS) {
         frame_commands(r, h, to, &f, slice_of(bytes + PEER_HEADER, f.body_len));

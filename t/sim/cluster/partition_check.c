@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define TELL_TIME   (50 * USEC_PER_MSEC) /* until the replicas have a write, without a fault */
+#define TELL_TIME   (50 * USEC_PER_MSEC) /* replication delay without faults */
 #define NOTICE_TIME (10 * USEC_PER_SEC)  /* until both sides have detected a partition */
 #define LATE_MAX    (30 * USEC_PER_SEC)  /* an unanswered operation has no effect later */
 
@@ -47,7 +47,7 @@ partition_check_inventory(struct history *h, const char *when, uint64_t *version
         (struct inventory){ .at = h->world->now, .when = when, .version = version };
 }
 
-/* -- the report -------------------------------------------------------------------------------- */
+/* -- failure report ---------------------------------------------------------------------------- */
 
 /* The operation that wrote that version, or 0. */
 static uint32_t
@@ -94,29 +94,30 @@ phase_print(const struct partition_log *s, const struct phase *p)
             }
         }
     }
-    fprintf(stderr, "%s\n", torn ? "" : "all have settled");
+    fprintf(stderr, "%s\n", torn ? "" : "settled");
 }
 
 void
 partition_check_print(const struct history *h, unsigned key)
 {
-    fprintf(stderr, "cut off from each other (/), or not settled since (~):\n");
+    fprintf(stderr, "partitioned (/), or not yet settled after it (~):\n");
     for (size_t i = 0; i < h->sides.count; i++) {
         phase_print(&h->sides, &h->sides.phase[i]);
     }
-    fprintf(stderr, "what each node had of key %u:\n", key);
+    fprintf(stderr, "versions of key %u on each node:\n", key);
     for (size_t i = 0; i < h->inventories; i++) {
         inventory_print(h, &h->inventory[i], key);
     }
     for (size_t i = 0; i < h->gones; i++) {
         if (h->gone[i].key == key && !h->gone[i].for_now) {
-            fprintf(stderr, "  %11.6f the last copies above %" PRIx64 " up to %" PRIx64 " end\n",
+            fprintf(stderr,
+                    "  %11.6f last replicas of versions above %" PRIx64 " up to %" PRIx64 " lost\n",
                     (double)h->gone[i].at / 1e6, h->gone[i].left, h->gone[i].had);
         }
     }
 }
 
-/* -- what may be lost -------------------------------------------------------------------------- */
+/* -- allowed losses ---------------------------------------------------------------------------- */
 
 static bool
 op_changed(const struct deed *o)
@@ -160,7 +161,7 @@ ops_are_apart(const struct history *h, const struct deed *earlier, const struct 
 static bool
 op_was_cut_off(const struct history *h, const struct deed *o)
 {
-    bool rejoined = o->in_minority || o->executed == 0; /* of some the executor is not known */
+    bool rejoined = o->in_minority || o->executed == 0; /* the executor may be unknown */
 
     for (size_t i = 0; i < h->losses; i++) {
         rejoined |= h->loss[i].host == o->executor && h->loss[i].at > o->began;
@@ -168,9 +169,9 @@ op_was_cut_off(const struct history *h, const struct deed *o)
     return rejoined && partition_log_were_apart(&h->sides, o->began, o->ended + TELL_TIME);
 }
 
-/* -- rules ------------------------------------------------------------------------------ */
+/* -- invariants -------------------------------------------------------------------------------- */
 
-/* The operation that had replaced the value that r read, on every side, or 0. */
+/* Returns the operation that had replaced, on every side, the value that r read; or 0. */
 static uint32_t
 read_is_stale(const struct history *h, const struct deed *r, bool evicts)
 {
@@ -268,14 +269,14 @@ partition_check_check(struct history *h, uint32_t number, bool evicts)
 
     if (by) {
         history_check_print(h, r->key);
-        sim_fail(h->world, "key %u: operation %u reads what %u wrote, which %u had replaced",
+        sim_fail(h->world, "key %u: stale read: operation %u reads the value of %u, replaced by %u",
                  r->key, number, r->newest, by);
     }
     by = evicts ? 0 : read_lacks(h, r);
     if (by) {
         history_check_print(h, r->key);
         sim_fail(h->world,
-                 "key %u: operation %u finds nothing, although a node had what %u wrote", r->key,
+                 "key %u: lost write: operation %u misses, but a node had the value of %u", r->key,
                  number, by);
     }
     by = write_is_on_both_sides(h, r);

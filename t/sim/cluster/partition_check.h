@@ -20,17 +20,17 @@
 #pragma once
 #include "history.h"
 
-/* A process ended, and versions above `left` up to `had` of a key with it: no other node and no
+/* Versions of a key above `left` up to `had` were lost when a process ended: no other node and no
  * disk has them. */
 struct gone {
     unsigned key;
     usec_t at, until;
-    bool for_now; /* a disk or some replica may: they are out of reach until
-                     partition_check_all_back() */
+    /* a disk or replica may have them: unavailable until partition_check_all_back() */
+    bool for_now;
     uint64_t left, had;
 };
 
-/* The version of each key on each node at some moment, for the report of a failure. */
+/* The version of each key on each node at one moment, for failure reports. */
 struct inventory {
     usec_t at;
     const char *when;
@@ -44,7 +44,7 @@ void partition_check_all_back(struct history *h);
 /* Takes ownership of `version`. */
 void partition_check_inventory(struct history *h, const char *when, uint64_t *version);
 
-/* Checks one operation; ends the process if its answer shows that data was lost. */
+/* Checks one operation. Exits if its reply shows data loss. */
 void partition_check_check(struct history *h, uint32_t number, bool evicts);
 /* Prints the partitions, and the versions of a key on each node, to stderr. */
 void partition_check_print(const struct history *h, unsigned key);

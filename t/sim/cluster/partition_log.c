@@ -102,7 +102,7 @@ partition_log_are_apart(const struct partition_log *s)
     return s->count > 0 && !masks_are_zero(s->phase[s->count - 1].apart);
 }
 
-/* True if the phase has a part of that span. */
+/* True if the phase overlaps that span. */
 static bool
 phase_touches(const struct partition_log *s, size_t i, usec_t from, usec_t until)
 {
@@ -135,7 +135,7 @@ partition_log_kept_apart(const struct partition_log *s, unsigned a, unsigned b, 
     return true;
 }
 
-/* Those that node a reaches, directly or by others. */
+/* Returns the nodes that node a reaches, directly or through others. */
 static uint32_t
 phase_side(const struct phase *p, unsigned hosts, unsigned a)
 {

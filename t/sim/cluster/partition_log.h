@@ -12,7 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define SIDES_HOSTS 32 /* as bits of a mask */
+#define SIDES_HOSTS 32 /* bits in a host mask */
 
 struct phase {
     usec_t at;                   /* when it begins; it lasts until the next one */
@@ -28,9 +28,9 @@ struct partition_log {
 };
 
 void partition_log_fini(struct partition_log *s);
-/* From now on these are cut from each other. */
+/* Records which nodes are cut from each other from now on. */
 void partition_log_cut(struct partition_log *s, usec_t now, const uint32_t cut[static SIDES_HOSTS]);
-/* These two are apart from now on although they are not cut: they are in two clusters. */
+/* Records two nodes as apart although they are not cut: they are in separate clusters. */
 void partition_log_part(struct partition_log *s, usec_t now, unsigned a, unsigned b);
 /* The cluster has to settle, although no two nodes are apart. */
 void partition_log_unsettle(struct partition_log *s, usec_t now);

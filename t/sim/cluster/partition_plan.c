@@ -9,7 +9,7 @@
 #include "fault_plan.h"
 #include <assert.h>
 
-#define BEFORE_MIN (2 * USEC_PER_SEC) /* for users to fill the nodes */
+#define BEFORE_MIN (2 * USEC_PER_SEC) /* for clients to fill the nodes */
 
 enum cut_kind {
     CUT_ONCE,

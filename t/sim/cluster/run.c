@@ -7,11 +7,11 @@
 #define BOOT_MAX   (60 * USEC_PER_SEC)
 #define SETTLE_MAX (90 * USEC_PER_SEC)
 #define QUIET_TIME (8 * USEC_PER_SEC)
-#define OPS_MAX    3000. /* in a run, or it takes too long to check */
+#define OPS_MAX    3000. /* per run; more take too long to check */
 
 struct run *run_current;
 
-/* -- the end: everybody reads what anybody wrote ----------------------------------------------- */
+/* -- final checks: every write is readable through every node ---------------------------------- */
 
 static void
 run_wait_for(struct run *r, uint32_t number)
@@ -20,12 +20,12 @@ run_wait_for(struct run *r, uint32_t number)
 
     while (r->history.op[number].done == DONE_PENDING) {
         if (!sim_clock_step(&r->world, until)) {
-            sim_fail(&r->world, "no answer to operation %u although all is well", number);
+            sim_fail(&r->world, "no reply to operation %u after convergence", number);
         }
     }
 }
 
-/* What users wrote, through any node. */
+/* Reads every client key, through the nodes in turn. */
 static void
 run_read_all(struct run *r)
 {
@@ -44,7 +44,7 @@ run_read_all(struct run *r)
 static void
 run_probe(struct run *r)
 {
-    unsigned key = (r->plan.keys + 3) / 4 * 4; /* its own, a register */
+    unsigned key = (r->plan.keys + 3) / 4 * 4; /* a register that no client uses */
 
     for (unsigned a = 0; a < r->host_count; a++) {
         for (unsigned b = 0; b < r->host_count; b++) {
@@ -58,13 +58,13 @@ run_probe(struct run *r)
             get = user_ask_now(&r->prober, b, ACT_GET, key);
             run_wait_for(r, get);
             if (r->plan.small_memory && r->history.op[set].done != DONE_OK) {
-                continue; /* no memory for it */
+                continue; /* out of memory */
             }
             if (r->history.op[set].done != DONE_OK || r->history.op[get].done != DONE_OK ||
                 r->history.op[get].newest != set) {
                 sim_fail(&r->world,
-                         "what is written through node %u (outcome %d) is not read through node "
-                         "%u (outcome %d), although all is well",
+                         "a write through node %u (outcome %d) is not readable through node %u "
+                         "(outcome %d) after convergence",
                          a, (int)r->history.op[set].done, b, (int)r->history.op[get].done);
             }
             key ^= 1; /* another register */
@@ -88,7 +88,7 @@ run_options(struct run *r)
     unsigned n = 0;
 
     if (p->nodes > 1) {
-        r->options[n++] = "join=whom.the.driver.says"; /* seeds are given as addresses */
+        r->options[n++] = "join=unused.invalid"; /* seeds are given as addresses */
     }
     r->options[n++] = p->small_memory ? "memory_limit=1m" : "memory_limit=64m";
     r->options[n++] = placement[p->placement];
@@ -99,7 +99,7 @@ run_options(struct run *r)
         r->options[n++] = "auto_forget=3s";
     }
     if (p->disks) {
-        r->options[n++] = "data_dir=disk"; /* which is ours, host_disk.h */
+        r->options[n++] = "data_dir=disk"; /* simulated by host_disk.h */
     }
     for (unsigned i = 0; i < 2; i++) {
         static const char *const name[] = { "replace_after", "auto_forget" };
@@ -182,7 +182,7 @@ run_talk(struct run *r)
         .think = r->plan.think,
         .large = r->plan.large,
         .rate = OPS_MAX / (double)r->plan.users / ((double)r->plan.until / 1e6),
-        /* Behind a flush_all a node whose clock is ahead refuses a write or two. */
+        /* After a flush_all, a node with a fast clock rejects a write or two. */
         .is_strict = plan_is_strict(&r->plan) &&
                      (!r->plan.flushes || r->plan.level == WRITE_LEVEL_ONE),
         .hangs_up = r->plan.hanging_users,
@@ -203,7 +203,7 @@ run_talk(struct run *r)
     }
 }
 
-/* The machines that did not come back from an outage do so now that the others have gone on. */
+/* Starts the hosts that are still down after an outage, now that the others have moved on. */
 static void
 run_start_missing(struct run *r)
 {
@@ -213,10 +213,10 @@ run_start_missing(struct run *r)
             host_start(&r->host[i]);
         }
     }
-    run_settle(r, SETTLE_MAX, "after all machines are back");
+    run_settle(r, SETTLE_MAX, "after all hosts restarted");
 }
 
-/* The troubles end, users hear what they are owed, all becomes as it should be. */
+/* Ends the faults, waits for pending replies and for convergence. */
 static void
 run_calm(struct run *r)
 {
@@ -229,12 +229,12 @@ run_calm(struct run *r)
     }
     r->calm = true;
     if (r->plan.nodes > 1) {
-        /* What was lost last is on its way once more, and a link whose other end went without a
-         * word is pinged after five seconds of silence. */
+        /* Wait for retransmissions. A link to a host that lost power is pinged only after five
+         * seconds of silence. */
         for (usec_t quiet = began + QUIET_TIME; sim_clock_step(&r->world, quiet);) {
         }
-        if (r->plan.replicas > 1) { /* else the keys of a missing node have no other */
-            run_settle(r, SETTLE_MAX, "after the last trouble");
+        if (r->plan.replicas > 1) { /* otherwise a missing node's keys have no replica */
+            run_settle(r, SETTLE_MAX, "after the last fault");
         }
         run_start_missing(r);
         r->settled = r->world.now - began;
@@ -247,13 +247,13 @@ run_calm(struct run *r)
         }
     }
     if (open > 0) {
-        sim_fail(&r->world, "%u requests are not answered, although all is well", open);
+        sim_fail(&r->world, "%u requests have no reply after convergence", open);
     }
     run_read_all(r);
     run_probe(r);
 }
 
-/* True if a machine lost power: whom it called has not heard of it, and waits for it to go on. */
+/* True if a host lost power. Its peers then keep half-open connections. */
 static bool
 run_had_power_cut(const struct run *r)
 {
@@ -265,7 +265,7 @@ run_had_power_cut(const struct run *r)
     return false;
 }
 
-/* All users go: nothing is kept for them. */
+/* Disconnects all clients and checks that the nodes release their resources. */
 static void
 run_close(struct run *r)
 {
@@ -278,7 +278,7 @@ run_close(struct run *r)
     for (unsigned i = 0; i < r->host_count && !run_had_power_cut(r); i++) {
         const char *left = r->host[i].running ? host_leftovers(&r->host[i]) : NULL;
 
-        /* Half of a ping may have arrived at this very moment: the rest does soon. */
+        /* Half of a ping may have just arrived; wait for the rest. */
         for (unsigned more = 0; left && more < 20; more++) {
             for (usec_t until = r->world.now + 50 * USEC_PER_MSEC;
                  sim_clock_step(&r->world, until);) {
@@ -286,7 +286,7 @@ run_close(struct run *r)
             left = host_leftovers(&r->host[i]);
         }
         if (left) {
-            sim_fail(&r->world, "node %u keeps %s", i, left);
+            sim_fail(&r->world, "node %u leaks %s", i, left);
         }
     }
 }
@@ -359,14 +359,14 @@ run_plan(const struct plan *p, uint64_t seed, const char *repeat, bool trace, en
         times_add(&r->history.moved, r->disputed_at, r->world.now);
     }
     if (strict && r->history.moved.count > 0) {
-        sim_fail(&r->world, "the ring changed, and nobody asked for it");
+        sim_fail(&r->world, "the ring changed in a run without faults");
     }
     history_check(&r->history,
                   &(struct excuses){ .loses = plan_loses(p) || r->history.moved.count > 0,
                                      .evicts = p->small_memory,
                                      .doubts = !strict && p->level == WRITE_LEVEL_QUORUM,
                                      .forgets = !strict && !p->loud });
-    run_compare(r); /* clients come first */
+    run_compare(r); /* last: failures that clients can see are reported first */
     run_count(r, figures);
     hash = r->world.hash;
     run_fini(r);

@@ -16,19 +16,19 @@ struct run_trouble {
     struct timer begin, end;
     struct run *run;
     const struct fault *trouble;
-    unsigned times; /* RESET: left */
+    unsigned times; /* FAULT_RESET: resets remaining */
     bool active;
 };
 
-/* Of a node, as it was when it lived by another ring the last time. */
+/* A node's state at its last ring change. */
 struct run_place {
-    unsigned run;     /* of its process */
+    unsigned run;     /* process run */
     usec_t told_from; /* struct view */
     uint64_t held_number;
     bool acted;
 };
 
-/* The tombstone that a node took last of a key. */
+/* The last tombstone of a key that a node applied. */
 struct run_buried {
     uint64_t version; /* 0: none */
     usec_t at;
@@ -43,34 +43,34 @@ struct run {
     struct host *hosts[SITES_MAX];
     unsigned host_count;
     const char *options[16];
-    char times[2][40]; /* of these */
+    char times[2][40]; /* storage for two of the options */
     struct host_ops ops;
     struct user user[USERS_MAX];
     struct user prober;
     struct run_trouble trouble[FAULTS_MAX];
-    struct timer outage;  /* all machines end, then one after the other is started */
-    unsigned outage_next; /* 1 + which is next; 0: it is to begin */
-    unsigned halted;      /* so many were told to end before */
+    struct timer outage;  /* ends all nodes, then restarts them one by one */
+    unsigned outage_next; /* 1 + the next node to start; 0: not begun */
+    unsigned halted;      /* number of nodes told to stop so far */
     struct run_place place[SITES_MAX];
-    struct run_buried *buried; /* of each node and key */
+    struct run_buried *buried; /* per node and key */
     struct timer look;
-    usec_t talk_at;       /* when users began */
-    usec_t cut_at;        /* when a cut began, moved or ended last */
-    usec_t lenient_until; /* answers may be late up to then */
+    usec_t talk_at;       /* when the clients started */
+    usec_t cut_at;        /* when a partition last began, changed or ended */
+    usec_t lenient_until; /* replies may be late until then */
     usec_t disputed_at;   /* since when nodes disagree on the ring; -1: they agree */
-    bool talking;         /* users do */
-    bool calm;            /* the troubles are over */
+    bool talking;         /* clients are running */
+    bool calm;            /* all faults have ended */
     enum mutant planted;
-    struct rng rng; /* of what is planted */
-    struct rng keys_rng;   /* of the operator */
-    struct timer operator; /* who changes keys */
-    /* Figures. */
+    struct rng rng; /* for the mutant */
+    struct rng keys_rng;   /* for key rotation */
+    struct timer operator; /* rotates the gossip keys */
+    /* Statistics. */
     uint64_t executed, forwarded, frames, key_changes;
-    usec_t settled; /* how long it took after the troubles */
+    usec_t settled; /* convergence time after the last fault */
 };
 
-/* Runs the plan to the end; a property that does not hold ends the process.  Returns the hash of
- * the trace; figures are added up. */
+/* Runs the plan to the end, and exits if an invariant is violated. Returns the trace hash and adds
+ * to the statistics. */
 struct run_figures {
     uint64_t events, operations, hits, misses, unknown, unflushed, undecided, errors;
     uint64_t executed, forwarded, frames, evictions, key_changes;

@@ -69,7 +69,7 @@ run_options_run(const struct run_options *w, uint64_t seed, struct run_figures *
     return run_plan(&p, seed, run_options_text(w, seed), w->trace, w->planted, figures);
 }
 
-/* -- in a process of its own ------------------------------------------------------------------- */
+/* -- in a child process ------------------------------------------------------------------------ */
 
 #define PATIENCE 120u /* seconds */
 
@@ -97,7 +97,7 @@ why_read(int errors, char why[WISH_WHY_MAX])
     char line[WISH_WHY_MAX];
     bool found = false;
 
-    strcpy(why, "no word of why");
+    strcpy(why, "no message");
     while (f && fgets(line, sizeof line, f)) {
         line[strcspn(line, "\n")] = '\0';
         if (!found && line[0] != '\0') {

@@ -9,22 +9,22 @@ struct run_options {
     uint64_t seed, seeds;
     unsigned nodes, users, keys;
     double until, cut;
-    uint32_t skip;         /* bits of troubles */
-    unsigned depth, large; /* the shrinker's; 0 and UINT32_MAX: as drawn */
+    uint32_t skip;         /* mask of the faults to omit */
+    unsigned depth, large; /* set by the shrinker; 0 and UINT32_MAX: as generated */
     enum mutant planted;
     bool plan, trace, fixed, quiet;
     bool cuts; /* plan_draw_cuts() */
 };
 
 void run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p);
-/* The command line that repeats it.  Lent until the next call. */
+/* Returns the command line that repeats the run. Valid until the next call. */
 const char *run_options_text(const struct run_options *w, uint64_t seed);
-/* Runs it; returns the hash of the trace. */
+/* Executes the run. Returns the trace hash. */
 uint64_t run_options_run(const struct run_options *w, uint64_t seed, struct run_figures *figures);
 
 #define WISH_WHY_MAX 300
 /*
- * Runs it in a process of its own.  True if it ends badly: a property that does not hold, an
- * assertion, a crash, no end; why (may be NULL) has the last line that it said then.
+ * Executes the run in a child process. True if it fails by a violated invariant, an assertion, a
+ * crash or a timeout. why (NULL is allowed) receives the failure message.
  */
 bool run_options_fails(const struct run_options *w, uint64_t seed, char why[WISH_WHY_MAX]);

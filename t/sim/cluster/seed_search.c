@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define HUNT_MOST  1000u /* seeds in which a planted bug must be found */
-#define KNOWN_MORE 200u  /* and if the known seed does not find it any more */
+#define HUNT_MOST  1000u /* a mutant must be detected within this many seeds */
+#define KNOWN_MORE 200u  /* seeds to try if the known seed no longer detects it */
 
 unsigned
 seed_search_seeds(const struct run_options *w)
@@ -26,7 +26,7 @@ seed_search_seeds(const struct run_options *w)
     return failed;
 }
 
-/* The first seed from `first` on that finds the bug, or 0. */
+/* Returns the first seed from `first` on that detects the mutant, or 0. */
 static uint64_t
 planted_seed(enum mutant p, uint64_t first, unsigned most, char why[WISH_WHY_MAX])
 {
@@ -39,15 +39,15 @@ planted_seed(enum mutant p, uint64_t first, unsigned most, char why[WISH_WHY_MAX
 
         sane.planted = MUTANT_NOTHING;
         if (run_options_fails(&w, seed, why) && !run_options_fails(&sane, seed, NULL)) {
-            return seed; /* by the bug alone */
+            return seed; /* it fails only with the mutant */
         }
     }
-    fprintf(stderr, "nodes: the planted bug '%s' is not found in %u seeds from %" PRIu64 "\n",
+    fprintf(stderr, "nodes: mutant '%s' survives %u seeds from %" PRIu64 "\n",
             mutant_word(p), most, first);
     return 0;
 }
 
-/* By which seed each is known to be found; doc/simulation.md has them. */
+/* A seed known to detect each mutant; see doc/simulation.md. */
 static const unsigned known[MUTANTS] = {
     [MUTANT_SWAP] = 1,       [MUTANT_DROP] = 1,      [MUTANT_TWICE] = 1,
     [MUTANT_FORGET] = 1,     [MUTANT_UNDELETED] = 1, [MUTANT_UNFLUSHED] = 8,
@@ -70,7 +70,7 @@ seed_search_known(void)
         seed = seed ? seed : planted_seed(p, 1, KNOWN_MORE, why);
         missed += seed == 0;
         if (seed) {
-            printf("planted bug '%s': found with seed %" PRIu64 "\n", mutant_word(p), seed);
+            printf("mutant '%s': detected with seed %" PRIu64 "\n", mutant_word(p), seed);
         }
     }
     return missed;
@@ -123,7 +123,7 @@ static const char page_text[] = PAGE_HEADING
     "| mutant | bug | first seed that detects it | failure |\n"
     "|---|---|---|---|\n";
 
-/* What stands in a page in front of the section, or all of it.  Gives. */
+/* Reads the page; *ret_len is its length before the section. The caller frees the result. */
 static char *
 page_before(const char *path, size_t *ret_len)
 {
@@ -142,7 +142,7 @@ page_before(const char *path, size_t *ret_len)
     return text;
 }
 
-/* Puts the section at the page's end, in place of the one that is there. */
+/* Writes the section at the page's end, replacing the old one. */
 static bool
 page_write(const char *path, const char *rows)
 {
@@ -172,12 +172,12 @@ seed_search_planted(const char *page)
     for (unsigned i = MUTANT_NOTHING + 1; out && i < MUTANTS; i++) {
         enum mutant p = (enum mutant)i;
         uint64_t seed = planted_seed(p, 1, HUNT_MOST, why);
-        const char *at = seed ? strstr(why, " s: ") : NULL; /* behind the seed and the time */
+        const char *at = seed ? strstr(why, " s: ") : NULL; /* after the seed and the time */
 
         missed += seed == 0;
         fprintf(out, "| `%s` | %s | %" PRIu64 " | %s |\n", mutant_word(p), mutant_text(p), seed,
-                at ? at + 4 : seed ? why : "not found");
-        printf("planted bug '%s': found with seed %" PRIu64 "\n", mutant_word(p), seed);
+                at ? at + 4 : seed ? why : "not detected");
+        printf("mutant '%s': detected with seed %" PRIu64 "\n", mutant_word(p), seed);
         fflush(stdout);
     }
     if (!out || fclose(out) != 0 || (page && !page_write(page, rows))) {

@@ -4,13 +4,13 @@
 #pragma once
 #include "run_options.h"
 
-/* All seeds of the wish; says which fail, and why.  Returns how many. */
+/* Runs all seeds in the options and prints each failure. Returns the number of failures. */
 unsigned seed_search_seeds(const struct run_options *w);
 /*
- * Each planted bug is found by the seed that is known to find it, or by one of a few more: nodes
- * change, and with them what a seed comes upon.  Returns how many are not.
+ * Runs each mutant with the seed known to detect it, then with a few more, because code changes
+ * alter what a seed exercises. Returns the number of surviving mutants.
  */
 unsigned seed_search_known(void);
-/* Each planted bug, from the first seed on; the section of a page (may be NULL) says after how many
- * it was found.  Returns how many are not. */
+/* Finds the first seed that detects each mutant, and writes the table to page (NULL is allowed).
+ * Returns the number of surviving mutants. */
 unsigned seed_search_planted(const char *page);

@@ -36,7 +36,7 @@ user_call(struct user *u)
     u->tcp = tcp_connect(u->paths, u->paths->count - 1, u->at, HOST_PORT_CLIENT, user_on_ready, u);
 }
 
-/* Ends the connection; nobody knows what became of what was asked. */
+/* Closes the connection. Pending operations get an unknown outcome. */
 static void
 user_hang_up(struct user *u)
 {
@@ -74,13 +74,13 @@ user_send(struct user *u)
         }
         n = tcp_send(u->tcp, &iov, 1);
         if (n < 0) {
-            return; /* a reset is found out by who reads */
+            return; /* the next read detects a reset */
         }
         buf_shift(&u->out, (size_t)n);
     }
 }
 
-/* -- asking ------------------------------------------------------------------------------------ */
+/* -- requests ---------------------------------------------------------------------------------- */
 
 static enum act
 act_pick(struct user *u, unsigned key)
@@ -254,7 +254,7 @@ user_on_act(void *arg)
     }
 }
 
-/* -- hearing ----------------------------------------------------------------------------------- */
+/* -- replies ----------------------------------------------------------------------------------- */
 
 static void
 user_hear(struct user *u)
@@ -274,14 +274,14 @@ user_hear(struct user *u)
         if (!over) {
             break;
         }
-        sim_trace(u->world, "user %u: answer to %u at node %u", u->index, a->first, u->at);
+        sim_trace(u->world, "client %u: reply to %u at node %u", u->index, a->first, u->at);
         u->first = (u->first + 1) % USER_ASKS_MAX;
         u->count--;
         u->head_at = u->world->now;
     }
     u->errors += s.errors;
     if (u->count == 0 && u->in.len > 0) {
-        sim_fail(u->world, "user %u: node %u says what nobody asked: %.*s", u->index, u->at,
+        sim_fail(u->world, "client %u: unsolicited reply from node %u: %.*s", u->index, u->at,
                  (int)(u->in.len < 200 ? u->in.len : 200), u->in.ptr);
     }
 }
@@ -312,7 +312,7 @@ user_on_look(void *arg)
     }
 }
 
-/* -- life -------------------------------------------------------------------------------------- */
+/* -- life cycle -------------------------------------------------------------------------------- */
 
 void
 user_init(struct user *u, struct sim_clock *w, struct sim_network *p, struct history *h,

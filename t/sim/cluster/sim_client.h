@@ -18,12 +18,12 @@
 
 enum user_speaks { USER_TEXT, USER_META, USER_BINARY, USER_SPEAKS };
 
-/* A request under way; its operations have numbers in a row. */
+/* A pending request. Its operations have consecutive numbers. */
 struct ask {
     enum ask_form { ASK_ONE, ASK_MULTI, ASK_MULTI_QUIET } form;
     uint32_t first, count;
-    uint32_t seen;    /* MULTI: those before are answered */
-    bool is_doubtful; /* an error was heard that does not say of whom */
+    uint32_t seen;    /* MULTI: operations answered so far */
+    bool is_doubtful; /* an error arrived that names no operation */
 };
 
 struct known {
@@ -39,12 +39,12 @@ struct user_config {
     usec_t think;   /* between bursts, on average */
     double rate;    /* operations in a second, at most */
     uint32_t large; /* bytes of the largest values; most are short */
-    bool is_strict; /* no answer may be an error */
+    bool is_strict; /* an error reply fails the run */
     bool is_slow;   /* reads a few bytes at a time */
-    bool flushes;   /* everything, now and then */
+    bool flushes;   /* sends flush_all occasionally */
     bool deletes;
-    bool hangs_up;  /* now and then, in the middle */
-    struct silence silence; /* since it was started */
+    bool hangs_up;  /* disconnects occasionally with requests pending */
+    struct silence silence; /* times are relative to its start */
 };
 
 struct user {
@@ -57,30 +57,30 @@ struct user {
     enum user_speaks speaks;
     struct tcp_end *tcp;
     usec_t began;
-    unsigned at;    /* the host it talks to */
-    usec_t called;  /* when it last called it */
+    unsigned at;    /* the host it is connected to */
+    usec_t called;  /* when it last connected */
     struct buf out; /* to be sent */
-    struct buf in;  /* received, not understood yet */
+    struct buf in;  /* received, not yet parsed */
     struct ask ask[USER_ASKS_MAX];
     unsigned first, count;
-    usec_t head_at; /* since when the first one is the first */
+    usec_t head_at; /* when the oldest request became the oldest */
     struct timer act, look;
-    struct known *known; /* of each key */
-    bool stopped;        /* asks nothing more */
+    struct known *known; /* per key */
+    bool stopped;        /* sends no more requests */
     uint64_t asked, errors;
 };
 
 void user_init(struct user *u, struct sim_clock *w, struct sim_network *p, struct history *h,
                unsigned index, const struct user_config *config);
-/* The run is over: forgets what is under way. */
+/* Ends the client and drops its pending requests. */
 void user_fini(struct user *u);
 void user_start(struct user *u);
-/* Asks nothing more, hears what is owed. */
+/* Stops sending requests, but still reads pending replies. */
 void user_stop(struct user *u);
-/* Ends its connection. */
+/* Closes its connection. */
 void user_leave(struct user *u);
-/* Since when the node it asked, which could answer, has not: 0 if it has no reason to wait. */
+/* Returns since when a healthy node has owed it a reply, or 0. */
 usec_t user_waits_since(const struct user *u);
 
-/* For a test by the simulation itself: one operation through this host; the number. */
+/* Sends one operation through this host, for the simulator's own probes. Returns its number. */
 uint32_t user_ask_now(struct user *u, unsigned host, enum act act, unsigned key);

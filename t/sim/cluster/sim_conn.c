@@ -106,7 +106,7 @@ conn_ready(struct conn *c)
     loop_hurry(c->loop);
 }
 
-/* Reads into room a part of what is there, by chance. */
+/* Reads the available bytes, or sometimes a random part of them. */
 static ssize_t
 conn_recv(struct conn *c, void *room, size_t n)
 {
@@ -142,7 +142,7 @@ session_flush(struct conn *c)
     }
 }
 
-/* Whoever still looks at the worker's buffers after a turn shall see it. */
+/* Poisons the worker's buffers, to expose their use after the loop iteration. */
 static void
 session_spoil(struct worker *w)
 {
@@ -150,7 +150,7 @@ session_spoil(struct worker *w)
     memset(w->tx, 0x5a, 4096);
 }
 
-/* Ends a turn as net/stream does. */
+/* Ends a loop iteration as net/stream does. */
 static void
 session_settle(struct conn *c, enum conn_flushed flushed)
 {
@@ -172,7 +172,7 @@ session_settle(struct conn *c, enum conn_flushed flushed)
     }
 }
 
-/* Reads once.  False: it is gone. */
+/* Reads once. Returns false if the connection was freed. */
 static bool
 session_read(struct conn *c)
 {
@@ -216,7 +216,7 @@ session_turn(struct conn *c)
     session_settle(c, session_flush(c));
 }
 
-/* As net/stream does when the owner says that there is more to send. */
+/* Sends more output, as net/stream does when its owner asks for it. */
 static void
 session_push(struct conn *c)
 {
@@ -233,7 +233,7 @@ session_push(struct conn *c)
 
 /* -- links ------------------------------------------------------------------------------------- */
 
-/* Sends what it has and ends its turn; may free the connection. */
+/* Flushes the link's output; may free the connection. */
 static void
 link_flush(struct conn *c)
 {
@@ -276,10 +276,10 @@ link_turn(struct conn *c)
         return;
     }
     if (n > 0 && !link_rx(c->link, (size_t)n, host_now(c->host))) {
-        sim_fail(c->host->world, "node %u takes what node %u answered for nonsense",
+        sim_fail(c->host->world, "node %u rejects a reply of node %u as malformed",
                  c->host->index, c->site);
     }
-    /* Now: what they are answered lies where the next read goes. */
+    /* Flush now: the next read overwrites the buffer that holds the replies. */
     conn_push_answered(c->loop);
     if (tcp_has_news(c->tcp)) {
         conn_ready(c);
@@ -297,9 +297,9 @@ conn_push(struct conn *c)
     }
 }
 
-/* -- greetings --------------------------------------------------------------------------------- */
+/* -- handshakes -------------------------------------------------------------------------------- */
 
-/* Reads until n bytes are there.  False: not yet, or the connection is gone. */
+/* Reads until n bytes are buffered. Returns false if incomplete or the connection was freed. */
 static bool
 conn_gather(struct conn *c, size_t n)
 {
@@ -320,7 +320,7 @@ conn_gather(struct conn *c, size_t n)
     return true;
 }
 
-/* Sends what is in out.  False: the connection is gone. */
+/* Sends c->out. Returns false if the connection was freed. */
 static bool
 conn_drain(struct conn *c)
 {
@@ -377,7 +377,7 @@ state_send(struct conn *c)
     buf_free(&state);
 }
 
-/* Reads a state.  False: not yet, or gone. */
+/* Reads a state. Returns false if incomplete or the connection was freed. */
 static bool
 state_read(struct conn *c)
 {
@@ -405,7 +405,7 @@ state_read(struct conn *c)
 
 static struct conn *conn_pass(struct conn *c, struct loop *loop);
 
-/* The called side: says what it thinks of the caller. */
+/* The accepting side: reads the handshake and replies with a verdict. */
 static void
 greeted_turn(struct conn *c)
 {
@@ -417,7 +417,7 @@ greeted_turn(struct conn *c)
         return;
     }
     if (!peer_read_hello(c->in.ptr, &hello)) {
-        sim_fail(h->world, "node %u does not understand the greeting of node %u", h->index,
+        sim_fail(h->world, "node %u cannot parse the handshake of node %u", h->index,
                  c->site);
     }
     verdict = hello.from == host_id(h->index) ? PEER_SELF : PEER_WELCOME;
@@ -426,7 +426,7 @@ greeted_turn(struct conn *c)
         return;
     }
     if (c->out.len > 0) {
-        sim_fail(h->world, "no room for a greeting");
+        sim_fail(h->world, "no room for a handshake");
     }
     if (verdict != PEER_WELCOME || hello.purpose == PEER_PROBE) {
         conn_free(c, false);
@@ -440,7 +440,7 @@ greeted_turn(struct conn *c)
     }
 }
 
-/* The process that was called is gone: the link, or control, is told. */
+/* Reports a refused connection to the link or to membership. */
 static void
 conn_refused(struct conn *c)
 {
@@ -455,7 +455,7 @@ conn_refused(struct conn *c)
     }
 }
 
-/* The calling side.  False: not yet, or gone. */
+/* The connecting side. Returns false if incomplete or the connection was freed. */
 static bool
 greeting_turn(struct conn *c)
 {
@@ -472,8 +472,8 @@ greeting_turn(struct conn *c)
         return false;
     }
     if (!peer_read_hello(c->in.ptr, &hello)) {
-        sim_fail(c->host->world, "node %u does not understand how node %u greets", c->host->index,
-                 c->site);
+        sim_fail(c->host->world, "node %u cannot parse the handshake reply of node %u",
+                 c->host->index, c->site);
     }
     if (hello.verdict != PEER_WELCOME) {
         conn_free(c, false);
@@ -499,7 +499,7 @@ tap_run(void *arg, struct buf *pending, struct buf *out)
         unsigned times;
 
         if (r == PEER_MALFORMED) {
-            sim_fail(h->world, "node %u sends node %u what is no frame", h->index, c->site);
+            sim_fail(h->world, "node %u sends node %u a malformed frame", h->index, c->site);
         }
         if (r != PEER_OK) {
             return;
@@ -520,7 +520,7 @@ conn_tap(struct conn *c)
     tcp_set_tap(c->tcp, &tap);
 }
 
-/* A greeted connection goes to a worker. */
+/* Hands a connection to a worker after the handshake. */
 static struct conn *
 conn_pass(struct conn *c, struct loop *loop)
 {

@@ -5,13 +5,13 @@
 #include "sim_host.h"
 
 enum conn_kind {
-    CONN_CLIENT,     /* a session */
-    CONN_GREETED,    /* was called; the greeting is not all there yet */
-    CONN_PEER,       /* was called; a session of commands in frames */
-    CONN_LINK,       /* calls; a link */
-    CONN_SYNC_CALL,  /* calls; exchanges whole states */
-    CONN_SYNC_SERVE, /* was called; likewise */
-    CONN_PROBE,      /* calls; the greeting is all */
+    CONN_CLIENT,     /* a client session */
+    CONN_GREETED,    /* accepted; handshake incomplete */
+    CONN_PEER,       /* accepted; a peer session */
+    CONN_LINK,       /* outgoing; a data link */
+    CONN_SYNC_CALL,  /* outgoing; exchanges full states */
+    CONN_SYNC_SERVE, /* accepted; likewise */
+    CONN_PROBE,      /* outgoing; handshake only */
 };
 
 struct conn {
@@ -23,30 +23,30 @@ struct conn {
     enum conn_kind kind;
     struct tcp_end *tcp;
     unsigned site; /* at the other end */
-    node_id id;    /* PROBE: who is asked */
+    node_id id;    /* CONN_PROBE: the probed node */
     struct session *session;
     struct link *link;
-    struct buf in, out; /* greetings and whole states */
-    usec_t give_up;     /* local time; 0: never */
-    bool greeted;       /* calling side: the answer to the greeting came */
+    struct buf in, out; /* handshakes and full states */
+    usec_t give_up;     /* deadline in local time; 0: none */
+    bool greeted;       /* outgoing: the handshake reply has arrived */
     bool eof;
 };
 
 struct conn *conn_new(struct host *h, struct loop *loop, enum conn_kind kind, struct tcp_end *tcp);
-/* Ends the connection and what hangs on it. */
+/* Closes the connection and frees its session, or takes its link down. */
 void conn_free(struct conn *c, bool reset);
-/* Calls another machine. */
+/* Connects to another host. */
 struct conn *conn_call(struct host *h, struct loop *loop, enum conn_kind kind, unsigned site);
-/* It has something to do in the next turn of its loop. */
+/* Queues the connection for the next iteration of its loop. */
 void conn_ready(struct conn *c);
-/* One turn; may free it. */
+/* Handles the connection's events; may free it. */
 void conn_turn(struct conn *c);
-/* Sends what the session or link has, ends its turn; may free the connection. */
+/* Flushes the output of the session or link; may free the connection. */
 void conn_push(struct conn *c);
-/* All sessions that got answers send. */
+/* Flushes all sessions that received replies from peers. */
 void conn_push_answered(struct loop *l);
 
-/* The next turn comes soon. */
+/* Schedules the next loop iteration. */
 void loop_hurry(struct loop *l);
-/* Does what control wants done. */
+/* Carries out the actions that membership requests. */
 void host_obey(struct host *h, const struct membership_out *out);

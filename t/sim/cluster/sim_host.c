@@ -20,9 +20,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PACKETS_MAX   200 /* datagrams that the kernel keeps */
+#define PACKETS_MAX   200 /* datagrams that the kernel buffers */
 #define LEAVE_TIME    (300 * USEC_PER_MSEC)
-#define DISK_EVERY (USEC_PER_SEC / 2) /* what is not written at a crash is lost */
+#define DISK_EVERY (USEC_PER_SEC / 2) /* a crash loses the changes since the last snapshot */
 #define UPKEEP_EVERY  (1 * USEC_PER_SEC)
 #define UPKEEP_BUDGET 1000u /* items, buckets */
 #define WAKE_MAX      (1 * USEC_PER_SEC)
@@ -48,13 +48,13 @@ host_now(const struct host *h)
     return HOST_START + h->offset + now + (usec_t)((double)now * h->drift);
 }
 
-/* When its clock will show this. */
+/* Converts a local time to simulation time. */
 static usec_t
 host_when(const struct host *h, usec_t local)
 {
     usec_t left = local - host_now(h);
 
-    /* A clock that is fast comes too late by this, never too early. */
+    /* The margin makes a timer late rather than early, whatever the drift. */
     return left <= 0 ? h->world->now : h->world->now + left + left / 1000 + 1;
 }
 
@@ -107,7 +107,7 @@ loop_on_wake(void *arg)
     loop_hurry(l);
 }
 
-/* Takes what is ready and works it off, in any order. */
+/* Handles the ready connections in random order. */
 static void
 loop_work(struct loop *l)
 {
@@ -132,7 +132,7 @@ loop_work(struct loop *l)
     }
 }
 
-/* Gives up what took too long to call or to greet. */
+/* Closes connections when the connect or the handshake times out. */
 static void
 loop_sweep(struct loop *l)
 {
@@ -149,7 +149,7 @@ loop_sweep(struct loop *l)
     }
 }
 
-/* Connections for links that want one, none for those that are gone. */
+/* Connects the links that are due, and closes those of removed nodes. */
 static void
 worker_links(struct loop *l)
 {
@@ -177,7 +177,7 @@ worker_links(struct loop *l)
     }
 }
 
-/* The end of a turn: answers go to their sessions, what was made for others leaves. */
+/* Ends a loop iteration: delivers replies to their sessions and flushes the links. */
 static void
 worker_finish(struct loop *l)
 {
@@ -195,7 +195,7 @@ worker_finish(struct loop *l)
             count++;
         }
         if (rounds++ > 10000) {
-            sim_fail(l->host->world, "node %u: a turn that does not end", l->host->index);
+            sim_fail(l->host->world, "node %u: endless loop iteration", l->host->index);
         }
     } while (count > 0);
 }
@@ -254,7 +254,7 @@ worker_loop_turn(struct loop *l)
                        atomic_load(&h->node->gap))) {
         l->seen = atomic_load(&l->worker->view_seen);
         l->copied = atomic_load(&l->worker->copied);
-        loop_hurry(&h->loop[0]); /* control waits for it */
+        loop_hurry(&h->loop[0]); /* membership waits for this progress */
     }
 }
 
@@ -311,7 +311,7 @@ loop_on_turn(void *arg)
     struct host *h = l->host;
 
     if (!h->running || h->stopped > 0) {
-        return; /* host_stop() lets it go on */
+        return; /* host_stop() resumes it */
     }
     if (l->due) {
         l->due = false;
@@ -327,9 +327,9 @@ loop_on_turn(void *arg)
     }
 }
 
-/* -- control ----------------------------------------------------------------------------------- */
+/* -- membership -------------------------------------------------------------------------------- */
 
-/* Views that no worker looks at any more go. */
+/* Frees the views that no worker uses any more. */
 static void
 host_drop_views(struct host *h)
 {
@@ -379,9 +379,9 @@ host_adopt(struct host *h, struct view *v)
     }
     timer_hasten(h->world, &h->upkeep, h->world->now + 100);
     sim_trace(h->world, "node %u: view %" PRIu64 ", %u nodes, ring %016" PRIx64 "%s%s%s%s",
-              h->index, v->number, v->count, v->ring_digest, view_is_serving(v) ? ", acts" : "",
+              h->index, v->number, v->count, v->ring_digest, view_is_serving(v) ? ", serving" : "",
               v->waits ? ", waits" : "", v->past_lost ? ", compares" : "",
-              v->copies ? ", copies" : "");
+              v->copies ? ", resyncs" : "");
     if (other_ring) {
         h->ops->ring(h->ops->arg, h);
     }
@@ -397,12 +397,12 @@ host_take_note(struct host *h, const struct membership_event *n)
                   n->change);
         break;
     case MEMBERSHIP_RING:
-        sim_trace(h->world, "node %u: ring op %d, place %s, of %s, stamp %" PRId64, h->index,
+        sim_trace(h->world, "node %u: ring entry %d, state %s, of %s, stamp %" PRId64, h->index,
                   n->op.kind, cluster_place_text(n->op.state),
                   n->op.host[0] ? n->op.host : n->info.host, n->op.stamp);
         break;
     case MEMBERSHIP_ISOLATED:
-        sim_trace(h->world, "node %u: doubts itself: %d", h->index, n->on);
+        sim_trace(h->world, "node %u: isolated: %d", h->index, n->on);
         break;
     case MEMBERSHIP_MINORITY:
         sim_trace(h->world, "node %u: in a minority: %d", h->index, n->on);
@@ -412,11 +412,11 @@ host_take_note(struct host *h, const struct membership_event *n)
         break;
     case MEMBERSHIP_MALFORMED_PACKET:
     case MEMBERSHIP_FOREIGN_PACKET:
-        sim_fail(h->world, "node %u takes a packet of node %u for nonsense", h->index,
+        sim_fail(h->world, "node %u rejects a packet of node %u as malformed or foreign", h->index,
                  site_of(&n->addr));
     case MEMBERSHIP_UNREADABLE_PACKET:
         if (n->change != GOSSIP_CRYPTO_REPLAY && n->change != GOSSIP_CRYPTO_UNKNOWN_KEY) {
-            sim_fail(h->world, "node %u takes a packet of node %u for a forged one", h->index,
+            sim_fail(h->world, "node %u rejects a packet of node %u as forged", h->index,
                      site_of(&n->addr));
         }
         break;
@@ -441,7 +441,7 @@ host_obey(struct host *h, const struct membership_out *out)
     if (out->keys) {
         h->keys = *out->keys;
     }
-    /* A copy, since calling asks control for its state. */
+    /* Copy first: connecting calls into membership, which invalidates *out. */
     for (size_t i = 0; i < syncs; i++) {
         sync[i] = out->sync[i];
     }
@@ -458,7 +458,7 @@ host_obey(struct host *h, const struct membership_out *out)
             conn_call(h, main, CONN_PROBE, site)->id = out->tcp[i].id;
         }
     }
-    /* Who looks for others has no facts yet, and keeps those of its last run. */
+    /* A joining node has no ring entries yet, and keeps those of its last run. */
     if (out->view && h->has_disk && out->view->ring_ops > 0 &&
         membership_phase(h->control) != PHASE_JOINING) {
         h->disk.facts.len = 0;
@@ -524,7 +524,7 @@ host_on_accept(void *arg, struct tcp_end *end, int port)
     conn_ready(c);
 }
 
-/* -- life -------------------------------------------------------------------------------------- */
+/* -- life cycle -------------------------------------------------------------------------------- */
 
 static void
 host_on_upkeep(void *arg)
@@ -816,7 +816,7 @@ host_fini(struct host *h)
     disk_fini(&h->disk);
 }
 
-/* -- faults and figures ------------------------------------------------------------------------ */
+/* -- faults and statistics --------------------------------------------------------------------- */
 
 static void
 host_go_on(struct host *h)
@@ -862,10 +862,10 @@ host_bounds(struct host *h)
             return "a session has more than 4 MiB to send";
         }
         if (c->link && c->link->out.unsent > LINK_QUEUE_MAX + SENDQ_BLOCK) {
-            return "a link has more to send than its queue may hold";
+            return "a link exceeds its send queue limit";
         }
         if (c->link && c->link->flight > LINK_FLIGHT_MAX) {
-            return "a link has more frames in flight than it may";
+            return "a link exceeds its limit of frames in flight";
         }
     }
     return NULL;
@@ -876,13 +876,13 @@ host_leftovers(struct host *h)
 {
     for (struct conn *c = h->conns; c; c = c->next) {
         if (c->kind == CONN_CLIENT) {
-            return "a connection of nobody";
+            return "a client connection";
         }
         if (c->session && session_tx_bytes(c->session) > 0) {
-            return "answers that do not leave";
+            return "unsent replies";
         }
         if (c->link && (c->link->flight > 0 || c->link->out.unsent > 0 || c->link->lane.first)) {
-            return "requests that nobody waits for";
+            return "queued requests";
         }
     }
     for (unsigned i = 0; i < h->worker_count; i++) {
@@ -890,12 +890,12 @@ host_leftovers(struct host *h)
 
         for (uint32_t n = 0; p && n < p->request_count; n++) {
             if (p->request[n]->link) {
-                return "a request that is not over";
+                return "an unfinished request";
             }
         }
     }
     if (host_metric(h, M_RESP_BUFS) != 0 || host_metric(h, M_READ_BUFS) != h->worker_count) {
-        return "buffers of nobody";
+        return "connection buffers";
     }
     return NULL;
 }

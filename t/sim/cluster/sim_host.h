@@ -34,15 +34,15 @@ struct store_ctx;
 struct view;
 struct view_old;
 
-/* What the simulation wants to know of all machines; one for all of them. */
+/* Callbacks to the simulation, shared by all hosts. */
 struct host_ops {
     void *arg;
-    /* The ring that this machine goes by is another. */
+    /* This host's ring changed. */
     void (*ring)(void *arg, struct host *h);
-    /* The process of this machine is about to end; in_peace: it had left before. */
+    /* This host's process is about to end; in_peace: it stopped gracefully. */
     void (*end)(void *arg, struct host *h, bool in_peace);
-    /* A whole frame is about to leave on a data link (is_answer: on the serving side): it may be
-     * changed in place, its header too.  Returns how many times it is sent. */
+    /* A complete frame is about to be sent on a data link (is_answer: by the serving side). The
+     * callback may change it in place, including the header. Returns how many times to send it. */
     unsigned (*frame)(void *arg, struct host *h, unsigned to, bool is_answer, char *bytes,
                       size_t len);
 };
@@ -51,9 +51,9 @@ struct loop {
     struct host *host;
     unsigned index;        /* 0: main; then the workers from 0 */
     struct worker *worker; /* NULL: main */
-    uint64_t seen, copied; /* of the worker, as main was told */
-    struct timer turn;     /* the next turn, if there is something to do */
-    struct timer wake;     /* when it wishes to be called anyway */
+    uint64_t seen, copied; /* the worker's progress as last reported to main */
+    struct timer turn;     /* the next iteration, if there is work */
+    struct timer wake;     /* the loop's next timeout */
     struct conn *ready, **ready_last;
     bool due; /* the wake timer ran */
 };
@@ -66,25 +66,25 @@ struct host {
     unsigned index; /* its site */
     unsigned runs;  /* starts so far */
     unsigned worker_count;
-    const char *const *options; /* "name=value", ended by NULL */
-    unsigned seeds;             /* how many machines, from the first, are given as seeds */
-    unsigned fixed; /* not 0: no gossip; so many machines are all there are, and always alive */
+    const char *const *options; /* "name=value", terminated by NULL */
+    unsigned seeds;             /* the first `seeds` hosts are the seed nodes */
+    unsigned fixed; /* if not 0: no gossip; the cluster has this many nodes, always alive */
     unsigned weight;
-    usec_t offset_max; /* of its clock, either way; drawn at each start */
+    usec_t offset_max; /* largest clock offset, either way; drawn at each start */
     usec_t offset;
-    double drift;    /* likewise: share */
-    usec_t slowness; /* a turn starts up to so much late */
-    bool has_disk;     /* it keeps its records from one run to the next */
+    double drift;    /* clock drift, as a fraction */
+    usec_t slowness; /* largest delay of a loop iteration */
+    bool has_disk;     /* it keeps its records across restarts */
     struct disk disk;
-    struct keyring keys; /* its file; count 0: nothing is encrypted */
-    usec_t disk_next;  /* when they are written again */
-    bool disk_is_whole; /* ... and what is written at its end is not lost either */
+    struct keyring keys; /* its keyring file; count 0: no encryption */
+    usec_t disk_next;  /* time of the next snapshot */
+    bool disk_is_whole; /* it also writes a snapshot when it ends */
     bool running;
     bool leaving, has_left;
-    unsigned stopped; /* reasons to do nothing at all */
-    unsigned stalled; /* reasons to neither read nor write; timers run */
+    unsigned stopped; /* number of active faults that suspend it */
+    unsigned stalled; /* number of active faults that block its I/O; timers run */
     usec_t started_at;
-    usec_t able_at; /* since when it runs and none of those two is so */
+    usec_t able_at; /* since when it runs, neither stopped nor stalled */
     struct settings settings;
     struct node *node;
     struct membership *control;
@@ -92,48 +92,47 @@ struct host {
     struct store_ctx *upkeep_ctx;
     struct timer upkeep, leave;
     struct ownership_cursor strays;
-    struct membership_progress work; /* that control was told of last */
-    bool is_up;     /* it looked for others long enough: clients are let in */
+    struct membership_progress work; /* as last reported to membership */
+    bool is_up;     /* it has finished joining and accepts clients */
     struct loop loop[1 + HOST_WORKERS_MAX];
     struct conn *conns;
     unsigned conn_count;
     unsigned next_worker;
     struct view_old *old_views;
-    struct host_packet *packets, **packets_last; /* that came, the oldest first */
+    struct host_packet *packets, **packets_last; /* received datagrams, oldest first */
     unsigned packet_count;
-    uint64_t ring_digest; /* of the view that was made last */
+    uint64_t ring_digest; /* of the newest view */
     uint64_t view_number;
-    uint64_t notes[16]; /* what control told of, by kind */
+    uint64_t notes[16]; /* membership events, by kind */
 };
 
 void host_init(struct host *h, struct sim_clock *w, struct sim_network *p, unsigned index,
                const struct host_ops *ops);
-/* Starts the process.  Settings, seeds and clock as they are set. */
+/* Starts the process with the current settings, seeds and clock. */
 void host_start(struct host *h);
-/* Ends it; silent: the machine is without power until host_start(), and nobody is told. */
+/* Kills the process. silent: the host has no power until host_start(), and sends no resets. */
 void host_crash(struct host *h, bool silent);
-/* Leaves the cluster in peace: for good, or until it is back.  Ends a moment later. */
+/* Stops gracefully, permanently or temporarily. The process ends a moment later. */
 void host_leave(struct host *h, bool for_good);
 void host_fini(struct host *h);
 
-/* Faults begin (on) and end. */
+/* Begin (on) or end a fault. */
 void host_stop(struct host *h, bool on);
 void host_stall(struct host *h, bool on);
 
 usec_t host_now(const struct host *h);
 bool host_is_able(const struct host *h);
-/* The name of a node as settings have it, and its id. */
+/* Return a node's name in the settings, and its id. */
 void host_name(unsigned index, char room[static 32]);
 node_id host_id(unsigned index);
-/* Of this run of its process. */
+/* Identifies the current run of its process. */
 uint64_t host_nonce(const struct host *h);
 int64_t host_metric(struct host *h, enum metric id);
-/* Checks that queues keep to their bounds; says what does not, or NULL. */
+/* Checks the queue limits. Returns a description of a violation, or NULL. */
 const char *host_bounds(struct host *h);
-/* What is held for users although there is none any more, or NULL. */
+/* Describes a resource still allocated after all clients have left, or returns NULL. */
 const char *host_leftovers(struct host *h);
-/* Links of this machine to nodes that it holds for alive that are not in use: breaker open or
- * no connection. */
+/* Counts this host's links to live nodes that are down or have an open circuit breaker. */
 unsigned host_bad_links(struct host *h);
-/* The machine that a worker belongs to. */
+/* Returns the host that a worker belongs to. */
 struct host *host_of(struct host *const *all, unsigned count, const struct worker *w);

@@ -8,7 +8,7 @@
 
 #define BINARY_HEADER 24u
 
-/* -- asking: text and meta --------------------------------------------------------------------- */
+/* -- requests: text and meta ------------------------------------------------------------------- */
 
 static const char *const store_word[ACTS] = {
     [ACT_SET] = "set",       [ACT_ADD] = "add",         [ACT_REPLACE] = "replace",
@@ -118,7 +118,7 @@ sim_protocol_write_silent(const struct history *h, uint32_t number, struct buf *
     write_text(&h->op[number], number, out, " noreply");
 }
 
-/* -- asking: binary ---------------------------------------------------------------------------- */
+/* -- requests: binary -------------------------------------------------------------------------- */
 
 enum {
     BIN_GET = 0,
@@ -200,7 +200,7 @@ write_binary(const struct deed *o, uint32_t number, uint8_t opcode, struct buf *
     }
 }
 
-/* -- asking: all ------------------------------------------------------------------------------- */
+/* -- requests: all protocols ------------------------------------------------------------------- */
 
 static void
 write_many(enum user_speaks speaks, const struct history *h, const struct ask *a, struct buf *out)
@@ -245,7 +245,7 @@ sim_protocol_write(enum user_speaks speaks, const struct history *h, const struc
     }
 }
 
-/* -- hearing ----------------------------------------------------------------------------------- */
+/* -- replies ----------------------------------------------------------------------------------- */
 
 static void __attribute__((noreturn, format(printf, 4, 5)))
 speech_fail(const struct sim_protocol *s, uint32_t number, struct slice in, const char *fmt, ...)
@@ -257,7 +257,7 @@ speech_fail(const struct sim_protocol *s, uint32_t number, struct slice in, cons
     va_start(args, fmt);
     vsnprintf(why, sizeof why, fmt, args);
     va_end(args);
-    sim_fail(s->world, "user %u at node %u, operation %u (act %d, key k%u): %s\nheard: %.*s",
+    sim_fail(s->world, "client %u at node %u, operation %u (kind %d, key k%u): %s\nreceived: %.*s",
              s->user, o->host, number, (int)o->act, o->key, why,
              (int)(in.len < 300 ? in.len : 300), in.ptr);
 }
@@ -268,18 +268,18 @@ speech_end(struct sim_protocol *s, uint32_t number, enum done done, struct slice
     struct deed *o = &s->history->op[number];
 
     if (o->done != DONE_PENDING) {
-        speech_fail(s, number, in, "a second answer");
+        speech_fail(s, number, in, "a second reply");
     }
     if (done == DONE_UNKNOWN) {
         s->errors++;
         if (s->strict) {
-            speech_fail(s, number, in, "an error");
+            speech_fail(s, number, in, "an error reply");
         }
     }
     history_end(s->history, number, done);
 }
 
-/* The value of a read came, with a cas unique or 0. */
+/* Records the value of a read, with a cas unique or 0. */
 static void
 speech_value(struct sim_protocol *s, uint32_t number, struct slice value, uint64_t token,
              struct slice in)
@@ -297,7 +297,7 @@ speech_value(struct sim_protocol *s, uint32_t number, struct slice value, uint64
     speech_end(s, number, DONE_OK, in);
 }
 
-/* The length of the line at the front without its end; false: it is not all there. */
+/* Finds the first line, without its terminator. Returns false if it is incomplete. */
 static bool
 line_read(struct slice in, struct slice *line)
 {
@@ -349,7 +349,7 @@ line_is_error(struct slice line)
     return line_starts(line, "SERVER_ERROR");
 }
 
-/* What an answer without a value means. */
+/* Maps a reply without a value to an outcome. */
 static bool
 line_done(const struct deed *o, struct slice line, enum done *ret)
 {
@@ -383,7 +383,7 @@ line_done(const struct deed *o, struct slice line, enum done *ret)
     return false;
 }
 
-/* "VALUE key flags length[ cas]", the value, for number.  Returns the bytes; 0: not all there. */
+/* Parses "VALUE key flags length[ cas]" and the value. Returns the bytes, or 0 if incomplete. */
 static size_t
 read_text_value(struct sim_protocol *s, uint32_t number, struct slice line, struct slice in)
 {
@@ -408,7 +408,7 @@ read_text_value(struct sim_protocol *s, uint32_t number, struct slice line, stru
         size_t good = value_good(s->history, slice_of(in.ptr + head, in.len - head));
 
         speech_fail(s, number, slice_from(in, head + good),
-                    "a value of %zu bytes of which %zu are right, and no end behind it", n, good);
+                    "an unterminated value of %zu bytes, of which %zu are correct", n, good);
     }
     speech_value(s, number, slice_of(in.ptr + head, n), token, in);
     return head + n + 2;
@@ -432,7 +432,7 @@ read_text_get(struct sim_protocol *s, struct ask *a, struct slice in)
     uint32_t end = a->first + a->count, at = a->first;
     enum done silence;
 
-    /* Nothing is ended until everything is there: a look first. */
+    /* First check that the reply is complete; only then end any operation. */
     for (bool over = false; !over;) {
         struct slice rest;
         size_t n;
@@ -453,7 +453,7 @@ read_text_get(struct sim_protocol *s, struct ask *a, struct slice in)
         }
         left = slice_from(left, n);
     }
-    /* An error is said once, at the end, whichever key it was. */
+    /* An error is reported once, at the end, for any of the keys. */
     silence = line_is_error(line) ? DONE_UNKNOWN : DONE_MISS;
     for (left = in; line_read(left, &line) && line_starts(line, "VALUE ");) {
         while (at < end && !line_is_key(line, s->history->op[at].key)) {
@@ -466,7 +466,7 @@ read_text_get(struct sim_protocol *s, struct ask *a, struct slice in)
     }
     (void)line_read(left, &line);
     if (!slice_is(line, "END") && !line_is_error(line)) {
-        speech_fail(s, a->first, in, "no end of the values");
+        speech_fail(s, a->first, in, "no END after the values");
     }
     for (; at < end; at++) {
         speech_end(s, at, silence, in);
@@ -491,13 +491,13 @@ read_text(struct sim_protocol *s, struct ask *a, struct slice in)
         o->got = (struct content){ .exists = true, .value = word_number(line) };
         done = DONE_OK;
     } else if (!line_done(o, line, &done)) {
-        speech_fail(s, a->first, in, "not an answer to this");
+        speech_fail(s, a->first, in, "a reply of the wrong kind");
     }
     speech_end(s, a->first, done, in);
     return line.len + 2;
 }
 
-/* Fails unless the opaque among the flags is the number's; one that is not sent back is fine. */
+/* Fails if the reply's opaque is not the operation's number. A missing opaque is allowed. */
 static void
 meta_check_flags(struct sim_protocol *s, uint32_t number, struct slice flags, uint64_t *token,
                  struct slice in)
@@ -506,7 +506,7 @@ meta_check_flags(struct sim_protocol *s, uint32_t number, struct slice flags, ui
 
     while ((w = word_take(&flags)).len > 0) {
         if (w.ptr[0] == 'O' && word_number(slice_from(w, 1)) != number) {
-            speech_fail(s, number, in, "the answer to another request");
+            speech_fail(s, number, in, "the reply to another request");
         }
         if (w.ptr[0] == 'c') {
             *token = word_number(slice_from(w, 1));
@@ -514,7 +514,7 @@ meta_check_flags(struct sim_protocol *s, uint32_t number, struct slice flags, ui
     }
 }
 
-/* One meta answer.  Returns its bytes; 0: not all there. */
+/* Parses one meta reply. Returns its bytes, or 0 if incomplete. */
 static size_t
 read_meta_one(struct sim_protocol *s, uint32_t number, struct slice in)
 {
@@ -541,13 +541,13 @@ read_meta_one(struct sim_protocol *s, uint32_t number, struct slice in)
         } else if (o->act <= ACT_GAT) {
             speech_value(s, number, value, token, in);
         } else {
-            speech_fail(s, number, in, "a value that nobody asked for");
+            speech_fail(s, number, in, "an unsolicited value");
         }
         return line.len + 2 + n + 2;
     }
     if (!line_done(o, line, &done) ||
         (done == DONE_OK && (o->act <= ACT_GAT || o->act == ACT_INCR))) {
-        speech_fail(s, number, in, "not an answer to this");
+        speech_fail(s, number, in, "a reply of the wrong kind");
     }
     if (done != DONE_UNKNOWN && o->act != ACT_FLUSH) {
         meta_check_flags(s, number, line, &token, in);
@@ -556,7 +556,7 @@ read_meta_one(struct sim_protocol *s, uint32_t number, struct slice in)
     return line.len + 2;
 }
 
-/* Whose answer stands at the front: the number behind O; 0: MN; UINT32_MAX: an error without. */
+/* Returns the operation in a reply's O flag; 0 for MN, UINT32_MAX if it has no such flag. */
 static uint32_t
 meta_whose(struct slice line)
 {
@@ -573,7 +573,7 @@ meta_whose(struct slice line)
     return UINT32_MAX;
 }
 
-/* Those before the next that is heard of said nothing: misses, unless an error was among them. */
+/* Ends the operations before `next`, which got no reply: misses, or unknown after an error. */
 static void
 meta_pass(struct sim_protocol *s, struct ask *a, uint32_t next, struct slice in)
 {
@@ -583,7 +583,7 @@ meta_pass(struct sim_protocol *s, struct ask *a, uint32_t next, struct slice in)
     a->is_doubtful = false;
 }
 
-/* Quiet gets, then MN: those that are not heard of are misses. */
+/* Parses the replies to quiet gets, up to MN. Gets without a reply are misses. */
 static size_t
 read_meta_many(struct sim_protocol *s, struct ask *a, struct slice in, bool *over)
 {
@@ -605,9 +605,9 @@ read_meta_many(struct sim_protocol *s, struct ask *a, struct slice in, bool *ove
             continue;
         }
         if (whose < a->first + a->seen || whose >= end) {
-            speech_fail(s, a->first, left, "an answer that is not the next");
+            speech_fail(s, a->first, left, "a reply out of order");
         }
-        /* Only when it is whole does it count. */
+        /* Wait for the complete value. */
         if (line_starts(line, "VA ")) {
             struct slice rest = slice_from(line, 3);
 
@@ -623,7 +623,7 @@ read_meta_many(struct sim_protocol *s, struct ask *a, struct slice in, bool *ove
     return (size_t)(left.ptr - in.ptr);
 }
 
-/* -- hearing: binary --------------------------------------------------------------------------- */
+/* -- replies: binary --------------------------------------------------------------------------- */
 
 static enum done
 binary_done(const struct deed *o, unsigned status)
@@ -642,7 +642,7 @@ binary_done(const struct deed *o, unsigned status)
     }
 }
 
-/* A whole answer that belongs to this operation. */
+/* Parses a complete reply to this operation. */
 static void
 read_binary_one(struct sim_protocol *s, uint32_t number, struct slice in)
 {
@@ -654,11 +654,11 @@ read_binary_one(struct sim_protocol *s, uint32_t number, struct slice in)
     struct slice value;
 
     if (extras + key > body) {
-        speech_fail(s, number, in, "lengths that do not fit");
+        speech_fail(s, number, in, "inconsistent lengths");
     }
     value = slice_of(in.ptr + BINARY_HEADER + extras + key, body - extras - key);
     if (done == DONE_EXISTS && o->act != ACT_CAS) {
-        speech_fail(s, number, in, "not an answer to this");
+        speech_fail(s, number, in, "a reply of the wrong kind");
     }
     if (done == DONE_OK && o->act <= ACT_GAT) {
         speech_value(s, number, value, cas, in);
@@ -686,7 +686,7 @@ binary_whole(struct sim_protocol *s, const struct ask *a, struct slice in)
     }
     n = BINARY_HEADER + (size_t)take(in.ptr + 8, 4);
     if ((uint8_t)in.ptr[0] != 0x81 || n > (2u << 20)) {
-        speech_fail(s, a->first, in, "not an answer in binary");
+        speech_fail(s, a->first, in, "a malformed binary reply");
     }
     return in.len < n ? 0 : n;
 }
@@ -708,7 +708,7 @@ read_binary(struct sim_protocol *s, struct ask *a, struct slice in, bool *over)
             return (size_t)(left.ptr - in.ptr) + n;
         }
         if (whose < a->first + a->seen || whose >= a->first + a->count) {
-            speech_fail(s, a->first, left, "the answer to another request (%u)", whose);
+            speech_fail(s, a->first, left, "the reply to another request (%u)", whose);
         }
         for (; a->first + a->seen < whose; a->seen++) {
             speech_end(s, a->first + a->seen, DONE_MISS, in);

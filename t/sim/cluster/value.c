@@ -51,7 +51,7 @@ value_write(const struct deed *op, uint32_t number, char *room)
     return n;
 }
 
-/* A number at the front of *at, behind which stands end; 0: there is none. */
+/* Consumes a number followed by `end` from *at. Returns 0 if there is none. */
 static uint32_t
 number_take(struct slice *at, char end)
 {
@@ -103,16 +103,16 @@ value_read_register(const struct history *h, struct slice bytes, struct content 
     const struct deed *o = &h->op[number];
 
     if (number == 0 || number >= h->count || bytes.ptr[0] != 'v') {
-        *why = "a value that nobody wrote";
+        *why = "a value that was never written";
         return false;
     }
     if (bytes.len != o->length) {
-        *why = "a value of another length than was written";
+        *why = "a value with the wrong length";
         return false;
     }
     for (size_t i = bytes.len; i-- > 0 && bytes.ptr[i] != ':';) {
         if (bytes.ptr[i] != value_letter(number, i)) {
-            *why = "a value with other bytes than were written";
+            *why = "a value with corrupted bytes";
             return false;
         }
     }
@@ -134,12 +134,12 @@ value_read_list(const struct history *h, struct slice bytes, struct content *ret
         uint32_t number = number_take(&bytes, ',');
 
         if (number == 0 || number >= h->count) {
-            *why = "a list with an element that nobody wrote";
+            *why = "a list element that was never written";
             return false;
         }
         while (seen.len > 0) {
             if (number_take(&seen, ',') == number) {
-                *why = "a list with an element that is there twice";
+                *why = "a duplicated list element";
                 return false;
             }
         }
@@ -170,7 +170,7 @@ value_read(const struct history *h, unsigned key, struct slice bytes, struct con
         break;
     default:
         *ret = (struct content){ .exists = true };
-        *why = "a counter that is no number";
+        *why = "a counter that is not a number";
         for (size_t i = 0; i < bytes.len && bytes.ptr[i] != ' '; i++) {
             if (bytes.ptr[i] < '0' || bytes.ptr[i] > '9') {
                 return false;

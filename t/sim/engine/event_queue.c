@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* Children of one entry: a flat heap touches fewer lines of the cache. */
+/* Children per entry: a shallow heap touches fewer cache lines. */
 #define ARITY 4
 
 static bool

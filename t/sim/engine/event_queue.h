@@ -11,7 +11,7 @@
 
 struct event {
     usec_t   at;
-    uint64_t order; /* how many were added before it */
+    uint64_t order; /* insertion order */
     uint32_t kind;
     uint32_t node;
     union {
@@ -20,16 +20,16 @@ struct event {
     };
 };
 
-/* A zeroed one is empty. */
+/* A zeroed struct is an empty queue. */
 struct event_queue {
     struct event *heap;
     size_t count, size;
     uint64_t added;
 };
 
-/* Frees the heap; what ptr of an event points to is the caller's to free before. */
+/* Frees the heap. The caller frees the events' ptr first. */
 void event_queue_fini(struct event_queue *e);
-/* Adds one; its order is set.  Ends the process without memory. */
+/* Adds an event and sets its order. Aborts if out of memory. */
 void event_queue_add(struct event_queue *e, struct event ev);
-/* Takes the next one; false: there is none. */
+/* Removes the next event. Returns false if the queue is empty. */
 bool event_queue_take(struct event_queue *e, struct event *ret);

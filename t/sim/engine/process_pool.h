@@ -8,11 +8,11 @@
 #include <stddef.h>
 
 /*
- * Calls fn(i, result of i, arg) for each i of 0..count-1 in one of so many children.  ret is an
- * array of count results of size bytes each; they begin as zeroes.  Returns count, or the least i
- * whose process died.  jobs == 0: in this process, for a debugger.
+ * Calls fn(i, result of i, arg) for each i in 0..count-1, spread over `jobs` child processes. ret
+ * is an array of count results of size bytes each, initially zeroed. Returns count, or the lowest i
+ * for which the process died. With jobs == 0 it runs in this process, for a debugger.
  */
 unsigned process_pool_run(unsigned jobs, unsigned count, size_t size, void *ret,
                           void (*fn)(unsigned i, void *result, const void *arg), const void *arg);
-/* As many as there are cores. */
+/* Returns the number of cores. */
 unsigned process_pool_jobs(void);

@@ -24,34 +24,35 @@ struct sim_clock {
     uint64_t seed;
     uint64_t hash;      /* of the trace so far */
     uint64_t events;    /* timers that ran */
-    bool trace;         /* notes are printed */
-    const char *repeat; /* how to repeat the run, for the one who reads of a failure */
+    bool trace;         /* print the trace */
+    const char *repeat; /* the command that repeats the run; printed on failure */
     struct timer **heap;
     size_t count, cap;
     uint64_t order;
 };
 
 void sim_clock_init(struct sim_clock *w, uint64_t seed);
-/* Timers that are still set are forgotten. */
+/* Cancels all pending timers. */
 void sim_clock_fini(struct sim_clock *w);
 
 void timer_init(struct timer *t, void (*run)(void *arg), void *arg);
-/* Runs at that time, or at once if it is over; a timer that is set already is moved. */
+/* Sets or moves the timer. A time in the past runs it immediately. */
 void timer_set(struct sim_clock *w, struct timer *t, usec_t at);
-/* Like timer_set(), but never later than it is set already. */
+/* Like timer_set(), but never postpones a pending timer. */
 void timer_hasten(struct sim_clock *w, struct timer *t, usec_t at);
 void timer_stop(struct sim_clock *w, struct timer *t);
 
-/* Runs the next timer and moves the time on; false: none is due up to then, and it is then. */
+/* Advances the time to the next timer and runs it. If none is due by `until`, advances the time to
+ * `until` and returns false. */
 bool sim_clock_step(struct sim_clock *w, usec_t until);
 
-/* Something that happened: goes into the hash, and out if there is a trace. */
+/* Adds an event to the hash, and prints it if tracing is on. */
 void __attribute__((format(printf, 2, 3))) sim_trace(struct sim_clock *w, const char *fmt, ...);
-/* Bytes that went over the wire: into the hash alone. */
+/* Adds transmitted bytes to the hash only. */
 void sim_trace_bytes(struct sim_clock *w, struct slice bytes);
-/* A property does not hold: says so and how to repeat the run, and ends the process. */
+/* Reports a violated invariant and how to repeat the run, then exits. */
 void __attribute__((noreturn, format(printf, 2, 3)))
 sim_fail(const struct sim_clock *w, const char *fmt, ...);
-/* For the simulation's own memory. */
+/* Both exit if the simulator itself is out of memory. */
 void sim_need(bool ok);
 void *sim_alloc(size_t n);

@@ -12,21 +12,22 @@
 #define SITES_MAX 13 /* 12 nodes, and the clients */
 
 struct path {
-    usec_t delay;     /* at least */
-    usec_t jitter;    /* and up to so much more */
-    double loss;      /* share of packets; of a stream each costs a time-out */
-    double duplicate; /* share of datagrams */
-    double reorder;   /* share of datagrams that are overtaken */
-    unsigned blocks;  /* reasons for which nothing gets through */
+    usec_t delay;     /* minimum */
+    usec_t jitter;    /* maximum extra delay */
+    /* fraction of packets; on a stream each loss costs a retransmission timeout */
+    double loss;
+    double duplicate; /* fraction of datagrams */
+    double reorder;   /* fraction of datagrams that arrive out of order */
+    unsigned blocks;  /* number of active faults that block the path */
 };
 
 struct tcp;
 struct tcp_end;
 struct datagram;
 
-/* What a machine does with what comes. */
+/* A host's state and its handlers for incoming traffic. */
 struct site {
-    bool powered;   /* false: nothing answers, not even to refuse */
+    bool powered;   /* false: no response at all, not even a reset */
     bool listening; /* false: connections are refused, datagrams dropped */
     void (*datagram)(void *arg, unsigned from, struct slice bytes);
     void (*accept)(void *arg, struct tcp_end *end, int port);
@@ -41,27 +42,27 @@ struct sim_network {
     struct path path[SITES_MAX][SITES_MAX];
     struct datagram *datagrams; /* in flight */
     struct tcp *streams;
-    unsigned squeeze; /* bytes that a stream may have under way, instead of its usual window; 0 */
+    unsigned squeeze; /* if not 0, replaces the TCP window, in bytes */
     uint64_t sent, lost; /* datagrams */
     unsigned open;       /* streams */
 };
 
 void sim_network_init(struct sim_network *p, struct sim_clock *w, unsigned sites);
-/* Streams and datagrams that are left are dropped. */
+/* Drops the remaining streams and datagrams. */
 void sim_network_fini(struct sim_network *p);
 
-/* How long one packet takes. */
+/* Returns a random latency for one packet. */
 usec_t path_delay(struct sim_network *p, unsigned from, unsigned to);
 static inline bool
 path_is_blocked(const struct sim_network *p, unsigned from, unsigned to)
 {
     return p->path[from][to].blocks > 0;
 }
-/* True once in so many, by chance. */
+/* Returns true with probability `share`. */
 bool sim_network_chance(struct sim_network *p, double share);
 
 void sim_network_datagram(struct sim_network *p, unsigned from, unsigned to, struct slice bytes);
 
-/* Node i as gossip names it, and back; SITES_MAX: nobody's. */
+/* Convert between a site and its gossip address. An unknown address gives SITES_MAX. */
 struct cluster_addr site_addr(unsigned site);
 unsigned site_of(const struct cluster_addr *addr);

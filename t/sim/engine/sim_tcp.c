@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TCP_WINDOW     (64u << 10) /* bytes under way or not read */
+#define TCP_WINDOW     (64u << 10) /* bytes in flight or unread */
 #define TCP_RETRANSMIT ((usec_t)200000)
 #define TCP_SYN_RETRY  ((usec_t)1000000)
 
@@ -29,25 +29,25 @@ struct tcp_end {
     void *arg;
     struct tcp_tap tap;
     struct buf pending;      /* written, not yet through the tap */
-    struct buf flight;       /* on its way to the other end */
+    struct buf flight;       /* in flight to the other end */
     struct segment *segment; /* likewise, a queue */
     size_t first, count, cap;
     usec_t last_at;
     struct timer arrive;
     struct buf inbox; /* arrived, not read */
-    size_t read;      /* bytes of the inbox that were */
+    size_t read;      /* bytes of the inbox already read */
     bool open, fin, reset;
     bool full;    /* a write found no room */
-    bool is_void; /* what was under way was dropped: what is written now gets nowhere either */
-    bool gone;    /* nobody uses it any more */
-    bool mute;    /* its machine loses power */
+    bool is_void; /* data in flight was dropped; later writes are dropped too */
+    bool gone;    /* closed by its owner, or not yet accepted */
+    bool mute;    /* its host is losing power */
 };
 
 struct tcp {
     struct sim_network *paths;
     struct tcp *next, *prev;
     int port;
-    struct tcp_end end[2]; /* 0 called, 1 was called */
+    struct tcp_end end[2]; /* 0: connecting end, 1: accepting end */
 };
 
 static struct tcp_end *
@@ -88,7 +88,7 @@ tcp_free_all(struct sim_network *p)
     }
 }
 
-/* Frees what nobody uses and nothing is under way on. */
+/* Frees a connection if both ends are closed and nothing is in flight. */
 static void
 tcp_settle(struct tcp *t)
 {
@@ -124,7 +124,7 @@ segment_put(struct tcp_end *e, enum segment_kind kind, size_t len)
     timer_hasten(p->world, &e->arrive, e->segment[e->first].at);
 }
 
-/* Forgets what is under way. */
+/* Drops all segments in flight. */
 static void
 segments_drop(struct tcp_end *e)
 {
@@ -142,7 +142,7 @@ end_call(struct tcp_end *e)
     }
 }
 
-/* A connection request came to a machine that is on. */
+/* Handles a SYN at a powered host. */
 static void
 segment_syn(struct tcp_end *from, struct tcp_end *to)
 {
@@ -168,7 +168,7 @@ segment_data(struct tcp_end *from, struct tcp_end *to, size_t len)
     end_call(to);
 }
 
-/* One segment of from arrives at the other end, which is there. */
+/* Delivers one segment to the other end, which must exist. */
 static void
 segment_take(struct tcp_end *from, struct tcp_end *to, struct segment s)
 {
@@ -196,7 +196,7 @@ segment_take(struct tcp_end *from, struct tcp_end *to, struct segment s)
     end_call(to);
 }
 
-/* True if the first segment cannot arrive now; it is tried again later. */
+/* True if the first segment cannot arrive now; it is retransmitted later. */
 static bool
 segment_is_held(struct tcp_end *e, struct tcp_end *to, enum segment_kind kind)
 {
@@ -208,7 +208,7 @@ segment_is_held(struct tcp_end *e, struct tcp_end *to, enum segment_kind kind)
         return false;
     }
     if (e->gone && to->gone) {
-        segments_drop(e); /* nobody waits for it any more */
+        segments_drop(e); /* both ends are closed */
         return true;
     }
     timer_set(p->world, &e->arrive,
@@ -232,7 +232,7 @@ end_arrive(void *arg)
             timer_set(w, &e->arrive, e->segment[e->first].at);
         }
         if (to->gone && s.kind == SEGMENT_DATA) {
-            /* Nobody is there to read it. */
+            /* The receiver has closed its end. */
             segments_drop(e);
             if (!e->gone && !e->reset) {
                 segment_put(to, SEGMENT_RESET, 0);
@@ -363,7 +363,7 @@ tcp_recv(struct tcp_end *e, void *room, size_t n)
     return (ssize_t)n;
 }
 
-/* Puts what is at the end of the flight on its way, in pieces. */
+/* Sends the last n bytes of `flight` as segments of random size. */
 static void
 end_launch(struct tcp_end *e, size_t n)
 {
@@ -405,7 +405,7 @@ tcp_send(struct tcp_end *e, const struct iovec *iov, int count)
     }
     end_launch(e, e->flight.len - before);
     if (e->full && e->flight.len == 0 && !e->is_void) {
-        /* All of it waits for the rest of its frame: the reader will not ask for more. */
+        /* The tap holds all of it as a partial frame, so no read will reopen the window. */
         segment_put(tcp_other(e), SEGMENT_WINDOW, 0);
     }
     return (ssize_t)taken;
@@ -460,7 +460,7 @@ tcp_break_any(struct sim_network *p, uint64_t pick)
     if (!t || !t->end[0].open || t->end[0].gone || t->end[1].gone) {
         return;
     }
-    sim_trace(p->world, "wire: the stream from %u to %u, port %d, is reset", t->end[0].site,
+    sim_trace(p->world, "network: stream from %u to %u, port %d, reset", t->end[0].site,
               t->end[1].site, t->port);
     for (int i = 0; i < 2; i++) {
         struct tcp_end *e = &t->end[i];

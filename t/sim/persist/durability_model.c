@@ -8,7 +8,7 @@ static void *
 ledger_need(void *p)
 {
     if (!p) {
-        fprintf(stderr, "ledger: no memory\n");
+        fprintf(stderr, "durability model: out of memory\n");
         abort();
     }
     return p;
@@ -36,7 +36,7 @@ durability_fini(struct durability_model *l)
     free(l->flush);
 }
 
-/* -- what happens ------------------------------------------------------------------------------ */
+/* -- recording --------------------------------------------------------------------------------- */
 
 const struct holding *
 durability_now(const struct durability_model *l, unsigned key)
@@ -91,7 +91,7 @@ flush_add(struct durability_model *l, const struct flush_moment *f)
     l->flush[l->flushes++] = *f;
 }
 
-/* Everything is gone, by what was said then. */
+/* Applies a flush: all keys become absent. */
 static void
 flush_do(struct durability_model *l, const struct flush_moment *f)
 {
@@ -149,7 +149,7 @@ durability_answer(struct durability_model *l, unsigned key, uint64_t act)
     }
 }
 
-/* -- what comes back --------------------------------------------------------------------------- */
+/* -- checking a recovery ----------------------------------------------------------------------- */
 
 static bool
 promise_holds(const struct promise *p, uint64_t act, usec_t at, bool answered)
@@ -157,7 +157,7 @@ promise_holds(const struct promise *p, uint64_t act, usec_t at, bool answered)
     return act <= p->act || at <= p->at || (p->answered && answered);
 }
 
-/* The first moment that may be true again. */
+/* Returns the oldest state of the key that recovery may restore. */
 static size_t
 key_first(const struct ledger_key *k, const struct promise *p)
 {
@@ -184,14 +184,14 @@ flush_first(const struct durability_model *l, const struct promise *p)
     return i;
 }
 
-/* Does a flush that became due meanwhile have an end made of it? */
+/* True if a delayed flush has become due and removes this state. */
 static bool
 flush_kills(const struct flush_moment *f, const struct moment *m, usec_t now)
 {
     return f->due != 0 && f->due <= now / USEC_PER_SEC && m->at / USEC_PER_SEC < f->due;
 }
 
-/* May it be gone by now, and may it be there still? */
+/* Decides whether this state may be absent by now, and whether it may be present. */
 static void
 moment_fate(const struct durability_model *l, const struct promise *p, const struct moment *m,
             usec_t now, bool *ret_gone, bool *ret_there)
@@ -215,7 +215,7 @@ holding_eq(const struct holding *a, const struct holding *b)
            a->len == b->len && a->flags == b->flags && a->expires == b->expires;
 }
 
-/* Why it may not hold this. */
+/* Explains why the recovered state is illegal. */
 static void
 found_explain(const struct ledger_key *k, size_t first, const struct holding *found, usec_t now,
               char why[200])
@@ -226,19 +226,20 @@ found_explain(const struct ledger_key *k, size_t first, const struct holding *fo
         m = holding_eq(&k->moment[i].is, found) ? &k->moment[i] : m;
     }
     if (!m) {
-        snprintf(why, 200, "%u bytes of version %" PRIx64 " that nobody wrote", found->len,
+        snprintf(why, 200, "%u bytes of version %" PRIx64 " that were never written", found->len,
                  found->version);
     } else if (m < k->moment + first) {
         snprintf(why, 200,
-                 "what act %" PRIu64 " wrote is back, and was over by act %" PRIu64
-                 ", %.3f s before the restart (the last was %" PRIu64 ")",
+                 "the value of operation %" PRIu64 " is back, superseded by operation %" PRIu64
+                 " %.3f s before the restart (last operation: %" PRIu64 ")",
                  m->act, m[1].act, (double)(now - m[1].at) / 1e6, last->act);
     } else {
-        snprintf(why, 200, "what act %" PRIu64 " wrote is there, though its time is over", m->act);
+        snprintf(why, 200, "the value of operation %" PRIu64 " is present after its expiry",
+                 m->act);
     }
 }
 
-/* What was found is what is true, and is promised to last. */
+/* Makes the recovered state the current one, and durable. */
 static void
 key_restart(struct durability_model *l, struct ledger_key *k, usec_t now,
             const struct holding *found, struct slice value)
@@ -259,7 +260,7 @@ durability_recover(struct durability_model *l, unsigned key, const struct promis
     for (size_t i = k->count; i-- > first;) {
         moment_fate(l, p, &k->moment[i], now, &gone, &there);
         if (found->there ? there && holding_eq(&k->moment[i].is, found) : gone) {
-            /* When it was written counts for a flush that is to come. */
+            /* Keeps the write time, which matters for a pending flush. */
             key_restart(l, k, k->moment[i].at, found, value);
             return true;
         }
@@ -272,14 +273,15 @@ durability_recover(struct durability_model *l, unsigned key, const struct promis
         key_restart(l, k, now, found, value);
         return true;
     }
-    if (p->evicts) { /* in the files it is still what it was */
+    if (p->evicts) { /* the files still hold the earlier state */
         for (size_t i = first + 1; i < k->count; i++) {
             k->moment[i].loose = true;
         }
         durability_evict(l, key, now);
         return true;
     }
-    snprintf(why, 200, "what act %" PRIu64 " wrote %.3f s before the restart is missing",
+    snprintf(why, 200,
+             "the value of operation %" PRIu64 ", written %.3f s before the restart, is missing",
              k->moment[k->count - 1].act, (double)(now - k->moment[k->count - 1].at) / 1e6);
     return false;
 }
@@ -298,7 +300,7 @@ durability_recover_flush(struct durability_model *l, const struct promise *p, us
             return true;
         }
     }
-    snprintf(why, 200, "a flush is to come at %" PRId64 ", and %" PRId64 " was said last", due,
-             l->flush[l->flushes - 1].due);
+    snprintf(why, 200, "a flush is pending for %" PRId64 ", but the last one was set for %" PRId64,
+             due, l->flush[l->flushes - 1].due);
     return false;
 }

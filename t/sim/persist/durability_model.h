@@ -14,7 +14,7 @@
 
 #define LEDGER_ALL UINT32_MAX
 
-/* What a key holds, or that it holds nothing. */
+/* The state of a key: a value, or absent. */
 struct holding {
     bool there;
     uint32_t len, flags;
@@ -24,26 +24,26 @@ struct holding {
 };
 
 struct moment {
-    uint64_t act; /* the operation by which it came to this; they are counted */
+    uint64_t act; /* sequence number of the operation that caused it */
     usec_t at;
-    bool answered; /* its client knows */
-    bool loose;    /* nobody was promised that the moment before is over: it was evicted */
+    bool answered; /* acknowledged to its client */
+    bool loose;    /* an eviction: the previous state may legally reappear */
     struct holding is;
 };
 
 struct ledger_key {
     struct moment *moment;
     size_t count, cap;
-    size_t first;     /* what was in front of this one is gone for good */
-    struct buf bytes; /* the value, now */
+    size_t first;     /* earlier states must never reappear */
+    struct buf bytes; /* the current value */
 };
 
-/* A flush_all that is to come, or that there is none. */
+/* A change of the pending flush_all. */
 struct flush_moment {
     uint64_t act;
     usec_t at;
     bool answered;
-    int64_t due; /* unix seconds; 0: there is none to come */
+    int64_t due; /* unix seconds; 0: none is pending */
 };
 
 struct durability_model {
@@ -51,37 +51,37 @@ struct durability_model {
     unsigned keys;
     struct flush_moment *flush;
     size_t flushes, flushes_cap;
-    uint64_t act; /* the last one */
+    uint64_t act; /* sequence number of the last operation */
 };
 
-/* What is promised to last: what was done up to an operation, or up to a time, or was answered. */
+/* The durability guarantee: operations up to a number, up to a time, or all acknowledged ones. */
 struct promise {
     uint64_t act;
     usec_t at;
     bool answered;
-    bool may_miss; /* anything may be gone */
-    bool evicts;   /* ... but only for lack of memory: it may be there again another time */
+    bool may_miss; /* any key may be missing */
+    bool evicts;   /* ... but only by eviction: it may reappear later */
 };
 
 void durability_init(struct durability_model *l, unsigned keys);
 void durability_fini(struct durability_model *l);
 
 const struct holding *durability_now(const struct durability_model *l, unsigned key);
-/* The key has come to this by the last act.  value: copied; ptr NULL: as it was. */
+/* Records the key's state after the last operation. Copies value; a NULL ptr keeps the old one. */
 void durability_put(struct durability_model *l, unsigned key, usec_t now, const struct holding *is,
                     struct slice value);
-/* It was evicted, and that is seen only now. */
+/* Records an eviction when it is first observed. */
 void durability_evict(struct durability_model *l, unsigned key, usec_t now);
-/* By the last act: everything is flushed, or will be.  due: unix seconds, 0: now. */
+/* Records the last operation as a flush_all. due: unix seconds, 0: now. */
 void durability_flush(struct durability_model *l, usec_t now, int64_t due);
-/* Does a flush that is due by now. */
+/* Applies a delayed flush if it is due. */
 void durability_pass(struct durability_model *l, usec_t now);
-/* The client has heard of that act, which was about one key; LEDGER_ALL: a flush. */
+/* Records that the client received the operation's reply. key is LEDGER_ALL for a flush. */
 void durability_answer(struct durability_model *l, unsigned key, uint64_t act);
 
 /*
- * After a restart the key holds this.  If that may be it is true from now on; else false, and why
- * says what is wrong.  Then all of them, and durability_recover_flush() in the end.
+ * Checks a key's state after a restart. A legal state becomes the current one. Otherwise returns
+ * false and fills why. Call it for every key, then call durability_recover_flush().
  */
 bool durability_recover(struct durability_model *l, unsigned key, const struct promise *p,
                         usec_t now, const struct holding *found, struct slice value, char why[200]);

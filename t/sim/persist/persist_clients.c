@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static struct user *speaking; /* whose commands are executed */
+static struct user *speaking; /* the client that is being served */
 
 void __real_execute(struct exec_ctx *x, const struct command *c, struct item *item,
                     struct reply *r);
@@ -27,13 +27,13 @@ void __wrap_execute_starved(struct exec_ctx *x, const struct command *c, struct 
 bool __real_wal_wait_reject(const struct worker *w, const struct command *c, struct reply *r);
 bool __wrap_wal_wait_reject(const struct worker *w, const struct command *c, struct reply *r);
 
-/* -- what comes of it -------------------------------------------------------------------------- */
+/* -- expected results -------------------------------------------------------------------------- */
 
-/* What the key holds if what was asked of it had its effect. */
+/* The expected reply and the key's state after a request. */
 struct effect {
     enum reply_code code;
     struct holding is;
-    struct slice value; /* ptr NULL: it stays */
+    struct slice value; /* ptr NULL: unchanged */
     bool changes;
 };
 
@@ -46,7 +46,7 @@ effect_store(struct persist_sim *v, const struct ask *a, struct effect *e, struc
 
     bytes->len = 0;
     if (joins && !buf_add(bytes, old->ptr, old->len)) {
-        persist_sim_fail(v, "no memory");
+        persist_sim_fail(v, "out of memory");
     }
     ask_value(v, a->key, a->id, a->len, bytes);
     if (!joins) {
@@ -70,14 +70,14 @@ effect_count(struct persist_sim *v, const struct ask *a, struct effect *e, struc
     text[n] = '\0';
     bytes->len = 0;
     if (!buf_printf(bytes, "%" PRIu64, (uint64_t)strtoull(text, NULL, 10) + a->delta)) {
-        persist_sim_fail(v, "no memory");
+        persist_sim_fail(v, "out of memory");
     }
     e->code = RPL_NUMBER;
     e->value = slice_of(bytes->ptr, bytes->len);
     e->changes = true;
 }
 
-/* What the command is to answer and to do, with a key that holds this. */
+/* Computes the expected effect of a command on a key in state `old`. */
 static struct effect
 effect_of(struct persist_sim *v, const struct ask *a, const struct holding *old, struct buf *bytes)
 {
@@ -115,13 +115,12 @@ effect_of(struct persist_sim *v, const struct ask *a, const struct holding *old,
     case OP_DELETE:
         e.code = old->there ? RPL_DELETED : RPL_NOT_FOUND;
         e.is = (struct holding){ .there = false };
-        e.changes = true; /* also if nothing was there: from now on it is promised to be so */
+        e.changes = true; /* even if absent: the deletion must now be durable */
         break;
     case OP_TOUCH:
     case OP_GAT:
         e.is.expires = a->exptime ? now + a->exptime : 0;
-        /* A time that it has already is no change, but as good as read: others may read what is not
-         * on the disk yet. */
+        /* An unchanged expiry counts as a read, and reads may see data that is not yet on disk. */
         e.changes = old->there && e.is.expires != old->expires;
         e.code = a->op == OP_GAT ? (old->there ? RPL_HIT : RPL_MISS)
                                  : (old->there ? RPL_TOUCHED : RPL_NOT_FOUND);
@@ -145,7 +144,7 @@ answer_text(enum reply_code code)
                                 : reply_text(code);
 }
 
-/* What is there must be what the ledger says; or it was evicted. */
+/* Checks that the store matches the model, allowing for evictions. */
 static struct holding
 key_check(struct persist_sim *v, unsigned key)
 {
@@ -171,7 +170,7 @@ key_check(struct persist_sim *v, unsigned key)
     return is;
 }
 
-/* After a change: as it was wished, but for the version, which the store gives. */
+/* Checks the store after a change, and records the version that the store assigned. */
 static void
 key_change(struct persist_sim *v, const struct ask *a, const struct effect *e)
 {
@@ -181,7 +180,7 @@ key_change(struct persist_sim *v, const struct ask *a, const struct effect *e)
         is.hash = hash_bytes(e->value.ptr, e->value.len);
         is.len = (uint32_t)e->value.len;
     }
-    /* A long value's time begins with its first bytes. */
+    /* A large value's TTL starts with its first bytes. */
     if (is.expires > found.expires && found.expires >= a->at / USEC_PER_SEC + a->exptime) {
         is.expires = found.expires;
     } else if (is.expires != 0 && a->at / USEC_PER_SEC + a->exptime <= v->now / USEC_PER_SEC) {
@@ -207,7 +206,7 @@ reply_hash(struct persist_sim *v, const struct reply *r)
     }
     bytes = malloc(r->value_len);
     if (!bytes) {
-        persist_sim_fail(v, "no memory");
+        persist_sim_fail(v, "out of memory");
     }
     store_read_value(v->node->store, r->pinned, bytes);
     hash = hash_bytes(bytes, r->value_len);
@@ -222,7 +221,7 @@ code_is_hunger(enum reply_code code)
            code == RPL_NO_MEMORY_READ;
 }
 
-/* There was no memory: the old value stays, or goes. */
+/* Handles an out-of-memory reply: the old value may stay or be removed. */
 static void
 ask_starve(struct persist_sim *v, struct ask *a, const struct reply *r)
 {
@@ -249,7 +248,7 @@ __wrap_execute(struct exec_ctx *x, const struct command *c, struct item *item, s
     struct effect e;
 
     if (u->done == u->count || a->op != c->op) {
-        persist_sim_fail(v, "%s is executed, and was not asked", op_word(c->op));
+        persist_sim_fail(v, "%s executed without a request", op_word(c->op));
     }
     durability_pass(&v->ledger, v->now);
     old = key_check(v, a->key);
@@ -258,14 +257,15 @@ __wrap_execute(struct exec_ctx *x, const struct command *c, struct item *item, s
     v->figures->commands++;
     __real_execute(x, c, item, r);
     u->done++;
-    persist_sim_trace(v, "act %" PRIu64 ": %s k%u %u (%u bytes, %" PRId64 "): %s", v->ledger.act,
-                      op_word(a->op), a->key, a->id, a->len, a->exptime, answer_text(r->code));
+    persist_sim_trace(v, "operation %" PRIu64 ": %s k%u %u (%u bytes, %" PRId64 "): %s",
+                      v->ledger.act, op_word(a->op), a->key, a->id, a->len, a->exptime,
+                      answer_text(r->code));
     if (code_is_hunger(r->code)) {
         ask_starve(v, a, r);
         return;
     }
     if (r->code != e.code && old.there && persist_sim_has(v, TRAIT_SMALL)) {
-        old = (struct holding){ .there = false }; /* it had to go for its own successor */
+        old = (struct holding){ .there = false }; /* evicted for its own successor */
         durability_evict(&v->ledger, a->key, v->now);
         e = effect_of(v, a, &old, &bytes);
     }
@@ -285,7 +285,7 @@ __wrap_execute(struct exec_ctx *x, const struct command *c, struct item *item, s
     }
 }
 
-/* A long value finds no memory before it is there, or on its way. */
+/* Handles a large value that runs out of memory before or during its upload. */
 static void
 ask_fail(const struct reply *r)
 {
@@ -330,7 +330,7 @@ __wrap_wal_wait_reject(const struct worker *w, const struct command *c, struct r
     return true;
 }
 
-/* -- users ------------------------------------------------------------------------------------- */
+/* -- clients ----------------------------------------------------------------------------------- */
 
 static void
 user_connect(struct persist_sim *v, struct user *u)
@@ -361,7 +361,7 @@ persist_clients_drop(struct persist_sim *v)
     v->serves = false;
 }
 
-/* Bytes of the answer at the front; 0: it is not whole. */
+/* Returns the length of the first reply, or 0 if it is incomplete. */
 static size_t
 answer_len(const struct buf *got)
 {
@@ -378,7 +378,7 @@ answer_len(const struct buf *got)
     if (sscanf(text, "VALUE %*s %*u %u", &n) != 1) {
         return line;
     }
-    len = line + n + 2 + 5; /* "END\r\n" behind it */
+    len = line + n + 2 + 5; /* followed by "END\r\n" */
     return got->len >= len ? len : 0;
 }
 
@@ -393,12 +393,12 @@ user_hear(struct persist_sim *v, struct user *u)
 
         if (u->told == u->done || !a->answer || n < strlen(a->answer) ||
             memcmp(got->ptr, a->answer, strlen(a->answer)) != 0) {
-            persist_sim_fail(v, "user %td hears \"%.*s\", not \"%s\"", u - v->user,
+            persist_sim_fail(v, "client %td receives \"%.*s\", expected \"%s\"", u - v->user,
                              (int)(n < 60 ? n : 60), got->ptr,
                              u->told < u->done && a->answer ? a->answer : "");
         }
         if (a->act > 0) {
-            persist_sim_trace(v, "act %" PRIu64 " is answered", a->act);
+            persist_sim_trace(v, "operation %" PRIu64 " is acknowledged", a->act);
             durability_answer(&v->ledger, a->op == OP_FLUSH_ALL ? LEDGER_ALL : a->key, a->act);
         }
         buf_shift(got, n);
@@ -407,22 +407,22 @@ user_hear(struct persist_sim *v, struct user *u)
 }
 
 /*
- * A user that was hung up on comes back.  That is right only while writes are refused, for who
- * waits for the disk: it may have what was asked, or not.
+ * Reconnects a client that the node disconnected. That is allowed only while writes are refused and
+ * the client waits for the disk. Its request may or may not have taken effect.
  */
 static void
 user_return(struct persist_sim *v, struct user *u)
 {
     if (v->fsync != SETTINGS_FSYNC_ALWAYS || !wal_buffer_is_read_only(v->node->journal) ||
         u->told == u->done) {
-        persist_sim_fail(v, "user %td was hung up on", u - v->user);
+        persist_sim_fail(v, "client %td disconnected unexpectedly", u - v->user);
     }
-    persist_sim_trace(v, "user %td is hung up on", u - v->user);
+    persist_sim_trace(v, "client %td disconnected", u - v->user);
     drive_fini(&u->drive);
     user_connect(v, u);
 }
 
-/* A turn of its connection. */
+/* Runs one loop iteration for the client's connection. */
 static void
 user_drive(struct persist_sim *v, struct user *u)
 {

@@ -17,18 +17,18 @@ static const struct {
     const char *word, *text;
 } plants[MUTANTS] = {
     [MUTANT_NOTHING] = { "nothing", "nothing" },
-    [MUTANT_UNSYNCED] = { "unsynced", "a sync is forgotten now and then" },
+    [MUTANT_UNSYNCED] = { "unsynced", "a sync is skipped occasionally" },
     [MUTANT_NAMELESS] = { "nameless", "the names of new files are not synced" },
-    [MUTANT_HASTY] = { "hasty", "answers go before the sync, not after it" },
-    [MUTANT_DEAF] = { "deaf", "a block that could not be written counts as written" },
-    [MUTANT_STUBBORN] = { "stubborn", "a sync that failed is tried again, and believed" },
-    [MUTANT_UNMARKED] = { "unmarked", "the directory is not marked while the log lacks something" },
-    [MUTANT_UNBURIED] = { "unburied", "recovery forgets which keys are gone" },
-    [MUTANT_TIDY] = { "tidy", "the segment in front of a snapshot is removed, too" },
+    [MUTANT_HASTY] = { "hasty", "replies are sent before the sync" },
+    [MUTANT_DEAF] = { "deaf", "a failed block write counts as successful" },
+    [MUTANT_STUBBORN] = { "stubborn", "a failed sync is retried and trusted" },
+    [MUTANT_UNMARKED] = { "unmarked", "the directory is not marked when the log is incomplete" },
+    [MUTANT_UNBURIED] = { "unburied", "recovery ignores deletions" },
+    [MUTANT_TIDY] = { "tidy", "the segment before a snapshot is removed too" },
     [MUTANT_EARLY] = { "early", "old files are removed when a snapshot begins" },
-    [MUTANT_LATE] = { "late", "a snapshot counts for one segment too many" },
-    [MUTANT_UNFLUSHED] = { "unflushed", "blocks say nothing of flush_all" },
-    [MUTANT_ABSENT] = { "absent", "evictions are not written, nor deletes of what was evicted" },
+    [MUTANT_LATE] = { "late", "a snapshot claims one segment too many" },
+    [MUTANT_UNFLUSHED] = { "unflushed", "blocks do not record flush_all" },
+    [MUTANT_ABSENT] = { "absent", "evictions and deletes of evicted keys are not logged" },
 };
 
 const char *
@@ -106,7 +106,7 @@ cleanup_sweep(void *arg, const char *name, uint64_t bytes)
     }
 }
 
-/* Removes what has lower numbers. */
+/* Removes the segments and snapshots with lower numbers. */
 static void
 files_remove(struct datadir *dir, uint64_t log, uint64_t snapshot)
 {
@@ -115,7 +115,7 @@ files_remove(struct datadir *dir, uint64_t log, uint64_t snapshot)
     (void)dir->vfs->ops->list(dir->vfs, cleanup_sweep, &b);
 }
 
-/* -- between the modules ----------------------------------------------------------------------- */
+/* -- linker wrappers --------------------------------------------------------------------------- */
 
 usec_t __wrap_clock_now(void);
 void __wrap_log_line(enum log_level level, const char *fmt, ...);

@@ -16,7 +16,7 @@
 #include <string.h>
 
 #define LANE_BYTES  (1u << 20)
-#define RECOVERERS  2    /* threads that read */
+#define RECOVERERS  2    /* recovery threads */
 #define NOTHING_NEW 256u /* as in daemon/persist/snapshot_thread.c */
 
 struct holding
@@ -41,7 +41,7 @@ persist_sim_look(struct persist_sim *v, unsigned key, struct buf *bytes)
     };
     value = malloc(hit.value_len + 1);
     if (!value) {
-        persist_sim_fail(v, "no memory");
+        persist_sim_fail(v, "out of memory");
     }
     if (hit.pinned) {
         store_read_value(v->node->store, hit.pinned, value);
@@ -53,14 +53,14 @@ persist_sim_look(struct persist_sim *v, unsigned key, struct buf *bytes)
     if (bytes) {
         bytes->len = 0;
         if (!buf_add(bytes, value, hit.value_len)) {
-            persist_sim_fail(v, "no memory");
+            persist_sim_fail(v, "out of memory");
         }
     }
     free(value);
     return ret;
 }
 
-/* -- the start --------------------------------------------------------------------------------- */
+/* -- startup ----------------------------------------------------------------------------------- */
 
 static void
 node_make(struct persist_sim *v)
@@ -100,13 +100,14 @@ recovery_take(void *arg, const struct record *record)
 {
     bool taken = recovery_apply_record(arg, record);
 
-    persist_sim_trace(
-        persist_sim_current, "recovery: %.*s, version %" PRIx64 ".%u, %zu bytes, flags %u%s: %s",
-        (int)record->key.len, record->key.ptr, record->version, record->touches, record->value.len,
-        record->client_flags, record->tombstone ? ", deleted" : "", taken ? "taken" : "not taken");
+    persist_sim_trace(persist_sim_current,
+                      "recovery: %.*s, version %" PRIx64 ".%u, %zu bytes, flags %u%s: %s",
+                      (int)record->key.len, record->key.ptr, record->version, record->touches,
+                      record->value.len, record->client_flags, record->tombstone ? ", deleted" : "",
+                      taken ? "applied" : "not applied");
 }
 
-/* What the last life left, by two threads.  False: the power went off. */
+/* Recovers the previous process's data with two threads. Returns false on power loss. */
 static bool
 recovery_run(struct persist_sim *v, struct recovery_scan_sum *sum, struct buf *notes)
 {
@@ -145,7 +146,7 @@ recovery_run(struct persist_sim *v, struct recovery_scan_sum *sum, struct buf *n
     for (unsigned i = 0; i < RECOVERERS; i++) {
         store_ctx_free(restore[i].ctx);
         if (!buf_add(notes, restore[i].notes.ptr, restore[i].notes.len)) {
-            persist_sim_fail(v, "recovery: no memory");
+            persist_sim_fail(v, "recovery: out of memory");
         }
         recovery_apply_fini(&restore[i]);
     }
@@ -154,7 +155,7 @@ recovery_run(struct persist_sim *v, struct recovery_scan_sum *sum, struct buf *n
     persist_sim_trace(v, "recovery: snapshot %" PRIu64 ", %" PRIu64 " segments, %" PRIu64 " gone",
                       sum->snapshot, sum->segments, sum->gone);
     if (sum->damaged > 0 && !v->disk.is_off) {
-        persist_sim_fail(v, "recovery: %" PRIu64 " places are damaged", sum->damaged);
+        persist_sim_fail(v, "recovery: %" PRIu64 " damaged regions", sum->damaged);
     }
     if (datadir_sync(&v->dir, &d) && !v->disk.is_off) {
         persist_sim_fail(v, "recovery: %s", d.text);
@@ -162,7 +163,7 @@ recovery_run(struct persist_sim *v, struct recovery_scan_sum *sum, struct buf *n
     return !v->disk.is_off;
 }
 
-/* Everything is as it may be after what happened. */
+/* Checks the recovered data against the durability model. */
 static void
 recovery_check(struct persist_sim *v, const struct promise *p)
 {
@@ -189,7 +190,7 @@ recovery_check(struct persist_sim *v, const struct promise *p)
     v->base = v->ledger.act;
 }
 
-/* Takes the directory as daemon/persist/persist does.  False: the power went off. */
+/* Opens the directory as daemon/persist/persist does. Returns false on power loss. */
 static bool
 dir_open(struct persist_sim *v, struct promise *p)
 {
@@ -198,7 +199,7 @@ dir_open(struct persist_sim *v, struct promise *p)
 
     if (!e && (v->dir.behind || v->unmarked)) {
         if (!v->faulted) {
-            persist_sim_fail(v, "the files are behind, and the disk did nothing wrong");
+            persist_sim_fail(v, "the directory is marked incomplete without a disk fault");
         }
         char folder[QUARANTINE_NAME_MAX];
         bool removed;
@@ -279,7 +280,7 @@ persist_sim_write(struct persist_sim *v)
         v->writer.wanted = WANTED_NOTHING;
     }
     v->writer.next = v->now + wal_writer_idle_time(v->wal_writer, v->now);
-    persist_sim_trace(v, "%s up to act %" PRIu64 " is written, next in %.6f s",
+    persist_sim_trace(v, "%s up to operation %" PRIu64 " is written, next in %.6f s",
                       worked ? "all" : "nothing", serving, (double)(v->writer.next - v->now) / 1e6);
     for (unsigned i = 0; i < wal_buffer_lanes(v->node->journal) && worked; i++) {
         if (wal_buffer_is_urgent(v->node->journal, i)) {
@@ -298,7 +299,7 @@ writer_ask(struct persist_sim *v, int wanted)
 static void
 snapshot_give_up(struct persist_sim *v, const char *why)
 {
-    persist_sim_trace(v, "snapshot %" PRIu64 " is given up: %s", v->snapshot.number, why);
+    persist_sim_trace(v, "snapshot %" PRIu64 " aborted: %s", v->snapshot.number, why);
     snapshot_scan_drop(&v->snapshot.capture);
     v->snapshot.state = SNAPSHOT_NONE;
 }
@@ -372,7 +373,7 @@ persist_sim_snapshot(struct persist_sim *v)
         break;
     case SNAPSHOT_SYNC:
         if (v->writer.wanted == WANTED_NOTHING && v->writer.segment == 0) {
-            snapshot_give_up(v, "the log does not work");
+            snapshot_give_up(v, "the log cannot be written");
         } else if (v->writer.wanted == WANTED_NOTHING) {
             snapshot_finish(v);
         }
@@ -389,7 +390,7 @@ persist_sim_upkeep(struct persist_sim *v)
     wal_buffer_put_evicted(v->node->journal, v->workers, v->upkeep);
 }
 
-/* -- the end ----------------------------------------------------------------------------------- */
+/* -- shutdown ---------------------------------------------------------------------------------- */
 
 void
 persist_sim_stop(struct persist_sim *v)
@@ -417,7 +418,7 @@ persist_sim_drop(struct persist_sim *v)
 {
     persist_clients_drop(v);
     if (v->snapshot.state == SNAPSHOT_SCAN || v->snapshot.state == SNAPSHOT_SYNC) {
-        snapshot_give_up(v, "the node is gone");
+        snapshot_give_up(v, "the process ended");
     }
     v->snapshot.state = SNAPSHOT_NONE;
     wal_writer_free(v->wal_writer);

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define JOINED_MAX 100000u /* a value does not grow by "append" beyond */
+#define JOINED_MAX 100000u /* "append" grows a value only up to this size */
 
 static bool
 key_is_number(unsigned key)
@@ -13,7 +13,7 @@ key_is_number(unsigned key)
     return key % 5 == 0;
 }
 
-/* The value with this number. */
+/* Appends the value with this id. */
 void
 ask_value(struct persist_sim *v, unsigned key, uint32_t id, uint32_t len, struct buf *out)
 {
@@ -22,7 +22,7 @@ ask_value(struct persist_sim *v, unsigned key, uint32_t id, uint32_t len, struct
 
     if (key_is_number(key)) {
         if (!buf_printf(out, "%u", id)) {
-            persist_sim_fail(v, "no memory");
+            persist_sim_fail(v, "out of memory");
         }
         return;
     }
@@ -34,7 +34,7 @@ ask_value(struct persist_sim *v, unsigned key, uint32_t id, uint32_t len, struct
             letter = letter < 19 ? letter + 7 : letter - 19;
         }
         if (!buf_add(out, text, n)) {
-            persist_sim_fail(v, "no memory");
+            persist_sim_fail(v, "out of memory");
         }
         at += n;
     }
@@ -132,6 +132,6 @@ ask_write(struct persist_sim *v, struct buf *out, struct ask *a)
         break;
     }
     if (!ok) {
-        persist_sim_fail(v, "no memory");
+        persist_sim_fail(v, "out of memory");
     }
 }

@@ -39,9 +39,9 @@ persist_sim_pick(struct persist_sim *v, unsigned limit)
 static void
 plan_print(const struct persist_sim *v, FILE *out)
 {
-    fprintf(
-        out, "%u workers, %u keys, %u lives of %u steps, fsync %s, on_disk_error %d:", v->workers,
-        v->keys, v->lives, v->steps, v->settings.disk.fsync, (int)v->settings.disk.on_disk_error);
+    fprintf(out, "%u workers, %u keys, %u restarts, %u steps each, fsync %s, on_disk_error %d:",
+            v->workers, v->keys, v->lives, v->steps, v->settings.disk.fsync,
+            (int)v->settings.disk.on_disk_error);
     for (unsigned i = 0; i < TRAITS; i++) {
         if (persist_sim_has(v, (enum trait)i)) {
             fprintf(out, " %s", trait_words[i]);
@@ -80,7 +80,7 @@ persist_sim_trace(struct persist_sim *v, const char *fmt, ...)
     putchar('\n');
 }
 
-/* -- what is to happen ------------------------------------------------------------------------- */
+/* -- the plan ---------------------------------------------------------------------------------- */
 
 static void
 setting(struct persist_sim *v, const char *name, const char *value)
@@ -122,7 +122,7 @@ plan_draw(struct persist_sim *v)
         v->traits |= (uint32_t)has << i;
     }
     v->traits &= ~v->wish.without;
-    if (persist_sim_has(v, TRAIT_CLOCK)) { /* by which a time that is over may come again */
+    if (persist_sim_has(v, TRAIT_CLOCK)) { /* a clock that goes back would undo expiries */
         v->traits &= ~(1u << TRAIT_FLUSH | 1u << TRAIT_TTL);
     }
     v->workers = 1 + persist_sim_pick(v, VAULT_WORKERS);
@@ -138,13 +138,13 @@ plan_draw(struct persist_sim *v)
     v->steps = v->wish.serving ? v->wish.serving : v->steps;
     v->keys = v->wish.keys ? v->wish.keys : v->keys;
     v->disk.cuts = persist_sim_has(v, TRAIT_CUT);
-    /* Who never syncs needs a file system that never shows what others have left behind. */
+    /* fsync=no needs a file system that never exposes a removed file's data. */
     v->disk.wipes = v->fsync == SETTINGS_FSYNC_NO || persist_sim_pick(v, 2) > 0;
 }
 
-/* -- what goes wrong --------------------------------------------------------------------------- */
+/* -- fault injection --------------------------------------------------------------------------- */
 
-/* How the disk fails, for a while. */
+/* Kinds of temporary disk faults. */
 enum { ILL_NOT, ILL_FULL, ILL_WRITES, ILL_SYNCS, ILL_NAMES, ILL_ALL, ILLS };
 
 static struct {
@@ -163,7 +163,7 @@ trouble_begin(struct persist_sim *v)
     v->faulted = true;
     v->figures->faults++;
     v->disk.room = ill.how == ILL_FULL ? 1 : 0;
-    persist_sim_trace(v, "the disk is ill (%d) for %.3f s", ill.how,
+    persist_sim_trace(v, "disk fault %d for %.3f s", ill.how,
                       (double)(ill.until - v->now) / 1e6);
 }
 
@@ -171,13 +171,13 @@ static void
 trouble_end(struct persist_sim *v, bool now)
 {
     if (ill.how != ILL_NOT && (now || v->now > ill.until)) {
-        persist_sim_trace(v, "the disk is well");
+        persist_sim_trace(v, "disk fault ends");
         ill.how = ILL_NOT;
         v->disk.room = 0;
     }
 }
 
-/* Before each call of the disk. */
+/* Called before each disk operation. */
 static void
 on_call(void *arg, enum disk_call call, const char *name, size_t bytes)
 {
@@ -197,7 +197,7 @@ on_call(void *arg, enum disk_call call, const char *name, size_t bytes)
     persist_sim_weave(v);
 }
 
-/* A step of somebody who is not in the middle of one. */
+/* Runs one step of a thread that is not already inside one. */
 static void
 others_step(struct persist_sim *v)
 {
@@ -231,9 +231,9 @@ persist_sim_weave(struct persist_sim *v)
     v->depth--;
 }
 
-/* -- the course of it -------------------------------------------------------------------------- */
+/* -- the run ----------------------------------------------------------------------------------- */
 
-/* Time passes, and the writer has its turns in it. */
+/* Advances the time and runs the log writer whenever it is due. */
 static void
 time_pass(struct persist_sim *v, usec_t by)
 {
@@ -242,7 +242,7 @@ time_pass(struct persist_sim *v, usec_t by)
     while (v->writer.next <= until && !v->disk.is_off) {
         v->now = v->writer.next > v->now ? v->writer.next : v->now;
         persist_sim_write(v);
-        v->now += v->writer.next <= v->now ? 100 : 0; /* somebody is in a hurry */
+        v->now += v->writer.next <= v->now ? 100 : 0; /* it is due again at once */
     }
     if (v->disk.is_off) {
         return;
@@ -293,7 +293,7 @@ life_step(struct persist_sim *v)
     }
 }
 
-/* Everybody gets an answer in the end, if the disk works. */
+/* Checks liveness: every client gets a reply once the disk works. */
 static void
 life_settle(struct persist_sim *v)
 {
@@ -301,11 +301,11 @@ life_settle(struct persist_sim *v)
     for (unsigned i = 0; !persist_clients_are_idle(v) && !v->disk.is_off && !v->wants_stop; i++) {
         time_pass(v, 5000);
         if (!v->disk.is_off) {
-            workers_wake(v); /* and nothing else wakes who waits for the journal */
+            workers_wake(v); /* nothing else wakes clients that wait for the log */
             persist_clients_go_on(v);
         }
         if (i == IDLE_TURNS) {
-            persist_sim_fail(v, "somebody waits for an answer");
+            persist_sim_fail(v, "a client gets no reply");
         }
     }
 }
@@ -320,7 +320,7 @@ end_draw(struct persist_sim *v)
                                                      : END_KILL;
 }
 
-/* What the node has promised when it ends. */
+/* Returns what must be durable when the process ends in this way. */
 static struct promise
 life_promise(const struct persist_sim *v, enum persist_sim_end end)
 {
@@ -341,8 +341,8 @@ life_promise(const struct persist_sim *v, enum persist_sim_end end)
     return p;
 }
 
-/* One life; returns what it promised.  *ret_dark: ... if the power goes off before the next one has
- * read it. */
+/* Runs one process until it ends, and returns what must be durable. *ret_dark is what must be
+ * durable if the power fails before the next recovery has finished. */
 static struct promise
 life_run(struct persist_sim *v, struct promise *ret_dark)
 {
@@ -355,7 +355,7 @@ life_run(struct persist_sim *v, struct promise *ret_dark)
 
         life_step(v);
         if (v->snapshot.kept != kept && persist_sim_pick(v, 5) == 0) {
-            break; /* as long as little has been written since */
+            break; /* end right after a snapshot */
         }
     }
     if (end != END_STOP && persist_sim_pick(v, 3)) {
@@ -428,7 +428,7 @@ persist_sim_run(const struct persist_sim_options *wish, struct persist_sim_figur
                             ? 1 + persist_sim_pick(v, 30)
                             : 0;
         while (!persist_sim_start(v, &p)) {
-            persist_sim_trace(v, "power off while it starts");
+            persist_sim_trace(v, "power off during startup");
             persist_sim_drop(v);
             disk_crash(&v->disk);
             dark.may_miss = p.may_miss;

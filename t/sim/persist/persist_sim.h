@@ -24,47 +24,47 @@
 
 #define VAULT_WORKERS  3
 #define VAULT_USERS    8
-#define VAULT_PIPELINE 8 /* commands that a user sends at most before it reads the answers */
+#define VAULT_PIPELINE 8 /* most commands that a client sends before it reads replies */
 
-/* What may happen in a run; a seed has some of them, and --without leaves some out. */
+/* Features of a run. The seed selects some, and --without disables some. */
 enum trait {
-    TRAIT_LONG,     /* values that are not copied into lanes, also in pieces */
-    TRAIT_TTL,      /* values that live for some seconds, touch and gat */
-    TRAIT_FLUSH,    /* flush_all, at once and later */
-    TRAIT_SMALL,    /* less memory than there is data */
+    TRAIT_LONG,     /* large values: not copied into log buffers, also chunked */
+    TRAIT_TTL,      /* short TTLs, touch and gat */
+    TRAIT_FLUSH,    /* flush_all, immediate and delayed */
+    TRAIT_SMALL,    /* less memory than data */
     TRAIT_SNAPSHOT, /* snapshots */
-    TRAIT_WEAVE,    /* threads go on in the middle of others' calls */
-    TRAIT_FAULT,    /* errors of the disk */
-    TRAIT_CUT,      /* writes that take a part of what they are given */
-    TRAIT_POWER,    /* the machine stops */
-    TRAIT_KILL,     /* the process is killed, and the machine goes on */
-    TRAIT_STOP,     /* the node is stopped in order */
+    TRAIT_WEAVE,    /* threads interleave inside each other's calls */
+    TRAIT_FAULT,    /* disk errors */
+    TRAIT_CUT,      /* short writes */
+    TRAIT_POWER,    /* power loss */
+    TRAIT_KILL,     /* the process is killed; the page cache survives */
+    TRAIT_STOP,     /* clean stops */
     TRAIT_CLOCK,    /* the clock is behind after a restart */
     TRAITS
 };
 
 enum persist_mutant {
     MUTANT_NOTHING,
-    MUTANT_UNSYNCED,  /* a sync is forgotten now and then */
+    MUTANT_UNSYNCED,  /* a sync is skipped occasionally */
     MUTANT_NAMELESS,  /* a new file's name is not synced */
-    MUTANT_HASTY,     /* answers go before the sync */
-    MUTANT_DEAF,      /* a write that failed counts as written */
-    MUTANT_STUBBORN,  /* a sync that failed is tried again as if it had done nothing */
-    MUTANT_UNMARKED,  /* the directory is not marked as behind */
-    MUTANT_UNBURIED,  /* recovery forgets what is gone */
-    MUTANT_TIDY,      /* the segment in front of a snapshot is removed, too */
-    MUTANT_EARLY,     /* old files go before the new snapshot is whole */
-    MUTANT_LATE,      /* a snapshot is numbered by the segment after the one it needs */
-    MUTANT_UNFLUSHED, /* blocks do not tell of flushes */
-    MUTANT_ABSENT,    /* evictions are not written, nor deletes of what was evicted */
+    MUTANT_HASTY,     /* replies are sent before the sync */
+    MUTANT_DEAF,      /* a failed write counts as successful */
+    MUTANT_STUBBORN,  /* a failed sync is retried and trusted */
+    MUTANT_UNMARKED,  /* the directory is not marked as incomplete */
+    MUTANT_UNBURIED,  /* recovery ignores deletions */
+    MUTANT_TIDY,      /* the segment before a snapshot is removed too */
+    MUTANT_EARLY,     /* old files are removed before the new snapshot is complete */
+    MUTANT_LATE,      /* a snapshot claims one segment too many */
+    MUTANT_UNFLUSHED, /* blocks do not record flushes */
+    MUTANT_ABSENT,    /* evictions and deletes of evicted keys are not logged */
     MUTANTS
 };
 
-/* What is wished of a run, from the command line. */
+/* Options of a run, from the command line. */
 struct persist_sim_options {
     uint64_t seed;
     uint32_t without;     /* a bit for each trait */
-    unsigned serving;     /* steps of each life of the node; 0: the seed decides */
+    unsigned serving;     /* steps per process; 0: the seed decides */
     unsigned lives, keys; /* likewise */
     enum persist_mutant plant;
     bool trace;
@@ -75,17 +75,17 @@ struct persist_sim_figures {
         recovered, weaves;
 };
 
-/* One command of a user. */
+/* One command of a client. */
 struct ask {
     enum op op;
     unsigned key;
     uint32_t id; /* of the value, also its client flags */
     uint32_t len;
     int64_t exptime;
-    usec_t at; /* when it was asked */
+    usec_t at; /* when it was sent */
     uint64_t cas, delta;
-    uint64_t act;       /* when it was executed; 0: not yet, or refused */
-    const char *answer; /* how it begins; NULL: not executed yet */
+    uint64_t act;       /* sequence number when executed; 0: not yet, or refused */
+    const char *answer; /* expected prefix of the reply; NULL: not executed yet */
 };
 
 struct user {
@@ -93,8 +93,8 @@ struct user {
     unsigned worker;
     struct buf out;
     struct ask ask[VAULT_PIPELINE];
-    unsigned count, done, told; /* asked; executed or refused; answered */
-    uint64_t cas;               /* what it saw last of a key */
+    unsigned count, done, told; /* sent; executed or refused; answered */
+    uint64_t cas;               /* the last cas value it read, of cas_key */
     unsigned cas_key;
 };
 
@@ -107,13 +107,13 @@ struct persist_sim {
     uint32_t traits;
     unsigned workers, lives, steps, life, step, keys;
     enum settings_fsync fsync;
-    usec_t window; /* what an interval promises */
-    unsigned scan; /* buckets that a snapshot looks at in a step, at most */
+    usec_t window; /* the fsync interval */
+    unsigned scan; /* most buckets per snapshot step */
     usec_t now;
     struct disk disk;
     struct durability_model ledger;
     uint32_t ids;
-    unsigned hot; /* the key that everybody asks for, for a moment */
+    unsigned hot; /* the key that all clients currently favour */
 
     /* The node. */
     struct settings settings;
@@ -123,20 +123,20 @@ struct persist_sim {
     struct datadir dir;
     struct wal_writer *wal_writer;
     struct metrics eye_row, upkeep_row;
-    struct store_ctx *eye; /* looks at what is there */
+    struct store_ctx *eye; /* for inspecting the store */
     struct store_ctx *upkeep;
-    bool serves; /* users are served */
+    bool serves; /* clients are served */
     bool wants_stop;
-    uint64_t woken;  /* workers whose next turn was asked for */
-    unsigned depth;  /* of calls in whose middle others go on */
-    bool is_marking; /* the scribe's lock is held */
+    uint64_t woken;  /* mask of the workers that were woken */
+    unsigned depth;  /* nesting of interleaved calls */
+    bool is_marking; /* the log writer's lock is held */
 
     struct {
-        usec_t next; /* when it looks at the lanes again */
+        usec_t next; /* when it next checks the log buffers */
         bool is_at_work;
         enum { WANTED_NOTHING, WANTED_SYNC, WANTED_CUT } wanted;
-        uint64_t segment, lacks; /* after what was wanted; 0: it failed */
-        uint64_t written;        /* acts that were in its lanes when the last good round began */
+        uint64_t segment, lacks; /* result of the last request; segment 0: it failed */
+        uint64_t written;        /* last operation buffered before the last successful round */
         bool fails;
         usec_t fails_since;
     } writer;
@@ -146,19 +146,19 @@ struct persist_sim {
         struct store_ctx *ctx;
         struct snapshot_scan capture;
         uint64_t number, lacks;
-        uint64_t begun; /* acts when its scan began */
-        uint64_t kept;  /* ... of the last one that is whole */
+        uint64_t begun; /* last operation before its scan began */
+        uint64_t kept;  /* likewise, for the last complete snapshot */
         uint64_t log;   /* wal_writer_bytes() then */
     } snapshot;
 
-    bool faulted;  /* the disk did something wrong in this life */
-    bool unmarked; /* ... and even that could not be noted: the operator was told */
-    uint64_t base; /* acts when this life began */
+    bool faulted;  /* a disk fault occurred during this process */
+    bool unmarked; /* ... and the directory could not be marked; an error was logged */
+    uint64_t base; /* last operation before this process started */
 };
 
 /* -- persist_sim.c */
 
-/* A whole run; ends the process if something is wrong. */
+/* Executes a whole run. Exits if an invariant is violated. */
 void persist_sim_run(const struct persist_sim_options *wish, struct persist_sim_figures *figures);
 __attribute__((noreturn, format(printf, 2, 3))) void persist_sim_fail(struct persist_sim *v,
                                                                       const char *fmt, ...);
@@ -166,52 +166,52 @@ __attribute__((format(printf, 2, 3))) void persist_sim_trace(struct persist_sim 
                                                              ...);
 bool persist_sim_has(const struct persist_sim *v, enum trait t);
 unsigned persist_sim_pick(struct persist_sim *v, unsigned limit);
-/* Others go on, in the middle of a call of the writer or of who takes snapshots. */
+/* Lets other threads run inside a call of the log writer or the snapshot thread. */
 void persist_sim_weave(struct persist_sim *v);
 const char *trait_word(enum trait t);
 
 /* -- persist_node.c */
 
-/* Starts the node with what lies on the disk, and compares it with the ledger.  False: the power
- * went off meanwhile; p says what is promised still. */
+/* Starts the node from the disk and checks the recovered data against the model. Returns false on
+ * power loss; p then holds the remaining guarantee. */
 bool persist_sim_start(struct persist_sim *v, struct promise *p);
 /* One step of the writer, of a snapshot, of the upkeep thread. */
 void persist_sim_write(struct persist_sim *v);
 void persist_sim_snapshot(struct persist_sim *v);
 void persist_sim_upkeep(struct persist_sim *v);
-/* Stops in order: with a last snapshot, unless it is for a disk that fails. */
+/* Stops cleanly, with a final snapshot unless a disk failure caused the stop. */
 void persist_sim_stop(struct persist_sim *v);
-/* The process is gone; its files are as they are. */
+/* Ends the process and leaves its files as they are. */
 void persist_sim_drop(struct persist_sim *v);
-/* What the store holds of a key; the value is added to bytes, which may be NULL. */
+/* Returns a key's state in the store. Copies the value to bytes (NULL is allowed). */
 struct holding persist_sim_look(struct persist_sim *v, unsigned key, struct buf *bytes);
 
 /* -- persist_requests.c */
 
 void ask_draw(struct persist_sim *v, const struct user *u, struct ask *a);
-/* As it is sent; fills in a->len. */
+/* Encodes a request and fills in a->len. */
 void ask_write(struct persist_sim *v, struct buf *out, struct ask *a);
-/* Adds the value that has this number, for this key. */
+/* Appends the value with this id for this key. */
 void ask_value(struct persist_sim *v, unsigned key, uint32_t id, uint32_t len, struct buf *out);
 
 /* -- persist_clients.c */
 
 void persist_clients_start(struct persist_sim *v);
 void persist_clients_drop(struct persist_sim *v);
-/* A worker's turn: one of its users speaks, or not. */
+/* Runs one loop iteration of a worker; speaks: one of its clients sends. */
 void persist_clients_turn(struct persist_sim *v, unsigned worker, bool speaks);
-/* A user that does not wait for the journal has its turn, if there is any. */
+/* Runs a random client, unless it waits for the log. */
 void persist_clients_go_on(struct persist_sim *v);
-/* True if nobody waits for an answer. */
+/* True if no client waits for a reply. */
 bool persist_clients_are_idle(const struct persist_sim *v);
 
 /* -- persist_mutants.c */
 
-/* The run whose modules are wrapped; NULL: none. */
+/* The run that the --wrap hooks report to, or NULL. */
 extern struct persist_sim *persist_sim_current;
 const char *mutant_word(enum persist_mutant p);
 const char *mutant_text(enum persist_mutant p);
-/* Found only by short runs of many keys, and of these by one in thousands. */
+/* True if only one in thousands of short runs with many keys detects the mutant. */
 bool mutant_is_rare(enum persist_mutant p);
-/* Puts itself between the disk and its calls. */
+/* Interposes the mutants on the disk's operations. */
 void mutant_disk(struct persist_sim *v);

@@ -39,18 +39,18 @@ entry_set(struct model *m, const struct ask *o, uint32_t ttl)
     return e;
 }
 
-/* Takes note of a cas unique in an answer. */
+/* Records the cas unique of a reply. */
 static uint64_t
 entry_cas(struct model *m, struct entry *e, uint64_t cas)
 {
     if (cas == 0 || (e->cas != 0 && e->cas != cas)) {
-        m->wrong = "a cas unique that changed by itself";
+        m->wrong = "a cas unique changed without a write";
     }
     e->cas = cas;
     return cas;
 }
 
-/* The number that a value is; false: none. */
+/* Parses a value as a number. Returns false if it is none. */
 static bool
 entry_number(const struct entry *e, uint64_t *ret)
 {
@@ -124,7 +124,7 @@ expect_data(struct buf *out, const struct entry *e)
     session_script_need(buf_add(out, "\r\n", 2));
 }
 
-/* A VALUE; cas: with its cas unique, as found in the actual answer. */
+/* Expects a VALUE; cas: with the cas unique found in the actual reply. */
 static void
 expect_value(struct model *m, struct buf *out, unsigned key, bool cas, struct slice actual)
 {
@@ -204,7 +204,7 @@ expect_store(struct model *m, const struct ask *o)
     return "STORED";
 }
 
-/* Commands on a key that has a value, or not. */
+/* Expects the replies to delete, touch, incr and decr. */
 static void
 expect_modify(struct model *m, const struct ask *o, struct buf *out)
 {
@@ -292,7 +292,7 @@ expect_text(struct model *m, const struct ask *o, struct buf *out, struct slice 
 
 /* -- binary ------------------------------------------------------------------------------------ */
 
-/* The cas field of a successful answer. */
+/* Returns the cas field of a successful reply. */
 static uint64_t
 actual_cas(struct model *m, struct entry *e, struct slice actual)
 {

@@ -16,7 +16,7 @@ session_script_init(void)
     rng_init(&rng, 1);
     for (size_t i = 0; i < NOISE; i++) {
         noise[i] = (char)rng_next(&rng);
-        /* What is a number by accident is not this test's concern. */
+        /* Avoid values that are numbers by accident. */
         noise[i] = strchr("+-0123456789", noise[i]) ? '#' : noise[i];
     }
 }
@@ -92,7 +92,7 @@ value_random(struct ask *o, struct rng *r)
         o->len = 200; /* or values would grow too large */
     }
     if (o->len > 1500) {
-        o->ttl = 0; /* it counts from the command line, and the value may take its time */
+        o->ttl = 0; /* a TTL starts at the command line, and the value may arrive much later */
     }
 }
 
@@ -108,7 +108,7 @@ session_script_random(struct ask *o, struct rng *r, const struct model *m, unsig
     if (o->kind == K_LARGE && pick(r, 20) != 0) {
         o->kind = K_GET;
     }
-    /* A value that is too large removes the old one at its line, long before it is answered. */
+    /* An oversized value removes the old one at its command line, long before the reply. */
     o->key = session_script_is_private(o->kind) || o->kind == K_LARGE ? base + pick(r, TALK_PRIVATE)
                                                             : pick(r, TALK_SHARED);
     o->count = o->kind == K_MULTI ? 1 + pick(r, base + TALK_PRIVATE - o->key) : 1;
@@ -121,9 +121,9 @@ session_script_random(struct ask *o, struct rng *r, const struct model *m, unsig
     value_random(o, r);
 }
 
-/* -- bytes ------------------------------------------------------------------------------------- */
+/* -- encoding ---------------------------------------------------------------------------------- */
 
-/* The line of a storing command; false: it is none. */
+/* Writes the line of a storage command. Returns false for other commands. */
 static bool
 write_store_line(struct buf *out, const struct ask *o, const char *k)
 {
@@ -218,7 +218,7 @@ write_text(struct buf *out, const struct ask *o)
         session_script_need(buf_add(out, o->kind == K_CHUNK ? "?!" : "\r\n", 2));
         return;
     }
-    /* The format has one place at most, and it is the key's. */
+    /* The format has at most one placeholder, for the key. */
     const char *place = strstr(format[o->kind], "%s");
     size_t before = place ? (size_t)(place - format[o->kind]) : strlen(format[o->kind]);
 

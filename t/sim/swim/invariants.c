@@ -3,12 +3,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* Datagrams of one step: answers, the probe and its helpers, a round of gossip, and 32 that are
- * told who refuses connections. */
+/* Most datagrams in one step: replies, a probe and its indirect probes, a gossip round, and 32
+ * notices of a refused connection. */
 #define SENDS_MAX 64
 #define AWARENESS_MAX 7
 
-/* What a node said of itself last, and how a node held another after its last step. */
+/* A node's last view of a member, or of itself. */
 struct held {
     uint64_t incarnation, nonce;
     enum member_state state;
@@ -17,7 +17,7 @@ struct held {
 
 struct invariants {
     unsigned nodes;
-    uint64_t *said; /* highest incarnation by each node, of all its runs */
+    uint64_t *said; /* highest incarnation that each node has announced, in any run */
     struct held *held; /* nodes x nodes: observer, member */
 };
 
@@ -92,15 +92,15 @@ check_member(struct swim_cluster *w, unsigned node, const struct swim_member *m)
     struct held *h, now = { m->info->incarnation, m->info->nonce, m->state, true };
 
     if (other >= t->nodes) {
-        swim_cluster_fail(w, "node %u knows of %016" PRIx64 ", whom there is not", node,
+        swim_cluster_fail(w, "node %u knows the nonexistent node %016" PRIx64, node,
                           m->info->id);
         return;
     }
     h = &t->held[(size_t)node * t->nodes + other];
     if (now.incarnation > t->said[other]) {
-        swim_cluster_fail(w,
-                          "node %u holds incarnation %" PRIu64 " of node %u, which never said it",
-                          node, now.incarnation, other);
+        swim_cluster_fail(
+            w, "node %u has incarnation %" PRIu64 " of node %u, which never announced it", node,
+            now.incarnation, other);
     }
     if (h->known && now.incarnation < h->incarnation) {
         swim_cluster_fail(
@@ -109,7 +109,7 @@ check_member(struct swim_cluster *w, unsigned node, const struct swim_member *m)
     }
     if (h->known && !state_is_up(h->state) && state_is_up(now.state) &&
         now.incarnation == h->incarnation && now.nonce == h->nonce) {
-        swim_cluster_fail(w, "at node %u node %u is back from the dead with incarnation %" PRIu64,
+        swim_cluster_fail(w, "node %u revives dead node %u with the same incarnation %" PRIu64,
                           node, other, now.incarnation);
     }
     *h = now;
@@ -133,13 +133,13 @@ invariants_check(struct swim_cluster *w, unsigned node, const struct swim_event 
         alive += state_is_up(m.state) && !(i == 0 && w->node[node].leaving);
     }
     if (!w->node[node].leaving && alive != swim_alive(s)) {
-        swim_cluster_fail(w, "node %u counts %zu alive, and holds %zu so", node, swim_alive(s),
+        swim_cluster_fail(w, "node %u counts %zu live members, but lists %zu", node, swim_alive(s),
                           alive);
     }
     if (out->send_count > SENDS_MAX + ev->count) {
         swim_cluster_fail(w, "node %u sends %zu datagrams in one step", node, out->send_count);
     }
     if (swim_awareness(s) > AWARENESS_MAX) {
-        swim_cluster_fail(w, "node %u has a score of %u", node, swim_awareness(s));
+        swim_cluster_fail(w, "node %u has an awareness score of %u", node, swim_awareness(s));
     }
 }

@@ -13,8 +13,8 @@ struct invariants;
 
 struct invariants *invariants_new(unsigned nodes);
 void invariants_free(struct invariants *t);
-/* A node runs, and knows nothing. */
+/* Resets a node's recorded views when it starts. */
 void invariants_started(struct swim_cluster *w, unsigned node);
-/* After a step of a node; calls swim_cluster_fail(). */
+/* Checks a node after a step. Calls swim_cluster_fail() on a violation. */
 void invariants_check(struct swim_cluster *w, unsigned node, const struct swim_event *ev,
                       const struct swim_out *out);

@@ -6,7 +6,7 @@
 #define SYN_AGAIN   USEC_PER_SEC
 #define BYTES_AGAIN (200 * USEC_PER_MSEC)
 
-/* One way as it is now. */
+/* The current state of one direction of a link. */
 struct way {
     double loss, duplicate;
     usec_t delay;
@@ -85,7 +85,7 @@ sim_latency_datagram(const struct sim_latency *w, struct rng *r, unsigned from, 
     return copies;
 }
 
-/* One segment, and again until it is there. */
+/* Returns a segment's delay, including retransmissions. */
 static usec_t
 wire_segment(const struct sim_latency *w, struct rng *r, const struct way *way, usec_t again)
 {

@@ -9,7 +9,7 @@
 
 #define ID_FACTOR  0x9e3779b97f4a7c15u
 #define ID_INVERSE 0xf1de83e19937733du
-static_assert((uint64_t)(ID_FACTOR * ID_INVERSE) == 1, "ids can be turned back");
+static_assert((uint64_t)(ID_FACTOR * ID_INVERSE) == 1, "the id mapping is invertible");
 
 #define SEEDS           3
 #define LEAVE_TAKES     (3 * USEC_PER_SEC)
@@ -18,7 +18,7 @@ static_assert((uint64_t)(ID_FACTOR * ID_INVERSE) == 1, "ids can be turned back")
 #define REDIAL_WITHIN   (20 * USEC_PER_MSEC) /* as src/node/peer/link.c does; of one worker */
 #define CLOCK_BEHIND    (3600 * USEC_PER_SEC)
 #define GREETING_BYTES  64
-#define STATE_COUNT_MAX (1 + CLUSTER_MEMBERS_MAX) /* messages: a digest, and of all */
+#define STATE_COUNT_MAX (1 + CLUSTER_MEMBERS_MAX) /* messages: a digest and all members */
 #define STATE_BYTES     (GREETING_BYTES + 4 + GOSSIP_CODEC_HEADER)
 
 enum event_kind {
@@ -26,7 +26,7 @@ enum event_kind {
     EV_CALL, EV_REDIAL,
 };
 
-/* Fields that event.number of a fault is made of. */
+/* A flag in event.number, beside the fault's index. */
 #define CYCLE_BLOCKED ((uint64_t)1 << 32)
 
 /* -- names ------------------------------------------------------------------------------------- */
@@ -171,7 +171,7 @@ trace_change(struct swim_cluster *w, unsigned node, const struct swim_change *c)
 
     hash_add(w, c->id * 31 + c->kind);
     hash_add(w, c->from + node);
-    trace(w, "%u: %d %s (%d says)", node, (int)swim_cluster_node(c->id), kind[c->kind],
+    trace(w, "%u: %d %s (reported by %d)", node, (int)swim_cluster_node(c->id), kind[c->kind],
           (int)swim_cluster_node(c->from));
 }
 
@@ -238,7 +238,7 @@ packet_new(unsigned from, unsigned to, enum packet_kind kind, size_t count)
     return p;
 }
 
-/* Counts its bytes, and makes what its messages point to last. */
+/* Computes the packet's size, and points its messages at permanent copies of their data. */
 static void
 packet_seal(struct swim_cluster *w, struct packet *p)
 {
@@ -254,7 +254,7 @@ packet_seal(struct swim_cluster *w, struct packet *p)
     p->bytes = (uint32_t)bytes;
 }
 
-/* Writes the packet and reads it again. */
+/* Encodes the packet and decodes it again. */
 static void
 packet_code(struct swim_cluster *w, struct packet *p)
 {
@@ -298,7 +298,7 @@ packet_travel(struct swim_cluster *w, struct packet *p, usec_t delay)
                                                 .node = p->to, .ptr = p });
 }
 
-/* True if it is the first on a connection. */
+/* True if the packet opens a connection. */
 static bool
 packet_connects(const struct swim_cluster *w, const struct packet *p)
 {
@@ -334,7 +334,7 @@ packet_transmit(struct swim_cluster *w, struct packet *p)
     }
 }
 
-/* Gives a packet to the sockets of its sender. */
+/* Hands a packet to its sender's socket. */
 static void
 packet_send(struct swim_cluster *w, struct packet *p)
 {
@@ -364,7 +364,7 @@ packet_send(struct swim_cluster *w, struct packet *p)
     }
 }
 
-/* The state of a node, whole or a digest alone; asked: it answers a digest alone. */
+/* Sends a node's full state or only its digest. asked: it replies to a digest. */
 static void
 state_send(struct swim_cluster *w, unsigned from, unsigned to, enum packet_kind kind, bool whole,
            bool asked)
@@ -388,7 +388,7 @@ state_send(struct swim_cluster *w, unsigned from, unsigned to, enum packet_kind 
     packet_send(w, p);
 }
 
-/* Push/pull begins: in short with those that the node knows to be there. */
+/* Starts a push/pull. Sends only a digest to a member that is known to be alive. */
 static void
 sync_send(struct swim_cluster *w, unsigned from, unsigned to)
 {
@@ -403,7 +403,7 @@ sync_send(struct swim_cluster *w, unsigned from, unsigned to)
     state_send(w, from, to, whole ? PACKET_PUSH : PACKET_SYNC, whole, false);
 }
 
-/* True if the sender of a state held what the node holds now. */
+/* True if the sender's digest equals the node's current one. */
 static bool
 sync_is_same(const struct swim_cluster *w, unsigned node, const struct packet *p)
 {
@@ -446,7 +446,7 @@ node_step(struct swim_cluster *w, unsigned node, const struct swim_event *ev)
     struct swim_out out;
 
     if (swim_step(n->swim, ev, SWARM_START + w->now, &out) != ERR_OK) {
-        swim_cluster_fail(w, "node %u has no memory", node);
+        swim_cluster_fail(w, "node %u is out of memory", node);
         return;
     }
     for (size_t i = 0; i < out.change_count; i++) {
@@ -487,7 +487,7 @@ node_step(struct swim_cluster *w, unsigned node, const struct swim_event *ev)
     }
 }
 
-/* A packet comes out of a socket of its receiver, who reads it.  Takes. */
+/* Delivers a packet to its receiver, and frees it. */
 static void
 packet_deliver(struct swim_cluster *w, struct packet *p)
 {
@@ -518,7 +518,7 @@ packet_deliver(struct swim_cluster *w, struct packet *p)
         ev.kind = SWIM_STATE;
         node_step(w, p->to, &ev);
         if (p->asked && !sync_is_same(w, p->to, p)) {
-            state_send(w, p->to, p->from, PACKET_PUSH, true, false); /* again, all of it */
+            state_send(w, p->to, p->from, PACKET_PUSH, true, false); /* retry with the full state */
         }
         break;
     case PACKET_TCP_PING:
@@ -538,7 +538,7 @@ packet_deliver(struct swim_cluster *w, struct packet *p)
     free(p);
 }
 
-/* -- what happens to nodes --------------------------------------------------------------------- */
+/* -- node life cycle --------------------------------------------------------------------------- */
 
 static void
 node_seeds(struct swim_cluster *w, unsigned node)
@@ -560,11 +560,11 @@ info_share(void *arg, const struct member_info *info)
 static void
 info_release(void *arg, const struct member_info *info)
 {
-    (void)arg; /* all of them live as long as the run */
+    (void)arg; /* all are kept until the run ends */
     (void)info;
 }
 
-/* clock: what the node takes for now. */
+/* clock: the node's wall clock. */
 static void
 node_start(struct swim_cluster *w, unsigned node, usec_t clock)
 {
@@ -603,7 +603,7 @@ node_start(struct swim_cluster *w, unsigned node, usec_t clock)
     node_step(w, node, &(struct swim_event){ .kind = SWIM_TICK });
 }
 
-/* The data links of all others to a node break, and are to be made again. */
+/* Breaks all data links to a node and schedules the reconnects. */
 static void
 links_break(struct swim_cluster *w, unsigned node)
 {
@@ -618,7 +618,7 @@ links_break(struct swim_cluster *w, unsigned node)
     }
 }
 
-/* One of them is called again, as a probe would: if it is there it answers. */
+/* Reconnects one link, like a probe: a running node replies. */
 static void
 link_redial(struct swim_cluster *w, unsigned node, unsigned to)
 {
@@ -637,7 +637,7 @@ node_stop(struct swim_cluster *w, unsigned node)
     struct sim_node *n = &w->node[node];
 
     if (n->swim) {
-        trace(w, "%u is gone", node);
+        trace(w, "%u exits", node);
         n->left = n->leaving;
         n->leaving = false;
         swim_free(n->swim);
@@ -726,11 +726,11 @@ node_unblock(struct swim_cluster *w, unsigned node, bool timers)
     if (n->io > 0) {
         return;
     }
-    trace(w, "%u goes on", node);
+    trace(w, "%u resumes", node);
     for (struct packet *p = packets_take(&n->out); p; p = packets_take(&n->out)) {
         packet_transmit(w, p);
     }
-    /* A loop of events may see its timers first, or its sockets. */
+    /* An event loop may handle its timers or its sockets first. */
     if (timers && n->swim && rng_below(&w->rng, 2)) {
         node_step(w, node, &(struct swim_event){ .kind = SWIM_TICK });
     }
@@ -830,7 +830,7 @@ fault_end(struct swim_cluster *w, unsigned index)
     for (unsigned i = 0; i < w->config.nodes; i++) {
         if (nodes_has(&f->who, i, w->config.nodes) && w->node[i].started &&
             !node_is_kept_down(w, i)) {
-            if (w->node[i].leaving) { /* is started before it was gone */
+            if (w->node[i].leaving) { /* restarted before it has exited */
                 node_stop(w, i);
             }
             swim_cluster_restart(w, i, f->kind == FAULT_CRASH_OLD ? CLOCK_BEHIND : 0);
@@ -838,7 +838,7 @@ fault_end(struct swim_cluster *w, unsigned index)
     }
 }
 
-/* A datagram that says of somebody what it never said of itself. */
+/* Forges a datagram with an incarnation that the member never announced. */
 static void
 fault_lie(struct swim_cluster *w, unsigned index)
 {
@@ -869,7 +869,7 @@ fault_lie(struct swim_cluster *w, unsigned index)
 
 /* -- the loop ---------------------------------------------------------------------------------- */
 
-/* Tells a node of all others, as if it had asked one of them. */
+/* Gives a node the list of all others, as after a push/pull. */
 static void
 node_learn(struct swim_cluster *w, unsigned node)
 {
@@ -899,7 +899,7 @@ timer_due(struct swim_cluster *w, const struct event *ev)
     struct sim_node *n = &w->node[ev->node];
 
     if (!n->swim || ev->at != n->timer_at) {
-        return; /* of a run before this one, or too late */
+        return; /* of an earlier process, or superseded */
     }
     n->timer_at = INT64_MAX;
     if (n->stop > 0) {
@@ -912,7 +912,7 @@ timer_due(struct swim_cluster *w, const struct event *ev)
     n->same_time = n->last_tick == w->now ? n->same_time + 1 : 0;
     n->last_tick = w->now;
     if (n->same_time > TICKS_IN_A_ROW) {
-        swim_cluster_fail(w, "node %u wants to be called again and again", ev->node);
+        swim_cluster_fail(w, "node %u is in a busy loop", ev->node);
     }
     node_step(w, ev->node, &(struct swim_event){ .kind = SWIM_TICK });
 }
@@ -1004,7 +1004,7 @@ swim_cluster_call(struct swim_cluster *w, usec_t at, uint64_t number)
     event_queue_add(&w->events, (struct event){ .at = at, .kind = EV_CALL, .number = number });
 }
 
-/* -- begin and end ----------------------------------------------------------------------------- */
+/* -- setup and teardown ------------------------------------------------------------------------ */
 
 void
 swim_cluster_init(struct swim_cluster *w, const struct swim_cluster_config *config,
@@ -1067,7 +1067,7 @@ swim_cluster_fini(struct swim_cluster *w)
     member_cache_free(w->infos);
 }
 
-/* What i must hold of j, where both are not the same. */
+/* True if node i's view of another node j is correct. */
 static bool
 node_agrees(const struct swim_cluster *w, unsigned i, unsigned j, char *why, size_t size)
 {
@@ -1085,22 +1085,22 @@ node_agrees(const struct swim_cluster *w, unsigned i, unsigned j, char *why, siz
     }
     if (!n->swim) {
         if (held.state == MEMBER_ALIVE || held.state == MEMBER_SUSPECT) {
-            snprintf(why, size, "node %u holds node %u %s, which is gone", i, j,
+            snprintf(why, size, "node %u sees the terminated node %u as %s", i, j,
                      held.state == MEMBER_ALIVE ? "alive" : "suspect");
         }
         return held.state == MEMBER_DEAD || held.state == MEMBER_LEFT;
     }
     if (held.state != MEMBER_ALIVE) {
-        snprintf(why, size, "node %u holds node %u %s, which runs", i, j,
+        snprintf(why, size, "node %u sees the running node %u as %s", i, j,
                  held.state == MEMBER_SUSPECT ? "suspect"
                  : held.state == MEMBER_DEAD  ? "dead"
-                                              : "gone");
+                                              : "left");
         return false;
     }
     if (!swim_member_at(n->swim, 0, &self) || held.info->nonce != self.info->nonce ||
         held.info->incarnation != self.info->incarnation ||
         held.info->weight != self.info->weight) {
-        snprintf(why, size, "node %u holds what node %u said once", i, j);
+        snprintf(why, size, "node %u has outdated data about node %u", i, j);
         return false;
     }
     return true;

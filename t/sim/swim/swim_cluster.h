@@ -17,7 +17,7 @@
 
 #define SWARM_START ((usec_t)1764000000 * USEC_PER_SEC) /* time of day when a run starts */
 #define SWARM_PORT  11311
-#define SWARM_QUEUE 256 /* datagrams that a socket keeps, each way */
+#define SWARM_QUEUE 256 /* datagrams that a socket buffers, each way */
 
 struct swim_cluster;
 
@@ -25,13 +25,13 @@ struct packet {
     struct packet *next;
     uint32_t from, to;
     node_id  from_id;
-    uint64_t asked; /* TCP_PING: who is meant; PULL: not 0: it answers a digest alone */
+    uint64_t asked; /* TCP_PING: the probed node; PULL: not 0 if it replies to a digest */
     enum packet_kind {
         PACKET_UDP,
-        PACKET_SYNC, /* a connection for push/pull: a digest, or nothing yet if there are none */
-        PACKET_WANT, /* on it, if there are none: greetings */
-        PACKET_PUSH, /* a whole state: on it, or, if there are digests, a connection */
-        PACKET_PULL, /* the answer: a whole state, or a digest alone: of the same */
+        PACKET_SYNC, /* opens a push/pull: a digest, or empty without digests */
+        PACKET_WANT, /* without digests: the handshake reply */
+        PACKET_PUSH, /* a full state; with digests it opens a connection */
+        PACKET_PULL, /* the reply: a full state, or only the digest if equal */
         PACKET_TCP_PING,
         PACKET_TCP_ACK,
         PACKET_TCP_REFUSED,
@@ -47,24 +47,24 @@ struct packets {
 };
 
 struct sim_node {
-    struct swim *swim; /* NULL: does not run */
+    struct swim *swim; /* NULL: not running */
     bool     leaving;
-    bool     left;      /* the last thing it did was to leave in peace */
-    bool     started;   /* ever */
-    unsigned io, stop;  /* how many faults block it; stop those that also stop its timers */
+    bool     left;      /* its last process left gracefully */
+    bool     started;   /* at least once */
+    unsigned io, stop;  /* active faults that block its I/O; those that also stop its timers */
     unsigned runs;
     usec_t   wake_at;
-    usec_t   timer_at;  /* the next event of a timer in the heap; INT64_MAX: none */
+    usec_t   timer_at;  /* its next timer event in the heap; INT64_MAX: none */
     unsigned same_time; /* ticks without time passing */
     usec_t   last_tick;
-    struct packets in, out; /* kept by its sockets */
-    /* What it sent. */
+    struct packets in, out; /* socket buffers */
+    /* Traffic sent. */
     uint64_t sent, sent_bytes;           /* datagrams */
     uint64_t stream_bytes, connections;  /* TCP */
     uint64_t messages[GOSSIP_DIGEST + 1];
 };
 
-/* What a run counts. */
+/* Statistics of a run. */
 struct swim_cluster_figures {
     uint64_t events, datagrams, lost;
     uint64_t suspicions, deaths, refuted, returned, accused;
@@ -73,18 +73,17 @@ struct swim_cluster_figures {
 struct swim_cluster_config {
     unsigned nodes;
     uint64_t seed;
-    struct swim_config swim; /* of every node but for self and seed */
-    bool   joining;          /* the first three are known at the start, and nobody else */
+    struct swim_config swim; /* for every node, except self and seed */
+    bool   joining;          /* nodes initially know only the first three */
     bool   codec;
-    bool   digests;      /* push/pull is that of src/membership/membership_sync.c, of members alone;
-                            without, whole states are exchanged each time */
-    bool   own_infos;        /* each node keeps descriptions of its own */
-    bool   check;            /* safety after every step; for small swarms */
-    bool   refuses;          /* the machine of a process that ended answers for it: connections are
-                                refused, of probes and of the data links that all have */
+    /* push/pull as in src/membership/membership_sync.c; false: full states only */
+    bool   digests;
+    bool   own_infos;        /* each node has its own copies of member data */
+    bool   check;            /* check invariants after every step; for small clusters */
+    bool   refuses;          /* a host refuses probes and data links after its process has ended */
     double loss;
     FILE  *trace;            /* NULL: none */
-    /* Told of every change that a node sees.  Must not step. */
+    /* Called for every change that a node observes. Must not step a node. */
     void (*on_change)(struct swim_cluster *w, unsigned observer, const struct swim_change *c);
     /* Called when an event added by swim_cluster_call() is due. */
     void (*on_call)(struct swim_cluster *w, uint64_t number);
@@ -103,42 +102,43 @@ struct swim_cluster {
     struct invariants *safety;
     struct swim_cluster_figures figures;
     uint64_t hash;
-    char failed[512]; /* not empty: what was violated first; the run has ended */
+    char failed[512]; /* the first violation; if not empty, the run has ended */
 };
 
 /*
- * Nodes begin at once and know each other, or at moments within the first probe interval if they
- * have to join.  plan may be NULL.
+ * Nodes start at once and know each other. With config.joining they start within the first probe
+ * interval. plan may be NULL.
  */
 void swim_cluster_init(struct swim_cluster *w, const struct swim_cluster_config *config,
                        const struct plan *plan);
 void swim_cluster_fini(struct swim_cluster *w);
-/* Until that moment, or until something is violated. */
+/* Runs until that time or the first violation. */
 void swim_cluster_run(struct swim_cluster *w, usec_t until);
-/* on_call() with this number at that moment. */
+/* Schedules on_call() with this number. */
 void swim_cluster_call(struct swim_cluster *w, usec_t at, uint64_t number);
 
-/* What a call may do to a node.  behind: how much its clock is. */
+/* Actions for on_call(). behind: how far the node's clock is set back. */
 void swim_cluster_crash(struct swim_cluster *w, unsigned node);
 void swim_cluster_restart(struct swim_cluster *w, unsigned node, usec_t behind);
 void swim_cluster_leave(struct swim_cluster *w, unsigned node);
 void swim_cluster_change(struct swim_cluster *w, unsigned node);
 
 node_id swim_cluster_id(unsigned node);
-/* The number of a node; `of` and more: none of ours. */
+/* Returns a node's index; at least config.nodes for an unknown id. */
 unsigned swim_cluster_node(node_id id);
 struct cluster_addr swim_cluster_addr(unsigned node);
 bool swim_cluster_runs(const struct swim_cluster *w, unsigned node);
-/* True if all running nodes hold the same, and it is true.  If not, says into why what differs. */
+/* True if all running nodes have the correct membership. Otherwise describes a difference in
+ * why. */
 bool swim_cluster_agrees(const struct swim_cluster *w, char *why, size_t size);
-/* Ends the run, unless it has failed already. */
+/* Fails the run. Only the first failure is kept. */
 void __attribute__((format(printf, 2, 3)))
 swim_cluster_fail(struct swim_cluster *w, const char *fmt, ...);
 
 /* The parameters of a profile. */
 void profile_config(struct swim_config *c, enum plan_profile p);
 
-/* The same member_info for the same content, valid for the whole run.  Gives NULL for none. */
+/* Returns the shared copy of a member_info, valid for the whole run. Returns NULL for NULL. */
 const struct member_info *member_cache_keep(struct member_cache *t, const struct member_info *info);
 struct member_cache *member_cache_new(void);
 void member_cache_free(struct member_cache *t);

@@ -36,7 +36,7 @@ nodes_has(const struct nodes *s, unsigned node, unsigned of)
     assert(false);
 }
 
-/* -- drawing ----------------------------------------------------------------------------------- */
+/* -- generation -------------------------------------------------------------------------------- */
 
 static usec_t
 draw_between(struct rng *r, usec_t least, usec_t most)
@@ -57,7 +57,7 @@ draw_nodes(struct rng *r)
     }
 }
 
-/* Nodes that something happens to: one, or a few. */
+/* Picks the targets of a node fault: one node, or a few. */
 static struct nodes
 draw_victims(struct rng *r)
 {
@@ -115,8 +115,8 @@ plan_draw(struct plan *p, uint64_t seed, unsigned nodes)
     p->profile = (enum plan_profile)rng_below(&r, PROFILES);
     p->joining = rng_below(&r, 2);
     p->codec = rng_below(&r, 8) == 0;
-    /* Faults are the same for every number of nodes, so that a run can be made smaller.  Which
-     * kinds there are at all: faults that are rare together are seen alone, too. */
+    /* The faults do not depend on the node count, so a run can be shrunk. Each seed enables only
+     * some kinds, so that they are also tested alone. */
     kinds = rng_next(&r) | rng_next(&r) << 1;
     count = (unsigned)rng_below(&r, 10);
     for (unsigned i = 0; i < count; i++) {
@@ -135,7 +135,7 @@ plan_draw(struct plan *p, uint64_t seed, unsigned nodes)
     }
 }
 
-/* -- for people -------------------------------------------------------------------------------- */
+/* -- printing ---------------------------------------------------------------------------------- */
 
 static void
 nodes_print(const struct nodes *s, unsigned of, FILE *out)

@@ -10,30 +10,30 @@
 #include <stdint.h>
 #include <stdio.h>
 
-/* Some of the nodes, whatever number of them there is. */
+/* A subset of the nodes, independent of their number. */
 struct nodes {
     enum { NODES_NONE, NODES_ALL, NODES_ONE, NODES_SHARE, NODES_FIRST } kind;
-    unsigned number; /* ONE: which, modulo how many there are; FIRST: how many */
-    uint64_t salt;   /* SHARE: which ones */
+    unsigned number; /* ONE: the index, modulo the node count; FIRST: how many */
+    uint64_t salt;   /* SHARE: selects the nodes */
     double   share;
 };
 bool nodes_has(const struct nodes *s, unsigned node, unsigned of);
 
 enum fault_kind {
-    /* Of links: datagrams from who to whom. */
-    FAULT_LOSS,      /* with probability p; connections are slowed down by it */
-    FAULT_DELAY,     /* in addition up to length, even */
+    /* Link faults: they affect datagrams from `nodes` to `peers`. */
+    FAULT_LOSS,      /* with probability p; slows connections down */
+    FAULT_DELAY,     /* uniform extra delay up to length */
     FAULT_DUPLICATE, /* with probability p */
-    FAULT_BLOCK,     /* nothing passes, the other way is open: no connection either */
-    FAULT_PARTITION, /* between who and all others nothing passes */
-    /* Of nodes. */
-    FAULT_IO,        /* I/O blocked for length, free for pause, and again; timers run */
-    FAULT_STOP,      /* likewise, and timers stand still: SIGSTOP */
-    FAULT_CRASH,     /* until it is started again with an incarnation of that moment */
+    FAULT_BLOCK,     /* blocks one direction, and therefore connections */
+    FAULT_PARTITION, /* separates `nodes` from all others */
+    /* Node faults. */
+    FAULT_IO,        /* I/O blocked for length, free for pause, repeatedly; timers run */
+    FAULT_STOP,      /* likewise, but timers stop too: SIGSTOP */
+    FAULT_CRASH,     /* restarts at `until`, with that time as its incarnation */
     FAULT_CRASH_OLD, /* likewise, its clock an hour behind: incarnation and nonce are lower */
-    FAULT_LEAVE,     /* in peace; started again */
-    FAULT_CHANGE,    /* says something new of itself */
-    /* To see that the simulator sees: datagrams that say of others what those never said. */
+    FAULT_LEAVE,     /* leaves gracefully, then restarts */
+    FAULT_CHANGE,    /* announces new member data */
+    /* A mutant: forged datagrams with data that a member never announced. */
     FAULT_LIES,
     FAULT_KINDS
 };
@@ -41,7 +41,7 @@ enum fault_kind {
 struct fault {
     enum fault_kind kind;
     struct nodes who, whom;
-    usec_t at, until; /* since the start; until == 0: for ever */
+    usec_t at, until; /* since the start; until == 0: forever */
     double p;
     usec_t length, pause;
 };
@@ -53,17 +53,17 @@ enum plan_profile { PROFILE_DEFAULT, PROFILE_LAN, PROFILE_FAST, PROFILES };
 struct plan {
     uint64_t seed;
     unsigned nodes;
-    usec_t quiet; /* from then on no fault begins or lasts, but for nodes that stay away */
-    usec_t until; /* the longest it may take until all agree */
+    usec_t quiet; /* all faults have ended by then, except permanent departures */
+    usec_t until; /* deadline for convergence */
     enum plan_profile profile;
-    bool joining; /* nodes know the first three alone at the start */
-    bool codec;   /* messages travel as bytes */
-    bool forget;  /* planted bug: the dead are not asked again */
+    bool joining; /* nodes initially know only the first three */
+    bool codec;   /* messages are encoded */
+    bool forget;  /* a mutant: dead members are never contacted again */
     struct fault fault[PLAN_FAULTS_MAX];
     unsigned count;
 };
 
-/* Draws a plan; nodes == 0: their number too. */
+/* Generates a plan; nodes == 0: including the node count. */
 void plan_draw(struct plan *p, uint64_t seed, unsigned nodes);
-/* For people; nodes: how many there are. */
+/* Prints a fault. nodes: the node count. */
 void fault_print(const struct fault *f, unsigned nodes, FILE *out);

@@ -20,7 +20,7 @@
 
 /* -- printing ---------------------------------------------------------------------------------- */
 
-/* A line for the reader, and for the page if there is one. */
+/* Prints a line, also to the page if there is one. */
 static void __attribute__((format(printf, 2, 3)))
 say(struct swim_metrics *g, const char *fmt, ...)
 {
@@ -39,7 +39,7 @@ say(struct swim_metrics *g, const char *fmt, ...)
     }
 }
 
-/* "met" or "**not met**", counted. */
+/* Counts a check. Returns "met" or "**not met**". */
 static const char *
 history_check(struct swim_metrics *g, bool ok)
 {
@@ -48,7 +48,7 @@ history_check(struct swim_metrics *g, bool ok)
     return ok ? "met" : "**not met**";
 }
 
-/* Within 10 %, and twice the standard error of x. */
+/* True if within 10 % plus twice the standard error of x. */
 static bool
 near(double x, double error, double wanted)
 {
@@ -99,7 +99,7 @@ mean_error(const struct samples *s)
     return s->count > 1 ? sqrt(sum / (s->count - 1) / s->count) : 0;
 }
 
-/* Sorts. */
+/* Sorts the samples as a side effect. */
 static double
 p99(const struct samples *s)
 {
@@ -119,13 +119,13 @@ need(void *p)
     return p;
 }
 
-/* -- the death of a node ----------------------------------------------------------------------- */
+/* -- failure detection ------------------------------------------------------------------------- */
 
 struct crash_case {
     unsigned nodes;
     enum plan_profile profile;
     unsigned alpha; /* 0: the profile's */
-    bool awareness; /* the page says how slow the members became */
+    bool awareness; /* the page reports the awareness score */
     bool refuses;   /* only the process ends: its machine refuses connections */
 };
 
@@ -276,7 +276,7 @@ crash_measure(const struct swim_metrics *g, const struct crash_case *k, unsigned
     return f;
 }
 
-/* The rows of CLUSTER 2d: memberlist's parameters for a LAN. */
+/* Checks detection times against theory, with memberlist's LAN parameters. */
 static void
 gate_identities(struct swim_metrics *g)
 {
@@ -286,12 +286,13 @@ gate_identities(struct swim_metrics *g)
         { 32, 500, 100, 0.40, true }, { 100, 300, 40, 0.55, true }, { 1000, 20, 0, 0.83, true },
     };
 
-    say(g, "\n## What follows from the parameters\n");
-    say(g, "memberlist's parameters for a LAN: probes every 1 s, time-out 0.5 s, gossip to 3 each "
-           "0.2 s, alpha 4, beta 6; one node crashes. Seconds.\n");
-    say(g, "| nodes | runs | first suspects it, mean (p99) | 2 intervals +-10 %% | all suspect it "
-           "after that | the model's +10 %% at most | first suspicion to first verdict | alpha x "
-           "max(1, log10 n) +-10 %% | dead at all, mean (p99) | highest awareness |");
+    say(g, "\n## Detection times compared with theory\n");
+    say(g, "memberlist's LAN parameters: probes every 1 s, timeout 0.5 s, gossip to 3 nodes every "
+           "0.2 s, alpha 4, beta 6. One node crashes. Times are in seconds.\n");
+    say(g,
+        "| nodes | runs | first suspicion, mean (p99) | 2 intervals +-10 %% | from then until all "
+        "suspect it | at most the model +10 %% | first suspicion to first declared dead | alpha x "
+        "max(1, log10 n) +-10 %% | declared dead by all, mean (p99) | highest awareness |");
     say(g, "|---|---|---|---|---|---|---|---|---|---|");
     for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
         struct crash_case k = { .nodes = row[i].nodes, .profile = PROFILE_LAN };
@@ -312,13 +313,13 @@ gate_identities(struct swim_metrics *g)
             row[i].hold ? history_check(g, near(f.verdict, f.verdict_error, wanted)) : "-", f.dead,
             f.dead_p99, f.awareness);
         if (f.complete < runs) {
-            say(g, "\n%u of %u deaths were known to all %s\n", f.complete, runs,
+            say(g, "\n%u of %u crashes were detected by all nodes: %s\n", f.complete, runs,
                 history_check(g, false));
         }
     }
 }
 
-/* The promise for the default profile. */
+/* Checks the detection time of the default profile. */
 static void
 gate_death(struct swim_metrics *g)
 {
@@ -328,13 +329,14 @@ gate_death(struct swim_metrics *g)
     struct swim_config c;
 
     profile_config(&c, PROFILE_DEFAULT);
-    say(g, "\n## The death of a node, with the default profile\n");
-    say(g, "Probes every %.1f s, time-out %.2f s, gossip to %u each %.1f s, alpha %u, beta %u. "
-           "Seconds from the crash until every other node holds it dead.\n",
+    say(g, "\n## A host fails, default profile\n");
+    say(g,
+        "Probes every %.1f s, timeout %.2f s, gossip to %u nodes every %.1f s, alpha %u, beta %u. "
+        "Times are seconds from the crash until every other node has declared it dead.\n",
         seconds(c.probe_interval), seconds(c.probe_timeout), c.fanout, seconds(c.gossip_interval),
         c.alpha, c.beta);
-    say(g, "| nodes | alpha | runs | first suspects it | dead at all: mean | p99 | 3 s at 10, 7 s "
-           "at 1,000 nodes |");
+    say(g, "| nodes | alpha | runs | first suspicion | declared dead by all: mean | p99 | 3 s at "
+           "10, 7 s at 1,000 nodes |");
     say(g, "|---|---|---|---|---|---|---|");
     for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
         for (unsigned alpha = 3; alpha <= 4; alpha++) {
@@ -357,7 +359,7 @@ gate_death(struct swim_metrics *g)
     }
 }
 
-/* The same if only its process ends. */
+/* Likewise if only the process ends. */
 static void
 gate_refused(struct swim_metrics *g)
 {
@@ -365,10 +367,11 @@ gate_refused(struct swim_metrics *g)
         { 3, 1000, 200 }, { 10, 1000, 200 }, { 100, 200, 20 }, { 1000, 20, 0 },
     };
 
-    say(g, "\n## The death of a process, with the default profile\n");
-    say(g, "Its machine is there and refuses connections. Each other node finds that out when it "
-           "makes its data link anew, within 20 ms. Milliseconds from the crash.\n");
-    say(g, "| nodes | runs | first suspects it | dead at all: mean | p99 | that within 50 ms |");
+    say(g, "\n## A process crashes, default profile\n");
+    say(g, "Its host is up and refuses connections. Every other node notices that within 20 ms, "
+           "when it reconnects its data link. Times are milliseconds from the crash.\n");
+    say(g,
+        "| nodes | runs | first suspicion | declared dead by all: mean | p99 | p99 within 50 ms |");
     say(g, "|---|---|---|---|---|---|");
     for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
         struct crash_case k = { .nodes = row[i].nodes, .refuses = true };
@@ -384,7 +387,7 @@ gate_refused(struct swim_metrics *g)
     }
 }
 
-/* -- traffic of a cluster where nothing happens ------------------------------------------------ */
+/* -- idle traffic ------------------------------------------------------------------------------ */
 
 struct idle_case {
     unsigned nodes;
@@ -394,13 +397,13 @@ struct idle_case {
 };
 
 struct idle_run {
-    double packets;          /* for each probe interval and node */
-    double packets_second;   /* and second */
-    double bytes;            /* of datagrams, for each second and node, sent */
+    double packets;          /* per probe interval and node */
+    double packets_second;   /* per second and node */
+    double bytes;            /* of datagrams sent, per second and node */
     double stream;           /* likewise of push/pull, as the daemon does it */
-    double stream_whole;     /* and if whole states were exchanged each time */
-    double memory;           /* bytes for each member at each node */
-    double speed;            /* events a second */
+    double stream_whole;     /* likewise if full states were exchanged each time */
+    double memory;           /* bytes per member at each node */
+    double speed;            /* events per second */
     double changes;
 };
 
@@ -460,7 +463,7 @@ idle_measure(const struct swim_metrics *g, const struct idle_case *k)
     struct idle_run r[2];
 
     memset(r, 0, sizeof r);
-    /* Thousands of nodes take gigabytes: one run after the other then. */
+    /* Thousands of nodes need gigabytes, so those runs are sequential. */
     if (process_pool_run(k->nodes > 2000 ? 1 : g->jobs, 2, sizeof r[0], r, idle_one, k) != 2) {
         memset(r, 0, sizeof r);
         r[0].packets = NEVER;
@@ -476,15 +479,16 @@ gate_idle(struct swim_metrics *g, enum plan_profile profile)
     double least = INFINITY, most = 0;
     unsigned sizes = !g->full ? 3 : profile == PROFILE_DEFAULT ? 5 : 4;
 
-    say(g, "\n## Traffic when nothing happens, %s\n",
-        profile == PROFILE_LAN ? "memberlist's parameters" : "the default profile");
-    say(g, "Sent by each node; datagrams with %d bytes of header and room for encryption, without "
-           "those of UDP and IP. Push/pull goes by TCP: a digest each way if both hold the same; "
-           "the column behind the sum says what it would be if whole states went each time.\n",
+    say(g, "\n## Idle traffic, %s\n",
+        profile == PROFILE_LAN ? "memberlist's parameters" : "default profile");
+    say(g,
+        "Traffic sent by each node. Datagrams include %d bytes for header and encryption, but no "
+        "UDP or IP headers. Push/pull uses TCP and sends one digest each way if the states are "
+        "equal. The column after the sum shows its cost with full states.\n",
         GOSSIP_OVERHEAD);
-    say(g, "| nodes | datagrams an interval | 2.00 +-10 %% | a second | gossip, bytes/s | "
-           "push/pull, bytes/s | both under 2048 | push/pull of whole states | memory of a node, "
-           "bytes a member |");
+    say(g, "| nodes | datagrams per interval | 2.00 +-10 %% | per second | gossip, bytes/s | "
+           "push/pull, bytes/s | sum under 2048 | push/pull of full states | memory of a node, "
+           "bytes per member |");
     say(g, "|---|---|---|---|---|---|---|---|---|");
     for (unsigned i = 0; i < sizes; i++) {
         struct idle_case k = { .nodes = size[i], .profile = profile };
@@ -492,7 +496,7 @@ gate_idle(struct swim_metrics *g, enum plan_profile profile)
         struct idle_run r;
 
         profile_config(&c, profile);
-        /* The first push/pull is at any moment of an interval; then they are as far apart. */
+        /* The first push/pull is at a random time within the interval; later ones are periodic. */
         k.warm = c.sync_interval + USEC_PER_SEC;
         k.watch = c.sync_interval * (size[i] > 32 ? (usec_t)ceil(log2(size[i]) - 5) + 1 : 4);
         r = idle_measure(g, &k);
@@ -509,7 +513,7 @@ gate_idle(struct swim_metrics *g, enum plan_profile profile)
             most = r.bytes > most ? r.bytes : most;
         }
     }
-    say(g, "\nThe same at each size from 10 on, within 10 %%: %.0f to %.0f bytes/s of gossip, %s.",
+    say(g, "\nEqual within 10 %% for 10 and more nodes: %.0f to %.0f bytes/s of gossip, %s.",
         least, most, history_check(g, most <= 1.1 * least));
 }
 
@@ -525,7 +529,7 @@ gate_idle_default(struct swim_metrics *g)
     gate_idle(g, PROFILE_DEFAULT);
 }
 
-/* -- how fast a rumour spreads ----------------------------------------------------------------- */
+/* -- dissemination ----------------------------------------------------------------------------- */
 
 struct spread_ctx {
     usec_t at;
@@ -585,11 +589,11 @@ gate_spread(struct swim_metrics *g)
         { 10, 1000, 100, 0.22 }, { 100, 200, 20, 0.55 }, { 1000, 30, 0, 0.83 },
     };
 
-    say(g, "\n## How fast a rumour spreads\n");
-    say(g, "A node says something new of itself; seconds until all know. The reference model has "
-           "fan-out 3 each 0.2 s as well, and waits for the next round at first.\n");
-    say(g, "| nodes | runs | fan-out 3, 0.2 s: mean (p99) | reference | at most that +10 %% | the "
-           "default profile: mean (p99) |");
+    say(g, "\n## Dissemination time\n");
+    say(g, "A node announces a change. Times are seconds until all nodes know it. The reference "
+           "model also has fan-out 3 every 0.2 s, but first waits for the next round.\n");
+    say(g, "| nodes | runs | fan-out 3, 0.2 s: mean (p99) | reference | at most the reference +10 "
+           "%% | default profile: mean (p99) |");
     say(g, "|---|---|---|---|---|---|");
     for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
         unsigned runs = g->full ? row[i].runs : row[i].few;
@@ -622,8 +626,8 @@ struct loss_case {
 };
 
 struct loss_run {
-    double node_hours, suspicions, deaths; /* as all observers see them */
-    double packets;                        /* of all */
+    double node_hours, suspicions, deaths; /* summed over all observers */
+    double packets;                        /* of all nodes */
 };
 
 static void
@@ -679,10 +683,10 @@ gate_loss(struct swim_metrics *g)
     static const double loss[] = { 0.05, 0.15, 0.25, 0.35 };
     struct loss_case k = { .nodes = 64, .profile = PROFILE_LAN, .minutes = 10 };
 
-    say(g, "\n## Loss\n");
-    say(g, "Every datagram is lost with this probability, and every segment of a connection (a SYN "
-           "comes again after 1 s, others after 0.2 s). Nobody dies. Suspicions and deaths are "
-           "those of a node in an hour, as an average observer sees them.\n");
+    say(g, "\n## Packet loss\n");
+    say(g, "Every datagram and TCP segment is lost with this probability. A SYN is resent after 1 "
+           "s, other segments after 0.2 s. No node crashes. Suspicions and deaths are per node and "
+           "hour, as seen by an average observer.\n");
     say(g, "| profile | loss | TCP fallback | nodes | node-hours | suspicions | deaths | deaths "
            "seen, all observers | datagrams/s and node | no false death |");
     say(g, "|---|---|---|---|---|---|---|---|---|---|");
@@ -703,17 +707,17 @@ gate_loss(struct swim_metrics *g)
     }
     k.tcp = false;
     loss_row(g, &k, 4, false);
-    /* The promise: 10,000 hours of nodes, of small clusters and large ones. */
+    /* The target: no false death in 10,000 node-hours, in small and large clusters. */
     k = (struct loss_case){ .nodes = 10, .loss = 0.05, .tcp = true, .minutes = 600 };
     loss_row(g, &k, 20, true);
     k = (struct loss_case){ .nodes = 100, .loss = 0.05, .tcp = true, .minutes = 60 };
     loss_row(g, &k, 80, true);
 }
 
-/* -- two halves that find each other again ----------------------------------------------------- */
+/* -- healing a partition ----------------------------------------------------------------------- */
 
 #define HEAL_APART  (60 * USEC_PER_SEC)
-#define HEAL_WITHIN 20 /* s: two intervals of rejoining */
+#define HEAL_WITHIN 20 /* s: two rejoin intervals */
 
 static void
 heal_one(unsigned i, void *result, const void *arg)
@@ -746,9 +750,10 @@ gate_heal(struct swim_metrics *g)
         { 4, 200, 0 }, { 10, 200, 50 }, { 100, 30, 3 },
     };
 
-    say(g, "\n## A partition that ends\n");
-    say(g, "Two halves of a cluster do not hear each other for %.0f s and hold each other dead; "
-           "seconds until all hold all alive again, with the default profile.\n",
+    say(g, "\n## A partition heals\n");
+    say(g,
+        "Two halves of a cluster are partitioned for %.0f s and declare each other dead. Times are "
+        "seconds until all nodes see each other alive again, with the default profile.\n",
         seconds(HEAL_APART));
     say(g, "| nodes | runs | mean | p99 | each within %d s |", HEAL_WITHIN);
     say(g, "|---|---|---|---|---|");
@@ -769,7 +774,7 @@ gate_heal(struct swim_metrics *g)
     }
 }
 
-/* -- members that are slow --------------------------------------------------------------------- */
+/* -- slow members ------------------------------------------------------------------------------ */
 
 #define SLOW_NODES 128
 #define SLOW_C     5
@@ -786,13 +791,13 @@ struct slow_case {
     enum plan_profile profile;
     unsigned alpha;
     bool no_awareness, no_confirmation, no_buddy, no_isolation;
-    double fewer; /* times fewer false deaths than the first, at least; 0: none asked for */
-    bool full;    /* only in the long form */
-    bool apart;   /* each is blocked at its own moments, not all at once */
+    double fewer; /* required factor of fewer false deaths than plain SWIM; 0: none */
+    bool full;    /* only with --full */
+    bool apart;   /* members are blocked at different times */
 };
 
 struct slow_run {
-    double all, healthy; /* deaths of members that are not slow: seen by all, by those not slow */
+    double all, healthy; /* false deaths of healthy members: seen by all, by healthy ones */
 };
 
 struct slow_ctx {
@@ -881,10 +886,13 @@ gate_slow(struct swim_metrics *g)
         { "Lifeguard, alpha 5", PROFILE_LAN, 5, false, false, false, true, 50, false, false },
         { "Lifeguard, alpha 4", PROFILE_LAN, 4, false, false, false, true, 20, false, false },
         { "Lifeguard, alpha 3", PROFILE_LAN, 3, false, false, false, true, 0, true, false },
-        { "and self-doubt, alpha 5", PROFILE_LAN, 5, false, false, false, false, 50, true, false },
-        { "apart: SWIM, alpha 5", PROFILE_LAN, 5, true, true, true, true, 0, true, true },
-        { "apart: Lifeguard, alpha 5", PROFILE_LAN, 5, false, false, false, true, 50, true, true },
-        { "apart: Lifeguard, alpha 4", PROFILE_LAN, 4, false, false, false, true, 20, true, true },
+        { "and isolation detection, alpha 5", PROFILE_LAN, 5, false, false, false, false, 50, true,
+          false },
+        { "staggered: SWIM, alpha 5", PROFILE_LAN, 5, true, true, true, true, 0, true, true },
+        { "staggered: Lifeguard, alpha 5", PROFILE_LAN, 5, false, false, false, true, 50, true,
+          true },
+        { "staggered: Lifeguard, alpha 4", PROFILE_LAN, 4, false, false, false, true, 20, true,
+          true },
         { "default: SWIM, alpha 5", PROFILE_DEFAULT, 5, true, true, true, true, 0, true, false },
         { "default: all, alpha 4", PROFILE_DEFAULT, 4, false, false, false, false, 0, true, false },
         { "default: all, alpha 3", PROFILE_DEFAULT, 3, false, false, false, false, 0, true, false },
@@ -892,13 +900,14 @@ gate_slow(struct swim_metrics *g)
     double plain = 0;
 
     say(g, "\n## Slow members\n");
-    say(g, "%d nodes; the I/O of C of them is blocked for D and free for I, again and again for "
-           "120 s, all at once or each at moments of its own (\"apart\"), while their timers run. "
-           "Deaths of members that are not slow, as all observers see them, summed over %s; "
-           "memberlist's parameters, or the default profile.\n",
+    say(g,
+        "%d nodes. For 120 s the I/O of C of them is repeatedly blocked for D and free for I, "
+        "simultaneously or staggered, while their timers run. The table counts false deaths of "
+        "healthy members at all observers, summed over %s. It uses memberlist's parameters or the "
+        "default profile.\n",
         SLOW_NODES,
         g->full ? "D of 4, 8, 16, 32 s and I of 16 ms, 256 ms, 4 s" : "D of 4 and 8 s, I of 16 ms");
-    say(g, "| | C = 1 | 4 | 8 | 16 | 32 | sum | at those not slow | times fewer | asked for |");
+    say(g, "| | C = 1 | 4 | 8 | 16 | 32 | sum | at healthy observers | times fewer | required |");
     say(g, "|---|---|---|---|---|---|---|---|---|---|");
     for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
         double c[SLOW_C];
@@ -920,7 +929,7 @@ gate_slow(struct swim_metrics *g)
     }
 }
 
-/* -- all of them ------------------------------------------------------------------------------- */
+/* -- all measurements -------------------------------------------------------------------------- */
 
 void
 swim_metrics_run(struct swim_metrics *g)

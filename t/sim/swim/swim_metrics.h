@@ -12,9 +12,9 @@ struct swim_metrics {
     bool     full;
     unsigned jobs;   /* processes at a time */
     FILE    *page;   /* NULL: none */
-    const char *only; /* NULL: all; or a part of the name of one */
+    const char *only; /* NULL: all; or part of a measurement's name */
     unsigned passed, failed;
 };
 
-/* Runs them, prints each, counts. */
+/* Runs the measurements, prints them and counts the results. */
 void swim_metrics_run(struct swim_metrics *g);

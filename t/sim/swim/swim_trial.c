@@ -8,10 +8,10 @@
 #define LOOK_EVERY  (250 * USEC_PER_MSEC)
 #define DRAIN_TIME  (60 * USEC_PER_SEC)
 #define DRAIN_WATCH 20 /* probe intervals */
-/* Probe and answer are two; push/pull, and the dead who are asked again, cost no datagrams. */
+/* A probe and its ack make two; push/pull and rejoin attempts send no datagrams. */
 #define QUIET_PACKETS 2.3
 
-/* The longest that a suspicion lasts at a node that is well. */
+/* Returns the longest suspicion timeout at a healthy node. */
 static usec_t
 suspicion_max(const struct swim_config *c, unsigned nodes)
 {
@@ -23,7 +23,7 @@ suspicion_max(const struct swim_config *c, unsigned nodes)
 static usec_t
 agree_bound(const struct plan *p, const struct swim_config *c)
 {
-    /* A member that is slow asks each other once in 8 * (2 n - 1) intervals at worst. */
+    /* A slow member probes each other one once in 8 * (2 n - 1) intervals at worst. */
     return 60 * USEC_PER_SEC + 8 * c->probe_interval * p->nodes + 8 * suspicion_max(c, p->nodes) +
            4 * c->rejoin_interval;
 }
@@ -39,7 +39,7 @@ swarm_sent(const struct swim_cluster *w)
     return sum;
 }
 
-/* All agree: rumours must end, and traffic be that of an idle cluster. */
+/* After convergence, checks that gossip stops and traffic returns to the idle level. */
 static void
 trial_drain(struct swim_trial *t, struct swim_cluster *w)
 {
@@ -59,11 +59,11 @@ trial_drain(struct swim_trial *t, struct swim_cluster *w)
     }
     t->packets = (double)(swarm_sent(w) - before) / DRAIN_WATCH / running;
     if (t->packets > QUIET_PACKETS) {
-        swim_cluster_fail(w, "%.2f datagrams per probe interval and node when all is quiet",
+        swim_cluster_fail(w, "%.2f datagrams per probe interval and node when idle",
                           t->packets);
     }
     if (!swim_cluster_agrees(w, why, sizeof why)) {
-        swim_cluster_fail(w, "they agreed, and disagree a minute later: %s", why);
+        swim_cluster_fail(w, "nodes diverged a minute after convergence: %s", why);
     }
 }
 

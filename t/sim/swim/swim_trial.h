@@ -8,21 +8,21 @@
 struct swim_trial {
     bool     failed, crashed; /* crashed: the process of the run ended */
     uint64_t hash;
-    double   agreed; /* s after the last fault */
-    double   packets; /* for each probe interval and node, when all had agreed for a while */
+    double   agreed; /* seconds from the last fault to convergence */
+    double   packets; /* per probe interval and node, once idle */
     struct swim_cluster_figures figures;
     char     why[512];
 };
 
-/* In this process; an assertion ends it.  trace may be NULL. */
+/* Runs in this process; an assertion ends it. trace may be NULL. */
 void swim_trial_run(struct swim_trial *t, const struct plan *plan, FILE *trace);
-/* In a process of its own. */
+/* Runs in a child process. */
 void swim_trial_run_apart(struct swim_trial *t, const struct plan *plan);
 /*
- * Drops faults and nodes as long as it still fails.  *keep: bits of those faults of the plan as it
- * was drawn that are left.
+ * Removes faults and nodes while the run still fails. *keep is the mask of the original plan's
+ * faults that remain.
  */
 void swim_trial_shrink(struct plan *plan, uint64_t *keep);
-/* What fails, and how to see it again. */
+/* Prints the failure and how to repeat it. */
 void swim_trial_report(const struct plan *plan, uint64_t keep, const struct swim_trial *t,
                        FILE *out);
