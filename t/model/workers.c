@@ -71,12 +71,12 @@ view_doubts(const struct view *v)
 
 /* ring_entry_is_skipped(): the skipped nodes may keep serving without this node's writes. */
 void
-world_doubt(struct world *w, int who)
+world_doubt(struct world *w, int i)
 {
-    if (view_doubts(w->node[who]->made->view)) {
-        w->doubts[who] = true;
-        world_forget(w, who);
-        waits_fail(w, who);
+    if (view_doubts(w->node[i]->made->view)) {
+        w->doubts[i] = true;
+        world_forget(w, i);
+        waits_fail(w, i);
     }
 }
 

@@ -34,4 +34,4 @@ void worker_drop(struct world *w, int i, int j, unsigned k);
 /* Lowers the floor: other nodes need not serve a version that only this node had. */
 void world_forget(struct world *w, int but);
 /* Called when a node declares another dead. If most are dead, it is probably isolated itself. */
-void world_doubt(struct world *w, int who);
+void world_doubt(struct world *w, int i);

@@ -30,7 +30,7 @@
 
 #define SECONDS_DEFAULT 12.
 #define SEEDS_DEFAULT   200u
-#define SEEDS_PLANTED   1000u /* a mutant must be detected within this many seeds */
+#define SEEDS_MUTANT    1000u /* a mutant must be detected within this many seeds */
 #define SEEDS_RARE      30000u
 #define SEEDS_SHRINK    200u /* seeds to try for each shorter run */
 #define WHY_MAX         800
@@ -63,7 +63,7 @@ static uint64_t
 seeds_fail(const struct persist_sim_options *w, uint64_t first, uint64_t count, char why[WHY_MAX])
 {
     struct persist_sim_figures figures = { 0 };
-    struct persist_sim_options wish = *w;
+    struct persist_sim_options options = *w;
     uint64_t seed = 0;
     size_t len = 0;
     ssize_t n;
@@ -78,11 +78,11 @@ seeds_fail(const struct persist_sim_options *w, uint64_t first, uint64_t count, 
     if (pid == 0) {
         dup2(ends[1], STDERR_FILENO);
         close(ends[0]);
-        for (wish.seed = first; wish.seed < first + count; wish.seed++) {
-            if (wish.seed == first) {
+        for (options.seed = first; options.seed < first + count; options.seed++) {
+            if (options.seed == first) {
                 alarm(600);
             }
-            persist_sim_run(&wish, &figures);
+            persist_sim_run(&options, &figures);
         }
         _exit(0);
     }
@@ -103,14 +103,14 @@ seeds_fail(const struct persist_sim_options *w, uint64_t first, uint64_t count, 
 }
 
 static int
-run_wish(const struct persist_sim_options *w, uint64_t seeds)
+run_seeds(const struct persist_sim_options *w, uint64_t seeds)
 {
     struct persist_sim_figures figures = { 0 };
-    struct persist_sim_options wish = *w;
+    struct persist_sim_options options = *w;
     double began = seconds();
 
-    for (; wish.seed < w->seed + seeds; wish.seed++) {
-        persist_sim_run(&wish, &figures);
+    for (; options.seed < w->seed + seeds; options.seed++) {
+        persist_sim_run(&options, &figures);
     }
     figures_print(&figures, seconds() - began);
     return 0;
@@ -161,7 +161,7 @@ shrink(struct persist_sim_options *w)
         (void)shrink_try(w, &other);
     }
     shrink_number(w, &w->lives, 4);
-    shrink_number(w, &w->serving, 400);
+    shrink_number(w, &w->steps, 400);
     shrink_number(w, &w->keys, 16);
     printf("repeat with: --seed %" PRIu64, w->seed);
     for (unsigned i = 0, n = 0; i < TRAITS; i++) {
@@ -169,8 +169,8 @@ shrink(struct persist_sim_options *w)
             printf("%s%s", n++ ? "," : " --without ", trait_word((enum trait)i));
         }
     }
-    printf("%s%s", w->plant ? " --plant " : "", w->plant ? mutant_word(w->plant) : "");
-    printf(" --lives %u --acts %u --keys %u --trace\n", w->lives, w->serving, w->keys);
+    printf("%s%s", w->mutant ? " --plant " : "", w->mutant ? mutant_word(w->mutant) : "");
+    printf(" --lives %u --acts %u --keys %u --trace\n", w->lives, w->steps, w->keys);
     return 0;
 }
 
@@ -190,14 +190,14 @@ why_print(FILE *out, const char *why)
 /* Runs each mutant and returns the number of survivors. Writes table rows to out. If out is NULL,
  * skips the mutants that need many seeds. */
 static unsigned
-plants_find(FILE *out)
+mutants_find(FILE *out)
 {
     char why[WHY_MAX];
     unsigned missed = 0;
 
     for (unsigned i = MUTANT_NOTHING + 1; i < MUTANTS; i++) {
-        struct persist_sim_options w = { .plant = (enum persist_mutant)i };
-        bool is_rare = mutant_is_rare(w.plant);
+        struct persist_sim_options w = { .mutant = (enum persist_mutant)i };
+        bool is_rare = mutant_is_rare(w.mutant);
         uint64_t seed;
 
         if (is_rare && !out) {
@@ -205,20 +205,20 @@ plants_find(FILE *out)
         }
         if (is_rare) {
             w.keys = 100;
-            w.serving = 80;
+            w.steps = 80;
             w.lives = 3;
             w.without =
                 ~(1u << TRAIT_SNAPSHOT | 1u << TRAIT_WEAVE | 1u << TRAIT_POWER | 1u << TRAIT_KILL);
         }
-        seed = seeds_fail(&w, 1, is_rare ? SEEDS_RARE : SEEDS_PLANTED, why);
+        seed = seeds_fail(&w, 1, is_rare ? SEEDS_RARE : SEEDS_MUTANT, why);
 
         missed += seed == 0;
-        printf("disk: mutant '%s' detected with seed %" PRIu64 ": ", mutant_word(w.plant), seed);
+        printf("disk: mutant '%s' detected with seed %" PRIu64 ": ", mutant_word(w.mutant), seed);
         why_print(stdout, seed ? why : "not detected");
         putchar('\n');
         if (out) {
-            fprintf(out, "| `%s` | %s | %" PRIu64 " | ", mutant_word(w.plant), mutant_text(w.plant),
-                    seed);
+            fprintf(out, "| `%s` | %s | %" PRIu64 " | ", mutant_word(w.mutant),
+                    mutant_text(w.mutant), seed);
             why_print(out, seed ? why : "not detected");
             fputs(" |\n", out);
         }
@@ -298,7 +298,7 @@ run_planted(const char *page)
     char *rows = NULL;
     size_t size = 0;
     FILE *out = open_memstream(&rows, &size);
-    unsigned missed = out ? plants_find(out) : 1;
+    unsigned missed = out ? mutants_find(out) : 1;
     bool ok = out && fclose(out) == 0 && (!page || page_write(page, rows));
 
     free(rows);
@@ -314,7 +314,7 @@ run_check(void)
     struct persist_sim_figures figures = { 0 };
     double most = limit ? atof(limit) : SECONDS_DEFAULT, began;
 
-    if (plants_find(NULL) > 0) {
+    if (mutants_find(NULL) > 0) {
         return 1;
     }
     began = seconds();
@@ -348,7 +348,7 @@ traits_read(char *list)
 }
 
 static enum persist_mutant
-plant_read(const char *word)
+mutant_read(const char *word)
 {
     for (unsigned i = 0; i < MUTANTS; i++) {
         if (strcmp(word, mutant_word((enum persist_mutant)i)) == 0) {
@@ -379,7 +379,7 @@ option_value(struct persist_sim_options *w, struct task *t, const char *name, ch
     } else if (strcmp(name, "--seeds") == 0) {
         t->seeds = n;
     } else if (strcmp(name, "--acts") == 0) {
-        w->serving = (unsigned)n;
+        w->steps = (unsigned)n;
     } else if (strcmp(name, "--lives") == 0) {
         w->lives = (unsigned)n;
     } else if (strcmp(name, "--keys") == 0) {
@@ -387,7 +387,7 @@ option_value(struct persist_sim_options *w, struct task *t, const char *name, ch
     } else if (strcmp(name, "--without") == 0) {
         w->without = traits_read(value);
     } else if (strcmp(name, "--plant") == 0) {
-        w->plant = plant_read(value);
+        w->mutant = mutant_read(value);
     } else if (strcmp(name, "--page") == 0) {
         t->page = value;
     } else {
@@ -419,5 +419,5 @@ main(int argc, char **argv)
     if (argc == 1) {
         return run_check();
     }
-    return t.planted ? run_planted(t.page) : t.shrink ? shrink(&w) : run_wish(&w, t.seeds);
+    return t.planted ? run_planted(t.page) : t.shrink ? shrink(&w) : run_seeds(&w, t.seeds);
 }

@@ -41,7 +41,7 @@
 #define BATCH       500
 
 struct options {
-    struct swim_metrics wal_waits;
+    struct swim_metrics metrics;
     const char *page;
     uint64_t first;
     unsigned trials;
@@ -70,11 +70,11 @@ fail(const char *fmt, ...)
 /* -- mutants ----------------------------------------------------------------------------------- */
 
 static void
-plant(struct plan *p, const char *bug)
+mutant_add(struct plan *p, const char *bug)
 {
     if (strcmp(bug, "lies") == 0) {
         p->fault[p->count++] = (struct fault){ .kind = FAULT_LIES,
-                                               .who = { .kind = NODES_ONE, .number = 1 },
+                                               .nodes = { .kind = NODES_ONE, .number = 1 },
                                                .at = 2 * USEC_PER_SEC,
                                                .until = p->quiet };
     } else if (strcmp(bug, "forget") == 0) {
@@ -115,10 +115,10 @@ static void
 test_wire(void)
 {
     struct fault f = { .kind = FAULT_LOSS,
-                       .who = { .kind = NODES_ONE, .number = 1 },
-                       .whom = { .kind = NODES_ALL },
+                       .nodes = { .kind = NODES_ONE, .number = 1 },
+                       .peers = { .kind = NODES_ALL },
                        .p = 0.25 };
-    struct fault cut = { .kind = FAULT_PARTITION, .who = { .kind = NODES_FIRST, .number = 2 } };
+    struct fault cut = { .kind = FAULT_PARTITION, .nodes = { .kind = NODES_FIRST, .number = 2 } };
     unsigned arrived = 0;
     struct sim_latency w;
     struct rng r;
@@ -153,7 +153,7 @@ test_bug(const char *bug, unsigned seeds, unsigned faults)
         struct swim_trial t;
 
         plan_draw(&plan, seed, 0);
-        plant(&plan, bug);
+        mutant_add(&plan, bug);
         keep = ((uint64_t)1 << plan.count) - 1;
         swim_trial_run_apart(&t, &plan);
         if (!t.failed) {
@@ -262,7 +262,7 @@ run_trials(const struct options *o, FILE *page)
     for (unsigned i = 0; i < o->trials; i += BATCH) {
         unsigned n = o->trials - i < BATCH ? o->trials - i : BATCH;
         struct batch b = { .first = o->first + i };
-        unsigned died = process_pool_run(o->wal_waits.jobs, n, sizeof *t, t + i, batch_one, &b);
+        unsigned died = process_pool_run(o->metrics.jobs, n, sizeof *t, t + i, batch_one, &b);
 
         for (unsigned k = i; k < i + n; k++) {
             if (t[k].failed || k == i + died) {
@@ -301,7 +301,7 @@ run_one(struct options *o)
 
     plan_draw(&plan, o->plan.seed, o->nodes);
     if (o->bug) {
-        plant(&plan, o->bug);
+        mutant_add(&plan, o->bug);
     }
     kept = plan;
     kept.count = 0;
@@ -347,7 +347,7 @@ parse_options(struct options *o, char **argv)
         const char *name = *a, *value = a[1] ? a[1] : "";
 
         if (strcmp(name, "--full") == 0) {
-            o->wal_waits.full = true;
+            o->metrics.full = true;
             continue;
         } else if (strcmp(name, "--plain") == 0) {
             o->plain = true;
@@ -358,13 +358,13 @@ parse_options(struct options *o, char **argv)
         } else if (strcmp(name, "--page") == 0) {
             o->page = value;
         } else if (strcmp(name, "--only") == 0) {
-            o->wal_waits.only = value;
+            o->metrics.only = value;
         } else if (strcmp(name, "--first") == 0) {
             o->first = strtoull(value, NULL, 0);
         } else if (strcmp(name, "--trials") == 0) {
             o->trials = (unsigned)strtoul(value, NULL, 0);
         } else if (strcmp(name, "--jobs") == 0) {
-            o->wal_waits.jobs = (unsigned)strtoul(value, NULL, 0);
+            o->metrics.jobs = (unsigned)strtoul(value, NULL, 0);
         } else if (strcmp(name, "--seed") == 0) {
             o->plan.seed = strtoull(value, NULL, 0);
             o->one = true;
@@ -461,7 +461,7 @@ main(int argc, char **argv)
     size_t size = 0;
 
     (void)argc;
-    o.wal_waits.jobs = process_pool_jobs();
+    o.metrics.jobs = process_pool_jobs();
     if (getenv("SOAK_SECONDS")) {
         o.first = (uint64_t)getpid() << 16; /* each soak uses new seeds */
     }
@@ -469,28 +469,28 @@ main(int argc, char **argv)
     if (o.one) {
         return run_one(&o);
     }
-    o.trials = o.trials ? o.trials : o.wal_waits.full ? TRIALS_FULL : TRIALS;
-    o.wal_waits.page = page_open(o.page, &text, &size);
-    if (!o.wal_waits.only) {
+    o.trials = o.trials ? o.trials : o.metrics.full ? TRIALS_FULL : TRIALS;
+    o.metrics.page = page_open(o.page, &text, &size);
+    if (!o.metrics.only) {
         test_events();
         test_wire();
         test_bug("lies", 20, 1);
         test_bug("forget", 200, 3);
     }
-    if (!o.wal_waits.only || strcmp(o.wal_waits.only, "trials") == 0) {
+    if (!o.metrics.only || strcmp(o.metrics.only, "trials") == 0) {
         run_found();
-        run_trials(&o, o.wal_waits.page);
+        run_trials(&o, o.metrics.page);
     }
     if (getenv("SOAK_SECONDS")) {
         return 0; /* the measurements use fixed seeds */
     }
-    if (FIGURES || o.wal_waits.full || o.wal_waits.only) {
-        swim_metrics_run(&o.wal_waits);
+    if (FIGURES || o.metrics.full || o.metrics.only) {
+        swim_metrics_run(&o.metrics);
     }
-    if (o.wal_waits.page) {
-        page_close(o.wal_waits.page, o.page, &text, &size);
+    if (o.metrics.page) {
+        page_close(o.metrics.page, o.page, &text, &size);
     }
-    printf("members: %u measurements within their limits, %u not\n", o.wal_waits.passed,
-           o.wal_waits.failed);
-    return o.wal_waits.failed > 0;
+    printf("members: %u measurements within their limits, %u not\n", o.metrics.passed,
+           o.metrics.failed);
+    return o.metrics.failed > 0;
 }

@@ -93,7 +93,7 @@ shrink(struct run_options *w)
         return 1;
     }
     run_options_plan(w, w->seed, &p);
-    for (unsigned i = p.troubles; i-- > 0;) {
+    for (unsigned i = p.faults; i-- > 0;) {
         other = *w;
         other.skip |= 1u << i;
         (void)shrink_try(w, &other);
@@ -200,7 +200,7 @@ run_check(const struct run_options *w)
 }
 
 static int
-run_wish(const struct run_options *w)
+run_seeds(const struct run_options *w)
 {
     double began = seconds();
     struct run_figures figures = { 0 };
@@ -223,7 +223,7 @@ run_wish(const struct run_options *w)
 /* -- the command line -------------------------------------------------------------------------- */
 
 static enum mutant
-planted_find(const char *word)
+mutant_find(const char *word)
 {
     for (unsigned i = 0; i < MUTANTS; i++) {
         if (strcmp(word, mutant_word((enum mutant)i)) == 0) {
@@ -252,7 +252,7 @@ struct task {
 };
 
 static void
-wish_flag(struct run_options *w, struct task *t, const char *name)
+option_flag(struct run_options *w, struct task *t, const char *name)
 {
     static const char *const names[] = { "--plan",   "--trace", "--fixed", "--cuts",
                                          "--shrink", "--hunt",  "--planted" };
@@ -270,7 +270,7 @@ wish_flag(struct run_options *w, struct task *t, const char *name)
 }
 
 static bool
-wish_value(struct run_options *w, const char *name, char *value)
+option_value(struct run_options *w, const char *name, char *value)
 {
     double n = value ? strtod(value, NULL) : 0;
 
@@ -296,7 +296,7 @@ wish_value(struct run_options *w, const char *name, char *value)
         return true;
     }
     if (strcmp(name, "--plant") == 0 && value) {
-        w->planted = planted_find(value);
+        w->mutant = mutant_find(value);
         return true;
     }
     return false;
@@ -311,10 +311,10 @@ main(int argc, char **argv)
     for (int i = 1; i < argc; i++) {
         if (strcmp(argv[i], "--page") == 0 && argv[i + 1]) {
             t.page = argv[++i];
-        } else if (wish_value(&w, argv[i], argv[i + 1])) {
+        } else if (option_value(&w, argv[i], argv[i + 1])) {
             i++;
         } else {
-            wish_flag(&w, &t, argv[i]);
+            option_flag(&w, &t, argv[i]);
         }
     }
     if (w.nodes + 2 >= SITES_MAX || w.users > USERS_MAX) {
@@ -330,5 +330,5 @@ main(int argc, char **argv)
     if (t.hunt) {
         return seed_search_seeds(&w) != 0;
     }
-    return t.shrink ? shrink(&w) : run_wish(&w);
+    return t.shrink ? shrink(&w) : run_seeds(&w);
 }

@@ -60,35 +60,35 @@ run_look_at_ring(struct run *r, bool changed)
 
 /* Forgets the tombstones that a node had applied, because it has lost them. */
 static void
-forget_buried(struct run *r, unsigned host)
+forget_tombstones(struct run *r, unsigned host)
 {
-    memset(r->buried + host * r->plan.keys, 0, r->plan.keys * sizeof *r->buried);
+    memset(r->tombstones + host * r->plan.keys, 0, r->plan.keys * sizeof *r->tombstones);
 }
 
 /* A node that rejoins from scratch drops its records. That is a loss if it was serving. */
 static void
-look_at_place(struct run *r, const struct host *h)
+look_at_view(struct run *r, const struct host *h)
 {
     const struct view *v = atomic_load(&h->node->view);
-    struct run_place *p = &r->place[h->index];
+    struct run_ring_state *p = &r->place[h->index];
 
     if (p->run != h->runs) {
-        *p = (struct run_place){ .run = h->runs };
-        forget_buried(r, h->index);
+        *p = (struct run_ring_state){ .run = h->runs };
+        forget_tombstones(r, h->index);
     }
     if (v->told_from != p->told_from) {
-        forget_buried(r, h->index);
-        if (p->acted) {
+        forget_tombstones(r, h->index);
+        if (p->served) {
             history_lose(&r->history, h->index);
         }
-        p->acted = false;
+        p->served = false;
     }
     if (v->held_number != p->held_number) {
-        forget_buried(r, h->index); /* it dropped the tombstones of keys that it did not own */
+        forget_tombstones(r, h->index); /* it dropped the tombstones of keys that it did not own */
     }
     p->held_number = v->held_number;
     p->told_from = v->told_from;
-    p->acted = p->acted || view_is_serving(v);
+    p->served = p->served || view_is_serving(v);
 }
 
 /* Returns NULL if the host is not running. */
@@ -133,7 +133,7 @@ run_on_ring(void *arg, struct host *h)
 {
     struct run *r = arg;
 
-    look_at_place(r, h);
+    look_at_view(r, h);
     run_look_at_ring(r, true);
     look_for_two_clusters(r);
 }
@@ -358,7 +358,7 @@ run_warm(struct run *r)
         if (r->host[a].running && r->host[a].stopped == 0 && r->host[a].stalled == 0) {
             unsigned key = r->plan.keys + RUN_PROBES + (unsigned)rng_below(&r->rng, RUN_WARMERS);
 
-            (void)user_ask_now(&r->prober, a, ACT_GET, key);
+            (void)user_ask_now(&r->prober, a, REQ_GET, key);
             for (usec_t until = r->world.now + 2 * USEC_PER_MSEC;
                  sim_clock_step(&r->world, until);) {
             }

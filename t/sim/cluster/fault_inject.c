@@ -8,7 +8,7 @@
 #define HALT_TIME  (2 * USEC_PER_SEC)  /* until the last node has exited or is killed */
 
 static void
-paths_trouble(struct run *r, const struct fault *t, unsigned a, unsigned b)
+path_apply_fault(struct run *r, const struct fault *t, unsigned a, unsigned b)
 {
     struct path *path = &r->paths.path[a][b];
 
@@ -38,7 +38,7 @@ paths_trouble(struct run *r, const struct fault *t, unsigned a, unsigned b)
 
 /* Recomputes paths and hosts from all active faults. */
 static void
-run_set_troubles(struct run *r)
+run_apply_faults(struct run *r)
 {
     r->paths.squeeze = 0;
     for (unsigned a = 0; a < r->host_count; a++) {
@@ -47,15 +47,15 @@ run_set_troubles(struct run *r)
             r->paths.path[a][b] = (struct path){ .delay = 100, .jitter = 400 };
         }
     }
-    for (unsigned i = 0; i < r->plan.troubles; i++) {
-        const struct fault *t = &r->plan.trouble[i];
+    for (unsigned i = 0; i < r->plan.faults; i++) {
+        const struct fault *t = &r->plan.fault[i];
 
-        if (!r->trouble[i].active) {
+        if (!r->fault[i].active) {
             continue;
         }
         for (unsigned a = 0; a < r->host_count; a++) {
             for (unsigned b = 0; b < r->host_count; b++) {
-                paths_trouble(r, t, a, b);
+                path_apply_fault(r, t, a, b);
             }
         }
         if (t->kind == FAULT_SQUEEZE) {
@@ -97,7 +97,7 @@ run_note_sides(struct run *r)
 
 /* Records for how long nodes are unreachable. */
 static void
-trouble_note(struct run *r, const struct fault *t)
+fault_note(struct run *r, const struct fault *t)
 {
     usec_t now = r->world.now, until = now + t->span + HEAL_TIME;
 
@@ -114,21 +114,21 @@ trouble_note(struct run *r, const struct fault *t)
 }
 
 static void
-trouble_begin(void *arg)
+fault_begin(void *arg)
 {
-    struct run_trouble *rt = arg;
+    struct run_fault *rt = arg;
     struct run *r = rt->run;
-    const struct fault *t = rt->trouble;
+    const struct fault *t = rt->fault;
     struct host *h = &r->host[t->a];
 
     if (!rt->active) {
         sim_trace(&r->world, "fault: %s begins, %u %u %x", fault_word(t->kind), t->a, t->b,
                   t->mask);
         rt->times = (unsigned)t->amount;
-        trouble_note(r, t);
+        fault_note(r, t);
     }
     rt->active = true;
-    run_set_troubles(r);
+    run_apply_faults(r);
     switch (t->kind) {
     case FAULT_RESET:
         tcp_break_any(&r->paths, rng_next(&r->rng));
@@ -161,11 +161,11 @@ trouble_begin(void *arg)
 }
 
 static void
-trouble_end(void *arg)
+fault_end(void *arg)
 {
-    struct run_trouble *rt = arg;
+    struct run_fault *rt = arg;
     struct run *r = rt->run;
-    const struct fault *t = rt->trouble;
+    const struct fault *t = rt->fault;
     struct host *h = &r->host[t->a];
 
     timer_stop(&r->world, &rt->begin);
@@ -184,7 +184,7 @@ trouble_end(void *arg)
         host_crash(h, false);
         host_start(h);
     }
-    run_set_troubles(r);
+    run_apply_faults(r);
     run_note_sides(r);
     if (t->kind == FAULT_PARTITION) {
         mutant_heal(r, t->mask);
@@ -217,8 +217,8 @@ halt_next(struct run *r)
 static bool
 halt_is_clean(const struct run *r)
 {
-    for (unsigned i = 0; i < r->plan.troubles; i++) {
-        if (!r->plan.trouble[i].skip) {
+    for (unsigned i = 0; i < r->plan.faults; i++) {
+        if (!r->plan.fault[i].skip) {
             return false;
         }
     }
@@ -256,15 +256,15 @@ outage_go_on(void *arg)
 void
 run_begin_cut(struct run *r)
 {
-    for (unsigned i = 0; r->plan.begins_cut && i < r->plan.troubles; i++) {
-        const struct fault *t = &r->plan.trouble[i];
+    for (unsigned i = 0; r->plan.begins_cut && i < r->plan.faults; i++) {
+        const struct fault *t = &r->plan.fault[i];
 
         if (!t->skip && t->kind == FAULT_PARTITION && t->at == 0) {
-            r->trouble[i] = (struct run_trouble){ .run = r, .trouble = t, .active = true };
+            r->fault[i] = (struct run_fault){ .run = r, .fault = t, .active = true };
         }
     }
     if (r->plan.begins_cut) {
-        run_set_troubles(r);
+        run_apply_faults(r);
         run_note_sides(r);
     }
 }
@@ -276,17 +276,17 @@ run_start_faults(struct run *r)
     if (r->plan.outage || r->plan.halt) {
         timer_set(&r->world, &r->outage, r->world.now + r->plan.until / 2);
     }
-    for (unsigned i = 0; i < r->plan.troubles; i++) {
-        const struct fault *t = &r->plan.trouble[i];
+    for (unsigned i = 0; i < r->plan.faults; i++) {
+        const struct fault *t = &r->plan.fault[i];
         usec_t span =
             t->kind == FAULT_LEAVE && t->span < 2 * USEC_PER_SEC ? 2 * USEC_PER_SEC : t->span;
 
-        r->trouble[i] = (struct run_trouble){ .run = r, .trouble = t };
-        timer_init(&r->trouble[i].begin, trouble_begin, &r->trouble[i]);
-        timer_init(&r->trouble[i].end, trouble_end, &r->trouble[i]);
+        r->fault[i] = (struct run_fault){ .run = r, .fault = t };
+        timer_init(&r->fault[i].begin, fault_begin, &r->fault[i]);
+        timer_init(&r->fault[i].end, fault_end, &r->fault[i]);
         if (!t->skip) {
-            timer_set(&r->world, &r->trouble[i].begin, r->world.now + t->at);
-            timer_set(&r->world, &r->trouble[i].end, r->world.now + t->at + span + 1);
+            timer_set(&r->world, &r->fault[i].begin, r->world.now + t->at);
+            timer_set(&r->world, &r->fault[i].end, r->world.now + t->at + span + 1);
         }
     }
 }
@@ -302,7 +302,7 @@ run_end_faults(struct run *r)
     while (r->outage_next > 0 && r->outage_next <= r->plan.nodes) {
         outage_start_next(r);
     }
-    for (unsigned i = 0; i < r->plan.troubles; i++) {
-        trouble_end(&r->trouble[i]);
+    for (unsigned i = 0; i < r->plan.faults; i++) {
+        fault_end(&r->fault[i]);
     }
 }

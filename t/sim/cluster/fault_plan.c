@@ -24,7 +24,7 @@ pick(struct rng *r, unsigned limit)
 }
 
 static double
-trouble_amount(struct rng *r, enum fault_kind kind)
+fault_amount(struct rng *r, enum fault_kind kind)
 {
     switch (kind) {
     case FAULT_LOSS:
@@ -46,9 +46,9 @@ trouble_amount(struct rng *r, enum fault_kind kind)
 }
 
 static void
-trouble_draw(struct plan *p, struct rng *r, uint32_t kinds)
+fault_draw(struct plan *p, struct rng *r, uint32_t kinds)
 {
-    struct fault *t = &p->trouble[p->troubles];
+    struct fault *t = &p->fault[p->faults];
 
     do {
         t->kind = (enum fault_kind)pick(r, FAULTS);
@@ -58,7 +58,7 @@ trouble_draw(struct plan *p, struct rng *r, uint32_t kinds)
     t->a = pick(r, p->nodes);
     t->b = (t->a + 1 + pick(r, p->nodes - 1)) % p->nodes;
     t->mask = 1 + pick(r, (1u << p->nodes) - 2);
-    t->amount = trouble_amount(r, t->kind);
+    t->amount = fault_amount(r, t->kind);
     if (t->kind == FAULT_JOIN) {
         t->a = p->nodes + p->extra;
         if (p->extra == 2) {
@@ -66,7 +66,7 @@ trouble_draw(struct plan *p, struct rng *r, uint32_t kinds)
         }
         p->extra++;
     }
-    p->troubles++;
+    p->faults++;
 }
 
 static unsigned
@@ -141,7 +141,7 @@ plan_draw(struct plan *p, uint64_t seed)
     }
     count = 1 + pick(&r, style > 3 ? FAULTS_MAX - 1 : 8);
     while (count-- > 0) {
-        trouble_draw(p, &r, kinds);
+        fault_draw(p, &r, kinds);
     }
 }
 
@@ -151,8 +151,8 @@ plan_is_strict(const struct plan *p)
     if (p->outage || p->halt) {
         return false;
     }
-    for (unsigned i = 0; i < p->troubles; i++) {
-        if (!p->trouble[i].skip) {
+    for (unsigned i = 0; i < p->faults; i++) {
+        if (!p->fault[i].skip) {
             return false;
         }
     }
@@ -162,8 +162,8 @@ plan_is_strict(const struct plan *p)
 bool
 plan_loses(const struct plan *p)
 {
-    for (unsigned i = 0; i < p->troubles; i++) {
-        if (!p->trouble[i].skip && p->trouble[i].kind >= FAULT_CRASH) {
+    for (unsigned i = 0; i < p->faults; i++) {
+        if (!p->fault[i].skip && p->fault[i].kind >= FAULT_CRASH) {
             return true;
         }
     }
@@ -196,8 +196,8 @@ plan_print(const struct plan *p, FILE *out)
                 p->keeps_all ? ", no deletes" : "", p->silence.hosts, (double)p->silence.from / 1e6,
                 (double)p->silence.until / 1e6);
     }
-    for (unsigned i = 0; i < p->troubles; i++) {
-        const struct fault *t = &p->trouble[i];
+    for (unsigned i = 0; i < p->faults; i++) {
+        const struct fault *t = &p->fault[i];
 
         if (!t->skip) {
             fprintf(out, "  %2u: %-9s at %7.3f s for %7.3f s, a %u, b %u, mask %x, %g\n", i,

@@ -78,8 +78,8 @@ struct plan {
     bool begins_cut;       /* partitions that begin at 0 exist before the nodes start */
     usec_t replace_after, auto_forget; /* settings; 0: their defaults */
     struct silence silence;
-    struct fault trouble[FAULTS_MAX];
-    unsigned troubles;
+    struct fault fault[FAULTS_MAX];
+    unsigned faults;
 };
 
 /* Generates a plan. Keeps the fields that are already set (not 0). */

@@ -23,13 +23,13 @@ history_fini(struct history *h)
 }
 
 uint32_t
-history_begin(struct history *h, const struct deed *op)
+history_begin(struct history *h, const struct operation *op)
 {
     if (h->count >= h->size) {
         h->size = h->size ? 2 * h->size : 1024;
         h->op = realloc(h->op, h->size * sizeof *h->op);
         sim_need(h->op);
-        h->op[0] = (struct deed){ 0 };
+        h->op[0] = (struct operation){ 0 };
     }
     h->op[h->count] = *op;
     h->op[h->count].began = h->world->now;
@@ -40,7 +40,7 @@ history_begin(struct history *h, const struct deed *op)
 void
 history_end(struct history *h, uint32_t number, enum done done)
 {
-    struct deed *o = &h->op[number];
+    struct operation *o = &h->op[number];
 
     assert(number < h->count && o->done == DONE_PENDING);
     o->done = done;

@@ -13,21 +13,21 @@ struct gone;
 struct inventory;
 struct sim_clock;
 
-enum act {
-    ACT_GET,
-    ACT_GETS,
-    ACT_GAT,
-    ACT_TOUCH,
-    ACT_SET,
-    ACT_ADD,
-    ACT_REPLACE,
-    ACT_APPEND,
-    ACT_PREPEND,
-    ACT_CAS,
-    ACT_DELETE,
-    ACT_INCR,
-    ACT_FLUSH,
-    ACTS
+enum req_kind {
+    REQ_GET,
+    REQ_GETS,
+    REQ_GAT,
+    REQ_TOUCH,
+    REQ_SET,
+    REQ_ADD,
+    REQ_REPLACE,
+    REQ_APPEND,
+    REQ_PREPEND,
+    REQ_CAS,
+    REQ_DELETE,
+    REQ_INCR,
+    REQ_FLUSH,
+    REQ_KINDS
 };
 
 enum done {
@@ -42,8 +42,8 @@ enum done {
 #define HISTORY_NEVER INT64_MAX /* end time of an operation with an unknown outcome */
 #define HISTORY_HOSTS SIDES_HOSTS /* bits in a host mask */
 
-struct deed {
-    enum act act;
+struct operation {
+    enum req_kind kind;
     enum done done;
     unsigned key, user;
     unsigned host; /* the node that the client is connected to */
@@ -86,7 +86,7 @@ struct loss {
 
 struct history {
     struct sim_clock *world;
-    struct deed *op; /* [0] is unused */
+    struct operation *op; /* [0] is unused */
     uint32_t count, size;
     unsigned keys;
     unsigned copies;        /* replicas per key */
@@ -116,7 +116,7 @@ void history_init(struct history *h, struct sim_clock *w, unsigned keys);
 void history_fini(struct history *h);
 
 /* Records an operation that begins now. Returns its number. */
-uint32_t history_begin(struct history *h, const struct deed *op);
+uint32_t history_begin(struct history *h, const struct operation *op);
 /* Records that a node applied the operation with this request id, at this version. */
 void history_held(struct history *h, uint64_t request, uint64_t version, unsigned host,
                   uint8_t run);

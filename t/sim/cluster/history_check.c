@@ -4,9 +4,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-static const char *const act_word[ACTS] = { "get",    "gets",    "gat",    "touch",   "set",
-                                            "add",    "replace", "append", "prepend", "cas",
-                                            "delete", "incr",    "flush" };
+static const char *const kind_word[REQ_KINDS] = { "get",    "gets",    "gat",    "touch",   "set",
+                                                  "add",    "replace", "append", "prepend", "cas",
+                                                  "delete", "incr",    "flush" };
 static const char *const done_word[] = { "pending",   "unknown",    "ok",
                                          "not found", "not stored", "exists" };
 
@@ -14,11 +14,12 @@ void
 history_check_print(const struct history *h, unsigned key)
 {
     for (uint32_t i = 1; i < h->count; i++) {
-        const struct deed *o = &h->op[i];
+        const struct operation *o = &h->op[i];
 
         if (o->key == key) {
             fprintf(stderr, "  %6u %-8s %-10s by client %2u at node %u, %.6f to %.6f", i,
-                    act_word[o->act], done_word[o->done], o->user, o->host, (double)o->began / 1e6,
+                    kind_word[o->kind], done_word[o->done], o->user, o->host,
+                    (double)o->began / 1e6,
                     o->ended == HISTORY_NEVER ? -1. : (double)o->ended / 1e6);
             if (o->executed) {
                 fprintf(stderr, ", executed by %u", o->executor);
@@ -31,7 +32,7 @@ history_check_print(const struct history *h, unsigned key)
             if (o->done == DONE_OK && o->got.exists) {
                 fprintf(stderr, ", got %" PRIu64 " (newest %u)", o->got.value, o->newest);
             }
-            if (o->act == ACT_CAS) {
+            if (o->kind == REQ_CAS) {
                 fprintf(stderr, ", expects %" PRIu64, o->expected.value);
             }
             fprintf(stderr, "\n");
@@ -45,15 +46,15 @@ history_check_print(const struct history *h, unsigned key)
 bool
 history_check_may_be_flushed(const struct history *h, unsigned key)
 {
-    const struct deed *last = &h->op[0];
+    const struct operation *last = &h->op[0];
 
     for (uint32_t i = 1; i < h->count; i++) {
-        last = h->op[i].key == key && h->op[i].act >= ACT_SET ? &h->op[i] : last;
+        last = h->op[i].key == key && h->op[i].kind >= REQ_SET ? &h->op[i] : last;
     }
     for (uint32_t i = 1; i < h->count; i++) {
-        const struct deed *f = &h->op[i];
+        const struct operation *f = &h->op[i];
 
-        if (f->act == ACT_FLUSH && f->ended > last->began - VERDICT_FLUSH_BLUR &&
+        if (f->kind == REQ_FLUSH && f->ended > last->began - VERDICT_FLUSH_BLUR &&
             (f->done != DONE_OK || f->began - VERDICT_FLUSH_BLUR < last->ended)) {
             return true;
         }
@@ -63,15 +64,15 @@ history_check_may_be_flushed(const struct history *h, unsigned key)
 
 /* Returns the flush_all that should have removed the value read, or 0. */
 static uint32_t
-read_is_flushed(const struct history *h, const struct deed *r)
+read_is_flushed(const struct history *h, const struct operation *r)
 {
-    const struct deed *w = &h->op[r->newest];
+    const struct operation *w = &h->op[r->newest];
 
-    if (r->done != DONE_OK || r->act > ACT_GAT || r->newest == 0 || w->ended == HISTORY_NEVER) {
+    if (r->done != DONE_OK || r->kind > REQ_GAT || r->newest == 0 || w->ended == HISTORY_NEVER) {
         return 0;
     }
     for (uint32_t i = h->flush_first; i; i = h->key_next[i]) {
-        const struct deed *f = &h->op[i];
+        const struct operation *f = &h->op[i];
 
         if (f->done == DONE_OK && w->ended < f->began - VERDICT_FLUSH_BLUR && f->ended < r->began &&
             !times_touch(&h->moved, w->began, r->ended)) {
@@ -84,7 +85,7 @@ read_is_flushed(const struct history *h, const struct deed *r)
 static void
 check_flush(struct history *h, uint32_t number)
 {
-    const struct deed *r = &h->op[number], *f;
+    const struct operation *r = &h->op[number], *f;
     uint32_t by = read_is_flushed(h, r);
 
     if (by == 0) {
@@ -108,7 +109,7 @@ check_flush(struct history *h, uint32_t number)
 static void
 check_level(const struct history *h, uint32_t number)
 {
-    const struct deed *o = &h->op[number];
+    const struct operation *o = &h->op[number];
     uint32_t lack = o->owed_to & ~o->had_by;
 
     /* Exempts nodes that were dropped or cut off meanwhile: they resync the write. */
@@ -131,7 +132,7 @@ check_level(const struct history *h, uint32_t number)
 }
 
 static void
-check_key(struct history *h, unsigned key, const struct excuses *x)
+check_key(struct history *h, unsigned key, const struct exemptions *x)
 {
     for (uint32_t i = h->key_first[key]; i; i = h->key_next[i]) {
         check_level(h, i);
@@ -165,11 +166,11 @@ history_sort(struct history *h)
 }
 
 void
-history_check(struct history *h, const struct excuses *x)
+history_check(struct history *h, const struct exemptions *x)
 {
     history_sort(h);
     for (uint32_t i = 1; i < h->count; i++) {
-        const struct deed *o = &h->op[i];
+        const struct operation *o = &h->op[i];
 
         h->checked++;
         h->hits += o->done == DONE_OK && o->got.exists;

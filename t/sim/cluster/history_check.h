@@ -19,7 +19,7 @@
 #define VERDICT_FLUSH_BLUR (2 * USEC_PER_SEC) /* see above */
 
 /* Checks all keys. Exits if an invariant is violated. */
-void history_check(struct history *h, const struct excuses *x);
+void history_check(struct history *h, const struct exemptions *x);
 /* True if a flush_all was close in time to the key's last write, or was not acknowledged. The key's
  * replicas may then differ. */
 bool history_check_may_be_flushed(const struct history *h, unsigned key);

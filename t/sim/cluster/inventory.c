@@ -147,8 +147,8 @@ plan_has_churn(const struct plan *p, unsigned more_than)
 {
     unsigned count = 0;
 
-    for (unsigned i = 0; i < p->troubles; i++) {
-        count += !p->trouble[i].skip && p->trouble[i].kind >= FAULT_CRASH;
+    for (unsigned i = 0; i < p->faults; i++) {
+        count += !p->fault[i].skip && p->fault[i].kind >= FAULT_CRASH;
     }
     return count > more_than;
 }

@@ -80,7 +80,7 @@ run_begin_keys(struct run *r)
 
     rng_init(&r->keys_rng, r->world.seed ^ UINT64_C(0x6b657973));
     timer_init(&r->operator, operator_comes, r);
-    if (r->world.seed % 2 == 0 || r->planted != MUTANT_NOTHING || r->plan.fixed) {
+    if (r->world.seed % 2 == 0 || r->mutant != MUTANT_NOTHING || r->plan.fixed) {
         return;
     }
     key_draw(r, bytes);

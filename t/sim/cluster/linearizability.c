@@ -25,24 +25,24 @@ content_eq(struct content a, struct content b)
 
 /* Returns the key's content after the operation takes effect. */
 static struct content
-content_after(struct content s, const struct deed *o, uint32_t number)
+content_after(struct content s, const struct operation *o, uint32_t number)
 {
     bool counter = key_class(o->key) == KEY_COUNTER;
 
-    switch (o->act) {
-    case ACT_SET:
-    case ACT_ADD:
-    case ACT_REPLACE:
-    case ACT_CAS:
+    switch (o->kind) {
+    case REQ_SET:
+    case REQ_ADD:
+    case REQ_REPLACE:
+    case REQ_CAS:
         return (struct content){ true, counter ? 0 : 1, counter ? o->delta : number };
-    case ACT_APPEND:
+    case REQ_APPEND:
         return (struct content){ true, s.len + 1, s.value * VALUE_BASE + number };
-    case ACT_PREPEND:
+    case REQ_PREPEND:
         return (struct content){ true, s.len + 1, number * power(s.len) + s.value };
-    case ACT_INCR:
+    case REQ_INCR:
         s.value += o->delta;
         return s;
-    case ACT_DELETE:
+    case REQ_DELETE:
         return (struct content){ 0 };
     default:
         return s;
@@ -51,25 +51,25 @@ content_after(struct content s, const struct deed *o, uint32_t number)
 
 /* Applies an operation with an unknown outcome, if possible. Returns false if nothing changes. */
 static bool
-step_unknown(struct content *s, const struct deed *o, uint32_t number, bool strict)
+step_unknown(struct content *s, const struct operation *o, uint32_t number, bool strict)
 {
     struct content before = *s;
 
-    switch (o->act) {
-    case ACT_ADD:
+    switch (o->kind) {
+    case REQ_ADD:
         if (s->exists && strict) {
             return false;
         }
         break;
-    case ACT_REPLACE:
-    case ACT_APPEND:
-    case ACT_PREPEND:
-    case ACT_INCR:
+    case REQ_REPLACE:
+    case REQ_APPEND:
+    case REQ_PREPEND:
+    case REQ_INCR:
         if (!s->exists) {
             return false;
         }
         break;
-    case ACT_CAS:
+    case REQ_CAS:
         if (!content_eq(*s, o->expected)) {
             return false;
         }
@@ -83,26 +83,26 @@ step_unknown(struct content *s, const struct deed *o, uint32_t number, bool stri
 
 /* Applies an operation that succeeded. Returns false if the map would not allow that. */
 static bool
-step_done(struct content *s, const struct deed *o, uint32_t number, bool strict)
+step_done(struct content *s, const struct operation *o, uint32_t number, bool strict)
 {
-    switch (o->act) {
-    case ACT_SET:
+    switch (o->kind) {
+    case REQ_SET:
         break;
-    case ACT_ADD:
+    case REQ_ADD:
         if (s->exists && strict) {
             return false;
         }
         break;
-    case ACT_CAS:
+    case REQ_CAS:
         if (!content_eq(*s, o->expected)) {
             return false;
         }
         break;
-    case ACT_GET:
-    case ACT_GETS:
-    case ACT_GAT:
+    case REQ_GET:
+    case REQ_GETS:
+    case REQ_GAT:
         return content_eq(*s, o->got);
-    case ACT_INCR:
+    case REQ_INCR:
         if (!s->exists || s->value + o->delta != o->got.value) {
             return false;
         }
@@ -119,9 +119,9 @@ step_done(struct content *s, const struct deed *o, uint32_t number, bool strict)
 
 /* True if the reply is legal for the map. Applies the operation to *s. */
 static bool
-step(struct content *s, const struct deed *o, uint32_t number, bool strict)
+step(struct content *s, const struct operation *o, uint32_t number, bool strict)
 {
-    if (o->act == ACT_FLUSH) {
+    if (o->kind == REQ_FLUSH) {
         bool was = s->exists;
 
         *s = (struct content){ 0 };
@@ -133,7 +133,7 @@ step(struct content *s, const struct deed *o, uint32_t number, bool strict)
     if (o->done == DONE_EXISTS) {
         return s->exists && !content_eq(*s, o->expected);
     }
-    if (o->done == DONE_NOT_STORED && o->act == ACT_ADD) {
+    if (o->done == DONE_NOT_STORED && o->kind == REQ_ADD) {
         return s->exists;
     }
     if (o->done != DONE_MISS && o->done != DONE_NOT_STORED) {
@@ -163,7 +163,7 @@ struct tried {
 
 struct search {
     struct history *h;
-    const struct excuses *excuses;
+    const struct exemptions *exemptions;
     struct entry *entry; /* [2 * count] invocations and responses, sorted by time */
     size_t count;
     struct entry head;
@@ -239,13 +239,13 @@ search_run(struct search *s)
     uint64_t done = 0;
 
     while (e) {
-        const struct deed *o = &s->h->op[e->number];
+        const struct operation *o = &s->h->op[e->number];
         struct content next = now;
 
         if (e->end) {
             uint64_t with = done ^ mix(e->number);
 
-            if (step(&next, o, e->number, !s->excuses->loses)) {
+            if (step(&next, o, e->number, !s->exemptions->loses)) {
                 uint64_t state =
                     mix(with + mix(next.exists + 2 * (uint64_t)next.len) + mix(next.value));
                 if (tried_add(&s->tried, state)) {
@@ -299,9 +299,9 @@ entry_compare(const void *a, const void *b)
 
 /* True if the operation constrains its key or may change it. */
 static bool
-op_matters(const struct deed *o, const struct excuses *x)
+op_matters(const struct operation *o, const struct exemptions *x)
 {
-    bool reads = o->act <= ACT_TOUCH;
+    bool reads = o->kind <= REQ_TOUCH;
 
     if (o->done == DONE_UNKNOWN || o->done == DONE_PENDING) {
         return !reads;
@@ -330,7 +330,7 @@ search_fill(struct search *s, unsigned key)
 
     s->count = 0;
     for (uint32_t i = h->key_first[key]; i; i = h->key_next[i]) {
-        if (op_matters(&h->op[i], s->excuses)) {
+        if (op_matters(&h->op[i], s->exemptions)) {
             search_add(s, i, h->op[i].ended);
         }
     }
@@ -358,9 +358,9 @@ search_fill(struct search *s, unsigned key)
 }
 
 bool
-linearizability_check(struct history *h, unsigned key, const struct excuses *x)
+linearizability_check(struct history *h, unsigned key, const struct exemptions *x)
 {
-    struct search s = { .h = h, .excuses = x };
+    struct search s = { .h = h, .exemptions = x };
     bool fine;
 
     s.entry = sim_alloc(2 * h->count * sizeof *s.entry);

@@ -10,7 +10,7 @@
 #include "history.h"
 
 /* Conditions that allow replies which a plain map would not give. */
-struct excuses {
+struct exemptions {
     bool loses;   /* keys may be lost: nodes joined, left or ran out of memory */
     bool evicts;  /* ... even fully replicated keys */
     bool doubts;  /* any read may miss: too few nodes were reachable for a quorum */
@@ -18,4 +18,4 @@ struct excuses {
 };
 
 /* Returns false if no such order exists. A search that hits its limit is counted, and passes. */
-bool linearizability_check(struct history *h, unsigned key, const struct excuses *x);
+bool linearizability_check(struct history *h, unsigned key, const struct exemptions *x);

@@ -15,7 +15,7 @@
 
 static const struct {
     const char *word, *text;
-} plants[MUTANTS] = {
+} mutants[MUTANTS] = {
     [MUTANT_NOTHING] = { "nothing", "nothing" },
     [MUTANT_SWAP] = { "swap", "two replies in one frame are swapped" },
     [MUTANT_DROP] = { "drop", "a command frame is lost, but its connection stays open" },
@@ -40,13 +40,13 @@ static const struct {
 const char *
 mutant_word(enum mutant p)
 {
-    return plants[p].word;
+    return mutants[p].word;
 }
 
 const char *
 mutant_text(enum mutant p)
 {
-    return plants[p].text;
+    return mutants[p].text;
 }
 
 bool
@@ -65,11 +65,11 @@ mutant_forgets(struct run *run, const struct command *c, const struct item *item
     if (!run->talking || run->calm) {
         return false;
     }
-    if (run->planted == MUTANT_FORGET && c->op == OP_SET && !item) {
+    if (run->mutant == MUTANT_FORGET && c->op == OP_SET && !item) {
         code = RPL_STORED;
-    } else if (run->planted == MUTANT_UNDELETED && c->op == OP_DELETE) {
+    } else if (run->mutant == MUTANT_UNDELETED && c->op == OP_DELETE) {
         code = RPL_DELETED;
-    } else if (run->planted == MUTANT_UNFLUSHED && c->op == OP_FLUSH_ALL) {
+    } else if (run->mutant == MUTANT_UNFLUSHED && c->op == OP_FLUSH_ALL) {
         r->code = RPL_OK;
         return true;
     }
@@ -118,7 +118,7 @@ mutant_frame(struct run *r, char *bytes, size_t len, const struct peer_frame *f)
     if (!r->talking || r->calm) {
         return 1;
     }
-    switch (r->planted) {
+    switch (r->mutant) {
     case MUTANT_SWAP:
         (void)(f->type == PEER_ANSWERS && frame_swap(bytes, len, f));
         break;
@@ -147,9 +147,9 @@ mutant_frame(struct run *r, char *bytes, size_t len, const struct peer_frame *f)
 
 /* True if the mutant is active and triggers now, with probability 1 / once_in. */
 static bool
-plant_strikes(enum mutant p, unsigned once_in)
+mutant_triggers(enum mutant p, unsigned once_in)
 {
-    return run_current && run_current->planted == p && run_current->talking &&
+    return run_current && run_current->mutant == p && run_current->talking &&
            rng_below(&run_current->rng, once_in) == 0;
 }
 
@@ -158,7 +158,7 @@ __typeof__(replicate_change) __real_replicate_change, __wrap_replicate_change;
 void
 __wrap_replicate_change(struct exec_ctx *x, struct store_txn *t)
 {
-    if (plant_strikes(MUTANT_UNTOLD, 10)) {
+    if (mutant_triggers(MUTANT_UNTOLD, 10)) {
         store_unlock(t);
     } else {
         __real_replicate_change(x, t);
@@ -171,13 +171,13 @@ void
 __wrap_membership_self_step(struct membership *c, usec_t now)
 {
     __real_membership_self_step(c, now);
-    c->agreed = c->agreed || plant_strikes(MUTANT_HASTY, 1);
+    c->agreed = c->agreed || mutant_triggers(MUTANT_HASTY, 1);
 }
 
 void
 mutant_look(struct run *r)
 {
-    if (r->planted == MUTANT_NAMELESS && r->talking && !r->calm) {
+    if (r->mutant == MUTANT_NAMELESS && r->talking && !r->calm) {
         tcp_break_any(&r->paths, rng_next(&r->rng)); /* forces retries */
     }
 }
@@ -185,7 +185,7 @@ mutant_look(struct run *r)
 void
 mutant_heal(struct run *r, uint32_t mask)
 {
-    for (unsigned i = 0; r->planted == MUTANT_DROPPED && i < r->host_count; i++) {
+    for (unsigned i = 0; r->mutant == MUTANT_DROPPED && i < r->host_count; i++) {
         for (unsigned key = 0; (mask >> i & 1) && r->host[i].running && key < r->plan.keys; key++) {
             char text[16];
             struct slice name = slice_of(text, (size_t)sprintf(text, "k%u", key));
@@ -201,7 +201,7 @@ bool
 __wrap_request_dedup_find(const struct request_dedup *r, uint64_t id, uint64_t *ret_version,
                           uint64_t *ret_number)
 {
-    return !plant_strikes(MUTANT_NAMELESS, 1) &&
+    return !mutant_triggers(MUTANT_NAMELESS, 1) &&
            __real_request_dedup_find(r, id, ret_version, ret_number);
 }
 
@@ -213,7 +213,7 @@ __wrap_store_merge(struct store_ctx *c, struct store_record *record)
     enum store_merged end = __real_store_merge(c, record);
 
     node_probe_merged(record, end);
-    if (record->tombstone && plant_strikes(MUTANT_UNBURIED, 1)) {
+    if (record->tombstone && mutant_triggers(MUTANT_UNBURIED, 1)) {
         (void)store_drop_foreign(c, record->key, store_hash(record->key), record->version);
     }
     return end;
@@ -227,7 +227,7 @@ __wrap_store_verify(struct store_ctx *c, const struct store_record *record)
     enum store_merged end = __real_store_verify(c, record);
 
     node_probe_merged(record, end);
-    return end == STORE_MISSING && plant_strikes(MUTANT_CONTENT, 1) ? STORE_OLDER : end;
+    return end == STORE_MISSING && mutant_triggers(MUTANT_CONTENT, 1) ? STORE_OLDER : end;
 }
 
 __typeof__(store_mark_unverified) __real_store_mark_unverified, __wrap_store_mark_unverified;
@@ -235,7 +235,7 @@ __typeof__(store_mark_unverified) __real_store_mark_unverified, __wrap_store_mar
 bool
 __wrap_store_mark_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest)
 {
-    return !plant_strikes(MUTANT_TRUSTING, 1) &&
+    return !mutant_triggers(MUTANT_TRUSTING, 1) &&
            __real_store_mark_unverified(c, key, hash, newest);
 }
 
@@ -260,7 +260,7 @@ __wrap_replica_apply_records(struct worker *w, struct replica_apply *in, const s
     struct peer_frame as_now = *f;
     enum replica_apply_end end;
 
-    if (told && w->view && plant_strikes(MUTANT_DEPOSED, 1)) {
+    if (told && w->view && mutant_triggers(MUTANT_DEPOSED, 1)) {
         as_now.ring = w->view->ring_digest;
     }
     node_probe_intake(w, told);
@@ -275,7 +275,7 @@ bool
 __wrap_replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
                         struct replyq_segment *hole)
 {
-    return !plant_strikes(MUTANT_EARLY, 1) && __real_replica_wait_hold(x, c, r, hole);
+    return !mutant_triggers(MUTANT_EARLY, 1) && __real_replica_wait_hold(x, c, r, hole);
 }
 
 __typeof__(replica_wait_hold_peer) __real_replica_wait_hold_peer, __wrap_replica_wait_hold_peer;
@@ -284,7 +284,8 @@ bool
 __wrap_replica_wait_hold_peer(struct exec_ctx *x, const struct command *c, struct reply *r,
                              const struct peer_frame *asked, unsigned index)
 {
-    return !plant_strikes(MUTANT_EARLY, 1) && __real_replica_wait_hold_peer(x, c, r, asked, index);
+    return !mutant_triggers(MUTANT_EARLY, 1) &&
+           __real_replica_wait_hold_peer(x, c, r, asked, index);
 }
 
 __typeof__(resync_on_page) __real_resync_on_page, __wrap_resync_on_page;
@@ -295,7 +296,7 @@ __wrap_resync_on_page(struct link *l, const struct peer_frame *f, struct slice b
     struct peer_frame last = *f;
 
     /* A small store has two pages, and the second matters little: skip both. */
-    if (f->type == PEER_RECORDS && f->ring != 0 && plant_strikes(MUTANT_HALF, 1)) {
+    if (f->type == PEER_RECORDS && f->ring != 0 && mutant_triggers(MUTANT_HALF, 1)) {
         last.flags |= PEER_LAST;
         last.count = 0;
         body.len = PEER_PAGE_HEAD;

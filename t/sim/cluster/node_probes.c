@@ -39,7 +39,7 @@ command_number(const struct run *r, const struct command *c, struct slice value)
 
 /* True if the host's current process has applied the operation. */
 static bool
-host_holds(const struct run *r, unsigned host, const struct deed *o)
+host_holds(const struct run *r, unsigned host, const struct operation *o)
 {
     return (o->held_by >> host & 1) != 0 && r->host[host].running &&
            o->held_run[host] == (uint8_t)r->host[host].runs;
@@ -83,11 +83,11 @@ run_executed(struct run *r, const struct worker *w, const struct command *c, uin
              bool known)
 {
     struct host *h = host_of(r->hosts, r->host_count, w);
-    struct deed *o = &r->history.op[number];
+    struct operation *o = &r->history.op[number];
 
     assert(h);
     r->executed++;
-    if (number == 0 || o->act < ACT_SET) {
+    if (number == 0 || o->kind < REQ_SET) {
         return;
     }
     /* The executor itself may have restarted since; `known` covers that case. */
@@ -125,7 +125,7 @@ node_probe_merged(const struct store_record *record, enum store_merged end)
     struct run *r = applier.worker ? run_current : NULL;
     char key[16] = "";
     unsigned host, number;
-    struct run_buried *buried;
+    struct run_tombstone *last;
 
     if (!r || end != STORE_MERGED || r->plan.small_memory || record->key.len >= sizeof key ||
         !view_holds(applier.worker->view, record->key, store_hash(record->key))) {
@@ -137,10 +137,10 @@ node_probe_merged(const struct store_record *record, enum store_merged end)
     if (number >= r->plan.keys) {
         return;
     }
-    buried = &r->buried[host * r->plan.keys + number];
+    last = &r->tombstones[host * r->plan.keys + number];
     if (record->tombstone && !record->only_over) {
-        *buried = (struct run_buried){ record->version, r->world.now };
-    } else if (!record->tombstone && record->version < buried->version &&
+        *last = (struct run_tombstone){ record->version, r->world.now };
+    } else if (!record->tombstone && record->version < last->version &&
                (r->host[host].able_at == r->host[host].started_at ||
                 r->world.now - r->host[host].able_at > USEC_PER_SEC)) {
         sim_fail(&r->world, "node %u revives key %s after applying its tombstone", host,
@@ -235,7 +235,7 @@ frame_commands(struct run *r, struct host *h, unsigned to, const struct peer_fra
         struct command c;
         enum peer_value value;
         uint32_t number;
-        struct deed *o;
+        struct operation *o;
 
         memset(&c, 0, sizeof c);
         if (peer_read_command(&body, &c, &value) != PEER_OK) {

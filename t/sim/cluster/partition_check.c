@@ -120,14 +120,14 @@ partition_check_print(const struct history *h, unsigned key)
 /* -- allowed losses ---------------------------------------------------------------------------- */
 
 static bool
-op_changed(const struct deed *o)
+op_changed(const struct operation *o)
 {
-    return o->done == DONE_OK && o->act >= ACT_SET;
+    return o->done == DONE_OK && o->kind >= REQ_SET;
 }
 
 /* True if the last node that had the effect of o lost it before operation r. */
 static bool
-op_is_gone(const struct history *h, const struct deed *o, const struct deed *r)
+op_is_gone(const struct history *h, const struct operation *o, const struct operation *r)
 {
     for (size_t i = 0; i < h->gones; i++) {
         const struct gone *g = &h->gone[i];
@@ -144,7 +144,8 @@ op_is_gone(const struct history *h, const struct deed *o, const struct deed *r)
 /* True if the node of the later operation need not have known the earlier one: they ran on
  * different sides, and the cluster had not settled in between; or no running node had it. */
 static bool
-ops_are_apart(const struct history *h, const struct deed *earlier, const struct deed *later)
+ops_are_apart(const struct history *h, const struct operation *earlier,
+              const struct operation *later)
 {
     usec_t from = earlier->ended + TELL_TIME;
 
@@ -159,7 +160,7 @@ ops_are_apart(const struct history *h, const struct deed *earlier, const struct 
 /* True if o ran on the side that rejoins after a partition.  If that side evicts the record, no
  * node has it any more, and the other side's older value stays. */
 static bool
-op_was_cut_off(const struct history *h, const struct deed *o)
+op_was_cut_off(const struct history *h, const struct operation *o)
 {
     bool rejoined = o->in_minority || o->executed == 0; /* the executor may be unknown */
 
@@ -173,16 +174,16 @@ op_was_cut_off(const struct history *h, const struct deed *o)
 
 /* Returns the operation that had replaced, on every side, the value that r read; or 0. */
 static uint32_t
-read_is_stale(const struct history *h, const struct deed *r, bool evicts)
+read_is_stale(const struct history *h, const struct operation *r, bool evicts)
 {
-    const struct deed *w = &h->op[r->newest];
+    const struct operation *w = &h->op[r->newest];
 
-    if (r->done != DONE_OK || r->act > ACT_GAT || r->newest == 0 || w->ended == HISTORY_NEVER ||
+    if (r->done != DONE_OK || r->kind > REQ_GAT || r->newest == 0 || w->ended == HISTORY_NEVER ||
         partition_log_were_apart(&h->sides, r->began, r->ended)) {
         return 0;
     }
     for (uint32_t i = h->key_first[r->key]; i; i = h->key_next[i]) {
-        const struct deed *o = &h->op[i];
+        const struct operation *o = &h->op[i];
 
         if (op_changed(o) && o->began > w->ended && o->ended < r->began &&
             !ops_are_apart(h, w, o) && !op_is_gone(h, o, r) && !(evicts && op_was_cut_off(h, o))) {
@@ -194,19 +195,19 @@ read_is_stale(const struct history *h, const struct deed *r, bool evicts)
 
 /* True if o removed the value of w, or may have done so. */
 static bool
-op_may_remove(const struct history *h, const struct deed *o, const struct deed *w)
+op_may_remove(const struct history *h, const struct operation *o, const struct operation *w)
 {
     usec_t ended = o->ended == HISTORY_NEVER ? o->began + LATE_MAX : o->ended;
 
-    if (o->act == ACT_FLUSH) {
+    if (o->kind == REQ_FLUSH) {
         return ended > w->began - VERDICT_FLUSH_BLUR;
     }
-    return o->act == ACT_DELETE && (ended > w->began || ops_are_apart(h, o, w));
+    return o->kind == REQ_DELETE && (ended > w->began || ops_are_apart(h, o, w));
 }
 
 /* True if the key may be absent in the end although w wrote it. */
 static bool
-op_may_be_removed(const struct history *h, const struct deed *w)
+op_may_be_removed(const struct history *h, const struct operation *w)
 {
     for (uint32_t i = h->key_first[w->key]; i; i = h->key_next[i]) {
         if (op_may_remove(h, &h->op[i], w)) {
@@ -223,7 +224,7 @@ op_may_be_removed(const struct history *h, const struct deed *w)
 
 /* The write whose value the final read r should have found, or 0. */
 static uint32_t
-read_lacks(const struct history *h, const struct deed *r)
+read_lacks(const struct history *h, const struct operation *r)
 {
     uint32_t found = 0;
 
@@ -231,9 +232,9 @@ read_lacks(const struct history *h, const struct deed *r)
         return 0;
     }
     for (uint32_t i = h->key_first[r->key]; i; i = h->key_next[i]) {
-        const struct deed *o = &h->op[i];
+        const struct operation *o = &h->op[i];
 
-        if (op_changed(o) && o->act != ACT_DELETE && !op_may_be_removed(h, o) &&
+        if (op_changed(o) && o->kind != REQ_DELETE && !op_may_be_removed(h, o) &&
             !op_is_gone(h, o, r)) {
             found = i;
         }
@@ -243,14 +244,14 @@ read_lacks(const struct history *h, const struct deed *r)
 
 /* The write of the same key that another side acknowledged at level quorum, or 0. */
 static uint32_t
-write_is_on_both_sides(const struct history *h, const struct deed *w)
+write_is_on_both_sides(const struct history *h, const struct operation *w)
 {
     if (h->level != WRITE_LEVEL_QUORUM || h->copies < 2 || !op_changed(w) || h->sides.count == 0 ||
         h->sides.phase[0].at == 0) { /* two clusters that have never met have a majority each */
         return 0;
     }
     for (uint32_t i = h->key_first[w->key]; i; i = h->key_next[i]) {
-        const struct deed *o = &h->op[i];
+        const struct operation *o = &h->op[i];
         usec_t from = (o->began < w->began ? o->began : w->began) - NOTICE_TIME;
         usec_t until = o->ended > w->ended ? o->ended : w->ended;
 
@@ -264,7 +265,7 @@ write_is_on_both_sides(const struct history *h, const struct deed *w)
 void
 partition_check_check(struct history *h, uint32_t number, bool evicts)
 {
-    const struct deed *r = &h->op[number];
+    const struct operation *r = &h->op[number];
     uint32_t by = read_is_stale(h, r, evicts);
 
     if (by) {

@@ -45,8 +45,8 @@ between(struct rng *r, double least, double most)
 static void
 add(struct plan *p, const struct fault *t)
 {
-    assert(p->troubles < FAULTS_MAX);
-    p->trouble[p->troubles++] = *t;
+    assert(p->faults < FAULTS_MAX);
+    p->fault[p->faults++] = *t;
 }
 
 /* A mask of `count` nodes that are not in `not`. */
@@ -159,7 +159,7 @@ plan_draw_cuts(struct plan *p, uint64_t seed)
     p->nodes = s->nodes;
     plan_draw(p, seed);
     p->cuts = true;
-    p->troubles = p->extra = 0;
+    p->faults = p->extra = 0;
     p->outage = p->halt = p->forgets = p->small_memory = false;
     p->keeps_all = pick(&r, 2);
     at = BEFORE_MIN + between(&r, 0, 2);
@@ -170,7 +170,7 @@ plan_draw_cuts(struct plan *p, uint64_t seed)
         break;
     case 1: /* no requests on one side, or to some nodes */
         p->silence = (struct silence){ at - between(&r, 0, 1), end,
-                                       pick(&r, 2) && p->trouble[0].mask ? p->trouble[0].mask
+                                       pick(&r, 2) && p->fault[0].mask ? p->fault[0].mask
                                                    : pick(&r, 1u << p->nodes) };
         break;
     default:

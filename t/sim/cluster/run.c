@@ -35,7 +35,7 @@ run_read_all(struct run *r)
         do {
             a = (a + 1) % r->host_count;
         } while (!r->host[a].running);
-        get = user_ask_now(&r->prober, a, ACT_GET, key);
+        get = user_ask_now(&r->prober, a, REQ_GET, key);
         r->history.op[get].is_last = true;
         run_wait_for(r, get);
     }
@@ -53,9 +53,9 @@ run_probe(struct run *r)
             if (!r->host[a].running || !r->host[b].running) {
                 continue;
             }
-            set = user_ask_now(&r->prober, a, ACT_SET, key);
+            set = user_ask_now(&r->prober, a, REQ_SET, key);
             run_wait_for(r, set);
-            get = user_ask_now(&r->prober, b, ACT_GET, key);
+            get = user_ask_now(&r->prober, b, REQ_GET, key);
             run_wait_for(r, get);
             if (r->plan.small_memory && r->history.op[set].done != DONE_OK) {
                 continue; /* out of memory */
@@ -123,7 +123,7 @@ run_init(struct run *r, const struct plan *p, uint64_t seed)
     rng_init(&r->rng, seed ^ UINT64_C(0x72756e));
     sim_network_init(&r->paths, &r->world, r->host_count + 1);
     history_init(&r->history, &r->world, p->keys);
-    r->buried = sim_alloc(r->host_count * p->keys * sizeof *r->buried);
+    r->tombstones = sim_alloc(r->host_count * p->keys * sizeof *r->tombstones);
     r->history.copies = p->replicas;
     r->history.level = p->level;
     r->history.sides.hosts = r->host_count;
@@ -257,8 +257,8 @@ run_calm(struct run *r)
 static bool
 run_had_power_cut(const struct run *r)
 {
-    for (unsigned i = 0; i < r->plan.troubles; i++) {
-        if (!r->plan.trouble[i].skip && r->plan.trouble[i].kind == FAULT_POWER) {
+    for (unsigned i = 0; i < r->plan.faults; i++) {
+        if (!r->plan.fault[i].skip && r->plan.fault[i].kind == FAULT_POWER) {
             return true;
         }
     }
@@ -330,13 +330,13 @@ run_fini(struct run *r)
         host_fini(&r->host[i]);
     }
     sim_network_fini(&r->paths);
-    free(r->buried);
+    free(r->tombstones);
     history_fini(&r->history);
     sim_clock_fini(&r->world);
 }
 
 uint64_t
-run_plan(const struct plan *p, uint64_t seed, const char *repeat, bool trace, enum mutant planted,
+run_plan(const struct plan *p, uint64_t seed, const char *repeat, bool trace, enum mutant mutant,
          struct run_figures *figures)
 {
     static struct run run;
@@ -348,7 +348,7 @@ run_plan(const struct plan *p, uint64_t seed, const char *repeat, bool trace, en
     run_init(r, p, seed);
     r->world.repeat = repeat;
     r->world.trace = trace;
-    r->planted = planted;
+    r->mutant = mutant;
     run_current = r;
     run_begin_keys(r);
     run_boot(r);
@@ -362,10 +362,10 @@ run_plan(const struct plan *p, uint64_t seed, const char *repeat, bool trace, en
         sim_fail(&r->world, "the ring changed in a run without faults");
     }
     history_check(&r->history,
-                  &(struct excuses){ .loses = plan_loses(p) || r->history.moved.count > 0,
-                                     .evicts = p->small_memory,
-                                     .doubts = !strict && p->level == WRITE_LEVEL_QUORUM,
-                                     .forgets = !strict && !p->loud });
+                  &(struct exemptions){ .loses = plan_loses(p) || r->history.moved.count > 0,
+                                        .evicts = p->small_memory,
+                                        .doubts = !strict && p->level == WRITE_LEVEL_QUORUM,
+                                        .forgets = !strict && !p->loud });
     run_compare(r); /* last: failures that clients can see are reported first */
     run_count(r, figures);
     hash = r->world.hash;

@@ -12,24 +12,24 @@
 
 #define USERS_MAX 64
 
-struct run_trouble {
+struct run_fault {
     struct timer begin, end;
     struct run *run;
-    const struct fault *trouble;
+    const struct fault *fault;
     unsigned times; /* FAULT_RESET: resets remaining */
     bool active;
 };
 
 /* A node's state at its last ring change. */
-struct run_place {
+struct run_ring_state {
     unsigned run;     /* process run */
     usec_t told_from; /* struct view */
     uint64_t held_number;
-    bool acted;
+    bool served;
 };
 
 /* The last tombstone of a key that a node applied. */
-struct run_buried {
+struct run_tombstone {
     uint64_t version; /* 0: none */
     usec_t at;
 };
@@ -47,12 +47,12 @@ struct run {
     struct host_ops ops;
     struct user user[USERS_MAX];
     struct user prober;
-    struct run_trouble trouble[FAULTS_MAX];
+    struct run_fault fault[FAULTS_MAX];
     struct timer outage;  /* ends all nodes, then restarts them one by one */
     unsigned outage_next; /* 1 + the next node to start; 0: not begun */
     unsigned halted;      /* number of nodes told to stop so far */
-    struct run_place place[SITES_MAX];
-    struct run_buried *buried; /* per node and key */
+    struct run_ring_state place[SITES_MAX];
+    struct run_tombstone *tombstones; /* per node and key */
     struct timer look;
     usec_t talk_at;       /* when the clients started */
     usec_t cut_at;        /* when a partition last began, changed or ended */
@@ -60,7 +60,7 @@ struct run {
     usec_t disputed_at;   /* since when nodes disagree on the ring; -1: they agree */
     bool talking;         /* clients are running */
     bool calm;            /* all faults have ended */
-    enum mutant planted;
+    enum mutant mutant;
     struct rng rng; /* for the mutant */
     struct rng keys_rng;   /* for key rotation */
     struct timer operator; /* rotates the gossip keys */
@@ -77,4 +77,4 @@ struct run_figures {
     usec_t settled_max, talked, disputed;
 };
 uint64_t run_plan(const struct plan *p, uint64_t seed, const char *repeat, bool trace,
-                  enum mutant planted, struct run_figures *figures);
+                  enum mutant mutant, struct run_figures *figures);

@@ -17,9 +17,9 @@ run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p)
     } else {
         plan_draw(p, seed);
     }
-    for (unsigned i = 0; i < p->troubles; i++) {
-        p->trouble[i].skip =
-            (w->skip >> i & 1) != 0 || (w->fixed && p->trouble[i].kind >= FAULT_LEAVE);
+    for (unsigned i = 0; i < p->faults; i++) {
+        p->fault[i].skip =
+            (w->skip >> i & 1) != 0 || (w->fixed && p->fault[i].kind >= FAULT_LEAVE);
     }
     p->until = w->cut > 0 && (usec_t)(w->cut * 1e6) < p->until ? (usec_t)(w->cut * 1e6) : p->until;
     p->watch = w->watch;
@@ -48,7 +48,7 @@ run_options_text(const struct run_options *w, uint64_t seed)
     WORD(w->large != UINT32_MAX, " --large %u", w->large)
     WORD(w->fixed, " --fixed")
     WORD(w->cuts, " --cuts")
-    WORD(w->planted, " --plant %s", mutant_word(w->planted))
+    WORD(w->mutant, " --plant %s", mutant_word(w->mutant))
     for (unsigned i = 0; i < FAULTS_MAX; i++) {
         WORD(w->skip >> i & 1, "%s%u", (w->skip & ((1u << i) - 1)) ? "," : " --skip ", i)
     }
@@ -66,7 +66,7 @@ run_options_run(const struct run_options *w, uint64_t seed, struct run_figures *
         printf("seed %" PRIu64 ": ", seed);
         plan_print(&p, stdout);
     }
-    return run_plan(&p, seed, run_options_text(w, seed), w->trace, w->planted, figures);
+    return run_plan(&p, seed, run_options_text(w, seed), w->trace, w->mutant, figures);
 }
 
 /* -- in a child process ------------------------------------------------------------------------ */
@@ -91,10 +91,10 @@ run_apart(const struct run_options *w, uint64_t seed, int errors)
 
 /* Keeps the line that names the failure: sim_fail()'s, or else the last one. */
 static void
-why_read(int errors, char why[WISH_WHY_MAX])
+why_read(int errors, char why[RUN_WHY_MAX])
 {
     FILE *f = fdopen(errors, "r");
-    char line[WISH_WHY_MAX];
+    char line[RUN_WHY_MAX];
     bool found = false;
 
     strcpy(why, "no message");
@@ -111,9 +111,9 @@ why_read(int errors, char why[WISH_WHY_MAX])
 }
 
 bool
-run_options_fails(const struct run_options *w, uint64_t seed, char why[WISH_WHY_MAX])
+run_options_fails(const struct run_options *w, uint64_t seed, char why[RUN_WHY_MAX])
 {
-    char ignored[WISH_WHY_MAX];
+    char ignored[RUN_WHY_MAX];
     int status = 0, errors[2] = { -1, -1 };
     pid_t pid;
 

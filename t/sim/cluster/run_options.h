@@ -11,7 +11,7 @@ struct run_options {
     double until, cut;
     uint32_t skip;         /* mask of the faults to omit */
     unsigned depth, large; /* set by the shrinker; 0 and UINT32_MAX: as generated */
-    enum mutant planted;
+    enum mutant mutant;
     bool plan, trace, fixed, quiet;
     bool cuts; /* plan_draw_cuts() */
 };
@@ -22,9 +22,9 @@ const char *run_options_text(const struct run_options *w, uint64_t seed);
 /* Executes the run. Returns the trace hash. */
 uint64_t run_options_run(const struct run_options *w, uint64_t seed, struct run_figures *figures);
 
-#define WISH_WHY_MAX 300
+#define RUN_WHY_MAX 300
 /*
  * Executes the run in a child process. True if it fails by a violated invariant, an assertion, a
  * crash or a timeout. why (NULL is allowed) receives the failure message.
  */
-bool run_options_fails(const struct run_options *w, uint64_t seed, char why[WISH_WHY_MAX]);
+bool run_options_fails(const struct run_options *w, uint64_t seed, char why[RUN_WHY_MAX]);

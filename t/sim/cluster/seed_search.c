@@ -12,7 +12,7 @@ seed_search_seeds(const struct run_options *w)
 {
     struct run_options one = *w;
     unsigned failed = 0;
-    char why[WISH_WHY_MAX];
+    char why[RUN_WHY_MAX];
 
     one.quiet = true;
     for (uint64_t seed = w->seed; seed < w->seed + w->seeds; seed++) {
@@ -28,16 +28,16 @@ seed_search_seeds(const struct run_options *w)
 
 /* Returns the first seed from `first` on that detects the mutant, or 0. */
 static uint64_t
-planted_seed(enum mutant p, uint64_t first, unsigned most, char why[WISH_WHY_MAX])
+mutant_seed(enum mutant p, uint64_t first, unsigned most, char why[RUN_WHY_MAX])
 {
     struct run_options w = {
-        .large = UINT32_MAX, .planted = p, .quiet = true, .cuts = mutant_needs_cuts(p)
+        .large = UINT32_MAX, .mutant = p, .quiet = true, .cuts = mutant_needs_cuts(p)
     };
 
     for (uint64_t seed = first; seed < first + most; seed++) {
         struct run_options sane = w;
 
-        sane.planted = MUTANT_NOTHING;
+        sane.mutant = MUTANT_NOTHING;
         if (run_options_fails(&w, seed, why) && !run_options_fails(&sane, seed, NULL)) {
             return seed; /* it fails only with the mutant */
         }
@@ -61,13 +61,13 @@ unsigned
 seed_search_known(void)
 {
     unsigned missed = 0;
-    char why[WISH_WHY_MAX];
+    char why[RUN_WHY_MAX];
 
     for (unsigned i = MUTANT_NOTHING + 1; i < MUTANTS; i++) {
         enum mutant p = (enum mutant)i;
-        uint64_t seed = known[i] ? planted_seed(p, known[i], 1, why) : 0;
+        uint64_t seed = known[i] ? mutant_seed(p, known[i], 1, why) : 0;
 
-        seed = seed ? seed : planted_seed(p, 1, KNOWN_MORE, why);
+        seed = seed ? seed : mutant_seed(p, 1, KNOWN_MORE, why);
         missed += seed == 0;
         if (seed) {
             printf("mutant '%s': detected with seed %" PRIu64 "\n", mutant_word(p), seed);
@@ -165,13 +165,13 @@ unsigned
 seed_search_planted(const char *page)
 {
     unsigned missed = 0;
-    char *rows = NULL, why[WISH_WHY_MAX];
+    char *rows = NULL, why[RUN_WHY_MAX];
     size_t size = 0;
     FILE *out = open_memstream(&rows, &size);
 
     for (unsigned i = MUTANT_NOTHING + 1; out && i < MUTANTS; i++) {
         enum mutant p = (enum mutant)i;
-        uint64_t seed = planted_seed(p, 1, HUNT_MOST, why);
+        uint64_t seed = mutant_seed(p, 1, HUNT_MOST, why);
         const char *at = seed ? strstr(why, " s: ") : NULL; /* after the seed and the time */
 
         missed += seed == 0;

@@ -82,60 +82,62 @@ user_send(struct user *u)
 
 /* -- requests ---------------------------------------------------------------------------------- */
 
-static enum act
-act_pick(struct user *u, unsigned key)
+static enum req_kind
+kind_pick(struct user *u, unsigned key)
 {
-    static const enum act reads[] = { ACT_GET, ACT_GET, ACT_GET, ACT_GETS, ACT_GAT, ACT_TOUCH };
-    static const enum act writes[][6] = {
-        [KEY_REGISTER] = { ACT_SET, ACT_SET, ACT_ADD, ACT_REPLACE, ACT_CAS, ACT_DELETE },
-        [KEY_COUNTER] = { ACT_SET, ACT_INCR, ACT_INCR, ACT_INCR, ACT_ADD, ACT_DELETE },
-        [KEY_LIST] = { ACT_SET, ACT_APPEND, ACT_PREPEND, ACT_APPEND, ACT_ADD, ACT_DELETE },
+    static const enum req_kind reads[] = {
+        REQ_GET, REQ_GET, REQ_GET, REQ_GETS, REQ_GAT, REQ_TOUCH
+    };
+    static const enum req_kind writes[][6] = {
+        [KEY_REGISTER] = { REQ_SET, REQ_SET, REQ_ADD, REQ_REPLACE, REQ_CAS, REQ_DELETE },
+        [KEY_COUNTER] = { REQ_SET, REQ_INCR, REQ_INCR, REQ_INCR, REQ_ADD, REQ_DELETE },
+        [KEY_LIST] = { REQ_SET, REQ_APPEND, REQ_PREPEND, REQ_APPEND, REQ_ADD, REQ_DELETE },
     };
 
-    enum act act;
+    enum req_kind kind;
 
     if (pick(u, 2)) {
         return reads[pick(u, 6)];
     }
-    act = writes[key_class(key)][pick(u, 6)];
-    return act == ACT_DELETE && !u->config.deletes ? ACT_SET : act;
+    kind = writes[key_class(key)][pick(u, 6)];
+    return kind == REQ_DELETE && !u->config.deletes ? REQ_SET : kind;
 }
 
-static struct deed
-op_make(struct user *u, enum act act, unsigned key)
+static struct operation
+op_make(struct user *u, enum req_kind kind, unsigned key)
 {
-    struct deed o = { .act = act, .key = key, .user = u->index, .host = u->at };
+    struct operation o = { .kind = kind, .key = key, .user = u->index, .host = u->at };
     const struct known *k = &u->known[key == KEY_ALL ? 0 : key];
 
-    if (act == ACT_FLUSH) {
+    if (kind == REQ_FLUSH) {
         return o;
     }
-    if (act == ACT_CAS && k->token == 0) {
-        o.act = ACT_GETS;
-    } else if (act == ACT_CAS) {
+    if (kind == REQ_CAS && k->token == 0) {
+        o.kind = REQ_GETS;
+    } else if (kind == REQ_CAS) {
         o.token = k->token;
         o.expected = k->content;
     }
-    if (act == ACT_INCR) {
+    if (kind == REQ_INCR) {
         o.delta = 1 + pick(u, 9);
-    } else if (act >= ACT_SET && act != ACT_DELETE && key_class(key) == KEY_COUNTER) {
+    } else if (kind >= REQ_SET && kind != REQ_DELETE && key_class(key) == KEY_COUNTER) {
         o.delta = (uint64_t)rng_below(&u->rng, 1000) * 1000000 + 1000;
     }
     return o;
 }
 
 static uint32_t
-op_begin(struct user *u, enum act act, unsigned key)
+op_begin(struct user *u, enum req_kind kind, unsigned key)
 {
-    struct deed o = op_make(u, act, key);
+    struct operation o = op_make(u, kind, key);
     uint32_t number = history_begin(u->history, &o);
-    uint32_t wish = pick(u, 100);
+    uint32_t wanted_len = pick(u, 100);
 
     if (u->config.large > 0 && pick(u, 12) == 0) {
-        wish = pick(u, u->config.large);
+        wanted_len = pick(u, u->config.large);
     }
-    u->history->op[number].is_plain = o.act == ACT_GET || u->speaks == USER_BINARY;
-    u->history->op[number].length = value_length(&o, number, wish);
+    u->history->op[number].is_plain = o.kind == REQ_GET || u->speaks == USER_BINARY;
+    u->history->op[number].length = value_length(&o, number, wanted_len);
     u->asked++;
     return number;
 }
@@ -162,7 +164,7 @@ user_ask_many(struct user *u)
     uint32_t first = u->history->count;
 
     for (unsigned i = 0; i < count; i++) {
-        (void)op_begin(u, ACT_GET, (key + i) % u->config.keys);
+        (void)op_begin(u, REQ_GET, (key + i) % u->config.keys);
     }
     sim_protocol_write(u->speaks, u->history, ask_put(u, form, first, count), &u->out);
 }
@@ -178,9 +180,9 @@ user_ask(struct user *u)
         return;
     }
     if (u->config.flushes && pick(u, 300) == 0) {
-        number = op_begin(u, ACT_FLUSH, KEY_ALL);
+        number = op_begin(u, REQ_FLUSH, KEY_ALL);
     } else {
-        number = op_begin(u, act_pick(u, key), key);
+        number = op_begin(u, kind_pick(u, key), key);
     }
     if (u->speaks == USER_TEXT && pick(u, 20) == 0 &&
         sim_protocol_is_silent(&u->history->op[number])) {
@@ -192,7 +194,7 @@ user_ask(struct user *u)
 }
 
 uint32_t
-user_ask_now(struct user *u, unsigned host, enum act act, unsigned key)
+user_ask_now(struct user *u, unsigned host, enum req_kind kind, unsigned key)
 {
     uint32_t number;
 
@@ -204,7 +206,7 @@ user_ask_now(struct user *u, unsigned host, enum act act, unsigned key)
         u->tcp =
             tcp_connect(u->paths, u->paths->count - 1, host, HOST_PORT_CLIENT, user_on_ready, u);
     }
-    number = op_begin(u, act, key);
+    number = op_begin(u, kind, key);
     sim_protocol_write(u->speaks, u->history, ask_put(u, ASK_ONE, number, 1), &u->out);
     return number;
 }
@@ -220,7 +222,7 @@ user_is_silent(const struct user *u)
 }
 
 static void
-user_on_act(void *arg)
+user_on_tick(void *arg)
 {
     struct user *u = arg;
     usec_t now = u->world->now;
@@ -228,7 +230,7 @@ user_on_act(void *arg)
     if (u->stopped && u->count == 0) {
         return;
     }
-    timer_set(u->world, &u->act,
+    timer_set(u->world, &u->tick,
               now + 1 + (usec_t)rng_below(&u->rng, 2 * (uint64_t)u->config.think));
     if (!u->tcp) {
         user_call(u);
@@ -322,7 +324,7 @@ user_init(struct user *u, struct sim_clock *w, struct sim_network *p, struct his
     rng_init(&u->rng, w->seed ^ (index + 1) * UINT64_C(0x75736572));
     u->speaks = (enum user_speaks)pick(u, USER_SPEAKS);
     u->known = sim_alloc(config->keys * sizeof *u->known);
-    timer_init(&u->act, user_on_act, u);
+    timer_init(&u->tick, user_on_tick, u);
     timer_init(&u->look, user_on_look, u);
 }
 
@@ -330,7 +332,7 @@ void
 user_fini(struct user *u)
 {
     user_hang_up(u);
-    timer_stop(u->world, &u->act);
+    timer_stop(u->world, &u->tick);
     timer_stop(u->world, &u->look);
     buf_free(&u->in);
     buf_free(&u->out);
@@ -341,7 +343,7 @@ void
 user_start(struct user *u)
 {
     u->began = u->world->now;
-    timer_set(u->world, &u->act, u->world->now + (usec_t)pick(u, 50000));
+    timer_set(u->world, &u->tick, u->world->now + (usec_t)pick(u, 50000));
 }
 
 void

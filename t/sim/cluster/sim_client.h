@@ -64,7 +64,7 @@ struct user {
     struct ask ask[USER_ASKS_MAX];
     unsigned first, count;
     usec_t head_at; /* when the oldest request became the oldest */
-    struct timer act, look;
+    struct timer tick, look;
     struct known *known; /* per key */
     bool stopped;        /* sends no more requests */
     uint64_t asked, errors;
@@ -83,4 +83,4 @@ void user_leave(struct user *u);
 usec_t user_waits_since(const struct user *u);
 
 /* Sends one operation through this host, for the simulator's own probes. Returns its number. */
-uint32_t user_ask_now(struct user *u, unsigned host, enum act act, unsigned key);
+uint32_t user_ask_now(struct user *u, unsigned host, enum req_kind kind, unsigned key);

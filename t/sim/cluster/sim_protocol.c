@@ -10,52 +10,52 @@
 
 /* -- requests: text and meta ------------------------------------------------------------------- */
 
-static const char *const store_word[ACTS] = {
-    [ACT_SET] = "set",       [ACT_ADD] = "add",         [ACT_REPLACE] = "replace",
-    [ACT_APPEND] = "append", [ACT_PREPEND] = "prepend", [ACT_CAS] = "cas",
+static const char *const store_word[REQ_KINDS] = {
+    [REQ_SET] = "set",       [REQ_ADD] = "add",         [REQ_REPLACE] = "replace",
+    [REQ_APPEND] = "append", [REQ_PREPEND] = "prepend", [REQ_CAS] = "cas",
 };
-static const char store_mode[ACTS] = {
-    [ACT_SET] = 'S',    [ACT_ADD] = 'E',     [ACT_REPLACE] = 'R',
-    [ACT_APPEND] = 'A', [ACT_PREPEND] = 'P', [ACT_CAS] = 'S',
+static const char store_mode[REQ_KINDS] = {
+    [REQ_SET] = 'S',    [REQ_ADD] = 'E',     [REQ_REPLACE] = 'R',
+    [REQ_APPEND] = 'A', [REQ_PREPEND] = 'P', [REQ_CAS] = 'S',
 };
 
 static void
-write_value(const struct deed *o, uint32_t number, struct buf *out)
+write_value(const struct operation *o, uint32_t number, struct buf *out)
 {
     sim_need(buf_reserve(out, o->length + 32));
     out->len += value_write(o, number, out->ptr + out->len);
 }
 
 static void
-write_text(const struct deed *o, uint32_t number, struct buf *out, const char *tail)
+write_text(const struct operation *o, uint32_t number, struct buf *out, const char *tail)
 {
     bool ok = true;
 
-    switch (o->act) {
-    case ACT_GET:
+    switch (o->kind) {
+    case REQ_GET:
         ok = buf_printf(out, "get k%u\r\n", o->key);
         break;
-    case ACT_GETS:
+    case REQ_GETS:
         ok = buf_printf(out, "gets k%u\r\n", o->key);
         break;
-    case ACT_GAT:
+    case REQ_GAT:
         ok = buf_printf(out, "gats 0 k%u\r\n", o->key);
         break;
-    case ACT_TOUCH:
+    case REQ_TOUCH:
         ok = buf_printf(out, "touch k%u 0%s\r\n", o->key, tail);
         break;
-    case ACT_FLUSH:
+    case REQ_FLUSH:
         ok = buf_printf(out, "flush_all%s\r\n", tail);
         break;
-    case ACT_DELETE:
+    case REQ_DELETE:
         ok = buf_printf(out, "delete k%u%s\r\n", o->key, tail);
         break;
-    case ACT_INCR:
+    case REQ_INCR:
         ok = buf_printf(out, "incr k%u %" PRIu64 "%s\r\n", o->key, o->delta, tail);
         break;
     default:
-        ok = buf_printf(out, "%s k%u 0 0 %u", store_word[o->act], o->key, o->length);
-        if (ok && o->act == ACT_CAS) {
+        ok = buf_printf(out, "%s k%u 0 0 %u", store_word[o->kind], o->key, o->length);
+        if (ok && o->kind == REQ_CAS) {
             ok = buf_printf(out, " %" PRIu64, o->token);
         }
         sim_need(ok && buf_printf(out, "%s\r\n", tail));
@@ -67,35 +67,35 @@ write_text(const struct deed *o, uint32_t number, struct buf *out, const char *t
 }
 
 static void
-write_meta(const struct deed *o, uint32_t number, struct buf *out, const char *tail)
+write_meta(const struct operation *o, uint32_t number, struct buf *out, const char *tail)
 {
     bool ok = true;
 
-    switch (o->act) {
-    case ACT_GET:
+    switch (o->kind) {
+    case REQ_GET:
         ok = buf_printf(out, "mg k%u v O%u%s\r\n", o->key, number, tail);
         break;
-    case ACT_GETS:
+    case REQ_GETS:
         ok = buf_printf(out, "mg k%u v c O%u%s\r\n", o->key, number, tail);
         break;
-    case ACT_GAT:
+    case REQ_GAT:
         ok = buf_printf(out, "mg k%u O%u c T0 v\r\n", o->key, number);
         break;
-    case ACT_TOUCH:
+    case REQ_TOUCH:
         ok = buf_printf(out, "mg k%u T0 O%u\r\n", o->key, number);
         break;
-    case ACT_FLUSH:
+    case REQ_FLUSH:
         ok = buf_printf(out, "flush_all\r\n");
         break;
-    case ACT_DELETE:
+    case REQ_DELETE:
         ok = buf_printf(out, "md k%u O%u\r\n", o->key, number);
         break;
-    case ACT_INCR:
+    case REQ_INCR:
         ok = buf_printf(out, "ma k%u v D%" PRIu64 " O%u\r\n", o->key, o->delta, number);
         break;
     default:
-        ok = buf_printf(out, "ms k%u %u M%c O%u", o->key, o->length, store_mode[o->act], number);
-        if (ok && o->act == ACT_CAS) {
+        ok = buf_printf(out, "ms k%u %u M%c O%u", o->key, o->length, store_mode[o->kind], number);
+        if (ok && o->kind == REQ_CAS) {
             ok = buf_printf(out, " C%" PRIu64, o->token);
         }
         sim_need(ok && buf_add(out, "\r\n", 2));
@@ -107,9 +107,9 @@ write_meta(const struct deed *o, uint32_t number, struct buf *out, const char *t
 }
 
 bool
-sim_protocol_is_silent(const struct deed *o)
+sim_protocol_is_silent(const struct operation *o)
 {
-    return (o->act >= ACT_SET && o->act != ACT_FLUSH) || o->act == ACT_TOUCH;
+    return (o->kind >= REQ_SET && o->kind != REQ_FLUSH) || o->kind == REQ_TOUCH;
 }
 
 void
@@ -136,12 +136,12 @@ enum {
     BIN_GAT = 0x1d
 };
 
-static const uint8_t binary_opcode[ACTS] = {
-    [ACT_GET] = BIN_GET,         [ACT_GETS] = BIN_GET,      [ACT_GAT] = BIN_GAT,
-    [ACT_TOUCH] = BIN_TOUCH,     [ACT_SET] = BIN_SET,       [ACT_ADD] = BIN_ADD,
-    [ACT_REPLACE] = BIN_REPLACE, [ACT_APPEND] = BIN_APPEND, [ACT_PREPEND] = BIN_PREPEND,
-    [ACT_CAS] = BIN_SET,         [ACT_DELETE] = BIN_DELETE, [ACT_INCR] = BIN_INCR,
-    [ACT_FLUSH] = BIN_FLUSH,
+static const uint8_t binary_opcode[REQ_KINDS] = {
+    [REQ_GET] = BIN_GET,         [REQ_GETS] = BIN_GET,      [REQ_GAT] = BIN_GAT,
+    [REQ_TOUCH] = BIN_TOUCH,     [REQ_SET] = BIN_SET,       [REQ_ADD] = BIN_ADD,
+    [REQ_REPLACE] = BIN_REPLACE, [REQ_APPEND] = BIN_APPEND, [REQ_PREPEND] = BIN_PREPEND,
+    [REQ_CAS] = BIN_SET,         [REQ_DELETE] = BIN_DELETE, [REQ_INCR] = BIN_INCR,
+    [REQ_FLUSH] = BIN_FLUSH,
 };
 
 static void
@@ -166,12 +166,12 @@ take(const char *at, int bytes)
 }
 
 static void
-write_binary(const struct deed *o, uint32_t number, uint8_t opcode, struct buf *out)
+write_binary(const struct operation *o, uint32_t number, uint8_t opcode, struct buf *out)
 {
-    bool stores = store_word[o->act] != NULL;
-    size_t extras = o->act == ACT_INCR                                        ? 20
-                    : o->act == ACT_GAT || o->act == ACT_TOUCH                ? 4
-                    : stores && o->act != ACT_APPEND && o->act != ACT_PREPEND ? 8
+    bool stores = store_word[o->kind] != NULL;
+    size_t extras = o->kind == REQ_INCR                                        ? 20
+                    : o->kind == REQ_GAT || o->kind == REQ_TOUCH                ? 4
+                    : stores && o->kind != REQ_APPEND && o->kind != REQ_PREPEND ? 8
                                                                               : 0;
     char key[16];
     size_t key_len =
@@ -186,8 +186,8 @@ write_binary(const struct deed *o, uint32_t number, uint8_t opcode, struct buf *
     put(out, 0, 3);
     put(out, extras + key_len + value, 4);
     put(out, number, 4);
-    put(out, o->act == ACT_CAS ? o->token : 0, 8);
-    if (o->act == ACT_INCR) {
+    put(out, o->kind == REQ_CAS ? o->token : 0, 8);
+    if (o->kind == REQ_INCR) {
         put(out, o->delta, 8);
         put(out, 0, 8);
         put(out, UINT32_MAX, 4); /* do not create it */
@@ -205,7 +205,7 @@ write_binary(const struct deed *o, uint32_t number, uint8_t opcode, struct buf *
 static void
 write_many(enum user_speaks speaks, const struct history *h, const struct ask *a, struct buf *out)
 {
-    static const struct deed noop;
+    static const struct operation noop;
 
     if (speaks == USER_TEXT) {
         sim_need(buf_printf(out, "get"));
@@ -232,7 +232,7 @@ void
 sim_protocol_write(enum user_speaks speaks, const struct history *h, const struct ask *a,
                    struct buf *out)
 {
-    const struct deed *o = &h->op[a->first];
+    const struct operation *o = &h->op[a->first];
 
     if (a->form != ASK_ONE) {
         write_many(speaks, h, a, out);
@@ -241,16 +241,16 @@ sim_protocol_write(enum user_speaks speaks, const struct history *h, const struc
     } else if (speaks == USER_META) {
         write_meta(o, a->first, out, "");
     } else {
-        write_binary(o, a->first, binary_opcode[o->act], out);
+        write_binary(o, a->first, binary_opcode[o->kind], out);
     }
 }
 
 /* -- replies ----------------------------------------------------------------------------------- */
 
 static void __attribute__((noreturn, format(printf, 4, 5)))
-speech_fail(const struct sim_protocol *s, uint32_t number, struct slice in, const char *fmt, ...)
+reply_fail(const struct sim_protocol *s, uint32_t number, struct slice in, const char *fmt, ...)
 {
-    const struct deed *o = &s->history->op[number];
+    const struct operation *o = &s->history->op[number];
     char why[200];
     va_list args;
 
@@ -258,22 +258,22 @@ speech_fail(const struct sim_protocol *s, uint32_t number, struct slice in, cons
     vsnprintf(why, sizeof why, fmt, args);
     va_end(args);
     sim_fail(s->world, "client %u at node %u, operation %u (kind %d, key k%u): %s\nreceived: %.*s",
-             s->user, o->host, number, (int)o->act, o->key, why,
+             s->user, o->host, number, (int)o->kind, o->key, why,
              (int)(in.len < 300 ? in.len : 300), in.ptr);
 }
 
 static void
-speech_end(struct sim_protocol *s, uint32_t number, enum done done, struct slice in)
+reply_end(struct sim_protocol *s, uint32_t number, enum done done, struct slice in)
 {
-    struct deed *o = &s->history->op[number];
+    struct operation *o = &s->history->op[number];
 
     if (o->done != DONE_PENDING) {
-        speech_fail(s, number, in, "a second reply");
+        reply_fail(s, number, in, "a second reply");
     }
     if (done == DONE_UNKNOWN) {
         s->errors++;
         if (s->strict) {
-            speech_fail(s, number, in, "an error reply");
+            reply_fail(s, number, in, "an error reply");
         }
     }
     history_end(s->history, number, done);
@@ -281,20 +281,20 @@ speech_end(struct sim_protocol *s, uint32_t number, enum done done, struct slice
 
 /* Records the value of a read, with a cas unique or 0. */
 static void
-speech_value(struct sim_protocol *s, uint32_t number, struct slice value, uint64_t token,
-             struct slice in)
+reply_got_value(struct sim_protocol *s, uint32_t number, struct slice value, uint64_t token,
+                struct slice in)
 {
-    struct deed *o = &s->history->op[number];
+    struct operation *o = &s->history->op[number];
     const char *why = NULL;
 
     if (!value_read(s->history, o->key, value, &o->got, &o->newest, &why)) {
-        speech_fail(s, number, in, "%s", why);
+        reply_fail(s, number, in, "%s", why);
     }
     o->token = token;
     if (token && key_class(o->key) != KEY_COUNTER) {
         s->known[o->key] = (struct known){ token, o->got };
     }
-    speech_end(s, number, DONE_OK, in);
+    reply_end(s, number, DONE_OK, in);
 }
 
 /* Finds the first line, without its terminator. Returns false if it is incomplete. */
@@ -351,7 +351,7 @@ line_is_error(struct slice line)
 
 /* Maps a reply without a value to an outcome. */
 static bool
-line_done(const struct deed *o, struct slice line, enum done *ret)
+line_done(const struct operation *o, struct slice line, enum done *ret)
 {
     static const struct {
         const char *word;
@@ -370,14 +370,14 @@ line_done(const struct deed *o, struct slice line, enum done *ret)
         *ret = DONE_UNKNOWN;
         return true;
     }
-    if (o->act == ACT_FLUSH) {
+    if (o->kind == REQ_FLUSH) {
         *ret = DONE_OK;
         return slice_is(line, "OK");
     }
     for (size_t i = 0; i < sizeof table / sizeof *table; i++) {
         if (slice_is(word, table[i].word)) {
             *ret = table[i].done;
-            return *ret != DONE_EXISTS || o->act == ACT_CAS;
+            return *ret != DONE_EXISTS || o->kind == REQ_CAS;
         }
     }
     return false;
@@ -399,7 +399,7 @@ read_text_value(struct sim_protocol *s, uint32_t number, struct slice line, stru
     token = word_number(word_take(&rest));
     snprintf(want, sizeof want, "k%u", s->history->op[number].key);
     if (!slice_is(key, want)) {
-        speech_fail(s, number, in, "the value of another key");
+        reply_fail(s, number, in, "the value of another key");
     }
     if (in.len < head + n + 2) {
         return 0;
@@ -407,10 +407,10 @@ read_text_value(struct sim_protocol *s, uint32_t number, struct slice line, stru
     if (memcmp(in.ptr + head + n, "\r\n", 2) != 0) {
         size_t good = value_good(s->history, slice_of(in.ptr + head, in.len - head));
 
-        speech_fail(s, number, slice_from(in, head + good),
-                    "an unterminated value of %zu bytes, of which %zu are correct", n, good);
+        reply_fail(s, number, slice_from(in, head + good),
+                   "an unterminated value of %zu bytes, of which %zu are correct", n, good);
     }
-    speech_value(s, number, slice_of(in.ptr + head, n), token, in);
+    reply_got_value(s, number, slice_of(in.ptr + head, n), token, in);
     return head + n + 2;
 }
 
@@ -457,19 +457,19 @@ read_text_get(struct sim_protocol *s, struct ask *a, struct slice in)
     silence = line_is_error(line) ? DONE_UNKNOWN : DONE_MISS;
     for (left = in; line_read(left, &line) && line_starts(line, "VALUE ");) {
         while (at < end && !line_is_key(line, s->history->op[at].key)) {
-            speech_end(s, at++, silence, in);
+            reply_end(s, at++, silence, in);
         }
         if (at == end) {
-            speech_fail(s, a->first, in, "the value of another key");
+            reply_fail(s, a->first, in, "the value of another key");
         }
         left = slice_from(left, read_text_value(s, at++, line, left));
     }
     (void)line_read(left, &line);
     if (!slice_is(line, "END") && !line_is_error(line)) {
-        speech_fail(s, a->first, in, "no END after the values");
+        reply_fail(s, a->first, in, "no END after the values");
     }
     for (; at < end; at++) {
-        speech_end(s, at, silence, in);
+        reply_end(s, at, silence, in);
     }
     return (size_t)(line.ptr - in.ptr) + line.len + 2;
 }
@@ -477,23 +477,23 @@ read_text_get(struct sim_protocol *s, struct ask *a, struct slice in)
 static size_t
 read_text(struct sim_protocol *s, struct ask *a, struct slice in)
 {
-    struct deed *o = &s->history->op[a->first];
+    struct operation *o = &s->history->op[a->first];
     struct slice line;
     enum done done;
 
-    if (o->act <= ACT_GAT) {
+    if (o->kind <= REQ_GAT) {
         return read_text_get(s, a, in);
     }
     if (!line_read(in, &line)) {
         return 0;
     }
-    if (o->act == ACT_INCR && line.len > 0 && line.ptr[0] >= '0' && line.ptr[0] <= '9') {
+    if (o->kind == REQ_INCR && line.len > 0 && line.ptr[0] >= '0' && line.ptr[0] <= '9') {
         o->got = (struct content){ .exists = true, .value = word_number(line) };
         done = DONE_OK;
     } else if (!line_done(o, line, &done)) {
-        speech_fail(s, a->first, in, "a reply of the wrong kind");
+        reply_fail(s, a->first, in, "a reply of the wrong kind");
     }
-    speech_end(s, a->first, done, in);
+    reply_end(s, a->first, done, in);
     return line.len + 2;
 }
 
@@ -506,7 +506,7 @@ meta_check_flags(struct sim_protocol *s, uint32_t number, struct slice flags, ui
 
     while ((w = word_take(&flags)).len > 0) {
         if (w.ptr[0] == 'O' && word_number(slice_from(w, 1)) != number) {
-            speech_fail(s, number, in, "the reply to another request");
+            reply_fail(s, number, in, "the reply to another request");
         }
         if (w.ptr[0] == 'c') {
             *token = word_number(slice_from(w, 1));
@@ -518,7 +518,7 @@ meta_check_flags(struct sim_protocol *s, uint32_t number, struct slice flags, ui
 static size_t
 read_meta_one(struct sim_protocol *s, uint32_t number, struct slice in)
 {
-    struct deed *o = &s->history->op[number];
+    struct operation *o = &s->history->op[number];
     struct slice line, flags, value;
     uint64_t token = 0;
     enum done done;
@@ -535,30 +535,30 @@ read_meta_one(struct sim_protocol *s, uint32_t number, struct slice in)
         }
         meta_check_flags(s, number, flags, &token, in);
         value = slice_of(in.ptr + line.len + 2, n);
-        if (o->act == ACT_INCR) {
+        if (o->kind == REQ_INCR) {
             o->got = (struct content){ .exists = true, .value = word_number(value) };
-            speech_end(s, number, DONE_OK, in);
-        } else if (o->act <= ACT_GAT) {
-            speech_value(s, number, value, token, in);
+            reply_end(s, number, DONE_OK, in);
+        } else if (o->kind <= REQ_GAT) {
+            reply_got_value(s, number, value, token, in);
         } else {
-            speech_fail(s, number, in, "an unsolicited value");
+            reply_fail(s, number, in, "an unsolicited value");
         }
         return line.len + 2 + n + 2;
     }
     if (!line_done(o, line, &done) ||
-        (done == DONE_OK && (o->act <= ACT_GAT || o->act == ACT_INCR))) {
-        speech_fail(s, number, in, "a reply of the wrong kind");
+        (done == DONE_OK && (o->kind <= REQ_GAT || o->kind == REQ_INCR))) {
+        reply_fail(s, number, in, "a reply of the wrong kind");
     }
-    if (done != DONE_UNKNOWN && o->act != ACT_FLUSH) {
+    if (done != DONE_UNKNOWN && o->kind != REQ_FLUSH) {
         meta_check_flags(s, number, line, &token, in);
     }
-    speech_end(s, number, done, in);
+    reply_end(s, number, done, in);
     return line.len + 2;
 }
 
 /* Returns the operation in a reply's O flag; 0 for MN, UINT32_MAX if it has no such flag. */
 static uint32_t
-meta_whose(struct slice line)
+meta_operation(struct slice line)
 {
     struct slice w;
 
@@ -578,7 +578,7 @@ static void
 meta_pass(struct sim_protocol *s, struct ask *a, uint32_t next, struct slice in)
 {
     for (; a->first + a->seen < next; a->seen++) {
-        speech_end(s, a->first + a->seen, a->is_doubtful ? DONE_UNKNOWN : DONE_MISS, in);
+        reply_end(s, a->first + a->seen, a->is_doubtful ? DONE_UNKNOWN : DONE_MISS, in);
     }
     a->is_doubtful = false;
 }
@@ -591,21 +591,21 @@ read_meta_many(struct sim_protocol *s, struct ask *a, struct slice in, bool *ove
     uint32_t end = a->first + a->count;
 
     while (line_read(left, &line)) {
-        uint32_t whose = meta_whose(line);
+        uint32_t answered = meta_operation(line);
         size_t n;
 
-        if (whose == 0) {
+        if (answered == 0) {
             meta_pass(s, a, end, in);
             *over = true;
             return (size_t)(left.ptr - in.ptr) + line.len + 2;
         }
-        if (whose == UINT32_MAX && line_is_error(line)) {
+        if (answered == UINT32_MAX && line_is_error(line)) {
             a->is_doubtful = true;
             left = slice_from(left, line.len + 2);
             continue;
         }
-        if (whose < a->first + a->seen || whose >= end) {
-            speech_fail(s, a->first, left, "a reply out of order");
+        if (answered < a->first + a->seen || answered >= end) {
+            reply_fail(s, a->first, left, "a reply out of order");
         }
         /* Wait for the complete value. */
         if (line_starts(line, "VA ")) {
@@ -615,8 +615,8 @@ read_meta_many(struct sim_protocol *s, struct ask *a, struct slice in, bool *ove
                 break;
             }
         }
-        meta_pass(s, a, whose, in);
-        n = read_meta_one(s, whose, left);
+        meta_pass(s, a, answered, in);
+        n = read_meta_one(s, answered, left);
         a->seen++;
         left = slice_from(left, n);
     }
@@ -626,15 +626,15 @@ read_meta_many(struct sim_protocol *s, struct ask *a, struct slice in, bool *ove
 /* -- replies: binary --------------------------------------------------------------------------- */
 
 static enum done
-binary_done(const struct deed *o, unsigned status)
+binary_done(const struct operation *o, unsigned status)
 {
     switch (status) {
     case 0:
         return DONE_OK;
     case 1:
-        return o->act == ACT_REPLACE ? DONE_NOT_STORED : DONE_MISS;
+        return o->kind == REQ_REPLACE ? DONE_NOT_STORED : DONE_MISS;
     case 2:
-        return o->act == ACT_ADD ? DONE_NOT_STORED : DONE_EXISTS;
+        return o->kind == REQ_ADD ? DONE_NOT_STORED : DONE_EXISTS;
     case 5:
         return DONE_NOT_STORED;
     default:
@@ -646,7 +646,7 @@ binary_done(const struct deed *o, unsigned status)
 static void
 read_binary_one(struct sim_protocol *s, uint32_t number, struct slice in)
 {
-    struct deed *o = &s->history->op[number];
+    struct operation *o = &s->history->op[number];
     size_t key = (size_t)take(in.ptr + 2, 2), extras = (uint8_t)in.ptr[4];
     size_t body = (size_t)take(in.ptr + 8, 4);
     uint64_t cas = take(in.ptr + 16, 8);
@@ -654,26 +654,26 @@ read_binary_one(struct sim_protocol *s, uint32_t number, struct slice in)
     struct slice value;
 
     if (extras + key > body) {
-        speech_fail(s, number, in, "inconsistent lengths");
+        reply_fail(s, number, in, "inconsistent lengths");
     }
     value = slice_of(in.ptr + BINARY_HEADER + extras + key, body - extras - key);
-    if (done == DONE_EXISTS && o->act != ACT_CAS) {
-        speech_fail(s, number, in, "a reply of the wrong kind");
+    if (done == DONE_EXISTS && o->kind != REQ_CAS) {
+        reply_fail(s, number, in, "a reply of the wrong kind");
     }
-    if (done == DONE_OK && o->act <= ACT_GAT) {
-        speech_value(s, number, value, cas, in);
+    if (done == DONE_OK && o->kind <= REQ_GAT) {
+        reply_got_value(s, number, value, cas, in);
         return;
     }
-    if (done == DONE_OK && o->act == ACT_INCR) {
+    if (done == DONE_OK && o->kind == REQ_INCR) {
         if (value.len != 8) {
-            speech_fail(s, number, in, "a number of %zu bytes", value.len);
+            reply_fail(s, number, in, "a number of %zu bytes", value.len);
         }
         o->got = (struct content){ .exists = true, .value = take(value.ptr, 8) };
-    } else if (done == DONE_OK && o->act >= ACT_SET && o->act <= ACT_CAS &&
+    } else if (done == DONE_OK && o->kind >= REQ_SET && o->kind <= REQ_CAS &&
                key_class(o->key) == KEY_REGISTER) {
         s->known[o->key] = (struct known){ cas, { true, 1, number } };
     }
-    speech_end(s, number, done, in);
+    reply_end(s, number, done, in);
 }
 
 static size_t
@@ -686,7 +686,7 @@ binary_whole(struct sim_protocol *s, const struct ask *a, struct slice in)
     }
     n = BINARY_HEADER + (size_t)take(in.ptr + 8, 4);
     if ((uint8_t)in.ptr[0] != 0x81 || n > (2u << 20)) {
-        speech_fail(s, a->first, in, "a malformed binary reply");
+        reply_fail(s, a->first, in, "a malformed binary reply");
     }
     return in.len < n ? 0 : n;
 }
@@ -698,22 +698,22 @@ read_binary(struct sim_protocol *s, struct ask *a, struct slice in, bool *over)
     size_t n;
 
     while ((n = binary_whole(s, a, left)) > 0) {
-        uint32_t whose = (uint32_t)take(left.ptr + 12, 4);
+        uint32_t answered = (uint32_t)take(left.ptr + 12, 4);
 
-        if (a->form != ASK_ONE && whose == 0) {
+        if (a->form != ASK_ONE && answered == 0) {
             for (; a->seen < a->count; a->seen++) {
-                speech_end(s, a->first + a->seen, DONE_MISS, in);
+                reply_end(s, a->first + a->seen, DONE_MISS, in);
             }
             *over = true;
             return (size_t)(left.ptr - in.ptr) + n;
         }
-        if (whose < a->first + a->seen || whose >= a->first + a->count) {
-            speech_fail(s, a->first, left, "the reply to another request (%u)", whose);
+        if (answered < a->first + a->seen || answered >= a->first + a->count) {
+            reply_fail(s, a->first, left, "the reply to another request (%u)", answered);
         }
-        for (; a->first + a->seen < whose; a->seen++) {
-            speech_end(s, a->first + a->seen, DONE_MISS, in);
+        for (; a->first + a->seen < answered; a->seen++) {
+            reply_end(s, a->first + a->seen, DONE_MISS, in);
         }
-        read_binary_one(s, whose, left);
+        read_binary_one(s, answered, left);
         a->seen++;
         left = slice_from(left, n);
         if (a->form == ASK_ONE) {

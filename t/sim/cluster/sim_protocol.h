@@ -19,7 +19,7 @@ struct sim_protocol {
 void sim_protocol_write(enum user_speaks speaks, const struct history *h, const struct ask *a,
                         struct buf *out);
 /* True if the text protocol allows noreply for the operation. */
-bool sim_protocol_is_silent(const struct deed *o);
+bool sim_protocol_is_silent(const struct operation *o);
 void sim_protocol_write_silent(const struct history *h, uint32_t number, struct buf *out);
 
 /* Parses the complete parts of a reply and ends their operations. Sets *over at the end of the

@@ -10,7 +10,7 @@ key_class(unsigned key)
 
 /* A register's value: "v17:", and letters that depend on the number.  Of a list: "17,". */
 uint32_t
-value_length(const struct deed *op, uint32_t number, uint32_t wish)
+value_length(const struct operation *op, uint32_t number, uint32_t wanted_len)
 {
     char room[32];
     int n;
@@ -24,7 +24,7 @@ value_length(const struct deed *op, uint32_t number, uint32_t wish)
         break;
     }
     n = snprintf(room, sizeof room, "v%u:", number);
-    return wish > (uint32_t)n ? wish : (uint32_t)n;
+    return wanted_len > (uint32_t)n ? wanted_len : (uint32_t)n;
 }
 
 static char
@@ -34,7 +34,7 @@ value_letter(uint32_t number, size_t i)
 }
 
 size_t
-value_write(const struct deed *op, uint32_t number, char *room)
+value_write(const struct operation *op, uint32_t number, char *room)
 {
     size_t n;
 
@@ -100,7 +100,7 @@ value_read_register(const struct history *h, struct slice bytes, struct content 
                     uint32_t *ret_newest, const char **why)
 {
     uint32_t number = value_number(bytes);
-    const struct deed *o = &h->op[number];
+    const struct operation *o = &h->op[number];
 
     if (number == 0 || number >= h->count || bytes.ptr[0] != 'v') {
         *why = "a value that was never written";

@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct deed;
+struct operation;
 struct history;
 
 #define KEY_ALL UINT32_MAX /* the key of a flush_all */
@@ -28,9 +28,9 @@ struct content {
 };
 
 /* Writes the value that an operation stores into room. Returns op->length. */
-size_t value_write(const struct deed *op, uint32_t number, char *room);
+size_t value_write(const struct operation *op, uint32_t number, char *room);
 /* Returns the value's length, close to `wish` where the key class allows. */
-uint32_t value_length(const struct deed *op, uint32_t number, uint32_t wish);
+uint32_t value_length(const struct operation *op, uint32_t number, uint32_t wanted_len);
 /*
  * Parses a key's value into *ret and the number of the newest operation in it. Returns false and
  * sets *why if no operation wrote that value.

@@ -5,7 +5,7 @@
 #include <string.h>
 
 static void *
-ledger_need(void *p)
+model_need(void *p)
 {
     if (!p) {
         fprintf(stderr, "durability model: out of memory\n");
@@ -18,9 +18,9 @@ void
 durability_init(struct durability_model *l, unsigned keys)
 {
     *l =
-        (struct durability_model){ .keys = keys, .key = ledger_need(calloc(keys, sizeof *l->key)) };
+        (struct durability_model){ .keys = keys, .key = model_need(calloc(keys, sizeof *l->key)) };
     for (unsigned i = 0; i < keys; i++) {
-        durability_put(l, i, 0, &(struct holding){ .there = false }, SLICE(""));
+        durability_put(l, i, 0, &(struct key_state){ .there = false }, SLICE(""));
     }
     durability_flush(l, 0, 0);
 }
@@ -38,38 +38,38 @@ durability_fini(struct durability_model *l)
 
 /* -- recording --------------------------------------------------------------------------------- */
 
-const struct holding *
+const struct key_state *
 durability_now(const struct durability_model *l, unsigned key)
 {
-    const struct ledger_key *k = &l->key[key];
+    const struct key_history *k = &l->key[key];
 
     return &k->moment[k->count - 1].is;
 }
 
 static void
-moment_add(struct ledger_key *k, const struct moment *m)
+moment_add(struct key_history *k, const struct moment *m)
 {
     if (k->count == k->cap) {
         k->cap = k->cap ? 2 * k->cap : 16;
-        k->moment = ledger_need(realloc(k->moment, k->cap * sizeof *k->moment));
+        k->moment = model_need(realloc(k->moment, k->cap * sizeof *k->moment));
     }
     k->moment[k->count++] = *m;
 }
 
 static void
-value_set(struct ledger_key *k, struct slice value)
+value_set(struct key_history *k, struct slice value)
 {
     k->bytes.len = 0;
     if (!buf_add(&k->bytes, value.ptr, value.len)) {
-        ledger_need(NULL);
+        model_need(NULL);
     }
 }
 
 void
-durability_put(struct durability_model *l, unsigned key, usec_t now, const struct holding *is,
+durability_put(struct durability_model *l, unsigned key, usec_t now, const struct key_state *is,
                struct slice value)
 {
-    moment_add(&l->key[key], &(struct moment){ .act = l->act, .at = now, .is = *is });
+    moment_add(&l->key[key], &(struct moment){ .seq = l->seq, .at = now, .is = *is });
     if (value.ptr) {
         value_set(&l->key[key], value);
     }
@@ -78,7 +78,7 @@ durability_put(struct durability_model *l, unsigned key, usec_t now, const struc
 void
 durability_evict(struct durability_model *l, unsigned key, usec_t now)
 {
-    moment_add(&l->key[key], &(struct moment){ .act = l->act, .at = now, .loose = true });
+    moment_add(&l->key[key], &(struct moment){ .seq = l->seq, .at = now, .loose = true });
 }
 
 static void
@@ -86,7 +86,7 @@ flush_add(struct durability_model *l, const struct flush_moment *f)
 {
     if (l->flushes == l->flushes_cap) {
         l->flushes_cap = l->flushes_cap ? 2 * l->flushes_cap : 16;
-        l->flush = ledger_need(realloc(l->flush, l->flushes_cap * sizeof *l->flush));
+        l->flush = model_need(realloc(l->flush, l->flushes_cap * sizeof *l->flush));
     }
     l->flush[l->flushes++] = *f;
 }
@@ -98,7 +98,7 @@ flush_do(struct durability_model *l, const struct flush_moment *f)
     for (unsigned i = 0; i < l->keys; i++) {
         if (durability_now(l, i)->there) {
             moment_add(&l->key[i],
-                       &(struct moment){ .act = f->act, .at = f->at, .answered = f->answered });
+                       &(struct moment){ .seq = f->seq, .at = f->at, .answered = f->answered });
         }
     }
 }
@@ -106,7 +106,7 @@ flush_do(struct durability_model *l, const struct flush_moment *f)
 void
 durability_flush(struct durability_model *l, usec_t now, int64_t due)
 {
-    struct flush_moment f = { .act = l->act, .at = now, .due = due };
+    struct flush_moment f = { .seq = l->seq, .at = now, .due = due };
 
     flush_add(l, &f);
     if (due == 0) {
@@ -127,44 +127,44 @@ durability_pass(struct durability_model *l, usec_t now)
 }
 
 static void
-key_answer(struct ledger_key *k, uint64_t act)
+key_answer(struct key_history *k, uint64_t seq)
 {
     for (size_t i = 0; i < k->count; i++) {
-        k->moment[i].answered = k->moment[i].answered || k->moment[i].act == act;
+        k->moment[i].answered = k->moment[i].answered || k->moment[i].seq == seq;
     }
 }
 
 void
-durability_answer(struct durability_model *l, unsigned key, uint64_t act)
+durability_answer(struct durability_model *l, unsigned key, uint64_t seq)
 {
-    if (key != LEDGER_ALL) {
-        key_answer(&l->key[key], act);
+    if (key != DURABILITY_ALL_KEYS) {
+        key_answer(&l->key[key], seq);
         return;
     }
     for (unsigned i = 0; i < l->keys; i++) {
-        key_answer(&l->key[i], act);
+        key_answer(&l->key[i], seq);
     }
     for (size_t i = 0; i < l->flushes; i++) {
-        l->flush[i].answered = l->flush[i].answered || l->flush[i].act == act;
+        l->flush[i].answered = l->flush[i].answered || l->flush[i].seq == seq;
     }
 }
 
 /* -- checking a recovery ----------------------------------------------------------------------- */
 
 static bool
-promise_holds(const struct promise *p, uint64_t act, usec_t at, bool answered)
+guarantee_covers(const struct guarantee *p, uint64_t seq, usec_t at, bool answered)
 {
-    return act <= p->act || at <= p->at || (p->answered && answered);
+    return seq <= p->seq || at <= p->at || (p->answered && answered);
 }
 
 /* Returns the oldest state of the key that recovery may restore. */
 static size_t
-key_first(const struct ledger_key *k, const struct promise *p)
+key_first(const struct key_history *k, const struct guarantee *p)
 {
     size_t i = k->count - 1;
 
     while (i > k->first &&
-           !promise_holds(p, k->moment[i].act, k->moment[i].at, k->moment[i].answered)) {
+           !guarantee_covers(p, k->moment[i].seq, k->moment[i].at, k->moment[i].answered)) {
         i--;
     }
     while (i > k->first && k->moment[i].loose) {
@@ -174,11 +174,11 @@ key_first(const struct ledger_key *k, const struct promise *p)
 }
 
 static size_t
-flush_first(const struct durability_model *l, const struct promise *p)
+flush_first(const struct durability_model *l, const struct guarantee *p)
 {
     size_t i = l->flushes - 1;
 
-    while (i > 0 && !promise_holds(p, l->flush[i].act, l->flush[i].at, l->flush[i].answered)) {
+    while (i > 0 && !guarantee_covers(p, l->flush[i].seq, l->flush[i].at, l->flush[i].answered)) {
         i--;
     }
     return i;
@@ -193,7 +193,7 @@ flush_kills(const struct flush_moment *f, const struct moment *m, usec_t now)
 
 /* Decides whether this state may be absent by now, and whether it may be present. */
 static void
-moment_fate(const struct durability_model *l, const struct promise *p, const struct moment *m,
+moment_fate(const struct durability_model *l, const struct guarantee *p, const struct moment *m,
             usec_t now, bool *ret_gone, bool *ret_there)
 {
     bool over = !m->is.there || (m->is.expires != 0 && m->is.expires <= now / USEC_PER_SEC);
@@ -209,7 +209,7 @@ moment_fate(const struct durability_model *l, const struct promise *p, const str
 }
 
 static bool
-holding_eq(const struct holding *a, const struct holding *b)
+key_state_eq(const struct key_state *a, const struct key_state *b)
 {
     return a->there == b->there && a->version == b->version && a->hash == b->hash &&
            a->len == b->len && a->flags == b->flags && a->expires == b->expires;
@@ -217,13 +217,13 @@ holding_eq(const struct holding *a, const struct holding *b)
 
 /* Explains why the recovered state is illegal. */
 static void
-found_explain(const struct ledger_key *k, size_t first, const struct holding *found, usec_t now,
+found_explain(const struct key_history *k, size_t first, const struct key_state *found, usec_t now,
               char why[200])
 {
     const struct moment *last = &k->moment[k->count - 1], *m = NULL;
 
     for (size_t i = 0; i < k->count; i++) {
-        m = holding_eq(&k->moment[i].is, found) ? &k->moment[i] : m;
+        m = key_state_eq(&k->moment[i].is, found) ? &k->moment[i] : m;
     }
     if (!m) {
         snprintf(why, 200, "%u bytes of version %" PRIx64 " that were never written", found->len,
@@ -232,34 +232,34 @@ found_explain(const struct ledger_key *k, size_t first, const struct holding *fo
         snprintf(why, 200,
                  "the value of operation %" PRIu64 " is back, superseded by operation %" PRIu64
                  " %.3f s before the restart (last operation: %" PRIu64 ")",
-                 m->act, m[1].act, (double)(now - m[1].at) / 1e6, last->act);
+                 m->seq, m[1].seq, (double)(now - m[1].at) / 1e6, last->seq);
     } else {
         snprintf(why, 200, "the value of operation %" PRIu64 " is present after its expiry",
-                 m->act);
+                 m->seq);
     }
 }
 
 /* Makes the recovered state the current one, and durable. */
 static void
-key_restart(struct durability_model *l, struct ledger_key *k, usec_t now,
-            const struct holding *found, struct slice value)
+key_restart(struct durability_model *l, struct key_history *k, usec_t now,
+            const struct key_state *found, struct slice value)
 {
     k->first = k->count;
-    moment_add(k, &(struct moment){ .act = l->act, .at = now, .answered = true, .is = *found });
+    moment_add(k, &(struct moment){ .seq = l->seq, .at = now, .answered = true, .is = *found });
     value_set(k, value);
 }
 
 bool
-durability_recover(struct durability_model *l, unsigned key, const struct promise *p, usec_t now,
-                   const struct holding *found, struct slice value, char why[200])
+durability_recover(struct durability_model *l, unsigned key, const struct guarantee *p, usec_t now,
+                   const struct key_state *found, struct slice value, char why[200])
 {
-    struct ledger_key *k = &l->key[key];
+    struct key_history *k = &l->key[key];
     size_t first = key_first(k, p);
     bool gone, there;
 
     for (size_t i = k->count; i-- > first;) {
         moment_fate(l, p, &k->moment[i], now, &gone, &there);
-        if (found->there ? there && holding_eq(&k->moment[i].is, found) : gone) {
+        if (found->there ? there && key_state_eq(&k->moment[i].is, found) : gone) {
             /* Keeps the write time, which matters for a pending flush. */
             key_restart(l, k, k->moment[i].at, found, value);
             return true;
@@ -282,12 +282,12 @@ durability_recover(struct durability_model *l, unsigned key, const struct promis
     }
     snprintf(why, 200,
              "the value of operation %" PRIu64 ", written %.3f s before the restart, is missing",
-             k->moment[k->count - 1].act, (double)(now - k->moment[k->count - 1].at) / 1e6);
+             k->moment[k->count - 1].seq, (double)(now - k->moment[k->count - 1].at) / 1e6);
     return false;
 }
 
 bool
-durability_recover_flush(struct durability_model *l, const struct promise *p, usec_t now,
+durability_recover_flush(struct durability_model *l, const struct guarantee *p, usec_t now,
                          int64_t due, char why[200])
 {
     for (size_t i = flush_first(l, p); i < l->flushes; i++) {
@@ -295,7 +295,7 @@ durability_recover_flush(struct durability_model *l, const struct promise *p, us
 
         if (due == (was <= now / USEC_PER_SEC ? 0 : was) || (p->may_miss && due == 0)) {
             l->flush[0] =
-                (struct flush_moment){ .act = l->act, .at = now, .answered = true, .due = due };
+                (struct flush_moment){ .seq = l->seq, .at = now, .answered = true, .due = due };
             l->flushes = 1;
             return true;
         }

@@ -12,10 +12,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define LEDGER_ALL UINT32_MAX
+#define DURABILITY_ALL_KEYS UINT32_MAX
 
 /* The state of a key: a value, or absent. */
-struct holding {
+struct key_state {
     bool there;
     uint32_t len, flags;
     uint64_t hash; /* of the value */
@@ -24,14 +24,14 @@ struct holding {
 };
 
 struct moment {
-    uint64_t act; /* sequence number of the operation that caused it */
+    uint64_t seq; /* sequence number of the operation that caused it */
     usec_t at;
     bool answered; /* acknowledged to its client */
     bool loose;    /* an eviction: the previous state may legally reappear */
-    struct holding is;
+    struct key_state is;
 };
 
-struct ledger_key {
+struct key_history {
     struct moment *moment;
     size_t count, cap;
     size_t first;     /* earlier states must never reappear */
@@ -40,23 +40,23 @@ struct ledger_key {
 
 /* A change of the pending flush_all. */
 struct flush_moment {
-    uint64_t act;
+    uint64_t seq;
     usec_t at;
     bool answered;
     int64_t due; /* unix seconds; 0: none is pending */
 };
 
 struct durability_model {
-    struct ledger_key *key;
+    struct key_history *key;
     unsigned keys;
     struct flush_moment *flush;
     size_t flushes, flushes_cap;
-    uint64_t act; /* sequence number of the last operation */
+    uint64_t seq; /* sequence number of the last operation */
 };
 
 /* The durability guarantee: operations up to a number, up to a time, or all acknowledged ones. */
-struct promise {
-    uint64_t act;
+struct guarantee {
+    uint64_t seq;
     usec_t at;
     bool answered;
     bool may_miss; /* any key may be missing */
@@ -66,24 +66,26 @@ struct promise {
 void durability_init(struct durability_model *l, unsigned keys);
 void durability_fini(struct durability_model *l);
 
-const struct holding *durability_now(const struct durability_model *l, unsigned key);
+const struct key_state *durability_now(const struct durability_model *l, unsigned key);
 /* Records the key's state after the last operation. Copies value; a NULL ptr keeps the old one. */
-void durability_put(struct durability_model *l, unsigned key, usec_t now, const struct holding *is,
-                    struct slice value);
+void durability_put(struct durability_model *l, unsigned key, usec_t now,
+                    const struct key_state *is, struct slice value);
 /* Records an eviction when it is first observed. */
 void durability_evict(struct durability_model *l, unsigned key, usec_t now);
 /* Records the last operation as a flush_all. due: unix seconds, 0: now. */
 void durability_flush(struct durability_model *l, usec_t now, int64_t due);
 /* Applies a delayed flush if it is due. */
 void durability_pass(struct durability_model *l, usec_t now);
-/* Records that the client received the operation's reply. key is LEDGER_ALL for a flush. */
-void durability_answer(struct durability_model *l, unsigned key, uint64_t act);
+/* Records that the client received the operation's reply. key is DURABILITY_ALL_KEYS for a flush.
+ */
+void durability_answer(struct durability_model *l, unsigned key, uint64_t seq);
 
 /*
  * Checks a key's state after a restart. A legal state becomes the current one. Otherwise returns
  * false and fills why. Call it for every key, then call durability_recover_flush().
  */
-bool durability_recover(struct durability_model *l, unsigned key, const struct promise *p,
-                        usec_t now, const struct holding *found, struct slice value, char why[200]);
-bool durability_recover_flush(struct durability_model *l, const struct promise *p, usec_t now,
+bool durability_recover(struct durability_model *l, unsigned key, const struct guarantee *p,
+                        usec_t now, const struct key_state *found, struct slice value,
+                        char why[200]);
+bool durability_recover_flush(struct durability_model *l, const struct guarantee *p, usec_t now,
                               int64_t due, char why[200]);

@@ -32,7 +32,7 @@ bool __wrap_wal_wait_reject(const struct worker *w, const struct command *c, str
 /* The expected reply and the key's state after a request. */
 struct effect {
     enum reply_code code;
-    struct holding is;
+    struct key_state is;
     struct slice value; /* ptr NULL: unchanged */
     bool changes;
 };
@@ -42,7 +42,7 @@ effect_store(struct persist_sim *v, const struct ask *a, struct effect *e, struc
              bool joins)
 {
     int64_t now = v->now / USEC_PER_SEC;
-    const struct buf *old = &v->ledger.key[a->key].bytes;
+    const struct buf *old = &v->model.key[a->key].bytes;
 
     bytes->len = 0;
     if (joins && !buf_add(bytes, old->ptr, old->len)) {
@@ -50,9 +50,9 @@ effect_store(struct persist_sim *v, const struct ask *a, struct effect *e, struc
     }
     ask_value(v, a->key, a->id, a->len, bytes);
     if (!joins) {
-        e->is = (struct holding){ .there = true,
-                                  .flags = a->id,
-                                  .expires = a->exptime ? now + a->exptime : 0 };
+        e->is = (struct key_state){ .there = true,
+                                    .flags = a->id,
+                                    .expires = a->exptime ? now + a->exptime : 0 };
     }
     e->code = RPL_STORED;
     e->value = slice_of(bytes->ptr ? bytes->ptr : "", bytes->len);
@@ -62,7 +62,7 @@ effect_store(struct persist_sim *v, const struct ask *a, struct effect *e, struc
 static void
 effect_count(struct persist_sim *v, const struct ask *a, struct effect *e, struct buf *bytes)
 {
-    const struct buf *old = &v->ledger.key[a->key].bytes;
+    const struct buf *old = &v->model.key[a->key].bytes;
     char text[24];
     size_t n = old->len < sizeof text - 1 ? old->len : sizeof text - 1;
 
@@ -79,7 +79,8 @@ effect_count(struct persist_sim *v, const struct ask *a, struct effect *e, struc
 
 /* Computes the expected effect of a command on a key in state `old`. */
 static struct effect
-effect_of(struct persist_sim *v, const struct ask *a, const struct holding *old, struct buf *bytes)
+effect_of(struct persist_sim *v, const struct ask *a, const struct key_state *old,
+          struct buf *bytes)
 {
     struct effect e = { .code = RPL_MISS, .is = *old };
     int64_t now = v->now / USEC_PER_SEC;
@@ -114,7 +115,7 @@ effect_of(struct persist_sim *v, const struct ask *a, const struct holding *old,
         break;
     case OP_DELETE:
         e.code = old->there ? RPL_DELETED : RPL_NOT_FOUND;
-        e.is = (struct holding){ .there = false };
+        e.is = (struct key_state){ .there = false };
         e.changes = true; /* even if absent: the deletion must now be durable */
         break;
     case OP_TOUCH:
@@ -145,17 +146,17 @@ answer_text(enum reply_code code)
 }
 
 /* Checks that the store matches the model, allowing for evictions. */
-static struct holding
+static struct key_state
 key_check(struct persist_sim *v, unsigned key)
 {
-    struct holding is = *durability_now(&v->ledger, key), found = persist_sim_look(v, key, NULL);
+    struct key_state is = *durability_now(&v->model, key), found = persist_sim_look(v, key, NULL);
 
     if (is.expires != 0 && is.expires <= v->now / USEC_PER_SEC) {
-        is = (struct holding){ .there = false };
+        is = (struct key_state){ .there = false };
     }
     if (is.there && !found.there && persist_sim_has(v, TRAIT_SMALL)) {
         v->figures->evictions++;
-        durability_evict(&v->ledger, key, v->now);
+        durability_evict(&v->model, key, v->now);
         return found;
     }
     if (is.there != found.there ||
@@ -174,7 +175,7 @@ key_check(struct persist_sim *v, unsigned key)
 static void
 key_change(struct persist_sim *v, const struct ask *a, const struct effect *e)
 {
-    struct holding found = persist_sim_look(v, a->key, NULL), is = e->is;
+    struct key_state found = persist_sim_look(v, a->key, NULL), is = e->is;
 
     if (e->value.ptr) {
         is.hash = hash_bytes(e->value.ptr, e->value.len);
@@ -192,7 +193,7 @@ key_change(struct persist_sim *v, const struct ask *a, const struct effect *e)
                          a->key, op_word(a->op), found.len, found.there ? "" : " (none)",
                          found.expires, is.len, is.there ? "" : " (none)", is.expires);
     }
-    durability_put(&v->ledger, a->key, v->now, &found, e->value);
+    durability_put(&v->model, a->key, v->now, &found, e->value);
 }
 
 static uint64_t
@@ -215,7 +216,7 @@ reply_hash(struct persist_sim *v, const struct reply *r)
 }
 
 static bool
-code_is_hunger(enum reply_code code)
+code_is_no_memory(enum reply_code code)
 {
     return code == RPL_NO_MEMORY || code == RPL_NO_MEMORY_ITEM || code == RPL_NO_MEMORY_INCR ||
            code == RPL_NO_MEMORY_READ;
@@ -225,15 +226,15 @@ code_is_hunger(enum reply_code code)
 static void
 ask_starve(struct persist_sim *v, struct ask *a, const struct reply *r)
 {
-    struct holding found = persist_sim_look(v, a->key, NULL);
+    struct key_state found = persist_sim_look(v, a->key, NULL);
 
     if (!persist_sim_has(v, TRAIT_SMALL)) {
         persist_sim_fail(v, "%s of key %u: %s", op_word(a->op), a->key, answer_text(r->code));
     }
     a->answer = answer_text(r->code);
-    a->act = v->ledger.act;
+    a->seq = v->model.seq;
     if (!found.there) {
-        durability_put(&v->ledger, a->key, v->now, &found, SLICE(""));
+        durability_put(&v->model, a->key, v->now, &found, SLICE(""));
     }
 }
 
@@ -244,29 +245,29 @@ __wrap_execute(struct exec_ctx *x, const struct command *c, struct item *item, s
     struct persist_sim *v = persist_sim_current;
     struct user *u = speaking;
     struct ask *a = &u->ask[u->done];
-    struct holding old;
+    struct key_state old;
     struct effect e;
 
     if (u->done == u->count || a->op != c->op) {
         persist_sim_fail(v, "%s executed without a request", op_word(c->op));
     }
-    durability_pass(&v->ledger, v->now);
+    durability_pass(&v->model, v->now);
     old = key_check(v, a->key);
     e = effect_of(v, a, &old, &bytes);
-    v->ledger.act++;
+    v->model.seq++;
     v->figures->commands++;
     __real_execute(x, c, item, r);
     u->done++;
     persist_sim_trace(v, "operation %" PRIu64 ": %s k%u %u (%u bytes, %" PRId64 "): %s",
-                      v->ledger.act, op_word(a->op), a->key, a->id, a->len, a->exptime,
+                      v->model.seq, op_word(a->op), a->key, a->id, a->len, a->exptime,
                       answer_text(r->code));
-    if (code_is_hunger(r->code)) {
+    if (code_is_no_memory(r->code)) {
         ask_starve(v, a, r);
         return;
     }
     if (r->code != e.code && old.there && persist_sim_has(v, TRAIT_SMALL)) {
-        old = (struct holding){ .there = false }; /* evicted for its own successor */
-        durability_evict(&v->ledger, a->key, v->now);
+        old = (struct key_state){ .there = false }; /* evicted for its own successor */
+        durability_evict(&v->model, a->key, v->now);
         e = effect_of(v, a, &old, &bytes);
     }
     if (r->code != e.code || (e.code == RPL_HIT && reply_hash(v, r) != old.hash)) {
@@ -274,12 +275,12 @@ __wrap_execute(struct exec_ctx *x, const struct command *c, struct item *item, s
                          answer_text(r->code), answer_text(e.code));
     }
     a->answer = answer_text(e.code);
-    a->act = v->ledger.act;
+    a->seq = v->model.seq;
     if (a->op == OP_GETS && e.code == RPL_HIT) {
         u->cas = r->cas;
         u->cas_key = a->key;
     } else if (a->op == OP_FLUSH_ALL) {
-        durability_flush(&v->ledger, v->now, a->exptime ? v->now / USEC_PER_SEC + a->exptime : 0);
+        durability_flush(&v->model, v->now, a->exptime ? v->now / USEC_PER_SEC + a->exptime : 0);
     } else if (e.changes) {
         key_change(v, a, &e);
     }
@@ -292,8 +293,8 @@ ask_fail(const struct reply *r)
     struct persist_sim *v = persist_sim_current;
     struct user *u = speaking;
 
-    durability_pass(&v->ledger, v->now);
-    v->ledger.act++;
+    durability_pass(&v->model, v->now);
+    v->model.seq++;
     ask_starve(v, &u->ask[u->done++], r);
 }
 
@@ -344,7 +345,7 @@ user_connect(struct persist_sim *v, struct user *u)
 void
 persist_clients_start(struct persist_sim *v)
 {
-    for (unsigned i = 0; i < VAULT_USERS; i++) {
+    for (unsigned i = 0; i < PERSIST_CLIENTS; i++) {
         v->user[i].worker = i % v->workers;
         user_connect(v, &v->user[i]);
     }
@@ -354,7 +355,7 @@ persist_clients_start(struct persist_sim *v)
 void
 persist_clients_drop(struct persist_sim *v)
 {
-    for (unsigned i = 0; i < VAULT_USERS && v->serves; i++) {
+    for (unsigned i = 0; i < PERSIST_CLIENTS && v->serves; i++) {
         drive_fini(&v->user[i].drive);
         buf_free(&v->user[i].out);
     }
@@ -397,9 +398,10 @@ user_hear(struct persist_sim *v, struct user *u)
                              (int)(n < 60 ? n : 60), got->ptr,
                              u->told < u->done && a->answer ? a->answer : "");
         }
-        if (a->act > 0) {
-            persist_sim_trace(v, "operation %" PRIu64 " is acknowledged", a->act);
-            durability_answer(&v->ledger, a->op == OP_FLUSH_ALL ? LEDGER_ALL : a->key, a->act);
+        if (a->seq > 0) {
+            persist_sim_trace(v, "operation %" PRIu64 " is acknowledged", a->seq);
+            durability_answer(&v->model, a->op == OP_FLUSH_ALL ? DURABILITY_ALL_KEYS : a->key,
+                              a->seq);
         }
         buf_shift(got, n);
         u->told++;
@@ -458,7 +460,7 @@ turn_end(struct persist_sim *v, unsigned worker)
 static struct user *
 user_draw(struct persist_sim *v, unsigned worker)
 {
-    return &v->user[worker + v->workers * persist_sim_pick(v, VAULT_USERS / v->workers)];
+    return &v->user[worker + v->workers * persist_sim_pick(v, PERSIST_CLIENTS / v->workers)];
 }
 
 void
@@ -485,7 +487,7 @@ persist_clients_turn(struct persist_sim *v, unsigned worker, bool speaks)
         struct user *u = user_draw(v, worker);
 
         if (u->told == u->count && v->serves && v->step < v->steps) {
-            u->count = 1 + persist_sim_pick(v, persist_sim_pick(v, 3) ? 2 : VAULT_PIPELINE);
+            u->count = 1 + persist_sim_pick(v, persist_sim_pick(v, 3) ? 2 : PERSIST_PIPELINE);
             u->told = u->done = 0;
             for (unsigned i = 0; i < u->count; i++) {
                 ask_draw(v, u, &u->ask[i]);
@@ -500,7 +502,7 @@ persist_clients_turn(struct persist_sim *v, unsigned worker, bool speaks)
 bool
 persist_clients_are_idle(const struct persist_sim *v)
 {
-    for (unsigned i = 0; i < VAULT_USERS; i++) {
+    for (unsigned i = 0; i < PERSIST_CLIENTS; i++) {
         if (v->user[i].told < v->user[i].count) {
             return false;
         }

@@ -15,7 +15,7 @@ struct persist_sim *persist_sim_current;
 
 static const struct {
     const char *word, *text;
-} plants[MUTANTS] = {
+} mutants[MUTANTS] = {
     [MUTANT_NOTHING] = { "nothing", "nothing" },
     [MUTANT_UNSYNCED] = { "unsynced", "a sync is skipped occasionally" },
     [MUTANT_NAMELESS] = { "nameless", "the names of new files are not synced" },
@@ -34,13 +34,13 @@ static const struct {
 const char *
 mutant_word(enum persist_mutant p)
 {
-    return plants[p].word;
+    return mutants[p].word;
 }
 
 const char *
 mutant_text(enum persist_mutant p)
 {
-    return plants[p].text;
+    return mutants[p].text;
 }
 
 bool
@@ -50,9 +50,9 @@ mutant_is_rare(enum persist_mutant p)
 }
 
 static bool
-planted(enum persist_mutant p)
+is_mutant(enum persist_mutant p)
 {
-    return persist_sim_current->wish.plant == p;
+    return persist_sim_current->options.mutant == p;
 }
 
 /* -- the disk ---------------------------------------------------------------------------------- */
@@ -60,23 +60,23 @@ planted(enum persist_mutant p)
 static struct vfs_ops real, ops;
 
 static int
-plant_sync(struct vfs_file *f)
+mutant_sync(struct vfs_file *f)
 {
     int error;
 
-    if (planted(MUTANT_UNSYNCED) && persist_sim_pick(persist_sim_current, 4) == 0) {
+    if (is_mutant(MUTANT_UNSYNCED) && persist_sim_pick(persist_sim_current, 4) == 0) {
         return 0;
     }
     error = real.sync(f);
-    return error != 0 && planted(MUTANT_STUBBORN) && !persist_sim_current->disk.is_off
+    return error != 0 && is_mutant(MUTANT_STUBBORN) && !persist_sim_current->disk.is_off
                ? real.sync(f)
                : error;
 }
 
 static int
-plant_sync_names(struct vfs *v)
+mutant_sync_names(struct vfs *v)
 {
-    return planted(MUTANT_NAMELESS) ? 0 : real.sync_names(v);
+    return is_mutant(MUTANT_NAMELESS) ? 0 : real.sync_names(v);
 }
 
 void
@@ -84,8 +84,8 @@ mutant_disk(struct persist_sim *v)
 {
     real = *v->disk.vfs.ops;
     ops = real;
-    ops.sync = plant_sync;
-    ops.sync_names = plant_sync_names;
+    ops.sync = mutant_sync;
+    ops.sync_names = mutant_sync_names;
     v->disk.vfs.ops = &ops;
 }
 
@@ -192,7 +192,7 @@ __wrap_store_flush_state(struct store *s, uint64_t *ret_floor, uint32_t *ret_at,
         persist_sim_weave(v);
     }
     __real_store_flush_state(s, ret_floor, ret_at, ret_version);
-    if (is_told && planted(MUTANT_UNFLUSHED)) {
+    if (is_told && is_mutant(MUTANT_UNFLUSHED)) {
         *ret_floor = *ret_version = *ret_at = 0;
     }
 }
@@ -201,9 +201,9 @@ err_t
 __wrap_snapshot_begin(struct datadir *dir, uint64_t number, struct snapshot **ret,
                       struct err_detail *d)
 {
-    err_t e = __real_snapshot_begin(dir, number + planted(MUTANT_LATE), ret, d);
+    err_t e = __real_snapshot_begin(dir, number + is_mutant(MUTANT_LATE), ret, d);
 
-    if (!e && planted(MUTANT_EARLY)) {
+    if (!e && is_mutant(MUTANT_EARLY)) {
         files_remove(dir, number, number);
     }
     return e;
@@ -224,7 +224,7 @@ __wrap_datadir_set_behind(struct datadir *dir, bool behind, struct err_detail *d
     err_t e = ERR_OK;
 
     v->is_marking = true; /* a lock is held */
-    if (!behind || !planted(MUTANT_UNMARKED)) {
+    if (!behind || !is_mutant(MUTANT_UNMARKED)) {
         e = __real_datadir_set_behind(dir, behind, d);
     }
     v->is_marking = false;
@@ -237,7 +237,7 @@ __wrap_datadir_clean(struct datadir *dir, uint64_t snapshot, struct err_detail *
 {
     err_t e = __real_datadir_clean(dir, snapshot, d);
 
-    if (planted(MUTANT_TIDY)) {
+    if (is_mutant(MUTANT_TIDY)) {
         files_remove(dir, snapshot, snapshot);
     }
     return e;
@@ -249,7 +249,7 @@ __wrap_wal_append(struct wal *l, const struct iovec *entries, int count,
 {
     err_t e = __real_wal_append(l, entries, count, flushes, d);
 
-    return planted(MUTANT_DEAF) ? ERR_OK : e;
+    return is_mutant(MUTANT_DEAF) ? ERR_OK : e;
 }
 
 err_t
@@ -257,7 +257,7 @@ __wrap_wal_sync(struct wal *l, struct err_detail *d)
 {
     struct wal_buffer *j = persist_sim_current->node->journal;
 
-    for (unsigned i = 0; i < wal_buffer_lanes(j) && planted(MUTANT_HASTY); i++) {
+    for (unsigned i = 0; i < wal_buffer_lanes(j) && is_mutant(MUTANT_HASTY); i++) {
         wal_buffer_synced(j, i, wal_buffer_position(j, i));
         persist_sim_current->woken |= UINT64_C(1) << i;
     }
@@ -268,19 +268,19 @@ bool
 __wrap_tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version,
                            uint16_t touches)
 {
-    return planted(MUTANT_UNBURIED) || __real_tombstone_index_add(g, hash, version, touches);
+    return is_mutant(MUTANT_UNBURIED) || __real_tombstone_index_add(g, hash, version, touches);
 }
 
 bool
 __wrap_store_next_evicted(struct store_ctx *c, struct store_evicted *ret)
 {
-    return __real_store_next_evicted(c, ret) && !planted(MUTANT_ABSENT);
+    return __real_store_next_evicted(c, ret) && !is_mutant(MUTANT_ABSENT);
 }
 
 void
 __wrap_replicate_delete(struct exec_ctx *x, struct store_txn *t)
 {
-    if (planted(MUTANT_ABSENT)) {
+    if (is_mutant(MUTANT_ABSENT)) {
         store_unlock(t);
     } else {
         __real_replicate_delete(x, t);

@@ -19,10 +19,10 @@
 #define RECOVERERS  2    /* recovery threads */
 #define NOTHING_NEW 256u /* as in daemon/persist/snapshot_thread.c */
 
-struct holding
+struct key_state
 persist_sim_look(struct persist_sim *v, unsigned key, struct buf *bytes)
 {
-    struct holding ret = { .there = false };
+    struct key_state ret = { .there = false };
     struct store_hit hit;
     struct slice name;
     char text[16], *value;
@@ -32,7 +32,7 @@ persist_sim_look(struct persist_sim *v, unsigned key, struct buf *bytes)
     if (store_get(v->eye, name, store_hash(name), STORE_PEEK, &hit) != STORE_HIT) {
         return ret;
     }
-    ret = (struct holding){
+    ret = (struct key_state){
         .there = true,
         .len = hit.value_len,
         .flags = hit.client_flags,
@@ -165,7 +165,7 @@ recovery_run(struct persist_sim *v, struct recovery_scan_sum *sum, struct buf *n
 
 /* Checks the recovered data against the durability model. */
 static void
-recovery_check(struct persist_sim *v, const struct promise *p)
+recovery_check(struct persist_sim *v, const struct guarantee *p)
 {
     static struct buf bytes;
     char why[200];
@@ -173,26 +173,26 @@ recovery_check(struct persist_sim *v, const struct promise *p)
     uint32_t at;
 
     for (unsigned i = 0; i < v->keys; i++) {
-        struct holding found = persist_sim_look(v, i, &bytes);
+        struct key_state found = persist_sim_look(v, i, &bytes);
 
         v->figures->recovered += found.there;
-        if (!durability_recover(&v->ledger, i, p, v->now, &found,
+        if (!durability_recover(&v->model, i, p, v->now, &found,
                                 slice_of(bytes.ptr ? bytes.ptr : "", found.there ? bytes.len : 0),
                                 why)) {
             persist_sim_fail(v, "after the restart, key %u: %s", i, why);
         }
     }
     store_flush_state(v->node->store, &floor, &at, &version);
-    if (!durability_recover_flush(&v->ledger, p, v->now, at ? store_epoch(v->node->store) + at : 0,
+    if (!durability_recover_flush(&v->model, p, v->now, at ? store_epoch(v->node->store) + at : 0,
                                   why)) {
         persist_sim_fail(v, "after the restart: %s", why);
     }
-    v->base = v->ledger.act;
+    v->base = v->model.seq;
 }
 
 /* Opens the directory as daemon/persist/persist does. Returns false on power loss. */
 static bool
-dir_open(struct persist_sim *v, struct promise *p)
+dir_open(struct persist_sim *v, struct guarantee *p)
 {
     struct err_detail d = { "" };
     err_t e = datadir_open(&v->disk.vfs, 0, "one", &v->dir, &d);
@@ -217,7 +217,7 @@ dir_open(struct persist_sim *v, struct promise *p)
 }
 
 bool
-persist_sim_start(struct persist_sim *v, struct promise *p)
+persist_sim_start(struct persist_sim *v, struct guarantee *p)
 {
     struct wal_writer_config config = { .settings = &v->settings, .dir = &v->dir };
     struct recovery_scan_sum sum = { 0 };
@@ -259,7 +259,7 @@ persist_sim_start(struct persist_sim *v, struct promise *p)
 void
 persist_sim_write(struct persist_sim *v)
 {
-    uint64_t serving = v->ledger.act;
+    uint64_t last_op = v->model.seq;
     bool worked;
     int wanted = (int)v->writer.wanted;
 
@@ -267,7 +267,7 @@ persist_sim_write(struct persist_sim *v)
     worked = wal_writer_run(v->wal_writer, v->now, wanted == WANTED_CUT, wanted == WANTED_SYNC);
     v->writer.is_at_work = false;
     if (worked) {
-        v->writer.written = serving;
+        v->writer.written = last_op;
     } else if (!v->writer.fails) {
         v->writer.fails_since = v->now;
     }
@@ -281,7 +281,7 @@ persist_sim_write(struct persist_sim *v)
     }
     v->writer.next = v->now + wal_writer_idle_time(v->wal_writer, v->now);
     persist_sim_trace(v, "%s up to operation %" PRIu64 " is written, next in %.6f s",
-                      worked ? "all" : "nothing", serving, (double)(v->writer.next - v->now) / 1e6);
+                      worked ? "all" : "nothing", last_op, (double)(v->writer.next - v->now) / 1e6);
     for (unsigned i = 0; i < wal_buffer_lanes(v->node->journal) && worked; i++) {
         if (wal_buffer_is_urgent(v->node->journal, i)) {
             v->writer.next = v->now;
@@ -311,7 +311,7 @@ snapshot_begin_scan(struct persist_sim *v)
 
     v->snapshot.number = v->writer.segment;
     v->snapshot.lacks = v->writer.lacks;
-    v->snapshot.begun = v->ledger.act;
+    v->snapshot.begun = v->model.seq;
     v->snapshot.state = SNAPSHOT_NONE;
     if (v->writer.segment != 0) {
         wal_writer_make_room(v->wal_writer, v->writer.segment - 1);

@@ -83,7 +83,7 @@ ask_draw(struct persist_sim *v, const struct user *u, struct ask *a)
         a->key = u->cas_key;
         a->cas = u->cas;
     }
-    if (a->op == OP_APPEND && v->ledger.key[a->key].bytes.len > JOINED_MAX) {
+    if (a->op == OP_APPEND && v->model.key[a->key].bytes.len > JOINED_MAX) {
         a->op = OP_SET;
     }
     if (persist_sim_has(v, TRAIT_TTL) && persist_sim_pick(v, 3) == 0) {

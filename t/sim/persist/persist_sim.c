@@ -55,7 +55,8 @@ persist_sim_fail(struct persist_sim *v, const char *fmt, ...)
     va_list args;
 
     fflush(stdout);
-    fprintf(stderr, "disk: seed %" PRIu64 ", life %u, step %u: ", v->wish.seed, v->life, v->step);
+    fprintf(stderr, "disk: seed %" PRIu64 ", life %u, step %u: ", v->options.seed, v->life,
+            v->step);
     va_start(args, fmt);
     vfprintf(stderr, fmt, args);
     va_end(args);
@@ -70,7 +71,7 @@ persist_sim_trace(struct persist_sim *v, const char *fmt, ...)
 {
     va_list args;
 
-    if (!v->wish.trace) {
+    if (!v->options.trace) {
         return;
     }
     printf("%u.%u %.6f ", v->life, v->step, (double)(v->now - START) / 1e6);
@@ -121,11 +122,11 @@ plan_draw(struct persist_sim *v)
 
         v->traits |= (uint32_t)has << i;
     }
-    v->traits &= ~v->wish.without;
+    v->traits &= ~v->options.without;
     if (persist_sim_has(v, TRAIT_CLOCK)) { /* a clock that goes back would undo expiries */
         v->traits &= ~(1u << TRAIT_FLUSH | 1u << TRAIT_TTL);
     }
-    v->workers = 1 + persist_sim_pick(v, VAULT_WORKERS);
+    v->workers = 1 + persist_sim_pick(v, PERSIST_WORKERS);
     v->lives = 2 + persist_sim_pick(v, 5);
     v->steps = 50 + persist_sim_pick(v, 600);
     v->keys = 2 + persist_sim_pick(v, persist_sim_pick(v, 3) ? 20 : 200);
@@ -134,9 +135,9 @@ plan_draw(struct persist_sim *v)
         v->keys = 400;
         setting(v, "memory_limit", "1m");
     }
-    v->lives = v->wish.lives ? v->wish.lives : v->lives;
-    v->steps = v->wish.serving ? v->wish.serving : v->steps;
-    v->keys = v->wish.keys ? v->wish.keys : v->keys;
+    v->lives = v->options.lives ? v->options.lives : v->lives;
+    v->steps = v->options.steps ? v->options.steps : v->steps;
+    v->keys = v->options.keys ? v->options.keys : v->keys;
     v->disk.cuts = persist_sim_has(v, TRAIT_CUT);
     /* fsync=no needs a file system that never exposes a removed file's data. */
     v->disk.wipes = v->fsync == SETTINGS_FSYNC_NO || persist_sim_pick(v, 2) > 0;
@@ -145,34 +146,35 @@ plan_draw(struct persist_sim *v)
 /* -- fault injection --------------------------------------------------------------------------- */
 
 /* Kinds of temporary disk faults. */
-enum { ILL_NOT, ILL_FULL, ILL_WRITES, ILL_SYNCS, ILL_NAMES, ILL_ALL, ILLS };
+enum { FAULT_NONE, FAULT_FULL, FAULT_WRITES, FAULT_SYNCS, FAULT_NAMES, FAULT_ALL, FAULT_KINDS };
 
 static struct {
     int how;
     usec_t until;
-} ill;
+} disk_fault;
 
 static void
-trouble_begin(struct persist_sim *v)
+fault_begin(struct persist_sim *v)
 {
-    if (ill.how != ILL_NOT || !persist_sim_has(v, TRAIT_FAULT) || persist_sim_pick(v, 150) > 0) {
+    if (disk_fault.how != FAULT_NONE || !persist_sim_has(v, TRAIT_FAULT) ||
+        persist_sim_pick(v, 150) > 0) {
         return;
     }
-    ill.how = 1 + (int)persist_sim_pick(v, ILLS - 1);
-    ill.until = v->now + (persist_sim_pick(v, 2) ? 0 : persist_sim_pick(v, 2000000));
+    disk_fault.how = 1 + (int)persist_sim_pick(v, FAULT_KINDS - 1);
+    disk_fault.until = v->now + (persist_sim_pick(v, 2) ? 0 : persist_sim_pick(v, 2000000));
     v->faulted = true;
     v->figures->faults++;
-    v->disk.room = ill.how == ILL_FULL ? 1 : 0;
-    persist_sim_trace(v, "disk fault %d for %.3f s", ill.how,
-                      (double)(ill.until - v->now) / 1e6);
+    v->disk.room = disk_fault.how == FAULT_FULL ? 1 : 0;
+    persist_sim_trace(v, "disk fault %d for %.3f s", disk_fault.how,
+                      (double)(disk_fault.until - v->now) / 1e6);
 }
 
 static void
-trouble_end(struct persist_sim *v, bool now)
+fault_end(struct persist_sim *v, bool now)
 {
-    if (ill.how != ILL_NOT && (now || v->now > ill.until)) {
+    if (disk_fault.how != FAULT_NONE && (now || v->now > disk_fault.until)) {
         persist_sim_trace(v, "disk fault ends");
-        ill.how = ILL_NOT;
+        disk_fault.how = FAULT_NONE;
         v->disk.room = 0;
     }
 }
@@ -184,14 +186,14 @@ on_call(void *arg, enum disk_call call, const char *name, size_t bytes)
     struct persist_sim *v = arg;
 
     persist_sim_trace(v, "disk: call %d, %s, %zu bytes", (int)call, name ? name : "-", bytes);
-    if ((ill.how == ILL_WRITES && call == DISK_WRITE) ||
-        (ill.how == ILL_SYNCS && call == DISK_SYNC) ||
-        (ill.how == ILL_NAMES && (call == DISK_RENAME || call == DISK_SYNC_NAMES)) ||
-        (ill.how == ILL_ALL && call != DISK_READ && call != DISK_LIST)) {
+    if ((disk_fault.how == FAULT_WRITES && call == DISK_WRITE) ||
+        (disk_fault.how == FAULT_SYNCS && call == DISK_SYNC) ||
+        (disk_fault.how == FAULT_NAMES && (call == DISK_RENAME || call == DISK_SYNC_NAMES)) ||
+        (disk_fault.how == FAULT_ALL && call != DISK_READ && call != DISK_LIST)) {
         v->disk.fail[call].in = 1;
         v->disk.fail[call].error = EIO;
-        if (v->now >= ill.until) {
-            ill.how = ILL_NOT; /* once */
+        if (v->now >= disk_fault.until) {
+            disk_fault.how = FAULT_NONE; /* once */
         }
     }
     persist_sim_weave(v);
@@ -248,7 +250,7 @@ time_pass(struct persist_sim *v, usec_t by)
         return;
     }
     v->now = until > v->now ? until : v->now;
-    durability_pass(&v->ledger, v->now);
+    durability_pass(&v->model, v->now);
 }
 
 static void
@@ -272,8 +274,8 @@ life_step(struct persist_sim *v)
     time_pass(v, persist_sim_pick(v, 200)
                      ? persist_sim_pick(v, persist_sim_pick(v, 5) ? 3000 : 60000)
                      : persist_sim_pick(v, 3000000));
-    trouble_end(v, false);
-    trouble_begin(v);
+    fault_end(v, false);
+    fault_begin(v);
     if (v->disk.is_off) {
         return;
     }
@@ -297,7 +299,7 @@ life_step(struct persist_sim *v)
 static void
 life_settle(struct persist_sim *v)
 {
-    trouble_end(v, true);
+    fault_end(v, true);
     for (unsigned i = 0; !persist_clients_are_idle(v) && !v->disk.is_off && !v->wants_stop; i++) {
         time_pass(v, 5000);
         if (!v->disk.is_off) {
@@ -321,19 +323,19 @@ end_draw(struct persist_sim *v)
 }
 
 /* Returns what must be durable when the process ends in this way. */
-static struct promise
-life_promise(const struct persist_sim *v, enum persist_sim_end end)
+static struct guarantee
+life_guarantee(const struct persist_sim *v, enum persist_sim_end end)
 {
-    struct promise p = { .act = v->snapshot.kept,
-                         .at = INT64_MIN,
-                         .answered = v->fsync == SETTINGS_FSYNC_ALWAYS,
-                         .evicts = persist_sim_has(v, TRAIT_SMALL) };
+    struct guarantee p = { .seq = v->snapshot.kept,
+                           .at = INT64_MIN,
+                           .answered = v->fsync == SETTINGS_FSYNC_ALWAYS,
+                           .evicts = persist_sim_has(v, TRAIT_SMALL) };
 
-    if (end == END_KILL && !v->faulted && v->writer.written > p.act) {
-        p.act = v->writer.written;
+    if (end == END_KILL && !v->faulted && v->writer.written > p.seq) {
+        p.seq = v->writer.written;
     }
     if (end == END_STOP && !v->writer.fails) {
-        p.act = v->ledger.act;
+        p.seq = v->model.seq;
     }
     if (v->fsync == SETTINGS_FSYNC_INTERVAL) {
         p.at = (v->writer.fails ? v->writer.fails_since : v->now) - v->window;
@@ -343,12 +345,12 @@ life_promise(const struct persist_sim *v, enum persist_sim_end end)
 
 /* Runs one process until it ends, and returns what must be durable. *ret_dark is what must be
  * durable if the power fails before the next recovery has finished. */
-static struct promise
-life_run(struct persist_sim *v, struct promise *ret_dark)
+static struct guarantee
+life_run(struct persist_sim *v, struct guarantee *ret_dark)
 {
     enum persist_sim_end end = end_draw(v);
     unsigned last = v->steps / 2 + persist_sim_pick(v, v->steps / 2 + 1);
-    struct promise p;
+    struct guarantee p;
 
     for (v->step = 0; v->step < last && !v->disk.is_off && !v->wants_stop; v->step++) {
         uint64_t kept = v->snapshot.kept;
@@ -382,8 +384,8 @@ life_run(struct persist_sim *v, struct promise *ret_dark)
                       end == END_STOP   ? "stopped"
                       : end == END_KILL ? "killed"
                                         : "power off");
-    p = life_promise(v, end);
-    *ret_dark = end == END_KILL ? life_promise(v, END_POWER) : p;
+    p = life_guarantee(v, end);
+    *ret_dark = end == END_KILL ? life_guarantee(v, END_POWER) : p;
     v->disk.is_off = true;
     persist_sim_drop(v);
     v->figures->powers += end == END_POWER;
@@ -398,30 +400,30 @@ life_run(struct persist_sim *v, struct promise *ret_dark)
 }
 
 void
-persist_sim_run(const struct persist_sim_options *wish, struct persist_sim_figures *figures)
+persist_sim_run(const struct persist_sim_options *options, struct persist_sim_figures *figures)
 {
-    static struct persist_sim vault;
-    struct persist_sim *v = &vault;
-    struct promise p = { .may_miss = false }, dark = p;
+    static struct persist_sim sim;
+    struct persist_sim *v = &sim;
+    struct guarantee p = { .may_miss = false }, dark = p;
 
     memset(v, 0, sizeof *v);
     persist_sim_current = v;
-    v->wish = *wish;
+    v->options = *options;
     v->figures = figures;
     v->now = START;
-    rng_init(&v->rng, wish->seed);
-    disk_init(&v->disk, wish->seed);
+    rng_init(&v->rng, options->seed);
+    disk_init(&v->disk, options->seed);
     plan_draw(v);
     mutant_disk(v);
     v->disk.hook = on_call;
     v->disk.hook_arg = v;
-    durability_init(&v->ledger, v->keys);
-    if (wish->trace) {
+    durability_init(&v->model, v->keys);
+    if (options->trace) {
         plan_print(v, stdout);
         putchar('\n');
     }
     for (v->life = 0; v->life <= v->lives; v->life++) {
-        ill.how = ILL_NOT;
+        disk_fault.how = FAULT_NONE;
         v->disk.room = 0;
         v->step = 0;
         v->disk.power = persist_sim_has(v, TRAIT_POWER) && persist_sim_pick(v, 8) == 0
@@ -446,7 +448,7 @@ persist_sim_run(const struct persist_sim_options *wish, struct persist_sim_figur
     }
     v->disk.is_off = true;
     persist_sim_drop(v);
-    durability_fini(&v->ledger);
+    durability_fini(&v->model);
     disk_fini(&v->disk);
     figures->runs++;
 }

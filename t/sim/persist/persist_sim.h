@@ -22,9 +22,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define VAULT_WORKERS  3
-#define VAULT_USERS    8
-#define VAULT_PIPELINE 8 /* most commands that a client sends before it reads replies */
+#define PERSIST_WORKERS  3
+#define PERSIST_CLIENTS  8
+#define PERSIST_PIPELINE 8 /* most commands that a client sends before it reads replies */
 
 /* Features of a run. The seed selects some, and --without disables some. */
 enum trait {
@@ -64,9 +64,9 @@ enum persist_mutant {
 struct persist_sim_options {
     uint64_t seed;
     uint32_t without;     /* a bit for each trait */
-    unsigned serving;     /* steps per process; 0: the seed decides */
+    unsigned steps;       /* steps per process; 0: the seed decides */
     unsigned lives, keys; /* likewise */
-    enum persist_mutant plant;
+    enum persist_mutant mutant;
     bool trace;
 };
 
@@ -84,7 +84,7 @@ struct ask {
     int64_t exptime;
     usec_t at; /* when it was sent */
     uint64_t cas, delta;
-    uint64_t act;       /* sequence number when executed; 0: not yet, or refused */
+    uint64_t seq;       /* sequence number when executed; 0: not yet, or refused */
     const char *answer; /* expected prefix of the reply; NULL: not executed yet */
 };
 
@@ -92,7 +92,7 @@ struct user {
     struct drive drive;
     unsigned worker;
     struct buf out;
-    struct ask ask[VAULT_PIPELINE];
+    struct ask ask[PERSIST_PIPELINE];
     unsigned count, done, told; /* sent; executed or refused; answered */
     uint64_t cas;               /* the last cas value it read, of cas_key */
     unsigned cas_key;
@@ -101,7 +101,7 @@ struct user {
 enum persist_sim_end { END_POWER, END_KILL, END_STOP };
 
 struct persist_sim {
-    struct persist_sim_options wish;
+    struct persist_sim_options options;
     struct persist_sim_figures *figures;
     struct rng rng;
     uint32_t traits;
@@ -111,15 +111,15 @@ struct persist_sim {
     unsigned scan; /* most buckets per snapshot step */
     usec_t now;
     struct disk disk;
-    struct durability_model ledger;
+    struct durability_model model;
     uint32_t ids;
     unsigned hot; /* the key that all clients currently favour */
 
     /* The node. */
     struct settings settings;
     struct node *node;
-    struct drive_node worker[VAULT_WORKERS];
-    struct user user[VAULT_USERS];
+    struct drive_node worker[PERSIST_WORKERS];
+    struct user user[PERSIST_CLIENTS];
     struct datadir dir;
     struct wal_writer *wal_writer;
     struct metrics eye_row, upkeep_row;
@@ -159,7 +159,8 @@ struct persist_sim {
 /* -- persist_sim.c */
 
 /* Executes a whole run. Exits if an invariant is violated. */
-void persist_sim_run(const struct persist_sim_options *wish, struct persist_sim_figures *figures);
+void persist_sim_run(const struct persist_sim_options *options,
+                     struct persist_sim_figures *figures);
 __attribute__((noreturn, format(printf, 2, 3))) void persist_sim_fail(struct persist_sim *v,
                                                                       const char *fmt, ...);
 __attribute__((format(printf, 2, 3))) void persist_sim_trace(struct persist_sim *v, const char *fmt,
@@ -174,7 +175,7 @@ const char *trait_word(enum trait t);
 
 /* Starts the node from the disk and checks the recovered data against the model. Returns false on
  * power loss; p then holds the remaining guarantee. */
-bool persist_sim_start(struct persist_sim *v, struct promise *p);
+bool persist_sim_start(struct persist_sim *v, struct guarantee *p);
 /* One step of the writer, of a snapshot, of the upkeep thread. */
 void persist_sim_write(struct persist_sim *v);
 void persist_sim_snapshot(struct persist_sim *v);
@@ -184,7 +185,7 @@ void persist_sim_stop(struct persist_sim *v);
 /* Ends the process and leaves its files as they are. */
 void persist_sim_drop(struct persist_sim *v);
 /* Returns a key's state in the store. Copies the value to bytes (NULL is allowed). */
-struct holding persist_sim_look(struct persist_sim *v, unsigned key, struct buf *bytes);
+struct key_state persist_sim_look(struct persist_sim *v, unsigned key, struct buf *bytes);
 
 /* -- persist_requests.c */
 

@@ -47,8 +47,9 @@ wire_way(const struct sim_latency *w, unsigned from, unsigned to)
         const struct fault *f = w->active[i];
 
         if (f->kind == FAULT_PARTITION) {
-            ret.blocked |= nodes_has(&f->who, from, w->nodes) != nodes_has(&f->who, to, w->nodes);
-        } else if (nodes_has(&f->who, from, w->nodes) && nodes_has(&f->whom, to, w->nodes)) {
+            ret.blocked |=
+                nodes_has(&f->nodes, from, w->nodes) != nodes_has(&f->nodes, to, w->nodes);
+        } else if (nodes_has(&f->nodes, from, w->nodes) && nodes_has(&f->peers, to, w->nodes)) {
             ret.blocked |= f->kind == FAULT_BLOCK;
             ret.delay += f->kind == FAULT_DELAY ? f->length : 0;
             ret.loss += f->kind == FAULT_LOSS ? (1 - ret.loss) * f->p : 0;

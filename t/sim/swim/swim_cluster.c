@@ -48,7 +48,7 @@ swim_cluster_node(node_id id)
 struct cluster_addr
 swim_cluster_addr(unsigned node)
 {
-    struct cluster_addr a = { .port = SWARM_PORT };
+    struct cluster_addr a = { .port = SWIM_CLUSTER_PORT };
 
     a.ip[10] = a.ip[11] = 0xff;
     a.ip[12] = 10;
@@ -63,7 +63,7 @@ node_at(const struct swim_cluster *w, const struct cluster_addr *a)
 {
     unsigned n = (unsigned)a->ip[13] << 16 | (unsigned)a->ip[14] << 8 | a->ip[15];
 
-    return a->ip[12] == 10 && a->port == SWARM_PORT && n < w->config.nodes ? n : UINT32_MAX;
+    return a->ip[12] == 10 && a->port == SWIM_CLUSTER_PORT && n < w->config.nodes ? n : UINT32_MAX;
 }
 
 bool
@@ -197,7 +197,7 @@ packets_init(struct packets *q)
 static void
 packets_add(struct packets *q, struct packet *p)
 {
-    if (q->count >= SWARM_QUEUE) {
+    if (q->count >= SWIM_CLUSTER_QUEUE) {
         free(p);
         return;
     }
@@ -445,7 +445,7 @@ node_step(struct swim_cluster *w, unsigned node, const struct swim_event *ev)
     struct sim_node *n = &w->node[node];
     struct swim_out out;
 
-    if (swim_step(n->swim, ev, SWARM_START + w->now, &out) != ERR_OK) {
+    if (swim_step(n->swim, ev, SWIM_CLUSTER_START + w->now, &out) != ERR_OK) {
         swim_cluster_fail(w, "node %u is out of memory", node);
         return;
     }
@@ -480,7 +480,7 @@ node_step(struct swim_cluster *w, unsigned node, const struct swim_event *ev)
             packet_send(w, p);
         }
     }
-    n->wake_at = out.wake_at - SWARM_START;
+    n->wake_at = out.wake_at - SWIM_CLUSTER_START;
     timer_arm(w, node);
     if (w->safety) {
         invariants_check(w, node, ev, &out);
@@ -591,7 +591,7 @@ node_start(struct swim_cluster *w, unsigned node, usec_t clock)
         c.release = info_release;
         c.share_arg = w->infos;
     }
-    n->swim = need(swim_new(&c, SWARM_START + w->now));
+    n->swim = need(swim_new(&c, SWIM_CLUSTER_START + w->now));
     n->leaving = n->left = false;
     n->started = true;
     n->runs++;
@@ -663,7 +663,7 @@ void
 swim_cluster_restart(struct swim_cluster *w, unsigned node, usec_t behind)
 {
     if (!w->node[node].swim) {
-        node_start(w, node, SWARM_START + w->now - behind);
+        node_start(w, node, SWIM_CLUSTER_START + w->now - behind);
         node_seeds(w, node);
     }
 }
@@ -750,7 +750,7 @@ cycle_turn(struct swim_cluster *w, unsigned index, bool blocked)
     usec_t next = w->now + (blocked ? f->pause : f->length);
 
     for (unsigned i = 0; i < w->config.nodes; i++) {
-        if (!nodes_has(&f->who, i, w->config.nodes)) {
+        if (!nodes_has(&f->nodes, i, w->config.nodes)) {
             continue;
         }
         if (blocked) {
@@ -786,7 +786,7 @@ fault_begin(struct swim_cluster *w, unsigned index)
         return;
     }
     for (unsigned i = 0; i < w->config.nodes; i++) {
-        if (!nodes_has(&f->who, i, w->config.nodes)) {
+        if (!nodes_has(&f->nodes, i, w->config.nodes)) {
             continue;
         }
         if (f->kind == FAULT_LEAVE) {
@@ -808,7 +808,7 @@ node_is_kept_down(const struct swim_cluster *w, unsigned node)
 
         if ((f->kind == FAULT_CRASH || f->kind == FAULT_CRASH_OLD || f->kind == FAULT_LEAVE) &&
             f->at <= w->now && (f->until == 0 || f->until > w->now) &&
-            nodes_has(&f->who, node, w->config.nodes)) {
+            nodes_has(&f->nodes, node, w->config.nodes)) {
             return true;
         }
     }
@@ -828,7 +828,7 @@ fault_end(struct swim_cluster *w, unsigned index)
         return;
     }
     for (unsigned i = 0; i < w->config.nodes; i++) {
-        if (nodes_has(&f->who, i, w->config.nodes) && w->node[i].started &&
+        if (nodes_has(&f->nodes, i, w->config.nodes) && w->node[i].started &&
             !node_is_kept_down(w, i)) {
             if (w->node[i].leaving) { /* restarted before it has exited */
                 node_stop(w, i);
@@ -843,7 +843,7 @@ static void
 fault_lie(struct swim_cluster *w, unsigned index)
 {
     const struct fault *f = &w->plan.fault[index];
-    unsigned from = f->who.number % w->config.nodes;
+    unsigned from = f->nodes.number % w->config.nodes;
     unsigned to = (unsigned)rng_below(&w->rng, w->config.nodes);
     unsigned about = (unsigned)rng_below(&w->rng, w->config.nodes);
     struct swim_member m;
@@ -940,7 +940,7 @@ event_handle(struct swim_cluster *w, const struct event *ev)
 {
     switch ((enum event_kind)ev->kind) {
     case EV_START:
-        node_start(w, ev->node, SWARM_START + w->now);
+        node_start(w, ev->node, SWIM_CLUSTER_START + w->now);
         if (w->config.joining) {
             node_seeds(w, ev->node);
         }

@@ -15,9 +15,9 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define SWARM_START ((usec_t)1764000000 * USEC_PER_SEC) /* time of day when a run starts */
-#define SWARM_PORT  11311
-#define SWARM_QUEUE 256 /* datagrams that a socket buffers, each way */
+#define SWIM_CLUSTER_START ((usec_t)1764000000 * USEC_PER_SEC) /* time of day when a run starts */
+#define SWIM_CLUSTER_PORT  11311
+#define SWIM_CLUSTER_QUEUE 256 /* datagrams that a socket buffers, each way */
 
 struct swim_cluster;
 

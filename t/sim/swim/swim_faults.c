@@ -70,13 +70,13 @@ draw_victims(struct rng *r)
 static void
 draw_link_fault(struct fault *f, struct rng *r)
 {
-    f->who = draw_nodes(r);
-    f->whom = draw_nodes(r);
+    f->nodes = draw_nodes(r);
+    f->peers = draw_nodes(r);
     if (f->kind == FAULT_PARTITION) {
-        f->who = (struct nodes){ .kind = NODES_SHARE,
-                                 .salt = rng_next(r),
-                                 .share = rng_below(r, 2) ? 0.5 : rng_unit(r) };
-        f->whom = (struct nodes){ .kind = NODES_NONE };
+        f->nodes = (struct nodes){ .kind = NODES_SHARE,
+                                   .salt = rng_next(r),
+                                   .share = rng_below(r, 2) ? 0.5 : rng_unit(r) };
+        f->peers = (struct nodes){ .kind = NODES_NONE };
     }
     f->p = rng_unit(r) * (rng_below(r, 2) ? 1 : 0.2);
     f->length = draw_between(r, USEC_PER_MSEC, rng_below(r, 2) ? USEC_PER_SEC : 30 * USEC_PER_MSEC);
@@ -88,7 +88,7 @@ draw_node_fault(struct fault *f, struct rng *r, usec_t quiet)
     static const usec_t length[] = { 1, 4, 8, 16, 32 };
     static const usec_t pause[] = { 16 * USEC_PER_MSEC, 256 * USEC_PER_MSEC, 4 * USEC_PER_SEC };
 
-    f->who = draw_victims(r);
+    f->nodes = draw_victims(r);
     f->length = length[rng_below(r, 5)] * USEC_PER_SEC / (rng_below(r, 2) ? 1 : 10);
     f->pause = pause[rng_below(r, 3)];
     if ((f->kind == FAULT_CRASH || f->kind == FAULT_LEAVE) && rng_below(r, 4) == 0) {
@@ -167,10 +167,10 @@ fault_print(const struct fault *f, unsigned nodes, FILE *out)
         fprintf(out, " to %.3f s", (double)f->until / 1e6);
     }
     fprintf(out, ": %s, ", fault_name[f->kind]);
-    nodes_print(&f->who, nodes, out);
+    nodes_print(&f->nodes, nodes, out);
     if (f->kind < FAULT_PARTITION) {
         fprintf(out, " to ");
-        nodes_print(&f->whom, nodes, out);
+        nodes_print(&f->peers, nodes, out);
     }
     if (f->kind == FAULT_LOSS || f->kind == FAULT_DUPLICATE) {
         fprintf(out, ", %.0f %%", f->p * 100);

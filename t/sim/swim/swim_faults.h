@@ -40,7 +40,7 @@ enum fault_kind {
 
 struct fault {
     enum fault_kind kind;
-    struct nodes who, whom;
+    struct nodes nodes, peers;
     usec_t at, until; /* since the start; until == 0: forever */
     double p;
     usec_t length, pause;

@@ -41,7 +41,7 @@ say(struct swim_metrics *g, const char *fmt, ...)
 
 /* Counts a check. Returns "met" or "**not met**". */
 static const char *
-history_check(struct swim_metrics *g, bool ok)
+verdict(struct swim_metrics *g, bool ok)
 {
     g->passed += ok;
     g->failed += !ok;
@@ -304,17 +304,19 @@ gate_identities(struct swim_metrics *g)
             continue;
         }
         f = crash_measure(g, &k, runs);
-        say(g, "| %u | %u | %.2f (%.1f) | %s | %.2f | %.2f %s | %.2f | %.2f %s | %.2f (%.1f) | "
-            "%.2f |", k.nodes, f.runs, f.suspect, f.suspect_p99,
-            row[i].hold ? history_check(g, near(f.suspect, f.suspect_error, 2)) : "-", f.spread,
+        say(g,
+            "| %u | %u | %.2f (%.1f) | %s | %.2f | %.2f %s | %.2f | %.2f %s | %.2f (%.1f) | "
+            "%.2f |",
+            k.nodes, f.runs, f.suspect, f.suspect_p99,
+            row[i].hold ? verdict(g, near(f.suspect, f.suspect_error, 2)) : "-", f.spread,
             row[i].spread,
-            row[i].hold ? history_check(g, f.spread > 0 && f.spread <= 1.1 * row[i].spread) : "-",
+            row[i].hold ? verdict(g, f.spread > 0 && f.spread <= 1.1 * row[i].spread) : "-",
             f.verdict, wanted,
-            row[i].hold ? history_check(g, near(f.verdict, f.verdict_error, wanted)) : "-", f.dead,
+            row[i].hold ? verdict(g, near(f.verdict, f.verdict_error, wanted)) : "-", f.dead,
             f.dead_p99, f.awareness);
         if (f.complete < runs) {
             say(g, "\n%u of %u crashes were detected by all nodes: %s\n", f.complete, runs,
-                history_check(g, false));
+                verdict(g, false));
         }
     }
 }
@@ -352,7 +354,7 @@ gate_death(struct swim_metrics *g)
             say(g, "| %u | %u%s | %u | %.2f | %.2f | %.2f | %s |", k.nodes, alpha,
                 ours ? " (default)" : "", f.runs, f.suspect, f.dead, f.dead_p99,
                 row[i].within == 0            ? "-"
-                : ours                        ? history_check(g, f.dead <= row[i].within)
+                : ours                        ? verdict(g, f.dead <= row[i].within)
                 : f.dead <= row[i].within     ? "would be met"
                                               : "would not be met");
         }
@@ -382,7 +384,7 @@ gate_refused(struct swim_metrics *g)
             f = crash_measure(g, &k, runs);
             say(g, "| %u | %u | %.1f | %.1f | %.1f | %s |", k.nodes, f.runs, 1000 * f.suspect,
                 1000 * f.dead, 1000 * f.dead_p99,
-                history_check(g, f.complete == runs && f.dead_p99 <= 0.05));
+                verdict(g, f.complete == runs && f.dead_p99 <= 0.05));
         }
     }
 }
@@ -501,12 +503,12 @@ gate_idle(struct swim_metrics *g, enum plan_profile profile)
         k.watch = c.sync_interval * (size[i] > 32 ? (usec_t)ceil(log2(size[i]) - 5) + 1 : 4);
         r = idle_measure(g, &k);
         say(g, "| %u | %.3f | %s | %.2f | %.0f | %.1f | %s | %.0f | %.0f |", k.nodes, r.packets,
-            history_check(g, near(r.packets, 0, 2)), r.packets_second, r.bytes, r.stream,
-            profile == PROFILE_DEFAULT
-                ? history_check(g, r.stream > 0 && r.bytes + r.stream < 2048) : "-",
+            verdict(g, near(r.packets, 0, 2)), r.packets_second, r.bytes, r.stream,
+            profile == PROFILE_DEFAULT ? verdict(g, r.stream > 0 && r.bytes + r.stream < 2048)
+                                       : "-",
             r.stream_whole, r.memory);
         if (r.changes > 0) {
-            say(g, "\n%.0f suspicions and deaths: %s\n", r.changes, history_check(g, false));
+            say(g, "\n%.0f suspicions and deaths: %s\n", r.changes, verdict(g, false));
         }
         if (size[i] >= 10) {
             least = r.bytes < least ? r.bytes : least;
@@ -514,7 +516,7 @@ gate_idle(struct swim_metrics *g, enum plan_profile profile)
         }
     }
     say(g, "\nEqual within 10 %% for 10 and more nodes: %.0f to %.0f bytes/s of gossip, %s.",
-        least, most, history_check(g, most <= 1.1 * least));
+        least, most, verdict(g, most <= 1.1 * least));
 }
 
 static void
@@ -607,7 +609,7 @@ gate_spread(struct swim_metrics *g)
             process_pool_run(g->jobs, runs, sizeof(double), our.x, spread_one, &k);
             say(g, "| %u | %u | %.2f (%.2f) | %.2f | %s | %.2f (%.2f) |", k.nodes, runs, mean(&lan),
                 p99(&lan), row[i].wanted,
-                history_check(g, mean(&lan) > 0 && mean(&lan) <= 1.1 * row[i].wanted), mean(&our),
+                verdict(g, mean(&lan) > 0 && mean(&lan) <= 1.1 * row[i].wanted), mean(&our),
                 p99(&our));
         }
         free(lan.x);
@@ -674,7 +676,7 @@ loss_row(struct swim_metrics *g, const struct loss_case *k, unsigned runs, bool 
     say(g, "| %s | %.0f %% | %s | %u | %.0f | %.3g | %.3g | %.0f | %.1f | %s |",
         k->profile == PROFILE_LAN ? "LAN" : "default", k->loss * 100, k->tcp ? "yes" : "no",
         k->nodes, r.node_hours, r.suspicions / seen, r.deaths / seen, r.deaths,
-        r.packets / r.node_hours / 3600, none_may_die ? history_check(g, r.deaths == 0) : "-");
+        r.packets / r.node_hours / 3600, none_may_die ? verdict(g, r.deaths == 0) : "-");
 }
 
 static void
@@ -731,7 +733,7 @@ heal_one(unsigned i, void *result, const void *arg)
 
     case_config(k, i, &c);
     plan.fault[0] = (struct fault){ .kind = FAULT_PARTITION,
-                                    .who = { .kind = NODES_FIRST, .number = k->nodes / 2 },
+                                    .nodes = { .kind = NODES_FIRST, .number = k->nodes / 2 },
                                     .at = 10 * USEC_PER_SEC,
                                     .until = end };
     swim_cluster_init(&w, &c, &plan);
@@ -768,7 +770,7 @@ gate_heal(struct swim_metrics *g)
             double late = p99(&s);
 
             say(g, "| %u | %u | %.2f | %.2f | %s |", k.nodes, runs, mean(&s), late,
-                history_check(g, complete && s.x[runs - 1] <= HEAL_WITHIN));
+                verdict(g, complete && s.x[runs - 1] <= HEAL_WITHIN));
         }
         free(s.x);
     }
@@ -837,7 +839,7 @@ slow_one(unsigned i, void *result, const void *arg)
     c.swim.no_buddy = k->no_buddy;
     c.swim.no_isolation = k->no_isolation;
     plan.fault[0] = (struct fault){ .kind = FAULT_IO,
-                                    .who = { .kind = NODES_FIRST, .number = x.slow },
+                                    .nodes = { .kind = NODES_FIRST, .number = x.slow },
                                     .at = 20 * USEC_PER_SEC,
                                     .until = 140 * USEC_PER_SEC,
                                     .length = length * USEC_PER_SEC,
@@ -847,7 +849,7 @@ slow_one(unsigned i, void *result, const void *arg)
     for (unsigned n = 0; k->apart && n < plan.count; n++) {
         struct fault f = plan.fault[0];
 
-        f.who = (struct nodes){ .kind = NODES_ONE, .number = n };
+        f.nodes = (struct nodes){ .kind = NODES_ONE, .number = n };
         f.at += (usec_t)rng_below(&rng, (uint64_t)(f.length + f.pause));
         plan.fault[plan.count - 1 - n] = f;
     }
@@ -921,7 +923,7 @@ gate_slow(struct swim_metrics *g)
         plain = row[i].no_awareness && row[i].no_buddy && row[i].no_confirmation ? sum.all : plain;
         if (row[i].fewer > 0) {
             snprintf(asked, sizeof asked, "%.0f: %s", row[i].fewer,
-                     history_check(g, plain > 500 && sum.all * row[i].fewer <= plain));
+                     verdict(g, plain > 500 && sum.all * row[i].fewer <= plain));
         }
         say(g, "| %s | %.0f | %.0f | %.0f | %.0f | %.0f | %.0f | %.0f | %.1f | %s |", row[i].name,
             c[0], c[1], c[2], c[3], c[4], sum.all, sum.healthy, plain / (sum.all > 0 ? sum.all : 1),

@@ -29,7 +29,7 @@ agree_bound(const struct plan *p, const struct swim_config *c)
 }
 
 static uint64_t
-swarm_sent(const struct swim_cluster *w)
+datagrams_sent(const struct swim_cluster *w)
 {
     uint64_t sum = 0;
 
@@ -52,12 +52,12 @@ trial_drain(struct swim_trial *t, struct swim_cluster *w)
         running += swim_cluster_runs(w, i);
     }
     swim_cluster_run(w, w->now + DRAIN_TIME);
-    before = swarm_sent(w);
+    before = datagrams_sent(w);
     swim_cluster_run(w, w->now + DRAIN_WATCH * interval);
     if (w->failed[0] || running < 2) {
         return;
     }
-    t->packets = (double)(swarm_sent(w) - before) / DRAIN_WATCH / running;
+    t->packets = (double)(datagrams_sent(w) - before) / DRAIN_WATCH / running;
     if (t->packets > QUIET_PACKETS) {
         swim_cluster_fail(w, "%.2f datagrams per probe interval and node when idle",
                           t->packets);
