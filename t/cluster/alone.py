@@ -22,7 +22,7 @@ def says(node, words):
     return wait_until(lambda: words in node.stderr(), 30)
 
 
-def nobody():
+def node_without_reachable_seeds_reports_it():
     """A node whose seeds do not answer serves, says that it is alone, and that it is not any more.
     """
     port, = free_ports(1)
@@ -36,7 +36,7 @@ def nobody():
             tap.is_(second.stderr(), "", "who is the first of all has nothing to say")
 
 
-def strangers():
+def seed_of_another_cluster_is_reported():
     """A seed of another cluster is told about by both, though nobody was there before."""
     port, = free_ports(1)
     with Node(0, "--join=127.0.0.1:%d" % port, LOCAL, "--cluster-port=-1") as first:
@@ -48,7 +48,7 @@ def strangers():
             tap.is_(cluster.alive(first)[0], 1, "they stay apart")
 
 
-def in_order():
+def serving_is_logged_after_the_ring_entry():
     """It says that it serves when it does: with its place in the ring."""
     port, = free_ports(1)
     with Node(0, "-v", "--join=127.0.0.1:%d" % port, LOCAL, "--cluster-port=-1") as node:
@@ -57,7 +57,7 @@ def in_order():
         tap.ok(-1 < lines.find("as primary") < lines.find(" serves, "), "after joining", lines)
 
 
-def version_six():
+def ipv6_node_names_work_for_clients():
     """The names of nodes with addresses of IPv6 are those that clients take."""
     try:
         socket.create_server(("::1", 0), family=socket.AF_INET6).close()
@@ -72,4 +72,5 @@ def version_six():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([nobody, strangers, in_order, version_six])
+    tap.run([node_without_reachable_seeds_reports_it, seed_of_another_cluster_is_reported,
+             serving_is_logged_after_the_ring_entry, ipv6_node_names_work_for_clients])

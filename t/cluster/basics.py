@@ -44,7 +44,7 @@ def same(got, want, name):
         len(got), len(want), at, got[at:at + 1], want[at:at + 1]))
 
 
-def everywhere(c):
+def write_is_readable_through_every_node(c):
     """Written through one, read through all."""
     for writer in range(3):
         keys = [b"w%d-%d" % (writer, i) for i in range(60)]
@@ -588,7 +588,7 @@ def datagrams(c):
         u.sock.close()
 
 
-def datagrams_that_wait(_):
+def silent_owner_delays_only_its_udp_socket(_):
     """An owner who is silent holds up its socket for a while, and nothing else."""
     with Cluster(3, "-U", "-1", "-t", "1", peer_timeout="2s") as c:
         key, = c.keys_of(2, 1, b"slow")
@@ -656,7 +656,7 @@ def discovery(c):
     tap.between(max(shown) - min(shown), 0, 1, "of the same time")
 
 
-def figures(c):
+def cluster_stats_are_counted(c):
     """What a node says of the cluster, and that it counts."""
     for node in c.running():
         rows = node.cluster()
@@ -716,16 +716,18 @@ def ports(_):
         tap.ok("CLUSTER" not in plain.ports, "without them there is no cluster")
 
 
-def one_copy(_):
+def commands_work_with_one_replica(_):
     """The same where each key is on one node alone."""
     with Cluster(3, "-U", "-1", replicas=1) as c:
-        for function in (everywhere, text, meta, binary, sizes, multiget, noreply_order, counters,
-                         versions, flushing, half_close):
+        for function in (write_is_readable_through_every_node, text, meta, binary, sizes, multiget,
+                         noreply_order, counters, versions, flushing, half_close):
             tap.guarded(function, c)
 
 
 if __name__ == "__main__":
     program_exists()
-    cluster.run([everywhere, text, meta, binary, sizes, odd_keys, pipelines, multiget,
-                 noreply_order, counters, versions, flushing, datagrams, half_close, discovery,
-                 figures, datagrams_that_wait, huge, weights, ports, one_copy], 3, "-U", "-1")
+    cluster.run([write_is_readable_through_every_node, text, meta, binary, sizes, odd_keys,
+                 pipelines, multiget, noreply_order, counters, versions, flushing, datagrams,
+                 half_close, discovery, cluster_stats_are_counted,
+                 silent_owner_delays_only_its_udp_socket, huge, weights, ports,
+                 commands_work_with_one_replica], 3, "-U", "-1")

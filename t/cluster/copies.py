@@ -217,17 +217,17 @@ def killed(level):
                 "at most 0.1 % of a minute's operations fail")
 
 
-def killed_at_one():
+def kill_at_level_one_loses_only_unsent_writes():
     """What a dead node had not sent is lost."""
     killed("one")
 
 
-def killed_at_all():
+def kill_at_level_all_loses_nothing():
     """Nothing is."""
     killed("all")
 
 
-def stopped():
+def suspended_node_resyncs():
     """SIGSTOP of one for 5 s, and SIGCONT, its clients still waiting for it."""
     with Trial("stopped for 5 s", level="all") as t:
         t.go_on()
@@ -263,14 +263,14 @@ def come_and_go(name, *args, **more):
     return t
 
 
-def added_and_drained():
+def join_and_drain_cause_no_errors():
     """No error, and hardly a miss."""
     t = come_and_go("join and drain")
     t.is_smooth("nothing fails when nodes come and go", 1)
     tap.between(t.worst(), 1 - POINT, 1, "nor are there more misses")
 
 
-def added_to_full():
+def join_with_full_memory_causes_no_errors():
     """The same where memory is short: what is copied takes the place of something else."""
     t = come_and_go("join and drain, little memory", "-m", 8, keys=4000, evicts=True)
     t.is_smooth("nothing fails when nodes come and go that are full", 1)
@@ -279,7 +279,7 @@ def added_to_full():
         for (at, what), (until, _) in zip(t.blows, t.blows[1:] + [(time.monotonic(), "")]))))
 
 
-def rolled():
+def rolling_restart_causes_no_errors():
     """SIGTERM and a new start of all three, one after the other."""
     with Trial("rolling restart") as t:
         t.go_on()
@@ -294,7 +294,7 @@ def rolled():
     tap.between(t.worst(), 1 - POINT, 1, "nor are there more misses")
 
 
-def cut_off():
+def partitioned_node_resyncs():
     """A firewall between one and two others, and none again."""
     try:
         network = Network(3)
@@ -329,5 +329,7 @@ def cut_off():
 if __name__ == "__main__":
     program_exists()
     # The last one moves this process into a network of its own.
-    tap.run([killed_at_one, killed_at_all, stopped, added_and_drained, added_to_full, rolled,
-             cut_off])
+    tap.run([kill_at_level_one_loses_only_unsent_writes, kill_at_level_all_loses_nothing,
+             suspended_node_resyncs, join_and_drain_cause_no_errors,
+             join_with_full_memory_causes_no_errors, rolling_restart_causes_no_errors,
+             partitioned_node_resyncs])

@@ -200,7 +200,7 @@ def start_again(c, loads, ids):
     tap.ok(loads.kinds((2,), since)["hit"] > 20, "its own too", loads.kinds((2,), since))
 
 
-def killed_and_replaced():
+def replicas_serve_keys_of_a_killed_node():
     """Keys that have copies: others answer for the dead one, and it comes back."""
     with Cluster(3, **FAULTY) as c:
         ids = {n.index: member_id(c, n.index) for n in c.running()}
@@ -225,7 +225,7 @@ def killed_and_replaced():
         tap.is_(loads.wrong(), [], "no answer was a wrong one")
 
 
-def killed_and_missed():
+def keys_of_a_killed_node_miss():
     """Its keys are misses; it comes back."""
     with Cluster(3, peer_error="miss", **ALONE) as c:
         ids = {n.index: member_id(c, n.index) for n in c.running()}
@@ -236,7 +236,7 @@ def killed_and_missed():
         tap.is_(loads.wrong(), [], "no answer was a wrong one")
 
 
-def killed_and_told():
+def keys_of_a_killed_node_give_errors():
     """Its keys are errors."""
     with Cluster(3, peer_error="error", **ALONE) as c:
         with Loads(c, (0, 1)) as loads:
@@ -245,7 +245,7 @@ def killed_and_told():
         tap.is_(loads.wrong(), [], "no answer was a wrong one")
 
 
-def known_at_once():
+def killed_process_is_detected_at_once():
     """SIGKILL of one of three: its machine refuses connections from then on, so that the others
     need not wait as long as for one that is silent, which is 2 s."""
     took = []
@@ -270,7 +270,7 @@ def member_id(c, index):
     return c.node(index).cluster()["self"]
 
 
-def multigets():
+def multiget_survives_a_dead_node():
     """A get of many keys, some of a dead node."""
     for peer_error in ("miss", "error"):
         with Cluster(3, peer_error=peer_error, auto_forget="0", **ALONE) as c:
@@ -301,7 +301,7 @@ def multigets():
                     left[0], len(left[0]), left[0]), "noreply says nothing of it")
 
 
-def paused():
+def suspended_node_delays_only_its_keys():
     """SIGSTOP of one under load, and SIGCONT."""
     with Cluster(3, peer_error="miss", **ALONE) as c:
         with Loads(c, (0, 1)) as loads:
@@ -345,7 +345,7 @@ def fresh(value, load, key):
     return value is None or load.acked[key] <= int(value.split(b"=")[1]) <= load.tried[key]
 
 
-def left():
+def leaving_node_causes_no_errors():
     """SIGTERM of one under load: it gives its keys up, and nobody is told an error."""
     with Cluster(3) as c:
         c.rest()
@@ -375,7 +375,7 @@ def left():
         tap.is_(loads.wrong(), [], "no answer was a wrong one")
 
 
-def late():
+def joining_node_causes_no_errors():
     """A fourth node joins under load."""
     with Cluster(3, **FAULTY) as c:
         with Loads(c, (0, 1)) as loads:
@@ -395,7 +395,7 @@ def late():
         tap.between(list(owners.values()).count(index), 50, 150, "it owns about a quarter")
 
 
-def forgotten():
+def removed_node_returns_no_stale_values():
     """Paused until the others forget it; they write its keys meanwhile; it comes back."""
     keys = [b"back-%d" % i for i in range(300)]
     with Cluster(3, auto_forget="2s", **FAULTY) as c:
@@ -418,5 +418,8 @@ def forgotten():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([killed_and_replaced, killed_and_missed, killed_and_told, known_at_once, multigets,
-             paused, left, late, forgotten])
+    tap.run([replicas_serve_keys_of_a_killed_node, keys_of_a_killed_node_miss,
+             keys_of_a_killed_node_give_errors, killed_process_is_detected_at_once,
+             multiget_survives_a_dead_node, suspended_node_delays_only_its_keys,
+             leaving_node_causes_no_errors, joining_node_causes_no_errors,
+             removed_node_returns_no_stale_values])

@@ -25,7 +25,7 @@ def found(conn):
     return conn.ask(b"get " + b" ".join(HOT) + b"\r\n", b"END\r\n").count(VALUE)
 
 
-def copies_stay(c):
+def replicas_of_hot_keys_are_not_evicted(c):
     """Everything is written and read through one node, other nodes' keys too."""
     with c.conn() as conn:
         for key in HOT:
@@ -46,7 +46,7 @@ def copies_stay(c):
     tap.ok(twice >= 0.9 * len(HOT), "and where its copy is", "%d of %d" % (twice, len(HOT)))
 
 
-def nobody_misses_it(c):
+def hot_keys_hit_after_failover(c):
     """The node that executed a third of those reads is gone."""
     c.kill(1)
     c.agree()
@@ -56,4 +56,4 @@ def nobody_misses_it(c):
 
 
 if __name__ == "__main__":
-    run([copies_stay, nobody_misses_it], memory_limit="8m")
+    run([replicas_of_hot_keys_are_not_evicted, hot_keys_hit_after_failover], memory_limit="8m")

@@ -66,7 +66,7 @@ def figures(c, index=0):
             for name in ("plain", "no_key", "forged", "replayed", "bad", "strangers")}
 
 
-def files():
+def key_files_are_generated_and_validated():
     """Keys are made by magpiectl, and a node says what is wrong with a file."""
     code, text = ctl("keys", "new", path("made"))
     tap.is_((code, text), (DONE, ""), "keys new")
@@ -84,7 +84,7 @@ def files():
         tap.is_(alone.once(b"cluster keys list\r\n"), b"ERROR\r\n", "a node alone has no ring")
 
 
-def exposed():
+def exposed_port_without_keys_warns():
     """Who reaches the cluster port counts, not what the node calls itself."""
     for listen, want in (("0.0.0.0", True), ("127.0.0.1", False)):
         with Server("-v", "-l", listen, "--host=127.0.0.1", "--cluster=yes",
@@ -94,7 +94,7 @@ def exposed():
                     "without keys, at %s: the log %s" % (listen, "warns" if want else "is silent"))
 
 
-def words():
+def invalid_key_commands_get_a_reason():
     """What is refused is told why."""
     with new_cluster(2) as c, c.conn() as conn:
         own = ring(c.node(0))[0].encode()
@@ -113,7 +113,7 @@ def words():
                 b"CLIENT_ERROR the node has no cluster_keys\r\n", "without keys")
 
 
-def rotate():
+def rotation_under_load_keeps_the_cluster():
     """All keys are exchanged while clients read and write; files follow."""
     with new_cluster() as c:
         before = ring(c.node(0))
@@ -153,7 +153,7 @@ def rotate():
         c.kill(late)
 
 
-def unsaved():
+def unwritable_key_file_is_reported():
     """A node whose disk is full, or its folder read-only, is named: it would not find back."""
     with new_cluster(3) as c:
         place, old = "127.0.0.1:%d" % c.client_ports[2], ring(c.node(0))[0]
@@ -177,7 +177,7 @@ def unsaved():
                 "then its file has the key")
 
 
-def missed():
+def node_down_during_rotation_rejoins():
     """A machine is down while keys are exchanged, for so long that it loses its place."""
     with new_cluster(3, auto_forget="5s") as c:
         old = ring(c.node(0))[0]
@@ -192,7 +192,7 @@ def missed():
         tap.is_(len(ring(c.node(2))), 2, "with it the machine finds back")
 
 
-def by_hand():
+def key_added_to_one_file_spreads():
     """An operator writes a key into the file of one node, and all have it."""
     with new_cluster(3) as c:
         assert ctl("keys", "new", path("more")) == (DONE, "")
@@ -215,7 +215,7 @@ def looks_up(node, count):
         return sum(c.get(b"k%d" % i) == b"value" for i in range(count))
 
 
-def shut_out():
+def locked_out_nodes_keep_their_data():
     """Each node is given another new key, by mistake: nobody loses anything by that."""
     with new_cluster(3, data_dir=path("data-%d"), gossip_profile=None) as c:
         good = path("good")
@@ -259,7 +259,7 @@ def shut_out():
         tap.is_(looks_up(c.node(1), 40), 40, "it joins when its file is mended, and read again")
 
 
-def without_steps():
+def node_with_keys_waits_among_plaintext_nodes():
     """Keys come to a running cluster in one step: who has them waits for the others, who have not,
     and takes nothing from them."""
     with Cluster(2) as c:
@@ -283,7 +283,7 @@ def in_core(node, keys):
     return [name for name, text in dumped(node.pid) if any(form in text for form in forms)]
 
 
-def left_behind():
+def core_files_contain_no_keys():
     """However keys came to a node, no core file has them."""
     if os.geteuid() != 0 or SANITIZED:
         tap.skip("keys in core files", "only root can look, and a sanitizer keeps what was freed")
@@ -307,7 +307,7 @@ def left_behind():
                    in_core(node, known))
 
 
-def strangers():
+def forged_datagrams_are_counted_and_ignored():
     """Forged, wrong, old, cut, and long datagrams: they are counted, and nothing comes of them."""
     with new_cluster() as c:
         key = sealed.keys_in(path(0))[0]
@@ -351,7 +351,7 @@ def many_keys(count):
     return bytes(7) + b"\x01" + bytes(4) + bytes([count]) + bytes(64)
 
 
-def turned_on():
+def encryption_is_enabled_by_restarts():
     """Encryption comes to a running cluster, by restarts; nobody is missed."""
     with Cluster(3) as c:
         assert ctl("keys", "new", path("on")) == (DONE, "")
@@ -376,5 +376,9 @@ def turned_on():
         tap.is_([sum(figures(c, i).values()) for i in range(3)], [0, 0, 0], "nothing was refused")
 
 
-tap.run((files, exposed, words, rotate, unsaved, missed, by_hand, shut_out, without_steps,
-         left_behind, strangers, turned_on))
+tap.run((key_files_are_generated_and_validated, exposed_port_without_keys_warns,
+         invalid_key_commands_get_a_reason, rotation_under_load_keeps_the_cluster,
+         unwritable_key_file_is_reported, node_down_during_rotation_rejoins,
+         key_added_to_one_file_spreads, locked_out_nodes_keep_their_data,
+         node_with_keys_waits_among_plaintext_nodes, core_files_contain_no_keys,
+         forged_datagrams_are_counted_and_ignored, encryption_is_enabled_by_restarts))

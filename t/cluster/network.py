@@ -99,7 +99,7 @@ def overheard(ports, count):
     return found
 
 
-def nonsense():
+def garbage_input_is_only_counted():
     """Bytes that are no gossip, and no greeting, do nothing but count."""
     rng = random.Random(11)
     with Cluster(3) as c:
@@ -392,4 +392,4 @@ def losses(c, network):
 if __name__ == "__main__":
     program_exists()
     # The last one moves this process into a network of its own.
-    tap.run([seeds, nonsense, partitions])
+    tap.run([seeds, garbage_input_is_only_counted, partitions])

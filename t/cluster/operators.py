@@ -60,7 +60,7 @@ def copies(c):
     return {sum(key in keys for keys in held) for key in KEYS}
 
 
-def words(c):
+def invalid_commands_get_a_reason(c):
     """What is refused is told why, and nothing happens."""
     other = c.node(1).cluster()["self"].encode()
     with c.conn() as conn:
@@ -78,7 +78,7 @@ def words(c):
     tap.is_(ctl(c, 0, "forget", "a b")[0], USAGE, "a node's name has no blanks")
 
 
-def rolling(c):
+def rolling_restart_loses_no_key(c):
     """Each node is restarted as soon as all are in sync: the recipe."""
     synced(c, 0, "in sync from the start")
     fill(c)
@@ -92,7 +92,7 @@ def rolling(c):
     tap.is_(copies(c), {2}, "each is on two nodes")
 
 
-def forgotten(c):
+def forgotten_node_is_rereplicated(c):
     """Who will not be back is forgotten: the others make the copies that it had."""
     c.kill(2)
     c.agree()
@@ -109,7 +109,7 @@ def forgotten(c):
     all_there(c, "all keys are there")
 
 
-def drained(c):
+def drained_node_hands_over_and_exits(c):
     """A node that is drained ends by itself, when others have what it held; also if its service
     manager stops it meanwhile, as a container's does."""
     tap.is_(ctl(c, 1, "drain"), (DONE, ""), "drain")
@@ -123,7 +123,7 @@ def drained(c):
     synced(c, 0, "it may join again")
 
 
-def flushed(c):
+def returning_node_revives_no_flushed_key(c):
     """Who was away while everything was flushed brings nothing back."""
     fill(c)
     c.kill(2)
@@ -137,7 +137,7 @@ def flushed(c):
             [], "nobody finds what was flushed")
 
 
-def last(c):
+def last_node_is_not_drained(c):
     """The last one that serves does not drain: all would be lost."""
     c.kill(1)
     c.kill(2)
@@ -147,7 +147,7 @@ def last(c):
     tap.is_(c.node(0).once(b"mn\r\n"), b"MN\r\n", "and serves")
 
 
-def joined():
+def join_merges_two_clusters():
     """Two clusters that do not know each other become one when any node is told of the other, and
     who watches sees it."""
     with Cluster(1) as one, Cluster(1) as other:
@@ -166,7 +166,7 @@ def joined():
             tap.is_(missing, set(), "who watches sees it join, and serve")
 
 
-def refused():
+def disabled_or_standalone_commands_are_refused():
     """Who may: cluster_commands, and nobody at a node that is alone."""
     with Cluster(1, cluster_commands="no") as c:
         tap.is_(c.node(0).once(b"cluster drain\r\n"),
@@ -183,12 +183,14 @@ def main():
     """One cluster after the other."""
     def all_of_them():
         with Cluster(3) as c:
-            for function in [words, rolling, forgotten, drained, flushed, last]:
+            for function in [invalid_commands_get_a_reason, rolling_restart_loses_no_key,
+                             forgotten_node_is_rereplicated, drained_node_hands_over_and_exits,
+                             returning_node_revives_no_flushed_key, last_node_is_not_drained]:
                 tap.guarded(function, c)
 
     tap.guarded(all_of_them)
-    tap.guarded(joined)
-    tap.guarded(refused)
+    tap.guarded(join_merges_two_clusters)
+    tap.guarded(disabled_or_standalone_commands_are_refused)
     tap.done()
 
 

@@ -129,7 +129,7 @@ def stop_all(cluster, apart):
     return took
 
 
-def ended_at_once():
+def simultaneous_stop_keeps_all_data():
     """Whatever ends all nodes: nothing is old, and nothing is missing."""
     with Directories() as path, Cluster(3, "-v", data_dir=path, gossip_profile=None) as c:
         wanted = write(c, 0)
@@ -152,7 +152,7 @@ def ended_at_once():
                 name, ended, took))
 
 
-def nearly_empty():
+def nearly_empty_cluster_keeps_its_key():
     """A node that held nothing counts as well: without it the others take theirs for old."""
     with Directories() as path, Cluster(3, "-v", data_dir=path, gossip_profile=None) as c:
         with c.conn(0) as conn:
@@ -187,7 +187,7 @@ def ended_one_after_the_other():
         tap.note("one cluster again after %.2f s" % took)
 
 
-def rolled():
+def rolling_restart_causes_no_errors():
     """A rolling restart costs a moment more for each node, and nothing else."""
     with Directories() as path:
         with Trial("rolling restart", data_dir=path) as t:
@@ -205,4 +205,5 @@ def rolled():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([ended_at_once, nearly_empty, ended_one_after_the_other, rolled])
+    tap.run([simultaneous_stop_keeps_all_data, nearly_empty_cluster_keeps_its_key,
+             ended_one_after_the_other, rolling_restart_causes_no_errors])

@@ -51,7 +51,7 @@ def check(cluster, name):
                 "%d are wrong" % len(wrong))
 
 
-def brought_back():
+def restored_disks_keep_the_newest_values():
     """Two disks of a cluster that is gone, the older one last; then a node dies."""
     with Folder() as older, Folder() as old:
         with start(older) as s, s.conn() as c:
@@ -79,4 +79,4 @@ def brought_back():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([brought_back])
+    tap.run([restored_disks_keep_the_newest_values])

@@ -113,7 +113,7 @@ def members(node):
     return cluster.states(node), cluster.alive(node)
 
 
-def plain():
+def plaintext_is_refused_with_keys():
     """In plain: a cluster without keys hears it, one with keys does not."""
     with Keys() as keys:
         with Cluster(2) as c:
@@ -155,7 +155,7 @@ def intruder(node, name, said, heard, **settings):
         tap.is_(members(node), before, "... and nobody here knows it")
 
 
-def other_keys():
+def node_without_the_key_cannot_join():
     """Nodes with other keys, or without."""
     with Keys() as keys:
         path = keys.make("one")
@@ -208,7 +208,7 @@ def called(context, keys, node):
                     return b""
 
 
-def certificates():
+def peer_certificates_are_verified():
     """Both sides look at each other's certificates."""
     ca, other = certs.Authority(), certs.Authority("Another authority")
     good = ca.issue("magpie", days=20, age=300)
@@ -309,7 +309,7 @@ def reconnects(node):
     return [int(value) for name, value in rows.items() if name.endswith(":reconnects")]
 
 
-def removed():
+def removing_a_key_resets_its_links():
     """Who was let in by a key that counts no more is no friend any more: links begin anew."""
     ca = certs.Authority()
     good = ca.issue("magpie")
@@ -339,4 +339,5 @@ def links_anew(*words):
 if __name__ == "__main__":
     program_exists()
     certs.program_exists()
-    tap.run([plain, other_keys, certificates, removed])
+    tap.run([plaintext_is_refused_with_keys, node_without_the_key_cannot_join,
+             peer_certificates_are_verified, removing_a_key_resets_its_links])

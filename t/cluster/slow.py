@@ -23,7 +23,7 @@ def forwarded(conn):
             if name.startswith("forwarded:")}
 
 
-def stands_still(c):
+def suspended_peer_shows_in_latency_and_log(c):
     """Some answers come when it goes on."""
     with c.conn() as conn:
         for _ in range(5):
@@ -53,4 +53,4 @@ def stands_still(c):
 
 
 if __name__ == "__main__":
-    run([stands_still], slow_log="%dms" % (STANDS * 500))
+    run([suspended_peer_shows_in_latency_and_log], slow_log="%dms" % (STANDS * 500))

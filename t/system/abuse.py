@@ -58,7 +58,7 @@ def grows(s, before, most, name):
            "%d KiB more" % ((resident(s) - before) // 1024))
 
 
-def who_says_nothing():
+def idle_partial_commands_cost_little():
     """Half a command, and then nothing: thousands of those cost little and are in nobody's way."""
     with Server("-c", CROWD + 100) as s, s.conn() as c:
         before = resident(s)
@@ -79,7 +79,7 @@ def who_says_nothing():
         disperse(held)
 
 
-def what_is_announced():
+def announced_sizes_reserve_no_memory():
     """Sizes are only words: nothing is reserved for them."""
     huge = (b"set a 0 0 2000000000\r\n", b"ms a 2000000000\r\n", b"x" * 4096)
     with Server() as s, s.conn() as c:
@@ -100,7 +100,7 @@ def what_is_announced():
         disperse(sum(held, []))
 
 
-def commands_that_never_end():
+def endless_commands_are_limited():
     """Half a get of many keys is kept, as far as read_buf_mem_limit allows."""
     half = b"get " + b"k" * 200 + (b" " + b"k" * 200) * 400  # 80 kB
     with Server("-c", 1000, "-o", "read_buf_mem_limit=16") as s, s.conn() as c:
@@ -130,7 +130,7 @@ def unsent(s):
                if int(row[1].partition(":")[2], 16) == s.port)
 
 
-def answers_that_nobody_reads():
+def unread_replies_are_limited():
     """Small values are copied for who does not read them: so much of that, and no more."""
     asks, answer = 500, 3023
     with Server("-c", 3000) as s, s.conn() as c:
@@ -149,7 +149,7 @@ def answers_that_nobody_reads():
         disperse(held)
 
 
-def memory_in_few_hands():
+def clients_that_pin_all_memory_are_closed():
     """Half values and unread answers keep items in memory: who does that for long while nobody else
     can store anything has to go."""
     def recovers(name, held, s, c):
@@ -179,7 +179,7 @@ def memory_in_few_hands():
     shutil.rmtree(os.path.dirname(path))
 
 
-def watchers_and_prefixes():
+def watchers_and_prefixes_are_limited():
     """What nodes remember for those who look on."""
     with Server() as s, s.conn() as c:
         watching = [s.conn() for _ in range(25)]
@@ -201,7 +201,7 @@ def watchers_and_prefixes():
         grows(s, before, 32 * MIB, "in some MiB")
 
 
-def who_does_not_log_in():
+def unauthenticated_clients_are_closed():
     """Where clients log in, who does not say who he is has to go."""
     with tempfile.NamedTemporaryFile("w") as users:
         users.write("me:secret\n")
@@ -215,7 +215,7 @@ def who_does_not_log_in():
             disperse(held)
 
 
-def descriptors():
+def descriptor_exhaustion_spares_open_clients():
     """When the system has no more of them, clients that are there are served, and others wait."""
     with Server("-c", 1000) as s, s.conn() as c:
         c.set(b"a", b"1")
@@ -234,7 +234,7 @@ def descriptors():
         disperse(held[60:])
 
 
-def strangers_at_the_cluster_port():
+def idle_cluster_connections_block_no_join():
     """Who connects there without a word, or stops in a handshake, does not keep nodes apart."""
     with Cluster(3) as c:
         c.kill(2)
@@ -276,7 +276,7 @@ def http_get(port, path, headers=None, source="127.0.0.1"):
     return status
 
 
-def http_that_nobody_asks():
+def idle_http_connections_block_no_request():
     """Connections to HTTP that say nothing, or stop within a request, keep nobody out."""
     with Server("--http=127.0.0.1:0") as s:
         port = s.ports["HTTP"][0]
@@ -306,7 +306,7 @@ def http_that_nobody_asks():
         disperse(held)
 
 
-def tokens_that_are_guessed():
+def token_guessing_is_throttled():
     """Who shows many wrong tokens is not listened to for a while; others are."""
     with Server("--http=127.0.0.1:0", "--http-token=s3cret", "--failed-logins=20") as s:
         port = s.ports["HTTP"][0]
@@ -329,7 +329,7 @@ def forged(source, target, data):
     return True
 
 
-def datagrams_that_go_round():
+def udp_reply_loop_ends():
     """One datagram in the name of another server must not have the two talk for ever."""
     with Server("-U", "-1") as a, Server("-U", "-1") as b, a.conn() as c, b.conn() as d:
         ports = [s.ports["UDP INET"][0] for s in (a, b)]
@@ -358,7 +358,7 @@ def own_address():
     return None if address.startswith("127.") else address
 
 
-def datagrams_for_somebody_else():
+def udp_amplification_is_rate_limited():
     """Short requests must not send any amount of long answers to whoever they name as sender."""
     here = own_address()
     if not here:
@@ -386,10 +386,12 @@ def main():
     program_exists()
     if REFERENCE:
         tap.skip_all("memcached has other limits")
-    tap.run((who_says_nothing, who_does_not_log_in, what_is_announced, commands_that_never_end,
-             answers_that_nobody_reads, memory_in_few_hands, watchers_and_prefixes, descriptors,
-             strangers_at_the_cluster_port, http_that_nobody_asks, tokens_that_are_guessed,
-             datagrams_that_go_round, datagrams_for_somebody_else))
+    tap.run((idle_partial_commands_cost_little, unauthenticated_clients_are_closed,
+             announced_sizes_reserve_no_memory, endless_commands_are_limited,
+             unread_replies_are_limited, clients_that_pin_all_memory_are_closed,
+             watchers_and_prefixes_are_limited, descriptor_exhaustion_spares_open_clients,
+             idle_cluster_connections_block_no_join, idle_http_connections_block_no_request,
+             token_guessing_is_throttled, udp_reply_loop_ends, udp_amplification_is_rate_limited))
 
 
 if __name__ == "__main__":

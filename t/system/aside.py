@@ -50,7 +50,7 @@ def fill(folder):
         return {key: meta(c, key) for key in (b"small", b"large", b"many0", b"many2999")}
 
 
-def brought_back():
+def set_aside_files_can_be_restored():
     """Values, flags, versions and times to live; what was written since stays."""
     with Folder() as folder:
         want = fill(folder)
@@ -80,7 +80,7 @@ def brought_back():
             tap.is_(c.get(b"small"), b"v", "what came back is kept as all else")
 
 
-def flushed():
+def later_flush_applies_to_restored_data():
     """flush_all is younger than what was set aside."""
     with Folder() as folder:
         fill(folder)
@@ -92,7 +92,7 @@ def flushed():
             tap.is_(c.get(b"flushed"), None, "not even then")
 
 
-def later_format():
+def newer_format_is_set_aside_intact():
     """An upgrade that is taken back: the later version finds its files again."""
     with Folder() as folder:
         fill(folder)
@@ -119,7 +119,7 @@ def later_format():
             tap.is_(c.get(b"small"), b"new", "the next start finds the new data")
 
 
-def full_disk():
+def full_disk_warns_before_removal():
     """The log says what will go to make room, some time before it goes."""
     with Small() as disk:
         if not disk.mounted:
@@ -137,7 +137,7 @@ def full_disk():
             tap.is_((code, c.get(b"small")), (0, b"v"), "and can be brought back", text)
 
 
-def nothing():
+def restore_without_files_gives_a_reason():
     """Words that say why not."""
     with Folder() as folder, start(folder) as s:
         code, text = ctl(s, "aside")
@@ -152,4 +152,6 @@ def nothing():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([brought_back, flushed, later_format, full_disk, nothing])
+    tap.run([set_aside_files_can_be_restored, later_flush_applies_to_restored_data,
+             newer_format_is_set_aside_intact, full_disk_warns_before_removal,
+             restore_without_files_gives_a_reason])

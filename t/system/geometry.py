@@ -139,7 +139,7 @@ def same_pages():
                     "and 40 more evict 40")
 
 
-def refused():
+def invalid_geometry_gives_memcached_errors():
     """What memcached does not start with, in its words."""
     many = "-".join(str(100 + 16 * i) for i in range(63))
     for options, said in (
@@ -162,7 +162,7 @@ def refused():
            "a chunk that no page divides into", "code %s: %s" % (code, text))
 
 
-def ours():
+def default_classes_are_finer():
     """Who asks for nothing has the finer table."""
     if server.REFERENCE:
         return
@@ -177,7 +177,8 @@ def main():
     server.program_exists()
     if not os.access(MEMCACHED, os.X_OK):
         tap.skip_all("Debian package memcached is missing")
-    tap.run((table, small_chunks, same_classes, same_pages, refused, ours))
+    tap.run((table, small_chunks, same_classes, same_pages, invalid_geometry_gives_memcached_errors,
+             default_classes_are_finer))
 
 
 main()

@@ -41,7 +41,7 @@ MISTAKES = [
 ]
 
 
-def mistakes(s):
+def unknown_parameter_is_refused(s):
     """A write with a name that means nothing is refused, and changes nothing."""
     status(s, "POST", "/set?key=k&value=old")
     for method, path, body, why in MISTAKES:
@@ -54,7 +54,7 @@ def mistakes(s):
             "what is right, and what a reader adds to get past a cache, is taken")
 
 
-def too_large(s):
+def oversized_write_keeps_the_old_value(s):
     """A write that is refused for its size leaves the old value, also under a condition."""
     old = ask(s, "POST", "/set?key=k&value=old")[1].getheader("ETag")
     big = "x" * (1 << 20)
@@ -73,7 +73,7 @@ def too_large(s):
         tap.is_(len(conn.get(b"edge")), room - 4, "what fitted is there")
 
 
-def forms(s):
+def json_and_bytes_are_cached_separately(s):
     """JSON and bytes are two answers for one path: a cache must not show one for the other."""
     written = ask(s, "POST", "/set?key=k&value=v")[1].getheader("ETag")
     json_tag, bytes_tag = [ask(s, "GET", "/get/k", headers=h)[1].getheader("ETag")
@@ -90,7 +90,7 @@ def forms(s):
             "each is the version, for a write")
 
 
-def promised(nodes):
+def documented_stats_lists_exist(nodes):
     """Whatever list of statistics openapi.json names is there."""
     for s in nodes:
         paths = ask(s, "GET", "/openapi.json")[2]["paths"]
@@ -113,7 +113,7 @@ def by_python(port):
         return repr(error).encode()
 
 
-def logins():
+def clients_log_in_after_a_challenge():
     """Programs that wait until they are asked for a name and a password get in."""
     with tempfile.TemporaryDirectory() as folder:
         users = os.path.join(folder, "users")
@@ -149,11 +149,12 @@ def main():
     if REFERENCE:
         tap.skip_all("memcached has no HTTP")
     with Server("--http=" + HERE) as s:
-        for function in (mistakes, too_large, forms):
+        for function in (unknown_parameter_is_refused, oversized_write_keeps_the_old_value,
+                         json_and_bytes_are_cached_separately):
             tap.guarded(function, s)
         with Cluster(2, http=HERE) as c:
-            tap.guarded(promised, [s, c.node(0)])
-    tap.guarded(logins)
+            tap.guarded(documented_stats_lists_exist, [s, c.node(0)])
+    tap.guarded(clients_log_in_after_a_challenge)
     tap.done()
 
 

@@ -72,7 +72,7 @@ def hotkeys():
     tap.ok(len(rows) <= 40, "of twenty at most")
 
 
-def hot_by_any_door():
+def hot_keys_count_every_protocol():
     """Redis' clients make keys hot as others do."""
     with Server("-t", "1", "--resp-port=-1") as s, s.conn() as c:
         with socket.create_connection(("127.0.0.1", s.ports["RESP INET"][0]), 10) as redis:
@@ -107,7 +107,7 @@ def read(path):
         return b""
 
 
-def begins_anew():
+def hup_reopens_the_log():
     """logrotate moves the file away and sends HUP."""
     with tempfile.TemporaryDirectory() as place:
         path = os.path.join(place, "log")
@@ -123,7 +123,7 @@ def begins_anew():
                     "and the new one what came later")
 
 
-def grows():
+def full_log_file_is_rotated():
     """A file that is full is put aside; so many are kept, and no line is cut."""
     with tempfile.TemporaryDirectory() as place:
         path = os.path.join(place, "log")
@@ -143,7 +143,7 @@ def grows():
         tap.is_(asked, list(range(500 - len(asked), 500)), "and none is missing")
 
 
-def reopened():
+def reopened_log_counts_its_size():
     """After SIGHUP the bytes that the file already has count towards log_rotate."""
     with tempfile.TemporaryDirectory() as place:
         path = os.path.join(place, "log")
@@ -158,7 +158,7 @@ def reopened():
                     9200, 10 << 10, "a reopened log is rotated at its limit")
 
 
-def full():
+def full_disk_drops_whole_log_lines():
     """The file may not grow any more: no line of it is cut, and what is missing is counted."""
     with tempfile.TemporaryDirectory() as place:
         path = os.path.join(place, "log")
@@ -182,7 +182,7 @@ def full():
                "%d of 100 are there, %d lost" % (asked, lost))
 
 
-def dated():
+def stderr_lines_have_time_and_level():
     """Standard error has time and level; who starts a node by hand reads why it does not."""
     with Server("-v") as s:
         lines = wait_until(lambda: " serves" in s.stderr() and s.stderr().splitlines())
@@ -191,7 +191,7 @@ def dated():
     tap.is_(said.splitlines()[0], re.compile(r"magpied: /nonexistent/file: .*"), "a complaint")
 
 
-def crashes():
+def crash_report_reaches_the_log():
     """The log's file has the last words, too."""
     with tempfile.TemporaryDirectory() as place:
         path = os.path.join(place, "log")
@@ -207,7 +207,7 @@ def crashes():
             shutil.rmtree(s.dir, ignore_errors=True)
 
 
-def slow():
+def slow_command_is_logged():
     """What takes too long is logged with its key, whatever that is."""
     with Server("-t", "1", "--log-format=json", "--slow-log=100us") as s, s.conn() as c:
         c.send((b"get " + HOSTILE + b"\r\n") * 2000)
@@ -219,7 +219,7 @@ def slow():
     tap.ok(all(row["us"] > 100 for row in rows), "and how long it took")
 
 
-def stuck():
+def blocked_log_delays_no_client():
     """Nobody reads the log: clients do not notice."""
     with tempfile.TemporaryDirectory() as place:
         path = os.path.join(place, "log")
@@ -240,7 +240,7 @@ def stuck():
             os.close(reader)
 
 
-def probes():
+def all_tracepoints_are_in_the_program():
     """Each row of tracepoints.def is in the program."""
     if not shutil.which("readelf"):
         tap.skip("probes", "there is no readelf")
@@ -260,5 +260,8 @@ def probes():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([latency, hotkeys, hot_by_any_door, belongs_to_its_user, begins_anew, grows, reopened, full,
-             dated, crashes, slow, stuck, probes])
+    tap.run([latency, hotkeys, hot_keys_count_every_protocol, belongs_to_its_user,
+             hup_reopens_the_log, full_log_file_is_rotated, reopened_log_counts_its_size,
+             full_disk_drops_whole_log_lines, stderr_lines_have_time_and_level,
+             crash_report_reaches_the_log, slow_command_is_logged, blocked_log_delays_no_client,
+             all_tracepoints_are_in_the_program])

@@ -26,7 +26,7 @@ def states(pid):
             yield dict(line.rstrip("\n").split(":\t", 1) for line in lines if ":\t" in line)
 
 
-def identity():
+def root_is_dropped():
     """Root is given up, with all that came with it."""
     if not ROOT:
         tap.skip("root is given up", "not root")
@@ -42,7 +42,7 @@ def identity():
                     "%s has no capability" % name)
 
 
-def filtered():
+def system_calls_are_filtered():
     """No thread can gain rights, or call what a node does not need."""
     with Server("-v", "-t", "2") as s:
         s.once(b"mn\r\n")
@@ -82,7 +82,7 @@ def looks_into(pid):
     return code == 0
 
 
-def shut():
+def process_is_not_dumpable_by_default():
     """Its own user looks into it, and gets a core, only if core files are asked for."""
     user = ("-u", "nobody") if ROOT else ()
     with Server(*user, user=False) as s:
@@ -91,7 +91,7 @@ def shut():
         tap.ok(looks_into(s.pid), "with -r a debugger may")
 
 
-def reloads():
+def root_only_file_warns_at_start():
     """A file that only root can read is complained of at the start, and not when it changes."""
     if not ROOT:
         tap.skip("files of root", "not root")
@@ -127,7 +127,7 @@ def hidden(name, secret, *args, env=None):
                 "nowhere to be read: " + name)
 
 
-def silent():
+def secrets_do_not_leak():
     """A secret is not told, however it came: by "ps", the log, the statistics, or a core file."""
     if not ROOT:
         tap.skip("secrets stay secret", "not root, who alone may look everywhere")
@@ -148,7 +148,7 @@ def silent():
                "--cluster_keys=" + ring.name)
 
 
-def readable():
+def world_readable_token_warns():
     """A token in a file that everybody on this machine can read is no secret, which is said."""
     with tempfile.NamedTemporaryFile("w") as file:
         file.write("http_token = hush\n")
@@ -165,7 +165,8 @@ def main():
     program_exists()
     if REFERENCE:
         tap.skip_all("memcached's processes have other ways")
-    tap.run((identity, filtered, shut, reloads, silent, readable))
+    tap.run((root_is_dropped, system_calls_are_filtered, process_is_not_dumpable_by_default,
+             root_only_file_warns_at_start, secrets_do_not_leak, world_readable_token_warns))
 
 
 main()

@@ -207,7 +207,7 @@ def cas_survives():
         tap.ok(rescued > 0, "slab_reassign_rescues counts", rescued)
 
 
-def ours(s):
+def default_classes_give_the_same_replies(s):
     """The finer table that is used without -f: the same answers."""
     if REFERENCE:
         tap.skip("reassign without -f", OURS)
@@ -234,7 +234,7 @@ def main():
         tap.guarded(automove_answers, s)
     with Server() as s:
         tap.guarded(lru_answers, s)
-        tap.guarded(ours, s)
+        tap.guarded(default_classes_give_the_same_replies, s)
     for function in (disabled, moves, cas_survives):
         tap.guarded(function)
     tap.done()

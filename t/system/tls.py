@@ -135,7 +135,7 @@ def renewed(server, both):
     return re.findall(b"VERSION", said[0])
 
 
-def late():
+def late_reader_gets_the_last_reply():
     """Who reads late gets all of the last answer, too, before the end."""
     context = certs.context(WORLD.ours)
     with Server("-Z", *WORLD.words()) as s, connect(s) as writer:
@@ -156,7 +156,7 @@ def late():
         tap.is_(short, [], "all of an answer comes before the end")
 
 
-def sealed_by_kernel():
+def kernel_tls_sends_the_same_data():
     """What is sent is the same; with a kernel that cannot do it as well."""
     def connections():
         try:
@@ -184,7 +184,7 @@ def sealed_by_kernel():
         tap.is_(meets(s), "in", "and others do not notice")
 
 
-def pieces():
+def commands_may_span_records():
     """TLS may cut anywhere: a command that comes in records of one byte, and many in one record."""
     with Server("-Z", *WORLD.words()) as s, connect(s) as c:
         for byte in b"set a 0 0 10\r\n0123456789\r\n":
@@ -195,7 +195,7 @@ def pieces():
         tap.is_(c.line(), b"MN\r\n", "the end of a full record is answered at once")
 
 
-def big_answers():
+def large_replies_arrive_whole():
     """Who reads late gets all of it."""
     with Server("-Z", *WORLD.words()) as s, connect(s) as c:
         value = os.urandom(500000)
@@ -209,7 +209,7 @@ def big_answers():
 
 # -- who is let in ---------------------------------------------------------------------------------
 
-def strangers():
+def client_certificates_follow_verify_mode():
     """What ssl_verify_mode asks of clients."""
     shown = (("nothing", None), ("ours", WORLD.client), ("an expired one", WORLD.expired),
              ("another authority's", WORLD.foreign))
@@ -222,7 +222,7 @@ def strangers():
                         % (mode, name))
 
 
-def believes():
+def client_can_verify_the_server():
     """A client finds out whom it talks to."""
     with Server("-Z", *WORLD.words()) as s:
         for name, ca, host, want in (
@@ -239,7 +239,7 @@ def believes():
             tap.ok(want in said, "the client wants " + name, said)
 
 
-def versions():
+def downgrade_is_refused():
     """Nobody is talked down to what is broken."""
     v10, v12, v13 = (getattr(ssl.TLSVersion, v) for v in ("TLSv1", "TLSv1_2", "TLSv1_3"))
     for least, want in (("2", "out in in"), ("3", "out out in")):
@@ -252,7 +252,7 @@ def versions():
             tap.is_(c.sock.cipher()[0], "ECDHE-ECDSA-AES256-GCM-SHA384", "ssl_ciphers")
 
 
-def plain():
+def plaintext_and_tls_do_not_mix():
     """Who does not speak TLS is not answered, and the other way round."""
     with Server("-Z", *WORLD.words()) as s:
         tap.is_(plainly(s.port), b"", "a plain client at a TLS port")
@@ -377,7 +377,7 @@ def sessions():
 
 # -- who is slow, what is counted ------------------------------------------------------------------
 
-def silent():
+def stalled_handshake_is_closed():
     """Who does not end a handshake holds up nobody, and has to go."""
     if REFERENCE:
         tap.skip("silence in a handshake", BLOCKS)
@@ -412,7 +412,7 @@ def silent():
             tap.is_(c.ask(b"mn\r\n"), b"MN\r\n", "but not who has shaken hands")
 
 
-def counted():
+def tls_stats_match_memcached():
     """stats, as memcached has them."""
     with Server("-Z", *WORLD.words("ssl_session_cache")) as s, connect(s) as c:
         before = c.stats()
@@ -437,7 +437,7 @@ def counted():
                 ["yes", WORLD.node.cert, "tlsv1.2"], "stats settings")
 
 
-def watched():
+def watchers_see_tls_errors():
     """watch connevents says why TLS failed."""
     if REFERENCE:
         tap.skip("conntlserr", "1.6.18 does not have it")
@@ -463,7 +463,7 @@ def stopped_in_a_handshake():
         tap.ok("did not finish" not in s.stderr(), "without its grace period", s.stderr())
 
 
-def mistakes():
+def invalid_tls_setup_does_not_start():
     """A server that could not be talked to does not start."""
     for words, want in (
             ("ssl_chain_cert=/nonexistent/cert", "/nonexistent/cert"),
@@ -480,7 +480,7 @@ def mistakes():
         tap.ok(REFERENCE, "one file may have both, certificate and key", error)
 
 
-def ending():
+def expiring_certificate_warns_at_start():
     """Who shows a certificate that is over, or nearly, hears of it at the start."""
     if REFERENCE:
         tap.skip("certificates that end", "memcached says nothing")
@@ -547,6 +547,10 @@ if __name__ == "__main__":
     program_exists()
     certs.program_exists()
     WORLD = World()
-    tap.run([protocols, sealed_by_kernel, late, pieces, big_answers, strangers, believes, versions, plain, listeners,
-             refresh, sessions, silent, counted, watched,
-             stopped_in_a_handshake, mistakes, ending, datagrams, mtls_without_authority, tools])
+    tap.run([protocols, kernel_tls_sends_the_same_data, late_reader_gets_the_last_reply,
+             commands_may_span_records, large_replies_arrive_whole,
+             client_certificates_follow_verify_mode, client_can_verify_the_server,
+             downgrade_is_refused, plaintext_and_tls_do_not_mix, listeners, refresh, sessions,
+             stalled_handshake_is_closed, tls_stats_match_memcached, watchers_see_tls_errors,
+             stopped_in_a_handshake, invalid_tls_setup_does_not_start,
+             expiring_certificate_warns_at_start, datagrams, mtls_without_authority, tools])

@@ -158,7 +158,7 @@ def one_request_an_event_still_serves_what_is_buffered():
         tap.ok(int(c.stats()["conn_yields"]) >= 10, "conn_yields counts", c.stats()["conn_yields"])
 
 
-def watchers_and_dumps_hurt_nobody():
+def watchers_and_dumps_block_no_client():
     """The socket changes hands: eight bugs of memcached were about clients that vanish then."""
     with Server("-m", "64") as s, s.conn() as c:
         for i in range(20000):
@@ -449,7 +449,7 @@ def half_requests_in_their_thousands():
             tap.between(s.status("VmRSS") // 1024, 1, 128 + 64, "and their buffers with them, MiB")
 
 
-def announcements_cost_nobody_anything():
+def announced_values_cost_other_clients_nothing():
     """A hundred clients that announce a megabyte and then stall must not empty the cache."""
     for options in (), ("-f", "1.25"):
         with Server("-m", "64", *options) as s, s.conn() as c:
@@ -521,11 +521,11 @@ def main():
     tap.run((
         a_slow_reader_keeps_the_old_bytes, busy_and_half_read_connections_are_not_idle,
         too_many_connections_are_told_in_text, one_request_an_event_still_serves_what_is_buffered,
-        watchers_and_dumps_hurt_nobody, udp_answers_come_in_datagrams_of_1400_bytes,
+        watchers_and_dumps_block_no_client, udp_answers_come_in_datagrams_of_1400_bytes,
         more_connections_than_the_system_allows, a_pid_file_means_that_it_listens,
         exit_codes_are_memcacheds, an_old_unix_socket_is_replaced_and_no_other_file,
         nothing_is_printed_by_default, slabs_look_as_memcacheds, refused_writes_hold_nothing,
-        half_requests_in_their_thousands, announcements_cost_nobody_anything,
+        half_requests_in_their_thousands, announced_values_cost_other_clients_nothing,
         pages_move_under_load))
 
 

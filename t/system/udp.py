@@ -142,7 +142,7 @@ def requests():
         u.close()
 
 
-def places():
+def udp_follows_the_listen_options():
     """-p, -U, -l, -s: where there is UDP."""
     rows = [
         (("-p", "-1"), {"TCP INET"}, "no UDP unless asked for"),
@@ -223,7 +223,7 @@ def udp_alone():
         tap.is_(proc.wait(10), 0, "and ends with 0")
 
 
-def figures():
+def udp_appears_in_stats():
     """stats, stats conns, stats settings."""
     with Server("-U", "-1", "-t", "3", "-o", "idle_timeout=1") as s, s.conn() as c:
         u = Udp(s.ports["UDP INET"][0])
@@ -354,4 +354,5 @@ def differential():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([framing, requests, places, udp_alone, figures, flood, differential])
+    tap.run([framing, requests, udp_follows_the_listen_options, udp_alone, udp_appears_in_stats,
+             flood, differential])

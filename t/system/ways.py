@@ -92,7 +92,7 @@ def certificates():
         tap.is_(ctl(s.port, *good, "--cert", stranger.both, "get", "a")[0], FAILED, "a wrong one")
 
 
-def moves():
+def copy_from_plaintext_to_tls_works():
     """From a server that knows no TLS to one that knows nothing else."""
     ours = certs.Authority("Ours")
     with tls_server(ours.issue("node.example")) as new, Server() as old:
@@ -192,7 +192,7 @@ def on_terminal(*words):
     return said
 
 
-def ill_will():
+def hostile_replies_are_refused():
     """Servers that want more than to answer."""
     evil = b"\x1b]0;owned\x07\x1b[2J\rfine\x08"
     for verb, answer in ((("version",), b"VERSION " + evil), (("stats",), b"STAT " + evil),
@@ -227,7 +227,8 @@ def ill_will():
 def main():
     program_exists()
     certs.program_exists()
-    tap.run([certificates, moves, logins, usage, ill_will])
+    tap.run([certificates, copy_from_plaintext_to_tls_works, logins, usage,
+             hostile_replies_are_refused])
 
 
 if __name__ == "__main__":

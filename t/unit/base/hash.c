@@ -8,7 +8,7 @@
  * must give the same numbers.  One row for each way the function works by length: 0, 1-3, 4-8,
  * 9-16, 17-128, 129-240 and more bytes.
  */
-Test(hash, known_values)
+Test(hash, hashes_match_known_values)
 {
     static const struct {
         size_t   len;

@@ -48,7 +48,7 @@ Test(hist, earlier_snapshot_can_be_subtracted)
 }
 
 /* Many at once are the same as one after the other; and sums, bounds and maxima are all there. */
-Test(hist, many_values_at_once)
+Test(hist, value_can_be_recorded_with_a_count)
 {
     static const uint64_t value[] = { 0, 7, 63, 64, 1000 };
 

@@ -78,7 +78,7 @@ Test(json, only_valid_utf8_is_text)
     }
 }
 
-Test(json, numbers_are_those_that_need_no_change)
+Test(json, only_plain_decimal_numbers_are_valid)
 {
     static const char *const good[] = {
         "0", "-0", "7", "-12", "0.5", "10.250", "123456789012345678901"

@@ -114,7 +114,7 @@ child_run(void (*fall)(void), char *out, size_t size)
 }
 
 /* What a report from the field must hold; and the process must still die of the signal. */
-Test(panic, last_words)
+Test(panic, crash_prints_a_report_and_dies_of_its_signal)
 {
     static const struct {
         void (*fall)(void);

@@ -119,7 +119,7 @@ Test(ring, native_join_moves_little)
 }
 
 /* A node of three times the weight gets three times the keys, and the cap is of its own share. */
-Test(ring, native_weights)
+Test(ring, native_shares_follow_the_weights)
 {
     struct fleet f;
     double       total = 0;
@@ -146,7 +146,7 @@ Test(ring, native_weights)
  * weights.  Of nodes of weights 1, 2 and 4, the partitions of the heaviest go on to the other two
  * as one to two.
  */
-Test(ring, native_second_owners_by_weight)
+Test(ring, native_second_owners_follow_the_weights)
 {
     size_t second[3] = { 0 }, of = 0;
     struct fleet f;
@@ -237,7 +237,7 @@ Test(ring, native_placement_never_changes)
 }
 
 /* Copies lie in distinct zones as long as there are some, and on distinct nodes anyway. */
-Test(ring, owners_are_apart)
+Test(ring, replicas_use_distinct_zones_and_nodes)
 {
     static const struct {
         size_t   nodes, zones;
@@ -307,7 +307,7 @@ Test(ring, ketama_shares_are_what_keys_see)
     }
 }
 
-Test(ring, of_nobody)
+Test(ring, empty_ring_has_no_owners)
 {
     struct fleet f;
 
@@ -329,7 +329,7 @@ Test(ring, of_nobody)
 }
 
 /* Every partition has an owner however many nodes there are, and however unequal they are. */
-Test(ring, native_always_has_room)
+Test(ring, every_partition_has_an_owner_with_any_weights)
 {
     enum { N = 5000 };
     struct ring_node *node = calloc(N, sizeof *node);

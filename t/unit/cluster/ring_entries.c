@@ -263,7 +263,7 @@ Test(ring_entries, invalid_entries_are_refused)
 }
 
 /* In the order of nodes, the placement first; full is full, but what is known may still change. */
-Test(ring_entries, order_and_bound)
+Test(ring_entries, full_set_stays_sorted_and_accepts_updates)
 {
     struct ring_entries *o = ring_entries_new();
     struct ring_entry    op = { .kind = RING_ENTRY_PLACEMENT, .stamp = 1, .replicas = 1 };

@@ -676,7 +676,7 @@ Test(swim, a_refutation_goes_with_the_answer)
 }
 
 /* An incarnation that could not be topped any more is not believed, of whomever it is said. */
-Test(swim, absurd_incarnations_are_not_believed)
+Test(swim, absurd_incarnations_are_ignored)
 {
     struct swim_member m;
 
@@ -1239,7 +1239,7 @@ Test(swim, departed_member_is_not_reconnected)
 
 /* After a night apart, each half holds the other for dead and nobody sends it anything: still they
  * meet again, without anybody's help. */
-Test(swim, two_halves_meet_again)
+Test(swim, partitioned_halves_merge_after_the_heal)
 {
     usec_t healed;
 
@@ -1384,7 +1384,7 @@ Test(swim, an_id_moves_to_another_address)
 }
 
 /* The earlier of two tops the later, so that all will believe it; the later does not. */
-Test(swim, the_earlier_of_two_defends_its_name)
+Test(swim, earlier_node_defends_a_duplicate_id)
 {
     struct member_info other = info_of(0, 1500);
     struct gossip_message m = { .kind = GOSSIP_ALIVE, .info = &other };

@@ -54,7 +54,7 @@ acting(const struct view *v, unsigned i)
 }
 
 /* Who acts is said by the ring's facts; with one copy of a key nobody waits for the dead. */
-Test(view, who_acts)
+Test(view, ring_state_and_health_decide_the_primary)
 {
     static const struct {
         enum ring_state   place;
@@ -201,7 +201,7 @@ Test(view, removed_nodes_own_nothing)
 }
 
 /* News of a member leave the ring alone; another member, or another fact, make a new one. */
-Test(view, the_ring_is_kept_while_it_may)
+Test(view, ring_is_reused_if_only_health_changes)
 {
     const node_id        in[] = { 10, 20 };
     struct view_node     member[] = { node(10, PHASE_UP, MEMBER_ALIVE),
@@ -286,7 +286,7 @@ Test(view, node_that_gains_any_key_knows_it)
 }
 
 /* Before anybody is known. */
-Test(view, empty)
+Test(view, empty_view_has_no_primary)
 {
     struct ring_entries *o = ring_entries_new();
     struct view         *v = view_of(NULL, 0, o);

@@ -44,7 +44,7 @@ Test(aead, gcm_test_cases)
     cr_expect(memcmp(tag, one, sizeof tag) == 0);
 }
 
-Test(aead, only_what_was_sealed_opens)
+Test(aead, tampered_ciphertext_is_rejected)
 {
     const uint8_t key[AEAD_KEY] = { 1, 2, 3 }, other[AEAD_KEY] = { 1, 2, 4 };
     const struct slice head = SLICE("who"), wrong = SLICE("woh");

@@ -62,7 +62,7 @@ Test(keyring, key_can_be_rotated)
     cr_expect(eq(int, keyring_remove(&r, old, 0), ERR_UNKNOWN));
 }
 
-Test(keyring, each_becomes_the_first_and_the_others_keep_their_order)
+Test(keyring, used_key_moves_to_the_front)
 {
     for (unsigned at = 0; at < KEYRING_MAX; at++) {
         struct keyring all = ring_of(KEYRING_MAX), r = all;
@@ -145,7 +145,7 @@ Test(keyring, invalid_text_is_refused)
     }
 }
 
-Test(keyring, a_ninth_key_is_too_much)
+Test(keyring, ninth_key_is_refused)
 {
     struct keyring r = ring_of(KEYRING_MAX), back;
     struct err_detail d;

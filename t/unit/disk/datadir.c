@@ -156,7 +156,7 @@ Test(datadir, incomplete_files_are_removed_at_start)
 }
 
 /* Whatever happens while the owner's line is written, the next start can read it or writes it. */
-Test(datadir, a_crash_at_the_first_start)
+Test(datadir, crash_during_the_first_start_is_recoverable)
 {
     for (uint64_t seed = 0; seed < 20; seed++) {
         for (uint64_t power = 1; power < 14; power++) {
@@ -172,7 +172,7 @@ Test(datadir, a_crash_at_the_first_start)
     }
 }
 
-Test(datadir, owners_that_cannot_be_read)
+Test(datadir, malformed_or_newer_owner_file_is_refused)
 {
     static const struct {
         const char *line, *want;
@@ -195,7 +195,7 @@ Test(datadir, owners_that_cannot_be_read)
 }
 
 /* Somebody's home, by a slip of the hand: nothing is written there, not even a lock. */
-Test(datadir, a_directory_of_other_files)
+Test(datadir, directory_with_foreign_files_is_refused)
 {
     file("thesis.tex", "x");
     cr_expect(eq(int, open_as(1), ERR_DENIED));
@@ -440,7 +440,7 @@ Test(datadir, later_formats_are_refused_and_can_be_set_aside)
 
 /* A crash can take the name of the segment that a snapshot is numbered by: the next one is it, or
  * it would be missed. */
-Test(datadir, a_snapshot_without_its_segment)
+Test(datadir, missing_segment_of_a_snapshot_is_created_next)
 {
     file("log.000000000005", "x");
     file("snapshot.000000000006", "x");

@@ -102,7 +102,7 @@ Test(quarantine, other_names_have_no_date)
 }
 
 /* A folder takes room, too.  The node starts all the same; but a later version's file stays. */
-Test(quarantine, a_disk_without_room_for_a_folder)
+Test(quarantine, full_disk_removes_old_files_but_not_newer_formats)
 {
     for (int later = 0; later < 2; later++) {
         disk_fini(&disk);

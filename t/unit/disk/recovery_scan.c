@@ -279,7 +279,7 @@ Test(recovery_scan, a_snapshot_and_the_log_from_its_segment_on)
     cr_expect(lt(u64, got.sum.log_bytes, got.sum.bytes));
 }
 
-Test(recovery_scan, a_snapshot_that_is_not_whole)
+Test(recovery_scan, incomplete_snapshot_falls_back_to_the_previous)
 {
     struct recalled got;
     char name[DATADIR_NAME_MAX];
@@ -347,7 +347,7 @@ Test(recovery_scan, missing_segments_are_reported)
     cr_expect(eq(uint, got.reports, 1));
 }
 
-Test(recovery_scan, a_log_without_its_start)
+Test(recovery_scan, log_without_its_first_segments_is_reported)
 {
     struct recalled got;
 
@@ -425,7 +425,7 @@ read_cut(bool strict, uint64_t last_synced, bool next_is_synced, bool by_zeros)
     return ret;
 }
 
-Test(recovery_scan, a_segment_without_its_end)
+Test(recovery_scan, truncated_segment_is_damage_only_if_synced)
 {
     static const struct {
         const char *what;
@@ -512,7 +512,7 @@ Test(recovery_scan, the_first_reading_can_be_stopped)
 
 /* -- a disk that does not read ----------------------------------------------------------------- */
 
-Test(recovery_scan, reads_that_fail)
+Test(recovery_scan, failed_reads_are_retried_or_reported)
 {
     struct recalled got;
 

@@ -289,7 +289,7 @@ check_all_hurt(size_t bytes, uint64_t seeds)
 }
 
 /* Nothing is lost, and nothing comes back. */
-Test(recovery_scan_damage, every_byte)
+Test(recovery_scan_damage, any_single_damaged_byte_loses_nothing)
 {
     check_all_hurt(1, 3);
 }
@@ -386,7 +386,7 @@ list_it(struct vfs *v, vfs_list_fn *each, void *arg)
     return disk.vfs.ops->list(&disk.vfs, each, arg);
 }
 
-Test(recovery_scan_damage, a_piece_that_cannot_be_read)
+Test(recovery_scan_damage, unreadable_region_is_skipped)
 {
     const char *name = "log.000000000001";
     struct datafile f = datafile_begin(FILE_LOG, NODE, 1);

@@ -224,7 +224,7 @@ Test(connect, self_connect_is_refused)
 }
 
 /* The bytes of a view become what the socket library wants. */
-Test(connect, addresses)
+Test(connect, addresses_convert_to_sockaddr)
 {
     static const uint8_t six[16] = { 0x20, 1, 0xd, 0xb8, [15] = 1 };
     struct sockaddr_storage sa;

@@ -123,7 +123,7 @@ Test(block, sums_are_those_of_the_documented_formula)
 }
 
 /* Of a long payload, too, whose sums run over. */
-Test(block, one_wrong_byte_is_mended_and_two_are_not)
+Test(block, one_wrong_byte_is_repaired_and_two_are_not)
 {
     enum { LEN = 3 << 20 };
     char *payload = malloc(LEN);
@@ -148,7 +148,7 @@ Test(block, one_wrong_byte_is_mended_and_two_are_not)
     free(payload);
 }
 
-Test(block, one_wrong_byte_of_a_head_is_mended_and_two_are_not)
+Test(block, one_wrong_header_byte_is_repaired_and_two_are_not)
 {
     char out[BLOCK_HEAD];
     struct block b;

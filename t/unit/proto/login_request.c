@@ -13,7 +13,7 @@ out_is(struct slice want)
     buf_free(&out);
 }
 
-Test(login_request, lines)
+Test(login_request, text_and_resp_logins_are_encoded)
 {
     cr_assert(login_request_text(&out, SLICE("me"), SLICE("my word"), &welcome));
     cr_expect(slice_is(welcome, "STORED\r\n"));
@@ -23,7 +23,7 @@ Test(login_request, lines)
     out_is(SLICE("*3\r\n$4\r\nAUTH\r\n$2\r\nme\r\n$7\r\nmy word\r\n"));
 }
 
-Test(login_request, packets)
+Test(login_request, binary_login_is_encoded)
 {
     cr_assert(login_request_binary(&out, SLICE("me"), SLICE("my word"), &welcome));
     cr_expect(eq(sz, welcome.len, 24 + 13));

@@ -40,7 +40,7 @@ written(const struct command *c, const struct reply *r)
 #define K250   K50 K50 K50 K50 K50
 
 /* A wrong flag is never passed over, and a bad ms swallows its value. */
-Test(meta, bad_lines)
+Test(meta, invalid_lines_are_refused)
 {
     static const struct {
         const char *in, *answer, *why;
@@ -151,7 +151,7 @@ Test(meta, every_flag_is_read)
     cr_expect(slice_is(slice_of(c.meta.returned, c.meta.returned_count), "stOk"));
 }
 
-Test(meta, good_lines)
+Test(meta, valid_lines_are_parsed)
 {
     static const struct {
         const char *in;
@@ -189,7 +189,7 @@ Test(meta, good_lines)
 }
 
 /* ma counts by one unless it is told otherwise, and starts at zero. */
-Test(meta, defaults)
+Test(meta, omitted_flags_have_defaults)
 {
     struct command c;
 
@@ -307,7 +307,7 @@ Test(meta, key_of_a_binary_item)
 }
 
 /* The tokens of stale items, in memcached's order. */
-Test(meta, stale_and_won)
+Test(meta, stale_flags_come_in_memcached_order)
 {
     static const struct {
         bool        sent, stale, won;
@@ -352,7 +352,7 @@ Test(meta, longest_answer)
     cr_expect_gt(strlen(written(&c, &r)), 400);
 }
 
-Test(meta, tail)
+Test(meta, value_ends_with_crlf)
 {
     struct reply r = { .code = RPL_HIT };
     struct command c = { .op = OP_META_GET, .protocol = PROTO_META };

@@ -58,7 +58,7 @@ complaint(const struct command *c)
 #define K50    "kkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkk"
 
 /* Clients tell errors apart by their first word, and count them: one for each command. */
-Test(text, bad_lines)
+Test(text, invalid_lines_are_refused)
 {
     static const struct {
         const char *in, *answer, *why;
@@ -145,7 +145,7 @@ Test(text, bad_lines)
 }
 
 /* One line per command: every field that it sets, in the order key flags exptime bytes. */
-Test(text, good_lines)
+Test(text, valid_lines_are_parsed)
 {
     static const struct {
         const char *in;
@@ -222,7 +222,7 @@ Test(text, good_lines)
 }
 
 /* stats, shutdown and debugtime read the rest of their line themselves. */
-Test(text, arguments)
+Test(text, raw_arguments_are_passed_through)
 {
     static const struct {
         const char *in;
@@ -287,7 +287,7 @@ Test(text, keys_come_one_by_one)
 }
 
 /* TCP may cut anywhere: every proper prefix of a line asks for more. */
-Test(text, every_prefix_asks_for_more)
+Test(text, partial_line_needs_more_input)
 {
     static const char *const lines[] = {
         "set some:key 0 0 1048576 noreply\r\n",
@@ -333,7 +333,7 @@ Test(text, one_byte_at_a_time)
 }
 
 /* Browsers and scanners get no errors that a page could read. */
-Test(text, http_closes)
+Test(text, http_request_closes_the_connection)
 {
     static const char *const lines[] = { "GET / HTTP/1.1\r\n", "POST /x HTTP/1.0 \n" };
 
@@ -439,7 +439,7 @@ written(const struct command *c, const struct reply *r)
 }
 
 /* Clients compare whole lines byte by byte. */
-Test(text, outcomes)
+Test(text, replies_match_memcached_byte_for_byte)
 {
     static const struct {
         enum op         op;
@@ -483,7 +483,7 @@ Test(text, outcomes)
 }
 
 /* Every complaint is one line. */
-Test(text, complaints)
+Test(text, every_error_is_one_line)
 {
     for (int code = RPL_ERROR; code < REPLIES; code++) {
         struct reply r = { .code = (enum reply_code)code };
@@ -497,7 +497,7 @@ Test(text, complaints)
     }
 }
 
-Test(text, tails)
+Test(text, last_value_is_followed_by_end)
 {
     struct reply r = { .code = RPL_HIT };
     struct command c = { .op = OP_GET };

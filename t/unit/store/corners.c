@@ -125,7 +125,7 @@ fill_up(struct engine *e, uint32_t size)
 }
 
 /* -M: a write that is refused must not search all of memory first. */
-Test(corners, to_refuse_is_cheap)
+Test(corners, refused_write_does_not_scan_all_memory)
 {
     struct store_config config = engine_config(16 << 20);
     struct engine e;
@@ -433,7 +433,7 @@ Test(corners, a_table_grows_ahead_of_what_is_expected)
 }
 
 /* Statistics of a large class are an estimate from some of its pages; it has to be a good one. */
-Test(corners, figures_of_many_pages_are_close)
+Test(corners, sampled_statistics_of_a_large_class_are_close)
 {
     struct engine e;
     const struct store_config config = engine_config(64 << 20);

@@ -189,7 +189,7 @@ Test(restart, a_full_file_system_is_a_full_store)
     file_close(&e, true);
 }
 
-Test(restart, memory_taken_in_advance)
+Test(restart, preallocated_file_survives_a_restart)
 {
     struct engine e;
     struct store_config config = file_config(file_new());

@@ -73,7 +73,7 @@ Test(compare_options, options_of_all_and_of_one)
 }
 
 /* The complaint names what is wrong. */
-Test(compare_options, bad_lines)
+Test(compare_options, invalid_command_lines_are_refused)
 {
     static const struct {
         const char *line, *want;

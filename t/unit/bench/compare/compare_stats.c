@@ -33,7 +33,7 @@ Test(compare_stats, spread_is_found_in_any_order)
 }
 
 /* One round without a figure says that it is unknown, wherever it stands among the others. */
-Test(compare_stats, unknown_spreads)
+Test(compare_stats, one_unknown_round_makes_the_spread_unknown)
 {
     for (unsigned i = 0; i < 3; i++) {
         double values[] = { 1, 2, 3 };

@@ -145,7 +145,7 @@ static const struct row rows[] = {
     ROW(RESP, INCR, false, ":17\r\n", NUMBER, true, 5),
 };
 
-Test(client_proto, answers)
+Test(client_proto, replies_are_parsed)
 {
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         const struct row *r = &rows[i];
@@ -173,7 +173,7 @@ Test(client_proto, answers)
 }
 
 /* TCP may cut anywhere: a prefix is never taken for an answer, nor for garbage. */
-Test(client_proto, every_prefix_asks_for_more)
+Test(client_proto, partial_reply_needs_more_input)
 {
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         const struct row *r = &rows[i];
@@ -194,7 +194,7 @@ Test(client_proto, every_prefix_asks_for_more)
     }
 }
 
-Test(client_proto, garbage_is_no_answer)
+Test(client_proto, garbage_reply_is_rejected)
 {
     static char endless[CLIENT_PROTO_LINE_MAX + 1];
     static const struct row bad[] = {

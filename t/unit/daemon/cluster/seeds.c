@@ -113,7 +113,7 @@ teardown(void)
 TestSuite(seeds, .init = setup, .fini = teardown, .timeout = 60);
 
 /* What an operator may write, and what it means. */
-Test(seeds, lists)
+Test(seeds, seed_lists_are_parsed_sorted_and_deduplicated)
 {
     static const struct { char *list, *want; } row[] = {
         { "127.0.0.1", "127.0.0.1:21211" },
@@ -133,7 +133,7 @@ Test(seeds, lists)
 }
 
 /* A mistake is said at the start, not in the log of a node that finds nobody. */
-Test(seeds, mistakes)
+Test(seeds, invalid_seed_list_is_refused_at_start)
 {
     static const char *const list[] = {
         "127.0.0.1:99999", "127.0.0.1:0", ":5", "*:5", "[::1", "127.0.0.1,host:x",
@@ -245,7 +245,7 @@ Test(seeds, stops_at_once)
 
 /* -- node_addr.h ------------------------------------------------------------------------------- */
 
-Test(place, text_and_back)
+Test(place, address_text_round_trips)
 {
     static const struct { char *ip, *place; bool v4, any, loopback; } row[] = {
         { "127.0.0.1", "127.0.0.1:5", true, false, true },

@@ -301,7 +301,7 @@ Test(cluster_conns, duplicate_calls_are_merged)
     cr_expect(eq(uint, b.synced, 1));
 }
 
-Test(cluster_conns, refusals)
+Test(cluster_conns, wrong_label_version_or_own_id_is_refused)
 {
     static const struct { uint16_t label; uint8_t version; node_id id; enum peer_verdict want; }
     row[] = {
@@ -324,7 +324,7 @@ Test(cluster_conns, refusals)
     cr_expect(zero(uint, b.synced));
 }
 
-Test(cluster_conns, nobody_there)
+Test(cluster_conns, call_to_a_closed_port_fails)
 {
     listener_close(&b.listener);
     cluster_conns_call(&a.conns, PEER_SYNC, &b.addr, 0);
@@ -334,7 +334,7 @@ Test(cluster_conns, nobody_there)
 }
 
 /* Whoever takes the connection and says nothing must not hold it for ever. */
-Test(cluster_conns, silence_ends)
+Test(cluster_conns, call_to_a_silent_peer_times_out)
 {
     listener_pause(&b.listener); /* the kernel accepts all the same */
     a.conns.patience = 50 * USEC_PER_MSEC;
@@ -422,7 +422,7 @@ Test(cluster_conns, a_data_link_is_handed_on)
 }
 
 /* A client's command, a length that nobody has memory for, half a greeting: closed, counted. */
-Test(cluster_conns, strangers)
+Test(cluster_conns, malformed_input_closes_the_connection)
 {
     char hello[PEER_HELLO + 4];
     int fd;
@@ -544,7 +544,7 @@ TestSuite(cluster_conns_tls, .fini = teardown_keys, .timeout = 60);
 #define ACCEPT  SETTINGS_ENCRYPT_ACCEPT
 
 /* The first key of each side is in the other's ring: so keys are exchanged while a cluster runs. */
-Test(cluster_conns_tls, keys_in_common)
+Test(cluster_conns_tls, peers_with_shared_keys_exchange_states)
 {
     setup_keys(KEY_ONE KEY_TWO, REQUIRE, KEY_TWO KEY_ONE, REQUIRE);
     a.state_len = STATE;
@@ -565,7 +565,7 @@ Test(cluster_conns_tls, keys_in_common)
 }
 
 /* Who is turned away, on which side that is said, and that no state was told. */
-Test(cluster_conns_tls, no_key_in_common)
+Test(cluster_conns_tls, peer_without_a_shared_key_is_untrusted)
 {
     setup_keys(KEY_ONE, REQUIRE, KEY_TWO, PREFER);
     cluster_conns_call(&a.conns, PEER_SYNC, &b.addr, 0);
@@ -575,7 +575,7 @@ Test(cluster_conns_tls, no_key_in_common)
     cr_expect(zero(uint, a.synced + b.synced));
 }
 
-Test(cluster_conns_tls, one_without_keys_is_told_so)
+Test(cluster_conns_tls, plaintext_peer_is_told_to_encrypt)
 {
     setup_keys(NULL, REQUIRE, KEY_ONE, REQUIRE);
     cluster_conns_call(&a.conns, PEER_SYNC, &b.addr, 0);
@@ -604,14 +604,14 @@ both_sync(void)
 }
 
 /* The steps of turning encryption on: none of them parts the old nodes from the new ones. */
-Test(cluster_conns_tls, accept_speaks_plain)
+Test(cluster_conns_tls, accept_mode_syncs_with_a_plaintext_peer)
 {
     setup_keys(NULL, REQUIRE, KEY_ONE, ACCEPT);
     both_sync();
     cr_expect(zero(uint, a.secrets + b.secrets));
 }
 
-Test(cluster_conns_tls, accept_hears_prefer)
+Test(cluster_conns_tls, accept_mode_encrypts_with_a_prefer_peer)
 {
     setup_keys(KEY_ONE, PREFER, KEY_ONE, ACCEPT);
     both_sync();
@@ -681,7 +681,7 @@ setup_certificates(const char *one, const char *two)
     trusted_forget(trusted);
 }
 
-Test(cluster_conns_tls, certificates)
+Test(cluster_conns_tls, peers_with_certificates_and_keys_sync)
 {
     setup_certificates(KEY_ONE KEY_TWO, KEY_TWO KEY_ONE);
     cluster_conns_call(&a.conns, PEER_SYNC, &b.addr, 2);
@@ -692,7 +692,7 @@ Test(cluster_conns_tls, certificates)
 }
 
 /* Who kept an old key when the others exchanged it is out, whatever certificate he has. */
-Test(cluster_conns_tls, certificates_without_a_key)
+Test(cluster_conns_tls, certificate_without_a_shared_key_is_refused)
 {
     setup_certificates(KEY_ONE, KEY_TWO);
     cluster_conns_call(&a.conns, PEER_SYNC, &b.addr, 0);

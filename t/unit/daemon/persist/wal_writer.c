@@ -225,7 +225,7 @@ Test(wal_writer, failed_disk_blocks_no_worker)
 }
 
 /* A node is not kept from its data by a disk that has no room for more. */
-Test(wal_writer, a_start_on_a_full_disk)
+Test(wal_writer, start_on_a_full_disk_keeps_the_data)
 {
     static const char notes[] = "a note of something that is gone";
     struct world w;

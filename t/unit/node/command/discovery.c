@@ -130,7 +130,7 @@ Test(discovery, lists_the_nodes)
     fixture_fini(&f);
 }
 
-Test(discovery, other_words)
+Test(discovery, other_config_commands_are_errors)
 {
     static const char *const row[] = {
         "config\r\n", "config get\r\n", "config get cluster now\r\n", "config get other\r\n",
@@ -148,7 +148,7 @@ Test(discovery, other_words)
 }
 
 /* As memcached: there is no such command, and the key is one like any other. */
-Test(discovery, alone)
+Test(discovery, standalone_node_has_no_discovery)
 {
     struct fixture f;
 
@@ -229,7 +229,7 @@ Test(discovery, version_rises)
 }
 
 /* The key is one that has an owner: through each of three nodes comes one answer, the owner's. */
-Test(discovery, through_any_node)
+Test(discovery, every_node_returns_the_same_list)
 {
     static struct mesh m;
     char first[512] = "";

@@ -48,7 +48,7 @@ rows_check(const struct row *row, size_t count, const char *const *options)
 #define BAD "CLIENT_ERROR bad command line format\r\n"
 
 /* As memcached answers, word by word. */
-Test(exec_tune, slabs)
+Test(exec_tune, slabs_replies_match_memcached)
 {
     static const struct row row[] = {
         { "slabs\r\n", "ERROR\r\n" },
@@ -88,7 +88,7 @@ Test(exec_tune, slabs)
     ROWS(off, options);
 }
 
-Test(exec_tune, lru)
+Test(exec_tune, lru_replies_match_memcached)
 {
     static const struct row row[] = {
         { "lru\r\n", "ERROR\r\n" },
@@ -122,7 +122,7 @@ Test(exec_tune, lru)
     ROWS(unkept, options);
 }
 
-Test(exec_tune, lru_crawler)
+Test(exec_tune, lru_crawler_replies_match_memcached)
 {
     static const struct row row[] = {
         { "lru_crawler\r\n", "ERROR\r\n" },
@@ -198,7 +198,7 @@ Test(exec_tune, settings_show_what_was_tuned)
 }
 
 /* All that is known of an item stands in its line, and what is over is left out. */
-Test(exec_tune, metadump_tells_everything)
+Test(exec_tune, metadump_lists_all_fields)
 {
     static const char *const options[] = { "cas=yes", NULL };
     struct drive_node n;
@@ -263,7 +263,7 @@ Test(exec_tune, a_dump_names_every_key_once)
 }
 
 /* A key of the binary protocol that would tear a line apart is shown in a form that does not. */
-Test(exec_tune, keys_that_are_no_words_are_dumped_as_base64)
+Test(exec_tune, binary_keys_are_dumped_as_base64)
 {
     static const char set[] = "\x80\x01\0\x03\x08\0\0\0\0\0\0\x0c\0\0\0\0\0\0\0\0\0\0\0\0"
                               "\0\0\0\0\0\0\0\0"
@@ -285,7 +285,7 @@ Test(exec_tune, keys_that_are_no_words_are_dumped_as_base64)
 }
 
 /* A client that goes away in the middle of a list takes nothing with it. */
-Test(exec_tune, a_reader_of_a_dump_may_vanish)
+Test(exec_tune, dump_reader_may_disconnect)
 {
     struct drive_node n;
     struct drive d;

@@ -64,7 +64,7 @@ keyed(const char *text)
     return out[which];
 }
 
-Test(forward, text_commands)
+Test(forward, text_commands_are_forwarded)
 {
     begin(NULL);
     says(keyed("set %n 5 0 3\r\nabc\r\n"), "STORED\r\n");
@@ -151,7 +151,7 @@ Test(forward, one_frame_for_each_owner)
     end();
 }
 
-Test(forward, quiet_commands)
+Test(forward, quiet_commands_are_forwarded)
 {
     begin(NULL);
     says(keyed("set %n 0 0 1 noreply\r\nx\r\nset %n 0 0 1 noreply\r\ny\r\nget %n\r\n"),
@@ -162,7 +162,7 @@ Test(forward, quiet_commands)
     end();
 }
 
-Test(forward, meta_commands)
+Test(forward, meta_commands_are_forwarded)
 {
     begin(NULL);
     says(keyed("ms %n 3 T90 F7 Oabc k\r\nxyz\r\n"), keyed("HD Oabc k%n\r\n"));
@@ -177,7 +177,7 @@ Test(forward, meta_commands)
 }
 
 /* A value that goes in parts, between short ones that go in frames. */
-Test(forward, long_values)
+Test(forward, large_values_are_forwarded_in_chunks)
 {
     static const size_t sizes[] = { 1, 2047, 2049, 4095, 4096, 20000, 49151, 49152, 49153, 65536,
                                     200000, 900000 };
@@ -219,7 +219,7 @@ Test(forward, long_values)
     end();
 }
 
-Test(forward, too_long)
+Test(forward, oversized_set_removes_the_remote_value)
 {
     char *in = malloc(2100000);
     size_t at = (size_t)sprintf(in, "set %s 0 0 2000000\r\n", "x");
@@ -510,7 +510,7 @@ Test(forward, silent_peer_leaves_no_timer_due)
 }
 
 /* A connection that breaks: gets are asked again, a write that may have happened is not. */
-Test(forward, a_broken_connection)
+Test(forward, get_is_retried_after_a_broken_link)
 {
     begin(NULL);
     says(keyed("set %n 0 0 1\r\nn\r\n"), "STORED\r\n");
@@ -656,7 +656,7 @@ Test(forward, unread_replies_are_limited)
 }
 
 /* A pipeline longer than what may wait for other nodes, cut anywhere. */
-Test(forward, a_long_pipeline)
+Test(forward, long_pipeline_is_answered_in_order)
 {
     static char in[200000], want[400000];
     size_t n = 0, w = 0;

@@ -158,7 +158,7 @@ Test(breaker, timeouts_of_requests_of_the_second_before_count)
 }
 
 /* When more than half of all peers seem out, it is us who have lost the network. */
-Test(breaker, it_does_not_open_if_it_may_not)
+Test(breaker, breaker_stays_closed_if_opening_is_not_allowed)
 {
     cr_expect(not(breaker_failure(&b, true, false, &rng, START)));
     for (int i = 0; i < 100; i++) {
@@ -229,7 +229,7 @@ Test(breaker, an_answer_after_the_ramp_closes)
 }
 
 /* A peer that was back long before anybody asked for its keys costs one request, not a second. */
-Test(breaker, one_that_was_half_open_for_long_closes_with_the_first_answer)
+Test(breaker, long_half_open_breaker_closes_on_the_first_reply)
 {
     opened();
     breaker_half_open(&b, START);
@@ -252,7 +252,7 @@ Test(breaker, a_first_request_that_is_lost_is_followed_by_another)
 }
 
 /* One that flaps is tried less and less often: its backoff goes on where it was. */
-Test(breaker, a_half_open_one_that_fails_opens_and_waits_longer)
+Test(breaker, failure_while_half_open_reopens_with_backoff)
 {
     usec_t now = START;
 
@@ -277,7 +277,7 @@ Test(breaker, a_half_open_one_that_fails_opens_and_waits_longer)
 }
 
 /* Fail-open: a half open one goes on being asked, but gently. */
-Test(breaker, a_half_open_one_that_may_not_open_begins_again)
+Test(breaker, half_open_ramp_restarts_if_opening_is_not_allowed)
 {
     opened();
     breaker_half_open(&b, START);

@@ -121,7 +121,7 @@ Test(link_stats, null_row_is_allowed)
 }
 
 /* Every state and fault has a word of its own. */
-Test(link_stats, words)
+Test(link_stats, every_state_and_error_has_a_name)
 {
     for (int i = 0; i < PEER_FAULTS; i++) {
         cr_assert(link_stats_error_text(i) != NULL, "fault %d", i);

@@ -117,7 +117,7 @@ Test(sendq, a_steady_stream_needs_one_block)
 }
 
 /* However bytes are put, held and sent, they come out in order and blocks come back. */
-Test(sendq, any_sequence)
+Test(sendq, random_operations_keep_order_and_free_blocks)
 {
     struct rng rng;
 

@@ -331,7 +331,7 @@ Test(replicate, node_that_starts_over_hides_all_replicas_until_it_has_copied)
 #define TOO_FEW    "SERVER_ERROR too few nodes that hold the key can be reached\r\n"
 
 /* The majority may have given the key to other nodes. */
-Test(replicate, minority_refuses_quorum_writes_although_it_reaches_all_holders)
+Test(replicate, minority_refuses_quorum_writes_even_with_all_replicas)
 {
     begin(3, 3, (const char *const[]){ "write_level=quorum", NULL });
     EXPECT_TEXT(ask(0, "set k 0 0 1\r\nx\r\n"), "STORED\r\n", "in a majority");

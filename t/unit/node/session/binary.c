@@ -224,7 +224,7 @@ Test(binary, touch_gat_and_flush)
     talk_fini(&t);
 }
 
-Test(binary, refusals)
+Test(binary, disabled_and_unknown_commands_are_refused)
 {
     struct talk t;
 
@@ -259,7 +259,7 @@ list_count(struct talk *t, const char *name, const char *value, bool *found)
     return count;
 }
 
-Test(binary, stat)
+Test(binary, stat_returns_each_supported_list)
 {
     struct talk t;
     bool found;
@@ -296,7 +296,7 @@ Test(binary, stat)
     talk_fini(&t);
 }
 
-Test(binary, farewell)
+Test(binary, quit_replies_and_closes)
 {
     struct talk t;
 

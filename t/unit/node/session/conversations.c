@@ -272,7 +272,7 @@ Test(conversations, administration)
     RUN(row, );
 }
 
-Test(conversations, forbidden)
+Test(conversations, disabled_commands_are_refused)
 {
     static const struct talk row[] = {
         { "flush_all", "set a 0 0 1\r\n1\r\nflush_all\r\nget a\r\n",
@@ -670,7 +670,7 @@ Test(conversations, large_values)
 }
 
 /* Without eviction a full node says so, and set still takes the old value away. */
-Test(conversations, no_memory)
+Test(conversations, full_store_without_eviction_refuses_writes)
 {
     struct drive_node n;
     struct drive d;

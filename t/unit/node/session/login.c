@@ -255,7 +255,7 @@ Test(login, waits_for_the_external_user_lookup)
 }
 
 /* Who is let in, and is somebody else now, is put off like anybody. */
-Test(login, waits_again)
+Test(login, second_login_also_waits_for_the_lookup)
 {
     const struct { const char *name; struct slice first, again, before, after; } row[] = {
         { "binary", SLICE(PLAIN("\0bob\0secret")), SLICE(NOOP PLAIN("\0eve\0sesame") NOOP),

@@ -203,7 +203,7 @@ Test(udp_session_remote, the_binary_protocol)
 }
 
 /* Nothing is executed or received while an answer is awaited: order is kept. */
-Test(udp_session_remote, it_awaits_the_answer)
+Test(udp_session_remote, later_commands_wait_for_a_remote_reply)
 {
     const char *text = keyed("set %f 0 0 1\r\n1\r\nset %o 0 0 1\r\n2\r\n");
 

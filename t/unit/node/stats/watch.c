@@ -283,7 +283,7 @@ Test(watch, watcher_input_is_ignored)
 }
 
 /* The refusals, in memcached's words. */
-Test(watch, refusals)
+Test(watch, invalid_or_disabled_watch_is_refused)
 {
     static const char *const options[] = { "watch_enabled=no", NULL };
     static const struct {
@@ -313,7 +313,7 @@ Test(watch, refusals)
 }
 
 /* Connections come and go in lines of their own. */
-Test(watch, connections)
+Test(watch, connection_events_are_reported)
 {
     struct conn_addr v4 = { .kind = CONN_TCP, .port = 80, .u.ip = { 127, 0, 0, 1 } };
     struct conn_addr v6 = { .kind = CONN_UDP6, .port = 81, .u.ip = { [15] = 1 } };

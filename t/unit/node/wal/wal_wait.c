@@ -147,7 +147,7 @@ Test(wal_wait, order_is_kept)
 }
 
 /* A command without an answer is waited for by the next one that has one. */
-Test(wal_wait, quiet_commands)
+Test(wal_wait, reply_after_quiet_writes_waits_for_the_disk)
 {
     struct drive d;
 
@@ -196,7 +196,7 @@ Test(wal_wait, large_replies_also_wait_for_fsync)
 }
 
 /* A client that says goodbye, or just goes, while it waits. */
-Test(wal_wait, clients_go)
+Test(wal_wait, waiting_client_may_quit_or_disconnect)
 {
     struct drive d, gone;
 
@@ -276,7 +276,7 @@ Test(wal_wait, disk_failure_closes_waiting_connections)
 }
 
 /* Datagrams are answered when the disk has what they changed, one after the other. */
-Test(wal_wait, datagrams)
+Test(wal_wait, udp_replies_wait_for_the_disk)
 {
     static const char request[] = "mg a\r\nset a 0 0 1\r\n1\r\nget a\r\n";
 
