@@ -904,6 +904,7 @@ check_LIBRARIES = libtest.a
 libtest_a_SOURCES = \
 	t/lib/authority.c \
 	t/lib/authority.h \
+	t/lib/block_list.h \
 	t/lib/controls.h \
 	t/lib/datafile.h \
 	t/lib/disk.c \
@@ -914,16 +915,15 @@ libtest_a_SOURCES = \
 	t/lib/engine_file.h \
 	t/lib/engine_load.h \
 	t/lib/fakedoor.h \
-	t/lib/found.h \
 	t/lib/frames.h \
-	t/lib/mail.h \
+	t/lib/keyed_peer.h \
 	t/lib/mesh.c \
 	t/lib/mesh.h \
-	t/lib/pieces.c \
-	t/lib/pieces.h \
-	t/lib/recalled.c \
-	t/lib/recalled.h \
-	t/lib/trusted.h
+	t/lib/recovery_check.c \
+	t/lib/recovery_check.h \
+	t/lib/split_input.c \
+	t/lib/split_input.h \
+	t/lib/udp_client.h
 
 TEST_LIBS = libtest.a $(NODE_LIBS)
 
@@ -1532,17 +1532,17 @@ t_sim_sessions_SOURCES = \
 
 STRESS_TESTS = \
 	t/stress/growth \
-	t/stress/journal \
 	t/stress/mailbox \
 	t/stress/spin \
 	t/stress/store \
+	t/stress/wal_buffer \
 	t/stress/watch
 
 t_stress_growth_LDADD = $(STORE_LIBS)
-t_stress_journal_LDADD = $(NODE_LIBS)
 t_stress_mailbox_LDADD = $(NET_LIBS)
 t_stress_store_LDADD = $(STORE_LIBS)
 t_stress_spin_LDADD = $(BASE_LIBS)
+t_stress_wal_buffer_LDADD = $(NODE_LIBS)
 t_stress_watch_LDADD = $(NODE_LIBS)
 
 # Each target is t/fuzz/NAME.c with its corpus t/fuzz/corpus/NAME/.  `make check`

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """A cluster refuses to die: nodes are killed, stopped, added, drained, started anew and cut off,
-while clients of all of them check every answer (t/soak/witness.py).
+while clients of all of them check every answer (t/soak/checking_clients.py).
 
 SOAK_SECONDS is about how long the clients go on in all; the table of what happened in each second
 is printed with COPIES_TABLE=1, or if something is wrong.
@@ -20,7 +20,7 @@ import tap  # noqa: E402
 from cluster import AGREE, Cluster, NotStarted  # noqa: E402
 from network import Network  # noqa: E402
 from server import SANITIZED, program_exists, wait_until  # noqa: E402
-from witness import Witnesses  # noqa: E402
+from checking_clients import CheckingClients  # noqa: E402
 
 SECONDS = float(os.environ.get("SOAK_SECONDS", "40")) / 40  # between two blows
 TABLE = os.environ.get("COPIES_TABLE", "") not in ("", "0")
@@ -57,7 +57,7 @@ class Trial:
         self.cluster.__enter__()
         self.sync()
         c = self.cluster
-        self.load = Witnesses(c.hosts, c.client_ports, rate=RATE, keys=self.keys)
+        self.load = CheckingClients(c.hosts, c.client_ports, rate=RATE, keys=self.keys)
         self.load.__enter__()
         self.began = time.monotonic()
         return self

@@ -2,10 +2,10 @@
  * strangers.c - fuzzes a whole node whose clients have to log in: who does not know a password
  * reads nothing and changes nothing, whatever he sends, and in whatever pieces it comes.
  *
- * The first two bytes are those of pieces.h; if the first is odd, he speaks as a client of Redis.
+ * The first two bytes are those of split_input.h; if the first is odd, he speaks as a client of Redis.
  */
 #define _GNU_SOURCE /* memmem() */
-#include "pieces.h"
+#include "split_input.h"
 
 #include <assert.h>
 #include <string.h>
@@ -58,7 +58,7 @@ stranger_run(enum session_accepts accepts, const char *in, size_t len)
 static bool
 tells_of_turns(const char *in, size_t len)
 {
-    return pieces_text_tells(in, len) || pieces_redis_tells(in, len);
+    return split_input_text_tells(in, len) || split_input_redis_tells(in, len);
 }
 
 int
@@ -73,7 +73,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         if (!holds(in, len - 2, "tIgEr") && !holds(in, len - 2, "LiOn")) {
             stranger_run(how.accepts, in, len - 2);
         }
-        pieces_check(&how, bytes, len);
+        split_input_check(&how, bytes, len);
     }
     return 0;
 }

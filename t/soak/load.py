@@ -11,7 +11,7 @@ import time
 
 from shared import (CHAINS, COUNTERS, KEYS, LIFE, OWNERS, ROUNDS, SEED, Wrong, flags_of,
                     make, number_of, plain, plain_parts, size_now)
-from speak import SPEAKERS
+from protocols import SPEAKERS
 
 LATE = 1.2  # s; what is over may be seen for so long: the server's clock ticks once a second
 

@@ -9,7 +9,7 @@ import select
 import time
 
 from control import understands
-from rude import close, half_close, reset
+from bad_clients import close, half_close, reset
 from server import REFERENCE
 from shared import SEED, SECONDS, Wrong
 

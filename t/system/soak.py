@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Everything at once for SOAK_SECONDS (5): no wrong value, bounded memory, nothing left behind.
 
-Clients that behave (t/soak/load.py), clients that do not (rude.py), an operator (control.py) and
+Clients that behave (t/soak/load.py), clients that do not (bad_clients.py), an operator (control.py) and
 onlookers (watch.py), each a process or several.  While they are at work the server's memory and
 threads are watched; when they are gone, connections, descriptors, buffers and items are counted.
 SOAK_SEED repeats a run's choices.
@@ -22,9 +22,9 @@ os.environ.setdefault("UBSAN_OPTIONS", "print_stacktrace=1:halt_on_error=1")
 os.environ.setdefault("TSAN_OPTIONS", "halt_on_error=1:second_deadlock_stack=1")
 
 import tap  # noqa: E402
+from bad_clients import BadClients  # noqa: E402
 from control import LIMITS, Operator, understands  # noqa: E402
 from load import Client, settle  # noqa: E402
-from rude import Rude  # noqa: E402
 from server import REFERENCE, SANITIZED, Server, program_exists  # noqa: E402
 from shared import OWNERS, SECONDS, SEED, Board  # noqa: E402
 from watch import METADUMP, Watchers  # noqa: E402
@@ -76,7 +76,7 @@ def storm(s, board):
     started = time.monotonic()
     until = started + SECONDS
     makers = {"client %d" % i: (lambda i=i: Client(s, board, i, started)) for i in range(OWNERS)}
-    makers["rude clients"] = lambda: Rude(s, board)
+    makers["rude clients"] = lambda: BadClients(s, board)
     makers["the operator"] = lambda: Operator(s, board)
     makers["onlookers"] = lambda: Watchers(s, board)
     processes = [FORK.Process(target=run, args=(make, name, board, until, results))

@@ -1,5 +1,5 @@
 #include "datafile.h"
-#include "recalled.h"
+#include "recovery_check.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <errno.h>
@@ -25,13 +25,13 @@ teardown(void)
 TestSuite(recovery_scan, .init = setup, .fini = teardown);
 
 static void
-write_deed(struct datafile *f, const struct deed *d)
+write_deed(struct datafile *f, const struct key_write *d)
 {
-    struct deed record = *d;
+    struct key_write record = *d;
     struct record r;
 
     record.is_note = false;
-    r = recalled_record(&record);
+    r = recovery_check_record(&record);
     if (d->is_note) {
         datafile_note(f, r.key, d->version);
     } else {
@@ -52,7 +52,7 @@ put(struct datafile *f)
 }
 
 static void
-put_log(uint64_t number, const struct deed *deeds, size_t count)
+put_log(uint64_t number, const struct key_write *deeds, size_t count)
 {
     struct datafile f = datafile_begin(FILE_LOG, NODE, number);
 
@@ -64,7 +64,7 @@ put_log(uint64_t number, const struct deed *deeds, size_t count)
 }
 
 static void
-put_snapshot(uint64_t number, const struct deed *deeds, size_t count)
+put_snapshot(uint64_t number, const struct key_write *deeds, size_t count)
 {
     struct datafile f = datafile_begin(FILE_SNAPSHOT, NODE, number);
 
@@ -78,12 +78,12 @@ put_snapshot(uint64_t number, const struct deed *deeds, size_t count)
     put(&f);
 }
 
-static struct recalled
+static struct recovery_check
 read_it(bool strict)
 {
-    struct recalled ret;
+    struct recovery_check ret;
 
-    recalled_read(&ret, &disk.vfs, NODE, NOW, strict);
+    recovery_check_read(&ret, &disk.vfs, NODE, NOW, strict);
     cr_assert(zero(int, (int)ret.error), "%s", ret.detail.text);
     return ret;
 }
@@ -94,9 +94,9 @@ read_it(bool strict)
 
 /* What is left of one key in the end: its version, 0: nothing. */
 static void
-check_order(const struct deed *deeds, size_t count, uint64_t version, uint16_t touches)
+check_order(const struct key_write *deeds, size_t count, uint64_t version, uint16_t touches)
 {
-    struct recalled got;
+    struct recovery_check got;
 
     for (unsigned cuts = 0; cuts < 1u << 2 * (count - 1); cuts++) {
         struct datafile f = datafile_begin(FILE_LOG, NODE, 1);
@@ -128,14 +128,15 @@ check_order(const struct deed *deeds, size_t count, uint64_t version, uint16_t t
 }
 
 static void
-check_orders(struct deed *deeds, size_t fixed, size_t count, uint64_t version, uint16_t touches)
+check_orders(struct key_write *deeds, size_t fixed, size_t count, uint64_t version,
+             uint16_t touches)
 {
     if (fixed + 1 >= count) {
         check_order(deeds, count, version, touches);
         return;
     }
     for (size_t i = fixed; i < count; i++) {
-        struct deed was = deeds[fixed];
+        struct key_write was = deeds[fixed];
         deeds[fixed] = deeds[i];
         deeds[i] = was;
         check_orders(deeds, fixed + 1, count, version, touches);
@@ -148,7 +149,7 @@ Test(recovery_scan, deleted_keys_stay_deleted_in_any_order)
 {
     static const struct {
         const char *what;
-        struct deed deeds[DEEDS_MAX];
+        struct key_write deeds[DEEDS_MAX];
         size_t      count;
         uint64_t    version;
         uint16_t    touches;
@@ -188,9 +189,9 @@ Test(recovery_scan, deleted_keys_stay_deleted_in_any_order)
     };
 
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct deed deeds[DEEDS_MAX], expected[RECALLED_KEYS];
+        struct key_write deeds[DEEDS_MAX], expected[RECOVERY_CHECK_KEYS];
         memcpy(deeds, cases[i].deeds, sizeof deeds);
-        recalled_expect(deeds, cases[i].count, NOW, 0, expected);
+        recovery_check_expect(deeds, cases[i].count, NOW, 0, expected);
         cr_expect(eq(u64, expected[0].version, cases[i].version), "the model: %s", cases[i].what);
         check_orders(deeds, 0, cases[i].count, cases[i].version, cases[i].touches);
     }
@@ -198,7 +199,7 @@ Test(recovery_scan, deleted_keys_stay_deleted_in_any_order)
 
 Test(recovery_scan, live_tombstone_is_recovered)
 {
-    const struct deed deeds[] = {
+    const struct key_write deeds[] = {
         { .key = 0, .version = 1, .is_tombstone = true, .expires = NOW + 1 },
         { .key = 1, .version = 1, .is_tombstone = true, .expires = NOW },
         { .key = 2, .version = 1, .is_tombstone = true, .expires = NOW + 1 },
@@ -217,7 +218,7 @@ put_flushed(uint64_t flushed, uint64_t version, int64_t at)
     struct datafile f = datafile_begin(FILE_LOG, NODE, 1);
 
     for (unsigned i = 0; i < 6; i++) {
-        write_deed(&f, &(struct deed){ .key = i, .version = 10 + i });
+        write_deed(&f, &(struct key_write){ .key = i, .version = 10 + i });
     }
     datafile_end_block(&f, BLOCK_ENTRIES, 0);
     f.flushes = (struct block){ .flushed = flushed, .flush_version = version, .flush_at = at };
@@ -227,7 +228,7 @@ put_flushed(uint64_t flushed, uint64_t version, int64_t at)
 
 Test(recovery_scan, flush_removes_earlier_records)
 {
-    struct recalled got;
+    struct recovery_check got;
 
     put_flushed(12, 0, 0);
     got = read_it(true);
@@ -239,7 +240,7 @@ Test(recovery_scan, flush_removes_earlier_records)
 
 Test(recovery_scan, pending_flush_applies_when_due)
 {
-    struct recalled got;
+    struct recovery_check got;
 
     put_flushed(11, 14, NOW + 1);
     got = read_it(true);
@@ -258,13 +259,16 @@ Test(recovery_scan, pending_flush_applies_when_due)
 
 Test(recovery_scan, a_snapshot_and_the_log_from_its_segment_on)
 {
-    struct recalled got;
+    struct recovery_check got;
 
-    put_log(1, &(struct deed){ .key = 0, .version = 1 }, 1);
-    put_log(2, (struct deed[]){ { .key = 1, .version = 2 },
-                                { .key = 2, .version = 7, .is_tombstone = true } }, 2);
-    put_snapshot(3, (struct deed[]){ { .key = 3, .version = 3 }, { .key = 4, .version = 4 } }, 2);
-    put_log(3, (struct deed[]){ { .key = 4, .version = 5 }, { .key = 2, .version = 6 } }, 2);
+    put_log(1, &(struct key_write){ .key = 0, .version = 1 }, 1);
+    put_log(2,
+            (struct key_write[]){ { .key = 1, .version = 2 },
+                                  { .key = 2, .version = 7, .is_tombstone = true } },
+            2);
+    put_snapshot(3, (struct key_write[]){ { .key = 3, .version = 3 }, { .key = 4, .version = 4 } },
+                 2);
+    put_log(3, (struct key_write[]){ { .key = 4, .version = 5 }, { .key = 2, .version = 6 } }, 2);
     got = read_it(true);
     cr_expect(eq(u64, got.sum.snapshot, 3));
     cr_expect(eq(u64, got.sum.segments, 2));
@@ -281,13 +285,14 @@ Test(recovery_scan, a_snapshot_and_the_log_from_its_segment_on)
 
 Test(recovery_scan, incomplete_snapshot_falls_back_to_the_previous)
 {
-    struct recalled got;
+    struct recovery_check got;
     char name[DATADIR_NAME_MAX];
 
-    put_snapshot(1, &(struct deed){ .key = 1, .version = 1 }, 1);
-    put_log(1, &(struct deed){ .key = 2, .version = 2 }, 1);
-    put_snapshot(2, (struct deed[]){ { .key = 1, .version = 1 }, { .key = 2, .version = 2 } }, 2);
-    put_log(2, &(struct deed){ .key = 3, .version = 3 }, 1);
+    put_snapshot(1, &(struct key_write){ .key = 1, .version = 1 }, 1);
+    put_log(1, &(struct key_write){ .key = 2, .version = 2 }, 1);
+    put_snapshot(2, (struct key_write[]){ { .key = 1, .version = 1 }, { .key = 2, .version = 2 } },
+                 2);
+    put_log(2, &(struct key_write){ .key = 3, .version = 3 }, 1);
     datadir_name(FILE_SNAPSHOT, 2, false, name);
     disk_cut(&disk, name, (uint64_t)disk_size(&disk, name) - 1);
 
@@ -295,7 +300,7 @@ Test(recovery_scan, incomplete_snapshot_falls_back_to_the_previous)
     cr_expect(eq(u64, got.sum.snapshot, 1), "the one before it is, and has all of its log");
     cr_expect(eq(uint, got.records, 3));
     cr_expect(gt(uint, got.reports, 0));
-    recalled_read(&got, &disk.vfs, NODE, NOW, true);
+    recovery_check_read(&got, &disk.vfs, NODE, NOW, true);
     cr_expect(eq(int, (int)got.error, ERR_CORRUPT));
 
     cr_assert(zero(int, disk.vfs.ops->remove(&disk.vfs, "log.000000000001")));
@@ -308,7 +313,7 @@ Test(recovery_scan, incomplete_snapshot_falls_back_to_the_previous)
 
 Test(recovery_scan, an_empty_directory)
 {
-    struct recalled got = read_it(true);
+    struct recovery_check got = read_it(true);
 
     cr_expect(eq(u64, got.sum.bytes, 0));
     cr_expect(eq(uint, got.reports, 0));
@@ -316,7 +321,7 @@ Test(recovery_scan, an_empty_directory)
 
 /* A segment of two blocks; the second one says whether the first was synced. */
 static void
-put_synced(uint64_t number, bool synced, const struct deed *deeds, size_t count)
+put_synced(uint64_t number, bool synced, const struct key_write *deeds, size_t count)
 {
     struct datafile f = datafile_begin(FILE_LOG, NODE, number);
 
@@ -331,17 +336,17 @@ put_synced(uint64_t number, bool synced, const struct deed *deeds, size_t count)
 
 Test(recovery_scan, missing_segments_are_reported)
 {
-    struct recalled got;
+    struct recovery_check got;
 
-    put_log(1, &(struct deed){ .key = 1, .version = 1 }, 1);
-    put_synced(4, true, &(struct deed){ .key = 2, .version = 2 }, 1);
+    put_log(1, &(struct key_write){ .key = 1, .version = 1 }, 1);
+    put_synced(4, true, &(struct key_write){ .key = 2, .version = 2 }, 1);
     got = read_it(false);
     cr_expect(eq(uint, got.records, 2));
     cr_expect(eq(str, got.report, (char *)"segments 2 to 3 of the log are missing"));
-    recalled_read(&got, &disk.vfs, NODE, NOW, true);
+    recovery_check_read(&got, &disk.vfs, NODE, NOW, true);
     cr_expect(eq(int, (int)got.error, ERR_CORRUPT));
 
-    put_synced(4, false, &(struct deed){ .key = 2, .version = 2 }, 1);
+    put_synced(4, false, &(struct key_write){ .key = 2, .version = 2 }, 1);
     got = read_it(true);
     cr_expect(eq(uint, got.records, 2), "a crash may do that");
     cr_expect(eq(uint, got.reports, 1));
@@ -349,27 +354,27 @@ Test(recovery_scan, missing_segments_are_reported)
 
 Test(recovery_scan, log_without_its_first_segments_is_reported)
 {
-    struct recalled got;
+    struct recovery_check got;
 
-    put_synced(4, true, &(struct deed){ .key = 1, .version = 2, .is_tombstone = true }, 1);
-    put_log(5, (struct deed[]){ { .key = 1, .version = 1 }, { .key = 2, .version = 3 } }, 2);
+    put_synced(4, true, &(struct key_write){ .key = 1, .version = 2, .is_tombstone = true }, 1);
+    put_log(5, (struct key_write[]){ { .key = 1, .version = 1 }, { .key = 2, .version = 3 } }, 2);
     got = read_it(false);
     cr_expect(eq(uint, got.records, 1));
     cr_expect(eq(uint, got.reports, 1));
-    recalled_read(&got, &disk.vfs, NODE, NOW, true);
+    recovery_check_read(&got, &disk.vfs, NODE, NOW, true);
     cr_expect(eq(int, (int)got.error, ERR_CORRUPT));
 }
 
 Test(recovery_scan, foreign_and_renamed_segments_are_ignored)
 {
-    struct recalled got;
+    struct recovery_check got;
     char head[FILE_HEAD];
     uint64_t check;
 
-    put_log(1, &(struct deed){ .key = 1, .version = 1 }, 1);
-    recalled_read(&got, &disk.vfs, NODE + 1, NOW, false);
+    put_log(1, &(struct key_write){ .key = 1, .version = 1 }, 1);
+    recovery_check_read(&got, &disk.vfs, NODE + 1, NOW, false);
     cr_expect(eq(int, (int)got.error, ERR_CORRUPT), "of another node");
-    recalled_read(&got, &disk.vfs, 0, NOW, true);
+    recovery_check_read(&got, &disk.vfs, 0, NOW, true);
     cr_expect(zero(int, (int)got.error), "a node that was one of a cluster and is alone now");
 
     memcpy(head, disk_bytes(&disk, "log.000000000001"), sizeof head);
@@ -377,11 +382,11 @@ Test(recovery_scan, foreign_and_renamed_segments_are_ignored)
     check = hash_bytes(head, FILE_HEAD - 8);
     memcpy(head + FILE_HEAD - 8, &check, 8);
     disk_patch(&disk, "log.000000000001", 0, head, sizeof head);
-    recalled_read(&got, &disk.vfs, NODE, NOW, false);
+    recovery_check_read(&got, &disk.vfs, NODE, NOW, false);
     cr_expect(eq(int, (int)got.error, ERR_FORMAT), "of a later format");
 
     cr_assert(zero(int, disk.vfs.ops->remove(&disk.vfs, "log.000000000001")));
-    put_log(1, &(struct deed){ .key = 1, .version = 1 }, 1);
+    put_log(1, &(struct key_write){ .key = 1, .version = 1 }, 1);
     cr_assert(zero(int, disk.vfs.ops->rename(&disk.vfs, "log.000000000001", "log.000000000002")));
     got = read_it(false);
     cr_expect(eq(uint, got.records, 0), "renamed: its blocks are not those of this name");
@@ -391,15 +396,15 @@ Test(recovery_scan, foreign_and_renamed_segments_are_ignored)
 /* -- a file that was cut where a block ends ---------------------------------------------------- */
 
 /* Three blocks in segment 1, of which the last is cut off; segment 2 knows of it. */
-static struct recalled
+static struct recovery_check
 read_cut(bool strict, uint64_t last_synced, bool next_is_synced, bool by_zeros)
 {
     struct datafile f = datafile_begin(FILE_LOG, NODE, 1);
-    struct recalled ret;
+    struct recovery_check ret;
     size_t end, last;
 
     for (unsigned i = 1; i <= 3; i++) {
-        write_deed(&f, &(struct deed){ .key = i, .version = i });
+        write_deed(&f, &(struct key_write){ .key = i, .version = i });
         datafile_end_block(&f, BLOCK_ENTRIES, 0);
     }
     end = f.len;
@@ -416,12 +421,12 @@ read_cut(bool strict, uint64_t last_synced, bool next_is_synced, bool by_zeros)
     f.head.last_synced = last_synced != 0 ? last_synced : last;
     file_write_head(&f.head, f.bytes);
     for (unsigned i = 4; i <= 5; i++) {
-        write_deed(&f, &(struct deed){ .key = i, .version = i });
+        write_deed(&f, &(struct key_write){ .key = i, .version = i });
         datafile_end_block(&f, BLOCK_ENTRIES, 0);
         f.synced = next_is_synced ? f.len : 0;
     }
     put(&f);
-    recalled_read(&ret, &disk.vfs, NODE, NOW, strict);
+    recovery_check_read(&ret, &disk.vfs, NODE, NOW, strict);
     return ret;
 }
 
@@ -439,8 +444,8 @@ Test(recovery_scan, truncated_segment_is_damage_only_if_synced)
 
     for (size_t i = 0; i < 2 * sizeof row / sizeof *row; i++) {
         const char *what = row[i / 2].what;
-        struct recalled got = read_cut(false, row[i / 2].last_synced, row[i / 2].next_is_synced,
-                                       i % 2);
+        struct recovery_check got =
+            read_cut(false, row[i / 2].last_synced, row[i / 2].next_is_synced, i % 2);
         cr_expect(zero(int, (int)got.error));
         cr_expect(eq(uint, got.records, 4), "%s", what);
         cr_expect(eq(uint, got.reports, 1), "%s", what);
@@ -455,12 +460,13 @@ Test(recovery_scan, truncated_segment_is_damage_only_if_synced)
 /* Whoever goes on until there is no more must not go on after that. */
 Test(recovery_scan, strict_ends_at_a_damaged_snapshot)
 {
-    struct recalled got;
+    struct recovery_check got;
 
-    put_snapshot(1, (struct deed[]){ { .key = 1, .version = 1 }, { .key = 2, .version = 2 } }, 2);
-    put_log(1, &(struct deed){ .key = 3, .version = 3 }, 1);
+    put_snapshot(1, (struct key_write[]){ { .key = 1, .version = 1 }, { .key = 2, .version = 2 } },
+                 2);
+    put_log(1, &(struct key_write){ .key = 3, .version = 3 }, 1);
     disk_patch(&disk, "snapshot.000000000001", FILE_HEAD + BLOCK_HEAD + 3, "??", 2);
-    recalled_read(&got, &disk.vfs, NODE, NOW, true);
+    recovery_check_read(&got, &disk.vfs, NODE, NOW, true);
     cr_expect(eq(int, (int)got.error, ERR_CORRUPT));
     cr_expect(ne(ptr, strstr(got.detail.text, "snapshot.000000000001, offset 64"), NULL), "%s",
               got.detail.text);
@@ -514,9 +520,9 @@ Test(recovery_scan, the_first_reading_can_be_stopped)
 
 Test(recovery_scan, failed_reads_are_retried_or_reported)
 {
-    struct recalled got;
+    struct recovery_check got;
 
-    put_log(1, &(struct deed){ .key = 1, .version = 1 }, 1);
+    put_log(1, &(struct key_write){ .key = 1, .version = 1 }, 1);
     for (uint64_t in = 1; in < 8; in++) {
         disk.fail[DISK_READ].in = in;
         disk.fail[DISK_READ].error = EIO;
@@ -527,12 +533,12 @@ Test(recovery_scan, failed_reads_are_retried_or_reported)
     for (uint64_t in = 1; in < 3; in++) {
         disk.fail[DISK_OPEN].in = in;
         disk.fail[DISK_OPEN].error = EIO;
-        recalled_read(&got, &disk.vfs, NODE, NOW, false);
+        recovery_check_read(&got, &disk.vfs, NODE, NOW, false);
         cr_expect(eq(int, (int)got.error, in == 1 ? ERR_IO : ERR_OK));
         cr_expect(eq(u64, got.sum.damaged, in - 1), "the second reading goes on with what it can");
     }
     disk.fail[DISK_LIST].in = 1;
     disk.fail[DISK_LIST].error = EIO;
-    recalled_read(&got, &disk.vfs, NODE, NOW, false);
+    recovery_check_read(&got, &disk.vfs, NODE, NOW, false);
     cr_expect(eq(int, (int)got.error, ERR_IO));
 }

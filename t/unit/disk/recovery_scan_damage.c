@@ -4,7 +4,7 @@
  */
 #include "base/rng.h"
 #include "datafile.h"
-#include "recalled.h"
+#include "recovery_check.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <errno.h>
@@ -18,7 +18,7 @@
 /* A block, and what it says. */
 struct part {
     size_t      from, payload, to; /* offsets */
-    struct deed deeds[12];
+    struct key_write deeds[12];
     size_t      begin[13]; /* offsets of them, and of the end */
     size_t      count;
 };
@@ -38,10 +38,10 @@ static uint64_t version;
 
 /* -- the directory ----------------------------------------------------------------------------- */
 
-static struct deed
+static struct key_write
 random_deed(struct rng *rng)
 {
-    struct deed d = { .key = (unsigned)rng_below(rng, KEYS), .version = ++version };
+    struct key_write d = { .key = (unsigned)rng_below(rng, KEYS), .version = ++version };
 
     switch (rng_below(rng, 8)) {
     case 0:
@@ -62,7 +62,7 @@ random_deed(struct rng *rng)
 }
 
 static void
-part_write(struct datafile *f, struct page *page, const struct deed *deeds, size_t count)
+part_write(struct datafile *f, struct page *page, const struct key_write *deeds, size_t count)
 {
     struct part *part = &page->parts[page->count++];
 
@@ -70,11 +70,11 @@ part_write(struct datafile *f, struct page *page, const struct deed *deeds, size
     part->payload = f->len + BLOCK_HEAD;
     for (size_t i = 0; i < count; i++) {
         part->begin[i] = i == 0 ? part->payload : f->len;
-        struct deed deed = deeds[i];
-        deed.is_note = false;
-        struct record r = recalled_record(&deed);
+        struct key_write key_write = deeds[i];
+        key_write.is_note = false;
+        struct record r = recovery_check_record(&key_write);
         if (deeds[i].is_note) {
-            datafile_note(f, r.key, deed.version);
+            datafile_note(f, r.key, key_write.version);
         } else {
             datafile_record(f, &r);
         }
@@ -98,7 +98,7 @@ static void
 write_segment(struct page *page, uint64_t number, struct rng *rng)
 {
     struct datafile f = datafile_begin(FILE_LOG, NODE, number);
-    struct deed deeds[12];
+    struct key_write deeds[12];
 
     f.flushes.flushed = FLUSHED;
     for (size_t part = 0; part < 4; part++) {
@@ -116,7 +116,7 @@ static void
 write_directory(uint64_t seed)
 {
     struct datafile f = datafile_begin(FILE_SNAPSHOT, NODE, 3);
-    struct deed all[64], live[RECALLED_KEYS], some[12];
+    struct key_write all[64], live[RECOVERY_CHECK_KEYS], some[12];
     size_t count = 0, n = 0, records = 0;
     struct rng rng;
 
@@ -130,7 +130,7 @@ write_directory(uint64_t seed)
         memcpy(all + count, pages[0].parts[i].deeds, pages[0].parts[i].count * sizeof *all);
         count += pages[0].parts[i].count;
     }
-    recalled_expect(all, count, 1, FLUSHED, live);
+    recovery_check_expect(all, count, 1, FLUSHED, live);
     for (size_t i = 0; i < KEYS; i++) {
         if (live[i].version != 0) {
             some[n++] = live[i];
@@ -155,16 +155,16 @@ write_directory(uint64_t seed)
 
 /* What all parts but one say; without: may be NULL. */
 static void
-expect_without(const struct part *without, struct deed ret[RECALLED_KEYS])
+expect_without(const struct part *without, struct key_write ret[RECOVERY_CHECK_KEYS])
 {
-    struct deed deeds[256];
+    struct key_write deeds[256];
     size_t count = 0;
 
     for (size_t i = 0; i < sizeof pages / sizeof *pages; i++) {
         for (size_t j = 0; j < pages[i].count; j++) {
             const struct part *part = &pages[i].parts[j];
             for (size_t k = 0; k < part->count && part != without; k++) {
-                const struct deed *d = &part->deeds[k];
+                const struct key_write *d = &part->deeds[k];
                 bool lives = !d->is_note && !d->is_tombstone && (!d->expires || d->expires > NOW);
                 if (!pages[i].only_gone || !lives) {
                     deeds[count++] = *d;
@@ -172,7 +172,7 @@ expect_without(const struct part *without, struct deed ret[RECALLED_KEYS])
             }
         }
     }
-    recalled_expect(deeds, count, NOW, FLUSHED, ret);
+    recovery_check_expect(deeds, count, NOW, FLUSHED, ret);
 }
 
 /* Bytes of a file that are not as they were. */
@@ -183,13 +183,13 @@ struct hurt {
 };
 
 /* The newest that the part says of a key; whole: by what was not hurt.  NULL: nothing. */
-static const struct deed *
+static const struct key_write *
 hurt_find(const struct hurt *h, unsigned key, bool whole)
 {
-    const struct deed *ret = NULL;
+    const struct key_write *ret = NULL;
 
     for (size_t i = 0; h->part && i < h->part->count; i++) {
-        const struct deed *d = &h->part->deeds[i];
+        const struct key_write *d = &h->part->deeds[i];
         bool counts = !whole || (!h->is_torn && (h->part->begin[i + 1] <= h->from ||
                                                  h->part->begin[i] >= h->to));
         ret = d->key == key && counts && (!ret || d->version >= ret->version) ? d : ret;
@@ -199,14 +199,14 @@ hurt_find(const struct hurt *h, unsigned key, bool whole)
 
 /* What was hurt may name another key now, which is then missing. */
 static void
-check_legal(const struct recalled *got, const struct hurt *h, const char *where)
+check_legal(const struct recovery_check *got, const struct hurt *h, const char *where)
 {
-    struct deed expected[RECALLED_KEYS];
+    struct key_write expected[RECOVERY_CHECK_KEYS];
     unsigned mistaken = 0;
 
     expect_without(h->part, expected);
     for (unsigned key = 0; key < KEYS; key++) {
-        const struct deed *lost = hurt_find(h, key, false), *whole = hurt_find(h, key, true);
+        const struct key_write *lost = hurt_find(h, key, false), *whole = hurt_find(h, key, true);
         uint64_t version_got = got->keys[key].version;
 
         if (lost && version_got == 0) {
@@ -244,7 +244,7 @@ check_hurt(size_t i, size_t at, size_t bytes)
 {
     const struct page *page = &pages[i];
     struct hurt h = { page_part_at(page, at), at, at + bytes, false }, none = { NULL, at, at, 0 };
-    struct recalled got;
+    struct recovery_check got;
     char was[2];
 
     /* One byte of the head and one of the payload are mended, too. */
@@ -256,7 +256,7 @@ check_hurt(size_t i, size_t at, size_t bytes)
             char now = (char)(way == 0 ? was[n] ^ 1 : way == 1 ? ~was[n] : was[n] + 64);
             disk_patch(&disk, page->name, at + n, &now, 1);
         }
-        recalled_read(&got, &disk.vfs, NODE, NOW, false);
+        recovery_check_read(&got, &disk.vfs, NODE, NOW, false);
         cr_assert(zero(int, (int)got.error), "%s: %s", page->name, got.detail.text);
         if (h.part) {
             cr_assert(gt(uint, got.reports, 0), "%s, byte %zu", page->name, at);
@@ -269,11 +269,11 @@ check_hurt(size_t i, size_t at, size_t bytes)
 static void
 check_all_hurt(size_t bytes, uint64_t seeds)
 {
-    struct recalled got;
+    struct recovery_check got;
 
     for (uint64_t seed = 1; seed <= seeds; seed++) {
         write_directory(seed);
-        recalled_read(&got, &disk.vfs, NODE, NOW, true);
+        recovery_check_read(&got, &disk.vfs, NODE, NOW, true);
         cr_assert(zero(int, (int)got.error), "%s", got.detail.text);
         cr_assert(eq(uint, got.reports, 0));
         check_legal(&got, &(struct hurt){ .part = NULL }, "undamaged");
@@ -306,14 +306,14 @@ Test(recovery_scan_damage, every_prefix_of_the_last_segment)
     for (uint64_t seed = 1; seed <= 10; seed++) {
         write_directory(seed);
         for (struct page *last = &pages[3]; last->len > 0;) {
-            struct recalled got;
+            struct recovery_check got;
 
             disk_cut(&disk, last->name, --last->len);
             while (last->count > 1 && last->parts[last->count - 1].from >= last->len) {
                 last->count--;
             }
             struct hurt h = { &last->parts[last->count - 1], last->len, last->len, true };
-            recalled_read(&got, &disk.vfs, NODE, NOW, true);
+            recovery_check_read(&got, &disk.vfs, NODE, NOW, true);
             cr_assert(zero(int, (int)got.error), "%zu bytes: %s", last->len, got.detail.text);
             cr_assert(eq(u64, got.sum.damaged, 0));
             h.part = last->len < h.part->to ? h.part : NULL;
@@ -328,13 +328,14 @@ Test(recovery_scan_damage, every_prefix_of_the_last_segment)
 Test(recovery_scan_damage, corruption_is_damage_if_synced_and_torn_if_not)
 {
     const char *name = "log.000000000001";
-    struct recalled got;
+    struct recovery_check got;
     size_t first;
 
     for (int synced = 0; synced < 2; synced++) {
         struct datafile f = datafile_begin(FILE_LOG, NODE, 1);
         for (unsigned i = 0; i < 3; i++) {
-            struct record r = recalled_record(&(struct deed){ .key = i, .version = i + 1 });
+            struct record r =
+                recovery_check_record(&(struct key_write){ .key = i, .version = i + 1 });
             datafile_record(&f, &r);
             datafile_end_block(&f, BLOCK_ENTRIES, 0);
             f.synced = synced ? f.len : 0;
@@ -345,14 +346,14 @@ Test(recovery_scan_damage, corruption_is_damage_if_synced_and_torn_if_not)
         datafile_free(&f);
         disk_patch(&disk, name, first + BLOCK_HEAD + 20, "??", 2);
 
-        recalled_read(&got, &disk.vfs, NODE, NOW, false);
+        recovery_check_read(&got, &disk.vfs, NODE, NOW, false);
         cr_expect(eq(uint, got.records, 2));
         cr_expect(eq(uint, got.reports, 1));
         cr_expect(eq(u64, got.sum.damaged, (uint64_t)synced));
         cr_expect(eq(int, got.sum.torn_bytes > 0, !synced));
         cr_expect(ne(ptr, strstr(got.report, "log.000000000001, offset 64"), NULL), "%s",
                   got.report);
-        recalled_read(&got, &disk.vfs, NODE, NOW, true);
+        recovery_check_read(&got, &disk.vfs, NODE, NOW, true);
         cr_expect(eq(int, (int)got.error, synced ? ERR_CORRUPT : ERR_OK));
         disk_fini(&disk);
     }
@@ -392,7 +393,7 @@ Test(recovery_scan_damage, unreadable_region_is_skipped)
     struct datafile f = datafile_begin(FILE_LOG, NODE, 1);
     struct vfs_ops ops;
     struct vfs bad = { .ops = &ops };
-    struct recalled got;
+    struct recovery_check got;
     unsigned blocks = 0;
 
     disk_init(&disk, 1);
@@ -401,20 +402,20 @@ Test(recovery_scan_damage, unreadable_region_is_skipped)
     ops.list = list_it;
     ops.read = read_badly;
     while (f.len < 20000) {
-        struct record r = recalled_record(&(struct deed){ .key = blocks++ % RECALLED_KEYS,
-                                                          .version = 1 });
+        struct record r = recovery_check_record(
+            &(struct key_write){ .key = blocks++ % RECOVERY_CHECK_KEYS, .version = 1 });
         datafile_record(&f, &r);
         datafile_end_block(&f, BLOCK_ENTRIES, 0);
     }
     disk_patch(&disk, name, 0, f.bytes, f.len);
     datafile_free(&f);
-    recalled_read(&got, &bad, NODE, NOW, false);
+    recovery_check_read(&got, &bad, NODE, NOW, false);
     cr_expect(zero(int, (int)got.error));
     cr_expect(eq(u64, got.sum.damaged, 1));
     cr_expect(ne(ptr, strstr(got.report, strerror(EIO)), NULL), "%s", got.report);
     cr_expect(gt(uint, got.records, blocks / 2));
     cr_expect(lt(uint, got.records, blocks));
-    recalled_read(&got, &bad, NODE, NOW, true);
+    recovery_check_read(&got, &bad, NODE, NOW, true);
     cr_expect(eq(int, (int)got.error, ERR_CORRUPT));
     disk_fini(&disk);
 }

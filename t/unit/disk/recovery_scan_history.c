@@ -8,7 +8,7 @@
 #include "disk/snapshot.h"
 #include "disk/wal.h"
 #include "proto/record_codec.h"
-#include "recalled.h"
+#include "recovery_check.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>
@@ -21,7 +21,7 @@
 
 /* What became of a key in this run, and how far it has come on its way to the disk. */
 struct event {
-    struct deed deed;
+    struct key_write key_write;
     unsigned    lane;
     bool        is_taken, is_synced;
 };
@@ -39,8 +39,8 @@ static struct rng rng;
 static int64_t now;
 static uint64_t version;
 
-static struct deed before[KEYS]; /* what the last start found; version 0: nothing */
-static struct deed state[KEYS];  /* of the store: a record, a tombstone, or version 0 */
+static struct key_write before[KEYS]; /* what the last start found; version 0: nothing */
+static struct key_write state[KEYS];  /* of the store: a record, a tombstone, or version 0 */
 static struct event events[EVENTS];
 static size_t event_count;
 static struct floor flush, flush_synced;
@@ -71,7 +71,7 @@ flush_settle(void)
 }
 
 static bool
-deed_lives(const struct deed *d)
+deed_lives(const struct key_write *d)
 {
     return d->version > flush.flushed && (d->expires == 0 || d->expires > now);
 }
@@ -85,14 +85,14 @@ some_expiry(void)
 static void
 key_change(void)
 {
-    struct deed d = { .key = (unsigned)rng_below(&rng, KEYS) }, *have = &state[d.key];
+    struct key_write d = { .key = (unsigned)rng_below(&rng, KEYS) }, *have = &state[d.key];
     bool is_there = have->version != 0 && !have->is_tombstone && deed_lives(have);
 
     switch (is_there ? rng_below(&rng, 8) : 9) {
     case 0: /* evicted */
         d.version = have->version;
         d.is_note = true;
-        *have = (struct deed){ 0 };
+        *have = (struct key_write){ 0 };
         break;
     case 1:
         d.version = ++version;
@@ -113,7 +113,7 @@ key_change(void)
     }
     cr_assert(lt(sz, event_count, EVENTS));
     events[event_count++] =
-        (struct event){ .deed = d, .lane = (unsigned)rng_below(&rng, LANES) };
+        (struct event){ .key_write = d, .lane = (unsigned)rng_below(&rng, LANES) };
 }
 
 static void
@@ -143,7 +143,7 @@ flushes(void)
 }
 
 static size_t
-deed_write(const struct deed *d, char *out)
+deed_write(const struct key_write *d, char *out)
 {
     struct record r;
     char key[16];
@@ -154,7 +154,7 @@ deed_write(const struct deed *d, char *out)
         entry_write_note(hash_bytes(key, n), d->version, out);
         return BLOCK_NOTE;
     }
-    r = recalled_record(d);
+    r = recovery_check_record(d);
     n = record_codec_write(&r, out);
     if (r.value.len > 0) {
         memcpy(out + n, r.value.ptr, r.value.len);
@@ -172,7 +172,7 @@ lane_write(unsigned lane)
     for (size_t i = 0; i < event_count; i++) {
         if (events[i].lane == lane && !events[i].is_taken) {
             events[i].is_taken = true;
-            iov.iov_len += deed_write(&events[i].deed, bytes + iov.iov_len);
+            iov.iov_len += deed_write(&events[i].key_write, bytes + iov.iov_len);
         }
     }
     is_off = is_off ||
@@ -230,14 +230,14 @@ snapshot_start(void)
 static void
 snapshot_step(void)
 {
-    const struct deed *d = &state[snapshot_key];
+    const struct key_write *d = &state[snapshot_key];
     struct snapshot_sum sum;
     struct block what;
     struct record r;
 
     if (snapshot_key < KEYS) {
         if (d->version != 0 && deed_lives(d)) {
-            r = recalled_record(d);
+            r = recovery_check_record(d);
             is_off = snapshot_add(snapshot, &r, NULL, 0, NULL) != ERR_OK;
         }
         snapshot_key++;
@@ -256,27 +256,27 @@ snapshot_step(void)
 /* -- what may come back ------------------------------------------------------------------------ */
 
 static bool
-ranks_below(const struct deed *a, const struct deed *b)
+ranks_below(const struct key_write *a, const struct key_write *b)
 {
     return a->version != b->version ? a->version < b->version : a->touches < b->touches;
 }
 
 /* Does it end what is of that rank or below? */
 static bool
-deed_kills(const struct deed *d)
+deed_kills(const struct key_write *d)
 {
     return d->is_note || d->is_tombstone || (d->expires != 0 && d->expires <= now);
 }
 
 /* A record is there: it was, and nothing that was synced came after it. */
 static void
-check_record(const struct deed *got, const char *where)
+check_record(const struct key_write *got, const char *where)
 {
     bool was = got->version == before[got->key].version &&
                got->touches == before[got->key].touches;
 
     for (size_t i = 0; i < event_count; i++) {
-        const struct deed *d = &events[i].deed;
+        const struct key_write *d = &events[i].key_write;
         if (d->key != got->key) {
             continue;
         }
@@ -305,11 +305,11 @@ floor_kills(const struct floor *f, uint64_t of)
 static void
 check_absence(unsigned key, const char *where)
 {
-    struct deed last = before[key];
+    struct key_write last = before[key];
     bool is_gone;
 
     for (size_t i = 0; i < event_count; i++) {
-        const struct deed *d = &events[i].deed;
+        const struct key_write *d = &events[i].key_write;
         if (d->key == key && events[i].is_synced && !d->is_note && ranks_below(&last, d)) {
             last = *d;
         }
@@ -320,7 +320,7 @@ check_absence(unsigned key, const char *where)
         is_gone = floor_kills(&flushes_since[i], last.version);
     }
     for (size_t i = 0; i < event_count && !is_gone; i++) {
-        const struct deed *d = &events[i].deed;
+        const struct key_write *d = &events[i].key_write;
         is_gone = d->key == key && deed_kills(d) && d->version >= last.version;
     }
     cr_assert(is_gone, "%s, key %u: %llu.%u is missing", where, key,
@@ -332,11 +332,11 @@ check_absence(unsigned key, const char *where)
 static void
 run_start(const char *where)
 {
-    struct recalled got;
+    struct recovery_check got;
     struct err_detail d;
     struct wal_config config = { .dir = &dir, .ahead = chance(2) ? 4096 : 0 };
 
-    recalled_read(&got, &disk.vfs, 7, now, true);
+    recovery_check_read(&got, &disk.vfs, 7, now, true);
     cr_assert(zero(int, (int)got.error), "%s: %s", where, got.detail.text);
     for (unsigned key = 0; key < KEYS; key++) {
         if (got.keys[key].version != 0) {

@@ -1,6 +1,6 @@
 /* A snapshot is whole or not there, whatever happens while it is written. */
 #include "disk/snapshot.h"
-#include "found.h"
+#include "block_list.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -71,12 +71,12 @@ add_all(struct snapshot *s, uint64_t count)
 static void
 check_all(uint64_t count)
 {
-    int blocks = found_read(&disk, NAME);
+    int blocks = block_list_read(&disk, NAME);
     uint64_t seen = 0;
 
     cr_assert(gt(int, blocks, 0));
-    cr_expect(eq(int, found_head.kind, FILE_SNAPSHOT));
-    cr_expect(eq(u64, found_head.number, 9));
+    cr_expect(eq(int, block_list_head.kind, FILE_SNAPSHOT));
+    cr_expect(eq(u64, block_list_head.number, 9));
     const struct found *index = &found[blocks - 1];
     cr_assert(eq(int, index->block.kind, BLOCK_INDEX));
     cr_expect(eq(u64, index->block.count, count));

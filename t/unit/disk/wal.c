@@ -1,6 +1,6 @@
 /* Blocks at the end of segments, on a disk that is cut off, full or broken at any moment. */
 #include "disk/wal.h"
-#include "found.h"
+#include "block_list.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -56,7 +56,7 @@ found_in(uint64_t segment)
     char name[DATADIR_NAME_MAX];
 
     datadir_name(FILE_LOG, segment, false, name);
-    return disk_size(&disk, name) < 0 ? -1 : found_read(&disk, name);
+    return disk_size(&disk, name) < 0 ? -1 : block_list_read(&disk, name);
 }
 
 /* Entries may lie in any number of spans, more than a call takes, and in none. */
@@ -80,8 +80,8 @@ Test(wal, a_block_is_its_spans_in_order)
         cr_expect(eq(int, wal_append(l, spans, counts[i], &flushes, &detail), ERR_OK));
     }
     cr_assert(eq(int, found_in(1), (int)rows));
-    cr_expect(eq(u64, found_head.node, 7));
-    cr_expect(eq(u64, found_head.number, 1));
+    cr_expect(eq(u64, block_list_head.node, 7));
+    cr_expect(eq(u64, block_list_head.number, 1));
     for (size_t i = 0; i < rows; i++) {
         cr_expect(slice_eq(found[i].payload, slice_of(bytes, 3 * (size_t)counts[i])), "row %zu", i);
         cr_expect(eq(int, found[i].block.kind, BLOCK_ENTRIES));
@@ -166,8 +166,8 @@ Test(wal, segment_records_the_end_of_its_predecessor)
     struct wal *l = opened(0, 1 << 20);
 
     cr_assert(eq(int, found_in(5), 0));
-    cr_expect(eq(u64, found_head.last_end, 777), "of the last run");
-    cr_expect(eq(u64, found_head.last_synced, 777));
+    cr_expect(eq(u64, block_list_head.last_end, 777), "of the last run");
+    cr_expect(eq(u64, block_list_head.last_synced, 777));
     cr_expect(eq(int, append(l, 1, 100), ERR_OK));
     cr_expect(eq(int, wal_sync(l, &detail), ERR_OK));
     uint64_t synced = FILE_HEAD + wal_segment_bytes(l);
@@ -175,8 +175,8 @@ Test(wal, segment_records_the_end_of_its_predecessor)
     uint64_t end = FILE_HEAD + wal_segment_bytes(l);
     cr_expect(eq(int, wal_rotate(l, &detail), ERR_OK));
     cr_assert(eq(int, found_in(6), 0));
-    cr_expect(eq(u64, found_head.last_end, end));
-    cr_expect(eq(u64, found_head.last_synced, synced));
+    cr_expect(eq(u64, block_list_head.last_end, end));
+    cr_expect(eq(u64, block_list_head.last_synced, synced));
 
     cr_expect(eq(int, append(l, 3, 100), ERR_OK));
     cr_expect(eq(int, wal_sync(l, &detail), ERR_OK));
@@ -190,8 +190,8 @@ Test(wal, segment_records_the_end_of_its_predecessor)
     cr_expect(eq(int, wal_rotate(l, &detail), ERR_IO));
     cr_expect(eq(int, wal_rotate(l, &detail), ERR_OK));
     cr_assert(eq(int, found_in(7), 0));
-    cr_expect(eq(u64, found_head.last_end, synced), "what is written again does not count");
-    cr_expect(eq(u64, found_head.last_synced, synced));
+    cr_expect(eq(u64, block_list_head.last_end, synced), "what is written again does not count");
+    cr_expect(eq(u64, block_list_head.last_synced, synced));
     wal_close(l);
     disk_fini(&disk);
 }

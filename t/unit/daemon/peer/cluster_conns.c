@@ -6,7 +6,7 @@
 #include "daemon/peer/node_addr.h"
 #include "net/listener.h"
 #include "proto/gossip_codec.h"
-#include "trusted.h"
+#include "keyed_peer.h"
 
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
@@ -182,7 +182,7 @@ setup(void)
     side_open(&b, 2, 'b', NULL);
 }
 
-static struct trusted trusted[2];
+static struct keyed_peer keyed_peer[2];
 
 /* Texts of key files; NULL: that side has none. */
 static void
@@ -192,8 +192,8 @@ setup_keys(const char *one, enum settings_encrypt one_wants, const char *two,
     cr_assert(eq(int, loop_init(&loop), ERR_OK));
     ev_timer_init(&pulse, on_pulse, 0.01, 0.01);
     ev_timer_start(loop.ev, &pulse);
-    side_open(&a, 1, 'a', one != NULL ? trusted_open(&trusted[0], one, one_wants) : NULL);
-    side_open(&b, 2, 'b', two != NULL ? trusted_open(&trusted[1], two, two_wants) : NULL);
+    side_open(&a, 1, 'a', one != NULL ? keyed_peer_open(&keyed_peer[0], one, one_wants) : NULL);
+    side_open(&b, 2, 'b', two != NULL ? keyed_peer_open(&keyed_peer[1], two, two_wants) : NULL);
 }
 
 static void
@@ -219,8 +219,8 @@ static void
 teardown_keys(void)
 {
     teardown();
-    peer_auth_close(trusted[0].trust);
-    peer_auth_close(trusted[1].trust);
+    peer_auth_close(keyed_peer[0].trust);
+    peer_auth_close(keyed_peer[1].trust);
 }
 
 TestSuite(cluster_conns, .init = setup, .fini = teardown, .timeout = 60);
@@ -676,9 +676,9 @@ Test(cluster_conns_tls, stalled_handshake_is_evicted_for_a_new_peer)
 static void
 setup_certificates(const char *one, const char *two)
 {
-    trusted_certify(trusted, 2);
+    keyed_peer_certify(keyed_peer, 2);
     setup_keys(one, REQUIRE, two, REQUIRE);
-    trusted_forget(trusted);
+    keyed_peer_forget(keyed_peer);
 }
 
 Test(cluster_conns_tls, peers_with_certificates_and_keys_sync)

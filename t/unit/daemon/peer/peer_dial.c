@@ -5,7 +5,7 @@
 #include "daemon/peer/peer_dial.h"
 #include "daemon/peer/node_addr.h"
 #include "net/listener.h"
-#include "trusted.h"
+#include "keyed_peer.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -18,7 +18,7 @@ static struct loop loop;
 static struct peer_dial call;
 static struct listener listener;
 static struct cluster_addr there;
-static struct trusted here, other;
+static struct keyed_peer here, other;
 static struct channel accepted; /* by the other node */
 static bool prove; /* it has a key, which it proves */
 
@@ -178,8 +178,8 @@ Test(peer_dial, peer_with_the_key_connects_over_tls)
     struct peer_hello h;
     size_t len;
 
-    trusted_open(&here, KEY_TWO KEY_ONE, SETTINGS_ENCRYPT_PREFER);
-    trusted_open(&other, KEY_ONE KEY_TWO, SETTINGS_ENCRYPT_REQUIRE);
+    keyed_peer_open(&here, KEY_TWO KEY_ONE, SETTINGS_ENCRYPT_PREFER);
+    keyed_peer_open(&other, KEY_ONE KEY_TWO, SETTINGS_ENCRYPT_REQUIRE);
     begin(DEADLINE);
     accepted.tls = peer_auth_answer(other.trust, accepted.fd);
     cr_assert(zero(int, hear(got, sizeof got, &len)));
@@ -203,8 +203,8 @@ Test(peer_dial, peer_with_another_key_is_untrusted)
     char got[PEER_HELLO];
     size_t len;
 
-    trusted_open(&here, KEY_ONE, SETTINGS_ENCRYPT_REQUIRE);
-    trusted_open(&other, KEY_TWO, SETTINGS_ENCRYPT_REQUIRE);
+    keyed_peer_open(&here, KEY_ONE, SETTINGS_ENCRYPT_REQUIRE);
+    keyed_peer_open(&other, KEY_TWO, SETTINGS_ENCRYPT_REQUIRE);
     begin(DEADLINE);
     accepted.tls = peer_auth_answer(other.trust, accepted.fd);
     cr_expect(eq(int, hear(got, sizeof got, &len), EPROTO));
@@ -220,11 +220,11 @@ Test(peer_dial, certificate_also_needs_a_key_proof)
     char got[PEER_HELLO];
     size_t len;
 
-    trusted_certify(&here, 1);
+    keyed_peer_certify(&here, 1);
     other.settings = here.settings;
-    trusted_open(&here, KEY_ONE, SETTINGS_ENCRYPT_REQUIRE);
-    trusted_open(&other, KEY_ONE, SETTINGS_ENCRYPT_REQUIRE);
-    trusted_forget(&here);
+    keyed_peer_open(&here, KEY_ONE, SETTINGS_ENCRYPT_REQUIRE);
+    keyed_peer_open(&other, KEY_ONE, SETTINGS_ENCRYPT_REQUIRE);
+    keyed_peer_forget(&here);
     for (int i = 0; i < 2; i++) {
         begin(DEADLINE);
         accepted.tls = peer_auth_answer(other.trust, accepted.fd);
@@ -244,7 +244,7 @@ Test(peer_dial, certificate_also_needs_a_key_proof)
 /* One that takes TLS for nonsense closes, or says something that is none. */
 Test(peer_dial, plaintext_peer_is_untrusted)
 {
-    trusted_open(&here, KEY_ONE, SETTINGS_ENCRYPT_REQUIRE);
+    keyed_peer_open(&here, KEY_ONE, SETTINGS_ENCRYPT_REQUIRE);
     for (int i = 0; i < 2; i++) {
         begin(DEADLINE);
         if (i == 1) {
@@ -268,7 +268,7 @@ Test(peer_dial, required_encryption_is_reported)
 
 Test(peer_dial, stalled_handshake_times_out)
 {
-    trusted_open(&here, KEY_ONE, SETTINGS_ENCRYPT_REQUIRE);
+    keyed_peer_open(&here, KEY_ONE, SETTINGS_ENCRYPT_REQUIRE);
     begin(50 * USEC_PER_MSEC);
     until_over();
     cr_expect(eq(int, fault, PEER_FAULT_TIMEOUT));

@@ -1,6 +1,6 @@
 /* memcached over datagrams, without a socket. */
 #include "drive.h"
-#include "mail.h"
+#include "udp_client.h"
 #include "node/auth/rate_limit.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>

@@ -1,5 +1,5 @@
 /* Requests in datagrams whose keys other nodes own: three nodes in memory. */
-#include "mail.h"
+#include "udp_client.h"
 #include "mesh.h"
 #include "node/session/session.h"
 #include "proto/peer.h"

@@ -4,7 +4,7 @@
  */
 #include "node/wal/wal_wait.h"
 #include "drive.h"
-#include "mail.h"
+#include "udp_client.h"
 #include "node/session/session.h"
 #include "node/wal/wal_buffer.h"
 #include <criterion/criterion.h>

@@ -1,5 +1,5 @@
 /*
- * trusted.h - nodes with keys, for tests of the cluster port: a file of keys, and the trust by it.
+ * keyed_peer.h - nodes with keys, for tests of the cluster port: a file of keys, and the trust by it.
  */
 #pragma once
 #include "authority.h"
@@ -16,14 +16,14 @@
 #define KEY_ONE "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=\n"
 #define KEY_TWO "HxsaGRgXFhUUExIREA8ODQwLCgkIBwYFBAMCAQAAAAA=\n"
 
-struct trusted {
+struct keyed_peer {
     struct settings   settings;
     struct peer_auth *trust;
 };
 
 /* Nodes that are to be opened have a certificate, too: all of them the same. */
 static inline void
-trusted_certify(struct trusted t[], int count)
+keyed_peer_certify(struct keyed_peer t[], int count)
 {
     struct settings_cluster *s = &t[0].settings.cluster;
     struct authority_wish wish = { .name = "magpie", .days = 1 };
@@ -43,7 +43,7 @@ trusted_certify(struct trusted t[], int count)
 
 /* They are open: the files are of no use any more. */
 static inline void
-trusted_forget(const struct trusted *t)
+keyed_peer_forget(const struct keyed_peer *t)
 {
     unlink(t->settings.cluster.peer_ca);
     unlink(t->settings.cluster.peer_cert);
@@ -51,7 +51,7 @@ trusted_forget(const struct trusted *t)
 
 /* text is that of the key file, which is gone afterwards. */
 static inline struct peer_auth *
-trusted_open(struct trusted *t, const char *text, enum settings_encrypt encrypt)
+keyed_peer_open(struct keyed_peer *t, const char *text, enum settings_encrypt encrypt)
 {
     char *path = t->settings.cluster.cluster_keys;
     struct err_detail d = { "" };

@@ -1,4 +1,4 @@
-"""What the witnesses of a cluster (witness.py) know together: what was acknowledged last.
+"""What the witnesses of a cluster (checking_clients.py) know together: what was acknowledged last.
 
 A key has one writer; whoever reads it looks here first.
 """

@@ -1,5 +1,5 @@
 /*
- * found.h - the blocks of a file on a disk in memory, one after the other, checked: for tests of
+ * block_list.h - the blocks of a file on a disk in memory, one after the other, checked: for tests of
  * who writes them.  Included once by a program.
  */
 #pragma once
@@ -15,17 +15,17 @@ static struct found {
     struct block block;
     struct slice payload;
 } found[FOUND_MAX];
-static struct file_head found_head;
+static struct file_head block_list_head;
 
 /* How many there are, up to the first that is none or damaged; -1: the file has no head. */
 static inline int
-found_read(struct disk *d, const char *name)
+block_list_read(struct disk *d, const char *name)
 {
     struct slice all = slice_of(disk_bytes(d, name), (size_t)disk_size(d, name));
     uint64_t at = FILE_HEAD;
     int count = 0;
 
-    if (file_read_head(all, &found_head) != BLOCK_OK) {
+    if (file_read_head(all, &block_list_head) != BLOCK_OK) {
         return -1;
     }
     for (; at <= all.len; count++) {
@@ -33,7 +33,7 @@ found_read(struct disk *d, const char *name)
         struct slice rest = slice_from(all, at);
 
         cr_assert(count < FOUND_MAX);
-        if (block_read_head(rest, &found_head, at, &f->block) != BLOCK_OK ||
+        if (block_read_head(rest, &block_list_head, at, &f->block) != BLOCK_OK ||
             f->block.len > rest.len - BLOCK_HEAD) {
             break;
         }

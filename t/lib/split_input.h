@@ -1,5 +1,5 @@
 /*
- * pieces.h - how a client's bytes come must not change what it gets.
+ * split_input.h - how a client's bytes come must not change what it gets.
  *
  * Two nodes at the same time of day see the same bytes: one in large reads by a client that takes
  * all answers at once, the other in pieces or by one that reads slowly.  Fuzz targets of whole
@@ -23,13 +23,13 @@ struct pieces {
  * Runs an input on both nodes and aborts if they answer or hold something else.  Its first byte
  * says how large the pieces are, the second how slowly the client reads; the rest is what it sends.
  */
-void pieces_check(const struct pieces *p, const uint8_t *bytes, size_t len);
+void split_input_check(const struct pieces *p, const uint8_t *bytes, size_t len);
 
 /* True if it has a line of text so long that it ends the connection, unless its end comes with the
  * same read: as in memcached. */
-bool pieces_long_line(const char *in, size_t len);
+bool split_input_long_line(const char *in, size_t len);
 
 /* For tells: true if there may be a command of memcached's, or of Redis', whose answer depends on
  * turns. */
-bool pieces_text_tells(const char *in, size_t len);
-bool pieces_redis_tells(const char *in, size_t len);
+bool split_input_text_tells(const char *in, size_t len);
+bool split_input_redis_tells(const char *in, size_t len);

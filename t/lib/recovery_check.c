@@ -1,4 +1,4 @@
-#include "recalled.h"
+#include "recovery_check.h"
 #include "base/hash.h"
 #include "base/num.h"
 #include <assert.h>
@@ -7,19 +7,19 @@
 #include <string.h>
 
 static size_t
-value_make(unsigned key, uint64_t version, char out[RECALLED_VALUE])
+value_make(unsigned key, uint64_t version, char out[RECOVERY_CHECK_VALUE])
 {
     size_t len = (size_t)(version * 7 % 60);
 
     memset(out, 'a' + (int)(version % 26), len);
-    return len + (size_t)snprintf(out + len, RECALLED_VALUE - len, "%u=%llu", key,
+    return len + (size_t)snprintf(out + len, RECOVERY_CHECK_VALUE - len, "%u=%llu", key,
                                   (unsigned long long)version);
 }
 
 struct record
-recalled_record(const struct deed *d)
+recovery_check_record(const struct key_write *d)
 {
-    static char key[16], value[RECALLED_VALUE];
+    static char key[16], value[RECOVERY_CHECK_VALUE];
     struct record r = {
         .version = d->version,
         .touches = d->touches,
@@ -27,7 +27,7 @@ recalled_record(const struct deed *d)
         .tombstone = d->is_tombstone,
     };
 
-    assert(!d->is_note && d->key < RECALLED_KEYS);
+    assert(!d->is_note && d->key < RECOVERY_CHECK_KEYS);
     r.key = slice_of(key, (size_t)snprintf(key, sizeof key, "%u", d->key));
     if (!d->is_tombstone) {
         r.client_flags = (uint32_t)d->version;
@@ -38,7 +38,7 @@ recalled_record(const struct deed *d)
 
 /* Higher ranks win, as in a store, and of equals the tombstone. */
 static bool
-deed_beats(const struct deed *a, const struct deed *b)
+deed_beats(const struct key_write *a, const struct key_write *b)
 {
     if (a->version != b->version) {
         return a->version > b->version;
@@ -47,17 +47,17 @@ deed_beats(const struct deed *a, const struct deed *b)
 }
 
 static void
-recalled_await(void *arg, const uint64_t *hashes, unsigned count)
+recovery_check_await(void *arg, const uint64_t *hashes, unsigned count)
 {
-    struct recalled *ret = arg;
+    struct recovery_check *ret = arg;
 
-    assert(count <= RECALLED_SOON);
+    assert(count <= RECOVERY_CHECK_SOON);
     memcpy(ret->soon, hashes, count * sizeof *hashes);
     ret->soon_count = count;
 }
 
 static bool
-recalled_is_awaited(const struct recalled *r, struct slice key)
+recovery_check_is_awaited(const struct recovery_check *r, struct slice key)
 {
     uint64_t hash = hash_bytes(key.ptr, key.len);
 
@@ -70,20 +70,20 @@ recalled_is_awaited(const struct recalled *r, struct slice key)
 }
 
 static void
-recalled_take(void *arg, const struct record *record)
+recovery_check_take(void *arg, const struct record *record)
 {
-    struct recalled *ret = arg;
+    struct recovery_check *ret = arg;
     struct record same;
-    struct deed d = {
+    struct key_write d = {
         .version = record->version,
         .touches = record->touches,
         .expires = record->expires,
         .is_tombstone = record->tombstone,
     };
 
-    assert(recalled_is_awaited(ret, record->key));
-    assert(num_parse_u32(record->key, &d.key) && d.key < RECALLED_KEYS);
-    same = recalled_record(&d);
+    assert(recovery_check_is_awaited(ret, record->key));
+    assert(num_parse_u32(record->key, &d.key) && d.key < RECOVERY_CHECK_KEYS);
+    same = recovery_check_record(&d);
     assert(slice_eq(same.key, record->key) && slice_eq(same.value, record->value) &&
            same.client_flags == record->client_flags);
     ret->records += !record->tombstone;
@@ -94,22 +94,25 @@ recalled_take(void *arg, const struct record *record)
 }
 
 static void
-recalled_hear(void *arg, const char *text)
+recovery_check_report(void *arg, const char *text)
 {
-    struct recalled *ret = arg;
+    struct recovery_check *ret = arg;
 
     ret->reports++;
     snprintf(ret->report, sizeof ret->report, "%s", text);
 }
 
 void
-recalled_read(struct recalled *ret, struct vfs *v, uint64_t node, int64_t now, bool strict)
+recovery_check_read(struct recovery_check *ret, struct vfs *v, uint64_t node, int64_t now,
+                    bool strict)
 {
     struct datadir dir = { .vfs = v, .node = node };
-    struct recovery_scan_config config = {
-        .dir = &dir, .now = now, .strict = strict, .report = recalled_hear,
-        .soon = recalled_await, .arg = ret
-    };
+    struct recovery_scan_config config = { .dir = &dir,
+                                           .now = now,
+                                           .strict = strict,
+                                           .report = recovery_check_report,
+                                           .soon = recovery_check_await,
+                                           .arg = ret };
     struct recovery_scan *r;
 
     memset(ret, 0, sizeof *ret);
@@ -118,38 +121,38 @@ recalled_read(struct recalled *ret, struct vfs *v, uint64_t node, int64_t now, b
         assert(!r && ret->detail.text[0] != '\0');
         return;
     }
-    while (recovery_scan_step(r, recalled_take, ret, &ret->error, &ret->detail)) {
+    while (recovery_scan_step(r, recovery_check_take, ret, &ret->error, &ret->detail)) {
     }
     recovery_scan_get_sum(r, &ret->sum);
     assert(ret->error || recovery_scan_done(r) == ret->sum.bytes);
     recovery_scan_free(r);
-    for (unsigned i = 0; i < RECALLED_KEYS; i++) {
+    for (unsigned i = 0; i < RECOVERY_CHECK_KEYS; i++) {
         if (ret->keys[i].is_tombstone) {
-            ret->keys[i] = (struct deed){ 0 };
+            ret->keys[i] = (struct key_write){ 0 };
         }
     }
 }
 
 void
-recalled_expect(const struct deed *deeds, size_t count, int64_t now, uint64_t flushed,
-                struct deed ret[RECALLED_KEYS])
+recovery_check_expect(const struct key_write *deeds, size_t count, int64_t now, uint64_t flushed,
+                      struct key_write ret[RECOVERY_CHECK_KEYS])
 {
-    uint64_t noted[RECALLED_KEYS] = { 0 };
+    uint64_t noted[RECOVERY_CHECK_KEYS] = { 0 };
 
-    memset(ret, 0, RECALLED_KEYS * sizeof *ret);
+    memset(ret, 0, RECOVERY_CHECK_KEYS * sizeof *ret);
     for (size_t i = 0; i < count; i++) {
-        const struct deed *d = &deeds[i];
+        const struct key_write *d = &deeds[i];
         if (d->is_note) {
             noted[d->key] = d->version > noted[d->key] ? d->version : noted[d->key];
         } else if (deed_beats(d, &ret[d->key])) {
             ret[d->key] = *d;
         }
     }
-    for (unsigned i = 0; i < RECALLED_KEYS; i++) {
-        const struct deed *d = &ret[i];
+    for (unsigned i = 0; i < RECOVERY_CHECK_KEYS; i++) {
+        const struct key_write *d = &ret[i];
         if (d->is_tombstone || (d->expires != 0 && d->expires <= now) || d->version <= noted[i] ||
             d->version <= flushed) {
-            ret[i] = (struct deed){ 0 };
+            ret[i] = (struct key_write){ 0 };
         }
     }
 }

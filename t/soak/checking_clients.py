@@ -1,6 +1,6 @@
 """Clients that talk through all nodes of a cluster at once, pipelined, and check every answer.
 
-    with Witnesses(hosts, ports, homes=3) as w:     they are at work
+    with CheckingClients(hosts, ports, homes=3) as w:     they are at work
         ...                                         whatever is to happen to the cluster
     w.seconds, w.events                             what came of it
 
@@ -23,7 +23,7 @@ import select
 import socket
 import time
 
-from board import ABSENT, PRESENT, UNSURE, Board, number_of, plain
+from acked_writes import ABSENT, PRESENT, UNSURE, Board, number_of, plain
 from shared import make
 
 PROCESSES = 2
@@ -445,7 +445,7 @@ def work(clients, board, pipe):
                 (c.me, c.count, c.maybe), len(c.waiting)) for c in clients])
 
 
-class Witnesses:
+class CheckingClients:
     """Clients with a home at each of the first so many places, in processes of their own."""
 
     def __init__(self, hosts, ports, homes=3, rate=8000, keys=250):

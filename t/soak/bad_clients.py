@@ -36,7 +36,7 @@ def close(sock):
     sock.close()
 
 
-class Rude:
+class BadClients:
     """The process."""
 
     def __init__(self, server, board):

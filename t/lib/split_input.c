@@ -1,5 +1,5 @@
 #define _GNU_SOURCE /* memmem() */
-#include "pieces.h"
+#include "split_input.h"
 #include <assert.h>
 #include <string.h>
 #include <strings.h>
@@ -56,7 +56,7 @@ node_run(const struct pieces *p, const char *in, size_t len, size_t cut, size_t 
 }
 
 void
-pieces_check(const struct pieces *p, const uint8_t *bytes, size_t len)
+split_input_check(const struct pieces *p, const uint8_t *bytes, size_t len)
 {
     struct outcome whole, parts;
 
@@ -80,7 +80,7 @@ pieces_check(const struct pieces *p, const uint8_t *bytes, size_t len)
 }
 
 bool
-pieces_long_line(const char *in, size_t len)
+split_input_long_line(const char *in, size_t len)
 {
     size_t line = 0;
 
@@ -94,19 +94,19 @@ pieces_long_line(const char *in, size_t len)
 }
 
 bool
-pieces_text_tells(const char *in, size_t len)
+split_input_text_tells(const char *in, size_t len)
 {
     if (len > 0 && (unsigned char)in[0] == 0x80) {
         return memchr(in, 0x10, len) != NULL;
     }
     /* watch and lists of keys are refused behind other commands of a turn. */
     return memmem(in, len, "stats", 5) != NULL || memmem(in, len, "watch", 5) != NULL ||
-           memmem(in, len, "lru_crawler", 11) != NULL || pieces_long_line(in, len);
+           memmem(in, len, "lru_crawler", 11) != NULL || split_input_long_line(in, len);
 }
 
 /* INFO tells how much was sent so far. */
 bool
-pieces_redis_tells(const char *in, size_t len)
+split_input_redis_tells(const char *in, size_t len)
 {
     for (size_t i = 0; i + 4 <= len; i++) {
         if (strncasecmp(in + i, "info", 4) == 0) {
