@@ -45,7 +45,8 @@ def lasts(conn, request, answer):
 
 
 def round_trips(sides, rounds):
-    """What level all adds to a write of a key whose node is asked, in round trips; and one in us."""
+    """Returns the round trips that level all adds to a write sent to the key's primary, and one
+    round trip in us."""
     one, both = sides[1].cluster, sides[2].cluster
     own, other = one.keys_of(0, 1, b"own")[0], one.keys_of(1, 1, b"other")[0]
     key = both.keys_of(0, 1, b"own")[0]

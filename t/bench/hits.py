@@ -1,8 +1,7 @@
 """Hit ratios of magpied and memcached, with as much memory, on traces.c and situations.py.
 
-Traces of twenty minutes are replayed in one: both servers live by a clock that runs twenty times
-as fast (libfaketime), for times to live and for what they do once a second.  Situations run
-in real time.
+Traces of twenty minutes are replayed in one. Both servers use a clock that runs twenty times as
+fast (libfaketime), for TTLs and for their periodic work. Situations run in real time.
 """
 
 import glob
@@ -46,7 +45,7 @@ TRACES = [
 
 
 def clock():
-    """Environment of a server whose clock is fast."""
+    """Returns the environment for a server with a fast clock."""
     found = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
     if not found:
         raise speed.Failed("libfaketime is missing (Debian: faketime)")

@@ -60,6 +60,7 @@ NULLS = Group("-t 1 -m 1024", "--keys 100000 --value-size 32", [
 
 
 def chosen(group, word):
-    """The group with those loads whose name contains word; None if there are none."""
+    """Returns the group with only the loads that have word in their name; None if there are
+    none."""
     loads = [row for row in group.loads if word in row.name]
     return group._replace(loads=loads) if loads else None

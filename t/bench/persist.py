@@ -100,7 +100,7 @@ def measure_pair(settings, pair, rows, folder):
                 turns.load(settings, side, "--requests", "1", *row.options.split())
             for number in range(settings.rounds):
                 found = [None, None]
-                for which in (0, 1) if number % 2 == 0 else (1, 0):  # who comes first is even
+                for which in (0, 1) if number % 2 == 0 else (1, 0):  # alternate the order
                     found[which] = measure(settings, sides, which, row)
                 rounds[row].append(found)
                 print("round %d, %s: %.0f / %.0f sets/s, %.2f / %.2f us of CPU" % (

@@ -1,5 +1,5 @@
-"""Measures three magpied nodes, each of which takes clients for all keys, beside three memcached
-behind twemproxy, prints the table and writes it into its own place of doc/performance.md.
+"""Compares three magpied nodes, each serving all keys, with three memcached behind twemproxy.
+Prints the table and writes it into doc/performance.md.
 
 Counted is the CPU of all server processes together, the proxy's too; the load's is not.  Servers
 share one core, the load another.
@@ -187,7 +187,7 @@ def compare(settings, rows, starts):
         for number in range(settings.rounds):
             for row in rows:
                 pair = [None, None]
-                for which in (0, 1) if number % 2 == 0 else (1, 0):  # who comes first is even
+                for which in (0, 1) if number % 2 == 0 else (1, 0):  # alternate the order
                     pair[which] = measure(settings, sides[which], row)
                 rounds[row.name].append(pair)
                 print("round %d, %s: %.3f / %.3f us" % (number + 1, row.name, pair[0][0],

@@ -283,7 +283,7 @@ add_head(struct buf *b, unsigned char magic, unsigned char opcode, unsigned key,
     add(b, head, sizeof head);
 }
 
-/* The same in an answer, whose cas unique is anything. */
+/* Likewise for a reply, with any cas unique. */
 static void
 want_head(struct script *s, unsigned char opcode, unsigned key, unsigned extra, unsigned body)
 {
@@ -359,7 +359,8 @@ struct workload {
     void (*open)(struct script *s), (*close)(struct script *s);   /* of a turn; NULL: nothing */
     const char *memory;                                           /* NULL: plenty */
     usec_t pause;                                                 /* before it begins */
-    bool log;                                                     /* the node has a journal */
+    /* the node has a write-ahead log */
+    bool log;
 };
 
 static const struct workload workloads[] = {

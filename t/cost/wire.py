@@ -58,7 +58,7 @@ def _binary_getkq(key, value):
 
 
 def _without_cas(packets):
-    """Binary answers with a zero for each cas unique, which nobody can foresee."""
+    """Returns binary replies with each cas unique zeroed, because it is unpredictable."""
     kept, at = b"", 0
     while at + 24 <= len(packets):
         body, = struct.unpack(">I", packets[at + 8:at + 12])
@@ -112,7 +112,7 @@ WORKLOADS = (
 
 
 class Client:
-    """The connections of one workload to a server, whose keys it sets."""
+    """The connections of one workload to a server. Stores the workload's keys."""
 
     def __init__(self, server, workload):
         self.server = server

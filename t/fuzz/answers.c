@@ -27,7 +27,7 @@ struct asked {
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 
-/* The slice as a place in the stream. */
+/* Converts the slice to a position in the stream. */
 static struct slice
 place_of(struct slice part, struct slice in, size_t used, size_t at)
 {

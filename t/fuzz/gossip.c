@@ -65,7 +65,7 @@ check_message(const struct gossip_message *m)
     }
 }
 
-/* Written, it reads and is written the same: two forms of one message would be two rumours. */
+/* Checks that the encoding is canonical: two forms of one message would be two broadcasts. */
 static void
 check_round(const struct gossip_message *m)
 {

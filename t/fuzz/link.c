@@ -1,11 +1,11 @@
 /*
- * link.c - fuzzes the calling end of a link: whatever another node answers, every client is told
- * something in the end, nobody waits for ever, and nothing is left over.
+ * link.c - fuzzes the calling end of a link. Whatever another node replies, every client eventually
+ * gets a reply, and nothing leaks.
  *
- * The first byte says how large the reads of links are, the second how slowly clients read, and
- * whether keys have copies, and this node lacks them.  Then come steps: clients of one of three
- * nodes ask for keys of the other two, which answer by the fuzzer's bytes; connections break,
- * clients go, time passes.
+ * The first byte sets the read size of links. The second sets how slowly clients read, whether keys
+ * have replicas, and whether this node lacks them. Steps follow: clients of one of three nodes
+ * request keys of the other two, which reply with the fuzzer's bytes; connections break, clients
+ * disconnect, time passes.
  */
 #include "node/peer/link.h"
 #include "frames.h"
@@ -487,7 +487,7 @@ step(struct fuzz *f)
     links_send(f);
 }
 
-/* Nobody answers any more: everyone is excused, and may go on. */
+/* The peers stop replying: every pending request fails, and its client continues. */
 static void
 settle(struct fuzz *f)
 {

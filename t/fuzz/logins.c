@@ -1,6 +1,6 @@
 /*
- * logins.c - fuzzes the file of names and passwords: who stands in it is let in, with his own
- * password and no other, a file that is refused changes nothing, and who guesses has to wait.
+ * logins.c - fuzzes the password file. A listed user logs in with the listed password only. A
+ * rejected file changes nothing. Guessing is throttled.
  *
  * parser: src/node/auth/auth.c
  */
@@ -20,7 +20,7 @@ ask(struct auth *a, struct slice name, struct slice password)
     return auth_check(a, &nowhere, 0, name, password, 1);
 }
 
-/* The line of somebody who is known. */
+/* Checks the line of a known user. */
 static void
 line_check(struct auth *a, struct slice line)
 {
@@ -61,7 +61,7 @@ file_check(struct auth *a, struct slice text, unsigned count)
     assert(seen == count);
 }
 
-/* Who was wrong too often is not even asked, and others of his address; nobody else minds. */
+/* After too many failures an address is throttled without a check; other addresses are not. */
 static void
 guesses_check(struct auth *a, struct slice text)
 {
@@ -77,7 +77,7 @@ guesses_check(struct auth *a, struct slice text)
     assert(auth_check(a, &from, per_minute, name, word, 61 * USEC_PER_SEC) != AUTH_THROTTLED);
 }
 
-/* Where somebody else knows the users, he hears what the client said, and his word counts. */
+/* An external user database receives the client's credentials, and its verdict counts. */
 static void
 inquiry_check(struct slice text)
 {

@@ -1,10 +1,10 @@
 /*
- * members.c - fuzzes what a node makes of its cluster: whatever others say about each other, about
- * it, the ring and the keys, it goes on, does not spin, and answers little with little.
+ * members.c - fuzzes membership. Whatever other nodes send about members, the ring and the keys, a
+ * node keeps running, does not spin, and does not amplify traffic.
  *
- * The input is a script, see step_run(): datagrams and whole states of sound messages that may be
- * lies, or of any bytes; time; and what else a node hears of others.  The first byte says whether
- * the node joins, and whether there are keys: then the liars have them, too.
+ * The input is a script, see step_run(): datagrams and full states, with well-formed but possibly
+ * false messages or any bytes; time; and other evidence about peers. The first byte selects whether
+ * the node joins and whether there are keys. The attackers have those keys too.
  */
 #include "membership/gossip_crypto.h"
 #include "membership/membership.h"
@@ -170,7 +170,7 @@ message_put(struct script *s, char *out, size_t size)
     return gossip_codec_write(&m, out, size);
 }
 
-/* Seals a packet as its sender would, who has the first key; returns the length. */
+/* Encrypts a packet with the first key, as its sender would. Returns the length. */
 static size_t
 packet_seal(struct script *s, node_id from, char *out, size_t len)
 {
@@ -258,7 +258,7 @@ time_pass(struct script *s, usec_t time)
     s->now = end;
 }
 
-/* A whole state comes, asked for or not, and is answered. */
+/* Delivers a full state, requested or not, and lets the node reply. */
 static void
 state_bring(struct script *s, node_id from, struct slice bytes, bool called,
             struct membership_out *out)

@@ -114,7 +114,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
             command_check(&one.c, one.used);
             over = one.c.close_after;
         }
-        /* A line whose keys are handed out stays. */
+        /* A line stays buffered while its keys are being returned. */
         if (!over && !(before.in_keys && before.is_inline)) {
             cut_check(before, in, 1 + in.len / 2, room, &one);
             cut_check(before, in, one.used > 0 ? one.used : 1, room, &one);

@@ -1,10 +1,10 @@
 /*
- * sealed.c - fuzzes sealed gossip: what is opened was written by a node with the key, as it is, and
- * counts once.
+ * sealed.c - fuzzes encrypted gossip. An accepted packet was written by a node with the key, is
+ * unmodified, and is accepted once.
  *
- * The input is a script of steps, four bytes each, see step_run(): six senders (two nodes, started
- * three times) seal packets with keys that the receiver has or not, and somebody on the way changes
- * them, cuts them, sends them again or makes some up.
+ * The input is a script of steps, four bytes each, see step_run(). Six senders (two nodes, started
+ * three times) encrypt packets with keys that the receiver may or may not have. An attacker
+ * modifies, truncates, replays or forges them.
  */
 #include "membership/gossip_crypto.h"
 #include "membership/replay_window.h"
@@ -116,8 +116,8 @@ packet_seal(struct script *s, unsigned sender, unsigned key, unsigned ahead)
 }
 
 /*
- * As it was sealed: it is opened once, and not if so many others have come that nobody knows.  Of a
- * node that was heard in three runs the oldest may be over.
+ * Delivers an unmodified packet. It is accepted once, unless it has left the replay window. If a
+ * node was seen in three runs, packets of the oldest may be rejected.
  */
 static void
 packet_bring(struct script *s, struct packet *p)

@@ -1,12 +1,12 @@
 /*
- * serve.c - fuzzes the serving end of a link: whatever another node sends, in whatever pieces, it
- * gets the same answers, in frames that fit what it asked.
+ * serve.c - fuzzes the serving end of a link. However the input is split, the peer gets the same
+ * replies, in frames that match its requests.
  *
- * The first byte says how large the reads are, the second how slowly the answers are read; if that
- * is odd the other node is only joining, and may read copies.  Then come frames: a byte of type (0:
- * bytes without a header), flags, count, first, id, whether the ring is ours, two bytes of length,
- * and the body.  Those of RECORDS, PULL and OFFER may be made of the bytes instead.  The
- * node is one of two, so that it acts for some keys and not for others.
+ * The first byte sets the read size, the second how slowly the replies are read. If that is odd,
+ * the peer is joining and may resync. Frames follow: a byte of type (0: bytes without a header),
+ * flags, count, first, id, whether the ring is ours, two bytes of length, and the body. Those of
+ * RECORDS, PULL and OFFER may be generated from the bytes instead. The node is one of two, so it is
+ * the primary of only some keys.
  */
 #include "base/hash.h"
 #include "frames.h"
@@ -224,7 +224,7 @@ run(const uint8_t *bytes, size_t len, size_t cut, size_t sent, bool joins, struc
     m.place[1] = joins ? RING_JOINING : RING_UP;
     mesh_settle(&m);
     in = frames_of((struct frames_in){ bytes, len }, m.node[0].worker);
-    frames_add(&in, "", 1); /* so that it has a place */
+    frames_add(&in, "", 1); /* so that the buffer is allocated */
     in.len--;
     drive_init(&d, &m.node[0], SESSION_PEER);
     for (unsigned idle = 0; d.session && idle < 100 && sent != DRIVE_ALL; idle++) {

@@ -1,8 +1,9 @@
 /*
- * strangers.c - fuzzes a whole node whose clients have to log in: who does not know a password
- * reads nothing and changes nothing, whatever he sends, and in whatever pieces it comes.
+ * strangers.c - fuzzes a whole node that requires a login. A client without a password reads
+ * nothing and changes nothing, whatever it sends and however that is split.
  *
- * The first two bytes are those of split_input.h; if the first is odd, he speaks as a client of Redis.
+ * The first two bytes are those of split_input.h. If the first is odd, the client uses the Redis
+ * protocol.
  */
 #define _GNU_SOURCE /* memmem() */
 #include "split_input.h"
@@ -11,7 +12,7 @@
 #include <string.h>
 
 #define JEWEL "JeWeL"                /* what there is to steal */
-#define USERS "ann:tIgEr\nbob:LiOn\n" /* as JEWEL, nobody has it by chance */
+#define USERS "ann:tIgEr\nbob:LiOn\n" /* like JEWEL, unlikely to occur by chance */
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 
@@ -23,7 +24,7 @@ holds(const char *in, size_t len, const char *word)
     return len > 0 && memmem(in, len, word, strlen(word)) != NULL;
 }
 
-/* A client of the node's own, who has no need to log in. */
+/* Sends a command through an internal client, which needs no login. */
 static void
 owner_say(struct drive_node *n, const char *line, const char *answer)
 {
@@ -35,7 +36,7 @@ owner_say(struct drive_node *n, const char *line, const char *answer)
     drive_fini(&owner);
 }
 
-/* He neither sees the jewel nor touches it. */
+/* An unauthenticated client neither reads nor changes JEWEL. */
 static void
 stranger_run(enum session_accepts accepts, const char *in, size_t len)
 {
@@ -54,7 +55,7 @@ stranger_run(enum session_accepts accepts, const char *in, size_t len)
     drive_node_fini(&n);
 }
 
-/* Who knows a password may ask for statistics. */
+/* An authenticated client may request statistics. */
 static bool
 tells_of_turns(const char *in, size_t len)
 {

@@ -1,6 +1,6 @@
 /*
- * block_list.h - the blocks of a file on a disk in memory, one after the other, checked: for tests of
- * who writes them.  Included once by a program.
+ * block_list.h - reads and verifies the blocks of a file on the in-memory disk, for tests of block
+ * writers. Include it once per program.
  */
 #pragma once
 #include "disk.h"

@@ -72,7 +72,8 @@ def _kind(host):
 
 
 def context(ca=None, cert=None, key=None, name=True):
-    """A client's ssl.SSLContext: believes ca (None: anybody) and shows cert, if there is one.
+    """Returns a client's ssl.SSLContext. It trusts ca (None: any server) and presents cert, if
+    given.
 
     name: the server's certificate must be for the host that is called.
     """

@@ -26,7 +26,7 @@ CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
 REPLICAS = 2  # as it is by default
 AGREE = 3 * DEADLINE  # seconds for all nodes to know what has happened to one
 
-_claims = []  # sockets whose names are ports that this script has taken
+_claims = []  # sockets named after the ports that this script has claimed
 _random = random.SystemRandom()
 
 
@@ -56,8 +56,8 @@ def _is_free(port, host):
 
 
 def _highest():
-    """Above are those that anybody gets for an outgoing connection: a node that is started again
-    must find its own."""
+    """Returns the start of the ephemeral ports. Nodes use lower ones, so a restarted node finds its
+    port free."""
     with open("/proc/sys/net/ipv4/ip_local_port_range") as limits:
         return max(min(int(limits.read().split()[0]), 32768), 12000)
 
@@ -134,13 +134,13 @@ def states(node):
 
 
 def alive(node):
-    """How many members a node holds for alive, and what it takes the ring for."""
+    """Returns a node's count of live members, and its ring digest."""
     rows = node.cluster()
     return int(rows["alive"]), rows["ring_digest"]
 
 
 def settled(node):
-    """True if everybody who is alive and has a weight executes commands: none is still copying."""
+    """True if every live node with a weight serves: none is still resyncing."""
     rows = node.cluster()
     members = [name.partition(":")[0] for name in rows if name.endswith(":state")]
     return all(rows[m + ":acts"] == "yes" for m in members
@@ -195,7 +195,7 @@ class Cluster:
         return ",".join("%s:%d" % (self.hosts[i], self.cluster_ports[i]) for i in others)
 
     def start(self, index, **settings):
-        """Starts a node at its place, which must be free."""
+        """Starts the node with this index, which must not be running."""
         told = {"join": self.seeds(index), "cluster_port": self.cluster_ports[index],
                 "cluster": "yes"}
         told.update(self.settings)
@@ -230,7 +230,7 @@ class Cluster:
         return rng.choice(self.running())
 
     def kill(self, index):
-        """Ends a node at once; its place stays free."""
+        """Kills a node. Its index and ports stay reserved."""
         self._drop(index, Server.kill)
 
     def leave(self, index):
@@ -266,8 +266,8 @@ class Cluster:
         return [n for n in self.nodes if n is not None and n.index not in self.paused]
 
     def agreed(self, nodes, count):
-        """True if these nodes all hold so many for alive, have one ring in which all of them act,
-        and links to each other."""
+        """True if these nodes all see count live members, serve in one ring, and have links to each
+        other."""
         try:
             seen = {alive(node) for node in nodes}
             return len(seen) == 1 and seen.pop()[0] == count and all(map(settled, nodes)) and \
@@ -276,7 +276,7 @@ class Cluster:
             return False
 
     def agree(self, count=None, nodes=None, seconds=AGREE):
-        """Waits until the nodes that run agree that it is they who are alive."""
+        """Waits until the running nodes agree that exactly they are alive."""
         nodes = self.running() if nodes is None else nodes
         count = len(nodes) if count is None else count
         if not wait_until(lambda: self.agreed(nodes, count), seconds):
@@ -301,8 +301,8 @@ class Cluster:
 
     @staticmethod
     def rest():
-        """Until the last change of the ring is behind all nodes: they have gone through what they
-        hold, and do not look any more at whom a key once belonged to."""
+        """Waits until all nodes have finished the last ring change: they have scanned their records
+        and no longer consider former owners."""
         time.sleep(3)
 
     def describe(self, node):
@@ -331,8 +331,8 @@ class Cluster:
         return sum(node.cpu() for node in self.running())
 
     def owners(self, keys, through=0):
-        """Stores the keys through one node, waits until all who are to have them do, and looks who
-        answers for each: {key: index of its owner}."""
+        """Stores the keys through one node and waits until all replicas have them. Returns {key:
+        index of its primary}."""
         keys = list(keys)
         with self.conn(through) as c:
             for key in keys:
@@ -371,7 +371,8 @@ class Cluster:
         return [key for key in keys if count[key] != self.copies()]
 
     def keys_of(self, index, count, prefix=b"of"):
-        """So many keys whose owner is that node; they are stored, with themselves as values."""
+        """Returns count keys with that node as primary. Each is stored, with itself as the
+        value."""
         found, number = [], 0
         while len(found) < count and number < 10000:
             names = [b"%s-%d" % (prefix, n) for n in range(number, number + 64 + 4 * count)]

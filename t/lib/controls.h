@@ -1,7 +1,7 @@
 /*
- * controls.h - runs the control of a few nodes on a network in memory, for unit tests.
+ * controls.h - runs the membership of a few nodes on an in-memory network, for unit tests.
  *
- * Datagrams take 0.5 ms, whole states and probes 1 ms a way, unless a way is cut.
+ * Datagrams take 0.5 ms, full states and probes 1 ms each way, unless that direction is blocked.
  */
 #pragma once
 #include "base/hash.h"
@@ -44,7 +44,7 @@ struct one {
     bool                rejoined; /* it has copied its keys before it served them */
     bool                has_disk; /* it has its records in its next run, */
     struct buf          facts;    /* ... with these */
-    usec_t              works_at; /* when its threads live by the view */
+    usec_t              works_at; /* when its threads adopt the view */
     bool           copies_late; /* it does not come to an end with copying */
     bool           sweeps_late; /* nor with removing strays */
     unsigned            views;
@@ -61,9 +61,9 @@ static struct world {
     bool           cut[NODES][NODES]; /* nothing comes through */
     unsigned       states, whole_states; /* that were sent in push/pull */
     bool           refuses;           /* machines without a node refuse connections */
-    bool           no_facts;          /* datagrams with facts about the ring are lost */
+    bool           no_facts;          /* datagrams with ring entries are lost */
     bool           deaf[NODES];       /* no datagram comes to it */
-    int            keys[NODES];       /* who has others than oneself is a stranger */
+    int            keys[NODES];       /* nodes with different keys reject each other */
     struct flight *flights;           /* in the order of their time */
 } world;
 
@@ -74,7 +74,7 @@ addr_of(int i)
                                   .port = 21211 };
 }
 
-/* Who is there, or -1. */
+/* Returns the node at this address, or -1. */
 static inline int
 node_at(const struct cluster_addr *a)
 {
@@ -146,7 +146,7 @@ said_by(int i, bool calls, int to, struct buf *b)
     return slice_of(b->ptr, b->len);
 }
 
-/* The whole state of a node who is not asked by anybody. */
+/* Returns a node's unsolicited full state. */
 static inline struct slice
 state_of(int i, struct buf *b)
 {
@@ -426,7 +426,7 @@ cluster_with_copies(int count)
     cluster(count);
 }
 
-/* How many nodes have a place in the ring, as one sees it. */
+/* Returns how many nodes are in the ring, in one node's view. */
 static inline unsigned
 places(int i)
 {
@@ -457,7 +457,7 @@ state_at(int i, int of)
     return k == VIEW_NO_NODE ? MEMBER_LEFT : world.node[i].view->node[k].state;
 }
 
-/* All that run have one ring, with so many places, and such a number of nodes acts. */
+/* Checks that all running nodes have one ring, with in_ring members of which act serve. */
 static inline void
 agree(unsigned in_ring, unsigned act)
 {

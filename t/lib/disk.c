@@ -594,7 +594,7 @@ disk_crash(struct disk *d)
     disk_restart(d);
 }
 
-/* What a failed sync has lost was still seen by who had written it.  Not for ever. */
+/* Data lost by a failed sync stays readable for its writer, but only for a while. */
 static void
 body_forget(struct disk_body *b)
 {

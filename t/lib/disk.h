@@ -1,13 +1,12 @@
 /*
- * disk.h - a directory in memory that crashes, is full, broken or slow when it is told to.
+ * disk.h - simulates a directory in memory that can crash, fill up, fail or be slow.
  *
- * What was written is read back at once, but a crash leaves of it what a real disk may: of writes
- * that were not synced any of their sectors, of a file's growth any part, and of new, renamed and
- * removed names that no sync_names() followed any, whatever their order.  Where a sector of a
- * file's growth is lost there are zeros, or what a removed file had in the same place.  The seed
- * decides, so a run can be repeated.
+ * Written data is readable at once, but a crash keeps only what a real disk may keep: any sectors
+ * of unsynced writes, any part of a file's growth, and any creations, renames and removals since
+ * the last sync_names(), in any order. A lost sector of a file's growth holds zeros, or a removed
+ * file's data. The seed decides, so a run can be repeated.
  *
- * Calls of the vfs: any thread.  The others, and changes of the fields: while nobody calls.
+ * Calls of the vfs: any thread. Other calls and changes of the fields: only while no call runs.
  */
 #pragma once
 #include "base/rng.h"

@@ -61,7 +61,7 @@ drive_node_init_log(struct drive_node *n, const char *const *options, bool alway
     node_make(n, options);
     n->node->journal = wal_buffer_new(&(struct wal_buffer_config){
         .store = n->node->store, .lanes = 2, .always = always });
-    drive_need(n->node->journal, "no journal");
+    drive_need(n->node->journal, "no write-ahead log");
     node_start(n);
 }
 
@@ -162,8 +162,7 @@ drive_turn(struct drive *d, const char *in, size_t len, size_t read_max, size_t 
     sent = drive_send(d, send_max);
     dirty = d->node->worker->tx_used + sent;
     d->broken = !session_park(d->session) || d->broken;
-    /* Another connection's turn may come now: whoever still looks at the worker's buffers shall see
-     * it. */
+    /* Another connection may run now. Poison the worker's buffers to expose any later use. */
     memset(d->node->worker->rx, 0xa5,
            used + 4096 < WORKER_RX_BYTES ? used + 4096 : WORKER_RX_BYTES);
     memset(d->node->worker->tx, 0x5a, dirty < WORKER_TX_BYTES ? dirty : WORKER_TX_BYTES);

@@ -29,10 +29,10 @@ struct drive_node {
 /* Settings are "name=value" strings, ended by NULL, on top of the defaults.  Aborts if that fails.
  */
 void drive_node_init(struct drive_node *n, const char *const *options);
-/* The same with a journal, whose writer is the test. */
+/* Likewise with a write-ahead log; the test is its writer. */
 void drive_node_init_log(struct drive_node *n, const char *const *options, bool always);
-/* The same with users who have to log in: a file as auth_load() reads it; NULL: the test knows
- * them, and is asked (node/auth/auth_lookup.h). */
+/* Likewise with authentication. users is a file as auth_load() reads it. NULL: the test answers the
+ * lookups (node/auth/auth_lookup.h). */
 void drive_node_init_auth(struct drive_node *n, const char *const *options, const char *users);
 void drive_node_fini(struct drive_node *n);
 int64_t drive_metric(struct drive_node *n, enum metric id);

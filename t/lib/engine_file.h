@@ -1,8 +1,7 @@
 /*
- * engine_file.h - a store in a file, one process after the other; and values that tell whose they
- * are.
+ * engine_file.h - runs a store in a memory file across restarts, with self-identifying values.
  *
- * Whoever includes it defines _GNU_SOURCE before all else.
+ * The including file must define _GNU_SOURCE first.
  */
 #pragma once
 #include "engine.h"
@@ -82,7 +81,7 @@ file_write(int fd, off_t at, const void *bytes, size_t n)
     cr_assert_eq(pwrite(fd, bytes, n, at), (ssize_t)n);
 }
 
-/* Bytes that tell whose they are, and where they belong. */
+/* Returns bytes derived from the key and their offset. */
 static inline const char *
 value_of(const char *key, uint32_t size)
 {

@@ -12,7 +12,7 @@ struct fake_answer {
     const char *answer;   /* NULL: none in time */
 };
 
-/* Ends with a row whose question is NULL.  Who finds none is told "ERROR". */
+/* Ends with a row with a NULL question. An unlisted question gets "ERROR". */
 static const struct fake_answer *fake_answers;
 /* All that was asked, one after the other. */
 static struct buf fake_asked;

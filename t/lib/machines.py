@@ -1,4 +1,4 @@
-"""Runs a cluster whose nodes each have a clock, a network and a disk that a test can change.
+"""Runs a cluster in which a test can change each node's clock, network and disk.
 
     with Machines(4) as c:
         c.cut([0, 1], [2, 3]); c.apart([0, 1], [2, 3]); c.heal(); c.synced()

@@ -26,7 +26,7 @@ mesh_id(unsigned i)
     return 1000 + 10 * (node_id)i;
 }
 
-/* The node lives by another view. */
+/* Makes the node adopt another view. */
 static void
 mesh_adopt(struct mesh *m, unsigned i, struct view *v)
 {
@@ -212,7 +212,7 @@ mesh_push(struct mesh *m, struct session *s)
 {
     struct drive *d = session_driver(s);
 
-    if (!d) { /* another node's, whose bytes are carried anyway */
+    if (!d) { /* a peer session; its bytes are carried anyway */
         mesh_need(session_park(s), "park");
     } else if (session_is_datagram(s)) {
         m->datagram(d);
@@ -262,7 +262,8 @@ mesh_copy(const struct mesh *m, const struct iovec *iov, int count, struct iovec
     return n;
 }
 
-/* From the calling node to the one that is called, whose session has a turn that is not ended. */
+/* Carries bytes from the calling node to the called one, and leaves that session's iteration
+ * open. */
 static bool
 wire_out(struct mesh *m, unsigned from, unsigned to)
 {

@@ -42,19 +42,19 @@ struct mesh {
 
 /* Nodes 0..count-1 in a ring of all of them; options as drive_node_init() has them. */
 void mesh_init(struct mesh *m, unsigned count, const char *const *options);
-/* The same with a journal each, whose writer is the test: see mesh_sync(). */
+/* Likewise with a write-ahead log per node; the test is their writer, see mesh_sync(). */
 void mesh_init_log(struct mesh *m, unsigned count, const char *const *options, bool always);
 void mesh_fini(struct mesh *m);
-/* Another view for node i: in[] says who is in the ring, by place. */
+/* Gives node i a new view. in[] is true for the nodes in the ring, by index. */
 void mesh_view(struct mesh *m, unsigned i, const bool in[MESH_MAX]);
 /* Two of them, the first of which no worker ever sees. */
 void mesh_views(struct mesh *m, unsigned i, const bool in[MESH_MAX], const bool then[MESH_MAX]);
 /* Hides the records that node i has to compare, like the upkeep thread; false: nothing to do. */
 bool mesh_sweep(struct mesh *m, unsigned i);
 node_id mesh_id(unsigned i);
-/* The same view for all, of everybody and their places as they are set. */
+/* Gives all nodes the same view, with the members and ring states as currently set. */
 void mesh_settle(struct mesh *m);
-/* Who acts for a key by the view of node i. */
+/* Returns a key's primary in the view of node i. */
 unsigned mesh_owner(struct mesh *m, unsigned i, const char *key);
 /* Writes into out the n-th key that begins with prefix and is owned by this node. */
 void mesh_key(struct mesh *m, unsigned owner, const char *prefix, unsigned n, char out[64]);
@@ -66,8 +66,8 @@ void mesh_say(struct mesh *m, struct drive *d, const char *in, size_t len, size_
 
 /* Connects, and moves bytes until nothing moves. */
 void mesh_pump(struct mesh *m);
-/* All that node i has logged is on its disk: who waited for that goes on.  Bytes move by
- * mesh_pump(). */
+/* Marks all of node i's log as synced, which releases waiting replies. mesh_pump() moves the
+ * bytes. */
 void mesh_sync(struct mesh *m, unsigned i);
 /* Breaks the connection from one node to another. */
 void mesh_break(struct mesh *m, unsigned from, unsigned to);

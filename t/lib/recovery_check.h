@@ -39,8 +39,8 @@ struct recovery_check {
 
 /* The deed as a record.  Key and value are lent until the next call. */
 struct record recovery_check_record(const struct key_write *d);
-/* Reads the directory as a node would, and merges as a store would.  Records that nobody can have
- * written fail the test. */
+/* Reads the directory like a node and merges like a store. A record that was never written fails
+ * the test. */
 void recovery_check_read(struct recovery_check *ret, struct vfs *v, uint64_t node, int64_t now,
                          bool strict);
 /*

@@ -72,7 +72,7 @@ def keys(stamp, *ring, digest=0):
 
 
 class Voice:
-    """One run of a node, or of who says that it is one."""
+    """One process run of a node, or of an impostor."""
 
     def __init__(self, key, sender, cluster="magpie", label=LABEL, run=None):
         self.key, self.sender, self.cluster = key, sender, cluster.encode()

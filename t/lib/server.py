@@ -1,9 +1,8 @@
 """Starts the server under test on a free loopback port and talks to it.
 
-The program is $MAGPIED, else ./magpied of the build folder.  If it is memcached
-itself, REFERENCE is true: rows whose expectation is not that of Debian's 1.6.18
-(marked NEW: 1.6.45 differs, or OURS: we differ on purpose) are then skipped, so that the
-rest shows whether the expectations are right.
+The program is $MAGPIED, else ./magpied of the build folder. If it is memcached itself, REFERENCE is
+true. Rows that Debian's 1.6.18 would fail are then skipped (NEW: 1.6.45 differs; OURS: we differ on
+purpose). The other rows show whether the expectations are right.
 """
 
 import ctypes

@@ -42,7 +42,7 @@ node_run(const struct pieces *p, const char *in, size_t len, size_t cut, size_t 
     drive_init(&d, &n, p->accepts);
     client_run(&d, in, len, cut, sent);
     ret->closed = d.session == NULL;
-    if (d.session) { /* who says no more is answered, and leaves */
+    if (d.session) { /* after a half-close the client gets its replies, and the session ends */
         session_rx_end(d.session);
         assert(session_is_over(d.session));
     }

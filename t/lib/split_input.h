@@ -16,7 +16,7 @@ struct pieces {
     /* True if the answers to in may tell how it came, as statistics do: then it is only run. */
     bool (*replicates)(const char *in, size_t len);
 
-    const char *users; /* who have to log in, as drive_node_init_auth() has them; NULL: nobody */
+    const char *users; /* as for drive_node_init_auth(); NULL: no authentication */
 };
 
 /*
@@ -29,7 +29,7 @@ void split_input_check(const struct pieces *p, const uint8_t *bytes, size_t len)
  * same read: as in memcached. */
 bool split_input_long_line(const char *in, size_t len);
 
-/* For tells: true if there may be a command of memcached's, or of Redis', whose answer depends on
- * turns. */
+/* For tells: true if the input may contain a memcached or Redis command with a reply that depends
+ * on loop iterations. */
 bool split_input_text_tells(const char *in, size_t len);
 bool split_input_redis_tells(const char *in, size_t len);

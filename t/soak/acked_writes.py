@@ -1,6 +1,6 @@
-"""What the witnesses of a cluster (checking_clients.py) know together: what was acknowledged last.
+"""Shares the last acknowledged write of each key between the clients of checking_clients.py.
 
-A key has one writer; whoever reads it looks here first.
+A key has one writer. A reader looks here before it sends its request.
 """
 
 import mmap
@@ -47,7 +47,8 @@ class Board:
         self.words[8 + 3 * index] = number << 2 | state
 
     def doubt(self, index, number=None):
-        """Nobody knows what the key is now, but not older than this, or than was acknowledged."""
+        """Records that the key's state is unknown, but not older than number or the last
+        acknowledged write."""
         number = self.words[8 + 3 * index] >> 2 if number is None else number
         self.words[8 + 3 * index] = number << 2 | UNSURE
 

@@ -115,7 +115,7 @@ class BadClients:
         self.leave(conn.sock)
 
     def half_value(self):
-        """The beginning of a value whose end never comes: nobody may ever see it."""
+        """Sends the beginning of a value and never its end. No client may ever read it."""
         self.half += 1
         key = b"half%d" % self.half
         size = int(1000000 ** self.rng.random()) + 1

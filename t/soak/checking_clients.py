@@ -4,16 +4,16 @@
         ...                                         whatever is to happen to the cluster
     w.seconds, w.events                             what came of it
 
-Each client has a home, the node that it talks to; if that one refuses it, it talks to the next one
-until the home is back.  Values speak for themselves (shared.py says how), their client flags say
-when they are over.  A key has one writer, who notes in shared memory what was acknowledged: so
-whoever reads it, through whatever node, knows what it may be.  Beside plain keys there are:
+Each client has a home node. If that refuses it, it uses the next node until its home is back.
+Values are self-verifying (see shared.py), and their client flags hold their expiry. A key has one
+writer, which records acknowledged writes in shared memory. A reader on any node therefore knows the
+legal values. Beside plain keys there are:
 
     counters    of one client, whose every answer must be the next number; and of all
     elections   many add the same key at the same time: one of them is told that it did
 
-Nothing is judged here: what should not be is an Event, which says since when it should have been
-otherwise.  Who knows what was done to the cluster knows which of them are to be (copies.py).
+This module does not judge. It records each anomaly as an Event, with the time from which it was
+wrong. The test that injected the faults decides which events are allowed (copies.py).
 """
 
 import collections
@@ -28,7 +28,7 @@ from shared import make
 
 PROCESSES = 2
 COUNTERS = 4  # that all increase
-REST = 2.0  # s; a write of which nobody knows what became of it is done by then, or never
+REST = 2.0  # s; a write with an unknown outcome takes effect by then, or never
 LATE = 0.02  # s; answers that took longer are noted one by one
 LOOK = 0.2  # s between two looks whether the home is back
 ROUND = 0.05  # s of one election
@@ -243,7 +243,7 @@ class Client:
             self.cas[index] = int(words[1][1:])
             return
         self.cas.pop(index, None)
-        if words:  # it said no: somebody else must have written, or it is gone
+        if words:  # refused: another client has written the key, or it is absent
             since = self.board.key(index)[2]
             self.event("lost" if words[0] == b"NF" else "cas", plain(index), since / 1e6,
                        "number %d with token %s: %r" % (number, token, words))
@@ -279,7 +279,7 @@ class Client:
         self.board.acknowledge(index, number, ABSENT)
 
     def read(self, _):
-        """Looks up anybody's key."""
+        """Reads a key of any client."""
         index = self.any(self.rng.randrange(self.board.clients))
         self.ask(b"mg %s v f t c\r\n" % plain(index), Client.found, "get", index,
                  self.board.key(index))
@@ -292,7 +292,7 @@ class Client:
         # Own changes that were sent before the question have been answered before it.
         number, state, since = self.board.key(index) if mine else then
         key, since = plain(index), since / 1e6
-        sure = self.board.tried(index) == number  # nobody has changed it since, nor tries to
+        sure = self.board.tried(index) == number  # no write since, and none in progress
         if words[0] == b"EN":
             if state == PRESENT and sure:
                 self.tally("misses")

@@ -275,7 +275,7 @@ class Client:
     # --- numbers ------------------------------------------------------------
 
     def own_counter(self, speaker):
-        """Counts where nobody else does: exact, or gone."""
+        """Increments a private counter, which must be exact or absent."""
         key = b"n%d" % self.me
         delta = self.rng.randrange(1, 100)
         got = speaker.incr(key, delta)

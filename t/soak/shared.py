@@ -1,9 +1,9 @@
 """What all processes of the soak know: values that speak for themselves, words in shared memory.
 
-A value is its own head, "KEY NUMBER SIZE CHECKSUM ", repeated up to SIZE, so every byte of it is
-known to whoever reads the head; its client flags are made from its number.  A key has one owner,
-who gives its values rising numbers and writes down in shared memory what was acknowledged.  So
-any reader can tell a value that is torn, belongs to another key, or is older than it may be.
+A value is its own header, "KEY NUMBER SIZE CHECKSUM ", repeated up to SIZE, so the header
+determines every byte. Its client flags derive from its number. A key has one owner, which gives its
+values rising numbers and records acknowledged writes in shared memory. Any reader can therefore
+detect a value that is torn, stale or belongs to another key.
 """
 
 import mmap
@@ -34,7 +34,7 @@ class Board:
 
     @property
     def stop(self):
-        """True if somebody found something wrong, and all shall end."""
+        """True if a process found an error, and all must stop."""
         return self.words[0] != 0
 
     def give_up(self):

@@ -114,7 +114,7 @@ class Watchers:
         self.rng.choice((reset, half_close, close))(conn.sock)
 
     def tend(self):
-        """Reads what watchers have got, and ends those whose time has come."""
+        """Reads the watchers' output, and closes those that are due."""
         now = time.monotonic()
         for stream in list(self.streams):
             if not stream.stalls:

@@ -1,6 +1,6 @@
 /*
- * A mailbox between two threads, for ThreadSanitizer and for order: every message arrives once, in
- * the order it was sent, with what was written before it was sent; and nobody sleeps on a message.
+ * Tests a mailbox between two threads, also under ThreadSanitizer. Every message arrives once, in
+ * order, with the data written before it was sent. No wake-up is lost.
  */
 #include "net/mailbox.h"
 

@@ -1,10 +1,10 @@
 /*
- * store.c - the engine under threads: readers, writers, eviction, growth, page moves, limit changes
- * and an operator who turns all knobs at once.
+ * store.c - stresses the store with threads: readers, writers, eviction, growth, page moves, and
+ * concurrent changes of the limit and all tuning settings.
  *
- * Every value says whose it is: key number, stamp, length, and bytes that follow from them.  Each
- * key has one writer, which gives it rising stamps, so a reader that sees a stamp go back has been
- * lied to.  A plain main, so that ThreadSanitizer can run it.  Argument: seconds (default 6).
+ * Every value identifies itself: key number, stamp, length, and bytes derived from them. Each key
+ * has one writer, which gives it rising stamps, so a falling stamp is a stale read. A plain main,
+ * so that ThreadSanitizer can run it. Argument: seconds (default 6).
  */
 #include "store/store.h"
 #include "base/clock.h"
@@ -148,7 +148,7 @@ check(const struct store_hit *hit, uint32_t key, char *room)
     return h.stamp;
 }
 
-/* An item whose value comes in bit by bit; now and then its client goes away. */
+/* Builds an item from a value that arrives in pieces. Sometimes the client disconnects. */
 static struct item *
 receive(struct store_ctx *c, const struct store_spec *spec, const char *bytes, uint64_t *seed)
 {

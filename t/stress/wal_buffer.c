@@ -1,7 +1,7 @@
 /*
- * Threads that change the same few keys, and one that takes what their lanes say, for
- * ThreadSanitizer and for what recovery relies on: entries are whole, the last of each key is what
- * the store holds, and none comes later than one read of all lanes after one that replaced it.
+ * Stresses the log buffers, also under ThreadSanitizer: threads change the same few keys while one
+ * thread drains the buffers. Checks what recovery relies on. Entries are complete, and the last of
+ * each key matches the store. No entry is more than one pass later than the one that replaced it.
  */
 #include "base/rng.h"
 #include "node/wal/wal_buffer.h"
@@ -27,7 +27,8 @@ static struct wal_buffer *journal;
 static struct metrics     rows[THREADS + 1];
 static _Atomic unsigned left = THREADS;
 
-/* Newest version of each key: in this pass over the lanes, the one before, and all earlier ones. */
+/* Newest version of each key: in this pass over the buffers, the one before, and all earlier
+ * ones. */
 static uint64_t newest[3][KEYS];
 
 static struct store_ctx *
@@ -116,7 +117,7 @@ record_check(const struct record *r)
     newest[0][key] = r->version > newest[0][key] ? r->version : newest[0][key];
 }
 
-/* Takes some of what a lane has; returns where that ends. */
+/* Consumes part of a log buffer. Returns the position after it. */
 static uint64_t
 lane_take(struct store_ctx *c, unsigned lane, uint64_t at)
 {

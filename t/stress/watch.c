@@ -190,7 +190,7 @@ main(void)
     for (unsigned i = 0; i < TELLERS; i++) {
         pthread_join(thread[i], NULL);
     }
-    /* Nobody is left who could call: what is there must be known of. */
+    /* No writer is left to wake the readers, so they must already know of all pending lines. */
     for (unsigned turn = 1; turn <= 4; turn++) {
         readers_turn(reader, all, turn);
     }

@@ -5,8 +5,8 @@ A case is a list of steps, which are tuples:
     ("talk", CONNECTION, [REQUEST, ...], [CUT, ...])   requests in one go, cut at these bytes
     ("shift", SECONDS)                                 both clocks go on
 
-A connection is named by a word whose first letter is its protocol: "t1", "b1".  Requests are
-bytes.  What a server has to tell first is written as a mark, and put in when it is sent:
+A connection's name starts with its protocol's letter: "t1", "b1". Requests are bytes. A value that
+the server must supply first is written as a placeholder, and filled in when it is sent:
 
     text     <cas:N>  the Nth different cas number that this server has shown in this case
              <unix:N> the server's clock and N seconds, N with its sign
@@ -17,7 +17,7 @@ import re
 import struct
 
 CAS_MARK = b"\xca\x5c\xa5\xca\x5c\xa5\x00"
-CAS_UNKNOWN = 2**62 + 12345  # nobody's
+CAS_UNKNOWN = 2**62 + 12345  # matches no item
 
 _TEXT_MARK = re.compile(rb"<(?:cas:(\d+)|unix:([+-]\d+))>")
 _BINARY_MARK = re.compile(re.escape(CAS_MARK) + rb"(.)", re.S)

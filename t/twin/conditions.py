@@ -127,7 +127,7 @@ def _number(word, low, high):
 
 
 def bad_storage(step):
-    """A storage line with something wrong, whose length can be read."""
+    """A malformed storage line with a readable length."""
     found = words(step)
     if found[0] == b"ms" and len(found) > 2 and len(found[1]) <= 250:
         return _number(found[2], 0, 2**31 - 3) and step.answer()[1].startswith(b"CLIENT_ERROR")
@@ -135,7 +135,7 @@ def bad_storage(step):
 
 
 def bad_line(found):
-    """True for the words of a storage line with something wrong, whose length can be read."""
+    """True for the words of a malformed storage line with a readable length."""
     at = 2 if found[0] == b"ms" else 4
     if len(found) <= at or not _number(found[at], 0, 2**31 - 3):
         return False
@@ -179,7 +179,7 @@ def misaligned(step):
 
 
 def short_body(step):
-    """A packet whose body is shorter than its key and extras."""
+    """A packet with a body shorter than its key and extras."""
     if len(step.request) < 24:
         return False
     _, _, key, extras, _, _, body = struct.unpack(">BBHBBHI", step.request[:12])

@@ -13,7 +13,7 @@ from conditions import (
     time_lost, too_few, too_many, wide_flags, wide_time, withdrawn_together, words)
 
 OLD = "as 1.6.45; 1.6.18"      # what 1.6.18 does, and 1.6.45 does not any more
-BUG = "not copied; memcached"  # what 1.6.18 does, and 1.6.45 mostly too, and nobody can want
+BUG = "not copied; memcached"  # a bug of 1.6.18, and mostly of 1.6.45 too
 OURS = "ours"                  # what we do
 
 ANY = None  # any step of a counter

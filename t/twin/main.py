@@ -1,4 +1,5 @@
-"""The loop: makes cases, judges them, shrinks what nobody explains, counts what was met."""
+"""The main loop: generates cases, judges them, shrinks unexplained ones, counts known
+differences."""
 
 import ast
 import os
@@ -55,7 +56,7 @@ class Search:
         self.judges = {}  # by whether they are for operators: one with its pair of servers
 
     def judge(self, operated):
-        """The judge of such cases, whose servers run."""
+        """Returns the judge for such cases, with its servers running."""
         found = self.judges.get(operated)
         if found and found.pair.now > found.pair.worn:
             found.pair.close()
@@ -92,7 +93,7 @@ class Search:
             entry.met += 1
 
     def one(self, number, case):
-        """Judges one case, and shrinks it if nobody explains it."""
+        """Judges one case, and shrinks it if no known difference explains it."""
         verdict = self.verdict(case)
         self.done += 1
         self.count(verdict)

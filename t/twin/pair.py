@@ -251,7 +251,7 @@ class Pair:
         return self
 
     def close(self):
-        """Ends both.  memcached whose clock stands does not end when it is told to."""
+        """Ends both servers. With a frozen clock, memcached ignores the request to exit."""
         problem = ""
         for side in self.sides:
             side.begin()

@@ -68,7 +68,7 @@ def _long_line(rng, key):
 
 
 def _held_back(rng, key):
-    """A value that fills the buffer, and a request whose value does not come."""
+    """A value that fills the buffer, then a request without its value."""
     return [("talk", "t1", [b"set %s 0 0 20000\r\n%s\r\n" % (key, b"y" * 20000),
                             rng.choice((b"mg nothing v\r\n", b"md nothing q\r\n")),
                             rng.choice((b"ms b 3 c\r\n", b"set b 0 0 3\r\n"))], [])]

@@ -100,7 +100,7 @@ def _moved(before, after):
 
 
 def _different(answers):
-    """Only the connections whose answers differ."""
+    """Returns only the connections with differing replies."""
     names = [n for n in set(answers[0]) | set(answers[1]) if answers[0].get(n) != answers[1].get(n)]
     return [{n: a.get(n, []) for n in names} for a in answers]
 

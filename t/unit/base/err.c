@@ -26,7 +26,7 @@ Test(err, detail_may_include_the_previous_detail)
     cr_expect(eq(int, err_set(&d, ERR_IO, "disk full"), ERR_IO));
     cr_expect(eq(int, err_set(&d, ERR_CORRUPT, "file 3: %s", d.text), ERR_CORRUPT));
     cr_expect_str_eq(d.text, "file 3: disk full");
-    cr_expect(eq(int, err_set(NULL, ERR_NOMEM, "nobody asks"), ERR_NOMEM));
+    cr_expect(eq(int, err_set(NULL, ERR_NOMEM, "the detail is not wanted"), ERR_NOMEM));
 }
 
 Test(err, long_details_are_cut)

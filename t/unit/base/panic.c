@@ -142,7 +142,7 @@ Test(panic, crash_prints_a_report_and_dies_of_its_signal)
     }
 }
 
-/* Who reads the log's file must not have to know that there was a standard error. */
+/* The log file must contain the report too, not only standard error. */
 Test(panic, panic_is_also_logged)
 {
     static char told[65536];

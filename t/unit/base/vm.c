@@ -48,7 +48,7 @@ Test(vm, discarded_pages_read_as_zero_and_take_no_memory)
     cr_assert(vm_commit(at, 32 * page));
     memset(at, 'x', 32 * page);
     cr_assert(eq(sz, resident_pages(at, 32), 32));
-    /* Only whole pages may go: half a page is somebody's data. */
+    /* Only whole pages may be discarded: the rest of a partial page is still in use. */
     vm_discard(at + page / 2, 16 * page);
     cr_expect(eq(sz, resident_pages(at, 32), 17));
     cr_expect(eq(chr, at[page - 1], 'x'));

@@ -1,7 +1,7 @@
 /*
- * What libmemcached answers: t/data/ketama-vectors.tsv, whose head says how it was made.  Labels
- * and hashes that only other settings of that library use are made here, and go through the same
- * ring.
+ * Compares with libmemcached's results in t/data/ketama-vectors.tsv; its header describes the
+ * method. Labels and hashes that only other settings of that library use are computed here, and go
+ * through the same ring.
  */
 #include "cluster/ketama.h"
 #include "cluster/ring.h"

@@ -15,7 +15,8 @@ member(node_id node, usec_t stamp, node_id proposer)
                                 .host = "10.0.0.1", .zone = "a" };
 }
 
-/* A fact about one of a few nodes, with few stamps and proposers: many conflicts, many ties. */
+/* Returns an entry about one of a few nodes. Few stamps and proposers give many conflicts and
+ * ties. */
 static struct ring_entry
 random_fact(struct rng *rng)
 {
@@ -94,7 +95,8 @@ random_set(struct rng *rng)
     return o;
 }
 
-/* Gossip brings facts in any order, again and again: all nodes end with the same set and digest. */
+/* Gossip delivers entries repeatedly and in any order. All nodes end with the same set and
+ * digest. */
 Test(ring_entries, order_and_repetition_do_not_matter)
 {
     for (uint64_t seed = 1; seed <= 300; seed++) {
@@ -187,7 +189,7 @@ Test(ring_entries, last_writer_wins)
     ring_entries_free(o);
 }
 
-/* The digest tells sets apart by every field that a fact has, and by none that it has not. */
+/* The digest depends on every field that an entry's kind uses, and on no other. */
 Test(ring_entries, digest_covers_only_used_fields)
 {
     struct ring_entry    row[14];
@@ -230,13 +232,14 @@ Test(ring_entries, digest_covers_only_used_fields)
         row[i].state += row[i].kind != RING_ENTRY_MEMBER;
         row[i].run += row[i].kind != RING_ENTRY_MEMBER;
         row[i].host[20] = 'x'; /* behind the end of the text */
-        cr_expect(not(ring_entries_merge(o[i], &row[i])), "fact %zu", i);
-        cr_expect(eq(u64, ring_entries_digest(o[i]), digest), "fact %zu", i);
+        cr_expect(not(ring_entries_merge(o[i], &row[i])), "entry %zu", i);
+        cr_expect(eq(u64, ring_entries_digest(o[i]), digest), "entry %zu", i);
         ring_entries_free(o[i]);
     }
 }
 
-/* What no node states is refused: it would hold a place for ever, or break whoever reads it. */
+/* An entry that no node would write is refused: it would occupy a slot forever, or break its
+ * reader. */
 Test(ring_entries, invalid_entries_are_refused)
 {
     struct ring_entry row[] = {
@@ -291,7 +294,7 @@ Test(ring_entries, full_set_stays_sorted_and_accepts_updates)
     ring_entries_free(NULL);
 }
 
-/* Nodes that came and went fill the set, and still one more has its place: the oldest end goes. */
+/* Former nodes fill the set, but a new one still fits: the oldest removal is dropped. */
 Test(ring_entries, full_set_drops_the_oldest_removal)
 {
     struct ring_entries *o = ring_entries_new(), *reverse = ring_entries_new();

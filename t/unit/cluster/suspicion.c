@@ -20,7 +20,7 @@ Test(suspicion, each_confirmation_shortens_the_timeout)
         cr_expect(llabs((long long)(lasts - row[i].lasts)) < 10000, "%u confirmations: %lld us",
                   row[i].confirmed, (long long)lasts);
     }
-    cr_expect(eq(i64, suspicion_lasts(2 * SEC, 30 * SEC, 0, 0), 2 * SEC), "nobody can confirm");
+    cr_expect(eq(i64, suspicion_lasts(2 * SEC, 30 * SEC, 0, 0), 2 * SEC), "no member can confirm");
     cr_expect(eq(i64, suspicion_lasts(2 * SEC, 2 * SEC, 3, 0), 2 * SEC));
 }
 
@@ -57,7 +57,7 @@ check_first(const struct suspicions *s, const uint16_t *slots, size_t count)
     cr_assert(eq(i64, s->slot[suspicion_first(s)].deadline, first));
 }
 
-/* Whatever comes and goes, the first is the one whose time is up first. */
+/* After any additions and removals, the first suspicion has the earliest deadline. */
 Test(suspicion, earliest_deadline_comes_first)
 {
     struct suspicions s = { 0 };

@@ -1,8 +1,8 @@
 /*
- * swim.c - a handful of nodes in one process: who finds, suspects, buries and forgives whom.
+ * swim.c - tests discovery, suspicion, death and refutation among a few nodes in one process.
  *
- * The world below delivers datagrams after 0.2 to 1 ms and whole states after 2 ms, unless a way is
- * cut; the statistics of large clusters are those of t/sim.
+ * The world below delivers datagrams after 0.2 to 1 ms and full states after 2 ms, unless a
+ * direction is blocked. t/sim measures large clusters.
  */
 #include "cluster/swim.h"
 #include "base/rng.h"
@@ -340,7 +340,7 @@ held(int by, int of)
     return m.state;
 }
 
-/* When somebody first said that of a node; 0: never.  by < 0: whoever it was. */
+/* Returns when node `by` first reported this change of a node; 0: never. by < 0: any node. */
 static usec_t
 noted(int by, enum swim_change_kind kind, int of)
 {
@@ -451,7 +451,7 @@ Test(swim, an_idle_cluster_only_pings)
 
 /* -- suspicion --------------------------------------------------------------------------------- */
 
-/* Nobody dies of a short silence: it hears that it is suspected, and says that it lives. */
+/* A short silence kills no node: the suspect learns of the suspicion and refutes it. */
 Test(swim, a_suspect_refutes_with_a_greater_incarnation)
 {
     struct swim_member m;
@@ -526,7 +526,7 @@ feed_alive(int node, uint64_t incarnation)
     feed(node, (struct gossip_message){ .kind = GOSSIP_ALIVE, .info = &info });
 }
 
-/* Node 0, which believes that others are there; nobody is. */
+/* Starts node 0 with a list of other members, none of which runs. */
 static void
 alone_begin(int others, uint64_t seed)
 {
@@ -560,7 +560,7 @@ flights_forget(void)
     }
 }
 
-/* Goes on as far as that node 0 sends such a message to anybody; returns when. */
+/* Runs until node 0 sends a message of this kind. Returns the message, and its receiver in *to. */
 static const struct gossip_message *
 run_to(enum gossip_kind kind, int *to)
 {
@@ -628,11 +628,11 @@ Test(swim, a_helper_passes_the_answer_on)
     }
     flights_forget();
     messages_step(0, SWIM_PACKET, 9, &ask, 1);
-    cr_expect(flying(GOSSIP_PING, 2) == NULL, "not for strangers");
+    cr_expect(flying(GOSSIP_PING, 2) == NULL, "not for non-members");
     world_end();
 }
 
-/* Who is pinged while it is suspected hears so in the same datagram. */
+/* A ping to a suspect carries the suspicion in the same datagram. */
 Test(swim, a_suspect_is_told_first)
 {
     const struct gossip_message *m;
@@ -654,7 +654,7 @@ Test(swim, a_suspect_is_told_first)
     world_end();
 }
 
-/* Who refutes says so in the answer to the ping that brought the accusation. */
+/* The ack to a ping that carried a suspicion carries the refutation. */
 Test(swim, a_refutation_goes_with_the_answer)
 {
     const struct gossip_message accused[] = {
@@ -722,7 +722,7 @@ Test(swim, silent_helpers_lower_local_health)
     world_end();
 }
 
-/* Each nack that is missing counts, and one of a stranger does not. */
+/* Each missing nack counts. A nack from an unrelated node does not. */
 Test(swim, missing_nacks_are_counted)
 {
     const struct gossip_message *ask;
@@ -765,7 +765,7 @@ Test(swim, suspicion_does_not_expire_while_suspended)
     world_end();
 }
 
-/* A stranger learns at once that it is one, and makes itself known. */
+/* An unknown sender learns at once that it is unknown, and announces itself. */
 Test(swim, unknown_sender_is_asked_for_its_identity)
 {
     const struct gossip_message *m;
@@ -921,7 +921,7 @@ Test(swim, push_pull_is_rarer_in_large_clusters)
     world_end();
 }
 
-/* Of two, nobody can confirm: the one buries the other. */
+/* With two nodes no third can confirm, so one declares the other dead on its own. */
 Test(swim, one_of_two_nodes_needs_no_confirmation)
 {
     cluster_begin(2, 13);
@@ -940,7 +940,7 @@ Test(swim, one_of_two_nodes_needs_no_confirmation)
     world_end();
 }
 
-/* A node that was stopped knows nothing about the time between, and condemns nobody for it. */
+/* A suspended node knows nothing about that time, and suspects no peer because of it. */
 Test(swim, suspended_node_suspects_no_peer)
 {
     cluster_begin(6, 15);
@@ -961,7 +961,7 @@ Test(swim, suspended_node_suspects_no_peer)
 
 /* -- data links -------------------------------------------------------------------------------- */
 
-/* Who talks to us anyway is asked only every fourth time. */
+/* A peer that sends traffic anyway is probed only every fourth time. */
 Test(swim, active_peer_is_probed_less)
 {
     size_t pings;
@@ -1029,12 +1029,12 @@ Test(swim, peer_that_refuses_connections_is_dead_at_once)
                 cr_expect(eq(int, held(i, 2), MEMBER_DEAD), "node %d of %d", i, sizes[k]);
             }
         }
-        cr_expect(eq(sz, noted_count(SWIM_SUSPECTED), (size_t)sizes[k] - 1), "and nobody else");
+        cr_expect(eq(sz, noted_count(SWIM_SUSPECTED), (size_t)sizes[k] - 1), "and no other node");
         world_end();
     }
 }
 
-/* Words are lost: who was refused and is not heard is answered by those who know. */
+/* Packets are lost: nodes that know of the death answer a late report of a refused connection. */
 Test(swim, late_refusal_report_is_answered_with_the_death)
 {
     cluster_begin(4, 63);
@@ -1053,8 +1053,8 @@ Test(swim, late_refusal_report_is_answered_with_the_death)
 }
 
 /*
- * One node's firewall rejects connections, to one other or to all: nobody dies of it, and it is not
- * talked about all day.
+ * One node's firewall rejects connections, to one peer or to all. No node is declared dead, and the
+ * gossip about it is limited.
  */
 Test(swim, firewall_refusal_declares_no_node_dead)
 {
@@ -1080,7 +1080,7 @@ Test(swim, firewall_refusal_declares_no_node_dead)
     }
 }
 
-/* Of two that are left nobody else can be asked: the one is called again after a moment. */
+/* With two nodes left no third can be asked, so the peer is dialed again after a moment. */
 Test(swim, one_of_two_nodes_is_dead_after_two_refusals)
 {
     usec_t killed;
@@ -1106,7 +1106,7 @@ Test(swim, one_of_two_nodes_is_dead_after_two_refusals)
     world_end();
 }
 
-/* A process that is started again in its place is not buried for the one before. */
+/* A process restarted at the same address is not declared dead for its predecessor's refusals. */
 Test(swim, refusals_apply_to_one_process_run)
 {
     for (int n = 2; n <= 4; n++) {
@@ -1145,7 +1145,7 @@ Test(swim, refusals_apply_to_one_process_run)
 
 /* -- coming back ------------------------------------------------------------------------------- */
 
-/* A node that is killed and started at once is the same member; nobody waits for its death. */
+/* A node that is killed and restarted at once is the same member; no node waits for its death. */
 Test(swim, a_new_run_replaces_the_old)
 {
     struct swim_member m;
@@ -1237,8 +1237,8 @@ Test(swim, departed_member_is_not_reconnected)
     world_end();
 }
 
-/* After a night apart, each half holds the other for dead and nobody sends it anything: still they
- * meet again, without anybody's help. */
+/* After a long partition each half has declared the other dead and sends it no gossip. They still
+ * merge without help. */
 Test(swim, partitioned_halves_merge_after_the_heal)
 {
     usec_t healed;
@@ -1263,11 +1263,11 @@ Test(swim, partitioned_halves_merge_after_the_heal)
         cr_expect(eq(u64, swim_digest(world.node[i]), swim_digest(world.node[0])));
     }
     cr_expect(eq(sz, noted_count(SWIM_RETURNED), 50));
-    cr_expect(eq(sz, noted_count(SWIM_DIED), 0), "nobody dies of the news");
+    cr_expect(eq(sz, noted_count(SWIM_DIED), 0), "the merge declares no node dead");
     world_end();
 }
 
-/* One alone finds the others whenever they appear, at places where nobody was before. */
+/* A lone node finds the others whenever they appear at seed addresses that were unreachable. */
 Test(swim, a_seed_may_come_late)
 {
     world_begin(22);
@@ -1315,7 +1315,7 @@ Test(swim, reconnect_attempts_end_eventually)
     world_end();
 }
 
-/* -- whose name it is -------------------------------------------------------------------------- */
+/* -- duplicate ids ----------------------------------------------------------------------------- */
 
 /* A second node with the id of node 1: at another place, of a later run. */
 static struct member_info
@@ -1365,7 +1365,7 @@ Test(swim, an_id_moves_to_another_address)
 
     cluster_begin(5, 25);
     node_kill(2);
-    /* Node 9's place, with the id of node 2: the world knows nodes by their place. */
+    /* Node 9's address, with the id of node 2: the world identifies nodes by address. */
     moved.addr = addr_of(9);
     world.config.self = moved;
     world.node[9] = swim_new(&world.config, world.now);
@@ -1468,8 +1468,8 @@ flights_of(enum gossip_kind kind, size_t *ret_messages)
     return count;
 }
 
-/* Whoever forges an address, or asks much at once, does not have this node send more than he does:
- * one answer for a datagram, and what it knows only to where members are. */
+/* Forged or batched requests cannot amplify traffic: a datagram gets one reply, and gossip goes
+ * only to the addresses of members. */
 Test(swim, replies_to_unknown_senders_are_limited)
 {
     struct gossip_message m[40];
@@ -1481,12 +1481,12 @@ Test(swim, replies_to_unknown_senders_are_limited)
         m[i] = (struct gossip_message){ .kind = GOSSIP_PING, .id = id_of(0) };
     }
     messages_step(0, SWIM_PACKET, 1, m, 40);
-    cr_expect(eq(sz, flights_of(GOSSIP_ACK, &messages), 1), "once, and with rumours");
+    cr_expect(eq(sz, flights_of(GOSSIP_ACK, &messages), 1), "once, and with broadcasts");
     cr_expect(gt(sz, messages, 5));
     flights_forget();
     messages_step(0, SWIM_PACKET, 15, m, 40);
     cr_expect(eq(sz, flights_of(GOSSIP_ACK, &messages), 1));
-    cr_expect(eq(sz, messages, 2), "who are you");
+    cr_expect(eq(sz, messages, 2), "and a request for its identity");
     flights_forget();
     for (int i = 0; i < 40; i++) {
         m[i] = (struct gossip_message){ .kind = GOSSIP_PING_REQ, .id = id_of(15),
@@ -1505,7 +1505,7 @@ Test(swim, replies_to_unknown_senders_are_limited)
     world_end();
 }
 
-/* What is not about members travels with the rumours, to everybody. */
+/* Ring entries are broadcast to all nodes, like member updates. */
 Test(swim, ring_entries_spread)
 {
     struct gossip_message m = { .kind = GOSSIP_RING,
@@ -1535,7 +1535,7 @@ Test(swim, ring_entries_spread)
     world_end();
 }
 
-/* Even with a fifth of all datagrams lost, nobody is buried. */
+/* Even with a fifth of all datagrams lost, no node is declared dead. */
 Test(swim, packet_loss_declares_no_node_dead)
 {
     cluster_begin(10, 30);

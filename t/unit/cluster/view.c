@@ -53,7 +53,7 @@ acting(const struct view *v, unsigned i)
     return view_acting(v, slice_of(key, (size_t)len), hash_bytes(key, (size_t)len));
 }
 
-/* Who acts is said by the ring's facts; with one copy of a key nobody waits for the dead. */
+/* The ring entries decide the primary. With one replica, a dead node is skipped at once. */
 Test(view, ring_state_and_health_decide_the_primary)
 {
     static const struct {
@@ -126,13 +126,14 @@ Test(view, members_and_ring_are_joined)
     cr_expect(eq(i64, v->node[2].since, 5));
     cr_expect(not(v->node[3].serving));
     cr_expect(eq(dbl, ring_share(v->ring, 0), 0), "not in the ring");
-    cr_expect(ring_share(v->ring, 3) > 0.2, "a dead node keeps its place");
+    cr_expect(ring_share(v->ring, 3) > 0.2, "a dead node stays in the ring");
     view_free(v);
     ring_entries_free(o);
     view_free(NULL);
 }
 
-/* With one owner a dead node's keys have nobody; with two the next acts, the others' stay. */
+/* With one owner a dead node's keys have no primary. With two the next takes over; other keys
+ * stay. */
 Test(view, next_owner_becomes_primary)
 {
     const node_id    in[] = { 10, 20, 30 };
@@ -176,7 +177,7 @@ Test(view, next_owner_becomes_primary)
     }
 }
 
-/* A node whose place was removed owns nothing, though it still answers. */
+/* A node removed from the ring owns nothing, though it still replies. */
 Test(view, removed_nodes_own_nothing)
 {
     const node_id        in[] = { 10, 20 };
@@ -187,7 +188,7 @@ Test(view, removed_nodes_own_nothing)
     struct view         *v;
 
     cr_assert(ring_entries_merge(o, &op));
-    op.node = 50; /* one that nobody knows */
+    op.node = 50; /* an unknown node */
     cr_assert(ring_entries_merge(o, &op));
     v = view_of(member, 2, o);
     cr_expect(eq(u16, v->count, 2));
@@ -200,7 +201,7 @@ Test(view, removed_nodes_own_nothing)
     ring_entries_free(o);
 }
 
-/* News of a member leave the ring alone; another member, or another fact, make a new one. */
+/* A member update keeps the ring. A new member or a new ring entry builds a new one. */
 Test(view, ring_is_reused_if_only_health_changes)
 {
     const node_id        in[] = { 10, 20 };
@@ -229,7 +230,8 @@ Test(view, ring_is_reused_if_only_health_changes)
         uint16_t first = acting(v[1], i), second = acting(v[4], i);
 
         cr_expect(first == VIEW_NO_NODE || first == 1);
-        cr_expect(second == 0 || second == 2, "with two copies the facts say who acts");
+        cr_expect(second == 0 || second == 2,
+                  "with two replicas the ring entries decide the primary");
     }
     for (size_t i = 1; i < 5; i++) {
         view_free(v[i]);
@@ -237,7 +239,8 @@ Test(view, ring_is_reused_if_only_health_changes)
     ring_entries_free(o);
 }
 
-/* The facts of count nodes with ids from 1 and several weights; the last one is joining. */
+/* Returns the entries of count nodes with ids from 1 and several weights; the last one is
+ * joining. */
 static struct ring_entries *
 facts_of_join(enum ring_placement placement, node_id count)
 {
@@ -285,7 +288,7 @@ Test(view, node_that_gains_any_key_knows_it)
     }
 }
 
-/* Before anybody is known. */
+/* Before any member is known. */
 Test(view, empty_view_has_no_primary)
 {
     struct ring_entries *o = ring_entries_new();

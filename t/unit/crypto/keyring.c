@@ -10,7 +10,7 @@ text(const char *t)
     return slice_of(t, strlen(t));
 }
 
-/* A ring whose keys are n equal bytes each: 1, 2, 3... */
+/* Returns a keyring in which key n consists of the byte n: 1, 2, 3... */
 static struct keyring
 ring_of(unsigned count)
 {

@@ -1,4 +1,4 @@
-/* Whose a directory is, what lies in it, and what an operator is told when that is not right. */
+/* Tests a directory's ownership, its contents, and the errors that an operator sees. */
 #include "disk/datadir.h"
 #include "base/hash.h"
 #include "disk.h"
@@ -130,7 +130,7 @@ Test(datadir, another_name_is_refused)
               detail.text);
 }
 
-/* What a node changes alone, nobody of its cluster knows. */
+/* The cluster does not know what a node changes while it runs standalone. */
 Test(datadir, standalone_node_drops_saved_ring_entries)
 {
     cr_assert(eq(int, open_as(7), ERR_OK));
@@ -194,7 +194,7 @@ Test(datadir, malformed_or_newer_owner_file_is_refused)
     }
 }
 
-/* Somebody's home, by a slip of the hand: nothing is written there, not even a lock. */
+/* A home directory, given by mistake: nothing is written there, not even a lock. */
 Test(datadir, directory_with_foreign_files_is_refused)
 {
     file("thesis.tex", "x");
@@ -210,7 +210,7 @@ Test(datadir, directory_with_foreign_files_is_refused)
     cr_expect(eq(int, open_as(1), ERR_OK), "it is one by now");
 }
 
-/* Segments without their owner are taken: who reads them sees in each whose it is. */
+/* Segments without an owner file are accepted, because each segment names its node. */
 Test(datadir, segments_without_owner_file_are_accepted)
 {
     file("log.000000000004", "x");

@@ -457,7 +457,7 @@ Test(recovery_scan, truncated_segment_is_damage_only_if_synced)
 
 /* -- damage that only the second reading sees -------------------------------------------------- */
 
-/* Whoever goes on until there is no more must not go on after that. */
+/* A caller that steps until the end must get no more records after the error. */
 Test(recovery_scan, strict_ends_at_a_damaged_snapshot)
 {
     struct recovery_check got;
@@ -474,7 +474,7 @@ Test(recovery_scan, strict_ends_at_a_damaged_snapshot)
     cr_expect(eq(uint, got.records, 1));
 }
 
-/* -- somebody waits ---------------------------------------------------------------------------- */
+/* -- progress and cancellation ----------------------------------------------------------------- */
 
 static bool
 go_on_until(void *arg, uint64_t bytes)

@@ -1,7 +1,7 @@
 /*
- * Histories by chance: threads change keys and write them down by lanes, segments and snapshots
- * come and go, and the machine stops at any call to its disk.  What comes back is what was there at
- * the last sync, or was so later; never anything older, nor anything that was gone.
+ * Tests random histories: threads change keys and log them through buffers, segments and snapshots
+ * come and go, and power fails at any disk call. Recovery returns the state at the last sync or a
+ * later one; never an older value or a deleted key.
  */
 #include "base/hash.h"
 #include "base/rng.h"
@@ -180,7 +180,7 @@ lane_write(unsigned lane)
              wal_append(log_, &iov, 1, &what, NULL);
 }
 
-/* All lanes once, in any order; threads go on meanwhile. */
+/* Writes each log buffer once, in any order; threads continue meanwhile. */
 static void
 lanes_write(void)
 {
@@ -213,9 +213,9 @@ log_keep(void)
 
 /* -- snapshots --------------------------------------------------------------------------------- */
 
-/* What a lane holds back is written at the next look at it; so the segment in front of a snapshot's
- * has all that is newer, if all lanes are looked at once in its time.  (This log may end a segment
- * between two lanes; hence a new one first.) */
+/* An entry left in a buffer is written in the next pass. The segment before a snapshot's therefore
+ * has all newer entries, if it spans one pass over all buffers. (This log may end a segment between
+ * two buffers, hence a new one first.) */
 static void
 snapshot_start(void)
 {

@@ -233,7 +233,7 @@ Test(vfs, non_directory_is_refused)
 
     snprintf(path, sizeof path, "%s/data", scratch);
     cr_expect(eq(int, stat(path, &st), 0));
-    cr_expect(eq(u32, st.st_mode & 0777, 0700), "values are nobody else's business");
+    cr_expect(eq(u32, st.st_mode & 0777, 0700), "other users cannot read the values");
     snprintf(path, sizeof path, "%s/no/data", scratch);
     cr_expect(eq(int, vfs_open(path, false, &v, &d), ERR_IO));
     cr_expect(strstr(d.text, path) != NULL, "%s", d.text);
@@ -303,7 +303,7 @@ Test(vfs, a_crash_keeps_what_was_synced_and_any_of_the_rest)
     cr_expect(seen_lost && seen_kept && seen_later_only && seen_no_name);
 }
 
-/* As Linux does it: who asks again hears that all is well. */
+/* As on Linux: a repeated sync reports success. */
 Test(vfs, content_is_undefined_after_failed_sync)
 {
     int lost = 0;

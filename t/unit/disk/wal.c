@@ -334,7 +334,7 @@ Test(wal, after_an_error_only_a_new_segment_helps)
     }
 }
 
-/* Who tries again and again leaves nothing behind, nor a gap that recovery would miss. */
+/* Repeated attempts leave no files behind, and no gap that recovery would report. */
 Test(wal, a_segment_of_no_use_is_removed)
 {
     start(1);
@@ -386,7 +386,8 @@ Test(wal, a_full_disk_is_tried_again)
     disk_fini(&disk);
 }
 
-/* Who never syncs must not run out of files; if he does so after all, he hears what happened. */
+/* A writer that never syncs must not run out of descriptors. A later sync reports earlier
+ * errors. */
 Test(wal, unsynced_segments_are_limited_and_keep_errors)
 {
     start(1);

@@ -104,7 +104,7 @@ Test(connect, a_listener_is_reached)
     cr_expect(eq(int, (int)recv(waiting, got, sizeof got, 0), 3));
 }
 
-/* Nobody listens: the kernel says so at once, and so do we. */
+/* No process listens: the kernel reports that at once, and so do we. */
 Test(connect, refusal_is_reported)
 {
     int error = start(TIMEOUT);
@@ -192,12 +192,12 @@ Test(connect, immediate_failure_is_reported_at_once)
 }
 
 /*
- * A node that is down on this machine, whose port the kernel happens to give to us: without a look
- * we would talk to ourselves, and keep the node from coming back to its port.
+ * The kernel may pick the port of a stopped local node as our source port. Without a check we would
+ * connect to ourselves, and keep that node from binding its port again.
  */
 Test(connect, self_connect_is_refused)
 {
-    /* The kernel binds to odd ports first and calls from even ones; one that nobody has. */
+    /* The kernel binds to odd ports first and connects from even ones; find a free even one. */
     struct sockaddr_in sa = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
     int free_fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 

@@ -163,7 +163,7 @@ turn(void)
     loop_run(&loop);
 }
 
-/* The answer goes to whoever asked, for both families. */
+/* The reply goes to the sender, for both address families. */
 Test(datagram, a_request_is_answered_to_its_sender)
 {
     int client = open_all(1, (const struct sockaddr *)&v4, sizeof v4), other;
@@ -415,7 +415,7 @@ Test(datagram, a_lost_answer_stops_nothing)
     cr_assert(eq(int, (int)send(client, large, sizeof large, 0), (int)sizeof large));
     turn();
     cr_expect(eq(u32, echo[0].lost, 0));
-    echo[0].datagram.peer.ss_family = AF_UNIX; /* nobody can be answered there */
+    echo[0].datagram.peer.ss_family = AF_UNIX; /* an address that cannot be sent to */
     echo[0].owed = 3;
     cr_assert(eq(int, (int)send(client, "x", 1, 0), 1));
     turn();

@@ -53,7 +53,7 @@ Test(listen_addr, every_form_is_understood)
     }
 }
 
-/* Nobody should find out by a silent default that his address was misread. */
+/* A misread address must be an error, not a silent default. */
 Test(listen_addr, invalid_address_is_refused)
 {
     static const struct {

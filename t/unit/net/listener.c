@@ -200,7 +200,7 @@ Test(listener, only_stale_unix_sockets_are_replaced)
     close(fd);
     cr_expect(eq(int, listener_open_unix(&second, file, 0700, 16, NULL), ERR_INUSE));
     cr_assert(zero(int, stat(file, &st)));
-    cr_expect(eq(int, (int)(st.st_mode & S_IFMT), S_IFREG), "somebody's file is gone");
+    cr_expect(eq(int, (int)(st.st_mode & S_IFMT), S_IFREG), "a regular file was removed");
     unlink(file);
     unlink(path);
     rmdir(dir);

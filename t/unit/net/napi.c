@@ -20,7 +20,7 @@ Test(napi, every_queue_has_its_thread)
     }
 }
 
-/* A card that was reset has new ids; those of old are in nobody's way. */
+/* A network card has new ids after a reset; the old ones must not block them. */
 Test(napi, an_id_too_many_forgets_the_others)
 {
     struct napi n = { 0 };

@@ -1,4 +1,4 @@
-/* Two streams that meet under TLS: who owns them hears nothing of handshakes but how they fail. */
+/* Tests two streams connected by TLS. Their owners see nothing of a handshake unless it fails. */
 #include "net/loop.h"
 #include "net/stream.h"
 
@@ -208,8 +208,7 @@ Test(stream_tls, either_side_may_send_first)
     cr_expect(called.is_closed && called.why == STREAM_DONE);
 }
 
-/* Who waits for the other's part of a handshake has something to say and cannot: it must not try
- * without an end. */
+/* A stream with pending output must not busy-loop while it waits for the peer's handshake. */
 Test(stream_tls, pending_handshake_does_not_busy_loop)
 {
     char key = 'k';
@@ -218,7 +217,7 @@ Test(stream_tls, pending_handshake_does_not_busy_loop)
     cr_assert(zero(int, socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fd)));
     talker_start(&called, fd[0], "who is it?", true, &key);
     turns(50);
-    cr_expect(zero(int, called.turns), "who says nothing costs nothing");
+    cr_expect(zero(int, called.turns), "a silent peer causes no loop iterations");
     stream_push(&called.stream);
     turns(50);
     cr_expect(le(int, called.turns, 1));

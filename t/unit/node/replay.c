@@ -1,6 +1,6 @@
 /*
- * replay.c - what a journal says, merged into another store, gives an equal store, whatever clients
- * and other nodes have done: so that a node finds after a crash what it had.
+ * replay.c - tests that replaying the write-ahead log into another store gives an equal store,
+ * whatever clients and other nodes have done. Crash recovery relies on that.
  */
 #include "base/buf.h"
 #include "base/hash.h"
@@ -17,11 +17,11 @@
 #define KEYS  300
 #define NODES 3
 
-/* A node's store as its journal tells of it. */
+/* A node's store, rebuilt from its log. */
 struct copy {
     struct drive_node *of;
     struct engine      e;
-    uint64_t           at; /* in the lane */
+    uint64_t           at; /* in the log buffer */
     uint64_t           entries, notes;
 };
 
@@ -294,8 +294,8 @@ Test(replay, log_restores_a_single_node)
     drive_node_fini(&n);
 }
 
-/* Whoever was told that a key is gone does not find an old value again, also if that had been
- * evicted and nobody noted it. */
+/* After an acknowledged delete no old value returns, even if it had been evicted without a log
+ * entry. */
 Test(replay, evicted_then_deleted_key_stays_deleted)
 {
     static const char *const row[] = {
@@ -379,7 +379,7 @@ Test(replay, an_answer_waits_for_all_disks)
         m.replicas = 2;
         mesh_settle(&m);
         mesh_key(&m, 0, "k", 0, key);
-        mesh_client(&m, late, &d); /* of the acting node, and of the other */
+        mesh_client(&m, late, &d); /* of the primary, and of the replica */
         snprintf(line, sizeof line, "set %s 0 0 1\r\n1\r\n", key);
         mesh_say(&m, &d, line, strlen(line), DRIVE_ALL);
         cr_expect(eq(sz, d.got.len, 0));

@@ -122,7 +122,7 @@ Test(block, sums_are_those_of_the_documented_formula)
     }
 }
 
-/* Of a long payload, too, whose sums run over. */
+/* Also for a long payload, where the sums overflow. */
 Test(block, one_wrong_byte_is_repaired_and_two_are_not)
 {
     enum { LEN = 3 << 20 };

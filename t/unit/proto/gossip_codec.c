@@ -393,7 +393,7 @@ Test(gossip_codec, unknown_messages_are_skipped)
     cr_expect(eq(int, gossip_codec_next(&r, &read), GOSSIP_CODEC_END));
 }
 
-/* Of a sealed packet only the header is read before somebody has opened it. */
+/* Only the header of an encrypted packet is readable before decryption. */
 Test(gossip_codec, sealed_packets)
 {
     struct gossip_message ack = { .kind = GOSSIP_ACK, .seq = 5 }, read;
@@ -460,7 +460,7 @@ Test(gossip_codec, foreign_packets_are_recognized)
     p.bytes[0]--;
     memset(p.bytes + 8, 0, 8);
     cr_expect(eq(int, gossip_codec_open(&r, s, header.label), GOSSIP_CODEC_MALFORMED),
-              "from nobody");
+              "without a sender");
     cr_expect(gossip_codec_label("magpie") == gossip_codec_label("magpie"));
     cr_expect(gossip_codec_label("magpie") != gossip_codec_label("raven"));
 }

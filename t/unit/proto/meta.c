@@ -221,7 +221,7 @@ Test(meta, longest_base64_key)
 
 #define ALL_FLAGS "s t c f l h k Oxy"
 
-/* What each command repeats, for each outcome; dalli finds things by their place. */
+/* The flags that each command echoes, for each outcome. dalli finds them by position. */
 Test(meta, answers)
 {
     static const struct {
@@ -291,7 +291,7 @@ Test(meta, answers)
     }
 }
 
-/* An item keeps in mind that its key came as base64, and who else asks for it is told so. */
+/* An item remembers that its key came as base64, and reports that to other clients. */
 Test(meta, key_of_a_binary_item)
 {
     struct reply r = { .code = RPL_DONE, .has_item = true, .key_binary = true };

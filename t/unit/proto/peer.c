@@ -81,7 +81,7 @@ Test(peer, invalid_greeting_is_refused)
         cr_expect(not(peer_read_hello(out, &h)), "row %zu", i);
     }
     h = hello;
-    h.from = 0; /* nobody */
+    h.from = 0; /* no sender */
     peer_write_hello(&h, out);
     cr_expect(not(peer_read_hello(out, &h)));
     memset(out, 0, sizeof out);
@@ -387,7 +387,7 @@ Test(peer, binary_commands_round_trip)
     }
 }
 
-/* And those of Redis' clients, which nobody else may give. */
+/* Likewise for Redis commands, which only that protocol may use. */
 Test(peer, redis_commands_round_trip)
 {
     static const char *const line[] = {
@@ -664,7 +664,7 @@ Test(peer, a_pull_is_read_as_it_was_written)
     cr_expect(eq(u64, got.since, pull.since));
     memset(out + 8, 0, sizeof(node_id));
     cr_expect(eq(int, peer_read_pull(&(struct slice){ out, PEER_PULL_HEAD }, &got),
-                 PEER_MALFORMED), "nobody asks");
+                 PEER_MALFORMED), "no requester");
 }
 
 Test(peer, hashes_of_hot_keys)

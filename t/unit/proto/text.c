@@ -97,7 +97,7 @@ Test(text, invalid_lines_are_refused)
         { "set k 0 x 5\r\n", FORMAT " swallow 5", "exptime is no number" },
         { "set k 0 9223372036854775808 5\r\n", FORMAT " swallow 5", "exptime over 64 bits" },
         { "set " K250 "k 0 0 2147483645\r\n", FORMAT " swallow 2147483645", "key too long" },
-        { "set k x 0 5 noreply\r\n", " swallow 5", "nobody waits for an answer" },
+        { "set k x 0 5 noreply\r\n", " swallow 5", "noreply suppresses the error" },
         { "add k x 0 5\r\n", FORMAT " swallow 5", "as set" },
         { "cas k 0 0 5\r\n", FORMAT " swallow 5", "without its number" },
         { "cas k 0 0 5 \r\n", FORMAT " swallow 5", "a blank is no number" },
@@ -109,18 +109,18 @@ Test(text, invalid_lines_are_refused)
         { "delete " K250 "k\r\n", FORMAT, "key too long" },
         { "delete k 1\r\n", USAGE, "a time other than 0" },
         { "delete k 0 0\r\n", USAGE, "too many words" },
-        { "delete k junk noreply\r\n", "", "nobody waits for an answer" },
+        { "delete k junk noreply\r\n", "", "noreply suppresses the error" },
         { "cas 0 noreply\r\n", FORMAT, "noreply counts only in a line that can be followed" },
         { "set k 0 0 x noreply\r\n", FORMAT, "noreply counts only in a line that can be followed" },
         { "delete " K250 "k 1\r\n", USAGE, "the words are counted first" },
-        { "delete " K250 "k noreply\r\n", "", "nobody waits for an answer" },
+        { "delete " K250 "k noreply\r\n", "", "noreply suppresses the error" },
         { "incr\r\n", FORMAT, "no key" },
         { "incr k\r\n", FORMAT, "no delta" },
         { "incr k x\r\n", DELTA, "no number" },
         { "incr k -1\r\n", DELTA, "negative" },
         { "decr k 18446744073709551616\r\n", DELTA, "over 64 bits" },
         { "incr " K250 "k x\r\n", FORMAT, "the key is looked at first" },
-        { "incr k x noreply\r\n", "", "nobody waits for an answer" },
+        { "incr k x noreply\r\n", "", "noreply suppresses the error" },
         { "touch k\r\n", FORMAT, "no time" },
         { "touch k x\r\n", TIME, "a word for a time" },
         { "touch k 2147483648\r\n", TIME, "no room in 32 bits" },
@@ -346,7 +346,7 @@ Test(text, http_request_closes_the_connection)
     }
 }
 
-/* Who sends 2 KiB without a line end speaks no memcached; only get lines may be that long. */
+/* 2 KiB without a line end is not the memcached protocol; only get lines may be that long. */
 Test(text, lines_without_an_end)
 {
     static const struct {

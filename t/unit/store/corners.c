@@ -58,7 +58,7 @@ scan_meddling(struct meddler *m, int keys)
     }
 }
 
-/* Who is deleted while the bucket is open must not hide its neighbours. */
+/* An item deleted during the scan of its bucket must not hide its neighbours. */
 Test(corners, a_scan_that_deletes_misses_nothing)
 {
     static unsigned char seen[SCANNED];
@@ -188,7 +188,7 @@ Test(corners, the_crawler_does_not_walk_in_vain)
     engine_fini(&e);
 }
 
-/* Newer bytes that find no room: the older ones may not be shown in their place. */
+/* If a newer value finds no room, the older one must not be served instead. */
 Test(corners, merge_without_memory_removes_the_old_value)
 {
     struct store_config config = engine_config(4 << 20);
@@ -358,7 +358,7 @@ Test(corners, invalid_owner_reference_is_not_followed)
     words[2] = ((uint64_t)2 << (s->page_shift - 3)) - 1;
     cr_expect_null(item_lock_owner(s, piece), "too close to the page's end");
     words[2] = (uint64_t)1 << (s->page_shift - 3);
-    cr_expect_not_null(item_lock_owner(s, piece), "a place in a page");
+    cr_expect_not_null(item_lock_owner(s, piece), "an offset in a page");
     engine_fini(&e);
 }
 

@@ -19,8 +19,7 @@ fill(struct engine *e, const char *prefix, int64_t exptime)
     return n;
 }
 
-/* A watcher is told whose time came too soon: the line names the key, so it must be the right one.
- */
+/* The event names the evicted key, so it must be the right one. */
 Test(event, eviction_reports_the_item)
 {
     struct engine e;
@@ -152,7 +151,7 @@ Test(event, client_operations_emit_no_event)
     engine_fini(&e);
 }
 
-/* Who stops watching is told no more. */
+/* No events are kept after a watcher stops. */
 Test(event, only_watched_events_are_kept)
 {
     struct engine e;

@@ -110,7 +110,7 @@ Test(extend, a_value_that_grows_is_whole_in_the_end)
     }
 }
 
-/* Who announces a megabyte and sends nothing takes no more than who sends a key. */
+/* Announcing a megabyte and sending nothing takes no more memory than sending a key. */
 Test(extend, memory_used_grows_with_the_bytes)
 {
     const struct store_config config = engine_config(32 << 20);
@@ -198,7 +198,7 @@ Test(extend, without_memory_an_item_stays_as_it_is)
     engine_fini(&e);
 }
 
-/* The hand and the mover of pages meet pieces of values that nobody can see yet. */
+/* Eviction and the page mover meet chunks of values that are not yet published. */
 Test(extend, growing_item_is_neither_evicted_nor_moved)
 {
     const struct store_config config = engine_config(8 << 20);

@@ -20,9 +20,9 @@ copy_of(struct engine *e, const char *key)
     return r;
 }
 
-/* A client wrote through a node whose clock was ahead; that node died, and its last write with it.
- * Who writes the key next, on any thread of the node that took over, must win over that write
- * should it turn up after all. */
+/* A client wrote through a node with a fast clock. That node died, and its last write with it. The
+ * next write of the key, on any thread of the new primary, must win if the lost write turns up
+ * after all. */
 Test(hlc, new_primary_writes_above_lost_versions)
 {
     struct store_config config = engine_config(8 << 20), fast = config;
@@ -56,16 +56,16 @@ Test(hlc, new_primary_writes_above_lost_versions)
     }
     uint64_t own = start + VERSION_MS((heir.now - config.start) / USEC_PER_MSEC);
     cr_expect(engine_set(&heir, "x", "v") < own + VERSION_MS(2000),
-              "a lead that nobody has any more wears off");
+              "the lead of a dead node's clock wears off");
     store_ctx_free(other.ctx);
     engine_fini(&heir);
     engine_fini(&dead);
     free(row);
 }
 
-/* Two nodes with the same time write to each other for an hour, in turns that take a while and with
- * clocks that wander a little.  If each took the other's versions for a lead of its clock, both
- * would soon be refused by everybody else. */
+/* Two nodes with the same time write to each other for an hour, with slow loop iterations and
+ * slightly drifting clocks. If each took the other's versions for a clock lead, all other nodes
+ * would soon refuse both. */
 Test(hlc, nodes_do_not_inflate_each_others_clocks)
 {
     const struct store_config config = engine_config(8 << 20);
@@ -173,7 +173,7 @@ tell_flushes(struct engine *from, struct engine *to)
     }
 }
 
-/* Who joins is told, by everybody, and maybe by somebody who is behind. */
+/* A joining node learns of the flush from every node, some of which may be behind. */
 Test(hlc, a_node_that_joins_flushes_when_the_others_do)
 {
     struct store_config config = engine_config(8 << 20), late = config;
@@ -245,7 +245,7 @@ Test(hlc, restarted_node_trusts_its_own_versions)
 
     store_resume(e.ctx, before);
     cr_expect_eq(store_merge(e.ctx, &own), STORE_MERGED);
-    cr_expect_eq(store_merge(e.ctx, &other), STORE_MERGED, "nodes whose clocks are right");
+    cr_expect_eq(store_merge(e.ctx, &other), STORE_MERGED, "nodes with correct clocks");
     cr_expect_eq(store_merge(e.ctx, &far), STORE_FUTURE);
     cr_expect(engine_set(&e, "k", "new") > before);
     cr_expect(engine_set(&e, "never there", "v") > before);

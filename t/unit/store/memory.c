@@ -365,7 +365,7 @@ class_of(struct engine *e, const char *key)
     return k;
 }
 
-/* temporary_ttl: who stores for a minute wants it for that minute. */
+/* temporary_ttl: an item stored for a minute is wanted for that minute. */
 Test(memory, short_lived_items_outlast_others)
 {
     struct engine e;
@@ -495,7 +495,7 @@ Test(memory, the_share_of_new_items_can_be_tuned_while_it_is_used)
     engine_fini(&e);
 }
 
-/* As long as there is memory that nobody has, no item goes for the sake of another's place. */
+/* No item is evicted while unassigned memory remains. */
 Test(memory, nothing_is_evicted_while_there_is_room)
 {
     struct engine e;

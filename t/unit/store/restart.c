@@ -31,7 +31,7 @@ Test(restart, downtime_counts_towards_expiry)
     file_close(&e, true);
 }
 
-/* Somebody corrects the time of day while the node is down. */
+/* The wall clock is corrected while the node is down. */
 Test(restart, a_clock_that_goes_back_revives_nothing)
 {
     struct engine e;
@@ -69,7 +69,7 @@ Test(restart, past_and_pending_flushes_survive)
     cr_expect_not(is_whole(&e, "after", &hit));
     cr_assert(put_sized(&e, "later", 10, 0, 0));
     store_flush(e.ctx, store_seconds(e.ctx) + 100);
-    cr_expect_eq(file_reopen(&e, &config, 101).items, 0, "it came while nobody was there");
+    cr_expect_eq(file_reopen(&e, &config, 101).items, 0, "it became due while the node was down");
     file_close(&e, true);
 }
 

@@ -298,7 +298,7 @@ Test(restart_items, of_two_items_with_one_key_the_newer_stays)
         (void)file_open(&e, &config);
         cr_assert(engine_set(&e, newer_first ? "key-B" : "key-A", newer_first ? "new" : "old"));
         cr_assert(engine_set(&e, newer_first ? "key-A" : "key-B", newer_first ? "old" : "new"));
-        /* The version tells, so the one that is to be newer is written again, in its place. */
+        /* The version decides, so the item that must be newer is rewritten in place. */
         struct store_txn t;
         engine_begin(&e, "key-B", &t);
         cr_assert(store_rewrite(&t, SLICE("new"), 0));

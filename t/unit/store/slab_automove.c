@@ -68,7 +68,7 @@ Test(slab_automove, a_page_goes_from_class_to_class_and_its_items_stay)
     cr_assert_eq(pages_of(&e, 31), 4);
     cr_assert_eq(pages_of(&e, 25), 1);
     cr_assert_eq(store_move_page(e.store, 31, 25), STORE_ASKED_OK);
-    cr_expect(store_is_asked(e.store), "whoever ticks can be woken");
+    cr_expect(store_is_asked(e.store), "the maintenance thread can be woken");
     cr_expect(is_moving(&e), "from the request on");
     cr_expect_eq(store_move_page(e.store, 31, 25), STORE_ASKED_BUSY);
     engine_settle(&e);
@@ -119,7 +119,7 @@ Test(slab_automove, a_page_goes_to_the_pool_and_back)
     for (int n = 100; n < 112; n++) {
         (void)put_sized(&e, n, 66560);
     }
-    cr_expect_eq(pages_in_pool(&e), 0, "who grows takes it");
+    cr_expect_eq(pages_in_pool(&e), 0, "a growing class takes it");
     engine_fini(&e);
 }
 
@@ -179,7 +179,7 @@ Test(slab_automove, a_page_that_does_not_empty_is_given_up)
     engine_fini(&e);
 }
 
-/* Who watches sees a page begin to move and arrive. */
+/* Watchers see the start and the end of a page move. */
 Test(slab_automove, a_move_is_two_events)
 {
     struct engine e;
@@ -244,7 +244,7 @@ Test(slab_automove, the_rebalancer_obeys_while_it_runs)
     engine_fini(&e);
 }
 
-/* automove=2: also between classes whose ages are alike. */
+/* automove=2 also moves pages between classes of similar age. */
 Test(slab_automove, the_eager_rebalancer_asks_for_no_gap)
 {
     struct engine e;
@@ -305,7 +305,8 @@ Test(slab_automove, sizes_that_stay_leave_pages_where_they_are)
     engine_fini(&e);
 }
 
-/* Whoever loses a page loses what it wants least, and not what happens to lie there. */
+/* A class that loses a page loses its least wanted items, not those that happen to be in the
+ * page. */
 Test(slab_automove, accessed_items_survive_a_page_move)
 {
     struct engine e;
@@ -337,8 +338,8 @@ Test(slab_automove, accessed_items_survive_a_page_move)
     engine_fini(&e);
 }
 
-/* What lies in a page that is being cleared is no use to who needs a chunk, even if all that the
- * survey has to offer for a while lies there. */
+/* Chunks in a page that is being cleared are useless to a writer, even if the eviction sample
+ * offers only those for a while. */
 Test(slab_automove, writes_find_room_beside_a_page_that_is_cleared)
 {
     struct engine e;

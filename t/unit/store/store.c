@@ -196,7 +196,7 @@ Test(store, expiry_is_on_the_second)
     engine_fini(&e);
 }
 
-/* Nobody asks for what is over: the crawler gives its memory back. */
+/* Expired items are not requested, so the crawler must free their memory. */
 Test(store, the_crawler_frees_what_expired)
 {
     struct engine e;
@@ -416,7 +416,7 @@ scan_for_k(struct engine *e)
     return r;
 }
 
-/* Copies are read on one node only; on the others they would go as if nobody wanted them. */
+/* Only the primary sees reads. Without hints, replicas would evict a hot item as unused. */
 Test(store, an_access_elsewhere_counts_for_the_copy_here)
 {
     struct store_config config = engine_config(8 << 20);

@@ -178,7 +178,7 @@ note_as_of(void *arg, const struct store_record *r, uint8_t class_id)
     *as_of = r->as_of;
 }
 
-/* What a scan says of a record holds: whoever writes the key later gets a higher version. */
+/* A scan's claim about a record holds: any later write of the key gets a higher version. */
 Test(tombstone_gc, a_scan_says_up_to_when_it_would_have_seen_newer_records)
 {
     const struct store_config config = replica_config();

@@ -70,7 +70,7 @@ Test(txn_record, each_change_yields_a_record_that_syncs_a_replica)
         { APPEND, true, "old+", "a longer value" },
         { REWRITE, true, "new", "the same length in place" },
         { TOUCH, true, "old", "another expiry" },
-        { MARK, true, "old", "somebody may recache it" },
+        { MARK, true, "old", "a client may recache it" },
         { STAMP, true, "old", "another cas" },
         { DELETE, true, NULL, "it is gone" },
     };
@@ -149,7 +149,7 @@ Test(txn_record, plain_record_is_complete)
     engine_fini(&e);
 }
 
-/* A large value is not copied while its bucket is locked; who sends it may take its time. */
+/* A large value is not copied under its bucket's lock, so its sender may take its time. */
 Test(txn_record, a_large_value_is_pinned_until_it_is_given_back)
 {
     const struct store_config config = engine_config(8 << 20);
@@ -242,7 +242,7 @@ Test(txn_record, an_absence_removes_older_copies_and_leaves_nothing_elsewhere)
     r.key = SLICE("nobody's");
     cr_expect_eq(store_merge(b.ctx, &r), STORE_OLDER);
     engine_begin(&b, "nobody's", &t);
-    cr_expect_null(t.raw, "no memory for keys that nobody has");
+    cr_expect_null(t.raw, "no memory is used for absent keys");
     store_unlock(&t);
     engine_fini(&a);
     engine_fini(&b);

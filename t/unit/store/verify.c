@@ -186,8 +186,8 @@ Test(verify, verification_compares_the_full_state)
     engine_fini(&e);
 }
 
-/* It was on its way when the node began to doubt, and is older than what that had: another record
- * or a deletion. */
+/* The record was in flight when the node marked its data unverified. It is older than the node's
+ * record or deletion. */
 Test(verify, older_record_does_not_replace_an_unverified_one)
 {
     const struct store_config config = replica_config();
@@ -325,7 +325,7 @@ history(const char *key, unsigned n, uint64_t base)
                                   .expires = n % 3 != 0 ? 5000 + n : version % 2 ? 4000 : 0,
                                   .touches = n % 3,
                                   .version = base + version * 256,
-                                  .as_of = UINT64_MAX >> 1, /* who sends it knows what is current */
+                                  .as_of = UINT64_MAX >> 1, /* the sender knows the current state */
                                   .stale = version % 4 && n % 5 == 0,
                                   .tombstone = version % 4 == 0 };
 }

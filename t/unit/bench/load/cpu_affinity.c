@@ -1,4 +1,4 @@
-/* Who runs where. */
+/* Tests how cores are assigned to the load generator and the servers. */
 #include "bench/load/cpu_affinity.h"
 
 #include <criterion/criterion.h>

@@ -85,7 +85,7 @@ shown(void)
     return c;
 }
 
-/* A client that asks again and again costs nothing, and ends nobody's session. */
+/* Repeated refresh requests cost nothing and end no session. */
 Test(client_certs, the_same_files_are_not_read_again)
 {
     const struct tls_context *first = shown();
@@ -100,7 +100,7 @@ Test(client_certs, the_same_files_are_not_read_again)
     cr_expect(ne(ptr, (void *)(uintptr_t)shown(), (void *)(uintptr_t)first));
 }
 
-/* ... but the operator's word is enough: he may want new keys for sessions. */
+/* ... but an operator's reload always reads them, because it may be meant to renew session keys. */
 Test(client_certs, a_reload_reads_them)
 {
     const struct tls_context *first = shown();

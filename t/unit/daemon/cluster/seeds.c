@@ -1,6 +1,6 @@
 /*
- * Where members may be found: lists, names and files become addresses, without anybody waiting.
- * Names are those of the loopback; the resolver's answers to others are not ours to test.
+ * Tests seed discovery: lists, names and files become addresses without blocking the caller. Only
+ * loopback names are used, because other results depend on the resolver.
  */
 #include "daemon/cluster/seeds.h"
 #include "daemon/peer/node_addr.h"
@@ -132,7 +132,7 @@ Test(seeds, seed_lists_are_parsed_sorted_and_deduplicated)
     }
 }
 
-/* A mistake is said at the start, not in the log of a node that finds nobody. */
+/* An error is reported at startup, not later in the log of a node that finds no peers. */
 Test(seeds, invalid_seed_list_is_refused_at_start)
 {
     static const char *const list[] = {
@@ -149,7 +149,7 @@ Test(seeds, invalid_seed_list_is_refused_at_start)
     }
 }
 
-/* Who changes the file need not restart anything. */
+/* A changed file takes effect without a restart. */
 Test(seeds, a_file_is_read_again)
 {
     char list[128];
@@ -227,7 +227,7 @@ Test(seeds, a_long_file_is_cut)
     seeds_stop(s);
 }
 
-/* The end of the node waits for nobody. */
+/* Shutdown does not wait for a lookup. */
 Test(seeds, stops_at_once)
 {
     struct err_detail d = { "" };
@@ -280,7 +280,7 @@ Test(place, address_text_round_trips)
     cr_expect(not(node_addr_parse_ip("", NULL)));
 }
 
-/* What we are called by who is reached over the loopback. */
+/* A peer reached over loopback sees a loopback address. */
 Test(place, local_address_towards_loopback_is_loopback)
 {
     struct cluster_addr there, a;

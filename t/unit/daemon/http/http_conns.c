@@ -1,5 +1,5 @@
 /*
- * Who makes room at HTTP when there are more than there is room for.
+ * Tests which HTTP connection is evicted when all slots are in use.
  */
 #include "daemon/http/http_conns.h"
 #include <criterion/criterion.h>
@@ -74,7 +74,7 @@ Test(http_conns, oldest_connection_is_evicted)
     enter(HTTP_CONNECTIONS_MAX, 1);
     cr_expect(is_gone(1));
     cr_expect(eq(int, gone(), 1));
-    /* Who left of himself leaves room; who was sent away leaves none a second time. */
+    /* A connection that closes frees its slot. An evicted one does not free it twice. */
     http_conns_leave(&conns, &here[1]);
     http_conns_leave(&conns, &here[2]);
     enter(HTTP_CONNECTIONS_MAX + 1, 1);
@@ -107,6 +107,6 @@ Test(http_conns, connection_being_served_is_not_evicted)
     cr_expect(is_gone(9));
     http_conns_note(&conns, &here[HTTP_CONNECTIONS_MAX], 0);
     enter(HTTP_CONNECTIONS_MAX + 1, 2);
-    cr_expect(is_gone(HTTP_CONNECTIONS_MAX + 1), "there is no room for him");
+    cr_expect(is_gone(HTTP_CONNECTIONS_MAX + 1), "the new connection gets no slot");
     cr_expect(eq(int, gone(), 2));
 }

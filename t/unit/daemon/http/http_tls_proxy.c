@@ -18,7 +18,7 @@
 #define PIECE    20000 /* bytes: more than the relay reads at once */
 
 static struct http_relays relays;
-static struct tls_context *contexts[2]; /* of who calls, and who is called */
+static struct tls_context *contexts[2]; /* of the client and of the server */
 static char piece[PIECE], answer[5 * PIECE];
 
 static bool
@@ -143,7 +143,7 @@ Test(http_tls_proxy, data_flows_in_both_directions)
     channel_close(&c);
 }
 
-/* What comes for a server that is gone lies in the relay's TLS: nobody reads it any more. */
+/* Data for a closed server stays unread in the proxy's TLS layer. */
 Test(http_tls_proxy, client_that_never_reads_times_out)
 {
     struct channel c;
@@ -172,7 +172,7 @@ Test(http_tls_proxy, disconnected_client_is_released)
     (void)close(server);
 }
 
-/* Who takes his time over the last words does so until too many others do. */
+/* A client may be slow to close, until too many others are too. */
 Test(http_tls_proxy, slow_closing_clients_are_limited)
 {
     enum { MANY = HTTP_PARTING_MAX + 4 };
@@ -185,7 +185,7 @@ Test(http_tls_proxy, slow_closing_clients_are_limited)
         answer_much(server);
     }
     expect_count(HTTP_PARTING_MAX);
-    cr_expect(eq(uint, count(), HTTP_PARTING_MAX), "nobody goes without need");
+    cr_expect(eq(uint, count(), HTTP_PARTING_MAX), "none is closed unnecessarily");
     for (int i = 0; i < MANY; i++) {
         channel_close(&c[i]);
     }

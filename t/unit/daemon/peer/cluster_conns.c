@@ -1,6 +1,6 @@
 /*
- * The short conversations of the cluster port: two sides on the loopback in one loop, and strangers
- * who say anything.
+ * Tests the short exchanges on the cluster port: two sides on loopback in one loop, and clients
+ * that send arbitrary bytes.
  */
 #include "daemon/peer/cluster_conns.h"
 #include "daemon/peer/node_addr.h"
@@ -21,7 +21,7 @@
 #include <unistd.h>
 
 #define LABEL    0x1234
-#define STATE    (3u << 20) /* bytes of a whole state that does not fit any buffer */
+#define STATE    (3u << 20) /* bytes of a full state that fits no buffer */
 #define DEADLINE (10 * USEC_PER_SEC)
 
 /* One of the two sides, and what it saw. */
@@ -290,7 +290,7 @@ Test(cluster_conns, reply_may_trigger_another_call)
     cr_expect(eq(uint, b.synced, 3));
 }
 
-/* One of a kind to one place: who is slow is not asked ever more. */
+/* One call of each kind per address, so calls to a slow peer do not pile up. */
 Test(cluster_conns, duplicate_calls_are_merged)
 {
     for (int i = 0; i < 10; i++) {
@@ -333,7 +333,7 @@ Test(cluster_conns, call_to_a_closed_port_fails)
     cr_expect(eq(int, a.result.error, ECONNREFUSED));
 }
 
-/* Whoever takes the connection and says nothing must not hold it for ever. */
+/* A peer that accepts and stays silent must not hold the connection forever. */
 Test(cluster_conns, call_to_a_silent_peer_times_out)
 {
     listener_pause(&b.listener); /* the kernel accepts all the same */
@@ -345,7 +345,7 @@ Test(cluster_conns, call_to_a_silent_peer_times_out)
 
 /* -- what others say --------------------------------------------------------------------------- */
 
-/* A connected, blocking socket of somebody at that address. */
+/* Returns a connected, blocking socket with that source address. */
 static int
 visit_from(const struct side *s, const char *ip)
 {
@@ -421,7 +421,7 @@ Test(cluster_conns, a_data_link_is_handed_on)
     close(fd);
 }
 
-/* A client's command, a length that nobody has memory for, half a greeting: closed, counted. */
+/* A client command, an oversized length, half a handshake: each is closed and counted. */
 Test(cluster_conns, malformed_input_closes_the_connection)
 {
     char hello[PEER_HELLO + 4];
@@ -455,7 +455,7 @@ Test(cluster_conns, malformed_input_closes_the_connection)
     cr_expect(eq(int, a.link.fd, -1));
 }
 
-/* Who only connects takes one of a few places, only for a while, and keeps nobody out. */
+/* An idle connection takes one of a few slots, only for a while, and blocks no peer. */
 Test(cluster_conns, idle_connections_time_out_and_block_no_peer)
 {
     int fd[CLUSTER_CONNS_MAX + 20];
@@ -490,7 +490,7 @@ Test(cluster_conns, idle_connections_time_out_and_block_no_peer)
     cr_expect(eq(int, b.result.end, CLUSTER_CONNS_DONE));
 }
 
-/* A crowd of strangers, each with most of a large state, does not take the memory. */
+/* Many unauthenticated connections, each with most of a large state, do not exhaust the memory. */
 Test(cluster_conns, partial_states_use_limited_memory)
 {
     enum { CROWD = 12 };
@@ -564,7 +564,7 @@ Test(cluster_conns_tls, peers_with_shared_keys_exchange_states)
     cr_expect(zero(uint, a.odd + b.odd));
 }
 
-/* Who is turned away, on which side that is said, and that no state was told. */
+/* The caller is rejected, both sides report that, and no state is exchanged. */
 Test(cluster_conns_tls, peer_without_a_shared_key_is_untrusted)
 {
     setup_keys(KEY_ONE, REQUIRE, KEY_TWO, PREFER);
@@ -618,7 +618,7 @@ Test(cluster_conns_tls, accept_mode_encrypts_with_a_prefer_peer)
     cr_expect(a.secrets == 2 && b.secrets == 2, "the first time");
 }
 
-/* Whoever begins with TLS and does not go on holds one of a few places, and only for a while. */
+/* A stalled TLS handshake holds one of a few slots, and only for a while. */
 Test(cluster_conns_tls, stalled_handshake_times_out)
 {
     int fd[CLUSTER_CONNS_MAX + 20];
@@ -646,7 +646,7 @@ Test(cluster_conns_tls, stalled_handshake_times_out)
     cr_expect(eq(int, b.result.end, CLUSTER_CONNS_DONE));
 }
 
-/* ... and whoever comes then takes the place of one of them, but not of one from elsewhere. */
+/* ... and a new connection evicts one of them, but not one from another address. */
 Test(cluster_conns_tls, stalled_handshake_is_evicted_for_a_new_peer)
 {
     int fd[CLUSTER_CONNS_MAX];
@@ -666,8 +666,9 @@ Test(cluster_conns_tls, stalled_handshake_is_evicted_for_a_new_peer)
         turns(1);
     }
     cr_expect(eq(int, b.result.end, CLUSTER_CONNS_DONE));
-    cr_expect(eq(int, (int)recv(fd[0], &byte, 1, MSG_DONTWAIT), -1), "he is still there");
-    cr_expect(zero(int, (int)recv(fd[1], &byte, 1, 0)), "he is not");
+    cr_expect(eq(int, (int)recv(fd[0], &byte, 1, MSG_DONTWAIT), -1),
+              "the other address stays connected");
+    cr_expect(zero(int, (int)recv(fd[1], &byte, 1, 0)), "a stalled one is closed");
     for (int i = 0; i < CLUSTER_CONNS_MAX; i++) {
         close(fd[i]);
     }
@@ -691,7 +692,7 @@ Test(cluster_conns_tls, peers_with_certificates_and_keys_sync)
     cr_expect(zero(uint, a.odd + b.odd));
 }
 
-/* Who kept an old key when the others exchanged it is out, whatever certificate he has. */
+/* A node that kept an old key through a rotation is rejected, whatever its certificate. */
 Test(cluster_conns_tls, certificate_without_a_shared_key_is_refused)
 {
     setup_certificates(KEY_ONE, KEY_TWO);

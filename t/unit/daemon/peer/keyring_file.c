@@ -169,7 +169,7 @@ Test(keyring_file, stale_unwritable_file_is_not_reloaded)
     write_fails(false);
 }
 
-/* The disk was full, say; who has made room sends a HUP. */
+/* For example, the disk was full; the operator frees space and sends SIGHUP. */
 Test(keyring_file, failed_write_is_retried)
 {
     struct keyring_file *k = keys_of(ONE "\n", "a");

@@ -522,7 +522,7 @@ Test(link_io, new_node_is_dialed_at_once)
     cr_expect(zero(int, getsockopt(other, IPPROTO_TCP, TCP_NODELAY, &flag, &len)));
 }
 
-/* Whoever answers must be whom we mean, of our cluster, and speak our language. */
+/* The peer must be the expected node, of our cluster, with a compatible protocol version. */
 Test(link_io, other_answers_are_refused)
 {
     static const struct {
@@ -648,7 +648,7 @@ push_asks_again(void)
     fake[0].link.is_dirty = true;
 }
 
-/* A client whose request timed out sends the next one in the same turn; but not for ever. */
+/* After a timeout a client sends its next request in the same loop iteration, but not endlessly. */
 Test(link_io, sessions_that_go_on_are_served_in_the_same_turn)
 {
     up();
@@ -660,7 +660,7 @@ Test(link_io, sessions_that_go_on_are_served_in_the_same_turn)
     again = 1000000;
     answered[answered_count++] = &session;
     turn(EVRUN_NOWAIT);
-    cr_expect(lt(u32, pushes, 20), "nobody else has a turn");
+    cr_expect(lt(u32, pushes, 20), "other work would starve");
     pushes = 0;
     turn(EVRUN_ONCE); /* which does not wait */
     cr_expect(gt(u32, pushes, 0));
@@ -795,7 +795,7 @@ Test(link_io, answers_are_read_while_requests_wait_for_room)
     cr_expect(zero(sz, fake[0].out_len));
 }
 
-/* Who joins a thousand nodes does not call all of them in one moment. */
+/* A node that joins a thousand others does not dial all of them at once. */
 Test(link_io, dials_are_limited)
 {
     unsigned dialing = 0;
@@ -821,7 +821,7 @@ Test(link_io, dials_are_limited)
     }
 }
 
-/* What the links learn of members goes to who drives gossip. */
+/* Links pass their evidence about members to the gossip thread. */
 Test(link_io, evidence_is_handed_on)
 {
     news = 3;

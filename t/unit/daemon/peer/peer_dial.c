@@ -106,7 +106,7 @@ TestSuite(peer_dial, .init = setup, .fini = teardown, .timeout = 30);
         }                                                                                          \
     } while (0)
 
-/* The call ends, and nobody touches it afterwards. */
+/* Waits until the call ends, and checks that its memory is not touched afterwards. */
 static void
 until_over(void)
 {

@@ -21,8 +21,8 @@ put_back(const char *key, const char *value, uint64_t version)
     return recovery_apply_record(&restore, &r);
 }
 
-/* The clock was set back by an hour: the last hour of records is the node's own, and what is older
- * must not take its place. */
+/* The clock was set back by an hour. The last hour of records is the node's own, and older records
+ * must not replace them. */
 Test(recovery_apply, newest_record_wins_after_the_clock_was_set_back)
 {
     struct store_config config = engine_config(8 << 20);

@@ -77,7 +77,7 @@ pass(usec_t time)
     (void)nanosleep(&(struct timespec){ .tv_nsec = (long)time * 1000 }, NULL);
 }
 
-/* Who waits for the disk asks for another round as soon as one has failed. */
+/* A client that waits for the disk requests another round as soon as one has failed. */
 Test(wal_thread, a_disk_that_fails_is_left_alone, .timeout = 60)
 {
     usec_t start, took;
@@ -116,7 +116,7 @@ Test(wal_thread, the_log_has_a_bound, .timeout = 60)
     wal_thread_wake(writer);
     pass(300 * USEC_PER_MSEC);
     cr_expect_eq(wal_writer_bytes(wal_thread_writer(writer)), bytes);
-    cr_expect(wal_thread_sync(writer), "who takes the snapshot needs that");
+    cr_expect(wal_thread_sync(writer), "the snapshot thread needs that");
     cr_expect_gt(wal_writer_bytes(wal_thread_writer(writer)), bytes);
     bytes = wal_writer_bytes(wal_thread_writer(writer));
     wal_buffer_put_note(n.node->journal, 0, 1, 2);

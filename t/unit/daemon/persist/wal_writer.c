@@ -12,7 +12,7 @@
 
 #define LANE_BYTES (1u << 20)
 
-/* A store with one lane, and a log on a disk in memory. */
+/* A store with one log buffer, and a log on an in-memory disk. */
 struct world {
     struct engine      engine;
     struct wal_buffer *journal;
@@ -99,11 +99,11 @@ Test(wal_writer, blocked_worker_wakes_when_buffer_space_is_freed)
     w.disk.hook = NULL;
     cr_assert(wal_buffer_has_room(w.journal, 0));
     cr_expect_eq(wal_writer_awaited(w.wal_writer), 1);
-    cr_expect_not(wal_buffer_is_urgent(w.journal, 0), "nobody would ask for another round");
+    cr_expect_not(wal_buffer_is_urgent(w.journal, 0), "no further round would be requested");
     world_fini(&w);
 }
 
-/* What is changed just after a look at the lanes is to be on the disk within the interval, too. */
+/* A change just after the buffers were checked must also reach the disk within the interval. */
 Test(wal_writer, idle_writer_honors_a_short_interval)
 {
     struct world w;

@@ -1,4 +1,4 @@
-/* Handshakes and bytes between two ends of a socket pair, and who is not let in. */
+/* Tests handshakes and data between the two ends of a socket pair, and which peers are rejected. */
 #include "authority.h"
 #include "net/channel.h"
 
@@ -54,8 +54,8 @@ pair_close(struct channel c[2])
 }
 
 /*
- * Drives both sides until each is done or has failed: 0, or the errno of the first that failed.
- * Who called hears of it after the handshake is over for him, so he reads as well.
+ * Drives both sides until each is done or has failed. Returns 0, or the errno of the first failure.
+ * The client learns of a rejection only after its handshake has finished, so it reads too.
  */
 static int
 pair_shake(struct channel c[2])
@@ -176,7 +176,7 @@ Test(tls, aborted_connection_sends_nothing_more)
     pair_close(c);
 }
 
-/* A socket that is broken is always ready: who heard EAGAIN would try for ever. */
+/* A broken socket is always ready, so EAGAIN would make the caller retry forever. */
 Test(tls, disconnect_with_unsent_data_is_an_error)
 {
     struct secrets both = { 7, 'k' };
@@ -195,7 +195,7 @@ Test(tls, disconnect_with_unsent_data_is_an_error)
     channel_close(&c[0]);
 }
 
-/* Small records that came together are one turn of who reads them, as small packets are. */
+/* Small records that arrived together are read in one iteration, like small packets. */
 Test(tls, records_that_came_together_are_read_together)
 {
     struct secrets both = { 7, 'k' };
@@ -277,7 +277,7 @@ certs_remove(void)
 
 TestSuite(tls_certs, .init = certs_make, .fini = certs_remove, .timeout = 60);
 
-/* What each side shows, and whom it believes. */
+/* Runs a handshake with these certificates and trust settings. */
 static const char *
 outcome(int shown, const char *name, int caller_shows, enum tls_verify wanted)
 {
@@ -350,7 +350,7 @@ Test(tls_certs, client_certificate_follows_the_verify_mode)
     }
 }
 
-/* A server without authorities does not fall back to those whom the system trusts. */
+/* A server without a CA does not fall back to the system's trust store. */
 Test(tls_certs, client_certificates_fail_without_a_ca)
 {
     struct tls_config calls = { .cert = file[CALLER] };
@@ -444,7 +444,7 @@ wire_close(struct wire *w)
     close(w->tap[1]);
 }
 
-/* Whoever is cut off in a handshake, at whatever byte, is an error, and no more than that. */
+/* A handshake truncated at any byte is an error, and nothing worse. */
 Test(tls_certs, a_handshake_may_be_cut_at_every_byte)
 {
     struct tls_config calls = { .ca = file[CA], .verify = TLS_VERIFY_REQUIRE };
@@ -480,7 +480,7 @@ Test(tls_certs, a_handshake_may_be_cut_at_every_byte)
     tls_context_free(server);
 }
 
-/* ... and who sends one byte at a time is let in. */
+/* ... and a peer that sends one byte at a time is accepted. */
 Test(tls_certs, a_handshake_may_come_byte_by_byte)
 {
     struct tls_config calls = { .ca = file[CA], .verify = TLS_VERIFY_REQUIRE };
@@ -540,7 +540,7 @@ stranger_shakes(struct tls_context *server, int version, SSL_SESSION **session)
     return result;
 }
 
-/* Who speaks an older version at most is not let in, whatever he says. */
+/* A peer that supports only an older version is rejected. */
 Test(tls_certs, downgrade_is_refused)
 {
     static const struct {

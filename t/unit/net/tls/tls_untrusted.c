@@ -15,7 +15,7 @@ static struct tls_context *server;
 static struct channel called;
 static SSL *stranger;
 static int stranger_fd;
-static BIO *said; /* by him, and not sent */
+static BIO *said; /* the client's output, not yet sent */
 
 static void
 server_open(void)
@@ -33,7 +33,7 @@ server_open(void)
     (void)unlink(path);
 }
 
-/* Somebody who speaks that version comes, and is let in. */
+/* Connects a client with that TLS version, which is accepted. */
 static void
 stranger_comes(int version)
 {
@@ -57,7 +57,7 @@ stranger_comes(int version)
     SSL_set0_wbio(stranger, said);
 }
 
-/* All that he said since, at once; how many bytes. */
+/* Sends the client's pending output at once. Returns the number of bytes. */
 static long
 stranger_sends(void)
 {
@@ -110,7 +110,7 @@ Test(tls_untrusted, occasional_key_update_is_allowed)
     stranger_goes();
 }
 
-/* True if nothing comes from him any more. */
+/* True if the server reads nothing more from the client. */
 static bool
 is_unheard(void)
 {
@@ -133,7 +133,7 @@ Test(tls_untrusted, key_update_flood_is_refused)
     }
 }
 
-/* Who does not read what he is answered does not fill the memory with it. */
+/* Replies that the client does not read do not fill the memory. */
 Test(tls_untrusted, key_update_replies_do_not_accumulate)
 {
     static char much[1 << 16];
@@ -169,7 +169,7 @@ Test(tls_untrusted, close_notify_after_data_is_detected)
     stranger_goes();
 }
 
-/* Who has asked all and closes his side without a goodbye is answered, as without TLS. */
+/* A client that half-closes without close_notify still gets its replies, as without TLS. */
 Test(tls_untrusted, half_closed_peer_gets_its_replies)
 {
     char got[16];

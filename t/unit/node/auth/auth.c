@@ -1,5 +1,6 @@
 /*
- * Who may log in: files of users, right and wrong passwords, and how often an address may be wrong.
+ * Tests authentication: user files, right and wrong passwords, and the limit on failures per
+ * address.
  */
 #include "node/auth/auth.h"
 #include "node/auth/auth_lookup.h"
@@ -138,7 +139,7 @@ Test(auth, has_bounds)
     auth_free(a);
 }
 
-/* -- users whom somebody else knows ------------------------------------------------------------ */
+/* -- external user lookup ---------------------------------------------------------------------- */
 
 /* From the n-th network of 64 bits, 65,536 of which are one of 48. */
 static struct conn_addr
@@ -169,14 +170,14 @@ Test(auth_lookup, remembers_answers_for_a_while)
     cr_expect(eq(int, auth_lookup_cached(i, digest, NOW), AUTH_LOOKUP_YES));
     cr_expect(eq(int, auth_lookup_cached(i, other, NOW), AUTH_LOOKUP_NO));
     cr_expect(eq(int, auth_lookup_cached(i, other, NOW + AUTH_LOOKUP_KEEP_NO), AUTH_LOOKUP_UNKNOWN),
-              "he may be known by now");
+              "the user may exist by now");
     cr_expect(eq(int, auth_lookup_cached(i, digest, NOW + AUTH_LOOKUP_KEEP - 1), AUTH_LOOKUP_YES));
     cr_expect(eq(int, auth_lookup_cached(i, digest, NOW + AUTH_LOOKUP_KEEP), AUTH_LOOKUP_UNKNOWN),
-              "he may have gone");
+              "the user may have been removed");
     auth_lookup_free(i);
 }
 
-/* Who asks much, or leaves and comes again, is one of those who wait. */
+/* A client that asks often, or reconnects, still takes only one slot in the queue. */
 Test(auth_lookup, has_room_for_one_of_each_network)
 {
     struct auth_lookup *i = auth_lookup_new();
@@ -204,7 +205,7 @@ Test(auth_lookup, has_room_for_one_of_each_network)
     }
     cr_expect(eq(uint, count, 32));
     auth_lookup_ask(i, &here, digest, SLICE("a"), SLICE("b"));
-    cr_expect(auth_lookup_next(i, &q), "he is asked about when he comes again");
+    cr_expect(auth_lookup_next(i, &q), "the lookup is repeated after a reconnect");
     auth_lookup_free(i);
 }
 
@@ -225,7 +226,7 @@ Test(auth_lookup, failed_logins_count_after_disconnect)
         auth_answer(a, &q, false, 3, NOW);
     }
     cr_expect(eq(int, auth_check(a, &here, 3, bob, SLICE("c"), NOW), AUTH_UNKNOWN_USER),
-              "who still waits hears it");
+              "a client that still waits gets the result");
     cr_expect(eq(int, auth_check(a, &here, 3, bob, SLICE("d"), NOW), AUTH_THROTTLED));
     cr_expect(not(auth_lookup_next(auth_get_lookup(a), &q)), "it is not asked about");
 
@@ -289,7 +290,7 @@ Test(login_throttle, failures_expire_one_by_one)
         eq(int, auth_check(a, &here, 6, bob, wrong, NOW + 10 * USEC_PER_SEC), AUTH_BAD_PASSWORD));
     cr_expect(eq(int, auth_check(a, &here, 6, bob, right, NOW + 10 * USEC_PER_SEC),
                  AUTH_THROTTLED));
-    for (unsigned i = 0; i < 100; i++) { /* who is right may come as often as he likes */
+    for (unsigned i = 0; i < 100; i++) { /* successful logins are not limited */
         cr_expect(eq(int, auth_check(a, &here, 6, bob, right, NOW + 30 * USEC_PER_SEC),
                      AUTH_OK));
     }
@@ -395,7 +396,7 @@ Test(login_throttle, failures_of_many_addresses_block_no_others)
         cr_expect(not(login_throttle_allow(g, &a, 60, NOW)));
     }
     cr_expect(le(uint, barred_count(g), 30), "of 10,000");
-    for (unsigned i = 0; i < 65536; i++) { /* all that somebody has who has 48 bits of IPv6 */
+    for (unsigned i = 0; i < 65536; i++) { /* all networks of one IPv6 /48 */
         struct conn_addr a = far(i);
 
         a.u.ip[5] = 0;
@@ -404,7 +405,7 @@ Test(login_throttle, failures_of_many_addresses_block_no_others)
             login_throttle_fail(g, &a, 60, NOW);
         }
     }
-    cr_expect(eq(uint, said, 16 * 60), "he has 16 times as many as others");
+    cr_expect(eq(uint, said, 16 * 60), "a /48 gets 16 times the limit of one address");
     cr_expect(le(uint, barred_count(g), 30), "of 10,000");
     cr_expect(login_throttle_allow(g, &away, 60, NOW));
     free(g);

@@ -79,7 +79,7 @@ fixture_cluster(struct fixture *f)
     for (node_id id = 1; id <= 4; id++) {
         fact(f, RING_ENTRY_MEMBER, id, EPOCH);
     }
-    fact(f, RING_ENTRY_MEMBER, 6, EPOCH + 5); /* nobody knows it */
+    fact(f, RING_ENTRY_MEMBER, 6, EPOCH + 5); /* an unknown node */
     members[3].info.addr = (struct cluster_addr){ { 0x20, 0x01, 0x0d, 0xb8, [15] = 4 }, 7946 };
     fixture_view(f, members, 5);
 }
@@ -163,7 +163,7 @@ Test(discovery, standalone_node_has_no_discovery)
     fixture_fini(&f);
 }
 
-/* Whoever stores something under that key gets it back, in a cluster too, as from ElastiCache. */
+/* A value stored under that key is returned, in a cluster too, as in ElastiCache. */
 Test(discovery, a_stored_value_stays)
 {
     struct fixture f;

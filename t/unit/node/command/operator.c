@@ -1,5 +1,5 @@
 /*
- * operator.c - what who runs a cluster tells a node by "cluster", and reads in "stats cluster".
+ * operator.c - tests the operator's "cluster" commands and "stats cluster".
  */
 #include "cluster/view.h"
 #include "drive.h"
@@ -41,7 +41,7 @@ fixture_init(struct fixture *f, const char *who_may)
         f->ops, &(struct ring_entry){ .kind = RING_ENTRY_PLACEMENT, .stamp = 1, .replicas = 2 }));
 }
 
-/* One more node, with a place. */
+/* Adds a node with a ring entry. */
 static void
 fixture_add(struct fixture *f, enum member_state state, enum ring_state place)
 {
@@ -58,7 +58,7 @@ fixture_add(struct fixture *f, enum member_state state, enum ring_state place)
     cr_assert(ring_entries_merge(f->ops, &op));
 }
 
-/* The worker lives by what was told. */
+/* Makes the worker adopt a view of the current members and entries. */
 static void
 fixture_settle(struct fixture *f)
 {
@@ -138,7 +138,7 @@ Test(operator, drains_a_node)
     fixture_settle(&f);
     EXPECT_SAYS(&f, "cluster drain\r\n", "OK\r\n");
     cr_expect(eq(int, atomic_load(&f.n.node->request), NODE_REQUEST_DRAIN));
-    /* Who was told to stop at once does not begin to drain. */
+    /* A node that is already stopping does not begin to drain. */
     atomic_store(&f.n.node->request, NODE_REQUEST_STOP);
     EXPECT_SAYS(&f, "cluster drain\r\n", "OK\r\n");
     cr_expect(eq(int, atomic_load(&f.n.node->request), NODE_REQUEST_STOP));
@@ -215,7 +215,7 @@ Test(operator, reports_the_nodes_that_serve_a_key)
     const char *at;
     char *plain;
 
-    fixture_init(&f, "no"); /* anybody may ask */
+    fixture_init(&f, "no"); /* queries are always allowed */
     fixture_add(&f, MEMBER_ALIVE, RING_UP);
     fixture_add(&f, MEMBER_DEAD, RING_SYNCING);
     fixture_add(&f, MEMBER_ALIVE, RING_UP);
@@ -249,7 +249,7 @@ Test(operator, reports_the_nodes_that_serve_a_key)
     fixture_fini(&f);
 }
 
-/* Whoever reaches the port of clients could take a cluster apart. */
+/* Otherwise any client that reaches the port could take a cluster apart. */
 Test(operator, must_connect_from_the_same_machine)
 {
     static const struct {

@@ -92,7 +92,7 @@ Test(latency, the_list_and_its_reset)
     drive_node_fini(&n);
 }
 
-/* Who asks for another waits for the link too; so it is counted at both. */
+/* The forwarding node also waits for the link, so both nodes record the command. */
 Test(latency, forwarded_command_is_timed_on_both_nodes)
 {
     static struct mesh m;
@@ -108,7 +108,7 @@ Test(latency, forwarded_command_is_timed_on_both_nodes)
     cr_expect(eq(u64, count_of(m.node[0].node, LATENCY_FORWARDED), 1));
     cr_expect(zero(u64, count_of(m.node[0].node, LATENCY_GET)));
     cr_expect(eq(u64, count_of(m.node[1].node, LATENCY_GET), 1));
-    /* One that is never answered took as long as its client waited for the excuse. */
+    /* An unanswered command counts with the time until its client got the error reply. */
     m.held[0][1] = true;
     mesh_say(&m, &client, text, strlen(text), DRIVE_ALL);
     cr_expect(eq(u64, count_of(m.node[0].node, LATENCY_FORWARDED), 1));

@@ -129,7 +129,7 @@ Test(replyq, detach_copies_borrowed_bytes)
     drive_node_fini(&n);
 }
 
-/* Many short replies that nobody reads must not cost a block each. */
+/* Many short unread replies must not cost a block each. */
 Test(replyq, small_replies_share_blocks)
 {
     enum { SHORT_ONES = 10000 };
@@ -398,7 +398,7 @@ struct model {
 };
 #define LENT_BYTES (1u << 20)
 
-/* Some bytes, in the memory of their place. */
+/* Returns n bytes in a buffer of their own. */
 static struct buf
 bytes_make(struct model *m, size_t n)
 {

@@ -1,4 +1,4 @@
-/* Commands whose key another node owns: from three nodes in memory, through any of them. */
+/* Tests commands on keys of other nodes, with three nodes in memory, through any of them. */
 #include "mesh.h"
 #include "cluster/view.h"
 #include "node/replication/ownership.h"
@@ -280,7 +280,7 @@ Test(forward, concurrent_gets_are_coalesced)
     says(keyed("get %n\r\nset %n 0 0 1\r\n2\r\nget %n\r\n"),
          keyed("VALUE %n 0 1\r\n1\r\nEND\r\nSTORED\r\nVALUE %n 0 1\r\n2\r\nEND\r\n"));
     cr_expect(eq(i64, drive_metric(&m.node[0], M_COALESCED), 1));
-    /* Sent, it is too late to join; and who joined is excused with the others. */
+    /* Once a get is sent, no other can join it. Gets that did join fail together with it. */
     get = keyed("get %n\r\n");
     m.held[0][1] = true;
     (void)drive_turn(&other, get, strlen(get), DRIVE_ALL, DRIVE_ALL);
@@ -327,7 +327,7 @@ Test(forward, coalesced_gets_share_a_large_value)
     end();
 }
 
-/* The id of who joined is nobody else's business: an answer to it is one to nothing. */
+/* The id of a coalesced get is never sent, so a reply to it matches no request. */
 Test(forward, reply_to_a_coalesced_id_is_ignored)
 {
     static char frame[PEER_HEADER + PEER_ENTRY + 3];
@@ -442,7 +442,7 @@ Test(forward, silent_peer_times_out)
     cr_expect(buf_add(&d.got, "", 1));
     cr_expect(eq(str, d.got.ptr,
                  "END\r\nSERVER_ERROR the owner of the key did not answer in time\r\nEND\r\n"));
-    /* What comes too late is nobody's answer. */
+    /* A late reply is not delivered to any client. */
     m.held[0][1] = false;
     mesh_pump(&m);
     says(keyed("get %n\r\n"), keyed("VALUE %n 0 1\r\nx\r\nEND\r\n"));
@@ -471,7 +471,7 @@ Test(forward, the_breaker_opens)
     end();
 }
 
-/* Who is down is not looked at all the time: only when there is something to do. */
+/* A peer that is down is not polled; a timer is due only when there is work. */
 Test(forward, down_peer_leaves_no_timer_due)
 {
     struct peers *p;
@@ -567,7 +567,7 @@ Test(forward, reply_to_a_closed_client_is_dropped)
     end();
 }
 
-/* Whoever is asked and is not the owner says so, and does not send it on. */
+/* A node that is not the primary redirects the sender, and does not forward the command. */
 Test(forward, non_owner_redirects_instead_of_forwarding)
 {
     static const bool two[MESH_MAX] = { true, true, false };
@@ -597,7 +597,7 @@ Test(forward, non_owner_redirects_instead_of_forwarding)
     end();
 }
 
-/* Who is named as the owner looks whether it is, although it lives by the asker's ring. */
+/* The target of a redirect checks that it is the primary, even if it has the sender's ring. */
 Test(forward, wrong_redirect_gives_an_error)
 {
     static const bool others[MESH_MAX] = { true, false, true };
@@ -618,7 +618,7 @@ Test(forward, wrong_redirect_gives_an_error)
     end();
 }
 
-/* Who asks for many long values and reads none of them is owed some, not all of them. */
+/* A client that requests many large values and reads none has only some of them queued. */
 Test(forward, unread_replies_are_limited)
 {
     enum { LONG = 200000, GETS = 200 };
@@ -762,7 +762,7 @@ Test(forward, a_key_that_comes_back_after_the_sweep)
     comes_back(true);
 }
 
-/* Rings that follow each other too fast for a worker to live by each of them. */
+/* Rings change too fast for a worker to adopt each of them. */
 Test(forward, skipped_ring_loses_no_new_write)
 {
     static const bool others[MESH_MAX] = { false, true, true };
@@ -884,7 +884,7 @@ Test(forward, replies_before_a_broken_one_are_delivered)
     end();
 }
 
-/* A command that is sent again lies elsewhere than before: nobody may take another for it. */
+/* A retried command moves in the queue; no other command may be mistaken for it. */
 Test(forward, get_beside_a_retried_get_is_answered_correctly)
 {
     struct drive other;

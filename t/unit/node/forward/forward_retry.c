@@ -1,6 +1,6 @@
 /*
- * forward_retry.c - commands whose node is gone before it has answered: another one does, and what
- * was done already is not done again.
+ * forward_retry.c - tests commands on a node that dies before it replies. Another node replies, and
+ * an executed command does not run again.
  */
 #include "node/forward/forward_retry.h"
 #include "mesh.h"
@@ -81,7 +81,7 @@ depose_it(void)
     mesh_wait(&m, 20000);
 }
 
-/* The user whose session was on the machine that burns sees nothing but a pause. */
+/* A client sees only a pause when the primary of its key fails. */
 Test(forward_retry, a_command_whose_node_dies_is_answered_by_the_next)
 {
     static const struct {
@@ -100,7 +100,7 @@ Test(forward_retry, a_command_whose_node_dies_is_answered_by_the_next)
         EXPECT_TEXT(say(row[i].before, row[i].after), "", "%s waits", row[i].before);
         kill_it();
         mesh_pump(&m);
-        EXPECT_TEXT(answer(), "", "%s: nobody knows who acts", row[i].before);
+        EXPECT_TEXT(answer(), "", "%s: the new primary is not known yet", row[i].before);
         depose_it();
         EXPECT_TEXT(answer(), row[i].want, "%s", row[i].before);
         end();
@@ -133,7 +133,7 @@ Test(forward_retry, retry_does_not_execute_twice)
             snprintf(set, sizeof set, " 0 0 %zu\r\n%s\r\n", strlen(row[i].value), row[i].value);
             EXPECT_TEXT(say("set", set), "STORED\r\n", "%s", row[i].before);
         }
-        m.mute[0][1] = true; /* it hears, and tells who holds the key, too */
+        m.mute[0][1] = true; /* it receives the command and replicates it */
         EXPECT_TEXT(say(row[i].before, row[i].after), "", "%s waits", row[i].before);
         kill_it();
         depose_it();
@@ -150,7 +150,7 @@ Test(forward_retry, retry_does_not_execute_twice)
     }
 }
 
-/* Who waits for a node that nobody replaces is told so in time. */
+/* If no node replaces the dead one, the client gets an error in time. */
 Test(forward_retry, retries_end_at_the_deadline)
 {
     m.held[0][1] = true;

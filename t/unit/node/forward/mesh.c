@@ -300,7 +300,7 @@ put(struct twins *t, uint64_t n, int size)
     }
 }
 
-/* A packet whose extras are these numbers, of 4 or 8 bytes. */
+/* Appends a packet with these numbers as extras, of 4 or 8 bytes. */
 static void
 binary_packet(struct twins *t, unsigned opcode, unsigned extras, const uint64_t extra[3],
               size_t len, const char *value, bool has_key)

@@ -1,9 +1,8 @@
 /*
- * Three nodes whose links hold bytes back, break and cannot be made, and whose views differ: every
- * request is answered in its turn and in time, by a value that somebody stored there, a miss or an
- * error.
+ * Tests three nodes with delayed, broken and refused links and with differing views. Every request
+ * is answered in order and in time: with a value that was stored there, a miss or an error.
  *
- * MESH_SEED=first and MESH_SEEDS=how-many choose others than the usual ones.
+ * MESH_SEED=first and MESH_SEEDS=count select other seeds.
  */
 #include "base/rng.h"
 #include "mesh.h"
@@ -21,8 +20,8 @@
 #define STEPS     400
 #define ASKED     32
 #define STEP_MAX  (150 * USEC_PER_MSEC) /* time of one step */
-/* Of a command that waits for what was asked before: asked once more by who is not the owner, and
- * noticed at the next step. */
+/* Time limit for a command behind an earlier one: it is retried once after a redirect, and noticed
+ * at the next step. */
 #define PATIENCE  (2 * 250 * USEC_PER_MSEC + 2 * STEP_MAX)
 
 enum what { GET, GETS, MG, SET, SET_QUIET, DELETE, INCR, FLUSH, MN, WHATS };
@@ -325,7 +324,7 @@ hear(struct trial *t, struct client *c)
 /* -- steps ----------------------------------------------------------------------------------------
  */
 
-/* Everybody says what they can. */
+/* Lets all clients send as much as they can. */
 static void
 speak(struct trial *t)
 {

@@ -157,7 +157,7 @@ Test(breaker, timeouts_of_requests_of_the_second_before_count)
     cr_expect(eq(int, failures, BREAKER_SAMPLE));
 }
 
-/* When more than half of all peers seem out, it is us who have lost the network. */
+/* If more than half of all peers seem down, this node has probably lost the network. */
 Test(breaker, breaker_stays_closed_if_opening_is_not_allowed)
 {
     cr_expect(not(breaker_failure(&b, true, false, &rng, START)));
@@ -228,7 +228,7 @@ Test(breaker, an_answer_after_the_ramp_closes)
     cr_expect(eq(int, b.state, BREAKER_CLOSED));
 }
 
-/* A peer that was back long before anybody asked for its keys costs one request, not a second. */
+/* A peer that was back long before the next request costs one request, not a second. */
 Test(breaker, long_half_open_breaker_closes_on_the_first_reply)
 {
     opened();
@@ -240,7 +240,7 @@ Test(breaker, long_half_open_breaker_closes_on_the_first_reply)
     cr_expect(eq(u32, let_in(100, START + 60 * USEC_PER_SEC), 100));
 }
 
-/* A lone request whose fate is never told (its client left) must not shut the peer out for ever. */
+/* A single request without a result (its client left) must not block the peer forever. */
 Test(breaker, a_first_request_that_is_lost_is_followed_by_another)
 {
     opened();

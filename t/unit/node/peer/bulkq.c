@@ -201,7 +201,7 @@ Test(bulkq, says_where_a_part_ends)
     cr_expect(eq(int, count, 1), "one span is enough to go on");
     cr_expect(eq(sz, iov[0].iov_len, PEER_HEADER - 1));
     cr_expect(not(bulkq_is_complete(&l, iov, count)));
-    /* What goes behind the part is not the lane's. */
+    /* Bytes after the chunk do not belong to the bulk queue. */
     cr_expect(eq(sz, bulkq_done(&l, n.worker->ctx, PEER_HEADER + PEER_PART_MAX + 500),
                  PEER_HEADER - 1 + PEER_PART_MAX));
     cr_expect(not(l.begun));

@@ -97,7 +97,7 @@ Test(link_stats, error_is_recorded_in_its_row)
 
     cr_expect(link_stats_fault(r, 1, 1, PEER_FAULT_REFUSED));
     cr_expect(not(link_stats_fault(r, 1, 1, PEER_FAULT_REFUSED)), "it is the same");
-    cr_expect(not(link_stats_fault(r, 3, 1, PEER_FAULT_RESET)), "of nobody");
+    cr_expect(not(link_stats_fault(r, 3, 1, PEER_FAULT_RESET)), "no row has that peer");
     cr_expect(eq(i64, link_stats_get(a, PEER_ROW_FAULT), PEER_FAULT_NONE));
     cr_expect(eq(i64, link_stats_get(b, PEER_ROW_FAULT), PEER_FAULT_REFUSED));
     cr_expect(eq(i64, link_stats_get(c, PEER_ROW_FAULT), PEER_FAULT_NONE));

@@ -112,7 +112,7 @@ unverified(unsigned i)
     return store_unverified(m.node[i].node->store);
 }
 
-/* True if just the holders have the value of that second, and nothing is left to offer. */
+/* True if only the replicas have the value of that second, and nothing is left to offer. */
 static bool
 settled_on(unsigned second)
 {
@@ -203,7 +203,7 @@ Test(handoff, primary_with_another_ring_refuses_the_offer)
     cr_expect(settled_on(150));
 }
 
-/* The primary may be gone by the new facts, and with it what the verdict was about. */
+/* The new ring may have another primary, which makes the verdict void. */
 Test(handoff, verdict_from_before_a_change_of_the_ring_is_ignored)
 {
     put(PRIMARY, 150, 9);

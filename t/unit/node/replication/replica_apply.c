@@ -18,7 +18,7 @@
 static struct mesh          m;
 static struct replica_apply in;
 static struct worker *w;
-static char                 mine[64], its[64]; /* keys for which this node acts, and the other */
+static char                 mine[64], its[64]; /* a key of this primary, and one of the other */
 static uint64_t             version;
 
 static void
@@ -96,7 +96,7 @@ look(const char *key, struct store_hit *h)
            STORE_HIT;
 }
 
-/* A connection that has stood for a while, from a node whose clock is ahead by so much. */
+/* Sets up an established connection from a node with a clock that is ahead by ahead_ms. */
 static void
 meet(int64_t ahead_ms)
 {
@@ -213,12 +213,12 @@ Test(replica_apply, updates_from_a_former_primary_are_refused)
     add(&body, &r[0]);
     add(&body, &r[1]);
     cr_expect(eq(int, take(&body, 2, w->view->ring_digest + 1, &refused), REPLICA_APPLY_DONE));
-    cr_expect(refused, "by other facts, and this node acts by ours");
+    cr_expect(refused, "sent under another ring, and this node is primary in ours");
     cr_expect(not(look(mine, &h)));
-    cr_expect(look(its, &h), "what the sender acts for is taken");
+    cr_expect(look(its, &h), "a key of which the sender is primary is accepted");
     cr_expect(eq(i64, drive_metric(&m.node[0], M_COPIES_REFUSED), 1));
     cr_expect(eq(int, take(&body, 2, w->view->ring_digest, &refused), REPLICA_APPLY_DONE));
-    cr_expect(not(refused), "by the same facts it was on its way when they changed");
+    cr_expect(not(refused), "sent under the same ring: it was in flight during the change");
     cr_expect(look(mine, &h));
     buf_free(&body);
 }
@@ -227,7 +227,7 @@ Test(replica_apply, updates_from_a_former_primary_are_refused)
 Test(replica_apply, updates_under_an_older_ring_entry_stay_unverified)
 {
     struct record r = record(its, "v");
-    struct buf body = told_at(m.node[0].now); /* by the fact of stamp 7 */
+    struct buf body = told_at(m.node[0].now); /* by the ring entry with stamp 7 */
     struct view *v = m.node[0].node->view;
     struct store_hit h;
     bool refused = false;
@@ -365,7 +365,7 @@ Test(replica_apply, parts_that_do_not_add_up_are_malformed)
     }
 }
 
-/* A node with a fault, or somebody who is none: the connection ends, and nothing else does. */
+/* A faulty node or an impostor: the connection is closed, and nothing else is affected. */
 Test(replica_apply, a_body_that_is_cut_anywhere_is_malformed)
 {
     struct record r[] = { record(its, "value"), record("its-2", "another") };

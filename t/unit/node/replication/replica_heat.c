@@ -19,7 +19,7 @@ begin(unsigned nodes, unsigned replicas, const char *const *options)
     m.replicas = replicas;
     mesh_settle(&m);
     mesh_client(&m, 0, &client);
-    mesh_wait(&m, USEC_PER_SEC); /* whom to tell is looked at once a second, */
+    mesh_wait(&m, USEC_PER_SEC); /* the recipients are updated once a second, */
     mesh_wait(&m, USEC_PER_SEC); /* ... and told the next time */
 }
 
@@ -80,7 +80,7 @@ Test(replica_heat, only_replicas_receive_read_hints)
         { "get", "", true },
         { "gets", "", true },
         { "mg", " v", true },
-        { "mg", " v u", false }, /* its client wants nobody to know */
+        { "mg", " v u", false }, /* the client asked not to count the read */
     };
     char key[64];
 
@@ -127,7 +127,7 @@ Test(replica_heat, hints_per_second_are_limited)
     end();
 }
 
-/* With one copy of each key there is nobody to be told. */
+/* With one replica per key, no node needs hints. */
 Test(replica_heat, unreplicated_key_sends_no_hints)
 {
     char key[64];
@@ -166,7 +166,7 @@ Test(replica_heat, hot_keys_stay_on_replicas)
         }
         mesh_wait(&m, USEC_PER_SEC);
     }
-    m.place[0] = RING_SYNCING; /* it is gone: the other one acts */
+    m.place[0] = RING_SYNCING; /* it is away: the other one is primary */
     mesh_settle(&m);
     for (unsigned i = 0; i < HOT; i++) {
         read_often("get", key[i], "", 1);

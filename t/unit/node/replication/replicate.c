@@ -1,6 +1,6 @@
 /*
- * replicate.c - keys that are kept on several nodes: what one executes the others hold, whoever
- * acts next goes on with it, and who joins or comes back reads what it lacks.
+ * replicate.c - tests replicated keys. Replicas store the primary's writes, the next primary
+ * continues with them, and a joining or returning node fetches what it lacks.
  */
 #include "mesh.h"
 #include "store/store.h"
@@ -79,7 +79,7 @@ holders(const char *key, const char *value)
     return n;
 }
 
-/* A user whose session was written through any node finds it when one of them is gone. */
+/* A value written through any node is still readable after one node fails. */
 Test(replicate, write_reaches_the_configured_number_of_replicas)
 {
     char key[32];
@@ -130,7 +130,7 @@ Test(replicate, every_command_that_changes_a_key_changes_all_copies)
     mesh_fini(&m);
 }
 
-/* The cas that a client read stays good when another node acts for the key. */
+/* A cas value that a client read stays valid under a new primary. */
 Test(replicate, next_primary_keeps_value_cas_and_flags)
 {
     char key[64], before[512];
@@ -178,7 +178,7 @@ Test(replicate, large_values_are_replicated)
     mesh_fini(&m);
 }
 
-/* A node that joins has its share before it acts: nobody notices but for its memory. */
+/* A joining node fetches its share before it becomes primary, so clients notice nothing. */
 Test(replicate, joining_node_fetches_its_keys)
 {
     char key[32], value[64], want[96];
@@ -191,7 +191,7 @@ Test(replicate, joining_node_fetches_its_keys)
         snprintf(key, sizeof key, "key%u", i);
         ask_key(i % 4, "set", key, " 0 0 3\r\nabc\r\n");
     }
-    /* Those that were written before anybody knew of it. */
+    /* Keys written before the node joined. */
     for (unsigned i = 0; i < 300; i++) {
         struct slice k = slice_of(key, (size_t)snprintf(key, sizeof key, "key%u", i));
 
@@ -262,7 +262,7 @@ copy_all(void)
     cr_assert(eq(u64, (uint64_t)m.node[1].worker->copied, m.copies), "it comes to an end");
 }
 
-/* Who was away for a moment is sent next to nothing: what changed, and what it does not have. */
+/* After a short absence a node receives little: only changed and missing records. */
 Test(replicate, returning_node_fetches_only_missed_updates)
 {
     char key[32];
@@ -281,7 +281,7 @@ Test(replicate, returning_node_fetches_only_missed_updates)
     cr_expect(lt(i64, metric_of(1, M_PULLED_BYTES), 150000), "%ld bytes",
               (long)metric_of(1, M_PULLED_BYTES));
     cr_expect(zero(i64, store_unverified(m.node[1].node->store)));
-    m.place[0] = RING_SYNCING; /* the other one acts for all keys */
+    m.place[0] = RING_SYNCING; /* the other one is primary of all keys */
     m.place[1] = RING_UP;
     m.copies = 0;
     mesh_settle(&m);

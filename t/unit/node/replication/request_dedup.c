@@ -88,7 +88,7 @@ Test(request_dedup, request_that_missed_is_executed_again)
     cr_expect(not(knows(6)));
 }
 
-/* Memory is bounded: the oldest of those that share a place goes, and only it. */
+/* Memory is bounded: only the oldest request of a bucket is dropped. */
 Test(request_dedup, the_oldest_is_forgotten_first)
 {
     const uint64_t apart = UINT64_C(1) << 40; /* ids with these low bits lie in one set */
@@ -109,7 +109,7 @@ Test(request_dedup, the_oldest_is_forgotten_first)
     cr_expect(knows(5 + 20 * apart), "another set is another matter");
 }
 
-/* Who asks again does so within a second: at 50,000 commands a second it must still be known. */
+/* A retry comes within a second. At 50,000 commands per second it must still be known. */
 Test(request_dedup, tens_of_thousands_are_kept)
 {
     unsigned lost = 0;

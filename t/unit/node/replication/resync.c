@@ -156,7 +156,7 @@ Test(resync, pages_go_on_from_the_cursor_until_all_is_read)
     cr_expect(gt(uint, pages, 5u));
 }
 
-/* Who is read most is missed most. */
+/* The most-read records would cause the most misses. */
 Test(resync, recently_read_records_come_first)
 {
     static unsigned seen[KEYS];
@@ -207,8 +207,7 @@ Test(resync, long_values_come_in_parts)
 }
 
 /*
- * What is read would be out of date at once if a worker did not tell the one who asks what it
- * writes from now on.
+ * A page would be outdated at once if a worker did not yet replicate its writes to the requester.
  */
 Test(resync, waits_until_all_workers_applied_the_view)
 {
@@ -220,7 +219,7 @@ Test(resync, waits_until_all_workers_applied_the_view)
     w->view_seen = seen - 1;
     cr_expect(ask(goal(), mesh_id(1), 0, NULL).later, "a worker has not seen it yet");
     w->view_seen = seen;
-    cr_expect(ask(goal() + 1, mesh_id(1), 0, NULL).later, "the asker lives by another one");
+    cr_expect(ask(goal() + 1, mesh_id(1), 0, NULL).later, "the requester has another ring");
     cr_expect(ask(goal(), 12345, 0, NULL).later, "the asker is unknown");
     cr_expect(not(ask(goal(), mesh_id(1), 0, NULL).later), "now it may");
 }

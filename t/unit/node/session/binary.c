@@ -232,7 +232,7 @@ Test(binary, disabled_and_unknown_commands_are_refused)
                                          "memory_limit=8m", NULL });
     expect_status(ask(&t, FLUSH, 0, "", ""), 0x20, "flush is off");
     expect_status(ask(&t, 0x20, 0, "", ""), 0x81, "no SASL here");
-    expect_status(ask(&t, 0x1b, 0, "", ""), 0x81, "nobody knows verbosity");
+    expect_status(ask(&t, 0x1b, 0, "", ""), 0x81, "verbosity is not supported");
     expect_status(ask(&t, NOOP, 0, "", ""), 0x00, "noop");
     talk_fini(&t);
 }

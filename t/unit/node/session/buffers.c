@@ -46,7 +46,7 @@ Test(buffers, partial_commands_have_a_limit)
     cr_expect(eq(u32, served, 8));
     cr_expect(eq(u32, told, 12));
     cr_expect(eq(i64, drive_metric(&n, M_READ_BUF_OOM), 12));
-    /* Who is whole needs no memory; who goes makes room. */
+    /* A complete command needs no memory, and a disconnect frees some. */
     drive_fini(&d[19]);
     drive_init(&d[19], &n, SESSION_AUTO);
     say(&d[19], "mn\r\n");

@@ -355,7 +355,7 @@ Test(conversations, meta_get)
     RUN(row, );
 }
 
-/* Who may bring a new value, and who has to wait. */
+/* Which client may recache a value, and which must wait. */
 Test(conversations, meta_recache)
 {
     static const struct talk row[] = {

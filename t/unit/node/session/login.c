@@ -1,5 +1,6 @@
 /*
- * What strangers may say, in each protocol and in reads of any size, and that they are let in.
+ * Tests what unauthenticated clients may send, in each protocol and in reads of any size, and their
+ * login.
  */
 #include "node/session/login.h"
 #include "drive.h"
@@ -83,7 +84,7 @@ Test(login, text)
     rows_check(SESSION_TEXT, row, sizeof row / sizeof *row);
 }
 
-/* More than the answers have room for, and who does not read them. */
+/* A client sends more commands than the reply buffer holds, and does not read. */
 Test(login, floods_wait_until_they_are_read)
 {
     static char flood[60000];
@@ -141,7 +142,7 @@ Test(login, binary)
           SLICE(SAID("\x22", "\x20", "\x0d", "Auth failure.")), false },
         { "for oneself", SLICE(HEAD("\x21", "\5", "\x13") "PLAINbob\0bob\0secret"), SLICE(LET_IN),
           false },
-        { "for somebody else", SLICE(HEAD("\x21", "\5", "\x13") "PLAINeve\0bob\0secret"),
+        { "as another user", SLICE(HEAD("\x21", "\5", "\x13") "PLAINeve\0bob\0secret"),
           SLICE(REFUSED), false },
         { "without a NUL", SLICE(PLAIN("bob: secret")), SLICE(REFUSED), false },
         { "with one NUL", SLICE(PLAIN("\0bob:secret")), SLICE(REFUSED), false },
@@ -212,7 +213,7 @@ Test(login, trusted_client_needs_no_login)
     drive_node_fini(&n);
 }
 
-/* Who is put off says it again, and hears as much as others. */
+/* A deferred login is parsed again, and gets the same replies as an immediate one. */
 Test(login, waits_for_the_external_user_lookup)
 {
     const struct row row[] = {
@@ -237,7 +238,8 @@ Test(login, waits_for_the_external_user_lookup)
         cr_expect(eq(sz, drive_turn(&d, row[i].said.ptr, row[i].said.len, DRIVE_ALL, DRIVE_ALL),
                      row[i].said.len));
         drive_fini(&gone);
-        cr_expect(login_next_session(n.worker) == NULL, "%s: nobody has answered", row[i].name);
+        cr_expect(login_next_session(n.worker) == NULL, "%s: the lookup has no result yet",
+                  row[i].name);
         cr_expect(auth_lookup_is_pending(test));
         cr_assert(auth_lookup_next(test, &q));
         cr_expect(slice_is(slice_of(q.text, (size_t)q.name_len + q.password_len), "bobsecret"));
@@ -254,7 +256,7 @@ Test(login, waits_for_the_external_user_lookup)
     }
 }
 
-/* Who is let in, and is somebody else now, is put off like anybody. */
+/* A logged-in client that changes its user is deferred like any other. */
 Test(login, second_login_also_waits_for_the_lookup)
 {
     const struct { const char *name; struct slice first, again, before, after; } row[] = {
@@ -289,7 +291,7 @@ Test(login, second_login_also_waits_for_the_lookup)
         }
         cr_expect(slice_eq(slice_of(d.got.ptr, d.got.len), row[i].after), "%s: %.*s", row[i].name,
                   (int)d.got.len, d.got.ptr);
-        cr_expect(eq(uint, n.worker->login_state->count, 0), "nobody was refused");
+        cr_expect(eq(uint, n.worker->login_state->count, 0), "no login is deferred");
         drive_fini(&d);
         drive_node_fini(&n);
     }

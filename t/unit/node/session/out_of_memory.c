@@ -1,5 +1,5 @@
 /*
- * Large values whose memory is taken as they come in: those that stall, and those that find none.
+ * Tests large values that take memory as they arrive: stalled uploads, and running out of memory.
  */
 #include "drive.h"
 #include "store/store.h"
@@ -69,7 +69,7 @@ pages_of(struct drive_node *n)
     return s.pages_bytes;
 }
 
-/* Announcing is cheap: whoever only announces may not cost others what they have. */
+/* Announcing a value is cheap, so it must not evict other clients' items. */
 Test(out_of_memory, stalled_announcements_take_little)
 {
     struct drive_node n;
@@ -234,7 +234,7 @@ Test(out_of_memory, binary_client_gets_the_error)
     }
 }
 
-/* Who watches is told of the value that did not fit. */
+/* Watchers see the value that did not fit. */
 Test(out_of_memory, watchers_see_the_error)
 {
     struct drive_node n;

@@ -57,8 +57,7 @@ Test(redis_session, a_conversation)
     }
 }
 
-/* A command of more keys than there is room for answers to parts, behind answers that nobody reads
- * yet. */
+/* A command with more keys than there are reply slots, queued behind unread replies. */
 Test(redis_session, any_number_of_keys_has_one_answer)
 {
     const unsigned keys = 200000;
@@ -88,7 +87,7 @@ Test(redis_session, any_number_of_keys_has_one_answer)
     talk_fini(&t);
 }
 
-/* Nobody waits for the rest of a command from a client that says no more. */
+/* The session does not wait for the rest of a command after the client has half-closed. */
 Test(redis_session, eof_within_a_multi_key_command_ends_the_session)
 {
     static const char in[] = "*5\r\n$4\r\nMSET\r\n$1\r\na\r\n$1\r\n1\r\n$1\r\nb\r\n$1\r\n2\r\n";
@@ -121,8 +120,8 @@ Test(redis_session, shares_data_with_memcached_clients)
     talk_fini(&t);
 }
 
-/* With a journal that is awaited, one answer stands for all keys: it comes when the last of them is
- * on the disk, and what changed nothing waits for nothing. */
+/* With fsync=always one reply covers all keys, and comes when the last is on disk. A command that
+ * changed nothing does not wait. */
 Test(redis_session, one_answer_waits_for_the_disk)
 {
     struct talk t;

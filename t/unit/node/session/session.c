@@ -225,7 +225,8 @@ Test(session, values_of_any_size_arrive_whole_in_reads_of_any_size)
     drive_node_fini(&n);
 }
 
-/* A large value whose end is wrong leaves the old one, and what follows is a command again. */
+/* A large value with a wrong terminator keeps the old value, and the next bytes are a command
+ * again. */
 Test(session, a_streamed_value_with_a_wrong_end_is_refused)
 {
     static const char *const ends[] = { "__", "\r_", "_\n", "\n\r", "\r\r" };
@@ -363,8 +364,8 @@ Test(session, input_pauses_if_the_client_does_not_read)
 }
 
 /*
- * A batch for whose answers there is no room is cut short, and what is left of it is input again:
- * whatever that is, and whatever the input ends with.
+ * A batch without room for its replies is cut short. The rest is parsed again later, whatever it is
+ * and however the input ends.
  */
 Test(session, a_batch_without_room_goes_on_later)
 {

@@ -174,7 +174,7 @@ Test(udp_session, empty_reply_sends_no_datagram)
     cr_expect(eq(str, sent[0].data, "VALUE q 0 1\r\n1\r\nEND\r\n"));
 }
 
-/* What is not whole is gone: the next datagram is somebody else's. */
+/* An incomplete command is dropped, because the next datagram may come from another client. */
 Test(udp_session, a_command_that_is_not_whole_is_dropped_and_leaves_nothing)
 {
     static char large[65000];
@@ -320,7 +320,8 @@ Test(udp_session, another_server_is_not_answered)
     cr_expect(eq(u32, sent_count, 1));
 }
 
-/* Whoever asks may be somebody else: nobody gets more than udp_rate, but for one long answer. */
+/* A source address can be forged. No address gets more than udp_rate, except for one large
+ * reply. */
 Test(udp_session, replies_per_address_are_rate_limited)
 {
     static const struct conn_addr victim = { CONN_TCP, 9, .u.ip = { 192, 0, 2, 1 } };
@@ -349,12 +350,12 @@ Test(udp_session, replies_per_address_are_rate_limited)
     n.now += USEC_PER_SEC;
     udp_session_from(mail, &victim);
     ask("get b\r\n", 7);
-    cr_expect(ne(u32, sent_count, 0), "a second later there is more for him");
+    cr_expect(ne(u32, sent_count, 0), "a second later the address gets replies again");
     udp_session_limit(mail, NULL);
     free(limiters);
 }
 
-/* Who can forge one address can forge its neighbours, and all others. */
+/* An attacker that can forge one address can forge its neighbours, and all others. */
 Test(udp_session, a_network_and_the_node_have_their_limits_too)
 {
     static const struct {

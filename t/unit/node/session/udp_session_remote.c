@@ -1,4 +1,4 @@
-/* Requests in datagrams whose keys other nodes own: three nodes in memory. */
+/* Tests UDP requests for keys of other nodes, with three nodes in memory. */
 #include "udp_client.h"
 #include "mesh.h"
 #include "node/session/session.h"
@@ -151,7 +151,7 @@ sent_is_long(unsigned first, const char *head, size_t len, const char *tail)
     }
 }
 
-/* Whoever owns the key, and whatever the protocol. */
+/* For any owner of the key, and any protocol. */
 Test(udp_session_remote, remote_keys_are_answered_like_local_keys)
 {
     static const char *const key[] = { "%o", "%n", "%f" };
@@ -288,7 +288,7 @@ Test(udp_session_remote, a_value_that_is_sent_in_parts)
     sent_is_long(0, head, 60000, "\r\nEND\r\n");
 }
 
-/* flush_all is for everybody: it is answered when all have done it. */
+/* flush_all goes to every node, and is answered when all have executed it. */
 Test(udp_session_remote, flush_all_reaches_every_node)
 {
     ask_mesh(keyed("set %f 0 0 1\r\n1\r\nset %o 0 0 1\r\n2\r\n"));
@@ -304,7 +304,7 @@ Test(udp_session_remote, flush_all_reaches_every_node)
     SENT("END\r\n");
     ask_mesh(keyed("set %f 0 0 1\r\n1\r\nflush_all noreply\r\nget %f\r\nget %o\r\n"));
     SENT("STORED\r\n", "END\r\n", "END\r\n");
-    /* Not everybody has. */
+    /* One node does not reply. */
     m.held[0][1] = true;
     ask("flush_all\r\nmn\r\n", 15);
     mesh_wait(&m, 300 * USEC_PER_MSEC);
@@ -362,7 +362,7 @@ Test(udp_session_remote, end_of_the_largest_reply_is_sent_separately)
     SENT("MN\r\n");
 }
 
-/* Who does not answer costs peer_timeout and no more. */
+/* A silent peer costs peer_timeout and no more. */
 Test(udp_session_remote, silent_peer_times_out)
 {
     ask_mesh(keyed("set %f 0 0 1\r\nf\r\n"));
@@ -381,10 +381,10 @@ Test(udp_session_remote, silent_peer_times_out)
     cr_expect(eq(str, sent[2].data, "MN\r\n"));
     m.held[0][2] = false;
     mesh_pump(&m);
-    cr_expect(eq(u32, sent_count, 3), "what comes too late is nobody's");
+    cr_expect(eq(u32, sent_count, 3), "a late reply is dropped");
 }
 
-/* A request is worth so many datagrams, whoever holds the values. */
+/* The limit on datagrams per request applies wherever the values are stored. */
 Test(udp_session_remote, values_per_request_are_limited)
 {
     static const char *const options[] = { "peer_error=error", "item_size_max=8m",
@@ -540,7 +540,7 @@ Test(udp_session_remote, endless_reply_is_dropped)
     }
     cr_expect(ge(u32, parts, (size_t)UDP_SESSION_MAX * UDP_SESSION_DATA / sizeof body));
     cr_expect(eq(u32, sent_count, 0));
-    answer_frame(l, &part, NULL, body, sizeof body); /* nobody's */
+    answer_frame(l, &part, NULL, body, sizeof body); /* matches no request */
     ask_mesh("mn\r\n");
     SENT("MN\r\n");
     cr_expect(eq(i64, drive_metric(&m.node[0], M_RESP_BUF_BYTES), 0));

@@ -20,8 +20,8 @@ struct move {
 };
 
 /*
- * Buffers and bytes depend on how the connection is driven, not on what is said; who clears a
- * dead item away is the store's affair.
+ * Buffers and bytes depend on how the connection is driven, not on the commands. The store decides
+ * which operation reclaims a dead item.
  */
 static bool
 metric_is_steady(enum metric id)

@@ -1,5 +1,5 @@
 /*
- * What watchers are shown, and what becomes of those who do not read.
+ * Tests what watchers receive, and what happens to those that do not read.
  */
 #include "drive.h"
 #include "node/core/conn_table.h"
@@ -172,7 +172,8 @@ Test(watch, lines_have_a_time_and_a_number)
     drive_node_fini(&n);
 }
 
-/* Whoever does not read misses lines and is told how many; nobody waits, and no line is torn. */
+/* A watcher that does not read misses lines and learns how many. No thread waits, and no line is
+ * torn. */
 Test(watch, a_slow_watcher_misses_lines_and_is_told)
 {
     static const char *const options[] = { "watcher_logbuf_size=1k", NULL };
@@ -242,7 +243,7 @@ Test(watch, twenty_watchers_are_allowed)
     drive_node_fini(&n);
 }
 
-/* The log of -vv takes nobody's place and is not counted among the watchers. */
+/* The log of -vv takes no client's slot and is not counted as a watcher. */
 Test(watch, log_has_a_reserved_slot)
 {
     struct watcher *log, *client;
@@ -343,7 +344,7 @@ Test(watch, connection_events_are_reported)
     drive_node_fini(&n);
 }
 
-/* Who is shown the cluster alone costs the commands nothing: they are not observed. */
+/* A watcher of only cluster events costs commands nothing: they are not observed. */
 Test(watch, cluster_watcher_observes_no_commands)
 {
     struct drive watcher;

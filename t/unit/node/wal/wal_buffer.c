@@ -49,7 +49,7 @@ byte_of(unsigned number, size_t at)
     return (char)('a' + (at * 7 + at / 251 + number) % 26);
 }
 
-/* Sets a key whose value has this length, and tells the lane. */
+/* Sets a key to a value of this length, and appends it to the log buffer. */
 static void
 put(unsigned lane, unsigned number, size_t len)
 {
@@ -143,10 +143,10 @@ Test(wal_buffer, entries_round_trip, .init = begin, .fini = end)
     }
     cr_expect(eq(u64, at, wal_buffer_position(j, 0)));
     cr_expect(eq(u64, wal_buffer_take_missed(j), 0));
-    cr_expect(eq(u64, wal_buffer_position(j, 1), 0), "the other lane is another's");
+    cr_expect(eq(u64, wal_buffer_position(j, 1), 0), "the other buffer is unaffected");
 }
 
-/* Who reads, fails to write and reads again gets the same. */
+/* After a failed write, the writer reads the same entries again. */
 Test(wal_buffer, reading_does_not_release_entries, .init = begin, .fini = end)
 {
     static const size_t lens[] = { 10, 5000, 0, 100000, 20 };
@@ -207,8 +207,8 @@ Test(wal_buffer, a_long_value_is_pinned_until_it_is_written, .init = begin, .fin
     cr_expect(eq(u64, used, 0));
 }
 
-/* A full lane says so while there is still room for what has begun; what comes all the same is
- * counted, and the lane goes on when there is room. */
+/* A buffer reports that it is full while writes in progress still fit. Entries that overflow it are
+ * counted, and it resumes when there is room. */
 Test(wal_buffer, full_buffer_applies_back_pressure, .init = begin, .fini = end)
 {
     static size_t lens[2000];
@@ -233,7 +233,7 @@ Test(wal_buffer, full_buffer_applies_back_pressure, .init = begin, .fini = end)
     cr_expect(eq(u64, wal_buffer_take_missed(j), 0), "told once");
 }
 
-/* Long values take memory from everybody while they wait: there is a bound to that, too. */
+/* Large values pin item memory while they wait, so they are limited too. */
 Test(wal_buffer, large_values_count_towards_the_limit, .init = begin, .fini = end)
 {
     unsigned n = 0;
@@ -250,7 +250,7 @@ Test(wal_buffer, large_values_count_towards_the_limit, .init = begin, .fini = en
     cr_expect(n > 700 && n < 1024, "%u values", n);
 }
 
-/* A flush changes no record, but somebody may wait for it to be on the disk. */
+/* A flush changes no record, but a client may wait for it to reach the disk. */
 Test(wal_buffer, flush_has_a_position_to_wait_for, .init = begin, .fini = end)
 {
     struct slice rest;
@@ -270,7 +270,7 @@ Test(wal_buffer, flush_has_a_position_to_wait_for, .init = begin, .fini = end)
     cr_expect(wal_buffer_is_synced(j, 1, at));
 }
 
-/* Who waits has the writer come at once, and not only when there is a lot; and is woken once. */
+/* A waiting client makes the writer run at once, however little is buffered. It is woken once. */
 Test(wal_buffer, waiting_client_makes_the_write_urgent, .init = begin, .fini = end)
 {
     put(0, 0, 1);

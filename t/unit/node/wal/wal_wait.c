@@ -1,6 +1,6 @@
 /*
- * wal_wait.c - a node with a journal: answers that wait for the disk, commands that wait for room,
- * and writes that are refused.  The test is the writer.
+ * wal_wait.c - tests a node with a write-ahead log: replies that wait for the disk, commands that
+ * wait for room, and refused writes. The test is the log writer.
  */
 #include "node/wal/wal_wait.h"
 #include "drive.h"
@@ -47,7 +47,7 @@ push(void)
     return count;
 }
 
-/* What lies in the lane up to there is on the disk. */
+/* Marks the log buffer as synced up to this position. */
 static unsigned
 sync_to(uint64_t position)
 {
@@ -76,7 +76,7 @@ say(struct drive *d, const char *text)
         (d)->got.len = 0;                                                                         \
     } while (0)
 
-/* Who was told that a value is stored finds it after a power failure. */
+/* An acknowledged value survives a power failure. */
 Test(wal_wait, an_answer_waits_for_the_disk)
 {
     static char too_large[9000100];
@@ -243,7 +243,7 @@ Test(wal_wait, long_pipeline_waits_and_loses_nothing)
     drive_node_fini(&n);
 }
 
-/* Nobody knows whether the disk has it: the client hears neither yes nor no, but does not wait. */
+/* The outcome is unknown, so the client is disconnected without a reply instead of waiting. */
 Test(wal_wait, disk_failure_closes_waiting_connections)
 {
     struct drive d, other, reader;
@@ -296,7 +296,7 @@ Test(wal_wait, udp_replies_wait_for_the_disk)
     drive_node_fini(&n);
 }
 
-/* Nobody writes more than the disk takes; who only reads does not notice. */
+/* Writers are slowed to the speed of the disk; readers are not affected. */
 Test(wal_wait, full_buffer_blocks_writers)
 {
     char set[2100];
@@ -344,8 +344,8 @@ Test(wal_wait, full_buffer_blocks_writers)
     drive_node_fini(&n);
 }
 
-/* A node whose disk has failed says so in every protocol, changes nothing, and goes on answering
- * what is read. */
+/* After a disk failure a node refuses writes in every protocol, changes nothing, and still serves
+ * reads. */
 Test(wal_wait, refused_writes_change_nothing)
 {
     static const char error[] = "SERVER_ERROR the disk failed, writes are refused\r\n";

@@ -27,7 +27,7 @@ Test(slab_class, default_table_wastes_little)
     cr_assert_eq(t.chunk[t.count], t.page_size);
 }
 
-/* Operators who pass -f know memcached's table by heart. */
+/* Operators that pass -f rely on memcached's table. */
 Test(slab_class, explicit_factor_is_memcacheds_table)
 {
     static const uint32_t want[] = { 96,     120,    152,    192,    240,    304,    384,   480,
