@@ -1,6 +1,5 @@
 #!/usr/bin/python3
-"""What a node says that finds nobody, or the wrong ones, at the default verbosity: an operator must
-not have to ask for it."""
+"""Tests what a node logs by default when it finds no peers, or those of another cluster."""
 
 import os
 import socket
@@ -23,21 +22,20 @@ def says(node, words):
 
 
 def node_without_reachable_seeds_reports_it():
-    """A node whose seeds do not answer serves, says that it is alone, and that it is not any more.
-    """
+    """A node with unreachable seeds serves, logs that it is alone, and logs when that ends."""
     port, = free_ports(1)
     with Node(0, "--join=127.0.0.1:%d" % port, LOCAL, "--cluster-port=-1") as first:
-        tap.ok(says(first, "serving alone"), "a node that finds nobody says so", first.stderr())
+        tap.ok(says(first, "serving alone"), "a node without peers logs that", first.stderr())
         with first.conn() as conn:
             tap.is_(conn.set(b"alone", b"1"), b"STORED\r\n", "and serves")
         with Node(1, "--cluster=yes", LOCAL, "--cluster-port=%d" % port) as second:
             tap.ok(says(first, "other members found"), "and that it is not any more",
                    first.stderr())
-            tap.is_(second.stderr(), "", "who is the first of all has nothing to say")
+            tap.is_(second.stderr(), "", "the first node of a cluster logs nothing")
 
 
 def seed_of_another_cluster_is_reported():
-    """A seed of another cluster is told about by both, though nobody was there before."""
+    """Both nodes report a seed of another cluster, even if it was unreachable at first."""
     port, = free_ports(1)
     with Node(0, "--join=127.0.0.1:%d" % port, LOCAL, "--cluster-port=-1") as first:
         with Node(1, "--cluster=yes", "--cluster-name=other", LOCAL,
@@ -49,7 +47,7 @@ def seed_of_another_cluster_is_reported():
 
 
 def serving_is_logged_after_the_ring_entry():
-    """It says that it serves when it does: with its place in the ring."""
+    """A node logs that it serves only once it has its ring entry."""
     port, = free_ports(1)
     with Node(0, "-v", "--join=127.0.0.1:%d" % port, LOCAL, "--cluster-port=-1") as node:
         tap.ok(says(node, " serves, "), "it says that it serves", node.stderr())

@@ -259,7 +259,7 @@ def huge(_):
             reader.send(b"mg %s v s\r\n" % key)
             tap.is_(reader.line(), b"VA %d s%d\r\n" % ((len(value) + 3,) * 2), "by meta")
             tap.ok(reader.exact(len(value) + 5) == value + b"end\r\n", "and all of it")
-        with c.conn(2) as conn:  # who goes away in the middle leaves nothing behind
+        with c.conn(2) as conn:  # a client that disconnects midway leaves nothing behind
             conn.send(b"set %s 0 0 %d\r\n" % (small, 1 << 20) + b"x" * 500000)
         with c.conn(2) as conn:
             conn.send(b"get %s\r\n" % key)
@@ -417,7 +417,7 @@ def multiget(c):
 
 
 def noreply_order(c):
-    """Quiet commands on a key stay in order, whoever owns it."""
+    """Quiet commands on a key stay in order, on any primary."""
     for name, conn, key, _ in pairs(c, b"order"):
         requests, want = [], []
         for i in range(300):
@@ -589,7 +589,7 @@ def datagrams(c):
 
 
 def silent_owner_delays_only_its_udp_socket(_):
-    """An owner who is silent holds up its socket for a while, and nothing else."""
+    """A silent primary delays the requesting UDP socket for a while, and nothing else."""
     with Cluster(3, "-U", "-1", "-t", "1", peer_timeout="2s") as c:
         key, = c.keys_of(2, 1, b"slow")
         first, second = (Udp(c.node(0).ports["UDP INET"][0]) for _ in range(2))
@@ -698,7 +698,7 @@ def weights(_):
 
 
 def ports(_):
-    """--cluster-port=-1 takes any port, and says which; the first node needs nobody to join."""
+    """--cluster-port=-1 takes any port and reports it; the first node needs no seed."""
     first = Node(0, "--cluster=yes", "--cluster-port=-1", option("gossip_profile", "local"))
     with first:
         tap.ok(len(first.ports.get("CLUSTER", [])) == 1 and first.cluster_port > 0,

@@ -18,7 +18,7 @@ from cluster import Cluster  # noqa: E402
 from server import program_exists  # noqa: E402
 
 ENVIRONMENT = dict(os.environ, PYTHONDONTWRITEBYTECODE="1", SHARED="1")
-PYTHON = "/usr/bin/python3"  # whose modules are Debian's
+PYTHON = "/usr/bin/python3"  # it has Debian's modules
 
 # (name, Debian package, interpreter, script of t/system/clients, through which node)
 SESSIONS = [

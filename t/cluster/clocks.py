@@ -89,7 +89,7 @@ def slow_clock_is_made_up_for():
 
 
 def rolling_restart_after_fast_clock():
-    """Versions, ring facts and the incarnation of the earlier run are an hour ahead."""
+    """Versions, ring entries and the incarnation of the earlier run are an hour ahead."""
     with Machines(3, clocks={2: HOUR}, write_level="all") as c:
         c.synced()
         set_clock(c, 2, 0)
@@ -103,7 +103,7 @@ def rolling_restart_after_fast_clock():
 
 
 def join_with_slow_clock():
-    """A node must not become the primary of keys whose records it refused."""
+    """A node must not become the primary of a key after refusing its record."""
     with Machines(2, clocks={2: -HOUR}, write_level="all") as c:
         values = store(c.node(0), records(b"key"), 1000)
         c.add()

@@ -24,7 +24,7 @@ from checking_clients import CheckingClients  # noqa: E402
 
 SECONDS = float(os.environ.get("SOAK_SECONDS", "40")) / 40  # between two blows
 TABLE = os.environ.get("COPIES_TABLE", "") not in ("", "0")
-UNSENT = 0.005  # s of writes that a node which is killed may not have told anybody, at level one
+UNSENT = 0.005  # s of writes that a killed node may not have replicated, at level one
 RATE = float(os.environ.get("COPIES_RATE", "6000"))  # operations a second, of all clients
 POINT = 0.01
 MOMENT = 0.05  # s
@@ -123,9 +123,8 @@ class Trial:
         return sum(row["errors"] + row["cut"] for row in self.load.seconds.values())
 
     def is_smooth(self, name, ends):
-        """Nothing has failed although so many nodes have ended.  A client may look whether its node
-        is still there, and that one close the connection before the request has come: nobody can
-        help that, but it is rare."""
+        """Checks that no request failed, although `ends` nodes exited. A node may close a
+        connection just after the client has checked it. That race is unavoidable, but rare."""
         rows = self.load.seconds.values()
         tap.is_(self.failed() - sum(row["crossed"] for row in rows), 0, name)
         tap.between(sum(row["crossings"] for row in rows), 0, ends,
@@ -136,7 +135,7 @@ class Trial:
         return sum(row["ops"] for row in self.load.seconds.values())
 
     def recovered(self, at):
-        """Seconds from a blow until for a moment nobody waited, nor was told an error."""
+        """Returns the seconds from a fault until the first moment without waits or errors."""
         spans = [(s.at, s.at + s.seconds) for s in self.load.slow]
         spans += [(e.at, e.at) for e in self.load.events if e.kind == "error"]
         end = at

@@ -2,9 +2,9 @@
 """One memcached and three nodes of ours, each connection through a node by chance, are asked the
 same and answer the same, but for versions, statistics and the list of t/twin/differences.py.
 
-See t/twin/README.md, whose generator makes the requests; those that are about one node are left
-out.  TWIN_SEED makes another run, TWIN_CASES or TWIN_SECONDS a longer one, TWIN_CASE runs one case
-by its number.  The counters that tell of items are summed over the nodes and compared too.
+The generator of t/twin/README.md makes the requests; those about a single node are left out.
+TWIN_SEED selects another run, TWIN_CASES or TWIN_SECONDS a longer one, TWIN_CASE one case by its
+number. The item counters are summed over the nodes and compared too.
 """
 
 import os
@@ -45,7 +45,7 @@ SUMMED = frozenset("""get_hits get_misses get_expired get_flushed delete_misses 
     touch_misses curr_items total_items""".split())
 
 
-# Which of two keys' versions is the greater, which memcached counts up, nobody says of two nodes.
+# memcached orders the versions of two keys; versions from two nodes have no defined order.
 ORDERED = re.compile(rb"m[sd] (?=[^\n]* C<cas:)[^\n]* I\b", re.S)
 
 
@@ -84,14 +84,15 @@ class Nodes(pair.Side):
         super().open(name)
 
     def counters(self):
-        """What is compared of the statistics of all nodes, summed; the others are nobody's."""
+        """Returns the compared statistics, summed over all nodes; the others have no meaningful
+        sum."""
         total = dict.fromkeys(SUMMED, 0)
         for barrier in self.barriers:
             rows = barrier.stats()
             for name in total:
                 total[name] += int(rows[name])
         if self.cluster.copies() > 1:
-            del total["curr_items"]  # what is over is gone from a copy when somebody looks at it
+            del total["curr_items"]  # a replica drops an expired item only when it is accessed
         return total
 
     def alive(self):
@@ -209,7 +210,7 @@ class Search(main.Search):
     copies = 1
 
     def judge(self, operated):
-        """The judge, whose servers run."""
+        """Returns the judge, with its servers running."""
         found = self.judges.get(operated)
         if found and found.pair.now > found.pair.worn:
             found.pair.close()

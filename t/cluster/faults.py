@@ -32,8 +32,8 @@ Event = collections.namedtuple("Event", "key kind seconds at")
 class Load(threading.Thread):
     """One client of one node: stores and reads keys of its own, and keeps a record.
 
-    The value of a key is its name and a number that grows.  A value that is read must be the one
-    that was stored last, or one of those whose storing ended with an error after it.
+    The value of a key is its name and a growing number. A read must return the value that was
+    stored last, or a later one that got an error reply.
     """
 
     def __init__(self, node, keys, seed):
@@ -130,7 +130,7 @@ class Loads:
                     if e.at >= since and self.owner[e.key] in owners), default=0)
 
     def told(self):
-        """The errors that clients were told, and whose keys they were about."""
+        """Returns the errors that clients received, and the owners of their keys."""
         return [(self.owner[key], said) for load in self.loads for key, said in load.told]
 
     def wrong(self):
@@ -180,8 +180,8 @@ def kill_one(c, loads, peer_error, word):
     failed = "miss" if peer_error == "miss" else "error"
     tap.is_(set(its), {failed, "unstored"}, word + "gets and sets of its keys")
     tap.ok(its[failed] > 10 and its["unstored"] > 5, word + "and there were some", its)
-    tap.between(loads.slowest(gone), 0, PEER_TIMEOUT + SLACK, word + "nobody waits long")
-    tap.between(loads.slowest(since), 0, SLACK, word + "and once known, nobody waits")
+    tap.between(loads.slowest(gone), 0, PEER_TIMEOUT + SLACK, word + "no client waits long")
+    tap.between(loads.slowest(since), 0, SLACK, word + "and after detection no client waits")
     tap.is_(c.stat("get_misses") - misses, 0, word + "these are not counted as misses")
     counted = c.total("forward_misses" if peer_error == "miss" else "forward_errors")
     tap.ok(counted >= its[failed], word + "but apart", [n.cluster() for n in c.running()])
@@ -215,8 +215,8 @@ def replicas_serve_keys_of_a_killed_node():
             tap.is_({k: n for k, n in kinds.items() if k not in ("hit", "stored")}, {},
                     "with copies: everything is served all the time", loads.told())
             tap.ok(loads.kinds((2,), gone)["hit"] > 10, "the dead node's keys too")
-            tap.between(loads.slowest(gone), 0, PEER_TIMEOUT + SLACK, "nobody waits long")
-            tap.between(loads.slowest(since), 0, SLACK, "and once known, nobody waits")
+            tap.between(loads.slowest(gone), 0, PEER_TIMEOUT + SLACK, "no client waits long")
+            tap.between(loads.slowest(since), 0, SLACK, "and after detection no client waits")
             back = loads.mark()
             start_again(c, loads, ids)
             kinds = loads.kinds((0, 1, 2), back)
@@ -346,7 +346,7 @@ def fresh(value, load, key):
 
 
 def leaving_node_causes_no_errors():
-    """SIGTERM of one under load: it gives its keys up, and nobody is told an error."""
+    """SIGTERM of one node under load: it hands over its keys, and no client gets an error."""
     with Cluster(3) as c:
         c.rest()
         with Loads(c, (0, 1)) as loads:

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The key ring of a cluster: keys are exchanged under load, and strangers are not heard.
+"""Tests a cluster's keyring: keys are rotated under load, and unauthenticated nodes are ignored.
 
 Datagrams are made by t/lib/sealed.py, which knows the format for itself.
 """
@@ -51,7 +51,7 @@ def ring(node):
 
 
 def new_cluster(count=3, **settings):
-    """One whose nodes have a file with the same key each."""
+    """Returns a cluster in which each node has a file with the same key."""
     first = path(random.getrandbits(32))
     assert ctl("keys", "new", first) == (DONE, "")
     for index in range(count + 1):
@@ -70,7 +70,7 @@ def key_files_are_generated_and_validated():
     """Keys are made by magpiectl, and a node says what is wrong with a file."""
     code, text = ctl("keys", "new", path("made"))
     tap.is_((code, text), (DONE, ""), "keys new")
-    tap.is_(os.stat(path("made")).st_mode & 0o777, 0o600, "nobody else can read it")
+    tap.is_(os.stat(path("made")).st_mode & 0o777, 0o600, "other users cannot read it")
     tap.is_(len(sealed.keys_in(path("made"))), 1, "there is one")
     tap.is_(ctl("keys", "new", path("made"))[0], FAILED, "it does not overwrite one")
     with open(path("bad"), "w") as out:
@@ -85,7 +85,7 @@ def key_files_are_generated_and_validated():
 
 
 def exposed_port_without_keys_warns():
-    """Who reaches the cluster port counts, not what the node calls itself."""
+    """The warning depends on the address that the cluster port binds, not on the advertised one."""
     for listen, want in (("0.0.0.0", True), ("127.0.0.1", False)):
         with Server("-v", "-l", listen, "--host=127.0.0.1", "--cluster=yes",
                     "--cluster-port=-1") as s:
@@ -140,7 +140,7 @@ def rotation_under_load_keeps_the_cluster():
             tap.is_(["%016x" % key for key in kept], list(list(after)[0]),
                     "node %d has written its file" % node.index)
             tap.is_(os.stat(path(node.index)).st_mode & 0o777, 0o600, "which is its own")
-            tap.is_(int(node.cluster()["suspected"]), 0, "node %d missed nobody" % node.index)
+            tap.is_(int(node.cluster()["suspected"]), 0, "node %d suspected no peer" % node.index)
         old = path(3)
         c.leave(2)
         c.restart(2)
@@ -148,19 +148,20 @@ def rotation_under_load_keeps_the_cluster():
         tap.ok(True, "a node that is started again finds the others with its file")
         late = c.add(cluster_keys=old)
         tap.ok(wait_until(lambda: figures(c)["no_key"] > 0 or "cannot exchange" in
-                          c.node(late).stderr(), AGREE), "who has only the old key is a stranger")
+                          c.node(late).stderr(), AGREE), "a node with only the old key is rejected")
         tap.is_({int(c.node(i).cluster()["members"]) for i in range(3)}, {3}, "and does not join")
         c.kill(late)
 
 
 def unwritable_key_file_is_reported():
-    """A node whose disk is full, or its folder read-only, is named: it would not find back."""
+    """A node with a full disk or a read-only folder is named: it could not rejoin after a
+    restart."""
     with new_cluster(3) as c:
         place, old = "127.0.0.1:%d" % c.client_ports[2], ring(c.node(0))[0]
         os.makedirs(path("2.new/full"))  # where the new file is written first
         code, text = ctl("keys", "rotate", node=c.node(0))
         tap.ok(code == FAILED and place + " cannot write its key file" in text,
-               "rotate says who cannot keep the new key", text)
+               "rotate names the node that cannot save the new key", text)
         tap.ok(old in ring(c.node(0)), "and removes none", ring(c.node(0)))
         text = ctl("keys", "list", node=c.node(0))[1]
         tap.is_([line.split()[0] for line in text.splitlines()
@@ -178,7 +179,7 @@ def unwritable_key_file_is_reported():
 
 
 def node_down_during_rotation_rejoins():
-    """A machine is down while keys are exchanged, for so long that it loses its place."""
+    """A host is down during a key rotation, long enough to be removed from the ring."""
     with new_cluster(3, auto_forget="5s") as c:
         old = ring(c.node(0))[0]
         name = "127.0.0.1:%d" % c.client_ports[2]
@@ -216,7 +217,7 @@ def looks_up(node, count):
 
 
 def locked_out_nodes_keep_their_data():
-    """Each node is given another new key, by mistake: nobody loses anything by that."""
+    """Each node gets a different new key by mistake, and none loses data."""
     with new_cluster(3, data_dir=path("data-%d"), gossip_profile=None) as c:
         good = path("good")
         shutil.copy(path(0), good)
@@ -260,8 +261,8 @@ def locked_out_nodes_keep_their_data():
 
 
 def node_with_keys_waits_among_plaintext_nodes():
-    """Keys come to a running cluster in one step: who has them waits for the others, who have not,
-    and takes nothing from them."""
+    """Keys are added to a running cluster in one step. A node with keys waits for the nodes
+    without, and takes no keys over from them."""
     with Cluster(2) as c:
         with c.conn() as conn:
             conn.set(b"kept", b"value")
@@ -332,7 +333,8 @@ def forged_datagrams_are_counted_and_ignored():
                     ([good + bytes(2000)], "bad", "too long"),
                     ([right.datagram(message) for message in
                       (b"\x01", b"\x01\xff\xff", b"\x85\x00\x00", sealed.message(12, b"\x00" * 8),
-                       sealed.message(12, many_keys(200)))], None, "nonsense by who has a key")]:
+                       sealed.message(12, many_keys(200)))], None,
+                     "garbage from a sender with a key")]:
                 before = figures(c)
                 for packet in packets:
                     s.send(packet)
@@ -342,7 +344,8 @@ def forged_datagrams_are_counted_and_ignored():
                                   and (n is None or figures(c)[n] - b[n] >= w), AGREE),
                        name, (before, figures(c)))
         c.agree(3)
-        tap.is_({int(c.node(i).cluster()["died"]) for i in range(3)}, {0}, "nobody was lost")
+        tap.is_({int(c.node(i).cluster()["died"]) for i in range(3)}, {0},
+                "no node was declared dead")
         tap.is_(len({tuple(ring(node)) for node in c.running()}), 1, "the keys are as they were")
 
 
@@ -352,7 +355,7 @@ def many_keys(count):
 
 
 def encryption_is_enabled_by_restarts():
-    """Encryption comes to a running cluster, by restarts; nobody is missed."""
+    """Restarts enable encryption in a running cluster; no node is declared dead."""
     with Cluster(3) as c:
         assert ctl("keys", "new", path("on")) == (DONE, "")
         with c.conn() as conn:

@@ -39,7 +39,7 @@ def seeds():
         first, second = free_ports(2)
         with Node(0, "--cluster=yes", "--cluster-port=%d" % first, *COMMON) as a, \
                 Node(1, "--join=file:" + path, "--cluster-port=%d" % second, *COMMON) as b:
-            tap.is_([cluster.alive(n)[0] for n in (a, b)], [1, 1], "nobody in the file: alone")
+            tap.is_([cluster.alive(n)[0] for n in (a, b)], [1, 1], "no seed in the file: alone")
             with b.conn() as conn:
                 tap.is_(conn.set(b"alone", b"1"), b"STORED\r\n", "and serving")
             with open(path + ".new", "w") as out:
@@ -150,7 +150,7 @@ def garbage_input_is_only_counted():
             half.close()
         c.agree(3)
         serves(c, "and after all of it")
-        tap.is_([n.figure("died") for n in c.running()], [0, 0, 0], "nobody was taken for dead")
+        tap.is_([n.figure("died") for n in c.running()], [0, 0, 0], "no node was declared dead")
 
 
 def serves(c, when):
@@ -271,7 +271,7 @@ def partitions():
 
 
 def cut_in_two(c, network, two, three):
-    """Until each half takes the other for dead."""
+    """Partitions the cluster until each half has declared the other dead."""
     for i in two:
         network.deaf(i, three)
     for i in three:
@@ -342,12 +342,12 @@ def halves_of_one_copy(c, network):
 
 
 def one_way(c, network):
-    """A node that all hear and that hears nobody; then all is well again."""
+    """A node can send but not receive; then the network heals."""
     network.deaf(4, [0, 1, 2, 3])
     c.agree(4, [c.node(i) for i in range(4)])
     network.heal()
     c.agree(5)
-    tap.ok(True, "a node that heard nobody is back when it hears again")
+    tap.ok(True, "a node that received nothing is back after the heal")
 
 
 def refusals(c, network):
@@ -357,18 +357,19 @@ def refusals(c, network):
         for i in others:
             network.closed(i, [0], c.cluster_ports[i])
         tap.ok(wait_until(lambda: c.node(0).figure("refuted") > refuted, AGREE),
-               "who refuses one is suspected, and objects", c.node(0).cluster())
+               "a node that refuses one peer is suspected, and refutes it", c.node(0).cluster())
         time.sleep(2)
         suspected = c.total("suspected")
         time.sleep(2)
-        tap.is_(c.total("died"), died, "%d refuse one: nobody is taken for dead" % len(others))
+        tap.is_(c.total("died"), died, "%d refuse one: no node is declared dead" % len(others))
         tap.between(c.total("suspected") - suspected, 0, 8, "and it is not said again and again")
         network.heal()
         c.agree(5)
 
 
 def losses(c, network):
-    """One packet of twenty is lost everywhere: nobody is taken for dead, everything is answered."""
+    """One packet in twenty is lost everywhere: no node is declared dead, every request is
+    answered."""
     for i in range(5):
         network.lossy(i, 5)
     lowest, until = 5, time.monotonic() + 3
@@ -383,7 +384,7 @@ def losses(c, network):
     for conn in conns:
         conn.close()
     network.heal()
-    tap.is_(lowest, 5, "5 % loss: nobody is taken for dead")
+    tap.is_(lowest, 5, "5 % loss: no node is declared dead")
     tap.note("answers under loss: %r" % dict(answers))
     tap.ok(answers[b"STORED"] > 0.9 * sum(answers.values()), "and nearly all is answered", answers)
     c.agree(5)

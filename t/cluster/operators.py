@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What an operator does to a cluster whose keys have copies: nothing is lost.
+"""Tests operator actions on a replicated cluster: nothing is lost.
 
 Nodes are drained, forgotten and restarted in turn, by magpiectl, as doc/cluster.md tells it.
 """
@@ -93,7 +93,7 @@ def rolling_restart_loses_no_key(c):
 
 
 def forgotten_node_is_rereplicated(c):
-    """Who will not be back is forgotten: the others make the copies that it had."""
+    """A node that will not return is forgotten, and the others rebuild its replicas."""
     c.kill(2)
     c.agree()
     code, text = ctl(c, 0, "sync-status")
@@ -102,7 +102,8 @@ def forgotten_node_is_rereplicated(c):
     tap.is_(ctl(c, 0, "forget", "127.0.0.1:%d" % c.client_ports[2]), (DONE, ""), "forget")
     synced(c, 1, "in sync without it")
     tap.is_(copies(c), {2}, "each key is on two nodes again")
-    tap.is_(len([k for k in c.node(0).cluster() if k.endswith(":client")]), 2, "it has no place")
+    tap.is_(len([k for k in c.node(0).cluster() if k.endswith(":client")]), 2,
+            "it is removed from the ring")
     c.restart(2)
     c.agree()
     synced(c, 0, "it may join again")
@@ -124,7 +125,7 @@ def drained_node_hands_over_and_exits(c):
 
 
 def returning_node_revives_no_flushed_key(c):
-    """Who was away while everything was flushed brings nothing back."""
+    """A node that was away during a flush_all brings no key back."""
     fill(c)
     c.kill(2)
     c.agree()
@@ -134,7 +135,7 @@ def returning_node_revives_no_flushed_key(c):
     synced(c, 0, "the third is back")
     tap.is_([node.index for node in c.running() if node.once(b"get " + b" ".join(KEYS[:60]) +
                                                               b"\r\n") != b"END\r\n"],
-            [], "nobody finds what was flushed")
+            [], "no node returns a flushed key")
 
 
 def last_node_is_not_drained(c):
@@ -148,8 +149,7 @@ def last_node_is_not_drained(c):
 
 
 def join_merges_two_clusters():
-    """Two clusters that do not know each other become one when any node is told of the other, and
-    who watches sees it."""
+    """Two separate clusters merge when any node is told to join the other, and watchers see it."""
     with Cluster(1) as one, Cluster(1) as other:
         with one.node(0).conn() as watcher:
             watcher.send(b"watch sysevents\r\n")
@@ -163,11 +163,11 @@ def join_merges_two_clusters():
                 line = watcher.line()
                 assert line, "the watcher was left, still missing %s" % missing
                 missing -= {word for word in missing if b"type=" + word in line}
-            tap.is_(missing, set(), "who watches sees it join, and serve")
+            tap.is_(missing, set(), "a watcher sees it join, and serve")
 
 
 def disabled_or_standalone_commands_are_refused():
-    """Who may: cluster_commands, and nobody at a node that is alone."""
+    """cluster_commands restricts the commands, and a standalone node refuses them."""
     with Cluster(1, cluster_commands="no") as c:
         tap.is_(c.node(0).once(b"cluster drain\r\n"),
                 b"CLIENT_ERROR cluster commands not allowed\r\n", "cluster_commands=no")

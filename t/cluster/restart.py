@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """Nodes with data directories end, all at once or one after the other, and are started again.
 
-Nobody may see an old value, nor what was deleted; and whoever stops a whole cluster, or cuts its
-power, finds everything again.  SOAK_SECONDS is as for copies.py, whose clients check the rest.
+No client may see an old or deleted value. After a full stop or a power cut all data is still there.
+SOAK_SECONDS is as for copies.py; its clients check the rest.
 """
 
 import os
@@ -104,7 +104,7 @@ def written(cluster):
         return last == before[0]
 
     if not wait_until(rests, 60):
-        raise ValueError("the journals grow although nobody writes")
+        raise ValueError("the write-ahead logs grow without any write")
 
 
 def start_all(cluster):

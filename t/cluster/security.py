@@ -1,8 +1,8 @@
 #!/usr/bin/python3
-"""Strangers at the cluster port: they can neither join, nor read, write, or change who is a member.
+"""Tests untrusted peers at the cluster port: they cannot join, read, write or change membership.
 
-A stranger has no key, another one, a certificate that is over, of another authority or for another
-name, or speaks in plain.  Each is tried beside one who is what he should be, so that a refusal is no
+An untrusted peer has no key or the wrong one, or uses plaintext. Or its certificate is expired,
+from another CA or for another name. Each is tried beside a valid peer, so that a refusal is no
 accident.
 """
 
@@ -101,7 +101,7 @@ def greeting(purpose):
 
 
 def verdict(answer):
-    """(verdict, who answers) of a greeting's answer; None: there was none."""
+    """Returns (verdict, node id) of a handshake reply; None if there was none."""
     if len(answer) < HELLO_BYTES:
         return None
     fields = struct.unpack_from(HELLO, answer)
@@ -109,7 +109,7 @@ def verdict(answer):
 
 
 def members(node):
-    """Who is a member, and what the node takes the ring for."""
+    """Returns the node's members and its ring digest."""
     return cluster.states(node), cluster.alive(node)
 
 
@@ -120,8 +120,8 @@ def plaintext_is_refused_with_keys():
             with socket.create_connection(("127.0.0.1", c.cluster_ports[0]), DEADLINE) as sock:
                 sock.sendall(greeting(TEXT) + b"version\r\n")
                 got = everything(sock, HELLO_BYTES + 8)
-            tap.is_(verdict(got)[0], WELCOME, "without keys anybody is welcome at the cluster port")
-            tap.is_(got[HELLO_BYTES:], b"VERSION ", "... and asks what he likes")
+            tap.is_(verdict(got)[0], WELCOME, "without keys the cluster port accepts any peer")
+            tap.is_(got[HELLO_BYTES:], b"VERSION ", "... and executes its commands")
         with Cluster(2, cluster_keys=keys.make("one")) as c:
             before = members(c.node(0))
             with c.conn(0) as conn:
@@ -131,7 +131,7 @@ def plaintext_is_refused_with_keys():
                     sock.sendall(greeting(purpose) + b"get secret\r\n")
                     got = everything(sock)
                 tap.is_((verdict(got), len(got)), ((PLAIN, 0), HELLO_BYTES),
-                        "with keys he who wants %s in plain is told to encrypt, and nothing else"
+                        "with keys a plaintext request for %s is told to encrypt, and nothing else"
                         % name)
             tap.is_(members(c.node(0)), before, "the members are as they were")
             tap.ok("does not use encryption" in c.node(0).stderr(), "the log says it",
@@ -149,10 +149,10 @@ def intruder(node, name, said, heard, **settings):
               *COMMON) as other:
         tap.ok(wait_until(lambda: said in other.stderr()), "%s is told what is wrong" % name,
                other.stderr())
-        tap.ok(wait_until(lambda: heard in node.stderr()), "... and so is who refuses it",
+        tap.ok(wait_until(lambda: heard in node.stderr()), "... and the refusing node logs it too",
                node.stderr())
         tap.is_(cluster.alive(other)[0], 1, "... it is alone")
-        tap.is_(members(node), before, "... and nobody here knows it")
+        tap.is_(members(node), before, "... and it is no member here")
 
 
 def node_without_the_key_cannot_join():
@@ -184,14 +184,14 @@ def visit(port, context):
 
 
 def shown(cert, key, newest=ssl.TLSVersion.TLSv1_3):
-    """Shows a certificate, and believes everybody."""
+    """Returns a context that presents a certificate and trusts any peer."""
     context = certs.context(cert=cert, key=key)
     context.maximum_version = newest
     return context
 
 
 def called(context, keys, node):
-    """What a node says to whom it is told to join, who shows a certificate; b"": it goes away."""
+    """Returns what a node sends to a seed that presents a certificate; b"" if it disconnects."""
     with socket.socket() as listener:
         listener.bind(("127.0.0.1", 0))
         listener.listen(5)
@@ -231,7 +231,7 @@ def peer_certificates_are_verified():
             tap.is_(visit(port, shown(good.cert, good.key, ssl.TLSVersion.TLSv1_2)), None,
                     "TLS 1.2 does not")
             tap.is_(visit(port, shown(good.cert, good.key)), (KEY, 0),
-                    "who has a good certificate is told to prove a key, and nothing else")
+                    "a peer with a valid certificate is told to prove a key, and nothing else")
             tap.is_(members(c.node(0)), before, "the members are as they were")
             tap.ok("certificate has expired" in c.node(0).stderr(), "the log says what was wrong",
                    c.node(0).stderr())
@@ -243,7 +243,7 @@ def peer_certificates_are_verified():
                      peer_ca=ca.cert)
         serving = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         serving.load_cert_chain(good.cert, good.key)
-        tap.is_(called(serving, path, node), b"MAGPIE", "a node greets who shows a good one")
+        tap.is_(called(serving, path, node), b"MAGPIE", "a node greets a peer with a valid one")
         for name, issued in wrong.items():
             serving = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             serving.load_cert_chain(issued.cert, issued.key)
@@ -276,7 +276,7 @@ def reloaded(c, ca, good):
     node.proc.send_signal(signal.SIGHUP)
     tap.ok(wait_until(lambda: seen(port, new) != old), "then the new one is")
     c.agree(2)
-    tap.ok(node.figure("served") >= links, "nobody lost a connection by it", node.cluster())
+    tap.ok(node.figure("served") >= links, "no connection was lost by it", node.cluster())
 
 
 def refused(ca, good, wrong, path):
@@ -291,7 +291,7 @@ def refused(ca, good, wrong, path):
     show = ["--peer-cert=" + good.cert, "--peer-key=" + good.key]
     start("needs cluster_keys", "certificates without keys leave gossip open", *show,
           "--peer-ca=" + ca.cert)
-    start("needs peer_ca", "whoever has any certificate is no member", *show,
+    start("needs peer_ca", "a certificate without a CA to check it is refused", *show,
           "--cluster-keys=" + path)
     for name, issued in wrong.items():
         start("other nodes would refuse it", "one does not start with a certificate %s" % name,
@@ -310,7 +310,7 @@ def reconnects(node):
 
 
 def removing_a_key_resets_its_links():
-    """Who was let in by a key that counts no more is no friend any more: links begin anew."""
+    """A link that was authenticated with a removed key is closed and opened again."""
     ca = certs.Authority()
     good = ca.issue("magpie")
     links_anew()
@@ -333,7 +333,8 @@ def links_anew(*words):
                 for now, was in zip(reconnects(node), rows))), "every link is a new one",
                    (before, [reconnects(node) for node in c.running()]))
             c.agree(2)
-            tap.is_([node.figure("died") for node in c.running()], [0, 0], "nobody was missed")
+            tap.is_([node.figure("died") for node in c.running()], [0, 0],
+                    "no node was declared dead")
 
 
 if __name__ == "__main__":

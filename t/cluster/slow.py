@@ -1,5 +1,6 @@
 #!/usr/bin/python3
-"""A node that stands still is seen by those who ask it: in their latencies, and in their log."""
+"""Tests that a suspended node shows in the latencies and the log of the nodes that forward to
+it."""
 
 import os
 import signal

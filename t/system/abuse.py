@@ -22,7 +22,7 @@ from packets import packet  # noqa: E402
 from server import REFERENCE, SANITIZED, Server, program_exists, wait_until  # noqa: E402
 
 MIB = 1 << 20
-CROWD = 200 if SANITIZED else 2000  # strangers at once
+CROWD = 200 if SANITIZED else 2000  # concurrent hostile connections
 
 
 def crowd(s, count, first=b"", window=None):
@@ -59,7 +59,8 @@ def grows(s, before, most, name):
 
 
 def idle_partial_commands_cost_little():
-    """Half a command, and then nothing: thousands of those cost little and are in nobody's way."""
+    """Thousands of connections that stall in the middle of a command cost little and block no
+    client."""
     with Server("-c", CROWD + 100) as s, s.conn() as c:
         before = resident(s)
         silent = crowd(s, CROWD // 2)
@@ -131,7 +132,7 @@ def unsent(s):
 
 
 def unread_replies_are_limited():
-    """Small values are copied for who does not read them: so much of that, and no more."""
+    """Small values are copied for a client that does not read, up to a limit."""
     asks, answer = 500, 3023
     with Server("-c", 3000) as s, s.conn() as c:
         c.set(b"a", b"v" * 3000)
@@ -145,13 +146,13 @@ def unread_replies_are_limited():
         got = 0
         while got < asks * answer:
             got += len(held[-1].recv(1 << 20))
-        tap.is_(got, asks * answer, "who reads after all gets everything")
+        tap.is_(got, asks * answer, "a client that reads after all gets everything")
         disperse(held)
 
 
 def clients_that_pin_all_memory_are_closed():
-    """Half values and unread answers keep items in memory: who does that for long while nobody else
-    can store anything has to go."""
+    """Partial values and unread replies pin items. A client is closed if it does that for long
+    while no other client can store anything."""
     def recovers(name, held, s, c):
         """Whatever they keep, others can store again soon."""
         def stored():
@@ -163,7 +164,7 @@ def clients_that_pin_all_memory_are_closed():
     with Server("-c", 3000) as s, s.conn() as c:
         held = [crowd(s, 1, b"set a%d 0 0 60000\r\nx" % i)[0] for i in range(2000)]
         recovers("2000 half values of 60 kB", held, s, c)
-    # A Unix socket, because the kernel takes some MB for whoever does not read from another one.
+    # A Unix socket, because the kernel buffers some MB for a TCP client that does not read.
     path = os.path.join(tempfile.mkdtemp(prefix="magpie-t-"), "socket")
     with Server("-s", path, tcp=False, unix=path) as s, s.conn() as c:
         for i in range(1000):
@@ -175,12 +176,12 @@ def clients_that_pin_all_memory_are_closed():
         tap.ok(wait_until(lambda: int(c.stats()["response_obj_count"]) >= 100) and
                int(c.stats()["response_obj_bytes"]) < 2 * MIB,
                "unread values are sent from where they are stored", c.stats())
-        recovers("100 who do not read their 2 MB", held, s, c)
+        recovers("100 clients that do not read their 2 MB", held, s, c)
     shutil.rmtree(os.path.dirname(path))
 
 
 def watchers_and_prefixes_are_limited():
-    """What nodes remember for those who look on."""
+    """The memory for watchers and for prefix statistics is limited."""
     with Server() as s, s.conn() as c:
         watching = [s.conn() for _ in range(25)]
         said = [w.ask(b"watch evictions\r\n") for w in watching]
@@ -202,14 +203,14 @@ def watchers_and_prefixes_are_limited():
 
 
 def unauthenticated_clients_are_closed():
-    """Where clients log in, who does not say who he is has to go."""
+    """If logins are required, a client that does not log in is closed."""
     with tempfile.NamedTemporaryFile("w") as users:
         users.write("me:secret\n")
         users.flush()
         with Server("-Y", users.name, "--login-timeout=1s") as s:
             held = crowd(s, 100)
             with s.conn() as c:
-                tap.is_(c.set(b"-", b"me secret"), b"STORED\r\n", "who logs in")
+                tap.is_(c.set(b"-", b"me secret"), b"STORED\r\n", "a client logs in")
                 tap.ok(wait_until(lambda: int(c.stats()["curr_connections"]) < 5),
                        "stays, and 100 others are closed", c.stats()["curr_connections"])
             disperse(held)
@@ -223,19 +224,19 @@ def descriptor_exhaustion_spares_open_clients():
         resource.prlimit(s.pid, resource.RLIMIT_NOFILE, (used + 50, used + 50))
         held = crowd(s, 100, b"get a\r\n")
         tap.ok(wait_until(lambda: c.stats()["accepting_conns"] == "0"), "no descriptor is left")
-        tap.is_(c.get(b"a"), b"1", "who is there is served")
+        tap.is_(c.get(b"a"), b"1", "an open connection is served")
         before, start = time.process_time(), s.switches()
         time.sleep(0.5)
         tap.ok(s.switches() - start < 200, "the node does not try without end",
                (s.switches() - start, time.process_time() - before))
         disperse(held[:60])
         answers = [sock.recv(100) for sock in held[60:]]
-        tap.is_(set(answers), {b"VALUE a 0 1\r\n1\r\nEND\r\n"}, "who waited is served then")
+        tap.is_(set(answers), {b"VALUE a 0 1\r\n1\r\nEND\r\n"}, "waiting clients are served then")
         disperse(held[60:])
 
 
 def idle_cluster_connections_block_no_join():
-    """Who connects there without a word, or stops in a handshake, does not keep nodes apart."""
+    """Idle connections and stalled handshakes at the cluster port do not keep nodes apart."""
     with Cluster(3) as c:
         c.kill(2)
         c.agree()
@@ -277,12 +278,12 @@ def http_get(port, path, headers=None, source="127.0.0.1"):
 
 
 def idle_http_connections_block_no_request():
-    """Connections to HTTP that say nothing, or stop within a request, keep nobody out."""
+    """Idle HTTP connections and stalled requests block no other client."""
     with Server("--http=127.0.0.1:0") as s:
         port = s.ports["HTTP"][0]
         stream = http.client.HTTPConnection("127.0.0.1", port, timeout=10)
         stream.request("GET", "/events")
-        tap.is_(stream.getresponse().status, 200, "somebody is shown events")
+        tap.is_(stream.getresponse().status, 200, "a client opens an event stream")
         held = [socket.create_connection(("127.0.0.1", port), 10) for _ in range(64)]
         start = time.monotonic()
         tap.is_(http_get(port, "/health"), 200, "64 say nothing: /health is answered")
@@ -299,15 +300,15 @@ def idle_http_connections_block_no_request():
                "there are no more threads than connections may be", s.status("Threads"))
         stream.sock.settimeout(0.1)
         try:
-            tap.ok(stream.sock.recv(4096) != b"", "who is shown events stays")
+            tap.ok(stream.sock.recv(4096) != b"", "the event stream stays open")
         except TimeoutError:
-            tap.ok(True, "who is shown events stays")
+            tap.ok(True, "the event stream stays open")
         stream.close()
         disperse(held)
 
 
 def token_guessing_is_throttled():
-    """Who shows many wrong tokens is not listened to for a while; others are."""
+    """A client that sends many wrong tokens is refused for a while; others are not."""
     with Server("--http=127.0.0.1:0", "--http-token=s3cret", "--failed-logins=20") as s:
         port = s.ports["HTTP"][0]
         said = [http_get(port, "/stats", {"Authorization": "Bearer %d" % i}) for i in range(25)]
@@ -319,7 +320,8 @@ def token_guessing_is_throttled():
 
 
 def forged(source, target, data):
-    """A datagram from a port of this machine that is somebody else's; None without the right to."""
+    """Sends a datagram with another local port as its source. Returns None without the
+    privilege."""
     try:
         raw = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_UDP)
     except PermissionError:
@@ -359,7 +361,8 @@ def own_address():
 
 
 def udp_amplification_is_rate_limited():
-    """Short requests must not send any amount of long answers to whoever they name as sender."""
+    """Short requests must not send unlimited large replies to the source address that they
+    claim."""
     here = own_address()
     if not here:
         tap.skip("a limit on what one address is sent by UDP", "only a loopback here")

@@ -31,7 +31,7 @@ def folders(server):
 
 
 def fail(folder):
-    """As a node leaves its directory whose disk did not take what was changed last."""
+    """Marks the directory as a node does when the disk could not store the last changes."""
     os.rename(os.path.join(folder.path, "current"), os.path.join(folder.path, "behind"))
 
 

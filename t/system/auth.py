@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""Logins: the same dialogs with memcached -Y, memcached -S and a redis-server with a password, and
-with us, compared byte by byte; real clients; every port; files that change; who guesses.
-"""
+"""Tests logins. The same dialogs run against memcached -Y, memcached -S, a redis-server with a
+password and Magpie, and are compared byte by byte. Also: real clients, every port, changing files,
+password guessing."""
 
 import base64
 import contextlib
@@ -101,7 +101,7 @@ BINARY = [
     ("in two steps", plain(b"") + plain(b"\0bob\0s3cret", "sasl_step") + NOOP),
     ("the second step alone", plain(b"\0bob\0s3cret", "sasl_step") + NOOP),
     ("for oneself", plain(b"bob\0bob\0s3cret") + NOOP),
-    ("for somebody else", plain(b"alice\0bob\0s3cret") + NOOP),
+    ("as another user", plain(b"alice\0bob\0s3cret") + NOOP),
     ("without a NUL", plain(b"bob") + NOOP),
     ("with one NUL too many", plain(b"\0bob\0s3cret\0") + NOOP),
     ("an unknown mechanism", plain(b"x", mechanism=b"FOO") + NOOP),
@@ -342,7 +342,7 @@ def clients(users):
 # -- what only we do -------------------------------------------------------------------------------
 
 def every_port(folder, users):
-    """Nobody gets past any of them."""
+    """No port can be used without a login."""
     unix = os.path.join(folder, "socket")
     listeners = "proto[ascii]:127.0.0.1:0,proto[binary]:127.0.0.1:0,proto[negotiating]:127.0.0.1:0"
     with Server("-Y", users, "-l", listeners) as server:
@@ -378,13 +378,13 @@ def reload(users):
         tap.ok(hangup("bob:other\n", "auth: 1 users"), "SIGHUP reads the file again")
         tap.is_(server.once(login()), WRONG, "the old password is over")
         tap.is_(server.once(login(b"other")), b"STORED\r\n", "the new one is true")
-        tap.is_(inside.ask(b"get a\r\n"), b"END\r\n", "who was inside stays")
+        tap.is_(inside.ask(b"get a\r\n"), b"END\r\n", "a logged-in client stays")
         tap.ok(hangup("bob:other\nsesame\n", "line 2 is malformed"), "a wrong file is told of")
         tap.is_(server.once(login(b"other")), b"STORED\r\n", "and changes nothing")
         os.unlink(users)
         server.proc.send_signal(signal.SIGHUP)
         tap.ok(wait_until(lambda: "cannot open" in server.stderr()), "so does none")
-        tap.is_(server.once(login(b"other")), b"STORED\r\n", "and nobody is locked out")
+        tap.is_(server.once(login(b"other")), b"STORED\r\n", "and no user is locked out")
         tap.ok(not re.search("s3cret|other|sesame", server.stderr()), "the log has no password",
                server.stderr())
 
@@ -394,20 +394,20 @@ def guesses(users):
     with Server("-Y", users, "--failed-logins=3") as server, server.conn() as conn:
         said = [conn.ask(login(b"guess%d" % i)) for i in range(5)]
         late = b"SERVER_ERROR too many failed logins, try again later\r\n"
-        tap.is_(said, [WRONG] * 3 + [late] * 2, "who guesses is not listened to any more")
+        tap.is_(said, [WRONG] * 3 + [late] * 2, "a client that guesses is throttled")
         tap.is_(server.once(login()), late, "nor is that user from the same address")
         tap.is_(server.once(login(b"old", b"alice") * 100 + login(b"hush", b"alice")),
                 late * 100 + b"STORED\r\n", "another user gets in, also after an outdated password")
         log = wait_until(lambda: re.search(r"login refused, too many.*from=\"127", server.stderr()))
-        tap.ok(log, "the log says who", server.stderr())
+        tap.ok(log, "the log names the address", server.stderr())
         tap.ok("guess" not in server.stderr(), "not with what", server.stderr())
     with Server("-Y", users, "--login-timeout=1s") as server, server.conn() as inside, \
             server.conn() as silent, server.conn() as talker:
         inside.ask(login())
         talker.send(b"set x 0 0 10\r\nbob")
-        tap.ok(silent.closed(), "who says nothing is closed after login_timeout")
-        tap.ok(talker.closed(), "so is who does not come to an end")
-        tap.is_(inside.ask(b"mn\r\n"), b"MN\r\n", "who is inside is not")
+        tap.ok(silent.closed(), "a silent client is closed after login_timeout")
+        tap.ok(talker.closed(), "so is one that never finishes its login")
+        tap.is_(inside.ask(b"mn\r\n"), b"MN\r\n", "a logged-in client is not")
 
 
 def http(users):
@@ -429,7 +429,7 @@ def http(users):
 
     with Server("-Y", users, "--http=127.0.0.1:0", "--failed-logins=4") as server:
         tap.is_([asks(server, path) for path in ("/health", "/", "/stats", "/metrics", "/get/a")],
-                [200, 200, 401, 401, 401], "http: strangers")
+                [200, 200, 401, 401, 401], "http: wrong credentials are refused")
         tap.is_([asks(server, "/stats", header) for header in
                  (basic("bob:s3cret"), "Bearer alice:hush", "bearer bob:s3cret")], [200] * 3,
                 "http: users")
@@ -463,7 +463,7 @@ def together(users):
         for node in c.nodes:
             with Conn(node.socket()) as stranger:
                 tap.is_([stranger.ask(b"get k%d\r\n" % key) for key in range(9)], [STRANGER] * 9,
-                        "none of them tells strangers")
+                        "none of them serves a client without a login")
 
 
 def starts(folder, users):
@@ -482,16 +482,16 @@ def starts(folder, users):
                    "before :s3cret")
     with Server("-Y", name) as server:
         lines = re.findall(r"warning: auth_file: line (\d+) of .*whitespace", server.stderr())
-        tap.is_(lines, ["2", "3", "5", "7"], "blanks that nobody sees are warned of",
+        tap.is_(lines, ["2", "3", "5", "7"], "invisible blanks cause a warning",
                 server.stderr())
         tap.ok("s3cret" not in server.stderr(), "without the password")
     os.chmod(users, 0o644)
     with Server("-Y", users) as server:
         tap.ok("is world-readable" in server.stderr(), "a file for all to read")
-        tap.ok("no TLS" not in server.stderr(), "who listens to this machine alone is not warned")
+        tap.ok("no TLS" not in server.stderr(), "a loopback listener causes no warning")
     with Server("-Y", users, "-l", "0.0.0.0") as server:
         tap.ok("0.0.0.0" in server.stderr() and "no TLS" in server.stderr(),
-               "who listens to others without TLS is", server.stderr())
+               "a public listener without TLS does", server.stderr())
 
 
 def main():

@@ -42,7 +42,7 @@ def figures(port, *words):
 
 
 def counted(s, name):
-    """A counter of the server, when nobody else is connected any more."""
+    """Returns a server counter, once no other client is connected."""
     with s.conn() as c:
         until = time.monotonic() + DEADLINE
         while c.stats()["curr_connections"] != "1" and time.monotonic() < until:
@@ -519,7 +519,7 @@ def notices(s):
     tap.ok(code == 1 and json.loads(out)["complaint"].startswith("wrong bytes: "), "in JSON", out)
     code, _, err = bench(s.port, "--keys", "5", "--value-size", "2000000", *QUICK)
     tap.ok(code == 1 and "too large" in err, "values that are refused", (code, err))
-    tap.is_(bench(1, *QUICK)[0], 1, "nobody listens")
+    tap.is_(bench(1, *QUICK)[0], 1, "no server listens")
     code, out, err = bench(s.port, "--pid", "99999999", *QUICK)
     tap.ok(code == 1 and "process 99999999: No such process" in err and not out,
            "no such process: said before anything is done", (code, out, err))
@@ -541,7 +541,7 @@ def notices(s):
 
 
 def unwritten(s):
-    """Output that nobody gets is an error, in every form."""
+    """Output that cannot be written is an error, in every format."""
     few = ("-s", "127.0.0.1:%d" % s.port, "--requests", "10", "--keys", "10")
     for words in (("--help",), few, few + ("--output", "json"), few + ("--output", "csv")):
         with open("/dev/full", "w") as full:

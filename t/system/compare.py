@@ -104,7 +104,8 @@ def text():
     """Every server has a column, and every pair of them a ratio."""
     code, out, err = compare(*QUICK, *servers(SERVER, SERVER, THEIRS))
     tap.is_((code, err), (0, ""), "three servers")
-    tap.ok(out.startswith("A: %s\nB: %s\nC: %s\n" % (SERVER, SERVER, THEIRS)), "who is who", out)
+    tap.ok(out.startswith("A: %s\nB: %s\nC: %s\n" % (SERVER, SERVER, THEIRS)),
+           "the servers are named", out)
     tap.is_(out.count("\nround "), 2, "each round is shown")
     tap.ok(re.search(r"^ +A +B +C +A/B +A/C$", out, re.M), "columns", out)
     tap.ok(re.search(r"^ +B/C$", out, re.M), "columns of the second table", out)
@@ -191,7 +192,7 @@ while True:
 
 
 def rotation():
-    """Who is first changes from round to round."""
+    """The order of the servers changes from round to round."""
     with tempfile.TemporaryDirectory() as folder:
         script, path = os.path.join(folder, "ordered.py"), os.path.join(folder, "order")
         with open(script, "w") as out:

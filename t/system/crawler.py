@@ -130,7 +130,7 @@ def forbidden():
 
 
 def crawls():
-    """crawl takes expired items away that nobody asks for."""
+    """crawl removes expired items that are never requested."""
     with Server(*STILL) as s, s.conn() as c:
         for i in range(1000):
             c.send(b"set over%d 0 2 10 noreply\r\n0123456789\r\n" % i)
@@ -155,7 +155,7 @@ def crawls():
                stats["crawler_items_checked"])
         tap.ok(int(stats["lru_crawler_starts"]) > starts, "lru_crawler_starts",
                stats["lru_crawler_starts"])
-        tap.is_(stats["expired_unfetched"], "1000", "expired_unfetched: nobody had asked for them")
+        tap.is_(stats["expired_unfetched"], "1000", "expired_unfetched: they were never requested")
         cls = re.search(rb" cls=(\d+) ", c.ask(b"me here0\r\n")).group(1)
         tap.is_(c.ask(b"lru_crawler crawl %s\r\n" % cls), pattern(rb"(OK|BUSY [a-z ]+)\r\n"),
                 "crawl of one class")

@@ -31,7 +31,7 @@ def blanks_around_option_values_are_skipped():
 
 
 def variables_of_other_services_are_ignored():
-    """Kubernetes sets them for every service whose name starts with "magpie-"."""
+    """Kubernetes sets them for every service with a name that starts with "magpie-"."""
     links = {"SERVICE_HOST": "127.0.0.1", "SERVICE_PORT": "80", "SERVICE_PORT_WEB": "80",
              "PORT": "sctp://127.0.0.1:80", "PORT_80_TCP_PROTO": "tcp", "PORT_80_UDP_PORT": "80",
              "PORT_80_SCTP_ADDR": "127.0.0.1"}

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""memcached's slab classes, for those who ask for them with -f, -n, slab_sizes or slab_chunk_max.
+"""Tests memcached's slab classes, which -f, -n, slab_sizes or slab_chunk_max select.
 
 The same sets go to memcached and to us: class ids, used chunks and pages must be the same.
 """
@@ -56,7 +56,7 @@ def shapes():
 
 
 def same_classes():
-    """Whatever an operator knows by heart of his classes is so here."""
+    """Items land in the same slab classes as in memcached."""
     for options in (("-f", "1.25"), ("-f", "1.25", "-C"), ("-n", "5", "-f", "1.08"),
                     ("-o", "slab_sizes=100-200-5000-100000"), ("-o", "slab_chunk_max=16"),
                     ("-o", "slab_chunk_max=4"),
@@ -163,7 +163,7 @@ def invalid_geometry_gives_memcached_errors():
 
 
 def default_classes_are_finer():
-    """Who asks for nothing has the finer table."""
+    """Without these options the finer table is used."""
     if server.REFERENCE:
         return
     with server.Server() as s, s.conn() as c:

@@ -69,7 +69,8 @@ def sockets_are_used():
         early.sendall(b"mn\r\n")
         pid = start([tcp, unix], {"NOTIFY_SOCKET": told})
         tap.ok(manager.recv(1000).startswith(b"READY=1"), "READY=1 is told")
-        tap.is_(early.recv(100), b"MN\r\n", "who came before the server is answered")
+        tap.is_(early.recv(100), b"MN\r\n",
+                "a client that connected before the server started is answered")
         early.close()
         tap.is_(ask(socket.AF_INET, tcp.getsockname()), b"MN\r\n", "TCP")
         tap.is_(ask(socket.AF_UNIX, path), b"MN\r\n", "Unix")

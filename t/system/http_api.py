@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""HTTP: every route with good and bad input, who may, what clients get wrong, and a cluster."""
+"""Tests HTTP: every route with good and bad input, access control, client errors, and a cluster."""
 
 import base64
 import contextlib
@@ -138,7 +138,7 @@ def sizes(s):
         code = conn.getresponse().status
     except (OSError, http.client.HTTPException) as error:
         code = type(error).__name__
-    tap.ok(code != 200, "who does not say how much gets no further", code)
+    tap.ok(code != 200, "a request without a length is refused", code)
     conn.close()
 
 
@@ -151,7 +151,7 @@ def views(s):
     tap.is_((data["cluster"], data["members"][0]["client"]), (False, "127.0.0.1:%d" % s.port),
             "a cluster of one")
     tap.is_(ask(s, "GET", "/ring")[2], {"cluster": False}, "without a ring")
-    tap.is_(ask(s, "GET", "/where/k")[2]["acting"]["node"], "0", "who has all keys")
+    tap.is_(ask(s, "GET", "/where/k")[2]["acting"]["node"], "0", "the node is primary of all keys")
     with s.conn() as c:
         named = set(c.stats()) | {"x"}
     tap.is_(set(ask(s, "GET", "/stats")[2]["stats"]) | {"x"}, named, "all statistics")
@@ -236,7 +236,7 @@ def connections(s):
 
 
 def stalled(s):
-    """Who begins a request and stops does not hold up others, and is left after a while."""
+    """A stalled request delays no other client, and is closed after a while."""
     socks = [socket.create_connection(("127.0.0.1", port_of(s)), 3 * DEADLINE) for _ in range(20)]
     for number, sock in enumerate(socks):
         sock.sendall((b"GET /health", b"PUT /put HTTP/1.1\r\nHost: localhost\r\n"
@@ -293,7 +293,7 @@ def events(s):
         stream = Stream(s, "/events")
         stream.close()
         return stream.answer.status == 200
-    tap.ok(wait_until(another), "who goes makes room")
+    tap.ok(wait_until(another), "a closed stream frees its slot")
     tap.is_(s.stop(), 0, "a stream does not hold up the end")
     tap.ok(loud.ended.wait(DEADLINE), "and ends with it")
 
@@ -319,7 +319,7 @@ def own_address():
 
 
 def at_home(*options):
-    """Who calls the machine's own address is on it, with TLS as without."""
+    """A client that connects to the machine's own address counts as local, with or without TLS."""
     own = own_address()
     if own is None:
         tap.skip("a client at the machine's own address", "it has none")
@@ -347,7 +347,7 @@ def encrypted():
         shutil.copyfile(issued.both, cert)
 
     def names(port, client=None):
-        """Whom the certificate is for, and the status of a request."""
+        """Returns the certificate's name, and the status of a request."""
         conn = http.client.HTTPSConnection("localhost", port, timeout=DEADLINE,
                                            context=certs.context(ca, *(client or ())))
         conn.request("GET", "/health")
@@ -385,15 +385,16 @@ def encrypted():
         sender = certs.context(ca).wrap_socket(sender, server_hostname="localhost")
         sender.sendall(b"PUT /put HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9000000\r\n\r\n")
         sender.sendall(b"x" * 3000)
-        tap.ok(sender.recv(4096).startswith(b"HTTP/1.1 413"), "who says too much is told so")
+        tap.ok(sender.recv(4096).startswith(b"HTTP/1.1 413"), "an oversized request gets 413")
     with Server("-Z", "-l", "notls:127.0.0.1", "--http=notls:" + HERE, *options) as s:
         tap.is_(status(s, "GET", "/health"), 200, "notls: plain")
     with Server("--http=mtls:" + HERE, *options) as s:
-        tap.is_(names(port_of(s), (one.cert, one.key))[1], 200, "mtls: who shows a certificate")
+        tap.is_(names(port_of(s), (one.cert, one.key))[1], 200,
+                "mtls: a client with a certificate is served")
         try:
-            tap.is_(names(port_of(s))[1], None, "and nobody else")
+            tap.is_(names(port_of(s))[1], None, "and no other")
         except (OSError, http.client.HTTPException):
-            tap.ok(True, "and nobody else")
+            tap.ok(True, "and no other")
     shutil.rmtree(os.path.dirname(cert))
 
 
@@ -430,7 +431,7 @@ def setting():
         path = os.path.join(folder, "sock")
         with Server("-v", "-s", path, tcp=False, unix=path, env=unsaid) as s:
             tap.ok(wait_until(lambda: " serves, " in s.stderr()), "without a TCP port", s.stderr())
-            tap.ok("http:" not in s.stderr(), "but not by who has a Unix socket", s.stderr())
+            tap.ok("http:" not in s.stderr(), "but not with a Unix socket", s.stderr())
 
 
 def cluster():
@@ -439,7 +440,7 @@ def cluster():
 
 
 def cluster_with_keys():
-    """... and so they do where they hear nobody who does not encrypt."""
+    """... also if the nodes require encryption."""
     with tempfile.NamedTemporaryFile("w") as keys:
         keys.write(base64.b64encode(os.urandom(32)).decode() + "\n")
         keys.flush()
@@ -472,7 +473,8 @@ def members(**settings):
         tap.is_(ask(nodes[0], "GET", "/stats?node=" + rows[2]["node"])[2]["client"],
                 rows[2]["client"], "and of one")
         gone = "127.0.0.1:%d" % nodes[2].port
-        tap.is_(status(nodes[0], "POST", "/cluster/forget", {"node": gone}), 409, "who lives stays")
+        tap.is_(status(nodes[0], "POST", "/cluster/forget", {"node": gone}), 409,
+                "a live node cannot be forgotten")
         tap.is_(status(nodes[0], "POST", "/cluster/forget", {"node": "x:1"}), 404, "nobody")
         tap.is_([status(nodes[0], "POST", "/cluster/" + w, b) for w, b in
                  (("join", {"place": "a b"}), ("join", None), ("forget", {"place": "x"}))],
@@ -487,7 +489,7 @@ def members(**settings):
         def shown():
             status(nodes[2], "POST", "/set?key=back&value=1")
             return any(data.get("key") == "back" for _, data in list(stream.events))
-        tap.ok(wait_until(shown), "who is back is watched again", stream.events[-5:])
+        tap.ok(wait_until(shown), "a node that is back is watched again", stream.events[-5:])
         stream.close()
         tap.is_(status(nodes[1], "POST", "/cluster/drain"), 202, "drain")
         tap.is_(nodes[1].wait(), 0, "the node ends")

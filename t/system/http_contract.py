@@ -83,7 +83,7 @@ def json_and_bytes_are_cached_separately(s):
                                (BYTES, bytes_tag, 304), (BYTES, json_tag, 200)):
         code, answer, _ = ask(s, "GET", "/get/k", headers=dict(headers, **{"If-None-Match": tag}))
         tap.is_((code, answer.getheader("Vary")), (want, "Accept"),
-                "who has %s and wants %s" % (tag, headers.get("Accept", "JSON")))
+                "cached %s, requested %s" % (tag, headers.get("Accept", "JSON")))
     tap.is_(ask(s, "GET", "/metrics")[1].getheader("Vary"), "Accept", "/metrics has two forms, too")
     tap.is_([status(s, "POST", "/set?key=k&value=w", headers={"If-Match": tag})
              for tag in (bytes_tag, bytes_tag, json_tag)], [200, 412, 412],

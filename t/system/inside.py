@@ -83,7 +83,7 @@ def hot_keys_count_every_protocol():
 
 
 def belongs_to_its_user():
-    """Whoever may write the folder of the log must not have root open another file there."""
+    """A user that can write the log's folder must not make root open another file there."""
     if os.geteuid() != 0:
         tap.skip("a link to a file of root", "this is not root")
         return
@@ -169,7 +169,7 @@ def full_disk_drops_whole_log_lines():
             for i in range(100):
                 c.ask(b"get lost%d\r\n" % i)
             tap.ok(wait_until(lambda: "cannot write" in s.stderr()),
-                   "who looks at standard error learns that the log's disk is full")
+                   "standard error reports that the log's disk is full")
             resource.prlimit(s.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
             tap.ok(wait_until(lambda: c.ask(b"get later\r\n") and b"lines dropped" in read(path)),
                    "when there is room again the log says what it lacks")
@@ -183,7 +183,7 @@ def full_disk_drops_whole_log_lines():
 
 
 def stderr_lines_have_time_and_level():
-    """Standard error has time and level; who starts a node by hand reads why it does not."""
+    """Standard error has time and level, and shows why a start failed."""
     with Server("-v") as s:
         lines = wait_until(lambda: " serves" in s.stderr() and s.stderr().splitlines())
         tap.is_(lines[-1], re.compile(r"20\d\d-\d\d-\d\dT\S+Z info node: .*"), "a line")
@@ -220,7 +220,7 @@ def slow_command_is_logged():
 
 
 def blocked_log_delays_no_client():
-    """Nobody reads the log: clients do not notice."""
+    """The log is not read, and clients do not notice."""
     with tempfile.TemporaryDirectory() as place:
         path = os.path.join(place, "log")
         os.mkfifo(path)
@@ -230,7 +230,7 @@ def blocked_log_delays_no_client():
                 c.send(b"get a-key-that-is-to-fill-the-log\r\n" * 100 + b"mn\r\n")
                 if not c.until(b"MN\r\n"):
                     break
-            tap.is_(c.ask(b"mn\r\n"), b"MN\r\n", "10,000 lines that nobody takes")
+            tap.is_(c.ask(b"mn\r\n"), b"MN\r\n", "10,000 unread log lines")
             os.set_blocking(reader, True)
             text = b""
             while b"lines dropped" not in text:

@@ -147,7 +147,7 @@ def connections():
 
 
 def waiting_connections():
-    """-c with no_maxconns_fast: who comes late waits."""
+    """-c with no_maxconns_fast: a client beyond the limit waits."""
     with Server("-c", "60", "-o", "no_maxconns_fast") as s:
         served, late = [], []
         while len(served) < 90:

@@ -72,11 +72,11 @@ def page_gets_figures_without_goals():
 
 
 def the_page():
-    """doc/performance.md has a place for every table."""
+    """doc/performance.md has markers for every table."""
     with open(os.path.join(TOP, "doc", "performance.md")) as lines:
         text = lines.read()
     for name in ("circumstances", "speed", "null", "cluster", "cluster circumstances"):
-        tap.is_(bad(text, name), None, "a place for %s" % name)
+        tap.is_(bad(text, name), None, "markers for %s" % name)
 
 
 def found(cost, rate=2., p99=1.):

@@ -93,7 +93,7 @@ def crashes():
 
 
 def flush_all():
-    """What was flushed stays away, also by a flush whose time has come since."""
+    """Flushed items stay absent, also if the flush became due while the node was down."""
     with Folder() as folder:
         s = start(folder, fsync="always")
         with s.conn() as c:
@@ -356,7 +356,8 @@ def refused():
             code, text = exits("--data-dir", folder.path)
             tap.ok(code not in (0, None) and folder.path in text, "a second process", text)
         code, text = exits("--data-dir", "/proc/nowhere/at/all")
-        tap.ok(code not in (0, None) and "/proc/nowhere" in text, "a place that cannot be made", text)
+        tap.ok(code not in (0, None) and "/proc/nowhere" in text,
+               "a directory that cannot be created", text)
         code, text = exits("--data-dir", folder.path, "--fsync", "sometimes")
         tap.ok(code not in (0, None) and "sometimes" in text, "an unknown fsync", text)
         code, text = exits("--data-dir", folder.path, "-e", "/tmp/x")

@@ -36,7 +36,8 @@ def root_is_dropped():
         for state in states(s.pid):
             name = state["Name"]
             tap.is_(state["Uid"].split(), [str(NOBODY.pw_uid)] * 4, "%s is nobody" % name)
-            tap.is_(state["Gid"].split(), [str(NOBODY.pw_gid)] * 4, "%s has his group" % name)
+            tap.is_(state["Gid"].split(), [str(NOBODY.pw_gid)] * 4,
+                    "%s has that user's group" % name)
             tap.is_(state["Groups"].split(), [], "%s has no other" % name)
             tap.is_({int(state[c], 16) for c in ("CapInh", "CapPrm", "CapEff", "CapAmb")}, {0},
                     "%s has no capability" % name)
@@ -130,7 +131,7 @@ def hidden(name, secret, *args, env=None):
 def secrets_do_not_leak():
     """A secret is not told, however it came: by "ps", the log, the statistics, or a core file."""
     if not ROOT:
-        tap.skip("secrets stay secret", "not root, who alone may look everywhere")
+        tap.skip("secrets stay secret", "only root may inspect other processes")
         return
     token = [b"hush" + secrets.token_hex(12).encode() for _ in range(4)]
     text = [one.decode() for one in token]
@@ -149,7 +150,7 @@ def secrets_do_not_leak():
 
 
 def world_readable_token_warns():
-    """A token in a file that everybody on this machine can read is no secret, which is said."""
+    """A token in a world-readable file causes a warning."""
     with tempfile.NamedTemporaryFile("w") as file:
         file.write("http_token = hush\n")
         file.flush()

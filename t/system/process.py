@@ -143,7 +143,7 @@ def right_options():
         with Server("-u", "nobody", user=False) as s:
             tap.is_(s.status("Uid"), pwd.getpwnam("nobody").pw_uid, "-u changes the user")
             tap.is_(s.status("Gid"), pwd.getpwnam("nobody").pw_gid, "and the group")
-        # The limit of locked memory that nobody has must not stop the threads from starting.
+        # An unprivileged user's limit on locked memory must not stop the threads from starting.
         with Server("-k", "-u", "nobody", "-t", "4", user=False) as s:
             tap.is_(s.once(b"mn\r\n"), b"MN\r\n", "-k and -u go together")
     else:
@@ -168,7 +168,7 @@ def verbosity():
         tap.ok("get told" in s.stderr(), "verbosity 2 does the same at run time")
         c.ask(b"verbosity 0\r\n")
         c.ask(b"stats\r\n", b"END\r\n")
-        tap.is_(c.stats()["log_watchers"], "0", "and nobody watches")
+        tap.is_(c.stats()["log_watchers"], "0", "and there are no watchers")
 
 
 def verbose_flood():
@@ -232,7 +232,7 @@ def listens():
                         tap.is_(c.ask(b"mn\r\n"), b"MN\r\n", "-l twice: %s" % host)
             break
         except NotStarted:
-            if attempt == 2:  # somebody else was given the port in between, three times
+            if attempt == 2:  # another process took the port in between, three times
                 raise
     try:
         socket.create_server(("::1", 0), family=socket.AF_INET6).close()
@@ -269,7 +269,7 @@ def listener_prefixes():
 
 
 def backlog():
-    """-b: so many connections wait in the system until somebody accepts them."""
+    """-b: this many connections wait in the kernel until they are accepted."""
     with Server("-b", "5") as s:
         os.kill(s.pid, signal.SIGSTOP)
         try:
@@ -279,7 +279,7 @@ def backlog():
                 sock.connect_ex(("127.0.0.1", s.port))
             time.sleep(0.2)
             done = len(select.select([], waiting, [], 0)[1])
-            tap.between(done, 5, 8, "-b 5: of 20 connections are made while nobody accepts")
+            tap.between(done, 5, 8, "-b 5: of 20 connections are made while none is accepted")
             for sock in waiting:
                 sock.close()
         finally:

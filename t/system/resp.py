@@ -242,7 +242,8 @@ def test_web_page():
 
 
 def test_half_closed():
-    """Who stops in the middle of many keys is answered what was whole, and leaves."""
+    """A client that half-closes in the middle of many keys gets replies to the complete
+    commands."""
     with Server(PORT) as s:
         first = resp.encode("MSET", "a", "1", "b", "2")
         whole = first + resp.encode("DEL", "a", "b", "c")

@@ -71,7 +71,7 @@ def eventually(look, want, seconds=10):
 
 
 def storm(s, board):
-    """Lets everybody loose: (what they report, most memory, numbers of threads seen)."""
+    """Runs all clients. Returns (their reports, peak memory, thread counts seen)."""
     results = FORK.Queue()
     started = time.monotonic()
     until = started + SECONDS

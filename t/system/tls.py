@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Clients under TLS: who is let in, on which listener, and that the protocols do not notice.
+"""Tests TLS clients: which are accepted, on which listener, and that the protocols are unaffected.
 
 Run against memcached (MAGPIED=memcached) the same checks hold, but where a row says why not, and so
 they do with TLS_WORDS=ssl_kernel_tls where the kernel has its module "tls".
@@ -51,7 +51,7 @@ WORLD = None  # made by main
 
 
 def connect(server, shows=None, port=None, **how):
-    """A Conn under TLS, whose server must be for 127.0.0.1 and ours."""
+    """Returns a Conn under TLS. The server's certificate must be for 127.0.0.1 and from our CA."""
     context = certs.context(WORLD.ours, *(shows[:2] if shows else ()))
     for name, value in how.items():
         setattr(context, name, value)
@@ -74,8 +74,8 @@ def meets(server, shows=None, port=None, **how):
 
 
 def plainly(port, request=b"version\r\n"):
-    """What a client gets who does not know of TLS; its request has more bytes than the head of a
-    record, which OpenSSL waits for."""
+    """Returns what a plaintext client receives. The request is longer than a TLS record header,
+    which OpenSSL waits for."""
     with socket.create_connection(("127.0.0.1", port), DEADLINE) as sock:
         sock.sendall(request)
         try:
@@ -136,7 +136,7 @@ def renewed(server, both):
 
 
 def late_reader_gets_the_last_reply():
-    """Who reads late gets all of the last answer, too, before the end."""
+    """A client that reads late gets all of the last reply before the connection closes."""
     context = certs.context(WORLD.ours)
     with Server("-Z", *WORLD.words()) as s, connect(s) as writer:
         short = []
@@ -174,7 +174,7 @@ def kernel_tls_sends_the_same_data():
         speak(s)
         tap.is_(renewed(s, False), [b"VERSION"] * 2, "a client may have new keys")
         tap.is_(renewed(s, True), [b"VERSION"] * (2 if before is None else 1),
-                "who wants the same of the kernel has to connect again")
+                "a client that requests a key update from the kernel must reconnect")
         if before is None:
             tap.skip("ssl_kernel_tls is in force", "this kernel has no module \"tls\"")
             return
@@ -196,7 +196,7 @@ def commands_may_span_records():
 
 
 def large_replies_arrive_whole():
-    """Who reads late gets all of it."""
+    """A client that reads late gets the whole reply."""
     with Server("-Z", *WORLD.words()) as s, connect(s) as c:
         value = os.urandom(500000)
         c.set(b"big", value)
@@ -207,7 +207,7 @@ def large_replies_arrive_whole():
         tap.ok(c.exact(len(whole)) == whole, "40 values of 500 kB in one go")
 
 
-# -- who is let in ---------------------------------------------------------------------------------
+# -- access ----------------------------------------------------------------------------------------
 
 def client_certificates_follow_verify_mode():
     """What ssl_verify_mode asks of clients."""
@@ -223,7 +223,7 @@ def client_certificates_follow_verify_mode():
 
 
 def client_can_verify_the_server():
-    """A client finds out whom it talks to."""
+    """A client can verify the server's identity."""
     with Server("-Z", *WORLD.words()) as s:
         for name, ca, host, want in (
                 ("its authority and address", WORLD.ours, "127.0.0.1", "fine"),
@@ -240,7 +240,7 @@ def client_can_verify_the_server():
 
 
 def downgrade_is_refused():
-    """Nobody is talked down to what is broken."""
+    """Obsolete TLS versions are refused."""
     v10, v12, v13 = (getattr(ssl.TLSVersion, v) for v in ("TLSv1", "TLSv1_2", "TLSv1_3"))
     for least, want in (("2", "out in in"), ("3", "out out in")):
         with Server("-Z", *WORLD.words("ssl_min_version=" + least)) as s:
@@ -253,7 +253,7 @@ def downgrade_is_refused():
 
 
 def plaintext_and_tls_do_not_mix():
-    """Who does not speak TLS is not answered, and the other way round."""
+    """A plaintext client gets no reply from a TLS port, and vice versa."""
     with Server("-Z", *WORLD.words()) as s:
         tap.is_(plainly(s.port), b"", "a plain client at a TLS port")
         tap.is_(plainly(s.port, b"GET / HTTP/1.1\r\n\r\n"), b"", "and a browser")
@@ -278,9 +278,9 @@ def listeners():
         tap.is_(plainly(given), b"VERSION ", "without -Z no prefix is plain")
         tap.is_(plainly(bare), b"VERSION ", "and so is notls:")
         tap.is_((meets(s, None, basic), meets(s, WORLD.client, basic)), ("in", "in"),
-                "btls: asks nobody for a certificate")
+                "btls: requests no client certificate")
         tap.is_((meets(s, None, mutual), meets(s, WORLD.client, mutual)), ("out", "in"),
-                "mtls: everybody")
+                "mtls: requires one")
         again = certs.context(WORLD.ours)
         with socket.create_connection(("127.0.0.1", basic), DEADLINE) as sock:
             first = again.wrap_socket(sock, server_hostname="127.0.0.1")
@@ -330,7 +330,7 @@ def refresh():
             old.set(b"k", b"v")
             tap.is_(shown_by(s), "node.example", "the certificate of the start")
             put(WORLD.other)
-            tap.is_(shown_by(s), "node.example", "is shown until somebody says so")
+            tap.is_(shown_by(s), "node.example", "is used until a refresh")
             tap.is_(old.ask(b"refresh_certs\r\n"), b"OK\r\n", "refresh_certs")
             tap.is_(shown_by(s), "other.example", "then the new one")
             tap.is_(old.get(b"k"), b"v", "and connections live on")
@@ -375,10 +375,10 @@ def sessions():
             tap.is_(reused, [False, True, True], "%s: sessions are resumed" % version.name)
 
 
-# -- who is slow, what is counted ------------------------------------------------------------------
+# -- slow clients, statistics ----------------------------------------------------------------------
 
 def stalled_handshake_is_closed():
-    """Who does not end a handshake holds up nobody, and has to go."""
+    """A stalled handshake delays no other client, and is closed."""
     if REFERENCE:
         tap.skip("silence in a handshake", BLOCKS)
         return
@@ -409,7 +409,7 @@ def stalled_handshake_is_closed():
                     gone.append(False)
                 sock.close()
             tap.ok(all(gone), "login_timeout closes them", gone.count(False))
-            tap.is_(c.ask(b"mn\r\n"), b"MN\r\n", "but not who has shaken hands")
+            tap.is_(c.ask(b"mn\r\n"), b"MN\r\n", "but not after a completed handshake")
 
 
 def tls_stats_match_memcached():
@@ -481,7 +481,7 @@ def invalid_tls_setup_does_not_start():
 
 
 def expiring_certificate_warns_at_start():
-    """Who shows a certificate that is over, or nearly, hears of it at the start."""
+    """An expired or nearly expired certificate causes a warning at startup."""
     if REFERENCE:
         tap.skip("certificates that end", "memcached says nothing")
         return
@@ -498,7 +498,7 @@ def datagrams():
     """UDP has no TLS: it is no way past certificates, and else the log says so."""
     ca = "ssl_ca_cert=" + WORLD.ours.cert
     if REFERENCE:
-        tap.skip("UDP beside TLS", "memcached lets everybody in")
+        tap.skip("UDP beside TLS", "memcached accepts all UDP clients")
         return
     for args in (("-l", "127.0.0.1", "-Z", *WORLD.words(ca, "ssl_verify_mode=2")),
                  ("-l", "127.0.0.1", "-l", "mtls:127.0.0.2", *WORLD.words(ca))):

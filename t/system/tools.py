@@ -116,7 +116,7 @@ def ctl_usage(s):
             ("a wrong time to live", here + ("set", "k", "v", "--ttl", "x"), USAGE),
             ("a time to live for get", here + ("get", "k", "--ttl", "5"), USAGE),
             ("help", ("--help",), DONE),
-            ("nobody listens", ("-s", "127.0.0.1:1", "version"), FAILED),
+            ("no server listens", ("-s", "127.0.0.1:1", "version"), FAILED),
             ("no such socket", ("-s", "/nonexistent/socket", "version"), FAILED)]:
         code, out, err = tool(CTL, *words)
         tap.ok(code == want and (out if want == DONE else err), "magpiectl: " + name,

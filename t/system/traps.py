@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""The traps of a re-implementation, commands and items: each was a bug of somebody once.
+"""Tests the traps of a re-implementation, for commands and items. Each was once a real bug.
 
-Each function is one trap; its docstring says what breaks for whom.  traps_server.py has those of
+Each function is one trap; its docstring says what would break. traps_server.py has those of
 connections, memory and the process.
 """
 
@@ -95,7 +95,7 @@ def a_refused_set_removes_the_old_value():
 
 
 def a_set_in_the_second_of_a_flush_survives():
-    """Times are seconds, but who stores behind a flush must find what was stored."""
+    """Times are in seconds, but a value stored after a flush must be found."""
     with Server() as s, s.conn() as c:
         if REFERENCE:
             tap.skip("what was stored before the flush is gone", OURS)
@@ -188,7 +188,7 @@ def get_lines_of_128_kib_work_and_no_others():
 
 
 def noreply_stays_silent():
-    """An answer that nobody reads is taken for that of the next command."""
+    """An unexpected reply would be taken for that of the next command."""
     large = b"x" * 1049600
     with Server() as s:
         rows(s, [
@@ -286,7 +286,7 @@ def no_blank_follows_the_last_flag():
 
 
 def h_and_l_tell_of_before():
-    """Who asks whether an item was hit wants to know about others, not about himself."""
+    """The h and l flags report earlier accesses, not the request that asks."""
     with Server() as s:
         rows(s, [
             ("h", b"ms a 1\r\nx\r\nmg a h\r\nmg a h\r\n", b"HD\r\nHD h0\r\nHD h1\r\n"),
@@ -455,7 +455,7 @@ def numbers_end_where_the_value_ends():
 
 
 def thousands_of_gets_of_one_key_in_one_go():
-    """Each answer that waits holds the item: memcached's 16-bit count of holders ran over."""
+    """Each queued reply references the item: memcached's 16-bit reference count overflowed."""
     n = 100000
     for size in (10, 9000):
         with Server("-m", "64") as s, s.conn() as c:
@@ -540,7 +540,7 @@ def bugs_of_1_6_45_are_not_copied():
 
 
 def the_version_says_1_6():
-    """Clients use the meta commands only with a server whose version begins with 1.6."""
+    """Clients use the meta commands only if the server's version begins with 1.6."""
     with Server() as s, s.conn() as c:
         line = c.ask(b"version\r\n")
         tap.is_(line, pattern(rb"VERSION 1\.6\.\d+\r\n" if not REFERENCE

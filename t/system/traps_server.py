@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """The traps of a re-implementation, connections, memory and the process.
 
-Each function is one trap; its docstring says what breaks for whom.  traps.py has those of commands
-and items.
+Each function is one trap; its docstring says what would break. traps.py has those of commands and
+items.
 """
 
 import os
@@ -33,7 +33,7 @@ ROOT = os.geteuid() == 0
 
 
 def narrow(s):
-    """A connection whose window is small from the start."""
+    """Returns a connection with a small receive window from the start."""
     sock = socket.socket()
     sock.settimeout(DEADLINE)
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
@@ -42,7 +42,7 @@ def narrow(s):
 
 
 def a_slow_reader_keeps_the_old_bytes():
-    """Half of the old value and half of a new one is a value that nobody ever stored."""
+    """Half of the old value and half of a new one is a value that was never stored."""
     for name, change in (("replaced", b"set k 0 0 900000\r\n" + b"n" * 900000 + b"\r\n"),
                          ("deleted", b"delete k\r\n"), ("made stale", b"md k I T30\r\n"),
                          ("appended to", b"append k 0 0 3\r\nnew\r\n"),
@@ -128,7 +128,7 @@ def too_many_connections_are_told_in_text():
                     return [a.status for a in answers(s.once(packet("noop")))] == [0]
                 except (ValueError, OSError):
                     return False
-            tap.ok(wait_until(served), "those who come later are served")
+            tap.ok(wait_until(served), "later clients are served")
             with s.conn() as c:
                 c.send(packet("stat"))
                 rejected = None
@@ -269,7 +269,7 @@ def more_connections_than_the_system_allows():
 
 
 def a_pid_file_means_that_it_listens():
-    """Scripts wait for the pid file and connect: then there must be somebody."""
+    """Scripts wait for the pid file and then connect, so the server must be listening."""
     folder = tempfile.mkdtemp(prefix="magpie-t-")
     os.chmod(folder, 0o777)
     path, pid = os.path.join(folder, "pid"), None
@@ -325,7 +325,7 @@ def exit_codes_are_memcacheds():
 
 
 def an_old_unix_socket_is_replaced_and_no_other_file():
-    """After a crash the path is still there; what is no socket belongs to somebody else."""
+    """After a crash the path is still there. A file that is no socket must not be removed."""
     folder = tempfile.mkdtemp(prefix="magpie-t-")
     path, plain = os.path.join(folder, "socket"), os.path.join(folder, "plain")
     try:
@@ -333,7 +333,7 @@ def an_old_unix_socket_is_replaced_and_no_other_file():
         old.bind(path)
         old.close()
         with Server("-s", path, tcp=False, unix=path) as s:
-            tap.is_(s.once(b"mn\r\n"), b"MN\r\n", "a socket that nobody listens on is replaced")
+            tap.is_(s.once(b"mn\r\n"), b"MN\r\n", "a stale socket is replaced")
             s.kill()
             s.proc.returncode = 0  # it was meant
         tap.ok(os.path.exists(path), "a crash leaves it behind")
@@ -470,7 +470,7 @@ def announced_values_cost_other_clients_nothing():
             said = {c.set(b"new%d" % i, b"y" * 100) for i in range(1000)}
             tap.is_(said, {b"STORED\r\n"}, "small items go on being stored")
             conns[0].send(b"z" * 1000000 + b"\r\n")
-            tap.is_(conns[0].line(), b"STORED\r\n", "who goes on is served")
+            tap.is_(conns[0].line(), b"STORED\r\n", "a client that continues is served")
             tap.ok(c.get(b"big0") == b"z" * 1000000, "and its value is whole")
             for other in conns:
                 other.close()

@@ -342,7 +342,7 @@ def limit():
         tap.ok(wait_until(lambda: watchers_of(c) == 19), "one that vanishes is noticed",
                watchers_of(c))
         with Watcher(s, b" mutations") as w:
-            tap.is_(w.answer, b"OK\r\n", "its place is free again")
+            tap.is_(w.answer, b"OK\r\n", "its slot is free again")
             c.ask(b"set a 0 0 1\r\nx\r\n")
             tap.is_({x.next(STORE)["key"] for x in [w] + all_of[:7] + all_of[8:]}, {"a"},
                     "all of them are told")
@@ -354,7 +354,7 @@ def limit():
 
 
 def stalled():
-    """A watcher that does not read loses lines, is told how many, and holds nobody up."""
+    """A watcher that does not read loses lines, learns how many, and delays no client."""
     with Server("-o", "watcher_logbuf_size=8") as s, s.conn() as c, \
             Watcher(s, b" fetchers", buffer=4096) as w, Watcher(s, b" mutations") as healthy:
         key = b"k" * 200
@@ -388,7 +388,7 @@ def stalled():
 
 
 def stalled_ending():
-    """Nor do those who do not read, nor readers of a list of keys, if the end is a graceful one."""
+    """Stalled watchers and stalled dump readers do not delay a graceful shutdown either."""
     if REFERENCE:
         tap.skip("a graceful end with stalled readers", "1.6.18 waits up to a second")
         return

@@ -57,7 +57,7 @@ def tls_server(shown, *more):
 
 
 def certificates():
-    """Who is believed, and who is not."""
+    """Which server certificates are trusted."""
     ours, theirs = certs.Authority("Ours"), certs.Authority("Theirs")
     good = ("--tls", "--ca", ours.cert)
     with tls_server(ours.issue("node.example")) as s:
@@ -75,8 +75,9 @@ def certificates():
         for tool in (lambda *words: ctl(s.port, *words, "version"),
                      lambda *words: load(s.port, *words)):
             refused(tool("--tls", "--ca", theirs.cert), "certificate verify failed",
-                    "somebody else's certificate")
-            refused(tool("--tls"), "certificate verify failed", "nobody's, for the system")
+                    "a certificate of another CA")
+            refused(tool("--tls"), "certificate verify failed",
+                    "a CA that the system does not trust")
             refused(tool(*good, "--tls-name", "other.example"), "hostname mismatch",
                     "another's name")
         refused(ctl(s.port, "version"), "onnection", "not under TLS")  # closed, or reset
@@ -132,7 +133,7 @@ def logins_of(s, word):
         tap.ok("barley" not in answer[1], "is not repeated", answer)
         code, said = tool("--user", "me")
         tap.ok(code == USAGE and "CACHE_PASSWORD" in said, "no password", said)
-        tap.is_(tool("--password-file", word)[0], USAGE, "nobody's password")
+        tap.is_(tool("--password-file", word)[0], USAGE, "a password without a user")
         tap.is_(tool("--user", "me", "--password-file", "/none")[0] in (1, FAILED), True,
                 "no such file")
     refused(ctl(s.port, "get", "a"), "unauthenticated", "no login")

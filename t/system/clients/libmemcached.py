@@ -124,7 +124,7 @@ def dumping():
     """memcdump lists every key, however many there are in one class."""
     run("memcflush")
     names = ["dump-%05d" % i for i in range(KEYS)]
-    # Not by memccp: with --buffer libmemcached 1.1.4 aborts now and then, whoever the server is.
+    # Not by memccp: with --buffer libmemcached 1.1.4 aborts now and then, with any server.
     with socket.create_connection((sys.argv[1], int(sys.argv[2])), 60) as sock:
         for i, name in enumerate(names):
             size = 1 + i % 3 * 100

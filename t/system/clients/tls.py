@@ -23,7 +23,7 @@ def pymemcache(authority):
 
 
 def bmemcached(authority):
-    """The binary protocol; it takes who is not to be believed for a server that is down."""
+    """The binary protocol; this client reports an untrusted server as down."""
     client = LIBRARY.Client("%s:%d" % (HOST, PORT),
                             tls_context=ssl.create_default_context(cafile=authority))
     client.set("bmemcached", "v" * 100000, compress_level=0)
