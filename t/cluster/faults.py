@@ -130,7 +130,7 @@ class Loads:
                     if e.at >= since and self.owner[e.key] in owners), default=0)
 
     def told(self):
-        """Returns the errors that clients received, and the owners of their keys."""
+        """Returns (owner of the key, error) for each error that a client received."""
         return [(self.owner[key], said) for load in self.loads for key, said in load.told]
 
     def wrong(self):

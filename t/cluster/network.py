@@ -35,7 +35,7 @@ def seeds():
         os.chmod(folder, 0o755)
         path = os.path.join(folder, "seeds")
         with open(path, "w") as out:
-            out.write("# nobody yet\n")
+            out.write("# no seeds yet\n")
         first, second = free_ports(2)
         with Node(0, "--cluster=yes", "--cluster-port=%d" % first, *COMMON) as a, \
                 Node(1, "--join=file:" + path, "--cluster-port=%d" % second, *COMMON) as b:

@@ -104,8 +104,8 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     static const uint8_t secret[AUTH_SECRET_BYTES] = { 1 };
-    struct auth_lookup *nobody = NULL;
-    struct auth *a = auth_new(secret, &nobody);
+    struct auth_lookup *no_lookup = NULL;
+    struct auth *a = auth_new(secret, &no_lookup);
     struct err_detail d = { "" };
     unsigned count = 0;
 

@@ -1,8 +1,8 @@
 """Starts several daemons on free loopback ports that are one cache, and does things to them.
 
-    with Cluster(3) as c:            three nodes that agree on who is there
+    with Cluster(3) as c:            three nodes that agree on the members
         c.node(0).conn() ...         a node is a Server
-        c.kill(2); c.agree()         those that are left agree that it is gone
+        c.kill(2); c.agree()         the survivors agree that it is dead
 
 Leaving the with statement checks that every node that was not killed ends with 0.
 """

@@ -193,10 +193,10 @@ obey(int i, const struct membership_out *out)
 
         memcpy(to, out->sync, count * sizeof *to);
         for (size_t k = 0; k < count; k++) {
-            int whom = node_at(&to[k]);
+            int peer = node_at(&to[k]);
 
-            if (whom >= 0) {
-                fly(STATE_ASKED, i, whom, said_by(i, true, whom, &b));
+            if (peer >= 0) {
+                fly(STATE_ASKED, i, peer, said_by(i, true, peer, &b));
             }
         }
         buf_free(&b);
@@ -486,9 +486,9 @@ serving(int i)
 }
 
 static inline const struct view_node *
-shown(int i, int whom)
+shown(int i, int peer)
 {
-    return &world.node[i].view->node[view_find(world.node[i].view, id_of(whom))];
+    return &world.node[i].view->node[view_find(world.node[i].view, id_of(peer))];
 }
 
 static inline void

@@ -1,5 +1,5 @@
 /*
- * keyed_peer.h - nodes with keys, for tests of the cluster port: a file of keys, and the trust by it.
+ * keyed_peer.h - sets up a peer's keyring file and authentication, for tests of the cluster port.
  */
 #pragma once
 #include "authority.h"

@@ -61,9 +61,9 @@ def ping(node, seq=1):
     return message(1, struct.pack("<IQ", seq, node))
 
 
-def dead(node, incarnation, who):
+def dead(node, incarnation, accuser):
     """Says that a node is dead."""
-    return message(7, struct.pack("<QQQ", node, incarnation, who))
+    return message(7, struct.pack("<QQQ", node, incarnation, accuser))
 
 
 def keys(stamp, *ring, digest=0):

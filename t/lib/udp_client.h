@@ -1,5 +1,5 @@
 /*
- * udp_client.h - one sender of datagrams, without a socket: for unit tests of node/session/udp_session.h.
+ * udp_client.h - sends datagrams without a socket, for unit tests of node/session/udp_session.h.
  *
  * Included once by a program, which makes mail and sets the clock.
  */

@@ -120,15 +120,15 @@ def auth_counters(server):
     return [int(rows[b"auth_cmds"]), int(rows[b"auth_errors"])]
 
 
-def binary(ours, theirs, who):
+def binary(ours, theirs, tag):
     """Each dialog with both."""
     before = [auth_counters(server) for server in (ours, theirs)]
     for name, request in BINARY:
         heard = [server.once(request) for server in (ours, theirs)]
-        tap.is_(heard[0], heard[1], "%s: %s" % (who, name))
+        tap.is_(heard[0], heard[1], "%s: %s" % (tag, name))
     tap.is_(*[[new - old for new, old in zip(auth_counters(server), start)]
-              for server, start in zip((ours, theirs), before)], "%s: auth_cmds, auth_errors" % who)
-    tap.is_(ours.once(b"get a\r\n"), b"", "%s: no text with -S" % who)
+              for server, start in zip((ours, theirs), before)], "%s: auth_cmds, auth_errors" % tag)
+    tap.is_(ours.once(b"get a\r\n"), b"", "%s: no text with -S" % tag)
 
 
 def cyrus(folder, theirs):
@@ -429,7 +429,7 @@ def http(users):
 
     with Server("-Y", users, "--http=127.0.0.1:0", "--failed-logins=4") as server:
         tap.is_([asks(server, path) for path in ("/health", "/", "/stats", "/metrics", "/get/a")],
-                [200, 200, 401, 401, 401], "http: wrong credentials are refused")
+                [200, 200, 401, 401, 401], "http: data routes need a login")
         tap.is_([asks(server, "/stats", header) for header in
                  (basic("bob:s3cret"), "Bearer alice:hush", "bearer bob:s3cret")], [200] * 3,
                 "http: users")

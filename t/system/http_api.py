@@ -475,7 +475,7 @@ def members(**settings):
         gone = "127.0.0.1:%d" % nodes[2].port
         tap.is_(status(nodes[0], "POST", "/cluster/forget", {"node": gone}), 409,
                 "a live node cannot be forgotten")
-        tap.is_(status(nodes[0], "POST", "/cluster/forget", {"node": "x:1"}), 404, "nobody")
+        tap.is_(status(nodes[0], "POST", "/cluster/forget", {"node": "x:1"}), 404, "unknown")
         tap.is_([status(nodes[0], "POST", "/cluster/" + w, b) for w, b in
                  (("join", {"place": "a b"}), ("join", None), ("forget", {"place": "x"}))],
                 [400, 400, 400], "no words")

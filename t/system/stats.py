@@ -399,12 +399,12 @@ def connections(s):
         conns = c.stats(b"conns")
         address = "tcp:127.0.0.1:%d"
         mine = [k.split(":")[0] for k, v in conns.items() if v == address % c.sock.getsockname()[1]]
-        his = [k.split(":")[0] for k, v in conns.items()
+        its = [k.split(":")[0] for k, v in conns.items()
                if v == address % other.sock.getsockname()[1]]
         listener = [k.split(":")[0] for k, v in conns.items() if v == "conn_listening"]
-        tap.is_((len(mine), len(his), len(listener)), (1, 1, 1),
+        tap.is_((len(mine), len(its), len(listener)), (1, 1, 1),
                 "both connections and the listener are listed")
-        if mine and his and listener:
+        if mine and its and listener:
             tap.is_([k.split(":")[1] for k in conns if k.split(":")[0] == mine[0]],
                     ["addr", "listen_addr", "state", "secs_since_last_cmd"],
                     "names of a connection")
@@ -418,7 +418,7 @@ def connections(s):
             idle = ("conn_new_cmd", "conn_waiting", "conn_read")
             state = state_of(c, other.sock, idle)
             tap.ok(state in idle, "state of an idle one", state)
-            tap.between(int(conns[his[0] + ":secs_since_last_cmd"]), 0, 2, "secs_since_last_cmd")
+            tap.between(int(conns[its[0] + ":secs_since_last_cmd"]), 0, 2, "secs_since_last_cmd")
         other.send(b"set half 0 0 10\r\nabc")
         tap.is_(state_of(c, other.sock, ("conn_nread",)), "conn_nread",
                 "state in the middle of a value")

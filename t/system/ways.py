@@ -65,7 +65,7 @@ def certificates():
         tap.is_(ctl(s.port, *good, "get", "a"), (DONE, "1"), "reads what it wrote")
         tap.is_(ctl(s.port, *good, "--tls-name", "node.example", "get", "a")[0], DONE,
                 "a name of the certificate")
-        tap.is_(ctl(s.port, "--tls", "--insecure", "get", "a")[0], DONE, "anybody")
+        tap.is_(ctl(s.port, "--tls", "--insecure", "get", "a")[0], DONE, "any CA")
         for protocol in ("text", "meta", "binary"):
             for depth in ("1",) if REFERENCE else ("1", "50"):  # it forgets bytes in OpenSSL
                 code, said = load(s.port, *good, "--protocol", protocol, "--depth", depth,

@@ -21,7 +21,8 @@ Test(conn_evict, longest_idle_of_the_busiest_address_is_chosen)
           "the older of two that have as many" },
         { { { { 2 }, 0 }, { { 2 }, 0 }, { { 1 }, 1 }, { { 1 }, 2 }, { { 2 }, 9 } }, 4,
           "a protected connection counts, but is not chosen" },
-        { { { { 1 }, 0 }, { { 1 }, 0 }, { { 2 }, 0 }, { { 3 }, 0 }, { { 1 }, 0 } }, 5, "nobody" },
+        { { { { 1 }, 0 }, { { 1 }, 0 }, { { 2 }, 0 }, { { 3 }, 0 }, { { 1 }, 0 } }, 5,
+          "all are protected" },
     };
 
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {

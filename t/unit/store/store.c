@@ -265,8 +265,8 @@ Test(store, versions_rise_over_deletes)
     struct engine two = e;
     two.ctx = store_ctx_new(e.store, row2);
     for (int i = 0; i < 1000; i++) {
-        struct engine *who = i % 2 ? &e : &two;
-        uint64_t v = engine_set(who, "k", "v");
+        struct engine *writer = i % 2 ? &e : &two;
+        uint64_t v = engine_set(writer, "k", "v");
         cr_assert(v > last, "round %d", i);
         last = v;
         struct store_txn t;
