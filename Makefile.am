@@ -1471,7 +1471,7 @@ t_sim_nodes_LDFLAGS = \
 	-Wl,--wrap=replica_wait_hold,--wrap=replica_wait_hold_peer,--wrap=replicate_change \
 	-Wl,--wrap=replica_apply_records,--wrap=resync_on_page,--wrap=request_dedup_find \
 	-Wl,--wrap=store_verify,--wrap=store_mark_unverified,--wrap=store_merge \
-	-Wl,--wrap=peer_write_pull
+	-Wl,--wrap=peer_write_resync
 t_sim_nodes_LDADD = $(NODE_LIBS)
 t_sim_nodes_SOURCES = \
 	t/sim/cluster/convergence.c \

@@ -338,7 +338,7 @@ view_find(const struct view *v, node_id id)
 
 /* Returns a position's first serving owner, or VIEW_NO_NODE. */
 static uint16_t
-ring_acting(const struct view *v, const struct ring *ring, uint32_t position)
+ring_primary(const struct view *v, const struct ring *ring, uint32_t position)
 {
     uint16_t owner[CLUSTER_OWNERS_MAX];
     unsigned n = ring_owners_at(ring, position, owner);
@@ -370,11 +370,11 @@ fallback_at(const struct view *v, uint32_t position)
 }
 
 static uint16_t
-acting_at(const struct view *v, uint32_t position)
+primary_at(const struct view *v, uint32_t position)
 {
-    uint16_t i = ring_acting(v, v->ring, position);
+    uint16_t i = ring_primary(v, v->ring, position);
 
-    i = i == VIEW_NO_NODE && v->next != v->ring ? ring_acting(v, v->next, position) : i;
+    i = i == VIEW_NO_NODE && v->next != v->ring ? ring_primary(v, v->next, position) : i;
     return i == VIEW_NO_NODE && v->fallback ? fallback_at(v, position) : i;
 }
 
@@ -388,13 +388,14 @@ view_name(const struct view *v, node_id id, char out[CLUSTER_NAME_MAX])
 }
 
 uint16_t
-view_acting_other(const struct view *v, struct slice key, uint64_t hash)
+view_primary_other(const struct view *v, struct slice key, uint64_t hash)
 {
-    return acting_at(v, ring_position(v->ring, key, hash));
+    return primary_at(v, ring_position(v->ring, key, hash));
 }
 
 unsigned
-view_holders(const struct view *v, struct slice key, uint64_t hash, uint16_t ret[VIEW_HOLDERS_MAX])
+view_replicas(const struct view *v, struct slice key, uint64_t hash,
+              uint16_t ret[VIEW_REPLICAS_MAX])
 {
     unsigned count = ring_owners(v->ring, key, hash, ret), all = count;
     uint16_t next[CLUSTER_OWNERS_MAX];
@@ -442,7 +443,7 @@ view_holds(const struct view *v, struct slice key, uint64_t hash)
 {
     return ring_names(v->ring, v->self, key, hash) ||
            (v->next != v->ring && ring_names(v->next, v->self, key, hash)) ||
-           (v->orphans && view_acting(v, key, hash) == v->self);
+           (v->orphans && view_primary(v, key, hash) == v->self);
 }
 
 bool
@@ -502,7 +503,7 @@ view_has_orphans(const struct view *v)
         all_act = all_act && (!v->node[i].in_ring || v->node[i].serving);
     }
     for (size_t i = 0; !all_act && i < ring_points(v->ring); i++) {
-        if (ring_acting(v, v->ring, ring_position_at(v->ring, i)) == VIEW_NO_NODE) {
+        if (ring_primary(v, v->ring, ring_position_at(v->ring, i)) == VIEW_NO_NODE) {
             return true;
         }
     }
@@ -544,10 +545,10 @@ view_under_replicated(const struct view *v, const struct view *before, bool copi
         bool owned = ring_names_at(before->ring, before->self, at);
         if (copied ? owned || ring_names_at(before->next, before->self, at)
                    : (acted && owned && !before->copies_all) ||
-                         acting_at(before, at) == before->self) {
+                         primary_at(before, at) == before->self) {
             continue;
         }
-        if (ring_acting(v, v->ring, at) == v->self) {
+        if (ring_primary(v, v->ring, at) == v->self) {
             return VIEW_UNCOPIED_PRIMARY;
         }
         worst = owned && acted ? worst : VIEW_UNCOPIED_REPLICA; /* or it is comparing already */
@@ -563,7 +564,7 @@ view_take_over(struct view *v, const struct view *before)
     assert(!v->before && v->placement == before->placement);
     v->before = view_copy(before, before->number);
     for (size_t i = 0; position_of_either(v, before, i, &at); i++) {
-        uint16_t was = acting_at(v, at) == v->self ? acting_at(before, at) : before->self;
+        uint16_t was = primary_at(v, at) == v->self ? primary_at(before, at) : before->self;
 
         if (was != VIEW_NO_NODE && was != before->self &&
             (was = view_find(v, before->node[was].info.id)) != VIEW_NO_NODE) {

@@ -111,23 +111,23 @@ const char *view_name(const struct view *v, node_id id, char out[CLUSTER_NAME_MA
 
 /* Returns the key's primary: its first serving owner in ring, else in next, else the fallback
  * node, else VIEW_NO_NODE. hash is store_hash(key), which is XXH3. */
-uint16_t view_acting_other(const struct view *v, struct slice key, uint64_t hash);
+uint16_t view_primary_other(const struct view *v, struct slice key, uint64_t hash);
 static inline uint16_t
-view_acting(const struct view *v, struct slice key, uint64_t hash)
+view_primary(const struct view *v, struct slice key, uint64_t hash)
 {
     uint16_t owner = ring_owner(v->ring, key, hash);
 
     if (__builtin_expect(owner != VIEW_NO_NODE && v->node[owner].serving, 1)) {
         return owner;
     }
-    return view_acting_other(v, key, hash);
+    return view_primary_other(v, key, hash);
 }
 
-#define VIEW_HOLDERS_MAX (2 * CLUSTER_OWNERS_MAX)
+#define VIEW_REPLICAS_MAX (2 * CLUSTER_OWNERS_MAX)
 
 /* Writes the key's current owners, then its future ones. Returns their number. */
-unsigned view_holders(const struct view *v, struct slice key, uint64_t hash,
-                      uint16_t ret[VIEW_HOLDERS_MAX]);
+unsigned view_replicas(const struct view *v, struct slice key, uint64_t hash,
+                      uint16_t ret[VIEW_REPLICAS_MAX]);
 /* True if this node is one of them, or the fallback. */
 bool view_holds(const struct view *v, struct slice key, uint64_t hash);
 /* True if the node at this index has to resync the key: it owns the key but does not serve, or

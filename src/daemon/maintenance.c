@@ -63,8 +63,8 @@ maintenance_step(struct maintenance *u)
     if (maintenance_ownership(u)) {
         sleep = 0;
     }
-    if (n->journal != NULL) {
-        wal_buffer_put_evicted(n->journal, n->worker_count, u->ctx);
+    if (n->wal != NULL) {
+        wal_buffer_put_evicted(n->wal, n->worker_count, u->ctx);
     }
     if (watches_streams(n->watches) != 0) {
         watch_store_events(&from, u->ctx);
@@ -79,7 +79,7 @@ maintenance_main(void *arg)
 {
     struct maintenance *u = arg;
 
-    (void)pthread_setname_np(pthread_self(), "mp-upkeep");
+    (void)pthread_setname_np(pthread_self(), "mp-maint");
     panic_thread_start();
     pthread_mutex_lock(&u->thread.lock);
     while (!u->thread.stop) {

@@ -270,7 +270,7 @@ server_on_view(void *arg)
 }
 
 static void
-server_on_journal(void *arg)
+server_on_wal(void *arg)
 {
     persist_wake(((struct server *)arg)->persist);
 }
@@ -324,7 +324,7 @@ server_events_bind_workers(struct server *srv, struct worker_threads_config *c)
 {
     c->left = server_on_left;
     c->requested = server_on_request;
-    c->journal = server_on_journal;
+    c->wal = server_on_wal;
     c->inquired = server_on_inquired;
     c->ended = server_on_ended;
     c->evidence = server_on_evidence;

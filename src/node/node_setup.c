@@ -31,7 +31,7 @@
 static void
 worker_free(struct worker *w)
 {
-    assert(!worker_holder(w) && !w->watching);
+    assert(!worker_session(w) && !w->watching);
     peers_free(w->peers);
     upload_fini(w);
     replica_wait_fini(w);
@@ -77,9 +77,9 @@ worker_new(struct node *n, unsigned index)
     memset(w->rx + WORKER_RX_BYTES, 0, RX_SLACK);
     replyq_pool_init(&w->replyq, w->ctx);
     reply_writer_update_limit(w);
-    time_slice_init(&w->quantum, n->settings);
+    time_slice_init(&w->time_slice, n->settings);
     request_limit_init(w);
-    w->replicates = n->journal != NULL;
+    w->replicates = n->wal != NULL;
     (void)wal_buffer_turn_end(w); /* makes the store start recording evictions */
     metric_add(&w->metrics, M_READ_BUFS, 1);
     metric_add(&w->metrics, M_READ_BUF_BYTES, WORKER_RX_BYTES);
@@ -218,7 +218,7 @@ node_free(struct node *n)
         return;
     }
     node_retire(n);
-    wal_buffer_free(n->journal, NULL);
+    wal_buffer_free(n->wal, NULL);
     watches_free(n->watches);
     stats_prefix_free(n->prefixes);
     auth_free(n->auth);

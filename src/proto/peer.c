@@ -525,7 +525,7 @@ peer_read_offer(struct slice *body, struct peer_offer *ret)
 }
 
 void
-peer_write_pull(const struct peer_pull *q, char out[PEER_PULL_HEAD])
+peer_write_resync(const struct peer_resync *q, char out[PEER_RESYNC_HEAD])
 {
     assert(q->from != 0);
     memcpy(out, &q->goal, 8);
@@ -535,11 +535,11 @@ peer_write_pull(const struct peer_pull *q, char out[PEER_PULL_HEAD])
 }
 
 enum peer_result
-peer_read_pull(struct slice *body, struct peer_pull *ret)
+peer_read_resync(struct slice *body, struct peer_resync *ret)
 {
-    struct peer_pull q;
+    struct peer_resync q;
 
-    if (body->len < PEER_PULL_HEAD) {
+    if (body->len < PEER_RESYNC_HEAD) {
         return PEER_MALFORMED;
     }
     memcpy(&q.goal, body->ptr, 8);
@@ -550,7 +550,7 @@ peer_read_pull(struct slice *body, struct peer_pull *ret)
         return PEER_MALFORMED;
     }
     *ret = q;
-    *body = slice_from(*body, PEER_PULL_HEAD);
+    *body = slice_from(*body, PEER_RESYNC_HEAD);
     return PEER_OK;
 }
 

@@ -16,14 +16,14 @@
  *   PING      answered by PONG with the same id
  *   RECORDS   count records (record_codec.h) after the sender's time of day, by which the receiver
  *             adjusts expiry times (peer_write_records_head).  ring is the sender's digest.
- *             Either replicates writes, and id numbers the frame; or answers PULL id, and then a
+ *             Either replicates writes, and id numbers the frame; or answers RESYNC id, and then a
  *             frame's PARTs precede the next frame, and LAST marks the final one
  *   MERGED    acknowledges all RECORDS of this connection up to id, with their PARTs.  REFUSED:
  *             part of frame id was rejected, because its sender is not the primary in this node's
  *             ring, memory ran out, or a flush_all covers it (ring is then the flush version)
- *   PULL      requests records that the sender lacks (peer_write_pull): the next page, or those of
- *             the count hashes that follow (peer_write_hash)
- *   LATER     reply to PULL id: not ready, retry
+ *   RESYNC    requests records that the sender lacks (peer_write_resync): the next page, or
+ *             those of the count hashes that follow (peer_write_hash)
+ *   LATER     reply to RESYNC id: not ready, retry
  *   HOT       count hashes of hot keys (peer_write_hash)
  *
  * Only between nodes with CLUSTER_OFFERS:
@@ -32,10 +32,10 @@
  *             values; ring is the sender's digest
  *   VERDICTS  reply to OFFER id: one byte of enum peer_offer_verdict for each record;
  *             REFUSED: none, the receiver has a different ring or is busy
- *   FLOORS    before the last page of a PULL with WITH_FLOORS: count pairs of a key partition
+ *   FLOORS    before the last page of a RESYNC with WITH_FLOORS: count pairs of a key partition
  *             and its floor (peer_write_hash); ring is the sender's newest version
  *
- * The initiator numbers COMMANDS, RECORDS and PULLs in one sequence.  Replies may arrive out of
+ * The initiator numbers COMMANDS, RECORDS and RESYNCs in one sequence.  Replies may arrive out of
  * order and are matched by id.  No allocation; all parsers check lengths first.
  */
 #pragma once
@@ -97,7 +97,7 @@ enum peer_type {
     PEER_PONG,
     PEER_RECORDS,
     PEER_MERGED,
-    PEER_PULL,
+    PEER_RESYNC,
     PEER_LATER,
     PEER_HOT,
     PEER_OFFER,
@@ -106,11 +106,11 @@ enum peer_type {
 };
 /* Flags. */
 enum {
-    PEER_LAST = 1,    /* of a PART, and of RECORDS that answer a PULL */
+    PEER_LAST = 1,    /* of a PART, and of RECORDS that answer a RESYNC */
     PEER_REFUSED = 2, /* of MERGED and VERDICTS */
     PEER_GAP = 4,     /* of RECORDS: the receiver has missed earlier updates */
-    PEER_ALL = 8,     /* of PULL: the sender also lacks data that others assume it has */
-    PEER_WITH_FLOORS = 16, /* of PULL: the sender accepts FLOORS, and ring is its digest */
+    PEER_ALL = 8,     /* of RESYNC: the sender also lacks data that others assume it has */
+    PEER_WITH_FLOORS = 16, /* of RESYNC: the sender accepts FLOORS, and ring is its digest */
     PEER_PRESENT = 32,     /* of OFFER: the sender has not been away */
 };
 
@@ -187,7 +187,7 @@ void peer_write_records_now(int64_t now_ms, char out[PEER_RECORDS_HEAD]);
 enum peer_result peer_read_records_head(struct slice *body, int64_t *ret_ms,
                                         int64_t *ret_entry_stamp);
 
-/* Replaces that header in replies to a PULL. */
+/* Replaces that header in replies to a RESYNC. */
 #define PEER_PAGE_HEAD 40u /* bytes */
 struct peer_page {
     int64_t  now_ms;        /* as above */
@@ -213,15 +213,15 @@ enum peer_offer_verdict {
 void peer_write_offer(const struct peer_offer *o, char out[PEER_OFFER_HEAD]);
 enum peer_result peer_read_offer(struct slice *body, struct peer_offer *ret);
 
-#define PEER_PULL_HEAD 32u /* bytes */
-struct peer_pull {
+#define PEER_RESYNC_HEAD 32u /* bytes */
+struct peer_resync {
     uint64_t goal;   /* digest of the next ring, which assigns the keys to the requester */
     node_id  from;   /* the requester */
     uint64_t cursor; /* 0, or the ring field of the previous reply's last page */
     uint64_t since;  /* the requester has most values up to this version; 0: none */
 };
-void peer_write_pull(const struct peer_pull *p, char out[PEER_PULL_HEAD]);
-enum peer_result peer_read_pull(struct slice *body, struct peer_pull *ret);
+void peer_write_resync(const struct peer_resync *p, char out[PEER_RESYNC_HEAD]);
+enum peer_result peer_read_resync(struct slice *body, struct peer_resync *ret);
 
 #define PEER_HASH 8u /* bytes of a key's hash */
 void peer_write_hash(uint64_t hash, char out[PEER_HASH]);

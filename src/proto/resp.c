@@ -223,9 +223,9 @@ line_find(struct slice in, struct slice *line, size_t *len)
 
 /* Returns the scratch buffer, or NULL if it is too small for the line. */
 static char *
-line_room(const struct resp_world *world, struct slice line)
+line_room(const struct resp_env *env, struct slice line)
 {
-    return line.len <= world->room_size ? world->room : NULL;
+    return line.len <= env->room_size ? env->room : NULL;
 }
 
 /* -- multi-key commands ------------------------------------------------------------------------ */
@@ -290,23 +290,23 @@ keys_opcode(const struct resp_parser *p)
 
 /* Builds the command for one key or pair. */
 static void
-key_build(const struct resp_parser *p, const struct resp_world *world, struct slice key,
+key_build(const struct resp_parser *p, const struct resp_env *env, struct slice key,
           struct slice value, struct command *ret)
 {
     struct resp_words words = { .word = { [1] = key, [2] = value },
                                 .count = p->verb == REDIS_MSET ? 3 : 2 };
 
-    (void)resp_build((enum redis_verb)p->verb, world, &words, ret);
+    (void)resp_build((enum redis_verb)p->verb, env, &words, ret);
     ret->opcode = keys_opcode(p);
 }
 
 /* Yields the next key of an inline command. */
 static enum resp_result
-keys_next_inline(struct resp_parser *p, const struct resp_world *world, struct slice in,
+keys_next_inline(struct resp_parser *p, const struct resp_env *env, struct slice in,
                  struct command *ret, size_t *used)
 {
     struct slice line = slice_of(in.ptr, p->line), key = { 0 }, value = { 0 };
-    char *room = line_room(world, line);
+    char *room = line_room(env, line);
     enum word_end end = inline_take(&line, &room, &key);
 
     if (end == WORD_OK && p->verb == REDIS_MSET) {
@@ -317,7 +317,7 @@ keys_next_inline(struct resp_parser *p, const struct resp_world *world, struct s
         return RESP_ROOM;
     }
     assert(end == WORD_OK); /* the words were counted before */
-    key_build(p, world, key, value, ret);
+    key_build(p, env, key, value, ret);
     p->left--;
     *used = p->line - line.len;
     p->line = (uint32_t)line.len;
@@ -326,7 +326,7 @@ keys_next_inline(struct resp_parser *p, const struct resp_world *world, struct s
 
 /* The same for bulk strings. */
 static enum resp_result
-keys_next(struct resp_parser *p, const struct resp_world *world, struct slice in,
+keys_next(struct resp_parser *p, const struct resp_env *env, struct slice in,
           struct command *ret, size_t *used)
 {
     struct slice rest = in, key = { 0 }, value = { 0 };
@@ -338,12 +338,12 @@ keys_next(struct resp_parser *p, const struct resp_world *world, struct slice in
         }
         rest = slice_from(rest, 2);
     }
-    end = bulk_take(&rest, world->word_max, &key, ret);
+    end = bulk_take(&rest, env->word_max, &key, ret);
     p->skip = end == WORD_LONG ? 1 + (p->verb == REDIS_MSET) : 0;
     if (end == WORD_OK && p->verb == REDIS_MSET) {
         struct slice behind = slice_from(rest, 2);
 
-        end = behind.len == 0 ? WORD_MORE : bulk_take(&behind, world->word_max, &value, ret);
+        end = behind.len == 0 ? WORD_MORE : bulk_take(&behind, env->word_max, &value, ret);
         if (end == WORD_LONG) {
             p->skip = 1;
         }
@@ -359,7 +359,7 @@ keys_next(struct resp_parser *p, const struct resp_world *world, struct slice in
         resp_refuse(ret, RESP_TOO_LONG, SLICE(""));
         ret->opcode = keys_opcode(p);
     } else {
-        key_build(p, world, key, value, ret);
+        key_build(p, env, key, value, ret);
     }
     p->line_end = end == WORD_OK;
     p->left--;
@@ -418,14 +418,14 @@ words_fit(enum redis_verb verb, uint32_t count)
 
 /* Builds the command once all needed arguments are read. */
 static enum resp_result
-command_build(const struct resp_parser *p, const struct resp_world *world, enum redis_verb verb,
+command_build(const struct resp_parser *p, const struct resp_env *env, enum redis_verb verb,
               const struct resp_words *words, struct command *ret)
 {
     if (verb != REDIS_VERBS && !words_fit(verb, words->count)) {
         resp_refuse(ret, RESP_ARITY, slice_of(resp_row(verb)->name, strlen(resp_row(verb)->name)));
         return RESP_CMD;
     }
-    if (verb == REDIS_VERBS || !resp_build(verb, world, words, ret)) {
+    if (verb == REDIS_VERBS || !resp_build(verb, env, words, ret)) {
         ret->op = OP_REDIS;
         ret->opcode = (uint8_t)verb;
         return RESP_OWN;
@@ -443,7 +443,7 @@ word_is_http(struct slice word)
 }
 
 static enum resp_result
-inline_parse(struct resp_parser *p, const struct resp_world *world, struct slice in,
+inline_parse(struct resp_parser *p, const struct resp_env *env, struct slice in,
              struct resp_words *words, struct command *ret, size_t *used)
 {
     struct slice line, rest, word, behind = { 0 };
@@ -459,7 +459,7 @@ inline_parse(struct resp_parser *p, const struct resp_world *world, struct slice
                    : input_refuse(ret, RESP_WRONG_INLINE, SLICE(""), in, used);
     }
     rest = line;
-    room = line_room(world, line);
+    room = line_room(env, line);
     words->count = 0;
     while ((end = inline_take(&rest, &room, &word)) == WORD_OK) {
         if (words->count < RESP_WORDS_MAX) {
@@ -490,15 +490,15 @@ inline_parse(struct resp_parser *p, const struct resp_world *world, struct slice
         *used = line.len - behind.len;
         return result;
     }
-    return command_build(p, world, verb, words, ret);
+    return command_build(p, env, verb, words, ret);
 }
 
 /* Parses the arguments after the array header; rest starts at the first. */
 static enum resp_result
-words_parse(struct resp_parser *p, const struct resp_world *world, struct slice in,
+words_parse(struct resp_parser *p, const struct resp_env *env, struct slice in,
             struct slice rest, struct resp_words *words, struct command *ret, size_t *used)
 {
-    size_t room = world->word_max;
+    size_t room = env->word_max;
     enum redis_verb verb = REDIS_VERBS;
 
     for (uint32_t i = 0; i < words->count && i < RESP_WORDS_MAX; i++) {
@@ -529,11 +529,11 @@ words_parse(struct resp_parser *p, const struct resp_world *world, struct slice 
     }
     p->skip = words->count > RESP_WORDS_MAX ? words->count - RESP_WORDS_MAX : 0;
     *used = in.len - rest.len;
-    return command_build(p, world, verb, words, ret);
+    return command_build(p, env, verb, words, ret);
 }
 
 enum resp_result
-resp_parse(struct resp_parser *p, const struct resp_world *world, struct slice in,
+resp_parse(struct resp_parser *p, const struct resp_env *env, struct slice in,
            struct resp_words *words, struct command *ret, size_t *used, uint64_t *skip)
 {
     struct slice rest = in;
@@ -551,11 +551,11 @@ resp_parse(struct resp_parser *p, const struct resp_world *world, struct slice i
     if (p->in_keys) {
         assert(!p->is_inline || in.len > p->line); /* the line was complete at the start */
         return p->left == 0    ? keys_end(p, in, used)
-               : p->is_inline ? keys_next_inline(p, world, in, ret, used)
-                              : keys_next(p, world, in, ret, used);
+               : p->is_inline ? keys_next_inline(p, env, in, ret, used)
+                              : keys_next(p, env, in, ret, used);
     }
     if (*in.ptr != '*') {
-        return inline_parse(p, world, in, words, ret, used);
+        return inline_parse(p, env, in, words, ret, used);
     }
     end = number_take(&rest, &count);
     if (end == WORD_MORE) {
@@ -569,5 +569,5 @@ resp_parse(struct resp_parser *p, const struct resp_world *world, struct slice i
         return RESP_EMPTY;
     }
     words->count = (uint32_t)count;
-    return words_parse(p, world, in, rest, words, ret, used);
+    return words_parse(p, env, in, rest, words, ret, used);
 }

@@ -106,12 +106,12 @@ enum resp_result {
     RESP_TOTAL, /* the parts are complete */
     RESP_SKIP,  /* discard the next *skip bytes */
     RESP_EMPTY, /* empty command; *used bytes were consumed */
-    RESP_ROOM,  /* call again with *used bytes in world->room */
+    RESP_ROOM,  /* call again with *used bytes in env->room */
     RESP_MORE,  /* incomplete; call again with these bytes and more */
 };
 
 /* The parser's environment. */
-struct resp_world {
+struct resp_env {
     int64_t now_ms;    /* time of day */
     size_t  word_max;  /* bytes per command; longer ones are rejected, not buffered */
     char   *room;      /* scratch buffer for quoted arguments, or NULL */
@@ -127,14 +127,14 @@ struct resp_words {
  * Parses at most one command.  in is not empty and starts with the bytes not yet consumed.
  *
  * Sets all members of *ret before meta; a value is in ret->value, with has_value.  Slices point
- * into in or world->room.  Invalid input yields OP_ERROR with its reply.
+ * into in or env->room.  Invalid input yields OP_ERROR with its reply.
  */
-enum resp_result resp_parse(struct resp_parser *p, const struct resp_world *world, struct slice in,
+enum resp_result resp_parse(struct resp_parser *p, const struct resp_env *env, struct slice in,
                             struct resp_words *words, struct command *ret, size_t *used,
                             uint64_t *skip);
 
 /* Builds a command from arguments of valid arity.  False if the caller handles it (RESP_OWN). */
-bool resp_build(enum redis_verb verb, const struct resp_world *world,
+bool resp_build(enum redis_verb verb, const struct resp_env *env,
                 const struct resp_words *words, struct command *ret);
 /* Looks up a command name, ignoring case.  Returns REDIS_VERBS if unknown. */
 enum redis_verb resp_verb(struct slice word);

@@ -68,36 +68,36 @@ refuse_time(struct command *c, enum redis_verb verb)
 
 /* Converts ms from now to an exptime in seconds, rounded up.  Negative if already expired. */
 static int64_t
-exptime_of(const struct resp_world *world, int64_t ms)
+exptime_of(const struct resp_env *env, int64_t ms)
 {
-    int64_t behind = world->now_ms % 1000, seconds;
+    int64_t behind = env->now_ms % 1000, seconds;
 
     if (ms <= 0) {
         return -1;
     }
-    if (ms > INT64_MAX - world->now_ms - 1000) {
+    if (ms > INT64_MAX - env->now_ms - 1000) {
         return INT64_MAX;
     }
     seconds = (behind + ms + 999) / 1000;
-    return seconds <= EXPTIME_REL_MAX ? seconds : world->now_ms / 1000 + seconds;
+    return seconds <= EXPTIME_REL_MAX ? seconds : env->now_ms / 1000 + seconds;
 }
 
 /* Converts a relative or absolute (at) time to ms from now.  False on overflow. */
 static bool
-time_read(const struct resp_world *world, int64_t number, bool seconds, bool at, int64_t *ret)
+time_read(const struct resp_env *env, int64_t number, bool seconds, bool at, int64_t *ret)
 {
     if (__builtin_mul_overflow(number, seconds ? 1000 : 1, ret)) {
         return false;
     }
     if (at) {
-        *ret = *ret > world->now_ms ? *ret - world->now_ms : -1;
+        *ret = *ret > env->now_ms ? *ret - env->now_ms : -1;
     }
-    return *ret <= INT64_MAX - world->now_ms;
+    return *ret <= INT64_MAX - env->now_ms;
 }
 
 /* Parses the TTL of a set command.  False if invalid. */
 static bool
-lifetime_read(const struct resp_world *world, enum redis_verb verb, struct slice word,
+lifetime_read(const struct resp_env *env, enum redis_verb verb, struct slice word,
               bool seconds, bool at, struct command *c)
 {
     int64_t number, ms;
@@ -106,17 +106,17 @@ lifetime_read(const struct resp_world *world, enum redis_verb verb, struct slice
         resp_refuse(c, RESP_NOT_INTEGER, SLICE(""));
         return false;
     }
-    if (number <= 0 || !time_read(world, number, seconds, at, &ms)) {
+    if (number <= 0 || !time_read(env, number, seconds, at, &ms)) {
         refuse_time(c, verb);
         return false;
     }
-    c->exptime = exptime_of(world, ms);
+    c->exptime = exptime_of(env, ms);
     return true;
 }
 
 /* EXPIRE and its variants. */
 static void
-build_expire(enum redis_verb verb, const struct resp_world *world, const struct resp_words *w,
+build_expire(enum redis_verb verb, const struct resp_env *env, const struct resp_words *w,
              struct command *c)
 {
     bool seconds = verb == REDIS_EXPIRE || verb == REDIS_EXPIREAT;
@@ -143,13 +143,13 @@ build_expire(enum redis_verb verb, const struct resp_world *world, const struct 
         resp_refuse(c, RESP_OPTIONS_GT, SLICE(""));
     } else if (!resp_integer(w->word[2], &number)) {
         resp_refuse(c, RESP_NOT_INTEGER, SLICE(""));
-    } else if (!time_read(world, number, seconds, at, &ms)) {
+    } else if (!time_read(env, number, seconds, at, &ms)) {
         refuse_time(c, verb);
     } else {
         c->op = OP_EXPIRE;
         c->opcode = RESP_FLAG;
         c->opaque = options;
-        c->exptime = exptime_of(world, ms);
+        c->exptime = exptime_of(env, ms);
         c->has_exptime = true;
     }
 }
@@ -180,7 +180,7 @@ lifetime_word(struct slice word)
 }
 
 static void
-build_set(const struct resp_world *world, const struct resp_words *w, struct command *c)
+build_set(const struct resp_env *env, const struct resp_words *w, struct command *c)
 {
     enum lifetime life = LIFE_UNSAID, said;
     struct slice number = { 0 };
@@ -207,7 +207,7 @@ build_set(const struct resp_world *world, const struct resp_words *w, struct com
         resp_refuse(c, RESP_SYNTAX, SLICE(""));
         return;
     }
-    if (life > LIFE_KEEP && !lifetime_read(world, REDIS_SET, number,
+    if (life > LIFE_KEEP && !lifetime_read(env, REDIS_SET, number,
                                            life == LIFE_EX || life == LIFE_EXAT,
                                            life == LIFE_EXAT || life == LIFE_PXAT, c)) {
         return;
@@ -306,7 +306,7 @@ static const struct {
 
 /* Commands with one key; c->key is already set. */
 static void
-build_keyed(enum redis_verb verb, const struct resp_world *world, const struct resp_words *w,
+build_keyed(enum redis_verb verb, const struct resp_env *env, const struct resp_words *w,
             struct command *c)
 {
     if (key_only[verb].listed) {
@@ -315,7 +315,7 @@ build_keyed(enum redis_verb verb, const struct resp_world *world, const struct r
     }
     switch ((int)verb) {
     case REDIS_SET:
-        build_set(world, w, c);
+        build_set(env, w, c);
         break;
     case REDIS_MSET:
         build_store(c, OP_SET, w->word[2], RESP_STATUS);
@@ -329,7 +329,7 @@ build_keyed(enum redis_verb verb, const struct resp_world *world, const struct r
         break;
     case REDIS_SETEX:
     case REDIS_PSETEX:
-        if (lifetime_read(world, verb, w->word[2], verb == REDIS_SETEX, false, c)) {
+        if (lifetime_read(env, verb, w->word[2], verb == REDIS_SETEX, false, c)) {
             build_store(c, OP_SET, w->word[3], RESP_STATUS);
         }
         break;
@@ -344,7 +344,7 @@ build_keyed(enum redis_verb verb, const struct resp_world *world, const struct r
     case REDIS_PEXPIRE:
     case REDIS_EXPIREAT:
     case REDIS_PEXPIREAT:
-        build_expire(verb, world, w, c);
+        build_expire(verb, env, w, c);
         break;
     default:
         build_count(verb, w, c);
@@ -353,14 +353,14 @@ build_keyed(enum redis_verb verb, const struct resp_world *world, const struct r
 }
 
 bool
-resp_build(enum redis_verb verb, const struct resp_world *world, const struct resp_words *words,
+resp_build(enum redis_verb verb, const struct resp_env *env, const struct resp_words *words,
            struct command *ret)
 {
     if (resp_row(verb)->first == 0) {
         return build_keyless(verb, words, ret);
     }
     ret->key = words->word[1];
-    build_keyed(verb, world, words, ret);
+    build_keyed(verb, env, words, ret);
     if (ret->op != OP_ERROR && ret->key.len - 1 >= KEY_MAX) { /* length 0 wraps around */
         resp_refuse(ret, RESP_BAD_KEY, SLICE(""));
     }

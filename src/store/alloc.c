@@ -61,7 +61,7 @@ chunk_take(struct store_ctx *c, uint8_t class_id)
         }
     }
     spin_lock(&k->lock);
-    k->figures.outofmemory++;
+    k->counts.outofmemory++;
     spin_unlock(&k->lock);
     return NULL;
 }

@@ -68,7 +68,7 @@ ring_take(struct event_ring *r, void *bytes, uint32_t n)
 
 /* Queues the whole event, or counts it as lost. */
 static void
-event_put(struct store_ctx *c, const struct event_head *head, const void *figures, uint32_t size,
+event_put(struct store_ctx *c, const struct event_head *head, const void *counts, uint32_t size,
           const char *key)
 {
     struct event_ring *r = &c->events;
@@ -79,7 +79,7 @@ event_put(struct store_ctx *c, const struct event_head *head, const void *figure
         return;
     }
     ring_put(r, head, sizeof *head);
-    ring_put(r, figures, size);
+    ring_put(r, counts, size);
     ring_put(r, key, head->key_len);
 }
 

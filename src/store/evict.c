@@ -227,7 +227,7 @@ hand_count_kept(struct store_ctx *c, struct slab_class *k, const struct item *it
 {
     uint32_t reads = item_seen(it) & SEEN_FREQ_MASK;
 
-    *(reads == 0 ? &k->figures.within : reads == 1 ? &k->figures.to_cold : &k->figures.to_warm) +=
+    *(reads == 0 ? &k->counts.within : reads == 1 ? &k->counts.to_cold : &k->counts.to_warm) +=
         1;
     metric_add(c->metrics,
                reads == 0 ? M_MOVES_WITHIN_LRU : reads == 1 ? M_MOVES_TO_COLD : M_MOVES_TO_WARM, 1);
@@ -247,7 +247,7 @@ hand_take(struct store_ctx *c, struct slab_class *k, struct item *it, uint64_t v
         }
         item_unlock(&g);
     }
-    k->figures.reflocked++;
+    k->counts.reflocked++;
     metric_add(c->metrics, M_LRUTAIL_REFLOCKED, 1);
     return false;
 }
@@ -283,7 +283,7 @@ hand_sweep(struct store_ctx *c, struct slab_class *k)
 static bool
 victim_release(struct store_ctx *c, struct slab_class *k, struct item *victim)
 {
-    k->figures.direct += victim != NULL;
+    k->counts.direct += victim != NULL;
     spin_unlock(&k->lock);
     if (victim != NULL) {
         item_release(c, victim);

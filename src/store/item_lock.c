@@ -80,10 +80,10 @@ victim_count(struct store_ctx *c, struct slab_class *k, const struct item_lock *
 
     if (why == REMOVE_EVICT) {
         k->victim_age = item_age_idle_seconds(seen, c->sec);
-        k->figures.evicted++;
-        k->figures.evicted_nonzero += item_ext(g->it, g->meta).expires != 0;
-        k->figures.evicted_unfetched += !fetched;
-        k->figures.evicted_active += (seen & SEEN_FREQ_MASK) != 0;
+        k->counts.evicted++;
+        k->counts.evicted_nonzero += item_ext(g->it, g->meta).expires != 0;
+        k->counts.evicted_unfetched += !fetched;
+        k->counts.evicted_active += (seen & SEEN_FREQ_MASK) != 0;
         if (g->meta & ITEM_TOMBSTONE) {
             return; /* no visible item was lost */
         }
@@ -97,12 +97,12 @@ victim_count(struct store_ctx *c, struct slab_class *k, const struct item_lock *
         return;
     }
     bool crawler = why == REMOVE_DEAD_CRAWLER;
-    k->figures.reclaimed++;
-    k->figures.crawler_reclaimed += crawler;
+    k->counts.reclaimed++;
+    k->counts.crawler_reclaimed += crawler;
     metric_add(c->metrics, M_RECLAIMED, 1);
     metric_add(c->metrics, crawler ? M_CRAWLER_RECLAIMED : M_WRITER_RECLAIMED, 1);
     if (!fetched && store_liveness(c->store, c->sec, g->it) == STORE_EXPIRED) {
-        k->figures.expired_unfetched++;
+        k->counts.expired_unfetched++;
         metric_add(c->metrics, M_EXPIRED_UNFETCHED, 1);
     }
 }

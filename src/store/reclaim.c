@@ -152,7 +152,7 @@ slice_sweep(struct store_ctx *c, struct reclaim *r, enum removal why, struct ite
             count += item_sweep_locked(c, k, it, why);
         }
     }
-    k->figures.crawler_checked += items;
+    k->counts.crawler_checked += items;
     spin_unlock(&k->lock);
     metric_add(c->metrics, M_CRAWLER_CHECKED, items);
     r->items += items;

@@ -83,7 +83,7 @@ class_add_ctxs(struct store *s, uint8_t id, struct store_class_stats *ret)
 }
 
 static void
-class_add_figures(const struct class_figures *f, struct store_class_stats *ret)
+class_add_counts(const struct class_counts *f, struct store_class_stats *ret)
 {
     ret->evicted = f->evicted;
     ret->evicted_nonzero = f->evicted_nonzero;
@@ -112,7 +112,7 @@ class_get_raw(struct store *s, uint8_t id, struct store_class_stats *ret)
     ret->chunks_free = k->free_chunks;
     ret->chunks_used = (uint64_t)k->page_count * k->per_page - k->free_chunks;
     ret->evicted_time = k->victim_age;
-    class_add_figures(&k->figures, ret);
+    class_add_counts(&k->counts, ret);
     spin_unlock(&k->lock);
     class_add_ctxs(s, id, ret);
 }

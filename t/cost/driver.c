@@ -515,7 +515,7 @@ receive(struct session *s, const char *in, size_t len, usec_t now)
 static void
 write_log(struct worker *w)
 {
-    struct wal_buffer *j = w->node->journal;
+    struct wal_buffer *j = w->node->wal;
 
     if (j) {
         wal_buffer_release(j, w->index, wal_buffer_position(j, w->index), w->ctx);
@@ -541,7 +541,7 @@ play_turn(struct drive_node *n, struct session *s, struct slice in, struct buf *
         }
         send_all(s, got);
         parked = session_park(s);
-        if (n->worker->node->journal) {
+        if (n->worker->node->wal) {
             (void)wal_buffer_turn_end(n->worker);
         }
         latency_turn(n->worker, TURN);

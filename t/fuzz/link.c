@@ -32,7 +32,7 @@ struct fuzz {
     uint64_t asked[MESH_MAX][ASKED]; /* by the node that is asked */
     uint16_t count[MESH_MAX][ASKED];
     unsigned asked_count[MESH_MAX];
-    uint64_t told[MESH_MAX][ASKED]; /* RECORDS that are to be acknowledged, and PULLs */
+    uint64_t told[MESH_MAX][ASKED]; /* RECORDS that are to be acknowledged, and RESYNCs */
     unsigned told_count[MESH_MAX];
     struct peer_frame offer[MESH_MAX][ASKED]; /* OFFERs without an answer */
     unsigned offer_count[MESH_MAX];
@@ -183,12 +183,12 @@ asked_read(struct fuzz *f, unsigned node)
         unsigned at = f->asked_count[node] % ASKED;
 
         assert(h.type == PEER_COMMANDS || h.type == PEER_PART || h.type == PEER_PING ||
-               h.type == PEER_RECORDS || h.type == PEER_PULL || h.type == PEER_OFFER);
+               h.type == PEER_RECORDS || h.type == PEER_RESYNC || h.type == PEER_OFFER);
         if (h.type == PEER_OFFER) {
             assert(f->offer_count[node] < ASKED);
             f->offer[node][f->offer_count[node]++] = h;
         }
-        if (h.type == PEER_RECORDS || h.type == PEER_PULL) {
+        if (h.type == PEER_RECORDS || h.type == PEER_RESYNC) {
             f->told[node][f->told_count[node]++ % ASKED] = h.id;
         }
         for (unsigned i = 0; h.type == PEER_COMMANDS && i < h.count; i++) {
@@ -505,7 +505,7 @@ settle(struct fuzz *f)
         }
     }
     for (struct link *l = peers_next(p, NULL); l; l = peers_next(p, l)) {
-        assert(!l->first && l->flight == 0 && !l->making);
+        assert(!l->first && l->flight == 0 && !l->open_frame);
     }
     /* Offers begin after the last page, which the input may have withheld. */
     assert(p->offers->flight == 0);

@@ -118,7 +118,7 @@ run(const uint8_t *in, size_t len, bool anew, struct buf *ret)
         }
     }
     udp_session_free(p);
-    assert(!worker_holder(n.worker));
+    assert(!worker_session(n.worker));
     drive_node_fini(&n);
 }
 

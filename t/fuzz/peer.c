@@ -203,14 +203,14 @@ entries_run(const uint8_t *bytes, size_t len)
 static void
 pull_run(const uint8_t *bytes, size_t len)
 {
-    char *copy = exactly(bytes, len), out[PEER_PULL_HEAD];
+    char *copy = exactly(bytes, len), out[PEER_RESYNC_HEAD];
     struct slice body = slice_of(copy, len);
-    struct peer_pull q;
+    struct peer_resync q;
 
-    if (peer_read_pull(&body, &q) == PEER_OK) {
-        assert(body.len == len - PEER_PULL_HEAD && q.from != 0);
-        peer_write_pull(&q, out);
-        assert(memcmp(copy, out, PEER_PULL_HEAD) == 0);
+    if (peer_read_resync(&body, &q) == PEER_OK) {
+        assert(body.len == len - PEER_RESYNC_HEAD && q.from != 0);
+        peer_write_resync(&q, out);
+        assert(memcmp(copy, out, PEER_RESYNC_HEAD) == 0);
     }
     free(copy);
 }

@@ -30,7 +30,7 @@ struct call {
 static void
 call(struct resp_parser *p, struct slice in, size_t room, struct call *ret)
 {
-    struct resp_world world = { .now_ms = INT64_C(1750000000250), .word_max = WORD_MAX };
+    struct resp_env world = { .now_ms = INT64_C(1750000000250), .word_max = WORD_MAX };
 
     ret->room = room > 0 ? malloc(room) : NULL;
     world.room = ret->room;

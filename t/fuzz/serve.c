@@ -5,8 +5,8 @@
  * The first byte sets the read size, the second how slowly the replies are read. If that is odd,
  * the peer is joining and may resync. Frames follow: a byte of type (0: bytes without a header),
  * flags, count, first, id, whether the ring is ours, two bytes of length, and the body. Those of
- * RECORDS, PULL and OFFER may be generated from the bytes instead. The node is one of two, so it is
- * the primary of only some keys.
+ * RECORDS, RESYNC and OFFER may be generated from the bytes instead. The node is one of two, so it
+ * is the primary of only some keys.
  */
 #include "base/hash.h"
 #include "frames.h"
@@ -55,11 +55,11 @@ static bool
 body_made(struct frames_in *in, const struct worker *w, struct peer_frame *f, struct buf *ret)
 {
     uint64_t version = store_last_version(w->ctx);
-    struct peer_pull pull = { .goal = w->view->next_places, .from = mesh_id(1) };
-    char bytes[PEER_PULL_HEAD + 4 * PEER_HASH] = { 0 };
+    struct peer_resync pull = { .goal = w->view->next_places, .from = mesh_id(1) };
+    char bytes[PEER_RESYNC_HEAD + 4 * PEER_HASH] = { 0 };
 
     if (!(f->flags & MADE) ||
-        (f->type != PEER_RECORDS && f->type != PEER_PULL && f->type != PEER_OFFER)) {
+        (f->type != PEER_RECORDS && f->type != PEER_RESYNC && f->type != PEER_OFFER)) {
         return false;
     }
     f->flags &= (uint8_t)~MADE;
@@ -75,8 +75,8 @@ body_made(struct frames_in *in, const struct worker *w, struct peer_frame *f, st
     pull.cursor = f->first == 250 ? UINT64_MAX : (uint64_t)f->first << (f->count % 64);
     pull.since = f->first % 3 == 0 ? version : 0;
     f->count %= 5; /* names of keys */
-    peer_write_pull(&pull, bytes);
-    frames_add(ret, bytes, PEER_PULL_HEAD + f->count * PEER_HASH);
+    peer_write_resync(&pull, bytes);
+    frames_add(ret, bytes, PEER_RESYNC_HEAD + f->count * PEER_HASH);
     return true;
 }
 

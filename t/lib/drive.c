@@ -59,9 +59,9 @@ void
 drive_node_init_log(struct drive_node *n, const char *const *options, bool always)
 {
     node_make(n, options);
-    n->node->journal = wal_buffer_new(&(struct wal_buffer_config){
-        .store = n->node->store, .lanes = 2, .always = always });
-    drive_need(n->node->journal, "no write-ahead log");
+    n->node->wal = wal_buffer_new(&(struct wal_buffer_config){
+        .store = n->node->store, .queues = 2, .always = always });
+    drive_need(n->node->wal, "no write-ahead log");
     node_start(n);
 }
 

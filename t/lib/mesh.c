@@ -183,7 +183,7 @@ mesh_owner(struct mesh *m, unsigned i, const char *key)
 {
     struct slice k = slice_of(key, strlen(key));
 
-    return view_acting(m->node[i].worker->view, k, store_hash(k));
+    return view_primary(m->node[i].worker->view, k, store_hash(k));
 }
 
 void
@@ -236,7 +236,7 @@ void
 mesh_sync(struct mesh *m, unsigned i)
 {
     struct worker *w = m->node[i].worker;
-    struct wal_buffer *j = w->node->journal;
+    struct wal_buffer *j = w->node->wal;
     struct session *s;
 
     wal_buffer_release(j, w->index, wal_buffer_position(j, w->index), w->ctx);

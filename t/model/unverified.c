@@ -9,7 +9,7 @@
 static uint16_t
 primary_of(const struct view *v)
 {
-    return view_acting(v, model_key, model.hash);
+    return view_primary(v, model_key, model.hash);
 }
 
 /* ownership_cleanup() */
@@ -65,8 +65,8 @@ static bool
 replicas_have(const struct node *n)
 {
     const struct view *v = n->lives[0]->view;
-    uint16_t place[VIEW_HOLDERS_MAX];
-    unsigned count = view_holders(v, model_key, model.hash, place);
+    uint16_t place[VIEW_REPLICAS_MAX];
+    unsigned count = view_replicas(v, model_key, model.hash, place);
 
     for (unsigned h = 0; h < count; h++) {
         const struct view_node *replica = &v->node[place[h]];

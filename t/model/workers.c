@@ -111,7 +111,7 @@ record_merge(struct node *n, uint8_t version)
     }
 }
 
-/* commit_end() */
+/* held_end() */
 static void
 wait_heard(struct world *w, uint8_t version, bool merged)
 {
@@ -172,8 +172,8 @@ void
 record_relay(struct node *n, unsigned k)
 {
     const struct view *v = n->lives[k]->view;
-    uint16_t place[VIEW_HOLDERS_MAX];
-    unsigned count = view_holders(v, model_key, model.hash, place);
+    uint16_t place[VIEW_REPLICAS_MAX];
+    unsigned count = view_replicas(v, model_key, model.hash, place);
     uint8_t waits = 0;
 
     for (unsigned h = 0; h < count; h++) {
@@ -190,9 +190,9 @@ worker_serves(const struct node *n, unsigned k)
 {
     const struct view *v = n->lives[k]->view;
 
-    return v->self != VIEW_NO_NODE && view_acting(v, model_key, model.hash) == v->self &&
+    return v->self != VIEW_NO_NODE && view_primary(v, model_key, model.hash) == v->self &&
            (!v->waits ||
-            (v->before && view_acting(v->before, model_key, model.hash) == v->before->self));
+            (v->before && view_primary(v->before, model_key, model.hash) == v->before->self));
 }
 
 /* True if most other nodes do not serve in the writer's view. Only offers then spread the write. */
@@ -216,7 +216,7 @@ bool
 worker_write(struct world *w, int i, unsigned k, bool set)
 {
     struct effect e = { .version = (uint8_t)((WHEN(w->version) + 1) << 1 | set) };
-    uint16_t place[VIEW_HOLDERS_MAX];
+    uint16_t place[VIEW_REPLICAS_MAX];
     struct commit_wait wait = { .version = e.version, .by = (uint8_t)i };
     struct node *n;
     unsigned count;
@@ -233,7 +233,7 @@ worker_write(struct world *w, int i, unsigned k, bool set)
     wait.forgets = n->record != 0 && n->record < w->floor;
     w->forgets |= (wait.forgets && !w->cut_off[i]) << WHEN(e.version);
     record_merge(n, e.version);
-    count = view_holders(n->lives[k]->view, model_key, model.hash, place);
+    count = view_replicas(n->lives[k]->view, model_key, model.hash, place);
     for (unsigned h = 0; h < count; h++) {
         if (place[h] != n->lives[k]->view->self) {
             wait.failed |= !tell(n, k, place[h], e, &wait.missing);
@@ -252,7 +252,7 @@ static bool
 effect_is_late(const struct view *v, const struct effect *e)
 {
     return model.without != RULE_REFUSE && e->ring != v->ring_digest && !v->waits &&
-           view_acting(v, model_key, model.hash) == v->self;
+           view_primary(v, model_key, model.hash) == v->self;
 }
 
 /* serve_records(), replica_apply_records(), replicate_acked(). The loop iteration begins with the
@@ -460,7 +460,7 @@ worker_pull(struct world *w, int i, int j, unsigned k)
     }
     mine = &world_own(w, i)->track[k][j];
     mine->paged = true;
-    if (view_acting(theirs, model_key, model.hash) == theirs->self &&
+    if (view_primary(theirs, model_key, model.hash) == theirs->self &&
         view_lacks(theirs, place, model_key, model.hash, v->copies_all)) {
         mine->page = from->hidden ? 0 : from->record;
     }

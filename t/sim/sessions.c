@@ -333,7 +333,7 @@ sim_run(uint64_t seed)
     s->seed = seed;
     rng_init(&s->rng, seed);
     drive_node_init(&s->node, options);
-    s->node.worker->quantum.clock = seed % 2 == 0 ? sim_slow_clock : NULL;
+    s->node.worker->time_slice.clock = seed % 2 == 0 ? sim_slow_clock : NULL;
     for (unsigned i = 0; i < TALK_CLIENTS; i++) {
         client_start(s, &s->client[i]);
     }

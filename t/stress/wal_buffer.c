@@ -23,7 +23,7 @@
 #define START   (INT64_C(1750000000) * USEC_PER_SEC)
 
 static struct store      *store;
-static struct wal_buffer *journal;
+static struct wal_buffer *wal;
 static struct metrics     rows[THREADS + 1];
 static _Atomic unsigned left = THREADS;
 
@@ -49,7 +49,7 @@ key_of(unsigned i, char room[8])
 
 /* Sets the key to a value that is all of one byte, or deletes it. */
 static void
-change(struct store_ctx *c, unsigned lane, struct rng *r)
+change(struct store_ctx *c, unsigned queue, struct rng *r)
 {
     char room[8], bytes[LONG];
     struct slice key = key_of((unsigned)rng_below(r, KEYS), room);
@@ -74,7 +74,7 @@ change(struct store_ctx *c, unsigned lane, struct rng *r)
     }
     bool changed = store_txn_record(&t, &record);
     assert(changed);
-    wal_buffer_put(journal, lane, c, &record);
+    wal_buffer_put(wal, queue, c, &record);
     store_unlock(&t);
     if (record.pinned != NULL) {
         store_unpin(c, record.pinned);
@@ -84,16 +84,16 @@ change(struct store_ctx *c, unsigned lane, struct rng *r)
 static void *
 changer_main(void *arg)
 {
-    unsigned lane = (unsigned)((struct metrics *)arg - rows);
-    struct store_ctx *c = ctx_new(lane);
+    unsigned queue = (unsigned)((struct metrics *)arg - rows);
+    struct store_ctx *c = ctx_new(queue);
     struct rng r;
 
-    rng_init(&r, lane + 1);
+    rng_init(&r, queue + 1);
     for (unsigned i = 0; i < CHANGES; i++) {
-        while (!wal_buffer_has_room(journal, lane)) {
+        while (!wal_buffer_has_room(wal, queue)) {
             sched_yield();
         }
-        change(c, lane, &r);
+        change(c, queue, &r);
     }
     store_ctx_free(c);
     atomic_fetch_sub(&left, 1);
@@ -119,12 +119,12 @@ record_check(const struct record *r)
 
 /* Consumes part of a log buffer. Returns the position after it. */
 static uint64_t
-lane_take(struct store_ctx *c, unsigned lane, uint64_t at)
+lane_take(struct store_ctx *c, unsigned queue, uint64_t at)
 {
     static char payload[16 << 20];
     struct iovec iov[SPANS];
     size_t bytes, n = 0;
-    int spans = wal_buffer_read(journal, lane, at, 1 << 20, iov, SPANS, &at, &bytes);
+    int spans = wal_buffer_read(wal, queue, at, 1 << 20, iov, SPANS, &at, &bytes);
 
     assert(bytes <= sizeof payload);
     for (int i = 0; i < spans; i++) {
@@ -139,8 +139,8 @@ lane_take(struct store_ctx *c, unsigned lane, uint64_t at)
         assert(ok == BLOCK_OK && !e.is_note);
         record_check(&e.record);
     }
-    wal_buffer_release(journal, lane, at, c);
-    wal_buffer_synced(journal, lane, at);
+    wal_buffer_release(wal, queue, at, c);
+    wal_buffer_synced(wal, queue, at);
     return at;
 }
 
@@ -155,12 +155,12 @@ pass(struct store_ctx *c, uint64_t at[THREADS])
         newest[1][k] = newest[0][k];
     }
     for (unsigned i = 0; i < THREADS; i++) {
-        uint64_t end = wal_buffer_position(journal, i);
+        uint64_t end = wal_buffer_position(wal, i);
 
         while (at[i] < end) {
             at[i] = lane_take(c, i, at[i]);
         }
-        all = all && at[i] == wal_buffer_position(journal, i);
+        all = all && at[i] == wal_buffer_position(wal, i);
     }
     return last && all;
 }
@@ -177,8 +177,8 @@ main(void)
 
     store = store_new(&config, &d);
     assert(store != NULL);
-    journal = wal_buffer_new(&(struct wal_buffer_config){ .store = store, .lanes = THREADS });
-    assert(journal != NULL);
+    wal = wal_buffer_new(&(struct wal_buffer_config){ .store = store, .queues = THREADS });
+    assert(wal != NULL);
     c = ctx_new(THREADS);
     for (unsigned i = 0; i < THREADS; i++) {
         int rc = pthread_create(&thread[i], NULL, changer_main, &rows[i]);
@@ -198,9 +198,9 @@ main(void)
 
         assert(found != STORE_HIT || hit.version == newest[0][k]);
     }
-    assert(wal_buffer_take_missed(journal) == 0);
+    assert(wal_buffer_take_missed(wal) == 0);
     printf("%u changes in %llu passes\n", THREADS * CHANGES, (unsigned long long)passes);
-    wal_buffer_free(journal, c);
+    wal_buffer_free(wal, c);
     store_ctx_free(c);
     store_free(store);
     return 0;

@@ -54,7 +54,7 @@ def turns_are_short():
             tap.ok(turn < TURN_MS, load.__doc__, costs)
             tap.note("%.2f ms per turn" % turn)
             if load is hogs.handshakes:
-                tap.ok(cpu_ms(s, "mp-shakes") > 0.1 * len(costs), "another thread computes them")
+                tap.ok(cpu_ms(s, "mp-tls") > 0.1 * len(costs), "another thread computes them")
             if load is hogs.appends:
                 tap.ok("turn_longest_us:append" in c.stats(b"latency"), "the command is named")
 

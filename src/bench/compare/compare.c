@@ -143,7 +143,7 @@ server_measure(struct compare *c, const struct load_options *base, const struct 
     struct server *s = &c->servers[i];
     struct load_options plan = *base;
     struct err_detail d = { .text = "" };
-    struct report_figures f;
+    struct report_results f;
 
     plan.place = s->process.place;
     plan.pid = s->process.pid;
@@ -155,7 +155,7 @@ server_measure(struct compare *c, const struct load_options *base, const struct 
         server_complain(c, i, c->result->complaint);
         return false;
     }
-    f = report_figures(c->result);
+    f = report_results(c->result);
     values[FIGURE_RATE] = f.rate;
     if (f.rate > 0) {
         values[FIGURE_COST] = f.server_cost;

@@ -19,13 +19,13 @@
 #define PREFILL_HEAD        300  /* bytes of a request besides its value, at most */
 #define RECORD_MAX          16384 /* bytes of a TLS record */
 #define DESCRIPTORS         32 /* besides connections and those of threads */
-#define LANE_DESCRIPTORS    3  /* epoll, a timer, a trace */
+#define WORKER_DESCRIPTORS    3 /* epoll, a timer, a trace */
 
 struct load {
     const struct load_options *plan;
     struct connector           way;
-    struct load_thread_team    team;
-    struct load_thread              *lanes;
+    struct load_thread_shared  shared;
+    struct load_thread              *workers;
     unsigned                   opened, started; /* thread counts */
     struct incr_check          counters;
     struct channel            *idle;
@@ -57,7 +57,7 @@ load_interrupt(void)
 static err_t
 descriptors_allow(const struct load_options *p, struct err_detail *d)
 {
-    rlim_t want = p->connections + p->idle + p->threads * LANE_DESCRIPTORS + DESCRIPTORS;
+    rlim_t want = p->connections + p->idle + p->threads * WORKER_DESCRIPTORS + DESCRIPTORS;
     struct rlimit r;
 
     if (getrlimit(RLIMIT_NOFILE, &r) != 0) {
@@ -96,39 +96,39 @@ idle_open(struct load *l, struct err_detail *d)
 static err_t
 load_open(struct load *l, struct err_detail *d)
 {
-    struct load_thread_team *team = &l->team;
+    struct load_thread_shared *shared = &l->shared;
     err_t e = descriptors_allow(l->plan, d);
 
     e = e ? e : connector_open(&l->plan->way, client_proto_hello(l->plan->dialect), &l->way, d);
     if (e) {
         return e;
     }
-    team->stop_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    team->done_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (team->stop_fd < 0 || team->done_fd < 0) {
+    shared->stop_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    shared->done_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (shared->stop_fd < 0 || shared->done_fd < 0) {
         return err_set(d, ERR_IO, "eventfd(): %s", strerror(errno));
     }
-    interrupt_fd = team->stop_fd;
+    interrupt_fd = shared->stop_fd;
     if (interrupt_wanted) {
-        eventfd_write(team->stop_fd, 1);
+        eventfd_write(shared->stop_fd, 1);
     }
-    if (l->plan->verify && l->plan->share[VERB_INCR] > 0 && !l->team.fills) {
+    if (l->plan->verify && l->plan->share[VERB_INCR] > 0 && !l->shared.fills) {
         if (incr_check_init(&l->counters, l->plan->keys.counters)) {
             return err_set(d, ERR_NOMEM, "out of memory for counters");
         }
-        team->counters = &l->counters;
+        shared->counters = &l->counters;
     }
     e = idle_open(l, d);
-    l->lanes = calloc(team->count, sizeof *l->lanes);
-    if (!e && !l->lanes) {
+    l->workers = calloc(shared->count, sizeof *l->workers);
+    if (!e && !l->workers) {
         e = err_set(d, ERR_NOMEM, "out of memory for threads");
     }
-    while (!e && l->opened < team->count) {
-        struct load_thread *lane = &l->lanes[l->opened];
+    while (!e && l->opened < shared->count) {
+        struct load_thread *worker = &l->workers[l->opened];
 
-        e = load_thread_open(lane, team, l->opened++);
+        e = load_thread_open(worker, shared, l->opened++);
         if (e) {
-            *d = lane->detail;
+            *d = worker->detail;
         }
     }
     return e;
@@ -139,35 +139,35 @@ load_close(struct load *l)
 {
     interrupt_fd = -1;
     for (unsigned i = 0; i < l->opened; i++) {
-        load_thread_close(&l->lanes[i]);
+        load_thread_close(&l->workers[i]);
     }
     for (unsigned i = 0; i < l->idle_count; i++) {
         channel_close(&l->idle[i]);
     }
-    if (l->team.stop_fd >= 0) {
-        close(l->team.stop_fd);
+    if (l->shared.stop_fd >= 0) {
+        close(l->shared.stop_fd);
     }
-    if (l->team.done_fd >= 0) {
-        close(l->team.done_fd);
+    if (l->shared.done_fd >= 0) {
+        close(l->shared.done_fd);
     }
     incr_check_fini(&l->counters);
     connector_close(&l->way);
     free(l->idle);
-    free(l->lanes);
+    free(l->workers);
 }
 
 /* -- while the threads run --------------------------------------------------------------------- */
 
 static err_t
-lanes_start(struct load *l, struct err_detail *d)
+workers_start(struct load *l, struct err_detail *d)
 {
     sigset_t all, before;
     err_t e = ERR_OK;
 
     sigfillset(&all); /* only the calling thread handles signals */
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    for (unsigned i = 0; i < l->team.count && !e; i++) {
-        int error = pthread_create(&l->lanes[i].thread, NULL, load_thread_run, &l->lanes[i]);
+    for (unsigned i = 0; i < l->shared.count && !e; i++) {
+        int error = pthread_create(&l->workers[i].thread, NULL, load_thread_run, &l->workers[i]);
 
         if (error != 0) {
             e = err_set(d, ERR_IO, "a thread: %s", strerror(error));
@@ -177,7 +177,7 @@ lanes_start(struct load *l, struct err_detail *d)
     }
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (e) {
-        eventfd_write(l->team.stop_fd, 1);
+        eventfd_write(l->shared.stop_fd, 1);
     }
     return e;
 }
@@ -188,7 +188,7 @@ lanes_wait(const struct load *l, nsec_t until, unsigned *over)
 {
     while (*over < l->started) {
         nsec_t now = clock_nsec(), left = until - now;
-        struct pollfd p = { .fd = l->team.done_fd, .events = POLLIN };
+        struct pollfd p = { .fd = l->shared.done_fd, .events = POLLIN };
         eventfd_t n;
 
         if (left <= 0) {
@@ -221,10 +221,10 @@ progress_make(struct load *l, const char *phase)
     struct load_result *sum = calloc(1, sizeof *sum);
 
     for (unsigned i = 0; sum && i < l->started; i++) {
-        result_merge(sum, &l->lanes[i].result);
+        result_merge(sum, &l->workers[i].result);
     }
     if (sum) {
-        progress_print(&l->progress, phase, clock_nsec() - l->team.begin, sum);
+        progress_print(&l->progress, phase, clock_nsec() - l->shared.begin, sum);
     }
     free(sum);
 }
@@ -256,14 +256,14 @@ load_watch(struct load *l, struct err_detail *d)
     unsigned over = 0;
     err_t e;
 
-    if (l->team.measure > l->team.begin) {
-        (void)phase_wait(l, "warm-up", l->team.measure, &over);
+    if (l->shared.measure > l->shared.begin) {
+        (void)phase_wait(l, "warm-up", l->shared.measure, &over);
     }
     e = load_meter(l, d);
     if (e) {
-        eventfd_write(l->team.stop_fd, 1);
+        eventfd_write(l->shared.stop_fd, 1);
     }
-    (void)phase_wait(l, l->team.fills ? "prefill" : "measured", LOAD_THREAD_FOR_EVER, &over);
+    (void)phase_wait(l, l->shared.fills ? "prefill" : "measured", LOAD_THREAD_FOR_EVER, &over);
     return e ? e : load_meter(l, d);
 }
 
@@ -272,20 +272,20 @@ static err_t
 load_make(struct load *l, struct err_detail *d)
 {
     const struct load_options *p = l->plan;
-    struct load_thread_team *team = &l->team;
+    struct load_thread_shared *shared = &l->shared;
     err_t e;
 
-    team->begin = clock_nsec();
-    team->measure = team->begin + p->warmup * NSEC_PER_USEC;
-    team->end =
-        p->duration > 0 ? team->measure + p->duration * NSEC_PER_USEC : LOAD_THREAD_FOR_EVER;
-    e = lanes_start(l, d);
+    shared->begin = clock_nsec();
+    shared->measure = shared->begin + p->warmup * NSEC_PER_USEC;
+    shared->end =
+        p->duration > 0 ? shared->measure + p->duration * NSEC_PER_USEC : LOAD_THREAD_FOR_EVER;
+    e = workers_start(l, d);
     e = e ? e : load_watch(l, d);
     for (unsigned i = 0; i < l->started; i++) {
-        pthread_join(l->lanes[i].thread, NULL);
-        if (!e && l->lanes[i].error) {
-            e = l->lanes[i].error;
-            *d = l->lanes[i].detail;
+        pthread_join(l->workers[i].thread, NULL);
+        if (!e && l->workers[i].error) {
+            e = l->workers[i].error;
+            *d = l->workers[i].detail;
         }
     }
     return e;
@@ -298,20 +298,20 @@ load_sum(const struct load *l, struct load_result *ret)
     nsec_t began = LOAD_THREAD_FOR_EVER, ended = 0;
 
     for (unsigned i = 0; i < l->started; i++) {
-        const struct load_thread *lane = &l->lanes[i];
-        double busy = lane->ended > lane->began
-                          ? (double)lane->cpu / (double)(lane->ended - lane->began)
+        const struct load_thread *worker = &l->workers[i];
+        double busy = worker->ended > worker->began
+                          ? (double)worker->cpu / (double)(worker->ended - worker->began)
                           : 0;
 
-        result_merge(ret, &lane->result);
-        ret->unanswered += lane->result.unanswered;
-        ret->pending += lane->result.pending;
+        result_merge(ret, &worker->result);
+        ret->unanswered += worker->result.unanswered;
+        ret->pending += worker->result.pending;
         ret->client_busiest = busy > ret->client_busiest ? busy : ret->client_busiest;
         if (ret->complaint[0] == '\0') {
-            memcpy(ret->complaint, lane->result.complaint, sizeof ret->complaint);
+            memcpy(ret->complaint, worker->result.complaint, sizeof ret->complaint);
         }
-        began = lane->began < began ? lane->began : began;
-        ended = lane->ended > ended ? lane->ended : ended;
+        began = worker->began < began ? worker->began : began;
+        ended = worker->ended > ended ? worker->ended : ended;
     }
     ret->elapsed = ended > began ? ended - began : 0;
     ret->client_cpu = l->client_cpu;
@@ -333,8 +333,13 @@ load_perform(const struct load_options *p, const struct keyspace *k, bool fills,
         return err_set(d, ERR_NOMEM, "out of memory for a load");
     }
     l->plan = p;
-    l->team = (struct load_thread_team){ .plan = p, .way = &l->way, .keys = k, .count = p->threads,
-                                         .fills = fills, .stop_fd = -1, .done_fd = -1 };
+    l->shared = (struct load_thread_shared){ .plan = p,
+                                             .way = &l->way,
+                                             .keys = k,
+                                             .count = p->threads,
+                                             .fills = fills,
+                                             .stop_fd = -1,
+                                             .done_fd = -1 };
     e = load_open(l, d);
     if (!e) {
         e = load_make(l, d);

@@ -16,7 +16,7 @@
 #define SILENCE_MAX   (30 * NSEC_PER_SEC) /* without an answer the server counts as hung */
 
 static err_t
-lane_fail(struct load_thread *l, const char *what)
+worker_fail(struct load_thread *l, const char *what)
 {
     return err_set(&l->detail, ERR_IO, "%s: %s", what, strerror(errno));
 }
@@ -27,13 +27,13 @@ lane_fail(struct load_thread *l, const char *what)
 static struct slot *
 fill_choose(struct load_thread *l, struct load_conn *c)
 {
-    uint64_t keys = l->team->plan->keys.count, id = l->fill_next;
+    uint64_t keys = l->shared->plan->keys.count, id = l->fill_next;
     struct slot *s = pipeline_new(&c->line, VERB_SET, l->pool.now);
 
     s->counter = id >= keys;
-    s->ttl = s->counter ? 0 : keyspace_pick_ttl(l->team->keys, &l->rng);
+    s->ttl = s->counter ? 0 : keyspace_pick_ttl(l->shared->keys, &l->rng);
     pipeline_add(&c->line, s, s->counter ? id - keys : id);
-    l->fill_next += l->team->count;
+    l->fill_next += l->shared->count;
     l->exhausted = l->fill_next >= l->fill_end;
     return s;
 }
@@ -57,8 +57,8 @@ verb_pick(const struct load_options *plan, struct rng *r)
 static struct slot *
 mix_choose(struct load_thread *l, struct load_conn *c, nsec_t start)
 {
-    const struct load_options *plan = l->team->plan;
-    const struct keyspace *keys = l->team->keys;
+    const struct load_options *plan = l->shared->plan;
+    const struct keyspace *keys = l->shared->keys;
     enum load_op verb = verb_pick(plan, &l->rng);
     struct slot *s = pipeline_new(&c->line, verb, start);
     unsigned count = verb == VERB_GET ? plan->multi : 1;
@@ -76,11 +76,11 @@ mix_choose(struct load_thread *l, struct load_conn *c, nsec_t start)
 
 /* Adds one request, due at start, to a connection that has room. */
 static err_t
-lane_ask(struct load_thread *l, struct load_conn *c, nsec_t start)
+worker_ask(struct load_thread *l, struct load_conn *c, nsec_t start)
 {
     assert(!l->exhausted);
     return load_conn_push(&l->pool, c,
-                          l->team->fills ? fill_choose(l, c) : mix_choose(l, c, start));
+                          l->shared->fills ? fill_choose(l, c) : mix_choose(l, c, start));
 }
 
 /* -- closed loop ------------------------------------------------------------------------------- */
@@ -91,7 +91,7 @@ closed_fill(struct load_thread *l, struct load_conn *c)
     err_t e = ERR_OK;
 
     while (!e && !l->exhausted && load_conn_has_room(&l->pool, c)) {
-        e = lane_ask(l, c, l->pool.now);
+        e = worker_ask(l, c, l->pool.now);
     }
     return e;
 }
@@ -169,7 +169,7 @@ pace_ask(struct load_thread *l, nsec_t *ret_next)
         if (!c) {
             break;
         }
-        e = lane_ask(l, c, due);
+        e = worker_ask(l, c, due);
         if (e) {
             return e;
         }
@@ -184,7 +184,7 @@ pace_ask(struct load_thread *l, nsec_t *ret_next)
 static err_t
 trace_read(struct load_thread *l)
 {
-    const struct load_thread_team *team = l->team;
+    const struct load_thread_shared *shared = l->shared;
     struct trace_record *r = &l->record;
     bool end;
 
@@ -195,22 +195,22 @@ trace_read(struct load_thread *l)
             l->exhausted = end;
             return e || l->has_base ? e
                                     : err_set(&l->detail, ERR_INVALID, "%s: contains no request",
-                                              team->plan->trace);
+                                              shared->plan->trace);
         }
         if (!l->has_base) {
-            if (team->plan->trace_speed > 0 && !trace_has_times(l->trace)) {
+            if (shared->plan->trace_speed > 0 && !trace_has_times(l->trace)) {
                 return err_set(&l->detail, ERR_INVALID, "%s: --trace-speed needs a column \"time\"",
-                               team->plan->trace);
+                               shared->plan->trace);
             }
             l->has_base = true;
             l->base = r->time;
         }
-        if (r->verb == VERB_INCR && team->plan->verify) {
+        if (r->verb == VERB_INCR && shared->plan->verify) {
             return err_set(&l->detail, ERR_INVALID, "%s: --verify does not support incr",
-                           team->plan->trace);
+                           shared->plan->trace);
         }
         l->record_hash = hash_bytes(r->key.ptr, r->key.len);
-        if (l->record_hash % team->plan->connections % team->count == l->index) {
+        if (l->record_hash % shared->plan->connections % shared->count == l->index) {
             l->has_record = true;
             return ERR_OK;
         }
@@ -221,7 +221,7 @@ trace_read(struct load_thread *l)
 static nsec_t
 trace_due(const struct load_thread *l)
 {
-    double speed = l->team->plan->trace_speed;
+    double speed = l->shared->plan->trace_speed;
     double wait = speed > 0 ? (double)(l->record.time - l->base) / speed : 0;
 
     return speed > 0 ? l->began + (wait < (double)FAR ? (nsec_t)wait : FAR) : l->pool.now;
@@ -231,7 +231,7 @@ trace_due(const struct load_thread *l)
 static uint32_t
 trace_ttl(const struct load_thread *l)
 {
-    double speed = l->team->plan->trace_speed;
+    double speed = l->shared->plan->trace_speed;
     double ttl = speed > 0 ? ceil(l->record.ttl / speed) : l->record.ttl;
 
     return ttl < TRACE_TTL_MAX ? (uint32_t)ttl : TRACE_TTL_MAX;
@@ -256,7 +256,7 @@ trace_push(struct load_thread *l, struct load_conn *c, nsec_t due)
 static err_t
 trace_ask(struct load_thread *l, nsec_t *ret_next)
 {
-    const struct load_thread_team *team = l->team;
+    const struct load_thread_shared *shared = l->shared;
 
     for (;;) {
         err_t e = l->has_record || l->exhausted ? ERR_OK : trace_read(l);
@@ -271,7 +271,7 @@ trace_ask(struct load_thread *l, nsec_t *ret_next)
             *ret_next = due;
             return ERR_OK;
         }
-        c = &l->pool.conns[l->record_hash % team->plan->connections / team->count];
+        c = &l->pool.conns[l->record_hash % shared->plan->connections / shared->count];
         /* A get need not wait for an earlier get of the same key: see slot_finish(). */
         if (!load_conn_has_room(&l->pool, c) ||
             (l->record.verb != VERB_GET && pipeline_awaits(&c->line, l->record_hash))) {
@@ -297,13 +297,13 @@ timer_arm(struct load_thread *l, nsec_t at)
     }
     l->timer_at = when;
     return timerfd_settime(l->timer_fd, TFD_TIMER_ABSTIME, &t, NULL) == 0 ? ERR_OK
-                                                                         : lane_fail(l, "timer");
+                                                                         : worker_fail(l, "timer");
 }
 
 static bool
-lane_is_open(const struct load_thread *l)
+worker_is_open(const struct load_thread *l)
 {
-    return !l->team->fills && (l->team->plan->trace || l->team->plan->rate > 0);
+    return !l->shared->fills && (l->shared->plan->trace || l->shared->plan->rate > 0);
 }
 
 /* Sends all requests that are due. */
@@ -333,7 +333,7 @@ conn_serve(struct load_thread *l, struct load_conn *c, uint32_t events)
     if (e) {
         return e;
     }
-    if (lane_is_open(l)) { /* open_ask() follows */
+    if (worker_is_open(l)) { /* open_ask() follows */
         ready_add(l, c);
         dirty_add(l, c);
         return ERR_OK;
@@ -348,7 +348,7 @@ events_serve(struct load_thread *l, const struct epoll_event *ready, int count)
     err_t e = ERR_OK;
 
     for (int i = 0; i < count && !e; i++) {
-        if (ready[i].data.ptr == l->team) {
+        if (ready[i].data.ptr == l->shared) {
             l->stopped = true;
         } else if (ready[i].data.ptr != l) { /* l marks the timer, which needs no handling */
             e = conn_serve(l, ready[i].data.ptr, ready[i].events);
@@ -359,7 +359,7 @@ events_serve(struct load_thread *l, const struct epoll_event *ready, int count)
 
 /* Runs the event loop until the deadline, a stop request or the last reply. */
 static err_t
-lane_serve(struct load_thread *l, nsec_t until)
+worker_serve(struct load_thread *l, nsec_t until)
 {
     struct load_conn_pool *p = &l->pool;
     struct epoll_event ready[EVENTS];
@@ -371,15 +371,15 @@ lane_serve(struct load_thread *l, nsec_t until)
                            (int)((left + NSEC_PER_MSEC - 1) / NSEC_PER_MSEC));
 
         if (n < 0 && errno != EINTR) {
-            return lane_fail(l, "epoll");
+            return worker_fail(l, "epoll");
         }
         p->now = clock_nsec();
         e = events_serve(l, ready, n);
-        if (!e && lane_is_open(l)) {
+        if (!e && worker_is_open(l)) {
             e = open_ask(l);
         }
         if (!e && p->busy > 0 && p->now - p->answered > SILENCE_MAX) {
-            e = err_set(&l->detail, ERR_TIMEOUT, "%s: no answer for 30 s", l->team->plan->place);
+            e = err_set(&l->detail, ERR_TIMEOUT, "%s: no answer for 30 s", l->shared->plan->place);
         }
         if (p->busy == 0) {
             p->answered = p->now;
@@ -392,21 +392,21 @@ lane_serve(struct load_thread *l, nsec_t until)
 
 /* Sends the first requests. */
 static err_t
-lane_start(struct load_thread *l, uint64_t requests)
+worker_start(struct load_thread *l, uint64_t requests)
 {
-    const struct load_options *plan = l->team->plan;
+    const struct load_options *plan = l->shared->plan;
     struct load_conn_pool *p = &l->pool;
     err_t e = ERR_OK;
 
     p->now = p->answered = clock_nsec();
     l->left = requests;
     l->exhausted = requests == 0;
-    if (l->team->fills) {
+    if (l->shared->fills) {
         load_options_fill_range(plan, &l->fill_next, &l->fill_end);
         l->fill_next += l->index;
         l->exhausted = l->fill_next >= l->fill_end;
     }
-    if (!lane_is_open(l)) {
+    if (!worker_is_open(l)) {
         for (unsigned i = 0; i < p->count && !e; i++) {
             e = closed_fill(l, &p->conns[i]);
             e = e ? e : load_conn_send(p, &p->conns[i]);
@@ -414,8 +414,8 @@ lane_start(struct load_thread *l, uint64_t requests)
         return e;
     }
     if (!l->trace) {
-        pace_init(&l->pace, plan->rate / l->team->count, plan->poisson, p->now,
-                  (double)l->index / l->team->count);
+        pace_init(&l->pace, plan->rate / l->shared->count, plan->poisson, p->now,
+                  (double)l->index / l->shared->count);
         for (unsigned i = 0; i < p->count; i++) {
             ready_add(l, &p->conns[i]);
         }
@@ -434,7 +434,7 @@ thread_cpu(void)
 
 /* Counts requests that were due before the end and have no reply. */
 static uint64_t
-lane_unanswered(const struct load_thread *l)
+worker_unanswered(const struct load_thread *l)
 {
     nsec_t late = l->pool.now - pace_due(&l->pace);
     bool more = !l->exhausted && late >= 0;
@@ -444,46 +444,46 @@ lane_unanswered(const struct load_thread *l)
 
 /* Runs the warm-up and the measurement. */
 static err_t
-lane_measure(struct load_thread *l)
+worker_measure(struct load_thread *l)
 {
-    const struct load_thread_team *team = l->team;
-    uint64_t all = team->plan->requests;
-    bool limited = all > 0 && !team->fills, warm = team->measure > team->begin;
-    uint64_t share = all / team->count + (l->index < all % team->count);
+    const struct load_thread_shared *shared = l->shared;
+    uint64_t all = shared->plan->requests;
+    bool limited = all > 0 && !shared->fills, warm = shared->measure > shared->begin;
+    uint64_t share = all / shared->count + (l->index < all % shared->count);
     err_t e = ERR_OK;
 
     if (warm) {
-        e = lane_start(l, UINT64_MAX);
-        e = e ? e : lane_serve(l, team->measure);
+        e = worker_start(l, UINT64_MAX);
+        e = e ? e : worker_serve(l, shared->measure);
     }
     if (warm && limited) { /* drain first, so that the request count is exact */
         l->exhausted = true;
-        e = e ? e : lane_serve(l, LOAD_THREAD_FOR_EVER);
+        e = e ? e : worker_serve(l, LOAD_THREAD_FOR_EVER);
     }
     result_clear(&l->result);
     l->began = clock_nsec();
     l->cpu = -thread_cpu();
     if (limited || !warm) {
-        e = e ? e : lane_start(l, limited ? share : UINT64_MAX);
+        e = e ? e : worker_start(l, limited ? share : UINT64_MAX);
     }
-    e = e ? e : lane_serve(l, team->end);
+    e = e ? e : worker_serve(l, shared->end);
     l->ended = clock_nsec();
     l->cpu += thread_cpu();
     l->result.pending = l->pool.busy;
-    l->result.unanswered = team->plan->rate > 0 ? lane_unanswered(l) : 0;
+    l->result.unanswered = shared->plan->rate > 0 ? worker_unanswered(l) : 0;
     return e;
 }
 
 void *
-load_thread_run(void *lane)
+load_thread_run(void *worker)
 {
-    struct load_thread *l = lane;
+    struct load_thread *l = worker;
 
-    l->error = lane_measure(l);
+    l->error = worker_measure(l);
     if (l->error) {
-        eventfd_write(l->team->stop_fd, 1);
+        eventfd_write(l->shared->stop_fd, 1);
     }
-    eventfd_write(l->team->done_fd, 1);
+    eventfd_write(l->shared->done_fd, 1);
     return l;
 }
 
@@ -492,19 +492,20 @@ descriptor_watch(struct load_thread *l, int fd, void *mark)
 {
     struct epoll_event ev = { .events = EPOLLIN, .data.ptr = mark };
 
-    return epoll_ctl(l->pool.epoll, EPOLL_CTL_ADD, fd, &ev) == 0 ? ERR_OK : lane_fail(l, "epoll");
+    return epoll_ctl(l->pool.epoll, EPOLL_CTL_ADD, fd, &ev) == 0 ? ERR_OK : worker_fail(l, "epoll");
 }
 
 err_t
-load_thread_open(struct load_thread *l, struct load_thread_team *team, unsigned index)
+load_thread_open(struct load_thread *l, struct load_thread_shared *shared, unsigned index)
 {
-    const struct load_options *plan = team->plan;
-    unsigned count = plan->connections / team->count + (index < plan->connections % team->count);
+    const struct load_options *plan = shared->plan;
+    unsigned count =
+        plan->connections / shared->count + (index < plan->connections % shared->count);
     err_t e;
 
-    *l = (struct load_thread){ .team = team, .index = index, .timer_fd = -1 };
-    l->pool = (struct load_conn_pool){ .plan = plan, .way = team->way, .keys = team->keys,
-                                       .counters = team->counters, .result = &l->result,
+    *l = (struct load_thread){ .shared = shared, .index = index, .timer_fd = -1 };
+    l->pool = (struct load_conn_pool){ .plan = plan, .way = shared->way, .keys = shared->keys,
+                                       .counters = shared->counters, .result = &l->result,
                                        .detail = &l->detail };
     rng_init(&l->rng, plan->seed + index * UINT64_C(0x9e3779b97f4a7c15));
     l->pool.epoll = epoll_create1(EPOLL_CLOEXEC);
@@ -514,11 +515,11 @@ load_thread_open(struct load_thread *l, struct load_thread_team *team, unsigned 
         return err_set(&l->detail, ERR_NOMEM, "out of memory for %u connections", count);
     }
     if (l->pool.epoll < 0 || l->timer_fd < 0) {
-        return lane_fail(l, "epoll");
+        return worker_fail(l, "epoll");
     }
-    e = descriptor_watch(l, team->stop_fd, team);
+    e = descriptor_watch(l, shared->stop_fd, shared);
     e = e ? e : descriptor_watch(l, l->timer_fd, l);
-    if (!e && plan->trace && !team->fills) {
+    if (!e && plan->trace && !shared->fills) {
         e = trace_open(plan->trace, plan->trace_warmup, &l->trace, &l->detail);
     }
     e = e ? e : load_conn_pool_init(&l->pool, count);
@@ -531,7 +532,7 @@ load_thread_open(struct load_thread *l, struct load_thread_team *team, unsigned 
 void
 load_thread_close(struct load_thread *l)
 {
-    if (!l->team) {
+    if (!l->shared) {
         return;
     }
     load_conn_pool_fini(&l->pool);
@@ -543,5 +544,5 @@ load_thread_close(struct load_thread *l)
         close(l->timer_fd);
     }
     free(l->dirty);
-    l->team = NULL;
+    l->shared = NULL;
 }

@@ -20,7 +20,7 @@
 #define LOAD_THREAD_FOR_EVER INT64_MAX
 
 /* Shared by the threads of a load. Read-only while they run. */
-struct load_thread_team {
+struct load_thread_shared {
     const struct load_options *plan;
     const struct connector    *way;
     const struct keyspace     *keys;
@@ -36,8 +36,8 @@ struct load_thread_team {
 
 /* One thread's state. Closing a zeroed struct is allowed. */
 struct load_thread {
-    struct load_thread_team *team;
-    unsigned                 index;     /* of team->count */
+    struct load_thread_shared *shared;
+    unsigned                 index;     /* of shared->count */
     pthread_t                thread;    /* for the owner */
     struct load_conn_pool    pool;
     struct rng               rng;
@@ -64,9 +64,9 @@ struct load_thread {
     nsec_t                   cpu;       /* this thread's CPU time in that interval */
 };
 
-/* Connects. index is below team->count. Stores team; it must outlive l. */
-MUST_CHECK err_t load_thread_open(struct load_thread *l, struct load_thread_team *team,
+/* Connects. index is below shared->count. Stores shared; it must outlive l. */
+MUST_CHECK err_t load_thread_open(struct load_thread *l, struct load_thread_shared *shared,
                                   unsigned index);
 void load_thread_close(struct load_thread *l);
 /* Thread function. Runs the load, sets error, result and times, and returns its argument. */
-void *load_thread_run(void *lane);
+void *load_thread_run(void *worker);

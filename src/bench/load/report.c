@@ -21,15 +21,15 @@ percentile(const struct hist *h, double percent)
     return (double)hist_percentile(h, percent) / 1e3;
 }
 
-struct report_figures
-report_figures(const struct load_result *r)
+struct report_results
+report_results(const struct load_result *r)
 {
     double seconds = seconds_of(r), late = result_late_hit_ratio(r);
     double operations = (double)result_operations(r);
     struct hist all = { 0 };
 
     result_latency(r, &all);
-    return (struct report_figures){
+    return (struct report_results){
         .rate = operations / seconds,
         .server_cost =
             r->server_cpu >= 0 && operations > 0 ? (double)r->server_cpu / operations : -1,
@@ -113,7 +113,7 @@ void
 report_print(const struct load_options *p, const struct load_result *r)
 {
     double busy = seconds_of(r) * (double)USEC_PER_SEC;
-    struct report_figures f = report_figures(r);
+    struct report_results f = report_results(r);
 
     operations_print(r);
     if (p->trace && r->late_gets > 0) {
@@ -280,7 +280,7 @@ add_latency(struct fields *f, const char *prefix, const struct hist *h)
 static void
 fields_make(struct fields *f, const struct load_options *p, const struct load_result *r)
 {
-    struct report_figures figures = report_figures(r);
+    struct report_results figures = report_results(r);
     struct hist all = { 0 };
     char prefix[16];
 

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 
 /* The summary of a run. */
-struct report_figures {
+struct report_results {
     double rate;        /* operations per second */
     double server_cost; /* microseconds of the server's CPU per operation; negative: unknown */
     double client_load; /* cores used by the load generator */
@@ -18,7 +18,7 @@ struct report_figures {
 };
 
 /* Scans about 10,000 buckets; call it after a run. */
-struct report_figures report_figures(const struct load_result *r);
+struct report_results report_results(const struct load_result *r);
 
 void report_print(const struct load_options *p, const struct load_result *r);
 /* Print one JSON object, or a CSV header and row, with the same field names. */

@@ -234,7 +234,7 @@ thread_turn_end(void *arg)
     link_io_turn_end(&t->links);
     thread_obey(t);
     if (wal_buffer_turn_end(t->worker)) { /* after all steps that may write */
-        t->all->config.journal(t->all->config.arg);
+        t->all->config.wal(t->all->config.arg);
     }
     worker_threads_wake(t->all, watches_take_ready(n->watches));
 
@@ -338,7 +338,7 @@ thread_init(struct thread *t, struct worker_threads *all)
     if (t->worker == NULL) {
         return ERR_NOMEM;
     }
-    t->worker->quantum.clock = clock_nsec;
+    t->worker->time_slice.clock = clock_nsec;
     t->loop.turn = thread_turn;
     t->loop.turn_end = thread_turn_end;
     t->loop.rest = thread_rest;

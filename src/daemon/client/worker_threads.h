@@ -26,7 +26,7 @@ struct worker_threads_config {
     /* node->request is set.  Called in a worker's thread, after its loop iteration. */
     void (*requested)(void *arg);
     /* The write-ahead log must be written now.  Called in a worker's thread; may be NULL. */
-    void (*journal)(void *arg);
+    void (*wal)(void *arg);
     /* User lookups are queued (auth_lookup.h).  Called in a worker's thread; may be NULL. */
     void (*inquired)(void *arg);
     /* All threads have ended: nothing may wake them any more.  Called in worker_threads_stop(). */

@@ -144,7 +144,7 @@ tls_handshakes_main(void *arg)
 {
     struct tls_handshakes *s = arg;
 
-    (void)pthread_setname_np(pthread_self(), "mp-shakes");
+    (void)pthread_setname_np(pthread_self(), "mp-tls");
     panic_thread_start();
     ev_io_init(&s->ready, tls_handshakes_on_ready, s->epoll, EV_READ);
     ev_io_start(s->loop.ev, &s->ready);

@@ -52,9 +52,9 @@ err_t
 persist_open(const struct persist_config *config, struct persist **ret, struct err_detail *d)
 {
     const struct settings *s = config->node->settings;
-    struct wal_buffer_config journal = {
+    struct wal_buffer_config wal = {
         .store = config->node->store,
-        .lanes = (unsigned)s->net.threads + 1,
+        .queues = (unsigned)s->net.threads + 1,
     };
     enum settings_fsync fsync;
     struct persist *p;
@@ -83,11 +83,11 @@ persist_open(const struct persist_config *config, struct persist **ret, struct e
     }
     if (!e) {
         e = settings_fsync(s, &fsync, &interval, d);
-        journal.always = fsync == SETTINGS_FSYNC_ALWAYS;
+        wal.always = fsync == SETTINGS_FSYNC_ALWAYS;
     }
     if (!e) {
-        config->node->journal = wal_buffer_new(&journal);
-        e = config->node->journal == NULL ? err_set(d, ERR_NOMEM,
+        config->node->wal = wal_buffer_new(&wal);
+        e = config->node->wal == NULL ? err_set(d, ERR_NOMEM,
                                                     "out of memory for the write-ahead log")
                                           : ERR_OK;
     }

@@ -43,8 +43,8 @@ wal_errors_mark_gap(struct wal_writer *s)
 void
 wal_errors_rewind(struct wal_writer *s)
 {
-    for (unsigned i = 0; i < s->lanes; i++) {
-        s->lane[i].read = s->lane[i].kept;
+    for (unsigned i = 0; i < s->queues; i++) {
+        s->queue[i].read = s->queue[i].kept;
     }
     s->draft.spans = 0;
     s->draft.bytes = 0;
@@ -53,12 +53,12 @@ wal_errors_rewind(struct wal_writer *s)
 
 /* True if some change may not be on disk. */
 static bool
-lanes_wait(const struct wal_writer *s)
+queues_wait(const struct wal_writer *s)
 {
     bool ret = s->loose;
 
-    for (unsigned i = 0; i < s->lanes; i++) {
-        ret = ret || s->lane[i].kept < wal_buffer_position(s->config.journal, i);
+    for (unsigned i = 0; i < s->queues; i++) {
+        ret = ret || s->queue[i].kept < wal_buffer_position(s->config.wal, i);
     }
     return ret;
 }
@@ -66,7 +66,7 @@ lanes_wait(const struct wal_writer *s)
 void
 wal_errors_skip(struct wal_writer *s)
 {
-    if (!lanes_wait(s)) {
+    if (!queues_wait(s)) {
         pthread_mutex_lock(&s->marking);
         if (s->mark == MARK_UNSURE) { /* writing the marker may have failed too */
             writer_mark(s, false);
@@ -76,8 +76,8 @@ wal_errors_skip(struct wal_writer *s)
     }
     wal_errors_mark_gap(s);
     s->skipped = true;
-    for (unsigned i = 0; i < s->lanes; i++) {
-        s->lane[i].read = wal_buffer_position(s->config.journal, i);
+    for (unsigned i = 0; i < s->queues; i++) {
+        s->queue[i].read = wal_buffer_position(s->config.wal, i);
     }
     (void)wal_writer_release(s);
 }
@@ -99,7 +99,7 @@ wal_errors_begin(struct wal_writer *s, usec_t now)
         s->failing = true;
     }
     s->retry = now + RETRY_EVERY;
-    wal_buffer_set_read_only(s->config.journal, what == SETTINGS_DISK_ERROR_READONLY);
+    wal_buffer_set_read_only(s->config.wal, what == SETTINGS_DISK_ERROR_READONLY);
     wal_errors_rewind(s);
     if (what == SETTINGS_DISK_ERROR_CONTINUE) {
         wal_errors_skip(s);
@@ -118,6 +118,6 @@ wal_errors_end(struct wal_writer *s)
         log_line(LOG_LEVEL_NOTICE, "disk: write-ahead log can be written again");
         metric_add(s->config.metrics, M_DISK_FAILED, -1);
         s->failing = s->skipped = false;
-        wal_buffer_set_read_only(s->config.journal, false);
+        wal_buffer_set_read_only(s->config.wal, false);
     }
 }

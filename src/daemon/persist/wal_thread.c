@@ -34,9 +34,9 @@ struct wal_thread {
 static bool
 any_buffer_is_urgent(const struct wal_thread *w)
 {
-    const struct wal_buffer *j = w->config.node->journal;
+    const struct wal_buffer *j = w->config.node->wal;
 
-    for (unsigned i = 0; i < wal_buffer_lanes(j); i++) {
+    for (unsigned i = 0; i < wal_buffer_queues(j); i++) {
         if (wal_buffer_is_urgent(j, i)) {
             return true;
         }
@@ -107,7 +107,7 @@ writer_main(void *arg)
 {
     struct wal_thread *w = arg;
 
-    (void)pthread_setname_np(pthread_self(), "mp-journal");
+    (void)pthread_setname_np(pthread_self(), "mp-wal");
     panic_thread_start();
     pthread_mutex_lock(&w->thread.lock);
     while (!w->thread.stop) {
@@ -149,7 +149,7 @@ wal_thread_start(const struct wal_thread_config *config, struct wal_thread **ret
     struct wal_writer_config wal_writer = {
         .settings = config->node->settings,
         .store = config->node->store,
-        .journal = config->node->journal,
+        .wal = config->node->wal,
         .dir = config->dir,
         .metrics = &config->node->disk,
         .notes = config->notes,

@@ -15,7 +15,7 @@ struct worker_threads;
 struct wal_thread;
 
 struct wal_thread_config {
-    struct node      *node; /* not owned; node->journal is there */
+    struct node      *node; /* not owned; node->wal is there */
     struct datadir   *dir;  /* not owned */
     struct ring_file *facts; /* not owned */
     struct slice      notes; /* see struct wal_writer_config */
@@ -24,7 +24,7 @@ struct wal_thread_config {
     void             *arg;
 };
 
-/* Starts the thread mp-journal, with metrics in node->disk.  The caller owns the result. */
+/* Starts the thread mp-wal, with metrics in node->disk.  The caller owns the result. */
 MUST_CHECK err_t wal_thread_start(const struct wal_thread_config *config, struct wal_thread **ret,
                                   struct err_detail *d);
 /* Sets the workers to wake when their changes are on disk; NULL: none.  Any thread. */

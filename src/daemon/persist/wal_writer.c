@@ -85,16 +85,16 @@ notes_write(struct wal_writer *s)
 
 /* Writes one log buffer up to its end at the start of the round. */
 static err_t
-lane_write(struct wal_writer *s, unsigned i)
+queue_write(struct wal_writer *s, unsigned i)
 {
-    struct wal_cursor *l = &s->lane[i];
+    struct wal_cursor *l = &s->queue[i];
     struct draft *b = &s->draft;
     err_t e = ERR_OK;
 
     while (l->read < l->head && !e) {
         size_t bytes = 0;
 
-        b->spans += wal_buffer_read(s->config.journal, i, l->read, BLOCK_BYTES - b->bytes,
+        b->spans += wal_buffer_read(s->config.wal, i, l->read, BLOCK_BYTES - b->bytes,
                                     b->span + b->spans, BLOCK_SPANS - b->spans, &l->read, &bytes);
         b->bytes += bytes;
         if (b->bytes >= BLOCK_BYTES || b->spans > BLOCK_SPANS - SPANS_MIN) {
@@ -107,15 +107,15 @@ lane_write(struct wal_writer *s, unsigned i)
 /* Writes all log buffers.  Segments hold whole rounds, so changes are reordered by at most one
  * round; see disk/recovery_scan.h. */
 static err_t
-lanes_write(struct wal_writer *s)
+queues_write(struct wal_writer *s)
 {
     err_t e = notes_write(s);
 
-    for (unsigned i = 0; i < s->lanes; i++) {
-        s->lane[i].head = wal_buffer_position(s->config.journal, i);
+    for (unsigned i = 0; i < s->queues; i++) {
+        s->queue[i].head = wal_buffer_position(s->config.wal, i);
     }
-    for (unsigned i = 0; i < s->lanes && !e; i++) {
-        e = lane_write(s, i);
+    for (unsigned i = 0; i < s->queues && !e; i++) {
+        e = queue_write(s, i);
     }
     return e ? e : draft_write(s);
 }
@@ -149,12 +149,12 @@ wal_writer_release(struct wal_writer *s)
 {
     bool any = false;
 
-    for (unsigned i = 0; i < s->lanes; i++) {
-        struct wal_cursor *l = &s->lane[i];
+    for (unsigned i = 0; i < s->queues; i++) {
+        struct wal_cursor *l = &s->queue[i];
 
         if (l->kept < l->read) {
-            wal_buffer_release(s->config.journal, i, l->read, s->ctx);
-            wal_buffer_synced(s->config.journal, i, l->read);
+            wal_buffer_release(s->config.wal, i, l->read, s->ctx);
+            wal_buffer_synced(s->config.wal, i, l->read);
             l->kept = l->read;
             any = true;
         }
@@ -210,7 +210,7 @@ sync_is_due(const struct wal_writer *s, usec_t now)
 static err_t
 round_try(struct wal_writer *s, usec_t now, bool cut, bool sync)
 {
-    err_t e = lanes_write(s);
+    err_t e = queues_write(s);
     bool ends = cut || wal_segment_bytes(s->log) >= SEGMENT_BYTES;
 
     if (!e && s->dirty &&
@@ -233,7 +233,7 @@ round_retry(struct wal_writer *s, usec_t now, bool cut)
 static void
 round_end(struct wal_writer *s)
 {
-    uint64_t missed = wal_buffer_take_missed(s->config.journal);
+    uint64_t missed = wal_buffer_take_missed(s->config.wal);
 
     if (wal_writer_release(s) || s->notes.len > 0) {
         s->needed = true;
@@ -277,8 +277,8 @@ wal_writer_awaited(struct wal_writer *s)
 {
     uint64_t set = 0;
 
-    for (unsigned i = 0; i < s->lanes && i < 64; i++) {
-        set |= wal_buffer_take_awaited(s->config.journal, i) ? UINT64_C(1) << i : 0;
+    for (unsigned i = 0; i < s->queues && i < 64; i++) {
+        set |= wal_buffer_take_awaited(s->config.wal, i) ? UINT64_C(1) << i : 0;
     }
     return set;
 }
@@ -319,12 +319,12 @@ wal_writer_new(const struct wal_writer_config *config, usec_t now, struct wal_wr
     s->config = *config;
     s->synced = now;
     s->flushes.flushed = FLUSHES_UNTOLD;
-    s->lanes = wal_buffer_lanes(config->journal);
-    s->lane = calloc(s->lanes, sizeof *s->lane);
+    s->queues = wal_buffer_queues(config->wal);
+    s->queue = calloc(s->queues, sizeof *s->queue);
     s->ctx = store_ctx_new(config->store, config->metrics);
     e = settings_fsync(config->settings, &s->fsync, &s->every, d);
     s->every /= 2; /* the interval bounds data loss, and fsync itself takes time */
-    if (!e && (s->lane == NULL || s->ctx == NULL)) {
+    if (!e && (s->queue == NULL || s->ctx == NULL)) {
         e = err_set(d, ERR_NOMEM, "out of memory for the write-ahead log");
     }
     if (!e) {
@@ -358,7 +358,7 @@ wal_writer_free(struct wal_writer *s)
     }
     pthread_mutex_destroy(&s->marking);
     buf_free(&s->notes);
-    free(s->lane);
+    free(s->queue);
     free(s);
 }
 

@@ -23,7 +23,7 @@ struct store;
 struct wal_writer_config {
     const struct settings *settings; /* not owned; the section "disk" */
     struct store      *store;   /* not owned */
-    struct wal_buffer *journal; /* not owned */
+    struct wal_buffer *wal; /* not owned */
     struct datadir    *dir;     /* not owned */
     struct metrics    *metrics; /* the owner thread's row; not owned */
     struct slice       notes;   /* notes that the log begins with: proto/block.h.  May be empty */

@@ -34,8 +34,8 @@ struct wal_writer {
     enum settings_fsync      fsync;
     /* Sync interval; 0: never, or in every round. */
     usec_t                   every;
-    unsigned                 lanes;
-    struct wal_cursor       *lane;
+    unsigned                 queues;
+    struct wal_cursor       *queue;
     struct draft             draft;
     struct block             flushes; /* as recorded in the last block */
     struct buf               notes;   /* from recovery, until written */

@@ -76,8 +76,8 @@ exec_flush(struct exec_ctx *x, const struct command *c, struct item *item, struc
         version = c->cas; /* the originating node's version also covers records in flight */
     }
     store_flush_below(w->ctx, at, version);
-    if (w->node->journal) {
-        wal_buffer_put_flush(w->node->journal, w->index);
+    if (w->node->wal) {
+        wal_buffer_put_flush(w->node->wal, w->index);
     }
     r->code = RPL_OK;
 }

@@ -53,8 +53,8 @@ where_answer(struct worker *w, struct slice key, struct reply *r)
 {
     const struct view *v = w->view;
     uint64_t hash = store_hash(key);
-    uint16_t holder[VIEW_HOLDERS_MAX], acting = view_acting(v, key, hash);
-    unsigned count = view_holders(v, key, hash, holder);
+    uint16_t replica[VIEW_REPLICAS_MAX], acting = view_primary(v, key, hash);
+    unsigned count = view_replicas(v, key, hash, replica);
     struct buf *b = &w->blob;
     bool ok;
 
@@ -66,11 +66,11 @@ where_answer(struct worker *w, struct slice key, struct reply *r)
     for (unsigned i = 0; ok && i < count; i++) {
         char place[16];
 
-        snprintf(place, sizeof place, " %s", cluster_place_text(v->node[holder[i]].place));
-        ok = node_add(b, "holder", v, holder[i], place);
+        snprintf(place, sizeof place, " %s", cluster_place_text(v->node[replica[i]].place));
+        ok = node_add(b, "holder", v, replica[i], place);
     }
     for (unsigned i = 0; ok && i < count; i++) {
-        ok = holder[i] == acting || name_add(b, &v->node[holder[i]].info);
+        ok = replica[i] == acting || name_add(b, &v->node[replica[i]].info);
     }
     ok = ok && (acting == VIEW_NO_NODE || name_add(b, &v->node[acting].info));
     answer_give(w, ok, r);
@@ -80,7 +80,7 @@ where_answer(struct worker *w, struct slice key, struct reply *r)
 static node_id
 partition_node(const struct view *v, unsigned partition)
 {
-    uint16_t i = view_acting(v, SLICE(""), (uint64_t)partition << RING_PARTITION_SHIFT);
+    uint16_t i = view_primary(v, SLICE(""), (uint64_t)partition << RING_PARTITION_SHIFT);
 
     return i == VIEW_NO_NODE ? 0 : v->node[i].info.id;
 }

@@ -14,7 +14,7 @@ owned_admit(struct exec_ctx *x, const struct command *c, struct reply *r)
     if (x->request != 0 && execute_repeated(x, c, r)) {
         return false;
     }
-    if (w->node->journal && wal_wait_reject(w, c, r)) {
+    if (w->node->wal && wal_wait_reject(w, c, r)) {
         return false;
     }
     if (!has_quorum) {
@@ -51,5 +51,5 @@ exec_owned(struct exec_origin *from, const struct command *c, struct reply *r)
         return true;
     }
     return from->frame ? !replica_wait_hold_peer(&x, c, r, from->frame, from->index)
-                       : !replica_wait_hold(&x, c, r, from->hole);
+                       : !replica_wait_hold(&x, c, r, from->slot);
 }

@@ -15,7 +15,7 @@
 struct exec_origin {
     struct client           *client;
     uint64_t                 request;  /* id of a command that may be retried */
-    struct replyq_segment   *hole;     /* the reserved reply, if any */
+    struct replyq_segment   *slot;     /* the reserved reply, if any */
     const struct peer_frame *frame;    /* the frame of a peer's command, */
     unsigned                 index;    /* ... and its position there */
     enum peer_value          value;    /* PARTS: it arrives later; REFUSED: it was discarded */

@@ -288,7 +288,7 @@ put_join(struct worker *w, const struct command *c, const struct put *p, struct 
     if (!store_fits(w->node->store, &whole)) {
         return RPL_NOT_STORED;
     }
-    time_slice_copy(&w->quantum, c->op, whole.value_len);
+    time_slice_copy(&w->time_slice, c->op, whole.value_len);
     if (!store_concat(t, p->mode == PUT_PREPEND, c->value, item)) {
         metric_add(&w->metrics, M_NO_MEMORY, 1);
         return RPL_NO_MEMORY;

@@ -76,7 +76,7 @@ found_word(enum store_found found)
 
 /* In memcached's order: every command looks its key up first. */
 static void
-tell_watchers(struct exec_ctx *x, const struct command *c, const struct reply *r)
+notify_watchers(struct exec_ctx *x, const struct command *c, const struct reply *r)
 {
     struct worker *w = x->worker;
     const struct exec_trace *sight = &x->trace;
@@ -113,7 +113,7 @@ exec_watch_command(struct exec_ctx *x, const struct command *c, const struct rep
     if (w->observed & WORKER_DETAIL) {
         detail_count(w, c, r);
     }
-    tell_watchers(x, c, r);
+    notify_watchers(x, c, r);
     if (w->observed & (WATCH_EVICTIONS | WATCH_SYSEVENTS)) {
         exec_watch_store(w);
     }

@@ -7,7 +7,7 @@ input_close(struct client *d)
     upload_free(d->worker, d->pending);
     d->pending = NULL;
     recvbuf_clear(&d->in);
-    d->swallow = 0;
+    d->discard = 0;
     d->work = false;
     d->closing = true;
 }
@@ -66,7 +66,7 @@ client_peer_replied(struct client *d)
 void
 client_pause(struct client *d)
 {
-    if (d->out.holes > d->is_summing) {
+    if (d->out.reserved > d->is_summing) {
         d->wait = CLIENT_WAIT_ROOM;
     } else {
         d->work = true;

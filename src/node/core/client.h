@@ -56,10 +56,10 @@ struct client {
     struct metadump         *dump;    /* the key dump in progress, or NULL */
     /* set after "watch", when input is ignored; else NULL */
     struct watcher          *watcher;
-    uint64_t                 swallow; /* bytes of input to discard next */
+    uint64_t                 discard; /* bytes of input to discard next */
     usec_t                   active;  /* time of the last command, or bytes of a value */
     enum session_accepts     accepts;
-    enum client_protocol     speaks;
+    enum client_protocol     protocol;
     bool                     waiting; /* the input ends within a value */
     bool                     work;    /* executable input remains */
     bool                     closing; /* takes no input; closes when out is empty */
@@ -79,12 +79,12 @@ struct client {
     /* estimated bytes of the next remote reply; 0: no sample yet */
     uint32_t                 expect;
     struct request          *requests; /* list of frames that await replies */
-    struct commit           *commits;  /* replies that wait for replicas: replica_wait.h */
+    struct held_reply       *held_replies; /* replies that wait for replicas: replica_wait.h */
     uint64_t                 ring;     /* ring number when the requests were sent */
     struct client           *answered_next;
     struct client           *held_next;
     struct peer_server      *serve;    /* set if the client is another node */
-    struct bulkq            *lane;     /* large values for that node; serve owns it */
+    struct bulkq            *bulk;     /* large values for that node; serve owns it */
     struct conn_row         *row;      /* its entry in "stats conns", or NULL */
     struct redis_session    *redis;    /* of a client that speaks RESP, else NULL */
 };
@@ -128,7 +128,7 @@ client_reply(struct client *d, const struct command *c, const struct reply *r)
 static inline bool
 client_owes(const struct client *d)
 {
-    return d->out.bytes > 0 || d->out.holes > 0 || d->worker->tx_used > d->worker->tx_queued;
+    return d->out.bytes > 0 || d->out.reserved > 0 || d->worker->tx_used > d->worker->tx_queued;
 }
 
 /* True if there is room for one more reply. Outstanding remote replies count with their
@@ -140,5 +140,6 @@ client_has_room(const struct client *d)
     size_t owed = d->out.bytes + (w->tx_used - w->tx_queued);
 
     return reply_writer_has_room(w, &d->out) &&
-           (d->out.holes == 0 || owed + d->out.holes * client_expected_reply(d) < w->owes_max);
+           (d->out.reserved == 0 ||
+            owed + d->out.reserved * client_expected_reply(d) < w->owes_max);
 }

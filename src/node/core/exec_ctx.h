@@ -29,7 +29,7 @@ struct exec_acks {
     enum write_level level;
     bool             missed; /* a replica could not be sent the change */
     unsigned         count;
-    struct request  *frame[VIEW_HOLDERS_MAX];
+    struct request  *frame[VIEW_REPLICAS_MAX];
 };
 
 struct exec_ctx {

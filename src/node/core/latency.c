@@ -53,7 +53,7 @@ latency_attribute(struct worker *w, usec_t took)
     for (unsigned kind = 0; kind < LATENCY_TURN_KINDS; kind++) {
         op = w->done[kind] != 0 ? (unsigned)w->batch[0].op : op;
     }
-    op = w->quantum.longest_nsec > 0 ? (unsigned)w->quantum.longest_op : op;
+    op = w->time_slice.longest_nsec > 0 ? (unsigned)w->time_slice.longest_op : op;
     assert(op <= OPS);
     longest_raise(&w->latency->longest[op], (uint64_t)took);
 }
@@ -64,7 +64,7 @@ latency_mixed(struct worker *w, usec_t took)
     if (took >= (usec_t)HIST_EXACT) {
         latency_attribute(w, took);
     }
-    w->quantum.longest_nsec = 0;
+    w->time_slice.longest_nsec = 0;
     hist_record(&w->latency->turns, took > 0 ? (uint64_t)took : 0);
 #pragma GCC unroll 8
     for (unsigned kind = 0; kind < LATENCY_TURN_KINDS; kind++) {
@@ -85,7 +85,7 @@ latency_turn(struct worker *w, usec_t took)
          done[LATENCY_OTHER]) != 0 || (uint64_t)took >= HIST_EXACT) {
         latency_mixed(w, took);
     } else {
-        w->quantum.longest_nsec = 0;
+        w->time_slice.longest_nsec = 0;
         hist_record(&w->latency->turns, (uint64_t)took);
         hist_add(&w->latency->kind[LATENCY_GET], (uint64_t)took, done[LATENCY_GET]);
         w->done[LATENCY_GET] = 0;

@@ -76,7 +76,7 @@ struct node {
     struct link_stats    *peer_rows;  /* node/peer/link_stats.h: "stats peers" */
     struct request_dedup *requests;   /* node/replication/request_dedup.h */
     /* NULL without a write-ahead log. Owned by the node; set before workers are created. */
-    struct wal_buffer    *journal;
+    struct wal_buffer    *wal;
     struct auth          *auth;       /* NULL: no login required. Owned and set like journal */
     struct node_certs     certs;      /* set before workers are created */
     struct stats_prefix  *prefixes;   /* node/stats/stats_prefix.h: "stats detail" */

@@ -34,13 +34,14 @@ size_t reply_writer_tail(const struct command *c, const struct reply *r, char *o
 MUST_CHECK bool reply_writer_copy_value(struct worker *w, struct buf *b, struct item *item);
 
 /* Limit on outstanding remote replies per client. */
-#define REPLY_WRITER_HOLES_MAX 256u
+#define REPLY_WRITER_SLOTS_MAX 256u
 
 /* True if there is room for one more reply. */
 static inline bool
 reply_writer_has_room(const struct worker *w, const struct replyq *q)
 {
-    return WORKER_TX_BYTES - w->tx_used >= REPLY_WRITER_ROOM && q->holes < REPLY_WRITER_HOLES_MAX &&
+    return WORKER_TX_BYTES - w->tx_used >= REPLY_WRITER_ROOM &&
+           q->reserved < REPLY_WRITER_SLOTS_MAX &&
            q->bytes + (w->tx_used - w->tx_queued) < w->owes_max;
 }
 

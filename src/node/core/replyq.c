@@ -66,7 +66,7 @@ segment_drop(struct replyq *q, struct replyq_pool *p, struct replyq_segment *s)
     case SEG_BORROWED:
         break;
     case SEG_RESERVED:
-        q->holes--;
+        q->reserved--;
         break;
     case SEG_BLOCK:
         assert(s->u.bytes.block->refs > 0);
@@ -238,44 +238,44 @@ replyq_reserve(struct replyq *q, struct replyq_pool *p)
         s->kind = SEG_RESERVED;
         s->left = 0;
         segment_append(q, s);
-        q->holes++;
+        q->reserved++;
     }
     return s;
 }
 
 void
-replyq_fill(struct replyq *q, struct replyq_segment *hole, const char *bytes, size_t n)
+replyq_fill(struct replyq *q, struct replyq_segment *slot, const char *bytes, size_t n)
 {
-    assert(hole->kind == SEG_RESERVED && q->holes > 0);
-    hole->kind = SEG_BORROWED;
-    hole->left = n;
-    hole->u.bytes.ptr = n > 0 ? bytes : ""; /* never NULL: used in pointer arithmetic */
-    q->holes--;
+    assert(slot->kind == SEG_RESERVED && q->reserved > 0);
+    slot->kind = SEG_BORROWED;
+    slot->left = n;
+    slot->u.bytes.ptr = n > 0 ? bytes : ""; /* never NULL: used in pointer arithmetic */
+    q->reserved--;
     q->bytes += n;
     q->lent_bytes += n;
 }
 
 bool
-replyq_fill_copy(struct replyq *q, struct replyq_segment *hole, const char *bytes, size_t n)
+replyq_fill_copy(struct replyq *q, struct replyq_segment *slot, const char *bytes, size_t n)
 {
     char *copy;
 
     if (n == 0) {
-        replyq_fill(q, hole, NULL, 0);
+        replyq_fill(q, slot, NULL, 0);
         return true;
     }
     copy = malloc(n);
     if (!copy) {
         return false;
     }
-    assert(hole->kind == SEG_RESERVED && q->holes > 0);
+    assert(slot->kind == SEG_RESERVED && q->reserved > 0);
     memcpy(copy, bytes, n);
-    hole->kind = SEG_BLOB;
-    hole->left = n;
-    hole->u.bytes.ptr = copy;
-    hole->u.bytes.blob = copy;
-    hole->u.bytes.blob_cap = n;
-    q->holes--;
+    slot->kind = SEG_BLOB;
+    slot->left = n;
+    slot->u.bytes.ptr = copy;
+    slot->u.bytes.blob = copy;
+    slot->u.bytes.blob_cap = n;
+    q->reserved--;
     q->bytes += n;
     q->heap_bytes += n;
     return true;
@@ -299,46 +299,46 @@ segment_insert(struct replyq *q, struct replyq_pool *p, struct replyq_segment *b
 }
 
 struct replyq_segment *
-replyq_reserve_after(struct replyq *q, struct replyq_pool *p, struct replyq_segment *hole)
+replyq_reserve_after(struct replyq *q, struct replyq_pool *p, struct replyq_segment *slot)
 {
-    struct replyq_segment *behind = segment_insert(q, p, hole);
+    struct replyq_segment *behind = segment_insert(q, p, slot);
 
-    assert(hole->kind == SEG_RESERVED);
+    assert(slot->kind == SEG_RESERVED);
     if (behind) {
         behind->kind = SEG_RESERVED;
-        behind->is_marked = hole->is_marked;
-        hole->is_marked = false;
-        q->holes++;
+        behind->is_marked = slot->is_marked;
+        slot->is_marked = false;
+        q->reserved++;
     }
     return behind;
 }
 
 struct replyq_segment *
-replyq_fill_partial(struct replyq *q, struct replyq_pool *p, struct replyq_segment *hole,
+replyq_fill_partial(struct replyq *q, struct replyq_pool *p, struct replyq_segment *slot,
                     struct slice front, struct slice back)
 {
-    struct replyq_segment *fresh = segment_insert(q, p, hole), *behind = NULL;
+    struct replyq_segment *fresh = segment_insert(q, p, slot), *behind = NULL;
 
     if (!fresh) {
         return NULL;
     }
     fresh->kind = SEG_RESERVED;
-    q->holes++;
+    q->reserved++;
     if (back.len > 0) {
         behind = segment_insert(q, p, fresh);
         if (!behind) {
-            hole->next = fresh->next;
-            q->last = q->last == fresh ? hole : q->last;
+            slot->next = fresh->next;
+            q->last = q->last == fresh ? slot : q->last;
             segment_free(q, p, fresh);
             return NULL;
         }
         behind->kind = SEG_RESERVED;
-        q->holes++;
+        q->reserved++;
         replyq_fill(q, behind, back.ptr, back.len);
     }
-    (behind ? behind : fresh)->is_marked = hole->is_marked;
-    hole->is_marked = false;
-    replyq_fill(q, hole, front.ptr, front.len);
+    (behind ? behind : fresh)->is_marked = slot->is_marked;
+    slot->is_marked = false;
+    replyq_fill(q, slot, front.ptr, front.len);
     return fresh;
 }
 
@@ -357,7 +357,7 @@ replyq_limit(const struct replyq *q)
     const struct replyq_segment *limit = q->first, *s;
     size_t n = 0;
 
-    if (q->holes == 0) {
+    if (q->reserved == 0) {
         return NULL;
     }
     for (s = q->first; s->kind != SEG_RESERVED; s = s->next) {
@@ -415,13 +415,13 @@ replyq_coalesce(struct replyq *q, struct replyq_pool *p, char *room, size_t size
 }
 
 size_t
-replyq_retract(struct replyq *q, struct replyq_pool *p, struct replyq_segment *hole, char *room,
+replyq_retract(struct replyq *q, struct replyq_pool *p, struct replyq_segment *slot, char *room,
                size_t size)
 {
-    struct replyq_segment *before = hole, *s;
+    struct replyq_segment *before = slot, *s;
     size_t n = 0;
 
-    assert(hole->kind == SEG_RESERVED);
+    assert(slot->kind == SEG_RESERVED);
     while ((s = before->next) != NULL) {
         if (s->kind == SEG_RESERVED) {
             before = s;
@@ -520,7 +520,7 @@ replyq_sent(struct replyq *q, struct replyq_pool *p, size_t n)
         segment_free(q, p, s);
     }
     q->last = NULL;
-    assert(n == 0 && q->bytes == 0 && q->lent_bytes == 0 && q->heap_bytes == 0 && q->holes == 0);
+    assert(n == 0 && q->bytes == 0 && q->lent_bytes == 0 && q->heap_bytes == 0 && q->reserved == 0);
 }
 
 /* True if a borrowed segment is followed by one of another kind. */
@@ -532,7 +532,7 @@ replyq_is_mixed(const struct replyq *q)
             return true;
         }
     }
-    return q->holes > 0;
+    return q->reserved > 0;
 }
 
 /* Detaches a mixed queue: copies all borrowed bytes to one block and keeps the segments. */
@@ -570,7 +570,7 @@ replyq_detach(struct replyq *q, struct replyq_pool *p)
     if (replyq_is_mixed(q)) {
         return replyq_keep_between(q, p);
     }
-    *q = (struct replyq){ .heap_bytes = old.heap_bytes, .holes = old.holes };
+    *q = (struct replyq){ .heap_bytes = old.heap_bytes, .reserved = old.reserved };
     for (struct replyq_segment *s = old.first, *next; s; s = next) {
         next = s->next;
         if (s->kind != SEG_BORROWED) {

@@ -6,7 +6,7 @@
  * worker's buffer. Segments and blocks up to 16 KiB come from the worker's pool, so neither local
  * nor forwarded requests normally allocate.
  *
- * A reserved reply ("hole") keeps the position of a reply that is not ready. It blocks all later
+ * A reserved reply (slot) keeps the position of a reply that is not ready. It blocks all later
  * bytes, and earlier ones back to the last boundary. A boundary ends the replies to one read, so
  * they are sent in one piece, as on a standalone node.
  *
@@ -30,7 +30,7 @@ struct replyq {
     size_t                 bytes;      /* to be sent, values included */
     size_t                 lent_bytes; /* of these, borrowed from the worker's buffer */
     size_t                 heap_bytes; /* owned blocks, without segments and items */
-    size_t                 holes;      /* reserved replies not filled yet */
+    size_t                 reserved;   /* reserved replies not filled yet */
 };
 
 /* The push functions append n >= 0 bytes. They return false, unchanged, if out of memory. */
@@ -52,23 +52,23 @@ size_t replyq_coalesce(struct replyq *q, struct replyq_pool *p, char *room, size
 
 /* Reserves a reply, valid until it is filled or the queue is cleared. NULL: out of memory. */
 struct replyq_segment *replyq_reserve(struct replyq *q, struct replyq_pool *p);
-/* Reserves a reply directly after hole. Returns NULL if out of memory. */
+/* Reserves a reply directly after slot. Returns NULL if out of memory. */
 struct replyq_segment *replyq_reserve_after(struct replyq *q, struct replyq_pool *p,
-                                            struct replyq_segment *hole);
+                                            struct replyq_segment *slot);
 /* Fills a reserved reply with n >= 0 bytes, borrowed until they are sent or replyq_detach(). */
-void replyq_fill(struct replyq *q, struct replyq_segment *hole, const char *bytes, size_t n);
+void replyq_fill(struct replyq *q, struct replyq_segment *slot, const char *bytes, size_t n);
 /* The same with a copy. Returns false if out of memory; the reply stays reserved. */
-MUST_CHECK bool replyq_fill_copy(struct replyq *q, struct replyq_segment *hole, const char *bytes,
+MUST_CHECK bool replyq_fill_copy(struct replyq *q, struct replyq_segment *slot, const char *bytes,
                                  size_t n);
 /* Adds borrowed bytes before (front) and after (back) the missing part of a reply. Returns the
- * reservation that replaces hole, or NULL if out of memory; hole then stays valid. */
+ * reservation that replaces slot, or NULL if out of memory; slot then stays valid. */
 struct replyq_segment *replyq_fill_partial(struct replyq *q, struct replyq_pool *p,
-                                           struct replyq_segment *hole, struct slice front,
+                                           struct replyq_segment *slot, struct slice front,
                                            struct slice back);
 
-/* Removes all bytes after hole, which must include no item; other reservations stay. Copies up
+/* Removes all bytes after slot, which must include no item; other reservations stay. Copies up
  * to size of them to room. Returns the number removed. */
-size_t replyq_retract(struct replyq *q, struct replyq_pool *p, struct replyq_segment *hole,
+size_t replyq_retract(struct replyq *q, struct replyq_pool *p, struct replyq_segment *slot,
                       char *room, size_t size);
 
 /* Fills up to max spans that may be sent now. Valid until the next call on the queue. */

@@ -24,11 +24,11 @@ route_has_key(const struct command *c)
 static inline uint16_t
 route_command(const struct worker *w, const struct command *c)
 {
-    uint16_t place;
+    uint16_t target;
 
     if (__builtin_expect(!w->view, 1)) {
         return ROUTE_HERE;
     }
-    place = view_acting(w->view, c->key, c->hash);
-    return place == w->view->self ? ROUTE_HERE : place;
+    target = view_primary(w->view, c->key, c->hash);
+    return target == w->view->self ? ROUTE_HERE : target;
 }

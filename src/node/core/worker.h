@@ -23,7 +23,7 @@
 #define WORKER_RX_BYTES (64u << 10)  /* room for one read */
 #define WORKER_TX_BYTES (256u << 10) /* for replies; parsing stops when it is full */
 
-struct commit;
+struct held_reply;
 struct client;        /* node/core/client.h */
 struct wal_wait;      /* node/wal/wal_wait.c */
 struct hotkeys;       /* node/stats/hotkeys.h */
@@ -47,7 +47,7 @@ union parser {
 struct worker_mark {
     struct slice in;
     union parser parser;
-    uint16_t     place; /* view index of the executing node, or ROUTE_HERE */
+    uint16_t     target; /* view index of the executing node, or ROUTE_HERE */
 };
 
 /* Waits for the write-ahead log, see wal_wait.h. */
@@ -95,11 +95,11 @@ struct worker {
     size_t                tx_queued; /* of these, already in its queue */
     /* limit on a client's unsent bytes: reply_writer_update_limit() */
     size_t                owes_max;
-    struct time_slice     quantum;    /* of the holder */
+    struct time_slice     time_slice; /* of the holder */
     bool                  limits_requests; /* request_limit.h applies */
     size_t                replies_max; /* ... with this bound on stacked replies */
     size_t                read_max; /* ... and on the bytes of one read, so that they can be kept */
-    _Atomic(struct session *) holder; /* see worker_holder() */
+    _Atomic(struct session *) session; /* see worker_session() */
     struct command        batch[BATCH_MAX];
     struct worker_mark marks[BATCH_MAX]; /* of the batch */
     struct buf            blob;       /* RPL_BLOB replies are built here; the sender takes it */
@@ -109,7 +109,7 @@ struct worker {
     uint64_t              slept_view; /* view number at a stall. The node may have been declared
                                          dead, so it waits for a newer view */
     usec_t                slept_until; /* ... or until then */
-    struct commit        *commit_spare;
+    struct held_reply    *held_spare;
     struct worker_wal_waits wal_waits;
     unsigned              observed;   /* flags as of the last watch_refresh(); 0: none */
     struct session       *watching;   /* list of sessions that watch */
@@ -118,15 +118,15 @@ struct worker {
 
 /* Returns the session that uses rx and tx, or NULL. Set by session.c. Any thread. */
 static inline struct session *
-worker_holder(const struct worker *w)
+worker_session(const struct worker *w)
 {
-    return atomic_load_explicit(&w->holder, memory_order_relaxed);
+    return atomic_load_explicit(&w->session, memory_order_relaxed);
 }
 
 static inline void
-worker_set_holder(struct worker *w, struct session *s)
+worker_set_session(struct worker *w, struct session *s)
 {
-    atomic_store_explicit(&w->holder, s, memory_order_relaxed);
+    atomic_store_explicit(&w->session, s, memory_order_relaxed);
 }
 
 /* True if this node may not serve as primary yet, because another node may still do so. */
@@ -143,7 +143,7 @@ worker_waits_for(const struct worker *w, const struct command *c)
 {
     return worker_is_blocked(w) &&
            (!w->view->before || w->slept_view == w->view->number ||
-            view_acting(w->view->before, c->key, c->hash) != w->view->before->self);
+            view_primary(w->view->before, c->key, c->hash) != w->view->before->self);
 }
 
 /* Returns the worker's share of read_buf_mem_limit, in bytes. */

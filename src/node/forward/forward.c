@@ -47,7 +47,7 @@ forward_error_reply(struct worker *w, const struct command *c, enum reply_code w
 
 /* Fills a reserved reply with a miss or an error. */
 static void
-reserved_reply_fail(struct client *d, struct replyq_segment *hole, const struct command *c,
+reserved_reply_fail(struct client *d, struct replyq_segment *slot, const struct command *c,
                     enum reply_code why)
 {
     char text[PROTO_HEAD_MAX];
@@ -60,8 +60,8 @@ reserved_reply_fail(struct client *d, struct replyq_segment *hole, const struct 
         d->line_failed = true; /* a multiget reports the error once, at its end */
         n = 0;
     }
-    if (!replyq_fill_copy(&d->out, hole, text, n)) {
-        replyq_fill(&d->out, hole, NULL, 0);
+    if (!replyq_fill_copy(&d->out, slot, text, n)) {
+        replyq_fill(&d->out, slot, NULL, 0);
         d->lost = true;
     }
 }
@@ -71,7 +71,7 @@ reserved_reply_fail(struct client *d, struct replyq_segment *hole, const struct 
 /* Adds the command to a frame. Returns false if out of memory. */
 static bool
 frame_command(struct client *d, struct link *l, const struct command *c, enum peer_value value,
-              struct item *item, struct replyq_segment *hole)
+              struct item *item, struct replyq_segment *slot)
 {
     struct worker *w = d->worker;
     size_t inlined = value == PEER_VALUE_HERE ? c->value_len : 0, n;
@@ -86,28 +86,28 @@ frame_command(struct client *d, struct link *l, const struct command *c, enum pe
     } else if (inlined > 0) {
         memcpy(room + n, c->value.ptr, inlined);
     }
-    if (hole && forward_coalesce_try(d, l, c, room, n, hole)) {
+    if (slot && forward_coalesce_try(d, l, c, room, n, slot)) {
         return true;
     }
-    link_add(l, n + inlined, hole);
+    link_add(l, n + inlined, slot);
     metric_add(&w->metrics, M_FORWARDED, 1);
     return true;
 }
 
 enum reply_code
-forward_command(struct client *d, uint16_t place, const struct command *c, enum peer_value value,
+forward_command(struct client *d, uint16_t target, const struct command *c, enum peer_value value,
                 struct item *item)
 {
     struct worker *w = d->worker;
-    struct link *l = peers_at(w->peers, place);
-    struct replyq_segment *hole;
+    struct link *l = peers_at(w->peers, target);
+    struct replyq_segment *slot;
 
     if (!l || !link_allow(l, w->now)) {
         store_drop(w->ctx, item);
         return l && l->state == LINK_UP ? RPL_PEER_BUSY : RPL_PEER_DOWN;
     }
-    hole = reply_writer_flush(w, &d->out) ? replyq_reserve(&d->out, &w->replyq) : NULL;
-    if (!hole) {
+    slot = reply_writer_flush(w, &d->out) ? replyq_reserve(&d->out, &w->replyq) : NULL;
+    if (!slot) {
         d->lost = true;
         store_drop(w->ctx, item);
         return RPL_PEER_BUSY;
@@ -115,20 +115,20 @@ forward_command(struct client *d, uint16_t place, const struct command *c, enum 
     if (value == PEER_VALUE_PARTS) {
         link_finish(l); /* it needs its own frame */
     }
-    if (!frame_command(d, l, c, value, item, hole)) {
-        replyq_fill(&d->out, hole, NULL, 0);
+    if (!frame_command(d, l, c, value, item, slot)) {
+        replyq_fill(&d->out, slot, NULL, 0);
         store_drop(w->ctx, item);
         return RPL_PEER_BUSY;
     }
     if (value == PEER_VALUE_PARTS) {
-        l->making->in_parts = true;
-        l->making->deadline += (usec_t)c->value_len / PARTS_RATE;
+        l->open_frame->in_parts = true;
+        l->open_frame->deadline += (usec_t)c->value_len / PARTS_RATE;
         /* If out of memory, reset the link: the primary would wait for the value forever. */
-        l->is_bad = !bulkq_add(&l->lane, w->ctx, l->making->id, 0, item, false) || l->is_bad;
+        l->is_bad = !bulkq_add(&l->bulk, w->ctx, l->open_frame->id, 0, item, false) || l->is_bad;
         link_finish(l);
     } else {
         store_drop(w->ctx, item);
-        peers_making(w->peers, l);
+        peers_mark_open(w->peers, l);
     }
     return RPL_NOTHING;
 }
@@ -168,7 +168,7 @@ forward_flush(struct client *d, const struct command *c)
             d->flush_failed = true;
             continue;
         }
-        l->making->kind = REQUEST_FLUSH;
+        l->open_frame->kind = REQUEST_FLUSH;
         memset(l->recent, 0, sizeof l->recent);
         link_finish(l);
         told++;
@@ -249,12 +249,12 @@ forward_fail(struct request *r, enum reply_code why)
     frame_iter_walk(&k, r);
     for (unsigned i = 0; i < r->count && d; i++) {
         frame_iter_next(&k);
-        if ((r->begun >> i & 1) != 0 && r->hole[i]) {
+        if ((r->begun >> i & 1) != 0 && r->slot[i]) {
             /* The value's header is already queued, so no error reply can follow. */
-            replyq_fill(&d->out, r->hole[i], NULL, 0);
+            replyq_fill(&d->out, r->slot[i], NULL, 0);
             d->lost = true;
-        } else if (r->hole[i]) {
-            reserved_reply_fail(d, r->hole[i], &k.c, why);
+        } else if (r->slot[i]) {
+            reserved_reply_fail(d, r->slot[i], &k.c, why);
             forward_record_latency(r, i);
         }
     }
@@ -276,7 +276,7 @@ answer_failure(struct request *r, unsigned i, enum reply_code why)
     for (unsigned n = 0; n <= i; n++) {
         frame_iter_next(&k);
     }
-    reserved_reply_fail(r->waiter, r->hole[i], &k.c, why);
+    reserved_reply_fail(r->waiter, r->slot[i], &k.c, why);
     forward_record_latency(r, i);
 }
 
@@ -294,7 +294,7 @@ forward_copy(struct request *one, const struct request *r, unsigned i)
     one->len = PEER_HEADER + (uint32_t)k.entry.len;
     one->deadline = r->deadline;
     one->asked = r->asked;
-    one->hole[0] = r->hole[i];
+    one->slot[0] = r->slot[i];
     one->count = 1;
     one->missing = 1;
     link_await(one);
@@ -361,11 +361,11 @@ answer_take(struct request *r, unsigned i, const struct peer_entry *e, struct sl
     }
     if (e->kind == PEER_ANSWER_PARTS) {
         if (d) {
-            between = replyq_fill_partial(&d->out, &d->worker->replyq, r->hole[i],
+            between = replyq_fill_partial(&d->out, &d->worker->replyq, r->slot[i],
                                           slice_of(bytes.ptr, bytes.len - e->tail),
                                           slice_from(bytes, bytes.len - e->tail));
             d->lost = d->lost || !between;
-            r->hole[i] = between ? between : r->hole[i];
+            r->slot[i] = between ? between : r->slot[i];
             answer_learn(d, bytes.len, true);
         }
         r->begun |= UINT64_C(1) << i;
@@ -379,11 +379,11 @@ answer_take(struct request *r, unsigned i, const struct peer_entry *e, struct sl
     } else if (d && e->kind == PEER_EXPIRED) {
         answer_failure(r, i, RPL_PEER_BUSY);
     } else if (d) {
-        replyq_fill(&d->out, r->hole[i], bytes.ptr, bytes.len);
+        replyq_fill(&d->out, r->slot[i], bytes.ptr, bytes.len);
         answer_learn(d, bytes.len, false);
         forward_record_latency(r, i);
     }
-    r->hole[i] = NULL;
+    r->slot[i] = NULL;
     return true;
 }
 
@@ -460,7 +460,7 @@ forward_on_replies(struct link *l, const struct peer_frame *f, struct slice body
             good = false; /* earlier entries stay delivered */
             break;
         }
-        if (r->hole[i] || r->kind == REQUEST_FLUSH) {
+        if (r->slot[i] || r->kind == REQUEST_FLUSH) {
             joiners_take(r, i, &e, bytes);
             answered += answer_take(r, i, &e, bytes);
         }
@@ -477,16 +477,16 @@ part_take(struct request *r, unsigned i, struct slice body, bool last)
     struct replyq_segment *rest;
 
     if (d && last) {
-        replyq_fill(&d->out, r->hole[i], body.ptr, body.len);
+        replyq_fill(&d->out, r->slot[i], body.ptr, body.len);
         forward_record_latency(r, i);
     } else if (d) {
         rest =
-            replyq_fill_partial(&d->out, &d->worker->replyq, r->hole[i], body, (struct slice){ 0 });
+            replyq_fill_partial(&d->out, &d->worker->replyq, r->slot[i], body, (struct slice){ 0 });
         d->lost = d->lost || !rest;
-        r->hole[i] = rest ? rest : r->hole[i];
+        r->slot[i] = rest ? rest : r->slot[i];
     }
     if (last) {
-        r->hole[i] = NULL;
+        r->slot[i] = NULL;
     }
 }
 
@@ -519,7 +519,7 @@ forward_on_chunk(struct link *l, const struct peer_frame *f, struct slice body)
     if (!r) {
         return true;
     }
-    if (f->first >= r->count || !r->hole[f->first] || (r->begun >> f->first & 1) == 0) {
+    if (f->first >= r->count || !r->slot[f->first] || (r->begun >> f->first & 1) == 0) {
         return false;
     }
     joiners_part(r, f->first, body, last);
@@ -580,7 +580,7 @@ forward_expire(struct link *l, usec_t now)
         unsent = l->state != LINK_UP;
     }
     if (unsent) {
-        bulkq_drop(&l->lane, l->peers->worker->ctx);
+        bulkq_drop(&l->bulk, l->peers->worker->ctx);
         /* empties the queue: the next connection must not deliver them */
         forward_retry_link(l, now);
     }

@@ -24,7 +24,7 @@
  *
  * Returns RPL_NOTHING on success, else the reason for forward_error_reply().
  */
-enum reply_code forward_command(struct client *d, uint16_t place, const struct command *c,
+enum reply_code forward_command(struct client *d, uint16_t target, const struct command *c,
                                 enum peer_value value, struct item *item);
 /* Finishes the frames of the batch. Requires w->peers. */
 void forward_batch_end(struct worker *w);

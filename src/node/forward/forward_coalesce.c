@@ -11,17 +11,17 @@ recent_find(const struct client *d, const struct link *l, const struct link_get 
         return NULL;
     }
     r = peers_request(l->peers, g->id);
-    if (!r || r->link != l || r->waiter == d || (r != l->making && link_has_sent(l, r)) ||
+    if (!r || r->link != l || r->waiter == d || (r != l->open_frame && link_has_sent(l, r)) ||
         memcmp(r->block->bytes + r->at + g->at, bytes, n) != 0) {
         return NULL;
     }
     return r;
 }
 
-/* Makes hole share the reply to command g of request r. Returns false if out of memory. */
+/* Makes slot share the reply to command g of request r. Returns false if out of memory. */
 static bool
 recent_join(struct client *d, struct link *l, const struct link_get *g, struct request *r,
-            struct replyq_segment *hole)
+            struct replyq_segment *slot)
 {
     struct request *j = peers_request_new(l->peers);
 
@@ -36,7 +36,7 @@ recent_join(struct client *d, struct link *l, const struct link_get *g, struct r
     j->len = PEER_HEADER + g->n;
     j->deadline = r->deadline;
     j->asked = d->worker->now;
-    j->hole[0] = hole;
+    j->slot[0] = slot;
     j->count = 1;
     j->missing = 1;
     j->kind = REQUEST_COALESCED;
@@ -50,7 +50,7 @@ recent_join(struct client *d, struct link *l, const struct link_get *g, struct r
 
 bool
 forward_coalesce_try(struct client *d, struct link *l, const struct command *c, const char *room,
-                     size_t n, struct replyq_segment *hole)
+                     size_t n, struct replyq_segment *slot)
 {
     struct link_get *g = &l->recent[c->hash % LINK_RECENT];
     struct request *r;
@@ -61,9 +61,9 @@ forward_coalesce_try(struct client *d, struct link *l, const struct command *c, 
     }
     r = recent_find(d, l, g, c->hash, room, n);
     if (r) {
-        return recent_join(d, l, g, r, hole);
+        return recent_join(d, l, g, r, slot);
     }
-    r = l->making;
+    r = l->open_frame;
     *g = (struct link_get){ .hash = c->hash, .id = r->id, .at = r->len,
                             .n = (uint32_t)n, .index = r->count };
     return false;

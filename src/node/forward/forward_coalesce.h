@@ -9,8 +9,9 @@
 #include "node/peer/link.h"
 
 /*
- * Call for every command before it is added to l->making; room holds its n encoded bytes.  Returns
- * true if the reply to an earlier request will fill the hole, so that the command is not sent.
+ * Call for every command before it is added to l->open_frame; room holds its n encoded bytes.
+ * Returns true if the reply to an earlier request will fill the slot, so that the command is not
+ * sent.
  */
 bool forward_coalesce_try(struct client *d, struct link *l, const struct command *c,
-                          const char *room, size_t n, struct replyq_segment *hole);
+                          const char *room, size_t n, struct replyq_segment *slot);

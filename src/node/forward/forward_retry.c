@@ -68,13 +68,13 @@ forward_retry_link(struct link *l, usec_t now)
 
 /* Executes the command and fills its reserved reply. */
 static void
-command_run(struct client *d, struct replyq_segment *hole, const struct command *c)
+command_run(struct client *d, struct replyq_segment *slot, const struct command *c)
 {
     struct worker *w = d->worker;
     char head[PROTO_HEAD_MAX], tail[PROTO_TAIL_MAX];
     struct reply r = { 0 };
     struct buf text = { 0 };
-    struct exec_origin from = { .client = d, .request = c->request, .hole = hole };
+    struct exec_origin from = { .client = d, .request = c->request, .slot = slot };
     bool ok;
 
     if (!exec_owned(&from, c, &r)) {
@@ -86,8 +86,8 @@ command_run(struct client *d, struct replyq_segment *hole, const struct command 
                        : buf_add(&text, r.value.ptr, r.value.len)) && ok;
         ok = ok && buf_add(&text, tail, reply_writer_tail(c, &r, tail));
     }
-    if (!ok || !replyq_fill_copy(&d->out, hole, text.ptr, text.len)) {
-        replyq_fill(&d->out, hole, NULL, 0);
+    if (!ok || !replyq_fill_copy(&d->out, slot, text.ptr, text.len)) {
+        replyq_fill(&d->out, slot, NULL, 0);
         d->lost = true;
     }
     buf_free(&text);
@@ -95,11 +95,11 @@ command_run(struct client *d, struct replyq_segment *hole, const struct command 
 
 /* This node has become the key's primary. */
 static void
-command_here(struct client *d, struct replyq_segment *hole, const struct command *c)
+command_here(struct client *d, struct replyq_segment *slot, const struct command *c)
 {
-    struct wal_wait *g = wal_wait_open(d, &hole);
+    struct wal_wait *g = wal_wait_open(d, &slot);
 
-    command_run(d, hole, c);
+    command_run(d, slot, c);
     wal_wait_close(d->worker, g);
 }
 
@@ -114,20 +114,20 @@ command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
     struct client *d = r->waiter;
     struct worker *w = d->worker;
     uint64_t hash = store_hash(k->c.key);
-    uint16_t place = view_acting(w->view, k->c.key, hash);
+    uint16_t target = view_primary(w->view, k->c.key, hash);
     struct link *named = r->named != 0 ? peers_at(w->peers, view_find(w->view, r->named)) : NULL;
-    struct link *l = named ? named : peers_at(w->peers, place);
+    struct link *l = named ? named : peers_at(w->peers, target);
     char *room;
 
     k->c.hash = hash;
     if (k->c.request == 0) {
         k->c.request = request_dedup_id(r->origin, r->id, i);
     }
-    if (!named && place == w->view->self && place != VIEW_NO_NODE) {
+    if (!named && target == w->view->self && target != VIEW_NO_NODE) {
         if (worker_waits_for(w, &k->c) || !wal_wait_has_room(w)) {
             return RETRY_WAIT;
         }
-        command_here(d, r->hole[i], &k->c);
+        command_here(d, r->slot[i], &k->c);
         forward_record_latency(r, i);
         return RETRY_DONE;
     }
@@ -143,12 +143,12 @@ command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
         memcpy(room + n, k->c.value.ptr, k->c.value.len);
         n += k->c.value.len;
     }
-    link_add(l, n, r->hole[i])->deadline = r->deadline;
-    l->making->asked = r->asked < l->making->asked ? r->asked : l->making->asked;
-    l->making->turned_away = r->turned_away;
-    l->making->is_hearsay = l->making->is_hearsay || named;
+    link_add(l, n, r->slot[i])->deadline = r->deadline;
+    l->open_frame->asked = r->asked < l->open_frame->asked ? r->asked : l->open_frame->asked;
+    l->open_frame->turned_away = r->turned_away;
+    l->open_frame->is_hearsay = l->open_frame->is_hearsay || named;
     link_stats_add(l->row, PEER_ROW_RETRIES, 1);
-    peers_making(w->peers, l);
+    peers_mark_open(w->peers, l);
     return RETRY_DONE;
 }
 
@@ -162,12 +162,12 @@ request_send(struct request *r)
     frame_iter_walk(&k, r);
     for (unsigned i = 0; i < r->count; i++) {
         frame_iter_next(&k);
-        if (!r->hole[i]) {
+        if (!r->slot[i]) {
             continue;
         }
         one = command_send(r, i, &k);
         if (one == RETRY_DONE) {
-            r->hole[i] = NULL;
+            r->slot[i] = NULL;
             r->missing--;
         }
         end = one > end ? one : end;

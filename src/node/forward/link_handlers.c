@@ -11,8 +11,8 @@
 static bool
 on_init(struct link *l)
 {
-    l->pull = resync_new();
-    return l->pull != NULL;
+    l->resync = resync_new();
+    return l->resync != NULL;
 }
 
 static bool
@@ -39,7 +39,7 @@ on_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t n
     case PEER_PONG:
     case PEER_COMMANDS:
     case PEER_PING:
-    case PEER_PULL:
+    case PEER_RESYNC:
     case PEER_HOT:
     case PEER_OFFER:
         break;

@@ -15,7 +15,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define LANE_MAX      (8u << 20)  /* unsent bytes of large values at which execution pauses */
+#define BULK_MAX      (8u << 20)  /* unsent bytes of large values at which execution pauses */
 #define ANSWERS_BYTES (40u << 10) /* a reply frame ends at this size */
 #define RECEIVING_MAX 256u        /* concurrent chunked uploads */
 
@@ -26,7 +26,7 @@ enum serve_end {
 };
 
 struct peer_server {
-    struct bulkq         lane;
+    struct bulkq         bulk;
     struct replica_apply applier;   /* applies the peer's records */
     struct upload       *receiving; /* chunked uploads, by frame id */
     unsigned             receiving_count;
@@ -61,7 +61,7 @@ peer_server_free(struct worker *w, struct peer_server *s)
         s->receiving = p->next;
         upload_free(w, p);
     }
-    bulkq_drop(&s->lane, w->ctx);
+    bulkq_drop(&s->bulk, w->ctx);
     replica_apply_cancel(w, &s->applier);
     free(s);
 }
@@ -75,13 +75,13 @@ peer_server_received(struct peer_server *s, usec_t now)
 size_t
 peer_server_unsent(const struct peer_server *s)
 {
-    return s->lane.bytes;
+    return s->bulk.bytes;
 }
 
 struct bulkq *
-peer_server_lane(struct peer_server *s)
+peer_server_bulkq(struct peer_server *s)
 {
-    return &s->lane;
+    return &s->bulk;
 }
 
 /* -- replies ----------------------------------------------------------------------------------- */
@@ -152,7 +152,7 @@ answers_put(struct answers *a, unsigned i, const struct command *c, struct reply
         w->tx_used += reply_writer_head(c, r, w->tx + w->tx_used);
         e.tail = (uint8_t)reply_writer_tail(c, r, w->tx + w->tx_used);
         w->tx_used += e.tail;
-        d->lost = !bulkq_add(&d->serve->lane, w->ctx, a->asked->id, (uint16_t)i, r->pinned, true) ||
+        d->lost = !bulkq_add(&d->serve->bulk, w->ctx, a->asked->id, (uint16_t)i, r->pinned, true) ||
                   d->lost;
     } else {
         d->lost = !reply_writer_write(w, &d->out, c, r) || d->lost;
@@ -188,7 +188,7 @@ static bool
 serve_owns(const struct worker *w, const struct command *c, node_id *owner)
 {
     const struct view *v = w->view;
-    uint16_t acting;
+    uint16_t primary;
 
     *owner = 0;
     if (!v || c->op == OP_FLUSH_ALL) {
@@ -197,11 +197,11 @@ serve_owns(const struct worker *w, const struct command *c, node_id *owner)
     if (worker_waits_for(w, c)) {
         return false; /* the sender retries; waiting here would block later records */
     }
-    acting = view_acting(v, c->key, c->hash);
-    if (acting != VIEW_NO_NODE) {
-        *owner = v->node[acting].info.id;
+    primary = view_primary(v, c->key, c->hash);
+    if (primary != VIEW_NO_NODE) {
+        *owner = v->node[primary].info.id;
     }
-    return acting == v->self;
+    return primary == v->self;
 }
 
 /* Starts a chunked upload. Returns true, with the reply in *r, if the value cannot be stored. */
@@ -294,8 +294,8 @@ serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
         store_prefetch_item(w->node->store, w->batch[i].hash);
     }
     for (; s->executed < f->count; s->executed++) {
-        if (!reply_writer_has_room(w, &d->out) || s->lane.bytes > LANE_MAX ||
-            !wal_wait_has_room(w) || !time_slice_admit(&w->quantum, w->batch[s->executed].op)) {
+        if (!reply_writer_has_room(w, &d->out) || s->bulk.bytes > BULK_MAX ||
+            !wal_wait_has_room(w) || !time_slice_admit(&w->time_slice, w->batch[s->executed].op)) {
             answers_end(&a);
             return SERVE_FULL;
         }
@@ -483,7 +483,7 @@ serve_frame(struct client *d)
         return SERVE_GO;
     }
     body = slice_of(d->in.rest.ptr + PEER_HEADER, f.body_len);
-    if (f.type != PEER_COMMANDS && !time_slice_admit(&d->worker->quantum, OP_CLUSTER)) {
+    if (f.type != PEER_COMMANDS && !time_slice_admit(&d->worker->time_slice, OP_CLUSTER)) {
         return SERVE_FULL;
     }
     switch (f.type) {
@@ -496,7 +496,7 @@ serve_frame(struct client *d)
     case PEER_RECORDS:
         serve_records(d, &f, body);
         break;
-    case PEER_PULL:
+    case PEER_RESYNC:
         end = resync_serve(d, &f, body) ? SERVE_GO : SERVE_FULL;
         break;
     case PEER_OFFER:
@@ -540,11 +540,11 @@ peer_server_run(struct client *d)
             d->work = true;
             break;
         }
-        if (d->worker->node->journal && !wal_wait_admit(d, NULL)) {
+        if (d->worker->node->wal && !wal_wait_admit(d, NULL)) {
             break;
         }
         end = serve_frame(d);
-        if (end == SERVE_FULL && time_slice_is_spent(&d->worker->quantum)) {
+        if (end == SERVE_FULL && time_slice_is_spent(&d->worker->time_slice)) {
             d->work = true;
         } else if (end == SERVE_FULL) {
             client_pause(d);
@@ -563,7 +563,7 @@ int
 peer_server_tx(struct client *d, struct iovec *iov, int max)
 {
     struct worker *w = d->worker;
-    struct bulkq *l = &d->serve->lane;
+    struct bulkq *l = &d->serve->bulk;
     int count;
 
     d->part_first = l->begun;
@@ -585,14 +585,14 @@ peer_server_tx_done(struct client *d, size_t n)
     size_t answers;
 
     if (d->part_first) {
-        n -= bulkq_done(&d->serve->lane, w->ctx, n);
+        n -= bulkq_done(&d->serve->bulk, w->ctx, n);
         replyq_sent(&d->out, &w->replyq, n);
         return;
     }
     answers = n < d->out.bytes ? n : d->out.bytes;
     replyq_sent(&d->out, &w->replyq, answers);
     if (n > answers) {
-        answers += bulkq_done(&d->serve->lane, w->ctx, n - answers);
+        answers += bulkq_done(&d->serve->bulk, w->ctx, n - answers);
     }
     assert(n == answers);
 }

@@ -30,4 +30,4 @@ void peer_server_tx_done(struct client *d, size_t n);
 /* Returns the unsent bytes of large values. */
 size_t peer_server_unsent(const struct peer_server *s);
 /* Returns the bulk queue for large replies. */
-struct bulkq *peer_server_lane(struct peer_server *s);
+struct bulkq *peer_server_bulkq(struct peer_server *s);

@@ -31,14 +31,14 @@ remote_wait_for_ring(struct client *d)
 }
 
 void
-remote_send(struct client *d, const struct command *c, uint16_t place, enum peer_value value,
+remote_send(struct client *d, const struct command *c, uint16_t target, enum peer_value value,
             struct item *item)
 {
     enum reply_code why = RPL_PEER_DOWN;
     struct reply r;
 
-    if (place != ROUTE_NO_NODE) {
-        why = forward_command(d, place, c, value, item);
+    if (target != ROUTE_NO_NODE) {
+        why = forward_command(d, target, c, value, item);
     } else {
         store_drop(d->worker->ctx, item);
     }
@@ -54,10 +54,10 @@ remote_send(struct client *d, const struct command *c, uint16_t place, enum peer
 }
 
 void
-remote_send_chunked(struct client *d, const struct command *c, uint16_t place, struct item *item)
+remote_send_chunked(struct client *d, const struct command *c, uint16_t target, struct item *item)
 {
     assert(!d->requests);
-    remote_send(d, c, place, PEER_VALUE_PARTS, item);
+    remote_send(d, c, target, PEER_VALUE_PARTS, item);
     (void)remote_must_wait(d);
 }
 
@@ -81,27 +81,27 @@ remote_item(struct worker *w, const struct command *c)
 }
 
 bool
-remote_command(struct client *d, const struct command *c, uint16_t place)
+remote_command(struct client *d, const struct command *c, uint16_t target)
 {
     struct worker *w = d->worker;
     struct reply r = { 0 };
     struct item *item;
 
     if (!c->has_value) {
-        remote_send(d, c, place, PEER_VALUE_NONE, NULL);
+        remote_send(d, c, target, PEER_VALUE_NONE, NULL);
     } else if (!c->value.ptr) {
         execute_bad_chunk(w, c, &r);
         client_reply(d, c, &r);
     } else if (c->value_len <= PEER_INLINE_MAX) {
-        remote_send(d, c, place, PEER_VALUE_HERE, NULL);
+        remote_send(d, c, target, PEER_VALUE_HERE, NULL);
     } else if (remote_must_wait(d)) {
         return false;
     } else {
         item = remote_item(w, c);
         if (item) {
-            remote_send_chunked(d, c, place, item);
+            remote_send_chunked(d, c, target, item);
         } else {
-            remote_send(d, c, place, PEER_VALUE_REFUSED, NULL);
+            remote_send(d, c, target, PEER_VALUE_REFUSED, NULL);
         }
     }
     return true;

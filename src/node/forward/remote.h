@@ -29,14 +29,14 @@ remote_must_wait_for_ring(struct client *d)
            remote_wait_for_ring(d);
 }
 /* Forwards a command to the node at place, or fails it. item: see forward_command(). */
-void remote_send(struct client *d, const struct command *c, uint16_t place, enum peer_value value,
+void remote_send(struct client *d, const struct command *c, uint16_t target, enum peer_value value,
                  struct item *item);
 /* The same for a value too large for a frame. Requires that no replies are outstanding. Later
  * commands of the client wait for it. */
-void remote_send_chunked(struct client *d, const struct command *c, uint16_t place,
+void remote_send_chunked(struct client *d, const struct command *c, uint16_t target,
                          struct item *item);
 /* Forwards a complete command. Returns false if it must wait for earlier replies. */
-bool remote_command(struct client *d, const struct command *c, uint16_t place);
+bool remote_command(struct client *d, const struct command *c, uint16_t target);
 /* Runs flush_all on all nodes. Returns false while it waits; it then stays in the input. */
 bool remote_flush(struct client *d, const struct command *c);
 /* True for a key of a text multiget that fails as a whole if one key fails. */

@@ -25,7 +25,7 @@ value_free(struct bulkq *l, struct bulkq_value *v, struct store_ctx *ctx)
 }
 
 static void
-lane_append(struct bulkq *l, struct bulkq_value *v)
+bulk_append(struct bulkq *l, struct bulkq_value *v)
 {
     v->next = NULL;
     if (l->last) {
@@ -54,7 +54,7 @@ bulkq_add(struct bulkq *l, struct store_ctx *ctx, uint64_t id, uint16_t first, s
     value_cursor_init(&v->cursor, store_of(ctx), item);
     assert(v->cursor.left > 0);
     l->bytes += v->cursor.left;
-    lane_append(l, v);
+    bulk_append(l, v);
     return true;
 }
 
@@ -145,7 +145,7 @@ part_end(struct bulkq *l, struct store_ctx *ctx)
     if (v->cursor.left == 0) {
         value_free(l, v, ctx);
     } else {
-        lane_append(l, v);
+        bulk_append(l, v);
     }
 }
 

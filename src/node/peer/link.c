@@ -35,10 +35,10 @@ link_free(struct link *l)
     if (!l) {
         return;
     }
-    assert(!l->first && !l->making && !l->copying && l->state == LINK_DOWN);
+    assert(!l->first && !l->open_frame && !l->copying && l->state == LINK_DOWN);
     p = l->peers;
     sendq_drop(&l->out, &p->pool);
-    bulkq_drop(&l->lane, p->worker->ctx);
+    bulkq_drop(&l->bulk, p->worker->ctx);
     recvbuf_clear(&l->in);
     p->ops->fini(l);
     free(l->hot);
@@ -59,7 +59,7 @@ link_show(struct link *l, usec_t now)
                                                                         : of_state[l->state];
 
     link_stats_set_state(l->row, state, now);
-    link_stats_set(l->row, PEER_ROW_QUEUED_BYTES, (int64_t)(l->out.unsent + l->lane.bytes));
+    link_stats_set(l->row, PEER_ROW_QUEUED_BYTES, (int64_t)(l->out.unsent + l->bulk.bytes));
     link_stats_set(l->row, PEER_ROW_IN_FLIGHT, l->flight);
 }
 
@@ -157,9 +157,9 @@ link_has_sent(const struct link *l, const struct request *r)
 
 /* True if the open frame belongs to this waiter and has room for n more bytes. */
 static bool
-making_fits(const struct link *l, const struct client *waiter, size_t n)
+open_frame_fits(const struct link *l, const struct client *waiter, size_t n)
 {
-    const struct request *r = l->making;
+    const struct request *r = l->open_frame;
 
     return r && r->waiter == waiter && r->count < BATCH_MAX && r->len + n <= SENDQ_BLOCK &&
            r->at + r->len + n <= SENDQ_BLOCK;
@@ -171,8 +171,8 @@ link_room(struct link *l, struct client *waiter, size_t n, usec_t now)
     struct request *r;
 
     assert(PEER_HEADER + n <= SENDQ_BLOCK);
-    if (making_fits(l, waiter, n)) {
-        return l->making->block->bytes + l->making->at + l->making->len;
+    if (open_frame_fits(l, waiter, n)) {
+        return l->open_frame->block->bytes + l->open_frame->at + l->open_frame->len;
     }
     link_finish(l);
     if (!sendq_reserve(&l->out, &l->peers->pool, PEER_HEADER + n)) {
@@ -190,17 +190,17 @@ link_room(struct link *l, struct client *waiter, size_t n, usec_t now)
     r->len = PEER_HEADER;
     r->deadline = now + SETTINGS_LIVE(l->peers->worker->node->settings->cluster.peer_timeout);
     r->asked = now;
-    l->making = r;
+    l->open_frame = r;
     return r->block->bytes + r->at + r->len;
 }
 
 struct request *
-link_add(struct link *l, size_t n, struct replyq_segment *hole)
+link_add(struct link *l, size_t n, struct replyq_segment *slot)
 {
-    struct request *r = l->making;
+    struct request *r = l->open_frame;
 
     assert(r && r->count < BATCH_MAX);
-    r->hole[r->count++] = hole;
+    r->slot[r->count++] = slot;
     r->missing++;
     r->len += (uint32_t)n;
     link_stats_add(l->row, PEER_ROW_SENT, 1);
@@ -215,7 +215,7 @@ link_await(struct request *r)
 }
 
 usec_t
-link_patience(const struct worker *w)
+link_timeout(const struct worker *w)
 {
     return (1 + LINK_RENEWALS_MAX) * SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
 }
@@ -231,7 +231,7 @@ frame_head(struct link *l, struct request *r)
         .id = r->id,
         .ring = r->is_hearsay ? 0 : w->view->ring_digest,
         .count = r->count,
-        .deadline_ms = (uint32_t)(link_patience(w) / USEC_PER_MSEC),
+        .deadline_ms = (uint32_t)(link_timeout(w) / USEC_PER_MSEC),
         .origin = l->peers->origin,
     };
 
@@ -246,12 +246,12 @@ frame_head(struct link *l, struct request *r)
 void
 link_finish(struct link *l)
 {
-    struct request *r = l->making;
+    struct request *r = l->open_frame;
 
     if (!r) {
         return;
     }
-    l->making = NULL;
+    l->open_frame = NULL;
     if (r->count == 0) { /* out of memory, or its only command was coalesced */
         r->waiter = NULL;
         peers_request_free(l->peers, r);
@@ -266,7 +266,7 @@ link_take_all(struct link *l)
 {
     struct request *all = l->first;
 
-    assert(!l->making && !l->copying);
+    assert(!l->open_frame && !l->copying);
     sendq_drop(&l->out, &l->peers->pool);
     l->first = NULL;
     l->last = NULL;
@@ -317,7 +317,7 @@ link_send_again(struct link *l, struct request *r)
 {
     struct sendq_block *from = r->block;
 
-    assert(!l->making);
+    assert(!l->open_frame);
     if (!sendq_reserve(&l->out, &l->peers->pool, r->len)) {
         return false;
     }
@@ -475,7 +475,7 @@ link_down(struct link *l, usec_t now)
     peers_keep_answers(p); /* replies from before the failure may point into l->in */
     recvbuf_clear(&l->in);
     p->ops->disconnected(l);
-    bulkq_drop(&l->lane, p->worker->ctx);
+    bulkq_drop(&l->bulk, p->worker->ctx);
     p->ops->reroute(l, now);
     link_show(l, now);
     if (l->is_gone) {
@@ -562,16 +562,16 @@ link_tx(struct link *l, struct iovec *iov, int max)
     if (l->state != LINK_UP) {
         return 0;
     }
-    l->part_first = l->lane.begun;
+    l->part_first = l->bulk.begun;
     if (l->part_first) {
-        count = bulkq_iov(&l->lane, store, iov, max);
-        if (!bulkq_is_complete(&l->lane, iov, count)) {
+        count = bulkq_iov(&l->bulk, store, iov, max);
+        if (!bulkq_is_complete(&l->bulk, iov, count)) {
             return count;
         }
         return count + sendq_iov(&l->out, iov + count, max - count);
     }
     count = sendq_iov(&l->out, iov, max);
-    return bulkq_append_iov(&l->lane, store, iov, count, max, l->out.unsent);
+    return bulkq_append_iov(&l->bulk, store, iov, count, max, l->out.unsent);
 }
 
 void
@@ -581,7 +581,7 @@ link_tx_done(struct link *l, size_t n)
     size_t frames;
 
     if (l->part_first) {
-        n -= bulkq_done(&l->lane, p->worker->ctx, n);
+        n -= bulkq_done(&l->bulk, p->worker->ctx, n);
         sendq_done(&l->out, &p->pool, n);
         return;
     }
@@ -589,7 +589,7 @@ link_tx_done(struct link *l, size_t n)
     sendq_done(&l->out, &p->pool, frames);
     n -= frames;
     if (n > 0) {
-        n -= bulkq_done(&l->lane, p->worker->ctx, n);
+        n -= bulkq_done(&l->bulk, p->worker->ctx, n);
     }
     assert(n == 0);
 }

@@ -35,7 +35,7 @@
 #define LINK_FLIGHT_MAX 10000u     /* frames that await replies; more are refused */
 #define LINK_RENEWALS_MAX 8 /* deadline extensions for a slow but responding node */
 
-struct commit_wait;
+struct held_wait;
 struct client;
 struct peers;
 struct resync;
@@ -80,11 +80,11 @@ struct request {
             uint16_t        join_index;  /* COALESCED: which reply it shares */
             struct request *join_next;   /* COALESCED: in the list of joiners */
             /* the reserved replies; NULL once filled */
-            struct replyq_segment *hole[BATCH_MAX];
+            struct replyq_segment *slot[BATCH_MAX];
         };
         struct { /* RECORDS, OFFER */
             uint64_t               ring_number; /* of the view by which it was sent */
-            struct commit_wait    *commits;     /* replies that wait for its acknowledgement */
+            struct held_wait      *held_replies; /* replies that wait for its acknowledgement */
             bool                   has_gap;     /* it reports that earlier records were dropped */
             bool                   has_relays;  /* some records come from an offer */
         };
@@ -135,20 +135,20 @@ struct link {
     usec_t                 told;       /* when evidence was last reported */
     struct request        *first, *last; /* in flight */
     unsigned               flight;
-    struct request        *making;     /* the frame that is being filled, or NULL */
+    struct request        *open_frame; /* the frame that is being filled, or NULL */
     struct request        *copying;    /* the frame of records that is being filled, or NULL */
     struct request        *offering;   /* the offer that is being filled, or NULL */
     unsigned               relays;     /* frames with has_relays that are not acknowledged */
     bool                   gap;        /* the peer has missed updates */
-    bool                   is_making;  /* queued for peers_finish() */
-    struct link           *making_next;
+    bool                   is_open;    /* queued for peers_finish() */
+    struct link           *open_next;
     struct link_get        recent[LINK_RECENT]; /* indexed by hash */
     struct sendq           out;
     uint64_t               position;   /* total bytes queued */
     bool                   part_first; /* link_tx() put a chunk before the frames */
-    struct bulkq           lane;
+    struct bulkq           bulk;
     struct recvbuf         in;
-    struct resync         *pull;       /* resync state; resync.c owns it */
+    struct resync         *resync;     /* resync state; resync.c owns it */
     /* hashes of hot keys to send, 0 in free slots; may be NULL: replica_heat.h */
     uint64_t              *hot;
     struct link_stats_row *row;        /* of "stats peers" */
@@ -166,8 +166,8 @@ bool link_allow(struct link *l, usec_t now);
 /* Returns room for n <= PEER_COMMAND_MAX + PEER_INLINE_MAX bytes in the waiter's open frame.
  * Starts a new frame if needed. Returns NULL if out of memory. */
 char *link_room(struct link *l, struct client *waiter, size_t n, usec_t now);
-/* Adds the n-byte command written there; its reply will fill hole. Returns the frame. */
-struct request *link_add(struct link *l, size_t n, struct replyq_segment *hole);
+/* Adds the n-byte command written there; its reply will fill slot. Returns the frame. */
+struct request *link_add(struct link *l, size_t n, struct replyq_segment *slot);
 /* Finishes the open frame and queues it. */
 void link_finish(struct link *l);
 /* Writes the header of the r->len-byte frame at the start of r->block, and queues it. */
@@ -179,7 +179,7 @@ bool link_send_frame(struct link *l, const struct peer_frame *f, const char *bod
 /* Removes a request from the link, so that its reply is ignored. The caller frees it. */
 void link_take_off(struct link *l, struct request *r);
 /* Returns the longest total wait of a request on a link that still receives data. */
-usec_t link_patience(const struct worker *w);
+usec_t link_timeout(const struct worker *w);
 /* Adds the request to its client's list. */
 void link_await(struct request *r);
 void link_renew(struct link *l, struct request *r, usec_t deadline);

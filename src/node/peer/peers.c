@@ -175,7 +175,7 @@ links_reroute(struct peers *p, const struct view *v, usec_t now)
         if (l && l->state != LINK_UP && l->first && !v->node[i].serving) {
             p->ops->reroute(l, now);
         }
-        if (l && p->facts != v->ring_number && v->node[i].serving) {
+        if (l && p->ring_number != v->ring_number && v->node[i].serving) {
             p->ops->hand_over(l);
         }
     }
@@ -201,8 +201,8 @@ peers_view(struct peers *p, const struct view *v, usec_t now)
     links_close_gone(p, v, now);
     links_reroute(p, v, now);
     links_request_resync(p, v);
-    if (p->facts != v->ring_number) {
-        p->facts = v->ring_number;
+    if (p->ring_number != v->ring_number) {
+        p->ring_number = v->ring_number;
         p->copies_old = p->copies_flight;
     }
     applied_view_update(p);
@@ -215,7 +215,7 @@ peers_remove(struct peers *p, struct link *l)
 {
     struct link **at = &p->first, **dirty = &p->dirty;
 
-    assert(!l->is_making);
+    assert(!l->is_open);
     p->news_at = NULL;
     while (*at != l) {
         at = &(*at)->next;
@@ -254,11 +254,11 @@ peers_next_dirty(struct peers *p)
 void
 peers_finish(struct peers *p)
 {
-    while (p->making) {
-        struct link *l = p->making;
+    while (p->open_links) {
+        struct link *l = p->open_links;
 
-        p->making = l->making_next;
-        l->is_making = false;
+        p->open_links = l->open_next;
+        l->is_open = false;
         link_finish(l);
         if (l->copying) {
             p->ops->flush_records(l);
@@ -318,7 +318,7 @@ peers_request_new(struct peers *p)
     }
     r = p->request_spare;
     p->request_spare = r->next;
-    /* hole[] is set as commands are added. */
+    /* slot[] is set as commands are added. */
     memset(r, 0, offsetof(struct request, index));
     r->position = 0;
     r->count = r->missing = 0;
@@ -337,7 +337,7 @@ peers_request_new(struct peers *p)
 void
 peers_request_free(struct peers *p, struct request *r)
 {
-    assert(!r->waiter && !(request_has_records(r) && r->commits));
+    assert(!r->waiter && !(request_has_records(r) && r->held_replies));
     if (r->block) {
         sendq_release(&p->pool, r->block);
     }
@@ -427,7 +427,7 @@ peers_copies_over(struct peers *p, const struct request *r)
 {
     assert(p->copies_flight > 0);
     p->copies_flight--;
-    if (p->copies_old > 0 && r->ring_number < p->facts) {
+    if (p->copies_old > 0 && r->ring_number < p->ring_number) {
         p->copies_old--;
         applied_view_update(p);
     }
@@ -552,7 +552,7 @@ peers_tick(struct peers *p, usec_t now)
         p->ops->report_gap(l);
         due = link_due(l, now);
         p->due = due < p->due ? due : p->due;
-        if (!l->first && !l->making && l->out.unsent == 0) {
+        if (!l->first && !l->open_frame && l->out.unsent == 0) {
             sendq_drop(&l->out, &p->pool); /* an idle link keeps no block */
         }
         link_show(l, now);

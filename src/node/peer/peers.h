@@ -46,7 +46,7 @@ struct peers {
     struct link      *first;       /* all links */
     struct link     **at;          /* by view index; NULL: this node, or no link */
     unsigned          at_count;
-    struct link      *making;      /* links with an open frame */
+    struct link      *open_links;  /* links with an open frame */
     struct link      *news_at;     /* cursor of peers_next_evidence(); NULL: at the start */
     struct link      *dirty;       /* queue of peers_next_dirty() */
     struct client    *answered;    /* queue of session_next_answered() */
@@ -60,7 +60,7 @@ struct peers {
     usec_t            retrying_at; /* time of the next retry */
     uint32_t          origin;      /* tags frames; unique per worker and process start */
     struct client    *held;        /* clients that wait for a new view */
-    uint64_t          facts;         /* ring_number of the view */
+    uint64_t          ring_number;   /* ring_number of the view */
     unsigned          copies_flight; /* frames of records that are not acknowledged, */
     unsigned          copies_old;    /* ... and those sent under an older ring */
     uint64_t          compare_round; /* of the view */
@@ -107,19 +107,19 @@ bool peers_next_evidence(struct peers *p, usec_t now, node_id *ret_id,
 
 /* Returns the link to the node at this view index, or NULL. */
 static inline struct link *
-peers_at(const struct peers *p, uint16_t place)
+peers_at(const struct peers *p, uint16_t target)
 {
-    return p && place < p->at_count ? p->at[place] : NULL;
+    return p && target < p->at_count ? p->at[target] : NULL;
 }
 
 /* Registers a link with an open frame for peers_finish(). */
 static inline void
-peers_making(struct peers *p, struct link *l)
+peers_mark_open(struct peers *p, struct link *l)
 {
-    if (!l->is_making) {
-        l->is_making = true;
-        l->making_next = p->making;
-        p->making = l;
+    if (!l->is_open) {
+        l->is_open = true;
+        l->open_next = p->open_links;
+        p->open_links = l;
     }
 }
 /* Finishes all open frames. */

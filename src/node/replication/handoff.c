@@ -183,7 +183,7 @@ walk_record(void *arg, const struct store_record *r, uint8_t class_id)
     struct worker *w = p->worker;
     const struct view *v = w->view;
     uint64_t hash = store_hash(r->key);
-    uint16_t primary = view_acting(v, r->key, hash);
+    uint16_t primary = view_primary(v, r->key, hash);
     struct link *l = peers_at(p, primary);
 
     (void)class_id;
@@ -245,7 +245,7 @@ static bool
 links_are_busy(const struct peers *p)
 {
     for (const struct link *l = p->first; l; l = l->next) {
-        if (l->state == LINK_UP && l->lane.bytes > LINK_QUEUE_MAX / 4) {
+        if (l->state == LINK_UP && l->bulk.bytes > LINK_QUEUE_MAX / 4) {
             return true;
         }
     }
@@ -279,10 +279,12 @@ handoff_step(struct peers *p, usec_t now)
     const struct view *v = p->worker->view;
     struct handoff *o = p->offers;
 
-    if (o->round != v->copies || o->facts != v->ring_number) {
+    if (o->round != v->copies || o->ring_number != v->ring_number) {
         bool complete = v->copies == 0 || (o->round == v->copies && o->complete);
 
-        *o = (struct handoff){ .round = v->copies, .facts = v->ring_number, .flight = o->flight,
+        *o = (struct handoff){ .round = v->copies,
+                               .ring_number = v->ring_number,
+                               .flight = o->flight,
                                .complete = complete };
     }
     if (o->flight > 0 || v->waits || view_has_past(v) ||

@@ -21,7 +21,7 @@ struct worker;
 /* A zeroed struct is an idle one. */
 struct handoff {
     uint64_t round;    /* view->copies, for which the walk began */
-    uint64_t facts;    /* view->ring_number, likewise */
+    uint64_t ring_number; /* view->ring_number, likewise */
     uint64_t cursor;   /* in the store */
     enum { HANDOFF_IDLE, HANDOFF_WALKING, HANDOFF_ENDING } state;
     bool     failed;   /* an offer of this walk got no verdict */

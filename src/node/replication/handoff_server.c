@@ -23,12 +23,12 @@ struct offer {
 static bool
 replicas_have(const struct worker *w, struct slice key, uint64_t hash)
 {
-    uint16_t place[VIEW_HOLDERS_MAX];
-    unsigned n = view_holders(w->view, key, hash, place);
+    uint16_t target[VIEW_REPLICAS_MAX];
+    unsigned n = view_replicas(w->view, key, hash, target);
 
     for (unsigned i = 0; i < n; i++) {
-        const struct view_node *replica = &w->view->node[place[i]];
-        const struct link *l = peers_at(w->peers, place[i]);
+        const struct view_node *replica = &w->view->node[target[i]];
+        const struct link *l = peers_at(w->peers, target[i]);
 
         if (l && replica->state != MEMBER_DEAD &&
             ((replica->in_ring && !replica->serving) || l->gap || l->relays > 0)) {
@@ -56,7 +56,7 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
     struct store_record here = record_convert_to_store(w->node->store, r, o->shift);
     uint64_t hash = store_hash(r->key);
 
-    if (view_acting(w->view, r->key, hash) != w->view->self) {
+    if (view_primary(w->view, r->key, hash) != w->view->self) {
         return PEER_OFFER_KEEP;
     }
     handoff_revive(w, r->key, hash);
@@ -101,7 +101,7 @@ offer_is_welcome(const struct offer *o)
 static bool
 offer_judge(struct offer *o, struct slice body, char *verdict)
 {
-    const struct wal_buffer *j = o->w->node->journal;
+    const struct wal_buffer *j = o->w->node->wal;
     struct record r;
 
     o->shift = replica_apply_page(o->w, o->in, &o->head.page);

@@ -16,7 +16,7 @@ sweep_record(void *arg, const struct store_record *r, uint8_t class_id)
     uint64_t hash = store_hash(r->key);
 
     (void)class_id;
-    if (view_acting(v, r->key, hash) != v->self &&
+    if (view_primary(v, r->key, hash) != v->self &&
         !(view_holds(v, r->key, hash) && view_has_held(v, r->key, hash)) &&
         store_mark_unverified(s->ctx, r->key, hash, UINT64_MAX)) {
         metric_add(&s->node->upkeep, M_STRAYS, 1);

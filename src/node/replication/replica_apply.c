@@ -99,7 +99,7 @@ replica_apply_page(struct worker *w, struct replica_apply *in, const struct peer
 static bool
 record_take(struct worker *w, struct replica_apply *in, struct store_record *r)
 {
-    struct wal_buffer *j = w->node->journal;
+    struct wal_buffer *j = w->node->wal;
     enum store_merged merged =
         j ? wal_buffer_merge(j, w->index, w->ctx, r) : store_merge(w->ctx, r);
     uint64_t version = r->version, floor, later;
@@ -120,8 +120,8 @@ record_lose(struct worker *w, const struct store_record *r)
     uint64_t hash = store_hash(r->key);
 
     store_drop_outdated(w->ctx, r->key, hash, r->version);
-    if (w->node->journal) {
-        wal_buffer_put_note(w->node->journal, w->index, hash, r->version);
+    if (w->node->wal) {
+        wal_buffer_put_note(w->node->wal, w->index, hash, r->version);
     }
 }
 
@@ -168,7 +168,7 @@ record_is_late(const struct worker *w, const struct peer_frame *f, const struct 
     const struct view *v = w->view;
 
     return v && f->ring != v->ring_digest && !v->waits &&
-           view_acting(v, r->key, store_hash(r->key)) == v->self;
+           view_primary(v, r->key, store_hash(r->key)) == v->self;
 }
 
 /* Queues a missing value for the next request. If out of memory, the key misses later. */
@@ -266,7 +266,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         }
         here = record_convert_to_store(w->node->store, &r, shift);
         here.as_of = page.as_of;
-        if (told && w->node->journal && wal_buffer_is_read_only(w->node->journal)) {
+        if (told && w->node->wal && wal_buffer_is_read_only(w->node->wal)) {
             record_lose(w, &here);
             *ret_refused = true;
         } else if (record_enter(w, in, f, (uint16_t)(f->first + i), &r, &here, ret_refused) ==

@@ -31,7 +31,7 @@ __attribute__((cold, noinline)) void
 replica_heat_note(struct worker *w, const struct command *c)
 {
     struct peers *p = w->peers;
-    uint16_t holder[VIEW_HOLDERS_MAX];
+    uint16_t replica[VIEW_REPLICAS_MAX];
     unsigned n, at;
 
     if (!p || p->notes_left == 0) {
@@ -42,9 +42,9 @@ replica_heat_note(struct worker *w, const struct command *c)
         return; /* it is not to count as an access */
     }
     at = (unsigned)((c->hash ^ (uint64_t)p->hints_at) % places(w));
-    n = view_holders(w->view, c->key, c->hash, holder);
+    n = view_replicas(w->view, c->key, c->hash, replica);
     for (unsigned i = 0; i < n; i++) {
-        struct link *l = peers_at(p, holder[i]);
+        struct link *l = peers_at(p, replica[i]);
 
         if (l && l->hot) {
             l->hot[at] = c->hash;
@@ -54,7 +54,7 @@ replica_heat_note(struct worker *w, const struct command *c)
 
 /* Sends and empties the table of a link. */
 static void
-link_tell(struct link *l, unsigned count)
+link_notify(struct link *l, unsigned count)
 {
     struct peer_frame f = { .type = PEER_HOT };
     char body[REPLICA_HEAT_BYTES];
@@ -87,7 +87,7 @@ replica_heat_flush(struct peers *p, usec_t now)
     w->hint_in = replicates ? next_note(p) : 0;
     for (struct link *l = p->first; l && replicates; l = l->next) {
         if (l->hot) {
-            link_tell(l, places(w));
+            link_notify(l, places(w));
         } else {
             l->hot = calloc(places(w), sizeof l->hot[0]); /* retried next time if out of memory */
         }

@@ -11,20 +11,20 @@
 #define TEXT_ROOM 160u /* bytes; fits both replies of most commands */
 
 /* A reply that waits for acknowledgements. */
-struct commit {
-    struct commit         *next;         /* in the client's list, or the worker's free list */
+struct held_reply {
+    struct held_reply     *next;         /* in the client's list, or the worker's free list */
     struct client         *client_state; /* NULL: closed */
-    struct replyq_segment *hole;         /* reserved reply; NULL for a forwarded command */
+    struct replyq_segment *slot;         /* reserved reply; NULL for a forwarded command */
     uint64_t               id;           /* frame of the forwarded command */
     uint16_t               index;        /* its index in the frame */
     unsigned               missing;      /* frames that are not acknowledged */
     unsigned               have;         /* nodes that have it, this one included */
     unsigned               need;         /* minimum of have for success */
     bool                   failed;
-    struct commit_wait {
-        struct commit      *of;
-        struct commit_wait *next; /* among those that wait for one frame */
-    } wait[VIEW_HOLDERS_MAX];
+    struct held_wait {
+        struct held_reply  *of;
+        struct held_wait *next; /* among those that wait for one frame */
+    } wait[VIEW_REPLICAS_MAX];
     struct item           *value;        /* pinned, sent on success; NULL: none */
     uint32_t               good_len, tail_len, bad_len, room;
     /* the success reply, of which tail_len bytes follow the value, then the error reply */
@@ -33,18 +33,18 @@ struct commit {
 
 /* Counts the key's reachable replicas, including this node. */
 static unsigned
-holders_reached(const struct worker *w, const struct command *c)
+replicas_reached(const struct worker *w, const struct command *c)
 {
-    uint16_t place[VIEW_HOLDERS_MAX];
-    unsigned n = view_holders(w->view, c->key, c->hash, place), reached = 0;
+    uint16_t target[VIEW_REPLICAS_MAX];
+    unsigned n = view_replicas(w->view, c->key, c->hash, target), reached = 0;
 
     for (unsigned i = 0; i < n; i++) {
-        const struct link *l = peers_at(w->peers, place[i]);
+        const struct link *l = peers_at(w->peers, target[i]);
 
         /* The link to a machine without power stays up for a while. */
-        reached += place[i] == w->view->self ||
-                   (l && l->state == LINK_UP && w->view->node[place[i]].state != MEMBER_DEAD &&
-                    w->view->node[place[i]].place != RING_SYNCING_DISPUTED);
+        reached += target[i] == w->view->self ||
+                   (l && l->state == LINK_UP && w->view->node[target[i]].state != MEMBER_DEAD &&
+                    w->view->node[target[i]].place != RING_SYNCING_DISPUTED);
     }
     return reached;
 }
@@ -58,7 +58,7 @@ replica_wait_begin(struct exec_ctx *x, const struct command *c)
     x->acks.level =
         write_level_of(s->write_levels, c->key, (enum write_level)SETTINGS_LIVE(s->write_level));
     return x->acks.level != WRITE_LEVEL_QUORUM ||
-           (2 * holders_reached(w, c) > w->view->replicas &&
+           (2 * replicas_reached(w, c) > w->view->replicas &&
             (!w->view->minority || w->view->replicas == 1));
 }
 
@@ -69,10 +69,10 @@ replica_wait_no_quorum(const struct command *c)
 }
 
 /* Returns a commit with room bytes of text; NULL if out of memory. */
-static struct commit *
-commit_new(struct worker *w, size_t room)
+static struct held_reply *
+held_new(struct worker *w, size_t room)
 {
-    struct commit *m = w->commit_spare;
+    struct held_reply *m = w->held_spare;
 
     if (room > TEXT_ROOM || !m) {
         room = room < TEXT_ROOM ? TEXT_ROOM : room;
@@ -82,25 +82,25 @@ commit_new(struct worker *w, size_t room)
         }
         return m;
     }
-    w->commit_spare = m->next;
+    w->held_spare = m->next;
     return m;
 }
 
 static void
-commit_free(struct worker *w, struct commit *m)
+held_free(struct worker *w, struct held_reply *m)
 {
     if (m->room > TEXT_ROOM) {
         free(m);
         return;
     }
-    m->next = w->commit_spare;
-    w->commit_spare = m;
+    m->next = w->held_spare;
+    w->held_spare = m;
 }
 
 static void
-commit_leave(struct commit *m)
+held_unlink(struct held_reply *m)
 {
-    struct commit **at = &m->client_state->commits;
+    struct held_reply **at = &m->client_state->held_replies;
 
     while (*at != m) {
         assert(*at);
@@ -112,7 +112,7 @@ commit_leave(struct commit *m)
 
 /* Replies to a forwarded command in a separate frame. A pinned value uses the bulk queue. */
 static bool
-commit_answer_node(struct commit *m, struct slice text)
+held_reply_send_node(struct held_reply *m, struct slice text)
 {
     struct client *d = m->client_state;
     struct peer_frame f = { .type = PEER_ANSWERS, .id = m->id, .first = m->index, .count = 1,
@@ -126,14 +126,14 @@ commit_answer_node(struct commit *m, struct slice text)
     m->value = NULL;
     peer_write_header(&f, head);
     peer_write_entry(&e, head + PEER_HEADER);
-    return (!value || bulkq_add(d->lane, d->worker->ctx, m->id, m->index, value, true)) &&
+    return (!value || bulkq_add(d->bulk, d->worker->ctx, m->id, m->index, value, true)) &&
            replyq_push_copy(&d->out, &d->worker->replyq, head, sizeof head) &&
            replyq_push_copy(&d->out, &d->worker->replyq, text.ptr, text.len);
 }
 
 /* Replies to a client of this node. */
 static bool
-commit_answer(struct commit *m, struct slice text)
+held_reply_send(struct held_reply *m, struct slice text)
 {
     struct client *d = m->client_state;
     struct buf all = { 0 };
@@ -141,20 +141,20 @@ commit_answer(struct commit *m, struct slice text)
     bool ok;
 
     if (!value) {
-        return replyq_fill_copy(&d->out, m->hole, text.ptr, text.len);
+        return replyq_fill_copy(&d->out, m->slot, text.ptr, text.len);
     }
     m->value = NULL;
     ok = buf_add(&all, text.ptr, text.len - m->tail_len);
     ok = reply_writer_copy_value(d->worker, &all, value) && ok &&
          buf_add(&all, text.ptr + text.len - m->tail_len, m->tail_len) &&
-         replyq_fill_copy(&d->out, m->hole, all.ptr, all.len);
+         replyq_fill_copy(&d->out, m->slot, all.ptr, all.len);
     buf_free(&all);
     return ok;
 }
 
 /* Sends the reply and frees the commit. */
 static void
-commit_end(struct worker *w, struct commit *m)
+held_end(struct worker *w, struct held_reply *m)
 {
     struct client *d = m->client_state;
     struct slice text = m->failed ? slice_of(m->text + m->good_len, m->bad_len)
@@ -165,13 +165,13 @@ commit_end(struct worker *w, struct commit *m)
         m->value = NULL;
     }
     if (d) {
-        if (m->hole ? !commit_answer(m, text) : !commit_answer_node(m, text)) {
+        if (m->slot ? !held_reply_send(m, text) : !held_reply_send_node(m, text)) {
             d->lost = true;
         }
         peers_answered(w->peers, d);
-        commit_leave(m);
+        held_unlink(m);
     }
-    commit_free(w, m);
+    held_free(w, m);
 }
 
 /* True if the last command's reply has to wait for replicas. */
@@ -184,8 +184,8 @@ answer_waits(const struct exec_acks *t, const struct command *c, const struct re
 }
 
 /* Builds the success and error replies, and takes over r->pinned. Returns NULL if out of memory. */
-static struct commit *
-commit_make(struct client *d, const struct command *c, const struct reply *r)
+static struct held_reply *
+held_make(struct client *d, const struct command *c, const struct reply *r)
 {
     struct reply bad = { .code = RPL_NOT_COPIED };
     char head[PROTO_HEAD_MAX], tail[PROTO_TAIL_MAX], bad_text[PROTO_HEAD_MAX];
@@ -193,7 +193,7 @@ commit_make(struct client *d, const struct command *c, const struct reply *r)
            not_good = reply_writer_head(c, &bad, bad_text);
     size_t tail_len = r->code == RPL_HIT ? reply_writer_tail(c, r, tail) : 0;
     size_t value_len = r->code == RPL_HIT && !r->pinned ? r->value.len : 0;
-    struct commit *m = commit_new(d->worker, head_len + value_len + tail_len + not_good);
+    struct held_reply *m = held_new(d->worker, head_len + value_len + tail_len + not_good);
     char *at = m ? m->text : NULL;
 
     if (m) {
@@ -210,7 +210,7 @@ commit_make(struct client *d, const struct command *c, const struct reply *r)
         m->bad_len = (uint32_t)not_good;
         m->value = r->code == RPL_HIT ? r->pinned : NULL;
         m->client_state = d;
-        m->hole = NULL;
+        m->slot = NULL;
         m->id = m->index = 0;
     }
     return m;
@@ -218,7 +218,7 @@ commit_make(struct client *d, const struct command *c, const struct reply *r)
 
 /* Makes the commit wait for all frames with the last command's records. */
 static void
-commit_start(struct exec_ctx *x, struct commit *m)
+held_start(struct exec_ctx *x, struct held_reply *m)
 {
     const struct exec_acks *t = &x->acks;
 
@@ -226,14 +226,14 @@ commit_start(struct exec_ctx *x, struct commit *m)
     m->missing = t->count;
     m->have = 1;
     m->need = t->level == WRITE_LEVEL_QUORUM ? x->worker->view->replicas / 2 + 1 : 1;
-    m->next = m->client_state->commits;
-    m->client_state->commits = m;
+    m->next = m->client_state->held_replies;
+    m->client_state->held_replies = m;
     for (unsigned i = 0; i < t->count; i++) {
-        m->wait[i] = (struct commit_wait){ .of = m, .next = t->frame[i]->commits };
-        t->frame[i]->commits = &m->wait[i];
+        m->wait[i] = (struct held_wait){ .of = m, .next = t->frame[i]->held_replies };
+        t->frame[i]->held_replies = &m->wait[i];
     }
     if (m->missing == 0) {
-        commit_end(x->worker, m);
+        held_end(x->worker, m);
     }
 }
 
@@ -250,25 +250,25 @@ answer_unsure(struct worker *w, struct reply *r)
 
 bool
 replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
-                  struct replyq_segment *hole)
+                  struct replyq_segment *slot)
 {
     struct client *d = x->client;
     struct worker *w = x->worker;
-    struct commit *m;
+    struct held_reply *m;
 
     if (!answer_waits(&x->acks, c, r)) {
         return false;
     }
-    m = hole || reply_writer_flush(w, &d->out) ? commit_make(d, c, r) : NULL;
+    m = slot || reply_writer_flush(w, &d->out) ? held_make(d, c, r) : NULL;
     if (!m) {
         return answer_unsure(w, r);
     }
-    m->hole = hole ? hole : replyq_reserve(&d->out, &w->replyq);
-    if (!m->hole) {
-        commit_free(w, m);
+    m->slot = slot ? slot : replyq_reserve(&d->out, &w->replyq);
+    if (!m->slot) {
+        held_free(w, m);
         return answer_unsure(w, r);
     }
-    commit_start(x, m);
+    held_start(x, m);
     return true;
 }
 
@@ -277,19 +277,19 @@ replica_wait_hold_peer(struct exec_ctx *x, const struct command *c, struct reply
                       const struct peer_frame *asked, unsigned index)
 {
     const struct exec_acks *t = &x->acks;
-    struct commit *m;
+    struct held_reply *m;
 
     if (!answer_waits(t, c, r)) {
         return false;
     }
     /* With nothing to wait for, the reply's frame would start inside another frame. */
-    m = t->count > 0 ? commit_make(x->client, c, r) : NULL;
+    m = t->count > 0 ? held_make(x->client, c, r) : NULL;
     if (!m) {
         return answer_unsure(x->worker, r);
     }
     m->id = asked->id;
     m->index = (uint16_t)index;
-    commit_start(x, m);
+    held_start(x, m);
     return true;
 }
 
@@ -298,15 +298,15 @@ replica_wait_acked(struct request *r, enum replica_wait_end end)
 {
     struct worker *w = r->link->peers->worker;
 
-    while (r->commits) {
-        struct commit *m = r->commits->of;
+    while (r->held_replies) {
+        struct held_reply *m = r->held_replies->of;
 
-        r->commits = r->commits->next;
+        r->held_replies = r->held_replies->next;
         m->have += end == REPLICA_ACKED;
         m->failed = m->failed || end == REPLICA_FAILED;
         if (--m->missing == 0) {
             m->failed = m->failed || m->have < m->need;
-            commit_end(w, m);
+            held_end(w, m);
         }
     }
 }
@@ -314,18 +314,18 @@ replica_wait_acked(struct request *r, enum replica_wait_end end)
 void
 replica_wait_cancel(struct client *d)
 {
-    while (d->commits) {
-        commit_leave(d->commits);
+    while (d->held_replies) {
+        held_unlink(d->held_replies);
     }
 }
 
 void
 replica_wait_fini(struct worker *w)
 {
-    while (w->commit_spare) {
-        struct commit *m = w->commit_spare;
+    while (w->held_spare) {
+        struct held_reply *m = w->held_spare;
 
-        w->commit_spare = m->next;
+        w->held_spare = m->next;
         free(m);
     }
 }

@@ -22,11 +22,11 @@ bool replica_wait_begin(struct exec_ctx *x, const struct command *c);
 enum reply_code replica_wait_no_quorum(const struct command *c);
 /*
  * Returns true and takes over the last command's reply if it has to wait. It later fills the
- * reserved reply `hole`, or a new one if that is NULL. On false the caller sends *r, which has
+ * reserved reply `slot`, or a new one if that is NULL. On false the caller sends *r, which has
  * become an error if replicas may lack the write.
  */
 bool replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
-                      struct replyq_segment *hole);
+                      struct replyq_segment *slot);
 /* The same for the index-th forwarded command of a frame. The reply gets its own frame. */
 bool replica_wait_hold_peer(struct exec_ctx *x, const struct command *c, struct reply *r,
                            const struct peer_frame *asked, unsigned index);

@@ -30,7 +30,7 @@ replicate_frame_new(struct link *l)
         return NULL;
     }
     r->kind = REQUEST_RECORDS;
-    r->commits = NULL;
+    r->held_replies = NULL;
     r->has_gap = r->has_relays = false;
     r->len = PEER_HEADER;
     r->missing = 1;
@@ -52,7 +52,7 @@ replicate_frame_put(struct request *frame, struct record *r, struct item *pinned
 
     if (pinned && inlined == 0) {
         store_pin(w->ctx, pinned);
-        if (!bulkq_add(&frame->link->lane, w->ctx, frame->id, frame->count, pinned, true)) {
+        if (!bulkq_add(&frame->link->bulk, w->ctx, frame->id, frame->count, pinned, true)) {
             return false;
         }
         frame->in_parts = true;
@@ -78,7 +78,7 @@ frame_open(struct link *l, size_t n)
 {
     struct peers *p = l->peers;
     struct request *r = l->copying;
-    uint16_t place;
+    uint16_t target;
 
     if (r && r->len + n <= SENDQ_BLOCK && r->count < UINT16_MAX) {
         return r;
@@ -88,13 +88,13 @@ frame_open(struct link *l, size_t n)
     if (!r) {
         return NULL;
     }
-    place = view_find(p->worker->view, l->node);
+    target = view_find(p->worker->view, l->node);
     r->len += (uint32_t)peer_write_records_head(
         worker_wall_ms(p->worker),
-        place == VIEW_NO_NODE ? 0 : p->worker->view->node[place].entry_stamp,
+        target == VIEW_NO_NODE ? 0 : p->worker->view->node[target].entry_stamp,
         r->block->bytes + r->len);
     l->copying = r;
-    peers_making(p, l);
+    peers_mark_open(p, l);
     return r;
 }
 
@@ -103,7 +103,7 @@ static bool
 frame_add(struct link *l, struct record *r, struct item *pinned)
 {
     /* Long values count too: they stay pinned until sent, even under memory pressure. */
-    return l->out.unsent + l->lane.bytes < LINK_QUEUE_MAX && l->flight < LINK_FLIGHT_MAX &&
+    return l->out.unsent + l->bulk.bytes < LINK_QUEUE_MAX && l->flight < LINK_FLIGHT_MAX &&
            frame_open(l, replicate_record_bytes(r)) && replicate_frame_put(l->copying, r, pinned);
 }
 
@@ -118,7 +118,7 @@ told_add(struct exec_ctx *x, struct request *frame)
             return;
         }
     }
-    if (t->count == VIEW_HOLDERS_MAX) {
+    if (t->count == VIEW_REPLICAS_MAX) {
         t->missed = true; /* removals for lack of memory belong to no command, and add up */
         return;
     }
@@ -134,11 +134,11 @@ node_is_out(const struct view_node *n)
 
 /* Sends the record to one current or future replica. */
 static void
-tell_node(struct exec_ctx *x, uint16_t place, struct record *r, struct item *pinned)
+send_to_replica(struct exec_ctx *x, uint16_t target, struct record *r, struct item *pinned)
 {
     struct worker *w = x->worker;
-    const struct view_node *n = &w->view->node[place];
-    struct link *l = peers_at(w->peers, place);
+    const struct view_node *n = &w->view->node[target];
+    struct link *l = peers_at(w->peers, target);
 
     if (!l) {
         return;
@@ -155,20 +155,20 @@ tell_node(struct exec_ctx *x, uint16_t place, struct record *r, struct item *pin
 }
 
 static void
-tell_all(struct exec_ctx *x, const struct store_txn *t, const struct store_record *record)
+send_to_replicas(struct exec_ctx *x, const struct store_txn *t, const struct store_record *record)
 {
     struct worker *w = x->worker;
     struct record r = record_convert_to_wire(w->node->store, record);
-    uint16_t place[VIEW_HOLDERS_MAX];
-    unsigned n = view_holders(w->view, t->key, t->hash, place);
+    uint16_t target[VIEW_REPLICAS_MAX];
+    unsigned n = view_replicas(w->view, t->key, t->hash, target);
 
     r.request = x->request;
     if (r.request != 0) {
         request_dedup_add(w->node->requests, &r);
     }
     for (unsigned i = 0; i < n; i++) {
-        if (place[i] != w->view->self) {
-            tell_node(x, place[i], &r, record->pinned);
+        if (target[i] != w->view->self) {
+            send_to_replica(x, target[i], &r, record->pinned);
         }
     }
 }
@@ -177,7 +177,7 @@ void
 replicate_change(struct exec_ctx *x, struct store_txn *t)
 {
     struct worker *w = x->worker;
-    struct wal_buffer *j = w->node->journal;
+    struct wal_buffer *j = w->node->wal;
     struct store_record r;
 
     if ((j && !w->view && wal_buffer_put_plain(j, w->index, t)) || !store_txn_record(t, &r)) {
@@ -188,12 +188,12 @@ replicate_change(struct exec_ctx *x, struct store_txn *t)
         wal_buffer_put(j, w->index, w->ctx, &r);
     }
     if (w->view && !r.pinned) {
-        tell_all(x, t, &r); /* the value is valid only while the key is locked */
+        send_to_replicas(x, t, &r); /* the value is valid only while the key is locked */
     }
     store_unlock(t);
     if (r.pinned) {
         if (w->view) {
-            tell_all(x, t, &r);
+            send_to_replicas(x, t, &r);
         }
         store_unpin(w->ctx, r.pinned);
     }
@@ -215,11 +215,11 @@ replicate_delete(struct exec_ctx *x, struct store_txn *t)
         return;
     }
     if (store_txn_absent_record(t, &r)) {
-        if (w->node->journal) { /* an evicted record may still lie in the log */
-            wal_buffer_put(w->node->journal, w->index, w->ctx, &r);
+        if (w->node->wal) { /* an evicted record may still lie in the log */
+            wal_buffer_put(w->node->wal, w->index, w->ctx, &r);
         }
         if (w->view) {
-            tell_all(x, t, &r);
+            send_to_replicas(x, t, &r);
         }
     }
     store_unlock(t);
@@ -229,13 +229,13 @@ void
 replicate_relay(struct worker *w, const struct store_record *record)
 {
     struct record r = record_convert_to_wire(w->node->store, record);
-    uint16_t place[VIEW_HOLDERS_MAX];
-    unsigned n = view_holders(w->view, record->key, store_hash(record->key), place);
+    uint16_t target[VIEW_REPLICAS_MAX];
+    unsigned n = view_replicas(w->view, record->key, store_hash(record->key), target);
 
     for (unsigned i = 0; i < n; i++) {
-        struct link *l = peers_at(w->peers, place[i]);
+        struct link *l = peers_at(w->peers, target[i]);
 
-        if (l && (node_is_out(&w->view->node[place[i]]) || !frame_add(l, &r, record->pinned))) {
+        if (l && (node_is_out(&w->view->node[target[i]]) || !frame_add(l, &r, record->pinned))) {
             l->gap = true;
         } else if (l && !l->copying->has_relays) {
             l->copying->has_relays = true;
@@ -262,7 +262,7 @@ replicate_has_backlog(const struct worker *w)
 {
     for (const struct link *l = w->peers->first; l; l = l->next) {
         if (l->relays > 0 && l->state == LINK_UP &&
-            l->out.unsent + l->lane.bytes > LINK_QUEUE_MAX / 4) {
+            l->out.unsent + l->bulk.bytes > LINK_QUEUE_MAX / 4) {
             return true;
         }
     }
@@ -329,8 +329,8 @@ void
 replicate_resend(struct link *l, struct request *r)
 {
     const struct view *v = l->peers->worker->view;
-    uint16_t place = v ? view_find(v, l->node) : VIEW_NO_NODE;
-    const struct view_node *n = place == VIEW_NO_NODE ? NULL : &v->node[place];
+    uint16_t target = v ? view_find(v, l->node) : VIEW_NO_NODE;
+    const struct view_node *n = target == VIEW_NO_NODE ? NULL : &v->node[target];
     bool is_here = !l->is_gone && n && !node_is_out(n);
 
     if (r->kind == REQUEST_OFFER) {

@@ -53,23 +53,23 @@ resync_new(void)
 void
 resync_free(struct link *l)
 {
-    replica_apply_cancel(l->peers->worker, &l->pull->applier);
-    free(l->pull);
+    replica_apply_cancel(l->peers->worker, &l->resync->applier);
+    free(l->resync);
 }
 
 void
 resync_disconnected(struct link *l)
 {
-    replica_apply_cancel(l->peers->worker, &l->pull->applier);
-    l->pull->id = 0;
-    l->pull->is_page = l->pull->is_last = false;
-    l->pull->bytes = 0;
+    replica_apply_cancel(l->peers->worker, &l->resync->applier);
+    l->resync->id = 0;
+    l->resync->is_page = l->resync->is_last = false;
+    l->resync->bytes = 0;
 }
 
 bool
 resync_awaits(const struct link *l, uint64_t id)
 {
-    return l->pull->id != 0 && id == l->pull->id;
+    return l->resync->id != 0 && id == l->resync->id;
 }
 
 /* -- requesting -------------------------------------------------------------------------------- */
@@ -79,30 +79,31 @@ resync_ask(struct link *l, usec_t now)
 {
     const struct view *v = l->peers->worker->view;
     const struct store *s = l->peers->worker->node->store;
-    unsigned names = l->pull->applier.wanted_count;
-    struct peer_pull pull = {
+    unsigned names = l->resync->applier.wanted_count;
+    struct peer_resync resync = {
         .goal = v->next_places,
         .from = v->node[v->self].info.id,
-        .cursor = l->pull->cursor,
+        .cursor = l->resync->cursor,
         .since = store_unverified(s) > 0 ? store_version_at(s, v->sure_until) : 0,
     };
-    struct peer_frame f = { .type = PEER_PULL, .id = (uint64_t)now << 8 | 1,
+    struct peer_frame f = { .type = PEER_RESYNC, .id = (uint64_t)now << 8 | 1,
                             .flags = PEER_WITH_FLOORS | (v->copies_all ? PEER_ALL : 0),
                             .ring = v->ring_digest, .count = (uint16_t)names,
-                            .body_len = PEER_PULL_HEAD + names * PEER_HASH };
-    const struct wal_buffer *j = l->peers->worker->node->journal;
-    char body[PEER_PULL_HEAD + REPLICA_APPLY_WANTED_MAX * PEER_HASH];
+                            .body_len = PEER_RESYNC_HEAD + names * PEER_HASH };
+    const struct wal_buffer *j = l->peers->worker->node->wal;
+    char body[PEER_RESYNC_HEAD + REPLICA_APPLY_WANTED_MAX * PEER_HASH];
 
-    peer_write_pull(&pull, body);
+    peer_write_resync(&resync, body);
     for (unsigned i = 0; i < names; i++) {
-        peer_write_hash(l->pull->applier.wanted[i], body + PEER_PULL_HEAD + (size_t)i * PEER_HASH);
+        peer_write_hash(l->resync->applier.wanted[i],
+                        body + PEER_RESYNC_HEAD + (size_t)i * PEER_HASH);
     }
-    l->pull->by_name = names > 0;
+    l->resync->by_name = names > 0;
     if ((!j || wal_buffer_has_room(j, l->peers->worker->index)) && link_send_frame(l, &f, body)) {
-        l->pull->id = f.id;
-        l->pull->asked = now;
+        l->resync->id = f.id;
+        l->resync->asked = now;
     } else {
-        l->pull->next = now + LATER_WAIT;
+        l->resync->next = now + LATER_WAIT;
     }
 }
 
@@ -110,18 +111,18 @@ resync_ask(struct link *l, usec_t now)
 static bool
 resync_link(struct link *l, uint64_t round, usec_t now)
 {
-    if (l->pull->round != round) {
-        *l->pull = (struct resync){ .round = round, .applier = l->pull->applier };
+    if (l->resync->round != round) {
+        *l->resync = (struct resync){ .round = round, .applier = l->resync->applier };
         /* left over from the previous round */
-        replica_apply_cancel(l->peers->worker, &l->pull->applier);
+        replica_apply_cancel(l->peers->worker, &l->resync->applier);
     }
-    if (l->pull->done) {
+    if (l->resync->done) {
         return true;
     }
-    if (l->state == LINK_UP && l->pull->id == 0 && now >= l->pull->next) {
+    if (l->state == LINK_UP && l->resync->id == 0 && now >= l->resync->next) {
         resync_ask(l, now);
-    } else if (l->pull->id == 0 && l->pull->next > now && l->pull->next < l->peers->due) {
-        l->peers->due = l->pull->next;
+    } else if (l->resync->id == 0 && l->resync->next > now && l->resync->next < l->peers->due) {
+        l->peers->due = l->resync->next;
     }
     return false;
 }
@@ -183,8 +184,8 @@ resync_pause(const struct link *l, size_t bytes, usec_t now)
 {
     const struct worker *w = l->peers->worker;
     uint64_t rate = SETTINGS_LIVE(w->node->settings->cluster.resync_rate) / resync_sources(w->view);
-    usec_t by_rate = l->pull->asked + (usec_t)(bytes * USEC_PER_SEC / (rate > 0 ? rate : 1));
-    usec_t by_time = now + (now - l->pull->asked);
+    usec_t by_rate = l->resync->asked + (usec_t)(bytes * USEC_PER_SEC / (rate > 0 ? rate : 1));
+    usec_t by_time = now + (now - l->resync->asked);
 
     return by_rate > by_time ? by_rate : by_time;
 }
@@ -203,18 +204,18 @@ resync_strike(struct replica_apply *in, uint64_t count)
 static void
 resync_went_on(struct link *l, usec_t now)
 {
-    if (!l->pull->is_page || l->pull->applier.count > 0) {
+    if (!l->resync->is_page || l->resync->applier.count > 0) {
         return; /* long values are still coming */
     }
-    metric_add(&l->peers->worker->metrics, M_PULLED_BYTES, (int64_t)l->pull->bytes);
-    l->pull->next = resync_pause(l, l->pull->bytes, now);
-    if (l->pull->applier.wanted_count == 0) {
-        l->pull->cursor = l->pull->after;
-        l->pull->done = l->pull->is_last;
+    metric_add(&l->peers->worker->metrics, M_PULLED_BYTES, (int64_t)l->resync->bytes);
+    l->resync->next = resync_pause(l, l->resync->bytes, now);
+    if (l->resync->applier.wanted_count == 0) {
+        l->resync->cursor = l->resync->after;
+        l->resync->done = l->resync->is_last;
     }
-    l->pull->is_page = false;
-    l->pull->bytes = 0;
-    l->pull->id = 0;
+    l->resync->is_page = false;
+    l->resync->bytes = 0;
+    l->resync->id = 0;
     resync_run(l->peers, now);
 }
 
@@ -223,11 +224,11 @@ resync_on_chunk(struct link *l, const struct peer_frame *f, struct slice body, u
 {
     bool known;
 
-    if (replica_apply_part(l->peers->worker, &l->pull->applier, f, body, &known) ==
+    if (replica_apply_part(l->peers->worker, &l->resync->applier, f, body, &known) ==
         REPLICA_APPLY_BAD) {
         return false;
     }
-    l->pull->bytes += f->body_len;
+    l->resync->bytes += f->body_len;
     resync_went_on(l, now);
     return true;
 }
@@ -246,7 +247,7 @@ resync_floors(struct link *l, const struct peer_frame *f, struct slice body)
         store_learn_purged(ctx, (unsigned)part, floor);
     }
     store_observe_version(ctx, f->ring);
-    l->pull->has_floors = true;
+    l->resync->has_floors = true;
     return body.len == 0;
 }
 
@@ -270,33 +271,33 @@ resync_on_page(struct link *l, const struct peer_frame *f, struct slice body, us
     struct worker *w = l->peers->worker;
     bool refused = false;
 
-    if (f->id != l->pull->id || l->pull->id == 0) {
+    if (f->id != l->resync->id || l->resync->id == 0) {
         return true; /* of a round that is over */
     }
     if (f->type == PEER_LATER) {
-        l->pull->id = 0;
-        l->pull->next = now + LATER_WAIT;
+        l->resync->id = 0;
+        l->resync->next = now + LATER_WAIT;
         resync_run(l->peers, now);
         return true;
     }
-    if (replica_apply_records(w, &l->pull->applier, f, body, false, &refused) ==
+    if (replica_apply_records(w, &l->resync->applier, f, body, false, &refused) ==
         REPLICA_APPLY_BAD) {
         return false;
     }
-    l->pull->bytes += f->body_len;
+    l->resync->bytes += f->body_len;
     if (f->ring == 0 && !(f->flags & PEER_LAST)) {
         return true; /* the page goes on */
     }
-    if (l->pull->by_name) {
-        resync_strike(&l->pull->applier, f->ring);
+    if (l->resync->by_name) {
+        resync_strike(&l->resync->applier, f->ring);
     } else {
-        l->pull->after = f->ring;
-        l->pull->is_last = (f->flags & PEER_LAST) != 0;
+        l->resync->after = f->ring;
+        l->resync->is_last = (f->flags & PEER_LAST) != 0;
     }
-    if (l->pull->is_last && !l->pull->has_floors) {
+    if (l->resync->is_last && !l->resync->has_floors) {
         floors_assume(w);
     }
-    l->pull->is_page = true;
+    l->resync->is_page = true;
     resync_went_on(l, now);
     return true;
 }
@@ -308,7 +309,7 @@ struct page {
     struct client           *d;
     const struct peer_frame *asked;
     uint64_t                 since;  /* the requester has most values up to this version */
-    uint16_t                 place; /* the requester's index in the view */
+    uint16_t                 target; /* the requester's index in the view */
     unsigned                 pass;
     uint32_t                 begun; /* time of the first page, in store seconds */
     char                    *head;  /* of the open frame; NULL: none */
@@ -359,8 +360,8 @@ page_wants(const struct page *p, const struct store_record *r)
         return false;
     }
     hash = store_hash(r->key);
-    return view_acting(w->view, r->key, hash) == w->view->self &&
-           view_lacks(w->view, p->place, r->key, hash, (p->asked->flags & PEER_ALL) != 0);
+    return view_primary(w->view, r->key, hash) == w->view->self &&
+           view_lacks(w->view, p->target, r->key, hash, (p->asked->flags & PEER_ALL) != 0);
 }
 
 static void
@@ -392,7 +393,7 @@ page_record(void *arg, const struct store_record *r, uint8_t class_id)
     }
     if (r->pinned && !known) {
         store_pin(w->ctx, r->pinned);
-        p->d->lost = !bulkq_add(p->d->lane, w->ctx, p->asked->id,
+        p->d->lost = !bulkq_add(p->d->bulk, w->ctx, p->asked->id,
                                 (uint16_t)(p->first + p->count), r->pinned, true) || p->d->lost;
     }
     head = record_codec_write(&out, w->tx + w->tx_used);
@@ -405,12 +406,12 @@ page_record(void *arg, const struct store_record *r, uint8_t class_id)
 /* True if all workers replicate to the requester, so that a page stays current. False during a
  * ring barrier, when this node may still lack writes of others. */
 static bool
-resync_is_told(const struct worker *w, const struct peer_pull *pull, uint16_t place)
+resync_is_told(const struct worker *w, const struct peer_resync *resync, uint16_t target)
 {
     const struct view *v = w->view;
 
-    if (place == VIEW_NO_NODE || v->next_places != pull->goal || v->waits ||
-        (v->node[place].state != MEMBER_ALIVE && v->node[place].state != MEMBER_SUSPECT)) {
+    if (target == VIEW_NO_NODE || v->next_places != resync->goal || v->waits ||
+        (v->node[target].state != MEMBER_ALIVE && v->node[target].state != MEMBER_SUSPECT)) {
         return false;
     }
     for (unsigned i = 0; i < w->node->worker_count; i++) {
@@ -440,7 +441,7 @@ page_fill(struct page *p, uint64_t *cursor)
             at = 0;
             p->pass++;
         }
-        if (n % PAGE_STEP == PAGE_STEP - 1 && !time_slice_admit(&w->quantum, OP_CLUSTER)) {
+        if (n % PAGE_STEP == PAGE_STEP - 1 && !time_slice_admit(&w->time_slice, OP_CLUSTER)) {
             break;
         }
     }
@@ -487,36 +488,37 @@ resync_serve(struct client *d, const struct peer_frame *f, struct slice body)
     struct worker *w = d->worker;
     struct page p = { .d = d, .asked = f };
     struct peer_frame later = { .type = PEER_LATER, .id = f->id };
-    struct peer_pull pull;
+    struct peer_resync resync;
     bool end = false, floors = (f->flags & PEER_WITH_FLOORS) != 0;
 
-    if (peer_read_pull(&body, &pull) != PEER_OK || body.len != f->count * PEER_HASH || !w->view) {
+    if (peer_read_resync(&body, &resync) != PEER_OK || body.len != f->count * PEER_HASH ||
+        !w->view) {
         d->closing = d->broken = true;
         return true;
     }
     if (WORKER_TX_BYTES - w->tx_used < PAGE_ROOM) {
         return false;
     }
-    p.place = view_find(w->view, pull.from);
-    if (!resync_is_told(w, &pull, p.place) || (floors && f->ring != w->view->ring_digest)) {
+    p.target = view_find(w->view, resync.from);
+    if (!resync_is_told(w, &resync, p.target) || (floors && f->ring != w->view->ring_digest)) {
         peer_write_header(&later, w->tx + w->tx_used);
         w->tx_used += PEER_HEADER;
         return true;
     }
     if (f->count > 0) {
-        pull.cursor = page_fill_named(&p, body);
-    } else if (floors && pull.cursor == CURSOR_FLOORS) {
+        resync.cursor = page_fill_named(&p, body);
+    } else if (floors && resync.cursor == CURSOR_FLOORS) {
         floors_write(w, f->id); /* last, to cover what was lost while the pages were read */
         end = true;
     } else {
-        p.since = pull.since;
-        end = page_fill(&p, &pull.cursor);
-        pull.cursor = end && floors ? CURSOR_FLOORS : pull.cursor;
+        p.since = resync.since;
+        end = page_fill(&p, &resync.cursor);
+        resync.cursor = end && floors ? CURSOR_FLOORS : resync.cursor;
         end = end && !floors;
     }
     if (!p.head) {
         page_begin_frame(&p, 0);
     }
-    page_end_frame(&p, pull.cursor, end);
+    page_end_frame(&p, resync.cursor, end);
     return true;
 }

@@ -46,7 +46,7 @@ dispatch_release(struct client *d)
     if (d->wait == CLIENT_WAIT_AUTH) {
         login_abandon(d);
     }
-    if (d->speaks == CLIENT_BINARY_LOGIN) {
+    if (d->protocol == CLIENT_BINARY_LOGIN) {
         login_sasl_end(d);
     }
     if (w->peers) {
@@ -61,7 +61,7 @@ dispatch_release(struct client *d)
         redis_session_drop(d);
     }
     recvbuf_clear(&d->in);
-    d->swallow = 0;
+    d->discard = 0;
     d->aborted = false;
     d->work = false;
     d->wait = CLIENT_READY;
@@ -73,7 +73,7 @@ dispatch_reset(struct client *d)
 {
     dispatch_release(d);
     d->parser = (union parser){ 0 };
-    d->speaks = CLIENT_UNKNOWN;
+    d->protocol = CLIENT_UNKNOWN;
     d->waiting = false;
     d->closing = false;
     d->broken = false;
@@ -94,7 +94,7 @@ dispatch_dump(struct client *d)
     bool done = false;
 
     d->active = w->now;
-    if (!time_slice_admit(&w->quantum, metadump_op(d->dump))) {
+    if (!time_slice_admit(&w->time_slice, metadump_op(d->dump))) {
         return;
     }
     if (!metadump_step(d->dump, w, &done)) {
@@ -125,7 +125,7 @@ value_take(struct client *d, struct command *c, const struct worker_mark *mark)
 {
     uint64_t trail = upload_value_bytes(c);
 
-    assert(!d->pending && d->swallow == 0);
+    assert(!d->pending && d->discard == 0);
     if (trail <= d->in.rest.len) {
         const char *end = d->in.rest.ptr + c->value_len;
 
@@ -139,7 +139,7 @@ value_take(struct client *d, struct command *c, const struct worker_mark *mark)
     c->value = (struct slice){ 0 };
     if (d->is_datagram ||
         (c->op != OP_ERROR &&
-         trail <= (mark->place == ROUTE_HERE ? WAIT_MAX : WAIT_MAX_FORWARD))) {
+         trail <= (mark->target == ROUTE_HERE ? WAIT_MAX : WAIT_MAX_FORWARD))) {
         d->in.rest = mark->in;
         d->parser = mark->parser;
         d->waiting = true;
@@ -160,7 +160,7 @@ dispatch_parse(struct client *d, struct command *c)
 {
     size_t used = 0;
 
-    if (d->speaks == CLIENT_TEXT) {
+    if (d->protocol == CLIENT_TEXT) {
         switch (text_parse(&d->parser.text, d->in.rest, c, &used)) {
         case TEXT_CMD:
             break;
@@ -200,15 +200,15 @@ batch_parse(struct client *d, unsigned most, enum batch_end *ret_end)
         struct command *c = &w->batch[n];
 
         w->marks[n] = (struct worker_mark){ .in = d->in.rest, .parser = d->parser,
-                                            .place = ROUTE_HERE };
+                                            .target = ROUTE_HERE };
         end = dispatch_parse(d, c);
         if (end != BATCH_GO) {
             break;
         }
         if (route_has_key(c)) {
             c->hash = store_hash(c->key);
-            w->marks[n].place = route_command(w, c);
-            if (w->marks[n].place == ROUTE_HERE) {
+            w->marks[n].target = route_command(w, c);
+            if (w->marks[n].target == ROUTE_HERE) {
                 store_prefetch_bucket(w->node->store, c->hash);
             }
         }
@@ -251,7 +251,7 @@ batch_prefetch(const struct worker *w, unsigned n)
     for (unsigned i = 0; i < n; i++) {
         const struct command *c = &w->batch[i];
 
-        if (route_has_key(c) && w->marks[i].place == ROUTE_HERE) {
+        if (route_has_key(c) && w->marks[i].target == ROUTE_HERE) {
             store_prefetch_item(w->node->store, c->hash);
         }
     }
@@ -314,8 +314,8 @@ batch_there(struct client *d, struct command *c, const struct worker_mark *mark)
         d->line_loud = true;
         c->last = false;
     }
-    if (mark->place != ROUTE_HERE) {
-        if (!remote_command(d, c, mark->place)) {
+    if (mark->target != ROUTE_HERE) {
+        if (!remote_command(d, c, mark->target)) {
             return false;
         }
     } else if (__builtin_expect(c->op == OP_FLUSH_ALL, 0)) {
@@ -359,7 +359,7 @@ batch_told(struct client *d, struct command *c, const struct worker_mark *mark)
     if (mark == w->marks) {
         w->wal_waits.passed = false; /* a new batch */
     }
-    if (!w->wal_waits.passed && w->node->journal && mark->place == ROUTE_HERE &&
+    if (!w->wal_waits.passed && w->node->wal && mark->target == ROUTE_HERE &&
         wal_wait_applies(c)) {
         enum batch_turn turn = batch_log(d, c);
 
@@ -386,7 +386,7 @@ batch_execute(struct client *d, unsigned n, enum batch_end end)
         enum batch_turn turn;
 
         if (!client_has_room(d) || d->dump || d->wait != CLIENT_READY ||
-            remote_must_wait_for_ring(d) || !time_slice_admit(&w->quantum, c->op)) {
+            remote_must_wait_for_ring(d) || !time_slice_admit(&w->time_slice, c->op)) {
             batch_put_back(d, i);
             return i;
         }
@@ -395,11 +395,11 @@ batch_execute(struct client *d, unsigned n, enum batch_end end)
             exec_watch_line(&x, w->marks[i].in);
         }
         if (end == BATCH_STREAM && i == n - 1) {
-            if (w->node->journal && w->marks[i].place == ROUTE_HERE && !wal_wait_admit(d, c)) {
+            if (w->node->wal && w->marks[i].target == ROUTE_HERE && !wal_wait_admit(d, c)) {
                 batch_put_back(d, i);
                 return i;
             }
-            upload_value_begin(d, c, w->marks[i].place);
+            upload_value_begin(d, c, w->marks[i].target);
             break;
         }
         turn = __builtin_expect(w->replicates, 0) ? batch_told(d, c, &w->marks[i]) : TURN_HERE;
@@ -427,9 +427,9 @@ dispatch_negotiate(struct client *d)
     bool binary = (unsigned char)d->in.rest.ptr[0] == BINARY_REQUEST;
 
     if (d->worker->node->auth && d->accepts != SESSION_TRUSTED) {
-        d->speaks = binary ? CLIENT_BINARY_LOGIN : CLIENT_TEXT_LOGIN;
+        d->protocol = binary ? CLIENT_BINARY_LOGIN : CLIENT_TEXT_LOGIN;
     } else {
-        d->speaks = binary ? CLIENT_BINARY : CLIENT_TEXT;
+        d->protocol = binary ? CLIENT_BINARY : CLIENT_TEXT;
     }
     if (d->accepts == (binary ? SESSION_TEXT : SESSION_BINARY)) {
         d->closing = true;
@@ -443,7 +443,7 @@ dispatch_has_answered(struct client *d, enum batch_end end)
 {
     struct worker *w = d->worker;
 
-    if (d->out.holes > 0) {
+    if (d->out.reserved > 0) {
         d->wait = CLIENT_WAIT_REPLIES;
         return true;
     }
@@ -459,7 +459,7 @@ static void
 dispatch_estrange(struct client *d)
 {
     if (!remote_must_wait(d)) {
-        d->speaks = CLIENT_BINARY_LOGIN;
+        d->protocol = CLIENT_BINARY_LOGIN;
         d->active = d->worker->now;
         d->work = true;
     }
@@ -473,10 +473,10 @@ batch_run(struct client *d, unsigned *done)
     unsigned n, executed, most = d->is_datagram ? 1 : BATCH_MAX;
     enum batch_end end;
 
-    if (__builtin_expect(w->limits_requests, 0) && most > w->quantum.requests_max - *done) {
-        most = w->quantum.requests_max - *done;
+    if (__builtin_expect(w->limits_requests, 0) && most > w->time_slice.requests_max - *done) {
+        most = w->time_slice.requests_max - *done;
     }
-    n = d->speaks == CLIENT_RESP ? batch_parse_redis(d, most, &end) : batch_parse(d, most, &end);
+    n = d->protocol == CLIENT_RESP ? batch_parse_redis(d, most, &end) : batch_parse(d, most, &end);
     if (n == 0 && end == BATCH_LOGIN) {
         return end;
     }
@@ -505,14 +505,14 @@ static inline bool
 dispatch_step(struct client *d, unsigned *done)
 {
     struct worker *w = d->worker;
-    struct time_slice *q = &w->quantum;
+    struct time_slice *q = &w->time_slice;
     enum batch_end end;
 
     if (!client_has_room(d)) {
         client_pause(d);
         return false;
     }
-    if ((d->swallow > 0 && !upload_value_discard(d)) || (d->pending && !upload_value_continue(d))) {
+    if ((d->discard > 0 && !upload_value_discard(d)) || (d->pending && !upload_value_continue(d))) {
         return false;
     }
     if (*done >= q->requests_max || time_slice_is_spent(q)) {
@@ -548,7 +548,7 @@ dispatch_told(struct client *d)
     if (d->worker->peers) {
         forward_batch_end(d->worker);
     }
-    if (d->worker->node->journal) {
+    if (d->worker->node->wal) {
         wal_wait_end_turn(d);
     }
 }
@@ -556,24 +556,24 @@ dispatch_told(struct client *d)
 void
 dispatch_run(struct client *d)
 {
-    assert(worker_holder(d->worker));
+    assert(worker_session(d->worker));
     d->work = false;
     if (d->worker->replicates) {
         replyq_set_boundary(&d->out);
     }
-    if (d->speaks == CLIENT_UNKNOWN && d->in.rest.len > 0) {
+    if (d->protocol == CLIENT_UNKNOWN && d->in.rest.len > 0) {
         dispatch_negotiate(d);
     }
-    time_slice_begin(&d->worker->quantum);
-    if (d->speaks == CLIENT_PEER) {
+    time_slice_begin(&d->worker->time_slice);
+    if (d->protocol == CLIENT_PEER) {
         peer_server_run(d);
-    } else if (d->speaks >= CLIENT_TEXT || login_run(d)) {
+    } else if (d->protocol >= CLIENT_TEXT || login_run(d)) {
         unsigned done = 0;
 
         while (dispatch_is_ready(d) && dispatch_step(d, &done)) {
         }
     }
-    time_slice_end(&d->worker->quantum);
+    time_slice_end(&d->worker->time_slice);
     if (d->worker->replicates) {
         dispatch_told(d);
     }

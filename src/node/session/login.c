@@ -18,7 +18,7 @@
 #define BULKS_MAX 10
 
 /* Each step function handles one command, and returns false if it is incomplete. A successful
- * login sets d->speaks to CLIENT_TEXT, CLIENT_BINARY or CLIENT_RESP. */
+ * login sets d->protocol to CLIENT_TEXT, CLIENT_BINARY or CLIENT_RESP. */
 
 /* -- text -------------------------------------------------------------------------------------- */
 
@@ -84,7 +84,7 @@ text_step(struct client *d)
     d->in.rest = slice_from(value, len + 2);
     say(d, PROTO_TEXT, code);
     if (code == RPL_STORED) {
-        d->speaks = CLIENT_TEXT;
+        d->protocol = CLIENT_TEXT;
     }
     return true;
 }
@@ -140,7 +140,7 @@ binary_step(struct client *d)
     }
     client_reply(d, c, &r);
     if (r.code == RPL_OK && login_is_sasl(c)) {
-        d->speaks = CLIENT_BINARY;
+        d->protocol = CLIENT_BINARY;
     }
     return true;
 }
@@ -185,7 +185,7 @@ redis_step(struct client *d)
     struct worker *w = d->worker;
     struct redis_session *redis = d->redis;
     struct command *c = &w->batch[0];
-    struct resp_world world = { .now_ms = worker_wall_ms(w), .word_max = BULK_MAX,
+    struct resp_env env = { .now_ms = worker_wall_ms(w), .word_max = BULK_MAX,
                                 .room = redis->room.ptr, .room_size = redis->room.cap };
     bool in_keys = d->parser.resp.in_keys;
     struct resp_words words;
@@ -199,7 +199,7 @@ redis_step(struct client *d)
         redis_answer(d, c, NULL);
         return true;
     }
-    what = resp_parse(&d->parser.resp, &world, d->in.rest, &words, c, &used, &skip);
+    what = resp_parse(&d->parser.resp, &env, d->in.rest, &words, c, &used, &skip);
     if (what == RESP_MORE) {
         return false;
     }
@@ -210,7 +210,7 @@ redis_step(struct client *d)
         return true;
     }
     d->in.rest = slice_from(d->in.rest, used);
-    d->swallow = skip;
+    d->discard = skip;
     if (what == RESP_SUM) {
         resp_refuse(c, RESP_UNAUTH, SLICE(""));
     } else if (d->parser.resp.too_long) { /* Redis closes at once, too */
@@ -231,10 +231,10 @@ redis_step(struct client *d)
 static void
 value_skip(struct client *d)
 {
-    size_t n = d->swallow < d->in.rest.len ? (size_t)d->swallow : d->in.rest.len;
+    size_t n = d->discard < d->in.rest.len ? (size_t)d->discard : d->in.rest.len;
 
     d->in.rest = slice_from(d->in.rest, n);
-    d->swallow -= n;
+    d->discard -= n;
 }
 
 bool
@@ -247,7 +247,7 @@ login_defer(struct client *d, struct slice in, union parser parser)
     }
     s->put_off = false;
     d->in.rest = in;
-    if (d->speaks != CLIENT_BINARY_LOGIN) { /* a SASL exchange keeps its state */
+    if (d->protocol != CLIENT_BINARY_LOGIN) { /* a SASL exchange keeps its state */
         d->parser = parser;
     }
     d->wait = CLIENT_WAIT_AUTH;
@@ -262,8 +262,8 @@ pre_auth_receive(struct client *d)
 {
     struct slice in = d->in.rest;
     union parser parser = d->parser;
-    bool heard = d->speaks == CLIENT_TEXT_LOGIN     ? text_step(d)
-                 : d->speaks == CLIENT_BINARY_LOGIN ? binary_step(d)
+    bool heard = d->protocol == CLIENT_TEXT_LOGIN     ? text_step(d)
+                 : d->protocol == CLIENT_BINARY_LOGIN ? binary_step(d)
                                                     : redis_step(d);
 
     return !login_defer(d, in, parser) && heard;
@@ -323,10 +323,10 @@ login_run(struct client *d)
 {
     bool heard = true;
 
-    assert(d->speaks < CLIENT_TEXT);
-    while (heard && d->speaks < CLIENT_TEXT && !d->closing &&
-           (d->in.rest.len > 0 || (d->pending && d->swallow == 0))) {
-        if (d->swallow > 0) {
+    assert(d->protocol < CLIENT_TEXT);
+    while (heard && d->protocol < CLIENT_TEXT && !d->closing &&
+           (d->in.rest.len > 0 || (d->pending && d->discard == 0))) {
+        if (d->discard > 0) {
             value_skip(d);
             continue;
         }
@@ -336,7 +336,7 @@ login_run(struct client *d)
         }
         heard = d->pending ? upload_value_continue(d) : pre_auth_receive(d);
     }
-    if (d->speaks < CLIENT_TEXT) {
+    if (d->protocol < CLIENT_TEXT) {
         return false;
     }
     d->active = d->worker->now;

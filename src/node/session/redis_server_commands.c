@@ -162,7 +162,7 @@ user_enters(struct own *o, struct slice user, struct slice password)
     } else if (code == RPL_LOGIN_WRONG) {
         SAY(o, "-WRONGPASS invalid username-password pair or user is disabled.\r\n");
     } else if (code == RPL_OK) {
-        o->d->speaks = CLIENT_RESP;
+        o->d->protocol = CLIENT_RESP;
     }
     return code == RPL_OK;
 }
@@ -227,7 +227,7 @@ own_hello(struct own *o)
     if (!hello_options(o)) {
         return;
     }
-    if (o->d->speaks != CLIENT_RESP) {
+    if (o->d->protocol != CLIENT_RESP) {
         SAY(o, "-NOAUTH HELLO must be called with the client already authenticated, otherwise the "
                "HELLO AUTH <user> <pass> option can be used to authenticate the client and select "
                "the RESP protocol version at the same time\r\n");

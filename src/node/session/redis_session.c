@@ -33,7 +33,7 @@ redis_session_free(struct redis_session *r)
 void
 redis_session_drop(struct client *d)
 {
-    d->redis->hole = NULL;
+    d->redis->slot = NULL;
     d->is_summing = false;
 }
 
@@ -47,9 +47,9 @@ sum_open(struct client *d)
 
     if (reply_writer_flush(w, &d->out)) {
         replyq_set_boundary(&d->out); /* earlier replies need not wait */
-        d->redis->hole = replyq_reserve(&d->out, &w->replyq);
+        d->redis->slot = replyq_reserve(&d->out, &w->replyq);
     }
-    if (!d->redis->hole) {
+    if (!d->redis->slot) {
         client_fail(d, M_RESP_BUF_OOM);
         return false;
     }
@@ -68,7 +68,7 @@ sum_close(struct client *d)
     if (w->peers) {
         forward_batch_end(w);
     }
-    if (d->requests || d->commits) {
+    if (d->requests || d->held_replies) {
         d->wait = CLIENT_WAIT_REPLIES;
         return false;
     }
@@ -76,9 +76,9 @@ sum_close(struct client *d)
         client_fail(d, M_RESP_BUF_OOM);
         return false;
     }
-    n = replyq_retract(&d->out, &w->replyq, d->redis->hole, part, sizeof part);
+    n = replyq_retract(&d->out, &w->replyq, d->redis->slot, part, sizeof part);
     resp_sum_add(&d->redis->sum, n <= sizeof part ? slice_of(part, n) : SLICE("?"));
-    replyq_fill(&d->out, d->redis->hole, NULL, 0);
+    replyq_fill(&d->out, d->redis->slot, NULL, 0);
     redis_session_drop(d);
     return true;
 }
@@ -103,8 +103,8 @@ command_place(struct worker *w, struct command *c, struct worker_mark *mark)
 {
     if (route_has_key(c)) {
         c->hash = store_hash(c->key);
-        mark->place = route_command(w, c);
-        if (mark->place == ROUTE_HERE) {
+        mark->target = route_command(w, c);
+        if (mark->target == ROUTE_HERE) {
             store_prefetch_bucket(w->node->store, c->hash);
         }
     }
@@ -136,7 +136,7 @@ input_take(struct client *d, enum resp_result what, const struct command *c,
         redis_server_command(d, c, words);
         return !d->closing && !login_defer(d, d->worker->marks[0].in, d->worker->marks[0].parser);
     } else if (what == RESP_SKIP) {
-        d->swallow = skip;
+        d->discard = skip;
         return false;
     }
     return !d->closing;
@@ -151,7 +151,7 @@ enum step {
 
 /* Reads one command, the n-th of the batch. */
 static enum step
-batch_add(struct client *d, const struct resp_world *world, unsigned n)
+batch_add(struct client *d, const struct resp_env *env, unsigned n)
 {
     struct worker *w = d->worker;
     struct command *c = &w->batch[n];
@@ -161,8 +161,8 @@ batch_add(struct client *d, const struct resp_world *world, unsigned n)
     size_t used = 0;
 
     w->marks[n] = (struct worker_mark){ .in = d->in.rest, .parser = d->parser,
-                                        .place = ROUTE_HERE };
-    what = resp_parse(&d->parser.resp, world, d->in.rest, &words, c, &used, &skip);
+                                        .target = ROUTE_HERE };
+    what = resp_parse(&d->parser.resp, env, d->in.rest, &words, c, &used, &skip);
     if (what == RESP_MORE) {
         return STEP_MORE;
     }
@@ -194,21 +194,21 @@ redis_session_batch(struct client *d, unsigned most, bool *ret_more)
 
     *ret_more = false;
     d->waiting = false;
-    if (r->hole && !sum_close(d)) {
+    if (r->slot && !sum_close(d)) {
         return 0;
     }
     while (n < most && d->in.rest.len > 0 && step <= STEP_TAKEN &&
            reply_writer_has_room(w, &d->out)) {
-        struct resp_world world = {
+        struct resp_env env = {
             .now_ms = worker_wall_ms(w),
             .word_max = w->node->settings->store.item_size_max + WORDS_BYTES,
             .room = n == 0 ? r->room.ptr : NULL, /* its content must last until the batch has run */
             .room_size = n == 0 ? r->room.cap : 0,
         };
 
-        step = batch_add(d, &world, n);
+        step = batch_add(d, &env, n);
         n += step == STEP_ADDED;
-        if (step == STEP_TAKEN && n == 0 && !time_slice_admit(&w->quantum, OP_REDIS)) {
+        if (step == STEP_TAKEN && n == 0 && !time_slice_admit(&w->time_slice, OP_REDIS)) {
             break;
         }
     }

@@ -17,7 +17,7 @@
 
 struct redis_session {
     uint64_t               id;   /* client id, unique until the node restarts */
-    struct replyq_segment *hole; /* precedes the partial results, or NULL */
+    struct replyq_segment *slot; /* precedes the partial results, or NULL */
     struct resp_sum        sum;
     struct buf             room; /* decoded quoted arguments */
     uint8_t                name_len;

@@ -6,7 +6,7 @@
 void
 request_limit_init(struct worker *w)
 {
-    struct time_slice *q = &w->quantum;
+    struct time_slice *q = &w->time_slice;
     bool has_limit = w->node->settings->net.read_buf_mem_limit > 0;
 
     w->replies_max = has_limit ? worker_buffer_share(w) / REQUEST_LIMIT_REPLY_BYTES : SIZE_MAX;
@@ -54,7 +54,7 @@ request_limit_admit(const struct client *d, unsigned n, unsigned done)
 {
     const struct worker *w = d->worker;
 
-    if (w->quantum.is_exact && done > w->replies_max && client_owes(d)) {
+    if (w->time_slice.is_exact && done > w->replies_max && client_owes(d)) {
         return 0;
     }
     for (unsigned i = 0; i < n; i++) {
@@ -86,7 +86,7 @@ request_limit_count(const struct worker *w, unsigned n)
 {
     unsigned count = n;
 
-    for (unsigned i = 0; w->quantum.is_exact && i < n; i++) {
+    for (unsigned i = 0; w->time_slice.is_exact && i < n; i++) {
         count -= has_more_keys(&w->batch[i]);
     }
     return count;

@@ -1,5 +1,5 @@
 /*
- * request_limit.h - applies memcached's limits on requests: -R and read_buf_mem_limit.
+ * request_limit.h - throttles a client by memcached's limits: -R and read_buf_mem_limit.
  *
  * Both apply only if the operator has set them. reqs_per_event (-R) counts a text multiget as one
  * request. read_buf_mem_limit bounds the replies that a connection stacks up before any is sent:

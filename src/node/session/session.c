@@ -49,16 +49,16 @@ session_new(struct worker *w, enum session_accepts accepts, struct conn_row *row
         s->client_state.worker = w;
         s->client_state.accepts = accepts;
         if (accepts == SESSION_PEER) {
-            s->client_state.speaks = CLIENT_PEER;
+            s->client_state.protocol = CLIENT_PEER;
             s->client_state.serve = peer_server_new();
             if (!s->client_state.serve) {
                 free(s);
                 return NULL;
             }
-            s->client_state.lane = peer_server_lane(s->client_state.serve);
+            s->client_state.bulk = peer_server_bulkq(s->client_state.serve);
         }
         if (accepts == SESSION_RESP) {
-            s->client_state.speaks = w->node->auth ? CLIENT_RESP_LOGIN : CLIENT_RESP;
+            s->client_state.protocol = w->node->auth ? CLIENT_RESP_LOGIN : CLIENT_RESP;
             s->client_state.redis = redis_session_new(w);
             if (!s->client_state.redis) {
                 free(s);
@@ -131,8 +131,8 @@ session_release(struct session *s)
 {
     struct worker *w = s->client_state.worker;
 
-    if (worker_holder(w) == s) {
-        worker_set_holder(w, NULL);
+    if (worker_session(w) == s) {
+        worker_set_session(w, NULL);
         reply_writer_reset(w);
     }
 }
@@ -151,13 +151,13 @@ session_answered(struct session *s)
 
     client_peer_replied(&s->client_state);
     dispatch_reap(&s->client_state);
-    if (!worker_holder(w)) {
+    if (!worker_session(w)) {
         /* One piece costs the kernel less than many. */
         n = replyq_coalesce(&s->client_state.out, &w->replyq, w->tx,
                             WORKER_TX_BYTES - REPLY_WRITER_ROOM);
     }
     if (n > 0) {
-        worker_set_holder(w, s);
+        worker_set_session(w, s);
         w->tx_used = n;
         w->tx_queued = n;
     }
@@ -182,7 +182,7 @@ session_next_answered(struct peers *p)
 struct session *
 session_next_logged(struct worker *w)
 {
-    return w->node->journal ? session_wake(wal_wait_next_ready(w)) : NULL;
+    return w->node->wal ? session_wake(wal_wait_next_ready(w)) : NULL;
 }
 
 void
@@ -252,7 +252,7 @@ session_state(const struct session *s)
     if (d->out.bytes > 0) {
         return CONN_MWRITE;
     }
-    if (d->swallow > 0) {
+    if (d->discard > 0) {
         return CONN_SWALLOW;
     }
     if (d->pending || d->waiting) {
@@ -267,7 +267,7 @@ session_park(struct session *s)
     struct client *d = &s->client_state;
     bool ok = true;
 
-    assert(!worker_holder(d->worker) || worker_holder(d->worker) == s);
+    assert(!worker_session(d->worker) || worker_session(d->worker) == s);
     if (!recvbuf_detach(&d->in)) {
         client_fail(d, M_READ_BUF_OOM);
         dispatch_reap(d);
@@ -380,7 +380,7 @@ session_rx_space(struct session *s)
     struct worker *w = d->worker;
     struct iovec room = { 0 };
 
-    assert(!worker_holder(w) || worker_holder(w) == s);
+    assert(!worker_session(w) || worker_session(w) == s);
     s->rx_target = RX_NOWHERE;
     if (session_wants_more(s)) {
         if (d->pending && d->in.rest.len == 0 && d->pending->cursor.left > DIRECT_MIN) {
@@ -412,8 +412,8 @@ session_rx(struct session *s, size_t n, usec_t now)
     if (n == 0) {
         return;
     }
-    assert(!d->closing && !s->ended && (!worker_holder(w) || worker_holder(w) == s));
-    worker_set_holder(w, s);
+    assert(!d->closing && !s->ended && (!worker_session(w) || worker_session(w) == s));
+    worker_set_session(w, s);
     metric_add(&w->metrics, M_BYTES_READ, (int64_t)n);
     if (d->pending && n > d->pending->cursor.left % PROGRESS_BYTES) {
         d->pending->since = store_seconds(w->ctx);
@@ -450,8 +450,8 @@ session_resume(struct session *s, usec_t now)
     struct worker *w = s->client_state.worker;
 
     if (s->client_state.work) {
-        assert(!worker_holder(w) || worker_holder(w) == s);
-        worker_set_holder(w, s);
+        assert(!worker_session(w) || worker_session(w) == s);
+        worker_set_session(w, s);
         session_run(s, now);
     }
 }
@@ -486,7 +486,7 @@ session_tx_done(struct session *s, size_t n)
     }
     s->tx_waits = false;
     metric_add(&w->metrics, M_BYTES_WRITTEN, (int64_t)n);
-    if (out->lent_bytes == 0 && worker_holder(w) == s) {
+    if (out->lent_bytes == 0 && worker_session(w) == s) {
         reply_writer_reset(w);
     }
 }
@@ -503,7 +503,7 @@ session_tx_drop(struct session *s)
     struct worker *w = s->client_state.worker;
 
     replyq_clear(&s->client_state.out, &w->replyq);
-    if (worker_holder(w) == s) {
+    if (worker_session(w) == s) {
         reply_writer_reset(w);
     }
 }
@@ -513,7 +513,7 @@ session_is_over(const struct session *s)
 {
     const struct client *d = &s->client_state;
 
-    if (d->out.bytes > 0 || d->out.holes > 0 || (d->serve && peer_server_unsent(d->serve) > 0)) {
+    if (d->out.bytes > 0 || d->out.reserved > 0 || (d->serve && peer_server_unsent(d->serve) > 0)) {
         return false;
     }
     return d->closing || (s->ended && !d->work && d->wait == CLIENT_READY);
@@ -536,7 +536,7 @@ session_is_busy(const struct session *s)
 {
     const struct client *d = &s->client_state;
 
-    return d->pending || d->waiting || d->swallow > 0 || d->out.bytes > 0 || d->watcher ||
+    return d->pending || d->waiting || d->discard > 0 || d->out.bytes > 0 || d->watcher ||
            d->requests || d->serve;
 }
 
@@ -545,7 +545,7 @@ session_is_unauthenticated(const struct session *s)
 {
     const struct client *d = &s->client_state;
 
-    return d->speaks < CLIENT_TEXT && d->worker->node->auth && d->accepts != SESSION_TRUSTED;
+    return d->protocol < CLIENT_TEXT && d->worker->node->auth && d->accepts != SESSION_TRUSTED;
 }
 
 uint32_t

@@ -12,14 +12,14 @@
 bool
 upload_value_discard(struct client *d)
 {
-    size_t n = d->swallow < d->in.rest.len ? (size_t)d->swallow : d->in.rest.len;
+    size_t n = d->discard < d->in.rest.len ? (size_t)d->discard : d->in.rest.len;
 
     if (n > 0) {
         d->in.rest = slice_from(d->in.rest, n);
-        d->swallow -= n;
+        d->discard -= n;
         d->active = d->worker->now;
     }
-    return d->swallow == 0;
+    return d->discard == 0;
 }
 
 /* Keeps the command until its data has arrived.  Takes item; without one the data is discarded. */
@@ -33,7 +33,7 @@ upload_keep(struct client *d, const struct command *c, struct item *item, enum r
         return;
     }
     d->pending->refusal = refusal;
-    d->swallow = item ? 0 : upload_value_bytes(c);
+    d->discard = item ? 0 : upload_value_bytes(c);
 }
 
 void
@@ -51,7 +51,7 @@ upload_value_refuse(struct client *d, const struct command *c, enum reply_code c
 }
 
 void
-upload_value_begin(struct client *d, const struct command *c, uint16_t place)
+upload_value_begin(struct client *d, const struct command *c, uint16_t target)
 {
     struct worker *w = d->worker;
     struct reply r = { .code = RPL_NOTHING };
@@ -62,7 +62,7 @@ upload_value_begin(struct client *d, const struct command *c, uint16_t place)
         upload_value_refuse(d, c, r.code);
         return;
     }
-    if (place != ROUTE_HERE) {
+    if (target != ROUTE_HERE) {
         item = execute_hold(w, c);
     } else if (!wal_wait_reject(w, c, &r)) {
         struct exec_ctx x;
@@ -82,7 +82,7 @@ upload_abort(struct client *d)
     const struct command *c = &p->command;
     struct reply r = { .code = RPL_NOTHING };
 
-    d->swallow = upload_value_bytes(c) - (c->value_len - p->cursor.left);
+    d->discard = upload_value_bytes(c) - (c->value_len - p->cursor.left);
     store_drop(w->ctx, p->item); /* the removal of the old value may need this memory */
     p->item = NULL;
     p->cursor.left = 0;
@@ -118,14 +118,14 @@ upload_end_refused(struct client *d)
 static void
 upload_execute(struct client *d, const struct command *c, struct item *item)
 {
-    uint16_t place = route_command(d->worker, c);
+    uint16_t target = route_command(d->worker, c);
     struct reply r = { 0 };
 
-    if (item && place != ROUTE_HERE) {
+    if (item && target != ROUTE_HERE) {
         if (c->value_len > PEER_INLINE_MAX) {
-            remote_send_chunked(d, c, place, item);
+            remote_send_chunked(d, c, target, item);
         } else {
-            remote_send(d, c, place, PEER_VALUE_HERE, item);
+            remote_send(d, c, target, PEER_VALUE_HERE, item);
         }
         return;
     }
@@ -145,13 +145,13 @@ upload_value_continue(struct client *d)
     struct command *c = &p->command;
     struct item *item = p->item;
 
-    assert(d->swallow == 0);
+    assert(d->discard == 0);
     if (p->refusal != RPL_NOTHING) {
         upload_end_refused(d);
         return true;
     }
     d->active = d->worker->now;
-    if (w->node->journal && route_command(w, c) == ROUTE_HERE && !wal_wait_admit(d, c)) {
+    if (w->node->wal && route_command(w, c) == ROUTE_HERE && !wal_wait_admit(d, c)) {
         return false;
     }
     if (!upload_write(w, &p->cursor, &d->in.rest)) {

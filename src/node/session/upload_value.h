@@ -19,10 +19,10 @@ upload_value_bytes(const struct command *c)
 }
 
 /* Starts to receive the value of a storage command or of OP_ERROR.  place: see route.h. */
-void upload_value_begin(struct client *d, const struct command *c, uint16_t place);
+void upload_value_begin(struct client *d, const struct command *c, uint16_t target);
 /* Starts to discard the command's value, which is then answered with code. */
 void upload_value_refuse(struct client *d, const struct command *c, enum reply_code code);
-/* Discards up to d->swallow bytes of input.  Returns false if more are to come. */
+/* Discards up to d->discard bytes of input.  Returns false if more are to come. */
 bool upload_value_discard(struct client *d);
 /*
  * Receives more of the value, and executes or refuses its command at the end.  Requires that

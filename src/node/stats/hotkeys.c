@@ -138,7 +138,7 @@ hotkeys_sample(struct worker *w, unsigned n)
     unsigned at = w->hot_in + n; /* value before hotkeys_batch() subtracted n */
 
     while (at < n) {
-        hotkeys_note(w, w->marks[at].place == ROUTE_HERE ? &w->batch[at] : &elsewhere);
+        hotkeys_note(w, w->marks[at].target == ROUTE_HERE ? &w->batch[at] : &elsewhere);
         at += 1 + w->hot_in;
     }
     w->hot_in = at - n;

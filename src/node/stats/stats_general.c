@@ -195,7 +195,7 @@ figure_free_buffers(const struct figures *f)
     int64_t free = 0;
 
     for (unsigned i = 0; i < f->node->worker_count; i++) {
-        free += worker_holder(f->node->workers[i]) ? 0 : WORKER_RX_BYTES;
+        free += worker_session(f->node->workers[i]) ? 0 : WORKER_RX_BYTES;
     }
     return free;
 }

@@ -41,7 +41,7 @@ state_text(struct node *n, const struct metrics_sum *now)
         return "recovering";
     }
     if (now->value[M_DISK_FAILED] != 0) {
-        return wal_buffer_is_read_only(n->journal) ? "readonly" : "failed";
+        return wal_buffer_is_read_only(n->wal) ? "readonly" : "failed";
     }
     return now->value[M_DISK_BEHIND] != 0 ? "behind" : "ok";
 }
@@ -52,7 +52,7 @@ stats_persist_emit(struct stats_sink *s)
     struct node *n = s->worker->node;
     struct metrics_sum now;
 
-    if (!n->journal) {
+    if (!n->wal) {
         stats_emit(s, "persist", "no");
         return;
     }

@@ -511,7 +511,7 @@ watch_place(const struct watch_from *f, const char *place, const struct member_i
 /* -- store events ------------------------------------------------------------------------------ */
 
 static void
-event_tell(const struct watch_from *f, const struct store_event *e)
+event_publish(const struct watch_from *f, const struct store_event *e)
 {
     char text[KEY_TEXT];
 
@@ -543,7 +543,7 @@ watch_store_events(const struct watch_from *f, struct store_ctx *ctx)
     struct store_event e;
 
     while (store_take_event(ctx, &e)) {
-        event_tell(f, &e);
+        event_publish(f, &e);
     }
     metric_add(f->metrics, M_LOG_DROPPED, (int64_t)store_lost_events(ctx));
 }

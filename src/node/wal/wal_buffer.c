@@ -12,7 +12,7 @@
 
 /* Maximum ring size. It absorbs disk stalls, which can last 130 ms; a million sets per second
  * are 100 MB/s. It fills only during such a stall. */
-#define LANE_BYTES (8u << 20)
+#define QUEUE_BYTES (8u << 20)
 /* Bytes per write. The writer is woken at this level, while the data is still in the CPU cache.
  * It may start late if it shares a CPU with a worker. */
 #define PART_BYTES (256u << 10)
@@ -37,16 +37,16 @@ struct long_value {
 
 /* Positions count all bytes of entries. Ring offsets count only copied bytes, so they omit
  * pinned values; they index the ring modulo its size. */
-struct journal_lane {
+struct wal_queue {
     /* Written by the producer. */
     _Alignas(64) _Atomic uint64_t put;    /* position after the last entry */
     _Atomic uint64_t              longs_put;
     _Atomic uint64_t              ring_put;
-    char                         *ring;   /* lane_bytes, plus room for an entry to overrun the
+    char                         *ring;   /* queue_bytes, plus room for an entry to overrun the
                                              end */
     struct long_value            *longs;  /* LONGS */
     /* The start of the first entry in each PART_BYTES of the ring. */
-    uint64_t                      cut[LANE_BYTES / PART_BYTES];
+    uint64_t                      cut[QUEUE_BYTES / PART_BYTES];
     _Atomic uint64_t              missed;
     _Atomic bool                  awaited; /* cleared by the writer */
     /* Written by the writer. */
@@ -61,7 +61,7 @@ struct wal_buffer {
     struct wal_buffer_config config;
     _Atomic bool             refuses;
     uint64_t                 unread; /* entries that the writer had no memory for */
-    struct journal_lane      lane[];
+    struct wal_queue         queue[];
 };
 
 #define LOAD(v)     atomic_load_explicit(&(v), memory_order_relaxed)
@@ -72,24 +72,24 @@ struct wal_buffer {
 struct wal_buffer *
 wal_buffer_new(const struct wal_buffer_config *config)
 {
-    size_t size = sizeof(struct wal_buffer) + config->lanes * sizeof(struct journal_lane);
-    struct wal_buffer *j = aligned_alloc(_Alignof(struct journal_lane), size);
+    size_t size = sizeof(struct wal_buffer) + config->queues * sizeof(struct wal_queue);
+    struct wal_buffer *j = aligned_alloc(_Alignof(struct wal_queue), size);
 
     if (!j) {
         return NULL;
     }
     memset(j, 0, size);
     j->config = *config;
-    if (config->lane_bytes == 0) {
-        j->config.lane_bytes = LANE_BYTES;
+    if (config->queue_bytes == 0) {
+        j->config.queue_bytes = QUEUE_BYTES;
     }
-    assert(config->store && config->lanes > 0);
-    assert((j->config.lane_bytes & (j->config.lane_bytes - 1)) == 0 &&
-           j->config.lane_bytes >= 2 * RESERVE && j->config.lane_bytes <= LANE_BYTES);
-    for (unsigned i = 0; i < config->lanes; i++) {
-        struct journal_lane *l = &j->lane[i];
+    assert(config->store && config->queues > 0);
+    assert((j->config.queue_bytes & (j->config.queue_bytes - 1)) == 0 &&
+           j->config.queue_bytes >= 2 * RESERVE && j->config.queue_bytes <= QUEUE_BYTES);
+    for (unsigned i = 0; i < config->queues; i++) {
+        struct wal_queue *l = &j->queue[i];
 
-        l->ring = malloc(j->config.lane_bytes + ENTRY_MAX);
+        l->ring = malloc(j->config.queue_bytes + ENTRY_MAX);
         l->longs = calloc(LONGS, sizeof *l->longs);
         if (!l->ring || !l->longs) {
             wal_buffer_free(j, NULL);
@@ -105,10 +105,10 @@ wal_buffer_free(struct wal_buffer *j, struct store_ctx *ctx)
     if (!j) {
         return;
     }
-    for (unsigned i = 0; i < j->config.lanes; i++) {
-        wal_buffer_release(j, i, LOAD(j->lane[i].put), ctx);
-        free(j->lane[i].ring);
-        free(j->lane[i].longs);
+    for (unsigned i = 0; i < j->config.queues; i++) {
+        wal_buffer_release(j, i, LOAD(j->queue[i].put), ctx);
+        free(j->queue[i].ring);
+        free(j->queue[i].longs);
     }
     free(j);
 }
@@ -116,72 +116,72 @@ wal_buffer_free(struct wal_buffer *j, struct store_ctx *ctx)
 /* -- the producer thread ----------------------------------------------------------------------- */
 
 static size_t
-lane_room(const struct wal_buffer *j, const struct journal_lane *l)
+queue_room(const struct wal_buffer *j, const struct wal_queue *l)
 {
-    return j->config.lane_bytes - (size_t)(LOAD(l->ring_put) - ACQUIRE(l->ring_done));
+    return j->config.queue_bytes - (size_t)(LOAD(l->ring_put) - ACQUIRE(l->ring_done));
 }
 
 static uint64_t
-lane_longs_room(const struct journal_lane *l)
+queue_longs_room(const struct wal_queue *l)
 {
     return LONGS - (LOAD(l->longs_put) - ACQUIRE(l->longs_done));
 }
 
 bool
-wal_buffer_has_room(const struct wal_buffer *j, unsigned lane)
+wal_buffer_has_room(const struct wal_buffer *j, unsigned queue)
 {
-    const struct journal_lane *l = &j->lane[lane];
+    const struct wal_queue *l = &j->queue[queue];
 
-    return lane_room(j, l) >= RESERVE && lane_longs_room(l) >= LONGS_SPARE &&
+    return queue_room(j, l) >= RESERVE && queue_longs_room(l) >= LONGS_SPARE &&
            LOAD(l->put) - LOAD(l->done) < PINNED_MAX;
 }
 
 /* Returns room for n bytes in the ring. If it is full, counts a missed entry and returns NULL. */
 static inline char *
-lane_begin(const struct wal_buffer *j, struct journal_lane *l, size_t n)
+queue_begin(const struct wal_buffer *j, struct wal_queue *l, size_t n)
 {
     assert(n <= ENTRY_MAX);
-    if (lane_room(j, l) < n) {
+    if (queue_room(j, l) < n) {
         STORE(l->missed, LOAD(l->missed) + 1);
         return NULL;
     }
-    return l->ring + (LOAD(l->ring_put) & (j->config.lane_bytes - 1));
+    return l->ring + (LOAD(l->ring_put) & (j->config.queue_bytes - 1));
 }
 
 /* Returns the element of cut[] for this ring offset. */
 static uint64_t *
-lane_cut(const struct wal_buffer *j, struct journal_lane *l, uint64_t ring)
+queue_cut(const struct wal_buffer *j, struct wal_queue *l, uint64_t ring)
 {
-    return &l->cut[(ring & (j->config.lane_bytes - 1)) / PART_BYTES];
+    return &l->cut[(ring & (j->config.queue_bytes - 1)) / PART_BYTES];
 }
 
 /* Commits an entry: n bytes in the ring and `beside` bytes in a pinned item. */
 static inline void
-lane_end(const struct wal_buffer *j, struct journal_lane *l, size_t n, size_t beside)
+queue_end(const struct wal_buffer *j, struct wal_queue *l, size_t n, size_t beside)
 {
     uint64_t from = LOAD(l->ring_put), to = from + n;
-    size_t size = j->config.lane_bytes, end = (from & (size - 1)) + n;
+    size_t size = j->config.queue_bytes, end = (from & (size - 1)) + n;
 
     if (end > size) {
         memcpy(l->ring, l->ring + size, end - size);
     }
     if ((from ^ to) >= PART_BYTES) {
-        *lane_cut(j, l, to) = to;
+        *queue_cut(j, l, to) = to;
     }
     STORE(l->ring_put, to);
     PUBLISH(l->put, LOAD(l->put) + n + beside);
 }
 
 static void
-put_long(struct wal_buffer *j, struct journal_lane *l, struct store_ctx *ctx, struct record *r,
+put_long(struct wal_buffer *j, struct wal_queue *l, struct store_ctx *ctx, struct record *r,
          struct item *item)
 {
     uint64_t i = LOAD(l->longs_put);
-    char *out = lane_longs_room(l) > 0 ? lane_begin(j, l, RECORD_CODEC_HEAD_MAX) : NULL;
+    char *out = queue_longs_room(l) > 0 ? queue_begin(j, l, RECORD_CODEC_HEAD_MAX) : NULL;
     size_t head;
 
     if (!out) {
-        STORE(l->missed, LOAD(l->missed) + (lane_longs_room(l) == 0));
+        STORE(l->missed, LOAD(l->missed) + (queue_longs_room(l) == 0));
         return;
     }
     r->value.ptr = ""; /* encode the header as if the value were inline */
@@ -191,14 +191,14 @@ put_long(struct wal_buffer *j, struct journal_lane *l, struct store_ctx *ctx, st
                                                .head = (uint32_t)head,
                                                .len = (uint32_t)r->value.len, .item = item };
     PUBLISH(l->longs_put, i + 1);
-    lane_end(j, l, head, r->value.len);
+    queue_end(j, l, head, r->value.len);
 }
 
 void
-wal_buffer_put(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx,
+wal_buffer_put(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
                const struct store_record *record)
 {
-    struct journal_lane *l = &j->lane[lane];
+    struct wal_queue *l = &j->queue[queue];
     struct record r = record_convert_to_wire(j->config.store, record);
     char *out;
     size_t n;
@@ -207,7 +207,7 @@ wal_buffer_put(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx,
         put_long(j, l, ctx, &r, record->pinned);
         return;
     }
-    out = lane_begin(j, l, RECORD_CODEC_HEAD_MAX + r.value.len);
+    out = queue_begin(j, l, RECORD_CODEC_HEAD_MAX + r.value.len);
     if (!out) {
         return;
     }
@@ -215,13 +215,13 @@ wal_buffer_put(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx,
     if (r.value.len > 0) {
         memcpy(out + n, r.value.ptr, r.value.len);
     }
-    lane_end(j, l, n + r.value.len, 0);
+    queue_end(j, l, n + r.value.len, 0);
 }
 
 bool
-wal_buffer_put_plain(struct wal_buffer *j, unsigned lane, const struct store_txn *t)
+wal_buffer_put_plain(struct wal_buffer *j, unsigned queue, const struct store_txn *t)
 {
-    struct journal_lane *l = &j->lane[lane];
+    struct wal_queue *l = &j->queue[queue];
     struct store_plain p;
     char *out;
     size_t n;
@@ -230,45 +230,45 @@ wal_buffer_put_plain(struct wal_buffer *j, unsigned lane, const struct store_txn
         return false;
     }
     n = (size_t)p.key_len + p.value_len;
-    out = lane_begin(j, l, RECORD_CODEC_HEAD + n);
+    out = queue_begin(j, l, RECORD_CODEC_HEAD + n);
     if (out) {
         record_codec_write_plain(p.key_len, p.value_len, p.version, p.frequency, out);
         memcpy(out + RECORD_CODEC_HEAD, p.bytes, n);
-        lane_end(j, l, RECORD_CODEC_HEAD + n, 0);
+        queue_end(j, l, RECORD_CODEC_HEAD + n, 0);
     }
     return true;
 }
 
 void
-wal_buffer_put_note(struct wal_buffer *j, unsigned lane, uint64_t hash, uint64_t version)
+wal_buffer_put_note(struct wal_buffer *j, unsigned queue, uint64_t hash, uint64_t version)
 {
-    struct journal_lane *l = &j->lane[lane];
-    char *out = lane_begin(j, l, BLOCK_NOTE);
+    struct wal_queue *l = &j->queue[queue];
+    char *out = queue_begin(j, l, BLOCK_NOTE);
 
     if (out) {
         entry_write_note(hash, version, out);
-        lane_end(j, l, BLOCK_NOTE, 0);
+        queue_end(j, l, BLOCK_NOTE, 0);
     }
 }
 
 void
-wal_buffer_put_flush(struct wal_buffer *j, unsigned lane)
+wal_buffer_put_flush(struct wal_buffer *j, unsigned queue)
 {
-    wal_buffer_put_note(j, lane, 0, 0); /* a no-op entry: no record has version 0 */
+    wal_buffer_put_note(j, queue, 0, 0); /* a no-op entry: no record has version 0 */
 }
 
 void
-wal_buffer_put_evicted(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx)
+wal_buffer_put_evicted(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx)
 {
     struct store_evicted gone;
 
-    while (lane_room(j, &j->lane[lane]) >= RESERVE && store_next_evicted(ctx, &gone)) {
-        wal_buffer_put_note(j, lane, gone.hash, gone.version);
+    while (queue_room(j, &j->queue[queue]) >= RESERVE && store_next_evicted(ctx, &gone)) {
+        wal_buffer_put_note(j, queue, gone.hash, gone.version);
     }
 }
 
 enum store_merged
-wal_buffer_merge(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx,
+wal_buffer_merge(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
                  struct store_record *record)
 {
     struct store_txn t;
@@ -279,13 +279,13 @@ wal_buffer_merge(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx,
         return ret;
     }
     if (store_txn_record(&t, &now)) {
-        wal_buffer_put(j, lane, ctx, &now);
+        wal_buffer_put(j, queue, ctx, &now);
         if (now.pinned) {
             store_unpin(ctx, now.pinned);
         }
     } else if (!t.old) {
         /* The log may still hold an older record that was evicted. */
-        wal_buffer_put_note(j, lane, t.hash, record->version);
+        wal_buffer_put_note(j, queue, t.hash, record->version);
     }
     store_unlock(&t);
     return ret;
@@ -294,7 +294,7 @@ wal_buffer_merge(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx,
 bool
 wal_buffer_turn_end(struct worker *w)
 {
-    struct wal_buffer *j = w->node->journal;
+    struct wal_buffer *j = w->node->wal;
 
     if (!j) {
         return false;
@@ -305,32 +305,32 @@ wal_buffer_turn_end(struct worker *w)
 }
 
 bool
-wal_buffer_is_urgent(const struct wal_buffer *j, unsigned lane)
+wal_buffer_is_urgent(const struct wal_buffer *j, unsigned queue)
 {
-    const struct journal_lane *l = &j->lane[lane];
+    const struct wal_queue *l = &j->queue[queue];
 
-    return LOAD(l->awaited) || lane_room(j, l) <= j->config.lane_bytes - PART_BYTES ||
-           lane_longs_room(l) < LONGS / 2 || LOAD(l->put) - LOAD(l->done) > PINNED_MAX / 2;
+    return LOAD(l->awaited) || queue_room(j, l) <= j->config.queue_bytes - PART_BYTES ||
+           queue_longs_room(l) < LONGS / 2 || LOAD(l->put) - LOAD(l->done) > PINNED_MAX / 2;
 }
 
 void
-wal_buffer_await(struct wal_buffer *j, unsigned lane, bool waits)
+wal_buffer_await(struct wal_buffer *j, unsigned queue, bool waits)
 {
-    if (LOAD(j->lane[lane].awaited) != waits) {
-        STORE(j->lane[lane].awaited, waits);
+    if (LOAD(j->queue[queue].awaited) != waits) {
+        STORE(j->queue[queue].awaited, waits);
     }
 }
 
 uint64_t
-wal_buffer_position(const struct wal_buffer *j, unsigned lane)
+wal_buffer_position(const struct wal_buffer *j, unsigned queue)
 {
-    return ACQUIRE(j->lane[lane].put);
+    return ACQUIRE(j->queue[queue].put);
 }
 
 bool
-wal_buffer_is_synced(const struct wal_buffer *j, unsigned lane, uint64_t position)
+wal_buffer_is_synced(const struct wal_buffer *j, unsigned queue, uint64_t position)
 {
-    return ACQUIRE(j->lane[lane].synced) >= position;
+    return ACQUIRE(j->queue[queue].synced) >= position;
 }
 
 bool
@@ -350,7 +350,7 @@ struct place {
 
 /* Seeks from the released position, over at most LONGS values. */
 static struct place
-place_find(const struct journal_lane *l, uint64_t at)
+place_find(const struct wal_queue *l, uint64_t at)
 {
     uint64_t longs = ACQUIRE(l->longs_put);
     struct place p = { LOAD(l->done), LOAD(l->ring_done), LOAD(l->longs_done) };
@@ -369,9 +369,9 @@ place_find(const struct journal_lane *l, uint64_t at)
 }
 
 unsigned
-wal_buffer_lanes(const struct wal_buffer *j)
+wal_buffer_queues(const struct wal_buffer *j)
 {
-    return j->config.lanes;
+    return j->config.queues;
 }
 
 /* The spans collected so far. */
@@ -384,9 +384,9 @@ struct reading {
 
 /* Adds ring bytes, which may wrap around. Returns false if the spans run out. */
 static bool
-read_ring(struct reading *r, const struct journal_lane *l, uint64_t from, size_t n)
+read_ring(struct reading *r, const struct wal_queue *l, uint64_t from, size_t n)
 {
-    size_t size = r->j->config.lane_bytes, at = from & (size - 1);
+    size_t size = r->j->config.queue_bytes, at = from & (size - 1);
     size_t first = n < size - at ? n : size - at;
     struct iovec *last = r->count > 0 ? &r->iov[r->count - 1] : NULL;
 
@@ -437,7 +437,7 @@ read_value(struct reading *r, const struct long_value *v)
 
 /* Adds a whole entry with its pinned value, or nothing. */
 static bool
-read_long(struct reading *r, const struct journal_lane *l, const struct long_value *v)
+read_long(struct reading *r, const struct wal_queue *l, const struct long_value *v)
 {
     struct reading before = *r;
     size_t last = r->count > 0 ? r->iov[r->count - 1].iov_len : 0;
@@ -454,7 +454,7 @@ read_long(struct reading *r, const struct journal_lane *l, const struct long_val
 
 /* Flattens a first entry that needs too many spans. Returns false if out of memory. */
 static bool
-read_flat(struct reading *r, const struct journal_lane *l, struct long_value *v)
+read_flat(struct reading *r, const struct wal_queue *l, struct long_value *v)
 {
     v->flat = malloc(v->len);
     if (!v->flat) {
@@ -466,18 +466,18 @@ read_flat(struct reading *r, const struct journal_lane *l, struct long_value *v)
 
 /* Limits n bytes of short entries to the first entry boundary in the next part. */
 static size_t
-part_rest(const struct wal_buffer *j, struct journal_lane *l, uint64_t ring, size_t n)
+part_rest(const struct wal_buffer *j, struct wal_queue *l, uint64_t ring, size_t n)
 {
     uint64_t next = (ring / PART_BYTES + 1) * PART_BYTES;
 
-    return ring + n > next ? (size_t)(*lane_cut(j, l, next) - ring) : n;
+    return ring + n > next ? (size_t)(*queue_cut(j, l, next) - ring) : n;
 }
 
 int
-wal_buffer_read(struct wal_buffer *j, unsigned lane, uint64_t from, size_t bytes, struct iovec *iov,
-                int max, uint64_t *ret_end, size_t *ret_bytes)
+wal_buffer_read(struct wal_buffer *j, unsigned queue, uint64_t from, size_t bytes,
+                struct iovec *iov, int max, uint64_t *ret_end, size_t *ret_bytes)
 {
-    struct journal_lane *l = &j->lane[lane];
+    struct wal_queue *l = &j->queue[queue];
     uint64_t end = ACQUIRE(l->put), longs = ACQUIRE(l->longs_put);
     struct reading r = { .j = j, .iov = iov, .max = max };
     struct place p = place_find(l, from);
@@ -515,9 +515,9 @@ wal_buffer_read(struct wal_buffer *j, unsigned lane, uint64_t from, size_t bytes
 }
 
 void
-wal_buffer_release(struct wal_buffer *j, unsigned lane, uint64_t position, struct store_ctx *ctx)
+wal_buffer_release(struct wal_buffer *j, unsigned queue, uint64_t position, struct store_ctx *ctx)
 {
-    struct journal_lane *l = &j->lane[lane];
+    struct wal_queue *l = &j->queue[queue];
     struct place p = place_find(l, position);
 
     for (uint64_t i = LOAD(l->longs_done); i < p.next; i++) {
@@ -534,15 +534,15 @@ wal_buffer_release(struct wal_buffer *j, unsigned lane, uint64_t position, struc
 }
 
 void
-wal_buffer_synced(struct wal_buffer *j, unsigned lane, uint64_t position)
+wal_buffer_synced(struct wal_buffer *j, unsigned queue, uint64_t position)
 {
-    PUBLISH(j->lane[lane].synced, position);
+    PUBLISH(j->queue[queue].synced, position);
 }
 
 bool
-wal_buffer_take_awaited(struct wal_buffer *j, unsigned lane)
+wal_buffer_take_awaited(struct wal_buffer *j, unsigned queue)
 {
-    return atomic_exchange_explicit(&j->lane[lane].awaited, false, memory_order_acq_rel);
+    return atomic_exchange_explicit(&j->queue[queue].awaited, false, memory_order_acq_rel);
 }
 
 uint64_t
@@ -551,8 +551,8 @@ wal_buffer_take_missed(struct wal_buffer *j)
     uint64_t missed = j->unread;
 
     j->unread = 0;
-    for (unsigned i = 0; i < j->config.lanes; i++) {
-        struct journal_lane *l = &j->lane[i];
+    for (unsigned i = 0; i < j->config.queues; i++) {
+        struct wal_queue *l = &j->queue[i];
         uint64_t now = LOAD(l->missed);
 
         missed += now - l->missed_told;

@@ -1,7 +1,7 @@
 /*
  * wal_buffer.h - buffers store changes for the write-ahead log.
  *
- * Each thread that changes records has a ring buffer ("lane"). It appends entries (proto/block.h)
+ * Each thread that changes records has a ring buffer ("queue"). It appends entries (proto/block.h)
  * in order, with the key still locked. One writer thread drains all buffers without parsing them.
  * Large values are not copied: their items stay pinned until they are written. A nearly full buffer
  * causes backpressure, not loss: wal_buffer_has_room().
@@ -24,8 +24,8 @@ struct worker;
 
 struct wal_buffer_config {
     struct store *store;
-    unsigned      lanes;      /* one per worker, and one for the maintenance thread */
-    size_t        lane_bytes; /* per buffer, a power of two; 0: the maximum, 8 MiB */
+    unsigned      queues;     /* one per worker, and one for the maintenance thread */
+    size_t        queue_bytes; /* per buffer, a power of two; 0: the maximum, 8 MiB */
     bool          always;     /* replies wait for fsync */
 };
 
@@ -38,39 +38,39 @@ void wal_buffer_free(struct wal_buffer *j, struct store_ctx *ctx);
 /* -- the producer thread ----------------------------------------------------------------------- */
 
 /* True if there is room for the changes of one command, or one frame from another node. */
-bool wal_buffer_has_room(const struct wal_buffer *j, unsigned lane);
+bool wal_buffer_has_room(const struct wal_buffer *j, unsigned queue);
 /* Logs a record. The key must be locked. Copies the value, or takes its own pin. */
-void wal_buffer_put(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx,
+void wal_buffer_put(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
                     const struct store_record *record);
 /* Logs a transaction's result if store_txn_record_plain() applies. Otherwise returns false. */
-bool wal_buffer_put_plain(struct wal_buffer *j, unsigned lane, const struct store_txn *t);
+bool wal_buffer_put_plain(struct wal_buffer *j, unsigned queue, const struct store_txn *t);
 /* Logs the removal of the key with this hash, up to this version. */
-void wal_buffer_put_note(struct wal_buffer *j, unsigned lane, uint64_t hash, uint64_t version);
+void wal_buffer_put_note(struct wal_buffer *j, unsigned queue, uint64_t hash, uint64_t version);
 /* Logs the records that ctx has evicted or moved out since the last call, as far as there is
  * room. An evicted record may safely reappear; deletes are logged by the other functions. */
-void wal_buffer_put_evicted(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx);
+void wal_buffer_put_evicted(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx);
 /* Calls store_merge() and logs the result. */
-enum store_merged wal_buffer_merge(struct wal_buffer *j, unsigned lane, struct store_ctx *ctx,
+enum store_merged wal_buffer_merge(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
                                    struct store_record *record);
 /* Forces a block to be written after flush_all; every block carries the flush state. */
-void wal_buffer_put_flush(struct wal_buffer *j, unsigned lane);
+void wal_buffer_put_flush(struct wal_buffer *j, unsigned queue);
 /* True if the writer should wake: a client waits for fsync or room, or soon will. Any thread. */
-bool wal_buffer_is_urgent(const struct wal_buffer *j, unsigned lane);
+bool wal_buffer_is_urgent(const struct wal_buffer *j, unsigned queue);
 /* Sets whether sessions of this worker are waiting: see wal_buffer_take_awaited(). */
-void wal_buffer_await(struct wal_buffer *j, unsigned lane, bool waits);
+void wal_buffer_await(struct wal_buffer *j, unsigned queue, bool waits);
 
 /* Logs the evictions of a loop iteration. Returns true if there is a writer to wake. */
 bool wal_buffer_turn_end(struct worker *w);
 
 /* Returns the total bytes appended. They are durable once wal_buffer_is_synced() is true for
  * this position. Any thread. */
-uint64_t wal_buffer_position(const struct wal_buffer *j, unsigned lane);
-bool wal_buffer_is_synced(const struct wal_buffer *j, unsigned lane, uint64_t position);
+uint64_t wal_buffer_position(const struct wal_buffer *j, unsigned queue);
+bool wal_buffer_is_synced(const struct wal_buffer *j, unsigned queue, uint64_t position);
 bool wal_buffer_is_always(const struct wal_buffer *j);
 
 /* -- the writer -------------------------------------------------------------------------------- */
 
-unsigned wal_buffer_lanes(const struct wal_buffer *j);
+unsigned wal_buffer_queues(const struct wal_buffer *j);
 /*
  * Fills up to max (at least 16) spans with whole entries, starting at from, and returns their
  * number. *ret_end is the end position and *ret_bytes the length. Consumes nothing. The spans are
@@ -86,15 +86,15 @@ unsigned wal_buffer_lanes(const struct wal_buffer *j);
  * The writer reads the buffers round-robin, each up to its current wal_buffer_position(). So a
  * record is at most one round behind another thread's record that replaced it.
  */
-int wal_buffer_read(struct wal_buffer *j, unsigned lane, uint64_t from, size_t bytes,
+int wal_buffer_read(struct wal_buffer *j, unsigned queue, uint64_t from, size_t bytes,
                     struct iovec *iov, int max, uint64_t *ret_end, size_t *ret_bytes);
 /* Frees the entries before position. ctx is the writer's, to unpin values. */
-void wal_buffer_release(struct wal_buffer *j, unsigned lane, uint64_t position,
+void wal_buffer_release(struct wal_buffer *j, unsigned queue, uint64_t position,
                         struct store_ctx *ctx);
 /* Marks them as durable, or as lost (on_disk_error=continue). Waiting replies may be sent. */
-void wal_buffer_synced(struct wal_buffer *j, unsigned lane, uint64_t position);
+void wal_buffer_synced(struct wal_buffer *j, unsigned queue, uint64_t position);
 /* Call after those two. Returns true if the producer must be woken, and clears the flag. */
-bool wal_buffer_take_awaited(struct wal_buffer *j, unsigned lane);
+bool wal_buffer_take_awaited(struct wal_buffer *j, unsigned queue);
 /* Returns the number of entries dropped since the last call. If there are any, the log is
  * incomplete until the next snapshot. */
 uint64_t wal_buffer_take_missed(struct wal_buffer *j);

@@ -7,8 +7,8 @@
 
 struct wal_wait {
     struct wal_wait       *next;
-    struct client         *client_state; /* NULL: the client has closed, and hole is invalid */
-    struct replyq_segment *hole;
+    struct client         *client_state; /* NULL: the client has closed, and slot is invalid */
+    struct replyq_segment *slot;
     /* log buffer position: at creation, later after the last change */
     uint64_t               position;
 };
@@ -16,7 +16,7 @@ struct wal_wait {
 bool
 wal_wait_reject(const struct worker *w, const struct command *c, struct reply *r)
 {
-    if (!w->node->journal || !wal_buffer_is_read_only(w->node->journal) || !wal_wait_is_write(c)) {
+    if (!w->node->wal || !wal_buffer_is_read_only(w->node->wal) || !wal_wait_is_write(c)) {
         return false;
     }
     r->code = RPL_READ_ONLY;
@@ -26,7 +26,7 @@ wal_wait_reject(const struct worker *w, const struct command *c, struct reply *r
 bool
 wal_wait_has_room(const struct worker *w)
 {
-    const struct wal_buffer *j = w->node->journal;
+    const struct wal_buffer *j = w->node->wal;
 
     /* In read-only mode, writes fail at once instead of waiting. */
     return !j || wal_buffer_has_room(j, w->index) || wal_buffer_is_read_only(j);
@@ -35,7 +35,7 @@ wal_wait_has_room(const struct worker *w)
 /* -- replies that wait for fsync --------------------------------------------------------------- */
 
 static struct wal_wait *
-wait_new(struct client *d, struct replyq_segment *hole)
+wait_new(struct client *d, struct replyq_segment *slot)
 {
     struct worker *w = d->worker;
     struct wal_wait *g = w->wal_waits.spare;
@@ -46,8 +46,8 @@ wait_new(struct client *d, struct replyq_segment *hole)
         g = malloc(sizeof *g);
     }
     if (g) {
-        *g = (struct wal_wait){ .client_state = d, .hole = hole,
-                                .position = wal_buffer_position(w->node->journal, w->index) };
+        *g = (struct wal_wait){ .client_state = d, .slot = slot,
+                                .position = wal_buffer_position(w->node->wal, w->index) };
     }
     return g;
 }
@@ -60,17 +60,17 @@ wait_free(struct worker *w, struct wal_wait *g)
 }
 
 struct wal_wait *
-wal_wait_open(struct client *d, struct replyq_segment **hole)
+wal_wait_open(struct client *d, struct replyq_segment **slot)
 {
     struct worker *w = d->worker;
     struct replyq_segment *behind;
     struct wal_wait *g;
 
-    if (!w->node->journal || !wal_buffer_is_always(w->node->journal)) {
+    if (!w->node->wal || !wal_buffer_is_always(w->node->wal)) {
         return NULL;
     }
-    g = wait_new(d, *hole);
-    behind = g ? replyq_reserve_after(&d->out, &w->replyq, *hole) : NULL;
+    g = wait_new(d, *slot);
+    behind = g ? replyq_reserve_after(&d->out, &w->replyq, *slot) : NULL;
     if (!behind) {
         if (g) {
             wait_free(w, g);
@@ -78,7 +78,7 @@ wal_wait_open(struct client *d, struct replyq_segment **hole)
         d->lost = true;
         return NULL;
     }
-    *hole = behind;
+    *slot = behind;
     return g;
 }
 
@@ -90,9 +90,9 @@ wal_wait_close(struct worker *w, struct wal_wait *g)
     if (!g) {
         return;
     }
-    position = wal_buffer_position(w->node->journal, w->index);
+    position = wal_buffer_position(w->node->wal, w->index);
     if (g->client_state && position == g->position) {
-        replyq_fill(&g->client_state->out, g->hole, NULL, 0);
+        replyq_fill(&g->client_state->out, g->slot, NULL, 0);
         g->client_state = NULL;
     }
     if (!g->client_state) {
@@ -114,7 +114,7 @@ wal_wait_close(struct worker *w, struct wal_wait *g)
 static struct client *
 wal_wait_next_synced(struct worker *w)
 {
-    const struct wal_buffer *j = w->node->journal;
+    const struct wal_buffer *j = w->node->wal;
     struct wal_wait *g;
     struct client *d = NULL;
     bool synced = true;
@@ -128,7 +128,7 @@ wal_wait_next_synced(struct worker *w)
         w->wal_waits.first = g->next;
         w->wal_waits.last = g->next ? w->wal_waits.last : NULL;
         if (d && synced) {
-            replyq_fill(&d->out, g->hole, NULL, 0);
+            replyq_fill(&d->out, g->slot, NULL, 0);
         }
         wait_free(w, g);
     }
@@ -207,17 +207,17 @@ wal_wait_admit(struct client *d, const struct command *c)
 {
     struct worker *w = d->worker;
     bool changes = !c || wal_wait_is_write(c);
-    struct replyq_segment *hole;
+    struct replyq_segment *slot;
 
     if (changes && !wal_wait_has_room(w)) {
         client_hold(d);
         return false;
     }
-    if (!wal_buffer_is_always(w->node->journal) || w->wal_waits.now) {
+    if (!wal_buffer_is_always(w->node->wal) || w->wal_waits.now) {
         return true;
     }
-    hole = reply_writer_flush(w, &d->out) ? replyq_reserve(&d->out, &w->replyq) : NULL;
-    w->wal_waits.now = hole ? wait_new(d, hole) : NULL;
+    slot = reply_writer_flush(w, &d->out) ? replyq_reserve(&d->out, &w->replyq) : NULL;
+    w->wal_waits.now = slot ? wait_new(d, slot) : NULL;
     if (!w->wal_waits.now) {
         client_fail(d, M_RESP_BUF_OOM);
         return false;
@@ -234,7 +234,7 @@ wal_wait_end_turn(struct client *d)
 
     w->wal_waits.now = NULL;
     wal_wait_close(w, g);
-    if (waited && d->out.holes == d->is_summing) {
+    if (waited && d->out.reserved == d->is_summing) {
         client_peer_replied(d); /* it waited only for its own fsync wait, which has ended */
     }
 }
@@ -250,7 +250,7 @@ wal_wait_cancel(struct client *d)
     if (w->wal_waits.now && w->wal_waits.now->client_state == d) {
         w->wal_waits.now->client_state = NULL;
     }
-    for (struct wal_wait *g = d->out.holes > 0 ? w->wal_waits.first : NULL; g; g = g->next) {
+    for (struct wal_wait *g = d->out.reserved > 0 ? w->wal_waits.first : NULL; g; g = g->next) {
         g->client_state = g->client_state == d ? NULL : g->client_state;
     }
 }

@@ -52,9 +52,9 @@ bool wal_wait_has_room(const struct worker *w);
 /* True, with the error in *r, for a write in read-only mode. Works without a log. */
 bool wal_wait_reject(const struct worker *w, const struct command *c, struct reply *r);
 
-/* Opens an fsync wait for one command outside its client's time slice, and moves *hole behind
+/* Opens an fsync wait for one command outside its client's time slice, and moves *slot behind
  * the wait. Returns NULL if none is needed, or if out of memory, which sets d->lost. */
-struct wal_wait *wal_wait_open(struct client *d, struct replyq_segment **hole);
+struct wal_wait *wal_wait_open(struct client *d, struct replyq_segment **slot);
 /* Call after that command has executed. NULL is allowed. */
 void wal_wait_close(struct worker *w, struct wal_wait *g);
 

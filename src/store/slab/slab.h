@@ -39,7 +39,7 @@ struct page {
 };
 
 /* Counters of one class, protected by its lock. */
-struct class_figures {
+struct class_counts {
     int64_t evicted, evicted_nonzero, outofmemory, reclaimed, expired_unfetched, evicted_unfetched,
         evicted_active, crawler_reclaimed, crawler_checked, reflocked, to_cold, to_warm, within,
         direct;
@@ -82,7 +82,7 @@ struct slab_class {
     uint32_t wants_since;         /* store second since when a move would pay; 0: it would not */
     /* slab_automove.c */
     uint32_t spare_since; /* store second since when it has had chunks to spare */
-    struct class_figures figures;
+    struct class_counts counts;
     /* expire.c */
     enum walk_kind walk;
     uint32_t crawl_page, crawl_chunk; /* next position */

@@ -228,7 +228,7 @@ run_trace_key(struct run *r)
         const struct view *v = r->host[i].running ? atomic_load(&r->host[i].node->view) : NULL;
 
         if (v) {
-            printf(" %u%c", i, view_acting(v, slice_of(key, strlen(key)), hash) == v->self ? '='
+            printf(" %u%c", i, view_primary(v, slice_of(key, strlen(key)), hash) == v->self ? '='
                                                                                            : ':');
             store_show(r->host[i].upkeep_ctx, hash, STORE_VERIFIED, print_record, verified);
             store_show(r->host[i].upkeep_ctx, hash, STORE_UNVERIFIED, print_record, unverified);

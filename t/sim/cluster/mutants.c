@@ -239,16 +239,16 @@ __wrap_store_mark_unverified(struct store_ctx *c, struct slice key, uint64_t has
            __real_store_mark_unverified(c, key, hash, newest);
 }
 
-__typeof__(peer_write_pull) __real_peer_write_pull, __wrap_peer_write_pull;
+__typeof__(peer_write_resync) __real_peer_write_resync, __wrap_peer_write_resync;
 
 /* Runs are short, so a node claims to have all values. It must then fetch the missing ones. */
 void
-__wrap_peer_write_pull(const struct peer_pull *p, char out[PEER_PULL_HEAD])
+__wrap_peer_write_resync(const struct peer_resync *p, char out[PEER_RESYNC_HEAD])
 {
-    struct peer_pull all = *p;
+    struct peer_resync all = *p;
 
     all.since = p->since != 0 ? INT64_MAX : 0;
-    __real_peer_write_pull(&all, out);
+    __real_peer_write_resync(&all, out);
 }
 
 __typeof__(replica_apply_records) __real_replica_apply_records, __wrap_replica_apply_records;

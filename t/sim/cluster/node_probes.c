@@ -60,12 +60,12 @@ static uint32_t
 owed_to(const struct run *r, const struct worker *w, const struct command *c)
 {
     const struct view *v = w->view;
-    uint16_t place[VIEW_HOLDERS_MAX];
+    uint16_t place[VIEW_REPLICAS_MAX];
     unsigned n = 0;
     uint32_t hosts = 0;
 
     if (v && r->plan.level != WRITE_LEVEL_ONE) {
-        n = view_holders(v, c->key, store_hash(c->key), place);
+        n = view_replicas(v, c->key, store_hash(c->key), place);
     }
     for (unsigned i = 0; i < n; i++) {
         const struct view_node *other = &v->node[place[i]];
@@ -155,7 +155,7 @@ check_told(struct run *r, const struct record *record)
     const struct worker *w = applier.told ? applier.worker : NULL;
 
     if (w && w->view && !w->view->waits &&
-        view_acting(w->view, record->key, store_hash(record->key)) == w->view->self) {
+        view_primary(w->view, record->key, store_hash(record->key)) == w->view->self) {
         sim_fail(&r->world, "node %u is primary of key %.*s, but accepts replication of it",
                  host_of(r->hosts, r->host_count, w)->index, (int)record->key.len,
                  record->key.ptr);

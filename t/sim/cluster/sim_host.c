@@ -881,7 +881,7 @@ host_leftovers(struct host *h)
         if (c->session && session_tx_bytes(c->session) > 0) {
             return "unsent replies";
         }
-        if (c->link && (c->link->flight > 0 || c->link->out.unsent > 0 || c->link->lane.first)) {
+        if (c->link && (c->link->flight > 0 || c->link->out.unsent > 0 || c->link->bulk.first)) {
             return "queued requests";
         }
     }

@@ -415,7 +415,7 @@ user_hear(struct persist_sim *v, struct user *u)
 static void
 user_return(struct persist_sim *v, struct user *u)
 {
-    if (v->fsync != SETTINGS_FSYNC_ALWAYS || !wal_buffer_is_read_only(v->node->journal) ||
+    if (v->fsync != SETTINGS_FSYNC_ALWAYS || !wal_buffer_is_read_only(v->node->wal) ||
         u->told == u->done) {
         persist_sim_fail(v, "client %td disconnected unexpectedly", u - v->user);
     }

@@ -119,9 +119,9 @@ files_remove(struct datadir *dir, uint64_t log, uint64_t snapshot)
 
 usec_t __wrap_clock_now(void);
 void __wrap_log_line(enum log_level level, const char *fmt, ...);
-int __real_wal_buffer_read(struct wal_buffer *j, unsigned lane, uint64_t from, size_t bytes,
+int __real_wal_buffer_read(struct wal_buffer *j, unsigned queue, uint64_t from, size_t bytes,
                            struct iovec *iov, int max, uint64_t *ret_end, size_t *ret_bytes);
-int __wrap_wal_buffer_read(struct wal_buffer *j, unsigned lane, uint64_t from, size_t bytes,
+int __wrap_wal_buffer_read(struct wal_buffer *j, unsigned queue, uint64_t from, size_t bytes,
                            struct iovec *iov, int max, uint64_t *ret_end, size_t *ret_bytes);
 void __real_store_flush_state(struct store *s, uint64_t *ret_floor, uint32_t *ret_at,
                               uint64_t *ret_version);
@@ -174,11 +174,11 @@ __wrap_log_line(enum log_level level, const char *fmt, ...)
 }
 
 int
-__wrap_wal_buffer_read(struct wal_buffer *j, unsigned lane, uint64_t from, size_t bytes,
+__wrap_wal_buffer_read(struct wal_buffer *j, unsigned queue, uint64_t from, size_t bytes,
                        struct iovec *iov, int max, uint64_t *ret_end, size_t *ret_bytes)
 {
     persist_sim_weave(persist_sim_current);
-    return __real_wal_buffer_read(j, lane, from, bytes, iov, max, ret_end, ret_bytes);
+    return __real_wal_buffer_read(j, queue, from, bytes, iov, max, ret_end, ret_bytes);
 }
 
 void
@@ -255,9 +255,9 @@ __wrap_wal_append(struct wal *l, const struct iovec *entries, int count,
 err_t
 __wrap_wal_sync(struct wal *l, struct err_detail *d)
 {
-    struct wal_buffer *j = persist_sim_current->node->journal;
+    struct wal_buffer *j = persist_sim_current->node->wal;
 
-    for (unsigned i = 0; i < wal_buffer_lanes(j) && is_mutant(MUTANT_HASTY); i++) {
+    for (unsigned i = 0; i < wal_buffer_queues(j) && is_mutant(MUTANT_HASTY); i++) {
         wal_buffer_synced(j, i, wal_buffer_position(j, i));
         persist_sim_current->woken |= UINT64_C(1) << i;
     }

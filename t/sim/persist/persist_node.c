@@ -66,8 +66,8 @@ static void
 node_make(struct persist_sim *v)
 {
     static const struct node_facts facts = { .event_library = "none" };
-    struct wal_buffer_config journal = { .lanes = v->workers + 1,
-                                         .lane_bytes = LANE_BYTES,
+    struct wal_buffer_config wal = { .queues = v->workers + 1,
+                                         .queue_bytes = LANE_BYTES,
                                          .always = v->fsync == SETTINGS_FSYNC_ALWAYS };
     struct err_detail d = { "" };
 
@@ -75,8 +75,8 @@ node_make(struct persist_sim *v)
     if (!v->node) {
         persist_sim_fail(v, "%s", d.text);
     }
-    journal.store = v->node->store;
-    v->node->journal = wal_buffer_new(&journal);
+    wal.store = v->node->store;
+    v->node->wal = wal_buffer_new(&wal);
     for (unsigned i = 0; i < v->workers; i++) {
         v->worker[i].node = v->node;
         v->worker[i].worker = node_add_worker(v->node);
@@ -231,7 +231,7 @@ persist_sim_start(struct persist_sim *v, struct guarantee *p)
         return false;
     }
     config.store = v->node->store;
-    config.journal = v->node->journal;
+    config.wal = v->node->wal;
     config.metrics = &v->node->disk;
     memset(&v->writer, 0, sizeof v->writer);
     config.notes = slice_of(notes.ptr, notes.len);
@@ -282,8 +282,8 @@ persist_sim_write(struct persist_sim *v)
     v->writer.next = v->now + wal_writer_idle_time(v->wal_writer, v->now);
     persist_sim_trace(v, "%s up to operation %" PRIu64 " is written, next in %.6f s",
                       worked ? "all" : "nothing", last_op, (double)(v->writer.next - v->now) / 1e6);
-    for (unsigned i = 0; i < wal_buffer_lanes(v->node->journal) && worked; i++) {
-        if (wal_buffer_is_urgent(v->node->journal, i)) {
+    for (unsigned i = 0; i < wal_buffer_queues(v->node->wal) && worked; i++) {
+        if (wal_buffer_is_urgent(v->node->wal, i)) {
             v->writer.next = v->now;
         }
     }
@@ -387,7 +387,7 @@ persist_sim_upkeep(struct persist_sim *v)
 {
     store_turn(v->upkeep, v->now);
     (void)store_tick(v->upkeep, 1 + persist_sim_pick(v, 1000));
-    wal_buffer_put_evicted(v->node->journal, v->workers, v->upkeep);
+    wal_buffer_put_evicted(v->node->wal, v->workers, v->upkeep);
 }
 
 /* -- shutdown ---------------------------------------------------------------------------------- */

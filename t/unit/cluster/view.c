@@ -50,7 +50,7 @@ acting(const struct view *v, unsigned i)
     char key[16];
     int  len = snprintf(key, sizeof key, "key%u", i);
 
-    return view_acting(v, slice_of(key, (size_t)len), hash_bytes(key, (size_t)len));
+    return view_primary(v, slice_of(key, (size_t)len), hash_bytes(key, (size_t)len));
 }
 
 /* The ring entries decide the primary. With one replica, a dead node is skipped at once. */

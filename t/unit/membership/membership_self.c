@@ -78,7 +78,7 @@ keys_alone(const struct view *v)
     for (int k = 0; k < 200; k++) {
         struct slice key = slice_of(text, (size_t)snprintf(text, sizeof text, "key%d", k));
 
-        alone += view_acting(v, key, hash_bytes(key.ptr, key.len)) == VIEW_NO_NODE;
+        alone += view_primary(v, key, hash_bytes(key.ptr, key.len)) == VIEW_NO_NODE;
     }
     return alone;
 }

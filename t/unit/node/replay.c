@@ -96,7 +96,7 @@ copy_flushes(struct copy *c)
 static void
 copy_follow(struct copy *c)
 {
-    struct wal_buffer *j = c->of->node->journal;
+    struct wal_buffer *j = c->of->node->wal;
     struct store_ctx *ctx = c->of->worker->ctx;
     struct buf payload = { 0 };
 

@@ -395,7 +395,7 @@ Test(peer, redis_commands_round_trip)
         "INCRBY k -5\n",    "EXPIRE k 9 GT\n",    "PERSIST k\n",          "TTL k\n",
         "DEL k\n",          "SETNX k v\n",        "FLUSHALL\n",
     };
-    static const struct resp_world world = { .now_ms = 1, .word_max = 100 };
+    static const struct resp_env world = { .now_ms = 1, .word_max = 100 };
 
     for (size_t i = 0; i < sizeof line / sizeof line[0]; i++) {
         struct resp_parser p = { .three = i % 2 == 0 };
@@ -642,20 +642,21 @@ Test(peer, records_header_times_are_validated)
 
 Test(peer, a_pull_is_read_as_it_was_written)
 {
-    static const struct peer_pull pull = { UINT64_C(0x1122334455667788),
+    static const struct peer_resync pull = { UINT64_C(0x1122334455667788),
                                            UINT64_C(0x99aabbccddeeff00), UINT64_C(77) << 50,
                                            UINT64_C(0x0123456789abcdef) };
-    char out[PEER_PULL_HEAD + 1] = { 0 };
-    struct peer_pull got;
+    char out[PEER_RESYNC_HEAD + 1] = { 0 };
+    struct peer_resync got;
 
-    peer_write_pull(&pull, out);
+    peer_write_resync(&pull, out);
     for (size_t n = 0; n <= sizeof out; n++) {
         char *copy = exactly(out, n);
         struct slice body = slice_of(copy, n);
 
-        cr_expect(eq(int, peer_read_pull(&body, &got),
-                     n < PEER_PULL_HEAD ? PEER_MALFORMED : PEER_OK), "%zu bytes", n);
-        cr_expect(eq(sz, body.len, n < PEER_PULL_HEAD ? n : n - PEER_PULL_HEAD), "names follow");
+        cr_expect(eq(int, peer_read_resync(&body, &got),
+                     n < PEER_RESYNC_HEAD ? PEER_MALFORMED : PEER_OK), "%zu bytes", n);
+        cr_expect(eq(sz, body.len, n < PEER_RESYNC_HEAD ? n : n - PEER_RESYNC_HEAD),
+                  "names follow");
         free(copy);
     }
     cr_expect(eq(u64, got.goal, pull.goal));
@@ -663,7 +664,7 @@ Test(peer, a_pull_is_read_as_it_was_written)
     cr_expect(eq(u64, got.cursor, pull.cursor));
     cr_expect(eq(u64, got.since, pull.since));
     memset(out + 8, 0, sizeof(node_id));
-    cr_expect(eq(int, peer_read_pull(&(struct slice){ out, PEER_PULL_HEAD }, &got),
+    cr_expect(eq(int, peer_read_resync(&(struct slice){ out, PEER_RESYNC_HEAD }, &got),
                  PEER_MALFORMED), "no requester");
 }
 

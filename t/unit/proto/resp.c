@@ -75,7 +75,7 @@ static void
 log_parse(struct log *l, const char *bytes, size_t len, size_t *at)
 {
     while (*at < len && !l->over) {
-        struct resp_world world = { .now_ms = NOW, .word_max = l->word_max > 0 ? l->word_max : 100,
+        struct resp_env world = { .now_ms = NOW, .word_max = l->word_max > 0 ? l->word_max : 100,
                                     .room = l->room_size > 0 ? l->room : NULL,
                                     .room_size = l->room_size };
         char *copy = malloc(len - *at); /* so that a look behind the end is seen */

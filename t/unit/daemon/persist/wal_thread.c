@@ -86,12 +86,12 @@ Test(wal_thread, a_disk_that_fails_is_left_alone, .timeout = 60)
     begin("fsync=always");
     cr_assert(wal_thread_sync(writer));
     fails = true;
-    wal_buffer_put_note(n.node->journal, 0, 1, 1);
+    wal_buffer_put_note(n.node->wal, 0, 1, 1);
     cr_assert_not(wal_thread_sync(writer));
     start = clock_now();
     syncs = disk.calls[DISK_SYNC];
     while (clock_now() - start < 600 * USEC_PER_MSEC) {
-        wal_buffer_await(n.node->journal, 0, true);
+        wal_buffer_await(n.node->wal, 0, true);
         wal_thread_wake(writer);
         pass(100);
     }
@@ -111,15 +111,15 @@ Test(wal_thread, the_log_has_a_bound, .timeout = 60)
     wal_thread_bound(writer, 0);
     cr_assert(wal_thread_sync(writer));
     bytes = wal_writer_bytes(wal_thread_writer(writer));
-    wal_buffer_put_note(n.node->journal, 0, 1, 1);
-    wal_buffer_await(n.node->journal, 0, true);
+    wal_buffer_put_note(n.node->wal, 0, 1, 1);
+    wal_buffer_await(n.node->wal, 0, true);
     wal_thread_wake(writer);
     pass(300 * USEC_PER_MSEC);
     cr_expect_eq(wal_writer_bytes(wal_thread_writer(writer)), bytes);
     cr_expect(wal_thread_sync(writer), "the snapshot thread needs that");
     cr_expect_gt(wal_writer_bytes(wal_thread_writer(writer)), bytes);
     bytes = wal_writer_bytes(wal_thread_writer(writer));
-    wal_buffer_put_note(n.node->journal, 0, 1, 2);
+    wal_buffer_put_note(n.node->wal, 0, 1, 2);
     wal_thread_bound(writer, UINT64_MAX);
     while (wal_writer_bytes(wal_thread_writer(writer)) == bytes) {
         pass(1000);

@@ -15,7 +15,7 @@
 /* A store with one log buffer, and a log on an in-memory disk. */
 struct world {
     struct engine      engine;
-    struct wal_buffer *journal;
+    struct wal_buffer *wal;
     struct disk        disk;
     struct datadir     dir;
     struct settings    settings;
@@ -26,7 +26,7 @@ static void
 scribe_begin(struct world *w, const char *notes)
 {
     const struct wal_writer_config config = {
-        .settings = &w->settings, .store = w->engine.store, .journal = w->journal, .dir = &w->dir,
+        .settings = &w->settings, .store = w->engine.store, .wal = w->wal, .dir = &w->dir,
         .metrics = w->engine.row, .notes = slice_of(notes, strlen(notes)),
     };
     struct err_detail d = { "" };
@@ -49,9 +49,9 @@ world_init(struct world *w, const char *fsync)
     struct err_detail d = { "" };
 
     engine_init(&w->engine, &store);
-    w->journal = wal_buffer_new(&(struct wal_buffer_config){ .store = w->engine.store, .lanes = 1,
-                                                             .lane_bytes = LANE_BYTES });
-    cr_assert_not_null(w->journal);
+    w->wal = wal_buffer_new(&(struct wal_buffer_config){ .store = w->engine.store, .queues = 1,
+                                                             .queue_bytes = LANE_BYTES });
+    cr_assert_not_null(w->wal);
     disk_init(&w->disk, 1);
     cr_assert_eq(datadir_open(&w->disk.vfs, 0, "test", &w->dir, &d), ERR_OK, "%s", d.text);
     settings_defaults(&w->settings);
@@ -63,7 +63,7 @@ static void
 world_fini(struct world *w)
 {
     wal_writer_free(w->wal_writer);
-    wal_buffer_free(w->journal, w->engine.ctx);
+    wal_buffer_free(w->wal, w->engine.ctx);
     disk_fini(&w->disk);
     engine_fini(&w->engine);
 }
@@ -76,11 +76,11 @@ fill_at_write(void *arg, enum disk_call call, const char *name, size_t bytes)
 
     (void)name;
     (void)bytes;
-    while (call == DISK_WRITE && wal_buffer_has_room(w->journal, 0)) {
-        wal_buffer_put_note(w->journal, 0, 1, 1);
+    while (call == DISK_WRITE && wal_buffer_has_room(w->wal, 0)) {
+        wal_buffer_put_note(w->wal, 0, 1, 1);
     }
     if (call == DISK_WRITE) {
-        wal_buffer_await(w->journal, 0, true);
+        wal_buffer_await(w->wal, 0, true);
     }
 }
 
@@ -90,16 +90,16 @@ Test(wal_writer, blocked_worker_wakes_when_buffer_space_is_freed)
     struct world w;
 
     world_init(&w, "interval=1000");
-    while (wal_buffer_position(w.journal, 0) < LANE_BYTES / 2 - 100) {
-        wal_buffer_put_note(w.journal, 0, 1, 1);
+    while (wal_buffer_position(w.wal, 0) < LANE_BYTES / 2 - 100) {
+        wal_buffer_put_note(w.wal, 0, 1, 1);
     }
     w.disk.hook = fill_at_write;
     w.disk.hook_arg = &w;
     cr_assert(wal_writer_run(w.wal_writer, w.engine.now, false, false));
     w.disk.hook = NULL;
-    cr_assert(wal_buffer_has_room(w.journal, 0));
+    cr_assert(wal_buffer_has_room(w.wal, 0));
     cr_expect_eq(wal_writer_awaited(w.wal_writer), 1);
-    cr_expect_not(wal_buffer_is_urgent(w.journal, 0), "no further round would be requested");
+    cr_expect_not(wal_buffer_is_urgent(w.wal, 0), "no further round would be requested");
     world_fini(&w);
 }
 
@@ -110,7 +110,7 @@ Test(wal_writer, idle_writer_honors_a_short_interval)
 
     world_init(&w, "interval=20");
     cr_assert(wal_writer_run(w.wal_writer, w.engine.now, false, false));
-    wal_buffer_put_note(w.journal, 0, 1, 1);
+    wal_buffer_put_note(w.wal, 0, 1, 1);
     cr_expect_leq(wal_writer_idle_time(w.wal_writer, w.engine.now), 10 * USEC_PER_MSEC);
     world_fini(&w);
 }
@@ -138,7 +138,7 @@ Test(wal_writer, the_directory_is_marked_as_soon_as_it_can_be)
     w.disk.room = 1;
     w.disk.fail[DISK_RENAME].in = 1;
     w.disk.fail[DISK_RENAME].error = EIO;
-    wal_buffer_put_note(w.journal, 0, 1, 1);
+    wal_buffer_put_note(w.wal, 0, 1, 1);
     cr_expect_not(wal_writer_run(w.wal_writer, w.engine.now, false, false));
     cr_expect_geq(disk_size(&w.disk, "current"), 0);
     cr_expect_not(wal_writer_run(w.wal_writer, w.engine.now, false, false));
@@ -187,12 +187,12 @@ Test(wal_writer, a_disk_that_fails_is_not_filled_with_attempts)
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
         world_init(&w, row[i][0]);
         set(&w, "on_disk_error", row[i][1]);
-        wal_buffer_put_note(w.journal, 0, 1, 1);
+        wal_buffer_put_note(w.wal, 0, 1, 1);
         cr_assert(wal_writer_run(w.wal_writer, w.engine.now, false, false));
         w.disk.hook = fail_syncs;
         w.disk.hook_arg = &w;
         for (unsigned n = 0; n < 50; n++) {
-            wal_buffer_put_note(w.journal, 0, 1, 2 + n);
+            wal_buffer_put_note(w.wal, 0, 1, 2 + n);
             cr_assert_not(wal_writer_run(w.wal_writer, w.engine.now, false, true));
         }
         cr_expect_leq(segments(&w), 2, "%s, %s: %u files", row[i][0], row[i][1], segments(&w));
@@ -211,12 +211,12 @@ Test(wal_writer, failed_disk_blocks_no_worker)
     world_init(&w, "always");
     w.disk.hook = fail_syncs;
     w.disk.hook_arg = &w;
-    wal_buffer_put_note(w.journal, 0, 1, 1);
+    wal_buffer_put_note(w.wal, 0, 1, 1);
     cr_expect_not(wal_writer_run(w.wal_writer, w.engine.now, false, false));
     calls = w.disk.calls[DISK_SYNC];
-    wal_buffer_put_note(w.journal, 0, 1, 2);
+    wal_buffer_put_note(w.wal, 0, 1, 2);
     cr_expect_not(wal_writer_run(w.wal_writer, w.engine.now, false, false));
-    cr_expect(wal_buffer_is_synced(w.journal, 0, wal_buffer_position(w.journal, 0)));
+    cr_expect(wal_buffer_is_synced(w.wal, 0, wal_buffer_position(w.wal, 0)));
     cr_expect_eq(w.disk.calls[DISK_SYNC], calls, "it was asked just now");
     w.disk.hook = NULL;
     engine_pass(&w.engine, 0.3);
@@ -235,13 +235,13 @@ Test(wal_writer, start_on_a_full_disk_keeps_the_data)
     set(&w, "on_disk_error", "readonly");
     w.disk.room = 1;
     scribe_begin(&w, notes);
-    cr_expect(wal_buffer_is_read_only(w.journal));
+    cr_expect(wal_buffer_is_read_only(w.wal));
     cr_expect_not(wal_writer_run(w.wal_writer, w.engine.now, false, false));
     cr_expect_geq(disk_size(&w.disk, "log.000000000001"), 0, "the data is still there");
     cr_expect_geq(disk_size(&w.disk, "current"), 0, "and is true");
     w.disk.room = 0;
     cr_expect(wal_writer_run(w.wal_writer, w.engine.now, false, false));
-    cr_expect_not(wal_buffer_is_read_only(w.journal));
+    cr_expect_not(wal_buffer_is_read_only(w.wal));
     cr_expect(wal_writer_is_complete(w.wal_writer));
     cr_expect_not_null(memmem(disk_bytes(&w.disk, "log.000000000002"),
                               (size_t)disk_size(&w.disk, "log.000000000002"), notes,
@@ -258,7 +258,7 @@ Test(wal_writer, a_full_disk_heals_by_itself)
     world_init(&w, "interval=1000");
     w.disk.room = 100000;
     for (unsigned i = 0; i < 10000 && worked; i++) {
-        wal_buffer_put_note(w.journal, 0, 1, 1 + i);
+        wal_buffer_put_note(w.wal, 0, 1, 1 + i);
         worked = wal_writer_run(w.wal_writer, w.engine.now, i % 100 == 99, false);
     }
     cr_expect_not(worked);
@@ -281,11 +281,11 @@ Test(wal_writer, dropped_changes_are_counted)
     unsigned count = 0;
 
     world_init(&w, "interval=1000");
-    while (wal_buffer_position(w.journal, 0) + BLOCK_NOTE <= LANE_BYTES) {
-        wal_buffer_put_note(w.journal, 0, 1, 1);
+    while (wal_buffer_position(w.wal, 0) + BLOCK_NOTE <= LANE_BYTES) {
+        wal_buffer_put_note(w.wal, 0, 1, 1);
     }
     for (; count < 5; count++) {
-        wal_buffer_put_note(w.journal, 0, 1, 1);
+        wal_buffer_put_note(w.wal, 0, 1, 1);
     }
     cr_expect(wal_writer_run(w.wal_writer, w.engine.now, false, false));
     cr_expect_eq(metric_get(w.engine.row, M_JOURNAL_MISSED), count);

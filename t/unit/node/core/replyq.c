@@ -202,7 +202,7 @@ Test(replyq, reserved_reply_blocks_later_replies)
     cr_assert(replyq_push_copy(&q, &n.worker->replyq, "c", 1));
     two = replyq_reserve(&q, &n.worker->replyq);
     cr_assert(one && two && replyq_push_borrowed(&q, &n.worker->replyq, "e", 1));
-    cr_expect(eq(sz, q.holes, 2));
+    cr_expect(eq(sz, q.reserved, 2));
     cr_expect(eq(sz, q.bytes, 3));
     shows(&q, n.worker, "a");
     replyq_sent(&q, &n.worker->replyq, 1);
@@ -212,7 +212,7 @@ Test(replyq, reserved_reply_blocks_later_replies)
     cr_assert(replyq_detach(&q, &n.worker->replyq));
     shows(&q, n.worker, "");
     cr_assert(replyq_fill_copy(&q, one, "bbb", 3));
-    cr_expect(eq(sz, q.holes, 0));
+    cr_expect(eq(sz, q.reserved, 0));
     shows(&q, n.worker, "bbbcdde");
     replyq_sent(&q, &n.worker->replyq, 2);
     shows(&q, n.worker, "bcdde");
@@ -239,7 +239,7 @@ Test(replyq, replies_after_a_reservation_can_be_retracted)
     cr_expect(eq(sz, replyq_retract(&q, &n.worker->replyq, one, room, sizeof room), 5));
     cr_expect(memcmp(room, "bcde", 4) == 0);
     cr_expect(eq(sz, q.bytes, 1));
-    cr_expect(eq(sz, q.holes, 2));
+    cr_expect(eq(sz, q.reserved, 2));
     cr_assert(replyq_push_copy(&q, &n.worker->replyq, "g", 1));
     replyq_fill(&q, one, NULL, 0);
     shows(&q, n.worker, "a");
@@ -355,7 +355,7 @@ Test(replyq, reserved_reply_is_filled_from_both_ends)
     hole = replyq_reserve(&q, &n.worker->replyq);
     rest = replyq_fill_partial(&q, &n.worker->replyq, hole, SLICE("head "), SLICE(" tail"));
     cr_assert(rest != NULL);
-    cr_expect(eq(sz, q.holes, 1));
+    cr_expect(eq(sz, q.reserved, 1));
     shows(&q, n.worker, "");
     cr_assert(replyq_push_borrowed(&q, &n.worker->replyq, ", next", 6), "behind the tail");
     rest = replyq_fill_partial(&q, &n.worker->replyq, rest, SLICE("one "), none);
@@ -374,7 +374,7 @@ Test(replyq, reserved_reply_is_filled_from_both_ends)
     replyq_fill(&q, rest, "b", 1);
     shows(&q, n.worker, "abc");
     replyq_clear(&q, &n.worker->replyq);
-    cr_expect(eq(sz, q.holes, 0));
+    cr_expect(eq(sz, q.reserved, 0));
     drive_node_fini(&n);
 }
 
@@ -564,7 +564,7 @@ model_check(const struct model *m)
         holes += p->hole != NULL;
     }
     cr_assert(eq(sz, m->q.bytes, bytes - m->gone));
-    cr_assert(eq(sz, m->q.holes, holes));
+    cr_assert(eq(sz, m->q.reserved, holes));
 }
 
 /* Whatever is put, filled, kept and sent in whatever order, the bytes are those of the model. */

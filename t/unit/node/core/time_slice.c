@@ -95,7 +95,7 @@ Test(time_slice, expensive_work_yields_when_time_is_up)
 
     start((const char *const[]){ "growth_factor=1.25", NULL });
     fill();
-    node.worker->quantum.clock = slow_clock;
+    node.worker->time_slice.clock = slow_clock;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         add(rows[i].request, rows[i].requests);
         cr_expect(ge(u32, run(), rows[i].turns_min), "%s", rows[i].why);
@@ -112,7 +112,7 @@ Test(time_slice, cachedump_never_pauses_at_a_line_end)
 
     start((const char *const[]){ "growth_factor=1.25", NULL });
     fill();
-    node.worker->quantum.clock = slow_clock;
+    node.worker->time_slice.clock = slow_clock;
     client.got.len = 0;
     (void)drive_turn(&client, request, strlen(request), DRIVE_ALL, DRIVE_ALL);
     for (; session_has_work(client.session); pauses++) {
@@ -129,7 +129,7 @@ Test(time_slice, redis_commands_yield_and_keep_their_sums)
     fill();
     drive_fini(&client);
     drive_init(&client, &node, SESSION_RESP);
-    node.worker->quantum.clock = slow_clock;
+    node.worker->time_slice.clock = slow_clock;
     add("*1\r\n$4\r\nINFO\r\n", 10);
     cr_expect(ge(u32, run(), 5));
     add("*1001\r\n$3\r\nDEL\r\n", 1);
@@ -144,7 +144,7 @@ Test(time_slice, redis_commands_yield_and_keep_their_sums)
 Test(time_slice, short_pipeline_reads_no_clock)
 {
     start(NULL);
-    node.worker->quantum.clock = slow_clock;
+    node.worker->time_slice.clock = slow_clock;
     add("get k\r\n", 100);
     cr_expect(eq(u32, run(), 1));
     cr_expect(zero(u32, readings));
@@ -155,7 +155,7 @@ Test(time_slice, long_turn_names_its_longest_command_until_reset)
 {
     start(NULL);
     fill();
-    node.worker->quantum.clock = slow_clock;
+    node.worker->time_slice.clock = slow_clock;
     add("get a\r\nappend big 0 0 1\r\n+\r\nget b\r\n", 1);
     (void)run();
     latency_turn(node.worker, 3000);
@@ -204,7 +204,7 @@ Test(time_slice, pipeline_beyond_the_buffer_limit_fails_only_if_it_may_not_yield
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         start((const char *const[]){ "read_buf_mem_limit=1m", "threads=32", rows[i].option, NULL });
-        node.worker->quantum.clock = slow_clock;
+        node.worker->time_slice.clock = slow_clock;
         add("mg key v\r\n", 20000);
         (void)run();
         cr_expect(eq(u32, replies("EN\r"), rows[i].replies));

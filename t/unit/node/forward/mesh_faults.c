@@ -448,7 +448,7 @@ heal(struct trial *t)
 
         for (struct link *l = peers_next(p, NULL); l; l = peers_next(p, l)) {
             cr_assert(eq(u32, l->flight, 0));
-            cr_assert(eq(sz, l->out.unsent + l->lane.bytes, 0));
+            cr_assert(eq(sz, l->out.unsent + l->bulk.bytes, 0));
         }
     }
 }

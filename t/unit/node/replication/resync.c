@@ -86,13 +86,13 @@ static struct page
 ask(uint64_t goal, node_id from, uint64_t cursor, unsigned seen[KEYS])
 {
     static uint64_t id;
-    struct peer_pull pull = { .goal = goal, .from = from, .cursor = cursor };
-    char body[PEER_PULL_HEAD];
+    struct peer_resync pull = { .goal = goal, .from = from, .cursor = cursor };
+    char body[PEER_RESYNC_HEAD];
     struct page ret = { 0 };
-    struct peer_frame f = { .type = PEER_PULL, .id = ++id };
+    struct peer_frame f = { .type = PEER_RESYNC, .id = ++id };
     struct buf out = { 0 };
 
-    peer_write_pull(&pull, body);
+    peer_write_resync(&pull, body);
     frames_put(&out, f, slice_of(body, sizeof body));
     d.got.len = 0;
     drive_say(&d, out.ptr, out.len, DRIVE_ALL);

@@ -130,10 +130,10 @@ Test(redis_session, one_answer_waits_for_the_disk)
     drive_node_init_log(&t.n, NULL, true);
     drive_init(&t.d, &t.n, SESSION_RESP);
     talk_expect(&t, "MSET a 1 b 2\r\n", DRIVE_ALL, "");
-    position = wal_buffer_position(t.n.node->journal, 0);
+    position = wal_buffer_position(t.n.node->wal, 0);
     cr_assert(position > 0);
-    wal_buffer_release(t.n.node->journal, 0, position, t.n.worker->ctx);
-    wal_buffer_synced(t.n.node->journal, 0, position);
+    wal_buffer_release(t.n.node->wal, 0, position, t.n.worker->ctx);
+    wal_buffer_synced(t.n.node->wal, 0, position);
     cr_expect(session_next_logged(t.n.worker) == t.d.session);
     talk_expect(&t, "", DRIVE_ALL, "+OK\r\n");
     talk_expect(&t, "EXISTS a b x\r\n", DRIVE_ALL, ":2\r\n");

@@ -22,8 +22,8 @@ begin_with(const struct wal_buffer_config *more)
     config.item_size_max = 16 << 20;
     engine_init(&e, &config);
     c.store = e.store;
-    c.lanes = 2;
-    c.lane_bytes = LANE;
+    c.queues = 2;
+    c.queue_bytes = LANE;
     j = wal_buffer_new(&c);
     cr_assert_not_null(j);
     read = (struct buf){ 0 };
@@ -51,7 +51,7 @@ byte_of(unsigned number, size_t at)
 
 /* Sets a key to a value of this length, and appends it to the log buffer. */
 static void
-put(unsigned lane, unsigned number, size_t len)
+put(unsigned queue, unsigned number, size_t len)
 {
     char key[16], *value = malloc(len + 1);
     struct store_record r;
@@ -65,7 +65,7 @@ put(unsigned lane, unsigned number, size_t len)
     engine_begin(&e, key, &t);
     t.changed = true; /* as if it had been set here */
     cr_assert(store_txn_record(&t, &r));
-    wal_buffer_put(j, lane, e.ctx, &r);
+    wal_buffer_put(j, queue, e.ctx, &r);
     store_unlock(&t);
     if (r.pinned) {
         store_unpin(e.ctx, r.pinned);
@@ -75,12 +75,12 @@ put(unsigned lane, unsigned number, size_t len)
 
 /* Reads what is there from a position on into `read`; returns where it ends. */
 static uint64_t
-take(unsigned lane, uint64_t from, size_t bytes, int max)
+take(unsigned queue, uint64_t from, size_t bytes, int max)
 {
     struct iovec iov[64];
     uint64_t after;
     size_t n = 0, len;
-    int count = wal_buffer_read(j, lane, from, bytes, iov, max, &after, &len);
+    int count = wal_buffer_read(j, queue, from, bytes, iov, max, &after, &len);
 
     cr_assert(count <= max);
     read.len = 0;

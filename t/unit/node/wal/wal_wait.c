@@ -51,15 +51,15 @@ push(void)
 static unsigned
 sync_to(uint64_t position)
 {
-    wal_buffer_release(n.node->journal, 0, position, n.worker->ctx);
-    wal_buffer_synced(n.node->journal, 0, position);
+    wal_buffer_release(n.node->wal, 0, position, n.worker->ctx);
+    wal_buffer_synced(n.node->wal, 0, position);
     return push();
 }
 
 static unsigned
 sync_all(void)
 {
-    return sync_to(wal_buffer_position(n.node->journal, 0));
+    return sync_to(wal_buffer_position(n.node->wal, 0));
 }
 
 static void
@@ -132,7 +132,7 @@ Test(wal_wait, order_is_kept)
     EXPECT_GOT(&writer, ""); /* the answers to one read leave in one piece */
     say(&reader, "get a\r\n");
     EXPECT_GOT(&reader, "VALUE a 0 1\r\n1\r\nEND\r\n");
-    first = wal_buffer_position(n.node->journal, 0);
+    first = wal_buffer_position(n.node->wal, 0);
     say(&writer, "set a 0 0 1\r\n2\r\n");
     say(&writer, "get a\r\n");
     cr_expect(eq(u32, sync_to(first - 1), 0), "not all of it");
@@ -235,7 +235,7 @@ Test(wal_wait, long_pipeline_waits_and_loses_nothing)
     }
     while (sync_all() > 0) {
     }
-    cr_expect(wal_buffer_take_awaited(n.node->journal, 0) && !wal_buffer_turn_end(n.worker));
+    cr_expect(wal_buffer_take_awaited(n.node->wal, 0) && !wal_buffer_turn_end(n.worker));
     heard = (unsigned)(d.got.len / strlen("STORED\r\n"));
     cr_expect(said > 900);
     cr_expect(eq(u32, heard, said));
@@ -259,7 +259,7 @@ Test(wal_wait, disk_failure_closes_waiting_connections)
     mail = udp_session_new(n.worker, NULL);
     mail_now = &n.now;
     ask("set c 0 0 1\r\n1\r\n", strlen("set c 0 0 1\r\n1\r\n"));
-    wal_buffer_set_read_only(n.node->journal, true);
+    wal_buffer_set_read_only(n.node->wal, true);
     cr_expect(eq(u32, push(), 3));
     EXPECT_GOT(&d, "");
     EXPECT_GOT(&other, "");
@@ -327,17 +327,17 @@ Test(wal_wait, full_buffer_blocks_writers)
     cr_expect(eq(u32, push(), 0), "there is no room yet");
     cr_expect(eq(i64, metric_get(&n.worker->metrics, M_JOURNAL_WAITS), 3));
     client(&refused);
-    wal_buffer_set_read_only(n.node->journal, true);
+    wal_buffer_set_read_only(n.node->wal, true);
     say(&refused, "delete a\r\n");
     EXPECT_GOT(&refused, "SERVER_ERROR the disk failed, writes are refused\r\n");
-    wal_buffer_set_read_only(n.node->journal, false);
+    wal_buffer_set_read_only(n.node->wal, false);
     drive_fini(&refused);
     cr_expect(eq(u32, sync_all(), 3));
     cr_expect(eq(u32, sent_count, 1));
     udp_session_free(mail);
     cr_expect(eq(sz, writer.got.len, more + strlen("STORED\r\n")));
     cr_expect(session_wants_more(writer.session) && session_wants_more(large.session));
-    cr_expect(eq(u64, wal_buffer_take_missed(n.node->journal), 0));
+    cr_expect(eq(u64, wal_buffer_take_missed(n.node->wal), 0));
     drive_fini(&writer);
     drive_fini(&reader);
     drive_fini(&large);
@@ -361,7 +361,7 @@ Test(wal_wait, refused_writes_change_nothing)
     client(&d);
     say(&d, "set a 0 0 1\r\n1\r\n");
     EXPECT_GOT(&d, "STORED\r\n");
-    wal_buffer_set_read_only(n.node->journal, true);
+    wal_buffer_set_read_only(n.node->wal, true);
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
         say(&d, row[i]);
         EXPECT_GOT(&d, error);
@@ -379,7 +379,7 @@ Test(wal_wait, refused_writes_change_nothing)
     drive_say(&d, binary, sizeof binary - 1, DRIVE_ALL);
     cr_expect(d.got.len > 24 && d.got.ptr[7] == '\x86', "a temporary failure");
     drive_fini(&d);
-    wal_buffer_set_read_only(n.node->journal, false);
+    wal_buffer_set_read_only(n.node->wal, false);
     client(&d);
     say(&d, "delete a\r\n");
     EXPECT_GOT(&d, "DELETED\r\n");
