@@ -151,7 +151,7 @@ resp_write_sum(const struct resp_sum *s, enum redis_verb verb, char *out)
         p = emit_error(p, RPL_NO_MEMORY);
         break;
     default:
-        p = emit_line(p, "-ERR not done for all keys: a node that acts for some did not do it");
+        p = emit_line(p, "-ERR not done for all keys: some failed at their primary");
         break;
     }
     return (size_t)(p - out);

@@ -71,7 +71,7 @@ def invalid_commands_get_a_reason(c):
                 (b"cluster forget " + other, b"CLIENT_ERROR the node is alive, drain it\r\n"),
                 (b"cluster forget 127.0.0.1:%d" % c.client_ports[0],
                  b"CLIENT_ERROR the node is alive, drain it\r\n"),
-                (b"cluster forget 10.1.1.1:1", b"CLIENT_ERROR no such node has a place\r\n")]:
+                (b"cluster forget 10.1.1.1:1", b"CLIENT_ERROR no such node in the ring\r\n")]:
             tap.is_(conn.ask(line + b"\r\n"), want, line.decode())
     code, text = ctl(c, 0, "forget", "127.0.0.1:%d" % c.client_ports[1])
     tap.ok(code == FAILED and "is alive" in text, "magpiectl forget says so too", text)

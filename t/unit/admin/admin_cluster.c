@@ -128,7 +128,7 @@ Test(admin_cluster, a_lone_node_is_a_cluster_of_itself)
 Test(admin_cluster, operator_commands_are_forwarded)
 {
     static const struct fake_answer answers[] = {
-        { "cluster forget gone", "CLIENT_ERROR no such node has a place\r\n" },
+        { "cluster forget gone", "CLIENT_ERROR no such node in the ring\r\n" },
         { "cluster forget here", "CLIENT_ERROR the node is alive, drain it\r\n" },
         { "cluster ", "OK\r\n" },
         { 0 },

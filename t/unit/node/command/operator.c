@@ -12,7 +12,7 @@
 #include <string.h>
 
 #define USAGE                                                                                      \
-    "CLIENT_ERROR usage: cluster drain | forget ID|HOST:PORT | join PLACE | keys ... | "           \
+    "CLIENT_ERROR usage: cluster drain | forget ID|HOST:PORT | join SEED | keys ... | "           \
     "where KEY [b] | ring\r\n"
 
 /* Node 1 is asked, of those that are told about. */
@@ -119,7 +119,7 @@ Test(operator, invalid_command_gets_a_reason)
     EXPECT_SAYS(&f, "cluster drain 2\r\n", USAGE);
     EXPECT_SAYS(&f, "cluster forget\r\n", USAGE);
     EXPECT_SAYS(&f, "cluster forget 1 2\r\n", USAGE);
-    EXPECT_SAYS(&f, "cluster forget 2\r\n", "CLIENT_ERROR no such node has a place\r\n");
+    EXPECT_SAYS(&f, "cluster forget 2\r\n", "CLIENT_ERROR no such node in the ring\r\n");
     EXPECT_SAYS(&f, "cluster forget 0000000000000002\r\n",
                 "CLIENT_ERROR the node is alive, drain it\r\n");
     EXPECT_SAYS(&f, "cluster forget 10.0.0.1:11211\r\n",
