@@ -1,5 +1,7 @@
 /*
  * resp_command.c - translates the arguments of Redis commands: options, numbers, times.
+ *
+ * Tested in t/unit/proto/resp.c and t/system/resp.py.
  */
 #include "proto/resp.h"
 #include <assert.h>

@@ -1,5 +1,5 @@
 /*
- * resp_reply.c - writes replies in the Redis protocol.
+ * resp_reply.c - writes replies in the Redis protocol. Tested in t/unit/proto/resp.c.
  */
 #include "proto/emit.h"
 #include "proto/resp.h"

@@ -1,3 +1,8 @@
+/*
+ * settings_parse.c - parses files and environment variables, and checks combinations of settings.
+ *
+ * Tested in t/unit/settings/settings.c.
+ */
 #include "settings/settings.h"
 
 #include "base/num.h"

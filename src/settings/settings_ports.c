@@ -1,3 +1,8 @@
+/*
+ * settings_ports.c - parses the HTTP address and checks that ports do not collide.
+ *
+ * Tested in t/unit/settings/settings.c.
+ */
 #include "settings/settings.h"
 
 #include "base/num.h"

@@ -1,3 +1,8 @@
+/*
+ * settings_warnings.c - finds configurations that are valid but risky.
+ *
+ * Tested in t/unit/settings/settings_tls.c.
+ */
 #include "settings/settings.h"
 
 /* True if all addresses are loopback, judging by the text.  "file:" entries are assumed local. */
