@@ -1465,7 +1465,7 @@ t_sim_members_SOURCES = \
 	t/sim/swim/swim_trial.c \
 	t/sim/swim/swim_trial.h
 
-# What a node does is seen by the simulation first, and some of it done wrongly on purpose.
+# The simulator wraps these functions to observe the nodes and to inject mutants.
 t_sim_nodes_LDFLAGS = \
 	-Wl,--wrap=execute,--wrap=request_dedup_add,--wrap=membership_self_step \
 	-Wl,--wrap=replica_wait_hold,--wrap=replica_wait_hold_peer,--wrap=replicate_change \
@@ -1928,7 +1928,7 @@ bench-tls: all
 	    OPENSSL_CONF=/dev/null $(PYTHON3) $(srcdir)/t/bench/tls.py
 endif
 
-# --- who owns a key, how often a second ---------------------------------------
+# --- speed of ring lookups ----------------------------------------------------
 
 EXTRA_PROGRAMS += t/bench/ring
 t_bench_ring_LDADD = $(CLUSTER_LIBS)
@@ -2025,7 +2025,7 @@ help:
 	@echo 'make bench-stalls    how long a get waits beside a busy client, and with memcached'
 	@echo 'make bench-tls       what TLS costs, and what it costs memcached, likewise'
 	@echo 'make sim             clusters of up to 5,000 nodes, simulated; writes doc/simulation.md'
-	@echo 'make model           all that can happen to three nodes that die, join and leave, up to a bound'
+	@echo 'make model           model-check three nodes that crash, join and leave, up to a bound'
 	@echo 'make cost            instructions and system calls of an operation, beside t/cost/baseline.tsv'
 	@echo '                     COST_PROFILE=get-d32: the functions of one workload'
 	@echo 'make cost-update     makes what it costs now the baseline'

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Nodes follow the time of day when it is set, and a wrong clock costs no copy for good.
+"""Nodes follow the wall clock when it is set, and a wrong clock costs no replica permanently.
 
 make check runs the first two scenarios.  Arguments name others; "all" runs each.
 """

@@ -270,7 +270,7 @@ def join_and_drain_cause_no_errors():
 
 
 def join_with_full_memory_causes_no_errors():
-    """The same where memory is short: what is copied takes the place of something else."""
+    """Likewise with full memory: copied records evict others."""
     t = come_and_go("join and drain, little memory", "-m", 8, keys=4000, evicts=True)
     t.is_smooth("nothing fails when nodes come and go that are full", 1)
     tap.note("hit rate %.1f %% before, %s" % (100 * t.rate(0, t.blows[0][0]), ", ".join(

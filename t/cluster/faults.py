@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Nodes that die, stand still, leave or come late.
+"""Tests nodes that crash, are suspended, leave or join late.
 
 While it happens clients go on, and what they are answered is checked: a value is one that was
 stored last, or a miss that a fault explains, or an error; and whatever it is, it comes soon.
@@ -188,7 +188,7 @@ def kill_one(c, loads, peer_error, word):
 
 
 def start_again(c, loads, ids):
-    """The dead one comes back, under its old name."""
+    """Restarts the dead node under its old name."""
     c.restart(2)
     c.agree(3)
     tap.is_({n.index: member_id(c, n.index) for n in c.running()}, ids,
@@ -201,7 +201,7 @@ def start_again(c, loads, ids):
 
 
 def replicas_serve_keys_of_a_killed_node():
-    """Keys that have copies: others answer for the dead one, and it comes back."""
+    """Replicas serve the keys of a dead node, and it comes back."""
     with Cluster(3, **FAULTY) as c:
         ids = {n.index: member_id(c, n.index) for n in c.running()}
         with Loads(c, (0, 1)) as loads:
@@ -312,7 +312,7 @@ def suspended_node_delays_only_its_keys():
                        and loads.kinds((2,), stopped)["unstored"] > 5, AGREE)
             others, its = loads.kinds((0, 1), stopped), loads.kinds((2,), stopped)
             tap.is_({k: n for k, n in others.items() if k not in ("hit", "stored")}, {},
-                    "the others' keys are served while one stands still")
+                    "the other nodes' keys are served while one is suspended")
             tap.is_(set(its), {"miss", "unstored"}, "its keys are misses and errors")
             tap.between(loads.slowest(stopped), 0, PEER_TIMEOUT + SLACK, "after the time-out")
             tap.between(loads.slowest(stopped, (0, 1)), 0, SLACK, "of which others' feel nothing")

@@ -257,7 +257,7 @@ def locked_out_nodes_keep_their_data():
         shutil.copy(good, path("wrong"))
         c.node(1).proc.send_signal(signal.SIGHUP)
         c.agree(3)
-        tap.is_(looks_up(c.node(1), 40), 40, "it joins when its file is mended, and read again")
+        tap.is_(looks_up(c.node(1), 40), 40, "it joins when its file is corrected and reloaded")
 
 
 def node_with_keys_waits_among_plaintext_nodes():

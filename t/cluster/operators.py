@@ -98,7 +98,7 @@ def forgotten_node_is_rereplicated(c):
     c.agree()
     code, text = ctl(c, 0, "sync-status")
     tap.ok(code == NO and "127.0.0.1:%d is dead\n" % c.client_ports[2] in text,
-           "sync-status names the dead", text)
+           "sync-status names the dead node", text)
     tap.is_(ctl(c, 0, "forget", "127.0.0.1:%d" % c.client_ports[2]), (DONE, ""), "forget")
     synced(c, 1, "in sync without it")
     tap.is_(copies(c), {2}, "each key is on two nodes again")

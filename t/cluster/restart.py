@@ -165,7 +165,7 @@ def nearly_empty_cluster_keeps_its_key():
 
 
 def ended_one_after_the_other():
-    """The last one has acted for all: what others hold is old."""
+    """The last node was primary of all keys, so the others' records are outdated."""
     with Directories() as path, Cluster(3, "-v", data_dir=path, gossip_profile=None) as c:
         wanted = write(c, 0)
         for index in range(3):

@@ -30,13 +30,14 @@ def suspended_peer_shows_in_latency_and_log(c):
         for _ in range(5):
             conn.ask(b"get " + b" ".join(KEYS) + b"\r\n", b"END\r\n")
         before = forwarded(conn)
-        tap.between(before["count"], 5 * len(KEYS) / 5, 5 * len(KEYS), "others act for most keys")
+        tap.between(before["count"], 5 * len(KEYS) / 5, 5 * len(KEYS),
+                    "other nodes are primary of most keys")
         tap.ok(before["p50_us"] < STANDS * 1e6 / 3, "and answer soon", before)
         os.kill(c.node(1).pid, signal.SIGSTOP)
         conn.send(b"get " + b" ".join(KEYS) + b"\r\n")
         conn.sock.settimeout(STANDS)
         try:
-            tap.is_(conn.sock.recv(1), b"", "nothing comes while it stands still")
+            tap.is_(conn.sock.recv(1), b"", "nothing arrives while it is suspended")
         except TimeoutError:
             pass
         os.kill(c.node(1).pid, signal.SIGCONT)

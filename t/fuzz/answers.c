@@ -14,7 +14,7 @@
 
 /* What came of a stream. */
 struct trace {
-    struct answer answer[ANSWERS_MAX]; /* the slices as places in the stream */
+    struct answer answer[ANSWERS_MAX]; /* the slices as positions in the stream */
     size_t        count;
     bool          lost;
 };

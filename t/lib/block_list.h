@@ -9,7 +9,7 @@
 
 #define FOUND_MAX 1024
 
-/* Lent as disk_bytes() are. */
+/* Valid as long as disk_bytes() is. */
 static struct found {
     uint64_t     offset;
     struct block block;

@@ -249,7 +249,7 @@ class Cluster:
         return self.start(index, **settings)
 
     def pause(self, index):
-        """A node stands still, its sockets stay."""
+        """Suspends a node; its sockets stay open."""
         self.nodes[index].proc.send_signal(signal.SIGSTOP)
         os.waitid(os.P_PID, self.nodes[index].proc.pid, os.WSTOPPED)  # all of its threads do
         self.paused.add(index)

@@ -253,7 +253,7 @@ arrive(struct flight *f)
     }
 }
 
-/* Time for control, which hears what the node's threads have done. */
+/* Runs membership's timers and reports the progress of the node's threads. */
 static inline void
 work(int i, struct membership_out *out)
 {
@@ -457,7 +457,7 @@ state_at(int i, int of)
     return k == VIEW_NO_NODE ? MEMBER_LEFT : world.node[i].view->node[k].state;
 }
 
-/* Checks that all running nodes have one ring, with in_ring members of which act serve. */
+/* Checks that all running nodes have one ring, with `in_ring` members of which `act` serve. */
 static inline void
 agree(unsigned in_ring, unsigned act)
 {

@@ -82,5 +82,5 @@ int64_t disk_size(struct disk *d, const char *name);
 void disk_patch(struct disk *d, const char *name, uint64_t offset, const void *bytes, size_t n);
 /* Cuts the file that is there to so many bytes. */
 void disk_cut(struct disk *d, const char *name, uint64_t bytes);
-/* The file's bytes, disk_size() of them; NULL: there is none.  Lent until the next call. */
+/* Returns the file's disk_size() bytes, or NULL if it does not exist. Valid until the next call. */
 const char *disk_bytes(struct disk *d, const char *name);

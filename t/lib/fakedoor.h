@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 struct fake_answer {
-    const char *question; /* how it begins, with the place in front: "@host:port " */
+    const char *question; /* its prefix, starting with the node: "@host:port " */
     const char *answer;   /* NULL: none in time */
 };
 

@@ -37,7 +37,7 @@ struct recovery_check {
     unsigned                 soon_count;
 };
 
-/* The deed as a record.  Key and value are lent until the next call. */
+/* Converts the write to a record. Key and value are valid until the next call. */
 struct record recovery_check_record(const struct key_write *d);
 /* Reads the directory like a node and merges like a store. A record that was never written fails
  * the test. */

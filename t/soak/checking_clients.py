@@ -446,7 +446,7 @@ def work(clients, board, pipe):
 
 
 class CheckingClients:
-    """Clients with a home at each of the first so many places, in processes of their own."""
+    """Runs clients in their own processes, with homes at the first `homes` nodes."""
 
     def __init__(self, hosts, ports, homes=3, rate=8000, keys=250):
         places = list(zip(hosts, ports))

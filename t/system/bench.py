@@ -358,7 +358,7 @@ def failures():
 
 
 def pauses():
-    """A server that stands still for half a second: what an open loop sees, and a closed one.
+    """Suspends the server for half a second, and compares what an open and a closed loop measure.
 
     100 requests are due in that time, and the first of 300.  The closed loop asks one of them.
     """

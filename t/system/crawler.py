@@ -265,7 +265,7 @@ def many():
 
 
 def readers():
-    """Readers that are slow, stand still or vanish."""
+    """Readers that are slow, stall or disconnect."""
     def connect(s):
         sock = socket.socket()
         sock.settimeout(DEADLINE)
@@ -298,14 +298,14 @@ def readers():
                 return free.fullmatch(again.line()) and again.until(b"END\r\n")
         tap.ok(wait_until(works), "readers that vanish free the crawler")
         if REFERENCE:
-            tap.skip("a reader that stands still", NEW)
+            tap.skip("a stalled reader", NEW)
             return
         with connect(s) as still:
             still.send(b"lru_crawler metadump hash\r\n")
             time.sleep(0.2)
             start = time.monotonic()
             tap.is_(c.set(b"key:1", b"new"), b"STORED\r\n",
-                    "others write while a reader stands still")
+                    "others write while a reader is stalled")
             with s.conn() as second:
                 second.send(b"lru_crawler metadump hash\r\n")
                 tap.is_(second.line(),
@@ -315,7 +315,7 @@ def readers():
             time.sleep(2.5)
             got = still.until(b"END\r\n")
             if got.endswith(b"END\r\n"):
-                complete(got, "a reader that stood still")
+                complete(got, "a reader that was stalled")
             else:
                 tap.ok(wait_until(works), "one that is dropped frees the crawler")
         tap.ok(wait_until(works), "and the crawler lives")

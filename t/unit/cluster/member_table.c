@@ -110,7 +110,7 @@ Test(member_table, each_round_visits_every_member)
         r.at[i].state = i == 50 ? MEMBER_SUSPECT : i % 2 ? MEMBER_DEAD : MEMBER_LEFT;
     }
     for (int i = 0; i < 5; i++) {
-        cr_expect(eq(u16, member_table_round_next(&r, &rng), 50), "the dead have none");
+        cr_expect(eq(u16, member_table_round_next(&r, &rng), 50), "dead members are skipped");
     }
     r.at[7].state = MEMBER_ALIVE;
     cr_assert(member_table_round_add(&r, 7, &rng));

@@ -1287,7 +1287,7 @@ Test(swim, a_seed_may_come_late)
     world_end();
 }
 
-/* In the end the dead are forgotten. */
+/* Dead members are eventually forgotten. */
 Test(swim, reconnect_attempts_end_eventually)
 {
     struct swim_member m;
@@ -1317,7 +1317,7 @@ Test(swim, reconnect_attempts_end_eventually)
 
 /* -- duplicate ids ----------------------------------------------------------------------------- */
 
-/* A second node with the id of node 1: at another place, of a later run. */
+/* A second node with the id of node 1: at another address, of a later run. */
 static struct member_info
 twin_of_1(void)
 {
@@ -1434,7 +1434,7 @@ Test(swim, full_member_table_refuses_new_members)
     cr_expect(eq(sz, swim_alive(world.node[0]), CLUSTER_MEMBERS_MAX - 1));
     ev.message = &m[1];
     cr_assert(zero(int, swim_step(world.node[0], &ev, world.now, &out)));
-    cr_expect(eq(sz, swim_alive(world.node[0]), CLUSTER_MEMBERS_MAX), "the dead make room");
+    cr_expect(eq(sz, swim_alive(world.node[0]), CLUSTER_MEMBERS_MAX), "dead members make room");
     world_end();
     free(info);
     free(m);

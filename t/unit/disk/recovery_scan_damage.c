@@ -247,7 +247,7 @@ check_hurt(size_t i, size_t at, size_t bytes)
     struct recovery_check got;
     char was[2];
 
-    /* One byte of the head and one of the payload are mended, too. */
+    /* One byte of the header and one of the payload are repaired, too. */
     bool is_mended = bytes == 1 || (h.part && at + 1 == h.part->payload);
     h.is_torn = h.part == &page->parts[page->count - 1] || i == 1; /* or of a snapshot */
     memcpy(was, disk_bytes(&disk, page->name) + at, bytes);
@@ -294,7 +294,7 @@ Test(recovery_scan_damage, any_single_damaged_byte_loses_nothing)
     check_all_hurt(1, 3);
 }
 
-/* More cannot be mended. */
+/* More cannot be repaired. */
 Test(recovery_scan_damage, two_damaged_bytes_are_not_repaired)
 {
     check_all_hurt(2, 2);

@@ -136,7 +136,7 @@ static const struct sockaddr_in v4 = {
     .sin_addr.s_addr = 0x0100007f, /* 127.0.0.1 as it lies in memory, little-endian */
 };
 
-/* Opens count sockets at one free place and starts them; a client connected to it. */
+/* Opens and starts count sockets at one free address. Returns a client connected to it. */
 static int
 open_all(int count, const struct sockaddr *sa, socklen_t len)
 {

@@ -561,7 +561,7 @@ Test(stream, draining_a_blocked_owner_answers_what_has_arrived)
     expect_answer("abc");
 }
 
-/* Answers that come while the socket is full wait behind the rest; what was lent is kept. */
+/* Replies wait behind the rest while the socket is full; borrowed bytes are copied. */
 Test(stream, a_push_to_a_full_socket_only_ends_the_turn)
 {
     static char got[1 << 16];

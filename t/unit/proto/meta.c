@@ -199,7 +199,8 @@ Test(meta, omitted_flags_have_defaults)
     parse_line("ms k 7\r\n", &c);
     cr_expect(c.has_value && c.value_len == 7 && c.client_flags == 0 && c.meta.returned_count == 0);
     parse_line("mg k T1 t\r\n", &c);
-    cr_expect(c.meta.at_T == 1 && c.meta.at_t == 2 && c.meta.at_N == 0, "flags have places");
+    cr_expect(c.meta.at_T == 1 && c.meta.at_t == 2 && c.meta.at_N == 0,
+              "flag positions are recorded");
 }
 
 /* Keys of control bytes come as base64; a longest one just fits. */

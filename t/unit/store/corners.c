@@ -138,7 +138,7 @@ Test(corners, refused_write_does_not_scan_all_memory)
         cr_assert_eq(engine_put(&e, "small", SLICE("v"), 0, 0), 0);
     }
     int64_t looked = engine_metric(&e, M_MOVE_BUSY_NOMEM) - before;
-    cr_expect(looked < 1000, "%lld items were looked at in vain", (long long)looked);
+    cr_expect(looked < 1000, "%lld items were examined needlessly", (long long)looked);
     engine_fini(&e);
 }
 

@@ -109,7 +109,7 @@ Test(client_certs, a_reload_reads_them)
     cr_expect(ne(ptr, (void *)(uintptr_t)shown(), (void *)(uintptr_t)first));
 }
 
-/* Each time it is said what is wrong, until that is mended; what was in force stays so. */
+/* The error is reported each time until it is fixed; the old certificates stay in use. */
 Test(client_certs, unusable_files_are_refused)
 {
     const struct tls_context *first = shown();

@@ -279,7 +279,7 @@ Test(cluster_conns, states_are_exchanged)
     }
 }
 
-/* An answer may lead to a call to the same place at once. */
+/* A reply may trigger an immediate call to the same address. */
 Test(cluster_conns, reply_may_trigger_another_call)
 {
     a.again = 2;

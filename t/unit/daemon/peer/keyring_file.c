@@ -17,7 +17,7 @@ static char directory[] = "/tmp/magpie-keys.XXXXXX";
 static char path[64], temporary[64];
 static unsigned folders; /* that were synced when the file had its name */
 
-/* In the place of the system's. */
+/* Replaces the system's fsync(). */
 int
 fsync(int fd)
 {

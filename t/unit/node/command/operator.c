@@ -223,7 +223,7 @@ Test(operator, reports_the_nodes_that_serve_a_key)
     at = strstr(say(&f, "cluster ring\r\n"), "\r\n") + 2;
     for (unsigned id; sscanf(at, "STAT %u-%u %x\r\n", &first, &last, &id) == 3; runs++) {
         cr_assert(eq(uint, first, next));
-        cr_assert(id == 1 || id == 3, "the dead serves nothing");
+        cr_assert(id == 1 || id == 3, "the dead node serves nothing");
         for (next = first; next <= last; next++) {
             node[next] = id;
         }

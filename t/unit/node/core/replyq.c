@@ -108,7 +108,7 @@ Test(replyq, every_kind_is_sent_in_order_in_steps_of_any_size)
     drive_node_fini(&n);
 }
 
-/* The worker's buffer is needed again: what was lent must not depend on it any more. */
+/* The worker's buffer is needed again, so borrowed bytes must be copied. */
 Test(replyq, detach_copies_borrowed_bytes)
 {
     struct drive_node n;
@@ -169,7 +169,7 @@ Test(replyq, clear_releases_pins)
     drive_node_fini(&n);
 }
 
-/* -- holes ----------------------------------------------------------------------------------- */
+/* -- reserved replies ----------------------------------------------------------------------- */
 
 /* What can be sent now. */
 static void
@@ -220,7 +220,7 @@ Test(replyq, reserved_reply_blocks_later_replies)
     drive_node_fini(&n);
 }
 
-/* What stands behind a hole can be had back; other holes stay, for what comes into them later. */
+/* Replies after a reservation can be retracted; other reservations stay and are filled later. */
 Test(replyq, replies_after_a_reservation_can_be_retracted)
 {
     struct drive_node n;
@@ -249,7 +249,8 @@ Test(replyq, replies_after_a_reservation_can_be_retracted)
     drive_node_fini(&n);
 }
 
-/* What belongs with a hole waits for it, unless it is a lot; what is marked off does not. */
+/* Replies in the same group as a reservation wait for it, unless they are large. Those before a
+ * boundary do not. */
 Test(replyq, replies_within_a_boundary_are_sent_together)
 {
     static char lot[20000];
@@ -310,7 +311,7 @@ Test(replyq, pieces_are_gathered)
     drive_node_fini(&n);
 }
 
-/* An answer may be of no bytes: it takes its hole away, and leaves with what is sent before it. */
+/* An empty reply removes its reservation, and is released with the bytes before it. */
 Test(replyq, reserved_reply_may_be_empty)
 {
     struct drive_node n;
@@ -378,7 +379,7 @@ Test(replyq, reserved_reply_is_filled_from_both_ends)
     drive_node_fini(&n);
 }
 
-/* A queue beside a model of it: places with the bytes they will have, in order. */
+/* A queue and its model: slots with the bytes they will have, in order. */
 struct place {
     struct buf             bytes;
     struct replyq_segment *hole; /* between front and back bytes, which are there; NULL: all are */
@@ -392,8 +393,8 @@ struct model {
     struct rng        rng;
     struct place      place[PLACES];
     unsigned          first, count;
-    size_t            gone;   /* bytes of the first place that are sent */
-    char             *lent;   /* bytes that may be lent until the next keep */
+    size_t            gone;   /* bytes of the first slot that are sent */
+    char             *lent;   /* bytes that may be borrowed until the next detach */
     size_t            lent_used;
 };
 #define LENT_BYTES (1u << 20)
@@ -412,7 +413,7 @@ bytes_make(struct model *m, size_t n)
     return ret;
 }
 
-/* The same bytes where they can be lent. */
+/* Copies the bytes to where the queue can borrow them. */
 static const char *
 lend(struct model *m, const char *bytes, size_t n)
 {
@@ -462,7 +463,7 @@ model_put(struct model *m)
     }
 }
 
-/* Fills some hole, or some more of it. */
+/* Fills some reservation, partly or completely. */
 static void
 model_fill(struct model *m)
 {
@@ -494,7 +495,7 @@ model_fill(struct model *m)
     }
 }
 
-/* The next byte that the model would send, or NULL: a hole, or nothing. */
+/* Returns the next byte that the model would send; NULL at a reservation or the end. */
 static const char *
 model_next(struct model *m)
 {
@@ -542,7 +543,7 @@ model_send(struct model *m, size_t most)
         for (size_t k = 0; k < iov[i].iov_len && sent < most; k++, sent++) {
             const char *want = model_next(m);
 
-            cr_assert(want != NULL, "bytes passed a hole");
+            cr_assert(want != NULL, "bytes overtook a reservation");
             cr_assert(eq(chr, *want, ((char *)iov[i].iov_base)[k]));
         }
     }

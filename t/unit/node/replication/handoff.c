@@ -278,7 +278,7 @@ Test(handoff, offer_is_repeated_after_a_lost_connection)
     cr_expect(settled_on(150));
 }
 
-/* The new primary compares only its replicas, so it would serve the old value for good. */
+/* The new primary compares only its replicas, so it would serve the old value forever. */
 Test(handoff, primary_compares_if_its_successor_has_not_heard_of_a_gap)
 {
     m.held[PRIMARY][REPLICA] = true;

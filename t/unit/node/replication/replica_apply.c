@@ -148,7 +148,7 @@ Test(replica_apply, ttl_is_converted_to_the_local_clock)
     }
 }
 
-/* A node or a network that stood still for some seconds does not make sessions live longer. */
+/* A node or network that stalls for some seconds does not extend TTLs. */
 Test(replica_apply, delayed_record_expires_on_time)
 {
     for (int known = 0; known < 2; known++) {
@@ -202,7 +202,7 @@ Test(replica_apply, expired_record_replaces_the_old_value)
     buf_free(&body);
 }
 
-/* Two nodes that both act for a key would each lose what the other was told. */
+/* Two primaries of one key would each lose the other's writes. */
 Test(replica_apply, updates_from_a_former_primary_are_refused)
 {
     struct record r[] = { record(mine, "theirs"), record(its, "new") };

@@ -144,8 +144,8 @@ Test(replica_heat, unreplicated_key_sends_no_hints)
 #define HOT 100u
 
 /*
- * The next to act still has what is asked for most, though more was written since than fits its
- * memory: otherwise the database behind the cache would get all of that at once, when a node dies.
+ * The next primary still has the hottest keys, although more was written since than fits its
+ * memory. Otherwise the database behind the cache would get all their load when a node dies.
  */
 Test(replica_heat, hot_keys_stay_on_replicas)
 {

@@ -15,7 +15,7 @@ struct talk {
     struct drive      d;
 };
 
-/* An answer; body is lent until the next request. */
+/* A reply; body is valid until the next request. */
 struct answer {
     unsigned     status;
     uint64_t     cas;

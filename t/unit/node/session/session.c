@@ -475,7 +475,7 @@ Test(session, a_value_being_sent_is_not_disturbed)
     drive_node_fini(&n);
 }
 
-/* A pin that outlives its connection would be memory lost for good. */
+/* A pin that outlives its connection would leak memory. */
 Test(session, a_connection_closed_while_sending_drops_its_pins)
 {
     static const char *const options[] = { "memory_limit=8m", "evict=no", NULL };

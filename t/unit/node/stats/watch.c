@@ -213,7 +213,7 @@ Test(watch, a_slow_watcher_misses_lines_and_is_told)
     drive_node_fini(&n);
 }
 
-/* A watcher's place is free again when it is gone, and only so many fit. */
+/* A watcher's slot is freed when it disconnects, and the slots are limited. */
 Test(watch, twenty_watchers_are_allowed)
 {
     struct drive watcher[WATCH_MAX], late;
