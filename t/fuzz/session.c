@@ -12,7 +12,7 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     static const char *const options[] = { "memory_limit=4m", "item_size_max=256k", NULL };
-    static const struct pieces how = { options, SESSION_AUTO, split_input_text_tells, NULL };
+    static const struct split_input how = { options, SESSION_AUTO, split_input_text_tells, NULL };
 
     split_input_check(&how, bytes, len);
     return 0;

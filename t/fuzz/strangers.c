@@ -65,7 +65,7 @@ tells_of_turns(const char *in, size_t len)
 int
 LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct pieces how = { options, SESSION_AUTO, tells_of_turns, USERS };
+    struct split_input how = { options, SESSION_AUTO, tells_of_turns, USERS };
 
     if (len > 2) {
         const char *in = (const char *)bytes + 2;

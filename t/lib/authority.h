@@ -1,23 +1,23 @@
 /*
- * authority.h - certificates for tests, made in memory and written as files.
+ * authority.h - generates test certificates and writes them as files.
  *
- * Keys are of P-256.  What goes wrong ends the test.
+ * Keys are P-256. Any error ends the test.
  */
 #pragma once
 
 struct authority;
 
-/* What a certificate is for. */
+/* The properties of a certificate. */
 struct authority_wish {
     const char *name;  /* a DNS name, or an address */
-    int         days;  /* how long it is good; below 0: it has expired */
-    int         names; /* others beside it, which make it long */
+    int         days;  /* validity; below 0: expired */
+    int         names; /* additional names, to make it large */
 };
 
 struct authority *authority_new(const char *name);
 void authority_free(struct authority *a);
-/* Writes its own certificate, which others are to believe, as PEM. */
+/* Writes the CA certificate as PEM. */
 void authority_write(const struct authority *a, const char *file);
-/* Writes a certificate that it has signed, and the key of it, into one file. */
+/* Writes a signed certificate and its key into one file. */
 void authority_issue(const struct authority *a, const struct authority_wish *wish,
                      const char *file);

@@ -1,5 +1,5 @@
 /*
- * datafile.h - files of a data directory, made by hand: block by block, with whatever entries.
+ * datafile.h - builds the files of a data directory block by block, with arbitrary entries.
  */
 #pragma once
 #include "base/hash.h"
@@ -42,7 +42,7 @@ datafile_begin(enum file_kind kind, uint64_t node, uint64_t number)
     return f;
 }
 
-/* Has the next entry begin a block, if none is open. */
+/* Opens a block for the next entry, if none is open. */
 static inline void
 datafile_open(struct datafile *f)
 {

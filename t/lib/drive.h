@@ -1,10 +1,8 @@
 /*
- * drive.h - drives sessions without sockets, as net/ and daemon/ do with them: for unit tests and
- * simulations.
+ * drive.h - drives sessions without sockets, as net/ and daemon/ do, for tests and simulations.
  *
- * A drive_node is a whole node with one worker in memory; a drive is one connection to it.  What
- * the client sends is handed over in reads of a chosen size; what it is sent is collected, as fast
- * as it chooses to read.
+ * A drive_node is a whole node with one worker in memory; a drive is one connection to it. The test
+ * chooses the size of each read, and how fast the client receives its replies.
  */
 #pragma once
 #include "base/buf.h"
@@ -15,8 +13,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define DRIVE_START (INT64_C(1750000000) * USEC_PER_SEC) /* time of day at the start, after 2024   \
-                                                          */
+#define DRIVE_START (INT64_C(1750000000) * USEC_PER_SEC) /* wall clock at the start */
 #define DRIVE_ALL   ((size_t)-1)
 
 struct drive_node {
@@ -26,8 +23,7 @@ struct drive_node {
     usec_t now;
 };
 
-/* Settings are "name=value" strings, ended by NULL, on top of the defaults.  Aborts if that fails.
- */
+/* options are "name=value" strings, terminated by NULL, on top of the defaults. Aborts on error. */
 void drive_node_init(struct drive_node *n, const char *const *options);
 /* Likewise with a write-ahead log; the test is its writer. */
 void drive_node_init_log(struct drive_node *n, const char *const *options, bool always);
@@ -41,19 +37,19 @@ struct drive {
     struct drive_node *node;
     struct session *session; /* NULL once the connection is closed */
     struct buf got;          /* what the client received */
-    bool broken;             /* a park failed */
+    bool broken;             /* session_park() failed */
 };
 
 void drive_init(struct drive *d, struct drive_node *n, enum session_accepts accepts);
 void drive_fini(struct drive *d);
 
 /*
- * One turn of the connection: reads up to read_max bytes of in if the session takes any, lets up to
- * send_max bytes go, ends the turn, and closes the connection if it is over.  Returns the bytes
+ * Runs one loop iteration of the connection. Reads up to read_max bytes of in if the session wants
+ * input, sends up to send_max bytes, and closes the connection if it has ended. Returns the bytes
  * read.
  */
 size_t drive_turn(struct drive *d, const char *in, size_t len, size_t read_max, size_t send_max);
 
-/* Turns until all of in is read (or the connection closed) in reads of at most cut bytes, and
- * nothing is left to be sent. */
+/* Iterates until all of in is read, in reads of at most cut bytes, and all output is sent; or until
+ * the connection closes. */
 void drive_say(struct drive *d, const char *in, size_t len, size_t cut);

@@ -1,7 +1,7 @@
 /*
- * engine.h - a store and one thread's handle on a clock that the test turns.
+ * engine.h - wraps a store, one thread's context and a manual clock, for tests of store/.
  *
- * For tests of store/; everything in one struct, so that a test may have several.
+ * All state is in one struct, so a test may have several.
  */
 #pragma once
 #include "store/store.h"
@@ -69,7 +69,7 @@ engine_text(const char *s)
     return slice_of(s, strlen(s));
 }
 
-/* Stores; returns the version, 0 if there was no memory. */
+/* Stores a value. Returns its version, or 0 if out of memory. */
 static inline uint64_t
 engine_put(struct engine *e, const char *key, struct slice value, int64_t exptime, uint32_t flags)
 {

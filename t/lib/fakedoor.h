@@ -1,6 +1,5 @@
 /*
- * fakedoor.h - a node for admin/ that has its answers ready: for tests of what admin makes of them.
- * Included once by a program.
+ * fakedoor.h - fakes a node with canned replies, for tests of admin/. Include it once per program.
  */
 #pragma once
 #include "admin/admin.h"
@@ -9,12 +8,12 @@
 
 struct fake_answer {
     const char *question; /* its prefix, starting with the node: "@host:port " */
-    const char *answer;   /* NULL: none in time */
+    const char *answer;   /* NULL: a timeout */
 };
 
 /* Ends with a row with a NULL question. An unlisted question gets "ERROR". */
 static const struct fake_answer *fake_answers;
-/* All that was asked, one after the other. */
+/* All requests so far, each terminated by NUL. */
 static struct buf fake_asked;
 
 static inline err_t
@@ -42,7 +41,7 @@ fake_ask(void *arg, const char *place, const struct slice *part, size_t parts, s
     return ok ? ERR_OK : ERR_NOMEM;
 }
 
-/* How often a question that begins so was asked. */
+/* Counts the requests with this prefix. */
 static inline unsigned
 fake_count(const char *question)
 {

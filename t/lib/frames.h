@@ -1,6 +1,5 @@
 /*
- * frames.h - frames between nodes that are made of a fuzzer's bytes: headers that pass, around
- * whatever body there is.
+ * frames.h - builds peer frames from fuzzer input: valid headers around arbitrary bodies.
  */
 #pragma once
 #include "base/buf.h"
@@ -11,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Bytes that are taken off the front; zeros are taken when there are too few. */
+/* The remaining input. Reading past its end gives zeros. */
 struct frames_in {
     const uint8_t *ptr;
     size_t left;
@@ -35,7 +34,7 @@ frames_u16(struct frames_in *in)
     return high << 8 | frames_u8(in);
 }
 
-/* As many of n bytes as there are. */
+/* Consumes up to n bytes. */
 static inline struct slice
 frames_bytes(struct frames_in *in, size_t n)
 {
@@ -54,7 +53,7 @@ frames_add(struct buf *out, const void *bytes, size_t n)
     assert(ok);
 }
 
-/* A frame with a header that is good. */
+/* Appends a frame with a valid header. */
 static inline void
 frames_put(struct buf *out, struct peer_frame f, struct slice body)
 {
@@ -85,8 +84,8 @@ frames_entries(struct frames_in *in, unsigned count, struct buf *body)
 }
 
 /*
- * A record that a node may send: what it is, its key, its age and the length of its value are the
- * fuzzer's.  Long values come in PARTs.  A length above 0xf000 makes a record without its value.
+ * Appends a valid record; the fuzzer chooses its kind, key, age and value length. Large values
+ * follow in PARTs. A length above 0xf000 gives a record without its value.
  */
 static inline void
 frames_record(struct frames_in *in, uint64_t version, int64_t now, struct buf *body)
@@ -120,7 +119,7 @@ frames_record(struct frames_in *in, uint64_t version, int64_t now, struct buf *b
     frames_add(body, r.value.ptr, r.value.ptr ? r.value.len : 0);
 }
 
-/* A body of count records, behind what stands in front of news (told) or of a page. */
+/* Builds a body of count records, with the header of replication (told) or of a resync page. */
 static inline void
 frames_records(struct frames_in *in, unsigned count, bool told, uint64_t version, int64_t now,
                struct buf *body)

@@ -21,7 +21,7 @@ struct keyed_peer {
     struct peer_auth *trust;
 };
 
-/* Nodes that are to be opened have a certificate, too: all of them the same. */
+/* Gives all peers the same certificate. Call before keyed_peer_open(). */
 static inline void
 keyed_peer_certify(struct keyed_peer t[], int count)
 {
@@ -41,7 +41,7 @@ keyed_peer_certify(struct keyed_peer t[], int count)
     }
 }
 
-/* They are open: the files are of no use any more. */
+/* Removes the certificate files once the peers are open. */
 static inline void
 keyed_peer_forget(const struct keyed_peer *t)
 {
@@ -49,7 +49,7 @@ keyed_peer_forget(const struct keyed_peer *t)
     unlink(t->settings.cluster.peer_cert);
 }
 
-/* text is that of the key file, which is gone afterwards. */
+/* text is the content of the keyring file, which is removed afterwards. */
 static inline struct peer_auth *
 keyed_peer_open(struct keyed_peer *t, const char *text, enum settings_encrypt encrypt)
 {

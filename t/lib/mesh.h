@@ -1,8 +1,8 @@
 /*
- * mesh.h - a few whole nodes in memory, each with one worker, joined by links without sockets: for
- * unit tests of what crosses between nodes.
+ * mesh.h - connects a few in-memory nodes by links without sockets, for unit tests.
  *
- * The test says when bytes move: mesh_pump() carries everything until nothing moves any more.
+ * Each node has one worker. The test decides when bytes move: mesh_pump() carries them until all
+ * links are idle.
  */
 #pragma once
 #include "drive.h"
@@ -21,33 +21,33 @@ struct mesh {
     unsigned          count;
     struct drive_node node[MESH_MAX];
     struct mesh_wire  wire[MESH_MAX][MESH_MAX]; /* from, to */
-    bool              cut[MESH_MAX][MESH_MAX];  /* nothing can be connected */
-    bool              held[MESH_MAX][MESH_MAX]; /* bytes wait where they are */
-    bool              mute[MESH_MAX][MESH_MAX]; /* ... those of answers do */
+    bool              cut[MESH_MAX][MESH_MAX];  /* connections fail */
+    bool              held[MESH_MAX][MESH_MAX]; /* bytes are held back */
+    bool              mute[MESH_MAX][MESH_MAX]; /* only replies are held back */
     size_t            piece;                    /* most bytes that move at once; 0: any */
-    unsigned          replicas;                 /* copies of a key; 0: one */
-    enum ring_state   place[MESH_MAX];          /* of each node in the ring, in views from now on */
-    uint64_t          copies;                   /* round of copying of those that lack some */
-    usec_t            sure_until;               /* ... and until when they were told everything */
+    unsigned          replicas;                 /* replicas per key; 0: one */
+    enum ring_state   place[MESH_MAX];          /* each node's ring state in future views */
+    uint64_t          copies;                   /* resync round of the nodes that lack records */
+    usec_t            sure_until;               /* ... and until when they missed no update */
     bool              dead[MESH_MAX];           /* in views from now on, like the next four */
     bool              no_offers[MESH_MAX];      /* it does not announce CLUSTER_OFFERS */
     usec_t            degraded_at;
     bool              was_away[MESH_MAX];       /* its unverified records predate its return */
     bool              keeps_deletions, minority;
     uint64_t          view;                     /* number of the last view */
-    uint64_t          frames;                   /* moves of bytes from callers so far */
+    uint64_t          frames;                   /* transfers from calling nodes so far */
     struct drive     *slow;                     /* a client that reads nothing; or NULL */
-    void (*datagram)(void *driver);             /* pushes a session of datagrams; or NULL */
+    void (*datagram)(void *driver);             /* flushes a UDP session; or NULL */
 };
 
-/* Nodes 0..count-1 in a ring of all of them; options as drive_node_init() has them. */
+/* Starts nodes 0..count-1 in one ring; options as for drive_node_init(). */
 void mesh_init(struct mesh *m, unsigned count, const char *const *options);
 /* Likewise with a write-ahead log per node; the test is their writer, see mesh_sync(). */
 void mesh_init_log(struct mesh *m, unsigned count, const char *const *options, bool always);
 void mesh_fini(struct mesh *m);
 /* Gives node i a new view. in[] is true for the nodes in the ring, by index. */
 void mesh_view(struct mesh *m, unsigned i, const bool in[MESH_MAX]);
-/* Two of them, the first of which no worker ever sees. */
+/* Publishes two views; no worker ever sees the first. */
 void mesh_views(struct mesh *m, unsigned i, const bool in[MESH_MAX], const bool then[MESH_MAX]);
 /* Hides the records that node i has to compare, like the upkeep thread; false: nothing to do. */
 bool mesh_sweep(struct mesh *m, unsigned i);
@@ -61,7 +61,7 @@ void mesh_key(struct mesh *m, unsigned owner, const char *prefix, unsigned n, ch
 
 /* A client of node i; see drive.h.  Its session is known to mesh_pump(). */
 void mesh_client(struct mesh *m, unsigned i, struct drive *d);
-/* Sends all of it in reads of at most cut bytes, and pumps until it is taken. */
+/* Sends all of in, in reads of at most cut bytes, and pumps until it is consumed. */
 void mesh_say(struct mesh *m, struct drive *d, const char *in, size_t len, size_t cut);
 
 /* Connects, and moves bytes until nothing moves. */
@@ -71,5 +71,5 @@ void mesh_pump(struct mesh *m);
 void mesh_sync(struct mesh *m, unsigned i);
 /* Breaks the connection from one node to another. */
 void mesh_break(struct mesh *m, unsigned from, unsigned to);
-/* Lets time pass on every node, and what is due happen. */
+/* Advances every node's clock and runs the timers that are due. */
 void mesh_wait(struct mesh *m, usec_t time);

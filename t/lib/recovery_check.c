@@ -134,14 +134,14 @@ recovery_check_read(struct recovery_check *ret, struct vfs *v, uint64_t node, in
 }
 
 void
-recovery_check_expect(const struct key_write *deeds, size_t count, int64_t now, uint64_t flushed,
+recovery_check_expect(const struct key_write *writes, size_t count, int64_t now, uint64_t flushed,
                       struct key_write ret[RECOVERY_CHECK_KEYS])
 {
     uint64_t noted[RECOVERY_CHECK_KEYS] = { 0 };
 
     memset(ret, 0, RECOVERY_CHECK_KEYS * sizeof *ret);
     for (size_t i = 0; i < count; i++) {
-        const struct key_write *d = &deeds[i];
+        const struct key_write *d = &writes[i];
         if (d->is_note) {
             noted[d->key] = d->version > noted[d->key] ? d->version : noted[d->key];
         } else if (deed_beats(d, &ret[d->key])) {

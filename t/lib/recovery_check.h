@@ -1,8 +1,7 @@
 /*
- * recovery_check.h - what comes back of a data directory, and what should: for tests.
+ * recovery_check.h - recovers a data directory, and computes the expected result, for tests.
  *
- * What is written under a key tells its version, so that a record that was made up, or mixed of
- * two, is seen.
+ * A value encodes its version, so an invented or mixed record is detected.
  */
 #pragma once
 #include "disk.h"
@@ -14,9 +13,9 @@
 
 #define RECOVERY_CHECK_KEYS  64  /* "0" to "63" */
 #define RECOVERY_CHECK_VALUE 256 /* bytes of a value, at most */
-#define RECOVERY_CHECK_SOON  64  /* keys that are told before their records, at most */
+#define RECOVERY_CHECK_SOON  64  /* most keys announced ahead of their records */
 
-/* Something that happened to a key: its record since, or a note that it was evicted. */
+/* A change of a key: its new record, or a note that it was evicted. */
 struct key_write {
     unsigned key;
     uint64_t version;
@@ -30,7 +29,7 @@ struct recovery_check {
     struct err_detail        detail;
     struct recovery_scan_sum sum;
     struct key_write keys[RECOVERY_CHECK_KEYS];   /* version 0: there is none, or a tombstone */
-    unsigned                 records, tombstones; /* that were given, repeated ones too */
+    unsigned                 records, tombstones; /* delivered, including duplicates */
     unsigned                 reports;
     char                     report[256]; /* the last one */
     uint64_t soon[RECOVERY_CHECK_SOON];   /* hashes of the keys that may come next */
@@ -44,8 +43,8 @@ struct record recovery_check_record(const struct key_write *d);
 void recovery_check_read(struct recovery_check *ret, struct vfs *v, uint64_t node, int64_t now,
                          bool strict);
 /*
- * What is left of these deeds, in whatever order they are: for each key its last record, or nothing
- * (version 0).  Versions up to flushed are dead.
+ * Computes the expected result of these writes in any order: for each key its last record, or
+ * version 0 if absent. Versions up to flushed are removed.
  */
-void recovery_check_expect(const struct key_write *deeds, size_t count, int64_t now,
+void recovery_check_expect(const struct key_write *writes, size_t count, int64_t now,
                            uint64_t flushed, struct key_write ret[RECOVERY_CHECK_KEYS]);

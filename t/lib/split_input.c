@@ -28,7 +28,7 @@ client_run(struct drive *d, const char *in, size_t len, size_t cut, size_t sent)
 }
 
 static void
-node_run(const struct pieces *p, const char *in, size_t len, size_t cut, size_t sent,
+node_run(const struct split_input *p, const char *in, size_t len, size_t cut, size_t sent,
          struct outcome *ret)
 {
     struct drive_node n;
@@ -56,7 +56,7 @@ node_run(const struct pieces *p, const char *in, size_t len, size_t cut, size_t 
 }
 
 void
-split_input_check(const struct pieces *p, const uint8_t *bytes, size_t len)
+split_input_check(const struct split_input *p, const uint8_t *bytes, size_t len)
 {
     struct outcome whole, parts;
 
@@ -68,7 +68,7 @@ split_input_check(const struct pieces *p, const uint8_t *bytes, size_t len)
     len -= 2;
     node_run(p, in, len, DRIVE_ALL, DRIVE_ALL, &whole);
     node_run(p, in, len, cut, sent, &parts);
-    if (!p->replicates(in, len)) {
+    if (!p->is_exempt(in, len)) {
         assert(whole.closed == parts.closed);
         assert(whole.got.len == parts.got.len);
         assert(whole.got.len == 0 || memcmp(whole.got.ptr, parts.got.ptr, whole.got.len) == 0);

@@ -1,7 +1,7 @@
 /*
  * udp_client.h - sends datagrams without a socket, for unit tests of node/session/udp_session.h.
  *
- * Included once by a program, which makes mail and sets the clock.
+ * Include it once per program. The test creates `mail` and sets `mail_now`.
  */
 #pragma once
 #include "node/session/udp_session.h"
@@ -21,10 +21,10 @@ static struct {
     unsigned id, number, total, reserved;
 } sent[128];
 static unsigned sent_count;
-static bool lossy; /* the socket takes nothing */
-static bool unlooked; /* ... or more than is looked at */
+static bool lossy; /* the socket drops everything */
+static bool unlooked; /* datagrams are sent but not recorded */
 
-/* Sends one datagram of the answer; false: there is none. */
+/* Sends one datagram of the reply. Returns false if there is none. */
 static inline bool
 send_one(void)
 {
@@ -62,7 +62,7 @@ send_one(void)
     return true;
 }
 
-/* Sends, and has it go on, until there is nothing to do. */
+/* Sends and resumes the session until it is idle. */
 static inline void
 turn(void)
 {
@@ -74,7 +74,7 @@ turn(void)
     udp_session_park(mail);
 }
 
-/* One request from the first byte of its header to the end of its answers. */
+/* Delivers one request, including its header, and collects all replies. */
 static inline void
 ask_raw(const char *datagram, size_t len)
 {
