@@ -1702,7 +1702,8 @@ CLUSTER_TESTS = \
 	t/cluster/restart.py \
 	t/cluster/restore.py \
 	t/cluster/security.py \
-	t/cluster/slow.py
+	t/cluster/slow.py \
+	t/cluster/stops.py
 
 # --- the guard on costs can fail ----------------------------------------------
 

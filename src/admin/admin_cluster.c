@@ -68,6 +68,17 @@ put_nodes(struct json *j, struct slice rows,
 
 /* -- health ------------------------------------------------------------------------------------ */
 
+/* True if the node is in the ring and resyncs, while it forwards all keys to serving nodes. */
+static bool
+node_is_back(struct slice cluster)
+{
+    struct slice self = stat_rows_find(cluster, "self");
+
+    return admin_row_equals(cluster, "phase", "syncing") &&
+           slice_is(stat_rows_find_of(cluster, self, "in_ring"), "yes") &&
+           !admin_row_equals(cluster, "acting", "0");
+}
+
 static const char *
 node_state(const struct admin *a, struct slice cluster, struct slice persist)
 {
@@ -84,7 +95,8 @@ node_state(const struct admin *a, struct slice cluster, struct slice persist)
     if (admin_row_equals(cluster, "ready", "yes")) {
         return "ready";
     }
-    return admin_row_equals(cluster, "phase", "up") ? "copying" : "joining";
+    return admin_row_equals(cluster, "phase", "up") || node_is_back(cluster) ? "copying"
+                                                                             : "joining";
 }
 
 static struct slice

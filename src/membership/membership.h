@@ -42,6 +42,7 @@ enum membership_event_kind {
     MEMBERSHIP_ISOLATED,          /* this node began (on) or ceased (!on) to seem isolated */
     MEMBERSHIP_MINORITY,          /* this node lost (on) or regained (!on) a majority of the ring */
     MEMBERSHIP_OUTAGE,            /* this node gave up waiting for the nodes of its last run */
+    MEMBERSHIP_DRAINS,            /* this node's stop becomes a drain: too many others are away */
     /* the ring's placement or replica count differs from this node's settings */
     MEMBERSHIP_PLACEMENT,
     /* a packet of another cluster, or of an unsupported version */
@@ -143,8 +144,10 @@ void membership_seeds(struct membership *c, const struct cluster_addr *addr, siz
  *
  * With for_good, or if leave_on_stop requires it, the node leaves the ring once the others have
  * copied its data, within drain_timeout. Otherwise it stays in the ring, and replicas take over at
- * once. With a data directory it first waits briefly to see if the whole cluster stops. In that
- * case there is no failover, and it serves until the process ends.
+ * once, unless its absence would cost a key its last replica or the others their majority.
+ *
+ * With a data directory it first waits briefly to see if the whole cluster stops. In that case
+ * there is no failover, and it serves until the process ends.
  */
 void membership_leave(struct membership *c, bool for_good, usec_t now, struct membership_out *out);
 bool membership_has_left(const struct membership *c);

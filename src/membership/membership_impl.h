@@ -94,6 +94,7 @@ struct membership {
     bool   rests;         /* it has announced a temporary stop, and still serves */
     unsigned resting;     /* other nodes that had announced one at the last check */
     unsigned rest_asks;   /* times the others were polled since */
+    unsigned rest_open;   /* answers that the last poll still lacks */
     usec_t leave_until;
     usec_t slept_until;   /* after a pause of the process: being declared dead is justified */
     bool   holds_records; /* it started with the records of its last run */
@@ -257,6 +258,9 @@ usec_t membership_ring_dead(struct membership *c, const struct ring_entry *op, u
 void membership_ring_propose(struct membership *c, struct ring_entry op, usec_t now);
 /* Returns the replication factor. */
 unsigned membership_replicas(const struct membership *c);
+/* True if the level quorum is in use, and some keys may lack a quorum that re-replication would
+ * restore. without_self: once this node has stopped. */
+bool membership_quorum_is_lost(const struct membership *c, bool without_self);
 /* Gossips c->self with the current ring digest. */
 void membership_ring_tell(struct membership *c, usec_t now);
 /* Records that a live node that started earlier has this node's id. */
@@ -274,6 +278,8 @@ void membership_majority_received(struct membership *c, node_id from, usec_t now
 void membership_majority_step(struct membership *c, usec_t now);
 /* True if this node may change the ring entries of others. */
 bool membership_majority_decides(const struct membership *c, usec_t now);
+/* True if the voters that keep running are a majority without this node. */
+bool membership_majority_remains(const struct membership *c);
 /* Returns a copy of the ring entries in which skipped nodes do not serve; NULL if out of memory.
  * Free with ring_entries_free(). */
 struct ring_entries *membership_majority_entries(struct membership *c, usec_t now);
@@ -301,6 +307,8 @@ void membership_self_propose(struct membership *c, enum member_phase phase, enum
                              usec_t now);
 /* True if another live node serves keys, so that this one can resync from it. */
 bool membership_others_serve(const struct membership *c);
+/* True if another live node is draining, and still serves. */
+bool membership_others_drain(const struct membership *c);
 /* True if all other live nodes of the next ring have finished their resync for it. */
 bool membership_others_ready(const struct membership *c);
 

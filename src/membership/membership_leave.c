@@ -8,6 +8,11 @@
  * that disappears after such an announcement.
  *
  * If nodes misjudge each other, their saved rings differ, and the next start takes longer.
+ *
+ * A node keeps its place only if the others can do without it: each of its keys has another owner
+ * that keeps serving, and the running nodes stay a majority. Otherwise it drains. Before it decides
+ * it announces its stop and asks the others. Of two nodes that stop at once, one then knows of the
+ * other. A node without a data directory waits only for the answers.
  */
 #include "membership/membership_impl.h"
 
@@ -18,6 +23,12 @@
 #define REST_MISS 16u /* no poll if more nodes than this keep running */
 
 /* -- cluster shutdown -------------------------------------------------------------------------- */
+
+static bool
+keeps_records(const struct membership *c)
+{
+    return c->settings->disk.data_dir[0] != '\0';
+}
 
 /* True if the member has announced a temporary stop. */
 static bool
@@ -98,7 +109,7 @@ static bool
 offers_are_due(const struct membership *c)
 {
     return c->unverified && membership_self_entry(c) && membership_others_serve(c) &&
-           (c->leaves_for_good || c->settings->disk.data_dir[0] == '\0');
+           (c->leaves_for_good || !keeps_records(c));
 }
 
 /* True if other nodes still need its records, as after a restart that was not awaited. */
@@ -108,12 +119,66 @@ place_is_needed(const struct membership *c, usec_t now)
     return now < c->leave_until && (offers_are_due(c) || (place_is_kept(c) && copies_are_due(c)));
 }
 
+/* True if another node serves and has announced no stop. */
+static bool
+node_stays(const struct membership *c, node_id id)
+{
+    const struct ring_entry *op = ring_entries_find(c->ops, id);
+    struct swim_member m;
+
+    return id != c->self.id && membership_entry_is_serving(op) && op->state == RING_UP &&
+           op->weight > 0 && swim_member_find(c->swim, id, &m) && m.state < MEMBER_DEAD &&
+           m.info->phase != PHASE_DRAINING && m.info->nonce <= op->run;
+}
+
+/* True if this node owns keys of which no other owner stays. */
+static bool
+has_last_copies(const struct membership *c)
+{
+    const struct view *v = c->view;
+
+    for (size_t i = 0; i < ring_points(v->ring); i++) {
+        uint16_t owner[CLUSTER_OWNERS_MAX];
+        unsigned count = ring_owners_at(v->ring, ring_position_at(v->ring, i), owner);
+        bool owns = false, stays = false;
+
+        for (unsigned k = 0; k < count; k++) {
+            owns |= owner[k] == v->self;
+            stays = stays || node_stays(c, v->node[owner[k]].info.id);
+        }
+        if (owns && !stays) {
+            return true;
+        }
+    }
+    return v->orphans; /* it may be their fallback */
+}
+
+/* True if this node may give up its place at a temporary stop: a node of the majority remains. */
+static bool
+place_can_go(const struct membership *c)
+{
+    const struct view *v = c->view;
+
+    for (uint16_t i = 0; v->replicas > 1 && !v->minority && i < v->count; i++) {
+        if (node_stays(c, v->node[i].info.id)) {
+            return c->self.weight > 0;
+        }
+    }
+    return false;
+}
+
 /* Hands the keys over, now or once they are copied. Returns false if no node can take them. */
 static bool
 place_give(struct membership *c, usec_t now)
 {
     if (!place_is_kept(c) || !membership_others_serve(c)) {
         return false;
+    }
+    if (!c->leaves_for_good && now < c->leave_until && place_can_go(c) &&
+        (has_last_copies(c) || !membership_majority_remains(c) ||
+         membership_quorum_is_lost(c, true))) {
+        c->leaves_for_good = true;
+        (void)membership_note_add(c, MEMBERSHIP_DRAINS);
     }
     c->leave_until = now + SETTINGS_LIVE(c->settings->cluster.drain_timeout);
     /* A temporary stop is a failover without the delay of failure detection. */
@@ -148,31 +213,57 @@ orphans_are_due(struct membership *c, usec_t now)
     return c->offers_orphans && c->misses_some;
 }
 
+/*
+ * Takes this node off the ring once its keys are copied. While others still drain, it only stops
+ * serving and leaves its removal to the remaining nodes: the removal would make the draining ones
+ * primaries of keys that they have not copied.
+ */
+static void
+drain_step(struct membership *c, enum ring_state state, usec_t now)
+{
+    bool ready = c->agreed && !c->view_stale && membership_others_ready(c);
+
+    if (state == RING_LEAVING && !ready && now < c->leave_until) {
+        membership_wake_by(c, c->leave_until);
+    } else if (state == RING_LEAVING && membership_others_drain(c)) {
+        membership_self_propose(c, PHASE_DRAINING, RING_REPLACED, now);
+    } else {
+        membership_ring_remove(c, c->self.id, membership_clock_wall(c, now), now);
+        membership_agree_begin(c, now);
+        c->view_next = now;
+    }
+}
+
+/* True if its drain is complete, and it is in the ring only for the sake of other drains. */
+static bool
+drain_is_done(const struct membership *c)
+{
+    const struct ring_entry *own = membership_self_entry(c);
+
+    return c->leaves_for_good && own && own->state == RING_REPLACED;
+}
+
 /* Finishes once no other node depends on this one. */
 static void
 hand_over_step(struct membership *c, usec_t now)
 {
     const struct ring_entry *own;
 
-    if (place_is_needed(c, now)) {
+    if (!drain_is_done(c) && place_is_needed(c, now)) {
         membership_wake_by(c, c->leave_until);
         return;
     }
     (void)place_give(c, now);
     own = membership_self_entry(c);
-    if (c->leaves_for_good && own) {
-        bool ready = c->agreed && !c->view_stale && membership_others_ready(c);
-
-        if (own->state == RING_LEAVING && !ready && now < c->leave_until) {
-            membership_wake_by(c, c->leave_until);
-            return;
-        }
-        membership_ring_remove(c, c->self.id, membership_clock_wall(c, now), now);
-        membership_agree_begin(c, now);
-        c->view_next = now;
+    if (c->leaves_for_good && own && !(drain_is_done(c) && membership_others_drain(c))) {
+        drain_step(c, (enum ring_state)own->state, now);
         return;
     }
-    if (own && orphans_are_due(c, now)) {
+    if (own && own->state == RING_SYNCING && place_can_go(c) && !membership_majority_remains(c)) {
+        /* It has learned too late that others stop too, and must not count as a voter. */
+        membership_self_propose(c, PHASE_DRAINING, RING_REPLACED, now);
+    }
+    if (!c->leaves_for_good && membership_self_entry(c) && orphans_are_due(c, now)) {
         membership_wake_by(c, c->leave_until);
         return;
     }
@@ -188,10 +279,8 @@ hand_over_step(struct membership *c, usec_t now)
 void
 membership_leave_begin(struct membership *c, bool for_good, usec_t now)
 {
-    bool keeps_records = c->settings->disk.data_dir[0] != '\0';
-
     c->leaving = true;
-    if (keeps_records && !for_good && c->self.phase == PHASE_UP) {
+    if (!for_good && c->self.phase == PHASE_UP && (keeps_records(c) || c->view->replicas > 1)) {
         c->rests = true;
         c->leave_until = now + membership_scale(c, REST_WAIT);
         membership_ring_tell(c, now);
@@ -207,9 +296,11 @@ ask_others(struct membership *c)
 {
     struct swim_member m;
 
+    c->rest_open = 0;
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
         if (m.state == MEMBER_ALIVE && !member_rests(c, &m)) {
             membership_call(c, &m.info->addr);
+            c->rest_open++;
         }
     }
 }
@@ -218,8 +309,9 @@ ask_others(struct membership *c)
 static usec_t
 rest_ask_at(const struct membership *c)
 {
-    return c->leave_until -
-           membership_scale(c, c->rest_asks == 0 ? REST_WAIT - REST_ASK : REST_ASK);
+    usec_t first = keeps_records(c) ? REST_WAIT - REST_ASK : REST_WAIT;
+
+    return c->leave_until - membership_scale(c, c->rest_asks == 0 ? first : REST_ASK);
 }
 
 /* Runs while this node has announced its stop and still serves. */
@@ -228,22 +320,24 @@ rest_step(struct membership *c, usec_t now)
 {
     const struct ring_entry *own = membership_self_entry(c);
     unsigned all, resting = count_resting(c, &all);
+    bool answered = resting == all || (c->rest_asks > 0 && c->rest_open == 0);
 
-    if (own && own->state == RING_UP && resting == all) {
+    if (keeps_records(c) && own && own->state == RING_UP && resting == all) {
         c->left = true; /* no SWIM_LEAVE: it serves until the process ends */
         return;
     }
-    if (resting > c->resting) { /* they are being stopped one by one: the next one may follow */
+    if (keeps_records(c) && resting > c->resting) { /* the next one may follow */
         c->leave_until = now + membership_scale(c, REST_WAIT);
         c->rest_asks = 0;
     }
     c->resting = resting;
-    if (!own || own->state != RING_UP || now >= c->leave_until) {
+    if (!own || own->state != RING_UP || now >= c->leave_until || (answered && !keeps_records(c))) {
         hand_over(c, stop_is_for_good(c), now);
         return;
     }
     if (c->rest_asks < REST_ASKS && now >= rest_ask_at(c)) {
         c->rest_asks++;
+        c->rest_open = all;
         if (all - resting <= REST_MISS) {
             ask_others(c);
         }

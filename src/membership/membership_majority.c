@@ -37,9 +37,15 @@ voters_count(const struct membership *c)
     return voters;
 }
 
-/* True if a majority of the voters is not dead; with proof: and has been heard in this poll. */
+/* Which of the voters that are not dead count. */
+enum vote {
+    VOTE_ALL,
+    VOTE_HEARD,   /* those heard in this poll, and this node */
+    VOTE_STAYING, /* the other nodes that have announced no stop */
+};
+
 static bool
-majority_is_here(const struct membership *c, bool proof)
+majority_is_here(const struct membership *c, enum vote which)
 {
     size_t voters = voters_count(c), seen = 0, votes = 0;
     bool has_lowest = false;
@@ -53,16 +59,26 @@ majority_is_here(const struct membership *c, bool proof)
             continue;
         }
         here = swim_member_find(c->swim, op->node, &m) && m.state < MEMBER_DEAD;
-        if (here && proof) {
+        if (here && which == VOTE_HEARD) {
             here = voters > POLL_VOTERS
                        ? m.state == MEMBER_ALIVE
                        : membership_list_has(&c->polled, c->polled.count, op->node);
         }
-        here |= op->node == c->self.id;
+        if (which == VOTE_STAYING) {
+            here = here && op->node != c->self.id && m.info->phase != PHASE_DRAINING;
+        } else {
+            here |= op->node == c->self.id;
+        }
         votes += here;
         has_lowest |= seen++ == 0 && here;
     }
     return 2 * votes > voters || (2 * votes == voters && (has_lowest || voters <= 2));
+}
+
+bool
+membership_majority_remains(const struct membership *c)
+{
+    return majority_is_here(c, VOTE_STAYING);
 }
 
 /* -- the poll ---------------------------------------------------------------------------------- */
@@ -120,10 +136,10 @@ poll_send(struct membership *c)
 static enum membership_majority
 majority_judge(const struct membership *c, usec_t now)
 {
-    if (!majority_is_here(c, false)) {
+    if (!majority_is_here(c, VOTE_ALL)) {
         return MEMBERSHIP_MAJORITY_NO;
     }
-    if (c->majority == MEMBERSHIP_MAJORITY_YES || majority_is_here(c, true)) {
+    if (c->majority == MEMBERSHIP_MAJORITY_YES || majority_is_here(c, VOTE_HEARD)) {
         return MEMBERSHIP_MAJORITY_YES;
     }
     return now - c->poll_since < membership_scale(c, POLL_MAX) ? c->majority

@@ -1,4 +1,5 @@
 #include "membership/membership_impl.h"
+#include "settings/write_level.h"
 #include <string.h>
 
 /* For the profile "lan"; see membership_scale(). */
@@ -90,6 +91,16 @@ ring_entry_rescales(const struct membership *c, const struct ring_entry *was,
            ring_entry_weight(was) != ring_entry_weight(op);
 }
 
+/* True if operators are told of an entry. The end of a drain is reported as the removal. */
+static bool
+ring_entry_is_noted(const struct ring_entry *was, const struct ring_entry *op)
+{
+    if (op->kind == RING_ENTRY_REMOVED) {
+        return was->kind == RING_ENTRY_MEMBER;
+    }
+    return was->state != RING_LEAVING || op->state != RING_REPLACED;
+}
+
 /* Merges an entry, and gossips it if it is new. */
 static void
 ring_take(struct membership *c, const struct ring_entry *op, usec_t now)
@@ -102,7 +113,7 @@ ring_take(struct membership *c, const struct ring_entry *op, usec_t now)
     if (!ring_entries_merge(c->ops, op)) {
         return;
     }
-    if (op->kind != RING_ENTRY_REMOVED || before.kind == RING_ENTRY_MEMBER) {
+    if (ring_entry_is_noted(&before, op)) {
         n = membership_note_add(c, MEMBERSHIP_RING);
     }
     if (n) {
@@ -217,8 +228,40 @@ restarted_step(struct membership *c, usec_t now)
     }
 }
 
+bool
+membership_quorum_is_lost(const struct membership *c, bool without_self)
+{
+    const struct settings_cluster *s = &c->settings->cluster;
+    unsigned replicas = membership_replicas(c), gone = without_self, serving = 0;
+
+    if (SETTINGS_LIVE(s->write_level) != WRITE_LEVEL_QUORUM &&
+        !strstr(s->write_levels, "=quorum")) {
+        return false;
+    }
+    for (uint16_t i = 0; i < c->view->count; i++) {
+        const struct view_node *n = &c->view->node[i];
+
+        if (n->in_next && n->info.weight > 0 && (i != c->view->self || !without_self)) {
+            gone += n->state >= MEMBER_DEAD;
+            serving += n->state < MEMBER_DEAD && n->serving;
+        }
+    }
+    return 2 * gone >= replicas && 2 * serving > replicas;
+}
+
+/* True if re-replication cannot wait: some keys have no serving owner or no quorum, or a draining
+ * node would leave its keys and the majority to absent ones. */
+static bool
+replicas_are_urgent(const struct membership *c)
+{
+    const struct ring_entry *own = membership_self_entry(c);
+
+    return c->view->orphans || (own && own->state == RING_LEAVING) || membership_others_drain(c) ||
+           membership_quorum_is_lost(c, false);
+}
+
 /* Deposes dead nodes: the next replica of each key becomes its primary. Starts re-replication
- * after rereplicate_after, or at once if some keys have no serving owner. */
+ * after rereplicate_after, or at once if it is urgent. */
 static void
 depose_step(struct membership *c, usec_t now)
 {
@@ -245,7 +288,7 @@ depose_step(struct membership *c, usec_t now)
             membership_ring_remove(c, op->node, op->stamp + MEMBERSHIP_VERDICT_STEP, now);
         } else if (op->state == RING_REPLACED || after == 0) {
             continue;
-        } else if (c->view->orphans || now - since >= after) {
+        } else if (now - since >= after || replicas_are_urgent(c)) {
             place_conclude(c, op, RING_REPLACED, now);
         } else {
             membership_wake_by(c, since + after);
@@ -342,7 +385,7 @@ static void
 lost_step(struct membership *c, usec_t now)
 {
     if (c->self.phase != PHASE_UP || c->view_stale || c->self.ready != c->view->next_places ||
-        !membership_others_ready(c)) {
+        !membership_others_ready(c) || membership_others_drain(c)) {
         return;
     }
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {

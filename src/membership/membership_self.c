@@ -44,6 +44,22 @@ membership_others_serve(const struct membership *c)
     return false;
 }
 
+bool
+membership_others_drain(const struct membership *c)
+{
+    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
+        const struct ring_entry *op = ring_entries_at(c->ops, i);
+        struct swim_member m;
+
+        if (op->kind == RING_ENTRY_MEMBER && op->state == RING_LEAVING && op->node != c->self.id &&
+            swim_member_find(c->swim, op->node, &m) && m.state < MEMBER_DEAD &&
+            m.info->nonce <= op->run) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* True shortly after a ring change if the ring names other primaries: gossip may lag behind. */
 static bool
 others_may_act(struct membership *c, usec_t now)

@@ -141,6 +141,7 @@ control_due(struct membership *c, usec_t now)
     c->ring_changed_at = c->minority_until = c->slept_until = c->taken_until = 0;
     c->resync_next = c->forget_next = c->differs_next = c->poll_next = LATER;
     c->agree_next = 0;
+    c->rest_open = 0; /* a stopping node decides by what it has heard so far */
     c->agree_since = c->poll_since = now;
 }
 

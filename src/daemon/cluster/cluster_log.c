@@ -273,6 +273,10 @@ cluster_log_event(const struct membership *c, const struct membership_event *n)
         log_line(LOG_LEVEL_WARNING, "cluster: not all nodes are back with the same ring; serving "
                  "the available replicas, which may lack later writes");
         return;
+    case MEMBERSHIP_DRAINS:
+        log_line(LOG_LEVEL_NOTICE, "cluster: too few nodes would remain for some keys; this node "
+                 "drains and leaves the ring");
+        return;
     case MEMBERSHIP_FOREIGN_PACKET:
         log_line(LOG_LEVEL_WARNING,
                  "cluster: packet from %s belongs to another cluster or version; ignored",

@@ -79,6 +79,32 @@ Test(admin_cluster, health_is_one_word_and_a_status)
     expect(&fake_admin, "/health/live", 200, "{\"live\":true}");
 }
 
+Test(admin_cluster, resyncing_node_is_ready_if_it_has_a_place_and_others_serve)
+{
+    static const struct {
+        const char *in_ring, *acting, *json;
+        unsigned status;
+    } rows[] = {
+        { "yes", "2", "{\"live\":true,\"ready\":true,\"state\":\"copying\"}", 200 },
+        { "no", "2", "{\"live\":true,\"ready\":false,\"state\":\"joining\"}", 503 },
+        { "yes", "0", "{\"live\":true,\"ready\":false,\"state\":\"joining\"}", 503 },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        char cluster[256];
+        struct fake_answer answers[] = { { "stats cluster", cluster },
+                                         { "stats persist", "STAT persist no\r\nEND\r\n" },
+                                         { 0 } };
+
+        snprintf(cluster, sizeof cluster,
+                 "STAT cluster yes\r\nSTAT self b2\r\nSTAT phase syncing\r\nSTAT ready no\r\n"
+                 "STAT acting %s\r\nSTAT a1:in_ring yes\r\nSTAT b2:in_ring %s\r\nEND\r\n",
+                 rows[i].acting, rows[i].in_ring);
+        fake_answers = answers;
+        expect(&fake_admin, "/health", rows[i].status, rows[i].json);
+    }
+}
+
 Test(admin_cluster, members_and_their_shares)
 {
     char cluster[1024];

@@ -255,6 +255,15 @@ Test(membership, refused_links)
     agree(4, 4);
 }
 
+/* Until node 1 has a view in which node 0 does not serve; node 0 has not confirmed that yet. */
+static void
+pass_until_deposed(void)
+{
+    world.deaf[0] = true;
+    pass(20 * MSEC);
+    world.deaf[0] = false;
+}
+
 Test(membership, takeover_waits_for_ack_of_a_stopping_primary)
 {
     struct membership_out out;
@@ -263,7 +272,7 @@ Test(membership, takeover_waits_for_ack_of_a_stopping_primary)
     cluster_with_copies(3);
     membership_leave(world.node[0].control, false, world.now, &out);
     obey(0, &out);
-    pass(MSEC * 6 / 10); /* the fact has come; the threads of who rests do not live by it yet */
+    pass_until_deposed();
     place = view_find(world.node[1].view, id_of(0));
     cr_assert(eq(int, world.node[1].view->node[place].serving, false));
     cr_assert(world.node[1].view->waits);
@@ -280,7 +289,7 @@ Test(membership, takeover_waits_only_for_the_former_primary)
     world.cut[1][2] = world.cut[2][1] = true;
     membership_leave(world.node[0].control, false, world.now, &out);
     obey(0, &out);
-    pass(MSEC * 6 / 10);
+    pass_until_deposed();
     cr_expect(world.node[1].view->waits && world.node[1].view->before, "it serves its old keys");
     pass(50 * MSEC);
     cr_expect(serving(1) && serving(2) && acting(1) == 2);

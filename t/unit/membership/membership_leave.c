@@ -298,7 +298,7 @@ Test(membership_leave, remaining_node_takes_over)
     leave(0);
     pass(100 * MSEC);
     leave(1);
-    pass(1050 * MSEC);
+    pass(1500 * MSEC);
     cr_expect(has_left(0) && has_left(1));
     cr_expect(serving(2) && acting(2) == 1);
     stop(0);
@@ -408,4 +408,97 @@ Test(membership_leave, permanent_leave_takes_precedence)
     pass(SEC);
     cr_expect(has_left(0));
     cr_expect(eq(uint, places(1), 2));
+}
+
+/* -- some nodes are stopped -------------------------------------------------------------------- */
+
+/* Ends the processes that may. Returns false once only the first `left` nodes run. */
+static bool
+stops_go_on(int left)
+{
+    bool more = false;
+
+    pass(MSEC / 4);
+    for (int i = left; i < NODES; i++) {
+        if (world.node[i].control && has_left(i)) {
+            pass(10 * MSEC);
+            stop(i);
+        }
+        more |= world.node[i].control != NULL;
+    }
+    return more;
+}
+
+Test(membership_leave, scaling_down_leaves_a_healthy_majority)
+{
+    static const struct {
+        const char *replicas;
+        usec_t apart;
+        const char *why;
+    } rows[] = {
+        { "2", 0, "no node has heard of the others' stops" },
+        { "2", MSEC, "the announcements cross" },
+        { "2", 5 * SEC, "the first has kept its place" },
+        { "3", 5 * SEC, "two have kept their places, as many as remain" },
+        { "4", 5 * SEC, "no key is in danger, only the majority" },
+    };
+
+    for (size_t k = 0; k < sizeof rows / sizeof *rows; k++) {
+        for (int i = 0; i < 5; i++) {
+            set(i, "replicas", rows[k].replicas);
+        }
+        cluster(5);
+        world.node[0].copies_late = true;
+        for (int i = 2; i < 5; i++) {
+            leave(i);
+            pass(rows[k].apart);
+        }
+        pass(5 * SEC);
+        cr_expect(shown(0, 4)->serving && !has_left(4), "it waits for the copy: %s",
+                  rows[k].why);
+        world.node[0].copies_late = false;
+        for (usec_t until = world.now + 5 * SEC; stops_go_on(2);) {
+            cr_assert(lt(i64, world.now, until), "%s", rows[k].why);
+        }
+        pass(5 * SEC);
+        agree(2, 2);
+        cr_expect(not(world.node[0].view->minority), "%s", rows[k].why);
+        teardown();
+        setup();
+    }
+}
+
+/* Off the ring, the first would leave its keys to the second, which has not copied them. */
+Test(membership_leave, drained_node_stays_in_the_ring_while_another_drains)
+{
+    struct membership_out out;
+
+    cluster_with_copies(4);
+    world.node[0].copies_late = true;
+    for (int i = 2; i < 4; i++) {
+        membership_leave(world.node[i].control, true, world.now, &out);
+        obey(i, &out);
+    }
+    pass(SEC);
+    world.cut[0][3] = world.cut[1][3] = world.cut[2][3] = true; /* it misses the end of the copy */
+    world.node[0].copies_late = false;
+    pass(300 * MSEC);
+    cr_expect(shown(0, 2)->in_ring && !shown(0, 2)->serving && shown(0, 3)->serving);
+    memset(world.cut, 0, sizeof world.cut);
+    pass(3 * SEC);
+    cr_expect(has_left(2) && has_left(3));
+    cr_expect(eq(uint, places(0), 2));
+}
+
+Test(membership_leave, stopping_node_of_a_minority_keeps_its_place)
+{
+    cluster_with_copies(5);
+    for (int i = 0; i < 3; i++) {
+        stop(i);
+    }
+    pass(30 * SEC);
+    leave(3);
+    pass(5 * SEC);
+    cr_expect(has_left(3));
+    cr_expect(eq(uint, places(4), 5));
 }
