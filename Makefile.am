@@ -690,6 +690,7 @@ libctl_a_SOURCES = \
 	src/ctl/cli/stat_sample.h \
 	src/ctl/cli/subcommand.c \
 	src/ctl/cli/subcommand.h \
+	src/ctl/cli/subcommand_help.c \
 	src/ctl/cli/text_table.c \
 	src/ctl/cli/text_table.h \
 	src/ctl/commands/cmd_aside.c \
@@ -699,6 +700,7 @@ libctl_a_SOURCES = \
 	src/ctl/commands/cmd_config.c \
 	src/ctl/commands/cmd_demo.c \
 	src/ctl/commands/cmd_inspect.c \
+	src/ctl/commands/cmd_key_list.c \
 	src/ctl/commands/cmd_keys.c \
 	src/ctl/commands/cmd_shell.c \
 	src/ctl/commands/cmd_status.c \
@@ -710,8 +712,11 @@ libctl_a_SOURCES = \
 	src/ctl/commands/commands.h \
 	src/ctl/commands/config_convert.c \
 	src/ctl/commands/config_convert.h \
+	src/ctl/commands/demo_display.c \
+	src/ctl/commands/demo_display.h \
 	src/ctl/commands/demo_ports.c \
-	src/ctl/commands/demo_ports.h
+	src/ctl/commands/demo_ports.h \
+	src/ctl/commands/demo_state.h
 
 bin_PROGRAMS += magpiectl
 magpiectl_CFLAGS = $(SRC_CFLAGS)
@@ -1632,6 +1637,7 @@ SYSTEM_TESTS = \
 	t/system/convert.py \
 	t/system/crawler.py \
 	t/system/ctl.py \
+	t/system/ctl_habits.py \
 	t/system/drop_in.py \
 	t/system/drop_in_memory.py \
 	t/system/fairness.py \

@@ -3,13 +3,13 @@
  */
 #include "ctl/commands/commands.h"
 #include <locale.h>
-
-#define PLACE "127.0.0.1:11211"
+#include <stdlib.h>
 
 int
 main(int argc, char **argv)
 {
-    struct subcommand_session session = { .place = PLACE };
+    const char *place = getenv(SUBCOMMAND_SERVER_VARIABLE);
+    struct subcommand_session session = { .place = place && *place ? place : SUBCOMMAND_PLACE };
 
     /* For character widths in tables. Number formats stay independent of the locale. */
     setlocale(LC_CTYPE, "");

@@ -175,6 +175,9 @@ variable_is_foreign(const char *name, const char *value)
             return true;
         }
     }
+    if (TAKES(name, "SERVER=")) { /* magpiectl's */
+        return true;
+    }
     return TAKES(name, "SERVICE_", "PORT_") || TAKES(value, "tcp://", "udp://", "sctp://");
 }
 

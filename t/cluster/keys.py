@@ -78,7 +78,7 @@ def key_files_are_generated_and_validated():
     code, text = exits("--cluster=yes", "--cluster-keys=" + path("bad"))
     tap.ok(code != 0 and "line 1: this is no key" in text, "a file without keys", (code, text))
     tap.ok("secret" not in text, "what is in it is not shown", text)
-    for words in ("use",), ("list", "all"), ("steal",), ("remove", "a b"):
+    for words in ("use",), ("list", "all"), ("steal", "it"), ("remove", "a b"):
         tap.is_(ctl("keys", *words)[0], USAGE, "keys " + " ".join(words))
     with Server() as alone:
         tap.is_(alone.once(b"cluster keys list\r\n"), b"ERROR\r\n", "a node alone has no ring")

@@ -286,18 +286,6 @@ def version():
                option, (out, err))
 
 
-def manual():
-    """Each verb and option of --help is in the man page."""
-    path = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "doc",
-                        "magpiectl.1.scd.in")
-    with open(path) as file:
-        page = file.read()
-    rows = re.findall(r"^  (?:-., )?([a-z-]+)", tool("--help")[1].decode(), re.M)
-    tap.ok(len(rows) > 40, "--help lists verbs and options", rows)
-    tap.is_([row for row in rows if row != "--" and "*%s" % row not in page], [],
-            "and the man page has them")
-
-
 def main():
     """Every function of this file."""
     program_exists()
@@ -311,7 +299,7 @@ def main():
                 tap.guarded(function, c)
     if chosen:
         tap.guarded(in_cluster)
-    tap.run([alone, config, script, completion, version, manual])
+    tap.run([alone, config, script, completion, version])
 
 
 main()

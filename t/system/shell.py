@@ -41,7 +41,7 @@ def prompt():
         screen.keys("ver", "Tab", "Enter")
         screen.wait(r"^magpie> version\n\d", "Tab completes a verb")
         screen.keys("s", "Tab")
-        screen.wait(r"^status ring|^status stats set|^status ", "or says what there is")
+        screen.wait(r"^set status stats ", "or says what there is")
         screen.keys("C-u")
         screen.line("get greeting")
         screen.wait(r"^hello there$", "a value")
@@ -102,29 +102,45 @@ def drawn():
         tap.is_(screen.status(), 0, "the end of the input ends the shell")
 
 
+def moves(text, total):
+    """The pairs (to, from) that a demo names, if their shares add up to total."""
+    found = re.findall(r"^(\S+) took +([\d.]+) % of the keys from (\S+)$", text, re.M)
+    adds_up = abs(sum(float(share) for _, share, _ in found) - total) < 0.3
+    return [(to, source) for to, _, source in found] if adds_up else (found, total)
+
+
 def demo():
     """Nodes are added, killed and started again, and one sees the keys move."""
     port = free_row(4)
-    with Screen(CTL, "demo", "--port", str(port), "--keys", "3000", "--", "--http=no") as screen:
+    with Screen(CTL, "demo", "--port", str(port), "--keys", "3000", "--", "--http=no",
+                width=80, height=24) as screen:
         screen.wait(r"^demo>$", "three nodes start", AGREE)
         pid = screen.pid("magpiectl")
         nodes = nodes_of(pid)
         tap.is_(len(nodes), 3, "they are processes")
         shares = [float(share) for share in re.findall(r"([\d.]+) % #", screen.text())]
         tap.ok(len(shares) == 3 and 99 < sum(shares) < 101, "of which each has a share", shares)
-        screen.line("fail-node 2")
+        screen.line("fail-node node-2")
         screen.wait(SETTLED, "the others copy what the dead one had", AGREE)
-        tap.ok(gone([nodes[1]]) and re.search(r"^2 .* dead ", screen.text(), re.M),
+        tap.ok(gone([nodes[1]]) and re.search(r"^node-2 .* dead ", screen.text(), re.M),
                "node 2 is dead", screen.text())
+        tap.is_(moves(screen.text(), shares[1]), [("node-1", "node-2"), ("node-3", "node-2")],
+                "the two others took its share")
         screen.keys("C-l")
         screen.line("heal-node 2")
         screen.wait(SETTLED, "it comes back and copies its share", AGREE)
         screen.keys("C-l")
         screen.line("add-node")
         screen.wait(SETTLED, "a fourth one takes over some", AGREE)
-        screen.wait(r"^4 127.0.0.1:%d .* alive up +2\d" % (port + 3), "a quarter or so")
+        screen.wait(r"^node-4 127.0.0.1:%d .* alive up +2\d" % (port + 3), "a quarter or so")
         nodes = nodes_of(pid)
         tap.is_(len(nodes), 4, "four processes")
+        screen.keys("C-l")
+        screen.line("remove-node 1")
+        screen.wait(r"^node-4 took .* from node-1\nin sync.*\ndemo>$", "one hands over", AGREE)
+        nodes = nodes_of(pid)
+        tap.ok(len(nodes) == 3 and not re.search(r"^node-1 ", screen.text(), re.M), "and is gone",
+               screen.text())
         screen.line("sync-status --wait 1000 -s 127.0.0.1:1")
         screen.keys("C-c")
         screen.wait(r"Connection refused", "Ctrl-C ends what waits")

@@ -121,27 +121,27 @@ line_parse(const struct keylist_dump *dump, struct slice line, char room[KEY_MAX
     return true;
 }
 
-static err_t
-line_keep(struct keylist *k, struct slice line, struct err_detail *d)
+/* Counts the line. Returns true if it has a key with the prefix. */
+static bool
+line_take(struct keylist *k, struct slice line, struct keylist_key *ret)
 {
     char room[KEY_MAX];
-    struct keylist_key key;
     struct slice raw;
     bool is_plain;
 
     if (!line_parse(k->dump, line, room, &raw, &is_plain)) {
         k->odd++;
-        return ERR_OK;
+        return false;
     }
     if (!slice_begins(raw, k->prefix)) {
-        return ERR_OK;
+        return false;
     }
-    if (!key_name(raw, is_plain, &key)) {
+    if (!key_name(raw, is_plain, ret)) {
         k->odd++;
-        return ERR_OK;
+        return false;
     }
     k->count++;
-    return fwrite(&key, HEAD_SIZE + key.len, 1, k->file) == 1 ? ERR_OK : file_fail(d);
+    return true;
 }
 
 static bool
@@ -176,11 +176,11 @@ err_t
 keylist_ask(struct keylist *k, struct text_client *l, struct err_detail *d)
 {
     struct slice line;
-    err_t e = keylist_go(k, 0, d);
+    err_t e = k->file ? keylist_go(k, 0, d) : ERR_OK;
 
     k->count = k->odd = 0;
     k->open_end = false;
-    e = e || ftruncate(fileno(k->file), 0) == 0 ? e : file_fail(d);
+    e = e || !k->file || ftruncate(fileno(k->file), 0) == 0 ? e : file_fail(d);
     e = e ? e : dump_begin(k, l, &line, d);
     if (e) {
         return e;
@@ -196,30 +196,48 @@ keylist_ask(struct keylist *k, struct text_client *l, struct err_detail *d)
     return ERR_OK;
 }
 
+/* Reads the next line of the dump. *ret_some is false at its end. */
+static err_t
+line_read(struct keylist *k, struct text_client *l, struct slice *ret, bool *ret_some,
+          struct err_detail *d)
+{
+    err_t e = text_client_line(l, ret, d);
+
+    /* Old memcached versions send no end marker; upstream advises a timeout. */
+    k->open_end = e == ERR_TIMEOUT && k->dump->meta && k->count > 0;
+    *ret_some = !e && !line_is_end(k, *ret);
+    return k->open_end ? ERR_OK : e;
+}
+
 err_t
 keylist_take(struct keylist *k, struct text_client *l, bool *ret_more, struct err_detail *d)
 {
     for (unsigned i = 0; i < TAKE; i++) {
+        struct keylist_key key;
         struct slice line;
-        err_t e = text_client_line(l, &line, d);
+        err_t e = line_read(k, l, &line, ret_more, d);
 
-        if (!e && line_is_end(k, line)) {
-            *ret_more = false;
-            return keylist_go(k, 0, d);
+        if (e || !*ret_more) {
+            return e ? e : keylist_go(k, 0, d);
         }
-        /* Old memcached versions send no end marker; upstream advises a timeout. */
-        if (e == ERR_TIMEOUT && k->dump->meta && k->count > 0) {
-            k->open_end = true;
-            *ret_more = false;
-            return keylist_go(k, 0, d);
-        }
-        e = e ? e : line_keep(k, line, d);
-        if (e) {
-            return e;
+        if (line_take(k, line, &key) && fwrite(&key, HEAD_SIZE + key.len, 1, k->file) != 1) {
+            return file_fail(d);
         }
     }
-    *ret_more = true;
     return ERR_OK;
+}
+
+err_t
+keylist_receive(struct keylist *k, struct text_client *l, struct keylist_key *ret, bool *ret_some,
+                struct err_detail *d)
+{
+    struct slice line;
+    err_t e;
+
+    do {
+        e = line_read(k, l, &line, ret_some, d);
+    } while (*ret_some && !line_take(k, line, ret));
+    return e;
 }
 
 err_t

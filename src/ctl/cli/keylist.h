@@ -49,6 +49,11 @@ MUST_CHECK err_t keylist_ask(struct keylist *k, struct text_client *l, struct er
 MUST_CHECK err_t keylist_take(struct keylist *k, struct text_client *l, bool *ret_more,
                               struct err_detail *d);
 
+/* Receives the next key without storing it. *ret_some is false at the end of the dump. This and
+ * keylist_ask() need no keylist_open(): the list may be zeroed except for its prefix. */
+MUST_CHECK err_t keylist_receive(struct keylist *k, struct text_client *l, struct keylist_key *ret,
+                                 bool *ret_some, struct err_detail *d);
+
 /* Reads the next key. *ret_some is false at the end. */
 MUST_CHECK err_t keylist_next(struct keylist *k, struct keylist_key *ret, bool *ret_some,
                               struct err_detail *d);

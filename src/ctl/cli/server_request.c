@@ -82,11 +82,20 @@ server_request_tell(struct subcommand_call *c, struct err_detail *d, const char 
         return e ? e : server_request_refuse(&c->link, line, d);
     }
     if ((c->given & SUBCOMMAND_JSON) == 0) {
+        server_request_confirm(c);
         return ERR_OK;
     }
     output_begin(&s);
     output_flag(&s, "ok", true);
     return output_end(&s, d);
+}
+
+void
+server_request_confirm(const struct subcommand_call *c)
+{
+    if (c->session->at_prompt) {
+        puts("OK");
+    }
 }
 
 err_t

@@ -19,6 +19,8 @@ err_t server_request_refuse(const struct text_client *l, struct slice line, stru
 /* Sends a line and expects "OK". With --json, prints {"ok":true}. */
 MUST_CHECK PRINTF(3, 4) err_t server_request_tell(struct subcommand_call *c, struct err_detail *d,
                                                   const char *fmt, ...);
+/* Confirms a write: prints "OK" at a prompt, and nothing in scripts. */
+void server_request_confirm(const struct subcommand_call *c);
 /* Checks a command argument: not empty, no blanks, no control characters. */
 MUST_CHECK err_t server_request_check(const char *word, const char *what, struct err_detail *d);
 /* Parses an option value in min..max. Uses standard if text is NULL. */

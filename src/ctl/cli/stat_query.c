@@ -85,6 +85,23 @@ stat_query_name(struct slice rows, struct slice id, struct slice client)
     return name.len > 0 ? name : client;
 }
 
+bool
+stat_query_range(struct slice *rest, uint32_t *ret_first, uint32_t *ret_last, struct slice *ret_id)
+{
+    struct slice name;
+
+    while (stat_rows_next(rest, &name, ret_id)) {
+        const char *dash = name.len > 0 ? memchr(name.ptr, '-', name.len) : NULL;
+        size_t len = dash ? (size_t)(dash - name.ptr) : 0;
+
+        if (dash && num_parse_u32(slice_of(name.ptr, len), ret_first) &&
+            num_parse_u32(slice_from(name, len + 1), ret_last)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* -- JSON -------------------------------------------------------------------------------------- */
 
 /* Writes the leading rows with the name prefix head, which ends with a colon or is empty. */

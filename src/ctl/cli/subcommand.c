@@ -5,6 +5,7 @@
 #include "proto/login_request.h"
 #include <getopt.h>
 #include <stdio.h>
+#include <strings.h>
 
 #define TIMEOUT     5 /* seconds */
 #define TIMEOUT_MAX 3600
@@ -15,7 +16,8 @@
 
 const struct subcommand_option_row subcommand_options[] = {
     { "server", 's', "ADDR", SUBCOMMAND_SERVER, AT(server),
-      "HOST, HOST:PORT, [V6]:PORT or the path of a socket (127.0.0.1:11211)" },
+      "HOST, HOST:PORT, [V6]:PORT or the path of a socket ($" SUBCOMMAND_SERVER_VARIABLE
+      ", else " SUBCOMMAND_PLACE ")" },
     { "timeout", 0, "SECONDS", SUBCOMMAND_TIMEOUT, AT(timeout), "timeout of each step (5)" },
     { "tls", 0, NULL, SUBCOMMAND_TLS | SUBCOMMAND_WAY, 0, "connect with TLS" },
     { "ca", 0, "FILE", SUBCOMMAND_WAY, AT(way.ca),
@@ -29,23 +31,23 @@ const struct subcommand_option_row subcommand_options[] = {
     { "password-file", 0, "FILE", SUBCOMMAND_WAY, AT(way.password_file),
       "file with the password ($" CONNECTOR_PASSWORD ")" },
     { "json", 0, NULL, SUBCOMMAND_JSON, 0, "print JSON, one value per line" },
-    { "ttl", 0, "SECONDS", SUBCOMMAND_TTL, AT(ttl), "set: time to live" },
+    { "ttl", 0, "SECONDS", SUBCOMMAND_TTL, AT(ttl), "time to live (no expiry)" },
     { "base64", 0, NULL, SUBCOMMAND_BASE64, 0, "KEY is base64-encoded" },
-    { "all", 0, NULL, SUBCOMMAND_ALL, 0, "stats: show all nodes side by side" },
-    { "every", 0, "SECONDS", SUBCOMMAND_EVERY, AT(every), "top: refresh interval (1)" },
-    { "count", 0, "N", SUBCOMMAND_COUNT, AT(count), "top, watch: exit after N updates" },
+    { "all", 0, NULL, SUBCOMMAND_ALL, 0, "for all nodes of the cluster" },
+    { "every", 0, "SECONDS", SUBCOMMAND_EVERY, AT(every), "refresh interval (1)" },
+    { "count", 0, "N", SUBCOMMAND_COUNT, AT(count), "exit after N updates" },
     { "wait", 0, "SECONDS", SUBCOMMAND_WAIT, AT(wait),
-      "maximum wait: sync-status (0), each step of keys rotate (60)" },
-    { "rate", 0, "BYTES", SUBCOMMAND_RATE, AT(rate),
-      "warm-from: bytes per second; 0: no limit (64m)" },
-    { "prefix", 0, "TEXT", SUBCOMMAND_PREFIX, AT(prefix), "warm-from: only keys with this prefix" },
-    { "dry-run", 0, NULL, SUBCOMMAND_DRY_RUN, 0, "warm-from, restore: only count" },
-    { "verify", 0, NULL, SUBCOMMAND_VERIFY, 0, "inspect: read all records; exit with 1 on damage" },
-    { "dump", 0, NULL, SUBCOMMAND_DUMP, 0, "inspect: print the records" },
-    { "values", 0, NULL, SUBCOMMAND_VALUES | SUBCOMMAND_DUMP, 0, "inspect: also print the values" },
-    { "nodes", 0, "N", SUBCOMMAND_NODES, AT(nodes), "demo: initial number of nodes (3)" },
-    { "port", 0, "PORT", SUBCOMMAND_PORT, AT(port), "demo: first of the consecutive client ports" },
-    { "keys", 0, "N", SUBCOMMAND_KEYS, AT(keys), "demo: number of sample keys (10000)" },
+      "maximum wait for sync-status (0), or for each step of a key rotation (60)" },
+    { "limit", 0, "N", SUBCOMMAND_LIMIT, AT(limit), "list at most N keys; 0: all (100)" },
+    { "rate", 0, "BYTES", SUBCOMMAND_RATE, AT(rate), "bytes per second; 0: no limit (64m)" },
+    { "prefix", 0, "TEXT", SUBCOMMAND_PREFIX, AT(prefix), "only keys with this prefix" },
+    { "dry-run", 0, NULL, SUBCOMMAND_DRY_RUN, 0, "only count" },
+    { "verify", 0, NULL, SUBCOMMAND_VERIFY, 0, "read all records; exit with 1 on damage" },
+    { "dump", 0, NULL, SUBCOMMAND_DUMP, 0, "print the records" },
+    { "values", 0, NULL, SUBCOMMAND_VALUES | SUBCOMMAND_DUMP, 0, "also print the values" },
+    { "nodes", 0, "N", SUBCOMMAND_NODES, AT(nodes), "initial number of nodes (3)" },
+    { "port", 0, "PORT", SUBCOMMAND_PORT, AT(port), "first of the consecutive client ports" },
+    { "keys", 0, "N", SUBCOMMAND_KEYS, AT(keys), "number of sample keys (10000)" },
     { "help", 'h', NULL, SUBCOMMAND_HELP, 0, "print help" },
     { "version", 'V', NULL, SUBCOMMAND_VERSION, 0, "print magpiectl's own version" },
     { .name = NULL },
@@ -57,49 +59,107 @@ const struct subcommand *
 subcommand_find(const struct subcommand *table, const char *name)
 {
     for (const struct subcommand *v = table; v->name; v++) {
-        if (strcmp(name, v->name) == 0) {
+        if (strcasecmp(name, v->name) == 0) {
             return v;
         }
     }
     return NULL;
 }
 
-void
-subcommand_print_help(const struct subcommand *table)
+bool
+subcommand_takes(const struct subcommand *verb, const struct subcommand_option_row *o)
 {
-    puts("usage: magpiectl [OPTION]... VERB [WORD]...\n");
-    for (const struct subcommand *v = table; v->name; v++) {
-        printf("  %s%-*s %s\n", v->name, (int)(31 - strlen(v->name)), v->usage, v->help);
-    }
-    putchar('\n');
-    for (const struct subcommand_option_row *o = subcommand_options; o->name; o++) {
-        char left[64] = "";
+    return (o->sets & ~(verb ? verb->takes : 0) & ~(unsigned)SUBCOMMAND_ANYWHERE) == 0;
+}
 
-        if (o->letter) {
-            snprintf(left, sizeof left, "-%c, ", o->letter);
-        }
-        snprintf(left + strlen(left), sizeof left - strlen(left), "--%s %s", o->name,
-                 o->value ? o->value : "");
-        printf("  %-24s %s\n", left, o->help);
+/* -- usage errors ------------------------------------------------------------------------------ */
+
+/* verb may be NULL. */
+static int
+usage_complain(const struct subcommand_call *call, const struct subcommand *verb, const char *text)
+{
+    const char *program = call->session->in_shell ? "" : "magpiectl ";
+
+    fprintf(stderr, "magpiectl: %s\n", text);
+    if (verb) {
+        fprintf(stderr, "usage: %s%s%s\n", program, verb->name, verb->usage);
+    } else {
+        fprintf(stderr, "See \"%shelp\".\n", program);
     }
-    puts("  --                       end of options\n\n"
-         "Exit status: 0 success; 1 no such key, not in sync, damaged, invalid settings;\n"
-         "2 usage error; 3 connection or server error.");
+    return SUBCOMMAND_USAGE;
+}
+
+err_t
+subcommand_refuse(const struct subcommand *table, const char *typed, struct err_detail *d)
+{
+    const char *meant = subcommand_help_nearest_verb(table, typed);
+
+    return meant ? err_set(d, ERR_INVALID, "%.64s: no such verb; did you mean %s?", typed, meant)
+                 : err_set(d, ERR_INVALID, "%.64s: no such verb", typed);
+}
+
+/* Describes an option, with its dashes, that is unknown or not one of the verb's. */
+static void
+option_refuse(const struct subcommand *verb, const char *typed, const char *why,
+              struct err_detail *d)
+{
+    const char *name = typed + strspn(typed, "-"), *meant;
+    char bare[64];
+
+    snprintf(bare, sizeof bare, "%.*s", (int)strcspn(name, "="), name);
+    meant = subcommand_help_nearest_option(verb, bare);
+    if (meant && strcmp(meant, bare) == 0 && typed[1] == '-') {
+        (void)err_set(d, ERR_INVALID, "--%s: takes no value", bare);
+    } else if (meant) {
+        (void)err_set(d, ERR_INVALID, "%.64s: %s; did you mean --%s%s?", typed, why, meant,
+                      strcmp(meant, "server") == 0 ? " HOST:PORT" : "");
+    } else {
+        (void)err_set(d, ERR_INVALID, "%.64s: %s%s", typed, why,
+                      typed[1] >= '0' && typed[1] <= '9' ? "; write -- before a value with -" : "");
+    }
+}
+
+/* Checks the number of words, and that the verb takes the options. */
+static err_t
+call_check(const struct subcommand_call *call, const struct subcommand *verb, struct err_detail *d)
+{
+    const struct subcommand_option_row *o = subcommand_options, *wrong = NULL;
+    char typed[64], why[64];
+
+    for (; o->name; o++) { /* the last one, because --values also sets --dump */
+        wrong = (call->given & o->sets) == o->sets && !subcommand_takes(verb, o) ? o : wrong;
+    }
+    if (wrong) {
+        snprintf(typed, sizeof typed, "--%s", wrong->name);
+        snprintf(why, sizeof why, "not an option of %s", verb->name);
+        option_refuse(verb, typed, why, d);
+        return ERR_INVALID;
+    }
+    if (call->argc < verb->min || call->argc > verb->max) {
+        return err_set(d, ERR_INVALID, "%s: too %s words", verb->name,
+                       call->argc < verb->min ? "few" : "many");
+    }
+    return ERR_OK;
 }
 
 /* -- running ----------------------------------------------------------------------------------- */
 
-static int
-usage_complain(const char *what, const char *why)
+/* Finds the verb among the arguments, also if their options cannot be parsed. */
+static const struct subcommand *
+verb_guess(const struct subcommand *table, int argc, char **argv)
 {
-    fprintf(stderr, "magpiectl: %s: %s\n"
-                    "See magpiectl --help.\n", what, why);
-    return SUBCOMMAND_USAGE;
+    const struct subcommand *verb = NULL;
+
+    for (int i = 1; !verb && i < argc; i++) {
+        verb = subcommand_find(table, argv[i]);
+    }
+    return verb;
 }
 
-/* Parses options at any position. Returns 0 or an exit code. */
-static int
-options_read(int argc, char **argv, struct subcommand_call *call)
+/* Parses options at any position. verb is only for suggestions, and may be NULL. */
+static err_t
+options_read(int argc, char **argv, const struct subcommand *verb, struct subcommand_call *call,
+             struct err_detail *d)
 {
     struct option longs[OPTIONS_MAX] = { { .name = NULL } };
     int option;
@@ -114,10 +174,15 @@ options_read(int argc, char **argv, struct subcommand_call *call)
     optind = 0; /* reset getopt for each line of the shell */
     while ((option = getopt_long(argc, argv, ":s:hV", longs, NULL)) != -1) {
         const struct subcommand_option_row *o = subcommand_options;
+        const char letter[] = { '-', (char)optopt, '\0' };
 
-        if (option == ':' || option == '?') {
-            return usage_complain(argv[optind - 1],
-                                  option == ':' ? "needs a value" : "no such option");
+        if (option == ':') {
+            return err_set(d, ERR_INVALID, "%.64s: needs a value", argv[optind - 1]);
+        }
+        if (option == '?') { /* within "-xyz", optind has not moved yet */
+            option_refuse(verb, optopt != 0 && optopt < LONG_BASE ? letter : argv[optind - 1],
+                          "no such option", d);
+            return ERR_INVALID;
         }
         while (option < LONG_BASE ? o->letter != option
                                   : option - LONG_BASE != o - subcommand_options) {
@@ -128,7 +193,7 @@ options_read(int argc, char **argv, struct subcommand_call *call)
             memcpy((char *)call + o->at, &optarg, sizeof optarg);
         }
     }
-    return 0;
+    return ERR_OK;
 }
 
 /* Connects if needed and runs the subcommand. */
@@ -180,15 +245,19 @@ subcommand_run(const struct subcommand *table, struct subcommand_session *s, int
     struct subcommand_call call = { .session = s, .given = s->json ? SUBCOMMAND_JSON : 0 };
     enum subcommand_exit status = SUBCOMMAND_OK;
     struct err_detail d = { .text = "" };
-    int complaint = options_read(argc, argv, &call);
-    const struct subcommand *verb;
-    err_t e;
+    const struct subcommand *verb = verb_guess(table, argc, argv);
+    err_t e = options_read(argc, argv, verb, &call, &d);
 
-    if (complaint) {
-        return complaint;
+    if (e) {
+        return usage_complain(&call, verb, d.text);
     }
+    verb = optind < argc ? subcommand_find(table, argv[optind]) : NULL;
     if ((call.given & SUBCOMMAND_HELP) != 0) {
-        subcommand_print_help(table);
+        if (verb) {
+            subcommand_help_verb(table, verb);
+        } else {
+            subcommand_help_overview(table);
+        }
         return SUBCOMMAND_OK;
     }
     if ((call.given & SUBCOMMAND_VERSION) != 0) {
@@ -196,18 +265,13 @@ subcommand_run(const struct subcommand *table, struct subcommand_session *s, int
         return SUBCOMMAND_OK;
     }
     if (optind == argc) {
-        return usage_complain("no verb", "expected one of status, nodes, get, set, ...");
-    }
-    verb = subcommand_find(table, argv[optind]);
-    if (!verb) {
-        return usage_complain(argv[optind], "no such verb");
+        return usage_complain(&call, NULL, "no verb: expected one of status, nodes, get, set, ...");
     }
     call.argc = argc - optind - 1;
     call.argv = argv + optind + 1;
-    if (call.argc < verb->min || call.argc > verb->max ||
-        (call.given & ~verb->takes & ~(unsigned)SUBCOMMAND_ANYWHERE) != 0) {
-        fprintf(stderr, "usage: magpiectl %s%s\n", verb->name, verb->usage);
-        return SUBCOMMAND_USAGE;
+    e = verb ? call_check(&call, verb, &d) : subcommand_refuse(table, argv[optind], &d);
+    if (e || !verb) {
+        return usage_complain(&call, verb, d.text);
     }
     e = verb_run(verb, &call, &status, &d);
     if (e) {

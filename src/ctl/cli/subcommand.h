@@ -12,6 +12,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#define SUBCOMMAND_PLACE           "127.0.0.1:11211" /* the default server */
+#define SUBCOMMAND_SERVER_VARIABLE "MAGPIE_SERVER"   /* overrides it */
+
 /* Exit codes of the program. */
 enum subcommand_exit {
     SUBCOMMAND_OK = 0,
@@ -37,6 +40,7 @@ enum subcommand_option {
     SUBCOMMAND_PORT = 4096,
     SUBCOMMAND_KEYS = 8192,
     SUBCOMMAND_EVERY = 16384,
+    SUBCOMMAND_LIMIT = 32768,
     /* Allowed with every subcommand. */
     SUBCOMMAND_JSON = 1 << 16,
     SUBCOMMAND_SERVER = 1 << 17,
@@ -60,6 +64,7 @@ struct subcommand_session {
     const struct connector *way; /* default TLS and login options */
     struct demo *demo;           /* NULL outside a demo */
     bool         in_shell;
+    bool         at_prompt;      /* true if a user types the lines */
     bool         json;           /* true if --json is the default */
     bool         is_over;        /* true after "exit" */
 };
@@ -72,7 +77,7 @@ struct subcommand_call {
     char                     **argv;
     unsigned                   given; /* enum subcommand_option */
     /* Values of options; NULL if not given. */
-    const char *ttl, *rate, *prefix, *wait, *count, *nodes, *port, *keys, *every;
+    const char *ttl, *rate, *prefix, *wait, *count, *nodes, *port, *keys, *every, *limit;
     const char *server, *timeout;
     struct connector_options way;
 };
@@ -90,6 +95,7 @@ enum subcommand_words {
 
 struct subcommand {
     const char           *name;
+    const char           *group;    /* heading in the help; NULL: an alias of the row before */
     int                   min, max; /* number of arguments */
     unsigned              takes;    /* enum subcommand_option, without SUBCOMMAND_ANYWHERE */
     bool                  is_local; /* true if run() is called without connecting */
@@ -112,10 +118,24 @@ struct subcommand_option_row {
 /* Ends with a row without a name. */
 extern const struct subcommand_option_row subcommand_options[];
 
-/* Returns NULL if not found. */
+/* Ignores case. Returns NULL if not found. */
 const struct subcommand *subcommand_find(const struct subcommand *table, const char *name);
-void subcommand_print_help(const struct subcommand *table);
+/* True if the verb accepts the option; for NULL, if every verb does. */
+bool subcommand_takes(const struct subcommand *verb, const struct subcommand_option_row *o);
 /* Runs a command line and returns the exit code. argv[0] is the program name. Reorders argv.
  * Prints errors to standard error. */
 int subcommand_run(const struct subcommand *table, struct subcommand_session *s, int argc,
                    char **argv);
+/* Sets the error for an unknown verb, with a suggestion if there is one. */
+err_t subcommand_refuse(const struct subcommand *table, const char *typed, struct err_detail *d);
+
+/* -- subcommand_help.c ------------------------------------------------------------------------- */
+
+/* These print to standard output. The rows of one group must be consecutive. */
+void subcommand_help_overview(const struct subcommand *table);
+void subcommand_help_options(void);
+void subcommand_help_verb(const struct subcommand *table, const struct subcommand *verb);
+/* These return the name that the user most likely meant, or NULL. An option has no dashes; it is
+ * one of the verb's unless verb is NULL. */
+const char *subcommand_help_nearest_verb(const struct subcommand *table, const char *typed);
+const char *subcommand_help_nearest_option(const struct subcommand *verb, const char *typed);

@@ -125,7 +125,7 @@ cell_show(enum text_table_kind kind, const char *cell, char out[SHOWN_MAX])
     int width;
 
     if (*cell == '\0') {
-        return "-";
+        return kind == TEXT_TABLE_BAR ? "" : "-";
     }
     if (end == cell || *end != '\0' || kind < TEXT_TABLE_BYTES) {
         return cell;
@@ -218,17 +218,27 @@ column_width(const struct text_table *t, size_t column)
     return c->title && tells ? width + 1 : 0;
 }
 
+size_t
+text_table_width(const struct text_table *t)
+{
+    size_t total = 0;
+
+    for (size_t i = 0; i < t->columns; i++) {
+        total += column_width(t, i);
+    }
+    return total - (total > 0);
+}
+
 /* Fills width[] for each column; 0: omitted. */
 static void
 columns_choose(const struct text_table *t, size_t *width)
 {
-    size_t room = text_table_room(), total = 0;
+    size_t room = text_table_room(), total = text_table_width(t);
 
     for (size_t i = 0; i < t->columns; i++) {
         width[i] = column_width(t, i);
-        total += width[i];
     }
-    while (total > 0 && total - 1 > room) {
+    while (total > room) {
         size_t first = 0;
 
         for (size_t i = 1; i < t->columns; i++) {

@@ -53,6 +53,8 @@ void text_table_free(struct text_table *t);
 bool text_table_has_colour(void);
 /* Returns the width of the terminal at standard output; SIZE_MAX if there is none. */
 size_t text_table_room(void);
+/* Returns the width of the text if no spare column is omitted. */
+size_t text_table_width(const struct text_table *t);
 /* Appends the table as text, with the colours and width of standard output. */
 MUST_CHECK err_t text_table_print(const struct text_table *t, struct buf *ret,
                                   struct err_detail *d);

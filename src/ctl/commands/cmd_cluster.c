@@ -1,15 +1,15 @@
 /*
- * cmd_cluster.c - implements nodes, ring, where, drain, join and forget.
+ * cmd_cluster.c - implements nodes, ring, where, drain, join, forget and remove-node.
  *
  * Tested in t/system/ctl.py and t/cluster/operators.py.
  */
-#include "base/num.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
 #include "encoding/base64.h"
+#include "types/cluster.h"
 #include "types/limits.h"
 #include <stdio.h>
 
@@ -188,30 +188,16 @@ static const struct text_table_column range_columns[] = {
     { "NODE", "node", .kind = TEXT_TABLE_TEXT },
 };
 
-/* Splits the row name "<first>-<last>". Returns false for other names. */
-static bool
-range_read(struct slice name, struct slice *ret_first, struct slice *ret_last)
-{
-    const char *dash = name.len > 0 ? memchr(name.ptr, '-', name.len) : NULL;
-    uint32_t n;
-
-    if (!dash) {
-        return false;
-    }
-    *ret_first = slice_of(name.ptr, (size_t)(dash - name.ptr));
-    *ret_last = slice_from(name, ret_first->len + 1);
-    return num_parse_u32(*ret_first, &n) && num_parse_u32(*ret_last, &n);
-}
-
 /* Counts the ranges that have this node as first owner. */
 static unsigned
 ranges_count(struct slice ranges, struct slice id)
 {
-    struct slice name, value, first, last;
+    struct slice owner;
+    uint32_t first, last;
     unsigned n = 0;
 
-    while (stat_rows_next(&ranges, &name, &value)) {
-        n += range_read(name, &first, &last) && slice_eq(value, id);
+    while (stat_query_range(&ranges, &first, &last, &owner)) {
+        n += slice_eq(owner, id);
     }
     return n;
 }
@@ -248,7 +234,8 @@ ring_say(struct slice ring, struct slice ranges, const struct text_table *nodes,
 {
     static const char *const plain[] = { "placement", "replicas", "changing", "points" };
     struct text_table t = TABLE(range_columns);
-    struct slice name, value, first, last;
+    struct slice owner;
+    uint32_t first, last;
     struct output s;
     err_t e;
 
@@ -256,12 +243,10 @@ ring_say(struct slice ring, struct slice ranges, const struct text_table *nodes,
     for (size_t i = 0; i < sizeof plain / sizeof *plain; i++) {
         output_stat(&s, plain[i], stat_rows_find(ring, plain[i]));
     }
-    while (stat_rows_next(&ranges, &name, &value)) {
-        if (range_read(name, &first, &last)) {
-            text_table_add(&t, first);
-            text_table_add(&t, last);
-            text_table_add(&t, value);
-        }
+    while (stat_query_range(&ranges, &first, &last, &owner)) {
+        text_table_addf(&t, "%u", first);
+        text_table_addf(&t, "%u", last);
+        text_table_add(&t, owner);
     }
     output_table(&s, "ranges", &t);
     output_table(&s, "nodes", nodes);
@@ -414,4 +399,66 @@ cmd_cluster_forget(struct subcommand_call *c, enum subcommand_exit *ret, struct 
     (void)ret;
     e = e ? e : server_request_tell(c, d, "cluster forget %s", c->argv[0]);
     return cluster_explain(e, d);
+}
+
+/* Finds a member by name, client address or ID, and leaves *rest at its rows. Prefers a live one,
+ * because a dead one may have had the same address. */
+static bool
+member_find(struct slice *rest, const char *wanted, struct slice *ret_id, struct slice *ret_client)
+{
+    struct slice rows = *rest, id, client;
+    bool found = false;
+
+    while (stat_query_member(&rows, &id, &client)) {
+        if ((slice_is(stat_query_name(rows, id, client), wanted) || slice_is(client, wanted) ||
+             slice_is(id, wanted)) &&
+            (!found || slice_is(stat_rows_find_of(rows, id, "state"), "alive"))) {
+            *rest = rows;
+            *ret_id = id;
+            *ret_client = client;
+            found = true;
+        }
+    }
+    return found;
+}
+
+/* rows: those of "stats cluster". */
+static err_t
+member_remove(struct subcommand_call *c, struct slice rows, const char *name, struct err_detail *d)
+{
+    struct slice self = stat_rows_find(rows, "self"), id, client, state;
+    struct subcommand_call other = *c;
+    char place[CLUSTER_NAME_MAX];
+    err_t e;
+
+    if (!member_find(&rows, name, &id, &client)) {
+        return err_set(d, ERR_DENIED, "no node is called %.80s; \"nodes\" lists them", name);
+    }
+    state = stat_rows_find_of(rows, id, "state");
+    if (slice_is(state, "dead") || slice_is(state, "left")) {
+        return server_request_tell(c, d, "cluster forget %.*s", (int)id.len, id.ptr);
+    }
+    if (slice_eq(id, self)) {
+        return server_request_tell(c, d, "cluster drain");
+    }
+    snprintf(place, sizeof place, "%.*s", (int)client.len, client.ptr);
+    e = text_client_open(&other.link, &c->members, place, c->link.timeout, d);
+    e = e ? e : server_request_tell(&other, d, "cluster drain");
+    text_client_close(&other.link);
+    return e;
+}
+
+err_t
+cmd_cluster_remove(struct subcommand_call *c, const char *name, struct err_detail *d)
+{
+    struct buf cluster = { 0 };
+    err_t e = text_client_reopen(&c->link, d);
+
+    e = e ? e : cmd_cluster_rows(&c->link, &cluster, d);
+    if (!e) {
+        e = cluster.len > 0 ? member_remove(c, stat_query_of(&cluster), name, d)
+                            : cluster_refuse(d);
+    }
+    buf_free(&cluster);
+    return e;
 }

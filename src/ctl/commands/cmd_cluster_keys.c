@@ -1,5 +1,5 @@
 /*
- * cmd_cluster_keys.c - creates, lists and rotates cluster encryption keys: `magpiectl keys`.
+ * cmd_cluster_keys.c - creates, lists and rotates encryption keys: `magpiectl cluster-keys`.
  *
  * Keys never cross the client connection; nodes generate them. Tested in t/cluster/keys.py.
  */
@@ -324,11 +324,11 @@ cmd_cluster_keys_run(struct subcommand_call *c, enum subcommand_exit *ret, struc
     err_t e;
 
     (void)ret;
-    if (strcmp(what, "new") == 0) {
+    if (strcmp(what, "new") == 0 && c->argc <= 2) {
         return keys_new(word, d);
     }
-    if (names != (word != NULL) || !(names || strcmp(what, "list") == 0 ||
-                                     strcmp(what, "install") == 0 || strcmp(what, "rotate") == 0)) {
+    if (c->argc != 1 + names || !(names || strcmp(what, "list") == 0 ||
+                                  strcmp(what, "install") == 0 || strcmp(what, "rotate") == 0)) {
         return err_set(d, ERR_INVALID,
                        "expected keys list, new [FILE], install, use ID, remove ID or rotate");
     }

@@ -28,18 +28,11 @@ cmd_completion_words(enum subcommand_words kind)
     return "";
 }
 
-/* True if subcommand v accepts the option. If v is NULL, true for global options only. */
-static bool
-option_goes(const struct subcommand_option_row *o, const struct subcommand *v)
-{
-    return (o->sets & SUBCOMMAND_ANYWHERE) != 0 || (v && (o->sets & ~v->takes) == 0);
-}
-
 static void
 options_print(const struct subcommand *v)
 {
     for (const struct subcommand_option_row *o = subcommand_options; o->name; o++) {
-        if (option_goes(o, v)) {
+        if (subcommand_takes(v, o)) {
             printf(" --%s", o->name);
         }
     }
@@ -122,7 +115,7 @@ static void
 zsh_options(const struct subcommand *v)
 {
     for (const struct subcommand_option_row *o = subcommand_options; o->name; o++) {
-        if (option_goes(o, v)) {
+        if (subcommand_takes(v, o)) {
             printf(" \\\n        '--%s%s[", o->name, o->value ? "=" : "");
             zsh_text(o->help, "[]:");
             printf("]%s%s%s'", o->value ? ":" : "", o->value ? o->value : "", o->value ? ":" : "");

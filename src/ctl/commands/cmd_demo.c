@@ -1,24 +1,22 @@
 /*
  * cmd_demo.c - runs a temporary local cluster: `magpiectl demo`.
  *
- * The user adds, kills and restarts nodes at a prompt. Tested in t/system/shell.py.
+ * The user adds, removes, kills and restarts nodes at a prompt. Tested in t/system/shell.py.
  */
 #include "base/num.h"
 #include "ctl/cli/interrupt.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/screen.h"
 #include "ctl/cli/server_request.h"
-#include "ctl/cli/spawn.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
-#include "ctl/commands/demo_ports.h"
+#include "ctl/commands/demo_display.h"
 #include <signal.h>
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
-#define NODES_MAX   32
 #define NODES       3
 #define KEYS        10000
 #define KEYS_MAX    1000000
@@ -28,26 +26,8 @@
 #define START_MAX   (20 * USEC_PER_SEC)
 #define SETTLE_MAX  (60 * USEC_PER_SEC)
 #define LOOK_EVERY  (200 * USEC_PER_MSEC)
-#define WORDS_OWN   10
+#define WORDS_OWN   11
 #define HOST        "127.0.0.1"
-
-struct node {
-    struct spawn process;
-    uint16_t     port;
-    char         client[32];
-    uint64_t     copied; /* copied_records when the last change began */
-};
-
-struct demo {
-    struct subcommand_session *session;
-    char        program[PATH_MAX];
-    char      **words; /* the user's extra arguments for magpied */
-    int         word_count;
-    uint32_t    port;  /* requested port of the first node; 0: any */
-    struct demo_ports ports;
-    struct node node[NODES_MAX];
-    unsigned    nodes;
-};
 
 unsigned
 cmd_demo_nodes(const struct demo *d)
@@ -59,7 +39,7 @@ cmd_demo_nodes(const struct demo *d)
 
 /* Writes the cluster addresses of the other running nodes, separated by commas. */
 static void
-seeds_print(const struct demo *d, const struct node *self, char *out, size_t size)
+seeds_print(const struct demo *d, const struct demo_node *self, char *out, size_t size)
 {
     size_t len = 0;
 
@@ -74,10 +54,11 @@ seeds_print(const struct demo *d, const struct node *self, char *out, size_t siz
 
 /* Starts the process, with short timeouts so that the user sees dead nodes leave the ring. */
 static err_t
-node_start(struct demo *d, struct node *n, struct err_detail *detail)
+node_start(struct demo *d, struct demo_node *n, struct err_detail *detail)
 {
-    char port[16], peers[32], name[48], seeds[24 * NODES_MAX], join[sizeof seeds + 16];
-    char *own[WORDS_OWN] = { d->program, "-l", HOST, port, peers, name, join,
+    char port[16], peers[32], name[48], id[32], seeds[24 * DEMO_NODES_MAX];
+    char join[sizeof seeds + 16];
+    char *own[WORDS_OWN] = { d->program, "-l", HOST, port, peers, name, id, join,
                              "--gossip-profile=local", "--rereplicate-after=2s",
                              "--remove-dead-after=4s" };
     struct demo_ports_options last; /* they override the user's, which are for the first node */
@@ -90,6 +71,7 @@ node_start(struct demo *d, struct node *n, struct err_detail *detail)
     snprintf(port, sizeof port, "-p%u", n->port);
     snprintf(peers, sizeof peers, "--cluster-port=%u", n->port + PORT_PEERS);
     snprintf(name, sizeof name, "--cluster-name=demo-%d", (int)getpid());
+    snprintf(id, sizeof id, "--node-id=%s", n->name);
     seeds_print(d, n, seeds, sizeof seeds);
     snprintf(join, sizeof join, seeds[0] != '\0' ? "--join=%s" : "--cluster=yes", seeds);
     memcpy(words, own, sizeof own);
@@ -106,7 +88,7 @@ node_start(struct demo *d, struct node *n, struct err_detail *detail)
 
 /* Probes the node once. ERR_DENIED is permanent. */
 static err_t
-node_try(const struct demo *d, const struct node *n, struct err_detail *detail)
+node_try(const struct demo *d, const struct demo_node *n, struct err_detail *detail)
 {
     struct text_client l = { 0 };
     struct slice line;
@@ -126,7 +108,7 @@ node_try(const struct demo *d, const struct node *n, struct err_detail *detail)
 
 /* Waits until the node replies. ERR_INUSE: it exited because its port is in use. */
 static err_t
-node_wait(const struct demo *d, struct node *n, struct err_detail *detail)
+node_wait(const struct demo *d, struct demo_node *n, struct err_detail *detail)
 {
     const struct timespec pause = { .tv_nsec = 20000000 };
     usec_t until = clock_now() + START_MAX;
@@ -149,13 +131,14 @@ node_wait(const struct demo *d, struct node *n, struct err_detail *detail)
 static err_t
 node_add(struct demo *d, struct err_detail *detail)
 {
-    struct node *n = &d->node[d->nodes];
+    struct demo_node *n = &d->node[d->nodes];
     uint32_t port = d->nodes > 0 ? d->node[d->nodes - 1].port + 1u : d->port ? d->port : PORT;
     err_t e = err_set(detail, ERR_RANGE, "no free port found");
 
-    if (d->nodes == NODES_MAX) {
-        return err_set(detail, ERR_RANGE, "a demo has at most %d nodes", NODES_MAX);
+    if (d->nodes == DEMO_NODES_MAX) {
+        return err_set(detail, ERR_RANGE, "a demo has at most %d nodes", DEMO_NODES_MAX);
     }
+    snprintf(n->name, sizeof n->name, "node-%u", d->nodes + 1);
     /* Another process may take a port between the check and the start. Then try the next. */
     for (; e && port <= PORT_MAX; port++) {
         if (!spawn_port_is_free((uint16_t)port) ||
@@ -182,7 +165,7 @@ cmd_demo_choose(struct demo *d)
     unsigned running = 0;
 
     for (unsigned i = d->nodes; i-- > 0;) {
-        if (spawn_is_alive(&d->node[i].process, NULL)) {
+        if (spawn_is_alive(&d->node[i].process, NULL) && !d->node[i].is_removed) {
             d->session->place = d->node[i].client;
             running++;
         }
@@ -190,103 +173,7 @@ cmd_demo_choose(struct demo *d)
     return running;
 }
 
-/* -- display ----------------------------------------------------------------------------------- */
-
-static const struct text_table_column columns[] = {
-    { "#", "number", .kind = TEXT_TABLE_NUMBER },
-    { "NODE", "client", .kind = TEXT_TABLE_TEXT },
-    { "PID", "pid", .kind = TEXT_TABLE_NUMBER },
-    { "STATE", "state", .kind = TEXT_TABLE_STATE },
-    { "PLACE", "place", .kind = TEXT_TABLE_STATE },
-    { "SHARE", "share", .kind = TEXT_TABLE_SHARE },
-    { "", NULL, .kind = TEXT_TABLE_BAR },
-    { "KEYS", "curr_items", .kind = TEXT_TABLE_NUMBER },
-    { "COPIED", "copied", .kind = TEXT_TABLE_NUMBER },
-};
-
-/* Returns the node ID for a client address; empty if unknown. */
-static struct slice
-id_find(struct slice rows, const char *client)
-{
-    struct slice id, found;
-
-    while (stat_query_member(&rows, &id, &found)) {
-        if (slice_is(found, client)) {
-            return id;
-        }
-    }
-    return SLICE("");
-}
-
-static void
-node_count(const struct demo *d, const struct node *n, uint64_t *ret_keys, uint64_t *ret_copied)
-{
-    struct buf stats = { 0 }, cluster = { 0 };
-    struct text_client l = { 0 };
-
-    if (!text_client_open(&l, d->session->way, n->client, USEC_PER_SEC, NULL) &&
-        !stat_query_ask(&l, "stats", &stats, NULL) &&
-        !stat_query_ask(&l, "stats cluster", &cluster, NULL)) {
-        *ret_keys = stat_query_number(stat_query_of(&stats), "curr_items");
-        *ret_copied = stat_query_number(stat_query_of(&cluster), "copied_records");
-    }
-    text_client_close(&l);
-    buf_free(&stats);
-    buf_free(&cluster);
-}
-
-/* Fills the table. Returns the number of keys copied since the last change. */
-static uint64_t
-demo_look(struct demo *d, struct text_table *t)
-{
-    struct buf ring = { 0 };
-    struct text_client l = { 0 };
-    uint64_t moved = 0;
-
-    if (text_client_open(&l, d->session->way, d->session->place, USEC_PER_SEC, NULL) ||
-        stat_query_ask(&l, "stats ring", &ring, NULL)) {
-        ring.len = 0;
-    }
-    text_client_close(&l);
-    for (unsigned i = 0; i < d->nodes; i++) {
-        const struct node *n = &d->node[i];
-        struct slice rows = stat_query_of(&ring), id = id_find(rows, n->client), share;
-        uint64_t keys = 0, copied = n->copied;
-
-        text_table_addf(t, "%u", i + 1);
-        text_table_add(t, slice_of(n->client, strlen(n->client)));
-        share = id.len > 0 ? stat_rows_find_of(rows, id, "share") : id;
-        if (n->process.pid != 0) {
-            node_count(d, n, &keys, &copied);
-            text_table_addf(t, "%d", (int)n->process.pid);
-        } else {
-            text_table_add(t, SLICE(""));
-        }
-        text_table_add(t, n->process.pid != 0 ? SLICE("alive") : SLICE("dead"));
-        text_table_add(t, id.len > 0 ? stat_rows_find_of(rows, id, "place") : id);
-        text_table_add(t, share);
-        text_table_add(t, share);
-        text_table_addf(t, "%llu", (unsigned long long)keys);
-        copied -= copied > n->copied ? n->copied : copied;
-        text_table_addf(t, "%llu", (unsigned long long)copied);
-        moved += copied;
-    }
-    buf_free(&ring);
-    return moved;
-}
-
-/* Records the baseline of the copy counters before a change. */
-static void
-demo_mark(struct demo *d)
-{
-    for (unsigned i = 0; i < d->nodes; i++) {
-        uint64_t keys = 0;
-
-        if (d->node[i].process.pid != 0) {
-            node_count(d, &d->node[i], &keys, &d->node[i].copied);
-        }
-    }
-}
+/* -- settling ---------------------------------------------------------------------------------- */
 
 static bool
 demo_is_in_sync(const struct demo *d, unsigned running)
@@ -306,18 +193,18 @@ demo_settle(struct demo *d, struct err_detail *detail)
     unsigned running = cmd_demo_choose(d);
     usec_t begin = clock_now();
     struct screen live;
-    uint64_t moved;
+    uint64_t copied = 0;
     bool in_sync = false, ends = false;
     err_t e = ERR_OK;
 
     screen_begin(&live);
     while (!e && !ends) {
-        struct text_table t = TABLE(columns);
+        struct text_table t;
         struct buf text = { 0 };
 
         in_sync = demo_is_in_sync(d, running);
         ends = in_sync || clock_now() > begin + SETTLE_MAX;
-        moved = demo_look(d, &t);
+        t = demo_display_nodes(d, &copied);
         e = text_table_print(&t, &text, detail);
         if (!e && (live.draws || ends)) {
             screen_show(&live, stat_query_of(&text));
@@ -328,8 +215,9 @@ demo_settle(struct demo *d, struct err_detail *detail)
     }
     screen_end(&live);
     if (!e) {
+        demo_display_moves(d);
         printf("%s after %.1f s; %llu keys were copied\n", in_sync ? "in sync" : "not in sync",
-               (double)(clock_now() - begin) / (double)USEC_PER_SEC, (unsigned long long)moved);
+               (double)(clock_now() - begin) / (double)USEC_PER_SEC, (unsigned long long)copied);
     }
     return e;
 }
@@ -338,7 +226,7 @@ demo_settle(struct demo *d, struct err_detail *detail)
 
 /* Fails outside a demo. Unless ret is NULL, finds the node named by the first argument. */
 static err_t
-demo_find(struct subcommand_call *c, struct node **ret, struct err_detail *d)
+demo_find(struct subcommand_call *c, struct demo_node **ret, struct err_detail *d)
 {
     struct demo *demo = c->session->demo;
     uint32_t number;
@@ -350,28 +238,30 @@ demo_find(struct subcommand_call *c, struct node **ret, struct err_detail *d)
         return ERR_OK;
     }
     for (unsigned i = 0; i < demo->nodes; i++) {
-        if (strcmp(c->argv[0], demo->node[i].client) == 0 ||
+        if (strcmp(c->argv[0], demo->node[i].name) == 0 ||
+            strcmp(c->argv[0], demo->node[i].client) == 0 ||
             (num_parse_u32(slice_of(c->argv[0], strlen(c->argv[0])), &number) && number == i + 1)) {
             *ret = &demo->node[i];
             return ERR_OK;
         }
     }
-    return err_set(d, ERR_INVALID, "%s is not a node of this demo; expected 1..%u", c->argv[0],
-                   demo->nodes);
+    return err_set(d, ERR_INVALID, "no node is called %.64s; expected node-1 to node-%u",
+                   c->argv[0], demo->nodes);
 }
 
 err_t
 cmd_demo_show(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
-    struct text_table t = TABLE(columns);
+    struct text_table t;
     struct output s;
+    uint64_t copied;
     err_t e;
 
     if (!c->session->demo) {
         e = text_client_reopen(&c->link, d);
         return e ? e : cmd_cluster_nodes(c, ret, d);
     }
-    (void)demo_look(c->session->demo, &t);
+    t = demo_display_nodes(c->session->demo, &copied);
     if ((c->given & SUBCOMMAND_JSON) != 0) {
         output_begin(&s);
         output_table(&s, "nodes", &t);
@@ -390,7 +280,7 @@ cmd_demo_add(struct subcommand_call *c, enum subcommand_exit *ret, struct err_de
 
     (void)ret;
     if (!e) {
-        demo_mark(c->session->demo);
+        demo_display_mark(c->session->demo);
         e = node_add(c->session->demo, d);
     }
     return e ? e : demo_settle(c->session->demo, d);
@@ -399,41 +289,71 @@ cmd_demo_add(struct subcommand_call *c, enum subcommand_exit *ret, struct err_de
 err_t
 cmd_demo_fail(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
-    struct node *n = NULL;
+    struct demo_node *n = NULL;
     err_t e = demo_find(c, &n, d);
 
     if (e) {
         return e;
     }
     if (n->process.pid == 0) {
-        fprintf(stderr, "magpiectl: node %s is not running\n", c->argv[0]);
+        fprintf(stderr, "magpiectl: %s is not running\n", n->name);
         *ret = SUBCOMMAND_NO;
         return ERR_OK;
     }
-    demo_mark(c->session->demo);
+    demo_display_mark(c->session->demo);
     spawn_end(&n->process, SIGKILL);
-    n->copied = 0;
     return demo_settle(c->session->demo, d);
 }
 
 err_t
 cmd_demo_heal(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
-    struct node *n = NULL;
+    struct demo_node *n = NULL;
     err_t e = demo_find(c, &n, d);
 
     if (e) {
         return e;
     }
     if (n->process.pid != 0) {
-        fprintf(stderr, "magpiectl: node %s is already running\n", c->argv[0]);
+        fprintf(stderr, "magpiectl: %s is already running\n", n->name);
         *ret = SUBCOMMAND_NO;
         return ERR_OK;
     }
-    demo_mark(c->session->demo);
+    demo_display_mark(c->session->demo);
+    n->is_removed = false;
     e = node_start(c->session->demo, n, d);
     e = e ? e : node_wait(c->session->demo, n, d);
     return e ? e : demo_settle(c->session->demo, d);
+}
+
+err_t
+cmd_demo_remove(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct demo *demo = c->session->demo;
+    struct demo_node *n = NULL;
+    err_t e;
+
+    if (!demo) {
+        return cmd_cluster_remove(c, c->argv[0], d);
+    }
+    e = demo_find(c, &n, d);
+    if (e) {
+        return e;
+    }
+    if (n->is_removed) {
+        fprintf(stderr, "magpiectl: %s is removed already\n", n->name);
+        *ret = SUBCOMMAND_NO;
+        return ERR_OK;
+    }
+    demo_display_mark(demo);
+    e = cmd_cluster_remove(c, n->name, d);
+    if (e) {
+        return e;
+    }
+    n->is_removed = true;
+    e = demo_settle(demo, d);
+    spawn_end(&n->process, 0);
+    return e;
 }
 
 /* -- the demo ---------------------------------------------------------------------------------- */
@@ -499,16 +419,17 @@ demo_begin(struct demo *d, uint32_t nodes, uint32_t keys, struct err_detail *det
 static err_t
 demo_greet(struct demo *d, struct err_detail *detail)
 {
-    struct text_table t = TABLE(columns);
+    struct text_table t;
+    uint64_t copied;
     err_t e;
 
-    demo_mark(d);
-    (void)demo_look(d, &t);
+    demo_display_mark(d);
+    t = demo_display_nodes(d, &copied);
     e = output_list(&t, detail);
     text_table_free(&t);
     puts("These nodes are one cache; clients can connect to any of them.");
     demo_ports_print(&d->ports, d->nodes);
-    puts("Try: set a 1, where a, top, fail-node 2, heal-node 2, add-node.\n"
+    puts("Try: set a 1, where a, add-node, fail-node 2, heal-node 2, remove-node 1.\n"
          "\"help\" lists the commands, \"exit\" stops the nodes.");
     return e;
 }
@@ -522,7 +443,7 @@ cmd_demo_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_de
     uint32_t nodes, keys, port;
     err_t e = c->session->in_shell ? err_set(d, ERR_INVALID, "already in a shell") : ERR_OK;
 
-    e = e ? e : server_request_number(c->nodes, "nodes", 1, NODES_MAX, NODES, &nodes, d);
+    e = e ? e : server_request_number(c->nodes, "nodes", 1, DEMO_NODES_MAX, NODES, &nodes, d);
     e = e ? e : server_request_number(c->keys, "keys", 0, KEYS_MAX, KEYS, &keys, d);
     e = e ? e : server_request_number(c->port, "port", 1, PORT_MAX, 0, &port, d);
     if (e) {

@@ -199,7 +199,7 @@ tally_print(const struct inspect *i, const struct file_list_file *f, const struc
         strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%SZ", &tm);
     }
     if (!i->has_json) {
-        printf("%-22s %-20s %13llu %8llu %11llu %9llu\n", name, when, (unsigned long long)f->bytes,
+        printf("%-21s %-20s %11llu %6llu %9llu %8llu\n", name, when, (unsigned long long)f->bytes,
                (unsigned long long)t->blocks, (unsigned long long)t->records,
                (unsigned long long)t->notes);
         return ERR_OK;
@@ -305,7 +305,7 @@ cmd_inspect_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err
         fprintf(stderr, "magpiectl: %s has no segments and no snapshots\n", c->argv[0]);
         *ret = SUBCOMMAND_NO;
     } else if (!e && !i.dumps && !i.has_json) {
-        printf("%-22s %-20s %13s %8s %11s %9s\n", "file", "written", "bytes", "blocks", "records",
+        printf("%-21s %-20s %11s %6s %9s %8s\n", "file", "written", "bytes", "blocks", "records",
                "evicted");
     }
     i.node = e ? 0 : file_list_find_node(&files, i.vfs);

@@ -11,6 +11,7 @@
 #include "encoding/sanitize.h"
 #include "types/limits.h"
 #include <stdio.h>
+#include <strings.h>
 #include <unistd.h>
 
 static const char *
@@ -73,6 +74,7 @@ key_settle(struct subcommand_call *c, struct slice line, enum subcommand_exit *r
         return server_request_refuse(&c->link, line, d);
     }
     if ((c->given & SUBCOMMAND_JSON) == 0) {
+        server_request_confirm(c);
         return ERR_OK;
     }
     key_say(&s, c);
@@ -213,7 +215,11 @@ cmd_keys_set(struct subcommand_call *c, enum subcommand_exit *ret, struct err_de
     int64_t ttl;
     err_t e = key_check(c, d);
 
-    e = e ? e : ttl_parse(c->ttl, "--ttl", &ttl, d);
+    if (!e && c->argc > 2 && (c->argc != 4 || c->ttl || strcasecmp(c->argv[2], "EX") != 0)) {
+        e = err_set(d, ERR_INVALID, "set: only EX SECONDS or --ttl SECONDS may follow the value; "
+                                    "quote a value with blanks");
+    }
+    e = e ? e : ttl_parse(c->argc > 2 ? c->argv[3] : c->ttl, c->argc > 2 ? "EX" : "--ttl", &ttl, d);
     if (!e && slice_is(value, "-")) {
         e = server_request_file(stdin, "the value on standard input", VALUE_MAX, &input, d);
         value = slice_of(input.ptr ? input.ptr : "", input.len);

@@ -107,12 +107,12 @@ match_add_nodes(struct match *m, const struct subcommand_session *s)
     struct buf rows = { 0 };
     struct slice rest, id, client;
     struct text_client l = { 0 };
-    char number[12];
+    char name[16];
 
     for (unsigned i = 1; s->demo && i <= cmd_demo_nodes(s->demo); i++) {
-        match_add(m, slice_of(number, (size_t)snprintf(number, sizeof number, "%u", i)));
+        match_add(m, slice_of(name, (size_t)snprintf(name, sizeof name, "node-%u", i)));
     }
-    if (!text_client_open(&l, s->way, s->place, NODE_PATIENCE, NULL) &&
+    if (!s->demo && !text_client_open(&l, s->way, s->place, NODE_PATIENCE, NULL) &&
         !cmd_cluster_rows(&l, &rows, NULL)) {
         rest = stat_query_of(&rows);
         while (stat_query_member(&rest, &id, &client)) {
@@ -143,7 +143,7 @@ match_find(struct match *m, const struct subcommand_session *s, const char *line
         for (const struct subcommand_option_row *o = subcommand_options; v && o->name; o++) {
             char option[32];
 
-            if ((o->sets & ~v->takes & ~(unsigned)SUBCOMMAND_ANYWHERE) == 0) {
+            if (subcommand_takes(v, o)) {
                 match_add(m, slice_of(option, (size_t)snprintf(option, sizeof option, "--%s",
                                                                o->name)));
             }
@@ -303,6 +303,7 @@ cmd_shell_loop(struct subcommand_session *s)
         return SUBCOMMAND_FAILED;
     }
     if (isatty(STDIN_FILENO) && isatty(STDOUT_FILENO)) {
+        s->at_prompt = true;
         prompt_run(s, words);
     } else {
         status = script_run(s, words);

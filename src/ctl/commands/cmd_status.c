@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #define MIB          (1024.0 * 1024.0)
+#define COLUMN_MIN   8  /* width of a node's column that is tried first */
 #define RELEASES_MAX 8  /* lines of versions */
 #define NAMES_WIDTH  64 /* columns; leaves room for " and 999 more" */
 
@@ -202,7 +203,8 @@ status_print_cluster(struct slice rows)
 {
     struct slice name = stat_rows_find(rows, "name"), phase = stat_rows_find(rows, "phase");
 
-    printf("cluster      %.*s: %llu of %llu nodes alive, each key on %llu, %s; this one is %.*s\n",
+    printf("cluster      %.*s: %llu of %llu nodes alive, each key on %llu, %s\n"
+           "phase        %.*s\n",
            (int)name.len, name.ptr, (unsigned long long)stat_query_number(rows, "alive"),
            (unsigned long long)stat_query_number(rows, "members"),
            (unsigned long long)stat_query_number(rows, "replicas"),
@@ -428,34 +430,56 @@ all_say(const struct all *a, struct err_detail *d)
     return output_end(&s, d);
 }
 
-/* Prints one column per node. The first node that replied determines the rows. */
+/* Fills a table with one column for each of the nodes. rows determines the rows. */
+static void
+all_fill(struct text_table *t, const struct one *one, struct slice rows)
+{
+    struct slice name, value;
+
+    while (stat_rows_next(&rows, &name, &value)) {
+        char text[128];
+
+        snprintf(text, sizeof text, "%.*s", (int)name.len, name.ptr);
+        text_table_add(t, name);
+        for (size_t i = 0; i + 1 < t->columns; i++) {
+            text_table_add(t, stat_rows_find(stat_query_of(&one[i].rows), text));
+        }
+    }
+}
+
+/* Prints one column per node, in as many tables as the terminal's width needs. The first node that
+ * replied determines the rows. */
 static err_t
 all_list(const struct all *a, struct err_detail *d)
 {
     struct text_table_column *column = calloc(a->count + 1, sizeof *column);
-    struct text_table t = { .column = column, .columns = a->count + 1 };
-    struct slice rest = SLICE(""), name, value;
+    struct slice rows = SLICE("");
+    size_t room = text_table_room(), most = room / COLUMN_MIN + 1;
     err_t e = column ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for the table");
 
-    for (size_t i = 0; !e && i < a->count; i++) {
+    for (size_t i = 0; column && i < a->count; i++) {
         column[i + 1] =
             (struct text_table_column){ .title = a->one[i].name, .kind = TEXT_TABLE_NUMBER };
-        rest = rest.len > 0 ? rest : stat_query_of(&a->one[i].rows);
+        rows = rows.len > 0 ? rows : stat_query_of(&a->one[i].rows);
     }
-    if (!e) {
-        column[0] = (struct text_table_column){ .title = "NAME", .kind = TEXT_TABLE_TEXT };
-    }
-    while (!e && stat_rows_next(&rest, &name, &value)) {
-        char text[128];
+    for (size_t first = 0, count; column && !e && first < a->count; first += count) {
+        struct text_table t = { .column = column + first };
 
-        snprintf(text, sizeof text, "%.*s", (int)name.len, name.ptr);
-        text_table_add(&t, name);
-        for (size_t i = 0; i < a->count; i++) {
-            text_table_add(&t, stat_rows_find(stat_query_of(&a->one[i].rows), text));
+        /* It replaces the column of a node that is printed already. */
+        column[first] = (struct text_table_column){ .title = "NAME", .kind = TEXT_TABLE_TEXT };
+        count = a->count - first < most ? a->count - first : most;
+        for (;; count--) {
+            t.columns = count + 1;
+            all_fill(&t, a->one + first, rows);
+            if (count == 1 || text_table_width(&t) <= room) {
+                break;
+            }
+            text_table_free(&t);
         }
+        fputs(first > 0 ? "\n" : "", stdout);
+        e = output_list(&t, d);
+        text_table_free(&t);
     }
-    e = e ? e : output_list(&t, d);
-    text_table_free(&t);
     free(column);
     return e;
 }

@@ -25,6 +25,9 @@ err_t cmd_cluster_drain(struct subcommand_call *c, enum subcommand_exit *ret, st
 err_t cmd_cluster_join(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_cluster_forget(struct subcommand_call *c, enum subcommand_exit *ret,
                          struct err_detail *d);
+/* Connects, then drains the named node if it is alive and forgets it otherwise. */
+MUST_CHECK err_t cmd_cluster_remove(struct subcommand_call *c, const char *name,
+                                    struct err_detail *d);
 
 /* Reads the rows of "stats cluster". Leaves *ret empty if the server is not in a cluster. */
 MUST_CHECK err_t cmd_cluster_rows(struct text_client *l, struct buf *ret, struct err_detail *d);
@@ -55,8 +58,11 @@ err_t cmd_demo_show(struct subcommand_call *c, enum subcommand_exit *ret, struct
 err_t cmd_demo_add(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_demo_fail(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_demo_heal(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
+/* Also works outside a demo, as cmd_cluster_remove(). */
+err_t cmd_demo_remove(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 
-/* Makes the first running node the shell's server. Returns the number of running nodes. */
+/* Makes the first running node the shell's server. Returns the number of running nodes. Both ignore
+ * a node that is being removed. */
 unsigned cmd_demo_choose(struct demo *d);
 /* Returns the number of nodes, running or not. They are numbered from 1. */
 unsigned cmd_demo_nodes(const struct demo *d);
@@ -64,6 +70,11 @@ unsigned cmd_demo_nodes(const struct demo *d);
 /* -- cmd_inspect.c ----------------------------------------------------------------------------- */
 
 err_t cmd_inspect_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
+
+/* -- cmd_key_list.c ---------------------------------------------------------------------------- */
+
+/* Lists keys by prefix, or passes the words of "cluster-keys" to cmd_cluster_keys_run(). */
+err_t cmd_key_list_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 
 /* -- cmd_keys.c -------------------------------------------------------------------------------- */
 
