@@ -1,13 +1,10 @@
-# Three nodes that are one cache:  docker compose -f contrib/container/compose.yaml up
+# Runs three nodes with fixed names, ports and volumes; ../../compose.yaml has nodes that scale.
+#   docker compose -f contrib/container/compose.yaml up
 # Clients: 127.0.0.1:11211, :11212 and :11213.  The dashboard: http://127.0.0.1:8080/
 x-node: &node
-  build: {context: ../.., dockerfile: contrib/container/Containerfile}
-  image: magpie
-  restart: unless-stopped
-  stop_grace_period: 75s
+  extends: {file: node.yaml, service: node}
   environment: &environment
     MAGPIE_JOIN: one,two,three
-    MAGPIE_DATA_DIR: /data
     MAGPIE_MEMORY_LIMIT: 256m
 services:
   one:

@@ -1,0 +1,13 @@
+# The node that both files named compose.yaml extend.
+services:
+  node:
+    build: {context: ../.., dockerfile: contrib/container/Containerfile}
+    image: magpie:0.2.0
+    pull_policy: never
+    restart: unless-stopped
+    # Longer than twice drain_timeout.
+    stop_grace_period: 135s
+    environment:
+      MAGPIE_DATA_DIR: /data
+      # Also log members that come and go.
+      MAGPIE_VERBOSITY: 1
