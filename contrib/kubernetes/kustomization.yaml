@@ -21,6 +21,7 @@ patches:
                 # Each node has its own copy of the keys, which it writes again when they are
                 # exchanged.  After that the secret wants the new ones, for pods to come.
                 command:
+                  - wait-for-seeds
                   - sh
                   - -c
                   - test -s /data/.cluster.keys ||

@@ -1,21 +1,49 @@
-# Three nodes that are one cache:  kubectl apply -f contrib/kubernetes/magpie.yaml
-# Clients connect to the service "magpie", port 11211; any node serves every key.
+# Runs three nodes as one cache.  Clients connect to the Service "magpie", port 11211.
+#
+#   docker build -f contrib/container/Containerfile -t magpie:0.2.0 .
+#   kind load docker-image magpie:0.2.0      # or: minikube image load magpie:0.2.0
+#   kubectl apply -f contrib/kubernetes/magpie.yaml
+#
+# With a registry, build -t REGISTRY/magpie:0.2.0, "docker push" it, and set "image:" below.
+# Generated from the Helm chart by contrib/helm/render.
+---
+# Each key is stored on two pods, so only one may be missing.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: magpie
+  labels:
+    app: magpie
+    app.kubernetes.io/name: magpie
+    app.kubernetes.io/instance: "magpie"
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: magpie}
+---
 apiVersion: v1
 kind: Service
 metadata:
   name: magpie
-  labels: {app: magpie}
+  labels:
+    app: magpie
+    app.kubernetes.io/name: magpie
+    app.kubernetes.io/instance: "magpie"
 spec:
+  type: ClusterIP
   selector: {app: magpie}
   ports:
-    - {name: memcached, port: 11211}
+    - {name: memcached, port: 11211, targetPort: 11211}
 ---
-# What the nodes find each other by: the addresses of all, ready or not.
+# The nodes find each other by this name, which lists all pods, ready or not.
 apiVersion: v1
 kind: Service
 metadata:
   name: magpie-nodes
-  labels: {app: magpie}
+  labels:
+    app: magpie
+    app.kubernetes.io/name: magpie
+    app.kubernetes.io/instance: "magpie"
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -26,73 +54,91 @@ spec:
     - {name: gossip, port: 21211, protocol: UDP}
     - {name: http, port: 8080}
 ---
-# One at a time may be away: each key is on two nodes.
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: magpie
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: {app: magpie}
----
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: magpie
+  labels:
+    app: magpie
+    app.kubernetes.io/name: magpie
+    app.kubernetes.io/instance: "magpie"
 spec:
   serviceName: magpie-nodes
   replicas: 3
-  # They look for each other before they are ready.
+  # The nodes look for each other before they are ready.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app: magpie}
   template:
     metadata:
-      labels: {app: magpie}
+      labels:
+        app: magpie
+        app.kubernetes.io/instance: magpie
+        app.kubernetes.io/name: magpie
       annotations:
-        prometheus.io/scrape: "true"
         prometheus.io/port: "8080"
+        prometheus.io/scrape: "true"
     spec:
-      # Longer than drain_timeout.
-      terminationGracePeriodSeconds: 135
+      # Services named "magpie..." would set variables MAGPIE_..., which are settings.
+      enableServiceLinks: false
+      automountServiceAccountToken: false
       securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
         runAsNonRoot: true
         runAsUser: 65532
-        fsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
+        seccompProfile:
+          type: RuntimeDefault
+      # Longer than twice drain_timeout, plus preStop.
+      terminationGracePeriodSeconds: 135
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: magpie}
       containers:
         - name: magpied
-          image: magpie
+          image: "magpie:0.2.0"
+          imagePullPolicy: IfNotPresent
+          command: [wait-for-seeds, magpied]
           env:
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
-            # The same place in the ring after each restart, whatever the address is then.
+            # A restarted pod has a new address, but the same place in the ring.
             - name: MAGPIE_NODE_ID
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - {name: MAGPIE_HOST, value: $(POD_IP)}
             - {name: MAGPIE_JOIN, value: magpie-nodes}
             - {name: MAGPIE_HTTP, value: "0.0.0.0:8080"}
-            - {name: MAGPIE_MEMORY_LIMIT, value: 1g}
-            # A pod that is stopped first hands over what it holds: it has no disk.
-            - {name: MAGPIE_LEAVE_ON_STOP, value: "yes"}
+            - {name: MAGPIE_MEMORY_LIMIT, value: auto}
+            # A pod cannot tell a restart from a scale-down, so it keeps its place.
+            - {name: MAGPIE_LEAVE_ON_STOP, value: "no"}
           ports:
             - {name: memcached, containerPort: 11211}
             - {name: cluster, containerPort: 21211}
             - {name: gossip, containerPort: 21211, protocol: UDP}
             - {name: http, containerPort: 8080}
+          # The node serves until every machine has removed it from the Service.
+          lifecycle:
+            preStop:
+              exec: {command: [sleep, "5"]}
           readinessProbe:
-            httpGet: {path: /health, port: http}
+            httpGet: {path: /health, port: http, scheme: HTTP}
             periodSeconds: 2
           livenessProbe:
-            httpGet: {path: /health/live, port: http}
+            httpGet: {path: /health/live, port: http, scheme: HTTP}
             initialDelaySeconds: 10
             periodSeconds: 10
             failureThreshold: 6
           resources:
-            requests: {cpu: 500m, memory: 1200Mi}
-            limits: {memory: 1200Mi}
+            limits:
+              memory: 1400Mi
+            requests:
+              cpu: 100m
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
