@@ -817,6 +817,7 @@ EXTRA_DIST += \
 	doc/cluster.md \
 	doc/commands.md \
 	doc/compatibility.md \
+	doc/containers.md \
 	doc/dashboard.png \
 	doc/drop-in.tsv \
 	doc/glossary.md \
@@ -846,7 +847,8 @@ EXTRA_DIST += \
 
 # The manual and the examples that it links to, in the layout of the source tree.
 MANUAL_FILES = cd $(top_srcdir) && \
-	ls doc/*.md doc/*.png contrib/container/* contrib/kubernetes/* contrib/monitoring/*
+	ls doc/*.md doc/*.png contrib/container/* contrib/kubernetes/* contrib/monitoring/* && \
+	find contrib/helm/magpie -type f
 install-data-local:
 	set -e; for file in $$($(MANUAL_FILES)); do \
 	    $(MKDIR_P) "$(DESTDIR)$(docdir)/$${file%/*}"; \
@@ -1678,6 +1680,7 @@ AROUND_TESTS = \
 	t/package/installed \
 	t/system/bench.py \
 	t/system/compare.py \
+	t/system/containers.py \
 	t/system/dashboard.py \
 	t/system/monitoring.py \
 	t/system/performance.py \
@@ -1816,6 +1819,15 @@ check-machine:
 	rm -rf packages && $(MKDIR_P) packages
 	$(top_srcdir)/t/package/debian $(abs_builddir)/packages
 	$(top_srcdir)/t/package/machine packages
+
+.PHONY: check-image check-kubernetes
+check-image:
+	$(top_srcdir)/t/container/image
+
+# The context has no default: the test drains a machine of that cluster.
+check-kubernetes:
+	KUBE_CONTEXT='$(KUBE_CONTEXT)' KUBE_IMAGE='$(KUBE_IMAGE)' \
+	    $(PYTHON3) $(srcdir)/t/container/kubernetes.py
 
 PURE_FILES = \
 	$(libadmin_a_SOURCES) \
@@ -2011,6 +2023,8 @@ help:
 	@echo 'make check-clone     builds, installs and runs a clone of the last commit'
 	@echo 'make check-package   builds the packages for Debian, installs them in a bare one, and removes them'
 	@echo 'make check-machine   and then tries the service in a virtual machine, with crashes and a reboot'
+	@echo 'make check-image     builds the container image with Docker or Buildah, and uses a node in it'
+	@echo 'make check-kubernetes  updates, drains and scales full pods under load; KUBE_CONTEXT=NAME'
 	@echo 'make check-upgrade   clusters and data directories shared with the last release; OLD_MAGPIED=PROGRAM'
 	@echo 'make fuzz            libFuzzer, FUZZ_SECONDS=$(FUZZ_SECONDS) for each target (clang)'
 	@echo 'make fuzz-coverage   how many lines of each parser the corpora reach (clang)'
@@ -2053,9 +2067,12 @@ EXTRA_DIST += \
 	$(COST_TESTS) \
 	$(SYSTEM_TESTS) \
 	.clang-format \
+	.dockerignore \
 	bootstrap \
+	compose.yaml \
 	contrib/check \
 	contrib/container \
+	contrib/helm \
 	contrib/install-packages \
 	contrib/kubernetes \
 	contrib/logrotate \
@@ -2085,6 +2102,7 @@ EXTRA_DIST += \
 	t/bench/turns.py \
 	t/cluster/clients \
 	t/cluster/upgrade.py \
+	t/container \
 	t/cost/baseline.py \
 	t/cost/baseline.tsv \
 	t/cost/callgrind.py \

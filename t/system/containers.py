@@ -1,0 +1,276 @@
+#!/usr/bin/python3
+"""Checks the image's steps, the Compose files, the manifests and the chart, without containers.
+
+t/container/install-tools installs the tools.  "make check-image check-kubernetes" runs real ones.
+"""
+
+import base64
+import contextlib
+import json
+import os
+import re
+import shutil
+import socket
+import ssl
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.request
+
+sys.dont_write_bytecode = True
+TOP = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
+sys.path.insert(0, os.path.join(TOP, "t", "lib"))
+
+import tap  # noqa: E402
+from cluster import free_ports  # noqa: E402
+from server import PROGRAM, Server, program_exists, wait_until  # noqa: E402
+
+BUILD = os.path.dirname(PROGRAM)
+CHART = "contrib/helm/magpie"
+PLAIN = "contrib/kubernetes/magpie.yaml"
+EVERYTHING = ("auth.enabled=true,tls.enabled=true,redis.enabled=true,persistence.enabled=true,"
+              "persistence.storageClass=fast,extraArgs={--threads=2},nodeSelector.disk=ssd,"
+              "podLabels.team=a,priorityClassName=high,imagePullSecrets[0].name=registry,"
+              "tolerations[0].operator=Exists,service.port=11311,memoryLimit=64m,"
+              "metrics.serviceMonitor.enabled=true")
+PATIENCE = 120  # seconds for a tool
+
+
+def run(*command, stdin=None, cwd=TOP, env=None):
+    """Returns the output; raises an error with it if the command fails."""
+    done = subprocess.run(command, input=stdin, cwd=cwd, env=dict(os.environ, **(env or {})),
+                          capture_output=True, text=True, timeout=PATIENCE, check=False)
+    if done.returncode != 0:
+        raise RuntimeError("%s: %s%s" % (" ".join(command), done.stdout[-999:], done.stderr))
+    return done.stdout
+
+
+def read(path):
+    with open(os.path.join(TOP, path)) as file:
+        return file.read()
+
+
+def has(name, *tools):
+    """Skips a check if a tool is missing."""
+    missing = [tool for tool in tools if not shutil.which(tool)]
+    if missing:
+        tap.skip(name, "missing: " + " ".join(missing))
+    return not missing
+
+
+def files_name_the_current_version():
+    version = re.search(r"AC_INIT\(\[magpie\], \[(.*?)\]", read("configure.ac"))[1]
+    for path in ("compose.yaml", "contrib/container/node.yaml", "contrib/container/Containerfile",
+                 CHART + "/Chart.yaml", PLAIN, "doc/containers.md"):
+        found = re.findall(r'(?:magpie:|^version: |^appVersion: |version=")(\d+\.[\d.]+)',
+                           read(path), re.M)
+        tap.is_(set(found), {version}, path + " names the current version")
+
+
+def build_context_is_enough_to_build():
+    """Runs the build stage, without the compiler, on the files that .dockerignore admits."""
+    if not has("build context", "autoreconf"):
+        return
+    with tempfile.TemporaryDirectory(prefix="magpie-t-") as top:
+        run("cp", "-r", "--parents", *re.findall(r"^!(.*)", read(".dockerignore"), re.M), top)
+        run("./bootstrap", cwd=top)
+        os.mkdir(top + "/build")
+        run("../configure", "--disable-dependency-tracking", cwd=top + "/build")
+        targets = re.search(r"make -j\S+ (.*)", read("contrib/container/Containerfile"))[1]
+        steps = run("make", "-n", *targets.split(), cwd=top + "/build", env={"MAKEFLAGS": ""})
+        tap.ok("magpie-bench" in steps, "the build context has every file that make needs")
+
+
+def image_files_are_enough_to_run():
+    if not has("image files", "busybox", "dpkg-query", "unshare"):
+        return
+    inside = ["unshare", *(["-r"] if os.geteuid() else []), "-R"]
+    if subprocess.run([*inside, "/", "true"], check=False).returncode != 0:
+        tap.skip("image files", "cannot change the root directory")
+        return
+    with tempfile.TemporaryDirectory(prefix="magpie-t-") as top:
+        run("contrib/container/rootfs", BUILD, top + "/root")
+        said = run(*inside, top + "/root", "/bin/sh", "-ec", "sleep 0; install --version; "
+                   "getent passwd 65532; magpied -V; magpiectl -V; magpie-bench --help",
+                   env={"PATH": "/usr/bin"})
+        tap.ok("magpie:x:65532" in said, "the image's programs run", said)
+        os.mkdir(top + "/root/dev")
+        open(top + "/root/dev/null", "w").close()
+        seeds_are_awaited([*inside, top + "/root"])
+
+
+def seeds_are_awaited(inside):
+    """A seed that refuses connections stands for an outdated answer of DNS."""
+    with socket.socket() as seed:
+        seed.bind(("127.0.0.1", 0))
+        env = {"PATH": "/usr/bin", "MAGPIE_JOIN": "127.0.0.1", "MAGPIE_HOST": "127.0.0.2",
+               "MAGPIE_CLUSTER_PORT": str(seed.getsockname()[1])}
+        with subprocess.Popen([*inside, "wait-for-seeds", "echo", "started"], env=env, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as waiter:
+            tap.ok("no running node" in waiter.stdout.readline(), "a pod waits for a dead seed")
+            seed.listen()
+            seed.settimeout(PATIENCE)
+            seed.accept()[0].close()
+            tap.is_(waiter.stdout.readlines()[-1], "started\n", "and starts once it runs")
+
+
+def compose_files_are_valid():
+    def config(*files):
+        options = [word for name in files for word in ("-f", "contrib/container/" + name)]
+        return json.loads(run("docker-compose", *options, "config", "--format", "json",
+                              env={"MAGPIE_FILES": "/etc/magpie"}))
+
+    if not has("compose", "docker-compose"):
+        return
+    if run("docker-compose", "version", "--short").startswith("1."):
+        tap.skip("compose", "Compose 1 is too old")
+        return
+    root = config()
+    node, gateway = root["services"]["node"], root["services"]["gateway"]
+    tap.is_((root["name"], node["deploy"]["replicas"], node.get("ports"), node["build"]["context"]),
+            ("magpie", 3, None, os.path.realpath(TOP)), "the root's nodes can be built and scaled")
+    tap.is_({(port["host_ip"], port["target"]) for port in gateway["ports"]},
+            {("127.0.0.1", port) for port in (11211, 6379, 8080)}, "ports are on loopback only")
+    for files in (["compose.yaml"], ["compose.yaml", "secure.yaml"]):
+        services = config(*files)["services"]
+        tap.is_({name: (service["environment"]["MAGPIE_NODE_ID"],
+                        service["environment"]["MAGPIE_DATA_DIR"])
+                 for name, service in services.items()},
+                {name: (name, "/data") for name in ("one", "two", "three")},
+                files[-1] + " keeps the ids and data of its nodes")
+
+
+def plain_manifest_equals_the_chart():
+    if has("plain manifest", "helm"):
+        tap.ok(run("contrib/helm/render") == read(PLAIN), PLAIN + " is up to date",
+               "run: contrib/helm/render > " + PLAIN)
+
+
+def chart_refuses_bad_values():
+    if not has("bad values", "helm"):
+        return
+    for value, word in (("replicas=5", "replicas"),  # the name of other charts
+                        ("auth.username=a;b", "username"),  # it stands in a shell command
+                        ("memoryLimit=1Gi", "memoryLimit"),  # not a size of magpied
+                        ("resources.limits=null", "resources.limits.memory")):
+        done = subprocess.run(["helm", "template", CHART, "--set", value], cwd=TOP, check=False,
+                              capture_output=True, text=True, timeout=PATIENCE)
+        tap.ok(done.returncode != 0 and word in done.stderr, value + " is refused", done.stderr)
+
+
+@contextlib.contextmanager
+def api_server(top):
+    """Runs a Kubernetes API server on loopback.  Yields the command of its kubectl."""
+    store, peer, port = free_ports(3)
+    token = os.urandom(16).hex()
+    with open(top + "/tokens", "w") as file:
+        file.write(token + ",test,1,system:masters\n")
+    run("openssl", "ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", top + "/key")
+    url = "http://127.0.0.1:%d"
+    kubectl = ["kubectl", "--kubeconfig=/dev/null", "--cache-dir", top, "--token", token,
+               "-s", "https://127.0.0.1:%d" % port, "--insecure-skip-tls-verify"]
+    with contextlib.ExitStack() as stack:
+        log = stack.enter_context(open(top + "/log", "w+"))
+        for command in (
+                ["etcd", "--listen-client-urls", url % store, "--advertise-client-urls",
+                 url % store, "--listen-peer-urls", url % peer],
+                ["kube-apiserver", "--etcd-servers", url % store, "--secure-port=%d" % port,
+                 "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", "--cert-dir=.",
+                 "--endpoint-reconciler-type=none", "--token-auth-file=tokens",
+                 "--service-account-key-file=key", "--service-account-signing-key-file=key",
+                 "--service-account-issuer=test",
+                 "--disable-admission-plugins=ServiceAccount,Priority"]):
+            process = subprocess.Popen(command, cwd=top, stdout=log, stderr=log)
+            stack.enter_context(process)
+            stack.callback(process.kill)
+        if not wait_until(lambda: is_ready(port, token), PATIENCE):
+            raise RuntimeError("the API server does not start: " + read(top + "/log")[-2000:])
+        yield kubectl
+
+
+def is_ready(port, token):
+    request = urllib.request.Request("https://127.0.0.1:%d/readyz" % port,
+                                     headers={"Authorization": "Bearer " + token})
+    opener = urllib.request.build_opener(
+        urllib.request.ProxyHandler({}),
+        urllib.request.HTTPSHandler(context=ssl._create_unverified_context()))
+    try:
+        with opener.open(request, timeout=PATIENCE):
+            return True
+    except OSError:
+        time.sleep(0.2)
+        return False
+
+
+def accepted(kubectl, manifest):
+    """Returns the objects as the API server would store them, by kind and name."""
+    listed = json.loads(run(*kubectl, "-n", "strict", "apply", "--dry-run=server", "-o", "json",
+                            "--warnings-as-errors", "-f", "-", stdin=manifest))
+    return {(item["kind"], item["metadata"]["name"]): item for item in listed["items"]}
+
+
+def secure_pod_serves(objects, top):
+    """Runs the pod's command on loopback, with its files below top, and the test pod's script."""
+    def local(text):
+        return re.sub(r"(/etc/magpie|/run/magpie|/data/)", top + r"\1", text)
+
+    pod = objects["StatefulSet", "a-magpie"]["spec"]["template"]["spec"]
+    container = pod["containers"][0]
+    for folder in ("etc/magpie", "run/magpie", "data"):
+        os.makedirs(os.path.join(top, folder))
+    for source in pod["volumes"][1]["projected"]["sources"]:
+        data = objects["Secret", source["secret"]["name"]]["data"]
+        for item in source["secret"]["items"]:
+            with open(local("/etc/magpie/" + item["path"]), "wb") as file:
+                file.write(base64.b64decode(data[item["key"]]))
+    env = {row["name"]: local(row.get("value", "test")) for row in container["env"]}
+    env.update(MAGPIE_HOST="127.0.0.1", MAGPIE_JOIN=None, MAGPIE_CLUSTER="yes", MAGPIE_HTTP="no",
+               MAGPIE_CLUSTER_PORT="-1", MAGPIE_RESP_PORT=None, HOSTNAME="test",
+               PATH=BUILD + ":" + os.environ["PATH"])
+    _, *under, name = map(local, container["command"])  # without wait-for-seeds
+    with Server(*container["args"], env=env, under=under, program=name) as node:
+        place = "127.0.0.1:%d" % node.port
+        script = local(objects["Pod", "a-magpie-test"]["spec"]["containers"][0]["command"][-1])
+        script = script.replace("a-magpie:11311", place)
+        client = {name: env[name] for name in ("PATH", "HOSTNAME")}
+        tap.ok("in sync" in run("sh", "-ec", script, env=client), "a secure pod passes helm test")
+        stranger = subprocess.run(["sh", "-ec", re.sub(r"--user \S+ \S+ \S+", "", script)],
+                                  env=client, capture_output=True, timeout=PATIENCE, check=False)
+        tap.ok(stranger.returncode != 0, "and fails without the login")
+
+
+def api_server_accepts_the_manifests():
+    """The namespace warns of pods below the Pod Security Standard "restricted"."""
+    if not has("manifests", "etcd", "helm", "kube-apiserver", "kubectl", "openssl"):
+        return
+    with tempfile.TemporaryDirectory(prefix="magpie-t-") as top, api_server(top) as kubectl:
+        run(*kubectl, "create", "-f", "-", stdin=json.dumps({
+            "apiVersion": "v1", "kind": "Namespace", "metadata": {
+                "name": "strict", "labels": {"pod-security.kubernetes.io/warn": "restricted"}}}))
+        for name, manifest in (("plain", read(PLAIN)),
+                               ("secure", run("kubectl", "kustomize", "contrib/kubernetes"))):
+            spec = accepted(kubectl, manifest)["StatefulSet", "magpie"]["spec"]
+            tap.is_((spec["selector"], spec["serviceName"], spec["podManagementPolicy"]),
+                    ({"matchLabels": {"app": "magpie"}}, "magpie-nodes", "Parallel"),
+                    "the %s manifest is valid and keeps the immutable fields of 0.1.0" % name)
+        chart = run("helm", "template", "a", CHART, "--set", EVERYTHING + ",replicaCount=1")
+        monitor = re.search(r"^apiVersion: monitoring.*?(?=^---)", chart, re.M | re.S)[0]
+        objects = accepted(kubectl, chart.replace(monitor, ""))  # only the operator has its schema
+        wanted = re.findall(r"name: (a-magpie-\w+)(?:,|\s+) ?key: \"?([\w.]+)", monitor)
+        tap.is_([key in objects["Secret", name]["data"] for name, key in wanted], [True] * 3,
+                "the chart is valid, and has the secrets that its ServiceMonitor names")
+        secure_pod_serves(objects, top)
+
+
+def main():
+    program_exists()
+    os.environ["PATH"] = os.path.join(TOP, "build-check/tools/bin:") + os.environ["PATH"]
+    tap.run([files_name_the_current_version, build_context_is_enough_to_build,
+             image_files_are_enough_to_run, compose_files_are_valid,
+             plain_manifest_equals_the_chart, chart_refuses_bad_values,
+             api_server_accepts_the_manifests])
+
+
+if __name__ == "__main__":
+    main()
