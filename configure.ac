@@ -69,6 +69,8 @@ AS_IF([test $enable_coverage = yes], [
 WARN_CFLAGS= STRICT_CFLAGS=
 MAGPIE_CFLAG([WARN_CFLAGS], [-Wall -Wextra -Wpedantic -Wshadow -Wstrict-prototypes])
 MAGPIE_CFLAG([WARN_CFLAGS], [-Wmissing-prototypes -Wvla -Wcast-qual -Wundef -Wformat=2])
+# On i386, gcc remarks at each 64-bit atomic that version 11 changed its alignment.
+MAGPIE_CFLAG([WARN_CFLAGS], [-Wno-psabi])
 # Criterion's assertions do not compile cleanly with it, so tests go without.
 MAGPIE_CFLAG([STRICT_CFLAGS], [-Wconversion])
 AS_IF([test $enable_werror = yes], [WARN_CFLAGS="$WARN_CFLAGS -Werror"])
@@ -110,6 +112,10 @@ have_probes=no have_sasl=no have_seccomp=no
 
 AC_SEARCH_LIBS([pthread_create], [pthread], [],
     [AC_MSG_ERROR([no POSIX threads])])
+# Some 32-bit processors (armel, mipsel, powerpc) get their 64-bit atomics from a library.
+AC_MSG_CHECKING([whether 64-bit atomics need libatomic])
+AC_LINK_IFELSE([AC_LANG_PROGRAM([[_Atomic long long n;]], [[return ++n == 0;]])],
+    [AC_MSG_RESULT([no])], [AC_MSG_RESULT([yes]); LIBS="$LIBS -latomic"])
 MAGPIE_LIBS="$LIBS"
 LIBS=
 AC_SUBST([THREAD_LIBS], [$MAGPIE_LIBS])

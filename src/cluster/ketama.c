@@ -167,12 +167,13 @@ ketama_of(struct ketama_point **points, size_t count)
         return NULL;
     }
     k->count = (uint32_t)count;
-    k->point = realloc(all, (count + 1) * sizeof *all);
-    if (!k->point) {
-        k->point = all;
+    k->point = all;
+    all = realloc(k->point, (count + 1) * sizeof *all);
+    if (!all) {
         ketama_free(k);
         return NULL;
     }
+    k->point = all;
     qsort(k->point, count, sizeof *k->point, point_order);
     k->point[count] = (struct ketama_point){ UINT32_MAX, k->point[0].server };
     if (!ring_index(k)) {

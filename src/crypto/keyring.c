@@ -38,7 +38,7 @@ keyring_find(const struct keyring *r, uint64_t id)
 uint32_t
 keyring_digest(const struct keyring *r)
 {
-    uint64_t id[KEYRING_MAX];
+    uint64_t id[KEYRING_MAX] = { 0 };
     uint32_t digest;
 
     assert(r->count <= KEYRING_MAX);

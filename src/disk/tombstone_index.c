@@ -34,7 +34,7 @@ tombstone_covers(struct tombstone a, struct tombstone b)
 static size_t
 slot_of(size_t cap, uint64_t hash)
 {
-    return (size_t)((hash & HASH_MASK) >> (HASH_BITS - 32)) * cap >> 32;
+    return (size_t)(((hash & HASH_MASK) >> (HASH_BITS - 32)) * cap >> 32);
 }
 
 static uint64_t *

@@ -467,6 +467,10 @@ settings_set_row(struct settings *s, const struct setting *row, const char *text
     if (e != ERR_OK || !value_in_range(row, &v)) {
         return range_explain(row, text, d);
     }
+    if (row->type == SETTING_TYPE_BYTES && (uint64_t)v.number > SIZE_MAX / 2) {
+        return err_set(d, ERR_RANGE, "%s: '%.64s' is too large for a 32-bit program", row->name,
+                       text);
+    }
     value_store(s, row, &v);
     __atomic_store_n(&s->given[settings_id(row)], SETTINGS_FROM_NAME, __ATOMIC_RELAXED);
     return ERR_OK;

@@ -24,12 +24,13 @@
 #define SETTINGS_TEXT_MAX 1024 /* bytes of a TEXT value, its NUL included */
 #define SETTINGS_BLANKS " \t\n\v\f\r" /* skipped in front of an option's value */
 
-/* The C types behind the types of settings.def. */
+/* The C types behind the types of settings.def.  Atomic access needs an alignment that i386 does
+ * not give by itself. */
 typedef bool     setting_BOOL;
-typedef int64_t  setting_COUNT;
+typedef int64_t  setting_COUNT __attribute__((aligned(8)));
 typedef size_t   setting_BYTES;
-typedef usec_t   setting_USEC;
-typedef double   setting_REAL;
+typedef usec_t   setting_USEC __attribute__((aligned(8)));
+typedef double   setting_REAL __attribute__((aligned(8)));
 typedef unsigned setting_OCTAL;
 typedef unsigned setting_CHOICE; /* index of the word, from 0 */
 typedef char     setting_TEXT[SETTINGS_TEXT_MAX];

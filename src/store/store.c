@@ -7,7 +7,8 @@
 #include <stdlib.h>
 
 #define DEFAULT_PAGE     (64u << 10)
-#define RESERVE_MIN      (UINT64_C(16) << 30) /* room for cache_memlimit to grow */
+#define IS_64_BIT        (SIZE_MAX > UINT32_MAX)
+#define RESERVE_MIN      ((size_t)1 << (IS_64_BIT ? 34 : 29)) /* room for cache_memlimit to grow */
 #define BYTES_PER_KEY    UINT64_C(12)         /* of a table as full as it gets before it grows */
 #define BYTES_PER_BUCKET 128 /* of arena, at the least: 32-byte chunks, five or six to a bucket */
 #define BYTES_PER_ITEM   96  /* ... usually, with its key and value */
@@ -20,8 +21,9 @@ reserve_for(const struct store_config *config)
         return config->memory_max > config->memory_limit ? config->memory_max
                                                          : config->memory_limit;
     }
-    size_t twice = config->memory_limit * 2;
-    return twice > RESERVE_MIN ? twice : RESERVE_MIN;
+    /* The table reserves as much again, and threads need address space too. */
+    size_t wanted = config->memory_limit * (IS_64_BIT ? 2 : 1);
+    return wanted > RESERVE_MIN ? wanted : RESERVE_MIN;
 }
 
 /* Returns hash_power, capped so that the table takes at most an eighth of the memory. */
@@ -364,7 +366,7 @@ shrink_tick(struct store_ctx *c, unsigned budget)
     size_t limit = atomic_load_explicit(&s->slab.limit, memory_order_relaxed);
     size_t bytes = atomic_load_explicit(&t->bytes, memory_order_relaxed);
     uint64_t target = hashtable_shrink_target(t, UINT64_C(1) << hash_power_of(&s->config, limit));
-    size_t needed = target * HASHTABLE_SLOTS * BYTES_PER_KEY;
+    size_t needed = (size_t)(target * HASHTABLE_SLOTS * BYTES_PER_KEY);
     bool wanted = target != 0 && bytes > limit / TABLE_SHARE && bytes > needed;
 
     /* No item is evicted for memory that the table is about to give back. */

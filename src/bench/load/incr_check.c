@@ -13,7 +13,8 @@ struct counter {
 err_t
 incr_check_init(struct incr_check *c, uint64_t count)
 {
-    *c = (struct incr_check){ .of = calloc(count, sizeof *c->of) };
+    *c = (struct incr_check){ .of = count == (size_t)count ? calloc((size_t)count, sizeof *c->of)
+                                                           : NULL };
     return c->of ? ERR_OK : ERR_NOMEM;
 }
 

@@ -289,8 +289,8 @@ static err_t
 timer_arm(struct load_thread *l, nsec_t at)
 {
     nsec_t when = at == LOAD_THREAD_FOR_EVER ? 0 : at;
-    struct itimerspec t = { .it_value = { .tv_sec = when / NSEC_PER_SEC,
-                                          .tv_nsec = when % NSEC_PER_SEC } };
+    struct itimerspec t = { .it_value = { .tv_sec = (time_t)(when / NSEC_PER_SEC),
+                                          .tv_nsec = (long)(when % NSEC_PER_SEC) } };
 
     if (when == l->timer_at) {
         return ERR_OK;

@@ -71,7 +71,7 @@ trace_begin(struct trace *t, struct err_detail *d)
 
         if (t->end >= len && memcmp(t->room, kinds[i].mark, len) == 0) {
             e = kinds[i].why ? err_set(d, ERR_INVALID, "%s: %s", t->path, kinds[i].why) : ERR_OK;
-            t->begin = t->offset = len;
+            t->offset = t->begin = len;
         }
     }
     /* Classic Mac OS ends lines with CR alone. */

@@ -147,7 +147,7 @@ backend_receive(struct text_client *a, struct buf *ret, struct err_detail *d)
         }
     } while (is_row && !e);
     while (left > 0 && !e) {
-        e = text_client_some(a, left, &line, d);
+        e = text_client_some(a, (size_t)(left < SIZE_MAX ? left : SIZE_MAX), &line, d);
         if (!e) {
             left -= line.len;
             e = backend_add(ret, line, d);

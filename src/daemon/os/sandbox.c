@@ -70,6 +70,8 @@ static const char *const never[] = {
     "finit_module", "kexec_load", "reboot", "swapon", "swapoff", "setuid", "setgid", "setreuid",
     "setregid", "setresuid", "setresgid", "setgroups", "setfsuid", "setfsgid", "capset", "chown",
     "fchown", "lchown", "fchownat", "mknod", "mknodat", "symlink", "symlinkat", "kill", "tkill",
+    "setuid32", "setgid32", "setreuid32", "setregid32", "setresuid32", "setresgid32", "setgroups32",
+    "setfsuid32", "setfsgid32", "chown32", "fchown32", "lchown32",
 };
 
 /* Allowed if (argument & mask) == value; rows of one call are alternatives. */

@@ -220,7 +220,8 @@ way_greet(const struct connector *w, const char *place, struct channel *c, struc
 void
 connector_limit(const struct channel *c, usec_t timeout)
 {
-    struct timeval t = { .tv_sec = timeout / USEC_PER_SEC, .tv_usec = timeout % USEC_PER_SEC };
+    struct timeval t = { .tv_sec = (time_t)(timeout / USEC_PER_SEC),
+                         .tv_usec = (suseconds_t)(timeout % USEC_PER_SEC) };
 
     setsockopt(c->fd, SOL_SOCKET, SO_RCVTIMEO, &t, sizeof t);
     setsockopt(c->fd, SOL_SOCKET, SO_SNDTIMEO, &t, sizeof t);

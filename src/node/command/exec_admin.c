@@ -158,7 +158,7 @@ exec_cache_memlimit(struct exec_ctx *x, const struct command *c, struct item *it
         return;
     }
     bytes = (size_t)c->delta << 20;
-    if (!store_set_limit(x->worker->node->store, bytes)) {
+    if (bytes >> 20 != c->delta || !store_set_limit(x->worker->node->store, bytes)) {
         r->code = RPL_MEMLIMIT_BOUNDS;
         return;
     }

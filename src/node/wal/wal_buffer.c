@@ -160,7 +160,7 @@ static inline void
 queue_end(const struct wal_buffer *j, struct wal_queue *l, size_t n, size_t beside)
 {
     uint64_t from = LOAD(l->ring_put), to = from + n;
-    size_t size = j->config.queue_bytes, end = (from & (size - 1)) + n;
+    size_t size = j->config.queue_bytes, end = ((size_t)from & (size - 1)) + n;
 
     if (end > size) {
         memcpy(l->ring, l->ring + size, end - size);
@@ -386,7 +386,7 @@ struct reading {
 static bool
 read_ring(struct reading *r, const struct wal_queue *l, uint64_t from, size_t n)
 {
-    size_t size = r->j->config.queue_bytes, at = from & (size - 1);
+    size_t size = r->j->config.queue_bytes, at = (size_t)from & (size - 1);
     size_t first = n < size - at ? n : size - at;
     struct iovec *last = r->count > 0 ? &r->iov[r->count - 1] : NULL;
 

@@ -32,7 +32,7 @@ count_begin(struct hashtable *t, uint64_t count)
     atomic_store_explicit(&t->count, count, memory_order_relaxed);
     atomic_store_explicit(&t->mask, (UINT64_C(2) << (63 - __builtin_clzll(count))) - 1,
                           memory_order_relaxed);
-    atomic_store_explicit(&t->bytes, count * sizeof *t->buckets, memory_order_relaxed);
+    atomic_store_explicit(&t->bytes, (size_t)count * sizeof *t->buckets, memory_order_relaxed);
 }
 
 err_t
@@ -42,16 +42,16 @@ hashtable_init(struct hashtable *t, uint64_t max, unsigned hash_power, struct er
     t->max = (max + COMMIT_STEP - 1) / COMMIT_STEP * COMMIT_STEP;
     t->max = t->max < HASHTABLE_BUCKETS_MAX ? t->max : HASHTABLE_BUCKETS_MAX - COMMIT_STEP;
     t->overflow_max = t->max + t->max % (2 * COMMIT_STEP); /* two halves of whole steps */
-    t->buckets = vm_reserve(t->max * sizeof *t->buckets);
-    t->overflow = vm_reserve(t->overflow_max * sizeof *t->overflow);
+    t->buckets = vm_reserve((size_t)t->max * sizeof *t->buckets);
+    t->overflow = vm_reserve((size_t)t->overflow_max * sizeof *t->overflow);
     uint64_t start = start_count(t->max, UINT64_C(1) << (hash_power < 40 ? hash_power : 40));
     t->committed = (start + COMMIT_STEP - 1) / COMMIT_STEP * COMMIT_STEP;
     if (t->buckets == NULL || t->overflow == NULL ||
-        !vm_commit(t->buckets, t->committed * sizeof *t->buckets)) {
+        !vm_commit(t->buckets, (size_t)t->committed * sizeof *t->buckets)) {
         return err_set(d, ERR_NOMEM, "cannot reserve a table of %llu buckets",
                        (unsigned long long)t->max);
     }
-    vm_huge(t->buckets, t->max * sizeof *t->buckets);
+    vm_huge(t->buckets, (size_t)t->max * sizeof *t->buckets);
     t->overflow_fresh = 1;
     count_begin(t, start);
     return ERR_OK;
@@ -65,7 +65,7 @@ hashtable_expect(struct hashtable *t, uint64_t keys)
 
     assert(atomic_load_explicit(&t->keys, memory_order_relaxed) == 0);
     if (start <= atomic_load_explicit(&t->count, memory_order_relaxed) ||
-        !vm_commit(t->buckets, commit * sizeof *t->buckets)) {
+        !vm_commit(t->buckets, (size_t)commit * sizeof *t->buckets)) {
         return;
     }
     t->committed = commit;
@@ -76,10 +76,10 @@ void
 hashtable_fini(struct hashtable *t)
 {
     if (t->buckets != NULL) {
-        vm_release(t->buckets, t->max * sizeof *t->buckets);
+        vm_release(t->buckets, (size_t)t->max * sizeof *t->buckets);
     }
     if (t->overflow != NULL) {
-        vm_release(t->overflow, t->overflow_max * sizeof *t->overflow);
+        vm_release(t->overflow, (size_t)t->overflow_max * sizeof *t->overflow);
     }
     t->buckets = t->overflow = NULL;
 }

@@ -143,7 +143,7 @@ discard_last(struct bucket *buckets, uint64_t from, uint64_t to)
     uint64_t start = (to - 1) / DISCARD_STEP * DISCARD_STEP;
 
     start = start > from ? start : from;
-    vm_discard(&buckets[start], (to - start) * sizeof *buckets);
+    vm_discard(&buckets[start], (size_t)(to - start) * sizeof *buckets);
     return start;
 }
 
