@@ -10,6 +10,7 @@
 #define OVERHEAD_BYTES (100 * MIB) /* threads, buffers and code */
 /* For "magpiectl config check", which does not know the machine: room for any item_size_max. */
 #define AUTO_UNKNOWN (2048 * MIB)
+#define AUTO_32_BIT  (1024 * MIB) /* the store reserves twice as much address space */
 
 size_t
 settings_memory_auto(size_t total)
@@ -18,6 +19,9 @@ settings_memory_auto(size_t total)
     /* The hash table and fragmentation add up to a tenth. */
     size_t fits = total > OVERHEAD_BYTES ? (total - OVERHEAD_BYTES) / 11 * 10 : 0;
 
+    if (SIZE_MAX == UINT32_MAX && (total == 0 || (fits > AUTO_32_BIT && most > AUTO_32_BIT))) {
+        return AUTO_32_BIT;
+    }
     if (total == 0) {
         return AUTO_UNKNOWN;
     }
