@@ -1,3 +1,4 @@
+#define _GNU_SOURCE /* struct tcp_info in musl */
 #include "net/stream.h"
 #include "net/listener.h"
 

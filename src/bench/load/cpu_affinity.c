@@ -3,7 +3,7 @@
 #include <sched.h>
 #include <stdio.h>
 
-_Static_assert(CPU_AFFINITY_MAX <= CPU_SETSIZE, "a core has no place in cpu_set_t");
+_Static_assert(CPU_AFFINITY_MAX <= 8 * sizeof(cpu_set_t), "a core has no place in cpu_set_t");
 
 void
 cpu_affinity_allowed(struct cpu_affinity *ret)
