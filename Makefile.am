@@ -369,6 +369,8 @@ libnode_a_SOURCES = \
 	src/node/session/upload_value.h \
 	src/node/session/worker_turn.c \
 	src/node/session/worker_turn.h \
+	src/node/stats/history.c \
+	src/node/stats/history.h \
 	src/node/stats/hotkeys.c \
 	src/node/stats/hotkeys.h \
 	src/node/stats/metadump.c \
@@ -429,6 +431,7 @@ PAGE_FILES = \
 	src/admin/page/history.js \
 	src/admin/page/icon.svg \
 	src/admin/page/index.html \
+	src/admin/page/key.js \
 	src/admin/page/lists.js \
 	src/admin/page/main.js \
 	src/admin/page/members.js \
@@ -439,8 +442,7 @@ PAGE_FILES = \
 	src/admin/page/table.js \
 	src/admin/page/vendor/uplot-license.txt \
 	src/admin/page/vendor/uplot.min.js \
-	src/admin/page/verdict.js \
-	src/admin/page/where.js
+	src/admin/page/verdict.js
 EXTRA_DIST += $(PAGE_FILES) src/admin/page/bundle.sh src/admin/page/vendor/README
 CLEANFILES += src/admin/page.c src/admin/page.c.tmp
 src/admin/page.c: $(PAGE_FILES) src/admin/page/bundle.sh
@@ -1080,6 +1082,7 @@ UNIT_TESTS = \
 	t/unit/node/session/udp_session \
 	t/unit/node/session/udp_session_remote \
 	t/unit/node/stats/counters \
+	t/unit/node/stats/history \
 	t/unit/node/stats/hotkeys \
 	t/unit/node/stats/stats \
 	t/unit/node/stats/stats_prefix \
@@ -1354,6 +1357,7 @@ t_unit_node_session_session_allocs_LDFLAGS = $(AM_LDFLAGS) \
 t_unit_node_session_udp_session_LDADD = $(NODE_UNIT)
 t_unit_node_session_udp_session_remote_LDADD = $(NODE_UNIT)
 t_unit_node_stats_counters_LDADD = $(NODE_UNIT)
+t_unit_node_stats_history_LDADD = $(NODE_UNIT) -lm
 t_unit_node_stats_hotkeys_LDADD = $(NODE_UNIT) -lm
 t_unit_node_stats_stats_LDADD = $(NODE_UNIT)
 t_unit_node_stats_stats_prefix_LDADD = $(NODE_UNIT)

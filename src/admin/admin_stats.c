@@ -2,6 +2,7 @@
  * admin_stats.c - serves /stats for one node or all nodes. Tested in t/system/http_api.py.
  */
 #include "admin/admin_handler.h"
+#include "base/num.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -247,6 +248,24 @@ tell_one(struct call *c, struct slice members, struct slice id, const char *comm
     buf_free(&answer);
 }
 
+/* Builds "stats history SINCE". Returns false with an error response. */
+static bool
+command_of_history(struct call *c, char *out, size_t size)
+{
+    char text[NUM_PRINT_MAX];
+    size_t len = 0;
+    uint64_t since = 0;
+    enum query_found found = admin_query(c, "since", text, sizeof text, &len);
+
+    if (found == QUERY_BAD ||
+        (found == QUERY_FOUND && !num_parse_u64(slice_of(text, len), &since))) {
+        admin_refuse(c->response, 400, "since= must be a Unix time in seconds");
+        return false;
+    }
+    snprintf(out, size, "stats history %llu", (unsigned long long)since);
+    return true;
+}
+
 /* Builds "stats GROUP" from the parameter of=. Returns false with an error response. */
 static bool
 command_of(struct call *c, char *out, size_t size)
@@ -263,6 +282,9 @@ command_of(struct call *c, char *out, size_t size)
     case QUERY_FOUND:
         break;
     }
+    if (slice_is(slice_of(word, len), "history")) {
+        return command_of_history(c, out, size);
+    }
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         if (slice_is(slice_of(word, len), lists[i])) {
             snprintf(out, size, "stats %s", lists[i]);
@@ -277,7 +299,7 @@ void
 admin_stats(struct call *c)
 {
     struct buf cluster = { 0 };
-    char command[32], id[CLUSTER_NAME_MAX];
+    char command[40], id[CLUSTER_NAME_MAX];
     size_t len = 0;
 
     if (command_of(c, command, sizeof command) &&

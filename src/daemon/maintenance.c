@@ -6,6 +6,7 @@
 #include "daemon/os/thread.h"
 #include "node/core/node.h"
 #include "node/replication/ownership.h"
+#include "node/stats/history.h"
 #include "node/stats/watch.h"
 #include "node/wal/wal_buffer.h"
 #include "store/store.h"
@@ -63,6 +64,7 @@ maintenance_step(struct maintenance *u)
     if (maintenance_ownership(u)) {
         sleep = 0;
     }
+    history_sample(n, clock_now(), clock_wall());
     if (n->wal != NULL) {
         wal_buffer_put_evicted(n->wal, n->worker_count, u->ctx);
     }

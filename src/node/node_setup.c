@@ -10,6 +10,7 @@
 #include "node/replication/replica_wait.h"
 #include "node/replication/request_dedup.h"
 #include "node/session/request_limit.h"
+#include "node/stats/history.h"
 #include "node/stats/hotkeys.h"
 #include "node/stats/slow_commands.h"
 #include "node/stats/stats_prefix.h"
@@ -195,7 +196,8 @@ node_new(struct settings *settings, const struct node_facts *facts, usec_t now,
     n->requests = request_dedup_new();
     n->prefixes = stats_prefix_new();
     n->watches = watches_new(n->store, settings->admin.watcher_logbuf_size);
-    if (!n->conns || !n->peer_rows || !n->requests || !n->prefixes || !n->watches) {
+    n->history = history_new();
+    if (!n->conns || !n->peer_rows || !n->requests || !n->prefixes || !n->watches || !n->history) {
         err_set(d, ERR_NOMEM, "out of memory for the node's registries");
         node_free(n);
         return NULL;
@@ -219,6 +221,7 @@ node_free(struct node *n)
     }
     node_retire(n);
     wal_buffer_free(n->wal, NULL);
+    history_free(n->history);
     watches_free(n->watches);
     stats_prefix_free(n->prefixes);
     auth_free(n->auth);

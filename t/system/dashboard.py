@@ -3,6 +3,7 @@
 
 import json
 import os
+import re
 import sys
 
 sys.dont_write_bytecode = True
@@ -12,17 +13,22 @@ import browser  # noqa: E402
 import tap  # noqa: E402
 from browser import Browser  # noqa: E402
 from cluster import Cluster, free_ports  # noqa: E402
-from server import program_exists  # noqa: E402
+from server import Server, program_exists, wait_until  # noqa: E402
+from web import ask, port_of  # noqa: E402
 
 HOSTILE = b"<img/src=x/onerror=document.title='taken'>"
+OWN = "0" * 16
+NAMES = ("node-10", "node-2", "node-3")
+PANELS = ("[...document.querySelectorAll('.verdict, .panel, #members th')].map((one) => "
+          "[one.offsetLeft, one.offsetTop, one.offsetWidth, one.offsetHeight])")
 VERDICT = "document.querySelector('#verdict').innerText"
 
 
 def serving(cluster, count, **settings):
     """Starts nodes with HTTP; the addresses of their pages."""
     places = ["127.0.0.1:%d" % port for port in free_ports(count)]
-    for place in places:
-        cluster.add(http=place, **settings)
+    for place, name in zip(places, NAMES):
+        cluster.add(http=place, node_id=name, **settings)
     cluster.agree()
     return ["http://%s/" % place for place in places]
 
@@ -37,6 +43,19 @@ def figure(page, title):
     """The figure in large of a chart."""
     return page.value("document.querySelector('[aria-label=%s] strong').textContent" %
                       json.dumps(title))
+
+
+def column(page, name):
+    """The texts of a column of the table of nodes."""
+    return page.value("[...document.querySelectorAll('#members td[data-name=%s] .text')]"
+                      ".map((cell) => cell.textContent)" % json.dumps(name))
+
+
+def look_up(page, key):
+    """Types a key and submits it."""
+    page.value("document.querySelector('#key').select()")
+    page.call("Input.insertText", text=key)
+    page.press("Enter", 13, "\r")
 
 
 def open_page(page, address):
@@ -54,8 +73,12 @@ def shows_the_cluster(page, cluster, address):
     tap.ok(shows(page, "All is well", "#verdict"), "all is well", page.value(VERDICT))
     for node in cluster.running():
         tap.ok(shows(page, "127.0.0.1:%d" % node.port, "#members"), "node %d is there" % node.index)
-    tap.is_(page.value("document.querySelectorAll('#ring g').length"), 3, "each is in the ring")
-    tap.ok(shows(page, "live", "#events-note"), "events are followed")
+    tap.is_(page.value("document.querySelectorAll('#ring path').length"), 3, "each is in the ring")
+    tap.is_(column(page, "Node"), ["node-2", "node-3", "node-10"], "by name, in natural order")
+    version = cluster.node(0).ctl("--version")[1].split()[1]
+    tap.is_(column(page, "Version"), [version] * 3, "with their versions")
+    tap.ok(shows(page, "node-3 joined", "#events") and shows(page, "node-2 started", "#events"),
+           "events from before the page was opened are there")
 
 
 def updates(page, cluster):
@@ -76,35 +99,81 @@ def updates(page, cluster):
 
 def finds_keys(page, cluster):
     """A key that looks like HTML is text, typed or heard of."""
-    page.value("document.querySelector('#key').focus()")
-    page.call("Input.insertText", text=HOSTILE.decode())
-    page.press("Enter", 13, "\r")
-    tap.ok(shows(page, "is the primary", "#found"), "a key's node is named",
-           page.value("document.querySelector('#found').innerText"))
     with cluster.conn() as c:
-        if c.ask(b"stats hotkeys\r\n", None).startswith(b"ERROR"):
-            tap.skip("a hot key is text", "the node does not know its hot keys")
-            return
-        c.until(b"END\r\n")
+        c.ask(b"set %s 7 7230 %d\r\n%s\r\n" % (HOSTILE, len(HOSTILE), HOSTILE))
+        c.set(b"..", b"\xff\x00" * 3000)
+        look_up(page, HOSTILE.decode())
+        tap.ok(shows(page, HOSTILE.decode(), "#found pre"), "a key's value is text")
+        tap.is_(page.value("[...document.querySelectorAll('#found dd')].map((one) => "
+                           "one.textContent).join()"),
+                re.compile(r"42 B,2 h,7,(node-\d+),(?!\1)node-\d+"),
+                "with size, time to live, flags, primary and replica")
+        look_up(page, "..")
+        tap.ok(shows(page, "ff 00 ff", "#found") and shows(page, "(6000 bytes)", "#found"),
+               "a binary value is hexadecimal")
 
         def read():
             for _ in range(2000):
                 c.get(HOSTILE)
             return page.value("document.querySelector('#hot').innerText").find("<img/src") >= 0
         tap.ok(any(read() for _ in range(200)), "a hot key is text")
-    tap.is_(page.value("document.querySelectorAll('#hot img').length + document.title"), "0Magpie",
+    tap.is_(page.value("document.querySelectorAll('main img').length + document.title"), "0Magpie",
             "and nothing else")
 
 
 def sees_a_death(page, cluster):
     """Of another node than the page's."""
-    name = "127.0.0.1:%d" % cluster.node(2).port
+    name = NAMES[2]
     cluster.kill(2)
     tap.ok(shows(page, name + " is dead since", "#verdict"), "the first line says who is dead",
            page.value(VERDICT))
     tap.ok(shows(page, "Start it again", "#verdict"), "and what to do")
-    tap.ok(shows(page, "figures are", "#members"), "its figures are marked as old")
+    tap.ok(shows(page, "last seen", "#members"), "its figures are marked as old")
     tap.ok(shows(page, name + " is dead", "#events"), "it is among the events")
+
+
+def stays_in_place(page, before):
+    """Load, a key's value and a dead node move nothing."""
+    tap.is_(page.value(PANELS), before, "the layout has not moved")
+
+
+def remembers_a_death(page, address):
+    """A page that opens later."""
+    page.go("about:blank")
+    page.wait("location.href === 'about:blank'")
+    open_page(page, address)
+    tap.ok(shows(page, NAMES[2] + " is dead", "#events"), "a new page knows of the death")
+    tap.ok(shows(page, NAMES[2], "#scope-note"), "and says that the node's history is missing")
+
+
+def fill(node):
+    """Stores more than the node has room for."""
+    with node.conn() as c:
+        for i in range(600):
+            c.set(b"k%d" % i, bytes(20000))
+
+
+def shows_a_full_node_alone(page, node):
+    """The node was filled before the page opened, and has been idle since."""
+    wait_until(lambda: ",evicting," in str(ask(node, "GET", "/stats?of=history")[2]))
+    open_page(page, "http://127.0.0.1:%d/" % port_of(node))
+    tap.ok(shows(page, "Memory is full.", "#verdict"), "full memory is the first line",
+           page.value(VERDICT))
+    tap.ok(shows(page, "is full and evicts", "#events"), "and an event")
+    tap.is_(page.value("['#shares', '#of', 'td[data-name=Share]'].map((what) => "
+                       "document.querySelector(what).checkVisibility())"), [False] * 3,
+            "a node alone has no ring and no shares")
+    box = page.value("document.querySelector('[aria-label=\"Evictions/s\"] .u-over')"
+                     ".getBoundingClientRect().toJSON()")
+
+    def evicted_at(x):
+        page.call("Input.dispatchMouseEvent", type="mouseMoved", x=x, y=box["top"] + 9)
+        return figure(page, "Evictions/s") not in ("0", "–")
+    tap.ok(any(map(evicted_at, range(int(box["right"]), int(box["left"]), -2))),
+           "the chart has the evictions of the past")
+    tap.is_(figure(page, "Eviction age"), re.compile(r"\d+ s"), "and their age")
+    look_up(page, "never")
+    tap.ok(shows(page, "No such key", "#found"), "a missing key is said to be missing")
 
 
 def sees_its_own_node_die(page, cluster):
@@ -140,7 +209,7 @@ CONTRAST = """(() => {
 
 def can_be_read(page):
     """On a phone, in the dark, by who needs contrast."""
-    for width in (360, 768, 1280):
+    for width in (320, 360, 768, 1024, 1920, 1280):
         page.size(width, 740)
         tap.ok(page.wait("document.documentElement.scrollWidth <= innerWidth", 5),
                "%d pixels are wide enough" % width,
@@ -210,6 +279,12 @@ FINDINGS = [
     ("nodes[1].lists.cluster.now.clock_skew = -60", "bad", "clocks"),
     ("view.rates.unanswered = 3", "bad", "unanswered"),
     ("view.rates.refused = 3", "bad", "memory"),
+    ("nodes[1].isFull = true", "note", "full"),
+    ("nodes[1].isFull = true; nodes[1].lastMinute = { idle: 540 }", "note", "full"),
+    ("nodes[1].isFull = true; nodes[1].lastMinute = { idle: 20 }", "warn", "full"),
+    ("nodes[1].member.magpie_version = '9.9'", "note", "versions"),
+    ("view.cluster.majority = false", "warn", "minority"),
+    ("nodes[1].rates.rejected = 1", "bad", "connections"),
     ("nodes[1].lists.general.now.accepting_conns = 0", "bad", "connections"),
     ("nodes[1].lists.persist.now.state = 'failed'", "warn", "disk 1"),
     ("nodes[1].lists.persist.now.state = 'readonly'", "bad", "disk 1"),
@@ -219,7 +294,7 @@ FINDINGS = [
 
 EXAMINE = """(async () => {
     const { Doctor } = await import("/page/diagnose.js");
-    const node = (id) => ({ id: `${id}`, client: `h:${id}`, error: null,
+    const node = (id) => ({ id: `${id}`, client: `h:${id}`, name: `n${id}`, error: null, rates: {},
         member: { state: "alive", place: "up", since: 5 },
         lists: { cluster: { now: { ready: true, ring_digest: "a" } }, persist: { now: {} },
             general: { now: { accepting_conns: 1 } } } });
@@ -239,18 +314,72 @@ def knows_what_is_wrong(page):
         tap.is_(page.value(EXAMINE % change), [level, key], change or "nothing is wrong")
 
 
+# -- the history ---------------------------------------------------------------------------------
+
+# Answers of nodes, an expression on the history that has taken them, and its value.  A node is
+# [id, {time: [ms, reads, evictions, their age]}, events].
+HISTORIES = [
+    ("rates of nodes add up, whatever the length of a sample",
+     [[["a", {1000: [5000, 50]}], ["b", {1000: [10000, 50]}]]], "last.reads", 15),
+    ("a total waits for a node's late sample",
+     [[["a", {1000: [5000, 50], 1005: [5000, 50]}], ["b", {1000: [5000, 50]}]]],
+     "[last.time, last.reads]", [1000, 20]),
+    ("a node that died stays in the past, and is not waited for",
+     [[["a", {1000: [5000, 50]}], ["b", {1000: [5000, 50]}]], [["a", {1005: [5000, 50]}]]],
+     "rows.slice(-2).map((row) => row.reads)", [20, 10]),
+    ("the next request asks only for news", [[["a", {1000: [5000, 1]}]]], "history.since()", 1000),
+    ("a node that answers for the first time is asked for its past",
+     [[["a", {1000: [5000, 1]}]], [["a", {1005: [5000, 1]}], ["b", {1005: [5000, 1]}]]],
+     "history.since()", 0),
+    ("a time without samples is a gap", [[["a", {990: [5000, 5], 1000: [5000, 5]}]]],
+     "rows.slice(-3).map((row) => row.reads)", [1, None, 1]),
+    ("ages are weighted by evictions",
+     [[["a", {1000: [5000, 0, 30, 100]}], ["b", {1000: [5000, 0, 10, 500]}]]], "last.idle", 200),
+    ("an hour has 120 points", [[["a", {time: [5000, 5] for time in range(5, 7205, 5)}]]],
+     "[rows.length, rows[0].time, rows[0].reads]", [120, 3630, 1]),
+    ("the longest-running node tells the cluster's events",
+     [[["a", {}, ["5,started,%s," % OWN, "6,joined,b,"]],
+       ["b", {}, ["1,started,%s," % OWN, "2,died,a,", "7,returned,a,"]]]],
+     "history.events().map(({ id, what }) => `${id} ${what}`)",
+     ["b started", "a died", "a started", "a returned"]),
+]
+
+ADD_UP = """(async () => {
+    const history = new (await import("/page/history.js")).History();
+    const columns = "ms,reads,evictions,evicted_idle_seconds";
+    for (const nodes of %s) {
+        history.take(nodes.map(([node, all, events]) => ({ node, stats: { columns, events,
+            samples: Object.fromEntries(Object.entries(all).map(([at, row]) => [at, `${row}`])) },
+        })), history.since());
+    }
+    const rows = history.rows("", 3600), last = rows.at(-1);
+    return %s;
+})()"""
+
+
+def adds_histories_up(page):
+    """The page's sums of what nodes remember."""
+    for reason, answers, expression, value in HISTORIES:
+        tap.is_(page.value(ADD_UP % (json.dumps(answers), expression)), value, reason)
+
+
 def in_a_browser():
     """One browser, and three nodes, for all."""
-    with Browser() as page, Cluster(0, wait=False) as cluster:
+    with Browser() as page, Cluster(0, wait=False) as cluster, \
+            Server("--http=127.0.0.1:0", "-m", "8") as alone:
+        fill(alone)
         address = serving(cluster, 3)[0]
         page.size(1280, 900)
+        tap.guarded(shows_the_cluster, page, cluster, address)
+        layout = page.value(PANELS)
         for function, *args in (
-                (shows_the_cluster, cluster, address), (updates, cluster), (finds_keys, cluster),
-                (can_be_read,), (can_be_used_by_keys,), (knows_what_is_wrong,),
-                (sees_a_death, cluster)):
+                (updates, cluster), (finds_keys, cluster), (stays_in_place, layout), (can_be_read,),
+                (can_be_used_by_keys,), (knows_what_is_wrong,), (adds_histories_up,),
+                (sees_a_death, cluster), (stays_in_place, layout), (remembers_a_death, address)):
             tap.guarded(function, page, *args)
         tap.is_(page.problems, [], "the page has complained of nothing")
         tap.guarded(sees_its_own_node_die, page, cluster)
+        tap.guarded(shows_a_full_node_alone, page, alone)
         tap.guarded(wants_a_token, page)
 
 

@@ -19,7 +19,7 @@ PLACEHOLDERS = {"ID": "[0-9a-f]{16}", "N": r"\d+", "COMMAND": r"\w+", "BOUND": '
                 "NAME": '[^"]+', "VERSION": r"[\d.]+",
                 "KIND": "(get|store|delete|arith|touch|other|forwarded)"}
 GROUPS = ("", "cluster", "ring", "peers", "persist", "latency", "hotkeys", "items", "slabs",
-          "sizes", "conns", "settings", "node")
+          "sizes", "conns", "settings", "node", "history")
 NEED_TLS = {"ssl_new_sessions", "ssl_handshake_errors", "ssl_proto_errors",
             "time_since_server_cert_refresh"}
 
@@ -65,6 +65,8 @@ def page_matches_running_nodes():
     with tempfile.TemporaryDirectory() as folder, \
             Server("--data-dir", folder, "-U", "-1",
                    "-o", "track_sizes,idle_timeout=600,temporary_ttl=10") as node:
+        # The first sample also means that recovery is over, and writes are accepted.
+        wait_until(lambda: b"samples:" in node.once(b"stats history\r\n"))
         collect(node, shown)
     with Cluster(2, http="127.0.0.1:0") as cluster:
         collect(cluster.node(0), shown)

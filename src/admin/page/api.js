@@ -17,7 +17,8 @@ export class Refusal extends Error {
 export const hasToken = () => Boolean(sessionStorage.getItem(KEPT));
 export const keepToken = (token) => sessionStorage.setItem(KEPT, token);
 
-async function request(path, signal) {
+export async function ask(path) {
+    const signal = AbortSignal.timeout(PATIENCE);
     const token = sessionStorage.getItem(KEPT);
     // So the browser does not ask for a name and a password by itself, see admin.c.
     const headers = { "X-Requested-With": "fetch" };
@@ -32,36 +33,5 @@ async function request(path, signal) {
         const body = await answer.json().catch(() => ({}));
         throw new Refusal(answer.status, body.error ?? `the answer was ${answer.status}`);
     }
-    return answer;
-}
-
-export async function ask(path) {
-    return (await request(path, AbortSignal.timeout(PATIENCE))).json();
-}
-
-// One event after the other until the connection ends: { name, data }.  By fetch, since an
-// EventSource cannot bear a token.
-export async function* events(path, opened) {
-    const answer = await request(path);
-    const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
-    let rest = "";
-    opened();
-    for (;;) {
-        const { value, done } = await reader.read();
-        if (done) {
-            return;
-        }
-        const blocks = (rest + value).split("\n\n");
-        rest = blocks.pop();
-        for (const block of blocks) {
-            const field = (name) =>
-                block
-                    .split("\n")
-                    .find((line) => line.startsWith(`${name}: `))
-                    ?.slice(name.length + 2);
-            if (field("data")) {
-                yield { name: field("event"), data: JSON.parse(field("data")) };
-            }
-        }
-    }
+    return answer.json();
 }

@@ -1,20 +1,14 @@
-// chart.js - a figure over the last five minutes: its value now in large, and a line of uPlot's.
+// chart.js - shows one figure: its current value in large, and its history as lines of uPlot's.
 
 /* global uPlot */
 import { make, say } from "./dom.js";
 import { clock } from "./format.js";
-import { History } from "./history.js";
 
-const HEIGHT = 120; // CSS pixels, axes included
+const HEIGHT = 96; // CSS pixels, axes included
 const SYNC = "time"; // pointing at one chart points at that moment in all
+const TICKS = [60, 120, 300, 600, 900, 1200, 1800]; // seconds
 
 const color = (name) => getComputedStyle(document.documentElement).getPropertyValue(name).trim();
-
-// Whole minutes need no seconds.
-function shortClock(time) {
-    const text = clock(new Date(time * 1000));
-    return time % 60 === 0 ? text.slice(0, 5) : text.slice(5);
-}
 
 // The powers of ten around two values; two of them at least.
 function decades(low, high) {
@@ -23,146 +17,136 @@ function decades(low, high) {
 }
 
 function powers(low, high) {
-    return Array.from({ length: Math.round(Math.log10(high / low)) + 1 }, (_, i) => low * 10 ** i);
+    const count = Math.round(Math.log10(high / low)) + 1;
+    const all = Array.from({ length: count }, (_, i) => low * 10 ** i);
+    return all.filter((_, i) => count <= 4 || i % 2 === 0);
+}
+
+// The indexes of values without a neighbour: a line would not show them.
+function isolated(plot, series) {
+    const values = plot.data[series];
+    const has = (i) => typeof values[i] === "number";
+    return [...values.keys()].filter((i) => has(i) && !has(i - 1) && !has(i + 1));
 }
 
 export class Chart {
-    #title;
-    #lines; // { name, color }: a variable of style.css
-    #format;
-    #isLog;
-    #scale;
+    #spec;
     #big = make("strong");
     #plot = null;
     #canvas = make("div", { class: "plot", "aria-hidden": "true" });
     #texts;
-    #moment = make("span", { class: "moment" });
-    #history = new History();
+    #note = make("small");
+    #rows = [];
+    #now = {};
 
-    // of: what the figure in large is, if not the whole.  top: the highest value that there
-    // can be.  isLog: each line of the grid is ten times the one below.
-    constructor(place, { title, lines, format, top = null, isLog = false, hint = "", of = "" }) {
-        this.#title = title;
-        this.#lines = lines;
-        this.#format = format;
-        this.#isLog = isLog;
-        this.#scale = isLog
-            ? { distr: 3, range: (_, low, high) => decades(low, high) }
-            : { range: (_, __, high) => [0, top ?? Math.max(high * 1.1, 10)] };
-        this.#texts = lines.map(() => make("b"));
-        const legend = lines.map((line, i) => {
-            const item = make("li", {}, make("i"), `${line.name} `, this.#texts[i]);
-            item.style.setProperty("--color", `var(${line.color})`);
+    // spec is a row of CHARTS in charts.js.
+    constructor(place, spec) {
+        this.#spec = spec;
+        this.#texts = spec.lines.map(() => make("b"));
+        const legend = spec.lines.map(([name], i) => {
+            const item = make("li", {}, make("i"), `${name} `, this.#texts[i]);
+            item.style.setProperty("--color", `var(--line-${i + 1})`);
             return item;
         });
         place.append(
             make(
                 "section",
-                { class: "panel chart", "aria-label": title },
-                make("h2", { title: hint }, title, this.#moment),
-                make("p", { class: "now" }, this.#big, " ", make("small", {}, of)),
+                { class: "panel chart", "aria-label": spec.title },
+                make("h2", { title: spec.hint }, spec.title),
+                make("p", { class: "now" }, this.#big, " ", this.#note),
                 this.#canvas,
                 make("ul", { class: "legend" }, ...legend),
             ),
         );
         new ResizeObserver(() => this.#resize()).observe(this.#canvas);
         matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.#build());
+        this.#build();
     }
 
-    // at: unix time in seconds.  big: the figure in large.
-    add(at, values, big) {
-        this.#history.add(at, values);
-        say(this.#big, big);
-        this.#plot?.setData(this.#data());
-        if (this.#plot === null) {
-            this.#build();
-        }
-        if (!(this.#plot?.cursor.left >= 0)) {
-            this.#say(null);
-        }
-    }
-
-    gap(at) {
-        this.#history.gap(at);
+    // rows: the history, each with its time.  now: the current figures.
+    show(rows, now) {
+        this.#rows = rows;
+        this.#now = now;
+        this.#plot.setData(this.#data());
+        this.#say();
     }
 
     #data() {
-        return this.#history.columns(this.#lines.length);
+        const columns = this.#spec.lines.map(([, value]) => this.#rows.map(value));
+        return [this.#rows.map(({ time }) => time), ...columns];
     }
 
     #resize() {
-        if (this.#plot && this.#canvas.clientWidth > 0) {
+        if (this.#canvas.clientWidth > 0) {
             this.#plot.setSize({ width: this.#canvas.clientWidth, height: HEIGHT });
         }
     }
 
-    // The values of a moment in the legend; null: the newest.
-    #say(index) {
-        const data = this.#data();
-        const at = index ?? data[0].length - 1;
-        this.#texts.forEach((text, i) => say(text, this.#format(data[i + 1][at])));
-        say(
-            this.#moment,
-            index === null || !data[0][at] ? "" : clock(new Date(data[0][at] * 1000)),
-        );
+    // Writes the figures of the moment under the pointer, else the current ones.
+    #say() {
+        const { format, lines, big = lines[0][1], note = () => "" } = this.#spec;
+        const row = this.#plot?.cursor.left >= 0 ? this.#rows[this.#plot.cursor.idx] : null;
+        const figures = row ?? this.#now;
+        say(this.#big, format(big(figures)));
+        say(this.#note, row ? `at ${clock(new Date(row.time * 1000))}` : note(figures));
+        lines.forEach(([, value], i) => say(this.#texts[i], format(value(figures))));
     }
 
-    // Colours are in the canvas, so that another scheme wants another chart.
+    #axes() {
+        const { format, top } = this.#spec;
+        const axis = { stroke: color("--quiet"), font: "11px system-ui", ticks: { show: false } };
+        return [
+            {
+                ...axis,
+                size: 18,
+                gap: 4,
+                space: 44,
+                incrs: TICKS,
+                grid: { show: false },
+                values: (_, times) => times.map((time) => clock(new Date(time * 1000)).slice(0, 5)),
+            },
+            {
+                ...axis,
+                size: 56,
+                gap: 4,
+                grid: { stroke: color("--grid"), width: 1 },
+                splits: (_, __, low, high) => (top ? [0, high / 2, high] : powers(low, high)),
+                filter: (_, splits) => splits,
+                values: (_, values) => values.map((value) => format(value).replace(/\.0+ /, " ")),
+            },
+        ];
+    }
+
+    // Colours are in the canvas, so another scheme needs another chart.
     #build() {
+        const { lines, top } = this.#spec;
         this.#plot?.destroy();
-        const line = color("--grid"),
-            text = color("--quiet");
-        const axis = { stroke: text, font: "11px system-ui", ticks: { show: false }, gap: 4 };
         this.#plot = new uPlot(
             {
-                width: this.#canvas.clientWidth || 260,
+                width: this.#canvas.clientWidth || 200,
                 height: HEIGHT,
                 legend: { show: false },
-                padding: [6, 18, 0, 0],
+                padding: [7, 16, 0, 0],
                 cursor: {
                     y: false,
                     points: { size: 6 },
                     drag: { x: false, y: false },
                     sync: { key: SYNC },
                 },
-                hooks: {
-                    setCursor: [
-                        (plot) => this.#say(plot.cursor.left >= 0 ? plot.cursor.idx : null),
-                    ],
-                },
+                hooks: { setCursor: [() => this.#say()] },
                 scales: {
-                    x: { range: () => this.#history.range() },
-                    y: this.#scale,
+                    y: top
+                        ? { range: (_, __, high) => [0, top(high ?? 0)] }
+                        : { distr: 3, range: (_, low, high) => decades(low, high) },
                 },
-                axes: [
-                    {
-                        ...axis,
-                        size: 20,
-                        space: 42,
-                        incrs: [15, 30, 60, 120],
-                        grid: { show: false },
-                        values: (_, times) => times.map((time) => shortClock(time)),
-                    },
-                    {
-                        ...axis,
-                        size: 46,
-                        space: 24,
-                        grid: { stroke: line, width: 1 },
-                        splits: this.#isLog ? (_, __, low, high) => powers(low, high) : undefined,
-                        values: (_, values) =>
-                            values.map((value) =>
-                                value === null ? "" : this.#format(value).replace(/\.0+(?= )/, ""),
-                            ),
-                    },
-                ],
+                axes: this.#axes(),
                 series: [
                     {},
-                    ...this.#lines.map((one, i) => ({
-                        stroke: color(one.color),
-                        width: 1.75,
-                        points: { show: false },
-                        fill: this.#lines.length === 1 ? `${color(one.color)}22` : undefined,
-                        dash: i === 2 ? [4, 3] : undefined,
+                    ...lines.map((_, i) => ({
+                        stroke: color(`--line-${i + 1}`),
+                        width: i === 2 ? 1 : 1.5,
+                        points: { show: false, size: 4, filter: isolated },
+                        fill: i === 0 && top ? `${color("--line-1")}22` : undefined,
                     })),
                 ],
             },

@@ -1,65 +1,156 @@
-// charts.js - the four charts at the top: what clients of the whole cluster get.
+// charts.js - declares the charts, and shows them for the cluster or for one node.
+//
+// contrib/monitoring/grafana.json has a panel with the same title for each.
 
 import { Chart } from "./chart.js";
-import { count, percent, usec } from "./format.js";
-import { quantile, waits } from "./rates.js";
+import { byId, make, say } from "./dom.js";
+import { bytes, cores, count, percent, roughly, usec } from "./format.js";
+import { combine } from "./history.js";
+import { sum } from "./rates.js";
+
+// The top of an axis: a round number that is not below the highest value.
+const among = (tops) => (high) => tops.find((top) => top >= high) ?? high;
+const series = (base, factors) =>
+    Array.from({ length: 16 }, (_, i) => factors.map((factor) => factor * base ** i)).flat();
+const DECIMAL = among(series(10, [2, 4, 6, 10]).slice(3));
+const BINARY = among(series(1024, [2, 4, 10, 20, 40, 100, 200, 400, 1024]).slice(8));
+const CORES = among([1e5, 2e5, 5e5, ...series(2, [1e6])]);
+const TIMES = among([20, 60, 120, 240, 600, 1200, 3600, 7200, 21600, ...series(2, [43200])]);
+
+// lines: [name, value of a set of figures].  big: the figure in large; default: the first line.
+// A chart without top has a logarithmic axis.
+export const CHARTS = [
+    {
+        title: "Requests/s",
+        hint: "Keys read and written",
+        format: count,
+        top: DECIMAL,
+        big: (f) => sum([f.reads, f.writes]),
+        lines: [
+            ["reads", (f) => f.reads],
+            ["writes", (f) => f.writes],
+        ],
+    },
+    {
+        title: "Hit ratio",
+        hint: "Reads that found their key",
+        format: percent,
+        top: () => 1,
+        lines: [["hits of reads", (f) => (f.reads > 0 ? Math.min(1, f.hits / f.reads) : null)]],
+    },
+    {
+        title: "Latency",
+        hint: "Time from receiving a command to its reply, with forwarding, on the slowest node",
+        format: usec,
+        big: (f) => f.p99,
+        note: () => "p99",
+        lines: [
+            ["p50", (f) => f.p50],
+            ["p99", (f) => f.p99],
+            ["p99.9", (f) => f.p999],
+        ],
+    },
+    {
+        title: "Errors/s",
+        hint: "Error replies, and forwarded commands that the key's primary did not answer",
+        format: count,
+        top: DECIMAL,
+        lines: [
+            ["error replies", (f) => f.errors],
+            ["unanswered", (f) => f.unanswered],
+        ],
+    },
+    {
+        title: "Connections",
+        hint: "Open client connections, and those rejected at max_connections",
+        format: count,
+        top: DECIMAL,
+        lines: [
+            ["open", (f) => f.connections],
+            ["rejected/s", (f) => f.rejected],
+        ],
+    },
+    {
+        title: "Memory",
+        hint: "Bytes of items, including replicas. A full cache stays somewhat below its limit",
+        format: bytes,
+        top: (high) => high || 1024,
+        note: (f) => percent(f.memory / f.limit),
+        lines: [
+            ["items", (f) => f.memory],
+            ["limit", (f) => f.limit],
+        ],
+    },
+    {
+        title: "Evictions/s",
+        hint: "Unexpired items removed to free memory",
+        format: count,
+        top: DECIMAL,
+        lines: [["items", (f) => f.evictions]],
+    },
+    {
+        title: "Eviction age",
+        hint: "Mean time from the last use of an item to its eviction",
+        format: roughly,
+        top: TIMES,
+        note: (f) => (f.evictions === 0 ? "no evictions" : ""),
+        lines: [["since last use", (f) => f.idle]],
+    },
+    {
+        title: "CPU",
+        hint: "CPU time of the nodes; 100 % is one core",
+        format: cores,
+        top: CORES,
+        note: () => "of a core",
+        lines: [["used", (f) => f.cpu]],
+    },
+    {
+        title: "Network",
+        hint: "Bytes a second to and from clients",
+        format: bytes,
+        top: BINARY,
+        big: (f) => sum([f.sent, f.received]),
+        note: () => "per second",
+        lines: [
+            ["sent", (f) => f.sent],
+            ["received", (f) => f.received],
+        ],
+    },
+];
 
 export class Charts {
-    #load;
-    #hits;
-    #wait;
-    #evictions;
+    #charts;
+    #view = null;
+    #options = "";
 
     constructor(place) {
-        this.#load = new Chart(place, {
-            title: "Requests/s",
-            format: count,
-            lines: [
-                { name: "reads", color: "--line-1" },
-                { name: "writes", color: "--line-2" },
-            ],
-        });
-        this.#hits = new Chart(place, {
-            title: "Hit ratio",
-            format: percent,
-            top: 1,
-            lines: [{ name: "hits of reads", color: "--line-1" }],
-        });
-        this.#wait = new Chart(place, {
-            title: "Latency",
-            of: "p99",
-            isLog: true,
-            format: usec,
-            hint: "Time from receiving a command to its reply, including forwarding",
-            lines: [
-                { name: "p50", color: "--line-1" },
-                { name: "p99", color: "--line-2" },
-                { name: "p99.9", color: "--line-3" },
-            ],
-        });
-        this.#evictions = new Chart(place, {
-            title: "Evictions/s",
-            format: count,
-            hint: "Unexpired items removed to free memory",
-            lines: [{ name: "items", color: "--line-2" }],
-        });
+        this.#charts = CHARTS.map((spec) => new Chart(place, spec));
+        byId("scope").addEventListener("change", () => this.#view && this.show(this.#view));
     }
 
-    show({ at, nodes, rates }) {
-        const now = at / 1000;
-        const ratio = rates.reads > 0 ? rates.hits / rates.reads : null;
-        const totals = waits(nodes);
-        const times = [0.5, 0.99, 0.999].map((share) => quantile(totals, share));
-        const load = rates.reads === null ? null : rates.reads + rates.writes;
-        this.#load.add(now, [rates.reads, rates.writes], count(load));
-        this.#hits.add(now, [ratio], percent(ratio));
-        this.#wait.add(now, times, usec(times[1]));
-        this.#evictions.add(now, [rates.evictions], count(rates.evictions));
+    show(view) {
+        this.#view = view;
+        this.#offer(view.nodes);
+        const id = byId("of").value;
+        const nodes = view.nodes.filter((node) => !id || node.id === id);
+        const rows = view.history.rows(id, Number(byId("span").value));
+        const now = combine(nodes.map((node) => node.rates));
+        this.#charts.forEach((chart) => chart.show(rows, now));
+        // A node that is dead, or of an older version.
+        const lacking = nodes.filter((node) => !view.history.has(node.id));
+        const names = lacking.length > 2 ? `${lacking.length} nodes` : lacking.map((n) => n.name);
+        say(byId("scope-note"), lacking.length > 0 ? `without the history of ${names}` : "");
     }
 
-    gap(at) {
-        for (const chart of [this.#load, this.#hits, this.#wait, this.#evictions]) {
-            chart.gap(at / 1000);
+    // Rebuilds the list only if it changed: the reader may have it open.
+    #offer(nodes) {
+        const choices = [["", "All nodes"], ...nodes.map(({ id, name }) => [id, name])];
+        const select = byId("of");
+        const chosen = select.value;
+        if (this.#options !== JSON.stringify(choices)) {
+            this.#options = JSON.stringify(choices);
+            select.replaceChildren(...choices.map(([value, text]) => make("option", { value }, text)));
+            select.value = nodes.some(({ id }) => id === chosen) ? chosen : "";
         }
     }
 }

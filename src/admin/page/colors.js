@@ -1,6 +1,6 @@
 // colors.js - a colour for each node, the same everywhere on the page for as long as it is open.
 //
-// It starts with the order of the ids, so that all browsers that look at a cluster show it alike.
+// It starts with the order of the names, so that all browsers that look at a cluster show it alike.
 
 const COUNT = 8; // in style.css; then they come again
 const places = new Map(); // id -> number

@@ -5,14 +5,17 @@
 //   bad   clients feel it, or data is in danger
 //   warn  clients are served; look into it, but not before the morning
 //   busy  something is under way that ends by itself
+//   note  nothing fails, but the operator should know
 //   good
 
-import { clock, count, many, printable, seconds } from "./format.js";
+import { clock, count, many, printable, roughly, seconds } from "./format.js";
 
-export const LEVELS = ["bad", "warn", "busy", "good"];
+export const LEVELS = ["bad", "warn", "busy", "note", "good"];
 
 const SOON = 15000; // ms in which what comes with any change of the cluster is over
-const name = (node) => printable(node.client);
+const EARLY = 60; // seconds; the alert MagpieEvictsEarly has the same limit
+const FULL = 0.95; // of the memory limit
+const name = (node) => node.name;
 const names = (nodes) => (nodes.length > 3 ? `${nodes.length} nodes` : nodes.map(name).join(", "));
 const isGone = ({ state }) => state === "dead" || state === "left";
 const are = (nodes) => (nodes.length > 1 ? "are" : "is");
@@ -88,7 +91,7 @@ function* unanswered({ rates }) {
             what:
                 `${count(Math.ceil(rates.unanswered))} requests a second get no answer from the ` +
                 "key's primary. Clients see misses and errors.",
-            todo: "Normal for a few seconds when a node dies. If it lasts, see the links below.",
+            todo: "Normal for a few seconds when a node dies. If it lasts: magpiectl stats peers",
         };
     }
 }
@@ -186,6 +189,7 @@ function* disks({ nodes }) {
 function* full({ nodes }) {
     const crowded = nodes.filter(
         (node) =>
+            node.rates.rejected > 0 ||
             node.lists.general?.now.accepting_conns === 0 ||
             node.lists.general?.now.accepting_conns === false,
     );
@@ -194,7 +198,7 @@ function* full({ nodes }) {
             level: "bad",
             key: "connections",
             patience: 2000,
-            what: `${names(crowded)} ${are(crowded)} at the connection limit: new clients wait.`,
+            what: `${names(crowded)} ${are(crowded)} at max_connections: new clients are not served.`,
             todo: "Raise max_connections, or find the client that opens so many.",
         };
     }
@@ -207,6 +211,63 @@ function* memory({ rates }) {
             key: "memory",
             what: `There is no memory for ${count(Math.ceil(rates.refused))} writes a second.`,
             todo: "Give the nodes more memory (memory_limit), or let them evict.",
+        };
+    }
+}
+
+// True if a node evicts, or has no room left.
+export function isFull({ error, rates, lastMinute, lists }) {
+    const used = Object.values(lists.slabs?.now ?? {}).reduce(
+        (total, one) => total + (one?.chunk_size ? one.used_chunks * one.chunk_size : 0),
+        lists.general?.now.hash_bytes ?? 0,
+    );
+    const isShort = rates.evictions > 0 || rates.refused > 0 || lastMinute?.evictions > 0;
+    return !error && (isShort || used >= FULL * rates.limit);
+}
+
+// A cache is meant to be full.  The age of evicted items tells whether it is large enough.
+function* evicting({ nodes }) {
+    const filled = nodes.filter((node) => node.isFull);
+    if (filled.length === 0) {
+        return;
+    }
+    const ages = filled.map(({ rates, lastMinute }) => rates.idle ?? lastMinute?.idle ?? Infinity);
+    const age = Math.min(...ages);
+    const where = filled.length === nodes.length ? "" : ` on ${names(filled)}`;
+    yield {
+        level: age < EARLY ? "warn" : "note",
+        key: "full",
+        what:
+            `Memory is full${where}.` +
+            (age < Infinity ? ` Items last used ${roughly(age)} ago are evicted.` : ""),
+        todo:
+            age < EARLY
+                ? "Clients miss items that they used a moment ago. Raise memory_limit or add a node."
+                : "This is normal for a cache. If the hit ratio is too low, raise memory_limit.",
+    };
+}
+
+function* minority({ cluster }) {
+    if (cluster.majority === false) {
+        yield {
+            level: "warn",
+            key: "minority",
+            patience: 3000,
+            what: "This node reaches no majority: it refuses quorum keys and replaces no node.",
+            todo: "Start the missing nodes, or check the network between them.",
+        };
+    }
+}
+
+function* versions({ nodes }) {
+    const living = nodes.filter(({ member }) => !isGone(member));
+    const all = new Set(living.map(({ member }) => printable(member.magpie_version ?? "older")));
+    if (all.size > 1) {
+        yield {
+            level: "note",
+            key: "versions",
+            what: `The nodes run different versions: ${[...all].sort().join(", ")}.`,
+            todo: "Normal during an upgrade. Finish it node by node.",
         };
     }
 }
@@ -281,10 +342,13 @@ const CHECKS = [
     keys,
     links,
     disks,
+    minority,
     replaced,
     starting,
     copying,
     suspects,
+    versions,
+    evicting,
 ];
 
 function well({ nodes, cluster }) {

@@ -2,6 +2,13 @@
 
 export const NOTHING = "–";
 
+const UNITS = [
+    ["d", 86400],
+    ["h", 3600],
+    ["min", 60],
+    ["s", 1],
+];
+
 const known = (value) => typeof value === "number" && Number.isFinite(value);
 
 function digits(value) {
@@ -26,7 +33,7 @@ export const count = (value) =>
         : NOTHING;
 
 export const bytes = (value) =>
-    known(value) ? scaled(value, 1024, [" B", " KiB", " MiB", " GiB", " TiB"]) : NOTHING;
+    known(value) ? scaled(Math.round(value), 1024, [" B", " KiB", " MiB", " GiB", " TiB"]) : NOTHING;
 
 // Never 100 % unless it is all.
 export function percent(share) {
@@ -45,23 +52,36 @@ export function seconds(value) {
     if (!known(value)) {
         return NOTHING;
     }
-    const units = [
-        ["d", 86400],
-        ["h", 3600],
-        ["min", 60],
-        ["s", 1],
-    ];
-    const at = units.findIndex(([, size]) => value >= size);
+    const at = UNITS.findIndex(([, size]) => value >= size);
     if (at < 0) {
         return "0 s";
     }
-    const [unit, size] = units[at];
-    const rest = Math.floor((value % size) / (units[at + 1]?.[1] ?? 1));
-    const more = size > 1 && size < 86400 * 10 && rest > 0 ? ` ${rest} ${units[at + 1][0]}` : "";
+    const [unit, size] = UNITS[at];
+    const rest = Math.floor((value % size) / (UNITS[at + 1]?.[1] ?? 1));
+    const more = size > 1 && size < 86400 * 10 && rest > 0 ? ` ${rest} ${UNITS[at + 1][0]}` : "";
     return `${Math.floor(value / size)} ${unit}${more}`;
 }
 
+// A duration in its largest unit only: "9 min".
+export function roughly(value) {
+    if (!known(value)) {
+        return NOTHING;
+    }
+    const [unit, size] = UNITS.find(([, one]) => value >= 2 * one || value === one) ?? UNITS.at(-1);
+    return `${Math.round(value / size)} ${unit}`;
+}
+
+// CPU microseconds per second, as a share of one core.
+export const cores = (value) =>
+    known(value) ? `${(value / 1e4).toFixed(value > 0 && value < 99500 ? 1 : 0)} %` : NOTHING;
+
 export const clock = (date) => date.toLocaleTimeString("en-GB");
+
+// The time, with the date unless that is today.
+export function moment(date) {
+    const day = date.toLocaleDateString("en-GB", { day: "numeric", month: "short" });
+    return (date.toDateString() === new Date().toDateString() ? "" : `${day} `) + clock(date);
+}
 
 // "1 node", "3 nodes".
 export const many = (number, word) => `${count(number)} ${word}${number === 1 ? "" : "s"}`;
@@ -74,6 +94,9 @@ export function printable(text) {
         (char) => `\\u{${char.codePointAt(0).toString(16)}}`,
     );
 }
+
+// A node of the API, by its name.
+export const nameOf = ({ name, client }) => printable(name ?? client);
 
 // The API makes numbers, truth and null of words that look so; a key was a word.
 export function word(value) {

@@ -1,10 +1,10 @@
-// lists.js - the three small tables: hot keys, memory by slab class, links between nodes.
+// lists.js - the two small tables: hot keys, and memory by slab class.
 
 import { byId, say } from "./dom.js";
-import { bytes, count, many, NOTHING, percent, printable, word } from "./format.js";
+import { bytes, count, percent, printable, word } from "./format.js";
 import { Table } from "./table.js";
 
-const ROWS = 10;
+const ROWS = 8;
 
 // -- hot keys -------------------------------------------------------------------------------------
 
@@ -34,7 +34,7 @@ function hotKeys(nodes) {
 // The classes of all nodes by the size of their chunks, the largest first.
 function slabClasses(nodes) {
     const classes = new Map();
-    for (const { lists } of nodes) {
+    for (const { lists } of nodes.filter(({ error }) => !error)) {
         for (const one of Object.values(lists.slabs?.now ?? {})) {
             if (one?.chunk_size) {
                 const sum = classes.get(one.chunk_size) ?? {
@@ -51,45 +51,6 @@ function slabClasses(nodes) {
         }
     }
     return [...classes.values()].sort((a, b) => b.all - a.all);
-}
-
-// -- links ----------------------------------------------------------------------------------------
-
-const WORST = ["open", "closed", "dialing", "half", "up"];
-const TONES = { open: "bad", closed: "warn", dialing: "busy", half: "busy", up: "good" };
-
-// A row for each pair of nodes, each worker's link counted; the worst first.
-function pairs(nodes) {
-    const found = [];
-    for (const from of nodes) {
-        for (const [id, peer] of Object.entries(from.error ? {} : (from.lists.peers?.now ?? {}))) {
-            const links = Object.values(peer).filter((link) => link?.state);
-            const to = nodes.find((node) => node.id === id);
-            if (links.length > 0 && to) {
-                const state =
-                    WORST.find((name) => links.some((link) => link.state === name)) ?? "up";
-                const sum = (name) => links.reduce((total, link) => total + link[name], 0);
-                found.push({
-                    from,
-                    to,
-                    state,
-                    timeouts: sum("timeouts"),
-                    flight: sum("in_flight"),
-                    fault: links.find((link) => link.state === state)?.fault,
-                });
-            }
-        }
-    }
-    return found.sort((a, b) => WORST.indexOf(a.state) - WORST.indexOf(b.state));
-}
-
-function linkState({ state, fault }) {
-    const text = { open: "breaker open", half: "retrying" }[state] ?? state;
-    return {
-        text,
-        tone: TONES[state] ?? "",
-        note: state !== "up" && fault !== "none" ? word(fault) : "",
-    };
 }
 
 export class Lists {
@@ -128,36 +89,9 @@ export class Lists {
         "Nothing is stored.",
     );
 
-    #links = new Table(
-        byId("links"),
-        "Links between nodes",
-        [
-            {
-                name: "From",
-                cell: ({ from }) => ({
-                    text: printable(from.client),
-                    color: from.color,
-                    mark: true,
-                }),
-            },
-            {
-                name: "To",
-                cell: ({ to }) => ({ text: printable(to.client), color: to.color, mark: true }),
-            },
-            { name: "State", cell: linkState },
-            {
-                name: "Late",
-                end: true,
-                cell: ({ timeouts }) => (typeof timeouts === "number" ? count(timeouts) : NOTHING),
-            },
-        ],
-        "No links.",
-    );
-
     show({ nodes }) {
         const hot = hotKeys(nodes),
-            slabs = slabClasses(nodes),
-            links = pairs(nodes);
+            slabs = slabClasses(nodes);
         this.#hot.show(
             hot.map((one) => ({ ...one, most: hot[0].rate })),
             ({ key }) => key,
@@ -166,19 +100,9 @@ export class Lists {
             slabs.slice(0, ROWS).map((one) => ({ ...one, most: slabs[0].all })),
             ({ size }) => size,
         );
-        this.#links.show(links.slice(0, ROWS), ({ from, to }) => `${from.id} ${to.id}`);
         say(
             byId("memory-note"),
             slabs.length > ROWS ? `the largest ${ROWS} of ${slabs.length}` : "",
-        );
-        const bad = links.filter(({ state }) => state !== "up").length;
-        say(
-            byId("links-note"),
-            links.length === 0
-                ? ""
-                : bad
-                  ? `${bad} of ${links.length} are not up`
-                  : `${links.length > 1 ? "all " : ""}${many(links.length, "pair")} up`,
         );
     }
 }

@@ -3,17 +3,17 @@
 import { hasToken, keepToken, TokenWanted } from "./api.js";
 import { Charts } from "./charts.js";
 import { nodeColor } from "./colors.js";
-import { Doctor } from "./diagnose.js";
+import { Doctor, isFull } from "./diagnose.js";
 import { byId, say } from "./dom.js";
 import { Events } from "./events.js";
 import { clock, printable } from "./format.js";
+import { answerKeys } from "./key.js";
 import { Lists } from "./lists.js";
 import { Members } from "./members.js";
 import { ratesOf, sum } from "./rates.js";
 import { Ring } from "./ring.js";
 import { Sampler } from "./sample.js";
 import { tell } from "./verdict.js";
-import { answerWhere } from "./where.js";
 
 const PACE = 1000; // ms
 
@@ -31,12 +31,14 @@ let asked = null; // the question for a token that is open
 
 // Adds what all parts of the page need: a colour and rates for each node, and their sums.
 function complete(view) {
-    view.nodes.sort((a, b) => (a.id < b.id ? -1 : 1));
+    view.nodes.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
     for (const node of view.nodes) {
         node.color = nodeColor(node.id);
-        node.rates = ratesOf(node);
+        node.rates = ratesOf(node, view.history.recent(node.id));
+        node.lastMinute = view.history.recent(node.id, 60);
+        node.isFull = isFull(node);
     }
-    const names = ["reads", "hits", "writes", "evictions", "refused", "unanswered"];
+    const names = ["refused", "unanswered"];
     view.rates = Object.fromEntries(
         names.map((name) => [name, sum(view.nodes.map((node) => node.rates[name]))]),
     );
@@ -46,26 +48,25 @@ function complete(view) {
 function show(view) {
     const self = view.nodes.find((node) => node.isSelf);
     document.body.classList.remove("stale");
-    say(byId("name"), view.cluster.name ? `cluster ${printable(view.cluster.name)}` : "");
-    say(
-        byId("seen"),
-        `as ${printable(self?.client ?? location.host)} sees it, ${clock(new Date(view.at))}`,
-    );
+    say(byId("name"), view.cluster.name ? `cluster ${printable(view.cluster.name)}` : self.name);
+    const source = view.nodes.length > 1 ? `as ${self?.name ?? location.host} sees it, ` : "";
+    say(byId("seen"), source + clock(new Date(view.at)));
+    document.body.classList.toggle("alone", view.nodes.length === 1);
+    say(byId("nodes-title"), view.nodes.length === 1 ? "Node" : "Nodes");
     tell(doctor.examine(view, view.at));
     charts.show(view);
     members.show(view);
-    ring.show(view.ring, view.nodes);
+    ring.show(view);
     say(byId("ring-note"), view.ring?.changing ? "changing" : "");
     lists.show(view);
-    events.know(view.nodes);
+    events.show(view);
 }
 
 // The node of this page does not answer: what is shown is old, and says so.
 function showSilence(error) {
     const others = (last?.nodes ?? [])
         .filter((node) => !node.isSelf && node.member.state === "alive")
-        .map((node) => printable(node.client));
-    charts.gap(Date.now());
+        .map((node) => node.name);
     document.body.classList.add("stale");
     const since = last ? ` since ${clock(new Date(last.at))}; all figures are from then` : "";
     tell([
@@ -134,9 +135,7 @@ function fail(error) {
 async function run() {
     for (;;) {
         const start = performance.now();
-        if (isPaused || document.hidden) {
-            charts.gap(Date.now());
-        } else {
+        if (!isPaused && !document.hidden) {
             await look().catch(fail);
         }
         const took = performance.now() - start;
@@ -149,6 +148,5 @@ byId("pause").addEventListener("click", () => {
     byId("pause").setAttribute("aria-pressed", isPaused);
     document.body.classList.toggle("paused", isPaused);
 });
-answerWhere(ring);
-events.follow(wantToken);
+answerKeys();
 run();

@@ -1,7 +1,7 @@
 // members.js - the table of nodes: what gossip says of each, and what it says itself.
 
-import { bytes, count, many, NOTHING, percent, printable, seconds, usec } from "./format.js";
-import { quantile, waits } from "./rates.js";
+import { byId, say } from "./dom.js";
+import { bytes, count, many, NOTHING, percent, printable, roughly, usec } from "./format.js";
 import { Table } from "./table.js";
 
 // How a member is, in a word and a tone.
@@ -22,9 +22,10 @@ function condition({ member, error, lists }) {
 }
 
 function state(node) {
-    const { member, error, seen } = node;
-    const old = error && seen ? `figures are ${seconds((Date.now() - seen) / 1000)} old` : "";
-    const since = typeof member.since === "number" ? `for ${seconds(member.since)}` : "";
+    const { member, error, seen, lists } = node;
+    const age = member.since ?? lists.general?.now.uptime;
+    const old = error && seen ? `last seen ${roughly((Date.now() - seen) / 1000)} ago` : "";
+    const since = typeof age === "number" ? `for ${roughly(age)}` : "";
     return { ...condition(node), note: old || since, title: error ?? "" };
 }
 
@@ -37,13 +38,14 @@ function share({ member, color }) {
     return { text: percent(now), note: changes ? `→ ${percent(next)}` : "", bar: now, color };
 }
 
-function memory({ lists, error }) {
+function memory({ lists, error, isFull }) {
     const { bytes: used, limit_maxbytes: limit, curr_items: items } = lists.general?.now ?? {};
     return {
         text: bytes(used),
-        note: typeof items === "number" ? `of ${bytes(limit)}` : "",
+        note: typeof items === "number" ? `of ${bytes(limit)}${isFull ? ", full" : ""}` : "",
         bar: used / limit || 0,
         tone: error ? "old" : "",
+        color: isFull ? "var(--line-2)" : null,
     };
 }
 
@@ -64,48 +66,56 @@ function copies({ lists, error, rates }) {
     return { text: `${many(done, "record")}`, tone: "busy", note: `${count(rates.copied)}/s` };
 }
 
+// Links that are up are not worth a row each.
+function linksNote(nodes) {
+    const living = nodes.filter(({ member, error }) => member.state === "alive" && !error);
+    const broken = living.flatMap((from) =>
+        living
+            .filter((to) =>
+                Object.values(from.lists.peers?.now[to.id] ?? {}).some((link) =>
+                    ["open", "closed", "dialing"].includes(link?.state),
+                ),
+            )
+            .map((to) => `${from.name} → ${to.name}`),
+    );
+    const more = broken.length > 3 ? ` and ${broken.length - 3} more` : "";
+    return broken.length > 0 ? `no link: ${broken.slice(0, 3).join(", ")}${more}` : "";
+}
+
+const figure = (name, format, value) => ({ name, end: true, cell: live(format, value) });
+
+const COLUMNS = [
+    {
+        name: "Node",
+        cell: (node) => ({
+            text: node.name,
+            color: node.color,
+            mark: true,
+            note: node.name === printable(node.client) ? "" : printable(node.client),
+            title: `${node.name}, id ${node.id}`,
+        }),
+    },
+    { name: "State", cell: state },
+    { name: "Version", cell: ({ member }) => printable(member.magpie_version ?? NOTHING) },
+    { name: "Share", cell: share },
+    figure("Reads/s", count, ({ rates }) => rates.reads),
+    figure("Writes/s", count, ({ rates }) => rates.writes),
+    figure("Hit ratio", percent, ({ rates }) => Math.min(1, rates.hits / rates.reads)),
+    figure("p99", usec, ({ rates }) => rates.p99),
+    figure("Items", count, ({ lists }) => lists.general?.now.curr_items),
+    { name: "Memory", cell: memory },
+    { name: "Replicas", cell: copies },
+];
+
 export class Members {
     #table;
 
     constructor(place) {
-        this.#table = new Table(
-            place,
-            "Nodes",
-            [
-                {
-                    name: "Node",
-                    cell: (node) => ({
-                        text: printable(node.client),
-                        color: node.color,
-                        mark: true,
-                        note: node.isSelf ? "this node" : "",
-                        title: `id ${node.id}`,
-                    }),
-                },
-                { name: "State", cell: state },
-                { name: "Share", cell: share },
-                { name: "Reads/s", end: true, cell: live(count, (node) => node.rates.reads) },
-                { name: "Writes/s", end: true, cell: live(count, (node) => node.rates.writes) },
-                {
-                    name: "Hits",
-                    end: true,
-                    cell: live(percent, ({ rates }) =>
-                        rates.reads > 0 ? rates.hits / rates.reads : null,
-                    ),
-                },
-                {
-                    name: "p99",
-                    end: true,
-                    cell: live(usec, (node) => quantile(waits([node]), 0.99)),
-                },
-                { name: "Memory", cell: memory },
-                { name: "Replicas", cell: copies },
-            ],
-            "None.",
-        );
+        this.#table = new Table(place, "Nodes", COLUMNS, "None.");
     }
 
     show({ nodes }) {
         this.#table.show(nodes, (node) => node.id);
+        say(byId("links"), linksNote(nodes));
     }
 }

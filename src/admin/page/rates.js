@@ -23,19 +23,39 @@ export function rate(list, names) {
     return more < 0 ? null : (more * 1000) / (list.at - list.before.at);
 }
 
-export function ratesOf(node) {
+// A node's current figures, by the names of history.js.  recent: those of its last sample.
+export function ratesOf(node, recent) {
     if (node.error) {
         return {};
     }
     const { general, cluster } = node.lists;
-    return {
+    const cpu = rate(general, ["rusage_user", "rusage_system"]);
+    const times = waits(node);
+    const live = {
         reads: rate(general, READS),
         hits: rate(general, HITS),
         writes: rate(general, WRITES),
         evictions: rate(general, ["evictions"]),
         refused: rate(general, ["store_no_memory"]),
+        rejected: rate(general, ["rejected_connections"]),
         unanswered: rate(cluster, ["forward_misses", "forward_errors"]),
         copied: rate(cluster, ["copied_records", "confirmed_records"]),
+        received: rate(general, ["bytes_read"]),
+        sent: rate(general, ["bytes_written"]),
+        cpu: cpu === null ? null : cpu * 1e6,
+        connections: general?.now.curr_connections,
+        memory: general?.now.bytes,
+        limit: general?.now.limit_maxbytes,
+    };
+    const isLive = live.reads !== null;
+    return {
+        ...recent,
+        ...Object.fromEntries(Object.entries(live).filter(([, value]) => value !== null)),
+        ...(isLive && {
+            p50: quantile(times, 0.5),
+            p99: quantile(times, 0.99),
+            p999: quantile(times, 0.999),
+        }),
     };
 }
 
@@ -60,22 +80,17 @@ function addBuckets(totals, now, before) {
     totals.set(Infinity, (totals.get(Infinity) ?? 0) + all);
 }
 
-// How long clients of these nodes waited between the last two looks: bound in us -> how many
-// commands took no longer.  Not of "other" kinds: those are mostly this page's own questions.
+// How long clients of a node waited between the last two looks: bound in us -> how many commands
+// took no longer.  Not of "other" kinds: those are mostly this page's own questions.
 //
-// A command for another node's key is counted twice: by that node, and as "forwarded" by the one
-// that the client asked, which is what the client saw.  So that many are taken from the others.
-export function waits(nodes) {
+// A node executes about as many commands for other nodes as it forwards.  Those have no client
+// here, so that many are taken from its own.
+function waits({ lists: { latency } }) {
     const own = new Map(),
         forwarded = new Map();
-    for (const {
-        lists: { latency },
-        error,
-    } of nodes) {
-        for (const [kind, now] of Object.entries(!error && latency?.before ? latency.now : {})) {
-            if (kind !== "other" && !kind.startsWith("turn_")) {
-                addBuckets(kind === "forwarded" ? forwarded : own, now, latency.before.now[kind]);
-            }
+    for (const [kind, now] of Object.entries(latency?.before ? latency.now : {})) {
+        if (kind !== "other" && !kind.startsWith("turn_")) {
+            addBuckets(kind === "forwarded" ? forwarded : own, now, latency.before.now[kind]);
         }
     }
     const all = own.get(Infinity) ?? 0,
@@ -89,7 +104,7 @@ export function waits(nodes) {
 }
 
 // The time that a share of the commands did not exceed, read off a straight line between bounds.
-export function quantile(totals, share) {
+function quantile(totals, share) {
     const bounds = [...totals.keys()].sort((a, b) => a - b);
     const wanted = (totals.get(Infinity) ?? 0) * share;
     let low = 0,

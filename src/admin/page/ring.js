@@ -1,68 +1,63 @@
-// ring.js - the ring, drawn: outside each node's share; inside the partitions themselves.
+// ring.js - draws each node's share of the keys as an arc of the ring.
 
 import { draw } from "./dom.js";
-import { percent, printable } from "./format.js";
+import { many, percent } from "./format.js";
 
-const OUTER = 92,
-    INNER = 74,
-    WIDTH = 14,
-    FINE = 12,
-    MIDDLE = 100;
+const RADIUS = 88,
+    WIDTH = 20,
+    MIDDLE = 100,
+    GAP = 0.004; // of a turn, between two nodes
 
-const point = (turn, radius) => {
+const point = (turn) => {
     const angle = (turn - 0.25) * 2 * Math.PI;
     return [Math.cos(angle), Math.sin(angle)]
-        .map((part) => (MIDDLE + radius * part).toFixed(2))
+        .map((part) => (MIDDLE + RADIUS * part).toFixed(2))
         .join(" ");
 };
 
 // From one part of a turn to another, less than a whole one.
-function arc(from, to, radius) {
-    const end = Math.min(to, from + 0.9999);
-    const isLong = end - from > 0.5 ? 1 : 0;
-    return `M${point(from, radius)}A${radius} ${radius} 0 ${isLong} 1 ${point(end, radius)}`;
-}
+const arc = (from, to) =>
+    `M${point(from)}A${RADIUS} ${RADIUS} 0 ${to - from > 0.5 ? 1 : 0} 1 ${point(to)}`;
 
-const shareOf = ({ client, member }) => `${printable(client)}: ${percent(member.share)}`;
+const shareOf = ({ name, member }) => `${name}: ${percent(member.share)}`;
 
-const band = (path, width) => draw("path", { d: path, "stroke-width": width });
-
-// A node's share and its partitions.  They are one group, which a pointer brings out.
-function slice(node, from, ranges, partitions) {
+function slice(node, from) {
     const share = node.member.share ?? 0;
-    const fine = ranges
-        .filter((range) => range.node === node.id)
-        .map(({ first, last }) => arc(first / partitions, (last + 1) / partitions, INNER));
     return draw(
-        "g",
-        { stroke: node.color, fill: "none", class: node.member.acts === false ? "idle" : "" },
+        "path",
+        {
+            d: share > 0 ? arc(from, from + share - Math.min(GAP, share / 4)) : "",
+            stroke: node.color,
+            "stroke-width": WIDTH,
+            fill: "none",
+            class: node.member.acts === false ? "idle" : "",
+        },
         draw("title", {}, shareOf(node)),
-        band(share > 0 ? arc(from, from + share, OUTER) : "", WIDTH),
-        band(fine.join(""), FINE),
     );
 }
 
-const caption = ({ partitions, points, replicas, placement }) => [
-    draw("text", { x: MIDDLE, y: 94 }, placement === "native" ? partitions : points),
-    draw("text", { x: MIDDLE, y: 108 }, placement === "native" ? "partitions" : "points"),
-    draw("text", { x: MIDDLE, y: 121 }, `${replicas} replicas per key`),
-];
+function caption(nodes, ring) {
+    const placed = nodes.filter(({ member }) => member.place);
+    const serving = placed.filter(({ member }) => member.acts);
+    return [
+        draw("text", { x: MIDDLE, y: 92 }, `${serving.length} of ${placed.length}`),
+        draw("text", { x: MIDDLE, y: 112 }, "nodes serve"),
+        draw("text", { x: MIDDLE, y: 129 }, ring ? many(ring.replicas, "replica") : ""),
+    ];
+}
 
 export class Ring {
     #place;
     #drawn = "";
-    #needle = draw("path", { class: "needle" });
 
     constructor(place) {
         this.#place = place;
     }
 
-    // nodes: with color, in the order of the page.
-    show(ring, nodes) {
+    show({ ring, nodes }) {
         const state = JSON.stringify([
-            ring?.ring_digest,
-            ring?.changing,
-            nodes.map((node) => [node.id, node.member.share, node.member.acts]),
+            ring?.replicas,
+            nodes.map(({ name, member }) => [name, member.share, member.acts, member.place]),
         ]);
         if (state === this.#drawn) {
             return;
@@ -75,23 +70,10 @@ export class Ring {
         });
         let from = 0;
         for (const node of nodes) {
-            svg.append(slice(node, from, ring?.ranges ?? [], ring?.partitions ?? 1));
+            svg.append(slice(node, from));
             from += node.member.share ?? 0;
         }
-        svg.append(...(ring ? caption(ring) : []), this.#needle);
+        svg.append(...caption(nodes, ring));
         this.#place.replaceChildren(svg);
-    }
-
-    // Points at a partition, in the inner band; null: at none.
-    point(partition, partitions) {
-        this.#needle.setAttribute(
-            "d",
-            partition === null
-                ? ""
-                : `M${point((partition + 0.5) / partitions, INNER - 1.2 * FINE)}L${point(
-                      (partition + 0.5) / partitions,
-                      INNER + FINE / 2,
-                  )}`,
-        );
     }
 }

@@ -3,6 +3,8 @@
 // A node that stops answering keeps its last figures, with the time they are of.
 
 import { ask } from "./api.js";
+import { nameOf } from "./format.js";
+import { History } from "./history.js";
 
 // What is asked each second, and what every third: the name of the list in "stats", and here.
 const FAST = [
@@ -21,20 +23,27 @@ const SLOW_EVERY = 3;
 export class Sampler {
     #turn = 0;
     #nodes = new Map(); // by id
+    #history = new History();
     #ring = null;
     #ringView = null;
 
     // Looks at the whole cluster once.  Throws if the node that serves the page does not answer.
     async look() {
-        const lists = this.#turn++ % SLOW_EVERY === 0 ? [...FAST, ...SLOW] : FAST;
+        const isSlow = this.#turn++ % SLOW_EVERY === 0;
+        const lists = isSlow ? [...FAST, ...SLOW] : FAST;
         const [cluster, ...answers] = await Promise.all([
             ask("cluster"),
             ...lists.map(([of]) => this.#list(of)),
         ]);
         this.#members(cluster);
         answers.forEach((nodes, i) => this.#take(lists[i][1], nodes));
-        await this.#lookAtRing(cluster);
-        return { at: Date.now(), cluster, ring: this.#ring, nodes: [...this.#nodes.values()] };
+        const hasChanged = await this.#lookAtRing(cluster);
+        if (isSlow || hasChanged) {
+            const since = this.#history.since();
+            this.#history.take(await this.#list(`history&since=${since}`), since);
+        }
+        const nodes = [...this.#nodes.values()];
+        return { at: Date.now(), cluster, ring: this.#ring, history: this.#history, nodes };
     }
 
     // A list that the node does not know is empty: it may be older than the page's wishes.
@@ -63,6 +72,7 @@ export class Sampler {
                 error: null,
             };
             node.client = member.client;
+            node.name = nameOf(member);
             node.member = member;
             node.isSelf = member.node === cluster.self;
             this.#nodes.set(member.node, node);
@@ -92,12 +102,14 @@ export class Sampler {
         }
     }
 
-    // Thousands of ranges: only asked for when they may be others.
+    // Returns true if the cluster has changed since the last look.
     async #lookAtRing(cluster) {
         const view = `${cluster.view} ${cluster.ring_digest}`;
-        if (cluster.cluster !== false && view !== this.#ringView) {
-            this.#ring = await ask("ring");
-            this.#ringView = view;
+        if (cluster.cluster === false || view === this.#ringView) {
+            return false;
         }
+        this.#ring = (await ask("stats?of=ring")).stats;
+        this.#ringView = view;
+        return true;
     }
 }

@@ -20,8 +20,9 @@ export class Table {
         this.#empty.hidden = true;
         table.setAttribute("role", "table");
         table.setAttribute("aria-label", caption);
+        const heading = { role: "columnheader", scope: "col" };
         const heads = columns.map(({ name, end }) =>
-            make("th", { role: "columnheader", scope: "col", class: end ? "end" : "" }, name),
+            make("th", { ...heading, "data-name": name, class: end ? "end" : "" }, name),
         );
         table.append(
             this.#empty,

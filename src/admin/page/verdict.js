@@ -2,7 +2,7 @@
 
 import { byId, make, say } from "./dom.js";
 
-const SIGNS = { bad: "Act now", warn: "Warning", busy: "Under way", good: "", wait: "" };
+const SIGNS = { bad: "Act now", warn: "Warning", busy: "Under way", note: "Note", good: "" };
 
 function lines({ level, what, todo }) {
     const sign = make("b", { class: "sign" }, SIGNS[level]);
@@ -14,7 +14,8 @@ function lines({ level, what, todo }) {
 
 let told = "";
 
-// The first finding in large, the others below it.  Unchanged text stays, for who has it read out.
+// Shows the first finding in large.  The others open on request, so that the page does not move.
+// Unchanged text stays, for screen readers.
 export function tell(findings) {
     const text = JSON.stringify(findings);
     if (told === text) {
@@ -24,6 +25,8 @@ export function tell(findings) {
     const [first, ...further] = findings;
     byId("verdict").dataset.level = first.level;
     byId("first").replaceChildren(...lines(first));
+    byId("more").hidden = further.length === 0;
+    say(byId("more-count"), `${further.length} more`);
     byId("further").replaceChildren(
         ...further.map((one) => make("li", { "data-level": one.level }, ...lines(one))),
     );

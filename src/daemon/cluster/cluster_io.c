@@ -121,6 +121,7 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
 
         cluster_log_event(g->control, &out->note[i]);
         cluster_log_tell(g->control, &here, &out->note[i]);
+        cluster_log_keep(g->control, n->history, &out->note[i]);
     }
     cluster_log_dead_members(&g->dead, membership_view(g->control), g->config.loop->now);
     wake_at(g, out->wake_at);

@@ -2,6 +2,7 @@
 #include "base/log.h"
 #include "daemon/peer/node_addr.h"
 #include "membership/gossip_crypto.h"
+#include "node/stats/history.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -367,5 +368,26 @@ cluster_log_tell(const struct membership *c, const struct watch_from *f,
         watch_place(f,
                     n->op.kind == RING_ENTRY_MEMBER ? cluster_place_text(n->op.state) : "removed",
                     &node);
+    }
+}
+
+void
+cluster_log_keep(const struct membership *c, struct history *h, const struct membership_event *n)
+{
+    /* The other changes repeat without a change of state, and would displace these. */
+    const unsigned kept = 1u << SWIM_JOINED | 1u << SWIM_SUSPECTED | 1u << SWIM_REFUTED |
+                          1u << SWIM_DIED | 1u << SWIM_RETURNED | 1u << SWIM_LEFT |
+                          1u << SWIM_FORGOTTEN;
+    char name[CLUSTER_NAME_MAX];
+
+    if (n->kind == MEMBERSHIP_MEMBER && (kept & 1u << n->change)) {
+        history_note(h, clock_wall(), member_event(n->change), n->info.id,
+                     cluster_member_name(&n->info, name));
+    } else if (n->kind == MEMBERSHIP_RING && n->op.kind != RING_ENTRY_PLACEMENT) {
+        struct member_info node = entry_member(c, n);
+
+        history_note(h, clock_wall(),
+                     n->op.kind == RING_ENTRY_MEMBER ? cluster_place_text(n->op.state) : "removed",
+                     n->op.node, cluster_member_name(&node, name));
     }
 }

@@ -21,3 +21,8 @@ struct cluster_log_dead {
 };
 /* Warns of dead members without a ring entry: after each ring change, and once an hour. */
 void cluster_log_dead_members(struct cluster_log_dead *last, const struct view *v, usec_t now);
+
+struct history;
+/* Records a change of a member or of its ring entry for "stats history". */
+void cluster_log_keep(const struct membership *c, struct history *h,
+                      const struct membership_event *n);

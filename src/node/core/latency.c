@@ -16,6 +16,11 @@ const uint8_t latency_kinds[OPS] = {
     [OP_GAT] = LATENCY_TOUCH,         [OP_GATS] = LATENCY_TOUCH,
 };
 
+const uint32_t latency_bounds[LATENCY_BOUNDS] = {
+    50,    100,   200,   500,    1000,   2000,   5000,
+    10000, 20000, 50000, 100000, 200000, 500000, 1000000,
+};
+
 const char *
 latency_name(enum latency_kind kind)
 {

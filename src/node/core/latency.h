@@ -37,6 +37,10 @@ struct latency {
     _Atomic uint64_t longest[OPS + 1];
 };
 
+/* Upper bounds of the cumulative buckets that are reported, in usec. */
+#define LATENCY_BOUNDS 14
+extern const uint32_t latency_bounds[LATENCY_BOUNDS];
+
 /* The kind of each command. */
 extern const uint8_t latency_kinds[OPS];
 

@@ -20,6 +20,7 @@ struct auth;
 struct store;
 struct store_tuning;
 struct conn_table;
+struct history;
 struct wal_buffer;
 struct latency;
 struct link_stats;
@@ -81,6 +82,7 @@ struct node {
     struct node_certs     certs;      /* set before workers are created */
     struct stats_prefix  *prefixes;   /* node/stats/stats_prefix.h: "stats detail" */
     struct watches       *watches;    /* node/stats/watch.h: "watch" */
+    struct history       *history;    /* node/stats/history.h: "stats history" */
     struct node_facts     facts;
     struct worker        *workers[NODE_WORKERS_MAX];
     unsigned              worker_count;

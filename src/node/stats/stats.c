@@ -4,6 +4,7 @@
 #include "encoding/tokenize.h"
 #include "node/core/conn_table.h"
 #include "node/core/latency.h"
+#include "node/stats/history.h"
 #include "node/stats/metadump.h"
 #include "node/stats/stats_prefix.h"
 #include "node/stats/watch.h"
@@ -416,6 +417,23 @@ stats_dump(struct exec_ctx *x, const struct words *words, struct reply *r)
     metadump_class(x, id <= all.classes ? (uint8_t)id : 0, limit, r);
 }
 
+/* -- history ----------------------------------------------------------------------------------- */
+
+static void
+stats_history(struct worker *w, const struct command *c, const struct words *words, struct reply *r)
+{
+    struct stats_sink s;
+    int64_t since = 0;
+
+    if (words->count > 1 && !num_parse_i64(words->word[1], &since)) {
+        r->code = RPL_BAD_FORMAT;
+        return;
+    }
+    sink_init(&s, w, c);
+    history_each(w->node->history, since, stats_emit, &s);
+    sink_finish(&s, r);
+}
+
 /* -- dispatch ---------------------------------------------------------------------------------- */
 
 /* Lists that need no more than their name. */
@@ -467,6 +485,8 @@ stats_run(struct exec_ctx *x, const struct command *c, struct reply *r)
         r->code = RPL_RESET;
     } else if (slice_is(words.word[0], "detail")) {
         stats_detail(w, c, &words, r);
+    } else if (slice_is(words.word[0], "history") && !binary) {
+        stats_history(w, c, &words, r);
     } else if (slice_is(words.word[0], "cachedump") && !binary) {
         stats_dump(x, &words, r);
     } else {

@@ -9,12 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Upper bounds of the cumulative histogram buckets, in usec. */
-static const uint32_t bounds[] = {
-    50,    100,   200,   500,    1000,   2000,   5000,
-    10000, 20000, 50000, 100000, 200000, 500000, 1000000,
-};
-
 static const enum latency_kind order[LATENCY_KINDS] = {
     LATENCY_GET,   LATENCY_STORE, LATENCY_DELETE,    LATENCY_ARITH,
     LATENCY_TOUCH, LATENCY_OTHER, LATENCY_FORWARDED,
@@ -45,9 +39,9 @@ emit_histogram(struct stats_sink *s, const char *prefix, const struct hist *h)
         emit_row(s, prefix, percentiles[i].name, hist_percentile(h, percentiles[i].percent));
     }
     emit_row(s, prefix, "max_us", hist_max(h));
-    for (size_t i = 0; i < sizeof bounds / sizeof bounds[0]; i++) {
-        snprintf(name, sizeof name, "le_%u", bounds[i]);
-        emit_row(s, prefix, name, hist_count_to(h, bounds[i]));
+    for (size_t i = 0; i < LATENCY_BOUNDS; i++) {
+        snprintf(name, sizeof name, "le_%u", latency_bounds[i]);
+        emit_row(s, prefix, name, hist_count_to(h, latency_bounds[i]));
     }
 }
 

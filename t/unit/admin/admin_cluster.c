@@ -196,6 +196,7 @@ Test(admin_cluster, stats_are_nested_and_collected_from_all_nodes)
         { "stats cluster", cluster },
         { "stats latency", "STAT get:count 3\r\nSTAT set:count 1\r\nSTAT get:p50_us 7\r\nEND\r\n" },
         { "stats hotkeys", "STAT 0:key 42\r\nSTAT 0:rate 7\r\nEND\r\n" },
+        { "stats history 15\r\n", "STAT samples:15 1,2\r\nEND\r\n" },
         { "stats persist", "STAT persist no\r\nEND\r\n" },
         { "@n:2 stats persist", NULL },
         { "stats\r\n", "STAT z 1\r\nSTAT a 1.6.45\r\nEND\r\n" },
@@ -211,6 +212,10 @@ Test(admin_cluster, stats_are_nested_and_collected_from_all_nodes)
            ONE "\"stats\":{\"get\":{\"count\":3,\"p50_us\":7},\"set\":{\"count\":1}}}");
     expect(&fake_admin, "/stats?of=hotkeys", 200,
            ONE "\"stats\":{\"0\":{\"key\":\"42\",\"rate\":7}}}");
+    expect(&fake_admin, "/stats?of=history&since=15", 200,
+           ONE "\"stats\":{\"samples\":{\"15\":\"1,2\"}}}");
+    expect(&fake_admin, "/stats?of=history&since=1%0D%0Aflush_all", 400,
+           "{\"error\":\"since= must be a Unix time in seconds\"}");
     expect(&fake_admin, "/stats?of=reset", 404, "{\"error\":\"unknown statistics group\"}");
     expect(&fake_admin, "/stats?node=c3", 404, "{\"error\":\"there is no such node\"}");
     expect(&fake_admin, "/stats?of=persist&node=b2", 504, "{\"error\":\"no answer in time\"}");

@@ -1,0 +1,74 @@
+// key.js - looks up a key on request: its value, size, time to live and nodes.
+
+import { ask } from "./api.js";
+import { byId, make } from "./dom.js";
+import { bytes, nameOf, printable, seconds } from "./format.js";
+
+const SHOWN = 2000; // characters or bytes of a value
+
+// Returns the size in bytes and the start of the value: text if it is UTF-8, else hexadecimal.
+function contentOf({ value, value_base64: coded }) {
+    if (coded === undefined) {
+        const lines = value.slice(0, SHOWN).split(/\r?\n/);
+        return {
+            size: new TextEncoder().encode(value).length,
+            text: lines.map(printable).join("\n") + (value.length > SHOWN ? " …" : ""),
+        };
+    }
+    const raw = atob(coded);
+    const hex = [...raw.slice(0, SHOWN)].map((c) => c.charCodeAt(0).toString(16).padStart(2, "0"));
+    return { size: raw.length, text: hex.join(" ") + (raw.length > SHOWN ? " …" : "") };
+}
+
+function nodeFacts({ acting, holders }) {
+    const others = holders.filter((one) => one && one.node !== acting?.node);
+    return [
+        ["Primary", acting ? nameOf(acting) : "none"],
+        ["Replicas", others.map(nameOf).join(", ") || "none"],
+    ];
+}
+
+function itemFacts(item, { size }) {
+    return [
+        ["Size", bytes(size) + (size >= 1024 ? ` (${size} bytes)` : "")],
+        ["Time to live", item.ttl < 0 ? "no expiry" : seconds(item.ttl)],
+        ["Flags", String(item.flags)],
+    ];
+}
+
+const list = (facts) =>
+    make(
+        "dl",
+        {},
+        ...facts.map(([name, text]) => make("div", {}, make("dt", {}, name), make("dd", {}, text))),
+    );
+
+// The nodes are of most interest when the value cannot be read, so they are shown then too.
+async function lookUp(key) {
+    const query = `?key=${encodeURIComponent(key)}`;
+    const isAlone = document.body.classList.contains("alone");
+    const nodes = isAlone ? [] : nodeFacts(await ask(`where${query}`));
+    try {
+        const item = await ask(`get${query}`);
+        const content = contentOf(item);
+        const value = make("pre", { tabindex: 0, "aria-label": "Value" }, content.text);
+        return [list([...itemFacts(item, content), ...nodes]), value];
+    } catch (error) {
+        const text = error.status === 404 ? "No such key." : printable(error.message);
+        return [make("p", {}, text), list(nodes)];
+    }
+}
+
+export function answerKeys() {
+    let turn = 0;
+    byId("lookup").addEventListener("submit", async (event) => {
+        event.preventDefault();
+        const own = ++turn;
+        const found = await lookUp(byId("key").value).catch((error) => [
+            make("p", {}, printable(error.message || "The node requires a token.")),
+        ]);
+        if (own === turn) {
+            byId("found").replaceChildren(...found);
+        }
+    });
+}
