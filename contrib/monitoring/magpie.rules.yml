@@ -27,12 +27,42 @@ groups:
           summary: "{{ $labels.instance }} reports {{ $value }} dead members"
           description: "The cache has less memory. magpiectl status lists them. Restart them, or remove them with magpiectl forget."
       - alert: MagpieViewsDiffer
-        expr: max by (job) (magpie_cluster_members) != min by (job) (magpie_cluster_members)
+        # A standalone node has no members.
+        expr: max by (job) (magpie_cluster_members) != min by (job) (magpie_cluster_members > 0)
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "Nodes of {{ $labels.job }} disagree about membership"
           description: "Check for a network partition, or a firewall that drops UDP on the cluster port."
+      - alert: MagpieNoMajority
+        # Also covers a partition into equal halves, in which all nodes count the same members.
+        expr: magpie_cluster_minority == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reaches no majority"
+          description: "It refuses quorum keys and replaces no node. Start the missing nodes, or check the network between them."
+      - alert: MagpieClocksDiffer
+        expr: abs(magpie_cluster_clock_skew_seconds) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The clocks of {{ $labels.instance }} and another node differ by {{ $value | humanizeDuration }}"
+          description: "Replication fails. Check NTP, and stop no node until then. magpiectl sync-status names the nodes."
+      - alert: MagpieKeysDiffer
+        expr: magpie_cluster_keys_behind > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster_keys of {{ $labels.instance }} differ from those of other nodes"
+          description: "A node without the active key is cut off. Run magpiectl keys install."
+      - alert: MagpieVersionsDiffer
+        expr: count by (job) (count by (job, version) (magpie_build_info)) > 1
+        for: 30m
+        labels: {severity: info}
+        annotations:
+          summary: "The nodes of {{ $labels.job }} run {{ $value }} different versions"
+          description: "Normal during an upgrade. Finish it node by node; magpiectl nodes shows the versions."
       - alert: MagpieDiskFailed
         expr: magpie_disk_failed == 1
         labels: {severity: critical}
@@ -72,24 +102,35 @@ groups:
         annotations:
           summary: "More than 1 % of the commands forwarded by {{ $labels.instance }} fail"
           description: "Another node is slow or unreachable. magpiectl stats peers shows which."
+      - alert: MagpieEvictsEarly
+        # A full cache is normal.  It is too small if it evicts what was used a moment ago.
+        expr: magpie_evicted_idle_seconds < 60 and rate(magpie_evictions_total[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Memory is full on {{ $labels.instance }}. Items last used {{ $value }} s ago are evicted"
+          description: "Clients miss items that they used a moment ago. Raise memory_limit or add a node."
       - alert: MagpieRefusesWrites
         expr: rate(magpie_refused_total{reason="no_memory"}[5m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} refuses values for lack of memory"
+          summary: "{{ $labels.instance }} refuses writes for lack of memory"
           description: "Evictions are off (evict=no, -M), or memory_limit is too small for the values."
       - alert: MagpieRefusesConnections
-        expr: rate(magpie_connections_rejected_total[5m]) > 0
+        # With maxconns_fast=no the node rejects nothing; new clients wait.
+        expr: >
+          rate(magpie_connections_rejected_total[5m]) > 0
+          or magpie_connections >= magpie_connections_limit
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} refuses connections over max_connections"
-          description: "Raise -c, or find the client that leaks connections."
+          summary: "{{ $labels.instance }} is at max_connections: new clients are not served"
+          description: "Raise max_connections, or find the client that opens so many."
       - alert: MagpieSlow
-        expr: magpie:command_duration_seconds:p99_5m{command="get"} > 0.01
+        expr: magpie:command_duration_seconds:p99_5m{command=~"get|forwarded"} > 0.01
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "1 % of the gets at {{ $labels.instance }} take longer than 10 ms"
-          description: "Check CPU load, hot keys (magpiectl stats hotkeys) and slow peers (command=\"forwarded\")."
+          summary: "1 % of the {{ $labels.command }} commands at {{ $labels.instance }} take longer than 10 ms"
+          description: "Check CPU load, hot keys (magpiectl stats hotkeys) and the other nodes (magpiectl stats peers)."

@@ -56,6 +56,12 @@ def names_are_there(port):
     with open(os.path.join(FILES, "grafana.json")) as file:
         panels = json.load(file)["panels"]
     tap.is_(len({panel["id"] for panel in panels}), len(panels), "each panel has its own id")
+    with open(os.path.join(TOP, "src", "admin", "page", "charts.js")) as file:
+        charts = re.findall(r'title: "(.*)",\n *hint: "(.*)"', file.read())
+    words = [(panel["title"], panel.get("description")) for panel in panels
+             if panel["type"] == "timeseries"]
+    tap.ok(charts and words[:len(charts)] == charts,
+           "Grafana has the dashboard's charts, in the same order and words", (charts, words))
 
 
 def promtool_agrees(port):

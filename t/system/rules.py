@@ -1,11 +1,12 @@
 #!/usr/bin/python3
-"""Every alert of contrib/monitoring fires when its condition is true, and none on a healthy node;
-rules and panels say the hit ratio that there is.
+"""Each alert of contrib/monitoring fires in its condition, and in no other; it ignores a short
+episode and ends with the condition.  Grafana's panels compute what the nodes did.
 
-Real nodes are brought into the condition.  What they tell before and during it is drawn on for an
-hour, and promtool computes the rules from that: so names, labels and waiting times have to fit.
+Real nodes are brought into the condition.  What they tell before and during it is extrapolated, and
+promtool computes the rules from that: so names, labels and waiting times have to fit.
 """
 
+import glob
 import json
 import os
 import re
@@ -14,211 +15,372 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 
 sys.dont_write_bytecode = True
 TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 sys.path.insert(0, os.path.join(TOP, "t", "lib"))
 
+import datadirs  # noqa: E402
 import tap  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from server import Server, program_exists, wait_until  # noqa: E402
+from certs import Authority  # noqa: E402
+from cluster import CTL, Cluster  # noqa: E402
+from server import SANITIZED, Server, program_exists, wait_until  # noqa: E402
 from web import ask  # noqa: E402
 
 RULES = os.path.abspath(os.path.join(TOP, "contrib", "monitoring", "magpie.rules.yml"))
+GRAFANA = os.path.join(os.path.dirname(RULES), "grafana.json")
 HTTP = "--http=127.0.0.1:0"
-MINUTES = 60
+BEGIN, END, LAST = 5, 45, 55  # minutes: the condition's first and last, and the last computed
+AT_ONCE = {"MagpieDiskFailed", "MagpieCertificateEnds"}  # these fire for a short episode too
+
+
+class Unavailable(Exception):
+    """This machine cannot produce the condition."""
+
+
+def text_of(path):
+    """The content of a file."""
+    with open(path, encoding="utf-8") as file:
+        return file.read()
+
+
+USED = set(re.findall(r"\bmagpie_\w+", text_of(RULES) + text_of(GRAFANA)))
 
 
 def scrape(node):
-    """What a node tells: {a sample's name with its labels: its value}."""
+    """What a node tells: {a sample's name with its labels: its value}.  All commands count as fast,
+    because their time depends on the load of this machine."""
     text = ask(node, "GET", "/metrics")[2].decode()
-    return dict(line.rsplit(" ", 1) for line in text.splitlines() if not line.startswith("#"))
+    rows = dict(line.rsplit(" ", 1) for line in text.splitlines() if not line.startswith("#"))
+    return {"up": 1, **{name: float(rows[re.sub(r'le="[^"]*"', 'le="+Inf"', name)])
+                        for name in rows if name.partition("{")[0] in USED}}
 
 
-def drawn_on(instance, before, now):
-    """promtool's lines for one node: counters grow each minute by what they grew, others stay."""
-    where = 'job="magpie",instance="%s"' % instance
-    yield "up{%s}" % where, "1x%d" % MINUTES
-    for name, value in now.items():
-        family, _, labels = name.rstrip("}").partition("{")
-        counts = re.search(r"_(total|bucket|count|sum)$", family)
-        grows = float(value) - float(before.get(name, 0)) if counts else 0
-        yield ("%s{%s}" % (family, ",".join(filter(None, (where, labels)))),
-               "%s+%rx%d" % (value, grows, MINUTES))
+def scrape_when(node, name):
+    """Waits until a sample is not 0."""
+    return wait_until(lambda: (lambda now: now[name] and now)(scrape(node))) or scrape(node)
 
 
-def compute(series, expression):
-    """What promtool gets for it at the end, in its own words."""
-    rows = "".join("  - series: '%s'\n    values: '%s'\n" % row for row in series)
-    test = ("rule_files: [%s]\nevaluation_interval: 1m\ntests:\n- interval: 1m\n  input_series:\n%s"
-            "  promql_expr_test:\n  - expr: %s\n    eval_time: %dm\n    exp_samples: [{value: -1}]\n"
-            % (RULES, rows, json.dumps(expression), MINUTES))
+def series(nodes, end=END):
+    """promtool's input for a list of (before, during), one for each node.  From BEGIN to end,
+    counters grow each minute by what they grew, and gauges have their second value."""
+    rows = []
+    for index, (before, during) in enumerate(nodes):
+        for name in {**before, **during}:
+            family, _, labels = name.rstrip("}").partition("{")
+            minutes = range(LAST + 1)
+            if re.search(r"_(total|bucket)$", family):
+                grows = during.get(name, 0) - before.get(name, 0)
+                values = [grows * max(0, min(at, end) - BEGIN + 1) for at in minutes]
+            else:
+                values = [(during if BEGIN <= at <= end else before).get(name, "stale")
+                          for at in minutes]
+            rows.append({"series": '%s{job="magpie",instance="n%d",%s}' % (family, index, labels),
+                         "values": " ".join(map(str, values))})
+    return rows
+
+
+def compute(*tests):
+    """What promtool gets for each question, in its own words.  A test is (series, questions); a
+    question is (expression, minute), or first the name of an alert, for its texts at END."""
+    groups = [{
+        "interval": "1m", "input_series": rows,
+        "alert_rule_test": [
+            {"alertname": one, "eval_time": "%dm" % END, "exp_alerts": [{"exp_labels": {"a": "b"}}]}
+            for one in questions if isinstance(one, str)],
+        "promql_expr_test": [
+            {"expr": one[0], "eval_time": "%dm" % one[1], "exp_samples": [{"value": -1}]}
+            for one in questions if not isinstance(one, str)],
+    } for rows, questions in tests]
     with tempfile.NamedTemporaryFile("w", suffix=".yml") as file:
-        file.write(test)
+        json.dump({"rule_files": [RULES], "evaluation_interval": "1m", "tests": groups}, file)
         file.flush()
         done = subprocess.run(["promtool", "test", "rules", file.name], stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, timeout=60, check=False)
-    _, found, got = done.stdout.partition("got:")
-    if not found:
+                              stderr=subprocess.STDOUT, text=True, timeout=120, check=False)
+    got = re.findall(r"\bgot:(.*?)(?=\n *(?:expr|alertname): |\Z)", done.stdout, re.S)
+    if len(got) != sum(len(questions) for _, questions in tests):
         raise ValueError(done.stdout)
-    return got
+    return [text.strip() for text in got]
 
 
-def firing(series):
-    """The alerts that fire at the end."""
-    return set(re.findall(r'alertname=\\?"(\w+)', compute(series, 'ALERTS{alertstate="firing"}')))
+FIRING = 'ALERTS{alertstate="firing"}'
 
 
-# -- conditions: each gives the series of nodes that are in it ------------------------------------
+def alerts_in(text):
+    """The names of the alerts in an answer."""
+    return set(re.findall(r'alertname=\\?"(\w+)', text))
 
-def healthy():
-    """A cluster with something to do."""
-    with Cluster(2, http="127.0.0.1:0") as c:
+
+# -- conditions: each gives (before, during) of the nodes that are in it --------------------------
+
+def busy():
+    """A cluster with something to do: 100 writes, 100 hits, 200 misses, one of them flushed."""
+    with Cluster(2, http="127.0.0.1:0") as c, c.conn() as conn:
+        key, = c.keys_of(0, 1)
+        conn.set(key, b"v")
+        conn.ask(b"flush_all\r\n")
         before = [scrape(node) for node in c.nodes]
-        with c.conn() as conn:
-            for number in range(100):
-                conn.set(b"k%d" % number, b"v")
-                conn.get(b"k%d" % number)
-        return [row for node, was in zip(c.nodes, before)
-                for row in drawn_on(node.index, was, scrape(node))]
+        conn.get(key)
+        for number in range(100):
+            conn.set(b"k%d" % number, b"v")
+            conn.get(b"k%d" % number)
+        conn.ask(b"get %s\r\n" % b" ".join(b"never%d" % number for number in range(199)))
+        conn.ask(b"nonsense\r\n")
+        return [(was, scrape(node)) for node, was in zip(c.nodes, before)]
 
 
 def down():
     """Prometheus itself says that a node does not answer."""
-    return [('up{job="magpie",instance="a"}', "0x%d" % MINUTES)]
+    return [({"up": 1}, {"up": 0})]
 
 
 def dead():
     """A member has been dead for longer than replace_after, as it is before the alert is due."""
-    with Cluster(2, http="127.0.0.1:0", replace_after="100ms") as c:
-        c.kill(1)
+    with Cluster(3, http="127.0.0.1:0", replace_after="100ms") as c:
+        before = scrape(c.node(0))
+        c.kill(2)
         c.agree()
         tap.ok(wait_until(lambda: c.node(0).cluster()["in_sync"] == "all"), "its place has ended")
-        return list(drawn_on("a", {}, scrape(c.node(0))))
+        return [(before, scrape(c.node(0)))]
 
 
-def aside():
-    """The gauge that a node tells, as it is with files set aside."""
-    with tempfile.TemporaryDirectory(prefix="magpie-t-") as folder, \
-            Server(HTTP, "--data-dir=" + folder) as s:
-        now = {name: "4096" for name in scrape(s) if name.endswith("_aside_bytes")}
-        return list(drawn_on("a", {}, now))
+def minority():
+    """One node of three is left."""
+    with Cluster(3, http="127.0.0.1:0") as c:
+        before = scrape(c.node(0))
+        c.kill(1)
+        c.kill(2)
+        scrape_when(c.node(0), "magpie_cluster_dead")
+        return [(before, scrape_when(c.node(0), "magpie_cluster_minority"))]
 
 
 def views():
-    """Two nodes that do not hear each other are a cluster each: one of a pair, one of one."""
+    """A node that has not found the other two is a cluster of one."""
     with Cluster(2, http="127.0.0.1:0") as pair, Cluster(1, http="127.0.0.1:0") as one:
-        return [row for name, c in (("a", pair), ("b", one))
-                for row in drawn_on(name, {}, scrape(c.node(0)))]
+        member = scrape(pair.node(0))
+        return [(member, member), (member, scrape(one.node(0)))]
 
 
-def disk(wanted):
+def clocks():
+    """A node's clock is set a minute ahead."""
+    library = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
+    if not library or SANITIZED:
+        raise Unavailable("needs libfaketime, and no sanitizer")
+    with Cluster(1, http="127.0.0.1:0") as c:
+        before = scrape(c.node(0))
+        c.more["env"] = {"LD_PRELOAD": library[0], "FAKETIME": "+60", "DONT_FAKE_MONOTONIC": "1"}
+        c.add()
+        during = scrape_when(c.node(0), "magpie_cluster_clock_skew_seconds")
+        c.kill(1)
+        c.kill(0)
+        return [(before, during)]
+
+
+def keys():
+    """One node has a second key."""
+    with tempfile.TemporaryDirectory(prefix="magpie-t-") as folder:
+        for name in "01":
+            subprocess.run([CTL, "keys", "new", os.path.join(folder, name)], check=True)
+        both = "".join(text_of(os.path.join(folder, name)) for name in "01")
+        with open(os.path.join(folder, "1"), "w", encoding="utf-8") as file:
+            file.write(both)
+        with Cluster(1, http="127.0.0.1:0", cluster_keys=os.path.join(folder, "%d")) as c:
+            before = scrape(c.node(0))
+            c.add()
+            c.agree()
+            return [(before, scrape_when(c.node(0), "magpie_cluster_keys_behind"))]
+
+
+def versions():
+    """A node's own samples, and the same with another version."""
+    with Server(HTTP) as s:
+        now = scrape(s)
+    return [(now, now), (now, {name.replace('version="', 'version="9'): now[name] for name in now})]
+
+
+def aside():
+    """A node starts on files that lack the last changes."""
+    with datadirs.Folder() as folder:
+        with datadirs.start(folder, HTTP) as s, s.conn() as conn:
+            conn.set(b"k", b"v")
+            before = scrape(s)
+        os.rename(os.path.join(folder.path, "current"), os.path.join(folder.path, "behind"))
+        with datadirs.start(folder, HTTP) as s:
+            return [(before, scrape_when(s, "magpie_disk_aside_bytes"))]
+
+
+def disk():
     """The disk takes no more."""
-    with tempfile.TemporaryDirectory(prefix="magpie-t-") as folder, \
-            Server(HTTP, "--data-dir=" + folder, "--fsync=always") as s, s.conn() as conn:
-        wait_until(lambda: conn.set(b"first", b"1") == b"STORED\r\n")  # it has read its files
+    with datadirs.Folder() as folder, datadirs.start(folder, HTTP, fsync="always") as s, \
+            s.conn() as conn:
         before = scrape(s)
         resource.prlimit(s.pid, resource.RLIMIT_FSIZE, (4096, resource.RLIM_INFINITY))
         conn.set(b"big", os.urandom(100000))
-        now = wait_until(lambda: (lambda now: now[wanted] == "1" and now)(scrape(s)))
-        return list(drawn_on("a", before, now or before))
+        both = ("magpie_disk_failed", "magpie_disk_behind")
+        return [(before, {**scrape(s), **{name: scrape_when(s, name)[name] for name in both}})]
 
 
 def forwarding():
-    """The owner of half of the keys stands still."""
+    """The owner of half of the keys stands still, and has not been declared dead."""
     with Cluster(2, http="127.0.0.1:0", replicas=1, peer_timeout="100ms") as c:
-        keys, node = c.keys_of(1, 20), c.node(0)
+        wanted, node = c.keys_of(1, 20), c.node(0)
         before = scrape(node)
         c.pause(1)
         with c.conn() as conn:
-            conn.send(b"".join(b"get %s\r\n" % key for key in keys))
-            wait_until(lambda: any(value != "0" for name, value in scrape(node).items()
-                                   if name.startswith("magpie_forward_failures_total")))
-            series = list(drawn_on("a", before, scrape(node)))
+            conn.send(b"".join(b"get %s\r\n" % key for key in wanted))
+            during = scrape_when(node, 'magpie_forward_failures_total{answer="miss"}')
         c.resume(1)
-        return series
+        return [(before, {name: (before if "_cluster_" in name else during)[name]
+                          for name in before})]
+
+
+def evicting(server):
+    """Stores more than fits, so items are evicted soon after their use."""
+    before = scrape(server)
+    with server.conn() as conn:
+        for number in range(600):
+            conn.set(b"k%d" % number, bytes(20000))
+    return before
+
+
+def evicts_early():
+    """The gauge follows with the node's next sample; it is 0 until then, as is a very short age."""
+    with Server(HTTP, "-m", "8") as s:
+        before = evicting(s)
+        return [(before, scrape(s))]
+
+
+def evicts_late():
+    """The same node, if its victims had been unused for nine minutes."""
+    (before, during), = evicts_early()
+    return [(before, {**during, "magpie_evicted_idle_seconds": 540})]
 
 
 def memory():
     """Nothing may be evicted, and there is no room."""
-    with Server(HTTP, "-M", "-m", "8") as s, s.conn() as conn:
-        before = scrape(s)
-        for number in range(100):
-            conn.set(b"k%d" % number, bytes(200000))
-        return list(drawn_on("a", before, scrape(s)))
+    with Server(HTTP, "-M", "-m", "8") as s:
+        before = evicting(s)
+        return [(before, scrape(s))]
 
 
-def connections():
+def connections(*options):
     """More clients than -c."""
-    with Server(HTTP, "-c", "100") as s:
+    with Server(HTTP, "-c", "100", *options) as s:
         before = scrape(s)
         held = [s.socket() for _ in range(130)]
-        wait_until(lambda: scrape(s)["magpie_connections_rejected_total"] != "0")
-        now = scrape(s)
+        wait_until(lambda: scrape(s)["magpie_connections"] >= 100)
+        during = scrape(s) if options else scrape_when(s, "magpie_connections_rejected_total")
         for sock in held:
             sock.close()
-        return list(drawn_on("a", before, now))
+        return [(before, during)]
 
 
-def slow():
-    """Gets that took 20 ms: the counts of a node's histogram are those of its slowest buckets."""
-    with Server(HTTP) as s, s.conn() as conn:
-        before = scrape(s)
-        conn.get(b"k")
-        now = scrape(s)
-        for name in now:
-            bound = re.search(r'_seconds_bucket{command="get",le="([0-9.e-]+)"}', name)
-            if bound and float(bound.group(1)) < 0.02:
-                now[name] = before.get(name, "0")
-        return list(drawn_on("a", before, now))
+def slow(kind, seconds):
+    """The busy cluster, if its commands of one kind had taken that long."""
+    def is_below(name):
+        bound = re.search(r'_seconds_bucket{command="%s",le="([^"]+)"}' % kind, name)
+        return bound and float(bound[1]) < seconds
+    return [(before, {name: (before if is_below(name) else during)[name] for name in before})
+            for before, during in BUSY]
 
 
 def certificate():
-    """Of 90 days, 10 are left."""
-    day, left = 86400, 10
-    return [('magpie_certificate_%s_seconds{job="magpie",instance="a"}' % name,
-             "%dx%d" % (days * day, MINUTES)) for name, days in (("begin", left - 90), ("end", left))]
+    """Of 90 days, 10 are left.  promtool's clock starts at 0, so the times are shifted."""
+    if not shutil.which("openssl"):
+        raise Unavailable("needs openssl")
+    issued = Authority().issue("node", days=10, age=80)
+    with Server("--http=notls:127.0.0.1:0", "-Z", "--tls-cert=" + issued.cert,
+                "--tls-key=" + issued.key) as s:
+        text = ask(s, "GET", "/metrics")[2].decode()
+    return [({}, {name: float(value) - time.time() for name, value in re.findall(
+        r'^(magpie_certificate_\w+{setting="tls_cert"}) (\d+)', text, re.M)})]
 
 
-CONDITIONS = {
-    "MagpieNodeDown": down,
-    "MagpieMemberDead": dead,
-    "MagpieDiskAside": aside,
-    "MagpieViewsDiffer": views,
-    "MagpieDiskFailed": lambda: disk("magpie_disk_failed"),
-    "MagpieDiskBehind": lambda: disk("magpie_disk_behind"),
-    "MagpieCertificateEnds": certificate,
-    "MagpieForwardingFails": forwarding,
-    "MagpieRefusesWrites": memory,
-    "MagpieRefusesConnections": connections,
-    "MagpieSlow": slow,
+def standalone():
+    """A standalone node in the job of a cluster."""
+    with Server(HTTP) as s:
+        return BUSY + [(scrape(s), scrape(s))]
+
+
+BUSY = []
+
+# A condition, and all alerts that fire in it.
+CONDITIONS = [
+    ("a busy cluster", lambda: BUSY, ""),
+    ("a standalone node beside a cluster", standalone, ""),
+    ("a node is down", down, "NodeDown"),
+    ("a member is dead", dead, "MemberDead"),
+    ("most members are dead", minority, "NoMajority MemberDead"),
+    ("a node is cut off", views, "ViewsDiffer"),
+    ("a clock is ahead", clocks, "ClocksDiffer"),
+    ("keys differ", keys, "KeysDiffer"),
+    ("versions differ", versions, "VersionsDiffer"),
+    ("files are set aside", aside, "DiskAside"),
+    ("the disk is full", disk, "DiskFailed DiskBehind"),
+    ("a certificate ends", certificate, "CertificateEnds"),
+    ("a primary hangs", forwarding, "ForwardingFails"),
+    ("new items are evicted", evicts_early, "EvictsEarly"),
+    ("old items are evicted", evicts_late, ""),
+    ("memory is full without evictions", memory, "RefusesWrites"),
+    ("connections are rejected", connections, "RefusesConnections"),
+    ("connections wait", lambda: connections("-o", "no_maxconns_fast"), "RefusesConnections"),
+    ("gets take 5 ms", lambda: slow("get", 0.005), ""),
+    ("gets take 20 ms", lambda: slow("get", 0.02), "Slow"),
+    ("forwarding takes 20 ms", lambda: slow("forwarded", 0.02), "Slow"),
+]
+
+
+def alerts_fit(reason, condition, wanted):
+    """Makes one condition true."""
+    try:
+        nodes = condition()
+    except Unavailable as why:
+        tap.skip(reason, str(why))
+        return
+    *texts, during, after, brief = compute(
+        (series(nodes), [*wanted, (FIRING, END), (FIRING, LAST)]),
+        (series(nodes, BEGIN), [("max_over_time(%s[%dm])" % (FIRING, LAST), LAST)]))
+    tap.is_([alerts_in(text) for text in (during, after, brief)], [wanted, set(), wanted & AT_ONCE],
+            "%s: the alerts during it, after it, and if it lasts a minute" % reason)
+    for text in texts:
+        tap.is_(text, re.compile(r'.*summary="[^"]*\b(n\d|magpie)\b.*', re.S),
+                "the summary names the node or the job")
+
+
+# The value of a panel's line for the busy cluster, whose work is repeated each minute.
+PANELS = {
+    ("Hit ratio", ""): 1 / 3,  # not a quarter: a flushed key is also a miss
+    ("Nodes up", ""): 2,
+    ("Requests/s", "reads"): 300 / 60,
+    ("Requests/s", "writes"): 100 / 60,
+    ("Errors/s", "error replies"): 1 / 60,
+    ("Memory", "limit"): 128 << 20,
+    ("Versions", "{{version}}"): 2,
 }
 
 
-def fires(alert):
-    """Makes one condition true."""
-    got = firing(CONDITIONS[alert]())
-    tap.ok(alert in got, alert + " fires", got)
+def panels_compute():
+    """Every line of Grafana has data, and some have known values."""
+    lines = [((panel["title"], target["legendFormat"]), target["expr"])
+             for panel in json.loads(text_of(GRAFANA))["panels"] for target in panel["targets"]]
+    lines.append((("Hit ratio", ""), "avg(magpie:hit_ratio:rate5m * %(gets)s) / avg(%(gets)s)" % {
+        "gets": 'sum without (result) (rate(magpie_lookups_total{command="get",'
+                'result=~"hit|miss"}[5m]))'}))
 
-
-def hit_ratio():
-    """One get is a hit, one finds what was flushed, one nothing: a third, and not a quarter."""
-    with Server(HTTP) as s, s.conn() as conn:
-        conn.set(b"flushed", b"1")
-        conn.ask(b"flush_all\r\n")
-        conn.set(b"there", b"1")
-        before = scrape(s)
-        tap.is_([conn.get(key) for key in (b"there", b"flushed", b"never")], [b"1", None, None],
-                "three gets")
-        series = list(drawn_on("a", before, scrape(s)))
-    with open(os.path.join(os.path.dirname(RULES), "grafana.json"), encoding="utf-8") as file:
-        panels = [(panel["title"], panel["targets"][0]["expr"]) for panel in json.load(file)["panels"]
-                  if "it ratio" in panel["title"]]
-    tap.is_(len(panels), 2, "two panels show it")
-    for title, expression in [("the rule", "magpie:hit_ratio:rate5m")] + panels:
-        for name, value in (("$job", "magpie"), ("$node", "a"), ("$__rate_interval", "5m")):
-            expression = expression.replace(name, value)
-        tap.is_(compute(series, expression), re.compile(r".* 3\.33\d*E-01\s*", re.S), title)
+    def asked(expression):
+        return (expression.replace("$job", "magpie").replace("$node", ".*")
+                .replace("$__rate_interval", "5m"), END)
+    age = [asked(expression) for (title, _), expression in lines if title == "Eviction age"]
+    *got, evicted = compute((series(BUSY), [asked(expression) for _, expression in lines]),
+                            (series(evicts_late()), age))
+    tap.is_([line for (line, _), text in zip(lines, got) if text == "nil"],
+            [("Eviction age", "{{instance}}")], "all lines have data, but no age without evictions")
+    tap.is_(float(evicted.split()[-1]), 540, "with evictions there is an age")
+    tap.is_(set(PANELS) - {line for line, _ in lines}, set(), "the lines with known values exist")
+    for (line, _), text in zip(lines, got):
+        if line in PANELS:
+            tap.between(float(text.split()[-1]) / PANELS[line], 0.999, 1.001, " ".join(line))
 
 
 def main():
@@ -226,13 +388,14 @@ def main():
     program_exists()
     if not shutil.which("promtool"):
         tap.skip_all("promtool is not installed")
-    with open(RULES, encoding="utf-8") as file:
-        alerts = re.findall(r"- alert: (\w+)", file.read())
-    tap.is_(set(alerts), set(CONDITIONS), "each alert is tried")
-    tap.is_(firing(healthy()), set(), "none fires on healthy nodes")
-    for alert in CONDITIONS:
-        tap.guarded(fires, alert)
-    tap.guarded(hit_ratio)
+    rows = [(reason, condition, {"Magpie" + name for name in names.split()})
+            for reason, condition, names in CONDITIONS]
+    tap.is_(set(re.findall(r"- alert: (\w+)", text_of(RULES))),
+            set().union(*(wanted for _, _, wanted in rows)), "each alert is tried")
+    BUSY.extend(busy())
+    for row in rows:
+        tap.guarded(alerts_fit, *row)
+    tap.guarded(panels_compute)
     tap.done()
 
 
