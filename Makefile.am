@@ -1712,6 +1712,7 @@ CLUSTER_TESTS = \
 	t/cluster/operators.py \
 	t/cluster/partitions.py \
 	t/cluster/recipe.py \
+	t/cluster/recovery.py \
 	t/cluster/restart.py \
 	t/cluster/restore.py \
 	t/cluster/security.py \

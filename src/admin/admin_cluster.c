@@ -83,7 +83,9 @@ static const char *
 node_state(const struct admin *a, struct slice cluster, struct slice persist)
 {
     if (admin_row_equals(persist, "state", "recovering")) {
-        return "recovering";
+        bool has_read = admin_row_equals(persist, "recovery_progress", "100");
+
+        return a->clustered && has_read ? "joining" : "recovering";
     }
     if (!admin_row_equals(cluster, "cluster", "yes")) {
         return a->clustered ? "joining" : "ready";
@@ -124,6 +126,10 @@ admin_health(struct call *c)
         json_name(&j, SLICE("ready"));
         json_put_bool(&j, c->response->status == 200);
         admin_json_text(&j, "state", slice_of(state, strlen(state)));
+        if (strcmp(state, "recovering") == 0) {
+            admin_json_row(&j, SLICE("progress"),
+                           stat_rows_find(slice_of_buf(&persist), "recovery_progress"));
+        }
         admin_json_end(c, &j);
     }
     buf_free(&cluster);
@@ -186,14 +192,15 @@ admin_cluster(struct call *c)
         admin_ask_rows(c, NULL, "stats ring", &ring) &&
         admin_ask_rows(c, NULL, "stats persist", &persist)) {
         struct slice rows = slice_of_buf(&cluster);
+        const char *state = node_state(c->admin, rows, slice_of_buf(&persist));
 
         j = admin_json(c);
-        if (admin_row_equals(rows, "cluster", "yes")) {
+        if (admin_row_equals(rows, "cluster", "yes") && strcmp(state, "recovering") != 0) {
             put_plain_rows(&j, rows, "members");
             json_name(&j, SLICE("members"));
             put_nodes(&j, rows, put_shares, slice_of_buf(&ring));
         } else {
-            put_alone(c, &j, node_state(c->admin, rows, slice_of_buf(&persist)));
+            put_alone(c, &j, state);
         }
         admin_json_end(c, &j);
     }

@@ -269,10 +269,7 @@ server_start(struct server *srv)
     if (persist_recover(srv->persist, &d)) {
         return startup_fail(&d, EX_OSERR);
     }
-    srv->state = SERVER_RECOVERING;
-    if (srv->gossip == NULL) {
-        server_events_accept(srv); /* clients get an error; in a cluster they try other nodes */
-    }
+    server_events_recovers(srv);
     return 0;
 }
 

@@ -21,6 +21,9 @@
 #include <string.h>
 #include <sysexits.h>
 
+/* Clients of a cluster node wait this long for its recovery: a short one then costs no miss. */
+#define BACKLOG_SECONDS 0.25
+
 /*
  * Stops after other nodes have taken over this node's keys; a second call stops at once.  A cluster
  * node always answers pending requests first, so that its clients fail over without errors.
@@ -180,8 +183,9 @@ server_events_report_ready(struct server *srv)
     systemd_notify("READY=1\nSTATUS=serving");
 }
 
-void
-server_events_accept(struct server *srv)
+/* Starts to accept clients.  A second call does nothing. */
+static void
+server_accept(struct server *srv)
 {
     if (!srv->open) {
         srv->open = true;
@@ -190,10 +194,33 @@ server_events_accept(struct server *srv)
 }
 
 static void
+server_on_backlog(struct ev_loop *ev, struct ev_timer *w, int events)
+{
+    (void)ev;
+    (void)events;
+    server_accept(w->data);
+}
+
+void
+server_events_recovers(struct server *srv)
+{
+    srv->state = SERVER_RECOVERING;
+    if (srv->gossip == NULL) {
+        server_accept(srv);
+        return;
+    }
+    cluster_io_recovers(srv->gossip);
+    ev_timer_init(&srv->backlog, server_on_backlog, BACKLOG_SECONDS, 0.);
+    srv->backlog.data = srv;
+    ev_now_update(srv->loop.ev);
+    ev_timer_start(srv->loop.ev, &srv->backlog);
+}
+
+static void
 server_serve(struct server *srv)
 {
     atomic_store_explicit(&srv->node->recovering, false, memory_order_relaxed);
-    server_events_accept(srv);
+    server_accept(srv);
     if (srv->state != SERVER_LEAVING) {
         srv->state = SERVER_SERVING;
     }
@@ -212,11 +239,13 @@ server_events_loaded(struct server *srv)
         /* Also without records: the other nodes wait for all previous members. */
         if (last != 0 || facts.len > 0) {
             cluster_io_holds(srv->gossip, last != 0 ? store_time_of(last) : 1, facts);
+        } else {
+            ev_timer_stop(srv->loop.ev, &srv->backlog); /* a new node joins within a second */
         }
     }
     if (srv->gossip != NULL) {
         srv->state = SERVER_JOINING;
-        cluster_io_start(srv->gossip, srv->workers); /* accepts clients after joining */
+        cluster_io_start(srv->gossip, srv->workers);
     } else {
         server_serve(srv);
     }
@@ -260,7 +289,7 @@ server_on_shut_out(void *arg)
     struct server *srv = arg;
 
     atomic_store_explicit(&srv->node->recovering, true, memory_order_relaxed);
-    server_events_accept(srv);
+    server_accept(srv);
 }
 
 static void

@@ -42,6 +42,7 @@ struct server {
     struct persist        *persist; /* NULL: no persistence */
     struct watchdog        watchdog;
     struct ev_signal       signal[SERVER_SIGNALS];
+    struct ev_timer        backlog;   /* ends the wait of clients during a cluster node's start */
     enum server_state      state;
     bool                   graceful;  /* pending replies are sent before it stops */
     bool                   signalled; /* a signal has requested the stop */
@@ -60,8 +61,8 @@ void server_events_bind_workers(struct server *srv, struct worker_threads_config
 void server_events_bind_persist(struct server *srv, struct persist_config *c);
 /* Warns if the certificate shown to other nodes expires soon. */
 void server_events_check_peer_cert(struct server *srv);
-/* Starts to accept clients.  A second call does nothing. */
-void server_events_accept(struct server *srv);
+/* Recovery has begun.  Clients get misses and errors until the node serves. */
+void server_events_recovers(struct server *srv);
 /* The store is loaded: joins the cluster, or serves at once without one. */
 void server_events_loaded(struct server *srv);
 /* Reports to the log and the service manager that the node serves. */

@@ -184,6 +184,9 @@ void membership_keys(struct membership *c, const struct keyring *ring, usec_t no
                      struct membership_out *out);
 /* Reports whether the key file is current and writable. The next call announces it. */
 void membership_keys_saved(struct membership *c, bool saved);
+/* Gives the driver the first view, in which this node is joining and alone. Optional; call before
+ * any function with a struct membership_out. */
+struct view *membership_first_view(struct membership *c);
 /* Returns the latest view; never NULL. */
 const struct view *membership_view(const struct membership *c);
 /* Returns this node's phase. It cannot serve while JOINING. UP after membership_has_left() means

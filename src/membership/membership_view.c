@@ -3,6 +3,7 @@
  */
 #include "cluster/view.h"
 #include "membership/membership_impl.h"
+#include <assert.h>
 #include <string.h>
 
 #define VIEW_EVERY    (5 * USEC_PER_MSEC)
@@ -112,6 +113,14 @@ membership_view_init(struct membership *c)
 {
     c->view = view_make(c, c->ops);
     return c->view != NULL;
+}
+
+struct view *
+membership_first_view(struct membership *c)
+{
+    assert(!c->view_given);
+    c->view_given = true;
+    return c->view;
 }
 
 void

@@ -1,5 +1,5 @@
 /*
- * machine.c - gives one process a time of day and a network that a test can change (LD_PRELOAD).
+ * machine.c - gives one process a clock, a network and a disk that a test can change (LD_PRELOAD).
  *
  * machines.py compiles it, and writes the struct machine in the file named by TEST_MACHINE.
  * A connection to a blocked port fails at the end that opened it; datagrams to one are dropped.
@@ -18,12 +18,15 @@
 #include <time.h>
 #include <unistd.h>
 
+enum disk { DISK_RUNS, DISK_STALLS, DISK_READS_ONCE };
+
 struct machine {
     int64_t ahead_seconds;
     uint8_t blocked[UINT16_MAX + 1]; /* by port */
+    uint8_t disk;                    /* enum disk; for reads outside the main thread */
 };
 
-static const volatile struct machine *machine;
+static volatile struct machine *machine;
 static __typeof__(clock_gettime) *libc_clock_gettime;
 static __typeof__(connect) *libc_connect;
 static __typeof__(recv) *libc_recv;
@@ -33,9 +36,9 @@ static __typeof__(sendto) *libc_sendto;
 __attribute__((constructor)) static void
 machine_init(void)
 {
-    int fd = open(getenv("TEST_MACHINE"), O_RDONLY);
+    int fd = open(getenv("TEST_MACHINE"), O_RDWR);
 
-    machine = mmap(NULL, sizeof *machine, PROT_READ, MAP_SHARED, fd, 0);
+    machine = mmap(NULL, sizeof *machine, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (machine == MAP_FAILED) {
         abort();
     }
@@ -112,4 +115,22 @@ ssize_t
 send(int fd, const void *bytes, size_t len, int flags)
 {
     return peer_is_blocked(fd) ? -1 : libc_sendto(fd, bytes, len, flags, NULL, 0);
+}
+
+ssize_t
+pread64(int fd, void *room, size_t bytes, off64_t offset)
+{
+    __typeof__(pread64) *libc_pread = dlsym(RTLD_NEXT, "pread64");
+
+    while (machine && machine->disk != DISK_RUNS && syscall(SYS_gettid) != getpid() &&
+           !__sync_bool_compare_and_swap(&machine->disk, DISK_READS_ONCE, DISK_STALLS)) {
+        usleep(1000);
+    }
+    return libc_pread(fd, room, bytes, offset);
+}
+
+ssize_t
+pread(int fd, void *room, size_t bytes, off_t offset)
+{
+    return pread64(fd, room, bytes, offset);
 }

@@ -47,7 +47,7 @@ class Machines(Cluster):
     def _file(self, index):
         path = os.path.join(self.folder, "machine-%d" % index)
         with open(path, "ab") as file:
-            file.truncate(_CLOCK.size + 65536)
+            file.truncate(_CLOCK.size + 65536 + 8)
         return path
 
     def _write(self, index, offset, data):
@@ -64,6 +64,10 @@ class Machines(Cluster):
     def set_clock(self, index, ahead):
         """Sets a node's time of day so many seconds ahead of the true one."""
         self._write(index, 0, _CLOCK.pack(ahead))
+
+    def set_disk(self, index, state):
+        """Controls the reads of a node's recovery: "runs", "stalls", or "reads once" and stalls."""
+        self._write(index, _CLOCK.size + 65536, bytes([("runs", "stalls", "reads once").index(state)]))
 
     def cut(self, *groups):
         """Separates the groups, and ends earlier cuts.  A node in no group reaches all."""

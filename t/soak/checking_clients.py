@@ -88,10 +88,13 @@ class Client:
         self.next = now + 0.01
 
     def go_home(self, now):
-        """Away from home: looks whether it is back."""
+        """Away from home: looks whether it is back and has recovered, as a load balancer does."""
         self.look = now + LOOK
         try:
-            socket.create_connection(self.places[self.home], 1).close()
+            with socket.create_connection(self.places[self.home], 1) as probe:
+                probe.sendall(b"stats persist\r\n")
+                if b"state recovering" in probe.recv(4096):
+                    return
         except OSError:
             return
         self.sock.close()

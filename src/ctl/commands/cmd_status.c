@@ -214,9 +214,40 @@ status_print_cluster(struct slice rows)
     status_print_dead(rows);
 }
 
+/* Gets the rows of "stats persist" if the node is reading its disk; else leaves *ret empty. */
 static err_t
-status_say(const struct subcommand_call *c, struct slice rows, struct slice self,
-           struct slice cluster, struct err_detail *d)
+status_ask_recovery(struct text_client *l, struct buf *ret, struct err_detail *d)
+{
+    err_t e = stat_query_ask(l, "stats persist", ret, d);
+    struct slice progress = stat_rows_find(stat_query_of(ret), "recovery_progress");
+
+    if (e || progress.len == 0 || slice_is(progress, "100")) {
+        ret->len = 0;
+    }
+    return e == ERR_UNKNOWN || e == ERR_DENIED ? ERR_OK : e;
+}
+
+static void
+status_print_recovery(struct slice rows)
+{
+    uint64_t bytes = stat_query_number(rows, "recovery_bytes");
+
+    if (bytes > 0) {
+        printf("recovery     %llu %% of %.0f MiB read; reads miss and writes fail meanwhile\n",
+               (unsigned long long)stat_query_number(rows, "recovery_progress"),
+               (double)bytes / MIB);
+    } else if (rows.len > 0) {
+        puts("recovery     scanning the log; reads miss and writes fail meanwhile");
+    }
+}
+
+/* The answers of a node. */
+struct status {
+    struct buf rows, self, cluster, recovery;
+};
+
+static err_t
+status_say(const struct subcommand_call *c, const struct status *st, struct err_detail *d)
 {
     static const char *const plain[] = {
         "version", "pid", "uptime", "threads", "curr_items", "bytes", "limit_maxbytes",
@@ -225,6 +256,8 @@ status_say(const struct subcommand_call *c, struct slice rows, struct slice self
     };
     static const char *const of_cluster[] = { "self",  "name",    "phase",    "in_sync", "ready",
                                               "alive", "members", "replicas" };
+    struct slice rows = stat_query_of(&st->rows), self = stat_query_of(&st->self),
+                 cluster = stat_query_of(&st->cluster);
     struct output s;
 
     output_begin(&s);
@@ -235,6 +268,10 @@ status_say(const struct subcommand_call *c, struct slice rows, struct slice self
     output_stat(&s, "magpie_version", stat_rows_find(self, "magpie_version"));
     json_name(&s.json, SLICE("node_name"));
     stat_json_put(&s.json, SLICE("name"), stat_rows_find(self, "name"));
+    if (st->recovery.len > 0) {
+        output_stat(&s, "recovery_progress",
+                    stat_rows_find(stat_query_of(&st->recovery), "recovery_progress"));
+    }
     output_flag(&s, "cluster", cluster.len > 0);
     for (size_t i = 0; cluster.len > 0 && i < sizeof of_cluster / sizeof *of_cluster; i++) {
         output_stat(&s, of_cluster[i], stat_rows_find(cluster, of_cluster[i]));
@@ -249,24 +286,27 @@ status_say(const struct subcommand_call *c, struct slice rows, struct slice self
 err_t
 cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
-    struct buf rows = { 0 }, self = { 0 }, cluster = { 0 };
-    err_t e = stat_query_ask(&c->link, "stats", &rows, d);
+    struct status st = { .rows = { 0 } };
+    err_t e = stat_query_ask(&c->link, "stats", &st.rows, d);
 
     (void)ret;
-    e = e ? e : cmd_cluster_rows(&c->link, &cluster, d);
-    e = e ? e : cmd_cluster_self(&c->link, &self, d);
+    e = e ? e : cmd_cluster_rows(&c->link, &st.cluster, d);
+    e = e ? e : cmd_cluster_self(&c->link, &st.self, d);
+    e = e ? e : status_ask_recovery(&c->link, &st.recovery, d);
     if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
-        e = status_say(c, stat_query_of(&rows), stat_query_of(&self), stat_query_of(&cluster), d);
+        e = status_say(c, &st, d);
     } else if (!e) {
-        status_print_server(c->link.place, stat_query_of(&rows), stat_query_of(&self));
-        status_print(stat_query_of(&rows));
-        if (cluster.len > 0) {
-            status_print_cluster(stat_query_of(&cluster));
+        status_print_server(c->link.place, stat_query_of(&st.rows), stat_query_of(&st.self));
+        status_print(stat_query_of(&st.rows));
+        status_print_recovery(stat_query_of(&st.recovery));
+        if (st.cluster.len > 0) {
+            status_print_cluster(stat_query_of(&st.cluster));
         }
     }
-    buf_free(&rows);
-    buf_free(&self);
-    buf_free(&cluster);
+    buf_free(&st.rows);
+    buf_free(&st.self);
+    buf_free(&st.cluster);
+    buf_free(&st.recovery);
     return e;
 }
 

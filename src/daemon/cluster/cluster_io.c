@@ -326,6 +326,12 @@ cluster_io_write_ports(const struct cluster_io *g, FILE *out)
 }
 
 void
+cluster_io_recovers(struct cluster_io *g)
+{
+    view_reclaim_publish(&g->views, membership_first_view(g->control));
+}
+
+void
 cluster_io_holds(struct cluster_io *g, usec_t until, struct slice facts)
 {
     assert(g->workers == NULL);

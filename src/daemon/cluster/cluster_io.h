@@ -55,6 +55,8 @@ struct peer_hello cluster_io_hello(const struct cluster_io *g);
 /* Writes "CLUSTER: PORT".  NULL is allowed. */
 void cluster_io_write_ports(const struct cluster_io *g, FILE *out);
 
+/* Shows workers and statistics a joining node during recovery.  Call before cluster_io_start(). */
+void cluster_io_recovers(struct cluster_io *g);
 /* Reports recovered data: the approximate wall time at which the last run ended, and its last
  * ring entries.  Call before cluster_io_start(). */
 void cluster_io_holds(struct cluster_io *g, usec_t until, struct slice facts);

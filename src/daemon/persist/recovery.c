@@ -101,7 +101,7 @@ recovery_tell(const char *how_far)
 {
     char text[128];
 
-    log_line(LOG_LEVEL_INFO, "recovery: %s", how_far);
+    log_line(LOG_LEVEL_NOTICE, "recovery: %s", how_far);
     snprintf(text, sizeof text, "EXTEND_TIMEOUT_USEC=30000000\nSTATUS=recovering, %s", how_far);
     systemd_notify(text);
 }
@@ -127,6 +127,8 @@ recovery_tell_share(struct recovery *all)
     uint64_t done = recovery_scan_done(all->recall), of = all->sum.bytes > 0 ? all->sum.bytes : 1;
     char text[64];
 
+    /* All readers store it.  Any of their values will do; the last one is set after they end. */
+    metric_set(&all->config.node->recovery, M_RECOVERED_BYTES, (int64_t)done);
     if (recovery_may_tell(all)) {
         snprintf(text, sizeof text, "%llu %% of %llu MB", (unsigned long long)(done * 100 / of),
                  (unsigned long long)(of >> 20));
@@ -256,6 +258,7 @@ recovery_read(struct recovery *all)
         return;
     }
     recovery_scan_get_sum(all->recall, &all->sum);
+    metric_set(&all->config.node->recovery, M_RECOVERY_BYTES, (int64_t)all->sum.bytes);
     recovery_check_clock(all);
     recovery_apply_begin(all->reader[0].ctx, &all->sum);
     readers_run(all, reader_read);

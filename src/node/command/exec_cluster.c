@@ -110,8 +110,8 @@ exec_config(struct exec_ctx *x, const struct command *c, struct item *item, stru
 
     (void)item;
     words_split(c->args, &words);
-    if (!w->view || words.count != 2 || !slice_is(words.word[0], "get") ||
-        !slice_is(words.word[1], "cluster")) {
+    if (!w->view || (w->observed & WORKER_RECOVERING) != 0 || words.count != 2 ||
+        !slice_is(words.word[0], "get") || !slice_is(words.word[1], "cluster")) {
         r->code = RPL_ERROR; /* as memcached replies */
         return;
     }

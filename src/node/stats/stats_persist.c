@@ -46,6 +46,16 @@ state_text(struct node *n, const struct metrics_sum *now)
     return now->value[M_DISK_BEHIND] != 0 ? "behind" : "ok";
 }
 
+/* Returns how much of the disk has been read, in percent; 100 only once recovery has ended. */
+static int64_t
+recovery_progress(const struct metrics_sum *now)
+{
+    int64_t all = now->value[M_RECOVERY_BYTES];
+    int64_t percent = all > 0 ? now->value[M_RECOVERED_BYTES] * 100 / all : 0;
+
+    return now->value[M_RECOVERY_USEC] != 0 ? 100 : percent < 99 ? percent : 99;
+}
+
 void
 stats_persist_emit(struct stats_sink *s)
 {
@@ -59,6 +69,7 @@ stats_persist_emit(struct stats_sink *s)
     node_metrics(n, &now);
     stats_emit(s, "persist", "yes");
     stats_emit(s, "state", state_text(n, &now));
+    stats_emit_number(s, "recovery_progress", recovery_progress(&now));
     stats_emit(s, "data_dir", n->settings->disk.data_dir);
     stats_emit(s, "fsync", n->settings->disk.fsync);
     for (size_t i = 0; i < sizeof persist_rows / sizeof persist_rows[0]; i++) {

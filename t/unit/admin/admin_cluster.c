@@ -58,7 +58,7 @@ Test(admin_cluster, health_is_one_word_and_a_status)
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct admin a = fake_admin;
-        char cluster[1024], persist[64], want[128];
+        char cluster[1024], persist[128], want[128];
         struct fake_answer answers[] = { { "stats cluster", cluster },
                                          { "stats persist", persist },
                                          { 0 } };
@@ -69,10 +69,12 @@ Test(admin_cluster, health_is_one_word_and_a_status)
         } else {
             snprintf(cluster, sizeof cluster, "STAT cluster no\r\nEND\r\n");
         }
-        snprintf(persist, sizeof persist, "STAT persist yes\r\nSTAT state %s\r\nEND\r\n",
+        snprintf(persist, sizeof persist,
+                 "STAT persist yes\r\nSTAT state %s\r\nSTAT recovery_progress 37\r\nEND\r\n",
                  rows[i].persist);
-        snprintf(want, sizeof want, "{\"live\":true,\"ready\":%s,\"state\":\"%s\"}",
-                 rows[i].status == 200 ? "true" : "false", rows[i].state);
+        snprintf(want, sizeof want, "{\"live\":true,\"ready\":%s,\"state\":\"%s\"%s}",
+                 rows[i].status == 200 ? "true" : "false", rows[i].state,
+                 strcmp(rows[i].state, "recovering") == 0 ? ",\"progress\":37" : "");
         fake_answers = answers;
         expect(&a, "/health", rows[i].status, want);
     }
