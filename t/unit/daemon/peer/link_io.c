@@ -270,6 +270,13 @@ view_find(const struct view *v, node_id id)
     return id == 2 ? 2 : VIEW_NO_NODE; /* the second only does not answer pings */
 }
 
+const char *
+view_name(const struct view *v, node_id id, char out[CLUSTER_NAME_MAX])
+{
+    (void)v;
+    return cluster_member_name(&(struct member_info){ .id = id }, out);
+}
+
 uint16_t
 gossip_codec_label(const char *cluster)
 {
