@@ -268,6 +268,7 @@ libnode_a_SOURCES = \
 	src/node/command/exec_arith.c \
 	src/node/command/exec_cluster.c \
 	src/node/command/exec_cluster_keys.c \
+	src/node/command/exec_config.c \
 	src/node/command/exec_impl.h \
 	src/node/command/exec_locate.c \
 	src/node/command/exec_meta.c \
@@ -291,6 +292,8 @@ libnode_a_SOURCES = \
 	src/node/core/listener_protocol.h \
 	src/node/core/node.c \
 	src/node/core/node.h \
+	src/node/core/node_config.c \
+	src/node/core/node_config.h \
 	src/node/core/recvbuf.c \
 	src/node/core/recvbuf.h \
 	src/node/core/reply_writer.c \
@@ -578,6 +581,10 @@ magpied_SOURCES = \
 	src/daemon/cluster/seeds.h \
 	src/daemon/cluster/view_reclaim.c \
 	src/daemon/cluster/view_reclaim.h \
+	src/daemon/config_relay.c \
+	src/daemon/config_relay.h \
+	src/daemon/config_reload.c \
+	src/daemon/config_reload.h \
 	src/daemon/http/http.c \
 	src/daemon/http/http.h \
 	src/daemon/http/http_auth.c \

@@ -191,7 +191,20 @@ options_file(struct settings *s, const char *path, struct err_detail *d)
     }
     (void)close(fd);
     secret_free(text, OPTIONS_FILE_MAX);
+    snprintf(s->process.config, sizeof s->process.config, "%s", name); /* for a reload */
     return e;
+}
+
+err_t
+options_reread(struct settings *s, const char *path, struct err_detail *d)
+{
+    struct stat st;
+
+    /* A pipe would block, or read as an empty file. */
+    if (path != NULL && stat(path, &st) == 0 && !S_ISREG(st.st_mode)) {
+        return err_set(d, ERR_INVALID, "%s is not a regular file", path);
+    }
+    return options_file(s, path, d);
 }
 
 /* -- hiding secrets from "ps" and core files --------------------------------------------------- */

@@ -18,3 +18,5 @@ enum options_verdict {
 
 /* Reads all four sources into *ret, and wipes secrets from the arguments and the environment. */
 enum options_verdict options_read(struct settings *ret, int argc, char **argv);
+/* Applies the file at path to *s once more; NULL: the default file, if it exists.  Main thread. */
+MUST_CHECK err_t options_reread(struct settings *s, const char *path, struct err_detail *d);

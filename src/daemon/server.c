@@ -9,6 +9,7 @@
 #include "daemon/client/udp.h"
 #include "daemon/client/worker_threads.h"
 #include "daemon/cluster/cluster_io.h"
+#include "daemon/config_reload.h"
 #include "daemon/http/http.h"
 #include "daemon/maintenance.h"
 #include "daemon/memfile.h"
@@ -279,6 +280,7 @@ server_start(struct server *srv)
 static void
 server_stop(struct server *srv)
 {
+    config_relay_stop(&srv->relay);
     http_stop(srv->http); /* its threads ask workers, and may wait for them */
     srv->http = NULL;
     if (srv->node != NULL && srv->acceptor.node != NULL) {
@@ -307,6 +309,7 @@ server_stop(struct server *srv)
     loop_fini(&srv->loop);
     cyrus_close(srv->cyrus); /* last, because it may block */
     srv->cyrus = NULL;
+    config_reload_free(srv->reload);
 }
 
 int
@@ -315,6 +318,11 @@ server_run(struct settings *settings)
     static struct server srv; /* large, and there is only one */
     int code;
 
+    srv.reload = config_reload_new(settings);
+    if (srv.reload == NULL) {
+        log_line(LOG_LEVEL_ERROR, "%s", err_text(ERR_NOMEM));
+        return EX_OSERR;
+    }
     srv.settings = settings;
     srv.startup = (struct startup){ .settings = settings, .ready = -1 };
     log_set_verbosity((int)settings->admin.verbosity);

@@ -6,6 +6,7 @@
 #include "daemon/client/client_certs.h"
 #include "daemon/client/cyrus.h"
 #include "daemon/client/wallclock.h"
+#include "daemon/config_reload.h"
 #include "daemon/maintenance.h"
 #include "daemon/os/logger.h"
 #include "daemon/os/startup_warnings.h"
@@ -86,6 +87,7 @@ server_on_signal(struct ev_loop *ev, struct ev_signal *w, int events)
             systemd_notify_reloading();
         }
         logger_reopen();
+        config_reload_run(srv->reload, srv->node);
         auth_file_reload(srv->node);
         cluster_io_keys_reload(srv->gossip);
         client_certs_reload(srv->certs);
@@ -138,6 +140,23 @@ server_events_unwatch_signals(struct server *srv)
     }
 }
 
+/* Logs changed settings, wakes the threads that cache them, and relays "config spread". */
+static void
+server_follow_settings(struct server *srv)
+{
+    struct node *n = srv->node;
+
+    if (config_reload_log(srv->reload, n, srv->loop.now)) {
+        maintenance_wake(srv->upkeep);
+        worker_threads_wake(srv->workers, UINT64_MAX >> (NODE_WORKERS_MAX - n->worker_count));
+    }
+    if (atomic_load_explicit(&n->config.unsent, memory_order_relaxed) != NULL) {
+        struct peer_text self = { .trust = srv->trust, .self = cluster_io_hello(srv->gossip) };
+
+        config_relay_start(&srv->relay, &self, atomic_exchange(&n->config.unsent, NULL));
+    }
+}
+
 static void server_look_at_disk(struct server *srv);
 
 void
@@ -159,6 +178,7 @@ server_events_poll(void *arg)
     acceptor_resume(&srv->acceptor);
     cluster_io_poll(srv->gossip);
     if (srv->workers != NULL) {
+        server_follow_settings(srv);
         worker_threads_wake(srv->workers, watches_take_ready(srv->node->watches));
     }
 }

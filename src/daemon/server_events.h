@@ -8,6 +8,7 @@
 #include "daemon/client/udp.h"
 #include "daemon/client/worker_threads.h"
 #include "daemon/cluster/cluster_io.h"
+#include "daemon/config_relay.h"
 #include "daemon/memfile.h"
 #include "daemon/os/startup.h"
 #include "daemon/persist/persist.h"
@@ -26,6 +27,8 @@ enum server_state {
 
 struct server {
     struct settings       *settings;
+    struct config_reload  *reload;
+    struct config_relay    relay;
     struct startup         startup;
     struct loop            loop;
     struct memfile         memfile;

@@ -147,12 +147,10 @@ node_store_config(const struct settings *s, const struct node_facts *facts, usec
         .preallocate = s->store.preallocate,
         .is_stopping = facts->is_stopping,
         .track_sizes = s->store.track_sizes,
-        .pages_stay = !s->store.slab_reassign,
         .tuning = node_tuning(s),
         .event_bytes = s->admin.worker_logbuf_size,
         .evict = s->store.evict,
         .no_cas = !s->store.cas,
-        .items_max = (uint64_t)s->store.max_items,
         .tombstone_life = node_tombstone_life(s),
         .node_tag = node_tag(s, facts),
         /* A standalone node merges only its own records after a restart, and the clock may have
@@ -230,6 +228,7 @@ node_free(struct node *n)
     request_dedup_free(n->requests);
     store_free(n->store);
     free(atomic_load_explicit(&n->join, memory_order_relaxed));
+    free(n->config.relay);
     free(n->latency_base);
     free(n);
 }

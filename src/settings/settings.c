@@ -461,6 +461,7 @@ settings_set_row(struct settings *s, const struct setting *row, const char *text
     err_t e = settings_id(row) == SETTING_memory_limit ? memory_parse(s, text, unit, &v)
                                                        : value_parse(row, text, unit, &v);
 
+    text = settings_is_secret(row) ? "(secret)" : text; /* messages go to the log */
     if (e == ERR_INVALID) {
         return invalid_explain(row, text, d);
     }
@@ -520,14 +521,42 @@ settings_set(struct settings *s, const char *name, const char *text, struct err_
 }
 
 err_t
+settings_set_from(struct settings *s, const char *name, const char *text,
+                  enum settings_source source, struct err_detail *d)
+{
+    err_t e = settings_set(s, name, text, d);
+
+    if (!e) {
+        __atomic_store_n(&s->given[settings_id(settings_find(name))], source, __ATOMIC_RELAXED);
+    }
+    return e;
+}
+
+err_t
 settings_set_live(struct settings *s, const char *name, const char *text, struct err_detail *d)
 {
     const struct setting *row = settings_find(name);
 
     if (row != NULL && row->when == SETTING_WHEN_BOOT) {
-        return err_set(d, ERR_DENIED, "%s: can only be changed by a restart", row->name);
+        return err_set(d, ERR_DENIED, "%s needs a restart", row->name);
     }
-    return settings_set(s, name, text, d);
+    return settings_set_from(s, name, text, SETTINGS_FROM_LIVE, d);
+}
+
+void
+settings_copy(struct settings *to, const struct settings *from, const struct setting *row)
+{
+    const void *at = (const char *)from + row->offset;
+    struct value v = { .text = at };
+
+    if (row->type == SETTING_TYPE_REAL) {
+        v.real = *(const setting_REAL *)at;
+    } else {
+        v.number = row->type == SETTING_TYPE_TEXT ? (int64_t)strlen(v.text)
+                                                  : settings_number(from, row);
+    }
+    value_store(to, row, &v);
+    __atomic_store_n(&to->given[settings_id(row)], from->given[settings_id(row)], __ATOMIC_RELAXED);
 }
 
 void

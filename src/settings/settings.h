@@ -10,7 +10,7 @@
  * digits 0..7; CHOICE one of its words.  memory_limit also takes megabytes and "auto".
  *
  * struct settings has no pointers and may be copied.  A module receives only its own section.  One
- * thread changes settings; other threads read LIVE ones with SETTINGS_LIVE().
+ * thread at a time changes settings; others read LIVE ones with SETTINGS_LIVE().
  */
 #pragma once
 #include "base/buf.h"
@@ -100,7 +100,17 @@ struct settings {
     struct settings_machine machine; /* the caller sets it right after the defaults */
 };
 
-enum settings_source { SETTINGS_FROM_DEFAULT, SETTINGS_FROM_NAME, SETTINGS_FROM_LETTER };
+/* In rising precedence. */
+enum settings_source {
+    SETTINGS_FROM_DEFAULT,
+    SETTINGS_FROM_FILE,
+    SETTINGS_FROM_ENVIRONMENT,
+    SETTINGS_FROM_NAME,   /* a long or -o option */
+    SETTINGS_FROM_LETTER, /* a short option */
+    SETTINGS_FROM_LIVE,
+};
+/* Returns "default", "file", "environment", "command line" or "live". */
+const char *settings_source_name(enum settings_source source);
 
 /* Reads a LIVE number or bool that another thread may be changing. */
 #define SETTINGS_LIVE(field) __atomic_load_n(&(field), __ATOMIC_RELAXED)
@@ -163,6 +173,9 @@ void settings_defaults(struct settings *s);
  * name; ERR_INVALID: wrong type; ERR_RANGE: outside min..max. */
 MUST_CHECK err_t settings_set(struct settings *s, const char *name, const char *text,
                               struct err_detail *d);
+/* The same for another source than SETTINGS_FROM_NAME. */
+MUST_CHECK err_t settings_set_from(struct settings *s, const char *name, const char *text,
+                                   enum settings_source source, struct err_detail *d);
 /* The same where a bare number is in unit instead of bytes or seconds. */
 MUST_CHECK err_t settings_set_row(struct settings *s, const struct setting *row, const char *text,
                                   enum setting_unit unit, struct err_detail *d);
@@ -171,6 +184,10 @@ bool settings_is_below(const struct setting *row, const char *text, enum setting
 /* As settings_set(), for a running node: ERR_DENIED if the setting needs a restart. */
 MUST_CHECK err_t settings_set_live(struct settings *s, const char *name, const char *text,
                                    struct err_detail *d);
+/* Copies one value and its source.  Other threads may be reading a LIVE one in *to. */
+void settings_copy(struct settings *to, const struct settings *from, const struct setting *row);
+/* True if the row has the same value in both.  Any thread. */
+bool settings_equal(const struct settings *a, const struct settings *b, const struct setting *row);
 /*
  * Applies a memcached short option; arg is NULL if it takes none.  Bare numbers are in the row's
  * unit (-m 64 is 64 MiB).  -v counts, -l appends, -D sets detail_enabled, and -U also sets the TCP
@@ -269,6 +286,8 @@ MUST_CHECK err_t settings_fsync(const struct settings *s, enum settings_fsync *r
 /* True if any setting requests memcached's chunk sizes. */
 bool settings_has_geometry(const struct settings *s);
 
+/* Returns the value of any type but REAL and TEXT.  Any thread. */
+int64_t settings_number(const struct settings *s, const struct setting *row);
 /* Prints the value in the syntax of settings_set().  Truncates and returns as snprintf(). */
 size_t settings_print(const struct settings *s, const struct setting *row, char *out, size_t size);
 /* Appends the options for --help.  False if out of memory. */

@@ -76,6 +76,20 @@ quotes_cut(struct slice *value)
     return true;
 }
 
+/* Returns the start of a malformed line, as far as it could be a name.  The rest may be a secret,
+ * which must not reach the log. */
+static struct slice
+name_of(struct slice text)
+{
+    size_t len = 0;
+
+    while (len < text.len && len < NAME_MAX_BYTES && !byte_is_blank(text.ptr[len]) &&
+           text.ptr[len] != ':') {
+        len++;
+    }
+    return slice_of(text.ptr, len);
+}
+
 err_t
 settings_parse_line(struct settings *s, struct slice line, struct err_detail *d)
 {
@@ -83,19 +97,20 @@ settings_parse_line(struct settings *s, struct slice line, struct err_detail *d)
     char name[NAME_MAX_BYTES];
     char value[SETTINGS_TEXT_MAX];
     const char *sign;
-    struct slice right;
+    struct slice left, shown, right;
 
     if (text.len == 0) {
         return ERR_OK;
     }
     sign = memchr(text.ptr, '=', text.len);
-    if (sign == NULL) {
-        return err_set(d, ERR_INVALID, "'%.*s' is not of the form name = value",
-                       text.len > 64 ? 64 : (int)text.len, text.ptr);
+    left = blanks_trim(slice_of(text.ptr, sign == NULL ? text.len : (size_t)(sign - text.ptr)));
+    shown = name_of(left);
+    if (sign == NULL || (shown.len < left.len && shown.len < NAME_MAX_BYTES)) {
+        return err_set(d, ERR_INVALID, "'%.*s%s' is not of the form name = value", (int)shown.len,
+                       shown.ptr, shown.len < text.len ? "..." : "");
     }
-    if (!slice_copy(blanks_trim(slice_of(text.ptr, (size_t)(sign - text.ptr))), name,
-                    sizeof name)) {
-        return err_set(d, ERR_UNKNOWN, "no setting is called '%.64s...'", text.ptr);
+    if (!slice_copy(left, name, sizeof name)) {
+        return err_set(d, ERR_UNKNOWN, "no setting is called '%.*s...'", (int)shown.len, shown.ptr);
     }
     right = blanks_trim(slice_from(text, (size_t)(sign - text.ptr) + 1));
     if (!quotes_cut(&right)) {
@@ -105,7 +120,7 @@ settings_parse_line(struct settings *s, struct slice line, struct err_detail *d)
         return err_set(d, ERR_RANGE, "%s: the value is longer than %d bytes or holds a NUL", name,
                        SETTINGS_TEXT_MAX - 1);
     }
-    return settings_set(s, name, value, d);
+    return settings_set_from(s, name, value, SETTINGS_FROM_FILE, d);
 }
 
 err_t
@@ -199,7 +214,7 @@ variable_parse(struct settings *s, const char *variable, struct err_detail *d)
     for (char *at = name; *at != '\0'; at++) {
         *at = *at >= 'A' && *at <= 'Z' ? (char)(*at - 'A' + 'a') : *at;
     }
-    e = settings_set(s, name, sign + 1, &why);
+    e = settings_set_from(s, name, sign + 1, SETTINGS_FROM_ENVIRONMENT, &why);
     return e == ERR_OK ? ERR_OK
                        : err_set(d, e, "environment: " ENV_PREFIX "%.*s: %s", (int)(sign - start),
                                  start, why.text);

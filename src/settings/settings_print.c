@@ -8,9 +8,8 @@
 
 /* -- values -------------------------------------------------------------------------------- */
 
-/* Returns the value of any integer type. */
-static int64_t
-number_get(const struct settings *s, const struct setting *row)
+int64_t
+settings_number(const struct settings *s, const struct setting *row)
 {
     const void *at = (const char *)s + row->offset;
 
@@ -43,6 +42,32 @@ real_get(const struct settings *s, const struct setting *row)
 
     __atomic_load((const setting_REAL *)at, &value, __ATOMIC_RELAXED);
     return value;
+}
+
+bool
+settings_equal(const struct settings *a, const struct settings *b, const struct setting *row)
+{
+    if (row->type == SETTING_TYPE_TEXT) {
+        return strcmp((const char *)a + row->offset, (const char *)b + row->offset) == 0;
+    }
+    if (row->type == SETTING_TYPE_REAL) {
+        double one = real_get(a, row), other = real_get(b, row);
+
+        return !(one < other || one > other);
+    }
+    return settings_number(a, row) == settings_number(b, row);
+}
+
+const char *
+settings_source_name(enum settings_source source)
+{
+    static const char *const names[] = {
+        [SETTINGS_FROM_DEFAULT] = "default",         [SETTINGS_FROM_FILE] = "file",
+        [SETTINGS_FROM_ENVIRONMENT] = "environment", [SETTINGS_FROM_NAME] = "command line",
+        [SETTINGS_FROM_LETTER] = "command line",     [SETTINGS_FROM_LIVE] = "live",
+    };
+
+    return names[source];
 }
 
 static struct slice
@@ -99,14 +124,14 @@ settings_print(const struct settings *s, const struct setting *row, char *out, s
 
     switch (row->type) {
     case SETTING_TYPE_BOOL:
-        n = snprintf(out, size, "%s", number_get(s, row) ? "yes" : "no");
+        n = snprintf(out, size, "%s", settings_number(s, row) ? "yes" : "no");
         break;
     case SETTING_TYPE_COUNT:
-        n = snprintf(out, size, "%lld", (long long)number_get(s, row));
+        n = snprintf(out, size, "%lld", (long long)settings_number(s, row));
         break;
     case SETTING_TYPE_BYTES:
     case SETTING_TYPE_USEC:
-        n = scaled_print(number_get(s, row), row->type, out, size);
+        n = scaled_print(settings_number(s, row), row->type, out, size);
         break;
     case SETTING_TYPE_REAL:
         n = snprintf(out, size, "%.12f", real_get(s, row));
@@ -119,13 +144,13 @@ settings_print(const struct settings *s, const struct setting *row, char *out, s
         }
         break;
     case SETTING_TYPE_OCTAL:
-        n = snprintf(out, size, "%llo", (unsigned long long)number_get(s, row));
+        n = snprintf(out, size, "%llo", (unsigned long long)settings_number(s, row));
         break;
     case SETTING_TYPE_TEXT:
         n = snprintf(out, size, "%s", (const char *)s + row->offset);
         break;
     case SETTING_TYPE_CHOICE:
-        word = choice_word(row, number_get(s, row));
+        word = choice_word(row, settings_number(s, row));
         n = snprintf(out, size, "%.*s", (int)word.len, word.ptr);
         break;
     }
@@ -420,10 +445,10 @@ plain_print(const struct settings *s, const struct setting *row, char *out, size
 
     switch (row->type) {
     case SETTING_TYPE_BYTES:
-        snprintf(out, size, "%lld", (long long)number_get(s, row));
+        snprintf(out, size, "%lld", (long long)settings_number(s, row));
         break;
     case SETTING_TYPE_USEC:
-        snprintf(out, size, "%lld", (long long)(number_get(s, row) / per));
+        snprintf(out, size, "%lld", (long long)(settings_number(s, row) / per));
         break;
     case SETTING_TYPE_REAL:
         snprintf(out, size, "%.2f", real_get(s, row));
@@ -462,7 +487,7 @@ stat_value(const struct settings *s, const struct stat_row *stat, char *room, si
     case AS_PROTOCOL:
         return strcmp(room, "auto") == 0 ? "auto-negotiate" : room;
     case AS_NUMBER:
-        snprintf(room, size, "%lld", (long long)number_get(s, row) + 1);
+        snprintf(room, size, "%lld", (long long)settings_number(s, row) + 1);
         return room;
     case AS_THOUSANDTHS:
         snprintf(room, size, "%.3f", real_get(s, row));

@@ -387,9 +387,10 @@ store_is_chunked(const struct store *s, const struct store_spec *spec)
 static bool
 is_crowded(const struct store *s)
 {
-    return s->config.items_max != 0 && !s->config.evict &&
-           atomic_load_explicit(&s->table.keys, memory_order_relaxed) >=
-               (int64_t)s->config.items_max;
+    int64_t most = (int64_t)TUNED(s, items_max);
+
+    return most != 0 && !s->config.evict &&
+           atomic_load_explicit(&s->table.keys, memory_order_relaxed) >= most;
 }
 
 struct item *

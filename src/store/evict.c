@@ -328,15 +328,48 @@ evict_one(struct store_ctx *c, struct slab_class *k)
     return evict_next(c, k) || (c->store->config.evict && evict_any(c, k));
 }
 
+static bool
+count_is_over(const struct store *s)
+{
+    int64_t most = (int64_t)TUNED(s, items_max);
+
+    return most != 0 && s->config.evict &&
+           atomic_load_explicit(&s->table.keys, memory_order_relaxed) > most;
+}
+
 void
 evict_to_count(struct store_ctx *c, uint8_t class_id)
 {
     struct store *s = c->store;
     unsigned classes = s->slab.table.count, tries = 0;
 
-    while (s->config.evict && tries < classes &&
-           atomic_load_explicit(&s->table.keys, memory_order_relaxed) >
-               (int64_t)s->config.items_max) {
-        tries += !evict_one(c, &s->slab.classes[(class_id - 1 + tries) % classes + 1]);
+    for (unsigned n = 0; n < KEYS_STEP && tries < classes && count_is_over(s);) {
+        if (evict_one(c, &s->slab.classes[(class_id - 1 + tries) % classes + 1])) {
+            n++;
+        } else {
+            tries++;
+        }
     }
+}
+
+bool
+evict_count_tick(struct store_ctx *c, unsigned budget)
+{
+    struct store *s = c->store;
+    uint64_t keys = (uint64_t)atomic_load_explicit(&s->table.keys, memory_order_relaxed);
+    bool evicted = false;
+
+    /* Each class gives in proportion to its items. */
+    for (unsigned id = 1; id <= s->slab.table.count && keys > 0 && count_is_over(s); id++) {
+        struct slab_class *k = &s->slab.classes[id];
+
+        spin_lock(&k->lock);
+        uint64_t share = (slab_chunks_locked(k) - k->free_chunks) * budget;
+        spin_unlock(&k->lock);
+        share = (share + rng_next(&c->rng) % keys) / keys;
+        for (; share > 0 && count_is_over(s) && evict_one(c, k); share--) {
+            evicted = true;
+        }
+    }
+    return evicted && count_is_over(s);
 }

@@ -104,7 +104,7 @@ evict_rank_set_limit(struct store *s, size_t bytes)
 {
     size_t flush = bytes / ITEM_AGE_TURNOVER / 8;
 
-    flush = s->config.items_max != 0 ? 0 : flush < FLUSH_BYTES_MAX ? flush : FLUSH_BYTES_MAX;
+    flush = TUNED(s, items_max) != 0 ? 0 : flush < FLUSH_BYTES_MAX ? flush : FLUSH_BYTES_MAX;
     atomic_store_explicit(&s->flush_bytes, (uint32_t)flush, memory_order_relaxed);
     atomic_store_explicit(&s->sample_rate, reuse_distance_rate_for(bytes), memory_order_relaxed);
 }
@@ -123,7 +123,7 @@ evict_rank_flush(struct store_ctx *c)
     struct store *s = c->store;
     size_t limit = atomic_load_explicit(&s->slab.limit, memory_order_relaxed);
     /* items_max items are a turnover too. */
-    uint64_t least = s->config.items_max != 0 ? limit / s->config.items_max : 0;
+    uint64_t most = TUNED(s, items_max), least = most != 0 ? limit / most : 0;
 
     atomic_fetch_add_explicit(&s->reuse->inserts, c->inserts, memory_order_relaxed);
     atomic_fetch_add_explicit(&s->reuse->misses, c->misses, memory_order_relaxed);

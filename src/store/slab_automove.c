@@ -64,9 +64,6 @@ store_move_page(struct store *s, int src, int dst)
     int classes = (int)s->slab.table.count;
     uint32_t none = 0, want = ASKED | (uint32_t)(src + 1) << ASKED_SHIFT | (uint32_t)dst;
 
-    if (s->config.pages_stay) {
-        return STORE_ASKED_OFF;
-    }
     if (atomic_load_explicit(&s->moving, memory_order_relaxed) ||
         atomic_load_explicit(&s->asked_move, memory_order_relaxed) != 0) {
         return STORE_ASKED_BUSY;

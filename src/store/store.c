@@ -79,7 +79,9 @@ store_tune(struct store *s, const struct store_tuning *t)
     TUNE(flat, t->flat);
     TUNE(new_percent, t->new_percent);
     TUNE(temporary_ttl, t->temporary_ttl);
+    TUNE(items_max, t->items_max);
 #undef TUNE
+    evict_rank_set_limit(s, atomic_load_explicit(&s->slab.limit, memory_order_relaxed));
 }
 
 struct store *
@@ -95,7 +97,6 @@ store_new(const struct store_config *config, struct err_detail *d)
     }
     memset(s, 0, sizeof *s);
     s->config = *config;
-    store_tune(s, &config->tuning);
     uint32_t page = config->page_size != 0 ? (uint32_t)config->page_size : DEFAULT_PAGE;
     const struct slab_class_shape shape = { .page_size = page,
                                             .factor = config->factor,
@@ -112,7 +113,6 @@ store_new(const struct store_config *config, struct err_detail *d)
     s->gone = calloc(STORE_CLASSES_MAX, sizeof *s->gone);
     s->reuse = calloc(1, sizeof *s->reuse);
     s->sizes = config->track_sizes ? calloc(STORE_SIZES, sizeof *s->sizes) : NULL;
-    evict_rank_set_limit(s, config->memory_limit);
     if (s->reset_base == NULL || s->gone == NULL || s->reuse == NULL ||
         (config->track_sizes && s->sizes == NULL) || store_reserve(s, &table, d) ||
         (config->preallocate && !config->in_file &&
@@ -120,6 +120,7 @@ store_new(const struct store_config *config, struct err_detail *d)
         store_free(s);
         return NULL;
     }
+    store_tune(s, &config->tuning);
     return s;
 }
 
@@ -309,7 +310,7 @@ void
 store_count_key(struct store_ctx *c, int delta)
 {
     struct hashtable *t = &c->store->table;
-    int step = c->store->config.items_max != 0 ? 1 : KEYS_STEP;
+    int step = TUNED(c->store, items_max) != 0 ? 1 : KEYS_STEP;
 
     c->keys_delta += delta;
     if (c->keys_delta >= step || c->keys_delta <= -step) {
@@ -401,7 +402,7 @@ store_tick(struct store_ctx *c, unsigned budget)
         }
     }
     evict_rank_tick(c);
-    bool shrinks = shrink_tick(c, budget);
+    bool shrinks = shrink_tick(c, budget), evicts = evict_count_tick(c, budget);
     usec_t walk = expire_tick(c, budget), move = slab_automove_tick(c, budget);
-    return shrinks ? 0 : walk < move ? walk : move;
+    return shrinks || evicts ? 0 : walk < move ? walk : move;
 }

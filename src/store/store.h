@@ -49,6 +49,7 @@ struct store_tuning {
     unsigned new_percent; /* of the memory is written before an unread item may go; 0: 6 */
     /* Items with a TTL of at most this many seconds are evicted last; 0: off. */
     uint32_t temporary_ttl;
+    uint64_t items_max; /* most items held; 0: no limit. store_tick() evicts down to a lower one */
 };
 
 struct store_config {
@@ -69,11 +70,9 @@ struct store_config {
     bool preallocate;     /* all memory is taken now, and the limit stays as it is */
     bool (*is_stopping)(void); /* ends preallocation early by returning true; may be NULL */
     bool track_sizes;     /* for store_next_size() */
-    bool pages_stay;      /* store_move_page() is refused */
     struct store_tuning tuning; /* initial values */
     size_t event_bytes;   /* of the queue of events of one thread; 0: 64 KiB */
     unsigned hash_power; /* begin with a table for 2^this items; 0: small */
-    uint64_t items_max;  /* most items held; 0: no limit */
     /* Lifetime of tombstones in seconds, and the longest replication delay; 0: no tombstones. */
     unsigned tombstone_life;
     unsigned tombstone_percent; /* of the memory limit; 0: 2 */

@@ -47,8 +47,8 @@ enum store_asked {
 /*
  * Moves one page from class src (0: the pool of spare pages, -1: any class that can spare one) to
  * class dst (0: the pool).  BUSY while a page is being moved, or was asked for; BADCLASS for ids
- * that are none; NOSPARE if src has fewer than two pages (or the pool none); SAME; OFF with
- * config.pages_stay.  Any thread.
+ * that are none; NOSPARE if src has fewer than two pages (or the pool none); SAME.
+ * Any thread.
  */
 enum store_asked store_move_page(struct store *s, int src, int dst);
 /*

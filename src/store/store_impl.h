@@ -137,6 +137,7 @@ struct tuning {
     _Atomic unsigned move_window, new_percent;
     _Atomic usec_t crawler_sleep;
     _Atomic uint32_t crawler_max, temporary_ttl;
+    _Atomic uint64_t items_max;
 };
 
 #define TUNED(store, field) atomic_load_explicit(&(store)->tuning.field, memory_order_relaxed)
@@ -356,8 +357,10 @@ enum removal { REMOVE_EVICT, REMOVE_DEAD_WRITER, REMOVE_DEAD_CRAWLER };
 /* Unlinks an item if it is dead and not in use.  Class locked; the caller releases the item
  * (item_release) after unlocking. */
 bool evict_dead(struct store_ctx *c, struct slab_class *k, struct item *it, enum removal why);
-/* Evicts while there are more items than items_max, which is not 0. */
+/* Evicts a few items while there are more than items_max, starting in that class. */
 void evict_to_count(struct store_ctx *c, uint8_t class_id);
+/* Evicts up to budget items after items_max was lowered.  Returns true if there is more to do. */
+bool evict_count_tick(struct store_ctx *c, unsigned budget);
 /* Takes an item out of the table and the counts.  Bucket locked. */
 void evict_unlink(struct store_ctx *c, struct item *it, struct bucket *b, _Atomic uint64_t *slot);
 

@@ -159,7 +159,7 @@ txn_link(struct store_txn *t, struct item *it)
             evict_rank_note_growth(c, t->hit.size - had);
         }
     }
-    if (raw == NULL && s->config.items_max != 0) {
+    if (raw == NULL && TUNED(s, items_max) != 0) {
         evict_to_count(c, item_class(s, it));
     }
     return true;

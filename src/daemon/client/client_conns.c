@@ -399,6 +399,13 @@ client_key(const struct client_conn *c)
     return c->stream.tls != NULL ? tls_key(c->stream.tls) : 0;
 }
 
+/* True if the sweep must run.  Also without a login_timeout, because that may change. */
+static bool
+client_is_watched(const struct client_conn *c)
+{
+    return client_patience(c) > 0 || client_key(c) != 0 || client_is_unauthenticated(c);
+}
+
 /* Closes connections that have timed out or use a revoked key.  A node reconnects with another
  * key and retries its unanswered requests. */
 static void
@@ -414,7 +421,7 @@ clients_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events)
         uint64_t key = client_key(c);
 
         next = c->next;
-        watch |= timeout > 0 || key != 0;
+        watch |= client_is_watched(c);
         if (key != 0 && !node_has_key(all->worker->node, key)) {
             stream_kill(&c->stream);
         } else if (timeout > 0 && all->loop->now - session_last_active(c->session) > timeout) {
@@ -465,7 +472,7 @@ client_conns_add(struct client_conns *all, struct client_conn *c)
     if (client_is_peer(c)) {
         stream_limit_unsent(&c->stream, LINK_IO_UNSENT_MAX);
     }
-    if ((client_patience(c) > 0 || client_key(c) != 0) && !ev_is_active(&all->sweep)) {
+    if (client_is_watched(c) && !ev_is_active(&all->sweep)) {
         ev_timer_again(all->loop->ev, &all->sweep);
     }
 }

@@ -12,6 +12,7 @@
 static const enum setting_id file[] = {
     SETTING_tls_cert,     SETTING_tls_key,   SETTING_tls_ca,   SETTING_auth_file,
     SETTING_cluster_keys, SETTING_peer_cert, SETTING_peer_key, SETTING_peer_ca,
+    SETTING_config,
 };
 
 #define FILES (sizeof file / sizeof *file)
@@ -67,7 +68,7 @@ config_paths_check(const struct settings *s)
     for (size_t i = 0; i < FILES; i++) {
         const struct setting *row = &setting_table[file[i]];
         const char *path = (const char *)s + row->offset;
-        int fd = path[0] != '\0' ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+        int fd = path[0] != '\0' ? open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
 
         if (fd >= 0) {
             (void)close(fd);

@@ -49,26 +49,38 @@ struct snapshot_thread {
     struct thread_worker thread;
 };
 
+/* The bytes that a snapshot may have written by a time. */
+struct pace {
+    double allowed;
+    usec_t at;
+};
+
 /* Throttles to snapshot_rate, to leave disk and CPU to clients.  Does not throttle if the log is
  * incomplete, or grows faster than the snapshot and would fill the disk. */
 static void
-snapshots_pace(struct snapshot_thread *all, const struct snapshot_scan *c, usec_t *started)
+snapshots_pace(struct snapshot_thread *all, const struct snapshot_scan *c, struct pace *p)
 {
     struct wal_writer *wal_writer = wal_thread_writer(all->config.writer);
-    double rate = (double)SETTINGS_LIVE(all->config.node->settings->disk.snapshot_rate);
-    usec_t due = *started + (usec_t)((double)snapshot_bytes(c->out) / rate * USEC_PER_SEC);
-    usec_t now = clock_now();
+    uint64_t bytes = snapshot_bytes(c->out);
 
-    while (now < due && !atomic_load_explicit(&all->thread.stop, memory_order_relaxed) &&
-           wal_writer_bytes(wal_writer) - all->begun <= snapshot_bytes(c->out) &&
-           wal_writer_is_complete(wal_writer)) {
-        usec_t rest = due - now < PACE_MAX ? due - now : PACE_MAX;
+    for (;;) {
+        /* The rate may change at any time, and applies from then on. */
+        double rate = (double)SETTINGS_LIVE(all->config.node->settings->disk.snapshot_rate) /
+                      USEC_PER_SEC;
+        double most = (double)bytes + rate * PACE_MAX; /* no burst to catch up after a delay */
+        usec_t now = clock_now(), rest;
 
+        p->allowed += rate * (double)(now - p->at);
+        p->allowed = p->allowed < most ? p->allowed : most;
+        p->at = now;
+        rest = (usec_t)(((double)bytes - p->allowed) / rate);
+        if (rest <= 0 || atomic_load_explicit(&all->thread.stop, memory_order_relaxed) ||
+            wal_writer_bytes(wal_writer) - all->begun > bytes ||
+            !wal_writer_is_complete(wal_writer)) {
+            return;
+        }
+        rest = rest < PACE_MAX ? rest : PACE_MAX;
         (void)nanosleep(&(struct timespec){ .tv_nsec = (long)rest * 1000 }, NULL);
-        now = clock_now();
-    }
-    if (now - due > PACE_MAX) {
-        *started += now - due; /* do not burst to catch up after a delay */
     }
 }
 
@@ -77,7 +89,8 @@ static err_t
 snapshots_scan(struct snapshot_thread *all, struct snapshot_scan *c, bool last,
                struct err_detail *d)
 {
-    usec_t started = clock_now(), told = started;
+    struct pace pace = { .at = clock_now() };
+    usec_t told = pace.at;
     bool end = false;
 
     while (!end) {
@@ -90,7 +103,7 @@ snapshots_scan(struct snapshot_thread *all, struct snapshot_scan *c, bool last,
         if (!last) {
             /* Backpressure: the log must not grow faster than the snapshot. */
             wal_thread_bound(all->config.writer, all->begun + snapshot_bytes(c->out) + LOG_AHEAD);
-            snapshots_pace(all, c, &started);
+            snapshots_pace(all, c, &pace);
             if (atomic_load_explicit(&all->thread.stop, memory_order_relaxed)) {
                 return ERR_TIMEOUT;
             }

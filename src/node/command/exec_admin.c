@@ -12,6 +12,7 @@
 #include "node/wal/wal_buffer.h"
 
 #include <assert.h>
+#include <stdio.h>
 
 #ifdef MAGPIE_DEBUG
 #include "base/num.h"
@@ -95,11 +96,10 @@ exec_version(struct exec_ctx *x, const struct command *c, struct item *item, str
 void
 exec_verbosity(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
-    int64_t level = c->delta < VERBOSITY_MAX ? (int64_t)c->delta : VERBOSITY_MAX;
+    char level[] = { (char)('0' + (c->delta < VERBOSITY_MAX ? c->delta : VERBOSITY_MAX)), '\0' };
 
     (void)item;
-    __atomic_store_n(&x->worker->node->settings->admin.verbosity, level, __ATOMIC_RELAXED);
-    r->code = RPL_OK;
+    r->code = node_config_tune(x->client, "verbosity", level) ? RPL_OK : RPL_ERROR;
 }
 
 void
@@ -145,8 +145,7 @@ exec_shutdown(struct exec_ctx *x, const struct command *c, struct item *item, st
 void
 exec_cache_memlimit(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
-    struct settings_store *s = &x->worker->node->settings->store;
-    size_t bytes;
+    char text[NODE_CONFIG_VALUE];
 
     (void)item;
     if (c->delta < MEMLIMIT_MB_MIN) {
@@ -157,13 +156,11 @@ exec_cache_memlimit(struct exec_ctx *x, const struct command *c, struct item *it
         r->code = RPL_MEMLIMIT_MEGABYTES;
         return;
     }
-    bytes = (size_t)c->delta << 20;
-    if (bytes >> 20 != c->delta || !store_set_limit(x->worker->node->store, bytes)) {
-        r->code = RPL_MEMLIMIT_BOUNDS;
-        return;
-    }
-    __atomic_store_n(&s->memory_limit, bytes, __ATOMIC_RELAXED);
-    r->code = RPL_OK;
+    snprintf(text, sizeof text, "%llum", (unsigned long long)c->delta);
+    r->code = !x->worker->node->settings->store.preallocate &&
+                      node_config_tune(x->client, "memory_limit", text)
+                  ? RPL_OK
+                  : RPL_MEMLIMIT_BOUNDS;
 }
 
 /* Lists the mechanisms.  On a node with users, logins go to login_sasl_step() instead. */

@@ -102,19 +102,11 @@ list_add(struct buf *b, const struct view *v)
 /* -- the commands ------------------------------------------------------------------------------ */
 
 void
-exec_config(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_cluster_config(struct worker *w, struct reply *r)
 {
-    struct worker *w = x->worker;
     struct buf list = { 0 };
-    struct words words;
 
-    (void)item;
-    words_split(c->args, &words);
-    if (!w->view || (w->observed & WORKER_RECOVERING) != 0 || words.count != 2 ||
-        !slice_is(words.word[0], "get") || !slice_is(words.word[1], "cluster")) {
-        r->code = RPL_ERROR; /* as memcached replies */
-        return;
-    }
+    assert(w->view);
     w->blob.len = 0;
     if (list_add(&list, w->view) && buf_printf(&w->blob, "CONFIG cluster 0 %zu\r\n", list.len) &&
         buf_add(&w->blob, list.ptr, list.len) && buf_add(&w->blob, "\r\nEND\r\n", 7)) {
@@ -146,9 +138,8 @@ exec_cluster_value(struct worker *w, struct reply *r)
 
 /* -- for operators ----------------------------------------------------------------------------- */
 
-/* Access check: these commands can take keys away from nodes. */
-static bool
-operator_may(const struct exec_ctx *x)
+bool
+exec_is_operator(const struct exec_ctx *x)
 {
     switch ((enum settings_commands)x->worker->node->settings->admin.cluster_commands) {
     case SETTINGS_COMMANDS_LOCAL:
@@ -256,7 +247,7 @@ exec_cluster(struct exec_ctx *x, const struct command *c, struct item *item, str
         r->code = RPL_ERROR; /* as memcached replies */
     } else if (exec_where(w, &words, r)) {
         return;
-    } else if (!operator_may(x)) {
+    } else if (!exec_is_operator(x)) {
         r->code = RPL_CLUSTER_REFUSED;
     } else if (words.count == 1 &&
                (slice_is(words.word[0], "drain") || slice_is(words.word[0], "leave"))) {

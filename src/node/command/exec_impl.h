@@ -39,10 +39,17 @@ exec_fn exec_error, exec_meta_noop, exec_noop, exec_flush, exec_version, exec_ve
 
 /* exec_cluster.c */
 #define EXEC_CLUSTER_KEY "AmazonElastiCache:cluster" /* auto discovery, unless an item has it */
-exec_fn exec_config, exec_cluster;
+exec_fn exec_cluster;
+/* True if cluster_commands lets the client change the cluster or the settings. */
+bool exec_is_operator(const struct exec_ctx *x);
+/* Fills *r with the reply to "config get cluster". Requires a view. */
+void exec_cluster_config(struct worker *w, struct reply *r);
 /* Fills *r with the value of that key: a hit, a miss if it exceeds PEER_INLINE_MAX, or an
  * out-of-memory error. Requires a view. */
 void exec_cluster_value(struct worker *w, struct reply *r);
+
+/* exec_config.c */
+exec_fn exec_config;
 
 /* exec_locate.c: "cluster where" and "cluster ring", open to all clients. Returns false for
  * other subcommands. Requires a view. */

@@ -32,27 +32,16 @@ word_text(struct slice word, char out[WORD_TEXT])
     return out;
 }
 
-/* Sets and applies a live setting. Returns false if the value is invalid. */
+/* As node_config_tune(), but accepts a leading plus sign, as memcached does. */
 static bool
-tune_set(struct worker *w, const char *name, const char *text)
-{
-    if (settings_set_live(w->node->settings, name, text, NULL)) {
-        return false;
-    }
-    node_tune(w->node);
-    return true;
-}
-
-/* As tune_set(), but accepts a leading plus sign, as memcached does. */
-static bool
-tune_word(struct worker *w, const char *name, struct slice word)
+tune_word(struct client *d, const char *name, struct slice word)
 {
     char text[WORD_TEXT];
 
     if (word.len > 1 && word.ptr[0] == '+') {
         word = slice_from(word, 1);
     }
-    return tune_set(w, name, word_text(word, text));
+    return node_config_tune(d, name, word_text(word, text));
 }
 
 /* -- slabs ------------------------------------------------------------------------------------- */
@@ -81,27 +70,27 @@ slabs_reassign(struct worker *w, const struct words *words)
 }
 
 static enum reply_code
-slabs_automove(struct worker *w, const struct words *words)
+slabs_automove(struct client *d, const struct words *words)
 {
     struct slice what = words->word[1], value = words->word[2];
     uint32_t number;
 
     if (slice_is(what, "ratio")) {
-        return tune_word(w, "slab_automove_ratio", value) ? RPL_OK : RPL_ERROR;
+        return tune_word(d, "slab_automove_ratio", value) ? RPL_OK : RPL_ERROR;
     }
     if (slice_is(what, "freeratio")) {
-        return tune_word(w, "slab_automove_freeratio", value) ? RPL_OK : RPL_ERROR;
+        return tune_word(d, "slab_automove_freeratio", value) ? RPL_OK : RPL_ERROR;
     }
     if (slice_is(what, "window")) {
         if (!num_token_u32(value, &number)) {
             return RPL_BAD_FORMAT;
         }
-        return tune_word(w, "slab_automove_window", value) ? RPL_OK : RPL_AUTOMOVE_WINDOW;
+        return tune_word(d, "slab_automove_window", value) ? RPL_OK : RPL_AUTOMOVE_WINDOW;
     }
     if (!num_token_u32(what, &number)) {
         return RPL_BAD_FORMAT;
     }
-    return tune_word(w, "slab_automove", what) ? RPL_OK : RPL_ERROR;
+    return tune_word(d, "slab_automove", what) ? RPL_OK : RPL_ERROR;
 }
 
 void
@@ -115,7 +104,7 @@ exec_slabs(struct exec_ctx *x, const struct command *c, struct item *item, struc
     if (slice_is(words.word[0], "reassign") && words.count == 3) {
         r->code = slabs_reassign(x->worker, &words);
     } else if (slice_is(words.word[0], "automove") && words.count >= 2) {
-        r->code = slabs_automove(x->worker, &words);
+        r->code = slabs_automove(x->client, &words);
     }
 }
 
@@ -136,16 +125,16 @@ factor_parse(struct slice word, double *ret)
 
 /* Reformats the number: strtod() accepts exponents, but settings do not. */
 static bool
-tune_factor(struct worker *w, const char *name, double factor)
+tune_factor(struct client *d, const char *name, double factor)
 {
     char text[WORD_TEXT];
     int  len = snprintf(text, sizeof text, "%.6f", factor);
 
-    return len > 0 && (size_t)len < sizeof text && tune_set(w, name, text);
+    return len > 0 && (size_t)len < sizeof text && node_config_tune(d, name, text);
 }
 
 static enum reply_code
-lru_tune(struct worker *w, const struct words *words)
+lru_tune(struct client *d, const struct words *words)
 {
     const struct slice *word = words->word;
     double hot_factor, warm_factor;
@@ -164,14 +153,14 @@ lru_tune(struct worker *w, const struct words *words)
     if (hot == 0 || warm == 0) {
         return RPL_ERROR; /* the settings reject 0; fail before any is changed */
     }
-    bool ok = tune_factor(w, "hot_max_factor", hot_factor) &&
-              tune_factor(w, "warm_max_factor", warm_factor) &&
-              tune_word(w, "hot_lru_pct", word[1]) && tune_word(w, "warm_lru_pct", word[2]);
+    bool ok = tune_factor(d, "hot_max_factor", hot_factor) &&
+              tune_factor(d, "warm_max_factor", warm_factor) &&
+              tune_word(d, "hot_lru_pct", word[1]) && tune_word(d, "warm_lru_pct", word[2]);
     return ok ? RPL_OK : RPL_ERROR;
 }
 
 static enum reply_code
-lru_temp_ttl(struct worker *w, struct slice word)
+lru_temp_ttl(struct client *d, struct slice word)
 {
     int32_t ttl;
 
@@ -179,17 +168,18 @@ lru_temp_ttl(struct worker *w, struct slice word)
         return RPL_ERROR;
     }
     if (ttl < 0) {
-        return tune_set(w, "temp_lru", "no") ? RPL_OK : RPL_ERROR;
+        return node_config_tune(d, "temp_lru", "no") ? RPL_OK : RPL_ERROR;
     }
-    return tune_word(w, "temporary_ttl", word) && tune_set(w, "temp_lru", "yes") ? RPL_OK
-                                                                                 : RPL_ERROR;
+    return tune_word(d, "temporary_ttl", word) && node_config_tune(d, "temp_lru", "yes")
+               ? RPL_OK
+               : RPL_ERROR;
 }
 
 void
 exec_lru(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
-    struct worker *w = x->worker;
-    bool maintained = w->node->settings->store.lru_maintainer;
+    struct client *d = x->client;
+    bool maintained = x->worker->node->settings->store.lru_maintainer;
     struct words words;
     struct slice mode;
 
@@ -198,13 +188,14 @@ exec_lru(struct exec_ctx *x, const struct command *c, struct item *item, struct 
     mode = words.word[1];
     r->code = RPL_ERROR;
     if (slice_is(words.word[0], "tune")) {
-        r->code = lru_tune(w, &words);
+        r->code = lru_tune(d, &words);
     } else if (slice_is(words.word[0], "mode") && maintained &&
                (slice_is(mode, "flat") || slice_is(mode, "segmented"))) {
-        r->code = tune_set(w, "lru_segmented", slice_is(mode, "flat") ? "no" : "yes") ? RPL_OK
-                                                                                      : RPL_ERROR;
+        const char *segmented = slice_is(mode, "flat") ? "no" : "yes";
+
+        r->code = node_config_tune(d, "lru_segmented", segmented) ? RPL_OK : RPL_ERROR;
     } else if (slice_is(words.word[0], "temp_ttl") && maintained) {
-        r->code = lru_temp_ttl(w, mode);
+        r->code = lru_temp_ttl(d, mode);
     }
 }
 
@@ -295,7 +286,7 @@ crawler_dump(struct exec_ctx *x, enum metadump_kind kind, struct slice list)
 }
 
 static enum reply_code
-crawler_value(struct worker *w, const struct words *words)
+crawler_value(struct client *d, const struct words *words)
 {
     uint32_t number;
     char text[WORD_TEXT];
@@ -304,10 +295,10 @@ crawler_value(struct worker *w, const struct words *words)
         return RPL_BAD_FORMAT;
     }
     if (slice_is(words->word[0], "tocrawl")) {
-        return tune_word(w, "lru_crawler_tocrawl", words->word[1]) ? RPL_OK : RPL_BAD_FORMAT;
+        return tune_word(d, "lru_crawler_tocrawl", words->word[1]) ? RPL_OK : RPL_BAD_FORMAT;
     }
     snprintf(text, sizeof text, "%uus", number);
-    return tune_set(w, "lru_crawler_sleep", text) ? RPL_OK : RPL_CRAWLER_SLEEP;
+    return node_config_tune(d, "lru_crawler_sleep", text) ? RPL_OK : RPL_CRAWLER_SLEEP;
 }
 
 /* Runs the subcommands that take an argument. */
@@ -328,24 +319,24 @@ crawler_run(struct exec_ctx *x, const struct words *words)
         return crawler_dump(x, slice_is(what, "metadump") ? METADUMP_META : METADUMP_MG, value);
     }
     if (slice_is(what, "sleep") || slice_is(what, "tocrawl")) {
-        return crawler_value(w, words);
+        return crawler_value(x->client, words);
     }
     return RPL_ERROR;
 }
 
 static enum reply_code
-crawler_switch(struct worker *w, struct slice what)
+crawler_switch(struct client *d, struct slice what)
 {
-    bool on = SETTINGS_LIVE(w->node->settings->store.lru_crawler);
+    bool on = SETTINGS_LIVE(d->worker->node->settings->store.lru_crawler);
 
     if (slice_is(what, "enable")) {
         if (on) {
             return RPL_CRAWLER_STARTED;
         }
-        return tune_set(w, "lru_crawler", "yes") ? RPL_OK : RPL_ERROR;
+        return node_config_tune(d, "lru_crawler", "yes") ? RPL_OK : RPL_ERROR;
     }
     if (slice_is(what, "disable")) {
-        return tune_set(w, "lru_crawler", "no") ? RPL_OK : RPL_ERROR;
+        return node_config_tune(d, "lru_crawler", "no") ? RPL_OK : RPL_ERROR;
     }
     return RPL_ERROR;
 }
@@ -361,7 +352,7 @@ exec_lru_crawler(struct exec_ctx *x, const struct command *c, struct item *item,
     if (words.count == 2) {
         r->code = crawler_run(x, &words);
     } else if (words.count == 1) {
-        r->code = crawler_switch(x->worker, words.word[0]);
+        r->code = crawler_switch(x->client, words.word[0]);
     }
 }
 

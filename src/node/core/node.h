@@ -10,6 +10,7 @@
 #include "base/spin.h"
 #include "crypto/keyring.h"
 #include "node/core/clock_skew.h"
+#include "node/core/node_config.h"
 #include "settings/settings.h"
 #include "types/metrics.h"
 #include <stdatomic.h>
@@ -110,6 +111,7 @@ struct node {
                                          rejects this node */
     _Atomic int64_t       clock_shift; /* usec; debugtime: see node_time() */
     _Atomic int64_t       clock_held;  /* usec_t; debugtime stopped the clock here; 0: it runs */
+    struct node_config    config;
 };
 
 /* Returns the steady time now, as adjusted by debugtime. Any thread. */
@@ -128,6 +130,8 @@ node_is_asked(const struct node *n)
     return atomic_load_explicit(&n->request, memory_order_relaxed) != NODE_REQUEST_NONE ||
            atomic_load_explicit(&n->forget, memory_order_relaxed) != 0 ||
            atomic_load_explicit(&n->join, memory_order_relaxed) != NULL ||
+           atomic_load_explicit(&n->config.has_notes, memory_order_relaxed) ||
+           atomic_load_explicit(&n->config.unsent, memory_order_relaxed) != NULL ||
            atomic_load_explicit(&n->keys.asked, memory_order_relaxed) > KEYRING_NOTHING;
 }
 
@@ -136,7 +140,7 @@ bool node_has_key(const struct node *n, uint64_t id);
 
 /* Returns the current values of the store's LIVE settings. */
 struct store_tuning node_tuning(const struct settings *s);
-/* Applies the LIVE settings to the store. Call after one has changed. Any thread. */
+/* Applies the LIVE settings to the store. node_config.h calls it. Any thread. */
 void node_tune(struct node *n);
 
 /* Sums all rows.  Any thread. */

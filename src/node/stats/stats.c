@@ -371,15 +371,15 @@ detail_dump(struct worker *w, const struct command *c, struct reply *r)
 }
 
 static void
-stats_detail(struct worker *w, const struct command *c, const struct words *words, struct reply *r)
+stats_detail(struct client *d, const struct command *c, const struct words *words, struct reply *r)
 {
+    struct worker *w = d->worker;
     struct slice what = words->word[1];
 
     if (!w->node->settings->admin.dump_enabled) {
         r->code = RPL_DETAIL_REFUSED;
     } else if (slice_is(what, "on") || slice_is(what, "off")) {
-        __atomic_store_n(&w->node->settings->admin.detail_enabled, slice_is(what, "on"),
-                         __ATOMIC_RELAXED);
+        (void)node_config_tune(d, "detail_enabled", slice_is(what, "on") ? "yes" : "no");
         watch_refresh(w); /* other workers refresh in their next loop iteration */
         r->code = RPL_OK;
     } else if (slice_is(what, "dump")) {
@@ -484,7 +484,7 @@ stats_run(struct exec_ctx *x, const struct command *c, struct reply *r)
         stats_reset(w->node);
         r->code = RPL_RESET;
     } else if (slice_is(words.word[0], "detail")) {
-        stats_detail(w, c, &words, r);
+        stats_detail(x->client, c, &words, r);
     } else if (slice_is(words.word[0], "history") && !binary) {
         stats_history(w, c, &words, r);
     } else if (slice_is(words.word[0], "cachedump") && !binary) {

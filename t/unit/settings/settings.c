@@ -238,7 +238,7 @@ Test(settings, a_running_node_refuses_what_needs_a_restart, .init = start)
     struct err_detail d = { "" };
 
     cr_expect(eq(int, settings_set_live(&settings, "port", "1", &d), ERR_DENIED));
-    cr_expect_str_eq(d.text, "port: can only be changed by a restart");
+    cr_expect_str_eq(d.text, "port needs a restart");
     cr_expect(eq(i64, settings.net.port, 11211));
     cr_expect(eq(int, settings_set_live(&settings, "memory_limit", "128m", &d), ERR_OK));
     cr_expect(eq(sz, SETTINGS_LIVE(settings.store.memory_limit), (size_t)128 << 20));

@@ -254,7 +254,7 @@ Test(memory, item_count_limit_is_enforced)
     struct engine e;
     struct store_config config = engine_config(32 << 20);
 
-    config.items_max = 1000;
+    config.tuning.items_max = 1000;
     engine_init(&e, &config);
     for (int n = 0; n < 5000; n++) {
         cr_assert_neq(put_sized(&e, n, (uint32_t)(n % 900)), 0);
@@ -262,6 +262,26 @@ Test(memory, item_count_limit_is_enforced)
                   (long long)engine_metric(&e, M_CURR_ITEMS), n);
     }
     cr_expect(engine_metric(&e, M_CURR_ITEMS) >= 990);
+    engine_fini(&e);
+}
+
+Test(memory, lowered_item_count_limit_is_reached_in_the_background)
+{
+    struct engine e;
+    struct store_config config = engine_config(32 << 20);
+
+    engine_init(&e, &config);
+    for (int n = 0; n < 5000; n++) {
+        cr_assert_neq(put_sized(&e, n, (uint32_t)(n % 900)), 0);
+    }
+    config.tuning.items_max = 1000;
+    store_tune(e.store, &config.tuning);
+    cr_assert_neq(put_sized(&e, 5000, 10), 0);
+    cr_expect(engine_metric(&e, M_CURR_ITEMS) >= 4900, "one write must not do all the work");
+    for (int n = 0; n < 200; n++) {
+        (void)store_tick(e.ctx, 100);
+    }
+    cr_expect_eq(engine_metric(&e, M_CURR_ITEMS), 1000);
     engine_fini(&e);
 }
 

@@ -139,10 +139,6 @@ Test(slab_automove, invalid_requests_are_refused)
     cr_expect_eq(store_move_page(e.store, 5, 1), STORE_ASKED_NOSPARE, "it has none");
     cr_expect_eq(store_move_page(e.store, -1, 1), STORE_ASKED_NOSPARE, "none has two");
     engine_fini(&e);
-    config.pages_stay = true;
-    engine_init(&e, &config);
-    cr_expect_eq(store_move_page(e.store, 31, 1), STORE_ASKED_OFF);
-    engine_fini(&e);
 }
 
 /* A value that is being sent stays where it is; the operator sees why nothing moved. */

@@ -1,0 +1,170 @@
+#include "daemon/config_reload.h"
+#include "base/log.h"
+#include "crypto/secret.h"
+#include "daemon/options.h"
+#include "daemon/os/log_limit.h"
+#include "daemon/os/machine_memory.h"
+#include "daemon/os/startup_warnings.h"
+#include "node/core/node.h"
+
+#include <stdio.h>
+
+#define LINES_PER_SECOND NODE_CONFIG_NOTES /* any client may send "verbosity" */
+
+struct config_reload {
+    struct settings  first; /* of the start */
+    struct settings  file;  /* the defaults and the file, as just read */
+    struct settings  next;  /* the same with environment and arguments: what a restart would use */
+    struct settings  last;  /* next of the last good read */
+    struct log_limit limit;
+    uint64_t         missed;
+};
+
+struct config_reload *
+config_reload_new(const struct settings *s)
+{
+    struct config_reload *r = secret_new(sizeof *r);
+
+    if (r != NULL) {
+        r->first = r->last = *s;
+    }
+    return r;
+}
+
+void
+config_reload_free(struct config_reload *r)
+{
+    secret_free(r, sizeof *r);
+}
+
+/* -- reloading --------------------------------------------------------------------------------- */
+
+/* True if the environment or an argument overrides the file. */
+static bool
+row_is_pinned(const struct config_reload *r, size_t i)
+{
+    return i == SETTING_config || r->first.given[i] > SETTINGS_FROM_FILE;
+}
+
+static err_t
+next_read(struct config_reload *r, const char *path, struct err_detail *d)
+{
+    err_t e;
+
+    settings_defaults(&r->file);
+    r->file.machine = machine_memory_read("");
+    e = options_reread(&r->file, path, d);
+    r->next = r->file;
+    for (size_t i = 0; i < setting_count; i++) {
+        if (row_is_pinned(r, i)) {
+            settings_copy(&r->next, &r->first, &setting_table[i]);
+        }
+    }
+    if (!e) {
+        e = settings_check(&r->next, d);
+    }
+    return e ? e : settings_refuse(&r->next, d);
+}
+
+static err_t
+next_apply(struct config_reload *r, struct node *n, struct err_detail *d)
+{
+    struct settings *draft = node_config_begin(n);
+    err_t e;
+
+    draft->machine = r->next.machine;
+    for (size_t i = 0; i < setting_count; i++) {
+        const struct setting *row = &setting_table[i];
+
+        if (row->when == SETTING_WHEN_LIVE &&
+            (!settings_equal(&r->next, &r->last, row) || r->next.given[i] != r->last.given[i])) {
+            settings_copy(draft, &r->next, row);
+        }
+    }
+    e = node_config_commit(n, NULL, d);
+    node_config_end(n);
+    return e;
+}
+
+/* Logs why a line of the file is not in effect.  Shows no value: it may be a secret. */
+static void
+row_explain(const struct config_reload *r, const struct node *n, size_t i)
+{
+    const struct setting *row = &setting_table[i];
+    enum settings_source source = SETTINGS_LIVE(n->settings->given[i]);
+    bool in_file = r->file.given[i] == SETTINGS_FROM_FILE;
+
+    if (row->when == SETTING_WHEN_BOOT && !row_is_pinned(r, i)) {
+        if ((in_file || source == SETTINGS_FROM_FILE) &&
+            !settings_equal(&r->file, &r->first, row)) {
+            log_line(LOG_LEVEL_WARNING, "settings: %s changed in the file and needs a restart",
+                     row->name);
+        }
+    } else if (in_file && i != SETTING_config &&
+               !settings_equal(&r->file, row->when == SETTING_WHEN_BOOT ? &r->first : n->settings,
+                               row)) {
+        log_line(LOG_LEVEL_NOTICE, "settings: %s in the file is overridden (%s)", row->name,
+                 settings_source_name(source));
+    }
+}
+
+void
+config_reload_run(struct config_reload *r, struct node *n)
+{
+    struct err_detail d = { "" };
+
+    if (next_read(r, settings_said(n->settings->process.config), &d) || next_apply(r, n, &d)) {
+        log_line(LOG_LEVEL_ERROR, "settings: reload failed, %s; nothing changed", d.text);
+    } else {
+        r->last = r->next;
+        for (size_t i = 0; i < setting_count; i++) {
+            row_explain(r, n, i);
+        }
+    }
+    secret_wipe_stack(); /* the parser copies the settings */
+}
+
+/* -- logging ----------------------------------------------------------------------------------- */
+
+static void
+note_log(const struct node *n, const struct node_config_note *note)
+{
+    char client[140], by[160] = "";
+    struct err_detail why;
+
+    if (note->by.kind != CONN_NONE) {
+        conn_addr_print(&note->by, client, sizeof client);
+        snprintf(by, sizeof by, ", by %s", client);
+    }
+    log_line(LOG_LEVEL_NOTICE, "settings: %s changed from %s to %s (%s%s)",
+             setting_table[note->id].name, note->before, note->after,
+             settings_source_name(note->source), by);
+    if (note->id == SETTING_memory_limit && n->settings->ext.memory_file[0] == '\0') {
+        struct settings_machine m = machine_memory_read("");
+
+        if (settings_memory_check_free(SETTINGS_LIVE(n->settings->store.memory_limit), &m, &why)) {
+            startup_warnings_of_memory(&why);
+        }
+    }
+}
+
+bool
+config_reload_log(struct config_reload *r, struct node *n, usec_t now)
+{
+    struct node_config_note note;
+    unsigned count = 0;
+    uint64_t missed;
+
+    for (; count < NODE_CONFIG_NOTES && node_config_take_note(n, &note, &r->missed); count++) {
+        if (!log_limit_allow(&r->limit, now, LINES_PER_SECOND, &missed)) {
+            continue;
+        }
+        if (missed + r->missed > 0) {
+            log_line(LOG_LEVEL_WARNING, "settings: %llu changes came too fast to be logged",
+                     (unsigned long long)(missed + r->missed));
+            r->missed = 0;
+        }
+        note_log(n, &note);
+    }
+    return count > 0;
+}

@@ -1,0 +1,217 @@
+/*
+ * exec_config.c - executes the "config" commands, which show and change settings.
+ *
+ *     config sources               STAT NAME default|file|environment|command line|live
+ *     config set NAME=VALUE...     OK, or CLIENT_ERROR and the reason; all or nothing
+ *     config spread NAME=VALUE...  the same, then STAT ticket N; the daemon relays it to all members
+ *     config outcome N             STAT ID OK|REASON for each member so far, and STAT pending N
+ *
+ * Tested in t/unit/node/command/exec_config.c and t/cluster/settings.py.
+ */
+#include "node/command/exec_impl.h"
+
+#include "base/num.h"
+#include "cluster/view.h"
+#include "encoding/tokenize.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* Replies with w->blob, unless filling it ran out of memory. */
+static void
+blob_reply(struct worker *w, bool is_whole, struct reply *r)
+{
+    r->code = is_whole ? RPL_BLOB : RPL_NO_MEMORY;
+    r->value = slice_of(w->blob.ptr, is_whole ? w->blob.len : 0);
+}
+
+static void
+config_sources(struct worker *w, struct reply *r)
+{
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < setting_count; i++) {
+        enum settings_source source = SETTINGS_LIVE(w->node->settings->given[i]);
+
+        ok = buf_printf(&w->blob, "STAT %s %s\r\n", setting_table[i].name,
+                        settings_source_name(source));
+    }
+    blob_reply(w, ok && buf_printf(&w->blob, "END\r\n"), r);
+}
+
+/* -- relaying ---------------------------------------------------------------------------------- */
+
+static bool
+member_is_addressed(const struct view *v, uint16_t i)
+{
+    return i != v->self && v->node[i].state != MEMBER_LEFT && !view_node_is_replaced(&v->node[i]);
+}
+
+/* Returns a relay to the other members of v, which may be NULL.  Returns NULL if out of memory. */
+static struct node_config_relay *
+relay_new(const struct view *v, struct slice changes)
+{
+    uint16_t count = v ? v->count : 0;
+    struct node_config_relay *relay = calloc(1, sizeof *relay + count * sizeof *relay->member);
+
+    if (!relay) {
+        return NULL;
+    }
+    snprintf(relay->line, sizeof relay->line, "config set%.*s\r\n", (int)changes.len, changes.ptr);
+    for (uint16_t i = 0; i < count; i++) {
+        if (member_is_addressed(v, i)) {
+            struct node_config_member *m = &relay->member[relay->count++];
+
+            m->id = v->node[i].info.id;
+            m->addr = v->node[i].info.addr;
+            err_set(&m->answer, ERR_OK, "%s", v->node[i].state == MEMBER_DEAD ? "it is dead" : "");
+        }
+    }
+    return relay;
+}
+
+static unsigned
+relay_pending(const struct node_config_relay *relay)
+{
+    return relay ? relay->count - atomic_load_explicit(&relay->done, memory_order_acquire) : 0;
+}
+
+/* Hands *relay to the daemon and returns its ticket.  *relay then is the one before, to free. */
+static uint64_t
+relay_start_locked(struct node_config *c, struct node_config_relay **relay)
+{
+    struct node_config_relay *before = c->relay;
+
+    c->relay = *relay;
+    c->relay->ticket = before ? before->ticket + 1 : 1;
+    if (c->relay->count > 0) {
+        atomic_store_explicit(&c->unsent, c->relay, memory_order_release);
+    }
+    *relay = before;
+    return c->relay->ticket;
+}
+
+static void
+config_outcome(struct worker *w, struct slice word, struct reply *r)
+{
+    struct node_config *c = &w->node->config;
+    uint64_t ticket;
+
+    spin_lock(&c->lock);
+    if (!num_parse_u64(word, &ticket) || !c->relay || c->relay->ticket != ticket) {
+        r->code = RPL_CONFIG_TICKET;
+    } else {
+        unsigned pending = relay_pending(c->relay);
+        bool ok = true;
+
+        for (unsigned i = 0; ok && i < c->relay->count - pending; i++) {
+            ok = buf_printf(&w->blob, "STAT %016llx %s\r\n",
+                            (unsigned long long)c->relay->member[i].id,
+                            c->relay->member[i].answer.text);
+        }
+        blob_reply(w, ok && buf_printf(&w->blob, "STAT pending %u\r\nEND\r\n", pending), r);
+    }
+    spin_unlock(&c->lock);
+}
+
+/* -- changing ---------------------------------------------------------------------------------- */
+
+/* Applies "NAME=VALUE" words to the draft. */
+static err_t
+changes_parse(struct settings *draft, struct slice changes, struct err_detail *d)
+{
+    err_t e = ERR_OK;
+
+    for (struct slice word; !e && (word = token_next(&changes)).len > 0;) {
+        char text[NODE_CONFIG_LINE], *sign;
+
+        snprintf(text, sizeof text, "%.*s", (int)word.len, word.ptr);
+        sign = strchr(text, '=');
+        if (!sign) {
+            return err_set(d, ERR_INVALID, "expected NAME=VALUE");
+        }
+        *sign = '\0';
+        e = settings_set_live(draft, text, sign + 1, d);
+    }
+    return e;
+}
+
+/* The changes are echoed in errors and relayed as a line, so control characters are refused. */
+static bool
+changes_are_plain(struct slice changes)
+{
+    for (size_t i = 0; i < changes.len; i++) {
+        if (changes.ptr[i] < ' ' || changes.ptr[i] > '~') {
+            return false;
+        }
+    }
+    return changes.len < NODE_CONFIG_LINE - sizeof "config set\r\n";
+}
+
+static void
+config_set(struct exec_ctx *x, struct slice changes, bool spreads, struct reply *r)
+{
+    struct worker *w = x->worker;
+    struct node_config_relay *relay = spreads ? relay_new(w->view, changes) : NULL;
+    struct err_detail d = { "" };
+    struct settings *draft;
+
+    if (spreads && !relay) {
+        r->code = RPL_NO_MEMORY;
+        return;
+    }
+    draft = node_config_begin(w->node);
+    if (spreads && relay_pending(w->node->config.relay) > 0) {
+        r->code = RPL_CLUSTER_BUSY;
+    } else if (changes_parse(draft, changes, &d) || node_config_commit(w->node, x->client, &d)) {
+        blob_reply(w, buf_printf(&w->blob, "CLIENT_ERROR %s\r\n", d.text), r);
+    } else if (spreads) {
+        unsigned long long ticket = relay_start_locked(&w->node->config, &relay);
+
+        blob_reply(w, buf_printf(&w->blob, "STAT ticket %llu\r\nEND\r\n", ticket), r);
+    } else {
+        r->code = RPL_OK;
+    }
+    node_config_end(w->node);
+    free(relay);
+    watch_refresh(w); /* other workers refresh in their next loop iteration */
+}
+
+/* Another member has checked its own client; see "config spread". */
+static bool
+client_may_set(const struct exec_ctx *x)
+{
+    return exec_is_operator(x) ||
+           (x->client->accepts == SESSION_TRUSTED &&
+            x->worker->node->settings->admin.cluster_commands != SETTINGS_COMMANDS_NO);
+}
+
+void
+exec_config(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+{
+    struct worker *w = x->worker;
+    struct slice rest = c->args, verb = token_next(&rest);
+    bool spreads = slice_is(verb, "spread");
+    struct words words;
+
+    (void)item;
+    words_split(rest, &words);
+    w->blob.len = 0;
+    r->code = RPL_ERROR; /* as memcached replies */
+    if (slice_is(verb, "get") && words.count == 1 && slice_is(words.word[0], "cluster") &&
+        w->view && (w->observed & WORKER_RECOVERING) == 0) {
+        exec_cluster_config(w, r);
+    } else if (slice_is(verb, "sources") && words.count == 0) {
+        config_sources(w, r);
+    } else if (slice_is(verb, "outcome") && words.count == 1) {
+        config_outcome(w, words.word[0], r);
+    } else if ((spreads || slice_is(verb, "set")) && words.count > 0) {
+        if (x->client->is_datagram || !client_may_set(x)) {
+            r->code = RPL_CONFIG_REFUSED;
+        } else if (!changes_are_plain(rest)) {
+            r->code = RPL_BAD_FORMAT;
+        } else {
+            config_set(x, rest, spreads, r);
+        }
+    }
+}

@@ -1,0 +1,113 @@
+#include "node/core/node_config.h"
+#include "crypto/secret.h"
+#include "node/core/client.h"
+#include "node/core/conn_table.h"
+#include "node/core/node.h"
+#include "store/store_admin.h"
+
+struct settings *
+node_config_begin(struct node *n)
+{
+    spin_lock(&n->config.lock);
+    n->config.draft = *n->settings;
+    return &n->config.draft;
+}
+
+void
+node_config_end(struct node *n)
+{
+    secret_wipe(&n->config.draft, sizeof n->config.draft); /* it holds http_token */
+    spin_unlock(&n->config.lock);
+}
+
+static void
+note_add(struct node *n, const struct setting *row, const struct client *by)
+{
+    struct node_config *c = &n->config;
+    struct node_config_note *note = &c->note[(c->first + c->count) % NODE_CONFIG_NOTES];
+
+    if (c->count == NODE_CONFIG_NOTES) {
+        c->missed++;
+        return;
+    }
+    c->count++;
+    note->id = settings_id(row);
+    note->source = (enum settings_source)c->draft.given[note->id];
+    note->by = by != NULL && by->row != NULL ? by->row->peer : (struct conn_addr){ 0 };
+    settings_print(n->settings, row, note->before, sizeof note->before);
+    settings_print(&c->draft, row, note->after, sizeof note->after);
+    atomic_store_explicit(&c->has_notes, true, memory_order_relaxed);
+}
+
+/* Publishes the draft.  Only the store can still refuse, so it comes first. */
+static err_t
+draft_apply(struct node *n, const struct client *by, struct err_detail *d)
+{
+    const struct settings *draft = &n->config.draft;
+
+    if (draft->store.memory_limit != n->settings->store.memory_limit &&
+        !store_set_limit(n->store, draft->store.memory_limit)) {
+        return err_set(d, ERR_DENIED, "memory_limit needs a restart %s",
+                       draft->store.preallocate ? "with preallocate (-L)"
+                                                : "beyond the reserved address space (memory_max)");
+    }
+    for (size_t i = 0; i < setting_count; i++) {
+        const struct setting *row = &setting_table[i];
+
+        if (row->when != SETTING_WHEN_LIVE) {
+            continue;
+        }
+        if (!settings_equal(n->settings, draft, row)) {
+            note_add(n, row, by);
+        }
+        settings_copy(n->settings, draft, row);
+    }
+    n->settings->machine = draft->machine;
+    node_tune(n);
+    return ERR_OK;
+}
+
+err_t
+node_config_commit(struct node *n, const struct client *by, struct err_detail *d)
+{
+    err_t e = settings_check(&n->config.draft, d);
+
+    if (!e) {
+        e = settings_refuse(&n->config.draft, d);
+    }
+    return e ? e : draft_apply(n, by, d);
+}
+
+bool
+node_config_tune(const struct client *by, const char *name, const char *text)
+{
+    struct node *n = by->worker->node;
+    struct settings *draft = node_config_begin(n);
+    bool ok = !settings_set_live(draft, name, text, NULL) && !settings_memory_check(draft, NULL) &&
+              !draft_apply(n, by, NULL);
+
+    node_config_end(n);
+    return ok;
+}
+
+bool
+node_config_take_note(struct node *n, struct node_config_note *ret, uint64_t *missed)
+{
+    struct node_config *c = &n->config;
+
+    if (!atomic_load_explicit(&c->has_notes, memory_order_relaxed)) {
+        return false;
+    }
+    spin_lock(&c->lock);
+    bool found = c->count > 0;
+    if (found) {
+        *ret = c->note[c->first];
+        c->first = (c->first + 1) % NODE_CONFIG_NOTES;
+        c->count--;
+    }
+    *missed += c->missed;
+    c->missed = 0;
+    atomic_store_explicit(&c->has_notes, c->count > 0, memory_order_relaxed);
+    spin_unlock(&c->lock);
+    return found;
+}

@@ -1,0 +1,68 @@
+/*
+ * node_config.h - changes the LIVE settings of a running node.
+ *
+ * Every change goes through here.  A spin lock orders the writers; readers use SETTINGS_LIVE() and
+ * take no lock.  The node does not log, so each change leaves a note for the daemon.
+ *
+ * Any thread.  Tested in t/unit/node/command/exec_config.c and t/system/live_settings.py.
+ */
+#pragma once
+#include "base/spin.h"
+#include "settings/settings.h"
+#include "types/client_addr.h"
+#include "types/cluster.h"
+
+struct client;
+struct node;
+
+#define NODE_CONFIG_NOTES 64 /* more than there are LIVE settings */
+#define NODE_CONFIG_VALUE 32 /* bytes of a LIVE value as text, with its NUL */
+#define NODE_CONFIG_LINE  1024 /* bytes of a relayed command, with its NUL */
+
+struct node_config_note {
+    enum setting_id      id;
+    enum settings_source source;
+    struct conn_addr     by; /* the client; CONN_NONE for a reload */
+    char                 before[NODE_CONFIG_VALUE], after[NODE_CONFIG_VALUE];
+};
+
+/* A "config set" that the daemon sends to the other members.  The sender fills in one answer after
+ * the other and counts them in done; after the last it must not touch the struct. */
+struct node_config_relay {
+    uint64_t         ticket;
+    char             line[NODE_CONFIG_LINE];
+    unsigned         count;
+    _Atomic unsigned done;
+    struct node_config_member {
+        node_id             id;
+        struct cluster_addr addr;
+        struct err_detail   answer; /* "OK" or the reason; preset if the member is dead */
+    } member[];
+};
+
+/* Part of struct node.  Zeroed: ready. */
+struct node_config {
+    struct spin     lock;
+    _Atomic bool    has_notes;
+    unsigned        first, count; /* of the ring note[] */
+    uint64_t        missed;       /* notes without room */
+    struct node_config_note note[NODE_CONFIG_NOTES];
+    struct node_config_relay *relay; /* the latest, or NULL; owned */
+    _Atomic(struct node_config_relay *) unsent; /* the same, until the daemon takes it */
+    struct settings draft;
+};
+
+/* Takes the lock and returns a copy of the settings, to change with settings_set_live() or
+ * settings_copy().  node_config_end() must follow. */
+struct settings *node_config_begin(struct node *n);
+/* Checks the copy as at startup, and applies all of it or nothing.  by may be NULL. */
+MUST_CHECK err_t node_config_commit(struct node *n, const struct client *by, struct err_detail *d);
+/* Releases the lock. */
+void node_config_end(struct node *n);
+
+/* Changes one setting for a command of memcached's, which has its own rules for combinations.
+ * False if the value is refused. */
+bool node_config_tune(const struct client *by, const char *name, const char *text);
+
+/* Takes the oldest note; false if there is none.  Adds the number of lost notes to *missed. */
+bool node_config_take_note(struct node *n, struct node_config_note *ret, uint64_t *missed);
