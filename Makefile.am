@@ -89,6 +89,7 @@ libtypes_a_SOURCES = \
 	src/settings/settings.c \
 	src/settings/settings.def \
 	src/settings/settings.h \
+	src/settings/settings_hints.c \
 	src/settings/settings_memory.c \
 	src/settings/settings_parse.c \
 	src/settings/settings_ports.c \
@@ -707,6 +708,7 @@ libctl_a_SOURCES = \
 	src/ctl/commands/cmd_cluster_keys.c \
 	src/ctl/commands/cmd_completion.c \
 	src/ctl/commands/cmd_config.c \
+	src/ctl/commands/cmd_config_live.c \
 	src/ctl/commands/cmd_demo.c \
 	src/ctl/commands/cmd_inspect.c \
 	src/ctl/commands/cmd_key_list.c \
@@ -1056,6 +1058,7 @@ UNIT_TESTS = \
 	t/unit/net/tls/tls_untrusted \
 	t/unit/node/auth/auth \
 	t/unit/node/command/discovery \
+	t/unit/node/command/exec_config \
 	t/unit/node/command/exec_tune \
 	t/unit/node/command/operator \
 	t/unit/node/core/conn_table \
@@ -1108,6 +1111,7 @@ UNIT_TESTS = \
 	t/unit/proto/text \
 	t/unit/settings/memcached_errors \
 	t/unit/settings/settings \
+	t/unit/settings/settings_hints \
 	t/unit/settings/settings_memory \
 	t/unit/settings/settings_print \
 	t/unit/settings/settings_set \
@@ -1329,6 +1333,7 @@ t_unit_net_tls_tls_LDADD = libtest.a $(NET_UNIT)
 t_unit_net_tls_tls_untrusted_LDADD = libtest.a $(NET_UNIT)
 t_unit_node_auth_auth_LDADD = $(NODE_UNIT)
 t_unit_node_command_discovery_LDADD = $(NODE_UNIT)
+t_unit_node_command_exec_config_LDADD = $(NODE_UNIT)
 t_unit_node_command_exec_tune_LDADD = $(NODE_UNIT)
 t_unit_node_command_operator_LDADD = $(NODE_UNIT)
 t_unit_node_core_conn_table_LDADD = $(NODE_UNIT)
@@ -1383,6 +1388,7 @@ t_unit_proto_resp_LDADD = $(PROTO_UNIT)
 t_unit_proto_text_LDADD = $(PROTO_UNIT)
 t_unit_settings_memcached_errors_LDADD = $(TYPES_UNIT)
 t_unit_settings_settings_LDADD = $(TYPES_UNIT)
+t_unit_settings_settings_hints_LDADD = $(TYPES_UNIT)
 t_unit_settings_settings_memory_LDADD = $(TYPES_UNIT)
 t_unit_settings_settings_print_LDADD = $(TYPES_UNIT)
 t_unit_settings_settings_set_LDADD = $(TYPES_UNIT)
@@ -1660,6 +1666,7 @@ SYSTEM_TESTS = \
 	t/system/http_contract.py \
 	t/system/inside.py \
 	t/system/limits.py \
+	t/system/live_settings.py \
 	t/system/memory_file.py \
 	t/system/memory_guard.py \
 	t/system/meta.py \
@@ -1723,6 +1730,7 @@ CLUSTER_TESTS = \
 	t/cluster/restart.py \
 	t/cluster/restore.py \
 	t/cluster/security.py \
+	t/cluster/settings.py \
 	t/cluster/slow.py \
 	t/cluster/stops.py
 

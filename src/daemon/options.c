@@ -255,10 +255,41 @@ option_set(struct settings *s, int c, const char *arg, struct err_detail *d)
     return settings_set_letter(s, (char)c, arg, d);
 }
 
+/* Suggests the option for an unknown "NAME" or "NAME=value". */
+static void
+option_hint(const char *text)
+{
+    const struct setting *row = settings_hint(slice_of(text, strcspn(text, "=\"")));
+
+    if (row != NULL) {
+        fputs("Did you mean --", stderr);
+        for (const char *c = row->name; *c != '\0'; c++) {
+            fputc(*c == '_' ? '-' : *c, stderr);
+        }
+        fputs("?\n", stderr);
+    }
+}
+
+/* memcached ignores extra arguments, so only warn. */
+static void
+argument_ignore(const char *text)
+{
+    size_t len = strcspn(text, "="); /* the value may be a secret */
+
+    fprintf(stderr, "magpied: warning: argument '%.*s' is not an option; ignored\n", (int)len,
+            text);
+    if (text[len] == '=') {
+        option_hint(text);
+    } else if (strstr(text, ".conf") != NULL) {
+        fprintf(stderr, "Did you mean --config=%s?\n", text);
+    }
+}
+
 /* Prints an error with the option's name, if the message names only the setting. */
 static enum options_verdict
 option_complain(int c, const struct table *t, const struct err_detail *d)
 {
+    static const char suboption[] = "Illegal suboption \"";
     char shown[80];
 
     if (c >= OPTIONS_LONG_BASE) {
@@ -267,6 +298,9 @@ option_complain(int c, const struct table *t, const struct err_detail *d)
         snprintf(shown, sizeof shown, "option -%c: ", c);
     }
     fprintf(stderr, "magpied: %s%s\n", strncmp(d->text, "option ", 7) == 0 ? "" : shown, d->text);
+    if (strncmp(d->text, suboption, strlen(suboption)) == 0) {
+        option_hint(d->text + strlen(suboption));
+    }
     return OPTIONS_BAD;
 }
 
@@ -282,7 +316,11 @@ options_argv(struct settings *s, const struct table *t, int argc, char **argv, b
         switch (c) {
         case '?':
             /* getopt_long() has named the option; the first line is for memcached compatibility. */
-            fprintf(stderr, "Illegal argument \"?\"\nTry magpied --help.\n");
+            fprintf(stderr, "Illegal argument \"?\"\n");
+            if (optopt == 0 && strncmp(argv[optind - 1], "--", 2) == 0) {
+                option_hint(argv[optind - 1] + 2);
+            }
+            fprintf(stderr, "Try magpied --help.\n");
             return OPTIONS_BAD;
         case 'h':
             return options_help();
@@ -326,9 +364,7 @@ options_gather(struct settings *ret, const struct settings *trial, const struct 
         return verdict;
     }
     if (optind < argc) {
-        /* memcached ignores extra arguments, so only warn. */
-        fprintf(stderr, "magpied: warning: argument '%s' is not an option; ignored\n",
-                argv[optind]);
+        argument_ignore(argv[optind]);
     }
     if (settings_check(ret, &d) || settings_refuse(ret, &d)) {
         return options_complain(&d);

@@ -147,6 +147,7 @@ server_follow_settings(struct server *srv)
     struct node *n = srv->node;
 
     if (config_reload_log(srv->reload, n, srv->loop.now)) {
+        udp_follow_rate(&srv->udp);
         maintenance_wake(srv->upkeep);
         worker_threads_wake(srv->workers, UINT64_MAX >> (NODE_WORKERS_MAX - n->worker_count));
     }

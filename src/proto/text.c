@@ -467,6 +467,23 @@ text_parse(struct text_parser *p, struct slice in, struct command *ret, size_t *
     return result;
 }
 
+bool
+text_parse_http(struct slice in, struct command *ret)
+{
+    const char *end = memchr(in.ptr, '\n', in.len);
+    struct slice rest = slice_from(in, end ? (size_t)(end + 1 - in.ptr) : in.len);
+    struct slice name = token_next(&rest);
+
+    if (name.len < 2 || name.ptr[name.len - 1] != ':' || memchr(name.ptr, '\n', name.len)) {
+        return false;
+    }
+    text_reset(ret);
+    ret->protocol = PROTO_TEXT;
+    text_fail(ret, RPL_HTTP);
+    ret->close_after = true;
+    return true;
+}
+
 /* -- replies ----------------------------------------------------------------------------------- */
 
 static char *
@@ -519,6 +536,9 @@ text_write_head(const struct command *c, const struct reply *r, char *out)
         break;
     default:
         assert(reply_text(r->code));
+        if (r->code == RPL_HTTP && c->close_after) {
+            p = EMIT(p, "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\n\r\n");
+        }
         p = emit_line(p, reply_text(r->code));
         break;
     }

@@ -37,6 +37,10 @@ enum text_result {
 enum text_result text_parse(struct text_parser *p, struct slice in, struct command *ret,
                             size_t *used);
 
+/* After TEXT_CLOSE: true if in starts with an HTTP request line and a header.  *ret is then the
+ * error RPL_HTTP, which closes.  A request line alone closes silently, as in memcached. */
+bool text_parse_http(struct slice in, struct command *ret);
+
 /* Writes the reply up to its value, or nothing for a quiet command.  Returns the length, at most
  * PROTO_HEAD_MAX.  For PROTO_TEXT only. */
 size_t text_write_head(const struct command *c, const struct reply *r, char *out);

@@ -1,6 +1,5 @@
 #include "settings/settings.h"
 
-#include "base/nearest.h"
 #include "base/num.h"
 
 #include <assert.h>
@@ -493,29 +492,13 @@ settings_is_below(const struct setting *row, const char *text, enum setting_unit
     return row->type == SETTING_TYPE_REAL ? v.real < min.real : v.number < min.number;
 }
 
-/* Describes an unknown name, with the nearest setting if there is one. */
-static err_t
-name_refuse(const char *name, struct err_detail *d)
-{
-    struct nearest nearest = { .typed = name };
-
-    for (size_t i = 0; i < setting_count; i++) {
-        nearest_offer(&nearest, setting_table[i].name);
-    }
-    if (nearest.name == NULL) {
-        return err_set(d, ERR_UNKNOWN, "no setting is called '%.*s'", NEAREST_COMPARED_MAX, name);
-    }
-    return err_set(d, ERR_UNKNOWN, "no setting is called '%.*s'; did you mean '%s'?",
-                   NEAREST_COMPARED_MAX, name, nearest.name);
-}
-
 err_t
 settings_set(struct settings *s, const char *name, const char *text, struct err_detail *d)
 {
     const struct setting *row = settings_find(name);
 
     if (row == NULL) {
-        return name_refuse(name, d);
+        return settings_hint_unknown(name, d);
     }
     return settings_set_row(s, row, text, SETTING_UNIT_ONE, d);
 }

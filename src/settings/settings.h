@@ -166,6 +166,14 @@ const struct setting *settings_find_word(struct slice word);
 /* Returns the row's index in setting_table. */
 enum setting_id settings_id(const struct setting *row);
 
+/* Returns the setting that an unknown name probably means, or NULL. */
+const struct setting *settings_hint(struct slice name);
+/* Describes an unknown name, with that hint.  Returns ERR_UNKNOWN. */
+err_t settings_hint_unknown(const char *name, struct err_detail *d);
+/* Returns the setting that an ignored variable, "NAME=value", seems to be meant for.  Returns NULL
+ * if there is none, or if that setting is given. */
+const struct setting *settings_hint_variable(const struct settings *s, const char *variable);
+
 /* Fills *s with the defaults and clears given. */
 void settings_defaults(struct settings *s);
 

@@ -42,6 +42,8 @@ settings_warning(const struct settings *s, unsigned which)
     } row[] = {
         { s->net.port == 0 && s->net.resp_port == 0 && !has_udp && !has_unix,
           "port: -p 0 turns TCP off, and there is no UDP or Unix socket; no client can connect" },
+        { (s->net.port == 80 || s->net.port == 8080) && !s->given[SETTING_http],
+          "port (-p) serves memcached's protocol, not HTTP; for curl and browsers, set http" },
         { s->net.udp_port != 0 && !has_udp && !has_unix,
           "udp_port (-U): UDP would bypass client certificates; UDP stays off" },
         { settings_has_mtls(s) && s->tls.tls_ca[0] == '\0',

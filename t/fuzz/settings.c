@@ -6,6 +6,7 @@
  * change nothing.
  *
  * parser: src/settings/settings.c src/settings/settings_parse.c
+ * parser: src/settings/settings_hints.c
  * parser: src/settings/settings_ports.c src/settings/settings_set.c src/settings/settings_tls.c
  */
 #include "settings/settings.h"
@@ -111,6 +112,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     text[len] = '\0';
     now = before;
     d.text[0] = '\0';
+    (void)settings_hint_variable(&now, text);
     e = settings_env(&now, environment, &d);
     require(e == ERR_OK || memcmp(&before, &now, sizeof now) == 0);
     outcome_check(e, &d);

@@ -163,6 +163,9 @@ stream_feed(struct stream *s, struct slice in)
         }
         t->closed = result == TEXT_CLOSE;
         if (t->closed) {
+            if (text_parse_http(in, &c)) { /* depends on the pieces, so it is not traced */
+                check_answer(&c, c.error);
+            }
             break;
         }
         check_command(&c, in, used);

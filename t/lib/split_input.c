@@ -99,9 +99,11 @@ split_input_text_tells(const char *in, size_t len)
     if (len > 0 && (unsigned char)in[0] == 0x80) {
         return memchr(in, 0x10, len) != NULL;
     }
-    /* watch and lists of keys are refused behind other commands of a turn. */
+    /* watch and lists of keys are refused behind other commands of a turn.  HTTP is answered if a
+     * header comes with the request line. */
     return memmem(in, len, "stats", 5) != NULL || memmem(in, len, "watch", 5) != NULL ||
-           memmem(in, len, "lru_crawler", 11) != NULL || split_input_long_line(in, len);
+           memmem(in, len, "lru_crawler", 11) != NULL || memmem(in, len, "HTTP/", 5) != NULL ||
+           split_input_long_line(in, len);
 }
 
 /* INFO tells how much was sent so far. */

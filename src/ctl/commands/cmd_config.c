@@ -127,20 +127,14 @@ out:
     return e;
 }
 
-err_t
-cmd_config_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+static err_t
+file_check(const struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
     struct text_table wrong = TABLE(columns), warnings = TABLE(warning_columns);
     struct buf text = { 0 };
     struct output s;
     err_t e;
 
-    if (strcmp(c->argv[0], "convert") == 0) {
-        return file_convert(c, ret, d);
-    }
-    if (strcmp(c->argv[0], "check") != 0) {
-        return err_set(d, ERR_INVALID, "config %s: expected check or convert", c->argv[0]);
-    }
     e = file_read(c->argv[1], &text, d);
     if (!e) {
         text_check(stat_query_of(&text), &wrong, &warnings);
@@ -163,4 +157,29 @@ cmd_config_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
     text_table_free(&warnings);
     buf_free(&text);
     return e;
+}
+
+err_t
+cmd_config_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    const char *what = c->argv[0];
+    bool converts = strcmp(what, "convert") == 0;
+
+    if (strcmp(what, "get") == 0) {
+        return cmd_config_live_get(c, ret, d);
+    }
+    if (strcmp(what, "set") == 0) {
+        return cmd_config_live_set(c, ret, d);
+    }
+    if (strcmp(what, "diff") == 0) {
+        return cmd_config_live_diff(c, ret, d);
+    }
+    if (!converts && strcmp(what, "check") != 0) {
+        return err_set(d, ERR_INVALID, "config %s: expected get, set, diff, check or convert",
+                       what);
+    }
+    if (c->argc != 2 || (c->given & SUBCOMMAND_ALL) != 0) {
+        return err_set(d, ERR_INVALID, "usage: config %s FILE", what);
+    }
+    return converts ? file_convert(c, ret, d) : file_check(c, ret, d);
 }

@@ -219,11 +219,13 @@ rows_print(const struct subcommand_call *c, const struct members *m, const bool 
     for (const struct setting *row = setting_table; row < setting_table + SETTINGS; row++) {
         for (size_t i = 0; wanted[settings_id(row)] && i < m->count; i++) {
             if (member_value(&m->one[i], row, &value)) {
+                bool is_live = row->when == SETTING_WHEN_LIVE && m->one[i].sources.len > 0;
+
                 text_table_addf(&t, "%s", row->name);
                 text_table_addf(&t, "%s", m->one[i].name);
                 text_table_add(&t, value);
                 text_table_add(&t, member_source(&m->one[i], row));
-                text_table_addf(&t, "%s", row->when == SETTING_WHEN_LIVE ? "at once" : "restart");
+                text_table_addf(&t, "%s", is_live ? "at once" : "restart");
             }
         }
     }
@@ -327,8 +329,8 @@ changes_send(struct text_client *l, const char *verb, const char *changes, uint6
     err_t e = server_request_line(l, &line, d, "config %s%s", verb, changes);
 
     if (!e && slice_is(line, "ERROR")) {
-        return err_set(d, ERR_DENIED, "the version of %s cannot change settings; it needs a restart",
-                       l->place);
+        return err_set(d, ERR_DENIED,
+                       "the version of %s cannot change settings; it needs a restart", l->place);
     }
     if (!e && line.len >= sizeof refused && memcmp(line.ptr, refused, strlen(refused)) == 0) {
         line = slice_from(line, strlen(refused));

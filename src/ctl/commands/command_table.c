@@ -103,8 +103,11 @@ const struct subcommand command_table_rows[] = {
       " list|new|install|use|remove|rotate [ID|FILE]", "manage the cluster's encryption keys",
       cmd_cluster_keys_run },
 
-    { "config", "Settings", 2, 2, 0, true, WORDS_FILE, " check|convert FILE",
-      "check a configuration file, or convert memcached's", cmd_config_run },
+    { "config", "Settings", 1, INT_MAX, SUBCOMMAND_ALL, true, WORDS_FILE,
+      " get|set|diff|check|convert [ARG]... [--all]",
+      "get [NAME]... and set NAME=VALUE... show and change settings; diff compares them with the "
+      "defaults, or with --all between nodes; check FILE validates a configuration file; convert "
+      "FILE translates memcached's", cmd_config_run },
 
     { "inspect", "Disk", 1, 1, SUBCOMMAND_VERIFY | SUBCOMMAND_DUMP | SUBCOMMAND_VALUES, true,
       WORDS_FILE, " DIR [OPTION]...", "list or verify the files of a data directory",

@@ -51,6 +51,16 @@ err_t cmd_completion_run(struct subcommand_call *c, enum subcommand_exit *ret,
 
 err_t cmd_config_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 
+/* -- cmd_config_live.c ------------------------------------------------------------------------- */
+
+/* These connect by themselves. Their arguments start at argv[1]. */
+err_t cmd_config_live_get(struct subcommand_call *c, enum subcommand_exit *ret,
+                          struct err_detail *d);
+err_t cmd_config_live_diff(struct subcommand_call *c, enum subcommand_exit *ret,
+                           struct err_detail *d);
+err_t cmd_config_live_set(struct subcommand_call *c, enum subcommand_exit *ret,
+                          struct err_detail *d);
+
 /* -- cmd_demo.c -------------------------------------------------------------------------------- */
 
 err_t cmd_demo_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);

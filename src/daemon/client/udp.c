@@ -246,6 +246,7 @@ udp_open(struct udp *u, struct node *n, struct err_detail *d)
         return ERR_OK;
     }
     u->place = calloc(UDP_PLACES_MAX, sizeof *u->place);
+    u->rate = n->settings->net.udp_rate;
     u->limiters = calloc(UDP_SESSION_SHARES, sizeof *u->limiters);
     if (u->place == NULL || u->limiters == NULL) {
         udp_close(u);
@@ -264,6 +265,17 @@ udp_open(struct udp *u, struct node *n, struct err_detail *d)
         udp_close(u);
     }
     return e;
+}
+
+void
+udp_follow_rate(struct udp *u)
+{
+    size_t rate = u->limiters != NULL ? SETTINGS_LIVE(u->node->settings->net.udp_rate) : u->rate;
+
+    for (unsigned i = 0; rate != u->rate && i < UDP_SESSION_SHARES; i++) {
+        rate_limit_clear(&u->limiters[i]);
+    }
+    u->rate = rate;
 }
 
 void

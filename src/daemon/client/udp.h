@@ -33,6 +33,7 @@ struct udp {
     struct node       *node; /* not owned */
     unsigned           workers;
     struct rate_limit *limiters; /* UDP_SESSION_SHARES limiters for replies; see udp_rate */
+    size_t             rate;     /* udp_rate, as of the last udp_follow_rate() */
     struct udp_place  *place;
     size_t             count;
 };
@@ -41,6 +42,8 @@ struct udp {
 MUST_CHECK err_t udp_open(struct udp *u, struct node *n, struct err_detail *d);
 /* Writes "UDP INET: PORT" and the like, a line for each address. */
 void udp_write_ports(const struct udp *u, FILE *out);
+/* Forgets the limiters' debts if udp_rate has changed: at a low rate they can last for days. */
+void udp_follow_rate(struct udp *u);
 /* Closes the sockets that no worker has taken.  Idempotent. */
 void udp_close(struct udp *u);
 

@@ -3,9 +3,26 @@
 #include "base/log.h"
 #include "settings/settings.h"
 
+#include <ctype.h>
+
 #define HOUR      3600 /* seconds */
 #define DAY       (24 * HOUR)
 #define DAYS_LEFT 30 /* warning period; at most a third of the certificate's lifetime */
+
+extern char **environ;
+
+/* Shows no value: the variable may belong to another program. */
+static void
+variable_warn(const char *variable, const struct setting *row)
+{
+    char name[64] = "";
+
+    for (size_t i = 0; row->name[i] != '\0' && i + 1 < sizeof name; i++) {
+        name[i] = (char)toupper((unsigned char)row->name[i]);
+    }
+    log_line(LOG_LEVEL_WARNING, "warning: variable %.*s is ignored; did you mean MAGPIE_%s?",
+             (int)strcspn(variable, "="), variable, name);
+}
 
 void
 startup_warnings_of_settings(const struct settings *s)
@@ -14,6 +31,13 @@ startup_warnings_of_settings(const struct settings *s)
 
     for (unsigned i = 0; (text = settings_warning(s, i)) != NULL; i++) {
         log_line(LOG_LEVEL_WARNING, "warning: %s", text);
+    }
+    for (char **at = environ; *at != NULL; at++) {
+        const struct setting *row = settings_hint_variable(s, *at);
+
+        if (row != NULL) {
+            variable_warn(*at, row);
+        }
     }
 }
 

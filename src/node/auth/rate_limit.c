@@ -49,3 +49,13 @@ rate_limit_charge(struct rate_limit *d, const struct conn_addr *from, uint64_t a
                                                         memory_order_relaxed));
     }
 }
+
+void
+rate_limit_clear(struct rate_limit *d)
+{
+    for (unsigned row = 0; row < RATE_LIMIT_ROWS; row++) {
+        for (unsigned slot = 0; slot < RATE_LIMIT_SLOTS; slot++) {
+            atomic_store_explicit(&d->clear[row][slot], 0, memory_order_relaxed);
+        }
+    }
+}

@@ -28,3 +28,5 @@ usec_t rate_limit_wait(const struct rate_limit *d, const struct conn_addr *from,
                        usec_t now);
 void rate_limit_charge(struct rate_limit *d, const struct conn_addr *from, uint64_t account,
                        usec_t cost, usec_t now);
+/* Forgets all debts. */
+void rate_limit_clear(struct rate_limit *d);

@@ -99,7 +99,7 @@ exec_verbosity(struct exec_ctx *x, const struct command *c, struct item *item, s
     char level[] = { (char)('0' + (c->delta < VERBOSITY_MAX ? c->delta : VERBOSITY_MAX)), '\0' };
 
     (void)item;
-    r->code = node_config_tune(x->client, "verbosity", level) ? RPL_OK : RPL_ERROR;
+    r->code = client_tune(x->client, "verbosity", level) ? RPL_OK : RPL_ERROR;
 }
 
 void
@@ -158,7 +158,7 @@ exec_cache_memlimit(struct exec_ctx *x, const struct command *c, struct item *it
     }
     snprintf(text, sizeof text, "%llum", (unsigned long long)c->delta);
     r->code = !x->worker->node->settings->store.preallocate &&
-                      node_config_tune(x->client, "memory_limit", text)
+                      client_tune(x->client, "memory_limit", text)
                   ? RPL_OK
                   : RPL_MEMLIMIT_BOUNDS;
 }

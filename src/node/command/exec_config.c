@@ -3,7 +3,7 @@
  *
  *     config sources               STAT NAME default|file|environment|command line|live
  *     config set NAME=VALUE...     OK, or CLIENT_ERROR and the reason; all or nothing
- *     config spread NAME=VALUE...  the same, then STAT ticket N; the daemon relays it to all members
+ *     config spread NAME=VALUE...  the same, but STAT ticket N; the daemon tells all members
  *     config outcome N             STAT ID OK|REASON for each member so far, and STAT pending N
  *
  * Tested in t/unit/node/command/exec_config.c and t/cluster/settings.py.
@@ -163,7 +163,8 @@ config_set(struct exec_ctx *x, struct slice changes, bool spreads, struct reply 
     draft = node_config_begin(w->node);
     if (spreads && relay_pending(w->node->config.relay) > 0) {
         r->code = RPL_CLUSTER_BUSY;
-    } else if (changes_parse(draft, changes, &d) || node_config_commit(w->node, x->client, &d)) {
+    } else if (changes_parse(draft, changes, &d) ||
+               node_config_commit(w->node, client_address(x->client), &d)) {
         blob_reply(w, buf_printf(&w->blob, "CLIENT_ERROR %s\r\n", d.text), r);
     } else if (spreads) {
         unsigned long long ticket = relay_start_locked(&w->node->config, &relay);
@@ -205,7 +206,8 @@ exec_config(struct exec_ctx *x, const struct command *c, struct item *item, stru
         config_sources(w, r);
     } else if (slice_is(verb, "outcome") && words.count == 1) {
         config_outcome(w, words.word[0], r);
-    } else if ((spreads || slice_is(verb, "set")) && words.count > 0) {
+    } else if ((spreads || slice_is(verb, "set")) && words.count > 0 &&
+               memchr(rest.ptr, '=', rest.len)) {
         if (x->client->is_datagram || !client_may_set(x)) {
             r->code = RPL_CONFIG_REFUSED;
         } else if (!changes_are_plain(rest)) {

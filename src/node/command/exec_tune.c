@@ -32,7 +32,7 @@ word_text(struct slice word, char out[WORD_TEXT])
     return out;
 }
 
-/* As node_config_tune(), but accepts a leading plus sign, as memcached does. */
+/* As client_tune(), but accepts a leading plus sign, as memcached does. */
 static bool
 tune_word(struct client *d, const char *name, struct slice word)
 {
@@ -41,7 +41,7 @@ tune_word(struct client *d, const char *name, struct slice word)
     if (word.len > 1 && word.ptr[0] == '+') {
         word = slice_from(word, 1);
     }
-    return node_config_tune(d, name, word_text(word, text));
+    return client_tune(d, name, word_text(word, text));
 }
 
 /* -- slabs ------------------------------------------------------------------------------------- */
@@ -130,7 +130,7 @@ tune_factor(struct client *d, const char *name, double factor)
     char text[WORD_TEXT];
     int  len = snprintf(text, sizeof text, "%.6f", factor);
 
-    return len > 0 && (size_t)len < sizeof text && node_config_tune(d, name, text);
+    return len > 0 && (size_t)len < sizeof text && client_tune(d, name, text);
 }
 
 static enum reply_code
@@ -168,9 +168,9 @@ lru_temp_ttl(struct client *d, struct slice word)
         return RPL_ERROR;
     }
     if (ttl < 0) {
-        return node_config_tune(d, "temp_lru", "no") ? RPL_OK : RPL_ERROR;
+        return client_tune(d, "temp_lru", "no") ? RPL_OK : RPL_ERROR;
     }
-    return tune_word(d, "temporary_ttl", word) && node_config_tune(d, "temp_lru", "yes")
+    return tune_word(d, "temporary_ttl", word) && client_tune(d, "temp_lru", "yes")
                ? RPL_OK
                : RPL_ERROR;
 }
@@ -193,7 +193,7 @@ exec_lru(struct exec_ctx *x, const struct command *c, struct item *item, struct 
                (slice_is(mode, "flat") || slice_is(mode, "segmented"))) {
         const char *segmented = slice_is(mode, "flat") ? "no" : "yes";
 
-        r->code = node_config_tune(d, "lru_segmented", segmented) ? RPL_OK : RPL_ERROR;
+        r->code = client_tune(d, "lru_segmented", segmented) ? RPL_OK : RPL_ERROR;
     } else if (slice_is(words.word[0], "temp_ttl") && maintained) {
         r->code = lru_temp_ttl(d, mode);
     }
@@ -298,7 +298,7 @@ crawler_value(struct client *d, const struct words *words)
         return tune_word(d, "lru_crawler_tocrawl", words->word[1]) ? RPL_OK : RPL_BAD_FORMAT;
     }
     snprintf(text, sizeof text, "%uus", number);
-    return node_config_tune(d, "lru_crawler_sleep", text) ? RPL_OK : RPL_CRAWLER_SLEEP;
+    return client_tune(d, "lru_crawler_sleep", text) ? RPL_OK : RPL_CRAWLER_SLEEP;
 }
 
 /* Runs the subcommands that take an argument. */
@@ -333,10 +333,10 @@ crawler_switch(struct client *d, struct slice what)
         if (on) {
             return RPL_CRAWLER_STARTED;
         }
-        return node_config_tune(d, "lru_crawler", "yes") ? RPL_OK : RPL_ERROR;
+        return client_tune(d, "lru_crawler", "yes") ? RPL_OK : RPL_ERROR;
     }
     if (slice_is(what, "disable")) {
-        return node_config_tune(d, "lru_crawler", "no") ? RPL_OK : RPL_ERROR;
+        return client_tune(d, "lru_crawler", "no") ? RPL_OK : RPL_ERROR;
     }
     return RPL_ERROR;
 }

@@ -1,4 +1,5 @@
 #include "node/core/client.h"
+#include "node/core/conn_table.h"
 #include "node/core/upload.h"
 
 static void
@@ -71,4 +72,16 @@ client_pause(struct client *d)
     } else {
         d->work = true;
     }
+}
+
+const struct conn_addr *
+client_address(const struct client *d)
+{
+    return d->row ? &d->row->peer : NULL;
+}
+
+bool
+client_tune(const struct client *d, const char *name, const char *text)
+{
+    return node_config_tune(d->worker->node, client_address(d), name, text);
 }

@@ -104,6 +104,11 @@ void client_pause(struct client *d);
 /* Call when remote replies have arrived. Ends the client's wait if possible. */
 void client_peer_replied(struct client *d);
 
+/* Returns the client's address, or NULL if it is unknown. */
+const struct conn_addr *client_address(const struct client *d);
+/* Calls node_config_tune() for this client. */
+bool client_tune(const struct client *d, const char *name, const char *text);
+
 /* Stops reading and sends an out-of-memory error. */
 void client_out_of_memory(struct client *d);
 /* Drops the input and marks the connection as aborted; dispatch_reap() drops the replies. */

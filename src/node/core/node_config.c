@@ -1,7 +1,5 @@
 #include "node/core/node_config.h"
 #include "crypto/secret.h"
-#include "node/core/client.h"
-#include "node/core/conn_table.h"
 #include "node/core/node.h"
 #include "store/store_admin.h"
 
@@ -21,7 +19,7 @@ node_config_end(struct node *n)
 }
 
 static void
-note_add(struct node *n, const struct setting *row, const struct client *by)
+note_add(struct node *n, const struct setting *row, const struct conn_addr *by)
 {
     struct node_config *c = &n->config;
     struct node_config_note *note = &c->note[(c->first + c->count) % NODE_CONFIG_NOTES];
@@ -33,7 +31,7 @@ note_add(struct node *n, const struct setting *row, const struct client *by)
     c->count++;
     note->id = settings_id(row);
     note->source = (enum settings_source)c->draft.given[note->id];
-    note->by = by != NULL && by->row != NULL ? by->row->peer : (struct conn_addr){ 0 };
+    note->by = by != NULL ? *by : (struct conn_addr){ 0 };
     settings_print(n->settings, row, note->before, sizeof note->before);
     settings_print(&c->draft, row, note->after, sizeof note->after);
     atomic_store_explicit(&c->has_notes, true, memory_order_relaxed);
@@ -41,7 +39,7 @@ note_add(struct node *n, const struct setting *row, const struct client *by)
 
 /* Publishes the draft.  Only the store can still refuse, so it comes first. */
 static err_t
-draft_apply(struct node *n, const struct client *by, struct err_detail *d)
+draft_apply(struct node *n, const struct conn_addr *by, struct err_detail *d)
 {
     const struct settings *draft = &n->config.draft;
 
@@ -68,7 +66,7 @@ draft_apply(struct node *n, const struct client *by, struct err_detail *d)
 }
 
 err_t
-node_config_commit(struct node *n, const struct client *by, struct err_detail *d)
+node_config_commit(struct node *n, const struct conn_addr *by, struct err_detail *d)
 {
     err_t e = settings_check(&n->config.draft, d);
 
@@ -79,9 +77,8 @@ node_config_commit(struct node *n, const struct client *by, struct err_detail *d
 }
 
 bool
-node_config_tune(const struct client *by, const char *name, const char *text)
+node_config_tune(struct node *n, const struct conn_addr *by, const char *name, const char *text)
 {
-    struct node *n = by->worker->node;
     struct settings *draft = node_config_begin(n);
     bool ok = !settings_set_live(draft, name, text, NULL) && !settings_memory_check(draft, NULL) &&
               !draft_apply(n, by, NULL);

@@ -12,7 +12,6 @@
 #include "types/client_addr.h"
 #include "types/cluster.h"
 
-struct client;
 struct node;
 
 #define NODE_CONFIG_NOTES 64 /* more than there are LIVE settings */
@@ -56,13 +55,15 @@ struct node_config {
  * settings_copy().  node_config_end() must follow. */
 struct settings *node_config_begin(struct node *n);
 /* Checks the copy as at startup, and applies all of it or nothing.  by may be NULL. */
-MUST_CHECK err_t node_config_commit(struct node *n, const struct client *by, struct err_detail *d);
+MUST_CHECK err_t node_config_commit(struct node *n, const struct conn_addr *by,
+                                    struct err_detail *d);
 /* Releases the lock. */
 void node_config_end(struct node *n);
 
 /* Changes one setting for a command of memcached's, which has its own rules for combinations.
  * False if the value is refused. */
-bool node_config_tune(const struct client *by, const char *name, const char *text);
+bool node_config_tune(struct node *n, const struct conn_addr *by, const char *name,
+                      const char *text);
 
 /* Takes the oldest note; false if there is none.  Adds the number of lost notes to *missed. */
 bool node_config_take_note(struct node *n, struct node_config_note *ret, uint64_t *missed);

@@ -167,7 +167,11 @@ dispatch_parse(struct client *d, struct command *c)
         case TEXT_MORE:
             return BATCH_MORE;
         case TEXT_CLOSE:
-            return BATCH_CLOSE;
+            if (!text_parse_http(d->in.rest, c)) {
+                return BATCH_CLOSE;
+            }
+            used = d->in.rest.len;
+            break;
         }
     } else {
         switch (binary_parse(d->in.rest, c, &used)) {

@@ -379,7 +379,7 @@ stats_detail(struct client *d, const struct command *c, const struct words *word
     if (!w->node->settings->admin.dump_enabled) {
         r->code = RPL_DETAIL_REFUSED;
     } else if (slice_is(what, "on") || slice_is(what, "off")) {
-        (void)node_config_tune(d, "detail_enabled", slice_is(what, "on") ? "yes" : "no");
+        (void)client_tune(d, "detail_enabled", slice_is(what, "on") ? "yes" : "no");
         watch_refresh(w); /* other workers refresh in their next loop iteration */
         r->code = RPL_OK;
     } else if (slice_is(what, "dump")) {

@@ -265,7 +265,8 @@ Test(settings, later_sources_win, .init = start)
     cr_expect(eq(i64, settings.net.backlog, 7));
     cr_expect(eq(i64, settings.net.max_connections, 5));
     cr_expect(eq(int, settings.given[SETTING_threads], SETTINGS_FROM_LETTER));
-    cr_expect(eq(int, settings.given[SETTING_backlog], SETTINGS_FROM_NAME));
+    cr_expect(eq(int, settings.given[SETTING_backlog], SETTINGS_FROM_ENVIRONMENT));
+    cr_expect(eq(int, settings.given[SETTING_max_connections], SETTINGS_FROM_FILE));
     cr_expect(not(settings.given[SETTING_port]));
 }
 
