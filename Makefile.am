@@ -923,7 +923,6 @@ libtest_a_SOURCES = \
 	t/lib/authority.c \
 	t/lib/authority.h \
 	t/lib/block_list.h \
-	t/lib/controls.h \
 	t/lib/datafile.h \
 	t/lib/disk.c \
 	t/lib/disk.h \
@@ -932,9 +931,10 @@ libtest_a_SOURCES = \
 	t/lib/engine.h \
 	t/lib/engine_file.h \
 	t/lib/engine_load.h \
-	t/lib/fakedoor.h \
+	t/lib/fake_node.h \
 	t/lib/frames.h \
 	t/lib/keyed_peer.h \
+	t/lib/membership_net.h \
 	t/lib/mesh.c \
 	t/lib/mesh.h \
 	t/lib/recovery_check.c \

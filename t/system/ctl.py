@@ -95,7 +95,8 @@ def views(c):
     clients = {"127.0.0.1:%d" % port for port in c.client_ports}
     rows = c.node(0).cluster()
     nodes = parsed(ctl("nodes", "--json"), "nodes --json")
-    tap.is_((nodes.get("self"), nodes.get("cluster")), (rows["self"], True), "who was asked")
+    tap.is_((nodes.get("self"), nodes.get("cluster")), (rows["self"], True),
+            "the queried node is named")
     members = nodes.get("members", [])
     tap.is_(({m["client"] for m in members}, {m["state"] for m in members},
              {m["acts"] for m in members}), (clients, {"alive"}, {True}), "all members")
@@ -113,7 +114,8 @@ def views(c):
     holders = [h["client"] for h in where.get("holders", [])]
     c.node(0).once(b"set some:key 0 0 1\r\nx\r\n")
     held = {"127.0.0.1:%d" % n.port for n in c.running() if b"some%3Akey" in n.held()}
-    tap.is_((set(holders), where["acting"]["client"]), (held, holders[0]), "who holds a key")
+    tap.is_((set(holders), where["acting"]["client"]), (held, holders[0]),
+            "the replicas of a key are listed")
     tap.ok(holders[0].encode() in ctl("where", "some:key")[1], "where", holders)
     status = parsed(ctl("status", "--json"), "status --json")
     tap.is_((status.get("pid"), status.get("alive")), (c.node(0).pid, 3), "status of a cluster")
@@ -166,7 +168,7 @@ def members(c):
     ctl = of(c)
     tap.is_(parsed(ctl("join", "127.0.0.1:%d" % c.cluster_ports[1], "--json"), "join --json"),
             {"ok": True}, "is done")
-    tap.is_(ctl("join", "a b")[0], USAGE, "a place has no blanks")
+    tap.is_(ctl("join", "a b")[0], USAGE, "an address has no blanks")
     tap.is_(of(c, 2)("leave")[0], DONE, "leave")
     node, c.nodes[2] = c.nodes[2], None
     tap.is_(node.wait(), 0, "the process ends with 0")
@@ -180,13 +182,14 @@ def members(c):
     top.kill()
     top.communicate()
     c.agree()
-    report = parsed(ctl("sync-status", "--json"), "sync-status of who lacks one", NO)
+    report = parsed(ctl("sync-status", "--json"), "sync-status of a cluster that lacks a node", NO)
     dead = "127.0.0.1:%d" % c.client_ports[1]
     tap.is_(report.get("problems"), [{"name": dead, "client": dead, "problem": "is dead"}],
-            "who it is")
+            "the dead node is named")
     code, out, err = ctl("stats", "--all", "--json")
     dead = [n for n in json.loads(out)["nodes"] if "error" in n]
-    tap.ok(code == FAILED and len(dead) == 1 and err, "stats --all says who does not answer", out)
+    tap.ok(code == FAILED and len(dead) == 1 and err,
+           "stats --all names the node that does not answer", out)
     top = ctl("top", "--count", "1")[1]
     tap.ok(b"dead" in top, "so does top", top)
     tap.is_(ctl("forget", "127.0.0.1:%d" % c.client_ports[1])[0], DONE, "forget")

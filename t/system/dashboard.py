@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The dashboard, in a browser: what it shows of real nodes, and to whom it can be read."""
+"""Tests the dashboard in a browser: what it shows of real nodes, and its accessibility."""
 
 import json
 import os
@@ -125,7 +125,7 @@ def sees_a_death(page, cluster):
     """Of another node than the page's."""
     name = NAMES[2]
     cluster.kill(2)
-    tap.ok(shows(page, name + " is dead since", "#verdict"), "the first line says who is dead",
+    tap.ok(shows(page, name + " is dead since", "#verdict"), "the first line names the dead node",
            page.value(VERDICT))
     tap.ok(shows(page, "Start it again", "#verdict"), "and what to do")
     tap.ok(shows(page, "last seen", "#members"), "its figures are marked as old")
@@ -183,7 +183,7 @@ def sees_its_own_node_die(page, cluster):
     tap.ok(page.value("document.body.classList.contains('stale')"), "all figures are marked as old")
 
 
-# -- for whom ------------------------------------------------------------------------------------
+# -- accessibility ---------------------------------------------------------------------------------
 
 # The least contrast between a colour of the text and what may be behind it, as WCAG counts.
 CONTRAST = """(() => {
@@ -208,7 +208,7 @@ CONTRAST = """(() => {
 
 
 def can_be_read(page):
-    """On a phone, in the dark, by who needs contrast."""
+    """On a phone, in dark mode, and with enough contrast."""
     for width in (320, 360, 768, 1024, 1920, 1280):
         page.size(width, 740)
         tap.ok(page.wait("document.documentElement.scrollWidth <= innerWidth", 5),

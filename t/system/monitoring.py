@@ -30,7 +30,7 @@ PROMTOOL, PROMETHEUS = shutil.which("promtool"), shutil.which("prometheus")
 
 
 def fetch(port, path, **headers):
-    """The body of an answer, None while nobody answers."""
+    """Returns the body of a response, or None while no server answers."""
     request = urllib.request.Request("http://127.0.0.1:%d%s" % (port, path), headers=headers)
     try:
         with urllib.request.urlopen(request, timeout=10) as answer:

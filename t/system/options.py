@@ -94,7 +94,7 @@ REFUSED = [
     ("-S -B ascii", "ERROR: You cannot allow the ASCII protocol while using SASL."),
     ("-S -B auto", "ERROR: You cannot allow the ASCII protocol while using SASL."),
     ("-S -U -1", "ERROR: Cannot enable UDP while using binary SASL authentication."),
-    ("-Y /dev/null", "contains no users", "memcached lets nobody in"),
+    ("-Y /dev/null", "contains no users", "memcached accepts no login"),
     ("-Y /nonexistent/users", "/nonexistent/users"),
     ("-Y /dev/null -B binary",
      "ERROR: You cannot allow the BINARY protocol while using ascii authentication tokens."),
@@ -104,7 +104,7 @@ REFUSED = [
     ("-Z -o ssl_chain_cert=/nonexistent/cert", "/nonexistent/cert"),
     ("-Z -o ssl_chain_cert=/dev/null", "/dev/null"),
     ("-Z -o ssl_chain_cert=/dev/null,ssl_verify_mode=2", "required by tls_verify",
-     "memcached starts, and refuses everybody"),
+     "memcached starts, and refuses every client"),
     ("-e /nonexistent/items", "memory file /nonexistent/items (-e): No such file", "memcached aborts"),
     ("-s /nonexistent/socket", "failed to listen on UNIX socket"),
     ("-P /nonexistent/pid", "ould not open the pid file", "memcached says so and goes on"),
@@ -377,7 +377,7 @@ def limits():
         soft = proc_limit(s.pid, "Max open files")[0]
         tap.ok(soft == "unlimited" or int(soft) >= 300, "-c leaves room for descriptors", soft)
     with Server("-k", "-v") as s:
-        # Who connects may have to wait for it.
+        # A client that connects may have to wait for it.
         wait_until(lambda: REFERENCE or " serves, " in s.stderr())
         locked = s.status("VmLck")
         if locked == 0 and (not ROOT or "mlockall() failed" in s.stderr()):

@@ -141,7 +141,8 @@ def dead():
         before = scrape(c.node(0))
         c.kill(2)
         c.agree()
-        tap.ok(wait_until(lambda: c.node(0).cluster()["in_sync"] == "all"), "its place has ended")
+        tap.ok(wait_until(lambda: c.node(0).cluster()["in_sync"] == "all"),
+               "its ring entry is removed")
         return [(before, scrape(c.node(0)))]
 
 

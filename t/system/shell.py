@@ -76,7 +76,7 @@ def wait_colour(screen):
 
 
 def plain():
-    """Who wants no colours gets none."""
+    """Colours can be turned off."""
     with Server() as s:
         for env, want in ({}, True), ({"NO_COLOR": "1"}, False):
             with Screen(CTL, "-s", "127.0.0.1:%d" % s.port, "nodes", env=env) as screen:
@@ -210,7 +210,7 @@ def strict():
     with tempfile.NamedTemporaryFile("w") as users:
         users.write("app:open-sesame\n")
         users.flush()
-        os.chmod(users.name, 0o644)  # root's demo runs as nobody
+        os.chmod(users.name, 0o644)  # as root, the demo runs as an unprivileged user
         for words, code, out in (([], 3, b"try --user"),
                                  (["--user", "app"], 0, b"%0100d" % 1)):
             done = subprocess.run([CTL, *words, "demo", "--nodes", "2", "--keys", "10", "--",

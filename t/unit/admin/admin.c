@@ -1,7 +1,7 @@
 /* Which requests are let in, and which route they take. */
 #include "admin/admin.h"
 #include "admin/admin_handler.h"
-#include "fakedoor.h"
+#include "fake_node.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>

@@ -1,7 +1,7 @@
-/* How a node is, who the others are, and what operators tell it. */
+/* Tests the routes for health, members and operator commands. */
 #include "config.h"
 #include "admin/admin.h"
-#include "fakedoor.h"
+#include "fake_node.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>

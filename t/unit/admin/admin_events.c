@@ -1,6 +1,6 @@
 /* Lines of watchers, and what a client is shown of them. */
 #include "admin/admin_events.h"
-#include "fakedoor.h"
+#include "fake_node.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -93,7 +93,7 @@ Test(admin_events, evictions_are_counted_once_a_second)
     }
     cr_expect(eq(sz, out.len, 0));
     cr_assert(admin_events_tick(&e, &out));
-    cr_expect(eq(sz, out.len, strlen(": still here\n\n")), "who hears nothing hears that");
+    cr_expect(eq(sz, out.len, strlen(": still here\n\n")), "an idle stream gets a keep-alive");
     buf_free(&out);
 }
 

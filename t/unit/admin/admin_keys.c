@@ -1,7 +1,7 @@
 /* What becomes of requests about keys: the commands that are sent, and the JSON of their answers.
  */
 #include "admin/admin.h"
-#include "fakedoor.h"
+#include "fake_node.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>

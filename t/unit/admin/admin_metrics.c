@@ -1,7 +1,7 @@
 /* What a scraper gets, in both formats. */
 #include "admin/admin.h"
 #include "types/metrics.h"
-#include "fakedoor.h"
+#include "fake_node.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -20,7 +20,7 @@ static struct fake_answer answers[] = {
     { 0 },
 };
 
-/* "stats metrics" as the node has it; every value is its place in the table. */
+/* Returns "stats metrics" as a node would; every value is its index in the table. */
 static char *
 table_text(void)
 {

@@ -82,7 +82,7 @@ Test(gossip_crypto, peers_decrypt_an_encrypted_packet)
     struct packet p = packet_of(a, 5, 3), q = packet_of(a, 5, 4);
     uint32_t seq = 0;
 
-    cr_expect(memmem(p.bytes, p.len, "\x03\0\0\0\x09", 5) == NULL, "nobody reads it");
+    cr_expect(memmem(p.bytes, p.len, "\x03\0\0\0\x09", 5) == NULL, "the plaintext is not visible");
     cr_expect(eq(int, open_bytes(b, p.bytes, p.len, &seq), GOSSIP_CRYPTO_OK));
     cr_expect(eq(u32, seq, 3));
     cr_expect(eq(int, open_bytes(b, p.bytes, p.len, &seq), GOSSIP_CRYPTO_REPLAY));

@@ -3,13 +3,13 @@
  *
  * SWIM itself is tested in t/unit/cluster/swim.c.
  */
-#include "controls.h"
+#include "membership_net.h"
 
 TestSuite(membership, .init = setup, .fini = teardown);
 
 /* -- joining ----------------------------------------------------------------------------------- */
 
-/* A cluster begins with one, who waits for nobody. */
+/* A cluster begins with one node, which waits for no other. */
 Test(membership, first_node_is_up_at_once)
 {
     set(0, "join", "");
@@ -18,7 +18,7 @@ Test(membership, first_node_is_up_at_once)
     agree(1, 1);
 }
 
-/* Who has seeds asks them first, so that it learns the placement before it proposes one. */
+/* A node with seeds asks them first, so that it learns the placement before it proposes one. */
 Test(membership, others_wait_for_their_seeds)
 {
     start(1);
@@ -56,7 +56,7 @@ Test(membership, five_nodes_form_a_cluster)
     }
 }
 
-/* A whole cluster is switched on: nobody is there before the others. */
+/* All nodes of a cluster start at the same time. */
 Test(membership, nodes_started_together_form_a_cluster)
 {
     for (int i = 0; i < 5; i++) {
@@ -133,7 +133,7 @@ Test(membership, the_older_placement_wins)
     agree(4, 4);
 }
 
-/* Who joins learns of places that ended long ago, and does not tell of them as news. */
+/* A joining node learns of old removals, and does not report them as events. */
 Test(membership, old_removals_cause_no_event_on_join)
 {
     struct membership_out out;
@@ -153,7 +153,7 @@ Test(membership, old_removals_cause_no_event_on_join)
     cr_expect(eq(sz, membership_alive(world.node[4].control), 4));
     cr_expect(eq(uint, membership_view(world.node[4].control)->ring_ops, 6));
     cr_expect(eq(uint, world.node[4].noted[MEMBERSHIP_RING], 7),
-              "a placement, three places, and its own: it copies, has copied, acts");
+              "a placement, three entries, and its own: resyncing, resynced, serving");
 }
 
 /* -- traffic, failure reports and takeover ----------------------------------------------------- */
@@ -296,8 +296,8 @@ Test(membership, takeover_waits_only_for_the_former_primary)
     cr_expect(zero(i64, metric_get(&world.node[1].metrics, M_CLUSTER_DISAGREED)));
 }
 
-/* Whose copies others have made has no place any more: with one, whoever joined could take its keys
- * from the only one that has them. */
+/* A replaced node is out of the ring. Otherwise a joining node could take its keys from the only
+ * node that has them. */
 Test(membership, replaced_node_owns_no_keys)
 {
     for (int i = 0; i < 4; i++) {
@@ -324,7 +324,7 @@ Test(membership, barrier_does_not_wait_for_a_restarted_node)
     cluster_with_copies(3);
     stop(1);
     start(1);
-    world.deaf[0] = true; /* so that it would take long to hear everybody's word */
+    world.deaf[0] = true; /* so that waiting for every node would take long */
     seeds(1, 0, 1);
     for (int i = 0; i < 100; i++) {
         pass(MSEC / 10);

@@ -1,7 +1,7 @@
 /*
  * membership_dead.c - tests the removal of dead members from the ring.
  */
-#include "controls.h"
+#include "membership_net.h"
 
 TestSuite(membership_dead, .init = setup, .fini = teardown);
 
@@ -20,7 +20,7 @@ Test(membership_dead, long_dead_node_is_removed_from_the_ring)
                      metric_get(&world.node[1].metrics, M_CLUSTER_FORGOTTEN);
 
     cr_expect(eq(i64, forgot, 1), "one says so, the others are told");
-    /* It comes back, and has its place again. */
+    /* It comes back, and is in the ring again. */
     start(2);
     seeds(2, 0, 2);
     pass(5 * SEC);
@@ -89,8 +89,8 @@ Test(membership_dead, removed_member_stays_removed_after_restart)
     expect_dead(2, 0);
 }
 
-/* Whoever was cut off for long finds that it was forgotten, and takes its place again. */
-Test(membership_dead, forgotten_alive)
+/* After a long isolation a node finds that it was removed, and joins the ring again. */
+Test(membership_dead, live_node_that_was_removed_rejoins)
 {
     for (int i = 0; i < 3; i++) {
         set(i, "auto_forget", "20s");
@@ -110,7 +110,8 @@ Test(membership_dead, forgotten_alive)
     cr_expect(not(world.node[0].rejoined || world.node[1].rejoined));
 }
 
-/* A node came and went while another was cut off: that one's keys may have been somebody else's. */
+/* A node joined and left while another was isolated, so the isolated node's keys may have had
+ * another owner. */
 Test(membership_dead, ring_change_during_isolation_triggers_comparison)
 {
     struct membership_out out;
@@ -210,8 +211,8 @@ Test(membership_dead, operator_removes_a_dead_node)
     agree(2, 2);
 }
 
-/* Where keys have copies the others make those that it had before its place ends: a ring without it
- * would name nodes that hold nothing. */
+/* The others rebuild a node's replicas before its ring entry is removed. Otherwise the ring would
+ * name owners that store nothing. */
 Test(membership_dead, operator_removes_a_node_that_had_replicas)
 {
     struct membership_out out;

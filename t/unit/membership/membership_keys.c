@@ -1,6 +1,6 @@
 /*
- * The key ring among a few nodes that are wired in memory: how a change comes to all, who is
- * refused, and how encryption is turned on while the cluster runs.
+ * Tests the keyring among a few in-memory nodes: how a change spreads, which nodes are refused, and
+ * how encryption is enabled in a running cluster.
  */
 #include "membership/gossip_crypto.h"
 #include "membership/membership.h"
@@ -71,7 +71,7 @@ is_required(int i)
            world.node[i].settings.cluster.cluster_encrypt == SETTINGS_ENCRYPT_REQUIRE;
 }
 
-/* Whole states are exchanged at once, as by a connection that is always there. */
+/* Exchanges full states at once, as over a permanent connection. */
 static void
 sync_with(int from, int to)
 {
@@ -232,7 +232,7 @@ key_bytes(int value, uint8_t out[KEYRING_KEY])
     return keyring_id(out);
 }
 
-/* All nodes, each with this one key (0: none), as files that somebody has written say. */
+/* Starts all nodes, each with this one key (0: none), as from a handwritten file. */
 static void
 cluster(int key, const char *encrypt)
 {
@@ -319,7 +319,7 @@ Test(membership_keys, key_is_rotated_in_a_running_cluster)
     cluster(1, "require");
     check_members(NODES);
     cr_assert(eq(int, change(0, KEYRING_INSTALL, 2), ERR_OK));
-    cr_expect(eq(int, change(0, KEYRING_USE, 2), ERR_DENIED), "nobody else has it yet");
+    cr_expect(eq(int, change(0, KEYRING_USE, 2), ERR_DENIED), "no other node has it yet");
     pass(3 * SEC);
     check_rings(2, 1);
     cr_assert(eq(int, change(3, KEYRING_USE, 2), ERR_OK), "any node may be told");
@@ -332,7 +332,7 @@ Test(membership_keys, key_is_rotated_in_a_running_cluster)
     pass(3 * SEC);
     check_rings(1, 2);
     check_members(NODES);
-    cr_expect(eq(i64, count_all(M_CLUSTER_SUSPECTED), 0), "nobody was missed for a moment");
+    cr_expect(eq(i64, count_all(M_CLUSTER_SUSPECTED), 0), "no node was suspected");
     cr_expect(eq(i64, count_all(M_GOSSIP_REPLAYED) + count_all(M_GOSSIP_FORGED), 0));
     cr_expect(eq(uint, world.node[2].changes, 3), "each change is noted once");
 }
@@ -358,7 +358,8 @@ Test(membership_keys, failure_to_save_keys_reaches_all_nodes)
     }
 }
 
-/* It hears of the keys and of who has them at once: nothing comes later that it could count by. */
+/* It learns the keys and which nodes have them in one step, so no later event triggers a
+ * recount. */
 Test(membership_keys, last_node_to_get_the_keyring_is_not_counted_as_behind)
 {
     cluster(1, "require");
@@ -388,7 +389,7 @@ Test(membership_keys, returning_node_with_one_valid_key_gets_the_keyring)
     pass(20 * SEC);
     cr_assert(eq(int, change(0, KEYRING_INSTALL, 2), ERR_OK));
     pass(3 * SEC);
-    cr_expect(eq(int, change(0, KEYRING_USE, 2), ERR_DENIED), "who has a place will be back");
+    cr_expect(eq(int, change(0, KEYRING_USE, 2), ERR_DENIED), "a node in the ring will be back");
     start(3);
     pass(5 * SEC);
     check_rings(2, 1);
@@ -409,7 +410,7 @@ Test(membership_keys, returning_node_with_one_valid_key_gets_the_keyring)
     pass(20 * SEC);
     start(3);
     pass(10 * SEC);
-    cr_expect(eq(uint, world.node[3].kept.count, 1), "nobody tells it the new key");
+    cr_expect(eq(uint, world.node[3].kept.count, 1), "no node sends it the new key");
     cr_expect(gt(uint, world.node[0].refused[GOSSIP_CRYPTO_UNKNOWN_KEY], 0), "and that is noted");
     cr_expect(gt(i64, count_of(0, M_GOSSIP_NO_KEY), 0));
 }
@@ -583,7 +584,7 @@ Test(membership_keys, unchangeable_keyring_is_refused)
     cr_expect(eq(int, change(0, KEYRING_INSTALL, 2), ERR_OK));
 }
 
-/* The keys were changed at a node whose clock was wrong, as clocks without a battery are. */
+/* The keys were changed at a node with a wrong clock, as after a boot without a battery. */
 Test(membership_keys, keyring_from_the_future_can_be_changed)
 {
     cluster(1, "require");
@@ -598,7 +599,7 @@ Test(membership_keys, keyring_from_the_future_can_be_changed)
     }
 }
 
-/* Encryption is being turned on: nodes hear each other both ways, and anybody can send either. */
+/* While encryption is being enabled, nodes accept both forms, and an attacker can send either. */
 Test(membership_keys, keyring_in_plaintext_datagram_is_ignored)
 {
     const struct cluster_addr from = addr_of(1);
@@ -616,7 +617,7 @@ Test(membership_keys, keyring_in_plaintext_datagram_is_ignored)
     check_rings(1, 1);
 }
 
-/* Keys are told, and believed, only where nobody else hears them. */
+/* Keys are sent and accepted only over encrypted connections. */
 Test(membership_keys, exposed_keyring_is_ignored)
 {
     const struct cluster_addr from = addr_of(1);

@@ -1,7 +1,7 @@
 /*
  * membership_leave.c - tests nodes that leave, crash or stop, alone or all together.
  */
-#include "controls.h"
+#include "membership_net.h"
 
 TestSuite(membership_leave, .init = setup, .fini = teardown);
 
@@ -26,7 +26,7 @@ Test(membership_leave, leaving_node_is_removed_from_the_ring)
     agree(2, 2);
 }
 
-/* A dead node keeps its place: its keys come back with it, and the others' do not move. */
+/* A dead node stays in the ring: its keys come back with it, and other keys do not move. */
 Test(membership_leave, dead_node_stays_in_the_ring)
 {
     uint64_t digest;
@@ -90,7 +90,7 @@ Test(membership_leave, restarted_node_keeps_its_ring_entry)
     cr_expect(eq(uint, world.node[0].changed[SWIM_RETURNED], 1));
 }
 
-/* ... nor is one that nobody had time to notice. */
+/* ... nor is a restart that no node had time to notice. */
 Test(membership_leave, unnoticed_restart_keeps_the_ring)
 {
     uint64_t digest;
@@ -230,7 +230,7 @@ Test(membership_leave, two_nodes_stopped_together_keep_their_data)
     all_go_on(2);
 }
 
-/* With one copy of each key who is stopped alone hands his over; not so if all are stopped. */
+/* With one replica, a node that stops alone hands its keys over; not if all nodes stop. */
 Test(membership_leave, single_copies_stay_where_they_are)
 {
     cluster_with_disks(3, "1");
@@ -247,7 +247,7 @@ Test(membership_leave, single_copies_stay_where_they_are)
     cr_expect(eq(uint, places(1), 2));
 }
 
-/* A node without keys has nothing to take over, and says nothing of who has. */
+/* A node without keys has nothing to take over, and does not affect the nodes that have keys. */
 Test(membership_leave, proxy_may_run_through_a_full_shutdown)
 {
     set(3, "weight", "0");
@@ -260,7 +260,7 @@ Test(membership_leave, proxy_may_run_through_a_full_shutdown)
     all_go_on(3);
 }
 
-/* The first to end has gone before the last has heard of all: nobody takes over from it. */
+/* The first node exits before the last knows that all are stopping. No node takes over from it. */
 Test(membership_leave, node_killed_during_full_shutdown_loses_nothing)
 {
     struct membership_out out;
@@ -278,7 +278,7 @@ Test(membership_leave, node_killed_during_full_shutdown_loses_nothing)
     all_go_on(3);
 }
 
-/* Who says that it ends serves until others do, and that is soon. */
+/* A stopping node serves until others take over, which is soon. */
 Test(membership_leave, node_stopped_alone_is_replaced_soon)
 {
     cluster_with_disks(3, "2");
@@ -291,7 +291,8 @@ Test(membership_leave, node_stopped_alone_is_replaced_soon)
     cr_expect(serving(1) && serving(2));
 }
 
-/* One goes on: it acts for the keys of the others, and they do not go on with what they had. */
+/* One node keeps running. It becomes primary of the others' keys, so they cannot resume with their
+ * data. */
 Test(membership_leave, remaining_node_takes_over)
 {
     cluster_with_disks(3, "2");
@@ -305,7 +306,7 @@ Test(membership_leave, remaining_node_takes_over)
     stop(1);
     pass(SEC);
     leave(2);
-    cr_expect(has_left(2), "nobody is there to wait for");
+    cr_expect(has_left(2), "there is no node to wait for");
     pass(300 * MSEC);
     stop(2);
     for (int i = 0; i < 3; i++) {
@@ -343,8 +344,7 @@ Test(membership_leave, node_without_persistence_exits_at_once)
     cr_expect(has_left(0));
 }
 
-/* All of so many are restarted one by one, and nobody waited until the first one had its copies
- * again. */
+/* Restarts `count` nodes one by one, without waiting until the first has resynced. */
 static void
 restart_in_haste(int count)
 {
@@ -357,7 +357,7 @@ restart_in_haste(int count)
     pass(SEC);
     leave(0);
     pass(10 * SEC);
-    cr_expect(view_is_serving(world.node[0].view) && !has_left(0), "it has what nobody else has");
+    cr_expect(view_is_serving(world.node[0].view) && !has_left(0), "it has the only replicas");
     world.node[1].copies_late = false;
     pass(SEC);
     cr_expect(has_left(0));
@@ -395,7 +395,7 @@ Test(membership_leave, endless_resync_does_not_block_shutdown)
     cr_expect(has_left(0));
 }
 
-/* An operator who wants it off the ring for good gets that, also if it was just stopped. */
+/* An operator can remove a node permanently, even if it was just told to stop. */
 Test(membership_leave, permanent_leave_takes_precedence)
 {
     struct membership_out out;

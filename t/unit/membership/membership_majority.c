@@ -1,7 +1,7 @@
 /*
  * membership_majority.c - tests which side of a partition may change places.
  */
-#include "controls.h"
+#include "membership_net.h"
 
 TestSuite(membership_majority, .init = setup, .fini = teardown);
 

@@ -1,7 +1,7 @@
 /*
  * membership_restore.c - tests the restart of a cluster from the data on its nodes.
  */
-#include "controls.h"
+#include "membership_net.h"
 
 TestSuite(membership_restore, .init = setup, .fini = teardown);
 
@@ -22,7 +22,7 @@ outage(int count, usec_t apart)
     pass(SEC);
 }
 
-/* A power failure: whoever has what others lack shows it again, and nobody has to copy all. */
+/* After a power failure each node serves its own data again, and none needs a full resync. */
 Test(membership_restore, full_restart_keeps_all_data)
 {
     outage(3, 0);
@@ -131,7 +131,7 @@ Test(membership_restore, locked_out_node_with_records_waits)
     }
 }
 
-/* ... but not for ever, if nobody looks after that one. */
+/* ... but not forever, if that node is never repaired. */
 Test(membership_restore, locked_out_node_with_records_continues_eventually)
 {
     outage(3, 0);
@@ -145,7 +145,7 @@ Test(membership_restore, locked_out_node_with_records_continues_eventually)
     cr_expect(serving(0) && serving(1) && !serving(2));
 }
 
-/* One of three has a wrong key, and nobody has anything to lose. */
+/* One of three nodes has a wrong key, and none has data to lose. */
 Test(membership_restore, node_with_wrong_key_blocks_no_peer)
 {
     start_with_keys(2, 2);
@@ -207,8 +207,8 @@ hear_of(int i, int whom)
     obey(i, &out);
 }
 
-/* That somebody lives on is known before his facts are: whoever took his place then would act for
- * keys that the other one has, with nothing. */
+/* A restarted node learns of a live peer before it has that peer's ring entries. If it joined the
+ * ring then, it would be an empty primary of the peer's keys. */
 Test(membership_restore, restarted_node_waits_for_the_ring_of_a_live_peer)
 {
     outage(2, 0);

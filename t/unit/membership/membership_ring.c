@@ -1,11 +1,11 @@
 /*
  * membership_ring.c - tests that nodes resolve missing and conflicting ring entries.
  */
-#include "controls.h"
+#include "membership_net.h"
 
 TestSuite(membership_ring, .init = setup, .fini = teardown);
 
-/* Rumours are told for a while only; who missed one is asked when it says that its ring differs. */
+/* Broadcasts end after a while. A node that missed one is synced when its ring digest differs. */
 Test(membership_ring, missed_entries_are_recovered)
 {
     cluster(4);
@@ -15,14 +15,14 @@ Test(membership_ring, missed_entries_are_recovered)
 
     membership_leave(world.node[2].control, true, world.now, &out);
     obey(2, &out);
-    pass(6 * SEC); /* it waits for the one who hears nothing */
+    pass(6 * SEC); /* it waits for the node that receives nothing */
     stop(2);
     memset(world.cut, 0, sizeof world.cut);
     pass(30 * SEC);
     agree(3, 3);
 }
 
-/* ... well before whole states are exchanged anyway. */
+/* ... well before the periodic exchange of full states. */
 Test(membership_ring, different_digest_triggers_a_sync)
 {
     cluster(4);
@@ -41,7 +41,7 @@ Test(membership_ring, different_digest_triggers_a_sync)
     agree(3, 3);
 }
 
-/* Node 0 hears a fact about the ring from node 1. */
+/* Node 0 receives a ring entry from node 1. */
 static void
 hears_fact(const struct ring_entry *op)
 {
@@ -61,7 +61,7 @@ hears_fact(const struct ring_entry *op)
     obey(0, &out);
 }
 
-/* Its own place is nobody else's to give away. */
+/* No other node can remove its ring entry. */
 Test(membership_ring, node_defends_its_own_ring_entry)
 {
     cluster(3);
@@ -74,7 +74,7 @@ Test(membership_ring, node_defends_its_own_ring_entry)
     agree(3, 3);
 }
 
-/* A stamp that nobody could ever replace is refused. */
+/* A stamp that could never be superseded is refused. */
 Test(membership_ring, impossible_stamps_are_refused)
 {
     cluster(2);

@@ -1,7 +1,7 @@
 /*
  * membership_self.c - tests the ring entry of a node that missed updates.
  */
-#include "controls.h"
+#include "membership_net.h"
 
 TestSuite(membership_self, .init = setup, .fini = teardown);
 
@@ -24,7 +24,7 @@ Test(membership_self, primary_with_missed_updates_stays_primary)
     pass(SEC);
     cr_expect(ne(u64, world.node[0].view->copies, round), "it copies that anew,");
     cr_expect(world.node[0].view->copies_all, "all of it,");
-    cr_expect(shown(0, 0)->serving && shown(1, 0)->serving, "and acts all the while");
+    cr_expect(shown(0, 0)->serving && shown(1, 0)->serving, "and serves all the while");
 }
 
 /* Its copies of the dead node's keys are the only ones. */
@@ -68,7 +68,7 @@ Test(membership_self, primary_that_restarts_empty_has_a_joining_node_compare)
     cr_expect(shown(0, 0)->serving && shown(0, 1)->serving);
 }
 
-/* Of some keys: for how many nobody acts. */
+/* Counts the keys of a sample that have no primary. */
 static unsigned
 keys_alone(const struct view *v)
 {
@@ -109,14 +109,14 @@ owners_come_back(int count)
     cr_expect(shown(0, 1)->serving && shown(0, 2)->serving);
 }
 
-/* Others act for the keys whose owners are all away, and go on until these have copied them: if
- * nobody did, what was written meanwhile would be nobody's. */
+/* If all owners of a key are away, another node is its primary until they have resynced. Otherwise
+ * the writes of that time would be lost. */
 Test(membership_self, owners_returning_together_leave_no_key_unserved)
 {
     owners_come_back(4);
 }
 
-/* Who is left is in the minority, and only suspects that the others are lost. */
+/* The survivor is a minority, so it only suspects that the others are lost. */
 Test(membership_self, owners_returning_to_one_survivor_leave_no_key_unserved)
 {
     owners_come_back(3);

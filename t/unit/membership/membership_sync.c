@@ -1,7 +1,7 @@
 /*
  * membership_sync.c - tests push/pull, foreign packets and duplicate node names.
  */
-#include "controls.h"
+#include "membership_net.h"
 
 TestSuite(membership_sync, .init = setup, .fini = teardown);
 
@@ -27,7 +27,7 @@ hears(int i, bool calls, int from, struct slice bytes)
     return again;
 }
 
-/* A fact that nobody else hears of. */
+/* Gives node i a ring entry that no other node receives. */
 static void
 whisper(int i, node_id about)
 {
@@ -84,12 +84,12 @@ Test(membership_sync, equal_states_exchange_only_digests)
     cr_expect(eq(i64, metric_get(&world.node[1].metrics, M_CLUSTER_SYNCS), syncs));
     cr_expect(eq(sz, said_by(1, false, 0, &b).len, DIGEST_LEN));
     cr_expect(zero(int, hears(0, true, 1, slice_of(b.ptr, b.len))));
-    /* Only what was asked is answered so; whoever asked nothing hears all. */
+    /* Only a reply to a digest is this short; an unsolicited state is complete. */
     cr_expect(gt(sz, said_by(1, false, 0, &b).len, 3 * DIGEST_LEN));
     buf_free(&b);
 }
 
-/* So it is for hours: once all have told all, no whole state is sent any more. */
+/* Once all nodes are in sync, no full state is sent for hours. */
 Test(membership_sync, idle_cluster_sends_no_full_state)
 {
     unsigned states, whole;
@@ -104,7 +104,7 @@ Test(membership_sync, idle_cluster_sends_no_full_state)
     agree(5, 5);
 }
 
-/* Who is called holds more: what it answers is all that is needed. */
+/* The called node has newer state, so its reply is all that is needed. */
 Test(membership_sync, outdated_node_receives_missing_state)
 {
     struct buf b = { 0 };
@@ -121,7 +121,7 @@ Test(membership_sync, outdated_node_receives_missing_state)
     buf_free(&b);
 }
 
-/* Who calls holds more, or both hold what the other lacks: it calls again and says all. */
+/* The caller has newer state, or each has something newer. It calls again with its full state. */
 Test(membership_sync, node_with_newer_state_syncs_again)
 {
     for (int both = 0; both < 2; both++) {
@@ -177,8 +177,8 @@ Test(membership_sync, syncs_do_not_loop)
     buf_free(&b);
 }
 
-/* Whoever it does not hold for alive is told all at once, and so is anybody by a newcomer, who
- * wants to hear all as well. */
+/* A node sends its full state at once to a peer that it does not see as alive. A new node does so
+ * to every peer, and requests the full state too. */
 Test(membership_sync, new_and_isolated_nodes_send_full_state)
 {
     struct gossip_codec_reader r;
@@ -264,7 +264,7 @@ Test(membership_sync, malformed_packets_are_counted)
     cr_expect(le(uint, world.node[0].noted[MEMBERSHIP_MALFORMED_PACKET], 1));
 }
 
-/* Who accuses a node again and again makes it object, and count, but not fill the log. */
+/* Repeated accusations are refuted and counted, but do not fill the log. */
 Test(membership_sync, refutation_log_lines_are_limited)
 {
     struct cluster_addr from = addr_of(4);

@@ -80,7 +80,7 @@ Test(replay_window, current_run_is_accepted)
     for (uint64_t run = 21; run < 30; run++) {
         cr_expect(eq(int, take(1, run, 1), REPLAY_NEW));
     }
-    cr_expect(eq(int, take(1, 5, 1), REPLAY_DUPLICATE), "it is remembered, whoever else speaks");
+    cr_expect(eq(int, take(1, 5, 1), REPLAY_DUPLICATE), "it is remembered despite other senders");
 }
 
 /* Two processes have one id, and one of them is started again and again: the other is heard. */
@@ -106,6 +106,6 @@ Test(replay_window, longest_silent_sender_is_evicted)
     cr_expect(eq(sz, arrivals.count, CLUSTER_MEMBERS_MAX));
     rng_init(&rng, 2);
     cr_expect(eq(int, take(1 + rng_next(&rng) / 2, 1, 1), REPLAY_NEW), "the first of all");
-    (void)rng_next(&rng); /* he was forgotten for that one */
+    (void)rng_next(&rng); /* that sender was evicted */
     cr_expect(eq(int, take(1 + rng_next(&rng) / 2, 1, 1), REPLAY_DUPLICATE));
 }

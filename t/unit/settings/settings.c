@@ -435,7 +435,7 @@ Test(settings, ports_have_to_be_distinct)
         { "port=-1 resp_port=-1", true },
         { "resp_port=7000 http=7000", false },
         { "resp_port=7000 http=127.0.0.2:7000 listen=127.0.0.1", true },
-        { "port=8080", true }, /* nobody asked for HTTP */
+        { "port=8080", true }, /* HTTP was not requested */
         { "port=60000", true },
         { "port=60000 cluster=yes", false },
         { "port=60000 cluster=yes cluster_port=7000", true },

@@ -126,7 +126,7 @@ Test(settings_set, a_udp_port_alone_is_the_tcp_port_too)
 }
 
 /* memcached's own tests: these must not start. */
-Test(settings_set, bad_letters, .init = start)
+Test(settings_set, invalid_short_options_are_refused, .init = start)
 {
     cr_expect(eq(int, letter('B', "http"), ERR_INVALID));
     cr_expect(eq(int, letter('c', "0"), ERR_RANGE));

@@ -1,4 +1,4 @@
-/* Doors left open beside guarded ones, and settings that hardly anybody means. */
+/* Tests unprotected listeners beside protected ones, and settings that are probably mistakes. */
 #include "settings/settings.h"
 
 #include <criterion/criterion.h>
@@ -22,8 +22,8 @@ take(const char *lines)
     }
 }
 
-/* Where clients must show certificates, nobody comes in without. */
-Test(settings_tls, refused)
+/* If client certificates are required, no listener may bypass them. */
+Test(settings_tls, unsafe_tls_combinations_are_refused)
 {
     static const struct {
         const char *lines;
@@ -60,11 +60,11 @@ Test(settings_tls, refused)
 }
 
 /* Each is about one thing. */
-Test(settings_tls, doubts)
+Test(settings_tls, risky_settings_cause_warnings)
 {
     static const struct {
         const char *lines;
-        const char *text; /* how the doubt begins; NULL: there is none */
+        const char *text; /* prefix of the warning; NULL: none */
     } row[] = {
         { "", NULL },
         { "udp_port=11211", NULL },

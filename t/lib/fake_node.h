@@ -1,5 +1,5 @@
 /*
- * fakedoor.h - fakes a node with canned replies, for tests of admin/. Include it once per program.
+ * fake_node.h - fakes a node with canned replies, for tests of admin/. Include it once per program.
  */
 #pragma once
 #include "admin/admin.h"

@@ -1,5 +1,5 @@
 /*
- * controls.h - runs the membership of a few nodes on an in-memory network, for unit tests.
+ * membership_net.h - runs the membership of a few nodes on an in-memory network, for tests.
  *
  * Datagrams take 0.5 ms, full states and probes 1 ms each way, unless that direction is blocked.
  */
