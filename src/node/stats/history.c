@@ -26,7 +26,7 @@ static const char column_names[] =
     "ms,reads,hits,writes,evictions,errors,unanswered,rejected,received_bytes,sent_bytes,cpu_us,"
     "connections,memory_bytes,limit_bytes,evicted_idle_seconds,p50_us,p99_us,p999_us";
 
-/* States of the node whose begin and end are events. */
+/* Node states that cause an event when they begin and end. */
 static const struct {
     enum metric symptom; /* a counter that grows, or a gauge that is not 0 */
     const char *begins, *ends;

@@ -189,9 +189,9 @@ Test(membership_restore, node_restarted_alone_verifies_its_records)
 
 /* A node hears that another one is there, and nothing of the ring. */
 static void
-hear_of(int i, int whom)
+hear_of(int i, int peer)
 {
-    struct member_info info = shown(whom, whom)->info;
+    struct member_info info = shown(peer, peer)->info;
     struct gossip_message m = { .kind = GOSSIP_ALIVE, .info = &info };
     struct gossip_codec_header h = { .label = gossip_codec_label("magpie"),
                                      .version = GOSSIP_CODEC_FORMAT,
