@@ -282,7 +282,7 @@ static const struct initial_state scenes[] = {
     { "both replicas restart", 3, 0, 1, 0, 1, true, { .writes = 2, .starts = 2, .kills = 2 } },
     { "a node joins while records are dropped", 2, 0, 1, 2, 1, false,
       { .writes = 2, .starts = 1, .drops = 1 } },
-    { "both holders stop or leave", 3, 0, 1, 0, 1, true, { .writes = 1, .rests = 2 } },
+    { "both replicas stop or leave", 3, 0, 1, 0, 1, true, { .writes = 1, .rests = 2 } },
 };
 #define SCENES (sizeof scenes / sizeof scenes[0])
 

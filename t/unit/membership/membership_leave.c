@@ -438,8 +438,8 @@ Test(membership_leave, scaling_down_leaves_a_healthy_majority)
     } rows[] = {
         { "2", 0, "no node has heard of the others' stops" },
         { "2", MSEC, "the announcements cross" },
-        { "2", 5 * SEC, "the first has kept its place" },
-        { "3", 5 * SEC, "two have kept their places, as many as remain" },
+        { "2", 5 * SEC, "the first stays in the ring" },
+        { "3", 5 * SEC, "two stay in the ring, as many as remain" },
         { "4", 5 * SEC, "no key is in danger, only the majority" },
     };
 
