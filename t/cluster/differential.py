@@ -267,8 +267,7 @@ def differential(copies):
 
 if __name__ == "__main__":
     server.program_exists()
-    if not os.access(pair.MEMCACHED, os.X_OK):
-        tap.skip_all("Debian package memcached is missing")
+    main.needs_memcached()
     for count in (1, 2):
         tap.guarded(differential, count)
     tap.done()

@@ -3,6 +3,7 @@ differences."""
 
 import ast
 import os
+import subprocess
 import time
 
 import cases
@@ -20,6 +21,7 @@ SECONDS = float(os.environ.get("TWIN_SECONDS", "0"))  # 0: CASES of them
 CASES = int(os.environ.get("TWIN_CASES", "1000"))
 FAILURES = int(os.environ.get("TWIN_FAILURES", "3"))
 REPLAY = os.environ.get("TWIN_REPLAY")
+COMPARED_WITH = "memcached 1.6.18"
 STALE_SECONDS = 400  # a run of that length must have met every entry of the list
 
 
@@ -153,11 +155,21 @@ def report(search):
                "not met: " + ", ".join(stale))
 
 
+def needs_memcached():
+    """Skips the test without the memcached whose differences are listed.  A search that is asked
+    for (TWIN_SECONDS, TWIN_REPLAY) takes any version."""
+    if not os.access(pair.MEMCACHED, os.X_OK):
+        tap.skip_all("Debian package memcached is missing")
+    found = subprocess.run([pair.MEMCACHED, "-V"], stdout=subprocess.PIPE, text=True,
+                           check=True).stdout.strip()
+    if found != COMPARED_WITH and not SECONDS and not REPLAY:
+        tap.skip_all("the list of differences is for %s, not %s" % (COMPARED_WITH, found))
+
+
 def main():
     """The test."""
     server.program_exists()
-    if not os.access(pair.MEMCACHED, os.X_OK):
-        tap.skip_all("Debian package memcached is missing")
+    needs_memcached()
     timed = pair.faketime() is not None and debug_build()
     if not timed:
         tap.note("no faketime, or no debug build: the clocks are not shifted")
