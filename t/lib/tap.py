@@ -87,6 +87,8 @@ def run(functions):
     wanted = os.environ.get("TESTS", "")
     if "/" in wanted:
         wanted = ""
+    for name in set(wanted.split(",")) - {function.__name__ for function in functions} - {""}:
+        ok(False, "TESTS names a test of this script", name)
     for function in functions:
         if not wanted or function.__name__ in wanted.split(","):
             guarded(function)

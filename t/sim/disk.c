@@ -24,6 +24,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -78,10 +79,8 @@ seeds_fail(const struct persist_sim_options *w, uint64_t first, uint64_t count, 
     if (pid == 0) {
         dup2(ends[1], STDERR_FILENO);
         close(ends[0]);
+        (void)setrlimit(RLIMIT_CPU, &(struct rlimit){ 600, 600 }); /* ends a run that loops */
         for (options.seed = first; options.seed < first + count; options.seed++) {
-            if (options.seed == first) {
-                alarm(600);
-            }
             persist_sim_run(&options, &figures);
         }
         _exit(0);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -71,14 +72,14 @@ run_options_run(const struct run_options *w, uint64_t seed, struct run_figures *
 
 /* -- in a child process ------------------------------------------------------------------------ */
 
-#define PATIENCE 120u /* seconds */
+#define CPU_SECONDS 120u /* ends a run that loops, however busy the machine is */
 
 static void
 run_apart(const struct run_options *w, uint64_t seed, int errors)
 {
     struct run_figures figures = { 0 };
 
-    alarm(PATIENCE);
+    (void)setrlimit(RLIMIT_CPU, &(struct rlimit){ CPU_SECONDS, CPU_SECONDS });
     if (errors >= 0 && dup2(errors, STDERR_FILENO) < 0) {
         _exit(2);
     }
