@@ -510,7 +510,8 @@ settings_set_from(struct settings *s, const char *name, const char *text,
     err_t e = settings_set(s, name, text, d);
 
     if (!e) {
-        __atomic_store_n(&s->given[settings_id(settings_find(name))], source, __ATOMIC_RELAXED);
+        __atomic_store_n(&s->given[settings_id(settings_find(name))], (unsigned char)source,
+                         __ATOMIC_RELAXED);
     }
     return e;
 }
