@@ -82,6 +82,7 @@ def dead_node_is_named(c):
     """In the log and in reports, and for forget."""
     node, named = c.node(0), "node cache-9 (127.0.0.1:%d) " % c.node(1).port
     tap.ok("is alive" in node.ctl("forget", "cache-9")[1], "forget finds a node by its name")
+    began = len(node.stderr())  # at a join, a ring entry may arrive before the node's name
     c.kill(1)
     c.agree()
     tap.ok("cache-9 is dead\n" in node.ctl("sync-status")[1], "sync-status names the dead node")
@@ -90,7 +91,7 @@ def dead_node_is_named(c):
     for line in ("this is node cache-10 of", "cluster: " + named + "declared dead",
                  "request to forget node cache-9\n", "ring: " + named + "removed"):
         tap.ok(wait_until(lambda line=line: line in node.stderr()), line.strip(), node.stderr())
-    tap.is_(re.findall(r".*\b[0-9a-f]{16}\b.*", node.stderr()), [], "the log has no hash")
+    tap.is_(re.findall(r".*\b[0-9a-f]{16}\b.*", node.stderr()[began:]), [], "no hash in the log")
 
 
 def cluster_has_names():

@@ -64,8 +64,8 @@ dir_open(struct subcommand_call *c, const char *name, struct buf *path, struct v
 static const struct text_table_column columns[] = {
     { "FOLDER", "folder", .kind = TEXT_TABLE_TEXT },
     { "SIZE", "bytes", .kind = TEXT_TABLE_BYTES },
-    { "SET ASIDE", "time", .kind = TEXT_TABLE_TEXT },
-    { "REASON", "because", .kind = TEXT_TABLE_TEXT },
+    { "SET ASIDE", "time", TEXT_TABLE_TEXT, .spare = 2 }, /* FOLDER tells it too */
+    { "REASON", "because", TEXT_TABLE_TEXT, .spare = 1 },
 };
 
 static void
