@@ -148,7 +148,8 @@ def remove_node_drains_or_forgets(c):
     c.kill(1)
     c.agree()
     tap.is_(ctl("remove-node", LONG % 1), (DONE, "", ""), "a dead node")
-    tap.ok("in sync: 1 nodes" in ctl("sync-status", "--wait", str(int(AGREE)))[1], "is forgotten")
+    tap.ok("in sync: 1 nodes, each key on 1" in ctl("sync-status", "--wait", str(int(AGREE)))[1],
+           "is forgotten")
 
 
 def in_a_cluster():

@@ -202,12 +202,14 @@ static void
 status_print_cluster(struct slice rows)
 {
     struct slice name = stat_rows_find(rows, "name"), phase = stat_rows_find(rows, "phase");
+    uint64_t alive = stat_query_number(rows, "alive");
+    uint64_t replicas = stat_query_number(rows, "replicas");
 
     printf("cluster      %.*s: %llu of %llu nodes alive, each key on %llu, %s\n"
            "phase        %.*s\n",
-           (int)name.len, name.ptr, (unsigned long long)stat_query_number(rows, "alive"),
+           (int)name.len, name.ptr, (unsigned long long)alive,
            (unsigned long long)stat_query_number(rows, "members"),
-           (unsigned long long)stat_query_number(rows, "replicas"),
+           (unsigned long long)(replicas < alive ? replicas : alive),
            slice_is(stat_rows_find(rows, "in_sync"), "all") ? "in sync" : "not in sync",
            (int)phase.len, phase.ptr);
     status_print_releases(rows);

@@ -324,7 +324,10 @@ cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
     if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
         e = round_say(&r, all, d);
     } else if (!e && all) {
-        printf("in sync: %zu nodes, each key on %s\n", r.first.members, r.first.replicas);
+        size_t replicas = strtoul(r.first.replicas, NULL, 10);
+
+        printf("in sync: %zu nodes, each key on %zu\n", r.first.members,
+               replicas < r.first.members ? replicas : r.first.members);
     } else if (!e) {
         struct slice rest = stat_query_of(&r.report), name, client, problem;
 
