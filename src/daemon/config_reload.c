@@ -159,9 +159,10 @@ config_reload_log(struct config_reload *r, struct node *n, usec_t now)
         if (!log_limit_allow(&r->limit, now, LINES_PER_SECOND, &missed)) {
             continue;
         }
-        if (missed + r->missed > 0) {
+        r->missed += missed;
+        if (r->missed > 0) {
             log_line(LOG_LEVEL_WARNING, "settings: %llu changes came too fast to be logged",
-                     (unsigned long long)(missed + r->missed));
+                     (unsigned long long)r->missed);
             r->missed = 0;
         }
         note_log(n, &note);

@@ -536,7 +536,7 @@ text_write_head(const struct command *c, const struct reply *r, char *out)
         break;
     default:
         assert(reply_text(r->code));
-        if (r->code == RPL_HTTP && c->close_after) {
+        if (r->code == RPL_HTTP && c->error == RPL_HTTP) {
             p = EMIT(p, "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\n\r\n");
         }
         p = emit_line(p, reply_text(r->code));

@@ -13,8 +13,8 @@
 
 /* Names in Redis, Consul, etcd, Cassandra and container images of memcached, and usual guesses. */
 static const char *const foreign[SETTINGS] = {
-    [SETTING_memory_limit] = "max_memory max_memory_mb maxmemory memory memory_mb mem_limit "
-                             "maxbytes cache_size cache_size_mb cachesize",
+    [SETTING_memory_limit] =
+        "max_memory max_memory_mb maxmemory memory memory_mb mem_limit cache_size cachesize",
     [SETTING_max_items] = "max_keys max_entries",
     [SETTING_default_ttl] = "ttl default_expiry",
     [SETTING_evict] = "maxmemory_policy eviction_policy",

@@ -164,7 +164,10 @@ stream_feed(struct stream *s, struct slice in)
         t->closed = result == TEXT_CLOSE;
         if (t->closed) {
             if (text_parse_http(in, &c)) { /* depends on the pieces, so it is not traced */
-                check_answer(&c, c.error);
+                char out[PROTO_HEAD_MAX];
+                size_t n = text_write_head(&c, &(struct reply){ .code = c.error }, out);
+
+                assert(c.close_after && n > 5 && memcmp(out, "HTTP/", 5) == 0);
             }
             break;
         }
