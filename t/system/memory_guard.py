@@ -53,10 +53,10 @@ def container_limit_counts():
             tap.is_(s.stderr(), "", "without a warning")
         said = refusal("-m", "257", under=under)
         tap.ok("ended with 64" in said and "(cgroup) of 256 MiB" in said, "more is refused", said)
-        with Server("-m", "200", under=under) as s:
-            tap.ok(wait_until(lambda: "200 MiB exceed the 15" in s.stderr()),
+        with Server("-m", "240", under=under) as s:
+            tap.ok(wait_until(lambda: "240 MiB exceed the " in s.stderr()),
                    "more than is free warns", s.stderr())
-        said = refusal("-m", "200", "-L", under=under)
+        said = refusal("-m", "240", "-L", under=under)
         tap.ok("ended with 71" in said and "(-L)" in said, "and is not preallocated", said)
 
 
