@@ -280,8 +280,8 @@ FINDINGS = [
     ("view.rates.unanswered = 3", "bad", "unanswered"),
     ("view.rates.refused = 3", "bad", "memory"),
     ("nodes[1].isFull = true", "note", "full"),
-    ("nodes[1].isFull = true; nodes[1].lastMinute = { idle: 540 }", "note", "full"),
-    ("nodes[1].isFull = true; nodes[1].lastMinute = { idle: 20 }", "warn", "full"),
+    ("nodes[1].isFull = true; nodes[1].lastMinute = { evictions: 1, idle: 540 }", "note", "full"),
+    ("nodes[1].isFull = true; nodes[1].lastMinute = { evictions: 1, idle: 20 }", "warn", "full"),
     ("nodes[1].member.magpie_version = '9.9'", "note", "versions"),
     ("view.cluster.majority = false", "warn", "minority"),
     ("nodes[1].rates.rejected = 1", "bad", "connections"),
@@ -304,14 +304,19 @@ EXAMINE = """(async () => {
     const doctor = new Doctor();
     doctor.examine(view, 0);
     const [first] = doctor.examine(view, 60000);
-    return [first.level, first.key];
+    return [first.level, first.key, first.what];
 })()"""
 
 
 def knows_what_is_wrong(page):
     """The finding that comes first, for each thing that may be wrong."""
     for change, level, key in FINDINGS:
-        tap.is_(page.value(EXAMINE % change), [level, key], change or "nothing is wrong")
+        tap.is_(page.value(EXAMINE % change)[:2], [level, key], change or "nothing is wrong")
+    evicts = ("Object.assign(nodes[1], { isFull: true, rates: { evictions: 1, idle: 540, "
+              "limit: 64 } }); nodes[1].lists.slabs = { now: { total_malloced: %d } }")
+    for taken, cause in ((64, "Memory is full"), (2, "max_items is reached")):
+        tap.is_(page.value(EXAMINE % (evicts % taken))[2],
+                cause + " on n1. Items last used 9 min ago are evicted.", cause)
 
 
 # -- the history ---------------------------------------------------------------------------------
@@ -337,6 +342,10 @@ HISTORIES = [
      [[["a", {1000: [5000, 0, 30, 100]}], ["b", {1000: [5000, 0, 10, 500]}]]], "last.idle", 200),
     ("an hour has 120 points", [[["a", {time: [5000, 5] for time in range(5, 7205, 5)}]]],
      "[rows.length, rows[0].time, rows[0].reads]", [120, 3630, 1]),
+    ("a node that restarted has lost its past; one that joined has none",
+     [[["a", {900: [5000, 1], 1000: [5000, 1]}, ["1,started,%s," % OWN, "950000,died,b,"]],
+       ["b", {1000: [5000, 1]}], ["c", {1000: [5000, 1]}]]],
+     "[...'abcd'].map((id) => history.lacks(id, 900))", [False, True, False, True]),
     ("the longest-running node tells the cluster's events",
      [[["a", {}, ["5,started,%s," % OWN, "6,joined,b,"]],
        ["b", {}, ["1,started,%s," % OWN, "2,died,a,", "7,returned,a,"]]]],

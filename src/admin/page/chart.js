@@ -6,7 +6,7 @@ import { clock } from "./format.js";
 
 const HEIGHT = 96; // CSS pixels, axes included
 const SYNC = "time"; // pointing at one chart points at that moment in all
-const TICKS = [60, 120, 300, 600, 900, 1200, 1800]; // seconds
+const TICKS = [60, 120, 300, 600, 900, 1200, 1800, 3600]; // seconds
 
 const color = (name) => getComputedStyle(document.documentElement).getPropertyValue(name).trim();
 

@@ -110,7 +110,7 @@ export const CHARTS = [
         format: bytes,
         top: BINARY,
         big: (f) => sum([f.sent, f.received]),
-        note: () => "per second",
+        note: () => "/s",
         lines: [
             ["sent", (f) => f.sent],
             ["received", (f) => f.received],
@@ -136,10 +136,12 @@ export class Charts {
         const rows = view.history.rows(id, Number(byId("span").value));
         const now = combine(nodes.map((node) => node.rates));
         this.#charts.forEach((chart) => chart.show(rows, now));
-        // A node that is dead, or of an older version.
-        const lacking = nodes.filter((node) => !view.history.has(node.id));
-        const names = lacking.length > 2 ? `${lacking.length} nodes` : lacking.map((n) => n.name);
-        say(byId("scope-note"), lacking.length > 0 ? `without the history of ${names}` : "");
+        const lacking = nodes.filter((node) => view.history.lacks(node.id, rows[0].time));
+        const names =
+            lacking.length > 2
+                ? `${lacking.length} nodes`
+                : lacking.map(({ name }) => name).join(", ");
+        say(byId("scope-note"), lacking.length > 0 ? `the past of ${names} is missing` : "");
     }
 
     // Rebuilds the list only if it changed: the reader may have it open.
@@ -149,7 +151,9 @@ export class Charts {
         const chosen = select.value;
         if (this.#options !== JSON.stringify(choices)) {
             this.#options = JSON.stringify(choices);
-            select.replaceChildren(...choices.map(([value, text]) => make("option", { value }, text)));
+            select.replaceChildren(
+                ...choices.map(([value, text]) => make("option", { value }, text)),
+            );
             select.value = nodes.some(({ id }) => id === chosen) ? chosen : "";
         }
     }

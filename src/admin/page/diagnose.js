@@ -9,12 +9,14 @@
 //   good
 
 import { clock, count, many, printable, roughly, seconds } from "./format.js";
+import { combine } from "./history.js";
 
 export const LEVELS = ["bad", "warn", "busy", "note", "good"];
 
 const SOON = 15000; // ms in which what comes with any change of the cluster is over
 const EARLY = 60; // seconds; the alert MagpieEvictsEarly has the same limit
 const FULL = 0.95; // of the memory limit
+const NEARLY = 0.8; // the same, for a node that has just evicted
 const name = (node) => node.name;
 const names = (nodes) => (nodes.length > 3 ? `${nodes.length} nodes` : nodes.map(name).join(", "));
 const isGone = ({ state }) => state === "dead" || state === "left";
@@ -42,7 +44,7 @@ function* away({ nodes, cluster, at }) {
             (one
                 ? "Start it again: it stays in the ring"
                 : "Start them again: they stay in the ring") +
-            ` for some minutes. If ${one ? "it" : "one"} will not return: ` +
+            ` for a while. If ${one ? "it" : "one"} will not return: ` +
             `magpiectl forget ${name(gone[0])}`,
     };
 }
@@ -56,7 +58,7 @@ function* replaced({ nodes }) {
             level: "warn",
             key: "replaced",
             what:
-                `${names(dead)} ${are(dead)} dead for ${seconds(longest)}. Clients are served ` +
+                `${names(dead)} ${are(dead)} dead for ${roughly(longest)}. Clients are served ` +
                 `by ${nodes.length - dead.length} of ${nodes.length} nodes, with less memory.`,
             todo:
                 `Start ${dead.length > 1 ? "them" : "it"} again. If a node will not return: ` +
@@ -198,7 +200,7 @@ function* full({ nodes }) {
             level: "bad",
             key: "connections",
             patience: 2000,
-            what: `${names(crowded)} ${are(crowded)} at max_connections: new clients are not served.`,
+            what: `${names(crowded)} ${are(crowded)} at max_connections: new clients fail.`,
             todo: "Raise max_connections, or find the client that opens so many.",
         };
     }
@@ -221,8 +223,8 @@ export function isFull({ error, rates, lastMinute, lists }) {
         (total, one) => total + (one?.chunk_size ? one.used_chunks * one.chunk_size : 0),
         lists.general?.now.hash_bytes ?? 0,
     );
-    const isShort = rates.evictions > 0 || rates.refused > 0 || lastMinute?.evictions > 0;
-    return !error && (isShort || used >= FULL * rates.limit);
+    const share = lastMinute?.evictions > 0 ? NEARLY : FULL;
+    return !error && (rates.evictions > 0 || rates.refused > 0 || used >= share * rates.limit);
 }
 
 // A cache is meant to be full.  The age of evicted items tells whether it is large enough.
@@ -231,19 +233,29 @@ function* evicting({ nodes }) {
     if (filled.length === 0) {
         return;
     }
-    const ages = filled.map(({ rates, lastMinute }) => rates.idle ?? lastMinute?.idle ?? Infinity);
-    const age = Math.min(...ages);
-    const where = filled.length === nodes.length ? "" : ` on ${names(filled)}`;
+    const figures = ({ rates, lastMinute }) => (rates.idle ? rates : (lastMinute ?? {}));
+    const early = filled.filter((node) => (figures(node).idle ?? Infinity) < EARLY);
+    const named = early.length > 0 ? early : filled;
+    const age = combine(named.map(figures)).idle;
+    const where = named.length === nodes.length ? "" : ` on ${names(named)}`;
+    const hasRoom = named.every(
+        ({ lists, rates }) => lists.slabs?.now.total_malloced < rates.limit / 2,
+    );
+    const [cause, setting] = hasRoom
+        ? ["max_items is reached", "max_items"]
+        : ["Memory is full", "memory_limit"];
     yield {
-        level: age < EARLY ? "warn" : "note",
+        level: early.length > 0 ? "warn" : "note",
         key: "full",
         what:
-            `Memory is full${where}.` +
-            (age < Infinity ? ` Items last used ${roughly(age)} ago are evicted.` : ""),
+            `${cause}${where}.` +
+            (age !== null ? ` Items last used ${roughly(age)} ago are evicted.` : ""),
         todo:
-            age < EARLY
-                ? "Clients miss items that they used a moment ago. Raise memory_limit or add a node."
-                : "This is normal for a cache. If the hit ratio is too low, raise memory_limit.",
+            early.length > 0
+                ? `Clients miss items that they used a moment ago. Raise ${setting} or add a node.`
+                : age === null
+                  ? "New items displace old ones; with evict=no they are refused."
+                  : `This is normal for a cache. If the hit ratio is too low, raise ${setting}.`,
     };
 }
 
@@ -274,12 +286,13 @@ function* versions({ nodes }) {
 
 function* starting({ cluster, nodes }) {
     if (cluster.cluster === false && cluster.ready === false) {
+        const progress = nodes[0].lists.persist?.now.recovery_progress ?? 0;
         yield {
             level: "busy",
             key: "starting",
             what:
                 nodes[0].member.phase === "recovering"
-                    ? "This node is recovering its data from disk."
+                    ? `This node is recovering its data from disk: ${progress} % read.`
                     : "This node is joining its cluster.",
             todo: "Wait. The node serves clients when it is done.",
         };

@@ -33,7 +33,9 @@ export const count = (value) =>
         : NOTHING;
 
 export const bytes = (value) =>
-    known(value) ? scaled(Math.round(value), 1024, [" B", " KiB", " MiB", " GiB", " TiB"]) : NOTHING;
+    known(value)
+        ? scaled(Math.round(value), 1024, [" B", " KiB", " MiB", " GiB", " TiB"])
+        : NOTHING;
 
 // Never 100 % unless it is all.
 export function percent(share) {

@@ -137,8 +137,18 @@ export class History {
         this.#nodes.forEach((node) => node.forget(end - HOUR));
     }
 
-    has(id) {
-        return this.#nodes.has(id);
+    // True if samples of a node after that time are lost: it is dead, older, or has restarted.
+    lacks(id, since) {
+        const first = Math.min(...(this.#nodes.get(id)?.samples.keys() ?? []));
+        const isEnd = (event) =>
+            event.id === id &&
+            ["died", "left"].includes(event.what) &&
+            event.time > since * 1000 &&
+            event.time < first * 1000;
+        return (
+            !this.#nodes.has(id) ||
+            [...this.#nodes.values()].some(({ events }) => [...events.values()].some(isEnd))
+        );
     }
 
     // A node's figures of the last seconds; null if it has none, or does not answer.

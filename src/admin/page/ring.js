@@ -37,7 +37,7 @@ function slice(node, from) {
 }
 
 function caption(nodes, ring) {
-    const placed = nodes.filter(({ member }) => member.place);
+    const placed = nodes.filter(({ member }) => member.place || member.state === "dead");
     const serving = placed.filter(({ member }) => member.acts);
     return [
         draw("text", { x: MIDDLE, y: 92 }, `${serving.length} of ${placed.length}`),
