@@ -100,7 +100,7 @@ export class Chart {
                 ...axis,
                 size: 18,
                 gap: 4,
-                space: 44,
+                space: 40,
                 incrs: TICKS,
                 grid: { show: false },
                 values: (_, times) => times.map((time) => clock(new Date(time * 1000)).slice(0, 5)),

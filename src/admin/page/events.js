@@ -46,6 +46,16 @@ function item(time, name, what) {
     );
 }
 
+// The ring may report a node's state several times.
+function withoutRepeats(events) {
+    const last = new Map(); // by node
+    return events.filter(({ id, what }) => {
+        const isNew = what === "started" || last.get(id) !== what;
+        last.set(id, what === "started" ? last.get(id) : what);
+        return isNew;
+    });
+}
+
 export class Events {
     #list = byId("events");
     #items = new Map(); // they stay in place, so that a screen reader reads only new ones
@@ -58,8 +68,7 @@ export class Events {
         ]);
         const before = this.#items;
         this.#items = new Map();
-        events
-            .filter(({ id, what }, i) => id !== events[i - 1]?.id || what !== events[i - 1].what)
+        withoutRepeats(events)
             .slice(-SHOWN)
             .reverse()
             .forEach(({ time, id, what }, at) => {
