@@ -111,7 +111,8 @@ class Authority:
         self.cert, self.key = self._path("ca.pem"), self._path("ca.key")
         self._count = 0
         _openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-                 "-subj", "/CN=" + name, "-days", "30", "-keyout", self.key, "-out", self.cert)
+                 "-subj", "/CN=" + name, "-days", "30", "-keyout", self.key, "-out", self.cert,
+                 "-addext", "keyUsage=critical,keyCertSign")  # Python 3.13 insists on it
         with open(self._path("ca.conf"), "w") as out:
             out.write(_AUTHORITY.replace("DIR", self.dir))
         open(self._path("index"), "w").close()

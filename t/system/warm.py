@@ -69,6 +69,12 @@ def b64(key):
     return base64.b64encode(key) + b" b"
 
 
+def is_ambiguous(source):
+    """True for a memcached with mgdump, which lists the key "Zm9v b" as it would list "foo"."""
+    return (source.once(b"stats cluster\r\n") == b"ERROR\r\n" and
+            source.once(b"version\r\n") != b"VERSION 1.6.18\r\n")
+
+
 def fill(conn, with_blanks):
     """Items of all kinds; their names as mg wants them."""
     names = []
@@ -89,6 +95,8 @@ def fill(conn, with_blanks):
     if with_blanks:  # the binary protocol stores such keys without a mark
         conn.close()
         for name in (b"of the binary protocol", b"Zm9v b"):
+            if name == b"Zm9v b" and is_ambiguous(with_blanks):
+                continue
             names.append(b64(name))
             with with_blanks.conn() as c:
                 c.send(store("set", name, b"xyz", 9))

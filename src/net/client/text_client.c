@@ -80,11 +80,11 @@ ask_receive(struct text_client *a, struct err_detail *d)
     do {
         n = channel_recv(&a->link, a->in.ptr + a->in.len, CHUNK);
     } while (n < 0 && errno == EINTR);
-    if (n < 0) {
+    if (n < 0 && (errno != ECONNRESET || a->heard || a->link.tls != NULL)) {
         return ask_fail(a, "recv()", d);
     }
-    if (n == 0) {
-        /* A TLS server closes plaintext connections. */
+    if (n <= 0) {
+        /* A TLS server closes plaintext connections; with unread input, that is a reset. */
         return err_set(d, ERR_IO, "%s: the server closed the connection%s", a->place,
                        a->heard || a->link.tls != NULL ? "" : "; does it want --tls?");
     }

@@ -33,7 +33,8 @@ def session(binary):
     check(mc.set("a", "text"), True, word + "set")
     check(mc.get("a"), "text", word + "get")
     check(mc.get("missing"), None, word + "get misses")
-    for value in (1, 2.5, "t\u00fcv", b"\0\r\n\xff", [1, {"x": (2, 3)}], "", "x" * 1000000):
+    # No empty value: Debian 13's pylibmc aborts on reading one, also from memcached.
+    for value in (1, 2.5, "t\u00fcv", b"\0\r\n\xff", [1, {"x": (2, 3)}], "x" * 1000000):
         mc.set("v", value)
         got = mc.get("v")
         check((got, type(got)), (value, type(value)),
