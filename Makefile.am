@@ -1880,6 +1880,9 @@ fuzz-coverage: config.h
 	@$(FUZZ_ENV) FUZZ_KEEP='$(FUZZ_KEEP)' $(SHELL) $(top_srcdir)/t/fuzz/coverage \
 	    $(abs_top_srcdir) fuzz/reached '$(FUZZ_TESTS)' $(PURE_FILES) $(FUZZ_MORE_FILES)
 
+check-stops: all
+	$(AM_TESTS_ENVIRONMENT) $(PYTHON3) $(srcdir)/t/cluster/stops.py all
+
 SIM_SECONDS = 600
 sim-nodes: t/sim/nodes$(EXEEXT)
 	$(AM_TESTS_ENVIRONMENT) SIM_SECONDS='$(SIM_SECONDS)' t/sim/nodes
@@ -2045,6 +2048,7 @@ help:
 	@echo 'make check-machine   and then tries the service in a virtual machine, with crashes and a reboot'
 	@echo 'make check-image     builds the container image with Docker or Buildah, and uses a node in it'
 	@echo 'make check-kubernetes  updates, drains and scales full pods under load; KUBE_CONTEXT=NAME'
+	@echo 'make check-stops     all scenarios of rolling updates and scaling down'
 	@echo 'make check-upgrade   clusters and data directories shared with the last release; OLD_MAGPIED=PROGRAM'
 	@echo 'make fuzz            libFuzzer, FUZZ_SECONDS=$(FUZZ_SECONDS) for each target (clang)'
 	@echo 'make fuzz-coverage   how many lines of each parser the corpora reach (clang)'
@@ -2155,4 +2159,4 @@ clean-local:
 distclean-local:
 	rm -rf fuzz packages plain tsan $(RELEASE_DIR)
 
-.PHONY: analyze bench bench-cluster bench-copies bench-keys bench-log bench-persist bench-stalls bench-tls check-clone check-machine check-package check-tsan check-upgrade cost cost-peers cost-update docs fuzz fuzz-coverage gossip-speed help lint model ring-speed sim sim-disk sim-nodes soak soak-clients soak-cluster soak-persist twin twin-cluster
+.PHONY: analyze bench bench-cluster bench-copies bench-keys bench-log bench-persist bench-stalls bench-tls check-clone check-machine check-package check-stops check-tsan check-upgrade cost cost-peers cost-update docs fuzz fuzz-coverage gossip-speed help lint model ring-speed sim sim-disk sim-nodes soak soak-clients soak-cluster soak-persist twin twin-cluster

@@ -2,6 +2,7 @@
 """Nodes without disks are restarted and stopped as an orchestrator does it, and nothing is lost.
 
 Each node keeps its node_id and gets a new address at each start.  KEYS sets the number of keys.
+Arguments name the scenarios to run, or are "all"; without any, those in QUICK run.
 """
 
 import itertools
@@ -18,6 +19,7 @@ from cluster import AGREE  # noqa: E402
 from machines import Load, Machines, read, records, run, store, write  # noqa: E402
 from web import ask  # noqa: E402
 
+QUICK = ["rolling_update", "scale_down", "quorum_of_two"]
 KEYS = int(os.environ.get("KEYS", "1500"))
 POD = {"node_id": "pod-%d", "leave_on_stop": "no", "http": "127.0.0.1:0"}
 SLOW = {"resync_rate": "2m"}  # a copy takes long enough to be seen
@@ -140,4 +142,4 @@ def quorum_of_two():
 
 if __name__ == "__main__":
     run([rolling_update, scale_down, scale_down_after_one_stop, scale_down_to_a_minority,
-         quorum_of_two], sys.argv[1:])
+         quorum_of_two], [] if sys.argv[1:] == ["all"] else sys.argv[1:] or QUICK)

@@ -468,6 +468,29 @@ Test(membership_leave, scaling_down_leaves_a_healthy_majority)
     }
 }
 
+Test(membership_leave, simultaneous_stops_pause_no_key_for_long)
+{
+    for (unsigned run = 0; run < 5; run++) {
+        usec_t paused[5] = { 0 };
+
+        rng_init(&world.rng, run);
+        cluster_with_copies(5);
+        for (int i = 2; i < 5; i++) {
+            leave(i);
+            pass((usec_t)rng_below(&world.rng, 3 * MSEC));
+        }
+        for (usec_t until = world.now + 3 * SEC; world.now < until; pass(MSEC)) {
+            for (int i = 0; i < 5; i++) {
+                paused[i] = world.node[i].view->waits ? paused[i] + MSEC : 0;
+                cr_assert(lt(i64, paused[i], 50 * MSEC), "run %u, node %d", run, i);
+            }
+        }
+        cr_expect(has_left(2) && has_left(3) && has_left(4), "run %u", run);
+        teardown();
+        setup();
+    }
+}
+
 /* Off the ring, the first would leave its keys to the second, which has not copied them. */
 Test(membership_leave, drained_node_stays_in_the_ring_while_another_drains)
 {
