@@ -68,11 +68,13 @@ config_paths_check(const struct settings *s)
     for (size_t i = 0; i < FILES; i++) {
         const struct setting *row = &setting_table[file[i]];
         const char *path = (const char *)s + row->offset;
-        int fd = path[0] != '\0' ? open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
+        /* A configuration file that only root can read is usual. */
+        bool is_needed = path[0] != '\0' && file[i] != SETTING_config;
+        int fd = is_needed ? open(path, O_RDONLY | O_CLOEXEC) : -1;
 
         if (fd >= 0) {
             (void)close(fd);
-        } else if (path[0] != '\0') {
+        } else if (is_needed) {
             log_line(LOG_LEVEL_WARNING,
                      "warning: %s: the service user (-u) cannot read %.150s: %s; a reload will "
                      "fail", row->name, path, strerror(errno));
