@@ -126,6 +126,7 @@ record_offer(struct world *w, int i)
     }
     if (primary == VIEW_NO_NODE ||
         (!view_lacks(v, primary, model_key, model.hash, true) && v->node[v->self].in_ring &&
+         v->node[v->self].info.phase != PHASE_DRAINING &&
          view_holds(v, model_key, model.hash))) {
         return false;
     }
