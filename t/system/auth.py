@@ -308,6 +308,9 @@ def beside_redis(users):
     if redis_server.PROGRAM is None:
         tap.skip("redis-server", "it is not installed")
         return
+    if b" v=7.0." not in subprocess.check_output([redis_server.PROGRAM, "--version"]):
+        tap.skip("redis-server", "logins follow Redis 7.0; later ones answer HELLO differently")
+        return
     options = "--user default on >magpie ~* &* +@all --user bob on >s3cret ~* &* +@all".split()
     with Server("-Y", users, "--resp-port=-1", "--failed-logins=0") as ours, \
             Locked(*options) as theirs:

@@ -4,6 +4,7 @@
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <signal.h>
+#include <stdint.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -28,7 +29,7 @@ resident_pages(void *ptr, size_t pages)
 /* A store reserves memory_max at start: that must cost nothing, far beyond what the machine has. */
 Test(vm, a_terabyte_of_address_space_is_free)
 {
-    size_t tera = (size_t)1 << 40;
+    size_t tera = (size_t)1 << (SIZE_MAX > UINT32_MAX ? 40 : 30); /* or what 32 bits allow */
     char  *at = vm_reserve(tera);
 
     cr_assert(ne(ptr, at, NULL));

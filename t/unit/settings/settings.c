@@ -57,7 +57,9 @@ Test(settings, every_bound_is_a_legal_value, .init = start)
         for (int side = 0; side < 2; side++) {
             const char *bound = side == 0 ? row->min : row->max;
 
-            if (bound != NULL) {
+            if (bound != NULL && SIZE_MAX == UINT32_MAX && strchr(bound, 't') != NULL) {
+                cr_expect(eq(int, set(row->name, bound), ERR_RANGE), "%s %s", row->name, bound);
+            } else if (bound != NULL) {
                 cr_expect(eq(int, set(row->name, bound), ERR_OK), "%s %s", row->name, bound);
                 settings_print(&settings, row, printed, sizeof printed);
                 cr_expect(eq(int, set(row->name, printed), ERR_OK), "%s %s", row->name, printed);
@@ -132,7 +134,9 @@ Test(settings, good_values, .init = start)
         { "memory_limit", "1073741824", "1g" },
         { "memory-limit", "100M", "100m" },
         { "memory_limit", "1536m", "1536m" },
+#if SIZE_MAX > UINT32_MAX
         { "memory_limit", "16t", "16t" },
+#endif
         { "idle_timeout", "90", "90s" },
         { "idle_timeout", "120s", "2m" },
         { "idle-timeout", "1500ms", "1500ms" },

@@ -224,7 +224,7 @@ Test(memory, the_limit_moves_at_run_time)
         (void)put_sized(&e, n, 300);
     }
     cr_expect(engine_used(&e) > 30 << 20);
-    cr_expect_not(store_set_limit(e.store, (size_t)1 << 50), "more than was reserved");
+    cr_expect_not(store_set_limit(e.store, SIZE_MAX / 2), "more than was reserved");
     engine_fini(&e);
 }
 
