@@ -8,6 +8,7 @@ import contextlib
 import os
 import re
 import shutil
+import subprocess
 import sys
 
 sys.dont_write_bytecode = True
@@ -23,8 +24,10 @@ LARGEST = 1048516  # bytes of value, with -I 1m and a key of one byte
 @contextlib.contextmanager
 def pair(*args):
     """A connection to memcached and one to us, both started alike."""
-    theirs = [re.sub(r"slab_chunk_max=(\d+)", lambda m: "slab_chunk_max=%d" % (int(m[1]) << 10), a)
-              for a in args]  # it took bytes
+    is_old = subprocess.check_output([MEMCACHED, "-V"]) == b"memcached 1.6.18\n"
+    unit = 1024 if is_old else 1  # 1.6.18 takes bytes
+    theirs = [re.sub(r"slab_chunk_max=(\d+)", lambda m: "slab_chunk_max=%d" % (int(m[1]) * unit), a)
+              for a in args]
     args = theirs if server.REFERENCE else args
     with server.Server(*theirs, program=MEMCACHED) as them, server.Server(*args) as us, \
             them.conn() as a, us.conn() as b:

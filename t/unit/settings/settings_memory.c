@@ -14,7 +14,8 @@ machine_has(size_t mib)
     s.machine = (struct settings_machine){ .total = mib * MIB, .available = mib * MIB / 2 };
 }
 
-Test(settings_memory, option_and_setting_take_the_same_numbers)
+Test(settings_memory, option_and_setting_take_the_same_numbers,
+     .disabled = sizeof(size_t) < 8) /* sizes above 4 GiB */
 {
     static const struct {
         const char *text;
@@ -36,7 +37,8 @@ Test(settings_memory, option_and_setting_take_the_same_numbers)
     }
 }
 
-Test(settings_memory, auto_leaves_room_for_the_rest_of_the_process)
+Test(settings_memory, auto_leaves_room_for_the_rest_of_the_process,
+     .disabled = sizeof(size_t) < 8) /* sizes above 4 GiB */
 {
     static const size_t rows[][2] = { { 64, 16 }, { 128, 32 }, { 256, 141 }, { 512, 374 },
                                       { 1024, 768 }, { 65536, 49152 } };

@@ -123,7 +123,9 @@ Test(restart, other_settings_begin_empty)
     EXPECT_COLD(config.no_cas = true, "-C");
     EXPECT_COLD(config.factor = 1.25, "-f");
     EXPECT_COLD(config.tombstone_life = 60, "tombstone_life");
-    EXPECT_COLD(config.memory_max = (size_t)64 << (sizeof(size_t) > 4 ? 40 : 24), "address space");
+#if SIZE_MAX > UINT32_MAX /* smaller reservations all have a header of one page */
+    EXPECT_COLD(config.memory_max = (size_t)64 << 40, "address space");
+#endif
 }
 
 Test(restart, incomplete_file_starts_empty)

@@ -37,7 +37,8 @@ entry_remove(const char *path, const struct stat *st, int kind, struct FTW *walk
     return remove(path);
 }
 
-Test(machine_memory, lowest_limit_above_the_process_counts)
+Test(machine_memory, lowest_limit_above_the_process_counts,
+     .disabled = sizeof(size_t) < 8) /* sizes above 4 GiB */
 {
     static const struct {
         const char *why;
