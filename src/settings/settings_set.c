@@ -8,13 +8,15 @@
 
 #define WORD_MAX_BYTES 1200 /* of one element of -o, NUL included */
 
-/* Returns a number's text without surrounding blanks, which memcached ignores.  May use room. */
+/* Returns a number's text without surrounding blanks and a plus sign, which memcached ignores.
+ * May use room. */
 static const char *
 number_trim(const char *text, char *room, size_t size)
 {
     size_t len;
 
     text += strspn(text, SETTINGS_BLANKS);
+    text += text[0] == '+' && text[1] >= '0' && text[1] <= '9';
     len = strcspn(text, SETTINGS_BLANKS);
     if (len >= size || text[len + strspn(text + len, SETTINGS_BLANKS)] != '\0') {
         return text;

@@ -106,7 +106,7 @@ keep_makes_sense(const struct store *s, const struct restart_header *k)
 
 /* True if the file was saved completely; otherwise *why has the reason. */
 static bool
-keep_is_whole(const struct store *s, struct err_detail *why)
+keep_is_whole(const struct store *s, uint64_t file_bytes, struct err_detail *why)
 {
     const struct restart_header *k = store_keep(s);
     const char *wrong = NULL;
@@ -122,6 +122,8 @@ keep_is_whole(const struct store *s, struct err_detail *why)
     } else if (restart_bytes(k->pages) > front_bytes(s) || keep_sum(k) != k->sum ||
                !keep_makes_sense(s, k)) {
         wrong = "it is damaged";
+    } else if (file_bytes < (uint64_t)k->pages << s->slab.page_shift) {
+        wrong = "it is truncated";
     } else if (s->config.start / USEC_PER_SEC - k->epoch >= SECONDS_MAX) {
         wrong = "it is years old";
     } else {
@@ -189,6 +191,7 @@ store_restart(struct store *s, struct metrics *metrics, struct store_adopted *re
 {
     struct arena *a = &s->slab.arena;
     size_t front = front_bytes(s);
+    uint64_t file_bytes = vm_file_bytes(a->file); /* a commit would extend it with zeros */
     err_t e = ERR_OK;
 
     assert(s->config.in_file && s->slab.fresh == s->slab.first);
@@ -197,7 +200,7 @@ store_restart(struct store *s, struct metrics *metrics, struct store_adopted *re
         return err_set(d, ERR_NOMEM, "not enough disk space");
     }
     ret->is_new = store_keep(s)->magic == 0;
-    ret->warm = keep_is_whole(s, &ret->why);
+    ret->warm = keep_is_whole(s, file_bytes, &ret->why);
     if (ret->warm && !arena_commit(a, (size_t)store_keep(s)->pages << s->slab.page_shift)) {
         (void)err_set(&ret->why, ERR_NOMEM, "not enough space for its items");
         ret->warm = false;

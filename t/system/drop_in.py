@@ -22,7 +22,7 @@ LARGE = b"x" * 1200000
 
 def blanks_around_option_values_are_skipped():
     """Container manifests pass an option and its value as one argument."""
-    with Server("-m 32", "-o modern,idle_timeout= 60", "-c\t50 ", "--threads= 2", "-B ascii") as s, \
+    with Server("-m +32", "-o modern,idle_timeout= 60", "-c\t50 ", "--threads= 2", "-B ascii") as s, \
             s.conn() as conn:
         rows = conn.stats(b"settings")
         tap.is_([rows[name] for name in ("maxbytes", "idle_timeout", "maxconns", "num_threads")],

@@ -383,7 +383,7 @@ def encrypted():
         tap.ok(stream.recv(4096).startswith(b"HTTP/1.1 200"), "events, too")
         sender = socket.create_connection(("127.0.0.1", port_of(s)), DEADLINE)
         sender = certs.context(ca).wrap_socket(sender, server_hostname="localhost")
-        sender.sendall(b"PUT /put HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9000000\r\n\r\n")
+        sender.sendall(b"PUT /put HTTP/1.1\r\nHost: localhost\r\nContent-Length: 900000000\r\n\r\n")
         sender.sendall(b"x" * 3000)
         tap.ok(sender.recv(4096).startswith(b"HTTP/1.1 413"), "an oversized request gets 413")
     with Server("-Z", "-l", "notls:127.0.0.1", "--http=notls:" + HERE, *options) as s:

@@ -63,6 +63,9 @@ def oversized_write_keeps_the_old_value(s):
              status(s, "POST", "/set?key=k", big, {"If-Match": "*"}),
              status(s, "POST", "/set?key=k", big, {"If-None-Match": "*"})], [413] * 5,
             "more than item_size_max")
+    tap.is_([status(s, "POST", "/set?key=k", body) for body in (b"x" * 20000000,
+                                                                iter([big.encode()] * 20))],
+            [413] * 2, "a client that sends all before it reads gets the response, chunked too")
     tap.is_(ask(s, "GET", "/get/k")[2]["value"], "old", "the old value is there")
     # memcached's sum: 48 and 8 for the item, 1 behind the key, 4 for flags, 2 behind the value.
     room = (1 << 20) - 48 - 8 - len("edge") - 1 - 2

@@ -1,3 +1,4 @@
+#define DROPPED_MAX (64u << 20) /* bytes by which a body may be too long and still be read */
 #define _GNU_SOURCE /* pthread_setname_np() */
 #include "daemon/http/http.h"
 #include "admin/admin.h"
@@ -49,6 +50,7 @@ struct http {
 /* One request while it is being read. */
 struct visit {
     struct buf body;
+    size_t dropped; /* bytes of an oversized body */
     bool begun;
     bool known;  /* authenticated as a user */
     bool barred; /* throttled: the token is not checked */
@@ -242,6 +244,28 @@ http_read_head(struct MHD_Connection *connection, const char *method, const stru
     }
 }
 
+static enum MHD_Result
+http_refuse_size(struct http *h, struct MHD_Connection *connection)
+{
+    struct admin_response r = { 0 };
+
+    admin_refuse(&r, 413, "a body has at most %zu bytes (item_size_max)", h->body_max);
+    return http_reply(connection, &r);
+}
+
+/* Takes a piece of the body.  An oversized body is read and dropped, because many clients send
+ * all of it before they read the response.  Returns false to close the connection. */
+static bool
+http_take_body(const struct http *h, struct visit *v, const char *bytes, size_t len)
+{
+    if (v->dropped == 0 && len <= h->body_max - v->body.len) {
+        return buf_add(&v->body, bytes, len);
+    }
+    buf_free(&v->body);
+    v->dropped += len;
+    return v->dropped <= h->body_max + DROPPED_MAX;
+}
+
 /* Rejects a request by its headers where possible, before the client sends the body. */
 static enum MHD_Result
 http_begin(struct http *h, struct MHD_Connection *connection, const struct admin_request *q,
@@ -251,6 +275,7 @@ http_begin(struct http *h, struct MHD_Connection *connection, const struct admin
     struct admin_response r = { 0 };
     struct slice length = slice_of_text(
         MHD_lookup_connection_value(connection, MHD_HEADER_KIND, MHD_HTTP_HEADER_CONTENT_LENGTH));
+    bool waits = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, MHD_HTTP_HEADER_EXPECT);
     uint64_t len = 0;
 
     if (!admin_admits(&h->admin, q, &r)) {
@@ -265,9 +290,9 @@ http_begin(struct http *h, struct MHD_Connection *connection, const struct admin
         }
         return http_reply(connection, &r);
     }
-    if (length.len > 0 && num_parse_u64(length, &len) && len > h->body_max) {
-        admin_refuse(&r, 413, "a body has at most %zu bytes (item_size_max)", h->body_max);
-        return http_reply(connection, &r);
+    if (length.len > 0 && num_parse_u64(length, &len) &&
+        len > h->body_max + (waits ? 0 : DROPPED_MAX)) {
+        return http_refuse_size(h, connection);
     }
     return MHD_YES;
 }
@@ -310,10 +335,13 @@ http_on_request(void *arg, struct MHD_Connection *connection, const char *url, c
         return MHD_NO;
     }
     if (v->begun && *len > 0) {
-        bool fits = *len <= h->body_max - v->body.len && buf_add(&v->body, bytes, *len);
+        bool taken = http_take_body(h, v, bytes, *len);
 
         *len = 0;
-        return fits ? MHD_YES : MHD_NO; /* overflows only without Content-Length */
+        return taken ? MHD_YES : MHD_NO;
+    }
+    if (v->dropped > 0) {
+        return http_refuse_size(h, connection);
     }
     http_read_head(connection, method, v, &q);
     if (!v->begun) {

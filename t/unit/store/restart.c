@@ -133,6 +133,7 @@ Test(restart, incomplete_file_starts_empty)
     EXPECT_COLD(file_write(config.file, 0, "something else", 14), "not written by");
     EXPECT_COLD(file_write(config.file, 2000, "damage", 6), "damaged");
     EXPECT_COLD(cr_assert_eq(ftruncate(config.file, 0), 0), "new");
+    EXPECT_COLD(cr_assert_eq(ftruncate(config.file, 100000), 0), "truncated");
     EXPECT_COLD(config.start += 9 * YEAR, "years old");
 }
 
