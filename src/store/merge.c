@@ -192,6 +192,29 @@ store_merge(struct store_ctx *c, struct store_record *record)
 }
 
 bool
+store_merge_would_evict(struct store_ctx *c, const struct store_record *record)
+{
+    struct slab *s = &c->store->slab;
+    size_t bytes = sizeof(struct item) + record->key.len + record->value.len;
+    struct item *chunk = NULL;
+    struct store_txn t;
+
+    if (atomic_load_explicit(&s->with_spare, memory_order_relaxed) != 0) {
+        return false;
+    }
+    bytes = bytes < s->table.item_max ? bytes : s->table.item_max;
+    chunk = chunk_take_free(c, slab_class_for(&s->table, (uint32_t)bytes), true);
+    if (chunk != NULL) {
+        chunk_give(c, chunk);
+        return false;
+    }
+    store_lock(c, record->key, store_hash(record->key), &t);
+    bool absent = t.raw == NULL;
+    store_unlock(&t);
+    return absent;
+}
+
+bool
 store_drop_foreign(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest)
 {
     struct store_txn t;

@@ -90,6 +90,9 @@ enum store_merged store_merge(struct store_ctx *c, struct store_record *record);
 enum store_merged store_merge_lock(struct store_ctx *c, struct store_record *record,
                                    struct store_txn *t);
 
+/* True if the store has no record of the key, and would probably evict to store this one. */
+bool store_merge_would_evict(struct store_ctx *c, const struct store_record *record);
+
 /* Removes the item or tombstone of another node's key if its version is at most newest. Leaves
  * no tombstone. Returns true if it removed one. */
 bool store_drop_foreign(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest);

@@ -32,10 +32,10 @@ def health(node):
     return status, body["state"]
 
 
-def fill(c):
+def fill(c, count=KEYS):
     """Stores the keys, and waits for their replicas."""
     values = {}
-    for part in range(0, KEYS, 500):
+    for part in range(0, count, 500):
         values.update(write(c.node(0), records(b"key-%d" % part, 500, b"x" * 1000)))
     c.until(lambda: c.stat("curr_items") == c.copies() * len(values), "all replicas are stored")
     return values
@@ -122,6 +122,26 @@ def scale_down_to_a_minority():
     scale_down(replicas=4, first=2)
 
 
+def scale_down_of_full_nodes():
+    """Two nodes have room for half of the keys.  Further replicas must not evict those they have."""
+    with Machines(5, **POD, memory_limit="8m") as c:
+        c.synced()
+        values = fill(c, 15000)
+        had = set(c.node(0).held()) | set(c.node(1).held())
+        for node in c.running()[2:]:
+            node.proc.send_signal(signal.SIGTERM)
+        for node in c.running()[2:]:
+            node.wait()
+            c.kill(node.index)
+        c.synced()
+        keys = list(values)
+        left = sum(value is not None for part in range(0, len(keys), 500)
+                   for value in read(c.node(0), keys[part:part + 500]).values())
+        tap.ok(c.stat("evictions") > 0, "the keys do not fit")
+        tap.between(left, len(had), len(keys), "the handover brings more keys than it evicts")
+        tap.note("%d of %d keys are left; the two nodes had %d" % (left, len(keys), len(had)))
+
+
 def quorum_of_two():
     """A third node takes the place of a stopped or dead replica at once, not after a minute."""
     with Machines(3, **POD, write_level="quorum") as c:
@@ -142,4 +162,5 @@ def quorum_of_two():
 
 if __name__ == "__main__":
     run([rolling_update, scale_down, scale_down_after_one_stop, scale_down_to_a_minority,
-         quorum_of_two], [] if sys.argv[1:] == ["all"] else sys.argv[1:] or QUICK)
+         scale_down_of_full_nodes, quorum_of_two],
+        [] if sys.argv[1:] == ["all"] else sys.argv[1:] or QUICK)

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #define VALUES_MAX 256u                    /* of one connection at a time */
+#define HOT_READS  3u                      /* store_record.frequency */
 #define SAME_TIME  (500 * USEC_PER_MSEC)   /* a smaller clock offset is ignored */
 #define SET_BACK_MS 10000                  /* a frame so much older than the last: a step */
 #define TIMING     USEC_PER_SEC            /* to measure the offset on a new connection */
@@ -171,6 +172,27 @@ record_is_late(const struct worker *w, const struct peer_frame *f, const struct 
            view_primary(v, r->key, store_hash(r->key)) == v->self;
 }
 
+/*
+ * True if a resync's record is only a further replica, and would evict another key. That key may
+ * have no other replica. Hot records are worth that, and the future primary needs every record.
+ */
+static bool
+record_is_spare(struct worker *w, const struct store_record *r)
+{
+    const struct view *v = w->view;
+    uint16_t owner[CLUSTER_OWNERS_MAX];
+    unsigned count, first = 0;
+
+    if (!v || !view_is_serving(v) || r->tombstone || r->frequency >= HOT_READS) {
+        return false;
+    }
+    count = ring_owners(v->next, r->key, store_hash(r->key), owner);
+    while (first < count && !v->node[owner[first]].serving) {
+        first++;
+    }
+    return first < count && owner[first] != v->self && store_merge_would_evict(w->ctx, r);
+}
+
 /* Queues a missing value for the next request. If out of memory, the key misses later. */
 static void
 want(struct replica_apply *in, struct slice key)
@@ -266,7 +288,8 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         }
         here = record_convert_to_store(w->node->store, &r, shift);
         here.as_of = page.as_of;
-        if (told && w->node->wal && wal_buffer_is_read_only(w->node->wal)) {
+        if (told ? w->node->wal && wal_buffer_is_read_only(w->node->wal)
+                 : record_is_spare(w, &here)) {
             record_lose(w, &here);
             *ret_refused = true;
         } else if (record_enter(w, in, f, (uint16_t)(f->first + i), &r, &here, ret_refused) ==
