@@ -18,6 +18,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import tap  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from netns import private_address  # noqa: E402
 from packets import packet  # noqa: E402
 from server import REFERENCE, SANITIZED, Server, program_exists, wait_until  # noqa: E402
 
@@ -349,39 +350,29 @@ def udp_reply_loop_ends():
             tap.ok(read < 600, "two servers do not answer each other for ever", read)
 
 
-def own_address():
-    """An address of this machine that is not the loopback's; None: there is none."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
-        try:
-            sock.connect(("192.0.2.1", 9))
-        except OSError:
-            return None
-        address = sock.getsockname()[0]
-    return None if address.startswith("127.") else address
-
-
 def udp_amplification_is_rate_limited():
     """Short requests must not send unlimited large replies to the source address that they
     claim."""
-    here = own_address()
-    if not here:
-        tap.skip("a limit on what one address is sent by UDP", "only a loopback here")
-        return
-    with Server("-U", "-1", "--udp-rate=1m", host=here) as s, s.conn() as c:
-        c.set(b"a", b"v" * 50000)
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
-            sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 * MIB)
-            sock.connect((here, s.ports["UDP INET"][0]))
-            before = int(c.stats()["bytes_written"])
-            start = time.monotonic()
-            while time.monotonic() < start + 0.5:
-                for _ in range(10):
-                    sock.send(struct.pack(">4H", 1, 0, 1, 0) + b"get a\r\n")
-                time.sleep(0.005)
-            sent = int(c.stats()["bytes_written"]) - before
-            most = (2 + time.monotonic() - start) * MIB
-        tap.ok(MIB < sent < most, "an address is sent what udp_rate allows, a second in advance",
-               "%d of %d bytes" % (sent, most))
+    with private_address() as here:
+        if not here:
+            tap.skip("a limit on what one address is sent by UDP", "no network namespace")
+            return
+        with Server("-U", "-1", "--udp-rate=1m", host=here) as s, s.conn() as c:
+            c.set(b"a", b"v" * 50000)
+            with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
+                sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 * MIB)
+                sock.connect((here, s.ports["UDP INET"][0]))
+                before = int(c.stats()["bytes_written"])
+                start = time.monotonic()
+                while time.monotonic() < start + 0.5:
+                    for _ in range(10):
+                        sock.send(struct.pack(">4H", 1, 0, 1, 0) + b"get a\r\n")
+                    time.sleep(0.005)
+                sent = int(c.stats()["bytes_written"]) - before
+                most = (2 + time.monotonic() - start) * MIB
+            tap.ok(MIB < sent < most,
+                   "an address is sent what udp_rate allows, a second in advance",
+                   "%d of %d bytes" % (sent, most))
 
 
 def main():

@@ -22,6 +22,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import certs  # noqa: E402
 import tap  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from netns import private_address  # noqa: E402
 from server import DEADLINE, REFERENCE, NotStarted, Server, program_exists, wait_until  # noqa: E402
 from web import ask, port_of, status  # noqa: E402
 
@@ -308,29 +309,19 @@ def token():
                  (right, {"Authorization": "Bearer s3cre"})], [200, 401], "with it, and another")
 
 
-def own_address():
-    """One of this machine that is not loopback, or None."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
-        try:
-            sock.connect(("198.51.100.1", 9))  # nothing is sent
-            return sock.getsockname()[0]
-        except OSError:
-            return None
-
-
 def at_home(*options):
     """A client that connects to the machine's own address counts as local, with or without TLS."""
-    own = own_address()
-    if own is None:
-        tap.skip("a client at the machine's own address", "it has none")
-        return
-    with Server("-l", "127.0.0.1", "--http=0.0.0.0:0", *options) as s:
-        kind = http.client.HTTPSConnection if options else http.client.HTTPConnection
-        more = {"context": certs.context(None)} if options else {}
-        conn = kind(own, port_of(s), timeout=DEADLINE, **more)
-        tap.is_(status(s, "POST", "/cluster/drain", conn=conn), 409,
-                "a client at the machine's own address may drain the node, if there is a cluster")
-        conn.close()
+    with private_address() as own:
+        if own is None:
+            tap.skip("a client at the machine's own address", "no network namespace")
+            return
+        with Server("-l", "127.0.0.1", "--http=0.0.0.0:0", *options) as s:
+            kind = http.client.HTTPSConnection if options else http.client.HTTPConnection
+            more = {"context": certs.context(None)} if options else {}
+            conn = kind(own, port_of(s), timeout=DEADLINE, **more)
+            tap.is_(status(s, "POST", "/cluster/drain", conn=conn), 409,
+                    "a client at the node's own address may drain it, if there is a cluster")
+            conn.close()
 
 
 def encrypted():
