@@ -22,7 +22,7 @@ struct admin_backend {
      * address; NULL for this node. The reply ends with the first line that does not start with
      * "STAT ", plus the value if that line is "VA <bytes> ...".
      */
-    err_t (*ask)(void *arg, const char *place, const struct slice *part, size_t parts,
+    err_t (*ask)(void *arg, const char *address, const struct slice *part, size_t parts,
                  struct buf *ret, struct err_detail *d);
     void *arg;
 };

@@ -50,7 +50,7 @@ admin_events_command(const struct admin_events *e, bool self)
 }
 
 bool
-admin_events_places(const struct admin_events *e, struct buf *ret)
+admin_events_addresses(const struct admin_events *e, struct buf *ret)
 {
     const struct admin_backend *backend = &e->admin->backend;
     struct slice command = SLICE("stats cluster\r\n"), all, rest, name, value, self;

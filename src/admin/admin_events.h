@@ -13,7 +13,7 @@ struct admin_events {
     const struct admin *admin; /* not owned */
     struct admin_prefix mutations, evictions;
     int64_t evicted; /* count at the last tick; -1: unknown */
-    /* True if a node joined, which changes admin_events_places(). The caller clears it. */
+    /* True if a node joined, which changes admin_events_addresses(). The caller clears it. */
     bool joined;
     unsigned silent; /* ticks since the last event */
 };
@@ -25,7 +25,7 @@ void admin_events_init(struct admin_events *e, const struct admin *a,
 const char *admin_events_command(const struct admin_events *e, bool self);
 /* Sets *ret to the NUL-terminated addresses of the peers to watch, if any. Returns false if out
  * of memory or if the node does not reply. */
-bool admin_events_places(const struct admin_events *e, struct buf *ret);
+bool admin_events_addresses(const struct admin_events *e, struct buf *ret);
 
 /* Appends the event, if any, for a "watch" line without CRLF. Returns false if out of memory. */
 MUST_CHECK bool admin_events_line(struct admin_events *e, struct slice line, struct buf *out);

@@ -101,12 +101,12 @@ admin_query_fits(struct call *c)
 /* -- commands ---------------------------------------------------------------------------------- */
 
 bool
-admin_ask(struct call *c, const char *place, const struct slice *part, size_t parts,
+admin_ask(struct call *c, const char *address, const struct slice *part, size_t parts,
           struct buf *ret)
 {
     const struct admin_backend *backend = &c->admin->backend;
     struct err_detail d = { "" };
-    err_t e = backend->ask(backend->arg, place, part, parts, ret, &d);
+    err_t e = backend->ask(backend->arg, address, part, parts, ret, &d);
 
     if (e) {
         admin_refuse(c->response,
@@ -119,11 +119,11 @@ admin_ask(struct call *c, const char *place, const struct slice *part, size_t pa
 }
 
 bool
-admin_ask_rows(struct call *c, const char *place, const char *command, struct buf *ret)
+admin_ask_rows(struct call *c, const char *address, const char *command, struct buf *ret)
 {
     struct slice part[] = { slice_of(command, strlen(command)), SLICE("\r\n") };
 
-    if (!admin_ask(c, place, part, 2, ret)) {
+    if (!admin_ask(c, address, part, 2, ret)) {
         return false;
     }
     if (ret->len < 5 || memcmp(ret->ptr + ret->len - 5, "END\r\n", 5) != 0) {

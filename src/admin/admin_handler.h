@@ -68,10 +68,10 @@ bool admin_query_fits(struct call *c);
 /* -- commands ---------------------------------------------------------------------------------- */
 
 /* Sends a command to a node (NULL: this one). Returns false with an error response. */
-bool admin_ask(struct call *c, const char *place, const struct slice *part, size_t parts,
+bool admin_ask(struct call *c, const char *address, const struct slice *part, size_t parts,
                struct buf *ret);
 /* Like admin_ask(), but also fails unless the reply is a list of "STAT name value" lines. */
-bool admin_ask_rows(struct call *c, const char *place, const char *command, struct buf *ret);
+bool admin_ask_rows(struct call *c, const char *address, const char *command, struct buf *ret);
 /* Converts an error reply to an HTTP error with the matching status. */
 void admin_complain(struct call *c, struct slice answer);
 

@@ -136,7 +136,7 @@ struct swim {
 bool swim_room(struct swim *s, void *array, size_t *capacity, size_t count, size_t size);
 /* Adds an empty datagram. Returns NULL if out of memory or at DRAFTS_MAX. */
 struct draft *swim_draft(struct swim *s, const struct cluster_addr *to, enum gossip_kind kind);
-void swim_tell(struct swim *s, enum swim_change_kind kind, node_id id, node_id from,
+void swim_notify(struct swim *s, enum swim_change_kind kind, node_id id, node_id from,
                const struct cluster_addr *addr);
 /* Appends a SUSPECT or DEAD about m, if it is either, so that it can refute (buddy system). */
 void swim_accuse(struct swim *s, struct draft *d, const struct member *m);

@@ -65,7 +65,7 @@ swim_bare(const struct swim *s, struct draft *d, node_id id)
 }
 
 void
-swim_tell(struct swim *s, enum swim_change_kind kind, node_id id, node_id from,
+swim_notify(struct swim *s, enum swim_change_kind kind, node_id id, node_id from,
           const struct cluster_addr *addr)
 {
     struct swim_change *c;

@@ -116,7 +116,7 @@ self_refute(struct swim *s, uint64_t incarnation, node_id from, bool is_dead)
     }
     swim_announce(s, &info, incarnation);
     swim_score(s, 1);
-    swim_tell(s, SWIM_SELF_REFUTED, info.id, from, NULL);
+    swim_notify(s, SWIM_SELF_REFUTED, info.id, from, NULL);
     if (s->change_count > 0) {
         s->change[s->change_count - 1].is_dead = is_dead;
     }
@@ -128,7 +128,7 @@ conflict_tell(struct swim *s, node_id id, const struct cluster_addr *addr)
     if (s->conflict != id || s->now - s->conflict_at >= CONFLICT_TOLD) {
         s->conflict = id;
         s->conflict_at = s->now;
-        swim_tell(s, SWIM_CONFLICT, id, 0, addr);
+        swim_notify(s, SWIM_CONFLICT, id, 0, addr);
     }
 }
 
@@ -187,7 +187,7 @@ member_join(struct swim *s, const struct member_info *info)
 
     if (s->table.count >= CLUSTER_MEMBERS_MAX && !oldest_forget(s)) {
         if (!s->refused) {
-            swim_tell(s, SWIM_REFUSED, info->id, 0, &info->addr);
+            swim_notify(s, SWIM_REFUSED, info->id, 0, &info->addr);
             s->refused = true;
         }
         return;
@@ -201,7 +201,7 @@ member_join(struct swim *s, const struct member_info *info)
     m = &s->table.at[index];
     member_lay(s, m, MEMBER_ALIVE);
     s->starved |= !member_table_round_add(&s->table, index, &s->rng);
-    swim_tell(s, SWIM_JOINED, info->id, 0, &info->addr);
+    swim_notify(s, SWIM_JOINED, info->id, 0, &info->addr);
     if (!s->lonely) { /* else this node is joining, and the others know the member */
         swim_broadcast(s, index, GOSSIP_ALIVE, 0);
     }
@@ -265,13 +265,13 @@ member_renew(struct swim *s, uint16_t index, const struct member_info *kept)
     suspicion_cancel(s, m);
     member_lay(s, m, MEMBER_ALIVE);
     if (was == MEMBER_SUSPECT) {
-        swim_tell(s, SWIM_REFUTED, kept->id, 0, &kept->addr);
+        swim_notify(s, SWIM_REFUTED, kept->id, 0, &kept->addr);
     } else if (was != MEMBER_ALIVE) {
-        swim_tell(s, SWIM_RETURNED, kept->id, was == MEMBER_LEFT ? kept->id : 0, &kept->addr);
+        swim_notify(s, SWIM_RETURNED, kept->id, was == MEMBER_LEFT ? kept->id : 0, &kept->addr);
         s->starved |= !member_table_round_add(&s->table, index, &s->rng);
     }
     if (!same && (was == MEMBER_ALIVE || was == MEMBER_SUSPECT)) {
-        swim_tell(s, SWIM_CHANGED, kept->id, 0, &kept->addr);
+        swim_notify(s, SWIM_CHANGED, kept->id, 0, &kept->addr);
     }
     swim_broadcast(s, index, GOSSIP_ALIVE, 0);
 }
@@ -288,7 +288,7 @@ member_describe(struct swim *s, uint16_t index, const struct member_info *kept)
     m->info = kept;
     m->ahead = (uint32_t)(held - kept->incarnation);
     if (!same) {
-        swim_tell(s, SWIM_CHANGED, kept->id, 0, &kept->addr);
+        swim_notify(s, SWIM_CHANGED, kept->id, 0, &kept->addr);
     }
 }
 
@@ -354,7 +354,7 @@ member_suspect(struct swim *s, uint16_t index, node_id from)
     member_lift(s, m);
     member_lay(s, m, MEMBER_SUSPECT);
     swim_broadcast(s, index, GOSSIP_SUSPECT, from);
-    swim_tell(s, SWIM_SUSPECTED, m->info->id, from, NULL);
+    swim_notify(s, SWIM_SUSPECTED, m->info->id, from, NULL);
 }
 
 /* Adopts a reported incarnation. Returns false if it is outdated or too far ahead. */
@@ -427,7 +427,7 @@ member_die(struct swim *s, uint16_t index, node_id from)
     member_lift(s, m);
     member_lay(s, m, left ? MEMBER_LEFT : MEMBER_DEAD);
     swim_broadcast(s, index, GOSSIP_DEAD, from);
-    swim_tell(s, change, m->info->id, from, NULL);
+    swim_notify(s, change, m->info->id, from, NULL);
     if (!left) {
         fallen_add(s, m->info->id);
     }
@@ -488,7 +488,7 @@ member_report(struct swim *s, uint16_t index, const struct gossip_message *gone)
     member_lay(s, m, gone->state);
     m->since = s->now - gone->stamp;
     s->forget_at = swim_earlier(s->forget_at, m->since + s->config.remember);
-    swim_tell(s, SWIM_REPORTED, kept->id, 0, &kept->addr);
+    swim_notify(s, SWIM_REPORTED, kept->id, 0, &kept->addr);
 }
 
 void
@@ -549,7 +549,7 @@ swim_member_forget(struct swim *s, uint16_t index)
     uint16_t       moved;
 
     assert(index != 0 && !member_is_here(m) && m->suspicion == SUSPICION_NONE);
-    swim_tell(s, SWIM_FORGOTTEN, m->info->id, 0, &m->info->addr);
+    swim_notify(s, SWIM_FORGOTTEN, m->info->id, 0, &m->info->addr);
     broadcast_cancel(s, m);
     member_lift(s, m);
     member_table_remove(&s->table, index, &moved);

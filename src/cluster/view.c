@@ -119,7 +119,7 @@ ring_node_of(const struct ring_entry *op, uint16_t index)
 
 /* Returns a digest of all inputs of a ring over these nodes, the same on all machines. */
 static uint64_t
-places_digest(const struct view *v, const struct ring_node *nodes, size_t count)
+owners_digest(const struct view *v, const struct ring_node *nodes, size_t count)
 {
     uint64_t sum = (uint64_t)v->placement << 8 | v->replicas;
 
@@ -156,8 +156,8 @@ ring_known(const struct view *before, const struct view *v, uint64_t places)
     if (!before || !nodes_are_same(before, v)) {
         return NULL;
     }
-    return before->ring_places == places   ? ring_hold(before->ring)
-           : before->next_places == places ? ring_hold(before->next)
+    return before->ring_id == places   ? ring_hold(before->ring)
+           : before->next_ring_id == places ? ring_hold(before->next)
                                            : NULL;
 }
 
@@ -168,7 +168,7 @@ rings_make(struct view *v, const struct view *before, const struct ring_entries 
     struct ring_node *nodes = malloc((v->count + (size_t)1) * sizeof *nodes);
 
     for (int next = 0; nodes && next <= 1 && (next == 0 || v->ring); next++) {
-        uint64_t     *places = next ? &v->next_places : &v->ring_places;
+        uint64_t     *places = next ? &v->next_ring_id : &v->ring_id;
         struct ring **ring = next ? &v->next : &v->ring;
         size_t        count = 0;
 
@@ -177,8 +177,8 @@ rings_make(struct view *v, const struct view *before, const struct ring_entries 
                 nodes[count++] = ring_node_of(ring_entries_find(ops, v->node[i].info.id), i);
             }
         }
-        *places = places_digest(v, nodes, count);
-        *ring = next && *places == v->ring_places ? ring_hold(v->ring)
+        *places = owners_digest(v, nodes, count);
+        *ring = next && *places == v->ring_id ? ring_hold(v->ring)
                                                   : ring_known(before, v, *places);
         if (!*ring) {
             *ring = ring_new(v->placement, v->replicas, nodes, count);
@@ -202,7 +202,7 @@ past_extend(struct view *v, const struct view *before)
         ring_hold(v->past[v->past_count].ring);
         ring_hold(v->past[v->past_count].next);
     }
-    if (before->ring_places == v->ring_places && before->next_places == v->next_places &&
+    if (before->ring_id == v->ring_id && before->next_ring_id == v->next_ring_id &&
         (same || !before->orphans)) { /* else the fallback of some keys may have changed */
         return;
     }
@@ -516,7 +516,7 @@ position_of_either(const struct view *a, const struct view *b, size_t i, uint32_
 {
     size_t first = ring_points(a->ring);
 
-    if (i >= first && (a->placement == RING_NATIVE || a->ring_places == b->ring_places ||
+    if (i >= first && (a->placement == RING_NATIVE || a->ring_id == b->ring_id ||
                        i - first >= ring_points(b->ring))) {
         return false;
     }
@@ -534,8 +534,8 @@ view_under_replicated(const struct view *v, const struct view *before, bool copi
     if (v->placement != before->placement) {
         return VIEW_UNCOPIED_PRIMARY;
     }
-    if (v->ring_places == before->ring_places ? copied || (acted && !before->copies_all)
-                                              : copied && v->ring_places == before->next_places) {
+    if (v->ring_id == before->ring_id ? copied || (acted && !before->copies_all)
+                                              : copied && v->ring_id == before->next_ring_id) {
         return VIEW_UNCOPIED_NONE;
     }
     for (size_t i = 0; position_of_either(v, before, i, &at); i++) {

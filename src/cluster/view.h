@@ -46,8 +46,8 @@ struct view {
     unsigned          replicas;    /* copies of a key, at most */
     struct ring      *ring;        /* over the nodes in the ring; its indices are those of node[] */
     struct ring      *next;        /* the next ring; equals ring if no keys are moving */
-    uint64_t          ring_places; /* digest of what ring is made of */
-    uint64_t          next_places; /* the same of next: the target of all resyncs */
+    uint64_t          ring_id; /* digest of what ring is made of */
+    uint64_t          next_ring_id; /* the same of next: the target of all resyncs */
     bool              waits;       /* in a ring barrier: this node executes no commands */
     struct view      *before;      /* if waits: it still serves its keys of this view; may be
                                       NULL */

@@ -15,9 +15,9 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#define UPKEEP_BUDGET    1000u               /* items per tick */
-#define UPKEEP_SLEEP_MAX USEC_PER_SEC
-#define UPKEEP_SLEEP_MIN ((usec_t)100)       /* so that it never takes a whole CPU */
+#define TICK_BUDGET 1000u /* items per tick */
+#define SLEEP_MAX   USEC_PER_SEC
+#define SLEEP_MIN   ((usec_t)100) /* so that it never takes a whole CPU */
 
 struct maintenance {
     struct node           *node;
@@ -38,10 +38,11 @@ maintenance_ownership(struct maintenance *u)
     if (v == NULL) {
         return false;
     }
-    if (atomic_exchange_explicit(&n->upkeep_seen, v->number, memory_order_release) != v->number) {
+    if (atomic_exchange_explicit(&n->maintenance_seen, v->number, memory_order_release) !=
+        v->number) {
         worker_threads_wake(u->workers, 1); /* that worker notifies the main thread */
     }
-    if (ownership_cleanup(n, v, u->ctx, &u->ownership, UPKEEP_BUDGET)) {
+    if (ownership_cleanup(n, v, u->ctx, &u->ownership, TICK_BUDGET)) {
         return true;
     }
     if (atomic_load_explicit(&n->swept, memory_order_relaxed) != u->swept) {
@@ -56,11 +57,11 @@ static usec_t
 maintenance_step(struct maintenance *u)
 {
     struct node *n = u->node;
-    struct watch_from from = { n->watches, &n->upkeep, node_time(n, clock_now()) };
+    struct watch_from from = { n->watches, &n->maintenance, node_time(n, clock_now()) };
     usec_t sleep;
 
     store_turn(u->ctx, from.now);
-    sleep = store_tick(u->ctx, UPKEEP_BUDGET);
+    sleep = store_tick(u->ctx, TICK_BUDGET);
     if (maintenance_ownership(u)) {
         sleep = 0;
     }
@@ -72,8 +73,8 @@ maintenance_step(struct maintenance *u)
         watch_store_events(&from, u->ctx);
         worker_threads_wake(u->workers, watches_take_ready(n->watches));
     }
-    return sleep < UPKEEP_SLEEP_MIN ? UPKEEP_SLEEP_MIN
-                                    : sleep > UPKEEP_SLEEP_MAX ? UPKEEP_SLEEP_MAX : sleep;
+    return sleep < SLEEP_MIN ? SLEEP_MIN
+                                    : sleep > SLEEP_MAX ? SLEEP_MAX : sleep;
 }
 
 static void *
@@ -111,7 +112,7 @@ maintenance_start(struct node *n, struct worker_threads *workers, struct mainten
     }
     u->node = n;
     u->workers = workers;
-    u->ctx = store_ctx_new(n->store, &n->upkeep);
+    u->ctx = store_ctx_new(n->store, &n->maintenance);
     if (u->ctx == NULL || !thread_worker_start(&u->thread, maintenance_main, u)) {
         if (u->ctx != NULL) {
             store_ctx_free(u->ctx);

@@ -11,7 +11,7 @@ struct node;
 struct maintenance;
 struct worker_threads;
 
-/* Starts the thread mp-maint, with metrics in node->upkeep.  Stores workers, to wake them for
+/* Starts the thread mp-maint, with metrics in node->maintenance.  Stores workers, to wake them for
  * watchers.  The caller owns the result. */
 MUST_CHECK err_t maintenance_start(struct node *n, struct worker_threads *workers,
                                    struct maintenance **ret, struct err_detail *d);

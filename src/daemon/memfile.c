@@ -62,7 +62,7 @@ metadata_discard(const struct memfile *m, struct err_detail *d)
 
 err_t
 memfile_open(struct memfile *m, const struct settings *s, bool in_cluster,
-             struct node_facts *facts, struct err_detail *d)
+             struct process_info *facts, struct err_detail *d)
 {
     err_t e;
 

@@ -22,7 +22,7 @@ struct memfile {
 /* Opens or creates the configured file, locks it and describes it in *facts.  s must outlive m.
  * With in_cluster, items are neither restored nor saved: other nodes may change them meanwhile. */
 MUST_CHECK err_t memfile_open(struct memfile *m, const struct settings *s, bool in_cluster,
-                              struct node_facts *facts, struct err_detail *d);
+                              struct process_info *facts, struct err_detail *d);
 /* Restores the file's items into the new node and logs the result. */
 MUST_CHECK err_t memfile_take_up(struct memfile *m, struct node *n, struct err_detail *d);
 /* Makes the file consistent after the node's threads have stopped.  Only node_free() may follow. */

@@ -96,7 +96,7 @@ server_join(struct server *srv, struct err_detail *d)
     struct cluster_io_config config = {
         .node = srv->node,
         .loop = &srv->loop,
-        .trust = srv->trust,
+        .peer_auth = srv->peer_auth,
         .client_port = acceptor_port(&srv->acceptor),
     };
 
@@ -114,7 +114,7 @@ server_open_http(struct server *srv, struct err_detail *d)
         .host = srv->settings->net.host,
         .client_port = acceptor_port(&srv->acceptor),
         .clustered = srv->gossip != NULL,
-        .peer_text = { .trust = srv->trust, .self = cluster_io_hello(srv->gossip) },
+        .peer_text = { .peer_auth = srv->peer_auth, .self = cluster_io_hello(srv->gossip) },
     };
 
     return http_open(&config, &srv->http, d);
@@ -128,7 +128,7 @@ server_open_ports(struct server *srv, struct err_detail *d)
     e = e ? e : udp_open(&srv->udp, srv->node, d);
     if (!e && cluster_io_wanted(srv->settings)) {
         /* A key file that cannot be read is a wrong setting. */
-        e = peer_auth_open(srv->settings, &srv->trust, d) ? ERR_INVALID : server_join(srv, d);
+        e = peer_auth_open(srv->settings, &srv->peer_auth, d) ? ERR_INVALID : server_join(srv, d);
     }
     if (e) {
         return e;
@@ -153,7 +153,7 @@ static err_t
 server_new_node(struct server *srv, struct err_detail *d)
 {
     const struct settings *s = srv->settings;
-    struct node_facts facts = {
+    struct process_info facts = {
         .pid = getpid(),
         .start = clock_now(),
         .event_library = loop_library(),
@@ -232,7 +232,7 @@ server_start(struct server *srv)
 {
     struct worker_threads_config config = {
         .node = srv->node,
-        .trust = srv->trust,
+        .peer_auth = srv->peer_auth,
         .count = (unsigned)srv->settings->net.threads,
         .tls = srv->certs != NULL,
         .udp = &srv->udp,
@@ -260,7 +260,7 @@ server_start(struct server *srv)
         return startup_fail(&d, EX_OSERR);
     }
     if (srv->persist == NULL) {
-        if (maintenance_start(srv->node, srv->workers, &srv->upkeep, &d)) {
+        if (maintenance_start(srv->node, srv->workers, &srv->maintenance, &d)) {
             return startup_fail(&d, EX_OSERR);
         }
         server_events_loaded(srv);
@@ -287,7 +287,7 @@ server_stop(struct server *srv)
         acceptor_close(&srv->acceptor);
     }
     cluster_io_stop(srv->gossip);
-    maintenance_stop(srv->upkeep); /* it wakes workers */
+    maintenance_stop(srv->maintenance); /* it wakes workers */
     worker_threads_stop(srv->workers, srv->graceful);
     srv->workers = NULL;
     udp_close(&srv->udp);
@@ -304,8 +304,8 @@ server_stop(struct server *srv)
     memfile_close(&srv->memfile);
     cluster_io_free(srv->gossip);
     srv->gossip = NULL;
-    peer_auth_close(srv->trust);
-    srv->trust = NULL;
+    peer_auth_close(srv->peer_auth);
+    srv->peer_auth = NULL;
     loop_fini(&srv->loop);
     cyrus_close(srv->cyrus); /* last, because it may block */
     srv->cyrus = NULL;

@@ -69,7 +69,7 @@ server_obey(struct server *srv)
 void
 server_events_check_peer_cert(struct server *srv)
 {
-    startup_warnings_of_certificate("peer_cert", peer_auth_life(srv->trust), &srv->node->shared,
+    startup_warnings_of_certificate("peer_cert", peer_auth_life(srv->peer_auth), &srv->node->shared,
                                     M_PEER_CERT_BEGIN, M_PEER_CERT_END);
 }
 
@@ -91,7 +91,7 @@ server_on_signal(struct ev_loop *ev, struct ev_signal *w, int events)
         auth_file_reload(srv->node);
         cluster_io_keys_reload(srv->gossip);
         client_certs_reload(srv->certs);
-        peer_auth_reload(srv->trust);
+        peer_auth_reload(srv->peer_auth);
         server_events_check_peer_cert(srv);
         if (srv->state == SERVER_SERVING) {
             systemd_notify_reloaded();
@@ -148,11 +148,12 @@ server_follow_settings(struct server *srv)
 
     if (config_reload_log(srv->reload, n, srv->loop.now)) {
         udp_follow_rate(&srv->udp);
-        maintenance_wake(srv->upkeep);
+        maintenance_wake(srv->maintenance);
         worker_threads_wake(srv->workers, UINT64_MAX >> (NODE_WORKERS_MAX - n->worker_count));
     }
     if (atomic_load_explicit(&n->config.unsent, memory_order_relaxed) != NULL) {
-        struct peer_text self = { .trust = srv->trust, .self = cluster_io_hello(srv->gossip) };
+        struct peer_text self = { .peer_auth = srv->peer_auth,
+                                  .self = cluster_io_hello(srv->gossip) };
 
         config_relay_start(&srv->relay, &self, atomic_exchange(&n->config.unsent, NULL));
     }
@@ -171,7 +172,7 @@ server_events_poll(void *arg)
     wallclock_follow(srv->node);
     server_obey(srv);
     if (store_is_asked(srv->node->store)) {
-        maintenance_wake(srv->upkeep);
+        maintenance_wake(srv->maintenance);
     }
     if (srv->persist != NULL) {
         server_look_at_disk(srv);
@@ -281,7 +282,7 @@ server_look_at_disk(struct server *srv)
     if (srv->state == SERVER_RECOVERING && persist_is_ready(srv->persist)) {
         srv->state = SERVER_STARTING;
         if (persist_serve(srv->persist, srv->workers, &d) ||
-            maintenance_start(srv->node, srv->workers, &srv->upkeep, &d)) {
+            maintenance_start(srv->node, srv->workers, &srv->maintenance, &d)) {
             log_line(LOG_LEVEL_ERROR, "%s", d.text);
             srv->code = EX_IOERR;
             loop_stop(&srv->loop);
@@ -316,7 +317,7 @@ server_on_shut_out(void *arg)
 static void
 server_on_view(void *arg)
 {
-    maintenance_wake(((struct server *)arg)->upkeep);
+    maintenance_wake(((struct server *)arg)->maintenance);
 }
 
 static void
@@ -364,7 +365,7 @@ server_events_bind_cluster(struct server *srv, struct cluster_io_config *c)
     c->up = server_on_up;
     c->shut_out = server_on_shut_out;
     c->changed = server_on_view;
-    c->facts = server_on_ring;
+    c->saved_ring = server_on_ring;
     c->left = server_on_gone;
     c->arg = srv;
 }

@@ -36,12 +36,12 @@ struct server {
     struct client_certs   *certs;  /* NULL: clients speak no TLS */
     struct acceptor        acceptor;
     struct udp             udp;
-    struct peer_auth      *trust;  /* NULL: other nodes need no keys */
+    struct peer_auth      *peer_auth; /* NULL: other nodes need no keys */
     struct cluster_io     *gossip; /* NULL: standalone node */
     struct http           *http;   /* NULL: HTTP is off */
     struct worker_threads *workers;
     struct cyrus          *cyrus;  /* NULL: Cyrus SASL is not used */
-    struct maintenance    *upkeep;
+    struct maintenance    *maintenance;
     struct persist        *persist; /* NULL: no persistence */
     struct watchdog        watchdog;
     struct ev_signal       signal[SERVER_SIGNALS];

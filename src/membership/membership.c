@@ -186,7 +186,7 @@ membership_finish(struct membership *c, usec_t now, struct membership_out *out)
     membership_view_step(c, now);
     if (c->tell_ready) {
         c->tell_ready = false;
-        membership_ring_tell(c, now); /* other nodes may be waiting for it */
+        membership_ring_announce(c, now); /* other nodes may be waiting for it */
     }
     membership_agree_answer(c);
     for (size_t i = 0; i < c->send.count; i++) {
@@ -281,8 +281,8 @@ membership_report_progress(struct membership *c, const struct membership_progres
         c->view_stale = true;
         c->copied = true;
         c->misses_some = false;
-        c->self.ready = c->view->next_places;
-        membership_ring_tell(c, now);
+        c->self.ready = c->view->next_ring_id;
+        membership_ring_announce(c, now);
     }
     if (work->gap != 0) {
         /* it may be taking over the keys that missed updates */

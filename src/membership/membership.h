@@ -95,9 +95,9 @@ struct membership_out {
  * first membership_tick().
  *
  * until: approximate time of day up to which that run received all writes; not 0.
- * facts: the last output of membership_write_ring() in that run, or empty.
+ * saved_ring: the last output of membership_write_ring() in that run, or empty.
  */
-void membership_has_data(struct membership *c, usec_t until, struct slice facts, usec_t now);
+void membership_has_data(struct membership *c, usec_t until, struct slice saved_ring, usec_t now);
 void membership_tick(struct membership *c, usec_t now, struct membership_out *out);
 void membership_datagram(struct membership *c, const struct cluster_addr *from, struct slice bytes,
                          usec_t now, struct membership_out *out);

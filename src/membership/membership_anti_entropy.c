@@ -33,7 +33,7 @@ static bool
 replicas_may_differ(const struct membership *c)
 {
     return membership_replicas(c) > 2 || c->self.phase == PHASE_SYNCING ||
-           c->view->next_places != c->view->ring_places;
+           c->view->next_ring_id != c->view->ring_id;
 }
 
 /* True if a node was stopping, and its process ended before it had handed over. */
@@ -90,7 +90,7 @@ membership_anti_entropy_on_view(struct membership *c, const struct view *v, usec
     }
     if (view_is_serving(v) && v->count > 1 && v->ring_digest != before->ring_digest) {
         bool copied =
-            c->self.ready == before->next_places && (c->copied || view_is_serving(before));
+            c->self.ready == before->next_ring_id && (c->copied || view_is_serving(before));
 
         uncopied = view_under_replicated(v, before, copied);
     }

@@ -262,7 +262,7 @@ unsigned membership_replicas(const struct membership *c);
  * restore. without_self: once this node has stopped. */
 bool membership_quorum_is_lost(const struct membership *c, bool without_self);
 /* Gossips c->self with the current ring digest. */
-void membership_ring_tell(struct membership *c, usec_t now);
+void membership_ring_announce(struct membership *c, usec_t now);
 /* Records that a live node that started earlier has this node's id. */
 void membership_ring_taken(struct membership *c, usec_t now);
 /* Runs failover, removal of dead nodes and ring reconciliation, as due. */

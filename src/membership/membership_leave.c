@@ -80,24 +80,24 @@ stop_is_for_good(const struct membership *c)
 static bool
 copies_are_due(const struct membership *c)
 {
-    bool others_act = membership_others_serve(c);
+    bool others_serve = membership_others_serve(c);
     unsigned copying = 0;
     struct swim_member m;
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
         const struct ring_entry *op = ring_entries_find(c->ops, m.info->id);
         bool returns = m.info->phase < PHASE_UP &&
-                       (!others_act || (op && op->state == RING_SYNCING));
+                       (!others_serve || (op && op->state == RING_SYNCING));
         bool compares = m.info->phase == PHASE_UP && m.info->ready == 0 &&
                         (m.info->features & CLUSTER_OFFERS) != 0;
 
         copying += m.state == MEMBER_ALIVE && m.info->weight > 0 && (returns || compares);
     }
-    return copying > 0 && (!others_act || copying + 1 >= membership_replicas(c));
+    return copying > 0 && (!others_serve || copying + 1 >= membership_replicas(c));
 }
 
 static bool
-place_is_kept(const struct membership *c)
+entry_is_kept(const struct membership *c)
 {
     const struct ring_entry *own = membership_self_entry(c);
 
@@ -114,9 +114,9 @@ offers_are_due(const struct membership *c)
 
 /* True if other nodes still need its records, as after a restart that was not awaited. */
 static bool
-place_is_needed(const struct membership *c, usec_t now)
+entry_is_needed(const struct membership *c, usec_t now)
 {
-    return now < c->leave_until && (offers_are_due(c) || (place_is_kept(c) && copies_are_due(c)));
+    return now < c->leave_until && (offers_are_due(c) || (entry_is_kept(c) && copies_are_due(c)));
 }
 
 /* True if another node serves and has announced no stop. */
@@ -155,7 +155,7 @@ has_last_copies(const struct membership *c)
 
 /* True if this node may give up its place at a temporary stop: a node of the majority remains. */
 static bool
-place_can_go(const struct membership *c)
+entry_can_go(const struct membership *c)
 {
     const struct view *v = c->view;
 
@@ -169,12 +169,12 @@ place_can_go(const struct membership *c)
 
 /* Hands the keys over, now or once they are copied. Returns false if no node can take them. */
 static bool
-place_give(struct membership *c, usec_t now)
+entry_give_up(struct membership *c, usec_t now)
 {
-    if (!place_is_kept(c) || !membership_others_serve(c)) {
+    if (!entry_is_kept(c) || !membership_others_serve(c)) {
         return false;
     }
-    if (!c->leaves_for_good && now < c->leave_until && place_can_go(c) &&
+    if (!c->leaves_for_good && now < c->leave_until && entry_can_go(c) &&
         (has_last_copies(c) || !membership_majority_remains(c) ||
          membership_quorum_is_lost(c, true))) {
         c->leaves_for_good = true;
@@ -193,9 +193,9 @@ hand_over(struct membership *c, bool for_good, usec_t now)
     c->rests = false;
     c->leaves_for_good = for_good;
     c->leave_until = now + SETTINGS_LIVE(c->settings->cluster.drain_timeout);
-    if (place_is_needed(c, now) || !place_give(c, now)) {
+    if (entry_is_needed(c, now) || !entry_give_up(c, now)) {
         c->self.phase = PHASE_DRAINING;
-        membership_ring_tell(c, now);
+        membership_ring_announce(c, now);
     }
 }
 
@@ -249,17 +249,17 @@ hand_over_step(struct membership *c, usec_t now)
 {
     const struct ring_entry *own;
 
-    if (!drain_is_done(c) && place_is_needed(c, now)) {
+    if (!drain_is_done(c) && entry_is_needed(c, now)) {
         membership_wake_by(c, c->leave_until);
         return;
     }
-    (void)place_give(c, now);
+    (void)entry_give_up(c, now);
     own = membership_self_entry(c);
     if (c->leaves_for_good && own && !(drain_is_done(c) && membership_others_drain(c))) {
         drain_step(c, (enum ring_state)own->state, now);
         return;
     }
-    if (own && own->state == RING_SYNCING && place_can_go(c) && !membership_majority_remains(c)) {
+    if (own && own->state == RING_SYNCING && entry_can_go(c) && !membership_majority_remains(c)) {
         /* It has learned too late that others stop too, and must not count as a voter. */
         membership_self_propose(c, PHASE_DRAINING, RING_REPLACED, now);
     }
@@ -283,7 +283,7 @@ membership_leave_begin(struct membership *c, bool for_good, usec_t now)
     if (!for_good && c->self.phase == PHASE_UP && (keeps_records(c) || c->view->replicas > 1)) {
         c->rests = true;
         c->leave_until = now + membership_scale(c, REST_WAIT);
-        membership_ring_tell(c, now);
+        membership_ring_announce(c, now);
     } else {
         hand_over(c, for_good || stop_is_for_good(c), now);
     }

@@ -7,7 +7,7 @@ void
 membership_progress_get(const struct node *n, struct membership_progress *ret)
 {
     *ret = (struct membership_progress){
-        .adopted = atomic_load_explicit(&n->upkeep_seen, memory_order_acquire),
+        .adopted = atomic_load_explicit(&n->maintenance_seen, memory_order_acquire),
         .swept = atomic_load_explicit(&n->swept, memory_order_acquire),
         .copied = UINT64_MAX,
         .gap = atomic_load_explicit(&n->gap, memory_order_acquire),

@@ -50,11 +50,11 @@ membership_contact_lost(struct membership *c, usec_t now)
 
 /* Parses the saved ring. Ignores malformed data. */
 static void
-former_read(struct membership *c, struct slice facts)
+former_read(struct membership *c, struct slice saved_ring)
 {
     struct gossip_codec_reader r;
     struct gossip_message m;
-    enum gossip_codec_result result = gossip_codec_open(&r, facts, c->label);
+    enum gossip_codec_result result = gossip_codec_open(&r, saved_ring, c->label);
 
     while (result == GOSSIP_CODEC_OK && (result = gossip_codec_next(&r, &m)) == GOSSIP_CODEC_OK) {
         if (m.kind == GOSSIP_RING && m.op.stamp >= 0 && m.op.stamp <= RING_STAMP_MAX) {
@@ -66,14 +66,14 @@ former_read(struct membership *c, struct slice facts)
 }
 
 void
-membership_has_data(struct membership *c, usec_t until, struct slice facts, usec_t now)
+membership_has_data(struct membership *c, usec_t until, struct slice saved_ring, usec_t now)
 {
     assert(c->due == 0 && until > 0);
     membership_self_init(c, now); /* loading the records may have taken long */
     c->holds_records = true;
-    c->whole_at = facts.len == 0 ? 1 : until < now ? until : now; /* the clock may be behind */
+    c->whole_at = saved_ring.len == 0 ? 1 : until < now ? until : now; /* the clock may be behind */
     c->sure_until = until;
-    former_read(c, facts);
+    former_read(c, saved_ring);
     if (ring_entries_find(c->former, c->self.id)) {
         c->restore_until = now + RESTORE_WAIT;
         /* announced while it joins */

@@ -18,7 +18,7 @@ struct absent {
 };
 
 void
-membership_ring_tell(struct membership *c, usec_t now)
+membership_ring_announce(struct membership *c, usec_t now)
 {
     c->self.ring_ops = ring_entries_count(c->ops);
     c->self.ring_digest = c->digest;
@@ -185,7 +185,7 @@ membership_replicas(const struct membership *c)
  * proposes in a majority wins.
  */
 static void
-place_conclude(struct membership *c, const struct ring_entry *was, enum ring_state state,
+entry_conclude(struct membership *c, const struct ring_entry *was, enum ring_state state,
                usec_t now)
 {
     struct ring_entry op = *was;
@@ -223,7 +223,7 @@ restarted_step(struct membership *c, usec_t now)
 
         if (c->view->node[i].place == RING_SYNCING_DISPUTED && membership_entry_is_serving(op) &&
             swim_member_find(c->swim, op->node, &m) && m.info->nonce > op->run) {
-            place_conclude(c, op, RING_SYNCING, now);
+            entry_conclude(c, op, RING_SYNCING, now);
         }
     }
 }
@@ -283,13 +283,13 @@ depose_step(struct membership *c, usec_t now)
             continue; /* its entry is newer than its death: it is coming back */
         }
         if (membership_entry_is_serving(op) || membership_entry_is_disputed(op)) {
-            place_conclude(c, op, RING_SYNCING, now);
+            entry_conclude(c, op, RING_SYNCING, now);
         } else if (op->state == RING_JOINING) {
             membership_ring_remove(c, op->node, op->stamp + MEMBERSHIP_VERDICT_STEP, now);
         } else if (op->state == RING_REPLACED || after == 0) {
             continue;
         } else if (now - since >= after || replicas_are_urgent(c)) {
-            place_conclude(c, op, RING_REPLACED, now);
+            entry_conclude(c, op, RING_REPLACED, now);
         } else {
             membership_wake_by(c, since + after);
         }
@@ -375,7 +375,7 @@ membership_ring_forget(struct membership *c, node_id id, usec_t now)
         membership_ring_remove(c, id, membership_clock_wall(c, now), now);
         metric_add(c->metrics, M_CLUSTER_FORGOTTEN, 1);
     } else if (op->state != RING_REPLACED) {
-        place_conclude(c, op, RING_REPLACED, now);
+        entry_conclude(c, op, RING_REPLACED, now);
     }
 }
 
@@ -384,7 +384,7 @@ membership_ring_forget(struct membership *c, node_id id, usec_t now)
 static void
 lost_step(struct membership *c, usec_t now)
 {
-    if (c->self.phase != PHASE_UP || c->view_stale || c->self.ready != c->view->next_places ||
+    if (c->self.phase != PHASE_UP || c->view_stale || c->self.ready != c->view->next_ring_id ||
         !membership_others_ready(c) || membership_others_drain(c)) {
         return;
     }
@@ -445,7 +445,7 @@ forget_step(struct membership *c, usec_t now)
 
 /* Scales a duration with the cluster size, since gossip takes longer in a larger cluster. */
 static usec_t
-membership_patience(const struct membership *c, usec_t lan, size_t members)
+membership_timeout(const struct membership *c, usec_t lan, size_t members)
 {
     return membership_scale(c, lan) * (usec_t)(1 + swim_alive(c->swim) / members);
 }
@@ -464,8 +464,8 @@ tell_step(struct membership *c, usec_t now)
         membership_wake_by(c, at);
         return;
     }
-    c->tell_next = now + membership_patience(c, TELL_EVERY, 50);
-    membership_ring_tell(c, now);
+    c->tell_next = now + membership_timeout(c, TELL_EVERY, 50);
+    membership_ring_announce(c, now);
 }
 
 void
@@ -479,7 +479,7 @@ membership_ring_taken(struct membership *c, usec_t now)
 static void
 resync_step(struct membership *c, usec_t now)
 {
-    usec_t patience = membership_patience(c, RESYNC_EVERY, 100);
+    usec_t patience = membership_timeout(c, RESYNC_EVERY, 100);
     bool taken = now < c->taken_until;
     struct cluster_addr chosen = { .port = 0 };
     uint64_t others = 0;

@@ -62,7 +62,7 @@ membership_others_drain(const struct membership *c)
 
 /* True shortly after a ring change if the ring names other primaries: gossip may lag behind. */
 static bool
-others_may_act(struct membership *c, usec_t now)
+others_may_serve(struct membership *c, usec_t now)
 {
     usec_t until = c->ring_changed_at + membership_scale(c, MEMBERSHIP_NEWS_FRESH);
 
@@ -80,7 +80,7 @@ others_may_act(struct membership *c, usec_t now)
 
 /* True if a node is in the current ring, and so probably has data. */
 static bool
-node_has_place(const struct membership *c, node_id id)
+node_is_in_ring(const struct membership *c, node_id id)
 {
     const struct ring_entry *op = ring_entries_find(c->ops, id);
 
@@ -92,14 +92,14 @@ node_has_place(const struct membership *c, node_id id)
 static bool
 self_is_first(const struct membership *c)
 {
-    bool has_place = node_has_place(c, c->self.id);
+    bool in_ring = node_is_in_ring(c, c->self.id);
     struct swim_member m;
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        bool has = node_has_place(c, m.info->id);
+        bool has = node_is_in_ring(c, m.info->id);
 
         if ((m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT) && m.info->weight > 0 &&
-            m.info->phase != PHASE_JOINING && (has != has_place ? has : m.info->id < c->self.id)) {
+            m.info->phase != PHASE_JOINING && (has != in_ring ? has : m.info->id < c->self.id)) {
             return false;
         }
     }
@@ -111,7 +111,7 @@ membership_others_ready(const struct membership *c)
 {
     struct swim_member m;
 
-    if (c->view->next_places == c->view->ring_places) {
+    if (c->view->next_ring_id == c->view->ring_id) {
         return true;
     }
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
@@ -119,7 +119,7 @@ membership_others_ready(const struct membership *c)
 
         if ((m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT) && op &&
             op->kind == RING_ENTRY_MEMBER && op->state != RING_LEAVING && op->weight > 0 &&
-            m.info->ready != c->view->next_places) {
+            m.info->ready != c->view->next_ring_id) {
             return false;
         }
     }
@@ -131,7 +131,7 @@ membership_others_ready(const struct membership *c)
 /* A node without a majority, or one that starts a cluster, uses the lowest possible stamp. The
  * majority's entry for it then wins, and it rejoins when they meet. */
 static usec_t
-place_stamp(const struct membership *c, enum ring_state state, usec_t now)
+entry_stamp(const struct membership *c, enum ring_state state, usec_t now)
 {
     usec_t wall = membership_clock_wall(c, now);
 
@@ -142,12 +142,12 @@ place_stamp(const struct membership *c, enum ring_state state, usec_t now)
 }
 
 static struct ring_entry
-place_op(const struct membership *c, enum ring_state state, usec_t now)
+entry_make(const struct membership *c, enum ring_state state, usec_t now)
 {
     struct ring_entry op = {
         .kind = RING_ENTRY_MEMBER,
         .node = c->self.id,
-        .stamp = place_stamp(c, state, now),
+        .stamp = entry_stamp(c, state, now),
         .client_port = c->self.client_port,
         .weight = c->self.weight,
         .state = (uint8_t)state,
@@ -164,15 +164,15 @@ membership_self_propose(struct membership *c, enum member_phase phase, enum ring
                         usec_t now)
 {
     c->self.phase = (uint8_t)phase;
-    membership_ring_propose(c, place_op(c, state, now), now);
+    membership_ring_propose(c, entry_make(c, state, now), now);
     membership_agree_begin(c, now);
-    membership_ring_tell(c, now);
+    membership_ring_announce(c, now);
     c->view_next = now;
 }
 
 /* Starts a full resync: every record may be outdated or belong to another node. */
 static void
-place_copy(struct membership *c, enum ring_state state, usec_t now)
+entry_resync(struct membership *c, enum ring_state state, usec_t now)
 {
     if (c->self.phase == PHASE_UP) {
         membership_contact_lost(c, now);
@@ -187,7 +187,7 @@ place_copy(struct membership *c, enum ring_state state, usec_t now)
 /* Returns the ring state for the resync. A replaced node joins as a new one. With its old entry
  * it would reclaim keys that had lost all owners, and leave them without a primary. */
 static enum ring_state
-place_when_copying(const struct membership *c)
+state_for_resync(const struct membership *c)
 {
     const struct ring_entry *own = membership_self_entry(c);
     bool anew = !own || own->state == RING_JOINING || own->state == RING_REPLACED ||
@@ -197,7 +197,7 @@ place_when_copying(const struct membership *c)
 }
 
 static void
-place_act(struct membership *c, usec_t now)
+entry_serve(struct membership *c, usec_t now)
 {
     membership_self_propose(c, PHASE_UP, RING_UP, now);
 }
@@ -235,7 +235,7 @@ join_step(struct membership *c, usec_t now)
     }
     switch (membership_restore_look(c, now)) {
     case MEMBERSHIP_RESTORE_ALL:
-        place_act(c, now);
+        entry_serve(c, now);
         return;
     case MEMBERSHIP_RESTORE_WAIT:
         return;
@@ -252,9 +252,9 @@ join_step(struct membership *c, usec_t now)
     }
     if (c->self.weight == 0 || (!membership_others_serve(c) && !membership_self_entry(c)) ||
         (membership_self_entry(c) && membership_replicas(c) == 1 && !c->holds_records)) {
-        place_act(c, now);
+        entry_serve(c, now);
     } else {
-        place_copy(c, place_when_copying(c), now);
+        entry_resync(c, state_for_resync(c), now);
     }
 }
 
@@ -270,17 +270,17 @@ sync_step(struct membership *c, usec_t now)
     }
     if (!own || own->run != c->self.nonce ||
         (own->state != RING_JOINING && own->state != RING_SYNCING)) {
-        place_copy(c, place_when_copying(c), now); /* other nodes changed its entry meanwhile */
+        entry_resync(c, state_for_resync(c), now); /* other nodes changed its entry meanwhile */
     } else if (!membership_others_serve(c)) {
-        if (self_is_first(c) && !others_may_act(c, now)) {
-            place_act(c, now);
+        if (self_is_first(c) && !others_may_serve(c, now)) {
+            entry_serve(c, now);
         }
     } else if (!c->copied || !c->agreed || c->applied_digest != c->digest ||
                !membership_others_ready(c) || c->view_stale ||
                (own->state == RING_JOINING && c->majority != MEMBERSHIP_MAJORITY_YES)) {
         return;
     } else if (c->caught_up) {
-        place_act(c, now);
+        entry_serve(c, now);
     } else {
         /* One more barrier: a node that confirms it has replicated all earlier writes. */
         c->caught_up = true;
@@ -300,7 +300,7 @@ ring_entry_fits(const struct membership *c, const struct ring_entry *own)
 
 /* True if a minority declared this node dead while it was running in the majority. */
 static bool
-place_is_disputed(const struct membership *c, const struct ring_entry *own, usec_t now)
+entry_is_disputed(const struct membership *c, const struct ring_entry *own, usec_t now)
 {
     return membership_entry_is_disputed(own) && own->run == c->self.nonce && now > c->slept_until &&
            now >= c->minority_until;
@@ -320,14 +320,14 @@ keep_step(struct membership *c, usec_t now)
     if (now < c->taken_until) {
         return;
     }
-    if (c->self.weight > 0 && !serving && !place_is_disputed(c, own, now) &&
+    if (c->self.weight > 0 && !serving && !entry_is_disputed(c, own, now) &&
         (!own || own->run <= c->self.nonce)) {
-        place_copy(c, place_when_copying(c), now);
+        entry_resync(c, state_for_resync(c), now);
     } else if (now < c->defend_next) {
         membership_wake_by(c, c->defend_next);
     } else {
         c->defend_next = now + membership_scale(c, DEFEND_EVERY);
-        place_act(c, now);
+        entry_serve(c, now);
     }
 }
 

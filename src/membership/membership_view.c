@@ -77,10 +77,10 @@ view_instruct(struct membership *c, struct view *v)
     v->compare_round = c->compare_round;
     v->sure_until = c->sure_until;
     if (!lacks) {
-        c->self.ready = v->next_places;
+        c->self.ready = v->next_ring_id;
     }
-    c->copy_round += !c->view || c->view->next_places != v->next_places;
-    v->lacks = c->self.ready != v->next_places;
+    c->copy_round += !c->view || c->view->next_ring_id != v->next_ring_id;
+    v->lacks = c->self.ready != v->next_ring_id;
     v->copies = v->lacks && c->agreed && !view_has_past(v) ? c->copy_round : 0;
     v->copies_all = c->misses_some;
     if (v->lacks) {
@@ -103,7 +103,7 @@ membership_view_take(struct membership *c, struct view *v)
     c->view_given = false;
     /* While it joins, an announcement would replace the digest of its last run. */
     c->tell_ready |= ready != c->self.ready && c->self.phase != PHASE_JOINING &&
-                     (ready == 0 || v->next_places != v->ring_places);
+                     (ready == 0 || v->next_ring_id != v->ring_id);
     metric_set(c->metrics, M_CLUSTER_VIEW, (int64_t)v->number);
     metric_set(c->metrics, M_CLUSTER_DEAD, view_dead_count(v));
 }

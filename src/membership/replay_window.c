@@ -52,7 +52,7 @@ run_take(struct window_run *r, uint64_t number)
 
 /* Returns the sender's index or insertion point. */
 static size_t
-sender_place(const struct replay_window *r, node_id id)
+sender_entry(const struct replay_window *r, node_id id)
 {
     size_t low = 0, high = r->count;
 
@@ -98,14 +98,14 @@ silent_forget(struct replay_window *r)
 static struct replay_window_sender *
 sender_get(struct replay_window *r, node_id id)
 {
-    size_t at = sender_place(r, id);
+    size_t at = sender_entry(r, id);
 
     if (at < r->count && r->sender[at].id == id) {
         return &r->sender[at];
     }
     if (r->count == SENDERS_MAX) {
         silent_forget(r);
-        at = sender_place(r, id);
+        at = sender_entry(r, id);
     }
     if (r->count == r->cap) {
         size_t cap = r->cap ? 2 * r->cap : 16;
@@ -126,7 +126,7 @@ sender_get(struct replay_window *r, node_id id)
 /* Returns the slot for a new run: a free one, or the longer silent one. Never evicts the current
  * run, which would allow replays. Returns RUNS if the run is too old. */
 static unsigned
-run_place(const struct replay_window_sender *s, uint64_t run)
+run_entry(const struct replay_window_sender *s, uint64_t run)
 {
     unsigned silent = s->heard[0] <= s->heard[1] ? 0 : 1;
 
@@ -155,7 +155,7 @@ replay_window_check(struct replay_window *r, node_id from, uint64_t run, uint64_
         i++;
     }
     if (i == RUNS) {
-        i = run_place(s, run);
+        i = run_entry(s, run);
         if (i == RUNS) {
             return REPLAY_DUPLICATE;
         }

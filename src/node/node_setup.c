@@ -90,7 +90,7 @@ worker_new(struct node *n, unsigned index)
 /* Returns the tag that distinguishes this node's versions from those of other nodes. It is
  * effectively random without node_id. A standalone node needs none. */
 static uint8_t
-node_tag(const struct settings *s, const struct node_facts *facts)
+node_tag(const struct settings *s, const struct process_info *facts)
 {
     struct slice name = slice_of(s->process.node_id, strlen(s->process.node_id));
     struct { int64_t pid; usec_t start; } run = { facts->pid, facts->start };
@@ -130,7 +130,7 @@ node_tombstone_life(const struct settings *s)
 }
 
 static struct store_config
-node_store_config(const struct settings *s, const struct node_facts *facts, usec_t now)
+node_store_config(const struct settings *s, const struct process_info *facts, usec_t now)
 {
     /* Use memcached's size classes only on request: the default table wastes less memory. */
     bool classic = settings_has_geometry(s);
@@ -163,7 +163,7 @@ node_store_config(const struct settings *s, const struct node_facts *facts, usec
 }
 
 struct node *
-node_new(struct settings *settings, const struct node_facts *facts, usec_t now,
+node_new(struct settings *settings, const struct process_info *facts, usec_t now,
          struct err_detail *d)
 {
     struct store_config config = node_store_config(settings, facts, now);

@@ -5,7 +5,7 @@
 #include "node/core/node.h"
 
 /* Creates a node with its store and tables. Stores settings; they must outlive the node. */
-struct node *node_new(struct settings *settings, const struct node_facts *facts, usec_t now,
+struct node *node_new(struct settings *settings, const struct process_info *facts, usec_t now,
                       struct err_detail *d);
 /* Frees the workers, which leaves the store unused. Optional; only node_free() may follow. */
 void node_retire(struct node *n);

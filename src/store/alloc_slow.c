@@ -9,8 +9,8 @@
  *   4. evicts an item of its own class (evict.c),
  *   5. takes a page from any class.
  *
- * So memory follows a change of sizes as fast as the writes come.  While that lasts, the upkeep
- * thread empties pages ahead of the writers (slab_automove.c).
+ * So memory follows a change of sizes as fast as the writes come.  While that lasts, the
+ * maintenance thread empties pages ahead of the writers (slab_automove.c).
  */
 #include "store/evict_rank.h"
 #include "store/slab_mover.h"

@@ -3,7 +3,7 @@
  *
  * Every page knows the second in which its first item expires, and so does every group of pages.
  * Once a second a pass sweeps the pages that are due; after a flush it sweeps all pages.  The
- * upkeep thread drives the pass, and so does a writer that would otherwise have to evict.
+ * maintenance thread drives the pass, and so does a writer that would otherwise have to evict.
  *
  * A page that yields little rests for twice as long each time, up to REST_MAX.  Otherwise scattered
  * expiry times would have the whole memory swept every second.  Eviction still takes the dead items

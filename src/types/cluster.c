@@ -70,7 +70,7 @@ cluster_phase_text(unsigned phase)
 }
 
 const char *
-cluster_place_text(enum ring_state place)
+cluster_ring_state_text(enum ring_state place)
 {
     static const char *const text[] = {
         [RING_UP] = "up",           [RING_LEAVING] = "leaving", [RING_JOINING] = "joining",

@@ -121,7 +121,7 @@ enum ring_state {
     RING_REPLACED,          /* dead for long: its keys are being re-replicated */
     RING_REPLACED_DISPUTED, /* the same, proposed by a minority without CLUSTER_OFFERS */
 };
-const char *cluster_place_text(enum ring_state place);
+const char *cluster_ring_state_text(enum ring_state place);
 
 struct ring_entry {
     enum ring_entry_kind kind;

@@ -24,7 +24,7 @@
 #include <unistd.h>
 
 #define START       (INT64_C(1750000000) * USEC_PER_SEC)
-#define TICK_BUDGET 1000 /* as the upkeep thread */
+#define TICK_BUDGET 1000 /* as the maintenance thread */
 #define TICK_USEC   300  /* about one busy tick and the pause after it */
 #define BATCH       32   /* reads in flight to a server */
 #define VALUE_BYTES (1 << 20)
@@ -131,16 +131,16 @@ local_replay(size_t limit, double factor)
     struct err_detail d = { "" };
     struct store *s = store_new(&config, &d);
     struct store_ctx *worker = s != NULL ? store_ctx_new(s, &row) : NULL;
-    struct store_ctx *upkeep = worker != NULL ? store_ctx_new(s, &row) : NULL;
+    struct store_ctx *maintenance = worker != NULL ? store_ctx_new(s, &row) : NULL;
     usec_t due = 0;
 
-    if (upkeep == NULL) {
+    if (maintenance == NULL) {
         fail("out of memory");
     }
     for (struct request r; request_next(&r);) {
         while (due <= r.at) {
-            store_turn(upkeep, START + due);
-            due += store_tick(upkeep, TICK_BUDGET) + TICK_USEC;
+            store_turn(maintenance, START + due);
+            due += store_tick(maintenance, TICK_BUDGET) + TICK_USEC;
         }
         store_turn(worker, START + r.at);
         local_request(worker, &r);
@@ -148,7 +148,7 @@ local_replay(size_t limit, double factor)
             due = r.at + TICK_USEC;
         }
     }
-    store_ctx_free(upkeep);
+    store_ctx_free(maintenance);
     store_ctx_free(worker);
     store_free(s);
 }

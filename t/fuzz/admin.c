@@ -101,7 +101,7 @@ run_stream(const struct admin *a, const struct admin_response *r)
     struct admin_events e;
 
     admin_events_init(&e, a, r);
-    (void)!admin_events_places(&e, &places);
+    (void)!admin_events_addresses(&e, &places);
     require(strlen(admin_events_command(&e, false)) > 2 &&
             strlen(admin_events_command(&e, true)) > 2);
     for (struct slice lines = answers; lines.len > 0;) {

@@ -96,7 +96,7 @@ info_take(struct script *s)
         .version_max = CLUSTER_VERSION,
         .ring_ops = membership_view(s->control)->count,
         .ring_digest = bits & 32 ? number_take(s) : membership_view(s->control)->ring_digest,
-        .ready = bits & 64 ? membership_view(s->control)->next_places : 0,
+        .ready = bits & 64 ? membership_view(s->control)->next_ring_id : 0,
     };
 
     snprintf(info.host, sizeof info.host, "10.0.0.%u", (unsigned)id);

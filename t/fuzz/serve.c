@@ -55,7 +55,7 @@ static bool
 body_made(struct frames_in *in, const struct worker *w, struct peer_frame *f, struct buf *ret)
 {
     uint64_t version = store_last_version(w->ctx);
-    struct peer_resync pull = { .goal = w->view->next_places, .from = mesh_id(1) };
+    struct peer_resync pull = { .goal = w->view->next_ring_id, .from = mesh_id(1) };
     char bytes[PEER_RESYNC_HEAD + 4 * PEER_HASH] = { 0 };
 
     if (!(f->flags & MADE) ||

@@ -22,7 +22,7 @@ drive_need(bool ok, const char *what)
 static void
 node_make(struct drive_node *n, const char *const *options)
 {
-    static const struct node_facts facts = { .event_library = "none" };
+    static const struct process_info facts = { .event_library = "none" };
     struct err_detail d = { "" };
 
     n->now = DRIVE_START;

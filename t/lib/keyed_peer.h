@@ -62,8 +62,8 @@ keyed_peer_open(struct keyed_peer *t, const char *text, enum settings_encrypt en
     t->settings.cluster.cluster_encrypt = encrypt;
     fd = mkstemp(path);
     cr_assert(fd >= 0 && write(fd, text, strlen(text)) == (ssize_t)strlen(text));
-    cr_assert(eq(int, peer_auth_open(&t->settings, &t->trust, &d), ERR_OK), "%s", d.text);
+    cr_assert(eq(int, peer_auth_open(&t->settings, &t->peer_auth, &d), ERR_OK), "%s", d.text);
     close(fd);
     unlink(path);
-    return t->trust;
+    return t->peer_auth;
 }

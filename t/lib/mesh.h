@@ -49,7 +49,8 @@ void mesh_fini(struct mesh *m);
 void mesh_view(struct mesh *m, unsigned i, const bool in[MESH_MAX]);
 /* Publishes two views; no worker ever sees the first. */
 void mesh_views(struct mesh *m, unsigned i, const bool in[MESH_MAX], const bool then[MESH_MAX]);
-/* Hides the records that node i has to compare, like the upkeep thread; false: nothing to do. */
+/* Hides the records that node i has to compare, like the maintenance thread; false: nothing to do.
+ */
 bool mesh_sweep(struct mesh *m, unsigned i);
 node_id mesh_id(unsigned i);
 /* Gives all nodes the same view, with the members and ring states as currently set. */

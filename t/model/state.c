@@ -103,8 +103,8 @@ put_view(struct paper *p, int i, const struct view *v)
     put_rank(p, ROUNDS + (unsigned)i, v->copies);
     put_rank(p, STAMPS + (unsigned)i, (uint64_t)v->told_from);
     put_digest(p, v->ring_digest);
-    put_digest(p, v->ring_places);
-    put_digest(p, v->next_places);
+    put_digest(p, v->ring_id);
+    put_digest(p, v->next_ring_id);
     put_digest(p, v->before ? v->before->ring_digest : 0);
     put(p, (uint64_t)v->waits << 11 | (uint64_t)v->lacks << 10 | (uint64_t)v->copies_all << 9 |
                (uint64_t)v->past_lost << 8 | v->past_count);

@@ -18,7 +18,7 @@ bool worker_tell_gap(struct world *w, int i, int j, unsigned k);
 /* Request a page from j, which reads it at once; then receive it. */
 bool worker_pull(struct world *w, int i, int j, unsigned k);
 bool worker_page(struct world *w, int i, int j, unsigned k);
-/* The upkeep thread's sweep. */
+/* The maintenance thread's sweep. */
 bool worker_sweep(struct world *w, int i);
 /* The first worker offers or revives an unverified record; then receives the verdict DROP. */
 bool worker_offer(struct world *w, int i);

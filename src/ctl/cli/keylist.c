@@ -169,7 +169,7 @@ dump_begin(struct keylist *k, struct text_client *l, struct slice *line, struct 
     }
     return err_set(d, ERR_DENIED,
                    "%s cannot list its keys: it supports neither mgdump nor metadump",
-                   l->place);
+                   l->address);
 }
 
 err_t
@@ -186,10 +186,10 @@ keylist_ask(struct keylist *k, struct text_client *l, struct err_detail *d)
         return e;
     }
     if (slice_begins(line, SLICE("BUSY")) || slice_begins(line, SLICE("ERROR locked"))) {
-        return err_set(d, ERR_INUSE, "%s is busy with another dump or crawl", l->place);
+        return err_set(d, ERR_INUSE, "%s is busy with another dump or crawl", l->address);
     }
     if (!line_is_end(k, line) && !slice_begins(line, slice_of(k->dump->begin, 3))) {
-        return err_set(d, ERR_DENIED, "%s does not list its keys: %.*s", l->place,
+        return err_set(d, ERR_DENIED, "%s does not list its keys: %.*s", l->address,
                        (int)(line.len < 150 ? line.len : 150), line.ptr);
     }
     text_client_unread(l, line);
@@ -251,7 +251,7 @@ keylist_next(struct keylist *k, struct keylist_key *ret, bool *ret_some, struct 
 }
 
 int64_t
-keylist_place(const struct keylist *k)
+keylist_position(const struct keylist *k)
 {
     return ftello(k->file);
 }

@@ -58,5 +58,5 @@ MUST_CHECK err_t keylist_receive(struct keylist *k, struct text_client *l, struc
 MUST_CHECK err_t keylist_next(struct keylist *k, struct keylist_key *ret, bool *ret_some,
                               struct err_detail *d);
 /* Get and set the read position. */
-int64_t keylist_place(const struct keylist *k);
+int64_t keylist_position(const struct keylist *k);
 MUST_CHECK err_t keylist_go(struct keylist *k, int64_t place, struct err_detail *d);

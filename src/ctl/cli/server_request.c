@@ -56,9 +56,9 @@ err_t
 server_request_refuse(const struct text_client *l, struct slice line, struct err_detail *d)
 {
     if (slice_is(line, "ERROR")) {
-        return err_set(d, ERR_UNKNOWN, "%s does not support this command", l->place);
+        return err_set(d, ERR_UNKNOWN, "%s does not support this command", l->address);
     }
-    (void)err_set(d, ERR_DENIED, "%s answers: %.*s%s", l->place,
+    (void)err_set(d, ERR_DENIED, "%s answers: %.*s%s", l->address,
                   (int)(line.len < 150 ? line.len : 150), line.ptr,
                   slice_is(line, "CLIENT_ERROR unauthenticated") ? "; try --user" : "");
     if (d) {

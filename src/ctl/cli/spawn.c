@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #define PROGRAM  "magpied"
-#define PATIENCE (5 * USEC_PER_SEC) /* shutdown timeout */
+#define TIMEOUT (5 * USEC_PER_SEC) /* shutdown timeout */
 
 extern char **environ;
 
@@ -154,7 +154,7 @@ void
 spawn_end(struct spawn *s, int signal)
 {
     const struct timespec pause = { .tv_nsec = 10000000 };
-    usec_t until = clock_now() + PATIENCE;
+    usec_t until = clock_now() + TIMEOUT;
 
     if (s->pid != 0) {
         kill(s->pid, signal);

@@ -34,7 +34,7 @@ stat_query_read(struct text_client *l, const char *line, struct buf *ret, struct
 
     while (!e && answer.len > 5 && memcmp(answer.ptr, "STAT ", 5) == 0) {
         if (ret->len > ANSWER_MAX || clock_now() > until) {
-            return err_set(d, ERR_CORRUPT, "%s: unterminated reply", l->place);
+            return err_set(d, ERR_CORRUPT, "%s: unterminated reply", l->address);
         }
         if (!buf_add(ret, answer.ptr, answer.len) || !buf_add(ret, "\r\n", 2)) {
             return err_set(d, ERR_NOMEM, "out of memory for the answer");
@@ -45,9 +45,9 @@ stat_query_read(struct text_client *l, const char *line, struct buf *ret, struct
         return e;
     }
     if (slice_is(answer, "ERROR")) {
-        return err_set(d, ERR_UNKNOWN, "%s does not support \"%s\"", l->place, line);
+        return err_set(d, ERR_UNKNOWN, "%s does not support \"%s\"", l->address, line);
     }
-    return err_set(d, ERR_DENIED, "%s answers: %.*s", l->place,
+    return err_set(d, ERR_DENIED, "%s answers: %.*s", l->address,
                    (int)(answer.len < 150 ? answer.len : 150), answer.ptr);
 }
 

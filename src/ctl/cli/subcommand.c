@@ -210,7 +210,7 @@ verb_start(const struct subcommand *verb, struct subcommand_call *call, const st
         return e;
     }
     call->link =
-        (struct text_client){ .way = way, .place = place, .timeout = seconds * USEC_PER_SEC };
+        (struct text_client){ .way = way, .address = place, .timeout = seconds * USEC_PER_SEC };
     call->members = connector_for_members(way, place);
     if (!verb->is_local) {
         e = text_client_open(&call->link, way, place, call->link.timeout, d);

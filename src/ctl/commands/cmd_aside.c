@@ -35,7 +35,7 @@ dir_ask(struct subcommand_call *c, struct buf *path, struct err_detail *d)
     e = e ? e : stat_query_ask(&c->link, "stats persist", &rows, d);
     if (!e) {
         dir = stat_rows_find(stat_query_of(&rows), "data_dir");
-        e = dir.len == 0 ? err_set(d, ERR_UNKNOWN, "%s has no data directory", c->link.place)
+        e = dir.len == 0 ? err_set(d, ERR_UNKNOWN, "%s has no data directory", c->link.address)
             : buf_add(path, dir.ptr, dir.len) ? ERR_OK
                                               : err_set(d, ERR_NOMEM, "out of memory for a path");
     }
@@ -151,7 +151,7 @@ batch_send(struct restoring *r, struct err_detail *d)
     r->out.len = 0;
     while (!e && !(e = text_client_line(r->to, &line, d)) && !slice_is(line, "MN")) {
         if (++refused > r->sent) {
-            return err_set(d, ERR_CORRUPT, "%s sent more replies than requested", r->to->place);
+            return err_set(d, ERR_CORRUPT, "%s sent more replies than requested", r->to->address);
         }
         if (slice_is(line, "NS")) {
             r->tally.present++;

@@ -156,7 +156,7 @@ cmd_cluster_nodes(struct subcommand_call *c, enum subcommand_exit *ret, struct e
     }
     if (!e && cluster.len == 0) {
         e = cmd_cluster_self(&c->link, &self, d);
-        node_add_alone(&t, c->link.place, stat_query_of(&self));
+        node_add_alone(&t, c->link.address, stat_query_of(&self));
     }
     text_table_sort(&t);
     e = e ? e : nodes_say(c, stat_query_of(&cluster), &t, d);
@@ -286,7 +286,7 @@ cmd_cluster_ring(struct subcommand_call *c, enum subcommand_exit *ret, struct er
 
 /* -- where ------------------------------------------------------------------------------------- */
 
-static const struct text_table_column holder_columns[] = {
+static const struct text_table_column replica_columns[] = {
     { "REPLICA", "name", .kind = TEXT_TABLE_TEXT },
     { "PLACE", "place", .kind = TEXT_TABLE_STATE },
     { "ADDRESS", "client", TEXT_TABLE_TEXT, .spare = 1, .repeats = "name" },
@@ -295,28 +295,28 @@ static const struct text_table_column holder_columns[] = {
 
 /* Returns the name for "<node> <client> ...". */
 static struct slice
-holder_name(struct slice rows, struct slice value)
+replica_name(struct slice rows, struct slice value)
 {
     return stat_query_name(rows, server_request_word(value, 0), server_request_word(value, 1));
 }
 
 /* "<node> <client> <place>" as a row of the table. */
 static void
-holder_add(struct text_table *t, struct slice rows, struct slice value)
+replica_add(struct text_table *t, struct slice rows, struct slice value)
 {
-    text_table_add(t, holder_name(rows, value));
+    text_table_add(t, replica_name(rows, value));
     text_table_add(t, server_request_word(value, 2));
     text_table_add(t, server_request_word(value, 1));
     text_table_add(t, server_request_word(value, 0));
 }
 
 static err_t
-where_say(struct subcommand_call *c, struct slice rows, const struct text_table *holders,
+where_say(struct subcommand_call *c, struct slice rows, const struct text_table *replicas,
           struct err_detail *d)
 {
     struct slice acting = stat_rows_find(rows, "acting"), hash = stat_rows_find(rows, "hash");
     struct slice partition = stat_rows_find(rows, "partition"), key;
-    struct slice primary = holder_name(rows, acting);
+    struct slice primary = replica_name(rows, acting);
     struct output s;
     char bytes[KEY_MAX];
 
@@ -324,7 +324,7 @@ where_say(struct subcommand_call *c, struct slice rows, const struct text_table 
         printf("%.*s is the primary; hash %.*s", (int)primary.len, primary.ptr, (int)hash.len,
                hash.ptr);
         printf(partition.len > 0 ? ", partition %.*s\n" : "\n", (int)partition.len, partition.ptr);
-        return output_list(holders, d);
+        return output_list(replicas, d);
     }
     key = slice_of(c->argv[0], strlen(c->argv[0]));
     if ((c->given & SUBCOMMAND_BASE64) != 0 && base64_decode(key, bytes, sizeof bytes, &key.len)) {
@@ -340,7 +340,7 @@ where_say(struct subcommand_call *c, struct slice rows, const struct text_table 
     output_text(&s, "client", server_request_word(acting, 1));
     output_text(&s, "name", primary);
     json_close(&s.json, '}');
-    output_table(&s, "holders", holders);
+    output_table(&s, "holders", replicas);
     return output_end(&s, d);
 }
 
@@ -348,7 +348,7 @@ err_t
 cmd_cluster_where(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
     struct buf rows = { 0 };
-    struct text_table t = TABLE(holder_columns);
+    struct text_table t = TABLE(replica_columns);
     struct slice rest, name, value;
     char line[KEY_MAX + 32];
     err_t e = server_request_check(c->argv[0], "a key without --base64", d);
@@ -363,7 +363,7 @@ cmd_cluster_where(struct subcommand_call *c, enum subcommand_exit *ret, struct e
     rest = stat_query_of(&rows);
     while (!e && stat_rows_next(&rest, &name, &value)) {
         if (slice_is(name, "holder")) {
-            holder_add(&t, rest, value);
+            replica_add(&t, rest, value);
         }
     }
     e = e ? e : where_say(c, stat_query_of(&rows), &t, d);

@@ -67,7 +67,7 @@ member_ask(struct member *one, struct text_client *l, struct err_detail *d)
     err_t e = stat_query_ask(l, "stats settings all", &one->values, d);
 
     if (!e && stat_rows_find(stat_query_of(&one->values), "memory_limit").len == 0) {
-        e = err_set(d, ERR_DENIED, "%s is not a Magpie node", l->place);
+        e = err_set(d, ERR_DENIED, "%s is not a Magpie node", l->address);
     }
     if (!e && (e = stat_query_ask(l, "config sources", &one->sources, d)) == ERR_UNKNOWN) {
         e = err_set(d, ERR_OK, "%s", "");
@@ -86,7 +86,7 @@ member_compare(const void *a, const void *b)
 static err_t
 members_ask(struct subcommand_call *c, struct members *m, struct err_detail *d)
 {
-    struct slice place = slice_of(c->link.place, strlen(c->link.place)), rows, rest, id, client;
+    struct slice place = slice_of(c->link.address, strlen(c->link.address)), rows, rest, id, client;
     err_t e = (c->given & SUBCOMMAND_ALL) != 0 ? cmd_cluster_rows(&c->link, &m->cluster, d)
                                                : ERR_OK;
     struct member *one;
@@ -330,7 +330,7 @@ changes_send(struct text_client *l, const char *verb, const char *changes, uint6
 
     if (!e && slice_is(line, "ERROR")) {
         return err_set(d, ERR_DENIED,
-                       "the version of %s cannot change settings; it needs a restart", l->place);
+                       "the version of %s cannot change settings; it needs a restart", l->address);
     }
     if (!e && line.len >= sizeof refused && memcmp(line.ptr, refused, strlen(refused)) == 0) {
         line = slice_from(line, strlen(refused));

@@ -178,7 +178,7 @@ cmd_demo_choose(struct demo *d)
 static bool
 demo_is_in_sync(const struct demo *d, unsigned running)
 {
-    struct text_client l = { .way = d->session->way, .place = d->session->place,
+    struct text_client l = { .way = d->session->way, .address = d->session->place,
                              .timeout = USEC_PER_SEC };
     bool in_sync = running == 0 || cmd_sync_status_check(&l, running);
 

@@ -71,7 +71,7 @@ listing_ask_all(struct listing *s, struct subcommand_call *c, struct slice rows,
             continue;
         }
         snprintf(place, sizeof place, "%.*s", (int)client.len, client.ptr);
-        if (text_client_open(&l, &c->members, slice_eq(id, self) ? c->link.place : place,
+        if (text_client_open(&l, &c->members, slice_eq(id, self) ? c->link.address : place,
                              c->link.timeout, &why) ||
             listing_ask(s, &l, &why)) {
             fprintf(stderr, "magpiectl: %s; keys may be missing\n", why.text);

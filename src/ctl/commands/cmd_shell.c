@@ -13,7 +13,7 @@
 
 #define HISTORY_LINES 1000
 #define WORDS_MAX     64
-#define NODE_PATIENCE (500 * USEC_PER_MSEC) /* timeout for completing node names */
+#define NODE_TIMEOUT (500 * USEC_PER_MSEC) /* timeout for completing node names */
 
 /* -- lines ------------------------------------------------------------------------------------- */
 
@@ -112,7 +112,7 @@ match_add_nodes(struct match *m, const struct subcommand_session *s)
     for (unsigned i = 1; s->demo && i <= cmd_demo_nodes(s->demo); i++) {
         match_add(m, slice_of(name, (size_t)snprintf(name, sizeof name, "node-%u", i)));
     }
-    if (!s->demo && !text_client_open(&l, s->way, s->place, NODE_PATIENCE, NULL) &&
+    if (!s->demo && !text_client_open(&l, s->way, s->place, NODE_TIMEOUT, NULL) &&
         !cmd_cluster_rows(&l, &rows, NULL)) {
         rest = stat_query_of(&rows);
         while (stat_query_member(&rest, &id, &client)) {
@@ -316,7 +316,7 @@ err_t
 cmd_shell_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
     struct subcommand_session session = {
-        .place = c->link.place,
+        .place = c->link.address,
         .timeout = c->timeout,
         .way = c->link.way,
         .json = (c->given & SUBCOMMAND_JSON) != 0,

@@ -263,7 +263,7 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
     struct output s;
 
     output_begin(&s);
-    output_text(&s, "server", slice_of(c->link.place, strlen(c->link.place)));
+    output_text(&s, "server", slice_of(c->link.address, strlen(c->link.address)));
     for (size_t i = 0; i < sizeof plain / sizeof *plain; i++) {
         output_stat(&s, plain[i], stat_rows_find(rows, plain[i]));
     }
@@ -298,7 +298,7 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
     if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
         e = status_say(c, &st, d);
     } else if (!e) {
-        status_print_server(c->link.place, stat_query_of(&st.rows), stat_query_of(&st.self));
+        status_print_server(c->link.address, stat_query_of(&st.rows), stat_query_of(&st.self));
         status_print(stat_query_of(&st.rows));
         status_print_recovery(stat_query_of(&st.recovery));
         if (st.cluster.len > 0) {
@@ -353,7 +353,7 @@ stats_of_one(struct subcommand_call *c, const char *line, struct err_detail *d)
         }
     } else if (!e) {
         output_begin(&s);
-        output_text(&s, "client", slice_of(c->link.place, strlen(c->link.place)));
+        output_text(&s, "client", slice_of(c->link.address, strlen(c->link.address)));
         json_name(&s.json, SLICE("stats"));
         json_open(&s.json, '{');
         stat_query_json(&s.json, text);
@@ -433,7 +433,7 @@ all_ask(struct subcommand_call *c, const char *line, struct all *a, struct err_d
         text_client_close(&l);
     }
     if (!e && cluster.len == 0) {
-        struct slice place = slice_of(c->link.place, strlen(c->link.place));
+        struct slice place = slice_of(c->link.address, strlen(c->link.address));
         struct one *one = all_add(a, SLICE("0"), place, place);
 
         e = one ? stat_query_ask(&c->link, line, &one->rows, d)

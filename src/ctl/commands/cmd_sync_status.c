@@ -129,7 +129,7 @@ answer_read(struct text_client *l, struct answer *ret, struct err_detail *d)
         e = text_client_text(l, &line, d);
     }
     if (!e && (!slice_is(line, "END") || ret->in_sync[0] == '\0')) {
-        return err_set(d, ERR_DENIED, "%s is not in a cluster", l->place);
+        return err_set(d, ERR_DENIED, "%s is not in a cluster", l->address);
     }
     return e;
 }

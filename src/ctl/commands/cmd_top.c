@@ -14,7 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PATIENCE  (2 * USEC_PER_SEC) /* timeout per node */
+#define TIMEOUT  (2 * USEC_PER_SEC) /* timeout per node */
 #define EVERY_MAX 3600               /* seconds */
 
 /* A node, identified by its client address. */
@@ -132,7 +132,7 @@ top_look(struct top *t, struct err_detail *d)
     struct subcommand_call *c = t->call;
     struct buf cluster = { 0 };
     struct slice rest, id, client, self;
-    usec_t patience = c->link.timeout < PATIENCE ? c->link.timeout : PATIENCE;
+    usec_t patience = c->link.timeout < TIMEOUT ? c->link.timeout : TIMEOUT;
     struct place *p;
     err_t e = top_ask(t, &cluster, d);
 
@@ -160,7 +160,7 @@ top_look(struct top *t, struct err_detail *d)
         }
     }
     if (!e && cluster.len == 0) {
-        p = place_find(t, slice_of(c->link.place, strlen(c->link.place)));
+        p = place_find(t, slice_of(c->link.address, strlen(c->link.address)));
         if (p) {
             p->is_listed = true;
             snprintf(p->state, sizeof p->state, "alive");

@@ -140,7 +140,7 @@ static void
 item_complain(struct warm *w, const struct text_client *l, struct slice line)
 {
     if (w->complaint.text[0] == '\0') {
-        (void)err_set(&w->complaint, ERR_DENIED, "%s answers: %.*s", l->place,
+        (void)err_set(&w->complaint, ERR_DENIED, "%s answers: %.*s", l->address,
                       (int)(line.len < 150 ? line.len : 150), line.ptr);
     }
 }
@@ -163,7 +163,7 @@ batch_settle(struct warm *w, struct err_detail *d)
             break;
         }
         if (++refused > b->stored) {
-            return err_set(d, ERR_CORRUPT, "%s sent more replies than requested", w->to->place);
+            return err_set(d, ERR_CORRUPT, "%s sent more replies than requested", w->to->address);
         }
         if (slice_is(line, "NS")) {
             b->tally.present++;
@@ -195,7 +195,7 @@ batch_ask(struct warm *w, struct err_detail *d)
     bool some = true;
     err_t e = ERR_OK;
 
-    w->read = (struct batch){ .place = keylist_place(&w->list) };
+    w->read = (struct batch){ .place = keylist_position(&w->list) };
     while (w->read.count < BATCH_KEYS && w->read.count <= most && ask.len < BATCH_ASK) {
         struct keylist_key *key = &w->keys[w->read.count];
 
@@ -283,7 +283,7 @@ answer_read(struct warm *w, struct answer *ret, struct err_detail *d)
         ok = slice_is(word, "CLIENT_ERROR") || slice_is(word, "SERVER_ERROR");
     }
     return ok ? ERR_OK
-              : err_set(d, ERR_CORRUPT, "%s answers: %.*s", w->from.place,
+              : err_set(d, ERR_CORRUPT, "%s answers: %.*s", w->from.address,
                         (int)(line.len < 150 ? line.len : 150), line.ptr);
 }
 
@@ -301,7 +301,7 @@ value_pass(struct warm *w, size_t left, bool wanted, struct err_detail *d)
     }
     e = e ? e : text_client_bytes(&w->from, 2, &part, d);
     if (!e && !slice_is(part, "\r\n")) {
-        e = err_set(d, ERR_CORRUPT, "%s: unterminated value", w->from.place);
+        e = err_set(d, ERR_CORRUPT, "%s: unterminated value", w->from.address);
     }
     return e || !wanted ? e : out_add(w, part, d);
 }
@@ -400,8 +400,8 @@ link_greet(struct text_client *l, struct err_detail *d)
     e = e ? e : text_client_line(l, &line, d);
     return e || slice_is(line, "MN")
                ? e
-               : err_set(d, ERR_DENIED, "%s does not support meta commands; reply: %.*s", l->place,
-                         (int)(line.len < 150 ? line.len : 150), line.ptr);
+               : err_set(d, ERR_DENIED, "%s does not support meta commands; reply: %.*s",
+                         l->address, (int)(line.len < 150 ? line.len : 150), line.ptr);
 }
 
 /* Reconnects to both servers and rewinds to the first unacknowledged key. */
@@ -414,7 +414,7 @@ warm_return(struct warm *w, struct err_detail *d)
     e = e || w->dry ? e : link_greet(w->to, d);
     e = e ? e : keylist_go(&w->list, w->sent.count > 0 ? w->sent.place : w->read.place, d);
     if (!e) {
-        w->read = w->sent = (struct batch){ .place = keylist_place(&w->list) };
+        w->read = w->sent = (struct batch){ .place = keylist_position(&w->list) };
     }
     return e;
 }
@@ -485,7 +485,7 @@ cmd_warm_from_run(struct subcommand_call *c, enum subcommand_exit *ret, struct e
         if (w.list.open_end) {
             copy_progress_line_clear(&w.line);
             fprintf(stderr, "magpiectl: %s sent no end of its key list; received %llu keys\n",
-                    w.from.place, (unsigned long long)w.list.count);
+                    w.from.address, (unsigned long long)w.list.count);
         }
         e = warm_persist(&w, warm_copy, d);
         copy_progress_line_clear(&w.line);

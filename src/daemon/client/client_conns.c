@@ -368,7 +368,7 @@ client_is_unauthenticated(const struct client_conn *c)
 /* Returns the client's timeout; 0: none.  A client is not idle during an upload or while it
  * waits for another node.  The login timeout applies regardless of activity. */
 static usec_t
-client_patience(const struct client_conn *c)
+client_timeout(const struct client_conn *c)
 {
     const struct settings *s = c->owner->worker->node->settings;
 
@@ -403,7 +403,7 @@ client_key(const struct client_conn *c)
 static bool
 client_is_watched(const struct client_conn *c)
 {
-    return client_patience(c) > 0 || client_key(c) != 0 || client_is_unauthenticated(c);
+    return client_timeout(c) > 0 || client_key(c) != 0 || client_is_unauthenticated(c);
 }
 
 /* Closes connections that have timed out or use a revoked key.  A node reconnects with another
@@ -417,7 +417,7 @@ clients_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events)
 
     (void)events;
     for (struct client_conn *c = all->first; c != NULL; c = next) {
-        usec_t timeout = client_patience(c);
+        usec_t timeout = client_timeout(c);
         uint64_t key = client_key(c);
 
         next = c->next;

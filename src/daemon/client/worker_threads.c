@@ -158,7 +158,7 @@ thread_has_news(struct thread *t)
                     (atomic_load_explicit(&w->copied, memory_order_relaxed) << 32) +
                     ((uint64_t)w->unverified << 63) +
                     atomic_load_explicit(&w->node->swept, memory_order_relaxed) +
-                    atomic_load_explicit(&w->node->upkeep_seen, memory_order_relaxed) +
+                    atomic_load_explicit(&w->node->maintenance_seen, memory_order_relaxed) +
                     atomic_load_explicit(&w->node->gap, memory_order_relaxed);
     bool news = done != t->told;
 
@@ -318,7 +318,7 @@ thread_init_links(struct thread *t)
     struct link_io_config config = {
         .worker = t->worker,
         .loop = &t->loop,
-        .trust = t->all->config.trust,
+        .peer_auth = t->all->config.peer_auth,
         .push = thread_push,
         .evidence = t->all->config.evidence,
         .arg = t->all->config.arg,

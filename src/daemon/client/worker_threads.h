@@ -17,7 +17,7 @@ struct worker_threads;
 
 struct worker_threads_config {
     struct node *node;
-    struct peer_auth *trust; /* not owned; NULL: other nodes need no keys */
+    struct peer_auth *peer_auth; /* not owned; NULL: other nodes need no keys */
     unsigned     count; /* 1..NODE_WORKERS_MAX */
     bool         tls;   /* clients may use TLS: each worker gets a handshake thread */
     struct udp  *udp;   /* its sockets are taken */

@@ -48,14 +48,14 @@ alone_log(struct cluster_io *g)
     bool was = g->is_alone;
 
     g->is_alone = g->is_up && g->settings->cluster.join[0] != '\0' &&
-                  membership_alive(g->control) <= 1;
+                  membership_alive(g->membership) <= 1;
     if (g->is_alone && !was) {
         log_line(LOG_LEVEL_WARNING,
                  "cluster: no other member found at \"%.100s\" (join); serving alone and retrying",
                  g->settings->cluster.join);
     } else if (was && !g->is_alone) {
         log_line(LOG_LEVEL_NOTICE, "cluster: other members found; %zu members",
-                 membership_alive(g->control));
+                 membership_alive(g->membership));
     }
 }
 
@@ -77,16 +77,16 @@ wake_at(struct cluster_io *g, usec_t at)
 static void
 ring_report(struct cluster_io *g, const struct view *v)
 {
-    struct buf facts = { 0 };
+    struct buf saved_ring = { 0 };
     uint64_t digest = v->ring_digest + (uint64_t)v->degraded_at;
 
     /* A joining node keeps the ring entries of its last run. */
-    if (membership_phase(g->control) != PHASE_JOINING && v->ring_ops > 0 &&
-        digest != g->ring_reported && membership_write_ring(g->control, &facts)) {
+    if (membership_phase(g->membership) != PHASE_JOINING && v->ring_ops > 0 &&
+        digest != g->ring_reported && membership_write_ring(g->membership, &saved_ring)) {
         g->ring_reported = digest;
-        g->config.facts(g->config.arg, slice_of(facts.ptr, facts.len));
+        g->config.saved_ring(g->config.arg, slice_of(saved_ring.ptr, saved_ring.len));
     }
-    buf_free(&facts);
+    buf_free(&saved_ring);
 }
 
 void
@@ -119,15 +119,15 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
         struct node *n = g->config.node;
         struct watch_from here = { n->watches, &n->shared, node_time(n, g->config.loop->now) };
 
-        cluster_log_event(g->control, &out->note[i]);
-        cluster_log_tell(g->control, &here, &out->note[i]);
-        cluster_log_keep(g->control, n->history, &out->note[i]);
+        cluster_log_event(g->membership, &out->note[i]);
+        cluster_log_tell(g->membership, &here, &out->note[i]);
+        cluster_log_keep(g->membership, n->history, &out->note[i]);
     }
-    cluster_log_dead_members(&g->dead, membership_view(g->control), g->config.loop->now);
+    cluster_log_dead_members(&g->dead, membership_view(g->membership), g->config.loop->now);
     wake_at(g, out->wake_at);
-    if (g->leaves && !g->has_left && membership_has_left(g->control)) {
+    if (g->leaves && !g->has_left && membership_has_left(g->membership)) {
         g->has_left = true; /* gossip a few more rounds to spread the news */
-        if (membership_phase(g->control) == PHASE_UP) {
+        if (membership_phase(g->membership) == PHASE_UP) {
             log_line(LOG_LEVEL_INFO, "cluster: all nodes are stopping, no failover; they resume "
                      "with their data when all are back");
         }
@@ -135,7 +135,7 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
                      (double)cluster_io_scale(g, GOSSIP_LEAVE_WAIT) / (double)USEC_PER_SEC, 0.);
         ev_timer_start(g->config.loop->ev, &g->leaving);
     }
-    if (!g->is_up && membership_phase(g->control) != PHASE_JOINING) {
+    if (!g->is_up && membership_phase(g->membership) != PHASE_JOINING) {
         g->is_up = true;
         g->config.up(g->config.arg);
         alone_log(g);
@@ -149,7 +149,7 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
 static void
 shut_out_tell(struct cluster_io *g)
 {
-    if (membership_is_locked_out(g->control) && cluster_io_may_log(g, &g->shut_next)) {
+    if (membership_is_locked_out(g->membership) && cluster_io_may_log(g, &g->shut_next)) {
         g->config.shut_out(g->config.arg);
         systemd_notify("EXTEND_TIMEOUT_USEC=120000000\nSTATUS=waiting: no cluster key in common "
                        "with the other nodes (cluster_keys)");
@@ -166,7 +166,7 @@ gossip_on_wake(struct ev_loop *ev, struct ev_timer *w, int events)
     (void)events;
     view_reclaim_sweep(&g->views);
     cluster_sockets_resume(&g->places);
-    membership_tick(g->control, g->config.loop->now, &out);
+    membership_tick(g->membership, g->config.loop->now, &out);
     cluster_io_apply(g, &out);
     shut_out_tell(g);
 }
@@ -183,7 +183,7 @@ gossip_on_datagram(void *arg, const struct cluster_addr *from, size_t n)
         metric_add(&g->config.node->shared, M_GOSSIP_BAD, 1);
         return;
     }
-    membership_datagram(g->control, from, slice_of(g->places.rx, n), g->config.loop->now, &out);
+    membership_datagram(g->membership, from, slice_of(g->places.rx, n), g->config.loop->now, &out);
     cluster_io_apply(g, &out);
 }
 
@@ -204,7 +204,7 @@ gossip_on_starved(void *arg, int error)
     }
 }
 
-static const struct cluster_sockets_ops gossip_places = {
+static const struct cluster_sockets_ops gossip_sockets = {
     .datagram = gossip_on_datagram,
     .accepted = gossip_on_accepted,
     .starved = gossip_on_starved,
@@ -260,9 +260,9 @@ static err_t
 watchers_init(struct cluster_io *g)
 {
     err_t e =
-        cluster_conns_open(&g->conns, g->config.loop, g->config.trust, &cluster_io_tcp_ops, g);
+        cluster_conns_open(&g->conns, g->config.loop, g->config.peer_auth, &cluster_io_tcp_ops, g);
 
-    g->conns.patience = cluster_io_scale(g, USEC_PER_SEC);
+    g->conns.timeout = cluster_io_scale(g, USEC_PER_SEC);
     ev_timer_init(&g->wake, gossip_on_wake, 0., 0.);
     g->wake.data = g;
     ev_timer_init(&g->leaving, gossip_on_left, 0., 0.);
@@ -278,7 +278,7 @@ cluster_io_new(const struct cluster_io_config *config, struct cluster_io **ret,
                struct err_detail *d)
 {
     struct cluster_io *g = calloc(1, sizeof *g);
-    struct membership_config control = { .metrics = &config->node->shared };
+    struct membership_config membership = { .metrics = &config->node->shared };
     struct keyring ring;
     err_t e;
 
@@ -300,13 +300,13 @@ cluster_io_new(const struct cluster_io_config *config, struct cluster_io **ret,
         e = introduce(g, d);
     }
     if (!e) {
-        control.settings = g->settings;
-        control.self = g->self;
-        control.node = config->node;
-        control.keys = cluster_io_keys_ring(g, &ring);
-        control.seed = g->self.nonce ^ g->self.id ^ (uint64_t)clock_nsec() << 20;
-        g->control = membership_new(&control, clock_now());
-        e = g->control != NULL ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for the cluster");
+        membership.settings = g->settings;
+        membership.self = g->self;
+        membership.node = config->node;
+        membership.keys = cluster_io_keys_ring(g, &ring);
+        membership.seed = g->self.nonce ^ g->self.id ^ (uint64_t)clock_nsec() << 20;
+        g->membership = membership_new(&membership, clock_now());
+        e = g->membership != NULL ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for the cluster");
     }
     if (e) {
         cluster_io_stop(g);
@@ -328,14 +328,14 @@ cluster_io_write_ports(const struct cluster_io *g, FILE *out)
 void
 cluster_io_recovers(struct cluster_io *g)
 {
-    view_reclaim_publish(&g->views, membership_first_view(g->control));
+    view_reclaim_publish(&g->views, membership_first_view(g->membership));
 }
 
 void
-cluster_io_holds(struct cluster_io *g, usec_t until, struct slice facts)
+cluster_io_holds(struct cluster_io *g, usec_t until, struct slice saved_ring)
 {
     assert(g->workers == NULL);
-    membership_has_data(g->control, until, facts, clock_now());
+    membership_has_data(g->membership, until, saved_ring, clock_now());
 }
 
 void
@@ -353,13 +353,13 @@ cluster_io_start(struct cluster_io *g, struct worker_threads *workers)
              cluster_member_name(&g->self, name), g->settings->cluster.cluster_name,
              node_addr_print(&g->self.addr, place));
     cluster_io_keys_begin(g);
-    cluster_sockets_start(&g->places, g->config.loop, &gossip_places, g);
-    membership_tick(g->control, g->config.loop->now, &out);
+    cluster_sockets_start(&g->places, g->config.loop, &gossip_sockets, g);
+    membership_tick(g->membership, g->config.loop->now, &out);
     cluster_io_apply(g, &out);
     if (g->seeds != NULL) {
         size_t count = seeds_get(g->seeds, addr, &news);
 
-        membership_seeds(g->control, addr, count, g->config.loop->now, &out);
+        membership_seeds(g->membership, addr, count, g->config.loop->now, &out);
         cluster_io_apply(g, &out);
     }
 }
@@ -373,12 +373,12 @@ cluster_io_leave(struct cluster_io *g, bool for_good)
         return;
     }
     g->leaves = true;
-    if (membership_alive(g->control) <= 1) {
+    if (membership_alive(g->membership) <= 1) {
         g->has_left = true;
         g->config.left(g->config.arg);
         return;
     }
-    membership_leave(g->control, for_good, clock_now(), &out);
+    membership_leave(g->membership, for_good, clock_now(), &out);
     cluster_io_apply(g, &out);
 }
 
@@ -406,7 +406,7 @@ cluster_io_free(struct cluster_io *g)
     if (g == NULL) {
         return;
     }
-    membership_free(g->control);
+    membership_free(g->membership);
     view_reclaim_free(&g->views);
     pthread_mutex_destroy(&g->lock);
     free(g);

@@ -29,7 +29,7 @@ bool cluster_io_wanted(const struct settings *s);
 struct cluster_io_config {
     struct node      *node; /* not owned */
     struct loop      *loop; /* main loop; not owned */
-    struct peer_auth *trust; /* not owned; NULL: other nodes need no keys */
+    struct peer_auth *peer_auth; /* not owned; NULL: other nodes need no keys */
     unsigned          client_port; /* TCP port where clients are served; 0: none */
     /* The node has joined and has its ring entry: it can serve clients.  Called once. */
     void          (*up)(void *arg);
@@ -38,7 +38,7 @@ struct cluster_io_config {
     /* The view has changed: the maintenance thread may have work. */
     void          (*changed)(void *arg);
     /* The ring entries to persist have changed; see membership_write_ring(). */
-    void          (*facts)(void *arg, struct slice facts);
+    void          (*saved_ring)(void *arg, struct slice saved_ring);
     /* The node has announced its departure; follows cluster_io_leave(). */
     void          (*left)(void *arg);
     void             *arg; /* not owned */
@@ -59,7 +59,7 @@ void cluster_io_write_ports(const struct cluster_io *g, FILE *out);
 void cluster_io_recovers(struct cluster_io *g);
 /* Reports recovered data: the approximate wall time at which the last run ended, and its last
  * ring entries.  Call before cluster_io_start(). */
-void cluster_io_holds(struct cluster_io *g, usec_t until, struct slice facts);
+void cluster_io_holds(struct cluster_io *g, usec_t until, struct slice saved_ring);
 /* Starts gossip.  Stores workers, which receive views and incoming data links. */
 void cluster_io_start(struct cluster_io *g, struct worker_threads *workers);
 /*

@@ -40,7 +40,7 @@ cluster_io_report(struct cluster_io *g, node_id id, enum member_evidence what)
 static void
 evidence_take(struct cluster_io *g)
 {
-    static void (*const control_tell[])(struct membership *, node_id, usec_t,
+    static void (*const membership_notify[])(struct membership *, node_id, usec_t,
                                         struct membership_out *) = {
         [EVIDENCE_HEARD] = membership_peer_alive,
         [EVIDENCE_SILENT] = membership_peer_silent,
@@ -57,7 +57,7 @@ evidence_take(struct cluster_io *g)
     g->evidence_count = 0;
     pthread_mutex_unlock(&g->lock);
     for (size_t i = 0; i < count; i++) {
-        control_tell[taken[i].what](g->control, taken[i].id, g->config.loop->now, &out);
+        membership_notify[taken[i].what](g->membership, taken[i].id, g->config.loop->now, &out);
         cluster_io_apply(g, &out);
     }
 }
@@ -72,7 +72,7 @@ seeds_take(struct cluster_io *g)
 
     if (news) {
         log_line(LOG_LEVEL_INFO, "cluster: %zu seed addresses", count);
-        membership_seeds(g->control, addr, count, g->config.loop->now, &out);
+        membership_seeds(g->membership, addr, count, g->config.loop->now, &out);
         cluster_io_apply(g, &out);
     }
 }
@@ -132,7 +132,7 @@ static void
 forget_take(struct cluster_io *g)
 {
     node_id id = atomic_exchange_explicit(&g->config.node->forget, 0, memory_order_relaxed);
-    const struct member_info *m = id != 0 ? membership_find(g->control, id) : NULL;
+    const struct member_info *m = id != 0 ? membership_find(g->membership, id) : NULL;
     char name[CLUSTER_NAME_MAX];
     struct membership_out out;
     err_t e;
@@ -141,7 +141,7 @@ forget_take(struct cluster_io *g)
         return;
     }
     (void)cluster_member_name(m ? m : &(struct member_info){ .id = id }, name);
-    e = membership_remove_dead(g->control, id, g->config.loop->now, &out);
+    e = membership_remove_dead(g->membership, id, g->config.loop->now, &out);
     log_line(e ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO,
              "cluster: client request to forget node %s%s", name,
              e == ERR_DENIED ? "; refused, the node is alive"
@@ -168,6 +168,6 @@ cluster_io_poll(struct cluster_io *g)
     work.gap = atomic_exchange_explicit(&g->config.node->gap, false, memory_order_acq_rel);
     g->work = work;
     g->work.gap = false;
-    membership_report_progress(g->control, &work, g->config.loop->now, &out);
+    membership_report_progress(g->membership, &work, g->config.loop->now, &out);
     cluster_io_apply(g, &out);
 }

@@ -25,7 +25,7 @@ struct cluster_io {
     struct cluster_io_config config;
     const struct settings *settings;
     struct worker_threads     *workers; /* NULL until cluster_io_start() */
-    struct membership         *control;
+    struct membership         *membership;
     struct seeds              *seeds; /* NULL: there are none */
     struct cluster_conns       conns;
     struct member_info         self;

@@ -17,7 +17,7 @@
 const struct keyring *
 cluster_io_keys_ring(const struct cluster_io *g, struct keyring *room)
 {
-    const struct keyring_file *keys = peer_auth_keys(g->config.trust);
+    const struct keyring_file *keys = peer_auth_keys(g->config.peer_auth);
 
     if (keys == NULL) {
         return NULL;
@@ -39,14 +39,14 @@ keys_show(struct node *n, const struct keyring *ring)
 void
 cluster_io_keys_begin(struct cluster_io *g)
 {
-    struct keyring_file *keys = peer_auth_keys(g->config.trust);
+    struct keyring_file *keys = peer_auth_keys(g->config.peer_auth);
     struct keyring room;
     const struct keyring *ring = cluster_io_keys_ring(g, &room);
 
     if (ring != NULL) {
         keys_show(g->config.node, ring);
         keyring_file_try(keys); /* as the unprivileged user */
-        membership_keys_saved(g->control, keyring_file_are_saved(keys));
+        membership_keys_saved(g->membership, keyring_file_are_saved(keys));
     } else if (!cluster_sockets_are_local(&g->places)) {
         log_line(LOG_LEVEL_WARNING,
                  "cluster: traffic between nodes is not encrypted; any host that reaches port %u "
@@ -57,10 +57,10 @@ cluster_io_keys_begin(struct cluster_io *g)
 void
 cluster_io_keys_take(struct cluster_io *g, const struct keyring *ring)
 {
-    struct keyring_file *keys = peer_auth_keys(g->config.trust);
+    struct keyring_file *keys = peer_auth_keys(g->config.peer_auth);
 
     keyring_file_take(keys, ring);
-    membership_keys_saved(g->control, keyring_file_are_saved(keys));
+    membership_keys_saved(g->membership, keyring_file_are_saved(keys));
     keys_show(g->config.node, ring);
 }
 
@@ -100,7 +100,8 @@ cluster_io_keys_obey(struct cluster_io *g)
     if (id != 0) {
         snprintf(which, sizeof which, " %016llx", (unsigned long long)id);
     }
-    e = membership_key(g->control, (enum keyring_change)what, id, fresh, g->config.loop->now, &out);
+    e = membership_key(g->membership, (enum keyring_change)what, id, fresh, g->config.loop->now,
+                       &out);
     explicit_bzero(fresh, sizeof fresh);
     log_line(e ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO, "cluster: client request to %s%s%s",
              verb[what], which, failure_text(e));
@@ -112,16 +113,16 @@ void
 cluster_io_keys_reload(struct cluster_io *g)
 {
     struct keyring_file *keys =
-        g == NULL || g->workers == NULL ? NULL : peer_auth_keys(g->config.trust);
+        g == NULL || g->workers == NULL ? NULL : peer_auth_keys(g->config.peer_auth);
     struct membership_out out;
     struct keyring ring;
 
     if (keys != NULL && keyring_file_reload(keys, &ring)) {
-        membership_keys(g->control, &ring, g->config.loop->now, &out);
+        membership_keys(g->membership, &ring, g->config.loop->now, &out);
         cluster_io_apply(g, &out);
         secret_wipe(&ring, sizeof ring);
     } else if (keys != NULL) {
-        membership_keys_saved(g->control, keyring_file_are_saved(keys));
+        membership_keys_saved(g->membership, keyring_file_are_saved(keys));
     }
     secret_wipe_stack(); /* it held the key file */
 }

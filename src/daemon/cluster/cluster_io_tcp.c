@@ -52,7 +52,7 @@ gossip_on_synced(void *arg, bool calls, bool secret, const struct cluster_addr *
     struct cluster_io *g = arg;
     struct membership_out out;
 
-    membership_on_state(g->control, calls, secret, from, bytes, g->config.loop->now, &out);
+    membership_on_state(g->membership, calls, secret, from, bytes, g->config.loop->now, &out);
     cluster_io_apply(g, &out);
     if (secret) {
         secret_wipe_stack(); /* it held keys */
@@ -62,7 +62,7 @@ gossip_on_synced(void *arg, bool calls, bool secret, const struct cluster_addr *
 static bool
 gossip_on_state(void *arg, bool calls, bool secret, const struct cluster_addr *to, struct buf *out)
 {
-    return membership_write_state(((struct cluster_io *)arg)->control, calls, secret, to, out);
+    return membership_write_state(((struct cluster_io *)arg)->membership, calls, secret, to, out);
 }
 
 /* Reports a duplicate of this node's ID. */
@@ -147,7 +147,7 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
 
     if (r->end == CLUSTER_CONNS_DONE) {
         if (r->purpose == PEER_PROBE) {
-            membership_tcp_ack(g->control, r->id, g->config.loop->now, &out);
+            membership_tcp_ack(g->membership, r->id, g->config.loop->now, &out);
             cluster_io_apply(g, &out);
         }
         return;
@@ -167,7 +167,7 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
     }
     metric_add(&g->config.node->shared, M_CLUSTER_SYNC_FAILS, 1);
     if (is_shut_out(r)) {
-        membership_locked_out(g->control, g->config.loop->now, &out);
+        membership_locked_out(g->membership, g->config.loop->now, &out);
         cluster_io_apply(g, &out);
     }
     if (cluster_io_may_log(g, failed ? &g->fail_next : &g->wrong_next)) {
@@ -175,7 +175,7 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
                  "cluster: cannot exchange state with %s: %s%s; %s",
                  node_addr_print(&r->addr, place), r->end == CLUSTER_CONNS_FAILED ? "" : "it ",
                  failure_text(r),
-                 membership_is_locked_out(g->control)
+                 membership_is_locked_out(g->membership)
                      ? "waiting without serving, data_dir is kept"
                      : "retrying");
     }

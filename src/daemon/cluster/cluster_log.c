@@ -365,9 +365,9 @@ cluster_log_tell(const struct membership *c, const struct watch_from *f,
     } else if (n->kind == MEMBERSHIP_RING && n->op.kind != RING_ENTRY_PLACEMENT) {
         struct member_info node = entry_member(c, n);
 
-        watch_place(f,
-                    n->op.kind == RING_ENTRY_MEMBER ? cluster_place_text(n->op.state) : "removed",
-                    &node);
+        watch_ring_state(
+            f, n->op.kind == RING_ENTRY_MEMBER ? cluster_ring_state_text(n->op.state) : "removed",
+            &node);
     }
 }
 
@@ -387,7 +387,8 @@ cluster_log_keep(const struct membership *c, struct history *h, const struct mem
         struct member_info node = entry_member(c, n);
 
         history_note(h, clock_wall(),
-                     n->op.kind == RING_ENTRY_MEMBER ? cluster_place_text(n->op.state) : "removed",
+                     n->op.kind == RING_ENTRY_MEMBER ? cluster_ring_state_text(n->op.state)
+                                                     : "removed",
                      n->op.node, cluster_member_name(&node, name));
     }
 }

@@ -25,8 +25,8 @@ view_reclaim_sweep(struct view_reclaim *all)
 
         seen = one < seen ? one : seen;
     }
-    if (atomic_load_explicit(&n->upkeep_seen, memory_order_acquire) < seen) {
-        seen = atomic_load_explicit(&n->upkeep_seen, memory_order_acquire);
+    if (atomic_load_explicit(&n->maintenance_seen, memory_order_acquire) < seen) {
+        seen = atomic_load_explicit(&n->maintenance_seen, memory_order_acquire);
     }
     for (struct old_view **at = &all->newest->next; *at != NULL;) {
         struct old_view *old = *at;

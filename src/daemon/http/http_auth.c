@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #define TOKEN_MAX 512u /* bytes of a name and a password */
-#define PATIENCE  10   /* seconds; an external user database may be slow */
+#define TIMEOUT  10    /* seconds; an external user database may be slow */
 
 /* Extracts "NAME:PASSWORD".  Returns false if the header is malformed. */
 static bool
@@ -37,7 +37,7 @@ static bool
 token_try(int fd, const char *token, size_t len)
 {
     static const char stored[] = "STORED\r\n";
-    struct timeval patience = { .tv_sec = PATIENCE };
+    struct timeval timeout = { .tv_sec = TIMEOUT };
     char request[TOKEN_MAX + 64], answer[sizeof stored - 1];
     int head = snprintf(request, sizeof request, "set - 0 0 %zu\r\n", len);
     size_t size = (size_t)head + len + 2;
@@ -45,7 +45,7 @@ token_try(int fd, const char *token, size_t len)
 
     memcpy(request + head, token, len);
     memcpy(request + head + len, "\r\n", 2);
-    good = setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience) == 0 &&
+    good = setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout) == 0 &&
            send(fd, request, size, MSG_NOSIGNAL) == (ssize_t)size &&
            recv(fd, answer, sizeof answer, MSG_WAITALL) == (ssize_t)sizeof answer &&
            memcmp(answer, stored, sizeof answer) == 0;

@@ -25,16 +25,16 @@ http_backend_fini(struct http_backend *backend)
 }
 
 err_t
-http_backend_open(struct http_backend *backend, const char *place, struct text_client *ret,
+http_backend_open(struct http_backend *backend, const char *address, struct text_client *ret,
                   struct err_detail *d)
 {
     struct channel link = channel_of(-1);
     err_t e;
 
-    if (place != NULL) {
-        e = peer_text_open(backend->peer_text, place, THERE_TIMEOUT, &link, d);
+    if (address != NULL) {
+        e = peer_text_open(backend->peer_text, address, THERE_TIMEOUT, &link, d);
         if (!e) {
-            text_client_adopt(ret, &link, place, THERE_TIMEOUT);
+            text_client_adopt(ret, &link, address, THERE_TIMEOUT);
         }
         return e;
     }
@@ -157,15 +157,15 @@ backend_receive(struct text_client *a, struct buf *ret, struct err_detail *d)
 }
 
 err_t
-http_backend_ask(void *arg, const char *place, const struct slice *part, size_t parts,
+http_backend_ask(void *arg, const char *address, const struct slice *part, size_t parts,
                  struct buf *ret, struct err_detail *d)
 {
     struct http_backend *backend = arg;
     struct text_client a = { 0 };
     err_t e = ERR_OK;
 
-    if (place != NULL || !backend_take(backend, &a)) {
-        e = http_backend_open(backend, place, &a, d);
+    if (address != NULL || !backend_take(backend, &a)) {
+        e = http_backend_open(backend, address, &a, d);
     }
     if (!e) {
         e = backend_send(&a, part, parts, d);
@@ -173,7 +173,7 @@ http_backend_ask(void *arg, const char *place, const struct slice *part, size_t 
     if (!e) {
         e = backend_receive(&a, ret, d);
     }
-    if (!e && place == NULL) {
+    if (!e && address == NULL) {
         backend_give(backend, &a);
     } else {
         text_client_close(&a);

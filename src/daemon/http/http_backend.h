@@ -31,8 +31,8 @@ void http_backend_fini(struct http_backend *backend);
 
 /* Connects to the cluster port at place, or to this node if that is NULL.  Stores place.  The
  * caller closes *ret. */
-MUST_CHECK err_t http_backend_open(struct http_backend *backend, const char *place,
+MUST_CHECK err_t http_backend_open(struct http_backend *backend, const char *address,
                                    struct text_client *ret, struct err_detail *d);
 /* See struct admin_backend; arg is the struct http_backend. */
-err_t http_backend_ask(void *arg, const char *place, const struct slice *part, size_t parts,
+err_t http_backend_ask(void *arg, const char *address, const struct slice *part, size_t parts,
                        struct buf *ret, struct err_detail *d);

@@ -26,7 +26,7 @@ struct watched {
 struct http_stream {
     struct http_backend *backend; /* not owned */
     struct admin_events events;
-    struct buf places; /* of the other nodes, see admin_events_places() */
+    struct buf places; /* of the other nodes, see admin_events_addresses() */
     struct buf out;
     size_t sent; /* bytes of out */
     usec_t tick_at;
@@ -166,7 +166,7 @@ watch_others(struct http_stream *s)
     }
     s->events.joined = false;
     s->missing = false;
-    if (!admin_events_places(&s->events, &s->places)) {
+    if (!admin_events_addresses(&s->events, &s->places)) {
         return false;
     }
     for (size_t at = 0; at < s->places.len; at += strlen(s->places.ptr + at) + 1) {
@@ -232,7 +232,7 @@ wait_for_more(struct http_stream *s)
 {
     struct pollfd poller[POLL_NODES + NODES_MAX];
     usec_t now = clock_now();
-    int patience = (int)((s->tick_at - now) / USEC_PER_MSEC) + 1;
+    int timeout = (int)((s->tick_at - now) / USEC_PER_MSEC) + 1;
 
     if (now >= s->tick_at) {
         s->tick_at = now + ADMIN_EVENTS_PACE;
@@ -243,9 +243,9 @@ wait_for_more(struct http_stream *s)
     poller[POLL_CLIENT] = (struct pollfd){ .fd = s->client, .events = POLLRDHUP };
     for (size_t i = 0; i < s->nodes; i++) {
         poller[POLL_NODES + i] = (struct pollfd){ .fd = s->node[i].ask.link.fd, .events = POLLIN };
-        patience = has_more(&s->node[i]) ? 0 : patience;
+        timeout = has_more(&s->node[i]) ? 0 : timeout;
     }
-    if (poll(poller, POLL_NODES + s->nodes, patience) < 0) {
+    if (poll(poller, POLL_NODES + s->nodes, timeout) < 0) {
         return true;
     }
     if (poller[POLL_STOP].revents != 0 || poller[POLL_CLIENT].revents != 0) {

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #define PIECE    16384             /* bytes: a record of TLS */
-#define PATIENCE (2 * USEC_PER_SEC) /* as in struct http_relays */
+#define TIMEOUT (2 * USEC_PER_SEC) /* as in struct http_relays */
 
 struct relay {
     struct http_relays *all;
@@ -117,7 +117,7 @@ relay_wait(struct relay *r, bool unsent)
         /* A server that has closed would be reported again and again. */
         { .fd = r->server_ended ? -1 : r->server },
     };
-    int patience = (int)(r->all->patience / USEC_PER_MSEC);
+    int timeout = (int)(r->all->timeout / USEC_PER_MSEC);
 
     at[0].events = (short)((r->up == 0 && !r->client_ended ? POLLIN : 0) |
                            (r->down > 0 || unsent ? POLLOUT : 0));
@@ -128,7 +128,7 @@ relay_wait(struct relay *r, bool unsent)
     if (r->up == 0 && !r->client_ended && channel_has_more(&r->client)) {
         return true;
     }
-    if (poll(at, 2, r->server_ended ? patience : -1) == 0) {
+    if (poll(at, 2, r->server_ended ? timeout : -1) == 0) {
         return false;
     }
     if ((at[0].events & POLLIN) == 0 && (at[0].revents & (POLLHUP | POLLERR)) != 0) {
@@ -139,7 +139,7 @@ relay_wait(struct relay *r, bool unsent)
     }
     relay_part(r);
     /* The server's remaining output is read once the buffer is free. */
-    return r->down == 0 || poll(at, 1, patience) > 0;
+    return r->down == 0 || poll(at, 1, timeout) > 0;
 }
 
 static void *
@@ -173,7 +173,7 @@ relay_main(void *arg)
 void
 http_tls_proxy_init(struct http_relays *all)
 {
-    *all = (struct http_relays){ .patience = PATIENCE };
+    *all = (struct http_relays){ .timeout = TIMEOUT };
     (void)pthread_mutex_init(&all->lock, NULL);
     thread_cond_init(&all->left);
 }
@@ -221,7 +221,7 @@ http_tls_proxy_begin(struct http_relays *all, struct tls_context *context, int f
 void
 http_tls_proxy_wait(struct http_relays *all)
 {
-    usec_t end = clock_now() + all->patience;
+    usec_t end = clock_now() + all->timeout;
 
     (void)pthread_mutex_lock(&all->lock);
     while (all->count > 0) {

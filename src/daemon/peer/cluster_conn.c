@@ -71,7 +71,7 @@ cluster_conn_end(struct cluster_conn *k, enum cluster_conns_end end, int error)
     bool calls = k->calls;
 
     if (end == CLUSTER_CONNS_UNTRUSTED) {
-        r.why = peer_auth_error_text(t->trust, k->channel.tls, error, why);
+        r.why = peer_auth_error_text(t->peer_auth, k->channel.tls, error, why);
     }
     cluster_conn_free(k);
     if (calls) {
@@ -88,7 +88,7 @@ cluster_conn_break(struct cluster_conn *k, int error)
 
     if (untrusted && !k->calls && error == EPROTO) {
         t->ops->odd(t->arg, &k->addr, NULL, PEER_WELCOME,
-                    peer_auth_error_text(t->trust, k->channel.tls, error, why));
+                    peer_auth_error_text(t->peer_auth, k->channel.tls, error, why));
     }
     cluster_conn_end(k, untrusted ? CLUSTER_CONNS_UNTRUSTED : CLUSTER_CONNS_FAILED, error);
 }
@@ -133,7 +133,7 @@ cluster_conn_greet(struct cluster_conn *k, enum peer_verdict verdict)
     }
     peer_write_hello(&h, k->out.ptr + k->out.len);
     if (verdict < PEER_PLAIN) {
-        peer_auth_add_proof(k->all->trust, k->channel.tls, k->out.ptr + k->out.len);
+        peer_auth_add_proof(k->all->peer_auth, k->channel.tls, k->out.ptr + k->out.len);
     }
     k->out.len += PEER_HELLO;
     return true;
@@ -206,10 +206,10 @@ hello_judge(const struct peer_hello *self, const struct peer_hello *h)
 static enum peer_verdict
 cluster_conn_judge(const struct cluster_conn *k)
 {
-    if (k->channel.tls == NULL && !peer_auth_accepts_plain(k->all->trust)) {
+    if (k->channel.tls == NULL && !peer_auth_accepts_plain(k->all->peer_auth)) {
         return PEER_PLAIN;
     }
-    return peer_auth_check_proof(k->all->trust, k->channel.tls, k->in.ptr)
+    return peer_auth_check_proof(k->all->peer_auth, k->channel.tls, k->in.ptr)
                ? hello_judge(&k->all->self, &k->hello)
                : PEER_KEY;
 }
@@ -249,7 +249,7 @@ cluster_conn_answer(struct cluster_conn *k)
     }
     if (k->verdict == PEER_WELCOME && k->purpose == PEER_SYNC) {
         k->step = CLUSTER_CONN_RECEIVING;
-        cluster_conn_allow(k, SYNC_FACTOR * t->patience);
+        cluster_conn_allow(k, SYNC_FACTOR * t->timeout);
     } else {
         k->step = CLUSTER_CONN_PARTING;
     }
@@ -267,7 +267,7 @@ cluster_conn_answered(struct cluster_conn *k)
         return false;
     }
     if (k->hello.verdict == PEER_WELCOME &&
-        !peer_auth_check_proof(t->trust, k->channel.tls, k->in.ptr)) {
+        !peer_auth_check_proof(t->peer_auth, k->channel.tls, k->in.ptr)) {
         k->hello.verdict = PEER_KEY; /* a local rejection is reported like the peer's */
     }
     buf_shift(&k->in, PEER_HELLO);
@@ -282,7 +282,7 @@ cluster_conn_answered(struct cluster_conn *k)
         cluster_conn_end(k, CLUSTER_CONNS_FAILED, ENOMEM);
     } else {
         k->step = CLUSTER_CONN_SENDING;
-        cluster_conn_allow(k, SYNC_FACTOR * t->patience);
+        cluster_conn_allow(k, SYNC_FACTOR * t->timeout);
         return true;
     }
     return false;

@@ -98,13 +98,13 @@ tcp_handshake(struct cluster_conn *k)
     struct cluster_conns *t = k->all;
     struct channel c = cluster_conn_release(k);
 
-    c.tls = k->calls ? peer_auth_call(t->trust, c.fd) : peer_auth_answer(t->trust, c.fd);
+    c.tls = k->calls ? peer_auth_call(t->peer_auth, c.fd) : peer_auth_answer(t->peer_auth, c.fd);
     k->step = CLUSTER_CONN_SHAKING;
     k->handshakes_fd = c.fd;
     if (c.tls == NULL) {
         channel_close(&c);
         cluster_conn_end(k, CLUSTER_CONNS_FAILED, ENOMEM);
-    } else if (!tls_handshakes_begin(t->handshakes, &c, t->patience, k)) {
+    } else if (!tls_handshakes_begin(t->handshakes, &c, t->timeout, k)) {
         cluster_conn_end(k, CLUSTER_CONNS_FAILED, ENOMEM);
     }
     return false;
@@ -141,7 +141,7 @@ tcp_open(struct cluster_conn *k)
         k->step = CLUSTER_CONN_GREETING;
         return true;
     }
-    if (t->trust != NULL) {
+    if (t->peer_auth != NULL) {
         return tcp_handshake(k);
     }
     t->ops->odd(t->arg, &k->addr, NULL, PEER_WELCOME,
@@ -164,7 +164,7 @@ tcp_connected(struct cluster_conn *k)
         cluster_conn_end(k, CLUSTER_CONNS_FAILED, error);
         return false;
     }
-    if (!peer_auth_sends_plain(k->all->trust)) {
+    if (!peer_auth_sends_plain(k->all->peer_auth)) {
         return tcp_handshake(k);
     }
     k->step = CLUSTER_CONN_GREETING;
@@ -213,9 +213,9 @@ cluster_conns_on_shaken(void *arg, void *conn, const struct channel *channel, in
         return;
     }
     if (k->calls) {
-        peer_auth_add_proof(t->trust, k->channel.tls, k->out.ptr);
+        peer_auth_add_proof(t->peer_auth, k->channel.tls, k->out.ptr);
     }
-    cluster_conn_allow(k, t->patience);
+    cluster_conn_allow(k, t->timeout);
     tcp_turn(k); /* the handshake may have buffered input */
 }
 
@@ -263,15 +263,15 @@ tcp_new(struct cluster_conns *t, int fd, const struct cluster_addr *addr, bool c
         cluster_conn_free(k);
         return NULL;
     }
-    cluster_conn_allow(k, t->patience);
+    cluster_conn_allow(k, t->timeout);
     return k;
 }
 
 err_t
-cluster_conns_open(struct cluster_conns *t, struct loop *loop, struct peer_auth *trust,
+cluster_conns_open(struct cluster_conns *t, struct loop *loop, struct peer_auth *peer_auth,
                    const struct cluster_conns_ops *ops, void *arg)
 {
-    *t = (struct cluster_conns){ .loop = loop, .trust = trust, .ops = ops, .arg = arg };
+    *t = (struct cluster_conns){ .loop = loop, .peer_auth = peer_auth, .ops = ops, .arg = arg };
     t->epoll = epoll_create1(EPOLL_CLOEXEC);
     if (t->epoll < 0) {
         return ERR_NOMEM;
@@ -279,7 +279,7 @@ cluster_conns_open(struct cluster_conns *t, struct loop *loop, struct peer_auth 
     ev_io_init(&t->ready, cluster_conns_on_ready, t->epoll, EV_READ);
     t->ready.data = t;
     ev_io_start(loop->ev, &t->ready);
-    return trust != NULL ? tls_handshakes_start(loop, 3 * CLUSTER_CONNS_MAX,
+    return peer_auth != NULL ? tls_handshakes_start(loop, 3 * CLUSTER_CONNS_MAX,
                                                 cluster_conns_on_shaken, t, &t->handshakes)
                          : ERR_OK;
 }

@@ -78,13 +78,13 @@ struct cluster_conns_ops {
 /* A zeroed one is not open. */
 struct cluster_conns {
     struct loop                    *loop; /* not owned */
-    struct peer_auth               *trust;      /* not owned; NULL: nothing is encrypted */
+    struct peer_auth               *peer_auth;  /* not owned; NULL: nothing is encrypted */
     struct tls_handshakes          *handshakes; /* NULL if trust is */
     const struct cluster_conns_ops *ops;  /* not owned */
     void                           *arg;  /* not owned */
     struct peer_hello               self; /* the local hello */
     /* Reply timeout; a full state may take five times as long. */
-    usec_t                          patience;
+    usec_t                          timeout;
     struct cluster_conn            *first;
     unsigned                        in, out; /* connection counts */
     unsigned                        leaving; /* further ones, evicted during the handshake */
@@ -95,8 +95,8 @@ struct cluster_conns {
 
 /* Stores all pointers.  ERR_NOMEM: no descriptor or thread is available. */
 MUST_CHECK err_t cluster_conns_open(struct cluster_conns *t, struct loop *loop,
-                                    struct peer_auth *trust, const struct cluster_conns_ops *ops,
-                                    void *arg);
+                                    struct peer_auth *peer_auth,
+                                    const struct cluster_conns_ops *ops, void *arg);
 /* Serves an incoming connection.  Takes ownership of fd. */
 void cluster_conns_accept(struct cluster_conns *t, int fd, const struct cluster_addr *from);
 /* Connects to a node for PEER_SYNC or PEER_PROBE.  id: the expected node, or 0.  Does nothing at

@@ -304,7 +304,7 @@ links_call(struct link_io *all, struct link *link, usec_t now)
     w->owner = all;
     w->link = link;
     w->node = link_node(link);
-    w->call.trust = all->config.trust;
+    w->call.peer_auth = all->config.peer_auth;
     w->next = all->first;
     if (w->next != NULL) {
         w->next->prev = w;

@@ -27,7 +27,7 @@ struct worker;
 struct link_io_config {
     struct worker    *worker; /* not owned */
     struct loop      *loop;   /* not owned */
-    struct peer_auth *trust;  /* not owned; NULL: other nodes need no keys */
+    struct peer_auth *peer_auth; /* not owned; NULL: other nodes need no keys */
     /* Runs a session that has output or accepts input again; must end with session_park(). */
     void         (*push)(struct session *s);
     /* Reports on a node's liveness.  May be NULL. */

@@ -70,7 +70,7 @@ call_break(struct peer_dial *c, int error)
     char why[PEER_AUTH_TEXT];
 
     if (c->channel.tls != NULL && c->got == 0) {
-        c->why = peer_auth_error_text(c->trust, c->channel.tls, error, why);
+        c->why = peer_auth_error_text(c->peer_auth, c->channel.tls, error, why);
         call_fail(c, NULL, PEER_FAULT_UNTRUSTED);
         return;
     }
@@ -91,7 +91,7 @@ answer_judge(const struct peer_dial *c, const struct peer_hello *answer)
     if (answer->verdict != PEER_WELCOME) {
         return fault[answer->verdict];
     }
-    if (!peer_auth_check_proof(c->trust, c->channel.tls, c->hello)) {
+    if (!peer_auth_check_proof(c->peer_auth, c->channel.tls, c->hello)) {
         return PEER_FAULT_UNTRUSTED;
     }
     if (answer->label != c->said.label) {
@@ -140,7 +140,7 @@ call_greet(struct peer_dial *c)
         }
         return false;
     }
-    peer_auth_add_proof(c->trust, c->channel.tls, c->hello);
+    peer_auth_add_proof(c->peer_auth, c->channel.tls, c->hello);
     /* The hello always fits into a new socket's buffer; a short write is an error. */
     n = channel_send(&c->channel, &hello, 1);
     if (n != PEER_HELLO) {
@@ -190,8 +190,8 @@ call_on_connected(void *arg, int fd, int error)
     ev_io_init(&c->io, call_on_readable, fd, EV_READ);
     c->io.data = c;
     ev_io_start(c->loop->ev, &c->io);
-    if (!peer_auth_sends_plain(c->trust)) {
-        c->channel.tls = peer_auth_call(c->trust, fd);
+    if (!peer_auth_sends_plain(c->peer_auth)) {
+        c->channel.tls = peer_auth_call(c->peer_auth, fd);
         if (c->channel.tls == NULL) {
             call_fail(c, NULL, PEER_FAULT_RESOURCES);
             return;

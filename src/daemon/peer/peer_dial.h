@@ -26,7 +26,7 @@ typedef void (*call_done)(void *arg, const struct channel *channel,
 
 /* A zeroed one is idle. */
 struct peer_dial {
-    struct peer_auth *trust; /* not owned; the owner sets it.  NULL: nothing is encrypted */
+    struct peer_auth *peer_auth; /* not owned; the owner sets it.  NULL: nothing is encrypted */
     struct loop      *loop; /* not owned; NULL while idle */
     struct connect    connect;
     struct ev_io      io;

@@ -7,16 +7,16 @@
 #include <string.h>
 
 static err_t
-peer_text_fail(const struct peer_text *e, const struct channel *c, const char *place,
+peer_text_fail(const struct peer_text *e, const struct channel *c, const char *address,
                struct err_detail *d)
 {
     char why[PEER_AUTH_TEXT];
 
     if (errno == EAGAIN || errno == EWOULDBLOCK) {
-        return err_set(d, ERR_TIMEOUT, "%s: timed out", place);
+        return err_set(d, ERR_TIMEOUT, "%s: timed out", address);
     }
-    return err_set(d, ERR_IO, "%s: %s%s", place, c->tls != NULL ? "it " : "",
-                   c->tls != NULL ? peer_auth_error_text(e->trust, c->tls, errno, why)
+    return err_set(d, ERR_IO, "%s: %s%s", address, c->tls != NULL ? "it " : "",
+                   c->tls != NULL ? peer_auth_error_text(e->peer_auth, c->tls, errno, why)
                                   : strerror(errno));
 }
 
@@ -41,7 +41,7 @@ channel_fill(struct channel *c, char *out, size_t len)
 
 /* Exchanges hellos and checks the verdict. */
 static err_t
-peer_text_greet(const struct peer_text *e, struct channel *c, const char *place,
+peer_text_greet(const struct peer_text *e, struct channel *c, const char *address,
                 struct err_detail *d)
 {
     struct peer_hello h = e->self;
@@ -53,37 +53,37 @@ peer_text_greet(const struct peer_text *e, struct channel *c, const char *place,
     h.worker = (uint16_t)c->fd; /* arbitrary; spreads connections over the workers */
     peer_write_hello(&h, hello);
     if (c->tls != NULL && tls_handshake(c->tls) != 1) {
-        return peer_text_fail(e, c, place, d);
+        return peer_text_fail(e, c, address, d);
     }
-    peer_auth_add_proof(e->trust, c->tls, hello);
+    peer_auth_add_proof(e->peer_auth, c->tls, hello);
     if (channel_send(c, &iov, 1) != (ssize_t)sizeof hello || channel_flush(c) != 1 ||
         !channel_fill(c, hello, sizeof hello)) {
-        return peer_text_fail(e, c, place, d);
+        return peer_text_fail(e, c, address, d);
     }
     return peer_read_hello(hello, &h) && h.verdict == PEER_WELCOME &&
-                   peer_auth_check_proof(e->trust, c->tls, hello)
+                   peer_auth_check_proof(e->peer_auth, c->tls, hello)
                ? ERR_OK
                : err_set(d, ERR_DENIED, "%s: it does not accept this node as a cluster member",
-                         place);
+                         address);
 }
 
 err_t
-peer_text_open(const struct peer_text *e, const char *place, usec_t timeout, struct channel *ret,
+peer_text_open(const struct peer_text *e, const char *address, usec_t timeout, struct channel *ret,
                struct err_detail *d)
 {
     struct channel c = channel_of(-1);
-    err_t error = dial_connect(place, 0, timeout, &c.fd, d);
+    err_t error = dial_connect(address, 0, timeout, &c.fd, d);
 
     if (error) {
         return error;
     }
     connector_limit(&c, timeout);
-    if (!peer_auth_sends_plain(e->trust)) {
-        c.tls = peer_auth_call(e->trust, c.fd);
+    if (!peer_auth_sends_plain(e->peer_auth)) {
+        c.tls = peer_auth_call(e->peer_auth, c.fd);
         error = c.tls != NULL ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for TLS");
     }
     if (!error) {
-        error = peer_text_greet(e, &c, place, d);
+        error = peer_text_greet(e, &c, address, d);
     }
     if (error) {
         channel_close(&c);

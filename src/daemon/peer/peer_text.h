@@ -14,11 +14,11 @@ struct peer_auth;
 
 /* This node's identity.  May be copied. */
 struct peer_text {
-    struct peer_auth *trust; /* not owned; NULL: nothing is encrypted */
+    struct peer_auth *peer_auth; /* not owned; NULL: nothing is encrypted */
     struct peer_hello self;  /* the local hello */
 };
 
 /* Connects to the cluster port at place ("IP:PORT").  timeout applies to each step, and to later
  * I/O on the channel.  The caller owns the result. */
-MUST_CHECK err_t peer_text_open(const struct peer_text *e, const char *place, usec_t timeout,
+MUST_CHECK err_t peer_text_open(const struct peer_text *e, const char *address, usec_t timeout,
                                 struct channel *ret, struct err_detail *d);

@@ -19,7 +19,7 @@ struct handshake {
     struct handshake      *next, *prev; /* handshakes in progress */
     struct channel         channel;
     struct ev_timer        deadline;
-    usec_t                 patience;
+    usec_t                 timeout;
     void                  *conn;
     int                    error;
 };
@@ -126,10 +126,10 @@ tls_handshakes_on_begun(void *arg, void *message)
         k->next->prev = k;
     }
     s->first = k;
-    ev_timer_init(&k->deadline, handshake_on_deadline, (double)k->patience / (double)USEC_PER_SEC,
+    ev_timer_init(&k->deadline, handshake_on_deadline, (double)k->timeout / (double)USEC_PER_SEC,
                   0.);
     k->deadline.data = k;
-    if (k->patience > 0) {
+    if (k->timeout > 0) {
         ev_timer_start(s->loop.ev, &k->deadline);
     }
     if (handshake_watch(k, EPOLL_CTL_ADD, EPOLLIN)) {
@@ -204,7 +204,7 @@ tls_handshakes_start(struct loop *loop, unsigned max, handshakes_done done, void
 }
 
 bool
-tls_handshakes_begin(struct tls_handshakes *s, struct channel *channel, usec_t patience, void *conn)
+tls_handshakes_begin(struct tls_handshakes *s, struct channel *channel, usec_t timeout, void *conn)
 {
     struct handshake *k = calloc(1, sizeof *k);
 
@@ -213,7 +213,7 @@ tls_handshakes_begin(struct tls_handshakes *s, struct channel *channel, usec_t p
         channel_close(channel);
         return false;
     }
-    *k = (struct handshake){ .all = s, .channel = *channel, .patience = patience, .conn = conn };
+    *k = (struct handshake){ .all = s, .channel = *channel, .timeout = timeout, .conn = conn };
     *channel = channel_of(-1);
     if (!mailbox_put(&s->begun, k)) {
         handshake_free(k);

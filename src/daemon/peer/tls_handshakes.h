@@ -25,6 +25,6 @@ MUST_CHECK err_t tls_handshakes_start(struct loop *loop, unsigned max, handshake
 /* Takes a channel under TLS and begins its handshake; patience 0 means no timeout.  Returns false
  * if out of memory; the channel is closed then. */
 MUST_CHECK bool tls_handshakes_begin(struct tls_handshakes *s, struct channel *channel,
-                                     usec_t patience, void *conn);
+                                     usec_t timeout, void *conn);
 /* Closes pending handshakes without calling done(), and stops the thread.  NULL is allowed. */
 void tls_handshakes_stop(struct tls_handshakes *s);

@@ -21,7 +21,7 @@ struct persist {
     struct datadir           dir;
     struct recovery         *recovery;
     struct recovery_scan_sum sum; /* summary of the recovered data */
-    struct ring_file        *facts;
+    struct ring_file        *ring;
     struct buf               last_ring; /* of the last run */
     struct wal_thread       *writer;
     struct snapshot_thread  *snapshots;
@@ -30,7 +30,7 @@ struct persist {
 static void
 persist_free(struct persist *p)
 {
-    ring_file_free(p->facts);
+    ring_file_free(p->ring);
     buf_free(&p->last_ring);
     vfs_close(p->vfs);
     free(p);
@@ -76,9 +76,9 @@ persist_open(const struct persist_config *config, struct persist **ret, struct e
     }
     if (!e) {
         e = datadir_read_ring(&p->dir, &p->last_ring, d);
-        p->facts = ring_file_new(&p->dir);
+        p->ring = ring_file_new(&p->dir);
     }
-    if (!e && p->facts == NULL) {
+    if (!e && p->ring == NULL) {
         e = err_set(d, ERR_NOMEM, "out of memory for the data directory");
     }
     if (!e) {
@@ -141,7 +141,7 @@ err_t
 persist_serve(struct persist *p, struct worker_threads *workers, struct err_detail *d)
 {
     struct wal_thread_config writer = {
-        .node = p->config.node, .dir = &p->dir, .facts = p->facts,
+        .node = p->config.node, .dir = &p->dir, .ring = p->ring,
         .stop = persist_on_news, .arg = p,
     };
     struct snapshot_thread_config snapshots = { .node = p->config.node, .dir = &p->dir };
@@ -182,10 +182,10 @@ persist_last_ring(const struct persist *p)
 }
 
 void
-persist_set_ring(struct persist *p, struct slice facts)
+persist_set_ring(struct persist *p, struct slice ring)
 {
     if (p != NULL) {
-        ring_file_set(p->facts, facts);
+        ring_file_set(p->ring, ring);
         persist_wake(p);
     }
 }

@@ -46,7 +46,7 @@ bool persist_wants_stop(const struct persist *p);
 /* Get the ring entries of the last run, and set the current ones (ring_file.h).  The setter
  * allows NULL for p. */
 struct slice persist_last_ring(const struct persist *p);
-void persist_set_ring(struct persist *p, struct slice facts);
+void persist_set_ring(struct persist *p, struct slice ring);
 /* Wakes the log writer for an urgent change.  Any thread.  NULL is allowed. */
 void persist_wake(struct persist *p);
 /* Call when the workers have stopped.  Stops waking them and syncs their changes, if the disk

@@ -37,11 +37,11 @@ ring_file_free(struct ring_file *f)
 }
 
 void
-ring_file_set(struct ring_file *f, struct slice facts)
+ring_file_set(struct ring_file *f, struct slice saved_ring)
 {
     pthread_mutex_lock(&f->lock);
     f->bytes.len = 0;
-    f->changed = buf_add(&f->bytes, facts.ptr, facts.len);
+    f->changed = buf_add(&f->bytes, saved_ring.ptr, saved_ring.len);
     pthread_mutex_unlock(&f->lock);
 }
 

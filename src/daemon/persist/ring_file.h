@@ -15,6 +15,6 @@ struct ring_file *ring_file_new(struct datadir *dir);
 /* NULL is allowed. */
 void ring_file_free(struct ring_file *f);
 /* Replaces the entries to be saved. */
-void ring_file_set(struct ring_file *f, struct slice facts);
+void ring_file_set(struct ring_file *f, struct slice saved_ring);
 /* Writes the file if the entries have changed.  The log writer's thread. */
 void ring_file_step(struct ring_file *f);

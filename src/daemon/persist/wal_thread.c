@@ -121,7 +121,7 @@ writer_main(void *arg)
         if (!worked && wal_writer_wants_stop(w->wal_writer)) {
             w->config.stop(w->config.arg);
         }
-        ring_file_step(w->config.facts);
+        ring_file_step(w->config.ring);
         pthread_mutex_lock(&w->thread.lock);
         writer_tell(w, thread_req, worked);
         if (!worked && !wal_writer_goes_on(w->wal_writer)) {
@@ -135,7 +135,7 @@ writer_main(void *arg)
     }
     pthread_mutex_unlock(&w->thread.lock);
     (void)wal_writer_run(w->wal_writer, clock_now(), false, true);
-    ring_file_step(w->config.facts);
+    ring_file_step(w->config.ring);
     panic_thread_stop();
     return NULL;
 }

@@ -143,14 +143,14 @@ connector_close(struct connector *w)
 }
 
 struct connector
-connector_for_members(const struct connector *w, const char *place)
+connector_for_members(const struct connector *w, const char *address)
 {
     struct connector members = w ? *w : (struct connector){ 0 };
     struct listen_addr_spec spec = { .host = "" };
     const char *rest;
 
-    if (members.tls && !members.name && !strchr(place, '/') &&
-        !listen_addr_parse(place, &spec, &rest, NULL)) {
+    if (members.tls && !members.name && !strchr(address, '/') &&
+        !listen_addr_parse(address, &spec, &rest, NULL)) {
         snprintf(members.alias, sizeof members.alias, "%s", spec.host);
     }
     return members;
@@ -159,19 +159,19 @@ connector_for_members(const struct connector *w, const char *place)
 /* -- connecting -------------------------------------------------------------------------------- */
 
 static err_t
-way_fail(const struct channel *c, const char *place, const char *what, struct err_detail *d)
+way_fail(const struct channel *c, const char *address, const char *what, struct err_detail *d)
 {
     char room[TLS_ERROR_TEXT];
 
     if (errno == EAGAIN || errno == EWOULDBLOCK) {
-        return err_set(d, ERR_TIMEOUT, "%s: %s: no answer in time", place, what);
+        return err_set(d, ERR_TIMEOUT, "%s: %s: no answer in time", address, what);
     }
-    return err_set(d, ERR_IO, "%s: %s: %s", place, what, channel_error(c, room));
+    return err_set(d, ERR_IO, "%s: %s: %s", address, what, channel_error(c, room));
 }
 
 /* Runs the TLS handshake.  host is the default name that the certificate must match. */
 static err_t
-way_secure(const struct connector *w, const char *place, const char *host, struct channel *c,
+way_secure(const struct connector *w, const char *address, const char *host, struct channel *c,
            struct err_detail *d)
 {
     int up;
@@ -185,35 +185,35 @@ way_secure(const struct connector *w, const char *place, const char *host, struc
     }
     up = tls_handshake(c->tls);
     if (up == 0) {
-        return err_set(d, ERR_IO, "%s: TLS: the server closed the connection", place);
+        return err_set(d, ERR_IO, "%s: TLS: the server closed the connection", address);
     }
-    return up == 1 ? ERR_OK : way_fail(c, place, "TLS", d);
+    return up == 1 ? ERR_OK : way_fail(c, address, "TLS", d);
 }
 
 /* Sends the login request and checks the reply. */
 static err_t
-way_greet(const struct connector *w, const char *place, struct channel *c, struct err_detail *d)
+way_greet(const struct connector *w, const char *address, struct channel *c, struct err_detail *d)
 {
     char answer[ANSWER_MAX], quoted[LOG_QUOTE_MAX];
     size_t len = 0;
 
     if (channel_send_all(c, slice_of(w->hello.ptr, w->hello.len)) < 0) {
-        return way_fail(c, place, "login", d);
+        return way_fail(c, address, "login", d);
     }
     while (len < w->welcome.len) {
         ssize_t n = channel_recv(c, answer + len, sizeof answer - len);
 
         if (n < 0 && errno != EINTR) {
-            return way_fail(c, place, "login", d);
+            return way_fail(c, address, "login", d);
         }
         if (n == 0) {
-            return err_set(d, ERR_DENIED, "%s: login: the server closed the connection", place);
+            return err_set(d, ERR_DENIED, "%s: login: the server closed the connection", address);
         }
         len += n < 0 ? 0 : (size_t)n;
     }
     return slice_eq(slice_of(answer, len), w->welcome)
                ? ERR_OK
-               : err_set(d, ERR_DENIED, "%s: login: the server answers %s", place,
+               : err_set(d, ERR_DENIED, "%s: login: the server answers %s", address,
                          log_quote(slice_of(answer, len), quoted));
 }
 
@@ -228,25 +228,25 @@ connector_limit(const struct channel *c, usec_t timeout)
 }
 
 err_t
-connector_connect(const struct connector *w, const char *place, int port, usec_t timeout,
+connector_connect(const struct connector *w, const char *address, int port, usec_t timeout,
                   struct channel *ret, struct err_detail *d)
 {
     struct channel c = channel_of(-1);
     struct listen_addr_spec spec = { .host = "" };
-    bool is_path = strchr(place, '/') != NULL;
+    bool is_path = strchr(address, '/') != NULL;
     const char *rest;
-    err_t e = is_path ? ERR_OK : listen_addr_parse(place, &spec, &rest, d);
+    err_t e = is_path ? ERR_OK : listen_addr_parse(address, &spec, &rest, d);
 
-    e = e ? e : dial_connect(place, port, timeout, &c.fd, d);
+    e = e ? e : dial_connect(address, port, timeout, &c.fd, d);
     if (e) {
         return e;
     }
     connector_limit(&c, timeout);
     if (w && w->tls && !is_path && spec.tls != LISTEN_ADDR_TLS_OFF) {
-        e = way_secure(w, place, spec.host, &c, d);
+        e = way_secure(w, address, spec.host, &c, d);
     }
     if (!e && w && w->hello.len > 0 && spec.tls != LISTEN_ADDR_TLS_OFF) {
-        e = way_greet(w, place, &c, d);
+        e = way_greet(w, address, &c, d);
     }
     if (e) {
         channel_close(&c);

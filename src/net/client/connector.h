@@ -47,14 +47,14 @@ void connector_close(struct connector *w);
 /* Returns a connector for the other nodes of the cluster at place.  It also accepts a certificate
  * for the host of place, because nodes often share one that lacks their addresses.  The result
  * borrows from w, which may be NULL; do not close it. */
-struct connector connector_for_members(const struct connector *w, const char *place);
+struct connector connector_for_members(const struct connector *w, const char *address);
 
 /*
  * Connects to place (see dial.h) and logs in; w may be NULL.  Unix sockets never use TLS.
  * "notls:HOST" uses no TLS and sends no password.  timeout applies to each step; see
  * connector_limit().
  */
-MUST_CHECK err_t connector_connect(const struct connector *w, const char *place, int port,
+MUST_CHECK err_t connector_connect(const struct connector *w, const char *address, int port,
                                    usec_t timeout, struct channel *ret, struct err_detail *d);
 /* Makes a blocking channel_recv() or channel_send() fail with EAGAIN when idle for timeout. */
 void connector_limit(const struct channel *c, usec_t timeout);

@@ -73,7 +73,7 @@ path_connect(const char *path, usec_t timeout, int *ret, struct err_detail *d)
 }
 
 err_t
-dial_connect(const char *place, int port, usec_t timeout, int *ret, struct err_detail *d)
+dial_connect(const char *address, int port, usec_t timeout, int *ret, struct err_detail *d)
 {
     struct addrinfo *list;
     struct listen_addr_spec spec;
@@ -81,15 +81,15 @@ dial_connect(const char *place, int port, usec_t timeout, int *ret, struct err_d
     int fd = -1;
     err_t e;
 
-    if (strchr(place, '/')) {
-        return path_connect(place, timeout, ret, d);
+    if (strchr(address, '/')) {
+        return path_connect(address, timeout, ret, d);
     }
-    e = listen_addr_parse(place, &spec, &rest, d);
+    e = listen_addr_parse(address, &spec, &rest, d);
     if (e) {
         return e;
     }
     if (rest || spec.host[0] == '\0') {
-        return err_set(d, ERR_INVALID, "\"%s\" is not one server", place);
+        return err_set(d, ERR_INVALID, "\"%s\" is not one server", address);
     }
     e = listen_addr_resolve(&spec, port, AF_UNSPEC, &list, d);
     if (e) {
@@ -98,7 +98,7 @@ dial_connect(const char *place, int port, usec_t timeout, int *ret, struct err_d
     for (const struct addrinfo *a = list; a && fd < 0; a = a->ai_next) {
         fd = address_connect(a->ai_addr, a->ai_addrlen, timeout);
     }
-    e = fd < 0 ? err_set(d, ERR_IO, "%s: %s", place, strerror(errno)) : ERR_OK;
+    e = fd < 0 ? err_set(d, ERR_IO, "%s: %s", address, strerror(errno)) : ERR_OK;
     freeaddrinfo(list);
     if (!e) {
         *ret = fd;

@@ -10,5 +10,5 @@
  * default port.  Tries every address of the host, each for at most timeout.  *ret is a blocking
  * socket with TCP_NODELAY; the caller closes it.
  */
-MUST_CHECK err_t dial_connect(const char *place, int port, usec_t timeout, int *ret,
+MUST_CHECK err_t dial_connect(const char *address, int port, usec_t timeout, int *ret,
                               struct err_detail *d);

@@ -6,22 +6,22 @@
 #define CHUNK 65536 /* bytes per recv() */
 
 void
-text_client_adopt(struct text_client *a, struct channel *link, const char *place, usec_t timeout)
+text_client_adopt(struct text_client *a, struct channel *link, const char *address, usec_t timeout)
 {
-    *a = (struct text_client){ .link = *link, .place = place, .timeout = timeout,
+    *a = (struct text_client){ .link = *link, .address = address, .timeout = timeout,
                                .heard = true };
     *link = channel_of(-1);
     connector_limit(&a->link, timeout);
 }
 
 err_t
-text_client_open(struct text_client *a, const struct connector *way, const char *place,
+text_client_open(struct text_client *a, const struct connector *way, const char *address,
                  usec_t timeout, struct err_detail *d)
 {
     *a = (struct text_client){
-        .link = channel_of(-1), .way = way, .place = place, .timeout = timeout
+        .link = channel_of(-1), .way = way, .address = address, .timeout = timeout
     };
-    return connector_connect(way, place, TEXT_CLIENT_PORT, timeout, &a->link, d);
+    return connector_connect(way, address, TEXT_CLIENT_PORT, timeout, &a->link, d);
 }
 
 void
@@ -38,7 +38,7 @@ err_t
 text_client_reopen(struct text_client *a, struct err_detail *d)
 {
     text_client_close(a);
-    return text_client_open(a, a->way, a->place, a->timeout, d);
+    return text_client_open(a, a->way, a->address, a->timeout, d);
 }
 
 static err_t
@@ -47,9 +47,9 @@ ask_fail(const struct text_client *a, const char *what, struct err_detail *d)
     char room[TLS_ERROR_TEXT];
 
     if (errno == EAGAIN || errno == EWOULDBLOCK) {
-        return err_set(d, ERR_TIMEOUT, "%s: no answer in time", a->place);
+        return err_set(d, ERR_TIMEOUT, "%s: no answer in time", a->address);
     }
-    return err_set(d, ERR_IO, "%s: %s: %s", a->place, what,
+    return err_set(d, ERR_IO, "%s: %s: %s", a->address, what,
                    channel_error(&a->link, room));
 }
 
@@ -85,7 +85,7 @@ ask_receive(struct text_client *a, struct err_detail *d)
     }
     if (n <= 0) {
         /* A TLS server closes plaintext connections; with unread input, that is a reset. */
-        return err_set(d, ERR_IO, "%s: the server closed the connection%s", a->place,
+        return err_set(d, ERR_IO, "%s: the server closed the connection%s", a->address,
                        a->heard || a->link.tls != NULL ? "" : "; does it want --tls?");
     }
     a->heard = true;
@@ -114,10 +114,10 @@ text_client_line(struct text_client *a, struct slice *ret, struct err_detail *d)
         }
         searched = rest.len;
         if (searched > TEXT_CLIENT_LINE_MAX) {
-            return err_set(d, ERR_CORRUPT, "%s: unterminated line", a->place);
+            return err_set(d, ERR_CORRUPT, "%s: unterminated line", a->address);
         }
         if (until != 0 && clock_now() > until) {
-            return err_set(d, ERR_TIMEOUT, "%s: timed out in the middle of a line", a->place);
+            return err_set(d, ERR_TIMEOUT, "%s: timed out in the middle of a line", a->address);
         }
         until = until != 0 ? until : clock_now() + 2 * a->timeout;
         e = ask_receive(a, d);

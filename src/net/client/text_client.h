@@ -21,16 +21,16 @@ struct text_client {
     size_t     used; /* bytes of in already returned */
     struct buf in;
     const struct connector *way; /* not owned; NULL: no TLS and no login */
-    const char *place;           /* not owned */
+    const char *address;         /* not owned */
     usec_t timeout;
     bool heard;              /* true if data was received, or the connection was adopted */
 };
 
 /* Connects; see connector.h and dial.h.  timeout is the idle timeout of all calls. */
 MUST_CHECK err_t text_client_open(struct text_client *a, const struct connector *way,
-                                  const char *place, usec_t timeout, struct err_detail *d);
+                                  const char *address, usec_t timeout, struct err_detail *d);
 /* The same for a connected channel.  Takes ownership and marks *link as closed. */
-void text_client_adopt(struct text_client *a, struct channel *link, const char *place,
+void text_client_adopt(struct text_client *a, struct channel *link, const char *address,
                        usec_t timeout);
 /* No-op if closed. */
 void text_client_close(struct text_client *a);

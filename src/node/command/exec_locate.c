@@ -66,7 +66,7 @@ where_answer(struct worker *w, struct slice key, struct reply *r)
     for (unsigned i = 0; ok && i < count; i++) {
         char place[16];
 
-        snprintf(place, sizeof place, " %s", cluster_place_text(v->node[replica[i]].place));
+        snprintf(place, sizeof place, " %s", cluster_ring_state_text(v->node[replica[i]].place));
         ok = node_add(b, "holder", v, replica[i], place);
     }
     for (unsigned i = 0; ok && i < count; i++) {

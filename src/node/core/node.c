@@ -55,7 +55,7 @@ node_metrics(struct node *n, struct metrics_sum *ret)
 {
     *ret = (struct metrics_sum){ { 0 } };
     metrics_collect(ret, &n->shared);
-    metrics_collect(ret, &n->upkeep);
+    metrics_collect(ret, &n->maintenance);
     metrics_collect(ret, &n->disk);
     metrics_collect(ret, &n->snapshots);
     metrics_collect(ret, &n->recovery);

@@ -42,7 +42,7 @@ enum node_request {
 };
 
 /* Facts about the process that "stats" shows and only the daemon knows. */
-struct node_facts {
+struct process_info {
     int64_t     pid;
     usec_t      start;            /* time of day */
     const char *event_library;    /* e.g. "libev 4.33" */
@@ -84,11 +84,11 @@ struct node {
     struct stats_prefix  *prefixes;   /* node/stats/stats_prefix.h: "stats detail" */
     struct watches       *watches;    /* node/stats/watch.h: "watch" */
     struct history       *history;    /* node/stats/history.h: "stats history" */
-    struct node_facts     facts;
+    struct process_info   facts;
     struct worker        *workers[NODE_WORKERS_MAX];
     unsigned              worker_count;
     struct metrics        shared;     /* the row of the main thread: accepts, refusals */
-    struct metrics        upkeep;     /* of the maintenance thread */
+    struct metrics        maintenance; /* of the maintenance thread */
     struct metrics        disk;       /* of the write-ahead log thread */
     struct metrics        snapshots;  /* of the snapshot thread */
     struct metrics        recovery;   /* of recovery at startup */
@@ -97,7 +97,7 @@ struct node {
     struct latency       *latency_base; /* the same for latency.h, or NULL; under latency_lock */
     struct spin           latency_lock;
     _Atomic(struct view *) view;      /* NULL: standalone. See worker_turn() */
-    _Atomic uint64_t      upkeep_seen; /* number of the maintenance thread's view */
+    _Atomic uint64_t      maintenance_seen; /* number of the maintenance thread's view */
     _Atomic uint64_t      swept;      /* held_number of the last sweep: ownership.h */
     _Atomic bool          gap;        /* this node has missed updates and must resync */
     struct clock_skew     skew;

@@ -19,7 +19,7 @@ sweep_record(void *arg, const struct store_record *r, uint8_t class_id)
     if (view_primary(v, r->key, hash) != v->self &&
         !(view_holds(v, r->key, hash) && view_has_held(v, r->key, hash)) &&
         store_mark_unverified(s->ctx, r->key, hash, UINT64_MAX)) {
-        metric_add(&s->node->upkeep, M_STRAYS, 1);
+        metric_add(&s->node->maintenance, M_STRAYS, 1);
     }
 }
 

@@ -81,7 +81,7 @@ resync_ask(struct link *l, usec_t now)
     const struct store *s = l->peers->worker->node->store;
     unsigned names = l->resync->applier.wanted_count;
     struct peer_resync resync = {
-        .goal = v->next_places,
+        .goal = v->next_ring_id,
         .from = v->node[v->self].info.id,
         .cursor = l->resync->cursor,
         .since = store_unverified(s) > 0 ? store_version_at(s, v->sure_until) : 0,
@@ -410,7 +410,7 @@ resync_is_told(const struct worker *w, const struct peer_resync *resync, uint16_
 {
     const struct view *v = w->view;
 
-    if (target == VIEW_NO_NODE || v->next_places != resync->goal || v->waits ||
+    if (target == VIEW_NO_NODE || v->next_ring_id != resync->goal || v->waits ||
         (v->node[target].state != MEMBER_ALIVE && v->node[target].state != MEMBER_SUSPECT)) {
         return false;
     }

@@ -168,7 +168,7 @@ idle_estimate(struct node *n, unsigned classes)
     if (count > 0) {
         h->idle_sum += sum / count;
         h->idle_weight += 1;
-        metric_set(&n->upkeep, M_EVICTED_IDLE, (int64_t)(h->idle_sum / h->idle_weight + 0.5));
+        metric_set(&n->maintenance, M_EVICTED_IDLE, (int64_t)(h->idle_sum / h->idle_weight + 0.5));
     }
 }
 
@@ -249,7 +249,7 @@ history_sample(struct node *n, usec_t now, usec_t wall)
     s.value[CONNECTIONS] = (float)m.value[M_CURR_CONNS];
     s.value[MEMORY] = (float)m.value[M_CURR_BYTES];
     s.value[LIMIT] = (float)store.limit;
-    s.value[IDLE] = (float)metric_get(&n->upkeep, M_EVICTED_IDLE);
+    s.value[IDLE] = (float)metric_get(&n->maintenance, M_EVICTED_IDLE);
     if (is_first) {
         history_note(h, wall, "started", 0, "");
         return;

@@ -39,7 +39,7 @@ addr_format(const struct cluster_addr *a, char *out, size_t size)
 static const char *
 place_text(const struct view_node *n)
 {
-    return n->in_ring || n->in_next ? cluster_place_text(n->place) : "-";
+    return n->in_ring || n->in_next ? cluster_ring_state_text(n->place) : "-";
 }
 
 static const char *
@@ -168,7 +168,7 @@ copying_look(const struct worker *w)
         .offers = work.unverified != 0 || view_has_past(v),
         .ready = view_is_serving(v) && !v->waits && work.gap == 0 && !v->past_lost &&
                  (v->copies == 0 || all) &&
-                 (all || v->node[v->self].info.ready == v->next_places || !view_gains(v)),
+                 (all || v->node[v->self].info.ready == v->next_ring_id || !view_gains(v)),
     };
 }
 
@@ -188,7 +188,7 @@ all_in_sync(const struct view *v, const struct copying *own)
         }
     }
     return own->ready && !own->copies && !own->offers && !own->skewed &&
-           v->next_places == v->ring_places;
+           v->next_ring_id == v->ring_id;
 }
 
 /* -- stats cluster ----------------------------------------------------------------------------- */
@@ -355,7 +355,7 @@ stats_ring_emit(struct stats_sink *s)
     }
     stats_emit(s, "placement", placement_text(v->placement));
     stats_emit_number(s, "replicas", v->replicas);
-    stats_emit(s, "changing", v->next_places != v->ring_places ? "yes" : "no");
+    stats_emit(s, "changing", v->next_ring_id != v->ring_id ? "yes" : "no");
     stats_emit_number(s, "nodes", nodes);
     stats_emit_number(s, "points", (int64_t)ring_points(v->ring));
     stats_emit_number(s, "ring_ops", v->ring_ops);

@@ -499,7 +499,7 @@ watch_member(const struct watch_from *f, const char *event, const struct member_
 }
 
 void
-watch_place(const struct watch_from *f, const char *place, const struct member_info *m)
+watch_ring_state(const struct watch_from *f, const char *place, const struct member_info *m)
 {
     char name[CLUSTER_NAME_MAX], text[KEY_TEXT];
 

@@ -110,7 +110,7 @@ void watch_failed(const struct watch_from *f, int fd, const char *message);
 void watch_tls_failed(const struct watch_from *f, int fd, const char *message);
 /* Report a membership event, or a new ring state, as one word. */
 void watch_member(const struct watch_from *f, const char *event, const struct member_info *m);
-void watch_place(const struct watch_from *f, const char *place, const struct member_info *m);
+void watch_ring_state(const struct watch_from *f, const char *place, const struct member_info *m);
 /* Emits the events queued in ctx: evictions, page moves, crawler runs.  The thread of ctx. */
 void watch_store_events(const struct watch_from *f, struct store_ctx *ctx);
 

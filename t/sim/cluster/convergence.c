@@ -176,7 +176,7 @@ run_is_whole(struct run *r)
         const struct view *v = r->host[i].running ? atomic_load(&r->host[i].node->view) : NULL;
 
         if (r->host[i].runs > 0 &&
-            (!v || !view_is_serving(v) || v->copies || v->next_places != v->ring_places)) {
+            (!v || !view_is_serving(v) || v->copies || v->next_ring_id != v->ring_id)) {
             return false;
         }
     }
@@ -191,7 +191,7 @@ host_is_whole(const struct host *h, const struct view *v)
 
     membership_progress_get(h->node, &work);
     return view_is_serving(v) && !v->waits && !work.gap && !view_has_past(v) &&
-           (v->copies == 0 || work.copied == v->copies) && v->next_places == v->ring_places &&
+           (v->copies == 0 || work.copied == v->copies) && v->next_ring_id == v->ring_id &&
            store_unverified(h->node->store) == 0;
 }
 

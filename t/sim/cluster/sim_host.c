@@ -24,7 +24,7 @@
 #define LEAVE_TIME    (300 * USEC_PER_MSEC)
 #define DISK_EVERY (USEC_PER_SEC / 2) /* a crash loses the changes since the last snapshot */
 #define UPKEEP_EVERY  (1 * USEC_PER_SEC)
-#define UPKEEP_BUDGET 1000u /* items, buckets */
+#define TICK_BUDGET 1000u /* items, buckets */
 #define WAKE_MAX      (1 * USEC_PER_SEC)
 #define SYNCS_MAX     16u
 
@@ -334,7 +334,7 @@ static void
 host_drop_views(struct host *h)
 {
     struct view_old **at = &h->old_views;
-    uint64_t seen = atomic_load(&h->node->upkeep_seen);
+    uint64_t seen = atomic_load(&h->node->maintenance_seen);
 
     for (unsigned i = 0; i < h->worker_count; i++) {
         uint64_t n = atomic_load(&h->node->workers[i]->view_seen);
@@ -377,7 +377,7 @@ host_adopt(struct host *h, struct view *v)
     for (unsigned i = 0; i < h->worker_count; i++) {
         loop_hurry(&h->loop[1 + i]);
     }
-    timer_hasten(h->world, &h->upkeep, h->world->now + 100);
+    timer_hasten(h->world, &h->maintenance, h->world->now + 100);
     sim_trace(h->world, "node %u: view %" PRIu64 ", %u nodes, ring %016" PRIx64 "%s%s%s%s",
               h->index, v->number, v->count, v->ring_digest, view_is_serving(v) ? ", serving" : "",
               v->waits ? ", waits" : "", v->past_lost ? ", compares" : "",
@@ -398,7 +398,7 @@ host_take_note(struct host *h, const struct membership_event *n)
         break;
     case MEMBERSHIP_RING:
         sim_trace(h->world, "node %u: ring entry %d, state %s, of %s, stamp %" PRId64, h->index,
-                  n->op.kind, cluster_place_text(n->op.state),
+                  n->op.kind, cluster_ring_state_text(n->op.state),
                   n->op.host[0] ? n->op.host : n->info.host, n->op.stamp);
         break;
     case MEMBERSHIP_ISOLATED:
@@ -544,8 +544,8 @@ host_on_upkeep(void *arg)
             disk_write(&h->disk, h->upkeep_ctx, host_now(h));
         }
         if (v) {
-            atomic_store(&h->node->upkeep_seen, v->number);
-            if (ownership_cleanup(h->node, v, h->upkeep_ctx, &h->strays, UPKEEP_BUDGET)) {
+            atomic_store(&h->node->maintenance_seen, v->number);
+            if (ownership_cleanup(h->node, v, h->upkeep_ctx, &h->strays, TICK_BUDGET)) {
                 next = 100;
             }
             if (h->control) {
@@ -554,7 +554,7 @@ host_on_upkeep(void *arg)
         }
         host_drop_views(h);
     }
-    timer_set(h->world, &h->upkeep, h->world->now + next);
+    timer_set(h->world, &h->maintenance, h->world->now + next);
 }
 
 static void
@@ -583,7 +583,7 @@ host_init(struct host *h, struct sim_clock *w, struct sim_network *p, unsigned i
         timer_init(&l->turn, loop_on_turn, l);
         timer_init(&l->wake, loop_on_wake, l);
     }
-    timer_init(&h->upkeep, host_on_upkeep, h);
+    timer_init(&h->maintenance, host_on_upkeep, h);
     timer_init(&h->leave, host_on_left, h);
     h->packets_last = &h->packets;
     p->site[index] = (struct site){
@@ -696,7 +696,7 @@ host_start_control(struct host *h)
 void
 host_start(struct host *h)
 {
-    static const struct node_facts facts = { .event_library = "none" };
+    static const struct process_info facts = { .event_library = "none" };
     struct err_detail d = { "" };
 
     assert(!h->running);
@@ -720,11 +720,11 @@ host_start(struct host *h)
         sim_need(h->loop[1 + i].worker);
         worker_turn(h->loop[1 + i].worker, host_now(h));
     }
-    h->upkeep_ctx = store_ctx_new(h->node->store, &h->node->upkeep);
+    h->upkeep_ctx = store_ctx_new(h->node->store, &h->node->maintenance);
     sim_need(h->upkeep_ctx);
     store_turn(h->upkeep_ctx, host_now(h));
     disk_read(&h->disk, h->upkeep_ctx);
-    timer_set(h->world, &h->upkeep, h->world->now + UPKEEP_EVERY);
+    timer_set(h->world, &h->maintenance, h->world->now + UPKEEP_EVERY);
     h->paths->site[h->index].powered = true;
     h->paths->site[h->index].listening = true;
     sim_trace(h->world, "node %u: starts", h->index);
@@ -779,7 +779,7 @@ host_crash(struct host *h, bool silent)
         timer_stop(h->world, &h->loop[i].wake);
         h->loop[i].worker = NULL;
     }
-    timer_stop(h->world, &h->upkeep);
+    timer_stop(h->world, &h->maintenance);
     timer_stop(h->world, &h->leave);
     host_drop_packets(h);
     membership_free(h->control);

@@ -90,7 +90,7 @@ struct host {
     struct membership *control;
     struct metrics control_metrics;
     struct store_ctx *upkeep_ctx;
-    struct timer upkeep, leave;
+    struct timer maintenance, leave;
     struct ownership_cursor strays;
     struct membership_progress work; /* as last reported to membership */
     bool is_up;     /* it has finished joining and accepts clients */

@@ -65,7 +65,7 @@ persist_sim_look(struct persist_sim *v, unsigned key, struct buf *bytes)
 static void
 node_make(struct persist_sim *v)
 {
-    static const struct node_facts facts = { .event_library = "none" };
+    static const struct process_info facts = { .event_library = "none" };
     struct wal_buffer_config wal = { .queues = v->workers + 1,
                                          .queue_bytes = LANE_BYTES,
                                          .always = v->fsync == SETTINGS_FSYNC_ALWAYS };
@@ -85,7 +85,7 @@ node_make(struct persist_sim *v)
     memset(&v->eye_row, 0, sizeof v->eye_row);
     memset(&v->upkeep_row, 0, sizeof v->upkeep_row);
     v->eye = store_ctx_new(v->node->store, &v->eye_row);
-    v->upkeep = store_ctx_new(v->node->store, &v->upkeep_row);
+    v->maintenance = store_ctx_new(v->node->store, &v->upkeep_row);
     v->snapshot.ctx = store_ctx_new(v->node->store, &v->node->snapshots);
 }
 
@@ -385,9 +385,9 @@ persist_sim_snapshot(struct persist_sim *v)
 void
 persist_sim_upkeep(struct persist_sim *v)
 {
-    store_turn(v->upkeep, v->now);
-    (void)store_tick(v->upkeep, 1 + persist_sim_pick(v, 1000));
-    wal_buffer_put_evicted(v->node->wal, v->workers, v->upkeep);
+    store_turn(v->maintenance, v->now);
+    (void)store_tick(v->maintenance, 1 + persist_sim_pick(v, 1000));
+    wal_buffer_put_evicted(v->node->wal, v->workers, v->maintenance);
 }
 
 /* -- shutdown ---------------------------------------------------------------------------------- */
@@ -424,7 +424,7 @@ persist_sim_drop(struct persist_sim *v)
     wal_writer_free(v->wal_writer);
     v->wal_writer = NULL;
     store_ctx_free(v->snapshot.ctx);
-    store_ctx_free(v->upkeep);
+    store_ctx_free(v->maintenance);
     store_ctx_free(v->eye);
     node_free(v->node);
     v->node = NULL;

@@ -124,7 +124,7 @@ struct persist_sim {
     struct wal_writer *wal_writer;
     struct metrics eye_row, upkeep_row;
     struct store_ctx *eye; /* for inspecting the store */
-    struct store_ctx *upkeep;
+    struct store_ctx *maintenance;
     bool serves; /* clients are served */
     bool wants_stop;
     uint64_t woken;  /* mask of the workers that were woken */
@@ -176,7 +176,7 @@ const char *trait_word(enum trait t);
 /* Starts the node from the disk and checks the recovered data against the model. Returns false on
  * power loss; p then holds the remaining guarantee. */
 bool persist_sim_start(struct persist_sim *v, struct guarantee *p);
-/* One step of the writer, of a snapshot, of the upkeep thread. */
+/* One step of the writer, of a snapshot, of the maintenance thread. */
 void persist_sim_write(struct persist_sim *v);
 void persist_sim_snapshot(struct persist_sim *v);
 void persist_sim_upkeep(struct persist_sim *v);

@@ -110,9 +110,9 @@ Test(admin_events, mutations_are_collected_from_all_live_nodes)
     struct buf places = { 0 };
 
     fake_answers = answers;
-    cr_assert(admin_events_places(&none, &places));
+    cr_assert(admin_events_addresses(&none, &places));
     cr_expect(eq(sz, places.len, 0));
-    cr_assert(admin_events_places(&e, &places));
+    cr_assert(admin_events_addresses(&e, &places));
     cr_expect(slice_eq(slice_of(places.ptr, places.len), slice_of("h:2\0h:4\0", 8)));
     cr_expect(strcmp(admin_events_command(&e, false), "watch mutations deletions\r\n") == 0);
     buf_free(&places);

@@ -157,7 +157,7 @@ Test(view, next_owner_becomes_primary)
             cr_assert(ring_entries_merge(o, &op));
             fewer = view_of(member, 3, o);
             cr_expect(eq(int, all->placement, placement));
-            cr_expect(eq(u64, all->ring_places, fewer->ring_places), "nothing moves");
+            cr_expect(eq(u64, all->ring_id, fewer->ring_id), "nothing moves");
             for (unsigned i = 0; i < 1000; i++) {
                 uint16_t before = acting(all, i), after = acting(fewer, i);
 

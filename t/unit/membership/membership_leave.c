@@ -79,14 +79,14 @@ Test(membership_leave, restarted_node_keeps_its_ring_entry)
     uint64_t digest;
 
     cluster(3);
-    digest = world.node[0].view->ring_places;
+    digest = world.node[0].view->ring_id;
     stop(2);
     pass(10 * SEC);
     start(2);
     seeds(2, 0, 2);
     pass(5 * SEC);
     agree(3, 3);
-    cr_expect(eq(u64, world.node[0].view->ring_places, digest));
+    cr_expect(eq(u64, world.node[0].view->ring_id, digest));
     cr_expect(eq(uint, world.node[0].changed[SWIM_RETURNED], 1));
 }
 
@@ -96,13 +96,13 @@ Test(membership_leave, unnoticed_restart_keeps_the_ring)
     uint64_t digest;
 
     cluster(3);
-    digest = world.node[0].view->ring_places;
+    digest = world.node[0].view->ring_id;
     stop(2);
     start(2);
     seeds(2, 0, 2);
     pass(20 * SEC);
     agree(3, 3);
-    cr_expect(eq(u64, world.node[0].view->ring_places, digest));
+    cr_expect(eq(u64, world.node[0].view->ring_id, digest));
     cr_expect(eq(uint, world.node[0].view->node[view_find(world.node[0].view, id_of(2))].state,
                  MEMBER_ALIVE));
 }

@@ -210,7 +210,7 @@ set_and_delete(struct engine *e, const char *key)
 }
 
 static void
-upkeep(struct engine *e, bool keep, double seconds)
+maintenance(struct engine *e, bool keep, double seconds)
 {
     engine_pass(e, seconds);
     while (store_keep_deletions(e->ctx, keep, 100)) {
@@ -224,12 +224,12 @@ Test(tombstone_gc, kept_deletion_outlives_its_time_and_leaves_a_floor)
     struct engine e;
 
     engine_init(&e, &config);
-    upkeep(&e, true, 0);
+    maintenance(&e, true, 0);
     struct store_record old = set_and_delete(&e, "k");
-    upkeep(&e, true, 3600);
+    maintenance(&e, true, 3600);
     engine_settle(&e);
     cr_expect_eq(store_decide_handoff(e.ctx, &old), STORE_OLDER);
-    upkeep(&e, false, 1);
+    maintenance(&e, false, 1);
     cr_expect_eq(engine_metric(&e, M_TOMBSTONE_BYTES), 0);
     cr_expect_eq(store_decide_handoff(e.ctx, &old), STORE_PURGED);
     engine_fini(&e);
@@ -246,7 +246,7 @@ Test(tombstone_gc, oldest_kept_deletions_go_beyond_two_percent_of_memory)
 
     engine_init(&e, &config);
     for (unsigned i = 0; i < COUNT; i++) {
-        upkeep(&e, true, 1);
+        maintenance(&e, true, 1);
         snprintf(key[i], sizeof key[i], "key-%u", i);
         old[i] = set_and_delete(&e, key[i]);
         cr_assert_leq(engine_metric(&e, M_TOMBSTONE_BYTES), (1 << 20) / 50);

@@ -149,7 +149,7 @@ Test(http_tls_proxy, client_that_never_reads_times_out)
     struct channel c;
     int server;
 
-    relays.patience = USEC_PER_SEC / 10;
+    relays.timeout = USEC_PER_SEC / 10;
     c = begin(&server);
     answer_much(server);
     say(&c, sizeof piece);
@@ -179,7 +179,7 @@ Test(http_tls_proxy, slow_closing_clients_are_limited)
     struct channel c[MANY];
     int server;
 
-    relays.patience = 10 * DEADLINE;
+    relays.timeout = 10 * DEADLINE;
     for (int i = 0; i < MANY; i++) {
         c[i] = begin(&server);
         answer_much(server);

@@ -168,7 +168,7 @@ side_open(struct side *s, node_id id, char letter, struct peer_auth *trust)
     cr_assert(eq(int, cluster_conns_open(&s->conns, &loop, trust, &ops, s), ERR_OK));
     s->conns.self = (struct peer_hello){ .version_min = 1, .version_max = 1, .label = LABEL,
                                          .from = id, .nonce = 1000 + id };
-    s->conns.patience = 5 * USEC_PER_SEC;
+    s->conns.timeout = 5 * USEC_PER_SEC;
     listener_start(&s->listener, &loop, &listener_ops, s);
 }
 
@@ -219,8 +219,8 @@ static void
 teardown_keys(void)
 {
     teardown();
-    peer_auth_close(keyed_peer[0].trust);
-    peer_auth_close(keyed_peer[1].trust);
+    peer_auth_close(keyed_peer[0].peer_auth);
+    peer_auth_close(keyed_peer[1].peer_auth);
 }
 
 TestSuite(cluster_conns, .init = setup, .fini = teardown, .timeout = 60);
@@ -337,7 +337,7 @@ Test(cluster_conns, call_to_a_closed_port_fails)
 Test(cluster_conns, call_to_a_silent_peer_times_out)
 {
     listener_pause(&b.listener); /* the kernel accepts all the same */
-    a.conns.patience = 50 * USEC_PER_MSEC;
+    a.conns.timeout = 50 * USEC_PER_MSEC;
     cluster_conns_call(&a.conns, PEER_PROBE, &b.addr, 2);
     until(&a.ended, 1);
     cr_expect(eq(int, a.result.end, CLUSTER_CONNS_FOREIGN));
@@ -460,7 +460,7 @@ Test(cluster_conns, idle_connections_time_out_and_block_no_peer)
 {
     int fd[CLUSTER_CONNS_MAX + 20];
 
-    a.conns.patience = 2 * USEC_PER_SEC;
+    a.conns.timeout = 2 * USEC_PER_SEC;
     for (size_t i = 0; i < sizeof fd / sizeof fd[0]; i++) {
         fd[i] = visit(&a);
         if (i % 32 == 31) {
@@ -624,7 +624,7 @@ Test(cluster_conns_tls, stalled_handshake_times_out)
     int fd[CLUSTER_CONNS_MAX + 20];
 
     setup_keys(KEY_ONE, REQUIRE, KEY_ONE, REQUIRE);
-    a.conns.patience = 300 * USEC_PER_MSEC;
+    a.conns.timeout = 300 * USEC_PER_MSEC;
     for (size_t i = 0; i < sizeof fd / sizeof fd[0]; i++) {
         fd[i] = visit(&a);
         say(fd[i], "\x16\x03\x01\x02\x00\x01", 6);

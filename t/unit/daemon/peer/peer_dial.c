@@ -89,8 +89,8 @@ teardown(void)
     channel_close(&made);
     channel_close(&accepted);
     listener_close(&listener);
-    peer_auth_close(here.trust);
-    peer_auth_close(other.trust);
+    peer_auth_close(here.peer_auth);
+    peer_auth_close(other.peer_auth);
     ev_timer_stop(loop.ev, &pulse);
     loop_fini(&loop);
 }
@@ -126,7 +126,7 @@ begin(usec_t timeout)
                             .from = 1 };
 
     over = false;
-    call = (struct peer_dial){ .trust = here.trust };
+    call = (struct peer_dial){ .peer_auth = here.peer_auth };
     cr_assert(eq(int, peer_dial_start(&call, &loop, &there, &h, 2, timeout, on_done, &call),
                  PEER_FAULT_NONE));
     UNTIL(accepted.fd >= 0);
@@ -166,7 +166,7 @@ say_hello(node_id from, enum peer_verdict verdict)
 
     peer_write_hello(&h, hello);
     if (prove) {
-        peer_auth_add_proof(other.trust, accepted.tls, hello);
+        peer_auth_add_proof(other.peer_auth, accepted.tls, hello);
     }
     say(&accepted, hello, sizeof hello);
 }
@@ -181,7 +181,7 @@ Test(peer_dial, peer_with_the_key_connects_over_tls)
     keyed_peer_open(&here, KEY_TWO KEY_ONE, SETTINGS_ENCRYPT_PREFER);
     keyed_peer_open(&other, KEY_ONE KEY_TWO, SETTINGS_ENCRYPT_REQUIRE);
     begin(DEADLINE);
-    accepted.tls = peer_auth_answer(other.trust, accepted.fd);
+    accepted.tls = peer_auth_answer(other.peer_auth, accepted.fd);
     cr_assert(zero(int, hear(got, sizeof got, &len)));
     cr_assert(len == sizeof got && peer_read_hello(got, &h));
     cr_expect(eq(u64, h.from, 1));
@@ -206,7 +206,7 @@ Test(peer_dial, peer_with_another_key_is_untrusted)
     keyed_peer_open(&here, KEY_ONE, SETTINGS_ENCRYPT_REQUIRE);
     keyed_peer_open(&other, KEY_TWO, SETTINGS_ENCRYPT_REQUIRE);
     begin(DEADLINE);
-    accepted.tls = peer_auth_answer(other.trust, accepted.fd);
+    accepted.tls = peer_auth_answer(other.peer_auth, accepted.fd);
     cr_expect(eq(int, hear(got, sizeof got, &len), EPROTO));
     until_over();
     cr_expect(eq(int, fault, PEER_FAULT_UNTRUSTED));
@@ -227,11 +227,11 @@ Test(peer_dial, certificate_also_needs_a_key_proof)
     keyed_peer_forget(&here);
     for (int i = 0; i < 2; i++) {
         begin(DEADLINE);
-        accepted.tls = peer_auth_answer(other.trust, accepted.fd);
+        accepted.tls = peer_auth_answer(other.peer_auth, accepted.fd);
         cr_assert(zero(int, hear(got, sizeof got, &len)));
-        cr_assert(len == sizeof got && peer_auth_check_proof(other.trust, accepted.tls, got));
+        cr_assert(len == sizeof got && peer_auth_check_proof(other.peer_auth, accepted.tls, got));
         got[PEER_HELLO - 1] ^= 1;
-        cr_expect(zero(int, peer_auth_check_proof(other.trust, accepted.tls, got)));
+        cr_expect(zero(int, peer_auth_check_proof(other.peer_auth, accepted.tls, got)));
         prove = i == 1;
         say_hello(2, PEER_WELCOME);
         until_over();

@@ -799,7 +799,7 @@ Test(forward, own_keys_survive_many_changes)
     end();
 }
 
-/* The ring changes while the upkeep thread goes by the one before: it hides too much. */
+/* The ring changes while the maintenance thread goes by the one before: it hides too much. */
 Test(forward, late_sweep_loses_no_record)
 {
     struct ownership_cursor walk = { 0 };
@@ -820,7 +820,7 @@ Test(forward, late_sweep_loses_no_record)
     says(keyed("set %n 0 0 3\r\nnew\r\n"), "STORED\r\n");
     while (ownership_cleanup(n, v, m.node[0].worker->ctx, &walk, 8)) {
     }
-    cr_expect(eq(i64, metric_get(&n->upkeep, M_STRAYS), 2));
+    cr_expect(eq(i64, metric_get(&n->maintenance, M_STRAYS), 2));
     says(keyed("get %n %f\r\n"), keyed("VALUE %n 0 3\r\nnew\r\nVALUE %f 0 3\r\nold\r\nEND\r\n"));
     view_free(v);
     end();

@@ -126,7 +126,7 @@ ask(uint64_t goal, node_id from, uint64_t cursor, unsigned seen[KEYS])
 static uint64_t
 goal(void)
 {
-    return m.node[0].worker->view->next_places;
+    return m.node[0].worker->view->next_ring_id;
 }
 
 /* A node that joins a cache of any size gets each key once, in bites that leave clients alone. */

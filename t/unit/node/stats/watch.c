@@ -361,7 +361,7 @@ Test(watch, cluster_watcher_observes_no_commands)
         struct member_info m = { .id = 0xa1, .host = "h", .client_port = 1, .name = "cache-1" };
 
         watch_member(&from, "died", &m);
-        watch_place(&from, "lost", &m);
+        watch_ring_state(&from, "lost", &m);
         watch_failed(&from, 9, "Connection reset by peer");
     }
     watched(&watcher, lines, sizeof lines);
