@@ -18,7 +18,7 @@
 
 struct keyed_peer {
     struct settings   settings;
-    struct peer_auth *trust;
+    struct peer_auth *peer_auth;
 };
 
 /* Gives all peers the same certificate. Call before keyed_peer_open(). */

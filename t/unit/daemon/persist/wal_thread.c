@@ -58,7 +58,7 @@ begin(const char *fsync)
     cr_assert_eq(datadir_open(&disk.vfs, 0, "test", &dir, &d), ERR_OK, "%s", d.text);
     facts = ring_file_new(&dir);
     config.node = n.node;
-    config.facts = facts;
+    config.ring = facts;
     cr_assert_eq(wal_thread_start(&config, &writer, &d), ERR_OK, "%s", d.text);
 }
 
