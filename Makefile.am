@@ -1846,7 +1846,7 @@ check-image:
 
 # The context has no default: the test drains a machine of that cluster.
 check-kubernetes:
-	KUBE_CONTEXT='$(KUBE_CONTEXT)' KUBE_IMAGE='$(KUBE_IMAGE)' \
+	KUBE_CONTEXT='$(KUBE_CONTEXT)' KUBE_IMAGE='$(KUBE_IMAGE)' KUBE_ARGS='$(KUBE_ARGS)' \
 	    $(PYTHON3) $(srcdir)/t/container/kubernetes.py
 
 PURE_FILES = \

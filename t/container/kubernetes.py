@@ -1,7 +1,10 @@
 #!/usr/bin/python3
 """Runs contrib/kubernetes/magpie.yaml on a real cluster, 85 % full, and disturbs it under load.
 
-usage: make check-kubernetes KUBE_CONTEXT=NAME [KUBE_IMAGE=IMAGE]
+usage: make check-kubernetes KUBE_CONTEXT=NAME [KUBE_IMAGE=IMAGE] [KUBE_ARGS=ARGUMENTS]
+
+KUBE_ARGS go to magpied: --peer-timeout=2s suits busy machines, and --resync-rate=4m makes small
+pods copy for as long as large ones.
 
 The cluster must have the image.  The test works in a namespace of its own, which it deletes.  It
 cordons one machine for a while, and evicts only its own pods.  Only the manifest's image and
@@ -188,6 +191,8 @@ def install():
         manifest = re.sub(r"memory: \d+Mi", "memory: " + POD_MEMORY, file.read())
     own = re.search(r'^ +image: "(.*)"', manifest, re.M)[1]
     image = os.environ.get("KUBE_IMAGE") or own
+    arguments = json.dumps(os.environ.get("KUBE_ARGS", "").split())
+    manifest = re.sub(r"^( +)command: .*\n", r"\g<0>\1args: %s\n" % arguments, manifest, flags=re.M)
     kubectl("wait", "--for=create", "serviceaccount/default")
     kubectl("apply", "-f", "-", stdin=manifest.replace('"%s"' % own, '"%s"' % image))
     kubectl("run", "client", "--image", image, "--restart=Never", "--command", "--",
