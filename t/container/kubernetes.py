@@ -93,11 +93,11 @@ def fill(nodes):
 
 
 def count_lost(keys):
-    """Reads every key once.  Returns the number of misses."""
+    """Deletes every key and returns the misses.  After a get that misses, the tool would store."""
     report = json.loads(client(
-        "awk 'BEGIN { print \"key,op,size\"; while (i < %d) printf \"k-%%022d,get,0\\n\", i++ }' "
+        "awk 'BEGIN { print \"key,op,size\"; while (i < %d) printf \"k-%%022d,delete,0\\n\", i++ }' "
         "> /tmp/keys && %s --trace /tmp/keys" % (keys, BENCH)))
-    return keys - report["get_hits"]
+    return keys - report["delete_hits"]
 
 
 @contextlib.contextmanager
@@ -122,8 +122,9 @@ def load(keys):
     sums["failures"] += [report["complaint"] for report in reports if report["complaint"]]
 
 
-def under_load(name, keys, action, fits=True):
-    """Runs action under load and checks what the clients saw."""
+def under_load(name, keys, action, fits=True, kills=False):
+    """Runs action under load and checks what the clients saw.  A killed pod may close the
+    connections of one run of the load."""
     used = max(node["bytes"] / node["limit_maxbytes"] for node in stats())
     start = time.monotonic()
     with load(keys) as sums:
@@ -135,13 +136,16 @@ def under_load(name, keys, action, fits=True):
              "%d misses; %d of %d items lost, %d evictions"
              % (name, 100 * used, seconds, sums["operations"], sums["connections"],
                 len(sums["failures"]), sums["errors"], misses, lost, keys, evictions))
-    tap.ok(sums["operations"] > 0 and not sums["failures"] and
-           sums["errors"] + sums["unanswered"] == 0, name + ": no request fails", sums)
+    closed = kills and len(sums["failures"]) == 1 and "closed a connection" in sums["failures"][0]
+    tap.ok(sums["operations"] > 0 and sums["errors"] == 0 and
+           (closed or not (sums["failures"] or sums["unanswered"])),
+           name + ": no connection is refused, no request fails", sums)
     if fits:
         tap.is_((misses, lost), (0, 0), name + ": no miss, no item lost")
     else:
         room = after[0]["limit_maxbytes"] / ITEM_BYTES
-        tap.ok(lost <= evictions and keys - lost > 0.85 * room, name + ": only evicted items miss")
+        tap.ok(lost <= evictions and keys - lost > 0.85 * room, name + ": only evicted items miss",
+               [(node["curr_items"], node["bytes"], node["evictions"]) for node in after])
 
 
 def rolling_update():
@@ -157,7 +161,7 @@ def deleted_pod():
         kubectl("wait", "--for=create", "pod/magpie-1")
         kubectl("wait", "--for=condition=Ready", "pod/magpie-1", "--timeout=%ds" % PATIENCE)
         settle(3)
-    under_load("pod deleted by force", fill(3), action)
+    under_load("pod deleted by force", fill(3), action, kills=True)
 
 
 def drained_machine():
@@ -178,9 +182,11 @@ def drained_machine():
 
 
 def scaling():
-    keys = fill(3)
-    under_load("3 to 5 pods", keys, lambda: scale(5))
+    under_load("3 to 5 pods", fill(3), lambda: scale(5))
     under_load("5 to 2 pods, which the items fill to 85 %", fill(2), lambda: scale(2))
+
+
+def scaling_below_the_data():
     scale(5)
     under_load("5 full pods to 2", fill(5), lambda: scale(2), fits=False)
 
@@ -208,7 +214,7 @@ def main():
     kubectl("create", "namespace", NAMESPACE)
     try:
         install()
-        tap.run([rolling_update, deleted_pod, drained_machine, scaling])
+        tap.run([rolling_update, deleted_pod, drained_machine, scaling, scaling_below_the_data])
     finally:
         kubectl("delete", "namespace", NAMESPACE)
 
