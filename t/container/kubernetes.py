@@ -93,16 +93,15 @@ def fill(nodes):
 
 
 def count_lost(keys):
-    """Deletes every key and returns the misses.  After a get that misses, the tool would store."""
-    report = json.loads(client(
-        "awk 'BEGIN { print \"key,op,size\"; while (i < %d) printf \"k-%%022d,delete,0\\n\", i++ }' "
-        "> /tmp/keys && %s --trace /tmp/keys" % (keys, BENCH)))
+    """Deletes every key and returns the misses.  With gets, the tool would store missed keys."""
+    rows = r'BEGIN { print "key,op,size"; while (i < %d) printf "k-%%022d,delete,0\n", i++ }' % keys
+    report = json.loads(client("awk '%s' > /tmp/keys && %s --trace /tmp/keys" % (rows, BENCH)))
     return keys - report["delete_hits"]
 
 
 @contextlib.contextmanager
 def load(keys):
-    """Runs 1,000 requests a second, 10 % sets.  Yields a dictionary that has the sums afterwards."""
+    """Runs up to 1,000 requests/s, 10 % sets.  Yields a dictionary for the sums at the end."""
     loop = ("for i in $(seq 4000); do test -e /tmp/stop && break; %s --no-prefill "
             "--requests 200 --rate 1000 --seed $i 2>&1 || sleep 0.2; done" % (BENCH + KEYS % keys))
     sums = {}
@@ -198,7 +197,7 @@ def install():
     own = re.search(r'^ +image: "(.*)"', manifest, re.M)[1]
     image = os.environ.get("KUBE_IMAGE") or own
     arguments = json.dumps(os.environ.get("KUBE_ARGS", "").split())
-    manifest = re.sub(r"^( +)command: .*\n", r"\g<0>\1args: %s\n" % arguments, manifest, flags=re.M)
+    manifest = re.sub(r"(?m)^( +)command: .*\n", r"\g<0>\1args: %s\n" % arguments, manifest)
     kubectl("wait", "--for=create", "serviceaccount/default")
     kubectl("apply", "-f", "-", stdin=manifest.replace('"%s"' % own, '"%s"' % image))
     kubectl("run", "client", "--image", image, "--restart=Never", "--command", "--",
