@@ -110,10 +110,12 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - {name: MAGPIE_HOST, value: $(POD_IP)}
             - {name: MAGPIE_JOIN, value: magpie-nodes}
-            - {name: MAGPIE_HTTP, value: "0.0.0.0:8080"}
+            - {name: MAGPIE_HTTP, value: "*:8080"}
             - {name: MAGPIE_MEMORY_LIMIT, value: auto}
             # A pod cannot tell a restart from a scale-down, so it keeps its place.
             - {name: MAGPIE_LEAVE_ON_STOP, value: "no"}
+            # A pod waits this long for others to copy from it: 32 s for each GiB, at least 60 s.
+            - {name: MAGPIE_DRAIN_TIMEOUT, value: 60s}
           ports:
             - {name: memcached, containerPort: 11211}
             - {name: cluster, containerPort: 21211}

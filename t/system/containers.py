@@ -33,6 +33,7 @@ EVERYTHING = ("auth.enabled=true,tls.enabled=true,redis.enabled=true,persistence
               "persistence.storageClass=fast,extraArgs={--threads=2},nodeSelector.disk=ssd,"
               "podLabels.team=a,priorityClassName=high,imagePullSecrets[0].name=registry,"
               "tolerations[0].operator=Exists,service.port=11311,memoryLimit=64m,"
+              "networkPolicy.enabled=true,"
               "metrics.serviceMonitor.enabled=true")
 PATIENCE = 120  # seconds for a tool
 
@@ -152,11 +153,23 @@ def chart_refuses_bad_values():
         return
     for value, word in (("replicas=5", "replicas"),  # the name of other charts
                         ("auth.username=a;b", "username"),  # it stands in a shell command
-                        ("memoryLimit=1Gi", "memoryLimit"),  # not a size of magpied
+                        ("memoryLimit=2Gi", "below resources.limits.memory"),
+                        ("auth.password=secret", "auth.enabled"),
                         ("resources.limits=null", "resources.limits.memory")):
         done = subprocess.run(["helm", "template", CHART, "--set", value], cwd=TOP, check=False,
                               capture_output=True, text=True, timeout=PATIENCE)
         tap.ok(done.returncode != 0 and word in done.stderr, value + " is refused", done.stderr)
+
+
+def time_to_stop_follows_the_memory():
+    """A pod that stops before the previous one has copied from it loses the last replicas."""
+    if not has("time to stop", "helm"):
+        return
+    for values, drain in (("replicaCount=3", 60), ("resources.limits.memory=16Gi", 512),
+                          ("resources.limits=null,memoryLimit=64g", 2048)):
+        text = run("helm", "template", CHART, "--set", values)
+        tap.is_(re.findall(r"(?:GracePeriodSeconds: |DRAIN_TIMEOUT, value: )(\d+)", text),
+                [str(2 * drain + 15), str(drain)], values)
 
 
 @contextlib.contextmanager
@@ -269,7 +282,7 @@ def main():
     tap.run([files_name_the_current_version, build_context_is_enough_to_build,
              image_files_are_enough_to_run, compose_files_are_valid,
              plain_manifest_equals_the_chart, chart_refuses_bad_values,
-             api_server_accepts_the_manifests])
+             time_to_stop_follows_the_memory, api_server_accepts_the_manifests])
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 # Number of pods.  Each key is stored on two of them.
 replicaCount: 3
 
-# Build the image first; doc/kubernetes.md has the commands.
+# Build the image first; doc/containers.md has the commands.
 image:
   repository: magpie
   # Empty: the chart's appVersion.
@@ -16,13 +16,16 @@ fullnameOverride: ""
 resources:
   requests: {cpu: 100m}
   limits: {memory: 1400Mi}
-# Memory for items in each pod, such as 1g.  auto: 75 % of resources.limits.memory, less below 600Mi.
+# Memory for items in each pod, such as 1Gi.  auto: 75 % of resources.limits.memory, less below 600Mi.
 memoryLimit: auto
 
 # Arguments of magpied, such as [--max-connections=4096, --write-level=all]; see doc/settings.md.
 extraArgs: []
 # Variables of magpied, as in a container's "env".
 extraEnvVars: []
+# Files for magpied, as in a pod's "volumes" and a container's "volumeMounts".
+extraVolumes: []
+extraVolumeMounts: []
 
 service:
   type: ClusterIP
@@ -35,6 +38,8 @@ redis:
 
 # The chart generates the password, certificate and cluster key that are not given, and keeps them
 # on upgrades.  "helm template" and Argo CD generate new ones each time: use existingSecret there.
+# Choose auth and tls at installation.  Pods read Secrets when they start: after renewing one, run
+# "kubectl rollout restart".
 
 # Require a login from clients, also for HTTP.
 auth:
@@ -74,12 +79,16 @@ metrics:
     interval: 30s
     labels: {}
 
+# Admit only the nodes to the cluster port, which gives full access without a cluster key.
+networkPolicy:
+  enabled: false
+
 pdb:
   create: true
   maxUnavailable: 1
 
-# Longer than twice drain_timeout, plus the 5 s before the stop signal.
-terminationGracePeriodSeconds: 135
+# 0: twice drain_timeout, which follows the memory of a pod, plus 15.
+terminationGracePeriodSeconds: 0
 
 podAnnotations: {}
 podLabels: {}

@@ -69,3 +69,36 @@ securityContext:
     items: [{key: ca.crt, path: ca.crt}]
 {{- end }}
 {{- end }}
+
+{{/* A size such as 1400Mi, 2G or 512m, in MiB and rounded down.  0 for any other text. */}}
+{{- define "magpie.mebibytes" -}}
+{{- $unit := regexFind "[kmgtKMGT]" . | lower -}}
+{{- $factor := get (dict "" 0.00000095367431640625 "k" 0.0009765625 "m" 1 "g" 1024 "t" 1048576) $unit -}}
+{{- regexFind "^[0-9.]+(e\\+?[0-9]+)?" . | float64 | mulf $factor | floor | int -}}
+{{- end }}
+
+{{/* Ends the rendering if the values cannot work. */}}
+{{- define "magpie.validate" -}}
+{{- $limit := ((.Values.resources).limits).memory -}}
+{{- if and (eq .Values.memoryLimit "auto") (not $limit) }}
+{{- fail "set resources.limits.memory or memoryLimit: each pod would take 75 % of its machine" }}
+{{- end }}
+{{- if and $limit (ge (include "magpie.mebibytes" .Values.memoryLimit | int) (toString $limit | include "magpie.mebibytes" | int)) }}
+{{- fail "memoryLimit must be below resources.limits.memory" }}
+{{- end }}
+{{- if and (or .Values.auth.password .Values.auth.existingSecret) (not .Values.auth.enabled) }}
+{{- fail "a password is given, but auth.enabled is false: the cache would be open" }}
+{{- end }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "magpie.name" .) }}
+{{- $hadKeys := toJson .spec.template.spec | contains "/run/magpie/cluster.keys" }}
+{{- if and .spec.replicas (ne $hadKeys (include "magpie.hasKeys" $ | empty | not)) }}
+{{- fail "pods with and without auth or tls cannot form one cluster: upgrade to replicaCount=0 first, or install a second release" }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Seconds that a stopping pod waits for others to copy from it: its memory at 32 MiB/s. */}}
+{{- define "magpie.drainSeconds" -}}
+{{- $memory := eq .Values.memoryLimit "auto" | ternary ((.Values.resources).limits).memory .Values.memoryLimit -}}
+{{- div (toString $memory | include "magpie.mebibytes" | int) 32 | max 60 -}}
+{{- end }}

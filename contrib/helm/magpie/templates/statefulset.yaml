@@ -1,9 +1,8 @@
 {{- $name := include "magpie.name" . }}
 {{- $hasKeys := include "magpie.hasKeys" . }}
 {{- $scheme := .Values.tls.enabled | ternary "HTTPS" "HTTP" }}
-{{- if and (eq .Values.memoryLimit "auto") (not ((.Values.resources).limits).memory) }}
-{{- fail "set resources.limits.memory or memoryLimit: each pod would take 75 % of its machine" }}
-{{- end }}
+{{- include "magpie.validate" . }}
+{{- $drain := include "magpie.drainSeconds" . | int }}
 {{- $annotations := dict "prometheus.io/scrape" "true" "prometheus.io/port" "8080" }}
 {{- if .Values.tls.enabled }}
 {{- $_ := set $annotations "prometheus.io/scheme" "https" }}
@@ -33,7 +32,7 @@ spec:
     spec:
       {{- include "magpie.pod" . | nindent 6 }}
       # Longer than twice drain_timeout, plus preStop.
-      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default (mul 2 $drain | add 15) }}
       {{- with .Values.affinity }}
       affinity:
         {{- toYaml . | nindent 8 }}
@@ -80,10 +79,12 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - {name: MAGPIE_HOST, value: $(POD_IP)}
             - {name: MAGPIE_JOIN, value: {{ $name }}-nodes}
-            - {name: MAGPIE_HTTP, value: "0.0.0.0:8080"}
+            - {name: MAGPIE_HTTP, value: "*:8080"}
             - {name: MAGPIE_MEMORY_LIMIT, value: {{ .Values.memoryLimit }}}
             # A pod cannot tell a restart from a scale-down, so it keeps its place.
             - {name: MAGPIE_LEAVE_ON_STOP, value: "no"}
+            # A pod waits this long for others to copy from it: 32 s for each GiB, at least 60 s.
+            - {name: MAGPIE_DRAIN_TIMEOUT, value: {{ $drain }}s}
             {{- if .Values.redis.enabled }}
             - {name: MAGPIE_RESP_PORT, value: "6379"}
             {{- end }}
@@ -128,7 +129,7 @@ spec:
             {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
             {{- toYaml .Values.containerSecurityContext | nindent 12 }}
-          {{- if or $hasKeys .Values.persistence.enabled }}
+          {{- if or $hasKeys .Values.persistence.enabled .Values.extraVolumeMounts }}
           volumeMounts:
             {{- if $hasKeys }}
             - {name: secrets, mountPath: /etc/magpie, readOnly: true}
@@ -137,9 +138,17 @@ spec:
             {{- if .Values.persistence.enabled }}
             - {name: data, mountPath: /data}
             {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           {{- end }}
-      {{- if $hasKeys }}
+      {{- if or $hasKeys .Values.extraVolumes }}
       volumes:
+      {{- end }}
+      {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- if $hasKeys }}
         - name: run
           emptyDir: {medium: Memory}
         - name: secrets
