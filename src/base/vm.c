@@ -7,7 +7,6 @@
 #include <stdint.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 size_t
@@ -150,14 +149,6 @@ vm_take_file(int fd, size_t at, size_t bytes)
         e = posix_fallocate(fd, (off_t)at, (off_t)bytes);
     } while (e == EINTR);
     return e == 0;
-}
-
-uint64_t
-vm_file_bytes(int fd)
-{
-    struct stat st;
-
-    return fstat(fd, &st) == 0 ? (uint64_t)st.st_size : 0;
 }
 
 void

@@ -8,7 +8,6 @@
 #include "base/err.h"
 #include <stdbool.h>
 #include <stddef.h>
-#include <stdint.h>
 
 size_t vm_page_size(void);
 
@@ -38,8 +37,6 @@ void *vm_reserve_file(int fd, size_t bytes);
  * out of space.
  */
 MUST_CHECK bool vm_take_file(int fd, size_t at, size_t bytes);
-/* Returns the length of the file; 0 on failure. */
-uint64_t vm_file_bytes(int fd);
 /* Punches a hole, if the file system supports it. */
 void vm_discard_file(int fd, size_t at, size_t bytes);
 /* Truncates the file to 0 bytes.  Any further access needs vm_take_file() first. */

@@ -127,7 +127,7 @@ memfile_take_up(struct memfile *m, struct node *n, struct err_detail *d)
     if (!m->is_open) {
         return ERR_OK;
     }
-    e = store_restart(n->store, &n->shared, &got, &why);
+    e = store_restart(n->store, (uint64_t)lseek(m->fd, 0, SEEK_END), &n->shared, &got, &why);
     if (e) {
         return err_set(d, e, "memory file %s (-e): %s", m->path, why.text);
     }

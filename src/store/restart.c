@@ -186,12 +186,11 @@ take_up(struct store *s, struct metrics *metrics, struct store_adopted *ret, str
 }
 
 err_t
-store_restart(struct store *s, struct metrics *metrics, struct store_adopted *ret,
-              struct err_detail *d)
+store_restart(struct store *s, uint64_t file_bytes, struct metrics *metrics,
+              struct store_adopted *ret, struct err_detail *d)
 {
     struct arena *a = &s->slab.arena;
     size_t front = front_bytes(s);
-    uint64_t file_bytes = vm_file_bytes(a->file); /* a commit would extend it with zeros */
     err_t e = ERR_OK;
 
     assert(s->config.in_file && s->slab.fresh == s->slab.first);

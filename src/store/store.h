@@ -104,13 +104,14 @@ struct store_adopted {
  * store.
  *
  * Items keep all fields, and the downtime counts toward expiry. New versions exceed all old ones.
- * The store starts empty if the memory layout settings differ or the last run did not save.
+ * The store starts empty if the memory layout settings differ, the last run did not save, or
+ * the file's length, file_bytes, is too small for its pages.
  *
  * Malformed items are dropped. Items have no checksum, so a changed key, value or length goes
  * undetected.
  */
-MUST_CHECK err_t store_restart(struct store *s, struct metrics *metrics, struct store_adopted *ret,
-                               struct err_detail *d);
+MUST_CHECK err_t store_restart(struct store *s, uint64_t file_bytes, struct metrics *metrics,
+                               struct store_adopted *ret, struct err_detail *d);
 /* Completes and syncs the memory file for store_restart(). Call it after all ctxs are freed;
  * only store_free() may follow. */
 MUST_CHECK err_t store_save(struct store *s, struct err_detail *d);
