@@ -37,7 +37,7 @@ Test(text_table, prints_human_readable_output)
     cr_assert(buf_add(&out, "", 1));
     cr_expect(eq(str, out.ptr, "NODE STATE  SHARE        MEMORY    SINCE\n"
                                "10   alive 25.0 % ##### 1.5 KiB 1 h 01 m\n"
-                               "b\"c  dead       - -           -        -\n"));
+                               "b\"c  dead       -             -        -\n"));
     buf_free(&out);
     text_table_free(&t);
 }
