@@ -16,8 +16,9 @@ struct config_reload {
     struct settings  file;  /* the defaults and the file, as just read */
     struct settings  next;  /* the same with environment and arguments: what a restart would use */
     struct settings  last;  /* next of the last good read */
-    struct log_limit limit;
+    struct log_limit limit, tuning_limit; /* separate, so that tuning hides no other change */
     uint64_t         missed;
+    usec_t           missed_next; /* earliest time to log missed */
 };
 
 struct config_reload *
@@ -153,19 +154,27 @@ config_reload_log(struct config_reload *r, struct node *n, usec_t now)
 {
     struct node_config_note note;
     unsigned count = 0;
-    uint64_t missed;
+    uint64_t ignored;
 
-    for (; count < NODE_CONFIG_NOTES && node_config_take_note(n, &note, &r->missed); count++) {
-        if (!log_limit_allow(&r->limit, now, LINES_PER_SECOND, &missed)) {
-            continue;
+    for (; count < NODE_CONFIG_RING && node_config_take_note(n, &note, &r->missed); count++) {
+        if (log_limit_allow(note.is_tuning ? &r->tuning_limit : &r->limit, now, LINES_PER_SECOND,
+                            &ignored)) {
+            note_log(n, &note);
+        } else {
+            r->missed++;
         }
-        r->missed += missed;
-        if (r->missed > 0) {
-            log_line(LOG_LEVEL_WARNING, "settings: %llu changes came too fast to be logged",
-                     (unsigned long long)r->missed);
-            r->missed = 0;
-        }
-        note_log(n, &note);
+    }
+    if (r->missed > 0 && now >= r->missed_next) {
+        log_line(LOG_LEVEL_WARNING, "settings: %llu changes came too fast to be logged",
+                 (unsigned long long)r->missed);
+        r->missed = 0;
+        r->missed_next = now + USEC_PER_SEC;
     }
     return count > 0;
+}
+
+bool
+config_reload_has_missed(const struct config_reload *r)
+{
+    return r->missed > 0;
 }

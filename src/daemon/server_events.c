@@ -140,6 +140,15 @@ server_events_unwatch_signals(struct server *srv)
     }
 }
 
+/* Only wakes the loop; server_events_poll() follows. */
+static void
+server_on_missed(struct ev_loop *ev, struct ev_timer *w, int events)
+{
+    (void)ev;
+    (void)w;
+    (void)events;
+}
+
 /* Logs changed settings, wakes the threads that cache them, and relays "config spread". */
 static void
 server_follow_settings(struct server *srv)
@@ -150,6 +159,11 @@ server_follow_settings(struct server *srv)
         udp_follow_rate(&srv->udp);
         maintenance_wake(srv->maintenance);
         worker_threads_wake(srv->workers, UINT64_MAX >> (NODE_WORKERS_MAX - n->worker_count));
+    }
+    if (config_reload_has_missed(srv->reload) && !ev_is_active(&srv->missed) &&
+        !ev_is_pending(&srv->missed)) {
+        ev_timer_init(&srv->missed, server_on_missed, 1., 0.);
+        ev_timer_start(srv->loop.ev, &srv->missed);
     }
     if (atomic_load_explicit(&n->config.unsent, memory_order_relaxed) != NULL) {
         struct peer_text self = { .peer_auth = srv->peer_auth,

@@ -98,6 +98,8 @@ struct membership_out {
  * saved_ring: the last output of membership_write_ring() in that run, or empty.
  */
 void membership_has_data(struct membership *c, usec_t until, struct slice saved_ring, usec_t now);
+/* Right after membership_has_data(): the longest wait for the other nodes of that run; 0: none. */
+usec_t membership_restore_wait(const struct membership *c, usec_t now);
 void membership_tick(struct membership *c, usec_t now, struct membership_out *out);
 void membership_datagram(struct membership *c, const struct cluster_addr *from, struct slice bytes,
                          usec_t now, struct membership_out *out);

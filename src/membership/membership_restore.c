@@ -134,6 +134,14 @@ all_are_back(const struct membership *c, bool *ret_same)
     return true;
 }
 
+usec_t
+membership_restore_wait(const struct membership *c, usec_t now)
+{
+    bool same;
+
+    return c->restore_until > now && !all_are_back(c, &same) ? c->restore_until - now : 0;
+}
+
 /* True if all primaries of the current ring are former primaries that have restarted. */
 static bool
 all_went_back(const struct membership *c)

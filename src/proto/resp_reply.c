@@ -77,6 +77,7 @@ emit_error(char *p, enum reply_code code)
         p = EMIT(p, "-OOM");
         break;
     case RPL_RECOVERING:
+    case RPL_JOINING:
         p = EMIT(p, "-LOADING");
         break;
     case RPL_READ_ONLY:

@@ -335,11 +335,16 @@ store_is_asked(const struct store *s)
     return atomic_load_explicit(&s->asked, memory_order_relaxed);
 }
 
+size_t
+store_limit_max(const struct store *s)
+{
+    return s->slab.arena.reserved - 64 * (size_t)s->slab.table.page_size;
+}
+
 bool
 store_set_limit(struct store *s, size_t bytes)
 {
-    if (s->config.preallocate ||
-        bytes > s->slab.arena.reserved - 64 * (size_t)s->slab.table.page_size) {
+    if (s->config.preallocate || bytes > store_limit_max(s)) {
         return false;
     }
     slab_set_limit(&s->slab, bytes);

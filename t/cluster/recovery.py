@@ -21,15 +21,22 @@ def health(node):
     return dict(body, status=status)
 
 
-def answers_without_data(node, key):
+def answers_without_data(node, key, why):
     """Checks the answers of a node that does not serve yet."""
     tap.is_(read(node, [key]), {key: None}, "a read misses")
     with node.conn() as conn:
         for command in (b"set %s 0 0 1\r\nx\r\n" % key, b"delete %s\r\n" % key, b"flush_all\r\n"):
-            tap.is_(conn.ask(command), re.compile(rb"SERVER_ERROR .*from the disk\r\n"),
+            tap.is_(conn.ask(command), re.compile(rb"SERVER_ERROR .*%s\r\n" % why),
                     "%s is refused" % command.split()[0].decode())
     code, text = node.ctl("sync-status")
     tap.ok(code == 1 and "not ready" in text, "sync-status says that it is not ready", text)
+    for words in ("set", "slow_log=7s"), ("get", "slow_log"), ("diff",):
+        code, text = node.ctl("config", *words, "--all")
+        tap.ok(code == 3 and "has not joined" in text, "config %s --all fails" % words[0], text)
+    tap.ok("7s" not in node.ctl("config", "get", "slow_log")[1], "and changes nothing")
+    text = node.ctl("status")[1]
+    tap.ok("not joined yet" in text and "alive" not in text, "status counts no nodes", text)
+    tap.is_(json.loads(node.ctl("status", "--json")[1])["members"], None, "nor does its JSON")
 
 
 def node_answers_until_it_serves():
@@ -40,7 +47,7 @@ def node_answers_until_it_serves():
         c.power_off()
         c.set_disk(0, "stalls")
         node = c.restart(0)
-        answers_without_data(node, b"key-1")
+        answers_without_data(node, b"key-1", b"from the disk")
         tap.is_((health(node)["status"], health(node)["state"]), (503, "recovering"), "/health")
         time.sleep(2)  # the interval of the log lines
         c.until(lambda: health(node).get("progress", 100) > 0 or c.set_disk(0, "reads once"),
@@ -52,7 +59,8 @@ def node_answers_until_it_serves():
                 "the log has the progress")
         c.set_disk(0, "runs")
         c.until(lambda: health(node)["state"] == "joining", "it has read its disk")
-        answers_without_data(node, b"key-1")
+        c.until(lambda: "waiting at most 30 s for the earlier" in node.stderr(), "the log says why")
+        answers_without_data(node, b"key-1", b"waiting to join its cluster")
         c.restart(1)
         c.synced()
         c.expect(values, "all values are back", [0])

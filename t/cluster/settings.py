@@ -69,6 +69,18 @@ def timeouts_follow(c):
     tap.ok(wait_until(lambda: set(places()) <= {"up", "-"}, AGREE), "remove_dead_after", places())
 
 
+def absent_members_are_named(c):
+    """The last node is dead and out of the ring."""
+    node = c.node(0)
+    node.ctl("config", "set", "rereplicate_after=0", "remove_dead_after=0", "--all")
+    c.leave(1)
+    wait_until(lambda: "left" in node.cluster().values(), AGREE)
+    for words in ("set", "slow_log=7s"), ("get", "slow_log"), ("diff",):
+        code, said = node.ctl("config", *words, "--all")
+        tap.ok(code == 3 and "it is stopped" in said and "it is dead" in said, words[0], said)
+
+
 if __name__ == "__main__":
-    run([diff_finds_what_set_all_mends, member_that_refuses_is_named, timeouts_follow],
+    run([diff_finds_what_set_all_mends, member_that_refuses_is_named, timeouts_follow,
+         absent_members_are_named],
         peer_timeout="1m", rereplicate_after="0", remove_dead_after="0")

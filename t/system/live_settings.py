@@ -3,6 +3,7 @@
 
 import json
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -188,6 +189,18 @@ def concurrent_changes_keep_the_settings_valid():
         tap.is_(sums, {70}, "two clients and reloads")
 
 
+def many_tuning_commands_hide_no_change():
+    def counted():
+        log = s.stderr()
+        return log.count("changed from") + sum(map(int, re.findall(r"(\d+) changes came too", log)))
+
+    with Server() as s, s.conn() as c:
+        c.ask(b"lru_crawler sleep 101\r\nlru_crawler sleep 100\r\n" * 500 +
+              b"config set max_items=7\r\n")
+        logs(s, "settings: max_items changed from 0 to 7")
+        tap.ok(wait_until(lambda: counted() == 1001), "the others are logged or counted", counted())
+
+
 def wrong_names_get_hints():
     for args, env, hint in (
             (["--max-memory-mb=5"], {}, "Did you mean --memory-limit?"),
@@ -207,4 +220,4 @@ program_exists()
 tap.run([every_live_setting_changes, changes_of_the_store_take_effect,
          changes_of_the_network_take_effect, running_snapshot_follows_its_rate,
          reload_applies_what_changed_in_the_file, concurrent_changes_keep_the_settings_valid,
-         wrong_names_get_hints])
+         many_tuning_commands_hide_no_change, wrong_names_get_hints])

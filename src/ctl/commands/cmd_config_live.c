@@ -96,17 +96,21 @@ members_ask(struct subcommand_call *c, struct members *m, struct err_detail *d)
         return one ? member_ask(one, &c->link, d) : err_set(d, ERR_NOMEM, "out of memory");
     }
     rest = rows = stat_query_of(&m->cluster);
+    if (!e && slice_is(stat_rows_find(rows, "phase"), "joining")) {
+        return err_set(d, ERR_DENIED,
+                       "the node has not joined its cluster yet, use --all on another node");
+    }
     while (!e && stat_query_member(&rest, &id, &client)) {
         struct slice state = stat_rows_find_of(rows, id, "state");
         struct text_client l = { 0 };
 
-        if (slice_is(state, "left") ||
-            (slice_is(state, "dead") && slice_is(stat_rows_find_of(rows, id, "place"), "-"))) {
-            continue;
-        }
         one = members_add(m, stat_query_name(rows, id, client), client);
         if (!one) {
             e = err_set(d, ERR_NOMEM, "out of memory");
+        } else if (slice_is(state, "left")) {
+            err_set(&one->why, ERR_OK, "it is stopped");
+        } else if (slice_is(state, "dead") && slice_is(stat_rows_find_of(rows, id, "place"), "-")) {
+            err_set(&one->why, ERR_OK, "it is dead"); /* its successor may have its address */
         } else if (!text_client_open(&l, &c->members, one->client, c->link.timeout, &one->why)) {
             (void)member_ask(one, &l, &one->why);
         }

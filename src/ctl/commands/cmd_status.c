@@ -205,6 +205,11 @@ status_print_cluster(struct slice rows)
     uint64_t alive = stat_query_number(rows, "alive");
     uint64_t replicas = stat_query_number(rows, "replicas");
 
+    if (slice_is(phase, "joining")) { /* the node may know only itself */
+        printf("cluster      %.*s: not joined yet\nphase        joining\n", (int)name.len,
+               name.ptr);
+        return;
+    }
     printf("cluster      %.*s: %llu of %llu nodes alive, each key on %llu, %s\n"
            "phase        %.*s\n",
            (int)name.len, name.ptr, (unsigned long long)alive,
@@ -256,10 +261,11 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
         "evictions", "cmd_get", "get_hits", "cmd_set", "curr_connections", "max_connections",
         "rejected_connections",
     };
-    static const char *const of_cluster[] = { "self",  "name",    "phase",    "in_sync", "ready",
-                                              "alive", "members", "replicas" };
+    static const char *const of_cluster[] = { "self", "name", "phase", "in_sync", "ready" };
+    static const char *const counts[] = { "alive", "members", "replicas" };
     struct slice rows = stat_query_of(&st->rows), self = stat_query_of(&st->self),
                  cluster = stat_query_of(&st->cluster);
+    bool has_joined = !slice_is(stat_rows_find(cluster, "phase"), "joining");
     struct output s;
 
     output_begin(&s);
@@ -277,6 +283,9 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
     output_flag(&s, "cluster", cluster.len > 0);
     for (size_t i = 0; cluster.len > 0 && i < sizeof of_cluster / sizeof *of_cluster; i++) {
         output_stat(&s, of_cluster[i], stat_rows_find(cluster, of_cluster[i]));
+    }
+    for (size_t i = 0; cluster.len > 0 && i < sizeof counts / sizeof *counts; i++) {
+        output_stat(&s, counts[i], has_joined ? stat_rows_find(cluster, counts[i]) : SLICE(""));
     }
     if (cluster.len > 0) {
         status_say_releases(&s, cluster);

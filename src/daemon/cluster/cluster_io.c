@@ -334,8 +334,15 @@ cluster_io_recovers(struct cluster_io *g)
 void
 cluster_io_holds(struct cluster_io *g, usec_t until, struct slice saved_ring)
 {
+    usec_t now = clock_now(), wait;
+
     assert(g->workers == NULL);
-    membership_has_data(g->membership, until, saved_ring, clock_now());
+    membership_has_data(g->membership, until, saved_ring, now);
+    wait = membership_restore_wait(g->membership, now);
+    if (wait > 0) {
+        log_line(LOG_LEVEL_NOTICE, "cluster: waiting at most %lld s for the earlier members; reads "
+                 "miss and writes fail meanwhile", (long long)(wait / USEC_PER_SEC));
+    }
 }
 
 void

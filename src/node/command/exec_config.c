@@ -41,10 +41,18 @@ config_sources(struct worker *w, struct reply *r)
 
 /* -- relaying ---------------------------------------------------------------------------------- */
 
+/* True if the view may lack members, because this node has not joined yet. */
 static bool
-member_is_addressed(const struct view *v, uint16_t i)
+view_is_early(const struct view *v)
 {
-    return i != v->self && v->node[i].state != MEMBER_LEFT && !view_node_is_replaced(&v->node[i]);
+    return v && v->self != VIEW_NO_NODE && v->node[v->self].info.phase == PHASE_JOINING;
+}
+
+/* Returns why a member cannot be asked, or "".  A view has no drained or forgotten members. */
+static const char *
+member_absence(const struct view_node *n)
+{
+    return n->state == MEMBER_DEAD ? "it is dead" : n->state == MEMBER_LEFT ? "it is stopped" : "";
 }
 
 /* Returns a relay to the other members of v, which may be NULL.  Returns NULL if out of memory. */
@@ -59,12 +67,12 @@ relay_new(const struct view *v, struct slice changes)
     }
     snprintf(relay->line, sizeof relay->line, "config set%.*s\r\n", (int)changes.len, changes.ptr);
     for (uint16_t i = 0; i < count; i++) {
-        if (member_is_addressed(v, i)) {
+        if (i != v->self) {
             struct node_config_member *m = &relay->member[relay->count++];
 
             m->id = v->node[i].info.id;
             m->addr = v->node[i].info.addr;
-            err_set(&m->answer, ERR_OK, "%s", v->node[i].state == MEMBER_DEAD ? "it is dead" : "");
+            err_set(&m->answer, ERR_OK, "%s", member_absence(&v->node[i]));
         }
     }
     return relay;
@@ -212,6 +220,8 @@ exec_config(struct exec_ctx *x, const struct command *c, struct item *item, stru
             r->code = RPL_CONFIG_REFUSED;
         } else if (!changes_are_plain(rest)) {
             r->code = RPL_BAD_FORMAT;
+        } else if (spreads && view_is_early(w->view)) {
+            r->code = RPL_CONFIG_EARLY;
         } else {
             config_set(x, rest, spreads, r);
         }

@@ -150,6 +150,15 @@ static exec_fn *const exec_table[OPS] = {
     [OP_DEBUGTIME] = exec_debugtime,
 };
 
+enum reply_code
+execute_early_reason(const struct worker *w)
+{
+    const struct node *n = w->node;
+    bool has_read = !n->wal || metric_get(&n->recovery, M_RECOVERY_USEC) != 0;
+
+    return w->view && has_read ? RPL_JOINING : RPL_RECOVERING;
+}
+
 /* True, with the reply in *r, if the command needs data that is still being recovered. */
 static bool
 exec_comes_early(const struct worker *w, const struct command *c, struct reply *r)
@@ -159,7 +168,7 @@ exec_comes_early(const struct worker *w, const struct command *c, struct reply *
     if (!(w->observed & WORKER_RECOVERING) || (!route_has_key(c) && c->op != OP_FLUSH_ALL)) {
         return false;
     }
-    r->code = reads ? RPL_MISS : RPL_RECOVERING;
+    r->code = reads ? RPL_MISS : execute_early_reason(w);
     return true;
 }
 

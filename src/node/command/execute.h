@@ -52,3 +52,6 @@ void execute_bad_chunk(struct worker *w, const struct command *c, struct reply *
 
 /* Sends the raw command line at the start of in to watchers. */
 void exec_watch_line(struct exec_ctx *x, struct slice in);
+
+/* Returns why keys are unavailable while WORKER_RECOVERING is set. */
+enum reply_code execute_early_reason(const struct worker *w);

@@ -19,18 +19,19 @@ node_config_end(struct node *n)
 }
 
 static void
-note_add(struct node *n, const struct setting *row, const struct conn_addr *by)
+note_add(struct node *n, const struct setting *row, const struct conn_addr *by, bool is_tuning)
 {
     struct node_config *c = &n->config;
-    struct node_config_note *note = &c->note[(c->first + c->count) % NODE_CONFIG_NOTES];
+    struct node_config_note *note = &c->note[(c->first + c->count) % NODE_CONFIG_RING];
 
-    if (c->count == NODE_CONFIG_NOTES) {
+    if (c->count >= (is_tuning ? NODE_CONFIG_NOTES : NODE_CONFIG_RING)) {
         c->missed++;
         return;
     }
     c->count++;
     note->id = settings_id(row);
     note->source = (enum settings_source)c->draft.given[note->id];
+    note->is_tuning = is_tuning;
     note->by = by != NULL ? *by : (struct conn_addr){ 0 };
     settings_print(n->settings, row, note->before, sizeof note->before);
     settings_print(&c->draft, row, note->after, sizeof note->after);
@@ -39,15 +40,17 @@ note_add(struct node *n, const struct setting *row, const struct conn_addr *by)
 
 /* Publishes the draft.  Only the store can still refuse, so it comes first. */
 static err_t
-draft_apply(struct node *n, const struct conn_addr *by, struct err_detail *d)
+draft_apply(struct node *n, const struct conn_addr *by, bool is_tuning, struct err_detail *d)
 {
     const struct settings *draft = &n->config.draft;
 
     if (draft->store.memory_limit != n->settings->store.memory_limit &&
         !store_set_limit(n->store, draft->store.memory_limit)) {
-        return err_set(d, ERR_DENIED, "memory_limit needs a restart %s",
-                       draft->store.preallocate ? "with preallocate (-L)"
-                                                : "beyond the reserved address space (memory_max)");
+        if (draft->store.preallocate) {
+            return err_set(d, ERR_DENIED, "memory_limit needs a restart with preallocate (-L)");
+        }
+        return err_set(d, ERR_DENIED, "memory_limit needs a restart beyond %zu MiB, the reserved "
+                       "address space (memory_max)", store_limit_max(n->store) >> 20);
     }
     for (size_t i = 0; i < setting_count; i++) {
         const struct setting *row = &setting_table[i];
@@ -56,7 +59,7 @@ draft_apply(struct node *n, const struct conn_addr *by, struct err_detail *d)
             continue;
         }
         if (!settings_equal(n->settings, draft, row)) {
-            note_add(n, row, by);
+            note_add(n, row, by, is_tuning);
         }
         settings_copy(n->settings, draft, row);
     }
@@ -73,7 +76,7 @@ node_config_commit(struct node *n, const struct conn_addr *by, struct err_detail
     if (!e) {
         e = settings_refuse(&n->config.draft, d);
     }
-    return e ? e : draft_apply(n, by, d);
+    return e ? e : draft_apply(n, by, false, d);
 }
 
 bool
@@ -81,7 +84,7 @@ node_config_tune(struct node *n, const struct conn_addr *by, const char *name, c
 {
     struct settings *draft = node_config_begin(n);
     bool ok = !settings_set_live(draft, name, text, NULL) && !settings_memory_check(draft, NULL) &&
-              !draft_apply(n, by, NULL);
+              !draft_apply(n, by, true, NULL);
 
     node_config_end(n);
     return ok;
@@ -99,7 +102,7 @@ node_config_take_note(struct node *n, struct node_config_note *ret, uint64_t *mi
     bool found = c->count > 0;
     if (found) {
         *ret = c->note[c->first];
-        c->first = (c->first + 1) % NODE_CONFIG_NOTES;
+        c->first = (c->first + 1) % NODE_CONFIG_RING;
         c->count--;
     }
     *missed += c->missed;

@@ -15,6 +15,7 @@
 struct node;
 
 #define NODE_CONFIG_NOTES 64 /* more than there are LIVE settings */
+#define NODE_CONFIG_RING  (2 * NODE_CONFIG_NOTES) /* node_config_tune() may fill only half */
 #define NODE_CONFIG_VALUE 32 /* bytes of a LIVE value as text, with its NUL */
 #define NODE_CONFIG_LINE  1024 /* bytes of a relayed command, with its NUL */
 
@@ -22,6 +23,7 @@ struct node_config_note {
     enum setting_id      id;
     enum settings_source source;
     struct conn_addr     by; /* the client; CONN_NONE for a reload */
+    bool                 is_tuning; /* by node_config_tune(), which any client may call */
     char                 before[NODE_CONFIG_VALUE], after[NODE_CONFIG_VALUE];
 };
 
@@ -45,7 +47,7 @@ struct node_config {
     _Atomic bool    has_notes;
     unsigned        first, count; /* of the ring note[] */
     uint64_t        missed;       /* notes without room */
-    struct node_config_note note[NODE_CONFIG_NOTES];
+    struct node_config_note note[NODE_CONFIG_RING];
     struct node_config_relay *relay; /* the latest, or NULL; owned */
     _Atomic(struct node_config_relay *) unsent; /* the same, until the daemon takes it */
     struct settings draft;

@@ -40,7 +40,7 @@ remote_send(struct client *d, const struct command *c, uint16_t target, enum pee
     if (target != ROUTE_NO_NODE) {
         why = forward_command(d, target, c, value, item);
     } else {
-        why = d->worker->observed & WORKER_RECOVERING ? RPL_RECOVERING : why;
+        why = d->worker->observed & WORKER_RECOVERING ? execute_early_reason(d->worker) : why;
         store_drop(d->worker->ctx, item);
     }
     if (why == RPL_NOTHING) {

@@ -3,6 +3,7 @@
 #include "node/core/conn_table.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 static struct drive_node n;
@@ -90,6 +91,21 @@ Test(exec_config, refused_change_leaves_every_setting)
     stop();
 }
 
+Test(exec_config, refused_memory_limit_names_the_ceiling)
+{
+    unsigned long most;
+    char line[64];
+
+    start(NULL, SESSION_AUTO, 127);
+    cr_assert(strstr(ask("config set memory_limit=1t\r\n"), "beyond "), "%s", d.got.ptr);
+    most = strtoul(strstr(d.got.ptr, "beyond ") + strlen("beyond "), NULL, 10);
+    snprintf(line, sizeof line, "config set memory_limit=%lu\r\n", most + 1);
+    cr_expect(strstr(ask(line), " MiB, the reserved"), "%s", d.got.ptr);
+    snprintf(line, sizeof line, "config set memory_limit=%lu\r\n", most);
+    cr_expect_str_eq(ask(line), "OK\r\n");
+    stop();
+}
+
 Test(exec_config, each_change_leaves_a_note_or_is_counted)
 {
     struct node_config_note note;
@@ -106,10 +122,12 @@ Test(exec_config, each_change_leaves_a_note_or_is_counted)
     for (unsigned i = 0; i < NODE_CONFIG_NOTES; i++) {
         ask("verbosity 1\r\nverbosity 0\r\n");
     }
+    ask("config set max_items=7\r\n");
     while (node_config_take_note(n.node, &note, &missed)) {
         count++;
     }
-    cr_expect(count == NODE_CONFIG_NOTES && missed == NODE_CONFIG_NOTES);
+    cr_expect(count == NODE_CONFIG_NOTES + 1 && missed == NODE_CONFIG_NOTES);
+    cr_expect(note.id == SETTING_max_items && !note.is_tuning, "config set still has room");
     stop();
 }
 
