@@ -3,7 +3,7 @@
  *
  * Only a majority changes ring entries, so the two sides of a partition cannot depose each other.
  * The voters are the nodes that own keys, dead ones included. Of two equal halves, the one with the
- * lowest id counts as the majority. Of two nodes, each does.
+ * lowest id counts as the majority. Of two nodes, each does, unless a former voter is away.
  *
  * The nodes behind a partition are suspected one after the other, so "not suspected yet" proves
  * nothing. After each suspicion this node pings the voters and counts only those that answer.
@@ -35,6 +35,22 @@ voters_count(const struct membership *c)
         voters += ring_entry_votes(ring_entries_at(c->ops, i));
     }
     return voters;
+}
+
+/* True if a member that no longer votes is suspect or dead. It may run behind a partition, and
+ * form a quorum with a voter there. */
+static bool
+former_voter_is_away(const struct membership *c)
+{
+    struct swim_member m;
+
+    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+        if ((m.state == MEMBER_SUSPECT || m.state == MEMBER_DEAD) && m.info->weight > 0 &&
+            !ring_entry_votes(ring_entries_find(c->ops, m.info->id))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Which of the voters that are not dead count. */
@@ -72,7 +88,8 @@ majority_is_here(const struct membership *c, enum vote which)
         votes += here;
         has_lowest |= seen++ == 0 && here;
     }
-    return 2 * votes > voters || (2 * votes == voters && (has_lowest || voters <= 2));
+    return 2 * votes > voters ||
+           (2 * votes == voters && (has_lowest || (voters <= 2 && !former_voter_is_away(c))));
 }
 
 bool
