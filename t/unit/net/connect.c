@@ -140,6 +140,7 @@ Test(connect, silence_times_out)
 
     backlog_fill(fd, 4);
     before = clock_now();
+    ev_now_update(loop.ev); /* timers count from the loop's cached time */
     cr_assert(zero(int, start(50 * USEC_PER_MSEC)));
     loop_run(&loop);
     cr_expect(eq(int, done_count, 1));

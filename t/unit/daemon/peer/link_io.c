@@ -605,7 +605,7 @@ Test(link_io, link_needs_a_valid_greeting)
 Test(link_io, a_greeting_that_is_not_answered_times_out)
 {
     struct peer_hello h;
-    usec_t before = clock_now();
+    usec_t before = loop.now; /* timers count from the loop's cached time */
 
     link_make(0);
     take_call(&h);
@@ -681,7 +681,7 @@ Test(link_io, a_tick_comes_when_it_is_due)
 
     up();
     UNTIL(ticks > 0);
-    before = clock_now();
+    before = loop.now;
     was = ticks;
     turn(EVRUN_NOWAIT);
     cr_expect(eq(int, ticks, was), "it is not due");
