@@ -108,8 +108,10 @@ item_sweep_locked(struct store_ctx *c, struct slab_class *k, struct item *it, en
 {
     uint32_t seen = item_seen(it);
     bool dead = item_is_dead(c, it);
+    /* Without the crawler, a background pass only renews the age stamps. */
+    bool frees = why != REMOVE_DEAD_CRAWLER || TUNED(c->store, crawler);
 
-    if (dead && evict_dead(c, k, it, why)) {
+    if (dead && frees && evict_dead(c, k, it, why)) {
         return true;
     }
     reclaim_note(c->store, it, dead ? c->sec : item_ext(it, item_meta(it)).expires);

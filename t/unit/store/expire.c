@@ -149,6 +149,8 @@ Test(expire, the_crawler_can_be_switched_off_and_on)
     put_many(&e, "short-", 5000, 10);
     t.crawler = false;
     store_tune(e.store, &t);
+    engine_pass(&e, 10 * 3600); /* a pass over all pages is due, for the age stamps */
+    engine_settle(&e);
     for (int i = 0; i < 60; i++) {
         engine_pass(&e, 2);
         engine_settle(&e);
