@@ -1417,8 +1417,11 @@ t_unit_types_tables_LDADD = $(TYPES_UNIT)
 
 # --- simulations, stress and fuzz: plain programs ----------------------------
 
-SIM_TESTS = \
-	t/model/places \
+# The model checker is slow under sanitizers, and t/sim/nodes runs the same code.
+if !SANITIZERS
+MODEL_TESTS = t/model/places
+endif
+SIM_TESTS = $(MODEL_TESTS) \
 	t/sim/disk \
 	t/sim/members \
 	t/sim/nodes \

@@ -42,6 +42,7 @@ MAGPIE_ENABLE([werror], [warnings are errors])
 
 AS_IF([test $enable_sanitizers$enable_tsan = yesyes],
     [AC_MSG_ERROR([--enable-sanitizers and --enable-tsan exclude each other])])
+AM_CONDITIONAL([SANITIZERS], [test $enable_sanitizers = yes])
 AM_CONDITIONAL([TSAN], [test $enable_tsan = yes])
 AM_CONDITIONAL([PLAIN],
     [test $enable_debug$enable_sanitizers$enable_tsan$enable_coverage = nononono])
