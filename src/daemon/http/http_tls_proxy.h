@@ -20,7 +20,7 @@ struct http_relays {
     pthread_mutex_t lock;
     pthread_cond_t  left;
     unsigned        count;    /* threads */
-    usec_t          timeout; /* timeout for a lingering client that reads nothing */
+    usec_t          timeout; /* for a lingering client that reads nothing */
     struct relay   *parting[HTTP_PARTING_MAX]; /* lingering connections; NULL: free slot */
 };
 

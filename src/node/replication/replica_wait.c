@@ -68,7 +68,7 @@ replica_wait_no_quorum(const struct command *c)
     return op_kind(c->op) == KIND_RETRIEVE ? RPL_MISS : RPL_NO_QUORUM;
 }
 
-/* Returns a commit with room bytes of text; NULL if out of memory. */
+/* Returns a held reply with room bytes of text; NULL if out of memory. */
 static struct held_reply *
 held_new(struct worker *w, size_t room)
 {
