@@ -109,7 +109,7 @@ AC_SUBST([HARDEN_LDFLAGS])
 
 # --- what it stands on ------------------------------------------------------
 
-have_probes=no have_sasl=no have_seccomp=no
+have_probes=no have_sasl=no have_seccomp=no have_zstd=no
 
 AC_SEARCH_LIBS([pthread_create], [pthread], [],
     [AC_MSG_ERROR([no POSIX threads])])
@@ -171,6 +171,16 @@ AS_IF([test "$with_sasl" != no],
         [AS_IF([test "$with_sasl" = yes],
             [AC_MSG_ERROR([libsasl2 is missing (Debian: apt-get install libsasl2-dev)])])])])
 
+# Compression of cold items.
+AC_ARG_WITH([zstd],
+    [AS_HELP_STRING([--without-zstd], [no compression of items, which needs libzstd])],
+    [], [with_zstd=auto])
+AS_IF([test "$with_zstd" != no],
+    [PKG_CHECK_MODULES([ZSTD], [libzstd >= 1.4.8],
+        [AC_DEFINE([MAGPIE_ZSTD], [1], [There is libzstd.]) have_zstd=yes],
+        [AS_IF([test "$with_zstd" = yes],
+            [AC_MSG_ERROR([libzstd is missing (Debian: apt-get install libzstd-dev)])])])])
+
 # Marks for tracers.
 AC_ARG_ENABLE([probes],
     [AS_HELP_STRING([--disable-probes], [no marks for tracers (USDT), which need sys/sdt.h])],
@@ -223,6 +233,8 @@ MAGPIE_LEFT_OUT([test "$have_seccomp" != yes], [the seccomp filter of system cal
     [$seccomp_needs], [$with_seccomp], [--without-seccomp])
 MAGPIE_LEFT_OUT([test "$have_sasl" != yes], [Cyrus SASL users for -S],
     [libsasl2-dev], [$with_sasl], [--without-sasl])
+MAGPIE_LEFT_OUT([test "$have_zstd" != yes], [compression of items],
+    [libzstd-dev], [$with_zstd], [--without-zstd])
 MAGPIE_LEFT_OUT([test "$have_probes" != yes], [USDT probes],
     [systemtap-sdt-dev], [$enable_probes], [--disable-probes])
 MAGPIE_LEFT_OUT([test $SCDOC = no], [man pages], [scdoc])

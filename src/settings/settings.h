@@ -44,6 +44,7 @@ settings_said(const char *text)
 
 /* Values of the CHOICE settings. */
 enum settings_hash { SETTINGS_HASH_JENKINS, SETTINGS_HASH_MURMUR3, SETTINGS_HASH_XXH3 };
+enum settings_compression { SETTINGS_COMPRESSION_AUTO, SETTINGS_COMPRESSION_NO };
 enum settings_protocol {
     SETTINGS_PROTOCOL_AUTO,
     SETTINGS_PROTOCOL_ASCII,

@@ -49,6 +49,7 @@ struct store_tuning {
     unsigned new_percent; /* of the memory is written before an unread item may go; 0: 6 */
     /* Items with a TTL of at most this many seconds are evicted last; 0: off. */
     uint32_t temporary_ttl;
+    bool compress;      /* store_compress() makes room */
     uint64_t items_max; /* most items held; 0: no limit. store_tick() evicts down to a lower one */
 };
 

@@ -25,6 +25,24 @@ struct store_ctx;
  */
 usec_t store_tick(struct store_ctx *c, unsigned budget);
 
+/*
+ * Compresses cold items while memory is nearly full, and trains dictionaries for that.  Tries about
+ * `budget` values; a training takes up to 0.1 s.  Returns true if there is more to do.  Any thread;
+ * a second caller waits.
+ */
+bool store_compress(struct store_ctx *c, unsigned budget);
+
+enum store_compression {
+    STORE_COMPRESSION_ON,
+    STORE_COMPRESSION_OFF,      /* by tuning.compress */
+    STORE_COMPRESSION_NO_ZSTD,  /* the build lacks the library */
+    STORE_COMPRESSION_CLASSIC,  /* memcached's slab classes are in use */
+    STORE_COMPRESSION_TOO_SMALL /* the memory limit is below STORE_COMPRESSION_LIMIT_MIN */
+};
+#define STORE_COMPRESSION_LIMIT_MIN (16u << 20)
+/* Returns whether store_compress() works, or why not.  Any thread. */
+enum store_compression store_compression(const struct store *s);
+
 /* Presizes the hash table of a nearly empty store, as far as the memory limit allows. */
 void store_expect(struct store_ctx *c, uint64_t records);
 
@@ -118,7 +136,8 @@ struct store_class_stats {
     /* The items that are not temporary, by their reads so far.  Estimated from a sample in a class
      * of more than 256 chunks, like the ages. */
     uint64_t items_unread, items_once, items_often;
-    uint64_t bytes; /* of headers, keys, values */
+    uint64_t bytes; /* of headers, keys, values, as stored */
+    uint64_t items_compressed, bytes_saved; /* bytes that those would take more if plain */
     uint32_t age, age_unread, age_often; /* longest time without an access, in seconds */
     uint32_t evicted_time; /* seconds between the last victim's access and its eviction */
     int64_t evicted, evicted_nonzero, outofmemory, reclaimed, expired_unfetched, evicted_unfetched,

@@ -25,6 +25,7 @@ node_tuning(const struct settings *s)
         .new_percent = SETTINGS_LIVE(s->given[SETTING_hot_lru_pct])
                              ? (unsigned)SETTINGS_LIVE(t->hot_lru_pct)
                              : 0,
+        .compress = SETTINGS_LIVE(t->compression) == SETTINGS_COMPRESSION_AUTO,
         .items_max = (uint64_t)SETTINGS_LIVE(t->max_items),
         .temporary_ttl =
             SETTINGS_LIVE(t->temp_lru) ? (uint32_t)SETTINGS_LIVE(t->temporary_ttl) : 0,
