@@ -153,6 +153,14 @@ libstore_a_CFLAGS = $(SRC_CFLAGS)
 libstore_a_SOURCES = \
 	src/store/alloc.c \
 	src/store/alloc_slow.c \
+	src/store/compressed_item.c \
+	src/store/compressed_item.h \
+	src/store/compressor.c \
+	src/store/compressor.h \
+	src/store/compressor_item.c \
+	src/store/compressor_train.c \
+	src/store/dictionary.c \
+	src/store/dictionary.h \
 	src/store/event.c \
 	src/store/evict.c \
 	src/store/evict_rank.c \
@@ -197,7 +205,9 @@ libstore_a_SOURCES = \
 	src/store/txn.c \
 	src/store/txn_record.c \
 	src/store/value_cursor.c \
-	src/store/verify.c
+	src/store/verify.c \
+	src/store/zstd_block.c \
+	src/store/zstd_block.h
 
 # --- cluster ----------------------------------------------------------------
 

@@ -52,6 +52,17 @@ maintenance_ownership(struct maintenance *u)
     return false;
 }
 
+/* Returns true if there is more to compress. */
+static bool
+maintenance_compress(struct maintenance *u)
+{
+    usec_t began = clock_now();
+    bool more = store_compress(u->ctx, TICK_BUDGET);
+
+    metric_add(&u->node->maintenance, M_COMPRESS_USEC, clock_now() - began);
+    return more;
+}
+
 /* Runs one step and emits its events to watchers.  Returns the time to sleep. */
 static usec_t
 maintenance_step(struct maintenance *u)
@@ -62,6 +73,9 @@ maintenance_step(struct maintenance *u)
 
     store_turn(u->ctx, from.now);
     sleep = store_tick(u->ctx, TICK_BUDGET);
+    if (maintenance_compress(u)) {
+        sleep = 0;
+    }
     if (maintenance_ownership(u)) {
         sleep = 0;
     }

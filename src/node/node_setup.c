@@ -146,6 +146,9 @@ node_store_config(const struct settings *s, const struct process_info *facts, us
         .hash_power = (unsigned)s->store.hashpower,
         .preallocate = s->store.preallocate,
         .is_stopping = facts->is_stopping,
+#ifdef MAGPIE_DEBUG
+        .assert_intact = true,
+#endif
         .track_sizes = s->store.track_sizes,
         .tuning = node_tuning(s),
         .event_bytes = s->admin.worker_logbuf_size,

@@ -3,7 +3,7 @@
  *
  * Tested in t/unit/store/memory.c and extend.c.
  */
-#include "store/store_impl.h"
+#include "store/compressed_item.h"
 
 #include <assert.h>
 
@@ -95,7 +95,11 @@ pieces_free(struct store_ctx *c, uint64_t handle)
 void
 item_release(struct store_ctx *c, struct item *it)
 {
-    if (item_meta(it) & ITEM_IS_BIG) {
+    uint32_t meta = item_meta(it);
+
+    if (meta & ITEM_COMPRESSED) {
+        atomic_fetch_sub(&compressed_item_dictionary(c->store, it)->items, 1);
+    } else if (meta & ITEM_IS_BIG) {
         struct item_big *big = item_big(it);
         uint32_t refs = atomic_fetch_sub_explicit(&big->refs, 1, memory_order_acq_rel);
         assert(refs > 0);
@@ -294,17 +298,16 @@ item_make(struct store_ctx *c, const struct store_spec *spec, uint32_t layout)
 }
 
 struct item *
-item_reshape(struct store_ctx *c, struct item *old, uint32_t layout)
+item_reshape(struct store_ctx *c, struct item *old, struct slice value, uint32_t layout)
 {
     uint32_t meta = item_meta(old);
-    uint64_t room[ITEM_BIG / 8 + 2];
     uint64_t key_room[34];
 
     assert(!(meta & ITEM_IS_BIG)); /* those have every layout bit */
-    uint32_t key_len = meta_key_len(meta), size = item_size(old, meta), at = meta_key_at(meta);
+    uint32_t key_len = meta_key_len(meta), at = meta_key_at(meta);
     const struct store_spec spec = {
         .key = slice_of(item_get_bytes(old, at, key_len, key_room), key_len),
-        .value_len = size,
+        .value_len = (uint32_t)value.len,
         .client_flags = item_flags(old, meta),
         .expires = item_ext(old, meta).expires,
         .cas = item_own_cas(old, meta),
@@ -314,7 +317,7 @@ item_reshape(struct store_ctx *c, struct item *old, uint32_t layout)
     if (it == NULL) {
         return NULL;
     }
-    item_write(c, it, 0, item_get_bytes(old, at + key_len, size, room), size);
+    item_write(c, it, 0, value.ptr, value.len);
     item_set_seen(it, item_seen(old));
     uint32_t keep = ITEM_STALE | ITEM_WIN_SENT | ITEM_TOMBSTONE;
     item_set_meta(it, item_meta(it) | (meta & keep));
@@ -327,11 +330,24 @@ item_reshape(struct store_ctx *c, struct item *old, uint32_t layout)
 }
 
 uint32_t
-item_total_bytes(const struct item *it)
+item_total_bytes(const struct store *s, const struct item *it)
 {
     uint32_t meta = item_meta(it);
 
-    return meta_key_at(meta) + meta_key_len(meta) + item_size(it, meta);
+    return meta_value_at(meta) + item_plain_size(&s->slab, it, meta);
+}
+
+static __attribute__((noinline)) void
+item_count_compressed(struct store_ctx *c, struct class_tally *tally, const struct item *it,
+                      int sign)
+{
+    uint32_t meta = item_meta(it);
+    int64_t saved = (int64_t)item_plain_size(&c->store->slab, it, meta) - item_size(it, meta);
+
+    metric_add(c->metrics, M_COMPRESSED_ITEMS, sign);
+    metric_add(c->metrics, M_COMPRESSION_SAVED, sign * saved);
+    tally_add(&tally->items_compressed, sign);
+    tally_add(&tally->bytes_saved, sign * saved);
 }
 
 void
@@ -364,6 +380,11 @@ item_count(struct store_ctx *c, const struct item *it, int sign)
         size_t i = (sizeof *it + payload + STORE_SIZE_STEP - 1) / STORE_SIZE_STEP;
         atomic_fetch_add_explicit(&s->sizes[i < STORE_SIZES ? i : STORE_SIZES - 1], (uint32_t)sign,
                                   memory_order_relaxed);
+    }
+    if (meta & ITEM_COMPRESSED) {
+        item_count_compressed(c, tally, it, sign);
+    } else if (sign > 0) {
+        slab_note_plain(&s->slab, it);
     }
 }
 

@@ -206,12 +206,12 @@ free_dead_items(struct store_ctx *c)
 }
 
 bool
-alloc_slow(struct store_ctx *c, struct slab_class *k, bool may_reclaim)
+alloc_by_removal(struct store_ctx *c, struct slab_class *k, bool may_reclaim)
 {
     struct store *s = c->store;
     bool moves = TUNED(s, moves);
 
-    if ((moves && take_spare_page(c, k)) || (may_reclaim && free_dead_items(c))) {
+    if (may_reclaim && free_dead_items(c)) {
         return true;
     }
     for (int surveys = 0; surveys < 2 && s->config.evict; surveys++) {
@@ -224,4 +224,10 @@ alloc_slow(struct store_ctx *c, struct slab_class *k, bool may_reclaim)
         }
     }
     return evict_one(c, k) || take_spare_page(c, k) || take_any_page(c, k);
+}
+
+bool
+alloc_slow(struct store_ctx *c, struct slab_class *k, bool may_reclaim)
+{
+    return (TUNED(c->store, moves) && take_spare_page(c, k)) || alloc_by_removal(c, k, may_reclaim);
 }

@@ -4,6 +4,7 @@
  * Each ctx has a private ring buffer, so there is no lock. An event is a header, its numbers and,
  * for an eviction, the key. Nothing is allocated or written without a watcher.
  */
+#include "store/compressed_item.h"
 #include "store/item_lock.h"
 
 #include <assert.h>
@@ -101,7 +102,7 @@ event_evicted(struct store_ctx *c, const struct item_lock *g, uint8_t class_id)
     const struct event_item item = {
         .ttl = expires == 0 ? -1 : (int64_t)expires - c->sec,
         .idle = item_age_idle_seconds(seen, c->sec),
-        .value_len = item_size(g->it, g->meta),
+        .value_len = item_plain_size(&c->store->slab, g->it, g->meta),
     };
 
     event_put(c, &head, &item, sizeof item,

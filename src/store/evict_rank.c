@@ -1,4 +1,5 @@
 #include "store/evict_rank.h"
+#include "store/compressed_item.h"
 
 #include <math.h>
 
@@ -92,9 +93,12 @@ evict_rank_of(struct store_ctx *c, const struct item *it)
     if (!s->config.evict) {
         return EVICT_RANK_NONE;
     }
-    uint32_t bytes = meta_key_at(meta) + meta_key_len(meta) + item_size(it, meta);
+    uint32_t bytes = meta_value_at(meta) + item_plain_size(&s->slab, it, meta);
     float worth = worth_of(s, meta, bytes, seen, item_age_of(&s->age, seen, c->sec));
 
+    if (meta & ITEM_COMPRESSED) { /* the same hits for less memory */
+        worth *= (float)bytes / (float)(meta_value_at(meta) + item_size(it, meta));
+    }
     memcpy(&bits, &worth, sizeof bits);
     return (uint64_t)bits << 32 | item_age_second(seen, c->sec);
 }
@@ -129,7 +133,8 @@ evict_rank_flush(struct store_ctx *c)
     atomic_fetch_add_explicit(&s->reuse->misses, c->misses, memory_order_relaxed);
     bool ended = item_age_advance(&s->age, c->written > least ? c->written : least, limit, c->sec);
     c->written = c->inserts = c->misses = 0;
-    if ((ended && learning_is_due(c)) || slab_automove_wants_reserve(s)) {
+    bool compresses = atomic_load_explicit(&s->compressor.active, memory_order_relaxed);
+    if ((ended && (compresses || learning_is_due(c))) || slab_automove_wants_reserve(s)) {
         atomic_store_explicit(&s->asked, true, memory_order_release);
     }
 }

@@ -6,6 +6,7 @@
  * the page, and nothing is used before the second check. Tested in t/unit/store/store.c and
  * t/stress/store.c.
  */
+#include "store/compressed_item.h"
 #include "store/evict_rank.h"
 
 #define OPTIMISTIC_ROUNDS 16
@@ -79,7 +80,7 @@ hit_fill_as(const struct store_ctx *c, const struct item *it, uint32_t meta, uin
     ret->value = (struct slice){ NULL, 0 };
     ret->pinned = NULL;
     ret->version = item_load_version(it);
-    ret->value_len = item_size(it, meta);
+    ret->value_len = item_plain_size(&s->slab, it, meta);
     ret->client_flags = meta & ITEM_HAS_FLAGS ? item_flags(it, meta) : x.flags;
     ret->expires = x.expires;
     ret->accessed = item_age_second(seen, c->sec);
@@ -100,7 +101,7 @@ static inline __attribute__((always_inline)) void
 hit_fill(const struct store_ctx *c, const struct item *it, uint32_t meta, uint32_t key_at,
          struct store_hit *ret)
 {
-    const uint32_t marks = ITEM_KEY_BINARY | ITEM_STALE | ITEM_WIN_SENT;
+    const uint32_t marks = ITEM_KEY_BINARY | ITEM_STALE | ITEM_WIN_SENT | ITEM_COMPRESSED;
     const uint32_t rare = marks | ITEM_IS_BIG | ITEM_HAS_FLAGS | ITEM_HAS_CAS;
 
     if (__builtin_expect((meta & rare) == 0, 1)) {
@@ -209,7 +210,7 @@ store_count_access(struct store_ctx *c, uint64_t hash)
     bool lives = it != NULL && store_liveness(s, c->sec, it) == STORE_HIT;
 
     if (lives) {
-        item_use(c, it, hash, item_total_bytes(it), false);
+        item_use(c, it, hash, item_total_bytes(s, it), false);
     }
     bucket_unlock(b);
     return lives;
@@ -262,6 +263,20 @@ probe_copy(struct store_ctx *c, const struct probe *p, struct store_hit *ret)
     return true;
 }
 
+/* Decompresses the value to the scratch buffer.  Returns false if that fails, or the bucket has
+ * changed.  get_locked() then finds out whether the item is corrupt. */
+static __attribute__((noinline)) bool
+probe_decompress(struct store_ctx *c, struct probe p, uint64_t hash, struct store_hit *ret)
+{
+    if (!compressed_item_decode(c, p.item, p.meta, (char *)c->scratch) ||
+        !bucket_read_ok(p.bucket, p.seq)) {
+        return false;
+    }
+    ret->value = slice_of(c->scratch, ret->value_len);
+    compressor_note_read(c, hash, item_seen(p.item));
+    return true;
+}
+
 enum store_found
 store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options, struct store_hit *ret)
 {
@@ -281,8 +296,9 @@ store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options, str
             return STORE_MISS;
         }
         hit_fill(c, p.item, p.meta, p.key_at, ret);
-        bool with_value = !(options & STORE_NO_VALUE), is_big = (p.meta & ITEM_IS_BIG) != 0;
-        if (with_value && !is_big && !probe_copy(c, &p, ret)) {
+        bool with_value = !(options & STORE_NO_VALUE);
+        bool is_copied = !(p.meta & (ITEM_IS_BIG | ITEM_COMPRESSED));
+        if (with_value && is_copied && !probe_copy(c, &p, ret)) {
             continue;
         }
         if (!probe_ok(s, hash, &p)) {
@@ -292,7 +308,8 @@ store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options, str
         if (found == STORE_EXPIRED || found == STORE_FLUSHED) {
             break; /* get_locked() removes it */
         }
-        if (found == STORE_HIT && with_value && is_big && !probe_pin(&p, ret)) {
+        if (found == STORE_HIT && with_value && !is_copied &&
+            !(p.meta & ITEM_IS_BIG ? probe_pin(&p, ret) : probe_decompress(c, p, hash, ret))) {
             continue;
         }
         if (found == STORE_HIT && !(options & STORE_PEEK)) {

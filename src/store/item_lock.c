@@ -11,7 +11,7 @@ item_lock_try(struct store *s, struct item *it, struct item_lock *g)
         meta_key_at(meta) + meta_key_len(meta) > slab_room(&s->slab, it)) {
         return false;
     }
-    g->hash = store_hash_item(it);
+    g->hash = store_hash_key_of(it, meta);
     g->bucket = hashtable_trylock(&s->table, g->hash);
     if (g->bucket == NULL) {
         return false;

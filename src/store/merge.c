@@ -1,7 +1,7 @@
 /*
  * merge.c - merges records into the store and resolves conflicts by version.
  */
-#include "store/store_impl.h"
+#include "store/compressed_item.h"
 
 #include <assert.h>
 
@@ -20,6 +20,11 @@ value_rank(struct store_ctx *c, struct item *it)
     size_t n;
     struct hash_stream h;
 
+    if (item_meta(it) & ITEM_COMPRESSED) { /* any record replaces a corrupt one */
+        c->decoded = NULL;
+        n = item_plain_size(&c->store->slab, it, item_meta(it));
+        return compressed_item_decode_locked(c, it, c->plain) ? hash_bytes(c->plain, n) : 0;
+    }
     hash_stream_init(&h);
     value_cursor_init(&v, c->store, it);
     for (void *p; (p = value_cursor_span(&v, c->store, &n)) != NULL;
@@ -170,7 +175,7 @@ store_merge_lock(struct store_ctx *c, struct store_record *record, struct store_
         metric_add(c->metrics, M_VERSIONS_REFUSED, 1);
     } else {
         store_observe_version(c, record->version);
-        store_lock(c, record->key, store_hash(record->key), t);
+        store_lock_fields(c, record->key, store_hash(record->key), t);
         ret = txn_merge(t, record);
         t->changed = ret == STORE_MERGED;
     }
@@ -208,7 +213,7 @@ store_merge_would_evict(struct store_ctx *c, const struct store_record *record)
         chunk_give(c, chunk);
         return false;
     }
-    store_lock(c, record->key, store_hash(record->key), &t);
+    store_lock_fields(c, record->key, store_hash(record->key), &t);
     bool absent = t.raw == NULL;
     store_unlock(&t);
     return absent;
@@ -220,7 +225,7 @@ store_drop_foreign(struct store_ctx *c, struct slice key, uint64_t hash, uint64_
     struct store_txn t;
     bool ret;
 
-    store_lock(c, key, hash, &t);
+    store_lock_fields(c, key, hash, &t);
     ret = t.raw != NULL && item_load_version(t.raw) <= newest;
     if (ret) {
         store_forget(&t);
@@ -238,7 +243,7 @@ store_drop_outdated(struct store_ctx *c, struct slice key, uint64_t hash, uint64
     if (store_is_future(c, version)) {
         return; /* store_merge() would have rejected it */
     }
-    store_lock(c, key, hash, &t);
+    store_lock_fields(c, key, hash, &t);
     if (t.raw != NULL &&
         item_load_version(t.raw) <= version - meta_is_unverified(item_meta(t.raw))) {
         store_forget(&t);

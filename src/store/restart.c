@@ -31,7 +31,7 @@ shape_of(const struct store *s, struct restart_shape *ret)
     const struct slab_class_table *t = &s->slab.table;
 
     *ret = (struct restart_shape){
-        .format = RESTART_FORMAT,
+        .format = RESTART_FORMAT_PLAIN,
         .first = s->slab.first,
         .memory_limit = s->config.memory_limit,
         .item_size_max = s->config.item_size_max,
@@ -113,7 +113,8 @@ keep_is_whole(const struct store *s, uint64_t file_bytes, struct err_detail *why
 
     if (k->magic == 0) {
         wrong = "it is new";
-    } else if (k->magic != RESTART_MAGIC || k->shape.format != RESTART_FORMAT) {
+    } else if (k->magic != RESTART_MAGIC || k->shape.format < RESTART_FORMAT_PLAIN ||
+               k->shape.format > RESTART_FORMAT) {
         wrong = "it was not written by this version";
     } else if (k->sum == 0) {
         wrong = "the last process did not exit cleanly";
@@ -164,8 +165,24 @@ keep_begin(struct store *s, struct err_detail *d)
     return vm_sync_file(k, sizeof *k) ? ERR_OK : err_set(d, ERR_IO, "cannot write to the file");
 }
 
+/* Without its dictionary, a compressed item is dropped as damaged. */
+static void
+take_up_dictionaries(struct store_ctx *c, uint64_t file_bytes)
+{
+    struct arena *a = &c->store->slab.arena;
+    size_t at = (size_t)store_keep(c->store)->pages << c->store->slab.page_shift;
+    size_t end = at + DICTIONARY_IDS * (size_t)DICTIONARY_BYTES_MAX;
+
+    end = end < file_bytes ? end : (size_t)file_bytes;
+    if (arena_commit(a, end)) {
+        dictionary_load(c, slice_of(a->base + at, end - at));
+    }
+}
+
+/* file_bytes is 0 if the file has no dictionaries. */
 static err_t
-take_up(struct store *s, struct metrics *metrics, struct store_adopted *ret, struct err_detail *d)
+take_up(struct store *s, uint64_t file_bytes, struct metrics *metrics, struct store_adopted *ret,
+        struct err_detail *d)
 {
     const struct restart_header *k = store_keep(s);
     err_t e = slab_take_up(&s->slab, k->class_of, k->pages, k->granted, d);
@@ -180,7 +197,10 @@ take_up(struct store *s, struct metrics *metrics, struct store_adopted *ret, str
     if (c == NULL) {
         return err_set(d, ERR_NOMEM, "out of memory for reading the file");
     }
-    e = restart_items_load(c, k, ret, d);
+    if (file_bytes != 0) {
+        take_up_dictionaries(c, file_bytes);
+    }
+    e = restart_items_load(c, k, file_bytes != 0, ret, d);
     store_ctx_free(c);
     return e;
 }
@@ -207,9 +227,10 @@ store_restart(struct store *s, uint64_t file_bytes, struct metrics *metrics,
     if (!ret->warm && !arena_empty(a, front)) {
         return err_set(d, ERR_IO, "it cannot be emptied");
     }
+    bool is_plain = store_keep(s)->shape.format == RESTART_FORMAT_PLAIN;
     e = keep_begin(s, d);
     if (!e && ret->warm) {
-        e = take_up(s, metrics, ret, d);
+        e = take_up(s, is_plain ? 0 : file_bytes, metrics, ret, d);
     }
     return !e && s->config.preallocate ? slab_preallocate(&s->slab, s->config.is_stopping, d) : e;
 }
@@ -250,6 +271,15 @@ store_save(struct store *s, struct err_detail *d)
     }
     assert(s->config.in_file && k->sum == 0);
     keep_fill(s, k);
+    size_t more = dictionary_saved_bytes(s);
+    if (more > 0) {
+        arena_hope(&s->slab.arena);
+        k->shape.format = RESTART_FORMAT;
+        if (arena_commit(&s->slab.arena, bytes + more)) { /* or only the plain items return */
+            dictionary_save(s, s->slab.arena.base + bytes);
+            bytes += more;
+        }
+    }
     /* Sync the data before the checksum, in case the power fails. */
     if (vm_sync_file(k, bytes)) {
         k->sum = keep_sum(k);

@@ -2,13 +2,16 @@
  * restart.h - defines the header of the memory file for warm restarts.
  *
  * The file holds a struct restart_header, one byte per page and, from the next page boundary, the
- * arena. `sum` is 0 while the file is in use, so it is rejected after a crash. Private to store/.
+ * arena. If items are compressed, their dictionaries follow the last page (dictionary_save()).
+ * `sum` is 0 while the file is in use, so it is rejected after a crash. Private to store/.
  */
 #pragma once
 #include "store/store_impl.h"
 
 /* Increase on any change of the file's layout, including slab/item.h. */
-#define RESTART_FORMAT 1u
+#define RESTART_FORMAT 2u
+/* Without compressed items.  Written whenever possible, so that an older release can read it. */
+#define RESTART_FORMAT_PLAIN 1u
 #define RESTART_MAGIC  UINT64_C(0x656c69662d70616d) /* "map-file" in little-endian */
 
 /* Parameters that must match for a warm restart. */
@@ -51,6 +54,7 @@ restart_bytes(size_t pages)
 
 /* restart_items.c */
 /* Links the valid items in the pages, which already have their classes, and frees all other
- * chunks. keep: the file's header. */
+ * chunks. keep: the file's header.  may_be_compressed: its format is not the plain one. */
 MUST_CHECK err_t restart_items_load(struct store_ctx *c, const struct restart_header *keep,
-                                    struct store_adopted *ret, struct err_detail *d);
+                                    bool may_be_compressed, struct store_adopted *ret,
+                                    struct err_detail *d);

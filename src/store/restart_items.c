@@ -8,6 +8,7 @@
 #include "store/restart.h"
 
 #include "base/vm.h"
+#include "store/compressed_item.h"
 
 #include <assert.h>
 
@@ -19,6 +20,7 @@ struct adoption {
     struct store_ctx *ctx;
     uint64_t version;  /* no item's is greater */
     uint32_t seconds;  /* store second in which the file was saved */
+    bool may_be_compressed;
     uint64_t *claimed; /* a bit for each grain of the arena in which a piece of an item begins */
     size_t claimed_bytes;
     struct {
@@ -119,6 +121,15 @@ big_is_sound(const struct store *s, const struct item *it, uint32_t meta, uint32
                                            : size <= chunk - head;
 }
 
+/* The value is checked when it is read, unless a failure then would be an assertion. */
+static bool
+compressed_is_sound(struct store_ctx *c, const struct item *it, uint32_t meta)
+{
+    return !(meta & ITEM_IS_BIG) && item_size(it, meta) > COMPRESSED_PREFIX &&
+           compressed_item_dictionary(c->store, it)->decoding != NULL &&
+           (!c->store->config.assert_intact || compressed_item_decode(c, it, meta, c->plain));
+}
+
 /* True if this is a well-formed linked item. */
 static bool
 item_is_sound(const struct adoption *a, const struct item *it, uint32_t chunk)
@@ -131,8 +142,9 @@ item_is_sound(const struct adoption *a, const struct item *it, uint32_t chunk)
         ((meta & ITEM_TOMBSTONE) && s->config.tombstone_life == 0)) {
         return false;
     }
-    return meta & ITEM_IS_BIG ? big_is_sound(s, it, meta, chunk)
-                              : meta_key_at(meta) + key_len + item_size(it, meta) <= chunk;
+    bool fits = meta & ITEM_IS_BIG ? big_is_sound(s, it, meta, chunk)
+                                   : meta_value_at(meta) + item_size(it, meta) <= chunk;
+    return fits && (!(meta & ITEM_COMPRESSED) || compressed_is_sound(a->ctx, it, meta));
 }
 
 /* Resets the references and the epoch of the previous process. */
@@ -178,6 +190,16 @@ twin_find(const struct store *s, struct bucket *b, const struct item *it, uint64
     return NULL;
 }
 
+static void
+item_account(struct store_ctx *c, const struct item *it, int sign)
+{
+    item_count(c, it, sign);
+    store_count_key(c, sign);
+    if (item_meta(it) & ITEM_COMPRESSED) {
+        atomic_fetch_add(&compressed_item_dictionary(c->store, it)->items, sign);
+    }
+}
+
 /* Unlinks a duplicate. */
 static void
 twin_drop(struct adoption *a, struct bucket *b, _Atomic uint64_t *slot)
@@ -186,8 +208,7 @@ twin_drop(struct adoption *a, struct bucket *b, _Atomic uint64_t *slot)
     struct item *it = slab_item(&c->store->slab, slot_load(slot) & SLOT_HANDLE_MASK);
 
     hashtable_remove(&c->store->table, b, slot);
-    item_count(c, it, -1);
-    store_count_key(c, -1);
+    item_account(c, it, -1);
     pieces_claim(a, it, false);
     slab_wipe(it);
 }
@@ -215,8 +236,7 @@ item_link(struct adoption *a, struct item *it, uint64_t hash)
     }
     bucket_untouch(b, 2); /* sequence 0 marks a discarded bucket */
     pieces_claim(a, it, true);
-    item_count(c, it, 1);
-    store_count_key(c, 1);
+    item_account(c, it, 1);
     reclaim_note(s, it, item_ext(it, meta).expires);
     return true;
 }
@@ -242,6 +262,9 @@ chunk_link(struct adoption *a, struct item *it)
 
     if (meta_kind(item_meta(it)) != ITEM_LINKED) {
         return;
+    }
+    if ((item_meta(it) & ITEM_COMPRESSED) && !a->may_be_compressed) {
+        item_set_meta(it, item_meta(it) & ~(uint32_t)ITEM_COMPRESSED);
     }
     if (!item_is_sound(a, it, s->classes[slab_class_of(s, it)].chunk)) {
         a->lost++;
@@ -291,11 +314,14 @@ walk_pages(struct adoption *a, void (*each)(struct adoption *a, struct item *it)
 }
 
 err_t
-restart_items_load(struct store_ctx *c, const struct restart_header *keep,
+restart_items_load(struct store_ctx *c, const struct restart_header *keep, bool may_be_compressed,
                    struct store_adopted *ret, struct err_detail *d)
 {
     const struct slab *s = &c->store->slab;
-    struct adoption a = { .ctx = c, .version = keep->version, .seconds = keep->seconds };
+    struct adoption a = { .ctx = c,
+                          .version = keep->version,
+                          .seconds = keep->seconds,
+                          .may_be_compressed = may_be_compressed };
     size_t grains = ((size_t)s->fresh << s->page_shift) / GRAIN;
 
     /* Little of it is touched: only pieces need it. */

@@ -3,18 +3,40 @@
  *
  * Tested in t/unit/store/store.c and corners.c.
  */
+#include "store/compressed_item.h"
 #include "store/item_lock.h"
 
 #include <limits.h>
 
 /* An item copied or pinned under the bucket lock, for the callback after unlocking. */
 struct shown {
+    bool no_value; /* input: STORE_NO_VALUES */
     struct store_record record;
     uint8_t class_id;
     unsigned kind; /* a bit of enum store_scan_kind; 0: it is dead */
     uint64_t key[34];
     uint64_t value[ITEM_BIG / 8 + 2];
 };
+
+/* Returns false if the item is corrupt.  Bucket locked. */
+static bool
+shown_take_value(struct store_ctx *c, struct item *it, struct shown *ret)
+{
+    uint32_t meta = item_meta(it);
+
+    if (meta & ITEM_COMPRESSED) {
+        ret->record.value.ptr = (char *)ret->value;
+        return compressed_item_decode_locked(c, it, (char *)ret->value);
+    }
+    if (meta & ITEM_IS_BIG) {
+        atomic_fetch_add_explicit(&item_big(it)->refs, 1, memory_order_relaxed);
+        ret->record.pinned = it;
+    } else {
+        ret->record.value.ptr =
+            item_get_bytes(it, meta_value_at(meta), item_size(it, meta), ret->value);
+    }
+    return true;
+}
 
 /* Bucket locked. */
 static void
@@ -42,14 +64,11 @@ shown_take(struct store_ctx *c, struct item *it, struct shown *ret)
         }
         return;
     }
-    uint32_t size = item_size(it, meta);
-    if (meta & ITEM_IS_BIG) {
-        atomic_fetch_add_explicit(&item_big(it)->refs, 1, memory_order_relaxed);
-        ret->record.pinned = it;
-        ret->record.value = slice_of(NULL, size);
-        return;
+    ret->record.value = slice_of(NULL, item_plain_size(&s->slab, it, meta));
+    if (!ret->no_value && !shown_take_value(c, it, ret)) {
+        ret->kind = 0;
+        tombstone_gc_note_item(c, store_hash(ret->record.key), it);
     }
-    ret->record.value = slice_of(item_get_bytes(it, at + n, size, ret->value), size);
 }
 
 static void
@@ -101,7 +120,7 @@ shown_end(struct store_ctx *c, struct shown *one, unsigned kinds, store_scan_fn 
 
     /* The node stays degraded until the last unverified record is gone, and the crawler may never
      * come for a few dead ones.  Locking a key removes its dead item. */
-    if (one->kind == 0 && kinds == STORE_UNVERIFIED) {
+    if (one->kind == 0 && (kinds & STORE_ANY) == STORE_UNVERIFIED) {
         store_lock(c, one->record.key, store_hash(one->record.key), &t);
         store_unlock(&t);
     }
@@ -123,6 +142,7 @@ scan_bucket(struct store_ctx *c, uint64_t index, unsigned kinds, store_scan_fn *
     struct shown one;
     unsigned n = CHAIN_END;
 
+    one.no_value = (kinds & STORE_NO_VALUES) != 0;
     for (;;) {
         struct bucket *b = hashtable_lock(&c->store->table, index);
         n = bucket_before(c, b, n, &one);
@@ -141,6 +161,7 @@ store_show(struct store_ctx *c, uint64_t hash, unsigned kinds, store_scan_fn *ea
     struct item *it = store_find_hash(c->store, b, hash);
     struct shown one;
 
+    one.no_value = (kinds & STORE_NO_VALUES) != 0;
     if (it != NULL) {
         shown_take(c, it, &one);
     }
@@ -226,6 +247,7 @@ store_walk_class(struct store_ctx *c, uint8_t class_id, uint64_t *cursor, store_
     bool more = class_id >= 1 && class_id <= c->store->slab.table.count;
     struct shown one;
 
+    one.no_value = true;
     for (unsigned n = 0; more && n < WALK_CHUNKS; n++) {
         struct slab_class *k = &c->store->slab.classes[class_id];
 

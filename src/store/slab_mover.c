@@ -93,6 +93,9 @@ item_rescue(struct store_ctx *c, struct slab_class *k, struct item_lock *g, cons
     uint64_t v = slot_load(g->slot) & ~SLOT_HANDLE_MASK;
     atomic_store_explicit(g->slot, v | slab_handle(&s->slab, to), memory_order_relaxed);
     reclaim_note(s, to, item_ext(to, g->meta).expires);
+    if (!(g->meta & ITEM_COMPRESSED)) {
+        slab_note_plain(&s->slab, to);
+    }
     chunk_leave(c, g->it);
     item_unlock(g);
     moved_count(c, M_MOVE_RESCUES);

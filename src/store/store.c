@@ -79,6 +79,7 @@ store_tune(struct store *s, const struct store_tuning *t)
     TUNE(flat, t->flat);
     TUNE(new_percent, t->new_percent);
     TUNE(temporary_ttl, t->temporary_ttl);
+    TUNE(compress, t->compress);
     TUNE(items_max, t->items_max);
 #undef TUNE
     evict_rank_set_limit(s, atomic_load_explicit(&s->slab.limit, memory_order_relaxed));
@@ -135,6 +136,7 @@ store_free(struct store *s)
     }
     slab_fini(&s->slab);
     hashtable_fini(&s->table);
+    dictionary_free_all(s);
     free(s->reset_base);
     free(s->gone);
     free(s->reuse);
@@ -147,6 +149,7 @@ ctx_release(struct store_ctx *c)
 {
     event_fini(c);
     evicted_log_fini(c);
+    zstd_block_state_fini(&c->zstd);
     free(c->stocks);
     free(c->counts);
     free(c->tallies);
@@ -200,6 +203,8 @@ store_add_tally(struct store_class_stats *to, const struct store_ctx *c, unsigne
     to->items += (uint64_t)TALLY(items);
     to->items_temp += (uint64_t)TALLY(items_temp);
     to->bytes += (uint64_t)TALLY(bytes);
+    to->items_compressed += (uint64_t)TALLY(items_compressed);
+    to->bytes_saved += (uint64_t)TALLY(bytes_saved);
 #undef TALLY
 }
 
@@ -244,12 +249,18 @@ store_hash(struct slice key)
 }
 
 uint64_t
-store_hash_item(const struct item *it)
+store_hash_key_of(const struct item *it, uint32_t meta)
 {
     uint64_t room[34];
-    uint32_t meta = item_meta(it), n = meta_key_len(meta);
+    uint32_t n = meta_key_len(meta);
 
     return hash_bytes(item_get_bytes(it, meta_key_at(meta), n, room), n);
+}
+
+uint64_t
+store_hash_item(const struct item *it)
+{
+    return store_hash_key_of(it, item_meta(it));
 }
 
 uint64_t

@@ -70,6 +70,7 @@ struct store_config {
     bool no_cas;          /* clients see cas 0 (-C) */
     bool preallocate;     /* all memory is taken now, and the limit stays as it is */
     bool (*is_stopping)(void); /* ends preallocation early by returning true; may be NULL */
+    bool assert_intact;   /* a corrupt compressed item is a bug, and not only a miss */
     bool track_sizes;     /* for store_next_size() */
     struct store_tuning tuning; /* initial values */
     size_t event_bytes;   /* of the queue of events of one thread; 0: 64 KiB */
@@ -108,7 +109,7 @@ struct store_adopted {
  * The store starts empty if the memory layout settings differ, the last run did not save, or
  * the file's length, file_bytes, is too small for its pages.
  *
- * Malformed items are dropped. Items have no checksum, so a changed key, value or length goes
+ * Malformed items are dropped. Plain items have no checksum, so a changed key, value or length goes
  * undetected.
  */
 MUST_CHECK err_t store_restart(struct store *s, uint64_t file_bytes, struct metrics *metrics,
@@ -172,7 +173,7 @@ struct store_hit {
     uint64_t cas;      /* what the client sees: 0 with no_cas */
     uint64_t version;
     uint8_t class_id;
-    uint32_t size; /* bytes of header, key and value */
+    uint32_t size; /* bytes of header, key and value, uncompressed */
     bool fetched;  /* hit before */
     bool stale, win_sent, key_binary;
 };
@@ -273,8 +274,10 @@ struct store_txn {
     uint64_t gone; /* version of a removal that left no tombstone; 0: it has none yet */
 };
 
-/* Locks the key's bucket and looks the key up. Removes an expired or flushed item. */
+/* Locks the key's bucket and looks the key up. Removes an expired, flushed or corrupt item. */
 void store_lock(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn *t);
+/* The same if the old value is replaced or removed, but not read: saves its decompression. */
+void store_lock_fields(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn *t);
 void store_unlock(struct store_txn *t);
 
 /*

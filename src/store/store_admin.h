@@ -31,12 +31,15 @@ usec_t store_tick(struct store_ctx *c, unsigned budget);
  * a second caller waits.
  */
 bool store_compress(struct store_ctx *c, unsigned budget);
+/* True if writes come faster than store_compress() makes room.  Any thread. */
+bool store_compress_is_behind(const struct store *s);
 
 enum store_compression {
     STORE_COMPRESSION_ON,
     STORE_COMPRESSION_OFF,      /* by tuning.compress */
     STORE_COMPRESSION_NO_ZSTD,  /* the build lacks the library */
     STORE_COMPRESSION_CLASSIC,  /* memcached's slab classes are in use */
+    STORE_COMPRESSION_NO_MOVES, /* pages do not move between classes (tuning.moves) */
     STORE_COMPRESSION_TOO_SMALL /* the memory limit is below STORE_COMPRESSION_LIMIT_MIN */
 };
 #define STORE_COMPRESSION_LIMIT_MIN (16u << 20)

@@ -1,13 +1,15 @@
 /*
  * store_impl.h - declares the structures and functions that are private to store/.
  *
- * Lock order: bucket, reclaim, class, pool. A thread that holds a class lock only tries bucket
- * locks. Tested in t/unit/store/.
+ * Lock order: compressor, bucket, reclaim, class, pool. A thread that holds a class lock only tries
+ * bucket locks. Tested in t/unit/store/.
  */
 #pragma once
 #include "base/hash.h"
 #include "base/rng.h"
 #include "base/spin.h"
+#include "store/compressor.h"
+#include "store/dictionary.h"
 #include "store/reuse_distance.h"
 #include "store/slab/hashtable.h"
 #include "store/slab/item.h"
@@ -64,7 +66,7 @@ struct gone_list {
 struct class_tally {
     /* by the item's reads before; last: temporary items */
     _Atomic int64_t hits[REUSE_DISTANCE_KINDS + 1];
-    _Atomic int64_t items, bytes, items_temp;
+    _Atomic int64_t items, bytes, items_temp, items_compressed, bytes_saved;
 };
 
 /* Only the owner's thread adds. */
@@ -92,7 +94,11 @@ struct store_ctx {
     struct stock *stocks;                    /* by class */
     struct event_ring events;
     struct gone_list gone;
+    struct zstd_block_state zstd;
+    _Atomic unsigned dictionary;  /* in use: dictionary_enter() */
+    const struct item *decoded;   /* the compressed item whose value is in plain[] */
     _Alignas(64) uint64_t scratch[ITEM_BIG / 8 + 2];
+    char plain[ITEM_BIG];
 };
 
 /* Obstacle of a page move: see last_busy in struct store_stats. */
@@ -132,7 +138,7 @@ struct reclaim {
 
 /* struct store_tuning with independent atomic fields. */
 struct tuning {
-    _Atomic bool moves, moves_eager, crawler, flat;
+    _Atomic bool moves, moves_eager, crawler, flat, compress;
     _Atomic double move_ratio;
     _Atomic unsigned move_window, new_percent;
     _Atomic usec_t crawler_sleep;
@@ -204,6 +210,8 @@ struct store {
     _Atomic uint32_t kept_since; /* tombstones that expire after this store second stay; 0: none */
     bool tombstones_due;         /* kept ones were released, and are still in the table */
     uint64_t tombstones_cursor;  /* of the walk that removes them */
+    struct compressor compressor;
+    struct dictionary dictionaries[DICTIONARY_IDS];
 };
 
 /* Returns STORE_HIT for a live item, else the kind of miss. A tombstone is not live. */
@@ -249,6 +257,8 @@ void store_calm_clock(struct store_ctx *c);
 /* store.c */
 uint64_t store_hash_of_handle(const void *store, uint64_t handle);
 uint64_t store_hash_item(const struct item *it);
+/* The same for a chunk that may be in reuse; the key of `meta` must lie within its page. */
+uint64_t store_hash_key_of(const struct item *it, uint32_t meta);
 void store_count_key(struct store_ctx *c, int delta);
 /* Adds a ctx's tally of a class. */
 void store_add_tally(struct store_class_stats *to, const struct store_ctx *c, unsigned id);
@@ -256,6 +266,8 @@ void store_add_tally(struct store_class_stats *to, const struct store_ctx *c, un
 /* txn.c */
 /* Takes over a private item and links it in place of the old one. False: the table is full. */
 bool store_link(struct store_txn *t, struct item **item);
+/* Returns the value of t->old, which must not be BIG.  Valid until that changes or is unlocked. */
+struct slice store_old_value(const struct store_txn *t);
 /* Unlinks the key's item or tombstone; leaves no tombstone. */
 void store_forget(struct store_txn *t);
 
@@ -304,9 +316,11 @@ size_t store_classic_size(const struct store *s, const struct store_spec *spec);
 struct item *item_make(struct store_ctx *c, const struct store_spec *spec, uint32_t layout);
 /* The same, but pieces are left to store_extend(). */
 struct item *item_make_head(struct store_ctx *c, const struct store_spec *spec, uint32_t layout);
-/* Returns a private copy of old, which must not be BIG, with another layout. */
-struct item *item_reshape(struct store_ctx *c, struct item *old, uint32_t layout);
-uint32_t item_total_bytes(const struct item *it);
+/* Returns a private, plain copy of old, which must not be BIG, with another layout. */
+struct item *item_reshape(struct store_ctx *c, struct item *old, struct slice value,
+                          uint32_t layout);
+/* Returns the bytes of header, key and value, as if it were plain. */
+uint32_t item_total_bytes(const struct store *s, const struct item *it);
 /* Updates curr_items and bytes when an item is linked (1) or unlinked (-1). Tombstones and
  * unverified items have their own counters. */
 void item_count(struct store_ctx *c, const struct item *it, int sign);
@@ -392,6 +406,8 @@ evicted_log_note(struct store_ctx *c, const struct item *it)
 /* alloc_slow.c */
 /* Frees some memory for the class; another call may be necessary.  Returns false if it cannot. */
 bool alloc_slow(struct store_ctx *c, struct slab_class *k, bool may_reclaim);
+/* The same, but takes free chunks of other classes only as a last resort. */
+bool alloc_by_removal(struct store_ctx *c, struct slab_class *k, bool may_reclaim);
 /* Returns the class with the cheapest page that is not in `excluded`; NULL: there is none. */
 struct slab_class *alloc_cheapest_class(struct store *s, uint64_t excluded);
 /* Returns the class from which `to` should take a page instead of evicting, or NULL. */

@@ -180,14 +180,19 @@ typedef void store_scan_fn(void *arg, const struct store_record *record, uint8_t
 bool store_scan(struct store_ctx *c, uint64_t *cursor, unsigned budget, store_scan_fn *each,
                 void *arg);
 /* The same for records of these kinds; store_scan() shows the verified ones. */
-enum store_scan_kind { STORE_VERIFIED = 1, STORE_UNVERIFIED = 2, STORE_ANY = 3 };
+enum store_scan_kind {
+    STORE_VERIFIED = 1,
+    STORE_UNVERIFIED = 2,
+    STORE_ANY = 3,
+    STORE_NO_VALUES = 4 /* an option: of a value only the length is set */
+};
 bool store_scan_kinds(struct store_ctx *c, uint64_t *cursor, unsigned budget, unsigned kinds,
                       store_scan_fn *each, void *arg);
 /* The same for the record with this key hash, if any. */
 void store_show(struct store_ctx *c, uint64_t hash, unsigned kinds, store_scan_fn *each, void *arg);
 
 /* Calls each() for the live items in the next few chunks of a class, and for no tombstone; as
- * store_scan() otherwise.  *cursor starts at 0.  Returns true at the end. */
+ * a scan with STORE_NO_VALUES otherwise.  *cursor starts at 0.  Returns true at the end. */
 bool store_walk_class(struct store_ctx *c, uint8_t class_id, uint64_t *cursor, store_scan_fn *each,
                       void *arg);
 

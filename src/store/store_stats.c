@@ -56,6 +56,8 @@ class_add_ctxs(struct store *s, uint8_t id, struct store_class_stats *ret)
     ret->items = s->gone[id].items;
     ret->items_temp = s->gone[id].items_temp;
     ret->bytes = s->gone[id].bytes;
+    ret->items_compressed = s->gone[id].items_compressed;
+    ret->bytes_saved = s->gone[id].bytes_saved;
     for (unsigned x = 0; x < STORE_CTX_MAX; x++) {
         struct store_ctx *c = s->ctxs[x];
         if (c == NULL) {
@@ -78,6 +80,8 @@ class_add_ctxs(struct store *s, uint8_t id, struct store_class_stats *ret)
     /* The threads are read one after the other, so a sum may be slightly below zero. */
     ret->items = (int64_t)ret->items > 0 ? ret->items : 0;
     ret->bytes = (int64_t)ret->bytes > 0 ? ret->bytes : 0;
+    ret->items_compressed = (int64_t)ret->items_compressed > 0 ? ret->items_compressed : 0;
+    ret->bytes_saved = (int64_t)ret->bytes_saved > 0 ? ret->bytes_saved : 0;
     ret->items_temp = (int64_t)ret->items_temp > 0 ? ret->items_temp : 0;
     ret->items_temp = ret->items_temp < ret->items ? ret->items_temp : ret->items;
 }

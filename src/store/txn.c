@@ -3,6 +3,7 @@
  *
  * Tested in t/unit/store/store.c.
  */
+#include "store/compressed_item.h"
 #include "store/evict_rank.h"
 
 #include <assert.h>
@@ -57,7 +58,7 @@ txn_unlink_raw(struct store_txn *t)
 }
 
 void
-store_lock(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn *t)
+store_lock_fields(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn *t)
 {
     t->ctx = c;
     t->key = key;
@@ -83,6 +84,42 @@ store_lock(struct store_ctx *c, struct slice key, uint64_t hash, struct store_tx
         tombstone_gc_note_item(c, hash, t->raw);
         txn_unlink_raw(t);
     }
+}
+
+/* Puts the value of a compressed item into the ctx.  Removes a corrupt item like an evicted one. */
+static __attribute__((noinline)) void
+txn_decompress(struct store_txn *t)
+{
+    struct store_ctx *c = t->ctx;
+
+    if (compressed_item_decode_locked(c, t->old, c->plain)) {
+        c->decoded = t->old;
+        return;
+    }
+    metric_add(c->metrics, M_COMPRESS_CORRUPT, 1);
+    tombstone_gc_note_item(c, t->hash, t->raw);
+    store_forget(t);
+}
+
+void
+store_lock(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn *t)
+{
+    store_lock_fields(c, key, hash, t);
+    if (t->old != NULL && (item_meta(t->old) & ITEM_COMPRESSED)) {
+        txn_decompress(t);
+    }
+}
+
+struct slice
+store_old_value(const struct store_txn *t)
+{
+    uint32_t meta = item_meta(t->old);
+
+    if (meta & ITEM_COMPRESSED) {
+        assert(t->ctx->decoded == t->old); /* not after store_lock_fields() */
+        return slice_of(t->ctx->plain, t->hit.value_len);
+    }
+    return slice_of((const char *)t->old + meta_value_at(meta), t->hit.value_len);
 }
 
 void
@@ -128,6 +165,9 @@ txn_link(struct store_txn *t, struct item *it)
         uint64_t tag = slot_load(t->slot) & ~SLOT_HANDLE_MASK;
         atomic_store_explicit((_Atomic uint64_t *)t->slot, tag | handle, memory_order_relaxed);
         item_count(c, raw, -1);
+        if (item_meta(raw) & ITEM_COMPRESSED) {
+            had = item_chunk_bytes(raw, item_meta(raw));
+        }
         item_set_meta(raw, meta_with_kind(item_meta(raw), ITEM_PRIVATE));
         item_release(c, raw);
     } else {
@@ -214,7 +254,7 @@ static bool
 txn_reshape(struct store_txn *t, uint32_t layout)
 {
     uint64_t version = item_load_version(t->old);
-    struct item *it = item_reshape(t->ctx, t->old, layout);
+    struct item *it = item_reshape(t->ctx, t->old, store_old_value(t), layout);
 
     if (it == NULL) {
         return false;
@@ -238,13 +278,11 @@ bool
 store_copy_value(struct store_txn *t, void *room)
 {
     assert(t->bucket != NULL && t->old != NULL);
-    uint32_t meta = item_meta(t->old);
-
-    if (meta & ITEM_IS_BIG) {
+    if (item_meta(t->old) & ITEM_IS_BIG) {
         return false;
     }
-    uint32_t n = item_size(t->old, meta), at = meta_key_at(meta) + meta_key_len(meta);
-    memcpy(room, item_get_bytes(t->old, at, n, t->ctx->scratch), n);
+    struct slice value = store_old_value(t);
+    memcpy(room, value.ptr, value.len);
     return true;
 }
 
@@ -260,8 +298,8 @@ store_fetch(struct store_txn *t)
         t->hit.pinned = it;
         return;
     }
-    uint32_t at = meta_key_at(meta) + meta_key_len(meta), n = item_size(it, meta);
-    t->hit.value = slice_of(item_get_bytes(it, at, n, t->ctx->scratch), n);
+    struct slice value = store_old_value(t);
+    t->hit.value = slice_of(memcpy(t->ctx->scratch, value.ptr, value.len), value.len);
 }
 
 /* Writes a value at the cursor: that of `from`, or bytes if from is NULL. */
@@ -287,7 +325,7 @@ store_concat(struct store_txn *t, bool prepend, struct slice bytes, struct item 
     struct store_ctx *c = t->ctx;
     struct item *old = t->old;
     assert(t->bucket != NULL && old != NULL);
-    uint32_t meta = item_meta(old), had = item_size(old, meta);
+    uint32_t had = t->hit.value_len;
     uint32_t more = from != NULL ? item_value_len(from) : (uint32_t)bytes.len;
     struct store_spec spec = { .key = t->key,
                                .value_len = had + more,
@@ -300,10 +338,12 @@ store_concat(struct store_txn *t, bool prepend, struct slice bytes, struct item 
     if (it == NULL) {
         return false;
     }
+    struct item *big = item_meta(old) & ITEM_IS_BIG ? old : NULL;
+    struct slice small = big == NULL ? store_old_value(t) : bytes;
     struct value_cursor to;
     value_cursor_init(&to, c->store, it);
-    value_copy(c->store, &to, prepend ? from : old, bytes);
-    value_copy(c->store, &to, prepend ? old : from, bytes);
+    value_copy(c->store, &to, prepend ? from : big, prepend ? bytes : small);
+    value_copy(c->store, &to, prepend ? big : from, prepend ? small : bytes);
     assert(to.left == 0);
     return store_publish(t, &it) != 0;
 }
@@ -332,7 +372,9 @@ store_rewrite(struct store_txn *t, struct slice bytes, uint64_t cas)
     assert(t->bucket != NULL && t->old != NULL);
     uint32_t meta = item_meta(t->old);
 
-    if (meta & ITEM_IS_BIG || bytes.len != item_size(t->old, meta) || !store_new_version(t, cas)) {
+    if (meta & ITEM_IS_BIG || bytes.len != t->hit.value_len ||
+        ((meta & ITEM_COMPRESSED) && !txn_reshape(t, meta & ITEM_LAYOUT)) ||
+        !store_new_version(t, cas)) {
         return false;
     }
     meta = item_meta(t->old);

@@ -24,7 +24,7 @@ store_describe(const struct store *s, const struct item *it, struct store_record
         .accessed = item_age_second(seen, atomic_load_explicit(&s->now, memory_order_relaxed)),
         .fetched = (seen & SEEN_FETCHED) != 0,
         .frequency = seen & SEEN_FREQ_MASK,
-        .size = item_total_bytes(it),
+        .size = item_total_bytes(s, it),
     };
 }
 
@@ -93,6 +93,8 @@ store_txn_record(struct store_txn *t, struct store_record *ret)
         store_fetch(t);
         ret->value.ptr = NULL;
         ret->pinned = t->hit.pinned;
+    } else if (meta & ITEM_COMPRESSED) {
+        ret->value = store_old_value(t);
     }
     return true;
 }
@@ -107,7 +109,7 @@ store_txn_record_plain(const struct store_txn *t, struct store_plain *ret)
         return false;
     }
     uint32_t meta = item_meta(it);
-    if (meta & (ITEM_LAYOUT | ITEM_MARKS | ITEM_KEY_BINARY)) {
+    if (meta & (ITEM_LAYOUT | ITEM_MARKS | ITEM_KEY_BINARY | ITEM_COMPRESSED)) {
         return false;
     }
     *ret = (struct store_plain){

@@ -9,7 +9,7 @@
  * unverified deletion has WIN_SENT too.  The former marks are lost, so a value that a client had
  * marked becomes a deletion.
  */
-#include "store/store_impl.h"
+#include "store/compressed_item.h"
 
 #include <assert.h>
 
@@ -27,7 +27,7 @@ store_mark_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint
 {
     struct store_txn t;
 
-    store_lock(c, key, hash, &t);
+    store_lock_fields(c, key, hash, &t);
     bool ret = t.raw != NULL && !meta_is_unverified(item_meta(t.raw)) &&
                item_load_version(t.raw) <= newest;
     if (ret) {
@@ -44,7 +44,8 @@ raw_is(const struct store_txn *t, const struct store_record *r)
 {
     uint32_t meta = item_meta(t->raw);
 
-    return item_load_version(t->raw) == r->version && item_size(t->raw, meta) == r->value.len &&
+    return item_load_version(t->raw) == r->version &&
+           item_plain_size(&t->ctx->store->slab, t->raw, meta) == r->value.len &&
            item_ext(t->raw, meta).touches == r->touches && merge_marks(r) == 0 &&
            !meta_is_deletion(meta);
 }
@@ -77,7 +78,7 @@ store_verify(struct store_ctx *c, const struct store_record *record)
         return STORE_FUTURE;
     }
     store_observe_version(c, record->version);
-    store_lock(c, record->key, store_hash(record->key), &t);
+    store_lock_fields(c, record->key, store_hash(record->key), &t);
     enum store_merged ret = txn_confirm(&t, record);
     store_unlock(&t);
     return ret;
@@ -115,7 +116,7 @@ store_revive(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t as_o
 {
     struct store_txn t;
 
-    store_lock(c, key, hash, &t);
+    store_lock_fields(c, key, hash, &t);
     bool ret = txn_is_unverified(&t);
     /* Local floors do not count: a newer record would have replaced this one. */
     if (ret && meta_is_deletion(item_meta(t.raw))) {
@@ -136,7 +137,7 @@ store_drop_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint
 {
     struct store_txn t;
 
-    store_lock(c, key, hash, &t);
+    store_lock_fields(c, key, hash, &t);
     if (txn_is_unverified(&t) && item_load_version(t.raw) <= version) {
         store_forget(&t);
     }
@@ -168,7 +169,7 @@ store_decide_handoff(struct store_ctx *c, const struct store_record *record)
         return STORE_FUTURE;
     }
     store_observe_version(c, record->version);
-    store_lock(c, record->key, store_hash(record->key), &t);
+    store_lock_fields(c, record->key, store_hash(record->key), &t);
     enum store_merged ret = txn_judge_offer(&t, record);
     store_unlock(&t);
     return ret;

@@ -4,7 +4,10 @@
 #include "store/store_admin.h"
 #include "store/store_replication.h"
 
+#include <limits.h>
+
 #define SWEEP_BUCKETS 4096u /* per sweep step */
+#define COMPRESS_BYTES (64u << 10) /* of records between two calls of the compressor */
 
 void
 recovery_apply_begin(struct store_ctx *ctx, const struct recovery_scan_sum *sum)
@@ -50,6 +53,11 @@ recovery_apply_record(struct recovery_apply *r, const struct record *record)
     if (merged == STORE_REFUSED || merged == STORE_FUTURE) {
         gone_note(r, store_hash(record->key), record->version, record->touches);
     }
+    /* The files may hold several times what fits uncompressed, so recovery waits for that. */
+    r->uncompressed += here.key.len + here.value.len;
+    while (r->uncompressed >= COMPRESS_BYTES && store_compress(r->ctx, UINT_MAX)) {
+    }
+    r->uncompressed %= COMPRESS_BYTES;
     while (store_next_evicted(r->ctx, &gone)) {
         gone_note(r, gone.hash, gone.version, TOMBSTONE_INDEX_ALL_TOUCHES);
     }
@@ -97,7 +105,8 @@ recovery_apply_sweep(const struct recovery_apply *all, unsigned count, struct st
     struct sweep s = { .all = all, .count = count, .ctx = ctx };
     uint64_t at = atomic_fetch_add_explicit(cursor, SWEEP_BUCKETS, memory_order_relaxed);
 
-    return !store_scan(ctx, &at, SWEEP_BUCKETS, sweep_record, &s);
+    return !store_scan_kinds(ctx, &at, SWEEP_BUCKETS, STORE_VERIFIED | STORE_NO_VALUES,
+                             sweep_record, &s);
 }
 
 void

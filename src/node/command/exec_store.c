@@ -371,7 +371,11 @@ put_run(struct exec_ctx *x, const struct command *c, const struct put *p, struct
     bool stale = false;
     uint8_t class_id = *item ? item_class(w->node->store, *item) : 0;
 
-    store_lock(w->ctx, c->key, c->hash, &t);
+    if (returns || put_joins(p)) {
+        store_lock(w->ctx, c->key, c->hash, &t);
+    } else {
+        store_lock_fields(w->ctx, c->key, c->hash, &t);
+    }
     exec_saw(x, t.found, &t.hit);
     exec_count_gone(w, t.found);
     code = put_decide(p, c, &t, &stale);

@@ -83,7 +83,7 @@ exec_delete(struct exec_ctx *x, const struct command *c, struct item *item, stru
     struct store_txn t;
 
     (void)item;
-    store_lock(w->ctx, c->key, c->hash, &t);
+    store_lock_fields(w->ctx, c->key, c->hash, &t);
     exec_saw(x, t.found, &t.hit);
     if (!t.old) {
         exec_count_delete(w, t.found, 0);

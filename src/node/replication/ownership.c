@@ -53,7 +53,8 @@ ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
     if (walk->held_number != v->held_number) {
         *walk = (struct ownership_cursor){ .held_number = v->held_number };
     }
-    if (!store_scan(ctx, &walk->cursor, budget, sweep_record, &s)) {
+    if (!store_scan_kinds(ctx, &walk->cursor, budget, STORE_VERIFIED | STORE_NO_VALUES,
+                          sweep_record, &s)) {
         return true;
     }
     atomic_store_explicit(&n->swept, v->held_number, memory_order_release);

@@ -7,12 +7,14 @@
 #include "node/wal/record_convert.h"
 #include "node/wal/wal_buffer.h"
 #include "proto/record_codec.h"
+#include "store/store_admin.h"
 #include "store/store_replication.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
 #define LATER_WAIT   (5 * USEC_PER_MSEC) /* retry interval */
+#define COMPRESS_PAUSE (2 * USEC_PER_MSEC) /* to compress a page, with a wide margin */
 #define PAGE_BYTES   (56u << 10)         /* of records; then it ends at the next bucket */
 #define PAGE_BUCKETS 2048u               /* maximum scanned for one page */
 #define PAGE_STEP    128u                /* buckets between two readings of the clock */
@@ -187,6 +189,10 @@ resync_pause(const struct link *l, size_t bytes, usec_t now)
     usec_t by_rate = l->resync->asked + (usec_t)(bytes * USEC_PER_SEC / (rate > 0 ? rate : 1));
     usec_t by_time = now + (now - l->resync->asked);
 
+    /* Records arrive uncompressed.  Too many at once would evict those that came before. */
+    if (store_compress_is_behind(w->node->store)) {
+        by_time += COMPRESS_PAUSE * (usec_t)(resync_sources(w->view) * w->node->worker_count);
+    }
     return by_rate > by_time ? by_rate : by_time;
 }
 

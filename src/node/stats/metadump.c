@@ -150,7 +150,8 @@ dump_append(struct metadump *d, struct worker *w, bool *ret_done)
         done = store_walk_class(w->ctx, d->class_id, &d->cursor, dump_class_record, &lines) ||
                d->items_left == 0;
     } else {
-        done = store_scan(w->ctx, &d->cursor, STEP_BUCKETS, dump_record, &lines);
+        done = store_scan_kinds(w->ctx, &d->cursor, STEP_BUCKETS, STORE_VERIFIED | STORE_NO_VALUES,
+                                dump_record, &lines);
     }
     if (lines.failed || (done && !class_line_end(d, &w->blob))) {
         return false;

@@ -59,7 +59,7 @@ enum item_bits {
     ITEM_STALE = 1 << 27,
     ITEM_WIN_SENT = 1 << 28,
     ITEM_TOMBSTONE = 1 << 29,
-    ITEM_UNUSED = 1 << 30, /* may be set in the memory file of an older release */
+    ITEM_COMPRESSED = 1 << 30, /* compressed_item.h; meant something else in memory file 1 */
 };
 #define ITEM_TEMP   (1u << 31) /* evicted last: tuning.temporary_ttl */
 #define ITEM_LAYOUT (ITEM_IS_BIG | ITEM_HAS_EXT | ITEM_HAS_FLAGS | ITEM_HAS_CAS)
@@ -159,6 +159,13 @@ meta_key_at(uint32_t meta)
     return (uint32_t)(LAYOUT_WORDS >> (meta >> 20 & 0x3c) & 15) * 8;
 }
 
+/* Bytes before the value. */
+static inline uint32_t
+meta_value_at(uint32_t meta)
+{
+    return meta_key_at(meta) + meta_key_len(meta);
+}
+
 static inline uint32_t
 piece_bytes(const struct item *piece)
 {
@@ -221,7 +228,7 @@ item_big(const struct item *it)
     return (struct item_big *)((uintptr_t)it + 16);
 }
 
-/* Bytes of the value, of any item. */
+/* Bytes of the value as it is stored, of any item. */
 static inline uint32_t
 item_size(const struct item *it, uint32_t meta)
 {

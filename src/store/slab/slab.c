@@ -20,7 +20,8 @@ slab_init(struct slab *s, const struct slab_class_table *table, const struct sla
     s->page_max = (uint32_t)(s->arena.reserved >> s->page_shift);
     s->pages = vm_reserve(s->page_max * sizeof *s->pages);
     s->group_due = calloc(s->page_max / SLAB_GROUP + 1, sizeof *s->group_due);
-    if (s->pages == NULL || s->group_due == NULL ||
+    s->has_plain = calloc(s->page_max, sizeof *s->has_plain);
+    if (s->pages == NULL || s->group_due == NULL || s->has_plain == NULL ||
         !vm_commit(s->pages, s->page_max * sizeof *s->pages)) {
         return err_set(d, ERR_NOMEM, "cannot reserve the page table of %u pages", s->page_max);
     }
@@ -63,6 +64,8 @@ slab_fini(struct slab *s)
     s->pages = NULL;
     free(s->group_due);
     s->group_due = NULL;
+    free(s->has_plain);
+    s->has_plain = NULL;
     arena_fini(&s->arena);
 }
 
@@ -84,6 +87,7 @@ slab_used(const struct slab *s, size_t limit)
     bool is_free = s->table.classic || table <= limit / TABLE_SHARE;
 
     return pages_bytes(s, &s->in_classes) + pages_bytes(s, &s->spare_count) +
+           atomic_load_explicit(&s->other_bytes, memory_order_relaxed) +
            (is_free ? 0 : table - limit / TABLE_SHARE);
 }
 
@@ -108,6 +112,32 @@ slab_may_grow(const struct slab *s)
 
     return slab_used(s, limit) + ((size_t)1 << s->page_shift) <= limit &&
            !arena_is_short(&s->arena);
+}
+
+int64_t
+slab_free_bytes(struct slab *s)
+{
+    size_t limit = slab_limit(s), spare = pages_bytes(s, &s->spare_count);
+    int64_t unused = (int64_t)limit - (int64_t)slab_used(s, limit);
+    uint64_t classes = atomic_load_explicit(&s->with_spare, memory_order_relaxed);
+
+    for (; classes != 0; classes &= classes - 1) {
+        struct slab_class *c = &s->classes[__builtin_ctzll(classes)];
+
+        spin_lock(&c->lock);
+        spare += (size_t)(c->free_chunks / c->per_page) << s->page_shift;
+        spin_unlock(&c->lock);
+    }
+    return (int64_t)spare + (unused > 0 && arena_is_short(&s->arena) ? 0 : unused);
+}
+
+uint32_t
+slab_page_end(struct slab *s)
+{
+    spin_lock(&s->lock);
+    uint32_t end = s->fresh;
+    spin_unlock(&s->lock);
+    return end;
 }
 
 void

@@ -97,6 +97,7 @@ struct slab {
     unsigned page_shift;
     struct page *pages;
     _Atomic uint32_t *group_due; /* not later than `due` of any page of the group */
+    _Atomic bool *has_plain;     /* by page: it may have items that the compressor has not seen */
     _Alignas(64) struct spin lock; /* the pool, and the arena's end */
     uint32_t first;                /* those before it are never in a class */
     uint32_t fresh;                /* pages from here on were never used */
@@ -109,6 +110,7 @@ struct slab {
     _Atomic size_t limit;        /* bytes: see slab_used() */
     _Atomic size_t *table_bytes; /* the hash table's size; not owned */
     _Atomic size_t table_excess; /* the part of that which the table is about to give back */
+    _Atomic size_t other_bytes;  /* outside the pages, but counted against the limit */
     _Atomic uint64_t with_pages; /* bit i: class i has a page, */
     _Atomic uint64_t with_spare; /* and as many free chunks as a page holds */
     struct slab_class classes[SLAB_CLASS_MAX + 1];
@@ -163,6 +165,17 @@ slab_is_draining(const struct slab *s, const void *chunk)
     const struct page *p = &s->pages[slab_page_of(s, chunk)];
 
     return atomic_load_explicit(&p->state, memory_order_relaxed) == PAGE_DRAINING;
+}
+
+/* Notes that the chunk has become a plain item.  Writes only once, since threads share the line. */
+static inline void
+slab_note_plain(const struct slab *s, const void *chunk)
+{
+    _Atomic bool *has = &s->has_plain[slab_page_of(s, chunk)];
+
+    if (!atomic_load_explicit(has, memory_order_relaxed)) {
+        atomic_store_explicit(has, true, memory_order_relaxed);
+    }
 }
 
 /* Returns the class for statistics: with a classic table, the largest for a chunked item. */
@@ -246,3 +259,7 @@ void slab_set_limit(struct slab *s, size_t bytes);
 bool slab_is_over(const struct slab *s);
 /* True if one more page, beyond those of the pool, is within it. */
 bool slab_may_grow(const struct slab *s);
+/* Returns the memory that any class can get without an eviction; negative above the limit. */
+int64_t slab_free_bytes(struct slab *s);
+/* Returns the first page that was never used. */
+uint32_t slab_page_end(struct slab *s);

@@ -1,0 +1,239 @@
+/*
+ * compressor.c - keeps a reserve of free memory by compressing cold items.
+ *
+ * Writers take free chunks and never wait for the compressor; without a reserve they evict.  A pass
+ * visits the pages that have got plain items since their last visit, and pauses while the reserve is
+ * full.  It skips new and hot items.  The compressed items take their pages from the reserve until a
+ * whole pass fails to refill it.  From then on they replace the items of lowest rank.
+ */
+#include "store/compressor.h"
+#include "store/evict_rank.h"
+
+#define RESERVE_SHARE 32 /* of the memory limit: four epochs of writes */
+#define TRAIN_SHARE   8  /* dictionaries are trained when less than this is free */
+#define NEW_EPOCHS    2u /* an item that is replaced or deleted soon is not worth the work */
+#define HOT_READS     2u
+#define HOT_EPOCHS    8u  /* without a read, after which an item is cold */
+#define HOT_SHARE     32u /* of the memory may stay plain because it is hot */
+#define HOT_SAMPLE    32u /* reads of compressed items for each that is noted */
+#define ATTEMPT_WORK  32u /* a compression costs as much as looking at so many chunks */
+#define PASS_WORK     4096u /* is never worth a rest */
+#define REST_MAX      16u   /* epochs */
+
+enum store_compression
+store_compression(const struct store *s)
+{
+    return !zstd_block_is_available() ? STORE_COMPRESSION_NO_ZSTD
+           : !TUNED(s, compress)      ? STORE_COMPRESSION_OFF
+           : s->slab.table.classic    ? STORE_COMPRESSION_CLASSIC
+           : !TUNED(s, moves)         ? STORE_COMPRESSION_NO_MOVES
+           : atomic_load_explicit(&s->slab.limit, memory_order_relaxed) <
+                   STORE_COMPRESSION_LIMIT_MIN
+               ? STORE_COMPRESSION_TOO_SMALL
+               : STORE_COMPRESSION_ON;
+}
+
+bool
+store_compress_is_behind(const struct store *s)
+{
+    return atomic_load_explicit(&s->compressor.behind, memory_order_relaxed);
+}
+
+static int64_t
+share_of_limit(const struct store *s, unsigned share)
+{
+    return (int64_t)(atomic_load_explicit(&s->slab.limit, memory_order_relaxed) / share);
+}
+
+/* -- hot items --------------------------------------------------------------------------------- */
+
+void
+compressor_note_read(struct store_ctx *c, uint64_t hash, uint32_t seen)
+{
+    struct store *s = c->store;
+
+    if (rng_next(&c->rng) % HOT_SAMPLE == 0 && (seen & SEEN_FREQ_MASK) == SEEN_FREQ_MASK &&
+        item_age_idle_seconds(seen, c->sec) <= 1 && item_age_of(&s->age, seen, c->sec) == 0) {
+        atomic_store_explicit(&s->compressor.hot[hash % COMPRESSOR_HOT_SLOTS], hash,
+                              memory_order_relaxed);
+    }
+}
+
+/* Reads alone must not evict, so this leaves a part of the reserve. */
+static void
+hot_expand(struct store_ctx *c)
+{
+    struct store *s = c->store;
+
+    for (unsigned i = 0; i < COMPRESSOR_HOT_SLOTS; i++) {
+        uint64_t hash = atomic_load_explicit(&s->compressor.hot[i], memory_order_relaxed);
+
+        if (hash == 0) {
+            continue;
+        }
+        atomic_store_explicit(&s->compressor.hot[i], 0, memory_order_relaxed);
+        if (slab_free_bytes(&s->slab) > share_of_limit(s, RESERVE_SHARE) / 4) {
+            compressor_expand(c, hash);
+        }
+    }
+}
+
+/* -- the pass ---------------------------------------------------------------------------------- */
+
+/* True if the item should stay plain for now. */
+static bool
+item_is_spared(struct store_ctx *c, const struct item *it, uint32_t chunk_bytes)
+{
+    struct store *s = c->store;
+    struct compressor_pass *pass = &s->compressor.pass;
+    uint32_t seen = item_seen(it), age = item_age_of(&s->age, seen, c->sec);
+
+    if ((seen & SEEN_FREQ_MASK) < HOT_READS) {
+        return age < NEW_EPOCHS;
+    }
+    if (age >= HOT_EPOCHS || (int64_t)pass->hot_bytes >= share_of_limit(s, HOT_SHARE)) {
+        return false;
+    }
+    pass->hot_bytes += chunk_bytes;
+    return true;
+}
+
+static enum compressor_result
+item_try(struct store_ctx *c, struct compressor_kind *kind, struct item *it, bool evict)
+{
+    struct compressor_pass *pass = &c->store->compressor.pass;
+    struct compressor_copy copy;
+    uint32_t meta = item_meta(it);
+
+    if (!compressor_accepts(meta) || !compressor_copy(&c->store->slab, it, meta, &copy)) {
+        compressor_train_note(kind, COMPRESSOR_VALUE_MIN, COMPRESSOR_VALUE_MIN);
+        pass->work += ATTEMPT_WORK / 8;
+        return COMPRESSOR_NO_GAIN;
+    }
+    enum compressor_result r = compressor_shrink(c, kind, &copy, evict);
+    pass->compressed += r == COMPRESSOR_DONE;
+    pass->work += r == COMPRESSOR_DONE ? 0 : ATTEMPT_WORK;
+    return r;
+}
+
+/* Compresses the page's cold items, without its class's lock.  Returns the values tried. */
+static unsigned
+page_sweep(struct store_ctx *c, uint32_t page, struct compressor_kind *kind, bool evict)
+{
+    struct slab *s = &c->store->slab;
+    char *start = slab_page_start(s, page);
+    const struct slab_class *k = &s->classes[slab_class_of(s, start)];
+    unsigned tried = 0;
+    bool again = false;
+
+    atomic_store_explicit(&s->has_plain[page], false, memory_order_relaxed);
+    for (uint32_t i = 0; i < k->per_page && slab_class_of(s, start) == k->id; i++) {
+        struct item *it = (struct item *)(void *)(start + (size_t)i * k->chunk);
+
+        __builtin_prefetch((char *)it + 4 * k->chunk);
+        if (!compressor_accepts(item_meta(it))) {
+            continue;
+        }
+        if (item_is_spared(c, it, k->chunk)) {
+            again = true;
+        } else {
+            again = item_try(c, kind, it, evict) == COMPRESSOR_LATER || again;
+            tried++;
+        }
+    }
+    if (again) {
+        atomic_store_explicit(&s->has_plain[page], true, memory_order_relaxed);
+    }
+    c->store->compressor.pass.work += k->per_page;
+    return tried;
+}
+
+/* Nothing gets colder within an epoch.  A pass that has found little is followed by a longer rest. */
+static void
+pass_end(struct store *s)
+{
+    struct compressor *z = &s->compressor;
+    uint64_t rest = 1 + z->pass.work / (z->pass.compressed * 2 * ATTEMPT_WORK + PASS_WORK);
+
+    z->rest = rest < REST_MAX ? (uint32_t)rest : REST_MAX;
+    z->exhausted = true;
+    z->page = 0;
+    z->pass = (struct compressor_pass){ 0 };
+}
+
+/* Returns the kind of the next page to sweep, which is z->page; NULL at the end of the pass. */
+static struct compressor_kind *
+pass_seek(struct store *s)
+{
+    struct compressor *z = &s->compressor;
+
+    for (uint32_t end = slab_page_end(&s->slab); z->page < end; z->page++) {
+        unsigned kind = compressor_page_kind(&s->slab, z->page);
+
+        if (kind < COMPRESSOR_KINDS && z->kinds[kind].dictionary != 0) {
+            return &z->kinds[kind];
+        }
+    }
+    return NULL;
+}
+
+/* Returns true if the budget has ended the work. */
+static bool
+reserve_fill(struct store_ctx *c, unsigned budget)
+{
+    struct store *s = c->store;
+    struct compressor *z = &s->compressor;
+    int64_t reserve = share_of_limit(s, RESERVE_SHARE), free_bytes;
+
+    for (unsigned spent = 0; (free_bytes = slab_free_bytes(&s->slab)) < reserve;) {
+        uint32_t epoch = item_age_epoch(&s->age);
+
+        if (spent >= budget) {
+            atomic_store_explicit(&z->behind, free_bytes < reserve / 2, memory_order_relaxed);
+            return true;
+        }
+        if (z->page == 0) {
+            if (epoch - z->rest_since < z->rest) {
+                return false;
+            }
+            z->rest_since = epoch;
+        }
+        struct compressor_kind *kind = pass_seek(s);
+        if (kind == NULL) {
+            pass_end(s);
+        } else {
+            bool evict = z->exhausted && free_bytes < reserve / 2;
+            spent += page_sweep(c, z->page++, kind, evict) + ATTEMPT_WORK / 4;
+        }
+    }
+    z->exhausted = false;
+    return false;
+}
+
+bool
+store_compress(struct store_ctx *c, unsigned budget)
+{
+    struct store *s = c->store;
+    struct compressor *z = &s->compressor;
+    bool on = store_compression(s) == STORE_COMPRESSION_ON, active = false;
+
+    spin_lock(&z->lock);
+    bool is_short = on && slab_free_bytes(&s->slab) < share_of_limit(s, TRAIN_SHARE);
+    bool more = is_short && compressor_train(c);
+    for (unsigned i = 0; i < COMPRESSOR_KINDS; i++) {
+        if (!on) {
+            dictionary_retire(c, z->kinds[i].dictionary);
+            z->kinds[i] = (struct compressor_kind){ 0 };
+        }
+        active = active || (is_short && z->kinds[i].dictionary != 0);
+    }
+    atomic_store_explicit(&z->active, active, memory_order_relaxed);
+    hot_expand(c);
+    more = (active && reserve_fill(c, budget)) || more;
+    if (!more) {
+        atomic_store_explicit(&z->behind, false, memory_order_relaxed);
+    }
+    dictionary_collect(c);
+    spin_unlock(&z->lock);
+    return more;
+}

@@ -1,0 +1,86 @@
+/*
+ * compressor.h - declares the state of store_compress(), which is split into three parts.
+ *
+ *   compressor.c        decides when to compress, and which items
+ *   compressor_item.c   replaces one item by its compressed or plain form
+ *   compressor_train.c  trains the dictionaries
+ *
+ * Values are grouped into kinds by the size of their plain chunk; each kind has its own dictionary.
+ * Private to store/.  Tested in t/unit/store/compress.c and t/stress/compress.c.
+ */
+#pragma once
+#include "base/slice.h"
+#include "base/spin.h"
+#include "store/slab/slab.h"
+
+struct store_ctx;
+
+#define COMPRESSOR_KINDS     6u  /* chunks up to 128, 256 ... 2048 bytes, and larger ones */
+#define COMPRESSOR_VALUE_MIN 48u /* bytes */
+#define COMPRESSOR_HOT_SLOTS 256u
+
+struct compressor_kind {
+    unsigned dictionary;    /* id of the current one; 0: values of this kind are left alone */
+    uint64_t tried, stored; /* bytes of values before and after, in this window */
+    float expected, recent; /* stored / tried at the last training, and in the last window */
+    uint32_t epoch;         /* of the last training */
+    uint32_t earliest;      /* store second of the next */
+    uint32_t pause;         /* seconds between two trainings that bring nothing */
+};
+
+/* Counts of one pass over all pages. */
+struct compressor_pass {
+    uint64_t work, compressed; /* chunks looked at, a vain attempt counting as many; items */
+    size_t hot_bytes;          /* that were left plain */
+};
+
+struct compressor {
+    /* Read without the lock. */
+    _Atomic bool active; /* memory is short and there is a dictionary */
+    _Atomic bool behind; /* see store_compress_is_behind() */
+    _Atomic uint64_t hot[COMPRESSOR_HOT_SLOTS]; /* key hashes of compressed items; 0: none */
+
+    struct spin lock; /* taken before all other locks of the store */
+    struct compressor_kind kinds[COMPRESSOR_KINDS];
+    uint32_t page;       /* the next of this pass */
+    uint32_t rest_since, rest; /* epochs before the next pass */
+    bool exhausted;      /* a whole pass has not filled the reserve */
+    struct compressor_pass pass;
+};
+
+/* An unlocked copy of a plain item's value; it may be torn. */
+struct compressor_copy {
+    struct item *it;
+    uint32_t meta;
+    struct slice value;
+    uint64_t room[ITEM_BIG / 8 + 2];
+};
+
+/* compressor.c */
+/* Notes a read of a compressed item whose `seen` word was this before.  Any thread, no lock. */
+void compressor_note_read(struct store_ctx *c, uint64_t hash, uint32_t seen);
+
+/* compressor_item.c */
+/* Returns the kind of a page's plain items, or COMPRESSOR_KINDS if it has none to compress. */
+unsigned compressor_page_kind(const struct slab *s, uint32_t page);
+/* True for a linked, plain item with a value of a suitable size. */
+bool compressor_accepts(uint32_t meta);
+/* Copies the value of an accepted item.  Returns false if it looks like random bytes. */
+bool compressor_copy(const struct slab *s, struct item *it, uint32_t meta,
+                     struct compressor_copy *ret);
+/* Returns the bytes to store for a value: the compressed ones if that gains enough. */
+size_t compressor_stored_len(size_t plain_len, size_t compressed_len);
+
+enum compressor_result { COMPRESSOR_DONE, COMPRESSOR_NO_GAIN, COMPRESSOR_LATER };
+/* Replaces the item by a compressed one, if it is unchanged.  evict: the new chunk must not come
+ * from the reserve. */
+enum compressor_result compressor_shrink(struct store_ctx *c, struct compressor_kind *k,
+                                         const struct compressor_copy *copy, bool evict);
+/* Makes the compressed item with this key hash plain again, if there is a free chunk. */
+void compressor_expand(struct store_ctx *c, uint64_t hash);
+
+/* compressor_train.c */
+/* Counts a value that was tried with the kind's dictionary. */
+void compressor_train_note(struct compressor_kind *k, size_t plain_len, size_t stored_len);
+/* Trains one dictionary if one is due.  Returns true if it has looked at a kind. */
+bool compressor_train(struct store_ctx *c);

@@ -1,0 +1,267 @@
+/*
+ * compressor_train.c - trains a dictionary for each kind of value, and renews it.
+ *
+ * The sample comes from the plain items of the kind.  Every eighth value is held back, and decides
+ * between the new dictionary, the current one and none.  A kind is trained again when its values
+ * shrink clearly less than expected, and otherwise rarely.  Random bytes never enter a sample, so
+ * they cost no training.
+ */
+#include "store/compressed_item.h"
+#include "store/compressor.h"
+
+#include <stdlib.h>
+
+#define DICTIONARY_SHARE 1024u /* of the memory limit, for one dictionary's content */
+#define SAMPLE_TIMES     32u   /* a full sample, as a multiple of that */
+#define SAMPLE_TIMES_MIN 8u    /* a smaller sample gets a smaller dictionary */
+#define SAMPLE_BYTES_MIN (32u << 10)
+#define HELD_BACK        8u
+#define RANDOM_RUN       512u /* random values in a row after which sampling ends */
+#define WINDOW_BYTES     (128u << 10) /* of values, over which the gain is averaged */
+#define DRIFT            1.15f /* of the stored size, that calls for a training */
+#define BETTER           0.95f /* a new dictionary must reach this share of the old size */
+#define PAYS             0.9f  /* ... and any dictionary this share of the plain size */
+#define RENEW_EPOCHS     (2 * ITEM_AGE_TURNOVER)
+#define PAUSE_MIN        2u  /* seconds */
+#define PAUSE_MAX        64u /* a training takes about 0.1 % of that */
+
+struct sample {
+    char *bytes;
+    size_t *sizes;
+    size_t used, room;
+    unsigned count;
+};
+
+struct training {
+    struct sample taught, tested;
+    unsigned random_run;
+};
+
+void
+compressor_train_note(struct compressor_kind *k, size_t plain_len, size_t stored_len)
+{
+    k->tried += plain_len;
+    k->stored += stored_len;
+    if (k->tried >= WINDOW_BYTES) {
+        k->recent = (float)k->stored / (float)k->tried;
+        k->tried = k->stored = 0;
+    }
+}
+
+/* -- sampling ---------------------------------------------------------------------------------- */
+
+static bool
+sample_init(struct sample *s, size_t room)
+{
+    *s = (struct sample){ .bytes = malloc(room),
+                          .sizes = malloc(room / COMPRESSOR_VALUE_MIN * sizeof *s->sizes),
+                          .room = room };
+    return s->bytes != NULL && s->sizes != NULL;
+}
+
+static void
+sample_fini(struct sample *s)
+{
+    free(s->bytes);
+    free(s->sizes);
+}
+
+static void
+sample_add(struct sample *s, struct slice value)
+{
+    if (value.len <= s->room - s->used) {
+        memcpy(s->bytes + s->used, value.ptr, value.len);
+        s->used += value.len;
+        s->sizes[s->count++] = value.len;
+    }
+}
+
+static size_t
+kind_bytes(struct slab *s, unsigned kind)
+{
+    size_t pages = 0;
+
+    for (uint32_t page = 0, end = slab_page_end(s); page < end; page++) {
+        pages += compressor_page_kind(s, page) == kind;
+    }
+    return pages << s->page_shift;
+}
+
+/* Looks at every step-th chunk of a page from `at` on.  Returns where the next page starts. */
+static size_t
+page_sample(struct store_ctx *c, struct training *t, uint32_t page, size_t at, size_t step)
+{
+    const struct slab *s = &c->store->slab;
+    char *start = slab_page_start(s, page);
+    const struct slab_class *k = &s->classes[slab_class_of(s, start)];
+    struct compressor_copy copy;
+
+    for (; at < k->per_page; at += 1 + rng_next(&c->rng) % (2 * step - 1)) {
+        struct item *it = (struct item *)(void *)(start + at * k->chunk);
+        uint32_t meta = item_meta(it);
+
+        if (!compressor_accepts(meta)) {
+            continue;
+        }
+        if (!compressor_copy(s, it, meta, &copy)) {
+            t->random_run++;
+            continue;
+        }
+        t->random_run = 0;
+        sample_add((t->taught.count + t->tested.count) % HELD_BACK == 0 ? &t->tested : &t->taught,
+                   copy.value);
+    }
+    return at - k->per_page;
+}
+
+/* Samples evenly over so many bytes of pages, from a random one on. */
+static void
+kind_sample(struct store_ctx *c, struct training *t, unsigned kind, size_t bytes)
+{
+    struct slab *s = &c->store->slab;
+    uint32_t end = slab_page_end(s), from = (uint32_t)(rng_next(&c->rng) % end);
+    size_t step = bytes / (2 * t->taught.room) + 1, at = 0;
+
+    for (uint32_t i = 0; i < end && t->random_run < RANDOM_RUN; i++) {
+        if (compressor_page_kind(s, (from + i) % end) == kind) {
+            at = page_sample(c, t, (from + i) % end, at, step);
+        }
+    }
+}
+
+/* -- judging ----------------------------------------------------------------------------------- */
+
+/* Returns the stored size of the sample as a share of its plain size.  NULL: no dictionary. */
+static float
+sample_ratio(struct store_ctx *c, const struct sample *s, const struct zstd_encoding *e)
+{
+    char room[COMPRESSED_ROOM];
+    size_t at = 0, stored = 0;
+
+    if (e == NULL || s->used == 0) {
+        return 1;
+    }
+    for (unsigned i = 0; i < s->count; at += s->sizes[i++]) {
+        struct slice value = slice_of(s->bytes + at, s->sizes[i]);
+        size_t n = zstd_block_encode(&c->zstd, e, value, room, sizeof room).len;
+
+        stored += compressor_stored_len(value.len, n > 0 ? COMPRESSED_PREFIX + n : 0);
+    }
+    return (float)stored / (float)s->used;
+}
+
+static void
+kind_adopt(struct store_ctx *c, struct compressor_kind *k, unsigned dictionary, float ratio)
+{
+    struct store *s = c->store;
+
+    dictionary_retire(c, k->dictionary);
+    *k = (struct compressor_kind){ .dictionary = dictionary, .expected = ratio };
+    s->compressor.rest = 0;
+    for (uint32_t page = 0, end = slab_page_end(&s->slab); page < end; page++) {
+        /* Values that did not compress may do so now. */
+        atomic_store_explicit(&s->slab.has_plain[page], true, memory_order_relaxed);
+    }
+}
+
+/* Returns true if the kind has a new dictionary. */
+static bool
+kind_learn(struct store_ctx *c, struct compressor_kind *k, const struct training *t, size_t room)
+{
+    const struct sample *s = &t->taught;
+    char *content = malloc(room);
+    unsigned id = 0;
+
+    if (content == NULL) {
+        return false;
+    }
+    atomic_store_explicit(&c->store->compressor.behind, true, memory_order_relaxed);
+    metric_add(c->metrics, M_DICTIONARY_TRAININGS, 1);
+    room = room < s->used / SAMPLE_TIMES_MIN ? room : s->used / SAMPLE_TIMES_MIN;
+    size_t len = zstd_block_train(content, room, s->bytes, s->sizes, s->count);
+    struct zstd_encoding *e = len > 0 ? zstd_block_encoding_new(slice_of(content, len)) : NULL;
+    float ratio = sample_ratio(c, &t->tested, e);
+
+    if (ratio <= PAYS &&
+        ratio <= BETTER * sample_ratio(c, &t->tested,
+                                       c->store->dictionaries[k->dictionary].encoding)) {
+        id = dictionary_add(c, slice_of(content, len), e);
+    } else {
+        zstd_block_encoding_free(e);
+    }
+    if (id != 0) {
+        kind_adopt(c, k, id, ratio);
+    }
+    free(content);
+    return id != 0;
+}
+
+/* Returns the seconds before the kind is looked at again. */
+static uint32_t
+kind_train(struct store_ctx *c, unsigned kind)
+{
+    struct store *s = c->store;
+    struct compressor_kind *k = &s->compressor.kinds[kind];
+    size_t room = atomic_load_explicit(&s->slab.limit, memory_order_relaxed) / DICTIONARY_SHARE;
+    size_t bytes = kind_bytes(&s->slab, kind);
+    struct training t = { .random_run = 0 };
+    bool trained = false, adopted = false;
+
+    room = room < DICTIONARY_BYTES_MAX ? room : DICTIONARY_BYTES_MAX;
+    if (k->dictionary == 0 && bytes < room * SAMPLE_TIMES) {
+        return 0; /* a dictionary would cost about what it saves */
+    }
+    if (sample_init(&t.taught, room * SAMPLE_TIMES) &&
+        sample_init(&t.tested, room * SAMPLE_TIMES / (HELD_BACK - 1))) {
+        kind_sample(c, &t, kind, bytes);
+        trained = t.taught.used >= SAMPLE_BYTES_MIN;
+        adopted = trained && kind_learn(c, k, &t, room);
+    }
+    sample_fini(&t.taught);
+    sample_fini(&t.tested);
+    if (adopted) {
+        return PAUSE_MIN;
+    }
+    if (k->recent > PAYS) {
+        dictionary_retire(c, k->dictionary);
+        k->dictionary = 0;
+        k->recent = 0;
+    }
+    if (!trained) {
+        return 1;
+    }
+    k->expected = k->recent;
+    k->pause = k->pause == 0 ? 2 * PAUSE_MIN : k->pause < PAUSE_MAX ? 2 * k->pause : PAUSE_MAX;
+    return k->pause;
+}
+
+static bool
+kind_is_due(const struct store_ctx *c, const struct compressor_kind *k)
+{
+    uint32_t epochs = item_age_epoch(&c->store->age) - k->epoch;
+
+    if (c->sec < k->earliest || epochs == 0) {
+        return false;
+    }
+    return k->dictionary == 0 || k->recent > k->expected * DRIFT || k->recent > PAYS ||
+           epochs >= RENEW_EPOCHS;
+}
+
+bool
+compressor_train(struct store_ctx *c)
+{
+    for (unsigned kind = 0; kind < COMPRESSOR_KINDS; kind++) {
+        struct compressor_kind *k = &c->store->compressor.kinds[kind];
+
+        if (kind_is_due(c, k)) {
+            uint32_t pause = kind_train(c, kind);
+
+            k->earliest = c->sec + pause;
+            k->epoch = item_age_epoch(&c->store->age);
+            if (pause > 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
