@@ -1945,6 +1945,7 @@ soak: soak-clients $(STRESS_TESTS) $(SIM_TESTS)
 
 # --- beside memcached ---------------------------------------------------------
 
+BENCH_ARGS =
 BENCH_ONLY =
 BENCH_ROUNDS =
 BENCH_SECONDS =
@@ -1963,6 +1964,8 @@ bench-cluster: all
 	@$(AM_TESTS_ENVIRONMENT) BENCH_ONLY='$(BENCH_ONLY)' BENCH_ROUNDS='$(BENCH_ROUNDS)' \
 	    BENCH_SECONDS='$(BENCH_SECONDS)' BENCH_PAGE='$(abs_top_srcdir)/doc/performance.md' \
 	    $(PYTHON3) $(srcdir)/t/bench/three.py
+bench-compression: all
+	@$(AM_TESTS_ENVIRONMENT) $(PYTHON3) $(srcdir)/t/bench/compression.py $(BENCH_ARGS)
 bench-copies: all
 	@$(AM_TESTS_ENVIRONMENT) BENCH_ONLY='$(BENCH_ONLY)' BENCH_ROUNDS='$(BENCH_ROUNDS)' \
 	    BENCH_SECONDS='$(BENCH_SECONDS)' BENCH_PAGE='$(abs_top_srcdir)/doc/performance.md' \
@@ -2044,7 +2047,7 @@ cost-peers: all
 	@$(COST) peers
 else
 # Figures are of a build as it is shipped: one below this one.
-bench bench-copies bench-keys bench-log bench-persist bench-stalls bench-tls cost cost-peers cost-update gossip-speed ring-speed sim:
+bench bench-compression bench-copies bench-keys bench-log bench-persist bench-stalls bench-tls cost cost-peers cost-update gossip-speed ring-speed sim:
 	$(MKDIR_P) plain
 	cd plain && { test -f Makefile || $(SHELL) $(abs_top_srcdir)/configure CC='$(CC)'; }
 	cd plain && $(MAKE) $(AM_MAKEFLAGS) $@
@@ -2078,6 +2081,7 @@ help:
 	@echo 'make bench           beside the memcached of this machine; writes doc/performance.md'
 	@echo '                     BENCH_ONLY=word: only these rows, and nothing is written'
 	@echo 'make bench-cluster   three nodes beside three memcached behind twemproxy, likewise'
+	@echo 'make bench-compression  items, hits and CPU with compression; BENCH_ARGS=--help'
 	@echo 'make bench-copies    what it costs to keep each key on two nodes, likewise'
 	@echo 'make bench-keys      what encryption between nodes costs, likewise'
 	@echo 'make bench-log       what it costs to write a log in BENCH_DIR=$(BENCH_DIR)'
@@ -2123,6 +2127,7 @@ EXTRA_DIST += \
 	src/LAYERS \
 	systemd/magpied.service.in \
 	systemd/magpied.socket \
+	t/bench/compression.py \
 	t/bench/copies.py \
 	t/bench/keys.py \
 	t/bench/hits.py \
@@ -2174,4 +2179,4 @@ clean-local:
 distclean-local:
 	rm -rf fuzz packages plain tsan $(RELEASE_DIR)
 
-.PHONY: analyze bench bench-cluster bench-copies bench-keys bench-log bench-persist bench-stalls bench-tls check-clone check-machine check-package check-stops check-tsan check-upgrade cost cost-peers cost-update docs fuzz fuzz-coverage gossip-speed help lint model ring-speed sim sim-disk sim-nodes soak soak-clients soak-cluster soak-persist twin twin-cluster
+.PHONY: analyze bench bench-cluster bench-compression bench-copies bench-keys bench-log bench-persist bench-stalls bench-tls check-clone check-machine check-package check-stops check-tsan check-upgrade cost cost-peers cost-update docs fuzz fuzz-coverage gossip-speed help lint model ring-speed sim sim-disk sim-nodes soak soak-clients soak-cluster soak-persist twin twin-cluster

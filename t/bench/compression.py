@@ -1,0 +1,447 @@
+"""Measures compression beside memcached, and beside magpied with compression=no. Prints tables.
+
+kept     Writes distinct keys until the cache stops growing, then reads them back and compares.
+cluster  The same with two nodes of half the memory each, which keep two copies of each key.
+trace    Replays gets with Zipf popularity and stores each miss. The last 30 % count.
+cost     After that trace: lone gets of the keys that hit, and pipelined sets of new keys.
+
+The programs are those of main.py. `make bench-compression BENCH_ARGS=...` passes the arguments.
+"""
+
+import argparse
+import collections
+import contextlib
+import itertools
+import os
+import random
+import re
+import statistics
+import sys
+import tempfile
+import time
+import types
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(HERE, "..", "lib"))
+
+import cluster  # noqa: E402
+import main  # noqa: E402
+import server  # noqa: E402
+import speed  # noqa: E402
+import three  # noqa: E402
+import turns  # noqa: E402
+import values  # noqa: E402
+
+PARTS = ("kept", "cluster", "trace", "cost")
+BATCH = 500        # keys of one kind in a request
+ZIPF = 0.99
+TRACE_DATA = 8     # the values of a trace's keys are this many times the memory
+TRACE_REQUESTS = 3  # for each of its keys
+GETS_RATE = 20000  # a second
+NO = "--compression=no"
+
+# All keys have 20 bytes.
+KEYS = {"json": b"user:%015d", "session": b"session:%012d", "package": b"package:%012d",
+        "debian": b"debian:%013d", "random": b"blob:%015d", "small": b"count:%014d"}
+
+# least: the ratio to memcached's items that is wanted, or None.
+Load = collections.namedtuple("Load", "name title kinds options least")
+LOADS = [Load("json", "JSON of users", ["json"], [], 2.7),
+         Load("session", "PHP sessions", ["session"], [], 3.2),
+         Load("package", "package descriptions", ["package"], [], 2.5),
+         Load("debian", "Debian's package lists", ["debian"], [], None),
+         Load("mix", "the first three, mixed", ["json", "session", "package"], [], None),
+         Load("small", "32 bytes, compression=no", ["small"], [NO], 1.7),
+         Load("random", "random bytes", ["random"], [], None)]
+TRACED = ("json", "session", "package", "random")
+# What compression may cost, by what compression=no needs: CPU of a get, its p99, CPU of a set.
+COST_LIMITS = {"json": (1.10, 1.10, 1.01), "random": (1.01, 1.01, 1.01)}
+
+
+def source(kind):
+    """The values of a kind."""
+    return values.Values(b"%032d%b%b", [b""] * BATCH, [b""] * BATCH) if kind == "small" \
+        else values.kind(kind)
+
+
+def verdict(value, limit, most=False):
+    """Two cells: the goal, and whether it is met."""
+    if limit is None:
+        return "- | -"
+    return "%.2f | %s" % (limit, (speed.verdict if most else turns.verdict)(value, limit))
+
+
+# -- requests ------------------------------------------------------------------------------------
+
+
+class Pace:
+    """Limits a loop to a rate. Time that was lost is not made up for, so there are no bursts."""
+
+    def __init__(self, rate):
+        self.rate, self.due = rate, time.monotonic()
+
+    def wait(self, count):
+        """Waits until count more are allowed."""
+        now = time.monotonic()
+        time.sleep(max(0, self.due - now))
+        self.due = max(self.due, now - 0.005) + count / self.rate
+
+
+def sets(keys, data):
+    """Sets without replies, and one command that is answered behind them."""
+    return b"".join(map(b"set %b 0 0 %d noreply\r\n%b\r\n".__mod__,
+                        zip(keys, map(len, data), data))) + b"mn\r\n"
+
+
+def sets_end(conn):
+    """Waits for the end of sets()."""
+    line = conn.line()
+    if line != b"MN\r\n":
+        raise speed.Failed("a set is answered %r" % line)
+
+
+def ask(conn, request):
+    """The replies to pipelined requests."""
+    conn.send(request + b"mn\r\n")
+    reply = bytearray()
+    while not reply.endswith(b"MN\r\n"):
+        more = conn.sock.recv(1 << 20)
+        if not more:
+            raise speed.Failed("the server has closed the connection")
+        reply += more
+    return bytes(reply)
+
+
+def get(conn, keys):
+    """The reply to a get of the keys."""
+    return ask(conn, b"get %b\r\n" % b" ".join(keys))
+
+
+def batch(kinds, index):
+    """The keys and values of one batch."""
+    keys, data = [], []
+    for kind in kinds:
+        keys += map(KEYS[kind].__mod__, range(index * BATCH, (index + 1) * BATCH))
+        data += source(kind).many(index * BATCH, BATCH)
+    return keys, data
+
+
+def stat(conn, name):
+    """A number of "stats"."""
+    return int(conn.stats()[name])
+
+
+# -- items kept ----------------------------------------------------------------------------------
+
+Kept = collections.namedtuple("Kept", "items listed written resident_mib")
+
+
+def fill(conn, kinds, rate):
+    """Writes until the cache evicts, and a tenth of its items adds less than 0.5 %. Returns the
+    number of batches. Writes are paced from 90 % of the memory on, unless rate is None."""
+    size, pace, paced = len(kinds) * BATCH, Pace(rate), False
+    mark, marked = 0, 0
+    request = sets(*batch(kinds, 0))
+    for done in itertools.count(1):
+        conn.send(request)
+        request = sets(*batch(kinds, done))  # while the server works
+        sets_end(conn)
+        if paced:
+            pace.wait(size)
+        if done % 8 != 0:
+            continue
+        rows = conn.stats()
+        items, evicts = int(rows["curr_items"]), rows["evictions"] != "0"
+        if rate and not paced:
+            used = int(conn.stats(b"slabs")["total_malloced"]) + int(rows["hash_bytes"])
+            paced = evicts or used > 0.9 * int(rows["limit_maxbytes"])
+        if evicts and (done - marked) * size >= items / 10:
+            if items < mark * 1.005:
+                return done
+            mark, marked = items, done
+    raise AssertionError("not reached")
+
+
+def count_equal(reply, keys, data):
+    """The number of values in the reply to a get. Fails if one differs from what was stored."""
+    at = found = 0
+    for item in map(b"VALUE %b 0 %d\r\n%b\r\n".__mod__, zip(keys, map(len, data), data)):
+        if reply.startswith(item, at):
+            at, found = at + len(item), found + 1
+    if reply[at:] != b"END\r\nMN\r\n":
+        raise speed.Failed("a value differs from what was stored: %r" % reply[at:at + 300])
+    return found
+
+
+def keep(args, nodes, kinds, rate):
+    """Fills the cache through its first node, and counts what can be read back."""
+    with nodes[0].conn() as conn:
+        batches = fill(conn, kinds, rate)
+        listed, written = stat(conn, "curr_items"), batches * len(kinds) * BATCH
+        step = max(1, written // args.sample) if args.sample else 1
+        chosen, found = range(step // 2, batches, step), 0
+        for index in chosen:
+            keys, data = batch(kinds, index)
+            found += count_equal(get(conn, keys), keys, data)
+    return Kept(round(found * batches / len(chosen)), listed, written,
+                sum(node.status("VmRSS") for node in nodes) / 1024)
+
+
+def keep_alone(args, program, load, options=()):
+    """What one server keeps. Only a compressor needs paced writes."""
+    key = (program, load.name, *options)
+    compresses = program == args.settings.ours and NO not in options
+    if key not in args.known:
+        with server.Server("-t", 1, "-m", args.memory, *options, program=program) as node:
+            args.known[key] = keep(args, [node], load.kinds, args.rate if compresses else None)
+    return args.known[key]
+
+
+KEPT_HEAD = ["| values | items, ratio | at least | | items read back | curr_items of a node "
+             "| keys written | resident, MiB |", "|---|---|---|---|---|---|---|---|"]
+
+
+def kept_row(title, ours, other, least):
+    """A row of the table of items."""
+    ratio = ours.items / other.items
+    return "| %s | %.2f | %s | %s |" % (title, ratio, verdict(ratio, least), " | ".join(
+        "%.0f / %.0f" % pair for pair in zip(ours, other)))
+
+
+def kept_rows(args):
+    """Yields the table of items: magpied / memcached."""
+    settings = args.settings
+    yield "\nItems kept in %d MiB, at most %d writes a second: magpied / memcached\n" % (
+        args.memory, args.rate)
+    yield from KEPT_HEAD
+    for load in args.loads if "kept" in args.parts else []:
+        ours = keep_alone(args, settings.ours, load, load.options)
+        yield kept_row(load.title, ours, keep_alone(args, settings.theirs, load), load.least)
+        if load.name == "random":
+            yield kept_row("random bytes, against compression=no", ours,
+                           keep_alone(args, settings.ours, load, [NO]), 0.99)
+    if "cluster" in args.parts:
+        two = cluster.Cluster(2, "-t", 1, "-m", args.memory // 2, program=settings.ours, replicas=2)
+        try:
+            two.serves()
+            ours = keep(args, two.running(), LOADS[0].kinds, args.cluster_rate)
+        finally:
+            problem = two.end()
+        if problem:
+            raise speed.Failed(problem)
+        yield kept_row("JSON, two copies on two nodes of %d MiB, %d writes a second" % (
+            args.memory // 2, args.cluster_rate), ours,
+            keep_alone(args, settings.theirs, LOADS[0]), 1.3)
+
+
+# -- a trace, and what its requests cost ---------------------------------------------------------
+
+
+class Trace:
+    """Draws keys of one kind with Zipf popularity."""
+
+    def __init__(self, kind, mib):
+        self.kind, self.rng = kind, random.Random(1)
+        self.size = round(statistics.mean(map(len, source(kind).many(0, 10000))))
+        self.count = (mib << 20) * TRACE_DATA // self.size
+        self.weights = list(itertools.accumulate(n ** -ZIPF for n in range(1, self.count + 1)))
+
+    def draw(self, count):
+        """The keys of the next requests."""
+        return list(map(KEYS[self.kind].__mod__, self.rng.choices(
+            range(self.count), cum_weights=self.weights, k=count)))
+
+    def value(self, key):
+        """The value of a key."""
+        return source(self.kind).one(int(key.partition(b":")[2]))
+
+
+def replay(args, trace, conns):
+    """Sends the same requests to each server. Returns their hits in per cent."""
+    batches, pace = trace.count * TRACE_REQUESTS // BATCH, Pace(args.rate)
+    warmup, misses = batches * 7 // 10, [0] * len(conns)
+    for index in range(batches):
+        keys, most = trace.draw(BATCH), 0
+        for side, conn in enumerate(conns):
+            found = set(re.findall(rb"VALUE (\S{20}) ", get(conn, keys)))
+            missed = list(set(keys) - found)  # a repeated key would hit the second time
+            conn.send(sets(missed, list(map(trace.value, missed))))
+            sets_end(conn)
+            misses[side] += len(missed) if index >= warmup else 0
+            most = max(most, len(missed))
+        pace.wait(most)
+    return [100 - 100 * each / ((batches - warmup) * BATCH) for each in misses]
+
+
+def get_cost(args, trace, node, keys):
+    """CPU and p99 in us of lone gets, at GETS_RATE, of the keys that the server holds."""
+    hits = []
+    with node.conn() as conn:
+        for at in range(0, len(keys), BATCH):  # u: this is no access
+            request = b"".join(b"mg %b k u q\r\n" % key for key in keys[at:at + BATCH])
+            hits += re.findall(rb" k(\S+)", ask(conn, request))
+    with tempfile.NamedTemporaryFile(prefix="magpie-bench-") as file:
+        file.write(b"time,key,op,size\n" + b"".join(
+            b"%.6f,%b,get,%d\n" % (i / GETS_RATE, key, trace.size) for i, key in enumerate(hits)))
+        file.flush()
+        before = three.cpu_seconds([node.pid])
+        said = turns.load(args.settings, types.SimpleNamespace(port=node.port, protocol="text"),
+                          "--trace", file.name, "--trace-speed", "1", "--connections", "8")
+    used = three.cpu_seconds([node.pid]) - before
+    return used * 1e6 / len(hits), said["latency_p99_us"]
+
+
+def background_seconds(node):
+    """CPU time of magpied's threads that serve no client; 0 for memcached."""
+    total = 0
+    for task in os.listdir("/proc/%d/task" % node.pid):
+        path = "/proc/%d/task/%s/" % (node.pid, task)
+        with open(path + "comm") as name, open(path + "schedstat") as line:
+            if re.match("mp-(?!worker)", name.read()):
+                total += int(line.read().split()[0])
+    return total / 1e9
+
+
+def set_cost(args, node, requests):
+    """CPU in us of a pipelined set: without background threads, and with them."""
+    pace = Pace(args.rate)
+    with node.conn() as conn:
+        whole, background = three.cpu_seconds([node.pid]), background_seconds(node)
+        for request in requests:
+            conn.send(request)
+            sets_end(conn)
+            pace.wait(BATCH)
+        whole = three.cpu_seconds([node.pid]) - whole
+        background = background_seconds(node) - background
+    return [seconds * 1e6 / (len(requests) * BATCH) for seconds in (whole - background, whole)]
+
+
+def in_turns(args, nodes, prepare, measure):
+    """For each figure of measure(): for each round: the figure of each node."""
+    rounds = []
+    for number in range(args.rounds):
+        prepared, found = prepare(number), {}
+        for node in nodes[::-1] if number % 2 else nodes:
+            found[node] = measure(node, prepared)
+        rounds.append(list(zip(*(found[node] for node in nodes))))
+    return list(zip(*rounds))
+
+
+def cost_rows(args, load, trace, nodes):
+    """The rows of the table of costs for one trace."""
+    batches = max(1, int(args.rate * args.seconds) // BATCH)
+    first = trace.count // BATCH + 1
+    with contextlib.ExitStack() as stack:
+        stack.callback(os.sched_setaffinity, 0, os.sched_getaffinity(0))
+        load_cores, server_cores = three.cores()
+        os.sched_setaffinity(0, load_cores)
+        for node in nodes:
+            for task in os.listdir("/proc/%d/task" % node.pid):
+                os.sched_setaffinity(int(task), server_cores)
+        figures = in_turns(args, nodes, lambda _: trace.draw(int(GETS_RATE * args.seconds)),
+                           lambda node, keys: get_cost(args, trace, node, keys))
+        figures += in_turns(
+            args, nodes,
+            lambda n: [sets(*batch(load.kinds, first + n * batches + i)) for i in range(batches)],
+            lambda node, requests: set_cost(args, node, requests))
+    names = ("CPU of a get that hits", "p99 of %d gets a second" % GETS_RATE,
+             "CPU of a set, without background threads", "CPU of a set, all threads")
+    rows = []
+    for name, rounds, limit in zip(names, figures, (*COST_LIMITS[load.name], None)):
+        ratios = [auto / no for auto, no, _ in rounds]
+        rows.append("| %s: %s | %s | %s | %s |" % (
+            load.title, name, turns.spread(ratios),
+            verdict(statistics.median(ratios), limit, most=True),
+            " / ".join(speed.number(statistics.median(side)) for side in zip(*rounds))))
+    return rows
+
+
+def compressor_share(node):
+    """The share of a core that the compressor has used since startup, in per cent."""
+    with node.conn() as conn:
+        return float(conn.stats(b"metrics")["compression_seconds_total"]) * 100 / max(
+            1, stat(conn, "uptime"))
+
+
+def trace_rows(args):
+    """Yields the tables of hit ratios and of costs."""
+    settings, costs = args.settings, []
+    yield "\nHits in %d MiB: Zipf %g, keys for %d times the memory\n" % (
+        args.trace_memory, ZIPF, TRACE_DATA)
+    yield "| values | points above memcached | at least | | points above compression=no " \
+          "| hits, %: auto / no / memcached | compressor, % of a core |"
+    yield "|---|---|---|---|---|---|---|"
+    for load in args.loads:
+        has_cost = "cost" in args.parts and load.name in COST_LIMITS
+        if not has_cost and not ("trace" in args.parts and load.name in TRACED):
+            continue
+        trace = Trace(load.name, args.trace_memory)
+        with contextlib.ExitStack() as stack:
+            nodes = [stack.enter_context(server.Server(
+                "-t", 1, "-m", args.trace_memory, *options, program=program)) for program, options
+                in ((settings.ours, []), (settings.ours, [NO]), (settings.theirs, []))]
+            auto, no, theirs = replay(args, trace, [stack.enter_context(n.conn()) for n in nodes])
+            yield "| %s | %.1f | %s | %.1f | %.1f / %.1f / %.1f | %.1f |" % (
+                load.title, auto - theirs,
+                verdict(auto - theirs, None if load.name == "random" else 8), auto - no, auto, no,
+                theirs, compressor_share(nodes[0]))
+            costs += cost_rows(args, load, trace, nodes) if has_cost else []
+    if costs:
+        yield "\nCosts after that trace; the load and the servers have a core each\n"
+        yield "| figure | auto by no | at most | | us: auto / no / memcached |"
+        yield "|---|---|---|---|---|"
+        yield from costs
+
+
+# -- the run -------------------------------------------------------------------------------------
+
+
+def arguments():
+    """The command line."""
+    def list_of(known):
+        def parse(text):
+            if not set(text.split(",")) <= set(known):
+                raise argparse.ArgumentTypeError("choose among " + ",".join(known))
+            return text.split(",")
+        return {"type": parse, "default": ",".join(known), "metavar": "LIST", "help": "%(default)s"}
+
+    parser = argparse.ArgumentParser(description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--parts", **list_of(PARTS))
+    parser.add_argument("--values", **list_of([load.name for load in LOADS]))
+    for name, default, what in (
+            ("memory", 1024, "MiB for the items kept"),
+            ("trace-memory", 64, "MiB for the traces"),
+            ("rate", 200000, "writes a second into a full cache that compresses"),
+            ("cluster-rate", 100000, "the same for two nodes, which share this machine"),
+            ("sample", 1000000, "keys to read back at least, evenly spread; 0: all"),
+            ("rounds", 7, "of each cost"),
+            ("seconds", 0.5, "of each round")):
+        parser.add_argument("--" + name, type=type(default), default=default, metavar="N",
+                            help=what + " (%(default)s)")
+    args = parser.parse_args()
+    args.settings = main.settings_read(os.environ)._replace(rounds=args.rounds,
+                                                            seconds=args.seconds)
+    args.loads = [load for load in LOADS
+                  if load.name in args.values and all(map(source, load.kinds))]
+    args.known = {}
+    return args
+
+
+def run():
+    """Measures and prints."""
+    args, quiet = arguments(), main.Quiet()
+    try:
+        for parts, rows in ((PARTS[:2], kept_rows), (PARTS[2:], trace_rows)):
+            for line in rows(args) if set(parts) & set(args.parts) else []:
+                print(line, flush=True)
+    except speed.Failed as failed:
+        print("bench-compression: %s" % failed, file=sys.stderr)
+        return 1
+    print("\n%s The run took %.0f s." % (main.circumstances(args.settings, quiet),
+                                         time.monotonic() - quiet.began))
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(run())
