@@ -940,6 +940,7 @@ libtest_a_SOURCES = \
 	t/lib/drive.c \
 	t/lib/drive.h \
 	t/lib/engine.h \
+	t/lib/engine_compress.h \
 	t/lib/engine_file.h \
 	t/lib/engine_load.h \
 	t/lib/fake_node.h \
@@ -952,6 +953,7 @@ libtest_a_SOURCES = \
 	t/lib/recovery_check.h \
 	t/lib/split_input.c \
 	t/lib/split_input.h \
+	t/lib/text_values.h \
 	t/lib/udp_client.h
 
 TEST_LIBS = libtest.a $(NODE_LIBS)
@@ -1130,6 +1132,8 @@ UNIT_TESTS = \
 	t/unit/settings/settings_tls \
 	t/unit/settings/write_level \
 	t/unit/store/alloc_slow \
+	t/unit/store/compressed_item \
+	t/unit/store/compressor \
 	t/unit/store/corners \
 	t/unit/store/event \
 	t/unit/store/evict_rank \
@@ -1407,6 +1411,8 @@ t_unit_settings_settings_set_LDADD = $(TYPES_UNIT)
 t_unit_settings_settings_tls_LDADD = $(TYPES_UNIT)
 t_unit_settings_write_level_LDADD = $(TYPES_UNIT)
 t_unit_store_alloc_slow_LDADD = $(STORE_UNIT)
+t_unit_store_compressed_item_LDADD = $(STORE_UNIT)
+t_unit_store_compressor_LDADD = $(STORE_UNIT)
 t_unit_store_corners_LDADD = $(STORE_UNIT)
 t_unit_store_event_LDADD = $(STORE_UNIT)
 t_unit_store_evict_rank_LDADD = $(STORE_UNIT)
@@ -1570,6 +1576,7 @@ t_sim_sessions_SOURCES = \
 	t/sim/sessions.c
 
 STRESS_TESTS = \
+	t/stress/compressor \
 	t/stress/growth \
 	t/stress/mailbox \
 	t/stress/spin \
@@ -1577,6 +1584,7 @@ STRESS_TESTS = \
 	t/stress/wal_buffer \
 	t/stress/watch
 
+t_stress_compressor_LDADD = $(STORE_LIBS)
 t_stress_growth_LDADD = $(STORE_LIBS)
 t_stress_mailbox_LDADD = $(NET_LIBS)
 t_stress_store_LDADD = $(STORE_LIBS)
@@ -1591,6 +1599,7 @@ FUZZ_TESTS = \
 	t/fuzz/answers \
 	t/fuzz/binary \
 	t/fuzz/datadir \
+	t/fuzz/dictionary \
 	t/fuzz/gossip \
 	t/fuzz/keyring \
 	t/fuzz/link \
@@ -1619,6 +1628,8 @@ t_fuzz_answers_SOURCES = t/fuzz/replay.c t/fuzz/answers.c
 t_fuzz_answers_LDADD = $(BENCH_FUZZ)
 t_fuzz_datadir_SOURCES = t/fuzz/replay.c t/fuzz/datadir.c
 t_fuzz_datadir_LDADD = libtest.a libdisk.a $(PROTO_LIBS)
+t_fuzz_dictionary_SOURCES = t/fuzz/replay.c t/fuzz/dictionary.c
+t_fuzz_dictionary_LDADD = $(STORE_LIBS)
 t_fuzz_gossip_SOURCES = t/fuzz/replay.c t/fuzz/gossip.c
 t_fuzz_gossip_LDADD = $(PROTO_LIBS)
 t_fuzz_keyring_SOURCES = t/fuzz/replay.c t/fuzz/keyring.c

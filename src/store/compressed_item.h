@@ -6,7 +6,7 @@
  *
  *     length of the value 12 | dictionary id 6 | hash of the value 30
  *
- * item_size() counts prefix and block.  Private to store/.  Tested in t/unit/store/compress.c.
+ * item_size() counts prefix and block.  Private to store/.  Tested in t/unit/store/compressed_item.c.
  */
 #pragma once
 #include "store/store_impl.h"

@@ -10,10 +10,11 @@
 #include "store/evict_rank.h"
 
 #define RESERVE_SHARE 32 /* of the memory limit: four epochs of writes */
+#define RESERVE_MIN   (1 << 20) /* bytes: a first page for each class of compressed items */
 #define TRAIN_SHARE   8  /* dictionaries are trained when less than this is free */
 #define NEW_EPOCHS    2u /* an item that is replaced or deleted soon is not worth the work */
 #define HOT_READS     2u
-#define HOT_EPOCHS    8u  /* without a read, after which an item is cold */
+#define HOT_EPOCHS    16u /* without a read, after which an item is cold */
 #define HOT_SHARE     32u /* of the memory may stay plain because it is hot */
 #define HOT_SAMPLE    32u /* reads of compressed items for each that is noted */
 #define ATTEMPT_WORK  32u /* a compression costs as much as looking at so many chunks */
@@ -45,6 +46,14 @@ share_of_limit(const struct store *s, unsigned share)
     return (int64_t)(atomic_load_explicit(&s->slab.limit, memory_order_relaxed) / share);
 }
 
+static int64_t
+reserve_bytes(const struct store *s)
+{
+    int64_t share = share_of_limit(s, RESERVE_SHARE);
+
+    return share > RESERVE_MIN ? share : RESERVE_MIN;
+}
+
 /* -- hot items --------------------------------------------------------------------------------- */
 
 void
@@ -53,7 +62,7 @@ compressor_note_read(struct store_ctx *c, uint64_t hash, uint32_t seen)
     struct store *s = c->store;
 
     if (rng_next(&c->rng) % HOT_SAMPLE == 0 && (seen & SEEN_FREQ_MASK) == SEEN_FREQ_MASK &&
-        item_age_idle_seconds(seen, c->sec) <= 1 && item_age_of(&s->age, seen, c->sec) == 0) {
+        item_age_idle_seconds(seen, c->sec) <= 1 && item_age_of(&s->age, seen, c->sec) <= 1) {
         atomic_store_explicit(&s->compressor.hot[hash % COMPRESSOR_HOT_SLOTS], hash,
                               memory_order_relaxed);
     }
@@ -72,7 +81,7 @@ hot_expand(struct store_ctx *c)
             continue;
         }
         atomic_store_explicit(&s->compressor.hot[i], 0, memory_order_relaxed);
-        if (slab_free_bytes(&s->slab) > share_of_limit(s, RESERVE_SHARE) / 4) {
+        if (slab_free_bytes(&s->slab) > reserve_bytes(s) / 4) {
             compressor_expand(c, hash);
         }
     }
@@ -89,6 +98,7 @@ item_is_spared(struct store_ctx *c, const struct item *it, uint32_t chunk_bytes)
     uint32_t seen = item_seen(it), age = item_age_of(&s->age, seen, c->sec);
 
     if ((seen & SEEN_FREQ_MASK) < HOT_READS) {
+        pass->work -= age < NEW_EPOCHS; /* no reason to rest: it is due soon */
         return age < NEW_EPOCHS;
     }
     if (age >= HOT_EPOCHS || (int64_t)pass->hot_bytes >= share_of_limit(s, HOT_SHARE)) {
@@ -127,6 +137,7 @@ page_sweep(struct store_ctx *c, uint32_t page, struct compressor_kind *kind, boo
     bool again = false;
 
     atomic_store_explicit(&s->has_plain[page], false, memory_order_relaxed);
+    c->store->compressor.pass.work += k->per_page;
     for (uint32_t i = 0; i < k->per_page && slab_class_of(s, start) == k->id; i++) {
         struct item *it = (struct item *)(void *)(start + (size_t)i * k->chunk);
 
@@ -144,7 +155,6 @@ page_sweep(struct store_ctx *c, uint32_t page, struct compressor_kind *kind, boo
     if (again) {
         atomic_store_explicit(&s->has_plain[page], true, memory_order_relaxed);
     }
-    c->store->compressor.pass.work += k->per_page;
     return tried;
 }
 
@@ -183,7 +193,7 @@ reserve_fill(struct store_ctx *c, unsigned budget)
 {
     struct store *s = c->store;
     struct compressor *z = &s->compressor;
-    int64_t reserve = share_of_limit(s, RESERVE_SHARE), free_bytes;
+    int64_t reserve = reserve_bytes(s), free_bytes;
 
     for (unsigned spent = 0; (free_bytes = slab_free_bytes(&s->slab)) < reserve;) {
         uint32_t epoch = item_age_epoch(&s->age);

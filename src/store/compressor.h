@@ -6,7 +6,7 @@
  *   compressor_train.c  trains the dictionaries
  *
  * Values are grouped into kinds by the size of their plain chunk; each kind has its own dictionary.
- * Private to store/.  Tested in t/unit/store/compress.c and t/stress/compress.c.
+ * Private to store/.  Tested in t/unit/store/compressor.c and t/stress/compressor.c.
  */
 #pragma once
 #include "base/slice.h"
@@ -23,9 +23,8 @@ struct compressor_kind {
     unsigned dictionary;    /* id of the current one; 0: values of this kind are left alone */
     uint64_t tried, stored; /* bytes of values before and after, in this window */
     float expected, recent; /* stored / tried at the last training, and in the last window */
-    uint32_t epoch;         /* of the last training */
-    uint32_t earliest;      /* store second of the next */
-    uint32_t pause;         /* seconds between two trainings that bring nothing */
+    uint32_t epoch, second; /* of the last training */
+    uint32_t pause;         /* seconds before the next; grows until a dictionary pays */
 };
 
 /* Counts of one pass over all pages. */

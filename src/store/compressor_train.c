@@ -22,8 +22,7 @@
 #define BETTER           0.95f /* a new dictionary must reach this share of the old size */
 #define PAYS             0.9f  /* ... and any dictionary this share of the plain size */
 #define RENEW_EPOCHS     (2 * ITEM_AGE_TURNOVER)
-#define PAUSE_MIN        2u  /* seconds */
-#define PAUSE_MAX        64u /* a training takes about 0.1 % of that */
+#define PAUSE_MAX        64u /* seconds; a training takes about 0.1 % of that */
 
 struct sample {
     char *bytes;
@@ -45,6 +44,7 @@ compressor_train_note(struct compressor_kind *k, size_t plain_len, size_t stored
     if (k->tried >= WINDOW_BYTES) {
         k->recent = (float)k->stored / (float)k->tried;
         k->tried = k->stored = 0;
+        k->pause = k->recent <= PAYS ? 0 : k->pause;
     }
 }
 
@@ -156,7 +156,10 @@ kind_adopt(struct store_ctx *c, struct compressor_kind *k, unsigned dictionary, 
     struct store *s = c->store;
 
     dictionary_retire(c, k->dictionary);
-    *k = (struct compressor_kind){ .dictionary = dictionary, .expected = ratio };
+    k->dictionary = dictionary;
+    k->expected = ratio;
+    k->recent = 0;
+    k->tried = k->stored = 0;
     s->compressor.rest = 0;
     for (uint32_t page = 0, end = slab_page_end(&s->slab); page < end; page++) {
         /* Values that did not compress may do so now. */
@@ -196,21 +199,14 @@ kind_learn(struct store_ctx *c, struct compressor_kind *k, const struct training
     return id != 0;
 }
 
-/* Returns the seconds before the kind is looked at again. */
-static uint32_t
-kind_train(struct store_ctx *c, unsigned kind)
+/* bytes: of the kind's pages. */
+static void
+kind_train(struct store_ctx *c, unsigned kind, size_t bytes, size_t room)
 {
-    struct store *s = c->store;
-    struct compressor_kind *k = &s->compressor.kinds[kind];
-    size_t room = atomic_load_explicit(&s->slab.limit, memory_order_relaxed) / DICTIONARY_SHARE;
-    size_t bytes = kind_bytes(&s->slab, kind);
+    struct compressor_kind *k = &c->store->compressor.kinds[kind];
     struct training t = { .random_run = 0 };
     bool trained = false, adopted = false;
 
-    room = room < DICTIONARY_BYTES_MAX ? room : DICTIONARY_BYTES_MAX;
-    if (k->dictionary == 0 && bytes < room * SAMPLE_TIMES) {
-        return 0; /* a dictionary would cost about what it saves */
-    }
     if (sample_init(&t.taught, room * SAMPLE_TIMES) &&
         sample_init(&t.tested, room * SAMPLE_TIMES / (HELD_BACK - 1))) {
         kind_sample(c, &t, kind, bytes);
@@ -219,20 +215,15 @@ kind_train(struct store_ctx *c, unsigned kind)
     }
     sample_fini(&t.taught);
     sample_fini(&t.tested);
-    if (adopted) {
-        return PAUSE_MIN;
-    }
-    if (k->recent > PAYS) {
+    if (!adopted && k->recent > PAYS) {
         dictionary_retire(c, k->dictionary);
         k->dictionary = 0;
         k->recent = 0;
     }
-    if (!trained) {
-        return 1;
+    if (trained) {
+        k->expected = k->recent > k->expected ? k->recent : k->expected;
+        k->pause = k->pause < PAUSE_MAX / 2 ? 2 * (k->pause + 1) : PAUSE_MAX;
     }
-    k->expected = k->recent;
-    k->pause = k->pause == 0 ? 2 * PAUSE_MIN : k->pause < PAUSE_MAX ? 2 * k->pause : PAUSE_MAX;
-    return k->pause;
 }
 
 static bool
@@ -240,27 +231,33 @@ kind_is_due(const struct store_ctx *c, const struct compressor_kind *k)
 {
     uint32_t epochs = item_age_epoch(&c->store->age) - k->epoch;
 
-    if (c->sec < k->earliest || epochs == 0) {
+    if (epochs == 0 || c->sec <= k->second + k->pause) {
         return false;
     }
     return k->dictionary == 0 || k->recent > k->expected * DRIFT || k->recent > PAYS ||
-           epochs >= RENEW_EPOCHS;
+           (epochs >= RENEW_EPOCHS && c->sec > k->second + PAUSE_MAX);
 }
 
 bool
 compressor_train(struct store_ctx *c)
 {
+    struct store *s = c->store;
+    size_t room = atomic_load_explicit(&s->slab.limit, memory_order_relaxed) / DICTIONARY_SHARE;
+
+    room = room < DICTIONARY_BYTES_MAX ? room : DICTIONARY_BYTES_MAX;
     for (unsigned kind = 0; kind < COMPRESSOR_KINDS; kind++) {
-        struct compressor_kind *k = &c->store->compressor.kinds[kind];
+        struct compressor_kind *k = &s->compressor.kinds[kind];
 
-        if (kind_is_due(c, k)) {
-            uint32_t pause = kind_train(c, kind);
-
-            k->earliest = c->sec + pause;
-            k->epoch = item_age_epoch(&c->store->age);
-            if (pause > 0) {
-                return true;
-            }
+        if (!kind_is_due(c, k)) {
+            continue;
+        }
+        size_t bytes = kind_bytes(&s->slab, kind);
+        k->epoch = item_age_epoch(&s->age);
+        /* For fewer values, a first dictionary would cost about what it saves. */
+        if (k->dictionary != 0 || bytes >= room * SAMPLE_TIMES) {
+            k->second = c->sec;
+            kind_train(c, kind, bytes, room);
+            return true;
         }
     }
     return false;

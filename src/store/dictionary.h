@@ -6,7 +6,7 @@
  * that it uses (a hazard pointer, Michael 2004), and a dictionary outlives such announcements.
  *
  * The holder of the compressor's lock adds and frees dictionaries.  Private to store/.  Tested in
- * t/unit/store/compress.c and t/stress/compress.c.
+ * t/unit/store/compressor.c and t/stress/compressor.c.
  */
 #pragma once
 #include "store/zstd_block.h"

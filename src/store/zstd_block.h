@@ -3,7 +3,7 @@
  *
  * The result is the content of a single compressed block (RFC 8878, 3.1.1.3).  The headers of frame
  * and block are left out; they would add a fifth to a typical result.  In a build without libzstd
- * every function fails.  Private to store/.  Tested in t/unit/store/compress.c.
+ * every function fails.  Private to store/.  Tested in t/unit/store/compressed_item.c.
  */
 #pragma once
 #include "base/slice.h"

@@ -1,0 +1,242 @@
+/*
+ * compressor.c - stresses compression with threads: a reader never gets a wrong or outdated value.
+ *
+ * A writer replaces, touches and removes a few keys, and adds others that keep the memory full.  The
+ * main thread does the background work.  It also compresses and expands those few keys at once,
+ * and gives them a new dictionary again and again.  Argument: seconds (default 2).
+ */
+#include "base/clock.h"
+#include "store/compressed_item.h"
+#include "text_values.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+
+#define READERS 2u
+#define THREADS (READERS + 2)
+#define WATCHED 64u  /* keys */
+#define ENOUGH  200 /* of each event, before the test may end */
+
+static struct store *store;
+static struct metrics rows[THREADS];
+static _Atomic uint32_t published[WATCHED]; /* number of the latest value */
+static _Atomic bool stop;
+
+static _Noreturn void
+die(const char *what, uint32_t key)
+{
+    fprintf(stderr, "stress/compressor: %s: key %u\n", what, key);
+    abort();
+}
+
+static struct slice
+key_of(uint32_t n, char room[32])
+{
+    return slice_of(room, (size_t)snprintf(room, 32, "key:%u", n));
+}
+
+/* The client flags say which value it must be. */
+static void
+key_put(struct store_ctx *c, uint32_t key, uint32_t number)
+{
+    char name[32], room[TEXT_VALUE_ROOM];
+    struct slice value = text_value(TEXT_JSON, number, room);
+    struct store_spec spec = { .key = key_of(key, name),
+                               .value_len = (uint32_t)value.len,
+                               .client_flags = number };
+    struct item *it = store_alloc(c, &spec);
+    struct store_txn t;
+
+    if (it == NULL) {
+        return;
+    }
+    item_write(c, it, 0, value.ptr, value.len);
+    store_lock_fields(c, spec.key, store_hash(spec.key), &t);
+    if (store_publish(&t, &it) != 0 && key < WATCHED) {
+        published[key] = number;
+    }
+    store_unlock(&t);
+}
+
+static void
+key_change(struct store_ctx *c, uint32_t key, uint32_t how)
+{
+    char name[32];
+    struct slice k = key_of(key, name);
+    struct store_txn t;
+
+    store_lock(c, k, store_hash(k), &t);
+    if (t.old != NULL && how % 4 == 0) {
+        store_remove(&t);
+    } else if (t.old != NULL) {
+        (void)store_set_expiry(&t, store_seconds(c) + 1000 + how % 2);
+        (void)store_new_version(&t, how % 3);
+    }
+    store_unlock(&t);
+}
+
+static void *
+writer(void *arg)
+{
+    struct store_ctx *c = store_ctx_new(store, arg);
+
+    for (uint32_t n = WATCHED; !stop; n++) {
+        store_turn(c, clock_now());
+        key_put(c, n, n);
+        if (n % 4 == 0) {
+            key_put(c, (uint32_t)rng_below(&c->rng, WATCHED), n);
+            key_change(c, (uint32_t)rng_below(&c->rng, WATCHED), n / 4);
+        }
+    }
+    store_ctx_free(c);
+    return NULL;
+}
+
+static void
+record_check(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    char room[TEXT_VALUE_ROOM];
+
+    (void)arg;
+    (void)class_id;
+    if (!slice_eq(r->value, text_value(TEXT_JSON, r->client_flags, room))) {
+        die("wrong value in a scan", r->client_flags);
+    }
+}
+
+static void *
+reader(void *arg)
+{
+    struct store_ctx *c = store_ctx_new(store, arg);
+    char name[32], room[TEXT_VALUE_ROOM];
+    uint64_t cursor = 0;
+
+    for (uint32_t n = 0; !stop; n++) {
+        uint32_t key = n % WATCHED, least = published[key];
+        struct slice k = key_of(key, name);
+        struct store_hit hit;
+
+        if (store_get(c, k, store_hash(k), 0, &hit) == STORE_HIT &&
+            (hit.client_flags < least ||
+             !slice_eq(hit.value, text_value(TEXT_JSON, hit.client_flags, room)))) {
+            die("wrong or outdated value", key);
+        }
+        if (key == 0) {
+            store_turn(c, clock_now());
+            cursor = store_scan(c, &cursor, 1, record_check, NULL) ? 0 : cursor;
+        }
+    }
+    store_ctx_free(c);
+    return NULL;
+}
+
+/* Moves the watched keys to a dictionary of their own, which then has no other use. */
+static void
+watched_recompress(struct store_ctx *c, uint32_t round)
+{
+    char name[32], room[TEXT_VALUE_ROOM];
+    struct slice content = text_value(TEXT_JSON, round, room);
+    struct compressor_kind kind = {
+        .dictionary = dictionary_add(c, content, zstd_block_encoding_new(content))
+    };
+    struct compressor_copy copy;
+
+    for (uint32_t key = 0; key < WATCHED; key++) {
+        uint64_t hash = store_hash(key_of(key, name));
+
+        compressor_expand(c, hash);
+        struct bucket *b = hashtable_lock(&store->table, hash);
+        struct item *it = store_find_hash(store, b, hash);
+        bucket_unlock(b);
+        uint32_t meta = it != NULL ? item_meta(it) : 0;
+        if (kind.dictionary != 0 && compressor_accepts(meta) &&
+            compressor_copy(&store->slab, it, meta, &copy)) {
+            (void)compressor_shrink(c, &kind, &copy, false);
+        }
+    }
+    dictionary_retire(c, kind.dictionary);
+}
+
+static int64_t
+total(enum metric m)
+{
+    int64_t n = 0;
+
+    for (unsigned i = 0; i < THREADS; i++) {
+        n += atomic_load(&rows[i].value[m]);
+    }
+    return n;
+}
+
+/* Goes on beyond `end` until everything has happened, however slow the machine is. */
+static void
+maintain(struct store_ctx *c, usec_t end)
+{
+    for (uint32_t round = 0; clock_now() < end || total(M_COMPRESSED_ITEMS) < WATCHED + ENOUGH ||
+                             total(M_COMPRESS_UNDONE) < ENOUGH;
+         round++) {
+        if (clock_now() > end + 300 * USEC_PER_SEC) {
+            die("nothing is compressed", 0);
+        }
+        store_turn(c, clock_now());
+        (void)store_tick(c, 500);
+        (void)store_compress(c, 500);
+        watched_recompress(c, round);
+    }
+}
+
+/* After a flush, no count and no dictionary may be left. */
+static void
+check_empty(struct store_ctx *c)
+{
+    const struct store_tuning off = { .crawler = true };
+
+    store_tune(store, &off);
+    store_flush(c, 0);
+    while (store_tick(c, 100000) < USEC_PER_SEC) {
+    }
+    (void)store_compress(c, 1);
+    if (total(M_COMPRESSED_ITEMS) != 0 || total(M_COMPRESSION_SAVED) != 0 ||
+        total(M_CURR_BYTES) != 0 || total(M_DICTIONARIES) != 0) {
+        die("left after a flush", 0);
+    }
+}
+
+int
+main(int argc, char **argv)
+{
+    const struct store_config config = { .memory_limit = STORE_COMPRESSION_LIMIT_MIN,
+                                         .item_size_max = 1 << 20,
+                                         .evict = true,
+                                         .assert_intact = true,
+                                         .tuning = { .moves = true, .compress = true },
+                                         .start = clock_now() };
+    pthread_t threads[THREADS];
+    struct err_detail d;
+
+    if (!zstd_block_is_available()) {
+        return 77; /* skipped */
+    }
+    store = store_new(&config, &d);
+    if (store == NULL) {
+        die(d.text, 0);
+    }
+    for (unsigned i = 1; i < THREADS; i++) {
+        if (pthread_create(&threads[i], NULL, i == 1 ? writer : reader, &rows[i]) != 0) {
+            die("no thread", 0);
+        }
+    }
+    struct store_ctx *c = store_ctx_new(store, &rows[0]);
+    maintain(c, clock_now() + (argc > 1 ? atoi(argv[1]) : 2) * USEC_PER_SEC);
+    stop = true;
+    for (unsigned i = 1; i < THREADS; i++) {
+        pthread_join(threads[i], NULL);
+    }
+    printf("stress/compressor: %lld compressed, %lld read, %lld expanded, %lld evicted\n",
+           (long long)total(M_COMPRESSIONS), (long long)total(M_DECOMPRESSIONS),
+           (long long)total(M_COMPRESS_UNDONE), (long long)total(M_EVICTIONS));
+    check_empty(c);
+    store_ctx_free(c);
+    store_free(store);
+    return 0;
+}

@@ -1,0 +1,176 @@
+#define _GNU_SOURCE /* memfd_create() */
+#include "engine_compress.h"
+
+Test(compressor, cache_that_is_not_full_pays_nothing)
+{
+    struct store_config config = compress_config();
+    struct engine e;
+
+    engine_init(&e, &config);
+    users_put(&e, TEXT_JSON, 0, PLAIN_ITEMS * 3 / 4);
+    compress_settle(&e);
+    cr_expect_eq(engine_metric(&e, M_DICTIONARY_TRAININGS), 0);
+    cr_expect_eq(engine_metric(&e, M_COMPRESSIONS), 0);
+    engine_fini(&e);
+}
+
+Test(compressor, items_are_compressed_before_any_is_evicted_and_the_oldest_go_first)
+{
+    struct store_config config = compress_config();
+    const uint32_t fit = PLAIN_ITEMS * 5 / 2, all = PLAIN_ITEMS * 5;
+    struct engine e;
+
+    compress_init(&e, &config);
+    users_put(&e, TEXT_JSON, PLAIN_ITEMS + 10000, fit);
+    cr_expect_eq(engine_metric(&e, M_EVICTIONS), 0);
+    cr_expect_eq(users_count(&e, TEXT_JSON, 0, fit), fit);
+    cr_expect_not(is_compressed(&e, user_key(fit - 1)), "it is new");
+
+    int64_t waits = engine_metric(&e, M_DIRECT_RECLAIMS);
+    users_put(&e, TEXT_JSON, fit, all);
+    cr_expect_gt(engine_metric(&e, M_CURR_ITEMS), PLAIN_ITEMS * 3);
+    cr_expect_gt(users_count(&e, TEXT_JSON, all - fit, all), fit * 99 / 100);
+    cr_expect_lt(engine_metric(&e, M_DIRECT_RECLAIMS) - waits, fit / 100, "writers find room");
+    cr_expect_leq(engine_used(&e) + (size_t)engine_metric(&e, M_DICTIONARY_BYTES),
+                  config.memory_limit + config.memory_limit / TABLE_SHARE);
+
+    store_flush(e.ctx, 0);
+    engine_settle(&e);
+    cr_expect_eq(engine_metric(&e, M_COMPRESSED_ITEMS), 0);
+    cr_expect_eq(engine_metric(&e, M_COMPRESSION_SAVED), 0);
+    cr_expect_eq(engine_metric(&e, M_CURR_BYTES), 0);
+    engine_fini(&e);
+}
+
+static void
+key_read(struct engine *e, uint32_t n, unsigned times)
+{
+    struct store_hit hit;
+
+    for (unsigned i = 0; i < times; i++) {
+        cr_assert_eq(engine_look(e, user_key(n), &hit), STORE_HIT);
+    }
+}
+
+Test(compressor, item_that_gets_hot_is_plain_until_it_cools)
+{
+    struct store_config config = compress_config();
+    uint32_t next = PLAIN_ITEMS + 10000;
+    struct engine e;
+
+    compress_init(&e, &config);
+    key_read(&e, 1, 2);
+    key_read(&e, 2, 1000);
+    compress_settle(&e);
+    cr_expect(is_compressed(&e, user_key(1)));
+    cr_expect_not(is_compressed(&e, user_key(2)));
+    cr_expect_eq(users_count(&e, TEXT_JSON, 2, 3), 1);
+
+    for (; next < PLAIN_ITEMS * 4; next += 1000) { /* until no other cold item is left */
+        key_read(&e, 2, 1);
+        users_put(&e, TEXT_JSON, next, next + 1000);
+        cr_assert_not(is_compressed(&e, user_key(2)));
+    }
+    users_put(&e, TEXT_JSON, next, next + PLAIN_ITEMS / 4);
+    cr_expect(is_compressed(&e, user_key(2)));
+    engine_fini(&e);
+}
+
+Test(compressor, reads_alone_evict_nothing)
+{
+    struct store_config config = compress_config();
+    struct engine e;
+
+    compress_init(&e, &config);
+    users_put(&e, TEXT_JSON, PLAIN_ITEMS + 10000, PLAIN_ITEMS * 4);
+    compress_settle(&e);
+    int64_t items = engine_metric(&e, M_CURR_ITEMS);
+    for (uint32_t n = PLAIN_ITEMS * 3; n < PLAIN_ITEMS * 3 + 4000; n++) {
+        key_read(&e, n, 50);
+        compress_settle(&e);
+    }
+    cr_expect_gt(engine_metric(&e, M_COMPRESS_UNDONE), 100);
+    cr_expect_eq(engine_metric(&e, M_CURR_ITEMS), items);
+    engine_fini(&e);
+}
+
+Test(compressor, random_values_cost_no_training_and_no_attempt)
+{
+    struct store_config config = compress_config();
+    struct engine e;
+
+    engine_init(&e, &config);
+    users_put(&e, TEXT_RANDOM, 0, PLAIN_ITEMS * 2);
+    cr_expect_gt(engine_metric(&e, M_EVICTIONS), 0);
+    cr_expect_eq(engine_metric(&e, M_DICTIONARY_TRAININGS), 0);
+    cr_expect_eq(engine_metric(&e, M_COMPRESS_FAILS), 0);
+    engine_fini(&e);
+}
+
+Test(compressor, dictionary_follows_the_data_and_goes_with_its_last_item)
+{
+    struct store_config config = compress_config();
+    const uint32_t xml = PLAIN_ITEMS + 10000, noise = xml + PLAIN_ITEMS * 3;
+    struct engine e;
+
+    compress_init(&e, &config);
+    users_put(&e, TEXT_XML, xml, noise);
+    cr_expect_geq(engine_metric(&e, M_DICTIONARIES), 2);
+    cr_expect_gt(users_count(&e, TEXT_JSON, 0, xml), 0, "the old dictionary still serves");
+    cr_expect_gt(users_count(&e, TEXT_XML, xml, noise), PLAIN_ITEMS * 2);
+
+    store_flush(e.ctx, 0);
+    users_put(&e, TEXT_RANDOM, noise, noise + PLAIN_ITEMS * 2);
+    cr_expect_eq(engine_metric(&e, M_DICTIONARIES), 0);
+    cr_expect_eq(engine_metric(&e, M_DICTIONARY_BYTES), 0);
+    engine_fini(&e);
+}
+
+Test(compressor, items_stay_readable_when_it_is_turned_off)
+{
+    struct store_config config = compress_config();
+    struct engine e;
+
+    compress_init(&e, &config);
+    config.tuning.compress = false;
+    store_tune(e.store, &config.tuning);
+    int64_t before = engine_metric(&e, M_COMPRESSIONS);
+    users_put(&e, TEXT_JSON, PLAIN_ITEMS + 10000, PLAIN_ITEMS + 20000);
+    cr_expect_eq(engine_metric(&e, M_COMPRESSIONS), before);
+    cr_expect_gt(engine_metric(&e, M_COMPRESSED_ITEMS), 1000);
+    cr_expect_eq(users_count(&e, TEXT_JSON, 0, PLAIN_ITEMS + 20000),
+                 engine_metric(&e, M_CURR_ITEMS));
+    cr_expect_eq(engine_metric(&e, M_COMPRESS_CORRUPT), 0);
+    engine_fini(&e);
+}
+
+Test(compressor, says_why_it_is_off)
+{
+    static const struct {
+        size_t limit;
+        double factor;
+        bool moves, compress;
+        enum store_compression state;
+    } rows[] = {
+        { 16 << 20, 0, true, true, STORE_COMPRESSION_ON },
+        { 16 << 20, 0, true, false, STORE_COMPRESSION_OFF },
+        { 16 << 20, 0, false, true, STORE_COMPRESSION_NO_MOVES },
+        { 16 << 20, 1.25, true, true, STORE_COMPRESSION_CLASSIC },
+        { 15 << 20, 0, true, true, STORE_COMPRESSION_TOO_SMALL },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct store_config config = engine_config(rows[i].limit);
+        struct engine e;
+
+        config.factor = rows[i].factor;
+        config.chunk_min = 48;
+        config.tuning.moves = rows[i].moves;
+        config.tuning.compress = rows[i].compress;
+        engine_init(&e, &config);
+        cr_expect_eq(store_compression(e.store),
+                     zstd_block_is_available() ? rows[i].state : STORE_COMPRESSION_NO_ZSTD,
+                     "row %zu", i);
+        engine_fini(&e);
+    }
+}
