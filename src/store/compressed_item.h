@@ -6,7 +6,8 @@
  *
  *     length of the value 12 | dictionary id 6 | hash of the value 30
  *
- * item_size() counts prefix and block.  Private to store/.  Tested in t/unit/store/compressed_item.c.
+ * item_size() counts prefix and block.  Private to store/.
+ * Tested in t/unit/store/compressed_item.c.
  */
 #pragma once
 #include "store/store_impl.h"
@@ -34,5 +35,5 @@ struct slice compressed_item_encode(struct store_ctx *c, unsigned dictionary, st
 /* Writes the value to out[ITEM_BIG].  Returns false if the item is corrupt, or its chunk is in
  * reuse.  Needs no lock. */
 bool compressed_item_decode(struct store_ctx *c, const struct item *it, uint32_t meta, char *out);
-/* The same for a linked item whose bucket is locked.  Reports a failure as corruption. */
+/* The same for a linked item, bucket locked.  A failure is corruption. */
 bool compressed_item_decode_locked(struct store_ctx *c, const struct item *it, char *out);

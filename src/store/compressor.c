@@ -2,9 +2,9 @@
  * compressor.c - keeps a reserve of free memory by compressing cold items.
  *
  * Writers take free chunks and never wait for the compressor; without a reserve they evict.  A pass
- * visits the pages that have got plain items since their last visit, and pauses while the reserve is
- * full.  It skips new and hot items.  The compressed items take their pages from the reserve until a
- * whole pass fails to refill it.  From then on they replace the items of lowest rank.
+ * visits the pages that have got plain items since their last visit, and pauses while the reserve
+ * is full.  It skips new and hot items.  The compressed items take their pages from the reserve
+ * until a whole pass fails to refill it.  From then on they replace the items of lowest rank.
  */
 #include "store/compressor.h"
 #include "store/evict_rank.h"
@@ -158,7 +158,7 @@ page_sweep(struct store_ctx *c, uint32_t page, struct compressor_kind *kind, boo
     return tried;
 }
 
-/* Nothing gets colder within an epoch.  A pass that has found little is followed by a longer rest. */
+/* Nothing gets colder within an epoch.  The less a pass has found, the longer the rest. */
 static void
 pass_end(struct store *s)
 {

@@ -56,7 +56,7 @@ struct compressor_copy {
 };
 
 /* compressor.c */
-/* Notes a read of a compressed item whose `seen` word was this before.  Any thread, no lock. */
+/* Notes a read of a compressed item, with its `seen` word before that.  Any thread, no lock. */
 void compressor_note_read(struct store_ctx *c, uint64_t hash, uint32_t seen);
 
 /* compressor_item.c */

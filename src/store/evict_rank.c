@@ -48,9 +48,12 @@ worth_unused(uint32_t seen, uint32_t age)
 }
 
 static float
-worth_of(const struct store *s, uint32_t meta, uint32_t bytes, uint32_t seen, uint32_t age)
+worth_of(const struct store *s, const struct item *it, uint32_t meta, uint32_t seen, uint32_t age)
 {
-    unsigned percent = TUNED(s, new_percent), category = reuse_distance_category(bytes, seen);
+    /* A compressed item brings the hits of its plain size, for less memory. */
+    uint32_t head = meta_value_at(meta), bytes = head + item_size(it, meta);
+    uint32_t plain = meta & ITEM_COMPRESSED ? head + item_plain_size(&s->slab, it, meta) : bytes;
+    unsigned percent = TUNED(s, new_percent), category = reuse_distance_category(plain, seen);
 
     if (meta & (ITEM_TEMP | ITEM_TOMBSTONE)) {
         return WORTH_TEMPORARY / (float)(age + 1);
@@ -93,12 +96,8 @@ evict_rank_of(struct store_ctx *c, const struct item *it)
     if (!s->config.evict) {
         return EVICT_RANK_NONE;
     }
-    uint32_t bytes = meta_value_at(meta) + item_plain_size(&s->slab, it, meta);
-    float worth = worth_of(s, meta, bytes, seen, item_age_of(&s->age, seen, c->sec));
+    float worth = worth_of(s, it, meta, seen, item_age_of(&s->age, seen, c->sec));
 
-    if (meta & ITEM_COMPRESSED) { /* the same hits for less memory */
-        worth *= (float)bytes / (float)(meta_value_at(meta) + item_size(it, meta));
-    }
     memcpy(&bits, &worth, sizeof bits);
     return (uint64_t)bits << 32 | item_age_second(seen, c->sec);
 }

@@ -96,7 +96,7 @@ struct store_ctx {
     struct gone_list gone;
     struct zstd_block_state zstd;
     _Atomic unsigned dictionary;  /* in use: dictionary_enter() */
-    const struct item *decoded;   /* the compressed item whose value is in plain[] */
+    const struct item *decoded;   /* plain[] has the value of this compressed item */
     _Alignas(64) uint64_t scratch[ITEM_BIG / 8 + 2];
     char plain[ITEM_BIG];
 };

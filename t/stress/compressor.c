@@ -1,8 +1,8 @@
 /*
  * compressor.c - stresses compression with threads: a reader never gets a wrong or outdated value.
  *
- * A writer replaces, touches and removes a few keys, and adds others that keep the memory full.  The
- * main thread does the background work.  It also compresses and expands those few keys at once,
+ * A writer replaces, touches and removes a few keys, and adds others that keep the memory full.
+ * The main thread does the background work.  It also compresses and expands those few keys at once,
  * and gives them a new dictionary again and again.  Argument: seconds (default 2).
  */
 #include "base/clock.h"
