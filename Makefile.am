@@ -395,6 +395,7 @@ libnode_a_SOURCES = \
 	src/node/stats/stats.c \
 	src/node/stats/stats.h \
 	src/node/stats/stats_cluster.c \
+	src/node/stats/stats_compression.c \
 	src/node/stats/stats_general.c \
 	src/node/stats/stats_hotkeys.c \
 	src/node/stats/stats_latency.c \
@@ -1679,6 +1680,7 @@ SYSTEM_TESTS = \
 	t/system/auth.py \
 	t/system/binary.py \
 	t/system/clients.py \
+	t/system/compression.py \
 	t/system/convert.py \
 	t/system/crawler.py \
 	t/system/ctl.py \
@@ -1836,7 +1838,8 @@ lint: all
 	$(MAKE) $(AM_MAKEFLAGS) check TESTS='$(LINT_TESTS)' check_PROGRAMS=
 
 ANALYZE_CFLAGS = $(MODE_CPPFLAGS) $(EDIT_CFLAGS) $(JANSSON_CFLAGS) $(MICROHTTPD_CFLAGS) \
-	$(SASL_CFLAGS) $(SECCOMP_CFLAGS) $(SMARTCOLS_CFLAGS) $(SSL_CFLAGS) $(XXHASH_CFLAGS)
+	$(SASL_CFLAGS) $(SECCOMP_CFLAGS) $(SMARTCOLS_CFLAGS) $(SSL_CFLAGS) $(XXHASH_CFLAGS) \
+	$(ZSTD_CFLAGS)
 
 # ANALYZERS picks some of cppcheck, gcc and tidy.
 analyze: config.h

@@ -17,6 +17,12 @@ struct prom {
     bool failed; /* out of memory */
 };
 
+static struct slice
+slice_of_buf(const struct buf *b)
+{
+    return slice_of(b->ptr, b->len);
+}
+
 /* -- families and samples ---------------------------------------------------------------------- */
 
 static void
@@ -192,32 +198,41 @@ class_fits(struct slice name, const char *stat, struct slice *ret_class)
            slice_is(slice_from(name, len + 1), stat);
 }
 
-/* Exports "stats slabs" and "stats items". */
+enum class_group { SLABS, ITEMS, COMPRESSION, CLASS_GROUPS };
+
+/* Exports the rows by class of "stats slabs", "stats items" and "stats compression". */
 static void
-put_classes(struct prom *p, struct slice slabs, struct slice items)
+put_classes(struct prom *p, const struct buf group[CLASS_GROUPS])
 {
     static const struct {
-        bool of_items;
+        enum class_group group;
         const char *stat, *name, *type, *help;
     } figures[] = {
-        { false, "chunk_size", "slab_chunk_bytes", "gauge", "Chunk size of the slab class." },
-        { false, "total_pages", "slab_pages", "gauge", "Pages of the slab class." },
-        { false, "used_chunks", "slab_chunks_used", "gauge", "Chunks in use." },
-        { false, "free_chunks", "slab_chunks_free", "gauge", "Free chunks." },
-        { true, "number", "slab_items", "gauge", "Items in the slab class." },
-        { true, "mem_requested", "slab_item_bytes", "gauge",
+        { SLABS, "chunk_size", "slab_chunk_bytes", "gauge", "Chunk size of the slab class." },
+        { SLABS, "total_pages", "slab_pages", "gauge", "Pages of the slab class." },
+        { SLABS, "used_chunks", "slab_chunks_used", "gauge", "Chunks in use." },
+        { SLABS, "free_chunks", "slab_chunks_free", "gauge", "Free chunks." },
+        { ITEMS, "number", "slab_items", "gauge", "Items in the slab class." },
+        { ITEMS, "mem_requested", "slab_item_bytes", "gauge",
           "Bytes of the items in the slab class." },
-        { true, "age", "slab_age_seconds", "gauge", "Age of the item that would be evicted next." },
-        { true, "evicted", "slab_evictions_total", "counter",
+        { ITEMS, "age", "slab_age_seconds", "gauge",
+          "Age of the item that would be evicted next." },
+        { ITEMS, "evicted", "slab_evictions_total", "counter",
           "Live items removed to make room, since \"stats reset\"." },
-        { true, "outofmemory", "slab_out_of_memory_total", "counter",
+        { ITEMS, "outofmemory", "slab_out_of_memory_total", "counter",
           "Writes refused for lack of memory, since \"stats reset\"." },
+        { COMPRESSION, "compressed_items", "slab_compressed_items", "gauge",
+          "Compressed items in the slab class." },
+        { COMPRESSION, "saved_bytes", "slab_compression_saved_bytes", "gauge",
+          "Bytes that the items in the slab class would take more without compression." },
+        { COMPRESSION, "ratio", "slab_compression_ratio", "gauge",
+          "Bytes of the items in the slab class without compression, divided by those stored." },
     };
     struct slice name, value, class_id;
     char text[96];
 
     for (size_t i = 0; i < sizeof figures / sizeof figures[0]; i++) {
-        struct slice rows = figures[i].of_items ? items : slabs;
+        struct slice rows = slice_of_buf(&group[figures[i].group]);
 
         family(p, figures[i].name, figures[i].type, figures[i].help);
         while (stat_rows_next(&rows, &name, &value)) {
@@ -336,12 +351,6 @@ put_turns(struct prom *p, struct slice rows)
 
 /* -- the scrape -------------------------------------------------------------------------------- */
 
-static struct slice
-slice_of_buf(const struct buf *b)
-{
-    return slice_of(b->ptr, b->len);
-}
-
 /* Leaves *ret empty if the node's version or build lacks the command. */
 static void
 ask_optional(struct call *c, const char *command, struct buf *ret)
@@ -362,16 +371,17 @@ admin_metrics(struct call *c)
     static const char word[] = "application/openmetrics-text";
     struct slice accept = c->request->header[ADMIN_ACCEPT];
     struct prom p = { .out = &c->response->body };
-    struct buf table = { 0 }, general = { 0 }, slabs = { 0 }, items = { 0 }, latency = { 0 };
-    struct buf node = { 0 };
+    struct buf table = { 0 }, general = { 0 }, latency = { 0 }, node = { 0 };
+    struct buf classes[CLASS_GROUPS] = { { 0 } };
 
     c->response->varies = true;
     p.open = accept.len >= sizeof word - 1 &&
              memmem(accept.ptr, accept.len, word, sizeof word - 1) != NULL;
     if (admin_ask_rows(c, NULL, "stats metrics", &table) &&
         admin_ask_rows(c, NULL, "stats", &general) &&
-        admin_ask_rows(c, NULL, "stats slabs", &slabs) &&
-        admin_ask_rows(c, NULL, "stats items", &items)) {
+        admin_ask_rows(c, NULL, "stats slabs", &classes[SLABS]) &&
+        admin_ask_rows(c, NULL, "stats items", &classes[ITEMS])) {
+        ask_optional(c, "stats compression", &classes[COMPRESSION]);
         ask_optional(c, "stats latency", &latency);
         ask_optional(c, "stats node", &node);
         if (node.len > 0) {
@@ -379,7 +389,7 @@ admin_metrics(struct call *c)
         }
         put_table(&p, slice_of_buf(&table));
         put_general(&p, slice_of_buf(&general));
-        put_classes(&p, slice_of_buf(&slabs), slice_of_buf(&items));
+        put_classes(&p, classes);
         if (latency.len > 0) {
             put_latencies(&p, slice_of_buf(&latency));
             put_turns(&p, slice_of_buf(&latency));
@@ -395,8 +405,9 @@ admin_metrics(struct call *c)
     }
     buf_free(&table);
     buf_free(&general);
-    buf_free(&slabs);
-    buf_free(&items);
+    for (int i = 0; i < CLASS_GROUPS; i++) {
+        buf_free(&classes[i]);
+    }
     buf_free(&latency);
     buf_free(&node);
 }

@@ -6,6 +6,7 @@
 #include "daemon/os/machine_memory.h"
 #include "daemon/os/startup_warnings.h"
 #include "node/core/node.h"
+#include "node/stats/stats.h"
 
 #include <stdio.h>
 
@@ -19,6 +20,7 @@ struct config_reload {
     struct log_limit limit, tuning_limit; /* separate, so that tuning hides no other change */
     uint64_t         missed;
     usec_t           missed_next; /* earliest time to log missed */
+    const char      *obstacle;    /* to compression, as last logged; NULL: none */
 };
 
 struct config_reload *
@@ -149,9 +151,24 @@ note_log(const struct node *n, const struct node_config_note *note)
     }
 }
 
+void
+config_reload_warn(struct config_reload *r, const struct node *n)
+{
+    const struct settings *s = n->settings;
+    bool is_wanted = SETTINGS_LIVE(s->given[SETTING_compression]) &&
+                     SETTINGS_LIVE(s->store.compression) == SETTINGS_COMPRESSION_AUTO;
+    const char *obstacle = is_wanted ? stats_compression_obstacle(n) : NULL;
+
+    if (obstacle != NULL && obstacle != r->obstacle) {
+        log_line(LOG_LEVEL_WARNING, "warning: compression=auto has no effect: %s", obstacle);
+    }
+    r->obstacle = obstacle;
+}
+
 bool
 config_reload_log(struct config_reload *r, struct node *n, usec_t now)
 {
+    bool has_notes = atomic_load_explicit(&n->config.has_notes, memory_order_relaxed);
     struct node_config_note note;
     unsigned count = 0;
     uint64_t ignored;
@@ -163,6 +180,9 @@ config_reload_log(struct config_reload *r, struct node *n, usec_t now)
         } else {
             r->missed++;
         }
+    }
+    if (has_notes || count > 0) {
+        config_reload_warn(r, n);
     }
     if (r->missed > 0 && now >= r->missed_next) {
         log_line(LOG_LEVEL_WARNING, "settings: %llu changes came too fast to be logged",

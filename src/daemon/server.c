@@ -332,6 +332,7 @@ server_run(struct settings *settings)
         code = server_build(&srv);
     }
     if (code == 0) {
+        config_reload_warn(srv.reload, srv.node);
         code = server_drop_root(&srv);
     }
     if (code == 0) {

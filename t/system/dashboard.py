@@ -10,7 +10,9 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import browser  # noqa: E402
+import compressing  # noqa: E402
 import tap  # noqa: E402
+import values  # noqa: E402
 from browser import Browser  # noqa: E402
 from cluster import Cluster, free_ports  # noqa: E402
 from server import Server, program_exists, wait_until  # noqa: E402
@@ -151,6 +153,22 @@ def fill(node):
     with node.conn() as c:
         for i in range(600):
             c.set(b"k%d" % i, bytes(20000))
+
+
+def shows_memory_without_compression(page):
+    """A node holds 19 MiB of items in 16."""
+    with Server("--http=127.0.0.1:0", "-m", "16") as node:
+        if not compressing.is_built_in(node):
+            tap.skip("memory without compression", "built without libzstd")
+            return
+        users = values.kind("json").many(0, 78000)
+        compressing.fill(node, [(b"user:%d" % i, value) for i, value in enumerate(users)])
+        open_page(page, "http://127.0.0.1:%d/" % port_of(node))
+        tap.ok(page.wait("/uncompressed 1[789]\\.\\d MiB/.test("
+                         "document.querySelector('[aria-label=Memory]').innerText)"),
+               "the chart of memory shows the size without compression")
+        tap.is_(figure(page, "Memory"), re.compile(r"1[345]\.\d MiB"), "and the size as stored")
+        page.go("about:blank")
 
 
 def shows_a_full_node_alone(page, node):
@@ -389,6 +407,7 @@ def in_a_browser():
         tap.is_(page.problems, [], "the page has complained of nothing")
         tap.guarded(sees_its_own_node_die, page, cluster)
         tap.guarded(shows_a_full_node_alone, page, alone)
+        tap.guarded(shows_memory_without_compression, page)
         tap.guarded(wants_a_token, page)
 
 

@@ -10,7 +10,9 @@ sys.dont_write_bytecode = True
 TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 sys.path.insert(0, os.path.join(TOP, "t", "lib"))
 
+import compressing  # noqa: E402
 import tap  # noqa: E402
+import values  # noqa: E402
 import web  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from server import Server, program_exists, wait_until  # noqa: E402
@@ -19,9 +21,12 @@ PLACEHOLDERS = {"ID": "[0-9a-f]{16}", "N": r"\d+", "COMMAND": r"\w+", "BOUND": '
                 "NAME": '[^"]+', "VERSION": r"[\d.]+",
                 "KIND": "(get|store|delete|arith|touch|other|forwarded)"}
 GROUPS = ("", "cluster", "ring", "peers", "persist", "latency", "hotkeys", "items", "slabs",
-          "sizes", "conns", "settings", "node", "history")
+          "sizes", "conns", "settings", "node", "history", "compression")
 NEED_TLS = {"ssl_new_sessions", "ssl_handshake_errors", "ssl_proto_errors",
             "time_since_server_cert_refresh"}
+NEED_ZSTD = {"N:compressed_items", "N:ratio", "N:saved_bytes",
+             *('magpie_slab_%s{class="N"}' % name for name in (
+                 "compressed_items", "compression_ratio", "compression_saved_bytes"))}
 
 
 def page(name):
@@ -30,8 +35,8 @@ def page(name):
         return file.read()
 
 
-def compare(what, shown, rows):
-    """Every name matches a row, and every row a name."""
+def compare(what, shown, rows, absent):
+    """Every name matches a row, and every row that is not absent a name."""
     covered, unused = set(), set()
     for row in rows:
         pattern = re.sub("[A-Z]+", lambda m: PLACEHOLDERS.get(m[0], m[0]), re.escape(row))
@@ -40,7 +45,7 @@ def compare(what, shown, rows):
         if not matches:
             unused.add(row)
     tap.is_(sorted(shown - covered), [], what + ": every key has a row")
-    tap.is_(sorted(unused - NEED_TLS), [], what + ": every row has a key")
+    tap.is_(sorted(unused - absent), [], what + ": every row has a key")
 
 
 def collect(node, shown):
@@ -59,8 +64,20 @@ def collect(node, shown):
             shown[group] |= set(conn.stats(group.encode()))
 
 
+def collect_compressed(shown):
+    """Adds the keys of a node with compressed items.  Returns its metrics; None without libzstd."""
+    with Server("-m", 16, "--http=127.0.0.1:0") as node, node.conn() as conn:
+        if not compressing.is_built_in(node):
+            return None
+        compressing.fill(node, [(b"%d" % i, b"%1000b" % value)
+                                for i, value in enumerate(values.kind("json").many(0, 18000))])
+        conn.ask(b"config set compression=no\r\n")
+        shown["compression"] |= set(conn.stats(b"compression"))
+        return web.ask(node, "GET", "/metrics")[2].decode()
+
+
 def page_matches_running_nodes():
-    """A single node with optional features on, and a cluster node."""
+    """A single node with optional features on, a cluster node, and one that compresses."""
     shown = {group: set() for group in GROUPS}
     with tempfile.TemporaryDirectory() as folder, \
             Server("--data-dir", folder, "-U", "-1",
@@ -71,14 +88,18 @@ def page_matches_running_nodes():
     with Cluster(2, http="127.0.0.1:0") as cluster:
         collect(cluster.node(0), shown)
         metrics = web.ask(cluster.node(0), "GET", "/metrics")[2].decode()
+    more = collect_compressed(shown)
+    metrics += more or ""
+    absent = NEED_TLS if more else NEED_TLS | NEED_ZSTD
     text = page("statistics.md")
     sections = dict(part.split("\n", 1) for part in text.split("\n## "))
     shown["settings"] -= set(re.findall(r"^\| `.* `(\w+)` \|$", page("settings.md"), re.M))
     for group in GROUPS:
         title = ("stats " + group).strip()
-        compare(title, shown[group], re.findall(r"^\| `([^`]+)` \|", sections[title], re.M))
+        compare(title, shown[group], re.findall(r"^\| `([^`]+)` \|", sections[title], re.M),
+                absent)
     compare("/metrics", set(re.findall(r"^magpie_\S+", metrics, re.M)),
-            re.findall(r"\| `(magpie_[^`]+)` \|$", text, re.M))
+            re.findall(r"\| `(magpie_[^`]+)` \|$", text, re.M), absent)
 
 
 program_exists()

@@ -79,6 +79,7 @@ export const CHARTS = [
         lines: [
             ["items", (f) => f.memory],
             ["limit", (f) => f.limit],
+            ["uncompressed", (f) => (f.saved > 0 ? f.memory + f.saved : null)],
         ],
     },
     {

@@ -23,7 +23,12 @@ const RATES = {
     sent: "sent_bytes",
     cpu: "cpu_us",
 };
-const LEVELS = { connections: "connections", memory: "memory_bytes", limit: "limit_bytes" };
+const LEVELS = {
+    connections: "connections",
+    memory: "memory_bytes",
+    saved: "saved_bytes",
+    limit: "limit_bytes",
+};
 const WAITS = { p50: "p50_us", p99: "p99_us", p999: "p999_us" };
 
 const total = (rows, name) => sum(rows.map((row) => row[name]));

@@ -40,8 +40,10 @@ function share({ member, color }) {
 
 function memory({ lists, error, isFull }) {
     const { bytes: used, limit_maxbytes: limit, curr_items: items } = lists.general?.now ?? {};
+    const saved = lists.compression?.now.saved_bytes;
     return {
         text: bytes(used),
+        title: saved > 0 ? `${bytes(used + saved)} without compression` : "",
         note: typeof items === "number" ? `of ${bytes(limit)}${isFull ? ", full" : ""}` : "",
         bar: used / limit || 0,
         tone: error ? "old" : "",

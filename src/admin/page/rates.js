@@ -28,7 +28,7 @@ export function ratesOf(node, recent) {
     if (node.error) {
         return {};
     }
-    const { general, cluster } = node.lists;
+    const { general, cluster, compression } = node.lists;
     const cpu = rate(general, ["rusage_user", "rusage_system"]);
     const times = waits(node);
     const live = {
@@ -45,6 +45,7 @@ export function ratesOf(node, recent) {
         cpu: cpu === null ? null : cpu * 1e6,
         connections: general?.now.curr_connections,
         memory: general?.now.bytes,
+        saved: compression?.now.saved_bytes,
         limit: general?.now.limit_maxbytes,
     };
     const isLive = live.reads !== null;

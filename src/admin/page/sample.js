@@ -15,6 +15,7 @@ const FAST = [
 const SLOW = [
     ["peers", "peers"],
     ["slabs", "slabs"],
+    ["compression", "compression"],
     ["hotkeys", "hot"],
     ["persist", "persist"],
 ];

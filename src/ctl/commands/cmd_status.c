@@ -68,6 +68,19 @@ status_print(struct slice rows)
            (unsigned long long)stat_query_number(rows, "rejected_connections"));
 }
 
+/* rows: those of "stats compression". Prints nothing if no item is compressed. */
+static void
+status_print_compression(struct slice rows)
+{
+    uint64_t items = stat_query_number(rows, "compressed_items");
+    uint64_t plain = stat_query_number(rows, "bytes") + stat_query_number(rows, "saved_bytes");
+
+    if (items > 0) {
+        printf("compression  %llu items; without it, all items would take %.1f MiB\n",
+               (unsigned long long)items, (double)plain / MIB);
+    }
+}
+
 struct dead {
     struct slice client, name;
     uint64_t     since; /* seconds */
@@ -221,17 +234,29 @@ status_print_cluster(struct slice rows)
     status_print_dead(rows);
 }
 
+/* Leaves *ret empty if the server lacks the command or denies it. */
+static err_t
+status_ask_optional(struct text_client *l, const char *line, struct buf *ret, struct err_detail *d)
+{
+    err_t e = stat_query_ask(l, line, ret, d);
+
+    if (e) {
+        ret->len = 0;
+    }
+    return e == ERR_UNKNOWN || e == ERR_DENIED ? ERR_OK : e;
+}
+
 /* Gets the rows of "stats persist" if the node is reading its disk; else leaves *ret empty. */
 static err_t
 status_ask_recovery(struct text_client *l, struct buf *ret, struct err_detail *d)
 {
-    err_t e = stat_query_ask(l, "stats persist", ret, d);
+    err_t e = status_ask_optional(l, "stats persist", ret, d);
     struct slice progress = stat_rows_find(stat_query_of(ret), "recovery_progress");
 
-    if (e || progress.len == 0 || slice_is(progress, "100")) {
+    if (progress.len == 0 || slice_is(progress, "100")) {
         ret->len = 0;
     }
-    return e == ERR_UNKNOWN || e == ERR_DENIED ? ERR_OK : e;
+    return e;
 }
 
 static void
@@ -250,7 +275,7 @@ status_print_recovery(struct slice rows)
 
 /* The answers of a node. */
 struct status {
-    struct buf rows, self, cluster, recovery;
+    struct buf rows, self, cluster, recovery, compression;
 };
 
 static err_t
@@ -280,6 +305,12 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
         output_stat(&s, "recovery_progress",
                     stat_rows_find(stat_query_of(&st->recovery), "recovery_progress"));
     }
+    if (st->compression.len > 0) {
+        struct slice compression = stat_query_of(&st->compression);
+
+        output_stat(&s, "compressed_items", stat_rows_find(compression, "compressed_items"));
+        output_stat(&s, "saved_bytes", stat_rows_find(compression, "saved_bytes"));
+    }
     output_flag(&s, "cluster", cluster.len > 0);
     for (size_t i = 0; cluster.len > 0 && i < sizeof of_cluster / sizeof *of_cluster; i++) {
         output_stat(&s, of_cluster[i], stat_rows_find(cluster, of_cluster[i]));
@@ -304,11 +335,13 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
     e = e ? e : cmd_cluster_rows(&c->link, &st.cluster, d);
     e = e ? e : cmd_cluster_self(&c->link, &st.self, d);
     e = e ? e : status_ask_recovery(&c->link, &st.recovery, d);
+    e = e ? e : status_ask_optional(&c->link, "stats compression", &st.compression, d);
     if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
         e = status_say(c, &st, d);
     } else if (!e) {
         status_print_server(c->link.address, stat_query_of(&st.rows), stat_query_of(&st.self));
         status_print(stat_query_of(&st.rows));
+        status_print_compression(stat_query_of(&st.compression));
         status_print_recovery(stat_query_of(&st.recovery));
         if (st.cluster.len > 0) {
             status_print_cluster(stat_query_of(&st.cluster));
@@ -318,6 +351,7 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
     buf_free(&st.self);
     buf_free(&st.cluster);
     buf_free(&st.recovery);
+    buf_free(&st.compression);
     return e;
 }
 

@@ -60,6 +60,9 @@ draft_apply(struct node *n, const struct conn_addr *by, bool is_tuning, struct e
         }
         if (!settings_equal(n->settings, draft, row)) {
             note_add(n, row, by, is_tuning);
+        } else if (n->settings->given[i] != draft->given[i]) {
+            /* No note, but the daemon warns of a default that is asked for and cannot work. */
+            atomic_store_explicit(&n->config.has_notes, true, memory_order_relaxed);
         }
         settings_copy(n->settings, draft, row);
     }

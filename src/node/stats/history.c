@@ -18,13 +18,14 @@
 enum column {
     MS, READS, HITS, WRITES, EVICTIONS, ERRORS, UNANSWERED, REJECTED, RECEIVED, SENT, CPU,
     COUNTERS,
-    CONNECTIONS = COUNTERS, MEMORY, LIMIT, IDLE, P50, P99, P999,
+    CONNECTIONS = COUNTERS, MEMORY, LIMIT, IDLE, P50, P99, P999, SAVED,
     COLUMNS
 };
 
 static const char column_names[] =
     "ms,reads,hits,writes,evictions,errors,unanswered,rejected,received_bytes,sent_bytes,cpu_us,"
-    "connections,memory_bytes,limit_bytes,evicted_idle_seconds,p50_us,p99_us,p999_us";
+    "connections,memory_bytes,limit_bytes,evicted_idle_seconds,p50_us,p99_us,p999_us,"
+    "saved_bytes";
 
 /* Node states that cause an event when they begin and end. */
 static const struct {
@@ -248,6 +249,7 @@ history_sample(struct node *n, usec_t now, usec_t wall)
     }
     s.value[CONNECTIONS] = (float)m.value[M_CURR_CONNS];
     s.value[MEMORY] = (float)m.value[M_CURR_BYTES];
+    s.value[SAVED] = (float)m.value[M_COMPRESSION_SAVED];
     s.value[LIMIT] = (float)store.limit;
     s.value[IDLE] = (float)metric_get(&n->maintenance, M_EVICTED_IDLE);
     if (is_first) {

@@ -31,6 +31,11 @@ void stats_baseline(struct node *n, struct metrics_sum *ret);
 void stats_latency_emit(struct stats_sink *s);
 void stats_hotkeys_emit(struct stats_sink *s);
 
+/* The rows of "stats compression". */
+void stats_compression_emit(struct stats_sink *s);
+/* Returns why the node compresses no items, or NULL if it does.  Any thread. */
+const char *stats_compression_obstacle(const struct node *n);
+
 /* The rows of "stats persist"; only one without persistence. */
 void stats_persist_emit(struct stats_sink *s);
 
