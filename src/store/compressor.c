@@ -17,6 +17,8 @@
 #define HOT_EPOCHS    16u /* without a read, after which an item is cold */
 #define HOT_SHARE     32u /* of the memory may stay plain because it is hot */
 #define HOT_SAMPLE    32u /* reads of compressed items for each that is noted */
+#define LAG_EPOCHS    8u  /* without a reserve or a rest: writes are faster than the compressor */
+#define OLD_EPOCHS    32u /* it then leaves older items, which would be evicted soon afterwards */
 #define ATTEMPT_WORK  32u /* a compression costs as much as looking at so many chunks */
 #define PASS_WORK     4096u /* is never worth a rest */
 #define REST_MAX      16u   /* epochs */
@@ -98,8 +100,11 @@ item_is_spared(struct store_ctx *c, const struct item *it, uint32_t chunk_bytes)
     uint32_t seen = item_seen(it), age = item_age_of(&s->age, seen, c->sec);
 
     if ((seen & SEEN_FREQ_MASK) < HOT_READS) {
-        pass->work -= age < NEW_EPOCHS; /* no reason to rest: it is due soon */
-        return age < NEW_EPOCHS;
+        bool lags = item_age_epoch(&s->age) - s->compressor.kept_up > LAG_EPOCHS;
+        bool later = age < NEW_EPOCHS || (lags && age > OLD_EPOCHS);
+
+        pass->work -= later; /* no reason to rest */
+        return later;
     }
     if (age >= HOT_EPOCHS || (int64_t)pass->hot_bytes >= share_of_limit(s, HOT_SHARE)) {
         return false;
@@ -197,17 +202,17 @@ reserve_fill(struct store_ctx *c, unsigned budget)
 
     for (unsigned spent = 0; (free_bytes = slab_free_bytes(&s->slab)) < reserve;) {
         uint32_t epoch = item_age_epoch(&s->age);
+        bool rests = z->page == 0 && epoch - z->rest_since < z->rest;
 
+        z->kept_up = rests || free_bytes >= reserve * 3 / 4 ? epoch : z->kept_up;
+        if (rests) {
+            return false;
+        }
         if (spent >= budget) {
             atomic_store_explicit(&z->behind, free_bytes < reserve / 2, memory_order_relaxed);
             return true;
         }
-        if (z->page == 0) {
-            if (epoch - z->rest_since < z->rest) {
-                return false;
-            }
-            z->rest_since = epoch;
-        }
+        z->rest_since = z->page == 0 ? epoch : z->rest_since;
         struct compressor_kind *kind = pass_seek(s);
         if (kind == NULL) {
             pass_end(s);
@@ -217,6 +222,7 @@ reserve_fill(struct store_ctx *c, unsigned budget)
         }
     }
     z->exhausted = false;
+    z->kept_up = item_age_epoch(&s->age);
     return false;
 }
 

@@ -41,9 +41,10 @@ struct compressor {
 
     struct spin lock; /* taken before all other locks of the store */
     struct compressor_kind kinds[COMPRESSOR_KINDS];
-    uint32_t page;       /* the next of this pass */
+    uint32_t page;             /* the next of this pass */
     uint32_t rest_since, rest; /* epochs before the next pass */
-    bool exhausted;      /* a whole pass has not filled the reserve */
+    uint32_t kept_up;          /* last epoch with a reserve, or with time to rest */
+    bool exhausted;            /* a whole pass has not filled the reserve */
     struct compressor_pass pass;
 };
 

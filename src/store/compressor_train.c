@@ -161,6 +161,7 @@ kind_adopt(struct store_ctx *c, struct compressor_kind *k, unsigned dictionary, 
     k->recent = 0;
     k->tried = k->stored = 0;
     s->compressor.rest = 0;
+    s->compressor.kept_up = item_age_epoch(&s->age);
     for (uint32_t page = 0, end = slab_page_end(&s->slab); page < end; page++) {
         /* Values that did not compress may do so now. */
         atomic_store_explicit(&s->slab.has_plain[page], true, memory_order_relaxed);

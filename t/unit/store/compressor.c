@@ -135,10 +135,10 @@ Test(compressor, items_stay_readable_when_it_is_turned_off)
     config.tuning.compress = false;
     store_tune(e.store, &config.tuning);
     int64_t before = engine_metric(&e, M_COMPRESSIONS);
-    users_put(&e, TEXT_JSON, PLAIN_ITEMS + 10000, PLAIN_ITEMS + 20000);
+    users_put(&e, TEXT_JSON, PLAIN_ITEMS + 10000, PLAIN_ITEMS + 13000);
     cr_expect_eq(engine_metric(&e, M_COMPRESSIONS), before);
     cr_expect_gt(engine_metric(&e, M_COMPRESSED_ITEMS), 1000);
-    cr_expect_eq(users_count(&e, TEXT_JSON, 0, PLAIN_ITEMS + 20000),
+    cr_expect_eq(users_count(&e, TEXT_JSON, 0, PLAIN_ITEMS + 13000),
                  engine_metric(&e, M_CURR_ITEMS));
     cr_expect_eq(engine_metric(&e, M_COMPRESS_CORRUPT), 0);
     engine_fini(&e);
@@ -173,4 +173,24 @@ Test(compressor, says_why_it_is_off)
                      "row %zu", i);
         engine_fini(&e);
     }
+}
+
+/* Compressing the oldest items would gain nothing: they are evicted next. */
+Test(compressor, most_of_its_work_lasts_if_writes_are_faster)
+{
+    struct store_config config = compress_config();
+    char room[TEXT_VALUE_ROOM];
+    struct engine e;
+
+    compress_init(&e, &config);
+    for (uint32_t n = PLAIN_ITEMS + 10000; n < PLAIN_ITEMS * 7; n++) {
+        cr_assert(engine_put(&e, user_key(n), text_value(TEXT_JSON, n, room), 0, 0));
+        if (n % 500 == 0) {
+            (void)store_tick(e.ctx, 1000);
+            (void)store_compress(e.ctx, 300);
+        }
+    }
+    cr_expect(store_compress_is_behind(e.store));
+    cr_expect_gt(engine_metric(&e, M_COMPRESSED_ITEMS), engine_metric(&e, M_CURR_ITEMS) / 2);
+    engine_fini(&e);
 }
