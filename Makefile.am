@@ -175,6 +175,8 @@ libstore_a_SOURCES = \
 	src/store/item_lock.h \
 	src/store/merge.c \
 	src/store/reclaim.c \
+	src/store/removal_sketch.c \
+	src/store/removal_sketch.h \
 	src/store/restart.c \
 	src/store/restart.h \
 	src/store/restart_items.c \

@@ -111,7 +111,7 @@ struct item *
 item_lock_remove(struct store_ctx *c, struct slab_class *k, struct item_lock *g, enum removal why)
 {
     victim_count(c, k, g, why);
-    tombstone_gc_note_item(c, slot_load(g->slot), g->it); /* a slot has the hash's top bits */
+    tombstone_gc_note_item(c, g->it);
     if (why == REMOVE_EVICT) {
         evicted_log_note(c, g->it);
     } else {

@@ -52,7 +52,7 @@ shown_take(struct store_ctx *c, struct item *it, struct shown *ret)
     if (item_is_dead(c, it)) {
         ret->kind = 0;
         /* a copy of the store lacks it */
-        tombstone_gc_note_item(c, store_hash(ret->record.key), it);
+        tombstone_gc_note_item(c, it);
     }
     if (meta & ITEM_TOMBSTONE) {
         ret->record.tombstone = meta_is_deletion(meta);
@@ -67,7 +67,7 @@ shown_take(struct store_ctx *c, struct item *it, struct shown *ret)
     ret->record.value = slice_of(NULL, item_plain_size(&s->slab, it, meta));
     if (!ret->no_value && !shown_take_value(c, it, ret)) {
         ret->kind = 0;
-        tombstone_gc_note_item(c, store_hash(ret->record.key), it);
+        tombstone_gc_note_item(c, it);
     }
 }
 

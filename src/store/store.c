@@ -12,6 +12,7 @@
 #define BYTES_PER_KEY    UINT64_C(12)         /* of a table as full as it gets before it grows */
 #define BYTES_PER_BUCKET 128 /* of arena, at the least: 32-byte chunks, five or six to a bucket */
 #define BYTES_PER_ITEM   96  /* ... usually, with its key and value */
+#define SKETCH_SHARE     256u /* of the memory limit, on top of it */
 #define SHRINK_WAIT_MAX  60u /* seconds that scans can keep the table from shrinking */
 
 static size_t
@@ -115,6 +116,8 @@ store_new(const struct store_config *config, struct err_detail *d)
     s->reuse = calloc(1, sizeof *s->reuse);
     s->sizes = config->track_sizes ? calloc(STORE_SIZES, sizeof *s->sizes) : NULL;
     if (s->reset_base == NULL || s->gone == NULL || s->reuse == NULL ||
+        (config->tombstone_life != 0 &&
+         !removal_sketch_init(&s->removals, config->memory_limit / SKETCH_SHARE)) ||
         (config->track_sizes && s->sizes == NULL) || store_reserve(s, &table, d) ||
         (config->preallocate && !config->in_file &&
          slab_preallocate(&s->slab, config->is_stopping, d))) {
@@ -137,6 +140,7 @@ store_free(struct store *s)
     slab_fini(&s->slab);
     hashtable_fini(&s->table);
     dictionary_free_all(s);
+    removal_sketch_fini(&s->removals);
     free(s->reset_base);
     free(s->gone);
     free(s->reuse);

@@ -10,6 +10,7 @@
 #include "base/spin.h"
 #include "store/compressor.h"
 #include "store/dictionary.h"
+#include "store/removal_sketch.h"
 #include "store/reuse_distance.h"
 #include "store/slab/hashtable.h"
 #include "store/slab/item.h"
@@ -206,6 +207,8 @@ struct store {
     _Atomic int64_t unverified;        /* unverified items */
     _Atomic uint64_t unverified_total; /* the same, cumulative */
     _Atomic uint64_t purged[STORE_PARTS]; /* floors: tombstone_gc.c */
+    struct removal_sketch removals;       /* the same by key, since the start */
+    _Atomic uint64_t inherited[STORE_PARTS]; /* floors of earlier runs; their keys are unknown */
     _Atomic uint64_t learned[STORE_PARTS]; /* floors that apply to unverified records only */
     _Atomic uint32_t kept_since; /* tombstones that expire after this store second stay; 0: none */
     bool tombstones_due;         /* kept ones were released, and are still in the table */
@@ -286,12 +289,14 @@ enum store_merged merge_decide(const struct store_txn *t, const struct store_rec
 /* Notes a removed version, because older records may still arrive. Bucket locked. */
 void tombstone_gc_note(struct store_ctx *c, uint64_t hash, uint64_t version, bool deletion);
 /* The same for a linked item that is about to leave the table. */
-void tombstone_gc_note_item(struct store_ctx *c, uint64_t hash, const struct item *it);
+void tombstone_gc_note_item(struct store_ctx *c, const struct item *it);
 /* True if this version of an absent key may have been replaced. Bucket locked. */
 bool tombstone_gc_covers(const struct store_ctx *c, uint64_t hash, uint64_t version);
-/* The highest version that this node, or one that it copied from, has lost of the key's part. */
+/* The highest version that this node, or one that it copied from, may have lost of the key. */
 uint64_t tombstone_gc_floor(const struct store *s, uint64_t hash);
-/* The same of this node only, and of other nodes only. */
+/* The same of all keys of a part. */
+uint64_t tombstone_gc_floor_of_part(const struct store *s, unsigned part);
+/* Of a key: this node's only, and other nodes' only. */
 uint64_t tombstone_gc_floor_own(const struct store *s, uint64_t hash);
 uint64_t tombstone_gc_floor_learned(const struct store *s, uint64_t hash);
 /* True if there is room for another tombstone. */

@@ -77,9 +77,9 @@ enum store_merged {
  * stale, then the greater XXH3 of the value. Commutative, associative and idempotent. Advances the
  * ctx's version clock past the record.
  *
- * An eviction, or a delete without room for a tombstone, leaves a version floor for 1/4096 of the
- * keys during config.tombstone_life. A record of an absent key below the floor is STORE_PURGED, so
- * older values never return.
+ * An eviction, or a delete without room for a tombstone, leaves a version floor for the key and a
+ * few others during config.tombstone_life. A record of an absent key below the floor is
+ * STORE_PURGED, so older values never return.
  */
 enum store_merged store_merge(struct store_ctx *c, struct store_record *record);
 /*

@@ -4,7 +4,8 @@
  * A record in transit must not resurrect a key that was overwritten or deleted meanwhile. Usually
  * the newer item or tombstone rejects it. But items are evicted or expire, and tombstone memory is
  * limited. Such a removal raises the version floor of the key's partition. A record of an absent
- * key is rejected unless it is above the floor.
+ * key is rejected unless it is above the floor. For removals of this run, a sketch narrows the
+ * floor down to few keys. Other nodes and later runs get only the floors of the partitions.
  *
  * No record is in transit longer than a tombstone lives, so a floor applies to replication for that
  * long. To unverified records (verify.c) it applies forever. While a node is away, tombstones are
@@ -20,7 +21,6 @@
 #define RELEASE_MIN       16 /* seconds; a walk of the table releases a quarter of them or more */
 
 static_assert(STORE_PARTS == 1 << (64 - PART_SHIFT), "a part is the upper bits of a hash");
-static_assert(PART_SHIFT >= SLOT_TAG_SHIFT, "a slot's tag tells the part");
 
 /* Returns how long a floor applies, in version units, allowing for clock skew. */
 static uint64_t
@@ -29,6 +29,19 @@ purge_span(const struct store *s)
     usec_t span = s->config.tombstone_life * USEC_PER_SEC + s->config.clock_ahead_max;
 
     return (uint64_t)(span / USEC_PER_MSEC) << VERSION_MS_SHIFT;
+}
+
+static void
+floor_raise(struct store *s, uint64_t hash, uint64_t version)
+{
+    store_raise(&s->purged[hash >> PART_SHIFT], version);
+    removal_sketch_raise(&s->removals, hash, version);
+}
+
+static uint64_t
+higher(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
 }
 
 void
@@ -40,13 +53,13 @@ tombstone_gc_note(struct store_ctx *c, uint64_t hash, uint64_t version, bool del
     if (s->config.tombstone_life == 0) {
         return;
     }
-    store_raise(&s->purged[hash >> PART_SHIFT], version);
+    floor_raise(s, hash, version);
     store_note_removed(c, version);
     metric_add(c->metrics, M_TOMBSTONES_PURGED, deletion);
 }
 
 void
-tombstone_gc_note_item(struct store_ctx *c, uint64_t hash, const struct item *it)
+tombstone_gc_note_item(struct store_ctx *c, const struct item *it)
 {
     struct store *s = c->store;
     uint32_t meta = item_meta(it);
@@ -54,8 +67,9 @@ tombstone_gc_note_item(struct store_ctx *c, uint64_t hash, const struct item *it
     if (s->config.tombstone_life == 0) {
         return;
     }
+    uint64_t hash = store_hash_item(it);
     if ((meta & ITEM_MARKS) == ITEM_UNVERIFIED) { /* its primary may still send this version */
-        store_raise(&s->purged[hash >> PART_SHIFT], item_load_version(it) - 1);
+        floor_raise(s, hash, item_load_version(it) - 1);
         return;
     }
     enum store_found found = store_liveness(s, c->sec, it);
@@ -69,7 +83,15 @@ tombstone_gc_note_item(struct store_ctx *c, uint64_t hash, const struct item *it
 uint64_t
 tombstone_gc_floor_own(const struct store *s, uint64_t hash)
 {
-    return atomic_load_explicit(&s->purged[hash >> PART_SHIFT], memory_order_relaxed);
+    uint64_t of_part = atomic_load_explicit(&s->purged[hash >> PART_SHIFT], memory_order_relaxed);
+
+    if (of_part == 0 || s->config.tombstone_life == 0) {
+        return of_part;
+    }
+    uint64_t of_key =
+        higher(removal_sketch_bound(&s->removals, hash),
+               atomic_load_explicit(&s->inherited[hash >> PART_SHIFT], memory_order_relaxed));
+    return of_key < of_part ? of_key : of_part;
 }
 
 uint64_t
@@ -81,18 +103,26 @@ tombstone_gc_floor_learned(const struct store *s, uint64_t hash)
 uint64_t
 tombstone_gc_floor(const struct store *s, uint64_t hash)
 {
-    uint64_t own = tombstone_gc_floor_own(s, hash);
-    uint64_t learned = tombstone_gc_floor_learned(s, hash);
+    return higher(tombstone_gc_floor_own(s, hash), tombstone_gc_floor_learned(s, hash));
+}
 
-    return own > learned ? own : learned;
+uint64_t
+tombstone_gc_floor_of_part(const struct store *s, unsigned part)
+{
+    return higher(atomic_load_explicit(&s->purged[part], memory_order_relaxed),
+                  atomic_load_explicit(&s->learned[part], memory_order_relaxed));
 }
 
 bool
 tombstone_gc_covers(const struct store_ctx *c, uint64_t hash, uint64_t version)
 {
     const struct store *s = c->store;
-    uint64_t floor = tombstone_gc_floor_own(s, hash);
 
+    /* Most records are above the floor of their part, and need no look into the sketch. */
+    if (version > atomic_load_explicit(&s->purged[hash >> PART_SHIFT], memory_order_relaxed)) {
+        return false;
+    }
+    uint64_t floor = tombstone_gc_floor_own(s, hash);
     return version <= floor && floor + purge_span(s) >= c->wall;
 }
 
@@ -102,7 +132,7 @@ store_next_purged(const struct store_ctx *c, unsigned *part, uint64_t *ret_hash,
 {
     while (*part < STORE_PARTS) {
         *ret_hash = (uint64_t)*part << PART_SHIFT;
-        *ret_version = tombstone_gc_floor(c->store, *ret_hash);
+        *ret_version = tombstone_gc_floor_of_part(c->store, *part);
         ++*part;
         if (*ret_version != 0) {
             return true;
@@ -114,6 +144,7 @@ store_next_purged(const struct store_ctx *c, unsigned *part, uint64_t *ret_hash,
 void
 store_resume_purged(struct store *s, uint64_t hash, uint64_t version)
 {
+    store_raise(&s->inherited[hash >> PART_SHIFT], version);
     store_raise(&s->purged[hash >> PART_SHIFT], version);
 }
 
@@ -151,10 +182,10 @@ bucket_purge_one(struct store_ctx *c, struct bucket *first)
 
     for (struct bucket *b = first; b != NULL; b = bucket_next(&s->table, b)) {
         for (int i = 0; i < HASHTABLE_SLOTS; i++) {
-            uint64_t slot = slot_load(&b->slot[i]), handle = slot & SLOT_HANDLE_MASK;
+            uint64_t handle = slot_load(&b->slot[i]) & SLOT_HANDLE_MASK;
             struct item *it = handle != 0 ? slab_item(&s->slab, handle) : NULL;
             if (it != NULL && meta_is_deletion(item_meta(it)) && item_is_dead(c, it)) {
-                tombstone_gc_note_item(c, slot, it);
+                tombstone_gc_note_item(c, it);
                 evict_unlink(c, it, first, &b->slot[i]);
                 item_release(c, it);
                 return true;

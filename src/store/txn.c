@@ -81,7 +81,7 @@ store_lock_fields(struct store_ctx *c, struct slice key, uint64_t hash, struct s
         } else if (!(item_seen(t->raw) & SEEN_FETCHED) && t->found == STORE_EXPIRED) {
             metric_add(c->metrics, M_EXPIRED_UNFETCHED, 1);
         }
-        tombstone_gc_note_item(c, hash, t->raw);
+        tombstone_gc_note_item(c, t->raw);
         txn_unlink_raw(t);
     }
 }
@@ -97,7 +97,7 @@ txn_decompress(struct store_txn *t)
         return;
     }
     metric_add(c->metrics, M_COMPRESS_CORRUPT, 1);
-    tombstone_gc_note_item(c, t->hash, t->raw);
+    tombstone_gc_note_item(c, t->raw);
     store_forget(t);
 }
 

@@ -260,3 +260,44 @@ Test(tombstone_gc, oldest_kept_deletions_go_beyond_two_percent_of_memory)
     }
     engine_fini(&e);
 }
+
+/* Returns for how many of 2,000 keys the store refuses another node's record of that version. */
+static unsigned
+offers_refused(struct engine *e, const char *prefix, uint64_t version)
+{
+    unsigned refused = 0;
+    char key[32];
+
+    for (unsigned i = 0; i < 2000; i++) {
+        snprintf(key, sizeof key, "%s-%u", prefix, i);
+        struct store_record r = { .key = engine_text(key), .version = version };
+        refused += store_decide_handoff(e->ctx, &r) == STORE_PURGED;
+    }
+    return refused;
+}
+
+/* While a node is away, many items expire on the others.  That says nothing about its own keys. */
+Test(tombstone_gc, expiry_outdates_the_expired_keys_and_few_others)
+{
+    struct store_config config = replica_config();
+    struct engine e;
+    char key[32];
+
+    config.memory_limit = 64 << 20;
+    engine_init(&e, &config);
+    uint64_t before = engine_set(&e, "first", "v");
+    for (unsigned i = 0; i < 5000; i++) {
+        snprintf(key, sizeof key, "short-%u", i);
+        cr_assert(engine_put(&e, key, SLICE("v"), 1, 0));
+    }
+    engine_pass(&e, 5);
+    engine_settle(&e);
+    cr_assert_eq(engine_metric(&e, M_CURR_ITEMS), 1);
+    cr_expect_eq(offers_refused(&e, "short", before), 2000);
+    cr_expect_lt(offers_refused(&e, "other", before), 60);
+
+    store_resume_purged(e.store, store_hash(SLICE("unknown-0")), before);
+    struct store_record r = { .key = SLICE("unknown-0"), .version = before };
+    cr_expect_eq(store_decide_handoff(e.ctx, &r), STORE_PURGED, "a floor of an earlier run");
+    engine_fini(&e);
+}
