@@ -13,6 +13,9 @@
  * that keeps serving, and the running nodes stay a majority. Otherwise it drains. Before it decides
  * it announces its stop and asks the others. Of two nodes that stop at once, one then knows of the
  * other. A node without a data directory waits only for the answers.
+ *
+ * The last signals of a cluster shutdown can come after that decision. A node therefore ends every
+ * wait for a transfer once all other nodes have announced their stop.
  */
 #include "membership/membership_impl.h"
 
@@ -75,6 +78,31 @@ stop_is_for_good(const struct membership *c)
     return c->settings->cluster.leave_on_stop == SETTINGS_LEAVE_AUTO && c->view->replicas < 2;
 }
 
+/* True if another live node can keep records: it has announced no stop, or may save them. */
+static bool
+others_can_keep(const struct membership *c)
+{
+    struct swim_member m;
+
+    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+        const struct ring_entry *op = ring_entries_find(c->ops, m.info->id);
+        bool saves = keeps_records(c) && membership_entry_is_serving(op) && op->state == RING_UP;
+
+        if (m.state < MEMBER_DEAD && m.info->weight > 0 &&
+            (m.info->phase != PHASE_DRAINING || saves)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* True if a transfer of records to other nodes is worth waiting for. */
+static bool
+transfer_may_go_on(const struct membership *c, usec_t now)
+{
+    return now < c->leave_until && others_can_keep(c);
+}
+
 /* True if this node may have the last copy of keys that other nodes are still resyncing: too
  * many replicas are in resync, or no other node serves. */
 static bool
@@ -116,7 +144,8 @@ offers_are_due(const struct membership *c)
 static bool
 entry_is_needed(const struct membership *c, usec_t now)
 {
-    return now < c->leave_until && (offers_are_due(c) || (entry_is_kept(c) && copies_are_due(c)));
+    return transfer_may_go_on(c, now) &&
+           (offers_are_due(c) || (entry_is_kept(c) && copies_are_due(c)));
 }
 
 /* True if another node serves and has announced no stop. */
@@ -203,7 +232,7 @@ hand_over(struct membership *c, bool for_good, usec_t now)
 static bool
 orphans_are_due(struct membership *c, usec_t now)
 {
-    if (now >= c->leave_until || !c->view->fallback || !membership_others_serve(c)) {
+    if (!transfer_may_go_on(c, now) || !c->view->fallback || !membership_others_serve(c)) {
         return false;
     }
     if (c->view->orphans && !c->offers_orphans) {
@@ -223,7 +252,7 @@ drain_step(struct membership *c, enum ring_state state, usec_t now)
 {
     bool ready = c->agreed && !c->view_stale && membership_others_ready(c);
 
-    if (state == RING_LEAVING && !ready && now < c->leave_until) {
+    if (state == RING_LEAVING && !ready && transfer_may_go_on(c, now)) {
         membership_wake_by(c, c->leave_until);
     } else if (state == RING_LEAVING && membership_others_drain(c)) {
         membership_self_propose(c, PHASE_DRAINING, RING_REPLACED, now);

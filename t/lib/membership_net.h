@@ -47,6 +47,7 @@ struct one {
     usec_t              works_at; /* when its threads adopt the view */
     bool           copies_late; /* it does not come to an end with copying */
     bool           sweeps_late; /* nor with removing strays */
+    bool           offers_late; /* it keeps unverified records */
     unsigned            views;
     unsigned            spins; /* turns since it last wanted to sleep */
     unsigned            noted[MEMBERSHIP_MALFORMED_PACKET + 1];
@@ -261,7 +262,8 @@ work(int i, struct membership_out *out)
     const struct view *v = n->view;
     struct membership_progress done = { .adopted = v->number,
                                         .swept = n->sweeps_late ? 0 : v->held_number,
-                                        .copied = n->copies_late ? 0 : v->copies };
+                                        .copied = n->copies_late ? 0 : v->copies,
+                                        .unverified = n->offers_late };
 
     if (n->works_at <= world.now) {
         membership_report_progress(n->control, &done, world.now, out);

@@ -525,3 +525,35 @@ Test(membership_leave, stopping_node_of_a_minority_keeps_its_place)
     cr_expect(has_left(3));
     cr_expect(eq(uint, places(4), 5));
 }
+
+/* -- all nodes are stopped, without data directories ------------------------------------------- */
+
+/* No transfer ends here. A node that has begun one gives it up when the last node stops too. */
+Test(membership_leave, whole_cluster_ends_whatever_the_order_of_the_signals)
+{
+    static const usec_t apart[] = { MSEC, 4 * MSEC, 20 * MSEC, 200 * MSEC };
+
+    for (unsigned run = 0; run < 48; run++) {
+        const int count = (int[]){ 2, 3, 3, 5 }[run % 4];
+        int first;
+
+        rng_init(&world.rng, run);
+        for (int i = 0; i < count; i++) {
+            set(i, "replicas", (const char *[]){ "1", "2", "3" }[run % 3]);
+        }
+        cluster(count);
+        world.refuses = true;
+        for (int i = 0; i < count; i++) {
+            world.node[i].copies_late = true;
+            world.node[i].offers_late = run >= 24;
+        }
+        first = (int)rng_below(&world.rng, (uint64_t)count);
+        for (int i = 0; i < count; i++) {
+            leave((first + i) % count);
+            pass((usec_t)rng_below(&world.rng, apart[rng_below(&world.rng, 4)]));
+        }
+        cr_expect(le(i64, end_all(count), 2 * SEC), "run %u", run);
+        teardown();
+        setup();
+    }
+}
