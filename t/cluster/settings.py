@@ -70,10 +70,11 @@ def timeouts_follow(c):
 
 
 def absent_members_are_named(c):
-    """The last node is dead and out of the ring."""
-    node = c.node(0)
+    """The last node is dead and out of the ring.  Of the other two, only the one with the lower ID
+    is a majority by itself; it would drain instead of stopping."""
+    node, other = sorted(c.running(), key=lambda n: n.cluster()["self"])
     node.ctl("config", "set", "rereplicate_after=0", "remove_dead_after=0", "--all")
-    c.leave(1)
+    c.leave(other.index)
     wait_until(lambda: "left" in node.cluster().values(), AGREE)
     for words in ("set", "slow_log=7s"), ("get", "slow_log"), ("diff",):
         code, said = node.ctl("config", *words, "--all")

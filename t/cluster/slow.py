@@ -3,7 +3,6 @@
 it."""
 
 import os
-import signal
 import sys
 
 sys.dont_write_bytecode = True
@@ -33,14 +32,14 @@ def suspended_peer_shows_in_latency_and_log(c):
         tap.between(before["count"], 5 * len(KEYS) / 5, 5 * len(KEYS),
                     "other nodes are primary of most keys")
         tap.ok(before["p50_us"] < STANDS * 1e6 / 3, "and answer soon", before)
-        os.kill(c.node(1).pid, signal.SIGSTOP)
+        c.pause(1)
         conn.send(b"get " + b" ".join(KEYS) + b"\r\n")
         conn.sock.settimeout(STANDS)
         try:
             tap.is_(conn.sock.recv(1), b"", "nothing arrives while it is suspended")
         except TimeoutError:
             pass
-        os.kill(c.node(1).pid, signal.SIGCONT)
+        c.resume(1)
         conn.sock.settimeout(30)
         conn.until(b"END\r\n")
         after = forwarded(conn)
