@@ -58,6 +58,11 @@ class Screen:
         self._tmux("send-keys", "-l", text)
         self.keys("Enter")
 
+    def clear(self):
+        """Empties a shell's screen, so that the next wait cannot match what stood there."""
+        self.keys("C-l")
+        self.wait(r"\A\w+>\n\Z", "an empty screen")
+
     def wait(self, pattern, name, seconds=DEADLINE):
         """One check: a text that matches appears."""
         found = wait_until(lambda: re.search(pattern, self.text(), re.M), seconds)

@@ -115,8 +115,14 @@ class Server:
             pass
 
     def _accepts(self):
+        """The kernel takes connections while the server still starts, as root and without its
+        threads.  So this waits until the server has closed one.  A cluster node may keep clients
+        waiting for its peers."""
         try:
-            self.socket(timeout=1).close()
+            with self.socket() as probe:
+                probe.shutdown(socket.SHUT_WR)
+                while "CLUSTER" not in self.ports and probe.recv(100):
+                    pass
             return True
         except OSError:
             return False
@@ -154,6 +160,10 @@ class Server:
         """What the server has printed so far."""
         with open(self.stderr_path, "rb") as errors:
             return errors.read().decode("utf-8", "replace")
+
+    def logs(self, text):
+        """Waits until stderr has the text.  A thread writes the log, later than the replies."""
+        return wait_until(lambda: text in self.stderr())
 
     def status(self, name):
         """One number of /proc/PID/status, such as VmRSS (kB)."""

@@ -11,7 +11,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import tap  # noqa: E402
 from datadirs import Filler, Folder, Small, crash, meta, start  # noqa: E402
-from server import exits, program_exists, wait_until  # noqa: E402
+from server import exits, program_exists  # noqa: E402
 
 CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
 
@@ -57,8 +57,7 @@ def set_aside_files_can_be_restored():
         fail(folder)
         with start(folder) as s, s.conn() as c:
             tap.is_(c.get(b"small"), None, "old values are not shown")
-            tap.ok("magpiectl restore " + folder.path in s.stderr(), "the log says what to do",
-                   s.stderr())
+            tap.ok(s.logs("magpiectl restore " + folder.path), "the log says what to do", s.stderr())
             there = folders(s)
             tap.is_(len(there), 1, "one folder")
             tap.ok(there[0]["bytes"] > 900000 and there[0]["time"].startswith("20"),
@@ -105,8 +104,8 @@ def newer_format_is_set_aside_intact():
         tap.ok(code not in (0, None) and "of format 2" in text and "formats up to 1" in text,
                "strict refuses, and names both formats", text)
         with start(folder) as s, s.conn() as c:
-            tap.ok("of format 2" in s.stderr() and "formats up to 1" in s.stderr(),
-                   "else the log names them", s.stderr())
+            tap.ok(s.logs("of format 2") and s.logs("formats up to 1"), "else the log names them",
+                   s.stderr())
             tap.is_(c.get(b"small"), None, "the node starts empty")
             c.set(b"small", b"new")
             aside = folders(s)[0]["folder"]
@@ -130,8 +129,8 @@ def full_disk_warns_before_removal():
         with start(disk) as s, s.conn() as c:
             with Filler(disk):
                 c.set(b"big", os.urandom(900000))
-                tap.ok(wait_until(lambda: "the oldest set-aside files are removed" in
-                                  s.stderr()), "there is a warning", s.stderr())
+                tap.ok(s.logs("the oldest set-aside files are removed"), "there is a warning",
+                       s.stderr())
                 tap.is_(len(folders(s)), 1, "the folder is still there")
             code, text = ctl(s, "restore", folders(s)[0]["folder"])
             tap.is_((code, c.get(b"small")), (0, b"v"), "and can be brought back", text)

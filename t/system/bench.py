@@ -23,7 +23,8 @@ from server import DEADLINE, Server, pattern, program_exists  # noqa: E402
 
 BENCH = os.path.abspath(os.environ.get("MAGPIEBENCH", "./magpie-bench"))
 USAGE = 2
-QUICK = ("--seconds", "0.2", "--warmup", "0.05", "--connections", "5")
+# A count of requests, because a busy machine may answer none in a short time.
+QUICK = ("--requests", "3000", "--connections", "5")
 
 
 def bench(port, *words):
@@ -108,7 +109,7 @@ def text_report(s):
     code, out, err = bench(s.port, "--keys", "100", "--pid", str(s.pid), *QUICK)
     tap.ok(code == 0 and not err and re.search(
         r"^text, 5 connections, depth 1, 90 % get, 10 % set, 100 keys .*\n"
-        r"\d+ operations/s: \d+ keys fetched, 100.00 % of them hits, and \d+ stored in 0\.\d\d s\n"
+        r"\d+ operations/s: \d+ keys fetched, 100.00 % of them hits, and \d+ stored in \d+\.\d\d s\n"
         r"latency of a request, us: mean [\d.]+, p50 [\d.]+, .*p99.99 [\d.]+, max [\d.]+\n"
         r"  get: .*\n  set: .*\nserver CPU: .*\nclient CPU: .*\n$", out), "the report",
            (code, out, err))
@@ -195,7 +196,7 @@ def rates(s):
                          "--set-on-miss", "--gets", "100", "--seconds", "0.5", "--warmup", "0")
     rate = re.search(r"^(\d+) requests/s of 1000 wanted", out, re.M)
     tap.between(int(rate[1]), 1, 1010, "what is stored on a miss is not among what was due")
-    code, out, _ = bench(s.port, "--rate", "1000", "--keys", "100", *QUICK)
+    code, out, _ = bench(s.port, "--rate", "1000", "--keys", "100", "--requests", "200")
     tap.ok(code == 0 and "requests/s of 1000 wanted" in out and "since it was due" in out,
            "the report says that the loop is open", out)
 
@@ -344,7 +345,8 @@ def failures():
                "a server that hangs up: what it may be", (code, err))
     with Liar("is silent") as liar:
         for words in (("--depth", "3"), ("--rate", "100")):
-            code, out, err = bench(liar.port, "--no-prefill", *words, *QUICK)
+            code, out, err = bench(liar.port, "--no-prefill", *words, "--seconds", "1", "--warmup",
+                                   "0.05", "--connections", "5")
             tap.ok(code == 1 and "no answer to any of " in err and " operations/s" not in out,
                    "a server that is silent, %s" % " ".join(words), (code, out, err))
     with Liar("is full") as liar:
@@ -498,7 +500,7 @@ def odd_traces(s):
         tap.is_((got["gets"], got["get_hits"]), (2, 1), "Unix times and CRLF")
         tap.ok(0.05 <= got["seconds"] < 30, "which begin at once", got)
         s.once(b"flush_all\r\n")
-        got = figures(s.port, "--trace", path, "--trace-speed", "1e-12", "--seconds", "0.2")
+        got = figures(s.port, "--trace", path, "--trace-speed", "1e-12", "--seconds", "1")
         tap.is_((got["gets"], got["sets"]), (1, 1), "a trace that stands almost still")
         tap.is_(s.once(b"mg a t\r\n"), pattern(rb"HD t3153(6000|5999)\d\r\n"),
                 "keeps its values for ten years")
@@ -507,15 +509,14 @@ def odd_traces(s):
 def notices(s):
     """A server that holds something else, and words that make no sense."""
     bench(s.port, "--keys", "50", *QUICK)
-    few = ("--requests", "200", "--connections", "5")  # a busy machine may answer none in 0.2 s
     for protocol in ("text", "meta", "binary"):
         for name, options in [("wrong bytes", ("--seed", "2")), ("wrong flags", ("--flags",)),
                               ("wrong length", ("--value-size", "101"))]:
             code, out, _ = bench(s.port, "--keys", "50", "--no-prefill", "--verify",
-                                 "--protocol", protocol, "--gets", "100", *options, *few)
+                                 "--protocol", protocol, "--gets", "100", *options, *QUICK)
             tap.ok(code == 1 and name + ": " in out, "%s: %s" % (protocol, name), (code, out))
     code, out, _ = bench(s.port, "--keys", "50", "--no-prefill", "--verify", "--gets", "100",
-                         "--seed", "2", "--output", "json", *few)
+                         "--seed", "2", "--output", "json", *QUICK)
     tap.ok(code == 1 and json.loads(out)["complaint"].startswith("wrong bytes: "), "in JSON", out)
     code, _, err = bench(s.port, "--keys", "5", "--value-size", "2000000", *QUICK)
     tap.ok(code == 1 and "too large" in err, "values that are refused", (code, err))

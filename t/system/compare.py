@@ -8,26 +8,23 @@ import os
 import re
 import shutil
 import signal
-import socket
 import statistics
 import subprocess
 import sys
 import tempfile
-import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
-from server import DEADLINE, PROGRAM, Conn, program_exists, wait_until  # noqa: E402
+from server import DEADLINE, PROGRAM, program_exists, wait_until  # noqa: E402
 
 BENCH = os.path.abspath(os.environ.get("MAGPIEBENCH", "./magpie-bench"))
 USER = ["-u", "root"] if os.geteuid() == 0 else []
 SERVER = " ".join([PROGRAM, "-t", "1"] + USER)
 THEIRS = " ".join(["memcached", "-t", "1"] + USER) if shutil.which("memcached") else SERVER
 QUICK = ["--rounds", "2", "--requests", "2000", "--connections", "3", "--keys", "300"]
-LONG = ["--rounds", "1000", "--seconds", "0.1", "--warmup", "0", "--connections", "3",
-        "--keys", "300"]
+LONG = ["--rounds", "1000", *QUICK[2:]]
 
 
 def servers(*commands):
@@ -295,31 +292,11 @@ def unwritten():
 
 
 def stored_in_all(*words):
-    """How many sets the first server has seen at the end of a comparison of gets."""
-    most = 0
-    proc = subprocess.Popen([BENCH, "compare", *QUICK, *words,
-                             *servers(SERVER, SERVER)],
-                            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    try:
-        while proc.poll() is None:
-            for pid in children(proc.pid)[:1]:
-                most = max(most, sets_seen(pid))
-            time.sleep(0.03)  # a server that is asked all the time does not become idle
-    finally:
-        proc.kill()
-        proc.wait()
-    return most
-
-
-def sets_seen(pid):
-    """cmd_set of a server, 0 if it does not answer."""
-    try:
-        with open("/proc/%d/cmdline" % pid) as line:
-            port = re.search("\0-p\0(\\d+)", line.read())
-        with Conn(socket.create_connection(("127.0.0.1", int(port[1])), 1)) as c:
-            return int(c.stats()["cmd_set"])
-    except (OSError, TypeError, KeyError, ValueError):
-        return 0
+    """How many sets the first server has logged by the end of a comparison of gets."""
+    with tempfile.NamedTemporaryFile("r") as log:
+        code, _, err = compare(*QUICK, "--requests", "20", *words,
+                               *servers("%s -vv --log-file=%s" % (SERVER, log.name), SERVER))
+        return len(re.findall(r'"set ', log.read())) if code == 0 else err
 
 
 def fills():

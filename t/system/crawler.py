@@ -136,9 +136,8 @@ def crawls():
             c.send(b"set over%d 0 2 10 noreply\r\n0123456789\r\n" % i)
         for i in range(10):
             c.send(b"set here%d 0 500 10 noreply\r\n0123456789\r\n" % i)
-        c.send(b"set probe 0 2 1\r\nx\r\n")
-        c.line()
-        wait_until(lambda: c.get(b"probe") is None)  # it is the last one to expire
+        expired = int(c.stats()["time"]) + 2
+        wait_until(lambda: int(c.stats()["time"]) >= expired)
         starts = int(c.stats()["lru_crawler_starts"])
         said = set()
 

@@ -113,6 +113,7 @@ def views(c):
     where = parsed(ctl("where", "some:key", "--json"), "where --json")
     holders = [h["client"] for h in where.get("holders", [])]
     c.node(0).once(b"set some:key 0 0 1\r\nx\r\n")
+    wait_until(lambda: not c.astray([b"some%3Akey"]))  # the reply does not wait for the replica
     held = {"127.0.0.1:%d" % n.port for n in c.running() if b"some%3Akey" in n.held()}
     tap.is_((set(holders), where["acting"]["client"]), (held, holders[0]),
             "the replicas of a key are listed")

@@ -121,8 +121,7 @@ def tables_fit_the_terminal(c):
     with Screen(CTL, "shell", width=80, height=24,
                 env={"MAGPIE_SERVER": "127.0.0.1:%d" % c.node(0).port}) as screen:
         def shown(line):
-            screen.keys("C-l")
-            screen.wait(r"\Amagpie>$", "an empty screen")
+            screen.clear()
             screen.line(line)
             screen.wait(r"\n(.|\n)*^magpie>$", line)
             return screen.text().splitlines()[1:-1]

@@ -232,8 +232,9 @@ def connections(s):
                 while sock.recv(65536):
                     pass
     tap.is_(status(s, "GET", "/health"), 200, "it lives after requests that are none")
-    before = s.conn().stats()["curr_connections"]
-    tap.is_(before, "1", "and is not counted among the clients")
+    with s.conn() as c:
+        tap.ok(wait_until(lambda: c.stats()["curr_connections"] == "1"),
+               "and is not counted among the clients")
 
 
 def stalled(s):
@@ -459,6 +460,7 @@ def members(**settings):
         tap.is_(round(sum(m["share"] for m in data["members"]), 2), 1.0, "and their shares")
         ring = ask(nodes[2], "GET", "/ring")[2]
         tap.is_(sum(r["last"] - r["first"] + 1 for r in ring["ranges"]), 4096, "the whole ring")
+        wait_until(lambda: not c.astray([b"k%d" % number for number in range(30)]))
         rows = ask(nodes[0], "GET", "/stats?node=all")[2]["nodes"]
         tap.is_(sum(r["stats"]["curr_items"] for r in rows), 60, "statistics of all")
         tap.is_(ask(nodes[0], "GET", "/stats?node=" + rows[2]["node"])[2]["client"],

@@ -58,13 +58,14 @@ def hotkeys():
     share = [0.3, 0.1] + [0.6 / 2000] * 2000
     with Server("-t", "2") as s, s.conn() as c, s.conn() as d:
         begin, sent = time.monotonic(), 0
-        while time.monotonic() < begin + 2:
+        # One command in 256 is sampled: with so many, 30 % are six standard deviations.
+        while sent < 250000 or time.monotonic() < begin + 2:
             for conn in c, d:
-                conn.send(b"".join(b"get %s\r\n" % k for k in random.choices(key, share, k=50)) +
+                conn.send(b"".join(b"get %s\r\n" % k for k in random.choices(key, share, k=500)) +
                           b"mn\r\n")
             for conn in c, d:
                 conn.until(b"MN\r\n")
-            sent += 100
+            sent += 1000
         rate = sent / (time.monotonic() - begin)
         rows = c.stats(b"hotkeys")
     tap.is_([rows["0:key"], rows["1:key"]], ["hot", "warm"], "the hottest come first")
@@ -212,7 +213,8 @@ def slow_command_is_logged():
     with Server("-t", "1", "--log-format=json", "--slow-log=100us") as s, s.conn() as c:
         c.send((b"get " + HOSTILE + b"\r\n") * 2000)
         c.exact(2000 * len(b"END\r\n"))
-        rows = wait_until(lambda: [json.loads(line) for line in s.stderr().splitlines()])
+        s.stop()  # writes the rest of the log
+        rows = [json.loads(line) for line in s.stderr().splitlines()]
     named = [row for row in rows if "key" in row]
     tap.is_({(row["subject"], row["command"], row["key"]) for row in named},
             {("slow", "get", "\"\\\x01\x7f\xff\xe9</script>")}, "with its key", rows)

@@ -5,6 +5,7 @@ import hashlib
 import os
 import random
 import resource
+import select
 import socket
 import sys
 import threading
@@ -136,8 +137,8 @@ def connections():
                                                        b"closed"}, "the others are told", said)
         tap.ok(b"ERROR Too many open connections\r\n" in said, "in words")
         tap.ok(all(c.ask(b"mn\r\n") == b"MN\r\n" for c in held), "those served go on")
-        tap.is_(held[0].stats()["rejected_connections"], str(refused),
-                "rejected_connections counts")
+        tap.ok(wait_until(lambda: held[0].stats()["rejected_connections"] == str(refused)),
+               "rejected_connections counts", (held[0].stats()["rejected_connections"], refused))
         for c in held[1:]:
             c.close()
         until = time.monotonic() + 5
@@ -149,20 +150,17 @@ def connections():
 def waiting_connections():
     """-c with no_maxconns_fast: a client beyond the limit waits."""
     with Server("-c", "60", "-o", "no_maxconns_fast") as s:
+        last = s.conn()
         served, late = [], []
-        while len(served) < 90:
-            c = None
-            try:
-                c = Conn(s.socket(timeout=0.5))
-                c.send(b"mn\r\n")
-                if c.line() != b"MN\r\n":
-                    raise ConnectionError
-                served.append(c)
-            except OSError:
-                if c:
-                    late.append(c)
-                break
-        tap.between(len(served), 20, 60, "no_maxconns_fast: served at first")
+        wait_until(lambda: last.stats()["curr_connections"] == "1")  # not the start's probe
+        while not late and len(served) < 90:
+            c = s.conn()
+            c.send(b"mn\r\n")
+            wait_until(lambda: select.select([c.sock], [], [], 0.01)[0] or
+                       last.stats()["accepting_conns"] == "0")
+            is_served = select.select([c.sock], [], [], 0)[0] and c.line() == b"MN\r\n"
+            (served if is_served else late).append(c)
+        tap.between(len(served) + 1, 20, 60, "no_maxconns_fast: served at first")
         answers = []
 
         def try_late():
@@ -173,13 +171,11 @@ def waiting_connections():
             thread.start()
         time.sleep(0.3)
         tap.is_(answers, [], "the others wait")
-        last = served.pop()
         for c in served:
             c.close()
         for thread in threads:
             thread.join()
         for c in late:
-            c.sock.settimeout(10)
             answers.append(c.line())
             c.close()
         tap.is_(answers, [b"MN\r\n"] * (2 + len(late)), "until there is room")

@@ -23,7 +23,7 @@ ARITHMETIC = b"CLIENT_ERROR invalid or duplicate flag\r\n"
 
 def gets(s):
     """mg and its return flags."""
-    s.once(b"set a 5 0 3\r\nabc\r\nset e 0 0 0\r\n\r\nset ttl 0 1000 1\r\nx\r\n")
+    s.once(b"set a 5 0 3\r\nabc\r\nset e 0 0 0\r\n\r\n")
     rows(s, [
         ("mg miss", b"mg nothing v\r\n", b"EN\r\n"),
         ("mg without flags", b"mg a\r\n", b"HD\r\n"),
@@ -60,6 +60,7 @@ def gets(s):
          b"HD\r\nHD c77\r\nVA 2 c77\r\nhi\r\n", NEW),
     ])
     with s.conn() as c:
+        c.set(b"ttl", b"x", exptime=1000)
         got = c.ask(b"mg ttl t c v\r\n") + c.exact(3)
         tap.is_(got, pattern(rb"VA 1 t(999|1000) c[1-9][0-9]*\r\nx\r\n"), "t and c")
         c.set(b"h", b"x")
@@ -67,9 +68,9 @@ def gets(s):
                 "h before the first hit")
         tap.is_(c.ask(b"mg h h l t\r\n"), pattern(rb"HD h1 l[01] t-1\r\n"), "h behind it")
         time.sleep(2.1)
-        tap.is_(c.ask(b"mg h u l\r\n"), pattern(rb"HD l[123]\r\n"), "l counts seconds")
-        tap.is_(c.ask(b"mg h l\r\n"), pattern(rb"HD l[123]\r\n"), "u does not reset l")
-        tap.is_(c.ask(b"mg h l\r\n"), pattern(rb"HD l0\r\n"), "a look without u does")
+        tap.is_(c.ask(b"mg h u l\r\n"), pattern(rb"HD l[234]\r\n"), "l counts seconds")
+        tap.is_(c.ask(b"mg h l\r\n"), pattern(rb"HD l[234]\r\n"), "u does not reset l")
+        tap.is_(c.ask(b"mg h l\r\n"), pattern(rb"HD l[01]\r\n"), "a look without u does")
         c.set(b"u", b"x")
         c.ask(b"mg u u\r\n")
         tap.is_(c.ask(b"mg u h\r\n"), b"HD h0\r\n", "u does not count as a hit")

@@ -5,6 +5,7 @@ PERSIST_KILLS: how often a node is killed under load and started again (5; `make
 100 times).
 """
 
+import contextlib
 import os
 import random
 import signal
@@ -218,6 +219,7 @@ def killed(fsync, window):
             writers = [Writer(s, i, known[i]) for i in range(WRITERS)]
             for w in writers:
                 w.start()
+            wait_until(lambda: sum(w.count for w in writers) > 100)  # the disk may be slow
             time.sleep(random.uniform(0.2, 1.2) + window)
             slow = figure(s, "journal_sync_max_us") / 1e6  # it may be in the middle of one
             s.proc.kill()
@@ -292,7 +294,7 @@ def damaged():
         with start(folder) as s, s.conn() as c:
             there = sum(c.get(b"d%d" % i) == b"x" * 100 for i in range(500))
             tap.ok(there >= 490, "the others are there", there)
-            tap.ok(os.path.basename(last) in s.stderr(), "the damage is reported", s.stderr())
+            tap.ok(s.logs(os.path.basename(last)), "the damage is reported", s.stderr())
             tap.ok(figure(s, "recovery_damaged_bytes") > 0, "and counted")
 
 
@@ -379,10 +381,11 @@ def full(what, check, fsync="interval=1000"):
         s = start(disk, "--on-disk-error", what, "--snapshot-after", "1g", fsync=fsync)
         with s.conn() as c:
             c.set(b"first", b"1")
-            for i in range(20):
-                if c.set(b"big%d" % (i % 4), os.urandom(900000)) != STORED:
-                    break
-                time.sleep(0.12)  # the disk is to be asked in between
+            with contextlib.suppress(ConnectionError if what == "stop" else ()):
+                for i in range(20):
+                    if c.set(b"big%d" % (i % 4), os.urandom(900000)) != STORED:
+                        break
+                    time.sleep(0.12)  # the disk is to be asked in between
             check(s, c, disk)
         crash(s)
 
@@ -412,7 +415,7 @@ def full_continue():
 def full_heals():
     """What the node itself has filled the disk with makes room when it is of no use any more."""
     def check(s, c, disk):
-        tap.ok("write-ahead log incomplete" in s.stderr(), "it was full", s.stderr())
+        tap.ok(s.logs("write-ahead log incomplete"), "it was full", s.stderr())
         tap.ok(wait_until(lambda: state(s) == "ok"), "it heals by itself", s.stderr())
         tap.is_(c.set(b"first", b"2"), STORED, "writes go on")
         crash(s)

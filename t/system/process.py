@@ -20,9 +20,10 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import certs  # noqa: E402
 import tap  # noqa: E402
+from cluster import free_ports  # noqa: E402
 from packets import packet  # noqa: E402
 from server import (DEADLINE, NEW, OURS, PROGRAM, REFERENCE, SANITIZED, Conn,  # noqa: E402
-                    NotStarted, Server, exits, program_exists, wait_until)
+                    Server, exits, program_exists, wait_until)
 
 ROOT = os.geteuid() == 0
 NOOP = b"\x81\x0a" + bytes(22)
@@ -215,25 +216,16 @@ def listens():
         tap.between(s.port, 1024, 65535, "-p -1 takes a free port")
         tap.ok(not os.path.exists(os.path.join(s.dir, "ports.lck")),
                "the port file's draft is gone")
-    for attempt in range(3):
-        with socket.socket() as one, socket.socket() as two:
-            one.bind(("127.0.0.1", 0))
-            two.bind(("127.0.0.2", 0))
-            ports = one.getsockname()[1], two.getsockname()[1]
-        try:
-            with Server("-l", "127.0.0.1:%d,127.0.0.2:%d" % ports) as s:
-                for host, port in (("127.0.0.1", ports[0]), ("127.0.0.2", ports[1])):
-                    with Conn(socket.create_connection((host, port), DEADLINE)) as c:
-                        tap.is_(c.ask(b"mn\r\n"), b"MN\r\n", "-l with two addresses: %s" % host)
-                tap.is_(sorted(s.ports["TCP INET"]), sorted(ports), "both are in the port file")
-            with Server("-l", "127.0.0.1:%d" % ports[0], "-l", "127.0.0.2:%d" % ports[1]) as s:
-                for host, port in (("127.0.0.1", ports[0]), ("127.0.0.2", ports[1])):
-                    with Conn(socket.create_connection((host, port), DEADLINE)) as c:
-                        tap.is_(c.ask(b"mn\r\n"), b"MN\r\n", "-l twice: %s" % host)
-            break
-        except NotStarted:
-            if attempt == 2:  # another process took the port in between, three times
-                raise
+    ports = *free_ports(1), *free_ports(1, "127.0.0.2")
+    with Server("-l", "127.0.0.1:%d,127.0.0.2:%d" % ports) as s:
+        for host, port in (("127.0.0.1", ports[0]), ("127.0.0.2", ports[1])):
+            with Conn(socket.create_connection((host, port), DEADLINE)) as c:
+                tap.is_(c.ask(b"mn\r\n"), b"MN\r\n", "-l with two addresses: %s" % host)
+        tap.is_(sorted(s.ports["TCP INET"]), sorted(ports), "both are in the port file")
+    with Server("-l", "127.0.0.1:%d" % ports[0], "-l", "127.0.0.2:%d" % ports[1]) as s:
+        for host, port in (("127.0.0.1", ports[0]), ("127.0.0.2", ports[1])):
+            with Conn(socket.create_connection((host, port), DEADLINE)) as c:
+                tap.is_(c.ask(b"mn\r\n"), b"MN\r\n", "-l twice: %s" % host)
     try:
         socket.create_server(("::1", 0), family=socket.AF_INET6).close()
     except OSError:
@@ -273,6 +265,7 @@ def backlog():
     with Server("-b", "5") as s:
         os.kill(s.pid, signal.SIGSTOP)
         try:
+            os.waitid(os.P_PID, s.pid, os.WSTOPPED)  # until then it may accept
             waiting = [socket.socket() for _ in range(20)]
             for sock in waiting:
                 sock.setblocking(False)
@@ -354,13 +347,12 @@ def daemon():
 def signals():
     """Signals and exit codes."""
     for sig in (signal.SIGTERM, signal.SIGINT, signal.SIGUSR1):
-        with Server() as s:
+        with Server("-v") as s:
             with s.conn() as idle, s.conn() as busy:
                 idle.ask(b"mn\r\n")
                 busy.send(b"set a 0 0 100\r\nhalf")
-                start = time.monotonic()
                 tap.is_(s.stop(sig), 0, "%s ends it with 0 in spite of connections" % sig.name)
-                tap.ok(time.monotonic() - start < 3, "soon", time.monotonic() - start)
+                tap.ok("did not finish" not in s.stderr(), "without its grace period", s.stderr())
                 tap.ok(idle.closed(), "and closes them")
     with Server() as s:
         s.proc.send_signal(signal.SIGHUP)

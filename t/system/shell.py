@@ -13,7 +13,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
-from cluster import AGREE, free_row  # noqa: E402
+from cluster import AGREE, free_ports, free_row  # noqa: E402
 from screen import Screen, needs_tmux  # noqa: E402
 from server import Server, program_exists, wait_until  # noqa: E402
 
@@ -52,8 +52,7 @@ def prompt():
                screen.text())
         tap.ok("\033[32m" in wait_colour(screen), "a terminal gets colours")
         for typed in "put greeting", "frob":
-            screen.keys("C-l")
-            screen.wait(r"\Amagpie>$", "an empty screen")
+            screen.clear()
             screen.keys(typed)
             screen.wait(r"^magpie> %s$" % typed, "a line that is typed")
             screen.keys("C-c")
@@ -96,8 +95,9 @@ def drawn():
         tap.ok(wait_until(lambda: s.once(b"version\r\n") and "type=conn_new" in screen.text()),
                "watch tells what happens", screen.text())
         screen.keys("C-c")
+        screen.wait(r"magpie>\n\Z", "the prompt returns")
         screen.line("version")
-        screen.wait(r"^magpie> version\n\d", "Ctrl-C ends it, and not the shell")
+        screen.wait(r"^magpie> version\n\d.*\nmagpie>$", "Ctrl-C ends it, and not the shell")
         screen.keys("C-d")
         tap.is_(screen.status(), 0, "the end of the input ends the shell")
 
@@ -126,26 +126,29 @@ def demo():
                "node 2 is dead", screen.text())
         tap.is_(moves(screen.text(), shares[1]), [("node-1", "node-2"), ("node-3", "node-2")],
                 "the two others took its share")
-        screen.keys("C-l")
+        screen.clear()
         screen.line("heal-node 2")
         screen.wait(SETTLED, "it comes back and copies its share", AGREE)
-        screen.keys("C-l")
+        screen.clear()
         screen.line("add-node")
         screen.wait(SETTLED, "a fourth one takes over some", AGREE)
         screen.wait(r"^node-4 127.0.0.1:%d .* alive up +2\d" % (port + 3), "a quarter or so")
         nodes = nodes_of(pid)
         tap.is_(len(nodes), 4, "four processes")
-        screen.keys("C-l")
+        screen.clear()
         screen.line("remove-node 1")
         screen.wait(r"^node-4 took .* from node-1\nin sync.*\ndemo>$", "one hands over", AGREE)
         nodes = nodes_of(pid)
         tap.ok(len(nodes) == 3 and not re.search(r"^node-1 ", screen.text(), re.M), "and is gone",
                screen.text())
-        screen.line("sync-status --wait 1000 -s 127.0.0.1:1")
+        with socket.create_server(("127.0.0.1", *free_ports(1))) as peer:
+            peer.settimeout(AGREE)
+            screen.line("sync-status --wait 1000 -s 127.0.0.1:%d" % peer.getsockname()[1])
+            peer.accept()[0].close()  # the verb runs; an earlier Ctrl-C would drop the line
         screen.keys("C-c")
-        screen.wait(r"Connection refused", "Ctrl-C ends what waits")
+        screen.wait(r"magpiectl: 127.0.0.1:\d+: ", "Ctrl-C ends what waits")
         screen.wait(r"^demo>$", "and not the shell")
-        screen.keys("C-l")
+        screen.clear()
         screen.keys("frob")
         screen.wait(r"\Ademo> frob$", "a line that is typed")
         screen.keys("C-c")

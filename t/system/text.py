@@ -386,8 +386,8 @@ def flush(s):
         c.set(b"f", b"y")
         time.sleep(0.1)
         tap.is_(c.get(b"f"), b"y", "what is stored behind it stays")
-        c.ask(b"flush_all 1\r\n")
-        c.ask(b"flush_all 3600\r\n")
+        # Not 1, which is due as soon as the next second begins.
+        c.ask(b"flush_all 2\r\nflush_all 3600\r\nmn\r\n", b"MN\r\n")
         time.sleep(2.2)
         tap.is_(c.get(b"f"), b"y", "the second flush replaces the first")
 

@@ -415,6 +415,7 @@ def stalled_handshake_is_closed():
 def tls_stats_match_memcached():
     """stats, as memcached has them."""
     with Server("-Z", *WORLD.words("ssl_session_cache")) as s, connect(s) as c:
+        wait_until(lambda: REFERENCE or c.stats()["ssl_handshake_errors"] == "1")  # the start's probe
         before = c.stats()
         plainly(s.port)
         wait_until(lambda: REFERENCE or
@@ -430,7 +431,7 @@ def tls_stats_match_memcached():
                "ssl_new_sessions")
         if not REFERENCE:
             tap.is_(len(after), 97, "memcached's number of rows")
-            tap.ok("wrong version number" in s.stderr() or "http request" in s.stderr(),
+            tap.ok(wait_until(lambda: re.search("wrong version number|http request", s.stderr())),
                    "the log says why", s.stderr())
         got = c.stats(b"settings")
         tap.is_([got[key] for key in ("ssl_enabled", "ssl_chain_cert", "ssl_min_version")],

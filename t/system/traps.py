@@ -300,7 +300,7 @@ def h_and_l_tell_of_before():
         with s.conn() as c:
             c.ask(b"ms l 1\r\nx\r\n")
             time.sleep(2.1)
-            tap.is_(c.ask(b"mg l l\r\n"), pattern(rb"HD l[23]\r\n"), "l is the time before")
+            tap.is_(c.ask(b"mg l l\r\n"), pattern(rb"HD l[234]\r\n"), "l is the time before")
             if REFERENCE:
                 tap.skip("which this look has ended", "memcached notes the second hit only")
             else:

@@ -105,7 +105,6 @@ def too_many_connections_are_told_in_text():
                 c = s.conn()
                 try:
                     c.send(packet("noop"))
-                    c.sock.settimeout(1)
                     first = c.exact(1)
                     said_now = first if first == b"\x81" else first + c.finish()
                 except ConnectionError:
@@ -129,13 +128,13 @@ def too_many_connections_are_told_in_text():
                 except (ValueError, OSError):
                     return False
             tap.ok(wait_until(served), "later clients are served")
-            with s.conn() as c:
-                c.send(packet("stat"))
-                rejected = None
-                while rejected is None:
-                    answer = read(c)
-                    if answer.key in (b"rejected_connections", b""):
-                        rejected = answer.value
+            held[0].exact(23)  # the rest of its noop
+            held[0].send(packet("stat"))
+            rejected = None
+            while rejected is None:
+                answer = read(held[0])
+                if answer.key in (b"rejected_connections", b""):
+                    rejected = answer.value
             tap.ok(int(rejected) >= len(said), "rejected_connections counts", (rejected, said))
             for c in held[:5]:
                 c.close()

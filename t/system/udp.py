@@ -13,6 +13,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
+from cluster import free_ports  # noqa: E402
 from packets import packet, store  # noqa: E402
 from server import (OURS, PROGRAM, REFERENCE, SANITIZED, NotStarted, Server, exits,  # noqa: E402
                     program_exists)
@@ -41,12 +42,8 @@ class Udp:
         self.sock.send(struct.pack(">4H", rid, number, total, reserved) + body)
         return rid
 
-    def answers(self, pause=0):
-        """Whatever was sent before the answer to a request of our own, in order.
-
-        memcached forgets the rest of a request when another one waits: pause before that.
-        """
-        time.sleep(pause)
+    def answers(self):
+        """Whatever was sent before the answer to a request of our own, in order."""
         mark = 40000 + self.send(b"mn\r\n", rid=40000 + self.id) - 40000
         got = []
         while True:
@@ -56,10 +53,16 @@ class Udp:
                 return got
             got.append(data)
 
-    def ask(self, body, pause=0, **head):
-        """A request, and its answers as (id, number, total, reserved, data)."""
+    def ask(self, body, tcp=None, **head):
+        """A request, and its answers as (id, number, total, reserved, data).
+
+        memcached forgets the rest of a request when another one waits.  tcp is a connection to its
+        only worker, which has handled the datagram before the second round trip there.
+        """
         self.send(body, **head)
-        return [struct.unpack(">4H", d[:8]) + (d[8:],) for d in self.answers(pause)]
+        for _ in range(2 if tcp else 0):
+            tcp.ask(b"mn\r\n")
+        return [struct.unpack(">4H", d[:8]) + (d[8:],) for d in self.answers()]
 
     def texts(self, body, **head):
         """The data of its answers."""
@@ -68,18 +71,6 @@ class Udp:
     def close(self):
         """Closes the socket."""
         self.sock.close()
-
-
-def free_port():
-    """A number that neither TCP nor UDP uses."""
-    while True:
-        with socket.socket() as tcp, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp:
-            tcp.bind(("127.0.0.1", 0))
-            try:
-                udp.bind(tcp.getsockname())
-                return tcp.getsockname()[1]
-            except OSError:
-                pass
 
 
 def framing():
@@ -173,7 +164,7 @@ def udp_follows_the_listen_options():
         code, said = exits("-l", "127.0.0.1", "-p", "-1", "-U", port)
         tap.ok(code not in (None, 0) and "ailed to listen on" in said,
                "a port that is taken is refused", (code, said))
-    port = free_port()
+    port, = free_ports(1)
     with Server("-p", port, "-U", port) as s:
         tap.is_(s.ports, {"TCP INET": [port], "UDP INET": [port]}, "the same port for both")
         if REFERENCE:
@@ -202,7 +193,7 @@ def udp_follows_the_listen_options():
 
 def udp_alone():
     """-p 0 -U N: a server without TCP."""
-    port = free_port()
+    port, = free_ports(1)
     proc = subprocess.Popen([PROGRAM, "-u", "root", "-p", "0", "-l", "127.0.0.1", "-U", str(port)],
                             stdin=subprocess.DEVNULL)
     try:
@@ -328,7 +319,7 @@ def differential():
         return
     ours = Server("-U", "-1", "-t", "1")
     theirs = Server("-U", "-1", "-t", "1", program=TWIN)
-    with ours, theirs:
+    with ours, theirs, theirs.conn() as tcp:
         u, v = Udp(ours.ports["UDP INET"][0]), Udp(theirs.ports["UDP INET"][0])
 
         def normal(answers):
@@ -342,10 +333,10 @@ def differential():
             return out
 
         for i, body in enumerate(DIFFERENTIAL):
-            tap.is_(normal(u.ask(body, rid=i)), normal(v.ask(body, pause=0.03, rid=i)),
+            tap.is_(normal(u.ask(body, rid=i)), normal(v.ask(body, tcp, rid=i)),
                     "as memcached: %r" % body[:40])
         for body in FORGETS:
-            mine, other = normal(u.ask(body, rid=1)), normal(v.ask(body, pause=0.03, rid=1))
+            mine, other = normal(u.ask(body, rid=1)), normal(v.ask(body, tcp, rid=1))
             tap.ok(other and mine[:len(other)] == other, "begins as memcached: %r" % body[:40],
                    (mine, other))
         u.close()

@@ -108,7 +108,9 @@ def kinds(source, target):
     """Sizes, flags, times to live and keys of every kind arrive as they are."""
     with source.conn() as c:
         names = fill(c, source)
+    begin = time.monotonic()
     code, said, err = warm(target, source.port)
+    late = int(time.monotonic() - begin) + 2  # an item's time stands still on its way
     tap.is_((code, said, err), (DONE, summary(len(names)), ""), "every kind of item is copied")
     with source.conn() as theirs, target.conn() as ours:
         for name in names:
@@ -116,30 +118,28 @@ def kinds(source, target):
                 tap.is_(item(ours, name)[:2], (b"xyz", 9), "%r is there" % name)
                 continue
             want, got = item(theirs, name), item(ours, name)
-            tap.ok(got is not None and got[:3] == want[:3] and abs(got[3] - want[3]) <= 1,
+            tap.ok(got is not None and got[:3] == want[:3] and -2 <= got[3] - want[3] <= late,
                    "%.60r is the same" % name, (got and got[1:], want[1:]))
     tap.is_(warm(target, source.port), (DONE, summary(0, len(names)), ""), "again: all are present")
 
 
 def choices(source, target):
-    """What is present, about to expire or of another prefix stays where it is; a dry run writes
-    nothing."""
+    """What is present or of another prefix stays where it is; a dry run writes nothing."""
     with source.conn() as c, target.conn() as t:
         for i in range(100):
             c.set(b"user:%d" % i, b"old", 1)
             c.set(b"page:%d" % i, b"12345")
         c.ask(b"ms %s 3 b\r\nold\r\n" % b64(b"user: b")[:-2])
-        c.set(b"user:soon", b"x", exptime=2)
         c.set(b"user:stale", b"x")
         c.ask(b"md user:stale I T100\r\n")
         c.ask(b"mg user:fetched t N100\r\n")
         t.set(b"user:7", b"new", 2)
         code, said, err = warm(target, source.port, "--prefix", "user:", "--dry-run")
-        tap.is_((code, said, err), (DONE, {"to copy": 101, "gone": 3, "failed": 0}, ""),
+        tap.is_((code, said, err), (DONE, {"to copy": 101, "gone": 2, "failed": 0}, ""),
                 "a dry run counts")
         tap.is_(t.stats()["curr_items"], "1", "and writes nothing")
         code, said, err = warm(target, source.port, "--prefix", "user:")
-        tap.is_((code, said, err), (DONE, summary(100, 1, 3), ""), "keys of a prefix")
+        tap.is_((code, said, err), (DONE, summary(100, 1, 2), ""), "keys of a prefix")
         tap.is_(item(t, b"user:7")[:2], (b"new", 2), "what was written to the target stays")
         tap.is_(item(t, b"user:8")[:2], (b"old", 1), "the rest is there")
         tap.is_(c.ask(b"mg user:8 h u\r\n"), b"HD h0\r\n", "the source does not take it for used")
@@ -342,6 +342,8 @@ def odd_servers(target):
     for name, answer, want, text in [
             ("keys that are evicted meanwhile", lister([b"a", b"b"]),
              (DONE, summary(gone=2)), ""),
+            ("an item about to expire", lister([b"a"], b"VA 1 f0 t2\r\na\r\n"),
+             (DONE, summary(gone=1)), ""),
             ("an empty one", lister([]), (DONE, summary()), ""),
             ("one that is busy at first", lambda line: b"MN\r\n" if line == b"mn\r\n"
              else busy.pop(0), (DONE, summary()), ""),

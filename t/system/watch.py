@@ -383,6 +383,7 @@ def stalled():
         c.ask(b"get more\r\n")
         w.sock.settimeout(DEADLINE)
         tap.is_(w.line().decode(), re.compile(FETCH), "and real lines follow")
+        after = c.stats()  # the watcher has received lines by now
         for name in ("log_worker_written", "log_watcher_sent"):
             tap.ok(int(after[name]) > 0, "%s counts" % name, after[name])
 
@@ -392,7 +393,7 @@ def stalled_ending():
     if REFERENCE:
         tap.skip("a graceful end with stalled readers", "1.6.18 waits up to a second")
         return
-    with Server("-m", "64") as s:
+    with Server("-v", "-m", "64") as s:
         with s.conn() as c:
             c.send(b"".join(b"set key%d 0 0 1 noreply\r\nx\r\n" % i for i in range(30000))
                    + b"mn\r\n")
@@ -409,20 +410,18 @@ def stalled_ending():
                 c.until(b"END\r\n")
                 skipped = int(c.stats()["log_watcher_skipped"])
             tap.ok(skipped > 0, "the watcher's ring is full")
-        start = time.monotonic()
         tap.is_(s.stop(signal.SIGUSR1), 0, "a graceful end with stalled readers")
-        tap.between(time.monotonic() - start, 0, 2, "is soon")
+        tap.ok("did not finish" not in s.stderr(), "without its grace period", s.stderr())
         for sock in stalled:
             sock.close()
 
 
 def ending():
     """Watchers do not hold up the end of the process."""
-    with Server() as s:
+    with Server("-v") as s:
         watchers = [Watcher(s, b" fetchers mutations connevents") for _ in range(3)]
-        start = time.monotonic()
         tap.is_(s.stop(), 0, "a server with watchers ends with 0")
-        tap.ok(time.monotonic() - start < 3, "soon", time.monotonic() - start)
+        tap.ok("did not finish" not in s.stderr(), "without its grace period", s.stderr())
         for w in watchers:
             w.finish()
             w.close()

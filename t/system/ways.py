@@ -40,8 +40,8 @@ def ctl(port, *words, **more):
 
 def load(port, *words, **more):
     """A short load on the server at a port."""
-    return run(BENCH, "-s", "127.0.0.1:%d" % port, "--seconds", "0.1", "--warmup", "0", "--keys",
-               "100", "--connections", "5", "--verify", *words, **more)
+    return run(BENCH, "-s", "127.0.0.1:%d" % port, "--requests", "500", "--keys", "100",
+               "--connections", "5", "--verify", *words, **more)
 
 
 def refused(answer, why, name):

@@ -22,7 +22,7 @@ rescue StandardError => e
 end
 
 def session(word, options)
-  dc = Dalli::Client.new(SERVER, options)
+  dc = Dalli::Client.new(SERVER, options.merge(socket_timeout: 30))
   dc.flush
   check(dc.set('a', { 'x' => [1, 2.5, nil] }) ? true : false, true, "#{word}set")
   check(dc.get('a'), { 'x' => [1, 2.5, nil] }, "#{word}get")
