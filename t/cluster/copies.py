@@ -20,7 +20,7 @@ import tap  # noqa: E402
 from cluster import AGREE, Cluster, NotStarted  # noqa: E402
 from network import Network  # noqa: E402
 from server import SANITIZED, program_exists, wait_until  # noqa: E402
-from checking_clients import CheckingClients  # noqa: E402
+from checking_clients import LATE, CheckingClients  # noqa: E402
 
 SECONDS = float(os.environ.get("SOAK_SECONDS", "40")) / 40  # between two blows
 TABLE = os.environ.get("COPIES_TABLE", "") not in ("", "0")
@@ -28,6 +28,7 @@ UNSENT = 0.005  # s of writes that a killed node may not have replicated, at lev
 RATE = float(os.environ.get("COPIES_RATE", "6000"))  # operations a second, of all clients
 POINT = 0.01
 MOMENT = 0.05  # s
+PEER_TIMEOUT = 0.25  # s; the default
 RECOVERY = 2 if not SANITIZED else 10  # s
 
 
@@ -50,7 +51,7 @@ class Trial:
         self.cluster = Cluster(3, *args, "-v", hosts=hosts, under=under, wait=False,
                                gossip_profile=None, peer_timeout=None, write_level=level,
                                **settings)
-        self.kills, self.blows, self.splits = [], [], []
+        self.kills, self.unsent, self.blows, self.splits = [], [], [], []
         self.load = None
 
     def __enter__(self):
@@ -89,9 +90,18 @@ class Trial:
         self.blows.append((time.monotonic(), what))
 
     def kill(self, index):
-        """kill -9."""
-        self.kills.append(time.monotonic())
+        """kill -9.  Notes in which time the node may have acknowledged writes and not sent them.
+        That begins earlier if a thread has waited for a CPU between the two."""
+        node = self.cluster.node(index)
+        before = node.starved()
+        self.go_on(MOMENT)
+        at = time.monotonic()
+        self.kills.append(at)
         self.blow("kill %d" % index)
+        self.cluster.pause(index)  # the kernel adds a wait when it has ended
+        starved = max((total - before.get(thread, 0) for thread, total in node.starved().items()),
+                      default=0)
+        self.unsent.append((at - UNSENT - starved, time.monotonic()))
         self.cluster.kill(index)
 
     def restart(self, index):
@@ -106,8 +116,11 @@ class Trial:
 
     def is_lost_with(self, event):
         """True if it is explained by a node that died before it had told others."""
+        def read_by(end):  # a client may read its last answers from that node later
+            return max([end + LATE] + [s.at + s.seconds for s in self.load.slow if s.at <= end])
+
         return self.level == "one" and any(
-            at - UNSENT <= event.since <= at + UNSENT for at in self.kills)
+            first <= event.since <= read_by(end) for first, end in self.unsent)
 
     def is_explained(self, event):
         """True if it may be, after what was done."""
@@ -135,8 +148,11 @@ class Trial:
         return sum(row["ops"] for row in self.load.seconds.values())
 
     def recovered(self, at):
-        """Returns the seconds from a fault until the first moment without waits or errors."""
-        spans = [(s.at, s.at + s.seconds) for s in self.load.slow]
+        """Returns the seconds from a fault until the first moment without waits or errors.  A
+        later request that the fault holds up waits for peer_timeout; a busy machine causes the
+        shorter waits."""
+        spans = [(s.at, s.at + s.seconds) for s in self.load.slow
+                 if s.at < at + MOMENT or s.seconds >= PEER_TIMEOUT]
         spans += [(e.at, e.at) for e in self.load.events if e.kind == "error"]
         end = at
         for first, last in sorted(spans):

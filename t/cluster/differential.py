@@ -32,6 +32,7 @@ from cluster import Cluster  # noqa: E402
 
 # Seconds, where the machine is too slow for all cases; not with TWIN_SECONDS.
 LIMIT = 20
+LEAST = 21  # cases that are run even then
 ONE = os.environ.get("TWIN_CASE")
 
 # About the node that is asked.
@@ -233,7 +234,7 @@ class Search(main.Search):
         while len(self.failures) < main.FAILURES:
             over = time.monotonic() - began
             if main.SECONDS and over >= main.SECONDS or not main.SECONDS and (
-                    self.done >= main.CASES or over >= LIMIT):
+                    self.done >= main.CASES or over >= LIMIT and self.done >= LEAST):
                 break
             case = generator.generate(main.SEED, number, self.timed)
             number += 1
@@ -261,7 +262,7 @@ def differential(copies):
     tap.ok(not search.failures, "what memcached answers, three nodes answer, but for the list; "
            "copies: %d" % copies,
            "%d failures, above" % len(search.failures))
-    tap.ok(search.done > (0 if ONE else 20), "some cases were run", search.done)
+    tap.ok(search.done >= (1 if ONE else LEAST), "some cases were run", search.done)
     tap.ok(not problem, "every node ends with 0", problem)
 
 

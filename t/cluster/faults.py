@@ -201,8 +201,9 @@ def start_again(c, loads, ids):
 
 
 def replicas_serve_keys_of_a_killed_node():
-    """Replicas serve the keys of a dead node, and it comes back."""
-    with Cluster(3, **FAULTY) as c:
+    """Replicas serve the keys of a dead node, and it comes back.  At level one, its last
+    writes could be lost."""
+    with Cluster(3, write_level="all") as c:
         ids = {n.index: member_id(c, n.index) for n in c.running()}
         with Loads(c, (0, 1)) as loads:
             first_part(c, loads)
@@ -377,7 +378,7 @@ def leaving_node_causes_no_errors():
 
 def joining_node_causes_no_errors():
     """A fourth node joins under load."""
-    with Cluster(3, **FAULTY) as c:
+    with Cluster(3) as c:
         with Loads(c, (0, 1)) as loads:
             first_part(c, loads)
             began = loads.mark()

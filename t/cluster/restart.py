@@ -134,10 +134,7 @@ def simultaneous_stop_keeps_all_data():
     with Directories() as path, Cluster(3, "-v", data_dir=path, gossip_profile=None) as c:
         wanted = write(c, 0)
         written(c)
-        for node in c.nodes:
-            node.proc.send_signal(signal.SIGKILL)
-        for index in range(3):
-            c.kill(index)
+        c.power_off()
         took = start_all(c)
         compare(c, wanted, "killed")
         tap.note("killed: one cluster again after %.2f s" % took)

@@ -72,6 +72,7 @@ def timeouts_follow(c):
 def absent_members_are_named(c):
     """The last node is dead and out of the ring.  Of the other two, only the one with the lower ID
     is a majority by itself; it would drain instead of stopping."""
+    c.agree()
     node, other = sorted(c.running(), key=lambda n: n.cluster()["self"])
     node.ctl("config", "set", "rereplicate_after=0", "remove_dead_after=0", "--all")
     c.leave(other.index)

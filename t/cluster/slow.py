@@ -3,6 +3,7 @@
 it."""
 
 import os
+import select
 import sys
 
 sys.dont_write_bytecode = True
@@ -33,14 +34,12 @@ def suspended_peer_shows_in_latency_and_log(c):
                     "other nodes are primary of most keys")
         tap.ok(before["p50_us"] < STANDS * 1e6 / 3, "and answer soon", before)
         c.pause(1)
+        sent = c.node(0).figure("forwarded")
         conn.send(b"get " + b" ".join(KEYS) + b"\r\n")
-        conn.sock.settimeout(STANDS)
-        try:
-            tap.is_(conn.sock.recv(1), b"", "nothing arrives while it is suspended")
-        except TimeoutError:
-            pass
+        wait_until(lambda: c.node(0).figure("forwarded") > sent)  # the latency counts from here
+        tap.is_(select.select([conn.sock], [], [], STANDS)[0], [],
+                "nothing arrives while it is suspended")
         c.resume(1)
-        conn.sock.settimeout(30)
         conn.until(b"END\r\n")
         after = forwarded(conn)
     tap.ok(after["max_us"] >= STANDS * 1e6 * .9, "the slowest waited for it", after)
@@ -54,4 +53,5 @@ def suspended_peer_shows_in_latency_and_log(c):
 
 
 if __name__ == "__main__":
-    run([suspended_peer_shows_in_latency_and_log], slow_log="%dms" % (STANDS * 500))
+    run([suspended_peer_shows_in_latency_and_log], slow_log="%dms" % (STANDS * 500),
+        gossip_profile="lan")  # no failover within STANDS

@@ -8,6 +8,8 @@ Leaving the with statement checks that every node that was not killed ends with 
 """
 
 import collections
+import contextlib
+import glob
 import os
 import random
 import re
@@ -15,7 +17,6 @@ import shutil
 import signal
 import socket
 import subprocess
-import time
 
 import tap
 from server import DEADLINE, SANITIZED, NotStarted, Server, wait_until
@@ -109,6 +110,10 @@ class Node(Server):
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=2 * AGREE)
         return done.returncode, done.stdout.decode()
 
+    def says(self, words):
+        """True once the log has these words.  A thread of its own writes it, a moment later."""
+        return wait_until(lambda: words in self.stderr(), AGREE)
+
     def held(self):
         """The keys that this node itself has: {key: True if it has answered a read of it}."""
         with self.conn() as c:
@@ -119,6 +124,15 @@ class Node(Server):
     def figure(self, name):
         """A number of "stats cluster"."""
         return int(self.cluster()[name])
+
+    def starved(self):
+        """Seconds that each thread has waited for a CPU: {thread: seconds}.  Empty if the kernel
+        does not tell."""
+        found = {}
+        for path in glob.glob("/proc/%d/task/*/schedstat" % self.pid):
+            with contextlib.suppress(OSError), open(path) as line:
+                found[path] = int(line.read().split()[1]) / 1e9
+        return found
 
     def cpu(self):
         """Seconds of CPU that it has used, of all its threads."""
@@ -265,6 +279,14 @@ class Cluster:
         """The nodes that run, and are not paused."""
         return [n for n in self.nodes if n is not None and n.index not in self.paused]
 
+    def power_off(self):
+        """Kills all nodes; none sees another one die."""
+        indices = [node.index for node in self.running()]
+        for index in indices:
+            self.pause(index)
+        for index in indices:
+            self.kill(index)
+
     def agreed(self, nodes, count):
         """True if these nodes all see count live members, serve in one ring, and have links to each
         other."""
@@ -299,11 +321,12 @@ class Cluster:
             raise NotStarted("not all nodes store for each other after %g s: %s" % (
                 seconds, [self.describe(n) for n in self.running()]))
 
-    @staticmethod
-    def rest():
+    def rest(self):
         """Waits until all nodes have finished the last ring change: they have scanned their records
         and no longer consider former owners."""
-        time.sleep(3)
+        if not wait_until(lambda: {n.cluster()["in_sync"] for n in self.running()} == {"all"},
+                          AGREE):
+            raise NotStarted("not in sync: %s" % [self.describe(n) for n in self.running()])
 
     def describe(self, node):
         """What a node says of its cluster, for a failure."""

@@ -80,14 +80,6 @@ class Machines(Cluster):
         """Ends all cuts."""
         self.cut()
 
-    def power_off(self):
-        """Kills all nodes; none sees another one die."""
-        indices = [node.index for node in self.running()]
-        for index in indices:
-            self.pause(index)
-        for index in indices:
-            self.kill(index)
-
     def until(self, condition, what, seconds=2 * AGREE):
         """Waits for a condition, or raises NotStarted."""
         if not wait_until(condition, seconds):
