@@ -1981,7 +1981,8 @@ bench-cluster: all
 	    BENCH_SECONDS='$(BENCH_SECONDS)' BENCH_PAGE='$(abs_top_srcdir)/doc/performance.md' \
 	    $(PYTHON3) $(srcdir)/t/bench/three.py
 bench-compression: all
-	@$(AM_TESTS_ENVIRONMENT) $(PYTHON3) $(srcdir)/t/bench/compression.py $(BENCH_ARGS)
+	@$(AM_TESTS_ENVIRONMENT) BENCH_PAGE='$(abs_top_srcdir)/doc/performance.md' \
+	    $(PYTHON3) $(srcdir)/t/bench/compression.py $(BENCH_ARGS)
 bench-copies: all
 	@$(AM_TESTS_ENVIRONMENT) BENCH_ONLY='$(BENCH_ONLY)' BENCH_ROUNDS='$(BENCH_ROUNDS)' \
 	    BENCH_SECONDS='$(BENCH_SECONDS)' BENCH_PAGE='$(abs_top_srcdir)/doc/performance.md' \

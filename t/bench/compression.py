@@ -6,6 +6,7 @@ trace    Replays gets with Zipf popularity and stores each miss. The last 30 % c
 cost     After that trace: lone gets of the keys that hit, and pipelined sets of new keys.
 
 The programs are those of main.py. `make bench-compression BENCH_ARGS=...` passes the arguments.
+Without arguments, the tables also go into BENCH_PAGE.
 """
 
 import argparse
@@ -26,6 +27,7 @@ sys.path.insert(0, os.path.join(HERE, "..", "lib"))
 
 import cluster  # noqa: E402
 import main  # noqa: E402
+import page  # noqa: E402
 import server  # noqa: E402
 import speed  # noqa: E402
 import three  # noqa: E402
@@ -430,16 +432,19 @@ def arguments():
 
 def run():
     """Measures and prints."""
-    args, quiet = arguments(), main.Quiet()
+    args, quiet, lines = arguments(), main.Quiet(), []
     try:
         for parts, rows in ((PARTS[:2], kept_rows), (PARTS[2:], trace_rows)):
             for line in rows(args) if set(parts) & set(args.parts) else []:
                 print(line, flush=True)
+                lines += line.split("\n")
     except speed.Failed as failed:
         print("bench-compression: %s" % failed, file=sys.stderr)
         return 1
-    print("\n%s The run took %.0f s." % (main.circumstances(args.settings, quiet),
-                                         time.monotonic() - quiet.began))
+    circumstances = main.circumstances(args.settings, quiet)
+    print("\n%s The run took %.0f s." % (circumstances, time.monotonic() - quiet.began))
+    if args.settings.page and len(sys.argv) == 1:
+        page.write(args.settings.page, {"compression": [circumstances] + lines})
     return 0
 
 

@@ -77,7 +77,7 @@ def measure(settings, kind, path):
     program = os.path.abspath(os.environ.get("TRACES", "t/bench/traces"))
     with open(path, "w") as out:
         subprocess.run([program, kind, "--seconds", str(SECONDS)], stdout=out, check=True)
-    args, env = ("-t", "1", "-m", str(MIB)), clock()
+    args, env = ("-t", "1", "-m", str(MIB)), {**clock(), **speed.UNCOMPRESSED}
     with server.Server(*args, program=settings.ours, env=env) as ours, \
             server.Server(*args, program=settings.theirs, env=env) as theirs:
         loads = [replay(settings, path, each) for each in (ours, theirs)]
@@ -91,7 +91,7 @@ def measure_situation(settings, situation, path):
         situation.write(out)
     args = ["-t", "1", "-m", str(situation.mib)]
     args += ["-f", str(situation.factor)] if situation.factor else []
-    with server.Server(*args, program=settings.ours) as ours, \
+    with server.Server(*args, program=settings.ours, env=speed.UNCOMPRESSED) as ours, \
             server.Server(*args, program=settings.theirs) as theirs:
         loads = []
         for each in (ours, theirs):

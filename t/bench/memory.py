@@ -22,7 +22,7 @@ SHAPES = [(20, 32, 1.60), (40, 200, 1.17), (20, 1024, 1.03)]  # key, value, leas
 def fill(settings, program, key, value):
     """Items held and MiB resident when every key was stored once."""
     keys = MIB * (1 << 20) * 3 // 2 // (key + value + 16 + 10)  # by half more than we could hold
-    with server.Server("-t", "1", "-m", MIB, program=program) as full:
+    with server.Server("-t", "1", "-m", MIB, program=program, env=speed.UNCOMPRESSED) as full:
         done = subprocess.run(
             [settings.bench, "-s", "127.0.0.1:%d" % full.port, "--keys", str(keys), "--key-size",
              str(key), "--value-size", str(value), "--gets", "100", "--connections", "1",

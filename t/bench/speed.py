@@ -5,6 +5,9 @@ import subprocess
 
 import loads
 
+# For loads of filler bytes, which would compress as no real value does.  memcached ignores it.
+UNCOMPRESSED = {"MAGPIE_COMPRESSION": "no"}
+
 
 class Failed(Exception):
     """magpie-bench did not do it; it has said why."""
