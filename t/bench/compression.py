@@ -37,6 +37,7 @@ BATCH = 500        # keys of one kind in a request
 ZIPF = 0.99
 TRACE_DATA = 8     # the values of a trace's keys are this many times the memory
 TRACE_REQUESTS = 3  # for each of its keys
+STALL_SECONDS = 2  # a cache grows again after a training, which is shorter
 GETS_RATE = 20000  # a second
 NO = "--compression=no"
 
@@ -141,6 +142,7 @@ def fill(conn, kinds, rate):
     number of batches. Writes are paced from 90 % of the memory on, unless rate is None."""
     size, pace, paced = len(kinds) * BATCH, Pace(rate), False
     mark, marked = 0, 0
+    window = rate * STALL_SECONDS if rate else 0
     request = sets(*batch(kinds, 0))
     for done in itertools.count(1):
         conn.send(request)
@@ -155,7 +157,7 @@ def fill(conn, kinds, rate):
         if rate and not paced:
             used = int(conn.stats(b"slabs")["total_malloced"]) + int(rows["hash_bytes"])
             paced = evicts or used > 0.9 * int(rows["limit_maxbytes"])
-        if evicts and (done - marked) * size >= items / 10:
+        if evicts and (done - marked) * size >= max(items / 10, window):
             if items < mark * 1.005:
                 return done
             mark, marked = items, done
