@@ -38,7 +38,8 @@ PARTS = ("kept", "cluster", "trace", "cost")
 BATCH = 500        # keys of one kind in a request
 ZIPF = 0.99
 TRACE_DATA = 8     # the values of a trace's keys are this many times the memory
-TRACE_REQUESTS = 3  # for each of its keys
+TRACE_REQUESTS = 3  # for each of its keys; random values fill the memory with 1
+RATE_BYTES = 400   # larger values are written at a rate that is lower in proportion
 STALL_SECONDS = 2  # a cache grows again after a training, which is shorter
 GETS_RATE = 20000  # a second
 NO = "--compression=no"
@@ -65,6 +66,11 @@ def source(kind):
     """The values of a kind."""
     return values.Values(b"%032d%b%b", [b""] * BATCH, [b""] * BATCH) if kind == "small" \
         else values.kind(kind)
+
+
+def mean_size(kinds):
+    """Of the values of these kinds, in bytes."""
+    return statistics.mean(len(value) for kind in kinds for value in source(kind).many(0, 10000))
 
 
 def verdict(value, limit, most=False):
@@ -197,7 +203,8 @@ def keep_alone(args, program, load, options=()):
     compresses = program == args.settings.ours and NO not in options
     if key not in args.known:
         with server.Server("-t", 1, "-m", args.memory, *options, program=program) as node:
-            args.known[key] = keep(args, [node], load.kinds, args.rate if compresses else None)
+            rate = args.rate * min(1, RATE_BYTES / mean_size(load.kinds))
+            args.known[key] = keep(args, [node], load.kinds, rate if compresses else None)
     return args.known[key]
 
 
@@ -215,8 +222,8 @@ def kept_row(title, ours, other, least):
 def kept_rows(args):
     """Yields the table of items: magpied / memcached."""
     settings = args.settings
-    yield "\nItems kept in %d MiB, at most %d writes a second: magpied / memcached\n" % (
-        args.memory, args.rate)
+    yield "\nItems kept in %d MiB, at most %d writes or %d MB a second: magpied / memcached\n" % (
+        args.memory, args.rate, args.rate * RATE_BYTES // 1000000)
     yield from KEPT_HEAD
     for load in args.loads if "kept" in args.parts else []:
         ours = keep_alone(args, settings.ours, load, load.options)
@@ -246,7 +253,7 @@ class Trace:
 
     def __init__(self, kind, mib):
         self.kind, self.rng = kind, random.Random(1)
-        self.size = round(statistics.mean(map(len, source(kind).many(0, 10000))))
+        self.size = round(mean_size([kind]))
         self.count = (mib << 20) * TRACE_DATA // self.size
         self.weights = list(itertools.accumulate(n ** -ZIPF for n in range(1, self.count + 1)))
 
@@ -262,7 +269,8 @@ class Trace:
 
 def replay(args, trace, conns):
     """Sends the same requests to each server. Returns their hits in per cent."""
-    batches, pace = trace.count * TRACE_REQUESTS // BATCH, Pace(args.rate)
+    requests = trace.count * (1 if trace.kind == "random" else TRACE_REQUESTS)
+    batches, pace = requests // BATCH, Pace(args.rate)
     warmup, misses = batches * 7 // 10, [0] * len(conns)
     for index in range(batches):
         keys, most = trace.draw(BATCH), 0
@@ -418,8 +426,8 @@ def arguments():
             ("trace-memory", 64, "MiB for the traces"),
             ("rate", 200000, "writes a second into a full cache that compresses"),
             ("cluster-rate", 100000, "the same for two nodes, which share this machine"),
-            ("sample", 1000000, "keys to read back at least, evenly spread; 0: all"),
-            ("rounds", 7, "of each cost"),
+            ("sample", 300000, "keys to read back at least, evenly spread; 0: all"),
+            ("rounds", 5, "of each cost"),
             ("seconds", 0.5, "of each round")):
         parser.add_argument("--" + name, type=type(default), default=default, metavar="N",
                             help=what + " (%(default)s)")
