@@ -123,8 +123,8 @@ alloc_donor_class(struct store_ctx *c, struct slab_class *to)
     return window_has_passed(c, to, pays) ? from : NULL;
 }
 
-static bool
-take_spare_page(struct store_ctx *c, struct slab_class *to)
+bool
+alloc_spare_page(struct store_ctx *c, struct slab_class *to)
 {
     struct slab *s = &c->store->slab;
     uint64_t classes = atomic_load_explicit(&s->with_spare, memory_order_relaxed);
@@ -205,15 +205,12 @@ free_dead_items(struct store_ctx *c)
     return false;
 }
 
-bool
-alloc_by_removal(struct store_ctx *c, struct slab_class *k, bool may_reclaim)
+static inline __attribute__((always_inline)) bool
+make_room_by_eviction(struct store_ctx *c, struct slab_class *k)
 {
     struct store *s = c->store;
     bool moves = TUNED(s, moves);
 
-    if (may_reclaim && free_dead_items(c)) {
-        return true;
-    }
     for (int surveys = 0; surveys < 2 && s->config.evict; surveys++) {
         if (surveys > 0 || evict_survey_is_old(s, k)) {
             evict_survey(c, k);
@@ -223,11 +220,28 @@ alloc_by_removal(struct store_ctx *c, struct slab_class *k, bool may_reclaim)
             return true;
         }
     }
-    return evict_one(c, k) || take_spare_page(c, k) || take_any_page(c, k);
+    return evict_one(c, k) || alloc_spare_page(c, k) || take_any_page(c, k);
+}
+
+bool
+alloc_by_removal(struct store_ctx *c, struct slab_class *k)
+{
+    return free_dead_items(c) || make_room_by_eviction(c, k);
 }
 
 bool
 alloc_slow(struct store_ctx *c, struct slab_class *k, bool may_reclaim)
 {
-    return (TUNED(c->store, moves) && take_spare_page(c, k)) || alloc_by_removal(c, k, may_reclaim);
+    _Atomic bool *overflowed = &c->store->compressor.overflowed;
+
+    if (TUNED(c->store, moves) && alloc_spare_page(c, k)) {
+        return true;
+    }
+    if (may_reclaim && free_dead_items(c)) {
+        return true;
+    }
+    if (!atomic_load_explicit(overflowed, memory_order_relaxed)) {
+        atomic_store_explicit(overflowed, true, memory_order_relaxed);
+    }
+    return make_room_by_eviction(c, k);
 }

@@ -4,14 +4,15 @@
  * Writers take free chunks and never wait for the compressor; without a reserve they evict.  A pass
  * visits the pages that have got plain items since their last visit, and pauses while the reserve
  * is full.  It skips new and hot items.  The compressed items take their pages from the reserve
- * until a whole pass fails to refill it.  From then on they replace the items of lowest rank.
+ * until a whole pass fails to refill it and a writer has had to evict.  From then on they replace
+ * the items of lowest rank.
  */
 #include "store/compressor.h"
 #include "store/evict_rank.h"
 
 #define RESERVE_SHARE 32 /* of the memory limit: four epochs of writes */
 #define RESERVE_MIN   (1 << 20) /* bytes: a first page for each class of compressed items */
-#define TRAIN_SHARE   8  /* dictionaries are trained when less than this is free */
+#define TRAIN_SHARE   5  /* dictionaries are trained when less than this is free */
 #define NEW_EPOCHS    2u /* an item that is replaced or deleted soon is not worth the work */
 #define HOT_READS     2u
 #define HOT_EPOCHS    16u /* without a read, after which an item is cold */
@@ -114,7 +115,8 @@ item_is_spared(struct store_ctx *c, const struct item *it, uint32_t chunk_bytes)
 }
 
 static enum compressor_result
-item_try(struct store_ctx *c, struct compressor_kind *kind, struct item *it, bool evict)
+item_try(struct store_ctx *c, struct compressor_kind *kind, struct item *it,
+         enum compressor_source from)
 {
     struct compressor_pass *pass = &c->store->compressor.pass;
     struct compressor_copy copy;
@@ -125,20 +127,22 @@ item_try(struct store_ctx *c, struct compressor_kind *kind, struct item *it, boo
         pass->work += ATTEMPT_WORK / 8;
         return COMPRESSOR_NO_GAIN;
     }
-    enum compressor_result r = compressor_shrink(c, kind, &copy, evict);
+    enum compressor_result r = compressor_shrink(c, kind, &copy, from);
     pass->compressed += r == COMPRESSOR_DONE;
     pass->work += r == COMPRESSOR_DONE ? 0 : ATTEMPT_WORK;
     return r;
 }
 
-/* Compresses the page's cold items, without its class's lock.  Returns the values tried. */
-static unsigned
-page_sweep(struct store_ctx *c, uint32_t page, struct compressor_kind *kind, bool evict)
+/* Compresses the page's cold items, without its class's lock.  Returns the values tried, or -1 if
+ * there was room for none of them. */
+static int
+page_sweep(struct store_ctx *c, uint32_t page, struct compressor_kind *kind,
+           enum compressor_source from)
 {
     struct slab *s = &c->store->slab;
     char *start = slab_page_start(s, page);
     const struct slab_class *k = &s->classes[slab_class_of(s, start)];
-    unsigned tried = 0;
+    int tried = 0, no_room = 0;
     bool again = false;
 
     atomic_store_explicit(&s->has_plain[page], false, memory_order_relaxed);
@@ -153,14 +157,17 @@ page_sweep(struct store_ctx *c, uint32_t page, struct compressor_kind *kind, boo
         if (item_is_spared(c, it, k->chunk)) {
             again = true;
         } else {
-            again = item_try(c, kind, it, evict) == COMPRESSOR_LATER || again;
+            enum compressor_result r = item_try(c, kind, it, from);
+
+            again = again || r == COMPRESSOR_BUSY || r == COMPRESSOR_NO_ROOM;
+            no_room += r == COMPRESSOR_NO_ROOM;
             tried++;
         }
     }
     if (again) {
         atomic_store_explicit(&s->has_plain[page], true, memory_order_relaxed);
     }
-    return tried;
+    return no_room > 0 && no_room == tried ? -1 : tried;
 }
 
 /* Nothing gets colder within an epoch.  The less a pass has found, the longer the rest. */
@@ -170,7 +177,8 @@ pass_end(struct store *s)
     struct compressor *z = &s->compressor;
     uint64_t rest = 1 + z->pass.work / (z->pass.compressed * 2 * ATTEMPT_WORK + PASS_WORK);
 
-    z->rest = rest < REST_MAX ? (uint32_t)rest : REST_MAX;
+    /* Refused writes end no epoch. */
+    z->rest = !s->config.evict ? 1 : rest < REST_MAX ? (uint32_t)rest : REST_MAX;
     z->exhausted = true;
     z->page = 0;
     z->pass = (struct compressor_pass){ 0 };
@@ -190,6 +198,14 @@ pass_seek(struct store *s)
         }
     }
     return NULL;
+}
+
+static enum compressor_source
+source_for(const struct compressor *z, bool reserve_is_low)
+{
+    return !atomic_load_explicit(&z->overflowed, memory_order_relaxed) ? COMPRESSOR_FROM_FREE
+           : z->exhausted && reserve_is_low                            ? COMPRESSOR_FROM_EVICTED
+                                                                       : COMPRESSOR_FROM_ANY;
 }
 
 /* Returns true if the budget has ended the work. */
@@ -216,26 +232,32 @@ reserve_fill(struct store_ctx *c, unsigned budget)
         struct compressor_kind *kind = pass_seek(s);
         if (kind == NULL) {
             pass_end(s);
-        } else {
-            bool evict = z->exhausted && free_bytes < reserve / 2;
-            spent += page_sweep(c, z->page++, kind, evict) + ATTEMPT_WORK / 4;
+            continue;
         }
+        int tried = page_sweep(c, z->page++, kind, source_for(z, free_bytes < reserve / 2));
+        if (tried < 0) {
+            return false;
+        }
+        spent += (unsigned)tried + ATTEMPT_WORK / 4;
     }
+    atomic_store_explicit(&z->overflowed, false, memory_order_relaxed);
     z->exhausted = false;
     z->kept_up = item_age_epoch(&s->age);
     return false;
 }
 
-bool
-store_compress(struct store_ctx *c, unsigned budget)
+static bool
+compress_locked(struct store_ctx *c, unsigned budget)
 {
     struct store *s = c->store;
     struct compressor *z = &s->compressor;
     bool on = store_compression(s) == STORE_COMPRESSION_ON, active = false;
+    int64_t free_bytes = on ? slab_free_bytes(&s->slab) : INT64_MAX;
+    bool is_short = free_bytes < share_of_limit(s, TRAIN_SHARE);
+    /* A dictionary must not cause the first eviction. */
+    bool affordable = free_bytes > RESERVE_MIN / 2 || source_for(z, false) != COMPRESSOR_FROM_FREE;
+    bool more = is_short && affordable && compressor_train(c);
 
-    spin_lock(&z->lock);
-    bool is_short = on && slab_free_bytes(&s->slab) < share_of_limit(s, TRAIN_SHARE);
-    bool more = is_short && compressor_train(c);
     for (unsigned i = 0; i < COMPRESSOR_KINDS; i++) {
         if (!on) {
             dictionary_retire(c, z->kinds[i].dictionary);
@@ -250,6 +272,29 @@ store_compress(struct store_ctx *c, unsigned budget)
         atomic_store_explicit(&z->behind, false, memory_order_relaxed);
     }
     dictionary_collect(c);
+    return more;
+}
+
+bool
+store_compress(struct store_ctx *c, unsigned budget)
+{
+    struct compressor *z = &c->store->compressor;
+
+    spin_lock(&z->lock);
+    bool more = compress_locked(c, budget);
     spin_unlock(&z->lock);
     return more;
+}
+
+void
+store_compress_all(struct store_ctx *c)
+{
+    struct compressor *z = &c->store->compressor;
+
+    spin_lock(&z->lock);
+    z->untimed = true;
+    while (compress_locked(c, UINT16_MAX)) {
+    }
+    z->untimed = false;
+    spin_unlock(&z->lock);
 }

@@ -37,6 +37,7 @@ struct compressor {
     /* Read without the lock. */
     _Atomic bool active; /* memory is short and there is a dictionary */
     _Atomic bool behind; /* see store_compress_is_behind() */
+    _Atomic bool overflowed; /* a writer has found no free memory since the reserve was full */
     _Atomic uint64_t hot[COMPRESSOR_HOT_SLOTS]; /* key hashes of compressed items; 0: none */
 
     struct spin lock; /* taken before all other locks of the store */
@@ -45,6 +46,7 @@ struct compressor {
     uint32_t rest_since, rest; /* epochs before the next pass */
     uint32_t kept_up;          /* last epoch with a reserve, or with time to rest */
     bool exhausted;            /* a whole pass has not filled the reserve */
+    bool untimed;              /* the clock stands still: store_compress_all() */
     struct compressor_pass pass;
 };
 
@@ -71,11 +73,17 @@ bool compressor_copy(const struct slab *s, struct item *it, uint32_t meta,
 /* Returns the bytes to store for a value: the compressed ones if that gains enough. */
 size_t compressor_stored_len(size_t plain_len, size_t compressed_len);
 
-enum compressor_result { COMPRESSOR_DONE, COMPRESSOR_NO_GAIN, COMPRESSOR_LATER };
-/* Replaces the item by a compressed one, if it is unchanged.  evict: the new chunk must not come
- * from the reserve. */
+/* Where the chunk for a compressed item may come from. */
+enum compressor_source {
+    COMPRESSOR_FROM_FREE,    /* free memory only */
+    COMPRESSOR_FROM_ANY,     /* an eviction if there is none */
+    COMPRESSOR_FROM_EVICTED, /* an eviction, to spare the reserve */
+};
+enum compressor_result { COMPRESSOR_DONE, COMPRESSOR_NO_GAIN, COMPRESSOR_BUSY, COMPRESSOR_NO_ROOM };
+/* Replaces the item by a compressed one, if it is unchanged. */
 enum compressor_result compressor_shrink(struct store_ctx *c, struct compressor_kind *k,
-                                         const struct compressor_copy *copy, bool evict);
+                                         const struct compressor_copy *copy,
+                                         enum compressor_source from);
 /* Makes the compressed item with this key hash plain again, if there is a free chunk. */
 void compressor_expand(struct store_ctx *c, uint64_t hash);
 

@@ -11,6 +11,7 @@
 #define GAIN_MIN      8u   /* a value must shrink by one part in so many */
 #define PROBE_BYTES   128u /* of a value show whether it is random */
 #define TAKE_ROUNDS   16
+#define OVERDRAFT_PAGES 16u /* beyond the limit, with -M */
 #define SMALLEST_KIND 7 /* log2 of its largest chunk */
 
 unsigned
@@ -106,18 +107,38 @@ item_replace(struct store_ctx *c, struct item_lock *g, struct item *to, struct s
     item_release(c, g->it);
 }
 
+/* Returns false if it has found no more memory for the class. */
+static bool
+room_make(struct store_ctx *c, struct slab_class *k, enum compressor_source from)
+{
+    struct store *s = c->store;
+
+    if (from == COMPRESSOR_FROM_EVICTED && s->config.evict) {
+        return alloc_by_removal(c, k);
+    }
+    if (alloc_spare_page(c, k)) {
+        return true;
+    }
+    if (from == COMPRESSOR_FROM_FREE) {
+        return false;
+    }
+    /* Without eviction, a full memory could never start to compress. */
+    return s->config.evict ? alloc_by_removal(c, k)
+                           : slab_page_overdraw(&s->slab, k, OVERDRAFT_PAGES);
+}
+
 /* Returns a chunk for a compressed item, or NULL. */
 static struct item *
-chunk_find(struct store_ctx *c, uint8_t class_id, bool evict)
+chunk_find(struct store_ctx *c, uint8_t class_id, enum compressor_source from)
 {
-    struct slab_class *k = &c->store->slab.classes[class_id];
-    struct item *chunk = chunk_take_free(c, class_id, !evict);
+    bool grow = from != COMPRESSOR_FROM_EVICTED || !c->store->config.evict;
+    struct item *chunk = chunk_take_free(c, class_id, grow);
 
     for (int round = 0; chunk == NULL && round < TAKE_ROUNDS; round++) {
-        if (!(evict ? alloc_by_removal(c, k, true) : alloc_slow(c, k, true))) {
+        if (!room_make(c, &c->store->slab.classes[class_id], from)) {
             return chunk_take_free(c, class_id, true);
         }
-        chunk = chunk_take_free(c, class_id, !evict);
+        chunk = chunk_take_free(c, class_id, grow);
     }
     return chunk;
 }
@@ -139,7 +160,7 @@ copy_lock(struct store *s, const struct compressor_copy *copy, struct item_lock 
 
 enum compressor_result
 compressor_shrink(struct store_ctx *c, struct compressor_kind *k,
-                  const struct compressor_copy *copy, bool evict)
+                  const struct compressor_copy *copy, enum compressor_source from)
 {
     struct store *s = c->store;
     char room[COMPRESSED_ROOM];
@@ -158,13 +179,13 @@ compressor_shrink(struct store_ctx *c, struct compressor_kind *k,
         metric_add(c->metrics, M_COMPRESS_FAILS, 1);
         return COMPRESSOR_NO_GAIN;
     }
-    struct item *to = chunk_find(c, class_id, evict);
+    struct item *to = chunk_find(c, class_id, from);
     if (to == NULL) {
-        return COMPRESSOR_LATER;
+        return COMPRESSOR_NO_ROOM;
     }
     if (!copy_lock(s, copy, &g)) {
         chunk_give(c, to);
-        return COMPRESSOR_LATER;
+        return COMPRESSOR_BUSY;
     }
     item_replace(c, &g, to, bytes);
     metric_add(c->metrics, M_COMPRESSIONS, 1);

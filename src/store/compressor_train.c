@@ -22,7 +22,8 @@
 #define BETTER           0.95f /* a new dictionary must reach this share of the old size */
 #define PAYS             0.9f  /* ... and any dictionary this share of the plain size */
 #define RENEW_EPOCHS     (2 * ITEM_AGE_TURNOVER)
-#define PAUSE_MAX        64u /* seconds; a training takes about 0.1 % of that */
+#define PAUSE_MAX        128u /* seconds; a training takes up to 0.2 % of that */
+#define UNTIMED_EPOCHS   2u   /* count as a second while the clock stands still */
 
 struct sample {
     char *bytes;
@@ -223,7 +224,7 @@ kind_train(struct store_ctx *c, unsigned kind, size_t bytes, size_t room)
     }
     if (trained) {
         k->expected = k->recent > k->expected ? k->recent : k->expected;
-        k->pause = k->pause < PAUSE_MAX / 2 ? 2 * (k->pause + 1) : PAUSE_MAX;
+        k->pause = k->pause < PAUSE_MAX / 4 ? 4 * (k->pause + 1) : PAUSE_MAX;
     }
 }
 
@@ -231,12 +232,13 @@ static bool
 kind_is_due(const struct store_ctx *c, const struct compressor_kind *k)
 {
     uint32_t epochs = item_age_epoch(&c->store->age) - k->epoch;
+    uint32_t seconds = c->store->compressor.untimed ? epochs / UNTIMED_EPOCHS : c->sec - k->second;
 
-    if (epochs == 0 || c->sec <= k->second + k->pause) {
+    if (epochs == 0 || (int32_t)seconds <= (int32_t)k->pause) {
         return false;
     }
     return k->dictionary == 0 || k->recent > k->expected * DRIFT || k->recent > PAYS ||
-           (epochs >= RENEW_EPOCHS && c->sec > k->second + PAUSE_MAX);
+           (epochs >= RENEW_EPOCHS && seconds > PAUSE_MAX);
 }
 
 bool

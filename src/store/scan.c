@@ -10,7 +10,8 @@
 
 /* An item copied or pinned under the bucket lock, for the callback after unlocking. */
 struct shown {
-    bool no_value; /* input: STORE_NO_VALUES */
+    unsigned wanted; /* input: enum store_scan_kind */
+    bool corrupt;
     struct store_record record;
     uint8_t class_id;
     unsigned kind; /* a bit of enum store_scan_kind; 0: it is dead */
@@ -25,6 +26,9 @@ shown_take_value(struct store_ctx *c, struct item *it, struct shown *ret)
     uint32_t meta = item_meta(it);
 
     if (meta & ITEM_COMPRESSED) {
+        if (ret->wanted & STORE_NO_DECOMPRESSION) {
+            return true;
+        }
         ret->record.value.ptr = (char *)ret->value;
         return compressed_item_decode_locked(c, it, (char *)ret->value);
     }
@@ -45,6 +49,7 @@ shown_take(struct store_ctx *c, struct item *it, struct shown *ret)
     struct store *s = c->store;
     uint32_t meta = item_meta(it), n = meta_key_len(meta), at = meta_key_at(meta);
 
+    ret->corrupt = false;
     ret->class_id = slab_shown_class(&s->slab, it, meta);
     store_describe(s, it, &ret->record);
     ret->record.key = slice_of(item_get_bytes(it, at, n, ret->key), n);
@@ -65,7 +70,9 @@ shown_take(struct store_ctx *c, struct item *it, struct shown *ret)
         return;
     }
     ret->record.value = slice_of(NULL, item_plain_size(&s->slab, it, meta));
-    if (!ret->no_value && !shown_take_value(c, it, ret)) {
+    if ((ret->kind & ret->wanted) && !(ret->wanted & STORE_NO_VALUES) &&
+        !shown_take_value(c, it, ret)) {
+        ret->corrupt = true;
         ret->kind = 0;
         tombstone_gc_note_item(c, it);
     }
@@ -116,18 +123,20 @@ bucket_before(struct store_ctx *c, struct bucket *b, unsigned n, struct shown *r
 static void
 shown_end(struct store_ctx *c, struct shown *one, unsigned kinds, store_scan_fn *each, void *arg)
 {
+    const struct store_record *r = &one->record;
     struct store_txn t;
 
+    if (one->corrupt && store_drop_foreign(c, r->key, store_hash(r->key), r->version)) {
+        metric_add(c->metrics, M_COMPRESS_CORRUPT, 1);
+    }
     /* The node stays degraded until the last unverified record is gone, and the crawler may never
      * come for a few dead ones.  Locking a key removes its dead item. */
     if (one->kind == 0 && (kinds & STORE_ANY) == STORE_UNVERIFIED) {
-        store_lock(c, one->record.key, store_hash(one->record.key), &t);
+        store_lock_fields(c, r->key, store_hash(r->key), &t);
         store_unlock(&t);
     }
     if (one->kind & kinds) {
         shown_give(c, one, each, arg);
-    } else if (one->record.pinned != NULL) {
-        store_unpin(c, one->record.pinned);
     }
 }
 
@@ -142,7 +151,7 @@ scan_bucket(struct store_ctx *c, uint64_t index, unsigned kinds, store_scan_fn *
     struct shown one;
     unsigned n = CHAIN_END;
 
-    one.no_value = (kinds & STORE_NO_VALUES) != 0;
+    one.wanted = kinds;
     for (;;) {
         struct bucket *b = hashtable_lock(&c->store->table, index);
         n = bucket_before(c, b, n, &one);
@@ -161,7 +170,7 @@ store_show(struct store_ctx *c, uint64_t hash, unsigned kinds, store_scan_fn *ea
     struct item *it = store_find_hash(c->store, b, hash);
     struct shown one;
 
-    one.no_value = (kinds & STORE_NO_VALUES) != 0;
+    one.wanted = kinds;
     if (it != NULL) {
         shown_take(c, it, &one);
     }
@@ -247,7 +256,7 @@ store_walk_class(struct store_ctx *c, uint8_t class_id, uint64_t *cursor, store_
     bool more = class_id >= 1 && class_id <= c->store->slab.table.count;
     struct shown one;
 
-    one.no_value = true;
+    one.wanted = STORE_NO_VALUES;
     for (unsigned n = 0; more && n < WALK_CHUNKS; n++) {
         struct slab_class *k = &c->store->slab.classes[class_id];
 

@@ -27,10 +27,12 @@ usec_t store_tick(struct store_ctx *c, unsigned budget);
 
 /*
  * Compresses cold items while memory is nearly full, and trains dictionaries for that.  Tries about
- * `budget` values; a training takes up to 0.1 s.  Returns true if there is more to do.  Any thread;
+ * `budget` values; a training takes up to 0.3 s.  Returns true if there is more to do.  Any thread;
  * a second caller waits.
  */
 bool store_compress(struct store_ctx *c, unsigned budget);
+/* Does all of that work, for a loader that does not advance the time. */
+void store_compress_all(struct store_ctx *c);
 /* True if writes come faster than store_compress() makes room.  Any thread. */
 bool store_compress_is_behind(const struct store *s);
 

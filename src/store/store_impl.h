@@ -412,7 +412,9 @@ evicted_log_note(struct store_ctx *c, const struct item *it)
 /* Frees some memory for the class; another call may be necessary.  Returns false if it cannot. */
 bool alloc_slow(struct store_ctx *c, struct slab_class *k, bool may_reclaim);
 /* The same, but takes free chunks of other classes only as a last resort. */
-bool alloc_by_removal(struct store_ctx *c, struct slab_class *k, bool may_reclaim);
+bool alloc_by_removal(struct store_ctx *c, struct slab_class *k);
+/* The same, but takes only those. */
+bool alloc_spare_page(struct store_ctx *c, struct slab_class *to);
 /* Returns the class with the cheapest page that is not in `excluded`; NULL: there is none. */
 struct slab_class *alloc_cheapest_class(struct store *s, uint64_t excluded);
 /* Returns the class from which `to` should take a page instead of evicting, or NULL. */

@@ -184,7 +184,8 @@ enum store_scan_kind {
     STORE_VERIFIED = 1,
     STORE_UNVERIFIED = 2,
     STORE_ANY = 3,
-    STORE_NO_VALUES = 4 /* an option: of a value only the length is set */
+    STORE_NO_VALUES = 4,       /* an option: of a value only the length is set */
+    STORE_NO_DECOMPRESSION = 8 /* the same for compressed values only */
 };
 bool store_scan_kinds(struct store_ctx *c, uint64_t *cursor, unsigned budget, unsigned kinds,
                       store_scan_fn *each, void *arg);

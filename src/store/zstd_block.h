@@ -17,7 +17,7 @@
 bool zstd_block_is_available(void);
 
 /* Builds a dictionary from values that lie one after the other.  Returns its size, at most `room`;
- * 0 on failure.  Takes about 30 ms and 4 MB per megabyte of values. */
+ * 0 on failure.  Takes about 0.1 s per megabyte of values. */
 size_t zstd_block_train(char *out, size_t room, const char *values, const size_t *sizes,
                         unsigned count);
 

@@ -151,7 +151,7 @@ watched_recompress(struct store_ctx *c, uint32_t round)
         uint32_t meta = it != NULL ? item_meta(it) : 0;
         if (kind.dictionary != 0 && compressor_accepts(meta) &&
             compressor_copy(&store->slab, it, meta, &copy)) {
-            (void)compressor_shrink(c, &kind, &copy, false);
+            (void)compressor_shrink(c, &kind, &copy, COMPRESSOR_FROM_ANY);
         }
     }
     dictionary_retire(c, kind.dictionary);

@@ -4,8 +4,6 @@
 #include "store/store_admin.h"
 #include "store/store_replication.h"
 
-#include <limits.h>
-
 #define SWEEP_BUCKETS 4096u /* per sweep step */
 #define COMPRESS_BYTES (64u << 10) /* of records between two calls of the compressor */
 
@@ -55,9 +53,10 @@ recovery_apply_record(struct recovery_apply *r, const struct record *record)
     }
     /* The files may hold several times what fits uncompressed, so recovery waits for that. */
     r->uncompressed += here.key.len + here.value.len;
-    while (r->uncompressed >= COMPRESS_BYTES && store_compress(r->ctx, UINT_MAX)) {
+    if (r->uncompressed >= COMPRESS_BYTES) {
+        r->uncompressed = 0;
+        store_compress_all(r->ctx);
     }
-    r->uncompressed %= COMPRESS_BYTES;
     while (store_next_evicted(r->ctx, &gone)) {
         gone_note(r, gone.hash, gone.version, TOMBSTONE_INDEX_ALL_TOUCHES);
     }

@@ -20,7 +20,7 @@ struct recovery_apply {
     struct store_ctx      *ctx;  /* not owned */
     struct tombstone_index gone; /* evicted or refused records */
     struct buf             notes; /* the same as log entries, for the next start */
-    size_t                 uncompressed; /* bytes of records since store_compress() */
+    size_t                 uncompressed; /* bytes of records since store_compress_all() */
     bool                   lost; /* out of memory to track them: any record may be stale */
 };
 

@@ -383,6 +383,10 @@ page_record(void *arg, const struct store_record *r, uint8_t class_id)
     if (!page_wants(p, r)) {
         return;
     }
+    if (inlined > 0 && r->value.ptr == NULL) { /* compressed */
+        store_show(w->ctx, store_hash(r->key), STORE_VERIFIED, page_record, p);
+        return;
+    }
     if (known) {
         out.value.ptr = NULL;
         out.known = true;
@@ -441,7 +445,8 @@ page_fill(struct page *p, uint64_t *cursor)
     p->begun = *cursor == 0 ? store_seconds(w->ctx) & BEGUN_MAX
                             : (uint32_t)(*cursor >> CURSOR_BEGUN_SHIFT) & BEGUN_MAX;
     for (unsigned n = 0; n < PAGE_BUCKETS && p->bytes < PAGE_BYTES && !end; n++) {
-        end = store_scan(w->ctx, &at, 1, page_record, p);
+        end = store_scan_kinds(w->ctx, &at, 1, STORE_VERIFIED | STORE_NO_DECOMPRESSION, page_record,
+                               p);
         if (end && p->pass + 1 < PASSES) {
             end = false;
             at = 0;

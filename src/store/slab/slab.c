@@ -392,13 +392,13 @@ class_attach_locked(struct slab *s, struct slab_class *c, uint32_t page)
 }
 
 static bool
-class_add_page_locked(struct slab *s, struct slab_class *c)
+class_add_page_locked(struct slab *s, struct slab_class *c, bool grant)
 {
     if (!class_reserve(c)) {
         return false;
     }
     /* As in memcached, a classic class gets its very first page whatever the limit. */
-    uint32_t page = pool_take(s, s->table.classic && !c->had_page);
+    uint32_t page = pool_take(s, grant || (s->table.classic && !c->had_page));
     if (page == SLAB_NO_PAGE) {
         return false;
     }
@@ -414,7 +414,7 @@ slab_take(struct slab *s, uint8_t class_id, struct item **ret, unsigned max, boo
 
     spin_lock(&c->lock);
     if (c->partial == SLAB_NO_PAGE && grow) {
-        (void)class_add_page_locked(s, c);
+        (void)class_add_page_locked(s, c, false);
     }
     while (n < max && c->partial != SLAB_NO_PAGE) {
         uint32_t page = c->partial;
@@ -530,7 +530,17 @@ slab_page_grant(struct slab *s, struct slab_class *to)
 {
     spin_lock(&to->lock);
     bool ok = atomic_load_explicit(&s->spare_count, memory_order_relaxed) > 0 &&
-              class_add_page_locked(s, to);
+              class_add_page_locked(s, to, false);
+    spin_unlock(&to->lock);
+    return ok;
+}
+
+bool
+slab_page_overdraw(struct slab *s, struct slab_class *to, uint32_t most)
+{
+    spin_lock(&to->lock);
+    bool ok = atomic_load_explicit(&s->granted, memory_order_relaxed) < most &&
+              class_add_page_locked(s, to, true);
     spin_unlock(&to->lock);
     return ok;
 }

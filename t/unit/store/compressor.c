@@ -7,7 +7,7 @@ Test(compressor, cache_that_is_not_full_pays_nothing)
     struct engine e;
 
     engine_init(&e, &config);
-    users_put(&e, TEXT_JSON, 0, PLAIN_ITEMS * 3 / 4);
+    users_put(&e, TEXT_JSON, 0, PLAIN_ITEMS * 2 / 3);
     compress_settle(&e);
     cr_expect_eq(engine_metric(&e, M_DICTIONARY_TRAININGS), 0);
     cr_expect_eq(engine_metric(&e, M_COMPRESSIONS), 0);
@@ -192,5 +192,74 @@ Test(compressor, most_of_its_work_lasts_if_writes_are_faster)
     }
     cr_expect(store_compress_is_behind(e.store));
     cr_expect_gt(engine_metric(&e, M_COMPRESSED_ITEMS), engine_metric(&e, M_CURR_ITEMS) / 2);
+    engine_fini(&e);
+}
+
+Test(compressor, memory_that_filled_up_without_eviction_is_still_compressed)
+{
+    struct store_config config = compress_config();
+    char room[TEXT_VALUE_ROOM];
+    struct engine e;
+    uint32_t n = 0;
+
+    needs_zstd();
+    config.evict = false;
+    engine_init(&e, &config);
+    for (int refusals = 0; refusals < 200; refusals++) {
+        while (engine_put(&e, user_key(n), text_value(TEXT_JSON, n, room), 0, 0)) {
+            n++;
+        }
+        engine_pass(&e, 1);
+        compress_settle(&e);
+    }
+    cr_expect_gt(n, PLAIN_ITEMS * 3);
+    cr_expect_eq(users_count(&e, TEXT_JSON, 0, n), n);
+    engine_fini(&e);
+}
+
+Test(compressor, evicts_nothing_while_all_items_fit_plainly)
+{
+    struct store_config config = compress_config();
+    const uint32_t text = 4000;
+    uint32_t noise = text;
+    struct store_txn t;
+    struct engine e;
+
+    engine_init(&e, &config);
+    users_put(&e, TEXT_JSON, 0, text);
+    while (slab_free_bytes(&e.store->slab) > 300000) {
+        cr_assert(put_sized(&e, user_key(noise++), 1000, 0, 0));
+        compress_settle(&e);
+    }
+    for (uint32_t i = 0; i < 12 * text; i++) {
+        engine_begin(&e, user_key(i % text), &t);
+        store_remove(&t);
+        store_unlock(&t);
+        users_put(&e, TEXT_JSON, i % text, i % text + 1);
+    }
+    cr_expect(!zstd_block_is_available() || engine_metric(&e, M_COMPRESSIONS) > 0);
+    cr_expect_eq(engine_metric(&e, M_EVICTIONS), 0);
+    engine_fini(&e);
+}
+
+/* As in a recovery from a log. */
+Test(compressor, follows_the_data_while_the_clock_stands_still)
+{
+    struct store_config config = compress_config();
+    const uint32_t xml = PLAIN_ITEMS, all = PLAIN_ITEMS * 5 / 2;
+    char room[TEXT_VALUE_ROOM];
+    struct engine e;
+
+    needs_zstd();
+    engine_init(&e, &config);
+    for (uint32_t n = 0; n < all; n++) {
+        struct slice value = text_value(n < xml ? TEXT_JSON : TEXT_XML, n, room);
+
+        cr_assert(engine_put(&e, user_key(n), value, 0, 0));
+        if (n % 200 == 0) {
+            store_compress_all(e.ctx);
+        }
+    }
+    cr_expect_eq(engine_metric(&e, M_EVICTIONS), 0);
     engine_fini(&e);
 }
