@@ -137,7 +137,7 @@ AC_SUBST([RESOLV_LIBS])
 
 # musl has neither.  res_ninit is a macro in older versions of glibc.
 AC_CHECK_DECLS([res_ninit], [], [], [[#include <resolv.h>]])
-AC_CHECK_FUNCS([backtrace])
+AC_CHECK_FUNCS([backtrace malloc_trim])
 
 # libcrypto: MD5 for ketama's rings, encryption of gossip; libssl: TLS.
 PKG_CHECK_MODULES([CRYPTO], [libcrypto >= 3.0], [],

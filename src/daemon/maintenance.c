@@ -12,6 +12,9 @@
 #include "store/store.h"
 #include "store/store_admin.h"
 
+#include "config.h"
+
+#include <malloc.h>
 #include <pthread.h>
 #include <stdlib.h>
 
@@ -25,6 +28,7 @@ struct maintenance {
     struct store_ctx      *ctx;
     struct ownership_cursor ownership;
     uint64_t               swept; /* last value signalled to the workers */
+    int64_t                trainings; /* at the last malloc_trim() */
     struct thread_worker thread;
 };
 
@@ -59,6 +63,13 @@ maintenance_compress(struct maintenance *u)
     usec_t began = clock_now();
     bool more = store_compress(u->ctx, TICK_BUDGET);
 
+#ifdef HAVE_MALLOC_TRIM
+    /* A training needs 10 MB for a moment, which glibc would keep. */
+    if (u->trainings != metric_get(&u->node->maintenance, M_DICTIONARY_TRAININGS)) {
+        u->trainings = metric_get(&u->node->maintenance, M_DICTIONARY_TRAININGS);
+        (void)malloc_trim(0);
+    }
+#endif
     metric_add(&u->node->maintenance, M_COMPRESS_USEC, clock_now() - began);
     return more;
 }

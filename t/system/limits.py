@@ -23,6 +23,8 @@ LARGE = b"SERVER_ERROR object too large for cache\r\n"
 # What a server may use beside -m, over what it uses when empty: buffers of workers and
 # connections, and what the C library keeps.
 BESIDE = 8 * MIB
+TRAINING = 16 * MIB  # more, while a dictionary is trained
+PLAIN = {"MAGPIE_COMPRESSION": "no"}
 IDLE_CONNECTIONS = 10000
 
 
@@ -228,7 +230,7 @@ def eviction():
 def bounded():
     """3 x -m of mixed sizes, then of ever other sizes."""
     rng = random.Random(5)
-    with Server("-m", "64") as s, s.conn() as c:
+    with Server("-m", "64", env=PLAIN) as s, s.conn() as c:
         c.sock.settimeout(60)
         empty = s.status("VmRSS") * 1024
         written, top, refused = 0, 0, 0
@@ -264,7 +266,7 @@ def fill(c, name, count, key_size, value_size):
 def shapes():
     """-m is kept whatever the sizes are: half as many keys again as fit, and sizes that shift."""
     for key_size, value_size in ((20, 32), (40, 200), (20, 1024)):
-        with Server("-m", "64", "-t", "1") as s, s.conn() as c:
+        with Server("-m", "64", "-t", "1", env=PLAIN) as s, s.conn() as c:
             c.sock.settimeout(60)
             empty = s.status("VmRSS") * 1024
             count = 96 * MIB // (key_size + value_size + 26)
@@ -281,8 +283,8 @@ def shapes():
             for i in range(10):
                 fill(c, b"%s%d" % (name, i), count // 10, 20, size)
                 top = max(top, s.status("VmRSS") * 1024)
-        within(top <= empty + promised(64), "so it does when sizes shift and shift back",
-               "%d MiB" % (top // MIB))
+        within(top <= empty + promised(64) + TRAINING,
+               "so it does when sizes shift and shift back, with compression", "%d MiB" % (top // MIB))
 
 
 def no_eviction():
