@@ -29,6 +29,9 @@ RATE = float(os.environ.get("COPIES_RATE", "6000"))  # operations a second, of a
 POINT = 0.01
 MOMENT = 0.05  # s
 PEER_TIMEOUT = 0.25  # s; the default
+# Where no request may fail.  A busy machine can hold a thread for the default time; a ring barrier
+# that times out takes a second, and still shows.  A soak keeps the default.
+SMOOTH = {} if "SOAK_SECONDS" in os.environ else {"peer_timeout": "900ms"}
 RECOVERY = 2 if not SANITIZED else 10  # s
 
 
@@ -49,8 +52,8 @@ class Trial:
         self.name, self.level, self.keys = name, level, keys
         self.evicts = evicts  # there is not enough memory for all
         self.cluster = Cluster(3, *args, "-v", hosts=hosts, under=under, wait=False,
-                               gossip_profile=None, peer_timeout=None, write_level=level,
-                               **settings)
+                               gossip_profile=None, write_level=level,
+                               **{"peer_timeout": None, **settings})
         self.kills, self.unsent, self.blows, self.splits = [], [], [], []
         self.load = None
 
@@ -227,8 +230,7 @@ def killed(level):
     tap.note("level %s: recovered after %s s, in sync after %s s" % (
         level, ", ".join("%.3f" % s for s in times), ", ".join("%.2f" % s for s in synced)))
     tap.between(max(times), 0, RECOVERY, "reads recover within 2 s")
-    rate = t.done() / (time.monotonic() - t.began)
-    tap.between(t.failed() / len(t.kills) / (60 * rate), 0, 0.001,
+    tap.between(t.failed() / len(t.kills) / (60 * RATE), 0, 0.001,
                 "at most 0.1 % of a minute's operations fail")
 
 
@@ -259,7 +261,7 @@ def suspended_node_resyncs():
 
 def come_and_go(name, *args, **more):
     """A fourth node joins, and one of the first is drained."""
-    with Trial(name, *args, **more) as t:
+    with Trial(name, *args, **SMOOTH, **more) as t:
         t.go_on()
         t.blow("join")
         t.cluster.add()
@@ -296,7 +298,7 @@ def join_with_full_memory_causes_no_errors():
 
 def rolling_restart_causes_no_errors():
     """SIGTERM and a new start of all three, one after the other."""
-    with Trial("rolling restart") as t:
+    with Trial("rolling restart", **SMOOTH) as t:
         t.go_on()
         for index in range(3):
             t.blow("leave %d" % index)

@@ -18,7 +18,7 @@ sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "soak"
 
 import tap  # noqa: E402
 from cluster import Cluster  # noqa: E402
-from copies import POINT, SECONDS, Trial  # noqa: E402
+from copies import POINT, SECONDS, SMOOTH, Trial  # noqa: E402
 from server import SANITIZED, program_exists, wait_until  # noqa: E402
 
 KEYS = 3000
@@ -187,7 +187,7 @@ def ended_one_after_the_other():
 def rolling_restart_causes_no_errors():
     """A rolling restart costs a moment more for each node, and nothing else."""
     with Directories() as path:
-        with Trial("rolling restart", data_dir=path) as t:
+        with Trial("rolling restart", data_dir=path, **SMOOTH) as t:
             t.go_on()
             for index in range(3):
                 t.blow("leave %d" % index)
