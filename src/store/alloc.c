@@ -92,14 +92,13 @@ pieces_free(struct store_ctx *c, uint64_t handle)
     }
 }
 
-void
-item_release(struct store_ctx *c, struct item *it)
+/* For a large or compressed item. */
+static __attribute__((noinline)) void
+item_release_rare(struct store_ctx *c, struct item *it)
 {
-    uint32_t meta = item_meta(it);
-
-    if (meta & ITEM_COMPRESSED) {
+    if (item_meta(it) & ITEM_COMPRESSED) {
         atomic_fetch_sub(&compressed_item_dictionary(c->store, it)->items, 1);
-    } else if (meta & ITEM_IS_BIG) {
+    } else {
         struct item_big *big = item_big(it);
         uint32_t refs = atomic_fetch_sub_explicit(&big->refs, 1, memory_order_acq_rel);
         assert(refs > 0);
@@ -109,6 +108,16 @@ item_release(struct store_ctx *c, struct item *it)
         pieces_free(c, atomic_load_explicit(&big->piece, memory_order_relaxed));
     }
     chunk_give(c, it);
+}
+
+void
+item_release(struct store_ctx *c, struct item *it)
+{
+    if (item_meta(it) & (ITEM_IS_BIG | ITEM_COMPRESSED)) {
+        item_release_rare(c, it);
+    } else {
+        chunk_give(c, it);
+    }
 }
 
 /* Appends a piece after `last` for up to `left` bytes. Returns NULL if out of memory. */
@@ -337,17 +346,29 @@ item_total_bytes(const struct store *s, const struct item *it)
     return meta_value_at(meta) + item_plain_size(&s->slab, it, meta);
 }
 
+/* What few items, or few stores, count. */
 static __attribute__((noinline)) void
-item_count_compressed(struct store_ctx *c, struct class_tally *tally, const struct item *it,
-                      int sign)
+item_count_rare(struct store_ctx *c, struct class_tally *tally, const struct item *it, int sign)
 {
-    uint32_t meta = item_meta(it);
-    int64_t saved = (int64_t)item_plain_size(&c->store->slab, it, meta) - item_size(it, meta);
+    struct store *s = c->store;
+    uint32_t meta = item_meta(it), size = item_size(it, meta);
 
-    metric_add(c->metrics, M_COMPRESSED_ITEMS, sign);
-    metric_add(c->metrics, M_COMPRESSION_SAVED, sign * saved);
-    tally_add(&tally->items_compressed, sign);
-    tally_add(&tally->bytes_saved, sign * saved);
+    if (meta & ITEM_TEMP) {
+        tally_add(&tally->items_temp, sign);
+    }
+    if (meta & ITEM_COMPRESSED) {
+        int64_t saved = sign * ((int64_t)item_plain_size(&s->slab, it, meta) - size);
+
+        metric_add(c->metrics, M_COMPRESSED_ITEMS, sign);
+        metric_add(c->metrics, M_COMPRESSION_SAVED, saved);
+        tally_add(&tally->items_compressed, sign);
+        tally_add(&tally->bytes_saved, saved);
+    }
+    if (s->sizes != NULL) {
+        size_t i = (sizeof *it + meta_key_len(meta) + size + STORE_SIZE_STEP - 1) / STORE_SIZE_STEP;
+        atomic_fetch_add_explicit(&s->sizes[i < STORE_SIZES ? i : STORE_SIZES - 1], (uint32_t)sign,
+                                  memory_order_relaxed);
+    }
 }
 
 void
@@ -366,25 +387,14 @@ item_count(struct store_ctx *c, const struct item *it, int sign)
         return;
     }
     struct class_tally *tally = &c->tallies[slab_shown_class(&s->slab, it, meta)];
-    uint32_t payload = meta_key_len(meta) + item_size(it, meta);
-    int64_t bytes = sign * (int64_t)(meta_key_at(meta) + payload);
+    int64_t bytes = sign * (int64_t)(meta_value_at(meta) + item_size(it, meta));
 
     metric_add(c->metrics, M_CURR_ITEMS, sign);
     metric_add(c->metrics, M_CURR_BYTES, bytes);
     tally_add(&tally->items, sign);
     tally_add(&tally->bytes, bytes);
-    if (meta & ITEM_TEMP) {
-        tally_add(&tally->items_temp, sign);
-    }
-    if (s->sizes != NULL) {
-        size_t i = (sizeof *it + payload + STORE_SIZE_STEP - 1) / STORE_SIZE_STEP;
-        atomic_fetch_add_explicit(&s->sizes[i < STORE_SIZES ? i : STORE_SIZES - 1], (uint32_t)sign,
-                                  memory_order_relaxed);
-    }
-    if (meta & ITEM_COMPRESSED) {
-        item_count_compressed(c, tally, it, sign);
-    } else if (sign > 0) {
-        slab_note_plain(&s->slab, it);
+    if ((meta & (ITEM_TEMP | ITEM_COMPRESSED)) || s->sizes != NULL) {
+        item_count_rare(c, tally, it, sign);
     }
 }
 

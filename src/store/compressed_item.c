@@ -20,34 +20,19 @@ prefix_parse(const char *p)
     return prefix;
 }
 
-/* Returns 0 if the prefix would lie beyond the page. */
-static uint64_t
-prefix_load(const struct slab *s, const struct item *it, uint32_t meta)
-{
-    uint32_t at = meta_value_at(meta);
-    uint64_t room[2];
-
-    return at + COMPRESSED_PREFIX <= slab_room(s, it)
-               ? prefix_parse(item_get_bytes(it, at, COMPRESSED_PREFIX, room))
-               : 0;
-}
-
 static unsigned
 prefix_dictionary(uint64_t prefix)
 {
     return (unsigned)(prefix >> ID_SHIFT) % DICTIONARY_IDS;
 }
 
-uint32_t
-compressed_item_value_len(const struct slab *s, const struct item *it, uint32_t meta)
-{
-    return prefix_load(s, it, meta) & ITEM_SIZE_MASK;
-}
-
 struct dictionary *
 compressed_item_dictionary(struct store *s, const struct item *it)
 {
-    return &s->dictionaries[prefix_dictionary(prefix_load(&s->slab, it, item_meta(it)))];
+    uint64_t room[2];
+    const char *prefix = item_get_bytes(it, meta_value_at(item_meta(it)), COMPRESSED_PREFIX, room);
+
+    return &s->dictionaries[prefix_dictionary(prefix_parse(prefix))];
 }
 
 struct slice

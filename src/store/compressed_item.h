@@ -16,14 +16,29 @@
 /* Bytes of a buffer for compressed_item_encode(). */
 #define COMPRESSED_ROOM (ITEM_BIG + 256u)
 
-uint32_t compressed_item_value_len(const struct slab *s, const struct item *it, uint32_t meta);
+static inline uint32_t
+item_load_byte(const struct item *it, uint32_t at)
+{
+    uint64_t word = item_load_word(it, at & ~7u);
+
+#if __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
+    return (uint8_t)(word >> at % 8 * 8);
+#else
+    return (uint8_t)(word >> (7 - at % 8) * 8);
+#endif
+}
 
 /* Returns the length of any item's value as clients see it.  The chunk may be in reuse. */
 static inline uint32_t
 item_plain_size(const struct slab *s, const struct item *it, uint32_t meta)
 {
-    return __builtin_expect(meta & ITEM_COMPRESSED, 0) ? compressed_item_value_len(s, it, meta)
-                                                       : item_size(it, meta);
+    if (__builtin_expect(!(meta & ITEM_COMPRESSED), 1)) {
+        return item_size(it, meta);
+    }
+    uint32_t at = meta_value_at(meta);
+    return at + COMPRESSED_PREFIX <= slab_room(s, it)
+               ? (item_load_byte(it, at) | item_load_byte(it, at + 1) << 8) & ITEM_SIZE_MASK
+               : 0;
 }
 
 /* Returns the item's dictionary; that may be a free entry if the item is corrupt. */

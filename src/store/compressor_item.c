@@ -96,6 +96,8 @@ item_replace(struct store_ctx *c, struct item_lock *g, struct item *to, struct s
     item_set_meta(to, meta);
     if (meta & ITEM_COMPRESSED) {
         atomic_fetch_add(&compressed_item_dictionary(s, to)->items, 1);
+    } else {
+        slab_note_plain(&s->slab, to);
     }
     uint64_t tag = slot_load(g->slot) & ~SLOT_HANDLE_MASK;
     atomic_store_explicit(g->slot, tag | slab_handle(&s->slab, to), memory_order_relaxed);

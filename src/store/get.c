@@ -96,6 +96,12 @@ hit_fill_as(const struct store_ctx *c, const struct item *it, uint32_t meta, uin
     ret->key_binary = (meta & ITEM_KEY_BINARY) != 0;
 }
 
+static __attribute__((noinline)) void
+hit_fill_any(const struct store_ctx *c, const struct item *it, uint32_t meta, struct store_hit *ret)
+{
+    hit_fill_as(c, it, meta, meta_key_at(meta), ret);
+}
+
 /* Most items have none of the rare bits; the compiler leaves out what those need. */
 static inline __attribute__((always_inline)) void
 hit_fill(const struct store_ctx *c, const struct item *it, uint32_t meta, uint32_t key_at,
@@ -109,7 +115,7 @@ hit_fill(const struct store_ctx *c, const struct item *it, uint32_t meta, uint32
     } else if ((meta & (marks | ITEM_LAYOUT)) == ITEM_LAYOUT) {
         hit_fill_as(c, it, (meta & ~marks) | ITEM_LAYOUT, key_at, ret);
     } else {
-        hit_fill_as(c, it, meta, key_at, ret);
+        hit_fill_any(c, it, meta, ret);
     }
 }
 

@@ -165,10 +165,11 @@ txn_link(struct store_txn *t, struct item *it)
         uint64_t tag = slot_load(t->slot) & ~SLOT_HANDLE_MASK;
         atomic_store_explicit((_Atomic uint64_t *)t->slot, tag | handle, memory_order_relaxed);
         item_count(c, raw, -1);
-        if (item_meta(raw) & ITEM_COMPRESSED) {
-            had = item_chunk_bytes(raw, item_meta(raw));
+        uint32_t was = item_meta(raw);
+        if (__builtin_expect(was & ITEM_COMPRESSED, 0)) {
+            had = item_chunk_bytes(raw, was);
         }
-        item_set_meta(raw, meta_with_kind(item_meta(raw), ITEM_PRIVATE));
+        item_set_meta(raw, meta_with_kind(was, ITEM_PRIVATE));
         item_release(c, raw);
     } else {
         t->slot = hashtable_insert(&s->table, t->bucket, t->hash, handle);
@@ -185,6 +186,7 @@ txn_link(struct store_txn *t, struct item *it)
     bool temporary = evict_is_temporary(c, expires) && !(meta & ITEM_TOMBSTONE);
     item_set_meta(it, meta | (temporary ? ITEM_TEMP : 0));
     item_count(c, it, 1);
+    slab_note_plain(&s->slab, it);
     if (expires != 0) {
         reclaim_note(s, it, expires);
     }

@@ -339,6 +339,7 @@ page_assign(struct slab *s, struct slab_class *c, uint32_t page)
 
     atomic_store_explicit(&p->class_id, c->id, memory_order_relaxed);
     atomic_store_explicit(&p->state, PAGE_IN_CLASS, memory_order_release);
+    atomic_store_explicit(&s->has_plain[page], true, memory_order_relaxed);
     p->listed = false;
     p->free_head = 0;
     p->free_count = 0;
