@@ -41,9 +41,9 @@ def free_share(conn):
 
 
 def fill(node, items, flags=0, ttl=0):
-    """Stores a list of pairs. Before each batch, the compressor refills half of its reserve."""
+    """Stores a list of pairs. Before each batch, the compressor refills most of its reserve."""
     with node.conn() as c:
         for at in range(0, len(items), BATCH):
-            if not wait_until(lambda: free_share(c) > 1 / 64):
+            if not wait_until(lambda: free_share(c) > 1 / 40):
                 raise AssertionError("no room after %d items: %s" % (at, c.stats(b"compression")))
             store(c, items[at:at + BATCH], flags, ttl)
