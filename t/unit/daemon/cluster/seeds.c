@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -227,19 +228,25 @@ Test(seeds, a_long_file_is_cut)
     seeds_stop(s);
 }
 
-/* Shutdown does not wait for a lookup. */
+/* Shutdown does not wait for a lookup.  This one reads a pipe, which ends only afterwards. */
 Test(seeds, stops_at_once)
 {
     struct err_detail d = { "" };
-    usec_t begun = clock_now();
+    struct seeds *s = NULL;
+    char list[128];
+    FILE *writer;
 
-    for (int i = 0; i < 50; i++) {
-        struct seeds *s = NULL;
-
+    snprintf(list, sizeof list, "file:%s/seeds", folder);
+    cr_assert(zero(int, mkfifo(list + strlen("file:"), 0600)));
+    cr_assert(eq(int, try(list, &s, &d), ERR_OK));
+    writer = fopen(list + strlen("file:"), "w"); /* returns when the lookup has begun */
+    cr_assert(writer != NULL);
+    seeds_stop(s);
+    cr_expect(zero(int, fclose(writer)));
+    for (int i = 0; i < 50; i++) { /* at any other moment */
         cr_assert(eq(int, try("localhost:5", &s, &d), ERR_OK));
         seeds_stop(s);
     }
-    cr_expect(lt(i64, clock_now() - begun, 2 * USEC_PER_SEC));
     seeds_stop(NULL);
 }
 

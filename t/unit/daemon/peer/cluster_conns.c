@@ -337,7 +337,7 @@ Test(cluster_conns, call_to_a_closed_port_fails)
 Test(cluster_conns, call_to_a_silent_peer_times_out)
 {
     listener_pause(&b.listener); /* the kernel accepts all the same */
-    a.conns.timeout = 50 * USEC_PER_MSEC;
+    a.conns.timeout = USEC_PER_SEC; /* includes the connect, which must not time out */
     cluster_conns_call(&a.conns, PEER_PROBE, &b.addr, 2);
     until(&a.ended, 1);
     cr_expect(eq(int, a.result.end, CLUSTER_CONNS_FOREIGN));
@@ -641,6 +641,7 @@ Test(cluster_conns_tls, stalled_handshake_times_out)
     for (size_t i = 0; i < sizeof fd / sizeof fd[0]; i++) {
         close(fd[i]);
     }
+    a.conns.timeout = DEADLINE;
     cluster_conns_call(&b.conns, PEER_PROBE, &a.addr, 1);
     until(&b.ended, 1);
     cr_expect(eq(int, b.result.end, CLUSTER_CONNS_DONE));
