@@ -1634,6 +1634,7 @@ t_fuzz_resp_LDADD = $(PROTO_LIBS)
 t_fuzz_sealed_SOURCES = t/fuzz/replay.c t/fuzz/sealed.c
 t_fuzz_sealed_LDADD = $(TEST_LIBS)
 t_fuzz_serve_SOURCES = t/fuzz/replay.c t/fuzz/serve.c
+t_fuzz_serve_CPPFLAGS = $(AM_CPPFLAGS) -DREPLAY_SLOW=1
 t_fuzz_serve_LDADD = $(TEST_LIBS)
 t_fuzz_session_SOURCES = t/fuzz/replay.c t/fuzz/session.c
 t_fuzz_session_LDADD = $(TEST_LIBS)

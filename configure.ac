@@ -58,6 +58,8 @@ AS_IF([test "$magpie_own_cflags" != no], [
 MODE_CFLAGS= MODE_CPPFLAGS= MODE_LDFLAGS=
 AS_IF([test $enable_debug$enable_sanitizers != nono], [MODE_CPPFLAGS=-DMAGPIE_DEBUG=1])
 AS_IF([test $enable_sanitizers = yes], [
+    # Slow tests repeat less.  xxHash would load each word by a call of the sanitizer's memcpy().
+    MODE_CPPFLAGS="$MODE_CPPFLAGS -DMAGPIE_SANITIZERS=1 -DXXH_FORCE_MEMORY_ACCESS=1"
     MODE_CFLAGS="$MODE_CFLAGS -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all"
     MODE_LDFLAGS="$MODE_LDFLAGS -fsanitize=address,undefined"])
 AS_IF([test $enable_tsan = yes], [
@@ -74,6 +76,10 @@ MAGPIE_CFLAG([WARN_CFLAGS], [-Wmissing-prototypes -Wvla -Wcast-qual -Wundef -Wfo
 MAGPIE_CFLAG([WARN_CFLAGS], [-Wno-psabi])
 # Criterion's assertions do not compile cleanly with it, so tests go without.
 MAGPIE_CFLAG([STRICT_CFLAGS], [-Wconversion])
+# Only the product's scopes are watched: those of Criterion's assertions add half to the compile time.
+AS_IF([test $enable_sanitizers = yes], [
+    MODE_CFLAGS="$MODE_CFLAGS -fno-sanitize-address-use-after-scope"
+    STRICT_CFLAGS="$STRICT_CFLAGS -fsanitize-address-use-after-scope"])
 AS_IF([test $enable_werror = yes], [WARN_CFLAGS="$WARN_CFLAGS -Werror"])
 # gcc counts a fence ThreadSanitizer cannot model; the code that has one says so.
 AS_IF([test $enable_tsan = yes], [MAGPIE_CFLAG([WARN_CFLAGS], [-Wno-tsan])])

@@ -18,8 +18,15 @@
 #include <sys/stat.h>
 
 #define INPUT_MAX  (1u << 20) /* bytes of one corpus file */
-#define CUTS_MAX   256        /* lengths tried of one file */
-#define CHANGES    100        /* changed copies tried of one file */
+
+/* A slow target builds whole nodes for each input; sanitizers would mostly watch that. */
+#if defined(REPLAY_SLOW) && defined(MAGPIE_SANITIZERS)
+#define CUTS_MAX 32
+#define CHANGES  30
+#else
+#define CUTS_MAX 256 /* lengths tried of one file */
+#define CHANGES  100 /* changed copies tried of one file */
+#endif
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 

@@ -313,9 +313,11 @@ run_check(void)
     struct persist_sim_figures figures = { 0 };
     double most = limit ? atof(limit) : SECONDS_DEFAULT, began;
 
+#ifndef MAGPIE_SANITIZERS /* mutants test the checks, which are the same in every build */
     if (mutants_find(NULL) > 0) {
         return 1;
     }
+#endif
     began = seconds();
     for (; seconds() - began < most && (limit || figures.runs < SEEDS_DEFAULT); w.seed++) {
         persist_sim_run(&w, &figures);

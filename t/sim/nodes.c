@@ -182,9 +182,11 @@ run_check(const struct run_options *w)
 
     snprintf(path, sizeof path, "%s/t/sim/seeds", top ? top : ".");
     count = run_listed(w, path, &figures);
+#ifndef MAGPIE_SANITIZERS /* mutants test the checks, which are the same in every build */
     if (seed_search_known() != 0) {
         return 1;
     }
+#endif
     for (; seconds() - began < most && (limit || count < SEEDS_DEFAULT); seed++, count++) {
         struct run_options one = *w;
         uint64_t hash;

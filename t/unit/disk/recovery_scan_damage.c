@@ -15,6 +15,13 @@
 #define KEYS    16
 #define FLUSHED 5 /* versions that the floor has killed */
 
+/* Further directories take the same paths, and sanitizers make each one slow. */
+#ifdef MAGPIE_SANITIZERS
+#define DIRECTORIES(count) 1
+#else
+#define DIRECTORIES(count) (count)
+#endif
+
 /* A block, and what it says. */
 struct part {
     size_t      from, payload, to; /* offsets */
@@ -291,13 +298,13 @@ check_all_hurt(size_t bytes, uint64_t seeds)
 /* Nothing is lost, and nothing comes back. */
 Test(recovery_scan_damage, any_single_damaged_byte_loses_nothing)
 {
-    check_all_hurt(1, 3);
+    check_all_hurt(1, DIRECTORIES(3));
 }
 
 /* More cannot be repaired. */
 Test(recovery_scan_damage, two_damaged_bytes_are_not_repaired)
 {
-    check_all_hurt(2, 2);
+    check_all_hurt(2, DIRECTORIES(2));
 }
 
 /* As a crash leaves it: that is no damage. */
