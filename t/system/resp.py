@@ -281,8 +281,9 @@ def test_expiry():
     """Keys end, and not too early."""
     with Server(PORT) as s, connect(port_of(s)) as c:
         for i in range(5):  # at any time of a second
-            resp.ask(c, "SET", "k%d" % i, "v", "PX", "300")
-            tap.is_(resp.ask(c, "GET", "k%d" % i), b"$1\r\nv\r\n", "it lives for a while")
+            c.send(b"SET k%d v PX 300\r\nGET k%d\r\n" % (i, i))  # no time passes between them
+            tap.is_([resp.answer(c), resp.answer(c)], [b"+OK\r\n", b"$1\r\nv\r\n"],
+                    "it lives for a while")
         tap.ok(wait_until(lambda: resp.ask(c, "EXISTS", "k0", "k4") == b":0\r\n"), "then it ends")
         tap.is_(resp.ask(c, "SET", "k", "v", "PXAT", "5"), b"+OK\r\n", "a time in the past")
         tap.is_(resp.ask(c, "MGET", "k"), b"*1\r\n$-1\r\n", "is over")

@@ -159,7 +159,7 @@ def one_request_an_event_still_serves_what_is_buffered():
 
 def watchers_and_dumps_block_no_client():
     """The socket changes hands: eight bugs of memcached were about clients that vanish then."""
-    with Server("-m", "64") as s, s.conn() as c:
+    with Server("-v", "-m", "64") as s, s.conn() as c:
         for i in range(20000):
             c.send(b"set key:%d 0 0 10 noreply\r\n0123456789\r\n" % i)
         c.ask(b"mn\r\n")
@@ -201,9 +201,8 @@ def watchers_and_dumps_block_no_client():
             watching.line()
             c.send(b"get %s\r\n" % b" ".join([b"x" * 200] * 500))
             c.until(END)
-            start = time.monotonic()
             tap.is_(s.stop(), 0, "a server with a stalled watcher and a stalled dump ends with 0")
-            tap.ok(time.monotonic() - start < 5, "soon", time.monotonic() - start)
+            tap.ok("did not finish" not in s.stderr(), "without its grace period", s.stderr())
 
 
 def udp_answers_come_in_datagrams_of_1400_bytes():
