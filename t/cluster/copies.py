@@ -189,7 +189,9 @@ class Trial:
         if self.splits:  # what it should be was told to one side alone, perhaps
             return []
         lost = len(self.kills) * int(UNSENT * RATE) if self.level == "one" else 0
-        return [e for index, one in found.items() for e in self.load.sweep(one, index, lost)]
+        evicted = {key for key, number in first.items() if number == -1 and self.evicts}  # counters
+        return [e for index, one in found.items() for e in self.load.sweep(one, index, lost)
+                if e.key not in evicted]
 
     def judge(self):
         """What no fault explains."""
