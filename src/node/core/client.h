@@ -46,6 +46,13 @@ enum __attribute__((packed)) client_wait {
 /* Where the command at the front of the input resumes after its remote replies have arrived. */
 enum __attribute__((packed)) client_resume_point { BEGUN_NOTHING, BEGUN_FLUSH, BEGUN_LINE };
 
+/* The parts of client.ring.  With either flag, remote.c looks at every command. */
+enum client_ring {
+    CLIENT_RING_NUMBER = 0x3fff, /* the low bits of the ring number when the requests were sent */
+    CLIENT_RING_NEW = 0x4000,    /* that ring had just changed */
+    CLIENT_RING_RETRY = 0x8000,  /* one of them is being retried */
+};
+
 /* Starts zeroed, except for worker and accepts. */
 struct client {
     struct worker           *worker;
@@ -80,7 +87,9 @@ struct client {
     uint32_t                 expect;
     struct request          *requests; /* list of frames that await replies */
     struct held_reply       *held_replies; /* replies that wait for replicas: replica_wait.h */
-    uint64_t                 ring;     /* ring number when the requests were sent */
+    uint16_t                 ring;         /* of those requests: enum client_ring */
+    uint16_t                 keys_read;    /* by them, as one bit of each hash: remote.c */
+    uint32_t                 keys_written;
     struct client           *answered_next;
     struct client           *held_next;
     struct peer_server      *serve;    /* set if the client is another node */

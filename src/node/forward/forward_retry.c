@@ -36,6 +36,7 @@ forward_retry_start(struct request *r, usec_t at)
         forward_fail(r, RPL_PEER_DOWN);
         return;
     }
+    r->waiter->ring = CLIENT_RING_RETRY;
     r->origin = r->origin != 0 ? r->origin : p->origin;
     r->link = NULL;
     r->next = NULL;

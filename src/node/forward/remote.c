@@ -3,9 +3,12 @@
 #include "node/core/route.h"
 #include "node/core/upload.h"
 #include "node/forward/forward.h"
+#include "node/peer/peers.h"
 #include "store/store.h"
 
 #include <assert.h>
+
+#define RING_NEW_TIME USEC_PER_SEC /* that a ring barrier normally takes at most */
 
 bool
 remote_must_wait(struct client *d)
@@ -20,14 +23,38 @@ remote_must_wait(struct client *d)
     return true;
 }
 
-bool
-remote_wait_for_ring(struct client *d)
+/* Waits if a command on the same key may be outstanding, and one of the two writes. */
+static bool
+key_must_wait(struct client *d, const struct command *c)
 {
-    if (remote_must_wait(d)) {
+    bool reads = c->op == OP_GET || c->op == OP_GETS;
+    bool follows_write = d->keys_written >> c->hash % 32 & 1;
+    bool follows_read = d->keys_read >> c->hash % 16 & 1;
+
+    if ((follows_write || (follows_read && !reads)) && remote_must_wait(d)) {
         return true;
     }
-    d->ring = d->worker->view->ring_number;
+    if (!d->requests) {
+        d->keys_read = 0;
+        d->keys_written = 0;
+    }
+    d->keys_read |= (uint16_t)((unsigned)reads << c->hash % 16);
+    d->keys_written |= (uint32_t)!reads << c->hash % 32;
     return false;
+}
+
+bool
+remote_wait_for_ring(struct client *d, const struct command *c)
+{
+    const struct worker *w = d->worker;
+    unsigned ring = w->view->ring_number & CLIENT_RING_NUMBER;
+
+    if (d->ring != (ring | CLIENT_RING_NEW) && remote_must_wait(d)) {
+        return true;
+    }
+    bool is_new = w->peers && w->now - w->peers->ring_since < RING_NEW_TIME;
+    d->ring = (uint16_t)(ring | (is_new ? CLIENT_RING_NEW : 0));
+    return is_new && route_has_key(c) && route_command(w, c) != ROUTE_HERE && key_must_wait(d, c);
 }
 
 void

@@ -7,6 +7,9 @@
  * - flush_all, which goes to all nodes
  * - the end of a multiget that reports failures as an error
  * - a command after a ring change, because the key may have a new primary
+ * - a command while one is being retried, which it could overtake
+ * - in the second after a ring change, a command on the same key, unless both only read.  A primary
+ *   refuses commands until its ring barrier ends, which may be between the two.
  *
  * All calls: the worker's thread, within dispatch_run(). Tested in t/unit/node/forward/forward.c.
  */
@@ -17,16 +20,16 @@
 
 /* Makes the client wait for its outstanding remote replies. Returns false if there are none. */
 bool remote_must_wait(struct client *d);
-/* The same, but only if the ring has changed since they were requested: a new command could
- * overtake a retry at the new primary. */
-bool remote_wait_for_ring(struct client *d);
+/* The same, but only if the command could overtake a retry of one of them. */
+bool remote_wait_for_ring(struct client *d, const struct command *c);
 static inline bool
-remote_must_wait_for_ring(struct client *d)
+remote_must_wait_for_ring(struct client *d, const struct command *c)
 {
     const struct worker *w = d->worker;
 
-    return __builtin_expect(w->replicates && w->view && w->view->ring_number != d->ring, 0) &&
-           remote_wait_for_ring(d);
+    return __builtin_expect(w->replicates && w->view &&
+                                (w->view->ring_number & CLIENT_RING_NUMBER) != d->ring, 0) &&
+           remote_wait_for_ring(d, c);
 }
 /* Forwards a command to the node at place, or fails it. item: see forward_command(). */
 void remote_send(struct client *d, const struct command *c, uint16_t target, enum peer_value value,

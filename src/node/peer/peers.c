@@ -203,6 +203,7 @@ peers_view(struct peers *p, const struct view *v, usec_t now)
     links_request_resync(p, v);
     if (p->ring_number != v->ring_number) {
         p->ring_number = v->ring_number;
+        p->ring_since = now;
         p->copies_old = p->copies_flight;
     }
     applied_view_update(p);

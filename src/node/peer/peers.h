@@ -61,6 +61,7 @@ struct peers {
     uint32_t          origin;      /* tags frames; unique per worker and process start */
     struct client    *held;        /* clients that wait for a new view */
     uint64_t          ring_number;   /* ring_number of the view */
+    usec_t            ring_since;    /* when it changed */
     unsigned          copies_flight; /* frames of records that are not acknowledged, */
     unsigned          copies_old;    /* ... and those sent under an older ring */
     uint64_t          compare_round; /* of the view */

@@ -390,7 +390,7 @@ batch_execute(struct client *d, unsigned n, enum batch_end end)
         enum batch_turn turn;
 
         if (!client_has_room(d) || d->dump || d->wait != CLIENT_READY ||
-            remote_must_wait_for_ring(d) || !time_slice_admit(&w->time_slice, c->op)) {
+            remote_must_wait_for_ring(d, c) || !time_slice_admit(&w->time_slice, c->op)) {
             batch_put_back(d, i);
             return i;
         }

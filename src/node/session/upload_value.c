@@ -164,7 +164,7 @@ upload_value_continue(struct client *d)
     if (p->cursor.left > 0) {
         return false;
     }
-    if (remote_must_wait_for_ring(d) ||
+    if (remote_must_wait_for_ring(d, c) ||
         (c->value_len > PEER_INLINE_MAX && route_command(w, c) != ROUTE_HERE &&
          remote_must_wait(d))) {
         return false;

@@ -22,6 +22,14 @@ begin(const char *const *options)
     mesh_key(&m, 2, "far", 0, far);
 }
 
+/* Under a new ring, commands on one key are not pipelined. */
+static void
+ring_settle(void)
+{
+    mesh_pump(&m);
+    mesh_wait(&m, 2 * USEC_PER_SEC);
+}
+
 static void
 end(void)
 {
@@ -433,6 +441,7 @@ Test(forward, peer_error_change_spares_pending_commands)
 Test(forward, silent_peer_times_out)
 {
     begin(NULL);
+    ring_settle();
     says(keyed("set %n 0 0 1\r\nn\r\n"), "STORED\r\n");
     m.held[0][1] = true;
     says(keyed("get %n\r\nset %n 0 0 1\r\nx\r\nget %o\r\n"), "");
@@ -532,6 +541,7 @@ Test(forward, a_broken_connection_keeps_the_order)
     struct link *l;
 
     begin(NULL);
+    ring_settle();
     l = m.wire[0][1].link;
     m.held[0][1] = true;
     says(keyed("set %n 0 0 1\r\na\r\n"), "");
@@ -1044,5 +1054,41 @@ Test(forward, a_frame_that_has_waited_too_long_is_dropped)
     cr_expect(eq(i64, drive_metric(n, M_CMD_GET), kinds[PEER_ANSWER]));
     session_free(s);
     free(value);
+    end();
+}
+
+/* The primary refuses the first command during its ring barrier, and the barrier then ends. */
+Test(forward, refused_command_is_not_overtaken)
+{
+    struct view *v;
+
+    begin(NULL);
+    mesh_pump(&m);
+    v = (struct view *)atomic_load(&m.node[1].node->view);
+    m.mute[0][1] = v->waits = true;
+    says(keyed("set %n 0 0 1\r\na\r\n"), "");
+    v->waits = false;
+    says(keyed("set %n 0 0 1\r\nb\r\n"), "");
+    m.mute[0][1] = false;
+    mesh_pump(&m);
+    mesh_wait(&m, 20 * USEC_PER_MSEC);
+    says(keyed("get %n\r\n"), keyed("VALUE %n 0 1\r\nb\r\nEND\r\n"));
+    end();
+}
+
+/* The same long after the last ring change, once the sender knows of the refusal. */
+Test(forward, command_that_awaits_its_retry_is_not_overtaken)
+{
+    struct view *v;
+
+    begin(NULL);
+    ring_settle();
+    v = (struct view *)atomic_load(&m.node[1].node->view);
+    v->waits = true;
+    says(keyed("set %n 0 0 1\r\na\r\n"), "");
+    v->waits = false;
+    says(keyed("set %n 0 0 1\r\nb\r\n"), "");
+    mesh_wait(&m, 20 * USEC_PER_MSEC);
+    says(keyed("get %n\r\n"), keyed("VALUE %n 0 1\r\nb\r\nEND\r\n"));
     end();
 }

@@ -52,7 +52,7 @@ read_often(const char *before, const char *key, const char *after, unsigned time
 {
     char text[100];
 
-    snprintf(text, sizeof text, "%s %s%s\r\n", before, key, after);
+    snprintf(text, sizeof text, "%s %.63s%s\r\n", before, key, after);
     while (times-- > 0) {
         say(text);
     }
