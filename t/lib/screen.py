@@ -3,10 +3,12 @@
 Every wait is for a text, with a deadline: nothing sleeps and hopes.
 """
 
+import contextlib
 import os
 import re
 import shlex
 import shutil
+import signal
 import subprocess
 import tempfile
 
@@ -88,6 +90,9 @@ class Screen:
     def __exit__(self, kind, error, trace):
         if kind is not None:
             tap.note(self.text())
+        # A hangup brings SIGCONT, which can make the leak check of an exiting program spin for ever.
+        with contextlib.suppress(ProcessLookupError, subprocess.CalledProcessError):
+            os.killpg(int(self._tmux("display-message", "-p", "#{pane_pid}")), signal.SIGKILL)
         subprocess.run(["tmux", "-S", self.socket, "kill-server"], check=False,
                        stderr=subprocess.DEVNULL)
         shutil.rmtree(self.home, ignore_errors=True)
