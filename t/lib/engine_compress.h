@@ -41,7 +41,9 @@ user_key(uint32_t n)
 static inline void
 compress_settle(struct engine *e)
 {
-    while ((store_tick(e->ctx, 1000) == 0) | store_compress(e->ctx, 1000)) {
+    for (bool more = true; more;) {
+        more = store_tick(e->ctx, 1000) == 0;
+        more = store_compress(e->ctx, 1000) || more;
     }
 }
 

@@ -209,6 +209,7 @@ Test(session_allocs, a_request_to_another_node_allocates_nothing)
 
     cluster_begin();
     cluster_fill();
+    mesh_wait(&many.mesh, 2 * USEC_PER_SEC); /* under a new ring, some commands wait in the input */
     for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
         unsigned before = 0;
         char *p = many.line;
