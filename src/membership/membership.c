@@ -255,7 +255,7 @@ membership_on_state(struct membership *c, bool calls, bool secret, const struct 
     membership_sync_begin(c);
     if (membership_packet_take(c, way, from, bytes, now) && calls) {
         membership_sync_answered(c, from);
-        c->rest_open -= c->rest_open > 0;
+        membership_leave_answered(c, from);
     }
     membership_finish(c, now, out);
 }

@@ -49,6 +49,8 @@ struct membership_clock {
     usec_t                 repair_next, warn_next;
 };
 
+#define MEMBERSHIP_POLLED_MAX 16u /* a stopping node polls none if more nodes keep running */
+
 struct membership {
     struct node            *node;   /* may be NULL */
     struct membership_clock clock;
@@ -94,7 +96,8 @@ struct membership {
     bool   rests;         /* it has announced a temporary stop, and still serves */
     unsigned resting;     /* other nodes that had announced one at the last check */
     unsigned rest_asks;   /* times the others were polled since */
-    unsigned rest_open;   /* answers that the last poll still lacks */
+    unsigned rest_open;   /* answers that the last poll still lacks, */
+    struct cluster_addr rest_polled[MEMBERSHIP_POLLED_MAX]; /* from these; port 0: none */
     usec_t leave_until;
     usec_t slept_until;   /* after a pause of the process: being declared dead is justified */
     bool   holds_records; /* it started with the records of its last run */
@@ -326,6 +329,8 @@ void membership_barrier_step(struct membership *c, usec_t now);
 /* -- membership_leave.c ------------------------------------------------------------------------ */
 
 /* Begins to leave (for_good) or to stop temporarily. */
+/* Notes that a member has answered a call. */
+void membership_leave_answered(struct membership *c, const struct cluster_addr *from);
 void membership_leave_begin(struct membership *c, bool for_good, usec_t now);
 void membership_leave_step(struct membership *c, usec_t now);
 /* True if the member seems to have stopped with the whole cluster, which needs no failover. */

@@ -23,7 +23,6 @@
 #define REST_WAIT (1000 * USEC_PER_MSEC) /* for the next node to announce its stop */
 #define REST_ASK  (150 * USEC_PER_MSEC)  /* poll this long after its start and before its end */
 #define REST_ASKS 2u                     /* polls for each wait */
-#define REST_MISS 16u /* no poll if more nodes than this keep running */
 
 /* -- cluster shutdown -------------------------------------------------------------------------- */
 
@@ -242,6 +241,24 @@ orphans_are_due(struct membership *c, usec_t now)
     return c->offers_orphans && c->misses_some;
 }
 
+/* True if another node stops and may yet drain.  The next ring would then change again, and its
+ * new primaries would lack the keys that this node had left to that one. */
+static bool
+others_are_undecided(const struct membership *c)
+{
+    struct swim_member m;
+
+    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+        const struct ring_entry *op = ring_entries_find(c->ops, m.info->id);
+
+        if (m.state == MEMBER_ALIVE && m.info->phase == PHASE_DRAINING && m.info->weight > 0 &&
+            membership_entry_is_serving(op) && op->state == RING_UP) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /*
  * Takes this node off the ring once its keys are copied. While others still drain, it only stops
  * serving and leaves its removal to the remaining nodes: the removal would make the draining ones
@@ -250,7 +267,8 @@ orphans_are_due(struct membership *c, usec_t now)
 static void
 drain_step(struct membership *c, enum ring_state state, usec_t now)
 {
-    bool ready = c->agreed && !c->view_stale && membership_others_ready(c);
+    bool ready =
+        c->agreed && !c->view_stale && membership_others_ready(c) && !others_are_undecided(c);
 
     if (state == RING_LEAVING && !ready && transfer_may_go_on(c, now)) {
         membership_wake_by(c, c->leave_until);
@@ -326,10 +344,26 @@ ask_others(struct membership *c)
     struct swim_member m;
 
     c->rest_open = 0;
+    memset(c->rest_polled, 0, sizeof c->rest_polled);
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        if (m.state == MEMBER_ALIVE && !member_rests(c, &m)) {
-            membership_call(c, &m.info->addr);
-            c->rest_open++;
+        if (m.state != MEMBER_ALIVE || member_rests(c, &m)) {
+            continue;
+        }
+        membership_call(c, &m.info->addr);
+        if (c->rest_open < MEMBERSHIP_POLLED_MAX) { /* nodes without keys may add to that */
+            c->rest_polled[c->rest_open++] = m.info->addr;
+        }
+    }
+}
+
+/* One member may answer several calls; that does not make up for another's answer. */
+void
+membership_leave_answered(struct membership *c, const struct cluster_addr *from)
+{
+    for (unsigned i = 0; i < MEMBERSHIP_POLLED_MAX && c->rest_open > 0; i++) {
+        if (memcmp(&c->rest_polled[i], from, sizeof *from) == 0) {
+            c->rest_polled[i].port = 0;
+            c->rest_open--;
         }
     }
 }
@@ -367,7 +401,7 @@ rest_step(struct membership *c, usec_t now)
     if (c->rest_asks < REST_ASKS && now >= rest_ask_at(c)) {
         c->rest_asks++;
         c->rest_open = all;
-        if (all - resting <= REST_MISS) {
+        if (all - resting <= MEMBERSHIP_POLLED_MAX) {
             ask_others(c);
         }
     }

@@ -557,3 +557,44 @@ Test(membership_leave, whole_cluster_ends_whatever_the_order_of_the_signals)
         setup();
     }
 }
+
+/* -- several nodes stop at about the same time ------------------------------------------------- */
+
+static enum ring_state
+own_entry(int i)
+{
+    const struct view *v = world.node[i].view;
+
+    return v->node[v->self].place;
+}
+
+/* The silent member may be stopping too, and have the only other replica of some keys. */
+Test(membership_leave, repeated_answers_do_not_stand_in_for_a_silent_member)
+{
+    struct buf b = { 0 };
+
+    cluster_with_copies(3);
+    world.cut[0][1] = world.cut[1][0] = true;
+    leave(0);
+    pass(5 * MSEC);
+    fly(STATE_ANSWERED, 2, 0, state_of(2, &b));
+    pass(5 * MSEC);
+    cr_expect(eq(int, own_entry(0), RING_UP));
+    buf_free(&b);
+}
+
+/* The other node may drain too, and the keys would then move twice at once. */
+Test(membership_leave, drain_ends_only_after_another_stopping_node_has_decided)
+{
+    struct membership_out out;
+
+    cluster_with_disks(5, "2");
+    leave(3); /* with a data directory, it waits a second for other stops */
+    pass(20 * MSEC);
+    membership_leave(world.node[4].control, true, world.now, &out);
+    obey(4, &out);
+    pass(500 * MSEC);
+    cr_expect(eq(int, own_entry(4), RING_LEAVING));
+    pass(3 * SEC);
+    cr_expect(has_left(3) && has_left(4));
+}
