@@ -49,6 +49,12 @@ struct membership_clock {
     usec_t                 repair_next, warn_next;
 };
 
+static inline bool
+membership_addr_is(const struct cluster_addr *a, const struct cluster_addr *b)
+{
+    return memcmp(a, b, sizeof *a) == 0;
+}
+
 #define MEMBERSHIP_POLLED_MAX 16u /* a stopping node polls none if more nodes keep running */
 
 struct membership {

@@ -361,7 +361,7 @@ void
 membership_leave_answered(struct membership *c, const struct cluster_addr *from)
 {
     for (unsigned i = 0; i < MEMBERSHIP_POLLED_MAX && c->rest_open > 0; i++) {
-        if (memcmp(&c->rest_polled[i], from, sizeof *from) == 0) {
+        if (membership_addr_is(&c->rest_polled[i], from)) {
             c->rest_polled[i].port = 0;
             c->rest_open--;
         }

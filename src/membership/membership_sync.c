@@ -6,12 +6,6 @@
 /* Push/pull with a live member starts with a digest. A node that is joining, or contacts a lost
  * member, sends its full state at once. */
 
-static bool
-addr_is(const struct cluster_addr *a, const struct cluster_addr *b)
-{
-    return memcmp(a, b, sizeof *a) == 0;
-}
-
 static uint64_t
 members_digest(const struct membership *c)
 {
@@ -48,7 +42,7 @@ static bool
 asked_take(struct membership *c, const struct cluster_addr *addr)
 {
     for (unsigned i = 0; i < MEMBERSHIP_ASKED_MAX; i++) {
-        if (addr_is(&c->asked[i], addr)) {
+        if (membership_addr_is(&c->asked[i], addr)) {
             c->asked[i] = (struct cluster_addr){ .port = 0 };
             return true;
         }
@@ -81,7 +75,7 @@ is_alive_at(const struct membership *c, const struct cluster_addr *addr)
     struct swim_member m;
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        if (m.state == MEMBER_ALIVE && addr_is(&m.info->addr, addr)) {
+        if (m.state == MEMBER_ALIVE && membership_addr_is(&m.info->addr, addr)) {
             return true;
         }
     }
@@ -99,7 +93,7 @@ is_whole(struct membership *c, bool calls, const struct cluster_addr *to)
         membership_sync_begin(c);
         return !same;
     }
-    tell = addr_is(&c->tell, to);
+    tell = membership_addr_is(&c->tell, to);
     (void)asked_take(c, to); /* an earlier exchange failed */
     if (tell) {
         c->tell = (struct cluster_addr){ .port = 0 };

@@ -7,8 +7,7 @@ item_lock_try(struct store *s, struct item *it, struct item_lock *g)
 {
     uint32_t meta = item_meta(it);
 
-    if (meta_kind(meta) != ITEM_LINKED ||
-        meta_key_at(meta) + meta_key_len(meta) > slab_room(&s->slab, it)) {
+    if (meta_kind(meta) != ITEM_LINKED || meta_value_at(meta) > slab_room(&s->slab, it)) {
         return false;
     }
     g->hash = store_hash_key_of(it, meta);

@@ -111,7 +111,7 @@ static bool
 big_is_sound(const struct store *s, const struct item *it, uint32_t meta, uint32_t chunk)
 {
     uint32_t layout = ITEM_LAYOUT & ~(s->config.no_cas ? (uint32_t)ITEM_HAS_CAS : 0);
-    uint32_t head = meta_key_at(meta) + meta_key_len(meta), size = item_size(it, meta);
+    uint32_t head = meta_value_at(meta), size = item_size(it, meta);
 
     if ((meta & ITEM_LAYOUT) != layout || (meta >> ITEM_SIZE_SHIFT & ITEM_SIZE_MASK) != 0 ||
         head > chunk || size > VALUE_MAX) {

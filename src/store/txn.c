@@ -380,7 +380,7 @@ store_rewrite(struct store_txn *t, struct slice bytes, uint64_t cas)
         return false;
     }
     meta = item_meta(t->old);
-    item_put_bytes(t->old, meta_key_at(meta) + meta_key_len(meta), bytes.ptr, bytes.len);
+    item_put_bytes(t->old, meta_value_at(meta), bytes.ptr, bytes.len);
     store_use(t);
     return true;
 }

@@ -69,7 +69,7 @@ store_txn_record(struct store_txn *t, struct store_record *ret)
     /* Set every field, or the compiler zeroes the struct first, at a third of the total cost. */
     *ret = (struct store_record){
         .key = t->key,
-        .value = slice_of((const char *)it + meta_key_at(meta) + meta_key_len(meta), h->value_len),
+        .value = slice_of((const char *)it + meta_value_at(meta), h->value_len),
         .item = NULL,
         .pinned = NULL,
         .client_flags = h->client_flags,

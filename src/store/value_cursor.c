@@ -33,7 +33,7 @@ cursor_base(const struct value_cursor *v)
         return (char *)v->chunk + PIECE_HEADER;
     }
     uint32_t meta = item_meta(v->item);
-    return (char *)v->item + meta_key_at(meta) + meta_key_len(meta);
+    return (char *)v->item + meta_value_at(meta);
 }
 
 /* Bytes of the value in the chunk that the cursor is in. */
@@ -143,7 +143,7 @@ item_write(struct store_ctx *c, struct item *item, uint32_t offset, const void *
 
     assert(offset + (uint64_t)n <= item_size(item, meta) && !meta_grows(meta));
     if (!(meta & ITEM_IS_BIG)) {
-        item_put_bytes(item, meta_key_at(meta) + meta_key_len(meta) + offset, p, n);
+        item_put_bytes(item, meta_value_at(meta) + offset, p, n);
         return;
     }
     struct value_cursor v;

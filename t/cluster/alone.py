@@ -20,11 +20,11 @@ def node_without_reachable_seeds_reports_it():
     """A node with unreachable seeds serves, logs that it is alone, and logs when that ends."""
     port, = free_ports(1)
     with Node(0, "--join=127.0.0.1:%d" % port, LOCAL, "--cluster-port=-1") as first:
-        tap.ok(first.says("serving alone"), "a node without peers logs that", first.stderr())
+        tap.ok(first.logs("serving alone"), "a node without peers logs that", first.stderr())
         with first.conn() as conn:
             tap.is_(conn.set(b"alone", b"1"), b"STORED\r\n", "and serves")
         with Node(1, "--cluster=yes", LOCAL, "--cluster-port=%d" % port) as second:
-            tap.ok(first.says("other members found"), "and that it is not any more",
+            tap.ok(first.logs("other members found"), "and that it is not any more",
                    first.stderr())
             tap.is_(second.stderr(), "", "the first node of a cluster logs nothing")
 
@@ -36,7 +36,7 @@ def seed_of_another_cluster_is_reported():
         with Node(1, "--cluster=yes", "--cluster-name=other", LOCAL,
                   "--cluster-port=%d" % port) as second:
             for node in (first, second):
-                tap.ok(node.says("to another cluster (cluster_name)"),
+                tap.ok(node.logs("to another cluster (cluster_name)"),
                        "node %d names the setting" % node.index, node.stderr())
             tap.is_(cluster.alive(first)[0], 1, "they stay apart")
 
@@ -45,7 +45,7 @@ def serving_is_logged_after_the_ring_entry():
     """A node logs that it serves only once it has its ring entry."""
     port, = free_ports(1)
     with Node(0, "-v", "--join=127.0.0.1:%d" % port, LOCAL, "--cluster-port=-1") as node:
-        tap.ok(node.says(" serves, "), "it says that it serves", node.stderr())
+        tap.ok(node.logs(" serves, "), "it says that it serves", node.stderr())
         lines = node.stderr()
         tap.ok(-1 < lines.find("as primary") < lines.find(" serves, "), "after joining", lines)
 
@@ -60,7 +60,7 @@ def ipv6_node_names_work_for_clients():
     with Node(0, "-v", "--cluster=yes", LOCAL, "--cluster-port=-1", host="::1") as node:
         rows = node.cluster()
         tap.is_(rows[rows["self"] + ":client"], "[::1]:%d" % node.port, "stats cluster")
-        tap.ok(node.says("node [::1]:%d (" % node.port), "the log", node.stderr())
+        tap.ok(node.logs("node [::1]:%d (" % node.port), "the log", node.stderr())
 
 
 if __name__ == "__main__":

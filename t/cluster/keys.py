@@ -166,7 +166,7 @@ def unwritable_key_file_is_reported():
         text = ctl("keys", "list", node=c.node(0))[1]
         tap.is_([line.split()[0] for line in text.splitlines()
                  if "cannot write its key file" in line], [place], "so does keys list")
-        tap.ok(c.node(2).says("/2: File exists; "), "so does that node's log", c.node(2).stderr())
+        tap.ok(c.node(2).logs("/2: File exists; "), "so does that node's log", c.node(2).stderr())
         tap.is_(json.loads(ctl("--json", "keys", "list", node=c.node(1))[1])["unsaved"], [place],
                 "and keys list, anywhere")
         shutil.rmtree(path("2.new"))

@@ -134,7 +134,7 @@ def plaintext_is_refused_with_keys():
                         "with keys a plaintext request for %s is told to encrypt, and nothing else"
                         % name)
             tap.is_(members(c.node(0)), before, "the members are as they were")
-            tap.ok(c.node(0).says("does not use encryption"), "the log says it",
+            tap.ok(c.node(0).logs("does not use encryption"), "the log says it",
                    c.node(0).stderr())
 
 
@@ -233,7 +233,7 @@ def peer_certificates_are_verified():
             tap.is_(visit(port, shown(good.cert, good.key)), (KEY, 0),
                     "a peer with a valid certificate is told to prove a key, and nothing else")
             tap.is_(members(c.node(0)), before, "the members are as they were")
-            tap.ok(c.node(0).says("certificate has expired"), "the log says what was wrong",
+            tap.ok(c.node(0).logs("certificate has expired"), "the log says what was wrong",
                    c.node(0).stderr())
             reloaded(c, ca, good)
         with Cluster(2, *node, cluster_keys=path) as c:
@@ -262,7 +262,7 @@ def reloaded(c, ca, good):
     """SIGHUP has a node read its certificate again; one that is not good changes nothing."""
     port, node = c.cluster_ports[0], c.node(0)
     links = node.figure("served")
-    tap.ok(node.says("peer_cert: certificate expires in "),
+    tap.ok(node.logs("peer_cert: certificate expires in "),
            "the log says that the certificate ends soon", node.stderr())
     old, new = seen(port, good), ca.issue("magpie")
     shutil.copy(good.cert, good.cert + ".old")

@@ -90,6 +90,8 @@ def option(name, value):
 class Node(Server):
     """One of a cluster's daemons."""
 
+    log_wait = AGREE
+
     def __init__(self, index, *args, **more):
         self.index = index
         super().__init__(*args, **more)
@@ -109,10 +111,6 @@ class Node(Server):
         done = subprocess.run([CTL, "-s", "%s:%d" % (self.host, self.port), *words], check=False,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=2 * AGREE)
         return done.returncode, done.stdout.decode()
-
-    def says(self, words):
-        """True once the log has these words.  A thread of its own writes it, a moment later."""
-        return wait_until(lambda: words in self.stderr(), AGREE)
 
     def held(self):
         """The keys that this node itself has: {key: True if it has answered a read of it}."""

@@ -57,6 +57,8 @@ class Server:
     login is what conn() says first, if clients have to log in.
     """
 
+    log_wait = DEADLINE  # seconds for logs()
+
     def __init__(self, *args, env=None, tcp=True, unix=None, user=True, program=PROGRAM, under=(),
                  host="127.0.0.1", login=None):
         self.host = host
@@ -163,7 +165,7 @@ class Server:
 
     def logs(self, text):
         """Waits until stderr has the text.  A thread writes the log, later than the replies."""
-        return wait_until(lambda: text in self.stderr())
+        return wait_until(lambda: text in self.stderr(), self.log_wait)
 
     def status(self, name):
         """One number of /proc/PID/status, such as VmRSS (kB)."""

@@ -301,7 +301,7 @@ item_own_cas(const struct item *it, uint32_t meta)
 static inline uint32_t
 item_chunk_bytes(const struct item *it, uint32_t meta)
 {
-    uint32_t n = meta_key_at(meta) + meta_key_len(meta);
+    uint32_t n = meta_value_at(meta);
 
     return item_first_piece(it, meta) != 0 ? n : n + item_size(it, meta);
 }
