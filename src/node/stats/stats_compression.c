@@ -89,6 +89,9 @@ stats_compression_emit(struct stats_sink *s)
         stats_emit_number(s, compression_rows[i].name,
                           metrics_since(&now, &base, compression_rows[i].metric));
     }
+    if (now.value[M_COMPRESSED_ITEMS] == 0) {
+        return; /* saves a sample of every class */
+    }
     store_get_stats(n->store, &all);
     for (unsigned id = 1; id <= all.classes; id++) {
         struct store_class_stats k;
