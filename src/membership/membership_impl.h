@@ -334,9 +334,9 @@ void membership_barrier_step(struct membership *c, usec_t now);
 
 /* -- membership_leave.c ------------------------------------------------------------------------ */
 
-/* Begins to leave (for_good) or to stop temporarily. */
 /* Notes that a member has answered a call. */
 void membership_leave_answered(struct membership *c, const struct cluster_addr *from);
+/* Begins to leave (for_good) or to stop temporarily. */
 void membership_leave_begin(struct membership *c, bool for_good, usec_t now);
 void membership_leave_step(struct membership *c, usec_t now);
 /* True if the member seems to have stopped with the whole cluster, which needs no failover. */

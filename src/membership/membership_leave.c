@@ -350,7 +350,7 @@ ask_others(struct membership *c)
             continue;
         }
         membership_call(c, &m.info->addr);
-        if (c->rest_open < MEMBERSHIP_POLLED_MAX) { /* nodes without keys may add to that */
+        if (c->rest_open < MEMBERSHIP_POLLED_MAX) { /* rest_step() counts only key owners */
             c->rest_polled[c->rest_open++] = m.info->addr;
         }
     }

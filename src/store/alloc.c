@@ -346,7 +346,7 @@ item_total_bytes(const struct store *s, const struct item *it)
     return meta_value_at(meta) + item_plain_size(&s->slab, it, meta);
 }
 
-/* What few items, or few stores, count. */
+/* Updates the counters of temporary and compressed items, and those of track_sizes. */
 static __attribute__((noinline)) void
 item_count_rare(struct store_ctx *c, struct class_tally *tally, const struct item *it, int sign)
 {

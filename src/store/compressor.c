@@ -21,7 +21,7 @@
 #define LAG_EPOCHS    8u  /* without a reserve or a rest: writes are faster than the compressor */
 #define OLD_EPOCHS    32u /* it then leaves older items, which would be evicted soon afterwards */
 #define ATTEMPT_WORK  32u /* a compression costs as much as looking at so many chunks */
-#define PASS_WORK     4096u /* is never worth a rest */
+#define PASS_WORK     4096u /* chunks that a pass may look at without a longer rest */
 #define REST_MAX      16u   /* epochs */
 
 enum store_compression
@@ -104,7 +104,7 @@ item_is_spared(struct store_ctx *c, const struct item *it, uint32_t chunk_bytes)
         bool lags = item_age_epoch(&s->age) - s->compressor.kept_up > LAG_EPOCHS;
         bool later = age < NEW_EPOCHS || (lags && age > OLD_EPOCHS);
 
-        pass->work -= later; /* no reason to rest */
+        pass->work -= later; /* a later pass will take it */
         return later;
     }
     if (age >= HOT_EPOCHS || (int64_t)pass->hot_bytes >= share_of_limit(s, HOT_SHARE)) {
@@ -177,7 +177,7 @@ pass_end(struct store *s)
     struct compressor *z = &s->compressor;
     uint64_t rest = 1 + z->pass.work / (z->pass.compressed * 2 * ATTEMPT_WORK + PASS_WORK);
 
-    /* Refused writes end no epoch. */
+    /* With -M, a full store refuses writes, so no epoch would end a longer rest. */
     z->rest = !s->config.evict ? 1 : rest < REST_MAX ? (uint32_t)rest : REST_MAX;
     z->exhausted = true;
     z->page = 0;

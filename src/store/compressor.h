@@ -29,8 +29,9 @@ struct compressor_kind {
 
 /* Counts of one pass over all pages. */
 struct compressor_pass {
-    uint64_t work, compressed; /* chunks looked at, a vain attempt counting as many; items */
-    size_t hot_bytes;          /* that were left plain */
+    uint64_t work;       /* chunks looked at; a failed compression counts as several */
+    uint64_t compressed; /* items */
+    size_t hot_bytes;    /* of hot items that were left plain */
 };
 
 struct compressor {

@@ -11,7 +11,7 @@
 #define GAIN_MIN      8u   /* a value must shrink by one part in so many */
 #define PROBE_BYTES   128u /* of a value show whether it is random */
 #define TAKE_ROUNDS   16
-#define OVERDRAFT_PAGES 16u /* beyond the limit, with -M */
+#define EXTRA_PAGES   16u /* beyond the limit, with -M */
 #define SMALLEST_KIND 7 /* log2 of its largest chunk */
 
 unsigned
@@ -126,7 +126,7 @@ room_make(struct store_ctx *c, struct slab_class *k, enum compressor_source from
     }
     /* Without eviction, a full memory could never start to compress. */
     return s->config.evict ? alloc_by_removal(c, k)
-                           : slab_page_overdraw(&s->slab, k, OVERDRAFT_PAGES);
+                           : slab_page_grant_extra(&s->slab, k, EXTRA_PAGES);
 }
 
 /* Returns a chunk for a compressed item, or NULL. */

@@ -33,7 +33,7 @@ struct sample {
 };
 
 struct training {
-    struct sample taught, tested;
+    struct sample train, holdout;
     unsigned random_run;
 };
 
@@ -109,7 +109,7 @@ page_sample(struct store_ctx *c, struct training *t, uint32_t page, size_t at, s
             continue;
         }
         t->random_run = 0;
-        sample_add((t->taught.count + t->tested.count) % HELD_BACK == 0 ? &t->tested : &t->taught,
+        sample_add((t->train.count + t->holdout.count) % HELD_BACK == 0 ? &t->holdout : &t->train,
                    copy.value);
     }
     return at - k->per_page;
@@ -121,7 +121,7 @@ kind_sample(struct store_ctx *c, struct training *t, unsigned kind, size_t bytes
 {
     struct slab *s = &c->store->slab;
     uint32_t end = slab_page_end(s), from = (uint32_t)(rng_next(&c->rng) % end);
-    size_t step = bytes / (2 * t->taught.room) + 1, at = 0;
+    size_t step = bytes / (2 * t->train.room) + 1, at = 0;
 
     for (uint32_t i = 0; i < end && t->random_run < RANDOM_RUN; i++) {
         if (compressor_page_kind(s, (from + i) % end) == kind) {
@@ -173,7 +173,7 @@ kind_adopt(struct store_ctx *c, struct compressor_kind *k, unsigned dictionary, 
 static bool
 kind_learn(struct store_ctx *c, struct compressor_kind *k, const struct training *t, size_t room)
 {
-    const struct sample *s = &t->taught;
+    const struct sample *s = &t->train;
     char *content = malloc(room);
     unsigned id = 0;
 
@@ -185,10 +185,10 @@ kind_learn(struct store_ctx *c, struct compressor_kind *k, const struct training
     room = room < s->used / SAMPLE_TIMES_MIN ? room : s->used / SAMPLE_TIMES_MIN;
     size_t len = zstd_block_train(content, room, s->bytes, s->sizes, s->count);
     struct zstd_encoding *e = len > 0 ? zstd_block_encoding_new(slice_of(content, len)) : NULL;
-    float ratio = sample_ratio(c, &t->tested, e);
+    float ratio = sample_ratio(c, &t->holdout, e);
 
     if (ratio <= PAYS &&
-        ratio <= BETTER * sample_ratio(c, &t->tested,
+        ratio <= BETTER * sample_ratio(c, &t->holdout,
                                        c->store->dictionaries[k->dictionary].encoding)) {
         id = dictionary_add(c, slice_of(content, len), e);
     } else {
@@ -209,14 +209,14 @@ kind_train(struct store_ctx *c, unsigned kind, size_t bytes, size_t room)
     struct training t = { .random_run = 0 };
     bool trained = false, adopted = false;
 
-    if (sample_init(&t.taught, room * SAMPLE_TIMES) &&
-        sample_init(&t.tested, room * SAMPLE_TIMES / (HELD_BACK - 1))) {
+    if (sample_init(&t.train, room * SAMPLE_TIMES) &&
+        sample_init(&t.holdout, room * SAMPLE_TIMES / (HELD_BACK - 1))) {
         kind_sample(c, &t, kind, bytes);
-        trained = t.taught.used >= SAMPLE_BYTES_MIN;
+        trained = t.train.used >= SAMPLE_BYTES_MIN;
         adopted = trained && kind_learn(c, k, &t, room);
     }
-    sample_fini(&t.taught);
-    sample_fini(&t.tested);
+    sample_fini(&t.train);
+    sample_fini(&t.holdout);
     if (!adopted && k->recent > PAYS) {
         dictionary_retire(c, k->dictionary);
         k->dictionary = 0;

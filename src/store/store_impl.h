@@ -296,7 +296,7 @@ bool tombstone_gc_covers(const struct store_ctx *c, uint64_t hash, uint64_t vers
 uint64_t tombstone_gc_floor(const struct store *s, uint64_t hash);
 /* The same of all keys of a part. */
 uint64_t tombstone_gc_floor_of_part(const struct store *s, unsigned part);
-/* Of a key: this node's only, and other nodes' only. */
+/* The two parts of tombstone_gc_floor(): this node's removals, and other nodes'. */
 uint64_t tombstone_gc_floor_own(const struct store *s, uint64_t hash);
 uint64_t tombstone_gc_floor_learned(const struct store *s, uint64_t hash);
 /* True if there is room for another tombstone. */
@@ -413,7 +413,7 @@ evicted_log_note(struct store_ctx *c, const struct item *it)
 bool alloc_slow(struct store_ctx *c, struct slab_class *k, bool may_reclaim);
 /* The same, but takes free chunks of other classes only as a last resort. */
 bool alloc_by_removal(struct store_ctx *c, struct slab_class *k);
-/* The same, but takes only those. */
+/* Moves a page from a class with enough free chunks.  Returns false if there is none. */
 bool alloc_spare_page(struct store_ctx *c, struct slab_class *to);
 /* Returns the class with the cheapest page that is not in `excluded`; NULL: there is none. */
 struct slab_class *alloc_cheapest_class(struct store *s, uint64_t excluded);

@@ -537,7 +537,7 @@ slab_page_grant(struct slab *s, struct slab_class *to)
 }
 
 bool
-slab_page_overdraw(struct slab *s, struct slab_class *to, uint32_t most)
+slab_page_grant_extra(struct slab *s, struct slab_class *to, uint32_t most)
 {
     spin_lock(&to->lock);
     bool ok = atomic_load_explicit(&s->granted, memory_order_relaxed) < most &&

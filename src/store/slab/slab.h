@@ -251,7 +251,7 @@ void slab_trim(struct slab *s);
 /* Moves a page from the pool to a class. Returns false if there is none, or out of memory. */
 bool slab_page_grant(struct slab *s, struct slab_class *to);
 /* Adds a page to a class even beyond the limit, while fewer than `most` pages are beyond it. */
-bool slab_page_overdraw(struct slab *s, struct slab_class *to, uint32_t most);
+bool slab_page_grant_extra(struct slab *s, struct slab_class *to, uint32_t most);
 /* Moves a drained page directly to a class, regardless of the limit. Returns false if out of
  * memory; the page is then in the pool. */
 bool slab_page_pass(struct slab *s, uint32_t page, struct slab_class *to);
