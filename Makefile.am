@@ -233,6 +233,7 @@ libcluster_a_SOURCES = \
 	src/cluster/swim_output.c \
 	src/cluster/swim_probe.c \
 	src/cluster/swim_refused.c \
+	src/cluster/swim_silence.c \
 	src/cluster/swim_sync.c \
 	src/cluster/swim_update.c \
 	src/cluster/view.c \
@@ -301,6 +302,7 @@ libnode_a_SOURCES = \
 	src/node/core/conn_table.c \
 	src/node/core/conn_table.h \
 	src/node/core/exec_ctx.h \
+	src/node/core/heartbeat.h \
 	src/node/core/latency.c \
 	src/node/core/latency.h \
 	src/node/core/listener_protocol.h \
@@ -349,6 +351,7 @@ libnode_a_SOURCES = \
 	src/node/peer/link_stats.h \
 	src/node/peer/peers.c \
 	src/node/peer/peers.h \
+	src/node/peer/peers_evidence.c \
 	src/node/peer/sendq.c \
 	src/node/peer/sendq.h \
 	src/node/replication/handoff.c \
@@ -1523,6 +1526,8 @@ t_sim_nodes_LDFLAGS = \
 t_sim_nodes_LDADD = $(NODE_LIBS)
 t_sim_nodes_SOURCES = \
 	t/sim/cluster/convergence.c \
+	t/sim/cluster/failover_times.c \
+	t/sim/cluster/failover_times.h \
 	t/sim/cluster/fault_inject.c \
 	t/sim/cluster/fault_plan.c \
 	t/sim/cluster/fault_plan.h \
@@ -1988,6 +1993,9 @@ bench-copies: all
 	@$(AM_TESTS_ENVIRONMENT) BENCH_ONLY='$(BENCH_ONLY)' BENCH_ROUNDS='$(BENCH_ROUNDS)' \
 	    BENCH_SECONDS='$(BENCH_SECONDS)' BENCH_PAGE='$(abs_top_srcdir)/doc/performance.md' \
 	    $(PYTHON3) $(srcdir)/t/bench/copies.py
+bench-failover: all
+	@$(AM_TESTS_ENVIRONMENT) BENCH_ONLY='$(BENCH_ONLY)' BENCH_ROUNDS='$(BENCH_ROUNDS)' \
+	    $(PYTHON3) $(srcdir)/t/bench/failover.py
 bench-keys: all
 	@$(AM_TESTS_ENVIRONMENT) BENCH_ONLY='$(BENCH_ONLY)' BENCH_ROUNDS='$(BENCH_ROUNDS)' \
 	    BENCH_SECONDS='$(BENCH_SECONDS)' BENCH_PAGE='$(abs_top_srcdir)/doc/performance.md' \
@@ -2065,7 +2073,7 @@ cost-peers: all
 	@$(COST) peers
 else
 # Figures are of a build as it is shipped: one below this one.
-bench bench-compression bench-copies bench-keys bench-log bench-persist bench-stalls bench-tls cost cost-peers cost-update gossip-speed ring-speed sim:
+bench bench-compression bench-copies bench-failover bench-keys bench-log bench-persist bench-stalls bench-tls cost cost-peers cost-update gossip-speed ring-speed sim:
 	$(MKDIR_P) plain
 	cd plain && { test -f Makefile || $(SHELL) $(abs_top_srcdir)/configure CC='$(CC)'; }
 	cd plain && $(MAKE) $(AM_MAKEFLAGS) $@
@@ -2101,6 +2109,7 @@ help:
 	@echo 'make bench-cluster   three nodes beside three memcached behind twemproxy, likewise'
 	@echo 'make bench-compression  items, hits and CPU with compression; BENCH_ARGS=--help'
 	@echo 'make bench-copies    what it costs to keep each key on two nodes, likewise'
+	@echo 'make bench-failover  how long clients wait when a node is killed, vanishes or pauses'
 	@echo 'make bench-keys      what encryption between nodes costs, likewise'
 	@echo 'make bench-log       what it costs to write a log in BENCH_DIR=$(BENCH_DIR)'
 	@echo 'make bench-persist   what it costs to keep data on a disk, also beside Redis, likewise'
@@ -2148,6 +2157,7 @@ EXTRA_DIST += \
 	t/bench/compression.py \
 	t/bench/copies.py \
 	t/bench/keys.py \
+	t/bench/failover.py \
 	t/bench/hits.py \
 	t/bench/loads.py \
 	t/bench/main.py \
@@ -2197,4 +2207,4 @@ clean-local:
 distclean-local:
 	rm -rf fuzz packages plain tsan $(RELEASE_DIR)
 
-.PHONY: analyze bench bench-cluster bench-compression bench-copies bench-keys bench-log bench-persist bench-stalls bench-tls check-clone check-machine check-package check-stops check-tsan check-upgrade cost cost-peers cost-update docs fuzz fuzz-coverage gossip-speed help lint model ring-speed sim sim-disk sim-nodes soak soak-clients soak-cluster soak-persist twin twin-cluster
+.PHONY: analyze bench bench-cluster bench-compression bench-copies bench-failover bench-keys bench-log bench-persist bench-stalls bench-tls check-clone check-machine check-package check-stops check-tsan check-upgrade cost cost-peers cost-update docs fuzz fuzz-coverage gossip-speed help lint model ring-speed sim sim-disk sim-nodes soak soak-clients soak-cluster soak-persist twin twin-cluster

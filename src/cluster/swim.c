@@ -12,6 +12,7 @@ swim_config_defaults(struct swim_config *c)
         .seed = c->seed,
         .probe_interval = 400 * USEC_PER_MSEC,
         .probe_timeout = 200 * USEC_PER_MSEC,
+        .silence = 650 * USEC_PER_MSEC,
         .gossip_interval = 100 * USEC_PER_MSEC,
         .sync_interval = 15 * USEC_PER_SEC,
         .rejoin_interval = 10 * USEC_PER_SEC,
@@ -29,7 +30,7 @@ config_is_legal(const struct swim_config *c)
 {
     return c->self.id != 0 && c->probe_timeout > 0 && c->probe_interval >= 2 * c->probe_timeout &&
            c->gossip_interval > 0 && c->sync_interval > 0 && c->rejoin_interval > 0 &&
-           c->remember > 0 && c->alpha > 0 && c->beta > 0;
+           c->silence >= USEC_PER_MSEC && c->remember > 0 && c->alpha > 0 && c->beta > 0;
 }
 
 struct swim *
@@ -218,6 +219,7 @@ packet_step(struct swim *s, const struct swim_event *ev)
     if (ev->from == swim_self(s)->info->id) {
         return;
     }
+    swim_silence_heard(s, ev->from);
     for (size_t i = 0; i < ev->count; i++) {
         const struct gossip_message *m = &ev->message[i];
 
@@ -230,9 +232,11 @@ packet_step(struct swim *s, const struct swim_event *ev)
             break;
         case GOSSIP_ACK:
             swim_ack(s, m->seq);
+            swim_silence_answer(s, m, ev->from);
             break;
         case GOSSIP_NACK:
             swim_nack(s, m->seq, ev->from);
+            swim_silence_answer(s, m, ev->from);
             break;
         case GOSSIP_PING_REQ:
             if (!asked) {
@@ -349,7 +353,7 @@ event_step(struct swim *s, const struct swim_event *ev)
         swim_heard(s, ev->id, true);
         break;
     case SWIM_PEER_SILENT:
-        swim_peer_silent(s, ev->id);
+        swim_silence_begin(s, ev->id);
         break;
     case SWIM_CALL_REFUSED:
         swim_refused(s, ev->id);
@@ -398,6 +402,7 @@ wake_reckon(const struct swim *s)
         wake = swim_earlier(wake, s->suspicions.slot[first].deadline);
     }
     wake = swim_earlier(wake, swim_probe_wake(s));
+    wake = swim_earlier(wake, swim_silence_wake(s));
     wake = swim_earlier(wake, swim_sync_wake(s));
     return wake < s->now ? s->now : wake;
 }
@@ -447,6 +452,7 @@ swim_step(struct swim *s, const struct swim_event *ev, usec_t now, struct swim_o
     swim_judge(s);
     swim_probe_run(s);
     swim_refused_run(s);
+    swim_silence_run(s);
     gossip_run(s);
     swim_sync_run(s);
     if (s->forget_at <= s->now) {

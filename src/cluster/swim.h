@@ -12,6 +12,8 @@
  * and the receivers try to connect too. Refusals at two nodes declare the member dead. One is not
  * enough, because that node's own firewall may cause it. In a cluster of two, a retry counts.
  *
+ * A member that is silent on a data link is dead after config.silence, if helpers confirm that.
+ *
  * Id conflicts: a later run (greater nonce) at another address is rejected, unless the earlier one
  * has left or has been dead for 5 s. A new run at the same address replaces the old one at once.
  *
@@ -33,6 +35,7 @@ struct swim_config {
     uint64_t seed;                 /* of its random choices */
     usec_t   probe_interval;       /* 400 ms (wan: x 5) */
     usec_t   probe_timeout;        /* 200 ms; at most half of the interval */
+    usec_t   silence;              /* 650 ms: from SWIM_PEER_SILENT to the death */
     usec_t   gossip_interval;      /* 100 ms */
     usec_t   sync_interval;        /* 15 s: push/pull; longer above 32 members */
     usec_t   rejoin_interval;      /* 10 s, +-50 % */
@@ -69,7 +72,7 @@ enum swim_event_kind {
                          that it includes refutations */
     SWIM_TCP_ACK,     /* id: answered a probe by TCP */
     SWIM_HEARD,       /* id: sent something on a data link */
-    SWIM_PEER_SILENT, /* id: does not answer on a data link: probe it at once */
+    SWIM_PEER_SILENT, /* id: does not answer on a data link: watch it from now on */
     SWIM_CALL_REFUSED, /* id: refused a connection to its port, of a data link or of a probe by TCP:
                       no process listens there */
     SWIM_SEED,        /* addr: adds a seed, up to SWIM_SEEDS_MAX */

@@ -7,6 +7,7 @@
  * - swim_probe.c: direct and indirect probes
  * - swim_sync.c: seeds, push/pull, retrying dead members
  * - swim_refused.c: failure detection by refused connections
+ * - swim_silence.c: failure detection by silent data links
  *
  * Tested in t/unit/cluster/swim.c.
  */
@@ -17,7 +18,8 @@
 #include "cluster/swim.h"
 
 #define NEVER           INT64_MAX
-#define PROBES_MAX      4   /* concurrent: one round robin, the rest for SWIM_PEER_SILENT */
+#define SILENCES_MAX    4   /* silent members that are watched at once */
+#define CALLS_MAX       8   /* TCP probes requested in one step */
 #define HELPERS_MAX     8
 #define RELAYS_MAX      64  /* concurrent indirect pings for other nodes */
 #define DRAFTS_MAX      64  /* datagrams of one step */
@@ -62,6 +64,19 @@ struct probe {
     node_id          helper[HELPERS_MAX]; /* 0 once its nack came */
 };
 
+/* The watch of a member that is silent on a data link. */
+struct swim_silence {
+    node_id  id;
+    uint64_t incarnation;
+    uint32_t seq;        /* of all its pings */
+    usec_t   round_at;   /* of the next round */
+    unsigned rounds;     /* so far */
+    unsigned nacks;
+    unsigned nack_round; /* rounds at the last nack */
+    node_id  witness;    /* the sender of that nack */
+    bool     has_two;    /* nacks came from different helpers */
+};
+
 /* An indirect ping for another node. */
 struct relay {
     uint32_t            seq;  /* of our ping */
@@ -92,13 +107,14 @@ struct swim {
     bool                   starved; /* an allocation of this step failed */
     bool                   lonely;  /* no other member was known at the start of this step */
 
-    struct probe       probe[PROBES_MAX];
-    size_t             probes;    /* all from here on are free */
+    struct probe       probe;
     usec_t             probe_at;  /* time of the next round-robin probe */
     uint32_t           seq;
     struct relay      *relay;
     size_t             relay_count, relay_capacity;
     usec_t             relay_at;  /* the first deadline among them */
+    struct swim_silence silence[SILENCES_MAX];
+    size_t             silence_count;
 
     usec_t             gossip_phase; /* no_haste: rounds are at multiples of the interval from it */
     usec_t             gossip_last;  /* time of the last round */
@@ -128,7 +144,7 @@ struct swim {
     size_t                 change_count, change_capacity;
     struct cluster_addr    sync[SYNCS_MAX];
     size_t                 sync_count;
-    struct swim_tcp        tcp[PROBES_MAX];
+    struct swim_tcp        tcp[CALLS_MAX];
     size_t                 tcp_count;
 };
 
@@ -205,7 +221,8 @@ void swim_ping_req(struct swim *s, const struct swim_event *ev, const struct gos
 void swim_ack(struct swim *s, uint32_t seq);
 void swim_nack(struct swim *s, uint32_t seq, node_id from);
 void swim_heard(struct swim *s, node_id id, bool on_link);
-void swim_peer_silent(struct swim *s, node_id id);
+/* Asks random helpers to ping m with p->seq, and lists them in p. */
+void swim_ask_helpers(struct swim *s, struct probe *p, const struct member *m);
 /* Requests a TCP probe. */
 void swim_ask_by_tcp(struct swim *s, const struct member *m);
 
@@ -220,6 +237,18 @@ bool swim_was_refused(const struct swim *s, const struct member *m, node_id from
 /* Call when a member announces a new incarnation: discounts its refused connections. */
 void swim_refusals_void(struct swim *s, const struct member *m, const struct member_info *news);
 void swim_refused_run(struct swim *s);
+/* Tells m, then some dozen random members, that m is suspected or dead. */
+void swim_tell_all(struct swim *s, const struct member *m);
+
+/* -- swim_silence.c ---------------------------------------------------------------------------- */
+
+void swim_silence_begin(struct swim *s, node_id id);
+/* The member has sent something. */
+void swim_silence_heard(struct swim *s, node_id id);
+/* Handles an ACK or NACK. */
+void swim_silence_answer(struct swim *s, const struct gossip_message *m, node_id from);
+void swim_silence_run(struct swim *s);
+usec_t swim_silence_wake(const struct swim *s);
 
 /* -- swim_sync.c ------------------------------------------------------------------------------- */
 

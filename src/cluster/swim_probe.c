@@ -4,17 +4,6 @@
 
 /* -- one probe --------------------------------------------------------------------------------- */
 
-static struct probe *
-probe_of(struct swim *s, node_id id)
-{
-    for (size_t i = 0; i < s->probes; i++) {
-        if (s->probe[i].phase != PROBE_FREE && s->probe[i].id == id) {
-            return &s->probe[i];
-        }
-    }
-    return NULL;
-}
-
 static void
 probe_begin(struct swim *s, struct probe *p, const struct member *m)
 {
@@ -22,9 +11,6 @@ probe_begin(struct swim *s, struct probe *p, const struct member *m)
     struct draft *d = swim_draft(s, &m->info->addr, GOSSIP_PING);
 
     assert(p->phase == PROBE_FREE && member_is_here(m));
-    if (p >= &s->probe[s->probes]) {
-        s->probes = (size_t)(p - s->probe) + 1;
-    }
     *p = (struct probe){
         .phase = PROBE_DIRECT,
         .seq = ++s->seq,
@@ -64,25 +50,17 @@ helper_draw(struct swim *s, const struct probe *p)
 void
 swim_ask_by_tcp(struct swim *s, const struct member *m)
 {
-    if (!s->config.no_tcp && s->tcp_count < PROBES_MAX) {
+    if (!s->config.no_tcp && s->tcp_count < CALLS_MAX) {
         s->tcp[s->tcp_count].id = m->info->id;
         s->tcp[s->tcp_count++].addr = m->info->addr;
     }
 }
 
-/* After the direct ping has timed out: starts indirect pings and a TCP probe. */
-static void
-probe_ask_others(struct swim *s, struct probe *p)
+void
+swim_ask_helpers(struct swim *s, struct probe *p, const struct member *m)
 {
     unsigned wanted = s->config.indirect < HELPERS_MAX ? s->config.indirect : HELPERS_MAX;
-    uint16_t index = member_table_find(&s->table, p->id);
-    usec_t   late = s->now - p->ask_at;
 
-    p->phase = PROBE_INDIRECT;
-    p->end_at += late; /* the helpers need their time */
-    if (index == MEMBER_TABLE_NONE) {
-        return;
-    }
     for (unsigned tries = 0; tries < 10 * wanted && p->helpers < wanted; tries++) {
         uint16_t      helper = helper_draw(s, p);
         struct draft *d;
@@ -95,10 +73,24 @@ probe_ask_others(struct swim *s, struct probe *p)
         if (d != NULL) {
             d->seq = p->seq;
             d->id = p->id;
-            d->about = s->table.at[index].info->addr;
+            d->about = m->info->addr;
         }
     }
-    swim_ask_by_tcp(s, &s->table.at[index]);
+}
+
+/* After the direct ping has timed out: starts indirect pings and a TCP probe. */
+static void
+probe_ask_others(struct swim *s, struct probe *p)
+{
+    uint16_t index = member_table_find(&s->table, p->id);
+    usec_t   late = s->now - p->ask_at;
+
+    p->phase = PROBE_INDIRECT;
+    p->end_at += late; /* the helpers need their time */
+    if (index != MEMBER_TABLE_NONE) {
+        swim_ask_helpers(s, p, &s->table.at[index]);
+        swim_ask_by_tcp(s, &s->table.at[index]);
+    }
 }
 
 static void
@@ -137,9 +129,6 @@ round_take(struct swim *s)
         if (index == MEMBER_TABLE_NONE) {
             return MEMBER_TABLE_NONE;
         }
-        if (probe_of(s, m->info->id) != NULL) {
-            continue;
-        }
         if (m->state == MEMBER_ALIVE && now - m->heard < recent && m->skips < SKIPS_MAX) {
             m->skips++;
             continue;
@@ -165,7 +154,7 @@ round_step(struct swim *s)
     s->probe_at = s->now + interval * ((usec_t)s->awareness + 1);
     index = s->leaving ? (uint16_t)MEMBER_TABLE_NONE : round_take(s);
     if (index != MEMBER_TABLE_NONE) {
-        probe_begin(s, &s->probe[0], &s->table.at[index]);
+        probe_begin(s, &s->probe, &s->table.at[index]);
     } else if (swim_peers(s) == 0) {
         swim_score(s, -1); /* no sign of a local problem */
     }
@@ -257,11 +246,9 @@ swim_ack(struct swim *s, uint32_t seq)
 {
     struct draft *d;
 
-    for (size_t i = 0; i < s->probes; i++) {
-        if (s->probe[i].phase != PROBE_FREE && s->probe[i].seq == seq) {
-            probe_succeed(s, &s->probe[i]);
-            return;
-        }
+    if (s->probe.phase != PROBE_FREE && s->probe.seq == seq) {
+        probe_succeed(s, &s->probe);
+        return;
     }
     for (size_t i = 0; i < s->relay_count; i++) {
         if (s->relay[i].seq == seq) {
@@ -279,14 +266,12 @@ swim_ack(struct swim *s, uint32_t seq)
 void
 swim_nack(struct swim *s, uint32_t seq, node_id from)
 {
-    for (size_t i = 0; i < s->probes; i++) {
-        struct probe *p = &s->probe[i];
+    struct probe *p = &s->probe;
 
-        for (unsigned k = 0; p->phase == PROBE_INDIRECT && p->seq == seq && k < p->helpers; k++) {
-            if (p->helper[k] == from && from != 0) {
-                p->helper[k] = 0;
-                p->nacks++;
-            }
+    for (unsigned k = 0; p->phase == PROBE_INDIRECT && p->seq == seq && k < p->helpers; k++) {
+        if (p->helper[k] == from && from != 0) {
+            p->helper[k] = 0;
+            p->nacks++;
         }
     }
 }
@@ -294,32 +279,15 @@ swim_nack(struct swim *s, uint32_t seq, node_id from)
 void
 swim_heard(struct swim *s, node_id id, bool on_link)
 {
-    uint16_t      index = member_table_find(&s->table, id);
-    struct probe *p = probe_of(s, id);
+    uint16_t index = member_table_find(&s->table, id);
 
     if (index != MEMBER_TABLE_NONE && on_link) {
         s->table.at[index].heard = (uint32_t)(s->now >> 10);
     }
-    if (p != NULL) {
-        probe_succeed(s, p);
+    if (s->probe.phase != PROBE_FREE && s->probe.id == id) {
+        probe_succeed(s, &s->probe);
     }
-}
-
-void
-swim_peer_silent(struct swim *s, node_id id)
-{
-    uint16_t index = member_table_find(&s->table, id);
-
-    if (index == MEMBER_TABLE_NONE || index == 0 || s->leaving || probe_of(s, id) != NULL ||
-        !member_is_here(&s->table.at[index])) {
-        return;
-    }
-    for (size_t i = 1; i < PROBES_MAX; i++) {
-        if (s->probe[i].phase == PROBE_FREE) {
-            probe_begin(s, &s->probe[i], &s->table.at[index]);
-            return;
-        }
-    }
+    swim_silence_heard(s, id);
 }
 
 /* -- time -------------------------------------------------------------------------------------- */
@@ -327,23 +295,18 @@ swim_peer_silent(struct swim *s, node_id id)
 void
 swim_probe_run(struct swim *s)
 {
-    for (size_t i = 0; i < s->probes; i++) {
-        struct probe *p = &s->probe[i];
+    struct probe *p = &s->probe;
 
-        if (p->phase == PROBE_DIRECT && p->ask_at <= s->now) {
-            probe_ask_others(s, p);
-        }
-        if (p->phase == PROBE_INDIRECT && p->end_at <= s->now) {
-            probe_fail(s, p);
-        }
+    if (p->phase == PROBE_DIRECT && p->ask_at <= s->now) {
+        probe_ask_others(s, p);
     }
-    while (s->probes > 0 && s->probe[s->probes - 1].phase == PROBE_FREE) {
-        s->probes--;
+    if (p->phase == PROBE_INDIRECT && p->end_at <= s->now) {
+        probe_fail(s, p);
     }
     if (s->relay_at <= s->now) {
         relays_run(s);
     }
-    if (s->probe[0].phase == PROBE_FREE && s->probe_at <= s->now) {
+    if (p->phase == PROBE_FREE && s->probe_at <= s->now) {
         round_step(s);
     }
 }
@@ -351,26 +314,17 @@ swim_probe_run(struct swim *s)
 usec_t
 swim_probe_wake(const struct swim *s)
 {
-    usec_t wake = s->relay_at;
+    const struct probe *p = &s->probe;
 
-    if (s->probe[0].phase == PROBE_FREE && (swim_peers(s) > 0 || s->awareness > 0)) {
-        wake = swim_earlier(wake, s->probe_at);
+    if (p->phase != PROBE_FREE) {
+        return swim_earlier(s->relay_at, p->phase == PROBE_DIRECT ? p->ask_at : p->end_at);
     }
-    for (size_t i = 0; i < s->probes; i++) {
-        const struct probe *p = &s->probe[i];
-
-        if (p->phase != PROBE_FREE) {
-            wake = swim_earlier(wake, p->phase == PROBE_DIRECT ? p->ask_at : p->end_at);
-        }
-    }
-    return wake;
+    return swim_earlier(s->relay_at, swim_peers(s) > 0 || s->awareness > 0 ? s->probe_at : NEVER);
 }
 
 void
 swim_probe_shift(struct swim *s, usec_t by)
 {
-    for (size_t i = 0; i < s->probes; i++) {
-        s->probe[i].ask_at += by;
-        s->probe[i].end_at += by;
-    }
+    s->probe.ask_at += by;
+    s->probe.end_at += by;
 }

@@ -84,9 +84,8 @@ refusal_tell(struct swim *s, const struct cluster_addr *to, const struct member 
     }
 }
 
-/* Notifies the suspect, which may refute, then up to TOLD_MAX random members. */
-static void
-refusal_spread(struct swim *s, const struct member *m)
+void
+swim_tell_all(struct swim *s, const struct member *m)
 {
     const struct member_table *r = &s->table;
     size_t                     count = r->round_count < TOLD_MAX ? r->round_count : TOLD_MAX;
@@ -143,7 +142,7 @@ swim_refused(struct swim *s, node_id id)
     } else if (!is_fresh(s, one->refused_at)) {
         one->refused_at = s->now;
         swim_broadcast(s, index, GOSSIP_SUSPECT, self);
-        refusal_spread(s, m);
+        swim_tell_all(s, m);
         s->again_at = s->now + REFUSED_AGAIN;
     }
 }

@@ -104,6 +104,13 @@ view_node_is_replaced(const struct view_node *n)
     return n->state == MEMBER_DEAD && !n->in_ring && !n->in_next;
 }
 
+/* True if the node is given up for now.  One that is still a primary may well be alive. */
+static inline bool
+view_node_is_out(const struct view_node *n)
+{
+    return (n->state >= MEMBER_DEAD || n->place == RING_SYNCING_DISPUTED) && !n->serving;
+}
+
 /* The index of a node, or VIEW_NO_NODE. */
 uint16_t view_find(const struct view *v, node_id id);
 /* Formats the name of a node as cluster_member_name() does, or its ID if v is NULL or lacks it. */

@@ -462,7 +462,7 @@ self_init(struct membership *c, const struct member_info *given, usec_t now)
     c->self.incarnation = (uint64_t)(now / INCARNATION_UNIT);
     c->self.weight = (uint16_t)set->weight;
     c->self.phase = PHASE_JOINING;
-    c->self.features |= CLUSTER_OFFERS;
+    c->self.features |= CLUSTER_OFFERS | CLUSTER_PAUSES;
     c->self.version_min = CLUSTER_VERSION_MIN;
     c->self.version_max = CLUSTER_VERSION;
     c->self.keys = c->crypto ? keyring_digest(gossip_crypto_keyring(c->crypto)) : 0;
@@ -482,6 +482,7 @@ swim_make(struct membership *c, usec_t now)
     s.seed = rng_next(&c->rng);
     s.probe_interval = membership_scale(c, s.probe_interval);
     s.probe_timeout = membership_scale(c, s.probe_timeout);
+    s.silence = membership_scale_up(c, s.silence);
     s.gossip_interval = membership_scale(c, s.gossip_interval);
     s.sync_interval = membership_scale(c, s.sync_interval);
     s.rejoin_interval = membership_scale(c, s.rejoin_interval);
@@ -500,6 +501,7 @@ membership_new(const struct membership_config *config, usec_t now)
     c->settings = config->settings;
     c->metrics = config->metrics;
     c->node = config->node;
+    c->heartbeat = config->heartbeat;
     rng_init(&c->rng, config->seed);
     c->label = gossip_codec_label(c->settings->cluster.cluster_name);
     c->ops = ring_entries_new();

@@ -17,6 +17,7 @@
 #include "types/cluster.h"
 #include "types/metrics.h"
 
+struct heartbeat;
 struct membership;
 struct node;
 
@@ -27,6 +28,7 @@ struct membership_config {
     const struct keyring  *keys;     /* NULL: nothing is encrypted */
     uint64_t               seed;
     struct node           *node;     /* for its clock; pointer is stored. NULL: no skew detection */
+    struct heartbeat      *heartbeat; /* the node's; pointer is stored. NULL is allowed */
 };
 
 /* Returns NULL if out of memory. Free with membership_free(). */
@@ -120,7 +122,7 @@ void membership_on_state(struct membership *c, bool calls, bool secret,
                          const struct cluster_addr *from, struct slice bytes, usec_t now,
                          struct membership_out *out);
 void membership_tcp_ack(struct membership *c, node_id id, usec_t now, struct membership_out *out);
-/* A data link received from a member, or its circuit breaker opened. */
+/* A data link received from a member, or waits for it in vain. */
 void membership_peer_alive(struct membership *c, node_id id, usec_t now,
                            struct membership_out *out);
 void membership_peer_silent(struct membership *c, node_id id, usec_t now,

@@ -59,6 +59,8 @@ membership_addr_is(const struct cluster_addr *a, const struct cluster_addr *b)
 
 struct membership {
     struct node            *node;   /* may be NULL */
+    struct heartbeat       *heartbeat; /* may be NULL */
+    usec_t                  paused; /* its last pause that was handled */
     struct membership_clock clock;
     const struct settings  *settings;
     struct metrics         *metrics;
@@ -436,6 +438,13 @@ membership_scale(const struct membership *c, usec_t lan)
         return 2 * lan / 5;
     }
     return lan;
+}
+
+/* The same for a limit that the profile "local" must not shorten: a busy machine would reach it. */
+static inline usec_t
+membership_scale_up(const struct membership *c, usec_t lan)
+{
+    return membership_scale(c, lan) > lan ? membership_scale(c, lan) : lan;
 }
 
 static inline void

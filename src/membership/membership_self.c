@@ -2,6 +2,7 @@
  * membership_self.c - manages this node's own ring entry: join, resync, and defending the entry.
  */
 #include "membership/membership_impl.h"
+#include "node/core/node.h"
 #include <string.h>
 
 /* For the profile "lan"; see membership_scale(). */
@@ -9,6 +10,10 @@
 #define DEFEND_EVERY (5 * USEC_PER_SEC)    /* between two corrections of its entry */
 #define SLEPT_TIME   (30 * USEC_PER_SEC)   /* after a pause, it disputes no failover for this
                                               long */
+
+/* See membership_scale_up(). */
+#define PAUSE_MIN (600 * USEC_PER_MSEC) /* less than the silence of swim.h */
+#define IDLE_MAX  (450 * USEC_PER_MSEC) /* more than its probe interval, which wakes it anyway */
 
 /*
  * The stamp of an entry proposed without input from other nodes. It is below every regular stamp,
@@ -333,11 +338,32 @@ keep_step(struct membership *c, usec_t now)
 
 /* -- entry points ------------------------------------------------------------------------------ */
 
+/* True once after a pause of the process in which other nodes may have taken over its keys. */
+static bool
+self_was_paused(struct membership *c, usec_t now)
+{
+    bool can_fail_over = swim_alive(c->swim) > 1 && c->view->replicas > 1;
+    usec_t handled = c->paused;
+
+    if (!c->heartbeat) {
+        return false;
+    }
+    c->paused = heartbeat_beat(c->heartbeat, c->node ? node_time(c->node, now) : now);
+    atomic_store_explicit(&c->heartbeat->limit,
+                          can_fail_over ? membership_scale_up(c, PAUSE_MIN) : 0,
+                          memory_order_relaxed);
+    if (can_fail_over) {
+        membership_wake_by(c, now + membership_scale_up(c, IDLE_MAX));
+    }
+    c->view_stale |= c->paused != handled; /* the workers wait for a view */
+    return c->paused != handled;
+}
+
 void
 membership_self_step(struct membership *c, usec_t now)
 {
     c->taken = now < c->taken_until;
-    if (membership_is_late(c, now)) {
+    if (self_was_paused(c, now) || membership_is_late(c, now)) {
         c->slept_until = now + SLEPT_TIME;
         if (c->self.phase == PHASE_UP) {
             membership_agree_begin(c, now); /* a failover may have happened meanwhile */

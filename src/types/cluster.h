@@ -40,7 +40,7 @@ enum member_state { MEMBER_ALIVE, MEMBER_SUSPECT, MEMBER_DEAD, MEMBER_LEFT };
 /* A data link's observations of its peer. */
 enum member_evidence {
     EVIDENCE_HEARD,   /* it sent something */
-    EVIDENCE_SILENT,  /* it does not answer: its breaker opened */
+    EVIDENCE_SILENT,  /* it owes replies and sends nothing, or its breaker opened */
     EVIDENCE_REFUSED, /* it refused a connection: no process listens there */
     EVIDENCE_DIFFERS, /* it has ring entries that this node lacks */
 };
@@ -51,6 +51,8 @@ enum member_evidence {
 #define CLUSTER_OFFERS       2u
 /* it announces name and release; nodes of 0.1.0 relay this bit but drop those fields */
 #define CLUSTER_NAMED        4u
+/* it notices short pauses of its process, so it may be declared dead within a second */
+#define CLUSTER_PAUSES       16u
 
 /* A node's announcement. Only that node changes it, raising the incarnation each time. */
 struct member_info {

@@ -590,7 +590,7 @@ def datagrams(c):
 
 def silent_owner_delays_only_its_udp_socket(_):
     """A silent primary delays the requesting UDP socket for a while, and nothing else."""
-    with Cluster(3, "-U", "-1", "-t", "1", peer_timeout="2s") as c:
+    with Cluster(3, "-U", "-1", "-t", "1", peer_timeout="2s", replicas=1) as c:
         key, = c.keys_of(2, 1, b"slow")
         first, second = (Udp(c.node(0).ports["UDP INET"][0]) for _ in range(2))
         other = Udp(c.node(1).ports["UDP INET"][0])

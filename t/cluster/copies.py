@@ -28,10 +28,9 @@ UNSENT = 0.005  # s of writes that a killed node may not have replicated, at lev
 RATE = float(os.environ.get("COPIES_RATE", "6000"))  # operations a second, of all clients
 POINT = 0.01
 MOMENT = 0.05  # s
-PEER_TIMEOUT = 0.25  # s; the default
-# Where no request may fail.  A busy machine can hold a thread for the default time; a ring barrier
-# that times out takes a second, and still shows.  A soak keeps the default.
-SMOOTH = {} if "SOAK_SECONDS" in os.environ else {"peer_timeout": "900ms"}
+HELD_UP = 0.25  # s
+# Where no request may fail.  A ring barrier that times out takes a second, and must show.
+SMOOTH = {"peer_timeout": "900ms"}
 RECOVERY = 2 if not SANITIZED else 10  # s
 
 
@@ -152,10 +151,10 @@ class Trial:
 
     def recovered(self, at):
         """Returns the seconds from a fault until the first moment without waits or errors.  A
-        later request that the fault holds up waits for peer_timeout; a busy machine causes the
+        later request that the fault holds up waits at least HELD_UP; a busy machine causes the
         shorter waits."""
         spans = [(s.at, s.at + s.seconds) for s in self.load.slow
-                 if s.at < at + MOMENT or s.seconds >= PEER_TIMEOUT]
+                 if s.at < at + MOMENT or s.seconds >= HELD_UP]
         spans += [(e.at, e.at) for e in self.load.events if e.kind == "error"]
         end = at
         for first, last in sorted(spans):

@@ -248,7 +248,7 @@ def keys_of_a_killed_node_give_errors():
 
 def killed_process_is_detected_at_once():
     """SIGKILL of one of three: its machine refuses connections from then on, so that the others
-    need not wait as long as for one that is silent, which is 2 s."""
+    need not wait as long as for one that is silent and idle, which is 2 s."""
     took = []
     with Cluster(3, gossip_profile="lan") as c:
         its = member_id(c, 2) + ":state"
@@ -264,6 +264,29 @@ def killed_process_is_detected_at_once():
                 took.append(time.monotonic() - killed)
     tap.note("dead to all others after %.3f s" % min(took))
     tap.between(min(took), 0, 0.5, "a killed process is known to be dead at once")
+
+
+def frozen_node_fails_no_request():
+    """SIGSTOP of one of three, with the default peer_timeout and gossip_profile."""
+    with Cluster(3, write_level="all", gossip_profile=None, peer_timeout=None) as c:
+        c.rest()
+        for attempt in range(3):  # a busy machine may be late
+            if attempt > 0:
+                c.resume(2)
+                c.agree(3)
+                c.rest()
+            with Loads(c, (0, 1)) as loads:
+                stopped = go_on(loads, 20)
+                c.pause(2)
+                c.agree(2)
+                go_on(loads, 100)
+            failed = set(loads.kinds((0, 1, 2), stopped)) - {"hit", "stored"}
+            if not failed:
+                break
+        tap.note("the longest wait was %.2f s" % loads.slowest(stopped))
+        tap.is_(failed, set(), "requests wait for the replica of a frozen node", loads.told())
+        tap.is_(loads.wrong(), [], "no answer was a wrong one")
+        c.kill(2)
 
 
 def member_id(c, index):
@@ -421,6 +444,7 @@ if __name__ == "__main__":
     program_exists()
     tap.run([replicas_serve_keys_of_a_killed_node, keys_of_a_killed_node_miss,
              keys_of_a_killed_node_give_errors, killed_process_is_detected_at_once,
+             frozen_node_fails_no_request,
              multiget_survives_a_dead_node, suspended_node_delays_only_its_keys,
              leaving_node_causes_no_errors, joining_node_causes_no_errors,
              removed_node_returns_no_stale_values])

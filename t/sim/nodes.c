@@ -16,14 +16,16 @@
  *
  * usage: nodes [--seed N] [--seeds N] [--nodes N] [--users N] [--keys N] [--until SECONDS]
  *              [--skip N,N] [--cut SECONDS] [--cuts] [--plant WORD] [--plan] [--trace]
- *              [--watch KEY] [--shrink | --hunt | --planted [--page FILE]]
+ *              [--watch KEY] [--shrink | --hunt | --failover | --planted [--page FILE]]
  *
  * --cuts generates network partitions (partition_plan.c) instead of mixed faults; the default does
  * both. --shrink minimizes a failing run. --hunt runs each seed in its own process and lists the
  * failures. --planted finds the first seed that detects each mutant (mutants.h). The default runs
  * t/sim/seeds, the mutants with their known seeds, and 600 seeds as time allows. SIM_SECONDS in the
- * environment runs seeds for that long.
+ * environment runs seeds for that long. --failover checks the waits after single faults
+ * (failover_times.h); so does the default, with two seeds.
  */
+#include "cluster/failover_times.h"
 #include "cluster/seed_search.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -182,7 +184,8 @@ run_check(const struct run_options *w)
 
     snprintf(path, sizeof path, "%s/t/sim/seeds", top ? top : ".");
     count = run_listed(w, path, &figures);
-#ifndef MAGPIE_SANITIZERS /* mutants test the checks, which are the same in every build */
+#ifndef MAGPIE_SANITIZERS /* virtual times and the checks are the same in every build */
+    failover_times_check(seed, 2, false);
     if (seed_search_known() != 0) {
         return 1;
     }
@@ -249,7 +252,7 @@ skip_read(char *list)
 
 /* The selected mode. If none is set, the seeds are simply run. */
 struct task {
-    bool shrink, hunt, planted;
+    bool shrink, hunt, planted, failover;
     const char *page;
 };
 
@@ -257,9 +260,9 @@ static void
 option_flag(struct run_options *w, struct task *t, const char *name)
 {
     static const char *const names[] = { "--plan",   "--trace", "--fixed", "--cuts",
-                                         "--shrink", "--hunt",  "--planted" };
+                                         "--shrink", "--hunt",  "--planted", "--failover" };
     bool *const flags[] = { &w->plan, &w->trace, &w->fixed, &w->cuts,
-                            &t->shrink, &t->hunt, &t->planted };
+                            &t->shrink, &t->hunt, &t->planted, &t->failover };
 
     for (unsigned i = 0; i < sizeof flags / sizeof *flags; i++) {
         if (strcmp(name, names[i]) == 0) {
@@ -328,6 +331,10 @@ main(int argc, char **argv)
     }
     if (t.planted) {
         return seed_search_planted(t.page) != 0;
+    }
+    if (t.failover) {
+        failover_times_check(w.seed, w.seeds, w.trace);
+        return 0;
     }
     if (t.hunt) {
         return seed_search_seeds(&w) != 0;

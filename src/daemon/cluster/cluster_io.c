@@ -303,6 +303,7 @@ cluster_io_new(const struct cluster_io_config *config, struct cluster_io **ret,
         membership.settings = g->settings;
         membership.self = g->self;
         membership.node = config->node;
+        membership.heartbeat = &config->node->heartbeat;
         membership.keys = cluster_io_keys_ring(g, &ring);
         membership.seed = g->self.nonce ^ g->self.id ^ (uint64_t)clock_nsec() << 20;
         g->membership = membership_new(&membership, clock_now());

@@ -10,6 +10,7 @@
 #include "base/spin.h"
 #include "crypto/keyring.h"
 #include "node/core/clock_skew.h"
+#include "node/core/heartbeat.h"
 #include "node/core/node_config.h"
 #include "settings/settings.h"
 #include "types/metrics.h"
@@ -101,6 +102,7 @@ struct node {
     _Atomic uint64_t      swept;      /* held_number of the last sweep: ownership.h */
     _Atomic bool          gap;        /* this node has missed updates and must resync */
     struct clock_skew     skew;
+    struct heartbeat      heartbeat;
     _Atomic int           request;    /* enum node_request */
     _Atomic uint64_t      forget;     /* node_id of a dead member to remove; 0: none */
     _Atomic(char *)       join;       /* a new seed, as in the join setting, or NULL. The

@@ -109,6 +109,7 @@ struct worker {
     uint64_t              slept_view; /* view number at a stall. The node may have been declared
                                          dead, so it waits for a newer view */
     usec_t                slept_until; /* ... or until then */
+    usec_t                paused;     /* the last pause that it has seen: heartbeat.h */
     struct held_reply    *held_spare;
     struct worker_wal_waits wal_waits;
     unsigned              observed;   /* flags as of the last watch_refresh(); 0: none */

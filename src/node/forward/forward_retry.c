@@ -108,6 +108,19 @@ command_here(struct client *d, struct replyq_segment *slot, const struct command
 
 enum retry_result { RETRY_DONE, RETRY_WAIT, RETRY_NO_NODE };
 
+/* Returns the link to the primary that a NOT_OWNER has named, or NULL.  Ignores a node that has
+ * failed over: the sender's view is the older one. */
+static struct link *
+redirect_link(const struct worker *w, const struct request *r)
+{
+    uint16_t at = r->named != 0 ? view_find(w->view, r->named) : VIEW_NO_NODE;
+
+    if (at == VIEW_NO_NODE || view_node_is_out(&w->view->node[at])) {
+        return NULL;
+    }
+    return peers_at(w->peers, at);
+}
+
 /* Sends one command to its current primary. RETRY_NO_NODE: no other node will take over. */
 static enum retry_result
 command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
@@ -116,7 +129,7 @@ command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
     struct worker *w = d->worker;
     uint64_t hash = store_hash(k->c.key);
     uint16_t target = view_primary(w->view, k->c.key, hash);
-    struct link *named = r->named != 0 ? peers_at(w->peers, view_find(w->view, r->named)) : NULL;
+    struct link *named = redirect_link(w, r);
     struct link *l = named ? named : peers_at(w->peers, target);
     char *room;
 

@@ -103,6 +103,7 @@ static void
 flight_add(struct link *l, struct request *r)
 {
     struct request *before = l->last;
+    usec_t due = r->deadline;
 
     while (before && before->deadline > r->deadline) {
         before = before->prev;
@@ -119,9 +120,12 @@ flight_add(struct link *l, struct request *r)
     } else {
         l->first = r;
     }
-    l->flight++;
-    if (r->deadline < l->peers->due) {
-        l->peers->due = r->deadline;
+    if (l->flight++ == 0) {
+        l->awaited = l->peers->worker->now;
+        due = l->awaited + LINK_SILENCE < due ? l->awaited + LINK_SILENCE : due;
+    }
+    if (due < l->peers->due) {
+        l->peers->due = due;
     }
 }
 
@@ -443,7 +447,8 @@ redial_at(struct link *l, bool stood, usec_t now)
 {
     usec_t wait = REDIAL_BASE;
 
-    if (stood) {
+    /* An ending process may accept one more connection; only the next is refused. */
+    if (stood || (l->failures == 1 && now - l->lost < REDIAL_BASE)) {
         return now + (usec_t)rng_below(&l->peers->rng, REDIAL_FIRST);
     }
     for (unsigned i = 1; i < l->failures && wait < REDIAL_MAX; i++) {

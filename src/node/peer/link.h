@@ -34,6 +34,7 @@
 #define LINK_QUEUE_MAX  (8u << 20) /* bytes that wait to be sent; more are refused */
 #define LINK_FLIGHT_MAX 10000u     /* frames that await replies; more are refused */
 #define LINK_RENEWALS_MAX 8 /* deadline extensions for a slow but responding node */
+#define LINK_SILENCE    (100 * USEC_PER_MSEC) /* without input while replies are due: report it */
 
 struct held_wait;
 struct client;
@@ -125,11 +126,13 @@ struct link {
     bool                   is_dirty;   /* queued for peers_next_dirty() */
     bool                   news_good, news_bad, news_refused; /* for peers_next_evidence() */
     bool                   news_differs;        /* the peer has a different ring */
+    bool                   was_silent; /* that is the last evidence reported */
     struct breaker         breaker;
     unsigned               failures;   /* consecutive failed connects */
     usec_t                 dial_at;
     usec_t                 lost;       /* when its last connection ended */
     usec_t                 heard;      /* time of the last input */
+    usec_t                 awaited;    /* since when replies are due, or the last report of it */
     usec_t                 parts_at;   /* time of the last reply chunk */
     usec_t                 pinged;     /* time of the unanswered ping; 0: none */
     usec_t                 told;       /* when evidence was last reported */

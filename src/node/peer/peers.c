@@ -11,7 +11,6 @@
                                                   interval */
 #define PING_WAIT   USEC_PER_SEC               /* for the pong: then the connection is dead */
 #define HELD_LOOK   (20 * USEC_PER_MSEC)
-#define NEWS_EVERY  (500 * USEC_PER_MSEC)
 #define RX_SLACK    64u
 
 struct peers *
@@ -174,6 +173,8 @@ links_reroute(struct peers *p, const struct view *v, usec_t now)
 
         if (l && l->state != LINK_UP && l->first && !v->node[i].serving) {
             p->ops->reroute(l, now);
+        } else if (l && l->first && view_node_is_out(&v->node[i])) {
+            l->is_bad |= now - l->heard > LINK_SILENCE; /* closing it retries its requests */
         }
         if (l && p->ring_number != v->ring_number && v->node[i].serving) {
             p->ops->hand_over(l);
@@ -504,6 +505,13 @@ link_probe(struct link *l, usec_t now)
     }
 }
 
+/* Returns when the link counts as silent, or INT64_MAX. */
+static usec_t
+link_silent_at(const struct link *l)
+{
+    return l->first ? (l->heard > l->awaited ? l->heard : l->awaited) + LINK_SILENCE : INT64_MAX;
+}
+
 /* Returns the link's next timer. All timers are in the future after a tick. */
 static usec_t
 link_due(const struct link *l, usec_t now)
@@ -513,6 +521,9 @@ link_due(const struct link *l, usec_t now)
 
     if (l->first && l->first->deadline < due) {
         due = l->first->deadline;
+    }
+    if (link_silent_at(l) < due) {
+        due = link_silent_at(l);
     }
     if (l->state == LINK_DOWN && l->dial_at > now && l->dial_at < due) {
         due = l->dial_at;
@@ -548,6 +559,10 @@ peers_tick(struct peers *p, usec_t now)
             link_down(l, now);
             continue;
         }
+        if (now >= link_silent_at(l)) {
+            l->news_bad = true;
+            l->awaited = now;
+        }
         p->ops->expire(l, now);
         link_probe(l, now);
         p->ops->report_gap(l);
@@ -559,29 +574,4 @@ peers_tick(struct peers *p, usec_t now)
         link_show(l, now);
     }
     peers_finish(p); /* report_gap() opens frames, and a link must not be freed with one */
-}
-
-bool
-peers_next_evidence(struct peers *p, usec_t now, node_id *ret_id, enum member_evidence *ret_what)
-{
-    for (struct link *l = p->news_at ? p->news_at : p->first; l; l = l->next) {
-        if (!l->news_refused && !l->news_differs && !l->news_bad &&
-            !(l->news_good && now - l->told >= NEWS_EVERY)) {
-            continue;
-        }
-        *ret_id = l->node;
-        *ret_what = l->news_refused   ? EVIDENCE_REFUSED
-                    : l->news_differs ? EVIDENCE_DIFFERS
-                    : l->news_bad     ? EVIDENCE_SILENT
-                                      : EVIDENCE_HEARD;
-        l->told = now;
-        l->news_good = false;
-        l->news_bad = false;
-        l->news_refused = false;
-        l->news_differs = false;
-        p->news_at = l->next;
-        return true;
-    }
-    p->news_at = NULL;
-    return false;
 }

@@ -99,7 +99,7 @@ void peers_tick(struct peers *p, usec_t now);
 /*
  * Takes the next liveness evidence, for membership_peer_alive(), membership_peer_silent() and
  * membership_peer_refused(). Returns false if there is none. Reports a member as alive at most
- * twice a second.
+ * twice a second, and at once after a silence. Repeats a silence every LINK_SILENCE.
  */
 bool peers_next_evidence(struct peers *p, usec_t now, node_id *ret_id,
                          enum member_evidence *ret_what);

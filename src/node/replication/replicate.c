@@ -125,13 +125,6 @@ told_add(struct exec_ctx *x, struct request *frame)
     t->frame[t->count++] = frame;
 }
 
-/* True if a node needs no replication. One that is still a primary may well be alive. */
-static bool
-node_is_out(const struct view_node *n)
-{
-    return (n->state >= MEMBER_DEAD || n->place == RING_SYNCING_DISPUTED) && !n->serving;
-}
-
 /* Sends the record to one current or future replica. */
 static void
 send_to_replica(struct exec_ctx *x, uint16_t target, struct record *r, struct item *pinned)
@@ -143,7 +136,7 @@ send_to_replica(struct exec_ctx *x, uint16_t target, struct record *r, struct it
     if (!l) {
         return;
     }
-    if (node_is_out(n) || !frame_add(l, r, pinned)) {
+    if (view_node_is_out(n) || !frame_add(l, r, pinned)) {
         l->gap = true; /* even if it does not serve: it may be alive and in resync */
         x->acks.missed = x->acks.missed || n->serving;
         return;
@@ -235,7 +228,8 @@ replicate_relay(struct worker *w, const struct store_record *record)
     for (unsigned i = 0; i < n; i++) {
         struct link *l = peers_at(w->peers, target[i]);
 
-        if (l && (node_is_out(&w->view->node[target[i]]) || !frame_add(l, &r, record->pinned))) {
+        if (l &&
+            (view_node_is_out(&w->view->node[target[i]]) || !frame_add(l, &r, record->pinned))) {
             l->gap = true;
         } else if (l && !l->copying->has_relays) {
             l->copying->has_relays = true;
@@ -331,7 +325,7 @@ replicate_resend(struct link *l, struct request *r)
     const struct view *v = l->peers->worker->view;
     uint16_t target = v ? view_find(v, l->node) : VIEW_NO_NODE;
     const struct view_node *n = target == VIEW_NO_NODE ? NULL : &v->node[target];
-    bool is_here = !l->is_gone && n && !node_is_out(n);
+    bool is_here = !l->is_gone && n && !view_node_is_out(n);
 
     if (r->kind == REQUEST_OFFER) {
         handoff_lost(r);

@@ -47,14 +47,26 @@ worker_adopt(struct worker *w)
 /* Time to learn whether this node was declared dead during the stall. */
 #define SLEPT_WAIT (500 * USEC_PER_MSEC)
 
-void
-worker_turn(struct worker *w, usec_t now)
+/* Suspends serving after a stall of this thread or a pause of the process. */
+static inline void
+worker_notice_stall(struct worker *w, usec_t now)
 {
-    if (__builtin_expect(w->view != NULL, 0) && now - w->now > SLEPT_MIN &&
+    usec_t paused = heartbeat_beat(&w->node->heartbeat, now);
+
+    if (__builtin_expect(paused != w->paused || now - w->now > SLEPT_MIN, 0) &&
         w->view->replicas > 1 &&
         atomic_load_explicit(&w->node->clock_held, memory_order_relaxed) == 0) {
         w->slept_view = w->view->number;
         w->slept_until = now + SLEPT_WAIT;
+    }
+    w->paused = paused;
+}
+
+void
+worker_turn(struct worker *w, usec_t now)
+{
+    if (__builtin_expect(w->view != NULL, 0)) {
+        worker_notice_stall(w, now);
     }
     w->now = now;
     store_turn(w->ctx, now);

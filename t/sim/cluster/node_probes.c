@@ -16,7 +16,7 @@
 
 /* Per operation. A node retries every 5 ms to find the primary, and the ring barrier can last a
  * second. */
-#define FORWARDS_MAX 250u
+#define FORWARDS_MAX 1000u /* one for each ms of peer_timeout */
 
 /* Returns the operation that a command belongs to, or 0 if unknown. */
 static uint32_t

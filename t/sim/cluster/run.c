@@ -352,7 +352,13 @@ run_plan(const struct plan *p, uint64_t seed, const char *repeat, bool trace, en
     run_current = r;
     run_begin_keys(r);
     run_boot(r);
+    if (figures->on_begin) {
+        figures->on_begin(r, figures->arg);
+    }
     run_talk(r);
+    if (figures->on_end) {
+        figures->on_end(r, figures->arg);
+    }
     run_calm(r);
     run_close(r);
     if (r->disputed_at >= 0) {

@@ -75,6 +75,10 @@ struct run_figures {
     uint64_t events, operations, hits, misses, unknown, unflushed, undecided, errors;
     uint64_t executed, forwarded, frames, evictions, key_changes;
     usec_t settled_max, talked, disputed;
+    /* Called before the clients start and before the faults are ended.  Both or none are set. */
+    void (*on_begin)(struct run *r, void *arg);
+    void (*on_end)(struct run *r, void *arg);
+    void *arg;
 };
 uint64_t run_plan(const struct plan *p, uint64_t seed, const char *repeat, bool trace,
                   enum mutant mutant, struct run_figures *figures);

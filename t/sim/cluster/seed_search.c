@@ -49,12 +49,12 @@ mutant_seed(enum mutant p, uint64_t first, unsigned most, char why[RUN_WHY_MAX])
 
 /* A seed known to detect each mutant; see doc/simulation.md. */
 static const unsigned known[MUTANTS] = {
-    [MUTANT_SWAP] = 1,       [MUTANT_DROP] = 1,      [MUTANT_TWICE] = 3,
+    [MUTANT_SWAP] = 1,       [MUTANT_DROP] = 1,      [MUTANT_TWICE] = 10,
     [MUTANT_FORGET] = 1,     [MUTANT_UNDELETED] = 1, [MUTANT_UNFLUSHED] = 8,
     [MUTANT_STALE] = 1,      [MUTANT_SILENT] = 1,    [MUTANT_UNTOLD] = 1,
-    [MUTANT_HASTY] = 87,     [MUTANT_NAMELESS] = 4,  [MUTANT_UNBURIED] = 22,
-    [MUTANT_DEPOSED] = 51,   [MUTANT_EARLY] = 4,     [MUTANT_HALF] = 144,
-    [MUTANT_TRUSTING] = 3,   [MUTANT_CONTENT] = 57,  [MUTANT_DROPPED] = 6,
+    [MUTANT_HASTY] = 56,     [MUTANT_NAMELESS] = 4,  [MUTANT_UNBURIED] = 3,
+    [MUTANT_DEPOSED] = 58,   [MUTANT_EARLY] = 4,     [MUTANT_HALF] = 144,
+    [MUTANT_TRUSTING] = 3,   [MUTANT_CONTENT] = 57,  [MUTANT_DROPPED] = 3,
 };
 
 unsigned

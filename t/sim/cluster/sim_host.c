@@ -667,6 +667,7 @@ host_start_control(struct host *h)
     struct membership_config config = {
         .settings = &h->settings,
         .metrics = &h->node->shared,
+        .heartbeat = &h->node->heartbeat,
         .seed = h->world->seed * 64 + h->index + (uint64_t)h->runs * 4096,
         .keys = h->keys.count > 0 ? &h->keys : NULL,
         .self = { .id = host_id(h->index),

@@ -50,6 +50,7 @@ struct world {
     bool           refuses;         /* machines of processes that were killed refuse connections */
     bool           walled[NODES][NODES];  /* so does a firewall between one and the other */
     int            lost_percent;
+    bool           is_old;          /* nodes that start lack CLUSTER_PAUSES */
     struct swim_config config;
     struct flight  flight[FLIGHTS];
     size_t         flights;
@@ -90,7 +91,8 @@ info_of(int node, uint64_t incarnation)
     struct member_info info = { .id = id_of(node), .incarnation = incarnation,
                                 .nonce = incarnation * 1000000 + 1, .addr = addr_of(node),
                                 .client_port = 11211, .weight = 1, .workers = 4,
-                                .phase = PHASE_UP, .version_min = 1, .version_max = 1 };
+                                .phase = PHASE_UP, .version_min = 1, .version_max = 1,
+                                .features = world.is_old ? 0 : CLUSTER_PAUSES };
 
     snprintf(info.host, sizeof info.host, "node-%d.example", node);
     return info;
@@ -977,20 +979,103 @@ Test(swim, active_peer_is_probed_less)
     world_end();
 }
 
-Test(swim, silent_peer_is_probed_at_once)
-{
-    usec_t begin;
+/* -- data links that are silent ---------------------------------------------------------------- */
 
-    cluster_begin(10, 17);
-    begin = world.now;
-    node_kill(4);
-    node_step(0, &(struct swim_event){ .kind = SWIM_PEER_SILENT, .id = id_of(4) });
-    node_step(0, &(struct swim_event){ .kind = SWIM_PEER_SILENT, .id = id_of(4) });
-    cr_expect(flying(GOSSIP_PING, 4) != NULL);
-    world_run(begin + 4 * SEC);
-    cr_expect(noted(0, SWIM_SUSPECTED, 4) <= begin + world.config.probe_interval);
-    cr_expect(noted(0, SWIM_SUSPECTED, 4) != 0);
+static void
+silent(int by, int of)
+{
+    node_step(by, &(struct swim_event){ .kind = SWIM_PEER_SILENT, .id = id_of(of) });
+}
+
+static void
+cut_both(int a, int b)
+{
+    world.cut[a][b] = world.cut[b][a] = world.cut_tcp[a][b] = true;
+}
+
+Test(swim, silent_peer_is_dead_for_all_after_the_limit)
+{
+    static const int sizes[] = { 2, 3, 5, 20 };
+
+    for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
+        usec_t limit;
+
+        cluster_begin(sizes[i], 17);
+        limit = world.now + world.config.silence;
+        node_kill(1);
+        silent(0, 1);
+        world_run(limit - MSEC);
+        silent(0, 1);
+        cr_expect(zero(sz, noted_count(SWIM_DIED)), "%d nodes", sizes[i]);
+        world_run(limit + 2 * MSEC);
+        cr_expect(eq(sz, noted_count(SWIM_DIED), (size_t)sizes[i] - 1), "%d nodes", sizes[i]);
+        world_end();
+    }
+}
+
+Test(swim, silent_peer_that_answers_a_helper_or_tcp_is_not_suspected)
+{
+    cluster_begin(3, 17);
+    cut_both(0, 1);
+    silent(0, 1);
+    world_run(world.now + 3 * SEC);
+    cr_expect(zero(sz, noted_count(SWIM_SUSPECTED) + noted_count(SWIM_DIED)));
     world_end();
+
+    cluster_begin(2, 17);
+    world.cut[0][1] = world.cut[1][0] = true;
+    silent(0, 1);
+    world_run(world.now + 3 * SEC);
+    cr_expect(zero(sz, noted_count(SWIM_SUSPECTED) + noted_count(SWIM_DIED)));
+    world_end();
+}
+
+Test(swim, silence_without_enough_witnesses_is_only_a_suspicion)
+{
+    static const struct { int nodes, reached; } row[] = { { 3, 0 }, { 5, 0 }, { 5, 1 } };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        cluster_begin(row[i].nodes, 17);
+        for (int k = 1 + row[i].reached; k < row[i].nodes; k++) {
+            cut_both(0, k);
+            cut_both(row[i].reached, k);
+        }
+        silent(0, 2);
+        world_run(world.now + 1200 * MSEC);
+        cr_expect(eq(int, held(0, 2), MEMBER_SUSPECT), "row %zu", i);
+        world_end();
+    }
+}
+
+/* It would serve its old values after a pause of a second. */
+Test(swim, silent_peer_of_an_older_release_is_only_suspected)
+{
+    cluster_begin(2, 17);
+    world.is_old = true;
+    node_start(2, 1000);
+    node_seed(2, 0);
+    world_run(world.now + 5 * SEC);
+    node_kill(2);
+    silent(0, 2);
+    world_run(world.now + 1200 * MSEC);
+    cr_expect(eq(int, held(0, 2), MEMBER_SUSPECT));
+    world_end();
+}
+
+Test(swim, pause_of_the_observer_does_not_count_as_silence)
+{
+    for (usec_t after = 0; after < 650 * MSEC; after += 45 * MSEC) {
+        cluster_begin(2, 17);
+        world.stopped[1] = true;
+        silent(0, 1);
+        world_run(world.now + after);
+        world.stopped[0] = true;
+        world_run(world.now + 700 * MSEC);
+        world.stopped[0] = world.stopped[1] = false;
+        world_run(world.now + 3 * SEC);
+        cr_expect(zero(sz, noted_count(SWIM_DIED)), "after %d us", (int)after);
+        world_end();
+    }
 }
 
 /* -- connections that are refused -------------------------------------------------------------- */

@@ -216,7 +216,7 @@ Test(membership, profiles)
 }
 
 /* A data link that is alive speaks for its node; one that is not makes swim ask at once. */
-Test(membership, silent_link_triggers_a_probe)
+Test(membership, silent_link_triggers_a_failover)
 {
     struct membership_out out;
 
@@ -227,10 +227,10 @@ Test(membership, silent_link_triggers_a_probe)
     membership_peer_silent(world.node[0].control, id_of(2), world.now, &out);
     obey(0, &out);
     pass(1200 * MSEC);
-    cr_expect(ne(int, state_at(0, 2), MEMBER_ALIVE));
+    cr_expect(eq(int, state_at(0, 2), MEMBER_DEAD));
     membership_peer_alive(world.node[0].control, 424242, world.now, &out);
     obey(0, &out);
-    agree(3, 3);
+    agree(3, 2);
 }
 
 /* The machine of a process that was killed refuses connections: soon all workers know. */

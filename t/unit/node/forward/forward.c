@@ -15,7 +15,7 @@ static char own[64], near[64], far[64]; /* keys of node 0, which is asked, of no
 static void
 begin(const char *const *options)
 {
-    mesh_init(&m, 3, options);
+    mesh_init(&m, 3, options ? options : (const char *const[]){ "peer_timeout=250ms", NULL });
     mesh_client(&m, 0, &d);
     mesh_key(&m, 0, "own", 0, own);
     mesh_key(&m, 1, "near", 0, near);
@@ -455,6 +455,41 @@ Test(forward, silent_peer_times_out)
     m.held[0][1] = false;
     mesh_pump(&m);
     says(keyed("get %n\r\n"), keyed("VALUE %n 0 1\r\nx\r\nEND\r\n"));
+    end();
+}
+
+/* Returns what node 0 reports about node 1, or -1. */
+static int
+evidence(void)
+{
+    enum member_evidence what;
+    int found = -1;
+    node_id id;
+
+    while (peers_next_evidence(m.node[0].worker->peers, m.node[0].now, &id, &what)) {
+        found = id == mesh_id(1) ? (int)what : found;
+    }
+    return found;
+}
+
+Test(forward, silence_is_reported_until_the_peer_answers)
+{
+    begin((const char *const[]){ NULL });
+    ring_settle();
+    says(keyed("get %n\r\n"), "END\r\n");
+    mesh_wait(&m, 600 * USEC_PER_MSEC);
+    cr_expect(eq(int, evidence(), -1), "old input proves nothing, and idle links are not silent");
+    m.held[0][1] = true;
+    says(keyed("get %n\r\n"), "");
+    for (int i = 0; i < 2; i++) {
+        mesh_wait(&m, LINK_SILENCE - USEC_PER_MSEC);
+        cr_expect(eq(int, evidence(), -1));
+        mesh_wait(&m, USEC_PER_MSEC);
+        cr_expect(eq(int, evidence(), EVIDENCE_SILENT));
+    }
+    m.held[0][1] = false;
+    mesh_pump(&m);
+    cr_expect(eq(int, evidence(), EVIDENCE_HEARD));
     end();
 }
 

@@ -16,7 +16,7 @@ static char         key[64]; /* of node 1 */
 static void
 begin(void)
 {
-    mesh_init(&m, 3, NULL);
+    mesh_init(&m, 3, (const char *const[]){ "peer_timeout=250ms", NULL });
     m.replicas = 2;
     mesh_settle(&m);
     mesh_key(&m, 1, "k", 0, key);

@@ -456,7 +456,7 @@ heal(struct trial *t)
 static void
 trial_run(struct trial *t, uint64_t seed)
 {
-    static const char *const options[] = { "memory_limit=64m", NULL };
+    static const char *const options[] = { "memory_limit=64m", "peer_timeout=250ms", NULL };
 
     memset(t, 0, sizeof *t);
     t->seed = seed;

@@ -316,7 +316,7 @@ Test(udp_session_remote, flush_all_reaches_every_node)
 Test(udp_session_remote, multiget_end_waits_for_all_keys_in_error_mode)
 {
     static const char *const options[] = { "peer_error=error", "item_size_max=8m",
-                                           "memory_limit=64m", NULL };
+                                           "memory_limit=64m", "peer_timeout=250ms", NULL };
     char head[128];
 
     mesh_again(options);

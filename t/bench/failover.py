@@ -1,0 +1,111 @@
+"""Measures how long clients wait when one node is killed, vanishes or pauses, with default settings.
+
+One client for each other node stores and reads 200 keys in turn.  "outage" is the time from the
+fault to the last reply that was an error, a miss or slower than 20 ms.  Cutting a node off needs
+root and nft; that row is left out without them.
+
+usage: failover.py; MAGPIED names the program, BENCH_ROUNDS the rounds, BENCH_ONLY a word of a row
+"""
+
+import os
+import statistics
+import subprocess
+import sys
+import time
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "cluster")]
+sys.dont_write_bytecode = True
+
+from cluster import Cluster  # noqa: E402
+from machines import Load  # noqa: E402
+from network import Network  # noqa: E402
+
+KEYS = [b"key-%d" % i for i in range(200)]
+SLOW = 0.02  # s
+QUIET = 1.2  # s without a bad reply end a round
+
+
+class Client(Load):
+    """Records (end, failed) of each bad reply."""
+
+    def __init__(self, node):
+        super().__init__(self.ask)
+        self.conn, self.bad = node.conn(), []
+
+    def ask(self, number):
+        key, began = KEYS[number // 2 % len(KEYS)], time.monotonic()
+        good = self.conn.get(key) == key if number % 2 else self.conn.set(key, key) == b"STORED\r\n"
+        if not good or time.monotonic() - began > SLOW:
+            self.bad.append((time.monotonic(), not good))
+
+
+def pause(c, network):
+    c.pause(0)
+    time.sleep(0.5)
+    c.resume(0)
+
+
+def cut(c, network):
+    network.shell("ip link set port0 nomaster")
+    c.paused.add(0)
+
+
+FAULTS = {"killed": lambda c, network: c.node(0).proc.kill(),
+          "frozen": lambda c, network: c.pause(0),
+          "cut off": cut,
+          "paused for 0.5 s": pause}
+
+
+def measure(fault, nodes, level, network):
+    """Returns the outage in seconds, the failed requests, and the deaths that node 1 has seen."""
+    places = {"hosts": network.hosts[:nodes], "under": [network.under(i) for i in range(nodes)]} \
+        if fault is cut else {}
+    c = Cluster(nodes, "-t", "2", gossip_profile=None, peer_timeout=None, write_level=level,
+                **places)
+    try:
+        c.rest()
+        c.owners(KEYS)
+        clients = [Client(c.node(i)).__enter__() for i in range(1, nodes)]
+        time.sleep(0.5)
+        began = time.monotonic()
+        fault(c, network)
+        while time.monotonic() < QUIET + max([began] + [k.bad[-1][0] for k in clients if k.bad]):
+            time.sleep(0.1)
+        for client in clients:
+            client.__exit__(None, None, None)
+        bad = [one for client in clients for one in client.bad if one[0] > began]
+        return (max([began] + [at for at, _ in bad]) - began, sum(failed for _, failed in bad),
+                c.node(1).figure("died"))
+    finally:
+        for index in range(nodes):
+            c.kill(index)
+        if fault is cut:
+            network.shell("ip link set port0 master bridge0")
+
+
+def run():
+    rounds = int(os.environ.get("BENCH_ROUNDS") or 4)
+    rows = {name: f for name, f in FAULTS.items() if os.environ.get("BENCH_ONLY", "") in name}
+    try:
+        network = Network(5)
+    except (OSError, subprocess.CalledProcessError):
+        network = None
+        rows.pop("cut off", None)
+    print("| one node is | nodes | outage, ms: median | longest | failed requests | deaths |")
+    print("|---|---|---|---|---|---|")
+    try:
+        for name, fault in rows.items():
+            for nodes in (2, 3, 5):
+                outages, failed, deaths = zip(*(
+                    measure(fault, nodes, ("one", "all")[n % 2], network) for n in range(rounds)))
+                print("| %s | %d | %.0f | %.0f | %d | %d |" % (
+                    name, nodes, 1000 * statistics.median(outages), 1000 * max(outages),
+                    sum(failed), sum(deaths)), flush=True)
+    finally:
+        if network:
+            network.close()
+
+
+if __name__ == "__main__":
+    run()

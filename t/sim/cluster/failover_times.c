@@ -1,0 +1,166 @@
+#include "failover_times.h"
+#include "cluster/view.h"
+#include "run.h"
+#include <inttypes.h>
+
+#define MSEC    USEC_PER_MSEC
+#define FOREVER (60 * USEC_PER_SEC)
+
+struct row {
+    const char *name;
+    enum fault_kind kind;
+    usec_t span;
+    bool fails_over;
+    usec_t wait_max; /* 0: requests may fail or wait */
+    unsigned nodes_min;
+};
+
+static const struct row rows[] = {
+    { "a process is killed", FAULT_CRASH, FOREVER, true, 100 * MSEC, 2 },
+    { "a machine loses power", FAULT_POWER, FOREVER, true, 850 * MSEC, 2 },
+    { "a node is cut off", FAULT_PARTITION, FOREVER, true, 850 * MSEC, 2 },
+    { "a node pauses for 1.3 s", FAULT_STOP, 1300 * MSEC, true, 850 * MSEC, 2 },
+    { "a node pauses for 0.5 s", FAULT_STOP, 500 * MSEC, false, 550 * MSEC, 2 },
+    { "one link fails", FAULT_BLOCK, FOREVER, false, 0, 3 },
+    { "5 % of the packets are lost", FAULT_LOSS, FOREVER, false, 0, 2 },
+};
+
+struct trial {
+    const struct row *row;
+    uint64_t held[SITES_MAX]; /* view.held_number before the fault; a resync raises it */
+    usec_t waited;
+    bool trace;
+};
+
+/* True if the clients of this host are to be served. */
+static bool
+host_counts(const struct run *r, const struct row *row, unsigned host)
+{
+    return !row->fails_over || host != r->plan.fault[0].a;
+}
+
+/* Fails if a read returned a value that an acknowledged write had replaced. */
+static void
+check_fresh(struct run *r, uint32_t number)
+{
+    const struct history *h = &r->history;
+    const struct operation *read = &h->op[number];
+
+    if (read->kind > REQ_GAT || read->done != DONE_OK || read->newest == 0) {
+        return;
+    }
+    for (uint32_t i = read->newest + 1; i < number; i++) {
+        const struct operation *w = &h->op[i];
+
+        if (w->key == read->key && w->kind == REQ_SET && w->done == DONE_OK &&
+            w->began > h->op[read->newest].ended && w->ended < read->began) {
+            sim_fail(&r->world, "operation %u reads a value that %u has replaced", number, i);
+        }
+    }
+}
+
+static void
+check_host(struct run *r, const struct trial *t, struct host *h)
+{
+    const struct view *v = atomic_load(&h->node->view);
+    int64_t deaths = host_metric(h, M_CLUSTER_DIED);
+
+    if ((deaths > 0) != t->row->fails_over) {
+        sim_fail(&r->world, "node %u has seen %" PRId64 " deaths", h->index, deaths);
+    }
+    if (t->row->wait_max == 0) {
+        return;
+    }
+    if (host_metric(h, M_FORWARD_MISSES) + host_metric(h, M_FORWARD_ERRORS) > 0) {
+        sim_fail(&r->world, "requests have failed at node %u", h->index);
+    }
+    if (!t->row->fails_over && v->held_number != t->held[h->index]) {
+        sim_fail(&r->world, "node %u has resynced", h->index);
+    }
+}
+
+static void
+on_begin(struct run *r, void *arg)
+{
+    struct trial *t = arg;
+
+    for (usec_t end = r->world.now + 200 * MSEC; sim_clock_step(&r->world, end);) {
+        /* the comparisons of the start come to an end */
+    }
+    for (unsigned i = 0; i < r->host_count; i++) {
+        t->held[i] = atomic_load(&r->host[i].node->view)->held_number;
+    }
+}
+
+static void
+on_end(struct run *r, void *arg)
+{
+    struct trial *t = arg;
+
+    for (unsigned i = 0; i < r->host_count; i++) {
+        if (host_counts(r, t->row, i)) {
+            check_host(r, t, &r->host[i]);
+        }
+    }
+    for (unsigned i = 0; t->row->wait_max > 0 && i < r->plan.users; i++) {
+        if (r->user[i].errors > 0 && r->user[i].at != r->plan.fault[0].a) {
+            sim_fail(&r->world, "client %u has got errors", i);
+        }
+    }
+    for (uint32_t i = 1; t->row->wait_max > 0 && i < r->history.count; i++) {
+        const struct operation *o = &r->history.op[i];
+        usec_t waited = (o->done == DONE_PENDING ? r->world.now : o->ended) - o->began;
+
+        if (t->row->kind == FAULT_STOP && r->plan.level == WRITE_LEVEL_ALL) {
+            check_fresh(r, i);
+        }
+        if (o->done == DONE_UNKNOWN || !host_counts(r, t->row, o->host)) {
+            continue; /* noreply */
+        }
+        if (waited > t->row->wait_max) {
+            sim_fail(&r->world, "operation %u has waited for %" PRId64 " us", i, waited);
+        }
+        t->waited = waited > t->waited ? waited : t->waited;
+    }
+}
+
+static void
+trial_run(struct trial *t, unsigned nodes, uint64_t seed)
+{
+    unsigned victim = (unsigned)(seed % nodes);
+    struct run_figures figures = { .on_begin = on_begin, .on_end = on_end, .arg = t };
+    struct plan p = {
+        .watch = -1, .nodes = nodes, .users = 12, .keys = 40, .workers = 2, .depth = 60,
+        .think = 5 * MSEC, .replicas = 2, .until = 2500 * MSEC, .faults = 1,
+        .level = seed % 2 ? WRITE_LEVEL_ALL : WRITE_LEVEL_ONE,
+        .fault[0] = { .kind = t->row->kind, .at = 500 * MSEC + (usec_t)(seed * 37 % 400) * MSEC,
+                      .span = t->row->span, .a = victim, .b = (victim + 1) % nodes,
+                      .mask = 1u << victim, .amount = 0.05 },
+    };
+    char repeat[160];
+
+    snprintf(repeat, sizeof repeat, "t/sim/nodes --failover --seed %" PRIu64 " # %s, %u nodes",
+             seed, t->row->name, nodes);
+    (void)run_plan(&p, seed, repeat, t->trace, MUTANT_NOTHING, &figures);
+}
+
+void
+failover_times_check(uint64_t first_seed, uint64_t seeds, bool trace)
+{
+    static const unsigned sizes[] = { 2, 3, 5 };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        printf("nodes: %s:", rows[i].name);
+        for (size_t k = 0; k < sizeof sizes / sizeof *sizes; k++) {
+            struct trial t = { .row = &rows[i], .trace = trace };
+
+            for (uint64_t n = 0; n < seeds && sizes[k] >= rows[i].nodes_min; n++) {
+                trial_run(&t, sizes[k], first_seed + n);
+            }
+            if (rows[i].wait_max > 0) {
+                printf(" %" PRId64 " ms with %u nodes;", t.waited / MSEC, sizes[k]);
+            }
+        }
+        printf(" %s\n", rows[i].fails_over ? "failover" : "no failover");
+    }
+}
