@@ -61,7 +61,7 @@ struct view {
     bool              lacks;       /* it needs a resync, now or later */
     usec_t            sure_until;  /* it probably has the values that are older than this time */
     usec_t            degraded_at; /* since when it may have missed writes; 0: it has not */
-    usec_t            grown_at;    /* when it last saw a new node enter the ring; 0: never */
+    usec_t            grown_at;    /* an older flush_all that it lacks is a new node's; 0: none */
     bool              was_away;    /* it has unverified records from before it began to serve */
     bool              keeps_deletions; /* a member may come back with old records */
     uint64_t          compare_round;   /* a new number: all other nodes are to compare */

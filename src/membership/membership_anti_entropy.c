@@ -58,9 +58,10 @@ membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *
                    is->stamp - was->stamp <= 3 * MEMBERSHIP_VERDICT_STEP) &&
                   replicas_may_differ(c);
 
+    /* A member that is away may have flushed since; that must not count as the new node's. */
     if (was->kind == 0 && is->kind == RING_ENTRY_MEMBER && is->node != c->self.id &&
         c->self.phase >= PHASE_UP) {
-        c->grown_at = now;
+        c->grown_at = c->informed ? now : c->informed_until;
     }
     if (is->node != c->self.id && (uncopied || failed)) {
         membership_anti_entropy_request(c, false, now);
@@ -101,9 +102,9 @@ membership_anti_entropy_on_view(struct membership *c, const struct view *v, usec
     c->copy_round += primary_went; /* its keys may have moved to a node that was read already */
 }
 
-/* True if all members are alive and serve, and this node has compared everything. */
+/* True if all members are alive and serve, and this node has read what it missed. */
 static bool
-cluster_is_whole(const struct membership *c)
+node_is_informed(const struct membership *c)
 {
     const struct view *v = c->view;
 
@@ -112,15 +113,17 @@ cluster_is_whole(const struct membership *c)
             return false;
         }
     }
-    return (c->joined || c->settings->cluster.join[0] == '\0') && c->agreed && !c->misses_some &&
-           !c->unverified && !view_has_past(v);
+    return (c->joined || c->settings->cluster.join[0] == '\0') && c->agreed && !c->misses_some;
 }
 
 void
 membership_anti_entropy_step(struct membership *c, usec_t now)
 {
-    bool degraded = !cluster_is_whole(c) || membership_is_late(c, now), keeps;
+    bool late = membership_is_late(c, now), informed = !late && node_is_informed(c);
+    bool degraded = !informed || c->unverified || view_has_past(c->view), keeps;
 
+    c->informed_until = c->informed && !late ? now : c->informed_until;
+    c->informed = informed;
     if (c->self.phase < PHASE_UP) {
         c->was_away = true;
     } else if (c->was_away && view_is_serving(c->view) && !view_has_past(c->view) &&

@@ -94,6 +94,8 @@ struct membership {
     /* Whether records may be missing or old. */
     usec_t whole_at;                 /* when all members were last there, and this node in sync */
     usec_t degraded_last;            /* when that was last not so */
+    usec_t informed_until;           /* it has got every flush_all up to this time, */
+    bool   informed;                 /* ... or up to now */
     usec_t grown_at; /* struct view */
     bool   degraded, keeps_deletions, was_away; /* struct view */
     bool   unverified;               /* the store has such records */

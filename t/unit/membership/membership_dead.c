@@ -256,3 +256,21 @@ Test(membership_dead, removed_node_may_rejoin)
     pass(5 * SEC);
     agree(4, 4);
 }
+
+/* A flush_all below grown_at is ignored as the new node's: replica_apply.c. */
+Test(membership_dead, growth_does_not_hide_a_flush_of_a_member_that_is_away)
+{
+    usec_t stopped_at;
+
+    cluster(3);
+    pass(10 * SEC);
+    stopped_at = world.now;
+    stop(2);
+    pass(20 * SEC);
+    start(3);
+    seeds(3, 0, 2);
+    pass(5 * SEC);
+    cr_assert(view_find(world.node[0].view, id_of(3)) != VIEW_NO_NODE);
+    cr_expect(gt(i64, world.node[0].view->grown_at, stopped_at - SEC));
+    cr_expect(lt(i64, world.node[0].view->grown_at, stopped_at + 2 * SEC));
+}
