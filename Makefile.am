@@ -325,6 +325,8 @@ libnode_a_SOURCES = \
 	src/node/core/upload.h \
 	src/node/core/worker.c \
 	src/node/core/worker.h \
+	src/node/forward/flush_all.c \
+	src/node/forward/flush_all.h \
 	src/node/forward/forward.c \
 	src/node/forward/forward.h \
 	src/node/forward/forward_coalesce.c \
@@ -1086,6 +1088,7 @@ UNIT_TESTS = \
 	t/unit/node/core/node \
 	t/unit/node/core/replyq \
 	t/unit/node/core/time_slice \
+	t/unit/node/forward/flush_all \
 	t/unit/node/forward/forward \
 	t/unit/node/forward/forward_retry \
 	t/unit/node/forward/mesh \
@@ -1363,6 +1366,7 @@ t_unit_node_core_latency_LDADD = $(NODE_UNIT)
 t_unit_node_core_node_LDADD = $(NODE_UNIT)
 t_unit_node_core_replyq_LDADD = $(NODE_UNIT)
 t_unit_node_core_time_slice_LDADD = $(NODE_UNIT)
+t_unit_node_forward_flush_all_LDADD = $(NODE_UNIT)
 t_unit_node_forward_forward_LDADD = $(NODE_UNIT)
 t_unit_node_forward_forward_retry_LDADD = $(NODE_UNIT)
 t_unit_node_forward_mesh_LDADD = $(NODE_UNIT)

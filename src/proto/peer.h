@@ -148,6 +148,14 @@ enum peer_value {
     PEER_VALUE_REFUSED, /* omitted: too large for the sender; reply with that error */
 };
 
+/*
+ * A flush_all carries the sender's version in cas, a round from 1 on in client_flags, and a margin
+ * in microseconds in delta.  The reply is the receiver's version as a number.  With this bit it
+ * exceeds the margin, and the receiver has flushed only up to cas.  Nodes of 0.1.0 send no round,
+ * know no margin and reply OK.
+ */
+#define PEER_FLUSH_AGAIN (UINT64_C(1) << 63)
+
 /* Bytes that peer_write_command() needs at most, without the value. */
 #define PEER_COMMAND_MAX 1024u
 

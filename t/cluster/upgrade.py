@@ -99,6 +99,18 @@ def mixed_cut():
     mixed(fault)
 
 
+def mixed_flush():
+    """flush_all through an old or a new node removes all earlier keys, and no later one."""
+    with Machines(4, program=OLD, write_level="all") as c:
+        upgrade(c, 0)
+        upgrade(c, 1)
+        for index in 0, 3:
+            values = dict.fromkeys(store(c.node(1), records(b"before")))
+            tap.is_(c.node(index).once(b"flush_all\r\n"), b"OK\r\n", "node %d flushes" % index)
+            c.expect(values, "the earlier keys are gone")
+            c.expect(store(c.node(2), records(b"after")), "later keys stay")
+
+
 def whole_restart():
     """All nodes of the release end at once, by SIGTERM or a power cut; this build starts."""
     for end in Machines.end, Machines.power_off:
@@ -136,5 +148,5 @@ def mixed_names():
 if __name__ == "__main__":
     if not os.path.isfile(OLD):
         sys.exit("OLD_MAGPIED must name the released magpied; see make check-upgrade")
-    run([rolling, rolling_with_disks, mixed_kill, mixed_cut, mixed_names, whole_restart],
-        sys.argv[1:])
+    run([rolling, rolling_with_disks, mixed_kill, mixed_cut, mixed_flush, mixed_names,
+         whole_restart], sys.argv[1:])

@@ -10,6 +10,7 @@
 #include "node/command/exec_impl.h"
 #include "node/stats/stats.h"
 #include "node/wal/wal_buffer.h"
+#include "proto/peer.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -50,16 +51,40 @@ exec_noop(struct exec_ctx *x, const struct command *c, struct item *item, struct
     r->code = RPL_OK;
 }
 
+uint64_t
+exec_flush_round(struct worker *w, const struct command *c)
+{
+    /* A missing or past time means now. */
+    uint32_t at = c->has_exptime && c->exptime > 0 ? store_expiry(w->ctx, c->exptime) : 0, pending;
+    uint64_t own, floor, later;
+    bool again;
+
+    store_flush_state(w->node->store, &floor, &pending, &later);
+    if (c->client_flags > 1 && at > store_seconds(w->ctx) && pending != 0) {
+        at = pending; /* the delay counts from the first round */
+    }
+    own = store_flush_stamp(w->ctx, at);
+    own = own > c->cas ? own : c->cas; /* the sender's version also covers records in flight */
+    again = c->client_flags != 0 &&
+            (uint64_t)(store_time_of(own) - store_time_of(c->cas)) >= c->delta;
+    store_flush_below(w->ctx, at, again ? c->cas : own);
+    if (w->node->wal) {
+        wal_buffer_put_flush(w->node->wal, w->index);
+    }
+    return again ? own | PEER_FLUSH_AGAIN : own;
+}
+
 void
 exec_flush(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
     struct worker *w = x->worker;
     bool refused = !w->node->settings->admin.flush_enabled;
-    uint64_t version;
-    uint32_t at;
+    struct command of_client = { .exptime = c->exptime, .has_exptime = c->has_exptime };
+    const struct command *round = x->request != 0 ? c : &of_client;
 
     (void)item;
-    if (!refused || c->protocol != PROTO_BINARY) { /* as memcached counts */
+    /* As memcached counts. */
+    if (round->client_flags <= 1 && (!refused || c->protocol != PROTO_BINARY)) {
         metric_add(&w->metrics, M_CMD_FLUSH, 1);
     }
     if (refused) {
@@ -70,17 +95,8 @@ exec_flush(struct exec_ctx *x, const struct command *c, struct item *item, struc
         r->code = c->error;
         return;
     }
-    /* A missing or past time means now. */
-    at = c->has_exptime && c->exptime > 0 ? store_expiry(w->ctx, c->exptime) : 0;
-    version = store_flush_stamp(w->ctx, at);
-    if (x->request != 0 && c->cas > version) {
-        version = c->cas; /* the originating node's version also covers records in flight */
-    }
-    store_flush_below(w->ctx, at, version);
-    if (w->node->wal) {
-        wal_buffer_put_flush(w->node->wal, w->index);
-    }
-    r->code = RPL_OK;
+    r->number = exec_flush_round(w, round);
+    r->code = round->client_flags != 0 ? RPL_NUMBER : RPL_OK;
 }
 
 void

@@ -27,6 +27,9 @@ execute_keyless(struct client *d, const struct command *c, struct reply *r)
     execute(&x, c, NULL, r);
 }
 
+/* Applies a round of flush_all to this node and returns the number for the reply (proto/peer.h). */
+uint64_t exec_flush_round(struct worker *w, const struct command *c);
+
 /* True if a retried command has already taken effect, here or on the previous primary; *r is
  * then the original reply. Reads are always executed again. */
 bool execute_repeated(struct exec_ctx *x, const struct command *c, struct reply *r);

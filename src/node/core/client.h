@@ -78,7 +78,9 @@ struct client {
     bool                     answered; /* on the list peers.answered */
     bool                     line_failed;  /* a key of the current multiget has failed */
     bool                     line_loud;    /* such a failure ends the multiget with an error */
-    bool                     flush_failed; /* a node has not confirmed flush_all */
+    bool                     flush_failed : 1; /* a node has not confirmed flush_all */
+    bool                     flush_again : 1;  /* a node asks for another round: flush_all.h */
+    unsigned                 flush_round : 3;
     bool                     is_summing;   /* one reserved reply holds back partial RESP results */
     bool                     part_first;   /* peer_server_tx() put a chunk before the replies */
     enum client_wait         wait;
@@ -93,7 +95,10 @@ struct client {
     struct client           *answered_next;
     struct client           *held_next;
     struct peer_server      *serve;    /* set if the client is another node */
-    struct bulkq            *bulk;     /* large values for that node; serve owns it */
+    union {
+        struct bulkq        *bulk;          /* large values for that node; serve owns it */
+        uint64_t             flush_version; /* any other client: the highest of its flush_all */
+    };
     struct conn_row         *row;      /* its entry in "stats conns", or NULL */
     struct redis_session    *redis;    /* of a client that speaks RESP, else NULL */
 };

@@ -1,4 +1,5 @@
 #include "node/forward/forward.h"
+#include "base/num.h"
 #include "node/core/reply_writer.h"
 #include "node/core/worker.h"
 #include "node/forward/forward_coalesce.h"
@@ -143,14 +144,8 @@ unsigned
 forward_flush(struct client *d, const struct command *c)
 {
     struct worker *w = d->worker;
-    uint32_t at = c->has_exptime && c->exptime > 0 ? store_expiry(w->ctx, c->exptime) : 0;
-    /* Always use the text protocol, because this node parses the reply. */
-    struct command plain = { .op = OP_FLUSH_ALL, .protocol = PROTO_TEXT, .exptime = c->exptime,
-                             .has_exptime = c->has_exptime,
-                             .cas = store_flush_stamp(w->ctx, at) };
     unsigned told = 0;
 
-    d->flush_failed = false;
     for (uint16_t i = 0; i < w->view->count; i++) {
         const struct view_node *n = &w->view->node[i];
         struct link *l = peers_at(w->peers, i);
@@ -164,7 +159,7 @@ forward_flush(struct client *d, const struct command *c)
             continue;
         }
         link_finish(l);
-        if (!link_allow(l, w->now) || !frame_command(d, l, &plain, PEER_VALUE_NONE, NULL, NULL)) {
+        if (!link_allow(l, w->now) || !frame_command(d, l, c, PEER_VALUE_NONE, NULL, NULL)) {
             d->flush_failed = true;
             continue;
         }
@@ -326,12 +321,22 @@ answer_not_owner(struct request *r, unsigned i, node_id named, usec_t now)
     forward_retry_start(one, now);
 }
 
-/* Any reply other than OK fails the flush. */
+/* Takes a node's version for flush_all, unless its clock is wrong. Nodes of 0.1.0 report none. */
 static void
-answer_flush(struct request *r, const struct peer_entry *e, struct slice bytes)
+answer_flush(struct client *d, struct slice reply)
 {
-    if (r->waiter && (e->kind != PEER_ANSWER || !slice_is(bytes, "OK\r\n"))) {
-        r->waiter->flush_failed = true;
+    usec_t max = d->worker->node->settings->cluster.max_clock_ahead;
+    uint64_t version;
+
+    if (reply.len < 2 || !num_parse_u64(slice_of(reply.ptr, reply.len - 2), &version)) {
+        d->flush_failed |= !slice_is(reply, "OK\r\n");
+        return;
+    }
+    d->flush_again |= (version & PEER_FLUSH_AGAIN) != 0;
+    version &= ~PEER_FLUSH_AGAIN;
+    if (version > d->flush_version &&
+        (max == 0 || store_time_of(version) - store_time_of(d->flush_version) <= max)) {
+        d->flush_version = version;
     }
 }
 
@@ -356,7 +361,9 @@ answer_take(struct request *r, unsigned i, const struct peer_entry *e, struct sl
     struct replyq_segment *between;
 
     if (r->kind == REQUEST_FLUSH) {
-        answer_flush(r, e, bytes);
+        if (d) {
+            answer_flush(d, e->kind == PEER_ANSWER ? bytes : slice_of("", 0));
+        }
         return true;
     }
     if (e->kind == PEER_ANSWER_PARTS) {

@@ -28,8 +28,8 @@ enum reply_code forward_command(struct client *d, uint16_t target, const struct 
                                 enum peer_value value, struct item *item);
 /* Finishes the frames of the batch. Requires w->peers. */
 void forward_batch_end(struct worker *w);
-/* Sends flush_all to all other members and returns how many it was sent to. Sets d->flush_failed
- * if one is unreachable or does not confirm. Complete when d->requests is NULL. */
+/* Sends a round of flush_all (flush_all.h) to all other members and returns how many it was sent
+ * to. Their replies update the flush fields of d. Complete when d->requests is NULL. */
 unsigned forward_flush(struct client *d, const struct command *c);
 /* Fills *r with the miss or error for a failed forwarded command. */
 void forward_error_reply(struct worker *w, const struct command *c, enum reply_code why,

@@ -136,32 +136,6 @@ remote_command(struct client *d, const struct command *c, uint16_t target)
 }
 
 bool
-remote_flush(struct client *d, const struct command *c)
-{
-    struct reply r = { .code = RPL_OK };
-
-    if (d->begun != BEGUN_FLUSH) {
-        if (remote_must_wait(d)) {
-            return false;
-        }
-        execute_keyless(d, c, &r);
-        if (r.code != RPL_OK) {
-            client_reply(d, c, &r);
-            return true;
-        }
-        if (forward_flush(d, c) > 0) {
-            d->begun = BEGUN_FLUSH;
-            d->wait = CLIENT_WAIT_REPLIES;
-            return false;
-        }
-    }
-    d->begun = BEGUN_NOTHING;
-    r.code = d->flush_failed ? RPL_FLUSH_INCOMPLETE : RPL_OK;
-    client_reply(d, c, &r);
-    return true;
-}
-
-bool
 remote_reports_error(const struct worker *w, const struct command *c,
                      const struct worker_mark *mark)
 {

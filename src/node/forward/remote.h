@@ -40,8 +40,6 @@ void remote_send_chunked(struct client *d, const struct command *c, uint16_t tar
                          struct item *item);
 /* Forwards a complete command. Returns false if it must wait for earlier replies. */
 bool remote_command(struct client *d, const struct command *c, uint16_t target);
-/* Runs flush_all on all nodes. Returns false while it waits; it then stays in the input. */
-bool remote_flush(struct client *d, const struct command *c);
 /* True for a key of a text multiget that fails as a whole if one key fails. */
 bool remote_reports_error(const struct worker *w, const struct command *c,
                           const struct worker_mark *mark);

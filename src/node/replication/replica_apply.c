@@ -85,6 +85,7 @@ replica_apply_page(struct worker *w, struct replica_apply *in, const struct peer
             store_accept(w->node->store, page->flushed, w->now);
         }
         store_flush_below(w->ctx, 0, page->flushed);
+        version = page->flushed; /* that cancelled a delayed flush, which the sender may share */
     }
     if (page->flush_at != 0 && page->flush_version > version) {
         store_flush_below(w->ctx, record_convert_expiry(w->node->store, page->flush_at, shift),

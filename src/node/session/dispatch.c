@@ -4,6 +4,7 @@
 #include "node/core/reply_writer.h"
 #include "node/core/route.h"
 #include "node/core/upload.h"
+#include "node/forward/flush_all.h"
 #include "node/forward/forward.h"
 #include "node/forward/peer_server.h"
 #include "node/forward/remote.h"
@@ -323,7 +324,7 @@ batch_there(struct client *d, struct command *c, const struct worker_mark *mark)
             return false;
         }
     } else if (__builtin_expect(c->op == OP_FLUSH_ALL, 0)) {
-        return remote_flush(d, c);
+        return flush_all_run(d, c);
     } else if (route_has_key(c)) {
         return batch_own(d, c) && (!loud || !last || remote_end_multiget(d, c));
     } else {

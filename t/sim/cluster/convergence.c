@@ -17,6 +17,7 @@
 #define LOOK_EVERY (50 * USEC_PER_MSEC)
 #define SETTLE_MIN (2 * USEC_PER_SEC) /* after a partition, until the nodes have noticed */
 #define ANSWER_MAX (2 * USEC_PER_SEC) /* longest reply time of a healthy host */
+#define FLUSH_TRIPS 4 /* most rounds of a flush_all, each like a forwarded command */
 
 /* -- the ring ---------------------------------------------------------------------------------- */
 
@@ -253,6 +254,7 @@ run_on_look(void *arg)
             sim_fail(&r->world, "node %u: %s", i, wrong);
         }
     }
+    patience *= r->plan.flushes ? FLUSH_TRIPS : 1;
     for (unsigned i = 0; r->talking && i < r->plan.users; i++) {
         usec_t since = user_waits_since(&r->user[i]);
 
@@ -415,8 +417,8 @@ copy_newest(struct run *r, struct slice name)
 }
 
 /* True if a flush_all makes this node reject that version of the key. Other nodes may accept it:
- * each uses the fastest clock it knows, or missed a flush_all that returned an error. Or they
- * were another cluster at the time, which ignores it (doc/cluster.md, "Limits"). */
+ * they missed a flush_all that returned an error. Or they were another cluster at the time, which
+ * ignores it (doc/cluster.md, "Limits"). */
 static bool
 copy_is_flushed(const struct run *r, unsigned host, unsigned key, uint64_t version)
 {

@@ -48,6 +48,9 @@ struct operation {
     unsigned key, user;
     unsigned host; /* the node that the client is connected to */
     usec_t began, ended;
+    usec_t failed_at;        /* of an error reply; 0: none */
+    usec_t host_started;     /* when the process of its node started */
+    usec_t executor_started; /* likewise */
     uint32_t length;         /* bytes of its value */
     uint64_t delta;          /* incr; set of a counter: the number */
     struct content expected; /* cas: the content when the token was read */
@@ -91,6 +94,7 @@ struct history {
     unsigned keys;
     unsigned copies;        /* replicas per key */
     enum write_level level; /* of all writes */
+    usec_t skew;            /* the greatest difference between two clocks */
     /* For history_check(): linked lists of each key's operations, and of the flushes. */
     uint32_t *key_first, *key_next, flush_first;
     /* When nodes disagreed on the ring, or it changed. */

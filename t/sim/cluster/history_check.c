@@ -16,7 +16,7 @@ history_check_print(const struct history *h, unsigned key)
     for (uint32_t i = 1; i < h->count; i++) {
         const struct operation *o = &h->op[i];
 
-        if (o->key == key) {
+        if (o->key == key || o->kind == REQ_FLUSH) {
             fprintf(stderr, "  %6u %-8s %-10s by client %2u at node %u, %.6f to %.6f", i,
                     kind_word[o->kind], done_word[o->done], o->user, o->host,
                     (double)o->began / 1e6,

@@ -11,7 +11,7 @@
  *
  * An acknowledged write may be lost only if no node stores it any more (partition_check.h).
  *
- * flush_all uses whole seconds of each node's clock. A write close to it may or may not survive.
+ * A write shortly before a flush_all may survive it, and one during it may be removed.
  */
 #pragma once
 #include "linearizability.h"

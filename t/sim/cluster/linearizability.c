@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #define SEARCH_MAX 400000u /* state limit per key */
+#define FLUSH_ROUNDS 3u    /* that may each remove a value written during a flush_all */
 
 /* -- the sequential specification: a map ------------------------------------------------------- */
 
@@ -125,7 +126,7 @@ step(struct content *s, const struct operation *o, uint32_t number, bool strict)
         bool was = s->exists;
 
         *s = (struct content){ 0 };
-        return was;
+        return was || o->done == DONE_OK;
     }
     if (o->done == DONE_OK) {
         return step_done(s, o, number, strict);
@@ -151,7 +152,7 @@ step(struct content *s, const struct operation *o, uint32_t number, bool strict)
 struct entry {
     struct entry *next, *prev;
     struct entry *end; /* the matching response; NULL: this entry is a response */
-    uint32_t number;
+    uint32_t number;   /* of the operation; plus history.count for each further round */
     usec_t at;
 };
 
@@ -230,6 +231,18 @@ entry_relink(struct entry *e)
     }
 }
 
+/* The rounds of a flush_all are alike, so only one order of them is tried. */
+static bool
+entry_is_due(const struct search *s, const struct entry *e)
+{
+    for (size_t i = s->depth; e->number >= s->h->count && i-- > 0;) {
+        if (s->undo[i].e->number == e->number - s->h->count) {
+            return true;
+        }
+    }
+    return e->number < s->h->count;
+}
+
 /* True if a linearization exists, or if the search hits its limit. */
 static bool
 search_run(struct search *s)
@@ -239,13 +252,13 @@ search_run(struct search *s)
     uint64_t done = 0;
 
     while (e) {
-        const struct operation *o = &s->h->op[e->number];
+        const struct operation *o = &s->h->op[e->number % s->h->count];
         struct content next = now;
 
         if (e->end) {
             uint64_t with = done ^ mix(e->number);
 
-            if (step(&next, o, e->number, !s->exemptions->loses)) {
+            if (entry_is_due(s, e) && step(&next, o, e->number, !s->exemptions->loses)) {
                 uint64_t state =
                     mix(with + mix(next.exists + 2 * (uint64_t)next.len) + mix(next.value));
                 if (tried_add(&s->tried, state)) {
@@ -316,8 +329,9 @@ static void
 search_add(struct search *s, uint32_t number, usec_t ended)
 {
     struct entry *e = &s->entry[2 * s->count++];
+    usec_t began = s->h->op[number % s->h->count].began;
 
-    e[0] = (struct entry){ .number = number, .at = s->h->op[number].began, .end = &e[1] };
+    e[0] = (struct entry){ .number = number, .at = began, .end = &e[1] };
     e[1] = (struct entry){ .number = number, .at = ended };
 }
 
@@ -335,10 +349,12 @@ search_fill(struct search *s, unsigned key)
         }
     }
     for (uint32_t i = h->flush_first; i; i = h->key_next[i]) {
-        search_add(s, i, HISTORY_NEVER);
+        for (uint32_t round = 0; round < FLUSH_ROUNDS; round++) {
+            search_add(s, i + round * h->count, h->op[i].ended);
+        }
     }
     qsort(s->entry, 2 * s->count, sizeof *s->entry, entry_compare);
-    end_of = sim_alloc(h->count * sizeof *end_of);
+    end_of = sim_alloc(FLUSH_ROUNDS * h->count * sizeof *end_of);
     for (size_t i = 2 * s->count; i-- > 0;) {
         struct entry *e = &s->entry[i];
 
@@ -363,8 +379,8 @@ linearizability_check(struct history *h, unsigned key, const struct exemptions *
     struct search s = { .h = h, .exemptions = x };
     bool fine;
 
-    s.entry = sim_alloc(2 * h->count * sizeof *s.entry);
-    s.undo = sim_alloc(h->count * sizeof *s.undo);
+    s.entry = sim_alloc(2 * FLUSH_ROUNDS * h->count * sizeof *s.entry);
+    s.undo = sim_alloc(FLUSH_ROUNDS * h->count * sizeof *s.undo);
     search_fill(&s, key);
     fine = search_run(&s);
     free(s.entry);

@@ -5,9 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define TELL_TIME   (50 * USEC_PER_MSEC) /* replication delay without faults */
-#define NOTICE_TIME (10 * USEC_PER_SEC)  /* until both sides have detected a partition */
-#define LATE_MAX    (30 * USEC_PER_SEC)  /* an unanswered operation has no effect later */
+#define TELL_TIME    (50 * USEC_PER_MSEC)  /* replication delay without faults */
+#define NOTICE_TIME  (10 * USEC_PER_SEC)   /* until both sides have detected a partition */
+#define LATE_MAX     (30 * USEC_PER_SEC)   /* an unanswered operation has no effect later */
+#define FLUSH_MARGIN (250 * USEC_PER_MSEC) /* peer_timeout; see node/forward/flush_all.h */
 
 void
 partition_check_fini(struct history *h)
@@ -141,6 +142,17 @@ op_is_gone(const struct history *h, const struct operation *o, const struct oper
     return false;
 }
 
+/* True if node b could not hear from node a between the two moments. With clock skew, a process
+ * that started in between counts from its start: its versions may be lower than what it missed. */
+static bool
+hosts_are_apart(const struct history *h, unsigned a, unsigned b, usec_t b_started, struct span time)
+{
+    if (h->skew > 0 && b_started > time.from && b_started <= time.until) {
+        time.from = b_started;
+    }
+    return partition_log_kept_apart(&h->sides, a, b, time.from, time.until);
+}
+
 /* True if the node of the later operation need not have known the earlier one: they ran on
  * different sides, and the cluster had not settled in between; or no running node had it. */
 static bool
@@ -148,13 +160,12 @@ ops_are_apart(const struct history *h, const struct operation *earlier,
               const struct operation *later)
 {
     usec_t from = earlier->ended + TELL_TIME;
+    struct span time = { from < later->began ? from : later->began, later->began };
 
-    from = from < later->began ? from : later->began;
     return op_is_gone(h, earlier, later) ||
-           partition_log_kept_apart(&h->sides, earlier->host, later->host, from, later->began) ||
+           hosts_are_apart(h, earlier->host, later->host, later->host_started, time) ||
            (earlier->executed && later->executed &&
-            partition_log_kept_apart(&h->sides, earlier->executor, later->executor, from,
-                                     later->began));
+            hosts_are_apart(h, earlier->executor, later->executor, later->executor_started, time));
 }
 
 /* True if o ran on the side that rejoins after a partition.  If that side evicts the record, no
@@ -200,7 +211,12 @@ op_may_remove(const struct history *h, const struct operation *o, const struct o
     usec_t ended = o->ended == HISTORY_NEVER ? o->began + LATE_MAX : o->ended;
 
     if (o->kind == REQ_FLUSH) {
-        return ended > w->began - VERDICT_FLUSH_BLUR;
+        /* The reply bounds its version, even if a node gets it much later. */
+        ended = o->failed_at != 0 ? o->failed_at + FLUSH_MARGIN : ended;
+        if (o->done != DONE_OK || partition_log_were_apart(&h->sides, o->began, w->ended)) {
+            ended += h->skew + TELL_TIME;
+        }
+        return ended >= w->began;
     }
     return o->kind == REQ_DELETE && (ended > w->began || ops_are_apart(h, o, w));
 }

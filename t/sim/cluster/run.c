@@ -144,6 +144,7 @@ run_init(struct run *r, const struct plan *p, uint64_t seed)
         h->weight = p->weights ? 1 + i % 3 : 1;
         if (p->clocks) {
             h->offset_max = i % 2 ? 300000 : 5 * USEC_PER_SEC;
+            r->history.skew = 10 * USEC_PER_SEC;
             h->drift = (rng_unit(&h->rng) - 0.5) * 1e-3;
         }
     }
@@ -182,7 +183,7 @@ run_talk(struct run *r)
         .think = r->plan.think,
         .large = r->plan.large,
         .rate = OPS_MAX / (double)r->plan.users / ((double)r->plan.until / 1e6),
-        /* After a flush_all, a node with a fast clock rejects a write or two. */
+        /* During a flush_all, a replica that has flushed may reject a write. */
         .is_strict = plan_is_strict(&r->plan) &&
                      (!r->plan.flushes || r->plan.level == WRITE_LEVEL_ONE),
         .hangs_up = r->plan.hanging_users,

@@ -272,6 +272,7 @@ reply_end(struct sim_protocol *s, uint32_t number, enum done done, struct slice 
     }
     if (done == DONE_UNKNOWN) {
         s->errors++;
+        o->failed_at = s->history->world->now;
         if (s->strict) {
             reply_fail(s, number, in, "an error reply");
         }

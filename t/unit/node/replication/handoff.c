@@ -233,6 +233,22 @@ Test(handoff, flush_of_either_node_applies)
     cr_expect_eq(visible(PRIMARY), 0, "an empty offer carries the flush");
 }
 
+Test(handoff, higher_floor_of_an_offer_keeps_a_delayed_flush)
+{
+    store_flush_below(m.node[OTHER].worker->ctx, 0, version(160));
+    for (unsigned i = 0; i < NODES; i++) {
+        struct store_ctx *ctx = m.node[i].worker->ctx;
+
+        store_flush_below(ctx, store_seconds(ctx) + 2, version(202));
+    }
+    put(PRIMARY, 180, 9);
+    put_unverified(OTHER, 170, 9);
+    pass(SEC);
+    cr_expect(unverified(OTHER) == 0 && visible(PRIMARY) == version(180));
+    pass(2 * SEC);
+    cr_expect_eq(visible(PRIMARY), 0);
+}
+
 /* Otherwise the node would walk its store and keep deletions for ever. */
 Test(handoff, walk_removes_an_expired_record)
 {

@@ -1,0 +1,172 @@
+/* Tests the rounds of flush_all with three nodes in memory. Clients ask node 0. */
+#include "mesh.h"
+#include "store/store.h"
+#include "store/store_replication.h"
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <string.h>
+
+#define SEC        USEC_PER_SEC
+#define NODES      3u
+#define INCOMPLETE "SERVER_ERROR not every node has flushed\r\n"
+
+static struct mesh m;
+static struct drive client[NODES];
+static char key[NODES][64]; /* one of each node */
+
+static void
+begin(void)
+{
+    mesh_init(&m, NODES, NULL);
+    for (unsigned i = 0; i < NODES; i++) {
+        mesh_client(&m, i, &client[i]);
+        mesh_key(&m, i, "key", 0, key[i]);
+    }
+}
+
+static void
+end(void)
+{
+    for (unsigned i = 0; i < NODES; i++) {
+        drive_fini(&client[i]);
+    }
+    mesh_fini(&m);
+}
+
+TestSuite(flush_all, .init = begin, .fini = end);
+
+static void
+pass(usec_t time)
+{
+    for (; time > 0; time -= 50 * USEC_PER_MSEC) {
+        mesh_wait(&m, 50 * USEC_PER_MSEC);
+    }
+}
+
+static void
+say(unsigned i, const char *text)
+{
+    client[i].got.len = 0;
+    mesh_say(&m, &client[i], text, strlen(text), DRIVE_ALL);
+}
+
+static bool
+got(unsigned i, const char *text)
+{
+    return slice_is(slice_of(client[i].got.ptr, client[i].got.len), text);
+}
+
+/* Sends a command on the key of node i to that node. Returns true if it replies so. */
+static bool
+on_key(unsigned i, const char *before, const char *after, const char *reply)
+{
+    char text[128];
+
+    snprintf(text, sizeof text, "%s %s%s\r\n", before, key[i], after);
+    say(i, text);
+    return got(i, reply);
+}
+
+static void
+put(unsigned i)
+{
+    cr_assert(on_key(i, "set", " 0 0 1\r\n1", "STORED\r\n"));
+}
+
+static bool
+has(unsigned i)
+{
+    return !on_key(i, "get", "", "END\r\n");
+}
+
+static uint64_t
+floor_of(unsigned i)
+{
+    uint64_t floor, later;
+    uint32_t at;
+
+    store_flush_state(m.node[i].node->store, &floor, &at, &later);
+    return floor;
+}
+
+static void
+clock_set(unsigned i, usec_t ahead)
+{
+    (void)store_set_step(m.node[i].node->store, ahead, m.node[i].now);
+    pass(50 * USEC_PER_MSEC);
+}
+
+Test(flush_all, all_nodes_end_with_one_floor_whatever_clock_is_ahead)
+{
+    static const struct {
+        unsigned node;
+        usec_t   ahead;
+    } rows[] = { { 1, SEC / 10 }, { 2, 3 * SEC }, { 0, 6 * SEC } };
+
+    for (size_t k = 0; k < sizeof rows / sizeof rows[0]; k++) {
+        clock_set(rows[k].node, rows[k].ahead);
+        for (unsigned i = 0; i < NODES; i++) {
+            put(i);
+        }
+        say(0, "flush_all\r\n");
+        cr_expect(got(0, "OK\r\n"));
+        for (unsigned i = 0; i < NODES; i++) {
+            cr_expect(!has(i), "row %zu, node %u", k, i);
+            cr_expect_eq(floor_of(i), floor_of(0), "row %zu, node %u", k, i);
+            cr_expect_eq(drive_metric(&m.node[i], M_CMD_FLUSH), (int64_t)k + 1);
+        }
+    }
+}
+
+Test(flush_all, delayed_flush_ends_with_one_floor)
+{
+    clock_set(1, 3 * SEC);
+    say(0, "flush_all 2\r\n");
+    put(1);
+    cr_expect(has(1));
+    pass(3 * SEC);
+    cr_expect(!has(1));
+    cr_expect(floor_of(0) == floor_of(1) && floor_of(0) == floor_of(2));
+}
+
+Test(flush_all, node_with_a_wrong_clock_flushes_and_does_not_raise_other_floors)
+{
+    clock_set(1, 3600 * SEC);
+    put(1);
+    say(0, "flush_all\r\n");
+    cr_expect(got(0, "OK\r\n") && !has(1));
+    cr_expect_leq(store_time_of(floor_of(2)), store_wall(m.node[2].node->store, m.node[2].now));
+}
+
+Test(flush_all, late_frame_removes_only_earlier_writes)
+{
+    char first[64];
+
+    put(1);
+    m.held[0][1] = true;
+    say(0, "flush_all\r\n");
+    pass(SEC);
+    cr_assert(got(0, INCOMPLETE));
+    strcpy(first, key[1]);
+    mesh_key(&m, 1, "key", 1, key[1]);
+    put(1);
+    m.held[0][1] = false;
+    mesh_pump(&m);
+    cr_expect(has(1), "written after the error");
+    strcpy(key[1], first);
+    cr_expect(!has(1), "written before the flush");
+}
+
+/* The first round leaves the counter, and the last one is below the incr. */
+Test(flush_all, counter_of_a_fast_clock_is_flushed_although_it_changes_between_rounds)
+{
+    clock_set(1, 3 * SEC);
+    put(1);
+    m.held[0][2] = true;
+    say(0, "flush_all\r\n");
+    pass(50 * USEC_PER_MSEC);
+    cr_assert(on_key(1, "incr", " 1", "2\r\n"));
+    m.held[0][2] = false;
+    mesh_pump(&m);
+    cr_expect(got(0, "OK\r\n") && !has(1));
+}
