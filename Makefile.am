@@ -116,6 +116,7 @@ libtypes_a_SOURCES = \
 	src/types/replies.def \
 	src/types/reply.c \
 	src/types/reply.h \
+	src/types/vote.h \
 	src/types/tracepoints.def \
 	src/types/tracepoints.h
 
@@ -129,6 +130,7 @@ libproto_a_SOURCES = \
 	src/proto/block.c \
 	src/proto/block.h \
 	src/proto/emit.h \
+	src/proto/gossip_bytes.h \
 	src/proto/gossip_codec.c \
 	src/proto/gossip_codec.h \
 	src/proto/login_request.c \
@@ -144,7 +146,9 @@ libproto_a_SOURCES = \
 	src/proto/resp_command.c \
 	src/proto/resp_reply.c \
 	src/proto/text.c \
-	src/proto/text.h
+	src/proto/text.h \
+	src/proto/vote_codec.c \
+	src/proto/vote_codec.h
 
 # --- store ------------------------------------------------------------------
 
@@ -218,13 +222,19 @@ libcluster_a_CFLAGS = $(SRC_CFLAGS)
 libcluster_a_SOURCES = \
 	src/cluster/broadcast_queue.c \
 	src/cluster/broadcast_queue.h \
+	src/cluster/consensus.c \
+	src/cluster/consensus.h \
 	src/cluster/ketama.c \
 	src/cluster/ketama.h \
+	src/cluster/lease.c \
+	src/cluster/lease.h \
 	src/cluster/member_table.c \
 	src/cluster/member_table.h \
 	src/cluster/ring.c \
 	src/cluster/ring.h \
 	src/cluster/ring_entries.c \
+	src/cluster/ring_plan.c \
+	src/cluster/ring_plan.h \
 	src/cluster/suspicion.c \
 	src/cluster/suspicion.h \
 	src/cluster/swim.c \
@@ -237,7 +247,11 @@ libcluster_a_SOURCES = \
 	src/cluster/swim_sync.c \
 	src/cluster/swim_update.c \
 	src/cluster/view.c \
-	src/cluster/view.h
+	src/cluster/view.h \
+	src/cluster/view_quorum.c \
+	src/cluster/view_quorum.h \
+	src/cluster/voter.c \
+	src/cluster/voter.h
 
 # --- node -------------------------------------------------------------------
 
@@ -259,6 +273,7 @@ libnode_a_SOURCES = \
 	src/membership/membership_packet.c \
 	src/membership/membership_progress.c \
 	src/membership/membership_progress.h \
+	src/membership/membership_quorum.c \
 	src/membership/membership_restore.c \
 	src/membership/membership_ring.c \
 	src/membership/membership_self.c \
@@ -362,6 +377,8 @@ libnode_a_SOURCES = \
 	src/node/replication/handoff_server.h \
 	src/node/replication/ownership.c \
 	src/node/replication/ownership.h \
+	src/node/replication/quorum.c \
+	src/node/replication/quorum.h \
 	src/node/replication/replica_apply.c \
 	src/node/replication/replica_apply.h \
 	src/node/replication/replica_heat.c \
@@ -1020,6 +1037,7 @@ UNIT_TESTS = \
 	t/unit/cluster/member_table \
 	t/unit/cluster/ring \
 	t/unit/cluster/ring_entries \
+	t/unit/cluster/ring_plan \
 	t/unit/cluster/suspicion \
 	t/unit/cluster/swim \
 	t/unit/cluster/view \
@@ -1062,6 +1080,7 @@ UNIT_TESTS = \
 	t/unit/membership/membership_keys \
 	t/unit/membership/membership_leave \
 	t/unit/membership/membership_majority \
+	t/unit/membership/membership_quorum \
 	t/unit/membership/membership_restore \
 	t/unit/membership/membership_ring \
 	t/unit/membership/membership_self \
@@ -1101,6 +1120,7 @@ UNIT_TESTS = \
 	t/unit/node/replication/handoff \
 	t/unit/node/replication/replica_apply \
 	t/unit/node/replication/replica_heat \
+	t/unit/node/replication/quorum \
 	t/unit/node/replication/replicate \
 	t/unit/node/replication/request_dedup \
 	t/unit/node/replication/resync \
@@ -1199,6 +1219,7 @@ t_unit_cluster_ketama_LDADD = $(CLUSTER_UNIT)
 t_unit_cluster_member_table_LDADD = $(CLUSTER_UNIT)
 t_unit_cluster_ring_LDADD = $(CLUSTER_UNIT)
 t_unit_cluster_ring_entries_LDADD = $(CLUSTER_UNIT)
+t_unit_cluster_ring_plan_LDADD = $(CLUSTER_UNIT)
 t_unit_cluster_suspicion_LDADD = $(CLUSTER_UNIT)
 t_unit_cluster_swim_LDADD = $(CLUSTER_UNIT)
 t_unit_cluster_view_LDADD = $(CLUSTER_UNIT)
@@ -1341,6 +1362,7 @@ t_unit_membership_membership_dead_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_keys_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_leave_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_majority_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_quorum_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_restore_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_ring_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_self_LDADD = $(NODE_UNIT)
@@ -1379,6 +1401,7 @@ t_unit_node_replay_LDADD = $(NODE_UNIT)
 t_unit_node_replication_handoff_LDADD = $(NODE_UNIT)
 t_unit_node_replication_replica_apply_LDADD = $(NODE_UNIT)
 t_unit_node_replication_replica_heat_LDADD = $(NODE_UNIT)
+t_unit_node_replication_quorum_LDADD = $(NODE_UNIT)
 t_unit_node_replication_replicate_LDADD = $(NODE_UNIT)
 t_unit_node_replication_request_dedup_LDADD = $(NODE_UNIT)
 t_unit_node_replication_resync_LDADD = $(NODE_UNIT)
@@ -1447,7 +1470,7 @@ t_unit_types_tables_LDADD = $(TYPES_UNIT)
 
 # The model checker is slow under sanitizers, and t/sim/nodes runs the same code.
 if !SANITIZERS
-MODEL_TESTS = t/model/places
+MODEL_TESTS = t/model/leases t/model/places
 endif
 SIM_TESTS = $(MODEL_TESTS) \
 	t/sim/disk \
@@ -1456,6 +1479,11 @@ SIM_TESTS = $(MODEL_TESTS) \
 	t/sim/sessions
 
 # Control itself, with a swim of its own; of few nodes there are few rings, which are made once.
+t_model_leases_LDFLAGS = \
+	-Wl,--wrap=voter_on_prepare,--wrap=voter_conflicts,--wrap=voter_grant \
+	-Wl,--wrap=voter_next_epoch,--wrap=lease_granted,--wrap=ring_plan_is_majority
+t_model_leases_LDADD = $(NODE_LIBS)
+
 t_model_places_LDFLAGS = -Wl,--wrap=ring_new,--wrap=view_gains,--wrap=view_has_orphans
 t_model_places_LDADD = $(NODE_LIBS)
 t_model_places_SOURCES = \
@@ -1526,10 +1554,12 @@ t_sim_nodes_LDFLAGS = \
 	-Wl,--wrap=replica_wait_hold,--wrap=replica_wait_hold_peer,--wrap=replicate_change \
 	-Wl,--wrap=replica_apply_records,--wrap=resync_on_page,--wrap=request_dedup_find \
 	-Wl,--wrap=store_verify,--wrap=store_mark_unverified,--wrap=store_merge \
-	-Wl,--wrap=peer_write_resync
+	-Wl,--wrap=view_quorum_follow,--wrap=peer_write_resync
 t_sim_nodes_LDADD = $(NODE_LIBS)
 t_sim_nodes_SOURCES = \
 	t/sim/cluster/convergence.c \
+	t/sim/cluster/exactness.c \
+	t/sim/cluster/exactness.h \
 	t/sim/cluster/failover_times.c \
 	t/sim/cluster/failover_times.h \
 	t/sim/cluster/fault_inject.c \
@@ -1553,6 +1583,7 @@ t_sim_nodes_SOURCES = \
 	t/sim/cluster/partition_log.c \
 	t/sim/cluster/partition_log.h \
 	t/sim/cluster/partition_plan.c \
+	t/sim/cluster/quorum_mutants.c \
 	t/sim/cluster/run.c \
 	t/sim/cluster/run.h \
 	t/sim/cluster/run_impl.h \
@@ -2056,7 +2087,8 @@ endif
 
 # --- everything that can happen to places in the ring, further than "check" looks ----------------
 
-model: t/model/places$(EXEEXT)
+model: t/model/leases$(EXEEXT) t/model/places$(EXEEXT)
+	@t/model/leases$(EXEEXT) 100000
 	@t/model/places$(EXEEXT) --states 300000 --ways 10000
 
 # --- what an operation costs --------------------------------------------------

@@ -258,6 +258,7 @@ packet_step(struct swim *s, const struct swim_event *ev)
         case GOSSIP_KEYS:
         case GOSSIP_GONE:
         case GOSSIP_CLOCK:
+        case GOSSIP_VOTE:
             break;
         }
     }

@@ -31,6 +31,24 @@ struct view_past {
     uint16_t     self;
 };
 
+#define VIEW_QUORUM_WORDS (CLUSTER_PARTITIONS / 64)
+
+/* Which keys this node may serve at level quorum, by groups: see view_quorum.h. */
+struct view_quorum {
+    bool             has_leases;  /* all members support them; else the rest does not apply */
+    bool             is_used;     /* a member has keys at level quorum */
+    bool             is_agreed;   /* by all bits of agreed[] */
+    bool             lacks_lease; /* the voters do not answer */
+    bool             is_overdue;  /* commands have waited long enough for a lease or an epoch */
+    uint64_t         doubts;      /* consensus_status.doubts */
+    struct vote_ring ring;
+    /* The group has the same serving owners as by the agreed ring, and this node is verified. */
+    uint64_t         agreed[VIEW_QUORUM_WORDS];
+    /* No owner has served the group at some time, and since then at most half of them have. An
+     * owner that began to serve meanwhile may lack acknowledged writes. */
+    uint64_t         orphaned[VIEW_QUORUM_WORDS];
+};
+
 /* A key is stored by its owners in both ring and next. The first owner in ring that serves is
  * its primary: it executes the key's commands and replicates to the others. */
 struct view {
@@ -68,6 +86,7 @@ struct view {
     uint16_t          past_count;
     bool              past_lost;   /* past[] is incomplete: overflow, or view_lose_past() */
     struct view_past  past[VIEW_PAST_MAX];
+    struct view_quorum quorum;
     struct view_node  node[];      /* sorted by id */
 };
 

@@ -159,6 +159,8 @@ server_new_node(struct server *srv, struct err_detail *d)
         .event_library = loop_library(),
         .reserved_fds = PROCESS_RESERVED_FDS(s->net.threads),
         .cpu = clock_cpu,
+        .clock = clock_now,
+        .clock_step = clock_step,
         .is_stopping = server_is_stopping,
     };
     sigset_t ours;

@@ -1,6 +1,7 @@
 #include "membership/membership.h"
 #include "membership/membership_impl.h"
 #include "proto/gossip_codec.h"
+#include "settings/write_level.h"
 #include <assert.h>
 #include <string.h>
 
@@ -183,7 +184,9 @@ membership_finish(struct membership *c, usec_t now, struct membership_out *out)
         membership_announce(c, now);
     }
     membership_anti_entropy_step(c, now);
+    membership_quorum_announce(c, now);
     membership_view_step(c, now);
+    membership_quorum_step(c, now);
     if (c->tell_ready) {
         c->tell_ready = false;
         membership_ring_announce(c, now); /* other nodes may be waiting for it */
@@ -273,6 +276,7 @@ membership_report_progress(struct membership *c, const struct membership_progres
     struct view *v = NULL;
 
     membership_begin(c);
+    c->quorum.seen = work->seen;
     if (work->adopted >= c->view->number) {
         c->applied_digest = c->view_ring_digest;
     }
@@ -315,6 +319,7 @@ membership_peer_silent(struct membership *c, node_id id, usec_t now, struct memb
 void
 membership_peer_refused(struct membership *c, node_id id, usec_t now, struct membership_out *out)
 {
+    membership_quorum_refused(c, id, now);
     control_event(c, &(struct swim_event){ .kind = SWIM_CALL_REFUSED, .id = id }, now, out);
 }
 
@@ -462,7 +467,8 @@ self_init(struct membership *c, const struct member_info *given, usec_t now)
     c->self.incarnation = (uint64_t)(now / INCARNATION_UNIT);
     c->self.weight = (uint16_t)set->weight;
     c->self.phase = PHASE_JOINING;
-    c->self.features |= CLUSTER_OFFERS | CLUSTER_PAUSES;
+    c->self.features |= CLUSTER_OFFERS | CLUSTER_LEASES | CLUSTER_PAUSES |
+                        (write_level_uses_quorum(c->settings) ? CLUSTER_QUORUM : 0);
     c->self.version_min = CLUSTER_VERSION_MIN;
     c->self.version_max = CLUSTER_VERSION;
     c->self.keys = c->crypto ? keyring_digest(gossip_crypto_keyring(c->crypto)) : 0;
@@ -529,6 +535,7 @@ membership_free(struct membership *c)
     if (!c->view_given) {
         view_free(c->view);
     }
+    membership_quorum_fini(c);
     gossip_crypto_free(c->crypto);
     swim_free(c->swim);
     ring_entries_free(c->ops);

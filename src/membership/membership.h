@@ -43,6 +43,9 @@ enum membership_event_kind {
                           unknown nodes: a joining node receives all past removals */
     MEMBERSHIP_ISOLATED,          /* this node began (on) or ceased (!on) to seem isolated */
     MEMBERSHIP_MINORITY,          /* this node lost (on) or regained (!on) a majority of the ring */
+    MEMBERSHIP_EPOCH,             /* the view has a new agreed ring; on: with other voters */
+    MEMBERSHIP_NO_LEASE,          /* the voters have ceased (on) or begun (!on) to answer */
+    MEMBERSHIP_ORPHANED,          /* quorum keys wait (on) for absent owners, or no longer (!on) */
     MEMBERSHIP_OUTAGE,            /* this node gave up waiting for the nodes of its last run */
     MEMBERSHIP_DRAINS,            /* this node's stop becomes a drain: too many others are away */
     /* the ring's placement or replica count differs from this node's settings */
@@ -162,12 +165,13 @@ err_t membership_remove_dead(struct membership *c, node_id id, usec_t now,
 /* Progress of the node's other threads, from membership_progress_get(). Report it whenever it
  * may have changed. */
 struct membership_progress {
-    uint64_t adopted; /* all workers use this view number or a later one, and other nodes have
-                         received their earlier writes */
+    uint64_t seen;    /* all workers use this view number or a later one */
+    uint64_t adopted; /* the same, and other nodes have received their earlier writes */
     uint64_t swept;   /* held_number of the last view for which ownership_cleanup() finished */
     uint64_t copied;  /* view->copies, once the resync is complete */
     uint64_t gap;     /* not 0: this node has missed updates; the driver clears it */
     uint64_t unverified; /* not 0: the store has unverified records */
+    uint64_t uses_quorum; /* not 0: by the settings; a change has to be announced at once */
 };
 void membership_report_progress(struct membership *c, const struct membership_progress *work,
                                 usec_t now, struct membership_out *out);

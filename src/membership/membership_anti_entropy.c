@@ -95,6 +95,9 @@ membership_anti_entropy_on_view(struct membership *c, const struct view *v, usec
 
         uncopied = view_under_replicated(v, before, copied);
     }
+    if (uncopied == VIEW_UNCOPIED_PRIMARY) {
+        membership_quorum_doubt(c);
+    }
     if (skipped_is_back || uncopied != VIEW_UNCOPIED_NONE || (failed && replicas_may_differ(c))) {
         membership_anti_entropy_request(c, skipped_is_back || uncopied == VIEW_UNCOPIED_PRIMARY,
                                         now);

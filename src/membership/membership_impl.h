@@ -55,6 +55,24 @@ membership_addr_is(const struct cluster_addr *a, const struct cluster_addr *b)
     return memcmp(a, b, sizeof *a) == 0;
 }
 
+/* See membership_quorum.c. */
+struct membership_quorum {
+    struct consensus      *consensus;  /* NULL until a member has keys at level quorum */
+    struct membership_list refusals;   /* struct refusal */
+    usec_t                 now;        /* of the current call */
+    usec_t                 members_next;
+    usec_t                 lapsed_at;  /* since when it lacks a lease; 0: it has one */
+    usec_t                 pending_at; /* since when commands may be waiting; 0: none is */
+    usec_t                 lease_until; /* as the workers know it */
+    uint64_t               doubts, doubt_view; /* their number, and the first view with it */
+    uint64_t               seen;       /* membership_progress.seen */
+    uint64_t               version;    /* another node's clock, to follow; 0: none */
+    usec_t                 version_at;
+    bool                   holds_ring; /* absent nodes have the only records of quorum keys */
+    bool                   noted_lack, noted_hold;
+    struct vote_ring       noted_ring;
+};
+
 #define MEMBERSHIP_POLLED_MAX 16u /* a stopping node polls none if more nodes keep running */
 
 struct membership {
@@ -62,6 +80,7 @@ struct membership {
     struct heartbeat       *heartbeat; /* may be NULL */
     usec_t                  paused; /* its last pause that was handled */
     struct membership_clock clock;
+    struct membership_quorum quorum;
     const struct settings  *settings;
     struct metrics         *metrics;
     struct rng              rng;
@@ -251,6 +270,8 @@ bool membership_view_init(struct membership *c);
 /* Builds a view if one is due. */
 void membership_view_step(struct membership *c, usec_t now);
 /* Replaces c->view; takes ownership of v. */
+void membership_view_set(struct membership *c, struct view *v);
+/* The same, with the instructions for the workers brought up to date. */
 void membership_view_take(struct membership *c, struct view *v);
 /* True if the member differs from the view in a field that workers use. */
 bool membership_view_cares(const struct membership *c, const struct member_info *m);
@@ -296,6 +317,24 @@ bool membership_majority_remains(const struct membership *c);
 /* Returns a copy of the ring entries in which skipped nodes do not serve; NULL if out of memory.
  * Free with ring_entries_free(). */
 struct ring_entries *membership_majority_entries(struct membership *c, usec_t now);
+
+/* -- membership_quorum.c ----------------------------------------------------------------------- */
+
+void membership_quorum_fini(struct membership *c);
+/* Tells the other nodes if this one has begun or ceased to use the level quorum. */
+void membership_quorum_announce(struct membership *c, usec_t now);
+void membership_quorum_received(struct membership *c, struct vote_voter from,
+                                const struct vote_message *m, usec_t now);
+/* A member has refused a connection. */
+void membership_quorum_refused(struct membership *c, node_id id, usec_t now);
+/* This node may lack acknowledged writes of its keys. */
+void membership_quorum_doubt(struct membership *c);
+/* Completes a view that is about to replace c->view. Returns false if out of memory. */
+MUST_CHECK bool membership_quorum_on_view(struct membership *c, struct view *v, usec_t now);
+/* Call after membership_view_step(). */
+void membership_quorum_step(struct membership *c, usec_t now);
+/* False if five other nodes vote. Their majority then changes the ring entries too. */
+bool membership_quorum_votes(const struct membership *c, node_id id);
 
 /* -- membership_anti_entropy.c ----------------------------------------------------------------- */
 

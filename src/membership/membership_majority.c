@@ -3,7 +3,8 @@
  *
  * Only a majority changes ring entries, so the two sides of a partition cannot depose each other.
  * The voters are the nodes that own keys, dead ones included. Of two equal halves, the one with the
- * lowest id counts as the majority. Of two nodes, each does, unless a former voter is away.
+ * lowest id counts as the majority. Of two nodes, each does, unless a former voter is away. With
+ * keys at level quorum, only the up to five voters of cluster/consensus.h count.
  *
  * The nodes behind a partition are suspected one after the other, so "not suspected yet" proves
  * nothing. After each suspicion this node pings the voters and counts only those that answer.
@@ -20,10 +21,10 @@
 #define POLL_VOTERS 64u /* a larger ring goes by gossip alone: all nodes would ping all */
 
 static bool
-ring_entry_votes(const struct ring_entry *op)
+ring_entry_votes(const struct membership *c, const struct ring_entry *op)
 {
     return op && op->kind == RING_ENTRY_MEMBER && op->weight > 0 && op->state != RING_JOINING &&
-           op->state != RING_REPLACED;
+           op->state != RING_REPLACED && membership_quorum_votes(c, op->node);
 }
 
 static size_t
@@ -32,7 +33,7 @@ voters_count(const struct membership *c)
     size_t voters = 0;
 
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
-        voters += ring_entry_votes(ring_entries_at(c->ops, i));
+        voters += ring_entry_votes(c, ring_entries_at(c->ops, i));
     }
     return voters;
 }
@@ -46,7 +47,7 @@ former_voter_is_away(const struct membership *c)
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
         if ((m.state == MEMBER_SUSPECT || m.state == MEMBER_DEAD) && m.info->weight > 0 &&
-            !ring_entry_votes(ring_entries_find(c->ops, m.info->id))) {
+            !ring_entry_votes(c, ring_entries_find(c->ops, m.info->id))) {
             return true;
         }
     }
@@ -71,7 +72,7 @@ majority_is_here(const struct membership *c, enum vote which)
         struct swim_member m;
         bool here;
 
-        if (!ring_entry_votes(op)) {
+        if (!ring_entry_votes(c, op)) {
             continue;
         }
         here = swim_member_find(c->swim, op->node, &m) && m.state < MEMBER_DEAD;
@@ -141,7 +142,7 @@ poll_send(struct membership *c)
         struct gossip_message ping = { .kind = GOSSIP_PING, .id = m.info->id };
 
         if (m.state != MEMBER_LEFT && m.info->addr.port != 0 &&
-            ring_entry_votes(ring_entries_find(c->ops, m.info->id)) &&
+            ring_entry_votes(c, ring_entries_find(c->ops, m.info->id)) &&
             (m.state == MEMBER_DEAD ||
              !membership_list_has(&c->polled, c->polled.count, m.info->id))) {
             membership_packet_send(

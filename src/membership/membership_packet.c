@@ -257,10 +257,11 @@ self_is_taken(const struct membership *c, const struct gossip_message *m)
 
 /* Dispatches the messages, and leaves those for swim in c->message. */
 static void
-packet_sort(struct membership *c, enum membership_way way, node_id from,
+packet_sort(struct membership *c, enum membership_way way, const struct gossip_codec_header *h,
             const struct cluster_addr *addr, usec_t now)
 {
     bool state = way != MEMBERSHIP_DATAGRAM;
+    node_id from = h->from;
     struct gossip_message *m = c->message.items;
     struct member_info *info = c->info.items;
     size_t kept = 0;
@@ -277,6 +278,8 @@ packet_sort(struct membership *c, enum membership_way way, node_id from,
             c->questioner = *addr;
         } else if (m[i].kind == GOSSIP_CLOCK) {
             membership_clock_received(c, from, &m[i], now);
+        } else if (m[i].kind == GOSSIP_VOTE) {
+            membership_quorum_received(c, (struct vote_voter){ from, h->nonce }, m[i].vote, now);
         } else if (m[i].kind == GOSSIP_KEYS) {
             membership_keys_heard(c, way, &m[i], addr, now);
         } else if (m[i].kind == GOSSIP_ALIVE || m[i].kind == GOSSIP_GONE) {
@@ -317,7 +320,7 @@ membership_packet_take(struct membership *c, enum membership_way way,
         metric_add(c->metrics, M_CLUSTER_SYNCS, 1);
         c->joined = true;
     }
-    packet_sort(c, way, r.header.from, from, now);
+    packet_sort(c, way, &r.header, from, now);
     ev.from = r.header.from;
     ev.message = c->message.items;
     ev.count = c->message.count;

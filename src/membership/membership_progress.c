@@ -9,15 +9,19 @@ membership_progress_get(const struct node *n, struct membership_progress *ret)
     *ret = (struct membership_progress){
         .adopted = atomic_load_explicit(&n->maintenance_seen, memory_order_acquire),
         .swept = atomic_load_explicit(&n->swept, memory_order_acquire),
+        .seen = UINT64_MAX,
         .copied = UINT64_MAX,
         .gap = atomic_load_explicit(&n->gap, memory_order_acquire),
         .unverified = store_unverified(n->store) > 0,
+        .uses_quorum = write_level_uses_quorum(n->settings),
     };
     for (unsigned i = 0; i < n->worker_count; i++) {
+        uint64_t seen = atomic_load_explicit(&n->workers[i]->view_seen, memory_order_acquire);
         uint64_t adopted = atomic_load_explicit(&n->workers[i]->applied_view, memory_order_acquire);
         uint64_t copied = atomic_load_explicit(&n->workers[i]->copied, memory_order_acquire);
 
         ret->adopted = adopted < ret->adopted || i == 0 ? adopted : ret->adopted;
+        ret->seen = seen < ret->seen ? seen : ret->seen;
         ret->copied = copied < ret->copied ? copied : ret->copied;
     }
 }

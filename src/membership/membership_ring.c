@@ -231,11 +231,9 @@ restarted_step(struct membership *c, usec_t now)
 bool
 membership_quorum_is_lost(const struct membership *c, bool without_self)
 {
-    const struct settings_cluster *s = &c->settings->cluster;
     unsigned replicas = membership_replicas(c), gone = without_self, serving = 0;
 
-    if (SETTINGS_LIVE(s->write_level) != WRITE_LEVEL_QUORUM &&
-        !strstr(s->write_levels, "=quorum")) {
+    if (!write_level_uses_quorum(c->settings)) {
         return false;
     }
     for (uint16_t i = 0; i < c->view->count; i++) {
@@ -385,7 +383,7 @@ static void
 lost_step(struct membership *c, usec_t now)
 {
     if (c->self.phase != PHASE_UP || c->view_stale || c->self.ready != c->view->next_ring_id ||
-        !membership_others_ready(c) || membership_others_drain(c)) {
+        !membership_others_ready(c) || membership_others_drain(c) || c->quorum.holds_ring) {
         return;
     }
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {

@@ -282,7 +282,8 @@ sync_step(struct membership *c, usec_t now)
         }
     } else if (!c->copied || !c->agreed || c->applied_digest != c->digest ||
                !membership_others_ready(c) || c->view_stale ||
-               (own->state == RING_JOINING && c->majority != MEMBERSHIP_MAJORITY_YES)) {
+               (own->state == RING_JOINING &&
+                (c->majority != MEMBERSHIP_MAJORITY_YES || c->quorum.holds_ring))) {
         return;
     } else if (c->caught_up) {
         entry_serve(c, now);

@@ -91,20 +91,26 @@ view_instruct(struct membership *c, struct view *v)
 }
 
 void
-membership_view_take(struct membership *c, struct view *v)
+membership_view_set(struct membership *c, struct view *v)
 {
-    uint64_t ready = c->self.ready;
-
-    view_instruct(c, v);
     if (!c->view_given) {
         view_free(c->view);
     }
     c->view = v;
     c->view_given = false;
+    metric_set(c->metrics, M_CLUSTER_VIEW, (int64_t)v->number);
+}
+
+void
+membership_view_take(struct membership *c, struct view *v)
+{
+    uint64_t ready = c->self.ready;
+
+    view_instruct(c, v);
+    membership_view_set(c, v);
     /* While it joins, an announcement would replace the digest of its last run. */
     c->tell_ready |= ready != c->self.ready && c->self.phase != PHASE_JOINING &&
                      (ready == 0 || v->next_ring_id != v->ring_id);
-    metric_set(c->metrics, M_CLUSTER_VIEW, (int64_t)v->number);
     metric_set(c->metrics, M_CLUSTER_DEAD, view_dead_count(v));
 }
 
@@ -140,7 +146,8 @@ membership_view_step(struct membership *c, usec_t now)
     local = membership_majority_entries(c, now);
     v = local ? view_make(c, local) : NULL;
     ring_entries_free(local);
-    if (!v) {
+    if (!v || !membership_quorum_on_view(c, v, now)) {
+        view_free(v);
         metric_add(c->metrics, M_MALLOC_FAILS, 1);
         c->view_next = now + USEC_PER_SEC;
         membership_wake_by(c, c->view_next);

@@ -1,6 +1,8 @@
 #include "proto/gossip_codec.h"
 #include "base/hash.h"
 #include "crypto/keyring.h"
+#include "proto/gossip_bytes.h"
+#include "proto/vote_codec.h"
 
 #include <assert.h>
 
@@ -15,15 +17,6 @@ gossip_codec_label(const char *cluster)
 }
 
 /* -- bytes ------------------------------------------------------------------------------------- */
-
-static char *
-put(char *p, uint64_t value, unsigned bytes)
-{
-    for (unsigned i = 0; i < bytes; i++) {
-        p[i] = (char)(unsigned char)(value >> (8 * i));
-    }
-    return p + bytes;
-}
 
 static char *
 put_text(char *p, const char *text)
@@ -47,29 +40,6 @@ put_addr(char *p, const struct cluster_addr *a)
     p = put(p, a->port, 2);
     memcpy(p, a->ip + skip, sizeof a->ip - skip);
     return p + sizeof a->ip - skip;
-}
-
-/* Read cursor.  After a short read, bad is set and all reads return zero. */
-struct input {
-    struct slice rest;
-    bool         bad;
-};
-
-static uint64_t
-get(struct input *in, unsigned bytes)
-{
-    uint64_t value = 0;
-
-    if (in->rest.len < bytes) {
-        in->bad = true;
-        in->rest.len = 0;
-        return 0;
-    }
-    for (unsigned i = 0; i < bytes; i++) {
-        value |= (uint64_t)(unsigned char)in->rest.ptr[i] << (8 * i);
-    }
-    in->rest = slice_from(in->rest, bytes);
-    return value;
 }
 
 /* Reads into out, which has max + 1 bytes, and pads with NULs. */
@@ -349,6 +319,9 @@ put_body(char *p, const struct gossip_message *m)
     case GOSSIP_GONE:
         p = put_gone(p, m);
         break;
+    case GOSSIP_VOTE:
+        p = vote_codec_write(p, m->vote);
+        break;
     }
     return p;
 }
@@ -435,7 +408,7 @@ gossip_codec_unsealed(struct gossip_codec_reader *r, struct slice messages)
 
 /* Reads the body of a known message type; ignores trailing bytes. */
 static void
-body_read(struct input *in, struct gossip_message *m, struct member_info *info)
+body_read(struct input *in, struct gossip_message *m, struct gossip_codec_reader *r)
 {
     switch (m->kind) {
     case GOSSIP_PING:
@@ -452,13 +425,17 @@ body_read(struct input *in, struct gossip_message *m, struct member_info *info)
         m->seq = (uint32_t)get(in, 4);
         break;
     case GOSSIP_ALIVE:
-        get_alive(in, m, info);
+        get_alive(in, m, &r->info);
         break;
     case GOSSIP_CLOCK:
         get_clock(in, m);
         break;
     case GOSSIP_GONE:
-        get_gone(in, m, info);
+        get_gone(in, m, &r->info);
+        break;
+    case GOSSIP_VOTE:
+        vote_codec_read(in, &r->vote);
+        m->vote = &r->vote;
         break;
     case GOSSIP_SUSPECT:
     case GOSSIP_DEAD:
@@ -504,13 +481,13 @@ gossip_codec_next(struct gossip_codec_reader *r, struct gossip_message *ret)
             return GOSSIP_CODEC_MALFORMED;
         }
         r->rest = slice_from(in.rest, (size_t)len);
-        if (type < GOSSIP_PING || type > GOSSIP_CLOCK) {
+        if (type < GOSSIP_PING || type > GOSSIP_VOTE) {
             continue;
         }
         in.rest.len = (size_t)len;
         m.kind = (enum gossip_kind)type;
         r->info = (struct member_info){ 0 };
-        body_read(&in, &m, &r->info);
+        body_read(&in, &m, r);
         if (in.bad) {
             return GOSSIP_CODEC_MALFORMED;
         }

@@ -51,6 +51,7 @@ struct gossip_codec_reader {
     struct slice               rest;
     struct gossip_codec_header header;
     struct member_info         info; /* of the message read last */
+    struct vote_message        vote; /* of the last GOSSIP_VOTE */
 };
 
 /* Reads the header.  After GOSSIP_CODEC_SEALED, r->rest is ciphertext, key id and tag. */

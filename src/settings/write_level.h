@@ -5,10 +5,28 @@
 #pragma once
 #include "base/err.h"
 #include "base/slice.h"
+#include "settings/settings.h"
+#include <string.h>
 
 /* In the order of the setting's choices. */
 enum write_level { WRITE_LEVEL_ONE, WRITE_LEVEL_ALL, WRITE_LEVEL_QUORUM };
 
 /* rules: "PREFIX=LEVEL,...".  Returns the level of the longest matching prefix, or otherwise. */
 enum write_level write_level_of(const char *rules, struct slice key, enum write_level otherwise);
+/* The same by the settings. Any thread. */
+static inline enum write_level
+write_level_of_key(const struct settings *s, struct slice key)
+{
+    return write_level_of(s->cluster.write_levels, key,
+                          (enum write_level)SETTINGS_LIVE(s->cluster.write_level));
+}
+
+/* True if any key has the level quorum. Any thread. */
+static inline bool
+write_level_uses_quorum(const struct settings *s)
+{
+    return SETTINGS_LIVE(s->cluster.write_level) == WRITE_LEVEL_QUORUM ||
+           (s->cluster.write_levels[0] != '\0' && strstr(s->cluster.write_levels, "=quorum"));
+}
+
 MUST_CHECK err_t write_level_check(const char *rules, struct err_detail *d);

@@ -181,6 +181,28 @@ clock_follow(struct store_ctx *c, uint64_t seen)
     c->wall = version_now(s, c->now);
 }
 
+bool
+store_is_ahead(const struct store *s, uint64_t version, usec_t now)
+{
+    return version > version_at(s, now) + AHEAD_SLACK &&
+           version <= version_max(s, store_wall(s, now) / USEC_PER_MSEC);
+}
+
+void
+store_follow(struct store *s, uint64_t version, usec_t now)
+{
+    if (!store_is_ahead(s, version, now)) {
+        return;
+    }
+    if (store_lead(s, now) != 0) {
+        store_accept(s, version, now);
+    } else {
+        uint64_t own = version_of_ms(store_wall(s, now) / USEC_PER_MSEC);
+
+        store_raise(&s->ahead, (version - own) & ~VERSION_LOW_MASK);
+    }
+}
+
 void
 store_turn(struct store_ctx *c, usec_t now)
 {

@@ -143,6 +143,10 @@ uint64_t store_version_limit(const struct store_ctx *c);
  * at half speed until the time of day has caught up.  Any thread.
  */
 void store_accept(struct store *s, uint64_t version, usec_t now);
+/* True if another node's clock is clearly ahead of this store's, within the limit. Any thread. */
+bool store_is_ahead(const struct store *s, uint64_t version, usec_t now);
+/* If so, makes versions run as far ahead. now must be later than that reading. Any thread. */
+void store_follow(struct store *s, uint64_t version, usec_t now);
 /* Returns the current version while the time of day is catching up, else 0.  Any thread. */
 uint64_t store_lead(const struct store *s, usec_t now);
 /* Returns an upper bound of all versions issued so far. */

@@ -101,6 +101,12 @@ info_size(const struct member_info *i)
            strlen(i->host) + 1 + strlen(i->zone) + 4 + (names > 0 ? 1 + 1 + names : 0);
 }
 
+static size_t
+vote_ring_size(const struct vote_ring *r)
+{
+    return 1 + (r->generation == 0 ? 0 : 4 * 8 + (size_t)r->voter_count * 16);
+}
+
 size_t
 gossip_size(const struct gossip_message *m)
 {
@@ -131,6 +137,9 @@ gossip_size(const struct gossip_message *m)
         return TLV + 4 + 8;
     case GOSSIP_KEYS:
         return TLV + 8 + 4 + 1 + m->keys.len;
+    case GOSSIP_VOTE:
+        return TLV + 1 + 1 + 4 * 8 + vote_ring_size(&m->vote->ring) +
+               vote_ring_size(&m->vote->value);
     }
     assert(false);
     return 0;

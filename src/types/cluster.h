@@ -7,6 +7,7 @@
 #pragma once
 #include "base/clock.h"
 #include "base/slice.h"
+#include "types/vote.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -51,8 +52,10 @@ enum member_evidence {
 #define CLUSTER_OFFERS       2u
 /* it announces name and release; nodes of 0.1.0 relay this bit but drop those fields */
 #define CLUSTER_NAMED        4u
+#define CLUSTER_LEASES       8u  /* it takes part in cluster/consensus.h */
 /* it notices short pauses of its process, so it may be declared dead within a second */
 #define CLUSTER_PAUSES       16u
+#define CLUSTER_QUORUM       32u /* it has keys at level quorum */
 
 /* A node's announcement. Only that node changes it, raising the incarnation each time. */
 struct member_info {
@@ -161,6 +164,7 @@ enum gossip_kind {
                         how long. Only in a full state */
     GOSSIP_CLOCK,    /* stamp: the sender's time of day; digest: its store_lead(); refused: it has
                         refused copies; id: the receiver if their clocks differ, else 0 */
+    GOSSIP_VOTE,     /* vote; only to nodes with CLUSTER_LEASES, one in a datagram */
 };
 
 struct gossip_message {
@@ -178,6 +182,7 @@ struct gossip_message {
     uint64_t                  ring_digest; /* of the ring entries */
     usec_t                    stamp;
     struct slice              keys;        /* as from keyring_pack(); borrowed like info */
+    const struct vote_message *vote;       /* borrowed like info */
 };
 
 #define GOSSIP_PACKET_MAX 1232 /* bytes of a datagram: fits every path of IPv6, in tunnels too */

@@ -58,6 +58,10 @@ check_message(const struct gossip_message *m)
     case GOSSIP_AGREE:
     case GOSSIP_AGREED:
         break;
+    case GOSSIP_VOTE:
+        assert(m->vote->kind < VOTE_KINDS && m->vote->ring.voter_count <= VOTERS_MAX &&
+               (m->vote->ring.generation != 0) == (m->vote->ring.voter_count != 0));
+        break;
     case GOSSIP_KEYS:
     case GOSSIP_CLOCK:
         assert(m->stamp >= 0 && m->keys.len <= KEYRING_PACKED_MAX);

@@ -260,7 +260,8 @@ work(int i, struct membership_out *out)
 {
     struct one *n = &world.node[i];
     const struct view *v = n->view;
-    struct membership_progress done = { .adopted = v->number,
+    struct membership_progress done = { .seen = v->number,
+                                        .adopted = v->number,
                                         .swept = n->sweeps_late ? 0 : v->held_number,
                                         .copied = n->copies_late ? 0 : v->copies,
                                         .unverified = n->offers_late };

@@ -77,6 +77,7 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
     v->was_away = m->was_away[i];
     v->keeps_deletions = m->keeps_deletions;
     v->minority = m->minority;
+    v->quorum = m->quorum;
     if (in[i] && (m->place[i] == RING_JOINING || m->place[i] == RING_SYNCING)) {
         v->copies = m->copies;
         v->sure_until = m->sure_until;

@@ -34,6 +34,7 @@ struct mesh {
     usec_t            degraded_at;
     bool              was_away[MESH_MAX];       /* its unverified records predate its return */
     bool              keeps_deletions, minority;
+    struct view_quorum quorum;
     uint64_t          view;                     /* number of the last view */
     uint64_t          frames;                   /* transfers from calling nodes so far */
     struct drive     *slow;                     /* a client that reads nothing; or NULL */

@@ -15,9 +15,10 @@
  * A flush_all that replies OK while a live node is declared dead is counted, but is no failure.
  *
  * usage: nodes [--seed N] [--seeds N] [--nodes N] [--users N] [--keys N] [--until SECONDS]
- *              [--skip N,N] [--cut SECONDS] [--cuts] [--plant WORD] [--plan] [--trace]
+ *              [--skip N,N] [--cut SECONDS] [--cuts] [--quorum] [--plant WORD] [--plan] [--trace]
  *              [--watch KEY] [--shrink | --hunt | --failover | --planted [--page FILE]]
  *
+ * --quorum changes the plan for the checks of exactness.h.
  * --cuts generates network partitions (partition_plan.c) instead of mixed faults; the default does
  * both. --shrink minimizes a failing run. --hunt runs each seed in its own process and lists the
  * failures. --planted finds the first seed that detects each mutant (mutants.h). The default runs
@@ -127,13 +128,14 @@ figures_print(const struct run_figures *f, uint64_t seeds, double took)
 {
     printf(
         "nodes: %" PRIu64 " seeds in %.1f s, %" PRIu64 " events, %" PRIu64 " operations: %" PRIu64
-        " hits, %" PRIu64 " misses, %" PRIu64 " unknown, %" PRIu64 " errors\n"
+        " hits, %" PRIu64 " misses, %" PRIu64 " unknown, %" PRIu64 " errors, %" PRIu64
+        " exact\n"
         "nodes: %" PRIu64 " commands executed, %" PRIu64 " forwarded in %" PRIu64
         " frames, %" PRIu64 " evictions; settled within %.1f s\n"
         "nodes: %" PRIu64 " reads of values that missed a flush_all, %" PRIu64
         " keys undecided; nodes disagreed on the ring for %.0f s of %.0f\n",
         seeds, took, f->events, f->operations, f->hits, f->misses, f->unknown, f->errors,
-        f->executed, f->forwarded, f->frames, f->evictions, (double)f->settled_max / 1e6,
+        f->exact, f->executed, f->forwarded, f->frames, f->evictions, (double)f->settled_max / 1e6,
         f->unflushed, f->undecided, (double)f->disputed / 1e6, (double)f->talked / 1e6);
 }
 
@@ -162,6 +164,7 @@ run_listed(const struct run_options *w, const char *path, struct run_figures *fi
             struct run_options one = *w;
 
             one.cuts = strstr(line, " --cuts") != NULL;
+            one.quorum = strstr(line, " --quorum") != NULL;
             (void)run_options_run(&one, strtoull(line, NULL, 10), figures);
             count++;
         }
@@ -195,6 +198,7 @@ run_check(const struct run_options *w)
         uint64_t hash;
 
         one.cuts = seed % 3 == 0;
+        one.quorum = seed % 5 == 0;
         hash = run_options_run(&one, seed, &figures);
         if (seed % 50 == 1) {
             check_repeat(&one, seed, hash);
@@ -260,9 +264,10 @@ static void
 option_flag(struct run_options *w, struct task *t, const char *name)
 {
     static const char *const names[] = { "--plan",   "--trace", "--fixed", "--cuts",
-                                         "--shrink", "--hunt",  "--planted", "--failover" };
+                                         "--quorum", "--shrink", "--hunt",  "--planted",
+                                         "--failover" };
     bool *const flags[] = { &w->plan, &w->trace, &w->fixed, &w->cuts,
-                            &t->shrink, &t->hunt, &t->planted, &t->failover };
+                            &w->quorum, &t->shrink, &t->hunt, &t->planted, &t->failover };
 
     for (unsigned i = 0; i < sizeof flags / sizeof *flags; i++) {
         if (strcmp(name, names[i]) == 0) {

@@ -240,6 +240,32 @@ clock_log(const struct membership_event *n)
     }
 }
 
+static void
+quorum_log(const struct view *v, const struct membership_event *n)
+{
+    const struct vote_ring *r = &v->quorum.ring;
+    char voters[VOTERS_MAX * (CLUSTER_NAME_MAX + 2)] = "", name[CLUSTER_NAME_MAX];
+
+    for (size_t i = 0, len = 0; i < r->voter_count; i++) {
+        len += (size_t)snprintf(voters + len, sizeof voters - len, "%s%s", i > 0 ? ", " : "",
+                                view_name(v, r->voter[i].id, name));
+    }
+    if (n->kind == MEMBERSHIP_EPOCH) {
+        log_line(LOG_LEVEL_INFO, "cluster: ring of epoch %llu agreed; voters: %s",
+                 (unsigned long long)r->epoch, voters);
+    } else if (n->kind == MEMBERSHIP_NO_LEASE && n->on) {
+        log_line(LOG_LEVEL_WARNING, "cluster: no majority here, too few voters answer (%s); quorum "
+                 "keys are refused", r->voter_count > 0 ? voters : "none known");
+    } else if (n->kind == MEMBERSHIP_NO_LEASE) {
+        log_line(LOG_LEVEL_NOTICE, "cluster: a majority of the voters answers again");
+    } else if (n->on) {
+        log_line(LOG_LEVEL_WARNING, "cluster: only dead nodes have some quorum keys; those are "
+                 "refused, and the ring stays, until the nodes return or are removed");
+    } else {
+        log_line(LOG_LEVEL_NOTICE, "cluster: no quorum key waits for dead nodes any more");
+    }
+}
+
 void
 cluster_log_event(const struct membership *c, const struct membership_event *n)
 {
@@ -269,6 +295,11 @@ cluster_log_event(const struct membership *c, const struct membership_event *n)
                        "and no node is replaced or added; use \"magpiectl forget\" for "
                        "permanently lost nodes"
                      : "cluster: a majority of the ring is reachable again");
+        return;
+    case MEMBERSHIP_EPOCH:
+    case MEMBERSHIP_NO_LEASE:
+    case MEMBERSHIP_ORPHANED:
+        quorum_log(membership_view(c), n);
         return;
     case MEMBERSHIP_OUTAGE:
         log_line(LOG_LEVEL_WARNING, "cluster: not all nodes are back with the same ring; serving "

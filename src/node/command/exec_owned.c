@@ -8,19 +8,19 @@
 static bool
 owned_admit(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
-    const struct worker *w = x->worker;
-    bool has_quorum = !w->view || replica_wait_begin(x, c);
+    struct worker *w = x->worker;
 
+    if (w->view && !replica_wait_begin(x, c)) {
+        r->code = replica_wait_no_quorum(x, c);
+        return false;
+    }
+    if (c->op != OP_FLUSH_ALL) {
+        ownership_check(w, c); /* a duplicate replicates the key's record again */
+    }
     if (x->request != 0 && execute_repeated(x, c, r)) {
         return false;
     }
-    if (w->node->wal && wal_wait_reject(w, c, r)) {
-        return false;
-    }
-    if (!has_quorum) {
-        r->code = replica_wait_no_quorum(c);
-    }
-    return has_quorum;
+    return !w->node->wal || !wal_wait_reject(w, c, r);
 }
 
 bool
@@ -34,9 +34,6 @@ exec_owned(struct exec_origin *from, const struct command *c, struct reply *r)
     from->item = NULL;
     from->admitted = owned_admit(&x, c, r);
     if (from->admitted) {
-        if (c->op != OP_FLUSH_ALL) {
-            ownership_check(x.worker, c);
-        }
         if (from->value == PEER_VALUE_PARTS) {
             from->item = execute_reserve(&x, c, r);
         } else if (from->value == PEER_VALUE_REFUSED) {

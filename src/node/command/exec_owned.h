@@ -1,8 +1,8 @@
 /*
  * exec_owned.h - executes a command on a key that this node owns, for clients, peers and retries.
  *
- * The steps, in order: detect a duplicate, check the disk, check the quorum, adopt an unverified
- * record, execute and replicate, defer the reply until the replicas acknowledge. The caller has
+ * The steps, in order: check the quorum, adopt an unverified record, detect a duplicate, check the
+ * disk, execute and replicate, defer the reply until the replicas acknowledge. The caller has
  * checked ownership and room in the write-ahead log, since each caller waits in its own way.
  *
  * The worker's thread. Tested in t/unit/node/replication/replicate.c.

@@ -52,6 +52,9 @@ struct process_info {
     int         memory_file;      /* its descriptor; must stay open */
     /* CPU used so far; called by "stats".  May be NULL. */
     void (*cpu)(usec_t *ret_user, usec_t *ret_system);
+    /* clock_now() and clock_step(), for leases.  NULL: the time of the loop iteration, and 0. */
+    usec_t (*clock)(void);
+    usec_t (*clock_step)(void);
     /* True if the process is told to stop; called while memory is preallocated.  May be NULL. */
     bool (*is_stopping)(void);
 };
@@ -101,6 +104,8 @@ struct node {
     _Atomic uint64_t      maintenance_seen; /* number of the maintenance thread's view */
     _Atomic uint64_t      swept;      /* held_number of the last sweep: ownership.h */
     _Atomic bool          gap;        /* this node has missed updates and must resync */
+    _Atomic(usec_t)       lease_until; /* steady time; see node/replication/quorum.h */
+    _Atomic(usec_t)       lease_step;  /* clock_step() when the lease was granted */
     struct clock_skew     skew;
     struct heartbeat      heartbeat;
     _Atomic int           request;    /* enum node_request */

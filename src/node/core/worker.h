@@ -74,6 +74,7 @@ struct worker {
     const struct view *view;          /* as of this loop iteration; NULL: standalone */
     bool                  replicates; /* changes are propagated: there is a view or a log */
     bool                  unverified; /* the store may have unverified records: ownership.h */
+    bool                  uses_quorum; /* with a view: some keys have that level */
     struct peers         *peers;      /* links to the other nodes; NULL until there is a view */
     /* hits until the next sample for replica_heat.h; 0: off */
     uint32_t              hint_in;
@@ -111,6 +112,7 @@ struct worker {
     usec_t                slept_until; /* ... or until then */
     usec_t                paused;     /* the last pause that it has seen: heartbeat.h */
     struct held_reply    *held_spare;
+    struct held_reply    *held_unagreed; /* replies that wait for a lease or an epoch */
     struct worker_wal_waits wal_waits;
     unsigned              observed;   /* flags as of the last watch_refresh(); 0: none */
     struct session       *watching;   /* list of sessions that watch */

@@ -4,6 +4,7 @@
 #include "node/forward/forward.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
+#include "node/replication/quorum.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
 #include "node/wal/wal_wait.h"
@@ -138,7 +139,7 @@ command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
         k->c.request = request_dedup_id(r->origin, r->id, i);
     }
     if (!named && target == w->view->self && target != VIEW_NO_NODE) {
-        if (worker_waits_for(w, &k->c) || !wal_wait_has_room(w)) {
+        if (quorum_must_wait(w, &k->c) || !wal_wait_has_room(w)) {
             return RETRY_WAIT;
         }
         command_here(d, r->slot[i], &k->c);

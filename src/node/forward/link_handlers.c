@@ -3,6 +3,7 @@
 #include "node/forward/forward_retry.h"
 #include "node/replication/handoff.h"
 #include "node/replication/replica_heat.h"
+#include "node/replication/replica_wait.h"
 #include "node/replication/replicate.h"
 #include "node/replication/resync.h"
 
@@ -67,6 +68,7 @@ on_peers_tick(struct peers *p, usec_t now)
     forward_retry_step(p, now);
     resync_run(p, now);
     replica_heat_flush(p, now);
+    replica_wait_step(p->worker);
 }
 
 const struct link_ops link_handlers = {

@@ -5,6 +5,7 @@
 #include "node/core/reply_writer.h"
 #include "node/core/upload.h"
 #include "node/replication/handoff_server.h"
+#include "node/replication/quorum.h"
 #include "node/replication/replica_apply.h"
 #include "node/replication/request_dedup.h"
 #include "node/replication/resync.h"
@@ -194,10 +195,10 @@ serve_owns(const struct worker *w, const struct command *c, node_id *owner)
     if (!v || c->op == OP_FLUSH_ALL) {
         return v != NULL;
     }
-    if (worker_waits_for(w, c)) {
+    primary = view_primary(v, c->key, c->hash);
+    if (primary == v->self ? quorum_must_wait(w, c) : worker_waits_for(w, c)) {
         return false; /* the sender retries; waiting here would block later records */
     }
-    primary = view_primary(v, c->key, c->hash);
     if (primary != VIEW_NO_NODE) {
         *owner = v->node[primary].info.id;
     }
@@ -284,7 +285,7 @@ serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
     struct answers a = { .d = d, .asked = f };
     enum peer_value value[BATCH_MAX];
     bool check = !w->view || f->ring != w->view->ring_digest || !view_is_serving(w->view) ||
-                 worker_is_blocked(w);
+                 worker_is_blocked(w) || w->uses_quorum;
 
     if (!serve_parse(w, f, body, value)) {
         d->closing = d->broken = true;

@@ -444,6 +444,7 @@ peers_hold(struct peers *p, struct client *d)
     d->wait = CLIENT_WAIT_VIEW;
     d->held_next = p->held;
     p->held = d;
+    p->due = p->worker->now + HELD_LOOK < p->due ? p->worker->now + HELD_LOOK : p->due;
 }
 
 void

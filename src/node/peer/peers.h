@@ -142,7 +142,7 @@ void peers_forget_client(struct peers *p, struct client *d);
 /* Count the record frames in flight. */
 void peers_copies_sent(struct peers *p, struct request *r);
 void peers_copies_over(struct peers *p, const struct request *r);
-/* Suspends the client while worker_is_blocked(). */
+/* Suspends the client until the next view, or briefly, if it is not blocked by then. */
 void peers_hold(struct peers *p, struct client *d);
 void peers_unhold(struct peers *p, struct client *d);
 /* Returns false if so many circuit breakers are open that the fault is probably local. */

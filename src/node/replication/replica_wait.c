@@ -3,12 +3,15 @@
 #include "node/core/client.h"
 #include "node/core/reply_writer.h"
 #include "node/peer/peers.h"
+#include "node/replication/quorum.h"
+#include "node/replication/request_dedup.h"
 #include "settings/write_level.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-#define TEXT_ROOM 160u /* bytes; fits both replies of most commands */
+#define TEXT_ROOM     160u /* bytes; fits both replies of most commands */
+#define UNAGREED_LOOK (5 * USEC_PER_MSEC) /* a renewed lease brings no new view */
 
 /* A reply that waits for acknowledgements. */
 struct held_reply {
@@ -21,6 +24,9 @@ struct held_reply {
     unsigned               have;         /* nodes that have it, this one included */
     unsigned               need;         /* minimum of have for success */
     bool                   failed;
+    bool                   is_quorum;
+    struct quorum_write    quorum;       /* if is_quorum */
+    struct held_reply     *unagreed_next;
     struct held_wait {
         struct held_reply  *of;
         struct held_wait *next; /* among those that wait for one frame */
@@ -31,41 +37,26 @@ struct held_reply {
     char                   text[];
 };
 
-/* Counts the key's reachable replicas, including this node. */
-static unsigned
-replicas_reached(const struct worker *w, const struct command *c)
-{
-    uint16_t target[VIEW_REPLICAS_MAX];
-    unsigned n = view_replicas(w->view, c->key, c->hash, target), reached = 0;
-
-    for (unsigned i = 0; i < n; i++) {
-        const struct link *l = peers_at(w->peers, target[i]);
-
-        /* The link to a machine without power stays up for a while. */
-        reached += target[i] == w->view->self ||
-                   (l && l->state == LINK_UP && w->view->node[target[i]].state != MEMBER_DEAD &&
-                    w->view->node[target[i]].place != RING_SYNCING_DISPUTED);
-    }
-    return reached;
-}
-
 bool
 replica_wait_begin(struct exec_ctx *x, const struct command *c)
 {
-    struct worker *w = x->worker;
-    const struct settings_cluster *s = &w->node->settings->cluster;
-
-    x->acks.level =
-        write_level_of(s->write_levels, c->key, (enum write_level)SETTINGS_LIVE(s->write_level));
-    return x->acks.level != WRITE_LEVEL_QUORUM ||
-           (2 * replicas_reached(w, c) > w->view->replicas &&
-            (!w->view->minority || w->view->replicas == 1));
+    x->acks.level = write_level_of_key(x->worker->node->settings, c->key);
+    return x->acks.level != WRITE_LEVEL_QUORUM || c->op == OP_FLUSH_ALL ||
+           quorum_check(x->worker, c) == QUORUM_SERVE;
 }
 
 enum reply_code
-replica_wait_no_quorum(const struct command *c)
+replica_wait_no_quorum(const struct exec_ctx *x, const struct command *c)
 {
-    return op_kind(c->op) == KIND_RETRIEVE ? RPL_MISS : RPL_NO_QUORUM;
+    uint64_t version, number;
+
+    if (op_kind(c->op) == KIND_RETRIEVE) {
+        return RPL_MISS;
+    }
+    return x->request != 0 &&
+                   request_dedup_find(x->worker->node->requests, x->request, &version, &number)
+               ? RPL_NOT_COPIED /* its first attempt was executed */
+               : RPL_NO_QUORUM;
 }
 
 /* Returns a held reply with room bytes of text; NULL if out of memory. */
@@ -174,6 +165,36 @@ held_end(struct worker *w, struct held_reply *m)
     held_free(w, m);
 }
 
+/* Ends the wait of a reply that has all its answers, unless it needs a lease or an epoch. */
+static void
+held_conclude(struct worker *w, struct held_reply *m)
+{
+    enum quorum_verdict verdict = m->is_quorum && !m->failed && m->client_state
+                                      ? quorum_write_check(w, &m->quorum)
+                                      : QUORUM_SERVE;
+    usec_t next = w->now + UNAGREED_LOOK;
+
+    if (verdict == QUORUM_WAIT) {
+        m->unagreed_next = w->held_unagreed;
+        w->held_unagreed = m;
+        w->peers->due = next < w->peers->due ? next : w->peers->due;
+        return;
+    }
+    m->failed = m->failed || verdict == QUORUM_REFUSE;
+    held_end(w, m);
+}
+
+void
+replica_wait_step(struct worker *w)
+{
+    struct held_reply *m = w->held_unagreed, *next;
+
+    for (w->held_unagreed = NULL; m; m = next) {
+        next = m->unagreed_next;
+        held_conclude(w, m);
+    }
+}
+
 /* True if the last command's reply has to wait for replicas. */
 static bool
 answer_waits(const struct exec_acks *t, const struct command *c, const struct reply *r)
@@ -225,7 +246,9 @@ held_start(struct exec_ctx *x, struct held_reply *m)
     m->failed = t->missed;
     m->missing = t->count;
     m->have = 1;
-    m->need = t->level == WRITE_LEVEL_QUORUM ? x->worker->view->replicas / 2 + 1 : 1;
+    m->is_quorum = t->level == WRITE_LEVEL_QUORUM;
+    m->quorum = quorum_write_begin(x->worker);
+    m->need = m->is_quorum ? x->worker->view->replicas / 2 + 1 : 1;
     m->next = m->client_state->held_replies;
     m->client_state->held_replies = m;
     for (unsigned i = 0; i < t->count; i++) {
@@ -304,9 +327,10 @@ replica_wait_acked(struct request *r, enum replica_wait_end end)
         r->held_replies = r->held_replies->next;
         m->have += end == REPLICA_ACKED;
         m->failed = m->failed || end == REPLICA_FAILED;
+        m->quorum.is_skipped |= end == REPLICA_DEAD;
         if (--m->missing == 0) {
             m->failed = m->failed || m->have < m->need;
-            held_end(w, m);
+            held_conclude(w, m);
         }
     }
 }
@@ -322,6 +346,7 @@ replica_wait_cancel(struct client *d)
 void
 replica_wait_fini(struct worker *w)
 {
+    replica_wait_step(w); /* their clients are closed */
     while (w->held_spare) {
         struct held_reply *m = w->held_spare;
 

@@ -19,7 +19,7 @@ struct replyq_segment;
 /* Sets the write level before a command. Returns false without a quorum: do not execute it. */
 bool replica_wait_begin(struct exec_ctx *x, const struct command *c);
 /* Returns the reply for that case. Reads miss, since the local value may be stale. */
-enum reply_code replica_wait_no_quorum(const struct command *c);
+enum reply_code replica_wait_no_quorum(const struct exec_ctx *x, const struct command *c);
 /*
  * Returns true and takes over the last command's reply if it has to wait. It later fills the
  * reserved reply `slot`, or a new one if that is NULL. On false the caller sends *r, which has
@@ -38,6 +38,8 @@ enum replica_wait_end {
 };
 /* Reports the outcome, and sends the replies that waited only for this frame. */
 void replica_wait_acked(struct request *r, enum replica_wait_end end);
+/* Sends the replies that no longer wait for a lease or an epoch; see quorum_write_check(). */
+void replica_wait_step(struct worker *w);
 /* Abandons a client's waiting replies. */
 void replica_wait_cancel(struct client *d);
 /* Frees the worker's free list. */

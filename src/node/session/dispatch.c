@@ -9,6 +9,7 @@
 #include "node/forward/peer_server.h"
 #include "node/forward/remote.h"
 #include "node/peer/peers.h"
+#include "node/replication/quorum.h"
 #include "node/replication/replica_wait.h"
 #include "node/session/login.h"
 #include "node/session/redis_session.h"
@@ -291,7 +292,7 @@ batch_own(struct client *d, const struct command *c)
     struct worker *w = d->worker;
     struct reply r = { 0 };
 
-    if (worker_waits_for(w, c)) {
+    if (quorum_must_wait(w, c)) {
         peers_hold(w->peers, d);
         return false;
     }

@@ -5,6 +5,7 @@
 #include "node/core/upload.h"
 #include "node/forward/remote.h"
 #include "node/peer/peers.h"
+#include "node/replication/quorum.h"
 #include "node/wal/wal_wait.h"
 
 #include <assert.h>
@@ -169,7 +170,7 @@ upload_value_continue(struct client *d)
          remote_must_wait(d))) {
         return false;
     }
-    if (worker_waits_for(w, c) && route_command(w, c) == ROUTE_HERE) {
+    if (route_command(w, c) == ROUTE_HERE && quorum_must_wait(w, c)) {
         peers_hold(w->peers, d);
         return false;
     }

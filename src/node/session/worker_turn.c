@@ -73,5 +73,6 @@ worker_turn(struct worker *w, usec_t now)
     worker_adopt(w);
     if (__builtin_expect(w->view != NULL, 0)) {
         w->unverified = view_has_past(w->view) || store_unverified(w->node->store) > 0;
+        w->uses_quorum = write_level_uses_quorum(w->node->settings);
     }
 }

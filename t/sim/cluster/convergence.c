@@ -1,7 +1,7 @@
 /*
  * convergence.c - checks that nodes reply in time, agree on the ring and converge after faults.
  */
-#include "cluster/view.h"
+#include "cluster/view_quorum.h"
 #include "history_check.h"
 #include "membership/membership.h"
 #include "membership/membership_progress.h"
@@ -115,6 +115,10 @@ look_for_two_clusters(struct run *r)
     for (unsigned i = 0; r->talking && i < r->host_count; i++) {
         const struct view *v = run_view(r, i);
 
+        if (v && v->orphans && (r->plan.forgets || r->plan.auto_forget > 0) &&
+            r->world.now < r->history.exact_until) {
+            r->history.exact_until = r->world.now; /* the owners of some keys are soon given up */
+        }
         if (v && view_is_serving(v) && v->orphans && v->replicas > 1) {
             partition_log_unsettle(&r->history.sides, r->world.now);
         }
@@ -193,7 +197,7 @@ host_is_whole(const struct host *h, const struct view *v)
     membership_progress_get(h->node, &work);
     return view_is_serving(v) && !v->waits && !work.gap && !view_has_past(v) &&
            (v->copies == 0 || work.copied == v->copies) && v->next_ring_id == v->ring_id &&
-           store_unverified(h->node->store) == 0;
+           store_unverified(h->node->store) == 0 && (!v->quorum.is_used || v->quorum.is_agreed);
 }
 
 /* True if all running nodes serve, have their replicas and agree on the ring. */
@@ -310,10 +314,29 @@ run_incomplete(struct run *r)
     return "nodes have not settled";
 }
 
+/* True if quorum keys wait for a node that is down. The ring does not change meanwhile. */
+static bool
+run_awaits_host(const struct run *r)
+{
+    bool is_down = false, awaits = false;
+
+    for (unsigned i = 0; i < r->host_count; i++) {
+        const struct view *v = run_view(r, i);
+
+        is_down |= !v && r->host[i].runs > 0;
+        awaits |= v && view_is_serving(v) && v->quorum.is_used &&
+                  (view_quorum_orphaned_count(v) > 0 || v->quorum.lacks_lease);
+    }
+    return is_down && awaits;
+}
+
 /* Describes what has not yet converged after the last fault, or returns NULL. */
 static const char *
 run_unsettled(struct run *r)
 {
+    if (run_awaits_host(r)) {
+        return NULL;
+    }
     if (!run_sides_agree(r)) {
         return "nodes disagree on the ring";
     }
@@ -342,6 +365,10 @@ run_unsettled(struct run *r)
                           (long long)(HOST_START + r->host[j].started_at) / USEC_PER_SEC);
                 return "a node does not see another as alive and serving";
             }
+        }
+        if (v->quorum.is_used && !v->quorum.is_agreed &&
+            !partition_log_are_cut(&r->history.sides)) {
+            return "a node has no agreed ring";
         }
         if (host_bad_links(h) > 0) {
             return "a link to a live node is not in use";

@@ -145,6 +145,25 @@ plan_draw(struct plan *p, uint64_t seed)
     }
 }
 
+void
+plan_make_exact(struct plan *p, uint64_t seed)
+{
+    struct rng r;
+
+    rng_init(&r, seed ^ UINT64_C(0x6578616374));
+    p->level = WRITE_LEVEL_QUORUM;
+    p->replicas = p->replicas == 1 && p->nodes >= 3 && pick(&r, 4) ? 3 : p->replicas;
+    p->counts = true;
+    p->clocks = pick(&r, 3) != 0;
+    p->small_memory = p->flushes = false;
+    p->auto_forget = pick(&r, 3) ? 0 : p->auto_forget;
+    p->silence.hosts = pick(&r, 4) ? 0 : p->silence.hosts;
+    p->until += p->cuts ? (usec_t)pick(&r, 6) * USEC_PER_SEC : 0;
+    for (unsigned n = pick(&r, 4); n > 0 && p->faults < FAULTS_MAX && p->nodes > 1; n--) {
+        fault_draw(p, &r, 1u << FAULT_STOP);
+    }
+}
+
 bool
 plan_is_strict(const struct plan *p)
 {

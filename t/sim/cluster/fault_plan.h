@@ -78,6 +78,7 @@ struct plan {
     bool begins_cut;       /* partitions that begin at 0 exist before the nodes start */
     usec_t replace_after, auto_forget; /* settings; 0: their defaults */
     struct silence silence;
+    bool counts;            /* set by plan_make_exact() */
     struct fault fault[FAULTS_MAX];
     unsigned faults;
 };
@@ -86,6 +87,8 @@ struct plan {
 void plan_draw(struct plan *p, uint64_t seed);
 /* Generates a plan with network partitions. */
 void plan_draw_cuts(struct plan *p, uint64_t seed);
+/* Changes a plan for exactness.h: level quorum, counters, more pauses, and clocks that drift. */
+void plan_make_exact(struct plan *p, uint64_t seed);
 /* True if the plan has no faults and no evictions, so every miss needs an explanation. */
 bool plan_is_strict(const struct plan *p);
 /* True if data may be lost, because nodes terminate or evict. */

@@ -95,6 +95,8 @@ struct history {
     unsigned copies;        /* replicas per key */
     enum write_level level; /* of all writes */
     usec_t skew;            /* the greatest difference between two clocks */
+    bool only_counts;       /* counters are only added, incremented and read */
+    usec_t exact_until;     /* see exactness.h; 0: the level is not quorum */
     /* For history_check(): linked lists of each key's operations, and of the flushes. */
     uint32_t *key_first, *key_next, flush_first;
     /* When nodes disagreed on the ring, or it changed. */
@@ -112,6 +114,7 @@ struct history {
     size_t gones, inventories;
     /* Counted by history_check(). */
     uint64_t checked, hits, misses, unknown;
+    uint64_t exact;     /* operations that exactness.h has checked */
     uint64_t unflushed; /* reads of a value on a node that missed a flush_all */
     uint64_t undecided; /* keys for which the linearizability search hit its limit */
 };

@@ -1,5 +1,6 @@
 #include "history_check.h"
 #include "../engine/sim_clock.h"
+#include "exactness.h"
 #include "partition_check.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -139,6 +140,7 @@ check_key(struct history *h, unsigned key, const struct exemptions *x)
         check_flush(h, i);
         partition_check_check(h, i, x->evicts);
     }
+    exactness_check(h, key);
     /* Skips the search if the ring changed. Keys may then be lost and unknown operations may take
      * effect late, so it would find nothing that the checks above missed. */
     if (h->moved.count == 0 && !linearizability_check(h, key, x)) {

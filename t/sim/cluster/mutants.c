@@ -35,6 +35,8 @@ static const struct {
     [MUTANT_TRUSTING] = { "trusting", "a returning node does not mark its records unverified" },
     [MUTANT_CONTENT] = { "content", "a resync does not fetch values that the node lacks" },
     [MUTANT_DROPPED] = { "dropped", "one side drops its records when a partition ends" },
+    [MUTANT_LEASELESS] = { "leaseless", "quorum keys need no lease" },
+    [MUTANT_FORSAKEN] = { "forsaken", "keys get new owners while all old ones are absent" },
 };
 
 const char *

@@ -37,6 +37,9 @@ enum mutant {
     MUTANT_CONTENT,    /* a resync does not fetch values that the node lacks */
     /* Partitions: plans of plan_draw_cuts(). */
     MUTANT_DROPPED,    /* one side drops its records when a partition ends */
+    /* ... changed by plan_make_exact(). */
+    MUTANT_LEASELESS,  /* quorum keys need no lease */
+    MUTANT_FORSAKEN,   /* keys get new owners while all old ones are absent */
     MUTANTS
 };
 

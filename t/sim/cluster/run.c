@@ -7,6 +7,7 @@
 #define BOOT_MAX   (60 * USEC_PER_SEC)
 #define SETTLE_MAX (90 * USEC_PER_SEC)
 #define QUIET_TIME (8 * USEC_PER_SEC)
+#define DRIFT_MAX  0.06  /* between two clocks; leases allow for 7 % */
 #define OPS_MAX    3000. /* per run; more take too long to check */
 
 struct run *run_current;
@@ -126,6 +127,9 @@ run_init(struct run *r, const struct plan *p, uint64_t seed)
     r->tombstones = sim_alloc(r->host_count * p->keys * sizeof *r->tombstones);
     r->history.copies = p->replicas;
     r->history.level = p->level;
+    r->history.only_counts = p->counts;
+    r->history.exact_until =
+        p->level == WRITE_LEVEL_QUORUM && !p->small_memory && !p->begins_cut ? HISTORY_NEVER : 0;
     r->history.sides.hosts = r->host_count;
     run_options(r);
     r->ops = (struct host_ops){
@@ -146,6 +150,8 @@ run_init(struct run *r, const struct plan *p, uint64_t seed)
             h->offset_max = i % 2 ? 300000 : 5 * USEC_PER_SEC;
             r->history.skew = 10 * USEC_PER_SEC;
             h->drift = (rng_unit(&h->rng) - 0.5) * 1e-3;
+            h->offset_max /= p->counts ? 3 : 1; /* the drift adds to it */
+            h->drift = (rng_unit(&h->rng) - 0.5) * (p->counts ? DRIFT_MAX : 1e-3);
         }
     }
     timer_init(&r->look, run_on_look, r);
@@ -297,6 +303,7 @@ run_count(struct run *r, struct run_figures *f)
 {
     f->events += r->world.events;
     f->operations += r->history.checked;
+    f->exact += r->history.exact;
     f->hits += r->history.hits;
     f->misses += r->history.misses;
     f->unknown += r->history.unknown;

@@ -72,7 +72,7 @@ struct run {
 /* Runs the plan to the end, and exits if an invariant is violated. Returns the trace hash and adds
  * to the statistics. */
 struct run_figures {
-    uint64_t events, operations, hits, misses, unknown, unflushed, undecided, errors;
+    uint64_t events, operations, exact, hits, misses, unknown, unflushed, undecided, errors;
     uint64_t executed, forwarded, frames, evictions, key_changes;
     usec_t settled_max, talked, disputed;
     /* Called before the clients start and before the faults are ended.  Both or none are set. */

@@ -18,6 +18,9 @@ run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p)
     } else {
         plan_draw(p, seed);
     }
+    if (w->quorum) {
+        plan_make_exact(p, seed);
+    }
     for (unsigned i = 0; i < p->faults; i++) {
         p->fault[i].skip =
             (w->skip >> i & 1) != 0 || (w->fixed && p->fault[i].kind >= FAULT_LEAVE);
@@ -49,6 +52,7 @@ run_options_text(const struct run_options *w, uint64_t seed)
     WORD(w->large != UINT32_MAX, " --large %u", w->large)
     WORD(w->fixed, " --fixed")
     WORD(w->cuts, " --cuts")
+    WORD(w->quorum, " --quorum")
     WORD(w->mutant, " --plant %s", mutant_word(w->mutant))
     for (unsigned i = 0; i < FAULTS_MAX; i++) {
         WORD(w->skip >> i & 1, "%s%u", (w->skip & ((1u << i) - 1)) ? "," : " --skip ", i)

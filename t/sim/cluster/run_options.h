@@ -14,6 +14,7 @@ struct run_options {
     enum mutant mutant;
     bool plan, trace, fixed, quiet;
     bool cuts; /* plan_draw_cuts() */
+    bool quorum; /* plan_make_exact() */
 };
 
 void run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p);

@@ -31,7 +31,8 @@ static uint64_t
 mutant_seed(enum mutant p, uint64_t first, unsigned most, char why[RUN_WHY_MAX])
 {
     struct run_options w = {
-        .large = UINT32_MAX, .mutant = p, .quiet = true, .cuts = mutant_needs_cuts(p)
+        .large = UINT32_MAX, .mutant = p, .quiet = true, .cuts = mutant_needs_cuts(p),
+        .quorum = p >= MUTANT_LEASELESS
     };
 
     for (uint64_t seed = first; seed < first + most; seed++) {
@@ -55,6 +56,7 @@ static const unsigned known[MUTANTS] = {
     [MUTANT_HASTY] = 56,     [MUTANT_NAMELESS] = 4,  [MUTANT_UNBURIED] = 3,
     [MUTANT_DEPOSED] = 58,   [MUTANT_EARLY] = 4,     [MUTANT_HALF] = 144,
     [MUTANT_TRUSTING] = 3,   [MUTANT_CONTENT] = 57,  [MUTANT_DROPPED] = 3,
+    [MUTANT_LEASELESS] = 21, [MUTANT_FORSAKEN] = 21,
 };
 
 unsigned

@@ -100,6 +100,9 @@ kind_pick(struct user *u, unsigned key)
         return reads[pick(u, 6)];
     }
     kind = writes[key_class(key)][pick(u, 6)];
+    if (u->history->only_counts && key_class(key) == KEY_COUNTER) {
+        return kind == REQ_ADD ? kind : REQ_INCR;
+    }
     return kind == REQ_DELETE && !u->config.deletes ? REQ_SET : kind;
 }
 
@@ -121,7 +124,7 @@ op_make(struct user *u, enum req_kind kind, unsigned key)
     if (kind == REQ_INCR) {
         o.delta = 1 + pick(u, 9);
     } else if (kind >= REQ_SET && kind != REQ_DELETE && key_class(key) == KEY_COUNTER) {
-        o.delta = (uint64_t)rng_below(&u->rng, 1000) * 1000000 + 1000;
+        o.delta = (uint64_t)rng_below(&u->rng, 1000) * COUNTER_STEP + COUNTER_BASE;
     }
     return o;
 }

@@ -378,10 +378,10 @@ host_adopt(struct host *h, struct view *v)
         loop_hurry(&h->loop[1 + i]);
     }
     timer_hasten(h->world, &h->maintenance, h->world->now + 100);
-    sim_trace(h->world, "node %u: view %" PRIu64 ", %u nodes, ring %016" PRIx64 "%s%s%s%s",
+    sim_trace(h->world, "node %u: view %" PRIu64 ", %u nodes, ring %016" PRIx64 "%s%s%s%s%s",
               h->index, v->number, v->count, v->ring_digest, view_is_serving(v) ? ", serving" : "",
               v->waits ? ", waits" : "", v->past_lost ? ", compares" : "",
-              v->copies ? ", resyncs" : "");
+              v->copies ? ", resyncs" : "", v->quorum.is_agreed ? ", agreed" : "");
     if (other_ring) {
         h->ops->ring(h->ops->arg, h);
     }
@@ -406,6 +406,17 @@ host_take_note(struct host *h, const struct membership_event *n)
         break;
     case MEMBERSHIP_MINORITY:
         sim_trace(h->world, "node %u: in a minority: %d", h->index, n->on);
+        break;
+    case MEMBERSHIP_EPOCH:
+        sim_trace(h->world, "node %u: epoch %" PRIu64 ".%" PRIu64, h->index,
+                  membership_view(h->control)->quorum.ring.generation,
+                  membership_view(h->control)->quorum.ring.epoch);
+        break;
+    case MEMBERSHIP_NO_LEASE:
+        sim_trace(h->world, "node %u: lacks a lease: %d", h->index, n->on);
+        break;
+    case MEMBERSHIP_ORPHANED:
+        sim_trace(h->world, "node %u: quorum keys wait for absent nodes: %d", h->index, n->on);
         break;
     case MEMBERSHIP_OUTAGE:
         sim_trace(h->world, "node %u: stops waiting for the nodes of its last run", h->index);
@@ -668,6 +679,7 @@ host_start_control(struct host *h)
         .settings = &h->settings,
         .metrics = &h->node->shared,
         .heartbeat = &h->node->heartbeat,
+        .node = write_level_uses_quorum(&h->settings) ? h->node : NULL, /* for its lease */
         .seed = h->world->seed * 64 + h->index + (uint64_t)h->runs * 4096,
         .keys = h->keys.count > 0 ? &h->keys : NULL,
         .self = { .id = host_id(h->index),

@@ -15,6 +15,10 @@ struct history;
 
 #define KEY_ALL UINT32_MAX /* the key of a flush_all */
 
+/* A counter is set to a multiple of the step, plus the base. */
+#define COUNTER_STEP 1000000u
+#define COUNTER_BASE 1000u
+
 enum key_class { KEY_REGISTER, KEY_COUNTER, KEY_LIST };
 enum key_class key_class(unsigned key);
 

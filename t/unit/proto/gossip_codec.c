@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define KINDS 18 /* messages that messages_make() makes */
+#define KINDS 20 /* messages that messages_make() makes */
 
 static const struct member_info full = {
     .id = UINT64_C(0x1122334455667788),
@@ -39,6 +39,18 @@ info_plain(void)
 }
 
 static const char keys[KEYRING_PACKED_MAX] = { 1, [KEYRING_PACKED_MAX - 1] = 2 };
+
+static const struct vote_message vote_plain = { .kind = VOTE_ASK, .number = 1 };
+static const struct vote_message vote_full = {
+    .kind = VOTE_PROMISE,
+    .flags = 0xff,
+    .number = VOTE_NUMBER_MAX - 1,
+    .digest = UINT64_MAX - 1,
+    .accepted = 17,
+    .version = UINT64_MAX - 2,
+    .ring = { 1, 2, 3, 4, 5, { { 1, 9 }, { 2, 8 }, { 3, 7 }, { 4, 6 }, { UINT64_MAX, 5 } } },
+    .value = { VOTE_NUMBER_MAX - 1, UINT64_MAX, VOTE_NUMBER_MAX - 1, 0, 1, { { 7, 0 } } },
+};
 
 /* One of every kind, with all that it can hold, and some with as little. */
 static void
@@ -94,6 +106,8 @@ messages_make(struct gossip_message m[KINDS], struct member_info *plain,
                                       .digest = 0xfffffffd };
     m[n++] = (struct gossip_message){ .kind = GOSSIP_KEYS, .stamp = 1,
                                       .keys = slice_of(keys, sizeof keys) };
+    m[n++] = (struct gossip_message){ .kind = GOSSIP_VOTE, .vote = &vote_plain };
+    m[n++] = (struct gossip_message){ .kind = GOSSIP_VOTE, .vote = &vote_full };
     cr_assert(n == KINDS);
 }
 
@@ -119,6 +133,22 @@ check_info(const struct member_info *a, const struct member_info *b)
     cr_expect(memcmp(a->zone, b->zone, sizeof a->zone) == 0);
     cr_expect(memcmp(a->name, b->name, sizeof a->name) == 0);
     cr_expect(memcmp(a->release, b->release, sizeof a->release) == 0);
+}
+
+static bool
+vote_ring_is_same(const struct vote_ring *a, const struct vote_ring *b)
+{
+    return a->generation == b->generation && a->founded == b->founded && a->epoch == b->epoch &&
+           a->digest == b->digest && a->voter_count == b->voter_count &&
+           memcmp(a->voter, b->voter, sizeof a->voter) == 0;
+}
+
+static void
+check_vote(const struct vote_message *a, const struct vote_message *b)
+{
+    cr_expect(a->kind == b->kind && a->flags == b->flags && a->number == b->number);
+    cr_expect(a->digest == b->digest && a->accepted == b->accepted && a->version == b->version);
+    cr_expect(vote_ring_is_same(&a->ring, &b->ring) && vote_ring_is_same(&a->value, &b->value));
 }
 
 static void
@@ -153,6 +183,9 @@ check_message(const struct gossip_message *a, const struct gossip_message *b)
         check_info(a->info, b->info);
     } else {
         cr_expect(a->info == NULL && b->info == NULL);
+    }
+    if (a->kind == GOSSIP_VOTE) {
+        check_vote(a->vote, b->vote);
     }
     check_op(&a->op, &b->op);
     cr_expect(eq(u64, a->digest, b->digest));
@@ -382,7 +415,7 @@ Test(gossip_codec, unknown_messages_are_skipped)
         size_t n = gossip_codec_write(&m[i], body, sizeof body);
 
         packet_tlv(&p, (int)m[i].kind, body + 3, n - 3 + 5); /* five bytes more than we know */
-        packet_tlv(&p, GOSSIP_CLOCK + 1, body, 40);
+        packet_tlv(&p, GOSSIP_VOTE + 1, body, 40);
     }
     cr_assert(
         eq(int, gossip_codec_open(&r, slice_of(p.bytes, p.len), header.label), GOSSIP_CODEC_OK));
@@ -521,5 +554,29 @@ Test(gossip_codec, invalid_fields_are_malformed)
         packet_begin(&p);
         packet_add(&p, &x);
         cr_expect(eq(int, packet_read(&p, p.len, &count), GOSSIP_CODEC_MALFORMED), "case %d", i);
+    }
+}
+
+Test(gossip_codec, invalid_votes_are_malformed)
+{
+    static const struct {
+        struct vote_message vote;
+        const char         *why;
+    } row[] = {
+        { { .number = VOTE_NUMBER_MAX }, "the next ballot would overflow" },
+        { { .ring = { VOTE_NUMBER_MAX, 0, 0, 0, 1, { { 1, 1 } } } }, "so would the generation" },
+        { { .value = { 1, 0, VOTE_NUMBER_MAX, 0, 1, { { 1, 1 } } } }, "and the epoch" },
+        { { .ring = { 1, 0, 1, 0, 2, { { 1, 1 }, { 1, 2 } } } }, "one node would vote twice" },
+        { { .ring = { 1, 0, 1, 0, 1, { { 0, 1 } } } }, "0 is no node" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        struct packet p;
+        size_t        count;
+
+        packet_begin(&p);
+        packet_add(&p, &(struct gossip_message){ .kind = GOSSIP_VOTE, .vote = &row[i].vote });
+        cr_expect(eq(int, packet_read(&p, p.len, &count), GOSSIP_CODEC_MALFORMED), "%s",
+                  row[i].why);
     }
 }

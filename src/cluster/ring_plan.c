@@ -1,0 +1,146 @@
+#include "cluster/ring_plan.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+static int
+order_of(uint64_t a, uint64_t b)
+{
+    return (a > b) - (a < b);
+}
+
+static int
+member_order(const void *id, const void *member)
+{
+    return order_of(*(const node_id *)id, ((const struct plan_member *)member)->id);
+}
+
+const struct plan_member *
+ring_plan_find(struct plan_members all, node_id id)
+{
+    return all.count > 0 ? bsearch(&id, all.at, all.count, sizeof *all.at, member_order) : NULL;
+}
+
+int
+ring_plan_order(const struct vote_ring *a, const struct vote_ring *b)
+{
+    if (a->generation != b->generation) {
+        return order_of(a->generation, b->generation);
+    }
+    return a->founded != b->founded ? order_of(b->founded, a->founded)
+                                    : order_of(a->epoch, b->epoch);
+}
+
+/* -- votes ------------------------------------------------------------------------------------- */
+
+int
+ring_plan_voter(const struct vote_ring *r, node_id id, uint64_t run)
+{
+    for (int i = 0; i < r->voter_count; i++) {
+        if (r->voter[i].id == id && r->voter[i].run == run) {
+            return i;
+        }
+    }
+    return -1;
+}
+
+bool
+ring_plan_has_same_voters(const struct vote_ring *a, const struct vote_ring *b)
+{
+    return a->voter_count == b->voter_count &&
+           memcmp(a->voter, b->voter, a->voter_count * sizeof *a->voter) == 0;
+}
+
+bool
+ring_plan_is_majority(const struct vote_ring *r, unsigned voters)
+{
+    int twice = 2 * __builtin_popcount(voters);
+
+    return twice > r->voter_count || (twice == r->voter_count && (voters & 1) != 0);
+}
+
+bool
+ring_plan_votes_are_lost(const struct vote_ring *r, struct plan_members all)
+{
+    unsigned left = 0;
+
+    for (unsigned i = 0; i < r->voter_count; i++) {
+        const struct plan_member *m = ring_plan_find(all, r->voter[i].id);
+        bool has_ended = m && (m->state == PLAN_ENDED || m->run > r->voter[i].run ||
+                               (m->state == PLAN_LIVE && m->run != r->voter[i].run));
+
+        left |= (unsigned)!has_ended << i;
+    }
+    return !ring_plan_is_majority(r, left);
+}
+
+/* -- the next voters --------------------------------------------------------------------------- */
+
+struct choice {
+    const struct plan_member *at[VOTERS_MAX];
+    unsigned                  count;
+};
+
+/* Returns how well a member would do as the next voter: higher is better, 0 is not at all. */
+static unsigned
+voter_score(const struct vote_ring *r, const struct choice *chosen, const struct plan_member *m)
+{
+    unsigned health = m->state != PLAN_LIVE ? 1 : m->is_stopping ? 2 : 3, other_zones = VOTERS_MAX;
+
+    for (unsigned i = 0; i < chosen->count; i++) {
+        if (chosen->at[i] == m) {
+            return 0;
+        }
+        other_zones -= chosen->at[i]->zone == m->zone;
+    }
+    return m->is_placed ? health * 16 + other_zones * 2 + (ring_plan_voter(r, m->id, m->run) >= 0)
+                        : 0;
+}
+
+/* Adds the best member, keeping the order of ids. Returns false if there is none. */
+static bool
+choice_add(const struct vote_ring *r, struct choice *chosen, struct plan_members all)
+{
+    const struct plan_member *best = NULL;
+    unsigned best_score = 0, at = chosen->count;
+
+    for (size_t i = 0; i < all.count; i++) {
+        unsigned score = voter_score(r, chosen, &all.at[i]);
+
+        best = score > best_score ? &all.at[i] : best;
+        best_score = score > best_score ? score : best_score;
+    }
+    if (!best) {
+        return false;
+    }
+    for (; at > 0 && chosen->at[at - 1]->id > best->id; at--) {
+        chosen->at[at] = chosen->at[at - 1];
+    }
+    chosen->at[at] = best;
+    chosen->count++;
+    return true;
+}
+
+struct vote_ring
+ring_plan_next(const struct vote_ring *r, struct plan_members all, uint64_t digest)
+{
+    struct vote_ring next = *r;
+    struct choice chosen = { .count = 0 };
+    unsigned live = 0;
+
+    next.epoch++;
+    next.digest = digest;
+    while (chosen.count < VOTERS_MAX && choice_add(r, &chosen, all)) {
+    }
+    memset(next.voter, 0, sizeof next.voter);
+    next.voter_count = (uint8_t)chosen.count;
+    for (unsigned i = 0; i < chosen.count; i++) {
+        next.voter[i] = (struct vote_voter){ .id = chosen.at[i]->id, .run = chosen.at[i]->run };
+        live |= (unsigned)(chosen.at[i]->state == PLAN_LIVE) << i;
+    }
+    if (!ring_plan_is_majority(&next, live)) { /* they could not decide the epoch after it */
+        next.voter_count = r->voter_count;
+        memcpy(next.voter, r->voter, sizeof next.voter);
+    }
+    return next;
+}

@@ -1,0 +1,58 @@
+/*
+ * ring_plan.h - computes the next agreed ring from this one and the members, and counts votes.
+ *
+ * Pure functions. Any thread.
+ */
+#pragma once
+#include "types/cluster.h"
+#include "types/vote.h"
+
+enum plan_state {
+    PLAN_LIVE,
+    PLAN_ABSENT, /* declared dead; it may run behind a partition */
+    PLAN_ENDED,  /* its process has ended, or an operator has given it up */
+};
+
+struct plan_member {
+    node_id         id;
+    uint64_t        run;
+    uint64_t        zone; /* a hash */
+    enum plan_state state;
+    bool            is_placed; /* has a place in the ring, and is not being replaced */
+    bool            is_stopping;
+    bool            serves;
+};
+
+/* The members, sorted by id. */
+struct plan_members {
+    const struct plan_member *at;
+    size_t                    count;
+};
+
+/* Returns NULL if there is no such member. */
+const struct plan_member *ring_plan_find(struct plan_members all, node_id id);
+
+/*
+ * Returns the ring after r, for the entries with that digest. Up to five placed members vote.
+ * Members that keep running come first, then those in another zone, then r's voters, then low ids.
+ */
+struct vote_ring ring_plan_next(const struct vote_ring *r, struct plan_members all,
+                                uint64_t digest);
+
+/* Returns the index of a process among the voters, or -1. */
+int ring_plan_voter(const struct vote_ring *r, node_id id, uint64_t run);
+bool ring_plan_has_same_voters(const struct vote_ring *a, const struct vote_ring *b);
+/* True if the voters, a bit for each index, are more than half, or half with the first. */
+bool ring_plan_is_majority(const struct vote_ring *r, unsigned voters);
+/* True if so many voters have ended that there can be no next epoch. */
+bool ring_plan_votes_are_lost(const struct vote_ring *r, struct plan_members all);
+
+static inline bool
+ring_plan_is_same_series(const struct vote_ring *a, const struct vote_ring *b)
+{
+    return a->generation == b->generation && a->founded == b->founded;
+}
+
+/* Returns > 0 if a replaces b, 0 if they are the same. Of two series, the later generation stays,
+ * else the older one: a node that started alone does not replace the ring of a cluster. */
+int ring_plan_order(const struct vote_ring *a, const struct vote_ring *b);

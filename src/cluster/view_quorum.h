@@ -1,0 +1,26 @@
+/*
+ * view_quorum.h - tracks which keys a node may serve at level quorum, from view to view.
+ *
+ * Keys are grouped by their position on the ring. A group is a partition of the native placement.
+ * With ketama it is an equal range of hashes, and a change to any of its keys counts for all.
+ */
+#pragma once
+#include "cluster/view.h"
+
+/* Returns the group of a key. */
+unsigned view_quorum_group(const struct view *v, struct slice key, uint64_t hash);
+
+static inline bool
+view_quorum_has(const uint64_t bits[VIEW_QUORUM_WORDS], unsigned group)
+{
+    return (bits[group / 64] >> group % 64 & 1) != 0;
+}
+
+/* Updates agreed[] and orphaned[] of v, which were copied from the view before. Returns true if
+ * this node owns a group that is no longer orphaned. */
+bool view_quorum_follow(struct view *v, const struct view *before);
+/* True if an orphaned group has an owner for which may_have_records() holds. */
+bool view_quorum_awaits(const struct view *v,
+                        bool (*may_have_records)(const void *arg, uint16_t index), const void *arg);
+/* Returns the number of orphaned groups, of CLUSTER_PARTITIONS. */
+unsigned view_quorum_orphaned_count(const struct view *v);

@@ -1,0 +1,457 @@
+/*
+ * membership_quorum.c - runs cluster/consensus.h while any member has keys at level quorum.
+ *
+ * It tells the workers through the views which keys are agreed, and through struct node until when
+ * the lease lasts. Every message names the sender's version clock, and the receiver follows it. A
+ * write that an old primary could not finish therefore loses against all writes of the next one.
+ *
+ * While a member does not support leases, consensus runs among the others and has no effect.
+ */
+#include "base/hash.h"
+#include "cluster/consensus.h"
+#include "cluster/view_quorum.h"
+#include "membership/membership_impl.h"
+#include "node/core/node.h"
+#include "settings/write_level.h"
+#include "store/store_replication.h"
+#include <string.h>
+
+/* Commands wait this long, and are refused afterwards. */
+#define LEASE_WAIT (400 * USEC_PER_MSEC)
+#define EPOCH_WAIT USEC_PER_SEC /* longer than the lease of a node that has vanished */
+
+#define REFUSAL_LASTS USEC_PER_SEC /* a member declared dead within this time has ended */
+#define MEMBERS_EVERY USEC_PER_SEC /* without a lease: checks for members that are given up */
+
+struct refusal {
+    node_id id;
+    usec_t  at;
+};
+
+/* -- members ----------------------------------------------------------------------------------- */
+
+static struct refusal *
+refusal_find(const struct membership *c, node_id id)
+{
+    struct refusal *r = c->quorum.refusals.items;
+
+    for (size_t i = 0; i < c->quorum.refusals.count; i++) {
+        if (r[i].id == id) {
+            return &r[i];
+        }
+    }
+    return NULL;
+}
+
+void
+membership_quorum_refused(struct membership *c, node_id id, usec_t now)
+{
+    struct refusal *r = refusal_find(c, id);
+
+    if (!c->quorum.consensus) {
+        return;
+    }
+    c->view_stale |= !r;
+    r = r ? r : membership_list_add(c, &c->quorum.refusals, sizeof *r);
+    if (r) {
+        *r = (struct refusal){ .id = id, .at = now };
+    }
+}
+
+/* Keeps the recent refusals, and those that explain a death. */
+static void
+refusals_sweep(struct membership *c, const struct view *v, usec_t now)
+{
+    struct refusal *r = c->quorum.refusals.items;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < c->quorum.refusals.count; i++) {
+        uint16_t at = view_find(v, r[i].id);
+        const struct view_node *n = at != VIEW_NO_NODE ? &v->node[at] : NULL;
+
+        if (n && r[i].at + REFUSAL_LASTS >= (n->state == MEMBER_DEAD ? n->since : now)) {
+            r[kept++] = r[i];
+        }
+    }
+    c->quorum.refusals.count = kept;
+}
+
+static bool
+node_is_known(const struct view_node *n)
+{
+    return n->info.addr.port != 0;
+}
+
+static bool
+node_lacks_leases(const struct view_node *n)
+{
+    return node_is_known(n) && (n->info.features & CLUSTER_LEASES) == 0;
+}
+
+static enum plan_state
+node_state(const struct membership *c, const struct view_node *n, usec_t now)
+{
+    usec_t after = SETTINGS_LIVE(c->settings->cluster.remove_dead_after);
+
+    if (n->state < MEMBER_DEAD) {
+        return PLAN_LIVE;
+    }
+    return n->state == MEMBER_LEFT || refusal_find(c, n->info.id) ||
+                   (view_node_is_replaced(n) && after != 0 && now - n->since > after)
+               ? PLAN_ENDED
+               : PLAN_ABSENT;
+}
+
+/* Adds the voters that have left and are in no view any more, keeping the order of ids. */
+static size_t
+former_voters_add(const struct membership *c, struct plan_member *all, size_t count)
+{
+    const struct vote_ring *r = &consensus_status(c->quorum.consensus)->ring;
+
+    for (unsigned i = 0; i < r->voter_count; i++) {
+        const struct ring_entry *op = ring_entries_find(c->ops, r->voter[i].id);
+        size_t at = count;
+
+        if (!op || ring_plan_find((struct plan_members){ all, count }, op->node)) {
+            continue;
+        }
+        for (; at > 0 && all[at - 1].id > op->node; at--) {
+            all[at] = all[at - 1];
+        }
+        all[at] = (struct plan_member){ .id = op->node, .state = PLAN_ENDED };
+        count++;
+    }
+    return count;
+}
+
+/* Returns false if out of memory. */
+static bool
+members_tell(struct membership *c, const struct view *v, usec_t now)
+{
+    struct plan_member *all = malloc((v->count + (size_t)VOTERS_MAX) * sizeof *all);
+    size_t count = 0;
+    bool ok;
+
+    if (!all) {
+        return false;
+    }
+    refusals_sweep(c, v, now);
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        if (!node_lacks_leases(n)) {
+            all[count++] = (struct plan_member){
+                .id = n->info.id,
+                .run = n->info.nonce,
+                .zone = hash_bytes(n->info.zone, strlen(n->info.zone)),
+                .state = node_state(c, n, now),
+                .is_placed = n->in_ring && n->info.weight > 0 && n->place != RING_REPLACED,
+                .is_stopping = n->info.phase >= PHASE_DRAINING,
+                .serves = n->serving,
+            };
+        }
+    }
+    count = former_voters_add(c, all, count);
+    ok = consensus_set_members(c->quorum.consensus, (struct plan_members){ all, count },
+                               v->ring_digest) == ERR_OK;
+    free(all);
+    c->quorum.members_next = now + MEMBERS_EVERY;
+    return ok;
+}
+
+struct absence {
+    const struct membership *c;
+    const struct view       *view;
+    usec_t                   now;
+};
+
+static bool
+node_may_have_records(const void *arg, uint16_t index)
+{
+    const struct absence *a = arg;
+    const struct view_node *n = &a->view->node[index];
+
+    return n->state == MEMBER_DEAD && (a->c->settings->disk.data_dir[0] != '\0' ||
+                                       node_state(a->c, n, a->now) == PLAN_ABSENT);
+}
+
+/* -- messages ---------------------------------------------------------------------------------- */
+
+static void
+message_send(void *arg, node_id to, const struct vote_message *m)
+{
+    struct membership *c = arg;
+    struct vote_message vote = *m;
+    struct gossip_message message = { .kind = GOSSIP_VOTE, .vote = &vote };
+    struct swim_member member;
+
+    if (swim_member_find(c->swim, to, &member) && member.info->addr.port != 0) {
+        vote.version = c->node ? store_version_at(c->node->store, c->quorum.now) : 0;
+        membership_packet_send(
+            c, &(struct swim_send){ .addr = member.info->addr, .message = &message, .count = 1 });
+    }
+}
+
+/* Follows the clock of an earlier message. The time of the call that received it may be older than
+ * the message, which would make every clock seem ahead. */
+static void
+clock_follow(struct membership *c, usec_t now)
+{
+    struct membership_quorum *q = &c->quorum;
+
+    if (q->version != 0 && now > q->version_at) {
+        store_follow(c->node->store, q->version, now);
+        q->version = 0;
+    }
+    if (q->version != 0) {
+        membership_wake_by(c, now + 1);
+    }
+}
+
+void
+membership_quorum_received(struct membership *c, struct vote_voter from,
+                           const struct vote_message *m, usec_t now)
+{
+    struct membership_quorum *q = &c->quorum;
+    struct swim_member member;
+
+    if (!c->view->quorum.is_used || !swim_member_find(c->swim, from.id, &member)) {
+        return;
+    }
+    clock_follow(c, now);
+    if (c->node && m->version > q->version && store_is_ahead(c->node->store, m->version, now)) {
+        q->version = m->version;
+        q->version_at = now;
+    }
+    q->now = now;
+    consensus_receive(q->consensus, from, m, now);
+    /* Gossip can take seconds to reach the last node, and the next epoch waits for that. */
+    if (m->kind == VOTE_ASK && m->digest != 0 && m->digest != c->view->ring_digest &&
+        now >= c->differs_next && now - c->ring_changed_at > MEMBERSHIP_DIFFERS_EVERY &&
+        !c->view->minority) {
+        c->differs_next = now + MEMBERSHIP_DIFFERS_EVERY;
+        membership_call(c, &member.info->addr);
+    }
+}
+
+/* -- views ------------------------------------------------------------------------------------- */
+
+void
+membership_quorum_doubt(struct membership *c)
+{
+    if (c->quorum.consensus) {
+        consensus_doubt(c->quorum.consensus);
+    }
+}
+
+static void
+since_update(usec_t *since, bool holds, usec_t now)
+{
+    *since = !holds ? 0 : *since != 0 ? *since : now;
+}
+
+/* Brings the state for the workers up to date. */
+static void
+state_update(struct membership *c, struct view_quorum *state, usec_t now)
+{
+    const struct consensus_status *s = consensus_status(c->quorum.consensus);
+    struct membership_quorum *q = &c->quorum;
+    bool is_needed = state->is_used && c->self.phase != PHASE_JOINING;
+
+    state->is_agreed = s->is_agreed && s->is_verified;
+    if (state->is_agreed || !s->is_verified || s->doubts != state->doubts) {
+        memset(state->agreed, state->is_agreed ? 0xff : 0, sizeof state->agreed);
+    }
+    state->doubts = s->doubts;
+    state->ring = s->ring;
+    since_update(&q->lapsed_at, is_needed && now >= s->lease_until, now);
+    since_update(&q->pending_at,
+                 is_needed && (!state->is_agreed || q->lapsed_at != 0 || !c->agreed), now);
+    state->lacks_lease = q->lapsed_at != 0 && now - q->lapsed_at >= LEASE_WAIT;
+    state->is_overdue = q->pending_at != 0 && now - q->pending_at >= EPOCH_WAIT;
+    if (is_needed && !state->lacks_lease) {
+        membership_wake_by(c, q->lapsed_at != 0 ? q->lapsed_at + LEASE_WAIT : s->lease_until);
+    }
+    if (q->pending_at != 0 && !state->is_overdue) {
+        membership_wake_by(c, q->pending_at + EPOCH_WAIT);
+    }
+}
+
+static void
+features_read(struct view *v)
+{
+    v->quorum.has_leases = true;
+    v->quorum.is_used = false;
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        bool is_live = n->state < MEMBER_DEAD;
+
+        v->quorum.has_leases &= !node_lacks_leases(n) || (!is_live && !n->in_ring);
+        v->quorum.is_used |= is_live && (n->info.features & CLUSTER_QUORUM) != 0;
+    }
+}
+
+bool
+membership_quorum_on_view(struct membership *c, struct view *v, usec_t now)
+{
+    struct membership_quorum *q = &c->quorum;
+    struct consensus_config config = { .self = { .id = c->self.id, .run = c->self.nonce },
+                                       .send = message_send,
+                                       .arg = c };
+
+    v->quorum = c->view->quorum;
+    features_read(v);
+    if (v->quorum.is_used && !q->consensus) {
+        q->consensus = consensus_new(&config, now);
+    }
+    if (!q->consensus) {
+        return !v->quorum.is_used;
+    }
+    if (c->view->quorum.ring.generation == 0) { /* it has not followed the views so far */
+        memset(v->quorum.orphaned, 0xff, sizeof v->quorum.orphaned);
+    }
+    if (!members_tell(c, v, now)) {
+        return false;
+    }
+    if (view_quorum_follow(v, c->view)) {
+        consensus_doubt(q->consensus); /* a returning owner may still have to offer its records */
+    }
+    q->holds_ring = v->quorum.is_used && v->quorum.has_leases &&
+                    view_quorum_awaits(v, node_may_have_records, &(struct absence){ c, v, now });
+    q->pending_at = view_is_serving(c->view) ? q->pending_at : 0;
+    state_update(c, &v->quorum, now);
+    return true;
+}
+
+static bool
+state_is_same(const struct view_quorum *a, const struct view_quorum *b)
+{
+    return a->is_agreed == b->is_agreed && a->lacks_lease == b->lacks_lease &&
+           a->is_overdue == b->is_overdue && a->doubts == b->doubts &&
+           ring_plan_order(&a->ring, &b->ring) == 0;
+}
+
+/* Replaces the view by a copy with this state. Returns false if out of memory. */
+static bool
+view_replace(struct membership *c, const struct view_quorum *state)
+{
+    struct view *v = view_copy(c->view, c->view->number + 1);
+
+    if (!v) {
+        metric_add(c->metrics, M_MALLOC_FAILS, 1);
+        return false;
+    }
+    v->before = c->view->before ? view_copy(c->view->before, c->view->before->number) : NULL;
+    v->quorum = *state;
+    membership_view_set(c, v);
+    return true;
+}
+
+/* -- steps ------------------------------------------------------------------------------------- */
+
+/* Reports what has changed since the last step. */
+static void
+changes_note(struct membership *c)
+{
+    struct membership_quorum *q = &c->quorum;
+    const struct view_quorum *state = &c->view->quorum;
+    bool lacks_lease = state->lacks_lease && state->has_leases;
+    struct membership_event *n;
+
+    if (ring_plan_order(&state->ring, &q->noted_ring) != 0 && state->ring.digest != 0 &&
+        (n = membership_note_add(c, MEMBERSHIP_EPOCH)) != NULL) {
+        n->on = !ring_plan_has_same_voters(&state->ring, &q->noted_ring);
+        q->noted_ring = state->ring;
+    }
+    if (lacks_lease != q->noted_lack && !c->leaving &&
+        (n = membership_note_add(c, MEMBERSHIP_NO_LEASE)) != NULL) {
+        n->on = q->noted_lack = lacks_lease;
+    }
+    if (q->holds_ring != q->noted_hold &&
+        (n = membership_note_add(c, MEMBERSHIP_ORPHANED)) != NULL) {
+        n->on = q->noted_hold = q->holds_ring;
+    }
+}
+
+/* A lease of a new epoch must not reach a worker that has not learned of a doubt. */
+static void
+lease_publish(struct membership *c, usec_t now)
+{
+    struct membership_quorum *q = &c->quorum;
+    const struct consensus_status *s = consensus_status(q->consensus);
+
+    if (q->doubts != s->doubts && c->view->quorum.doubts == s->doubts) {
+        q->doubts = s->doubts;
+        q->doubt_view = c->view->number;
+    }
+    if (c->node && q->doubts == s->doubts && s->lease_until != q->lease_until &&
+        (q->seen >= q->doubt_view || s->lease_until < q->lease_until)) {
+        q->lease_until = s->lease_until;
+        atomic_store(&c->node->lease_step, membership_clock_wall(c, now) - now);
+        atomic_store(&c->node->lease_until, s->lease_until);
+    }
+}
+
+void
+membership_quorum_announce(struct membership *c, usec_t now)
+{
+    if (write_level_uses_quorum(c->settings) != ((c->self.features & CLUSTER_QUORUM) != 0)) {
+        c->self.features ^= CLUSTER_QUORUM;
+        membership_announce(c, now);
+        c->view_stale = true;
+        c->view_next = now;
+    }
+}
+
+void
+membership_quorum_step(struct membership *c, usec_t now)
+{
+    struct membership_quorum *q = &c->quorum;
+    const struct view *v = c->view;
+    struct view_quorum state;
+    struct consensus_report report = {
+        .is_applied = q->seen >= v->ring_number,
+        .is_settled = c->self.phase != PHASE_JOINING && !c->misses_some && !c->ring_missed &&
+                      !v->past_lost && !(c->was_away && c->unverified),
+        .may_found = c->majority == MEMBERSHIP_MAJORITY_YES,
+    };
+
+    if (!q->consensus) {
+        return;
+    }
+    clock_follow(c, now);
+    if (v->quorum.is_used && !c->left) {
+        if (v->quorum.lacks_lease && now >= q->members_next) {
+            (void)members_tell(c, v, now); /* if out of memory, a later step retries */
+        }
+        q->now = now;
+        membership_wake_by(c, consensus_step(q->consensus, &report, now));
+    }
+    state = v->quorum;
+    state_update(c, &state, now);
+    if (state_is_same(&state, &v->quorum) || view_replace(c, &state)) {
+        changes_note(c);
+        lease_publish(c, now);
+    }
+}
+
+bool
+membership_quorum_votes(const struct membership *c, node_id id)
+{
+    const struct view_quorum *state = &c->view->quorum;
+
+    if (!state->is_used || !state->has_leases || state->ring.voter_count < VOTERS_MAX ||
+        consensus_status(c->quorum.consensus)->has_lost_votes) {
+        return true;
+    }
+    for (unsigned i = 0; i < VOTERS_MAX; i++) {
+        if (state->ring.voter[i].id == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void
+membership_quorum_fini(struct membership *c)
+{
+    consensus_free(c->quorum.consensus);
+    free(c->quorum.refusals.items);
+}

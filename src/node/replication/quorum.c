@@ -1,0 +1,101 @@
+#include "node/replication/quorum.h"
+#include "cluster/view_quorum.h"
+#include "node/peer/peers.h"
+
+static usec_t
+lease_until(const struct worker *w)
+{
+    return atomic_load_explicit(&w->node->lease_until, memory_order_acquire);
+}
+
+/* Reads the clock anew: the process may have been paused since the loop iteration began. A step
+ * of the time of day ends the lease too, since steady time stands still in a suspended machine. */
+static bool
+lease_lasts(const struct worker *w, usec_t until)
+{
+    const struct node *n = w->node;
+    usec_t step = n->facts.clock_step ? n->facts.clock_step() : 0;
+
+    return (n->facts.clock ? n->facts.clock() : w->now) < until &&
+           step == atomic_load_explicit(&n->lease_step, memory_order_relaxed);
+}
+
+/* Checks the key's replicas. A write needs every one that serves. */
+static enum quorum_verdict
+replicas_check(const struct worker *w, const struct command *c)
+{
+    uint16_t target[VIEW_REPLICAS_MAX];
+    unsigned count = view_replicas(w->view, c->key, c->hash, target), reached = 0;
+    bool is_unlinked = false;
+
+    for (unsigned i = 0; i < count; i++) {
+        const struct view_node *n = &w->view->node[target[i]];
+        const struct link *l = peers_at(w->peers, target[i]);
+
+        if (target[i] == w->view->self) {
+            reached++;
+            continue;
+        }
+        /* The link to a machine without power stays up for a while. */
+        reached += l && l->state == LINK_UP && n->state != MEMBER_DEAD &&
+                   n->place != RING_SYNCING_DISPUTED;
+        is_unlinked |= n->serving && !l;
+    }
+    return 2 * reached <= w->view->replicas || is_unlinked ? QUORUM_REFUSE : QUORUM_SERVE;
+}
+
+enum quorum_verdict
+quorum_check(const struct worker *w, const struct command *c)
+{
+    const struct view_quorum *q = &w->view->quorum;
+    unsigned group;
+
+    if (replicas_check(w, c) == QUORUM_REFUSE) {
+        return QUORUM_REFUSE;
+    }
+    if (!q->has_leases) {
+        return w->view->minority && w->view->replicas > 1 ? QUORUM_REFUSE : QUORUM_SERVE;
+    }
+    group = view_quorum_group(w->view, c->key, c->hash);
+    if (q->ring.generation != 0 && view_quorum_has(q->orphaned, group)) {
+        return QUORUM_REFUSE;
+    }
+    if (!lease_lasts(w, lease_until(w))) {
+        return q->lacks_lease || q->is_overdue ? QUORUM_REFUSE : QUORUM_WAIT;
+    }
+    if (!view_quorum_has(q->agreed, group)) {
+        return q->is_overdue ? QUORUM_REFUSE : QUORUM_WAIT;
+    }
+    return QUORUM_SERVE;
+}
+
+bool
+quorum_is_pending(const struct worker *w, const struct command *c)
+{
+    return c->op != OP_FLUSH_ALL &&
+           write_level_of_key(w->node->settings, c->key) == WRITE_LEVEL_QUORUM &&
+           quorum_check(w, c) == QUORUM_WAIT;
+}
+
+struct quorum_write
+quorum_write_begin(const struct worker *w)
+{
+    return (struct quorum_write){ .lease_until = lease_until(w), .doubts = w->view->quorum.doubts };
+}
+
+enum quorum_verdict
+quorum_write_check(const struct worker *w, const struct quorum_write *write)
+{
+    const struct view_quorum *q = &w->view->quorum;
+
+    if (!q->has_leases || (!write->is_skipped && lease_lasts(w, write->lease_until))) {
+        return QUORUM_SERVE;
+    }
+    if (write->doubts != q->doubts) {
+        return QUORUM_REFUSE; /* another primary may have served meanwhile */
+    }
+    if (lease_lasts(w, lease_until(w)) && (!write->is_skipped || q->is_agreed)) {
+        return QUORUM_SERVE;
+    }
+    return q->lacks_lease || q->is_overdue ? QUORUM_REFUSE : QUORUM_WAIT;
+}

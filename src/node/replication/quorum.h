@@ -1,0 +1,40 @@
+/*
+ * quorum.h - decides whether a primary may execute a command at level quorum.
+ *
+ * It needs a lease, an agreed ring for the key (cluster/consensus.h), and links to more than half
+ * of the key's replicas. While members do not support leases, a majority by gossip counts instead.
+ *
+ * All calls: the worker's thread, with a view. Tested in t/unit/node/replication/quorum.c.
+ */
+#pragma once
+#include "node/core/worker.h"
+#include "types/command.h"
+
+enum quorum_verdict {
+    QUORUM_SERVE,
+    QUORUM_WAIT, /* a lease or the next epoch is expected within a second */
+    QUORUM_REFUSE,
+};
+
+/* For a command at level quorum. c->hash must be set. */
+enum quorum_verdict quorum_check(const struct worker *w, const struct command *c);
+/* True if the command is at level quorum, and has to wait. */
+bool quorum_is_pending(const struct worker *w, const struct command *c);
+/* True if the primary may not execute the command yet, at any level. */
+static inline bool
+quorum_must_wait(const struct worker *w, const struct command *c)
+{
+    return worker_waits_for(w, c) ||
+           (__builtin_expect(w->uses_quorum, 0) && quorum_is_pending(w, c));
+}
+
+/* The conditions under which a write was executed. */
+struct quorum_write {
+    usec_t   lease_until;
+    uint64_t doubts;
+    bool     is_skipped; /* a replica has died instead of answering: the agreed ring must say so */
+};
+
+struct quorum_write quorum_write_begin(const struct worker *w);
+/* For the reply to that write, once it has the answers of its replicas. */
+enum quorum_verdict quorum_write_check(const struct worker *w, const struct quorum_write *write);

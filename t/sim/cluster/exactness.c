@@ -1,0 +1,87 @@
+#include "exactness.h"
+#include "../engine/sim_clock.h"
+#include "history_check.h"
+#include "partition_check.h"
+#include <inttypes.h>
+
+/* Returns until when the key has lost nothing. */
+static usec_t
+exact_until(const struct history *h, unsigned key)
+{
+    usec_t until = h->exact_until;
+
+    for (size_t i = 0; i < h->gones; i++) {
+        until = h->gone[i].key == key && h->gone[i].at < until ? h->gone[i].at : until;
+    }
+    return until;
+}
+
+static void
+read_check(struct history *h, uint32_t number)
+{
+    const struct operation *r = &h->op[number], *w = &h->op[r->newest];
+
+    for (uint32_t i = h->key_first[r->key]; i && r->newest != 0; i = h->key_next[i]) {
+        const struct operation *o = &h->op[i];
+
+        if (o->done == DONE_OK && o->kind >= REQ_SET && o->began > w->ended &&
+            o->ended < r->began) {
+            history_check_print(h, r->key);
+            sim_fail(h->world,
+                     "key %u: operation %u reads at quorum the value of %u, replaced by %u",
+                     r->key, number, r->newest, i);
+        }
+    }
+}
+
+static void
+counter_check(struct history *h, uint32_t number)
+{
+    const struct operation *r = &h->op[number];
+    uint64_t least = 0, most = 0, sum = r->got.value % COUNTER_STEP - COUNTER_BASE;
+    bool was_added = false;
+
+    for (uint32_t i = h->key_first[r->key]; i; i = h->key_next[i]) {
+        const struct operation *o = &h->op[i];
+        bool is_before = o->done == DONE_OK && o->ended < r->began;
+
+        was_added |= is_before && o->kind >= REQ_SET;
+        if (o->kind == REQ_INCR && o->done != DONE_MISS && o->began <= r->ended) {
+            least += is_before || i == number ? o->delta : 0;
+            most += o->delta;
+        }
+    }
+    if (r->done == DONE_OK && r->got.exists && (sum < least || sum > most)) {
+        history_check_print(h, r->key);
+        sim_fail(h->world,
+                 "key %u: operation %u finds increments of %" PRIu64 " at quorum, not %" PRIu64
+                 " to %" PRIu64, r->key, number, sum, least, most);
+    }
+    /* A read that is refused misses too, but not the last one. */
+    if (was_added &&
+        (r->kind == REQ_ADD ? r->done == DONE_OK
+                            : r->done == DONE_MISS && (r->kind == REQ_INCR || r->is_last))) {
+        history_check_print(h, r->key);
+        sim_fail(h->world, "key %u: operation %u finds no counter at quorum", r->key, number);
+    }
+}
+
+void
+exactness_check(struct history *h, unsigned key)
+{
+    usec_t until = exact_until(h, key);
+
+    for (uint32_t i = h->key_first[key]; i; i = h->key_next[i]) {
+        const struct operation *r = &h->op[i];
+
+        if (r->ended >= until) {
+            continue;
+        }
+        h->exact++;
+        if (h->only_counts && key_class(key) == KEY_COUNTER) {
+            counter_check(h, i);
+        } else if (r->done == DONE_OK && r->kind <= REQ_GAT) {
+            read_check(h, i);
+        }
+    }
+}

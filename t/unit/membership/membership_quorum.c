@@ -1,0 +1,232 @@
+/*
+ * membership_quorum.c - tests when nodes may serve keys at level quorum.
+ */
+#include "cluster/view_quorum.h"
+#include "membership_net.h"
+
+TestSuite(membership_quorum, .init = setup, .fini = teardown);
+
+static void
+quorum_cluster(int count, const char *replicas)
+{
+    for (int i = 0; i < count; i++) {
+        set(i, "replicas", replicas);
+        set(i, "write_level", "quorum");
+    }
+    cluster(count);
+}
+
+/* Nodes with different letters cannot talk. */
+static void
+partition(const char *side)
+{
+    memset(world.cut, 0, sizeof world.cut);
+    for (size_t i = 0; side[i] != '\0'; i++) {
+        for (size_t k = 0; side[k] != '\0'; k++) {
+            world.cut[i][k] = side[i] != side[k];
+        }
+    }
+}
+
+static const struct view_quorum *
+state_of_node(int i)
+{
+    return &world.node[i].view->quorum;
+}
+
+static bool
+is_ready(int i)
+{
+    return state_of_node(i)->is_agreed && !state_of_node(i)->lacks_lease;
+}
+
+static void
+expect_all_ready(void)
+{
+    for (int i = 0; i < NODES; i++) {
+        cr_expect(world.node[i].control == NULL || is_ready(i), "node %d", i);
+        cr_expect(world.node[i].control == NULL ||
+                  view_quorum_orphaned_count(world.node[i].view) == 0);
+    }
+}
+
+Test(membership_quorum, nothing_is_sent_until_a_member_has_quorum_keys)
+{
+    unsigned idle;
+
+    cluster_with_copies(3);
+    world.node[1].packets = 0;
+    pass(10 * SEC);
+    idle = world.node[1].packets;
+    cr_expect(lt(uint, idle, 60), "probes and their answers");
+    cr_expect(eq(u64, state_of_node(1)->ring.generation, 0));
+    set(2, "write_level", "quorum");
+    world.node[2].wake = world.now;
+    pass(250 * MSEC);
+    expect_all_ready();
+    set(2, "write_level", "one");
+    pass(5 * SEC);
+    world.node[1].packets = 0;
+    pass(10 * SEC);
+    cr_expect(lt(uint, world.node[1].packets, 60));
+}
+
+Test(membership_quorum, idle_cluster_keeps_its_epoch)
+{
+    uint64_t epoch;
+
+    quorum_cluster(6, "3");
+    epoch = state_of_node(0)->ring.epoch;
+    pass(60 * SEC);
+    expect_all_ready();
+    for (int i = 0; i < 6; i++) {
+        cr_expect(eq(u64, state_of_node(i)->ring.epoch, epoch));
+        cr_expect(eq(u64, state_of_node(i)->ring.digest, world.node[i].view->ring_digest));
+        cr_expect(eq(uint, world.node[i].noted[MEMBERSHIP_NO_LEASE], 0));
+    }
+}
+
+/* Without leases both halves of two nodes took themselves for the majority. */
+Test(membership_quorum, exactly_one_side_of_any_cut_has_a_lease)
+{
+    static const char *const cuts[] = { "ab", "abb", "aabb", "ababa", "abbaab", "abbbaa" };
+
+    for (size_t n = 0; n < sizeof cuts / sizeof *cuts; n++) {
+        int count = (int)strlen(cuts[n]);
+
+        quorum_cluster(count, "1");
+        partition(cuts[n]);
+        pass(1200 * MSEC);
+        for (int round = 0; round < 2; round++, pass(30 * SEC)) {
+            for (int i = 0; i < count; i++) {
+                cr_expect(eq(int, state_of_node(i)->lacks_lease == state_of_node(0)->lacks_lease,
+                             cuts[n][i] == 'a'), "%s, node %d", cuts[n], i);
+            }
+        }
+        for (int i = 0; count > 2 && i < count; i++) {
+            cr_expect(eq(int, world.node[i].view->minority, state_of_node(i)->lacks_lease),
+                      "%s, node %d: the side with the lease changes the ring", cuts[n], i);
+        }
+        partition("");
+        pass(30 * SEC);
+        expect_all_ready();
+        teardown();
+        setup();
+    }
+}
+
+Test(membership_quorum, change_pauses_only_the_keys_of_that_node)
+{
+    unsigned agreed = 0;
+
+    quorum_cluster(6, "3");
+    world.deaf[1] = true; /* the next epoch waits for its lease */
+    world.refuses = true;
+    stop(5);
+    for (int i = 0; i < 5; i++) {
+        struct membership_out out;
+
+        membership_peer_refused(world.node[i].control, id_of(5), world.now, &out);
+        obey(i, &out);
+    }
+    partition("abaaaa");
+    pass(100 * MSEC);
+    cr_assert(not(shown(0, 5)->serving));
+    cr_expect(not(state_of_node(0)->is_agreed));
+    for (unsigned g = 0; g < CLUSTER_PARTITIONS; g++) {
+        agreed += view_quorum_has(state_of_node(0)->agreed, g);
+    }
+    cr_expect(agreed > CLUSTER_PARTITIONS * 4 / 10 && agreed < CLUSTER_PARTITIONS * 6 / 10,
+              "the node had half of the keys: %u", agreed);
+    pass(SEC);
+    cr_expect(is_ready(0));
+}
+
+Test(membership_quorum, ended_process_is_not_waited_for)
+{
+    quorum_cluster(3, "3");
+    world.refuses = true;
+    stop(0);
+    for (int i = 1; i < 3; i++) {
+        struct membership_out out;
+
+        membership_peer_refused(world.node[i].control, id_of(0), world.now, &out);
+        obey(i, &out);
+    }
+    pass(30 * MSEC);
+    cr_expect(not(shown(1, 0)->serving));
+    cr_expect(is_ready(1) && is_ready(2));
+}
+
+Test(membership_quorum, returning_node_waits_while_another_has_records_to_offer)
+{
+    quorum_cluster(3, "3");
+    stop(1);
+    stop(2);
+    world.node[1].offers_late = true;
+    start_again(1);
+    start_again(2);
+    pass(10 * SEC);
+    cr_assert(serving(2));
+    cr_expect(not(state_of_node(2)->is_agreed));
+    cr_expect(state_of_node(2)->is_overdue, "its commands are refused meanwhile");
+    cr_expect(eq(u64, state_of_node(0)->ring.generation, 2), "most votes were lost");
+    world.node[1].offers_late = false;
+    pass(SEC);
+    expect_all_ready();
+}
+
+Test(membership_quorum, ring_stays_while_only_absent_nodes_have_some_keys)
+{
+    struct membership_out out;
+
+    quorum_cluster(5, "2");
+    partition("aaabb");
+    pass(120 * SEC);
+    cr_expect(is_ready(0));
+    cr_expect(eq(uint, places(0), 5));
+    cr_expect(eq(uint, world.node[0].noted[MEMBERSHIP_ORPHANED], 1));
+    cr_expect(gt(uint, view_quorum_orphaned_count(world.node[0].view), 0));
+    for (int i = 3; i < 5; i++) {
+        cr_expect(eq(int, membership_remove_dead(world.node[0].control, id_of(i), world.now, &out),
+                     ERR_OK));
+        obey(0, &out);
+    }
+    pass(5 * SEC);
+    cr_expect(eq(uint, places(0), 3), "the operator has given them up");
+    cr_expect(is_ready(0) && view_quorum_orphaned_count(world.node[0].view) == 0);
+}
+
+Test(membership_quorum, forgotten_voters_lose_their_votes)
+{
+    struct membership_out out;
+
+    quorum_cluster(5, "3");
+    partition("aabbb");
+    pass(30 * SEC);
+    cr_assert(state_of_node(0)->lacks_lease);
+    for (int i = 2; i < 5; i++) {
+        stop(i);
+        cr_expect(eq(int, membership_remove_dead(world.node[0].control, id_of(i), world.now, &out),
+                     ERR_OK));
+        obey(0, &out);
+    }
+    pass(10 * SEC);
+    expect_all_ready();
+}
+
+Test(membership_quorum, node_that_started_alone_takes_the_ring_of_the_cluster)
+{
+    uint64_t founded;
+
+    quorum_cluster(3, "2");
+    founded = state_of_node(0)->ring.founded;
+    set(3, "write_level", "quorum");
+    start(3);
+    pass(5 * SEC);
+    cr_assert(is_ready(3));
+    seeds(3, 0, 1);
+    pass(15 * SEC);
+    expect_all_ready();
+    cr_expect(eq(u64, state_of_node(3)->ring.founded, founded));
+}

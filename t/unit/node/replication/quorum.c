@@ -1,0 +1,175 @@
+/*
+ * quorum.c - tests that commands at level quorum follow the lease and the agreed ring.
+ */
+#include "mesh.h"
+#include <criterion/criterion.h>
+#include <criterion/new/assert.h>
+#include <stdio.h>
+
+#define NOT_ON_ALL "SERVER_ERROR stored, but not on all nodes that were to have it\r\n"
+#define TOO_FEW    "SERVER_ERROR too few nodes that hold the key can be reached\r\n"
+
+static struct mesh m;
+static struct drive client;
+static char key[64]; /* node 0 is its primary */
+
+static void
+lease_set(usec_t time)
+{
+    for (unsigned i = 0; i < m.count; i++) {
+        atomic_store(&m.node[i].node->lease_until, m.node[i].now + time);
+    }
+}
+
+static void
+agree(bool is_agreed)
+{
+    m.quorum.is_agreed = is_agreed;
+    memset(m.quorum.agreed, is_agreed ? 0xff : 0, sizeof m.quorum.agreed);
+    mesh_settle(&m);
+    mesh_wait(&m, 1);
+}
+
+static void
+setup(void)
+{
+    mesh_init(&m, 3, (const char *const[]){ "write_levels=q=quorum", NULL });
+    m.replicas = 3;
+    m.quorum = (struct view_quorum){ .has_leases = true, .ring = { .generation = 1 } };
+    agree(true);
+    lease_set(700 * USEC_PER_MSEC);
+    mesh_key(&m, 0, "q", 0, key);
+    mesh_client(&m, 0, &client);
+}
+
+static void
+teardown(void)
+{
+    drive_fini(&client);
+    mesh_fini(&m);
+}
+
+TestSuite(quorum, .init = setup, .fini = teardown);
+
+static void
+say(const char *command, const char *name, const char *rest)
+{
+    char line[128];
+    int len = snprintf(line, sizeof line, "%s %s%s\r\n", command, name, rest);
+
+    client.got.len = 0;
+    mesh_say(&m, &client, line, (size_t)len, DRIVE_ALL);
+}
+
+/* True if that is all that the client gets within 100 ms. */
+static bool
+gets(const char *text)
+{
+    for (unsigned i = 0; i < 10; i++) {
+        mesh_wait(&m, 10 * USEC_PER_MSEC);
+    }
+    return slice_is(slice_of(client.got.ptr, client.got.len), text);
+}
+
+Test(quorum, command_waits_for_a_lease_locally_and_when_forwarded)
+{
+    for (unsigned through = 0; through < 2; through++) {
+        drive_fini(&client);
+        mesh_client(&m, through, &client);
+        lease_set(0);
+        say("set", key, " 0 0 1\r\n1");
+        cr_expect(gets(""));
+        lease_set(USEC_PER_SEC);
+        cr_expect(gets("STORED\r\n"), "through node %u", through);
+    }
+}
+
+Test(quorum, without_a_majority_only_quorum_keys_are_refused)
+{
+    char other[64];
+
+    say("set", key, " 0 0 1\r\n1");
+    cr_assert(gets("STORED\r\n"));
+    lease_set(0);
+    m.quorum.lacks_lease = true;
+    agree(true);
+    say("incr", key, " 1");
+    cr_expect(gets(TOO_FEW));
+    say("get", key, "");
+    cr_expect(gets("END\r\n"), "the value may be stale");
+    mesh_key(&m, 0, "plain", 0, other);
+    say("set", other, " 0 0 1\r\n1");
+    cr_expect(gets("STORED\r\n"));
+}
+
+Test(quorum, command_waits_for_the_epoch_until_it_is_overdue)
+{
+    agree(false);
+    say("set", key, " 0 0 1\r\n1");
+    cr_expect(gets(""));
+    m.quorum.is_overdue = true;
+    agree(false);
+    cr_expect(gets(TOO_FEW));
+}
+
+Test(quorum, orphaned_key_is_refused)
+{
+    memset(m.quorum.orphaned, 0xff, sizeof m.quorum.orphaned);
+    agree(true);
+    say("add", key, " 0 0 1\r\n1");
+    cr_expect(gets(TOO_FEW));
+}
+
+static usec_t
+clock_after_a_pause(void)
+{
+    return m.node[0].now + USEC_PER_SEC;
+}
+
+static usec_t
+step_after_a_suspend(void)
+{
+    return USEC_PER_SEC;
+}
+
+Test(quorum, pause_within_a_loop_iteration_ends_the_lease)
+{
+    m.node[0].node->facts.clock = clock_after_a_pause;
+    say("get", key, "");
+    cr_expect(gets(""));
+}
+
+Test(quorum, suspended_machine_has_no_lease)
+{
+    m.node[0].node->facts.clock_step = step_after_a_suspend;
+    say("get", key, "");
+    cr_expect(gets(""));
+}
+
+/* Starts a write, during which node 2 dies. */
+static void
+write_outlives_a_replica(void)
+{
+    m.held[0][2] = true;
+    say("set", key, " 0 0 1\r\n1");
+    m.dead[2] = m.cut[0][2] = true;
+    m.place[2] = RING_SYNCING;
+    mesh_break(&m, 0, 2);
+    agree(false);
+    cr_expect(gets(""), "the voters may yet make that replica the primary");
+}
+
+Test(quorum, write_without_a_dead_replica_succeeds_with_the_next_epoch)
+{
+    write_outlives_a_replica();
+    agree(true);
+    cr_expect(gets("STORED\r\n"));
+}
+
+Test(quorum, write_without_a_dead_replica_fails_if_the_primary_missed_an_epoch)
+{
+    write_outlives_a_replica();
+    m.quorum.doubts++;
+    agree(true);
+    cr_expect(gets(NOT_ON_ALL));
+}
