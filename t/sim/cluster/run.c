@@ -149,7 +149,6 @@ run_init(struct run *r, const struct plan *p, uint64_t seed)
         if (p->clocks) {
             h->offset_max = i % 2 ? 300000 : 5 * USEC_PER_SEC;
             r->history.skew = 10 * USEC_PER_SEC;
-            h->drift = (rng_unit(&h->rng) - 0.5) * 1e-3;
             h->offset_max /= p->counts ? 3 : 1; /* the drift adds to it */
             h->drift = (rng_unit(&h->rng) - 0.5) * (p->counts ? DRIFT_MAX : 1e-3);
         }
