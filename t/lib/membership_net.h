@@ -36,6 +36,7 @@ struct flight {
 struct one {
     struct settings     settings;
     struct metrics      metrics;
+    struct node        *node;    /* for its clock and lease; may be NULL */
     struct member_info  self;
     struct membership  *control; /* NULL: it does not run */
     struct view        *view;    /* the newest it gave */
@@ -332,6 +333,7 @@ start(int i)
                                     .addr = addr_of(i), .client_port = 11211, .workers = 2 };
     snprintf(n->self.host, sizeof n->self.host, "10.0.0.%d", i + 1);
     config.self = n->self;
+    config.node = n->node;
     config.seed = rng_next(&world.rng);
     n->control = membership_new(&config, world.now);
     cr_assert(n->control != NULL);

@@ -2,7 +2,10 @@
  * membership_quorum.c - tests when nodes may serve keys at level quorum.
  */
 #include "cluster/view_quorum.h"
+#include "drive.h"
 #include "membership_net.h"
+#include "store/store.h"
+#include "store/store_replication.h"
 
 TestSuite(membership_quorum, .init = setup, .fini = teardown);
 
@@ -229,4 +232,26 @@ Test(membership_quorum, node_that_started_alone_takes_the_ring_of_the_cluster)
     pass(15 * SEC);
     expect_all_ready();
     cr_expect(eq(u64, state_of_node(3)->ring.founded, founded));
+}
+
+/* Otherwise a write that an old primary could not finish would replace later ones. */
+Test(membership_quorum, versions_follow_the_fastest_clock_without_any_write)
+{
+    static struct drive_node with[3];
+
+    for (int i = 0; i < 3; i++) {
+        drive_node_init(&with[i], NULL);
+        world.node[i].node = with[i].node;
+    }
+    (void)store_set_step(with[2].node->store, 3 * SEC, world.now);
+    quorum_cluster(3, "3");
+    pass(60 * SEC);
+    for (int i = 0; i < 3; i++) {
+        usec_t ahead = store_time_of(store_version_at(with[i].node->store, world.now)) - world.now;
+
+        cr_expect(ahead > 3 * SEC - 50 * MSEC && ahead <= 3 * SEC, "node %d", i);
+        cr_expect(gt(i64, atomic_load(&with[i].node->lease_until), world.now));
+        stop(i);
+        drive_node_fini(&with[i]);
+    }
 }

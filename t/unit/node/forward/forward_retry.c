@@ -4,6 +4,7 @@
  */
 #include "node/forward/forward_retry.h"
 #include "mesh.h"
+#include "store/store_replication.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>
@@ -148,6 +149,30 @@ Test(forward_retry, retry_does_not_execute_twice)
         end();
         begin();
     }
+}
+
+/* The new primary replicates the key again, and must not take a hidden record for a deleted one. */
+Test(forward_retry, retry_keeps_a_record_that_is_unverified_at_the_new_primary)
+{
+    struct slice name;
+
+    end();
+    mesh_init(&m, 3, (const char *const[]){ "write_level=all", NULL });
+    m.replicas = 3;
+    m.keeps_deletions = true;
+    mesh_settle(&m);
+    mesh_client(&m, 0, &d);
+    name = slice_of(key, strlen(key));
+    m.mute[0][1] = true;
+    EXPECT_TEXT(say("add", " 0 0 1\r\nx\r\n"), "", "its reply is lost");
+    kill_it();
+    for (unsigned i = 0; i < 3; i += 2) {
+        cr_assert(store_mark_unverified(m.node[i].worker->ctx, name, store_hash(name), UINT64_MAX));
+    }
+    m.dead[1] = true;
+    depose_it();
+    EXPECT_TEXT(answer(), "STORED\r\n", "by the new primary");
+    EXPECT_TEXT(say("mg", " v\r\n"), "VA 1\r\nx\r\n", "the acknowledged value");
 }
 
 /* If no node replaces the dead one, the client gets an error in time. */
