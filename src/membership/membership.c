@@ -164,12 +164,9 @@ membership_begin(struct membership *c)
     c->wake_at = INT64_MAX;
 }
 
-/* Runs all steps that are due and fills in the output. */
 static void
-membership_finish(struct membership *c, usec_t now, struct membership_out *out)
+steps_run(struct membership *c, usec_t now)
 {
-    size_t at = 0;
-
     membership_majority_step(c, now);
     membership_ring_step(c, now);
     membership_self_step(c, now);
@@ -192,6 +189,13 @@ membership_finish(struct membership *c, usec_t now, struct membership_out *out)
         membership_ring_announce(c, now); /* other nodes may be waiting for it */
     }
     membership_agree_answer(c);
+}
+
+static void
+output_fill(struct membership *c, struct membership_out *out)
+{
+    size_t at = 0;
+
     for (size_t i = 0; i < c->send.count; i++) {
         struct slice *s = &((struct membership_datagram *)c->send.items)[i].bytes;
 
@@ -214,6 +218,14 @@ membership_finish(struct membership *c, usec_t now, struct membership_out *out)
     c->view_given = true;
     c->keys_new = false;
     c->due = out->wake_at;
+}
+
+/* Runs all steps that are due and fills in the output. */
+static void
+membership_finish(struct membership *c, usec_t now, struct membership_out *out)
+{
+    steps_run(c, now);
+    output_fill(c, out);
 }
 
 /* -- entry points ------------------------------------------------------------------------------ */
@@ -242,8 +254,16 @@ membership_datagram(struct membership *c, const struct cluster_addr *from, struc
     metric_add(c->metrics, M_GOSSIP_IN_BYTES, (int64_t)bytes.len);
     membership_begin(c);
     membership_contact(c, now);
+    c->got_only_votes = false;
     membership_packet_take(c, MEMBERSHIP_DATAGRAM, from, bytes, now);
-    membership_finish(c, now, out);
+    if (c->got_only_votes && now < c->due && membership_majority_decides(c, now)) {
+        /* The other steps read all members, and a voter gets datagrams from all of them. */
+        membership_wake_by(c, c->due);
+        membership_quorum_step(c, now);
+        output_fill(c, out);
+    } else {
+        membership_finish(c, now, out);
+    }
 }
 
 void

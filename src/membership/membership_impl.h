@@ -192,6 +192,7 @@ struct membership {
     /* Contents of the current packet. */
     struct membership_list message; /* struct gossip_message */
     struct membership_list info;    /* struct member_info */
+    bool                   got_only_votes; /* beside the version of the key ring */
 };
 
 /* -- membership.c ------------------------------------------------------------------------------ */

@@ -246,6 +246,15 @@ state_is_whole(const struct membership *c)
     return i < c->message.count;
 }
 
+static bool
+packet_is_vote(const struct membership *c)
+{
+    const struct gossip_message *m = c->message.items;
+    size_t first = c->message.count > 1 && m[0].kind == GOSSIP_KEYS;
+
+    return c->message.count == first + 1 && m[first].kind == GOSSIP_VOTE;
+}
+
 /* True if the message describes a live, older process with this node's id at another address. */
 static bool
 self_is_taken(const struct membership *c, const struct gossip_message *m)
@@ -320,6 +329,7 @@ membership_packet_take(struct membership *c, enum membership_way way,
         metric_add(c->metrics, M_CLUSTER_SYNCS, 1);
         c->joined = true;
     }
+    c->got_only_votes = packet_is_vote(c);
     packet_sort(c, way, &r.header, from, now);
     ev.from = r.header.from;
     ev.message = c->message.items;
