@@ -10,7 +10,8 @@
  * most PEER_BODY_MAX bytes, so a whole frame always fits a receive buffer.
  *
  *   COMMANDS  count commands (peer_write_command).  ring is the sender's ring digest: if it equals
- *             the receiver's, the receiver owns all the keys; 0: ownership is uncertain
+ *             the receiver's, the receiver owns all the keys; 0: ownership is uncertain.
+ *             first, unless 0: they are retries, and may have been executed so many ms ago
  *   ANSWERS   count replies to frame id, from command number first, in the client's protocol
  *   PART      more value bytes of command, reply or record number first in frame id; LAST ends it
  *   PING      answered by PONG with the same id
@@ -112,6 +113,7 @@ enum {
     PEER_ALL = 8,     /* of RESYNC: the sender also lacks data that others assume it has */
     PEER_WITH_FLOORS = 16, /* of RESYNC: the sender accepts FLOORS, and ring is its digest */
     PEER_PRESENT = 32,     /* of OFFER: the sender has not been away */
+    PEER_RELAYED = 64,     /* of RECORDS: some come from an offer */
 };
 
 struct peer_frame {

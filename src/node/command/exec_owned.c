@@ -2,11 +2,12 @@
 #include "node/command/execute.h"
 #include "node/replication/ownership.h"
 #include "node/replication/replica_wait.h"
+#include "node/replication/request_dedup.h"
 #include "node/wal/wal_wait.h"
 
 /* Returns false, with the reply in *r, if the command must not be executed. */
 static bool
-owned_admit(struct exec_ctx *x, const struct command *c, struct reply *r)
+owned_admit(struct exec_ctx *x, const struct command *c, usec_t tried_at, struct reply *r)
 {
     struct worker *w = x->worker;
 
@@ -18,6 +19,11 @@ owned_admit(struct exec_ctx *x, const struct command *c, struct reply *r)
         ownership_check(w, c); /* a duplicate replicates the key's record again */
     }
     if (x->request != 0 && execute_repeated(x, c, r)) {
+        return false;
+    }
+    if (tried_at != 0 && op_kind(c->op) != KIND_RETRIEVE && c->op != OP_META_GET &&
+        request_dedup_may_miss(w->node->requests, c->hash, tried_at)) {
+        r->code = RPL_PEER_TIMEOUT; /* the record may include the first attempt */
         return false;
     }
     return !w->node->wal || !wal_wait_reject(w, c, r);
@@ -32,7 +38,7 @@ exec_owned(struct exec_origin *from, const struct command *c, struct reply *r)
     exec_ctx_init(&x, from->client);
     x.request = from->request;
     from->item = NULL;
-    from->admitted = owned_admit(&x, c, r);
+    from->admitted = owned_admit(&x, c, from->tried_at, r);
     if (from->admitted) {
         if (from->value == PEER_VALUE_PARTS) {
             from->item = execute_reserve(&x, c, r);

@@ -61,6 +61,7 @@ forward_retry_link(struct link *l, usec_t now)
         if (request_has_records(r)) {
             replicate_resend(l, r);
         } else {
+            r->is_unsure = true;
             forward_retry_start(r, now);
         }
     }
@@ -70,13 +71,17 @@ forward_retry_link(struct link *l, usec_t now)
 
 /* Executes the command and fills its reserved reply. */
 static void
-command_run(struct client *d, struct replyq_segment *slot, const struct command *c)
+command_run(const struct request *retried, struct replyq_segment *slot, const struct command *c)
 {
+    struct client *d = retried->waiter;
     struct worker *w = d->worker;
     char head[PROTO_HEAD_MAX], tail[PROTO_TAIL_MAX];
     struct reply r = { 0 };
     struct buf text = { 0 };
-    struct exec_origin from = { .client = d, .request = c->request, .slot = slot };
+    struct exec_origin from = { .client = d,
+                                .request = c->request,
+                                .tried_at = retried->is_unsure ? retried->asked : 0,
+                                .slot = slot };
     bool ok;
 
     if (!exec_owned(&from, c, &r)) {
@@ -97,12 +102,12 @@ command_run(struct client *d, struct replyq_segment *slot, const struct command 
 
 /* This node has become the key's primary. */
 static void
-command_here(struct client *d, struct replyq_segment *slot, const struct command *c)
+command_here(const struct request *r, struct replyq_segment *slot, const struct command *c)
 {
-    struct wal_wait *g = wal_wait_open(d, &slot);
+    struct wal_wait *g = wal_wait_open(r->waiter, &slot);
 
-    command_run(d, slot, c);
-    wal_wait_close(d->worker, g);
+    command_run(r, slot, c);
+    wal_wait_close(r->waiter->worker, g);
 }
 
 /* -- remote retries ---------------------------------------------------------------------------- */
@@ -142,7 +147,7 @@ command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
         if (quorum_must_wait(w, &k->c) || !wal_wait_has_room(w)) {
             return RETRY_WAIT;
         }
-        command_here(d, r->slot[i], &k->c);
+        command_here(r, r->slot[i], &k->c);
         forward_record_latency(r, i);
         return RETRY_DONE;
     }
@@ -162,6 +167,7 @@ command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
     l->open_frame->asked = r->asked < l->open_frame->asked ? r->asked : l->open_frame->asked;
     l->open_frame->turned_away = r->turned_away;
     l->open_frame->is_hearsay = l->open_frame->is_hearsay || named;
+    l->open_frame->is_unsure = l->open_frame->is_unsure || r->is_unsure;
     link_stats_add(l->row, PEER_ROW_RETRIES, 1);
     peers_mark_open(w->peers, l);
     return RETRY_DONE;

@@ -245,6 +245,9 @@ serve_command(struct answers *a, unsigned i, struct command *c, enum peer_value 
     /* A first attempt needs an id too: its retry may have overtaken it on a new connection. */
     from.request =
         c->request != 0 ? c->request : request_dedup_id(a->asked->origin, a->asked->id, i);
+    if (__builtin_expect(a->asked->first != 0, 0) && c->request != 0) {
+        from.tried_at = a->d->serve->heard - (usec_t)a->asked->first * USEC_PER_MSEC;
+    }
     is_ready = exec_owned(&from, c, &r);
     if (from.admitted) {
         metric_add(&w->metrics, M_SERVED, 1);
@@ -378,6 +381,7 @@ serve_records(struct client *d, const struct peer_frame *f, struct slice body)
 
     if (f->flags & PEER_GAP) {
         atomic_store_explicit(&w->node->gap, true, memory_order_release);
+        request_dedup_miss_all(w->node->requests, w->now);
     }
     switch (replica_apply_records(w, &d->serve->applier, f, body, true, &refused)) {
     case REPLICA_APPLY_DONE:

@@ -229,8 +229,10 @@ static void
 frame_head(struct link *l, struct request *r)
 {
     const struct worker *w = l->peers->worker;
+    usec_t age_ms = r->is_unsure ? 1 + (w->now - r->asked) / USEC_PER_MSEC : 0;
     struct peer_frame f = {
         .type = PEER_COMMANDS,
+        .first = age_ms < UINT16_MAX ? (uint16_t)age_ms : UINT16_MAX,
         .body_len = r->len - PEER_HEADER,
         .id = r->id,
         .ring = r->is_hearsay ? 0 : w->view->ring_digest,

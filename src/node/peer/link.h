@@ -78,6 +78,7 @@ struct request {
             uint8_t         renewals;    /* of its deadline */
             uint8_t         turned_away; /* NOT_OWNER replies so far */
             bool            is_hearsay;  /* follows a redirect: the receiver checks ownership */
+            bool            is_unsure;   /* an earlier attempt may have been executed */
             uint16_t        join_index;  /* COALESCED: which reply it shares */
             struct request *join_next;   /* COALESCED: in the list of joiners */
             /* the reserved replies; NULL once filled */

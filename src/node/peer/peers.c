@@ -328,7 +328,7 @@ peers_request_new(struct peers *p)
     r->joiners = NULL;
     r->renewals = 0;
     r->kind = REQUEST_COMMANDS;
-    r->in_parts = r->is_hearsay = false;
+    r->in_parts = r->is_hearsay = r->is_unsure = false;
     r->origin = 0;
     r->turned_away = 0;
     r->named = 0;

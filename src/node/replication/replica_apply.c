@@ -107,6 +107,9 @@ record_take(struct worker *w, struct replica_apply *in, struct store_record *r)
     uint64_t version = r->version, floor, later;
     uint32_t at;
 
+    if (merged == STORE_MERGED ? !in->has_ids : merged == STORE_REFUSED) {
+        request_dedup_miss(w->node->requests, store_hash(r->key), w->now);
+    }
     if (merged != STORE_REFUSED || (r->expires != 0 && r->expires <= store_seconds(w->ctx))) {
         return true;
     }
@@ -218,6 +221,8 @@ record_enter(struct worker *w, struct replica_apply *in, const struct peer_frame
     if (r->known) {
         if (store_verify(w->ctx, here) == STORE_MISSING) {
             want(in, r->key);
+        } else if (w->view && w->view->was_away) { /* it may be from the last run */
+            request_dedup_miss(w->node->requests, store_hash(r->key), w->now);
         }
         return REPLICA_APPLY_DONE;
     }
@@ -251,6 +256,7 @@ replica_apply_handoff(struct worker *w, struct replica_apply *in, const struct p
         return value_begin(w, in, f, number, r);
     }
     replicate_relay(w, r);
+    in->has_ids = false;
     return record_take(w, in, r);
 }
 
@@ -268,6 +274,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
              : peer_read_page(&body, &page) != PEER_OK) {
         return REPLICA_APPLY_BAD;
     }
+    in->has_ids = told && (f->flags & PEER_RELAYED) == 0;
     /* Sent before the sender knew of this node's resync: the primary may have newer records. */
     early = told && w->view && entry_stamp < w->view->told_from;
     shift = told ? clock_shift(w, in, page.now_ms, true) : replica_apply_page(w, in, &page);
@@ -316,6 +323,7 @@ value_end(struct worker *w, struct replica_apply *in, struct replica_apply_value
 
     *at = v->next;
     in->count--;
+    in->has_ids = false;
     if (whole && !record_take(w, in, &v->record)) {
         in->spoiled = v->id + 1;
     } else if (!whole) {

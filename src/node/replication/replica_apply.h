@@ -20,6 +20,7 @@ struct replica_apply_value;
 struct replica_apply {
     struct replica_apply_value *first; /* incomplete values */
     unsigned                    count;
+    bool                        has_ids; /* the current records name their commands */
     uint64_t                    floor;   /* of a flush_all that refused a record; 0: none */
     /* 1 + id of the last frame with a value that was not stored; 0: none */
     uint64_t                    spoiled;

@@ -295,7 +295,7 @@ replicate_flush(struct link *l)
         return;
     }
     l->copying = NULL;
-    f.flags = l->gap ? PEER_GAP : 0;
+    f.flags = (uint8_t)((l->gap ? PEER_GAP : 0) | (r->has_relays ? PEER_RELAYED : 0));
     f.body_len = r->len - PEER_HEADER;
     f.id = r->id;
     f.ring = w->view->ring_digest;

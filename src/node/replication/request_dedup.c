@@ -7,6 +7,8 @@
 
 #define SETS 16384u
 #define WAYS 4u
+#define MISS_SLOTS 4096u
+#define MISS_SLACK (250 * USEC_PER_MSEC) /* for the time that a retry is in transit */
 
 /* Read without a lock: the writer stores id last, and the reader checks it twice. */
 struct entry {
@@ -19,7 +21,8 @@ struct set {
 };
 
 struct request_dedup {
-    struct set set[SETS];
+    struct set      set[SETS];
+    _Atomic(usec_t) missed_at[MISS_SLOTS], all_missed_at;
 };
 
 struct request_dedup *
@@ -95,4 +98,25 @@ request_dedup_find(const struct request_dedup *r, uint64_t id, uint64_t *ret_ver
         }
     }
     return false;
+}
+
+void
+request_dedup_miss(struct request_dedup *r, uint64_t hash, usec_t now)
+{
+    atomic_store_explicit(&r->missed_at[hash % MISS_SLOTS], now, memory_order_release);
+}
+
+void
+request_dedup_miss_all(struct request_dedup *r, usec_t now)
+{
+    atomic_store_explicit(&r->all_missed_at, now, memory_order_release);
+}
+
+bool
+request_dedup_may_miss(const struct request_dedup *r, uint64_t hash, usec_t tried_at)
+{
+    usec_t one = atomic_load_explicit(&r->missed_at[hash % MISS_SLOTS], memory_order_acquire);
+    usec_t all = atomic_load_explicit(&r->all_missed_at, memory_order_acquire);
+
+    return (one > all ? one : all) > tried_at - MISS_SLACK;
 }

@@ -3,8 +3,12 @@
  *
  * Remembers the id, version and counter value of commands that changed a key, here or on its
  * previous primary. Holds tens of thousands of entries; retries come within a second. Any thread.
+ *
+ * Ids come only with replication. A record from a resync or an offer may include a command that is
+ * being retried, so such a retry fails instead.
  */
 #pragma once
+#include "base/clock.h"
 #include "types/record.h"
 #include <stdbool.h>
 #include <stdint.h>
@@ -22,3 +26,9 @@ void request_dedup_add(struct request_dedup *r, const struct record *record);
 /* True if the command was already executed. *ret_number: the resulting value, for a counter. */
 bool request_dedup_find(const struct request_dedup *r, uint64_t id, uint64_t *ret_version,
                         uint64_t *ret_number);
+
+/* Notes that the key with this hash, or any key, has changed by commands with unknown ids. */
+void request_dedup_miss(struct request_dedup *r, uint64_t hash, usec_t now);
+void request_dedup_miss_all(struct request_dedup *r, usec_t now);
+/* True if a command on that key, first sent at about that time, may be among them. */
+bool request_dedup_may_miss(const struct request_dedup *r, uint64_t hash, usec_t tried_at);

@@ -16,7 +16,8 @@
 
 #define LOOK_EVERY (50 * USEC_PER_MSEC)
 #define SETTLE_MIN (2 * USEC_PER_SEC) /* after a partition, until the nodes have noticed */
-#define ANSWER_MAX (2 * USEC_PER_SEC) /* longest reply time of a healthy host */
+/* Longest reply time of a healthy host. A multiget can wait for peer_timeout several times. */
+#define ANSWER_MAX (4 * USEC_PER_SEC)
 #define FLUSH_TRIPS 4 /* most rounds of a flush_all, each like a forwarded command */
 
 /* -- the ring ---------------------------------------------------------------------------------- */
@@ -107,6 +108,20 @@ host_is_there(const struct view *v, unsigned host)
     return at != VIEW_NO_NODE && v->node[at].state < MEMBER_DEAD;
 }
 
+/* True if keys without a serving owner may lose writes at level quorum: their owners are soon given
+ * up, or one of them has lost its records and not resynced them yet. */
+static bool
+orphans_lose_writes(const struct run *r)
+{
+    bool loses = r->plan.forgets || r->plan.auto_forget > 0;
+
+    for (unsigned i = 0; i < r->host_count; i++) {
+        loses |= r->host[i].runs > 0 &&
+                 (!r->host[i].running || (r->host[i].runs > 1 && !r->place[i].served));
+    }
+    return loses;
+}
+
 /* Records serving nodes that do not know each other: a node that starts while all others are down
  * forms its own cluster. A cluster also counts as unsettled while all owners of a key are down. */
 static void
@@ -115,9 +130,8 @@ look_for_two_clusters(struct run *r)
     for (unsigned i = 0; r->talking && i < r->host_count; i++) {
         const struct view *v = run_view(r, i);
 
-        if (v && v->orphans && (r->plan.forgets || r->plan.auto_forget > 0) &&
-            r->world.now < r->history.exact_until) {
-            r->history.exact_until = r->world.now; /* the owners of some keys are soon given up */
+        if (v && v->orphans && orphans_lose_writes(r) && r->world.now < r->history.exact_until) {
+            r->history.exact_until = r->world.now;
         }
         if (v && view_is_serving(v) && v->orphans && v->replicas > 1) {
             partition_log_unsettle(&r->history.sides, r->world.now);

@@ -4,6 +4,7 @@
  */
 #include "node/forward/forward_retry.h"
 #include "mesh.h"
+#include "node/replication/replicate.h"
 #include "store/store_replication.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -146,6 +147,34 @@ Test(forward_retry, retry_does_not_execute_twice)
             snprintf(want, sizeof want, "END\r\n");
         }
         EXPECT_TEXT(say("get", "\r\n"), want, "%s", row[i].before);
+        end();
+        begin();
+    }
+}
+
+/* The next primary has missed updates, and got the result without the command's id. */
+Test(forward_retry, retry_fails_if_the_record_may_include_the_first_attempt)
+{
+    for (unsigned next = 0; next < 3; next += 2) { /* the client's node, and another */
+        m.place[2 - next] = RING_SYNCING;
+        m.replicas = 3;
+        mesh_settle(&m);
+        EXPECT_TEXT(say("set", " 0 0 2\r\n10\r\n"), "STORED\r\n", "on node 1");
+        m.mute[0][1] = m.dead[next] = true;
+        m.place[next] = RING_SYNCING;
+        mesh_view(&m, 1, (const bool[MESH_MAX]){ true, true, true });
+        EXPECT_TEXT(say("incr", " 5\r\n"), "", "its reply is lost, and it is not replicated");
+        m.dead[next] = false;
+        m.place[next] = RING_UP;
+        mesh_view(&m, 1, (const bool[MESH_MAX]){ true, true, true });
+        replicate_relay_stored(m.node[1].worker, store_hash(slice_of(key, strlen(key))));
+        peers_finish(m.node[1].worker->peers);
+        mesh_pump(&m);
+        kill_it();
+        depose_it();
+        EXPECT_TEXT(answer(), "SERVER_ERROR the owner of the key did not answer in time\r\n",
+                    "node %u", next);
+        EXPECT_TEXT(say("mg", " v\r\n"), "VA 2\r\n15\r\n", "counted once by node %u", next);
         end();
         begin();
     }
