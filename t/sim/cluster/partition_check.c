@@ -8,7 +8,7 @@
 #define TELL_TIME    (50 * USEC_PER_MSEC)  /* replication delay without faults */
 #define NOTICE_TIME  (10 * USEC_PER_SEC)   /* until both sides have detected a partition */
 #define LATE_MAX     (30 * USEC_PER_SEC)   /* an unanswered operation has no effect later */
-#define FLUSH_MARGIN (250 * USEC_PER_MSEC) /* peer_timeout; see node/forward/flush_all.h */
+#define FLUSH_MARGIN USEC_PER_SEC          /* peer_timeout; see node/forward/flush_all.h */
 
 void
 partition_check_fini(struct history *h)

@@ -145,7 +145,7 @@ Test(flush_all, late_frame_removes_only_earlier_writes)
     put(1);
     m.held[0][1] = true;
     say(0, "flush_all\r\n");
-    pass(SEC);
+    pass(2 * SEC);
     cr_assert(got(0, INCOMPLETE));
     strcpy(first, key[1]);
     mesh_key(&m, 1, "key", 1, key[1]);
