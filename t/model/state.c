@@ -106,6 +106,7 @@ put_view(struct paper *p, int i, const struct view *v)
     put_digest(p, v->ring_id);
     put_digest(p, v->next_ring_id);
     put_digest(p, v->before ? v->before->ring_digest : 0);
+    put(p, v->was_away);
     put(p, (uint64_t)v->waits << 11 | (uint64_t)v->lacks << 10 | (uint64_t)v->copies_all << 9 |
                (uint64_t)v->past_lost << 8 | v->past_count);
     for (uint16_t k = 0; k < v->past_count; k++) {
@@ -168,6 +169,7 @@ put_node(struct paper *p, int i, const struct node *n)
 
             put(p, (uint64_t)t->flights << 12 | (uint64_t)t->gap << 11 | (uint64_t)t->done << 10 |
                        (uint64_t)t->paged << 9 | t->page);
+            put(p, t->floor);
             put_rank(p, ROUNDS + (unsigned)i, t->round);
             for (unsigned f = 0; f < t->flights; f++) {
                 put_digest(p, t->flight[f].ring);
@@ -183,6 +185,7 @@ put_node(struct paper *p, int i, const struct node *n)
     }
     put(p, (uint64_t)n->record << 8 | n->told);
     put(p, (uint64_t)n->hidden << 8 | n->drop);
+    put(p, (uint64_t)n->purged << 8 | n->learned);
     put(p, n->offered == n->lives[0]->view->copies);
     put(p, n->lives[0]->view->compare_round == n->control.compare_round);
     put_control(p, &n->control, &n->swim);
@@ -213,6 +216,7 @@ world_hash(const struct world *w)
     put(&p, (uint64_t)w->left.writes << 12 | (uint64_t)w->left.kills << 9 |
                 (uint64_t)w->left.starts << 6 | (uint64_t)w->left.burials << 3 | w->left.rests);
     put(&p, (uint64_t)w->left.timeouts << 8 | w->left.drops);
+    put(&p, (uint64_t)w->left.evictions << 8 | w->evicted);
     put(&p, w->forgets);
     put(&p, (uint64_t)w->version << 8 | w->floor);
     put(&p, (uint64_t)w->cut_off[0] << 2 | (uint64_t)w->cut_off[1] << 1 | w->cut_off[2]);
@@ -248,7 +252,7 @@ world_check(const struct world *w)
         const struct node *n = w->node[i];
 
         for (unsigned k = 0; n->runs && k < model.workers; k++) {
-            uint8_t seen = n->record; /* a command revives a hidden one: ownership_check() */
+            uint8_t seen = record_visible(n, k);
 
             if (!worker_serves(n, k)) {
                 continue;
@@ -281,6 +285,9 @@ check_record(const struct world *w, int i)
     }
     if (n->hidden) {
         wrong("(5) node %d keeps an unverified record forever", i);
+    }
+    if (newest != 0 && w->evicted >= newest) {
+        return; /* a miss is right, and world_check_end() looks for a stale value */
     }
     if (n->record != newest && ((n->record | newest) & 1)) { /* deletions are all alike */
         wrong("(6) in the end node %d has version %u instead of %u", i, n->record, newest);
@@ -373,6 +380,7 @@ transition_print(struct transition m, FILE *out)
         [MOVE_VERDICT] = { " gets the verdict DROP" },
         [MOVE_PONG] = { " answers the poll of ", "" },
         [MOVE_TIMEOUT] = { "'s poll times out" },
+        [MOVE_EVICT] = { " evicts its record" },
         [MOVE_KILL] = { " crashes" },
         [MOVE_START] = { " restarts" },
         [MOVE_BURY] = { " wrongly declares ", " dead" },
@@ -410,6 +418,9 @@ world_print(const struct world *w, FILE *out)
         }
         fprintf(out, "      %d: %s%s,%s record %u of %u;", i, phase[n->control.self.phase],
                 n->control.agreed ? "" : " waits", n->hidden ? " hidden" : "", n->record, w->floor);
+        if (n->purged != 0 || n->learned != 0) {
+            fprintf(out, " floors %u, learned %u;", n->purged, n->learned);
+        }
         for (size_t k = 0; k < ring_entries_count(n->control.ops); k++) {
             const struct ring_entry *op = ring_entries_at(n->control.ops, k);
 

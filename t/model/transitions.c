@@ -110,7 +110,7 @@ do_start(struct world *w, int i)
             struct track *t = &world_own(w, j)->track[k][i];
 
             t->paged = false;
-            t->page = 0;
+            t->page = t->floor = 0;
             t->gap = false; /* link_up() */
         }
     }
@@ -226,6 +226,8 @@ transition_apply(struct world *w, struct transition m)
     case MOVE_DROP:
         return both && w->left.drops > 0 && n->track[m.w][m.j].flights > 0 &&
                (w->left.drops--, worker_drop(w, m.i, m.j, m.w), true);
+    case MOVE_EVICT:
+        return n->runs && worker_evict(w, m.i);
     case MOVES:
         break;
     }

@@ -2,7 +2,7 @@
  * unverified.c - models how a node hides its record, offers it, and revives it.
  *
  * An offer, the verdict SEND and the offer with the value are one step.  The verdict DROP travels
- * on its own.  Nothing is evicted or expires, so there are no floors.
+ * on its own.
  */
 #include "workers.h"
 
@@ -35,6 +35,46 @@ worker_sweep(struct world *w, int i)
     n->swept = v->held_number;
     node_control(w, i);
     return true;
+}
+
+/* -- store/verify.c ---------------------------------------------------------------------------- */
+
+/* tombstone_gc_floor_learned() */
+static uint8_t
+floor_learned(const struct node *n)
+{
+    return model.without == RULE_FLOORS || model.without == RULE_LEARN ? 0 : n->learned;
+}
+
+/* ownership_check(), store_revive() */
+uint8_t
+record_visible(const struct node *n, unsigned k)
+{
+    bool outdated = n->hidden && (n->record & 1) && n->lives[k]->view->was_away &&
+                    floor_learned(n) >= n->record;
+
+    return outdated ? 0 : n->record;
+}
+
+/* handoff_revive() */
+static void
+record_revive(struct node *n)
+{
+    n->record = record_visible(n, 0);
+    n->hidden = false;
+    if (n->record != 0) {
+        record_relay(n, 0);
+    }
+}
+
+/* txn_judge_offer(): true for STORE_PURGED. */
+static bool
+offer_is_purged(const struct node *to, const struct node *from)
+{
+    uint8_t own = model.without == RULE_FLOORS ? 0 : to->purged;
+
+    return to->record == 0 && (own >= from->record || (from->lives[0]->view->was_away &&
+                                                       floor_learned(to) >= from->record));
 }
 
 /* -- handoff_server.c -------------------------------------------------------------------------- */
@@ -91,8 +131,12 @@ offer_judge(struct world *w, int i, int j)
     if (primary_of(v) != v->self) {
         return false;
     }
-    if (to->hidden || to->record < from->record) {
-        record_merge(to, to->record < from->record ? from->record : to->record);
+    if (to->hidden) {
+        record_revive(to);
+    } else if (offer_is_purged(to, from)) {
+        from->drop = from->record;
+    } else if (to->record < from->record) {
+        record_merge(to, from->record);
         record_relay(to, 0);
     } else if (view_lacks(v, sender, model_key, model.hash, true)) {
         if (to->track[0][i].flights > 0 || to->track[0][i].gap) {
@@ -118,9 +162,7 @@ record_offer(struct world *w, int i)
     struct node *n;
 
     if (primary == v->self) {
-        n = world_own(w, i);
-        n->hidden = false;
-        record_relay(n, 0);
+        record_revive(world_own(w, i));
         node_control(w, i);
         return true;
     }

@@ -1,7 +1,8 @@
 /*
  * workers.c - implements the worker model for one key.
  *
- * Almost no time passes, so tombstones never expire, including those of an absent key.
+ * Almost no time passes, so tombstones and version floors never expire, and as_of is below all
+ * versions. A tombstone can be evicted like a value.
  */
 #include "workers.h"
 #include "cluster/view.h"
@@ -50,8 +51,12 @@ world_forget(struct world *w, int but)
     uint8_t newest = 0;
 
     for (int i = 0; i < MODEL_NODES; i++) {
-        newest = i != but && w->node[i]->runs && w->node[i]->record > newest ? w->node[i]->record
-                                                                            : newest;
+        const struct node *n = w->node[i];
+
+        if (i != but && n->runs) {
+            newest = n->record > newest ? n->record : newest;
+            newest = record_floor(n) > newest ? record_floor(n) : newest;
+        }
     }
     w->floor = newest < w->floor ? newest : w->floor;
 }
@@ -96,12 +101,44 @@ doubt_look(struct world *w, int i)
 
 /* -- records ----------------------------------------------------------------------------------- */
 
+/* tombstone_gc_note_item(). The first version has replaced nothing, so its eviction is left out. */
+bool
+worker_evict(struct world *w, int i)
+{
+    struct node *n;
+    uint8_t floor;
+
+    if (w->left.evictions == 0 || w->node[i]->record <= FIRST_VERSION) {
+        return false;
+    }
+    n = world_own(w, i);
+    floor = (uint8_t)(n->record - (n->hidden && IS_SET(n->record)));
+    w->left.evictions--;
+    w->evicted = n->record > w->evicted ? n->record : w->evicted;
+    n->purged = floor > n->purged ? floor : n->purged;
+    n->record = 0;
+    n->hidden = false;
+    node_control(w, i);
+    return true;
+}
+
+/* tombstone_gc_floor() */
+uint8_t
+record_floor(const struct node *n)
+{
+    return n->purged > n->learned ? n->purged : n->learned;
+}
+
 /* store_merge() */
 void
 record_merge(struct node *n, uint8_t version)
 {
     if (version == 0 || version < n->record) {
         return;
+    }
+    if (n->record == 0 && version <= n->purged && model.without != RULE_COVERS &&
+        model.without != RULE_FLOORS) {
+        return; /* tombstone_gc_covers() */
     }
     n->record = version;
     n->hidden = false;
@@ -230,7 +267,7 @@ worker_write(struct world *w, int i, unsigned k, bool set)
     w->version = e.version;
     /* Treats the write as an incr. After a false death the later write wins, even if based on a
      * stale value; but no replica may acknowledge it. */
-    wait.forgets = n->record != 0 && n->record < w->floor;
+    wait.forgets = record_visible(n, k) != 0 && n->record < w->floor;
     w->forgets |= (wait.forgets && !w->cut_off[i]) << WHEN(e.version);
     record_merge(n, e.version);
     count = view_replicas(n->lives[k]->view, model_key, model.hash, place);
@@ -415,7 +452,7 @@ pull_look(struct node *n, unsigned k)
         if (worker_reads(v, k, p) && t->round != v->copies) {
             t->round = v->copies;
             t->done = t->paged = false;
-            t->page = 0;
+            t->page = t->floor = 0;
         }
     }
     n->copied[k] = worker_has_pulled(n, k) && (k > 0 || n->offered == v->copies) ? v->copies : 0;
@@ -460,6 +497,7 @@ worker_pull(struct world *w, int i, int j, unsigned k)
     }
     mine = &world_own(w, i)->track[k][j];
     mine->paged = true;
+    mine->floor = record_floor(from); /* floors_write() */
     if (view_primary(theirs, model_key, model.hash) == theirs->self &&
         view_lacks(theirs, place, model_key, model.hash, v->copies_all)) {
         mine->page = from->hidden ? 0 : from->record;
@@ -486,8 +524,9 @@ worker_page(struct world *w, int i, int j, unsigned k)
         snprintf(model.wrong, sizeof model.wrong, "(4) node %d resyncs version %u after it had %u",
                  i, t->page, n->told);
     }
+    n->learned = t->floor > n->learned ? t->floor : n->learned; /* resync_floors() */
     t->paged = false;
-    t->page = 0;
+    t->page = t->floor = 0;
     t->done = true;
     pull_look(n, k);
     node_control(w, i);

@@ -334,7 +334,7 @@ node_start(struct world *w, int i, bool alone)
     }
     n->swept = n->offered = 0;
     n->gap = n->hidden = false;
-    n->record = n->told = n->drop = 0;
+    n->record = n->told = n->drop = n->purged = n->learned = 0;
     node_control(w, i);
 }
 
@@ -502,8 +502,8 @@ world_new(unsigned nodes, unsigned first, unsigned second, unsigned third)
         world_settle(w, NULL);
     }
     model.hash = key_find(w->node[0]->made->view, first, second, third);
-    w->version = w->floor = 3;
-    w->node[first]->record = w->node[first]->told = 3;
-    w->node[second]->record = w->node[second]->told = 3;
+    w->version = w->floor = FIRST_VERSION;
+    w->node[first]->record = w->node[first]->told = FIRST_VERSION;
+    w->node[second]->record = w->node[second]->told = FIRST_VERSION;
     return w;
 }

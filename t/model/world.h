@@ -9,8 +9,9 @@
 #include "swim_model.h"
 #include <stdio.h>
 
-#define WORKERS_MAX 2
-#define FLIGHT_MAX  2 /* records on one link at a time */
+#define WORKERS_MAX   2
+#define FLIGHT_MAX    2 /* records on one link at a time */
+#define FIRST_VERSION 3 /* of the value that both owners have at the start */
 
 /* A reference-counted view. */
 struct sight {
@@ -37,6 +38,7 @@ struct track {
     bool          done;
     bool          paged;  /* a page is in flight to this node, */
     uint8_t       page;   /* with this version of the record; 0: none */
+    uint8_t       floor;  /* ... and the sender's version floor */
 };
 
 struct node {
@@ -55,6 +57,8 @@ struct node {
     bool          hidden;  /* it is unverified */
     uint8_t       drop;    /* a verdict DROP for this version is in flight; 0: none */
     uint8_t       told;    /* the newest version that the store has had in this run */
+    uint8_t       purged;  /* the version floor of its own evictions */
+    uint8_t       learned; /* ... and the one that resyncs have brought */
 };
 
 /* A write at level all that awaits acknowledgement. */
@@ -67,7 +71,7 @@ struct commit_wait {
 
 /* How many writes and faults of each kind remain. */
 struct budget {
-    uint8_t writes, kills, starts, burials, rests, drops, timeouts;
+    uint8_t writes, kills, starts, burials, rests, drops, timeouts, evictions;
 };
 
 struct world {
@@ -76,6 +80,7 @@ struct world {
     struct budget      left;
     uint8_t            version;  /* the latest version written */
     uint8_t            floor;    /* older versions must not be served */
+    uint8_t            evicted;  /* the newest version that any node has evicted */
     struct commit_wait wait[2];
     uint16_t           forgets;  /* a bit for each write based on a stale value */
     bool               cut_off[MODEL_NODES]; /* declared dead, but still serving */
@@ -92,6 +97,9 @@ enum rule {
     RULE_TOLD,       /* a page is read only once all workers replicate to the requester */
     RULE_TOMBSTONES, /* deletions leave a tombstone */
     RULE_OFFERS,     /* an unverified record is offered before it is removed */
+    RULE_FLOORS,     /* an eviction leaves a version floor */
+    RULE_COVERS,     /* ... which also rejects records in transit */
+    RULE_LEARN,      /* a resync brings the floors of other nodes */
     RULES
 };
 
@@ -110,7 +118,7 @@ enum move_kind {
     MOVE_TALK, MOVE_ASK, MOVE_AGREED, MOVE_ADOPT, MOVE_SWEEP, MOVE_EFFECT, MOVE_GIVE_UP, MOVE_PULL,
     MOVE_PAGE, MOVE_EXIT, MOVE_MISS, MOVE_GAP, MOVE_OFFER, MOVE_VERDICT, MOVE_PONG,
     /* Transitions limited by the budget. */
-    MOVE_WRITE, MOVE_KILL, MOVE_START, MOVE_BURY, MOVE_REST, MOVE_DROP, MOVE_TIMEOUT,
+    MOVE_WRITE, MOVE_KILL, MOVE_START, MOVE_BURY, MOVE_REST, MOVE_DROP, MOVE_TIMEOUT, MOVE_EVICT,
     MOVES
 };
 
@@ -159,4 +167,6 @@ node_of(const struct view *v, uint16_t place)
 }
 /* True if the worker executes commands on the key. */
 bool worker_serves(const struct node *n, unsigned worker);
+/* Returns the version that a command on the primary finds; 0: none. */
+uint8_t record_visible(const struct node *n, unsigned worker);
 extern const struct slice model_key;
