@@ -1554,7 +1554,7 @@ t_sim_nodes_LDFLAGS = \
 	-Wl,--wrap=replica_wait_hold,--wrap=replica_wait_hold_peer,--wrap=replicate_change \
 	-Wl,--wrap=replica_apply_records,--wrap=resync_on_page,--wrap=request_dedup_find \
 	-Wl,--wrap=store_verify,--wrap=store_mark_unverified,--wrap=store_merge \
-	-Wl,--wrap=view_quorum_follow,--wrap=peer_write_resync
+	-Wl,--wrap=view_quorum_follow,--wrap=peer_write_resync,--wrap=tombstone_gc_note_item
 t_sim_nodes_LDADD = $(NODE_LIBS)
 t_sim_nodes_SOURCES = \
 	t/sim/cluster/convergence.c \

@@ -8,6 +8,7 @@
 #include "node/replication/resync.h"
 #include "run_impl.h"
 #include "store/store.h"
+#include "store/store_impl.h"
 #include "store/store_replication.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,6 +35,7 @@ static const struct {
     [MUTANT_HALF] = { "half", "a resync ends before all pages are read" },
     [MUTANT_TRUSTING] = { "trusting", "a returning node does not mark its records unverified" },
     [MUTANT_CONTENT] = { "content", "a resync does not fetch values that the node lacks" },
+    [MUTANT_FLOORLESS] = { "floorless", "an eviction leaves no version floor" },
     [MUTANT_DROPPED] = { "dropped", "one side drops its records when a partition ends" },
     [MUTANT_LEASELESS] = { "leaseless", "quorum keys need no lease" },
     [MUTANT_FORSAKEN] = { "forsaken", "keys get new owners while all old ones are absent" },
@@ -176,9 +178,39 @@ __wrap_membership_self_step(struct membership *c, usec_t now)
     c->agreed = c->agreed || mutant_triggers(MUTANT_HASTY, 1);
 }
 
+/* Evicts the newest copies of a key that another node has an older copy of. Memory pressure alone
+ * does that in one of 200 runs. */
+static void
+key_evict(struct run *r, unsigned key)
+{
+    char text[16];
+    struct slice name = slice_of(text, (size_t)sprintf(text, "k%u", key));
+    uint64_t hash = store_hash(name), version[HISTORY_HOSTS] = { 0 }, newest = 0, oldest = 0;
+    struct store_hit hit;
+
+    for (unsigned i = 0; i < r->host_count; i++) {
+        if (r->host[i].running && store_get(r->host[i].upkeep_ctx, name, hash,
+                                            STORE_PEEK | STORE_NO_VALUE, &hit) == STORE_HIT) {
+            version[i] = hit.version;
+            newest = hit.version > newest ? hit.version : newest;
+            oldest = oldest == 0 || hit.version < oldest ? hit.version : oldest;
+        }
+    }
+    for (unsigned i = 0; oldest < newest && i < r->host_count; i++) {
+        if (version[i] == newest) {
+            (void)store_drop_foreign(r->host[i].upkeep_ctx, name, hash, newest);
+        }
+    }
+}
+
 void
 mutant_look(struct run *r)
 {
+    if (r->mutant == MUTANT_FLOORLESS && r->plan.small_memory && r->talking && !r->calm) {
+        for (unsigned i = 0; i < r->plan.keys; i++) {
+            key_evict(r, i);
+        }
+    }
     if (r->mutant == MUTANT_NAMELESS && r->talking && !r->calm) {
         tcp_break_any(&r->paths, rng_next(&r->rng)); /* forces retries */
     }
@@ -239,6 +271,16 @@ __wrap_store_mark_unverified(struct store_ctx *c, struct slice key, uint64_t has
 {
     return !mutant_triggers(MUTANT_TRUSTING, 1) &&
            __real_store_mark_unverified(c, key, hash, newest);
+}
+
+__typeof__(tombstone_gc_note_item) __real_tombstone_gc_note_item, __wrap_tombstone_gc_note_item;
+
+void
+__wrap_tombstone_gc_note_item(struct store_ctx *c, const struct item *it)
+{
+    if (!run_current || run_current->mutant != MUTANT_FLOORLESS) {
+        __real_tombstone_gc_note_item(c, it);
+    }
 }
 
 __typeof__(peer_write_resync) __real_peer_write_resync, __wrap_peer_write_resync;
