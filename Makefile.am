@@ -230,6 +230,8 @@ libcluster_a_SOURCES = \
 	src/cluster/lease.h \
 	src/cluster/member_table.c \
 	src/cluster/member_table.h \
+	src/cluster/quorum_status.c \
+	src/cluster/quorum_status.h \
 	src/cluster/ring.c \
 	src/cluster/ring.h \
 	src/cluster/ring_entries.c \

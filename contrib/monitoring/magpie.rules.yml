@@ -42,6 +42,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reaches no majority"
           description: "It refuses quorum keys and replaces no node. Start the missing nodes, or check the network between them."
+      - alert: MagpieRefusesQuorumKeys
+        expr: magpie_cluster_quorum{state="refused"} == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses keys at level quorum"
+          description: "magpiectl ring gives the reason. Start the missing nodes, or check the network between them."
       - alert: MagpieClocksDiffer
         expr: abs(magpie_cluster_clock_skew_seconds) > 0
         for: 2m

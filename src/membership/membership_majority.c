@@ -12,6 +12,7 @@
  * A minority skips dead nodes in its own views, so that replicas serve their keys. It gossips no
  * ring entry about that.
  */
+#include "cluster/quorum_status.h"
 #include "membership/membership_impl.h"
 
 /* For the profile "lan"; see membership_scale(). */
@@ -177,7 +178,8 @@ majority_set(struct membership *c, enum membership_majority is)
         if (n) {
             n->on = minority;
         }
-        metric_set(c->metrics, M_CLUSTER_MINORITY, minority);
+        metric_set(c->metrics, M_CLUSTER_MINORITY,
+                   minority || quorum_status_lacks_majority(c->view));
         c->minority_noted = minority;
     }
     c->view_stale |= (is == MEMBERSHIP_MAJORITY_NO) != (c->majority == MEMBERSHIP_MAJORITY_NO);

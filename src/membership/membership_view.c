@@ -2,6 +2,7 @@
  * membership_view.c - builds the cluster views for the workers.
  */
 #include "cluster/view.h"
+#include "cluster/quorum_status.h"
 #include "membership/membership_impl.h"
 #include <assert.h>
 #include <string.h>
@@ -90,6 +91,29 @@ view_instruct(struct membership *c, struct view *v)
     }
 }
 
+static void
+quorum_metrics_set(struct membership *c, const struct view *v)
+{
+    static const enum metric of_keys[] = {
+        [QUORUM_STATUS_UNUSED] = M_QUORUM_UNUSED,   [QUORUM_STATUS_MIXED] = M_QUORUM_MIXED,
+        [QUORUM_STATUS_SERVED] = M_QUORUM_SERVED,   [QUORUM_STATUS_WAITING] = M_QUORUM_WAITING,
+        [QUORUM_STATUS_REFUSED] = M_QUORUM_REFUSED,
+    };
+    struct quorum_status s = quorum_status_of(v);
+
+    for (size_t i = 0; i < sizeof of_keys / sizeof *of_keys; i++) {
+        metric_set(c->metrics, of_keys[i], i == s.keys);
+    }
+    metric_set(c->metrics, M_CLUSTER_EPOCH, (int64_t)s.ring.epoch);
+    metric_set(c->metrics, M_CLUSTER_GENERATION, (int64_t)s.ring.generation);
+    metric_set(c->metrics, M_CLUSTER_VOTERS, s.ring.voter_count);
+    metric_set(c->metrics, M_CLUSTER_VOTER, quorum_status_is_voter(v, c->self.id));
+    metric_set(c->metrics, M_CLUSTER_LEASE, s.has_lease);
+    metric_set(c->metrics, M_CLUSTER_ORPHANED, s.orphaned);
+    metric_set(c->metrics, M_CLUSTER_MINORITY,
+               c->minority_noted || quorum_status_lacks_majority(v));
+}
+
 void
 membership_view_set(struct membership *c, struct view *v)
 {
@@ -99,6 +123,7 @@ membership_view_set(struct membership *c, struct view *v)
     c->view = v;
     c->view_given = false;
     metric_set(c->metrics, M_CLUSTER_VIEW, (int64_t)v->number);
+    quorum_metrics_set(c, v);
 }
 
 void

@@ -49,7 +49,7 @@ def names_in_magpiectl(c):
         tap.is_(rows[2]["client"], "127.0.0.1:%d" % node.port, "and still the address")
     for verb in "nodes", "ring":
         lines = node.ctl(verb)[1].splitlines()
-        tap.is_([line.split()[0] for line in lines[1:]], NAMES, verb + " shows the names")
+        tap.is_([line.split()[0] for line in lines[1:4]], NAMES, verb + " shows the names")
         tap.ok(max(map(len, lines)) <= 80, "in 80 columns", lines)
     tap.is_(node.ctl("nodes")[1].count(" %s " % release()), 3, "nodes shows each version")
     text = node.ctl("status")[1]

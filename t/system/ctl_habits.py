@@ -129,7 +129,7 @@ def tables_fit_the_terminal(c):
         screen.wait(r"^magpie>$", "there is a prompt")
         for line in "SET a 1", "touch a 5", "del a", "flush":
             tap.is_(shown(line), ["OK"], "is confirmed")
-        for line, count in ("nodes", 4), ("ring", 4), ("top --count 1", 6):
+        for line, count in ("nodes", 4), ("ring", 5), ("top --count 1", 6):
             lines = shown(line)
             tap.ok(len(lines) == count, "has no wrapped line", lines)
         tap.is_([line.split()[1:] for line in shown("stats node --all") if line[:4] == "NAME"],

@@ -261,6 +261,22 @@ def can_be_used_by_keys(page):
                       (asked, asked)), "and goes on")
 
 
+def says_no_majority(page):
+    """One voter of three is left."""
+    with Cluster(0, wait=False) as cluster:
+        open_page(page, serving(cluster, 3, write_level="quorum", replicas=3)[0])
+        tap.ok(page.wait("document.querySelector('#members').innerText.match(/voter/g)?.length"
+                         " === 3"), "the voters are marked")
+        cluster.pause(1)
+        cluster.pause(2)
+        tap.ok(shows(page, "No majority here: this node reaches too few of the voters "
+                     "(node-2, node-3, node-10). It refuses quorum keys", "#first"),
+               "the first line names them", page.value(VERDICT))
+        tap.ok(shows(page, "node-10 refuses quorum keys", "#events"), "it is an event")
+        cluster.kill(1)
+        cluster.kill(2)
+
+
 def wants_a_token(page):
     """A node with http_token: the page asks for it, and again if it is wrong."""
     with Cluster(0, wait=False) as cluster:
@@ -302,6 +318,10 @@ FINDINGS = [
     ("nodes[1].isFull = true; nodes[1].lastMinute = { evictions: 1, idle: 20 }", "warn", "full"),
     ("nodes[1].member.magpie_version = '9.9'", "note", "versions"),
     ("view.cluster.majority = false", "warn", "minority"),
+    ("view.cluster = { majority: false, quorum: 'refused', orphaned: 0.1 }", "bad", "minority"),
+    ("view.cluster.orphaned = 0.1; nodes[1].member.state = 'dead'", "bad", "orphaned"),
+    ("nodes[1].lists.cluster.now.quorum = 'refused'", "bad", "quorum"),
+    ("nodes[1].lists.cluster.now.quorum = 'waiting'", "good", "good"),
     ("nodes[1].rates.rejected = 1", "bad", "connections"),
     ("nodes[1].lists.general.now.accepting_conns = 0", "bad", "connections"),
     ("nodes[1].lists.persist.now.state = 'failed'", "warn", "disk 1"),
@@ -408,6 +428,7 @@ def in_a_browser():
         tap.guarded(sees_its_own_node_die, page, cluster)
         tap.guarded(shows_a_full_node_alone, page, alone)
         tap.guarded(shows_memory_without_compression, page)
+        tap.guarded(says_no_majority, page)
         tap.guarded(wants_a_token, page)
 
 

@@ -156,6 +156,14 @@ def minority():
         return [(before, scrape_when(c.node(0), "magpie_cluster_minority"))]
 
 
+def quorum():
+    """One node is too few for a quorum of three replicas."""
+    with Cluster(1, http="127.0.0.1:0", replicas=3) as c:
+        before = scrape(c.node(0))
+        c.node(0).once(b"config set write_level=quorum\r\n")
+        return [(before, scrape_when(c.node(0), 'magpie_cluster_quorum{state="refused"}'))]
+
+
 def views():
     """A node that has not found the other two is a cluster of one."""
     with Cluster(2, http="127.0.0.1:0") as pair, Cluster(1, http="127.0.0.1:0") as one:
@@ -313,6 +321,7 @@ CONDITIONS = [
     ("a node is down", down, "NodeDown"),
     ("a member is dead", dead, "MemberDead"),
     ("most members are dead", minority, "NoMajority MemberDead"),
+    ("replicas are too few", quorum, "RefusesQuorumKeys"),
     ("a node is cut off", views, "ViewsDiffer"),
     ("a clock is ahead", clocks, "ClocksDiffer"),
     ("keys differ", keys, "KeysDiffer"),

@@ -8,7 +8,7 @@
 //   note  nothing fails, but the operator should know
 //   good
 
-import { clock, count, many, printable, roughly, seconds } from "./format.js";
+import { clock, count, many, percent, printable, roughly, seconds } from "./format.js";
 import { combine } from "./history.js";
 
 export const LEVELS = ["bad", "warn", "busy", "note", "good"];
@@ -259,14 +259,62 @@ function* evicting({ nodes }) {
     };
 }
 
-function* minority({ cluster }) {
-    if (cluster.majority === false) {
+function* minority({ cluster, nodes }) {
+    if (cluster.majority !== false) {
+        return;
+    }
+    const voters = nodes.filter(({ member }) => member.voter).map(name);
+    const isUsed = cluster.quorum !== undefined && cluster.quorum !== "unused";
+    yield {
+        level: isUsed ? "bad" : "warn",
+        key: "minority",
+        patience: isUsed ? 0 : 3000,
+        what:
+            "No majority here: this node reaches too few " +
+            (voters.length > 0 ? `of the voters (${voters.join(", ")}). ` : "nodes. ") +
+            (isUsed
+                ? "It refuses quorum keys and serves the others."
+                : "It serves clients, but replaces no node."),
+        todo:
+            "Start the missing nodes, or repair the network. " +
+            "If a node will not return: magpiectl forget NODE",
+    };
+}
+
+function* orphaned({ cluster, nodes }) {
+    if (cluster.orphaned > 0 && cluster.majority !== false) {
+        const dead = nodes.filter(({ member }) => isGone(member) && member.place);
         yield {
-            level: "warn",
-            key: "minority",
+            level: "bad",
+            key: "orphaned",
+            what:
+                `${percent(cluster.orphaned)} of the quorum keys are refused: they wait for ` +
+                `${names(dead) || "the nodes"}, which alone had their last writes.`,
+            todo:
+                "Start the dead nodes, or repair the network. " +
+                "To give these keys up: magpiectl forget NODE",
+        };
+    }
+}
+
+// Refusals that the two checks above do not explain.
+function* quorum({ cluster, nodes }) {
+    const status = (node) => (node.error || isGone(node.member) ? {} : node.lists.cluster?.now);
+    const refusing = nodes.filter((node) => status(node)?.quorum === "refused");
+    if (refusing.length > 0 && cluster.majority !== false && !(cluster.orphaned > 0)) {
+        const isPending = refusing.some((node) => status(node).epoch_pending);
+        yield {
+            level: "bad",
+            key: "quorum",
             patience: 3000,
-            what: "This node reaches no majority: it refuses quorum keys and replaces no node.",
-            todo: "Start the missing nodes, or check the network between them.",
+            what:
+                `Quorum keys are refused on ${names(refusing)}: ` +
+                (isPending
+                    ? "the voters have not confirmed the ring."
+                    : "too few of their replicas are alive."),
+            todo: isPending
+                ? "Normal while nodes compare records. If it lasts: magpiectl sync-status"
+                : "Start the missing nodes, or add a node.",
         };
     }
 }
@@ -345,6 +393,9 @@ function* suspects({ nodes }) {
 }
 
 const CHECKS = [
+    minority,
+    orphaned,
+    quorum,
     unanswered,
     away,
     memory,
@@ -355,7 +406,6 @@ const CHECKS = [
     keys,
     links,
     disks,
-    minority,
     replaced,
     starting,
     copying,

@@ -26,7 +26,8 @@ function state(node) {
     const age = member.since ?? lists.general?.now.uptime;
     const old = error && seen ? `last seen ${roughly((Date.now() - seen) / 1000)} ago` : "";
     const since = typeof age === "number" ? `for ${roughly(age)}` : "";
-    return { ...condition(node), note: old || since, title: error ?? "" };
+    const note = [old || since, member.voter ? "voter" : ""].filter(Boolean).join(", ");
+    return { ...condition(node), note, title: error ?? "" };
 }
 
 // Only of a node that answers: an old rate is none.

@@ -67,6 +67,7 @@ static const struct text_table_column node_columns[] = {
     { NULL, "cluster", .kind = TEXT_TABLE_TEXT },
     { NULL, "in_ring", .kind = TEXT_TABLE_NUMBER },
     { NULL, "acts", .kind = TEXT_TABLE_NUMBER },
+    { NULL, "voter", .kind = TEXT_TABLE_NUMBER },
     { NULL, "workers", .kind = TEXT_TABLE_NUMBER },
 };
 
@@ -188,6 +189,11 @@ static const struct text_table_column range_columns[] = {
     { "NODE", "node", .kind = TEXT_TABLE_TEXT },
 };
 
+static const struct text_table_column voter_columns[] = {
+    { NULL, "name", .kind = TEXT_TABLE_TEXT },
+    { NULL, "node", .kind = TEXT_TABLE_TEXT },
+};
+
 /* Counts the ranges that have this node as first owner. */
 static unsigned
 ranges_count(struct slice ranges, struct slice id)
@@ -228,9 +234,80 @@ ring_fill(struct text_table *t, struct slice ring, struct slice ranges)
     }
 }
 
+/* Takes the next voter from the rows of "stats cluster". */
+static bool
+voter_next(struct slice *rest, struct slice *ret_id, struct slice *ret_name)
+{
+    struct slice client;
+
+    while (stat_query_member(rest, ret_id, &client)) {
+        if (slice_is(stat_rows_find_of(*rest, *ret_id, "voter"), "yes")) {
+            *ret_name = stat_query_name(*rest, *ret_id, client);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Prints the epoch, the voters and any trouble with quorum keys. 0.1.0 reports none of these. */
+static void
+epoch_print(struct slice cluster)
+{
+    struct slice keys = stat_rows_find(cluster, "quorum"), rest = cluster, id, name;
+    struct slice orphaned = stat_rows_find(cluster, "orphaned");
+    unsigned long long generation = stat_query_number(cluster, "generation");
+    const char *before = "; voters: ";
+
+    if (slice_is(keys, "unused")) {
+        puts("no epoch: no key has level quorum");
+    } else if (slice_is(keys, "mixed")) {
+        puts("no epoch until all nodes are upgraded");
+    } else if (generation > 0) {
+        printf("epoch %llu of generation %llu",
+               (unsigned long long)stat_query_number(cluster, "epoch"), generation);
+        for (; voter_next(&rest, &id, &name); before = ", ") {
+            printf("%s%.*s", before, (int)name.len, name.ptr);
+        }
+        putchar('\n');
+    } else if (keys.len > 0) {
+        puts("no epoch yet");
+    }
+    if (slice_is(keys, "waiting")) {
+        puts("quorum keys wait for the next epoch");
+    } else if (!slice_is(keys, "refused")) {
+        return;
+    } else if (slice_is(stat_rows_find(cluster, "majority"), "no")) {
+        puts("no majority here: quorum keys are refused");
+    } else if (!slice_is(orphaned, "0.0000")) {
+        puts("some quorum keys are refused: only dead nodes have them");
+    } else if (slice_is(stat_rows_find(cluster, "epoch_pending"), "yes")) {
+        puts("some quorum keys are refused until the next epoch");
+    } else {
+        puts("some quorum keys are refused: too few of their replicas are alive");
+    }
+}
+
+static void
+epoch_output(struct output *s, struct slice cluster)
+{
+    static const char *const plain[] = { "quorum", "epoch", "generation", "lease", "orphaned" };
+    struct text_table t = TABLE(voter_columns);
+    struct slice rest = cluster, id, name;
+
+    for (size_t i = 0; i < sizeof plain / sizeof *plain; i++) {
+        output_stat(s, plain[i], stat_rows_find(cluster, plain[i]));
+    }
+    while (voter_next(&rest, &id, &name)) {
+        text_table_add(&t, name);
+        text_table_add(&t, id);
+    }
+    output_table(s, "voters", &t);
+    text_table_free(&t);
+}
+
 static err_t
-ring_say(struct slice ring, struct slice ranges, const struct text_table *nodes,
-         struct err_detail *d)
+ring_say(struct slice ring, struct slice ranges, struct slice cluster,
+         const struct text_table *nodes, struct err_detail *d)
 {
     static const char *const plain[] = { "placement", "replicas", "changing", "points" };
     struct text_table t = TABLE(range_columns);
@@ -248,6 +325,7 @@ ring_say(struct slice ring, struct slice ranges, const struct text_table *nodes,
         text_table_addf(&t, "%u", last);
         text_table_add(&t, owner);
     }
+    epoch_output(&s, cluster);
     output_table(&s, "ranges", &t);
     output_table(&s, "nodes", nodes);
     e = output_end(&s, d);
@@ -258,7 +336,8 @@ ring_say(struct slice ring, struct slice ranges, const struct text_table *nodes,
 err_t
 cmd_cluster_ring(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
-    struct buf ring = { 0 }, ranges = { 0 };
+    struct buf ring = { 0 }, ranges = { 0 }, cluster = { 0 };
+    bool is_json = (c->given & SUBCOMMAND_JSON) != 0;
     struct text_table t = TABLE(ring_columns);
     err_t e = stat_query_ask(&c->link, "stats ring", &ring, d);
 
@@ -271,14 +350,19 @@ cmd_cluster_ring(struct subcommand_call *c, enum subcommand_exit *ret, struct er
         /* Ranges are optional, and ketama placement has none. */
         e = e == ERR_UNKNOWN || e == ERR_DENIED ? ERR_OK : e;
     }
+    e = e ? e : cmd_cluster_rows(&c->link, &cluster, d);
     if (!e) {
         ring_fill(&t, stat_query_of(&ring), stat_query_of(&ranges));
         text_table_sort(&t);
-        e = (c->given & SUBCOMMAND_JSON) != 0
-                ? ring_say(stat_query_of(&ring), stat_query_of(&ranges), &t, d)
-                : output_list(&t, d);
+        e = is_json ? ring_say(stat_query_of(&ring), stat_query_of(&ranges),
+                               stat_query_of(&cluster), &t, d)
+                    : output_list(&t, d);
+    }
+    if (!e && !is_json) {
+        epoch_print(stat_query_of(&cluster));
     }
     text_table_free(&t);
+    buf_free(&cluster);
     buf_free(&ring);
     buf_free(&ranges);
     return e;

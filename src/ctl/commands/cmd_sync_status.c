@@ -31,6 +31,7 @@ struct answer {
     char     in_sync[WORD_MAX], ready[WORD_MAX], copying[WORD_MAX];
     char     replicas[WORD_MAX], records[WORD_MAX], bytes[WORD_MAX];
     char     skew[WORD_MAX], skew_peer[WORD_MAX], refusals[WORD_MAX];
+    char     pending[WORD_MAX], majority[WORD_MAX];
     struct member *member;
     size_t   members;
 };
@@ -96,6 +97,7 @@ row_take(struct answer *a, struct slice row)
         { "copied_records", a->records }, { "copied_bytes", a->bytes },
         { "clock_skew", a->skew }, { "clock_peer", a->skew_peer },
         { "clock_refusals", a->refusals },
+        { "epoch_pending", a->pending }, { "majority", a->majority },
     };
     const char *blank = memchr(row.ptr, ' ', row.len);
     struct slice name = slice_of(row.ptr, blank ? (size_t)(blank - row.ptr) : row.len);
@@ -167,6 +169,8 @@ answer_judge(const struct answer *a, const struct answer *first, char *out, size
                  refusals ? "; replicas are missing" : "");
     } else if (refusals) {
         snprintf(out, size, "lacks replicas that it refused because of clock skew");
+    } else if (says(a->pending, "yes") && says(a->majority, "no")) {
+        snprintf(out, size, "reaches no majority of the voters and refuses quorum keys");
     } else if (says(a->copying, "yes")) {
         snprintf(out, size, "is resyncing, %s records and %s bytes so far",
                  a->records, a->bytes);
@@ -174,6 +178,8 @@ answer_judge(const struct answer *a, const struct answer *first, char *out, size
         snprintf(out, size, "is not ready (%s)", a->phase);
     } else if (!says(a->digest, first->digest)) {
         snprintf(out, size, "has a different ring than %s", member_name(first, first->self));
+    } else if (says(a->pending, "yes")) {
+        snprintf(out, size, "waits until the voters agree on the ring of quorum keys");
     }
 }
 

@@ -73,7 +73,7 @@ const struct subcommand command_table_rows[] = {
       cmd_status_run },
     { "nodes", "Monitor", 0, 0, 0, false, WORDS_ANY, "",
       "list the cluster's members with their states and versions", cmd_cluster_nodes },
-    { "ring", "Monitor", 0, 0, 0, false, WORDS_ANY, "", "show each node's share of the keys",
+    { "ring", "Monitor", 0, 0, 0, false, WORDS_ANY, "", "show key shares, epoch and voters",
       cmd_cluster_ring },
     { "where", "Monitor", 1, 1, SUBCOMMAND_BASE64, false, WORDS_ANY, " KEY",
       "show a key's primary and replicas", cmd_cluster_where },

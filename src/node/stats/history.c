@@ -37,6 +37,8 @@ static const struct {
     { M_REJECTED_CONNS, "rejecting", "rejecting_ended" },
     { M_DISK_FAILED, "disk_failed", "disk_failed_ended" },
     { M_CLUSTER_MINORITY, "minority", "minority_ended" },
+    { M_QUORUM_REFUSED, "quorum_refused", "quorum_refused_ended" },
+    { M_CLUSTER_ORPHANED, "orphaned", "orphaned_ended" },
 };
 #define CONDITIONS (sizeof conditions / sizeof conditions[0])
 

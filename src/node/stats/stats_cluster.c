@@ -6,6 +6,7 @@
 #define _GNU_SOURCE /* strverscmp() */
 #include "config.h"
 
+#include "cluster/quorum_status.h"
 #include "cluster/view.h"
 #include "membership/membership.h"
 #include "membership/membership_progress.h"
@@ -260,6 +261,7 @@ cluster_emit_member(struct stats_sink *s, const struct view *v, uint16_t i)
     emit_of_node(s, id, "place", place_text(m));
     emit_of_node(s, id, "in_ring", m->in_ring ? "yes" : "no");
     emit_of_node(s, id, "acts", m->serving ? "yes" : "no");
+    emit_of_node(s, id, "voter", quorum_status_is_voter(v, id) ? "yes" : "no");
     emit_number_of_node(s, id, "weight", m->info.weight);
     emit_of_node(s, id, "zone", m->info.zone[0] != '\0' ? m->info.zone : "-");
     emit_number_of_node(s, id, "workers", m->info.workers);
@@ -284,10 +286,31 @@ cluster_emit_members(struct stats_sink *s, const struct view *v)
     stats_emit_number(s, "acting", acting);
 }
 
+static void
+cluster_emit_quorum(struct stats_sink *s, const struct quorum_status *q)
+{
+    static const char *const keys[] = {
+        [QUORUM_STATUS_UNUSED] = "unused",   [QUORUM_STATUS_MIXED] = "mixed",
+        [QUORUM_STATUS_SERVED] = "served",   [QUORUM_STATUS_WAITING] = "waiting",
+        [QUORUM_STATUS_REFUSED] = "refused",
+    };
+    char text[24];
+
+    stats_emit(s, "quorum", keys[q->keys]);
+    stats_emit_number(s, "epoch", (int64_t)q->ring.epoch);
+    stats_emit_number(s, "generation", (int64_t)q->ring.generation);
+    stats_emit(s, "epoch_pending", q->is_pending ? "yes" : "no");
+    stats_emit_number(s, "voters", q->ring.voter_count);
+    stats_emit(s, "lease", q->has_lease ? "yes" : "no");
+    snprintf(text, sizeof text, "%.4f", (double)q->orphaned / CLUSTER_PARTITIONS);
+    stats_emit(s, "orphaned", text);
+}
+
 void
 stats_cluster_emit(struct stats_sink *s)
 {
     const struct view *v = s->worker->view;
+    struct quorum_status quorum;
     struct copying own;
 
     if (!v) {
@@ -295,6 +318,7 @@ stats_cluster_emit(struct stats_sink *s)
         return;
     }
     own = copying_look(s->worker);
+    quorum = quorum_status_of(v);
     stats_emit(s, "cluster", "yes");
     stats_emit(s, "name", s->worker->node->settings->cluster.cluster_name);
     if (v->self != VIEW_NO_NODE) {
@@ -302,9 +326,9 @@ stats_cluster_emit(struct stats_sink *s)
         stats_emit(s, "phase", cluster_phase_text(v->node[v->self].info.phase));
     }
     stats_emit_number(s, "view", (int64_t)v->number);
-    stats_emit(s, "in_sync", all_in_sync(v, &own) ? "all" : "no");
+    stats_emit(s, "in_sync", all_in_sync(v, &own) && !quorum.is_pending ? "all" : "no");
     stats_emit(s, "ready", own.ready ? "yes" : "no");
-    stats_emit(s, "majority", v->minority ? "no" : "yes");
+    stats_emit(s, "majority", v->minority || quorum_status_lacks_majority(v) ? "no" : "yes");
     stats_emit(s, "copying", own.copies ? "yes" : "no");
     stats_emit(s, "sweeping", view_has_past(v) ? "yes" : "no");
     stats_emit(s, "clock_refusals", own.skewed ? "yes" : "no");
@@ -315,6 +339,7 @@ stats_cluster_emit(struct stats_sink *s)
     stats_emit_number(s, "ring_ops", v->ring_ops);
     emit_hex(s, "ring_digest", v->ring_digest);
     stats_emit(s, "placement", placement_text(v->placement));
+    cluster_emit_quorum(s, &quorum);
     cluster_emit_figures(s);
     emit_by_name(s, v, cluster_emit_member);
 }

@@ -325,6 +325,47 @@ Test(operator, sees_whether_all_are_in_sync)
     }
 }
 
+Test(operator, sees_the_state_of_quorum_keys)
+{
+    static const struct {
+        bool        is_used, has_leases, is_agreed, lacks_lease, is_overdue;
+        uint64_t    orphaned;
+        unsigned    dead;
+        const char *row[5];
+    } rows[] = {
+        { 0, 1, 1, 0, 0, 1, 0, { "quorum unused", "epoch 0", "in_sync all", "orphaned 0.0000" } },
+        { 1, 0, 0, 1, 1, 0, 0, { "quorum mixed", "voters 0", "in_sync all", "majority yes" } },
+        { 1, 1, 1, 0, 0, 0, 0, { "quorum served", "epoch 7", "in_sync all", "lease yes",
+                                 "0000000000000002:voter yes" } },
+        { 1, 1, 0, 0, 0, 0, 0, { "quorum waiting", "epoch_pending yes", "in_sync no", "ready yes",
+                                 "0000000000000001:voter no" } },
+        { 1, 1, 0, 0, 1, 0, 0, { "quorum refused", "lease yes", "majority yes" } },
+        { 1, 1, 1, 1, 0, 0, 0, { "quorum refused", "lease no", "majority no", "in_sync no" } },
+        { 1, 1, 1, 0, 0, UINT64_MAX, 0, { "quorum refused", "orphaned 0.0156" } },
+        { 1, 1, 1, 0, 0, 0, 1, { "quorum refused", "epoch_pending no" } },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct fixture f;
+
+        fixture_init(&f, "local");
+        fixture_add(&f, MEMBER_ALIVE, RING_UP);
+        fixture_add(&f, MEMBER_ALIVE, RING_UP);
+        fixture_add(&f, rows[i].dead ? MEMBER_DEAD : MEMBER_ALIVE, RING_UP);
+        fixture_settle(&f);
+        f.view->quorum = (struct view_quorum){
+            .is_used = rows[i].is_used,       .has_leases = rows[i].has_leases,
+            .is_agreed = rows[i].is_agreed,   .lacks_lease = rows[i].lacks_lease,
+            .is_overdue = rows[i].is_overdue, .orphaned = { rows[i].orphaned },
+            .ring = { .generation = 1, .epoch = 7, .voter_count = 1, .voter = { { .id = 2 } } },
+        };
+        for (size_t k = 0; k < 5 && rows[i].row[k]; k++) {
+            cr_expect(shows(&f, rows[i].row[k]), "row %zu: %s", i, rows[i].row[k]);
+        }
+        fixture_fini(&f);
+    }
+}
+
 /* The one that is asked says of itself what others need not know yet. */
 Test(operator, sees_what_the_node_itself_lacks)
 {

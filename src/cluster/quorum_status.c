@@ -1,0 +1,84 @@
+#include "cluster/quorum_status.h"
+#include "cluster/view_quorum.h"
+
+static bool
+node_is_reachable(const struct view_node *n)
+{
+    return n->state < MEMBER_DEAD && n->place != RING_SYNCING_DISPUTED;
+}
+
+/* Counts the reachable owners of a position, in the current and the next ring. */
+static unsigned
+replicas_count(const struct view *v, uint32_t position)
+{
+    uint16_t owner[VIEW_REPLICAS_MAX];
+    unsigned count = ring_owners_at(v->ring, position, owner), reached = 0;
+
+    count += ring_owners_at(v->next, position, owner + count);
+    for (unsigned i = 0; i < count; i++) {
+        unsigned first = 0;
+
+        while (owner[first] != owner[i]) {
+            first++;
+        }
+        reached += first == i && node_is_reachable(&v->node[owner[i]]);
+    }
+    return reached;
+}
+
+/* True if at most half of the replicas of some key are reachable. */
+static bool
+replicas_are_few(const struct view *v)
+{
+    unsigned present = 0, absent = 0;
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        present += n->in_ring && node_is_reachable(n);
+        absent += n->in_ring && !node_is_reachable(n);
+    }
+    if (2 * present > v->replicas && 2 * absent < v->replicas) {
+        return false;
+    }
+    for (size_t i = 0; i < ring_points(v->ring); i++) {
+        if (2 * replicas_count(v, ring_position_at(v->ring, i)) <= v->replicas) {
+            return true;
+        }
+    }
+    return false;
+}
+
+struct quorum_status
+quorum_status_of(const struct view *v)
+{
+    const struct view_quorum *q = &v->quorum;
+    struct quorum_status s = { .keys = q->is_used ? QUORUM_STATUS_MIXED : QUORUM_STATUS_UNUSED };
+
+    if (!q->is_used || !q->has_leases) {
+        return s;
+    }
+    if (q->ring.generation != 0) {
+        s.ring = q->ring;
+        s.has_lease = !q->lacks_lease;
+        s.orphaned = view_quorum_orphaned_count(v);
+    }
+    s.is_pending = !s.has_lease || !q->is_agreed || q->is_overdue;
+    if (q->lacks_lease || q->is_overdue || s.orphaned > 0 || replicas_are_few(v)) {
+        s.keys = QUORUM_STATUS_REFUSED;
+    } else {
+        s.keys = s.is_pending ? QUORUM_STATUS_WAITING : QUORUM_STATUS_SERVED;
+    }
+    return s;
+}
+
+bool
+quorum_status_is_voter(const struct view *v, node_id id)
+{
+    const struct view_quorum *q = &v->quorum;
+
+    for (unsigned i = 0; q->is_used && q->has_leases && i < q->ring.voter_count; i++) {
+        if (q->ring.voter[i].id == id) {
+            return true;
+        }
+    }
+    return false;
+}
