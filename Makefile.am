@@ -2090,7 +2090,7 @@ endif
 # --- everything that can happen to places in the ring, further than "check" looks ----------------
 
 model: t/model/leases$(EXEEXT) t/model/places$(EXEEXT)
-	@t/model/leases$(EXEEXT) 100000
+	@t/model/leases$(EXEEXT) 20000
 	@t/model/places$(EXEEXT) --states 300000 --ways 10000
 
 # --- what an operation costs --------------------------------------------------

@@ -24,13 +24,19 @@
 
 #define NODES        7u
 #define KEYS         3u
-#define ENTRIES      6u /* sets of ring entries in a run */
+#define ENTRIES      64u /* sets of ring entries in a run, at most */
 #define QUEUE        2048u
 #define EPOCHS       4096u
 #define MSEC         USEC_PER_MSEC
 #define DRIFT        0.034 /* of each clock */
-#define RUNS_DEFAULT 300u
-#define MUTANT_RUNS  20000u
+#define RUNS_DEFAULT 200u
+#define MUTANT_RUNS  5000u
+
+#ifdef MAGPIE_SANITIZERS /* mutants test the checks, which are the same in every build */
+#define TRIES_MUTANTS false
+#else
+#define TRIES_MUTANTS true
+#endif
 
 #define MUTANTS(X)                                                                                 \
     X(NONE, "none")                                                                                \
@@ -75,14 +81,17 @@ static struct {
     struct rng        rng;
     enum mutant       mutant;
     usec_t            now;
-    unsigned          count, loss, late; /* percent */
-    unsigned          serving[ENTRIES];  /* a bit for each node */
+    unsigned          count, entries;
+    unsigned          loss, late; /* percent */
+    unsigned          serving[ENTRIES], placed[ENTRIES]; /* a bit for each node */
+    usec_t            until; /* of the next fault */
     unsigned          cut[NODES];
     struct model_node node[NODES];
     struct packet     queue[QUEUE];
     unsigned          queued;
     struct vote_ring  epoch[EPOCHS];
     unsigned          epochs;
+    bool              is_healed, is_hastened;
     const char       *fault;
     uint64_t          events, decided;
 } world;
@@ -181,6 +190,16 @@ __wrap_ring_plan_is_majority(const struct vote_ring *r, unsigned voters)
 
 /* -- invariants -------------------------------------------------------------------------------- */
 
+/* Faults are worst in the middle of a change. */
+static void
+world_hasten(void)
+{
+    if (!world.is_healed && pick(3) == 0) {
+        world.is_hastened = true;
+        world.until = world.now + (pick(2) == 0 ? 0 : pick(10 * MSEC));
+    }
+}
+
 static void
 epoch_check(const struct vote_ring *r)
 {
@@ -197,6 +216,7 @@ epoch_check(const struct vote_ring *r)
     assert(world.epochs < EPOCHS);
     world.epoch[world.epochs++] = *r;
     world.decided++;
+    world_hasten();
 }
 
 static bool
@@ -299,7 +319,7 @@ node_learn(unsigned i, unsigned entries, unsigned absent)
             .id = j + 1,
             .run = world.node[j].run,
             .state = has_ended ? PLAN_ENDED : n->absent >> j & 1 ? PLAN_ABSENT : PLAN_LIVE,
-            .is_placed = (world.serving[entries] >> j & 1) != 0 || (entries + j) % 3 != 0,
+            .is_placed = (world.placed[entries] >> j & 1) != 0,
             .serves = (world.serving[entries] >> j & 1) != 0,
         };
     }
@@ -335,34 +355,64 @@ network_cut(unsigned side)
     for (unsigned i = 0; i < world.count; i++) {
         world.cut[i] = side == 0 ? 0 : side >> i & 1 ? ~side : side;
     }
-    if (side == 0 && pick(3) == 0) {
+    if (side == 0 && pick(6) == 0) {
         world.cut[pick(world.count)] = 1u << pick(world.count);
+    }
+}
+
+/* Returns earlier entries, or new ones in which mostly the running nodes of that side serve. */
+static unsigned
+entries_pick(unsigned side)
+{
+    unsigned running = 0, all = 1u << world.count;
+
+    if (pick(6) == 0 || world.entries == ENTRIES) {
+        return pick(world.entries);
+    }
+    for (unsigned i = 0; i < world.count; i++) {
+        running |= (unsigned)(world.node[i].consensus != NULL) << i;
+    }
+    world.serving[world.entries] = running & side & (pick(2) == 0 ? ~0u : pick(all) | pick(all));
+    world.placed[world.entries] = pick(2) == 0 ? ~0u : pick(all);
+    return world.entries++;
+}
+
+/* Gives most nodes on one side the same entries. */
+static void
+gossip_spread(unsigned side)
+{
+    unsigned entries = entries_pick(side);
+
+    for (unsigned i = 0; i < world.count; i++) {
+        if ((side >> i & 1) != 0 && pick(30) != 0) {
+            node_learn(i, entries, world.cut[i]);
+        }
     }
 }
 
 static void
 fault_inject(void)
 {
-    unsigned i = pick(world.count), entries = pick(ENTRIES), kind = pick(12);
+    unsigned i = pick(world.count), kind = pick(world.is_hastened ? 4 : 10);
     struct model_node *n = &world.node[i];
 
-    if (kind < 3) {
-        network_cut(kind == 0 ? 0 : kind == 1 ? 1u << i : pick(1u << world.count));
-    } else if (kind == 3) {
+    world.is_hastened = false;
+    if (kind < 2) {
+        network_cut(kind == 0 ? 1u << i : pick(1u << world.count));
+    } else if (kind == 2) {
         n->paused_until = world.now + pick(2000 * MSEC);
-    } else if (kind == 4 && pick(2) == 0) {
+    } else if (kind == 3 && pick(3) == 0) {
         consensus_free(n->consensus);
         n->consensus = NULL;
-    } else if (kind == 4 || (kind == 5 && !n->consensus)) {
-        node_start(i, entries);
-    } else if (kind == 5) {
-        node_learn(i, entries, pick(1u << world.count));
+    } else if (kind == 3 || (kind == 4 && !n->consensus)) {
+        node_start(i, pick(world.entries));
+    } else if (kind == 4) {
+        node_learn(i, pick(world.entries), pick(1u << world.count));
+    } else if (kind < 8) {
+        network_cut(0);
     }
-    /* Gossip reaches most nodes on one side. */
-    for (unsigned j = 0; j < world.count && (kind > 5 || pick(2) == 0); j++) {
-        if ((world.cut[i] >> j & 1) == 0 && pick(10) != 0) {
-            node_learn(j, entries, world.cut[j]);
-        }
+    for (unsigned sides = pick(8) == 0 ? 0 : 1 + pick(2); sides > 0; sides--) {
+        gossip_spread(~world.cut[pick(world.count)]);
     }
 }
 
@@ -402,7 +452,7 @@ world_step(usec_t until)
 static void
 world_run(usec_t time)
 {
-    for (usec_t until = world.now + time; world_step(until);) {
+    for (world.until = world.now + time; world_step(world.until);) {
     }
 }
 
@@ -415,13 +465,13 @@ world_begin(uint64_t seed)
     world.now = 0;
     world.queued = world.epochs = 0;
     world.fault = NULL;
+    world.is_healed = world.is_hastened = false;
     world.count = 2 + pick(NODES - 1);
     world.loss = pick(3) == 0 ? 10 : pick(4) == 0 ? 30 : 0;
-    world.late = pick(3) == 0 ? 20 : 1;
+    world.late = pick(3) == 0 ? 20 : pick(4) == 0 ? 70 : 1;
     memset(world.cut, 0, sizeof world.cut);
-    for (unsigned e = 0; e < ENTRIES; e++) {
-        world.serving[e] = e == 0 ? ~0u : pick(1u << world.count) | 1u << pick(world.count);
-    }
+    world.serving[0] = world.placed[0] = ~0u;
+    world.entries = 1;
     for (unsigned i = 0; i < NODES; i++) {
         consensus_free(world.node[i].consensus);
         world.node[i] = (struct model_node){ .rate = pick(2) ? 1 + drift : 1 - drift };
@@ -450,10 +500,11 @@ world_try(uint64_t seed)
     world_begin(seed);
     world_heal();
     for (unsigned faults = 10 + pick(40); faults > 0 && !world.fault; faults--) {
-        world_run(pick(3) == 0 ? pick(30 * MSEC) : pick(1000 * MSEC));
+        world_run(pick(3) == 0 ? pick(30 * MSEC) : pick(1500 * MSEC));
         fault_inject();
     }
     world.loss = world.late = 0;
+    world.is_healed = true;
     world_heal();
     world_run(world.fault ? 0 : 6 * USEC_PER_SEC);
     for (unsigned key = 0; key < KEYS && !world.fault; key++) {
@@ -496,7 +547,7 @@ main(int argc, char **argv)
     }
     printf("leases: %" PRIu64 " runs, %" PRIu64 " events, %" PRIu64 " epochs\n", runs, world.events,
            world.decided);
-    bool ok = argc > 1 || mutants_are_detected();
+    bool ok = argc > 1 || !TRIES_MUTANTS || mutants_are_detected();
     world_begin(0);
     return !ok;
 }

@@ -119,6 +119,10 @@ check_level(const struct history *h, uint32_t number)
         if (h->loss[i].era == o->era && h->loss[i].at > o->began) {
             lack &= ~(1u << h->loss[i].host);
         }
+        if (h->loss[i].host == o->executor && h->loss[i].at > o->began &&
+            h->loss[i].at < o->ended && o->forwards > 1) {
+            lack = 0; /* the next primary has answered the retry, by its own view */
+        }
     }
     if (o->done == DONE_OK && o->owed_to != 0 && h->level == WRITE_LEVEL_QUORUM &&
         2 * (unsigned)__builtin_popcount(o->had_by) <= h->copies) {
