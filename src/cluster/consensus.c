@@ -11,6 +11,7 @@
 #define LOST_DELAY   (50 * USEC_PER_MSEC)  /* a later epoch with other voters may be on its way */
 #define REVIEW_EVERY (10 * USEC_PER_MSEC)  /* while a change is pending */
 #define DIGESTS_MAX  16u                   /* used during one epoch; more end the verification */
+#define JUMP_MAX     (UINT64_C(1) << 40)
 #define OWN_MAX      4u                    /* messages to this node itself */
 
 enum ballot_state { BALLOT_NONE, BALLOT_PREPARING, BALLOT_ACCEPTING };
@@ -45,6 +46,8 @@ struct consensus {
     bool                    is_settled;  /* voter_is_settled() at the last review */
     bool                    has_news;    /* since that review */
     usec_t                  review_at, remind_at;
+    usec_t                  due_at;      /* since when its entries are not agreed; 0: they are. A
+                                            member that lags for long loses its lease */
     struct ballot           ballot;
     usec_t                  ringless_at; /* since when there are no voters; 0: there are */
     struct vote_message     own[OWN_MAX];
@@ -116,6 +119,14 @@ consensus_doubt(struct consensus *c)
     c->doubted = c->lease.asked;
 }
 
+void
+consensus_drop_lease(struct consensus *c)
+{
+    c->status.lease_until = c->lease.until = 0;
+    lease_close_questions(&c->lease);
+    c->ask_at = 0;
+}
+
 static enum voter_entries
 entries_of(const struct consensus *c, const struct vote_ring *r)
 {
@@ -143,9 +154,9 @@ ring_adopt(struct consensus *c, const struct vote_ring *r, usec_t now)
         consensus_doubt(c); /* writes may have been acknowledged without this node */
     }
     if (!is_same_series) {
-        s->lease_until = c->lease.until = 0;
+        consensus_drop_lease(c);
     }
-    lease_next_epoch(&c->lease);
+    lease_close_questions(&c->lease);
     s->ring = *r;
     s->is_agreed = entries == VOTER_ENTRIES_CURRENT;
     s->has_lost_votes = ring_plan_votes_are_lost(r, c->voter.members);
@@ -154,7 +165,7 @@ ring_adopt(struct consensus *c, const struct vote_ring *r, usec_t now)
     c->ballot = (struct ballot){ .state = BALLOT_NONE };
     c->is_settled = false;
     c->has_news = true;
-    c->review_at = c->ringless_at = 0;
+    c->review_at = c->due_at = c->ringless_at = 0;
     c->remind_at = now + RANK_DELAY;
 }
 
@@ -183,21 +194,23 @@ consensus_set_members(struct consensus *c, struct plan_members all, uint64_t dig
     return ERR_OK;
 }
 
-/* Returns how many members would found a ring before this one, or -1 if it does not. */
+/* Returns how many members would found a ring before this one, or -1 if it does not. Of two nodes
+ * each takes itself for the majority, so one that is alone yields to an absent one before it. */
 static int
 founder_rank(const struct consensus *c)
 {
+    const struct plan_member *self = ring_plan_find(c->voter.members, c->config.self.id);
+    bool is_alone = true, yields = false;
     int rank = 0;
 
-    for (size_t i = 0; i < c->voter.members.count; i++) {
+    for (size_t i = 0; self && i < c->voter.members.count; i++) {
         const struct plan_member *m = &c->voter.members.at[i];
 
-        if (m->id == c->config.self.id) {
-            return m->serves ? (rank < VOTERS_MAX ? rank : VOTERS_MAX) : -1;
-        }
-        rank += m->state == PLAN_LIVE && m->serves;
+        is_alone &= !member_is_other(c, m);
+        yields |= m < self && m->state == PLAN_ABSENT;
+        rank += m < self && m->state == PLAN_LIVE && m->serves && rank < VOTERS_MAX;
     }
-    return -1;
+    return self && self->serves && !(is_alone && yields) ? rank : -1;
 }
 
 /* Starts a series of epochs if there are no voters. The first epoch names no entries, so no node
@@ -305,7 +318,8 @@ on_ask(struct consensus *c, struct vote_voter from, const struct vote_message *m
     }
     c->is_settled &= report == VOTER_SAME;
     c->has_news |= !c->is_settled;
-    if (is_current && voter_grant(&c->voter, from.id, now)) {
+    bool lags = c->due_at != 0 && now - c->due_at > LEASE_TIME && m->digest != c->digest;
+    if (is_current && !lags && voter_grant(&c->voter, from.id, now)) {
         message_send(c, from.id, (struct vote_message){ .kind = VOTE_GRANT,
                                                         .flags = c->is_settled ? VOTE_SETTLED : 0,
                                                         .number = m->number });
@@ -372,6 +386,7 @@ review(struct consensus *c, usec_t now)
                   c->voter.promised != 0 || voter_is_asked_for_epoch(&c->voter);
     bool is_clear = leases_are_clear(c, now);
 
+    c->due_at = next.digest == r->digest ? 0 : c->due_at != 0 ? c->due_at : now;
     c->is_settled = voter_is_settled(&c->voter, r->digest);
     if (!is_due || (!is_clear && c->voter.promised == 0) || next.epoch >= VOTE_NUMBER_MAX) {
         c->ballot.next = 0;
@@ -469,12 +484,24 @@ on_vote(struct consensus *c, int voter, const struct vote_message *m, usec_t now
     }
 }
 
+/* False for numbers so high that few would be left for later generations, epochs or ballots. */
+static bool
+message_is_plausible(const struct consensus *c, const struct vote_message *m)
+{
+    return m->ring.generation < c->status.ring.generation + JUMP_MAX &&
+           m->ring.epoch < c->status.ring.epoch + JUMP_MAX &&
+           (m->kind < VOTE_PREPARE || m->number < c->voter.promised + JUMP_MAX);
+}
+
 void
 consensus_receive(struct consensus *c, struct vote_voter from, const struct vote_message *m,
                   usec_t now)
 {
     int order = ring_plan_order(&m->ring, &c->status.ring), voter;
 
+    if (!message_is_plausible(c, m)) {
+        return;
+    }
     if (order > 0) {
         ring_adopt(c, &m->ring, now);
     } else if (order < 0) {

@@ -10,8 +10,8 @@
  * - It has a lease (lease.h, voter.h; Gray and Cheriton, "Leases", 1989).
  * - The key has had the same serving owners in the agreed entries and in all that the node has
  *   used since. The caller tracks that.
- * - The node is verified: it has served in every epoch since all members last reported that they
- *   had no records left to compare.
+ * - The node is verified: it has served in every epoch since the nodes that serve or join last
+ *   reported that they had no records left to compare.
  *
  * If most voters end, their votes are lost. A node of the majority then founds a new series of
  * epochs. The guarantees hold within a series, and across series if its nodes know of each other.
@@ -41,6 +41,8 @@ MUST_CHECK err_t consensus_set_members(struct consensus *c, struct plan_members 
                                        uint64_t digest);
 /* Reports that this node may lack acknowledged writes. */
 void consensus_doubt(struct consensus *c);
+/* Ends the lease and the open questions, since the clock may have stood still. */
+void consensus_drop_lease(struct consensus *c);
 /* Handles a message. Call consensus_step() afterwards. */
 void consensus_receive(struct consensus *c, struct vote_voter from, const struct vote_message *m,
                        usec_t now);

@@ -34,7 +34,7 @@ lease_granted(struct lease *l, const struct vote_ring *r, int voter, uint64_t nu
 }
 
 void
-lease_next_epoch(struct lease *l)
+lease_close_questions(struct lease *l)
 {
     memset(l->round, 0, sizeof l->round);
 }

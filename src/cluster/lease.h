@@ -31,5 +31,5 @@ void lease_init(struct lease *l, uint64_t run);
 uint64_t lease_ask(struct lease *l, usec_t now);
 /* Counts the grant of r's voter with that index. Returns false if the question is not open. */
 bool lease_granted(struct lease *l, const struct vote_ring *r, int voter, uint64_t number);
-/* Closes all questions, since the voters may be others. The lease remains. */
-void lease_next_epoch(struct lease *l);
+/* Ignores the answers to all earlier questions. The lease remains. */
+void lease_close_questions(struct lease *l);

@@ -9,6 +9,14 @@ voter_fini(struct voter *v)
     *v = (struct voter){ .peer = NULL };
 }
 
+/* True if the member may have the only copy of an acknowledged write that a primary needs. An owner
+ * that is resyncing has not: most owners serve, and one of those has the write. */
+static bool
+member_may_offer(const struct plan_member *m)
+{
+    return m->serves || (m->state == PLAN_LIVE && !m->is_placed);
+}
+
 /* Returns NULL for an unknown member. */
 static struct voter_peer *
 peer_find(const struct voter *v, node_id id, const struct plan_member **ret_member)
@@ -76,7 +84,8 @@ voter_report(struct voter *v, struct vote_voter from, const struct vote_message 
         return VOTER_IGNORED;
     }
     is_same = p->digest == m->digest && p->flags == m->flags && p->is_current == is_current;
-    if ((m->flags & VOTE_SETTLED) == 0 || (p->question != 0 && (p->flags & VOTE_SETTLED) == 0)) {
+    if (member_may_offer(member) &&
+        ((m->flags & VOTE_SETTLED) == 0 || (p->question != 0 && (p->flags & VOTE_SETTLED) == 0))) {
         v->unsettled_at = now;
     }
     p->heard_at = now;
@@ -93,7 +102,7 @@ voter_grant(struct voter *v, node_id id, usec_t now)
     const struct plan_member *member;
     struct voter_peer *p = peer_find(v, id, &member);
 
-    if (!p || v->promised != 0) {
+    if (!p || member->state != PLAN_LIVE || v->promised != 0) {
         return false;
     }
     p->lease_until = now + VOTER_LEASE_OVER;
@@ -118,7 +127,7 @@ voter_is_settled(const struct voter *v, uint64_t digest)
     for (size_t i = 0; i < v->members.count; i++) {
         const struct voter_peer *p = &v->peer[i];
 
-        if ((v->members.at[i].state == PLAN_LIVE || v->members.at[i].serves) &&
+        if (member_may_offer(&v->members.at[i]) &&
             (p->digest != digest || (p->flags & VOTE_SETTLED) == 0 ||
              p->heard_at < v->unsettled_at)) {
             return false;

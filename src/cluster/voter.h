@@ -58,12 +58,13 @@ enum voter_report {
 /* Notes a VOTE_ASK. is_current: it names this epoch. */
 enum voter_report voter_report(struct voter *v, struct vote_voter from,
                                const struct vote_message *m, bool is_current, usec_t now);
-/* Grants a lease after a report that was not ignored. Returns false after a promise. */
+/* Grants a lease after a report that was not ignored. Returns false after a promise, and for a
+ * dead member: one that only sends would delay the next epoch forever. */
 bool voter_grant(struct voter *v, node_id id, usec_t now);
 
 /* True if the i-th member may use a lease in a way that conflicts with these entries. */
 bool voter_conflicts(const struct voter *v, size_t i, uint64_t digest, usec_t now);
-/* True if all live members use these entries, and have no records left to compare. */
+/* True if the members that serve or join use these entries, and have nothing left to compare. */
 bool voter_is_settled(const struct voter *v, uint64_t digest);
 bool voter_is_asked_for_epoch(const struct voter *v);
 

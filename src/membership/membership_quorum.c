@@ -21,7 +21,8 @@
 #define EPOCH_WAIT USEC_PER_SEC /* longer than the lease of a node that has vanished */
 
 #define REFUSAL_LASTS USEC_PER_SEC /* a member declared dead within this time has ended */
-#define MEMBERS_EVERY USEC_PER_SEC /* without a lease: checks for members that are given up */
+#define MEMBERS_EVERY USEC_PER_SEC /* without a lease: checks for unknown voters */
+#define UNKNOWN_WAIT  (30 * USEC_PER_SEC)
 
 struct refusal {
     node_id id;
@@ -89,36 +90,34 @@ node_lacks_leases(const struct view_node *n)
 }
 
 static enum plan_state
-node_state(const struct membership *c, const struct view_node *n, usec_t now)
+node_state(const struct membership *c, const struct view_node *n)
 {
-    usec_t after = SETTINGS_LIVE(c->settings->cluster.remove_dead_after);
-
     if (n->state < MEMBER_DEAD) {
         return PLAN_LIVE;
     }
-    return n->state == MEMBER_LEFT || refusal_find(c, n->info.id) ||
-                   (view_node_is_replaced(n) && after != 0 && now - n->since > after)
-               ? PLAN_ENDED
-               : PLAN_ABSENT;
+    return n->state == MEMBER_LEFT || refusal_find(c, n->info.id) ? PLAN_ENDED : PLAN_ABSENT;
 }
 
-/* Adds the voters that have left and are in no view any more, keeping the order of ids. */
+/* Adds the voters that have left and are in no view any more, keeping the order of ids. Voters that
+ * stay unknown count too: they are of another cluster, and an operator could not forget them. */
 static size_t
-former_voters_add(const struct membership *c, struct plan_member *all, size_t count)
+former_voters_add(const struct membership *c, struct plan_member *all, size_t count, usec_t now)
 {
+    bool gives_up = c->quorum.lapsed_at != 0 && now - c->quorum.lapsed_at > UNKNOWN_WAIT;
     const struct vote_ring *r = &consensus_status(c->quorum.consensus)->ring;
 
     for (unsigned i = 0; i < r->voter_count; i++) {
-        const struct ring_entry *op = ring_entries_find(c->ops, r->voter[i].id);
+        node_id id = r->voter[i].id;
         size_t at = count;
 
-        if (!op || ring_plan_find((struct plan_members){ all, count }, op->node)) {
+        if ((!gives_up && !ring_entries_find(c->ops, id)) ||
+            ring_plan_find((struct plan_members){ all, count }, id)) {
             continue;
         }
-        for (; at > 0 && all[at - 1].id > op->node; at--) {
+        for (; at > 0 && all[at - 1].id > id; at--) {
             all[at] = all[at - 1];
         }
-        all[at] = (struct plan_member){ .id = op->node, .state = PLAN_ENDED };
+        all[at] = (struct plan_member){ .id = id, .state = PLAN_ENDED };
         count++;
     }
     return count;
@@ -142,14 +141,14 @@ members_tell(struct membership *c, const struct view *v, usec_t now)
                 .id = n->info.id,
                 .run = n->info.nonce,
                 .zone = hash_bytes(n->info.zone, strlen(n->info.zone)),
-                .state = node_state(c, n, now),
+                .state = node_state(c, n),
                 .is_placed = n->in_ring && n->info.weight > 0 && n->place != RING_REPLACED,
                 .is_stopping = n->info.phase >= PHASE_DRAINING,
                 .serves = n->serving,
             };
         }
     }
-    count = former_voters_add(c, all, count);
+    count = former_voters_add(c, all, count, now);
     ok = consensus_set_members(c->quorum.consensus, (struct plan_members){ all, count },
                                v->ring_digest) == ERR_OK;
     free(all);
@@ -160,7 +159,6 @@ members_tell(struct membership *c, const struct view *v, usec_t now)
 struct absence {
     const struct membership *c;
     const struct view       *view;
-    usec_t                   now;
 };
 
 static bool
@@ -170,7 +168,7 @@ node_may_have_records(const void *arg, uint16_t index)
     const struct view_node *n = &a->view->node[index];
 
     return n->state == MEMBER_DEAD && (a->c->settings->disk.data_dir[0] != '\0' ||
-                                       node_state(a->c, n, a->now) == PLAN_ABSENT);
+                                       node_state(a->c, n) == PLAN_ABSENT);
 }
 
 /* -- messages ---------------------------------------------------------------------------------- */
@@ -314,7 +312,7 @@ membership_quorum_on_view(struct membership *c, struct view *v, usec_t now)
         consensus_doubt(q->consensus); /* a returning owner may still have to offer its records */
     }
     q->holds_ring = v->quorum.is_used && v->quorum.has_leases &&
-                    view_quorum_awaits(v, node_may_have_records, &(struct absence){ c, v, now });
+                    view_quorum_awaits(v, node_may_have_records, &(struct absence){ c, v });
     q->pending_at = view_is_serving(c->view) ? q->pending_at : 0;
     state_update(c, &v->quorum, now);
     return true;
@@ -372,7 +370,7 @@ changes_note(struct membership *c)
 
 /* A lease of a new epoch must not reach a worker that has not learned of a doubt. */
 static void
-lease_publish(struct membership *c, usec_t now)
+lease_publish(struct membership *c)
 {
     struct membership_quorum *q = &c->quorum;
     const struct consensus_status *s = consensus_status(q->consensus);
@@ -384,8 +382,8 @@ lease_publish(struct membership *c, usec_t now)
     if (c->node && q->doubts == s->doubts && s->lease_until != q->lease_until &&
         (q->seen >= q->doubt_view || s->lease_until < q->lease_until)) {
         q->lease_until = s->lease_until;
-        atomic_store(&c->node->lease_step, membership_clock_wall(c, now) - now);
         atomic_store(&c->node->lease_until, s->lease_until);
+        atomic_store(&c->node->lease_step, q->step);
     }
 }
 
@@ -417,6 +415,10 @@ membership_quorum_step(struct membership *c, usec_t now)
         return;
     }
     clock_follow(c, now);
+    if (q->step != membership_clock_wall(c, 0)) { /* the machine may have been suspended */
+        q->step = membership_clock_wall(c, 0);
+        consensus_drop_lease(q->consensus);
+    }
     if (v->quorum.is_used && !c->left) {
         if (v->quorum.lacks_lease && now >= q->members_next) {
             (void)members_tell(c, v, now); /* if out of memory, a later step retries */
@@ -428,7 +430,7 @@ membership_quorum_step(struct membership *c, usec_t now)
     state_update(c, &state, now);
     if (state_is_same(&state, &v->quorum) || view_replace(c, &state)) {
         changes_note(c);
-        lease_publish(c, now);
+        lease_publish(c);
     }
 }
 

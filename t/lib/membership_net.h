@@ -48,6 +48,7 @@ struct one {
     usec_t              works_at; /* when its threads adopt the view */
     bool           copies_late; /* it does not come to an end with copying */
     bool           sweeps_late; /* nor with removing strays */
+    bool           is_stuck;    /* a worker adopts no view */
     bool           offers_late; /* it keeps unverified records */
     unsigned            views;
     unsigned            spins; /* turns since it last wanted to sleep */
@@ -261,7 +262,7 @@ work(int i, struct membership_out *out)
 {
     struct one *n = &world.node[i];
     const struct view *v = n->view;
-    struct membership_progress done = { .seen = v->number,
+    struct membership_progress done = { .seen = n->is_stuck ? 0 : v->number,
                                         .adopted = v->number,
                                         .swept = n->sweeps_late ? 0 : v->held_number,
                                         .copied = n->copies_late ? 0 : v->copies,

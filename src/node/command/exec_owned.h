@@ -24,6 +24,14 @@ struct exec_origin {
     bool                     admitted; /* out: it was no duplicate and passed the checks */
 };
 
+/* True if a get found no quorum. Like a get with an unreachable primary it becomes a miss or an
+ * error, at the end of its line: see forward_error_reply(). */
+static inline bool
+exec_owned_is_failed_get(const struct command *c, const struct reply *r)
+{
+    return __builtin_expect(r->code == RPL_NO_QUORUM, 0) && op_kind(c->op) == KIND_RETRIEVE;
+}
+
 /*
  * Fills *r, which starts zeroed.  Returns false if the reply is deferred; replica_wait.h then sends
  * it.  If from->item is set on return, there is no reply yet: fill the item and call again with it.

@@ -46,10 +46,9 @@ forward_error_reply(struct worker *w, const struct command *c, enum reply_code w
     metric_add(&w->metrics, loud ? M_FORWARD_ERRORS : M_FORWARD_MISSES, 1);
 }
 
-/* Fills a reserved reply with a miss or an error. */
-static void
-reserved_reply_fail(struct client *d, struct replyq_segment *slot, const struct command *c,
-                    enum reply_code why)
+void
+forward_fail_reply(struct client *d, struct replyq_segment *slot, const struct command *c,
+                   enum reply_code why)
 {
     char text[PROTO_HEAD_MAX];
     struct reply r;
@@ -249,7 +248,7 @@ forward_fail(struct request *r, enum reply_code why)
             replyq_fill(&d->out, r->slot[i], NULL, 0);
             d->lost = true;
         } else if (r->slot[i]) {
-            reserved_reply_fail(d, r->slot[i], &k.c, why);
+            forward_fail_reply(d, r->slot[i], &k.c, why);
             forward_record_latency(r, i);
         }
     }
@@ -271,7 +270,7 @@ answer_failure(struct request *r, unsigned i, enum reply_code why)
     for (unsigned n = 0; n <= i; n++) {
         frame_iter_next(&k);
     }
-    reserved_reply_fail(r->waiter, r->slot[i], &k.c, why);
+    forward_fail_reply(r->waiter, r->slot[i], &k.c, why);
     forward_record_latency(r, i);
 }
 

@@ -34,6 +34,9 @@ unsigned forward_flush(struct client *d, const struct command *c);
 /* Fills *r with the miss or error for a failed forwarded command. */
 void forward_error_reply(struct worker *w, const struct command *c, enum reply_code why,
                          struct reply *r);
+/* Fills a reserved reply with that miss or error. */
+void forward_fail_reply(struct client *d, struct replyq_segment *slot, const struct command *c,
+                        enum reply_code why);
 /* True if a failure of the primary is reported as an error rather than a miss. */
 bool forward_reports_error(const struct worker *w, const struct command *c);
 /* Detaches the client from its outstanding requests. */

@@ -87,6 +87,10 @@ command_run(const struct request *retried, struct replyq_segment *slot, const st
     if (!exec_owned(&from, c, &r)) {
         return;
     }
+    if (exec_owned_is_failed_get(c, &r)) {
+        forward_fail_reply(d, slot, c, r.code);
+        return;
+    }
     ok = buf_add(&text, head, reply_writer_head(c, &r, head));
     if (r.code == RPL_HIT) {
         ok = (r.pinned ? reply_writer_copy_value(w, &text, r.pinned)

@@ -253,7 +253,9 @@ serve_command(struct answers *a, unsigned i, struct command *c, enum peer_value 
         metric_add(&w->metrics, M_SERVED, 1);
         hotkeys_command(w, c);
     }
-    if (from.item ? serve_expect(a->d, c, a->asked->id, from.item, &r) : is_ready) {
+    if (exec_owned_is_failed_get(c, &r)) {
+        answers_refuse(a, i, PEER_EXPIRED, 0);
+    } else if (from.item ? serve_expect(a->d, c, a->asked->id, from.item, &r) : is_ready) {
         answers_put(a, i, c, &r);
     }
 }

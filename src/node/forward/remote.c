@@ -58,11 +58,23 @@ remote_wait_for_ring(struct client *d, const struct command *c)
 }
 
 void
+remote_fail(struct client *d, const struct command *c, enum reply_code why)
+{
+    struct reply r;
+
+    forward_error_reply(d->worker, c, why, &r);
+    if (d->line_loud && !c->last && r.code != RPL_MISS) {
+        d->line_failed = true;
+        return;
+    }
+    client_reply(d, c, &r);
+}
+
+void
 remote_send(struct client *d, const struct command *c, uint16_t target, enum peer_value value,
             struct item *item)
 {
     enum reply_code why = RPL_PEER_DOWN;
-    struct reply r;
 
     if (target != ROUTE_NO_NODE) {
         why = forward_command(d, target, c, value, item);
@@ -70,15 +82,9 @@ remote_send(struct client *d, const struct command *c, uint16_t target, enum pee
         why = d->worker->observed & WORKER_RECOVERING ? execute_early_reason(d->worker) : why;
         store_drop(d->worker->ctx, item);
     }
-    if (why == RPL_NOTHING) {
-        return;
+    if (why != RPL_NOTHING) {
+        remote_fail(d, c, why);
     }
-    forward_error_reply(d->worker, c, why, &r);
-    if (d->line_loud && !c->last && r.code != RPL_MISS) {
-        d->line_failed = true;
-        return;
-    }
-    client_reply(d, c, &r);
 }
 
 void

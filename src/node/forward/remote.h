@@ -17,6 +17,7 @@
 #include "cluster/view.h"
 #include "node/core/client.h"
 #include "proto/peer.h"
+#include "types/reply.h"
 
 /* Makes the client wait for its outstanding remote replies. Returns false if there are none. */
 bool remote_must_wait(struct client *d);
@@ -31,6 +32,8 @@ remote_must_wait_for_ring(struct client *d, const struct command *c)
                                 (w->view->ring_number & CLIENT_RING_NUMBER) != d->ring, 0) &&
            remote_wait_for_ring(d, c);
 }
+/* Answers a command that cannot be executed with that error, or a miss. */
+void remote_fail(struct client *d, const struct command *c, enum reply_code why);
 /* Forwards a command to the node at place, or fails it. item: see forward_command(). */
 void remote_send(struct client *d, const struct command *c, uint16_t target, enum peer_value value,
                  struct item *item);

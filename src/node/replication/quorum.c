@@ -91,7 +91,7 @@ quorum_write_check(const struct worker *w, const struct quorum_write *write)
     if (!q->has_leases || (!write->is_skipped && lease_lasts(w, write->lease_until))) {
         return QUORUM_SERVE;
     }
-    if (write->doubts != q->doubts) {
+    if (write->doubts != q->doubts || !q->is_used) {
         return QUORUM_REFUSE; /* another primary may have served meanwhile */
     }
     if (lease_lasts(w, lease_until(w)) && (!write->is_skipped || q->is_agreed)) {

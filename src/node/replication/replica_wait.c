@@ -50,10 +50,7 @@ replica_wait_no_quorum(const struct exec_ctx *x, const struct command *c)
 {
     uint64_t version, number;
 
-    if (op_kind(c->op) == KIND_RETRIEVE) {
-        return RPL_MISS;
-    }
-    return x->request != 0 &&
+    return x->request != 0 && op_kind(c->op) != KIND_RETRIEVE &&
                    request_dedup_find(x->worker->node->requests, x->request, &version, &number)
                ? RPL_NOT_COPIED /* its first attempt was executed */
                : RPL_NO_QUORUM;
@@ -199,16 +196,23 @@ replica_wait_step(struct worker *w)
 static bool
 answer_waits(const struct exec_acks *t, const struct command *c, const struct reply *r)
 {
-    /* A read that changed an expiry or took a token does not wait. */
+    /* A read that changed an expiry or took a token waits only at quorum. */
     return t->level != WRITE_LEVEL_ONE && (t->count > 0 || t->missed) &&
-           (r->code != RPL_HIT || op_kind(c->op) == KIND_STORE);
+           (r->code != RPL_HIT || op_kind(c->op) == KIND_STORE || t->level == WRITE_LEVEL_QUORUM);
+}
+
+/* An error would break the reply to a gat of several keys. */
+static struct reply
+answer_failed(const struct command *c)
+{
+    return (struct reply){ .code = op_kind(c->op) == KIND_RETRIEVE ? RPL_MISS : RPL_NOT_COPIED };
 }
 
 /* Builds the success and error replies, and takes over r->pinned. Returns NULL if out of memory. */
 static struct held_reply *
 held_make(struct client *d, const struct command *c, const struct reply *r)
 {
-    struct reply bad = { .code = RPL_NOT_COPIED };
+    struct reply bad = answer_failed(c);
     char head[PROTO_HEAD_MAX], tail[PROTO_TAIL_MAX], bad_text[PROTO_HEAD_MAX];
     size_t head_len = reply_writer_head(c, r, head),
            not_good = reply_writer_head(c, &bad, bad_text);
@@ -262,12 +266,12 @@ held_start(struct exec_ctx *x, struct held_reply *m)
 
 /* Turns the reply into an error: no replica was reachable, or there is no memory to wait. */
 static bool
-answer_unsure(struct worker *w, struct reply *r)
+answer_unsure(struct worker *w, const struct command *c, struct reply *r)
 {
     if (r->code == RPL_HIT && r->pinned) {
         store_unpin(w->ctx, r->pinned);
     }
-    *r = (struct reply){ .code = RPL_NOT_COPIED };
+    *r = answer_failed(c);
     return false;
 }
 
@@ -284,12 +288,12 @@ replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
     }
     m = slot || reply_writer_flush(w, &d->out) ? held_make(d, c, r) : NULL;
     if (!m) {
-        return answer_unsure(w, r);
+        return answer_unsure(w, c, r);
     }
     m->slot = slot ? slot : replyq_reserve(&d->out, &w->replyq);
     if (!m->slot) {
         held_free(w, m);
-        return answer_unsure(w, r);
+        return answer_unsure(w, c, r);
     }
     held_start(x, m);
     return true;
@@ -308,7 +312,7 @@ replica_wait_hold_peer(struct exec_ctx *x, const struct command *c, struct reply
     /* With nothing to wait for, the reply's frame would start inside another frame. */
     m = t->count > 0 ? held_make(x->client, c, r) : NULL;
     if (!m) {
-        return answer_unsure(x->worker, r);
+        return answer_unsure(x->worker, c, r);
     }
     m->id = asked->id;
     m->index = (uint16_t)index;

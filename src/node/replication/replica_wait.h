@@ -18,7 +18,7 @@ struct replyq_segment;
 
 /* Sets the write level before a command. Returns false without a quorum: do not execute it. */
 bool replica_wait_begin(struct exec_ctx *x, const struct command *c);
-/* Returns the reply for that case. Reads miss, since the local value may be stale. */
+/* Returns the reply for that case. */
 enum reply_code replica_wait_no_quorum(const struct exec_ctx *x, const struct command *c);
 /*
  * Returns true and takes over the last command's reply if it has to wait. It later fills the

@@ -300,6 +300,9 @@ batch_own(struct client *d, const struct command *c)
         execute_bad_chunk(w, c, &r);
     } else if (!exec_owned(&(struct exec_origin){ .client = d }, c, &r)) {
         return true;
+    } else if (exec_owned_is_failed_get(c, &r)) {
+        remote_fail(d, c, r.code);
+        return true;
     }
     client_reply(d, c, &r);
     return true;

@@ -255,3 +255,80 @@ Test(membership_quorum, versions_follow_the_fastest_clock_without_any_write)
         drive_node_fini(&with[i]);
     }
 }
+
+Test(membership_quorum, node_that_only_sends_does_not_delay_the_epoch)
+{
+    quorum_cluster(3, "3");
+    world.cut[0][2] = world.cut[1][2] = true;
+    pass(10 * SEC);
+    cr_assert(not(shown(0, 2)->serving));
+    cr_expect(is_ready(0) && is_ready(1));
+}
+
+Test(membership_quorum, node_with_a_stuck_worker_does_not_delay_the_epoch)
+{
+    quorum_cluster(4, "3");
+    world.node[3].is_stuck = true;
+    stop(2);
+    pass(10 * SEC);
+    cr_assert(not(shown(0, 2)->serving));
+    cr_expect(is_ready(0) && is_ready(1));
+    world.node[3].is_stuck = false;
+    pass(2 * SEC);
+    expect_all_ready();
+}
+
+Test(membership_quorum, second_of_two_nodes_gets_no_lease_after_removing_the_first)
+{
+    set(0, "auto_forget", "5s");
+    set(1, "auto_forget", "5s");
+    quorum_cluster(2, "1");
+    partition("ab");
+    pass(120 * SEC);
+    cr_assert(eq(uint, places(1), 1));
+    cr_expect(is_ready(0));
+    cr_expect(state_of_node(1)->lacks_lease);
+}
+
+Test(membership_quorum, long_resync_of_one_node_does_not_delay_another)
+{
+    quorum_cluster(5, "3");
+    stop(4);
+    world.node[4].copies_late = world.node[4].offers_late = true;
+    start_again(4);
+    pass(5 * SEC);
+    stop(3);
+    start_again(3);
+    pass(5 * SEC);
+    cr_assert(serving(3) && serving(4) == false);
+    cr_expect(is_ready(3));
+}
+
+static void
+news_send(struct vote_ring ring)
+{
+    struct gossip_codec_header h = { .label = gossip_codec_label("magpie"),
+                                     .version = GOSSIP_CODEC_FORMAT,
+                                     .from = id_of(1),
+                                     .nonce = world.node[1].self.nonce };
+    struct vote_message vote = { .kind = VOTE_NEWS, .ring = ring };
+    char bytes[GOSSIP_PACKET_MAX];
+    size_t len = gossip_codec_write_header(&h, bytes, sizeof bytes);
+
+    len += gossip_codec_write(&(struct gossip_message){ .kind = GOSSIP_VOTE, .vote = &vote },
+                              bytes + len, sizeof bytes - len);
+    fly(DATAGRAM, 1, 0, slice_of(bytes, len));
+}
+
+Test(membership_quorum, ring_with_unknown_voters_is_replaced)
+{
+    quorum_cluster(3, "3");
+    news_send((struct vote_ring){ VOTE_NUMBER_MAX - 1, 1, 1, 1, 1, { { 7, 7 } } });
+    pass(5 * SEC);
+    expect_all_ready();
+    news_send((struct vote_ring){ 5, 1, 1, 1, 1, { { 7, 7 } } });
+    pass(5 * SEC);
+    cr_assert(state_of_node(2)->lacks_lease);
+    pass(30 * SEC);
+    expect_all_ready();
+}

@@ -35,7 +35,7 @@ setup(void)
 {
     mesh_init(&m, 3, (const char *const[]){ "write_levels=q=quorum", NULL });
     m.replicas = 3;
-    m.quorum = (struct view_quorum){ .has_leases = true, .ring = { .generation = 1 } };
+    m.quorum = (struct view_quorum){ .has_leases = true, .is_used = true, .ring.generation = 1 };
     agree(true);
     lease_set(700 * USEC_PER_MSEC);
     mesh_key(&m, 0, "q", 0, key);
@@ -172,4 +172,54 @@ Test(quorum, write_without_a_dead_replica_fails_if_the_primary_missed_an_epoch)
     m.quorum.doubts++;
     agree(true);
     cr_expect(gets(NOT_ON_ALL));
+}
+
+Test(quorum, waiting_write_fails_if_the_level_is_no_longer_used)
+{
+    write_outlives_a_replica();
+    m.quorum.is_used = false;
+    agree(false);
+    cr_expect(gets(NOT_ON_ALL));
+}
+
+/* Otherwise the next primary would hand out the same token. */
+Test(quorum, read_that_changes_the_item_waits_for_the_replicas)
+{
+    char want[128];
+
+    for (unsigned through = 0; through < 2; through++) {
+        drive_fini(&client);
+        mesh_client(&m, through, &client);
+        mesh_key(&m, 0, "q", through, key);
+        lease_set(USEC_PER_SEC);
+        m.held[0][2] = true;
+        say("mg", key, " v N30");
+        cr_expect(gets(""));
+        m.held[0][2] = false;
+        cr_expect(gets("VA 0 W\r\n\r\n"));
+        m.held[0][2] = true;
+        say("gat 99", key, " q");
+        cr_expect(gets(""));
+        m.held[0][2] = false;
+        snprintf(want, sizeof want, "VALUE %s 0 0\r\n\r\nEND\r\n", key);
+        cr_expect(gets(want), "through node %u", through);
+    }
+}
+
+Test(quorum, refused_gets_is_one_error_for_the_whole_line)
+{
+    char more[80];
+
+    lease_set(0);
+    m.quorum.lacks_lease = true;
+    agree(true);
+    snprintf(more, sizeof more, " %s", key);
+    for (unsigned through = 0; through < 2; through++) {
+        drive_fini(&client);
+        mesh_client(&m, through, &client);
+        say("gets", key, more);
+        cr_expect(gets("SERVER_ERROR the owner of the key is not reachable\r\n"), "%u", through);
+        say("get", key, more);
+        cr_expect(gets("END\r\n"), "a plain get misses, through node %u", through);
+    }
 }
