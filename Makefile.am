@@ -1798,6 +1798,7 @@ CLUSTER_TESTS = \
 	t/cluster/manual.py \
 	t/cluster/operators.py \
 	t/cluster/partitions.py \
+	t/cluster/quorum.py \
 	t/cluster/recipe.py \
 	t/cluster/recovery.py \
 	t/cluster/restart.py \

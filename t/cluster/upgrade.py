@@ -14,7 +14,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import tap  # noqa: E402
 from cluster import AGREE  # noqa: E402
-from machines import Load, Machines, read, records, run, store, write  # noqa: E402
+from machines import Machines, Verifier, records, run, store  # noqa: E402
 from server import PROGRAM, wait_until  # noqa: E402
 
 OLD = os.path.abspath(os.environ.get("OLD_MAGPIED", ""))
@@ -36,25 +36,24 @@ def upgrade(c, index):
     c.synced()
 
 
-def rolling(disks=False):
+def rolling(disks=False, write_level="all", **settings):
     """Upgrades node by node, while a client of another node reads and writes."""
-    with Machines(3, program=OLD, disks=disks, write_level="all") as c:
+    with Machines(3, program=OLD, disks=disks, write_level=write_level, **settings) as c:
         values = fill(c)
         for index in range(3):
-            node, wrong = c.node((index + 1) % 3), []
-
-            def step(number, node=node, wrong=wrong):
-                wanted = records(b"load%d" % (number % 10), 20, b"%d-%d" % (node.index, number))
-                wrong.extend((key, "refused") for key in wanted.keys() - write(node, wanted).keys())
-                values.update(wanted)
-                wrong.extend(row for row in read(node, values).items() if row[1] != values[row[0]])
-
-            with Load(step) as load:
+            with Verifier(c.node((index + 1) % 3), values):
                 upgrade(c, index)
-            tap.ok(not wrong, "no miss, old value or refusal in %d rounds" % load.rounds,
-                   (len(wrong), wrong[:5]))
+            if write_level == "quorum" and index < 2:
+                tap.is_(c.node(0).ctl("ring")[1].splitlines()[4:],
+                        ["no epoch until all nodes are upgraded"], "leases wait for the last node")
         c.expect(values, "all keys are there")
         tap.is_(c.node(0).ctl("sync-status", "--wait", "30")[0], 0, "sync-status")
+        c.quorum_is("served" if write_level == "quorum" else "unused")
+
+
+def rolling_at_quorum():
+    """Leases take effect with the last node."""
+    rolling(write_level="quorum", replicas=3)
 
 
 def rolling_with_disks():
@@ -148,5 +147,5 @@ def mixed_names():
 if __name__ == "__main__":
     if not os.path.isfile(OLD):
         sys.exit("OLD_MAGPIED must name the released magpied; see make check-upgrade")
-    run([rolling, rolling_with_disks, mixed_kill, mixed_cut, mixed_flush, mixed_names,
-         whole_restart], sys.argv[1:])
+    run([rolling, rolling_at_quorum, rolling_with_disks, mixed_kill, mixed_cut, mixed_flush,
+         mixed_names, whole_restart], sys.argv[1:])

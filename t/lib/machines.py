@@ -96,6 +96,11 @@ class Machines(Cluster):
         self.until(lambda: self.agreed(nodes, len(nodes)) and
                    all(node.cluster()["in_sync"] == "all" for node in nodes), "in sync")
 
+    def quorum_is(self, state):
+        """Waits until all running nodes report this state of their quorum keys."""
+        self.until(lambda: all(node.cluster()["quorum"] == state for node in self.running()),
+                   "quorum is " + state)
+
     def expect(self, values, name, group=None):
         """Checks {key: value, or None for a miss} through these nodes, or all that run."""
         wrong = {}
@@ -170,6 +175,27 @@ class Load:
         self.thread.join()
         if self.error and kind is None:
             raise self.error
+
+
+class Verifier(Load):
+    """Writes keys and reads all values through a node.  Checks at its end that nothing failed."""
+
+    def __init__(self, node, values):
+        super().__init__(self._verify)
+        self.node, self.values, self.wrong = node, values, []
+
+    def _verify(self, number):
+        wanted = records(b"load%d" % (number % 10), 20, b"%d-%d" % (self.node.index, number))
+        self.wrong.extend((key, "refused") for key in wanted.keys() - write(self.node, wanted).keys())
+        self.values.update(wanted)
+        self.wrong.extend((key, got) for key, got in read(self.node, self.values).items()
+                          if got != self.values[key])
+
+    def __exit__(self, kind, error, trace):
+        super().__exit__(kind, error, trace)
+        tap.ok(not self.wrong, "no miss, old value or refusal in %d rounds" % self.rounds,
+               (len(self.wrong), self.wrong[:5]))
+        tap.note("the longest round took %.2f s" % self.longest)
 
 
 def run(scenarios, names):

@@ -277,7 +277,7 @@ function* minority({ cluster, nodes }) {
                 : "It serves clients, but replaces no node."),
         todo:
             "Start the missing nodes, or repair the network. " +
-            "If a node will not return: magpiectl forget NODE",
+            "Only if a node has ended for good: magpiectl forget NODE",
     };
 }
 
