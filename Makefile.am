@@ -1171,10 +1171,13 @@ UNIT_TESTS = \
 	t/unit/store/expire \
 	t/unit/store/extend \
 	t/unit/store/hlc \
+	t/unit/store/item_age \
 	t/unit/store/memory \
 	t/unit/store/merge \
+	t/unit/store/old_files \
 	t/unit/store/restart \
 	t/unit/store/restart_items \
+	t/unit/store/short_items \
 	t/unit/store/slab/hashtable \
 	t/unit/store/slab/item \
 	t/unit/store/slab/slab_class \
@@ -1454,10 +1457,13 @@ t_unit_store_evict_rank_LDADD = $(STORE_UNIT)
 t_unit_store_expire_LDADD = $(STORE_UNIT)
 t_unit_store_extend_LDADD = $(STORE_UNIT)
 t_unit_store_hlc_LDADD = $(STORE_UNIT)
+t_unit_store_item_age_LDADD = $(STORE_UNIT)
 t_unit_store_memory_LDADD = $(STORE_UNIT)
 t_unit_store_merge_LDADD = $(STORE_UNIT)
+t_unit_store_old_files_LDADD = $(STORE_UNIT)
 t_unit_store_restart_LDADD = $(STORE_UNIT)
 t_unit_store_restart_items_LDADD = $(STORE_UNIT)
+t_unit_store_short_items_LDADD = $(STORE_UNIT)
 t_unit_store_slab_automove_LDADD = $(STORE_UNIT)
 t_unit_store_slab_hashtable_LDADD = $(STORE_UNIT)
 t_unit_store_slab_item_LDADD = $(STORE_UNIT)

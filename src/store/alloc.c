@@ -41,7 +41,7 @@ chunk_take_free(struct store_ctx *c, uint8_t class_id, bool grow)
 
     /* Readers of the chunk's previous item must see its bucket's sequence change. */
     atomic_thread_fence(memory_order_release);
-    assert(chunk == NULL || meta_kind(item_meta(chunk)) == ITEM_FREE);
+    assert(chunk == NULL || item_kind(chunk) == ITEM_FREE);
     return chunk;
 }
 
@@ -96,7 +96,7 @@ pieces_free(struct store_ctx *c, uint64_t handle)
 static __attribute__((noinline)) void
 item_release_rare(struct store_ctx *c, struct item *it)
 {
-    if (item_meta(it) & ITEM_COMPRESSED) {
+    if (item_load_meta(it) & ITEM_COMPRESSED) {
         atomic_fetch_sub(&compressed_item_dictionary(c->store, it)->items, 1);
     } else {
         struct item_big *big = item_big(it);
@@ -139,7 +139,6 @@ piece_make(struct store_ctx *c, struct item *it, struct item *last, uint32_t lef
         n--; /* memcached's "\r\n" has a piece of its own now, and a piece is never empty */
     }
     item_store_version(chunk, 0);
-    item_set_seen(chunk, 0);
     item_store_word(chunk, 16, slab_handle(s, it));
     piece_set_bytes(chunk, n);
     uint64_t handle = slab_handle(s, chunk);
@@ -149,7 +148,7 @@ piece_make(struct store_ctx *c, struct item *it, struct item *last, uint32_t lef
         item_store_version(last, handle);
     }
     if (n == left) {
-        item_set_meta(it, item_meta(it) & ~ITEM_GROWS);
+        item_change_bits(it, ITEM_GROWS, 0);
     }
     return chunk;
 }
@@ -175,7 +174,7 @@ store_extend(struct store_ctx *c, struct value_cursor *v)
 {
     size_t len;
 
-    assert(v->left > 0 && meta_kind(item_meta(v->item)) == ITEM_PRIVATE);
+    assert(v->left > 0 && item_kind(v->item) == ITEM_PRIVATE);
     if (value_cursor_span(v, c->store, &len) != NULL) {
         return true;
     }
@@ -206,13 +205,13 @@ spec_is_chained(const struct store *s, const struct store_spec *spec)
     return s->slab.table.classic && store_classic_size(s, spec) > s->slab.table.item_max;
 }
 
-static uint32_t
-spec_layout(const struct store *s, const struct store_spec *spec)
+/* Returns the layout bits, which are `layout` at least, or ITEM_SHORT. */
+static inline uint32_t
+spec_layout(const struct store *s, const struct store_spec *spec, uint32_t layout)
 {
     if (spec->value_len >= ITEM_BIG || spec_is_chained(s, spec)) {
         return ITEM_LAYOUT & (s->config.no_cas ? ~(uint32_t)ITEM_HAS_CAS : ~0u);
     }
-    uint32_t layout = 0;
     if (spec->expires != 0 || spec->client_flags != 0) {
         layout |= ITEM_HAS_EXT;
     }
@@ -222,14 +221,21 @@ spec_layout(const struct store *s, const struct store_spec *spec)
     if (spec->cas != 0 && !s->config.no_cas) {
         layout |= ITEM_HAS_CAS;
     }
-    return layout;
+    bool is_short = layout == 0 && item_may_be_short((uint32_t)spec->key.len, spec->value_len) &&
+                    !spec->key_binary && !s->slab.table.classic;
+    return is_short ? ITEM_SHORT : layout;
+}
+
+size_t
+item_spec_bytes(const struct store *s, const struct store_spec *spec)
+{
+    return meta_key_at(spec_layout(s, spec, 0)) + spec->key.len + spec->value_len;
 }
 
 static void
 item_fill(struct item *it, uint32_t meta, const struct store_spec *spec)
 {
     item_store_version(it, 0);
-    item_set_seen(it, 0);
     if (meta & ITEM_IS_BIG) {
         struct item_big *big = item_big(it);
         atomic_store_explicit(&big->size, spec->value_len, memory_order_relaxed);
@@ -249,7 +255,7 @@ item_fill(struct item *it, uint32_t meta, const struct store_spec *spec)
         item_store_word(it, meta_cas_at(meta), spec->cas);
     }
     item_put_bytes(it, meta_key_at(meta), spec->key.ptr, spec->key.len);
-    item_set_meta(it, meta);
+    item_store_meta(it, meta);
 }
 
 /* Returns the item's class in memcached, where items are larger. head: our bytes before the
@@ -273,10 +279,10 @@ struct item *
 item_make_head(struct store_ctx *c, const struct store_spec *spec, uint32_t layout)
 {
     struct slab *s = &c->store->slab;
-    uint32_t meta = spec_layout(c->store, spec) | layout | (uint32_t)spec->key.len;
+    uint32_t meta = spec_layout(c->store, spec, layout) | (uint32_t)spec->key.len;
 
     assert(spec->key.len >= 1 && spec->key.len <= UINT8_MAX);
-    meta = meta_with_kind(meta | (spec->key_binary ? ITEM_KEY_BINARY : 0), ITEM_PRIVATE);
+    meta |= spec->key_binary ? ITEM_KEY_BINARY : 0;
     if (!(meta & ITEM_IS_BIG)) {
         meta |= spec->value_len << ITEM_SIZE_SHIFT;
     }
@@ -327,9 +333,7 @@ item_reshape(struct store_ctx *c, struct item *old, struct slice value, uint32_t
         return NULL;
     }
     item_write(c, it, 0, value.ptr, value.len);
-    item_set_seen(it, item_seen(old));
-    uint32_t keep = ITEM_STALE | ITEM_WIN_SENT | ITEM_TOMBSTONE;
-    item_set_meta(it, item_meta(it) | (meta & keep));
+    item_change_bits(it, 0, meta & ITEM_MARKS);
     if (item_meta(it) & ITEM_HAS_EXT) {
         struct item_ext x = item_ext(it, item_meta(it));
         x.touches = item_ext(old, meta).touches;
@@ -440,7 +444,7 @@ void
 store_drop(struct store_ctx *c, struct item *item)
 {
     if (item != NULL) {
-        assert(meta_kind(item_meta(item)) == ITEM_PRIVATE);
+        assert(item_kind(item) == ITEM_PRIVATE);
         item_release(c, item);
     }
 }
@@ -448,7 +452,7 @@ store_drop(struct store_ctx *c, struct item *item)
 void
 store_unpin(struct store_ctx *c, struct item *item)
 {
-    item_release(c, item);
+    item_release_rare(c, item);
 }
 
 uint32_t

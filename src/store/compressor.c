@@ -98,7 +98,8 @@ item_is_spared(struct store_ctx *c, const struct item *it, uint32_t chunk_bytes)
 {
     struct store *s = c->store;
     struct compressor_pass *pass = &s->compressor.pass;
-    uint32_t seen = item_seen(it), age = item_age_of(&s->age, seen, c->sec);
+    uint32_t seen = item_age_seen(&s->age, it, item_meta(it));
+    uint32_t age = item_age_of(&s->age, seen, c->sec);
 
     if ((seen & SEEN_FREQ_MASK) < HOT_READS) {
         bool lags = item_age_epoch(&s->age) - s->compressor.kept_up > LAG_EPOCHS;

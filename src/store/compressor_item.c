@@ -14,6 +14,8 @@
 #define EXTRA_PAGES   16u /* beyond the limit, with -M */
 #define SMALLEST_KIND 7 /* log2 of its largest chunk */
 
+static_assert(SHORT_VALUE_MAX < COMPRESSOR_VALUE_MIN, "a SHORT item is never compressed");
+
 unsigned
 compressor_page_kind(const struct slab *s, uint32_t page)
 {
@@ -88,23 +90,22 @@ item_replace(struct store_ctx *c, struct item_lock *g, struct item *to, struct s
 
     meta |= (uint32_t)bytes.len << ITEM_SIZE_SHIFT;
     item_store_version(to, item_load_version(g->it));
-    item_set_seen(to, item_seen(g->it));
+    atomic_store_explicit(&to->seen, item_age_seen(&s->age, g->it, g->meta), memory_order_relaxed);
     for (uint32_t word = sizeof *to; word < at; word += 8) {
         item_store_word(to, word, item_load_word(g->it, word));
     }
     item_put_bytes(to, at, bytes.ptr, bytes.len);
-    item_set_meta(to, meta);
+    item_store_meta(to, meta);
     if (meta & ITEM_COMPRESSED) {
         atomic_fetch_add(&compressed_item_dictionary(s, to)->items, 1);
     } else {
         slab_note_plain(&s->slab, to);
     }
-    uint64_t tag = slot_load(g->slot) & ~SLOT_HANDLE_MASK;
-    atomic_store_explicit(g->slot, tag | slab_handle(&s->slab, to), memory_order_relaxed);
+    slot_set_handle(g->slot, slab_handle(&s->slab, to));
     item_count(c, g->it, -1);
     item_count(c, to, 1);
     reclaim_note(s, to, item_ext(to, meta).expires);
-    item_set_meta(g->it, meta_with_kind(g->meta, ITEM_PRIVATE));
+    item_change_bits(g->it, ITEM_IS_LINKED, 0);
     item_unlock(g);
     item_release(c, g->it);
 }

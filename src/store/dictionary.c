@@ -152,7 +152,7 @@ dictionary_saved_bytes(const struct store *s)
 
         bytes += dictionary_is_needed(d) ? sizeof(struct saved_header) + d->content_len : 0;
     }
-    return bytes > 0 ? bytes + sizeof(struct saved_header) : 0;
+    return bytes + sizeof(struct saved_header);
 }
 
 void

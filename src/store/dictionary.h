@@ -43,7 +43,7 @@ void dictionary_free_all(struct store *s);
 const struct zstd_decoding *dictionary_enter(struct store_ctx *c, unsigned id);
 void dictionary_leave(struct store_ctx *c);
 
-/* Returns the bytes that dictionary_save() writes; 0 if no item needs a dictionary. */
+/* Returns the bytes that dictionary_save() writes. */
 size_t dictionary_saved_bytes(const struct store *s);
 void dictionary_save(const struct store *s, char *to);
 /* Restores them from the start of `saved`, which is untrusted.  Skips what is damaged. */

@@ -94,7 +94,8 @@ void
 event_evicted(struct store_ctx *c, const struct item_lock *g, uint8_t class_id)
 {
     uint64_t room[34];
-    uint32_t seen = item_seen(g->it), expires = item_ext(g->it, g->meta).expires;
+    uint32_t seen = item_age_seen(&c->store->age, g->it, g->meta);
+    uint32_t expires = item_ext(g->it, g->meta).expires;
     const struct event_head head = { .kind = STORE_EVENT_EVICTED,
                                      .class_id = class_id,
                                      .key_len = (uint8_t)meta_key_len(g->meta),

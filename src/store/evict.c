@@ -21,14 +21,12 @@
 #define HAND_AHEAD    8u   /* chunks that are prefetched */
 
 void
-evict_unlink(struct store_ctx *c, struct item *it, struct bucket *b, _Atomic uint64_t *slot)
+evict_unlink(struct store_ctx *c, struct item *it, struct bucket *b, _Atomic uint32_t *slot)
 {
-    uint32_t meta = item_meta(it);
-
-    assert(meta_kind(meta) == ITEM_LINKED);
+    assert(item_kind(it) == ITEM_LINKED);
     hashtable_remove(&c->store->table, b, slot);
     item_count(c, it, -1);
-    item_set_meta(it, meta_with_kind(meta, ITEM_PRIVATE));
+    item_change_bits(it, ITEM_IS_LINKED, 0);
     store_count_key(c, -1);
     store_note_removed(c, item_load_version(it));
 }
@@ -50,11 +48,11 @@ evict_dead(struct store_ctx *c, struct slab_class *k, struct item *it, enum remo
 }
 
 /* Returns the item that must go to free this chunk, or the chunk itself. */
-static struct item *
+static inline struct item *
 chunk_holder(const struct slab *s, struct item *chunk)
 {
     struct item *owner =
-        meta_kind(item_meta(chunk)) == ITEM_PIECE ? item_lock_owner(s, chunk) : NULL;
+        item_kind(chunk) == ITEM_PIECE ? item_lock_owner(s, chunk) : NULL;
 
     return owner != NULL ? owner : chunk;
 }
@@ -114,7 +112,7 @@ survey_sample(struct store_ctx *c, const struct slab_class *k, unsigned count, s
         if (rank != EVICT_RANK_NONE) {
             lowest_add(ret, (struct sample){ rank, item_load_version(it), index[i] });
         } else {
-            free_count += meta_kind(item_meta(chunk[i])) == ITEM_FREE;
+            free_count += item_kind(chunk[i]) == ITEM_FREE;
         }
     }
     return free_count;
@@ -183,7 +181,7 @@ evict_price_last_page(struct store_ctx *c, struct slab_class *k)
     for (uint32_t i = 0; k->page_count == 1 && i < k->per_page && highest != EVICT_RANK_NONE; i++) {
         struct item *chunk = slab_chunk_locked(s, k, i);
 
-        if (meta_kind(item_meta(chunk)) != ITEM_FREE) {
+        if (item_kind(chunk) != ITEM_FREE) {
             uint64_t rank = evict_rank_of(c, chunk_holder(s, chunk));
             highest = rank > highest ? rank : highest;
         }
@@ -225,7 +223,7 @@ hand_next(const struct slab *s, struct slab_class *k)
 static void
 hand_count_kept(struct store_ctx *c, struct slab_class *k, const struct item *it)
 {
-    uint32_t reads = item_seen(it) & SEEN_FREQ_MASK;
+    uint32_t reads = item_reads(it) & SEEN_FREQ_MASK;
 
     *(reads == 0 ? &k->counts.within : reads == 1 ? &k->counts.to_cold : &k->counts.to_warm) +=
         1;

@@ -80,7 +80,7 @@ uint64_t
 evict_rank_of(struct store_ctx *c, const struct item *it)
 {
     const struct store *s = c->store;
-    uint32_t meta = item_meta(it), seen = item_seen(it), bits;
+    uint32_t meta = item_meta(it), seen = item_age_seen(&s->age, it, meta), bits;
 
     if (meta_kind(meta) != ITEM_LINKED ||
         ((meta & ITEM_IS_BIG) &&

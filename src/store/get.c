@@ -18,17 +18,19 @@ struct probe {
     struct item *item; /* NULL: no such key */
     uint32_t meta;
     uint32_t key_at; /* meta_key_at(meta) */
+    uint32_t seen;
 };
 
 /* True if the slot's item has this key; tentative until probe_ok(). */
 static bool
-slot_matches(const struct store *s, uint64_t slot, struct slice key, struct probe *p)
+slot_matches(const struct store *s, uint64_t handle, struct slice key, struct probe *p)
 {
-    struct item *it = slab_item(&s->slab, slot & SLOT_HANDLE_MASK);
+    struct item *it = slab_item(&s->slab, handle);
     uint32_t meta = item_meta(it), key_at = meta_key_at(meta);
+    uint32_t small = meta >> ITEM_SIZE_SHIFT & ITEM_SIZE_MASK; /* bytes that probe_copy() reads */
 
     if (meta_key_len(meta) != key.len || meta_kind(meta) != ITEM_LINKED ||
-        slab_room(&s->slab, it) < key_at + key.len || !item_key_is(it, key_at, key)) {
+        slab_room(&s->slab, it) < key_at + key.len + small || !item_key_is(it, key_at, key)) {
         return false;
     }
     p->item = it;
@@ -37,27 +39,34 @@ slot_matches(const struct store *s, uint64_t slot, struct slice key, struct prob
     return true;
 }
 
-static void
+/* Returns false if the bucket has changed. */
+static bool
 probe_chain(const struct store *s, struct slice key, uint64_t hash, struct probe *p)
 {
-    uint64_t tag = hash >> SLOT_TAG_SHIFT;
+    uint8_t tag = slot_tag_of(hash);
     unsigned links = 0;
 
     p->item = NULL;
     for (const struct bucket *b = p->bucket; b != NULL; b = bucket_next(&s->table, b)) {
-#pragma GCC unroll 8
-        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
-            uint64_t v = slot_load(&b->slot[i]);
-            if (v >> SLOT_TAG_SHIFT == tag && (v & SLOT_HANDLE_MASK) != 0 &&
-                slot_matches(s, v, key, p)) {
-                return;
+#pragma GCC unroll 9
+        for (unsigned i = 0; i < HASHTABLE_SLOTS; i++) {
+            if (bucket_tag(b, i) != tag) {
+                continue;
+            }
+            uint64_t handle = bucket_handle(b, i);
+            if (!bucket_read_ok(p->bucket, p->seq)) {
+                return false; /* the handle may be torn */
+            }
+            if (slot_matches(s, handle, key, p)) {
+                return true;
             }
         }
         /* A chain that is being rebuilt may seem endless: check the sequence. */
         if (++links % 64 == 0 && !bucket_read_ok(p->bucket, p->seq)) {
-            return;
+            return false;
         }
     }
+    return true;
 }
 
 static bool
@@ -69,13 +78,13 @@ probe_ok(const struct store *s, uint64_t hash, const struct probe *p)
 
 /* Inlined, so that store_get() does not recompute values that it has. */
 static inline __attribute__((always_inline)) void
-hit_fill_as(const struct store_ctx *c, const struct item *it, uint32_t meta, uint32_t key_at,
+hit_fill_as(const struct store_ctx *c, const struct item *it, uint32_t meta, uint32_t seen,
             struct store_hit *ret)
 {
     const struct store *s = c->store;
     struct item_ext x = item_ext(it, meta);
+    uint32_t key_at = meta_key_at(meta);
     uint64_t own = meta & ITEM_HAS_CAS ? item_load_word(it, key_at - 8) : 0;
-    uint32_t seen = item_seen(it);
 
     ret->value = (struct slice){ NULL, 0 };
     ret->pinned = NULL;
@@ -99,21 +108,21 @@ hit_fill_as(const struct store_ctx *c, const struct item *it, uint32_t meta, uin
 static __attribute__((noinline)) void
 hit_fill_any(const struct store_ctx *c, const struct item *it, uint32_t meta, struct store_hit *ret)
 {
-    hit_fill_as(c, it, meta, meta_key_at(meta), ret);
+    hit_fill_as(c, it, meta, item_age_seen(&c->store->age, it, meta), ret);
 }
 
 /* Most items have none of the rare bits; the compiler leaves out what those need. */
 static inline __attribute__((always_inline)) void
-hit_fill(const struct store_ctx *c, const struct item *it, uint32_t meta, uint32_t key_at,
+hit_fill(const struct store_ctx *c, const struct item *it, uint32_t meta, uint32_t seen,
          struct store_hit *ret)
 {
     const uint32_t marks = ITEM_KEY_BINARY | ITEM_STALE | ITEM_WIN_SENT | ITEM_COMPRESSED;
     const uint32_t rare = marks | ITEM_IS_BIG | ITEM_HAS_FLAGS | ITEM_HAS_CAS;
 
     if (__builtin_expect((meta & rare) == 0, 1)) {
-        hit_fill_as(c, it, meta & ~rare, key_at, ret);
+        hit_fill_as(c, it, meta & ~rare, seen, ret);
     } else if ((meta & (marks | ITEM_LAYOUT)) == ITEM_LAYOUT) {
-        hit_fill_as(c, it, (meta & ~marks) | ITEM_LAYOUT, key_at, ret);
+        hit_fill_as(c, it, (meta & ~marks & ~(uint32_t)ITEM_SHORT) | ITEM_LAYOUT, seen, ret);
     } else {
         hit_fill_any(c, it, meta, ret);
     }
@@ -124,7 +133,7 @@ store_fill_hit(const struct store_ctx *c, const struct item *it, struct store_hi
 {
     uint32_t meta = item_meta(it);
 
-    hit_fill(c, it, meta, meta_key_at(meta), ret);
+    hit_fill(c, it, meta, item_age_seen(&c->store->age, it, meta), ret);
 }
 
 /* The seen word after a hit now. */
@@ -150,14 +159,14 @@ hit_count(struct store_ctx *c, uint8_t class_id, uint32_t meta, uint32_t seen)
 static void
 probe_bump(struct store_ctx *c, const struct probe *p, uint64_t hash, const struct store_hit *hit)
 {
-    uint32_t seen = item_seen(p->item), now = seen_after_hit(c, seen);
+    uint32_t seen = p->seen, now = seen_after_hit(c, seen);
 
     hit_count(c, hit->class_id, p->meta, seen);
     if (seen == now) {
         return;
     }
     if (bucket_touch(p->bucket, p->seq)) {
-        item_set_seen(p->item, now);
+        item_age_set_seen(&c->store->age, p->item, p->meta, now);
         bucket_untouch(p->bucket, p->seq);
         evict_rank_note_access(c, hash, hit->size, now, true);
     } else {
@@ -165,14 +174,15 @@ probe_bump(struct store_ctx *c, const struct probe *p, uint64_t hash, const stru
     }
 }
 
-static inline void
+static inline __attribute__((always_inline)) void
 item_use(struct store_ctx *c, struct item *it, uint64_t hash, uint32_t bytes, bool fetched)
 {
-    uint32_t seen = item_seen(it), now = seen_after_hit(c, seen);
+    uint32_t meta = item_meta(it), seen = item_age_seen(&c->store->age, it, meta);
+    uint32_t now = seen_after_hit(c, seen);
 
     now &= fetched ? ~0u : seen | ~SEEN_FETCHED;
     if (now != seen) {
-        item_set_seen(it, now);
+        item_age_set_seen(&c->store->age, it, meta, now);
         evict_rank_note_access(c, hash, bytes, now, true);
     }
 }
@@ -187,7 +197,7 @@ void
 store_bump(struct store_txn *t)
 {
     if (t->old != NULL) {
-        hit_count(t->ctx, t->hit.class_id, item_meta(t->old), item_seen(t->old));
+        hit_count(t->ctx, t->hit.class_id, item_meta(t->old), item_reads(t->old));
         item_use(t->ctx, t->old, t->hash, t->hit.size, true);
     }
 }
@@ -196,10 +206,9 @@ struct item *
 store_find_hash(const struct store *s, const struct bucket *b, uint64_t hash)
 {
     for (; b != NULL; b = bucket_next(&s->table, b)) {
-        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
-            uint64_t v = slot_load(&b->slot[i]), handle = v & SLOT_HANDLE_MASK;
-            if (v >> SLOT_TAG_SHIFT == hash >> SLOT_TAG_SHIFT && handle != 0 &&
-                store_hash_of_handle(s, handle) == hash) {
+        for (unsigned i = 0; i < HASHTABLE_SLOTS; i++) {
+            uint64_t handle = bucket_handle(b, i);
+            if (bucket_tag(b, i) == slot_tag_of(hash) && store_hash_of_handle(s, handle) == hash) {
                 return slab_item(&s->slab, handle);
             }
         }
@@ -256,17 +265,13 @@ probe_pin(const struct probe *p, struct store_hit *ret)
     return true;
 }
 
-/* Copies the value to the scratch buffer. Returns false for an impossible length. */
-static bool
+/* Copies the value to the scratch buffer. */
+static void
 probe_copy(struct store_ctx *c, const struct probe *p, struct store_hit *ret)
 {
     uint32_t at = p->key_at + meta_key_len(p->meta);
 
-    if (at + ret->value_len > slab_room(&c->store->slab, p->item)) {
-        return false;
-    }
     ret->value = slice_of(item_get_bytes(p->item, at, ret->value_len, c->scratch), ret->value_len);
-    return true;
 }
 
 /* Decompresses the value to the scratch buffer.  Returns false if that fails, or the bucket has
@@ -279,7 +284,7 @@ probe_decompress(struct store_ctx *c, struct probe p, uint64_t hash, struct stor
         return false;
     }
     ret->value = slice_of(c->scratch, ret->value_len);
-    compressor_note_read(c, hash, item_seen(p.item));
+    compressor_note_read(c, hash, p.seen);
     return true;
 }
 
@@ -291,7 +296,9 @@ store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options, str
     for (int round = 0; round < OPTIMISTIC_ROUNDS; round++) {
         struct probe p = { .bucket = hashtable_bucket(&s->table, hash) };
         p.seq = bucket_read_begin(p.bucket);
-        probe_chain(s, key, hash, &p);
+        if (!probe_chain(s, key, hash, &p)) {
+            continue;
+        }
         if (p.item == NULL) {
             if (!probe_ok(s, hash, &p)) {
                 continue;
@@ -301,11 +308,12 @@ store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options, str
             }
             return STORE_MISS;
         }
-        hit_fill(c, p.item, p.meta, p.key_at, ret);
+        p.seen = item_age_seen(&s->age, p.item, p.meta);
+        hit_fill(c, p.item, p.meta, p.seen, ret);
         bool with_value = !(options & STORE_NO_VALUE);
         bool is_copied = !(p.meta & (ITEM_IS_BIG | ITEM_COMPRESSED));
-        if (with_value && is_copied && !probe_copy(c, &p, ret)) {
-            continue;
+        if (with_value && is_copied) {
+            probe_copy(c, &p, ret);
         }
         if (!probe_ok(s, hash, &p)) {
             continue;

@@ -212,6 +212,7 @@ store_turn(struct store_ctx *c, usec_t now)
     c->now = now;
     c->sec = sec < STORE_CLOCK_START ? STORE_CLOCK_START : (uint32_t)sec;
     if (c->sec != atomic_load_explicit(&s->now, memory_order_relaxed)) {
+        item_age_turn(&s->age, c->sec);
         atomic_store_explicit(&s->now, c->sec, memory_order_relaxed);
     }
     c->wall = version_now(s, now);

@@ -10,8 +10,14 @@
  *     precise   1 | epoch mod 2^10 | second mod 2^18      a new epoch had begun in that second
  *
  * A precise stamp is ambiguous after three days; reclaim.c makes it plain before that.
+ *
+ * A SHORT item (slab/item.h) has 13 bits for its stamp: an index into a table of such stamps.  A
+ * tick, which is a new second or epoch, writes the next entry of a ring.  Before the ring comes
+ * round, item_age_review() points the items to a coarser ring.  So a short stamp is exact for 2,048
+ * ticks, and within 1/32 of its age for a year of them.
+ *
  * Private to store/.  Any thread.
- * Tested in t/unit/store/evict_rank.c.
+ * Tested in t/unit/store/evict_rank.c and item_age.c.
  */
 #pragma once
 #include "base/spin.h"
@@ -27,14 +33,27 @@
 #define STAMP_EPOCH_SHIFT (SEEN_SHIFT + 18)
 #define STAMP_AHEAD       4096u /* seconds that another thread's clock may be ahead */
 
+struct slab;
+
+/* Part of the memory file. */
+struct item_age_table {
+    _Atomic uint32_t tick;
+    _Atomic uint32_t reviewed; /* tick at the start of the last complete review */
+    _Atomic uint32_t stamp[SHORT_STAMPS];
+};
+
 /* Zeroed, it is in epoch 0. */
 struct item_age_clock {
     _Alignas(64) _Atomic uint32_t epoch;
     _Atomic uint32_t stamp; /* precise stamp of the epoch's first second, */
     _Atomic uint32_t since; /* and that store second */
+    _Atomic uint32_t newest; /* short stamp of the last tick, at its place in a meta word */
     _Alignas(64) struct spin lock;
+    uint32_t second;                          /* of the last tick */
     uint64_t bytes;                           /* written in this epoch */
     _Atomic uint32_t began[ITEM_AGE_HISTORY]; /* store second, by epoch */
+    struct item_age_table table;
+    uint32_t review_tick, review_page; /* start and position of a review; page 0: there is none */
 };
 
 static inline uint32_t
@@ -50,6 +69,33 @@ item_age_stamp(const struct item_age_clock *a, uint32_t now)
     return atomic_load_explicit(&a->since, memory_order_acquire) == now
                ? atomic_load_explicit(&a->stamp, memory_order_relaxed)
                : now << SEEN_SHIFT;
+}
+
+/* Returns the `seen` word of any item. */
+static inline uint32_t
+item_age_seen(const struct item_age_clock *a, const struct item *it, uint32_t meta)
+{
+    if (!(meta & ITEM_SHORT)) {
+        return atomic_load_explicit(&it->seen, memory_order_relaxed);
+    }
+    uint32_t word = item_load_meta(it);
+    return atomic_load_explicit(&a->table.stamp[word >> SHORT_STAMP_SHIFT & (SHORT_STAMPS - 1)],
+                                memory_order_relaxed) |
+           (word >> SHORT_READS_SHIFT & SEEN_READS);
+}
+
+/* Writes both words.  A SHORT item takes only the reads of `seen`, with the present time.  The
+ * item is private, or its bucket is locked. */
+static inline void
+item_age_set_seen(const struct item_age_clock *a, struct item *it, uint32_t meta, uint32_t seen)
+{
+    if (meta & ITEM_SHORT) {
+        meta |= (seen & SEEN_READS) << SHORT_READS_SHIFT |
+                atomic_load_explicit(&a->newest, memory_order_acquire);
+    } else {
+        atomic_store_explicit(&it->seen, seen, memory_order_relaxed);
+    }
+    item_store_meta(it, meta);
 }
 
 /* Returns the store second of a `seen` word. */
@@ -79,6 +125,14 @@ item_age_plain(uint32_t seen, uint32_t now)
 
 /* Counts written bytes against a memory limit.  Returns true if an epoch ended. */
 bool item_age_advance(struct item_age_clock *a, uint64_t bytes, size_t limit, uint32_t now);
+/* Notes that a thread has reached this store second. */
+void item_age_turn(struct item_age_clock *a, uint32_t now);
+/* Makes old short stamps coarser, in about `budget` chunks.  Returns true if there is more to do.
+ * One thread at a time. */
+bool item_age_review(struct item_age_clock *a, struct slab *s, unsigned budget);
+/* Takes over the table of a memory file that was saved in that store second; NULL: it is lost.
+ * No other thread runs yet. */
+void item_age_resume(struct item_age_clock *a, const struct item_age_table *saved, uint32_t second);
 
 static inline uint32_t
 item_age_epoch_began(const struct item_age_clock *a, uint32_t epoch)

@@ -52,7 +52,7 @@ item_lock_item(const struct slab *s, struct item *chunk)
         return NULL;
     }
     struct item *owner = item_lock_owner(s, chunk);
-    bool first = owner != NULL && meta_kind(item_meta(owner)) == ITEM_LINKED &&
+    bool first = owner != NULL && item_kind(owner) == ITEM_LINKED &&
                  item_first_piece(owner, item_meta(owner)) == slab_handle(s, chunk);
     return first ? owner : NULL;
 }
@@ -74,7 +74,7 @@ item_lock_is_pinned(const struct item_lock *g)
 static void
 victim_count(struct store_ctx *c, struct slab_class *k, const struct item_lock *g, enum removal why)
 {
-    uint32_t seen = item_seen(g->it);
+    uint32_t seen = item_age_seen(&c->store->age, g->it, g->meta);
     bool fetched = (seen & SEEN_FETCHED) != 0;
 
     if (why == REMOVE_EVICT) {

@@ -10,7 +10,7 @@
 
 struct item_lock {
     struct bucket *bucket;
-    _Atomic uint64_t *slot;
+    _Atomic uint32_t *slot;
     struct item *it;
     uint64_t hash;
     uint32_t meta;

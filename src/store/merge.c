@@ -63,17 +63,22 @@ raw_wins(struct store_ctx *c, const struct store_txn *t, const struct store_reco
            (r->item != NULL ? value_rank(c, r->item) : hash_bytes(r->value.ptr, r->value.len));
 }
 
+static struct store_spec
+record_spec(const struct store_record *r)
+{
+    return (struct store_spec){ .key = r->key,
+                                .value_len = (uint32_t)r->value.len,
+                                .client_flags = r->client_flags,
+                                .expires = r->expires,
+                                .cas = r->cas,
+                                .key_binary = r->key_binary };
+}
+
 static struct item *
 record_item(struct store_ctx *c, const struct store_record *r)
 {
-    uint32_t layout = r->touches != 0 ? ITEM_HAS_EXT : 0;
-    struct store_spec spec = { .key = r->key,
-                               .value_len = (uint32_t)r->value.len,
-                               .client_flags = r->client_flags,
-                               .expires = r->expires,
-                               .cas = r->cas,
-                               .key_binary = r->key_binary };
-    struct item *it = item_make(c, &spec, layout);
+    struct store_spec spec = record_spec(r);
+    struct item *it = item_make(c, &spec, r->touches != 0 ? ITEM_HAS_EXT : 0);
 
     if (it != NULL) {
         item_write(c, it, 0, r->value.ptr, r->value.len);
@@ -84,11 +89,10 @@ record_item(struct store_ctx *c, const struct store_record *r)
 static void
 record_finish(struct item *it, const struct store_record *r)
 {
-    uint32_t meta = item_meta(it) | merge_marks(r);
+    uint32_t meta = item_meta(it);
 
-    item_set_meta(it, meta);
+    item_change_bits(it, 0, merge_marks(r));
     item_store_version(it, r->version);
-    item_set_seen(it, r->frequency & SEEN_FREQ_MASK);
     if (meta & ITEM_HAS_EXT) {
         struct item_ext x = item_ext(it, meta);
         x.touches = (uint16_t)(r->touches < UINT16_MAX ? r->touches : UINT16_MAX);
@@ -112,7 +116,7 @@ txn_take(struct store_txn *t, struct store_record *r)
         return false;
     }
     record_finish(it, r);
-    return store_link(t, &it);
+    return store_link(t, &it, r->frequency & SEEN_FREQ_MASK);
 }
 
 /* Decides on a record for an absent or unverified key. */
@@ -200,7 +204,8 @@ bool
 store_merge_would_evict(struct store_ctx *c, const struct store_record *record)
 {
     struct slab *s = &c->store->slab;
-    size_t bytes = sizeof(struct item) + record->key.len + record->value.len;
+    struct store_spec spec = record_spec(record);
+    size_t bytes = item_spec_bytes(c->store, &spec);
     struct item *chunk = NULL;
     struct store_txn t;
 

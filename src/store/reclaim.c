@@ -106,17 +106,21 @@ pass_seek(const struct store_ctx *c, struct reclaim *r)
 static bool
 item_sweep_locked(struct store_ctx *c, struct slab_class *k, struct item *it, enum removal why)
 {
-    uint32_t seen = item_seen(it);
+    uint32_t meta = item_meta(it), seen = item_age_seen(&c->store->age, it, meta);
     bool dead = item_is_dead(c, it);
     /* Without the crawler, a background pass only renews the age stamps. */
     bool frees = why != REMOVE_DEAD_CRAWLER || TUNED(c->store, crawler);
+    struct item_lock g;
 
     if (dead && frees && evict_dead(c, k, it, why)) {
         return true;
     }
-    reclaim_note(c->store, it, dead ? c->sec : item_ext(it, item_meta(it)).expires);
-    if ((seen & STAMP_PRECISE) && item_age_idle_seconds(seen, c->sec) >= REVIEW_SECONDS) {
-        (void)atomic_compare_exchange_strong(&it->seen, &seen, item_age_plain(seen, c->sec));
+    reclaim_note(c->store, it, dead ? c->sec : item_ext(it, meta).expires);
+    if (!(meta & ITEM_SHORT) && (seen & STAMP_PRECISE) &&
+        item_age_idle_seconds(seen, c->sec) >= REVIEW_SECONDS && item_lock_try(c->store, it, &g)) {
+        seen = item_age_seen(&c->store->age, it, g.meta);
+        item_age_set_seen(&c->store->age, it, g.meta, item_age_plain(seen, c->sec));
+        item_unlock(&g);
     }
     return false;
 }
@@ -148,7 +152,7 @@ slice_sweep(struct store_ctx *c, struct reclaim *r, enum removal why, struct ite
         struct item *it = (struct item *)(void *)(start + (size_t)r->chunk++ * k->chunk);
 
         __builtin_prefetch((char *)it + 8 * k->chunk);
-        if (meta_kind(item_meta(it)) == ITEM_LINKED) {
+        if (item_kind(it) == ITEM_LINKED) {
             items++;
             dead[count] = it;
             count += item_sweep_locked(c, k, it, why);

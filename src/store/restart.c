@@ -31,7 +31,7 @@ shape_of(const struct store *s, struct restart_shape *ret)
     const struct slab_class_table *t = &s->slab.table;
 
     *ret = (struct restart_shape){
-        .format = RESTART_FORMAT_PLAIN,
+        .format = RESTART_FORMAT,
         .first = s->slab.first,
         .memory_limit = s->config.memory_limit,
         .item_size_max = s->config.item_size_max,
@@ -165,24 +165,31 @@ keep_begin(struct store *s, struct err_detail *d)
     return vm_sync_file(k, sizeof *k) ? ERR_OK : err_set(d, ERR_IO, "cannot write to the file");
 }
 
-/* Without its dictionary, a compressed item is dropped as damaged. */
-static void
-take_up_dictionaries(struct store_ctx *c, uint64_t file_bytes)
+/* Returns what follows the last page. */
+static struct slice
+trailer_of(struct store *s, uint64_t file_bytes)
 {
-    struct arena *a = &c->store->slab.arena;
-    size_t at = (size_t)store_keep(c->store)->pages << c->store->slab.page_shift;
-    size_t end = at + DICTIONARY_IDS * (size_t)DICTIONARY_BYTES_MAX;
+    size_t at = (size_t)store_keep(s)->pages << s->slab.page_shift;
+    size_t end = at + sizeof s->age.table + DICTIONARY_IDS * (size_t)DICTIONARY_BYTES_MAX;
 
     end = end < file_bytes ? end : (size_t)file_bytes;
-    if (arena_commit(a, end)) {
-        dictionary_load(c, slice_of(a->base + at, end - at));
-    }
+    return slice_of(s->slab.arena.base + at, arena_commit(&s->slab.arena, end) ? end - at : 0);
 }
 
-/* file_bytes is 0 if the file has no dictionaries. */
+/* Without the table, SHORT items count as lately used.  Returns the rest of the trailer. */
+static struct slice
+take_up_stamps(struct store *s, struct slice trailer)
+{
+    size_t bytes = trailer.len < sizeof s->age.table ? trailer.len : sizeof s->age.table;
+
+    item_age_resume(&s->age, bytes == sizeof s->age.table ? (const void *)trailer.ptr : NULL,
+                    store_keep(s)->seconds);
+    return slice_of(trailer.ptr + bytes, trailer.len - bytes);
+}
+
 static err_t
-take_up(struct store *s, uint64_t file_bytes, struct metrics *metrics, struct store_adopted *ret,
-        struct err_detail *d)
+take_up(struct store *s, uint32_t format, struct slice trailer, struct metrics *metrics,
+        struct store_adopted *ret, struct err_detail *d)
 {
     const struct restart_header *k = store_keep(s);
     err_t e = slab_take_up(&s->slab, k->class_of, k->pages, k->granted, d);
@@ -192,15 +199,18 @@ take_up(struct store *s, uint64_t file_bytes, struct metrics *metrics, struct st
     }
     ret->until = (k->epoch + k->seconds) * USEC_PER_SEC;
     take_up_clocks(s, k);
+    if (format > RESTART_FORMAT_LONG) {
+        trailer = take_up_stamps(s, trailer);
+    }
     hashtable_expect(&s->table, k->keys);
     struct store_ctx *c = store_ctx_new(s, metrics);
     if (c == NULL) {
         return err_set(d, ERR_NOMEM, "out of memory for reading the file");
     }
-    if (file_bytes != 0) {
-        take_up_dictionaries(c, file_bytes);
+    if (format > RESTART_FORMAT_PLAIN) { /* without its dictionary, an item is dropped as damaged */
+        dictionary_load(c, trailer);
     }
-    e = restart_items_load(c, k, file_bytes != 0, ret, d);
+    e = restart_items_load(c, k, format, ret, d);
     store_ctx_free(c);
     return e;
 }
@@ -227,10 +237,10 @@ store_restart(struct store *s, uint64_t file_bytes, struct metrics *metrics,
     if (!ret->warm && !arena_empty(a, front)) {
         return err_set(d, ERR_IO, "it cannot be emptied");
     }
-    bool is_plain = store_keep(s)->shape.format == RESTART_FORMAT_PLAIN;
+    uint32_t format = store_keep(s)->shape.format;
     e = keep_begin(s, d);
     if (!e && ret->warm) {
-        e = take_up(s, is_plain ? 0 : file_bytes, metrics, ret, d);
+        e = take_up(s, format, trailer_of(s, file_bytes), metrics, ret, d);
     }
     return !e && s->config.preallocate ? slab_preallocate(&s->slab, s->config.is_stopping, d) : e;
 }
@@ -271,14 +281,12 @@ store_save(struct store *s, struct err_detail *d)
     }
     assert(s->config.in_file && k->sum == 0);
     keep_fill(s, k);
-    size_t more = dictionary_saved_bytes(s);
-    if (more > 0) {
-        arena_hope(&s->slab.arena);
-        k->shape.format = RESTART_FORMAT;
-        if (arena_commit(&s->slab.arena, bytes + more)) { /* or only the plain items return */
-            dictionary_save(s, s->slab.arena.base + bytes);
-            bytes += more;
-        }
+    size_t more = sizeof s->age.table + dictionary_saved_bytes(s);
+    arena_hope(&s->slab.arena);
+    if (arena_commit(&s->slab.arena, bytes + more)) { /* or only the plain items return */
+        memcpy(s->slab.arena.base + bytes, &s->age.table, sizeof s->age.table);
+        dictionary_save(s, s->slab.arena.base + bytes + sizeof s->age.table);
+        bytes += more;
     }
     /* Sync the data before the checksum, in case the power fails. */
     if (vm_sync_file(k, bytes)) {

@@ -2,16 +2,17 @@
  * restart.h - defines the header of the memory file for warm restarts.
  *
  * The file holds a struct restart_header, one byte per page and, from the next page boundary, the
- * arena. If items are compressed, their dictionaries follow the last page (dictionary_save()).
+ * arena. After the last page follow a struct item_age_table and the dictionaries
+ * (dictionary_save()), if there was room for them.
  * `sum` is 0 while the file is in use, so it is rejected after a crash. Private to store/.
  */
 #pragma once
 #include "store/store_impl.h"
 
-/* Increase on any change of the file's layout, including slab/item.h. */
-#define RESTART_FORMAT 2u
-/* Without compressed items.  Written whenever possible, so that an older release can read it. */
-#define RESTART_FORMAT_PLAIN 1u
+/* Increase on any change of the file's layout, including slab/item.h.  Older formats are read. */
+#define RESTART_FORMAT       3u
+#define RESTART_FORMAT_LONG  2u /* no SHORT items and no table; other places for meta's bits */
+#define RESTART_FORMAT_PLAIN 1u /* no compressed items either */
 #define RESTART_MAGIC  UINT64_C(0x656c69662d70616d) /* "map-file" in little-endian */
 
 /* Parameters that must match for a warm restart. */
@@ -54,7 +55,7 @@ restart_bytes(size_t pages)
 
 /* restart_items.c */
 /* Links the valid items in the pages, which already have their classes, and frees all other
- * chunks. keep: the file's header.  may_be_compressed: its format is not the plain one. */
+ * chunks. keep: the file's header.  format: that of the items. */
 MUST_CHECK err_t restart_items_load(struct store_ctx *c, const struct restart_header *keep,
-                                    bool may_be_compressed, struct store_adopted *ret,
+                                    uint32_t format, struct store_adopted *ret,
                                     struct err_detail *d);

@@ -20,7 +20,7 @@ struct adoption {
     struct store_ctx *ctx;
     uint64_t version;  /* no item's is greater */
     uint32_t seconds;  /* store second in which the file was saved */
-    bool may_be_compressed;
+    uint32_t format;
     uint64_t *claimed; /* a bit for each grain of the arena in which a piece of an item begins */
     size_t claimed_bytes;
     struct {
@@ -89,7 +89,7 @@ pieces_are_sound(const struct slab *s, const struct item *it, uint32_t size)
     while (h != 0) {
         uint32_t chunk, n;
         const struct item *piece = chunk_find(s, h, &chunk);
-        if (piece == NULL || meta_kind(item_meta(piece)) != ITEM_PIECE ||
+        if (piece == NULL || item_kind(piece) != ITEM_PIECE ||
             item_load_word(piece, 16) != owner) {
             return false;
         }
@@ -139,6 +139,7 @@ item_is_sound(const struct adoption *a, const struct item *it, uint32_t chunk)
     uint64_t version = item_load_version(it);
 
     if (key_len == 0 || key_len > KEY_MAX || version == 0 || version > a->version ||
+        ((meta & ITEM_SHORT) && !item_may_be_short(key_len, item_size(it, meta))) ||
         ((meta & ITEM_TOMBSTONE) && s->config.tombstone_life == 0)) {
         return false;
     }
@@ -151,16 +152,16 @@ item_is_sound(const struct adoption *a, const struct item *it, uint32_t chunk)
 static void
 item_refresh(const struct adoption *a, struct item *it)
 {
-    uint32_t meta = item_meta(it), seen = item_seen(it);
+    uint32_t meta = item_meta(it), seen = atomic_load_explicit(&it->seen, memory_order_relaxed);
 
     if (meta & ITEM_IS_BIG) {
         atomic_store_explicit(&item_big(it)->refs, 1, memory_order_relaxed);
     }
-    if (item_age_plain(seen, a->seconds) != seen) {
-        item_set_seen(it, item_age_plain(seen, a->seconds));
+    if (!(meta & ITEM_SHORT) && item_age_plain(seen, a->seconds) != seen) {
+        atomic_store_explicit(&it->seen, item_age_plain(seen, a->seconds), memory_order_relaxed);
     }
     if ((meta & ITEM_TEMP) && item_ext(it, meta).expires == 0) {
-        item_set_meta(it, meta & ~ITEM_TEMP);
+        item_change_bits(it, ITEM_TEMP, 0);
     }
 }
 
@@ -168,19 +169,18 @@ item_refresh(const struct adoption *a, struct item *it)
  */
 
 /* The slot of another item with the same key, or NULL: there is one only in a damaged file. */
-static _Atomic uint64_t *
+static _Atomic uint32_t *
 twin_find(const struct store *s, struct bucket *b, const struct item *it, uint64_t hash)
 {
     uint32_t meta = item_meta(it);
     struct slice key = slice_of((const char *)it + meta_key_at(meta), meta_key_len(meta));
 
     for (; b != NULL; b = bucket_next(&s->table, b)) {
-        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
-            uint64_t v = slot_load(&b->slot[i]);
-            if (v == 0 || v >> SLOT_TAG_SHIFT != hash >> SLOT_TAG_SHIFT) {
+        for (unsigned i = 0; i < HASHTABLE_SLOTS; i++) {
+            if (bucket_tag(b, i) != slot_tag_of(hash)) {
                 continue;
             }
-            const struct item *other = slab_item(&s->slab, v & SLOT_HANDLE_MASK);
+            const struct item *other = slab_item(&s->slab, bucket_handle(b, i));
             uint32_t theirs = item_meta(other);
             if (meta_key_len(theirs) == key.len && item_key_is(other, meta_key_at(theirs), key)) {
                 return &b->slot[i];
@@ -202,10 +202,10 @@ item_account(struct store_ctx *c, const struct item *it, int sign)
 
 /* Unlinks a duplicate. */
 static void
-twin_drop(struct adoption *a, struct bucket *b, _Atomic uint64_t *slot)
+twin_drop(struct adoption *a, struct bucket *b, _Atomic uint32_t *slot)
 {
     struct store_ctx *c = a->ctx;
-    struct item *it = slab_item(&c->store->slab, slot_load(slot) & SLOT_HANDLE_MASK);
+    struct item *it = slab_item(&c->store->slab, slot_handle(slot));
 
     hashtable_remove(&c->store->table, b, slot);
     item_account(c, it, -1);
@@ -220,11 +220,11 @@ item_link(struct adoption *a, struct item *it, uint64_t hash)
     struct store_ctx *c = a->ctx;
     struct store *s = c->store;
     struct bucket *b = hashtable_bucket(&s->table, hash);
-    _Atomic uint64_t *twin = twin_find(s, b, it, hash);
+    _Atomic uint32_t *twin = twin_find(s, b, it, hash);
     uint32_t meta = item_meta(it);
 
     if (twin != NULL) {
-        const struct item *other = slab_item(&s->slab, slot_load(twin) & SLOT_HANDLE_MASK);
+        const struct item *other = slab_item(&s->slab, slot_handle(twin));
         a->lost++;
         if (item_load_version(other) >= item_load_version(it)) {
             return false;
@@ -252,19 +252,40 @@ batch_link(struct adoption *a)
     a->waiting = 0;
 }
 
-/* -- the two walks ------------------------------------------------------------------------------
+/* -- the walks ----------------------------------------------------------------------------------
  */
+
+/*
+ * Converts a chunk of format 1 or 2.  There `seen` comes first, and the other word is
+ *
+ *     lengths 20 | enum item_kind 2 | layout 4 | binary key | marks 3 | compressed | temporary
+ *
+ * In format 1, the bit for "compressed" meant something else.
+ */
+static void
+chunk_convert(struct adoption *a, struct item *it)
+{
+    uint32_t seen = item_load_meta(it), old = atomic_load_explicit(&it->seen, memory_order_relaxed);
+    uint32_t kind = old >> 20 & 3, meta = old & 0xfffff;
+
+    if (kind == ITEM_LINKED) {
+        meta |= ITEM_IS_LINKED | (old << 1 & (ITEM_LAYOUT | ITEM_MARKS)) |
+                (old >> 26 & 1 ? ITEM_KEY_BINARY : 0) | (old >> 31 ? ITEM_TEMP : 0) |
+                (old >> 30 & 1 && a->format > RESTART_FORMAT_PLAIN ? ITEM_COMPRESSED : 0);
+    } else {
+        meta = kind == ITEM_PIECE ? meta | PIECE_MARK : 0;
+    }
+    item_store_meta(it, meta);
+    atomic_store_explicit(&it->seen, seen, memory_order_relaxed);
+}
 
 static void
 chunk_link(struct adoption *a, struct item *it)
 {
     const struct slab *s = &a->ctx->store->slab;
 
-    if (meta_kind(item_meta(it)) != ITEM_LINKED) {
+    if (item_kind(it) != ITEM_LINKED) {
         return;
-    }
-    if ((item_meta(it) & ITEM_COMPRESSED) && !a->may_be_compressed) {
-        item_set_meta(it, item_meta(it) & ~(uint32_t)ITEM_COMPRESSED);
     }
     if (!item_is_sound(a, it, s->classes[slab_class_of(s, it)].chunk)) {
         a->lost++;
@@ -288,7 +309,7 @@ chunk_link(struct adoption *a, struct item *it)
 static void
 chunk_sweep(struct adoption *a, struct item *it)
 {
-    enum item_kind kind = meta_kind(item_meta(it));
+    enum item_kind kind = item_kind(it);
 
     if (kind != ITEM_LINKED && !(kind == ITEM_PIECE && piece_is_claimed(a, it))) {
         slab_wipe(it);
@@ -314,14 +335,14 @@ walk_pages(struct adoption *a, void (*each)(struct adoption *a, struct item *it)
 }
 
 err_t
-restart_items_load(struct store_ctx *c, const struct restart_header *keep, bool may_be_compressed,
+restart_items_load(struct store_ctx *c, const struct restart_header *keep, uint32_t format,
                    struct store_adopted *ret, struct err_detail *d)
 {
     const struct slab *s = &c->store->slab;
     struct adoption a = { .ctx = c,
                           .version = keep->version,
                           .seconds = keep->seconds,
-                          .may_be_compressed = may_be_compressed };
+                          .format = format };
     size_t grains = ((size_t)s->fresh << s->page_shift) / GRAIN;
 
     /* Little of it is touched: only pieces need it. */
@@ -330,6 +351,9 @@ restart_items_load(struct store_ctx *c, const struct restart_header *keep, bool 
     if (a.claimed == NULL || !vm_commit(a.claimed, a.claimed_bytes)) {
         vm_release(a.claimed, a.claimed_bytes);
         return err_set(d, ERR_NOMEM, "out of memory for reading the file");
+    }
+    if (format <= RESTART_FORMAT_LONG) {
+        walk_pages(&a, chunk_convert);
     }
     walk_pages(&a, chunk_link);
     batch_link(&a);

@@ -105,8 +105,8 @@ bucket_before(struct store_ctx *c, struct bucket *b, unsigned n, struct shown *r
     unsigned number = 0;
 
     for (unsigned at = 1; b != NULL; b = bucket_next(&s->table, b)) {
-        for (int i = 0; i < HASHTABLE_SLOTS && at < n; i++, at++) {
-            uint64_t handle = slot_load(&b->slot[i]) & SLOT_HANDLE_MASK;
+        for (unsigned i = 0; i < HASHTABLE_SLOTS && at < n; i++, at++) {
+            uint64_t handle = bucket_handle(b, i);
             if (handle != 0) {
                 found = handle;
                 number = at;
@@ -192,8 +192,8 @@ scan_prefetch(const struct store *s, uint64_t index)
     }
     __builtin_prefetch(bucket_next(t, b + AHEAD));
     for (int links = 0; b != NULL && links < LINKS_AHEAD; links++, b = bucket_next(t, b)) {
-        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
-            uint64_t handle = slot_load(&b->slot[i]) & SLOT_HANDLE_MASK;
+        for (unsigned i = 0; i < HASHTABLE_SLOTS; i++) {
+            uint64_t handle = bucket_handle(b, i);
 
             if (handle != 0) {
                 const char *it = (const char *)slab_item(&s->slab, handle);

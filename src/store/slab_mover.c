@@ -90,8 +90,7 @@ item_rescue(struct store_ctx *c, struct slab_class *k, struct item_lock *g, cons
     }
     chunk_copy(to, g->it, item_chunk_bytes(g->it, g->meta));
     pieces_set_owner(s, to);
-    uint64_t v = slot_load(g->slot) & ~SLOT_HANDLE_MASK;
-    atomic_store_explicit(g->slot, v | slab_handle(&s->slab, to), memory_order_relaxed);
+    slot_set_handle(g->slot, slab_handle(&s->slab, to));
     reclaim_note(s, to, item_ext(to, g->meta).expires);
     if (!(g->meta & ITEM_COMPRESSED)) {
         slab_note_plain(&s->slab, to);
@@ -174,7 +173,7 @@ chunk_clear_piece(struct store_ctx *c, struct slab_class *k, struct item *piece,
         move_is_busy(c, m, BUSY_WRITER);
         return;
     }
-    bool mine = meta_kind(item_meta(piece)) == ITEM_PIECE &&
+    bool mine = item_kind(piece) == ITEM_PIECE &&
                 slab_item(&s->slab, item_load_word(piece, 16)) == owner;
     if (!mine || item_lock_is_pinned(&g)) {
         item_unlock(&g);
@@ -214,7 +213,7 @@ slab_mover_walk(struct store_ctx *c, struct move *m, unsigned budget)
         struct item *it =
             (struct item *)(void *)(slab_page_start(s, m->page) + (size_t)m->next_chunk * k->chunk);
         __builtin_prefetch((char *)it + 4 * k->chunk);
-        switch (meta_kind(item_meta(it))) {
+        switch (item_kind(it)) {
         case ITEM_LINKED:
             chunk_clear_item(c, k, it, m);
             break;

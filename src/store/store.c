@@ -9,7 +9,7 @@
 #define DEFAULT_PAGE     (64u << 10)
 #define IS_64_BIT        (SIZE_MAX > UINT32_MAX)
 #define RESERVE_MIN      ((size_t)1 << (IS_64_BIT ? 34 : 29)) /* room for cache_memlimit to grow */
-#define BYTES_PER_KEY    UINT64_C(12)         /* of a table as full as it gets before it grows */
+#define BYTES_PER_KEY    UINT64_C(10)         /* of a table as full as it gets before it grows */
 #define BYTES_PER_BUCKET 128 /* of arena, at the least: 32-byte chunks, five or six to a bucket */
 #define BYTES_PER_ITEM   96  /* ... usually, with its key and value */
 #define SKETCH_SHARE     256u /* of the memory limit, on top of it */
@@ -284,16 +284,15 @@ store_prefetch_bucket(const struct store *s, uint64_t hash)
 void
 store_prefetch_item(const struct store *s, uint64_t hash)
 {
-    uint64_t tag = hash >> SLOT_TAG_SHIFT;
+    uint8_t tag = slot_tag_of(hash);
     const struct bucket *b = hashtable_bucket(&s->table, hash);
 
     /* Few items are beyond the first overflow bucket. */
     for (int links = 0; b != NULL && links < 2; b = bucket_next(&s->table, b), links++) {
-#pragma GCC unroll 8
-        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
-            uint64_t v = slot_load(&b->slot[i]);
-            if (v >> SLOT_TAG_SHIFT == tag) {
-                const char *it = (const char *)slab_item(&s->slab, v & SLOT_HANDLE_MASK);
+#pragma GCC unroll 9
+        for (unsigned i = 0; i < HASHTABLE_SLOTS; i++) {
+            if (bucket_tag(b, i) == tag) {
+                const char *it = (const char *)slab_item(&s->slab, bucket_handle(b, i));
                 /* Not every processor fetches the next line by itself, and small items lie across
                  * two or three. */
                 __builtin_prefetch(it);
@@ -387,7 +386,7 @@ shrink_tick(struct store_ctx *c, unsigned budget)
     size_t limit = atomic_load_explicit(&s->slab.limit, memory_order_relaxed);
     size_t bytes = atomic_load_explicit(&t->bytes, memory_order_relaxed);
     uint64_t target = hashtable_shrink_target(t, UINT64_C(1) << hash_power_of(&s->config, limit));
-    size_t needed = (size_t)(target * HASHTABLE_SLOTS * BYTES_PER_KEY);
+    size_t needed = (size_t)(target * HASHTABLE_LOAD * BYTES_PER_KEY);
     bool wanted = target != 0 && bytes > limit / TABLE_SHARE && bytes > needed;
 
     /* No item is evicted for memory that the table is about to give back. */
@@ -423,6 +422,7 @@ store_tick(struct store_ctx *c, unsigned budget)
     }
     evict_rank_tick(c);
     bool shrinks = shrink_tick(c, budget), evicts = evict_count_tick(c, budget);
+    bool reviews = item_age_review(&c->store->age, &c->store->slab, budget);
     usec_t walk = expire_tick(c, budget), move = slab_automove_tick(c, budget);
-    return shrinks || evicts ? 0 : walk < move ? walk : move;
+    return shrinks || evicts || reviews ? 0 : walk < move ? walk : move;
 }

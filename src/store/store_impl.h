@@ -267,8 +267,9 @@ void store_count_key(struct store_ctx *c, int delta);
 void store_add_tally(struct store_class_stats *to, const struct store_ctx *c, unsigned id);
 
 /* txn.c */
-/* Takes over a private item and links it in place of the old one. False: the table is full. */
-bool store_link(struct store_txn *t, struct item **item);
+/* Takes over a private item and links it in place of the old one. False: the table is full.
+ * frequency: its reads so far, up to SEEN_FREQ_MASK. */
+bool store_link(struct store_txn *t, struct item **item, uint32_t frequency);
 /* Returns the value of t->old, which must not be BIG.  Valid until that changes or is unlocked. */
 struct slice store_old_value(const struct store_txn *t);
 /* Unlinks the key's item or tombstone; leaves no tombstone. */
@@ -317,6 +318,8 @@ void chunk_give(struct store_ctx *c, struct item *chunk);
 void item_release(struct store_ctx *c, struct item *it);
 /* Returns the item's size in memcached, which -I and classic tables use. */
 size_t store_classic_size(const struct store *s, const struct store_spec *spec);
+/* Returns the bytes of header, key and value of such an item. */
+size_t item_spec_bytes(const struct store *s, const struct store_spec *spec);
 /* A private item with the layout bits `layout` at least; fields zero but the key. */
 struct item *item_make(struct store_ctx *c, const struct store_spec *spec, uint32_t layout);
 /* The same, but pieces are left to store_extend(). */
@@ -381,7 +384,7 @@ void evict_to_count(struct store_ctx *c, uint8_t class_id);
 /* Evicts up to budget items after items_max was lowered.  Returns true if there is more to do. */
 bool evict_count_tick(struct store_ctx *c, unsigned budget);
 /* Takes an item out of the table and the counts.  Bucket locked. */
-void evict_unlink(struct store_ctx *c, struct item *it, struct bucket *b, _Atomic uint64_t *slot);
+void evict_unlink(struct store_ctx *c, struct item *it, struct bucket *b, _Atomic uint32_t *slot);
 
 /* event.c */
 /* A relaxed load. */

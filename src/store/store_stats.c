@@ -153,7 +153,8 @@ census_take_locked(struct store *s, const struct slab_class *k, uint64_t chunks,
         if (it == NULL || (item_meta(it) & (ITEM_TOMBSTONE | ITEM_TEMP))) {
             continue;
         }
-        uint32_t seen = item_seen(it), idle = item_age_idle_seconds(seen, now);
+        uint32_t seen = item_age_seen(&s->age, it, item_meta(it));
+        uint32_t idle = item_age_idle_seconds(seen, now);
         uint32_t reads = (seen & SEEN_FREQ_MASK) < 2 ? seen & SEEN_FREQ_MASK : 2;
         n->items[reads]++;
         n->idle[reads] = idle > n->idle[reads] ? idle : n->idle[reads];

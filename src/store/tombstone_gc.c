@@ -181,8 +181,8 @@ bucket_purge_one(struct store_ctx *c, struct bucket *first)
     struct store *s = c->store;
 
     for (struct bucket *b = first; b != NULL; b = bucket_next(&s->table, b)) {
-        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
-            uint64_t handle = slot_load(&b->slot[i]) & SLOT_HANDLE_MASK;
+        for (unsigned i = 0; i < HASHTABLE_SLOTS; i++) {
+            uint64_t handle = bucket_handle(b, i);
             struct item *it = handle != 0 ? slab_item(&s->slab, handle) : NULL;
             if (it != NULL && meta_is_deletion(item_meta(it)) && item_is_dead(c, it)) {
                 tombstone_gc_note_item(c, it);

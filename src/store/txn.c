@@ -13,16 +13,15 @@ static void
 txn_find(struct store_txn *t)
 {
     const struct store *s = t->ctx->store;
-    uint64_t tag = t->hash >> SLOT_TAG_SHIFT;
+    uint8_t tag = slot_tag_of(t->hash);
 
     for (struct bucket *b = t->bucket; b != NULL; b = bucket_next(&s->table, b)) {
-#pragma GCC unroll 8
-        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
-            uint64_t v = slot_load(&b->slot[i]);
-            if (v >> SLOT_TAG_SHIFT != tag || (v & SLOT_HANDLE_MASK) == 0) {
+#pragma GCC unroll 9
+        for (unsigned i = 0; i < HASHTABLE_SLOTS; i++) {
+            if (bucket_tag(b, i) != tag) {
                 continue;
             }
-            struct item *it = slab_item(&s->slab, v & SLOT_HANDLE_MASK);
+            struct item *it = slab_item(&s->slab, bucket_handle(b, i));
             uint32_t meta = item_meta(it);
             if (meta_key_len(meta) == t->key.len && item_key_is(it, meta_key_at(meta), t->key)) {
                 t->slot = &b->slot[i];
@@ -78,7 +77,7 @@ store_lock_fields(struct store_ctx *c, struct slice key, uint64_t hash, struct s
     } else if (t->found != STORE_MISS) { /* a tombstone stays until it expires */
         if (item_meta(t->raw) & ITEM_TOMBSTONE) {
             t->found = STORE_MISS;
-        } else if (!(item_seen(t->raw) & SEEN_FETCHED) && t->found == STORE_EXPIRED) {
+        } else if (!(item_reads(t->raw) & SEEN_FETCHED) && t->found == STORE_EXPIRED) {
             metric_add(c->metrics, M_EXPIRED_UNFETCHED, 1);
         }
         tombstone_gc_note_item(c, t->raw);
@@ -150,30 +149,32 @@ txn_count_reclaimed(struct store_txn *t, const struct item *it)
     metric_add(t->ctx->metrics, M_WRITER_RECLAIMED, 1);
 }
 
-/* Puts a private item where the key's slot is, or into a new one.  False: no room in the table. */
+/* Puts a private item where the key's slot is, or into a new one.  Drops it and returns false if
+ * the table has no room. */
 static bool
-txn_link(struct store_txn *t, struct item *it)
+txn_link(struct store_txn *t, struct item *it, uint32_t seen)
 {
     struct store_ctx *c = t->ctx;
     struct store *s = c->store;
     struct item *raw = t->raw;
     uint64_t handle = slab_handle(&s->slab, it);
-    uint32_t had = t->old != NULL ? t->hit.size : 0;
+    uint32_t had = t->old != NULL ? t->hit.size : 0, meta = item_meta(it);
 
-    assert(!meta_grows(item_meta(it))); /* readers trust the chain to reach to the value's end */
+    assert(!(meta & ITEM_IS_LINKED) && meta_key_len(meta) == t->key.len);
+    assert(!meta_grows(meta)); /* readers trust the chain to reach to the value's end */
     if (raw != NULL) {
-        uint64_t tag = slot_load(t->slot) & ~SLOT_HANDLE_MASK;
-        atomic_store_explicit((_Atomic uint64_t *)t->slot, tag | handle, memory_order_relaxed);
+        slot_set_handle(t->slot, handle);
         item_count(c, raw, -1);
         uint32_t was = item_meta(raw);
         if (__builtin_expect(was & ITEM_COMPRESSED, 0)) {
             had = item_chunk_bytes(raw, was);
         }
-        item_set_meta(raw, meta_with_kind(was, ITEM_PRIVATE));
+        item_change_bits(raw, ITEM_IS_LINKED, 0);
         item_release(c, raw);
     } else {
         t->slot = hashtable_insert(&s->table, t->bucket, t->hash, handle);
         if (t->slot == NULL) {
+            store_drop(c, it);
             return false;
         }
         store_count_key(c, 1);
@@ -181,10 +182,10 @@ txn_link(struct store_txn *t, struct item *it)
             txn_count_reclaimed(t, it);
         }
     }
-    uint32_t meta = meta_with_kind(item_meta(it), ITEM_LINKED);
     uint32_t expires = item_ext(it, meta).expires;
     bool temporary = evict_is_temporary(c, expires) && !(meta & ITEM_TOMBSTONE);
-    item_set_meta(it, meta | (temporary ? ITEM_TEMP : 0));
+    meta |= ITEM_IS_LINKED | (temporary ? ITEM_TEMP : 0);
+    item_age_set_seen(&s->age, it, meta, seen);
     item_count(c, it, 1);
     slab_note_plain(&s->slab, it);
     if (expires != 0) {
@@ -196,7 +197,7 @@ txn_link(struct store_txn *t, struct item *it)
     if (meta & ITEM_TOMBSTONE) {
         evict_rank_note_absent(c, t->hash, false);
     } else {
-        evict_rank_note_access(c, t->hash, t->hit.size, item_seen(it), false);
+        evict_rank_note_access(c, t->hash, t->hit.size, seen, false);
         if (t->hit.size > had) {
             evict_rank_note_growth(c, t->hit.size - had);
         }
@@ -208,18 +209,13 @@ txn_link(struct store_txn *t, struct item *it)
 }
 
 bool
-store_link(struct store_txn *t, struct item **item)
+store_link(struct store_txn *t, struct item **item, uint32_t frequency)
 {
+    struct store_ctx *c = t->ctx;
     struct item *it = *item;
 
     *item = NULL;
-    item_set_seen(it, item_age_stamp(&t->ctx->store->age, t->ctx->sec) |
-                          (item_seen(it) & SEEN_FREQ_MASK));
-    if (!txn_link(t, it)) {
-        store_drop(t->ctx, it);
-        return false;
-    }
-    return true;
+    return txn_link(t, it, item_age_stamp(&c->store->age, c->sec) | frequency);
 }
 
 void
@@ -236,15 +232,12 @@ store_publish(struct store_txn *t, struct item **item)
     struct store_ctx *c = t->ctx;
     struct item *it = *item;
     uint64_t v = store_next_version(c, t->raw != NULL ? item_load_version(t->raw) : 0);
-    uint32_t freq = t->old != NULL ? item_seen(t->old) & SEEN_FREQ_MASK : 0;
+    uint32_t freq = t->old != NULL ? item_reads(t->old) & SEEN_FREQ_MASK : 0;
 
     *item = NULL;
-    assert(meta_kind(item_meta(it)) == ITEM_PRIVATE && meta_key_len(item_meta(it)) == t->key.len);
     item_store_version(it, v);
-    item_set_seen(it, item_age_stamp(&c->store->age, c->sec) | freq);
     metric_add(c->metrics, M_TOTAL_ITEMS, 1);
-    if (!txn_link(t, it)) {
-        store_drop(c, it);
+    if (!txn_link(t, it, item_age_stamp(&c->store->age, c->sec) | freq)) {
         return 0;
     }
     t->changed = true;
@@ -262,11 +255,7 @@ txn_reshape(struct store_txn *t, uint32_t layout)
         return false;
     }
     item_store_version(it, version);
-    if (!txn_link(t, it)) {
-        store_drop(t->ctx, it);
-        return false;
-    }
-    return true;
+    return txn_link(t, it, item_age_seen(&t->ctx->store->age, t->old, item_meta(t->old)));
 }
 
 /* Gives the old item these layout bits. Returns false if out of memory. */
@@ -395,10 +384,9 @@ txn_bury(struct store_txn *t)
     uint64_t v = store_next_version(c, t->raw != NULL ? item_load_version(t->raw) : 0);
 
     if (it != NULL) {
-        item_set_meta(it, item_meta(it) | ITEM_TOMBSTONE);
+        item_change_bits(it, 0, ITEM_TOMBSTONE);
         item_store_version(it, v);
-        item_set_seen(it, 0);
-        if (store_link(t, &it)) {
+        if (store_link(t, &it, 0)) {
             return;
         }
     }
@@ -447,7 +435,7 @@ store_set_expiry(struct store_txn *t, uint32_t expires)
     item_set_ext(t->old, item_meta(t->old), x);
     t->changed = true;
     if ((item_meta(t->old) & ITEM_TEMP) && !evict_is_temporary(t->ctx, expires)) {
-        item_set_meta(t->old, item_meta(t->old) & ~ITEM_TEMP);
+        item_change_bits(t->old, ITEM_TEMP, 0);
         tally_add(&t->ctx->tallies[t->hit.class_id].items_temp, -1);
     }
     reclaim_note(t->ctx->store, t->old, expires);
@@ -459,10 +447,8 @@ void
 store_mark(struct store_txn *t, bool stale, bool win_sent)
 {
     assert(t->bucket != NULL && t->old != NULL);
-    uint32_t meta = item_meta(t->old) & ~(uint32_t)(ITEM_STALE | ITEM_WIN_SENT);
-
-    meta |= (stale ? (uint32_t)ITEM_STALE : 0) | (win_sent ? (uint32_t)ITEM_WIN_SENT : 0);
-    item_set_meta(t->old, meta);
+    item_change_bits(t->old, ITEM_STALE | ITEM_WIN_SENT,
+                     (stale ? (uint32_t)ITEM_STALE : 0) | (win_sent ? (uint32_t)ITEM_WIN_SENT : 0));
     t->changed = true;
     t->hit.stale = stale;
     t->hit.win_sent = win_sent;

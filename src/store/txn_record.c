@@ -8,7 +8,7 @@
 void
 store_describe(const struct store *s, const struct item *it, struct store_record *ret)
 {
-    uint32_t meta = item_meta(it), seen = item_seen(it);
+    uint32_t meta = item_meta(it), seen = item_age_seen(&s->age, it, meta);
     struct item_ext x = item_ext(it, meta);
 
     *ret = (struct store_record){
@@ -84,7 +84,7 @@ store_txn_record(struct store_txn *t, struct store_record *ret)
         .only_over = false,
         .as_of = 0,
         .own_floor = false,
-        .frequency = item_seen(it) & SEEN_FREQ_MASK,
+        .frequency = item_reads(it) & SEEN_FREQ_MASK,
         .accessed = 0,
         .size = 0,
         .fetched = false,
@@ -117,7 +117,7 @@ store_txn_record_plain(const struct store_txn *t, struct store_plain *ret)
         .key_len = meta_key_len(meta),
         .value_len = item_size(it, meta),
         .version = item_load_version(it),
-        .frequency = item_seen(it) & SEEN_FREQ_MASK,
+        .frequency = item_reads(it) & SEEN_FREQ_MASK,
     };
     return true;
 }

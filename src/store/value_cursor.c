@@ -18,7 +18,7 @@ value_cursor_init(struct value_cursor *v, const struct store *s, struct item *it
 {
     uint32_t meta = item_meta(item);
 
-    assert(meta_kind(meta) == ITEM_LINKED || meta_kind(meta) == ITEM_PRIVATE);
+    assert((meta & ITEM_IS_LINKED) || meta_kind(meta) == ITEM_PRIVATE);
     *v = (struct value_cursor){ .item = item, .chunk = item, .left = item_size(item, meta) };
     uint64_t piece = item_first_piece(item, meta);
     if (piece != 0) {
@@ -40,11 +40,10 @@ cursor_base(const struct value_cursor *v)
 static uint32_t
 cursor_chunk_bytes(const struct value_cursor *v)
 {
-    uint32_t meta = item_meta(v->item);
-
     if (is_piece(v)) {
         return piece_bytes(v->chunk);
     }
+    uint32_t meta = item_meta(v->item);
     return meta_grows(meta) ? 0 : item_size(v->item, meta);
 }
 

@@ -18,7 +18,7 @@ static void
 item_set_marks(struct store_ctx *c, struct item *it, uint32_t marks)
 {
     item_count(c, it, -1);
-    item_set_meta(it, (item_meta(it) & ~(uint32_t)ITEM_MARKS) | marks);
+    item_change_bits(it, ITEM_MARKS, marks);
     item_count(c, it, 1);
     slab_note_plain(&c->store->slab, it); /* the compressor skips unverified items */
 }

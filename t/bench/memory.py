@@ -16,7 +16,7 @@ import server  # noqa: E402
 NAME = "items in memory"
 MIB = 1024
 BOUND = 1.05 * MIB + 32
-SHAPES = [(20, 32, 1.60), (40, 200, 1.17), (20, 1024, 1.03)]  # key, value, least ratio of items
+SHAPES = [(20, 32, 1.70), (40, 200, 1.17), (20, 1024, 1.03)]  # key, value, least ratio of items
 
 
 def fill(settings, program, key, value):

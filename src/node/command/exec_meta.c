@@ -95,8 +95,10 @@ get_change(struct worker *w, const struct command *c, struct store_txn *t,
 {
     get_describe(w, &t->hit, r);
     if (before) {
+        uint32_t now = store_seconds(w->ctx);
+
         r->fetched = before->fetched;
-        r->idle = store_seconds(w->ctx) - before->accessed;
+        r->idle = now > before->accessed ? now - before->accessed : 0;
     }
     r->won = get_wins(w, c, &t->hit);
     if (exec_has(c, 'T')) {

@@ -7,7 +7,6 @@
 
 #define COMMIT_STEP                                                                                \
     16384u /* buckets made writable at a time: 1 MiB of address space; touched as used */
-#define FILL_PERCENT 100 /* of the slots, before a bucket is split */
 
 static void
 bytes_add(struct hashtable *t, size_t n)
@@ -19,7 +18,7 @@ bytes_add(struct hashtable *t, size_t n)
 static uint64_t
 start_count(uint64_t max, uint64_t keys)
 {
-    uint64_t count = keys * 100 / (HASHTABLE_SLOTS * FILL_PERCENT) + 1;
+    uint64_t count = keys / HASHTABLE_LOAD + 1;
 
     count = count < HASHTABLE_START ? HASHTABLE_START : count;
     return count < max / 2 ? count : max / 2;
@@ -170,13 +169,14 @@ hashtable_trylock(struct hashtable *t, uint64_t hash)
     return hash_trylock(t, hash);
 }
 
-_Atomic uint64_t *
+_Atomic uint32_t *
 hashtable_slot_of(const struct hashtable *t, struct bucket *b, uint64_t handle)
 {
     for (; b != NULL; b = bucket_next(t, b)) {
-#pragma GCC unroll 8
-        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
-            if ((slot_load(&b->slot[i]) & SLOT_HANDLE_MASK) == handle) {
+#pragma GCC unroll 9
+        for (unsigned i = 0; i < HASHTABLE_SLOTS; i++) {
+            if (atomic_load_explicit(&b->slot[i], memory_order_relaxed) == (uint32_t)handle &&
+                bucket_handle(b, i) == handle) {
                 return &b->slot[i];
             }
         }
@@ -206,8 +206,8 @@ hashtable_overflow_take(struct hashtable *t)
     spin_unlock(&t->overflow_lock);
     atomic_thread_fence(memory_order_release); /* as in chunk_take_free() */
     if (n != 0) {
-        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
-            atomic_store_explicit(&t->overflow[n].slot[i], 0, memory_order_relaxed);
+        for (unsigned i = 0; i < HASHTABLE_SLOTS; i++) {
+            bucket_store(&t->overflow[n], i, 0);
         }
         atomic_store_explicit(&t->overflow[n].next, 0, memory_order_relaxed);
     }
@@ -235,53 +235,39 @@ hashtable_overflow_give(struct hashtable *t, uint32_t n)
     }
 }
 
-static void
-slot_store(_Atomic uint64_t *slot, uint64_t hash, uint64_t handle)
-{
-    atomic_store_explicit(slot, hash >> SLOT_TAG_SHIFT << SLOT_TAG_SHIFT | handle,
-                          memory_order_relaxed);
-}
-
-_Atomic uint64_t *
+_Atomic uint32_t *
 hashtable_insert(struct hashtable *t, struct bucket *b, uint64_t hash, uint64_t handle)
 {
-    struct bucket *last = b;
-
     assert(handle != 0 && handle <= SLOT_HANDLE_MASK);
-    for (; b != NULL; last = b, b = bucket_next(t, b)) {
-#pragma GCC unroll 8
-        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
-            if (slot_load(&b->slot[i]) == 0) {
-                slot_store(&b->slot[i], hash, handle);
+    for (; b != NULL; b = bucket_next(t, b)) {
+#pragma GCC unroll 9
+        for (unsigned i = 0; i < HASHTABLE_SLOTS; i++) {
+            if (bucket_tag(b, i) == 0) {
+                bucket_store(b, i, (uint64_t)slot_tag_of(hash) << SLOT_TAG_SHIFT | handle);
                 return &b->slot[i];
             }
         }
-    }
-    uint32_t n = hashtable_overflow_take(t);
-    if (n == 0) {
-        return NULL;
-    }
-    atomic_store_explicit(&last->next, n, memory_order_relaxed);
-    slot_store(&t->overflow[n].slot[0], hash, handle);
-    return &t->overflow[n].slot[0];
-}
-
-/* A slot of one bucket that holds an item, or NULL. */
-static _Atomic uint64_t *
-bucket_some_item(struct bucket *b)
-{
-    for (int i = 0; i < HASHTABLE_SLOTS; i++) {
-        if ((slot_load(&b->slot[i]) & SLOT_HANDLE_MASK) != 0) {
-            return &b->slot[i];
+        if (bucket_next(t, b) == NULL) {
+            atomic_store_explicit(&b->next, hashtable_overflow_take(t), memory_order_relaxed);
         }
     }
     return NULL;
 }
 
+/* Returns the first slot from i on that holds an item, or HASHTABLE_SLOTS. */
+static unsigned
+bucket_used_from(const struct bucket *b, unsigned i)
+{
+    while (i < HASHTABLE_SLOTS && bucket_tag(b, i) == 0) {
+        i++;
+    }
+    return i;
+}
+
 /* Fills the emptied slot from the chain's last bucket, and frees that bucket once it is empty.
  * Otherwise every chain would stay at its peak length. */
-static void
-chain_shorten(struct hashtable *t, struct bucket *b, _Atomic uint64_t *hole)
+static __attribute__((noinline)) void
+chain_shorten(struct hashtable *t, struct bucket *b, _Atomic uint32_t *hole)
 {
     struct bucket *last = b, *before = NULL;
 
@@ -289,23 +275,22 @@ chain_shorten(struct hashtable *t, struct bucket *b, _Atomic uint64_t *hole)
         before = last;
     }
     assert(before != NULL); /* or there is nothing to shorten */
-    _Atomic uint64_t *from = bucket_some_item(last);
-    bool is_in_last = (uintptr_t)hole - (uintptr_t)last < sizeof *last;
-    if (from != NULL && !is_in_last) {
-        atomic_store_explicit(hole, slot_load(from), memory_order_relaxed);
-        atomic_store_explicit(from, 0, memory_order_relaxed);
-        from = bucket_some_item(last);
+    unsigned from = bucket_used_from(last, 0);
+    if (from < HASHTABLE_SLOTS && slot_bucket(hole) != last) {
+        bucket_store(slot_bucket(hole), slot_index(hole), bucket_load(last, from));
+        bucket_store(last, from, 0);
+        from = bucket_used_from(last, from + 1);
     }
-    if (from == NULL) {
+    if (from == HASHTABLE_SLOTS) {
         overflow_give(t, atomic_exchange_explicit(&before->next, 0, memory_order_relaxed));
     }
 }
 
 void
-hashtable_remove(struct hashtable *t, struct bucket *b, _Atomic uint64_t *slot)
+hashtable_remove(struct hashtable *t, struct bucket *b, _Atomic uint32_t *slot)
 {
-    assert((slot_load(slot) & SLOT_HANDLE_MASK) != 0);
-    atomic_store_explicit(slot, 0, memory_order_relaxed);
+    assert(bucket_tag(slot_bucket(slot), slot_index(slot)) != 0);
+    bucket_store(slot_bucket(slot), slot_index(slot), 0);
     if (atomic_load_explicit(&b->next, memory_order_relaxed) != 0) {
         chain_shorten(t, b, slot);
     }
@@ -316,7 +301,7 @@ hashtable_is_small(const struct hashtable *t, uint64_t keys)
 {
     uint64_t count = atomic_load_explicit(&t->count, memory_order_relaxed);
 
-    return keys * 100 > count * HASHTABLE_SLOTS * FILL_PERCENT;
+    return keys > count * HASHTABLE_LOAD;
 }
 
 bool
@@ -327,86 +312,61 @@ hashtable_wants_growth(const struct hashtable *t)
     return keys > 0 && hashtable_is_small(t, (uint64_t)keys);
 }
 
-/* The plan of a split, made before anything changes. */
-struct split {
-    uint64_t stay_count, go_count;
-    uint32_t spare; /* reserved overflow buckets, linked by next */
-};
-
 static void
-split_count(const struct hashtable *t, struct bucket *src, uint64_t count,
-            uint64_t (*hash_of)(const void *arg, uint64_t handle), const void *arg,
-            struct split *sp)
-{
-    *sp = (struct split){ 0 };
-    for (struct bucket *b = src; b != NULL; b = bucket_next(t, b)) {
-        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
-            uint64_t handle = slot_load(&b->slot[i]) & SLOT_HANDLE_MASK;
-            if (handle == 0) {
-                continue;
-            }
-            bool goes = &t->buckets[hashtable_index(hash_of(arg, handle), count + 1)] != src;
-            *(goes ? &sp->go_count : &sp->stay_count) += 1;
-        }
-    }
-}
-
-static void
-chain_append(struct hashtable *t, struct bucket **at, int *slot, uint64_t v, struct split *sp)
+chain_append(struct hashtable *t, struct bucket **at, unsigned *slot, uint64_t v, uint32_t *spare)
 {
     if (*slot == HASHTABLE_SLOTS) {
-        uint32_t n = sp->spare;
+        uint32_t n = *spare;
         assert(n != 0);
-        sp->spare = atomic_exchange_explicit(&t->overflow[n].next, 0, memory_order_relaxed);
+        *spare = atomic_exchange_explicit(&t->overflow[n].next, 0, memory_order_relaxed);
         atomic_store_explicit(&(*at)->next, n, memory_order_relaxed);
         *at = &t->overflow[n];
         *slot = 0;
     }
-    atomic_store_explicit(&(*at)->slot[(*slot)++], v, memory_order_relaxed);
+    bucket_store(*at, (*slot)++, v);
 }
 
 /* Moves slots to dst and packs the others at the front of the chain. */
 static void
 split_move(struct hashtable *t, struct bucket *src, struct bucket *dst, uint64_t count,
-           uint64_t (*hash_of)(const void *arg, uint64_t handle), const void *arg, struct split *sp)
+           uint64_t (*hash_of)(const void *arg, uint64_t handle), const void *arg, uint32_t *spare)
 {
     struct bucket *to = dst, *keep = src;
-    int to_slot = 0, keep_slot = 0;
+    unsigned to_slot = 0, keep_slot = 0;
 
     for (struct bucket *b = src; b != NULL; b = bucket_next(t, b)) {
-        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
-            uint64_t v = slot_load(&b->slot[i]);
+        for (unsigned i = 0; i < HASHTABLE_SLOTS; i++) {
+            uint64_t v = bucket_load(b, i);
             uint64_t handle = v & SLOT_HANDLE_MASK;
-            atomic_store_explicit(&b->slot[i], 0, memory_order_relaxed);
+            bucket_store(b, i, 0);
             if (handle == 0) {
                 continue;
             }
             if (&t->buckets[hashtable_index(hash_of(arg, handle), count + 1)] != src) {
-                chain_append(t, &to, &to_slot, v, sp);
+                chain_append(t, &to, &to_slot, v, spare);
                 continue;
             }
             if (keep_slot == HASHTABLE_SLOTS) {
                 keep = bucket_next(t, keep);
                 keep_slot = 0;
             }
-            atomic_store_explicit(&keep->slot[keep_slot++], v, memory_order_relaxed);
+            bucket_store(keep, keep_slot++, v);
         }
     }
     hashtable_overflow_give(t, atomic_exchange_explicit(&keep->next, 0, memory_order_relaxed));
 }
 
+/* Chains as many overflow buckets to *spare as src has, so that the split cannot fail. */
 static bool
-split_reserve(struct hashtable *t, struct split *sp)
+split_reserve(struct hashtable *t, const struct bucket *src, uint32_t *spare)
 {
-    uint64_t need = sp->go_count > HASHTABLE_SLOTS ? (sp->go_count - 1) / HASHTABLE_SLOTS : 0;
-
-    for (; need > 0; need--) {
+    while ((src = bucket_next(t, src)) != NULL) {
         uint32_t n = hashtable_overflow_take(t);
         if (n == 0) {
             return false;
         }
-        atomic_store_explicit(&t->overflow[n].next, sp->spare, memory_order_relaxed);
-        sp->spare = n;
+        atomic_store_explicit(&t->overflow[n].next, *spare, memory_order_relaxed);
+        *spare = n;
     }
     return true;
 }
@@ -427,14 +387,13 @@ hashtable_split(struct hashtable *t, uint64_t (*hash_of)(const void *arg, uint64
     }
     if (count < t->committed) {
         struct bucket *src = &t->buckets[hashtable_index(count, count)];
-        struct split sp;
+        uint32_t spare = 0;
         bucket_lock(src);
-        split_count(t, src, count, hash_of, arg, &sp);
-        if (split_reserve(t, &sp)) {
+        if (split_reserve(t, src, &spare)) {
             /* If it was in the table before, a slow reader must not see an old number again. */
             atomic_store_explicit(&t->buckets[count].seq, atomic_load(&src->seq) + 1,
                                   memory_order_relaxed);
-            split_move(t, src, &t->buckets[count], count, hash_of, arg, &sp);
+            split_move(t, src, &t->buckets[count], count, hash_of, arg, &spare);
             if ((count & (count - 1)) == 0) {
                 atomic_store_explicit(&t->mask, 2 * count - 1, memory_order_release);
             }
@@ -443,7 +402,7 @@ hashtable_split(struct hashtable *t, uint64_t (*hash_of)(const void *arg, uint64
             done = true;
         }
         bucket_unlock(src);
-        hashtable_overflow_give(t, sp.spare);
+        hashtable_overflow_give(t, spare);
     }
     spin_unlock(&t->grow_lock);
     return done;

@@ -1,13 +1,14 @@
 /*
  * hashtable.h - maps key hashes to items in a hash table that resizes one bucket at a time.
  *
- * A bucket is 64 bytes: a sequence word, a link to an overflow bucket, and seven slots of 8 bytes
- * (16 bits of the hash as a tag, 8 spare bits, a 40-bit handle).  A miss costs one cache line, a
- * hit two.  It grows by linear hashing (Litwin 1980): bucket `count - 2^k` is split in two, one at
- * a time, in reserved address space, so that there is neither a pause nor a second table.
+ * A bucket is 64 bytes: a sequence word, a link to an overflow bucket, and nine slots of 6 bytes
+ * (8 bits of the hash as a tag, a 40-bit handle).  A key costs less than 10 bytes on average.  The
+ * table grows by linear hashing (Litwin 1980): bucket `count - 2^k` is split in two, one at a time,
+ * in reserved address space, so that there is neither a pause nor a second table.
  *
  * The sequence word is a seqlock over the bucket and its overflow chain: odd while a writer is at
- * work. Readers take no lock; see store_get().
+ * work. Readers take no lock; see store_get().  A slot is written in three parts, so a reader
+ * checks the sequence before it follows a handle.
  */
 #pragma once
 #include "base/err.h"
@@ -15,17 +16,23 @@
 #include "base/spin.h"
 #include "store/slab/item.h"
 
+#include <stddef.h>
+
 #define HASHTABLE_START       1024u /* buckets: 64 KiB */
 #define HASHTABLE_BUCKETS_MAX (UINT64_C(1) << 30) /* never reached; a scan's cursor has 34 bits */
 
-#define HASHTABLE_SLOTS  7
-#define SLOT_HANDLE_MASK ((UINT64_C(1) << 40) - 1)
-#define SLOT_TAG_SHIFT   48
+#define HASHTABLE_SLOTS  9
+#define HASHTABLE_LOAD   10u /* keys for each bucket, before one is split */
+#define SLOT_TAG_SHIFT   40  /* in a hash, and in the result of bucket_load() */
+#define SLOT_HANDLE_MASK ((UINT64_C(1) << SLOT_TAG_SHIFT) - 1)
 
+/* A pointer into slot[] stands for the whole slot.  An empty slot is all zero. */
 struct bucket {
-    _Atomic uint32_t seq;
+    _Alignas(64) _Atomic uint32_t seq;
     _Atomic uint32_t next; /* overflow bucket's number, 0: none */
-    _Atomic uint64_t slot[HASHTABLE_SLOTS];
+    _Atomic uint8_t tag[HASHTABLE_SLOTS];
+    _Atomic uint8_t high[HASHTABLE_SLOTS];  /* bits of the handle from 32 on, */
+    _Atomic uint32_t slot[HASHTABLE_SLOTS]; /* and those below */
 };
 static_assert(sizeof(struct bucket) == 64, "a bucket is a cache line");
 
@@ -90,10 +97,71 @@ hashtable_bucket(const struct hashtable *t, uint64_t hash)
     return &t->buckets[i < count ? i : i & mask >> 1];
 }
 
-static inline uint64_t
-slot_load(const _Atomic uint64_t *slot)
+/* Returns 1 to 255. */
+static inline uint8_t
+slot_tag_of(uint64_t hash)
 {
-    return atomic_load_explicit(slot, memory_order_relaxed);
+    uint8_t tag = (uint8_t)(hash >> SLOT_TAG_SHIFT);
+
+    return tag != 0 ? tag : 1;
+}
+
+/* Returns the tag of slot i; 0: it is empty. */
+static inline uint8_t
+bucket_tag(const struct bucket *b, unsigned i)
+{
+    return atomic_load_explicit(&b->tag[i], memory_order_relaxed);
+}
+
+/* Returns the handle in slot i; 0: it is empty. */
+static inline uint64_t
+bucket_handle(const struct bucket *b, unsigned i)
+{
+    return (uint64_t)atomic_load_explicit(&b->high[i], memory_order_relaxed) << 32 |
+           atomic_load_explicit(&b->slot[i], memory_order_relaxed);
+}
+
+/* Returns tag and handle of slot i. */
+static inline uint64_t
+bucket_load(const struct bucket *b, unsigned i)
+{
+    return (uint64_t)bucket_tag(b, i) << SLOT_TAG_SHIFT | bucket_handle(b, i);
+}
+
+/* Takes what bucket_load() returns.  Bucket locked. */
+static inline void
+bucket_store(struct bucket *b, unsigned i, uint64_t v)
+{
+    atomic_store_explicit(&b->tag[i], (uint8_t)(v >> SLOT_TAG_SHIFT), memory_order_relaxed);
+    atomic_store_explicit(&b->high[i], (uint8_t)(v >> 32), memory_order_relaxed);
+    atomic_store_explicit(&b->slot[i], (uint32_t)v, memory_order_relaxed);
+}
+
+static inline struct bucket *
+slot_bucket(const _Atomic uint32_t *slot)
+{
+    return (struct bucket *)((uintptr_t)slot & ~(uintptr_t)(sizeof(struct bucket) - 1));
+}
+
+static inline unsigned
+slot_index(const _Atomic uint32_t *slot)
+{
+    return (unsigned)((uintptr_t)slot % sizeof(struct bucket) - offsetof(struct bucket, slot)) / 4;
+}
+
+static inline uint64_t
+slot_handle(const _Atomic uint32_t *slot)
+{
+    return bucket_handle(slot_bucket(slot), slot_index(slot));
+}
+
+/* Keeps the tag.  Bucket locked. */
+static inline void
+slot_set_handle(_Atomic uint32_t *slot, uint64_t handle)
+{
+    atomic_store_explicit(&slot_bucket(slot)->high[slot_index(slot)], (uint8_t)(handle >> 32),
+                          memory_order_relaxed);
+    atomic_store_explicit(slot, (uint32_t)handle, memory_order_relaxed);
 }
 
 static inline struct bucket *
@@ -145,14 +213,14 @@ bucket_untouch(struct bucket *b, uint32_t seq)
 }
 
 /* The slot that holds this handle, or NULL.  Bucket locked. */
-_Atomic uint64_t *hashtable_slot_of(const struct hashtable *t, struct bucket *b, uint64_t handle);
+_Atomic uint32_t *hashtable_slot_of(const struct hashtable *t, struct bucket *b, uint64_t handle);
 /* Puts a handle into an empty slot, if need be of a new overflow bucket.  Returns NULL if out of
  * memory.  Bucket locked. */
-_Atomic uint64_t *hashtable_insert(struct hashtable *t, struct bucket *b, uint64_t hash,
+_Atomic uint32_t *hashtable_insert(struct hashtable *t, struct bucket *b, uint64_t hash,
                                    uint64_t handle);
 /* Empties a slot. A later entry of the chain may move into it, which invalidates slot pointers.
  * Bucket locked. */
-void hashtable_remove(struct hashtable *t, struct bucket *b, _Atomic uint64_t *slot);
+void hashtable_remove(struct hashtable *t, struct bucket *b, _Atomic uint32_t *slot);
 
 /* True if `keys`, or the current number of keys, exceeds the load limit. */
 bool hashtable_is_small(const struct hashtable *t, uint64_t keys);

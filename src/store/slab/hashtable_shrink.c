@@ -12,7 +12,7 @@
 
 #include "base/vm.h"
 
-#define SPARSE_PERCENT 66 /* of the slots are used, or less: shrinking pays */
+#define SPARSE_PERCENT 66 /* of the greatest load, or less: shrinking pays */
 #define TARGET_PERCENT 90
 #define DISCARD_STEP   32768u /* buckets: 2 MiB */
 #define CURSOR_SHRINKS 16u    /* that a cursor tells apart */
@@ -27,7 +27,7 @@ uint64_t
 hashtable_shrink_target(const struct hashtable *t, uint64_t keys_min)
 {
     int64_t keys = atomic_load_explicit(&t->keys, memory_order_relaxed);
-    uint64_t needed = (keys > (int64_t)keys_min ? (uint64_t)keys : keys_min) / HASHTABLE_SLOTS;
+    uint64_t needed = (keys > (int64_t)keys_min ? (uint64_t)keys : keys_min) / HASHTABLE_LOAD;
 
     needed = needed > HASHTABLE_START ? needed : HASHTABLE_START;
     return phase_of(t) != HASHTABLE_STABLE ||
@@ -64,15 +64,15 @@ chain_copy(struct hashtable *t, struct bucket *to, const struct bucket *from)
     bool ok = true;
 
     for (const struct bucket *b = from; b != NULL; b = bucket_next(t, b)) {
-        for (int i = 0; i < HASHTABLE_SLOTS && ok; i++) {
-            uint64_t v = slot_load(&b->slot[i]);
+        for (unsigned i = 0; i < HASHTABLE_SLOTS && ok; i++) {
+            uint64_t v = bucket_load(b, i);
             ok = v == 0 || hashtable_insert(t, to, v, v & SLOT_HANDLE_MASK) != NULL;
         }
     }
     for (const struct bucket *b = from; b != NULL && !ok; b = bucket_next(t, b)) {
-        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
-            uint64_t handle = slot_load(&b->slot[i]) & SLOT_HANDLE_MASK;
-            _Atomic uint64_t *slot = handle != 0 ? hashtable_slot_of(t, to, handle) : NULL;
+        for (unsigned i = 0; i < HASHTABLE_SLOTS; i++) {
+            uint64_t handle = bucket_handle(b, i);
+            _Atomic uint32_t *slot = handle != 0 ? hashtable_slot_of(t, to, handle) : NULL;
             if (slot != NULL) {
                 hashtable_remove(t, to, slot);
             }
@@ -96,8 +96,8 @@ merge_last(struct hashtable *t, uint64_t count)
             atomic_store(&t->mask, count - 1);
         }
         atomic_store(&t->count, count - 1);
-        for (int i = 0; i < HASHTABLE_SLOTS; i++) {
-            atomic_store_explicit(&from->slot[i], 0, memory_order_relaxed);
+        for (unsigned i = 0; i < HASHTABLE_SLOTS; i++) {
+            bucket_store(from, i, 0);
         }
         hashtable_overflow_give(t, atomic_exchange_explicit(&from->next, 0, memory_order_relaxed));
         atomic_fetch_sub_explicit(&t->bytes, sizeof *from, memory_order_relaxed);
@@ -124,9 +124,8 @@ chain_relocate(struct hashtable *t, struct bucket *first)
         uint32_t n = hashtable_overflow_take(t);
         ok = n != 0;
         if (ok) {
-            for (int i = 0; i < HASHTABLE_SLOTS; i++) {
-                atomic_store_explicit(&t->overflow[n].slot[i], slot_load(&old->slot[i]),
-                                      memory_order_relaxed);
+            for (unsigned i = 0; i < HASHTABLE_SLOTS; i++) {
+                bucket_store(&t->overflow[n], i, bucket_load(old, i));
             }
             atomic_store(&t->overflow[n].next, atomic_load(&old->next));
             atomic_store(&b->next, n);

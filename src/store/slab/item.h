@@ -2,11 +2,11 @@
  * item.h - defines the memory layout of an item.
  *
  * A chunk of the arena is one of four kinds: free, an item in the table, a piece of a large value,
- * or private (being filled by the thread that allocated it).  All start with the same 16 bytes:
+ * or private (being filled by the thread that allocated it).  All start with the same words:
  *
  *     version   u64   HLC stamp (item) | next piece (piece) | next free chunk of the page (free)
- *     seen      u32   access stamp (item_age.h) | fetched << 2 | reads so far, up to 3
- *     meta      u32   key length 8 | size 12 | bits 12 (item) | bytes in it 20 | kind (piece)
+ *     meta      u32   key length 8 | size 12 | bits 12 (item) | bytes in it 20 | mark (piece) | 0
+ *     seen      u32   reads so far, up to 3 | fetched << 2 | access stamp << 3 (item_age.h)
  *
  * An item continues with these optional parts, selected by its bits,
  *
@@ -20,13 +20,16 @@
  * (with EXT, FLAGS32 and, unless clients see none, CAS, which are negligible at that size):
  * readers hold them by reference instead of copying them.
  *
+ * A SHORT item has no optional part and no `seen` word: its key starts at byte 12.  Its meta word
+ * keeps the reads and a shorter stamp in the bits that it does not need; item_meta() hides them:
+ *
+ *     key length 5 | reads 3 | size 6 | stamp 13 | bits 5
+ *
  * Items persist in the memory file: a layout change needs a new RESTART_FORMAT (restart.h).
  *
  * Readers look at items while writers reuse them; a bucket's sequence tells them afterwards.  So
  * every word that a reader may see is read and written by relaxed atomics, eight bytes at a time.
- * meta of a linked item changes only under its bucket's lock; seen is a hint, written under the
- * bucket's lock (hits) or the class's (reclaim.c, which may come too late and write into what
- * the chunk has become: nothing may depend on it).
+ * meta and seen of a linked item change only under its bucket's lock, except for a short stamp.
  */
 #pragma once
 #include "base/slice.h"
@@ -37,8 +40,8 @@
 
 struct item {
     _Atomic uint64_t version;
-    _Atomic uint32_t seen;
     _Atomic uint32_t meta;
+    _Atomic uint32_t seen; /* SHORT: the start of the key */
 };
 static_assert(sizeof(struct item) == 16, "an item's header is 16 bytes");
 
@@ -48,23 +51,42 @@ static_assert(sizeof(struct item) == 16, "an item's header is 16 bytes");
 #define ITEM_SIZE_MASK  0xfffu
 
 enum item_kind { ITEM_FREE, ITEM_LINKED, ITEM_PIECE, ITEM_PRIVATE };
-#define ITEM_KIND_SHIFT 20
 
 enum item_bits {
-    ITEM_IS_BIG = 1 << 22,
-    ITEM_HAS_EXT = 1 << 23,
-    ITEM_HAS_FLAGS = 1 << 24,
-    ITEM_HAS_CAS = 1 << 25,
-    ITEM_KEY_BINARY = 1 << 26,
-    ITEM_STALE = 1 << 27,
-    ITEM_WIN_SENT = 1 << 28,
-    ITEM_TOMBSTONE = 1 << 29,
-    ITEM_COMPRESSED = 1 << 30, /* compressed_item.h; meant something else in memory file 1 */
+    ITEM_KEY_BINARY = 1 << 20,
+    ITEM_COMPRESSED = 1 << 21, /* compressed_item.h */
+    ITEM_TEMP = 1 << 22,       /* evicted last: tuning.temporary_ttl; only with EXT */
+    ITEM_IS_BIG = 1 << 23,
+    ITEM_HAS_EXT = 1 << 24,
+    ITEM_HAS_FLAGS = 1 << 25,
+    ITEM_HAS_CAS = 1 << 26,
+    ITEM_SHORT = 1 << 27,
+    ITEM_STALE = 1 << 28,
+    ITEM_WIN_SENT = 1 << 29,
+    ITEM_TOMBSTONE = 1 << 30,
 };
-#define ITEM_TEMP   (1u << 31) /* evicted last: tuning.temporary_ttl */
+#define ITEM_IS_LINKED (1u << 31)
 #define ITEM_LAYOUT (ITEM_IS_BIG | ITEM_HAS_EXT | ITEM_HAS_FLAGS | ITEM_HAS_CAS)
 #define ITEM_MARKS  (ITEM_TOMBSTONE | ITEM_STALE | ITEM_WIN_SENT)
 #define ITEM_UNVERIFIED (ITEM_TOMBSTONE | ITEM_STALE) /* its value may be outdated: verify.c */
+
+#define SHORT_HEADER      12u
+#define SHORT_KEY_MIN     4u
+#define SHORT_KEY_MAX     31u
+#define SHORT_VALUE_MAX   47u /* longer ones may be compressed */
+#define SHORT_READS_SHIFT 5
+#define SHORT_STAMP_SHIFT 14
+#define SHORT_STAMPS      8192u
+#define SHORT_STAMP_MASK  ((SHORT_STAMPS - 1) << SHORT_STAMP_SHIFT)
+#define SHORT_SEEN_MASK   (SHORT_STAMP_MASK | SEEN_READS << SHORT_READS_SHIFT)
+
+/* True if these lengths fit the SHORT form, and it saves a step of 8 bytes. */
+static inline bool
+item_may_be_short(uint32_t key_len, uint32_t value_len)
+{
+    return value_len <= SHORT_VALUE_MAX && key_len >= SHORT_KEY_MIN && key_len <= SHORT_KEY_MAX &&
+           (key_len + value_len - 1) % 8 < 4 && key_len + value_len > 16;
+}
 
 /* The BIG part, at offset 16. */
 struct item_big {
@@ -84,6 +106,7 @@ struct piece {
 };
 #define PIECE_HEADER     ((uint32_t)sizeof(struct piece))
 #define PIECE_BYTES_MASK 0xfffffu /* of meta; a page is 1 MiB at most */
+#define PIECE_MARK       ((uint32_t)ITEM_TEMP) /* its other bits; no item has this one alone */
 
 /* True if a private item still lacks memory for its value. */
 static inline bool
@@ -97,28 +120,47 @@ meta_grows(uint32_t meta)
 #define SEEN_READS     (SEEN_FETCHED | SEEN_FREQ_MASK)
 #define SEEN_SHIFT     3
 
+/* The meta word as it is stored. */
 static inline uint32_t
-item_meta(const struct item *it)
+item_load_meta(const struct item *it)
 {
     return atomic_load_explicit(&it->meta, memory_order_relaxed);
 }
 
 static inline void
-item_set_meta(struct item *it, uint32_t meta)
+item_store_meta(struct item *it, uint32_t word)
 {
-    atomic_store_explicit(&it->meta, meta, memory_order_relaxed);
+    atomic_store_explicit(&it->meta, word, memory_order_relaxed);
+}
+
+static inline uint32_t
+item_meta(const struct item *it)
+{
+    uint32_t word = item_load_meta(it);
+
+    return word & ITEM_SHORT ? word & ~SHORT_SEEN_MASK : word;
+}
+
+/* Sets and clears marks or ITEM_IS_LINKED; other bits only if the item is not SHORT. */
+static inline void
+item_change_bits(struct item *it, uint32_t clear, uint32_t set)
+{
+    item_store_meta(it, (item_load_meta(it) & ~clear) | set);
 }
 
 static inline enum item_kind
 meta_kind(uint32_t meta)
 {
-    return (enum item_kind)(meta >> ITEM_KIND_SHIFT & 3);
+    return meta & ITEM_IS_LINKED                      ? ITEM_LINKED
+           : meta == 0                                ? ITEM_FREE
+           : (meta & ~PIECE_BYTES_MASK) == PIECE_MARK ? ITEM_PIECE
+                                                      : ITEM_PRIVATE;
 }
 
-static inline uint32_t
-meta_with_kind(uint32_t meta, enum item_kind kind)
+static inline enum item_kind
+item_kind(const struct item *chunk)
 {
-    return (meta & ~(3u << ITEM_KIND_SHIFT)) | (uint32_t)kind << ITEM_KIND_SHIFT;
+    return meta_kind(item_load_meta(chunk));
 }
 
 static inline bool
@@ -140,23 +182,17 @@ meta_key_len(uint32_t meta)
     return meta & 0xff;
 }
 
-/* Words before the key for each of the 16 layouts, four bits each; a table, for fast lookups. */
-#define LAYOUT_WORDS_1(i)                                                                      \
-    ((uint64_t)(2 + ((i) & 1) * 2 + ((i) >> 1 & 1) + ((i) >> 2 & 1) + ((i) >> 3 & 1)) << (i) * 4)
-#define LAYOUT_WORDS_4(i) \
-    (LAYOUT_WORDS_1(i) | LAYOUT_WORDS_1((i) + 1) | LAYOUT_WORDS_1((i) + 2) | \
-     LAYOUT_WORDS_1((i) + 3))
-#define LAYOUT_WORDS \
-    (LAYOUT_WORDS_4(0) | LAYOUT_WORDS_4(4) | LAYOUT_WORDS_4(8) | LAYOUT_WORDS_4(12))
-static_assert(ITEM_IS_BIG == 1 << 22 && ITEM_HAS_EXT == 1 << 23 && ITEM_HAS_FLAGS == 1 << 24 &&
-                  ITEM_HAS_CAS == 1 << 25,
-              "the bits of a layout are those of LAYOUT_WORDS' index");
-
 /* Bytes before the key. */
 static inline uint32_t
 meta_key_at(uint32_t meta)
 {
-    return (uint32_t)(LAYOUT_WORDS >> (meta >> 20 & 0x3c) & 15) * 8;
+    static const uint8_t by_layout[32] = {
+        16, 32, 24, 40, 24, 40, 32, 48, 24, 40, 32, 48, 32, 48, 40, 56, /* BIG 16, the others 8 */
+        12, 12, 12, 12, 12, 12, 12, 12, 12, 12, 12, 12, 12, 12, 12, 12, /* SHORT */
+    };
+    static_assert((ITEM_LAYOUT | ITEM_SHORT) == 31 * ITEM_IS_BIG, "these bits are the index");
+
+    return by_layout[meta / ITEM_IS_BIG % 32];
 }
 
 /* Bytes before the value. */
@@ -169,14 +205,14 @@ meta_value_at(uint32_t meta)
 static inline uint32_t
 piece_bytes(const struct item *piece)
 {
-    return item_meta(piece) & PIECE_BYTES_MASK;
+    return item_load_meta(piece) & PIECE_BYTES_MASK;
 }
 
 static inline void
 piece_set_bytes(struct item *piece, uint32_t n)
 {
     assert(n > 0 && n <= PIECE_BYTES_MASK);
-    item_set_meta(piece, meta_with_kind(n, ITEM_PIECE));
+    item_store_meta(piece, PIECE_MARK | n);
 }
 
 static inline uint64_t
@@ -191,16 +227,14 @@ item_store_version(struct item *it, uint64_t v)
     atomic_store_explicit(&it->version, v, memory_order_relaxed);
 }
 
+/* The SEEN_READS bits; item_age_seen() has the stamp as well. */
 static inline uint32_t
-item_seen(const struct item *it)
+item_reads(const struct item *it)
 {
-    return atomic_load_explicit(&it->seen, memory_order_relaxed);
-}
+    uint32_t word = item_load_meta(it);
 
-static inline void
-item_set_seen(struct item *it, uint32_t seen)
-{
-    atomic_store_explicit(&it->seen, seen, memory_order_relaxed);
+    return SEEN_READS & (word & ITEM_SHORT ? word >> SHORT_READS_SHIFT
+                                           : atomic_load_explicit(&it->seen, memory_order_relaxed));
 }
 
 /* The word at a byte offset that is a multiple of 8. */
@@ -316,7 +350,19 @@ void item_put_bytes(struct item *it, uint32_t at, const void *bytes, size_t n);
  * Copies n bytes at offset `at` of a chunk out to room, by whole relaxed words: room is 8-byte
  * aligned and has (n + 14) / 8 * 8 bytes.  Returns where in room the bytes start.
  */
-const char *item_get_bytes(const struct item *it, uint32_t at, uint32_t n, uint64_t *room);
+static inline const char *
+item_get_bytes(const struct item *it, uint32_t at, uint32_t n, uint64_t *room)
+{
+    uint32_t skew = at & 7;
+    uint32_t words = (skew + n + 7) / 8;
+    const _Atomic uint64_t *from = item_word(it, at - skew);
+
+#pragma GCC unroll 4
+    for (uint32_t i = 0; i < words; i++) {
+        room[i] = atomic_load_explicit(&from[i], memory_order_relaxed);
+    }
+    return (const char *)room + skew;
+}
 
 /* Loads an unaligned word in native byte order. */
 static inline uint64_t
@@ -350,6 +396,16 @@ item_key_is(const struct item *it, uint32_t key_at, struct slice key)
     size_t n = key.len;
     uint64_t diff = 0;
 
+    if (key_at == SHORT_HEADER) {
+        uint32_t start = atomic_load_explicit(&it->seen, memory_order_relaxed);
+
+        if (n < sizeof start || memcmp(&start, p, sizeof start) != 0) {
+            return false;
+        }
+        w = item_word(it, sizeof *it);
+        p += sizeof start;
+        n -= sizeof start;
+    }
     for (; n >= 8; n -= 8, p += 8, w++) {
         diff |= atomic_load_explicit(w, memory_order_relaxed) ^ word_load(p);
     }

@@ -312,7 +312,7 @@ partial_unlink(struct slab *s, struct slab_class *c, uint32_t page)
 void
 slab_wipe(struct item *chunk)
 {
-    item_set_meta(chunk, 0);
+    item_store_meta(chunk, 0);
 }
 
 static void
@@ -443,7 +443,7 @@ slab_give_locked(struct slab *s, struct slab_class *c, struct item *chunk)
     struct page *p = &s->pages[page];
     uint32_t number = (uint32_t)((char *)chunk - slab_page_start(s, page)) / c->chunk;
 
-    assert(meta_kind(item_meta(chunk)) == ITEM_FREE);
+    assert(item_kind(chunk) == ITEM_FREE);
     assert(p->free_count < c->per_page && number < c->per_page);
     item_store_version(chunk, p->free_head);
     p->free_head = (uint16_t)(number + 1);

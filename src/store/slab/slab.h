@@ -227,9 +227,9 @@ slab_page_is_in_locked(const struct slab *s, const struct slab_class *c, uint32_
 static inline uint32_t
 slab_room(const struct slab *s, const void *chunk)
 {
-    size_t at = (size_t)((const char *)chunk - s->arena.base) & (((size_t)1 << s->page_shift) - 1);
+    uint32_t at = (uint32_t)((const char *)chunk - s->arena.base);
 
-    return (uint32_t)(((size_t)1 << s->page_shift) - at);
+    return s->table.page_size - (at & (s->table.page_size - 1));
 }
 
 /* Allocates up to max chunks and returns their number. grow: may add a page from the pool. */

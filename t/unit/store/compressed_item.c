@@ -213,7 +213,7 @@ file_header(int fd)
     return k;
 }
 
-Test(compressed_item, survives_restarts_and_the_file_is_format_1_without_any)
+Test(compressed_item, survives_restarts)
 {
     struct engine e;
     struct store_config config = file_fill(&e);
@@ -224,11 +224,7 @@ Test(compressed_item, survives_restarts_and_the_file_is_format_1_without_any)
     cr_expect_eq(file_reopen(&e, &config, 1).lost, 0);
     compress_settle(&e);
     cr_expect_eq(users_count(&e, TEXT_JSON, 0, 2 * KEYS), 2 * KEYS);
-
-    store_flush(e.ctx, 0);
-    engine_settle(&e);
-    file_close(&e, true);
-    cr_expect_eq(file_header(config.file).shape.format, RESTART_FORMAT_PLAIN);
+    file_close(&e, false);
 }
 
 Test(compressed_item, damaged_or_missing_dictionary_costs_only_its_items)
@@ -240,6 +236,7 @@ Test(compressed_item, damaged_or_missing_dictionary_costs_only_its_items)
 
         file_close(&e, true);
         off_t at = ((off_t)file_header(config.file).pages << 16) + 5000;
+        at += (off_t)sizeof(struct item_age_table);
         if (truncated) {
             cr_assert_eq(ftruncate(config.file, at), 0);
         } else {
@@ -249,18 +246,4 @@ Test(compressed_item, damaged_or_missing_dictionary_costs_only_its_items)
         cr_expect_eq(users_count(&e, TEXT_JSON, 0, KEYS), KEYS - compressed);
         file_close(&e, false);
     }
-}
-
-Test(compressed_item, its_bit_is_ignored_in_a_file_of_format_1)
-{
-    struct store_config config = file_config(file_new());
-    struct engine e;
-
-    (void)file_open(&e, &config);
-    users_put(&e, TEXT_JSON, 0, 1);
-    struct item *it = item_of_key(&e, user_key(0));
-    item_set_meta(it, item_meta(it) | ITEM_COMPRESSED);
-    cr_expect_eq(file_reopen(&e, &config, 1).lost, 0);
-    cr_expect_eq(users_count(&e, TEXT_JSON, 0, 1), 1);
-    file_close(&e, false);
 }

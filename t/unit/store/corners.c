@@ -308,35 +308,6 @@ Test(corners, a_growing_table_stays_within_the_limit)
     engine_fini(&e);
 }
 
-/* The hand may write a frequency into what it takes for an item, when it long is a piece. */
-Test(corners, chunks_survive_access_marks_of_the_eviction_hand)
-{
-    const struct store_config config = engine_config(16 << 20);
-    static char data[200000];
-    struct value_cursor v;
-    struct store_hit hit;
-    struct engine e;
-    size_t n, all = 0;
-
-    engine_init(&e, &config);
-    (void)engine_put(&e, "k", slice_of(data, sizeof data), 0, 0);
-    cr_assert_eq(engine_look(&e, "k", &hit), STORE_HIT);
-    value_cursor_init(&v, e.store, hit.pinned);
-    while (value_cursor_span(&v, e.store, &n) != NULL) {
-        item_set_seen(v.chunk, 0xdeadbeef);
-        all += n;
-        value_cursor_advance(&v, e.store, n);
-    }
-    value_cursor_init(&v, e.store, hit.pinned);
-    while (value_cursor_span(&v, e.store, &n) != NULL) {
-        all -= n;
-        value_cursor_advance(&v, e.store, n);
-    }
-    cr_expect_eq(all, 0);
-    store_unpin(e.ctx, hit.pinned);
-    engine_fini(&e);
-}
-
 /* A chunk that no longer is a piece names anything as its owner: bytes of a key, perhaps. */
 Test(corners, invalid_owner_reference_is_not_followed)
 {

@@ -167,6 +167,8 @@ Test(event, only_watched_events_are_kept)
     store_turn(e.ctx, e.now);
     (void)fill(&e, "l", 0);
     cr_expect(store_take_event(e.ctx, &ev));
+    while (store_take_event(e.ctx, &ev)) { /* a page may have changed its class */
+    }
     store_watch_events(e.store, 0);
     (void)fill(&e, "m", 0);
     cr_expect_not(store_take_event(e.ctx, &ev));

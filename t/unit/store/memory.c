@@ -429,7 +429,7 @@ Test(memory, short_lived_items_evict_each_other)
 
     config.tuning.temporary_ttl = 60;
     engine_init(&e, &config);
-    for (int i = 0; i < 60000; i++) {
+    for (int i = 0; i < 70000; i++) {
         snprintf(key, sizeof key, "t%d", i);
         cr_assert_neq(engine_put(&e, key, engine_text("some forty bytes of no worth"), 60, 0), 0,
                       "%s", key);

@@ -162,7 +162,7 @@ Test(store, growth_loses_nothing)
     }
     struct store_stats s;
     store_get_stats(e.store, &s);
-    cr_expect(s.table_buckets > 200000 / 7, "%llu buckets", (unsigned long long)s.table_buckets);
+    cr_expect(s.table_buckets > 200000 / 11, "%llu buckets", (unsigned long long)s.table_buckets);
     for (int i = 0; i < 200000; i++) {
         snprintf(key, sizeof key, "key-%d", i);
         cr_assert(engine_holds(&e, key, key), "%s", key);

@@ -9,13 +9,13 @@ Test(item, bytes_go_in_and_out_at_any_offset)
 {
     static _Alignas(8) unsigned char chunk[128];
     static uint64_t room[20];
-    unsigned char data[64];
+    unsigned char data[80];
 
     for (unsigned i = 0; i < sizeof data; i++) {
         data[i] = (unsigned char)(i + 1);
     }
-    for (uint32_t at = 16; at < 40; at++) {
-        for (uint32_t n = 0; n <= 40; n++) {
+    for (uint32_t at = 12; at < 40; at++) {
+        for (uint32_t n = 0; n <= 80; n++) {
             memset(chunk, 0xee, sizeof chunk);
             item_put_bytes((struct item *)(void *)chunk, at, data, n);
             for (unsigned i = 0; i < sizeof chunk; i++) {
@@ -34,19 +34,20 @@ Test(item, keys_are_compared_whole)
     static _Alignas(8) unsigned char chunk[320];
     struct item *it = (struct item *)(void *)chunk;
 
-    for (uint32_t n = 1; n <= 250; n++) {
+    for (uint32_t form = 1; form <= 250 + SHORT_KEY_MAX - 3; form++) {
+        uint32_t n = form <= 250 ? form : form - 250 + 3, meta = form <= 250 ? n : n | ITEM_SHORT;
         char *key = malloc(n);
         cr_assert_not_null(key);
         for (uint32_t i = 0; i < n; i++) {
             key[i] = (char)(i * 37 + n);
         }
         memset(chunk, 0x5a, sizeof chunk);
-        item_set_meta(it, n);
-        item_put_bytes(it, meta_key_at(n), key, n);
-        cr_assert(item_key_is(it, meta_key_at(n), slice_of(key, n)), "length %u", n);
+        item_store_meta(it, meta);
+        item_put_bytes(it, meta_key_at(meta), key, n);
+        cr_assert(item_key_is(it, meta_key_at(meta), slice_of(key, n)), "length %u", n);
         for (uint32_t i = 0; i < n; i++) {
             key[i] ^= 0x20;
-            cr_assert_not(item_key_is(it, meta_key_at(n), slice_of(key, n)),
+            cr_assert_not(item_key_is(it, meta_key_at(meta), slice_of(key, n)),
                           "length %u differs at %u", n, i);
             key[i] ^= 0x20;
         }
@@ -65,7 +66,7 @@ Test(item, optional_words_do_not_overlap)
                         (bits & 2 ? ITEM_HAS_EXT | ITEM_HAS_FLAGS : 0) |
                         (bits & 4 ? (uint32_t)ITEM_HAS_CAS : 0);
         memset(chunk, 0, sizeof chunk);
-        item_set_meta(it, meta);
+        item_store_meta(it, meta);
         if (meta & ITEM_HAS_EXT) {
             item_set_ext(it, meta, (struct item_ext){ 0x11111111, 0x2222, 0x3333 });
         }
