@@ -179,7 +179,11 @@ run_on_end(void *arg, struct host *h, bool in_peace)
         gone_add(r, &left, &had, true);
     }
     for (unsigned i = 0; i < r->host_count; i++) {
-        add_flush(&left, &r->host[i], &r->host[i] == h || !r->host[i].running);
+        const struct view *v = r->host[i].running ? atomic_load(&r->host[i].node->view) : NULL;
+
+        if (!v || v->node[v->self].in_ring) { /* the others ignore a new node's flush_all */
+            add_flush(&left, &r->host[i], &r->host[i] == h || !r->host[i].running);
+        }
         if (&r->host[i] != h && r->host[i].running) {
             add_memory(&left, &r->host[i]);
         } else {
