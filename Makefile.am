@@ -961,6 +961,7 @@ libtest_a_SOURCES = \
 	t/lib/authority.c \
 	t/lib/authority.h \
 	t/lib/block_list.h \
+	t/lib/compress_now.h \
 	t/lib/datafile.h \
 	t/lib/disk.c \
 	t/lib/disk.h \

@@ -2,10 +2,10 @@
  * link.c - fuzzes the calling end of a link. Whatever another node replies, every client eventually
  * gets a reply, and nothing leaks.
  *
- * The first byte sets the read size of links. The second sets how slowly clients read, whether keys
- * have replicas, and whether this node lacks them. Steps follow: clients of one of three nodes
- * request keys of the other two, which reply with the fuzzer's bytes; connections break, clients
- * disconnect, time passes.
+ * The first byte sets the read size of links; if it is odd, items are compressed. The second sets
+ * how slowly clients read, whether keys have replicas, and whether this node lacks them. Steps
+ * follow: clients of one of three nodes request keys of the other two, which reply with the
+ * fuzzer's bytes; connections break, clients disconnect, time passes.
  */
 #include "node/peer/link.h"
 #include "frames.h"
@@ -565,6 +565,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     mesh_key(&f.mesh, 0, "own", 0, own);
     mesh_key(&f.mesh, 1, "near", 0, near);
     mesh_key(&f.mesh, 2, "far", 0, far);
+    drive_node_pack(&f.mesh.node[0], bytes[0] % 2 == 1);
     copies_begin_at(&f.mesh, bytes[1] % 4);
     for (unsigned i = 0; i < CLIENTS; i++) {
         mesh_client(&f.mesh, 0, &f.client[i]);

@@ -6,7 +6,7 @@
  * the peer is joining and may resync. Frames follow: a byte of type (0: bytes without a header),
  * flags, count, first, id, whether the ring is ours, two bytes of length, and the body. Those of
  * RECORDS, RESYNC and OFFER may be generated from the bytes instead. The node is one of two, so it
- * is the primary of only some keys.
+ * is the primary of only some keys. In the run with split input, its items are compressed.
  */
 #include "base/hash.h"
 #include "frames.h"
@@ -223,6 +223,7 @@ run(const uint8_t *bytes, size_t len, size_t cut, size_t sent, bool joins, struc
     m.replicas = 2;
     m.place[1] = joins ? RING_JOINING : RING_UP;
     mesh_settle(&m);
+    drive_node_pack(&m.node[0], cut != DRIVE_ALL);
     in = frames_of((struct frames_in){ bytes, len }, m.node[0].worker);
     frames_add(&in, "", 1); /* so that the buffer is allocated */
     in.len--;
@@ -238,7 +239,8 @@ run(const uint8_t *bytes, size_t len, size_t cut, size_t sent, bool joins, struc
     ret->closed = d.session == NULL;
     answers_check(slice_of(d.got.ptr, d.got.len), ret->closed, ret);
     ret->items = drive_metric(&m.node[0], M_CURR_ITEMS);
-    ret->item_bytes = drive_metric(&m.node[0], M_CURR_BYTES);
+    ret->item_bytes = drive_metric(&m.node[0], M_CURR_BYTES) +
+                      drive_metric(&m.node[0], M_COMPRESSION_SAVED);
     ret->total = drive_metric(&m.node[0], M_TOTAL_ITEMS);
     drive_fini(&d);
     buf_free(&in);

@@ -1,4 +1,5 @@
 #include "drive.h"
+#include "compress_now.h"
 #include "node/auth/auth.h"
 #include "node/auth/auth_lookup.h"
 #include "node/node_setup.h"
@@ -26,6 +27,7 @@ node_make(struct drive_node *n, const char *const *options)
     struct err_detail d = { "" };
 
     n->now = DRIVE_START;
+    n->dictionary = 0;
     settings_defaults(&n->settings);
     for (; options && *options; options++) {
         char name[64];
@@ -80,6 +82,23 @@ drive_node_init_auth(struct drive_node *n, const char *const *options, const cha
         drive_need(!auth_load(n->node->auth, slice_of(users, strlen(users)), &count, &d), d.text);
     }
     node_start(n);
+}
+
+void
+drive_node_pack(struct drive_node *n, bool compresses)
+{
+    struct store_ctx *c = n->worker->ctx;
+    char room[TEXT_VALUE_ROOM];
+    struct store_record r = { .key = SLICE("packed"),
+                              .value = text_value(TEXT_JSON, 1, room),
+                              .version = store_version_at(c->store, n->now) };
+
+    drive_need(store_merge(c, &r) == STORE_MERGED, "no item");
+    if (compresses && zstd_block_is_available()) {
+        c->store->config.assert_intact = true;
+        n->dictionary = compress_now_dictionary(c, 0);
+        drive_need(compress_now_key(c, n->dictionary, r.key), "nothing is compressed");
+    }
 }
 
 void
@@ -158,6 +177,9 @@ drive_turn(struct drive *d, const char *in, size_t len, size_t read_max, size_t 
             memcpy(room.iov_base, in, used);
             session_rx(d->session, used, d->node->now);
         }
+    }
+    if (d->node->dictionary != 0) {
+        compress_now_all(d->node->worker->ctx, d->node->dictionary);
     }
     sent = drive_send(d, send_max);
     dirty = d->node->worker->tx_used + sent;

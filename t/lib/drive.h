@@ -21,6 +21,7 @@ struct drive_node {
     struct node *node;
     struct worker *worker;
     usec_t now;
+    unsigned dictionary; /* drive_node_pack(); 0: nothing is compressed */
 };
 
 /* options are "name=value" strings, terminated by NULL, on top of the defaults. Aborts on error. */
@@ -30,6 +31,9 @@ void drive_node_init_log(struct drive_node *n, const char *const *options, bool 
 /* Likewise with authentication. users is a file as auth_load() reads it. NULL: the test answers the
  * lookups (node/auth/auth_lookup.h). */
 void drive_node_init_auth(struct drive_node *n, const char *const *options, const char *users);
+/* Stores the key "packed", with a value that compresses.  compresses: that item is compressed, and
+ * after each turn every other one that gains, if libzstd is there. */
+void drive_node_pack(struct drive_node *n, bool compresses);
 void drive_node_fini(struct drive_node *n);
 int64_t drive_metric(struct drive_node *n, enum metric id);
 

@@ -27,6 +27,13 @@ client_run(struct drive *d, const char *in, size_t len, size_t cut, size_t sent)
     drive_say(d, in + at, len - at, cut);
 }
 
+/* True if the replies may depend on the class of an item. */
+static bool
+asks_for_classes(const char *in, size_t len)
+{
+    return memmem(in, len, "me ", 3) != NULL || memmem(in, len, "slabs", 5) != NULL;
+}
+
 static void
 node_run(const struct split_input *p, const char *in, size_t len, size_t cut, size_t sent,
          struct outcome *ret)
@@ -39,6 +46,7 @@ node_run(const struct split_input *p, const char *in, size_t len, size_t cut, si
     } else {
         drive_node_init(&n, p->options);
     }
+    drive_node_pack(&n, cut != DRIVE_ALL && !asks_for_classes(in, len));
     drive_init(&d, &n, p->accepts);
     client_run(&d, in, len, cut, sent);
     ret->closed = d.session == NULL;
@@ -47,7 +55,7 @@ node_run(const struct split_input *p, const char *in, size_t len, size_t cut, si
         assert(session_is_over(d.session));
     }
     ret->items = drive_metric(&n, M_CURR_ITEMS);
-    ret->item_bytes = drive_metric(&n, M_CURR_BYTES);
+    ret->item_bytes = drive_metric(&n, M_CURR_BYTES) + drive_metric(&n, M_COMPRESSION_SAVED);
     ret->total = drive_metric(&n, M_TOTAL_ITEMS);
     ret->got = d.got;
     d.got = (struct buf){ 0 };

@@ -2,8 +2,8 @@
  * split_input.h - checks that replies do not depend on how a client's input is split.
  *
  * Two nodes with the same clock get the same bytes. One gets them in large reads, and its client
- * reads at once. The other gets them in pieces, or its client reads slowly. The fuzz targets of
- * whole nodes use this with different protocols.
+ * reads at once. The other gets them in pieces, or its client reads slowly, and its items are
+ * compressed. The fuzz targets of whole nodes use this with different protocols.
  */
 #pragma once
 #include "drive.h"

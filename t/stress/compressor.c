@@ -6,8 +6,7 @@
  * and gives them a new dictionary again and again.  Argument: seconds (default 2).
  */
 #include "base/clock.h"
-#include "store/compressed_item.h"
-#include "text_values.h"
+#include "compress_now.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -134,27 +133,14 @@ reader(void *arg)
 static void
 watched_recompress(struct store_ctx *c, uint32_t round)
 {
-    char name[32], room[TEXT_VALUE_ROOM];
-    struct slice content = text_value(TEXT_JSON, round, room);
-    struct compressor_kind kind = {
-        .dictionary = dictionary_add(c, content, zstd_block_encoding_new(content))
-    };
-    struct compressor_copy copy;
+    unsigned dictionary = compress_now_dictionary(c, round);
+    char name[32];
 
     for (uint32_t key = 0; key < WATCHED; key++) {
-        uint64_t hash = store_hash(key_of(key, name));
-
-        compressor_expand(c, hash);
-        struct bucket *b = hashtable_lock(&store->table, hash);
-        struct item *it = store_find_hash(store, b, hash);
-        bucket_unlock(b);
-        uint32_t meta = it != NULL ? item_meta(it) : 0;
-        if (kind.dictionary != 0 && compressor_accepts(meta) &&
-            compressor_copy(&store->slab, it, meta, &copy)) {
-            (void)compressor_shrink(c, &kind, &copy, COMPRESSOR_FROM_ANY);
-        }
+        compressor_expand(c, store_hash(key_of(key, name)));
+        (void)compress_now_key(c, dictionary, key_of(key, name));
     }
-    dictionary_retire(c, kind.dictionary);
+    dictionary_retire(c, dictionary);
 }
 
 static int64_t

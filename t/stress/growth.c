@@ -5,13 +5,12 @@
  * not be missed, neither by a get nor by a scan, whatever is split meanwhile.  Other keys come and
  * go between them, so that chains get shorter and their buckets are used by other chains.  Every
  * round begins with a new table, of which the size doubles several times.  In every other round a
- * thread shrinks and enlarges it again and again.  Argument: seconds (default 3).
+ * thread shrinks and enlarges it again and again.  In the second half of each round, the writers
+ * compress some values.  Argument: seconds (default 3).
  */
 #include "base/clock.h"
 #include "base/rng.h"
-#include "store/store_admin.h"
-#include "store/store_impl.h"
-#include "store/store_replication.h"
+#include "compress_now.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -24,11 +23,13 @@
 #define PASSING   64u    /* keys of each writer that are there for a while */
 #define SHRINKS   6u
 #define DOUBLINGS 3u
+#define REPEATS   32u /* of the number, in a value that compresses */
 
 static struct store *store;
 static struct metrics rows[WRITERS + READERS + 1];
 static _Atomic uint32_t made[WRITERS]; /* keys of each writer that are there to stay */
 static _Atomic bool stop, resizing;
+static unsigned dictionary; /* 0 without libzstd */
 
 /* Of the one that is to be found. */
 struct want {
@@ -52,19 +53,32 @@ key_of(struct want w, char *room)
     return slice_of(room, (size_t)n);
 }
 
+/* The value is the key's number, once or many times. */
+static struct slice
+value_of(struct want w, uint32_t room[REPEATS])
+{
+    size_t count = w.number % 16 == 0 ? REPEATS : 1;
+
+    for (size_t i = 0; i < count; i++) {
+        room[i] = w.number;
+    }
+    return slice_of((const char *)room, count * sizeof *room);
+}
+
 static void
 key_add(struct store_ctx *c, struct want w)
 {
     char room[64];
-    struct slice k = key_of(w, room);
-    struct store_spec spec = { .key = k, .value_len = sizeof w.number };
+    uint32_t numbers[REPEATS];
+    struct slice k = key_of(w, room), value = value_of(w, numbers);
+    struct store_spec spec = { .key = k, .value_len = (uint32_t)value.len };
     struct item *it = store_alloc(c, &spec);
     struct store_txn t;
 
     if (it == NULL) {
         die("no memory", w);
     }
-    item_write(c, it, 0, &w.number, sizeof w.number);
+    item_write(c, it, 0, value.ptr, value.len);
     store_lock(c, k, store_hash(k), &t);
     if (t.old != NULL) {
         die("there already", w);
@@ -73,6 +87,9 @@ key_add(struct store_ctx *c, struct want w)
         die("no room", w);
     }
     store_unlock(&t);
+    if (w.number >= KEYS / 2 && value.len > sizeof w.number) {
+        (void)compress_now_key(c, dictionary, k);
+    }
 }
 
 static void
@@ -115,6 +132,7 @@ reader(void *arg)
     struct store_ctx *c = store_ctx_new(store, &rows[me]);
     struct rng r;
     char room[64];
+    uint32_t numbers[REPEATS];
 
     rng_init(&r, me);
     while (!atomic_load_explicit(&stop, memory_order_relaxed)) {
@@ -131,8 +149,7 @@ reader(void *arg)
         if (store_get(c, k, store_hash(k), 0, &hit) != STORE_HIT) {
             die("missed", w);
         }
-        if (hit.value.len != sizeof w.number ||
-            memcmp(hit.value.ptr, &w.number, sizeof w.number) != 0) {
+        if (!slice_eq(hit.value, value_of(w, numbers))) {
             die("of another", w);
         }
     }
@@ -221,6 +238,7 @@ fill(const struct store_config *config, bool shrinks)
     unsigned scans = 0;
 
     memset(made, 0, sizeof made);
+    memset(rows, 0, sizeof rows);
     stop = false;
     resizing = shrinks;
     store = store_new(config, &d);
@@ -228,6 +246,8 @@ fill(const struct store_config *config, bool shrinks)
         fprintf(stderr, "stress/growth: %s\n", d.text);
         exit(1);
     }
+    struct store_ctx *c = store_ctx_new(store, &rows[WRITERS + READERS]);
+    dictionary = compress_now_dictionary(c, 0);
     store_get_stats(store, &before);
     for (unsigned i = 0; i < WRITERS + READERS + shrinks; i++) {
         if (pthread_create(&threads[i], NULL,
@@ -237,7 +257,6 @@ fill(const struct store_config *config, bool shrinks)
             exit(1);
         }
     }
-    struct store_ctx *c = store_ctx_new(store, &rows[WRITERS + READERS]);
     for (bool last = false; !last; scans++) {
         last = all_made() && !resizing;
         scan(c);
@@ -252,6 +271,7 @@ fill(const struct store_config *config, bool shrinks)
                 (unsigned long long)after.table_buckets);
         exit(1);
     }
+    assert(rows[0].value[M_COMPRESSED_ITEMS] > 0 || !zstd_block_is_available());
     store_ctx_free(c);
     store_free(store);
     return scans;
@@ -263,6 +283,7 @@ main(int argc, char **argv)
     usec_t end = clock_now() + (argc > 1 ? atoi(argv[1]) : 3) * USEC_PER_SEC;
     const struct store_config config = { .memory_limit = 64 << 20,
                                          .item_size_max = 1 << 20,
+                                         .assert_intact = true,
                                          .start = clock_now() };
     unsigned fills = 0, scans = 0;
 

@@ -1,15 +1,14 @@
 /*
  * store.c - stresses the store with threads: readers, writers, eviction, growth, page moves, and
- * concurrent changes of the limit and all tuning settings.
+ * concurrent changes of the limit and all tuning settings, without and with compression.
  *
  * Every value identifies itself: key number, stamp, length, and bytes derived from them. Each key
  * has one writer, which gives it rising stamps, so a falling stamp is a stale read. A plain main,
- * so that ThreadSanitizer can run it. Argument: seconds (default 6).
+ * so that ThreadSanitizer can run it. Argument: seconds (default 8).
  */
 #include "store/store.h"
 #include "base/clock.h"
-#include "store/store_admin.h"
-#include "store/store_replication.h"
+#include "compress_now.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -34,6 +33,7 @@ struct head {
 
 static struct store *store;
 static size_t limit; /* of the store */
+static bool compresses;
 static struct metrics rows[WRITERS + READERS + 1];
 static _Atomic bool stop;
 static _Atomic uint32_t written[KEYS]; /* last stamp that was published */
@@ -86,7 +86,7 @@ value_len(uint32_t key, uint64_t *seed)
     if (r < 5) {
         return (uint32_t)sizeof(struct head) + rnd(seed) % LARGE;
     }
-    return (uint32_t)sizeof(struct head) + rnd(seed) % (r < 100 ? 8000 : 300);
+    return (uint32_t)sizeof(struct head) + rnd(seed) % (r < 100 ? 8000 : r < 400 ? 32 : 300);
 }
 
 static void
@@ -95,7 +95,7 @@ fill(char *to, uint32_t key, uint32_t stamp, uint32_t len)
     struct head h = { key, stamp, len, mix(mix(key, stamp), len) };
     memcpy(to, &h, sizeof h);
     for (uint32_t i = sizeof h; i < len; i++) {
-        to[i] = (char)(h.check + i * 7);
+        to[i] = (char)(h.check + i % 13 * 7);
     }
 }
 
@@ -138,7 +138,7 @@ check(const struct store_hit *hit, uint32_t key, char *room)
         die("wrong head", key, h.key, h.len);
     }
     for (uint32_t i = sizeof h; i < h.len; i++) {
-        if (p[i] != (char)(h.check + i * 7)) {
+        if (p[i] != (char)(h.check + i % 13 * 7)) {
             die("torn value", key, i, h.len);
         }
     }
@@ -515,7 +515,8 @@ random_tuning(uint64_t *seed)
                                   .crawler_max = rnd(seed) % 2 * 500,
                                   .flat = rnd(seed) % 4 == 0,
                                   .new_percent = rnd(seed) % 40,
-                                  .temporary_ttl = rnd(seed) % 4 };
+                                  .temporary_ttl = rnd(seed) % 4,
+                                  .compress = compresses && rnd(seed) % 64 != 0 };
 }
 
 /* What operators do: from a thread that has nothing to do with the store's work. */
@@ -559,17 +560,61 @@ drain(struct store_ctx *c)
     }
 }
 
+static int64_t
+total(enum metric m)
+{
+    int64_t n = 0;
+
+    for (unsigned i = 0; i <= WRITERS + READERS; i++) {
+        n += atomic_load(&rows[i].value[m]);
+    }
+    return n;
+}
+
+/* The compressor, and a second one that does not wait for a full memory or spare hot items. */
+static void
+compress_some(struct store_ctx *c, unsigned dictionary, uint64_t *seed)
+{
+    char name[64];
+
+    (void)store_compress(c, 100);
+    for (int i = 0; i < 8; i++) {
+        (void)compress_now_key(c, dictionary, key_of(some_key(seed), name));
+    }
+    (void)compress_now_key(c, dictionary, record_key(rnd(seed) % RECORDS, name));
+    (void)compress_now_key(c, dictionary, log_key(rnd(seed) % LOGS, name));
+}
+
+/* A run goes on until items were compressed and read, however slow the machine is. */
+static bool
+is_over(usec_t end)
+{
+    bool enough = !compresses || (total(M_COMPRESSIONS) >= 100 && total(M_DECOMPRESSIONS) >= 100);
+
+    if (!enough && clock_now() > end + 300 * USEC_PER_SEC) {
+        die("nothing is compressed", 0, (uint64_t)total(M_COMPRESSIONS), 0);
+    }
+    return enough && clock_now() >= end;
+}
+
 /* Background work, scans, a limit that moves and now and then a flush, all while the others are at
  * it. */
 static uint32_t
 disturb(struct store_ctx *c, usec_t end)
 {
-    uint64_t cursor = 0;
+    unsigned dictionary = compresses ? compress_now_dictionary(c, 0) : 0;
+    uint64_t cursor = 0, seed = 17;
     uint32_t scanned = 0;
 
-    for (unsigned n = 0; clock_now() < end; n++) {
+    for (unsigned n = 0; !is_over(end); n++) {
         store_turn(c, clock_now());
         (void)store_tick(c, 500);
+        if (compresses) {
+            compress_some(c, dictionary, &seed);
+        }
+        for (int i = 0; i < 8 && !compresses; i++) { /* ticks, so that short stamps are renewed */
+            (void)item_age_advance(&store->age, 1, 0, store_seconds(c));
+        }
         drain(c);
         if (store_scan(c, &cursor, 50, scan_check, &scanned)) {
             cursor = 0;
@@ -585,17 +630,6 @@ disturb(struct store_ctx *c, usec_t end)
     return scanned;
 }
 
-static int64_t
-total(enum metric m)
-{
-    int64_t n = 0;
-
-    for (unsigned i = 0; i <= WRITERS + READERS; i++) {
-        n += atomic_load(&rows[i].value[m]);
-    }
-    return n;
-}
-
 static void
 report(uint32_t scanned, uint64_t asked)
 {
@@ -604,14 +638,16 @@ report(uint32_t scanned, uint64_t asked)
     store_get_stats(store, &st);
     printf("stored %lld, items %lld, evicted %lld, pages moved %lld, rescued %lld, crawled %lld, "
            "reclaimed "
-           "%lld, buckets %llu, scanned %u, merged %llu, used %zu KiB, asked %llu, events %llu\n",
+           "%lld, buckets %llu, scanned %u, merged %llu, used %zu KiB, asked %llu, events %llu, "
+           "compressed %lld, decompressed %lld\n",
            (long long)total(M_TOTAL_ITEMS), (long long)total(M_CURR_ITEMS),
            (long long)total(M_EVICTIONS), (long long)total(M_PAGES_MOVED),
            (long long)total(M_MOVE_RESCUES), (long long)total(M_CRAWLER_CHECKED),
            (long long)(total(M_RECLAIMED)),
            (unsigned long long)st.table_buckets, scanned, (unsigned long long)merged,
            (st.pages_bytes + st.table_bytes) >> 10, (unsigned long long)asked,
-           (unsigned long long)events);
+           (unsigned long long)events, (long long)total(M_COMPRESSIONS),
+           (long long)total(M_DECOMPRESSIONS));
 }
 
 /* After a flush nothing may be left: no item, no byte, no chunk but what this thread keeps in
@@ -633,19 +669,20 @@ check_empty(struct store_ctx *c)
             die("class not empty", id, k.items, k.chunks_used);
         }
     }
-    if (total(M_CURR_ITEMS) != 0 || total(M_CURR_BYTES) != 0) {
+    if (total(M_CURR_ITEMS) != 0 || total(M_CURR_BYTES) != 0 || total(M_COMPRESSED_ITEMS) != 0) {
         die("left after flush", 0, (uint64_t)total(M_CURR_ITEMS), (uint64_t)total(M_CURR_BYTES));
     }
 }
 
 static bool
-run(const struct store_config *config, usec_t time)
+run(const struct store_config *config, bool compress, usec_t time)
 {
     struct err_detail d;
     pthread_t threads[WRITERS + READERS], orders;
     uint64_t asked = 0;
 
     stop = false;
+    compresses = compress && zstd_block_is_available();
     limit = config->memory_limit;
     memset(rows, 0, sizeof rows);
     store = store_new(config, &d);
@@ -681,19 +718,20 @@ run(const struct store_config *config, usec_t time)
 int
 main(int argc, char **argv)
 {
-    usec_t half = (argc > 1 ? atoi(argv[1]) : 6) * USEC_PER_SEC / 2;
+    usec_t part = (argc > 1 ? atoi(argv[1]) : 8) * USEC_PER_SEC / 4;
     struct store_config config = { .memory_limit = LIMIT,
                                    .item_size_max = 1 << 20,
                                    .evict = true,
+                                   .assert_intact = true,
                                    .tuning = { .moves = true, .crawler = true },
                                    .tombstone_life = 2,
                                    .start = clock_now() };
 
-    bool ok = run(&config, half);
+    bool ok = run(&config, false, part) && run(&config, true, part);
     config.memory_limit = 2 * LIMIT; /* some thirty classes have a page each */
     config.page_size = 1 << 20;
     config.factor = 1.25;
     config.chunk_min = 48;
     config.chunk_max = 64 << 10;
-    return ok && run(&config, half) ? 0 : 1;
+    return ok && run(&config, false, part) && run(&config, true, part) ? 0 : 1;
 }

@@ -2,11 +2,12 @@
  * Stresses the log buffers, also under ThreadSanitizer: threads change the same few keys while one
  * thread drains the buffers. Checks what recovery relies on. Entries are complete, and the last of
  * each key matches the store. No entry is more than one pass later than the one that replaced it.
+ * Each thread compresses items in the second half of its changes.
  */
 #include "base/rng.h"
+#include "compress_now.h"
 #include "node/wal/wal_buffer.h"
 #include "proto/block.h"
-#include "store/store_replication.h"
 
 #include <assert.h>
 #include <pthread.h>
@@ -26,6 +27,7 @@ static struct store      *store;
 static struct wal_buffer *wal;
 static struct metrics     rows[THREADS + 1];
 static _Atomic unsigned left = THREADS;
+static unsigned dictionary; /* 0 without libzstd */
 
 /* Newest version of each key: in this pass over the buffers, the one before, and all earlier
  * ones. */
@@ -47,9 +49,9 @@ key_of(unsigned i, char room[8])
     return slice_of(room, (size_t)snprintf(room, 8, "key%u", i));
 }
 
-/* Sets the key to a value that is all of one byte, or deletes it. */
+/* Sets the key to a value that is all of one byte, gives it a new version, or deletes it. */
 static void
-change(struct store_ctx *c, unsigned queue, struct rng *r)
+change(struct store_ctx *c, unsigned queue, struct rng *r, bool compresses)
 {
     char room[8], bytes[LONG];
     struct slice key = key_of((unsigned)rng_below(r, KEYS), room);
@@ -59,7 +61,10 @@ change(struct store_ctx *c, unsigned queue, struct rng *r)
     struct store_record record;
     struct store_txn t;
 
-    if (rng_below(r, 4) != 0) {
+    if (compresses) {
+        (void)compress_now_key(c, dictionary, key);
+    }
+    if (rng_below(r, 3) != 0) {
         memset(bytes, 'a' + (int)rng_below(r, 26), len);
         item = store_alloc(c, &spec);
         assert(item != NULL);
@@ -69,7 +74,7 @@ change(struct store_ctx *c, unsigned queue, struct rng *r)
     if (item != NULL) {
         uint64_t version = store_publish(&t, &item);
         assert(version != 0);
-    } else {
+    } else if (t.old == NULL || rng_below(r, 2) == 0 || !store_new_version(&t, 0)) {
         store_remove(&t);
     }
     bool changed = store_txn_record(&t, &record);
@@ -93,7 +98,7 @@ changer_main(void *arg)
         while (!wal_buffer_has_room(wal, queue)) {
             sched_yield();
         }
-        change(c, queue, &r);
+        change(c, queue, &r, i >= CHANGES / 2);
     }
     store_ctx_free(c);
     atomic_fetch_sub(&left, 1);
@@ -169,7 +174,7 @@ int
 main(void)
 {
     const struct store_config config = { .memory_limit = 64 << 20, .item_size_max = 1 << 20,
-                                         .start = START };
+                                         .assert_intact = true, .start = START };
     struct err_detail d = { "" };
     pthread_t thread[THREADS];
     uint64_t at[THREADS] = { 0 }, passes = 0;
@@ -180,6 +185,7 @@ main(void)
     wal = wal_buffer_new(&(struct wal_buffer_config){ .store = store, .queues = THREADS });
     assert(wal != NULL);
     c = ctx_new(THREADS);
+    dictionary = compress_now_dictionary(c, 0);
     for (unsigned i = 0; i < THREADS; i++) {
         int rc = pthread_create(&thread[i], NULL, changer_main, &rows[i]);
         assert(rc == 0);
@@ -198,6 +204,7 @@ main(void)
 
         assert(found != STORE_HIT || hit.version == newest[0][k]);
     }
+    assert(rows[0].value[M_DECOMPRESSIONS] > 0 || !zstd_block_is_available());
     assert(wal_buffer_take_missed(wal) == 0);
     printf("%u changes in %llu passes\n", THREADS * CHANGES, (unsigned long long)passes);
     wal_buffer_free(wal, c);
