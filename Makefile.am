@@ -1485,6 +1485,7 @@ SIM_TESTS = $(MODEL_TESTS) \
 	t/sim/disk \
 	t/sim/members \
 	t/sim/nodes \
+	t/sim/scale \
 	t/sim/sessions
 
 # Control itself, with a swim of its own; of few nodes there are few rings, which are made once.
@@ -1619,6 +1620,16 @@ t_sim_nodes_SOURCES = \
 	t/sim/nodes.c
 EXTRA_DIST += \
 	t/sim/seeds
+
+t_sim_scale_LDFLAGS = -Wl,--wrap=ring_new
+t_sim_scale_LDADD = $(NODE_LIBS)
+t_sim_scale_SOURCES = \
+	t/sim/engine/event_queue.c \
+	t/sim/engine/event_queue.h \
+	t/sim/large/large_cluster.c \
+	t/sim/large/large_cluster.h \
+	t/sim/scale.c \
+	t/sim/swim/member_cache.c
 
 t_sim_sessions_LDADD = $(TEST_LIBS)
 t_sim_sessions_SOURCES = \
@@ -2093,6 +2104,12 @@ sim: all t/sim/disk$(EXEEXT) t/sim/members$(EXEEXT) t/sim/nodes$(EXEEXT)
 	@$(AM_TESTS_ENVIRONMENT) t/sim/members --full --page '$(abs_top_srcdir)/doc/simulation.md'
 	@$(AM_TESTS_ENVIRONMENT) t/sim/nodes --planted --page '$(abs_top_srcdir)/doc/simulation.md'
 	@$(AM_TESTS_ENVIRONMENT) t/sim/disk --planted --page '$(abs_top_srcdir)/doc/simulation.md'
+	@$(MAKE) $(AM_MAKEFLAGS) sim-scale
+sim-scale: t/sim/scale$(EXEEXT)
+	@page='$(abs_top_srcdir)/doc/simulation.md'; \
+	new=$$(t/sim/scale --nodes 1000 --cpu) && \
+	old=$$(sed '/^## Ring changes in a large cluster/,$$d' "$$page") && \
+	printf '%s\n\n%s\n' "$$old" "$$new" > "$$page"
 endif
 
 # --- everything that can happen to places in the ring, further than "check" looks ----------------
@@ -2119,7 +2136,7 @@ cost-peers: all
 	@$(COST) peers
 else
 # Figures are of a build as it is shipped: one below this one.
-bench bench-compression bench-copies bench-failover bench-keys bench-log bench-persist bench-stalls bench-tls cost cost-peers cost-update gossip-speed ring-speed sim:
+bench bench-compression bench-copies bench-failover bench-keys bench-log bench-persist bench-stalls bench-tls cost cost-peers cost-update gossip-speed ring-speed sim sim-scale:
 	$(MKDIR_P) plain
 	cd plain && { test -f Makefile || $(SHELL) $(abs_top_srcdir)/configure CC='$(CC)'; }
 	cd plain && $(MAKE) $(AM_MAKEFLAGS) $@
@@ -2162,6 +2179,7 @@ help:
 	@echo 'make bench-stalls    how long a get waits beside a busy client, and with memcached'
 	@echo 'make bench-tls       what TLS costs, and what it costs memcached, likewise'
 	@echo 'make sim             clusters of up to 5,000 nodes, simulated; writes doc/simulation.md'
+	@echo 'make sim-scale       a stop, restart, join and drain among 1,000 nodes, likewise'
 	@echo 'make model           model-check three nodes that crash, join and leave, up to a bound'
 	@echo 'make cost            instructions and system calls of an operation, beside t/cost/baseline.tsv'
 	@echo '                     COST_PROFILE=get-d32: the functions of one workload'
@@ -2253,4 +2271,4 @@ clean-local:
 distclean-local:
 	rm -rf fuzz packages plain tsan $(RELEASE_DIR)
 
-.PHONY: analyze bench bench-cluster bench-compression bench-copies bench-failover bench-keys bench-log bench-persist bench-stalls bench-tls check-clone check-machine check-package check-stops check-tsan check-upgrade cost cost-peers cost-update docs fuzz fuzz-coverage gossip-speed help lint model ring-speed sim sim-disk sim-nodes soak soak-clients soak-cluster soak-persist twin twin-cluster
+.PHONY: analyze bench bench-cluster bench-compression bench-copies bench-failover bench-keys bench-log bench-persist bench-stalls bench-tls check-clone check-machine check-package check-stops check-tsan check-upgrade cost cost-peers cost-update docs fuzz fuzz-coverage gossip-speed help lint model ring-speed sim sim-disk sim-nodes sim-scale soak soak-clients soak-cluster soak-persist twin twin-cluster

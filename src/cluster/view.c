@@ -243,7 +243,9 @@ view_next(const struct view *before, uint64_t number, node_id self,
     v->count = (uint16_t)count;
     qsort(v->node, v->count, sizeof *v->node, order_by_id);
     nodes_add_unknown(v, ops);
-    qsort(v->node, v->count, sizeof *v->node, order_by_id);
+    if (v->count > count) {
+        qsort(v->node, v->count, sizeof *v->node, order_by_id);
+    }
     v->self = view_find(v, self);
     nodes_judge(v, ops);
     if (!rings_make(v, before, ops)) {
@@ -489,6 +491,21 @@ view_gains(const struct view *v)
                 !ring_names_at(v->ring, v->self, position)) {
                 return true;
             }
+        }
+    }
+    return false;
+}
+
+bool
+view_is_promoted(const struct view *v)
+{
+    for (size_t i = 0; v->next != v->ring && i < ring_points(v->next); i++) {
+        uint16_t now[CLUSTER_OWNERS_MAX], next[CLUSTER_OWNERS_MAX];
+        uint32_t at = ring_position_at(v->next, i);
+
+        if (ring_owners_at(v->next, at, next) > 0 && next[0] == v->self &&
+            ring_owners_at(v->ring, at, now) > 0 && now[0] != v->self) {
+            return true;
         }
     }
     return false;

@@ -169,6 +169,8 @@ view_is_serving(const struct view *v)
 
 /* True if the next ring gives keys to this node that this one does not. */
 bool view_gains(const struct view *v);
+/* True if only the next ring makes this node the first owner of some keys. */
+bool view_is_promoted(const struct view *v);
 /* True if some keys have no serving owner. */
 bool view_has_orphans(const struct view *v);
 

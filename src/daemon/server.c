@@ -34,7 +34,7 @@
 #include <unistd.h>
 
 /* Descriptors for short connections on the cluster port and for data links. */
-#define SERVER_CLUSTER_FDS(threads) (256u + 1024u * (unsigned)(threads)) /* 500 members */
+#define SERVER_CLUSTER_FDS(threads) (256u + 2048u * (unsigned)(threads)) /* 1,000 members */
 
 /* -- startup ----------------------------------------------------------------------------------- */
 

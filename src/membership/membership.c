@@ -8,6 +8,8 @@
 /* The first incarnation is the start time in this unit, so that it exceeds those of the previous
  * run. Each announcement takes one, and a node makes a few in its first second. */
 #define INCARNATION_UNIT (USEC_PER_SEC / 16)
+#define ROUTINE_FROM     64u /* members */
+#define ROUTINE_MAX      (USEC_PER_SEC / 2)
 
 /* -- output of swim ---------------------------------------------------------------------------- */
 
@@ -162,17 +164,23 @@ membership_begin(struct membership *c)
     c->bytes.len = 0;
     c->send.count = c->sync.count = c->tcp.count = c->note.count = 0;
     c->wake_at = INT64_MAX;
+    c->is_routine = false;
 }
 
 static void
 steps_run(struct membership *c, usec_t now)
 {
-    membership_majority_step(c, now);
-    membership_ring_step(c, now);
+    if (!c->is_routine) {
+        membership_majority_step(c, now);
+        membership_ring_step(c, now);
+        c->ring_ran = now;
+        c->ring_wake = c->wake_at;
+    }
+    membership_wake_by(c, c->ring_wake);
     membership_self_step(c, now);
     isolation_step(c);
     membership_clock_step(c, now);
-    if (c->members_moved) {
+    if (c->members_moved && !c->is_routine) {
         count_members(c);
     }
     metric_set(c->metrics, M_CLUSTER_AWARENESS, swim_awareness(c->swim));
@@ -180,7 +188,9 @@ steps_run(struct membership *c, usec_t now)
         c->keys_told = true;
         membership_announce(c, now);
     }
-    membership_anti_entropy_step(c, now);
+    if (!c->is_routine) {
+        membership_anti_entropy_step(c, now);
+    }
     membership_quorum_announce(c, now);
     membership_view_step(c, now);
     membership_quorum_step(c, now);
@@ -189,6 +199,7 @@ steps_run(struct membership *c, usec_t now)
         membership_ring_announce(c, now); /* other nodes may be waiting for it */
     }
     membership_agree_answer(c);
+    membership_barrier_ask(c, now);
 }
 
 static void
@@ -230,12 +241,21 @@ membership_finish(struct membership *c, usec_t now, struct membership_out *out)
 
 /* -- entry points ------------------------------------------------------------------------------ */
 
+/* True if the steps that visit all members can wait: the cluster is large, and no view is due. */
+static bool
+call_is_routine(const struct membership *c, usec_t now)
+{
+    return swim_alive(c->swim) > ROUTINE_FROM && !c->view_stale && now < c->ring_wake &&
+           now - c->ring_ran < ROUTINE_MAX && membership_majority_decides(c, now);
+}
+
 static void
 control_event(struct membership *c, const struct swim_event *ev, usec_t now,
               struct membership_out *out)
 {
     membership_begin(c);
     membership_swim_step(c, ev, now);
+    c->is_routine = call_is_routine(c, now);
     membership_finish(c, now, out);
 }
 
@@ -256,6 +276,7 @@ membership_datagram(struct membership *c, const struct cluster_addr *from, struc
     membership_contact(c, now);
     c->got_only_votes = false;
     membership_packet_take(c, MEMBERSHIP_DATAGRAM, from, bytes, now);
+    c->is_routine = call_is_routine(c, now);
     if (c->got_only_votes && now < c->due && membership_majority_decides(c, now)) {
         /* The other steps read all members, and a voter gets datagrams from all of them. */
         membership_wake_by(c, c->due);
@@ -321,6 +342,7 @@ membership_report_progress(struct membership *c, const struct membership_progres
         membership_view_take(c, v);
     }
     membership_swim_step(c, &(struct swim_event){ .kind = SWIM_TICK }, now);
+    c->is_routine = call_is_routine(c, now);
     membership_finish(c, now, out);
 }
 
@@ -564,6 +586,7 @@ membership_free(struct membership *c)
     free(c->absent.items);
     free(c->polled.items);
     free(c->agreed_by.items);
+    free(c->neighbours.items);
     free(c->send.items);
     free(c->sync.items);
     free(c->tcp.items);

@@ -33,6 +33,14 @@ enum membership_majority {
     MEMBERSHIP_MAJORITY_NO
 };
 
+/* Where a ring barrier sends its next requests. */
+enum membership_ask {
+    MEMBERSHIP_ASK_ALL,
+    MEMBERSHIP_ASK_NEIGHBOURS,
+    MEMBERSHIP_ASK_LATER, /* to all, once the neighbours have answered */
+};
+#define MEMBERSHIP_ASKERS_MAX 64u /* further nodes have to repeat their request */
+
 #define MEMBERSHIP_SKEWS_MAX 8 /* members with clock skew that are tracked at once */
 
 /* A member with a clock skew above max_clock_ahead. */
@@ -147,7 +155,11 @@ struct membership {
     bool   misses_some;   /* it serves, but its replicas have missed updates */
     /* The ring barrier. */
     bool     agreed;
-    bool     takes_over;     /* only the former primaries of its new keys have to agree */
+    bool     takes_over;     /* it goes on serving its keys.  Unless it drains, only the former
+                                primaries of its new keys have to agree */
+    enum membership_ask    agree_stage;
+    struct membership_list neighbours; /* node_id */
+    node_id  agree_cause;    /* the node whose ring entry has begun it */
     uint32_t agree_seq;
     usec_t   agree_since, agree_next;
     uint64_t agree_digest;   /* the ring digest to confirm */
@@ -156,6 +168,8 @@ struct membership {
     uint64_t applied_digest; /* digest of the ring that all threads of this node have applied */
     struct gossip_message    question;   /* another node's pending barrier request */
     struct cluster_addr      questioner; /* port 0: there is none */
+    struct cluster_addr      asker[MEMBERSHIP_ASKERS_MAX]; /* earlier senders of the same request */
+    unsigned                 asker_count;
     /* Keys. */
     struct gossip_crypto *crypto;    /* NULL: nothing is encrypted */
     /* id of the key that decrypted the current packet; 0: plaintext */
@@ -182,6 +196,8 @@ struct membership {
     struct membership_list note;     /* struct membership_event */
     usec_t      wake_at;     /* of all timers except swim's */
     usec_t      swim_wake;
+    usec_t      ring_ran, ring_wake; /* the steps of majority and ring: last time, next timer */
+    bool        is_routine;  /* this call leaves out the steps that visit all members */
     usec_t      swim_now;    /* of its last step */
     /* Push/pull. */
     /* peers that were sent only a digest; port 0: none */
@@ -370,12 +386,19 @@ bool membership_others_ready(const struct membership *c);
 
 /* Suspends serving until all other live nodes have applied the current ring. */
 void membership_agree_begin(struct membership *c, usec_t now);
+/* The same after a change of this node's entry.  Call before the next view is built. */
+void membership_agree_lead(struct membership *c, usec_t now);
+/* Handles a barrier request. */
+void membership_agree_asked(struct membership *c, const struct gossip_message *m,
+                            const struct cluster_addr *from);
 /* Another node has applied the ring with this digest. */
 void membership_agree_heard(struct membership *c, node_id from, uint64_t digest);
 /* Answers the pending barrier request once this node has applied the ring. */
 void membership_agree_answer(struct membership *c);
-/* Repeats the barrier request until all live nodes have confirmed, or it times out. */
+/* Ends the barrier when all live nodes have confirmed, or it times out. */
 void membership_barrier_step(struct membership *c, usec_t now);
+/* Sends the barrier requests that are due.  Call after the view is built: it says which are. */
+void membership_barrier_ask(struct membership *c, usec_t now);
 
 /* -- membership_leave.c ------------------------------------------------------------------------ */
 
@@ -421,6 +444,13 @@ membership_is_late(const struct membership *c, usec_t now)
 }
 
 /* -- helpers ----------------------------------------------------------------------------------- */
+
+/* True if no barrier is open, and the view has the current ring. */
+static inline bool
+membership_is_settled(const struct membership *c)
+{
+    return c->agreed && !c->view->waits && c->view_ring_digest == c->digest;
+}
 
 /* True if the entry makes its node a primary. */
 static inline bool

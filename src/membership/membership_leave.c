@@ -199,6 +199,8 @@ entry_can_go(const struct membership *c)
 static bool
 entry_give_up(struct membership *c, usec_t now)
 {
+    bool settled = membership_is_settled(c);
+
     if (!entry_is_kept(c) || !membership_others_serve(c)) {
         return false;
     }
@@ -212,6 +214,7 @@ entry_give_up(struct membership *c, usec_t now)
     /* A temporary stop is a failover without the delay of failure detection. */
     membership_self_propose(c, PHASE_DRAINING, c->leaves_for_good ? RING_LEAVING : RING_SYNCING,
                             now);
+    c->takes_over = settled; /* a drain moves no key yet */
     return true;
 }
 
@@ -276,8 +279,7 @@ drain_step(struct membership *c, enum ring_state state, usec_t now)
         membership_self_propose(c, PHASE_DRAINING, RING_REPLACED, now);
     } else {
         membership_ring_remove(c, c->self.id, membership_clock_wall(c, now), now);
-        membership_agree_begin(c, now);
-        c->view_next = now;
+        membership_agree_lead(c, now);
     }
 }
 
@@ -306,7 +308,8 @@ hand_over_step(struct membership *c, usec_t now)
         drain_step(c, (enum ring_state)own->state, now);
         return;
     }
-    if (own && own->state == RING_SYNCING && entry_can_go(c) && !membership_majority_remains(c)) {
+    if (own && own->state == RING_SYNCING && (c->agreed || !c->is_routine) && entry_can_go(c) &&
+        !membership_majority_remains(c)) {
         /* It has learned too late that others stop too, and must not count as a voter. */
         membership_self_propose(c, PHASE_DRAINING, RING_REPLACED, now);
     }

@@ -283,8 +283,7 @@ packet_sort(struct membership *c, enum membership_way way, const struct gossip_c
         } else if (m[i].kind == GOSSIP_AGREED) {
             membership_agree_heard(c, from, m[i].ring_digest);
         } else if (m[i].kind == GOSSIP_AGREE) {
-            c->question = m[i];
-            c->questioner = *addr;
+            membership_agree_asked(c, &m[i], addr);
         } else if (m[i].kind == GOSSIP_CLOCK) {
             membership_clock_received(c, from, &m[i], now);
         } else if (m[i].kind == GOSSIP_VOTE) {

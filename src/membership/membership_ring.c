@@ -82,13 +82,15 @@ ring_entry_weight(const struct ring_entry *op)
     return op->kind == RING_ENTRY_MEMBER && op->state != RING_JOINING ? op->weight : 0;
 }
 
-/* True if an entry moves keys between other nodes: weighted ketama scales by the total weight. */
+/* True if an entry moves keys between other nodes.  Weighted ketama scales by the total weight,
+ * and so do the caps of the native placement. */
 static bool
 ring_entry_rescales(const struct membership *c, const struct ring_entry *was,
                     const struct ring_entry *op)
 {
-    return c->view->placement == RING_KETAMA_WEIGHTED &&
-           ring_entry_weight(was) != ring_entry_weight(op);
+    return ring_entry_weight(was) != ring_entry_weight(op) &&
+           (c->view->placement == RING_KETAMA_WEIGHTED ||
+            (was->state == RING_JOINING && op->node != c->self.id && view_is_promoted(c->view)));
 }
 
 /* True if operators are told of an entry. The end of a drain is reported as the removal. */
@@ -108,7 +110,7 @@ ring_take(struct membership *c, const struct ring_entry *op, usec_t now)
     const struct ring_entry *old = ring_entries_find(c->ops, op->node);
     struct ring_entry before = old ? *old : (struct ring_entry){ .client_port = 0 };
     struct membership_event *n = NULL;
-    bool settled = c->agreed && !c->view->waits && c->view_ring_digest == c->digest;
+    bool settled = membership_is_settled(c);
 
     if (!ring_entries_merge(c->ops, op)) {
         return;
@@ -135,6 +137,8 @@ ring_take(struct membership *c, const struct ring_entry *op, usec_t now)
           (membership_replicas(c) > 1 || before.state == RING_LEAVING)))) {
         membership_agree_begin(c, now);
         c->takes_over = settled;
+        c->agree_cause = op->node;
+        c->view_next = settled ? now : c->view_next; /* many changes at once share a view */
     }
     c->view_stale = true;
     c->members_moved = true;

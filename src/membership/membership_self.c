@@ -170,9 +170,8 @@ membership_self_propose(struct membership *c, enum member_phase phase, enum ring
 {
     c->self.phase = (uint8_t)phase;
     membership_ring_propose(c, entry_make(c, state, now), now);
-    membership_agree_begin(c, now);
+    membership_agree_lead(c, now);
     membership_ring_announce(c, now);
-    c->view_next = now;
 }
 
 /* Starts a full resync: every record may be outdated or belong to another node. */
@@ -287,6 +286,7 @@ sync_step(struct membership *c, usec_t now)
         return;
     } else if (c->caught_up) {
         entry_serve(c, now);
+        c->takes_over = true; /* all nodes have just confirmed the ring before */
     } else {
         /* One more barrier: a node that confirms it has replicated all earlier writes. */
         c->caught_up = true;

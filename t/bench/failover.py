@@ -1,4 +1,4 @@
-"""Measures how long clients wait when one node is killed, vanishes or pauses, with default settings.
+"""Measures how long clients wait when a node is killed, vanishes or pauses, with default settings.
 
 One client for each other node stores and reads 200 keys in turn.  "outage" is the time from the
 fault to the last reply that was an error, a miss or slower than 20 ms.  Cutting a node off needs

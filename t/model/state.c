@@ -146,7 +146,11 @@ put_control(struct paper *p, const struct membership *c, const struct swim *s)
     for (size_t k = 0; !c->agreed && k < c->agree_count; k++) {
         put(p, ((const node_id *)c->agreed_by.items)[k]);
     }
+    put(p, c->agreed ? 0 : c->agree_cause);
     put(p, c->questioner.port);
+    for (unsigned k = 0; k < c->asker_count; k++) {
+        put(p, c->asker[k].port);
+    }
     put_digest(p, c->questioner.port != 0 ? c->question.ring_digest : 0);
     for (unsigned k = 0; k < MODEL_NODES; k++) {
         const struct member_info *m = &s->info[k];

@@ -33,7 +33,7 @@ static bool
 do_ask(struct world *w, int i, int j)
 {
     const struct membership *c = &w->node[i]->control;
-    const struct ring_entry *own = ring_entries_find(c->ops, c->self.id);
+    const struct ring_entry *cause = ring_entries_find(c->ops, c->agree_cause);
     struct gossip_message m[2] = { { .kind = GOSSIP_AGREE, .seq = 1, .ring_digest = c->digest },
                                    { .kind = GOSSIP_RING } };
     const struct membership *theirs = &w->node[j]->control;
@@ -49,10 +49,10 @@ do_ask(struct world *w, int i, int j)
             return false;
         }
     }
-    if (own) {
-        m[1].op = *own;
+    if (cause) {
+        m[1].op = *cause;
     }
-    node_hear(w, j, i, false, m, own ? 2 : 1);
+    node_hear(w, j, i, false, m, cause ? 2 : 1);
     return true;
 }
 

@@ -357,7 +357,8 @@ node_end(struct node *n)
     ring_entries_free(c->former);
     buf_free(&c->bytes);
     struct membership_list *lists[] = { &c->absent, &c->agreed_by, &c->send, &c->sync, &c->tcp,
-                                        &c->note, &c->message, &c->info, &c->polled };
+                                        &c->note, &c->message, &c->info, &c->polled,
+                                        &c->neighbours };
 
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         free(lists[i]->items);
@@ -395,6 +396,7 @@ node_copy(const struct node *was)
     c->absent = c->send = c->sync = c->tcp = c->note = c->message = c->info =
         (struct membership_list){ 0 };
     c->agreed_by = ids_copy(c, &was->control.agreed_by, c->agree_count);
+    c->neighbours = ids_copy(c, &was->control.neighbours, c->neighbours.count);
     c->polled = ids_copy(c, &was->control.polled, c->polled.count);
     c->former = ring_entries_new(); /* no modelled node restarts with records */
     c->ops = ring_entries_new();

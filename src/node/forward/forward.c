@@ -13,7 +13,6 @@
 
 #include <assert.h>
 
-#define TURNED_AWAY_WAIT (5 * USEC_PER_MSEC)
 #define PARTS_RATE 4 /* bytes per microsecond; extends the deadline of a large value */
 
 _Static_assert(BATCH_MAX <= 64, "request.begun has a bit for each command of a frame");
@@ -314,11 +313,7 @@ answer_not_owner(struct request *r, unsigned i, node_id named, usec_t now)
     forward_copy(one, r, i);
     one->turned_away = (uint8_t)(r->turned_away + (r->turned_away < UINT8_MAX));
     one->named = named != r->link->node ? named : 0;
-    /* Exponential backoff: 5, 10, 20 ms. */
-    if (r->turned_away > 0) {
-        now += TURNED_AWAY_WAIT << (r->turned_away < 6 ? r->turned_away - 1 : 5);
-    }
-    forward_retry_start(one, now);
+    forward_retry_start(one, now + forward_retry_backoff(r->turned_away));
 }
 
 /* Takes a node's version for flush_all, unless its clock is wrong. Nodes of 0.1.0 report none. */

@@ -12,6 +12,16 @@
 
 struct peers;
 
+/* Returns the wait after a NOT_OWNER that follows so many others: none, 1 ms four times,
+ * which covers a ring barrier, then 2, 4, 8 ms. */
+static inline usec_t
+forward_retry_backoff(unsigned refusals)
+{
+    unsigned doublings = refusals < 4 ? 0 : refusals - 4;
+
+    return refusals == 0 ? 0 : USEC_PER_MSEC << (doublings < 7 ? doublings : 7);
+}
+
 /* Schedules a retry, no earlier than at, of a request that is on no link. */
 void forward_retry_start(struct request *r, usec_t at);
 /* Schedules retries of all requests in flight on the link. */
