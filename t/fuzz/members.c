@@ -278,7 +278,8 @@ static void
 event_bring(struct script *s, uint8_t what, struct membership_out *out)
 {
     const struct view *v = membership_view(s->control);
-    struct membership_progress work = { v->number, v->held_number, v->copies, 0, 0 };
+    struct membership_progress work = { .adopted = v->number, .swept = v->held_number,
+                                        .copied = v->copies };
     node_id id = id_take(s);
 
     switch (what % 8) {
