@@ -91,7 +91,7 @@ agree_needs(const struct membership *c, const struct swim_member *m)
            m->info->phase != PHASE_LEFT;
 }
 
-/* Finds the next member whose confirmation is missing.  *cursor starts at 0. */
+/* Finds the next member that has not confirmed.  *cursor starts at 0. */
 static bool
 agree_next_open(const struct membership *c, size_t *cursor, struct swim_member *ret)
 {

@@ -159,7 +159,7 @@ struct membership {
                                 primaries of its new keys have to agree */
     enum membership_ask    agree_stage;
     struct membership_list neighbours; /* node_id */
-    node_id  agree_cause;    /* the node whose ring entry has begun it */
+    node_id  agree_cause;    /* the node of the ring entry that has begun it */
     uint32_t agree_seq;
     usec_t   agree_since, agree_next;
     uint64_t agree_digest;   /* the ring digest to confirm */
