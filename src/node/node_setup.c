@@ -153,6 +153,8 @@ node_store_config(const struct settings *s, const struct process_info *facts, us
         .tuning = node_tuning(s),
         .event_bytes = s->admin.worker_logbuf_size,
         .evict = s->store.evict,
+        /* Without page moves, an old memory file would have no room for smaller chunks. */
+        .no_short = !node_tuning(s).moves,
         .no_cas = !s->store.cas,
         .tombstone_life = node_tombstone_life(s),
         .node_tag = node_tag(s, facts),

@@ -222,7 +222,7 @@ spec_layout(const struct store *s, const struct store_spec *spec, uint32_t layou
         layout |= ITEM_HAS_CAS;
     }
     bool is_short = layout == 0 && item_may_be_short((uint32_t)spec->key.len, spec->value_len) &&
-                    !spec->key_binary && !s->slab.table.classic;
+                    !spec->key_binary && !s->slab.table.classic && !s->config.no_short;
     return is_short ? ITEM_SHORT : layout;
 }
 

@@ -4,7 +4,7 @@
 
 #define RINGS        5u
 #define EXACT_TICKS  2048u /* half of the first ring */
-#define REVIEW_TICKS (EXACT_TICKS / 2)
+#define REVIEW_TICKS (EXACT_TICKS / 4)
 #define REVIEW_SPEED 4u /* chunks for one unit of budget */
 #define SHORT_CHUNK_MAX (SHORT_HEADER + SHORT_KEY_MAX + SHORT_VALUE_MAX + 7)
 
@@ -83,8 +83,7 @@ index_renew(const struct item_age_clock *a, uint32_t index)
     while (index >= r->first + r->count) {
         r++;
     }
-    /* The ticks go on meanwhile, but not beyond `end`. */
-    uint32_t end = atomic_load_explicit(&a->table.reviewed, memory_order_relaxed) + EXACT_TICKS - 1;
+    uint32_t end = atomic_load(&a->table.tick); /* not before the index, which was read first */
     uint32_t span = r->count << r->shift, oldest = a->review_tick - span / 2;
     uint32_t tick = end - (end - ((index - r->first) << r->shift)) % span;
 

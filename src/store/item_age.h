@@ -14,7 +14,7 @@
  * A SHORT item (slab/item.h) has 13 bits for its stamp: an index into a table of such stamps.  A
  * tick, which is a new second or epoch, writes the next entry of a ring.  Before the ring comes
  * round, item_age_review() points the items to a coarser ring.  So a short stamp is exact for 2,048
- * ticks, and within 1/32 of its age for a year of them.
+ * ticks, and up to 1/32 of its ticks too late for a year of them.  Ticks are uneven in time.
  *
  * Private to store/.  Any thread.
  * Tested in t/unit/store/evict_rank.c and item_age.c.

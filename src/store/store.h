@@ -67,6 +67,7 @@ struct store_config {
     const uint32_t *chunk_sizes; /* instead of factor: sizes below chunk_max, ascending; copied */
     unsigned chunk_size_count;
     bool evict;           /* false: a full store refuses (-M) */
+    bool no_short;        /* small items keep the long header, and so the slab classes of 0.1.0 */
     bool no_cas;          /* clients see cas 0 (-C) */
     bool preallocate;     /* all memory is taken now, and the limit stays as it is */
     bool (*is_stopping)(void); /* ends preallocation early by returning true; may be NULL */

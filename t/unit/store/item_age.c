@@ -171,3 +171,30 @@ Test(item_age, short_stamps_survive_a_restart_and_their_loss_costs_no_item)
     cr_expect_leq(pair_idle(&e, 0, SHORT_VALUE), 7);
     file_close(&e, false);
 }
+
+/* A writer or a page move can hide an item from one review. */
+Test(item_age, item_that_one_review_misses_stays_old)
+{
+    for (unsigned skipped = 0; skipped < 8; skipped++) {
+        const struct store_config config = engine_config(LIMIT);
+        struct item_age_table *table;
+        unsigned reviews = 0;
+        struct engine e;
+
+        engine_init(&e, &config);
+        table = &e.store->age.table;
+        pair_put(&e, 0);
+        for (unsigned i = 0; i < 6000; i++) {
+            struct item *it = (struct item *)(uintptr_t)pair_item(&e, 0, SHORT_VALUE);
+            uint32_t word = item_load_meta(it), reviewed = table->reviewed;
+
+            engine_pass(&e, 1);
+            (void)item_age_review(&e.store->age, &e.store->slab, 10000);
+            if (table->reviewed != reviewed && reviews++ == skipped) {
+                atomic_store(&it->meta, word);
+            }
+        }
+        cr_expect_geq(pair_idle(&e, 0, SHORT_VALUE), 5800, "review %u", skipped);
+        engine_fini(&e);
+    }
+}
