@@ -180,7 +180,7 @@ consensus_set_members(struct consensus *c, struct plan_members all, uint64_t dig
     }
     if (digest != c->digest) {
         c->digest = digest;
-        c->status.is_agreed = false;
+        c->status.is_agreed = c->status.is_settled = false;
         if (c->used_count < DIGESTS_MAX) {
             c->used[c->used_count++] = digest;
         }
@@ -301,8 +301,10 @@ on_grant(struct consensus *c, int voter, const struct vote_message *m)
         return;
     }
     s->lease_until = c->lease.until;
-    s->is_verified |= (m->flags & VOTE_SETTLED) != 0 && m->number > c->doubted && s->is_agreed &&
-                      self && self->serves;
+    if ((m->flags & VOTE_SETTLED) != 0 && s->is_agreed) {
+        s->is_settled = true;
+        s->is_verified |= m->number > c->doubted && self && self->serves;
+    }
 }
 
 /* -- as a voter -------------------------------------------------------------------------------- */

@@ -62,6 +62,7 @@ struct consensus_status {
     bool             is_agreed;   /* the node has used the agreed entries, and no others, since it
                                      learned of this epoch */
     bool             is_verified;
+    bool             is_settled;  /* since it is agreed, all comparisons have ended */
     uint64_t         doubts;      /* times that it has ceased to be verified */
     bool             has_lost_votes;
 };

@@ -32,45 +32,57 @@ groups_add(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v, size_t i)
     }
 }
 
-static bool
-owners_are_same(const struct view *a, const struct view *b, uint32_t position)
-{
-    uint16_t in_a[CLUSTER_OWNERS_MAX], in_b[CLUSTER_OWNERS_MAX];
-    unsigned count = ring_owners_at(a->ring, position, in_a);
-    bool is_same = count == ring_owners_at(b->ring, position, in_b);
+/* Groups, by what has happened to their owners between two views. */
+struct changes {
+    uint64_t any[VIEW_QUORUM_WORDS];
+    uint64_t moved[VIEW_QUORUM_WORDS];  /* other owners */
+    uint64_t failed[VIEW_QUORUM_WORDS]; /* an owner has ceased to serve */
+};
 
-    for (unsigned k = 0; is_same && k < count; k++) {
-        const struct view_node *p = &a->node[in_a[k]], *q = &b->node[in_b[k]];
-
-        is_same = p->info.id == q->info.id && p->serving == q->serving;
-    }
-    return is_same;
-}
-
-/* Adds the groups, by the positions of a, that have other owners in b. */
+/* Compares the owners at the i-th position of `at`, which is one of the two views. */
 static void
-changes_add(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *a, const struct view *b)
+changes_add(struct changes *c, const struct view *v, const struct view *before,
+            const struct view *at, size_t i)
 {
-    for (size_t i = 0; i < ring_points(a->ring); i++) {
-        if (!owners_are_same(a, b, ring_position_at(a->ring, i))) {
-            groups_add(bits, a, i);
+    uint16_t is[CLUSTER_OWNERS_MAX], was[CLUSTER_OWNERS_MAX];
+    unsigned count = ring_owners_at(v->ring, ring_position_at(at->ring, i), is);
+    unsigned was_count = ring_owners_at(before->ring, ring_position_at(at->ring, i), was);
+    bool moved = count != was_count, failed = false, returned = false;
+
+    for (unsigned k = 0; k < count; k++) {
+        const struct view_node *n = &v->node[is[k]];
+
+        moved |= k >= was_count || n->info.id != before->node[was[k]].info.id;
+        for (unsigned j = 0; j < was_count; j++) {
+            const struct view_node *old = &before->node[was[j]];
+
+            failed |= old->info.id == n->info.id && old->serving && !n->serving;
+            returned |= old->info.id == n->info.id && !old->serving && n->serving;
         }
     }
+    if (moved || failed || returned) {
+        groups_add(c->any, at, i);
+    }
+    if (moved) {
+        groups_add(c->moved, at, i);
+    }
+    if (failed) {
+        groups_add(c->failed, at, i);
+    }
 }
 
 static void
-agreed_narrow(struct view *v, const struct view *before)
+changes_find(struct changes *c, const struct view *v, const struct view *before)
 {
-    uint64_t changed[VIEW_QUORUM_WORDS] = { 0 };
-
     if (v->placement != before->placement || v->replicas != before->replicas) {
-        memset(changed, 0xff, sizeof changed);
-    } else if (v->ring_digest != before->ring_digest) {
-        changes_add(changed, v, before);
-        changes_add(changed, before, v);
+        memset(c->any, 0xff, sizeof c->any);
+        return;
     }
-    for (unsigned w = 0; w < VIEW_QUORUM_WORDS; w++) {
-        v->quorum.agreed[w] &= ~changed[w];
+    for (size_t i = 0; v->ring_digest != before->ring_digest && i < ring_points(v->ring); i++) {
+        changes_add(c, v, before, v, i);
+    }
+    for (size_t i = 0; v->ring_id != before->ring_id && i < ring_points(before->ring); i++) {
+        changes_add(c, v, before, before, i);
     }
 }
 
@@ -79,8 +91,13 @@ view_quorum_follow(struct view *v, const struct view *before)
 {
     uint64_t none[VIEW_QUORUM_WORDS] = { 0 }, few[VIEW_QUORUM_WORDS] = { 0 };
     uint64_t own[VIEW_QUORUM_WORDS] = { 0 }, regained = 0;
+    struct changes changes = { .any = { 0 } };
 
-    agreed_narrow(v, before);
+    changes_find(&changes, v, before);
+    for (unsigned w = 0; w < VIEW_QUORUM_WORDS; w++) {
+        v->quorum.agreed[w] &= ~changes.any[w];
+        v->quorum.moved[w] |= changes.moved[w];
+    }
     if (ring_points(v->ring) == 0 || v->placement != before->placement) {
         memset(v->quorum.orphaned, 0xff, sizeof v->quorum.orphaned);
     }
@@ -101,7 +118,8 @@ view_quorum_follow(struct view *v, const struct view *before)
     for (unsigned w = 0; ring_points(v->ring) > 0 && w < VIEW_QUORUM_WORDS; w++) {
         uint64_t was = v->quorum.orphaned[w];
 
-        v->quorum.orphaned[w] = none[w] | (was & few[w]);
+        v->quorum.orphaned[w] =
+            none[w] | ((was | (v->quorum.moved[w] & changes.failed[w])) & few[w]);
         regained |= was & ~v->quorum.orphaned[w] & own[w];
     }
     return regained != 0;

@@ -16,7 +16,7 @@ view_quorum_has(const uint64_t bits[VIEW_QUORUM_WORDS], unsigned group)
     return (bits[group / 64] >> group % 64 & 1) != 0;
 }
 
-/* Updates agreed[] and orphaned[] of v, which were copied from the view before. Returns true if
+/* Updates the groups of v, which were copied from the view before. Returns true if
  * this node owns a group that is no longer orphaned. */
 bool view_quorum_follow(struct view *v, const struct view *before);
 /* True if an orphaned group has an owner for which may_have_records() holds. */

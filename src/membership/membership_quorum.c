@@ -258,6 +258,10 @@ state_update(struct membership *c, struct view_quorum *state, usec_t now)
     if (state->is_agreed || !s->is_verified || s->doubts != state->doubts) {
         memset(state->agreed, state->is_agreed ? 0xff : 0, sizeof state->agreed);
     }
+    if (s->is_settled) {
+        memset(state->moved, 0, sizeof state->moved);
+    }
+    state->is_settled = s->is_settled;
     state->doubts = s->doubts;
     state->ring = s->ring;
     since_update(&q->lapsed_at, is_needed && now >= s->lease_until, now);
@@ -323,7 +327,7 @@ state_is_same(const struct view_quorum *a, const struct view_quorum *b)
 {
     return a->is_agreed == b->is_agreed && a->lacks_lease == b->lacks_lease &&
            a->is_overdue == b->is_overdue && a->doubts == b->doubts &&
-           ring_plan_order(&a->ring, &b->ring) == 0;
+           a->is_settled == b->is_settled && ring_plan_order(&a->ring, &b->ring) == 0;
 }
 
 /* Replaces the view by a copy with this state. Returns false if out of memory. */

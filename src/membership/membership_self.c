@@ -368,6 +368,8 @@ membership_self_step(struct membership *c, usec_t now)
         c->slept_until = now + SLEPT_TIME;
         if (c->self.phase == PHASE_UP) {
             membership_agree_begin(c, now); /* a failover may have happened meanwhile */
+        } else if (c->self.phase == PHASE_SYNCING) {
+            membership_anti_entropy_request(c, false, now); /* it may have missed updates */
         }
     }
     switch ((enum member_phase)c->self.phase) {

@@ -332,3 +332,19 @@ Test(membership_quorum, ring_with_unknown_voters_is_replaced)
     pass(30 * SEC);
     expect_all_ready();
 }
+
+/* The returning node leaves the ring at once, before the new owners have copied its keys. */
+Test(membership_quorum, keys_are_orphaned_if_an_owner_fails_before_the_new_one_has_copied)
+{
+    quorum_cluster(4, "2");
+    world.node[0].copies_late = true;
+    stop(3);
+    pass(10 * SEC);
+    start_again(3);
+    pass(SEC);
+    cr_assert(eq(uint, places(0), 3));
+    cr_assert(eq(uint, view_quorum_orphaned_count(world.node[0].view), 0));
+    partition("abaa");
+    pass(10 * SEC);
+    cr_expect(gt(uint, view_quorum_orphaned_count(world.node[0].view), 0));
+}
