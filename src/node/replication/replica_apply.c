@@ -328,7 +328,9 @@ value_end(struct worker *w, struct replica_apply *in, struct replica_apply_value
         in->spoiled = v->id + 1;
     } else if (!whole) {
         store_drop(w->ctx, v->record.item);
-        if (!v->offered) { /* its sender offers it again, unless another transfer has brought it */
+        v->record.item = NULL;
+        /* An offer is repeated. A resync may have brought the record meanwhile. */
+        if (!v->offered && store_verify(w->ctx, &v->record) != STORE_OLDER) {
             record_lose(w, &v->record);
         }
     } else {

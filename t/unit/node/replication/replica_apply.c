@@ -316,6 +316,24 @@ Test(replica_apply, half_a_value_leaves_nothing_behind)
     buf_free(&body);
 }
 
+/* A connection from before a partition can end long after the resync. */
+Test(replica_apply, half_a_value_does_not_remove_the_same_one_from_another_transfer)
+{
+    struct replica_apply stale;
+    struct store_hit h;
+    bool known;
+
+    take_long();
+    stale = in;
+    in = (struct replica_apply){ .first = NULL };
+    version -= 3 * 256; /* the same three records */
+    take_long();
+    cr_expect(eq(int, part(1, 0, LONG, true, &known), REPLICA_APPLY_MORE));
+    cr_expect(eq(int, part(1, 2, LONG, true, &known), REPLICA_APPLY_DONE));
+    replica_apply_cancel(w, &stale);
+    cr_expect(look("its-a", &h));
+}
+
 /* The unverified record may be the only copy of a later write. */
 Test(replica_apply, older_record_does_not_replace_an_unverified_one)
 {
