@@ -142,6 +142,10 @@ look_for_two_clusters(struct run *r)
             if (other && view_is_serving(other) && !host_is_there(v, j) &&
                 !host_is_there(other, i)) {
                 partition_log_part(&r->history.sides, r->world.now, i, j);
+                if (view_find(v, host_id(j)) == VIEW_NO_NODE &&
+                    r->world.now < r->history.exact_until) {
+                    r->history.exact_until = r->world.now;
+                }
             }
         }
     }

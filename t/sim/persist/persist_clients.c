@@ -256,7 +256,9 @@ __wrap_execute(struct exec_ctx *x, const struct command *c, struct item *item, s
     e = effect_of(v, a, &old, &bytes);
     v->model.seq++;
     v->figures->commands++;
+    v->executing++;
     __real_execute(x, c, item, r);
+    v->executing--;
     u->done++;
     persist_sim_trace(v, "operation %" PRIu64 ": %s k%u %u (%u bytes, %" PRId64 "): %s",
                       v->model.seq, op_word(a->op), a->key, a->id, a->len, a->exptime,

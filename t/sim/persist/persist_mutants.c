@@ -186,7 +186,7 @@ __wrap_store_flush_state(struct store *s, uint64_t *ret_floor, uint32_t *ret_at,
                          uint64_t *ret_version)
 {
     struct persist_sim *v = persist_sim_current;
-    bool is_told = v->writer.is_at_work || v->snapshot.is_at_work;
+    bool is_told = (v->writer.is_at_work || v->snapshot.is_at_work) && v->executing == 0;
 
     if (is_told) {
         persist_sim_weave(v);

@@ -129,6 +129,7 @@ struct persist_sim {
     bool wants_stop;
     uint64_t woken;  /* mask of the workers that were woken */
     unsigned depth;  /* nesting of interleaved calls */
+    unsigned executing; /* commands in progress */
     bool is_marking; /* the log writer's lock is held */
 
     struct {
