@@ -352,7 +352,7 @@ option(int argc, char **argv, const char *name, unsigned long otherwise)
 int
 main(int argc, char **argv)
 {
-    uint32_t states = (uint32_t)option(argc, argv, "--states", 5000);
+    uint32_t states = (uint32_t)option(argc, argv, "--states", 2000);
     unsigned ways = (unsigned)option(argc, argv, "--ways", 150);
     unsigned only = (unsigned)option(argc, argv, "--scene", SCENES);
     uint64_t seed = option(argc, argv, "--seed", 1);

@@ -32,12 +32,6 @@
 #define RUNS_DEFAULT 200u
 #define MUTANT_RUNS  5000u
 
-#ifdef MAGPIE_SANITIZERS /* mutants test the checks, which are the same in every build */
-#define TRIES_MUTANTS false
-#else
-#define TRIES_MUTANTS true
-#endif
-
 #define MUTANTS(X)                                                                                 \
     X(NONE, "none")                                                                                \
     X(DRIFT, "clock rates differ by more than the voters allow for")                               \
@@ -547,7 +541,7 @@ main(int argc, char **argv)
     }
     printf("leases: %" PRIu64 " runs, %" PRIu64 " events, %" PRIu64 " epochs\n", runs, world.events,
            world.decided);
-    bool ok = argc > 1 || !TRIES_MUTANTS || mutants_are_detected();
+    bool ok = argc > 1 || mutants_are_detected();
     world_begin(0);
     return !ok;
 }

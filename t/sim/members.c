@@ -419,7 +419,7 @@ static const char page_model[] =
     "\n"
     "Not modelled: the timeout of the ring barrier, clock skew, the expiry of floors, "
     "`flush_all`, lasting partitions, frames that arrive during a loop iteration, and the loss of"
-    " both owners of a key. There are no leases, so a node declared dead may return old values "
+    " both owners of a key. These levels have no leases, so a deposed node may return old values "
     "until it learns of that. Its writes, and those of a minority, need only become visible "
     "eventually.\n";
 
