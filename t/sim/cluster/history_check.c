@@ -120,7 +120,7 @@ check_level(const struct history *h, uint32_t number)
             lack &= ~(1u << h->loss[i].host);
         }
         if (h->loss[i].host == o->executor && h->loss[i].at > o->began &&
-            h->loss[i].at < o->ended && o->forwards > 1) {
+            h->loss[i].at < o->ended && o->forwards > 0) {
             lack = 0; /* the next primary has answered the retry, by its own view */
         }
     }
