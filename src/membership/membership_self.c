@@ -349,7 +349,7 @@ self_was_paused(struct membership *c, usec_t now)
     if (!c->heartbeat) {
         return false;
     }
-    c->paused = heartbeat_beat(c->heartbeat, c->node ? node_time(c->node, now) : now);
+    c->paused = heartbeat_beat(c->heartbeat, now);
     atomic_store_explicit(&c->heartbeat->limit,
                           can_fail_over ? membership_scale_up(c, PAUSE_MIN) : 0,
                           memory_order_relaxed);

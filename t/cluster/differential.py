@@ -187,6 +187,10 @@ class Three(pair.Pair):
         super().begin(cleaning)
         self.settle()
 
+    def views(self):
+        """Returns the highest number of views that a node has built."""
+        return max(node.figure("view") for node in self.sides[1].cluster.nodes)
+
     def close(self):
         """Ends all; what was wrong with ours."""
         problem = ""
@@ -246,6 +250,16 @@ class Search(main.Search):
                 break
 
 
+def check_shift(three):
+    """A node that took a shift for a pause would hold commands, and its clock stands still."""
+    before, shifts = three.views(), 50
+    for _ in range(shifts):
+        three.shift(3)
+        three.settle()
+    built = three.views() - before
+    tap.ok(built < shifts // 5, "a shift of the clocks starts no ring barrier", "%d views" % built)
+
+
 def differential(copies):
     """The test, with so many copies of each key."""
     timed = pair.faketime() is not None and main.debug_build()
@@ -254,6 +268,8 @@ def differential(copies):
     search = Search(timed)
     search.copies = copies
     try:
+        if timed:
+            check_shift(search.judge(False).pair)
         search.run()
     finally:
         problem = search.close()

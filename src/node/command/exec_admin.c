@@ -227,6 +227,7 @@ exec_debugtime(struct exec_ctx *x, const struct command *c, struct item *item, s
     words_split(c->args, &words);
     what = words.word[0];
     r->code = RPL_OK;
+    atomic_store(&n->heartbeat.is_off, true);
     if (slice_is(what, "p")) {
         atomic_store_explicit(&n->clock_held, x->worker->now, memory_order_relaxed);
     } else if (slice_is(what, "r")) {

@@ -15,6 +15,7 @@ struct heartbeat {
     _Atomic(usec_t) at;     /* of the last iteration of any loop */
     _Atomic(usec_t) limit;  /* a longer gap is a pause; 0: none is */
     _Atomic(usec_t) paused; /* when the last pause began; 0: never */
+    atomic_bool     is_off; /* "debugtime" has moved the clock: a gap is no pause */
 };
 
 /* Records a loop iteration.  Returns when the last pause began, or 0. */
@@ -26,7 +27,7 @@ heartbeat_beat(struct heartbeat *h, usec_t now)
     if (__builtin_expect(now - at > HEARTBEAT_GRAIN, 0)) {
         usec_t limit = atomic_load_explicit(&h->limit, memory_order_relaxed);
 
-        if (limit != 0 && now - at > limit) {
+        if (limit != 0 && now - at > limit && !atomic_load(&h->is_off)) {
             atomic_store_explicit(&h->paused, at, memory_order_relaxed);
         }
         atomic_store_explicit(&h->at, now, memory_order_release);
