@@ -85,6 +85,7 @@ struct view {
     usec_t            degraded_at; /* since when it may have missed writes; 0: it has not */
     usec_t            grown_at;    /* an older flush_all that it lacks is a new node's; 0: none */
     bool              was_away;    /* it has unverified records from before it began to serve */
+    bool              has_missed;  /* the same, or from before a report of missed updates */
     bool              keeps_deletions; /* a member may come back with old records */
     uint64_t          compare_round;   /* a new number: all other nodes are to compare */
     uint16_t          past_count;

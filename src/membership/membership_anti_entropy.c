@@ -64,7 +64,7 @@ membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *
         c->grown_at = c->informed ? now : c->informed_until;
     }
     if (is->node != c->self.id && (uncopied || failed)) {
-        membership_anti_entropy_request(c, false, now);
+        membership_anti_entropy_request(c, uncopied && c->skipped_resync, now);
     }
 }
 
@@ -132,6 +132,11 @@ membership_anti_entropy_step(struct membership *c, usec_t now)
     } else if (c->was_away && view_is_serving(c->view) && !view_has_past(c->view) &&
                !c->unverified) {
         c->was_away = false;
+        c->view_stale = true;
+    }
+    if (c->had_gap && !c->misses_some && !c->ring_missed && !view_has_past(c->view) &&
+        !c->unverified) {
+        c->had_gap = false;
         c->view_stale = true;
     }
     if (degraded) {

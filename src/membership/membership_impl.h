@@ -126,11 +126,12 @@ struct membership {
     bool   informed;                 /* ... or up to now */
     usec_t grown_at; /* struct view */
     bool   degraded, keeps_deletions, was_away; /* struct view */
+    bool   had_gap;                  /* its unverified records may predate missed updates */
     bool   unverified;               /* the store has such records */
     uint64_t compare_round;
     /* This node's ring entry. */
     bool   leaves_for_good, left;
-    bool   offers_orphans;   /* it has begun to offer the keys that no other owner serves */
+    bool   offers_last;   /* it has begun to offer records that no other node may have */
     bool   rests;         /* it has announced a temporary stop, and still serves */
     unsigned resting;     /* other nodes that had announced one at the last check */
     unsigned rest_asks;   /* times the others were polled since */
@@ -152,6 +153,7 @@ struct membership {
     uint64_t copy_round;  /* incremented to restart the resync */
     bool   copied;        /* the resync for the current view is complete */
     bool   caught_up;     /* the barrier after the resync has begun; it drains writes in flight */
+    bool   skipped_resync; /* it found no node to resync from; others cannot tell by its entry */
     bool   misses_some;   /* it serves, but its replicas have missed updates */
     /* The ring barrier. */
     bool     agreed;

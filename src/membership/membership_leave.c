@@ -230,18 +230,22 @@ hand_over(struct membership *c, bool for_good, usec_t now)
     }
 }
 
-/* True while it offers its records of keys with all other owners down or stopping. */
+/* True while it offers records that no other node may have. At a temporary stop, those are of keys
+ * with all other owners down or stopping. A drain has them if the node was deposed before. */
 static bool
-orphans_are_due(struct membership *c, usec_t now)
+last_offers_are_due(struct membership *c, usec_t now)
 {
-    if (!transfer_may_go_on(c, now) || !c->view->fallback || !membership_others_serve(c)) {
+    const struct ring_entry *own = membership_self_entry(c);
+    bool may_have = own && (c->leaves_for_good ? own->state == RING_SYNCING : c->view->fallback);
+
+    if (!may_have || !transfer_may_go_on(c, now) || !membership_others_serve(c)) {
         return false;
     }
-    if (c->view->orphans && !c->offers_orphans) {
-        c->offers_orphans = true;
+    if ((c->leaves_for_good || c->view->orphans) && !c->offers_last) {
+        c->offers_last = true;
         membership_anti_entropy_request(c, false, now);
     }
-    return c->offers_orphans && c->misses_some;
+    return c->offers_last && c->misses_some;
 }
 
 /* True if another node stops and may yet drain.  The next ring would then change again, and its
@@ -304,6 +308,10 @@ hand_over_step(struct membership *c, usec_t now)
     }
     (void)entry_give_up(c, now);
     own = membership_self_entry(c);
+    if (c->leaves_for_good && last_offers_are_due(c, now)) {
+        membership_wake_by(c, c->leave_until);
+        return;
+    }
     if (c->leaves_for_good && own && !(drain_is_done(c) && membership_others_drain(c))) {
         drain_step(c, (enum ring_state)own->state, now);
         return;
@@ -313,7 +321,7 @@ hand_over_step(struct membership *c, usec_t now)
         /* It has learned too late that others stop too, and must not count as a voter. */
         membership_self_propose(c, PHASE_DRAINING, RING_REPLACED, now);
     }
-    if (!c->leaves_for_good && membership_self_entry(c) && orphans_are_due(c, now)) {
+    if (!c->leaves_for_good && last_offers_are_due(c, now)) {
         membership_wake_by(c, c->leave_until);
         return;
     }

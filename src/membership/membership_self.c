@@ -134,13 +134,14 @@ membership_others_ready(const struct membership *c)
 /* -- proposals --------------------------------------------------------------------------------- */
 
 /* A node without a majority, or one that starts a cluster, uses the lowest possible stamp. The
- * majority's entry for it then wins, and it rejoins when they meet. */
+ * majority's entry for it then wins, and it rejoins when they meet. So does a node that drains: it
+ * must not undo a failover of which it has not heard. */
 static usec_t
 entry_stamp(const struct membership *c, enum ring_state state, usec_t now)
 {
     usec_t wall = membership_clock_wall(c, now);
 
-    if (c->majority == MEMBERSHIP_MAJORITY_NO) {
+    if (c->majority == MEMBERSHIP_MAJORITY_NO || state == RING_LEAVING) {
         return 0;
     }
     return state == RING_UP && !membership_others_serve(c) ? STAMP_UNASKED(wall) : wall;
@@ -182,7 +183,7 @@ entry_resync(struct membership *c, enum ring_state state, usec_t now)
         membership_contact_lost(c, now);
     }
     c->self.phase = PHASE_SYNCING;
-    c->misses_some = false;
+    c->misses_some = c->skipped_resync = false;
     membership_anti_entropy_request(c, false, now);
     membership_self_propose(c, PHASE_SYNCING, state, now);
     c->told_from = membership_self_entry(c) ? membership_self_entry(c)->stamp : now;
@@ -277,6 +278,7 @@ sync_step(struct membership *c, usec_t now)
         entry_resync(c, state_for_resync(c), now); /* other nodes changed its entry meanwhile */
     } else if (!membership_others_serve(c)) {
         if (self_is_first(c) && !others_may_serve(c, now)) {
+            c->skipped_resync = true;
             entry_serve(c, now);
         }
     } else if (!c->copied || !c->agreed || c->applied_digest != c->digest ||

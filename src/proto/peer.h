@@ -112,7 +112,7 @@ enum {
     PEER_GAP = 4,     /* of RECORDS: the receiver has missed earlier updates */
     PEER_ALL = 8,     /* of RESYNC: the sender also lacks data that others assume it has */
     PEER_WITH_FLOORS = 16, /* of RESYNC: the sender accepts FLOORS, and ring is its digest */
-    PEER_PRESENT = 32,     /* of OFFER: the sender has not been away */
+    PEER_PRESENT = 32,     /* of OFFER: the sender has missed no updates */
     PEER_RELAYED = 64,     /* of RECORDS: some come from an offer */
 };
 

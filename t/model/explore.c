@@ -291,16 +291,20 @@ static const struct initial_state scenes[] = {
       { .writes = 1, .starts = 1, .evictions = 2 } },
     { "evictions while one of three is declared dead and one crashes", 3, 0, 1, 0, 1, true,
       { .writes = 1, .burials = 1, .kills = 1, .evictions = 3 } },
-    /* Known limits: they fail within some thousand walks, and only --scene runs them. */
-    /* The new primary ignores its learned floor, because the replica that offers was not away. */
-    { "evictions while records are dropped and a node joins", 2, 0, 1, 2, 1, false,
-      { .writes = 1, .starts = 1, .drops = 1, .evictions = 2 } },
-    /* Its ring entry outranks the failover, and no floor removes the value of a primary. */
+    { "an eviction while records are dropped and a node joins", 2, 0, 1, 2, 1, false,
+      { .writes = 1, .starts = 1, .drops = 1, .evictions = 1 } },
     { "evictions while a node that is declared dead leaves", 3, 0, 1, 0, 1, true,
       { .writes = 1, .burials = 1, .rests = 1, .evictions = 3 } },
+    /* 30 */
+    { "a node that is declared dead leaves", 3, 0, 1, 0, 1, true,
+      { .writes = 2, .burials = 1, .rests = 1 } },
+    /* A known limit, which only --scene runs: the joining node misses the write and becomes its
+     * primary, and both other nodes evict it. No floor removes the value of a primary. */
+    { "two evictions while records are dropped and a node joins", 2, 0, 1, 2, 1, false,
+      { .writes = 1, .starts = 1, .drops = 1, .evictions = 2 } },
 };
 #define SCENES (sizeof scenes / sizeof scenes[0])
-#define LIMITS 2
+#define LIMITS 1
 
 /* Runs the mutants. Each omits one rule, and the search must find a violation. */
 static bool
@@ -319,6 +323,7 @@ look_without(void)
         [RULE_FLOORS] = { "an eviction leaves no floor", 25 },
         [RULE_COVERS] = { "a floor does not apply to records in transit", 26 },
         [RULE_LEARN] = { "a resync brings no floors", 25 },
+        [RULE_MISSED] = { "floors spare a node that has only missed updates", 28 },
     };
     bool good = true;
 

@@ -106,7 +106,7 @@ put_view(struct paper *p, int i, const struct view *v)
     put_digest(p, v->ring_id);
     put_digest(p, v->next_ring_id);
     put_digest(p, v->before ? v->before->ring_digest : 0);
-    put(p, v->was_away);
+    put(p, (uint64_t)v->has_missed << 1 | v->was_away);
     put(p, (uint64_t)v->waits << 11 | (uint64_t)v->lacks << 10 | (uint64_t)v->copies_all << 9 |
                (uint64_t)v->past_lost << 8 | v->past_count);
     for (uint16_t k = 0; k < v->past_count; k++) {
@@ -138,6 +138,7 @@ put_control(struct paper *p, const struct membership *c, const struct swim *s)
                (uint64_t)c->takes_over << 8 | (uint64_t)c->agreed << 9 |
                (uint64_t)c->view_stale << 10 | (uint64_t)c->caught_up << 11 |
                (uint64_t)c->misses_some << 12 | (uint64_t)c->self.phase << 13);
+    put(p, (uint64_t)c->had_gap | (uint64_t)c->skipped_resync << 1 | (uint64_t)c->offers_last << 2);
     put_rank(p, STAMPS + (unsigned)(c->self.id - MODEL_ID), (uint64_t)c->told_from);
     put_digest(p, c->self.ready);
     put_digest(p, c->digest);

@@ -46,11 +46,17 @@ floor_learned(const struct node *n)
     return model.without == RULE_FLOORS || model.without == RULE_LEARN ? 0 : n->learned;
 }
 
+static bool
+view_has_missed(const struct view *v)
+{
+    return model.without == RULE_MISSED ? v->was_away : v->has_missed;
+}
+
 /* ownership_check(), store_revive() */
 uint8_t
 record_visible(const struct node *n, unsigned k)
 {
-    bool outdated = n->hidden && (n->record & 1) && n->lives[k]->view->was_away &&
+    bool outdated = n->hidden && (n->record & 1) && view_has_missed(n->lives[k]->view) &&
                     floor_learned(n) >= n->record;
 
     return outdated ? 0 : n->record;
@@ -73,7 +79,7 @@ offer_is_purged(const struct node *to, const struct node *from)
 {
     uint8_t own = model.without == RULE_FLOORS ? 0 : to->purged;
 
-    return to->record == 0 && (own >= from->record || (from->lives[0]->view->was_away &&
+    return to->record == 0 && (own >= from->record || (view_has_missed(from->lives[0]->view) &&
                                                        floor_learned(to) >= from->record));
 }
 
@@ -220,7 +226,7 @@ worker_offer(struct world *w, int i)
         return false;
     }
     changed = w->node[i]->hidden && record_offer(w, i);
-    if (!walk_completes(w, w->node[i])) {
+    if (w->node[i]->drop != 0 || !walk_completes(w, w->node[i])) { /* it awaits all verdicts */
         return changed;
     }
     n = world_own(w, i);

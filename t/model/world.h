@@ -100,6 +100,7 @@ enum rule {
     RULE_FLOORS,     /* an eviction leaves a version floor */
     RULE_COVERS,     /* ... which also rejects records in transit */
     RULE_LEARN,      /* a resync brings the floors of other nodes */
+    RULE_MISSED,     /* ... which apply to a node that was present, but has missed updates */
     RULES
 };
 

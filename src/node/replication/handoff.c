@@ -29,7 +29,7 @@ handoff_revive(struct worker *w, struct slice key, uint64_t hash)
     /* The first lookup takes no lock, so hits do not pay for one. */
     if (store_unverified(w->node->store) > 0 &&
         store_get(w->ctx, key, hash, STORE_PEEK | STORE_NO_VALUE, &hit) != STORE_HIT &&
-        store_revive(w->ctx, key, hash, w->view->was_away ? handoff_as_of(w) : UINT64_MAX)) {
+        store_revive(w->ctx, key, hash, w->view->has_missed ? handoff_as_of(w) : UINT64_MAX)) {
         replicate_relay_stored(w, hash);
     }
 }
@@ -47,7 +47,7 @@ frame_send(struct link *l)
         return;
     }
     l->offering = NULL;
-    f.flags = w->view->was_away ? 0 : PEER_PRESENT;
+    f.flags = w->view->has_missed ? 0 : PEER_PRESENT;
     f.body_len = r->len - PEER_HEADER;
     f.id = r->id;
     f.count = r->count;

@@ -598,3 +598,28 @@ Test(membership_leave, drain_ends_only_after_another_stopping_node_has_decided)
     pass(3 * SEC);
     cr_expect(has_left(3) && has_left(4));
 }
+
+/* As a primary it would serve values that the others have replaced, and hand them on. */
+Test(membership_leave, drain_of_a_frozen_node_does_not_undo_its_failover)
+{
+    struct membership_out out;
+
+    cluster_with_copies(3);
+    world.cut[1][0] = world.cut[2][0] = true;
+    world.node[0].wake = INT64_MAX;
+    pass(10 * SEC);
+    cr_assert(not(shown(1, 0)->serving));
+    world.node[0].copies_late = true;
+    membership_leave(world.node[0].control, true, world.now, &out);
+    obey(0, &out);
+    memset(world.cut, 0, sizeof world.cut);
+    for (int ms = 0; ms < 2000; ms++) {
+        pass(MSEC);
+        cr_assert(not(shown(1, 0)->serving), "after %d ms", ms);
+    }
+    cr_expect(world.node[0].compared && !has_left(0), "it offers its last writes first");
+    world.node[0].copies_late = false;
+    pass(3 * SEC);
+    cr_expect(has_left(0));
+    cr_expect(eq(uint, places(1), 2));
+}

@@ -121,3 +121,21 @@ Test(membership_self, owners_returning_to_one_survivor_leave_no_key_unserved)
 {
     owners_come_back(3);
 }
+
+/* A newer value may have been evicted meanwhile, so version floors must apply to its offers. */
+Test(membership_self, node_with_missed_updates_counts_as_absent_until_it_has_compared)
+{
+    struct membership_progress gap = { .gap = 1 };
+    struct membership_out out;
+
+    cluster_with_copies(3);
+    cr_assert(not(world.node[1].view->has_missed));
+    world.node[1].offers_late = true;
+    membership_report_progress(world.node[1].control, &gap, world.now, &out);
+    obey(1, &out);
+    pass(3 * SEC);
+    cr_expect(world.node[1].view->has_missed && !world.node[1].view->was_away);
+    world.node[1].offers_late = false;
+    pass(3 * SEC);
+    cr_expect(not(world.node[1].view->has_missed));
+}
