@@ -8,8 +8,8 @@
 /* The first incarnation is the start time in this unit, so that it exceeds those of the previous
  * run. Each announcement takes one, and a node makes a few in its first second. */
 #define INCARNATION_UNIT (USEC_PER_SEC / 16)
-#define ROUTINE_FROM     64u /* members */
-#define ROUTINE_MAX      (USEC_PER_SEC / 2)
+#define ROUTINE_FROM     64u /* members; with more, most calls skip the steps that visit all */
+#define ROUTINE_MAX      (USEC_PER_SEC / 2) /* ... but for no longer than this */
 
 /* -- output of swim ---------------------------------------------------------------------------- */
 

@@ -43,7 +43,7 @@ enum membership_event_kind {
                           unknown nodes: a joining node receives all past removals */
     MEMBERSHIP_ISOLATED,          /* this node began (on) or ceased (!on) to seem isolated */
     MEMBERSHIP_MINORITY,          /* this node lost (on) or regained (!on) a majority of the ring */
-    MEMBERSHIP_EPOCH,             /* the view has a new agreed ring; on: with other voters */
+    MEMBERSHIP_EPOCH,             /* the view has a new agreed ring */
     MEMBERSHIP_NO_LEASE,          /* the voters have ceased (on) or begun (!on) to answer */
     MEMBERSHIP_ORPHANED,          /* quorum keys wait (on) for absent owners, or no longer (!on) */
     MEMBERSHIP_OUTAGE,            /* this node gave up waiting for the nodes of its last run */

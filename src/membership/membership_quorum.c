@@ -9,6 +9,7 @@
  */
 #include "base/hash.h"
 #include "cluster/consensus.h"
+#include "cluster/quorum_status.h"
 #include "cluster/view_quorum.h"
 #include "membership/membership_impl.h"
 #include "node/core/node.h"
@@ -358,8 +359,7 @@ changes_note(struct membership *c)
     struct membership_event *n;
 
     if (ring_plan_order(&state->ring, &q->noted_ring) != 0 && state->ring.digest != 0 &&
-        (n = membership_note_add(c, MEMBERSHIP_EPOCH)) != NULL) {
-        n->on = !ring_plan_has_same_voters(&state->ring, &q->noted_ring);
+        membership_note_add(c, MEMBERSHIP_EPOCH) != NULL) {
         q->noted_ring = state->ring;
     }
     if (lacks_lease != q->noted_lack && !c->leaving &&
@@ -443,16 +443,9 @@ membership_quorum_votes(const struct membership *c, node_id id)
 {
     const struct view_quorum *state = &c->view->quorum;
 
-    if (!state->is_used || !state->has_leases || state->ring.voter_count < VOTERS_MAX ||
-        consensus_status(c->quorum.consensus)->has_lost_votes) {
-        return true;
-    }
-    for (unsigned i = 0; i < VOTERS_MAX; i++) {
-        if (state->ring.voter[i].id == id) {
-            return true;
-        }
-    }
-    return false;
+    return !state->is_used || !state->has_leases || state->ring.voter_count < VOTERS_MAX ||
+           consensus_status(c->quorum.consensus)->has_lost_votes ||
+           quorum_status_is_voter(c->view, id);
 }
 
 void

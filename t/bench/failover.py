@@ -24,6 +24,7 @@ from network import Network  # noqa: E402
 KEYS = [b"key-%d" % i for i in range(200)]
 SLOW = 0.02  # s
 QUIET = 1.2  # s without a bad reply end a round
+SETUPS = [(nodes, ("one", "all")) for nodes in (2, 3, 5)] + [(3, ("quorum",)), (5, ("quorum",))]
 
 
 class Client(Load):
@@ -62,7 +63,7 @@ def measure(fault, nodes, level, network):
     places = {"hosts": network.hosts[:nodes], "under": [network.under(i) for i in range(nodes)]} \
         if fault is cut else {}
     c = Cluster(nodes, "-t", "2", gossip_profile=None, peer_timeout=None, write_level=level,
-                **places)
+                replicas=3 if level == "quorum" else 2, **places)
     try:
         c.rest()
         c.owners(KEYS)
@@ -92,16 +93,16 @@ def run():
     except (OSError, subprocess.CalledProcessError):
         network = None
         rows.pop("cut off", None)
-    print("| one node is | nodes | outage, ms: median | longest | failed requests | deaths |")
-    print("|---|---|---|---|---|---|")
+    print("| one node is | nodes | levels | outage, ms: median | longest | failed requests "
+          "| deaths |\n|---|---|---|---|---|---|---|")
     try:
         for name, fault in rows.items():
-            for nodes in (2, 3, 5):
+            for nodes, levels in SETUPS:
                 outages, failed, deaths = zip(*(
-                    measure(fault, nodes, ("one", "all")[n % 2], network) for n in range(rounds)))
-                print("| %s | %d | %.0f | %.0f | %d | %d |" % (
-                    name, nodes, 1000 * statistics.median(outages), 1000 * max(outages),
-                    sum(failed), sum(deaths)), flush=True)
+                    measure(fault, nodes, levels[n % len(levels)], network) for n in range(rounds)))
+                print("| %s | %d | %s | %.0f | %.0f | %d | %d |" % (
+                    name, nodes, ", ".join(levels), 1000 * statistics.median(outages),
+                    1000 * max(outages), sum(failed), sum(deaths)), flush=True)
     finally:
         if network:
             network.close()

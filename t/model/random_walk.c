@@ -91,12 +91,11 @@ way_shrink(const struct initial_state *c, struct way *way)
 bool
 random_walk(const struct initial_state *c, unsigned ways, uint64_t seed, bool show)
 {
-    struct rng rng;
-
-    rng_init(&rng, seed);
-    for (unsigned n = 1; n <= ways; n++) {
+    for (uint64_t n = seed; n < seed + ways; n++) {
+        struct rng rng;
         struct way way;
 
+        rng_init(&rng, n);
         way_draw(c, &rng, &way);
         if (!way_fails(c, &way, NULL)) {
             continue;
@@ -104,7 +103,7 @@ random_walk(const struct initial_state *c, unsigned ways, uint64_t seed, bool sh
         way_shrink(c, &way);
         (void)way_fails(c, &way, NULL);
         initial_state_print(c, stdout);
-        printf("walk %u: %s\n", n, model.wrong);
+        printf("seed %" PRIu64 ": %s\n", n, model.wrong);
         if (show) {
             (void)way_fails(c, &way, stdout);
         }

@@ -175,13 +175,26 @@ def default_classes_are_finer():
         tap.is_(slabs["total_malloced"], str(64 << 10), "pages of 64 KiB")
 
 
+def small_items_keep_their_class_without_page_moves():
+    """A full memory file of 0.1.0 has no page for smaller chunks, and none could be moved."""
+    if server.REFERENCE:
+        return
+    chunk = {}
+    for option in ("slab_automove=1", "slab_automove=0", "no_slab_reassign"):
+        with server.Server("-o", option) as s, s.conn() as c:
+            c.set(b"k" * 20, b"x" * 32)
+            chunk[option] = int(c.stats(b"slabs")["%d:chunk_size" % classes(c)[0][0]])
+    tap.ok(chunk["slab_automove=1"] < chunk["slab_automove=0"] == chunk["no_slab_reassign"],
+           "short item headers only with page moves", chunk)
+
+
 def main():
     """Every function of this file."""
     server.program_exists()
     if not os.access(MEMCACHED, os.X_OK):
         tap.skip_all("Debian package memcached is missing")
     tap.run((table, small_chunks, same_classes, same_pages, invalid_geometry_gives_memcached_errors,
-             default_classes_are_finer))
+             default_classes_are_finer, small_items_keep_their_class_without_page_moves))
 
 
 main()

@@ -13,7 +13,7 @@
 struct peers;
 
 /* Returns the wait after a NOT_OWNER that follows so many others: none, 1 ms four times,
- * which covers a ring barrier, then 2, 4, 8 ms. */
+ * which covers a ring barrier, then doubling from 2 to 128 ms. */
 static inline usec_t
 forward_retry_backoff(unsigned refusals)
 {

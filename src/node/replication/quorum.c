@@ -20,9 +20,9 @@ lease_lasts(const struct worker *w, usec_t until)
            step == atomic_load_explicit(&n->lease_step, memory_order_relaxed);
 }
 
-/* Checks the key's replicas. A write needs every one that serves. */
-static enum quorum_verdict
-replicas_check(const struct worker *w, const struct command *c)
+/* True if most of the key's replicas are reachable, and all that serve have a link. */
+static bool
+replicas_suffice(const struct worker *w, const struct command *c)
 {
     uint16_t target[VIEW_REPLICAS_MAX];
     unsigned count = view_replicas(w->view, c->key, c->hash, target), reached = 0;
@@ -41,7 +41,7 @@ replicas_check(const struct worker *w, const struct command *c)
                    n->place != RING_SYNCING_DISPUTED;
         is_unlinked |= n->serving && !l;
     }
-    return 2 * reached <= w->view->replicas || is_unlinked ? QUORUM_REFUSE : QUORUM_SERVE;
+    return 2 * reached > w->view->replicas && !is_unlinked;
 }
 
 enum quorum_verdict
@@ -50,7 +50,7 @@ quorum_check(const struct worker *w, const struct command *c)
     const struct view_quorum *q = &w->view->quorum;
     unsigned group;
 
-    if (replicas_check(w, c) == QUORUM_REFUSE) {
+    if (!replicas_suffice(w, c)) {
         return QUORUM_REFUSE;
     }
     if (!q->has_leases) {

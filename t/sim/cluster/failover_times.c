@@ -125,7 +125,7 @@ on_end(struct run *r, void *arg)
 }
 
 static void
-trial_run(struct trial *t, unsigned nodes, uint64_t seed)
+trial_run(struct trial *t, unsigned nodes, uint64_t seed, bool at_quorum)
 {
     unsigned victim = (unsigned)(seed % nodes);
     struct run_figures figures = { .on_begin = on_begin, .on_end = on_end, .arg = t };
@@ -139,8 +139,12 @@ trial_run(struct trial *t, unsigned nodes, uint64_t seed)
     };
     char repeat[160];
 
-    snprintf(repeat, sizeof repeat, "t/sim/nodes --failover --seed %" PRIu64 " # %s, %u nodes",
-             seed, t->row->name, nodes);
+    if (at_quorum) {
+        p.level = WRITE_LEVEL_QUORUM;
+        p.replicas = 3;
+    }
+    snprintf(repeat, sizeof repeat, "t/sim/nodes --failover --seed %" PRIu64 " # %s, %u nodes%s",
+             seed, t->row->name, nodes, at_quorum ? ", quorum" : "");
     (void)run_plan(&p, seed, repeat, t->trace, MUTANT_NOTHING, &figures);
 }
 
@@ -155,7 +159,10 @@ failover_times_check(uint64_t first_seed, uint64_t seeds, bool trace)
             struct trial t = { .row = &rows[i], .trace = trace };
 
             for (uint64_t n = 0; n < seeds && sizes[k] >= rows[i].nodes_min; n++) {
-                trial_run(&t, sizes[k], first_seed + n);
+                trial_run(&t, sizes[k], first_seed + n, false);
+                if (rows[i].fails_over && sizes[k] > 2) {
+                    trial_run(&t, sizes[k], first_seed + n, true);
+                }
             }
             if (rows[i].wait_max > 0) {
                 printf(" %" PRId64 " ms with %u nodes;", t.waited / MSEC, sizes[k]);
