@@ -63,6 +63,9 @@ change_take(struct membership *c, const struct swim_change *ch, usec_t now)
     if (ch->kind == SWIM_SUSPECTED || ch->kind == SWIM_DIED) {
         membership_majority_poll(c, now);
     }
+    if (ch->kind == SWIM_DIED && known) {
+        membership_quorum_died(c, m.info);
+    }
     if (ch->kind == SWIM_SELF_REFUTED && ch->is_dead && c->was_away) {
         /* The others may have dropped its entry, and with it their note of the missed updates. */
         membership_anti_entropy_request(c, false, now);

@@ -347,6 +347,8 @@ void membership_quorum_received(struct membership *c, struct vote_voter from,
                                 const struct vote_message *m, usec_t now);
 /* A member has refused a connection. */
 void membership_quorum_refused(struct membership *c, node_id id, usec_t now);
+/* A member was declared dead. A voter probes it: only a refusal spares the wait for its lease. */
+void membership_quorum_died(struct membership *c, const struct member_info *m);
 /* This node may lack acknowledged writes of its keys. */
 void membership_quorum_doubt(struct membership *c);
 /* Completes a view that is about to replace c->view. Returns false if out of memory. */

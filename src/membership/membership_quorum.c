@@ -60,6 +60,18 @@ membership_quorum_refused(struct membership *c, node_id id, usec_t now)
     }
 }
 
+void
+membership_quorum_died(struct membership *c, const struct member_info *m)
+{
+    struct swim_tcp *probe = quorum_status_is_voter(c->view, c->self.id) && !refusal_find(c, m->id)
+                                 ? membership_list_add(c, &c->tcp, sizeof *probe)
+                                 : NULL;
+
+    if (probe) {
+        *probe = (struct swim_tcp){ .id = m->id, .addr = m->addr };
+    }
+}
+
 /* Keeps the recent refusals, and those that explain a death. */
 static void
 refusals_sweep(struct membership *c, const struct view *v, usec_t now)
