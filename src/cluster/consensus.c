@@ -318,8 +318,8 @@ on_ask(struct consensus *c, struct vote_voter from, const struct vote_message *m
     if (report == VOTER_IGNORED || self_index(c) < 0) {
         return;
     }
-    c->is_settled &= report == VOTER_SAME;
-    c->has_news |= !c->is_settled;
+    c->is_settled &= report != VOTER_NEWS;
+    c->has_news |= !c->is_settled || report != VOTER_SAME;
     bool lags = c->due_at != 0 && now - c->due_at > LEASE_TIME && m->digest != c->digest;
     if (is_current && !lags && voter_grant(&c->voter, from.id, now)) {
         message_send(c, from.id, (struct vote_message){ .kind = VOTE_GRANT,

@@ -78,12 +78,14 @@ voter_report(struct voter *v, struct vote_voter from, const struct vote_message 
 {
     const struct plan_member *member;
     struct voter_peer *p = peer_find(v, from.id, &member);
-    bool is_same;
+    enum voter_report report;
 
     if (!p || member->run != from.run || m->number <= p->question) {
         return VOTER_IGNORED;
     }
-    is_same = p->digest == m->digest && p->flags == m->flags && p->is_current == is_current;
+    report = p->digest != m->digest || p->flags != m->flags ? VOTER_NEWS
+             : p->is_current != is_current                  ? VOTER_OTHER_EPOCH
+                                                            : VOTER_SAME;
     if (member_may_offer(member) &&
         ((m->flags & VOTE_SETTLED) == 0 || (p->question != 0 && (p->flags & VOTE_SETTLED) == 0))) {
         v->unsettled_at = now;
@@ -93,7 +95,7 @@ voter_report(struct voter *v, struct vote_voter from, const struct vote_message 
     p->digest = m->digest;
     p->flags = m->flags;
     p->is_current = is_current;
-    return is_same ? VOTER_SAME : VOTER_NEWS;
+    return report;
 }
 
 bool

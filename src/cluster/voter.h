@@ -53,6 +53,7 @@ void voter_next_epoch(struct voter *v, enum voter_entries entries, bool is_new, 
 enum voter_report {
     VOTER_IGNORED, /* of an unknown process, or older than its last report */
     VOTER_SAME,
+    VOTER_OTHER_EPOCH, /* the same but for the epoch, which voter_is_settled() ignores */
     VOTER_NEWS,
 };
 /* Notes a VOTE_ASK. is_current: it names this epoch. */

@@ -175,6 +175,20 @@ agree_max(const struct membership *c)
     return c->self.phase == PHASE_SYNCING ? 10 * AGREE_MAX : AGREE_MAX;
 }
 
+/* Asks the members that the barrier has left out, so that they apply this node's entry at once.
+ * The next epoch waits for all of them. */
+static void
+agree_ask_rest(struct membership *c)
+{
+    struct swim_member m;
+
+    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+        if (agree_needs(c, &m) && !agree_has(c, m.info->id)) {
+            agree_ask(c, &m);
+        }
+    }
+}
+
 /* Lets the workers serve.  Copying a view is much faster than building one. */
 static void
 agree_end(struct membership *c, bool all, usec_t now)
@@ -188,6 +202,9 @@ agree_end(struct membership *c, bool all, usec_t now)
         membership_view_take(c, v);
     } else {
         c->view_stale = true;
+    }
+    if (all && c->view->quorum.is_used && c->agree_cause == c->self.id) {
+        agree_ask_rest(c);
     }
 }
 

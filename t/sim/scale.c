@@ -10,7 +10,7 @@
  * --cpu makes each call of membership take the CPU time that it takes here, and only reports.
  * Without it a run is deterministic, and fails if a limit is exceeded.
  */
-#include "cluster/view.h"
+#include "cluster/view_quorum.h"
 #include "large/large_cluster.h"
 #include "node/forward/forward_retry.h"
 #include <inttypes.h>
@@ -18,7 +18,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define DELAY_MAX  (5 * USEC_PER_MSEC)
+/* Default sizes, and the limits for them. */
+#define NODES            70u
+#define DELAY_MAX        (5 * USEC_PER_MSEC)
+#define QUORUM_DELAY_MAX (10 * USEC_PER_MSEC)
+#ifdef MAGPIE_SANITIZERS
+#define QUORUM_NODES 20u
+#else
+#define QUORUM_NODES 120u /* too many for gossip to reach all within the limit */
+#endif
+
 #define COMMANDS   8u /* for each partition that loses its primary, */
 #define SPREAD     2000u /* ... within so many usec */
 #define CHANGE_MAX 600 /* seconds */
@@ -43,6 +52,7 @@ static struct {
     bool (*serves)[CLUSTER_PARTITIONS]; /* by node */
     unsigned changing;                  /* the node */
     unsigned pending;                   /* commands */
+    uint64_t quiet_bytes;               /* a second; with fewer, gossip counts as idle */
     usec_t none_max, two_max;           /* longest time with no primary, and with several */
 } sim;
 
@@ -62,11 +72,13 @@ node_of(const struct view *v, unsigned partition)
     return at == VIEW_NO_NODE ? NO_NODE : large_cluster_index(&v->node[at].info.addr);
 }
 
-/* As worker_waits_for(). */
+/* As quorum_must_wait(). */
 static bool
 view_waits_for(const struct view *v, unsigned partition)
 {
-    return v->waits && (!v->before || primary_of(v->before, partition) != v->before->self);
+    return (v->waits && (!v->before || primary_of(v->before, partition) != v->before->self)) ||
+           (v->quorum.is_used && primary_of(v, partition) == v->self &&
+            (v->quorum.lacks_lease || !view_quorum_has(v->quorum.agreed, partition)));
 }
 
 static void
@@ -174,7 +186,7 @@ change_await(enum change change, int *ret_seconds)
         }
         large_cluster_run(c, USEC_PER_SEC);
         done = done == 0 && change_is_done(change) ? seconds : done;
-        quiet = done > 0 && c->sent.datagram_bytes - before < 400u * c->count ? quiet + 1 : 0;
+        quiet = done > 0 && c->sent.datagram_bytes - before < sim.quiet_bytes ? quiet + 1 : 0;
     }
     *ret_seconds = seconds;
     return done;
@@ -214,7 +226,9 @@ change_measure(enum change change)
            (double)delay[1] / 1e3, (double)delay[0] / 1e3, seconds,
            (c->sent.datagrams - datagrams) / c->count, (bytes_sent() - bytes) / c->count / 1000);
     fflush(stdout);
-    return moved > 0 && delay[1] <= DELAY_MAX && delay[0] == 0 && sim.two_max == 0;
+    return moved > 0 && sim.two_max == 0 &&
+           (c->at_quorum ? delay[0] <= QUORUM_DELAY_MAX && delay[1] <= QUORUM_DELAY_MAX
+                         : delay[0] == 0 && delay[1] <= DELAY_MAX);
 }
 
 static const char page_text[] =
@@ -227,6 +241,11 @@ static const char page_text[] =
     "random other nodes. Their delay is the time until the attempt that succeeds. Traffic includes "
     "idle gossip. Most of it is every node announcing its new ring digest, which is rate-limited: "
     "the next row may count it.\n\n";
+
+static const char quorum_text[] =
+    "\nAt level `quorum`, with three replicas, an epoch waits for every node. So the delay grows "
+    "with the cluster, and includes the partitions of which the node is only a replica. `make "
+    "check` runs 120 nodes, and allows 10 ms.\n\n";
 
 /* Prints what the data links cost, calculated from a view as node/peer/peers.c uses it. */
 static void
@@ -251,39 +270,36 @@ idle_measure(int seconds)
     datagrams = c->sent.datagrams;
     bytes = bytes_sent();
     large_cluster_run(c, seconds * USEC_PER_SEC);
-    printf("Each of %u idle nodes sends %.1f datagrams and %.0f bytes of gossip a second. ",
+    printf("On average each of %u idle nodes sends %.1f datagrams and %.0f bytes a second. ",
            c->count - 1, (double)(c->sent.datagrams - datagrams) / node_seconds,
            (double)(bytes_sent() - bytes) / node_seconds);
-    links_print(c->node[0].used);
+    sim.quiet_bytes =
+        c->count * (130 + (uint64_t)(1.2 * (double)(bytes_sent() - bytes) / node_seconds));
+    if (c->at_quorum) {
+        printf("The five voters send nearly half of them.\n\n");
+    } else {
+        links_print(c->node[0].used);
+    }
 }
 
-int
-main(int argc, char **argv)
+/* Prints a table.  Returns false if a limit is exceeded. */
+static bool
+changes_measure(unsigned nodes, uint64_t seed, bool counts_cpu, bool at_quorum)
 {
     struct large_cluster *c = &sim.cluster;
-    unsigned nodes = 70;
-    uint64_t seed = 1;
     bool good = true;
 
-    for (int i = 1; i < argc; i++) {
-        if (strcmp(argv[i], "--cpu") == 0) {
-            c->counts_cpu = true;
-        } else if (strcmp(argv[i], "--nodes") == 0 && argv[i + 1]) {
-            nodes = (unsigned)strtoul(argv[++i], NULL, 10);
-        } else if (strcmp(argv[i], "--seed") == 0 && argv[i + 1]) {
-            seed = strtoull(argv[++i], NULL, 10);
-        } else {
-            nodes = 0;
-        }
+    memset(&sim, 0, sizeof sim);
+    sim.serves = calloc(nodes + 1, sizeof *sim.serves);
+    if (!sim.serves) {
+        return false;
     }
-    if (nodes < 4 || nodes > 5000 || !(sim.serves = calloc(nodes + 1, sizeof *sim.serves))) {
-        fprintf(stderr, "usage: scale [--nodes 4..5000] [--seed N] [--cpu]\n");
-        return 2;
-    }
+    c->counts_cpu = counts_cpu;
+    c->at_quorum = at_quorum;
     c->on_view = on_view;
     c->on_event = command_on_event;
     large_cluster_init(c, nodes + 1, nodes, seed);
-    fputs(c->counts_cpu ? page_text : "", stdout);
+    fputs(at_quorum ? quorum_text : "", stdout);
     idle_measure(5);
     printf("| change | takes, s | partitions that move | longest without a primary, ms | with two "
            "| longest delay of their commands, ms | of other commands | gossip lasts, s "
@@ -293,5 +309,34 @@ main(int argc, char **argv)
     }
     large_cluster_fini(c);
     free(sim.serves);
-    return good || c->counts_cpu ? 0 : 1;
+    return good;
+}
+
+int
+main(int argc, char **argv)
+{
+    unsigned nodes = 0;
+    uint64_t seed = 1;
+    bool counts_cpu = false, good = true;
+
+    for (int i = 1; i < argc && good; i++) {
+        if (strcmp(argv[i], "--cpu") == 0) {
+            counts_cpu = true;
+        } else if (strcmp(argv[i], "--nodes") == 0 && argv[i + 1]) {
+            nodes = (unsigned)strtoul(argv[++i], NULL, 10);
+            good = nodes >= 4 && nodes <= 5000;
+        } else if (strcmp(argv[i], "--seed") == 0 && argv[i + 1]) {
+            seed = strtoull(argv[++i], NULL, 10);
+        } else {
+            good = false;
+        }
+    }
+    if (!good) {
+        fprintf(stderr, "usage: scale [--nodes 4..5000] [--seed N] [--cpu]\n");
+        return 2;
+    }
+    fputs(counts_cpu ? page_text : "", stdout);
+    good = changes_measure(nodes ? nodes : NODES, seed, counts_cpu, false);
+    good = changes_measure(nodes ? nodes : QUORUM_NODES, seed, counts_cpu, true) && good;
+    return good || counts_cpu ? 0 : 1;
 }

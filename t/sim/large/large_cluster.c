@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "cluster/swim_impl.h"
 #include "membership/membership_impl.h"
+#include "settings/write_level.h"
 #include <assert.h>
 #include <stdio.h>
 #include <time.h>
@@ -309,12 +310,45 @@ node_adopt(struct large_cluster *c, unsigned i, struct view *v)
 {
     view_free(c->node[i].used);
     c->node[i].used = v;
+    c->node[i].work.seen = v->number;
     c->on_view(c, i);
     for (int late = 0; late <= 1; late++) {
         event_queue_add(&c->events,
                         (struct event){ .at = c->now + (late ? COPY_TIME : APPLY_TIME), .node = i,
                                         .kind = late ? COPIED : APPLIED, .number = v->number });
     }
+}
+
+/* As resync_is_told(): a primary sends pages only to a node that it knows to be alive. */
+static bool
+node_can_copy(const struct large_cluster *c, unsigned i)
+{
+    for (unsigned k = 0; !view_is_serving(c->node[i].used) && k < c->count; k++) {
+        const struct view *v = c->node[k].used;
+        uint16_t at = v ? view_find(v, id_of(i)) : 0;
+
+        if (v && (at == VIEW_NO_NODE || v->node[at].state >= MEMBER_DEAD)) {
+            return c->node[i].used->copies == 0;
+        }
+    }
+    return true;
+}
+
+static void
+node_finish_copy(struct large_cluster *c, const struct event *e)
+{
+    struct large_node *n = &c->node[e->node];
+    struct event later = *e;
+
+    if (!node_can_copy(c, e->node)) {
+        later.at += COPY_TIME;
+        event_queue_add(&c->events, later);
+        return;
+    }
+    n->work.swept = n->used->held_number;
+    n->work.copied = n->used->copies;
+    n->has_progress = true;
+    node_wake(c, e->node);
 }
 
 static void
@@ -341,10 +375,7 @@ event_handle(struct large_cluster *c, const struct event *e)
         n->has_progress = true;
         node_wake(c, e->node);
     } else if (e->kind == COPIED && n->used && e->number == n->used->number) {
-        n->work.swept = n->used->held_number;
-        n->work.copied = n->used->copies;
-        n->has_progress = true;
-        node_wake(c, e->node);
+        node_finish_copy(c, e);
     } else if (e->kind == WAKE && e->at == n->wake_at) {
         node_wake(c, e->node);
     }
@@ -454,6 +485,7 @@ node_introduce(struct large_cluster *c, struct membership *m, const struct swim_
     view_free(m->view);
     m->view = NULL;
     need(membership_view_init(m) ? m : NULL);
+    m->view_stale = c->at_quorum; /* the next view starts the consensus */
 }
 
 void
@@ -470,6 +502,10 @@ large_cluster_init(struct large_cluster *c, unsigned count, unsigned running, ui
     rng_init(&c->rng, seed);
     settings_defaults(&c->settings);
     need(settings_set(&c->settings, "join", "unused.invalid", &d) == ERR_OK ? c : NULL);
+    if (c->at_quorum) {
+        c->settings.cluster.write_level = WRITE_LEVEL_QUORUM;
+        c->settings.cluster.replicas = 3;
+    }
     for (unsigned i = 0; i < count; i++) {
         c->node[i].last = &c->node[i].first;
     }

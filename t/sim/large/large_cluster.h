@@ -33,6 +33,7 @@ struct large_cluster {
     unsigned count;
     usec_t now;
     bool counts_cpu; /* a call of membership takes its real CPU time; else none */
+    bool at_quorum;  /* all keys have that level, and three replicas */
     struct rng rng;
     struct settings settings;
     struct event_queue events;
