@@ -56,6 +56,7 @@ enum member_evidence {
 /* it notices short pauses of its process, so it may be declared dead within a second */
 #define CLUSTER_PAUSES       16u
 #define CLUSTER_QUORUM       32u /* it has keys at level quorum */
+#define CLUSTER_LONG_IDS     64u /* it deduplicates commands with a chunked value too */
 
 /* A node's announcement. Only that node changes it, raising the incarnation each time. */
 struct member_info {

@@ -65,7 +65,7 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
         member[k].info.client_port = op.client_port;
         member[k].info.phase = PHASE_UP;
         member[k].info.weight = 1;
-        member[k].info.features = m->no_offers[k] ? 0 : CLUSTER_OFFERS;
+        member[k].info.features = m->no_offers[k] ? 0 : CLUSTER_OFFERS | CLUSTER_LONG_IDS;
         member[k].state = m->dead[k] ? MEMBER_DEAD : MEMBER_ALIVE;
         memcpy(member[k].info.host, op.host, sizeof op.host);
     }

@@ -30,7 +30,7 @@ struct mesh {
     uint64_t          copies;                   /* resync round of the nodes that lack records */
     usec_t            sure_until;               /* ... and until when they missed no update */
     bool              dead[MESH_MAX];           /* in views from now on, like the next four */
-    bool              no_offers[MESH_MAX];      /* it does not announce CLUSTER_OFFERS */
+    bool              no_offers[MESH_MAX];      /* like 0.1.0, it announces no features */
     usec_t            degraded_at;
     bool              was_away[MESH_MAX];       /* its unverified records predate its return */
     bool              keeps_deletions, minority;

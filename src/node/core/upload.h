@@ -15,6 +15,7 @@
 struct upload {
     struct upload      *next;   /* in the worker's free list, or a peer_server's list */
     uint64_t            id;     /* frame id, in a peer_server */
+    usec_t              tried_at; /* likewise: see struct exec_origin */
     struct command      command;
     struct item        *item;   /* private until the command is executed; NULL: refused */
     enum reply_code     refusal; /* the reply if refused; RPL_NOTHING: the primary decides */

@@ -120,11 +120,8 @@ forward_command(struct client *d, uint16_t target, const struct command *c, enum
         return RPL_PEER_BUSY;
     }
     if (value == PEER_VALUE_PARTS) {
-        l->open_frame->in_parts = true;
         l->open_frame->deadline += (usec_t)c->value_len / PARTS_RATE;
-        /* If out of memory, reset the link: the primary would wait for the value forever. */
-        l->is_bad = !bulkq_add(&l->bulk, w->ctx, l->open_frame->id, 0, item, false) || l->is_bad;
-        link_finish(l);
+        forward_retry_add_value(l, item);
     } else {
         store_drop(w->ctx, item);
         peers_mark_open(w->peers, l);
@@ -303,7 +300,7 @@ answer_not_owner(struct request *r, unsigned i, node_id named, usec_t now)
     bool again = r->turned_away == 0 || named == 0 || r->waiter->worker->view->replicas > 1;
 
     metric_add(&r->waiter->worker->metrics, M_NOT_OWNER, 1);
-    if (!one || r->in_parts || !again) {
+    if (!one || !again) {
         if (one) {
             peers_request_free(r->peers, one);
         }
@@ -311,6 +308,8 @@ answer_not_owner(struct request *r, unsigned i, node_id named, usec_t now)
         return;
     }
     forward_copy(one, r, i);
+    one->item = r->item;
+    r->item = NULL;
     one->turned_away = (uint8_t)(r->turned_away + (r->turned_away < UINT8_MAX));
     one->named = named != r->link->node ? named : 0;
     forward_retry_start(one, now + forward_retry_backoff(r->turned_away));

@@ -13,12 +13,27 @@
 
 #define LOOK_EVERY (5 * USEC_PER_MSEC)
 
-/* True if the request can be retried: no reply has started, and its value is still available. */
+/* True if the request can be retried: no reply has started, and it would not run twice. */
 static bool
 request_may_retry(const struct request *r, usec_t now)
 {
-    return r->waiter && r->kind != REQUEST_FLUSH && !r->in_parts && r->begun == 0 &&
+    return r->waiter && r->kind != REQUEST_FLUSH && !r->has_no_id && r->begun == 0 &&
            r->deadline > now;
+}
+
+void
+forward_retry_add_value(struct link *l, struct item *item)
+{
+    struct worker *w = l->peers->worker;
+    struct request *r = l->open_frame;
+    uint16_t at = view_find(w->view, l->node);
+
+    r->item = item;
+    r->has_no_id = at == VIEW_NO_NODE || (w->view->node[at].info.features & CLUSTER_LONG_IDS) == 0;
+    store_pin(w->ctx, item);
+    /* If out of memory, reset the link: the primary would wait for the value forever. */
+    l->is_bad = !bulkq_add(&l->bulk, w->ctx, r->id, 0, item, true) || l->is_bad;
+    link_finish(l);
 }
 
 void
@@ -71,8 +86,9 @@ forward_retry_link(struct link *l, usec_t now)
 
 /* Executes the command and fills its reserved reply. */
 static void
-command_run(const struct request *retried, struct replyq_segment *slot, const struct command *c)
+command_run(struct request *retried, struct replyq_segment *slot, const struct frame_iter_walk *k)
 {
+    const struct command *c = &k->c;
     struct client *d = retried->waiter;
     struct worker *w = d->worker;
     char head[PROTO_HEAD_MAX], tail[PROTO_TAIL_MAX];
@@ -81,9 +97,12 @@ command_run(const struct request *retried, struct replyq_segment *slot, const st
     struct exec_origin from = { .client = d,
                                 .request = c->request,
                                 .tried_at = retried->is_unsure ? retried->asked : 0,
-                                .slot = slot };
+                                .slot = slot,
+                                .value = retried->item ? PEER_VALUE_HERE : k->value,
+                                .item = retried->item };
     bool ok;
 
+    retried->item = NULL;
     if (!exec_owned(&from, c, &r)) {
         return;
     }
@@ -106,11 +125,11 @@ command_run(const struct request *retried, struct replyq_segment *slot, const st
 
 /* This node has become the key's primary. */
 static void
-command_here(const struct request *r, struct replyq_segment *slot, const struct command *c)
+command_here(struct request *r, struct replyq_segment *slot, const struct frame_iter_walk *k)
 {
     struct wal_wait *g = wal_wait_open(r->waiter, &slot);
 
-    command_run(r, slot, c);
+    command_run(r, slot, k);
     wal_wait_close(r->waiter->worker, g);
 }
 
@@ -131,6 +150,40 @@ redirect_link(const struct worker *w, const struct request *r)
     return peers_at(w->peers, at);
 }
 
+/* Adds the i-th command to a frame of that link. Returns false if out of memory. */
+static bool
+command_add(struct request *r, unsigned i, const struct frame_iter_walk *k, struct link *l,
+            bool is_hearsay)
+{
+    char *room;
+
+    if (r->item) {
+        link_finish(l); /* it needs its own frame */
+    }
+    room = link_room(l, r->waiter, PEER_COMMAND_MAX + k->c.value.len, l->peers->worker->now);
+    if (!room) {
+        return false;
+    }
+    size_t n = peer_write_command(&k->c, k->value, room);
+    if (k->value == PEER_VALUE_HERE) {
+        memcpy(room + n, k->c.value.ptr, k->c.value.len);
+        n += k->c.value.len;
+    }
+    link_add(l, n, r->slot[i])->deadline = r->deadline;
+    l->open_frame->asked = r->asked < l->open_frame->asked ? r->asked : l->open_frame->asked;
+    l->open_frame->turned_away = r->turned_away;
+    l->open_frame->is_hearsay = l->open_frame->is_hearsay || is_hearsay;
+    l->open_frame->is_unsure = l->open_frame->is_unsure || r->is_unsure;
+    link_stats_add(l->row, PEER_ROW_RETRIES, 1);
+    if (r->item) {
+        forward_retry_add_value(l, r->item);
+        r->item = NULL;
+    } else {
+        peers_mark_open(l->peers, l);
+    }
+    return true;
+}
+
 /* Sends one command to its current primary. RETRY_NO_NODE: no other node will take over. */
 static enum retry_result
 command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
@@ -141,7 +194,6 @@ command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
     uint16_t target = view_primary(w->view, k->c.key, hash);
     struct link *named = redirect_link(w, r);
     struct link *l = named ? named : peers_at(w->peers, target);
-    char *room;
 
     k->c.hash = hash;
     if (k->c.request == 0) {
@@ -151,30 +203,14 @@ command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
         if (quorum_must_wait(w, &k->c) || !wal_wait_has_room(w)) {
             return RETRY_WAIT;
         }
-        command_here(r, r->slot[i], &k->c);
+        command_here(r, r->slot[i], k);
         forward_record_latency(r, i);
         return RETRY_DONE;
     }
     if (!l || !link_allow(l, w->now)) {
         return w->view->replicas > 1 ? RETRY_WAIT : RETRY_NO_NODE;
     }
-    room = link_room(l, d, PEER_COMMAND_MAX + k->c.value.len, w->now);
-    if (!room) {
-        return RETRY_WAIT;
-    }
-    size_t n = peer_write_command(&k->c, k->value, room);
-    if (k->value == PEER_VALUE_HERE) {
-        memcpy(room + n, k->c.value.ptr, k->c.value.len);
-        n += k->c.value.len;
-    }
-    link_add(l, n, r->slot[i])->deadline = r->deadline;
-    l->open_frame->asked = r->asked < l->open_frame->asked ? r->asked : l->open_frame->asked;
-    l->open_frame->turned_away = r->turned_away;
-    l->open_frame->is_hearsay = l->open_frame->is_hearsay || named;
-    l->open_frame->is_unsure = l->open_frame->is_unsure || r->is_unsure;
-    link_stats_add(l->row, PEER_ROW_RETRIES, 1);
-    peers_mark_open(w->peers, l);
-    return RETRY_DONE;
+    return command_add(r, i, k, l, named != NULL) ? RETRY_DONE : RETRY_WAIT;
 }
 
 /* Sends as many commands as possible. RETRY_WAIT: some remain. */

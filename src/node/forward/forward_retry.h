@@ -22,6 +22,9 @@ forward_retry_backoff(unsigned refusals)
     return refusals == 0 ? 0 : USEC_PER_MSEC << (doublings < 7 ? doublings : 7);
 }
 
+/* Queues the chunked value of l->open_frame, and finishes the frame. Its request takes the private
+ * item, and keeps it for a retry. */
+void forward_retry_add_value(struct link *l, struct item *item);
 /* Schedules a retry, no earlier than at, of a request that is on no link. */
 void forward_retry_start(struct request *r, usec_t at);
 /* Schedules retries of all requests in flight on the link. */

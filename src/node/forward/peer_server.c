@@ -207,22 +207,23 @@ serve_owns(const struct worker *w, const struct command *c, node_id *owner)
 
 /* Starts a chunked upload. Returns true, with the reply in *r, if the value cannot be stored. */
 static bool
-serve_expect(struct client *d, const struct command *c, uint64_t id, struct item *item,
-             struct reply *r)
+serve_expect(const struct exec_origin *from, const struct command *c, struct reply *r)
 {
-    struct worker *w = d->worker;
-    struct peer_server *s = d->serve;
+    struct worker *w = from->client->worker;
+    struct peer_server *s = from->client->serve;
     struct upload *p = NULL;
 
     if (s->receiving_count < RECEIVING_MAX) {
-        p = upload_new(w, c, item);
+        p = upload_new(w, c, from->item);
     }
     if (!p) {
-        store_drop(w->ctx, item);
+        store_drop(w->ctx, from->item);
         r->code = s->receiving_count < RECEIVING_MAX ? RPL_NO_MEMORY : RPL_PEER_BUSY;
         return true;
     }
-    p->id = id;
+    p->id = from->frame->id;
+    p->command.request = from->request;
+    p->tried_at = from->tried_at;
     p->next = s->receiving;
     s->receiving = p;
     s->receiving_count++;
@@ -255,7 +256,7 @@ serve_command(struct answers *a, unsigned i, struct command *c, enum peer_value 
     }
     if (exec_owned_is_failed_get(c, &r)) {
         answers_refuse(a, i, PEER_EXPIRED, 0);
-    } else if (from.item ? serve_expect(a->d, c, a->asked->id, from.item, &r) : is_ready) {
+    } else if (from.item ? serve_expect(&from, c, &r) : is_ready) {
         answers_put(a, i, c, &r);
     }
 }
@@ -338,7 +339,8 @@ serve_value_end(struct client *d, const struct peer_frame *f, struct upload **at
     struct upload *p = *at;
     struct item *item = p->item;
     struct reply r = { 0 };
-    struct exec_origin from = { .client = d, .frame = f, .item = item }; /* is never retried */
+    struct exec_origin from = { .client = d, .frame = f, .item = item,
+                                .request = p->command.request, .tried_at = p->tried_at };
     node_id owner;
 
     *at = p->next;

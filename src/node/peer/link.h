@@ -58,6 +58,7 @@ struct request {
     struct peers       *peers;
     struct client      *waiter;        /* NULL: the client has closed; discard the replies */
     struct sendq_block *block;         /* holds the frame */
+    struct item        *item;          /* private: a command's chunked value, kept for a retry */
     uint32_t            at, len;       /* ... in the block, header included */
     uint32_t            index;         /* in peers.request */
     uint64_t            id;            /* index, with a generation count in the high bits */
@@ -66,7 +67,7 @@ struct request {
     uint16_t            count;         /* commands or records */
     uint16_t            missing;       /* replies that have not arrived */
     enum request_kind   kind;
-    bool                in_parts;      /* has a value in the bulk queue */
+    bool                in_parts;      /* has records with a value in the bulk queue */
     union {
         struct { /* COMMANDS, FLUSH, COALESCED */
             usec_t          asked;       /* when its first command arrived */
@@ -78,6 +79,7 @@ struct request {
             uint8_t         renewals;    /* of its deadline */
             uint8_t         turned_away; /* NOT_OWNER replies so far */
             bool            is_hearsay;  /* follows a redirect: the receiver checks ownership */
+            bool            has_no_id;   /* its receiver would execute a retry again */
             bool            is_unsure;   /* an earlier attempt may have been executed */
             uint16_t        join_index;  /* COALESCED: which reply it shares */
             struct request *join_next;   /* COALESCED: in the list of joiners */

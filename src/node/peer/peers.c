@@ -328,7 +328,7 @@ peers_request_new(struct peers *p)
     r->joiners = NULL;
     r->renewals = 0;
     r->kind = REQUEST_COMMANDS;
-    r->in_parts = r->is_hearsay = r->is_unsure = false;
+    r->in_parts = r->is_hearsay = r->has_no_id = r->is_unsure = false;
     r->origin = 0;
     r->turned_away = 0;
     r->named = 0;
@@ -342,6 +342,9 @@ peers_request_free(struct peers *p, struct request *r)
     assert(!r->waiter && !(request_has_records(r) && r->held_replies));
     if (r->block) {
         sendq_release(&p->pool, r->block);
+    }
+    if (__builtin_expect(r->item != NULL, 0)) {
+        store_drop(p->worker->ctx, r->item);
     }
     r->block = NULL;
     r->link = NULL;

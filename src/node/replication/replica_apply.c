@@ -23,7 +23,8 @@ struct replica_apply_value {
     struct replica_apply_value *next;
     uint64_t                    id;     /* of its frame */
     uint16_t                    number; /* in the frame */
-    bool                        offered;
+    bool                        offered, has_ids;
+    uint64_t                    request; /* that wrote it; 0: unknown */
     struct store_record         record;
     struct value_cursor         cursor;
     char                        key[KEY_MAX];
@@ -215,7 +216,9 @@ static enum replica_apply_end
 record_enter(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
              uint16_t number, const struct record *r, struct store_record *here, bool *ret_refused)
 {
-    if (r->request != 0) {
+    bool is_chunked = !r->known && r->value.len > 0 && !r->value.ptr;
+
+    if (r->request != 0 && !is_chunked) {
         request_dedup_add(w->node->requests, r);
     }
     if (r->known) {
@@ -226,8 +229,11 @@ record_enter(struct worker *w, struct replica_apply *in, const struct peer_frame
         }
         return REPLICA_APPLY_DONE;
     }
-    if (r->value.len > 0 && !r->value.ptr) {
+    if (is_chunked) {
         if (value_begin(w, in, f, number, here)) {
+            /* If the value breaks off, a retry must execute the command. */
+            in->first->request = r->request;
+            in->first->has_ids = in->has_ids;
             return REPLICA_APPLY_MORE;
         }
         *ret_refused = true;
@@ -323,7 +329,11 @@ value_end(struct worker *w, struct replica_apply *in, struct replica_apply_value
 
     *at = v->next;
     in->count--;
-    in->has_ids = false;
+    in->has_ids = v->has_ids;
+    if (whole && v->request != 0) {
+        request_dedup_add(w->node->requests,
+                          &(struct record){ .request = v->request, .version = v->record.version });
+    }
     if (whole && !record_take(w, in, &v->record)) {
         in->spoiled = v->id + 1;
     } else if (!whole) {

@@ -248,3 +248,93 @@ Test(forward_retry, write_that_timed_out_before_a_connection_stood_is_never_sent
     link_up(l, 1, m.node[0].now);
     cr_expect(strstr(say("get", "\r\n"), "old") != NULL, "%s", answer());
 }
+
+/* -- chunked values ---------------------------------------------------------------------------- */
+
+#define LONG_LEN 100000u
+
+/* Sends a storage command with a value of so many bytes. Returns what has come since. */
+static const char *
+say_long(const char *command, size_t len)
+{
+    struct buf line = { 0 };
+
+    cr_assert(buf_printf(&line, "%s %s 0 0 %zu\r\n", command, key, len));
+    for (size_t i = 0; i < len; i++) {
+        cr_assert(buf_add(&line, "v", 1));
+    }
+    cr_assert(buf_add(&line, "\r\n", 2));
+    d.got.len = 0;
+    mesh_say(&m, &d, line.ptr, line.len, DRIVE_ALL);
+    buf_free(&line);
+    return answer();
+}
+
+/* Starts anew, with that node as the one that takes over from node 1. */
+static void
+begin_with_next(unsigned next)
+{
+    end();
+    begin();
+    m.replicas = 3;
+    m.place[2 - next] = RING_SYNCING;
+    mesh_settle(&m);
+    EXPECT_TEXT(say("set", " 0 0 2\r\n10\r\n"), "STORED\r\n", "on node 1");
+}
+
+Test(forward_retry, chunked_value_is_stored_once_when_its_primary_dies)
+{
+    for (unsigned run = 0; run < 6; run++) {
+        unsigned next = run % 2 * 2; /* the client's node, and another */
+
+        begin_with_next(next);
+        m.held[0][1] = run / 2 == 0;    /* it never hears of the command */
+        m.mute[0][1] = run / 2 > 0;     /* its reply is lost */
+        m.held[1][next] = run / 2 == 2; /* ... and its record too */
+        EXPECT_TEXT(say_long("append", LONG_LEN), "", "run %u waits", run);
+        kill_it();
+        depose_it();
+        EXPECT_TEXT(answer(), "STORED\r\n", "run %u", run);
+        EXPECT_TEXT(say("mg", " s\r\n"), "HD s100002\r\n", "run %u", run);
+    }
+}
+
+Test(forward_retry, chunked_value_follows_a_ring_change)
+{
+    for (unsigned next = 0; next < 3; next += 2) {
+        begin_with_next(next);
+        m.held[0][1] = true;
+        EXPECT_TEXT(say_long("set", LONG_LEN), "", "it is on its way");
+        depose_it();
+        m.held[0][1] = false;
+        mesh_wait(&m, 20000);
+        EXPECT_TEXT(answer(), "STORED\r\n", "node %u", next);
+        EXPECT_TEXT(say("mg", " s\r\n"), "HD s100000\r\n", "node %u", next);
+    }
+}
+
+/* It would replicate the result without the command's id. */
+Test(forward_retry, chunked_value_that_went_to_an_old_node_is_not_retried)
+{
+    m.no_offers[1] = true;
+    mesh_settle(&m);
+    m.held[0][1] = true;
+    EXPECT_TEXT(say_long("append", LONG_LEN), "", "it waits");
+    kill_it();
+    depose_it();
+    cr_expect(eq(int, strncmp(answer(), "SERVER_ERROR", 12), 0), "%s", answer());
+}
+
+Test(forward_retry, value_that_is_too_large_is_refused_by_the_next_primary)
+{
+    for (unsigned next = 0; next < 3; next += 2) {
+        begin_with_next(next);
+        m.held[0][1] = true;
+        EXPECT_TEXT(say_long("set", 2u << 20), "", "it waits");
+        kill_it();
+        depose_it();
+        EXPECT_TEXT(answer(), "SERVER_ERROR object too large for cache\r\n", "node %u: %s", next,
+                    answer());
+        EXPECT_TEXT(say("mg", " s\r\n"), "EN\r\n", "the old value is gone from node %u", next);
+    }
+}
