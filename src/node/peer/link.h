@@ -91,6 +91,7 @@ struct request {
             struct held_wait      *held_replies; /* replies that wait for its acknowledgement */
             bool                   has_gap;     /* it reports that earlier records were dropped */
             bool                   has_relays;  /* some records come from an offer */
+            bool                   is_emptied;  /* its records were lost with a connection */
         };
     };
 };

@@ -23,7 +23,7 @@ struct replica_apply_value {
     struct replica_apply_value *next;
     uint64_t                    id;     /* of its frame */
     uint16_t                    number; /* in the frame */
-    bool                        offered, has_ids;
+    bool                        offered, has_ids, is_early;
     uint64_t                    request; /* that wrote it; 0: unknown */
     struct store_record         record;
     struct value_cursor         cursor;
@@ -291,7 +291,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         if (record_codec_read(&body, &r) != PEER_OK || (told && r.known)) {
             return REPLICA_APPLY_BAD;
         }
-        if ((told && record_is_late(w, f, &r)) || (early && r.value.len > 0 && !r.value.ptr)) {
+        if (told && record_is_late(w, f, &r)) {
             *ret_refused = true;
             metric_add(&w->metrics, M_COPIES_REFUSED, 1);
             continue;
@@ -309,6 +309,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         } else if (record_enter(w, in, f, (uint16_t)(f->first + i), &r, &here, ret_refused) ==
                    REPLICA_APPLY_MORE) {
             end = REPLICA_APPLY_MORE;
+            in->first->is_early = early;
         } else if (early) {
             (void)store_mark_unverified(w->ctx, r.key, store_hash(r.key), r.version);
         } else if (w->view && f->ring != w->view->ring_digest) {
@@ -346,6 +347,10 @@ value_end(struct worker *w, struct replica_apply *in, struct replica_apply_value
     } else {
         if (v->offered) {
             replicate_relay_stored(w, store_hash(v->record.key));
+        }
+        if (v->is_early) {
+            (void)store_mark_unverified(w->ctx, v->record.key, store_hash(v->record.key),
+                                        v->record.version);
         }
         foreign_record_hide(w, v->record.key);
     }

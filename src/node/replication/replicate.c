@@ -31,7 +31,7 @@ replicate_frame_new(struct link *l)
     }
     r->kind = REQUEST_RECORDS;
     r->held_replies = NULL;
-    r->has_gap = r->has_relays = false;
+    r->has_gap = r->has_relays = r->is_emptied = false;
     r->len = PEER_HEADER;
     r->missing = 1;
     return r;
@@ -319,6 +319,30 @@ frame_end(struct request *r, enum replica_wait_end end)
     peers_request_free(r->peers, r);
 }
 
+/* Notes that the replica misses the frame's records. */
+static void
+frame_miss(struct link *l, const struct request *r, bool serves)
+{
+    l->gap = true;
+    if (serves && r->ring_number != l->peers->worker->view->ring_number) {
+        replicate_hand_over(l);
+    }
+}
+
+/* Removes the records. The writes fail if the replica answers, and succeed if it has died. */
+static void
+frame_empty(struct request *r)
+{
+    struct peer_frame f = { .type = PEER_RECORDS, .id = r->id, .body_len = PEER_RECORDS_HEAD,
+                            .ring = r->peers->worker->view->ring_digest };
+
+    peer_write_header(&f, r->block->bytes + r->at);
+    r->len = PEER_HEADER + PEER_RECORDS_HEAD;
+    r->count = 0;
+    r->in_parts = r->has_gap = false;
+    r->is_emptied = true;
+}
+
 void
 replicate_resend(struct link *l, struct request *r)
 {
@@ -334,14 +358,14 @@ replicate_resend(struct link *l, struct request *r)
     /* The receiver converts expiry times by the time in the head, so refresh it. */
     peer_write_records_now(worker_wall_ms(l->peers->worker),
                            r->block->bytes + r->at + PEER_HEADER);
-    /* Long values cannot be resent: they were dropped with the bulk queue. */
-    if (is_here && !r->in_parts && l->out.unsent < LINK_QUEUE_MAX && link_send_again(l, r)) {
+    if (is_here && r->in_parts && l->bulk.bytes == 0) { /* a failed connection drops long values */
+        frame_miss(l, r, n->serving);
+        frame_empty(r);
+    }
+    if (is_here && l->out.unsent < LINK_QUEUE_MAX && link_send_again(l, r)) {
         return;
     }
-    l->gap = true;
-    if (is_here && n->serving && r->ring_number != v->ring_number) {
-        replicate_hand_over(l);
-    }
+    frame_miss(l, r, is_here && n->serving);
     frame_end(r, is_here ? REPLICA_FAILED : REPLICA_DEAD);
 }
 
@@ -371,5 +395,5 @@ replicate_acked(struct link *l, const struct peer_frame *f)
         l->gap = l->gap || r->has_gap;
     }
     link_take_off(l, r);
-    frame_end(r, refused ? REPLICA_FAILED : REPLICA_ACKED);
+    frame_end(r, refused || r->is_emptied ? REPLICA_FAILED : REPLICA_ACKED);
 }

@@ -6,6 +6,7 @@
 #include "node/replication/request_dedup.h"
 #include "frames.h"
 #include "mesh.h"
+#include "node/replication/request_dedup.h"
 #include "proto/record_codec.h"
 #include "store/store_replication.h"
 #include <criterion/criterion.h>
@@ -294,6 +295,37 @@ Test(replica_apply, chunked_value_appears_with_its_last_chunk)
     cr_expect(known);
     cr_expect(look("its-c", &h) && h.value_len == LONG);
     cr_expect(eq(uint, in.count, 0u));
+}
+
+Test(replica_apply, chunked_value_under_an_older_ring_entry_stays_unverified)
+{
+    struct view *v = m.node[0].node->view;
+    struct store_hit h;
+    bool known;
+
+    v->told_from = 8;
+    take_long();
+    cr_expect(eq(int, part(1, 0, LONG, true, &known), REPLICA_APPLY_MORE));
+    cr_expect(known && !look("its-a", &h));
+    cr_expect(eq(i64, store_unverified(w->node->store), 2), "with the short one");
+}
+
+/* A retry that is taken for a duplicate would be answered with STORED, and nothing is stored. */
+Test(replica_apply, command_of_a_chunked_value_counts_only_with_its_last_chunk)
+{
+    struct record r = record("its-a", "");
+    struct buf body = told_at(m.node[0].now);
+    uint64_t found, number;
+    bool known, refused;
+
+    r.value = (struct slice){ NULL, LONG };
+    r.request = 77;
+    add(&body, &r);
+    cr_assert(eq(int, take(&body, 1, w->view->ring_digest, &refused), REPLICA_APPLY_MORE));
+    cr_expect(not(request_dedup_find(w->node->requests, 77, &found, &number)));
+    cr_expect(eq(int, part(1, 0, LONG, true, &known), REPLICA_APPLY_DONE));
+    cr_expect(request_dedup_find(w->node->requests, 77, &found, &number) && found == r.version);
+    buf_free(&body);
 }
 
 /* The connection broke: what was there before would be older than what another node answered. */

@@ -383,6 +383,65 @@ Test(replicate, at_level_all_an_answer_waits_for_the_copies)
     mesh_fini(&m);
 }
 
+/* Lets node 0 store a long value that node 1 does not get yet. */
+static void
+long_write_begin(struct drive *d)
+{
+    static char value[100000];
+    char key[64], line[128];
+
+    mesh_key(&m, 0, "k", 0, key);
+    mesh_client(&m, 0, d);
+    snprintf(line, sizeof line, "set %s 0 0 %zu\r\n", key, sizeof value);
+    mesh_say(&m, d, line, strlen(line), DRIVE_ALL);
+    mesh_say(&m, d, value, sizeof value, DRIVE_ALL);
+    mesh_say(&m, d, "\r\n", 2, DRIVE_ALL);
+    cr_assert(eq(sz, d->got.len, 0));
+}
+
+Test(replicate, long_write_whose_link_breaks_fails_only_if_the_replica_lives)
+{
+    for (int dies = 0; dies <= 1; dies++) {
+        const char *want = dies ? "STORED\r\n" : "SERVER_ERROR stored, but";
+        struct drive d;
+
+        begin(2, 2, (const char *const[]){ "write_level=all", NULL });
+        m.held[0][1] = true;
+        long_write_begin(&d);
+        m.held[0][1] = false;
+        m.cut[0][1] = m.cut[1][0] = dies;
+        mesh_break(&m, 0, 1);
+        m.dead[1] = dies;
+        m.place[1] = dies ? RING_SYNCING : RING_UP;
+        mesh_settle(&m);
+        mesh_wait(&m, 100000);
+        cr_expect(d.got.len >= strlen(want) && memcmp(d.got.ptr, want, strlen(want)) == 0,
+                  "dies: %d", dies);
+        drive_fini(&d);
+        mesh_fini(&m);
+    }
+}
+
+/* A restarted replica: the next view can come before the connection. */
+Test(replicate, long_write_waits_for_a_link_that_is_not_up_yet)
+{
+    struct drive d;
+
+    begin(2, 2, (const char *const[]){ "write_level=all", NULL });
+    m.place[1] = RING_SYNCING;
+    m.cut[0][1] = true;
+    mesh_break(&m, 0, 1);
+    mesh_settle(&m);
+    mesh_wait(&m, 100000); /* the first attempts to connect fail */
+    long_write_begin(&d);
+    m.cut[0][1] = false;
+    mesh_settle(&m);
+    mesh_wait(&m, 500000);
+    cr_expect(slice_is(slice_of(d.got.ptr, d.got.len), "STORED\r\n"));
+    drive_fini(&d);
+    mesh_fini(&m);
+}
+
 /* Redis' SET with GET writes, and its answer is a value: however long it is, it waits. */
 static void
 expect_value_waits(unsigned through, unsigned owner, const char *key, size_t len)
