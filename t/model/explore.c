@@ -322,7 +322,7 @@ look_without(void)
         [RULE_AGREE] = { "no ring barrier", 2, 65 },
         [RULE_COPY] = { "a node declared dead continues without a resync", 2, 1 },
         [RULE_REFUSE] = { "records from a former primary are accepted", 2, 1 },
-        [RULE_TOLD] = { "a resync page is read before all workers replicate to the requester", 6, 2838 },
+        [RULE_TOLD] = { "a page is read before all workers replicate to the requester", 6, 2838 },
         [RULE_TOMBSTONES] = { "deletions leave no tombstone", 3, 1 },
         [RULE_OFFERS] = { "unverified records are dropped without offers", 3, 1 },
         [RULE_FLOORS] = { "an eviction leaves no floor", 25, 1 },
