@@ -236,7 +236,9 @@ static bool
 last_offers_are_due(struct membership *c, usec_t now)
 {
     const struct ring_entry *own = membership_self_entry(c);
-    bool may_have = own && (c->leaves_for_good ? own->state == RING_SYNCING : c->view->fallback);
+    bool is_deposed =
+        own && !membership_entry_is_serving(own) && own->state != RING_JOINING && !c->has_drained;
+    bool may_have = c->leaves_for_good ? is_deposed : own && c->view->fallback;
 
     if (!may_have || !transfer_may_go_on(c, now) || !membership_others_serve(c)) {
         return false;
@@ -280,6 +282,7 @@ drain_step(struct membership *c, enum ring_state state, usec_t now)
     if (state == RING_LEAVING && !ready && transfer_may_go_on(c, now)) {
         membership_wake_by(c, c->leave_until);
     } else if (state == RING_LEAVING && membership_others_drain(c)) {
+        c->has_drained = true;
         membership_self_propose(c, PHASE_DRAINING, RING_REPLACED, now);
     } else {
         membership_ring_remove(c, c->self.id, membership_clock_wall(c, now), now);

@@ -134,15 +134,18 @@ membership_others_ready(const struct membership *c)
 /* -- proposals --------------------------------------------------------------------------------- */
 
 /* A node without a majority, or one that starts a cluster, uses the lowest possible stamp. The
- * majority's entry for it then wins, and it rejoins when they meet. So does a node that drains: it
- * must not undo a failover of which it has not heard. */
+ * majority's entry for it then wins, and it rejoins when they meet. A drain must not undo a
+ * failover of which the node has not heard, but it outranks the doubts of a minority of 0.1.0. */
 static usec_t
 entry_stamp(const struct membership *c, enum ring_state state, usec_t now)
 {
     usec_t wall = membership_clock_wall(c, now);
 
-    if (c->majority == MEMBERSHIP_MAJORITY_NO || state == RING_LEAVING) {
+    if (c->majority == MEMBERSHIP_MAJORITY_NO) {
         return 0;
+    }
+    if (state == RING_LEAVING) {
+        return membership_self_entry(c)->stamp + MEMBERSHIP_VERDICT_STEP / 2;
     }
     return state == RING_UP && !membership_others_serve(c) ? STAMP_UNASKED(wall) : wall;
 }

@@ -453,6 +453,9 @@ forward_on_replies(struct link *l, const struct peer_frame *f, struct slice body
     if ((unsigned)f->first + f->count > r->count) {
         return false;
     }
+    if (__builtin_expect(r->item != NULL, 0)) { /* a refusal comes before the value's end */
+        bulkq_cancel(&l->bulk, l->peers->worker->ctx, r->id);
+    }
     for (unsigned i = f->first; i < (unsigned)f->first + f->count; i++) {
         struct peer_entry e;
         struct slice bytes;

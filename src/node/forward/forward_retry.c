@@ -21,18 +21,28 @@ request_may_retry(const struct request *r, usec_t now)
            r->deadline > now;
 }
 
+/* True if the peer deduplicates chunked values. A node of 0.1.0 replicates no id with them. As a
+ * replica it notes the id before it has the value, and would answer a retry without storing it. */
+static bool
+link_has_long_ids(const struct link *l)
+{
+    const struct view *v = l->peers->worker->view;
+    uint16_t at = view_find(v, l->node);
+
+    return at != VIEW_NO_NODE && (v->node[at].info.features & CLUSTER_LONG_IDS) != 0;
+}
+
 void
 forward_retry_add_value(struct link *l, struct item *item)
 {
     struct worker *w = l->peers->worker;
     struct request *r = l->open_frame;
-    uint16_t at = view_find(w->view, l->node);
 
     r->item = item;
-    r->has_no_id = at == VIEW_NO_NODE || (w->view->node[at].info.features & CLUSTER_LONG_IDS) == 0;
+    r->has_no_id = !link_has_long_ids(l);
     store_pin(w->ctx, item);
     /* If out of memory, reset the link: the primary would wait for the value forever. */
-    l->is_bad = !bulkq_add(&l->bulk, w->ctx, r->id, 0, item, true) || l->is_bad;
+    l->is_bad = !bulkq_add(&l->bulk, w->ctx, r->id, 0, item) || l->is_bad;
     link_finish(l);
 }
 
@@ -76,6 +86,7 @@ forward_retry_link(struct link *l, usec_t now)
         if (request_has_records(r)) {
             replicate_resend(l, r);
         } else {
+            bulkq_cancel(&l->bulk, l->peers->worker->ctx, r->id);
             r->is_unsure = true;
             forward_retry_start(r, now);
         }
@@ -209,6 +220,9 @@ command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
     }
     if (!l || !link_allow(l, w->now)) {
         return w->view->replicas > 1 ? RETRY_WAIT : RETRY_NO_NODE;
+    }
+    if (r->item && r->is_unsure && !link_has_long_ids(l)) {
+        return RETRY_NO_NODE;
     }
     return command_add(r, i, k, l, named != NULL) ? RETRY_DONE : RETRY_WAIT;
 }

@@ -153,7 +153,7 @@ answers_put(struct answers *a, unsigned i, const struct command *c, struct reply
         w->tx_used += reply_writer_head(c, r, w->tx + w->tx_used);
         e.tail = (uint8_t)reply_writer_tail(c, r, w->tx + w->tx_used);
         w->tx_used += e.tail;
-        d->lost = !bulkq_add(&d->serve->bulk, w->ctx, a->asked->id, (uint16_t)i, r->pinned, true) ||
+        d->lost = !bulkq_add(&d->serve->bulk, w->ctx, a->asked->id, (uint16_t)i, r->pinned) ||
                   d->lost;
     } else {
         d->lost = !reply_writer_write(w, &d->out, c, r) || d->lost;

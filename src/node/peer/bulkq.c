@@ -6,7 +6,7 @@ struct bulkq_value {
     struct bulkq_value *next;
     uint64_t            id;
     uint16_t            first;
-    bool                pinned;
+    bool                is_cancelled; /* its current chunk is the last */
     struct item        *item;
     struct value_cursor cursor;
 };
@@ -16,11 +16,8 @@ struct bulkq_value {
 static void
 value_free(struct bulkq *l, struct bulkq_value *v, struct store_ctx *ctx)
 {
-    if (v->pinned) {
-        store_unpin(ctx, v->item);
-    } else {
-        store_drop(ctx, v->item);
-    }
+    l->bytes -= v->cursor.left;
+    store_unpin(ctx, v->item);
     freelist_release(&l->spare, v, SPARE_MAX);
 }
 
@@ -37,20 +34,15 @@ bulk_append(struct bulkq *l, struct bulkq_value *v)
 }
 
 bool
-bulkq_add(struct bulkq *l, struct store_ctx *ctx, uint64_t id, uint16_t first, struct item *item,
-          bool pinned)
+bulkq_add(struct bulkq *l, struct store_ctx *ctx, uint64_t id, uint16_t first, struct item *item)
 {
     struct bulkq_value *v = freelist_alloc(&l->spare, sizeof(struct bulkq_value));
 
     if (!v) {
-        if (pinned) {
-            store_unpin(ctx, item);
-        } else {
-            store_drop(ctx, item);
-        }
+        store_unpin(ctx, item);
         return false;
     }
-    *v = (struct bulkq_value){ .id = id, .first = first, .pinned = pinned, .item = item };
+    *v = (struct bulkq_value){ .id = id, .first = first, .item = item };
     value_cursor_init(&v->cursor, store_of(ctx), item);
     assert(v->cursor.left > 0);
     l->bytes += v->cursor.left;
@@ -142,7 +134,7 @@ part_end(struct bulkq *l, struct store_ctx *ctx)
     if (!l->first) {
         l->last = NULL;
     }
-    if (v->cursor.left == 0) {
+    if (v->cursor.left == 0 || v->is_cancelled) {
         value_free(l, v, ctx);
     } else {
         bulk_append(l, v);
@@ -173,6 +165,24 @@ bulkq_done(struct bulkq *l, struct store_ctx *ctx, size_t n)
         part_end(l, ctx);
     }
     return ret;
+}
+
+void
+bulkq_cancel(struct bulkq *l, struct store_ctx *ctx, uint64_t id)
+{
+    struct bulkq_value **at = &l->first, *before = NULL, *v;
+
+    for (; *at && (*at)->id != id; at = &(*at)->next) {
+        before = *at;
+    }
+    v = *at;
+    if (v && v == l->first && l->head_left + l->part_left > 0) {
+        v->is_cancelled = true;
+    } else if (v) {
+        *at = v->next;
+        l->last = l->last == v ? before : l->last;
+        value_free(l, v, ctx);
+    }
 }
 
 void

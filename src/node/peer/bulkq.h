@@ -32,10 +32,10 @@ struct bulkq {
     char                head[PEER_HEADER];
 };
 
-/* Queues an item's value for entry `first` of frame id. Takes ownership of item: unpins or drops
- * it when it is sent, or at once on failure. Returns false if out of memory. */
+/* Queues an item's value for entry `first` of frame id. Takes a pin of item, and ends
+ * it when the value is sent, or at once on failure. Returns false if out of memory. */
 MUST_CHECK bool bulkq_add(struct bulkq *l, struct store_ctx *ctx, uint64_t id, uint16_t first,
-                          struct item *item, bool pinned);
+                          struct item *item);
 /* Fills up to max spans of one chunk and returns their number. Valid until the next call. */
 int bulkq_iov(struct bulkq *l, const struct store *store, struct iovec *iov, int max);
 /* The same after count spans of frames, if those cover all unsent bytes. Returns the new count. */
@@ -45,4 +45,6 @@ int bulkq_append_iov(struct bulkq *l, const struct store *store, struct iovec *i
 bool bulkq_is_complete(const struct bulkq *l, const struct iovec *iov, int count);
 /* Consumes up to n sent bytes. Returns how many belonged to the chunk. */
 size_t bulkq_done(struct bulkq *l, struct store_ctx *ctx, size_t n);
+/* Sends no further chunk of the only value of frame id. The receiver must not expect one. */
+void bulkq_cancel(struct bulkq *l, struct store_ctx *ctx, uint64_t id);
 void bulkq_drop(struct bulkq *l, struct store_ctx *ctx);

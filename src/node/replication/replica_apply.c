@@ -6,6 +6,7 @@
 #include "node/wal/record_convert.h"
 #include "node/wal/wal_buffer.h"
 #include "proto/record_codec.h"
+#include "settings/write_level.h"
 #include "store/store.h"
 #include "store/store_replication.h"
 
@@ -23,7 +24,7 @@ struct replica_apply_value {
     struct replica_apply_value *next;
     uint64_t                    id;     /* of its frame */
     uint16_t                    number; /* in the frame */
-    bool                        offered, has_ids, is_early;
+    bool                        offered, has_ids, is_told, is_early;
     uint64_t                    request; /* that wrote it; 0: unknown */
     struct store_record         record;
     struct value_cursor         cursor;
@@ -309,6 +310,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         } else if (record_enter(w, in, f, (uint16_t)(f->first + i), &r, &here, ret_refused) ==
                    REPLICA_APPLY_MORE) {
             end = REPLICA_APPLY_MORE;
+            in->first->is_told = told;
             in->first->is_early = early;
         } else if (early) {
             (void)store_mark_unverified(w->ctx, r.key, store_hash(r.key), r.version);
@@ -322,11 +324,22 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
 
 /* -- parts ------------------------------------------------------------------------------------- */
 
+enum value_end { VALUE_WHOLE, VALUE_NO_MEMORY, VALUE_BROKEN };
+
+/* True if no client has been told of the write, because its reply waits for this node. */
+static bool
+value_is_awaited(const struct worker *w, const struct replica_apply_value *v)
+{
+    return v->is_told && write_level_of_key(w->node->settings, v->record.key) != WRITE_LEVEL_ONE;
+}
+
 /* Takes a value off the list; merged or dropped. */
 static void
-value_end(struct worker *w, struct replica_apply *in, struct replica_apply_value **at, bool whole)
+value_end(struct worker *w, struct replica_apply *in, struct replica_apply_value **at,
+          enum value_end how)
 {
     struct replica_apply_value *v = *at;
+    bool whole = how == VALUE_WHOLE;
 
     *at = v->next;
     in->count--;
@@ -340,8 +353,10 @@ value_end(struct worker *w, struct replica_apply *in, struct replica_apply_value
     } else if (!whole) {
         store_drop(w->ctx, v->record.item);
         v->record.item = NULL;
-        /* An offer is repeated. A resync may have brought the record meanwhile. */
-        if (!v->offered && store_verify(w->ctx, &v->record) != STORE_OLDER) {
+        /* An offer is repeated. The old value may be the last acknowledged one. A resync may have
+         * brought the record meanwhile. */
+        if (!v->offered && !(how == VALUE_BROKEN && value_is_awaited(w, v)) &&
+            store_verify(w->ctx, &v->record) != STORE_OLDER) {
             record_lose(w, &v->record);
         }
     } else {
@@ -387,10 +402,10 @@ replica_apply_part(struct worker *w, struct replica_apply *in, const struct peer
         return REPLICA_APPLY_BAD;
     }
     if (!upload_write(w, &v->cursor, &body)) {
-        value_end(w, in, at, false);
+        value_end(w, in, at, VALUE_NO_MEMORY);
         in->spoiled = f->id + 1;
     } else if (last) {
-        value_end(w, in, at, true);
+        value_end(w, in, at, VALUE_WHOLE);
     } else {
         return REPLICA_APPLY_MORE;
     }
@@ -401,7 +416,7 @@ void
 replica_apply_cancel(struct worker *w, struct replica_apply *in)
 {
     while (in->first) {
-        value_end(w, in, &in->first, false);
+        value_end(w, in, &in->first, VALUE_BROKEN);
     }
     in->timed_since = 0;
     free(in->wanted);

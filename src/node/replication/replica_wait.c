@@ -114,7 +114,7 @@ held_reply_send_node(struct held_reply *m, struct slice text)
     m->value = NULL;
     peer_write_header(&f, head);
     peer_write_entry(&e, head + PEER_HEADER);
-    return (!value || bulkq_add(d->bulk, d->worker->ctx, m->id, m->index, value, true)) &&
+    return (!value || bulkq_add(d->bulk, d->worker->ctx, m->id, m->index, value)) &&
            replyq_push_copy(&d->out, &d->worker->replyq, head, sizeof head) &&
            replyq_push_copy(&d->out, &d->worker->replyq, text.ptr, text.len);
 }

@@ -52,7 +52,7 @@ replicate_frame_put(struct request *frame, struct record *r, struct item *pinned
 
     if (pinned && inlined == 0) {
         store_pin(w->ctx, pinned);
-        if (!bulkq_add(&frame->link->bulk, w->ctx, frame->id, frame->count, pinned, true)) {
+        if (!bulkq_add(&frame->link->bulk, w->ctx, frame->id, frame->count, pinned)) {
             return false;
         }
         frame->in_parts = true;

@@ -404,7 +404,7 @@ page_record(void *arg, const struct store_record *r, uint8_t class_id)
     if (r->pinned && !known) {
         store_pin(w->ctx, r->pinned);
         p->d->lost = !bulkq_add(p->d->bulk, w->ctx, p->asked->id,
-                                (uint16_t)(p->first + p->count), r->pinned, true) || p->d->lost;
+                                (uint16_t)(p->first + p->count), r->pinned) || p->d->lost;
     }
     head = record_codec_write(&out, w->tx + w->tx_used);
     memcpy(w->tx + w->tx_used + head, inlined > 0 ? r->value.ptr : "", inlined);

@@ -1,6 +1,7 @@
 /*
  * membership_leave.c - tests nodes that leave, crash or stop, alone or all together.
  */
+#include "membership/membership_impl.h"
 #include "membership_net.h"
 
 TestSuite(membership_leave, .init = setup, .fini = teardown);
@@ -600,11 +601,16 @@ Test(membership_leave, drain_ends_only_after_another_stopping_node_has_decided)
 }
 
 /* As a primary it would serve values that the others have replaced, and hand them on. */
-Test(membership_leave, drain_of_a_frozen_node_does_not_undo_its_failover)
+static void
+expect_drain_keeps_failover(const char *rereplicate_after)
 {
     struct membership_out out;
 
+    for (int i = 0; i < 3; i++) {
+        set(i, "rereplicate_after", rereplicate_after);
+    }
     cluster_with_copies(3);
+    world.node[1].copies_late = true; /* a replaced node stays in the ring meanwhile */
     world.cut[1][0] = world.cut[2][0] = true;
     world.node[0].wake = INT64_MAX;
     pass(10 * SEC);
@@ -618,8 +624,36 @@ Test(membership_leave, drain_of_a_frozen_node_does_not_undo_its_failover)
         cr_assert(not(shown(1, 0)->serving), "after %d ms", ms);
     }
     cr_expect(world.node[0].compared && !has_left(0), "it offers its last writes first");
-    world.node[0].copies_late = false;
+    world.node[0].copies_late = world.node[1].copies_late = false;
     pass(3 * SEC);
     cr_expect(has_left(0));
     cr_expect(eq(uint, places(1), 2));
+}
+
+Test(membership_leave, drain_of_a_frozen_node_does_not_undo_its_failover)
+{
+    expect_drain_keeps_failover("1m");
+}
+
+Test(membership_leave, drain_of_a_frozen_node_does_not_undo_its_replacement)
+{
+    expect_drain_keeps_failover("1s");
+}
+
+/* A minority of 0.1.0 gossips its doubts, with the next stamp. */
+Test(membership_leave, drain_outranks_the_doubts_of_an_old_minority)
+{
+    struct membership_out out;
+    struct ring_entry doubt;
+
+    cluster_with_copies(3);
+    doubt = *membership_self_entry(world.node[0].control);
+    doubt.state = RING_SYNCING_DISPUTED;
+    doubt.stamp++;
+    world.node[1].copies_late = true;
+    membership_leave(world.node[0].control, true, world.now, &out);
+    obey(0, &out);
+    membership_ring_learn(world.node[0].control, &doubt, world.now);
+    pass(SEC);
+    cr_expect(eq(int, own_entry(0), RING_LEAVING));
 }

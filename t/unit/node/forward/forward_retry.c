@@ -313,16 +313,37 @@ Test(forward_retry, chunked_value_follows_a_ring_change)
     }
 }
 
-/* It would replicate the result without the command's id. */
-Test(forward_retry, chunked_value_that_went_to_an_old_node_is_not_retried)
+/* The first would execute it without an id. The next may have the id without the value. */
+Test(forward_retry, chunked_value_is_not_retried_if_either_primary_is_old)
 {
-    m.no_offers[1] = true;
-    mesh_settle(&m);
-    m.held[0][1] = true;
-    EXPECT_TEXT(say_long("append", LONG_LEN), "", "it waits");
-    kill_it();
-    depose_it();
-    cr_expect(eq(int, strncmp(answer(), "SERVER_ERROR", 12), 0), "%s", answer());
+    for (unsigned old = 1; old <= 2; old++) {
+        begin_with_next(2);
+        m.no_offers[old] = true;
+        mesh_settle(&m);
+        m.held[0][1] = true;
+        EXPECT_TEXT(say_long("append", LONG_LEN), "", "it waits");
+        kill_it();
+        depose_it();
+        cr_expect(eq(int, strncmp(answer(), "SERVER_ERROR", 12), 0), "node %u: %s", old, answer());
+        m.no_offers[old] = false;
+    }
+}
+
+Test(forward_retry, refused_chunked_value_is_not_sent_to_its_end)
+{
+    static const bool in[MESH_MAX] = { true, true, true };
+    uint64_t whole;
+
+    m.piece = PEER_PART_MAX;
+    whole = m.frames;
+    EXPECT_TEXT(say_long("set", 1000000), "STORED\r\n", "by node 1");
+    whole = m.frames - whole;
+    m.place[1] = RING_SYNCING;
+    mesh_view(&m, 1, in); /* only node 1 knows */
+    m.frames = 0;
+    EXPECT_TEXT(say_long("set", 1000000), "", "it is retried");
+    mesh_wait(&m, 20000);
+    cr_expect(lt(u64, m.frames, whole / 4), "of %u for a value and its replica", (unsigned)whole);
 }
 
 Test(forward_retry, value_that_is_too_large_is_refused_by_the_next_primary)

@@ -37,7 +37,7 @@ byte_of(unsigned id, size_t at)
 
 /* Adds a value of so many bytes as that of frame id; its first is 10 + id. */
 static void
-add(unsigned id, size_t len, bool pinned)
+add(unsigned id, size_t len, bool is_published)
 {
     char key[16], *bytes = malloc(len);
     struct store_spec spec = { .value_len = (uint32_t)len };
@@ -57,8 +57,7 @@ add(unsigned id, size_t len, bool pinned)
         cr_assert(store_extend(n.worker->ctx, &at));
         rest = slice_from(rest, value_cursor_write(&at, n.node->store, rest));
     }
-    pinned = pinned && len > 10000; /* short ones are handed out as copies */
-    if (pinned) {
+    if (is_published) { /* else its only reference stands for the pin */
         uint64_t hash = store_hash(spec.key);
         struct store_txn t;
 
@@ -69,7 +68,7 @@ add(unsigned id, size_t len, bool pinned)
         item = hit.pinned;
         cr_assert(item != NULL);
     }
-    cr_assert(bulkq_add(&l, n.worker->ctx, id, (uint16_t)(10 + id), item, pinned));
+    cr_assert(bulkq_add(&l, n.worker->ctx, id, (uint16_t)(10 + id), item));
     value[id].len = len;
     free(bytes);
 }
@@ -139,7 +138,7 @@ Test(bulkq, new_queue_is_empty)
 /* Values of lengths around that of a part, in steps and spans of any size. */
 Test(bulkq, a_value_comes_in_parts)
 {
-    static const size_t lens[] = { 1, 4095, 32767, 32768, 32769, 65536, 65537, 300000 };
+    static const size_t lens[] = { 4096, 32767, 32768, 32769, 65536, 65537, 300000 };
     static const size_t steps[] = { 1, 39, 40, 41, 1000, 32808, (size_t)-1 };
 
     for (size_t i = 0; i < sizeof lens / sizeof lens[0]; i++) {
@@ -161,6 +160,28 @@ Test(bulkq, a_value_comes_in_parts)
     }
 }
 
+Test(bulkq, cancelled_value_ends_after_its_current_chunk)
+{
+    struct buf out = { 0 };
+
+    begin();
+    for (unsigned id = 1; id <= 3; id++) {
+        add(id, 3 * PEER_PART_MAX, id == 2);
+    }
+    cr_assert(eq(sz, send(&out, 100, 4), 100));
+    bulkq_cancel(&l, n.worker->ctx, 3);
+    bulkq_cancel(&l, n.worker->ctx, 1);
+    add(4, 4096, false);
+    while (l.bytes > 0) {
+        cr_assert(gt(sz, send(&out, SIZE_MAX, 8), 0));
+        parts_read(&out);
+    }
+    cr_expect(value[1].got == PEER_PART_MAX && !value[1].last && value[3].got == 0);
+    cr_expect(value[2].last && value[4].last && l.first == NULL && l.last == NULL);
+    buf_free(&out);
+    end();
+}
+
 /* None waits for more than a part of each other. */
 Test(bulkq, values_are_interleaved)
 {
@@ -170,7 +191,7 @@ Test(bulkq, values_are_interleaved)
     begin();
     add(1, 4 * PEER_PART_MAX, true);
     add(2, PEER_PART_MAX + 1, false);
-    add(3, 10, true);
+    add(3, 4096, true);
     for (size_t i = 0; i < sizeof want / sizeof want[0]; i++) {
         while (l.begun || out.len == 0) {
             send(&out, 5000, 64);
@@ -222,7 +243,7 @@ Test(bulkq, clearing_frees_memory)
 
         memset(value, 0, sizeof value);
         for (unsigned id = 0; id < VALUES; id++) {
-            add(id, 1 + rng_below(&rng, 200000), rng_below(&rng, 2));
+            add(id, 4096 + rng_below(&rng, 200000), rng_below(&rng, 2));
         }
         for (uint64_t k = rng_below(&rng, 40); k > 0 && l.bytes > 0; k--) {
             send(&out, rng_below(&rng, 50000), 1 + (int)rng_below(&rng, 64));

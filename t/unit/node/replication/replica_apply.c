@@ -349,6 +349,24 @@ Test(replica_apply, half_a_value_leaves_nothing_behind)
 }
 
 /* A connection from before a partition can end long after the resync. */
+/* The write was not acknowledged, so the old value is the last that was. */
+Test(replica_apply, half_a_value_keeps_the_old_one_if_the_reply_waits_for_replicas)
+{
+    struct buf body = told_at(m.node[0].now);
+    struct record old = record("its-a", "old");
+    struct store_hit h;
+    bool refused, known;
+
+    w->node->settings->cluster.write_level = WRITE_LEVEL_ALL;
+    add(&body, &old);
+    cr_expect(eq(int, take(&body, 1, w->view->ring_digest, &refused), REPLICA_APPLY_DONE));
+    take_long();
+    cr_expect(eq(int, part(1, 0, 5000, false, &known), REPLICA_APPLY_MORE));
+    replica_apply_cancel(w, &in);
+    cr_expect(look("its-a", &h) && h.value_len == 3);
+    buf_free(&body);
+}
+
 Test(replica_apply, half_a_value_does_not_remove_the_same_one_from_another_transfer)
 {
     struct replica_apply stale;
