@@ -64,7 +64,8 @@ membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *
         c->grown_at = c->informed ? now : c->informed_until;
     }
     if (is->node != c->self.id && (uncopied || failed)) {
-        membership_anti_entropy_request(c, uncopied && c->skipped_resync, now);
+        /* The other cluster may have seen this node's entries in an order that looks regular. */
+        membership_anti_entropy_request(c, uncopied && was->kind != RING_ENTRY_MEMBER, now);
     }
 }
 

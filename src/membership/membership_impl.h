@@ -154,7 +154,6 @@ struct membership {
     uint64_t copy_round;  /* incremented to restart the resync */
     bool   copied;        /* the resync for the current view is complete */
     bool   caught_up;     /* the barrier after the resync has begun; it drains writes in flight */
-    bool   skipped_resync; /* it found no node to resync from; others cannot tell by its entry */
     bool   misses_some;   /* it serves, but its replicas have missed updates */
     /* The ring barrier. */
     bool     agreed;

@@ -186,20 +186,21 @@ entry_resync(struct membership *c, enum ring_state state, usec_t now)
         membership_contact_lost(c, now);
     }
     c->self.phase = PHASE_SYNCING;
-    c->misses_some = c->skipped_resync = false;
+    c->misses_some = false;
     membership_anti_entropy_request(c, false, now);
     membership_self_propose(c, PHASE_SYNCING, state, now);
     c->told_from = membership_self_entry(c) ? membership_self_entry(c)->stamp : now;
 }
 
 /* Returns the ring state for the resync. A replaced node joins as a new one. With its old entry
- * it would reclaim keys that had lost all owners, and leave them without a primary. */
+ * it would reclaim keys that had lost all owners, and leave them without a primary. So does a node
+ * that was draining: the news of its removal may be late. */
 static enum ring_state
 state_for_resync(const struct membership *c)
 {
     const struct ring_entry *own = membership_self_entry(c);
     bool anew = !own || own->state == RING_JOINING || own->state == RING_REPLACED ||
-                own->state == RING_REPLACED_DISPUTED;
+                own->state == RING_REPLACED_DISPUTED || own->state == RING_LEAVING;
 
     return anew ? RING_JOINING : RING_SYNCING;
 }
@@ -259,7 +260,8 @@ join_step(struct membership *c, usec_t now)
         placement_propose(c, now);
     }
     if (c->self.weight == 0 || (!membership_others_serve(c) && !membership_self_entry(c)) ||
-        (membership_self_entry(c) && membership_replicas(c) == 1 && !c->holds_records)) {
+        (membership_self_entry(c) && membership_self_entry(c)->state != RING_LEAVING &&
+         membership_replicas(c) == 1 && !c->holds_records)) {
         entry_serve(c, now);
     } else {
         entry_resync(c, state_for_resync(c), now);
@@ -281,7 +283,6 @@ sync_step(struct membership *c, usec_t now)
         entry_resync(c, state_for_resync(c), now); /* other nodes changed its entry meanwhile */
     } else if (!membership_others_serve(c)) {
         if (self_is_first(c) && !others_may_serve(c, now)) {
-            c->skipped_resync = true;
             entry_serve(c, now);
         }
     } else if (!c->copied || !c->agreed || c->applied_digest != c->digest ||

@@ -138,8 +138,7 @@ put_control(struct paper *p, const struct membership *c, const struct swim *s)
                (uint64_t)c->takes_over << 8 | (uint64_t)c->agreed << 9 |
                (uint64_t)c->view_stale << 10 | (uint64_t)c->caught_up << 11 |
                (uint64_t)c->misses_some << 12 | (uint64_t)c->self.phase << 13);
-    put(p, (uint64_t)c->had_gap | (uint64_t)c->skipped_resync << 1 | (uint64_t)c->offers_last << 2 |
-               (uint64_t)c->has_drained << 3);
+    put(p, (uint64_t)c->had_gap | (uint64_t)c->offers_last << 1 | (uint64_t)c->has_drained << 2);
     put_rank(p, STAMPS + (unsigned)(c->self.id - MODEL_ID), (uint64_t)c->told_from);
     put_digest(p, c->self.ready);
     put_digest(p, c->digest);

@@ -116,7 +116,7 @@ check_level(const struct history *h, uint32_t number)
     /* Exempts nodes that were dropped or cut off meanwhile: they resync the write. */
     lack = times_touch(&h->cut, o->began, o->ended) ? 0 : lack;
     for (size_t i = 0; lack != 0 && i < h->losses; i++) {
-        if (h->loss[i].era == o->era && h->loss[i].at > o->began) {
+        if ((h->loss[i].era == o->era || h->loss[i].at < o->ended) && h->loss[i].at > o->began) {
             lack &= ~(1u << h->loss[i].host);
         }
         if (h->loss[i].host == o->executor && h->loss[i].at > o->began &&
