@@ -122,6 +122,17 @@ orphans_lose_writes(const struct run *r)
     return loses;
 }
 
+/* True if v has the process of view `of` as a live member. A frozen node has an earlier one. */
+static bool
+run_is_known(const struct view *v, const struct view *of)
+{
+    const struct member_info *self = &of->node[of->self].info;
+    uint16_t at = view_find(v, self->id);
+
+    return at != VIEW_NO_NODE && v->node[at].state < MEMBER_DEAD &&
+           v->node[at].info.nonce == self->nonce;
+}
+
 /* Records serving nodes that do not know each other: a node that starts while all others are down
  * forms its own cluster. A cluster also counts as unsettled while all owners of a key are down. */
 static void
@@ -139,13 +150,15 @@ look_for_two_clusters(struct run *r)
         for (unsigned j = 0; v && view_is_serving(v) && j < r->host_count; j++) {
             const struct view *other = run_view(r, j);
 
-            if (other && view_is_serving(other) && !host_is_there(v, j) &&
-                !host_is_there(other, i)) {
+            if (!other || !view_is_serving(other) || host_is_there(v, j)) {
+                continue;
+            }
+            if (!host_is_there(other, i)) {
                 partition_log_part(&r->history.sides, r->world.now, i, j);
-                if (view_find(v, host_id(j)) == VIEW_NO_NODE &&
-                    r->world.now < r->history.exact_until) {
-                    r->history.exact_until = r->world.now;
-                }
+            }
+            if (view_find(v, host_id(j)) == VIEW_NO_NODE && !run_is_known(other, v) &&
+                r->world.now < r->history.exact_until) {
+                r->history.exact_until = r->world.now;
             }
         }
     }
