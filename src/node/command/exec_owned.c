@@ -2,8 +2,15 @@
 #include "node/command/execute.h"
 #include "node/replication/ownership.h"
 #include "node/replication/replica_wait.h"
+#include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
 #include "node/wal/wal_wait.h"
+
+static bool
+command_writes(const struct command *c)
+{
+    return op_kind(c->op) != KIND_RETRIEVE && c->op != OP_META_GET;
+}
 
 /* Returns false, with the reply in *r, if the command must not be executed. */
 static bool
@@ -21,12 +28,34 @@ owned_admit(struct exec_ctx *x, const struct command *c, usec_t tried_at, struct
     if (x->request != 0 && execute_repeated(x, c, r)) {
         return false;
     }
-    if (tried_at != 0 && op_kind(c->op) != KIND_RETRIEVE && c->op != OP_META_GET &&
+    if (tried_at != 0 && command_writes(c) &&
         request_dedup_may_miss(w->node->requests, c->hash, tried_at)) {
         r->code = RPL_PEER_TIMEOUT; /* the record may include the first attempt */
         return false;
     }
     return !w->node->wal || !wal_wait_reject(w, c, r);
+}
+
+/*
+ * Deletes the key on all replicas if a retry has found it absent. The first attempt may have
+ * changed an unacknowledged value that only other nodes have; that result must not return. Only at
+ * quorum does this node have every acknowledged write, so that none is lost.
+ */
+static void
+retry_confirm_absent(struct exec_ctx *x, const struct command *c)
+{
+    struct store_txn t;
+
+    if (x->acks.level != WRITE_LEVEL_QUORUM || x->acks.count > 0 || !command_writes(c) ||
+        c->op == OP_FLUSH_ALL) {
+        return;
+    }
+    store_lock(x->worker->ctx, c->key, c->hash, &t);
+    if (t.old) {
+        store_unlock(&t);
+    } else {
+        replicate_delete(x, &t);
+    }
 }
 
 bool
@@ -46,6 +75,9 @@ exec_owned(struct exec_origin *from, const struct command *c, struct reply *r)
             execute_refused(&x, c, r);
         } else {
             execute(&x, c, item, r);
+        }
+        if (__builtin_expect(from->tried_at != 0, 0) && !from->item && r->code != RPL_HIT) {
+            retry_confirm_absent(&x, c);
         }
     } else {
         store_drop(x.worker->ctx, item);

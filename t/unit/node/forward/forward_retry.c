@@ -359,3 +359,32 @@ Test(forward_retry, value_that_is_too_large_is_refused_by_the_next_primary)
         EXPECT_TEXT(say("mg", " s\r\n"), "EN\r\n", "the old value is gone from node %u", next);
     }
 }
+
+/* The next primary lacks an unacknowledged counter. The first attempt must not come back later. */
+Test(forward_retry, retry_that_finds_no_key_at_quorum_undoes_the_first_attempt)
+{
+    struct slice name = slice_of(key, strlen(key));
+    unsigned next, third;
+    struct store_hit hit;
+
+    end();
+    mesh_init(&m, 3, (const char *const[]){ "write_level=quorum", NULL });
+    m.replicas = 3;
+    m.place[1] = RING_SYNCING;
+    mesh_settle(&m);
+    next = mesh_owner(&m, 0, key);
+    third = 2 - next;
+    m.place[1] = RING_UP;
+    mesh_settle(&m);
+    mesh_client(&m, 0, &d);
+    EXPECT_TEXT(say("set", " 0 0 2\r\n10\r\n"), "STORED\r\n", "on node 1");
+    cr_assert(store_drop_foreign(m.node[next].worker->ctx, name, store_hash(name), UINT64_MAX));
+    m.held[1][next] = true;
+    EXPECT_TEXT(say("incr", " 5\r\n"), "", "only the third node gets the result");
+    kill_it();
+    m.dead[1] = true;
+    depose_it();
+    EXPECT_TEXT(answer(), "NOT_FOUND\r\n", "by node %u", next);
+    cr_expect(store_get(m.node[third].worker->ctx, name, store_hash(name), STORE_PEEK, &hit) !=
+              STORE_HIT);
+}
